@@ -15,10 +15,10 @@ import (
 // Resolve returns one IP address and port of a host:port. It prefers routable addresses to link-local and loopback addresses,
 // and IPv4 to IPv6.
 func Resolve(ctx context.Context, addr string) (netip.AddrPort, error) {
-	return resolve(ctx, nil, addr)
+	return resolveWith(ctx, nil, addr)
 }
 
-func resolve(ctx context.Context, lookup hostaddr.Lookup, addr string) (netip.AddrPort, error) {
+func resolveWith(ctx context.Context, lookup hostaddr.Lookup, addr string) (netip.AddrPort, error) {
 	addrs, err := lookup.Advertisable(ctx, addr)
 	if err != nil {
 		return netip.AddrPort{}, err
@@ -26,12 +26,13 @@ func resolve(ctx context.Context, lookup hostaddr.Lookup, addr string) (netip.Ad
 	return addrs[0], nil
 }
 
-// route returns the address to which traffic for a member is sent.
+// routeTo returns the address to which traffic for a member is sent.
 //
-// memberlist spreads IP addresses, so each member resolves its own advertised name. Debian and Ubuntu map a machine's name to
-// 127.0.1.1, which on any other machine leads to that machine itself. If a member announces a loopback address for a name, this
-// node therefore uses the address that the name has here.
-func (g *Gossip) route(to memberlist.Address) string {
+// memberlist spreads IP addresses, so each member resolves its own advertised name. Debian and
+// Ubuntu map a machine's name to 127.0.1.1, which on any other machine leads to that machine
+// itself. If a member announces a loopback address for a name, this node therefore uses the address
+// that the name has here.
+func (g *Gossip) routeTo(to memberlist.Address) string {
 	if !hostaddr.IsLoopback(to.Addr) {
 		return to.Addr
 	}
@@ -43,7 +44,8 @@ func (g *Gossip) route(to memberlist.Address) string {
 	return to.Addr
 }
 
-// routeLoop resolves the names that route needs, so that sending a packet never waits for a name server.
+// routeLoop resolves the names that routeTo needs, so that sending a packet never waits for a name
+// server.
 func (g *Gossip) routeLoop() {
 	tick := time.NewTicker(g.cfg.RejoinEvery)
 	defer tick.Stop()
@@ -51,12 +53,12 @@ func (g *Gossip) routeLoop() {
 		select {
 		case <-g.ctx.Done():
 			return
-		case <-g.reroute:
+		case <-g.wakeRoutes:
 		case <-tick.C:
 		}
 		names := map[string]string{}
 		g.mu.Lock()
-		for uuid, s := range g.mu.seen {
+		for uuid, s := range g.mu.states {
 			if s.loopbackName && uuid != g.cfg.Self.UUID {
 				names[uuid] = s.meta.Peer
 			}

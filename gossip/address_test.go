@@ -41,7 +41,7 @@ func TestRouteToMemberThatAnnouncesLoopback(t *testing.T) {
 		g := &Gossip{ctx: t.Context(), cfg: Config{Lookup: resolveTo(test.ips...), Logger: slog.New(slog.DiscardHandler)}}
 		g.mu.routes = map[string]netip.AddrPort{}
 		g.updateRoute("uuid", "db1:7000")
-		if got := g.route(memberlist.Address{Addr: announced, Name: "uuid"}); got != test.want {
+		if got := g.routeTo(memberlist.Address{Addr: announced, Name: "uuid"}); got != test.want {
 			t.Errorf("the name resolves to %v: traffic goes to %s, want %s", test.ips, got, test.want)
 		}
 	}

@@ -12,25 +12,26 @@ import (
 	"cartwheel/internal/cluster"
 )
 
-// sighting is the last that memberlist said of a member.
-type sighting struct {
+// memberState is the latest state that memberlist has reported for a node.
+type memberState struct {
 	meta         metadata
 	alive        bool
 	loopbackName bool // the member advertises a name, and announces a loopback address for it
 }
 
-// metadata is what a node says of itself in gossip. Its JSON must fit into
-// memberlist.MetaMaxSize (512 bytes), hence the short names.
+// metadata is the state that a node announces about itself through memberlist. Its JSON must fit
+// into memberlist.MetaMaxSize (512 bytes), which is why the keys are so short.
 type metadata struct {
-	Name     string            `json:"n,omitempty"`
-	HTTP     string            `json:"h"`
-	Peer     string            `json:"p"`
-	Zone     string            `json:"z,omitempty"`
-	Ring     uint64            `json:"r"`
-	Down     bool              `json:"d,omitempty"` // the store accepts no new values
-	Life     uint32            `json:"l,omitempty"` // another one for each process
-	Settings string            `json:"s,omitempty"`
-	Digests  map[string]string `json:"g"` // of each document, hexadecimal; never changed once made
+	Name        string `json:"n,omitempty"`
+	HTTP        string `json:"h"`
+	Peer        string `json:"p"`
+	Zone        string `json:"z,omitempty"`
+	RingVersion uint64 `json:"r"`
+	StorageDown bool   `json:"d,omitempty"` // the store has failed or is read-only
+	Incarnation uint32 `json:"l,omitempty"` // a random number that identifies the process
+	Settings    string `json:"s,omitempty"`
+	// Digests holds the hexadecimal digest of each document, by name. The map is immutable.
+	Digests map[string]string `json:"g"`
 
 	// Capabilities is a bit set. Releases that do not know the field ignore it.
 	Capabilities cluster.Capabilities `json:"c,omitempty"`
@@ -47,105 +48,112 @@ func decodeMetadata(b []byte) (m metadata, err error) {
 func (m metadata) encode() []byte {
 	b, err := json.Marshal(m)
 	if err != nil {
-		panic(err) // plain data: cannot fail
+		panic(err) // Plain data always encodes.
 	}
 	return b
 }
 
-func (g *Gossip) metadata() metadata {
+// localMetadata returns the current metadata of this node.
+func (g *Gossip) localMetadata() metadata {
 	m := metadata{
 		Name: g.cfg.Self.Name, HTTP: g.cfg.Self.HTTP, Peer: g.cfg.Self.Peer, Zone: g.cfg.Self.Zone,
-		Ring: g.cfg.RingVersion(), Down: g.cfg.StorageDown(), Life: g.process, Settings: g.cfg.Settings, Digests: map[string]string{},
+		RingVersion: g.cfg.RingVersion(), StorageDown: g.cfg.StorageDown(), Incarnation: g.incarnation, Settings: g.cfg.Settings, Digests: map[string]string{},
 		Capabilities: g.cfg.Capabilities,
 	}
 	for name, d := range g.cfg.Documents {
-		m.Digests[name] = digest(d)
+		m.Digests[name] = hexDigest(d)
 	}
 	return m
 }
 
-// digest returns d's digest as metadata carries it.
-func digest(d Document) string { return strconv.FormatUint(d.Digest(), 16) }
+// hexDigest returns a document's digest in the form that the metadata uses.
+func hexDigest(d Document) string { return strconv.FormatUint(d.Digest(), 16) }
 
-// longestMetadata returns the bytes that this node's metadata can grow to.
-func (g *Gossip) longestMetadata() int {
-	m := g.metadata()
-	m.Ring, m.Down = math.MaxUint64, true
+// maxMetadataSize returns the size in bytes to which this node's encoded metadata can grow.
+func (g *Gossip) maxMetadataSize() int {
+	m := g.localMetadata()
+	m.RingVersion, m.StorageDown = math.MaxUint64, true
 	for name := range m.Digests {
 		m.Digests[name] = strconv.FormatUint(math.MaxUint64, 16)
 	}
 	return len(m.encode())
 }
 
-// delegate is what memberlist calls. It holds its node lock meanwhile, so every method notes
-// what it was told and returns.
+// delegate implements memberlist's callbacks. memberlist holds its node lock during a callback, so
+// each method only records the event and leaves the work to the background loops.
 type delegate Gossip
 
-// NodeMeta implements memberlist.Delegate. New has made sure that it fits.
+// NodeMeta implements memberlist.Delegate. It ignores the size limit, because New has checked that
+// the metadata always fits.
 func (d *delegate) NodeMeta(int) []byte {
-	m := (*Gossip)(d).metadata()
-	d.toldDown.Store(m.Down)
+	m := (*Gossip)(d).localMetadata()
+	d.announcedStorageDown.Store(m.StorageDown)
 	return m.encode()
 }
 
-// maxStrangers bounds the nodes that are remembered without being members. A node that joins may be seen before its
-// ring is here, and memberlist tells of it only once. One that finds no room seems to be away until it publishes
-// something, which it does when it has the ring.
-const maxStrangers = 64
+// maxNonMembers limits how many nodes outside the ring are tracked. memberlist may report a joining
+// node before the ring with that node arrives, and reports the node only once. A node beyond the
+// limit appears to be down until it next publishes its metadata, which it does when it receives the
+// ring.
+const maxNonMembers = 64
 
-func (d *delegate) note(n *memberlist.Node, alive bool) {
+// recordState stores a node's liveness and metadata as memberlist reports them, and wakes
+// peersLoop. If the metadata cannot be decoded, the previous metadata stays.
+func (d *delegate) recordState(n *memberlist.Node, alive bool) {
 	g := (*Gossip)(d)
 	meta, err := decodeMetadata(n.Meta)
 	if err != nil {
 		g.cfg.Logger.Warn("could not decode the gossip metadata of a member", "member", n.Name, "err", err)
 	}
 	g.mu.Lock()
-	old, known := g.mu.seen[n.Name]
-	if known || alive && len(g.mu.seen) < len(g.mu.roster)+maxStrangers {
+	old, known := g.mu.states[n.Name]
+	if known || alive && len(g.mu.states) < len(g.mu.roster)+maxNonMembers {
 		if err != nil {
 			meta = old.meta
 		}
-		s := sighting{meta, alive, n.Addr.IsLoopback() && hostaddr.IsName(meta.Peer)}
-		if g.mu.seen[n.Name] = s; s.loopbackName && (!old.loopbackName || !old.alive) {
-			poke(g.reroute)
+		s := memberState{meta, alive, n.Addr.IsLoopback() && hostaddr.IsName(meta.Peer)}
+		if g.mu.states[n.Name] = s; s.loopbackName && (!old.loopbackName || !old.alive) {
+			wake(g.wakeRoutes)
 		}
 		if alive {
-			// It was found, so nobody has to look for it elsewhere.
+			// The member is reachable, so the rejoin loop no longer needs its alternative address.
 			delete(g.mu.moved, n.Name)
 		} else if !g.isMemberLocked(n.Name) {
-			delete(g.mu.seen, n.Name)
+			delete(g.mu.states, n.Name)
 		}
 	}
 	g.mu.Unlock()
-	poke(g.view)
+	wake(g.wakePeers)
 }
 
 // NotifyJoin, NotifyLeave and NotifyUpdate implement memberlist.EventDelegate.
-func (d *delegate) NotifyJoin(n *memberlist.Node)   { d.note(n, true) }
-func (d *delegate) NotifyLeave(n *memberlist.Node)  { d.note(n, false) }
-func (d *delegate) NotifyUpdate(n *memberlist.Node) { d.note(n, true) }
+func (d *delegate) NotifyJoin(n *memberlist.Node)   { d.recordState(n, true) }
+func (d *delegate) NotifyLeave(n *memberlist.Node)  { d.recordState(n, false) }
+func (d *delegate) NotifyUpdate(n *memberlist.Node) { d.recordState(n, true) }
 
-// maxClaims bounds the addresses that wait to be verified; others name them again.
-const maxClaims = 16
+// maxConflicts limits the addresses that wait for checkConflicts. Further addresses are dropped,
+// because gossip will report them again.
+const maxConflicts = 16
 
-// NotifyConflict implements memberlist.ConflictDelegate: a member was named at another address
-// than the one where it is not dead yet. Mostly it has moved; that there are two is verified
-// by the one whose uuid it is.
+// NotifyConflict implements memberlist.ConflictDelegate. memberlist calls it when a node that is
+// not yet considered dead is announced at a second address. Usually the node has just moved. Only
+// the node that owns the UUID checks whether there really are two processes.
 func (d *delegate) NotifyConflict(existing, other *memberlist.Node) {
 	g := (*Gossip)(d)
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	// Another member: the rejoin loop tries the new address. This node itself: somebody else has
-	// its uuid, or remembers where it was before.
+	// For another member, the rejoin loop tries the new address. For this node, either a second
+	// process uses its UUID, or another member remembers its previous address.
 	if member := g.isMemberLocked(existing.Name); member && existing.Name != g.cfg.Self.UUID {
 		g.mu.moved[existing.Name] = other.Address()
-	} else if member && len(g.mu.claims) < maxClaims {
-		g.mu.claims[other.Address()] = true
+	} else if member && len(g.mu.conflicts) < maxConflicts {
+		g.mu.conflicts[other.Address()] = true
 	}
 }
 
-// The documents travel over requests of our own: memberlist's user messages can starve
-// behind its system messages, and its push/pull would send them whole every time.
+// These callbacks are unused, because documents travel in separate peer requests. memberlist's user
+// messages can starve behind its system messages, and its push/pull would send each document in
+// full every time.
 func (d *delegate) NotifyMsg([]byte)                           {}
 func (d *delegate) GetBroadcasts(overhead, limit int) [][]byte { return nil }
 func (d *delegate) LocalState(join bool) []byte                { return nil }

@@ -12,35 +12,37 @@ import (
 )
 
 const (
-	// maxRequestBytes bounds a change that is decoded.
+	// maxRequestBytes limits the size of a pushed change.
 	maxRequestBytes = 8 << 20
-	// pullTimeout bounds one fetch of a whole document.
+	// pullTimeout limits one fetch of a whole document.
 	pullTimeout = 5 * time.Second
-	// maxDocumentBytes bounds a whole document that is fetched. It is far beyond the limits of
-	// the documents themselves, since merges of what several nodes took may pass those.
+	// maxDocumentBytes limits the size of a fetched document. It is far above the documents' own
+	// limits, because merging concurrent changes from several nodes can exceed those limits.
 	maxDocumentBytes = 64 << 20
-	// quiet is for how long no push must have come before a difference is not taken for one on its way.
-	quiet = 2 * time.Second
-	// maxHistory is how many states of a document are remembered. Metadata lag behind by some seconds; what
-	// is forgotten costs a pull.
+	// For pushGracePeriod after the latest push, an unknown digest is assumed to belong to a change
+	// that is still in flight.
+	pushGracePeriod = 2 * time.Second
+	// maxHistory is the number of document states that are remembered. A peer's metadata lags by a
+	// few seconds, and a forgotten state only costs an unnecessary pull.
 	maxHistory = 1024
 )
 
 type pullKey struct{ uuid, document string }
 
-// docState is a document, by name, and a digest of it.
+// docState identifies one state of a document by the document's name and digest.
 type docState struct{ document, digest string }
 
-// history is the last states that this node's documents have gone through or taken in. A peer that shows one
-// of them has nothing that is missing here: it lags behind, or its metadata do.
-type history struct {
-	mu     sync.Mutex
-	states []docState
-	next   int       // to be replaced, once there are maxHistory
-	pushed time.Time // when the latest change was made or pushed here
+// digestHistory holds the recent states that this node's documents have passed through or merged. A
+// peer that announces one of these states has nothing new for this node, because the peer or its
+// metadata is lagging.
+type digestHistory struct {
+	mu       sync.Mutex
+	states   []docState
+	next     int       // the index to overwrite when states is full
+	lastPush time.Time // when a change was last broadcast or received
 }
 
-func (h *history) add(s docState) {
+func (h *digestHistory) add(s docState) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	switch {
@@ -53,76 +55,74 @@ func (h *history) add(s docState) {
 	}
 }
 
-func (h *history) has(s docState) bool {
+func (h *digestHistory) contains(s docState) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return slices.Contains(h.states, s)
 }
 
-// push notes a change that was made here or came from a peer.
-func (h *history) push(s docState) {
+// recordPush records the state after a change that this node broadcast or received.
+func (h *digestHistory) recordPush(s docState) {
 	h.add(s)
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.pushed = time.Now()
+	h.lastPush = time.Now()
 }
 
-func (h *history) busy() bool {
+func (h *digestHistory) hasRecentPush() bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return time.Since(h.pushed) < quiet
+	return time.Since(h.lastPush) < pushGracePeriod
 }
 
-// pull fetches every document of which a live peer shows a state that this node's has not been through.
-// While changes are pushed that is mostly one on its way: then it waits, but no longer than PullEvery, and
-// reports true.
+// pullDocuments fetches and merges each document for which a live peer announces a digest that is
+// not in the history.
 //
-//	the peer shows a digest that              this node
-//	its document has been through             does nothing: the peer lags behind
-//	is unknown, while changes are pushed      waits: the change is probably on its way
-//	is unknown, and nothing was pushed lately fetches the document and merges it
-func (g *Gossip) pull() (waits bool) {
+// While changes are being pushed, an unknown digest usually belongs to a push that is still in
+// flight. The fetch is then postponed for up to PullEvery, and pullDocuments returns true.
+func (g *Gossip) pullDocuments() (postponed bool) {
 	for _, p := range g.Peers() {
 		if !p.Alive || g.isSelf(p) {
 			continue
 		}
 		g.mu.Lock()
-		digests := g.mu.seen[p.UUID].meta.Digests
+		digests := g.mu.states[p.UUID].meta.Digests
 		g.mu.Unlock()
 		for name, d := range g.cfg.Documents {
-			theirs, ours, key := digests[name], digest(d), pullKey{p.UUID, name}
-			// Noted each time: the state may have come by a way that notes nothing, such as from
-			// the disk.
-			g.had.add(docState{name, ours})
-			if theirs == "" || g.had.has(docState{name, theirs}) || g.ctx.Err() != nil {
-				delete(g.unknown, key)
+			theirs, ours, key := digests[name], hexDigest(d), pullKey{p.UUID, name}
+			// Record the local state every time, because the document may have changed without a
+			// push, for example when it was loaded from disk.
+			g.history.add(docState{name, ours})
+			if theirs == "" || g.history.contains(docState{name, theirs}) || g.ctx.Err() != nil {
+				delete(g.unknownSince, key)
 				continue
 			}
-			if g.unknown[key].IsZero() {
-				g.unknown[key] = time.Now()
+			if g.unknownSince[key].IsZero() {
+				g.unknownSince[key] = time.Now()
 			}
-			if g.had.busy() && time.Since(g.unknown[key]) < g.cfg.PullEvery {
-				waits = true
+			if g.history.hasRecentPush() && time.Since(g.unknownSince[key]) < g.cfg.PullEvery {
+				postponed = true
 				continue
 			}
-			if err := g.pullOne(p.Peer, name, d); err != nil {
+			if err := g.pullDocument(p.Peer, name, d); err != nil {
 				g.cfg.Logger.Info("could not fetch cluster metadata from a member; will retry", "document", name, "member", p.Name, "err", err)
 				continue
 			}
-			delete(g.unknown, key)
-			// It is part of this node's document now, whatever else that has. Without this the peer
-			// would be asked again until it has merged as well.
-			g.had.add(docState{name, theirs})
-			// Others may fetch from this node what came from a peer that they do not reach.
-			if digest(d) != ours {
+			delete(g.unknownSince, key)
+			// The local document now includes the peer's state. Without this entry, this node would
+			// fetch the document again until the peer had merged too.
+			g.history.add(docState{name, theirs})
+			// Members that cannot reach the peer can now fetch the change from this node.
+			if hexDigest(d) != ours {
 				g.Publish()
 			}
 		}
 	}
-	return waits
+	return postponed
 }
 
-func (g *Gossip) pullOne(addr, name string, d Document) error {
+// pullDocument fetches the named document from the node at addr, and merges it into d.
+func (g *Gossip) pullDocument(addr, name string, d Document) error {
 	ctx, cancel := context.WithTimeout(g.ctx, pullTimeout)
 	defer cancel()
 	data, err := DocumentEndpoint.Call(ctx, g.cfg.Call, addr, name)
@@ -135,23 +135,25 @@ func (g *Gossip) pullOne(addr, name string, d Document) error {
 	return d.Merge(data)
 }
 
-// push is the request of cluster.KindPush: a part of a document that its Merge takes.
-type push struct {
+// pushRequest is the request of cluster.KindDocumentPush. Delta is passed to the Merge method of
+// the named document.
+type pushRequest struct {
 	Document string `json:"Document"`
 	Delta    []byte `json:"Delta"`
 }
 
-// Broadcast hands a change of a document to every live peer at once and returns how many
-// took it by the end of ctx. Those that did not will see another digest and fetch.
+// Broadcast pushes a change of a document to all live peers in parallel, and returns how many of
+// them accepted it before ctx was done. The remaining peers fetch the document when they see the
+// new digest.
 func (g *Gossip) Broadcast(ctx context.Context, document string, delta []byte) (reached int) {
-	payload, err := json.Marshal(push{document, delta})
+	payload, err := json.Marshal(pushRequest{document, delta})
 	if err != nil {
-		panic(err) // plain data: cannot fail
+		panic(err) // Plain data always encodes.
 	}
 	if d, ok := g.cfg.Documents[document]; ok {
-		g.had.push(docState{document, digest(d)})
+		g.history.recordPush(docState{document, hexDigest(d)})
 	}
-	// The new digest goes out in any case: a peer that misses the push will see it.
+	// Publish the new digest first, so that a peer that misses the push still notices the change.
 	g.Publish()
 	peers := slices.DeleteFunc(slices.Clone(g.Peers()), func(p Peer) bool { return !p.Alive || g.isSelf(p) })
 	addrs := make([]string, len(peers))
@@ -169,7 +171,8 @@ func (g *Gossip) Broadcast(ctx context.Context, document string, delta []byte) (
 	return accepted
 }
 
-// Serve answers a cluster.KindDocument or cluster.KindPush request of a member. It may wait for the disk.
+// Serve handles a member's request to fetch a document or to push a change. It may wait for the
+// disk.
 func (g *Gossip) Serve(kind cluster.Kind, payload []byte) ([]byte, error) {
 	switch kind {
 	case cluster.KindDocument:
@@ -182,7 +185,7 @@ func (g *Gossip) Serve(kind cluster.Kind, payload []byte) ([]byte, error) {
 		if len(payload) > maxRequestBytes {
 			return nil, fmt.Errorf("gossip: the metadata change has %d bytes, but the limit is %d", len(payload), maxRequestBytes)
 		}
-		var p push
+		var p pushRequest
 		if err := json.Unmarshal(payload, &p); err != nil {
 			return nil, fmt.Errorf("gossip: malformed metadata change: %w", err)
 		}
@@ -190,12 +193,13 @@ func (g *Gossip) Serve(kind cluster.Kind, payload []byte) ([]byte, error) {
 		if !ok {
 			return nil, fmt.Errorf("gossip: unknown metadata document %.64q", p.Document)
 		}
-		// A push may come twice, or after the same change has come by a pull.
+		// The digest stays the same if the push is a duplicate, or if a pull has already delivered
+		// the change.
 		before := d.Digest()
 		if err := d.Merge(p.Delta); err != nil {
 			return nil, err
 		}
-		g.had.push(docState{p.Document, digest(d)})
+		g.history.recordPush(docState{p.Document, hexDigest(d)})
 		if d.Digest() != before {
 			g.Publish()
 		}

@@ -13,7 +13,7 @@ var jsonFormats = []formattest.Case{
 	{
 		Name: "node metadata",
 		Value: metadata{
-			Name: "n", HTTP: "h", Peer: "p", Zone: "z", Ring: 1, Down: true, Life: 2,
+			Name: "n", HTTP: "h", Peer: "p", Zone: "z", RingVersion: 1, StorageDown: true, Incarnation: 2,
 			Settings: "s", Capabilities: 8, Digests: map[string]string{"key": "g"},
 		},
 		JSON: `{
@@ -23,7 +23,7 @@ var jsonFormats = []formattest.Case{
 	},
 	{
 		Name:  "document push",
-		Value: push{Document: "document", Delta: []byte("delta")},
+		Value: pushRequest{Document: "document", Delta: []byte("delta")},
 		JSON:  `{"Document": "document", "Delta": "ZGVsdGE="}`,
 	},
 }

@@ -21,73 +21,85 @@ import (
 	"cartwheel/ring"
 )
 
-// Wire is the gossip half of a node's peer port: see package transport.
+// Wire provides the streams and packets that gossip uses on the node's peer port. Package transport
+// implements it.
 type Wire interface {
 	Streams() <-chan net.Conn
 	Dial(addr string, timeout time.Duration) (net.Conn, error)
 	Packets() net.PacketConn
 }
 
-// Store keeps small documents durably. Load returns an error that wraps [fs.ErrNotExist] for
-// one that was never saved.
+// Store saves small metadata files durably. If a file was never saved, Load returns an error that
+// wraps [fs.ErrNotExist].
 type Store interface {
 	Save(name string, data []byte) error
 	Load(name string) ([]byte, error)
 }
 
-// Document is a small replicated document. All methods are safe for concurrent use. Digest
-// must not block: memberlist calls it with its locks held.
+// Document is a small piece of state that is replicated to all members. All methods must be safe
+// for concurrent use. Digest must not block, because memberlist calls it with its locks held.
 type Document interface {
-	Digest() uint64          // equal on two nodes if and only if they hold the same
-	Encode() ([]byte, error) // the whole document; the slice is the caller's
-	// Merge takes in a whole document or a part of one; it is commutative and idempotent, and
-	// what it took in is durable before it returns. The slice is its own.
+	// Digest is equal on two nodes if and only if their documents are equal.
+	Digest() uint64
+	// Encode returns the whole document. The caller owns the slice.
+	Encode() ([]byte, error)
+	// Merge merges a whole document or a delta, and makes the result durable before it returns. It
+	// must be commutative and idempotent, and may keep the slice.
 	Merge([]byte) error
 }
 
-// Config says how a [Gossip] works. Durations of zero mean the default given with them; the
-// other fields are required, except Address, Lookup, Settings, Documents, Changed, Conflict and Logger. The functions
-// must not block, Call excepted.
+// Config configures a [Gossip]. A zero duration selects the default. All other fields are required,
+// except Address, Lookup, Seeds, Settings, Capabilities, Documents, Changed, Conflict and Logger.
+// Of the functions, only Call may block.
 type Config struct {
-	Self         cluster.Node
-	Address      netip.AddrPort       // of Self.Peer; zero: Start looks it up
-	Lookup       hostaddr.Lookup      // resolves names; nil: the system's resolver
-	Cluster      string               // uuid; memberlist's label
-	Roster       []ring.Member        // members of the ring document; see SetRoster
-	Seeds        []string             // further addresses to find members at, while any is not alive
-	Settings     string               // a letter or two on what all nodes should have alike; not told beside very long names
+	Self    cluster.Node
+	Address netip.AddrPort  // the resolved Self.Peer; if zero, Start resolves it
+	Lookup  hostaddr.Lookup // resolves names; nil uses the system's resolver
+	Cluster string          // the cluster's UUID, used as memberlist's label
+	Roster  []ring.Member   // the members of the ring; see SetRoster
+	Seeds   []string        // further addresses to try while any member is down
+	// Settings is a code of one or two letters for the settings that should be equal on all nodes.
+	// It is not announced if the metadata has no space for it.
+	Settings     string
 	Capabilities cluster.Capabilities // optional; announced to the other members if the metadata has space
 	RingVersion  func() uint64
 	Wire         Wire
 	Store        Store
 	Call         cluster.CallAddr
-	Documents    map[string]Document // by name, the same names on all nodes
-	StorageDown  func() bool         // the node's store has failed or is in read-only mode
-	Changed      func()              // Peers answers differently now
-	Conflict     func(addr string)   // another live process, at addr, uses this node's uuid; told again while it does
-	Logger       *slog.Logger        // discards
+	Documents    map[string]Document // by name; all nodes use the same names
+	StorageDown  func() bool         // reports whether the store has failed or is read-only
+	Changed      func()              // called when the result of Peers has changed
+	// Conflict is called when another live process, at addr, uses this node's UUID. It is called
+	// repeatedly while the conflict lasts.
+	Conflict func(addr string)
+	Logger   *slog.Logger // nil discards the log
 
-	// ProbeInterval is between two probes of one node's choice; 1 s. A probe waits half of it
-	// for a direct answer, and the other half for answers through others and over a stream.
+	// ProbeInterval is the time between two probes by this node, and defaults to 1 s. A probe waits
+	// half of the interval for a direct response, and the other half for a response through other
+	// members or over TCP.
 	ProbeInterval time.Duration
-	RejoinEvery   time.Duration // between two attempts to reach members that are not alive; 5 s
-	PullEvery     time.Duration // between two comparisons of digests without news; 10 s
+	// RejoinEvery is the time between attempts to reach members that are down. The default is 5 s.
+	RejoinEvery time.Duration
+	// PullEvery is the time between two comparisons of digests while nothing changes. The default
+	// is 10 s.
+	PullEvery time.Duration
 }
 
 const (
-	// claimTimeout bounds the question whether another process has this node's uuid.
-	claimTimeout = 2 * time.Second
-	// ioTimeout bounds a dial of memberlist and, separately, the exchange that follows.
+	// conflictTimeout limits the request that checks whether another process has this node's UUID.
+	conflictTimeout = 2 * time.Second
+	// ioTimeout limits each of memberlist's dials and, separately, the request that follows the
+	// dial.
 	ioTimeout = 2 * time.Second
-	// maxJoins bounds the concurrent attempts to reach members. Further attempts wait.
+	// maxJoins limits the concurrent attempts to reach members. Further attempts wait.
 	maxJoins = 8
-	// reclaimAfter is how long a member must have been dead before its uuid is believed from
-	// another address. Two processes with one data directory are found in other ways, so a
-	// member that has moved need not wait.
+	// reclaimAfter is how long a member must have been dead before memberlist accepts its UUID at
+	// another address. It can be short, because two processes with the same UUID are detected
+	// separately.
 	reclaimAfter = time.Second
 )
 
-// WithDefaults returns c with the default in each field that is zero.
+// WithDefaults returns a copy of c in which each unset optional field has its default.
 func (c Config) WithDefaults() Config {
 	for _, d := range []struct {
 		field *time.Duration
@@ -111,120 +123,130 @@ func (c Config) WithDefaults() Config {
 	return c
 }
 
-// Peer is what is known of a member.
+// Peer is the state of one member as gossip knows it.
 type Peer struct {
 	UUID, Name, HTTP, Peer, Zone string
 	Alive                        bool
-	StorageDown                  bool   // it said that its store accepts no new values
-	RingVersion                  uint64 // it said so last; 0 if never seen
-	Settings                     string // as in its Config; "" if it has not said
-	Life                         uint32 // a random number of its process; 0 if it has not said
+	StorageDown                  bool   // the member's store has failed or is read-only
+	RingVersion                  uint64 // the latest announced version, or 0 if the member was never seen
+	Settings                     string // the member's Config.Settings, or "" if not announced
+	Life                         uint32 // the incarnation: a random number per process, or 0 if not announced
 
 	// Announced holds the capabilities that another member lists in its metadata. [cluster.PeerCapabilities]
 	// adds the implied ones.
 	Announced cluster.Capabilities
 }
 
-// Gossip is this node's part in the gossip. Make it with New, Start it, Close it. Its methods
-// are safe for concurrent use.
+// Gossip runs the gossip protocol for one node. Create it with [New], and then call Start and
+// eventually Close. Its methods are safe for concurrent use.
 type Gossip struct {
-	cfg      Config
-	process  uint32 // of its metadata's Life
-	peers    atomic.Pointer[[]Peer]
-	snapping sync.Mutex // held while peers are made anew
+	cfg         Config
+	incarnation uint32 // announced in the metadata, and visible as Peer.Life
+	peers       atomic.Pointer[[]Peer]
+	rebuildMu   sync.Mutex // serializes rebuildPeers
 
 	introduced chan struct{} // see Introduced
 
-	view     chan struct{} // a token: sightings or this node's state changed
-	news     chan struct{} // a token, after view's: there may be something to publish, save or pull
-	reroute  chan struct{} // a token: a member has announced a loopback address for its name
-	publish  atomic.Bool   // this node's metadata changed
-	toldDown atomic.Bool   // the state of the store in the metadata that memberlist has taken last
+	wakePeers            chan struct{} // wakes peersLoop after a change of any node's state
+	wakeSync             chan struct{} // wakes syncLoop after peersLoop has run
+	wakeRoutes           chan struct{} // wakes routeLoop when a member announces a loopback address for its name
+	needsPublish         atomic.Bool   // this node's metadata has changed
+	announcedStorageDown atomic.Bool   // StorageDown in the metadata that memberlist read last
 
 	mu struct {
 		sync.Mutex
 		roster []ring.Member
-		seen   map[string]sighting       // by uuid, for each of the roster, and for some strangers: see maxStrangers
-		moved  map[string]string         // by uuid: another address that a member was named at; memberlist refuses it while the old one is not dead
-		claims map[string]bool           // addresses that this node's own uuid was named at, to be verified
-		routes map[string]netip.AddrPort // by uuid: see route
+		// states holds all members and up to maxNonMembers other nodes, by UUID.
+		states map[string]memberState
+		// moved holds the new addresses that were reported for members, by UUID. memberlist rejects
+		// a new address until it considers the old address dead.
+		moved map[string]string
+		// conflicts holds other addresses that were reported for this node's UUID, until
+		// checkConflicts has checked them.
+		conflicts map[string]bool
+		routes    map[string]netip.AddrPort // by UUID; see routeTo
 	}
-	had     history
-	unknown map[pullKey]time.Time // since when a member shows what no push has brought; the sync loop's own
-	saved   map[string]string     // the roster on disk; the sync loop's own
+	history digestHistory
+	// unknownSince records when a peer first announced a digest that is not in the history. Only
+	// syncLoop uses it.
+	unknownSince map[pullKey]time.Time
+	// savedAddrs is the content of rosterFile. Only syncLoop uses it after New.
+	savedAddrs map[string]string
 
-	ctx  context.Context // ends with Leave and Close
+	ctx  context.Context // cancelled by Leave and Close
 	stop func()
 	wg   sync.WaitGroup
 
-	life struct {
-		sync.Mutex // held while starting, leaving, closing
+	lifecycle struct {
+		sync.Mutex // held by Start, Leave and Close
 		list       *memberlist.Memberlist
 		closed     bool
 	}
 }
 
-// New returns a Gossip that is not yet part of anything. It refuses addresses that
-// do not fit into what memberlist carries.
+// New creates a Gossip, but does not contact other nodes. It fails if the node's addresses are too
+// long for memberlist's metadata.
 func New(cfg Config) (*Gossip, error) {
 	cfg = cfg.WithDefaults()
-	g := &Gossip{cfg: cfg, view: make(chan struct{}, 1), news: make(chan struct{}, 1), unknown: map[pullKey]time.Time{}, process: rand.Uint32() | 1}
+	g := &Gossip{cfg: cfg, wakePeers: make(chan struct{}, 1), wakeSync: make(chan struct{}, 1), unknownSince: map[pullKey]time.Time{}, incarnation: rand.Uint32() | 1}
 	// A node that fitted in an earlier release must still start, although the metadata has grown. The name and the
 	// zone are left out first, because every release takes them from the ring document.
-	if g.longestMetadata() > memberlist.MetaMaxSize {
+	if g.maxMetadataSize() > memberlist.MetaMaxSize {
 		g.cfg.Self.Name, g.cfg.Self.Zone = "", ""
 	}
-	if g.cfg.Capabilities != 0 && g.longestMetadata() > memberlist.MetaMaxSize {
+	if g.cfg.Capabilities != 0 && g.maxMetadataSize() > memberlist.MetaMaxSize {
 		g.cfg.Logger.Warn("this node's addresses are too long for it to announce its capabilities, " +
 			"so the other members will not use the newest features; use shorter addresses")
 		g.cfg.Capabilities = 0
 	}
-	if g.longestMetadata() > memberlist.MetaMaxSize {
+	if g.maxMetadataSize() > memberlist.MetaMaxSize {
 		g.cfg.Settings = ""
 	}
-	if g.longestMetadata() > memberlist.MetaMaxSize {
-		// The others take this node for one of the first version then, which tells no Life either.
-		g.process = 0
+	if g.maxMetadataSize() > memberlist.MetaMaxSize {
+		// The other members then treat this node like version 0.1.0, which announces no incarnation
+		// either.
+		g.incarnation = 0
 	}
-	if n := g.longestMetadata(); n > memberlist.MetaMaxSize {
+	if n := g.maxMetadataSize(); n > memberlist.MetaMaxSize {
 		return nil, fmt.Errorf("gossip: the node's addresses need %d bytes of gossip metadata, but the limit is %d; use shorter addresses",
 			n, memberlist.MetaMaxSize)
 	}
-	g.introduced, g.reroute, g.mu.routes = make(chan struct{}), make(chan struct{}, 1), map[string]netip.AddrPort{}
-	g.mu.seen, g.mu.moved, g.mu.claims = map[string]sighting{}, map[string]string{}, map[string]bool{}
+	g.introduced, g.wakeRoutes, g.mu.routes = make(chan struct{}), make(chan struct{}, 1), map[string]netip.AddrPort{}
+	g.mu.states, g.mu.moved, g.mu.conflicts = map[string]memberState{}, map[string]string{}, map[string]bool{}
 	g.setRoster(cfg.Roster)
 	g.loadRoster()
 	g.ctx, g.stop = context.WithCancel(context.Background())
-	g.snapshot()
+	g.rebuildPeers()
 	return g, nil
 }
 
-// Start joins the cluster and goes on trying in the background; it does not wait for others.
-// It fails if this node's address cannot be told to others.
+// Start starts memberlist and the background loops, which join the other members. It does not wait
+// for any member. It fails if this node's advertised address cannot be resolved or used.
 func (g *Gossip) Start() error {
-	g.life.Lock()
-	defer g.life.Unlock()
+	g.lifecycle.Lock()
+	defer g.lifecycle.Unlock()
 	if g.ctx.Err() != nil {
 		return errors.New("gossip: closed")
 	}
 	addr := g.cfg.Address
 	if !addr.IsValid() {
 		var err error
-		if addr, err = resolve(g.ctx, g.cfg.Lookup, g.cfg.Self.Peer); err != nil {
+		if addr, err = resolveWith(g.ctx, g.cfg.Lookup, g.cfg.Self.Peer); err != nil {
 			return fmt.Errorf("gossip: resolve the advertised address: %w", err)
 		}
 	}
-	wire := newAdapter(g.cfg.Wire, addr, g.route)
+	wire := newAdapter(g.cfg.Wire, addr, g.routeTo)
 	c := memberlist.DefaultLANConfig()
 	c.Name = g.cfg.Self.UUID
 	c.Label = g.cfg.Cluster
 	c.Transport = wire
 	c.BindPort, c.AdvertiseAddr, c.AdvertisePort = int(addr.Port()), addr.Addr().String(), int(addr.Port())
-	// What memberlist calls the timeout is when it turns to other ways; all of them together
-	// have the interval. Were the two equal, one lost packet would make a member suspected.
+	// After ProbeTimeout, memberlist falls back to indirect and TCP probes, which must finish
+	// within the same interval. If the two durations were equal, one lost packet would make a
+	// member suspect.
 	c.ProbeInterval, c.ProbeTimeout = g.cfg.ProbeInterval, g.cfg.ProbeInterval/2
-	c.SuspicionMult = 6         // nodes share CPUs with others: better late than wrong
-	c.EnableCompression = false // messages are small, and their bytes are cheaper than the CPU
+	c.SuspicionMult = 6         // Nodes may share CPUs, so prefer late detection to false alarms.
+	c.EnableCompression = false // Messages are small, so compression is not worth its CPU time.
 	c.TCPTimeout = ioTimeout
 	c.DeadNodeReclaimTime = reclaimAfter
 	c.Delegate, c.Events, c.Conflict = (*delegate)(g), (*delegate)(g), (*delegate)(g)
@@ -234,9 +256,9 @@ func (g *Gossip) Start() error {
 		wire.Shutdown()
 		return fmt.Errorf("gossip: start: %w", err)
 	}
-	g.life.list = list
+	g.lifecycle.list = list
 	firstJoin := make(chan struct{})
-	g.wg.Go(func() { g.viewLoop(firstJoin) })
+	g.wg.Go(func() { g.peersLoop(firstJoin) })
 	g.wg.Go(func() { g.syncLoop(list) })
 	g.wg.Go(g.routeLoop)
 	g.wg.Go(func() { g.rejoinLoop(list, sync.OnceFunc(func() { close(firstJoin) })) })
@@ -247,56 +269,59 @@ func (g *Gossip) Start() error {
 // or when no other member could be reached. Until then, Peers may wrongly report other members as down.
 func (g *Gossip) Introduced() <-chan struct{} { return g.introduced }
 
-// Leave tells the others that this node stops, so that they need not find out. It waits at
-// most timeout for the word to go out. Afterwards only Close makes sense.
+// Leave announces that this node is shutting down, so that the other members do not have to detect
+// a failure. It waits at most timeout for the announcement to be sent. Only Close may be called
+// afterwards.
 func (g *Gossip) Leave(timeout time.Duration) error {
-	g.life.Lock()
-	defer g.life.Unlock()
-	g.stop() // memberlist must not be asked to update or join once it has left
-	if g.life.list == nil || g.life.closed {
+	g.lifecycle.Lock()
+	defer g.lifecycle.Unlock()
+	g.stop() // The loops must not update or join memberlist after it has left.
+	if g.lifecycle.list == nil || g.lifecycle.closed {
 		return nil
 	}
-	// memberlist 0.7.0 panics, with its lock held, if it has lost sight of its own node.
-	if !slices.ContainsFunc(g.life.list.Members(), func(n *memberlist.Node) bool { return n.Name == g.cfg.Self.UUID }) {
-		return nil // then nobody waits for a word
+	// memberlist 0.7.0 panics with its lock held if its member list lacks the local node.
+	if !slices.ContainsFunc(g.lifecycle.list.Members(), func(n *memberlist.Node) bool { return n.Name == g.cfg.Self.UUID }) {
+		return nil
 	}
-	return g.life.list.Leave(timeout)
+	return g.lifecycle.list.Leave(timeout)
 }
 
-// Close ends the gossip without a word to the others. It may wait for attempts under way to
-// reach others, some seconds. It may be called again.
+// Close stops gossip without notifying the other members. It may wait a few seconds for join
+// attempts that are in flight. It may be called more than once.
 func (g *Gossip) Close() error {
 	g.stop()
-	g.life.Lock()
-	defer g.life.Unlock()
+	g.lifecycle.Lock()
+	defer g.lifecycle.Unlock()
 	var err error
-	if g.life.list != nil && !g.life.closed {
-		err = g.life.list.Shutdown()
+	if g.lifecycle.list != nil && !g.lifecycle.closed {
+		err = g.lifecycle.list.Shutdown()
 	}
-	g.life.closed = true
+	g.lifecycle.closed = true
 	g.wg.Wait()
 	return err
 }
 
-// Peers returns all members of the ring, this node among them, sorted by uuid. The slice is
-// shared and never changes.
+// Peers returns all members of the ring, including this node, sorted by UUID. The slice is shared
+// and must not be modified.
 func (g *Gossip) Peers() []Peer { return *g.peers.Load() }
 
-// SetRoster replaces the members of the ring. Peers has them when it returns, and those that memberlist knows already
-// are alive.
+// SetRoster replaces the list of ring members. When it returns, Peers includes the new members, and
+// reports them as alive if memberlist has already seen them.
 func (g *Gossip) SetRoster(members []ring.Member) {
 	g.setRoster(members)
-	g.snapshot()
+	g.rebuildPeers()
 }
 
+// setRoster replaces the roster without rebuilding Peers. It forgets the state of former members
+// that are down.
 func (g *Gossip) setRoster(members []ring.Member) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	before := g.mu.roster
 	g.mu.roster = slices.Clone(members)
 	for _, m := range members {
-		if _, known := g.mu.seen[m.UUID]; !known {
-			g.mu.seen[m.UUID] = sighting{}
+		if _, known := g.mu.states[m.UUID]; !known {
+			g.mu.states[m.UUID] = memberState{}
 		}
 	}
 	for _, m := range before {
@@ -304,73 +329,77 @@ func (g *Gossip) setRoster(members []ring.Member) {
 			continue
 		}
 		delete(g.mu.moved, m.UUID)
-		if !g.mu.seen[m.UUID].alive {
-			delete(g.mu.seen, m.UUID)
+		if !g.mu.states[m.UUID].alive {
+			delete(g.mu.states, m.UUID)
 		}
 	}
 }
 
-// isMemberLocked reports whether the ring has a member of that uuid.
+// isMemberLocked reports whether the node with the given UUID is in the ring. The caller holds
+// g.mu.
 func (g *Gossip) isMemberLocked(uuid string) bool {
 	return slices.ContainsFunc(g.mu.roster, func(m ring.Member) bool { return m.UUID == uuid })
 }
 
-// Publish tells the others in the background that this node's documents or the state of its
-// store have changed.
+// Publish announces in the background that this node's documents or the state of its store have
+// changed.
 func (g *Gossip) Publish() {
-	g.publish.Store(true)
-	poke(g.view)
+	g.needsPublish.Store(true)
+	wake(g.wakePeers)
 }
 
-// PublishStorage calls Publish if the other members have heard another state of the store than the present one. A caller
-// cannot tell that by polling the store, because any publication may have caught a short read-only period.
+// PublishStorage calls Publish if the announced state of the store differs from the current state.
+// A caller cannot detect that by polling the store, because any Publish may have captured a short
+// read-only period.
 func (g *Gossip) PublishStorage() {
 	down := g.cfg.StorageDown()
-	if down != g.toldDown.Load() || slices.ContainsFunc(g.Peers(), func(p Peer) bool { return g.isSelf(p) && p.StorageDown != down }) {
+	if down != g.announcedStorageDown.Load() || slices.ContainsFunc(g.Peers(), func(p Peer) bool { return g.isSelf(p) && p.StorageDown != down }) {
 		g.Publish()
 	}
 }
 
-// poke leaves a token, unless one is there already: whoever takes that sees this change too.
-func poke(token chan struct{}) {
+// wake signals a loop through a channel with a buffer of one, without blocking. If a signal is
+// already pending, the loop will see this change too.
+func wake(signal chan struct{}) {
 	select {
-	case token <- struct{}{}:
+	case signal <- struct{}{}:
 	default:
 	}
 }
 
-// snapshot makes a new Peers of the ring's members and the sightings; it reports whether
-// anything differs from the one before.
-func (g *Gossip) snapshot() (changed bool) {
-	// The later one must have what the earlier one had.
-	g.snapping.Lock()
-	defer g.snapping.Unlock()
+// rebuildPeers recomputes the result of Peers from the roster and the members' states, and reports
+// whether it has changed.
+func (g *Gossip) rebuildPeers() (changed bool) {
+	// Without this lock, an older snapshot could overwrite a newer one.
+	g.rebuildMu.Lock()
+	defer g.rebuildMu.Unlock()
 	g.mu.Lock()
 	peers := make([]Peer, 0, len(g.mu.roster))
 	for _, m := range g.mu.roster {
 		p := Peer{UUID: m.UUID, Name: m.Name, HTTP: m.HTTP, Peer: m.Peer, Zone: m.Zone}
-		s := g.mu.seen[m.UUID]
-		// What a member said last beats the ring document, which has its addresses of the first
-		// day.
+		s := g.mu.states[m.UUID]
+		// Prefer the announced addresses, because the ring has only the addresses with which the
+		// member joined.
 		if s.meta.Peer != "" {
 			p.Peer = s.meta.Peer
 		}
 		if s.meta.HTTP != "" {
 			p.HTTP = s.meta.HTTP
 		}
-		p.Alive, p.StorageDown, p.RingVersion, p.Life, p.Settings = s.alive, s.meta.Down, s.meta.Ring, s.meta.Life, s.meta.Settings
+		p.Alive, p.StorageDown, p.RingVersion, p.Life, p.Settings = s.alive, s.meta.StorageDown, s.meta.RingVersion, s.meta.Incarnation, s.meta.Settings
 		p.Announced = s.meta.Capabilities
 		peers = append(peers, p)
 	}
 	g.mu.Unlock()
 	slices.SortFunc(peers, func(a, b Peer) int { return strings.Compare(a.UUID, b.UUID) })
-	// Of itself this node knows more than gossip does, and sooner.
+	// This node's own state is more current than its gossiped copy.
 	if i := slices.IndexFunc(peers, g.isSelf); i >= 0 {
 		p := &peers[i]
 		p.HTTP, p.Peer = g.cfg.Self.HTTP, g.cfg.Self.Peer
 		p.Alive, p.StorageDown, p.RingVersion, p.Settings = true, g.cfg.StorageDown(), g.cfg.RingVersion(), g.cfg.Settings
 	}
-	// Many sightings say nothing new. Each change makes a new view, and wakes the repair.
+	// Many memberlist events change nothing. Skip them, because each change creates a new cluster
+	// view and wakes the repair jobs.
 	if old := g.peers.Load(); old != nil && slices.Equal(*old, peers) {
 		return false
 	}

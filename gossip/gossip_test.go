@@ -723,7 +723,7 @@ func TestGossipClustersStayApart(t *testing.T) {
 		time.Sleep(2 * time.Minute)
 		a.within(0, "01")
 		b.within(0, "012")
-		if got := a.nodes[0].life.list.NumMembers(); got != 2 {
+		if got := a.nodes[0].lifecycle.list.NumMembers(); got != 2 {
 			t.Errorf("memberlist has %d members of a, want 2", got)
 		}
 		for i, m := range a.nodes {
@@ -830,7 +830,7 @@ func TestResolve(t *testing.T) {
 
 func TestGossipServe(t *testing.T) {
 	words := &setDocument{words: []string{"a"}}
-	g := &Gossip{cfg: Config{Documents: map[string]Document{"words": words}}.WithDefaults(), view: make(chan struct{}, 1)}
+	g := &Gossip{cfg: Config{Documents: map[string]Document{"words": words}}.WithDefaults(), wakePeers: make(chan struct{}, 1)}
 	for _, c := range []struct {
 		kind          cluster.Kind
 		payload, want string // want: the answer, or "error: " and a part of it
@@ -905,7 +905,7 @@ func FuzzGossipServe(f *testing.F) {
 	f.Add(uint8(cluster.KindPush), []byte(`{"Document":1}`))
 	f.Fuzz(func(t *testing.T, kind uint8, payload []byte) {
 		words := &setDocument{}
-		g := &Gossip{cfg: Config{Documents: map[string]Document{"words": words}}.WithDefaults(), view: make(chan struct{}, 1)}
+		g := &Gossip{cfg: Config{Documents: map[string]Document{"words": words}}.WithDefaults(), wakePeers: make(chan struct{}, 1)}
 		_, err := g.Serve(cluster.Kind(kind), payload)
 		if err != nil && len(words.words) > 0 {
 			t.Error("a refused change was taken in")
@@ -914,7 +914,7 @@ func FuzzGossipServe(f *testing.F) {
 }
 
 func FuzzMetadata(f *testing.F) {
-	f.Add(metadata{Name: "n", HTTP: "h:1", Peer: "p:1", Ring: 1, Digests: map[string]string{"ring": "ff"}}.encode())
+	f.Add(metadata{Name: "n", HTTP: "h:1", Peer: "p:1", RingVersion: 1, Digests: map[string]string{"ring": "ff"}}.encode())
 	f.Add([]byte(`{"g":{"a":null}}`))
 	f.Add([]byte{})
 	f.Fuzz(func(t *testing.T, b []byte) {

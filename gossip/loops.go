@@ -12,30 +12,30 @@ import (
 	"cartwheel/internal/cluster"
 )
 
-// viewLoop turns sightings into Peers. It waits for nobody, so that a death is known at once
-// whatever the other loops wait for.
-func (g *Gossip) viewLoop(firstJoin <-chan struct{}) {
+// peersLoop rebuilds Peers and calls Config.Changed whenever a node's state changes. It does no
+// I/O, so a failure becomes visible immediately even while the other loops are blocked.
+func (g *Gossip) peersLoop(firstJoin <-chan struct{}) {
 	for {
 		introduced := false
 		select {
 		case <-g.ctx.Done():
 			return
-		case <-g.view:
+		case <-g.wakePeers:
 		case <-firstJoin:
 			firstJoin, introduced = nil, true
 		}
-		if g.snapshot() {
+		if g.rebuildPeers() {
 			g.cfg.Changed()
 		}
 		if introduced {
 			close(g.introduced)
 		}
-		poke(g.news) // only now: the sync loop goes by Peers
+		wake(g.wakeSync) // syncLoop reads Peers, so wake it only after the rebuild.
 	}
 }
 
-// syncLoop turns this node's changes into metadata, foreign digests into pulls, and new
-// addresses into a saved roster.
+// syncLoop saves changed member addresses, publishes this node's metadata, and pulls the documents
+// whose digests differ.
 func (g *Gossip) syncLoop(list *memberlist.Memberlist) {
 	tick := time.NewTicker(g.cfg.PullEvery)
 	defer tick.Stop()
@@ -43,28 +43,30 @@ func (g *Gossip) syncLoop(list *memberlist.Memberlist) {
 		select {
 		case <-g.ctx.Done():
 			return
-		case <-g.news:
+		case <-g.wakeSync:
 		case <-tick.C:
 		}
-		// A token says that something changed, and not what: so all three are looked at.
+		// The signal does not say what has changed, so check all three.
 		g.saveRoster()
-		if g.publish.Swap(false) {
-			// It waits until the word has gone out a few times, which spaces bursts of changes.
+		if g.needsPublish.Swap(false) {
+			// UpdateNode waits until the update has been sent a few times, which limits the rate
+			// during a burst of changes.
 			if err := list.UpdateNode(g.cfg.ProbeInterval); err != nil {
 				g.cfg.Logger.Debug("the node's gossip metadata has not been broadcast yet", "err", err)
 			}
 		}
-		if g.pull() {
-			tick.Reset(min(quiet, g.cfg.PullEvery))
+		if g.pullDocuments() {
+			tick.Reset(min(pushGracePeriod, g.cfg.PullEvery))
 		} else {
 			tick.Reset(g.cfg.PullEvery)
 		}
 	}
 }
 
-// rejoinLoop dials every member that is not alive, for ever: memberlist forgets the dead
-// after a while and would never heal a longer cut by itself. It calls joined when it has received
-// the member list from another node, or has tried all addresses without success.
+// rejoinLoop periodically dials every member that is down, until the Gossip stops. memberlist
+// forgets dead nodes after a while, and would never recover from a longer network partition by
+// itself. The loop calls joined when it has received the member list from another node, or has
+// tried all addresses without success.
 func (g *Gossip) rejoinLoop(list *memberlist.Memberlist, joined func()) {
 	wait := time.NewTimer(0)
 	defer wait.Stop()
@@ -74,8 +76,8 @@ func (g *Gossip) rejoinLoop(list *memberlist.Memberlist, joined func()) {
 			return
 		case <-wait.C:
 		}
-		g.verifyClaims()
-		if g.joinAll(list, g.missing(), joined); g.ctx.Err() != nil {
+		g.checkConflicts()
+		if g.joinAll(list, g.rejoinAddresses(), joined); g.ctx.Err() != nil {
 			return
 		}
 		joined()
@@ -83,9 +85,10 @@ func (g *Gossip) rejoinLoop(list *memberlist.Memberlist, joined func()) {
 	}
 }
 
-// missing returns where members that are not alive may be found: where they were last seen,
-// where others have seen them since, and, for a cluster whose nodes have all moved, the seeds.
-func (g *Gossip) missing() (addrs []string) {
+// rejoinAddresses returns the addresses at which the members that are down may be found. These are
+// their last known addresses, any new addresses that other members have reported, and the seeds,
+// which help if all nodes have moved.
+func (g *Gossip) rejoinAddresses() (addrs []string) {
 	for _, p := range g.Peers() {
 		if p.Alive || g.isSelf(p) {
 			continue
@@ -97,7 +100,7 @@ func (g *Gossip) missing() (addrs []string) {
 		}
 		g.mu.Unlock()
 	}
-	// While all members are alive nobody is looked for, at the seeds either.
+	// The seeds are not needed while all members are up.
 	if len(addrs) > 0 {
 		addrs = append(addrs, g.cfg.Seeds...)
 	}
@@ -106,32 +109,33 @@ func (g *Gossip) missing() (addrs []string) {
 	return slices.DeleteFunc(addrs, func(a string) bool { return a == "" || a == g.cfg.Self.Peer })
 }
 
-// joinAll exchanges member lists with every address of addrs, and calls joined after each exchange with another member.
-// The attempts overlap, so that dead addresses do not delay the live ones.
+// joinAll swaps member lists with the node at each address, and calls joined after each success
+// with another member. The attempts run in parallel, so that dead addresses do not delay live ones.
 func (g *Gossip) joinAll(list *memberlist.Memberlist, addrs []string, joined func()) {
 	slots := make(chan struct{}, maxJoins)
 	g.cfg.Lookup.Each(g.ctx, addrs, func(addr string, err error) {
 		if err == nil {
 			slots <- struct{}{}
-			err = g.join(list, addr)
+			err = g.joinAddress(list, addr)
 			<-slots
 		}
 		if err != nil {
 			g.cfg.Logger.Debug("could not reach a member", "addr", addr, "err", err)
 			return
 		}
-		if list.NumMembers() > 1 { // A seed can lead to this node itself, which teaches it nothing.
+		if list.NumMembers() > 1 { // A seed may be this node itself, which does not count.
 			joined()
 		}
 	})
 }
 
-func (g *Gossip) join(list *memberlist.Memberlist, addr string) error {
+// joinAddress resolves addr and swaps member lists with the node there.
+func (g *Gossip) joinAddress(list *memberlist.Memberlist, addr string) error {
 	if err := g.ctx.Err(); err != nil {
 		return err
 	}
 	// memberlist would resolve a name, including localhost, in its own way.
-	a, err := resolve(g.ctx, g.cfg.Lookup, addr)
+	a, err := resolveWith(g.ctx, g.cfg.Lookup, addr)
 	if err != nil {
 		return err
 	}
@@ -139,15 +143,16 @@ func (g *Gossip) join(list *memberlist.Memberlist, addr string) error {
 	return err
 }
 
-// verifyClaims asks at each address under which this node's uuid was seen whether another
-// process is there. Mostly it is the address of an earlier life that others still remember.
-func (g *Gossip) verifyClaims() {
+// checkConflicts contacts each other address that was reported for this node's UUID, and calls
+// Config.Conflict if a second process with that UUID responds. Usually the address is only this
+// node's previous address, which other members still remember.
+func (g *Gossip) checkConflicts() {
 	g.mu.Lock()
-	claims := g.mu.claims
-	g.mu.claims = map[string]bool{}
+	claims := g.mu.conflicts
+	g.mu.conflicts = map[string]bool{}
 	g.mu.Unlock()
 	for addr := range claims {
-		ctx, cancel := context.WithTimeout(g.ctx, claimTimeout)
+		ctx, cancel := context.WithTimeout(g.ctx, conflictTimeout)
 		_, err := g.cfg.Call(ctx, addr, cluster.KindHello, []byte("{}"))
 		cancel()
 		if errors.Is(err, cluster.ErrDuplicate) {

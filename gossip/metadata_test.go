@@ -19,7 +19,7 @@ func TestLongNamesStillFitWithAnotherDocument(t *testing.T) {
 		// This is the longest metadata of release e5a7d18, without the fields that it could leave out.
 		const digest = "ffffffffffffffff"
 		released := metadata{
-			Name: self.Name, Zone: self.Zone, HTTP: self.HTTP, Peer: self.Peer, Ring: 1<<64 - 1, Down: true,
+			Name: self.Name, Zone: self.Zone, HTTP: self.HTTP, Peer: self.Peer, RingVersion: 1<<64 - 1, StorageDown: true,
 			Digests: map[string]string{"ring": digest, "props": digest, "keys": digest},
 		}
 		if len(released.encode()) > memberlist.MetaMaxSize {
@@ -34,7 +34,7 @@ func TestLongNamesStillFitWithAnotherDocument(t *testing.T) {
 			t.Fatalf("a host name of %d bytes: %v", length, err)
 		}
 		m, err := decodeMetadata((*delegate)(g).NodeMeta(memberlist.MetaMaxSize))
-		if err != nil || m.HTTP != self.HTTP || m.Peer != self.Peer || m.Life == 0 || m.Settings == "" || len(m.Digests) != 4 {
+		if err != nil || m.HTTP != self.HTTP || m.Peer != self.Peer || m.Incarnation == 0 || m.Settings == "" || len(m.Digests) != 4 {
 			t.Fatalf("a host name of %d bytes gives the metadata %+v: %v", length, m, err)
 		}
 	}
@@ -54,11 +54,11 @@ func TestCapabilitiesReachOtherMembers(t *testing.T) {
 		return g
 	}
 	a, b := newMember("a", 0), newMember("b", announced)
-	if meta := string(a.metadata().encode()); strings.Contains(meta, `"c"`) {
+	if meta := string(a.localMetadata().encode()); strings.Contains(meta, `"c"`) {
 		t.Errorf("a node with nothing to announce has the metadata %s", meta)
 	}
-	(*delegate)(a).NotifyJoin(&memberlist.Node{Name: "b", Meta: b.metadata().encode()})
-	a.snapshot()
+	(*delegate)(a).NotifyJoin(&memberlist.Node{Name: "b", Meta: b.localMetadata().encode()})
+	a.rebuildPeers()
 	if got := a.Peers()[1].Announced; got != announced {
 		t.Errorf("got the capabilities %b, want %b", got, announced)
 	}

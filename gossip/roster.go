@@ -7,16 +7,16 @@ import (
 	"maps"
 )
 
-const rosterFile = "roster.json" // last known peer addresses by uuid
+const rosterFile = "roster.json" // the last known peer addresses, by UUID
 
-// LastAddresses returns the peer addresses at which members were last seen, by uuid, as the store has them from an
-// earlier life. There are none if that is damaged: [New] says so.
+// LastAddresses returns the saved peer addresses of the members, by UUID. It ignores a corrupt
+// file, because [New] logs a warning for it.
 func LastAddresses(s Store) map[string]string {
 	addrs, _ := readRoster(s)
 	return addrs
 }
 
-// readRoster returns the saved roster, empty if there is none.
+// readRoster returns the saved member addresses by UUID, or nil if none were saved.
 func readRoster(s Store) (map[string]string, error) {
 	data, err := s.Load(rosterFile)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -29,20 +29,20 @@ func readRoster(s Store) (map[string]string, error) {
 	return addrs, err
 }
 
-// loadRoster takes over the addresses at which members were last seen, so that a cluster
-// whose nodes have moved finds together again after all of them stopped.
+// loadRoster restores the members' last known addresses, so that nodes that have moved can find
+// each other after a restart of the whole cluster.
 func (g *Gossip) loadRoster() {
 	addrs, err := readRoster(g.cfg.Store)
 	if err != nil {
-		// The addresses in the ring document remain; no reason not to start.
+		// The node can still start, because the ring has addresses too.
 		g.cfg.Logger.Warn("could not read the saved member addresses; using the addresses in the ring", "err", err)
 		return
 	}
-	for uuid, s := range g.mu.seen {
+	for uuid, s := range g.mu.states {
 		s.meta.Peer = addrs[uuid]
-		g.mu.seen[uuid] = s
+		g.mu.states[uuid] = s
 	}
-	g.saved = addrs
+	g.savedAddrs = addrs
 }
 
 // saveRoster saves the members' addresses if any has changed.
@@ -51,7 +51,7 @@ func (g *Gossip) saveRoster() {
 	for _, p := range g.Peers() {
 		addrs[p.UUID] = p.Peer
 	}
-	if maps.Equal(addrs, g.saved) {
+	if maps.Equal(addrs, g.savedAddrs) {
 		return
 	}
 	data, err := json.Marshal(addrs)
@@ -59,9 +59,9 @@ func (g *Gossip) saveRoster() {
 		err = g.cfg.Store.Save(rosterFile, data)
 	}
 	if err != nil {
-		// The addresses in the ring document remain; nothing is lost but their news.
+		// Only recent address changes are lost, because the ring has addresses too.
 		g.cfg.Logger.Warn("could not save the member addresses", "err", err)
 		return
 	}
-	g.saved = addrs
+	g.savedAddrs = addrs
 }

@@ -13,37 +13,40 @@ import (
 	"cartwheel/internal/cluster"
 )
 
-// lookupEvery is the time between two lookups of a name. A name server can report for some seconds that a new name does not
-// exist, and the addresses of a name change.
-const lookupEvery = time.Second
+// lookupInterval is the time between two lookups of a name. Lookups are repeated because a name
+// server may deny a new name for a few seconds, and because the addresses of a name change.
+const lookupInterval = time.Second
 
-// Address returns where the others reach this node, as Run has found out; zero if it does not say.
+// Address returns this node's resolved advertised address. It is valid only after Run has returned,
+// and is zero if the address is unusable.
 func (f *Former) Address() netip.AddrPort { return f.address }
 
-// awaitAddress looks up this node's own address until there is one or ctx ends. Names are often made after the nodes
-// that bear them, and a name server may be away; others could not reach a node without an address. What is wrong
-// with an address for ever is left to whoever tells it to the others.
+// awaitAddress retries the lookup of this node's advertised address until DNS resolves it or ctx is
+// done. DNS records are often created after their nodes, and a name server may be down. Other
+// errors are permanent, so awaitAddress leaves the address zero, and gossip reports the problem
+// when it starts.
 func (f *Former) awaitAddress(ctx context.Context) error {
 	for {
 		own, shared, err := f.findAddress(ctx)
 		if _, missing := errors.AsType[*net.DNSError](err); !missing {
 			if f.address = own; shared != "" {
-				// A member holds data, so it starts anyway.
-				f.cfg.Logger.Warn(f.sharedName(shared))
+				// A member holds data, so it starts despite the problem.
+				f.cfg.Logger.Warn(f.describeSharedName(shared))
 			}
 			return nil
 		}
-		if why := "this node's advertised address cannot be resolved yet"; f.waits(why) {
-			f.cfg.Logger.Warn(why, "address", f.cfg.Self.Peer, "err", err)
+		if reason := "this node's advertised address cannot be resolved yet"; f.setWaitReason(reason) {
+			f.cfg.Logger.Warn(reason, "address", f.cfg.Self.Peer, "err", err)
 		}
-		if err := pause(ctx, lookupEvery); err != nil {
+		if err := sleepWithJitter(ctx, lookupInterval); err != nil {
 			return err
 		}
 	}
 }
 
-// findAddress resolves this node's advertised address. If there are several addresses, own is the best one at which this node
-// itself responds, and shared is an address at which a different node responds, if there is any.
+// findAddress resolves this node's advertised address. If there are several addresses, own is the
+// best one at which this node itself responds, and shared is an address at which a different node
+// responds, if there is any.
 func (f *Former) findAddress(ctx context.Context) (own netip.AddrPort, shared string, err error) {
 	addrs, err := f.cfg.Lookup.Advertisable(ctx, f.cfg.Self.Peer)
 	if err != nil {
@@ -57,8 +60,9 @@ func (f *Former) findAddress(ctx context.Context) (own netip.AddrPort, shared st
 	for _, a := range addrs {
 		texts = append(texts, a.String())
 	}
-	// The request is empty, so that the receiver does not take this node for a candidate.
-	for i, a := range slices.Backward(f.askAll(ctx, texts, helloEndpoint, struct{}{})) {
+	// The request is empty, so that the receiver does not record this node as a bootstrap
+	// candidate.
+	for i, a := range slices.Backward(f.callAll(ctx, texts, helloEndpoint, struct{}{})) {
 		if errors.Is(a.err, cluster.ErrSelf) {
 			own = addrs[i]
 		} else if a.err == nil {
@@ -68,7 +72,8 @@ func (f *Former) findAddress(ctx context.Context) (own netip.AddrPort, shared st
 	return own, shared, nil
 }
 
-func (f *Former) sharedName(other string) string {
+// describeSharedName returns the message for an advertised name that also resolves to another node.
+func (f *Former) describeSharedName(other string) string {
 	return fmt.Sprintf("this node's advertised address %s also leads to another node, at %s; "+
 		"set --advertise to a name or IP address that belongs only to this node", f.cfg.Self.Peer, other)
 }
@@ -87,7 +92,7 @@ func (f *Former) checkReachable(ctx context.Context) string {
 	lookup, cancel := context.WithTimeout(ctx, 2*callTimeout)
 	defer cancel()
 	if _, shared, _ := f.findAddress(lookup); shared != "" { // awaitAddress reports a name that does not resolve
-		return f.sharedName(shared)
+		return f.describeSharedName(shared)
 	}
 	return ""
 }

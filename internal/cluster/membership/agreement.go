@@ -8,94 +8,96 @@ import (
 	"cartwheel/ring"
 )
 
-// agreement is what a node has proposed, promised and decided about the first ring. Its rules keep two first rings from
-// having a member in common.
+// agreement holds what a node has proposed, promised and decided during bootstrap. Its rules
+// guarantee that two initial rings never share a member.
 //
-// An example with --expect 3. n1 has the lowest uuid:
+// In this example with --expect 3, n1 has the lowest UUID:
 //
-//	n1                            n2                       n3
-//	hears n2 and n3               hears n1 and n3          hears n1 and n2
-//	proposes {n1 n2 n3} ────────> promises, on disk
-//	                    ─────────────────────────────────> promises, on disk
-//	saves the ring: decided
-//	                              greets n1, and finds
-//	                              the ring in the answer   the same
+//  1. The three nodes discover each other.
+//  2. n1 proposes the ring {n1, n2, n3}.
+//  3. n2 and n3 each save a promise on disk, and respond.
+//  4. n1 saves the ring, which decides it.
+//  5. n2 and n3 find the ring in n1's response to their next hello.
 //
-// If n1 dies before it has saved the ring, n2 and n3 wait for it: they cannot know that it has not.
+// If n1 crashes before step 4, n2 and n3 must wait for it, because they cannot know whether it has
+// saved the ring.
 type agreement struct {
-	self   string // uuid of this node
-	expect int    // members of the first ring
+	self   string // this node's UUID
+	expect int    // number of members of the initial ring
 
-	document *ring.Document // decided
-	promise  *proposal      // given to another node; durable
-	given    int            // promises in this life: what was said before the last one cannot release it
-	proposal *proposal      // this node's own, until it is dropped or decided; never beside a promise
+	document     *ring.Document // the decided ring, or nil
+	promise      *proposal      // another node's proposal that this node has durably promised to accept
+	promiseCount int            // promises that this process has made; see releaseIfAbandoned
+	proposal     *proposal      // this node's pending proposal; never set together with promise
 }
 
-// propose returns a ring of these members, the same as before as long as they are the same. blank is a new ring without
-// members. p is nil if there can be no such ring, and why says so.
-func (a *agreement) propose(blank ring.Document, members []cluster.Node) (p *proposal, why string) {
-	// A new document for the same members would be another ring, as it has another cluster uuid.
-	// Those who have promised the old one would refuse it.
+// makeProposal sets and returns this node's proposal for an initial ring with the given members. It
+// keeps the existing proposal if the members are unchanged. blank is a new ring without members. If
+// the ring would be invalid, makeProposal returns nil and the reason.
+func (a *agreement) makeProposal(blank ring.Document, members []cluster.Node) (p *proposal, reason string) {
+	// A new document would have a new cluster UUID, so the nodes that have promised the old
+	// document would reject it.
 	if a.proposal != nil && sameMembers(a.proposal.Document, members) {
 		return a.proposal, ""
 	}
-	// From here on the old proposal is dropped, whatever comes of the new one: promises to it
-	// may be released.
+	// The old proposal is abandoned even if the new one is invalid. Other nodes may now release
+	// their promises for it.
 	a.proposal = nil
 	doc := withMembers(blank, members)
 	if err := doc.Validate(); err != nil {
-		return nil, err.Error() // two nodes of one name, for example: the operator changes it
+		return nil, err.Error() // for example, two nodes with the same name
 	}
-	a.proposal = &proposal{Lead: a.self, Document: doc}
+	a.proposal = &proposal{Proposer: a.self, Document: doc}
 	return a.proposal, ""
 }
 
-// refusal returns why p cannot be promised, "" if it can.
-func (a *agreement) refusal(p proposal) string {
+// checkProposal returns the reason why this node cannot promise to accept p, or "" if it can.
+func (a *agreement) checkProposal(p proposal) string {
 	switch err := p.Document.Validate(); {
 	case err != nil:
 		return err.Error()
-	case p.Document.Version != 1 || p.Lead == a.self || !member(&p.Document, a.self) || !member(&p.Document, p.Lead):
+	case p.Document.Version != 1 || p.Proposer == a.self || !isMember(&p.Document, a.self) || !isMember(&p.Document, p.Proposer):
 		return "the proposed ring is not an initial ring, or does not contain both the proposing node and this node"
 	case a.document != nil && a.document.Hash() != p.Document.Hash():
 		return "this node already has a ring"
-	// It asks for the ring that this node has, so there is nothing left to promise.
+	// The proposed ring is the ring that this node already has.
 	case a.document != nil:
 		return ""
 	case len(p.Document.Members) != a.expect:
 		return fmt.Sprintf("this node was started with --expect %d", a.expect)
-	// Its own ring may be decided at any moment, by the promises that are on their way.
+	// Promises that are in flight could decide this node's own proposal at any moment.
 	case a.proposal != nil:
 		return "this node is proposing its own initial ring"
 	case a.promise != nil && a.promise.Document.Hash() != p.Document.Hash():
-		return "this node has already accepted a different initial ring from node " + a.promise.lead()
+		return "this node has already accepted a different initial ring from node " + a.promise.describeProposer()
 	}
 	return ""
 }
 
-// give notes the promise to take no other ring than p's. It must be on disk by then.
-func (a *agreement) give(p proposal) {
+// recordPromise records that this node accepts no initial ring other than p. The caller must have
+// saved the promise on disk.
+func (a *agreement) recordPromise(p proposal) {
 	a.promise = &p
-	a.given++
+	a.promiseCount++
 }
 
-// release takes back the promise if h shows that its ring will never be. given is how many promises there were when the
-// sender of h was asked.
-func (a *agreement) release(h hello, given int) {
-	// The node that holds our promise proposes something else, or nothing, by now: it has not
-	// decided (its ring would be in the hello) and will never decide the old document. Only
-	// an answer that was asked for after the promise can say so: an older one may be from
-	// before the proposal. If it has decided, the promise holds until the ring is on this node's disk.
-	if p := a.promise; p != nil && given == a.given && p.Lead == h.From.Self.UUID && h.Document == nil && h.Proposal != p.Document.Hash() {
+// releaseIfAbandoned releases this node's promise if the hello response h proves that the proposer
+// has abandoned the promised ring. promiseCount is the value of a.promiseCount when the hello
+// request was sent.
+func (a *agreement) releaseIfAbandoned(h hello, promiseCount int) {
+	// The proposer has no ring and no longer proposes the promised document, so it will never
+	// decide that document. This holds only if the request was sent after the promise, because an
+	// older response may predate the proposal. If the proposer has decided, the promise stays until
+	// this node has saved the ring.
+	if p := a.promise; p != nil && promiseCount == a.promiseCount && p.Proposer == h.From.Self.UUID && h.Document == nil && h.Proposal != p.Document.Hash() {
 		a.promise = nil
 	}
 }
 
-// decide notes the ring. It must be on disk by then.
-func (a *agreement) decide(doc ring.Document) { a.document, a.proposal = &doc, nil }
+// recordDecision records the decided ring. The caller must have saved the ring on disk.
+func (a *agreement) recordDecision(doc ring.Document) { a.document, a.proposal = &doc, nil }
 
-// withMembers returns a first ring of these members; blank is one without any.
+// withMembers returns a copy of the ring blank that has exactly the given members.
 func withMembers(blank ring.Document, members []cluster.Node) ring.Document {
 	blank.Members = nil
 	for _, m := range members {
@@ -112,6 +114,6 @@ func sameMembers(d ring.Document, members []cluster.Node) bool {
 	})
 }
 
-func member(d *ring.Document, uuid string) bool {
+func isMember(d *ring.Document, uuid string) bool {
 	return slices.ContainsFunc(d.Members, func(m ring.Member) bool { return m.UUID == uuid })
 }

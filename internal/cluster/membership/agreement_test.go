@@ -30,7 +30,7 @@ func proposalOf(t testing.TB, lead int, members ...int) proposal {
 	for _, i := range members {
 		all = append(all, selfAt(i))
 	}
-	return proposal{Lead: selfAt(lead).UUID, Document: withMembers(testFormer(t, lead, newStore()).newRing(), all)}
+	return proposal{Proposer: selfAt(lead).UUID, Document: withMembers(testFormer(t, lead, newStore()).newRing(), all)}
 }
 
 func TestGrant(t *testing.T) {
@@ -54,8 +54,8 @@ func TestGrant(t *testing.T) {
 		{"of the ring that it has", func(a *agreement) { a.document = &first.Document }, first, ""},
 		{"against the ring that it has", func(a *agreement) { a.document = &other.Document }, first, "already has a ring"},
 		{"without this node", nil, proposalOf(t, 1, 1, 3, 4), "not an initial ring"},
-		{"without its lead", nil, with(func(p *proposal) { p.Lead = "uuid-09" }), "not an initial ring"},
-		{"in this node's name", nil, with(func(p *proposal) { p.Lead = selfAt(2).UUID }), "not an initial ring"},
+		{"without its lead", nil, with(func(p *proposal) { p.Proposer = "uuid-09" }), "not an initial ring"},
+		{"in this node's name", nil, with(func(p *proposal) { p.Proposer = selfAt(2).UUID }), "not an initial ring"},
 		{"of another number", nil, proposalOf(t, 1, 1, 2), "--expect 3"},
 		{"a later version", nil, with(func(p *proposal) { p.Document.Version, p.Document.Parent = 2, strings.Repeat("0", 64) }), "not an initial ring"},
 		{"an invalid one", nil, with(func(p *proposal) { p.Document.Members[0].Weight = 0 }), "weight"},
@@ -63,7 +63,7 @@ func TestGrant(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			store := newStore()
 			f := testFormer(t, 2, store)
-			agreed := &f.state.agreed
+			agreed := &f.state.agreement
 			if c.prior != nil {
 				c.prior(agreed)
 			}
@@ -73,15 +73,15 @@ func TestGrant(t *testing.T) {
 				}
 			}
 			had := agreed.promise
-			got := f.grant(c.ask)
-			if got.Granted != (c.why == "") || !strings.Contains(got.Why, c.why) {
+			got := f.serveProposal(c.ask)
+			if got.Granted != (c.why == "") || !strings.Contains(got.Reason, c.why) {
 				t.Fatalf("grant = %+v, want why %q", got, c.why)
 			}
 			if !got.Granted && agreed.promise != had {
 				t.Error("a refused proposal was remembered")
 			}
 			if got.Granted && agreed.document == nil {
-				if again := testFormer(t, 2, store).state.agreed.promise; again == nil || again.Document.Hash() != c.ask.Document.Hash() {
+				if again := testFormer(t, 2, store).state.agreement.promise; again == nil || again.Document.Hash() != c.ask.Document.Hash() {
 					t.Error("a new process does not know the promise")
 				}
 			}
@@ -93,7 +93,7 @@ func TestGrantNotSaved(t *testing.T) {
 	store := newStore()
 	store.fail = errors.New("disk full")
 	f := testFormer(t, 2, store)
-	if got := f.grant(proposalOf(t, 1, 1, 2, 3)); got.Granted || f.state.agreed.promise != nil {
+	if got := f.serveProposal(proposalOf(t, 1, 1, 2, 3)); got.Granted || f.state.agreement.promise != nil {
 		t.Errorf("promised without a disk: %+v", got)
 	}
 }
@@ -129,12 +129,12 @@ func TestPromiseRelease(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			f := testFormer(t, 2, newStore())
-			agreed := &f.state.agreed
-			agreed.give(other)
-			agreed.give(p)
-			h := hello{From: greeting{Self: selfAt(c.from), Life: 1, Expect: 3}, Proposal: c.proposal, Document: c.document}
+			agreed := &f.state.agreement
+			agreed.recordPromise(other)
+			agreed.recordPromise(p)
+			h := hello{From: nodeInfo{Self: selfAt(c.from), Life: 1, Expect: 3}, Proposal: c.proposal, Document: c.document}
 			got := "held"
-			_, err := f.learn("", "", answer{data: encode(h)}, c.asked)
+			_, err := f.handleHelloResult("", "", callResult{data: mustMarshal(h)}, c.asked)
 			switch {
 			case err != nil:
 				got = err.Error()

@@ -6,72 +6,74 @@ import (
 )
 
 const (
-	// candidateTTL is how long a candidate counts after it was last heard, and how long an
-	// address that others named is tried. It spans several rounds with lost requests.
+	// candidateTTL is how long a candidate counts after its last message, and how long an address
+	// that other nodes reported is tried. It spans several discovery rounds, to tolerate lost
+	// requests.
 	candidateTTL = 10 * time.Second
-	// maxCandidates bounds what greetings of strangers make a forming node remember: further
-	// ones are not noted until older ones have run out.
+	// maxCandidates limits the memory that hellos from unknown nodes can use. Further candidates
+	// are ignored until older ones have expired.
 	maxCandidates = 1024
 )
 
-// candidates is whom a node has heard of while the first ring forms.
+// candidates holds the nodes that this node has discovered during bootstrap.
 type candidates struct {
-	self   greeting
-	others map[string]candidate // by uuid; never this node
-	twin   string               // where another process with this node's uuid may be; "": nowhere
+	self          nodeInfo
+	others        map[string]candidate // by UUID, excluding this node
+	duplicateAddr string               // address of a possible second process with this node's UUID, or ""
 }
 
-// candidate is what a forming node remembers of another one.
+// candidate is another node that could become a member of the initial ring.
 type candidate struct {
-	greeting
-	heard time.Time // from itself; zero if only others have named it
-	named time.Time // by itself or by others
+	nodeInfo
+	lastContact time.Time // time of its last message, or zero if only other nodes have reported it
+	lastMention time.Time // when it or any other node last reported it
 }
 
-// note remembers the sender of h and those that it names.
-func (c *candidates) note(h hello, now time.Time) {
-	// The sender is last in the list, so that its own word about itself stays.
+// recordHello records the sender of h and the candidates that the sender knows.
+func (c *candidates) recordHello(h hello, now time.Time) {
+	// The sender comes last, so that its own description takes precedence.
 	for _, g := range append(h.Known, h.From) {
 		known, ok := c.others[g.Self.UUID]
 		switch {
-		case !g.valid():
+		case !g.isValid():
 			continue
 		case g.Self.UUID == c.self.Self.UUID:
-			// An earlier life of this node, or a twin: whoever answers there will tell. A
-			// twin that greets this node is told by the answer, and is the one to go.
+			// This is either a previous incarnation of this node or a duplicate, and a hello to
+			// that address will show which. If the duplicate itself sent h, it detects the conflict
+			// in the response and exits.
 			if g.Life != c.self.Life && h.From.Self.UUID != c.self.Self.UUID {
-				c.twin = g.Self.Peer
+				c.duplicateAddr = g.Self.Peer
 			}
 			continue
 		case !ok && len(c.others) >= maxCandidates:
 			continue
 		}
-		known.named = now
+		known.lastMention = now
 		if g.Self.UUID == h.From.Self.UUID {
-			known.greeting, known.heard = g, now
-		} else if now.Sub(known.heard) > candidateTTL {
-			// What a node says of itself beats what others remember of it.
-			known.greeting = g
+			known.nodeInfo, known.lastContact = g, now
+		} else if now.Sub(known.lastContact) > candidateTTL {
+			// A second-hand description is used only if there is no recent one from the node
+			// itself.
+			known.nodeInfo = g
 		}
 		c.others[g.Self.UUID] = known
 	}
 }
 
-// heard returns the candidates that this node itself has heard lately, with itself among them, by uuid.
-//
-// Others' word is not enough: a proposal with a node that this one cannot reach would never be
-// decided.
-func (c *candidates) heard(now time.Time) map[string]greeting {
-	heard := map[string]greeting{c.self.Self.UUID: c.self}
+// recentContacts returns this node and the candidates from which it has recently received a
+// message, by UUID. Second-hand reports do not count, because a proposal with an unreachable node
+// would never be decided.
+func (c *candidates) recentContacts(now time.Time) map[string]nodeInfo {
+	recent := map[string]nodeInfo{c.self.Self.UUID: c.self}
 	for uuid, o := range c.others {
-		if now.Sub(o.heard) <= candidateTTL {
-			heard[uuid] = o.greeting
+		if now.Sub(o.lastContact) <= candidateTTL {
+			recent[uuid] = o.nodeInfo
 		}
 	}
-	return heard
+	return recent
 }
 
-// forget drops those of whom nothing was heard for long.
-func (c *candidates) forget(now time.Time) {
-	maps.DeleteFunc(c.others, func(_ string, o candidate) bool { return now.Sub(o.named) > candidateTTL })
+// dropExpired removes the candidates that no node has reported within candidateTTL.
+func (c *candidates) dropExpired(now time.Time) {
+	maps.DeleteFunc(c.others, func(_ string, o candidate) bool { return now.Sub(o.lastMention) > candidateTTL })
 }

@@ -11,20 +11,20 @@ import (
 )
 
 func TestCandidatesBounds(t *testing.T) {
-	c, now := candidates{self: greeting{Self: selfAt(2)}, others: map[string]candidate{}}, time.Unix(1, 0)
-	h := hello{From: greeting{Self: selfAt(1), Life: 1, Expect: 3}}
+	c, now := candidates{self: nodeInfo{Self: selfAt(2)}, others: map[string]candidate{}}, time.Unix(1, 0)
+	h := hello{From: nodeInfo{Self: selfAt(1), Life: 1, Expect: 3}}
 	for i := range 3 * maxCandidates {
-		h.Known = append(h.Known, greeting{Self: cluster.Node{UUID: fmt.Sprint("stranger-", i), Peer: "h:1"}, Expect: 3})
+		h.Known = append(h.Known, nodeInfo{Self: cluster.Node{UUID: fmt.Sprint("stranger-", i), Peer: "h:1"}, Expect: 3})
 	}
 	h.Known[0].Self.Name = strings.Repeat("x", maxTextBytes+1)
-	c.note(h, now)
+	c.recordHello(h, now)
 	if len(c.others) != maxCandidates {
 		t.Errorf("%d candidates, want %d", len(c.others), maxCandidates)
 	}
 	if _, ok := c.others["stranger-0"]; ok {
 		t.Error("a greeting with an endless name was noted")
 	}
-	c.forget(now.Add(candidateTTL + time.Second))
+	c.dropExpired(now.Add(candidateTTL + time.Second))
 	if len(c.others) != 0 {
 		t.Errorf("%d candidates stay for ever", len(c.others))
 	}
@@ -33,7 +33,7 @@ func TestCandidatesBounds(t *testing.T) {
 // What a node says of itself counts; what others say of it is a place to look for it.
 func TestCandidatesHeard(t *testing.T) {
 	now := time.Unix(1000, 0)
-	g := func(i int, life uint64) greeting { return greeting{Self: selfAt(i), Life: life, Expect: 3} }
+	g := func(i int, life uint64) nodeInfo { return nodeInfo{Self: selfAt(i), Life: life, Expect: 3} }
 	for _, c := range []struct {
 		name  string
 		notes []hello // one second after the other
@@ -42,27 +42,27 @@ func TestCandidatesHeard(t *testing.T) {
 	}{
 		{"itself alone", nil, "uuid-02/1", ""},
 		{"one that greets", []hello{{From: g(1, 5)}}, "uuid-01/5 uuid-02/1", ""},
-		{"one that is named", []hello{{From: g(1, 5), Known: []greeting{g(3, 6)}}}, "uuid-01/5 uuid-02/1", ""},
-		{"one that came back, named as it was", []hello{{From: g(3, 7)}, {From: g(1, 5), Known: []greeting{g(3, 6)}}}, "uuid-01/5 uuid-02/1 uuid-03/7", ""},
-		{"itself, named", []hello{{From: g(1, 5), Known: []greeting{g(2, 1)}}}, "uuid-01/5 uuid-02/1", ""},
-		{"another life of it, named", []hello{{From: g(1, 5), Known: []greeting{g(2, 9)}}}, "uuid-01/5 uuid-02/1", selfAt(2).Peer},
+		{"one that is named", []hello{{From: g(1, 5), Known: []nodeInfo{g(3, 6)}}}, "uuid-01/5 uuid-02/1", ""},
+		{"one that came back, named as it was", []hello{{From: g(3, 7)}, {From: g(1, 5), Known: []nodeInfo{g(3, 6)}}}, "uuid-01/5 uuid-02/1 uuid-03/7", ""},
+		{"itself, named", []hello{{From: g(1, 5), Known: []nodeInfo{g(2, 1)}}}, "uuid-01/5 uuid-02/1", ""},
+		{"another life of it, named", []hello{{From: g(1, 5), Known: []nodeInfo{g(2, 9)}}}, "uuid-01/5 uuid-02/1", selfAt(2).Peer},
 		{"another life of it, greeting", []hello{{From: g(2, 9)}}, "uuid-02/1", ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			k, at := candidates{self: g(2, 1), others: map[string]candidate{}}, now
 			for _, h := range c.notes {
-				k.note(h, at)
+				k.recordHello(h, at)
 				at = at.Add(time.Second)
 			}
 			var heard []string
-			for uuid, g := range k.heard(at) {
+			for uuid, g := range k.recentContacts(at) {
 				heard = append(heard, fmt.Sprintf("%s/%d", uuid, g.Life))
 			}
 			slices.Sort(heard)
-			if got := strings.Join(heard, " "); got != c.heard || k.twin != c.twin {
-				t.Errorf("heard %s, twin at %q; want %s, %q", got, k.twin, c.heard, c.twin)
+			if got := strings.Join(heard, " "); got != c.heard || k.duplicateAddr != c.twin {
+				t.Errorf("heard %s, twin at %q; want %s, %q", got, k.duplicateAddr, c.heard, c.twin)
 			}
-			if later := k.heard(at.Add(candidateTTL)); len(later) != 1 {
+			if later := k.recentContacts(at.Add(candidateTTL)); len(later) != 1 {
 				t.Errorf("later it still counts %d nodes", len(later))
 			}
 		})

@@ -50,14 +50,14 @@ func TestChain(t *testing.T) {
 		{"an older one", first, false, true, false},
 		{"the one after the next", fourth, true, false, false},
 	} {
-		news, err := c.Take(step.doc)
-		if news != step.news || (err != nil) != step.fail || errors.Is(err, ErrFork) != step.fork {
-			t.Errorf("%s: %v, %v", step.name, news, err)
+		changed, err := c.Take(step.doc)
+		if changed != step.news || (err != nil) != step.fail || errors.Is(err, ErrFork) != step.fork {
+			t.Errorf("%s: %v, %v", step.name, changed, err)
 		}
 	}
 	store.fail = errors.New("no room")
 	fifth, _ := fourth.Begin(ring.Change{})
-	if news, err := c.Take(fifth); news || err == nil || c.Document().Version != 4 {
+	if changed, err := c.Take(fifth); changed || err == nil || c.Document().Version != 4 {
 		t.Errorf("a ring that is not on the disk is taken: %v", err)
 	}
 	if again, err := NewChain(store); err != nil || again.Document().Hash() != fourth.Hash() {
@@ -83,7 +83,7 @@ func TestVoters(t *testing.T) {
 		if c.joins {
 			d.Members = append(d.Members, ring.Member{UUID: "a", Status: ring.StatusJoining})
 		}
-		if got := voters(d); len(got) != c.want {
+		if got := listVoters(d); len(got) != c.want {
 			t.Errorf("%+v: voters %v", c, got)
 		}
 	}
@@ -93,32 +93,32 @@ func TestVoters(t *testing.T) {
 func TestCast(t *testing.T) {
 	first := ringOfThree(t)
 	second := after(t, first, 2)
-	step := ballotStep{Version: 1, Parent: first.Hash(), Value: encodeRing(second)}
+	step := ballotRequest{Version: 1, Parent: first.Hash(), Value: encodeRing(second)}
 	step.Ballot = step.Ballot.Next()
-	v, a := vote{}.cast(first, step)
+	v, a := acceptorState{}.applyBallot(first, step)
 	if !a.Granted || v.Parent != first.Hash() {
 		t.Fatalf("the next ring: %+v", a)
 	}
-	if _, a := v.cast(second, step); a.Granted || a.Document == nil {
+	if _, a := v.applyBallot(second, step); a.Granted || a.Document == nil {
 		t.Errorf("what is decided already: %+v", a)
 	}
 	late := step
 	late.Version, late.Parent = 2, second.Hash()
-	if _, a := v.cast(first, late); a.Granted {
+	if _, a := v.applyBallot(first, late); a.Granted {
 		t.Error("a decision that comes after the next")
 	}
 	strange := step
 	strange.Parent = second.Hash()
-	if _, a := v.cast(first, strange); a.Granted {
+	if _, a := v.applyBallot(first, strange); a.Granted {
 		t.Error("a decision in another chain")
 	}
 	strange = step
 	strange.Value = encodeRing(first)
-	if _, a := v.cast(first, strange); a.Granted {
+	if _, a := v.applyBallot(first, strange); a.Granted {
 		t.Error("a ring that cannot follow")
 	}
-	third := ballotStep{Version: 2, Parent: second.Hash(), Ballot: v.Acceptor.Promised}
-	if next, a := v.cast(second, third); !a.Granted || next.Acceptor.Value != nil {
+	third := ballotRequest{Version: 2, Parent: second.Hash(), Ballot: v.Acceptor.Promised}
+	if next, a := v.applyBallot(second, third); !a.Granted || next.Acceptor.Value != nil {
 		t.Errorf("the decision after that remembers the one before: %+v", a)
 	}
 }

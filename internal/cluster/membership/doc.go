@@ -1,81 +1,95 @@
-// Package membership decides which ring the cluster has: the first one, and each that follows it. A [Chain] holds the present one.
+// Package membership decides which nodes are in the ring. A [Bootstrapper] creates or finds the
+// ring when a node starts, and a [Reconfigurer] then agrees with the other members on each later
+// version. A [Chain] stores the current version. Failure detection is separate, in package gossip,
+// and so is the transfer of data.
 //
-// # The first ring
+// # Bootstrap
 //
-// A [Former] finds or makes the first ring. Nodes that were started with the same expected
-// number greet each other over the peer port. Of those that it has heard within the last
-// seconds, the one with the lowest uuid proposes a document with the expected number of them,
-// every one of them promises durably to take no other, and when all have promised the
-// proposer saves it: that is the moment the cluster exists. The others learn it with the next
-// greeting. Serving begins only after that. A node that is left over gets [ErrNotMember].
+// Nodes that were started with the same --expect discover each other with hello requests on the
+// peer port. The node with the lowest UUID proposes an initial ring with the expected number of
+// members, and each of them durably promises to accept no other ring. When all have promised, the
+// proposer saves the ring, and from that moment the cluster exists. The other members receive the
+// ring with their next hello, and only then start serving. A surplus node gets [ErrNotMember].
 //
-// Two first rings never have a member in common, whatever messages are lost, late or doubled
-// and whichever processes die while they form: a member's promise outlives its process, and
-// only the proposer's own word, asked for after the promise, that it proposes something else
-// releases it; the proposer never comes back to a document that it has dropped, and promises
-// nothing while it proposes. The price: if the proposer dies between the first promise and
-// the ring, those who promised wait for it. When it is back they go on, with a new proposal;
-// when its disk is lost, their (still empty) data directories have to be emptied as well.
+// Two initial rings never share a member, even if messages are lost, delayed or duplicated and
+// processes crash. Three rules guarantee this:
 //
-// A process that meets another one with its uuid ends with [cluster.ErrDuplicate]. Of two that
-// are both forming the ring at that moment, both may end.
+//   - A promise survives a restart. It is released only when the proposer, in response to a request
+//     that was sent after the promise, shows that it has abandoned the proposal.
+//   - A proposer never returns to an abandoned proposal.
+//   - A node makes no promises while it has a proposal of its own.
 //
-// # The next ring
+// As a consequence, if the proposer crashes before it has saved the ring, the nodes that have
+// promised must wait for it. They continue with a new proposal when it restarts. If its disk is
+// lost, their data directories, which hold no objects yet, must be emptied too.
 //
-// A [Changer] decides with the others which ring follows. The live member with the lowest uuid asks all once a second what they have
-// done, and who wants to join; if it is silent, others do. Two at once do no harm:
+// A process that meets another process with the same UUID exits with [cluster.ErrDuplicate]. If
+// both are bootstrapping, both may exit.
 //
-//	n1 asks n2 and n3        all have done what the next ring waits for (see progress.go)
-//	n1 makes the next ring   a pure function of the present one: nobody else would make another
-//	n1 proposes it           package paxos: a majority of the owners promises, and then accepts, each on its disk
-//	n1 takes it, and hands it to all members of both rings
+// # Membership changes
 //
-// Whoever misses that gets the ring with the next question or answer. A proposer that dies leaves a ring that some have accepted:
-// the next one who asks hears of it, and finishes the decision. A side without a majority changes nothing.
+// A membership change is a sequence of ring versions. The live owner with the lowest UUID acts as
+// the leader, and other members take over if it stops polling them. Several leaders at once are
+// safe. Once a second, the leader does the following:
 //
-// Rings that follow each other work together, others do not. So every member that is not dead has to have a ring, and to have ended
-// what began before it, until the next one is proposed. That is why a member that is away holds all changes until an operator
-// gives it up.
+//  1. It polls all members for their progress, and for nodes that want to join.
+//  2. If all members are ready (progress.go), it computes the next ring. The computation is
+//     deterministic, so any other leader would compute the same ring.
+//  3. It proposes the ring with Paxos. A majority of the voting owners must durably accept it.
+//  4. It adopts the ring, and sends it to the members of the old and the new ring.
 //
-// # Dropping a member
+// A member that misses step 4 receives the ring with the next poll. If a leader crashes after some
+// members have accepted a ring, the next leader finds that ring in its poll and completes the
+// decision. A minority cannot change the ring.
 //
-// A member that is force-removed hands nothing over. Every such ring passes one guard (guard.go), whether an operator's
-// command or the members themselves propose it. The guard refuses if acknowledged writes may exist only on the dropped members,
-// unless the operator has forced the change.
+// Only consecutive ring versions are compatible. Before the next version is proposed, every member
+// must therefore have the current version and must have drained it, which means that all its
+// requests under older versions have finished. For this reason, a member that is down blocks all
+// changes until an operator force-removes it. The ring marks a force-removed member as Dead.
 //
-// # Without a majority
+// # Force-removing a member
 //
-// When a majority is lost for ever, no ring can follow. Then an operator may say who is lost, and the others go on alone:
+// A force-removed member hands over no data. Every ring that drops such a member passes one check
+// (guard.go), whether an operator or the leader proposes it. The check fails if acknowledged writes
+// may exist only on the dropped members, unless the operator forces the change.
 //
-//	n1 n2 n3                 version 7; the disks of n2 and n3 are gone
-//	n1: go on without them   all others have to agree, and here that is n1 alone
-//	n1                       version 8: n2 and n3 are dead, and the ring has a new label
+// # Losing the majority
 //
-// All others agree by package paxos, in a decision of its own beside the usual one. If it is not finished and a majority is
-// back, the usual one goes on as if nothing had been said.
+// If a majority of the voters is permanently lost, no normal decision is possible. An operator can
+// then name the lost members, and the survivors continue without them. This package calls the
+// resulting ring a split. For example, if n2 and n3 lose their disks at version 7, n1 alone decides
+// version 8, in which n2 and n3 are dead and the ring has a new label.
 //
-// Nobody can know whether those who are lost live on elsewhere, and decide about another version 8. So the label makes the two
-// parts strangers (ring.Document.Part): nodes talk only to nodes of their part, take no ring of another one, and one
-// that comes back and meets the other part alone waits and serves nothing. The parts are never merged. Memberlist has no part
-// in that, as it cannot change its label while it runs: it says who is alive, and nothing else.
+// All surviving owners must agree to a split, in a Paxos decision that is separate from the normal
+// one. If the majority returns before the split is decided, the normal decision continues
+// unaffected.
+//
+// The lost members may in fact still be running, and may decide a different version 8. The label
+// keeps the two parts of the cluster apart (ring.Document.Part). Nodes communicate only within
+// their part and reject the rings of other parts, and a returning node that reaches only the other
+// part waits without serving. The parts are never merged. memberlist cannot change its label at run
+// time, so it ignores parts and reports only liveness.
 //
 // # Joining
 //
-// A node with an empty directory that meets a ring asks to join, again and again, until an answer to its hello has a ring with
-// it. Members remember for some seconds who asks, so that those who come together join with one change. The first ring with them only
-// invites them (ring.Document.Invite): no write may need a node that is still starting. A node that was started
-// with an expected number wants to form a first ring, and never joins another one.
+// A node with an empty data directory that finds an existing cluster repeats its join request until
+// a hello response contains a ring that includes the node. Members collect join requests for a few
+// seconds, so that nodes that start together join in one change. The first version with the new
+// members only invites them (ring.Document.Invite), because no write may depend on a node that is
+// still starting. A node that was started with --expect greater than 1 only bootstraps, and does
+// not join an existing cluster.
 //
-// A node whose name belongs to a member waits, with or without an expected number, until an operator tells it to replace
-// that member (replace.go).
+// With or without --expect, a node that has the name of a member waits until an operator tells it
+// to replace that member (replace.go).
 //
-// # How to read it
+// # Reading the code
 //
-// All rules are in plain values, which know no clock, disk or network.
+// Start at [Bootstrapper.Run] and [Reconfigurer.Run]. These two types do the I/O. The rules are in
+// plain values and functions that use no clock, disk or network:
 //
-//	candidates, agreement, forming    whom a node has heard of, what was promised, and what follows from a greeting
-//	follow, begin, giveUp, polled     what the members say, and which ring follows from it
-//	vote, joiner                      a member's part in a decision, and who may have a place in a ring
-//
-// A Former and a Changer ask, wait and save.
+//	bootstrap_state.go, candidates.go   discovery, and the handling of hellos
+//	agreement.go                        proposals and promises for the initial ring
+//	next_ring.go, progress.go           the ring that follows from the result of a poll
+//	acceptor.go                         a member's vote in the Paxos decision
+//	joiner.go                           the admission of new members
 package membership

@@ -7,21 +7,21 @@ import (
 	"cartwheel/internal/cluster/rpc"
 )
 
-// A node needs the hello, form and join requests to get a ring, so they are open to any node.
+// A node needs the hello, bootstrap and join requests to get a ring, so they are open to any node.
 var (
-	helloEndpoint   = rpc.Raw(cluster.KindHello, rpc.NoObjects).WithAccess(rpc.Anyone)
-	formEndpoint    = rpc.Raw(cluster.KindForm, rpc.NoObjects).WithAccess(rpc.Anyone)
-	joinEndpoint    = rpc.Raw(cluster.KindJoin, rpc.NoObjects).WithAccess(rpc.Anyone)
-	replaceEndpoint = rpc.Raw(cluster.KindReplace, rpc.NoObjects).WithAccess(rpc.MembersOnceJoined)
-	ballotEndpoint  = rpc.Raw(cluster.KindBallot, rpc.NoObjects)
-	doneEndpoint    = rpc.Raw(cluster.KindDone, rpc.NoObjects)
+	helloEndpoint     = rpc.Raw(cluster.KindHello, rpc.NoObjects).WithAccess(rpc.Anyone)
+	bootstrapEndpoint = rpc.Raw(cluster.KindForm, rpc.NoObjects).WithAccess(rpc.Anyone)
+	joinEndpoint      = rpc.Raw(cluster.KindJoin, rpc.NoObjects).WithAccess(rpc.Anyone)
+	replaceEndpoint   = rpc.Raw(cluster.KindReplace, rpc.NoObjects).WithAccess(rpc.MembersOnceJoined)
+	ballotEndpoint    = rpc.Raw(cluster.KindBallot, rpc.NoObjects)
+	progressEndpoint  = rpc.Raw(cluster.KindDone, rpc.NoObjects)
 )
 
 // Register registers the endpoints that a node serves before it has a ring.
 func (f *Former) Register(s *rpc.Server) {
 	rpc.HandleAll(s, func(_ context.Context, _ string, kind cluster.Kind, payload []byte) ([]byte, error) {
 		return f.Serve(kind, payload)
-	}, helloEndpoint, formEndpoint, replaceEndpoint)
+	}, helloEndpoint, bootstrapEndpoint, replaceEndpoint)
 }
 
 // RegisterChanger registers the endpoints for membership changes. A node creates its Changer only
@@ -32,5 +32,5 @@ func RegisterChanger(s *rpc.Server, current func() *Changer) {
 			return c.Serve(from, kind, payload)
 		}
 		return nil, rpc.ErrNoRing
-	}, joinEndpoint, ballotEndpoint, doneEndpoint)
+	}, joinEndpoint, ballotEndpoint, progressEndpoint)
 }

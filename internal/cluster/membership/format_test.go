@@ -18,14 +18,14 @@ var jsonFormats = []formattest.Case{
 	{
 		Name: "discovery message",
 		Value: hello{
-			From: greeting{
+			From: nodeInfo{
 				Self: cluster.Node{
 					UUID: "uuid", Name: "name", HTTP: "http", Peer: "peer", Zone: "zone",
 					Weight: 1,
 				},
 				Life: 2, Expect: 3,
 			},
-			Known: []greeting{{
+			Known: []nodeInfo{{
 				Self: cluster.Node{
 					UUID: "uuid", Name: "name", HTTP: "http", Peer: "peer", Zone: "zone",
 					Weight: 4,
@@ -55,7 +55,7 @@ var jsonFormats = []formattest.Case{
 	{
 		Name: "bootstrap proposal and forming.json",
 		Value: proposal{
-			Lead: "lead",
+			Proposer: "lead",
 			Document: ring.Document{
 				Cluster: "cluster", Version: 1, Parent: "parent", Partitions: 2, N: 3,
 				Tokens: 4,
@@ -85,7 +85,7 @@ var jsonFormats = []formattest.Case{
 	},
 	{
 		Name:  "bootstrap response",
-		Value: promised{Granted: true, Why: "why"},
+		Value: promiseResponse{Granted: true, Reason: "why"},
 		JSON:  `{"Granted": true, "Why": "why"}`,
 	},
 	{
@@ -107,14 +107,14 @@ var jsonFormats = []formattest.Case{
 	},
 	{
 		Name:  "join response",
-		Value: joinAnswer{Refused: "refused", Waits: "waits", MemberUp: true},
+		Value: joinResponse{Refusal: "refused", Waits: "waits", MemberUp: true},
 		JSON:  `{"Refused": "refused", "Waits": "waits", "MemberUp": true}`,
 	},
 	{
 		Name: "ballot request",
-		Value: ballotStep{
+		Value: ballotRequest{
 			Version: 1, Parent: "parent", Ballot: paxos.Ballot{Round: 2, By: 3},
-			Value: []byte("value"), Alone: true,
+			Value: []byte("value"), Split: true,
 		},
 		JSON: `{
 				"Version": 1, "Parent": "parent", "Ballot": {"round": 2, "by": 3},
@@ -123,13 +123,13 @@ var jsonFormats = []formattest.Case{
 	},
 	{
 		Name: "ballot response",
-		Value: ballotAnswer{
+		Value: ballotResponse{
 			Granted: true,
 			Acceptor: paxos.Acceptor{
 				Promised: paxos.Ballot{Round: 1, By: 2},
 				Accepted: paxos.Ballot{Round: 3, By: 4}, Value: []byte("value"),
 			},
-			Why: "why", Document: []byte("document"),
+			Reason: "why", Document: []byte("document"),
 		},
 		JSON: `{
 				"Granted": true,
@@ -142,13 +142,13 @@ var jsonFormats = []formattest.Case{
 	},
 	{
 		Name: "ballot.json",
-		Value: vote{
+		Value: acceptorState{
 			Parent: "parent",
 			Acceptor: paxos.Acceptor{
 				Promised: paxos.Ballot{Round: 1, By: 2},
 				Accepted: paxos.Ballot{Round: 3, By: 4}, Value: []byte("value"),
 			},
-			Alone: paxos.Acceptor{
+			Split: paxos.Acceptor{
 				Promised: paxos.Ballot{Round: 5, By: 6},
 				Accepted: paxos.Ballot{Round: 7, By: 8}, Value: []byte("value"),
 			},
@@ -167,10 +167,10 @@ var jsonFormats = []formattest.Case{
 	},
 	{
 		Name: "progress request",
-		Value: doneQuestion{
-			Version: 1, Drained: true, Document: []byte("document"), Looks: true,
+		Value: progressRequest{
+			Version: 1, Drained: true, Document: []byte("document"), FromLeader: true,
 			Waits: "waits",
-			Pace:  paceOrder{Pace: Pace{Paused: true, Rate: 2}, Turn: 3, By: "by"},
+			Pace:  versionedThrottle{Pace: Pace{Paused: true, Rate: 2}, Version: 3, By: "by"},
 		},
 		JSON: `{
 				"Version": 1, "Drained": true, "Document": "ZG9jdW1lbnQ=", "Looks": true,
@@ -180,7 +180,7 @@ var jsonFormats = []formattest.Case{
 	},
 	{
 		Name: "progress response",
-		Value: doneAnswer{
+		Value: progressResponse{
 			Report: Report{
 				Version: 1, Drained: true, Copied: true, Clean: true, NVals: 2, Lacks: 3,
 				Waits: "waits", Incidents: 4, JoinerHints: 5,
@@ -194,7 +194,7 @@ var jsonFormats = []formattest.Case{
 				Replace: "replace", Staged: true, Waited: 10, Room: new(int64(11)),
 			}},
 			Accepted: []byte("accepted"),
-			Pace:     paceOrder{Pace: Pace{Paused: true, Rate: 12}, Turn: 13, By: "by"},
+			Pace:     versionedThrottle{Pace: Pace{Paused: true, Rate: 12}, Version: 13, By: "by"},
 		},
 		JSON: `{
 				"Report": {

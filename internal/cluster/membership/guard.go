@@ -9,19 +9,20 @@ import (
 	"cartwheel/ring"
 )
 
-// ErrDataAtRisk means that a change would drop members that may have the only copies of acknowledged
-// writes, and that the operator has not forced it.
+// ErrDataAtRisk means that a change would drop members that may have the only replicas of
+// acknowledged writes, and that the operator has not forced the change.
 var ErrDataAtRisk = errors.New("this could lose data")
 
-// RemovalRisk says what may be lost if these members of doc are force-removed. It returns "" if
-// nothing is at risk.
+// RemovalRisk describes the data that may be lost if the given members of doc are force-removed. It
+// returns "" if no data is at risk.
 type RemovalRisk func(doc ring.Document, uuids []string) (string, error)
 
-// dropped returns the members that next removes although they may have data. A member that has left
-// has handed everything over, and the previous owners have everything that a joining member has.
-func dropped(doc, next ring.Document) (members []ring.Member) {
+// droppedMembers returns the members that next removes although they may have data. It excludes
+// members that have left, because they have handed over their data, and joining members, because
+// the previous owners still have the same data.
+func droppedMembers(doc, next ring.Document) (members []ring.Member) {
 	for _, m := range doc.Members {
-		handedOver := m.Status == ring.StatusLeft && !member(&next, m.UUID)
+		handedOver := m.Status == ring.StatusLeft && !isMember(&next, m.UUID)
 		if !m.Dead && Removed(&next, m.UUID) && !handedOver && m.Status != ring.StatusJoining {
 			members = append(members, m)
 		}
@@ -29,12 +30,12 @@ func dropped(doc, next ring.Document) (members []ring.Member) {
 	return members
 }
 
-// guard decides whether next may be proposed without --force. It looks only at the two documents, so
-// it covers every way of dropping a member. It returns what the decision has to wait for, or an error
-// that wraps [ErrDataAtRisk].
-func (p *polled) guard(next ring.Document) (waits string, err error) {
+// checkDataLoss decides whether next may be proposed without --force. It compares only the two
+// rings, so it covers every way of dropping a member. It returns a wait reason if the risk cannot
+// be assessed yet, and an error that wraps [ErrDataAtRisk] if data could be lost.
+func (p *pollResult) checkDataLoss(next ring.Document) (waitReason string, err error) {
 	var names, uuids []string
-	for _, m := range dropped(p.doc, next) {
+	for _, m := range droppedMembers(p.doc, next) {
 		names, uuids = append(names, m.Name), append(uuids, m.UUID)
 	}
 	if len(uuids) == 0 {
@@ -54,7 +55,7 @@ func (p *polled) guard(next ring.Document) (waits string, err error) {
 
 // agreeOnRisk reports whether all remaining members know the same n_vals and open incidents. Otherwise
 // this node could overlook a bucket with few replicas, or an owner that has just lost its data.
-func (p *polled) agreeOnRisk(except []string) bool {
+func (p *pollResult) agreeOnRisk(except []string) bool {
 	nVals, incidents := map[uint64]bool{}, map[uint64]bool{}
 	for uuid, r := range p.reports {
 		if slices.Contains(except, uuid) {

@@ -21,7 +21,7 @@ func TestGuard(t *testing.T) {
 	}
 	advance := func(d ring.Document) ring.Document { next, _ := d.Advance(); return next }
 	removed := must(first.GiveUp(n3))
-	joining := must(first.Begin(ring.Change{Join: []ring.Member{joiner{Node: selfAt(4)}.member(&first)}}))
+	joining := must(first.Begin(ring.Change{Join: []ring.Member{joiner{Node: selfAt(4)}.asMember(&first)}}))
 	left := advance(advance(must(first.Begin(ring.Change{Leave: []string{n3}}))))
 	for name, c := range map[string]struct {
 		doc, next ring.Document
@@ -35,13 +35,13 @@ func TestGuard(t *testing.T) {
 		"it has handed everything over":      {left, advance(left), false},
 		"a joining member is given up":       {joining, must(joining.GiveUp(selfAt(4).UUID)), false},
 	} {
-		p := polled{doc: c.doc, risk: func(_ ring.Document, uuids []string) (string, error) {
+		p := pollResult{doc: c.doc, risk: func(_ ring.Document, uuids []string) (string, error) {
 			if !slices.Equal(uuids, []string{n3}) {
 				t.Errorf("%s: the risk of %v is assessed", name, uuids)
 			}
 			return "everything", nil
 		}}
-		if _, err := p.guard(c.next); errors.Is(err, ErrDataAtRisk) != c.refused {
+		if _, err := p.checkDataLoss(c.next); errors.Is(err, ErrDataAtRisk) != c.refused {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
@@ -50,24 +50,24 @@ func TestGuard(t *testing.T) {
 // A replacement removes a member without an operator, so it has to pass the guard, with current knowledge.
 func TestReplacementWaitsForTheGuard(t *testing.T) {
 	doc := ringOfThree(t)
-	for want, change := range map[string]func(*polled){
-		"cartwheel cluster remove n3 --force": func(p *polled) {
+	for want, change := range map[string]func(*pollResult){
+		"cartwheel cluster remove n3 --force": func(p *pollResult) {
 			p.risk = func(ring.Document, []string) (string, error) { return "everything", nil }
 		},
-		"data-loss reports": func(p *polled) { p.reports[selfAt(2).UUID] = Report{Version: 1, Drained: true, Incidents: 3} },
-		"bucket properties": func(p *polled) { p.reports[selfAt(2).UUID] = Report{Version: 1, Drained: true, NVals: 3} },
+		"data-loss reports": func(p *pollResult) { p.reports[selfAt(2).UUID] = Report{Version: 1, Drained: true, Incidents: 3} },
+		"bucket properties": func(p *pollResult) { p.reports[selfAt(2).UUID] = Report{Version: 1, Drained: true, NVals: 3} },
 	} {
 		ready := Report{Version: 1, Drained: true, Incidents: 1}
-		p := polled{
+		p := pollResult{
 			doc: doc, risk: noRisk, joiners: []joiner{{Node: selfAt(4), Replace: "n3", Waited: time.Minute}},
-			reports: map[string]Report{selfAt(1).UUID: ready, selfAt(2).UUID: ready}, silent: map[string]time.Duration{selfAt(3).UUID: time.Minute},
+			reports: map[string]Report{selfAt(1).UUID: ready, selfAt(2).UUID: ready}, unreachableFor: map[string]time.Duration{selfAt(3).UUID: time.Minute},
 		}
-		if next, waits := p.next(); next == nil {
-			t.Fatalf("a safe replacement waits: %s", waits)
+		if next, waitReason := p.nextRing(); next == nil {
+			t.Fatalf("a safe replacement waits: %s", waitReason)
 		}
 		change(&p)
-		if next, waits := p.next(); next != nil || !strings.Contains(waits, want) {
-			t.Errorf("the next ring is %v and waits for %q, want %q", next, waits, want)
+		if next, waitReason := p.nextRing(); next != nil || !strings.Contains(waitReason, want) {
+			t.Errorf("the next ring is %v and waits for %q, want %q", next, waitReason, want)
 		}
 	}
 }

@@ -9,82 +9,85 @@ import (
 	"cartwheel/internal/cluster"
 )
 
-// gate is a member that has responded to a greeting, and that this node can ask for admission.
-type gate struct{ addr, uuid, cluster string }
+// contact is a member of an existing cluster that has responded to a hello, and to which this node
+// can send a join request.
+type contact struct{ addr, uuid, cluster string }
 
-// join asks these members once to take this node into their ring. It is in it when the answer to a hello says
-// so.
-func (f *Former) join(ctx context.Context, members []gate) error {
-	f.lock()
-	f.state.metCluster = true
+// requestJoin sends one join request to each of the given members, and records why this node still
+// has to wait. It returns an error if the cluster will never admit this node. The node learns of
+// its admission from a later hello response.
+func (f *Former) requestJoin(ctx context.Context, members []contact) error {
+	f.lockState()
+	f.state.foundCluster = true
 	f.mu.Unlock()
-	var gates []string
+	var addrs []string
 	asked := map[string]bool{}
 	for _, m := range members {
 		// Both clusters would admit this node.
 		if m.cluster != members[0].cluster {
-			why := fmt.Sprintf("--join leads to two different clusters, at %s and %s; "+
+			reason := fmt.Sprintf("--join leads to two different clusters, at %s and %s; "+
 				"stop the node that does not belong there, or list only members of one cluster in --join", members[0].addr, m.addr)
-			if f.waits(why) {
-				f.cfg.Logger.Warn("waiting to join the cluster", "why", why)
+			if f.setWaitReason(reason) {
+				f.cfg.Logger.Warn("waiting to join the cluster", "why", reason)
 			}
 			return nil
 		}
 		if !asked[m.uuid] {
-			asked[m.uuid], gates = true, append(gates, m.addr)
+			asked[m.uuid], addrs = true, append(addrs, m.addr)
 		}
 	}
-	j := f.joiner()
-	needsOrder := f.nameTaken && j.Replace == ""
-	j.Staged = j.Staged || needsOrder
-	why, old := "", 0
-	for i, a := range f.askAll(ctx, gates, joinEndpoint, j) {
-		var said joinAnswer
+	j := f.joinRequest()
+	awaitsReplaceOrder := f.nameTaken && j.Replace == ""
+	j.Staged = j.Staged || awaitsReplaceOrder
+	reason, unsupported := "", 0
+	for i, a := range f.callAll(ctx, addrs, joinEndpoint, j) {
+		var resp joinResponse
 		if a.err == nil {
-			a.err = json.Unmarshal(a.data, &said)
+			a.err = json.Unmarshal(a.data, &resp)
 		}
-		if said.MemberUp {
-			f.cancelOrder()
+		if resp.MemberUp {
+			f.cancelReplaceOrder()
 		}
 		switch {
-		case cluster.IsUnknownKind(a.err), errors.Is(a.err, cluster.ErrRefused): // all others answer this question whoever asks
-			old++
+		// Newer versions serve this request for any node.
+		case cluster.IsUnknownKind(a.err), errors.Is(a.err, cluster.ErrRefused):
+			unsupported++
 		case a.err != nil:
-			why = fmt.Sprintf("the join request to the member at %s failed: %v", gates[i], a.err)
-		case said.Refused != "" && needsOrder: // older members do not let such a node wait
-			old++
-		case said.Refused != "":
-			return fmt.Errorf("%w: %.1000s", ErrJoinRefused, said.Refused)
-		case said.Waits != "":
-			why = fmt.Sprintf("the cluster has not admitted this node yet: %.1000s", said.Waits)
+			reason = fmt.Sprintf("the join request to the member at %s failed: %v", addrs[i], a.err)
+		case resp.Refusal != "" && awaitsReplaceOrder: // Older members do not let such a node wait.
+			unsupported++
+		case resp.Refusal != "":
+			return fmt.Errorf("%w: %.1000s", ErrJoinRefused, resp.Refusal)
+		case resp.Waits != "":
+			reason = fmt.Sprintf("the cluster has not admitted this node yet: %.1000s", resp.Waits)
 		}
 	}
-	if needsOrder {
-		if old == len(gates) {
+	if awaitsReplaceOrder {
+		if unsupported == len(addrs) {
 			return ErrNameTaken
 		}
-		if why := nameTakenAdvice(j.Node.Name); f.waits(why) {
-			f.cfg.Logger.Warn("waiting for an operator", "why", why)
+		if reason := nameTakenAdvice(j.Node.Name); f.setWaitReason(reason) {
+			f.cfg.Logger.Warn("waiting for an operator", "why", reason)
 		}
 		return nil
 	}
-	if old == len(gates) {
-		return fmt.Errorf("%w; the node at %s runs an older version that cannot add members, so upgrade the cluster first", ErrNotMember, gates[0])
+	if unsupported == len(addrs) {
+		return fmt.Errorf("%w; the node at %s runs an older version that cannot add members, so upgrade the cluster first", ErrNotMember, addrs[0])
 	}
-	if why != "" && f.waits(why) {
-		f.cfg.Logger.Info("waiting to join the cluster", "why", why)
+	if reason != "" && f.setWaitReason(reason) {
+		f.cfg.Logger.Info("waiting to join the cluster", "why", reason)
 	}
 	return nil
 }
 
-// joiner returns what this node says of itself.
-func (f *Former) joiner() joiner {
-	f.lock()
-	j := joiner{Node: f.cfg.Self, Replace: f.state.replace, Staged: f.cfg.Staged && f.state.ordered.IsZero()}
+// joinRequest returns the description of this node that it sends when it asks to join.
+func (f *Former) joinRequest() joiner {
+	f.lockState()
+	j := joiner{Node: f.cfg.Self, Replace: f.state.replace, Staged: f.cfg.Staged && f.state.replaceOrderedAt.IsZero()}
 	f.mu.Unlock()
 	if f.cfg.Disk != nil {
-		if room := f.cfg.Disk().Room; room >= 0 {
-			j.Room = &room
+		if available := f.cfg.Disk().Room; available >= 0 {
+			j.Room = &available
 		}
 	}
 	return j

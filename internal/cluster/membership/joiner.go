@@ -12,41 +12,47 @@ import (
 )
 
 const (
-	// joinerTTL is how long a joiner counts after it has asked. It asks several times a second.
+	// joinerTTL is how long a member remembers a join request. A joining node repeats its request
+	// several times a second.
 	joinerTTL = 10 * time.Second
-	// maxJoiners bounds what requests of strangers make a member remember, and how many come with one change.
+	// maxJoiners limits the memory that join requests can use, and the number of nodes that join in
+	// one change.
 	maxJoiners = 64
-	// gatherFor is how long a joiner waits for others, so that they come with one change: each change copies.
-	gatherFor = 2 * time.Second
-	// silentFor is how long a member must be silent before its place is given to another node.
-	silentFor = 10 * time.Second
-	// startWithin is how long a joining member may be unresponsive before the others continue without it.
-	startWithin = 30 * time.Second
+	// joinBatchDelay is how long a joiner waits for further joiners. Each change moves data, so
+	// joining together is cheaper.
+	joinBatchDelay = 2 * time.Second
+	// replaceAfter is how long a member must be unreachable before another node may replace it.
+	replaceAfter = 10 * time.Second
+	// joinerTimeout is how long a joining member may be unreachable before the change continues
+	// without it.
+	joinerTimeout = 30 * time.Second
 )
 
-// joiner is a node that asks to be a member.
+// joiner describes a node that wants to become a member. It is the request of cluster.KindJoin.
 type joiner struct {
 	Node    cluster.Node  `json:"Node"`
-	Replace string        `json:"Replace,omitempty"` // name of the dead member whose place it takes
-	Staged  bool          `json:"Staged,omitempty"`  // it waits for an operator
-	Waited  time.Duration `json:"Waited,omitempty"`  // since it asked first
-	Room    *int64        `json:"Room,omitempty"`    // bytes that its disk has for data; nil: not known
+	Replace string        `json:"Replace,omitempty"` // name of the dead member that it replaces
+	Staged  bool          `json:"Staged,omitempty"`  // it waits for an operator's approval
+	Waited  time.Duration `json:"Waited,omitempty"`  // time since its first request
+	Room    *int64        `json:"Room,omitempty"`    // disk space for data, or nil if unknown
 }
 
-// joinAnswer is the answer to cluster.KindJoin, whose request is a joiner.
-type joinAnswer struct {
-	Refused string `json:"Refused,omitempty"` // why it will never be a member
-	Waits   string `json:"Waits,omitempty"`   // for what it waits
+// joinResponse is the response to cluster.KindJoin.
+type joinResponse struct {
+	Refusal string `json:"Refused,omitempty"` // why the node will never be admitted
+	Waits   string `json:"Waits,omitempty"`   // why the node has not been admitted yet
 
 	MemberUp bool `json:"MemberUp,omitempty"` // the member that it asks to replace is up
 }
 
-// member returns its record in a ring that follows doc.
-func (j joiner) member(doc *ring.Document) ring.Member {
+// asMember returns the joiner's entry for a successor of doc. A replacement inherits the tokens of
+// the member that it replaces.
+func (j joiner) asMember(doc *ring.Document) ring.Member {
 	n := j.Node
 	m := ring.Member{UUID: n.UUID, Name: n.Name, HTTP: n.HTTP, Peer: n.Peer, Zone: n.Zone, Weight: n.Weight, Status: ring.StatusMember}
-	if old := j.predecessor(doc); old != nil {
-		// In another zone or with another weight it would own other partitions. So it keeps both, unless it names its own.
+	if old := j.replacedMember(doc); old != nil {
+		// With another zone or weight, the replacement would own different partitions. It therefore
+		// inherits both, unless it sets its own.
 		m.Tokens, m.Zone = old.UUID, cmp.Or(m.Zone, old.Zone)
 		if m.Weight == 1 {
 			m.Weight = old.Weight
@@ -55,10 +61,11 @@ func (j joiner) member(doc *ring.Document) ring.Member {
 	return m
 }
 
-// predecessor returns the member whose place j asks for, or nil. That is normally the member that
-// --replace names. If an earlier attempt to replace that member is unfinished, it is the node of that
-// attempt, so a replacement that has lost its directory can be started again with the same command.
-func (j joiner) predecessor(doc *ring.Document) *ring.Member {
+// replacedMember returns the member that j asks to replace, or nil. That is normally the member
+// that --replace names. If an earlier attempt to replace that member is unfinished, it is the node
+// of that attempt, so a replacement that has lost its directory can be started again with the same
+// command.
+func (j joiner) replacedMember(doc *ring.Document) *ring.Member {
 	if j.Replace == "" {
 		return nil
 	}
@@ -74,12 +81,13 @@ func (j joiner) predecessor(doc *ring.Document) *ring.Member {
 	return named
 }
 
-// checkAdmission decides whether the node has, or can have, a place in the ring: nil if it is a member or may ask to be one.
+// checkAdmission returns nil if the node is already a member of doc or may become one, and
+// otherwise the reason.
 func (j joiner) checkAdmission(doc *ring.Document) error {
-	switch old := j.predecessor(doc); {
+	switch old := j.replacedMember(doc); {
 	case Removed(doc, j.Node.UUID):
 		return ErrRemoved
-	case member(doc, j.Node.UUID):
+	case isMember(doc, j.Node.UUID):
 		return nil
 	case memberNamed(doc, j.Node.Name) != nil && j.Replace != j.Node.Name && (old == nil || old.Name != j.Node.Name):
 		return ErrNameTaken
@@ -87,16 +95,17 @@ func (j joiner) checkAdmission(doc *ring.Document) error {
 	case j.Replace != "" && j.Replace != j.Node.Name && old == nil:
 		return unknownMemberError(j.Replace)
 	}
-	alone := ring.Document{Cluster: doc.Cluster, Version: 1, Partitions: doc.Partitions, N: doc.N, Tokens: doc.Tokens, Members: []ring.Member{j.member(doc)}}
-	return alone.Validate()
+	trial := ring.Document{Cluster: doc.Cluster, Version: 1, Partitions: doc.Partitions, N: doc.N, Tokens: doc.Tokens, Members: []ring.Member{j.asMember(doc)}}
+	return trial.Validate()
 }
 
-// needsOrder reports whether j has a member's name and waits until an operator tells it to replace that member.
-func (j joiner) needsOrder(doc *ring.Document) bool {
+// awaitsReplaceOrder reports whether j has a member's name and waits until an operator tells it to replace that member.
+func (j joiner) awaitsReplaceOrder(doc *ring.Document) bool {
 	return j.Staged && j.Replace == "" && errors.Is(j.checkAdmission(doc), ErrNameTaken)
 }
 
-// Removed reports whether the members have removed a node, gracefully or by force.
+// IsRemoved reports whether a node has been removed from the cluster, either gracefully or by
+// force.
 func Removed(doc *ring.Document, uuid string) bool {
 	return slices.Contains(doc.Removed, uuid) ||
 		slices.ContainsFunc(doc.Members, func(m ring.Member) bool { return m.UUID == uuid && m.Dead })
@@ -109,13 +118,14 @@ func memberNamed(doc *ring.Document, name string) *ring.Member {
 	return nil
 }
 
-// joiners is who has asked a member lately, by uuid.
+// joiners holds the join requests that a member has received recently, by UUID.
 type joiners map[string]struct {
 	joiner
 	first, last time.Time
 }
 
-// ErrJoinRefused is wrapped by the error that ends a node which the cluster will never admit with its current settings.
+// ErrJoinRefused is wrapped by the error with which a node exits if the cluster will never admit it
+// with its current settings.
 var ErrJoinRefused = errors.New("this node cannot join the cluster")
 
 // unknownMemberError is a name given with --replace that no member has. It matches [ErrJoinRefused] without repeating its
@@ -128,15 +138,16 @@ func (e unknownMemberError) Error() string {
 
 func (unknownMemberError) Is(target error) bool { return target == ErrJoinRefused }
 
-var errManyJoin = errors.New("too many nodes are joining at once; this node must wait until some of them have joined")
+var errTooManyJoiners = errors.New("too many nodes are joining at once; this node must wait until some of them have joined")
 
-// note remembers j, if it is not one too many.
-func (js joiners) note(j joiner, now time.Time) error {
-	js.lately(now)
+// recordRequest adds or refreshes a join request. It fails if maxJoiners other nodes are already
+// waiting.
+func (js joiners) recordRequest(j joiner, now time.Time) error {
+	js.listRecent(now)
 	known, ok := js[j.Node.UUID]
 	if !ok {
 		if len(js) >= maxJoiners {
-			return errManyJoin
+			return errTooManyJoiners
 		}
 		known.first = now
 	}
@@ -145,8 +156,9 @@ func (js joiners) note(j joiner, now time.Time) error {
 	return nil
 }
 
-// lately returns who has asked within the last seconds, and forgets the others.
-func (js joiners) lately(now time.Time) (all []joiner) {
+// listRecent deletes the expired requests, and returns the remaining ones sorted by UUID, with
+// Waited set.
+func (js joiners) listRecent(now time.Time) (all []joiner) {
 	for uuid, j := range js {
 		if now.Sub(j.last) > joinerTTL {
 			delete(js, uuid)
@@ -155,11 +167,12 @@ func (js joiners) lately(now time.Time) (all []joiner) {
 		j.Waited = now.Sub(j.first)
 		all = append(all, j.joiner)
 	}
-	return inOrder(all)
+	return sortAndDedupJoiners(all)
 }
 
-// inOrder sorts joiners by uuid; of those whom several members have heard, the one that waited longest stays.
-func inOrder(all []joiner) []joiner {
+// sortAndDedupJoiners sorts joiners by UUID and returns at most maxJoiners of them. If several
+// members report the same node, the entry with the longest wait is kept.
+func sortAndDedupJoiners(all []joiner) []joiner {
 	slices.SortFunc(all, func(a, b joiner) int {
 		return cmp.Or(cmp.Compare(a.Node.UUID, b.Node.UUID), cmp.Compare(b.Waited, a.Waited))
 	})
@@ -167,39 +180,42 @@ func inOrder(all []joiner) []joiner {
 	return all[:min(len(all), maxJoiners)]
 }
 
-// admit returns the change with which those who wait join. silent has for how long each member was not heard. waits says why
-// somebody is left out.
-func admit(doc ring.Document, waiting []joiner, silent map[string]time.Duration) (c ring.Change, waits string) {
+// planJoins returns the change that adds as many of the waiting nodes as possible. unreachableFor
+// says how long each member has been unreachable, by UUID. If a node has to wait, waitReason says
+// why.
+func planJoins(doc ring.Document, waiting []joiner, unreachableFor map[string]time.Duration) (c ring.Change, waitReason string) {
 	for _, j := range waiting {
-		if j.checkAdmission(&doc) != nil || member(&doc, j.Node.UUID) {
-			continue // it is told so when it asks again
+		if j.checkAdmission(&doc) != nil || isMember(&doc, j.Node.UUID) {
+			continue // The response to its next request tells the node.
 		}
-		m, more := j.member(&doc), c
+		m, extended := j.asMember(&doc), c
 		if m.Tokens != "" {
-			if old := j.predecessor(&doc); !old.Dead && silent[old.UUID] < silentFor {
-				waits = fmt.Sprintf("the old member %s must be down for %s before it is replaced; "+
-					"if it is still running, stop the old member first", old.Name, silentFor)
+			if old := j.replacedMember(&doc); !old.Dead && unreachableFor[old.UUID] < replaceAfter {
+				waitReason = fmt.Sprintf("the old member %s must be down for %s before it is replaced; "+
+					"if it is still running, stop the old member first", old.Name, replaceAfter)
 				continue
 			}
 			if slices.Contains(c.Dead, m.Tokens) {
-				waits = fmt.Sprintf("two nodes are trying to replace member %s", j.Replace)
+				waitReason = fmt.Sprintf("two nodes are trying to replace member %s", j.Replace)
 				continue
 			}
-			more.Dead = append(slices.Clone(c.Dead), m.Tokens)
+			extended.Dead = append(slices.Clone(c.Dead), m.Tokens)
 		}
-		more.Join = append(slices.Clone(c.Join), m)
-		// One that does not fit keeps nobody else out.
-		if _, err := doc.Begin(more); err != nil {
-			waits = fmt.Sprintf("node %s cannot join: %v", m.Name, err)
+		extended.Join = append(slices.Clone(c.Join), m)
+		// A node that makes the ring invalid must not block the other nodes.
+		if _, err := doc.Begin(extended); err != nil {
+			waitReason = fmt.Sprintf("node %s cannot join: %v", m.Name, err)
 			continue
 		}
-		c = more
+		c = extended
 	}
-	return c, waits
+	return c, waitReason
 }
 
-// gathered returns those that need no operator, once nobody of them is new.
-func gathered(all []joiner) (ready []joiner, waits string) {
+// readyJoiners returns the joiners that need no operator approval. If one of them has only just
+// arrived, it returns a wait reason instead, so that more nodes can join in the same change. That
+// delay ends when the oldest joiner has waited for joinerTTL.
+func readyJoiners(all []joiner) (ready []joiner, waitReason string) {
 	longest, newest := time.Duration(0), joinerTTL
 	for _, j := range all {
 		if !j.Staged {
@@ -207,7 +223,7 @@ func gathered(all []joiner) (ready []joiner, waits string) {
 			longest, newest = max(longest, j.Waited), min(newest, j.Waited)
 		}
 	}
-	if len(ready) > 0 && newest < gatherFor && longest < joinerTTL {
+	if len(ready) > 0 && newest < joinBatchDelay && longest < joinerTTL {
 		return nil, "the cluster waits a few seconds for more joining nodes, so that it rebalances only once"
 	}
 	return ready, ""

@@ -16,13 +16,14 @@ import (
 
 const (
 	keysFile = "peer-keys.json"
-	// maxKeys bounds the pairs of key and node. At the bound those of expired certificates go; if none has expired, new pairs
-	// are not remembered.
+	// maxKeys limits the stored pairs of key and node. At the limit, the pairs of expired
+	// certificates are deleted. If none has expired, new pairs are not stored.
 	maxKeys = 16384
 )
 
-// Keys remembers which node has shown which public key, so that the key of a removed node is of no use with a new data
-// directory either. It is a set that grows, and gossip spreads it. It is safe for concurrent use.
+// Keys records which node has presented which public key, so that a removed node cannot rejoin with
+// its old key and a new data directory. It is a grow-only set that gossip spreads, and is safe for
+// concurrent use.
 type Keys struct {
 	store  Store
 	digest atomic.Uint64
@@ -31,10 +32,11 @@ type Keys struct {
 	pairs keyPairs
 
 	saving sync.Mutex
-	saved  uint64 // the digest of what the store has
+	saved  uint64 // the digest at the last save
 }
 
-// keyPairs has for each "KEY UUID" when the last certificate of that key expires, in Unix seconds.
+// keyPairs maps each "KEY UUID" pair to the expiry of the key's latest certificate, in Unix
+// seconds.
 type keyPairs map[string]int64
 
 func decodeKeys(data []byte) (pairs keyPairs, err error) {
@@ -42,9 +44,9 @@ func decodeKeys(data []byte) (pairs keyPairs, err error) {
 	return pairs, err
 }
 
-// OpenKeys returns the keys that the store has.
+// OpenKeys loads the saved keys from the store.
 func OpenKeys(store Store) (*Keys, error) {
-	pairs, err := load(store, keysFile, "public keys of the members", decodeKeys)
+	pairs, err := loadFile(store, keysFile, "public keys of the members", decodeKeys)
 	if err != nil {
 		return nil, err
 	}
@@ -56,15 +58,17 @@ func OpenKeys(store Store) (*Keys, error) {
 	return k, nil
 }
 
-// Credential is what a node has shown: a valid certificate, and the uuid that it claims.
+// Credential describes a peer that has presented a valid certificate. UUID is the identity that the
+// peer claims.
 type Credential struct {
 	UUID, Name string
 	Key        string // a hash of the public key
 	Expires    time.Time
 }
 
-// Admit returns why the holder of c may not talk to the members of doc, nil if it may. isRemoved tells a removed node from one
-// with another member's certificate. Admit remembers the key, and does not wait for the disk.
+// Admit returns an error if the holder of c must not communicate with the members of doc. isRemoved
+// distinguishes a removed node from a node with another member's certificate. Admit records the key
+// in memory, and does not wait for the disk.
 func (k *Keys) Admit(doc *ring.Document, c Credential) (isRemoved bool, err error) {
 	if Removed(doc, c.UUID) {
 		return true, fmt.Errorf("the cluster has removed node %s; to join again, that node needs an empty data directory and a new private key", c.Name)
@@ -74,32 +78,35 @@ func (k *Keys) Admit(doc *ring.Document, c Credential) (isRemoved bool, err erro
 			return false, fmt.Errorf("the certificate belongs to node %s, but the data directory belongs to member %s", c.Name, m.Name)
 		}
 	}
-	if k.revoked(doc, c.Key) {
+	if k.isRevoked(doc, c.Key) {
 		return true, fmt.Errorf("the certificate of node %s uses the key of a removed node; issue a new key and certificate", c.Name)
 	}
-	// Also that of a node which waits to replace the member of its name, and may keep that member's key.
+	// This includes a node that waits to replace the member with its name, so that the node may
+	// reuse that member's key.
 	if memberNamed(doc, c.Name) != nil {
 		k.add(keyPairs{c.Key + " " + c.UUID: c.Expires.Unix()})
 	}
 	return false, nil
 }
 
-// revoked reports whether a removed node has shown the key, and no member has.
-func (k *Keys) revoked(doc *ring.Document, key string) (is bool) {
+// isRevoked reports whether the key has been presented by a removed node, and not by any current
+// member.
+func (k *Keys) isRevoked(doc *ring.Document, key string) (revoked bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	for pair := range k.pairs {
-		switch shown, uuid, _ := strings.Cut(pair, " "); {
-		case shown != key:
+		switch pairKey, uuid, _ := strings.Cut(pair, " "); {
+		case pairKey != key:
 		case Removed(doc, uuid):
-			is = true
-		case member(doc, uuid):
+			revoked = true
+		case isMember(doc, uuid):
 			return false
 		}
 	}
-	return is
+	return revoked
 }
 
+// add merges pairs into the set and updates the digest. For a known pair it keeps the later expiry.
 func (k *Keys) add(pairs keyPairs) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -115,7 +122,7 @@ func (k *Keys) add(pairs keyPairs) {
 		}
 	}
 	if changed {
-		sum := sha256.Sum256(encode(k.pairs))
+		sum := sha256.Sum256(mustMarshal(k.pairs))
 		k.digest.Store(binary.BigEndian.Uint64(sum[:]))
 	}
 }
@@ -123,14 +130,14 @@ func (k *Keys) add(pairs keyPairs) {
 // Digest is equal on two nodes that know the same keys.
 func (k *Keys) Digest() uint64 { return k.digest.Load() }
 
-// Encode returns what Merge takes.
+// Encode returns all keys in the format that Merge accepts.
 func (k *Keys) Encode() ([]byte, error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return json.Marshal(k.pairs)
 }
 
-// Merge takes in the keys that another member knows, durably.
+// Merge adds the keys that another member knows, and saves the result.
 func (k *Keys) Merge(data []byte) error {
 	pairs, err := decodeKeys(data)
 	if err != nil {

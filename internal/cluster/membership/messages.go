@@ -9,22 +9,22 @@ import (
 )
 
 const (
-	// maxRequestBytes bounds a greeting or a proposal that is decoded. The largest honest ones, with a ring document or
-	// all candidates, stay below 3 MiB.
+	// maxRequestBytes limits the size of a membership request. The largest valid requests, which
+	// contain a ring or all candidates, stay below 3 MiB.
 	maxRequestBytes = 8 << 20
-	// maxTextBytes bounds each text of a greeting; that of a ring document is the same.
+	// maxTextBytes limits each string of a nodeInfo. A ring document has the same limit.
 	maxTextBytes = 255
 )
 
-// greeting is how a candidate presents itself.
-type greeting struct {
+// nodeInfo describes a node in a hello.
+type nodeInfo struct {
 	Self   cluster.Node `json:"Self"`
-	Life   uint64       `json:"Life"`   // random per process: tells it from another one with its uuid
-	Expect int          `json:"Expect"` // members of the first ring
+	Life   uint64       `json:"Life"`   // a random number that distinguishes processes with the same UUID
+	Expect int          `json:"Expect"` // number of members of the initial ring
 }
 
-// valid reports whether the greeting is one that a node could send.
-func (g greeting) valid() bool {
+// isValid reports whether the required fields are set and no string is too long.
+func (g nodeInfo) isValid() bool {
 	s := g.Self
 	for _, text := range []string{s.UUID, s.Name, s.HTTP, s.Peer, s.Zone} {
 		if len(text) > maxTextBytes {
@@ -34,12 +34,12 @@ func (g greeting) valid() bool {
 	return s.UUID != "" && s.Peer != "" && g.Expect >= 1
 }
 
-// hello is both the request and the answer of cluster.KindHello.
+// hello is the discovery message. It is both the request and the response of cluster.KindHello.
 type hello struct {
-	From     greeting        `json:"From"`
-	Known    []greeting      `json:"Known"`              // candidates that From has heard lately
-	Document json.RawMessage `json:"Document,omitempty"` // the encoded ring, if there is one
-	Proposal string          `json:"Proposal,omitempty"` // hash of the document that From is proposing
+	From     nodeInfo        `json:"From"`
+	Known    []nodeInfo      `json:"Known"`              // candidates with which the sender has had recent contact
+	Document json.RawMessage `json:"Document,omitempty"` // the sender's encoded ring, if it has one
+	Proposal string          `json:"Proposal,omitempty"` // hash of the ring that the sender is proposing
 }
 
 func decodeHello(b []byte) (h hello, err error) {
@@ -52,10 +52,10 @@ func decodeHello(b []byte) (h hello, err error) {
 	return h, nil
 }
 
-// proposal is a first ring and who proposes it; it is the request of cluster.KindForm and what is
-// kept as a promise.
+// proposal is a proposed initial ring. It is the request of cluster.KindBootstrap, and the content
+// of promiseFile.
 type proposal struct {
-	Lead     string        `json:"Lead"` // uuid, of a member
+	Proposer string        `json:"Lead"` // UUID of a member of Document
 	Document ring.Document `json:"Document"`
 }
 
@@ -69,27 +69,27 @@ func decodeProposal(b []byte) (p proposal, err error) {
 	return p, nil
 }
 
-// lead returns the name and address of the node that proposes p.
-func (p *proposal) lead() string {
+// describeProposer returns the proposer's name and address, for messages.
+func (p *proposal) describeProposer() string {
 	for _, m := range p.Document.Members {
-		if m.UUID == p.Lead {
+		if m.UUID == p.Proposer {
 			return fmt.Sprintf("%s at %s", m.Name, m.Peer)
 		}
 	}
-	return p.Lead
+	return p.Proposer
 }
 
-// promised is the answer of cluster.KindForm.
-type promised struct {
+// promiseResponse is the response to cluster.KindBootstrap.
+type promiseResponse struct {
 	Granted bool   `json:"Granted"`
-	Why     string `json:"Why,omitempty"` // not
+	Reason  string `json:"Why,omitempty"` // why the request was not granted
 }
 
-// encode returns a message, or a promise, as JSON.
-func encode(message any) []byte {
+// mustMarshal encodes a message or a metadata file as JSON.
+func mustMarshal(message any) []byte {
 	b, err := json.Marshal(message)
 	if err != nil {
-		panic(err) // plain data: cannot fail
+		panic(err) // Plain data always encodes.
 	}
 	return b
 }

@@ -13,91 +13,96 @@ import (
 	"cartwheel/ring"
 )
 
-// doneQuestion is the request of cluster.KindDone.
-type doneQuestion struct {
-	Version  uint64    `json:"Version"`            // of the asker's ring
-	Drained  bool      `json:"Drained"`            // all members have drained that version
-	Document []byte    `json:"Document,omitempty"` // for one that has an older ring
-	Looks    bool      `json:"Looks"`              // the asker looks after changes
-	Waits    string    `json:"Waits,omitempty"`    // for what the next ring waits, if it does
-	Pace     paceOrder `json:"Pace,omitzero"`
+// progressRequest is the request of cluster.KindChangeProgress, with which one member polls
+// another.
+type progressRequest struct {
+	Version    uint64            `json:"Version"`            // the sender's ring version
+	Drained    bool              `json:"Drained"`            // all members have drained that version
+	Document   []byte            `json:"Document,omitempty"` // the encoded ring, for a receiver with an older version
+	FromLeader bool              `json:"Looks"`              // the sender is acting as the leader
+	Waits      string            `json:"Waits,omitempty"`    // why the next ring is delayed, or ""
+	Pace       versionedThrottle `json:"Pace,omitzero"`
 }
 
-// doneAnswer is the answer to it.
-type doneAnswer struct {
-	Report   Report    `json:"Report"`
-	Joiners  []joiner  `json:"Joiners,omitempty"`  // who has asked this member
-	Accepted []byte    `json:"Accepted,omitempty"` // a next ring that may be decided or not
-	Pace     paceOrder `json:"Pace,omitzero"`
+// progressResponse is the response to a progressRequest.
+type progressResponse struct {
+	Report   Report            `json:"Report"`
+	Joiners  []joiner          `json:"Joiners,omitempty"`  // nodes that have asked this member to join
+	Accepted []byte            `json:"Accepted,omitempty"` // the next ring that this member has accepted, if any
+	Pace     versionedThrottle `json:"Pace,omitzero"`
 }
 
-// poll asks all members how far they are, and hands the present ring to those who have an older one. looks says that this node
-// looks after changes.
-func (c *Changer) poll(ctx context.Context, looks bool) polled {
-	p := polled{doc: *c.cfg.Chain.Document(), reports: map[string]Report{}, silent: map[string]time.Duration{}, risk: c.cfg.RemovalRisk}
+// pollMembers collects the progress of all members, including this node. It also sends the current
+// ring to members with an older version, and fetches a newer ring if a member has one. asLeader
+// tells the members that a leader is active.
+func (c *Changer) pollMembers(ctx context.Context, asLeader bool) pollResult {
+	p := pollResult{doc: *c.cfg.Chain.Document(), reports: map[string]Report{}, unreachableFor: map[string]time.Duration{}, risk: c.cfg.RemovalRisk}
 	c.mu.Lock()
-	q := doneQuestion{Version: p.doc.Version, Drained: c.rounds.drained && c.rounds.version == p.doc.Version, Looks: looks, Waits: c.waits, Pace: c.pace}
+	q := progressRequest{Version: p.doc.Version, Drained: c.history.drained && c.history.version == p.doc.Version, FromLeader: asLeader, Waits: c.waitReason, Pace: c.throttle}
 	c.mu.Unlock()
 
-	// Each question is encoded once, for all: with many members a ring takes some 100 KiB.
-	question := encode(q)
-	late := sync.OnceValue(func() []byte {
+	// Encode each form of the request only once, because the ring of a large cluster takes about
+	// 100 KiB.
+	request := mustMarshal(q)
+	requestWithRing := sync.OnceValue(func() []byte {
 		q.Document = encodeRing(p.doc)
-		return encode(q)
+		return mustMarshal(q)
 	})
-	answers := askMembers(ctx, c, others(p.doc, c.cfg.Self), func(ctx context.Context, uuid string) (a doneAnswer, err error) {
-		a, err = ask[doneAnswer](ctx, c, uuid, doneEndpoint, question)
+	responses := callMembers(ctx, c, otherMembers(p.doc, c.cfg.Self), func(ctx context.Context, uuid string) (a progressResponse, err error) {
+		a, err = callMember[progressResponse](ctx, c, uuid, progressEndpoint, request)
 		switch {
 		case cluster.IsUnknownKind(err):
-			return doneAnswer{Report: Report{Version: p.doc.Version, Waits: "it runs an older version that does " +
+			return progressResponse{Report: Report{Version: p.doc.Version, Waits: "it runs an older version that does " +
 				"not support membership changes; upgrade it"}}, nil
 		case err != nil:
-			c.greet(ctx, uuid) // one that has removed this node answers nothing else
+			c.fetchRing(ctx, uuid) // A member that has removed this node serves it only hellos.
 			return a, err
 		case a.Report.Version < p.doc.Version:
-			return ask[doneAnswer](ctx, c, uuid, doneEndpoint, late())
+			return callMember[progressResponse](ctx, c, uuid, progressEndpoint, requestWithRing())
 		}
 		return a, nil
 	})
-	for uuid, a := range answers {
+	for uuid, a := range responses {
 		if a.Report.Version > p.doc.Version {
-			c.greet(ctx, uuid)
-			break // one is enough, and if it was not, the next round asks another one
+			c.fetchRing(ctx, uuid)
+			break // If this fetch fails, the next poll tries again.
 		}
 	}
-	answers[c.cfg.Self] = doneAnswer{Report: c.cfg.State(q.Version, q.Drained), Accepted: c.accepted(&p.doc), Joiners: c.asking()}
-	for _, uuid := range slices.Sorted(maps.Keys(answers)) {
-		a := answers[uuid]
+	responses[c.cfg.Self] = progressResponse{Report: c.cfg.State(q.Version, q.Drained), Accepted: c.acceptedRing(&p.doc), Joiners: c.waitingJoiners()}
+	for _, uuid := range slices.Sorted(maps.Keys(responses)) {
+		a := responses[uuid]
 		p.reports[uuid] = a.Report
 		p.joiners = append(p.joiners, a.Joiners...)
 		if doc, err := ring.DecodeDocument(a.Accepted); err == nil && doc.Parent == p.doc.Hash() {
 			p.accepted = &doc
 		}
-		c.obey(a.Pace)
+		c.mergeThrottle(a.Pace)
 	}
-	p.joiners = inOrder(p.joiners)
+	p.joiners = sortAndDedupJoiners(p.joiners)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.rounds.note(&p, c.cfg.Alive, time.Now())
-	p.alarm = c.alarm
+	c.history.recordPoll(&p, c.cfg.Alive, time.Now())
+	p.forkErr = c.forkErr
 	return p
 }
 
-func (c *Changer) asking() []joiner {
+// waitingJoiners returns the nodes that have recently asked this node to join.
+func (c *Changer) waitingJoiners() []joiner {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.joiners.lately(time.Now())
+	return c.joiners.listRecent(time.Now())
 }
 
-// greet takes the ring of a member, if it is a later one.
-func (c *Changer) greet(ctx context.Context, uuid string) {
-	if h, err := ask[hello](ctx, c, uuid, helloEndpoint, encode(hello{})); err == nil {
-		c.learn(h.Document)
+// fetchRing requests a member's ring with a hello, and adopts the ring if it is newer.
+func (c *Changer) fetchRing(ctx context.Context, uuid string) {
+	if h, err := callMember[hello](ctx, c, uuid, helloEndpoint, mustMarshal(hello{})); err == nil {
+		c.adoptEncodedRing(h.Document)
 	}
 }
 
-// learn takes a ring that came with an answer, if there is one and it is a later one.
-func (c *Changer) learn(data []byte) {
+// adoptEncodedRing adopts a ring from another node's message, if data is not empty and the ring is
+// newer. It logs any error.
+func (c *Changer) adoptEncodedRing(data []byte) {
 	if len(data) == 0 {
 		return
 	}
@@ -110,8 +115,8 @@ func (c *Changer) learn(data []byte) {
 	}
 }
 
-// others returns the uuids of the other members that are not dead.
-func others(doc ring.Document, self string) (uuids []string) {
+// otherMembers returns the UUIDs of all members except self and the force-removed members.
+func otherMembers(doc ring.Document, self string) (uuids []string) {
 	for _, m := range doc.Members {
 		if m.UUID != self && !m.Dead {
 			uuids = append(uuids, m.UUID)
@@ -120,36 +125,38 @@ func others(doc ring.Document, self string) (uuids []string) {
 	return uuids
 }
 
-// askMembers asks all these members at once, and returns the answers of those who gave one, by uuid.
-func askMembers[A any](ctx context.Context, c *Changer, uuids []string, ask func(ctx context.Context, uuid string) (A, error)) map[string]A {
+// callMembers runs call for the given members in parallel, and returns the successful responses by
+// UUID.
+func callMembers[A any](ctx context.Context, c *Changer, uuids []string, call func(ctx context.Context, uuid string) (A, error)) map[string]A {
 	var mu sync.Mutex
 	var wg sync.WaitGroup
-	answers := map[string]A{}
+	responses := map[string]A{}
 	for _, uuid := range uuids {
 		wg.Go(func() {
-			a, err := ask(ctx, uuid)
+			a, err := call(ctx, uuid)
 			if err != nil {
 				c.cfg.Logger.Debug("a membership request to a member failed", "member", uuid, "err", err)
 				return
 			}
 			mu.Lock()
 			defer mu.Unlock()
-			answers[uuid] = a
+			responses[uuid] = a
 		})
 	}
 	wg.Wait()
-	return answers
+	return responses
 }
 
-// ask asks one member.
-func ask[A any](ctx context.Context, c *Changer, uuid string, endpoint rpc.RawEndpoint, question []byte) (a A, err error) {
-	within := callTimeout
+// callMember sends a request to one member and decodes the JSON response. The timeout is short if
+// gossip reports the member as down.
+func callMember[A any](ctx context.Context, c *Changer, uuid string, endpoint rpc.RawEndpoint, request []byte) (a A, err error) {
+	timeout := callTimeout
 	if !c.cfg.Alive(uuid) {
-		within = absentTimeout
+		timeout = downMemberTimeout
 	}
-	ctx, cancel := context.WithTimeout(ctx, within)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	data, err := endpoint.Call(ctx, c.cfg.Call, uuid, question)
+	data, err := endpoint.Call(ctx, c.cfg.Call, uuid, request)
 	if err == nil {
 		err = json.Unmarshal(data, &a)
 	}

@@ -10,75 +10,80 @@ import (
 	"cartwheel/ring"
 )
 
-// propose tries to decide that next follows doc. It returns the ring that was decided, which may be another one, or why none
-// was.
-func (c *Changer) propose(ctx context.Context, doc, next ring.Document) (decided *ring.Document, why string) {
+// proposeRing runs both Paxos phases for next as the successor of doc, and then adopts and
+// distributes the result. It returns the decided ring, which may be another proposer's, or nil and
+// the reason for the failure.
+func (c *Changer) proposeRing(ctx context.Context, doc, next ring.Document) (decided *ring.Document, reason string) {
 	if err := next.Validate(); err != nil {
 		return nil, err.Error()
 	}
 	c.mu.Lock()
 	c.highest = c.highest.Next()
-	step := ballotStep{Version: doc.Version, Parent: doc.Hash(), Ballot: c.highest, Alone: goesAlone(doc, next)}
+	req := ballotRequest{Version: doc.Version, Parent: doc.Hash(), Ballot: c.highest, Split: isSplit(doc, next)}
 	c.mu.Unlock()
-	all, need := electorate(doc, next)
-	promised, why := c.ballot(ctx, all, need, step)
-	if why != "" {
-		return nil, why
+	all, need := requiredVoters(doc, next)
+	promised, reason := c.runPaxosPhase(ctx, all, need, req)
+	if reason != "" {
+		return nil, reason
 	}
-	if step.Alone {
+	if req.Split {
 		promised = slices.DeleteFunc(promised, func(a paxos.Acceptor) bool { return !sameSurvivors(a.Value, next) })
 	}
-	step.Value = paxos.Choose(encodeRing(next), promised)
-	if _, why = c.ballot(ctx, all, need, step); why != "" {
-		return nil, why
+	req.Value = paxos.Choose(encodeRing(next), promised)
+	if _, reason = c.runPaxosPhase(ctx, all, need, req); reason != "" {
+		return nil, reason
 	}
-	chosen, err := ring.DecodeDocument(step.Value)
+	chosen, err := ring.DecodeDocument(req.Value)
 	if err != nil {
-		return nil, err.Error() // no acceptor takes such a value
+		return nil, err.Error() // unreachable, because acceptors validate the ring
 	}
-	// Those who go must hear of it while this node still knows them, and all who go on alone while they still know this node.
-	c.hand(ctx, chosen, func(uuid string) bool { return !member(&chosen, uuid) || step.Alone && !Removed(&chosen, uuid) }, doc)
+	// Some members must receive the ring before this node adopts it. Afterwards, this node no
+	// longer knows the removed members, and the other survivors of a split would treat it as
+	// belonging to another part.
+	c.sendRing(ctx, chosen, func(uuid string) bool { return !isMember(&chosen, uuid) || req.Split && !Removed(&chosen, uuid) }, doc)
 	if err := c.Take(chosen); err != nil && c.cfg.Chain.Document().Version < chosen.Version {
 		return nil, err.Error()
 	}
-	c.hand(ctx, chosen, func(string) bool { return true }, chosen)
+	c.sendRing(ctx, chosen, func(string) bool { return true }, chosen)
 	return &chosen, ""
 }
 
-// hand gives a decided ring to some members of another one. Who misses it gets it with the next poll.
-func (c *Changer) hand(ctx context.Context, decided ring.Document, to func(uuid string) bool, of ring.Document) {
-	uuids := slices.DeleteFunc(others(of, c.cfg.Self), func(uuid string) bool { return !to(uuid) })
-	question := encode(doneQuestion{Version: decided.Version, Document: encodeRing(decided)})
-	askMembers(ctx, c, uuids, func(ctx context.Context, uuid string) (doneAnswer, error) {
-		return ask[doneAnswer](ctx, c, uuid, doneEndpoint, question)
+// sendRing sends a decided ring to those members of the ring recipients for which include returns
+// true. It ignores failures, because a member also receives the ring with the next poll.
+func (c *Changer) sendRing(ctx context.Context, decided ring.Document, include func(uuid string) bool, recipients ring.Document) {
+	uuids := slices.DeleteFunc(otherMembers(recipients, c.cfg.Self), func(uuid string) bool { return !include(uuid) })
+	request := mustMarshal(progressRequest{Version: decided.Version, Document: encodeRing(decided)})
+	callMembers(ctx, c, uuids, func(ctx context.Context, uuid string) (progressResponse, error) {
+		return callMember[progressResponse](ctx, c, uuid, progressEndpoint, request)
 	})
 }
 
-// ballot asks all who vote for one step. It returns what they have promised and accepted, or why too few have.
-func (c *Changer) ballot(ctx context.Context, all []string, need int, step ballotStep) (granted []paxos.Acceptor, why string) {
-	question := encode(step)
-	answers := askMembers(ctx, c, all, func(ctx context.Context, uuid string) (ballotAnswer, error) {
+// runPaxosPhase sends a prepare or accept request to all voters. It returns the states of the
+// acceptors that granted the request, or a reason if there are fewer than need.
+func (c *Changer) runPaxosPhase(ctx context.Context, all []string, need int, req ballotRequest) (granted []paxos.Acceptor, reason string) {
+	request := mustMarshal(req)
+	responses := callMembers(ctx, c, all, func(ctx context.Context, uuid string) (ballotResponse, error) {
 		if uuid == c.cfg.Self {
-			return c.serveBallot(step), nil
+			return c.serveBallot(req), nil
 		}
-		return ask[ballotAnswer](ctx, c, uuid, ballotEndpoint, question)
+		return callMember[ballotResponse](ctx, c, uuid, ballotEndpoint, request)
 	})
-	for _, a := range answers {
+	for _, a := range responses {
 		c.mu.Lock()
 		if a.Acceptor.Promised.Compare(c.highest) > 0 {
-			c.highest = a.Acceptor.Promised // the next ballot is above it
+			c.highest = a.Acceptor.Promised // so that the next attempt uses a higher ballot
 		}
 		c.mu.Unlock()
-		c.learn(a.Document)
+		c.adoptEncodedRing(a.Document)
 		if a.Granted {
 			granted = append(granted, a.Acceptor)
 		} else {
-			why = a.Why
+			reason = a.Reason
 		}
 	}
 	if len(granted) < need {
 		return nil, fmt.Sprintf("only %d of %d voting members agreed, but %d are required; %s",
-			len(granted), len(all), need, cmp.Or(why, "the other members did not respond"))
+			len(granted), len(all), need, cmp.Or(reason, "the other members did not respond"))
 	}
 	return granted, ""
 }

@@ -35,13 +35,13 @@ func (c *Changer) Replace(ctx context.Context, node ring.Member, name string) er
 	} else if err != nil {
 		return ReplaceRefusedError(fmt.Sprintf("node %s cannot replace %s: %v", node.Name, name, err))
 	}
-	if old := c.livePredecessor(j, doc); old != nil {
+	if old := c.liveReplacedMember(j, doc); old != nil {
 		return ReplaceRefusedError(fmt.Sprintf("member %s is up, and only a dead member can be replaced; "+
 			"if it has just failed, try again in a few seconds", old.Name))
 	}
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	_, err := replaceEndpoint.Call(ctx, c.cfg.CallAddr, node.Peer, encode(replaceOrder{Node: node.UUID, Member: name}))
+	_, err := replaceEndpoint.Call(ctx, c.cfg.CallAddr, node.Peer, mustMarshal(replaceOrder{Node: node.UUID, Member: name}))
 	switch {
 	case cluster.IsUnknownKind(err), errors.Is(err, cluster.ErrRefused):
 		return ReplaceRefusedError(fmt.Sprintf("node %s runs an older version; upgrade it, or restart it with --replace %s", node.Name, name))
@@ -51,9 +51,9 @@ func (c *Changer) Replace(ctx context.Context, node ring.Member, name string) er
 	return nil
 }
 
-// livePredecessor returns the member that j asks to replace if gossip reports that member as up, and otherwise nil.
-func (c *Changer) livePredecessor(j joiner, doc *ring.Document) *ring.Member {
-	if old := j.predecessor(doc); old != nil && !old.Dead && c.cfg.Alive(old.UUID) {
+// liveReplacedMember returns the member that j asks to replace if gossip reports that member as up, and otherwise nil.
+func (c *Changer) liveReplacedMember(j joiner, doc *ring.Document) *ring.Member {
+	if old := j.replacedMember(doc); old != nil && !old.Dead && c.cfg.Alive(old.UUID) {
 		return old
 	}
 	return nil
@@ -65,31 +65,32 @@ func (f *Former) serveReplace(payload []byte) error {
 	if err := json.Unmarshal(payload, &order); err != nil {
 		return fmt.Errorf("malformed replacement request: %w", err)
 	}
-	f.lock()
+	f.lockState()
 	defer f.mu.Unlock()
 	switch {
 	case order.Member == "" || len(order.Member) > maxTextBytes:
 		return errors.New("malformed replacement request: the member's name is empty or too long")
 	case order.Node != f.cfg.Self.UUID:
 		return errors.New("a different node now uses this address")
-	case f.state.agreed.document != nil || !f.state.metCluster:
+	case f.state.agreement.document != nil || !f.state.foundCluster:
 		return errors.New("this node is not waiting to join")
 	}
-	f.state.replace, f.state.ordered = order.Member, time.Now()
+	f.state.replace, f.state.replaceOrderedAt = order.Member, time.Now()
 	f.cfg.Logger.Info("an operator has told this node to replace a member", "member", order.Member)
 	return nil
 }
 
-// cancelOrder drops the operator's order, because the member to replace is up again. Otherwise the node would take the
-// member's place at the member's next restart. A recent order stays, because gossip may not have spread the failure yet.
-func (f *Former) cancelOrder() {
-	f.lock()
+// cancelReplaceOrder drops the operator's order, because the member to replace is up again.
+// Otherwise the node would take the member's place at the member's next restart. A recent order
+// stays, because gossip may not have spread the failure yet.
+func (f *Former) cancelReplaceOrder() {
+	f.lockState()
 	defer f.mu.Unlock()
-	if f.state.ordered.IsZero() || time.Since(f.state.ordered) < silentFor {
+	if f.state.replaceOrderedAt.IsZero() || time.Since(f.state.replaceOrderedAt) < replaceAfter {
 		return
 	}
 	f.cfg.Logger.Warn("the replacement is cancelled, because the old member is up again", "member", f.state.replace)
-	f.state.replace, f.state.ordered = f.cfg.Replace, time.Time{}
+	f.state.replace, f.state.replaceOrderedAt = f.cfg.Replace, time.Time{}
 }
 
 // nameTakenAdvice tells the operator what to do about a node that waits because a member has its name.

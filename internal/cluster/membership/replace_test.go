@@ -20,7 +20,7 @@ func TestNameTakenInOlderCluster(t *testing.T) {
 			call := cfg.Call
 			cfg.Call = func(ctx context.Context, addr string, kind cluster.Kind, payload []byte) ([]byte, error) {
 				if kind == cluster.KindJoin {
-					return encode(joinAnswer{Refused: "the name is taken"}), nil
+					return mustMarshal(joinResponse{Refusal: "the name is taken"}), nil
 				}
 				return call(ctx, addr, kind, payload)
 			}

@@ -48,7 +48,7 @@ func powerOff(t *testing.T, w *town, version uint64, order []int) {
 		time.Sleep(15 * time.Second)
 		w.begin(i, 3, staged)
 	}
-	if doc := w.settled(3, 2*time.Minute); doc.Version != 6 || !member(&doc, w.at(4).uuid) {
+	if doc := w.settled(3, 2*time.Minute); doc.Version != 6 || !isMember(&doc, w.at(4).uuid) {
 		t.Errorf("they have %+v", doc)
 	}
 }
@@ -58,20 +58,20 @@ func TestDecisionOutlivesItsVoters(t *testing.T) {
 	inTown(t, func(t *testing.T, w *town) {
 		doc := *w.at(1).former.chain.Document()
 		decided, rival := after(t, doc, 2), after(t, doc, 3)
-		step := ballotStep{Version: doc.Version, Parent: doc.Hash(), Value: encodeRing(decided)}
+		step := ballotRequest{Version: doc.Version, Parent: doc.Hash(), Value: encodeRing(decided)}
 		step.Ballot.Round = 1
 		proposer := w.at(1).changer
 		w.at(1).stop() // its rounds would finish the decision
 		for i := 2; i <= 3; i++ {
 			if a := w.at(i).changer.serveBallot(step); !a.Granted {
-				t.Fatal(a.Why)
+				t.Fatal(a.Reason)
 			}
 			w.crash(w.at(i))
 			w.begin(i, 3)
 			synctest.Wait()
 		}
-		if got, why := proposer.propose(t.Context(), doc, rival); got == nil || got.Hash() != decided.Hash() {
-			t.Errorf("the rival gets %+v, %q", got, why)
+		if got, reason := proposer.proposeRing(t.Context(), doc, rival); got == nil || got.Hash() != decided.Hash() {
+			t.Errorf("the rival gets %+v, %q", got, reason)
 		}
 	})
 }
@@ -111,9 +111,9 @@ func upgradeLast(t *testing.T, last int) {
 		w.settled(3, time.Minute)
 		n := w.begin(4, 3)
 		time.Sleep(time.Minute)
-		version, why := w.at(last%3+1).former.chain.Document().Version, n.former.Waiting()
-		if version != 1 || !strings.Contains(why, selfAt(last).Name+": it runs an older version") {
-			t.Errorf("version %d, and n4 waits: %s", version, why)
+		version, reason := w.at(last%3+1).former.chain.Document().Version, n.former.Waiting()
+		if version != 1 || !strings.Contains(reason, selfAt(last).Name+": it runs an older version") {
+			t.Errorf("version %d, and n4 waits: %s", version, reason)
 		}
 		w.crash(w.at(last))
 		w.begin(last, 3)

@@ -91,14 +91,14 @@ func (m *moment) greets() (n int) {
 	return n
 }
 
-func greetingOf(i int) greeting { return greeting{Self: selfAt(i), Life: 1, Expect: 2} }
+func greetingOf(i int) nodeInfo { return nodeInfo{Self: selfAt(i), Life: 1, Expect: 2} }
 
 // with returns node i as the rules see it, having heard those.
-func (m *moment) with(i int, heard ...int) *forming {
-	f := newForming(greetingOf(i), nil, nil)
-	f.agreed = m.nodes[i].agreed
+func (m *moment) with(i int, heard ...int) *bootstrapState {
+	f := newBootstrapState(greetingOf(i), nil, nil)
+	f.agreement = m.nodes[i].agreed
 	for _, j := range heard {
-		f.who.note(hello{From: greetingOf(j)}, searchTime)
+		f.candidates.recordHello(hello{From: greetingOf(j)}, searchTime)
 	}
 	return &f
 }
@@ -125,7 +125,7 @@ func (s *search) add(m moment, from int, move string, args ...any) {
 
 // decide lets node i take a ring, and fails the test if there is another one.
 func (s *search) decide(m moment, from, i int, doc ring.Document) {
-	m.nodes[i].agreed.decide(doc)
+	m.nodes[i].agreed.recordDecision(doc)
 	m.nodes[i].collects, m.nodes[i].saves = false, nil
 	if m.decided == "" {
 		m.decided = doc.Cluster
@@ -166,7 +166,7 @@ func (s *search) process(at, i int) {
 			s.propose(at, i, j)
 			if m.greets() < maxGreets {
 				next := m
-				next.nodes[i].greets = greets{to: j + 1, given: p.agreed.given}
+				next.nodes[i].greets = greets{to: j + 1, given: p.agreed.promiseCount}
 				s.add(next, at, "node %d greets %d", i, j)
 			}
 		}
@@ -181,14 +181,14 @@ func (s *search) greet(at, i int) {
 	next.nodes[i].greets = greets{}
 	s.add(next, at, "node %d waits no longer for %d", i, g.to-1)
 	if g.answer == nil {
-		h := m.with(g.to - 1).hello(searchTime)
+		h := m.with(g.to - 1).buildHello(searchTime)
 		next.nodes[i].greets = greets{g.to, g.given, &h}
 		s.add(next, at, "node %d answers the greeting of %d", g.to-1, i)
 		return
 	}
 	f := m.with(i)
-	found, err := f.answered("", *g.answer, g.given, searchTime)
-	next.nodes[i].agreed = f.agreed
+	found, err := f.handleHelloResponse("", *g.answer, g.given, searchTime)
+	next.nodes[i].agreed = f.agreement
 	switch {
 	case err != nil: // it is not in the ring that the other one has
 		next.nodes[i] = m.nodes[i].restarted()
@@ -209,8 +209,8 @@ func (s *search) propose(at, i, j int) {
 	}
 	f := next.with(i, j)
 	blank := ring.Document{Cluster: fmt.Sprintf("ring-%d-of-%d-and-%d", next.rings, i, j), Version: 1, Partitions: 1, N: 1, Tokens: 1}
-	p, _ := f.next(blank, searchTime)
-	next.nodes[i].agreed = f.agreed
+	p, _ := f.nextProposal(blank, searchTime)
+	next.nodes[i].agreed = f.agreement
 	if p != nil {
 		next.nodes[i].collects = true
 		if p.Document.Cluster == blank.Cluster {
@@ -242,11 +242,11 @@ func (s *search) serveProposal(at, ring int) {
 	p := m.sent[ring].proposal
 	for j := range 3 {
 		n := &m.nodes[j]
-		if n.agreed.self == p.Lead || !member(&p.Document, n.agreed.self) || n.agreed.refusal(*p) != "" {
+		if n.agreed.self == p.Proposer || !isMember(&p.Document, n.agreed.self) || n.agreed.checkProposal(*p) != "" {
 			continue
 		}
 		if n.agreed.document == nil {
-			n.agreed.give(*p)
+			n.agreed.recordPromise(*p)
 			n.promised = p
 		}
 		m.sent[ring].granted = true
@@ -277,7 +277,7 @@ func (m *moment) key() string {
 	for _, n := range m.nodes {
 		add(is(n.agreed.document != nil), ringOf(n.agreed.promise), ringOf(n.promised), ringOf(n.agreed.proposal), is(n.collects), is(n.saves != nil))
 		g := n.greets
-		add(strconv.Itoa(g.to), is(g.given == n.agreed.given), is(g.answer != nil))
+		add(strconv.Itoa(g.to), is(g.given == n.agreed.promiseCount), is(g.answer != nil))
 		if g.answer != nil {
 			add(g.answer.Proposal, is(g.answer.Document != nil))
 		}

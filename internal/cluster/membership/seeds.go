@@ -22,7 +22,7 @@ type resolution struct {
 // refreshNames resolves the seeds and checks this node's own address, unless it has done so recently. Only Run's goroutine
 // calls it. That goroutine is the only one to change the results, so it may read them without the lock.
 func (f *Former) refreshNames(ctx context.Context) {
-	if time.Since(f.refreshed) < lookupEvery {
+	if time.Since(f.refreshed) < lookupInterval {
 		return
 	}
 	resolved := map[string]resolution{}
@@ -42,10 +42,10 @@ func (f *Former) refreshNames(ctx context.Context) {
 		})
 	}
 	lookups.Wait()
-	f.lock()
+	f.lockState()
 	f.state.resolved = resolved
 	current := f.state.seedAddresses()
-	maps.DeleteFunc(f.state.failed, func(addr string, _ error) bool { return !slices.Contains(current, addr) })
+	maps.DeleteFunc(f.state.helloErrs, func(addr string, _ error) bool { return !slices.Contains(current, addr) })
 	f.mu.Unlock()
 	if f.chain.Document() == nil {
 		f.unreachable = f.checkReachable(ctx)
@@ -53,8 +53,9 @@ func (f *Former) refreshNames(ctx context.Context) {
 	f.refreshed = time.Now()
 }
 
-// addressesOf returns the addresses that a seed has now.
-func (f *forming) addressesOf(seed string) []string {
+// addressesOf returns the addresses to which a seed resolved in the latest lookup. A numeric seed
+// is its own address.
+func (f *bootstrapState) addressesOf(seed string) []string {
 	if hostaddr.IsName(seed) {
 		return f.resolved[seed].addrs
 	}
@@ -62,7 +63,7 @@ func (f *forming) addressesOf(seed string) []string {
 }
 
 // seedAddresses returns the current addresses of all seeds.
-func (f *forming) seedAddresses() (addrs []string) {
+func (f *bootstrapState) seedAddresses() (addrs []string) {
 	for _, seed := range f.seeds {
 		addrs = append(addrs, f.addressesOf(seed)...)
 	}
@@ -70,34 +71,34 @@ func (f *forming) seedAddresses() (addrs []string) {
 }
 
 // isOwn reports whether addr is known to lead to this node.
-func (f *forming) isOwn(addr string) bool {
-	return addr == f.self.Self.Peer || errors.Is(f.failed[addr], cluster.ErrSelf)
+func (f *bootstrapState) isOwn(addr string) bool {
+	return addr == f.self.Self.Peer || errors.Is(f.helloErrs[addr], cluster.ErrSelf)
 }
 
-// elsewhere reports whether a seed may be another node. That is true of every name except the one that this node advertises,
+// mayBeOtherNode reports whether a seed may be another node. That is true of every name except the one that this node advertises,
 // because a name that lists only this node now may list the members of a cluster a moment later.
-func (f *forming) elsewhere(seed string) bool {
+func (f *bootstrapState) mayBeOtherNode(seed string) bool {
 	return seed != f.self.Self.Peer && (hostaddr.IsName(seed) || !f.isOwn(seed))
 }
 
-// withSeedProblem adds to the reason for a wait what is known to be wrong with a seed.
-func (f *forming) withSeedProblem(why string) string {
+// withSeedProblem appends any known problem with a seed to a wait reason.
+func (f *bootstrapState) withSeedProblem(reason string) string {
 	for _, seed := range f.seeds {
-		if slices.ContainsFunc(f.addressesOf(seed), func(addr string) bool { return errors.Is(f.failed[addr], cluster.ErrNotPeer) }) {
+		if slices.ContainsFunc(f.addressesOf(seed), func(addr string) bool { return errors.Is(f.helloErrs[addr], cluster.ErrNotPeer) }) {
 			return fmt.Sprintf("%s; %s accepts connections but does not respond as a peer, "+
-				"so --join may have a node's --http address instead of its --peer address", why, seed)
+				"so --join may have a node's --http address instead of its --peer address", reason, seed)
 		}
 	}
 	if f.self.Expect > 1 {
-		return why // While a cluster bootstraps, it is normal that the names of the other nodes do not exist yet.
+		return reason // While a cluster bootstraps, it is normal that the names of the other nodes do not exist yet.
 	}
 	for _, seed := range f.seeds {
 		switch r := f.resolved[seed]; {
 		case r.err != nil:
-			return fmt.Sprintf("%s; %s cannot be resolved", why, seed)
+			return fmt.Sprintf("%s; %s cannot be resolved", reason, seed)
 		case len(r.addrs) > 0 && !slices.ContainsFunc(r.addrs, func(addr string) bool { return !f.isOwn(addr) }):
-			return fmt.Sprintf("%s; %s resolves only to this node (to create a new cluster, start this node without --join)", why, seed)
+			return fmt.Sprintf("%s; %s resolves only to this node (to create a new cluster, start this node without --join)", reason, seed)
 		}
 	}
-	return why
+	return reason
 }

@@ -175,9 +175,9 @@ func (r *road) goesOn(t *testing.T, s said, wrong flaw) bool {
 	var err error
 	switch {
 	case s.newest == 0:
-		next, _, err = begin(doc, r.change, reports)
+		next, _, err = firstRingOfChange(doc, r.change, reports)
 	case doc.Invites():
-		next, _, err = begin(doc, ring.Change{}, reports)
+		next, _, err = firstRingOfChange(doc, ring.Change{}, reports)
 	case r.after > 0 && s.newest == r.after+r.invited():
 		decided, possible := r.meanwhile(doc)
 		if !possible {
@@ -185,7 +185,7 @@ func (r *road) goesOn(t *testing.T, s said, wrong flaw) bool {
 		}
 		next = &decided
 	default:
-		next, _ = follow(doc, reports)
+		next, _ = advanceChange(doc, reports)
 	}
 	if err != nil {
 		t.Fatal(err)

@@ -57,9 +57,9 @@ const (
 )
 
 // enough reports whether so many of the owners have answered.
-func enough(answers, owners set, l level) bool {
+func enough(responses, owners set, l level) bool {
 	need := map[level]int{oneOwner: 1, quorum: owners.size()/2 + 1, allOwners: owners.size()}
-	return (answers & owners).size() >= need[l]
+	return (responses & owners).size() >= need[l]
 }
 
 var (
@@ -249,7 +249,7 @@ func (s *stageSearch) ask(m *scene) verdict {
 	reports := said{m.newest, s.have(m), m.drained, m.copied, m.clean}
 	v, known := s.rule[reports]
 	if !known {
-		v = verdict{drained(s.stops[m.newest].doc, s.reports(reports)), s.goesOn(s.t, reports, s.wrong)}
+		v = verdict{allDrained(s.stops[m.newest].doc, s.reports(reports)), s.goesOn(s.t, reports, s.wrong)}
 		s.rule[reports] = v
 	}
 	return v

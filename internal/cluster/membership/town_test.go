@@ -21,7 +21,7 @@ type town struct {
 	hashes   map[uint64]string // of each version that was ever on a disk
 	versions map[string]uint64 // on the disk of each node, by uuid
 	slow     time.Duration     // up to which a member needs for a step
-	took     map[string]steps  // by uuid
+	took     map[string]steps  // by UUID, from the members that responded
 	ballots  func(from *formNode)
 	disk     *plan.Disk // of each member
 	apart    bool       // two parts live, each with its own chain
@@ -163,10 +163,10 @@ func (w *town) refuse(from *formNode, by *Chain, kind cluster.Kind) error {
 	w.mu.Lock()
 	f := from.former
 	w.mu.Unlock()
-	if kind != cluster.KindJoin && (f == nil || f.chain.Document() == nil || goesAlone(*by.Document(), *f.chain.Document())) {
+	if kind != cluster.KindJoin && (f == nil || f.chain.Document() == nil || isSplit(*by.Document(), *f.chain.Document())) {
 		return errors.New("a stranger")
 	}
-	if doc := by.Document(); kind != cluster.KindJoin && (!member(doc, from.uuid) || Removed(doc, from.uuid)) {
+	if doc := by.Document(); kind != cluster.KindJoin && (!isMember(doc, from.uuid) || Removed(doc, from.uuid)) {
 		return errors.New("no member")
 	}
 	return nil
@@ -175,18 +175,18 @@ func (w *town) refuse(from *formNode, by *Chain, kind cluster.Kind) error {
 // settled waits until all that run have the same ring with so many members, and no change is open.
 func (w *town) settled(members int, within time.Duration) ring.Document {
 	w.t.Helper()
-	why := ""
+	reason := ""
 	for until := time.Now().Add(within); time.Now().Before(until); time.Sleep(time.Second) {
 		var doc ring.Document
-		if doc, why = w.agreed(members); why == "" {
+		if doc, reason = w.agreed(members); reason == "" {
 			return doc
 		}
 	}
-	w.t.Fatalf("after %v: %s", within, why)
+	w.t.Fatalf("after %v: %s", within, reason)
 	return ring.Document{}
 }
 
-func (w *town) agreed(members int) (doc ring.Document, why string) {
+func (w *town) agreed(members int) (doc ring.Document, reason string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, n := range w.nodes {

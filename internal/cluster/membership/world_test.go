@@ -197,7 +197,7 @@ func (w *world) call(ctx context.Context, from *formNode, addr string, kind clus
 		data []byte
 		err  error
 	}
-	answers := make(chan result, 2)
+	responses := make(chan result, 2)
 	deliver := func(after time.Duration) {
 		time.Sleep(after)
 		w.mu.Lock()
@@ -217,7 +217,7 @@ func (w *world) call(ctx context.Context, from *formNode, addr string, kind clus
 		alive := to.former == f // an answer of a process that has died meanwhile is lost
 		w.mu.Unlock()
 		if alive && !lost {
-			answers <- result{data, err}
+			responses <- result{data, err}
 		}
 	}
 	lost, twice, after, again := w.fate(from.addr, addr)
@@ -228,7 +228,7 @@ func (w *world) call(ctx context.Context, from *formNode, addr string, kind clus
 		w.ends.Go(func() { deliver(again) })
 	}
 	select {
-	case r := <-answers:
+	case r := <-responses:
 		return r.data, r.err
 	case <-ctx.Done():
 		return nil, ctx.Err()
@@ -284,7 +284,7 @@ func (w *world) check() {
 				continue
 			}
 			for _, m := range da.Members {
-				if member(&db, m.UUID) {
+				if isMember(&db, m.UUID) {
 					w.t.Fatalf("two first rings have %s: %s of %s and %s of %s", m.UUID, da.Cluster, a, db.Cluster, b)
 				}
 			}
@@ -325,7 +325,7 @@ func (w *world) judge(expect int) {
 			w.t.Fatalf("the ring has %d members, want %d", len(doc.Members), expect)
 		}
 		for _, n := range w.nodes {
-			if in := member(&doc, n.uuid); in && n.doc.Hash() != doc.Hash() || !in && !errors.Is(n.err, ErrNotMember) {
+			if in := isMember(&doc, n.uuid); in && n.doc.Hash() != doc.Hash() || !in && !errors.Is(n.err, ErrNotMember) {
 				w.t.Errorf("%s (member: %v): has ring %q, err %v", n.uuid, in, n.doc.Cluster, n.err)
 			}
 		}

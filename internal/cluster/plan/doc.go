@@ -1,7 +1,9 @@
-// Package plan tells what a change of the members will do before anything moves: who gets and gives how many
-// partitions, how long that takes, whether the disks have room for it, and what is at risk.
+// Package plan predicts the effect of a membership change before any data moves: how many
+// partitions each member receives and releases, how long the transfer takes, whether the disks have
+// enough space, and which risks the change has.
 //
-// [Of] is a pure function of the ring document and the change. It computes the same owners as the nodes do, so "cluster
-// plan" and "ring simulate" show what will happen, and not an estimate. Buckets with replicas of their own number move
-// somewhat more or less than is said: partitions are counted at the cluster's number.
+// [Compute] is a pure function of the ring and the change. It computes the same owners as the nodes
+// do, so "cluster plan" and "ring simulate" show exact partition counts. The counts use the
+// cluster's default N, so buckets with another n_val move somewhat more or less data than
+// predicted.
 package plan

@@ -8,16 +8,17 @@ import (
 	"cartwheel/ring"
 )
 
-// spreading is how the replicas will lie over the zones.
-type spreading struct {
-	names   []string       // of the zones that will have members
-	zones   []int          // partitions with replicas in 1, 2, ... zones
-	needing map[string]int // partitions that have no majority of their replicas without this zone
+// zoneSpread describes how the replicas will be distributed over the zones.
+type zoneSpread struct {
+	names     []string       // the zones that will have members, sorted
+	zones     []int          // zones[i] partitions will have replicas in i+1 zones
+	dependent map[string]int // by zone, the partitions that lose their majority if the zone fails
 }
 
-// spread counts zones by the next owners. members are in the order of the ring.
-func spread(r *ring.Ring, members []Member) spreading {
-	s := spreading{needing: map[string]int{}}
+// computeZoneSpread returns the distribution over zones after the change. The members must be in
+// ring order.
+func computeZoneSpread(r *ring.Ring, members []Member) zoneSpread {
+	s := zoneSpread{dependent: map[string]int{}}
 	for _, m := range members {
 		if m.Weight > 0 && !slices.Contains(s.names, m.Zone) {
 			s.names = append(s.names, m.Zone)
@@ -26,7 +27,7 @@ func spread(r *ring.Ring, members []Member) spreading {
 	slices.Sort(s.names)
 	n := r.Also().EffectiveN(0)
 	s.zones = make([]int, min(n, len(s.names)))
-	for p := range uint16Range(r.Partitions()) {
+	for p := range allPartitions(r.Partitions()) {
 		in := map[string]int{}
 		for _, m := range r.Also().Owners(p, 0) {
 			in[members[m].Zone]++
@@ -34,22 +35,23 @@ func spread(r *ring.Ring, members []Member) spreading {
 		s.zones[len(in)-1]++
 		for zone, replicas := range in {
 			if n-replicas < n/2+1 {
-				s.needing[zone]++
+				s.dependent[zone]++
 			}
 		}
 	}
 	return s
 }
 
-// risks says what an operator should know before the change begins, the worst first.
-func risks(r *ring.Ring, members []Member, next spreading) (list []string) {
-	say := func(format string, args ...any) { list = append(list, fmt.Sprintf(format, args...)) }
+// describeRisks returns warnings about the ring after the change, with the most serious warning
+// first.
+func describeRisks(r *ring.Ring, members []Member, next zoneSpread) (list []string) {
+	warn := func(format string, args ...any) { list = append(list, fmt.Sprintf(format, args...)) }
 	if n := r.Also().EffectiveN(0); n < r.N() {
-		copies := "replicas"
+		noun := "replicas"
 		if n == 1 {
-			copies = "replica"
+			noun = "replica"
 		}
-		say("each key will have only %d %s instead of %d, because the cluster will have too few members", n, copies, r.N())
+		warn("each key will have only %d %s instead of %d, because the cluster will have too few members", n, noun, r.N())
 	}
 	idle := 0
 	for _, m := range members {
@@ -58,45 +60,46 @@ func risks(r *ring.Ring, members []Member, next spreading) (list []string) {
 		}
 	}
 	if idle > 0 {
-		say("%d of the members will own no partitions, because the ring has too few partitions for these members and weights", idle)
+		warn("%d of the members will own no partitions, because the ring has too few partitions for these members and weights", idle)
 	}
 	if narrow := r.Partitions() - next.zones[len(next.zones)-1]; narrow > 0 {
-		say("the replicas of %s will be spread over fewer zones than are available", partitions(narrow))
+		warn("the replicas of %s will be spread over fewer zones than are available", formatPartitions(narrow))
 	}
 	if len(next.names) > 1 {
 		for _, zone := range next.names {
-			if needing := next.needing[zone]; needing > 0 {
-				say("if zone %q fails, %s will lose a majority of replicas", zone, partitions(needing))
+			if count := next.dependent[zone]; count > 0 {
+				warn("if zone %q fails, %s will lose a majority of replicas", zone, formatPartitions(count))
 			}
 		}
 	}
 	return list
 }
 
-// overfull names the members whose disks have no room for what they get.
-func overfull(members []Member) (list []string) {
+// describeFullDisks returns one message for each member that lacks the disk space for its new
+// partitions.
+func describeFullDisks(members []Member) (list []string) {
 	for _, m := range members {
-		if m.room >= 0 && m.need > m.room {
+		if m.available >= 0 && m.required > m.available {
 			list = append(list, fmt.Sprintf("%s would receive %s but has only %s available (it needs %s, including space for compaction)",
-				m.Name, size(m.BytesIn), size(m.room), size(m.need)))
+				m.Name, formatMiB(m.BytesIn), formatMiB(m.available), formatMiB(m.required)))
 		}
 	}
 	return list
 }
 
-// size returns bytes in MiB, with a digit more where there are few.
-func size(bytes int64) string {
+// formatMiB formats a size in MiB, with one decimal place below 10 MiB.
+func formatMiB(bytes int64) string {
 	if bytes < 10<<20 {
 		return humanize.MiB(bytes, 1)
 	}
 	return humanize.MiB(bytes, 0)
 }
 
-// lastCopies warns of partitions that have only one owner left, because the others are force-removed.
-// Package dataloss decides whether a removal can lose data.
-func lastCopies(r *ring.Ring) []string {
+// describeSingleReplicas returns a warning if some partitions have only one owner left, because
+// their other owners are force-removed. Package dataloss decides whether a removal can lose data.
+func describeSingleReplicas(r *ring.Ring) []string {
 	count := 0
-	for p := range uint16Range(r.Partitions()) {
+	for p := range allPartitions(r.Partitions()) {
 		owners := r.Preference(p)[:r.EffectiveN(0)]
 		living := slices.DeleteFunc(slices.Clone(owners), func(i int) bool { return r.Members()[i].Dead })
 		if len(living) == 1 && len(owners) > 1 {
@@ -106,10 +109,10 @@ func lastCopies(r *ring.Ring) []string {
 	if count == 0 {
 		return nil
 	}
-	return []string{fmt.Sprintf("%s will have only one replica until other members have copied the data", partitions(count))}
+	return []string{fmt.Sprintf("%s will have only one replica until other members have copied the data", formatPartitions(count))}
 }
 
-func partitions(n int) string {
+func formatPartitions(n int) string {
 	if n == 1 {
 		return "1 partition"
 	}

@@ -6,19 +6,19 @@ import (
 	"cartwheel/ring"
 )
 
-// A Simulation is a cluster that does not exist, and a change of its members.
+// Simulation describes a hypothetical cluster and a membership change, for capacity planning.
 type Simulation struct {
 	Nodes, Zones, Partitions, N int
-	Weights                     []int // of the nodes in turn, again and again; none: 1 for all
+	Weights                     []int // assigned to the nodes cyclically; empty gives every node weight 1
 
-	Add, Remove int  // members
-	Replace     bool // a dead member by a new one
+	Add, Remove int  // numbers of members to add and to remove
+	Replace     bool // also replace one dead member with a new node
 }
 
-// MostNodes bounds a simulated cluster, new members included.
+// MaxNodes limits the size of a simulated cluster, including its new members.
 const MostNodes = 1000
 
-// Run returns what the change does.
+// Run builds the simulated ring and returns the plan for the change.
 func (s Simulation) Run() (Forecast, error) {
 	if all := s.Nodes + s.Add; s.Nodes < 1 || s.Add < 0 || s.Remove < 0 || all > MostNodes {
 		return Forecast{}, fmt.Errorf("cannot plan for %d nodes with %d added and %d removed; the total must be 1 to %d nodes",
@@ -29,11 +29,11 @@ func (s Simulation) Run() (Forecast, error) {
 	}
 	d := ring.Document{Cluster: "simulated", Version: 1, Partitions: s.Partitions, N: s.N, Tokens: ring.DefaultTokens}
 	for i := range s.Nodes {
-		d.Members = append(d.Members, s.member(i))
+		d.Members = append(d.Members, s.newMember(i))
 	}
 	var c ring.Change
 	for i := range s.Add {
-		c.Join = append(c.Join, s.member(s.Nodes+i))
+		c.Join = append(c.Join, s.newMember(s.Nodes+i))
 	}
 	for i := range min(s.Remove, s.Nodes) {
 		c.Leave = append(c.Leave, d.Members[s.Nodes-1-i].UUID)
@@ -47,9 +47,9 @@ func (s Simulation) Run() (Forecast, error) {
 	return Of(d, c, Known{})
 }
 
-// member returns the member of that number, from 0. Names have the same length, so that their order is that of the
-// numbers.
-func (s Simulation) member(i int) ring.Member {
+// newMember returns the simulated member with index i. Names are padded with zeros, so that they
+// sort in numerical order.
+func (s Simulation) newMember(i int) ring.Member {
 	digits := len(fmt.Sprint(s.Nodes + s.Add))
 	m := ring.Member{UUID: fmt.Sprintf("simulated-%d", i+1), Name: fmt.Sprintf("n%0*d", digits, i+1), Weight: 1, Status: ring.StatusMember}
 	if s.Zones > 1 {

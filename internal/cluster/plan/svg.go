@@ -6,16 +6,16 @@ import (
 	"html"
 )
 
-// SVG draws the partitions of each member after the change: what it keeps, and above that what it gets. A line shows
-// what it had.
+// SVG draws a bar chart with one bar per member. Each bar shows the partitions that the member
+// keeps, with the received partitions on top. A line marks the count before the change.
 func (f Forecast) SVG() []byte {
 	const height, foot, widest = 300.0, 40.0, 40.0
 	bar := min(widest, 1200/float64(max(1, len(f.Members))))
-	most := 1
+	highest := 1
 	for _, m := range f.Members {
-		most = max(most, m.Before, m.After)
+		highest = max(highest, m.Before, m.After)
 	}
-	tall := func(n int) float64 { return height * float64(n) / float64(most) }
+	tall := func(n int) float64 { return height * float64(n) / float64(highest) }
 	var b bytes.Buffer
 	fmt.Fprintf(&b, `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %.1f %.0f" font-family="sans-serif" font-size="10">`+"\n", bar*float64(len(f.Members)), height+foot)
 	rect := func(x, top, tall float64, colour string) {
@@ -32,6 +32,6 @@ func (f Forecast) SVG() []byte {
 		}
 		b.WriteString("</g>\n")
 	}
-	fmt.Fprintf(&b, `<text x="2" y="%.0f">partitions: kept (blue), new (red), before (line); maximum %d</text>`+"\n</svg>\n", height+32, most)
+	fmt.Fprintf(&b, `<text x="2" y="%.0f">partitions: kept (blue), new (red), before (line); maximum %d</text>`+"\n</svg>\n", height+32, highest)
 	return b.Bytes()
 }

@@ -11,7 +11,7 @@ import (
 	"cartwheel/internal/base/timeutil"
 )
 
-// acceptLoop accepts connections until the listener is closed.
+// acceptLoop accepts connections until the Transport closes, and serves each on its own goroutine.
 func (t *Transport) acceptLoop() {
 	const minPause, maxPause = 5 * time.Millisecond, time.Second
 	pause := minPause
@@ -24,7 +24,8 @@ func (t *Transport) acceptLoop() {
 			return
 		}
 		if err != nil {
-			// Most likely there are no file descriptors left. Without a pause this loop would burn a core.
+			// The process has probably run out of file descriptors. Without a pause, this loop
+			// would spin.
 			t.log.Warn("could not accept a peer connection", "err", err, "pause", pause)
 			_ = timeutil.Sleep(t.ctx, pause)
 			pause = min(2*pause, maxPause)
@@ -32,97 +33,104 @@ func (t *Transport) acceptLoop() {
 		}
 		pause = minPause
 		t.count.accepted.Add(1)
-		if !t.admit() {
+		if !t.acquireConnSlot() {
 			t.count.rejected.Add(1)
 			t.log.Warn("rejected a peer connection because the connection limit is reached", "from", nc.RemoteAddr(), "limit", t.cfg.MaxConns)
 			nc.Close()
 			continue
 		}
 		t.wg.Go(func() {
-			defer t.dismiss()
-			// From here on Close can end the connection, whatever serve waits for.
-			if t.track(nc) {
-				t.serve(nc)
+			defer t.releaseConnSlot()
+			// Once the connection is tracked, Close can interrupt whatever serveConn is waiting
+			// for.
+			if t.trackConn(nc) {
+				t.serveConn(nc)
 			}
 		})
 	}
 }
 
-// serve finds out what an accepted connection is for, and serves it.
-func (t *Transport) serve(nc net.Conn) {
+// serveConn sets the handshake deadline of an accepted connection, and serves the connection.
+func (t *Transport) serveConn(nc net.Conn) {
 	if err := nc.SetDeadline(time.Now().Add(t.cfg.DialTimeout)); err != nil {
-		t.reject(nc, err)
+		t.rejectConn(nc, err)
 		return
 	}
-	t.route(nc, t.newSession(hostOf(nc.RemoteAddr())))
+	t.routeByMagic(nc, t.newSession(hostOf(nc.RemoteAddr())))
 }
 
-// route serves a connection as its first bytes say. Inside TLS these come once more.
-func (t *Transport) route(nc net.Conn, s *session) {
-	// Nothing is sent before these bytes have come: whoever connects by mistake gets no answer.
+// routeByMagic reads the first bytes of a connection and passes the connection to the matching
+// protocol. For TLS it is called again, with the decrypted stream.
+func (t *Transport) routeByMagic(nc net.Conn, s *session) {
+	// Nothing is sent before the magic has arrived, so a client that connects by mistake gets no
+	// response.
 	first := make([]byte, magicBytes)
 	if _, err := io.ReadFull(nc, first); err != nil {
-		t.reject(nc, err)
+		t.rejectConn(nc, err)
 		return
 	}
 	switch magic := string(first); {
 	case magic == callMagic:
 		t.serveCalls(nc, s)
-	case s.refused():
-		t.reject(nc, s.refusal.Load())
+	case s.isRefused():
+		t.rejectConn(nc, s.refusal.Load())
 	case strings.HasPrefix(magic, tlsMagic) && !s.tls && t.cfg.Trust != nil:
 		t.serveTLS(nc, s, first)
 	case !s.tls && s.mode == Require:
-		t.reject(nc, s.report(plainRefusal()))
+		t.rejectConn(nc, s.reportRefusal(plainRefusal()))
 	case magic == gossipMagic:
 		t.deliverStream(nc)
 	case magic == packetMagic && s.tls:
-		t.packets.receive(nc, s)
+		t.packets.receivePackets(nc, s)
 	default:
-		t.reject(nc, s.foreign(magic))
+		t.rejectConn(nc, s.unknownMagicError(magic))
 	}
 }
 
-// foreign returns the error for first bytes that this port does not serve. It names the mistakes that people make.
-func (s *session) foreign(first string) error {
+// unknownMagicError returns the error for a connection that starts with unexpected bytes. It
+// explains the common mistakes.
+func (s *session) unknownMagicError(first string) error {
 	switch {
 	case strings.HasPrefix(first, tlsMagic) && !s.tls:
-		return malformed("the remote side uses TLS, but this node was started without --certs")
+		return malformedError("the remote side uses TLS, but this node was started without --certs")
 	case slices.Contains([]string{"GET ", "HEAD", "PUT ", "POST", "DELE"}, first):
-		return malformed("received an HTTP request on the peer port; clients must use the --http address")
+		return malformedError("received an HTTP request on the peer port; clients must use the --http address")
 	}
-	return malformed("the connection starts with the unexpected bytes %q", first)
+	return malformedError("the connection starts with the unexpected bytes %q", first)
 }
 
+// serveTLS completes the TLS handshake of an accepted connection, and serves the stream inside it.
+// read holds the bytes that were already read from nc.
 func (t *Transport) serveTLS(nc net.Conn, s *session, read []byte) {
 	inside, err := s.acceptTLS(nc, read)
 	if err != nil {
-		t.reject(nc, err)
+		t.rejectConn(nc, err)
 		return
 	}
-	t.release(nc)
-	if t.track(inside) {
-		t.route(inside, s)
+	t.untrackConn(nc)
+	if t.trackConn(inside) {
+		t.routeByMagic(inside, s)
 	}
 }
 
-// reject closes a connection that cannot be served.
-func (t *Transport) reject(nc net.Conn, err error) {
+// rejectConn closes an accepted connection that cannot be served, and counts and logs the failure.
+func (t *Transport) rejectConn(nc net.Conn, err error) {
 	t.count.rejected.Add(1)
 	remote := nc.RemoteAddr()
-	t.untrack(nc)
+	t.closeConn(nc)
 	switch _, logged := errors.AsType[*Refusal](err); {
 	case logged, t.ctx.Err() != nil:
 	case errors.Is(err, io.EOF), errors.Is(err, ErrSelf):
-		// Health checks connect and say nothing; a node may try its own address.
+		// These cases are normal: health checks connect without sending, and a node may dial its
+		// own address.
 		t.log.Debug("rejected a peer connection", "from", remote, "err", err)
 	default:
 		t.log.Warn("rejected a peer connection", "from", remote, "err", err)
 	}
 }
 
-// admit counts one more accepted connection. It returns false if there are too many.
-func (t *Transport) admit() bool {
+// acquireConnSlot counts an accepted connection. It returns false if Config.MaxConns is reached.
+func (t *Transport) acquireConnSlot() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.mu.accepted >= t.cfg.MaxConns {
@@ -132,16 +140,15 @@ func (t *Transport) admit() bool {
 	return true
 }
 
-// dismiss undoes admit.
-func (t *Transport) dismiss() {
+func (t *Transport) releaseConnSlot() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.mu.accepted--
 }
 
-// track registers nc, so that Close closes it. If t is closed already, track closes nc and returns
-// false.
-func (t *Transport) track(nc net.Conn) bool {
+// trackConn registers nc, so that Close closes it. If t is already closed, trackConn closes nc and
+// returns false.
+func (t *Transport) trackConn(nc net.Conn) bool {
 	t.mu.Lock()
 	closed := t.mu.closed
 	if !closed {
@@ -154,22 +161,22 @@ func (t *Transport) track(nc net.Conn) bool {
 	return !closed
 }
 
-// release undoes track, and leaves nc open.
-func (t *Transport) release(nc net.Conn) {
+// untrackConn undoes trackConn, and leaves nc open.
+func (t *Transport) untrackConn(nc net.Conn) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	delete(t.mu.conns, nc)
 }
 
-// untrack undoes track and closes nc. It may be called again.
-func (t *Transport) untrack(nc net.Conn) {
-	t.release(nc)
+// closeConn untracks and closes nc. It may be called more than once.
+func (t *Transport) closeConn(nc net.Conn) {
+	t.untrackConn(nc)
 	nc.Close()
 }
 
-// register adds c to the connections that SetCluster retires. It returns false if the cluster has
-// changed since c's handshake.
-func (t *Transport) register(c *incoming) bool {
+// registerIncoming adds c to the connections that SetCluster retires. It returns false if the
+// cluster has changed since c's handshake.
+func (t *Transport) registerIncoming(c *incoming) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if *t.cluster.Load() != c.own.cluster {
@@ -180,8 +187,7 @@ func (t *Transport) register(c *incoming) bool {
 	return true
 }
 
-// unregister undoes register.
-func (t *Transport) unregister(c *incoming) {
+func (t *Transport) unregisterIncoming(c *incoming) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	delete(t.mu.incoming, c)

@@ -1,123 +1,125 @@
 package transport
 
-// maxOpenMessages bounds the unfinished messages of one connection, unwanted ones included. An
-// honest peer has at most maxParallelLarge; a later version may have more.
+// maxOpenMessages limits the incomplete messages of one connection, including discarded ones. This
+// version sends at most maxParallelLarge at once, but a later version may send more.
 const maxOpenMessages = 1024
 
-// assembler puts the parts of messages together. It keeps no more than has arrived, and at most max
-// bytes. Only the connection's reader uses it.
+// assembler reassembles messages that span several frames. It allocates memory only for data that
+// has arrived. Only the connection's reader uses it.
 //
-// Parts of several messages may alternate, with small messages between them:
+// The parts of several messages may be interleaved with each other and with small messages:
 //
 //	message 7, first part | message 9, whole | message 8, first part | message 7, last part
 type assembler struct {
-	max  int64 // the most bytes of all unfinished messages
-	held int64 // the present bytes
-	open map[uint64]*assembly
+	max      int64 // limit for buffered, and for the size of one message
+	buffered int64 // total bytes of all incomplete messages
+	open     map[uint64]*partialMessage
 }
 
-// assembly is one unfinished message.
-type assembly struct {
-	head  header   // of the first part
-	parts [][]byte // nil after discard
-	size  int64
-	drop  bool // the message is unwanted: its parts are read and thrown away
+// partialMessage is a message whose last part has not arrived yet.
+type partialMessage struct {
+	head      header   // the header of the first part
+	parts     [][]byte // nil after discardParts
+	size      int64
+	discarded bool // further parts are read but not kept
 }
 
-// add adds one frame. When a wanted message is complete, add returns whole=true with its head and
-// payload. An error is always errMalformed.
-func (a *assembler) add(h header, payload []byte) (head header, message []byte, whole bool, err error) {
-	if !h.has(flagMore | flagPart) {
+// addFrame processes one frame. If the frame completes a message that was not discarded, addFrame
+// returns the message's header and payload, and whole is true. Any error wraps errMalformed.
+func (a *assembler) addFrame(h header, payload []byte) (head header, message []byte, whole bool, err error) {
+	if !h.hasFlag(flagMore | flagPart) {
 		if a.open[h.id] != nil {
-			return h, nil, false, malformed("message %d reuses the id of an unfinished message", h.id)
+			return h, nil, false, malformedError("message %d reuses the id of an unfinished message", h.id)
 		}
 		return h, payload, true, nil
 	}
-	m, err := a.find(h)
+	m, err := a.findOrStart(h)
 	if err != nil {
 		return h, nil, false, err
 	}
-	if h.has(flagAbort) {
-		// The sender has given up: its call is over, and nobody waits for the rest.
-		a.close(h.id, m)
+	if h.hasFlag(flagAbort) {
+		// The sender's call has finished, so the rest of the message will not arrive.
+		a.removeMessage(h.id, m)
 		return h, nil, false, nil
 	}
-	if err := a.addPart(h.id, m, payload); err != nil || h.has(flagMore) {
+	if err := a.addPart(h.id, m, payload); err != nil || h.hasFlag(flagMore) {
 		return h, nil, false, err
 	}
 	head = m.head
 	head.flags &^= flagMore
-	wanted := !m.drop
+	wanted := !m.discarded
 	if wanted {
-		// Made only now that its size is known, and has arrived: no peer can ask for memory with a
-		// number.
+		// Allocate only after all data has arrived, so that a peer cannot exhaust the memory by
+		// merely announcing a size.
 		message = make([]byte, 0, m.size)
 		for _, p := range m.parts {
 			message = append(message, p...)
 		}
 	}
-	a.close(h.id, m)
+	a.removeMessage(h.id, m)
 	return head, message, wanted, nil
 }
 
-// find returns the unfinished message that the part with this header belongs to. The first part
-// begins one.
-func (a *assembler) find(h header) (*assembly, error) {
+// findOrStart returns the incomplete message to which a part belongs, and creates the message for a
+// first part.
+func (a *assembler) findOrStart(h header) (*partialMessage, error) {
 	m := a.open[h.id]
 	switch {
-	case h.has(flagPart) && m == nil:
-		return nil, malformed("received a continuation of unknown message %d", h.id)
-	case h.has(flagPart) && m.head.kind != h.kind:
-		return nil, malformed("message %d changes its kind from %d to %d", h.id, m.head.kind, h.kind)
-	case h.has(flagPart):
+	case h.hasFlag(flagPart) && m == nil:
+		return nil, malformedError("received a continuation of unknown message %d", h.id)
+	case h.hasFlag(flagPart) && m.head.kind != h.kind:
+		return nil, malformedError("message %d changes its kind from %d to %d", h.id, m.head.kind, h.kind)
+	case h.hasFlag(flagPart):
 		return m, nil
 	case m != nil:
-		return nil, malformed("message %d begins twice", h.id)
+		return nil, malformedError("message %d begins twice", h.id)
 	case len(a.open) >= maxOpenMessages:
-		return nil, malformed("more than %d unfinished messages", maxOpenMessages)
+		return nil, malformedError("more than %d unfinished messages", maxOpenMessages)
 	}
 	if a.open == nil {
-		a.open = make(map[uint64]*assembly)
+		a.open = make(map[uint64]*partialMessage)
 	}
-	m = &assembly{head: h}
+	m = &partialMessage{head: h}
 	a.open[h.id] = m
 	return m, nil
 }
 
-// addPart keeps the payload of a wanted message. The limits also count unwanted ones.
-func (a *assembler) addPart(id uint64, m *assembly, payload []byte) error {
+// addPart buffers the payload of a part, unless the message is discarded, and enforces the size
+// limits.
+func (a *assembler) addPart(id uint64, m *partialMessage, payload []byte) error {
 	m.size += int64(len(payload))
-	// An unwanted message takes no memory, but a peer that sends without end breaks the protocol.
+	// A discarded message uses no memory, but exceeding the size limit is still a protocol
+	// violation.
 	if m.size > a.max {
-		return malformed("message %d exceeds %d bytes", id, a.max)
+		return malformedError("message %d exceeds %d bytes", id, a.max)
 	}
-	if !m.drop {
+	if !m.discarded {
 		m.parts = append(m.parts, payload)
-		a.held += int64(len(payload))
+		a.buffered += int64(len(payload))
 	}
-	if a.held > a.max {
-		return malformed("unfinished messages exceed %d bytes", a.max)
+	if a.buffered > a.max {
+		return malformedError("unfinished messages exceed %d bytes", a.max)
 	}
 	return nil
 }
 
-// close removes a message that has ended.
-func (a *assembler) close(id uint64, m *assembly) {
-	a.discard(m)
+// removeMessage forgets a complete or aborted message.
+func (a *assembler) removeMessage(id uint64, m *partialMessage) {
+	a.discardParts(m)
 	delete(a.open, id)
 }
 
-// discard throws away the parts of m, those that arrived and those to come.
-func (a *assembler) discard(m *assembly) {
+// discardParts frees the buffered parts of m, and makes the assembler ignore its remaining parts.
+func (a *assembler) discardParts(m *partialMessage) {
 	for _, p := range m.parts {
-		a.held -= int64(len(p))
+		a.buffered -= int64(len(p))
 	}
-	m.parts, m.drop = nil, true
+	m.parts, m.discarded = nil, true
 }
 
-// refuse makes a message unwanted, if it is unfinished.
-func (a *assembler) refuse(id uint64) {
+// discardMessage discards the message with the given id, if it is incomplete.
+func (a *assembler) discardMessage(id uint64) {
 	if m := a.open[id]; m != nil {
-		a.discard(m)
+		a.discardParts(m)
 	}
 }

@@ -5,36 +5,41 @@ import (
 	"slices"
 )
 
-// A call that has failed may still be carried out, any time later: its request waits in a socket of a process that stands
-// still. A request of the kind Config.Barrier ends that. When the handler gets it, the handler has got every request of
-// that node whose call had ended before, or never will.
+// A failed call may still be executed at any later time, for example if its request waits in the
+// socket buffer of a paused process. A request of the kind Config.Barrier rules that out. When the
+// handler receives the barrier, each earlier finished call of the same node has either reached the
+// handler or never will.
 //
-// On one connection the order of frames sees to that. Earlier connections of the node are closed.
+// Within one connection, the order of the frames guarantees this. The node's earlier connections
+// are closed.
 
-// caller is a connection of another node, from before its hello is answered. So the callers of a node are in the order in
-// which it could use them.
-type caller struct {
-	node  string
-	conn  net.Conn
-	ended chan struct{} // closed when the handler gets no further request of it
+// callerConn is an incoming connection as barriers see it. It is registered before this node
+// responds to the hello, so a node's connections are listed in the order in which that node could
+// start using them.
+type callerConn struct {
+	node string
+	conn net.Conn
+	done chan struct{} // closed when the connection can deliver no more requests
 }
 
-// addCaller notes a connection, and returns what is called at its end.
+// addCaller registers an incoming connection for barriers. The caller must call the returned
+// function when the connection has stopped delivering requests.
 func (t *Transport) addCaller(node string, conn net.Conn) (end func()) {
-	c := &caller{node, conn, make(chan struct{})}
+	c := &callerConn{node, conn, make(chan struct{})}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.mu.callers = append(t.mu.callers, c)
 	return func() {
-		close(c.ended)
+		close(c.done)
 		t.mu.Lock()
 		defer t.mu.Unlock()
-		t.mu.callers = slices.DeleteFunc(t.mu.callers, func(o *caller) bool { return o == c })
+		t.mu.callers = slices.DeleteFunc(t.mu.callers, func(o *callerConn) bool { return o == c })
 	}
 }
 
-// endEarlier closes the connections that the peer made before this one, and waits for their readers.
-func (c *incoming) endEarlier() {
+// closeEarlierConns closes the connections that the same peer opened before c, and waits until
+// their readers have exited.
+func (c *incoming) closeEarlierConns() {
 	c.t.mu.RLock()
 	callers := slices.Clone(c.t.mu.callers)
 	c.t.mu.RUnlock()
@@ -44,7 +49,7 @@ func (c *incoming) endEarlier() {
 		}
 		if o.node == c.peer.Node {
 			o.conn.Close()
-			<-o.ended
+			<-o.done
 		}
 	}
 }

@@ -25,7 +25,7 @@ func TestNoRequestComesAfterABarrier(t *testing.T) {
 		w.greet(abandoned, rawHello(func(h *hello) { h.node = "uuid-a" }))
 		w.greet(other, rawHello())
 		w.mustEcho(w.node("a"), "b:8099")
-		request := appendFrame(nil, header{id: 1, kind: uint8(deafKind), budget: 1000}, nil)
+		request := appendFrame(nil, header{id: 1, kind: uint8(deafKind), timeoutMillis: 1000}, nil)
 		_, err := abandoned.Write(request)
 		w.sendFrames(other, request)
 		if synctest.Wait(); late.Load() != 1 {

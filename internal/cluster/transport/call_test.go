@@ -72,7 +72,7 @@ func TestAnswersOutOfOrder(t *testing.T) {
 			})
 		}
 		wg.Wait()
-		if s := n1.Stats(); s.Answered != 64*20 || s.Dials != 1 || s.InFlight != 0 {
+		if s := n1.Stats(); s.Responses != 64*20 || s.Dials != 1 || s.InFlight != 0 {
 			t.Errorf("%+v", s)
 		}
 	})
@@ -138,7 +138,7 @@ func TestLargeAnswerIsRefused(t *testing.T) {
 		})
 		n1 := w.node("n1", func(c *Config) { c.MaxMessageBytes = 1 << 20 })
 		res := ask(n1, "n2:8099", Request{Kind: echoKind})
-		if res.err != nil || res.Status != StatusTooLarge || res.Ring != 9 || n2.Stats().LargeAnswers != 1 {
+		if res.err != nil || res.Status != StatusTooLarge || res.Ring != 9 || n2.Stats().OversizedResponses != 1 {
 			t.Errorf("%+v", res)
 		}
 	})
@@ -180,7 +180,7 @@ func TestTimeout(t *testing.T) {
 			c := start(n1, "n2:8099", Request{Kind: deafKind, Budget: budget})
 			wg.Go(func() {
 				res := <-c
-				if !errors.Is(res.err, ErrTimeout) || res.took < budget || res.took > budget+sweepEvery {
+				if !errors.Is(res.err, ErrTimeout) || res.took < budget || res.took > budget+minSweepInterval {
 					t.Errorf("budget %v: %v after %v", budget, res.err, res.took)
 				}
 			})
@@ -233,8 +233,8 @@ func TestTimeoutAbortsLargeRequest(t *testing.T) {
 			t.Errorf("%+v", s)
 		}
 		for _, l := range incomingLinks(n2) {
-			if l.parts.held != 0 || len(l.parts.open) != 0 {
-				t.Errorf("%d bytes, %d messages kept", l.parts.held, len(l.parts.open))
+			if l.parts.buffered != 0 || len(l.parts.open) != 0 {
+				t.Errorf("%d bytes, %d messages kept", l.parts.buffered, len(l.parts.open))
 			}
 		}
 	})
@@ -298,7 +298,7 @@ func TestBusyQueue(t *testing.T) {
 		if got := try(1_000_000); got != 3 {
 			t.Errorf("%d large messages taken", got)
 		}
-		time.Sleep(time.Second + sweepEvery)
+		time.Sleep(time.Second + minSweepInterval)
 		w.net.Resume("n2")
 		w.mustEcho(n1, "n2:8099")
 	})
@@ -312,7 +312,7 @@ func TestBusyInbound(t *testing.T) {
 			start(n1, "n2:8099", Request{Kind: lateKind, Payload: []byte("1s")})
 		}
 		res := ask(n1, "n2:8099", Request{Kind: echoKind})
-		if res.err != nil || res.Status != StatusBusy || n2.Stats().BusyAnswers != 1 {
+		if res.err != nil || res.Status != StatusBusy || n2.Stats().BusyResponses != 1 {
 			t.Errorf("%+v", res)
 		}
 		time.Sleep(time.Second + time.Millisecond) // the late answers have left by then
@@ -479,7 +479,7 @@ func callOnce(
 		if once.Add(1) != 1 {
 			t.Error("two outcomes")
 		}
-		if took := time.Since(begin); took > budget+sweepEvery {
+		if took := time.Since(begin); took > budget+minSweepInterval {
 			t.Errorf("outcome after %v of %v", took, budget)
 		}
 		if err == nil && res.Status != StatusOK {

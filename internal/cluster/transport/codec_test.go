@@ -21,8 +21,8 @@ func FuzzFrames(f *testing.F) {
 	part := bytes.Repeat([]byte("p"), minPartBytes)
 	for _, frames := range [][]byte{
 		frame(header{flags: flagHeartbeat}, nil),
-		frame(header{id: 1, kind: 2, ring: 3, budget: 4}, []byte("request")),
-		frame(header{id: 1, kind: 2, ring: 3, flags: flagAnswer}, []byte("answer")),
+		frame(header{id: 1, kind: 2, ring: 3, timeoutMillis: 4}, []byte("request")),
+		frame(header{id: 1, kind: 2, ring: 3, flags: flagResponse}, []byte("answer")),
 		append(frame(header{id: 1, flags: flagMore}, part), frame(header{id: 1, flags: flagPart}, part)...),
 		append(frame(header{id: 1, flags: flagMore}, part), frame(header{id: 1, flags: flagPart | flagAbort}, nil)...),
 		append(frame(header{id: 1, flags: flagMore}, part), frame(header{id: 2, flags: flagMore}, part)...),
@@ -46,10 +46,10 @@ func FuzzFrames(f *testing.F) {
 			if !bytes.HasPrefix(b, again) {
 				t.Fatalf("%+v and %d bytes are encoded in two ways", h, len(payload))
 			}
-			if h.has(flagHeartbeat) {
+			if h.hasFlag(flagHeartbeat) {
 				continue
 			}
-			_, message, whole, err := a.add(h, payload)
+			_, message, whole, err := a.addFrame(h, payload)
 			checkAssembler(t, &a)
 			if err != nil {
 				if !errors.Is(err, errMalformed) {
@@ -72,12 +72,12 @@ func checkAssembler(t *testing.T, a *assembler) {
 		for _, p := range m.parts {
 			held += int64(len(p))
 		}
-		if m.drop && m.parts != nil {
+		if m.discarded && m.parts != nil {
 			t.Fatal("a dropped message is kept")
 		}
 	}
-	if held != a.held || held > a.max+fuzzFrameBytes {
-		t.Fatalf("%d bytes kept, %d counted, at most %d", held, a.held, a.max)
+	if held != a.buffered || held > a.max+fuzzFrameBytes {
+		t.Fatalf("%d bytes kept, %d counted, at most %d", held, a.buffered, a.max)
 	}
 }
 
@@ -88,8 +88,8 @@ func FuzzParts(f *testing.F) {
 	f.Add([]byte{255, 0, 255, 7, 130, 129, 128}, uint16(5000))
 	f.Fuzz(func(t *testing.T, sizes []byte, frameBytes uint16) {
 		limit := int64(max(minFrameBytes, int(frameBytes)%fuzzFrameBytes))
-		l := link{queue: newQueue(), frame: limit}
-		l.queue.limit(limit, 300<<10)
+		l := link{queue: newQueue(), maxFrame: limit}
+		l.queue.setLimits(limit, 300<<10)
 		want := make(map[uint64][]byte)
 		var later []*atomic.Bool // cancelled once the first parts have left
 		for i, s := range sizes[:min(len(sizes), 50)] {
@@ -97,7 +97,7 @@ func FuzzParts(f *testing.F) {
 			payload := bytes.Repeat([]byte{s}, int(s)*1000)
 			over := new(atomic.Bool)
 			over.Store(s%16 == 3)
-			l.send(header{id: id, kind: s, ring: id, budget: 9}, payload, 0, 0, over)
+			l.enqueueMessage(header{id: id, kind: s, ring: id, timeoutMillis: 9}, payload, 0, 0, over)
 			if !over.Load() || int64(len(payload)) <= limit { // a small message has left its sender's hands
 				want[id] = payload
 			}
@@ -121,7 +121,7 @@ func FuzzParts(f *testing.F) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				head, message, whole, err := a.add(h, payload)
+				head, message, whole, err := a.addFrame(h, payload)
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -129,7 +129,7 @@ func FuzzParts(f *testing.F) {
 				if !whole {
 					continue
 				}
-				if !bytes.Equal(message, want[h.id]) || head.ring != h.id || head.budget != 9 || head.flags != 0 {
+				if !bytes.Equal(message, want[h.id]) || head.ring != h.id || head.timeoutMillis != 9 || head.flags != 0 {
 					t.Fatalf("message %d: %+v, %d bytes, want %d", h.id, head, len(message), len(want[h.id]))
 				}
 				delete(want, h.id)
@@ -137,7 +137,7 @@ func FuzzParts(f *testing.F) {
 			if frames != b.frames {
 				t.Fatalf("%d frames in a batch of %d", frames, b.frames)
 			}
-			l.queue.written(b.buf)
+			l.queue.releaseBuffer(b.buf)
 			for _, over := range later {
 				over.Store(true)
 			}
@@ -147,15 +147,15 @@ func FuzzParts(f *testing.F) {
 				delete(want, id)
 			}
 		}
-		if len(want) != 0 || a.held != 0 || l.queue.holdsMore(0, 0) {
-			t.Fatalf("%d messages missing, %d bytes kept, waiting: %v", len(want), a.held, l.queue.holdsMore(0, 0))
+		if len(want) != 0 || a.buffered != 0 || l.queue.exceedsLimits(0, 0) {
+			t.Fatalf("%d messages missing, %d bytes kept, waiting: %v", len(want), a.buffered, l.queue.exceedsLimits(0, 0))
 		}
 	})
 }
 
 func FuzzHello(f *testing.F) {
 	for _, h := range []hello{rawHello(), rawHello(func(h *hello) { h.cluster = strings.Repeat("c", 255) })} {
-		f.Add(h.append(nil)[magicBytes+6:])
+		f.Add(h.appendTo(nil)[magicBytes+6:])
 	}
 	f.Add([]byte{})
 	f.Fuzz(func(t *testing.T, body []byte) {
@@ -166,7 +166,7 @@ func FuzzHello(f *testing.F) {
 			}
 			return
 		}
-		b := h.append(nil)
+		b := h.appendTo(nil)
 		if !bytes.HasPrefix(body, b[magicBytes+6:]) {
 			t.Fatalf("%+v is encoded in two ways", h)
 		}
@@ -178,7 +178,7 @@ func FuzzHello(f *testing.F) {
 }
 
 func TestFrameDamage(t *testing.T) {
-	whole := frame(header{id: 77, kind: 3, ring: 5, budget: 1000}, []byte("a payload"))
+	whole := frame(header{id: 77, kind: 3, ring: 5, timeoutMillis: 1000}, []byte("a payload"))
 	for i := range len(whole) * 8 {
 		b := bytes.Clone(whole)
 		b[i/8] ^= 1 << (i % 8)
@@ -211,9 +211,9 @@ func TestAssemblerLimits(t *testing.T) {
 			if refuse {
 				h = begin(1)
 			}
-			_, _, _, err := a.add(h, part)
+			_, _, _, err := a.addFrame(h, part)
 			if refuse {
-				a.refuse(1)
+				a.discardMessage(1)
 			}
 			if failed = err; err != nil && i != len(frames)-1 {
 				t.Errorf("%s: frame %d: %v", name, i, err)
@@ -230,13 +230,13 @@ func TestAssemblerForgottenMessagesAreBounded(t *testing.T) {
 	part := make([]byte, minPartBytes)
 	a := assembler{max: 1 << 20}
 	for id := uint64(1); id <= 100_000; id++ {
-		if _, _, _, err := a.add(header{id: id, flags: flagMore}, part); err != nil {
+		if _, _, _, err := a.addFrame(header{id: id, flags: flagMore}, part); err != nil {
 			if !errors.Is(err, errMalformed) {
 				t.Fatal(err)
 			}
 			return
 		}
-		a.refuse(id)
+		a.discardMessage(id)
 	}
 	t.Errorf("%d messages are open at once", len(a.open))
 }
@@ -246,7 +246,7 @@ func TestMilliseconds(t *testing.T) {
 		1: 1, time.Millisecond: 1, time.Millisecond + 1: 2, time.Second: 1000,
 		100 * 24 * time.Hour: math.MaxUint32, math.MaxInt64: math.MaxUint32, -5: 1,
 	} {
-		if got := milliseconds(d); got != want {
+		if got := timeoutToMillis(d); got != want {
 			t.Errorf("milliseconds(%d) = %d, want %d", d, got, want)
 		}
 	}

@@ -8,73 +8,79 @@ import (
 	"time"
 )
 
-// Config says how a [Transport] works. Sizes are bytes. A zero field means the
-// default given with it.
+// Config configures a [Transport]. Sizes are in bytes, and a zero field selects its default.
 type Config struct {
-	Network   Network         // TCP()
-	Listen    string          // host:port, required; port 0 picks one that is free for TCP and UDP
-	Advertise string          // the address told to peers; where Listen ended up
-	Node      string          // this node's uuid, required, at most 255 bytes
-	Cluster   string          // its cluster's uuid if it has one already, at most 255 bytes; see SetCluster
-	Versions  VersionRange    // 1-1
-	Handler   Handler         // answers StatusRefused to everything
-	Open      func(Kind) bool // reports whether a kind is served without a common cluster; none is
-	Logger    *slog.Logger    // discards
+	Network   Network         // the default is TCP()
+	Listen    string          // host:port, required; port 0 picks a port that is free for TCP and UDP
+	Advertise string          // the address that peers are told; the default is the listener's address
+	Node      string          // this node's UUID, required, at most 255 bytes
+	Cluster   string          // the cluster's UUID if known, at most 255 bytes; see SetCluster
+	Versions  VersionRange    // the default is 1 to Protocol
+	Handler   Handler         // the default responds with StatusRefused
+	Open      func(Kind) bool // reports whether a kind is served across clusters; by default none is
+	Logger    *slog.Logger    // nil discards the log
 
-	// Duplicate, if set, is called with the address of another live process that has this node's
-	// uuid. It runs on a connection's goroutine and must not block.
+	// OnDuplicate, if set, is called with the address of another live process that has this node's
+	// UUID. It runs on a connection's goroutine and must not block.
 	Duplicate func(addr string)
 
-	// Position is sent to the peer in each handshake. Heard receives a member's position before any
-	// request is sent to that member or accepted from it. Neither may block, and both may be nil.
+	// Position is sent to the peer in each handshake. OnPosition receives a member's position
+	// before any request is sent to that member or accepted from it. Neither may block, and both
+	// may be nil.
 	Position func() Position
 	Heard    func(member Peer, at Position)
-	// Withhold, if set, is asked when a request is about to go onto its connection. The call fails with its error and
-	// ErrBusy, and nothing is sent. It must not block.
+	// BeforeSend, if set, is called just before a request is queued on its connection. If it
+	// returns an error, nothing is sent, and the call fails with that error and ErrBusy. It must
+	// not block.
 	Withhold func(Request) error
-	// Barrier, if not 0, is the kind that no abandoned request of its sender can come after: see barrier.go.
+	// Barrier, if not 0, is the kind of request after which no abandoned request of the same sender
+	// can reach the handler. See barrier.go.
 	Barrier Kind
 
-	// Trust, if set, brings mutual TLS, above Network.
+	// Trust, if set, enables mutual TLS on top of Network.
 	Trust Trust
-	// Farewell is the one kind that is served to a peer which Trust calls removed, so that the peer can learn it.
+	// RemovedPeerKind is the only kind that is still served to a peer that Trust reports as
+	// removed, so that the peer can learn of its removal.
 	Farewell Kind
 
-	// MaxFrameBytes bounds the payload of one frame. 256 KiB; at least 4 KiB.
+	// MaxFrameBytes limits the payload of one frame. The default is 256 KiB, and the minimum is 4
+	// KiB.
 	MaxFrameBytes int64
-	// MaxMessageBytes bounds a payload. For each connection it also bounds the sum of large
-	// requests that wait to be sent, and the sum of messages that arrive in parts. 128 MiB; at most
-	// 4 GiB.
+	// MaxMessageBytes limits the payload of one message. For each connection, it also limits the
+	// total size of queued large requests, and the total size of partially received messages. The
+	// default is 128 MiB, and the maximum is 4 GiB.
 	MaxMessageBytes int64
-	// MaxQueuedBytes bounds the encoded frames that wait to be written on one connection. Beyond it
-	// calls fail with ErrBusy, and no further request is read until answers have left. 8 MiB; at
-	// least two frames.
+	// MaxQueuedBytes limits the encoded frames that wait to be written on one connection. At the
+	// limit, calls fail with ErrBusy, and no more requests are read until responses have been sent.
+	// The default is 8 MiB, and the minimum is two frames.
 	MaxQueuedBytes int64
-	// MaxAnswerBytes bounds the answers that wait on one connection, also for requests that were read already. Beyond it an
-	// optional answer becomes StatusBusy. No bound.
+	// MaxResponseBytes limits the queued responses of one connection, including those for requests
+	// that were already read. At the limit, an optional response is replaced by StatusBusy. By
+	// default there is no limit.
 	MaxAnswerBytes int64
-	// MaxInFlight bounds the unanswered calls to one address. 4096.
+	// MaxInFlight limits the pending calls to one address. The default is 4096.
 	MaxInFlight int
-	// MaxInbound bounds the requests of one connection that the handler has not answered. Further
-	// ones get StatusBusy. 4096.
+	// MaxInbound limits the requests of one connection to which the handler has not yet responded.
+	// Further requests get StatusBusy. The default is 4096.
 	MaxInbound int
-	// MaxConns bounds the accepted connections (gossip streams not counted), and likewise the
-	// addresses called. Further ones are refused (ErrBusy). 1024.
+	// MaxConns limits the accepted connections, excluding gossip streams, and separately the
+	// addresses that this node calls. Further connections are closed, and calls to further
+	// addresses fail with ErrBusy. The default is 1024.
 	MaxConns int
 
-	// DialTimeout bounds one attempt to connect, handshake included. 2 s.
+	// DialTimeout limits one attempt to connect, including the handshake. The default is 2 s.
 	DialTimeout time.Duration
-	// Heartbeat is how often a side that has nothing to send shows that it is alive. A connection
-	// without a byte for four heartbeats is closed. 500 ms.
+	// Heartbeat is the interval at which an idle side sends heartbeats. A connection that receives
+	// nothing for four intervals is closed. The default is 500 ms.
 	Heartbeat time.Duration
-	// BackoffMin and BackoffMax bound the pause between attempts to connect. It doubles each time,
-	// and a random part of up to half is taken off. 50 ms, 5 s.
+	// BackoffMin and BackoffMax limit the delay between attempts to connect. The delay doubles
+	// after each failure, and jitter reduces it by up to half. The defaults are 50 ms and 5 s.
 	BackoffMin, BackoffMax time.Duration
-	// IdleTimeout is how long an address is remembered, and its connection kept,
-	// without a call. 5 min.
+	// IdleTimeout is how long an address and its connection are kept without any call. The default
+	// is 5 min.
 	IdleTimeout time.Duration
 
-	// Seed makes the jitter of the backoff repeatable. 0 draws one.
+	// Seed makes the jitter of the backoff reproducible. 0 selects a random seed.
 	Seed uint64
 }
 
@@ -84,7 +90,7 @@ const (
 	maxMessageBytes = 1<<32 - 1
 )
 
-// WithDefaults returns c with the default in each field that is zero.
+// WithDefaults returns a copy of c in which each unset optional field has its default.
 func (c Config) WithDefaults() Config {
 	if c.Position == nil {
 		c.Position = func() Position { return Position{} }
@@ -124,7 +130,7 @@ func (c Config) WithDefaults() Config {
 	return c
 }
 
-// Validate reports all that is wrong with c, whose defaults are filled in.
+// Validate returns an error that lists all invalid fields. Call WithDefaults first.
 func (c Config) Validate() error {
 	var errs []error
 	check := func(ok bool, format string, args ...any) {
@@ -155,5 +161,5 @@ func (c Config) Validate() error {
 	return errors.Join(errs...)
 }
 
-// Protocol is the newest version of the protocol that this program speaks.
+// Protocol is the newest protocol version that this binary supports.
 const Protocol = 1

@@ -72,7 +72,7 @@ func TestShortConnectionsBackOff(t *testing.T) {
 				if err != nil {
 					return
 				}
-				nc.Write(rawHello().append(nil))
+				nc.Write(rawHello().appendTo(nil))
 				io.CopyN(io.Discard, nc, 40) // its greeting has begun to arrive
 				nc.Close()
 			}
@@ -144,7 +144,7 @@ func TestCutLinkIsNoticed(t *testing.T) {
 				if s := n2.Stats(); s.Incoming != 0 {
 					t.Errorf("the other side keeps the connection: %+v", s)
 				}
-				if n1.Stats().Silent+n2.Stats().Silent == 0 {
+				if n1.Stats().HeartbeatTimeouts+n2.Stats().HeartbeatTimeouts == 0 {
 					t.Error("not counted")
 				}
 				w.net.HealAll()
@@ -214,17 +214,17 @@ func TestStrangerIsRefused(t *testing.T) {
 			frame(header{id: 3, kind: uint8(echoKind), flags: flagMore}, make([]byte, 100_000)),
 			frame(header{id: 3, kind: uint8(echoKind), flags: flagMore | flagPart}, make([]byte, 100_000)))
 		for _, want := range []header{
-			{id: 1, kind: uint8(StatusRefused), flags: flagAnswer},
-			{id: 2, kind: uint8(StatusOK), flags: flagAnswer},
-			{id: 3, kind: uint8(StatusRefused), flags: flagAnswer},
+			{id: 1, kind: uint8(StatusRefused), flags: flagResponse},
+			{id: 2, kind: uint8(StatusOK), flags: flagResponse},
+			{id: 3, kind: uint8(StatusRefused), flags: flagResponse},
 		} {
 			if h, _, err := c.next(); err != nil || h != want {
 				t.Errorf("answer %+v, %v; want %+v", h, err, want)
 			}
 		}
 		for _, l := range incomingLinks(n2) {
-			if l.parts.held != 0 {
-				t.Errorf("%d bytes of a refused request kept", l.parts.held)
+			if l.parts.buffered != 0 {
+				t.Errorf("%d bytes of a refused request kept", l.parts.buffered)
 			}
 		}
 		if s := n2.Stats(); s.Refusals != 2 || s.Requests != 1 {
@@ -387,7 +387,7 @@ func TestMalformedFromClient(t *testing.T) {
 		"shorter than a header": tiny,
 		"unknown flag":          frame(header{id: 1, flags: 128}, nil),
 		"no id":                 frame(header{}, nil),
-		"answer":                frame(header{id: 1, flags: flagAnswer}, nil),
+		"answer":                frame(header{id: 1, flags: flagResponse}, nil),
 		"loud heartbeat":        frame(header{flags: flagHeartbeat}, []byte("x")),
 		"heartbeat with id":     frame(header{id: 1, flags: flagHeartbeat}, nil),
 		"small part":            frame(header{id: 1, flags: flagMore}, more[1:]),
@@ -422,7 +422,7 @@ func TestMalformedFromClient(t *testing.T) {
 }
 
 func TestMalformedFromServer(t *testing.T) {
-	greeting := rawHello().append(nil)
+	greeting := rawHello().appendTo(nil)
 	badSum := slices.Clone(greeting)
 	badSum[len(badSum)-1] ^= 1
 	for name, c := range map[string]struct {
@@ -431,12 +431,12 @@ func TestMalformedFromServer(t *testing.T) {
 		"other magic":    {greeting: []byte("HTTP/1.1 400 Bad Request\r\n")},
 		"damaged hello":  {greeting: badSum},
 		"endless hello":  {greeting: []byte(callMagic + "\xff\xff1234")},
-		"no node":        {greeting: rawHello(func(h *hello) { h.node = "" }).append(nil)},
-		"tiny frames":    {greeting: rawHello(func(h *hello) { h.maxFrame = 1 }).append(nil)},
-		"empty versions": {greeting: rawHello(func(h *hello) { h.versions = VersionRange{2, 1} }).append(nil)},
+		"no node":        {greeting: rawHello(func(h *hello) { h.node = "" }).appendTo(nil)},
+		"tiny frames":    {greeting: rawHello(func(h *hello) { h.maxFrame = 1 }).appendTo(nil)},
+		"empty versions": {greeting: rawHello(func(h *hello) { h.versions = VersionRange{2, 1} }).appendTo(nil)},
 		"silence":        {},
 		"request":        {greeting, frame(header{id: 1}, nil)},
-		"budget":         {greeting, frame(header{id: 1, flags: flagAnswer, budget: 1}, nil)},
+		"budget":         {greeting, frame(header{id: 1, flags: flagResponse, timeoutMillis: 1}, nil)},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inWorld(t, memnet.Config{}, func(w world) {

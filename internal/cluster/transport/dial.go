@@ -11,7 +11,8 @@ import (
 	"time"
 )
 
-// dial connects to the peer, with TLS if the modes of both ask for it. The connection has the deadline of ctx.
+// dial connects to the peer, and uses TLS if the modes of the two nodes call for it. The connection
+// has the deadline of ctx.
 func (s *session) dial(ctx context.Context) (net.Conn, error) {
 	switch secure, err := s.needsTLS(ctx); {
 	case err != nil:
@@ -19,40 +20,43 @@ func (s *session) dial(ctx context.Context) (net.Conn, error) {
 	case secure:
 		return s.dialTLS(ctx)
 	}
-	return s.connect(ctx, func(net.Conn) error { return nil })
+	return s.dialAndSetUp(ctx, func(net.Conn) error { return nil })
 }
 
-// explain adds ErrNotPeer to the error of a failed handshake, unless the connection failed or a node refused it.
-func (s *session) explain(err error) error {
+// wrapNotPeer adds ErrNotPeer to the error of a failed handshake, unless the TCP connection itself
+// failed or one of the nodes refused the other.
+func (s *session) wrapNotPeer(err error) error {
 	if r, refused := errors.AsType[*Refusal](err); !s.connected || refused && r.Reason != ReasonHandshake {
 		return err
 	}
 	return fmt.Errorf("%w: %w", ErrNotPeer, err)
 }
 
-// needsTLS asks before each connection and remembers nothing: the peer may have come back in another mode or version.
+// needsTLS reports whether a new connection must use TLS. In the mode Prefer it queries the peer
+// every time, because the peer may have restarted with another mode or version.
 func (s *session) needsTLS(ctx context.Context) (bool, error) {
 	if s.mode != Prefer {
 		return s.mode == Require, nil
 	}
-	mode, err := s.askMode(ctx)
+	mode, err := s.queryMode(ctx)
 	return mode != Plain, err
 }
 
-// connect opens a connection and lets begin use it. The connection has the deadline of ctx, and is closed if begin fails.
-func (s *session) connect(ctx context.Context, begin func(net.Conn) error) (net.Conn, error) {
-	nc, err := s.t.cfg.Network.Dial(ctx, s.where)
+// dialAndSetUp opens a TCP connection and calls setUp with it. The connection has the deadline of
+// ctx, and is closed if setUp fails.
+func (s *session) dialAndSetUp(ctx context.Context, setUp func(net.Conn) error) (net.Conn, error) {
+	nc, err := s.t.cfg.Network.Dial(ctx, s.remoteAddr)
 	if err != nil {
 		return nil, err
 	}
-	if !s.t.track(nc) {
+	if !s.t.trackConn(nc) {
 		return nil, ErrClosed
 	}
-	defer s.t.release(nc)
+	defer s.t.untrackConn(nc)
 	s.connected = true
 	deadline, _ := ctx.Deadline()
 	if err = nc.SetDeadline(deadline); err == nil {
-		err = begin(nc)
+		err = setUp(nc)
 	}
 	if err != nil {
 		nc.Close()
@@ -61,17 +65,19 @@ func (s *session) connect(ctx context.Context, begin func(net.Conn) error) (net.
 	return nc, nil
 }
 
+// dialTLS opens a TLS connection, on which both nodes have checked each other's certificates.
 func (s *session) dialTLS(ctx context.Context) (net.Conn, error) {
 	var c *tlsConn
-	_, err := s.connect(ctx, func(nc net.Conn) error {
+	_, err := s.dialAndSetUp(ctx, func(nc net.Conn) error {
 		c = s.t.newTLSConn(tls.Client, nc, nil)
 		failed := c.Handshake()
 		if failed == nil {
-			return s.introduce(c)
+			return s.authenticateAsClient(c)
 		}
-		// A node without TLS just hangs up. The question finds that out, and tells that node what it lacks.
-		if mode, err := s.askMode(ctx); err == nil && mode == Plain {
-			return s.report(plainRefusal())
+		// A node without TLS just closes the connection. The mode query detects that case, and also
+		// lets that node log what it lacks.
+		if mode, err := s.queryMode(ctx); err == nil && mode == Plain {
+			return s.reportRefusal(plainRefusal())
 		}
 		return fmt.Errorf("TLS handshake: %w", s.handshakeFailed(failed))
 	})
@@ -81,56 +87,63 @@ func (s *session) dialTLS(ctx context.Context) (net.Conn, error) {
 	return c, nil
 }
 
-// modePrefix and a mode stand for the node and the cluster in a hello that tells nothing but that mode. A version without TLS
-// takes it for the hello of a stranger: it answers, logs nothing, and has these words in the errors of its own calls.
+// modePrefix marks a mode hello, which carries only a TLS mode. The prefix and the mode replace the
+// node and cluster UUIDs. A version without TLS treats it as a hello from another cluster: it
+// responds, logs nothing, and shows these words in the errors of its own calls.
 const modePrefix = "a node with --tls "
 
+// modeHello returns a hello that carries only this node's TLS mode.
 func (s *session) modeHello() hello {
 	name := modePrefix + string(s.mode)
 	return hello{versions: s.t.cfg.Versions, maxFrame: minFrameBytes, maxMessage: minFrameBytes, node: name, cluster: name}
 }
 
-// mode returns the mode that h tells. An ordinary hello tells none.
-func (h hello) mode() (m Mode, told bool) {
+// tlsMode returns the mode in a mode hello. For an ordinary hello, it returns Plain and false.
+func (h hello) tlsMode() (m Mode, ok bool) {
 	if word, ok := strings.CutPrefix(h.node, modePrefix); ok {
 		return Mode(word), true
 	}
 	return Plain, false
 }
 
-// askMode exchanges modes with the peer, on a plain connection of its own.
-func (s *session) askMode(ctx context.Context) (Mode, error) {
+// queryMode sends this node's TLS mode and returns the peer's, on a separate unencrypted
+// connection.
+func (s *session) queryMode(ctx context.Context) (Mode, error) {
 	var other hello
-	nc, err := s.connect(ctx, func(nc net.Conn) (err error) {
-		other, err = shakeHands(ctx, nc, s.modeHello())
+	nc, err := s.dialAndSetUp(ctx, func(nc net.Conn) (err error) {
+		other, err = exchangeHellos(ctx, nc, s.modeHello())
 		return err
 	})
 	if err != nil {
 		return Plain, err
 	}
 	nc.Close()
-	mode, _ := other.mode()
+	mode, _ := other.tlsMode()
 	return mode, nil
 }
 
-// tellMode answers a plain hello that asks for the mode, or that comes although TLS is required.
-func (s *session) tellMode(nc net.Conn, other hello) error {
-	_, err := nc.Write(s.modeHello().append(nil))
-	switch mode, asked := other.mode(); {
+// respondWithMode sends this node's TLS mode in response to an unencrypted hello, which is either a
+// mode query or comes from a peer that lacks the required TLS. It returns a refusal if the modes
+// are incompatible.
+func (s *session) respondWithMode(nc net.Conn, other hello) error {
+	_, err := nc.Write(s.modeHello().appendTo(nil))
+	switch mode, asked := other.tlsMode(); {
 	case !asked:
-		err = s.report(plainRefusal())
-		// An older version names the mode in its errors only while it is connected. The handshake's deadline ends this.
+		err = s.reportRefusal(plainRefusal())
+		// Keep the connection open until the handshake's deadline, because an older version shows
+		// the mode in its errors only while it is connected.
 		_, _ = io.CopyN(io.Discard, nc, maxHelloBytes)
 	case mode == Require && s.mode == Plain:
-		return s.report(tlsDemanded())
+		return s.reportRefusal(tlsRequiredByPeer())
 	}
 	return err
 }
 
-// beginGossip sends the magic of a new connection for gossip and lifts its deadline. After an error nc is closed.
-func (s *session) beginGossip(nc net.Conn, magic string) (err error) {
+// startGossip sends the magic on a new gossip connection and clears the deadline. After an error,
+// it closes nc.
+func (s *session) startGossip(nc net.Conn, magic string) (err error) {
 	if r := s.other.Refusal; r != nil {
-		err = &Refusal{ReasonByPeer, printable(r.Text)}
+		err = &Refusal{ReasonByPeer, sanitizeText(r.Text)}
 	} else if _, err = nc.Write([]byte(magic)); err == nil {
 		err = nc.SetDeadline(time.Time{})
 	}

@@ -13,7 +13,7 @@ func TestJSONFormats(t *testing.T) { formattest.Check(t, jsonFormats) }
 var jsonFormats = []formattest.Case{
 	{
 		Name: "TLS introduction",
-		Value: introduction{
+		Value: authMessage{
 			Node: "node", Addr: "addr",
 			Clock:   time.Date(2026, 1, 2, 0, 0, 0, 0, time.UTC),
 			Refusal: &Refusal{Reason: "reason", Text: "text"},

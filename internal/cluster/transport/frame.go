@@ -9,64 +9,65 @@ import (
 	"io"
 )
 
-// A frame, all numbers big-endian:
+// A frame has the following layout. All numbers are big-endian.
 //
-//	 0  length  u32  bytes after this field
-//	 4  crc     u32  CRC-32C of all that follows
-//	 8  id      u64  pairs answer and request; 0 in a heartbeat
-//	16  kind    u8   Kind of a request, Status of an answer
-//	17  flags   u8
-//	18  ring    u64  sender's ring version
-//	26  budget  u32  milliseconds, requests only
+//	 0  length   u32  number of bytes after this field
+//	 4  crc      u32  CRC-32C of all following bytes
+//	 8  id       u64  matches a response to its request; 0 in a heartbeat
+//	16  kind     u8   Kind of a request, or Status of a response
+//	17  flags    u8
+//	18  ring     u64  the sender's ring version
+//	26  timeout  u32  in milliseconds, only in requests
 //	30  payload
 //
-// A message larger than a frame is cut into parts with the same id, kind and
-// direction: the first carries ring and budget and flagMore, those between
-// flagPart and flagMore, the last flagPart. A part with flagAbort says that
-// the rest will not come.
+// A message that is larger than a frame is split into parts with the same id, kind and direction.
+// Only the first part carries the ring version and the timeout. Every part except the last has
+// flagMore, and every part except the first has flagPart. A part with flagAbort means that the rest
+// will not be sent.
 //
-// Example: a request of 600 KiB, with frames of 256 KiB.
+// For example, this is a request of 600 KiB in frames of 256 KiB:
 //
-//	id 7   flagMore              ring, budget   256 KiB
-//	id 7   flagPart, flagMore                   256 KiB
-//	id 7   flagPart                              88 KiB
+//	id 7  flagMore            ring, timeout  256 KiB
+//	id 7  flagPart, flagMore                 256 KiB
+//	id 7  flagPart                            88 KiB
 const (
 	headerBytes = 30
 	lengthBytes = 4
 	crcBytes    = 4
 
-	// minPartBytes is the least size of a part that others follow, so that the memory to keep track
-	// of a part is small beside the part itself.
+	// minPartBytes is the minimum size of every part except the last. It keeps the receiver's
+	// bookkeeping small relative to the data.
 	minPartBytes = 1 << 10
 )
 
 const (
-	flagAnswer    = 1 << iota // an answer, not a request
-	flagMore                  // parts of this message follow
-	flagPart                  // continues a message
-	flagAbort                 // ends a message that is not complete
-	flagHeartbeat             // shows that the sender is alive
+	flagResponse  = 1 << iota // the frame belongs to a response
+	flagMore                  // more parts of this message follow
+	flagPart                  // the frame continues a message
+	flagAbort                 // the frame aborts an incomplete message
+	flagHeartbeat             // the frame only shows that the sender is alive
 
-	knownFlags = flagAnswer | flagMore | flagPart | flagAbort | flagHeartbeat
+	knownFlags = flagResponse | flagMore | flagPart | flagAbort | flagHeartbeat
 )
 
 // header is the fixed part of a frame.
 type header struct {
-	id     uint64
-	kind   uint8
-	flags  uint8
-	ring   uint64
-	budget uint32
+	id            uint64
+	kind          uint8
+	flags         uint8
+	ring          uint64
+	timeoutMillis uint32
 }
 
-func (h header) has(flag uint8) bool { return h.flags&flag != 0 }
+// hasFlag reports whether any of the given flags is set.
+func (h header) hasFlag(flag uint8) bool { return h.flags&flag != 0 }
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// errMalformed is wrapped by errors about data that a peer which keeps the protocol never sends.
+// errMalformed is wrapped by all errors about a protocol violation by the peer.
 var errMalformed = errors.New("malformed data")
 
-func malformed(format string, args ...any) error {
+func malformedError(format string, args ...any) error {
 	return fmt.Errorf("%w: "+format, append([]any{errMalformed}, args...)...)
 }
 
@@ -78,16 +79,15 @@ func appendFrame(dst []byte, h header, payload []byte) []byte {
 	dst = binary.BigEndian.AppendUint64(dst, h.id)
 	dst = append(dst, h.kind, h.flags)
 	dst = binary.BigEndian.AppendUint64(dst, h.ring)
-	dst = binary.BigEndian.AppendUint32(dst, h.budget)
+	dst = binary.BigEndian.AppendUint32(dst, h.timeoutMillis)
 	dst = append(dst, payload...)
 	sum := crc32.Checksum(dst[start+lengthBytes+crcBytes:], castagnoli)
 	binary.BigEndian.PutUint32(dst[start+lengthBytes:], sum)
 	return dst
 }
 
-// readFrame reads one frame whose payload is at most maxPayload bytes. The payload belongs to the
-// caller; it is nil if empty. errMalformed means that the peer breaks the protocol; other errors
-// come from r.
+// readFrame reads one frame with a payload of at most maxPayload bytes. The caller owns the
+// payload, which is nil if it is empty. An error either wraps errMalformed or comes from r.
 func readFrame(r *bufio.Reader, maxPayload int) (header, []byte, error) {
 	b, err := r.Peek(headerBytes)
 	if err != nil {
@@ -98,15 +98,15 @@ func readFrame(r *bufio.Reader, maxPayload int) (header, []byte, error) {
 	}
 	length := int64(binary.BigEndian.Uint32(b)) - (headerBytes - lengthBytes)
 	if length < 0 || length > int64(maxPayload) {
-		return header{}, nil, malformed("the frame payload has %d bytes, but the limit is %d", length, maxPayload)
+		return header{}, nil, malformedError("the frame payload has %d bytes, but the limit is %d", length, maxPayload)
 	}
 	sum := binary.BigEndian.Uint32(b[lengthBytes:])
 	h := header{
-		id:     binary.BigEndian.Uint64(b[8:]),
-		kind:   b[16],
-		flags:  b[17],
-		ring:   binary.BigEndian.Uint64(b[18:]),
-		budget: binary.BigEndian.Uint32(b[26:]),
+		id:            binary.BigEndian.Uint64(b[8:]),
+		kind:          b[16],
+		flags:         b[17],
+		ring:          binary.BigEndian.Uint64(b[18:]),
+		timeoutMillis: binary.BigEndian.Uint32(b[26:]),
 	}
 	got := crc32.Checksum(b[lengthBytes+crcBytes:], castagnoli)
 	if _, err := r.Discard(headerBytes); err != nil {
@@ -124,36 +124,36 @@ func readFrame(r *bufio.Reader, maxPayload int) (header, []byte, error) {
 		got = crc32.Update(got, castagnoli, payload)
 	}
 	if got != sum {
-		return header{}, nil, malformed("frame checksum mismatch: expected %08x, computed %08x", sum, got)
+		return header{}, nil, malformedError("frame checksum mismatch: expected %08x, computed %08x", sum, got)
 	}
-	return h, payload, h.check(len(payload))
+	return h, payload, h.validate(len(payload))
 }
 
-// check returns what is wrong with a header and a payload of that size. Each message has exactly
-// one valid form.
-func (h header) check(size int) error {
+// validate checks a header against the size of its payload. It is strict, so that each frame has
+// exactly one valid encoding.
+func (h header) validate(size int) error {
 	if h.flags&^uint8(knownFlags) != 0 {
-		return malformed("unknown flags %08b", h.flags)
+		return malformedError("unknown flags %08b", h.flags)
 	}
-	if h.has(flagHeartbeat) {
+	if h.hasFlag(flagHeartbeat) {
 		if h != (header{flags: flagHeartbeat}) || size != 0 {
-			return malformed("heartbeat with unexpected content")
+			return malformedError("heartbeat with unexpected content")
 		}
 		return nil
 	}
 	switch {
 	case h.id == 0:
-		return malformed("message without an id")
-	case h.has(flagAnswer) && h.budget != 0:
-		return malformed("a response frame must not have a timeout")
-	case h.has(flagPart) && (h.ring != 0 || h.budget != 0):
-		return malformed("a continuation frame must not have a ring version or a timeout")
-	case h.has(flagAbort) && (!h.has(flagPart) || h.has(flagMore) || size != 0):
-		return malformed("abort frame with unexpected content")
-	case h.has(flagMore) && size < minPartBytes:
-		return malformed("message part of only %d bytes", size)
-	case h.has(flagPart) && !h.has(flagAbort) && size == 0:
-		return malformed("empty last part")
+		return malformedError("message without an id")
+	case h.hasFlag(flagResponse) && h.timeoutMillis != 0:
+		return malformedError("a response frame must not have a timeout")
+	case h.hasFlag(flagPart) && (h.ring != 0 || h.timeoutMillis != 0):
+		return malformedError("a continuation frame must not have a ring version or a timeout")
+	case h.hasFlag(flagAbort) && (!h.hasFlag(flagPart) || h.hasFlag(flagMore) || size != 0):
+		return malformedError("abort frame with unexpected content")
+	case h.hasFlag(flagMore) && size < minPartBytes:
+		return malformedError("message part of only %d bytes", size)
+	case h.hasFlag(flagPart) && !h.hasFlag(flagAbort) && size == 0:
+		return malformedError("empty last part")
 	}
 	return nil
 }

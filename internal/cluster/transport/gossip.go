@@ -6,31 +6,33 @@ import (
 	"time"
 )
 
-// maxWaitingStreams bounds the accepted gossip streams that wait for their receiver.
+// maxWaitingStreams limits the accepted gossip streams that have not been received from Streams
+// yet.
 const maxWaitingStreams = 16
 
-// Gossip has what a gossip protocol needs: streams in both directions, and packets. Closing the
-// Transport closes it.
+// Gossip provides the streams and packets that a gossip protocol needs. Closing the Transport
+// closes it.
 type Gossip struct {
 	t       *Transport
 	streams chan net.Conn
 	packets net.PacketConn
 }
 
-// Gossip returns the gossip protocol's part of the port. It is the same value each time.
+// Gossip returns the gossip side of the peer port. Each call returns the same value.
 func (t *Transport) Gossip() *Gossip { return t.gossip }
 
-// Streams delivers accepted gossip streams, positioned after the magic and without a deadline. Each
-// belongs to its receiver. The channel is never closed. It holds a few streams; further ones are
-// closed and counted.
+// Streams delivers accepted gossip streams, which are positioned after the magic and have no
+// deadline. The receiver must close each stream. The channel is never closed. If its small buffer
+// is full, further streams are closed and counted.
 func (g *Gossip) Streams() <-chan net.Conn { return g.streams }
 
-// Packets returns the packet socket on the same port number. WriteTo accepts any net.Addr and uses
-// its text: see Addr. Reads fail with net.ErrClosed after the Transport was closed.
+// Packets returns the packet socket, which has the same port number as the listener. WriteTo
+// accepts any net.Addr, such as an [Addr], and uses its text. Reads fail with net.ErrClosed after
+// the Transport has closed.
 func (g *Gossip) Packets() net.PacketConn { return g.packets }
 
-// Dial opens a gossip stream to addr within timeout. It belongs to the caller
-// and has no deadline.
+// Dial opens a gossip stream to addr within timeout. The stream has no deadline, and the caller
+// must close it.
 func (g *Gossip) Dial(addr string, timeout time.Duration) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(g.t.ctx, timeout)
 	defer cancel()
@@ -39,29 +41,30 @@ func (g *Gossip) Dial(addr string, timeout time.Duration) (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := s.beginGossip(nc, gossipMagic); err != nil {
+	if err := s.startGossip(nc, gossipMagic); err != nil {
 		return nil, err
 	}
 	return nc, nil
 }
 
-// deliverStream gives an accepted stream to the reader of Streams.
+// deliverStream passes an accepted stream to the reader of Streams, or closes it if the channel is
+// full.
 func (t *Transport) deliverStream(nc net.Conn) {
 	if err := nc.SetDeadline(time.Time{}); err != nil {
-		t.reject(nc, err)
+		t.rejectConn(nc, err)
 		return
 	}
 	select {
 	case t.gossip.streams <- nc:
 		t.count.gossipStreams.Add(1)
-		t.release(nc)
+		t.untrackConn(nc)
 	default:
 		t.count.gossipDropped.Add(1)
-		t.untrack(nc)
+		t.closeConn(nc)
 	}
 }
 
-// close closes the packet socket and the streams that nobody has received.
+// close closes the packet socket and the streams that are still in the channel.
 func (g *Gossip) close() {
 	g.packets.Close()
 	for {

@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// The first bytes of a TCP connection say what it is for.
+// The first bytes of a TCP connection, its magic, select the protocol.
 const (
 	callMagic   = "CWR1"
 	gossipMagic = "CWG1"
@@ -18,35 +18,31 @@ const (
 	magicBytes  = 4
 )
 
-// maxHelloBytes bounds the body of a hello. It leaves room for fields that later versions add.
+// maxHelloBytes limits the body of a hello. It leaves space for fields that later versions may add.
 const maxHelloBytes = 4 << 10
 
-// hello is the first message of each side:
+// hello is the handshake message that each side sends first:
 //
-//	magic "CWR1", length u16 of the body, CRC-32C u32 of the body, body:
-//	versions min u16, max u16; run u64; largest frame u32; largest message u32;
-//	node, cluster, address: each a length u8 and as many bytes;
-//	the fields of [Position], each a u64, left out if all are 0
+//	magic "CWR1", length of the body u16, CRC-32C of the body u32, and the body:
+//	minimum and maximum version u16; incarnation u64; largest frame u32; largest message u32;
+//	node, cluster and address, each a length u8 followed by the bytes;
+//	the fields of [Position], each a u64, omitted if all are 0
 //
-// Bytes after these are ignored. Both sides send a hello before they know a common version, so a
-// later version may add fields.
+// The receiver ignores further bytes, so that a later version can add fields although no common
+// version is known yet.
 //
-//	caller                          peer
-//	connects
-//	hello                    ->
-//	                         <-     hello, even if the peer then refuses
-//	both compare the two hellos (agree), and come to the same result
-//	requests                 ->
-//	                         <-     answers
+// The caller sends its hello first. The peer always responds with its own hello, even if it then
+// refuses the connection. Both sides pass the two hellos to negotiatePeer, and so reach the same
+// result.
 type hello struct {
-	versions   VersionRange
-	run        uint64 // random for each Transport: distinguishes two processes with one uuid
-	maxFrame   uint32
-	maxMessage uint32
-	node       string
-	cluster    string
-	addr       string
-	position   Position
+	versions    VersionRange
+	incarnation uint64 // random for each Transport, to distinguish processes with the same UUID
+	maxFrame    uint32
+	maxMessage  uint32
+	node        string
+	cluster     string
+	addr        string
+	position    Position
 }
 
 // Position tells a peer how current a node's data and metadata are. The transport only carries it.
@@ -57,17 +53,19 @@ type Position struct {
 	Properties  uint64 // a digest of the bucket properties
 }
 
-// fields returns the fields in the order of the wire format.
-func (p *Position) fields() []*uint64 { return []*uint64{&p.ReapNumber, &p.RingVersion, &p.Properties} }
+// wireFields returns pointers to the fields in the order of the wire format.
+func (p *Position) wireFields() []*uint64 {
+	return []*uint64{&p.ReapNumber, &p.RingVersion, &p.Properties}
+}
 
-// append appends the hello, magic included, to dst.
-func (h hello) append(dst []byte) []byte {
+// appendTo appends the encoded hello, including the magic, to dst.
+func (h hello) appendTo(dst []byte) []byte {
 	dst = append(dst, callMagic...)
 	start := len(dst)
 	dst = append(dst, make([]byte, 6)...)
 	dst = binary.BigEndian.AppendUint16(dst, h.versions.Min)
 	dst = binary.BigEndian.AppendUint16(dst, h.versions.Max)
-	dst = binary.BigEndian.AppendUint64(dst, h.run)
+	dst = binary.BigEndian.AppendUint64(dst, h.incarnation)
 	dst = binary.BigEndian.AppendUint32(dst, h.maxFrame)
 	dst = binary.BigEndian.AppendUint32(dst, h.maxMessage)
 	for _, s := range []string{h.node, h.cluster, h.addr} {
@@ -75,7 +73,7 @@ func (h hello) append(dst []byte) []byte {
 		dst = append(dst, s...)
 	}
 	if h.position != (Position{}) {
-		for _, field := range h.position.fields() {
+		for _, field := range h.position.wireFields() {
 			dst = binary.BigEndian.AppendUint64(dst, *field)
 		}
 	}
@@ -85,7 +83,7 @@ func (h hello) append(dst []byte) []byte {
 	return dst
 }
 
-// readHello reads a hello that follows the magic.
+// readHello reads a hello whose magic has already been read.
 func readHello(r io.Reader) (hello, error) {
 	var fixed [6]byte
 	if _, err := io.ReadFull(r, fixed[:]); err != nil {
@@ -93,15 +91,15 @@ func readHello(r io.Reader) (hello, error) {
 	}
 	size := int(binary.BigEndian.Uint16(fixed[:]))
 	if size > maxHelloBytes {
-		return hello{}, malformed("the handshake message has %d bytes, but the limit is %d", size, maxHelloBytes)
+		return hello{}, malformedError("the handshake message has %d bytes, but the limit is %d", size, maxHelloBytes)
 	}
-	// At most 4 KiB, for somebody who has not said yet who he is.
+	// The peer is still unidentified, so this allocation is limited to 4 KiB.
 	body := make([]byte, size)
 	if _, err := io.ReadFull(r, body); err != nil {
 		return hello{}, err
 	}
 	if got, want := crc32.Checksum(body, castagnoli), binary.BigEndian.Uint32(fixed[2:]); got != want {
-		return hello{}, malformed("handshake checksum mismatch: expected %08x, computed %08x", want, got)
+		return hello{}, malformedError("handshake checksum mismatch: expected %08x, computed %08x", want, got)
 	}
 	return decodeHello(body)
 }
@@ -109,34 +107,34 @@ func readHello(r io.Reader) (hello, error) {
 func decodeHello(b []byte) (hello, error) {
 	const numbers = 2 + 2 + 8 + 4 + 4
 	if len(b) < numbers {
-		return hello{}, malformed("handshake message of only %d bytes", len(b))
+		return hello{}, malformedError("handshake message of only %d bytes", len(b))
 	}
 	h := hello{
-		versions:   VersionRange{Min: binary.BigEndian.Uint16(b), Max: binary.BigEndian.Uint16(b[2:])},
-		run:        binary.BigEndian.Uint64(b[4:]),
-		maxFrame:   binary.BigEndian.Uint32(b[12:]),
-		maxMessage: binary.BigEndian.Uint32(b[16:]),
+		versions:    VersionRange{Min: binary.BigEndian.Uint16(b), Max: binary.BigEndian.Uint16(b[2:])},
+		incarnation: binary.BigEndian.Uint64(b[4:]),
+		maxFrame:    binary.BigEndian.Uint32(b[12:]),
+		maxMessage:  binary.BigEndian.Uint32(b[16:]),
 	}
 	b = b[numbers:]
 	for _, s := range []*string{&h.node, &h.cluster, &h.addr} {
 		if len(b) == 0 || len(b)-1 < int(b[0]) {
-			return hello{}, malformed("truncated handshake message")
+			return hello{}, malformedError("truncated handshake message")
 		}
 		end := 1 + int(b[0])
 		*s, b = string(b[1:end]), b[end:]
 	}
-	for _, field := range h.position.fields() {
+	for _, field := range h.position.wireFields() {
 		if len(b) >= 8 {
 			*field, b = binary.BigEndian.Uint64(b), b[8:]
 		}
 	}
 	switch {
 	case h.node == "":
-		return hello{}, malformed("handshake message without a node uuid")
+		return hello{}, malformedError("handshake message without a node uuid")
 	case h.versions.Min > h.versions.Max:
-		return hello{}, malformed("handshake message with invalid protocol versions %v", h.versions)
+		return hello{}, malformedError("handshake message with invalid protocol versions %v", h.versions)
 	case h.maxFrame < minFrameBytes || h.maxMessage < h.maxFrame:
-		return hello{}, malformed("handshake message with invalid limits: frames of %d bytes and messages of %d", h.maxFrame, h.maxMessage)
+		return hello{}, malformedError("handshake message with invalid limits: frames of %d bytes and messages of %d", h.maxFrame, h.maxMessage)
 	}
 	return h, nil
 }
@@ -144,18 +142,19 @@ func decodeHello(b []byte) (hello, error) {
 // handshake is the result of a successful handshake on a connection.
 type handshake struct {
 	conn       net.Conn
-	own, other hello // what each side said
+	own, other hello // the hellos of this node and of the peer
 	peer       Peer
 	session    *session
 }
 
-// agree decides whether a connection can be used, given the hellos of both sides, and returns the
-// peer. addr is for the error's text.
-func agree(own, other hello, addr string) (Peer, error) {
-	version, ok := own.versions.common(other.versions)
+// negotiatePeer checks the hellos of both sides, chooses the protocol version, and returns the
+// peer's description. It fails if the peer has this node's UUID or no common version. addr is used
+// only in errors.
+func negotiatePeer(own, other hello, addr string) (Peer, error) {
+	version, ok := own.versions.highestCommon(other.versions)
 	switch {
-	case other.node == own.node && other.run == own.run:
-		// Both sides are one process: the address leads back here.
+	case other.node == own.node && other.incarnation == own.incarnation:
+		// The address leads back to this process.
 		return Peer{}, fmt.Errorf("%w: %s", ErrSelf, addr)
 	case other.node == own.node:
 		return Peer{}, fmt.Errorf("%w: %s at %s", ErrDuplicateNode, own.node, addr)
@@ -172,14 +171,14 @@ func agree(own, other hello, addr string) (Peer, error) {
 	}, nil
 }
 
-// shakeHands exchanges hellos on a connection that this side opened, until ctx
-// ends, and leaves it without a deadline.
-func shakeHands(ctx context.Context, nc net.Conn, own hello) (hello, error) {
+// exchangeHellos sends this node's hello on an outgoing connection, and reads the peer's hello
+// before the deadline of ctx. On success, the connection has no deadline.
+func exchangeHellos(ctx context.Context, nc net.Conn, own hello) (hello, error) {
 	deadline, _ := ctx.Deadline()
 	if err := nc.SetDeadline(deadline); err != nil {
 		return hello{}, err
 	}
-	if _, err := nc.Write(own.append(nil)); err != nil {
+	if _, err := nc.Write(own.appendTo(nil)); err != nil {
 		return hello{}, err
 	}
 	var magic [magicBytes]byte
@@ -187,7 +186,7 @@ func shakeHands(ctx context.Context, nc net.Conn, own hello) (hello, error) {
 		return hello{}, err
 	}
 	if string(magic[:]) != callMagic {
-		return hello{}, malformed("the peer's response starts with the unexpected bytes %q", magic[:])
+		return hello{}, malformedError("the peer's response starts with the unexpected bytes %q", magic[:])
 	}
 	other, err := readHello(nc)
 	if err != nil {

@@ -100,7 +100,7 @@ func (w world) mustEcho(t *Transport, addr string) {
 
 // rawHello is what a peer without a Transport says.
 func rawHello(change ...func(*hello)) hello {
-	h := hello{versions: VersionRange{1, 1}, run: 7, maxFrame: 256 << 10, maxMessage: 128 << 20, node: "raw",
+	h := hello{versions: VersionRange{1, 1}, incarnation: 7, maxFrame: 256 << 10, maxMessage: 128 << 20, node: "raw",
 		cluster: "c", addr: "raw:1"}
 	for _, f := range change {
 		f(&h)
@@ -127,7 +127,7 @@ func (w world) dialRaw(addr string) raw {
 // greet shakes hands on either side: write own, read other's.
 func (w world) greet(c raw, own hello) hello {
 	w.Helper()
-	if _, err := c.Write(own.append(nil)); err != nil {
+	if _, err := c.Write(own.appendTo(nil)); err != nil {
 		w.Fatal(err)
 	}
 	var magic [4]byte
@@ -154,7 +154,7 @@ func (w world) sendFrames(c raw, frames ...[]byte) {
 func (c raw) next() (header, []byte, error) {
 	for {
 		h, payload, err := readFrame(c.r, 256<<10)
-		if err != nil || !h.has(flagHeartbeat) {
+		if err != nil || !h.hasFlag(flagHeartbeat) {
 			return h, payload, err
 		}
 	}

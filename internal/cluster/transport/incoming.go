@@ -8,88 +8,91 @@ import (
 	"time"
 )
 
-// incoming is a connection that carries another node's calls.
+// incoming is an accepted connection that carries another node's calls.
 type incoming struct {
 	*link
 
 	mu struct {
 		sync.Mutex
-		inflight int  // requests that the handler has not answered
-		showing  bool // a timer will call showActivity
-		retired  bool // made under another cluster: ends with its last request
+		inflight         int  // requests to which the handler has not responded
+		activityTimerSet bool // a timer will call signalActivity
+		retired          bool // the cluster has changed, so the connection closes after its last request
 	}
 }
 
-// showEvery is how often a node with unanswered requests shows that it is alive (see
-// Transport.Quiet). The usual heartbeat is too rare: within a quarter of a second a peer must know
-// a busy node from a dead one. A faster heartbeat for all connections would always cost a large
-// cluster something. A heartbeat keeps the next call of showActivity from sending one, so there are
-// ten a second.
-const showEvery = 50 * time.Millisecond
+// activityInterval is how often a node with pending requests checks whether to send an extra
+// heartbeat (see Transport.SinceLastActivity). A caller must distinguish a busy node from a dead
+// node within a quarter of a second. The normal heartbeat is too slow for that, and speeding it up
+// on all connections would be costly in a large cluster. Each heartbeat counts as a write and
+// suppresses the next one, so ten are sent per second.
+const activityInterval = 50 * time.Millisecond
 
-// serveCalls finishes the handshake and serves calls until the connection is dead.
+// serveCalls completes the handshake of an accepted connection, and serves its requests until it
+// closes.
 func (t *Transport) serveCalls(nc net.Conn, s *session) {
 	other, err := readHello(nc)
 	if err == nil {
-		err = s.vouchesFor(other)
+		err = s.checkHelloIdentity(other)
 	}
 	if err != nil {
-		t.reject(nc, fmt.Errorf("handshake: %w", err))
+		t.rejectConn(nc, fmt.Errorf("handshake: %w", err))
 		return
 	}
-	if _, asks := other.mode(); !s.tls && (asks || s.mode == Require) {
-		if err := s.tellMode(nc, other); err != nil {
-			t.reject(nc, err)
+	if _, isQuery := other.tlsMode(); !s.tls && (isQuery || s.mode == Require) {
+		if err := s.respondWithMode(nc, other); err != nil {
+			t.rejectConn(nc, err)
 		}
-		t.untrack(nc)
+		t.closeConn(nc)
 		return
 	}
 	defer t.addCaller(other.node, nc)()
-	own := t.hello()
-	// The peer gets an answer even if it is refused, so that it learns why.
-	if _, err := nc.Write(own.append(nil)); err != nil {
-		t.reject(nc, fmt.Errorf("handshake: %w", err))
+	own := t.newHello()
+	// Send the hello even if the peer will be refused, so that the peer can determine the reason.
+	if _, err := nc.Write(own.appendTo(nil)); err != nil {
+		t.rejectConn(nc, fmt.Errorf("handshake: %w", err))
 		return
 	}
-	who, err := agree(own, other, nc.RemoteAddr().String())
+	remote, err := negotiatePeer(own, other, nc.RemoteAddr().String())
 	if err != nil {
 		t.reportDuplicate(err, other.addr)
-		t.reject(nc, err)
+		t.rejectConn(nc, err)
 		return
 	}
 	if err := nc.SetDeadline(time.Time{}); err != nil {
-		t.reject(nc, err)
+		t.rejectConn(nc, err)
 		return
 	}
-	if who.Member && !s.refused() {
-		t.cfg.Heard(who, other.position)
+	if remote.Member && !s.isRefused() {
+		t.cfg.Heard(remote, other.position)
 	}
 	c := &incoming{link: t.newLink()}
-	c.setConn(handshake{conn: nc, own: own, other: other, peer: who, session: s})
-	if !t.register(c) {
-		// The cluster has changed since the hello. The peer connects again and gets a new one.
-		t.untrack(nc)
+	c.setConn(handshake{conn: nc, own: own, other: other, peer: remote, session: s})
+	if !t.registerIncoming(c) {
+		// The cluster has changed since the hello was sent. The peer reconnects and gets a current
+		// hello.
+		t.closeConn(nc)
 		return
 	}
-	defer t.unregister(c)
-	// The peer is alive, so this node's calls to it need not wait for the end of a backoff.
+	defer t.unregisterIncoming(c)
+	// The peer is up, so this node's calls to it need not wait for a backoff to expire.
 	t.Wake(other.addr)
-	// This goroutine reads. The connection is over when all three have ended.
+	// This goroutine becomes the reader, and then waits for the other two.
 	var wg sync.WaitGroup
 	wg.Go(c.writeLoop)
-	wg.Go(c.watch)
+	wg.Go(c.monitorLoop)
 	c.readLoop(c.handleFrame)
 	wg.Wait()
 }
 
-// watch sends heartbeats and notices silence until c is dead. Then it closes the connection.
-func (c *incoming) watch() {
+// monitorLoop sends heartbeats and detects an unresponsive peer. It closes the connection when the
+// link is dead.
+func (c *incoming) monitorLoop() {
 	tick := time.NewTicker(c.t.cfg.Heartbeat)
 	defer tick.Stop()
 	for {
 		select {
 		case <-c.dead:
-			c.t.untrack(c.nc)
+			c.t.closeConn(c.nc)
 			return
 		case <-c.t.ctx.Done():
 			c.kill(ErrClosed)
@@ -97,56 +100,56 @@ func (c *incoming) watch() {
 			c.mu.Lock()
 			retired := c.mu.retired
 			c.mu.Unlock()
-			// A retired connection that does not come to its end is killed after some time.
-			c.checkHeartbeat(c.review() || retired)
+			// A retired or distrusted connection is killed if it does not finish in time.
+			c.checkHeartbeat(c.requestRenewalIfOutdated() || retired)
 		}
 	}
 }
 
-// handleFrame handles a frame from the peer, on the reader's goroutine.
+// handleFrame handles a frame from the peer. It runs on the reader's goroutine.
 func (c *incoming) handleFrame(h header, payload []byte) error {
-	if h.has(flagAnswer) {
-		return malformed("received a response on a connection for requests")
+	if h.hasFlag(flagResponse) {
+		return malformedError("received a response on a connection for requests")
 	}
-	// While too many answers wait to be sent, no further request is read. A peer that does not read its
-	// answers cannot fill the memory.
-	if !c.awaitRoom() {
+	// Stop reading requests while too many responses are queued. Otherwise a peer that does not
+	// read its responses could exhaust the memory.
+	if !c.waitForQueueSpace() {
 		return c.err
 	}
-	head, message, whole, err := c.parts.add(h, payload)
+	head, message, whole, err := c.parts.addFrame(h, payload)
 	if err != nil {
 		return err
 	}
-	if r := c.session.forbids(Kind(h.kind)); r != nil && (whole || !h.has(flagPart)) {
-		c.parts.refuse(h.id)
-		c.answer(h.id, Response{Status: StatusError, Payload: []byte(r.Text)})
+	if r := c.session.checkKind(Kind(h.kind)); r != nil && (whole || !h.hasFlag(flagPart)) {
+		c.parts.discardMessage(h.id)
+		c.sendResponse(h.id, Response{Status: StatusError, Payload: []byte(r.Text)})
 		return nil
 	}
-	if !h.has(flagPart) && !c.member() && !c.t.cfg.Open(Kind(h.kind)) {
-		// Refused at the first part, so that a stranger cannot fill the memory.
-		c.parts.refuse(h.id)
+	if !h.hasFlag(flagPart) && !c.isMember() && !c.t.cfg.Open(Kind(h.kind)) {
+		// Refuse at the first part, so that a node outside the cluster cannot exhaust the memory.
+		c.parts.discardMessage(h.id)
 		c.t.count.refusals.Add(1)
-		c.answer(h.id, Response{Status: StatusRefused})
+		c.sendResponse(h.id, Response{Status: StatusRefused})
 		return nil
 	}
 	if whole {
-		c.dispatch(head, message)
+		c.dispatchRequest(head, message)
 	}
 	return nil
 }
 
-// member reports whether the peer belongs to this node's present cluster.
-func (c *incoming) member() bool {
+// isMember reports whether the peer belongs to this node's current cluster.
+func (c *incoming) isMember() bool {
 	return c.peer.Member && c.own.cluster == *c.t.cluster.Load()
 }
 
-// awaitRoom waits until few enough bytes wait to be written. It returns false if the connection
-// died.
-func (c *incoming) awaitRoom() bool {
-	for c.queue.holdsMore(c.t.cfg.MaxQueuedBytes, c.t.cfg.MaxMessageBytes) {
+// waitForQueueSpace blocks until the send queue is within its limits. It returns false if the
+// connection dies first.
+func (c *incoming) waitForQueueSpace() bool {
+	for c.queue.exceedsLimits(c.t.cfg.MaxQueuedBytes, c.t.cfg.MaxMessageBytes) {
 		c.paused.Store(true)
 		select {
-		case <-c.queue.room:
+		case <-c.queue.spaceFreed:
 		case <-c.dead:
 			return false
 		}
@@ -155,79 +158,79 @@ func (c *incoming) awaitRoom() bool {
 	return true
 }
 
-// dispatch gives a complete request to the handler.
-func (c *incoming) dispatch(h header, payload []byte) {
+// dispatchRequest passes a complete request to the handler, or responds with StatusBusy if
+// Config.MaxInbound is reached.
+func (c *incoming) dispatchRequest(h header, payload []byte) {
 	c.t.count.requests.Add(1)
 	c.mu.Lock()
 	busy := c.mu.inflight >= c.t.cfg.MaxInbound
 	if !busy {
 		c.mu.inflight++
-		if !c.mu.showing {
-			c.mu.showing = true
-			// One timer for all requests of the connection. It ends when the handler has answered
-			// them.
-			time.AfterFunc(showEvery, func() { c.showActivity(c.writes.Load()) })
+		if !c.mu.activityTimerSet {
+			c.mu.activityTimerSet = true
+			// One timer serves all requests of the connection, and stops when none is pending.
+			time.AfterFunc(activityInterval, func() { c.signalActivity(c.writes.Load()) })
 		}
 	}
 	c.mu.Unlock()
 	if busy {
-		c.t.count.busyAnswers.Add(1)
-		c.answer(h.id, Response{Status: StatusBusy})
+		c.t.count.busyResponses.Add(1)
+		c.sendResponse(h.id, Response{Status: StatusBusy})
 		return
 	}
 	if barrier := c.t.cfg.Barrier; barrier != 0 && Kind(h.kind) == barrier {
-		c.endEarlier()
+		c.closeEarlierConns()
 	}
 	c.t.count.inbound.Add(1)
 	r := &replier{c: c, id: h.id}
 	c.t.cfg.Handler(c.peer, Request{
 		Kind:    Kind(h.kind),
 		Ring:    h.ring,
-		Budget:  time.Duration(h.budget) * time.Millisecond,
+		Budget:  time.Duration(h.timeoutMillis) * time.Millisecond,
 		Payload: payload,
 	}, r.reply)
 }
 
-// showActivity sends a heartbeat if the peer waits for answers and nothing was written since the
-// last call, when writes was before. It calls itself again as long as the peer waits.
-func (c *incoming) showActivity(before uint64) {
+// signalActivity sends a heartbeat if requests are pending and the write count is still
+// previousWrites. It reschedules itself for as long as requests are pending.
+func (c *incoming) signalActivity(previousWrites uint64) {
 	select {
 	case <-c.dead:
 		return
 	default:
 	}
 	c.mu.Lock()
-	asked := c.mu.inflight > 0
-	c.mu.showing = asked
+	pending := c.mu.inflight > 0
+	c.mu.activityTimerSet = pending
 	c.mu.Unlock()
-	if !asked {
+	if !pending {
 		return
 	}
 	writes := c.writes.Load()
-	if writes == before {
+	if writes == previousWrites {
 		c.sendHeartbeat()
 	}
-	time.AfterFunc(showEvery, func() { c.showActivity(writes) })
+	time.AfterFunc(activityInterval, func() { c.signalActivity(writes) })
 }
 
-// replier answers one request.
+// replier sends the response to one request.
 type replier struct {
 	c    *incoming
 	id   uint64
 	used atomic.Bool
 }
 
-// reply sends the answer. A second call does nothing.
+// reply sends the response. Any later call does nothing.
 func (r *replier) reply(res Response) {
 	if !r.used.CompareAndSwap(false, true) {
 		return
 	}
 	c := r.c
-	c.answer(r.id, res)
+	c.sendResponse(r.id, res)
 	c.t.count.inbound.Add(-1)
 	c.mu.Lock()
 	c.mu.inflight--
-	// A retired connection ends when each of its requests has an answer.
+	// A retired connection closes after its last response.
 	last := c.mu.retired && c.mu.inflight == 0
 	c.mu.Unlock()
 	if last {
@@ -235,41 +238,43 @@ func (r *replier) reply(res Response) {
 	}
 }
 
-// answer queues an answer. Only optional ones are refused for lack of room: the requests of the others
-// are bounded instead.
-func (c *incoming) answer(id uint64, res Response) {
+// sendResponse queues a response. If the queue is full, only an optional response is replaced by
+// StatusBusy. Other responses are always queued, and are bounded by the limits on requests instead.
+func (c *incoming) sendResponse(id uint64, res Response) {
 	select {
 	case <-c.dead:
 		return
 	default:
 	}
-	if most := c.t.cfg.MaxAnswerBytes; res.Optional && most > 0 && c.queue.holdsMore(most, most) {
-		c.t.count.busyAnswers.Add(1)
+	if limit := c.t.cfg.MaxAnswerBytes; res.Optional && limit > 0 && c.queue.exceedsLimits(limit, limit) {
+		c.t.count.busyResponses.Add(1)
 		res = Response{Status: StatusBusy, Ring: res.Ring}
 	}
-	// The request was carried out. Without this answer the caller would wait for its whole budget.
-	if int64(len(res.Payload)) > c.message {
-		c.t.count.largeAnswers.Add(1)
+	// The request was executed, so report the problem instead of letting the caller time out.
+	if int64(len(res.Payload)) > c.maxMessage {
+		c.t.count.oversizedResponses.Add(1)
 		c.t.log.Warn("a response to a peer exceeds the message size limit",
-			"peer", c.peer.Addr, "bytes", len(res.Payload), "limit", c.message)
+			"peer", c.peer.Addr, "bytes", len(res.Payload), "limit", c.maxMessage)
 		res = Response{Status: StatusTooLarge, Ring: res.Ring}
 	}
-	c.send(header{id: id, kind: uint8(res.Status), flags: flagAnswer, ring: res.Ring}, res.Payload, 0, 0, nil)
+	c.enqueueMessage(header{id: id, kind: uint8(res.Status), flags: flagResponse, ring: res.Ring}, res.Payload, 0, 0, nil)
 }
 
-// retire ends c after its last request if c was made under another cluster.
-func (c *incoming) retire(cluster string) {
+// retireIfOtherCluster closes c after its last request, if c's handshake used another cluster than
+// the given one.
+func (c *incoming) retireIfOtherCluster(cluster string) {
 	if c.own.cluster == cluster {
 		return
 	}
-	// Without this the caller would take the end for a failure, and fail its calls until it has connected again.
-	c.answer(renewID, Response{})
+	// Ask the caller to reconnect. Otherwise it would treat the close as a failure, and its calls
+	// would fail until it had reconnected.
+	c.sendResponse(renewID, Response{})
 	c.mu.Lock()
 	c.mu.retired = true
 	last := c.mu.inflight == 0
 	c.mu.Unlock()
 	if last {
-		// No request is under way. Otherwise the last reply finishes the queue.
+		// No request is in flight. Otherwise the last reply finishes the queue.
 		c.queue.finish()
 	}
 }

@@ -12,68 +12,71 @@ import (
 
 const (
 	readBufferBytes = 32 << 10
-	// maxWriteBytes bounds one write, so that progress on a slow link shows before the peer counts
-	// as dead.
+	// maxWriteBytes limits one write, so that progress on a slow link is visible before the peer is
+	// considered dead.
 	maxWriteBytes = 256 << 10
-	// A connection without a byte for silentHeartbeats is dead. One lost or late heartbeat is
-	// common, four are not.
-	silentHeartbeats = 4
-	// A connection of another cluster, or of a peer that is no longer trusted, may take retiredHeartbeats to finish its requests.
+	// A connection is dead after maxMissedHeartbeats intervals without any received data. One lost
+	// or late heartbeat is common, but four are not.
+	maxMissedHeartbeats = 4
+	// A retired connection, or one whose peer is no longer trusted, has retiredHeartbeats intervals
+	// to finish its requests.
 	retiredHeartbeats = 20
 )
 
 var (
-	errSilent   = errors.New("the peer stopped sending heartbeats")
-	errRetired  = errors.New("the connection was replaced after a change of the cluster id or the TLS settings")
-	errFinished = errors.New("connection no longer needed")
+	errUnresponsive = errors.New("the peer stopped sending heartbeats")
+	errRetired      = errors.New("the connection was replaced after a change of the cluster id or the TLS settings")
+	errFinished     = errors.New("connection no longer needed")
 )
 
-// link is the common part of incoming and outgoing connections: a connection after its handshake,
-// its writer and its heartbeats.
+// link is the part that incoming and outgoing connections share: the established connection, its
+// send queue, and its heartbeats.
 type link struct {
-	t       *Transport
-	nc      net.Conn
-	own     hello // what this side said in the handshake
-	peer    Peer
-	session *session
-	queue   *queue
-	parts   assembler
-	frame   int64 // largest payload of a frame to the peer
-	message int64 // largest message to the peer
+	t          *Transport
+	nc         net.Conn
+	own        hello // the hello that this side sent
+	peer       Peer
+	session    *session
+	queue      *queue
+	parts      assembler
+	maxFrame   int64 // largest frame payload that may be sent to the peer
+	maxMessage int64 // largest message that may be sent to the peer
 
-	reads, writes atomic.Uint64 // how many were completed, whatever their size
-	// heard is when the peer last answered or showed that it works on requests, by the Transport's clock.
-	heard  *atomic.Int64
-	paused atomic.Bool // the reader waits for room in the queue
-	beats  beats
+	reads, writes atomic.Uint64 // numbers of completed reads and writes, of any size
+	// lastActivity is when the peer last responded or signalled that it is working on requests, by
+	// the Transport's clock.
+	lastActivity *atomic.Int64
+	paused       atomic.Bool // the reader is waiting for space in the queue
+	heartbeat    heartbeatState
 
 	dead chan struct{} // closed by kill
 	once sync.Once
-	err  error // why it is dead; set before dead is closed
+	err  error // the cause; set before dead is closed
 }
 
-// beats is what was seen at the last heartbeat.
-type beats struct {
+// heartbeatState holds the read and write counts at the last heartbeat tick. It also counts the
+// consecutive ticks without received data, and the ticks since the connection was retired.
+type heartbeatState struct {
 	reads, writes   uint64
-	silent, retired int
+	missed, retired int
 }
 
 func (t *Transport) newLink() *link {
-	return &link{t: t, queue: newQueue(), heard: new(atomic.Int64), dead: make(chan struct{})}
+	return &link{t: t, queue: newQueue(), lastActivity: new(atomic.Int64), dead: make(chan struct{})}
 }
 
 // setConn sets the connection and its limits after the handshake.
 func (l *link) setConn(hs handshake) {
 	l.nc, l.own, l.peer, l.session = hs.conn, hs.own, hs.peer, hs.session
-	l.frame = min(l.t.cfg.MaxFrameBytes, int64(hs.other.maxFrame))
-	l.message = min(l.t.cfg.MaxMessageBytes, int64(hs.other.maxMessage))
-	// The peer keeps to this limit of ours as this side keeps to that of the peer.
+	l.maxFrame = min(l.t.cfg.MaxFrameBytes, int64(hs.other.maxFrame))
+	l.maxMessage = min(l.t.cfg.MaxMessageBytes, int64(hs.other.maxMessage))
+	// The peer respects this node's limit, just as this node respects the peer's.
 	l.parts.max = l.t.cfg.MaxMessageBytes
-	l.queue.limit(l.frame, min(l.message, maxParallelBytes))
+	l.queue.setLimits(l.maxFrame, min(l.maxMessage, maxParallelBytes))
 }
 
-// kill ends the connection for the given reason; the first reason stays. It does not block: the
-// goroutine in watch notices dead and closes the connection.
+// kill marks the connection as dead, and keeps the error of the first call. It does not block,
+// because monitorLoop does the actual closing.
 func (l *link) kill(err error) {
 	l.once.Do(func() {
 		l.err = err
@@ -81,16 +84,16 @@ func (l *link) kill(err error) {
 	})
 }
 
-// writeLoop writes the queued frames until the connection is dead or the queue is finished. When
-// the queue is finished, the peer closes the connection: if the peer has sent something meanwhile,
-// closing it here could destroy the last answers on their way.
+// writeLoop writes the queued frames until the connection is dead or the queue is finished. After
+// the queue is finished, it closes only the write side and lets the peer close the connection. A
+// full close with unread data could reset the connection and lose the last responses.
 func (l *link) writeLoop() {
 	for {
 		select {
 		case <-l.queue.wake:
-			// This lets other goroutines that are about to send queue their frames first. With 64 callers on
-			// two cores writes are ten times larger, and a call costs half. It costs nothing when no other
-			// goroutine can run.
+			// Yield, so that other goroutines can add their frames to this write. With 64 callers
+			// on two cores, this makes writes ten times larger and halves the cost of a call. It
+			// costs nothing if no other goroutine is runnable.
 			runtime.Gosched()
 		case <-l.dead:
 			return
@@ -98,7 +101,7 @@ func (l *link) writeLoop() {
 		for {
 			b := l.queue.nextBatch()
 			if b.last {
-				// The peer reads the end of the stream after the last answer, and closes its side.
+				// The peer reads EOF after the last response, and closes its side.
 				if half, ok := l.nc.(interface{ CloseWrite() error }); !ok || half.CloseWrite() != nil {
 					l.kill(errFinished)
 				}
@@ -107,7 +110,7 @@ func (l *link) writeLoop() {
 			if len(b.buf) == 0 {
 				break
 			}
-			if err := l.write(b); err != nil {
+			if err := l.writeBatch(b); err != nil {
 				l.kill(fmt.Errorf("write: %w", err))
 				return
 			}
@@ -115,7 +118,9 @@ func (l *link) writeLoop() {
 	}
 }
 
-func (l *link) write(b batch) error {
+// writeBatch writes a batch in pieces of at most maxWriteBytes, and returns its buffer to the
+// queue.
+func (l *link) writeBatch(b batch) error {
 	rest := b.buf
 	for len(rest) > 0 {
 		n, err := l.nc.Write(rest[:min(len(rest), maxWriteBytes)])
@@ -128,7 +133,7 @@ func (l *link) write(b batch) error {
 	}
 	l.t.count.framesOut.Add(uint64(b.frames))
 	l.t.count.bytesOut.Add(uint64(len(b.buf)))
-	l.queue.written(b.buf)
+	l.queue.releaseBuffer(b.buf)
 	return nil
 }
 
@@ -142,26 +147,27 @@ func (l *link) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// readLoop calls take with each frame but heartbeats until the connection is dead. It kills the
-// connection when reading fails.
-func (l *link) readLoop(take func(h header, payload []byte) error) {
+// readLoop passes each frame except heartbeats to handle. When a read or handle fails, it kills the
+// connection and returns.
+func (l *link) readLoop(handle func(h header, payload []byte) error) {
 	r := bufio.NewReaderSize(l, readBufferBytes)
-	beat := -l.t.cfg.Heartbeat // when the last heartbeat came
+	lastHeartbeat := -l.t.cfg.Heartbeat
 	for {
 		h, payload, err := readFrame(r, int(l.t.cfg.MaxFrameBytes))
 		if err == nil {
 			l.t.count.framesIn.Add(1)
 			now := l.t.clock.now()
-			// A node that works on requests sends heartbeats in quick succession. A lone heartbeat proves
-			// nothing: it also comes from a node that receives nothing from this one.
-			if !h.has(flagHeartbeat) || now-beat < l.t.cfg.Heartbeat*3/4 {
-				l.heard.Store(int64(now))
+			// A node that is working on requests sends heartbeats in quick succession. A single
+			// heartbeat does not count as activity, because a node sends those even if it receives
+			// nothing from this node.
+			if !h.hasFlag(flagHeartbeat) || now-lastHeartbeat < l.t.cfg.Heartbeat*3/4 {
+				l.lastActivity.Store(int64(now))
 			}
-			if h.has(flagHeartbeat) {
-				beat = now
+			if h.hasFlag(flagHeartbeat) {
+				lastHeartbeat = now
 				continue
 			}
-			err = take(h, payload)
+			err = handle(h, payload)
 		}
 		if err != nil {
 			if errors.Is(err, errMalformed) {
@@ -174,18 +180,19 @@ func (l *link) readLoop(take func(h header, payload []byte) error) {
 	}
 }
 
-// checkHeartbeat runs once per Config.Heartbeat. It kills a silent connection, and sends a
-// heartbeat if this side has written nothing else.
+// checkHeartbeat runs once per Config.Heartbeat. It kills the connection if the peer is
+// unresponsive or the connection has been retired for too long. It also sends a heartbeat if
+// nothing was written since the last tick.
 func (l *link) checkHeartbeat(retired bool) {
 	reads, writes := l.reads.Load(), l.writes.Load()
-	b := &l.beats
-	// While the reader waits for room in the queue it reads nothing. Then the peer is alive if it
-	// accepts bytes.
+	b := &l.heartbeat
+	// The reader reads nothing while it waits for space in the queue. During that time, successful
+	// writes show that the peer is alive.
 	if reads != b.reads || l.paused.Load() && writes != b.writes {
-		b.silent = 0
-	} else if b.silent++; b.silent >= silentHeartbeats {
-		l.t.count.silent.Add(1)
-		l.kill(errSilent)
+		b.missed = 0
+	} else if b.missed++; b.missed >= maxMissedHeartbeats {
+		l.t.count.heartbeatTimeouts.Add(1)
+		l.kill(errUnresponsive)
 	}
 	if retired {
 		if b.retired++; b.retired >= retiredHeartbeats {
@@ -200,17 +207,17 @@ func (l *link) checkHeartbeat(retired bool) {
 
 // sendHeartbeat sends a heartbeat, unless other frames wait to be sent.
 func (l *link) sendHeartbeat() {
-	if !l.queue.holdsMore(0, 0) {
-		l.queue.push(header{flags: flagHeartbeat}, nil, 0)
+	if !l.queue.exceedsLimits(0, 0) {
+		l.queue.pushSmall(header{flags: flagHeartbeat}, nil, 0)
 	}
 }
 
-// send queues one message to the peer. small and large bound the waiting messages of each kind; 0
-// is no bound. send returns false if the bound is reached. If over is not nil, the rest of a large
-// message is not sent once over is set.
-func (l *link) send(h header, payload []byte, small, large int64, over *atomic.Bool) bool {
-	if int64(len(payload)) <= l.frame {
-		return l.queue.push(h, payload, small)
+// enqueueMessage queues a message for the peer, and returns false if the queue is full. smallLimit
+// applies to messages that fit into one frame, and largeLimit to the others; 0 means no limit. If
+// finished is not nil, the rest of a large message is dropped once finished is set.
+func (l *link) enqueueMessage(h header, payload []byte, smallLimit, largeLimit int64, finished *atomic.Bool) bool {
+	if int64(len(payload)) <= l.maxFrame {
+		return l.queue.pushSmall(h, payload, smallLimit)
 	}
-	return l.queue.pushLarge(&largeMessage{head: h, payload: payload, over: over}, large)
+	return l.queue.pushLarge(&largeMessage{head: h, payload: payload, finished: finished}, largeLimit)
 }

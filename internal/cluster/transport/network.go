@@ -9,18 +9,18 @@ import (
 	"cartwheel/internal/base/socket"
 )
 
-// Network connects a [Transport] with others: through the operating system's sockets ([TCP]), or an
-// in-memory network in tests. Addresses are "host:port".
+// Network provides the sockets of a [Transport]. It is either the operating system's network
+// ([TCP]) or an in-memory network in tests. Addresses have the form "host:port".
 //
-// Its connections and listeners behave like those of package net, with deadlines. Its packet
-// connections accept any net.Addr in WriteTo and use its String, so a caller who only has text
-// needs no resolver.
+// Its connections and listeners behave like those of package net, including deadlines. Its packet
+// connections accept any net.Addr in WriteTo and use its String method, so callers need no
+// resolver.
 type Network interface {
-	// Listen accepts streams; port 0 means any free one.
+	// Listen listens for streams. Port 0 selects any free port.
 	Listen(addr string) (net.Listener, error)
-	// Dial opens a stream, or fails when ctx ends.
+	// Dial opens a stream, and fails if ctx is done first.
 	Dial(ctx context.Context, addr string) (net.Conn, error)
-	// ListenPacket sends and receives packets.
+	// ListenPacket opens a socket for sending and receiving packets.
 	ListenPacket(addr string) (net.PacketConn, error)
 }
 
@@ -56,14 +56,14 @@ func (sockets) ListenPacket(addr string) (net.PacketConn, error) {
 	return &udpConn{c.(*net.UDPConn)}, nil
 }
 
-// udpConn accepts addresses that are only text.
+// udpConn is a UDP socket whose WriteTo also accepts addresses in text form.
 type udpConn struct{ *net.UDPConn }
 
 func (c *udpConn) WriteTo(b []byte, addr net.Addr) (int, error) {
 	if a, ok := addr.(*net.UDPAddr); ok {
 		return c.UDPConn.WriteTo(b, a)
 	}
-	// Parsing a numeric address costs no system call; only a name is looked up.
+	// Parsing a numeric address needs no system call, so only names go to the resolver.
 	if a, err := netip.ParseAddrPort(addr.String()); err == nil {
 		return c.UDPConn.WriteTo(b, net.UDPAddrFromAddrPort(a))
 	}
@@ -74,7 +74,7 @@ func (c *udpConn) WriteTo(b []byte, addr net.Addr) (int, error) {
 	return c.UDPConn.WriteTo(b, a)
 }
 
-// Addr is a net.Addr that is only text, "host:port". Packets can be sent to it.
+// Addr is a packet destination in the text form "host:port". It implements net.Addr.
 type Addr string
 
 // Network returns "udp".

@@ -15,8 +15,8 @@ import (
 
 const (
 	maxPacketBytes = math.MaxUint16
-	// maxWaitingPackets bounds the packets that wait for the reader, and those that wait for one address. Further ones are
-	// dropped, as by a socket.
+	// maxWaitingPackets limits the received packets that wait for the reader, and the outgoing
+	// packets for each address. Further packets are dropped, as they would be by a socket.
 	maxWaitingPackets = 128
 )
 
@@ -25,31 +25,31 @@ type packet struct {
 	from net.Addr
 }
 
-// packetPort is the packet socket of a node with a [Trust]. Its packets travel over TLS (courier.go) or over UDP, as the modes
-// of the two nodes say. It has one reader.
+// packetPort is the net.PacketConn of a node with a [Trust]. It sends packets over TLS
+// (packet_tls.go) or UDP, depending on the modes of the two nodes. It supports only one reader.
 type packetPort struct {
-	t       *Transport
-	arrived chan packet
-	moved   chan struct{} // has a token when the deadline has changed
+	t               *Transport
+	arrived         chan packet
+	deadlineChanged chan struct{} // wakes ReadFrom
 
 	mu       sync.Mutex
 	udp      net.PacketConn // nil while TLS is required
-	couriers map[string]*courier
-	deadline time.Time // of reads
+	senders  map[string]*packetSender
+	deadline time.Time // the read deadline
 	closed   bool
 }
 
 func (t *Transport) newPacketPort(udp net.PacketConn) *packetPort {
 	return &packetPort{
-		t: t, udp: udp, arrived: make(chan packet, maxWaitingPackets), moved: make(chan struct{}, 1), couriers: map[string]*courier{},
+		t: t, udp: udp, arrived: make(chan packet, maxWaitingPackets), deadlineChanged: make(chan struct{}, 1), senders: map[string]*packetSender{},
 	}
 }
 
-// run reads the UDP socket while the mode allows one, until the Transport closes.
+// run reads the UDP socket whenever the TLS mode allows one, until the Transport closes.
 func (p *packetPort) run() {
 	buf := make([]byte, maxPacketBytes)
 	for failed := false; p.t.ctx.Err() == nil; {
-		udp, err := p.followMode()
+		udp, err := p.syncUDPSocket()
 		if err != nil && !failed {
 			p.t.log.Error("could not open the UDP port for peers without TLS; will retry", "err", err)
 		}
@@ -60,11 +60,12 @@ func (p *packetPort) run() {
 	}
 }
 
-// followMode opens or closes the UDP socket, and returns it if there is one.
-func (p *packetPort) followMode() (net.PacketConn, error) {
+// syncUDPSocket opens or closes the UDP socket to match the current TLS mode. It returns the
+// socket, or nil if there is none.
+func (p *packetPort) syncUDPSocket() (net.PacketConn, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	switch needed := !p.closed && p.t.mode() != Require; {
+	switch needed := !p.closed && p.t.tlsMode() != Require; {
 	case needed && p.udp == nil:
 		udp, err := p.t.cfg.Network.ListenPacket(p.t.Addr().String())
 		if err != nil {
@@ -78,21 +79,23 @@ func (p *packetPort) followMode() (net.PacketConn, error) {
 	return p.udp, nil
 }
 
-// readUDP delivers packets for the time of a heartbeat.
+// readUDP delivers UDP packets for one heartbeat interval, so that the caller can then check the
+// mode again.
 func (p *packetPort) readUDP(udp net.PacketConn, buf []byte) error {
 	if err := udp.SetReadDeadline(time.Now().Add(p.t.cfg.Heartbeat)); err != nil {
 		return err
 	}
 	for {
 		n, from, err := udp.ReadFrom(buf)
-		if err != nil || p.t.mode() == Require {
+		if err != nil || p.t.tlsMode() == Require {
 			return err
 		}
-		p.deliver(packet{bytes.Clone(buf[:n]), from})
+		p.deliverPacket(packet{bytes.Clone(buf[:n]), from})
 	}
 }
 
-func (p *packetPort) deliver(k packet) {
+// deliverPacket queues a received packet for ReadFrom, or drops it if the queue is full.
+func (p *packetPort) deliverPacket(k packet) {
 	select {
 	case p.arrived <- k:
 	default:
@@ -101,37 +104,37 @@ func (p *packetPort) deliver(k packet) {
 
 func (p *packetPort) ReadFrom(b []byte) (int, net.Addr, error) {
 	for {
-		var late <-chan time.Time
+		var timeout <-chan time.Time
 		p.mu.Lock()
 		if !p.deadline.IsZero() {
-			late = time.After(time.Until(p.deadline))
+			timeout = time.After(time.Until(p.deadline))
 		}
 		p.mu.Unlock()
 		select {
 		case k := <-p.arrived:
 			return copy(b, k.data), k.from, nil
-		case <-late:
+		case <-timeout:
 			return 0, nil, os.ErrDeadlineExceeded
 		case <-p.t.ctx.Done():
 			return 0, nil, net.ErrClosed
-		case <-p.moved:
+		case <-p.deadlineChanged:
 		}
 	}
 }
 
-// WriteTo does not wait. As with UDP, a packet that does not arrive is no error.
+// WriteTo sends a packet without blocking. As with UDP, a lost packet is not an error.
 func (p *packetPort) WriteTo(b []byte, to net.Addr) (int, error) {
 	if len(b) == 0 || len(b) > maxPacketBytes {
 		return 0, fmt.Errorf("transport: the packet has %d bytes, but must have 1 to %d", len(b), maxPacketBytes)
 	}
-	if p.t.mode() == Plain {
+	if p.t.tlsMode() == Plain {
 		return len(b), p.writeUDP(b, to)
 	}
-	return len(b), p.post(bytes.Clone(b), to.String())
+	return len(b), p.enqueuePacket(bytes.Clone(b), to.String())
 }
 
 func (p *packetPort) writeUDP(b []byte, to net.Addr) error {
-	udp, err := p.followMode()
+	udp, err := p.syncUDPSocket()
 	if udp != nil {
 		_, err = udp.WriteTo(b, to)
 	}
@@ -142,7 +145,7 @@ func (p *packetPort) SetReadDeadline(at time.Time) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.deadline = at
-	notify(p.moved)
+	notify(p.deadlineChanged)
 	return nil
 }
 
@@ -154,6 +157,6 @@ func (p *packetPort) Close() error {
 	p.mu.Lock()
 	p.closed = true
 	p.mu.Unlock()
-	_, err := p.followMode()
+	_, err := p.syncUDPSocket()
 	return err
 }

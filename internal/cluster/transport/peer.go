@@ -10,46 +10,46 @@ import (
 	"time"
 )
 
-// peer is an address that this node calls. It makes connections to it, one after the other, as long
-// as there are calls.
+// peer manages the connection to one address that this node calls, and reconnects for as long as
+// the address is in use. What happens to a call depends on mu.cur:
 //
-//	cur              calls
-//	connecting       wait for the connection: the first one, or the one after a healthy one
-//	up               are sent
-//	nil              fail at once with err, while run goes on trying
+//	connecting   the call waits; only for the first attempt, or the first after a healthy connection
+//	up           the call is sent
+//	nil          the call fails immediately with mu.err, while run keeps trying to connect
 type peer struct {
-	t      *Transport
-	addr   string
-	kick   chan struct{} // has a token when another attempt is worth while now
-	jitter *rand.Rand    // used by run only
+	t        *Transport
+	addr     string
+	retryNow chan struct{} // interrupts the backoff
+	jitter   *rand.Rand    // used only by run
 
 	mu struct {
 		sync.Mutex
-		cur     *outgoing   // gets the calls; nil while the peer is unreachable
-		err     error       // why cur is nil
-		renewed []*outgoing // earlier connections that may still have calls
-		lastUse time.Time
-		stopped error // if not nil, run is ending, and calls fail with this error
+		cur      *outgoing   // the connection for new calls; nil while the peer is unreachable
+		err      error       // why cur is nil
+		draining []*outgoing // replaced connections that may still have calls in flight
+		lastUse  time.Time
+		stopped  error // if not nil, run is exiting, and calls fail with this error
 	}
 }
 
 func (t *Transport) newPeer(addr string) *peer {
 	h := fnv.New64a()
 	h.Write([]byte(addr))
-	p := &peer{t: t, addr: addr, kick: make(chan struct{}, 1), jitter: rand.New(rand.NewPCG(t.seed, h.Sum64()))}
+	p := &peer{t: t, addr: addr, retryNow: make(chan struct{}, 1), jitter: rand.New(rand.NewPCG(t.seed, h.Sum64()))}
 	p.mu.cur = p.newOutgoing()
 	p.mu.lastUse = time.Now()
 	return p
 }
 
-// These make Transport.Call look the address up again. Nothing was sent.
+// After these errors, Transport.Call looks up the peer again and retries. Nothing was sent.
 var (
-	errForgotten = errors.New("the connection to the peer was closed because it was idle")
-	errReplaced  = errors.New("connection was replaced")
+	errIdlePeer = errors.New("the connection to the peer was closed because it was idle")
+	errReplaced = errors.New("connection was replaced")
 )
 
-// call makes a call, or returns at once why it cannot.
-func (p *peer) call(req Request, done func(Response, error)) error {
+// startCall sends the request, or queues it until the connection is up. If it returns an error,
+// done is not called.
+func (p *peer) startCall(req Request, done func(Response, error)) error {
 	now := time.Now()
 	p.mu.Lock()
 	c, err := p.mu.cur, p.mu.err
@@ -65,17 +65,16 @@ func (p *peer) call(req Request, done func(Response, error)) error {
 	if c == nil {
 		return err
 	}
-	return c.call(req, now, done)
+	return c.startCall(req, now, done)
 }
 
-// run connects, again and again, until the address is no longer used or the Transport closes.
+// run keeps the peer connected until the address is idle or the Transport closes. With the default
+// Config, it behaves as follows:
 //
-// What happens, with the defaults of Config:
-//
-//	an attempt fails                  calls fail at once; the next attempt comes after 50 ms to 5 s
-//	a connection lives 5 s and ends   the next attempt comes at once, and new calls wait for it
-//	a connection ends sooner          counts as a failed attempt
-//	no call for 5 minutes             the address is forgotten
+//	an attempt fails                 calls fail immediately; the next attempt follows after 50 ms to 5 s
+//	a connection closes after 5 s    the next attempt follows immediately, and new calls wait for it
+//	a connection closes sooner       this counts as a failed attempt
+//	there is no call for 5 minutes   the peer is removed
 func (p *peer) run() {
 	defer p.stop()
 	failures := 0
@@ -90,13 +89,13 @@ func (p *peer) run() {
 				p.t.log.Info("peer is reachable again", "peer", p.addr)
 			}
 			since := time.Now()
-			p.wait(c.gone, 0, c.idle)
-			if p.ended() {
+			p.waitForEvent(c.stoppedAccepting, 0, c.isIdle)
+			if p.isStopped() {
 				return
 			}
-			// A connection that ends soon after its begin counts as a failure. Otherwise two nodes that
-			// cannot work together would connect as fast as they can.
-			if lived := time.Since(since); lived >= p.t.cfg.BackoffMax || p.replaced(c) {
+			// A short-lived connection counts as a failure. Otherwise two incompatible nodes would
+			// reconnect in a tight loop.
+			if lived := time.Since(since); lived >= p.t.cfg.BackoffMax || p.isReplaced(c) {
 				failures = 0
 			} else {
 				failures++
@@ -104,39 +103,39 @@ func (p *peer) run() {
 			}
 		}
 		if failures > 0 {
-			p.wait(nil, p.backoff(failures), func() bool { return true })
+			p.waitForEvent(nil, p.backoffDelay(failures), func() bool { return true })
 		}
-		if p.ended() {
+		if p.isStopped() {
 			return
 		}
 	}
 }
 
-// nextConn returns the connection to attempt next. After a success new calls wait for it. After a
-// failure they fail at once.
+// nextConn returns the connection for the next attempt, and starts its monitorLoop. New calls wait
+// for this attempt only if failures is 0.
 func (p *peer) nextConn(failures int) *outgoing {
 	p.mu.Lock()
 	c := p.mu.cur
-	// The connection of a new peer is there already, with calls that wait for it. So is the one
-	// that retire has made.
-	if c == nil || c.begun {
+	// A new peer already has an unstarted connection, for which calls may be waiting. So does a
+	// peer whose connection was retired.
+	if c == nil || c.started {
 		c = p.newOutgoing()
-		// Calls may wait for this attempt, as the last connection was a good one.
+		// The previous connection was healthy, so calls may wait for this attempt.
 		if failures == 0 {
 			p.mu.cur = c
 		}
 	}
-	c.begun = true
+	c.started = true
 	p.mu.Unlock()
-	p.t.wg.Go(c.watch)
+	p.t.wg.Go(c.monitorLoop)
 	return c
 }
 
-// connect dials and shakes hands, and starts c's goroutines.
+// connect dials the peer, performs the handshake, and starts c's reader and writer.
 func (p *peer) connect(c *outgoing) error {
 	for {
 		p.t.count.dials.Add(1)
-		hs, err := p.handshake()
+		hs, err := p.dialAndHandshake()
 		if err != nil {
 			p.t.count.dialFailures.Add(1)
 			c.kill(err)
@@ -144,19 +143,20 @@ func (p *peer) connect(c *outgoing) error {
 		}
 		p.mu.Lock()
 		if hs.own.cluster != *p.t.cluster.Load() {
-			// SetCluster was called since the handshake. If it is called later, it finds c in p.
+			// SetCluster was called during the handshake, so start again. A later SetCluster finds
+			// c in p.
 			p.mu.Unlock()
-			p.t.untrack(hs.conn)
+			p.t.closeConn(hs.conn)
 			continue
 		}
-		failed, ok := c.attach(hs)
+		failed, ok := c.attachConn(hs)
 		if ok {
 			p.mu.cur, p.mu.err = c, nil
 		}
 		p.mu.Unlock()
 		if !ok {
-			p.t.untrack(hs.conn)
-			return unreachable(p.addr, c.err)
+			p.t.closeConn(hs.conn)
+			return wrapUnreachable(p.addr, c.err)
 		}
 		p.t.wg.Go(func() {
 			p.t.count.outgoing.Add(1)
@@ -164,55 +164,55 @@ func (p *peer) connect(c *outgoing) error {
 			c.readLoop(c.handleFrame)
 		})
 		p.t.wg.Go(c.writeLoop)
-		// Outcomes are told without any lock, as they may make the next call.
-		for _, tell := range failed {
-			tell()
+		// Callbacks run without any lock held, because they may start new calls.
+		for _, callback := range failed {
+			callback()
 		}
 		return nil
 	}
 }
 
-// handshake connects and exchanges hellos within the dial timeout.
-func (p *peer) handshake() (handshake, error) {
+// dialAndHandshake connects to the peer and swaps hellos with it, within the dial timeout.
+func (p *peer) dialAndHandshake() (handshake, error) {
 	t := p.t
 	ctx, cancel := context.WithTimeout(t.ctx, t.cfg.DialTimeout)
 	defer cancel()
 	s := t.newSession(p.addr)
 	nc, err := s.dial(ctx)
 	if err != nil {
-		return handshake{}, unreachable(p.addr, s.explain(err))
+		return handshake{}, wrapUnreachable(p.addr, s.wrapNotPeer(err))
 	}
-	if !t.track(nc) {
+	if !t.trackConn(nc) {
 		return handshake{}, ErrClosed
 	}
-	own := t.hello()
-	other, err := shakeHands(ctx, nc, own)
-	if mode, _ := other.mode(); mode == Require {
-		err = s.report(tlsDemanded())
+	own := t.newHello()
+	other, err := exchangeHellos(ctx, nc, own)
+	if mode, _ := other.tlsMode(); mode == Require {
+		err = s.reportRefusal(tlsRequiredByPeer())
 	} else if err == nil {
-		err = s.vouchesFor(other)
+		err = s.checkHelloIdentity(other)
 	}
 	if err != nil {
-		t.untrack(nc)
-		return handshake{}, unreachable(p.addr, s.explain(fmt.Errorf("handshake: %w", err)))
+		t.closeConn(nc)
+		return handshake{}, wrapUnreachable(p.addr, s.wrapNotPeer(fmt.Errorf("handshake: %w", err)))
 	}
-	who, err := agree(own, other, p.addr)
+	remote, err := negotiatePeer(own, other, p.addr)
 	if err != nil {
 		t.reportDuplicate(err, other.addr)
-		t.untrack(nc)
+		t.closeConn(nc)
 		return handshake{}, err
 	}
-	if who.Member {
-		t.cfg.Heard(who, other.position)
+	if remote.Member {
+		t.cfg.Heard(remote, other.position)
 	}
-	return handshake{conn: nc, own: own, other: other, peer: who, session: s}, nil
+	return handshake{conn: nc, own: own, other: other, peer: remote, session: s}, nil
 }
 
-// setUnreachable makes calls fail at once until the next success. A nil err means that c was
-// connected and ended for its own reason.
+// setUnreachable makes new calls fail immediately until a connection succeeds. If err is nil, c was
+// connected, and its own error is used.
 func (p *peer) setUnreachable(c *outgoing, err error, failures int) {
 	if err == nil {
-		err = unreachable(p.addr, c.err)
+		err = wrapUnreachable(p.addr, c.err)
 	}
 	p.mu.Lock()
 	p.mu.cur, p.mu.err = nil, err
@@ -223,65 +223,67 @@ func (p *peer) setUnreachable(c *outgoing, err error, failures int) {
 	}
 }
 
-// replaced reports whether calls go to another connection than c already.
-func (p *peer) replaced(c *outgoing) bool {
+// isReplaced reports whether c is no longer the connection for new calls.
+func (p *peer) isReplaced(c *outgoing) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.mu.cur != c
 }
 
-// wait returns when event is closed, the pause (0: endless) is over, there is a token in kick, or
-// the Transport closes. It also returns when the address was unused for so long that it is
-// forgotten; forgettable says whether it may be.
-func (p *peer) wait(event <-chan struct{}, pause time.Duration, forgettable func() bool) {
-	var over <-chan time.Time
+// waitForEvent blocks until event is closed, the pause is over, or the Transport closes. A pause of
+// 0 never expires. If event is nil, Transport.Wake also ends the wait.
+//
+// If the peer is idle for Config.IdleTimeout and mayRemove returns true, waitForEvent removes the
+// peer from the Transport and returns.
+func (p *peer) waitForEvent(event <-chan struct{}, pause time.Duration, mayRemove func() bool) {
+	var timeout <-chan time.Time
 	if pause > 0 {
 		timer := time.NewTimer(pause)
 		defer timer.Stop()
-		over = timer.C
+		timeout = timer.C
 	}
-	kick := p.kick
+	retryNow := p.retryNow
 	if event != nil {
-		kick = nil // there is a connection, so no attempt is needed
+		retryNow = nil // There is a connection, so there is nothing to retry.
 	}
-	unused := time.NewTimer(max(p.unusedIn(), 0))
-	defer unused.Stop()
+	idleTimer := time.NewTimer(max(p.timeUntilIdle(), 0))
+	defer idleTimer.Stop()
 	for {
 		select {
 		case <-event:
 			return
-		case <-over:
+		case <-timeout:
 			return
-		case <-kick:
+		case <-retryNow:
 			return
 		case <-p.t.ctx.Done():
 			return
-		case <-unused.C:
-			left := p.unusedIn()
-			if left <= 0 && forgettable() && p.t.forget(p) {
+		case <-idleTimer.C:
+			left := p.timeUntilIdle()
+			if left <= 0 && mayRemove() && p.t.removeIdlePeer(p) {
 				return
 			}
-			// A call is under way, or has come meanwhile. Look again later.
-			unused.Reset(max(left, p.t.cfg.IdleTimeout/8))
+			// A call is in flight or has started in the meantime, so check again later.
+			idleTimer.Reset(max(left, p.t.cfg.IdleTimeout/8))
 		}
 	}
 }
 
-// unusedIn returns how long it takes until the address counts as unused.
-func (p *peer) unusedIn() time.Duration {
+// timeUntilIdle returns the time until the peer has been unused for Config.IdleTimeout.
+func (p *peer) timeUntilIdle() time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.t.cfg.IdleTimeout - time.Since(p.mu.lastUse)
 }
 
-// ended reports whether run has nothing left to do.
-func (p *peer) ended() bool {
+// isStopped reports whether the peer was removed or the Transport has closed.
+func (p *peer) isStopped() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.mu.stopped != nil || p.t.ctx.Err() != nil
 }
 
-// stop gives every call its outcome when run ends.
+// stop rejects new calls and fails the pending ones. It is called when run exits.
 func (p *peer) stop() {
 	p.mu.Lock()
 	if p.mu.stopped == nil {
@@ -292,25 +294,25 @@ func (p *peer) stop() {
 	if c == nil {
 		return
 	}
-	// watch sees this and fails the calls.
+	// The connection's monitorLoop then fails the calls.
 	c.kill(ErrClosed)
-	if !c.begun {
-		c.failCalls() // its watch was never started
+	if !c.started {
+		c.failCalls() // Its monitorLoop was never started.
 	}
 }
 
-// retire sends further calls to a new connection if the present one was made
-// under another cluster.
-func (p *peer) retire(cluster string) {
+// retireIfOtherCluster directs new calls to a new connection, if the current connection's handshake
+// used another cluster than the given one.
+func (p *peer) retireIfOtherCluster(cluster string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if c := p.mu.cur; c != nil && p.mu.stopped == nil && c.own.cluster != cluster && c.retire() {
+	if c := p.mu.cur; c != nil && p.mu.stopped == nil && c.own.cluster != cluster && c.tryRetire() {
 		p.mu.cur = p.newOutgoing()
 	}
 }
 
-// backoff returns the pause after so many failures in a row.
-func (p *peer) backoff(failures int) time.Duration {
+// backoffDelay returns the delay after the given number of consecutive failures, with jitter.
+func (p *peer) backoffDelay(failures int) time.Duration {
 	d := p.t.cfg.BackoffMin
 	for i := 1; i < failures && d < p.t.cfg.BackoffMax; i++ {
 		d *= 2
@@ -319,9 +321,9 @@ func (p *peer) backoff(failures int) time.Duration {
 	return d - time.Duration(p.jitter.Int64N(int64(d)/2+1))
 }
 
-// unreachable wraps the cause of a failed connection in ErrUnreachable, unless the cause is one of
-// the more precise errors.
-func unreachable(addr string, err error) error {
+// wrapUnreachable wraps the cause of a failed connection in ErrUnreachable, unless the cause is
+// already a more specific error of this package.
+func wrapUnreachable(addr string, err error) error {
 	for _, known := range []error{ErrClosed, ErrSelf, ErrDuplicateNode, ErrVersion, ErrUnreachable} {
 		if errors.Is(err, known) {
 			return err

@@ -6,48 +6,47 @@ import (
 )
 
 const (
-	// maxParallelLarge bounds the large messages whose parts alternate on one connection. A small
-	// frame waits for one part of each: a few milliseconds at 1 Gbit/s.
+	// maxParallelLarge limits the large messages that are interleaved on one connection. A small
+	// message waits for one part of each, which takes a few milliseconds at 1 Gbit/s.
 	maxParallelLarge = 4
-	// maxParallelBytes bounds their sum, which the peer holds. Two objects of 16 MiB go one after the other.
+	// maxParallelBytes limits the total size of the interleaved messages, which the peer must
+	// buffer. Two objects of 16 MiB are therefore sent one after the other.
 	maxParallelBytes = 24 << 20
-	// maxSpareBytes bounds the write buffer that is kept for reuse.
+	// maxSpareBytes is the size of the largest write buffer that is kept for reuse.
 	maxSpareBytes = 256 << 10
 )
 
-// queue holds the messages that wait to be written on one connection. Small messages are encoded at
-// once into a buffer. The writer swaps it for an empty one, so that all frames that came meanwhile
-// leave in one write. Large messages are encoded part by part, so that they do not hold up small
-// ones.
+// queue holds the messages that wait to be written on one connection.
 //
-// Example: two large messages and some small ones wait. The writer sends:
+// A small message, which fits into one frame, is encoded into a buffer immediately. The writer
+// swaps that buffer for an empty one, so all frames that have accumulated are sent in one write. A
+// large message is encoded one part at a time, so that it does not delay small messages. For
+// example, with two large messages A and B, the writes are:
 //
 //	small small | part of A | part of B || small | part of A | part of B || ...
-//
-// A small message waits for one part of each large one, never for a whole one.
 type queue struct {
-	// Each of these has at most one token.
-	wake chan struct{} // there is something to write, or finish was called
-	room chan struct{} // something was written
+	// These signal channels have a buffer of one.
+	wake       chan struct{} // there is something to write, or finish was called
+	spaceFreed chan struct{} // a batch was written
 
 	mu struct {
 		sync.Mutex
 		buf       []byte
 		spare     []byte
-		small     int64 // encoded bytes not yet written, also those that the writer has taken
+		small     int64 // encoded bytes that are not yet written, including the writer's batch
 		large     []*largeMessage
-		largeSize int64 // payloads of large messages that are not encoded completely
-		frames    int   // in buf
+		largeSize int64 // total payload size of the large messages that are not fully encoded
+		frames    int   // number of frames in buf
 		finished  bool
 	}
 
-	// Only the writer uses the rest.
-	frame  int64           // largest payload of a frame
-	window int64           // the most bytes of messages that are sent in parts at one time
-	active []*largeMessage // the messages that are being sent in parts
+	// Only the writer uses the remaining fields.
+	maxFrame int64           // largest frame payload
+	window   int64           // limit for the total size of the active messages
+	active   []*largeMessage // the messages that are being sent in parts
 }
 
-// batch is what one write sends.
+// batch is a group of frames that the writer sends together.
 type batch struct {
 	buf    []byte // whole frames; empty if there is nothing to write
 	frames int
@@ -56,31 +55,31 @@ type batch struct {
 
 // largeMessage is a message that is sent in parts.
 type largeMessage struct {
-	head    header
-	payload []byte
-	off     int
-	over    *atomic.Bool // if set, nobody waits for the message any more; may be nil
+	head     header
+	payload  []byte
+	off      int
+	finished *atomic.Bool // set when the call has finished, which aborts the message; may be nil
 }
 
 func newQueue() *queue {
-	return &queue{wake: make(chan struct{}, 1), room: make(chan struct{}, 1)}
+	return &queue{wake: make(chan struct{}, 1), spaceFreed: make(chan struct{}, 1)}
 }
 
-// limit sets the limits of the peer before the writer starts: the largest frame, and the largest
-// sum of unfinished messages.
-func (q *queue) limit(frame, window int64) { q.frame, q.window = frame, window }
+// setLimits sets the largest frame payload and the largest total size of incomplete messages. It
+// must be called before the writer starts.
+func (q *queue) setLimits(frame, window int64) { q.maxFrame, q.window = frame, window }
 
-// push queues a message of at most one frame. It returns false, and queues nothing, if more than
-// limit bytes would wait; 0 is no limit.
-func (q *queue) push(h header, payload []byte, limit int64) bool {
+// pushSmall queues a message that fits into one frame. It returns false and queues nothing if the
+// queue would exceed limit bytes. A limit of 0 means no limit.
+func (q *queue) pushSmall(h header, payload []byte, limit int64) bool {
 	size := int64(headerBytes + len(payload))
 	q.mu.Lock()
 	if limit > 0 && q.mu.small+size > limit {
 		q.mu.Unlock()
 		return false
 	}
-	// Encoded here and not by the writer: the payload need not be kept, and the work is
-	// spread over the callers.
+	// Encoding here instead of in the writer releases the payload early, and spreads the work over
+	// the callers.
 	q.mu.buf = appendFrame(q.mu.buf, h, payload)
 	q.mu.small += size
 	q.mu.frames++
@@ -89,8 +88,8 @@ func (q *queue) push(h header, payload []byte, limit int64) bool {
 	return true
 }
 
-// pushLarge queues a message of more than one frame, with a limit as in push. One message is always
-// accepted if no other large one waits.
+// pushLarge queues a message that needs several frames. The limit works as in pushSmall, except
+// that a message is always accepted if no other large message is queued.
 func (q *queue) pushLarge(m *largeMessage, limit int64) bool {
 	size := int64(len(m.payload))
 	q.mu.Lock()
@@ -105,15 +104,16 @@ func (q *queue) pushLarge(m *largeMessage, limit int64) bool {
 	return true
 }
 
-// holdsMore reports whether more than the given bytes wait.
-func (q *queue) holdsMore(small, large int64) bool {
+// exceedsLimits reports whether the queued small or large messages exceed the given number of
+// bytes.
+func (q *queue) exceedsLimits(small, large int64) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return q.mu.small > small || q.mu.largeSize > large
 }
 
-// finish says that nothing will be queued any more. nextBatch reports the end once everything was
-// taken.
+// finish marks the end of the queue. nextBatch reports the end after it has returned all queued
+// messages.
 func (q *queue) finish() {
 	q.mu.Lock()
 	q.mu.finished = true
@@ -121,16 +121,15 @@ func (q *queue) finish() {
 	notify(q.wake)
 }
 
-// nextBatch returns what to write next: all small messages, and one part of some of the large ones.
-// The writer gives the buffer back with written.
+// nextBatch returns all queued small messages and one part of each active large message. The writer
+// must return the buffer with releaseBuffer.
 func (q *queue) nextBatch() batch {
 	q.mu.Lock()
 	q.activateLocked()
 	var b batch
 	if len(q.mu.buf) > 0 || len(q.active) > 0 {
 		b = batch{buf: q.mu.buf, frames: q.mu.frames}
-		// The two buffers change places. New messages go into the other one while this one is
-		// written.
+		// Swap the buffers, so that new messages go into the spare one during the write.
 		q.mu.buf, q.mu.spare, q.mu.frames = q.mu.spare[:0], nil, 0
 	} else {
 		b.last = q.mu.finished
@@ -142,8 +141,8 @@ func (q *queue) nextBatch() batch {
 	return b
 }
 
-// activateLocked begins to send large messages, in order, as long as the peer's limit on unfinished
-// ones allows. It drops those that nobody waits for.
+// activateLocked moves large messages to the active list in order, within the limits on their
+// number and total size. It drops messages whose calls have finished.
 func (q *queue) activateLocked() {
 	var sum int64
 	for _, m := range q.active {
@@ -152,14 +151,14 @@ func (q *queue) activateLocked() {
 	for len(q.mu.large) > 0 && len(q.active) < maxParallelLarge {
 		m := q.mu.large[0]
 		size := int64(len(m.payload))
-		over := m.over != nil && m.over.Load()
-		// The peer keeps unfinished messages in memory, up to its limit. One message always fits.
-		if !over && sum+size > q.window && len(q.active) > 0 {
+		finished := m.finished != nil && m.finished.Load()
+		// The peer buffers incomplete messages, up to its limit. A single message always fits.
+		if !finished && sum+size > q.window && len(q.active) > 0 {
 			return
 		}
 		q.mu.large[0] = nil
 		q.mu.large = q.mu.large[1:]
-		if over {
+		if finished {
 			q.mu.largeSize -= size
 			continue
 		}
@@ -175,7 +174,7 @@ func (q *queue) addParts(b *batch) {
 	kept := q.active[:0]
 	for _, m := range q.active {
 		var last bool
-		b.buf, last = m.appendPart(b.buf, int(q.frame))
+		b.buf, last = m.appendPart(b.buf, int(q.maxFrame))
 		b.frames++
 		if last {
 			done += int64(len(m.payload))
@@ -183,7 +182,7 @@ func (q *queue) addParts(b *batch) {
 			kept = append(kept, m)
 		}
 	}
-	// The array stays in use, and would keep the payloads in memory.
+	// The backing array is reused, and would otherwise keep the payloads in memory.
 	clear(q.active[len(kept):])
 	q.active = kept
 	q.mu.Lock()
@@ -197,9 +196,9 @@ func (q *queue) addParts(b *batch) {
 func (m *largeMessage) appendPart(dst []byte, frame int) ([]byte, bool) {
 	h := m.head
 	if m.off > 0 {
-		// The first part has said these.
-		h.ring, h.budget, h.flags = 0, 0, h.flags|flagPart
-		if m.over != nil && m.over.Load() {
+		// Only the first part carries the ring version and the timeout.
+		h.ring, h.timeoutMillis, h.flags = 0, 0, h.flags|flagPart
+		if m.finished != nil && m.finished.Load() {
 			h.flags |= flagAbort
 			return appendFrame(dst, h, nil), true
 		}
@@ -210,21 +209,22 @@ func (m *largeMessage) appendPart(dst []byte, frame int) ([]byte, bool) {
 		h.flags |= flagMore
 	}
 	m.off += len(part)
-	return appendFrame(dst, h, part), !h.has(flagMore)
+	return appendFrame(dst, h, part), !h.hasFlag(flagMore)
 }
 
-// written takes the buffer of a written batch back.
-func (q *queue) written(buf []byte) {
+// releaseBuffer accounts for a written batch, keeps its buffer for reuse, and signals that the
+// queue has space.
+func (q *queue) releaseBuffer(buf []byte) {
 	q.mu.Lock()
 	q.mu.small -= int64(len(buf))
 	if cap(buf) <= maxSpareBytes {
 		q.mu.spare = buf[:0]
 	}
 	q.mu.Unlock()
-	notify(q.room)
+	notify(q.spaceFreed)
 }
 
-// notify puts a token into a channel of one slot, unless there is one.
+// notify signals a channel with a buffer of one, without blocking.
 func notify(c chan struct{}) {
 	select {
 	case c <- struct{}{}:

@@ -11,18 +11,18 @@ import (
 	"unicode"
 )
 
-// Refusal says why one node does not accept another. Both learn of it.
+// Refusal is the reason why one node rejects a connection with another. Both nodes receive it.
 type Refusal struct {
-	Reason string `json:"reason"` // one of a few words, fit for the label of a metric
-	Text   string `json:"text"`   // with the name or date that is wrong
+	Reason string `json:"reason"` // a fixed word that is suitable as a metric label
+	Text   string `json:"text"`   // the details, such as the name or date that is wrong
 }
 
-// The reasons that the transport knows. A [Trust] has more.
+// These are the transport's own reasons for a refusal. A [Trust] may define more.
 const (
-	ReasonPlain     = "plain"     // the peer speaks no TLS
-	ReasonHandshake = "handshake" // it speaks another TLS
-	ReasonRemoved   = "removed"   // it is still served Config.Farewell
-	ReasonByPeer    = "by_peer"   // it has refused this node
+	ReasonPlain     = "plain"     // the peer does not use TLS
+	ReasonHandshake = "handshake" // the TLS handshake failed
+	ReasonRemoved   = "removed"   // the peer was removed, and may only send Config.RemovedPeerKind
+	ReasonByPeer    = "by_peer"   // the peer has refused this node
 )
 
 func (r *Refusal) Error() string {
@@ -36,88 +36,91 @@ func plainRefusal() *Refusal {
 	return &Refusal{ReasonPlain, "the peer does not use TLS, but this node requires TLS"}
 }
 
-func tlsDemanded() *Refusal {
+func tlsRequiredByPeer() *Refusal {
 	return &Refusal{ReasonByPeer, "the peer requires TLS; start this node with --certs and with --tls prefer or require"}
 }
 
-// Refused is the latest refusal of one reason between this node and a peer.
-type Refused struct {
+// RefusalRecord is the latest refusal for one peer and one reason.
+type RefusalRecord struct {
 	Refusal
-	Peer   string // the address that this node called, or the host that called
+	Peer   string // the address that this node dialed, or the host that connected
 	Last   time.Time
 	logged time.Time
 }
 
 const (
-	// refusalsLast is for how long a refusal is remembered, and not logged again.
-	refusalsLast = time.Minute
-	// maxRefusals bounds those that are remembered. Further ones are only counted.
+	// refusalTTL is how long a refusal is remembered, and the minimum time between two log messages
+	// for it.
+	refusalTTL = time.Minute
+	// maxRefusals limits the remembered refusals. Further refusals are only counted.
 	maxRefusals = 32
 )
 
-// refusals counts all refusals, and has the latest.
-type refusals struct {
+// refusalLog counts all refusals by reason, and keeps the recent ones.
+type refusalLog struct {
 	mu     sync.Mutex
 	counts map[string]uint64
-	latest []Refused
+	latest []RefusalRecord
 }
 
-// note reports whether the refusal is worth a line in the log.
-func (rs *refusals) note(peer string, r Refusal, now time.Time) (news bool) {
+// recordRefusal counts and remembers a refusal, and reports whether it should be logged.
+func (rs *refusalLog) recordRefusal(peer string, r Refusal, now time.Time) (shouldLog bool) {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
 	rs.counts[r.Reason]++
-	rs.forgetLocked(now)
-	i := slices.IndexFunc(rs.latest, func(o Refused) bool { return o.Peer == peer && o.Reason == r.Reason })
+	rs.dropExpiredLocked(now)
+	i := slices.IndexFunc(rs.latest, func(o RefusalRecord) bool { return o.Peer == peer && o.Reason == r.Reason })
 	if i < 0 {
 		if i = len(rs.latest); i == maxRefusals {
 			return false
 		}
-		rs.latest = append(rs.latest, Refused{Peer: peer})
+		rs.latest = append(rs.latest, RefusalRecord{Peer: peer})
 	}
 	known := &rs.latest[i]
 	known.Refusal, known.Last = r, now
-	if news = now.Sub(known.logged) >= refusalsLast; news {
+	if shouldLog = now.Sub(known.logged) >= refusalTTL; shouldLog {
 		known.logged = now
 	}
-	return news
+	return shouldLog
 }
 
-// resolve forgets the refusals of an address after a connection to that address has succeeded. They would otherwise be
+// clearPeer forgets the refusals of an address after a connection to that address has succeeded. They would otherwise be
 // reported as the cause if the peer failed within the next minute.
-func (rs *refusals) resolve(peer string) {
+func (rs *refusalLog) clearPeer(peer string) {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
-	rs.latest = slices.DeleteFunc(rs.latest, func(r Refused) bool { return r.Peer == peer })
+	rs.latest = slices.DeleteFunc(rs.latest, func(r RefusalRecord) bool { return r.Peer == peer })
 }
 
-func (rs *refusals) forgetLocked(now time.Time) {
-	rs.latest = slices.DeleteFunc(rs.latest, func(r Refused) bool { return now.Sub(r.Last) >= refusalsLast })
+func (rs *refusalLog) dropExpiredLocked(now time.Time) {
+	rs.latest = slices.DeleteFunc(rs.latest, func(r RefusalRecord) bool { return now.Sub(r.Last) >= refusalTTL })
 }
 
-// Refusals returns the number of refused connections by reason, and the refusals of the last minute, the latest first.
-func (t *Transport) Refusals() (counts map[string]uint64, latest []Refused) {
+// Refusals returns the number of refused connections by reason, and the refusals of the last minute
+// with the newest first.
+func (t *Transport) Refusals() (counts map[string]uint64, latest []RefusalRecord) {
 	rs := &t.refusals
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
-	rs.forgetLocked(time.Now())
-	return maps.Clone(rs.counts), slices.SortedFunc(slices.Values(rs.latest), func(a, b Refused) int { return b.Last.Compare(a.Last) })
+	rs.dropExpiredLocked(time.Now())
+	return maps.Clone(rs.counts), slices.SortedFunc(slices.Values(rs.latest), func(a, b RefusalRecord) int { return b.Last.Compare(a.Last) })
 }
 
-// report counts and logs a refusal, and returns it as an error.
-func (s *session) report(r *Refusal) error {
-	r = &Refusal{r.Reason, printable(r.Text)}
-	switch news := s.t.refusals.note(s.where, *r, time.Now()); {
-	case news && r.Reason == ReasonByPeer:
-		s.t.log.Warn("a peer rejected the connection with this node", "peer", s.where, "why", r.Text)
-	case news:
-		s.t.log.Warn("this node rejected the connection with a peer", "peer", s.where, "reason", r.Reason, "why", r.Text)
+// reportRefusal counts and logs a refusal, and returns it as an error.
+func (s *session) reportRefusal(r *Refusal) error {
+	r = &Refusal{r.Reason, sanitizeText(r.Text)}
+	switch shouldLog := s.t.refusals.recordRefusal(s.remoteAddr, *r, time.Now()); {
+	case shouldLog && r.Reason == ReasonByPeer:
+		s.t.log.Warn("a peer rejected the connection with this node", "peer", s.remoteAddr, "why", r.Text)
+	case shouldLog:
+		s.t.log.Warn("this node rejected the connection with a peer", "peer", s.remoteAddr, "reason", r.Reason, "why", r.Text)
 	}
 	return r
 }
 
-// printable makes a stranger's words short, and safe for a terminal.
-func printable(text string) string {
+// sanitizeText truncates untrusted text and replaces unprintable characters, so that the text is
+// safe to show in a terminal.
+func sanitizeText(text string) string {
 	return strings.Map(func(r rune) rune {
 		if unicode.IsPrint(r) {
 			return r
@@ -126,7 +129,7 @@ func printable(text string) string {
 	}, fmt.Sprintf("%.500s", text))
 }
 
-// hostOf leaves out the port, which is another one for each connection of a caller.
+// hostOf returns the host of addr without the port, which differs for each connection of a caller.
 func hostOf(addr net.Addr) string {
 	if host, _, err := net.SplitHostPort(addr.String()); err == nil {
 		return host

@@ -5,37 +5,41 @@ import (
 	"slices"
 )
 
-// A connection is outdated when a certificate or the mode of either side has changed. Only the caller can replace it without
-// failing a call: new calls wait for the next connection, and the old one ends with its last answer. So the other side asks
-// the caller to do that.
+// A connection is outdated when the certificate or the TLS mode of either side has changed. Only
+// the calling side can replace a connection without failing any call: new calls wait for the new
+// connection, and the old one closes after its last response. The accepting side therefore asks the
+// caller to replace it.
 
-// renewID is the id of an answer that asks for a new connection. No call has it, so an older version ignores the answer.
+// renewID is the id of a special response that asks the caller to reconnect. No call has this id,
+// so older versions ignore the response.
 const renewID = math.MaxUint64
 
-// review asks the caller, once, to replace an outdated connection. It reports whether the connection must end even if the
-// caller does not.
-func (c *incoming) review() (distrusted bool) {
-	asked := c.session.outdated
-	if c.session.review() && !asked {
-		c.answer(renewID, Response{})
+// requestRenewalIfOutdated asks the caller, once, to replace an outdated connection. It reports
+// whether the peer is no longer trusted, in which case the connection must close even if the caller
+// ignores the request.
+func (c *incoming) requestRenewalIfOutdated() (distrusted bool) {
+	alreadyRequested := c.session.outdated
+	if c.session.needsRenewal() && !alreadyRequested {
+		c.sendResponse(renewID, Response{})
 	}
-	return c.session.refused()
+	return c.session.isRefused()
 }
 
-// renew sends further calls to a new connection, if c is the present one.
-func (p *peer) renew(c *outgoing) {
+// renewConn retires c and directs new calls to a new connection, if c is the current connection.
+func (p *peer) renewConn(c *outgoing) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.mu.cur != c || p.mu.stopped != nil || !c.retire() {
+	if p.mu.cur != c || p.mu.stopped != nil || !c.tryRetire() {
 		return
 	}
 	p.mu.cur = p.newOutgoing()
-	p.mu.cur.heard = c.heard // the peer is not silent while it speaks on either
-	p.mu.renewed = append(p.drainingLocked(), c)
+	p.mu.cur.lastActivity = c.lastActivity // Activity on either connection counts for the peer.
+	p.mu.draining = append(p.drainingLocked(), c)
 }
 
-// drainingLocked returns the renewed connections that still have calls.
+// drainingLocked returns the replaced connections that still have calls in flight, and forgets the
+// others. The caller holds p.mu.
 func (p *peer) drainingLocked() []*outgoing {
-	p.mu.renewed = slices.DeleteFunc(p.mu.renewed, (*outgoing).idle)
-	return p.mu.renewed
+	p.mu.draining = slices.DeleteFunc(p.mu.draining, (*outgoing).isIdle)
+	return p.mu.draining
 }

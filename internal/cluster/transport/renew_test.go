@@ -27,12 +27,12 @@ func TestRemovedPeerGainsNothingByAnotherRefusal(t *testing.T) {
 	inWorld(t, memnet.Config{}, func(w world) {
 		b, trust := w.secure("b", Require)
 		trust.refuse(&Refusal{ReasonRemoved, "removed"})
-		c, _ := w.dialRawTLS("b:8099", introduction{Node: "raw"})
-		_, err := shakeHands(w.Context(), c, rawHello())
+		c, _ := w.dialRawTLS("b:8099", authMessage{Node: "raw"})
+		_, err := exchangeHellos(w.Context(), c, rawHello())
 		w.must(err)
 		trust.refuse(&Refusal{"date", "expired"})
 		time.Sleep(time.Second) // sleep-ok: in a bubble
-		_, err = c.Write(frame(header{id: 1, kind: uint8(echoKind), budget: 1000}, nil))
+		_, err = c.Write(frame(header{id: 1, kind: uint8(echoKind), timeoutMillis: 1000}, nil))
 		w.must(err)
 		time.Sleep(time.Second) // sleep-ok: in a bubble
 		if s := b.Stats(); s.FramesIn != 1 || s.Requests != 0 {

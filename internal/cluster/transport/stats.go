@@ -5,54 +5,54 @@ import (
 	"sync/atomic"
 )
 
-// Stats counts what a [Transport] has done since it was made. Fields that say "now" are present
-// numbers.
+// Stats holds the counters of a [Transport] since its creation. The int fields are current values
+// instead of totals.
 type Stats struct {
 	Calls       uint64 // calls made
-	Answered    uint64 // calls that got an answer, whatever its status
+	Responses   uint64 // calls that got a response with any status
 	Timeouts    uint64 // calls that got ErrTimeout
 	Unreachable uint64 // calls that got ErrUnreachable
 	Busy        uint64 // calls that got ErrBusy
 	Failed      uint64 // calls that got any other error
-	InFlight    int    // calls without an outcome, now
+	InFlight    int    // pending calls
 
-	Requests     uint64 // requests received whole, however answered
-	BusyAnswers  uint64 // requests answered StatusBusy by the transport
-	Refusals     uint64 // requests answered StatusRefused by the transport
-	LargeAnswers uint64 // answers that were over the message limit
-	InboundNow   int    // requests that the handler has not answered, now
+	Requests           uint64 // complete requests received
+	BusyResponses      uint64 // StatusBusy responses that the transport sent
+	Refusals           uint64 // StatusRefused responses that the transport sent
+	OversizedResponses uint64 // responses that exceeded the message size limit
+	InboundNow         int    // requests to which the handler has not responded
 
-	Dials         uint64 // attempts to connect
-	DialFailures  uint64 // of these, without a finished handshake
-	Accepted      uint64 // TCP connections accepted, of any sort
-	Rejected      uint64 // of these, refused: too many, no handshake, foreign bytes, no common version
-	Malformed     uint64 // connections closed for a frame that breaks the rules or fails its checksum
-	Silent        uint64 // connections closed because the peer sent nothing for four heartbeats
-	Duplicates    uint64 // handshakes with another process that has this node's uuid
-	GossipStreams uint64 // gossip streams handed over
-	GossipDropped uint64 // gossip streams closed because too many were waiting
-	Outgoing      int    // connections that carry this node's calls, now
-	Incoming      int    // connections that carry other nodes' calls, now
+	Dials             uint64 // attempts to connect
+	DialFailures      uint64 // attempts that did not complete the handshake
+	Accepted          uint64 // accepted TCP connections, for any protocol
+	Rejected          uint64 // accepted connections that were over the limit or failed the handshake
+	Malformed         uint64 // connections closed because of an invalid or corrupt frame
+	HeartbeatTimeouts uint64 // connections closed because the peer sent nothing for four heartbeats
+	Duplicates        uint64 // handshakes with another process that has this node's uuid
+	GossipStreams     uint64 // gossip streams delivered
+	GossipDropped     uint64 // gossip streams closed because too many were waiting
+	Outgoing          int    // open connections for this node's calls
+	Incoming          int    // open connections for other nodes' calls
 
-	FramesOut, BytesOut, Writes uint64 // on call connections; FramesOut / Writes is how many frames share a write
+	FramesOut, BytesOut, Writes uint64 // on connections for calls; FramesOut / Writes is the mean batch size
 	FramesIn, BytesIn           uint64
 }
 
-// counters has the live values of Stats.
+// counters holds the atomic values behind Stats.
 type counters struct {
-	calls, answered, timeouts, unreachable, busy, failed       atomic.Uint64
-	requests, busyAnswers, refusals, largeAnswers              atomic.Uint64
-	dials, dialFailures, accepted, rejected, malformed, silent atomic.Uint64
-	duplicates, gossipStreams, gossipDropped                   atomic.Uint64
-	framesOut, bytesOut, writes, framesIn, bytesIn             atomic.Uint64
-	inbound, outgoing, incoming                                atomic.Int64
+	calls, responses, timeouts, unreachable, busy, failed                 atomic.Uint64
+	requests, busyResponses, refusals, oversizedResponses                 atomic.Uint64
+	dials, dialFailures, accepted, rejected, malformed, heartbeatTimeouts atomic.Uint64
+	duplicates, gossipStreams, gossipDropped                              atomic.Uint64
+	framesOut, bytesOut, writes, framesIn, bytesIn                        atomic.Uint64
+	inbound, outgoing, incoming                                           atomic.Int64
 }
 
-// outcome counts how a call ended.
-func (c *counters) outcome(err error) {
+// countOutcome counts a finished call by its error.
+func (c *counters) countOutcome(err error) {
 	switch {
 	case err == nil:
-		c.answered.Add(1)
+		c.responses.Add(1)
 	case errors.Is(err, ErrTimeout):
 		c.timeouts.Add(1)
 	case errors.Is(err, ErrUnreachable):
@@ -64,39 +64,39 @@ func (c *counters) outcome(err error) {
 	}
 }
 
-// Stats returns the counters. They are read one by one, not as a snapshot.
+// Stats returns the counters. They are read one by one, so they are not a consistent snapshot.
 func (t *Transport) Stats() Stats {
 	c := &t.count
 	s := Stats{
-		Answered:      c.answered.Load(),
-		Timeouts:      c.timeouts.Load(),
-		Unreachable:   c.unreachable.Load(),
-		Busy:          c.busy.Load(),
-		Failed:        c.failed.Load(),
-		Requests:      c.requests.Load(),
-		BusyAnswers:   c.busyAnswers.Load(),
-		Refusals:      c.refusals.Load(),
-		LargeAnswers:  c.largeAnswers.Load(),
-		InboundNow:    int(c.inbound.Load()),
-		Dials:         c.dials.Load(),
-		DialFailures:  c.dialFailures.Load(),
-		Accepted:      c.accepted.Load(),
-		Rejected:      c.rejected.Load(),
-		Malformed:     c.malformed.Load(),
-		Silent:        c.silent.Load(),
-		Duplicates:    c.duplicates.Load(),
-		GossipStreams: c.gossipStreams.Load(),
-		GossipDropped: c.gossipDropped.Load(),
-		Outgoing:      int(c.outgoing.Load()),
-		Incoming:      int(c.incoming.Load()),
-		FramesOut:     c.framesOut.Load(),
-		BytesOut:      c.bytesOut.Load(),
-		Writes:        c.writes.Load(),
-		FramesIn:      c.framesIn.Load(),
-		BytesIn:       c.bytesIn.Load(),
+		Responses:          c.responses.Load(),
+		Timeouts:           c.timeouts.Load(),
+		Unreachable:        c.unreachable.Load(),
+		Busy:               c.busy.Load(),
+		Failed:             c.failed.Load(),
+		Requests:           c.requests.Load(),
+		BusyResponses:      c.busyResponses.Load(),
+		Refusals:           c.refusals.Load(),
+		OversizedResponses: c.oversizedResponses.Load(),
+		InboundNow:         int(c.inbound.Load()),
+		Dials:              c.dials.Load(),
+		DialFailures:       c.dialFailures.Load(),
+		Accepted:           c.accepted.Load(),
+		Rejected:           c.rejected.Load(),
+		Malformed:          c.malformed.Load(),
+		HeartbeatTimeouts:  c.heartbeatTimeouts.Load(),
+		Duplicates:         c.duplicates.Load(),
+		GossipStreams:      c.gossipStreams.Load(),
+		GossipDropped:      c.gossipDropped.Load(),
+		Outgoing:           int(c.outgoing.Load()),
+		Incoming:           int(c.incoming.Load()),
+		FramesOut:          c.framesOut.Load(),
+		BytesOut:           c.bytesOut.Load(),
+		Writes:             c.writes.Load(),
+		FramesIn:           c.framesIn.Load(),
+		BytesIn:            c.bytesIn.Load(),
 	}
-	// Calls is read last, so that it has the call of every outcome read before.
+	// Read Calls last, so that it includes every finished call and InFlight is never negative.
 	s.Calls = c.calls.Load()
-	s.InFlight = int(s.Calls - s.Answered - s.Timeouts - s.Unreachable - s.Busy - s.Failed)
+	s.InFlight = int(s.Calls - s.Responses - s.Timeouts - s.Unreachable - s.Busy - s.Failed)
 	return s
 }

@@ -100,9 +100,9 @@ func (w world) streamArrives(from, to *Transport) bool {
 }
 
 // dialRawTLS connects by hand, and returns the peer's introduction.
-func (w world) dialRawTLS(addr string, own introduction) (c *tls.Conn, other introduction) {
+func (w world) dialRawTLS(addr string, own authMessage) (c *tls.Conn, other authMessage) {
 	c = tls.Client(w.dialRaw(addr).Conn, newTrust(w, Require).TLS())
-	w.must(errors.Join(own.write(c), other.read(c), own.write(c)))
+	w.must(errors.Join(own.writeTo(c), other.readFrom(c), own.writeTo(c)))
 	return c, other
 }
 
@@ -200,7 +200,7 @@ func TestDistrustEndsOpenConnections(t *testing.T) {
 			trust.refuse(nil)
 			time.Sleep(6 * time.Second) // sleep-ok: in a bubble
 			w.mustEcho(a, "b:8099")
-			if _, latest := a.Refusals(); slices.ContainsFunc(latest, func(r Refused) bool { return r.Peer == "b:8099" }) {
+			if _, latest := a.Refusals(); slices.ContainsFunc(latest, func(r RefusalRecord) bool { return r.Peer == "b:8099" }) {
 				w.Errorf("%d: a refusal is still reported after the peer has been reached again: %v", i, latest)
 			}
 		})
@@ -218,7 +218,7 @@ func TestPlainCallerThatStaysIsCutOff(t *testing.T) {
 			_, _ = c.Write(frame(header{flags: flagHeartbeat}, nil)) // the last one may fail
 			time.Sleep(time.Second)                                  // sleep-ok: in a bubble
 		}
-		if s := b.Stats(); s.Incoming != 0 || s.Silent != 0 {
+		if s := b.Stats(); s.Incoming != 0 || s.HeartbeatTimeouts != 0 {
 			w.Errorf("%+v", s)
 		}
 		if told := w.greet(w.dialRaw("b:8099"), rawHello()); told.cluster != "a node with --tls require" {
@@ -235,13 +235,13 @@ func TestCallerThatGoesOnIsNotServed(t *testing.T) {
 			refusal *Refusal
 			sends   []byte
 		}{
-			{"another than in the hello", nil, rawHello().append(nil)},
-			{"raw", &Refusal{"date", "expired"}, rawHello().append(nil)},
+			{"another than in the hello", nil, rawHello().appendTo(nil)},
+			{"raw", &Refusal{"date", "expired"}, rawHello().appendTo(nil)},
 			{"raw", &Refusal{ReasonRemoved, "removed"}, []byte(gossipMagic)},
 			{"raw", &Refusal{ReasonRemoved, "removed"}, []byte(packetMagic + "\x00\x00")},
 		} {
 			trust.refuse(tc.refusal)
-			c, told := w.dialRawTLS("b:8099", introduction{Node: tc.node, Clock: time.Now().Add(24 * time.Hour)})
+			c, told := w.dialRawTLS("b:8099", authMessage{Node: tc.node, Clock: time.Now().Add(24 * time.Hour)})
 			if tc.refusal != nil && !strings.HasSuffix(told.Refusal.Text, "clocks of the two nodes are 24h0m0s apart") {
 				w.Errorf("the caller is told %v", told.Refusal)
 			}
@@ -262,12 +262,12 @@ func TestCallerThatGoesOnIsNotServed(t *testing.T) {
 func TestBarrierOverTLS(t *testing.T) {
 	inWorld(t, memnet.Config{}, func(w world) {
 		b, _ := w.secure("b", Require, func(c *Config) { c.Barrier = echoKind })
-		abandoned, _ := w.dialRawTLS("b:8099", introduction{Node: "uuid-a"})
-		_, err := shakeHands(context.Background(), abandoned, rawHello(func(h *hello) { h.node = "uuid-a" }))
+		abandoned, _ := w.dialRawTLS("b:8099", authMessage{Node: "uuid-a"})
+		_, err := exchangeHellos(context.Background(), abandoned, rawHello(func(h *hello) { h.node = "uuid-a" }))
 		w.must(err)
 		a, _ := w.secure("a", Require)
 		w.mustEcho(a, "b:8099")
-		_, err = abandoned.Write(frame(header{id: 1, kind: uint8(deafKind), budget: 1000}, nil))
+		_, err = abandoned.Write(frame(header{id: 1, kind: uint8(deafKind), timeoutMillis: 1000}, nil))
 		if synctest.Wait(); b.Stats().Requests != 1 {
 			w.Errorf("a request came after the barrier; its write: %v", err)
 		}
@@ -318,13 +318,13 @@ func TestRecordsShareAWrite(t *testing.T) {
 }
 
 func TestRefusalsAreBounded(t *testing.T) {
-	rs, now, lines := refusals{counts: map[string]uint64{}}, time.Now(), 0
+	rs, now, lines := refusalLog{counts: map[string]uint64{}}, time.Now(), 0
 	for i := range 1000 {
-		if rs.note(fmt.Sprint(i%100), *plainRefusal(), now) {
+		if rs.recordRefusal(fmt.Sprint(i%100), *plainRefusal(), now) {
 			lines++
 		}
 	}
-	if lines != maxRefusals || rs.counts[ReasonPlain] != 1000 || !rs.note("99", *plainRefusal(), now.Add(refusalsLast)) {
+	if lines != maxRefusals || rs.counts[ReasonPlain] != 1000 || !rs.recordRefusal("99", *plainRefusal(), now.Add(refusalTTL)) {
 		t.Errorf("%d lines, counts %v, latest %v", lines, rs.counts, rs.latest)
 	}
 }

@@ -10,75 +10,79 @@ import (
 )
 
 const (
-	// tlsMagic begins the first record of every TLS handshake.
+	// tlsMagic is the start of the first record of every TLS handshake.
 	tlsMagic = "\x16\x03"
-	// recordBytes is the most that a TLS record carries.
+	// recordBytes is the maximum payload of a TLS record.
 	recordBytes = 16 << 10
 )
 
-// tlsConn is a TLS connection that needs about as few system calls as a plain one. One goroutine writes at a time.
+// tlsConn is a TLS connection that batches records, so that it needs about as few system calls as
+// an unencrypted connection. Only one goroutine may write at a time.
 type tlsConn struct {
 	*tls.Conn
-	below *batcher
+	raw *bufferedConn
 }
 
-// newTLSConn makes nc one end of a TLS connection. read is what was read from nc already.
-func (t *Transport) newTLSConn(end func(net.Conn, *tls.Config) *tls.Conn, nc net.Conn, read []byte) *tlsConn {
+// newTLSConn wraps nc with tls.Client or tls.Server. read holds the bytes that were already read
+// from nc.
+func (t *Transport) newTLSConn(wrap func(net.Conn, *tls.Config) *tls.Conn, nc net.Conn, read []byte) *tlsConn {
 	cfg := t.cfg.Trust.TLS()
-	cfg.DynamicRecordSizingDisabled = true // small records help only readers that can use half a message
-	below := &batcher{Conn: nc, r: bufio.NewReaderSize(io.MultiReader(bytes.NewReader(read), nc), 2*readBufferBytes)}
-	return &tlsConn{end(below, cfg), below}
+	cfg.DynamicRecordSizingDisabled = true // Small records only help a reader that can use a partial message.
+	raw := &bufferedConn{Conn: nc, r: bufio.NewReaderSize(io.MultiReader(bytes.NewReader(read), nc), 2*readBufferBytes)}
+	return &tlsConn{wrap(raw, cfg), raw}
 }
 
-// Write sends all records of b in one write. Package tls would make one for each.
+// Write sends all records of b in one write. Package tls would write each record separately.
 func (c *tlsConn) Write(b []byte) (int, error) {
 	if len(b) <= recordBytes {
 		return c.Conn.Write(b)
 	}
-	c.below.hold()
+	c.raw.startBuffering()
 	n, err := c.Conn.Write(b)
-	if err := c.below.flush(); err != nil {
+	if err := c.raw.flush(); err != nil {
 		return 0, err
 	}
 	return n, err
 }
 
-// Close sends no closing alert: that could wait seconds for a peer that hangs, and a barrier waits for Close. Every message
-// has its length, so a reader notices one that is cut short.
-func (c *tlsConn) Close() error { return c.below.Close() }
+// Close closes the socket without a TLS close alert. The alert could block for seconds on a hung
+// peer, and a barrier waits for Close. Truncation is still detected, because every message has a
+// length.
+func (c *tlsConn) Close() error { return c.raw.Close() }
 
-// batcher lies beneath TLS, and reads and writes several records at once.
-type batcher struct {
+// bufferedConn is the connection beneath TLS. It reads and writes several records per system call.
+type bufferedConn struct {
 	net.Conn
 	r *bufio.Reader
 
-	mu      sync.Mutex // the reader of a TLS connection writes alerts
-	holding bool
-	held    []byte // the records of one write: see maxWriteBytes
+	mu        sync.Mutex // needed because the TLS reader may write alerts
+	buffering bool
+	pending   []byte // the records of one write, which maxWriteBytes limits
 }
 
-func (b *batcher) Read(p []byte) (int, error) { return b.r.Read(p) }
+func (b *bufferedConn) Read(p []byte) (int, error) { return b.r.Read(p) }
 
-func (b *batcher) Write(p []byte) (int, error) {
+func (b *bufferedConn) Write(p []byte) (int, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if !b.holding {
+	if !b.buffering {
 		return b.Conn.Write(p)
 	}
-	b.held = append(b.held, p...)
+	b.pending = append(b.pending, p...)
 	return len(p), nil
 }
 
-func (b *batcher) hold() {
+// startBuffering makes Write collect data until flush is called.
+func (b *bufferedConn) startBuffering() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.holding = true
+	b.buffering = true
 }
 
-func (b *batcher) flush() error {
+func (b *bufferedConn) flush() error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	_, err := b.Conn.Write(b.held)
-	b.holding, b.held = false, b.held[:0]
+	_, err := b.Conn.Write(b.pending)
+	b.buffering, b.pending = false, b.pending[:0]
 	return err
 }

@@ -12,50 +12,51 @@ import (
 	"time"
 )
 
-// Transport is one node's end of the protocol. Make it with New, Start it, and
-// Close it.
+// Transport sends calls to other nodes and serves their calls. Create it with [New], and then call
+// Start and eventually Close.
 type Transport struct {
-	cfg    Config
-	log    *slog.Logger
-	run    uint64
-	clock  awake
-	seed   uint64
-	ln     net.Listener
-	gossip *Gossip
-	count  counters
+	cfg         Config
+	log         *slog.Logger
+	incarnation uint64
+	clock       pauseClock
+	seed        uint64
+	ln          net.Listener
+	gossip      *Gossip
+	count       counters
 
 	packets  *packetPort // nil without a Trust
-	refusals refusals
+	refusals refusalLog
 
-	// cluster is the value of the last SetCluster. It changes under mu only. A connection that is
-	// being made compares it with the value in its hello, while it holds the lock of the table
-	// (mu.incoming or peer.mu) that SetCluster goes through after the change. So either of them
-	// notices the other.
+	// cluster is the value of the last SetCluster, and changes only under mu.
+	//
+	// A new connection compares this value with its own hello while it holds the lock under which
+	// it is registered (mu or peer.mu). SetCluster takes the same locks to find the connections. So
+	// either the connection sees the new value, or SetCluster sees the connection.
 	cluster atomic.Pointer[string]
 
-	ctx    context.Context // ends with Close; for the goroutines, not for a request
+	ctx    context.Context // cancelled by Close; for the background goroutines, not for requests
 	cancel context.CancelFunc
-	wg     sync.WaitGroup // every goroutine
+	wg     sync.WaitGroup // tracks all goroutines
 
 	mu struct {
 		sync.RWMutex
 		closed   bool
 		peers    map[string]*peer
-		conns    map[net.Conn]struct{} // all that Close has to close
-		accepted int                   // connections being served or about to be
+		conns    map[net.Conn]struct{} // the connections that Close must close
+		accepted int                   // accepted connections, which Config.MaxConns limits
 		incoming map[*incoming]struct{}
-		callers  []*caller // oldest first
+		callers  []*callerConn // oldest first
 	}
 }
 
-// New listens on cfg.Listen, for streams and packets, and starts nothing. The
-// error says when cfg is invalid or the address is taken.
+// New opens the stream and packet sockets on cfg.Listen, but starts no goroutines. It fails if cfg
+// is invalid or the address is in use.
 func New(cfg Config) (*Transport, error) {
 	cfg = cfg.WithDefaults()
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	ln, packets, err := listen(cfg.Network, cfg.Listen, cfg.Trust == nil || cfg.Trust.Mode() != Require)
+	ln, packets, err := openSockets(cfg.Network, cfg.Listen, cfg.Trust == nil || cfg.Trust.Mode() != Require)
 	if err != nil {
 		return nil, fmt.Errorf("transport: listen on %s: %w", cfg.Listen, err)
 	}
@@ -63,7 +64,7 @@ func New(cfg Config) (*Transport, error) {
 		cfg.Advertise = ln.Addr().String()
 	}
 	t := &Transport{
-		cfg: cfg, log: cfg.Logger, run: rand.Uint64(), clock: awake{start: time.Now()}, seed: cfg.Seed, ln: ln,
+		cfg: cfg, log: cfg.Logger, incarnation: rand.Uint64(), clock: pauseClock{start: time.Now()}, seed: cfg.Seed, ln: ln,
 	}
 	if t.seed == 0 {
 		t.seed = rand.Uint64()
@@ -82,9 +83,9 @@ func New(cfg Config) (*Transport, error) {
 	return t, nil
 }
 
-// listen opens a stream and, if udp is set, a packet socket with the same port number. If port 0 leaves the choice
-// to the system, listen tries again when the number is taken for packets.
-func listen(n Network, addr string, udp bool) (net.Listener, net.PacketConn, error) {
+// openSockets opens a TCP listener and, if udp is set, a packet socket with the same port number.
+// With port 0, it retries if the chosen port is in use for packets.
+func openSockets(n Network, addr string, udp bool) (net.Listener, net.PacketConn, error) {
 	_, port, err := net.SplitHostPort(addr)
 	if err != nil {
 		return nil, nil, err
@@ -106,8 +107,7 @@ func listen(n Network, addr string, udp bool) (net.Listener, net.PacketConn, err
 	}
 }
 
-// Start begins to accept connections. It is called once. Calls may be made
-// before.
+// Start starts accepting connections, and must be called only once. Call may be used before Start.
 func (t *Transport) Start() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -120,13 +120,13 @@ func (t *Transport) Start() {
 	}
 }
 
-// Close ends all connections and returns when every goroutine of t has ended.
-// Calls without an answer fail with ErrClosed. It may be called again.
+// Close closes all connections, and waits until all goroutines of t have exited. Pending calls fail
+// with ErrClosed. Close may be called more than once.
 func (t *Transport) Close() error {
 	t.mu.Lock()
 	first := !t.mu.closed
 	t.mu.closed = true
-	// A nil map is safe to delete from, and track adds nothing after closed was set.
+	// Deleting from a nil map is safe, and trackConn adds nothing once closed is set.
 	conns := t.mu.conns
 	t.mu.conns = nil
 	t.mu.Unlock()
@@ -144,12 +144,13 @@ func (t *Transport) Close() error {
 	return err
 }
 
-// Addr returns the address that t listens on, with the port that was picked.
+// Addr returns the address on which t listens, with the actual port.
 func (t *Transport) Addr() net.Addr { return t.ln.Addr() }
 
-// SetCluster sets the cluster of this node ("": none; at most 255 bytes). Connections made under
-// another value accept no further call. They are closed when their calls have ended, and made anew
-// on demand. So a handler may call SetCluster and then reply.
+// SetCluster sets this node's cluster UUID, which has at most 255 bytes and is "" for no cluster.
+// Connections that were opened with another value accept no new calls. They close after their
+// pending calls, and are reopened on demand. A handler may therefore call SetCluster and then
+// reply.
 func (t *Transport) SetCluster(uuid string) {
 	t.mu.Lock()
 	t.cluster.Store(&uuid)
@@ -163,30 +164,32 @@ func (t *Transport) SetCluster(uuid string) {
 	}
 	t.mu.Unlock()
 	for _, p := range peers {
-		p.retire(uuid)
+		p.retireIfOtherCluster(uuid)
 	}
 	for _, c := range served {
-		c.retire(uuid)
+		c.retireIfOtherCluster(uuid)
 	}
 }
 
-// Call sends req to the node at addr and returns at once. done is called exactly once: with the
-// answer, whatever its status, and a nil error, or with a zero Response and one of this package's
-// errors. done runs on a connection's goroutine. If the call fails at once, it runs on the
-// caller's, before Call returns. It must not block, and the caller must not hold a lock that done
-// needs.
+// Call sends req to the node at addr without blocking. done is called exactly once, either with a
+// response of any status and a nil error, or with a zero Response and one of this package's errors.
+//
+// done normally runs on a connection's goroutine, but runs before Call returns if the call fails
+// immediately. It must not block, and the caller must not hold a lock that done needs.
 func (t *Transport) Call(addr string, req Request, done func(Response, error)) {
 	t.count.calls.Add(1)
-	err := t.call(addr, req, done)
+	err := t.startCall(addr, req, done)
 	if err != nil {
 		t.finishCall(done, Response{}, err)
 	}
 }
 
-// Quiet returns how long ago the node at addr last answered a call or showed that it works on one.
-// A healthy node that works on a call shows that ten times a second. Other heartbeats do not count:
-// they also come when nothing from here reaches the node. Without a connection Quiet returns the
-// age of this Transport. Time in which this process did not run does not count.
+// SinceLastActivity returns the time since the node at addr last responded to a call or signalled
+// that it is working on one. A healthy node sends that signal ten times a second. Ordinary
+// heartbeats do not count, because they arrive even if this node's messages are being lost.
+//
+// Without a connection, the result is the age of the Transport. Time during which this process was
+// paused does not count.
 func (t *Transport) Quiet(addr string) time.Duration {
 	now := t.clock.now()
 	t.mu.RLock()
@@ -197,47 +200,49 @@ func (t *Transport) Quiet(addr string) time.Duration {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	// The peer is unreachable, so nothing has come for long.
+	// The peer is unreachable.
 	if p.mu.cur == nil {
 		return now
 	}
-	return now - time.Duration(p.mu.cur.heard.Load())
+	return now - time.Duration(p.mu.cur.lastActivity.Load())
 }
 
-// Wake makes t try an unreachable address again at once. It is called when something else says that
-// the peer is back. It never blocks.
+// Wake makes t retry an unreachable address immediately. Call it when there is other evidence that
+// the peer is up again. It never blocks.
 func (t *Transport) Wake(addr string) {
 	t.mu.RLock()
 	p := t.mu.peers[addr]
 	t.mu.RUnlock()
 	if p != nil {
-		notify(p.kick)
+		notify(p.retryNow)
 	}
 }
 
-// call is Call without the outcome of a call that fails at once, which it returns.
-func (t *Transport) call(addr string, req Request, done func(Response, error)) error {
+// startCall implements Call. If the call fails immediately, it returns the error instead of calling
+// done.
+func (t *Transport) startCall(addr string, req Request, done func(Response, error)) error {
 	switch size := int64(len(req.Payload)); {
 	case req.Budget <= 0:
 		return fmt.Errorf("%w: the deadline passed before the request to %s was sent", ErrTimeout, addr)
 	case size > t.cfg.MaxMessageBytes:
 		return fmt.Errorf("%w: the message has %d bytes, but the limit is %d", ErrTooLarge, size, t.cfg.MaxMessageBytes)
 	}
-	req.Budget = min(req.Budget, maxBudget)
+	req.Budget = min(req.Budget, maxTimeout)
 	for {
-		p, err := t.peer(addr)
+		p, err := t.getOrCreatePeer(addr)
 		if err != nil {
 			return err
 		}
-		if err := p.call(req, done); err != errForgotten && err != errReplaced {
+		if err := p.startCall(req, done); err != errIdlePeer && err != errReplaced {
 			return err
 		}
 	}
 }
 
-// peer returns the peer for an address, and makes one if there is none.
-func (t *Transport) peer(addr string) (*peer, error) {
-	// Nearly every call finds its peer here, and many callers can look at once.
+// getOrCreatePeer returns the peer for an address. If there is none, it creates one and starts
+// connecting.
+func (t *Transport) getOrCreatePeer(addr string) (*peer, error) {
+	// Nearly every call finds its peer under the read lock.
 	t.mu.RLock()
 	p := t.mu.peers[addr]
 	t.mu.RUnlock()
@@ -246,7 +251,7 @@ func (t *Transport) peer(addr string) (*peer, error) {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	// Another caller may have made the peer between the two locks.
+	// Another caller may have created the peer between the two locks.
 	switch p := t.mu.peers[addr]; {
 	case t.mu.closed:
 		return nil, ErrClosed
@@ -261,9 +266,9 @@ func (t *Transport) peer(addr string) (*peer, error) {
 	return p, nil
 }
 
-// forget removes an address that is no longer called, unless a call has come meanwhile. Lock order:
-// Transport.mu, peer.mu.
-func (t *Transport) forget(p *peer) bool {
+// removeIdlePeer removes p and returns true, unless p was used within Config.IdleTimeout. The lock
+// order is Transport.mu, peer.mu.
+func (t *Transport) removeIdlePeer(p *peer) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	p.mu.Lock()
@@ -271,33 +276,34 @@ func (t *Transport) forget(p *peer) bool {
 	if time.Since(p.mu.lastUse) < t.cfg.IdleTimeout {
 		return false
 	}
-	// A call that found this peer before it left the map looks again, and makes a new one.
-	p.mu.stopped = errForgotten
+	// A call that has already found this peer retries, and creates a new one.
+	p.mu.stopped = errIdlePeer
 	delete(t.mu.peers, p.addr)
 	return true
 }
 
-// finishCall counts the outcome of a call and passes it on.
+// finishCall counts the outcome of a call and runs its callback.
 func (t *Transport) finishCall(done func(Response, error), res Response, err error) {
-	t.count.outcome(err)
+	t.count.countOutcome(err)
 	done(res, err)
 }
 
-// hello returns this node's present hello.
-func (t *Transport) hello() hello {
+// newHello returns a hello with this node's current cluster and position.
+func (t *Transport) newHello() hello {
 	return hello{
-		versions:   t.cfg.Versions,
-		run:        t.run,
-		maxFrame:   uint32(t.cfg.MaxFrameBytes),
-		maxMessage: uint32(t.cfg.MaxMessageBytes),
-		node:       t.cfg.Node,
-		cluster:    *t.cluster.Load(),
-		addr:       t.cfg.Advertise,
-		position:   t.cfg.Position(),
+		versions:    t.cfg.Versions,
+		incarnation: t.incarnation,
+		maxFrame:    uint32(t.cfg.MaxFrameBytes),
+		maxMessage:  uint32(t.cfg.MaxMessageBytes),
+		node:        t.cfg.Node,
+		cluster:     *t.cluster.Load(),
+		addr:        t.cfg.Advertise,
+		position:    t.cfg.Position(),
 	}
 }
 
-// reportDuplicate reports another process with this node's uuid, if that is what err says.
+// reportDuplicate logs and reports another process with this node's UUID, if err is
+// ErrDuplicateNode.
 func (t *Transport) reportDuplicate(err error, addr string) {
 	if !errors.Is(err, ErrDuplicateNode) {
 		return

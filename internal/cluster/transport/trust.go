@@ -7,119 +7,129 @@ import (
 	"time"
 )
 
-// Mode says with whom a node speaks TLS.
+// Mode determines when a node uses TLS with its peers.
 type Mode string
 
-// The modes. A node with a [Trust] accepts TLS in each of them, so that no change of the mode fails a handshake under way.
+// A node with a [Trust] accepts TLS in every mode, so that a change of the mode does not fail a
+// handshake that is in progress.
 const (
-	Plain   Mode = "plain"   // it connects without TLS
-	Prefer  Mode = "prefer"  // it asks each peer first
-	Require Mode = "require" // it neither makes nor accepts plain connections, and has no packet socket
+	Plain   Mode = "plain"   // connects without TLS
+	Prefer  Mode = "prefer"  // uses TLS if the peer's mode is not Plain
+	Require Mode = "require" // opens and accepts only TLS connections, and has no UDP socket
 )
 
-// Trust decides who may connect. Its answers may change at any time, and connections follow within a heartbeat. Its methods
-// are called concurrently and must not block.
+// Trust decides which peers may connect. Its results may change at any time, and open connections
+// react within one heartbeat interval. Its methods are called concurrently and must not block.
 type Trust interface {
 	Mode() Mode
-	// TLS returns a new configuration for both ends. It asks for the peer's certificate and leaves the judgement to Check.
+	// TLS returns a new configuration for either end of a connection. The configuration requests
+	// the peer's certificate, but leaves its verification to Check.
 	TLS() *tls.Config
-	// Check judges the holder of a chain of certificates, which may be empty. node is the uuid that the holder claims, ""
-	// if it has claimed none.
+	// Check verifies a peer's certificate chain, which may be empty, and returns nil to accept the
+	// peer. node is the UUID that the peer claims, or "" if it has claimed none.
 	Check(chain []*x509.Certificate, node string) *Refusal
-	// Generations returns two numbers. When own changes, all connections are made anew: it stands for this node's mode and
-	// certificates. When rules changes, all peers are checked again.
+	// Generations returns two change counters. own changes with this node's mode or certificates,
+	// and all connections are then replaced. When rules changes, all peers are checked again.
 	Generations() (own, rules uint64)
 }
 
-func (t *Transport) mode() Mode {
+func (t *Transport) tlsMode() Mode {
 	if t.cfg.Trust == nil {
 		return Plain
 	}
 	return t.cfg.Trust.Mode()
 }
 
-// recheckEvery is how soon an open connection notices that a certificate has expired.
-const recheckEvery = 10 * time.Second
+// recheckInterval is how often an open connection checks its peer again, for example to notice an
+// expired certificate.
+const recheckInterval = 10 * time.Second
 
-// session is the security of one connection, with TLS or without. After the handshake one goroutine calls review.
+// session holds the security state of one connection, with or without TLS. After the handshake,
+// only one goroutine may call needsRenewal.
 type session struct {
-	t     *Transport
-	where string // the peer, for messages
-	mode  Mode   // when the connection was made
-	tls   bool
-	chain []*x509.Certificate
-	other introduction
+	t          *Transport
+	remoteAddr string // the address that is dialed, or the host that connected
+	mode       Mode   // this node's mode when the connection was opened
+	tls        bool
+	chain      []*x509.Certificate
+	other      authMessage
 
 	connected bool // the address that this node dialed has accepted a connection
 
 	own, rules uint64 // see Trust.Generations
 	checked    time.Time
-	outdated   bool                    // a new connection should take its place
-	refusal    atomic.Pointer[Refusal] // once set, it stays
+	outdated   bool                    // the connection should be replaced
+	refusal    atomic.Pointer[Refusal] // never cleared once it is set
 }
 
-func (t *Transport) newSession(where string) *session {
-	s := &session{t: t, where: where, checked: time.Now()}
+func (t *Transport) newSession(remoteAddr string) *session {
+	s := &session{t: t, remoteAddr: remoteAddr, checked: time.Now()}
 	if t.cfg.Trust != nil {
-		s.own, s.rules = t.cfg.Trust.Generations() // before all that they stand for is read
+		s.own, s.rules = t.cfg.Trust.Generations() // Read these first, so that a concurrent change is noticed later.
 	}
-	s.mode = t.mode()
+	s.mode = t.tlsMode()
 	return s
 }
 
-// check judges the peer by the present rules.
-func (s *session) check() *Refusal {
+// checkPeer checks the peer against the current rules, and returns nil if the peer is acceptable.
+func (s *session) checkPeer() *Refusal {
 	switch {
 	case s.tls:
 		return s.t.cfg.Trust.Check(s.chain, s.other.Node)
-	case s.t.mode() == Require:
+	case s.t.tlsMode() == Require:
 		return plainRefusal()
 	}
 	return nil
 }
 
-// review reports whether a new connection should take the place of this one. That one's handshake tells both sides of a refusal.
-func (s *session) review() (outdated bool) {
+// needsRenewal checks the peer again if necessary, and reports whether the connection should be
+// replaced. If the peer is no longer trusted, the handshake of the new connection reports the
+// refusal to both sides.
+func (s *session) needsRenewal() (outdated bool) {
 	if s.t.cfg.Trust == nil {
 		return false
 	}
 	own, rules := s.t.cfg.Trust.Generations()
-	if own == s.own && rules == s.rules && time.Since(s.checked) < recheckEvery {
+	if own == s.own && rules == s.rules && time.Since(s.checked) < recheckInterval {
 		return s.outdated
 	}
-	r := s.check()
-	s.outdated = s.outdated || own != s.own || (r != nil) != s.refused()
-	// Any other reason would give a removed peer its rights back: see forbids.
-	if r != nil && (!s.refused() || r.Reason == ReasonRemoved) {
+	r := s.checkPeer()
+	s.outdated = s.outdated || own != s.own || (r != nil) != s.isRefused()
+	// Never overwrite ReasonRemoved, because checkKind would then allow the removed peer's requests
+	// again.
+	if r != nil && (!s.isRefused() || r.Reason == ReasonRemoved) {
 		s.refusal.Store(r)
 	}
 	s.own, s.rules, s.checked = own, rules, time.Now()
 	return s.outdated
 }
 
-func (s *session) refused() bool { return s.refusal.Load() != nil }
+func (s *session) isRefused() bool { return s.refusal.Load() != nil }
 
-// forbids returns why the peer may not send a request of this kind, nil if it may. Only a removed peer loses its rights at
-// once. Any other that is no longer trusted may have a new certificate, and gets some seconds to change connections.
-func (s *session) forbids(k Kind) *Refusal {
+// checkKind returns a refusal if the peer must not send a request of the given kind. Only a removed
+// peer is blocked immediately. Any other distrusted peer may have a new certificate, and gets a few
+// seconds to reconnect.
+func (s *session) checkKind(k Kind) *Refusal {
 	if r := s.refusal.Load(); r != nil && r.Reason == ReasonRemoved && k != s.t.cfg.Farewell {
 		return r
 	}
 	return nil
 }
 
-// vouchesFor returns an error if the hello names another node than the one whose certificate was checked.
-func (s *session) vouchesFor(h hello) error {
+// checkHelloIdentity returns an error if the hello names another node than the one whose
+// certificate was checked.
+func (s *session) checkHelloIdentity(h hello) error {
 	if s.tls && h.node != s.other.Node {
-		return malformed("the handshake names node %q, but the TLS introduction named node %q", h.node, s.other.Node)
+		return malformedError("the handshake names node %q, but the TLS introduction named node %q", h.node, s.other.Node)
 	}
 	return nil
 }
 
-// PlainPeers returns the uuids of the members that have a connection without TLS to this node or from it.
+// PlainPeers returns the UUIDs of the members that have an unencrypted connection to or from this
+// node.
 func (t *Transport) PlainPeers() map[string]bool {
 	plain := map[string]bool{}
-	note := func(l *link) {
+	addIfPlain := func(l *link) {
 		if l.peer.Member && !l.session.tls {
 			plain[l.peer.Node] = true
 		}
@@ -127,12 +137,12 @@ func (t *Transport) PlainPeers() map[string]bool {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	for c := range t.mu.incoming {
-		note(c.link)
+		addIfPlain(c.link)
 	}
 	for _, p := range t.mu.peers {
 		p.mu.Lock()
 		if c := p.mu.cur; c != nil {
-			note(c.link)
+			addIfPlain(c.link)
 		}
 		p.mu.Unlock()
 	}

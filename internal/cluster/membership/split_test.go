@@ -89,7 +89,7 @@ func livingApart(t *testing.T, w *town, long time.Duration) {
 	time.Sleep(30 * time.Second)
 	for i := 1; i <= 5; i++ {
 		doc, alone := w.at(i).former.chain.Document(), i <= 2
-		if want := map[bool]int{true: 2, false: 3}[alone]; len(doc.Members) != want || (doc.Label != "") != alone || !member(doc, w.at(i).uuid) {
+		if want := map[bool]int{true: 2, false: 3}[alone]; len(doc.Members) != want || (doc.Label != "") != alone || !isMember(doc, w.at(i).uuid) {
 			t.Errorf("healed after %v: n%d has label %q and %d members", long, i, doc.Label, len(doc.Members))
 		}
 	}
@@ -107,7 +107,7 @@ func TestVoteForGoingAlone(t *testing.T) {
 	}
 	alone := usual
 	alone.Label = "l"
-	var v vote
+	var v acceptorState
 	for i, s := range []struct {
 		value   *ring.Document // nil: promise
 		alone   bool
@@ -117,11 +117,11 @@ func TestVoteForGoingAlone(t *testing.T) {
 		{nil, true, true}, {&usual, true, false}, {nil, false, true}, {&alone, true, true},
 		{nil, false, true}, {&usual, false, true}, {nil, true, true},
 	} {
-		step := ballotStep{Version: 1, Parent: doc.Hash(), Ballot: paxos.Ballot{Round: uint64(i + 1)}, Alone: s.alone}
+		step := ballotRequest{Version: 1, Parent: doc.Hash(), Ballot: paxos.Ballot{Round: uint64(i + 1)}, Split: s.alone}
 		if s.value != nil {
 			step.Value = encodeRing(*s.value)
 		}
-		after, a := v.cast(doc, step)
+		after, a := v.applyBallot(doc, step)
 		if a.Granted != s.granted {
 			t.Errorf("step %d: %+v", i, a)
 		}

@@ -137,8 +137,8 @@ func TestReplace(t *testing.T) {
 		again := func(cfg *FormConfig) { cfg.Self.Name = "n3" }
 		fresh := w.begin(4, 3, again)
 		time.Sleep(5 * time.Second)
-		if why := fresh.former.Waiting(); why != nameTakenAdvice("n3") {
-			t.Errorf("without --replace, the node waits for: %s", why)
+		if reason := fresh.former.Waiting(); reason != nameTakenAdvice("n3") {
+			t.Errorf("without --replace, the node waits for: %s", reason)
 		}
 		w.crash(fresh)
 		w.begin(4, 3, again, func(cfg *FormConfig) { cfg.Replace = "n3" })
@@ -176,10 +176,10 @@ func TestJoinersOfOneName(t *testing.T) {
 		}
 		w.crash(lost)
 		time.Sleep(time.Second)
-		if why := second.former.Waiting(); why != nameTakenAdvice("n4") {
-			t.Errorf("the second node waits for: %s", why)
+		if reason := second.former.Waiting(); reason != nameTakenAdvice("n4") {
+			t.Errorf("the second node waits for: %s", reason)
 		}
-		time.Sleep(startWithin + silentFor)
+		time.Sleep(joinerTimeout + replaceAfter)
 		if doc := w.settled(4, time.Minute); memberNamed(&doc, "n4").UUID != second.uuid {
 			t.Errorf("%+v", doc.Members)
 		}
@@ -190,8 +190,8 @@ func TestStaged(t *testing.T) {
 	inTown(t, func(t *testing.T, w *town) {
 		n := w.begin(4, 3, func(cfg *FormConfig) { cfg.Staged = true })
 		time.Sleep(20 * time.Second)
-		if why := n.former.Waiting(); !strings.Contains(why, "operator") {
-			t.Errorf("it waits: %s", why)
+		if reason := n.former.Waiting(); !strings.Contains(reason, "operator") {
+			t.Errorf("it waits: %s", reason)
 		}
 		c := w.at(2).changer
 		waiting := c.Status().Joining
@@ -273,7 +273,7 @@ func TestManyMembersAreAskedTheSameBytes(t *testing.T) {
 			uuid := fmt.Sprintf("u%04d", i)
 			doc.Members = append(doc.Members, ring.Member{UUID: uuid, Name: uuid, Peer: uuid + ":1", Weight: 1, Status: ring.StatusMember})
 		}
-		given, err := doc.GiveUp("u0999")
+		promiseCount, err := doc.GiveUp("u0999")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -294,21 +294,21 @@ func TestManyMembersAreAskedTheSameBytes(t *testing.T) {
 				defer mu.Unlock()
 				asked[&payload[0]] += len(payload)
 				if kind == cluster.KindHello {
-					return encode(hello{Document: encodeRing(given)}), nil
+					return mustMarshal(hello{Document: encodeRing(promiseCount)}), nil
 				}
-				return encode(doneAnswer{Report: Report{Version: newer}}), nil
+				return mustMarshal(progressResponse{Report: Report{Version: newer}}), nil
 			},
 		})
 		if err != nil {
 			t.Fatal(err)
 		}
-		c.poll(t.Context(), true) // all have an older ring
+		c.pollMembers(t.Context(), true) // all have an older ring
 		if len(asked) != 2 {
 			t.Errorf("a question and a ring for all are %d messages", len(asked))
 		}
 		clear(asked)
 		newer = 2
-		c.poll(t.Context(), true)
+		c.pollMembers(t.Context(), true)
 		if chain.Document().Version != 2 || len(asked) != 2 {
 			t.Errorf("a question to all and a greeting to one are %d messages, and bring version %d", len(asked), chain.Document().Version)
 		}
@@ -324,8 +324,8 @@ func TestJoinerFoundsNoCluster(t *testing.T) {
 		} {
 			n := w.begin(4+i, 3, flag, func(cfg *FormConfig) { cfg.Seeds = []string{cfg.Self.Peer} })
 			time.Sleep(10 * time.Second)
-			if doc, why := n.former.chain.Document(), n.former.Waiting(); doc != nil || !strings.Contains(why, "--join") {
-				t.Errorf("%s has the ring %v, and waits: %s", n.uuid, doc, why)
+			if doc, reason := n.former.chain.Document(), n.former.Waiting(); doc != nil || !strings.Contains(reason, "--join") {
+				t.Errorf("%s has the ring %v, and waits: %s", n.uuid, doc, reason)
 			}
 		}
 	})
@@ -341,9 +341,9 @@ func TestNobodyLeavesForALostJoiner(t *testing.T) {
 		if err := c.Change(t.Context(), ring.Change{Join: c.Status().Joining, Leave: []string{w.at(3).uuid}}); err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(3 * startWithin)
-		if waits := c.Status().Waits; !strings.Contains(waits, "n4 does not answer") {
-			t.Fatalf("the ring has %d members, and waits for %q", len(c.cfg.Chain.Document().Members), waits)
+		time.Sleep(3 * joinerTimeout)
+		if waitReason := c.Status().Waits; !strings.Contains(waitReason, "n4 does not answer") {
+			t.Fatalf("the ring has %d members, and waits for %q", len(c.cfg.Chain.Document().Members), waitReason)
 		}
 		if err := c.Cancel(t.Context()); err != nil {
 			t.Fatal(err)
@@ -363,7 +363,7 @@ func TestLostJoinerIsSubstituted(t *testing.T) {
 			t.Fatal(err)
 		}
 		successor := w.begin(5, 3, func(cfg *FormConfig) { cfg.Replace, cfg.Staged = "n4", true })
-		if doc := w.settled(3, 2*time.Minute); !member(&doc, successor.uuid) || member(&doc, w.at(3).uuid) {
+		if doc := w.settled(3, 2*time.Minute); !isMember(&doc, successor.uuid) || isMember(&doc, w.at(3).uuid) {
 			t.Errorf("the ring is %+v", doc)
 		}
 	})

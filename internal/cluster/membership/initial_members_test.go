@@ -25,7 +25,7 @@ func TestLineup(t *testing.T) {
 		{"one name for two", "c", "a=x:3 b:3 c=x:3", "two nodes are named x, at a:7000 and c:7000"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			heard := map[string]greeting{}
+			heard := map[string]nodeInfo{}
 			for _, f := range strings.Fields(c.nodes) {
 				var expect int
 				uuid, number, _ := strings.Cut(f, ":")
@@ -34,10 +34,10 @@ func TestLineup(t *testing.T) {
 				if !renamed {
 					name = uuid
 				}
-				heard[uuid] = greeting{Self: cluster.Node{UUID: uuid, Name: name, Peer: uuid + ":7000"}, Expect: expect}
+				heard[uuid] = nodeInfo{Self: cluster.Node{UUID: uuid, Name: name, Peer: uuid + ":7000"}, Expect: expect}
 			}
-			members, why := lineup(c.self, heard)
-			got := why
+			members, reason := chooseInitialMembers(c.self, heard)
+			got := reason
 			for _, m := range members {
 				got += " " + m.UUID
 			}

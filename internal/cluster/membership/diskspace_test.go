@@ -17,8 +17,8 @@ func TestJoinWithoutRoom(t *testing.T) {
 		w.disk = &plan.Disk{Used: 100 << 20, Room: 1 << 30}
 		n := w.begin(4, 3, func(cfg *FormConfig) { cfg.Disk = func() plan.Disk { return plan.Disk{Room: 20 << 20} } })
 		time.Sleep(20 * time.Second)
-		if why := n.former.Waiting(); !strings.Contains(why, "n4 would receive 81 MiB but has only 20 MiB available") {
-			t.Errorf("it waits: %s", why)
+		if reason := n.former.Waiting(); !strings.Contains(reason, "n4 would receive 81 MiB but has only 20 MiB available") {
+			t.Errorf("it waits: %s", reason)
 		}
 		s := w.at(2).changer.Status()
 		if len(s.Joining) != 1 || s.Room[n.uuid] != 20<<20 {

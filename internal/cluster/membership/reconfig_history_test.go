@@ -104,7 +104,7 @@ func (w *town) allKnow() {
 		}
 	}
 	w.mu.Unlock()
-	if _, why := w.agreed(members); why != "" {
-		w.t.Errorf("in the end: %s", why)
+	if _, reason := w.agreed(members); reason != "" {
+		w.t.Errorf("in the end: %s", reason)
 	}
 }

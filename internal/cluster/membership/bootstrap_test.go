@@ -458,7 +458,7 @@ func FuzzFormerServe(f *testing.F) {
 	if err != nil {
 		f.Fatal(err)
 	}
-	h, err := json.Marshal(hello{From: greeting{Self: selfAt(1), Life: 1, Expect: 3}, Known: []greeting{{Self: selfAt(3)}}})
+	h, err := json.Marshal(hello{From: nodeInfo{Self: selfAt(1), Life: 1, Expect: 3}, Known: []nodeInfo{{Self: selfAt(3)}}})
 	if err != nil {
 		f.Fatal(err)
 	}
@@ -472,13 +472,13 @@ func FuzzFormerServe(f *testing.F) {
 		if _, err := node.Serve(cluster.Kind(kind), payload); err == nil && cluster.Kind(kind) != cluster.KindHello && cluster.Kind(kind) != cluster.KindForm {
 			t.Errorf("kind %d was answered", kind)
 		}
-		if n := len(node.state.who.others); n > maxCandidates {
+		if n := len(node.state.candidates.others); n > maxCandidates {
 			t.Errorf("%d candidates", n)
 		}
-		if p := node.state.agreed.promise; p != nil && !member(&p.Document, node.cfg.Self.UUID) {
+		if p := node.state.agreement.promise; p != nil && !isMember(&p.Document, node.cfg.Self.UUID) {
 			t.Error("promised a ring without this node")
 		}
 		// The same bytes as an answer to a greeting: any error is one of the other node's answer.
-		_, _ = node.learn("", "", answer{data: payload}, node.state.agreed.given)
+		_, _ = node.handleHelloResult("", "", callResult{data: payload}, node.state.agreement.promiseCount)
 	})
 }

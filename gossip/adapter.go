@@ -12,11 +12,11 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// adapter makes a Wire a memberlist transport.
+// adapter implements memberlist's transport on top of a Wire.
 type adapter struct {
 	wire    Wire
 	self    netip.AddrPort
-	route   func(memberlist.Address) string // see Gossip.route
+	route   func(memberlist.Address) string // see Gossip.routeTo
 	packets chan *memberlist.Packet
 	reader  sync.WaitGroup
 	closed  chan struct{}
@@ -25,18 +25,19 @@ type adapter struct {
 
 var _ memberlist.NodeAwareTransport = (*adapter)(nil)
 
-// packetQueue bounds the packets that memberlist has not taken yet. Packets beyond it are
-// dropped, as a full socket buffer would.
-const packetQueue = 256
+// maxQueuedPackets limits the received packets that wait for memberlist. Further packets are
+// dropped, as they would be by a full socket buffer.
+const maxQueuedPackets = 256
 
 func newAdapter(w Wire, self netip.AddrPort, route func(memberlist.Address) string) *adapter {
-	a := &adapter{wire: w, self: self, route: route, packets: make(chan *memberlist.Packet, packetQueue), closed: make(chan struct{})}
-	_ = w.Packets().SetReadDeadline(time.Time{}) // an error shows in the first read
-	a.reader.Go(a.read)
+	a := &adapter{wire: w, self: self, route: route, packets: make(chan *memberlist.Packet, maxQueuedPackets), closed: make(chan struct{})}
+	_ = w.Packets().SetReadDeadline(time.Time{}) // The first read reports any error.
+	a.reader.Go(a.readPackets)
 	return a
 }
 
-func (a *adapter) read() {
+// readPackets passes received packets to memberlist until Shutdown is called.
+func (a *adapter) readPackets() {
 	buf := make([]byte, 64<<10)
 	for {
 		n, from, err := a.wire.Packets().ReadFrom(buf)
@@ -46,8 +47,8 @@ func (a *adapter) read() {
 		default:
 		}
 		if err != nil {
-			// Errors of single packets (an ICMP answer, a short buffer) pass; those that
-			// stay must not make this a busy loop.
+			// An error may concern only one packet, such as an ICMP message or a short buffer.
+			// Pause briefly, so that a persistent error does not cause a busy loop.
 			select {
 			case <-a.closed:
 				return
@@ -55,7 +56,7 @@ func (a *adapter) read() {
 			}
 			continue
 		}
-		// A copy: the next packet is read into buf while memberlist has this one.
+		// Copy the packet, because buf is reused while memberlist processes it.
 		p := &memberlist.Packet{Buf: append([]byte(nil), buf[:n]...), From: from, Timestamp: time.Now()}
 		select {
 		case a.packets <- p:
@@ -71,7 +72,7 @@ func (a *adapter) FinalAdvertiseAddr(string, int) (net.IP, int, error) {
 func (a *adapter) PacketCh() <-chan *memberlist.Packet { return a.packets }
 func (a *adapter) StreamCh() <-chan net.Conn           { return a.wire.Streams() }
 
-// address is a packet's destination as the Wire takes it.
+// address is a packet's destination in text form, which the Wire accepts as a net.Addr.
 type address string
 
 func (address) Network() string  { return "udp" }
@@ -94,18 +95,20 @@ func (a *adapter) DialAddressTimeout(addr memberlist.Address, timeout time.Durat
 	return a.wire.Dial(a.route(addr), timeout)
 }
 
-// Shutdown ends the reader. The port itself belongs to the transport and stays open.
+// Shutdown stops the packet reader. The port belongs to the transport and stays open.
 func (a *adapter) Shutdown() error {
 	a.once.Do(func() {
 		close(a.closed)
-		// Wakes a pending read; if that fails the socket is closed already, which wakes it too.
+		// The deadline interrupts a pending read. It can only fail on a closed socket, which
+		// interrupts the read too.
 		_ = a.wire.Packets().SetReadDeadline(time.Unix(1, 0))
 	})
 	a.reader.Wait()
 	return nil
 }
 
-// levelHandler gives memberlist's lines the level that stands in their text.
+// levelHandler maps the prefixes of memberlist's log lines, such as "[WARN]", to slog levels. It
+// lowers each by one level, except for debug lines.
 type levelHandler struct{ slog.Handler }
 
 func (h levelHandler) Enabled(context.Context, slog.Level) bool { return true }
@@ -117,7 +120,7 @@ func (h levelHandler) Handle(ctx context.Context, r slog.Record) error {
 			level, text = l, rest
 		}
 	}
-	if strings.HasPrefix(text, "memberlist: Refuting ") { // at every start of a member, and nothing to act on
+	if strings.HasPrefix(text, "memberlist: Refuting ") { // normal whenever a member restarts
 		level = slog.LevelDebug
 	}
 	if !h.Handler.Enabled(ctx, level) {

@@ -147,7 +147,7 @@ func TestRoomToCompact(t *testing.T) {
 		gets, room int64
 		refused    int
 	}{{100 << 20, 150 << 20, 1}, {100 << 20, 200 << 20, 0}, {100 << 30, 101 << 30, 1}, {100 << 30, 110 << 30, 0}} {
-		full, err := Overfull(d, join, Known{Disks: map[string]Disk{"a": {Used: tc.gets}, "b": {Room: tc.room}}})
+		full, err := CheckDiskSpace(d, join, Known{Disks: map[string]Disk{"a": {Used: tc.gets}, "b": {Room: tc.room}}})
 		if err != nil || len(full) != tc.refused {
 			t.Errorf("%+v: %q, %v", tc, full, err)
 		}
@@ -164,13 +164,13 @@ func TestFullMembersMayShrink(t *testing.T) {
 	}{{3, 0, false}, {6, 0, true}, {6, 100 << 20, false}} {
 		d := ring.Document{Cluster: "c", Version: 1, Partitions: 16, N: 3, Tokens: ring.DefaultTokens}
 		// The tables lack the latest objects, so the partitions are larger than Used says.
-		known := Known{Disks: map[string]Disk{}, PartitionBytes: 11 << 20}
+		measured := Known{Disks: map[string]Disk{}, PartitionBytes: 11 << 20}
 		var join ring.Change
 		for i := range tc.members {
-			d.Members, join.Join = append(d.Members, s.member(i)), append(join.Join, s.member(tc.members+i))
-			known.Disks[s.member(i).UUID] = Disk{Used: 480 << 20 / int64(tc.members), Reserve: tc.reserve}
+			d.Members, join.Join = append(d.Members, s.newMember(i)), append(join.Join, s.newMember(tc.members+i))
+			measured.Disks[s.newMember(i).UUID] = Disk{Used: 480 << 20 / int64(tc.members), Reserve: tc.reserve}
 		}
-		if full, err := Overfull(d, join, known); err != nil || len(full) > 0 != tc.refused {
+		if full, err := CheckDiskSpace(d, join, measured); err != nil || len(full) > 0 != tc.refused {
 			t.Errorf("%+v: %q, %v", tc, full, err)
 		}
 	}

@@ -8,23 +8,24 @@ import (
 	"cartwheel/internal/cluster"
 )
 
-// lineup decides whom the node self may propose a first ring with: the expected number of
-// candidates, itself the lowest uuid of all that it hears. nil: not now, and why.
+// chooseInitialMembers returns the members that the node self should propose for the initial ring,
+// or nil and the reason why it should not propose now. A node proposes only if it has found the
+// expected number of nodes and has the lowest UUID among them.
 //
-// All nodes that hear the same others agree who proposes, without a word about it. Of six nodes with
-// --expect 3 the one with the lowest uuid proposes itself and the next two.
-func lineup(self string, heard map[string]greeting) (members []cluster.Node, why string) {
-	expect := heard[self].Expect
+// Nodes that know the same candidates therefore agree on the proposer without an election. For
+// example, of six nodes with --expect 3, the node with the lowest UUID proposes itself and the next
+// two.
+func chooseInitialMembers(self string, contacts map[string]nodeInfo) (members []cluster.Node, reason string) {
+	expect := contacts[self].Expect
 	if expect == 1 {
-		return []cluster.Node{heard[self].Self}, "" // whoever else is there wants to join this ring
+		return []cluster.Node{contacts[self].Self}, "" // Any other node will join this ring later.
 	}
-	all := make([]greeting, 0, len(heard))
-	for _, g := range heard {
+	all := make([]nodeInfo, 0, len(contacts))
+	for _, g := range contacts {
 		all = append(all, g)
 	}
-	slices.SortFunc(all, func(a, b greeting) int { return cmp.Compare(a.Self.UUID, b.Self.UUID) })
-	// Each of these faults needs the operator. A ring that leaves a node out because of one would
-	// hide it.
+	slices.SortFunc(all, func(a, b nodeInfo) int { return cmp.Compare(a.Self.UUID, b.Self.UUID) })
+	// These mistakes need an operator. Leaving the node out of the ring would hide them.
 	named := map[string]string{} // peer address by name
 	for _, g := range all {
 		if g.Expect != expect {

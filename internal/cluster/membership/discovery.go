@@ -1,0 +1,190 @@
+package membership
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"cartwheel/internal/cluster"
+	"cartwheel/internal/cluster/rpc"
+	"cartwheel/ring"
+)
+
+// callTimeout limits one membership request or name lookup.
+const callTimeout = 2 * time.Second
+
+// callResult is the response or the error of one request.
+type callResult struct {
+	data []byte
+	err  error
+}
+
+// callAll sends a request to the given addresses in parallel, and returns the results in the same
+// order.
+func (f *Former) callAll(ctx context.Context, addrs []string, endpoint rpc.RawEndpoint, request any) []callResult {
+	results := make([]callResult, len(addrs))
+	for i, r := range endpoint.Broadcast(ctx, f.cfg.Call, addrs, callTimeout, mustMarshal(request)) {
+		results[i] = callResult{r.Response, r.Err}
+	}
+	return results
+}
+
+// discoverNodes runs one discovery round. It sends a hello to the seeds and all known nodes in
+// parallel, and processes the responses. Nodes that do not respond are retried in the next round.
+//
+// mustWait means that this node has a ring but must not serve yet, because it has reached only
+// another cluster or another part of its own. contacts lists members of existing clusters that this
+// node may ask to join.
+func (f *Former) discoverNodes(ctx context.Context) (mustWait bool, contacts []contact, err error) {
+	f.lockState()
+	now := time.Now()
+	// Read promiseCount before sending, so that a response cannot release a promise that is made in
+	// the meantime.
+	targets, request, promiseCount := f.state.helloTargets(now), f.state.buildHello(now), f.state.agreement.promiseCount
+	f.mu.Unlock()
+	addrs := slices.Sorted(maps.Keys(targets))
+	var otherClusterErr error // the error for the seed at otherClusterAddr
+	otherClusterAddr, anyOwnMember := "", false
+	f.nameTaken = false
+	for i, a := range f.callAll(ctx, addrs, helloEndpoint, request) {
+		addr := addrs[i]
+		ownMember, err := f.handleHelloResult(addr, targets[addr], a, promiseCount)
+		switch {
+		case errors.Is(err, ErrOtherCluster):
+			otherClusterErr, otherClusterAddr = err, addr
+		case errors.Is(err, ErrNameTaken) && f.cfg.Replace == "":
+			f.nameTaken = true
+			fallthrough
+		case errors.Is(err, ErrNotMember) && (f.cfg.Expect == 1 || f.joinRequest().Replace != ""):
+			h, _ := decodeHello(a.data) // handleHelloResult has already decoded it
+			contacts = append(contacts, contact{addr, h.From.Self.UUID, clusterOf(h)})
+		case errors.Is(err, ErrNotMember):
+			return false, nil, fmt.Errorf("%w; start this node without --expect to join that cluster", err)
+		case errors.Is(err, ErrFork): // This node's ring is no less valid than the other one.
+			f.cfg.Logger.Error("another node has a different ring with the same version", "address", addr, "err", err)
+		case err != nil:
+			return false, nil, err
+		}
+		anyOwnMember = anyOwnMember || ownMember
+	}
+	// The flag outlasts the response that set it, so that this node does not start serving while
+	// the survivors restart.
+	if f.state.removedBySplit {
+		reason := "the other members force-removed this node and now form a separate cluster; " +
+			"start this node with an empty data directory to join them"
+		if f.setWaitReason(reason) {
+			f.cfg.Logger.Warn(reason)
+		}
+		return !anyOwnMember, nil, nil
+	}
+	if otherClusterErr == nil {
+		return false, contacts, nil
+	}
+	// Only the complete round shows whether any member of this node's own cluster is reachable.
+	if mustWait, err = handleOtherClusterSeed(len(f.chain.Document().Members), anyOwnMember, otherClusterErr); err != nil {
+		return false, nil, err
+	}
+	f.warnOfOtherCluster(otherClusterAddr, mustWait)
+	return mustWait, nil, nil
+}
+
+// handleHelloResult processes the result of a hello to addr, and adopts the ring in the response if
+// this node needs it. See [bootstrapState.handleHelloResponse] for the parameters. ownMember
+// reports that another member of this node's ring has responded.
+func (f *Former) handleHelloResult(addr, expectedUUID string, a callResult, promiseCount int) (ownMember bool, err error) {
+	var h hello
+	if a.err == nil {
+		h, a.err = decodeHello(a.data)
+	}
+	f.lockState()
+	var found *ring.Document
+	f.state.helloErrs[addr] = a.err
+	switch {
+	case a.err == nil:
+		found, err = f.state.handleHelloResponse(expectedUUID, h, promiseCount, time.Now())
+		ownMember = found != nil || f.state.isFromOwnCluster(h)
+	case errors.Is(a.err, cluster.ErrDuplicate):
+		err = a.err
+	case !errors.Is(a.err, cluster.ErrSelf):
+		f.cfg.Logger.Debug("a node did not respond to a discovery request", "addr", addr, "err", a.err)
+	}
+	f.mu.Unlock()
+	if found != nil {
+		err = f.adoptRing(*found)
+	}
+	return ownMember, err
+}
+
+// warnOfOtherCluster logs that the seed at addr belongs to another cluster, unless that was already
+// the latest wait reason.
+func (f *Former) warnOfOtherCluster(addr string, mustWait bool) {
+	reason := "a --join address is out of date and now belongs to a different cluster"
+	if mustWait {
+		reason = "no member of this node's cluster responds, and the node at a --join address belongs to a different cluster"
+	}
+	if f.setWaitReason(reason) {
+		f.cfg.Logger.Warn(reason, "address", addr)
+	}
+}
+
+// tryBootstrap makes one attempt to decide the initial ring, if this node is the proposer.
+// Otherwise, or if a promise is missing, it records the wait reason and returns nil.
+func (f *Former) tryBootstrap(ctx context.Context) error {
+	f.lockState()
+	p, reason := f.state.nextProposal(f.newRing(), time.Now())
+	f.mu.Unlock()
+	if p != nil {
+		// The lock is released, because other nodes may send requests meanwhile. This node makes no
+		// promises while it has a proposal.
+		reason = f.collectPromises(ctx, p)
+	}
+	if reason != "" {
+		if reason = f.state.withSeedProblem(reason); f.setWaitReason(reason) {
+			f.cfg.Logger.Info("waiting to bootstrap the cluster", "why", reason)
+		}
+		return nil
+	}
+	if err := f.adoptRing(p.Document); err != nil {
+		return err
+	}
+	f.cfg.Logger.Info("cluster bootstrapped", "cluster", p.Document.Cluster, "members", len(p.Document.Members))
+	return nil
+}
+
+// collectPromises asks all other members of the proposal for a promise. It returns "" if all of
+// them have promised, and otherwise the reason for the first failure.
+func (f *Former) collectPromises(ctx context.Context, p *proposal) (reason string) {
+	var names, addrs []string
+	for _, m := range p.Document.Members {
+		if m.UUID != p.Proposer {
+			names, addrs = append(names, m.Name), append(addrs, m.Peer)
+		}
+	}
+	for i, a := range f.callAll(ctx, addrs, bootstrapEndpoint, p) {
+		// Every member must promise, because any other member could still join a different ring.
+		// Members that have promised keep their promise, and grant it again in the next round.
+		if err := a.checkPromise(); err != nil {
+			return fmt.Sprintf("node %s: %v", names[i], err)
+		}
+	}
+	return ""
+}
+
+// checkPromise returns nil if the response grants a promise, and otherwise the reason as an error.
+func (a callResult) checkPromise() error {
+	if a.err != nil {
+		return a.err
+	}
+	var p promiseResponse
+	if err := json.Unmarshal(a.data, &p); err != nil {
+		return fmt.Errorf("malformed response: %w", err)
+	}
+	if !p.Granted {
+		return fmt.Errorf("%.255s", p.Reason)
+	}
+	return nil
+}

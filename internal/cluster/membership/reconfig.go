@@ -1,0 +1,291 @@
+package membership
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"cartwheel/internal/cluster"
+	"cartwheel/paxos"
+	"cartwheel/ring"
+)
+
+const (
+	// pollInterval is the time between two rounds of the leader.
+	pollInterval = time.Second
+	// leaderTimeout is how long the member that is next in rank waits for a poll before it acts as
+	// the leader. Each further rank waits this much longer.
+	leaderTimeout = 4 * time.Second
+	// downMemberTimeout limits a request to a member that gossip reports as down. Such a member is
+	// still contacted, because gossip may be wrong.
+	downMemberTimeout = 250 * time.Millisecond
+)
+
+// ReconfigConfig configures a [Reconfigurer]. All fields except OnThrottle and Logger are required.
+type ChangerConfig struct {
+	Self  string // this node's UUID
+	Chain *Chain // the Bootstrapper's chain, which must have a ring
+	Store Store  // stores the Paxos state
+	Call  cluster.Call
+	// Alive reports whether gossip considers a member up. It is only a hint, for example for
+	// choosing the leader.
+	Alive func(uuid string) bool
+
+	// CallAddr reaches nodes that are waiting to join.
+	CallAddr cluster.CallAddr
+
+	// Progress returns this node's progress towards the next ring. The Version of the report is the
+	// ring version that new requests use. allDrained says that all members have drained the given
+	// version. Until then, no partition counts as copied.
+	State func(version uint64, allDrained bool) Report
+	// RemovalRisk is called before a member is dropped without --force.
+	RemovalRisk RemovalRisk
+	// OnRing is called after this node has adopted a new ring. Calls may arrive out of order.
+	Taken func(ring.Document)
+	// OnThrottle, if set, is called when an operator's throttle changes. It must not block or call
+	// the Reconfigurer.
+	Paced func(Pace)
+
+	Logger *slog.Logger // nil discards the log
+}
+
+// Reconfigurer carries out membership changes, by agreeing with the other members on each next
+// ring. Call Run once. All other methods are safe for concurrent use.
+type Changer struct {
+	cfg ChangerConfig
+
+	acceptorMu sync.Mutex // held while the state is saved, so that the file has the latest state
+	acceptor   acceptorState
+
+	mu             sync.Mutex
+	highest        paxos.Ballot // the highest ballot that this node has seen
+	history        pollHistory
+	joiners        joiners
+	waitReason     string    // why the leader cannot propose the next ring
+	lastLeaderPoll time.Time // when a leader last polled this node
+	forkErr        error     // wraps [ErrFork] once a fork has been detected
+	throttle       versionedThrottle
+}
+
+// Status is one node's view of the current membership change.
+type Status struct {
+	Waits string // why the next ring is delayed, or ""
+	// Joining lists the nodes that have asked this node to join. For a replacement, Tokens
+	// identifies the member that is replaced.
+	Joining []ring.Member
+	Pace    Pace
+	Room    map[string]int64 // disk space of the joining nodes by UUID, if known
+
+	Staged    []string // UUIDs of the joining nodes that wait for an operator to commit a change
+	NameTaken []string // UUIDs of the joining nodes that have a member's name, and wait for [Changer.Replace]
+}
+
+// NewReconfigurer loads the saved Paxos state and returns a Reconfigurer. It starts no goroutines.
+func NewChanger(cfg ChangerConfig) (*Changer, error) {
+	if cfg.Logger == nil {
+		cfg.Logger = slog.New(slog.DiscardHandler)
+	}
+	v, err := loadFile(cfg.Store, ballotFile, "vote on the next ring version", func(b []byte) (v acceptorState, err error) { return v, json.Unmarshal(b, &v) })
+	if err != nil {
+		return nil, err
+	}
+	c := &Changer{cfg: cfg, joiners: joiners{}, lastLeaderPoll: time.Now()}
+	if v != nil {
+		c.acceptor, c.highest = *v, v.Acceptor.Promised
+	}
+	return c, nil
+}
+
+// Run advances membership changes whenever this node is the leader. It returns when ctx is done, or
+// with [ErrRemoved] when this node has been removed from the cluster.
+func (c *Changer) Run(ctx context.Context) error {
+	for {
+		if Removed(c.cfg.Chain.Document(), c.cfg.Self) {
+			return ErrRemoved
+		}
+		if c.shouldLead(time.Now()) {
+			c.runLeaderRound(ctx)
+		}
+		if err := sleepWithJitter(ctx, pollInterval); err != nil {
+			return err
+		}
+	}
+}
+
+// shouldLead reports whether this node should act as the leader now. The live owner with the lowest
+// UUID always does, and another member does if no leader has polled it for a while. Several leaders
+// at once are safe.
+func (c *Changer) shouldLead(now time.Time) bool {
+	owners, rank := activeOwners(*c.cfg.Chain.Document()), 0
+	for _, uuid := range owners {
+		if c.cfg.Alive(uuid) && (uuid < c.cfg.Self || !slices.Contains(owners, c.cfg.Self)) {
+			rank++
+		}
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return rank == 0 || now.Sub(c.lastLeaderPoll) > time.Duration(rank)*leaderTimeout
+}
+
+// runLeaderRound polls the members, proposes the next ring if it is due, and records any reason for
+// a delay.
+func (c *Changer) runLeaderRound(ctx context.Context) {
+	p := c.pollMembers(ctx, true)
+	next, waitReason := p.nextRing()
+	if next != nil {
+		_, waitReason = c.proposeRing(ctx, p.doc, *next)
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if waitReason != "" && waitReason != c.waitReason {
+		c.cfg.Logger.Debug("the next ring version is delayed", "version", p.doc.Version, "for", waitReason)
+	}
+	c.waitReason = waitReason
+}
+
+// Adopt makes doc this node's ring if it is newer, and then calls OnRing. It ignores a ring of
+// another part of the cluster. After [ErrFork], this node proposes no more changes.
+func (c *Changer) Take(doc ring.Document) error {
+	if isOtherPart(*c.cfg.Chain.Document(), doc, c.cfg.Self) {
+		return nil
+	}
+	changed, err := c.cfg.Chain.Take(doc)
+	if errors.Is(err, ErrFork) {
+		c.cfg.Logger.Error("another node has a different ring with the same version", "err", err)
+		c.mu.Lock()
+		c.forkErr = err
+		c.mu.Unlock()
+	}
+	if changed {
+		c.cfg.Taken(doc)
+	}
+	return err
+}
+
+// Status returns this node's view of the current change, without contacting other members.
+func (c *Changer) Status() (s Status) {
+	doc := c.cfg.Chain.Document()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	s.Room, s.Pace = map[string]int64{}, c.throttle.Pace
+	if s.Waits = c.waitReason; c.forkErr != nil {
+		s.Waits = c.forkErr.Error()
+	}
+	for _, j := range c.joiners.listRecent(time.Now()) {
+		if !isMember(doc, j.Node.UUID) {
+			s.Joining = append(s.Joining, j.asMember(doc))
+			if j.awaitsReplaceOrder(doc) {
+				s.NameTaken = append(s.NameTaken, j.Node.UUID)
+			} else if j.Staged {
+				s.Staged = append(s.Staged, j.Node.UUID)
+			}
+			if j.Room != nil {
+				s.Room[j.Node.UUID] = *j.Room
+			}
+		}
+	}
+	return s
+}
+
+// Serve handles a join, ballot or progress request from another node. It may wait for the disk.
+func (c *Changer) Serve(_ string, kind cluster.Kind, payload []byte) ([]byte, error) {
+	if len(payload) > maxRequestBytes {
+		return nil, fmt.Errorf("the request has %d bytes, but the limit is %d", len(payload), maxRequestBytes)
+	}
+	switch kind {
+	case cluster.KindJoin:
+		return serveJSON(payload, c.serveJoin)
+	case cluster.KindBallot:
+		return serveJSON(payload, c.serveBallot)
+	case cluster.KindDone:
+		return serveJSON(payload, c.serveProgress)
+	}
+	return nil, fmt.Errorf("membership: %w %d", cluster.ErrUnknownKind, kind)
+}
+
+// serveJSON decodes a JSON request, passes it to handle, and encodes the response.
+func serveJSON[Q, A any](payload []byte, handle func(Q) A) ([]byte, error) {
+	var q Q
+	if err := json.Unmarshal(payload, &q); err != nil {
+		return nil, fmt.Errorf("malformed membership request: %w", err)
+	}
+	return json.Marshal(handle(q))
+}
+
+// serveJoin records a node's request to join, so that the leader finds it in the next poll. The
+// response either rejects the node permanently or says why it has to wait.
+func (c *Changer) serveJoin(j joiner) joinResponse {
+	doc := c.cfg.Chain.Document()
+	if err := j.checkAdmission(doc); err != nil && !j.awaitsReplaceOrder(doc) {
+		return joinResponse{Refusal: err.Error()}
+	}
+	if isMember(doc, j.Node.UUID) {
+		return joinResponse{} // The node will find the ring in the response to its next hello.
+	}
+	up := c.liveReplacedMember(j, doc) != nil
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	switch err := c.joiners.recordRequest(j, time.Now()); {
+	case err != nil:
+		return joinResponse{Waits: err.Error()}
+	case j.Staged:
+		return joinResponse{Waits: `an operator must approve this node with "cartwheel cluster commit"`}
+	case c.waitReason != "":
+		return joinResponse{Waits: c.waitReason, MemberUp: up}
+	}
+	return joinResponse{Waits: "the members are voting on the next ring version", MemberUp: up}
+}
+
+// serveBallot acts as the Paxos acceptor. It saves the new state before it grants a request.
+func (c *Changer) serveBallot(s ballotRequest) ballotResponse {
+	c.acceptorMu.Lock()
+	defer c.acceptorMu.Unlock()
+	after, a := c.acceptor.applyBallot(*c.cfg.Chain.Document(), s)
+	if !a.Granted {
+		return a
+	}
+	// Save before responding. A promise that is lost in a crash could let two different rings be
+	// decided for one version.
+	if err := c.cfg.Store.Save(ballotFile, mustMarshal(after)); err != nil {
+		return ballotResponse{Reason: fmt.Sprintf("save the vote: %v", err)}
+	}
+	c.acceptor = after
+	if s.Value != nil {
+		a.Acceptor.Value = nil // The proposer already has the value.
+	}
+	return a
+}
+
+// serveProgress responds to a poll with this node's progress, its waiting joiners and any accepted
+// ring. It first adopts the sender's ring and throttle if they are newer.
+func (c *Changer) serveProgress(q progressRequest) (a progressResponse) {
+	c.adoptEncodedRing(q.Document)
+	doc := c.cfg.Chain.Document()
+	c.mergeThrottle(q.Pace)
+	a.Accepted = c.acceptedRing(doc)
+	a.Report = c.cfg.State(q.Version, q.Drained)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	a.Pace = c.throttle
+	a.Joiners = c.joiners.listRecent(time.Now())
+	if q.FromLeader && q.Version >= doc.Version {
+		c.waitReason, c.lastLeaderPoll = q.Waits, time.Now()
+	}
+	return a
+}
+
+// acceptedRing returns the encoded successor of doc that this node has accepted, or nil. That ring
+// is not necessarily decided.
+func (c *Changer) acceptedRing(doc *ring.Document) []byte {
+	c.acceptorMu.Lock()
+	defer c.acceptorMu.Unlock()
+	if c.acceptor.Parent != doc.Hash() {
+		return nil
+	}
+	return c.acceptor.Acceptor.Value
+}

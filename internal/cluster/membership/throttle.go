@@ -1,0 +1,53 @@
+package membership
+
+import (
+	"cmp"
+	"context"
+)
+
+// Throttle is the operator's cluster-wide limit on data transfers for rebalancing and repair.
+type Pace struct {
+	Paused bool    `json:"Paused"` // all transfers are paused
+	Rate   float64 `json:"Rate"`   // objects per second for each member, or 0 for no limit
+}
+
+// versionedThrottle is a Throttle as a last-write-wins register. Members include it in every poll,
+// so a member that was down or has restarted catches up. It is kept only in memory, and is lost if
+// all members restart at once.
+type versionedThrottle struct {
+	Pace
+	Version uint64 `json:"Turn"` // higher than any version that the setting node knew
+	By      string `json:"By"`   // UUID of the setting node, which breaks ties
+}
+
+func (o versionedThrottle) isNewerThan(other versionedThrottle) bool {
+	return cmp.Or(cmp.Compare(o.Version, other.Version), cmp.Compare(o.By, other.By)) > 0
+}
+
+// UpdateThrottle applies change to the cluster's throttle. When it returns, all reachable members
+// use the new throttle.
+func (c *Changer) Steer(ctx context.Context, change func(*Pace)) {
+	ctx, cancel := context.WithTimeout(ctx, decisionTimeout)
+	defer cancel()
+	c.pollMembers(ctx, false) // Another member may know a newer throttle.
+	c.mu.Lock()
+	o := c.throttle
+	c.mu.Unlock()
+	change(&o.Pace)
+	o.Version, o.By = o.Version+1, c.cfg.Self
+	c.mergeThrottle(o)
+	c.pollMembers(ctx, false)
+}
+
+// mergeThrottle adopts o and calls OnThrottle, if o is newer than this node's throttle.
+func (c *Changer) mergeThrottle(o versionedThrottle) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !o.isNewerThan(c.throttle) {
+		return
+	}
+	c.throttle = o
+	if c.cfg.Paced != nil {
+		c.cfg.Paced(o.Pace)
+	}
+}

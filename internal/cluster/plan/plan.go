@@ -1,0 +1,199 @@
+package plan
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"cartwheel/ring"
+)
+
+// Disk describes the disk usage of a member, in bytes.
+type Disk struct {
+	Used int64 `json:"Used"` // space that the member's data occupies
+	Room int64 `json:"Room"` // space for more data, or negative if unknown
+	// Reserve is the part of the free-space reserve that the member can use for new partitions, in
+	// addition to Available.
+	Reserve int64 `json:"Reserve,omitempty"`
+}
+
+// Measurements holds the sizes and rates of a running cluster. Without them, a plan has only
+// partition counts.
+type Known struct {
+	Disks          map[string]Disk // by member UUID
+	PartitionBytes float64         // mean size of the objects of one partition, or 0 if unknown
+	Rate           float64         // transfer rate of one member in bytes per second, or 0 if unknown
+}
+
+// Plan is the predicted effect of a membership change.
+type Forecast struct {
+	Members []Member `json:"members"` // sorted by name, including leaving members
+	Copies  int      `json:"copies"`  // partition replicas that must be copied to a new owner
+	Least   int      `json:"least"`   // the fewest transfers with which any assignment reaches the same shares
+	Bytes   int64    `json:"bytes"`   // total size of the transfers, or 0 if unknown
+	Seconds float64  `json:"seconds"` // duration at the current rate, or 0 if unknown
+	Zones   []int    `json:"zones"`   // Zones[i] partitions will have replicas in i+1 zones
+	Risks   []string `json:"risks"`   // warnings for the operator
+	Refused []string `json:"refused"` // reasons why the change starts only if it is forced
+}
+
+// Member is the effect of a change on one member. Before and After count the partition replicas
+// that the member owns, and In and Out count those that it receives and releases. Sizes are 0 if
+// they are unknown.
+type Member struct {
+	Name     string  `json:"name"`
+	UUID     string  `json:"uuid"`
+	Zone     string  `json:"zone"`   // after the change
+	Weight   int     `json:"weight"` // after the change; 0 if the member leaves
+	Before   int     `json:"before"`
+	After    int     `json:"after"`
+	Fair     float64 `json:"fair"` // partitions by weight alone, ignoring zones
+	In       int     `json:"in"`
+	Out      int     `json:"out"`
+	BytesIn  int64   `json:"bytes_in"`
+	BytesOut int64   `json:"bytes_out"`
+	Peak     int64   `json:"peak_bytes"` // disk usage before the old partitions are deleted
+
+	available int64 // as in Disk.Available
+	required  int64 // space for the new partitions and the larger reserve that they need
+}
+
+// Compute returns the plan for applying a change to the current ring. It fails if
+// [ring.Document.Begin] rejects the change.
+func Of(current ring.Document, c ring.Change, measured Known) (Forecast, error) {
+	first, err := current.Begin(c)
+	if err != nil {
+		return Forecast{}, err
+	}
+	r, err := ring.New(first)
+	if err != nil {
+		return Forecast{}, err
+	}
+	f := Forecast{Members: listMembers(r), Risks: []string{}, Refused: []string{}}
+	countTransfers(r, f.Members)
+	estimateBytes(f.Members, measured)
+	for _, m := range f.Members {
+		f.Copies += m.In
+		f.Least += max(0, m.After-m.Before)
+		f.Bytes += m.BytesIn
+		if measured.Rate > 0 {
+			f.Seconds = max(f.Seconds, float64(m.BytesIn)/measured.Rate)
+		}
+	}
+	next := computeZoneSpread(r, f.Members)
+	f.Zones = next.zones
+	f.Refused = append(f.Refused, describeFullDisks(f.Members)...)
+	f.Risks = append(append(f.Risks, describeSingleReplicas(r)...), describeRisks(r, f.Members, next)...)
+	slices.SortFunc(f.Members, func(a, b Member) int { return strings.Compare(a.Name, b.Name) })
+	return f, nil
+}
+
+// CheckDiskSpace returns one message for each member that lacks the disk space for the change. It
+// fails if [Compute] fails.
+func CheckDiskSpace(current ring.Document, c ring.Change, measured Known) ([]string, error) {
+	f, err := Of(current, c, measured)
+	return describeFullDisks(f.Members), err
+}
+
+// ComputeForceRemoval returns the plan for force-removing members while another change is in
+// progress. The plan lists only risks, because the change continues without those members and no
+// additional data moves. It fails if [ring.Document.GiveUp] fails.
+func OfGivingUp(current ring.Document, uuids []string) (Forecast, error) {
+	next, err := current.GiveUp(uuids...)
+	if err != nil {
+		return Forecast{}, err
+	}
+	r, err := ring.New(next)
+	if err != nil {
+		return Forecast{}, err
+	}
+	return Forecast{Members: []Member{}, Zones: []int{}, Risks: append([]string{}, describeSingleReplicas(r)...), Refused: []string{}}, nil
+}
+
+// listMembers returns an entry with the partition counts of each member, in ring order. A change
+// must be in progress in r.
+func listMembers(r *ring.Ring) []Member {
+	list := make([]Member, len(r.Members()))
+	weights := 0
+	for i, m := range r.Members() {
+		list[i] = Member{Name: m.Name, UUID: m.UUID, Zone: m.Zone, Weight: m.Weight, Before: r.Replicas(i), After: r.Also().Replicas(i)}
+		switch {
+		case m.Status == ring.StatusLeaving:
+			list[i].Weight = 0
+		case m.Next != ring.Place{}:
+			list[i].Zone, list[i].Weight = m.Next.Zone, m.Next.Weight
+		}
+		weights += list[i].Weight
+	}
+	for i := range list {
+		list[i].Fair = float64(r.Partitions()*r.Also().EffectiveN(0)*list[i].Weight) / float64(weights)
+	}
+	return list
+}
+
+// countTransfers sets In and Out for each member. The members must be in ring order.
+func countTransfers(r *ring.Ring, members []Member) {
+	for p := range allPartitions(r.Partitions()) {
+		before, after := r.Preference(p)[:r.EffectiveN(0)], r.Also().Owners(p, 0)
+		for _, m := range after {
+			if !slices.Contains(before, m) {
+				members[m].In++
+			}
+		}
+		for _, m := range before {
+			if !slices.Contains(after, m) {
+				members[m].Out++
+			}
+		}
+	}
+}
+
+// allPartitions yields every partition number. A loop over a uint16 would overflow with 65,536
+// partitions.
+func allPartitions(partitions int) func(func(uint16) bool) {
+	return func(yield func(uint16) bool) {
+		for p := range partitions {
+			if !yield(uint16(p)) {
+				return
+			}
+		}
+	}
+}
+
+// estimateBytes converts each member's partition counts to transfer sizes and disk space. A
+// partition is larger on disk than on the network, because tables have indexes and keep overwritten
+// objects for a while. If only one of the two sizes is known, it is used for both.
+func estimateBytes(members []Member, measured Known) {
+	var bytes, partitions float64
+	for _, m := range members {
+		if d, ok := measured.Disks[m.UUID]; ok {
+			bytes += float64(d.Used)
+			partitions += float64(m.Before)
+		}
+	}
+	diskBytesEach := max(bytes/max(1, partitions), measured.PartitionBytes)
+	wireBytesEach := cmp.Or(measured.PartitionBytes, diskBytesEach)
+	for i := range members {
+		m := &members[i]
+		d, ok := measured.Disks[m.UUID]
+		if !ok {
+			d.Room = -1
+		}
+		m.BytesIn, m.BytesOut, m.available = int64(wireBytesEach*float64(m.In)), int64(wireBytesEach*float64(m.Out)), d.Room
+		growth := int64(diskBytesEach * float64(m.In))
+		used := max(d.Used, int64(measured.PartitionBytes*float64(m.Before)))
+		m.Peak = used + growth
+		m.required = growth + estimateReserve(m.Peak) - estimateReserve(used)
+		// A change often moves a few partitions between existing members. A member that shrinks
+		// overall may use its reserve, even if that makes it read-only for a while. Otherwise a
+		// full cluster could never grow.
+		if m.available >= 0 && m.Out > m.In {
+			m.available += d.Reserve
+		}
+	}
+}
+
+// estimateReserve estimates the free space that a store needs to compact tables of the given size.
+// With less free space, the store becomes read-only. A small store needs as much again as its own
+// size, and a large store compacts in parts. Package storage has the exact rule.
+func estimateReserve(tableBytes int64) int64 { return min(tableBytes, 2<<30+tableBytes/16) }
