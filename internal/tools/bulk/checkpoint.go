@@ -8,27 +8,31 @@ import (
 	"os"
 )
 
-// Checkpoint is a file in which an import notes how far it is. Its first line names the import. Each other line is an
-// [Imported], and the last one of a bucket counts. A line that is lost or torn only costs the time to compare its keys again.
+// Checkpoint is a file that records the progress of an import, so that an interrupted import can
+// resume. Its first line identifies the import. Each further line is an [ImportProgress] in JSON,
+// and the last line of a bucket is the valid one. A lost or torn line only means that some keys are
+// compared again.
 type Checkpoint struct {
-	file    *os.File
-	reached map[string]Imported // by earlier runs
+	file  *os.File
+	saved map[string]Imported // progress of earlier runs, by bucket
 }
 
-// OpenCheckpoint opens or makes the file of the import that name describes. It refuses any other file.
+// OpenCheckpoint opens or creates the checkpoint file of the import that name identifies. It
+// rejects a file that belongs to another import.
 func OpenCheckpoint(path, name string) (*Checkpoint, error) {
 	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_APPEND, 0o600)
 	if err != nil {
 		return nil, fmt.Errorf("open the checkpoint: %w", err)
 	}
-	c := &Checkpoint{file: f, reached: map[string]Imported{}}
-	if err := c.read(name); err != nil {
+	c := &Checkpoint{file: f, saved: map[string]Imported{}}
+	if err := c.loadOrInit(name); err != nil {
 		return nil, errors.Join(fmt.Errorf("use the checkpoint %s: %w", path, err), f.Close())
 	}
 	return c, nil
 }
 
-func (c *Checkpoint) read(name string) error {
+// loadOrInit reads the saved progress, or writes the first line if the file is empty.
+func (c *Checkpoint) loadOrInit(name string) error {
 	switch info, err := c.file.Stat(); {
 	case err != nil:
 		return err
@@ -45,34 +49,35 @@ func (c *Checkpoint) read(name string) error {
 	for lines.Scan() {
 		var p Imported
 		if json.Unmarshal(lines.Bytes(), &p) == nil {
-			c.reached[p.Bucket] = p
+			c.saved[p.Bucket] = p
 		}
 	}
 	return lines.Err()
 }
 
-// of returns how far earlier runs came with a bucket. c may be nil.
-func (c *Checkpoint) of(bucket string) (p Imported) {
+// savedProgress returns the progress that earlier runs made with a bucket. c may be nil.
+func (c *Checkpoint) savedProgress(bucket string) (p Imported) {
 	if c != nil {
-		p = c.reached[bucket]
+		p = c.saved[bucket]
 	}
 	p.Bucket = bucket
 	return p
 }
 
-// note adds a line. c may be nil.
-func (c *Checkpoint) note(p Imported) error {
+// saveProgress appends p to the file. It does nothing if c is nil.
+func (c *Checkpoint) saveProgress(p Imported) error {
 	if c == nil {
 		return nil
 	}
 	line, err := json.Marshal(p)
 	if err == nil {
-		_, err = fmt.Fprintf(c.file, "\n%s", line) // the line before may be torn
+		_, err = fmt.Fprintf(c.file, "\n%s", line) // start a new line, because the previous one may be torn
 	}
 	return err
 }
 
-// Close closes the file. It removes that of a finished import, so that the next one looks at all keys again.
+// Close closes the file. If the import is finished, Close also removes the file, so that the next
+// import compares all keys again.
 func (c *Checkpoint) Close(finished bool) error {
 	if err := c.file.Close(); err != nil || !finished {
 		return err

@@ -1,28 +1,32 @@
-// Package bulk moves whole buckets between files and a cluster: it stands behind "cartwheel load" and "cartwheel
-// export".
+// Package bulk copies whole buckets into and out of a cluster, through the ordinary client API. It
+// implements three commands:
 //
-// # Model
+//   - A [Loader] (load.go) implements "cartwheel load". It stores records from a file, in batches or
+//     one by one.
+//   - An [Exporter] (export.go) implements "cartwheel export". It writes the objects of a bucket as
+//     records that a Loader can read.
+//   - An [Importer] (import.go) implements "cartwheel import". It saves the key list of a [Riak]
+//     bucket in a temporary file, and then compares and copies each key.
 //
-// A [Loader] stores records, many in one request or each for itself; an [Exporter] writes all objects of a bucket as
-// records that a Loader reads. What a record is, and what a file looks like, is the matter of package records.
+// Package recordfile defines the records and the file formats.
 //
-// An [Importer] stands behind "cartwheel import". It fetches the list of a bucket from [Riak] into a file, and then
-// compares and copies key by key. It holds some 16 MiB of keys, and one object of each side for each worker.
+// # Guarantees
 //
-// # Promises
+// Every record is either stored, or counted as failed with its position in the file and the reason.
+// A write that fails with a transient error is retried with the same request id, so it is stored
+// only once. A value that has the context of an export replaces the exported version, but no newer
+// version. An export that stops early reports the last key that it wrote.
 //
-// Every record is stored or counted as failed, with its place in the file and the reason. A write that fails for a
-// passing reason is repeated under its request id, which stores it once. A value with the context of an export replaces
-// what was exported, and nothing newer. An export that ends early says after which key.
+// An export is not a snapshot, because each object is read at a different time.
 //
-// Not promised: a snapshot. Each object is read at its own moment.
+// # Limits
 //
-// # Bounds
-//
-// Both hold a few megabytes, however large the bucket is. When nothing at all can be stored for the time of
-// [Loader].RetryFor, the load gives up.
+// A Loader and an Exporter hold a few megabytes, however large the bucket is. An Importer holds
+// about 16 MiB of keys, and each of its workers holds one object from each cluster. A load stops if
+// it cannot store any record for the duration of [Loader.RetryFor].
 //
 // # Concurrency
 //
-// Progress may be called at any time, from any goroutine; everything else belongs to the goroutine that calls Run.
+// The Progress methods are safe for concurrent use at any time. All other methods belong to the
+// goroutine that calls Run.
 package bulk

@@ -19,62 +19,66 @@ import (
 )
 
 const (
-	// exportAhead is how many pages are read while an earlier one is written.
-	exportAhead = 4
-	// A page has as many keys as make pageBytes, if they are like the last ones. It grows by half at most, so that
-	// large objects after small ones take little more.
-	firstPage = 8
-	maxPage   = 200
-	pageBytes = 1 << 20
-	// listFor is how long a node lets a list take; then the next one goes on.
-	listFor = time.Hour
+	// readAheadPages is the number of pages that are fetched while an earlier page is being
+	// written.
+	readAheadPages = 4
+	// The number of keys per page adapts so that a page holds about targetPageBytes, judging by the
+	// previous page. It grows by at most 50% per page, which limits the overshoot when large
+	// objects follow small ones.
+	initialPageKeys = 8
+	maxPageKeys     = 200
+	targetPageBytes = 1 << 20
+	// listTimeout is the server's time limit for one list request. After a timeout, an export
+	// continues with a new request.
+	listTimeout = time.Hour
 )
 
-// Exporter reads the objects of a bucket in the order of their keys and writes them. Its exported fields are set before
-// Run, which is called once. Memory is bounded by its pages: exportAhead and two more.
+// Exporter reads the objects of a bucket in key order and writes them as records. Set its exported
+// fields, and then call Run once. It holds at most readAheadPages+2 pages in memory.
 type Exporter struct {
 	Client   *client.Client
 	Bucket   client.Bucket
-	List     client.ListOptions // which keys
+	List     client.ListOptions // selects the keys
 	Read     client.GetOptions
-	RetryFor time.Duration // how long to repeat what fails for a passing reason; 0: one attempt
+	RetryFor time.Duration // how long to retry transient errors; 0 disables retries
 	Out      *recordfile.Writer
 
-	single   bool         // objects are read one by one
-	pageSize atomic.Int64 // of the next page
-	failed   int          // objects that were left out
-	flaw     error        // of the first one
-	mu       sync.Mutex
-	done     Exported
+	noBatches    bool         // read each object with its own request
+	pageSize     atomic.Int64 // number of keys in the next page
+	skipped      int          // number of objects that the file format cannot represent
+	firstSkipErr error        // why the first of those objects was skipped
+	mu           sync.Mutex
+	progress     Exported
 }
 
-// Exported is how far an export has come.
+// ExportProgress is the progress of an export.
 type Exported struct {
-	Keys, Siblings int64  // Siblings: keys that have some
-	Last           string // key
-	Complete       bool   // all keys were seen, though some may have been left out
+	Keys, Siblings int64  // keys written, and how many of them have siblings
+	Last           string // the last key written
+	Complete       bool   // all keys were processed, although some may have been skipped
 }
 
-// page is a run of keys on its way.
+// page is a group of consecutive keys whose objects are fetched together.
 type page struct {
 	keys    []string
-	objects []*client.Object // nil where a key was deleted meanwhile
+	objects []*client.Object // nil for a key that was deleted after it was listed
 	errs    []error
-	ready   chan struct{} // closed when the objects are there
+	ready   chan struct{} // closed when objects and errs are set
 }
 
-// Run writes all objects. It returns after its last goroutine has ended.
+// Run writes all objects, and returns after its goroutines have exited. If it had to skip objects,
+// it still writes the others, and then returns an error.
 func (e *Exporter) Run(ctx context.Context) error {
 	props, err := e.Client.Properties(ctx, e.Bucket)
 	if err != nil {
 		return err
 	}
-	// A batch cannot ask for the siblings that a rule hides.
+	// A batch request cannot override the bucket's resolve rule, which would merge the siblings.
 	if rule, _ := props["resolve"].(string); rule != "" && rule != client.ResolveSiblings {
-		e.single, e.Read.Resolve = true, client.ResolveSiblings
+		e.noBatches, e.Read.Resolve = true, client.ResolveSiblings
 	}
 	ctx, cancel := context.WithCancel(ctx)
-	pages := make(chan *page, exportAhead)
+	pages := make(chan *page, readAheadPages)
 	var wg sync.WaitGroup
 	var listErr error
 	wg.Go(func() {
@@ -88,7 +92,7 @@ func (e *Exporter) Run(ctx context.Context) error {
 			}
 			wg.Go(func() {
 				defer close(p.ready)
-				e.fetch(ctx, p)
+				e.fetchPage(ctx, p)
 			})
 			return true
 		})
@@ -96,7 +100,7 @@ func (e *Exporter) Run(ctx context.Context) error {
 	for p := range pages {
 		<-p.ready
 		if err == nil {
-			if err = e.write(p); err != nil {
+			if err = e.writePage(p); err != nil {
 				cancel()
 			}
 		}
@@ -107,19 +111,20 @@ func (e *Exporter) Run(ctx context.Context) error {
 		return err
 	}
 	e.mu.Lock()
-	e.done.Complete = true
+	e.progress.Complete = true
 	e.mu.Unlock()
-	if e.failed > 0 {
-		return fmt.Errorf("skipped %d of %d keys: %w", e.failed, int64(e.failed)+e.done.Keys, e.flaw)
+	if e.skipped > 0 {
+		return fmt.Errorf("skipped %d of %d keys: %w", e.skipped, int64(e.skipped)+e.progress.Keys, e.firstSkipErr)
 	}
 	return nil
 }
 
-// eachPage lists the keys and calls do with them, page by page, until it returns false.
+// eachPage lists the keys in order and calls do for each page of keys, until do returns false. If
+// the server times out, the list resumes after the last key.
 func (e *Exporter) eachPage(ctx context.Context, do func(keys []string) bool) error {
-	e.pageSize.Store(firstPage)
+	e.pageSize.Store(initialPageKeys)
 	opts := e.List
-	opts.Sorted, opts.Timeout = true, listFor
+	opts.Sorted, opts.Timeout = true, listTimeout
 	for {
 		var keys []string
 		var last string
@@ -146,36 +151,36 @@ func (e *Exporter) eachPage(ctx context.Context, do func(keys []string) bool) er
 	}
 }
 
-// fetch reads the objects of a page, repeating what fails for a passing reason.
-func (e *Exporter) fetch(ctx context.Context, p *page) {
+// fetchPage reads the objects of a page into p.objects and p.errs, and retries transient errors.
+func (e *Exporter) fetchPage(ctx context.Context, p *page) {
 	p.objects, p.errs = make([]*client.Object, len(p.keys)), make([]error, len(p.keys))
-	left := make([]int, len(p.keys))
-	for i := range left {
-		left[i] = i
+	pending := make([]int, len(p.keys))
+	for i := range pending {
+		pending[i] = i
 	}
-	pauses := backoff.NewExponentialBackOff()
-	pauses.InitialInterval, pauses.MaxInterval, pauses.Multiplier = firstPause, longest, pauseGrowth
-	_, _ = backoff.Retry(ctx, func() (struct{}, error) { // each key has its own error
-		e.get(ctx, p, left)
-		left = slices.DeleteFunc(left, func(i int) bool { return p.errs[i] == nil || !passing(p.errs[i]) })
-		if len(left) == 0 {
+	delays := backoff.NewExponentialBackOff()
+	delays.InitialInterval, delays.MaxInterval, delays.Multiplier = initialBackoff, maxBackoff, backoffMultiplier
+	_, _ = backoff.Retry(ctx, func() (struct{}, error) { // p.errs has the error of each key
+		e.fetchOnce(ctx, p, pending)
+		pending = slices.DeleteFunc(pending, func(i int) bool { return p.errs[i] == nil || !isTransient(p.errs[i]) })
+		if len(pending) == 0 {
 			return struct{}{}, nil
 		}
-		if err := p.errs[left[0]]; e.RetryFor == 0 {
+		if err := p.errs[pending[0]]; e.RetryFor == 0 {
 			return struct{}{}, backoff.Permanent(err)
 		} else {
 			return struct{}{}, err
 		}
-	}, backoff.WithBackOff(pauses), backoff.WithMaxElapsedTime(e.RetryFor))
-	e.resize(p)
+	}, backoff.WithBackOff(delays), backoff.WithMaxElapsedTime(e.RetryFor))
+	e.adjustPageSize(p)
 }
 
-// get makes one attempt at reading some keys of a page.
-func (e *Exporter) get(ctx context.Context, p *page, which []int) {
+// fetchOnce makes one attempt to read the keys of a page that have the given indices.
+func (e *Exporter) fetchOnce(ctx context.Context, p *page, indices []int) {
 	var ops []client.BatchOp
 	var batched []int
-	for _, i := range which {
-		if e.single || !utf8.ValidString(p.keys[i]) {
+	for _, i := range indices {
+		if e.noBatches || !utf8.ValidString(p.keys[i]) {
 			p.objects[i], p.errs[i] = e.Client.Get(ctx, e.Bucket.Key(p.keys[i]), e.Read)
 			continue
 		}
@@ -189,11 +194,11 @@ func (e *Exporter) get(ctx context.Context, p *page, which []int) {
 			continue
 		}
 		p.objects[i], p.errs[i] = results[n].Object, results[n].Err
-		if altered(p.objects[i]) {
+		if hasGarbledMetadata(p.objects[i]) {
 			p.objects[i], p.errs[i] = e.Client.Get(ctx, e.Bucket.Key(p.keys[i]), e.Read)
 		}
 	}
-	for _, i := range which {
+	for _, i := range indices {
 		if errors.Is(p.errs[i], client.ErrNotFound) {
 			p.objects[i], p.errs[i] = nil, e.confirmDeleted(ctx, p.keys[i])
 		}
@@ -216,8 +221,10 @@ func (e *Exporter) confirmDeleted(ctx context.Context, key string) error {
 	return nil
 }
 
-// altered reports whether metadata may have been other bytes before they were made JSON for the batch.
-func altered(o *client.Object) bool {
+// hasGarbledMetadata reports whether the metadata or headers of o contain U+FFFD. The JSON of a
+// batch response substitutes that character for invalid UTF-8, so the object must be read again on
+// its own.
+func hasGarbledMetadata(o *client.Object) bool {
 	if o == nil {
 		return false
 	}
@@ -236,8 +243,8 @@ func altered(o *client.Object) bool {
 	return false
 }
 
-// resize chooses the size of the next pages by the objects of this one.
-func (e *Exporter) resize(p *page) {
+// adjustPageSize sets the number of keys for the next pages from the size of the objects in p.
+func (e *Exporter) adjustPageSize(p *page) {
 	size := 1
 	for _, o := range p.objects {
 		if o != nil {
@@ -246,13 +253,13 @@ func (e *Exporter) resize(p *page) {
 			}
 		}
 	}
-	fits := pageBytes * len(p.keys) / size
-	e.pageSize.Store(int64(max(1, min(fits, maxPage, len(p.keys)+len(p.keys)/2+1))))
+	fits := targetPageBytes * len(p.keys) / size
+	e.pageSize.Store(int64(max(1, min(fits, maxPageKeys, len(p.keys)+len(p.keys)/2+1))))
 }
 
-// write writes a page up to the first key that could not be read. An object that lines cannot have is
-// left out and counted.
-func (e *Exporter) write(p *page) error {
+// writePage writes the objects of a page, and stops with an error at the first key that could not
+// be read. It skips and counts objects that the file format cannot represent.
+func (e *Exporter) writePage(p *page) error {
 	for i, key := range p.keys {
 		if err := p.errs[i]; err != nil {
 			return err
@@ -266,32 +273,32 @@ func (e *Exporter) write(p *page) error {
 			continue
 		}
 		err := e.Out.Write(r)
-		if flaw, ok := errors.AsType[*recordfile.Error](err); ok {
-			e.failed++
-			e.flaw = cmp.Or(e.flaw, error(flaw))
+		if recordErr, ok := errors.AsType[*recordfile.Error](err); ok {
+			e.skipped++
+			e.firstSkipErr = cmp.Or(e.firstSkipErr, error(recordErr))
 			continue
 		}
 		if err != nil {
 			return err
 		}
-		e.wrote(r)
+		e.countWritten(r)
 	}
 	return nil
 }
 
-func (e *Exporter) wrote(r recordfile.Record) {
+func (e *Exporter) countWritten(r recordfile.Record) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.done.Keys++
-	e.done.Last = r.Key
+	e.progress.Keys++
+	e.progress.Last = r.Key
 	if len(r.Values) > 1 {
-		e.done.Siblings++
+		e.progress.Siblings++
 	}
 }
 
-// Progress returns how far the export has come.
+// Progress returns the current progress of the export.
 func (e *Exporter) Progress() Exported {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	return e.done
+	return e.progress
 }

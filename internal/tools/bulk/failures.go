@@ -9,34 +9,34 @@ import (
 )
 
 const (
-	keepFailures = 10  // reasons that are named
-	keepPlaces   = 4   // records that are named beside the first with one reason
-	maxKeyBytes  = 200 // how much of a key is shown
+	maxFailureGroups  = 10  // distinct reasons that are reported
+	maxExtraPositions = 4   // positions that are listed per reason, after the first
+	maxKeyBytes       = 200 // how much of a key a message shows
 )
 
-// failures are records that could not be stored, together where the reason is the same: what is wrong
-// with a whole file is said once. It keeps the reasons that came first in the file.
-type failures []failure
+// failureGroups groups the failed records by reason, so that a problem that affects a whole file is
+// reported once. It keeps the reasons that occur first in the file, in file order.
+type failureGroups []failureGroup
 
-type failure struct {
-	reason string
-	key    string             // of the first record; empty if it has none
-	places []recordfile.Place // in order, the first ones
-	count  int64
+type failureGroup struct {
+	reason    string
+	key       string             // key of the first record, if it has one
+	positions []recordfile.Place // the first positions, in file order
+	count     int64
 }
 
-func (f *failures) add(at recordfile.Place, key, reason string) {
+func (f *failureGroups) add(at recordfile.Place, key, reason string) {
 	if len(key) > maxKeyBytes {
 		key = key[:maxKeyBytes] + "..."
 	}
-	i := slices.IndexFunc(*f, func(g failure) bool { return g.reason == reason })
+	i := slices.IndexFunc(*f, func(g failureGroup) bool { return g.reason == reason })
 	if i < 0 {
-		*f = append(*f, failure{reason: reason, key: key})
+		*f = append(*f, failureGroup{reason: reason, key: key})
 		i = len(*f) - 1
 	}
 	g := &(*f)[i]
 	g.count++
-	n, _ := slices.BinarySearchFunc(g.places, at, func(p, q recordfile.Place) int {
+	n, _ := slices.BinarySearchFunc(g.positions, at, func(p, q recordfile.Place) int {
 		if p.Before(q) {
 			return -1
 		}
@@ -45,31 +45,31 @@ func (f *failures) add(at recordfile.Place, key, reason string) {
 	if n == 0 {
 		g.key = key
 	}
-	if g.places = slices.Insert(g.places, n, at); len(g.places) > keepPlaces+1 {
-		g.places = g.places[:keepPlaces+1]
+	if g.positions = slices.Insert(g.positions, n, at); len(g.positions) > maxExtraPositions+1 {
+		g.positions = g.positions[:maxExtraPositions+1]
 	}
-	slices.SortFunc(*f, func(a, b failure) int {
-		if a.places[0].Before(b.places[0]) {
+	slices.SortFunc(*f, func(a, b failureGroup) int {
+		if a.positions[0].Before(b.positions[0]) {
 			return -1
 		}
 		return 1
 	})
-	if len(*f) > keepFailures {
-		*f = (*f)[:keepFailures]
+	if len(*f) > maxFailureGroups {
+		*f = (*f)[:maxFailureGroups]
 	}
 }
 
-// named returns how many records the texts speak of.
-func (f failures) named() (n int64) {
+// recordCount returns the number of failed records in all retained groups.
+func (f failureGroups) recordCount() (n int64) {
 	for _, g := range f {
 		n += g.count
 	}
 	return n
 }
 
-func (f failure) String() string {
+func (f failureGroup) String() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%v: ", f.places[0])
+	fmt.Fprintf(&b, "%v: ", f.positions[0])
 	if f.key != "" {
 		fmt.Fprintf(&b, "key %q: ", f.key)
 	}
@@ -78,10 +78,10 @@ func (f failure) String() string {
 		return b.String()
 	}
 	var more []string
-	for _, p := range f.places[1:] {
+	for _, p := range f.positions[1:] {
 		more = append(more, p.String())
 	}
-	if rest := f.count - int64(len(f.places)); rest > 0 {
+	if rest := f.count - int64(len(f.positions)); rest > 0 {
 		more = append(more, fmt.Sprintf("%d more", rest))
 	}
 	fmt.Fprintf(&b, " (also %s)", strings.Join(more, ", "))

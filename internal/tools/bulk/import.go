@@ -18,78 +18,85 @@ import (
 )
 
 const (
-	importStep = 1000      // keys between two notes in the checkpoint
-	maxBuckets = 1_000_000 // of one import
-	// maxStuck is how many keys of a step may use up their retries. With more, the keys are not the cause.
-	maxStuck = 8
+	keysPerCheckpoint = 1000      // keys that are copied between two checkpoint lines
+	maxBuckets        = 1_000_000 // per import
+	// maxExhaustedKeys is the number of keys between two checkpoints that may exhaust their
+	// retries. If more do, the import stops, because the cause is a cluster and not the keys.
+	maxExhaustedKeys = 8
 )
 
-// Importer copies buckets of one type from Riak. Its exported fields are set before the first call.
+// Importer copies buckets of one bucket type from Riak. Set its exported fields before calling any
+// method.
 type Importer struct {
 	From       *Riak
 	Client     *client.Client
 	Type       string
-	Replace    bool          // Riak's values take the place of others that a key has here
-	KeepProps  bool          // no properties are copied
-	Workers    int           // keys under way, at least 1
-	RetryFor   time.Duration // how long to repeat what fails for a passing reason; 0: one attempt
+	Replace    bool          // overwrite keys that have different values in Cartwheel
+	KeepProps  bool          // do not copy any bucket properties
+	Workers    int           // number of keys copied concurrently, at least 1
+	RetryFor   time.Duration // how long to retry transient errors; 0 disables retries
 	Checkpoint *Checkpoint   // may be nil
-	// Problem is told of each key that differs or has failed, by one goroutine at a time.
+	// OnKeyError is called for each key that differs, was deleted in Cartwheel, or has failed. The
+	// calls are serialized.
 	Problem func(key client.Key, why error)
 
-	mu   sync.Mutex
-	done Imported
+	mu       sync.Mutex
+	progress Imported
 }
 
-// Imported is how far the import of a bucket has come. Each key that Riak lists is counted once.
+// ImportProgress is the progress or the result of importing one bucket. Each key that Riak lists is
+// counted in exactly one of Copied, Same, Differ, Gone, Failed and Deleted.
 type Imported struct {
 	Bucket   string `json:"Bucket"`
-	Next     uint64 `json:"Next"` // the keys below this rank are done
+	Next     uint64 `json:"Next"` // all keys with a lower rank are done; see keySpool
 	Copied   int64  `json:"Copied"`
-	Same     int64  `json:"Same"`   // were here already
-	Differ   int64  `json:"Differ"` // have other values here, and keep them
-	Gone     int64  `json:"Gone"`   // were deleted here, and stay so
+	Same     int64  `json:"Same"`   // already had the same values in Cartwheel
+	Differ   int64  `json:"Differ"` // have different values in Cartwheel, which are kept
+	Gone     int64  `json:"Gone"`   // were deleted in Cartwheel, and stay deleted
 	Failed   int64  `json:"Failed"`
-	Deleted  int64  `json:"Deleted"`  // in Riak
-	Siblings int64  `json:"Siblings"` // of Copied and Same: keys that have some
+	Deleted  int64  `json:"Deleted"`  // are deleted in Riak
+	Siblings int64  `json:"Siblings"` // keys in Copied and Same that have siblings
 
-	Listed  int64    `json:"-"` // names in Riak's list, with duplicates
-	Here    int64    `json:"-"` // keys that the cluster counts in the end
-	Notes   []string `json:"-"` // about properties
-	Refused error    `json:"-"` // why the bucket cannot be imported at all
-	Waiting error    `json:"-"` // what is being repeated
+	Listed  int64    `json:"-"` // entries in Riak's key list, including duplicates
+	Here    int64    `json:"-"` // keys that Cartwheel counts after the import
+	Notes   []string `json:"-"` // messages for the user, mostly about properties
+	Refused error    `json:"-"` // why the bucket cannot be imported at all, or nil
+	Waiting error    `json:"-"` // the transient error that is being retried, or nil
 }
 
-// InRiak returns how many of the keys that are done have a value in Riak, or may have.
+// InRiak returns the number of processed keys that have a value in Riak, or may have one because
+// they failed.
 func (p Imported) InRiak() int64 { return p.Copied + p.Same + p.Differ + p.Gone + p.Failed }
 
-// Verified reports whether each key of Riak is here as it is there, and the cluster counts no fewer.
+// Verified reports whether every key has the same values in both clusters, and Cartwheel counts at
+// least as many keys as Riak.
 func (p Imported) Verified() bool {
 	return p.Refused == nil && p.Copied+p.Same == p.InRiak() && p.Here >= p.InRiak()
 }
 
-// Progress returns how far the present bucket has come.
+// Progress returns the progress of the current bucket.
 func (m *Importer) Progress() Imported {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.done
+	return m.progress
 }
 
-func (m *Importer) update(change func(*Imported)) {
+func (m *Importer) updateProgress(change func(*Imported)) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	change(&m.done)
+	change(&m.progress)
 }
 
 // Buckets returns the names of Riak's buckets, sorted.
 func (m *Importer) Buckets(ctx context.Context) ([]string, error) {
-	// A wrong address or type is said at once, and not tried for a minute.
+	// Make one request without retries first, so that a wrong address or type is reported
+	// immediately.
 	if _, err := m.riakProperties(ctx, client.Bucket{Type: m.Type, Name: "any"}); err != nil {
 		return nil, cmp.Or(ctx.Err(), err)
 	}
 	names := map[string]bool{}
-	err := m.retry(ctx, func() error {
-		return m.From.list(ctx, client.Bucket{Type: m.Type}, func(name string) error {
+	err := m.retryTransient(ctx, func() error {
+		return m.From.listNames(ctx, client.Bucket{Type: m.Type}, func(name string) error {
 			if names[name] = true; len(names) > maxBuckets {
 				return fmt.Errorf("there are more than %d buckets; specify which buckets to import", maxBuckets)
 			}
@@ -99,12 +106,12 @@ func (m *Importer) Buckets(ctx context.Context) ([]string, error) {
 	return slices.Sorted(maps.Keys(names)), err
 }
 
-// Run imports one bucket, and then counts its keys. An error means that the import broke off. What is wrong with single
-// keys or with the bucket is in the result.
+// Run imports one bucket, and then counts its keys in Cartwheel. An error means that the import was
+// aborted. Problems with single keys or with the bucket itself are reported in the result.
 func (m *Importer) Run(ctx context.Context, name string) (Imported, error) {
 	bucket := client.Bucket{Type: m.Type, Name: name}
-	m.update(func(p *Imported) { *p = m.Checkpoint.of(name) })
-	err := m.prepare(ctx, bucket)
+	m.updateProgress(func(p *Imported) { *p = m.Checkpoint.savedProgress(name) })
+	err := m.prepareBucket(ctx, bucket)
 	if p := m.Progress(); err != nil || p.Refused != nil {
 		return p, cmp.Or(ctx.Err(), err)
 	}
@@ -114,56 +121,57 @@ func (m *Importer) Run(ctx context.Context, name string) (Imported, error) {
 	p := m.Progress()
 	switch {
 	case p.InRiak()+p.Deleted > 0:
-	case garbled(name):
+	case isGarbled(name):
 		p.Refused = errGarbled
 	default:
 		p.Notes = append(p.Notes, "Riak lists no keys in this bucket; check the bucket name and the bucket type")
 	}
-	err = m.retry(ctx, func() (err error) {
-		p.Here, err = m.Client.Count(ctx, bucket, client.ListOptions{Timeout: listFor})
+	err = m.retryTransient(ctx, func() (err error) {
+		p.Here, err = m.Client.Count(ctx, bucket, client.ListOptions{Timeout: listTimeout})
 		return err
 	})
 	return p, err
 }
 
-// copyBucket copies the keys that no earlier run has noted as done.
+// copyBucket copies the keys of a bucket, except those that the checkpoint records as done.
 func (m *Importer) copyBucket(ctx context.Context, bucket client.Bucket) error {
 	from := m.Progress().Next
 	if from >= endRank {
 		return nil
 	}
-	var list *spool
-	if err := m.retry(ctx, func() (err error) { list, err = m.list(ctx, bucket); return err }); err != nil {
+	var list *keySpool
+	if err := m.retryTransient(ctx, func() (err error) { list, err = m.spoolKeys(ctx, bucket); return err }); err != nil {
 		return err
 	}
 	defer list.file.Close()
 	to := &storer{client: m.Client, bucket: bucket}
 	for from < endRank {
-		keys, end, err := list.next(from, spoolRoom)
+		keys, end, err := list.readRange(from, maxKeyMemory)
 		if err != nil {
 			return fmt.Errorf("sort the list of keys: %w", err)
 		}
-		for step := range slices.Chunk(keys, importStep) {
+		for step := range slices.Chunk(keys, keysPerCheckpoint) {
 			if err := m.copyKeys(ctx, to, step); err != nil {
 				return err
 			}
-			if err := m.reach(step[len(step)-1].rank + 1); err != nil {
+			if err := m.advanceCheckpoint(step[len(step)-1].rank + 1); err != nil {
 				return err
 			}
 		}
 		from = end
 	}
-	return m.reach(endRank)
+	return m.advanceCheckpoint(endRank)
 }
 
-// list makes one attempt at fetching the keys.
-func (m *Importer) list(ctx context.Context, bucket client.Bucket) (*spool, error) {
-	s, err := newSpool()
+// spoolKeys makes one attempt to save Riak's key list in a new keySpool. The caller must close the
+// spool's file.
+func (m *Importer) spoolKeys(ctx context.Context, bucket client.Bucket) (*keySpool, error) {
+	s, err := newKeySpool()
 	if err != nil {
 		return nil, err
 	}
-	err = m.From.list(ctx, bucket, func(key string) error {
-		m.update(func(p *Imported) { p.Listed = s.keys + 1 })
+	err = m.From.listNames(ctx, bucket, func(key string) error {
+		m.updateProgress(func(p *Imported) { p.Listed = s.keys + 1 })
 		return s.add(key)
 	})
 	if err != nil {
@@ -172,28 +180,29 @@ func (m *Importer) list(ctx context.Context, bucket client.Bucket) (*spool, erro
 	return s, nil
 }
 
-// reach notes that all keys below a rank are done.
-func (m *Importer) reach(rank uint64) error {
-	m.update(func(p *Imported) { p.Next = rank })
-	return m.Checkpoint.note(m.Progress())
+// advanceCheckpoint records that all keys below rank are done.
+func (m *Importer) advanceCheckpoint(rank uint64) error {
+	m.updateProgress(func(p *Imported) { p.Next = rank })
+	return m.Checkpoint.saveProgress(m.Progress())
 }
 
-// copyKeys copies and counts keys. It returns an error if one of the clusters seems to be away.
-func (m *Importer) copyKeys(ctx context.Context, to *storer, keys []ranked) error {
+// copyKeys copies the keys concurrently and counts the outcomes. It returns an error if access is
+// denied, or if so many keys exhaust their retries that a cluster seems to be down.
+func (m *Importer) copyKeys(ctx context.Context, to *storer, keys []rankedKey) error {
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
-	var taken, stuck atomic.Int64
+	var next, exhausted atomic.Int64
 	var workers sync.WaitGroup
 	for range min(m.Workers, len(keys)) {
 		workers.Go(func() {
-			for i := taken.Add(1); i <= int64(len(keys)) && ctx.Err() == nil; i = taken.Add(1) {
+			for i := next.Add(1); i <= int64(len(keys)) && ctx.Err() == nil; i = next.Add(1) {
 				c := keyCopy{from: m.From, to: to, key: to.bucket.Key(keys[i-1].key), replace: m.Replace}
-				err := m.retry(ctx, func() error { return c.try(ctx) })
-				if client.Denied(err) || mayPass(err) && stuck.Add(1) > maxStuck {
+				err := m.retryTransient(ctx, func() error { return c.copyOnce(ctx) })
+				if client.Denied(err) || isTransientImportError(err) && exhausted.Add(1) > maxExhaustedKeys {
 					stop(err)
 				}
 				if ctx.Err() == nil {
-					m.count(&c, err)
+					m.countOutcome(&c, err)
 				}
 			}
 		})
@@ -202,9 +211,9 @@ func (m *Importer) copyKeys(ctx context.Context, to *storer, keys []ranked) erro
 	return context.Cause(ctx)
 }
 
-// count counts what came of a key.
-func (m *Importer) count(c *keyCopy, err error) {
-	m.update(func(p *Imported) {
+// countOutcome adds the outcome of one key to the progress, and passes any error to OnKeyError.
+func (m *Importer) countOutcome(c *keyCopy, err error) {
+	m.updateProgress(func(p *Imported) {
 		switch {
 		case errors.Is(err, errDiffers):
 			p.Differ++
@@ -227,27 +236,29 @@ func (m *Importer) count(c *keyCopy, err error) {
 	})
 }
 
-// retry repeats what fails for a passing reason.
-func (m *Importer) retry(ctx context.Context, do func() error) error {
-	pauses := backoff.NewExponentialBackOff()
-	pauses.InitialInterval, pauses.MaxInterval, pauses.Multiplier = firstPause, longest, pauseGrowth
-	defer m.update(func(p *Imported) { p.Waiting = nil })
+// retryTransient calls do, and retries it with exponential backoff for up to RetryFor while it
+// fails with a transient error.
+func (m *Importer) retryTransient(ctx context.Context, do func() error) error {
+	delays := backoff.NewExponentialBackOff()
+	delays.InitialInterval, delays.MaxInterval, delays.Multiplier = initialBackoff, maxBackoff, backoffMultiplier
+	defer m.updateProgress(func(p *Imported) { p.Waiting = nil })
 	err := do()
-	// The time counts from the first failure: a list may have run for an hour until then.
-	for until := time.Now().Add(m.RetryFor); mayPass(err) && time.Now().Before(until); err = do() {
-		m.update(func(p *Imported) { p.Waiting = err })
-		if err := timeutil.Sleep(ctx, pauses.NextBackOff()); err != nil {
+	// RetryFor counts from the first failure, because a list may have run for an hour before it
+	// failed.
+	for until := time.Now().Add(m.RetryFor); isTransientImportError(err) && time.Now().Before(until); err = do() {
+		m.updateProgress(func(p *Imported) { p.Waiting = err })
+		if err := timeutil.Sleep(ctx, delays.NextBackOff()); err != nil {
 			return err
 		}
 	}
 	return cmp.Or(ctx.Err(), err)
 }
 
-// mayPass is passing for the errors of both clusters, and of their lists.
-func mayPass(err error) bool {
+// isTransientImportError extends isTransient to errors from Riak and to incomplete lists.
+func isTransientImportError(err error) bool {
 	if e, ok := errors.AsType[riakError](err); ok {
 		err = e.cause
 	}
-	_, short := errors.AsType[*client.ListError](err)
-	return short && !client.Denied(err) || errors.Is(err, errShortList) || passing(err)
+	_, incomplete := errors.AsType[*client.ListError](err)
+	return incomplete && !client.Denied(err) || errors.Is(err, errIncompleteList) || isTransient(err)
 }

@@ -11,8 +11,8 @@ import (
 	"cartwheel/client"
 )
 
-func TestSpoolGivesEachKeyOnceInSmallParts(t *testing.T) {
-	s, err := newSpool()
+func TestSpoolReturnsEachKeyOnceInSmallRanges(t *testing.T) {
+	s, err := newKeySpool()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -24,8 +24,8 @@ func TestSpoolGivesEachKeyOnceInSmallParts(t *testing.T) {
 	}
 	seen, given := map[string]bool{}, 0
 	for from := uint64(0); from < endRank; {
-		var keys []ranked
-		if keys, from, err = s.next(from, 10_000); err != nil || len(keys) > 200 {
+		var keys []rankedKey
+		if keys, from, err = s.readRange(from, 10_000); err != nil || len(keys) > 200 {
 			t.Fatalf("%d keys at once, %v", len(keys), err)
 		}
 		for _, k := range keys {
@@ -58,16 +58,17 @@ func TestImportIsNotVerifiedWithTooFewKeys(t *testing.T) {
 	}
 }
 
-// After a drop a key can look unwritten while one owner still has the tombstone, which knows the earlier writes by name.
-func TestReplaceRepeatsNoEarlierWrite(t *testing.T) {
-	names := make(chan string, 3)
+// After a bucket is dropped, a key can look unwritten while one owner still has its tombstone,
+// which remembers the earlier request ids.
+func TestReplaceUsesNewRequestIDs(t *testing.T) {
+	requestIDs := make(chan string, 3)
 	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("X-Cartwheel-Receipt", "n=3")
 		if r.Method == http.MethodGet {
 			http.Error(w, "not found", http.StatusNotFound)
 			return
 		}
-		names <- r.Header.Get("X-Cartwheel-Request-Id")
+		requestIDs <- r.Header.Get("X-Cartwheel-Request-Id")
 		w.WriteHeader(http.StatusNoContent)
 	}))
 	defer srv.Close()
@@ -79,17 +80,18 @@ func TestReplaceRepeatsNoEarlierWrite(t *testing.T) {
 	seen := map[string]bool{}
 	for _, replace := range []bool{false, true, true} {
 		c := keyCopy{to: &storer{client: to}, key: client.Key{Bucket: "b", Key: "k"}, replace: replace, values: []client.Value{{}}}
-		if err := c.try(t.Context()); err != nil {
+		if err := c.copyOnce(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		seen[<-names] = true
+		seen[<-requestIDs] = true
 	}
 	if len(seen) != 3 {
 		t.Errorf("three imports have used the names %v", seen)
 	}
 }
 
-// Riak sends the metadata of protocol buffers clients as headers without a prefix. A proxy adds its own to every answer.
+// Riak sends the metadata of Protocol Buffers clients as headers without a prefix. A proxy's
+// headers, which are in every response, are not metadata.
 func TestImportKeepsMetadataWithoutAPrefix(t *testing.T) {
 	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		h := w.Header()
@@ -127,7 +129,7 @@ func TestImportKeepsMetadataWithoutAPrefix(t *testing.T) {
 		t.Fatal(err)
 	}
 	for key, want := range map[string]string{"one": `"" map[colour:v size:v]`, "two": `"\r\n" map[colour:red]`, "cut": ""} {
-		values, err := from.values(t.Context(), bucket.Key(key))
+		values, err := from.getValues(t.Context(), bucket.Key(key))
 		got := ""
 		for _, v := range values {
 			got += fmt.Sprintf("%q %v", v.Body, v.Meta)
@@ -138,7 +140,7 @@ func TestImportKeepsMetadataWithoutAPrefix(t *testing.T) {
 	}
 }
 
-// Riak gives up on a quorum read as soon as two of three replicas lack the key.
+// Riak returns 404 for a quorum read as soon as two of three replicas lack the key.
 func TestImportFindsAKeyThatOneReplicaHas(t *testing.T) {
 	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		h, readsOne := w.Header(), r.FormValue("r") == "1" && r.FormValue("notfound_ok") == "false" && r.FormValue("pr") == "0"
@@ -155,7 +157,7 @@ func TestImportFindsAKeyThatOneReplicaHas(t *testing.T) {
 			http.Error(w, "not found", http.StatusNotFound)
 		case key == "reaped" || !readsOne:
 			http.Error(w, "not found", http.StatusNotFound)
-		default: // the only copy of "lone", or a stale copy of "deleted"
+		default: // the only replica of "lone", or a stale replica of "deleted"
 			h.Set("X-Riak-Vclock", "AA==")
 			fmt.Fprint(w, "value")
 		}
@@ -167,11 +169,11 @@ func TestImportFindsAKeyThatOneReplicaHas(t *testing.T) {
 	}
 	defer from.Close()
 	bucket := client.Bucket{Name: "b"}
-	if err := from.list(t.Context(), bucket, func(string) error { return nil }); err != nil {
+	if err := from.listNames(t.Context(), bucket, func(string) error { return nil }); err != nil {
 		t.Fatal(err)
 	}
 	for key, want := range map[string]int{"lone": 1, "deleted": 0, "reaped": 0} {
-		if values, err := from.values(t.Context(), bucket.Key(key)); err != nil || len(values) != want {
+		if values, err := from.getValues(t.Context(), bucket.Key(key)); err != nil || len(values) != want {
 			t.Errorf("%s: got %d values, %v; want %d", key, len(values), err, want)
 		}
 	}

@@ -14,62 +14,67 @@ import (
 	"cartwheel/client"
 )
 
-// Why a key is left as it is. The clocks of two clusters cannot tell which side is newer.
+// These errors explain why a key is left unchanged. The vector clocks of two clusters are not
+// comparable, so the import cannot know which side is newer.
 var (
 	errDiffers = errors.New("the key has different values in Cartwheel than in Riak")
 	errGone    = errors.New("the key was deleted in Cartwheel")
 )
 
-// keyCopy is a key on its way from Riak.
+// keyCopy is the state of copying one key from Riak. It is kept across retries.
 type keyCopy struct {
 	from    *Riak
 	to      *storer
 	key     client.Key
 	replace bool
 
-	values []client.Value // Riak's; read once, so that all attempts write the same
-	salt   string         // for the names of writes without a context
+	values []client.Value // Riak's values, read once so that all attempts write the same
+	salt   string         // makes the request ids of replacing writes without a context unique
 	wrote  bool
 }
 
-// owners makes reads and the final count see all that was written.
-func owners() client.Quorum { return client.Quorum{Consistency: client.ConsistencyStrict} }
+// strictQuorum returns the options for a quorum of owners, so that later reads and the final count
+// see every write.
+func strictQuorum() client.Quorum { return client.Quorum{Consistency: client.ConsistencyStrict} }
 
-// try makes one attempt at giving the key Riak's values.
-func (c *keyCopy) try(ctx context.Context) (err error) {
+// copyOnce makes one attempt to give the key the values that it has in Riak. Unless c.replace is
+// set, it returns errDiffers or errGone instead of overwriting a change made in Cartwheel.
+func (c *keyCopy) copyOnce(ctx context.Context) (err error) {
 	if c.values == nil {
-		if c.values, err = c.from.values(ctx, c.key); err != nil || len(c.values) == 0 {
+		if c.values, err = c.from.getValues(ctx, c.key); err != nil || len(c.values) == 0 {
 			return err
 		}
 	}
 	want := fingerprints(c.values)
-	have, read, err := c.here(ctx)
+	have, readContext, err := c.readTarget(ctx)
 	switch {
-	case err != nil, len(have) == len(want) && among(have, want):
+	case err != nil, len(have) == len(want) && isSubset(have, want):
 		return err
 	case c.replace:
-		return c.write(ctx, want, nil, read)
-	case read == "":
-		return c.write(ctx, want, nil, "")
+		return c.writeMissing(ctx, want, nil, readContext)
+	case readContext == "":
+		return c.writeMissing(ctx, want, nil, "")
 	case len(have) == 0:
 		return errGone
-	case !among(have, want):
+	case !isSubset(have, want):
 		return errDiffers
 	}
-	// Some siblings are missing. Either an import broke off between them, or a client has resolved them. In the second
-	// case the key knows the writes by their names, and does not store them again.
-	if err := c.write(ctx, want, have, ""); err != nil {
+	// Some siblings are missing. Either an import was interrupted between them, or a client has
+	// resolved them. In the second case the object remembers the request ids of the writes, so they
+	// are not stored again.
+	if err := c.writeMissing(ctx, want, have, ""); err != nil {
 		return err
 	}
-	if have, _, err = c.here(ctx); err == nil && !among(want, have) {
+	if have, _, err = c.readTarget(ctx); err == nil && !isSubset(want, have) {
 		return errDiffers
 	}
 	return err
 }
 
-// here returns the fingerprints of what the key holds in the cluster, and their context: "" if it was never written.
-func (c *keyCopy) here(ctx context.Context) (have []string, read string, err error) {
-	o, err := c.to.client.Get(ctx, c.key, client.GetOptions{Quorum: owners(), Resolve: client.ResolveSiblings})
+// readTarget returns the fingerprints of the key's values in Cartwheel, and the context of the
+// read. The context is empty if the key was never written.
+func (c *keyCopy) readTarget(ctx context.Context) (have []string, readContext string, err error) {
+	o, err := c.to.client.Get(ctx, c.key, client.GetOptions{Quorum: strictQuorum(), Resolve: client.ResolveSiblings})
 	if missing, ok := errors.AsType[*client.NotFoundError](err); ok {
 		return nil, missing.Context, nil
 	}
@@ -79,17 +84,18 @@ func (c *keyCopy) here(ctx context.Context) (have []string, read string, err err
 	return fingerprints(o.Values), o.Context, nil
 }
 
-// write stores the values that the key does not have. All get the same context, and so become siblings. The name of a
-// write follows from its content, so that two imports at once store it once.
-func (c *keyCopy) write(ctx context.Context, want, have []string, read string) error {
+// writeMissing stores those of Riak's values whose fingerprints are not in have. All writes use the
+// same context, so they become siblings. Each request id is derived from the content, so that two
+// concurrent imports store a value only once.
+func (c *keyCopy) writeMissing(ctx context.Context, want, have []string, readContext string) error {
 	if len(want) > 1 {
-		if err := c.to.keepsSiblings(ctx); err != nil {
+		if err := c.to.checkAllowsSiblings(ctx); err != nil {
 			return err
 		}
 	}
-	// After a drop, one owner may still have a tombstone that the others have reaped. It would replace a write that has the
-	// name of an earlier one.
-	if c.replace && read == "" && c.salt == "" {
+	// After a bucket was dropped, one owner may still have a tombstone that the others have reaped.
+	// That tombstone would supersede a write that reuses the request id of an earlier import.
+	if c.replace && readContext == "" && c.salt == "" {
 		c.salt = client.NewRequestID()
 	}
 	c.wrote = true
@@ -97,9 +103,11 @@ func (c *keyCopy) write(ctx context.Context, want, have []string, read string) e
 		if slices.Contains(have, want[i]) {
 			continue
 		}
-		id := sha256.Sum256(fmt.Appendf(nil, "%q %q %q", c.key, want[i], cmp.Or(read, c.salt)))
-		id[0] = 0 // or by chance it looks like an Idempotency-Key, which owners remember even after the key is gone
-		opts := client.PutOptions{Quorum: owners(), Context: read, RequestID: hex.EncodeToString(id[:16])}
+		id := sha256.Sum256(fmt.Appendf(nil, "%q %q %q", c.key, want[i], cmp.Or(readContext, c.salt)))
+		// Otherwise the id could look like an Idempotency-Key by chance, and owners remember those
+		// even after the key is gone.
+		id[0] = 0
+		opts := client.PutOptions{Quorum: strictQuorum(), Context: readContext, RequestID: hex.EncodeToString(id[:16])}
 		if _, err := c.to.client.Put(ctx, c.key, v, opts); err != nil {
 			return err
 		}
@@ -107,23 +115,25 @@ func (c *keyCopy) write(ctx context.Context, want, have []string, read string) e
 	return nil
 }
 
-func among(some, all []string) bool {
-	return !slices.ContainsFunc(some, func(s string) bool { return !slices.Contains(all, s) })
+func isSubset(subset, set []string) bool {
+	return !slices.ContainsFunc(subset, func(s string) bool { return !slices.Contains(set, s) })
 }
 
-// fingerprints returns a different text for each value: equal siblings are numbered.
+// fingerprints returns a distinct fingerprint for each value. Identical siblings are distinguished
+// by a sequence number.
 func fingerprints(values []client.Value) (prints []string) {
 	seen := map[[sha256.Size]byte]int{}
 	for _, v := range values {
-		sum := fingerprint(v)
+		sum := hashValue(v)
 		seen[sum]++
 		prints = append(prints, fmt.Sprintf("%x %d", sum, seen[sum]))
 	}
 	return prints
 }
 
-// fingerprint hashes what a node keeps of a value, however the headers were spelled.
-func fingerprint(v client.Value) [sha256.Size]byte {
+// hashValue hashes the parts of a value that a node stores, normalized so that the formatting of
+// the headers does not matter.
+func hashValue(v client.Value) [sha256.Size]byte {
 	var extra []string
 	for name, lines := range v.Extra {
 		for _, line := range lines {
@@ -136,7 +146,8 @@ func fingerprint(v client.Value) [sha256.Size]byte {
 		}
 	}
 	slices.Sort(extra)
-	// A node refuses a malformed type when it is written.
+	// The error can be ignored, because a node rejects a malformed content type when the value is
+	// written.
 	media, params, _ := mime.ParseMediaType(cmp.Or(v.ContentType, "application/octet-stream"))
 	return sha256.Sum256(fmt.Appendf(nil, "%q %q %q %q %q %x",
 		media, params["charset"], v.ContentEncoding, v.Meta, extra, sha256.Sum256(v.Body)))

@@ -11,32 +11,35 @@ import (
 	"cartwheel/client"
 )
 
-// prepare makes the bucket's type, gives an empty bucket Riak's rule for siblings, and notes which properties differ.
-func (m *Importer) prepare(ctx context.Context, bucket client.Bucket) error {
-	theirs, err := m.riakProperties(ctx, bucket)
+// prepareBucket creates the bucket type if necessary, and copies Riak's sibling properties if the
+// bucket is empty. It reports the remaining differences in ImportProgress.Notes, and sets
+// ImportProgress.Refused if the bucket holds a Riak data type.
+func (m *Importer) prepareBucket(ctx context.Context, bucket client.Bucket) error {
+	riakProps, err := m.riakProperties(ctx, bucket)
 	if err != nil {
 		return err
 	}
-	if kind := theirs["datatype"]; kind != nil {
-		m.update(func(p *Imported) {
+	if kind := riakProps["datatype"]; kind != nil {
+		m.updateProgress(func(p *Imported) {
 			p.Refused = fmt.Errorf("the bucket holds the Riak data type %v, which Cartwheel does not support", kind)
 		})
 		return nil
 	}
-	if err := m.makeType(ctx); err != nil {
+	if err := m.ensureBucketType(ctx); err != nil {
 		return err
 	}
-	ours, err := m.Client.Properties(ctx, bucket)
+	localProps, err := m.Client.Properties(ctx, bucket)
 	if err != nil {
 		return err
 	}
 	var notes []string
-	if rule := m.siblingRule(theirs, ours); len(rule) > 0 {
-		// Under data that is here, another rule could hide values.
+	if rule := m.siblingPropsToCopy(riakProps, localProps); len(rule) > 0 {
+		// Change the properties only for an empty bucket, because they could hide existing
+		// siblings.
 		page, err := m.Client.KeysPage(ctx, bucket, client.ListOptions{Limit: 1})
 		if err == nil && len(page.Names) == 0 {
 			err = m.Client.SetProperties(ctx, bucket, rule)
-			maps.Copy(ours, rule)
+			maps.Copy(localProps, rule)
 			for _, name := range slices.Sorted(maps.Keys(rule)) {
 				notes = append(notes, fmt.Sprintf("set %s to %v to match Riak", name, rule[name]))
 			}
@@ -45,15 +48,15 @@ func (m *Importer) prepare(ctx context.Context, bucket client.Bucket) error {
 			return err
 		}
 	}
-	m.update(func(p *Imported) { p.Notes = append(notes, differences(theirs, ours)...) })
+	m.updateProgress(func(p *Imported) { p.Notes = append(notes, describeDifferences(riakProps, localProps)...) })
 	return nil
 }
 
 func (m *Importer) riakProperties(ctx context.Context, bucket client.Bucket) (map[string]any, error) {
 	props, err := m.From.objects.Properties(ctx, bucket)
-	e, answered := errors.AsType[*client.StatusError](err)
+	e, responded := errors.AsType[*client.StatusError](err)
 	switch {
-	case answered && e.Status == http.StatusNotFound && typed(bucket.Type):
+	case responded && e.Status == http.StatusNotFound && isCustomType(bucket.Type):
 		err = fmt.Errorf("%s has no bucket type %q", e.Endpoint, bucket.Type)
 	case err != nil:
 		err = fmt.Errorf("%w; is this the HTTP port of a Riak node?", err)
@@ -63,43 +66,46 @@ func (m *Importer) riakProperties(ctx context.Context, bucket client.Bucket) (ma
 	return nil, riakError{err}
 }
 
-// makeType makes the type unless the cluster has it.
-func (m *Importer) makeType(ctx context.Context) error {
-	if !typed(m.Type) {
+// ensureBucketType creates the bucket type with Riak's sibling properties, unless the type exists.
+func (m *Importer) ensureBucketType(ctx context.Context) error {
+	if !isCustomType(m.Type) {
 		return nil
 	}
 	types, err := m.Client.Types(ctx)
 	if err != nil || slices.Contains(types, m.Type) {
 		return err
 	}
-	theirs, err := m.From.objects.TypeProperties(ctx, m.Type)
+	riakProps, err := m.From.objects.TypeProperties(ctx, m.Type)
 	if err != nil {
 		return riakError{err}
 	}
-	return m.Client.SetTypeProperties(ctx, m.Type, m.siblingRule(theirs, nil))
+	return m.Client.SetTypeProperties(ctx, m.Type, m.siblingPropsToCopy(riakProps, nil))
 }
 
-// siblingRule returns the properties to copy. A program that never met siblings in Riak would fail on them here.
-func (m *Importer) siblingRule(theirs, ours map[string]any) map[string]any {
+// siblingPropsToCopy returns Riak's values of allow_mult and last_write_wins where they differ from
+// localProps, or nothing if KeepProps is set. Without them, an application that never saw siblings
+// in Riak would fail on siblings in Cartwheel.
+func (m *Importer) siblingPropsToCopy(riakProps, localProps map[string]any) map[string]any {
 	rule := map[string]any{}
 	for _, name := range []string{"allow_mult", "last_write_wins"} {
-		if value, ok := theirs[name].(bool); ok && ours[name] != value && !m.KeepProps {
+		if value, ok := riakProps[name].(bool); ok && localProps[name] != value && !m.KeepProps {
 			rule[name] = value
 		}
 	}
 	return rule
 }
 
-// differences names the properties in which a program could notice the move.
-func differences(theirs, ours map[string]any) (notes []string) {
+// describeDifferences returns a message for each property whose difference an application could
+// notice after the migration.
+func describeDifferences(riakProps, localProps map[string]any) (notes []string) {
 	for _, name := range []string{"allow_mult", "last_write_wins", "n_val", "r", "pr", "w", "pw", "dw", "rw", "node_confirms",
 		"notfound_ok", "basic_quorum"} {
-		if theirs[name] != nil && fmt.Sprint(theirs[name]) != fmt.Sprint(ours[name]) {
-			notes = append(notes, fmt.Sprintf("%s is %v in Riak but %v in Cartwheel", name, theirs[name], ours[name]))
+		if riakProps[name] != nil && fmt.Sprint(riakProps[name]) != fmt.Sprint(localProps[name]) {
+			notes = append(notes, fmt.Sprintf("%s is %v in Riak but %v in Cartwheel", name, riakProps[name], localProps[name]))
 		}
 	}
 	for _, name := range []string{"precommit", "postcommit", "consistent", "write_once", "search_index"} {
-		if value := fmt.Sprint(theirs[name]); theirs[name] != nil && value != "[]" && value != "false" {
+		if value := fmt.Sprint(riakProps[name]); riakProps[name] != nil && value != "[]" && value != "false" {
 			notes = append(notes, name+" is set in Riak, but Cartwheel does not support it")
 		}
 	}

@@ -16,45 +16,45 @@ import (
 	"github.com/cenkalti/backoff/v5"
 )
 
-// The pauses between the attempts at the lines of one batch.
+// These constants configure the exponential backoff between retries.
 const (
-	firstPause  = 100 * time.Millisecond
-	longest     = 5 * time.Second
-	pauseGrowth = 2
+	initialBackoff    = 100 * time.Millisecond
+	maxBackoff        = 5 * time.Second
+	backoffMultiplier = 2
 )
 
-// maxBeside is of how many keys a load finds out at the end whether they have siblings now.
-const maxBeside = 1000
+// maxSiblingChecks is the number of keys that a load checks for siblings at the end.
+const maxSiblingChecks = 1000
 
-// item is a record on its way.
-type item struct {
-	place   recordfile.Place
-	key     string
-	context string // of the read that its values replace; empty: none
-	values  []itemValue
-	turn    turn
-	err     error // of the last attempt
-	read    bool  // the context is of what the key held, not of the file
-	beside  bool  // the value may have siblings: the node has not said that it stands alone
+// loadItem is a record together with the state of its attempts.
+type loadItem struct {
+	position        recordfile.Place
+	key             string
+	context         string // context that the writes send, if any
+	values          []itemValue
+	ticket          ticket
+	err             error // error of the last attempt
+	contextFetched  bool  // context comes from a read of the key and not from the file
+	mayHaveSiblings bool  // the node did not confirm that the stored value is the only one
 }
 
-// itemValue is one of a record's values. All but few have one.
+// itemValue is one value of a record. Most records have only one.
 type itemValue struct {
 	client.Value
 	requestID string
 	stored    bool
 }
 
-func newItem(r recordfile.Record) *item {
-	i := &item{place: r.Place, key: r.Key, context: r.Context, values: make([]itemValue, len(r.Values))}
+func newLoadItem(r recordfile.Record) *loadItem {
+	i := &loadItem{position: r.Position, key: r.Key, context: r.Context, values: make([]itemValue, len(r.Values))}
 	for n, v := range r.Values {
 		i.values[n] = itemValue{Value: v, requestID: client.NewRequestID()}
 	}
 	return i
 }
 
-// size is about what the item takes in memory.
-func (i *item) size() int {
+// size estimates the item's memory use in bytes.
+func (i *loadItem) size() int {
 	const entryBytes = 64 // the overhead of an entry in a map
 	n := len(i.key) + len(i.context)
 	for _, v := range i.values {
@@ -72,82 +72,89 @@ func (i *item) size() int {
 	return n
 }
 
-// storeFunc makes one attempt at storing items, and sets the err of each. Attempts with one
-// request id store it once.
-type storeFunc func(ctx context.Context, items []*item)
+// storeFunc makes one attempt to store items, and sets the err field of each. Retries are safe
+// because each value keeps its request id.
+type storeFunc func(ctx context.Context, items []*loadItem)
 
-// Source is where records come from.
+// Source supplies the records of a load. [recordfile.Reader] implements it and documents the
+// methods.
 type Source interface {
 	Next() (recordfile.Record, error)
 	Ready() bool
 	Bytes() int64
 }
 
-// Loader stores the records of a file in a bucket. Its exported fields are set before Run, which is called once. Memory is
-// bounded: each worker holds one chunk of records, and one more waits.
+// Loader stores the records of a file in a bucket. Set its exported fields, and then call Run once.
+// Each worker holds one chunk of records in memory, and one more chunk waits for a worker.
 type Loader struct {
-	Client      *client.Client
-	Bucket      client.Bucket
-	Put         client.PutOptions  // of every write, but for its context and request id
-	Replace     bool               // what a key holds; of records with one key the last one stays. Records go one by one
-	Clients     int                // requests under way at the same time, at least 1
-	Batch       int                // records that go into one request; below 1 counts as 1
-	RetryFor    time.Duration      // how long to repeat what fails for a passing reason; 0: one attempt
-	StopOnError bool               // read no further once a record has failed
-	Explain     func(error) string // says to people why a record failed
+	Client *client.Client
+	Bucket client.Bucket
+	Put    client.PutOptions // options for every write, except the context and the request id
+	// Replace overwrites the existing values of each key. The last record of a key wins, and
+	// records are not batched.
+	Replace     bool
+	Clients     int                // number of concurrent requests, at least 1
+	Batch       int                // records per request; less than 1 means 1
+	RetryFor    time.Duration      // how long to retry transient errors; 0 disables retries
+	StopOnError bool               // stop reading after the first failed record
+	Explain     func(error) string // formats the error of a record for the user
 
 	store  storeFunc
-	holder *storer // who knows which keys have siblings; nil: nobody does
-	turns  *turns  // nil: records of one key are stored in any order. Not with batches
+	storer *storer // used to check for siblings; nil if a test has set store
+	// keyQueue orders the records of each key, which requires Batch to be 1. If it is nil, they are
+	// stored in any order.
+	keyQueue *keyQueue
 
 	mu         sync.Mutex
 	started    time.Time
-	lastStored time.Time // zero: nothing yet
-	loaded     Loaded
-	retrying   int           // batches under way of which records failed in the last attempt
-	lastError  error         // of such a record; read while there is one
-	failures   failures      // read after the end
-	beside     []string      // keys that may have siblings now, at most maxBeside: no more are looked at. Read after the end
-	stop       error         // why reading should end, if it should
-	stopped    chan struct{} // closed when stop is set
+	lastStored time.Time // zero until a record is stored
+	progress   Loaded
+	retrying   int           // number of chunks that are being retried
+	lastError  error         // the last transient error; valid while retrying > 0
+	failures   failureGroups // read without the lock after Run
+	// siblingCandidates holds up to maxSiblingChecks keys that may have siblings. It is read
+	// without the lock after Run.
+	siblingCandidates []string
+	stopErr           error         // why the load must stop, or nil
+	stopped           chan struct{} // closed when stopErr is set
 }
 
-// Loaded is how far a load has come.
+// LoadProgress is the progress of a load.
 type Loaded struct {
 	Stored, Failed int64
-	Last           recordfile.Place // what was read last
-	Bytes          int64            // read
-	Took           time.Duration    // since the start
-	Waiting        error            // the last one of a record that is being repeated; nil: none is
+	Last           recordfile.Place // position of the last record read
+	Bytes          int64            // bytes read from the file
+	Took           time.Duration    // time since the start
+	Waiting        error            // the last error of a record that is being retried, or nil
 }
 
-// Run stores every record of in, a [records.Reader]. The error says why it ended early; records that failed are not an
-// error but counted. It returns after its last worker has ended.
+// Run stores every record of in, and returns after its workers have exited. An error means that the
+// load stopped early. Records that fail are counted, and [Loader.Failures] describes them.
 func (l *Loader) Run(ctx context.Context, in Source) error {
 	if l.store == nil {
-		l.holder = &storer{client: l.Client, bucket: l.Bucket, opts: l.Put}
-		l.store = l.holder.store
+		l.storer = &storer{client: l.Client, bucket: l.Bucket, opts: l.Put}
+		l.store = l.storer.storeItems
 		if l.Replace {
-			l.store, l.Batch, l.turns = l.holder.replace, 1, newTurns()
+			l.store, l.Batch, l.keyQueue = l.storer.replaceItems, 1, newKeyQueue()
 		}
 	}
 	l.mu.Lock()
 	l.started, l.stopped = time.Now(), make(chan struct{})
 	l.mu.Unlock()
-	chunks := make(chan []*item)
+	chunks := make(chan []*loadItem)
 	large := make(chan struct{}, 1) // full while a worker has a large chunk; the next large chunk waits
 	var wg sync.WaitGroup
 	for range l.Clients {
 		wg.Go(func() {
 			for chunk := range chunks {
 				wasLarge := isLarge(chunk) // Storing can change the contexts, and with them the size.
-				if l.chunk(ctx, chunk); wasLarge {
+				if l.storeChunk(ctx, chunk); wasLarge {
 					<-large
 				}
 			}
 		})
 	}
-	err := l.feed(ctx, in, chunks, large)
+	err := l.dispatchChunks(ctx, in, chunks, large)
 	close(chunks)
 	wg.Wait()
 	if err != nil {
@@ -155,11 +162,12 @@ func (l *Loader) Run(ctx context.Context, in Source) error {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.stop
+	return l.stopErr
 }
 
-// feed hands out the records until the input ends or there is a reason to stop.
-func (l *Loader) feed(ctx context.Context, in Source, chunks chan<- []*item, large chan<- struct{}) error {
+// dispatchChunks reads chunks and sends them to the workers, until the input ends or the load
+// stops.
+func (l *Loader) dispatchChunks(ctx context.Context, in Source, chunks chan<- []*loadItem, large chan<- struct{}) error {
 	for {
 		chunk, err := l.nextChunk(ctx, in)
 		if isLarge(chunk) {
@@ -183,18 +191,21 @@ func (l *Loader) feed(ctx context.Context, in Source, chunks chan<- []*item, lar
 	}
 }
 
-// chunkBytes is the size that ends a chunk.
+// chunkBytes is the size at which a chunk is complete, even if it has fewer than Batch records.
 const chunkBytes = 1 << 20
 
 // isLarge reports whether a chunk ends with a record that is much larger than a value can be. Only one such chunk is in
 // flight at a time, so that a file of such records does not need their memory once for every worker.
-func isLarge(chunk []*item) bool { return len(chunk) > 0 && chunk[len(chunk)-1].size() > 2*chunkBytes }
+func isLarge(chunk []*loadItem) bool {
+	return len(chunk) > 0 && chunk[len(chunk)-1].size() > 2*chunkBytes
+}
 
-// nextChunk reads records to be stored together: a whole batch, or fewer if the input makes the load wait for more. Records
-// beside an error are to be stored all the same. The error is io.EOF at the end of the input, and when the load stops.
-func (l *Loader) nextChunk(ctx context.Context, in Source) (chunk []*item, err error) {
+// nextChunk reads the records for one request. The chunk is smaller than Batch if it reaches
+// chunkBytes, or if reading more would block. The caller must store the chunk even if there is an
+// error. The error is io.EOF at the end of the input, or if the load has stopped.
+func (l *Loader) nextChunk(ctx context.Context, in Source) (chunk []*loadItem, err error) {
 	for size := 0; len(chunk) < max(l.Batch, 1) && size < chunkBytes && (len(chunk) == 0 || in.Ready()); {
-		select { // or an endless run of faulty records would go on
+		select { // otherwise an endless stream of invalid records would never stop
 		case <-l.stopped:
 			return chunk, io.EOF
 		case <-ctx.Done():
@@ -202,18 +213,18 @@ func (l *Loader) nextChunk(ctx context.Context, in Source) (chunk []*item, err e
 		default:
 		}
 		record, err := in.Next()
-		if flaw, ok := errors.AsType[*recordfile.Error](err); ok {
-			l.read(in, flaw.Place)
-			l.failed(flaw.Place, flaw.Key, errors.New(flaw.Reason))
+		if recordErr, ok := errors.AsType[*recordfile.Error](err); ok {
+			l.updateReadPosition(in, recordErr.Position)
+			l.recordFailure(recordErr.Position, recordErr.Key, errors.New(recordErr.Reason))
 			continue
 		}
 		if err != nil {
 			return chunk, err
 		}
-		l.read(in, record.Place)
-		i := newItem(record)
-		if l.turns != nil {
-			i.turn = l.turns.begin(i.key)
+		l.updateReadPosition(in, record.Position)
+		i := newLoadItem(record)
+		if l.keyQueue != nil {
+			i.ticket = l.keyQueue.enqueue(i.key)
 		}
 		chunk = append(chunk, i)
 		size += i.size()
@@ -221,96 +232,100 @@ func (l *Loader) nextChunk(ctx context.Context, in Source) (chunk []*item, err e
 	return chunk, nil
 }
 
-// chunk stores records.
-func (l *Loader) chunk(ctx context.Context, items []*item) {
-	if l.turns != nil {
+// storeChunk stores items with retries, and counts those that exhaust their retries as failed. With
+// Replace, it first waits for the earlier records of the same key.
+func (l *Loader) storeChunk(ctx context.Context, items []*loadItem) {
+	if l.keyQueue != nil {
 		for _, i := range items {
-			i.turn.await()
-			defer l.turns.end(i.key, i.turn)
+			i.ticket.wait()
+			defer l.keyQueue.release(i.key, i.ticket)
 		}
 	}
-	began := time.Now()
-	for _, i := range l.attempts(ctx, items) {
-		l.failed(i.place, i.key, i.err)
+	start := time.Now()
+	for _, i := range l.storeWithRetries(ctx, items) {
+		l.recordFailure(i.position, i.key, i.err)
 		if ctx.Err() == nil {
-			l.giveUp(began, i.err)
+			l.stopIfStalled(start, i.err)
 		}
 	}
 }
 
-// attempts stores items, repeating what fails for a passing reason. It returns those that still
-// do at the end.
-func (l *Loader) attempts(ctx context.Context, items []*item) (left []*item) {
-	pauses := backoff.NewExponentialBackOff()
-	pauses.InitialInterval, pauses.MaxInterval, pauses.Multiplier = firstPause, longest, pauseGrowth
-	left = items
+// storeWithRetries stores items, and retries transient errors for up to RetryFor. It returns the
+// items that still have a transient error at the end.
+func (l *Loader) storeWithRetries(ctx context.Context, items []*loadItem) (pending []*loadItem) {
+	delays := backoff.NewExponentialBackOff()
+	delays.InitialInterval, delays.MaxInterval, delays.Multiplier = initialBackoff, maxBackoff, backoffMultiplier
+	pending = items
 	retrying := false
 	defer func() {
 		if retrying {
-			l.retry(-1, nil)
+			l.updateRetrying(-1, nil)
 		}
 	}()
 	_, _ = backoff.Retry(ctx, func() (struct{}, error) { // each item has its own error
-		l.store(ctx, left)
-		if left = l.countAttempt(left); len(left) == 0 {
+		l.store(ctx, pending)
+		if pending = l.countAttempt(pending); len(pending) == 0 {
 			return struct{}{}, nil
 		}
-		last := left[0].err
+		last := pending[0].err
 		switch {
 		case l.RetryFor == 0:
 			return struct{}{}, backoff.Permanent(last)
 		case retrying:
-			l.retry(0, last)
+			l.updateRetrying(0, last)
 		default:
 			retrying = true
-			l.retry(1, last)
+			l.updateRetrying(1, last)
 		}
 		if wait := retryAfter(last); wait > 0 {
-			// The server says how long to wait. Up to half a pause more keeps the workers from returning all at once.
-			return struct{}{}, &backoff.RetryAfterError{Duration: wait + pauses.NextBackOff()/2}
+			// Wait as long as the server requests. Add half of the randomized backoff, so that the
+			// workers do not all retry at once.
+			return struct{}{}, &backoff.RetryAfterError{Duration: wait + delays.NextBackOff()/2}
 		}
 		return struct{}{}, last
-	}, backoff.WithBackOff(pauses), backoff.WithMaxElapsedTime(l.RetryFor))
-	return left
+	}, backoff.WithBackOff(delays), backoff.WithMaxElapsedTime(l.RetryFor))
+	return pending
 }
 
-// countAttempt counts what an attempt has decided, and returns the items that failed for a passing reason.
-func (l *Loader) countAttempt(items []*item) (left []*item) {
-	stored, beside := 0, []string(nil)
+// countAttempt counts the items that an attempt has stored or that have failed permanently, and
+// returns the items with a transient error.
+func (l *Loader) countAttempt(items []*loadItem) (pending []*loadItem) {
+	stored, candidates := 0, []string(nil)
 	for _, i := range items {
 		switch {
 		case i.err == nil:
 			stored++
-			if i.beside {
-				beside = append(beside, i.key)
+			if i.mayHaveSiblings {
+				candidates = append(candidates, i.key)
 			}
-		case passing(i.err):
-			left = append(left, i)
+		case isTransient(i.err):
+			pending = append(pending, i)
 		default:
-			l.failed(i.place, i.key, i.err)
+			l.recordFailure(i.position, i.key, i.err)
 		}
 	}
 	if stored > 0 {
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		l.loaded.Stored += int64(stored)
-		l.beside = append(l.beside, beside[:min(len(beside), maxBeside-len(l.beside))]...)
+		l.progress.Stored += int64(stored)
+		l.siblingCandidates = append(l.siblingCandidates, candidates[:min(len(candidates), maxSiblingChecks-len(l.siblingCandidates))]...)
 		l.lastStored = time.Now()
 	}
-	return left
+	return pending
 }
 
-// retry changes the number of batches that are being repeated, and keeps why one of them is.
-func (l *Loader) retry(change int, err error) {
+// updateRetrying adds delta to the number of chunks that are being retried. If err is not nil,
+// Progress reports it as the reason.
+func (l *Loader) updateRetrying(delta int, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.retrying += change
+	l.retrying += delta
 	if err != nil {
 		l.lastError = err
 	}
 }
 
-// retryAfter returns how long a node has asked to wait; 0 if it has not.
+// retryAfter returns the delay that a node requested in its error response, or 0.
 func retryAfter(err error) time.Duration {
 	if q, ok := errors.AsType[*client.QuorumError](err); ok {
 		return q.RetryAfter
@@ -321,8 +336,8 @@ func retryAfter(err error) time.Duration {
 	return 0
 }
 
-// passing reports whether an attempt failed for a reason that may pass.
-func passing(err error) bool {
+// isTransient reports whether a retry of the failed request may succeed.
+func isTransient(err error) bool {
 	if client.Denied(err) {
 		return false
 	}
@@ -338,13 +353,14 @@ func passing(err error) bool {
 	return errors.Is(err, client.ErrUnreachable)
 }
 
-// failed counts a record that could not be stored.
-func (l *Loader) failed(at recordfile.Place, key string, err error) {
+// recordFailure counts a record that could not be stored. It stops the load if access was denied or
+// StopOnError is set.
+func (l *Loader) recordFailure(at recordfile.Place, key string, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.loaded.Failed++
+	l.progress.Failed++
 	l.failures.add(at, key, l.Explain(err))
-	if client.Denied(err) { // so would every further record be
+	if client.Denied(err) { // all further records would be denied too
 		l.stopLocked("stopped at %v: %w", at, err)
 	}
 	if l.StopOnError {
@@ -352,41 +368,44 @@ func (l *Loader) failed(at recordfile.Place, key string, err error) {
 	}
 }
 
-// giveUp ends the load when a line's attempts all failed and no other line was stored
-// meanwhile: with the whole cluster away, every further line would only wait as long again.
-func (l *Loader) giveUp(began time.Time, err error) {
+// stopIfStalled is called when a record has exhausted its retries. It stops the load if no other
+// record was stored since start. The cluster is then probably down, and every further record would
+// wait just as long.
+func (l *Loader) stopIfStalled(start time.Time, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.RetryFor > 0 && l.lastStored.Before(began) {
+	if l.RetryFor > 0 && l.lastStored.Before(start) {
 		l.stopLocked("stopped, because no record could be stored for %v: %s", l.RetryFor, firstLine(l.Explain(err)))
 	}
 }
 
-// firstLine leaves out the reasons of replicas, which the line's own failure names.
+// firstLine returns the first line of an error message. The further lines give the errors of the
+// replicas, which the report of the failed record already shows.
 func firstLine(s string) string {
 	first, _, _ := strings.Cut(s, "\n")
 	return first
 }
 
-// stopLocked ends the reading; the first reason counts.
+// stopLocked stops the load with the given error, unless it is already stopped. The caller must
+// hold l.mu.
 func (l *Loader) stopLocked(format string, args ...any) {
-	if l.stop == nil {
-		l.stop = fmt.Errorf(format, args...)
+	if l.stopErr == nil {
+		l.stopErr = fmt.Errorf(format, args...)
 		close(l.stopped)
 	}
 }
 
-func (l *Loader) read(in Source, at recordfile.Place) {
+func (l *Loader) updateReadPosition(in Source, at recordfile.Place) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.loaded.Last, l.loaded.Bytes = at, in.Bytes()
+	l.progress.Last, l.progress.Bytes = at, in.Bytes()
 }
 
-// Progress returns what was done so far.
+// Progress returns the current progress of the load.
 func (l *Loader) Progress() Loaded {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	p := l.loaded
+	p := l.progress
 	if !l.started.IsZero() {
 		p.Took = time.Since(l.started)
 	}
@@ -396,21 +415,22 @@ func (l *Loader) Progress() Loaded {
 	return p
 }
 
-// Failures returns, after Run, a text for each reason for which records failed, in the order of the file, and how many
-// more records failed than the texts speak of.
+// Failures returns one message for each reason why records failed, in file order, and the number of
+// further failed records that the messages do not cover. Call it after Run.
 func (l *Loader) Failures() (texts []string, more int64) {
 	for _, f := range l.failures {
 		texts = append(texts, f.String())
 	}
-	return texts, l.loaded.Failed - l.failures.named()
+	return texts, l.progress.Failed - l.failures.recordCount()
 }
 
-// Siblings returns, after Run, how many of the keys have siblings now, as they held a value before; atLeast says that
-// not all were looked at. One that cannot be read before ctx ends counts as having none.
+// Siblings returns the number of loaded keys that now have siblings because they already had a
+// value. atLeast is true if not all keys were checked. A key that cannot be read before ctx is done
+// counts as having no siblings. Call it after Run.
 func (l *Loader) Siblings(ctx context.Context) (n int, atLeast bool) {
-	keys := slices.Compact(slices.Sorted(slices.Values(l.beside)))
-	if len(keys) == 0 || l.holder == nil {
+	keys := slices.Compact(slices.Sorted(slices.Values(l.siblingCandidates)))
+	if len(keys) == 0 || l.storer == nil {
 		return 0, false
 	}
-	return l.holder.withSiblings(ctx, keys), len(l.beside) == maxBeside
+	return l.storer.countKeysWithSiblings(ctx, keys), len(l.siblingCandidates) == maxSiblingChecks
 }

@@ -16,14 +16,15 @@ import (
 	"cartwheel/internal/tools/recordfile"
 )
 
-// runLoader runs a loader in a bubble, where pauses take no time.
+// runLoader loads the given number of identical lines. Call it inside a synctest bubble, where
+// backoff takes no real time.
 func runLoader(t *testing.T, ctx context.Context, l *Loader, lines int) (Loaded, error) {
 	t.Helper()
-	err := l.Run(ctx, reading(t, strings.NewReader(strings.Repeat(`{"key":"k","value":"v"}`+"\n", lines))))
+	err := l.Run(ctx, newTestReader(t, strings.NewReader(strings.Repeat(`{"key":"k","value":"v"}`+"\n", lines))))
 	return l.Progress(), err
 }
 
-func reading(t *testing.T, in io.Reader) *recordfile.Reader {
+func newTestReader(t *testing.T, in io.Reader) *recordfile.Reader {
 	t.Helper()
 	r, err := recordfile.NewReader(in, recordfile.Options{})
 	if err != nil {
@@ -32,21 +33,23 @@ func reading(t *testing.T, in io.Reader) *recordfile.Reader {
 	return r
 }
 
-// each makes a store of what becomes of one line, by its request id.
-func each(store func(id string) error) storeFunc {
-	return func(_ context.Context, items []*item) {
+// fakeStore returns a storeFunc that calls store with the request id of each item to get the item's
+// error.
+func fakeStore(store func(id string) error) storeFunc {
+	return func(_ context.Context, items []*loadItem) {
 		for _, i := range items {
 			i.err = store(i.values[0].requestID)
 		}
 	}
 }
 
-var errAway = fmt.Errorf("%w: nobody home", client.ErrUnreachable)
+var errClusterDown = fmt.Errorf("%w: nobody home", client.ErrUnreachable)
 
-// With the whole cluster away the load ends after the time for one line, not for each.
-func TestLoaderGivesUp(t *testing.T) {
+// If the whole cluster is down, the load stops after RetryFor, instead of waiting that long for
+// each record.
+func TestLoaderStopsWhenClusterIsDown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := &Loader{Explain: error.Error, Clients: 4, RetryFor: time.Minute, store: each(func(string) error { return errAway })}
+		l := &Loader{Explain: error.Error, Clients: 4, RetryFor: time.Minute, store: fakeStore(func(string) error { return errClusterDown })}
 		c, err := runLoader(t, t.Context(), l, 1000)
 		if err == nil || !strings.Contains(err.Error(), "no record could be stored") || c.Stored != 0 || c.Failed > 2*4 || c.Took > 2*time.Minute || c.Took < 30*time.Second {
 			t.Errorf("%+v, %v", c, err)
@@ -56,22 +59,22 @@ func TestLoaderGivesUp(t *testing.T) {
 
 func TestLargeRecordsAreStoredOneAtATime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := &Loader{Explain: error.Error, Clients: 8, Batch: 100, store: func(context.Context, []*item) { time.Sleep(time.Second) }}
+		l := &Loader{Explain: error.Error, Clients: 8, Batch: 100, store: func(context.Context, []*loadItem) { time.Sleep(time.Second) }}
 		line := `{"key":"` + strings.Repeat("k", 2*chunkBytes) + `","value":"v"}` + "\n"
-		err := l.Run(t.Context(), reading(t, strings.NewReader(strings.Repeat(line, 3))))
+		err := l.Run(t.Context(), newTestReader(t, strings.NewReader(strings.Repeat(line, 3))))
 		if p := l.Progress(); err != nil || p.Stored != 3 || p.Took != 3*time.Second {
 			t.Errorf("%+v, %v", p, err)
 		}
 	})
 }
 
-// The progress names what a line waits for, as long as it does.
-func TestLoaderShowsWhatItWaitsFor(t *testing.T) {
+// The progress reports a transient error for as long as it is being retried.
+func TestLoaderReportsRetriedError(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		began := time.Now()
-		l := &Loader{Explain: error.Error, Clients: 1, RetryFor: time.Minute, store: each(func(string) error {
-			if time.Since(began) < 10*time.Second {
-				return errAway
+		start := time.Now()
+		l := &Loader{Explain: error.Error, Clients: 1, RetryFor: time.Minute, store: fakeStore(func(string) error {
+			if time.Since(start) < 10*time.Second {
+				return errClusterDown
 			}
 			return nil
 		})}
@@ -81,7 +84,7 @@ func TestLoaderShowsWhatItWaitsFor(t *testing.T) {
 			_, _ = runLoader(t, t.Context(), l, 1)
 		}()
 		time.Sleep(5 * time.Second)
-		if c := l.Progress(); !errors.Is(c.Waiting, errAway) {
+		if c := l.Progress(); !errors.Is(c.Waiting, errClusterDown) {
 			t.Errorf("meanwhile: %+v", c)
 		}
 		<-done
@@ -91,20 +94,20 @@ func TestLoaderShowsWhatItWaitsFor(t *testing.T) {
 	})
 }
 
-// While other lines can be stored, one that cannot is only counted.
-func TestLoaderGoesOnWhileSomethingIsStored(t *testing.T) {
+// A record that exhausts its retries does not stop the load while other records are being stored.
+func TestLoaderContinuesWhileRecordsAreStored(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var mu sync.Mutex
-		never := "" // the request id of the line that cannot be stored
-		l := &Loader{Explain: error.Error, Clients: 2, RetryFor: 10 * time.Second, store: each(func(id string) error {
+		failingID := "" // the request id of the line that cannot be stored
+		l := &Loader{Explain: error.Error, Clients: 2, RetryFor: 10 * time.Second, store: fakeStore(func(id string) error {
 			time.Sleep(time.Second)
 			mu.Lock()
 			defer mu.Unlock()
-			if never == "" {
-				never = id
+			if failingID == "" {
+				failingID = id
 			}
-			if id == never {
-				return errAway
+			if id == failingID {
+				return errClusterDown
 			}
 			return nil
 		})}
@@ -115,10 +118,10 @@ func TestLoaderGoesOnWhileSomethingIsStored(t *testing.T) {
 	})
 }
 
-func TestLoaderWaitsAsTheServerSays(t *testing.T) {
+func TestLoaderHonorsRetryAfter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		tries := 0
-		l := &Loader{Explain: error.Error, Clients: 1, RetryFor: time.Minute, store: each(func(string) error {
+		l := &Loader{Explain: error.Error, Clients: 1, RetryFor: time.Minute, store: fakeStore(func(string) error {
 			if tries++; tries <= 3 {
 				return &client.QuorumError{Message: "overloaded", RetryAfter: 4 * time.Second}
 			}
@@ -133,19 +136,20 @@ func TestLoaderWaitsAsTheServerSays(t *testing.T) {
 func TestLoaderWithoutRetries(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		tries := 0
-		l := &Loader{Explain: error.Error, Clients: 1, store: each(func(string) error { tries++; return errAway })}
+		l := &Loader{Explain: error.Error, Clients: 1, store: fakeStore(func(string) error { tries++; return errClusterDown })}
 		if c, err := runLoader(t, t.Context(), l, 5); err != nil || c.Failed != 5 || tries != 5 || c.Took != 0 {
 			t.Errorf("%d tries, %+v, %v", tries, c, err)
 		}
 	})
 }
 
-// Interrupted, the load ends at once, with nothing left running (or the bubble would not end).
+// A canceled load returns immediately. synctest would fail the test if a goroutine were left
+// running.
 func TestLoaderInterrupted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
 		defer cancel()
-		l := &Loader{Explain: error.Error, Clients: 4, RetryFor: time.Hour, store: each(func(string) error { return errAway })}
+		l := &Loader{Explain: error.Error, Clients: 4, RetryFor: time.Hour, store: fakeStore(func(string) error { return errClusterDown })}
 		c, err := runLoader(t, ctx, l, 1000)
 		if !errors.Is(err, context.DeadlineExceeded) || c.Took != 3*time.Second {
 			t.Errorf("%+v, %v", c, err)
@@ -153,11 +157,11 @@ func TestLoaderInterrupted(t *testing.T) {
 	})
 }
 
-// Memory: no more lines are read than workers can hold, and one.
-func TestLoaderReadsNoFurtherThanItsWorkers(t *testing.T) {
+// To bound its memory, the loader reads only one chunk more than its workers hold.
+func TestLoaderLimitsReadAhead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		release := make(chan struct{})
-		l := &Loader{Explain: error.Error, Clients: 3, store: each(func(string) error { <-release; return nil })}
+		l := &Loader{Explain: error.Error, Clients: 3, store: fakeStore(func(string) error { <-release; return nil })}
 		done := make(chan struct{})
 		go func() {
 			defer close(done)
@@ -172,19 +176,19 @@ func TestLoaderReadsNoFurtherThanItsWorkers(t *testing.T) {
 	})
 }
 
-// Lines that have come are stored while the input is silent, though there is no whole batch of them.
-func TestLoaderStoresWhatThereIs(t *testing.T) {
+// If the input blocks, the records read so far are stored without waiting for a full batch.
+func TestLoaderStoresPartialBatchWhenInputBlocks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		in, pipe := io.Pipe()
 		var sizes []int
-		store := each(func(string) error { return nil })
+		store := fakeStore(func(string) error { return nil })
 		l := &Loader{Explain: error.Error, Clients: 1, Batch: 100}
-		l.store = func(ctx context.Context, items []*item) {
+		l.store = func(ctx context.Context, items []*loadItem) {
 			sizes = append(sizes, len(items))
 			store(ctx, items)
 		}
 		done := make(chan error)
-		go func() { done <- l.Run(t.Context(), reading(t, in)) }()
+		go func() { done <- l.Run(t.Context(), newTestReader(t, in)) }()
 		write := func(s string) {
 			if _, err := io.WriteString(pipe, s); err != nil {
 				t.Error(err)

@@ -16,29 +16,31 @@ import (
 )
 
 const (
-	// riakListFor is how long a list may take. Riak's own 8 minutes are too few for a large cluster.
-	riakListFor = 6 * time.Hour
-	// maxListObject bounds one object of a list, in bytes.
-	maxListObject = 16 << 20
-	// riakIdle lets each worker keep its connection.
-	riakIdle = 256
+	// riakListTimeout is the time limit for a list. Riak's default of 8 minutes is too short for a
+	// large cluster.
+	riakListTimeout = 6 * time.Hour
+	// maxListChunkBytes limits the size of one JSON object in a streamed list.
+	maxListChunkBytes = 16 << 20
+	// riakIdleConns is large enough for each worker to keep its connection.
+	riakIdleConns = 256
 )
 
-// Riak reads from a node of Riak KV over HTTP. It sends nothing but GET.
+// Riak is a read-only HTTP client for a Riak KV node. It sends only GET requests.
 type Riak struct {
 	base    string
-	objects *client.Client // Riak answers for objects and properties as Cartwheel does
-	lists   *http.Client   // but the names in its lists are not percent-encoded
+	objects *client.Client // for objects and properties, where Riak's API matches Cartwheel's
+	lists   *http.Client   // for lists, in which Riak does not percent-encode the names
 }
 
-// NewRiak connects to nothing yet. The caller closes the result.
+// NewRiak returns a client for the Riak node at address, without connecting yet. The caller must
+// call Close.
 func NewRiak(address string) (*Riak, error) {
 	transport := http.DefaultTransport.(*http.Transport).Clone()
-	transport.MaxIdleConns, transport.MaxIdleConnsPerHost = 0, riakIdle
-	stay := func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
+	transport.MaxIdleConns, transport.MaxIdleConnsPerHost = 0, riakIdleConns
+	noRedirects := func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	c, err := client.New(client.Config{
 		Endpoints: []string{address}, Retries: -1, Timeout: time.Minute,
-		HTTPClient: &http.Client{Transport: &metaPrefixer{next: urlEncoded{transport}}, CheckRedirect: stay},
+		HTTPClient: &http.Client{Transport: &metaPrefixTransport{next: urlEncodingTransport{transport}}, CheckRedirect: noRedirects},
 	})
 	if err != nil {
 		return nil, err
@@ -47,57 +49,60 @@ func NewRiak(address string) (*Riak, error) {
 		address = "http://" + address
 	}
 	return &Riak{base: strings.TrimRight(address, "/"), objects: c, lists: &http.Client{
-		Transport: urlEncoded{transport}, Timeout: riakListFor + time.Minute, CheckRedirect: stay,
+		Transport: urlEncodingTransport{transport}, Timeout: riakListTimeout + time.Minute, CheckRedirect: noRedirects,
 	}}, nil
 }
 
-// urlEncoded tells Riak that the names in a path are percent-encoded. A Riak that is configured with http_url_encoding=compat
-// would otherwise look up the encoded name, and find nothing.
-type urlEncoded struct{ *http.Transport }
+// urlEncodingTransport adds a header that makes Riak percent-decode the names in a path. A Riak
+// that is configured with http_url_encoding=compat would otherwise look up the encoded name, and
+// find nothing.
+type urlEncodingTransport struct{ *http.Transport }
 
-func (t urlEncoded) RoundTrip(req *http.Request) (*http.Response, error) {
+func (t urlEncodingTransport) RoundTrip(req *http.Request) (*http.Response, error) {
 	req = req.Clone(req.Context())
 	req.Header.Set("X-Riak-URL-Encoding", "on")
 	return t.Transport.RoundTrip(req)
 }
 
-// Close drops the idle connections.
+// Close closes the idle connections.
 func (r *Riak) Close() {
 	r.objects.Close()
 	r.lists.CloseIdleConnections()
 }
 
-// riakError is a failure on Riak's side. It does not unwrap, so that nobody takes it for one of the cluster.
+// riakError is an error from Riak. It has no Unwrap method, so that callers cannot mistake it for
+// an error from Cartwheel.
 type riakError struct{ cause error }
 
 func (e riakError) Error() string { return "read from Riak: " + e.cause.Error() }
 
-// errShortList says that a list broke off. Another attempt may succeed.
-var errShortList = errors.New("the list is incomplete")
+// errIncompleteList means that a list was cut short. A retry may succeed.
+var errIncompleteList = errors.New("the list is incomplete")
 
-// segment escapes a part of a path. Riak reads a plus as a space.
-func segment(name string) string {
+// escapePathSegment escapes one segment of a URL path. It also escapes dots, and "+" because Riak
+// reads it as a space.
+func escapePathSegment(name string) string {
 	return strings.NewReplacer("+", "%2B", ".", "%2E").Replace(url.PathEscape(name))
 }
 
-// list visits the keys of a bucket, or the buckets of a type if the bucket has no name. A name may come twice, and a key
-// may be a deleted one.
-func (r *Riak) list(ctx context.Context, bucket client.Bucket, visit func(string) error) error {
+// listNames calls visit for each key of a bucket, or for each bucket of the type if bucket.Name is
+// empty. The list may contain duplicates and deleted keys.
+func (r *Riak) listNames(ctx context.Context, bucket client.Bucket, visit func(string) error) error {
 	path := "/buckets?buckets=stream"
 	if bucket.Name != "" {
-		path = "/buckets/" + segment(bucket.Name) + "/keys?keys=stream"
+		path = "/buckets/" + escapePathSegment(bucket.Name) + "/keys?keys=stream"
 	}
-	if typed(bucket.Type) {
-		path = "/types/" + segment(bucket.Type) + path
+	if isCustomType(bucket.Type) {
+		path = "/types/" + escapePathSegment(bucket.Type) + path
 	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, fmt.Sprint(r.base, path, "&timeout=", riakListFor.Milliseconds()), nil)
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, fmt.Sprint(r.base, path, "&timeout=", riakListTimeout.Milliseconds()), nil)
 	if err != nil {
 		return riakError{err}
 	}
 	req.Header.Set("Accept", "application/json")
 	res, err := r.lists.Do(req)
 	if err != nil {
-		return riakError{fmt.Errorf("%w: %w", errShortList, err)}
+		return riakError{fmt.Errorf("%w: %w", errIncompleteList, err)}
 	}
 	defer res.Body.Close()
 	if res.StatusCode != http.StatusOK {
@@ -106,7 +111,9 @@ func (r *Riak) list(ctx context.Context, bucket client.Bucket, visit func(string
 	return readList(res.Body, visit)
 }
 
-// readList reads a streamed list. Its last object has no names, but so have some in the middle.
+// readList calls visit for each name in a streamed list. A complete list ends with a JSON object
+// that has an empty array of names. Such objects also occur in the middle, so the list is complete
+// only if the body ends there.
 func readList(body io.Reader, visit func(string) error) error {
 	bounded := &io.LimitedReader{R: body}
 	dec := json.NewDecoder(bounded)
@@ -116,16 +123,16 @@ func readList(body io.Reader, visit func(string) error) error {
 			Buckets []string        `json:"buckets"`
 			Error   json.RawMessage `json:"error"`
 		}
-		bounded.N = maxListObject
+		bounded.N = maxListChunkBytes
 		switch err := dec.Decode(&o); {
 		case err != nil && bounded.N == 0:
-			return riakError{fmt.Errorf("a chunk of the list is larger than %d bytes", maxListObject)}
+			return riakError{fmt.Errorf("a chunk of the list is larger than %d bytes", maxListChunkBytes)}
 		case errors.Is(err, io.EOF) && ended:
 			return nil
 		case err != nil:
-			return riakError{fmt.Errorf("%w: %w", errShortList, err)}
+			return riakError{fmt.Errorf("%w: %w", errIncompleteList, err)}
 		case o.Error != nil:
-			return riakError{fmt.Errorf("%w: %.200s", errShortList, o.Error)}
+			return riakError{fmt.Errorf("%w: %.200s", errIncompleteList, o.Error)}
 		}
 		names := slices.Concat(o.Keys, o.Buckets)
 		for _, name := range names {
@@ -137,18 +144,20 @@ func readList(body io.Reader, visit func(string) error) error {
 	}
 }
 
-// values returns the values of a key without the deleted ones.
-func (r *Riak) values(ctx context.Context, key client.Key) ([]client.Value, error) {
+// getValues returns the values of a key in Riak, without tombstones. It returns no values and no
+// error if the key does not exist.
+func (r *Riak) getValues(ctx context.Context, key client.Key) ([]client.Value, error) {
 	quorum := client.Quorum{R: "quorum", NotFoundOK: "false", BasicQuorum: "false"}
 	o, err := r.objects.Get(ctx, key, client.GetOptions{Quorum: quorum})
 	if missing, ok := errors.AsType[*client.NotFoundError](err); ok && missing.Context == "" {
-		// Riak gives up as soon as too many replicas lack the key, without waiting for the replica that listed it. With R=1
-		// it waits for all of them. A 404 with a vector clock is a delete, and a stale replica must not undo that.
+		// Riak returns 404 as soon as too many replicas lack the key, without waiting for the
+		// replica that listed it. With R=1 it waits for all of them. A 404 with a vector clock is a
+		// delete and is not retried, because a stale replica must not undo it.
 		quorum.R, quorum.PR = "1", "0"
 		o, err = r.objects.Get(ctx, key, client.GetOptions{Quorum: quorum})
 	}
 	if missing, ok := errors.AsType[*client.NotFoundError](err); ok {
-		if !missing.Deleted && garbled(key.Key) {
+		if !missing.Deleted && isGarbled(key.Key) {
 			return nil, errGarbled
 		}
 		return nil, nil
@@ -164,8 +173,9 @@ func (r *Riak) values(ctx context.Context, key client.Key) ([]client.Value, erro
 
 var errGarbled = errors.New("the key is not valid UTF-8, so Riak's key list does not return it intact")
 
-// garbled reports whether a name may have been other bytes before it was JSON.
-func garbled(name string) bool { return strings.Contains(name, "\uFFFD") }
+// isGarbled reports whether a name contains U+FFFD, which suggests that the JSON of Riak's list has
+// replaced invalid UTF-8 in it.
+func isGarbled(name string) bool { return strings.Contains(name, "\uFFFD") }
 
-// typed reports whether a bucket type is another than the default one.
-func typed(name string) bool { return name != "" && name != "default" }
+// isCustomType reports whether name is a bucket type other than the default type.
+func isCustomType(name string) bool { return name != "" && name != "default" }

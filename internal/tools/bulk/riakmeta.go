@@ -15,18 +15,22 @@ import (
 	"sync"
 )
 
-// maxSiblingBytes bounds an answer with siblings. The client refuses one of half the size.
+// maxSiblingBytes limits the size of a response with siblings. It is twice the size that package
+// client accepts.
 const maxSiblingBytes = 128 << 20
 
-// metaPrefixer makes Riak's answers show all metadata as X-Riak-Meta-*. Riak sends each entry under the name with which it
-// was stored, and clients of protocol buffers store names without that prefix.
-type metaPrefixer struct {
+// metaPrefixTransport rewrites Riak's responses so that all user metadata has the prefix
+// X-Riak-Meta-. Riak returns each entry under the name with which it was stored, and Protocol
+// Buffers clients store names without that prefix.
+type metaPrefixTransport struct {
 	next http.RoundTripper
-	// ofProxy has the names of the headers that came with properties. Those are read before any object.
-	ofProxy sync.Map
+	// proxyHeaders is the set of header names in responses without an object, such as the
+	// properties, which are read before any object. A proxy may add those headers to every
+	// response, so they are not metadata.
+	proxyHeaders sync.Map
 }
 
-func (t *metaPrefixer) RoundTrip(req *http.Request) (*http.Response, error) {
+func (t *metaPrefixTransport) RoundTrip(req *http.Request) (*http.Response, error) {
 	res, err := t.next.RoundTrip(req)
 	switch {
 	case err != nil:
@@ -38,21 +42,23 @@ func (t *metaPrefixer) RoundTrip(req *http.Request) (*http.Response, error) {
 	case res.StatusCode != http.StatusOK:
 	case res.Header.Get("X-Riak-Vclock") == "":
 		for name := range res.Header {
-			t.ofProxy.Store(name, true)
+			t.proxyHeaders.Store(name, true)
 		}
 	default:
-		res.Header = prefixed(res.Header, func(name string) bool { _, seen := t.ofProxy.Load(name); return seen })
+		res.Header = addMetaPrefix(res.Header, func(name string) bool { _, seen := t.proxyHeaders.Load(name); return seen })
 	}
 	return res, nil
 }
 
-// prefixed returns h with the prefix of metadata before each name that neither Riak nor a proxy has chosen.
-func prefixed(h http.Header, ofProxy func(name string) bool) http.Header {
+// addMetaPrefix returns a copy of h in which each name has the metadata prefix, unless the header
+// comes from Riak itself or from a proxy.
+func addMetaPrefix(h http.Header, isProxyHeader func(name string) bool) http.Header {
 	out := http.Header{}
-	// In order, as a name may be there with and without the prefix, and a second pass must find the same value.
+	// Sort the names, because a name may occur both with and without the prefix, and a second
+	// import must get the same value.
 	for _, name := range slices.Sorted(maps.Keys(h)) {
 		to := name
-		if !ofRiak(name) && !ofProxy(name) {
+		if !isRiakHeader(name) && !isProxyHeader(name) {
 			to = "X-Riak-Meta-" + name
 		}
 		out[to] = append(out[to], h[name]...)
@@ -60,7 +66,7 @@ func prefixed(h http.Header, ofProxy func(name string) bool) http.Header {
 	return out
 }
 
-func ofRiak(name string) bool {
+func isRiakHeader(name string) bool {
 	switch name {
 	case "Connection", "Content-Encoding", "Content-Length", "Content-Type", "Date", "Etag", "Keep-Alive", "Last-Modified",
 		"Link", "Server", "Vary":
@@ -69,14 +75,16 @@ func ofRiak(name string) bool {
 	return strings.HasPrefix(name, "X-Riak-")
 }
 
-// prefixSiblings replaces the body, and closes the old one. What is no whole multipart body stays, and the client refuses it.
+// prefixSiblings adds the metadata prefix in each part of a multipart response. It replaces
+// res.Body and closes the original. A malformed or truncated body is passed on unchanged, so that
+// package client rejects it.
 func prefixSiblings(res *http.Response) error {
 	body, err := io.ReadAll(io.LimitReader(res.Body, maxSiblingBytes))
 	if err := errors.Join(err, res.Body.Close()); err != nil {
 		return err
 	}
 	_, params, _ := mime.ParseMediaType(res.Header.Get("Content-Type"))
-	if changed, boundary, ok := prefixedParts(body, params["boundary"]); ok {
+	if changed, boundary, ok := rewriteParts(body, params["boundary"]); ok {
 		body = changed
 		res.Header.Set("Content-Type", "multipart/mixed; boundary="+boundary)
 	}
@@ -84,9 +92,10 @@ func prefixSiblings(res *http.Response) error {
 	return nil
 }
 
-// prefixedParts returns another multipart body, and its boundary.
-func prefixedParts(body []byte, boundary string) (_ []byte, _ string, ok bool) {
-	if !bytes.Contains(body, []byte("--"+boundary+"--")) { // the reader takes some early ends for the right one
+// rewriteParts returns a copy of a multipart body with prefixed metadata, and the copy's boundary.
+// It returns false if the body is malformed or truncated.
+func rewriteParts(body []byte, boundary string) (_ []byte, _ string, ok bool) {
+	if !bytes.Contains(body, []byte("--"+boundary+"--")) { // multipart.Reader treats some truncations as a normal end
 		return nil, "", false
 	}
 	var changed bytes.Buffer
@@ -100,7 +109,7 @@ func prefixedParts(body []byte, boundary string) (_ []byte, _ string, ok bool) {
 		if err != nil {
 			return nil, "", false
 		}
-		w, err := out.CreatePart(textproto.MIMEHeader(prefixed(http.Header(part.Header), func(string) bool { return false })))
+		w, err := out.CreatePart(textproto.MIMEHeader(addMetaPrefix(http.Header(part.Header), func(string) bool { return false })))
 		if err == nil {
 			_, err = io.Copy(w, part)
 		}

@@ -15,55 +15,57 @@ import (
 )
 
 const (
-	// spoolRoom is about how many bytes of keys are in memory, each with keyCost beside its name.
-	spoolRoom = 16 << 20
-	keyCost   = 48
-	// endRank is above the rank of every key.
+	// maxKeyMemory is the approximate number of bytes of keys that an import holds in memory. Each
+	// key counts as its length plus keyOverhead.
+	maxKeyMemory = 16 << 20
+	keyOverhead  = 48
+	// endRank is greater than the rank of any key.
 	endRank = 1 << 62
 )
 
-// spool keeps a list of keys in a temporary file, and gives each key back once, in the order of their hashes. So Riak's
-// list does not wait for the copy, and an import has a place at which it can go on.
-type spool struct {
-	file *os.File
-	out  *bufio.Writer
-	keys int64
-	cost uint64 // of all keys, if they were in memory
+// keySpool stores a key list in a temporary file, and returns the keys without duplicates in the
+// order of their ranks. A key's rank is derived from its hash. Spooling lets Riak finish its list
+// without waiting for the copying, and the stable order lets an import resume from a checkpoint.
+type keySpool struct {
+	file        *os.File
+	out         *bufio.Writer
+	keys        int64
+	memoryBytes uint64 // memory that all keys together would take
 }
 
-// ranked is a key with its place in the order of a spool.
-type ranked struct {
+// rankedKey is a key with its rank in a keySpool.
+type rankedKey struct {
 	rank uint64
 	key  string
 }
 
-// newSpool returns an empty spool. The caller closes its file.
-func newSpool() (*spool, error) {
+// newKeySpool returns an empty spool. The caller must close its file.
+func newKeySpool() (*keySpool, error) {
 	f, err := os.CreateTemp("", "cartwheel-import-")
 	if err != nil {
 		return nil, fmt.Errorf("create a temporary file for the list of keys: %w; set TMPDIR to a writable directory", err)
 	}
-	if err := os.Remove(f.Name()); err != nil { // so it goes with the process
+	if err := os.Remove(f.Name()); err != nil { // unlink now, so that the file disappears when the process exits
 		return nil, errors.Join(err, f.Close())
 	}
-	return &spool{file: f, out: bufio.NewWriter(f)}, nil
+	return &keySpool{file: f, out: bufio.NewWriter(f)}, nil
 }
 
-func (s *spool) add(key string) error {
+func (s *keySpool) add(key string) error {
 	sum := sha256.Sum256([]byte(key))
 	s.keys++
-	s.cost += uint64(len(key)) + keyCost
+	s.memoryBytes += uint64(len(key)) + keyOverhead
 	_, err := s.out.Write(append(binary.BigEndian.AppendUint32(sum[:8], uint32(len(key))), key...))
 	return err
 }
 
-// next returns the keys from a rank on, about room bytes of them, and the rank at which the rest begins. It reads the
-// whole file.
-func (s *spool) next(from, room uint64) (keys []ranked, end uint64, err error) {
+// readRange returns about maxBytes of keys with ranks starting at from, sorted, and the rank at
+// which the next range starts. Each call scans the whole file.
+func (s *keySpool) readRange(from, maxBytes uint64) (keys []rankedKey, end uint64, err error) {
 	if err := s.out.Flush(); err != nil {
 		return nil, 0, err
 	}
-	end = min(from+endRank/(s.cost/room+1)+1, endRank)
+	end = min(from+endRank/(s.memoryBytes/maxBytes+1)+1, endRank)
 	in := bufio.NewReaderSize(io.NewSectionReader(s.file, 0, math.MaxInt64), 64<<10)
 	var head [12]byte
 	var key []byte
@@ -77,9 +79,9 @@ func (s *spool) next(from, room uint64) (keys []ranked, end uint64, err error) {
 			return nil, 0, err
 		}
 		if from <= rank && rank < end {
-			keys = append(keys, ranked{rank, string(key)})
+			keys = append(keys, rankedKey{rank, string(key)})
 		}
 	}
-	slices.SortFunc(keys, func(a, b ranked) int { return cmp.Or(cmp.Compare(a.rank, b.rank), strings.Compare(a.key, b.key)) })
+	slices.SortFunc(keys, func(a, b rankedKey) int { return cmp.Or(cmp.Compare(a.rank, b.rank), strings.Compare(a.key, b.key)) })
 	return slices.Compact(keys), end, nil
 }

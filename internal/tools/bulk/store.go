@@ -10,69 +10,76 @@ import (
 	"cartwheel/client"
 )
 
-// storer makes attempts at storing items. It is safe for concurrent use.
+// storer writes items to one bucket, and leaves retries to its caller. It is safe for concurrent
+// use.
 type storer struct {
 	client *client.Client
 	bucket client.Bucket
 	opts   client.PutOptions
 
-	mu       sync.Mutex
-	siblings bool // the bucket keeps siblings; false also means that nobody has asked
-	accepted bool // a context of the file
-	refused  int  // contexts of the file
+	mu               sync.Mutex
+	allowsSiblings   bool // true once the bucket is known to keep siblings
+	contextAccepted  bool // whether the cluster has accepted a context from the file
+	contextsRejected int  // number of contexts from the file that the cluster rejected
 }
 
-// siblingReaders is how many keys are looked at together for siblings.
+// siblingReaders is the maximum number of keys that are checked for siblings concurrently.
 const siblingReaders = 8
 
-// maxForeign is after how many refused contexts a file counts as one of another cluster.
-const maxForeign = 100
+// maxRejectedContexts is the number of rejected contexts after which the file is assumed to come
+// from another cluster.
+const maxRejectedContexts = 100
 
-// errOneValue is why siblings are not stored where the last one would replace the others.
-var errOneValue = errors.New("the key has siblings, but this bucket keeps only one value per key; " +
+// errSiblingsNotAllowed rejects a record with siblings in a bucket where the last sibling would
+// replace the others.
+var errSiblingsNotAllowed = errors.New("the key has siblings, but this bucket keeps only one value per key; " +
 	"set allow_mult to true and last_write_wins to false, or merge the siblings in the source")
 
-// store makes one attempt at storing items, in few requests. A value is sent with its context from the file. So it replaces
-// what was exported, and nothing newer. store leaves out contexts of another cluster: nobody has read these values here.
-func (s *storer) store(ctx context.Context, items []*item) {
-	items = s.check(ctx, items)
+// storeItems makes one attempt to store items in a batch. Each value is sent with its context from
+// the file, so it replaces the exported version but no newer version. If the cluster rejects a
+// context, as it does for an export of another cluster, the value is sent again without a context.
+func (s *storer) storeItems(ctx context.Context, items []*loadItem) {
+	items = s.filterStorable(ctx, items)
 	if s.contextsAreForeign() {
 		for _, i := range items {
 			i.context = ""
 		}
 	}
-	s.send(ctx, items)
-	var again []*item
+	s.sendBatch(ctx, items)
+	var again []*loadItem
 	for _, i := range items {
-		if i.context != "" && s.judgeContext(i.err) {
+		if i.context != "" && s.recordContextResult(i.err) {
 			i.context = ""
 			again = append(again, i)
 		}
 	}
 	if len(again) > 0 {
-		s.send(ctx, again)
+		s.sendBatch(ctx, again)
 	}
 }
 
-// replace makes one attempt at storing each item in place of what its key holds: it reads the
-// context first. Later attempts repeat the writes as they were, so that what the first has stored stays.
-func (s *storer) replace(ctx context.Context, items []*item) {
-	for _, i := range s.check(ctx, items) {
-		if !i.read {
-			if i.context, i.err = s.contextOf(ctx, i.key); i.err != nil {
+// replaceItems makes one attempt to overwrite the key of each item, with a context that it reads
+// first. Retries reuse that context, so that they do not replace values that an earlier attempt has
+// stored.
+func (s *storer) replaceItems(ctx context.Context, items []*loadItem) {
+	for _, i := range s.filterStorable(ctx, items) {
+		if !i.contextFetched {
+			if i.context, i.err = s.fetchContext(ctx, i.key); i.err != nil {
 				continue
 			}
-			i.read = true
+			i.contextFetched = true
 		}
-		s.put(ctx, i)
+		s.putItem(ctx, i)
 	}
 }
 
-// contextOf returns the context of what a key holds, of its deletion if it was deleted.
-func (s *storer) contextOf(ctx context.Context, key string) (string, error) {
+// fetchContext returns the current context of a key, which for a deleted key is the context of its
+// tombstone.
+func (s *storer) fetchContext(ctx context.Context, key string) (string, error) {
 	q := s.opts.Quorum
 	obj, err := s.client.Head(ctx, s.bucket.Key(key), client.GetOptions{
-		Quorum: client.Quorum{Consistency: q.Consistency, NodeConfirms: q.NodeConfirms, Timeout: q.Timeout}, // what a read takes of them
+		// the options that apply to a read
+		Quorum: client.Quorum{Consistency: q.Consistency, NodeConfirms: q.NodeConfirms, Timeout: q.Timeout},
 	})
 	if missing, ok := errors.AsType[*client.NotFoundError](err); ok {
 		return missing.Context, nil
@@ -83,11 +90,12 @@ func (s *storer) contextOf(ctx context.Context, key string) (string, error) {
 	return obj.Context, nil
 }
 
-// withSiblings returns how many of the keys have siblings. One that cannot be read now counts as having none.
-func (s *storer) withSiblings(ctx context.Context, keys []string) int {
+// countKeysWithSiblings returns how many of the keys have siblings. A key that cannot be read
+// counts as having none.
+func (s *storer) countKeysWithSiblings(ctx context.Context, keys []string) int {
 	var have atomic.Int64
 	var readers sync.WaitGroup
-	for part := range slices.Chunk(keys, maxBeside/siblingReaders) {
+	for part := range slices.Chunk(keys, maxSiblingChecks/siblingReaders) {
 		readers.Go(func() {
 			for _, key := range part {
 				if o, err := s.client.Head(ctx, s.bucket.Key(key), client.GetOptions{}); err == nil && o.Siblings {
@@ -100,8 +108,9 @@ func (s *storer) withSiblings(ctx context.Context, keys []string) int {
 	return int(have.Load())
 }
 
-// send stores the values that are not stored yet.
-func (s *storer) send(ctx context.Context, items []*item) {
+// sendBatch sends the values that are not stored yet in one batch, and sets the err field of each
+// item.
+func (s *storer) sendBatch(ctx context.Context, items []*loadItem) {
 	var ops []client.BatchOp
 	for _, i := range items {
 		i.err = nil
@@ -112,9 +121,11 @@ func (s *storer) send(ctx context.Context, items []*item) {
 		}
 	}
 	results, _ := s.client.BatchDo(ctx, s.bucket, ops, client.BatchOptions{Quorum: s.opts.Quorum})
-	if results == nil { // one that cannot be sent, say for the name of its metadata, has kept all back
+	// The batch was not sent, for example because one value has an invalid metadata name. Send the
+	// values individually, so that only that value fails.
+	if results == nil {
 		for _, i := range items {
-			s.put(ctx, i)
+			s.putItem(ctx, i)
 		}
 		return
 	}
@@ -128,15 +139,15 @@ func (s *storer) send(ctx context.Context, items []*item) {
 			results = results[1:]
 			if v.stored = r.Err == nil; !v.stored {
 				i.err = r.Err
-			} else if len(i.values) == 1 { // of one that stands alone the node may tell the context for the next write
-				i.beside = r.Object.Context == ""
+			} else if len(i.values) == 1 { // a node returns a context only if the value has no siblings
+				i.mayHaveSiblings = r.Object.Context == ""
 			}
 		}
 	}
 }
 
-// put stores an item's values one by one.
-func (s *storer) put(ctx context.Context, i *item) {
+// putItem stores the remaining values of an item with one request each, and sets i.err.
+func (s *storer) putItem(ctx context.Context, i *loadItem) {
 	i.err = nil
 	for n := range i.values {
 		v := &i.values[n]
@@ -153,21 +164,23 @@ func (s *storer) put(ctx context.Context, i *item) {
 	}
 }
 
-// check returns the items that may be stored: siblings only where the bucket keeps them.
-func (s *storer) check(ctx context.Context, items []*item) []*item {
-	return slices.DeleteFunc(slices.Clone(items), func(i *item) bool {
+// filterStorable returns the items that may be stored. It sets the err field of the others, which
+// have siblings that the bucket may not keep.
+func (s *storer) filterStorable(ctx context.Context, items []*loadItem) []*loadItem {
+	return slices.DeleteFunc(slices.Clone(items), func(i *loadItem) bool {
 		if len(i.values) == 1 {
 			return false
 		}
-		i.err = s.keepsSiblings(ctx)
+		i.err = s.checkAllowsSiblings(ctx)
 		return i.err != nil
 	})
 }
 
-// keepsSiblings returns an error if the bucket does not, or if that cannot be found out.
-func (s *storer) keepsSiblings(ctx context.Context) error {
+// checkAllowsSiblings returns an error if the bucket does not keep siblings, or if its properties
+// cannot be read. Only a positive result is cached.
+func (s *storer) checkAllowsSiblings(ctx context.Context) error {
 	s.mu.Lock()
-	known := s.siblings
+	known := s.allowsSiblings
 	s.mu.Unlock()
 	if known {
 		return nil
@@ -177,30 +190,32 @@ func (s *storer) keepsSiblings(ctx context.Context) error {
 		return err
 	}
 	if props["allow_mult"] != true || props["last_write_wins"] == true {
-		return errOneValue
+		return errSiblingsNotAllowed
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.siblings = true
+	s.allowsSiblings = true
 	return nil
 }
 
-// contextsAreForeign reports whether many contexts of the file were refused and none was accepted.
+// contextsAreForeign reports whether the file seems to come from another cluster, because many of
+// its contexts were rejected and none was accepted.
 func (s *storer) contextsAreForeign() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return !s.accepted && s.refused >= maxForeign
+	return !s.contextAccepted && s.contextsRejected >= maxRejectedContexts
 }
 
-// judgeContext reports whether err refuses the context that a write was sent with.
-func (s *storer) judgeContext(err error) (refused bool) {
+// recordContextResult records the result of a write that had a context from the file, and reports
+// whether the cluster rejected the context.
+func (s *storer) recordContextResult(err error) (refused bool) {
 	refused = errors.Is(err, client.ErrBadContext)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if refused {
-		s.refused++
+		s.contextsRejected++
 	} else if err == nil {
-		s.accepted = true
+		s.contextAccepted = true
 	}
 	return refused
 }

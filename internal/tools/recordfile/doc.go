@@ -1,28 +1,39 @@
-// Package recordfile reads objects from files as people have them, and writes them so that they can be
-// read again. It knows nothing of a cluster.
+// Package recordfile reads and writes the files of "cartwheel load" and "cartwheel export". It
+// converts between file formats and [Record] values, and never contacts a cluster. Package bulk
+// moves the records to and from a cluster.
 //
-// # Forms
+// Start reading at [NewReader] in reader.go. input.go decompresses and decodes the input, json.go
+// and jsonrecord.go parse JSON, and header.go and table.go parse CSV and TSV.
 //
-// A file is JSON lines, one JSON array of objects, JSON objects that span lines, or a table with a
-// header: separated by commas, semicolons or tabs. It may be compressed (gzip, zstd), and be
-// UTF-8 or UTF-16; any other encoding has to be named. [NewReader] finds out which it is from how the file begins,
-// [Reader.Form] says it. The same data give the same [Record] in every form: a cell of a
-// table is what a JSON string is.
+// # Formats
+//
+// A file contains JSON lines, one JSON array of objects, JSON objects that span several lines, or a
+// table with a header row. The columns of a table are separated by commas, semicolons, tabs or
+// vertical bars. The file may be compressed with gzip or zstd. [NewReader] detects the format, the
+// compression, and UTF-8 or UTF-16 from the start of the file, and [Reader.Format] describes the
+// result. Any other encoding must be named in [Options].
+//
+// The same data produces the same [Record] in every format, because a table cell is treated like a
+// JSON string.
 //
 // # Errors
 //
-// What is wrong with one record is an [*Error] that says where, what and what to do; the reader goes on after it.
-// Any other error ends the reading. Nothing is altered on the way: text that could only be taken
-// with other characters than it has is refused. A last record that was cut off is never returned as a whole one,
-// if the form shows it: an array, a quoted text and compressed data have an end, a line has none.
+// A problem with a single record is an [*Error], which gives the position, the cause and the
+// remedy. Reading can continue after such an error. Any other error is fatal.
+//
+// The reader never alters data. It rejects text that it could only decode by replacing characters.
+// It also rejects a truncated last record if the format reveals the truncation. Arrays, quoted
+// fields and compressed data have explicit terminators, but the last line of a file need not have
+// one.
 //
 // # Memory
 //
-// A reader holds one record of up to 24 MiB ([MaxRecordBytes]); longer ones are skipped without being kept. The other
-// limits are in limits.go. Below them, time and memory are linear in the size of a record.
+// A reader holds one record of up to 24 MiB ([MaxRecordBytes]), and skips longer records without
+// buffering them. The other limits are in limits.go. Within the limits, time and memory are linear
+// in the size of a record.
 //
 // # Writing
 //
-// [Writer] writes JSON lines, one for each key with all its siblings and the context that covers
-// them. Read again they are equal byte for byte.
+// A [Writer] writes one JSON line per key, with all of the key's siblings and the context that
+// covers them. Reading the line back gives the same bytes for each value.
 package recordfile

@@ -11,169 +11,175 @@ import (
 
 const (
 	metaPrefix = "meta."
-	// maxTitle is how many lines may stand above the header: a title, and empty ones.
-	maxTitle = 10
-	// maxNamed is how many columns an error names.
-	maxNamed = 8
+	// maxHeaderSearchLines is the number of lines that are searched for the header, which may
+	// follow a title and empty lines.
+	maxHeaderSearchLines = 10
+	// maxListedColumns is the number of columns that a message lists by name.
+	maxListedColumns = 8
 )
 
-// separators are those that files are seen with; the first is taken where all would do.
+// separators lists the supported column separators. If several fit a header, the first is used.
 var separators = []byte{',', ';', '\t', '|'}
 
-// newTable finds the header of a table, and with it the separator. What is ambiguous is an error, before
-// any record is returned.
-func newTable(l *lines, opts *Options, decoded bool) (*table, error) {
+// newTableParser finds the header row and detects the separator from it. An unusable or ambiguous
+// header is an error here, before any record is returned. transcoded says that the file was
+// converted to UTF-8 from another encoding.
+func newTableParser(l *lineReader, opts *Options, transcoded bool) (*tableParser, error) {
 	seps := separators
-	var first error // what is wrong with the first line that could be a header
-	for above := 0; above < maxTitle; above++ {
-		line, err := l.next()
+	var firstErr error // the error of the first line that could have been the header
+	for above := 0; above < maxHeaderSearchLines; above++ {
+		line, err := l.readLine()
 		switch {
 		case errors.Is(err, io.EOF):
-			return nil, orEarlier(first, errors.New("the input has no header and no records"))
+			return nil, firstError(firstErr, errors.New("the input has no header and no records"))
 		case errors.Is(err, errTooLong) || errors.Is(err, errEndless) || len(line) > maxHeaderBytes:
-			return nil, orEarlier(first, fmt.Errorf("line %d: %w", l.number, errHeaderTooLong))
+			return nil, firstError(firstErr, fmt.Errorf("line %d: %w", l.number, errHeaderTooLong))
 		case err != nil:
 			return nil, err
 		}
 		line = bytes.Clone(line)
-		if err := checkText(line, decoded); err != nil {
+		if err := checkText(line, transcoded); err != nil {
 			return nil, fmt.Errorf("line %d: %w", l.number, err)
 		}
-		text := string(withoutEnd(line))
-		if sep, ok := strings.CutPrefix(text, "sep="); ok && len(sep) == 1 { // of spreadsheets, for themselves
+		text := string(trimLineEnding(line))
+		if sep, ok := strings.CutPrefix(text, "sep="); ok && len(sep) == 1 { // a spreadsheet's declaration of the separator
 			seps = []byte(sep)
 			continue
 		}
-		if strings.Trim(text, blanks+string(seps)) == "" {
+		if strings.Trim(text, whitespace+string(seps)) == "" {
 			continue
 		}
-		t, err := chooseHeader(line, seps, opts)
+		t, err := parseHeader(line, seps, opts)
 		if err == nil {
-			t.lines, t.decoded = l, decoded
+			t.lines, t.transcoded = l, transcoded
 			return t, nil
 		}
-		if first = orEarlier(first, fmt.Errorf("line %d: %w", l.number, err)); len(t.named()) > 1 || len(t.ends) == maxFields {
-			break // it is no title
+		if firstErr = firstError(firstErr, fmt.Errorf("line %d: %w", l.number, err)); len(t.namedColumns()) > 1 || len(t.ends) == maxFields {
+			break // a line with several columns is a bad header and not a title
 		}
 	}
-	return nil, first
+	return nil, firstErr
 }
 
-func orEarlier(earlier, err error) error {
+func firstError(earlier, err error) error {
 	if earlier != nil {
 		return earlier
 	}
 	return err
 }
 
-// chooseHeader reads a line as a header, with the separator by which it has the most of what is needed.
-func chooseHeader(line []byte, seps []byte, opts *Options) (best *table, err error) {
+// parseHeader parses line as a header with each of the separators, and returns the parser for the
+// first separator that works. If none works, it returns the closest match together with its error:
+// a header with a key column is preferred, and then the header with the most columns.
+func parseHeader(line []byte, seps []byte, opts *Options) (best *tableParser, err error) {
 	for _, sep := range seps {
-		t := &table{lines: newLines(bytes.NewReader(line)), sep: sep, opts: opts}
+		t := &tableParser{lines: newLineReader(bytes.NewReader(line)), sep: sep, opts: opts}
 		n := bytes.Count(line, []byte{sep})
 		t.spaced = n > 0 && bytes.Count(line, []byte{sep, ' '}) == n
-		_, flaw, failed := t.read()
-		if errors.Is(flaw, errTooManyFields) || errors.Is(failed, errTooManyFields) {
+		_, recordErr, fatalErr := t.readRow()
+		if errors.Is(recordErr, errTooManyFields) || errors.Is(fatalErr, errTooManyFields) {
 			return t, errors.New("the header has more than 100,000 columns, which is the limit")
 		}
-		if failed != nil {
-			flaw = errors.New("a quoted column name is not closed on this line; the header must be a single line")
+		if fatalErr != nil {
+			recordErr = errors.New("a quoted column name is not closed on this line; the header must be a single line")
 		}
-		if flaw == nil {
+		if recordErr == nil {
 			for i := range t.ends {
-				t.header = append(t.header, strings.Trim(string(t.cell(i)), blanks+"\u00a0"))
+				t.header = append(t.header, strings.Trim(string(t.cell(i)), whitespace+"\u00a0"))
 			}
-			for n := len(t.header); n > 0 && t.header[n-1] == ""; n-- { // of separators at the end of the line
+			for n := len(t.header); n > 0 && t.header[n-1] == ""; n-- { // drop the empty columns of trailing separators
 				t.header = t.header[:n-1]
 			}
-			flaw = t.choose()
+			recordErr = t.classifyColumns()
 		}
-		if best == nil || err != nil && (flaw == nil || t.has(keyColumn) && !best.has(keyColumn) ||
-			t.has(keyColumn) == best.has(keyColumn) && len(t.header) > len(best.header)) {
-			best, err = t, flaw
+		if best == nil || err != nil && (recordErr == nil || t.hasColumn(keyColumn) && !best.hasColumn(keyColumn) ||
+			t.hasColumn(keyColumn) == best.hasColumn(keyColumn) && len(t.header) > len(best.header)) {
+			best, err = t, recordErr
 		}
 	}
 	return best, err
 }
 
-func (t *table) has(kind column) bool { return slices.Contains(t.kinds, kind) }
+func (t *tableParser) hasColumn(kind columnKind) bool { return slices.Contains(t.kinds, kind) }
 
-// named returns the columns that have a name.
-func (t *table) named() []string {
+// namedColumns returns the non-empty column names.
+func (t *tableParser) namedColumns() []string {
 	return slices.DeleteFunc(slices.Clone(t.header), func(name string) bool { return name == "" })
 }
 
-// choose says what each column is, by its name.
-func (t *table) choose() error {
-	t.kinds = make([]column, len(t.header))
+// classifyColumns derives the kind of each column from its name. It returns an error if the key or
+// the value column is missing, or if a name occurs twice.
+func (t *tableParser) classifyColumns() error {
+	t.kinds = make([]columnKind, len(t.header))
 	for i, name := range t.header {
 		if name != "" {
-			t.kinds[i] = t.opts.column(name)
+			t.kinds[i] = t.opts.classifyColumn(name)
 		}
 	}
 	switch {
-	case !t.has(keyColumn):
-		return t.noKey()
-	case t.opts.Value != "" && !t.has(valueColumn):
-		return fmt.Errorf("the column %q given by --value does not exist; the columns are %s", t.opts.Value, list(t.named()))
+	case !t.hasColumn(keyColumn):
+		return t.missingKeyError()
+	case t.opts.Value != "" && !t.hasColumn(valueColumn):
+		return fmt.Errorf("the column %q given by --value does not exist; the columns are %s", t.opts.Value, formatNames(t.namedColumns()))
 	}
 	numbers := map[string]int{}
 	for i, name := range t.header {
-		if t.kinds[i] == ignored {
+		if t.kinds[i] == ignoredColumn {
 			continue
 		}
 		folded := foldCase(name)
 		if earlier := numbers[folded]; earlier > 0 {
-			return fmt.Errorf("columns %d and %d are both named %q; rename one of them", earlier, i+1, clip(name))
+			return fmt.Errorf("columns %d and %d are both named %q; rename one of them", earlier, i+1, truncateName(name))
 		}
 		numbers[folded] = i + 1
 	}
-	if t.opts.Columns || t.has(valueColumn) || t.has(bytesColumn) {
+	if t.opts.Columns || t.hasColumn(valueColumn) || t.hasColumn(base64Column) {
 		return nil
 	}
-	others := t.leftOut()
+	others := t.ignoredColumns()
 	if len(others) == 0 {
 		return errors.New(`the table has a key column but no value column; add a column named "value"`)
 	}
 	return fmt.Errorf(`there is no "value" column, only %s; `+
-		"use --value %s to store that column, or --columns to store all columns as a JSON object", list(others), word(others[0]))
+		"use --value %s to store that column, or --columns to store all columns as a JSON object", formatNames(others), shellQuote(others[0]))
 }
 
-// leftOut returns the columns of which nothing is stored.
-func (t *table) leftOut() (names []string) {
+// ignoredColumns returns the names of the columns that are not stored.
+func (t *tableParser) ignoredColumns() (names []string) {
 	for i, kind := range t.kinds {
-		if kind == ignored && t.header[i] != "" {
+		if kind == ignoredColumn && t.header[i] != "" {
 			names = append(names, t.header[i])
 		}
 	}
 	return names
 }
 
-func (t *table) noKey() error {
-	named := t.named()
+// missingKeyError returns the error for a header without a key column.
+func (t *tableParser) missingKeyError() error {
+	named := t.namedColumns()
 	switch {
 	case t.opts.Key != "":
-		return fmt.Errorf("the column %q given by --key does not exist; the columns are %s", t.opts.Key, list(named))
+		return fmt.Errorf("the column %q given by --key does not exist; the columns are %s", t.opts.Key, formatNames(named))
 	case len(named) > 1:
 		return fmt.Errorf(`the header has no "key" column, only %s; `+
-			"choose the key column, for example with --key %s, or add a header line above the data", list(named), word(named[0]))
+			"choose the key column, for example with --key %s, or add a header line above the data", formatNames(named), shellQuote(named[0]))
 	}
 	return errors.New("this line is neither a JSON object nor a table header; " +
 		`use lines like {"key":"k","value":"v"}, or a table with the header key,value`)
 }
 
-// column says what a column of that name is.
-func (o *Options) column(name string) column {
+// classifyColumn returns the kind of the column with the given name.
+func (o *Options) classifyColumn(name string) columnKind {
 	lower := strings.ToLower(name)
 	switch {
-	case is(name, o.Key, "key"):
+	case matchesField(name, o.Key, "key"):
 		return keyColumn
 	case o.Columns:
-		return memberColumn
-	case is(name, o.Value, "value"):
+		return fieldColumn
+	case matchesField(name, o.Value, "value"):
 		return valueColumn
 	case lower == "value_base64" && o.Value == "":
-		return bytesColumn
+		return base64Column
 	case lower == "content_type":
 		return typeColumn
 	case lower == "content_encoding":
@@ -181,14 +187,15 @@ func (o *Options) column(name string) column {
 	case strings.HasPrefix(lower, metaPrefix) && len(lower) > len(metaPrefix):
 		return metaColumn
 	}
-	return ignored
+	return ignoredColumn
 }
 
-// list names columns for people.
-func list(names []string) string {
+// formatNames formats names as a quoted, comma-separated list for a message, and abbreviates a long
+// list.
+func formatNames(names []string) string {
 	var quoted []string
-	for _, name := range names[:min(len(names), maxNamed)] {
-		quoted = append(quoted, fmt.Sprintf("%q", clip(name)))
+	for _, name := range names[:min(len(names), maxListedColumns)] {
+		quoted = append(quoted, fmt.Sprintf("%q", truncateName(name)))
 	}
 	if more := len(names) - len(quoted); more > 0 {
 		quoted = append(quoted, fmt.Sprintf("%d more", more))
@@ -196,9 +203,9 @@ func list(names []string) string {
 	return strings.Join(quoted, ", ")
 }
 
-// word returns a name as a shell takes it.
-func word(name string) string {
-	if name = clip(name); strings.ContainsAny(name, " \t'\"\\$`&|;<>()*?[]#~!") {
+// shellQuote shortens a name for a message, and quotes it if a shell would require that.
+func shellQuote(name string) string {
+	if name = truncateName(name); strings.ContainsAny(name, " \t'\"\\$`&|;<>()*?[]#~!") {
 		return "'" + strings.ReplaceAll(name, "'", `'\''`) + "'"
 	}
 	return name

@@ -7,16 +7,16 @@ import (
 	"io"
 )
 
-// jsonLines reads one JSON object from each line.
-type jsonLines struct {
-	*lines
-	opts    *Options
-	decoded bool
+// jsonLinesParser parses one JSON object per line.
+type jsonLinesParser struct {
+	*lineReader
+	opts       *Options
+	transcoded bool
 }
 
-func (j *jsonLines) next() (Record, error) {
+func (j *jsonLinesParser) nextRecord() (Record, error) {
 	for {
-		line, err := j.lines.next()
+		line, err := j.lineReader.readLine()
 		at := Place{Line: j.number}
 		switch {
 		case errors.Is(err, errTooLong) || errors.Is(err, errNUL):
@@ -26,41 +26,43 @@ func (j *jsonLines) next() (Record, error) {
 		case len(bytes.TrimSpace(line)) == 0:
 			continue
 		}
-		return j.opts.record(line, at, j.decoded)
+		return j.opts.parseRecord(line, at, j.transcoded)
 	}
 }
 
-// record reads a record from the text of a JSON object.
-func (o *Options) record(text []byte, at Place, decoded bool) (Record, error) {
-	err := checkText(text, decoded)
+// parseRecord checks the encoding of a JSON object's text and parses it into a record at the given
+// position. Any error is an [*Error].
+func (o *Options) parseRecord(text []byte, at Place, transcoded bool) (Record, error) {
+	err := checkText(text, transcoded)
 	var rec Record
 	if err == nil {
-		rec, err = o.object(text)
+		rec, err = o.parseObject(text)
 	}
 	if err != nil {
 		return Record{}, newError(at, rec.Key, err)
 	}
-	rec.Place = at
+	rec.Position = at
 	return rec, nil
 }
 
-// jsonStream reads JSON objects wherever they begin and end, in one array or one after the other.
-type jsonStream struct {
-	text    *text
+// jsonStreamParser parses JSON objects regardless of line breaks. The objects may be in an array or
+// simply follow each other.
+type jsonStreamParser struct {
+	text    *textReader
 	opts    *Options
-	line    int    // of the byte that is read next
-	count   int    // objects so far
-	inArray bool   // a bracket is open
-	buf     []byte // the object being read
+	line    int    // line number of the next byte
+	count   int    // number of objects found so far
+	inArray bool   // whether the top-level array is open
+	buf     []byte // text of the current object
 }
 
-func (j *jsonStream) next() (Record, error) {
-	if err := j.toObject(); err != nil {
+func (j *jsonStreamParser) nextRecord() (Record, error) {
+	if err := j.skipToObject(); err != nil {
 		return Record{}, err
 	}
 	j.count++
 	at := Place{Line: j.line, Object: j.count}
-	tooLong, err := j.read()
+	tooLong, err := j.readObject()
 	switch {
 	case errors.Is(err, io.EOF):
 		return Record{}, fmt.Errorf("%v is not closed: the file is truncated, or a bracket or quote is missing", at)
@@ -71,11 +73,12 @@ func (j *jsonStream) next() (Record, error) {
 	case tooLong:
 		return Record{}, newError(at, "", errTooLong)
 	}
-	return j.opts.record(j.buf, at, j.text.encoding != "")
+	return j.opts.parseRecord(j.buf, at, j.text.encoding != "")
 }
 
-// toObject goes to the next object. At the end of the array and the input it returns io.EOF.
-func (j *jsonStream) toObject() error {
+// skipToObject advances to the opening brace of the next object. It returns io.EOF at the end of
+// the input, unless the array is still open.
+func (j *jsonStreamParser) skipToObject() error {
 	for {
 		c, err := j.text.ReadByte()
 		switch {
@@ -90,7 +93,7 @@ func (j *jsonStream) toObject() error {
 			j.line++
 		case c == '[' && !j.inArray, c == ']' && j.inArray:
 			j.inArray = !j.inArray
-		case c == ',' || bytes.IndexByte([]byte(blanks), c) >= 0:
+		case c == ',' || bytes.IndexByte([]byte(whitespace), c) >= 0:
 		case c == 0:
 			return fmt.Errorf("line %d, after object %d: %w", j.line, j.count, errNUL)
 		default:
@@ -100,9 +103,10 @@ func (j *jsonStream) toObject() error {
 	}
 }
 
-// read reads an object into buf. One that is too long is skipped without being kept.
-func (j *jsonStream) read() (tooLong bool, err error) {
-	if cap(j.buf) > keptBytes {
+// readObject reads the next object into j.buf. It skips an object that exceeds MaxRecordBytes
+// without buffering all of it.
+func (j *jsonStreamParser) readObject() (tooLong bool, err error) {
+	if cap(j.buf) > maxReusedBytes {
 		j.buf = nil
 	}
 	j.buf = j.buf[:0]
@@ -110,17 +114,17 @@ func (j *jsonStream) read() (tooLong bool, err error) {
 		if _, err := j.text.Peek(1); err != nil {
 			return false, err
 		}
-		there, err := j.text.Peek(j.text.Buffered())
+		buffered, err := j.text.Peek(j.text.Buffered())
 		if err != nil {
 			return false, err
 		}
-		n, done := s.scan(there)
-		j.line += bytes.Count(there[:n], []byte("\n"))
+		n, done := s.scan(buffered)
+		j.line += bytes.Count(buffered[:n], []byte("\n"))
 		if size += n; size > maxSkippedBytes {
 			return true, errEndless
 		}
 		if tooLong = size > MaxRecordBytes; !tooLong {
-			j.buf = appendDoubling(j.buf, there[:n])
+			j.buf = appendDoubling(j.buf, buffered[:n])
 		}
 		if _, err := j.text.Discard(n); err != nil || done {
 			return tooLong, err
@@ -128,8 +132,9 @@ func (j *jsonStream) read() (tooLong bool, err error) {
 	}
 }
 
-// ready reports whether an object's end is at hand, as far as one can see from outside.
-func (j *jsonStream) ready() bool {
-	there, err := j.text.Peek(j.text.Buffered())
-	return err == nil && bytes.IndexByte(there, '}') >= 0
+// hasBufferedRecord reports whether the buffer contains a closing brace, which probably ends the
+// next object.
+func (j *jsonStreamParser) hasBufferedRecord() bool {
+	buffered, err := j.text.Peek(j.text.Buffered())
+	return err == nil && bytes.IndexByte(buffered, '}') >= 0
 }

@@ -25,7 +25,7 @@ const (
 var (
 	// errTooLong means that a record was skipped, and that reading can continue.
 	errTooLong = errors.New("the record is longer than 24 MiB, which is the limit for one record")
-	// errEndless ends the reading.
+	// errEndless is fatal, because the start of the next record cannot be found.
 	errEndless = errors.New("the record is longer than 24 MiB, which is the limit for one record, " +
 		"and does not end within 96 MiB; check the file's format and line breaks")
 	errTooManyFields   = errors.New("the record has more than 100,000 fields, which is the limit for one record")
@@ -44,8 +44,8 @@ func (c *fieldCount) add(n int) error {
 	return nil
 }
 
-// clip shortens a name from the input for a message.
-func clip(name string) string {
+// truncateName shortens a name from the input for a message.
+func truncateName(name string) string {
 	if len(name) <= maxNameBytes {
 		return name
 	}

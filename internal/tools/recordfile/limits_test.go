@@ -31,23 +31,23 @@ func TestWrappedRecordsAreRefused(t *testing.T) {
 			}
 		}
 	}
-	endlessRows := io.MultiReader(strings.NewReader(`{"rows":[`), &repeater{text: strings.Repeat(row+",", 3000)})
+	endlessRows := io.MultiReader(strings.NewReader(`{"rows":[`), &endlessReader{text: strings.Repeat(row+",", 3000)})
 	if _, err := recordfile.NewReader(endlessRows, recordfile.Options{}); err == nil || !strings.Contains(err.Error(), "array .rows;") {
 		t.Errorf("a wrapper that is longer than a record: %v", err)
 	}
 }
 
 func TestRecordsWithArraysAreNotWrappers(t *testing.T) {
-	for in, wantFlaws := range map[string]int{
+	for in, wantErrs := range map[string]int{
 		`{"value":[{"a":1}],"key":"k"}`:                                   0,
 		"{\"value\":[\n{\"a\":1}\n],\"key\":\"k\"}":                       0,
 		`{"value":[` + strings.Repeat(`{"a":1},`, 9000) + `1],"key":"k"}`: 0,
 		`{"value":[{"a":1}]}` + "\n" + `{"key":"k","value":1}`:            1,
 		`{"key":"cut","val` + "\n" + `{"key":"k","value":1}`:              1,
 	} {
-		found, flaws, _, err := read(strings.NewReader(in), recordfile.Options{})
-		if err != nil || len(flaws) != wantFlaws || len(found) != 1 || found[0].Key != "k" {
-			t.Errorf("%.60q: %d records, %q, %v", in, len(found), flaws, err)
+		found, recordErrs, _, err := readAll(strings.NewReader(in), recordfile.Options{})
+		if err != nil || len(recordErrs) != wantErrs || len(found) != 1 || found[0].Key != "k" {
+			t.Errorf("%.60q: %d records, %q, %v", in, len(found), recordErrs, err)
 		}
 	}
 }
@@ -90,7 +90,7 @@ func TestOtherFormatsAreNamed(t *testing.T) {
 		}
 	}
 	for _, first := range []string{"PAR1", "BZh", "<TICKER>"} {
-		if found, _, _, err := read(strings.NewReader(first+",key,value\n1,k,v\n"), recordfile.Options{}); len(found) != 1 {
+		if found, _, _, err := readAll(strings.NewReader(first+",key,value\n1,k,v\n"), recordfile.Options{}); len(found) != 1 {
 			t.Errorf("a table whose first column is %s: %v", first, err)
 		}
 	}
@@ -109,26 +109,26 @@ func TestErrorsNameTheRightField(t *testing.T) {
 		{`{"key":"k","a":1,"b":1,"c":1,"d":1,"e":1,"f":1,"g":1,"ſé":1,"SÉ":1}`, recordfile.Options{Columns: true}, `the field "SÉ" occurs twice`},
 		{`{"key":"k","` + strings.Repeat("n", 5000) + `":1}`, recordfile.Options{}, `nnn..."; use --value`},
 	} {
-		if _, flaws, _, err := read(strings.NewReader(tc.in), tc.opts); len(flaws) != 1 || !strings.Contains(flaws[0], tc.want) || len(flaws[0]) > 400 {
-			t.Errorf("%.60s: got %.400q, %v, want %q", tc.in, flaws, err, tc.want)
+		if _, recordErrs, _, err := readAll(strings.NewReader(tc.in), tc.opts); len(recordErrs) != 1 || !strings.Contains(recordErrs[0], tc.want) || len(recordErrs[0]) > 400 {
+			t.Errorf("%.60s: got %.400q, %v, want %q", tc.in, recordErrs, err, tc.want)
 		}
 	}
 }
 
-// repeater repeats a text for ever.
-type repeater struct {
+// endlessReader repeats a text forever.
+type endlessReader struct {
 	text string
 	read int
 }
 
-func (r *repeater) Read(p []byte) (int, error) {
+func (r *endlessReader) Read(p []byte) (int, error) {
 	n := copy(p, r.text[r.read%len(r.text):])
 	r.read += n
 	return n, nil
 }
 
-// numbered joins n texts that differ in a number.
-func numbered(format string, n int) string {
+// repeatNumbered concatenates format for each number from 0 to n-1.
+func repeatNumbered(format string, n int) string {
 	var b strings.Builder
 	for i := range n {
 		fmt.Fprintf(&b, format, i)
@@ -136,9 +136,9 @@ func numbered(format string, n int) string {
 	return b.String()
 }
 
-func TestLimitsAreNamed(t *testing.T) {
+func TestErrorsNameTheExceededLimit(t *testing.T) {
 	const fields = "more than 100,000 fields"
-	many := numbered(`"%x":"",`, 100_001)
+	many := repeatNumbered(`"%x":"",`, 100_001)
 	for _, tc := range []struct {
 		in, forever, want string
 	}{
@@ -156,11 +156,11 @@ func TestLimitsAreNamed(t *testing.T) {
 	} {
 		var in io.Reader = strings.NewReader(tc.in)
 		if tc.forever != "" {
-			in = io.MultiReader(in, &repeater{text: tc.forever})
+			in = io.MultiReader(in, &endlessReader{text: tc.forever})
 		}
-		found, flaws, _, err := read(in, recordfile.Options{})
-		if said := fmt.Sprint(flaws, err); len(found) > 0 || !strings.Contains(said, tc.want) {
-			t.Errorf("%.40q: %d records, %.200s, want %q", tc.in, len(found), said, tc.want)
+		found, recordErrs, _, err := readAll(in, recordfile.Options{})
+		if errorText := fmt.Sprint(recordErrs, err); len(found) > 0 || !strings.Contains(errorText, tc.want) {
+			t.Errorf("%.40q: %d records, %.200s, want %q", tc.in, len(found), errorText, tc.want)
 		}
 	}
 }
@@ -169,7 +169,7 @@ func TestRowOfCommasNeedsLittleMemory(t *testing.T) {
 	in := "key,value\n" + strings.Repeat(",", 4<<20)
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
-	_, _, _, _ = read(strings.NewReader(in), recordfile.Options{})
+	_, _, _, _ = readAll(strings.NewReader(in), recordfile.Options{})
 	runtime.ReadMemStats(&after)
 	if allocated := after.TotalAlloc - before.TotalAlloc; allocated > 8*uint64(len(in)) {
 		t.Errorf("allocated %d bytes for an input of %d", allocated, len(in))
@@ -203,15 +203,15 @@ func TestSmallValueDoesNotKeepItsRow(t *testing.T) {
 func BenchmarkWideRecord(b *testing.B) {
 	for _, n := range []int{4000, 40_000} {
 		for format, in := range map[string]string{
-			"JSON": `{` + numbered(`"c%d":1,`, n) + `"key":"k"}`,
-			"CSV":  numbered("c%d,", n) + "key\n" + numbered("%d,", n) + "k\n",
+			"JSON": `{` + repeatNumbered(`"c%d":1,`, n) + `"key":"k"}`,
+			"CSV":  repeatNumbered("c%d,", n) + "key\n" + repeatNumbered("%d,", n) + "k\n",
 		} {
 			b.Run(fmt.Sprintf("%s/%d", format, n), func(b *testing.B) {
 				b.ReportAllocs()
 				b.SetBytes(int64(len(in)))
 				for b.Loop() {
-					if found, flaws, _, err := read(strings.NewReader(in), recordfile.Options{Columns: true}); len(found) != 1 {
-						b.Fatal(flaws, err)
+					if found, recordErrs, _, err := readAll(strings.NewReader(in), recordfile.Options{Columns: true}); len(found) != 1 {
+						b.Fatal(recordErrs, err)
 					}
 				}
 			})

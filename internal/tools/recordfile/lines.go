@@ -11,31 +11,35 @@ import (
 
 const (
 	bufferBytes = 64 << 10
-	// keptBytes is the room for a long line that is kept for the next one.
-	keptBytes = 1 << 20
+	// maxReusedBytes is the largest buffer that is kept for reuse after a long line or object.
+	maxReusedBytes = 1 << 20
 )
 
-// lines reads lines of bounded length and counts them.
-type lines struct {
+// lineReader reads lines of bounded length and counts them.
+type lineReader struct {
 	r      *bufio.Reader
-	number int    // of the line read last
-	long   []byte // a line that does not fit into the buffer of r
+	number int    // number of the last line read, from 1
+	long   []byte // holds a line that does not fit into the buffer of r
 }
 
-func newLines(r io.Reader) *lines { return &lines{r: bufio.NewReaderSize(r, bufferBytes)} }
+func newLineReader(r io.Reader) *lineReader {
+	return &lineReader{r: bufio.NewReaderSize(r, bufferBytes)}
+}
 
-// next returns the next line with its end, until the next call. The end of the input is io.EOF. A line
-// that any other error cuts off is not returned. After errTooLong it can be called again.
-func (l *lines) next() ([]byte, error) {
+// readLine returns the next line including its line ending. The slice is valid until the next call.
+// readLine returns io.EOF at the end of the input, and never returns a line that another error cut
+// short. A line that exceeds MaxRecordBytes is skipped with errTooLong or errNUL, after which
+// reading can continue.
+func (l *lineReader) readLine() ([]byte, error) {
 	part, err := l.r.ReadSlice('\n')
 	if len(part) == 0 && err != nil {
 		return nil, err
 	}
 	l.number++
 	if !errors.Is(err, bufio.ErrBufferFull) {
-		return whole(part, err)
+		return lineOrError(part, err)
 	}
-	if cap(l.long) > keptBytes {
+	if cap(l.long) > maxReusedBytes {
 		l.long = nil
 	}
 	l.long = append(l.long[:0], part...)
@@ -49,10 +53,10 @@ func (l *lines) next() ([]byte, error) {
 			l.long = appendDoubling(l.long, part)
 		}
 	}
-	line, err := whole(l.long, err)
+	line, err := lineOrError(l.long, err)
 	if tooLong && err == nil {
-		if damaged := nulBytes(line); damaged != nil {
-			return nil, damaged
+		if nulErr := checkNoNUL(line); nulErr != nil {
+			return nil, nulErr
 		}
 		return nil, errTooLong
 	}
@@ -68,22 +72,22 @@ func appendDoubling(text, more []byte) []byte {
 	return append(text, more...)
 }
 
-// whole returns a line with the error that ended it, if that is not the end of the input.
-func whole(line []byte, err error) ([]byte, error) {
+// lineOrError returns line if err is nil or io.EOF, and otherwise returns err.
+func lineOrError(line []byte, err error) ([]byte, error) {
 	if err != nil && !errors.Is(err, io.EOF) {
 		return nil, err
 	}
 	return line, nil
 }
 
-// ready reports whether a whole line is at hand, so that next would not wait for input.
-func (l *lines) ready() bool {
-	there, err := l.r.Peek(l.r.Buffered())
-	return err == nil && bytes.IndexByte(there, '\n') >= 0
+// hasBufferedRecord reports whether a complete line is buffered, so that readLine would not block.
+func (l *lineReader) hasBufferedRecord() bool {
+	buffered, err := l.r.Peek(l.r.Buffered())
+	return err == nil && bytes.IndexByte(buffered, '\n') >= 0
 }
 
-// withoutEnd returns a line without its end.
-func withoutEnd(line []byte) []byte {
+// trimLineEnding removes a trailing LF, CR LF or CR.
+func trimLineEnding(line []byte) []byte {
 	return bytes.TrimSuffix(bytes.TrimSuffix(line, []byte("\n")), []byte("\r"))
 }
 
@@ -92,27 +96,28 @@ var (
 		"or is UTF-16 (as appended by PowerShell's >>); create the file again")
 	errNotUTF8 = errors.New("the text is not valid UTF-8; " +
 		"specify the file's encoding with --encoding (such as windows-1252), or put binary data in value_base64")
-	errReplaced = errors.New("the text contains characters that are not valid in the file's encoding; save the file as UTF-8")
+	errUndecodable = errors.New("the text contains characters that are not valid in the file's encoding; save the file as UTF-8")
 )
 
-func nulBytes(text []byte) error {
+func checkNoNUL(text []byte) error {
 	if bytes.IndexByte(text, 0) >= 0 {
 		return errNUL
 	}
 	return nil
 }
 
-// checkText refuses text that cannot be taken as it is. The text was decoded if the file was
-// not in UTF-8; then a replacement character stands for what could not be.
-func checkText(text []byte, decoded bool) error {
+// checkText returns an error if text is not valid UTF-8 or contains NUL bytes. If the file was
+// transcoded from another encoding, it also rejects U+FFFD, which the decoder substitutes for
+// invalid input.
+func checkText(text []byte, transcoded bool) error {
 	switch {
 	case !utf8.Valid(text):
-		if err := nulBytes(text); err != nil {
+		if err := checkNoNUL(text); err != nil {
 			return err
 		}
 		return errNotUTF8
-	case decoded && bytes.Contains(text, []byte("\uFFFD")):
-		return errReplaced
+	case transcoded && bytes.Contains(text, []byte("\uFFFD")):
+		return errUndecodable
 	}
-	return nulBytes(text)
+	return checkNoNUL(text)
 }

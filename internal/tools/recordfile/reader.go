@@ -9,23 +9,25 @@ import (
 	"strings"
 )
 
-// Options say how a file is to be taken where its own names would not do.
+// Options override the default field names and the encoding of a file.
 type Options struct {
-	Key      string // the column, or member of the objects, that is the key; empty: "key"
-	Value    string // likewise for the value; if it is given, others that are not known are left out
-	Columns  bool   // the value is a JSON object of all columns but the key
-	Encoding string // by its name in HTML; empty: UTF-8 or UTF-16
+	Key string // the column or JSON field with the key (default "key")
+	// Value is the column or JSON field with the value (default "value"). If it is set, unknown
+	// fields are ignored.
+	Value    string
+	Columns  bool   // store all columns except the key as one JSON object
+	Encoding string // an HTML encoding name (default: detect UTF-8 or UTF-16)
 }
 
-// Reader reads the records of one file. It is not safe for concurrent use, has no goroutines and need
-// not be closed.
+// Reader reads the records of one file. It is not safe for concurrent use. It starts no goroutines
+// and does not have to be closed.
 type Reader struct {
-	from *source
-	text *text
-	form form
-	name string
+	source     *sourceReader
+	text       *textReader
+	parser     parser
+	formatName string
 
-	ahead []result // what NewReader has read, and Next has yet to return
+	lookahead []result // results that NewReader has read and Next has not returned yet
 }
 
 // result is the outcome of reading one record.
@@ -34,52 +36,53 @@ type result struct {
 	err    error
 }
 
-// form is a way to write records.
-type form interface {
-	next() (Record, error)
-	ready() bool
+// parser parses the records of one file format.
+type parser interface {
+	nextRecord() (Record, error)
+	hasBufferedRecord() bool
 }
 
-func (t *table) ready() bool { return t.lines.ready() }
+func (t *tableParser) hasBufferedRecord() bool { return t.lines.hasBufferedRecord() }
 
-// NewReader finds out what in is. An error says why none of it can be read; then nothing was.
+// NewReader detects the compression, encoding and format of in. It returns an error if the input as
+// a whole is unusable.
 func NewReader(in io.Reader, opts Options) (*Reader, error) {
-	r := &Reader{from: &source{r: in}}
+	r := &Reader{source: &sourceReader{r: in}}
 	var err error
-	if r.text, err = unpack(r.from, opts.Encoding); err != nil {
+	if r.text, err = newTextReader(r.source, opts.Encoding); err != nil {
 		return nil, err
 	}
-	decoded := r.text.encoding != ""
-	blank, first, err := r.toFirst()
+	transcoded := r.text.encoding != ""
+	blank, first, err := r.skipBlankLines()
 	switch {
 	case errors.Is(err, io.EOF):
-		first = '{' // no records are no lines
+		first = '{' // treat an empty input as JSON lines
 	case err != nil:
 		return nil, err
 	}
-	if err := refuseOtherFormat(r.text.buffered()); err != nil { // for XML and HTML in UTF-16
+	if err := refuseOtherFormat(r.text.bufferedBytes()); err != nil { // check again after decoding, for XML and HTML in UTF-16
 		return nil, err
 	}
 	var object outline
 	if first == '{' {
 		object = readOutline(r.text, &opts)
 	}
-	l := &lines{r: r.text.Reader, number: blank}
+	l := &lineReader{r: r.text.Reader, number: blank}
 	switch {
 	case first == '[':
-		r.name, r.form = "a JSON array", &jsonStream{text: r.text, opts: &opts, line: blank + 1}
-	case first == '{' && (object.spansLines || spansLines(r.text.buffered())):
-		r.name, r.form = "JSON objects", &jsonStream{text: r.text, opts: &opts, line: blank + 1}
-	case first == '{' || jsonFollows(r.text.buffered()):
-		r.name, r.form = "JSON lines", &jsonLines{l, &opts, decoded}
+		r.formatName, r.parser = "a JSON array", &jsonStreamParser{text: r.text, opts: &opts, line: blank + 1}
+	case first == '{' && (object.spansLines || looksLikeJSONStream(r.text.bufferedBytes())):
+		r.formatName, r.parser = "JSON objects", &jsonStreamParser{text: r.text, opts: &opts, line: blank + 1}
+	case first == '{' || hasLaterJSONLine(r.text.bufferedBytes()):
+		r.formatName, r.parser = "JSON lines", &jsonLinesParser{l, &opts, transcoded}
 	case first == 0:
 		return nil, errNUL
 	default:
-		t, err := newTable(l, &opts, decoded)
+		t, err := newTableParser(l, &opts, transcoded)
 		if err != nil {
 			return nil, err
 		}
-		r.name, r.form = t.describe(), t
+		r.formatName, r.parser = t.describeFormat(), t
 	}
 	if object.array != "" && !object.hasKey && r.firstObjectIsWrapper() {
 		return nil, object.wrapperError()
@@ -87,96 +90,100 @@ func NewReader(in io.Reader, opts Options) (*Reader, error) {
 	return r, nil
 }
 
-// firstObjectIsWrapper reads ahead to find out whether the first object, which holds an array of objects, is no record. That
-// is so if the object is too long for a record, or if it has no key and is the only object of the input.
+// firstObjectIsWrapper reads ahead to find out whether the first object, which contains an array of
+// objects, is a wrapper around the records and not a record itself. It is a wrapper if it is too
+// long for a record, or if it has no key and is the only object of the input.
 func (r *Reader) firstObjectIsWrapper() bool {
 	readAhead := func() error {
-		record, err := r.form.next()
-		r.ahead = append(r.ahead, result{record, err})
+		record, err := r.parser.nextRecord()
+		r.lookahead = append(r.lookahead, result{record, err})
 		return err
 	}
 	err := readAhead()
-	if flaw, ok := errors.AsType[*Error](err); ok {
-		return errors.Is(flaw.cause, errTooLong) || errors.Is(flaw.cause, errNoKey) && errors.Is(readAhead(), io.EOF)
+	if recordErr, ok := errors.AsType[*Error](err); ok {
+		return errors.Is(recordErr.cause, errTooLong) || errors.Is(recordErr.cause, errNoKey) && errors.Is(readAhead(), io.EOF)
 	}
 	return errors.Is(err, errEndless)
 }
 
-// toFirst goes to the line of the first byte that is not blank, and returns that byte and how many lines
-// come before.
-func (r *Reader) toFirst() (lines int, first byte, err error) {
+// skipBlankLines advances to the first line that is not blank. It returns the number of skipped
+// lines, and the first byte that is not whitespace.
+func (r *Reader) skipBlankLines() (lines int, first byte, err error) {
 	for {
 		if _, err := r.text.Peek(1); err != nil {
 			return lines, 0, err
 		}
-		there := r.text.buffered()
-		blank := len(there) - len(bytes.TrimLeft(there, blanks))
+		buffered := r.text.bufferedBytes()
+		blank := len(buffered) - len(bytes.TrimLeft(buffered, whitespace))
 		skip := blank
-		if blank < len(there) { // what is before it on its line may be an empty cell
-			skip, first = bytes.LastIndexByte(there[:blank], '\n')+1, there[blank]
+		if blank < len(buffered) { // keep the line's leading whitespace, which may be an empty cell
+			skip, first = bytes.LastIndexByte(buffered[:blank], '\n')+1, buffered[blank]
 		}
-		lines += bytes.Count(there[:skip], []byte("\n"))
-		if _, err := r.text.Discard(skip); err != nil || blank < len(there) {
+		lines += bytes.Count(buffered[:skip], []byte("\n"))
+		if _, err := r.text.Discard(skip); err != nil || blank < len(buffered) {
 			return lines, first, err
 		}
 	}
 }
 
-// spansLines reports whether the first JSON object goes on after its line, or is followed by a comma.
-func spansLines(text []byte) bool {
-	line, _, whole := bytes.Cut(text, []byte("\n"))
+// looksLikeJSONStream reports whether the first JSON object continues after its first line, or is
+// followed by a comma. Such a file cannot be parsed line by line.
+func looksLikeJSONStream(text []byte) bool {
+	line, _, complete := bytes.Cut(text, []byte("\n"))
 	line = bytes.TrimSpace(line)
 	if before, ok := bytes.CutSuffix(line, []byte(",")); ok {
-		return whole && json.Valid(before)
+		return complete && json.Valid(before)
 	}
-	return whole && (len(line) == 1 || bytes.HasSuffix(line, []byte("[")))
+	return complete && (len(line) == 1 || bytes.HasSuffix(line, []byte("[")))
 }
 
-// jsonFollows reports whether the first line that begins like a JSON object is one: then what is before
-// are lines that do not belong there.
-func jsonFollows(text []byte) bool {
+// hasLaterJSONLine reports whether the first later line that starts with "{" is valid JSON. The
+// file is then treated as JSON lines whose first lines are invalid, and not as a table.
+func hasLaterJSONLine(text []byte) bool {
 	_, rest, found := bytes.Cut(text, []byte("\n{"))
 	line, _, _ := bytes.Cut(rest, []byte("\n"))
 	return found && json.Valid(append([]byte("{"), line...))
 }
 
-// Next returns the next record, io.EOF at the end, an [*Error] for a record that cannot be used, after
-// which it can be called again, or why the rest cannot be read.
+// Next returns the next record, or io.EOF at the end of the input. It returns an [*Error] for an
+// invalid record, after which it can be called again. Any other error is fatal.
 func (r *Reader) Next() (Record, error) {
-	if len(r.ahead) == 0 {
-		return r.form.next()
+	if len(r.lookahead) == 0 {
+		return r.parser.nextRecord()
 	}
-	next := r.ahead[0]
-	r.ahead = slices.Delete(r.ahead, 0, 1)
+	next := r.lookahead[0]
+	r.lookahead = slices.Delete(r.lookahead, 0, 1)
 	return next.record, next.err
 }
 
-// Ready reports whether Next would most likely return without waiting for input.
-func (r *Reader) Ready() bool { return len(r.ahead) > 0 || r.form.ready() }
+// Ready reports whether Next would probably return without waiting for input.
+func (r *Reader) Ready() bool { return len(r.lookahead) > 0 || r.parser.hasBufferedRecord() }
 
-// Bytes returns how many bytes of the file were read, ahead of the records by some buffers.
-func (r *Reader) Bytes() int64 { return r.from.bytes }
+// Bytes returns the number of bytes read from the file. Buffering puts it slightly ahead of the
+// returned records.
+func (r *Reader) Bytes() int64 { return r.source.bytes }
 
-// Plain reports whether the file is what Writer writes: JSON lines in UTF-8, not compressed.
+// IsPlainJSONLines reports whether the file has the format that Writer produces: uncompressed JSON
+// lines in UTF-8.
 func (r *Reader) Plain() bool {
-	_, ok := r.form.(*jsonLines)
-	return ok && r.text.encoding == "" && r.text.packing == ""
+	_, ok := r.parser.(*jsonLinesParser)
+	return ok && r.text.encoding == "" && r.text.compression == ""
 }
 
-// Form says for people what the file is, such as "CSV with semicolons, UTF-16, gzip".
+// Format describes the detected format for a message, such as "CSV with semicolons, UTF-16, gzip".
 func (r *Reader) Form() string {
-	parts := []string{r.name}
+	parts := []string{r.formatName}
 	if r.text.encoding != "" {
 		parts = append(parts, r.text.encoding)
 	}
-	if r.text.packing != "" {
-		parts = append(parts, r.text.packing)
+	if r.text.compression != "" {
+		parts = append(parts, r.text.compression)
 	}
 	return strings.Join(parts, ", ")
 }
 
-// describe says what kind of table it is and which of its columns are left out.
-func (t *table) describe() string {
+// describeFormat describes the table's separator and its ignored columns for a message.
+func (t *tableParser) describeFormat() string {
 	text := "CSV"
 	switch t.sep {
 	case ',':
@@ -191,8 +198,8 @@ func (t *table) describe() string {
 	if t.spaced {
 		text += " and spaces"
 	}
-	if out := t.leftOut(); len(out) > 0 {
-		text += ", ignoring the columns " + list(out)
+	if out := t.ignoredColumns(); len(out) > 0 {
+		text += ", ignoring the columns " + formatNames(out)
 		if t.opts.Value == "" {
 			text += " (use --columns to store all columns as a JSON object)"
 		}

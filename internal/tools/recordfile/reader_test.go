@@ -20,8 +20,9 @@ import (
 	"golang.org/x/text/encoding/unicode"
 )
 
-// read returns all records, what was wrong with others, and why reading ended before the end.
-func read(in io.Reader, opts recordfile.Options) (found []recordfile.Record, flaws []string, form string, err error) {
+// readAll returns the valid records, the errors of the invalid records, the detected format, and
+// any fatal error.
+func readAll(in io.Reader, opts recordfile.Options) (found []recordfile.Record, recordErrs []string, form string, err error) {
 	r, err := recordfile.NewReader(in, opts)
 	if err != nil {
 		return nil, nil, "", err
@@ -29,27 +30,27 @@ func read(in io.Reader, opts recordfile.Options) (found []recordfile.Record, fla
 	for {
 		rec, err := r.Next()
 		if errors.Is(err, io.EOF) {
-			return found, flaws, r.Form(), nil
+			return found, recordErrs, r.Form(), nil
 		}
-		if flaw, ok := errors.AsType[*recordfile.Error](err); ok {
-			flaws = append(flaws, flaw.Error())
+		if recordErr, ok := errors.AsType[*recordfile.Error](err); ok {
+			recordErrs = append(recordErrs, recordErr.Error())
 			continue
 		}
 		if err != nil {
-			return found, flaws, r.Form(), err
+			return found, recordErrs, r.Form(), err
 		}
 		found = append(found, rec)
 	}
 }
 
-// data are texts that forms write in different ways.
-var data = [][2]string{
+// samplePairs holds keys and values that the formats escape differently.
+var samplePairs = [][2]string{
 	{"anna", "milk"}, {"zoë", "sugar, 2 kg"}, {"007", "1.50"}, {"q", `say "hi"`}, {"l", "two\nlines"}, {"cr", "two\r\nlines\r"}, {"e", ""},
 	{"tab", "a\tb;c|d"}, {" blank ", " x "}, {"я", "😀\u2028"}, {"{", "[1]"},
 }
 
-// tableOf writes data with a separator, and every text in quotes if quote is true.
-func tableOf(header, sep, end string, quote bool) string {
+// formatTable formats samplePairs as a table. If quote is true, it quotes every cell.
+func formatTable(header, sep, end string, quote bool) string {
 	cell := func(s string) string {
 		if quote || strings.ContainsAny(s, "\"\r\n"+sep) {
 			return `"` + strings.ReplaceAll(s, `"`, `""`) + `"`
@@ -57,17 +58,17 @@ func tableOf(header, sep, end string, quote bool) string {
 		return s
 	}
 	b := strings.ReplaceAll(header, ",", sep) + end
-	for _, d := range data {
+	for _, d := range samplePairs {
 		b += cell(d[0]) + sep + cell(d[1]) + end
 	}
 	return b
 }
 
-func forms(t *testing.T) map[string]string {
+func sampleFiles(t *testing.T) map[string]string {
 	t.Helper()
 	var lines, commas, escaped bytes.Buffer
 	var list []map[string]string
-	for _, d := range data {
+	for _, d := range samplePairs {
 		m := map[string]string{"key": d[0], "value": d[1]}
 		list = append(list, m)
 		b, err := json.Marshal(m)
@@ -97,14 +98,14 @@ func forms(t *testing.T) map[string]string {
 	return map[string]string{
 		"JSON lines": lines.String(), "JSON lines, escaped": escaped.String(), "JSON lines with commas": commas.String(), "JSON lines, last one open": strings.TrimSpace(lines.String()),
 		"array": string(array), "indented array": string(pretty), "indented objects": strings.TrimSpace(objects),
-		"CSV": tableOf("key,value", ",", "\n", false), "CSV, CR LF": tableOf("Key,VALUE", ",", "\r\n", false), "CSV in quotes": tableOf(`"key","value"`, ",", "\r\n", true),
-		"semicolons": tableOf("key,value", ";", "\r\n", false), "sep=": "sep=;\r\n" + tableOf("key,value", ";", "\r\n", false), "TSV": tableOf("key,value", "\t", "\n", false),
-		"title": "Fruit of 2026\n\n;;\n" + tableOf("key,value", ";", "\n", false), "empty rows": tableOf("key,value", ",", "\n", false) + ",\n\n,,\n", "empty columns": tableOf("key,value,,", ",", ",\n", false),
+		"CSV": formatTable("key,value", ",", "\n", false), "CSV, CR LF": formatTable("Key,VALUE", ",", "\r\n", false), "CSV in quotes": formatTable(`"key","value"`, ",", "\r\n", true),
+		"semicolons": formatTable("key,value", ";", "\r\n", false), "sep=": "sep=;\r\n" + formatTable("key,value", ";", "\r\n", false), "TSV": formatTable("key,value", "\t", "\n", false),
+		"title": "Fruit of 2026\n\n;;\n" + formatTable("key,value", ";", "\n", false), "empty rows": formatTable("key,value", ",", "\n", false) + ",\n\n,,\n", "empty columns": formatTable("key,value,,", ",", ",\n", false),
 	}
 }
 
-// The same data are the same records, whatever they are written and packed in.
-func TestFormsAreEqual(t *testing.T) {
+// The same data gives the same records in every format, compression and encoding.
+func TestAllFormatsGiveEqualRecords(t *testing.T) {
 	utf16 := func(e unicode.Endianness, mark unicode.BOMPolicy) func(string) string {
 		return func(s string) string {
 			out, err := unicode.UTF16(e, mark).NewEncoder().String(s)
@@ -135,15 +136,15 @@ func TestFormsAreEqual(t *testing.T) {
 		"UTF-16 little": utf16(unicode.LittleEndian, unicode.UseBOM), "UTF-16 big": utf16(unicode.BigEndian, unicode.UseBOM),
 		"UTF-16 little without mark": utf16(unicode.LittleEndian, unicode.IgnoreBOM), "UTF-16 big without mark": utf16(unicode.BigEndian, unicode.IgnoreBOM),
 	}
-	for form, text := range forms(t) {
+	for form, text := range sampleFiles(t) {
 		for packing, pack := range packings {
 			for way, reader := range map[string]func(io.Reader) io.Reader{"whole": func(r io.Reader) io.Reader { return r }, "in halves": iotest.HalfReader} {
-				found, flaws, _, err := read(reader(strings.NewReader(pack(text))), recordfile.Options{})
-				if err != nil || flaws != nil || len(found) != len(data) {
-					t.Errorf("%s, %s, %s: %d records, %q, %v", form, packing, way, len(found), flaws, err)
+				found, recordErrs, _, err := readAll(reader(strings.NewReader(pack(text))), recordfile.Options{})
+				if err != nil || recordErrs != nil || len(found) != len(samplePairs) {
+					t.Errorf("%s, %s, %s: %d records, %q, %v", form, packing, way, len(found), recordErrs, err)
 					continue
 				}
-				for i, d := range data {
+				for i, d := range samplePairs {
 					want := []client.Value{{ContentType: recordfile.TextType, Body: []byte(d[1])}}
 					if found[i].Key != d[0] || !reflect.DeepEqual(found[i].Values, want) {
 						t.Errorf("%s, %s, %s: %q: %+v", form, packing, way, d[0], found[i])
@@ -154,7 +155,8 @@ func TestFormsAreEqual(t *testing.T) {
 	}
 }
 
-// Columns are named by flags, and --columns gives the same object as JSON has.
+// Options select the key and value columns, and --columns builds the same object from a table as
+// from JSON.
 func TestColumns(t *testing.T) {
 	const table = "id;Name;price;\n7;Zoë \"\"Z\"\" <z>;1.50;\n"
 	csv := strings.Replace(table, `Zoë ""Z"" <z>`, `"Zoë ""Z"" <z>"`, 1)
@@ -162,30 +164,30 @@ func TestColumns(t *testing.T) {
 	for _, tc := range []struct {
 		opts              recordfile.Options
 		body, contentType string
-		form              string // of the CSV
+		form              string // expected format of the CSV input
 	}{
 		{recordfile.Options{Key: "id", Columns: true}, `{"Name":"Zoë \"Z\" <z>","price":"1.50"}`, recordfile.JSONType, "CSV with semicolons"},
 		{recordfile.Options{Key: "ID", Value: "price"}, "1.50", recordfile.TextType, `CSV with semicolons, ignoring the columns "Name"`},
 	} {
 		for _, in := range []string{csv, array} {
-			found, flaws, form, err := read(strings.NewReader(in), tc.opts)
-			if err != nil || flaws != nil || len(found) != 1 || found[0].Key != "7" || string(found[0].Values[0].Body) != tc.body || found[0].Values[0].ContentType != tc.contentType {
-				t.Errorf("%+v: %+v, %q, %v", tc.opts, found, flaws, err)
+			found, recordErrs, form, err := readAll(strings.NewReader(in), tc.opts)
+			if err != nil || recordErrs != nil || len(found) != 1 || found[0].Key != "7" || string(found[0].Values[0].Body) != tc.body || found[0].Values[0].ContentType != tc.contentType {
+				t.Errorf("%+v: %+v, %q, %v", tc.opts, found, recordErrs, err)
 			}
 			if in == csv && form != tc.form {
 				t.Errorf("%+v: form %q", tc.opts, form)
 			}
 		}
 	}
-	// A table can say of a value what JSON says.
-	found, flaws, _, err := read(strings.NewReader("key,value,value_base64,content_type,meta.Source\na,x,,a/b,m\nb,,AP8=,,\n"), recordfile.Options{})
+	// A table can set the same parts of a value as JSON.
+	found, recordErrs, _, err := readAll(strings.NewReader("key,value,value_base64,content_type,meta.Source\na,x,,a/b,m\nb,,AP8=,,\n"), recordfile.Options{})
 	want := []client.Value{{ContentType: "a/b", Body: []byte("x"), Meta: map[string]string{"Source": "m"}}, {ContentType: recordfile.BinaryType, Body: []byte("\x00\xff")}}
-	if err != nil || flaws != nil || len(found) != 2 || !reflect.DeepEqual(append(found[0].Values, found[1].Values...), want) {
-		t.Errorf("%+v, %q, %v", found, flaws, err)
+	if err != nil || recordErrs != nil || len(found) != 2 || !reflect.DeepEqual(append(found[0].Values, found[1].Values...), want) {
+		t.Errorf("%+v, %q, %v", found, recordErrs, err)
 	}
 }
 
-// What is wrong with a file as a whole is said before any record is returned.
+// A problem with the file as a whole is reported before any record is returned.
 func TestFilesThatAreRefused(t *testing.T) {
 	for in, want := range map[string]string{
 		"id,name\n1,a\n":           `line 1: the header has no "key" column, only "id", "name"; choose the key column, for example with --key id`,
@@ -201,9 +203,9 @@ func TestFilesThatAreRefused(t *testing.T) {
 		"\x1f\x8b\x08":             "the gzip data is truncated",
 		"\x28\xb5\x2f\xfd\x00\x00": "the zstd data is truncated",
 	} {
-		found, flaws, _, err := read(strings.NewReader(in), recordfile.Options{})
-		if err == nil || !strings.Contains(err.Error(), want) || found != nil || flaws != nil {
-			t.Errorf("%q: %v, %q, %v, want %q", in, found, flaws, err, want)
+		found, recordErrs, _, err := readAll(strings.NewReader(in), recordfile.Options{})
+		if err == nil || !strings.Contains(err.Error(), want) || found != nil || recordErrs != nil {
+			t.Errorf("%q: %v, %q, %v, want %q", in, found, recordErrs, err, want)
 		}
 	}
 	for _, tc := range []struct {
@@ -214,18 +216,18 @@ func TestFilesThatAreRefused(t *testing.T) {
 		{recordfile.Options{Value: "name"}, `the column "name" given by --value does not exist; the columns are "key", "value"`},
 		{recordfile.Options{Encoding: "latin"}, `unknown encoding "latin"`},
 	} {
-		if _, _, _, err := read(strings.NewReader("key,value\n"), tc.opts); err == nil || !strings.Contains(err.Error(), tc.want) {
+		if _, _, _, err := readAll(strings.NewReader("key,value\n"), tc.opts); err == nil || !strings.Contains(err.Error(), tc.want) {
 			t.Errorf("%+v: %v", tc.opts, err)
 		}
 	}
 }
 
-// One bad record costs no other, and none is returned as it was not written.
-func TestFlaws(t *testing.T) {
+// An invalid record does not affect other records, and is never returned in an altered form.
+func TestInvalidRecordsAreSkipped(t *testing.T) {
 	for _, tc := range []struct {
 		in    string
 		keys  string
-		flaws []string // parts of them
+		flaws []string // substrings of the expected errors
 		err   string
 	}{
 		{"key,value\na,5\" pipe\nb,1\n", "b", []string{`line 2: column "value" contains a " but is not quoted`}, ""},
@@ -246,23 +248,23 @@ func TestFlaws(t *testing.T) {
 		{"[{\"key\":\"" + strings.Repeat("x", recordfile.MaxRecordBytes) + "\"},{\"key\":\"b\",\"value\":1}]", "b", []string{"object 1 (line 1): the record is longer than 24 MiB"}, ""},
 		{"\xff\xfe{\x00\"\x00\x00\xd8}\x00", "", []string{"characters that are not valid"}, ""},
 	} {
-		found, flaws, _, err := read(strings.NewReader(tc.in), recordfile.Options{})
+		found, recordErrs, _, err := readAll(strings.NewReader(tc.in), recordfile.Options{})
 		keys := ""
 		for _, r := range found {
 			keys += r.Key
 		}
-		good := keys == tc.keys && len(flaws) == len(tc.flaws) && (err != nil) == (tc.err != "") && (err == nil || strings.Contains(err.Error(), tc.err))
-		for i := 0; good && i < len(flaws); i++ {
-			good = strings.Contains(flaws[i], tc.flaws[i])
+		good := keys == tc.keys && len(recordErrs) == len(tc.flaws) && (err != nil) == (tc.err != "") && (err == nil || strings.Contains(err.Error(), tc.err))
+		for i := 0; good && i < len(recordErrs); i++ {
+			good = strings.Contains(recordErrs[i], tc.flaws[i])
 		}
 		if !good {
-			t.Errorf("%.80q: keys %q, %q, %v", tc.in, keys, flaws, err)
+			t.Errorf("%.80q: keys %q, %q, %v", tc.in, keys, recordErrs, err)
 		}
 	}
 }
 
-// Compressed data that end early, or are damaged, end in an error, and the last record is not half a one.
-func TestDamagedArchives(t *testing.T) {
+// Truncated or corrupt compressed data causes an error, and never a partial last record.
+func TestCorruptCompressedInput(t *testing.T) {
 	var plain, packed bytes.Buffer
 	for i := range 10_000 {
 		fmt.Fprintf(&plain, "k%d,v%d\n", i, i*i*i)
@@ -277,9 +279,9 @@ func TestDamagedArchives(t *testing.T) {
 		"checksum":     {whole[:len(whole)-8] + "xxxx" + whole[len(whole)-4:], "the gzip checksum does not match"},
 		"more follows": {whole + "more of another kind", "the gzip data is followed by other data"},
 	} {
-		found, flaws, _, err := read(strings.NewReader(tc.in), recordfile.Options{})
-		if err == nil || !strings.Contains(err.Error(), tc.want) || flaws != nil || len(found) == 0 {
-			t.Errorf("%s: %d records, %q, %v", name, len(found), flaws, err)
+		found, recordErrs, _, err := readAll(strings.NewReader(tc.in), recordfile.Options{})
+		if err == nil || !strings.Contains(err.Error(), tc.want) || recordErrs != nil || len(found) == 0 {
+			t.Errorf("%s: %d records, %q, %v", name, len(found), recordErrs, err)
 		}
 		for i, r := range found {
 			if want := fmt.Sprint(i * i * i); string(r.Values[0].Body) != "v"+want {
@@ -287,21 +289,22 @@ func TestDamagedArchives(t *testing.T) {
 			}
 		}
 	}
-	// The input's own error is no damage.
+	// A read error of the input is not reported as corruption.
 	boom := errors.New("boom")
-	if _, _, _, err := read(io.MultiReader(strings.NewReader(whole[:100]), iotest.ErrReader(boom)), recordfile.Options{}); !errors.Is(err, boom) {
+	if _, _, _, err := readAll(io.MultiReader(strings.NewReader(whole[:100]), iotest.ErrReader(boom)), recordfile.Options{}); !errors.Is(err, boom) {
 		t.Errorf("got %v", err)
 	}
 }
 
 func TestNamedEncoding(t *testing.T) {
-	found, flaws, form, err := read(strings.NewReader("key;value\nzo\xeb;5 \x80\n"), recordfile.Options{Encoding: "latin1"})
-	if err != nil || flaws != nil || len(found) != 1 || found[0].Key != "zoë" || string(found[0].Values[0].Body) != "5 €" || form != "CSV with semicolons, windows-1252" {
-		t.Errorf("%+v, %q, %q, %v", found, flaws, form, err)
+	found, recordErrs, form, err := readAll(strings.NewReader("key;value\nzo\xeb;5 \x80\n"), recordfile.Options{Encoding: "latin1"})
+	if err != nil || recordErrs != nil || len(found) != 1 || found[0].Key != "zoë" || string(found[0].Values[0].Body) != "5 €" || form != "CSV with semicolons, windows-1252" {
+		t.Errorf("%+v, %q, %q, %v", found, recordErrs, form, err)
 	}
 }
 
-// Rows are those that encoding/csv reads, except that line ends within a text stay as they are.
+// The parser reads the same rows as encoding/csv. Inputs with CR are skipped, because encoding/csv
+// changes their line endings.
 func FuzzTable(f *testing.F) {
 	for form, text := range map[string]string{"a": "k,v\n", "b": "\"a\"\"b\",\"c\nd\"\n\n\"\",x\n", "c": "a,\"b\"c\n", "d": "a,b\"c\nd,e\n", "": " ,", "e": "a,\"b"} {
 		f.Add(text + form)
@@ -318,16 +321,16 @@ func FuzzTable(f *testing.F) {
 			if errors.Is(err, io.EOF) {
 				break
 			}
-			if err != nil { // what is wrong is judged by other tests
+			if err != nil { // other tests cover invalid rows
 				return
 			}
 			if row[0] != "" {
 				want = append(want, row)
 			}
 		}
-		found, flaws, _, err := read(strings.NewReader("key,value\n"+rows), recordfile.Options{})
+		found, recordErrs, _, err := readAll(strings.NewReader("key,value\n"+rows), recordfile.Options{})
 		if err != nil || len(found) != len(want) {
-			t.Fatalf("%q: %d records, %q, %v, want %q", rows, len(found), flaws, err, want)
+			t.Fatalf("%q: %d records, %q, %v, want %q", rows, len(found), recordErrs, err, want)
 		}
 		for i, row := range want {
 			if found[i].Key != row[0] || string(found[i].Values[0].Body) != row[1] {

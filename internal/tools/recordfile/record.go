@@ -6,64 +6,67 @@ import (
 	"cartwheel/client"
 )
 
-// Content types of values that come without one, by their form.
+// These are the default content types for a value that is given as a string, as other JSON, or in
+// base64.
 const (
 	TextType   = "text/plain; charset=utf-8"
 	JSONType   = "application/json"
 	BinaryType = "application/octet-stream"
 )
 
-// MaxRecordBytes bounds the text of one record: a value of 1 MiB of which every byte is escaped
-// (\u0001), or siblings of 16 MiB in base64, the largest that nodes take by default.
+// MaxRecordBytes limits the text of one record. It fits the largest objects that nodes accept by
+// default: a value of 1 MiB in which every byte is escaped (\u0001), or 16 MiB of siblings in
+// base64.
 const MaxRecordBytes = 24 << 20
 
-// Record is what a file has for one key. It is the caller's.
+// Record is the entry of a file for one key. The caller owns its memory.
 type Record struct {
-	Place   Place
-	Key     string
-	Context string         // of the read that the values come from; empty: none
-	Values  []client.Value // one, or siblings
+	Position Place
+	Key      string
+	Context  string         // context of the read that returned the values, if any
+	Values   []client.Value // one value, or the siblings
 }
 
-// Place says where in a file a record is.
+// Position is the location of a record in a file.
 type Place struct {
-	Line   int // where it begins, from 1
-	Last   int // where it ends, if that is another line; else 0
-	Object int // its number, where many may stand on one line; else 0
+	Line     int // first line, from 1
+	LastLine int // last line of a multi-line table row, otherwise 0
+	Object   int // number of the object in a JSON array or stream, otherwise 0
 }
 
 func (p Place) String() string {
 	switch {
 	case p.Object > 0:
 		return fmt.Sprintf("object %d (line %d)", p.Object, p.Line)
-	case p.Last > p.Line:
-		return fmt.Sprintf("lines %d to %d", p.Line, p.Last)
+	case p.LastLine > p.Line:
+		return fmt.Sprintf("lines %d to %d", p.Line, p.LastLine)
 	}
 	return fmt.Sprintf("line %d", p.Line)
 }
 
-// Before reports whether p comes before q in one file.
+// Before reports whether p comes before q in the same file.
 func (p Place) Before(q Place) bool {
 	return p.Line < q.Line || p.Line == q.Line && p.Object < q.Object
 }
 
-// Error says what is wrong with one record. Reason is the same for records with the same fault.
+// Error describes a problem with one record. Records with the same problem have the same Reason, so
+// that callers can group them.
 type Error struct {
-	Place  Place
-	Key    string // empty if it has none, or none that could be read
-	Reason string // one sentence: the field, the fault, what to do
+	Position Place
+	Key      string // empty if the key is missing or unreadable
+	Reason   string // one sentence with the field, the problem and the remedy
 
 	cause error // the error whose text is Reason; may be nil
 }
 
-// newError returns the error of a record in a file.
+// newError returns an Error for the record at the given position.
 func newError(at Place, key string, cause error) *Error {
-	return &Error{Place: at, Key: key, Reason: cause.Error(), cause: cause}
+	return &Error{Position: at, Key: key, Reason: cause.Error(), cause: cause}
 }
 
 func (e *Error) Error() string {
-	if e.Place == (Place{}) { // it is not from a file
+	if e.Position == (Place{}) { // the error comes from a Writer
 		return fmt.Sprintf("key %q: %s", e.Key, e.Reason)
 	}
-	return e.Place.String() + ": " + e.Reason
+	return e.Position.String() + ": " + e.Reason
 }

@@ -7,15 +7,16 @@ import (
 	"fmt"
 )
 
-// scanner finds the end of a JSON object or array, piece by piece. It looks at quotes and brackets
-// only; whether the text is valid is found out when it is read.
+// scanner finds the end of a JSON object or array in a sequence of chunks. It only tracks quotes
+// and brackets, and leaves validation to the parser.
 type scanner struct {
 	depth, deepest  int
-	commas          int // outside of strings
+	commas          int // number of commas outside of strings
 	quoted, escaped bool
 }
 
-// scan returns how many bytes of b belong to the value, and whether it ends there.
+// scan returns the number of bytes of b that belong to the value, and whether the value is
+// complete.
 func (s *scanner) scan(b []byte) (n int, done bool) {
 	for i := 0; i < len(b); i++ {
 		c := b[i]
@@ -40,20 +41,20 @@ func (s *scanner) scan(b []byte) (n int, done bool) {
 	return len(b), false
 }
 
-const blanks = " \t\r\n"
+const whitespace = " \t\r\n"
 
-// eachMember calls f with the name and the text of each member of a valid JSON object, until one
-// is an error.
-func eachMember(text []byte, f func(name string, raw []byte) error) error {
+// eachField calls f with the name and the raw value of each field of a valid JSON object, until f
+// returns an error.
+func eachField(text []byte, f func(name string, raw []byte) error) error {
 	for rest := text[1:]; ; {
-		rest = bytes.TrimLeft(rest, blanks+",")
+		rest = bytes.TrimLeft(rest, whitespace+",")
 		if rest[0] == '}' {
 			return nil
 		}
-		n := span(rest)
+		n := valueLength(rest)
 		name, _ := unquote(rest[:n])
-		rest = bytes.TrimLeft(rest[n:], blanks+":")
-		n = span(rest)
+		rest = bytes.TrimLeft(rest[n:], whitespace+":")
+		n = valueLength(rest)
 		if err := f(string(name), rest[:n]); err != nil {
 			return err
 		}
@@ -64,11 +65,11 @@ func eachMember(text []byte, f func(name string, raw []byte) error) error {
 // eachElement calls f with the text of each element of a valid JSON array, until f returns an error.
 func eachElement(text []byte, f func(raw []byte) error) error {
 	for rest := text[1:]; ; {
-		rest = bytes.TrimLeft(rest, blanks+",")
+		rest = bytes.TrimLeft(rest, whitespace+",")
 		if rest[0] == ']' {
 			return nil
 		}
-		n := span(rest)
+		n := valueLength(rest)
 		if err := f(rest[:n]); err != nil {
 			return err
 		}
@@ -76,8 +77,8 @@ func eachElement(text []byte, f func(raw []byte) error) error {
 	}
 }
 
-// span returns the length of the valid JSON value that b begins with.
-func span(b []byte) int {
+// valueLength returns the length of the valid JSON value at the start of b.
+func valueLength(b []byte) int {
 	switch b[0] {
 	case '"':
 		for i := 1; ; i++ {
@@ -94,11 +95,11 @@ func span(b []byte) int {
 		n, _ := new(scanner).scan(b)
 		return n
 	}
-	return bytes.IndexAny(b, blanks+",]}")
+	return bytes.IndexAny(b, whitespace+",]}")
 }
 
-// kind names the type of a JSON value.
-func kind(raw []byte) string {
+// jsonTypeName returns the name of a JSON value's type, for a message.
+func jsonTypeName(raw []byte) string {
 	switch raw[0] {
 	case '"':
 		return "string"
@@ -114,8 +115,9 @@ func kind(raw []byte) string {
 	return "number"
 }
 
-// malformed says why a text that begins like a JSON object is none.
-func malformed(text []byte) error {
+// explainSyntaxError returns an error with advice for text that starts with "{" but is not valid
+// JSON.
+func explainSyntaxError(text []byte) error {
 	var s scanner
 	n, done := s.scan(text)
 	if s.deepest > maxDepth {
@@ -132,7 +134,7 @@ func malformed(text []byte) error {
 	}
 	at := max(int(syntax.Offset)-1, 0)
 	word := text[at:]
-	if i := bytes.IndexAny(word[1:], blanks+",:]}"); i >= 0 {
+	if i := bytes.IndexAny(word[1:], whitespace+",:]}"); i >= 0 {
 		word = word[:i+1]
 	}
 	switch {

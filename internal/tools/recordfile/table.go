@@ -11,61 +11,68 @@ import (
 	"cartwheel/client"
 )
 
-// table reads one record from each row of a table. Its rows are those of RFC 4180, with any separator.
-// encoding/csv is not used for two reasons: it turns CR LF within a quoted text into LF, so that the
-// same data would be another value than in JSON, and it keeps a text without end whole in memory.
-type table struct {
-	lines   *lines
-	sep     byte
-	spaced  bool // a blank follows each separator of the header, and is no part of any cell
-	opts    *Options
-	decoded bool
-	header  []string
-	kinds   []column
-	// The row that was read last: its text without quotes and separators, and where each cell ends in it.
+// tableParser parses one record from each row of a CSV or TSV file. It follows RFC 4180, with any
+// separator.
+//
+// It does not use encoding/csv, for two reasons. That package turns CR LF inside a quoted field
+// into LF, so the same data would give a different value than in JSON. It also buffers an
+// unterminated quoted field without any limit.
+type tableParser struct {
+	lines *lineReader
+	sep   byte
+	// spaced is set if a space follows each separator of the header. That space is then not part of
+	// any cell.
+	spaced     bool
+	opts       *Options
+	transcoded bool
+	header     []string
+	kinds      []columnKind
+	// row holds the cells of the current row without quotes and separators, and ends holds the end
+	// offset of each cell.
 	row  []byte
 	ends []int
-	size int // of the row in the input
+	size int // bytes that the current row takes in the input
 }
 
-// column says what the cells of a column are.
-type column int
+// columnKind says how the cells of a column are used.
+type columnKind int
 
 const (
-	ignored column = iota
+	ignoredColumn columnKind = iota
 	keyColumn
 	valueColumn
-	bytesColumn    // value_base64
+	base64Column   // value_base64
 	typeColumn     // content_type
 	encodingColumn // content_encoding
 	metaColumn     // meta.NAME
-	memberColumn   // of the object that --columns makes
+	fieldColumn    // a field of the JSON object for --columns
 )
 
-func (t *table) next() (Record, error) {
+func (t *tableParser) nextRecord() (Record, error) {
 	for {
-		at, flaw, err := t.read()
+		at, recordErr, err := t.readRow()
 		switch {
 		case err != nil:
 			return Record{}, err
-		case flaw == nil && t.blank():
+		case recordErr == nil && t.isBlankRow():
 			continue
 		}
-		rec := Record{Place: at}
-		if flaw == nil {
-			flaw = t.record(&rec)
+		rec := Record{Position: at}
+		if recordErr == nil {
+			recordErr = t.fillRecord(&rec)
 		}
-		if flaw != nil {
-			return Record{}, newError(at, rec.Key, flaw)
+		if recordErr != nil {
+			return Record{}, newError(at, rec.Key, recordErr)
 		}
 		return rec, nil
 	}
 }
 
-// read reads the next row. After a flaw it has read the row to its end all the same: a text in quotes may
-// go on for lines that look like rows.
-func (t *table) read() (at Place, flaw, err error) {
-	line, err := t.lines.next()
+// readRow reads the next row into t.row and t.ends. recordErr means that only this row is invalid,
+// and err is fatal. Even an invalid row is read to its end, because a quoted field may continue
+// over lines that look like rows.
+func (t *tableParser) readRow() (at Place, recordErr, err error) {
+	line, err := t.lines.readLine()
 	at.Line = t.lines.number
 	if errors.Is(err, errTooLong) || errors.Is(err, errNUL) {
 		return at, err, nil
@@ -79,75 +86,79 @@ func (t *table) read() (at Place, flaw, err error) {
 			if bytes.IndexByte(line, '"') >= 0 { // The row may continue on the next line.
 				return at, nil, fmt.Errorf("%v: %w", at, errTooManyFields)
 			}
-			flaw = errTooManyFields
+			recordErr = errTooManyFields
 			break
 		}
-		var wrong error
+		var cellErr error
 		if t.spaced && len(t.ends) > 0 {
 			line = bytes.TrimPrefix(line, []byte(" "))
 		}
 		if len(line) > 0 && line[0] == '"' {
-			line, wrong, err = t.quoted(line[1:], at)
+			line, cellErr, err = t.readQuotedCell(line[1:], at)
 		} else {
-			line, wrong = t.plain(line)
+			line, cellErr = t.readUnquotedCell(line)
 		}
 		if err != nil {
 			return at, nil, err
 		}
-		if flaw == nil {
-			flaw = wrong
+		if recordErr == nil {
+			recordErr = cellErr
 		}
 		t.ends = append(t.ends, len(t.row))
 	}
 	if t.lines.number > at.Line {
-		at.Last = t.lines.number
+		at.LastLine = t.lines.number
 	}
-	if flaw == nil && checkText(t.row, t.decoded) != nil {
-		flaw = t.unreadable()
+	if recordErr == nil && checkText(t.row, t.transcoded) != nil {
+		recordErr = t.invalidTextError()
 	}
-	return at, flaw, nil
+	return at, recordErr, nil
 }
 
-// unreadable names the first cell whose text cannot be taken.
-func (t *table) unreadable() error {
+// invalidTextError returns the error of checkText for the current row, with the name of the first
+// invalid cell.
+func (t *tableParser) invalidTextError() error {
 	for i := range t.ends {
-		if err := checkText(t.cell(i), t.decoded); err != nil {
-			return fmt.Errorf("%s: %w", t.name(i), err)
+		if err := checkText(t.cell(i), t.transcoded); err != nil {
+			return fmt.Errorf("%s: %w", t.columnLabel(i), err)
 		}
 	}
-	return checkText(t.row, t.decoded)
+	return checkText(t.row, t.transcoded)
 }
 
-// plain reads a cell without quotes and returns the rest of the line after the separator, nil at its end.
-func (t *table) plain(line []byte) (rest []byte, flaw error) {
+// readUnquotedCell appends an unquoted cell to t.row. It returns the rest of the line after the
+// separator, or nil after the last cell.
+func (t *tableParser) readUnquotedCell(line []byte) (rest []byte, recordErr error) {
 	cell := line
 	if i := bytes.IndexByte(line, t.sep); i >= 0 {
 		cell, rest = line[:i], line[i+1:]
 	} else {
-		cell = withoutEnd(line)
+		cell = trimLineEnding(line)
 	}
 	if bytes.IndexByte(cell, '"') >= 0 {
-		flaw = fmt.Errorf(`%s contains a " but is not quoted; quote the field and double each " in it, as in "a ""b"" c"`, t.name(len(t.ends)))
+		recordErr = fmt.Errorf(`%s contains a " but is not quoted; quote the field and double each " in it, as in "a ""b"" c"`, t.columnLabel(len(t.ends)))
 	}
 	t.row = append(t.row, cell...)
-	return rest, flaw
+	return rest, recordErr
 }
 
-// quoted reads a cell after its first quote, from as many lines as it has, and returns the rest like plain.
-func (t *table) quoted(line []byte, at Place) (rest []byte, flaw, err error) {
+// readQuotedCell appends a quoted cell to t.row, and reads further lines if the cell spans them.
+// line starts after the opening quote. It returns the rest of the line after the separator, or nil
+// after the last cell.
+func (t *tableParser) readQuotedCell(line []byte, at Place) (rest []byte, recordErr, err error) {
 	for {
 		i := bytes.IndexByte(line, '"')
 		switch {
 		case i < 0:
 			t.row = appendDoubling(t.row, line)
-			line, err = t.lines.next()
+			line, err = t.lines.readLine()
 			if t.size += len(line); errors.Is(err, errTooLong) || t.size > MaxRecordBytes {
 				return nil, nil, fmt.Errorf(`the quoted field on line %d, %s, is not closed within 24 MiB, which is the limit `+
-					`for one record; check for a missing "`, at.Line, t.name(len(t.ends)))
+					`for one record; check for a missing "`, at.Line, t.columnLabel(len(t.ends)))
 			}
 			if errors.Is(err, io.EOF) {
 				return nil, nil, fmt.Errorf(`the quoted field on line %d, %s, is not closed: a " is missing, `+
-					"or the file is truncated", at.Line, t.name(len(t.ends)))
+					"or the file is truncated", at.Line, t.columnLabel(len(t.ends)))
 			}
 			if err != nil {
 				return nil, nil, err
@@ -159,38 +170,40 @@ func (t *table) quoted(line []byte, at Place) (rest []byte, flaw, err error) {
 			if len(line) > 0 && line[0] == t.sep {
 				return line[1:], nil, nil
 			}
-			if len(withoutEnd(line)) == 0 {
+			if len(trimLineEnding(line)) == 0 {
 				return nil, nil, nil
 			}
-			rest, _ = t.plain(line)
-			return rest, fmt.Errorf(`%s has text after its closing quote; inside a quoted field, write each " as ""`, t.name(len(t.ends))), nil
+			rest, _ = t.readUnquotedCell(line)
+			return rest, fmt.Errorf(`%s has text after its closing quote; inside a quoted field, write each " as ""`, t.columnLabel(len(t.ends))), nil
 		}
 	}
 }
 
-// name names a column for people.
-func (t *table) name(i int) string {
+// columnLabel describes column i for a message, by its name or else by its number.
+func (t *tableParser) columnLabel(i int) string {
 	if i < len(t.header) && t.header[i] != "" {
-		return fmt.Sprintf("column %q", clip(t.header[i]))
+		return fmt.Sprintf("column %q", truncateName(t.header[i]))
 	}
 	return fmt.Sprintf("column %d", i+1)
 }
 
-func (t *table) cell(i int) []byte {
-	begin := 0
+func (t *tableParser) cell(i int) []byte {
+	start := 0
 	if i > 0 {
-		begin = t.ends[i-1]
+		start = t.ends[i-1]
 	}
-	return t.row[begin:t.ends[i]:t.ends[i]]
+	return t.row[start:t.ends[i]:t.ends[i]]
 }
 
-// blank reports whether the row is an empty line, or one of empty cells as spreadsheets leave them at the end.
-func (t *table) blank() bool {
-	return len(t.row) == 0 || len(t.ends) == 1 && len(bytes.Trim(t.row, blanks)) == 0
+// isBlankRow reports whether the current row is an empty line or has only empty cells, like the
+// rows that spreadsheets leave at the end of a file.
+func (t *tableParser) isBlankRow() bool {
+	return len(t.row) == 0 || len(t.ends) == 1 && len(bytes.Trim(t.row, whitespace)) == 0
 }
 
-// record fills in what the row says. The body shares the memory of the row, which is not used again.
-func (t *table) record(rec *Record) error {
+// fillRecord sets the key and the value of rec from the current row. The body may share memory with
+// t.row, which is allocated again for each row.
+func (t *tableParser) fillRecord(rec *Record) error {
 	for i := len(t.kinds); i < len(t.ends); i++ {
 		if len(t.cell(i)) > 0 {
 			return fmt.Errorf("the row has more fields than the header has columns; "+
@@ -201,52 +214,52 @@ func (t *table) record(rec *Record) error {
 		return errors.New("the row has fewer fields than the header has columns; it may be truncated")
 	}
 	var (
-		d     draft
-		whole object
-		flaw  error
+		d         valueBuilder
+		columns   objectBuilder
+		recordErr error
 	)
 	for i, kind := range t.kinds {
 		switch cell := t.cell(i); kind {
 		case keyColumn:
 			rec.Key = string(cell)
-		case memberColumn:
-			whole.addText(t.header[i], cell)
+		case fieldColumn:
+			columns.addText(t.header[i], cell)
 		default:
-			if err := d.cell(kind, t.header[i], cell); flaw == nil {
-				flaw = err
+			if err := d.setFromCell(kind, t.header[i], cell); recordErr == nil {
+				recordErr = err
 			}
 		}
 	}
 	switch {
 	case rec.Key == "":
-		return fmt.Errorf("the key (%s) is empty", t.name(slices.Index(t.kinds, keyColumn)))
-	case flaw != nil:
-		return flaw
+		return fmt.Errorf("the key (%s) is empty", t.columnLabel(slices.Index(t.kinds, keyColumn)))
+	case recordErr != nil:
+		return recordErr
 	case t.opts.Columns:
-		rec.Values = []client.Value{whole.value()}
+		rec.Values = []client.Value{columns.build()}
 		return nil
 	}
-	if d.guess == "" { // no cell has a value, so it is the empty text
-		d.value.Body, d.guess = []byte{}, TextType
+	if d.defaultType == "" { // empty value cells mean an empty text
+		d.value.Body, d.defaultType = []byte{}, TextType
 	}
 	if cap(t.row) > 2*len(d.value.Body)+1024 { // A small value must not keep a large row in memory.
 		d.value.Body = bytes.Clone(d.value.Body)
 	}
-	v, err := d.finish()
+	v, err := d.build()
 	rec.Values = []client.Value{v}
 	return err
 }
 
-// cell takes a cell of a column that describes a value. An empty one says nothing.
-func (d *draft) cell(kind column, name string, cell []byte) error {
+// setFromCell sets the part of the value that the column holds. It ignores an empty cell.
+func (d *valueBuilder) setFromCell(kind columnKind, name string, cell []byte) error {
 	if len(cell) == 0 {
 		return nil
 	}
 	switch kind {
 	case valueColumn:
 		return d.setBody(cell, TextType)
-	case bytesColumn:
-		body, err := fromBase64(name, string(cell))
+	case base64Column:
+		body, err := decodeBase64(name, string(cell))
 		if err != nil {
 			return err
 		}

@@ -22,13 +22,14 @@ type outline struct {
 	arrayBytes int64
 }
 
-// peeker reads from a buffered reader without consuming anything. It fails with bufio.ErrBufferFull at the buffer's end.
-type peeker struct {
+// peekReader reads from a buffered reader without consuming anything. It fails with
+// bufio.ErrBufferFull at the end of the buffer.
+type peekReader struct {
 	r      *bufio.Reader
 	offset int
 }
 
-func (p *peeker) Read(b []byte) (int, error) {
+func (p *peekReader) Read(b []byte) (int, error) {
 	ahead, err := p.r.Peek(max(p.offset+1, p.r.Buffered()))
 	if len(ahead) <= p.offset {
 		return 0, err
@@ -38,17 +39,17 @@ func (p *peeker) Read(b []byte) (int, error) {
 	return n, nil
 }
 
-// readOutline looks at the object with which the text begins, and consumes nothing. It does not wait for input beyond the
-// end of that object or its first syntax error.
-func readOutline(t *text, opts *Options) (o outline) {
-	d := json.NewDecoder(&peeker{r: t.Reader})
+// readOutline examines the first JSON object of the text without consuming it. It does not wait for
+// input beyond the end of that object or its first syntax error.
+func readOutline(t *textReader, opts *Options) (o outline) {
+	d := json.NewDecoder(&peekReader{r: t.Reader})
 	d.UseNumber()
 	_, err := d.Token()
 	if err == nil {
 		err = o.readObject(d, opts, "", 1)
 	}
 	if err == nil || errors.Is(err, bufio.ErrBufferFull) {
-		o.spansLines = bytes.IndexByte(t.buffered()[:d.InputOffset()], '\n') >= 0
+		o.spansLines = bytes.IndexByte(t.bufferedBytes()[:d.InputOffset()], '\n') >= 0
 	}
 	return o
 }
@@ -65,7 +66,7 @@ func (o *outline) readObject(d *json.Decoder, opts *Options, path string, depth 
 			return err
 		}
 		if depth == 1 {
-			o.noteField(name, token, opts)
+			o.inspectField(name, token, opts)
 		}
 		switch {
 		case token == json.Delim('{') && depth < maxWrapperDepth:
@@ -85,9 +86,10 @@ func (o *outline) readObject(d *json.Decoder, opts *Options, path string, depth 
 	}
 }
 
-func (o *outline) noteField(name string, value json.Token, opts *Options) {
+// inspectField records whether a top-level field is the key or identifies a well-known format.
+func (o *outline) inspectField(name string, value json.Token, opts *Options) {
 	switch {
-	case is(name, opts.Key, "key"), strings.EqualFold(name, "key_base64"):
+	case matchesField(name, opts.Key, "key"), strings.EqualFold(name, "key_base64"):
 		o.hasKey = true
 	case name == "type" && value == "FeatureCollection":
 		o.format = "a GeoJSON feature collection"
@@ -120,10 +122,10 @@ var jqIdentifier = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]*$`)
 
 // jqField returns the jq filter that selects a field.
 func jqField(name string) string {
-	if name = clip(name); jqIdentifier.MatchString(name) {
+	if name = truncateName(name); jqIdentifier.MatchString(name) {
 		return "." + name
 	}
-	return "." + string(appendString(nil, name))
+	return "." + string(appendJSONString(nil, name))
 }
 
 // wrapperError explains how to load the records that the object wraps.
@@ -133,5 +135,5 @@ func (o outline) wrapperError() error {
 		what = o.format
 	}
 	return fmt.Errorf("the input is %s that wraps its records in the array %s; extract them with jq -c %s and load the output, "+
-		"or, if the object is itself a record, name its key field with --key", what, o.array, word(o.array+"[]"))
+		"or, if the object is itself a record, name its key field with --key", what, o.array, shellQuote(o.array+"[]"))
 }

@@ -13,27 +13,27 @@ import (
 	"cartwheel/client"
 )
 
-// Writer writes records as JSON lines, so that Reader returns equal ones. It is not safe for concurrent
-// use.
+// Writer writes records as JSON lines, from which a Reader returns equal records. It is not safe
+// for concurrent use.
 type Writer struct {
-	to  io.Writer
+	out io.Writer
 	buf bytes.Buffer
 }
 
-// NewWriter returns a writer to w, which gets each line in one call and should be buffered.
-func NewWriter(w io.Writer) *Writer { return &Writer{to: w} }
+// NewWriter returns a Writer that writes each line to w in one call, so w should be buffered.
+func NewWriter(w io.Writer) *Writer { return &Writer{out: w} }
 
-// line is a record with one value, or with siblings.
-type line struct {
+// jsonRecord is the JSON form of a record. It has either one embedded value or Siblings.
+type jsonRecord struct {
 	Key       string `json:"key,omitempty"`
 	KeyBase64 []byte `json:"key_base64,omitempty"`
 	Context   string `json:"context,omitempty"`
-	*lineValue
-	Siblings []*lineValue `json:"siblings,omitempty"`
+	*jsonValue
+	Siblings []*jsonValue `json:"siblings,omitempty"`
 }
 
-type lineValue struct {
-	Value           any               `json:"value,omitempty"` // a string, or JSON as it is
+type jsonValue struct {
+	Value           any               `json:"value,omitempty"` // a string or a json.RawMessage
 	ValueBase64     *[]byte           `json:"value_base64,omitempty"`
 	ContentType     string            `json:"content_type,omitempty"`
 	ContentEncoding string            `json:"content_encoding,omitempty"`
@@ -42,38 +42,40 @@ type lineValue struct {
 	Headers         http.Header       `json:"headers,omitempty"`
 }
 
-// Write writes one record. One that JSON would alter is an [*Error], and nothing is written.
+// Write writes one record. If JSON cannot represent the record exactly, Write returns an [*Error]
+// and writes nothing.
 func (w *Writer) Write(r Record) error {
-	l := line{Context: r.Context}
+	l := jsonRecord{Context: r.Context}
 	if utf8.ValidString(r.Key) {
 		l.Key = r.Key
 	} else {
 		l.KeyBase64 = []byte(r.Key)
 	}
 	for _, v := range r.Values {
-		one, err := newLineValue(v)
+		one, err := newJSONValue(v)
 		if err != nil {
 			return &Error{Key: r.Key, Reason: err.Error()}
 		}
 		l.Siblings = append(l.Siblings, one)
 	}
 	if len(l.Siblings) == 1 {
-		l.lineValue, l.Siblings = l.Siblings[0], nil
+		l.jsonValue, l.Siblings = l.Siblings[0], nil
 	}
 	w.buf.Reset()
-	enc := json.NewEncoder(&w.buf) // ends the line
+	enc := json.NewEncoder(&w.buf) // Encode appends the newline
 	enc.SetEscapeHTML(false)
 	if err := enc.Encode(l); err != nil {
 		return fmt.Errorf("encode the record: %w", err)
 	}
-	_, err := w.to.Write(w.buf.Bytes())
+	_, err := w.out.Write(w.buf.Bytes())
 	return err
 }
 
-// newLineValue chooses the form that people can read best and that gives the same bytes.
-func newLineValue(v client.Value) (*lineValue, error) {
-	l := &lineValue{ContentType: v.ContentType, ContentEncoding: v.ContentEncoding, Meta: v.Meta, Headers: v.Extra}
-	l.Expires = cmp.Or(v.Expires, v.ExpireAt) // from a node, or from a file
+// newJSONValue chooses the most readable form of a value that preserves its bytes: inline JSON, a
+// string, or base64.
+func newJSONValue(v client.Value) (*jsonValue, error) {
+	l := &jsonValue{ContentType: v.ContentType, ContentEncoding: v.ContentEncoding, Meta: v.Meta, Headers: v.Extra}
+	l.Expires = cmp.Or(v.Expires, v.ExpireAt) // a node sets Expires, and a Reader sets ExpireAt
 	for name, value := range v.Meta {
 		if !utf8.ValidString(value) {
 			return nil, fmt.Errorf("the metadata %q is not valid UTF-8 and cannot be exported as JSON; "+
@@ -88,23 +90,24 @@ func newLineValue(v client.Value) (*lineValue, error) {
 			}
 		}
 	}
-	guess := BinaryType
+	defaultType := BinaryType
 	switch {
-	case v.ContentType == JSONType && compactJSON(v.Body):
-		l.Value, guess = json.RawMessage(v.Body), JSONType
-	case utf8.Valid(v.Body) && !muchEscaped(v.Body):
-		l.Value, guess = string(v.Body), TextType
+	case v.ContentType == JSONType && isCompactJSON(v.Body):
+		l.Value, defaultType = json.RawMessage(v.Body), JSONType
+	case utf8.Valid(v.Body) && !hasManyControlBytes(v.Body):
+		l.Value, defaultType = string(v.Body), TextType
 	default:
 		l.ValueBase64 = &v.Body
 	}
-	if l.ContentType == guess {
+	if l.ContentType == defaultType {
 		l.ContentType = ""
 	}
 	return l, nil
 }
 
-// compactJSON reports whether a body is JSON, other than a string, that stays as it is within a line.
-func compactJSON(body []byte) bool {
+// isCompactJSON reports whether body is compact JSON other than a string, so that it can be
+// embedded in a line unchanged.
+func isCompactJSON(body []byte) bool {
 	if len(body) == 0 || body[0] == '"' || !utf8.Valid(body) {
 		return false
 	}
@@ -112,8 +115,9 @@ func compactJSON(body []byte) bool {
 	return json.Compact(&b, body) == nil && bytes.Equal(b.Bytes(), body)
 }
 
-// muchEscaped reports whether a text has so many control characters that base64 is shorter.
-func muchEscaped(text []byte) bool {
+// hasManyControlBytes reports whether text has so many control characters that base64 is preferable
+// to escaping them.
+func hasManyControlBytes(text []byte) bool {
 	n := 0
 	for _, c := range text {
 		if c < ' ' && c != '\n' && c != '\t' && c != '\r' {

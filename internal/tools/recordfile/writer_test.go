@@ -34,19 +34,19 @@ func TestWriterChoosesReadableForms(t *testing.T) {
 		if err := recordfile.NewWriter(&b).Write(r); err != nil || b.String() != want+"\n" {
 			t.Errorf("got  %s%v\nwant %s", &b, err, want)
 		}
-		found, flaws, _, err := read(&b, recordfile.Options{})
-		if r.Place.Line = 1; err != nil || flaws != nil || len(found) != 1 || !reflect.DeepEqual(found[0], r) {
-			t.Errorf("%s\nis read as %+v, %q, %v", want, found, flaws, err)
+		found, recordErrs, _, err := readAll(&b, recordfile.Options{})
+		if r.Position.Line = 1; err != nil || recordErrs != nil || len(found) != 1 || !reflect.DeepEqual(found[0], r) {
+			t.Errorf("%s\nis read as %+v, %q, %v", want, found, recordErrs, err)
 		}
 	}
 	var b bytes.Buffer
 	err := recordfile.NewWriter(&b).Write(recordfile.Record{Key: "k", Values: []client.Value{{Meta: map[string]string{"a": "\xe4"}}}})
-	if flaw, ok := errors.AsType[*recordfile.Error](err); !ok || b.Len() > 0 || !strings.Contains(flaw.Error(), `key "k": the metadata "a" is not valid UTF-8`) {
+	if recordErr, ok := errors.AsType[*recordfile.Error](err); !ok || b.Len() > 0 || !strings.Contains(recordErr.Error(), `key "k": the metadata "a" is not valid UTF-8`) {
 		t.Errorf("metadata that is not UTF-8: %q, %v", &b, err)
 	}
 }
 
-// What is written is read as it was, whatever its bytes.
+// Any key and value survive a round trip through Writer and Reader.
 func FuzzWriter(f *testing.F) {
 	f.Add("k", recordfile.TextType, []byte("x"), []byte("y"))
 	f.Add("\xff\x00", recordfile.JSONType, []byte(`{"a":"\ud800"}`), []byte(" [1]"))
@@ -58,8 +58,8 @@ func FuzzWriter(f *testing.F) {
 		}
 		first, second := client.Value{ContentType: contentType, Body: one}, client.Value{ContentType: recordfile.JSONType, Body: two}
 		want := []recordfile.Record{
-			{Place: recordfile.Place{Line: 1}, Key: key, Values: []client.Value{first}},
-			{Place: recordfile.Place{Line: 2}, Key: key, Context: "c", Values: []client.Value{first, second}},
+			{Position: recordfile.Place{Line: 1}, Key: key, Values: []client.Value{first}},
+			{Position: recordfile.Place{Line: 2}, Key: key, Context: "c", Values: []client.Value{first, second}},
 		}
 		var b bytes.Buffer
 		w := recordfile.NewWriter(&b)
@@ -69,9 +69,9 @@ func FuzzWriter(f *testing.F) {
 			}
 		}
 		text := b.String()
-		found, flaws, _, err := read(&b, recordfile.Options{})
-		if err != nil || flaws != nil || !reflect.DeepEqual(found, want) {
-			t.Fatalf("%s%+v\n%q, %v, want\n%+v", text, found, flaws, err, want)
+		found, recordErrs, _, err := readAll(&b, recordfile.Options{})
+		if err != nil || recordErrs != nil || !reflect.DeepEqual(found, want) {
+			t.Fatalf("%s%+v\n%q, %v, want\n%+v", text, found, recordErrs, err, want)
 		}
 	})
 }

@@ -18,8 +18,9 @@ import (
 	"golang.org/x/text/transform"
 )
 
-// maxWindow bounds the memory that zstd data ask for. "zstd" itself takes 8 MiB up to -19.
-const maxWindow = 32 << 20
+// maxZstdWindow limits the memory that a zstd stream can demand. The zstd command needs at most 8
+// MiB up to level 19.
+const maxZstdWindow = 32 << 20
 
 // refuseOtherFormat returns an error that names the format of the input, if that is a known format without records.
 func refuseOtherFormat(head []byte) error {
@@ -42,56 +43,60 @@ func refuseOtherFormat(head []byte) error {
 	return fmt.Errorf("the input is %s; %s", kind.Name, advice)
 }
 
-// text is the decompressed and decoded input.
-type text struct {
+// textReader reads the input after decompression and conversion to UTF-8.
+type textReader struct {
 	*bufio.Reader
-	packing  string // "gzip", "zstd" or ""
-	encoding string // "" for UTF-8
+	compression string // "gzip", "zstd" or ""
+	encoding    string // "" for UTF-8
 }
 
-// unpack looks at the beginning of the input and returns its text as UTF-8, without a byte-order mark.
-func unpack(in *source, name string) (*text, error) {
+// newTextReader detects the compression and the encoding from the start of the input. It returns a
+// reader of UTF-8 text without a byte-order mark. encodingName is Options.Encoding.
+func newTextReader(in *sourceReader, encodingName string) (*textReader, error) {
 	raw := bufio.NewReaderSize(in, bufferBytes)
-	begin, err := beginning(raw, 4)
+	head, err := peekHead(raw, 4)
 	if err != nil {
 		return nil, err
 	}
-	t := &text{Reader: raw}
-	u := unpacker{from: in}
+	t := &textReader{Reader: raw}
+	u := decompressor{source: in}
 	switch {
-	case bytes.HasPrefix(begin, []byte{0x1f, 0x8b}):
+	case bytes.HasPrefix(head, []byte{0x1f, 0x8b}):
 		u.kind = "gzip"
 		u.r, err = gzip.NewReader(raw)
-	case bytes.HasPrefix(begin, []byte{0x28, 0xb5, 0x2f, 0xfd}), bytes.HasPrefix(begin, []byte{0x50, 0x2a, 0x4d, 0x18}): // pzstd writes the second
+	// pzstd starts with a skippable frame
+	case bytes.HasPrefix(head, []byte{0x28, 0xb5, 0x2f, 0xfd}), bytes.HasPrefix(head, []byte{0x50, 0x2a, 0x4d, 0x18}):
 		u.kind = "zstd"
-		// Without goroutines of its own: unpacking is a small part of the work, and then there is nothing to close.
-		u.r, err = zstd.NewReader(raw, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true), zstd.WithDecoderMaxWindow(maxWindow))
+		// Decode without goroutines, so that there is nothing to close. Decompression is only a
+		// small part of the work.
+		u.r, err = zstd.NewReader(raw, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true), zstd.WithDecoderMaxWindow(maxZstdWindow))
 	}
 	if err != nil {
-		return nil, u.explain(err)
+		return nil, u.explainError(err)
 	}
 	if u.r != nil {
-		t.packing, t.Reader = u.kind, bufio.NewReaderSize(u, bufferBytes)
+		t.compression, t.Reader = u.kind, bufio.NewReaderSize(u, bufferBytes)
 	}
-	if begin, err = beginning(t.Reader, 4); err != nil {
+	if head, err = peekHead(t.Reader, 4); err != nil {
 		return nil, err
 	}
-	if err := refuseOtherFormat(begin); err != nil {
+	if err := refuseOtherFormat(head); err != nil {
 		return nil, err
 	}
-	if err := t.decode(begin, name); err != nil {
+	if err := t.detectEncoding(head, encodingName); err != nil {
 		return nil, err
 	}
-	return t, t.splitAtCR()
+	return t, t.convertCRLineEndings()
 }
 
-// splitAtCR makes lines of a text whose lines end with CR alone, as spreadsheets on a Mac save them.
-func (t *text) splitAtCR() error {
+// convertCRLineEndings converts each CR to LF if the first line ends with a bare CR, as in files
+// that spreadsheets on a Mac save.
+func (t *textReader) convertCRLineEndings() error {
 	if _, err := t.Peek(1); err != nil && !errors.Is(err, io.EOF) {
 		return err
 	}
-	there := t.buffered()
-	if i := bytes.IndexAny(there, "\r\n"); i >= 0 && i+1 < len(there) && there[i] == '\r' && there[i+1] != '\n' {
+	buffered := t.bufferedBytes()
+	if i := bytes.IndexAny(buffered, "\r\n"); i >= 0 && i+1 < len(buffered) && buffered[i] == '\r' && buffered[i+1] != '\n' {
 		t.Reader = bufio.NewReaderSize(crReader{t.Reader}, bufferBytes)
 	}
 	return nil
@@ -110,33 +115,33 @@ func (c crReader) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// buffered returns the text that is at hand.
-func (t *text) buffered() []byte {
-	there, _ := t.Peek(t.Buffered()) // as many as there are is no error
-	return there
+// bufferedBytes returns the buffered text without consuming it.
+func (t *textReader) bufferedBytes() []byte {
+	buffered, _ := t.Peek(t.Buffered()) // peeking at buffered bytes cannot fail
+	return buffered
 }
 
-// decode makes the text UTF-8 if it is not. An encoding other than UTF-8 and UTF-16 shows no
-// mark and has to be named. A mark wins over the name.
-func (t *text) decode(begin []byte, name string) error {
+// detectEncoding adds a decoder that converts the text to UTF-8, if necessary. It detects UTF-8 and
+// UTF-16 from head. Any other encoding must be named, and a byte-order mark overrides the name.
+func (t *textReader) detectEncoding(head []byte, encodingName string) error {
 	var from, named encoding.Encoding
-	if name != "" {
+	if encodingName != "" {
 		var err error
-		if named, err = htmlindex.Get(name); err != nil {
-			return fmt.Errorf("unknown encoding %q; use an HTML encoding name such as utf-8, windows-1252, iso-8859-2 or shift_jis", name)
+		if named, err = htmlindex.Get(encodingName); err != nil {
+			return fmt.Errorf("unknown encoding %q; use an HTML encoding name such as utf-8, windows-1252, iso-8859-2 or shift_jis", encodingName)
 		}
 	}
 	switch {
-	case bytes.HasPrefix(begin, []byte("\xef\xbb\xbf")):
+	case bytes.HasPrefix(head, []byte("\xef\xbb\xbf")):
 		_, err := t.Discard(3)
 		return err
-	case bytes.HasPrefix(begin, []byte("\xff\xfe")):
+	case bytes.HasPrefix(head, []byte("\xff\xfe")):
 		t.encoding, from = "UTF-16", unicode.UTF16(unicode.LittleEndian, unicode.ExpectBOM)
-	case bytes.HasPrefix(begin, []byte("\xfe\xff")):
+	case bytes.HasPrefix(head, []byte("\xfe\xff")):
 		t.encoding, from = "UTF-16", unicode.UTF16(unicode.BigEndian, unicode.ExpectBOM)
-	case len(begin) >= 2 && begin[0] != 0 && begin[1] == 0: // an ASCII character, as every form begins with one
+	case len(head) >= 2 && head[0] != 0 && head[1] == 0: // every format starts with an ASCII character
 		t.encoding, from = "UTF-16", unicode.UTF16(unicode.LittleEndian, unicode.IgnoreBOM)
-	case len(begin) >= 2 && begin[0] == 0 && begin[1] != 0:
+	case len(head) >= 2 && head[0] == 0 && head[1] != 0:
 		t.encoding, from = "UTF-16", unicode.UTF16(unicode.BigEndian, unicode.IgnoreBOM)
 	case named != nil:
 		from = named
@@ -145,28 +150,29 @@ func (t *text) decode(begin []byte, name string) error {
 			return nil
 		}
 	default:
-		return t.refuseLegacy()
+		return t.refuseLegacyEncoding()
 	}
 	t.Reader = bufio.NewReaderSize(transform.NewReader(t.Reader, from.NewDecoder()), bufferBytes)
 	return nil
 }
 
-// refuseLegacy fails if the beginning of the text has bytes beyond ASCII and none of them is UTF-8: then
-// the whole file has another encoding, and its first lines should not be stored before that is found out.
-func (t *text) refuseLegacy() error {
-	there := t.buffered()
-	if !utf8.Valid(there) && looksBinary(there) {
+// refuseLegacyEncoding returns an error if the buffered text is binary, or has non-ASCII bytes but
+// no valid multi-byte UTF-8 character. The whole file then has another encoding, and failing early
+// avoids storing its first records.
+func (t *textReader) refuseLegacyEncoding() error {
+	buffered := t.bufferedBytes()
+	if !utf8.Valid(buffered) && looksBinary(buffered) {
 		return errors.New("the input is binary data in an unknown format; use a CSV or JSON file")
 	}
 	line, at, found := 1, 0, byte(0)
-	for i := 0; i < len(there); {
-		r, size := utf8.DecodeRune(there[i:])
+	for i := 0; i < len(buffered); {
+		r, size := utf8.DecodeRune(buffered[i:])
 		switch {
-		case r == utf8.RuneError && size == 1 && !utf8.FullRune(there[i:]): // cut off by the buffer
-			i = len(there)
+		case r == utf8.RuneError && size == 1 && !utf8.FullRune(buffered[i:]): // a character split by the end of the buffer
+			i = len(buffered)
 			continue
 		case r == utf8.RuneError && size == 1 && found == 0:
-			found, at = there[i], line
+			found, at = buffered[i], line
 		case size > 1:
 			return nil
 		case r == '\n':
@@ -193,23 +199,24 @@ func looksBinary(input []byte) bool {
 	return n > 8
 }
 
-// beginning returns what the input begins with: at least n bytes, if it has as many.
-func beginning(r *bufio.Reader, n int) ([]byte, error) {
+// peekHead waits for at least n bytes or the end of the input, and returns all buffered bytes
+// without consuming them.
+func peekHead(r *bufio.Reader, n int) ([]byte, error) {
 	if b, err := r.Peek(n); err != nil && !errors.Is(err, io.EOF) {
 		return b, err
 	}
 	return r.Peek(r.Buffered())
 }
 
-// source is the input as it is. It counts what was read and remembers its own error, which those who
-// unpack might hide.
-type source struct {
+// sourceReader reads the raw input. It counts the bytes, and remembers a read error because a
+// decompressor might report it as corruption.
+type sourceReader struct {
 	r     io.Reader
 	bytes int64
-	err   error // other than io.EOF
+	err   error // the last error other than io.EOF
 }
 
-func (s *source) Read(p []byte) (int, error) {
+func (s *sourceReader) Read(p []byte) (int, error) {
 	n, err := s.r.Read(p)
 	s.bytes += int64(n)
 	if err != nil && !errors.Is(err, io.EOF) {
@@ -218,24 +225,24 @@ func (s *source) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// unpacker reads from a decompressor and puts its errors into words.
-type unpacker struct {
-	r    io.Reader
-	kind string
-	from *source
+// decompressor wraps a gzip or zstd reader, and replaces its errors with messages that give advice.
+type decompressor struct {
+	r      io.Reader
+	kind   string
+	source *sourceReader
 }
 
-func (u unpacker) Read(p []byte) (int, error) {
+func (u decompressor) Read(p []byte) (int, error) {
 	n, err := u.r.Read(p)
-	return n, u.explain(err)
+	return n, u.explainError(err)
 }
 
-func (u unpacker) explain(err error) error {
+func (u decompressor) explainError(err error) error {
 	switch {
 	case err == nil, errors.Is(err, io.EOF):
 		return err
-	case u.from.err != nil:
-		return u.from.err
+	case u.source.err != nil:
+		return u.source.err
 	case errors.Is(err, io.ErrUnexpectedEOF):
 		return errors.New("the " + u.kind + " data is truncated; copy or download the file again")
 	case errors.Is(err, gzip.ErrHeader):

@@ -12,7 +12,7 @@ func TestJSONObjects(t *testing.T) {
 	const text, json, bytes = recordfile.TextType, recordfile.JSONType, recordfile.BinaryType
 	for _, tc := range []struct {
 		line, key, body, contentType string
-		flaw                         string // part of it
+		flaw                         string // substring of the expected error
 	}{
 		{`{"key":"k","value":"text"}`, "k", "text", text, ""},
 		{`{"key":"k","value":""}`, "k", "", text, ""},
@@ -57,36 +57,36 @@ func TestJSONObjects(t *testing.T) {
 		{`{"key":"k","value":"\ud800"}`, "k", "", "", "surrogate"},
 		{`{"key":"\udc00","value":"v"}`, "", "", "", "surrogate"},
 	} {
-		// The line before it says that these are JSON lines.
-		found, flaws, _, err := read(strings.NewReader("{\"key\":\"first\",\"value\":1}\n"+tc.line+"\n"), recordfile.Options{})
+		// The valid first line makes the reader detect JSON lines.
+		found, recordErrs, _, err := readAll(strings.NewReader("{\"key\":\"first\",\"value\":1}\n"+tc.line+"\n"), recordfile.Options{})
 		switch {
 		case err != nil:
 			t.Errorf("%s: %v", tc.line, err)
 		case tc.flaw != "":
-			if len(flaws) != 1 || !strings.HasPrefix(flaws[0], "line 2: ") || !strings.Contains(flaws[0], tc.flaw) {
-				t.Errorf("%s: %q, want %q", tc.line, flaws, tc.flaw)
+			if len(recordErrs) != 1 || !strings.HasPrefix(recordErrs[0], "line 2: ") || !strings.Contains(recordErrs[0], tc.flaw) {
+				t.Errorf("%s: %q, want %q", tc.line, recordErrs, tc.flaw)
 			}
 		case len(found) != 2 || found[1].Key != tc.key || string(found[1].Values[0].Body) != tc.body || found[1].Values[0].ContentType != tc.contentType:
-			t.Errorf("%s: %+v, %q", tc.line, found, flaws)
+			t.Errorf("%s: %+v, %q", tc.line, found, recordErrs)
 		}
 	}
-	found, _, _, err := read(strings.NewReader(`{"key":"k","value":"v","meta":{"a":"b"}}`), recordfile.Options{})
+	found, _, _, err := readAll(strings.NewReader(`{"key":"k","value":"v","meta":{"a":"b"}}`), recordfile.Options{})
 	if err != nil || !reflect.DeepEqual(found[0].Values[0].Meta, map[string]string{"a": "b"}) {
 		t.Errorf("metadata: %+v, %v", found, err)
 	}
 }
 
-// A value of the largest size is read however it is escaped.
+// A value of the maximum size fits into a record, however it is escaped.
 func TestEscapedValueOfTheLargestSize(t *testing.T) {
 	const size = 1 << 20
 	for _, escaped := range []string{`\u0001`, `\u044f`, `\\`} {
 		n := size
 		if escaped == `\u044f` {
-			n /= 2 // bytes each
+			n /= 2 // two bytes per character
 		}
-		found, flaws, _, err := read(strings.NewReader(`{"key":"k","value":"`+strings.Repeat(escaped, n)+`"}`), recordfile.Options{})
-		if err != nil || flaws != nil || len(found) != 1 || len(found[0].Values[0].Body) != size {
-			t.Errorf("%s: %d records, %q, %v", escaped, len(found), flaws, err)
+		found, recordErrs, _, err := readAll(strings.NewReader(`{"key":"k","value":"`+strings.Repeat(escaped, n)+`"}`), recordfile.Options{})
+		if err != nil || recordErrs != nil || len(found) != 1 || len(found[0].Values[0].Body) != size {
+			t.Errorf("%s: %d records, %q, %v", escaped, len(found), recordErrs, err)
 		}
 	}
 }

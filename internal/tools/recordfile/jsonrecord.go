@@ -1,0 +1,416 @@
+package recordfile
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"cartwheel/client"
+)
+
+// These errors describe an invalid record.
+var (
+	errNoObject       = errors.New("each line must be one JSON object")
+	errNoKey          = errors.New("is missing or empty") // is appended to the name of the field
+	errNoValue        = errors.New(`the record has neither "value" nor "value_base64"`)
+	errTwoValues      = errors.New(`both "value" and "value_base64" are given`)
+	errKeySurrogate   = errors.New("the key contains an unpaired UTF-16 surrogate; put binary keys in key_base64")
+	errValueSurrogate = errors.New("the value contains an unpaired UTF-16 surrogate; put binary values in value_base64")
+)
+
+// valueBuilder collects the parts of one value while its fields or cells are parsed.
+type valueBuilder struct {
+	value       client.Value
+	defaultType string // content type implied by the body; empty until the body is set
+}
+
+// setBody sets the body and its default content type. It returns an error if the body is already
+// set.
+func (d *valueBuilder) setBody(body []byte, defaultType string) error {
+	if d.defaultType != "" {
+		return errTwoValues
+	}
+	d.value.Body, d.defaultType = body, defaultType
+	return nil
+}
+
+// build returns the value, with the default content type if none was given. It returns an error if
+// there is no body.
+func (d *valueBuilder) build() (client.Value, error) {
+	if d.defaultType == "" {
+		return client.Value{}, errNoValue
+	}
+	if d.value.ContentType == "" {
+		d.value.ContentType = d.defaultType
+	}
+	return d.value, nil
+}
+
+// parseObject parses a record from the text of a JSON object. A string value is stored as its text,
+// and value_base64 as the decoded bytes. Any other value is stored as compact JSON, in which
+// numbers keep their exact digits. After an error, rec.Key holds the key if it could be parsed.
+func (o *Options) parseObject(text []byte) (rec Record, err error) {
+	text = bytes.TrimSpace(text)
+	if len(text) == 0 || text[0] != '{' { // an array, or part of a multi-line object
+		return rec, errNoObject
+	}
+	if !json.Valid(text) {
+		return rec, explainSyntaxError(text)
+	}
+	var (
+		d        valueBuilder
+		columns  = objectBuilder{} // the value for --columns
+		seen     nameSet
+		count    fieldCount
+		keyName  string // the name of the key field, as the record spells it
+		fieldErr error  // the first error in a field other than the key
+	)
+	err = eachField(text, func(name string, raw []byte) (err error) {
+		if err := count.add(1); err != nil {
+			return err
+		}
+		switch isNew := seen.add(name); {
+		case !isNew:
+			fieldErr = cmp.Or(fieldErr, fmt.Errorf("the field %q occurs twice; remove one of them", truncateName(name)))
+		case matchesField(name, o.Key, "key"):
+			keyName = name
+			rec.Key, err = parseKey(name, raw)
+		case !o.Columns && strings.EqualFold(name, "key_base64"):
+			var key []byte
+			err = decodeBase64Field(name, raw, &key)
+			keyName, rec.Key = name, string(key)
+		case fieldErr != nil: // After an error, keep looking only for the key.
+		case o.Columns:
+			fieldErr = columns.addJSON(name, raw)
+		default:
+			fieldErr = o.parseRecordField(&rec, &d, &count, name, raw)
+		}
+		return err
+	})
+	switch {
+	case err != nil:
+		return rec, err
+	case rec.Key == "": // This comes before fieldErr, because an unknown field may be the one with the key.
+		return rec, o.missingKeyError(keyName, text)
+	case fieldErr != nil:
+		return rec, fieldErr
+	case o.Columns:
+		rec.Values = []client.Value{columns.build()}
+	case rec.Values == nil:
+		v, err := d.build()
+		if err == errNoValue && o.Value != "" {
+			err = fmt.Errorf("the field %q given by --value is missing", o.Value)
+		}
+		if err != nil {
+			return rec, err
+		}
+		rec.Values = []client.Value{v}
+	case d.defaultType != "":
+		return rec, errors.New(`both a value and "siblings" are given`)
+	}
+	return rec, nil
+}
+
+// missingKeyError returns the error for a record without a key. name is the name of the record's
+// empty key field, or "" if it has no such field.
+func (o *Options) missingKeyError(name string, text []byte) error {
+	switch {
+	case o.Key != "":
+		return fmt.Errorf("the field %q given by --key %w", o.Key, errNoKey)
+	case name != "":
+		return fmt.Errorf("%q %w", name, errNoKey)
+	}
+	var others []string
+	_ = eachField(text, func(name string, _ []byte) error { // the callback never fails
+		if o.classifyColumn(name) == ignoredColumn || o.Columns {
+			others = append(others, name)
+		}
+		return nil
+	})
+	if len(others) == 0 {
+		return fmt.Errorf(`"key" %w`, errNoKey)
+	}
+	return fmt.Errorf(`"key" %w; use --key to choose the key field from %s`, errNoKey, formatNames(others))
+}
+
+// matchesField reports whether name equals the field name that a flag configured, or defaultName if
+// the flag is unset. The comparison ignores case.
+func matchesField(name, configured, defaultName string) bool {
+	if configured != "" {
+		return name == configured || strings.EqualFold(name, configured)
+	}
+	return name == defaultName || strings.EqualFold(name, defaultName)
+}
+
+// parseRecordField parses one top-level field of a record other than its key, into rec or d.
+func (o *Options) parseRecordField(rec *Record, d *valueBuilder, count *fieldCount, name string, raw []byte) error {
+	switch {
+	case o.Value != "" && strings.EqualFold(name, o.Value): // --value can name any field
+	case strings.EqualFold(name, "context"):
+		return decodeField(name, raw, &rec.Context)
+	case strings.EqualFold(name, "siblings"):
+		return o.parseSiblings(rec, count, name, raw)
+	}
+	return o.parseValueField(d, count, name, raw)
+}
+
+func (o *Options) parseSiblings(rec *Record, count *fieldCount, name string, raw []byte) error {
+	if raw[0] != '[' {
+		return decodeField(name, raw, new([]struct{})) // accepts only null
+	}
+	err := eachElement(raw, func(text []byte) error {
+		if len(rec.Values) == maxSiblings {
+			return errTooManySiblings
+		}
+		v, err := o.parseSibling(count, text)
+		if err != nil {
+			return fmt.Errorf("sibling %d: %w", len(rec.Values)+1, err)
+		}
+		rec.Values = append(rec.Values, v)
+		return nil
+	})
+	if err == nil && len(rec.Values) == 0 {
+		return errors.New(`"siblings" is empty`)
+	}
+	return err
+}
+
+func (o *Options) parseSibling(count *fieldCount, text []byte) (client.Value, error) {
+	var d valueBuilder
+	if text[0] != '{' {
+		return client.Value{}, errors.New("expected a JSON object")
+	}
+	err := eachField(text, func(name string, raw []byte) error {
+		if err := count.add(1); err != nil {
+			return err
+		}
+		return o.parseValueField(&d, count, name, raw)
+	})
+	if err != nil {
+		return client.Value{}, err
+	}
+	return d.build()
+}
+
+// parseValueField parses one field that describes a value, such as its body, content type or
+// metadata, into d.
+func (o *Options) parseValueField(d *valueBuilder, count *fieldCount, name string, raw []byte) error {
+	if matchesField(name, o.Value, "value") {
+		if raw[0] != '"' {
+			return d.setBody(appendCompact(nil, raw), JSONType)
+		}
+		text, ok := unquote(raw)
+		if !ok {
+			return errValueSurrogate
+		}
+		return d.setBody(text, TextType)
+	}
+	v := &d.value
+	switch strings.ToLower(name) {
+	case "value_base64":
+		var body []byte
+		if err := decodeBase64Field(name, raw, &body); err != nil || body == nil {
+			return err
+		}
+		return d.setBody(body, BinaryType)
+	case "content_type":
+		return decodeField(name, raw, &v.ContentType)
+	case "content_encoding":
+		return decodeField(name, raw, &v.ContentEncoding)
+	case "meta":
+		return decodeMapField(count, name, raw, &v.Meta)
+	case "headers":
+		return decodeMapField(count, name, raw, &v.Extra)
+	}
+	if o.Value != "" { // --value selects one field, so ignore the unknown ones
+		return nil
+	}
+	// With --value, "expires" is ignored above, because it is then part of the user's own data and
+	// must not make the value expire.
+	if strings.EqualFold(name, "expires") {
+		if err := json.Unmarshal(raw, &v.ExpireAt); err != nil {
+			return fmt.Errorf(`%q must be a time like "2030-01-31T12:00:00Z"`, name)
+		}
+		return nil
+	}
+	return fmt.Errorf("unknown field %q; "+
+		"use --value %s to store it as the value, or --columns to store all fields as one JSON object", truncateName(name), shellQuote(name))
+}
+
+// parseKey returns the key for a JSON string or integer. An integer becomes its digits, as it would
+// in a table. For null it returns "".
+func parseKey(name string, raw []byte) (string, error) {
+	if raw[0] != '"' {
+		if string(raw) == "null" {
+			return "", nil
+		}
+		if len(bytes.Trim(raw, "-0123456789")) == 0 {
+			return string(raw), nil
+		}
+		return "", fmt.Errorf("%q cannot be a JSON %s; write it as a string", name, jsonTypeName(raw))
+	}
+	text, ok := unquote(raw)
+	if !ok {
+		return "", errKeySurrogate
+	}
+	return string(text), nil
+}
+
+// unquote returns the text of a valid JSON string. It returns false if the string has an unpaired
+// UTF-16 surrogate, which encoding/json would silently replace with U+FFFD.
+func unquote(raw []byte) (text []byte, ok bool) {
+	inner := raw[1 : len(raw)-1]
+	if bytes.IndexByte(inner, '\\') < 0 {
+		return bytes.Clone(inner), true
+	}
+	var s string
+	if err := json.Unmarshal(raw, &s); err != nil {
+		return nil, false // unreachable: the string is valid JSON
+	}
+	const replacement = "\uFFFD"
+	if n := strings.Count(s, replacement); n > 0 {
+		written := bytes.Count(raw, []byte(replacement)) + bytes.Count(bytes.ToLower(raw), []byte(`\ufffd`))
+		return []byte(s), n <= written
+	}
+	return []byte(s), true
+}
+
+// decodeField unmarshals a field into to, and names the field in the error if the JSON has the
+// wrong type.
+func decodeField(name string, raw []byte, to any) error {
+	err := json.Unmarshal(raw, to)
+	if typeErr, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
+		if typeErr.Field != "" {
+			name += "." + truncateName(typeErr.Field)
+		}
+		return fmt.Errorf("%q cannot be a JSON %s", name, typeErr.Value)
+	}
+	return err
+}
+
+// decodeMapField is decodeField for metadata and headers. It first counts the entries towards
+// maxFields, because they take many times more memory than their text.
+func decodeMapField(count *fieldCount, name string, raw []byte, to any) error {
+	var s scanner
+	s.scan(raw)
+	if err := count.add(s.commas); err != nil {
+		return err
+	}
+	return decodeField(name, raw, to)
+}
+
+// decodeBase64Field decodes a JSON string in base64 into *to. For null it leaves *to unchanged.
+func decodeBase64Field(name string, raw []byte, to *[]byte) error {
+	var text *string
+	if err := decodeField(name, raw, &text); err != nil || text == nil {
+		return err
+	}
+	b, err := decodeBase64(name, *text)
+	*to = b
+	return err
+}
+
+// decodeBase64 decodes the text of the named field. The result is non-nil even if it is empty.
+func decodeBase64(name, text string) ([]byte, error) {
+	b, err := base64.StdEncoding.AppendDecode([]byte{}, []byte(text))
+	if err != nil {
+		return nil, fmt.Errorf("%q is not valid base64 (standard alphabet, with padding)", name)
+	}
+	return b, nil
+}
+
+// nameSet is the set of the field names of one object. Most objects have so few fields that it
+// needs no map.
+type nameSet struct {
+	first [8]string
+	n     int
+	rest  map[string]bool
+}
+
+// add reports whether the name is new. Names that differ only in case are the same name.
+func (s *nameSet) add(name string) bool {
+	name = foldCase(name)
+	switch {
+	case slices.Contains(s.first[:s.n], name) || s.rest[name]:
+		return false
+	case s.n < len(s.first):
+		s.first[s.n] = name
+		s.n++
+	case s.rest == nil:
+		s.rest = map[string]bool{name: true}
+	default:
+		s.rest[name] = true
+	}
+	return true
+}
+
+// objectBuilder builds the JSON object that --columns stores, from the cells of a row or the fields
+// of a record.
+type objectBuilder struct{ text []byte }
+
+// addJSON appends a field with a JSON value. It re-encodes a string, so that the result does not
+// depend on how the input escaped it.
+func (o *objectBuilder) addJSON(name string, raw []byte) error {
+	if raw[0] != '"' {
+		o.appendName(name)
+		o.text = appendCompact(o.text, raw)
+		return nil
+	}
+	text, ok := unquote(raw)
+	if !ok {
+		return fmt.Errorf("the field %q contains an unpaired UTF-16 surrogate; correct its \\u escape", truncateName(name))
+	}
+	o.addText(name, text)
+	return nil
+}
+
+func (o *objectBuilder) addText(name string, text []byte) {
+	o.appendName(name)
+	o.text = appendJSONString(o.text, string(text))
+}
+
+func (o *objectBuilder) appendName(name string) {
+	before := byte(',')
+	if len(o.text) == 0 {
+		before = '{'
+	}
+	o.text = append(appendJSONString(append(o.text, before), name), ':')
+}
+
+func (o *objectBuilder) build() client.Value {
+	if len(o.text) == 0 {
+		o.text = []byte{'{'}
+	}
+	return client.Value{ContentType: JSONType, Body: append(o.text, '}')}
+}
+
+// appendCompact appends a valid JSON value without its insignificant whitespace, so that the stored
+// value does not depend on the layout of the file.
+func appendCompact(to, raw []byte) []byte {
+	if !bytes.ContainsAny(raw, whitespace) {
+		return append(to, raw...)
+	}
+	b := bytes.NewBuffer(to)
+	_ = json.Compact(b, raw) // raw is valid JSON
+	return b.Bytes()
+}
+
+// appendJSONString appends s as a JSON string, without the HTML escaping of encoding/json.
+func appendJSONString(to []byte, s string) []byte {
+	if !strings.ContainsFunc(s, func(r rune) bool {
+		return r < ' ' || r == '"' || r == '\\' || r == '\u2028' || r == '\u2029' || r == utf8.RuneError
+	}) {
+		return append(append(append(to, '"'), s...), '"')
+	}
+	b := bytes.NewBuffer(to)
+	enc := json.NewEncoder(b)
+	enc.SetEscapeHTML(false)
+	_ = enc.Encode(s) // encoding a string into a buffer cannot fail
+	return bytes.TrimSuffix(b.Bytes(), []byte("\n"))
+}
