@@ -95,7 +95,7 @@ func (n *Node) fetchPage(ctx context.Context, member string, request []byte) ([]
 // newReplicaStates returns the service through which listings learn the state of all replicas.
 func (n *Node) newReplicaStates() *listing.StateService {
 	return &listing.StateService{
-		View: n.clusterView, Call: n.peers.Call, Sum: n.repair.antiEntropy.Sum, IsRecovering: n.repair.recovery.IsUnavailable,
+		View: n.clusterView, Call: n.peers.Call, RootHash: n.repair.antiEntropy.Sum, IsRecovering: n.repair.recovery.IsUnavailable,
 		NValsHash: n.nValsHash, FetchProps: n.propSync.FetchFrom, Logger: n.log,
 		HintOwners: func() (owners []string) {
 			for _, h := range n.store.Hints() {

@@ -1,10 +1,11 @@
-// Package catchup holds client requests back for a moment when a node may have missed a change of
-// the cluster's metadata, such as a bucket's ttl or its rule for siblings.
+// Package catchup briefly delays client requests when a node may have missed a change of the
+// cluster's metadata, such as a bucket's ttl or its sibling policy. Requests call [Gate.Wait]
+// before they read the bucket properties, and [Gate.Run] fetches the current metadata.
 //
-// Gossip delivers such changes within a fraction of a second, but a write that is coordinated with the
-// old properties in the meantime can lose a sibling or never expire. A node may have missed a change
-// if its process was paused, or if a member connects whose properties differ. The wait is bounded,
-// because a node that is cut off from the others must keep serving.
+// Gossip delivers such changes within a fraction of a second, but a write that is coordinated with
+// the old properties in the meantime can lose a sibling or never expire. A node may have missed a
+// change if its process was paused, or if a member with different properties connects. The wait is
+// bounded, because a node must keep serving during a network partition.
 package catchup
 
 import (
@@ -19,58 +20,60 @@ import (
 )
 
 const (
-	// pauseAfter is how long a process may stand still before it has to catch up. It is shorter than
-	// the time for which a change of properties waits for an unresponsive member.
-	pauseAfter = 2 * time.Second
-	// FetchWithin bounds one fetch.
+	// pauseThreshold is the shortest process pause after which the node must catch up. It is
+	// shorter than the time for which a property change waits for an unresponsive member.
+	pauseThreshold = 2 * time.Second
+	// FetchTimeout bounds one fetch.
 	FetchWithin = time.Second
 )
 
-// Fetch gets the metadata of some members, given as addresses by uuid, and merges it. If members is
-// nil, it asks all members. It returns when ctx ends at the latest.
+// Fetch fetches the metadata of the given members and merges it into the local metadata. members
+// maps UUIDs to addresses, and nil means all members. Fetch must return when ctx is done.
 type Fetch func(ctx context.Context, members map[string]string)
 
-// Gate is open unless the node is catching up. It is safe for concurrent use.
+// Gate blocks requests while the node is catching up, and is open at all other times. It is safe
+// for concurrent use.
 type Gate struct {
 	created   time.Time
-	openUntil atomic.Int64 // nanoseconds since created; Run keeps moving it forward
+	openUntil atomic.Int64 // nanoseconds since created; Run keeps extending it
 	wake      chan struct{}
 
-	mu      sync.Mutex
-	members map[string]string // to fetch from
-	next    chan struct{}     // closed when the next cycle of Run has ended
+	mu        sync.Mutex
+	members   map[string]string // addresses of the members to fetch from, by UUID
+	cycleDone chan struct{}     // closed when the next cycle of Run has finished
 }
 
-// New returns a gate that stays open until it is run.
+// New returns a gate that stays open until Run or HoldUntilRun is called.
 func New() *Gate {
-	g := &Gate{created: time.Now(), wake: make(chan struct{}, 1), members: map[string]string{}, next: make(chan struct{})}
+	g := &Gate{created: time.Now(), wake: make(chan struct{}, 1), members: map[string]string{}, cycleDone: make(chan struct{})}
 	g.openUntil.Store(math.MaxInt64)
 	return g
 }
 
-func (g *Gate) now() int64 { return int64(time.Since(g.created)) }
+func (g *Gate) elapsedNanos() int64 { return int64(time.Since(g.created)) }
 
-// Wait returns at once if the gate is open, and otherwise when the node has caught up or the fetch has timed out.
+// Wait returns immediately if the gate is open. Otherwise it blocks until the node has caught up or
+// the fetch has timed out.
 //
-// It reads the clock itself. After a pause, a request may well run before any timer has fired.
+// Wait reads the clock itself, because a request may run before any timer has fired after a pause.
 func (g *Gate) Wait() {
-	if g.now() < g.openUntil.Load() {
+	if g.elapsedNanos() < g.openUntil.Load() {
 		return
 	}
 	g.mu.Lock()
-	done := g.next
+	done := g.cycleDone
 	g.mu.Unlock()
-	g.signal()
+	g.wakeRun()
 	select {
 	case <-done:
-	case <-time.After(2 * FetchWithin): // a merge is waiting for the disk
+	case <-time.After(2 * FetchWithin): // The merge may be blocked on the disk.
 	}
 }
 
 // HoldUntilRun closes a gate that is not running yet. Run opens it again.
 func (g *Gate) HoldUntilRun() { g.openUntil.Store(0) }
 
-// Hold closes the gate until the metadata of a member has been fetched. It does not block.
+// Hold closes the gate until the metadata of the given member has been fetched. It does not block.
 func (g *Gate) Hold(member, address string) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -78,40 +81,41 @@ func (g *Gate) Hold(member, address string) {
 	if g.openUntil.Load() != math.MaxInt64 {
 		g.openUntil.Store(0)
 	}
-	g.signal()
+	g.wakeRun()
 }
 
-func (g *Gate) signal() {
+func (g *Gate) wakeRun() {
 	select {
 	case g.wake <- struct{}{}:
 	default:
 	}
 }
 
-// Run catches up whenever that is needed, until ctx ends. It is called once.
+// Run calls fetch after each process pause and each Hold, until ctx is done. It must be called only
+// once.
 func (g *Gate) Run(ctx context.Context, fetch Fetch) {
-	tick := time.NewTicker(pauseAfter / 4)
+	tick := time.NewTicker(pauseThreshold / 4)
 	defer tick.Stop()
-	for last := g.now(); ctx.Err() == nil; {
+	for last := g.elapsedNanos(); ctx.Err() == nil; {
 		g.mu.Lock()
-		members, done := maps.Clone(g.members), g.next
+		members, done := maps.Clone(g.members), g.cycleDone
 		clear(g.members)
-		g.next = make(chan struct{})
+		g.cycleDone = make(chan struct{})
 		g.mu.Unlock()
-		started := g.now()
-		if paused := started-last >= int64(pauseAfter); paused || len(members) > 0 {
+		started := g.elapsedNanos()
+		if paused := started-last >= int64(pauseThreshold); paused || len(members) > 0 {
 			if paused {
 				members = nil
 			}
-			within, cancel := context.WithTimeout(ctx, FetchWithin)
-			fetch(within, members)
+			fetchCtx, cancel := context.WithTimeout(ctx, FetchWithin)
+			fetch(fetchCtx, members)
 			cancel()
 		}
 		// Counting from the start of the cycle also detects a pause in the middle of a fetch.
 		last = started
 		g.mu.Lock()
 		if len(g.members) == 0 {
-			g.openUntil.Store(last + int64(pauseAfter))
+			g.openUntil.Store(last + int64(pauseThreshold))
 		}
 		g.mu.Unlock()
 		close(done)
@@ -124,10 +128,10 @@ func (g *Gate) Run(ctx context.Context, fetch Fetch) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.openUntil.Store(math.MaxInt64)
-	close(g.next)
+	close(g.cycleDone)
 }
 
-// Worker returns the background job that fetches the metadata for which the gate is held.
+// Worker returns the background job that calls Run.
 func (g *Gate) Worker(fetch Fetch) worker.Worker {
 	return worker.Worker{Name: "catch-up", Run: worker.NoError(func(ctx context.Context) { g.Run(ctx, fetch) })}
 }

@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// running runs a gate until the test ends.
-func running(t *testing.T, fetch Fetch) *Gate {
+// startGate returns a gate that runs until the test ends.
+func startGate(t *testing.T, fetch Fetch) *Gate {
 	g := New()
 	var run sync.WaitGroup
 	run.Go(func() { g.Run(t.Context(), fetch) })
@@ -28,7 +28,7 @@ func waitTime(g *Gate) time.Duration {
 
 func TestGateWaitsForTheFetch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := running(t, func(ctx context.Context, members map[string]string) {
+		g := startGate(t, func(ctx context.Context, members map[string]string) {
 			if members["up"] == "10.0.0.1:7000" {
 				time.Sleep(30 * time.Millisecond)
 				return
@@ -53,17 +53,18 @@ func TestGateWaitsForTheFetch(t *testing.T) {
 	})
 }
 
-// A pause is simulated by moving the gate's clock forward, so that no timer has fired yet.
+// The test simulates a pause by moving the gate's clock forward, so no timer has fired when Wait
+// runs.
 func TestGateFetchesFromAllAfterAPause(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fetches := 0
-		g := running(t, func(_ context.Context, members map[string]string) {
+		g := startGate(t, func(_ context.Context, members map[string]string) {
 			if fetches++; members != nil {
 				t.Errorf("only %v are asked", members)
 			}
 		})
 		g.mu.Lock()
-		g.created = g.created.Add(-pauseAfter)
+		g.created = g.created.Add(-pauseThreshold)
 		g.mu.Unlock()
 		if g.Wait(); fetches != 1 {
 			t.Errorf("the first request after a pause ran after %d fetches", fetches)

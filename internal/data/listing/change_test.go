@@ -13,53 +13,55 @@ import (
 	"cartwheel/ring"
 )
 
-// elastic is a cluster in which one member joins and another one leaves. Each member takes the next ring by itself, when
-// all have the present one.
-type elastic struct {
-	rings   []*ring.Ring // of versions 1 to 5
+// changingCluster is a cluster in which one member joins and another leaves. Each member installs
+// the next ring independently, once all members have the current one.
+type changingCluster struct {
+	rings   []*ring.Ring // versions 1 to 5
 	servers map[string]*Server
 
-	mu     sync.Mutex
-	at     map[string]int // by uuid: the ring that the member has, as an index
-	stores [3]map[string]*fakeStore
-	sums   map[*fakeStore][]Sum
+	mu         sync.Mutex
+	ringIndex  map[string]int // each member's ring as an index into rings, by UUID
+	stores     [3]map[string]*fakeStore
+	rootHashes map[*fakeStore][]RootHash
 
 	hints      *fakeStore // stored on uuid-01; nil if there are none
 	hintsAfter uint64     // the hints appear after this version of the ring
 }
 
-// newElastic makes the rings. The one who joins comes between the others, so the indices of members change.
-func newElastic(t *testing.T) *elastic {
-	c := &elastic{rings: []*ring.Ring{testRing(t, 4, 16, 3)}, servers: map[string]*Server{}, at: map[string]int{}}
+// newChangingCluster builds the rings of the change. The joining member sorts between the others,
+// so the members' indices change.
+func newChangingCluster(t *testing.T) *changingCluster {
+	c := &changingCluster{rings: []*ring.Ring{testRing(t, 4, 16, 3)}, servers: map[string]*Server{}, ringIndex: map[string]int{}}
 	doc, err := c.rings[0].Document().Begin(ring.Change{
 		Join:  []ring.Member{{UUID: "uuid-00-next", Name: "next", Weight: 1}},
 		Leave: []string{"uuid-02"},
 	})
 	for open := true; open; doc, open = doc.Advance() {
-		r, wrong := ring.New(doc)
-		if err = errors.Join(err, wrong); err != nil {
+		r, ringErr := ring.New(doc)
+		if err = errors.Join(err, ringErr); err != nil {
 			t.Fatal(err)
 		}
 		c.rings = append(c.rings, r)
 	}
 	for _, m := range c.rings[1].Members() {
-		c.at[m.UUID] = 0
+		c.ringIndex[m.UUID] = 0
 		c.servers[m.UUID] = NewServer(ServerConfig{
 			View: func() *cluster.View { return c.view(m.UUID) }, Unsure: func(uint16) bool { return false },
-			Store: elasticStore{c, m.UUID}, PageRecords: 5,
+			Store: changingStore{c, m.UUID}, PageRecords: 5,
 			Hints: func(_ string, read func(Walker) error) error { return c.hints.Names(false, read) },
 		})
 	}
 	return c
 }
 
-// fill gives the owners 300 keys, every fourth of them deleted. One owner of each partition has missed the last writes.
-// The next owners have half of the keys until somebody reads them, the former ones none as soon as nobody does.
-func (c *elastic) fill(rnd *rand.Rand) (keys []string) {
+// fill stores 300 keys on their owners, deletes every fourth key, and returns the live keys. One
+// owner of each partition has missed the last writes. Future owners have only half of the keys
+// until they serve reads, and former owners have none once they no longer serve reads.
+func (c *changingCluster) fill(rnd *rand.Rand) (keys []string) {
 	before, after := c.rings[0], c.rings[len(c.rings)-1]
 	for phase := range c.stores {
 		c.stores[phase] = map[string]*fakeStore{}
-		for uuid := range c.at {
+		for uuid := range c.ringIndex {
 			c.stores[phase][uuid] = &fakeStore{parts: map[uint16][]record{}}
 		}
 	}
@@ -79,7 +81,7 @@ func (c *elastic) fill(rnd *rand.Rand) (keys []string) {
 		}
 		name := ring.Key{Bucket: "b", Key: key}.Name()
 		p := before.Partition(name)
-		for uuid := range c.at {
+		for uuid := range c.ringIndex {
 			has := record{name: name, live: live, version: 2}
 			if uuid == behind[p] && i%5 == 0 {
 				has.live, has.version = !live, 1
@@ -93,54 +95,54 @@ func (c *elastic) fill(rnd *rand.Rand) (keys []string) {
 			}
 		}
 	}
-	c.sums = map[*fakeStore][]Sum{}
+	c.rootHashes = map[*fakeStore][]RootHash{}
 	for _, stores := range c.stores {
 		for _, s := range stores {
 			for p := range uint16(before.Partitions()) {
-				c.sums[s] = append(c.sums[s], s.sum(p))
+				c.rootHashes[s] = append(c.rootHashes[s], s.rootHash(p))
 			}
 		}
 	}
 	return keys
 }
 
-// advance lets a member take the next ring, if all have the present one.
-func (c *elastic) advance(uuid string) {
+// advance installs the next ring on a member, if all members have the current one.
+func (c *changingCluster) advance(uuid string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if least, _ := c.reached(); c.at[uuid] == least && least+1 < len(c.rings) {
-		c.at[uuid]++
+	if least, _ := c.ringRange(); c.ringIndex[uuid] == least && least+1 < len(c.rings) {
+		c.ringIndex[uuid]++
 	}
 }
 
-// reached returns the oldest and the newest ring that a member has.
-func (c *elastic) reached() (least, most int) {
+// ringRange returns the indices of the oldest and the newest ring that any member has.
+func (c *changingCluster) ringRange() (least, most int) {
 	least = len(c.rings)
-	for _, at := range c.at {
+	for _, at := range c.ringIndex {
 		least, most = min(least, at), max(most, at)
 	}
 	return least, most
 }
 
-func (c *elastic) view(uuid string) *cluster.View {
+func (c *changingCluster) view(uuid string) *cluster.View {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	r := c.rings[c.at[uuid]]
-	v := &cluster.View{Ring: r, Self: -1, Alive: present(r)}
+	r := c.rings[c.ringIndex[uuid]]
+	v := &cluster.View{Ring: r, Self: -1, Alive: allAlive(r)}
 	if i, member := r.Index(uuid); member {
 		v.Self = i
 	}
-	if c.at[uuid] > 0 {
-		v.Before = c.rings[c.at[uuid]-1]
+	if c.ringIndex[uuid] > 0 {
+		v.Before = c.rings[c.ringIndex[uuid]-1]
 	}
 	return v
 }
 
-// store returns what a member has now.
-func (c *elastic) store(uuid string) *fakeStore {
+// store returns the member's data at the current stage of the change.
+func (c *changingCluster) store(uuid string) *fakeStore {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	least, most := c.reached()
+	least, most := c.ringRange()
 	switch {
 	case c.rings[least].Stage() == ring.StageNone && least > 0:
 		return c.stores[2][uuid]
@@ -150,19 +152,19 @@ func (c *elastic) store(uuid string) *fakeStore {
 	return c.stores[0][uuid]
 }
 
-type elasticStore struct {
-	c    *elastic
+type changingStore struct {
+	c    *changingCluster
 	uuid string
 }
 
-func (s elasticStore) Names(settled bool, read func(Walker) error) error {
-	return s.c.store(s.uuid).Names(settled, read)
+func (s changingStore) Names(waitForWrites bool, read func(Walker) error) error {
+	return s.c.store(s.uuid).Names(waitForWrites, read)
 }
 
-func (c *elastic) standings(_ context.Context, v *cluster.View, _ []int) []Standing {
-	list := make([]Standing, len(v.Ring.Members()))
+func (c *changingCluster) replicaStates(_ context.Context, v *cluster.View, _ []int) []ReplicaState {
+	list := make([]ReplicaState, len(v.Ring.Members()))
 	for i, m := range v.Ring.Members() {
-		list[i].Sums = map[int][]Sum{3: c.sums[c.store(m.UUID)]}
+		list[i].RootHashes = map[int][]RootHash{3: c.rootHashes[c.store(m.UUID)]}
 		if c.hints != nil && v.Ring.Version() > c.hintsAfter && m.UUID == "uuid-01" {
 			list[i].HintsFor = []string{"uuid-03"}
 		}
@@ -170,16 +172,16 @@ func (c *elastic) standings(_ context.Context, v *cluster.View, _ []int) []Stand
 	return list
 }
 
-// A list lasts while owners change: it has all names, each once, and in order, whichever ring the members have as it
-// begins and however often that changes until its end.
+// A listing returns every name once and in order, whichever rings the members have at its start and
+// however often the rings change.
 //
 //test:heavy
-func TestListsGoOnThroughChanges(t *testing.T) {
+func TestListingContinuesDuringMembershipChange(t *testing.T) {
 	t.Parallel()
 	through, whole := 0, 0
 	for seed := range uint64(100) {
 		rnd := rand.New(rand.NewPCG(seed, 4))
-		c := newElastic(t)
+		c := newChangingCluster(t)
 		want := c.fill(rnd)
 		if hinted := rnd.IntN(2) * rnd.IntN(40); hinted > 0 { // These keys exist only as hints.
 			c.hints = &fakeStore{parts: map[uint16][]record{}}
@@ -190,8 +192,8 @@ func TestListsGoOnThroughChanges(t *testing.T) {
 			}
 			slices.Sort(want)
 		}
-		for range rnd.IntN(4) { // versions
-			for uuid := range c.at {
+		for range rnd.IntN(4) { // Start at a random ring version.
+			for uuid := range c.ringIndex {
 				c.advance(uuid)
 			}
 		}
@@ -207,20 +209,20 @@ func TestListsGoOnThroughChanges(t *testing.T) {
 		uuids := []string{"uuid-00", "uuid-00-next", "uuid-01", "uuid-02", "uuid-03"}
 		co := New(Config{
 			View: func() *cluster.View { return c.view("uuid-00") }, PageBytes: minPageBytes, BufferBytes: 1 << (seed % 12),
-			Standings: c.standings, Live: newestLives,
+			Standings: c.replicaStates, Live: newestIsLive,
 			Ask: func(ctx context.Context, uuid string, payload []byte) ([]byte, error) {
 				q, err := decodeRequest(payload)
 				if err != nil {
 					return nil, err
 				}
 				mu.Lock()
-				versions[q.version] = true
+				versions[q.ringVersion] = true
 				if calls++; calls%pause == 0 {
 					c.advance(uuids[rnd.IntN(len(uuids))])
 				}
 				mu.Unlock()
-				if c.view(uuid).Ring.Version() < q.version {
-					c.advance(uuid) // a node fetches a newer ring before it answers
+				if c.view(uuid).Ring.Version() < q.ringVersion {
+					c.advance(uuid) // A real node fetches a newer ring before it responds.
 				}
 				return c.servers[uuid].Serve(ctx, payload)
 			},
@@ -254,24 +256,24 @@ func TestListsGoOnThroughChanges(t *testing.T) {
 	}
 }
 
-// Only the owners that reads ask answer, by the ring that the list has: who still copies does not, and who has given
-// its copies up does not.
-func TestServerAnswersForReaders(t *testing.T) {
+// A member serves a partition only if it serves reads under the request's ring. A member that is
+// still receiving the partition refuses, and so does a member that has handed it over.
+func TestOnlyReadOwnersServePages(t *testing.T) {
 	t.Parallel()
-	c := newElastic(t)
+	c := newChangingCluster(t)
 	c.fill(rand.New(rand.NewPCG(1, 4)))
 	for has := range c.rings {
 		for uuid, s := range c.servers {
-			c.at[uuid] = has
+			c.ringIndex[uuid] = has
 			for asked, r := range c.rings {
 				for p := range uint16(r.Partitions()) {
-					q := request{mode: keysInTurn, version: r.Version(), n: 3, typ: "default", bucket: "b",
+					q := request{mode: keysSequential, ringVersion: r.Version(), nVal: 3, typ: "default", bucket: "b",
 						pageBytes: minPageBytes, partitions: []uint16{p}}
-					a, err := ask(s, q)
+					a, err := serveRequest(s, q)
 					i, known := r.Index(uuid)
 					reads := known && slices.Contains(r.Preference(p)[:3], i)
 					near := asked == has || asked == has-1
-					if err != nil || (a.verdict == answered) != near || near && (len(a.refused) == 0) != reads {
+					if err != nil || (a.status == statusOK) != near || near && (len(a.refused) == 0) != reads {
 						t.Fatalf("%s has version %d, is asked by %d for partition %d: %+v, %v", uuid, has+1, asked+1, p, a, err)
 					}
 				}
@@ -280,26 +282,26 @@ func TestServerAnswersForReaders(t *testing.T) {
 	}
 }
 
-// A member may have given copies away while it made a page of them.
-func TestPagesEndWithTheirRing(t *testing.T) {
+// A member may delete a partition that has moved while it is building a page from that partition.
+func TestPageIsRefusedIfRingExpiresDuringWalk(t *testing.T) {
 	t.Parallel()
-	c := newElastic(t)
+	c := newChangingCluster(t)
 	c.fill(rand.New(rand.NewPCG(1, 4)))
 	i, _ := c.rings[0].Index("uuid-02")
-	q := request{mode: keysInTurn, version: 1, n: 3, typ: "default", bucket: "b", pageBytes: minPageBytes}
+	q := request{mode: keysSequential, ringVersion: 1, nVal: 3, typ: "default", bucket: "b", pageBytes: minPageBytes}
 	for p := range uint16(16) {
 		if c.rings[0].Owns(i, p, 3) {
 			q.partitions = append(q.partitions, p)
 		}
 	}
 	s := c.servers["uuid-02"]
-	for steps, want := range []verdict{answered, answered, refused} { // the walks begin at versions 1, 1 and 2
-		s.cfg.Store = doubting{elasticStore{c, "uuid-02"}, func() {
-			for uuid := range c.at {
-				c.at[uuid] = steps
+	for steps, want := range []status{statusOK, statusOK, statusRefused} { // The walks start at ring versions 1, 1 and 2.
+		s.cfg.Store = hookedStore{changingStore{c, "uuid-02"}, func() {
+			for uuid := range c.ringIndex {
+				c.ringIndex[uuid] = steps
 			}
 		}}
-		if a, err := ask(s, q); err != nil || a.verdict != want || len(a.refused) > 0 {
+		if a, err := serveRequest(s, q); err != nil || a.status != want || len(a.refused) > 0 {
 			t.Errorf("%d steps: %+v, %v", steps, a, err)
 		}
 	}

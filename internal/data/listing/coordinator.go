@@ -11,50 +11,56 @@ import (
 	"cartwheel/internal/cluster"
 )
 
-// Config is what a Coordinator needs. A zero field means its default.
+// Config configures a Coordinator. Zero limits and timeouts select the defaults.
 type Config struct {
-	View func() *cluster.View // nil before the ring is known
-	// Ask asks a member, by uuid, for a page; this node is asked in the same way. It blocks until
-	// the answer comes or the context ends.
+	View func() *cluster.View // returns nil before the ring is known
+	// FetchPage sends an encoded page request to the member with the given UUID, which may be this
+	// node. It blocks until the response arrives or ctx is done.
 	Ask func(ctx context.Context, member string, payload []byte) ([]byte, error)
-	// Standings asks the members how their copies stand, and returns the answers by the members'
-	// index, with the sums for these n_vals. The answers must be of moments after the call. A list
-	// calls it once without n_vals, to find the hints, and then up to three times for the sums. If it
-	// is nil, every owner is assumed to be complete, and no hints are read.
-	Standings func(ctx context.Context, v *cluster.View, levels []int) []Standing
-	// Live reports whether a reader sees an object of the bucket, given the versions that several
-	// owners have of it (Walker.Versions). It is required with Standings.
+	// ReplicaStates collects the state of each member's replicas, indexed like the ring's members,
+	// with root hashes for the given n_vals. Each state must have been read after the call started.
+	//
+	// A listing calls ReplicaStates once without n_vals to find the hints, and then up to three
+	// times for the hashes. If it is nil, the listing assumes that every owner is complete, and
+	// reads no hints.
+	Standings func(ctx context.Context, v *cluster.View, nVals []int) []ReplicaState
+	// IsLive reports whether a read would return a value for a key of the bucket, given the
+	// versions that its replicas store (see [Walker.Versions]). It is required if ReplicaStates is
+	// set.
 	Live func(typ, bucket string, versions []string) (bool, error)
-	// N returns the n_val of a bucket, which the node may learn only from Standings. If it is nil, Query.N holds.
+	// NVal returns the current n_val of a bucket. The node may learn of a new n_val only while it
+	// collects the replica states. If NVal is nil, Query.N is used.
 	N func(typ, bucket string) int
 
-	// PageTimeout is how long the list waits for a page, before it asks another owner: 5 s.
+	// PageTimeout is how long a listing waits for a page before it tries another owner. The default
+	// is 5 s.
 	PageTimeout time.Duration
-	// BusyFor is how long a member may refuse to make a page because it is busy, before the list
-	// asks another owner: 10 s.
-	BusyFor time.Duration
-	// PageBytes bounds a page: 256 KiB, its maximum. The first ones are smaller.
+	// BusyTimeout is how long a listing retries a busy member before it tries another owner. The
+	// default is 10 s.
+	BusyTimeout time.Duration
+	// PageBytes limits the size of a page. The default and maximum is 256 KiB. A stream starts with
+	// smaller pages.
 	PageBytes int
-	// BufferBytes bounds the pages that a sorted list has in memory: 8 MiB. Hints take up to as much
-	// in addition.
+	// BufferBytes limits the total size of the pages that a sorted listing holds in memory. Hints
+	// may use the same amount again. The default is 8 MiB.
 	BufferBytes int
-	// SortBytes bounds the names of buckets that are sorted at once: 4 MiB. For more names the
-	// buckets are listed several times.
+	// SortBytes limits the size of the bucket names that are sorted in one pass. More names require
+	// more passes over the buckets. The default is 4 MiB.
 	SortBytes int
 }
 
-// WithDefaults returns c with the default in each field that is zero.
+// WithDefaults returns c with each zero limit set to its default.
 func (c Config) WithDefaults() Config {
 	c.PageTimeout = cmp.Or(c.PageTimeout, 5*time.Second)
-	c.BusyFor = cmp.Or(c.BusyFor, 10*time.Second)
+	c.BusyTimeout = cmp.Or(c.BusyTimeout, 10*time.Second)
 	c.PageBytes = cmp.Or(c.PageBytes, maxPageBytes)
 	c.BufferBytes = cmp.Or(c.BufferBytes, 8<<20)
 	c.SortBytes = cmp.Or(c.SortBytes, 4<<20)
 	return c
 }
 
-// Coordinator lists names by asking the members. It implements [Lister] and is safe for concurrent
-// use. Its callers bound how many lists run at once.
+// Coordinator runs cluster-wide listings by fetching pages from the members. It implements [Lister]
+// and is safe for concurrent use. The caller must limit the number of concurrent listings.
 type Coordinator struct {
 	cfg     Config
 	running sync.WaitGroup
@@ -70,13 +76,13 @@ type Coordinator struct {
 
 var _ Lister = (*Coordinator)(nil)
 
-// New returns a coordinator.
+// New returns a coordinator. Call Close to stop it.
 func New(cfg Config) *Coordinator {
 	return &Coordinator{cfg: cfg.WithDefaults(), closing: make(chan struct{})}
 }
 
-// Stop ends all lists with ErrClosed, as soon as their visitors return, and refuses further ones.
-// It does not wait and may be called again.
+// Stop rejects new listings, and makes each running listing fail with ErrClosed as soon as its
+// visitor returns. It does not wait, and may be called more than once.
 func (c *Coordinator) Stop() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -86,25 +92,26 @@ func (c *Coordinator) Stop() {
 	}
 }
 
-// Close stops and waits for all lists, so a visitor must not call it. It may be called again.
+// Close calls Stop and waits for all listings to return, so a visitor must not call it. It may be
+// called more than once.
 func (c *Coordinator) Close() {
 	c.Stop()
 	c.running.Wait()
 }
 
-// Stats counts the listings of a Coordinator since it was made.
+// Stats counts the listings of a Coordinator since its creation.
 type Stats struct {
 	Started uint64 // calls of List and Count
-	Failed  uint64 // of these, ended by a deadline or with an IncompleteError
+	Failed  uint64 // listings that timed out or returned an IncompleteError
 }
 
-// Stats returns the counts as they are now. It does not block.
+// Stats returns the current counters. It does not block.
 func (c *Coordinator) Stats() Stats { return Stats{c.started.Load(), c.failed.Load()} }
 
-// register registers a list. It returns the context of the list, which is cancelled with ErrClosed as
-// its cause when the coordinator is closed, and a function that must be called with the list's
-// outcome.
-func (c *Coordinator) register(ctx context.Context) (context.Context, func(error), error) {
+// startListing registers a new listing, or returns ErrClosed. The returned context is cancelled
+// with the cause ErrClosed when the coordinator stops. The caller must call the returned function
+// with the listing's result.
+func (c *Coordinator) startListing(ctx context.Context) (context.Context, func(error), error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.mu.closed {
@@ -133,8 +140,8 @@ func (c *Coordinator) register(ctx context.Context) (context.Context, func(error
 	}, nil
 }
 
-// endCause returns why ctx has ended, nil if it has not.
-func endCause(ctx context.Context) error {
+// contextError is like ctx.Err, but returns ErrClosed if the coordinator's shutdown cancelled ctx.
+func contextError(ctx context.Context) error {
 	if ctx.Err() == nil {
 		return nil
 	}
@@ -146,7 +153,7 @@ func endCause(ctx context.Context) error {
 
 // List implements [Lister].
 func (c *Coordinator) List(ctx context.Context, q Query, visit func([]string) error) (err error) {
-	ctx, done, err := c.register(ctx)
+	ctx, done, err := c.startListing(ctx)
 	if err != nil {
 		return err
 	}
@@ -154,25 +161,25 @@ func (c *Coordinator) List(ctx context.Context, q Query, visit func([]string) er
 	q.Sorted = q.Sorted || q.Limit > 0
 	switch {
 	case q.Bucket == "" && q.Sorted:
-		return c.sortedBuckets(ctx, q, visit)
+		return c.listSortedBuckets(ctx, q, visit)
 	case q.Bucket == "":
-		return c.buckets(ctx, q, visit)
+		return c.listBuckets(ctx, q, visit)
 	case q.Sorted:
-		return c.run(ctx, q, keysSorted, func(r *run) error { return r.mergeAll(visit) })
+		return c.runListing(ctx, q, keysSorted, func(r *run) error { return r.mergeAll(visit) })
 	}
-	return c.run(ctx, q, keysInTurn, func(r *run) error {
+	return c.runListing(ctx, q, keysSequential, func(r *run) error {
 		var b batch
-		single, joint := r.split()
-		if err := r.inTurn(single, func(a *answer) error { return b.visitPage(a.list, visit) }); err != nil {
+		single, merged := r.splitPartitions()
+		if err := r.readSequential(single, func(resp *response) error { return b.visitPage(resp.decodedNames, visit) }); err != nil {
 			return err
 		}
-		return r.merge(joint, visit)
+		return r.mergePartitions(merged, visit)
 	})
 }
 
-// buckets visits buckets in the order of their records: by length, then by bytes.
-func (c *Coordinator) buckets(ctx context.Context, q Query, visit func([]string) error) error {
-	return c.run(ctx, q, buckets, func(r *run) error {
+// listBuckets visits bucket names in storage order, which is by length and then bytewise.
+func (c *Coordinator) listBuckets(ctx context.Context, q Query, visit func([]string) error) error {
+	return c.runListing(ctx, q, bucketNames, func(r *run) error {
 		return r.mergeAll(func(entries []string) error {
 			for i, e := range entries {
 				entries[i] = bucketOf(e)
@@ -189,33 +196,33 @@ func (c *Coordinator) Count(ctx context.Context, q Query) (n int64, err error) {
 		err = c.List(ctx, q, func(names []string) error { n += int64(len(names)); return nil })
 		return n, err
 	}
-	ctx, done, err := c.register(ctx)
+	ctx, done, err := c.startListing(ctx)
 	if err != nil {
 		return 0, err
 	}
 	defer func() { done(err) }()
-	err = c.run(ctx, q, countKeys, func(r *run) error {
-		single, joint := r.split()
-		if err := r.inTurn(single, func(a *answer) error { n += int64(a.count); return nil }); err != nil {
+	err = c.runListing(ctx, q, countKeys, func(r *run) error {
+		single, merged := r.splitPartitions()
+		if err := r.readSequential(single, func(resp *response) error { n += int64(resp.count); return nil }); err != nil {
 			return err
 		}
-		return r.merge(joint, func(names []string) error { n += int64(len(names)); return nil })
+		return r.mergePartitions(merged, func(names []string) error { n += int64(len(names)); return nil })
 	})
 	return n, err
 }
 
-// batchNames bounds the names in one call of a visitor.
-const batchNames = 1024
+// maxBatchNames limits the number of names in one call of a visitor.
+const maxBatchNames = 1024
 
-// batch is the slice of names that a visitor gets, used again for each call.
+// batch holds the slice of names that is passed to a visitor. The slice is reused for each call.
 type batch struct{ names []string }
 
-// visitPage visits all names of a page.
+// visitPage decodes the names of a page and passes them to visit in batches.
 func (b *batch) visitPage(page string, visit func([]string) error) error {
 	for page != "" {
 		b.names = b.names[:0]
-		for page != "" && len(b.names) < batchNames {
-			name, rest, _ := cutName(page) // checked by decodeAnswer
+		for page != "" && len(b.names) < maxBatchNames {
+			name, rest, _ := cutName(page) // decodeResponse has validated the page.
 			b.names, page = append(b.names, name), rest
 		}
 		if err := visit(b.names); err != nil {

@@ -8,22 +8,23 @@ import (
 	"testing"
 )
 
-// Whenever a member is lost, or comes to doubt the partition that it is at, others go on where it was.
-func TestListGoesOnElsewhere(t *testing.T) {
+// If a member fails, or starts recovering a partition that it is listing, other owners continue at
+// the same position.
+func TestListingFailsOverToAnotherOwner(t *testing.T) {
 	t.Parallel()
 	lose := map[string]func(c *fakeCluster, q request) error{
 		"lost": func(*fakeCluster, request) error { return errors.New("connection reset") },
 		"in doubt of the first": func(c *fakeCluster, q request) error {
-			c.members[1].unsure[q.partitions[0]] = true
+			c.members[1].recovering[q.partitions[0]] = true
 			return nil
 		},
 		"in doubt of the last": func(c *fakeCluster, q request) error {
-			c.members[1].unsure[q.partitions[len(q.partitions)-1]] = true
+			c.members[1].recovering[q.partitions[len(q.partitions)-1]] = true
 			return nil
 		},
 		"in doubt of both": func(c *fakeCluster, q request) error {
-			c.members[1].unsure[q.partitions[0]] = true
-			c.members[1].unsure[q.partitions[len(q.partitions)-1]] = true
+			c.members[1].recovering[q.partitions[0]] = true
+			c.members[1].recovering[q.partitions[len(q.partitions)-1]] = true
 			return nil
 		},
 	}
@@ -31,10 +32,10 @@ func TestListGoesOnElsewhere(t *testing.T) {
 		middle := false
 		for at := 1; at < 12; at++ {
 			for _, q := range []Query{{Bucket: "b"}, {Bucket: "b", Sorted: true}} {
-				c := filled(t, 1000)
+				c := newFilledCluster(t, 1000)
 				c.config.PageBytes = minPageBytes
 				calls := 0
-				c.ask = func(_ context.Context, m int, req request) error {
+				c.intercept = func(_ context.Context, m int, req request) error {
 					if m != 1 {
 						return nil
 					}
@@ -46,7 +47,7 @@ func TestListGoesOnElsewhere(t *testing.T) {
 					middle = middle || req.from != "" && len(req.partitions) > 1
 					return how(c, req)
 				}
-				check(t, c, c.serve(), q)
+				checkListing(t, c, c.newCoordinator(), q)
 				if calls < at && at < 6 {
 					t.Errorf("%s: %+v: only %d calls", name, q, calls)
 				}
@@ -61,16 +62,17 @@ func TestListGoesOnElsewhere(t *testing.T) {
 	}
 }
 
-// Who goes on in the middle has to have what was acknowledged before the list began, like the one before: its
-// first page waits for the writes that it has been given, the next ones need not.
-func TestFirstPageOfEachMemberIsSettled(t *testing.T) {
+// A member that takes over in the middle of a listing must also include all writes that were
+// acknowledged before the listing started. Its first page therefore waits for its queued writes,
+// and later pages do not.
+func TestFirstPageWaitsForQueuedWrites(t *testing.T) {
 	t.Parallel()
 	for _, q := range []Query{{Bucket: "b"}, {Bucket: "b", Sorted: true}} {
-		c := filled(t, 1000)
+		c := newFilledCluster(t, 1000)
 		c.config.PageBytes = minPageBytes
 		lost, moved, later := "", 0, 0
 		calls := 0
-		c.ask = func(_ context.Context, m int, req request) error {
+		c.intercept = func(_ context.Context, m int, req request) error {
 			c.mu.Lock()
 			defer c.mu.Unlock()
 			if m == 1 {
@@ -81,48 +83,48 @@ func TestFirstPageOfEachMemberIsSettled(t *testing.T) {
 			}
 			if m != 1 && lost != "" && req.from == lost {
 				moved++
-				if !req.fresh {
+				if !req.firstPage {
 					t.Errorf("%+v: member %d goes on at %q without its last writes", q, m, lost)
 				}
 			}
-			if !req.fresh {
+			if !req.firstPage {
 				later++
 			}
 			return nil
 		}
-		check(t, c, c.serve(), q)
+		checkListing(t, c, c.newCoordinator(), q)
 		if moved == 0 || later == 0 {
 			t.Errorf("%+v: %d pages were moved in the middle, %d were not the first", q, moved, later)
 		}
 		for _, m := range c.members {
-			if !slices.Contains(m.store.settle, true) {
+			if !slices.Contains(m.store.waitArgs, true) {
 				t.Errorf("%+v: member %d never waited", q, m.index)
 			}
 		}
 	}
 }
 
-// Nobody passes over a record that it cannot read: another owner has it, or the partition is named.
-func TestDamagedRecords(t *testing.T) {
+// Either another owner lists a corrupt record, or the error names its partition.
+func TestCorruptRecordIsNeverSkipped(t *testing.T) {
 	t.Parallel()
 	for name, q := range queries {
 		for _, everywhere := range []bool{false, true} {
-			c := filled(t, 400)
+			c := newFilledCluster(t, 400)
 			for _, m := range c.members {
 				if everywhere || m.index == 1 {
 					for p := range m.store.parts {
-						m.store.parts[p][0].damaged = true
+						m.store.parts[p][0].corrupt = true
 					}
 				}
 			}
-			co := c.serve()
+			co := c.newCoordinator()
 			if !everywhere {
-				check(t, c, co, q)
+				checkListing(t, c, co, q)
 				continue
 			}
 			_, err := list(co, q)
-			var lack *IncompleteError
-			if !errors.As(err, &lack) || !slices.ContainsFunc(lack.Why,
+			var incompleteErr *IncompleteError
+			if !errors.As(err, &incompleteErr) || !slices.ContainsFunc(incompleteErr.Why,
 				func(w string) bool { return strings.Contains(w, "corrupt") }) {
 				t.Errorf("%s: %v", name, err)
 			}

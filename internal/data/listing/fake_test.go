@@ -16,31 +16,31 @@ import (
 	"cartwheel/ring"
 )
 
-// record is one copy of an object.
+// record is one replica of an object.
 type record struct {
 	name    string
 	live    bool
-	damaged bool
-	version byte // the copy with the highest one is what a reader sees
+	corrupt bool
+	version byte // a read returns the replica with the highest version
 }
 
-// fakeStore is the records of a member, by partition, sorted by name.
+// fakeStore holds a member's records by partition, sorted by name.
 type fakeStore struct {
 	parts   map[uint16][]record
-	broken  map[uint16]bool // the walk over the partition ends with an error
+	broken  map[uint16]bool // partitions whose walk fails
 	blocked chan struct{}   // if not nil, walks wait for it
-	size    int64           // of each value
+	size    int64           // size of each value
 
-	mu     sync.Mutex
-	looked int // records that walkers stood on
-	read   int // records that they read
-	seeks  int
-	settle []bool // what Names was called with
+	mu       sync.Mutex
+	visited  int // records that walkers have visited
+	read     int // records that walkers have read
+	seeks    int
+	waitArgs []bool // the waitForWrites argument of each call of Names
 }
 
-func (s *fakeStore) Names(settled bool, read func(Walker) error) error {
+func (s *fakeStore) Names(waitForWrites bool, read func(Walker) error) error {
 	s.mu.Lock()
-	s.settle = append(s.settle, settled)
+	s.waitArgs = append(s.waitArgs, waitForWrites)
 	s.mu.Unlock()
 	if s.blocked != nil {
 		<-s.blocked
@@ -66,17 +66,17 @@ func (w *fakeWalker) Seek(partition uint16, name string) bool {
 	}
 	w.at, _ = slices.BinarySearchFunc(w.s.parts[partition], name,
 		func(r record, name string) int { return strings.Compare(r.name, name) })
-	return w.stand()
+	return w.visit()
 }
 
 func (w *fakeWalker) Next() bool {
 	w.at++
-	return w.stand()
+	return w.visit()
 }
 
-func (w *fakeWalker) stand() bool {
+func (w *fakeWalker) visit() bool {
 	w.s.mu.Lock()
-	w.s.looked++
+	w.s.visited++
 	w.s.mu.Unlock()
 	return w.at < len(w.s.parts[w.part])
 }
@@ -90,7 +90,7 @@ func (w *fakeWalker) Live() (bool, error) {
 	w.s.mu.Lock()
 	w.s.read++
 	w.s.mu.Unlock()
-	if w.record().damaged {
+	if w.record().corrupt {
 		return false, errors.New("damaged")
 	}
 	return w.record().live, nil
@@ -98,7 +98,7 @@ func (w *fakeWalker) Live() (bool, error) {
 
 func (w *fakeWalker) Versions() ([]byte, error) {
 	r := w.record()
-	if r.damaged {
+	if r.corrupt {
 		return nil, errors.New("damaged")
 	}
 	if r.live {
@@ -107,8 +107,8 @@ func (w *fakeWalker) Versions() ([]byte, error) {
 	return []byte{r.version, 0}, nil
 }
 
-// newestLives is the Live of a fake cluster.
-func newestLives(_, _ string, versions []string) (bool, error) {
+// newestIsLive implements Config.IsLive for a fakeCluster.
+func newestIsLive(_, _ string, versions []string) (bool, error) {
 	newest := slices.Max(versions)
 	if len(newest) != 2 {
 		return false, errors.New("bad versions")
@@ -116,58 +116,61 @@ func newestLives(_, _ string, versions []string) (bool, error) {
 	return newest[1] == 1, nil
 }
 
-// sum returns one over the records of a partition.
-func (s *fakeStore) sum(p uint16) Sum {
+// rootHash hashes the records of a partition.
+func (s *fakeStore) rootHash(p uint16) RootHash {
 	h := fnv.New64()
 	for _, r := range s.parts[p] {
 		fmt.Fprintf(h, "%q %v", r.name, r)
 	}
-	return Sum(h.Sum64())
+	return RootHash(h.Sum64())
 }
 
 // member is a node of a fakeCluster.
 type member struct {
-	index    int
-	store    *fakeStore
-	hints    map[string]*fakeStore // by the uuid of the owner
-	old      bool                  // the member runs a version that cannot list hints
-	server   *Server
-	standing Standing // without sums and doubts; used if the cluster's told is set
+	index  int
+	store  *fakeStore
+	hints  map[string]*fakeStore // by the UUID of the owner
+	old    bool                  // the member runs a version that cannot list hints
+	server *Server
+	state  ReplicaState // without root hashes; used if fakeCluster.useStates is set
 
-	mu     sync.Mutex
-	unsure map[uint16]bool
+	mu         sync.Mutex
+	recovering map[uint16]bool
 }
 
-func (m *member) doubts(p uint16) bool {
+func (m *member) isRecovering(p uint16) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.unsure[p]
+	return m.recovering[p]
 }
 
-// fakeCluster is members that answer each other without a network.
+// fakeCluster is a set of members that call each other without a network.
 type fakeCluster struct {
 	ring    *ring.Ring
 	members []*member
 	config  Config
 	server  ServerConfig
 
-	// told lets listings ask how copies stand. Else each owner counts as complete.
-	told   bool
-	levels []int // n_vals in use
-	self   int   // the member that lists
+	// useStates makes listings collect replica states. Otherwise they assume that each owner is
+	// complete.
+	useStates bool
+	nVals     []int // n_vals in use
+	self      int   // index of the coordinator
 
-	reportOrder []int // the order in which members report their standing; nil is ascending
+	reportOrder []int // the order in which members report their state; nil is ascending
 
-	// between, if not nil, may change the stores before each page and each member's standing.
-	between func()
-	stores  sync.Mutex // held while between runs or a store is read, if between is set
+	// beforeStep, if not nil, may change the stores before each page and each member's state
+	// report.
+	beforeStep func()
+	stores     sync.Mutex // held while beforeStep runs or a store is read, if beforeStep is set
 
 	mu   sync.Mutex
-	away map[int]bool
-	// ask, if not nil, stands before each call; with an error the member does not get it.
-	ask   func(ctx context.Context, member int, q request) error
-	calls []request // of the calls so far
-	to    []int     // and whom
+	down map[int]bool
+	// intercept, if not nil, runs before each page request. If it returns an error, the request is
+	// not delivered.
+	intercept   func(ctx context.Context, member int, q request) error
+	calls       []request // all page requests so far
+	callTargets []int     // the recipient of each request in calls
 }
 
 func testRing(t testing.TB, members, partitions, n int) *ring.Ring {
@@ -185,22 +188,22 @@ func testRing(t testing.TB, members, partitions, n int) *ring.Ring {
 }
 
 func newCluster(t testing.TB, members, partitions, n int) *fakeCluster {
-	c := &fakeCluster{ring: testRing(t, members, partitions, n), away: map[int]bool{}}
+	c := &fakeCluster{ring: testRing(t, members, partitions, n), down: map[int]bool{}}
 	for i := range members {
 		c.members = append(c.members, &member{
-			index: i, unsure: map[uint16]bool{}, hints: map[string]*fakeStore{},
+			index: i, recovering: map[uint16]bool{}, hints: map[string]*fakeStore{},
 			store: &fakeStore{parts: map[uint16][]record{}, broken: map[uint16]bool{}},
 		})
 	}
 	return c
 }
 
-// serve makes the servers, and the coordinator of the member self.
-func (c *fakeCluster) serve() *Coordinator {
+// newCoordinator creates the members' servers, and returns a coordinator on the member c.self.
+func (c *fakeCluster) newCoordinator() *Coordinator {
 	for _, m := range c.members {
 		sc := c.server
 		sc.View = func() *cluster.View { return &cluster.View{Ring: c.ring, Self: m.index} }
-		sc.Unsure, sc.Store = m.doubts, m.store
+		sc.Unsure, sc.Store = m.isRecovering, m.store
 		sc.Hints = func(owner string, read func(Walker) error) error {
 			if m.old {
 				return ErrMalformed
@@ -212,68 +215,68 @@ func (c *fakeCluster) serve() *Coordinator {
 	cfg := c.config
 	cfg.View = c.view
 	cfg.Ask = c.call
-	if c.told {
-		cfg.Standings, cfg.Live = c.standings, newestLives
+	if c.useStates {
+		cfg.Standings, cfg.Live = c.replicaStates, newestIsLive
 	}
 	return New(cfg)
 }
 
-// step calls between, and keeps the stores unchanged until release is called.
+// step calls beforeStep, and keeps the stores unchanged until release is called.
 func (c *fakeCluster) step() (release func()) {
-	if c.between == nil {
+	if c.beforeStep == nil {
 		return func() {}
 	}
 	c.stores.Lock()
-	c.between()
+	c.beforeStep()
 	return c.stores.Unlock
 }
 
-func (c *fakeCluster) standings(_ context.Context, v *cluster.View, levels []int) []Standing {
-	list := make([]Standing, len(c.members))
+func (c *fakeCluster) replicaStates(_ context.Context, v *cluster.View, nVals []int) []ReplicaState {
+	list := make([]ReplicaState, len(c.members))
 	for i := range c.members {
 		if c.reportOrder != nil {
 			i = c.reportOrder[i]
 		}
 		m := c.members[i]
-		if list[i] = m.standing; v.Usable(i) && !m.standing.Silent {
-			c.report(m, levels, &list[i])
+		if list[i] = m.state; v.Usable(i) && !m.state.Unresponsive {
+			c.report(m, nVals, &list[i])
 		}
 	}
 	return list
 }
 
-// report adds a member's hints and sums to its standing.
-func (c *fakeCluster) report(m *member, levels []int, s *Standing) {
+// report adds a member's hint owners and root hashes to its state.
+func (c *fakeCluster) report(m *member, nVals []int, s *ReplicaState) {
 	defer c.step()()
 	for _, owner := range slices.Sorted(maps.Keys(m.hints)) {
 		if len(m.hints[owner].parts) > 0 {
 			s.HintsFor = append(s.HintsFor, owner)
 		}
 	}
-	if s.Plain {
+	if s.Legacy {
 		return
 	}
-	s.Sums = map[int][]Sum{}
-	for _, n := range levels {
-		sums := make([]Sum, c.ring.Partitions())
+	s.RootHashes = map[int][]RootHash{}
+	for _, n := range nVals {
+		sums := make([]RootHash, c.ring.Partitions())
 		for p := range sums {
-			sums[p] = m.store.sum(uint16(p))
-			if m.doubts(uint16(p)) {
-				sums[p] = Doubtful
+			sums[p] = m.store.rootHash(uint16(p))
+			if m.isRecovering(uint16(p)) {
+				sums[p] = HashRecovering
 			}
 		}
-		s.Sums[n] = sums
+		s.RootHashes[n] = sums
 	}
 }
 
-// present says that gossip believes every member alive.
-func present(r *ring.Ring) []bool { return slices.Repeat([]bool{true}, len(r.Members())) }
+// allAlive returns a View.Alive in which every member is up.
+func allAlive(r *ring.Ring) []bool { return slices.Repeat([]bool{true}, len(r.Members())) }
 
 func (c *fakeCluster) view() *cluster.View {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	away := maps.Clone(c.away)
-	return &cluster.View{Ring: c.ring, Self: c.self, Levels: c.levels, Alive: present(c.ring),
+	away := maps.Clone(c.down)
+	return &cluster.View{Ring: c.ring, Self: c.self, Levels: c.nVals, Alive: allAlive(c.ring),
 		Answers: func(m int) bool { return !away[m] }}
 }
 
@@ -287,8 +290,8 @@ func (c *fakeCluster) call(ctx context.Context, uuid string, payload []byte) ([]
 		return nil, err
 	}
 	c.mu.Lock()
-	c.calls, c.to = append(c.calls, q), append(c.to, i)
-	ask := c.ask
+	c.calls, c.callTargets = append(c.calls, q), append(c.callTargets, i)
+	ask := c.intercept
 	c.mu.Unlock()
 	if ask != nil {
 		if err := ask(ctx, i, q); err != nil {
@@ -299,14 +302,14 @@ func (c *fakeCluster) call(ctx context.Context, uuid string, payload []byte) ([]
 	return c.members[i].server.Serve(ctx, payload)
 }
 
-// asked returns how many pages were asked for.
-func (c *fakeCluster) asked() int {
+// requestCount returns the number of page requests so far.
+func (c *fakeCluster) requestCount() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return len(c.calls)
 }
 
-// put gives all owners of the key at n a copy.
+// put stores a key on all its owners for the n_val n.
 func (c *fakeCluster) put(k ring.Key, n int, live bool) {
 	name := k.Name()
 	p := c.ring.Partition(name)
@@ -322,7 +325,7 @@ func (c *fakeCluster) put(k ring.Key, n int, live bool) {
 	}
 }
 
-// oracle lists by looking at every record of every member.
+// oracle computes the expected listing by scanning every record of every member.
 func (c *fakeCluster) oracle(q Query) []string {
 	found := map[string]bool{}
 	for _, m := range c.members {
@@ -355,10 +358,10 @@ func (c *fakeCluster) oracle(q Query) []string {
 	return names
 }
 
-// list collects what is listed.
+// list runs a listing and returns its names.
 func list(c *Coordinator, q Query) (names []string, err error) {
 	err = c.List(context.Background(), q, func(batch []string) error {
-		if len(batch) == 0 || len(batch) > batchNames {
+		if len(batch) == 0 || len(batch) > maxBatchNames {
 			return fmt.Errorf("a batch of %d names", len(batch))
 		}
 		names = append(names, batch...)
@@ -367,8 +370,8 @@ func list(c *Coordinator, q Query) (names []string, err error) {
 	return names, err
 }
 
-// check compares a list with what it should be.
-func check(t testing.TB, c *fakeCluster, co *Coordinator, q Query) {
+// checkListing compares the results of List and Count with the oracle.
+func checkListing(t testing.TB, c *fakeCluster, co *Coordinator, q Query) {
 	t.Helper()
 	got, err := list(co, q)
 	if err != nil {
@@ -387,7 +390,8 @@ func check(t testing.TB, c *fakeCluster, co *Coordinator, q Query) {
 	}
 }
 
-// randomName has few different bytes, so that names are prefixes of each other, and some at the edges.
+// randomName draws from a few bytes, including boundary values, so that names are often prefixes of
+// each other.
 func randomName(rnd *rand.Rand, most int) string {
 	b := make([]byte, 1+rnd.IntN(most))
 	for i := range b {

@@ -13,7 +13,7 @@ var jsonFormats = []formattest.Case{
 	{Name: "state request", Value: stateRequest{NVals: []int{3}}, JSON: `{"levels": [3]}`},
 	{
 		Name:  "state response",
-		Value: stateResponse{HintOwners: []string{"uuid"}, Sums: map[int][]byte{3: {0, 0, 0, 0, 0, 0, 0, 1}}, NValsHash: new(uint64(2))},
+		Value: stateResponse{HintOwners: []string{"uuid"}, RootHashes: map[int][]byte{3: {0, 0, 0, 0, 0, 0, 0, 1}}, NValsHash: new(uint64(2))},
 		JSON:  `{"hints": ["uuid"], "sums": {"3": "AAAAAAAAAAE="}, "n_vals": 2}`,
 	},
 }

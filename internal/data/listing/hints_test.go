@@ -23,8 +23,8 @@ func (c *fakeCluster) hint(fallback, owner int, r record) {
 	hints[uuid].merge(c.ring.Partition(r.name), r)
 }
 
-// sloppyWrite stores a record on exactly a write quorum. Each acknowledgement comes from an owner,
-// or with the probability of hinted percent from a fallback in its place.
+// sloppyWrite stores a record on exactly a write quorum. With a probability of hinted percent, a
+// fallback acknowledges the write in place of an owner.
 func (c *fakeCluster) sloppyWrite(rnd *rand.Rand, r record, hinted int) {
 	p, n := c.ring.Partition(r.name), c.ring.EffectiveN(0)
 	owners, fallbacks := c.ring.Preference(p)[:n], c.ring.Preference(p)[n:]
@@ -79,7 +79,7 @@ func (c *fakeCluster) sloppyHistory(rnd *rand.Rand) (keys, buckets []string) {
 	return slices.Sorted(maps.Keys(live)), slices.Compact(buckets)
 }
 
-// selected returns the sorted names that a query asks for.
+// selected returns those of the sorted names that a query selects.
 func selected(names []string, q Query) []string {
 	names = slices.DeleteFunc(slices.Clone(names), func(name string) bool {
 		return !strings.HasPrefix(name, q.Prefix) || name < q.Start
@@ -95,13 +95,13 @@ func selected(names []string, q Query) []string {
 // if a member reports hints and then does not list them.
 //
 //test:heavy
-func TestListsHaveWhatASloppyQuorumHas(t *testing.T) {
+func TestListingMatchesSloppyQuorumWrites(t *testing.T) {
 	t.Parallel()
 	complete, windowed, failed := 0, 0, 0
 	for seed := range uint64(600) {
 		rnd := rand.New(rand.NewPCG(seed, 5))
 		c := newCluster(t, 4+rnd.IntN(4), 1<<rnd.IntN(4), 3)
-		c.told = true
+		c.useStates = true
 		want, buckets := c.sloppyHistory(rnd)
 		q := randomQuery(rnd, []string{"b"})
 		if q.Type = ""; q.Bucket == "" {
@@ -113,18 +113,18 @@ func TestListsHaveWhatASloppyQuorumHas(t *testing.T) {
 			c.server.PageRecords, c.config.BufferBytes = 1+rnd.IntN(8), 1+rnd.IntN(3)*rnd.IntN(500)
 		}
 		if rnd.IntN(3) > 0 {
-			c.between = func() { c.deliverSome(rnd) }
+			c.beforeStep = func() { c.deliverSome(rnd) }
 		}
 		victim, pagesLeft := 1+rnd.IntN(len(c.members)-1), rnd.IntN(6)
-		c.away[victim] = rnd.IntN(3) == 0
-		c.ask = func(_ context.Context, m int, _ request) error {
+		c.down[victim] = rnd.IntN(3) == 0
+		c.intercept = func(_ context.Context, m int, _ request) error {
 			c.mu.Lock()
 			defer c.mu.Unlock()
 			if m != victim || seed%2 == 0 {
 				return nil
 			}
 			if pagesLeft--; pagesLeft < 0 {
-				c.away[m] = true
+				c.down[m] = true
 				return errors.New("connection reset")
 			}
 			return nil
@@ -133,12 +133,13 @@ func TestListsHaveWhatASloppyQuorumHas(t *testing.T) {
 		for _, m := range c.members {
 			m.old = mixed && rnd.IntN(2) == 0
 		}
-		co := c.serve()
+		co := c.newCoordinator()
 		got, err := list(co, q)
 		if !q.Sorted && q.Limit == 0 {
 			slices.Sort(got)
 		}
-		// A fallback that fails after it has reported hints is like one that cannot list them.
+		// A fallback that fails after reporting its hints has the same effect as a fallback that
+		// cannot list hints.
 		if _, incomplete := errors.AsType[*IncompleteError](err); incomplete && (mixed || pagesLeft < 0) &&
 			strings.Contains(err.Error(), "could not be read") {
 			failed++
@@ -166,12 +167,12 @@ func TestListsHaveWhatASloppyQuorumHas(t *testing.T) {
 
 // Two fallbacks have acknowledged a write. Both hints are delivered at each possible step of the
 // list, and the owner that lists never receives the write.
-func TestHintsThatAreDeliveredDuringAList(t *testing.T) {
+func TestHintsDeliveredDuringListingAreNotMissed(t *testing.T) {
 	t.Parallel()
 	for name, q := range queries {
 		for moment := range 20 {
 			c := newCluster(t, 5, 1, 3)
-			c.told = true
+			c.useStates = true
 			order := c.ring.Preference(0)
 			c.self = order[0]
 			for i := range 2 {
@@ -180,14 +181,14 @@ func TestHintsThatAreDeliveredDuringAList(t *testing.T) {
 			// The owners report before the fallbacks.
 			c.reportOrder = order
 			steps := 0
-			c.between = func() {
+			c.beforeStep = func() {
 				if steps++; steps == moment {
 					for i := range 2 {
 						c.deliver(order[3+i], c.ring.Members()[order[1+i]].UUID, 0)
 					}
 				}
 			}
-			if got, err := list(c.serve(), q); err != nil || !slices.Equal(got, []string{"b"}) {
+			if got, err := list(c.newCoordinator(), q); err != nil || !slices.Equal(got, []string{"b"}) {
 				t.Errorf("%s, delivered at step %d: %q, %v", name, moment, got, err)
 			}
 		}
@@ -198,7 +199,7 @@ func TestHintsThatAreDeliveredDuringAList(t *testing.T) {
 func TestHintsAffectOnlyTheirPartitionAndBucket(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 5, 16, 3)
-	c.told = true
+	c.useStates = true
 	for i := range 50 {
 		k := ring.Key{Bucket: "other", Key: fmt.Sprint(i)}
 		if i == 0 {
@@ -207,11 +208,11 @@ func TestHintsAffectOnlyTheirPartitionAndBucket(t *testing.T) {
 		order := c.ring.Preference(c.ring.Partition(k.Name()))
 		c.hint(order[3], order[0], record{name: k.Name(), live: true})
 	}
-	got, err := list(c.serve(), Query{Bucket: "b"})
+	got, err := list(c.newCoordinator(), Query{Bucket: "b"})
 	merged := map[uint16]bool{}
 	for _, q := range c.calls {
 		for _, p := range q.partitions {
-			if q.hintsFor == "" && q.mode == keysVersions {
+			if q.hintsFor == "" && q.mode == keysWithVersions {
 				merged[p] = true
 			}
 		}
@@ -226,10 +227,10 @@ func TestCorruptHintFailsTheList(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 5, 1, 3)
 	order := c.ring.Preference(0)
-	c.told, c.self, c.away[order[2]] = true, order[0], true
-	c.hint(order[3], order[1], record{name: ring.Key{Bucket: "b", Key: "k"}.Name(), live: true, damaged: true})
+	c.useStates, c.self, c.down[order[2]] = true, order[0], true
+	c.hint(order[3], order[1], record{name: ring.Key{Bucket: "b", Key: "k"}.Name(), live: true, corrupt: true})
 	for name, q := range queries {
-		_, err := list(c.serve(), q)
+		_, err := list(c.newCoordinator(), q)
 		if _, incomplete := errors.AsType[*IncompleteError](err); !incomplete || !strings.Contains(err.Error(), "corrupt") {
 			t.Errorf("%s: %v", name, err)
 		}
@@ -238,7 +239,7 @@ func TestCorruptHintFailsTheList(t *testing.T) {
 
 // After a ring change, a list continues with partitions at different positions. A hint for a key
 // that the list has passed must not make the key appear twice.
-func TestHintsBehindTheListAreLeftOut(t *testing.T) {
+func TestHintsForPassedKeysAreOmitted(t *testing.T) {
 	t.Parallel()
 	placement := testRing(t, 3, 1, 3)
 	page := func(keys ...string) string {
@@ -248,10 +249,10 @@ func TestHintsBehindTheListAreLeftOut(t *testing.T) {
 		}
 		return string(b)
 	}
-	for at, want := range map[place]string{{}: page("a", "b", "c"), {from: "b"}: page("b", "c"), {done: true}: ""} {
+	for at, want := range map[position]string{{}: page("a", "b", "c"), {from: "b"}: page("b", "c"), {done: true}: ""} {
 		r := &run{
-			progress: &progress{at: []place{at}}, space: newSpace(keysVersions, "", "b", "", ""),
-			hints: hintWindow{mode: keysVersions, end: "d", partitions: map[uint16]bool{}},
+			progress: &progress{positions: []position{at}}, nameRange: newNameRange(keysWithVersions, "", "b", "", ""),
+			hints: hintWindow{mode: keysWithVersions, end: "d", partitions: map[uint16]bool{}},
 		}
 		r.addHints(placement, page("a", "b", "c", "d"))
 		if got := strings.Join(r.hints.pages, ""); got != want {

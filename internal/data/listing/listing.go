@@ -8,28 +8,31 @@ import (
 	"strings"
 )
 
-// Query says what to list.
+// Query selects the keys or buckets to list.
 type Query struct {
 	Type   string // "" is the default type
-	Bucket string // lists its keys; "" lists the buckets of the type that have a live object
-	Prefix string // only names that begin with it; "" is all
-	Start  string // only names from here on, in the order of their bytes; "" is all
-	// Limit ends the list after so many names; 0 is no limit. With a limit the names come sorted.
+	Bucket string // the bucket whose keys are listed; "" lists the type's buckets that have a live object
+	Prefix string // if set, only names with this prefix are listed
+	Start  string // if set, only names that are bytewise greater or equal are listed
+	// Limit is the maximum number of names, or 0 for no limit. A limit implies Sorted.
 	Limit  int
-	Sorted bool // by bytes, ascending
-	// N is the n_val of the bucket, which decides who its owners are; 0 is the cluster's. A list of
-	// buckets asks the owners at each n_val of View.Levels that is not smaller.
+	Sorted bool // list in ascending bytewise order
+	// N is the bucket's n_val, which determines its owners. 0 selects the cluster's default. A
+	// listing of buckets reads the owners for each n_val in View.Levels that is at least N.
 	N int
 }
 
-// Lister lists names. Its methods may be called by any number of goroutines, and block until all is
-// listed. They return the error of the context when that ends, ErrNoRing, ErrClosed, and an
-// *IncompleteError when something could not be listed: never a short list without an error.
+// Lister lists keys or buckets. Its methods are safe for concurrent use, and block until the
+// listing is complete. They return the context's error, ErrNoRing, ErrClosed, or an
+// *IncompleteError if some partitions could not be listed. An incomplete listing always returns an
+// error.
 type Lister interface {
-	// List calls visit, on the caller's goroutine, with one or more names at a time, each name
-	// once. The slice is valid until visit returns. The strings may be kept, but each keeps a page
-	// of up to 256 KiB in memory. An error of visit ends the listing and is returned as it is.
-	// Names may have been visited before an error comes.
+	// List calls visit on the caller's goroutine with batches of one or more names. Each name
+	// appears once. The slice is valid only until visit returns. The strings may be retained, but
+	// each one pins a page of up to 256 KiB in memory.
+	//
+	// An error from visit stops the listing and is returned unchanged. List may have visited some
+	// names before it fails.
 	List(ctx context.Context, q Query, visit func(names []string) error) error
 	// Count returns how many names List would visit.
 	Count(ctx context.Context, q Query) (int64, error)
@@ -38,20 +41,20 @@ type Lister interface {
 var (
 	// ErrNoRing means that the node does not know the ring yet.
 	ErrNoRing = errors.New("listing: this node has not joined a cluster yet")
-	// ErrClosed means that the node is stopping.
+	// ErrClosed means that the node is shutting down.
 	ErrClosed = errors.New("listing: the node is shutting down")
 )
 
-// IncompleteError names the partitions that no member could list completely.
+// IncompleteError reports the partitions that could not be listed completely.
 type IncompleteError struct {
-	Partitions []uint16 // ascending, at least one
-	Of         int      // partitions of the ring
-	// Why says, for people, what was wrong with members that were asked or left out.
+	Partitions []uint16 // ascending, never empty
+	Of         int      // number of partitions in the ring
+	// Reasons explains, for the user, why members failed or were skipped.
 	Why []string
 }
 
 func (e *IncompleteError) Error() string {
-	text := fmt.Sprintf("partitions %s (of %d) cannot be listed completely at the moment", ranges(e.Partitions), e.Of)
+	text := fmt.Sprintf("partitions %s (of %d) cannot be listed completely at the moment", formatRanges(e.Partitions), e.Of)
 	if len(e.Partitions) == 1 {
 		text = fmt.Sprintf("partition %d (of %d) cannot be listed completely at the moment", e.Partitions[0], e.Of)
 	}
@@ -61,8 +64,8 @@ func (e *IncompleteError) Error() string {
 	return text
 }
 
-// ranges formats ascending numbers as "1, 3-5, 9".
-func ranges(list []uint16) string {
+// formatRanges formats ascending numbers as "1, 3-5, 9".
+func formatRanges(list []uint16) string {
 	var b strings.Builder
 	for i := 0; i < len(list); {
 		j := i
@@ -81,21 +84,21 @@ func ranges(list []uint16) string {
 	return b.String()
 }
 
-// newIncomplete returns an IncompleteError. Partitions may come in any order, and reasons several
-// times.
-func newIncomplete(partitions []uint16, of int, why []string) *IncompleteError {
+// newIncompleteError returns an IncompleteError. It sorts the partitions, and removes duplicate
+// partitions and reasons.
+func newIncompleteError(partitions []uint16, total int, reasons []string) *IncompleteError {
 	partitions = slices.Clone(partitions)
 	slices.Sort(partitions)
-	seen := make(map[string]bool, len(why))
+	seen := make(map[string]bool, len(reasons))
 	var distinct []string
-	for _, w := range why {
-		if !seen[w] && len(distinct) < maxWhy {
+	for _, w := range reasons {
+		if !seen[w] && len(distinct) < maxReasons {
 			seen[w] = true
 			distinct = append(distinct, w)
 		}
 	}
-	return &IncompleteError{Partitions: slices.Compact(partitions), Of: of, Why: distinct}
+	return &IncompleteError{Partitions: slices.Compact(partitions), Of: total, Why: distinct}
 }
 
-// maxWhy bounds the reasons of an IncompleteError.
-const maxWhy = 8
+// maxReasons limits the number of reasons in an IncompleteError.
+const maxReasons = 8

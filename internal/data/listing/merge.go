@@ -9,52 +9,54 @@ import (
 	"strings"
 )
 
-// A source is a stream of ascending names in a merge.
+// A source is one input of a merge, which yields the names of a stream in ascending order.
 type source struct {
-	s        *stream
+	stream   *stream
 	head     string // the next name, if the source is in the heap
-	versions string // the versions that the member has of it, in mode keysVersions
-	rest     string // the page after head
+	versions string // the member's versions of head, in mode keysWithVersions
+	rest     string // the rest of the page after head
 }
 
-// next takes the next name off the page, which decodeAnswer has checked.
-func (s *source) next() {
+// advance moves head to the next name of the page, which decodeResponse has validated.
+func (s *source) advance() {
 	s.head, s.rest, _ = cutName(s.rest)
-	if s.s.mode == keysVersions {
+	if s.stream.mode == keysWithVersions {
 		s.versions, s.rest, _ = cutName(s.rest)
 	}
 }
 
 // merger merges the streams of a run into one ascending list without duplicates.
 type merger struct {
-	r       *run
-	heads   []*source // a heap, smallest head first
-	waiting []*source // sources that need another page
-	batch   []string  // names that visit has not seen yet
-	visit   func([]string) error
-	last    string   // the last name that was taken, live or not
-	any     bool     // last is set
-	copies  []string // different versions of the present name; the slice is used again
+	r        *run
+	heads    []*source // min-heap ordered by head
+	waiting  []*source // sources that need another page
+	batch    []string  // names that have not been passed to visit yet
+	visit    func([]string) error
+	last     string // the last name that was merged, even if it was not live
+	hasLast  bool
+	versions []string // distinct versions of the current name; reused for each name
 }
 
-// mergeAll is merge for all partitions.
+// mergeAll calls mergePartitions for all unfinished partitions.
 func (r *run) mergeAll(visit func([]string) error) error {
-	single, joint := r.split()
-	all := append(single, joint...)
+	single, merged := r.splitPartitions()
+	all := append(single, merged...)
 	slices.Sort(all)
-	return r.merge(all, visit)
+	return r.mergePartitions(all, visit)
 }
 
-// merge visits the names of partitions up to the limit, in the order of their records.
-func (r *run) merge(partitions []uint16, visit func([]string) error) error {
-	if r.mode.inTurn() {
-		r.mode = keysSorted // nothing is read in turn any more
+// mergePartitions visits the names of the given partitions in storage order, up to the query's
+// limit. If it returns errMoreHints or errRingChanged, it has recorded the position at which the
+// next run continues.
+func (r *run) mergePartitions(partitions []uint16, visit func([]string) error) error {
+	if r.mode.isSequential() {
+		r.mode = keysSorted // The sequential part of the listing is over.
 	}
 	m := &merger{r: r, visit: visit}
-	err := m.takeAll(partitions)
+	err := m.mergeWindow(partitions)
 	switch {
-	case err == nil && r.hints.end != "" && r.left != 0:
-		r.reach(partitions, r.hints.end)
+	case err == nil && r.hints.end != "" && r.remaining != 0:
+		r.advanceTo(partitions, r.hints.end)
 		err = errMoreHints
 	case !errors.Is(err, errRingChanged):
 		return err
@@ -62,67 +64,70 @@ func (r *run) merge(partitions []uint16, visit func([]string) error) error {
 	if err := m.flush(); err != nil {
 		return err
 	}
-	if m.any {
-		r.reach(partitions, r.space.past(m.last))
+	if m.hasLast {
+		r.advanceTo(partitions, r.nameRange.boundAfter(m.last))
 	}
 	return err
 }
 
-// takeAll merges the owners and the hints until enough names are taken, or all names of the hint window.
-func (m *merger) takeAll(partitions []uint16) error {
-	places, at := m.r.byPlace(partitions)
-	for _, from := range places {
-		if err := m.addSources(at[from], from); err != nil {
+// mergeWindow merges the owners' names and the hints until it reaches the query's limit or the end
+// of the hint window.
+func (m *merger) mergeWindow(partitions []uint16) error {
+	positions, partitionsAt := m.r.groupByPosition(partitions)
+	for _, from := range positions {
+		if err := m.addSources(partitionsAt[from], from); err != nil {
 			return err
 		}
 	}
-	for _, src := range m.r.hints.sources() {
-		m.push(src)
+	for _, src := range m.r.hints.mergeSources() {
+		m.pushSource(src)
 	}
-	for m.r.left != 0 {
-		if err := m.fill(); err != nil {
+	for m.r.remaining != 0 {
+		if err := m.fillHeap(); err != nil {
 			return err
 		}
-		if len(m.heads) == 0 || !m.r.hints.covers(m.heads[0].head) {
+		if len(m.heads) == 0 || !m.r.hints.contains(m.heads[0].head) {
 			break
 		}
-		if err := m.takeName(); err != nil {
+		if err := m.mergeNextName(); err != nil {
 			return err
 		}
 	}
 	return m.flush()
 }
 
-// addSources adds sources for partitions.
+// addSources assigns partitions to members, and starts streams that fetch their names from the
+// position from.
 func (m *merger) addSources(partitions []uint16, from string) error {
-	list, err := m.r.assign(partitions, from)
+	list, err := m.r.newStreams(partitions, from)
 	if err != nil {
 		return err
 	}
-	m.r.start(list, len(list)+len(m.heads)+len(m.waiting), func() chan event { return make(chan event) })
+	m.r.startStreams(list, len(list)+len(m.heads)+len(m.waiting), func() chan event { return make(chan event) })
 	for _, s := range list {
-		m.waiting = append(m.waiting, &source{s: s})
+		m.waiting = append(m.waiting, &source{stream: s})
 	}
 	return nil
 }
 
-// fill waits until every source has a head or has ended.
-func (m *merger) fill() error {
+// fillHeap waits until every source either has a name in the heap or has ended. It reassigns the
+// partitions of sources that fail.
+func (m *merger) fillHeap() error {
 	for len(m.waiting) > 0 {
 		src := m.waiting[len(m.waiting)-1]
-		e, err := m.receive(src)
+		e, err := m.nextEvent(src)
 		if err != nil {
 			return err
 		}
 		switch {
 		case e.page != nil:
 			m.waiting = m.waiting[:len(m.waiting)-1]
-			src.rest = e.page.list
-			m.push(src)
-		case e.left != nil:
-			// The list has all names of this source below e.from. Another member goes on there.
-			m.r.noteRefusal(e)
-			if err := m.addSources(e.left, e.from); err != nil {
+			src.rest = e.page.decodedNames
+			m.pushSource(src)
+		case e.failed != nil:
+			// The source has delivered all names below e.from, so another member continues there.
+			m.r.recordFailure(e)
+			if err := m.addSources(e.failed, e.from); err != nil {
 				return err
 			}
 		default:
@@ -132,11 +137,11 @@ func (m *merger) fill() error {
 	return nil
 }
 
-// receive returns the next event of a source. Before it waits, it gives the visitor the names so
-// far.
-func (m *merger) receive(src *source) (event, error) {
+// nextEvent returns the next event of a source. It flushes the batch before it blocks, so that a
+// slow member does not delay names that are already merged.
+func (m *merger) nextEvent(src *source) (event, error) {
 	select {
-	case e := <-src.s.out:
+	case e := <-src.stream.out:
 		return e, nil
 	default:
 	}
@@ -144,71 +149,72 @@ func (m *merger) receive(src *source) (event, error) {
 		return event{}, err
 	}
 	select {
-	case e := <-src.s.out:
+	case e := <-src.stream.out:
 		return e, nil
 	case <-m.r.ctx.Done():
-		return event{}, endCause(m.r.ctx)
+		return event{}, contextError(m.r.ctx)
 	}
 }
 
-// takeName removes the smallest name from the sources, and adds it to the batch if it is live.
-func (m *merger) takeName() error {
+// mergeNextName removes the smallest name from the sources, and adds it to the batch if it is live.
+func (m *merger) mergeNextName() error {
 	name := m.heads[0].head
-	live, err := m.takeCopies(name)
+	live, err := m.popName(name)
 	if err != nil {
 		return err
 	}
-	again := m.any && name == m.last // a bucket may come again from another partition
-	m.last, m.any = name, true
-	if !live || again {
+	duplicate := m.hasLast && name == m.last // Another partition may yield the same bucket again.
+	m.last, m.hasLast = name, true
+	if !live || duplicate {
 		return nil
 	}
 	m.batch = append(m.batch, name)
-	if m.r.left > 0 {
-		m.r.left--
+	if m.r.remaining > 0 {
+		m.r.remaining--
 	}
-	if len(m.batch) == batchNames {
+	if len(m.batch) == maxBatchNames {
 		return m.flush()
 	}
 	return nil
 }
 
-// takeCopies removes a name from all sources that have it, and reports whether it is live. Every
-// source that has the name has it as its head now, since none waits for a page.
-func (m *merger) takeCopies(name string) (live bool, err error) {
-	m.copies = m.copies[:0]
+// popName removes the smallest name from all sources that have it, and reports whether the name is
+// live after merging its versions. No source may be waiting for a page, so that every source with
+// this name has it as its head.
+func (m *merger) popName(name string) (live bool, err error) {
+	m.versions = m.versions[:0]
 	for len(m.heads) > 0 && m.heads[0].head == name {
 		src := m.heads[0]
 		switch {
-		case src.s.mode != keysVersions:
-			live = true // in other modes members list only live names
-		case !slices.Contains(m.copies, src.versions): // most copies are equal
-			m.copies = append(m.copies, src.versions)
+		case src.stream.mode != keysWithVersions:
+			live = true // In the other modes, members send only live names.
+		case !slices.Contains(m.versions, src.versions): // Most replicas are equal.
+			m.versions = append(m.versions, src.versions)
 		}
 		if src.rest == "" {
-			heap.Pop((*heads)(&m.heads))
+			heap.Pop((*sourceHeap)(&m.heads))
 			m.waiting = append(m.waiting, src)
 		} else {
-			src.next()
-			heap.Fix((*heads)(&m.heads), 0)
+			src.advance()
+			heap.Fix((*sourceHeap)(&m.heads), 0)
 		}
 	}
 	if live {
 		return true, nil
 	}
-	if live, err = m.r.c.cfg.Live(m.r.q.Type, m.r.q.Bucket, m.copies); err != nil {
+	if live, err = m.r.coordinator.cfg.Live(m.r.query.Type, m.r.query.Bucket, m.versions); err != nil {
 		return false, fmt.Errorf("listing: merge the replicas of %.64q: %w", name, err)
 	}
 	return live, nil
 }
 
-// push adds a source that has a new page to the heap.
-func (m *merger) push(src *source) {
-	src.next()
-	heap.Push((*heads)(&m.heads), src)
+// pushSource adds a source that has received a new page to the heap.
+func (m *merger) pushSource(src *source) {
+	src.advance()
+	heap.Push((*sourceHeap)(&m.heads), src)
 }
 
-// flush gives the batch to the visitor.
+// flush passes the batch to the visitor.
 func (m *merger) flush() error {
 	if len(m.batch) == 0 {
 		return nil
@@ -218,28 +224,29 @@ func (m *merger) flush() error {
 	return err
 }
 
-// heads implements heap.Interface.
-type heads []*source
+// sourceHeap is a min-heap of sources, ordered by their next name. It implements heap.Interface.
+type sourceHeap []*source
 
-func (h heads) Len() int           { return len(h) }
-func (h heads) Less(i, j int) bool { return h[i].head < h[j].head }
-func (h heads) Swap(i, j int)      { h[i], h[j] = h[j], h[i] }
-func (h *heads) Push(x any)        { *h = append(*h, x.(*source)) }
-func (h *heads) Pop() any {
+func (h sourceHeap) Len() int           { return len(h) }
+func (h sourceHeap) Less(i, j int) bool { return h[i].head < h[j].head }
+func (h sourceHeap) Swap(i, j int)      { h[i], h[j] = h[j], h[i] }
+func (h *sourceHeap) Push(x any)        { *h = append(*h, x.(*source)) }
+func (h *sourceHeap) Pop() any {
 	last := len(*h) - 1
 	x := (*h)[last]
 	*h = (*h)[:last]
 	return x
 }
 
-// sortedBuckets visits buckets sorted by bytes. They come by length first, so a pass over all of
-// them keeps the smallest names that fit into SortBytes. If there are more, another pass follows.
-func (c *Coordinator) sortedBuckets(ctx context.Context, q Query, visit func([]string) error) error {
+// listSortedBuckets visits bucket names in bytewise order. Storage order is by length first, so
+// each pass lists all buckets and keeps the smallest names that fit into SortBytes. Further passes
+// follow until all names have been visited.
+func (c *Coordinator) listSortedBuckets(ctx context.Context, q Query, visit func([]string) error) error {
 	pass := q
 	pass.Limit, pass.Sorted = 0, false
-	for left := q.Limit; ; {
-		keep := smallest{limit: left, bytes: c.cfg.SortBytes}
-		err := c.buckets(ctx, pass, func(names []string) error {
+	for remaining := q.Limit; ; {
+		keep := smallestNames{limit: remaining, bytes: c.cfg.SortBytes}
+		err := c.listBuckets(ctx, pass, func(names []string) error {
 			for _, name := range names {
 				keep.add(name)
 			}
@@ -248,62 +255,64 @@ func (c *Coordinator) sortedBuckets(ctx context.Context, q Query, visit func([]s
 		if err != nil {
 			return err
 		}
-		names := keep.sorted()
-		for batch := range slices.Chunk(names, batchNames) {
+		names := keep.sortedNames()
+		for batch := range slices.Chunk(names, maxBatchNames) {
 			if err := visit(batch); err != nil {
 				return err
 			}
 		}
-		if left -= len(names); !keep.dropped || left == 0 {
+		if remaining -= len(names); !keep.dropped || remaining == 0 {
 			return nil
 		}
 		pass.Start = names[len(names)-1] + "\x00"
 	}
 }
 
-// smallest keeps the smallest of the names that were added: at most limit (0 or less is no limit),
-// and at most bytes, but at least one.
-type smallest struct {
+// smallestNames retains the smallest of the names that are added to it. It retains at most limit
+// names, if limit is positive. It also stays within the given number of bytes, but always retains
+// one name.
+type smallestNames struct {
 	limit   int
 	bytes   int
-	names   largestFirst
+	names   maxHeap
 	used    int
-	dropped bool // some names were not kept
+	dropped bool // whether any name was discarded
 }
 
-// smallestOverhead is what a name takes besides its bytes.
-const smallestOverhead = 24
+// nameOverhead is the memory that a retained name uses in addition to its bytes.
+const nameOverhead = 24
 
-func (k *smallest) full() bool {
+func (k *smallestNames) isOverLimit() bool {
 	return k.limit > 0 && len(k.names) > k.limit || k.used > k.bytes && len(k.names) > 1
 }
 
-func (k *smallest) add(name string) {
+func (k *smallestNames) add(name string) {
 	if k.dropped && name > k.names[0] {
 		return
 	}
-	heap.Push(&k.names, strings.Clone(name)) // a clone, as name keeps a whole page in memory
-	k.used += len(name) + smallestOverhead
-	for k.full() {
-		k.used -= len(heap.Pop(&k.names).(string)) + smallestOverhead
+	heap.Push(&k.names, strings.Clone(name)) // Clone the name, because it pins a whole page.
+	k.used += len(name) + nameOverhead
+	for k.isOverLimit() {
+		k.used -= len(heap.Pop(&k.names).(string)) + nameOverhead
 		k.dropped = true
 	}
 }
 
-// sorted returns the names, ascending. Nothing may be added after it.
-func (k *smallest) sorted() []string {
+// sortedNames returns the retained names in ascending order. It destroys the heap, so add must not
+// be called afterwards.
+func (k *smallestNames) sortedNames() []string {
 	slices.Sort(k.names)
 	return k.names
 }
 
-// largestFirst implements heap.Interface.
-type largestFirst []string
+// maxHeap is a max-heap of strings. It implements heap.Interface.
+type maxHeap []string
 
-func (h largestFirst) Len() int           { return len(h) }
-func (h largestFirst) Less(i, j int) bool { return h[i] > h[j] }
-func (h largestFirst) Swap(i, j int)      { h[i], h[j] = h[j], h[i] }
-func (h *largestFirst) Push(x any)        { *h = append(*h, x.(string)) }
-func (h *largestFirst) Pop() any {
+func (h maxHeap) Len() int           { return len(h) }
+func (h maxHeap) Less(i, j int) bool { return h[i] > h[j] }
+func (h maxHeap) Swap(i, j int)      { h[i], h[j] = h[j], h[i] }
+func (h *maxHeap) Push(x any)        { *h = append(*h, x.(string)) }
+func (h *maxHeap) Pop() any {
 	last := len(*h) - 1
 	x := (*h)[last]
 	*h = (*h)[:last]

@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// smallPages makes every bound small, so that lists take many pages.
+// smallPages sets small limits, so that listings need many pages.
 func (c *fakeCluster) smallPages(rnd *rand.Rand) {
 	c.config.PageBytes = minPageBytes
 	c.config.SortBytes = 1 + rnd.IntN(300)
@@ -17,10 +17,10 @@ func (c *fakeCluster) smallPages(rnd *rand.Rand) {
 	c.server.PageRead = int64(1 + rnd.IntN(2000))
 }
 
-// What is listed is what the members have, whatever is asked for and however small the pages are.
+// A listing returns exactly the stored names, for any query and any page size.
 //
 //test:heavy
-func TestListEqualsNaive(t *testing.T) {
+func TestListingMatchesOracle(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(60) {
 		rnd := rand.New(rand.NewPCG(seed, 1))
@@ -29,9 +29,9 @@ func TestListEqualsNaive(t *testing.T) {
 		if rnd.IntN(3) > 0 {
 			c.smallPages(rnd)
 		}
-		co := c.serve()
+		co := c.newCoordinator()
 		for range 12 {
-			check(t, c, co, randomQuery(rnd, buckets))
+			checkListing(t, c, co, randomQuery(rnd, buckets))
 		}
 		if t.Failed() {
 			t.Fatalf("seed %d", seed)
@@ -39,9 +39,9 @@ func TestListEqualsNaive(t *testing.T) {
 	}
 }
 
-// Members are away, in doubt, damaged, busy, or die in the middle: as long as each partition has one
-// owner that can answer, the list is whole and has no name twice. If one has none, it is named, and
-// what was visited until then is true.
+// Members are down, recovering or corrupt, or fail during the listing. If each partition has one
+// healthy owner, the listing is complete and has no duplicates. Otherwise the error names the
+// affected partitions, and all names that were visited exist.
 func TestListUnderFaults(t *testing.T) {
 	t.Parallel()
 	complete, incomplete, moved := 0, 0, 0
@@ -52,27 +52,27 @@ func TestListUnderFaults(t *testing.T) {
 		if rnd.IntN(3) > 0 {
 			c.smallPages(rnd)
 		}
-		c.breakMembers(rnd)
+		c.injectFaults(rnd)
 		q := randomQuery(rnd, buckets)
-		co := c.serve()
+		co := c.newCoordinator()
 		got, err := list(co, q)
 		want := c.oracle(q)
 		if !q.Sorted && q.Limit == 0 {
 			slices.Sort(got)
 		}
-		var lack *IncompleteError
+		var incompleteErr *IncompleteError
 		switch {
-		case errors.As(err, &lack):
+		case errors.As(err, &incompleteErr):
 			incomplete++
-			if err := c.truth(got, q); err != nil {
+			if err := c.checkPartial(got, q); err != nil {
 				t.Errorf("seed %d: %+v: %v", seed, q, err)
 			}
-			for _, p := range lack.Partitions {
-				if c.sound(p) {
+			for _, p := range incompleteErr.Partitions {
+				if c.hasHealthyOwner(p) {
 					t.Errorf("seed %d: %+v: partition %d has an owner that is well: %v", seed, q, p, err)
 				}
 			}
-			if len(lack.Why) == 0 {
+			if len(incompleteErr.Why) == 0 {
 				t.Errorf("seed %d: no reason: %v", seed, err)
 			}
 		case err != nil:
@@ -82,7 +82,7 @@ func TestListUnderFaults(t *testing.T) {
 				len(want), want)
 		default:
 			complete++
-			if c.detours() > 0 {
+			if c.countFailovers() > 0 {
 				moved++
 			}
 		}
@@ -98,62 +98,63 @@ func TestListUnderFaults(t *testing.T) {
 	}
 }
 
-// breakMembers draws faults.
-func (c *fakeCluster) breakMembers(rnd *rand.Rand) {
+// injectFaults gives the members random faults.
+func (c *fakeCluster) injectFaults(rnd *rand.Rand) {
 	for _, m := range c.members {
 		switch rnd.IntN(8) {
 		case 0:
-			c.away[m.index] = true
+			c.down[m.index] = true
 		case 1, 2:
 			for p := range c.ring.Partitions() {
 				if rnd.IntN(4) == 0 {
-					m.unsure[uint16(p)] = true
+					m.recovering[uint16(p)] = true
 				}
 			}
 		case 3:
 			for p, list := range m.store.parts {
 				switch rnd.IntN(6) {
 				case 0:
-					list[rnd.IntN(len(list))].damaged = true
+					list[rnd.IntN(len(list))].corrupt = true
 				case 1:
 					m.store.broken[p] = true
 				}
 			}
 		}
 	}
-	// One of them dies at some call, and one has doubts after some.
+	// One member fails, and one starts recovering a partition, each after a random number of
+	// requests.
 	victim, dies := rnd.IntN(len(c.members)), rnd.IntN(12)
-	doubter, doubts := rnd.IntN(len(c.members)), rnd.IntN(12)
+	recoverer, recoversAt := rnd.IntN(len(c.members)), rnd.IntN(12)
 	calls := make([]int, len(c.members))
-	c.ask = func(_ context.Context, m int, _ request) error {
+	c.intercept = func(_ context.Context, m int, _ request) error {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		calls[m]++
 		if m == victim && calls[m] > dies {
-			c.away[m] = true
+			c.down[m] = true
 			return errors.New("connection reset")
 		}
-		if m == doubter && calls[m] == doubts {
+		if m == recoverer && calls[m] == recoversAt {
 			d := c.members[m]
 			d.mu.Lock()
-			d.unsure[uint16(rnd.IntN(c.ring.Partitions()))] = true
+			d.recovering[uint16(rnd.IntN(c.ring.Partitions()))] = true
 			d.mu.Unlock()
 		}
 		return nil
 	}
 }
 
-// sound says whether some owner of the partition has had no fault until now.
-func (c *fakeCluster) sound(p uint16) bool {
+// hasHealthyOwner reports whether some owner of the partition has had no fault so far.
+func (c *fakeCluster) hasHealthyOwner(p uint16) bool {
 	return slices.ContainsFunc(c.ring.Preference(p)[:c.ring.EffectiveN(0)], func(m int) bool {
 		s := c.members[m].store
-		return !c.away[m] && !c.members[m].doubts(p) && !s.broken[p] &&
-			!slices.ContainsFunc(s.parts[p], func(r record) bool { return r.damaged })
+		return !c.down[m] && !c.members[m].isRecovering(p) && !s.broken[p] &&
+			!slices.ContainsFunc(s.parts[p], func(r record) bool { return r.corrupt })
 	})
 }
 
-// truth checks an incomplete list, sorted or not: all that it has is there, once.
-func (c *fakeCluster) truth(got []string, q Query) error {
+// checkPartial checks that an incomplete listing contains only existing names, and no duplicates.
+func (c *fakeCluster) checkPartial(got []string, q Query) error {
 	q.Limit = 0
 	want := c.oracle(q)
 	sorted := slices.Sorted(slices.Values(got))
@@ -168,15 +169,15 @@ func (c *fakeCluster) truth(got []string, q Query) error {
 	return nil
 }
 
-// detours counts the members that were asked for a partition after another one of the same query.
-func (c *fakeCluster) detours() (n int) {
+// countFailovers counts how often a partition was requested from a different member than before.
+func (c *fakeCluster) countFailovers() (n int) {
 	asked := map[uint16]int{}
 	for i, q := range c.calls {
 		for _, p := range q.partitions {
-			if m, ok := asked[p]; ok && m != c.to[i] {
+			if m, ok := asked[p]; ok && m != c.callTargets[i] {
 				n++
 			}
-			asked[p] = c.to[i]
+			asked[p] = c.callTargets[i]
 		}
 	}
 	return n

@@ -8,164 +8,175 @@ import (
 	"cartwheel/internal/base/wire"
 )
 
-// Walker walks over the names of one store's records at one snapshot, in the order of their bytes.
-// storage.Names implements it.
+// Walker iterates in bytewise order over the record names in one snapshot of a store. Package node
+// implements it with storage.Names.
 type Walker interface {
-	// Seek goes to the first record of a partition whose name is not below name. Next goes to the
-	// following one. They report whether there is one. If not, Err says why; it is nil at the end.
+	// Seek moves to the first record of a partition whose name is at least name, and Next moves to
+	// the following record. Both report whether there is such a record. If there is none, Err
+	// returns the error, or nil at the end of the partition.
 	Seek(partition uint16, name string) bool
 	Next() bool
 	Err() error
-	Name() []byte        // name of the present record, valid until the next step
-	Live() (bool, error) // whether its object is not deleted; an error if the record is damaged
-	// Versions returns what the object consists of, without values. That is enough to merge it with
-	// other copies.
+	Name() []byte        // name of the current record, valid until the next Seek or Next
+	Live() (bool, error) // whether a read would return a value; fails if the record is corrupt
+	// Versions returns the current object without its values, which is enough to merge it with
+	// other replicas (see [EncodeVersions]).
 	Versions() ([]byte, error)
-	Bytes() int64 // about as much as Live and Versions read at most
+	Bytes() int64 // approximate upper bound of the bytes that Live and Versions read
 }
 
-// budget bounds the cost of a page. Each partition that is merged gets its share, and gets at least to
-// its next record, so that every page makes progress.
+// budget limits the cost of building a page. In a merged page each partition gets a share of the
+// budget, but always advances at least to its next record, so that every page makes progress.
 type budget struct {
-	time    time.Duration
-	records int
-	read    int64 // bytes of the store
+	time      time.Duration
+	records   int
+	bytesRead int64 // bytes read from the store
 }
 
-// A page is one that is being made for a request.
-type page struct {
-	q     *request
-	space space
-	w     Walker
-	until time.Time
-	cost  budget
-	mem   *scratch
+// pageBuilder holds the state for building the page of one request.
+type pageBuilder struct {
+	req       *request
+	nameRange nameRange
+	walker    Walker
+	deadline  time.Time
+	budget    budget
+	mem       *scratch
 
-	names  []byte // of the answer, in memory of mem
-	count  uint64 // of the answer
-	looked int    // records read
-	read   int64  // bytes read
+	names       []byte // encoded names of the response, backed by mem
+	count       uint64
+	recordsRead int
+	bytesRead   int64
 }
 
-// refusalError means that the member cannot answer for one of the partitions.
+// refusalError means that this node cannot list one of the requested partitions.
 type refusalError struct{ refusal }
 
-func (e *refusalError) Error() string { return "listing: " + e.text }
+func (e *refusalError) Error() string { return "listing: " + e.reason }
 
-func refuse(at int, format string, args ...any) error {
-	return &refusalError{refusal{at, fmt.Sprintf(format, args...)}}
+// newRefusalError returns a refusalError for the partition with the given index in the request.
+func newRefusalError(index int, format string, args ...any) error {
+	return &refusalError{refusal{index, fmt.Sprintf(format, args...)}}
 }
 
-// scratch is memory that is used for one page after the other, as a list has thousands.
+// scratch holds buffers that are reused between pages, because a listing can have thousands of
+// pages.
 type scratch struct {
-	names []byte // of the answer
-	found []byte // when partitions are merged: the entries found, with versions if the request wants them
-	refs  []ref  // where the entries are in found
+	names []byte
+	found []byte     // entries collected for a merged page, with their versions if requested
+	refs  []entryRef // locations of the entries in found
 }
 
-// makePage makes the page for q. The caller has checked that this node can answer for all
-// partitions. The answer's names are in mem.
-func makePage(q *request, w Walker, cost budget, mem *scratch) (answer, error) {
-	p := &page{
-		q: q, space: newSpace(q.mode, q.typ, q.bucket, q.prefix, q.start), w: w,
-		until: time.Now().Add(cost.time), cost: cost, mem: mem, names: mem.names[:0],
+// buildPage builds the response to a page request. The caller must have checked that this node may
+// serve all requested partitions. The response's names alias mem.
+func buildPage(req *request, w Walker, cost budget, mem *scratch) (response, error) {
+	p := &pageBuilder{
+		req: req, nameRange: newNameRange(req.mode, req.typ, req.bucket, req.prefix, req.start), walker: w,
+		deadline: time.Now().Add(cost.time), budget: cost, mem: mem, names: mem.names[:0],
 	}
-	walk := p.merged
-	if q.mode.inTurn() {
-		walk = p.inTurn
+	build := p.buildMerged
+	if req.mode.isSequential() {
+		build = p.buildSequential
 	}
-	a, err := walk()
+	resp, err := build()
 	if r, ok := errors.AsType[*refusalError](err); ok {
-		return answer{refused: []refusal{r.refusal}}, nil
+		return response{refused: []refusal{r.refusal}}, nil
 	}
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
-	a.count, a.names, mem.names = p.count, p.names, p.names
-	return a, nil
+	resp.count, resp.names, mem.names = p.count, p.names, p.names
+	return resp, nil
 }
 
-// seek goes to the first record at or above a bound, next to the following one. Both return false
-// beyond the records of the space.
-func (p *page) seek(at int, bound string) bool {
-	return p.w.Seek(p.q.partitions[at], p.space.base+bound) && hasPrefix(p.w.Name(), p.space.base)
+// seek moves to the first record at or above bound, in the partition with the given index in the
+// request. It returns false if that record is outside the name range.
+func (p *pageBuilder) seek(index int, bound string) bool {
+	return p.walker.Seek(p.req.partitions[index], p.nameRange.base+bound) && hasPrefix(p.walker.Name(), p.nameRange.base)
 }
 
-func (p *page) next() bool { return p.w.Next() && hasPrefix(p.w.Name(), p.space.base) }
+// next moves to the following record, and returns false if that record is outside the name range.
+func (p *pageBuilder) next() bool {
+	return p.walker.Next() && hasPrefix(p.walker.Name(), p.nameRange.base)
+}
 
-func (p *page) suffix() []byte { return p.w.Name()[len(p.space.base):] }
+// nameSuffix returns the name of the current record without the name range's base.
+func (p *pageBuilder) nameSuffix() []byte { return p.walker.Name()[len(p.nameRange.base):] }
 
-// live reports whether the object of the present record lives. A damaged record may have been
-// anything, so another member has to answer.
-func (p *page) live(at int) (bool, error) {
-	p.read += p.w.Bytes()
-	live, err := p.w.Live()
+// isLive reports whether the current record has a live object. If the record is corrupt, isLive
+// refuses the partition so that another owner lists it.
+func (p *pageBuilder) isLive(index int) (bool, error) {
+	p.bytesRead += p.walker.Bytes()
+	live, err := p.walker.Live()
 	if err != nil {
-		return false, p.damaged(at)
+		return false, p.corruptRecordError(index)
 	}
 	return live, nil
 }
 
-func (p *page) damaged(at int) error {
-	return refuse(at, "its replica of %.64q is corrupt", p.suffix())
+func (p *pageBuilder) corruptRecordError(index int) error {
+	return newRefusalError(index, "its replica of %.64q is corrupt", p.nameSuffix())
 }
 
-// endError returns an error if damage has ended the walk over a partition.
-func (p *page) endError(at int) error {
-	if err := p.w.Err(); err != nil {
-		return refuse(at, "%v", err)
+// walkError returns a refusal if an error, such as corruption, has cut short the walk over a
+// partition.
+func (p *pageBuilder) walkError(index int) error {
+	if err := p.walker.Err(); err != nil {
+		return newRefusalError(index, "%v", err)
 	}
 	return nil
 }
 
-// late reports whether the page's time is over. It reads the clock only for each 16th record.
-func (p *page) late() bool { return p.looked%16 == 0 && !time.Now().Before(p.until) }
+// isPastDeadline reports whether the page's deadline has passed. It reads the clock only for every
+// 16th record.
+func (p *pageBuilder) isPastDeadline() bool {
+	return p.recordsRead%16 == 0 && !time.Now().Before(p.deadline)
+}
 
-// add puts a name on the page.
-func (p *page) add(entry []byte) {
+// add adds an entry to the page. In mode countKeys it only counts the entry.
+func (p *pageBuilder) add(entry []byte) {
 	p.count++
-	if p.q.mode != countKeys {
+	if p.req.mode != countKeys {
 		p.names = wire.AppendBytes(p.names, entry)
 	}
 }
 
-// full reports whether a page that reads partitions in turn has to end.
-func (p *page) full() bool {
-	return len(p.names) >= p.q.pageBytes || p.q.names > 0 && p.count >= uint64(p.q.names) ||
-		p.looked >= p.cost.records || p.read >= p.cost.read || p.late()
+// isFull reports whether a sequential page has reached its size limit or spent its budget.
+func (p *pageBuilder) isFull() bool {
+	return len(p.names) >= p.req.pageBytes || p.req.maxNames > 0 && p.count >= uint64(p.req.maxNames) ||
+		p.recordsRead >= p.budget.records || p.bytesRead >= p.budget.bytesRead || p.isPastDeadline()
 }
 
-// inTurn makes a page from one partition after the other.
-func (p *page) inTurn() (answer, error) {
-	from := p.q.from
-	for at := range p.q.partitions {
-		if at > 0 && p.full() {
-			return answer{finished: at}, nil
+// buildSequential builds an unsorted page by scanning the requested partitions one after another.
+func (p *pageBuilder) buildSequential() (response, error) {
+	from := p.req.from
+	for index := range p.req.partitions {
+		if index > 0 && p.isFull() {
+			return response{finished: index}, nil
 		}
-		ok := p.seek(at, max(from, p.space.first()))
+		ok := p.seek(index, max(from, p.nameRange.firstBound()))
 		for from = ""; ok; ok = p.next() {
-			if p.looked > 0 && p.full() {
-				return answer{finished: at, from: string(p.suffix())}, nil
+			if p.recordsRead > 0 && p.isFull() {
+				return response{finished: index, from: string(p.nameSuffix())}, nil
 			}
-			p.looked++
-			do, entry, _, err := p.space.step(p.suffix())
+			p.recordsRead++
+			act, entry, _, err := p.nameRange.matchRecord(p.nameSuffix())
 			if err != nil {
-				return answer{}, err
+				return response{}, err
 			}
-			if do == stop {
+			if act == actionStop {
 				break
 			}
-			live, err := p.live(at)
+			live, err := p.isLive(index)
 			if err != nil {
-				return answer{}, err
+				return response{}, err
 			}
 			if live {
 				p.add(entry)
 			}
 		}
-		if err := p.endError(at); err != nil {
-			return answer{}, err
+		if err := p.walkError(index); err != nil {
+			return response{}, err
 		}
 	}
-	return answer{finished: len(p.q.partitions)}, nil
+	return response{finished: len(p.req.partitions)}, nil
 }

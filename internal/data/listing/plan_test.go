@@ -10,9 +10,9 @@ import (
 	"cartwheel/ring"
 )
 
-// Where any owner will do one is asked that can be and has not failed, and all have about the same to do; where copies
-// are merged all of them are. Nobody is asked twice.
-func TestPlan(t *testing.T) {
+// If one replica is enough, the plan assigns one usable owner and balances the load. If replicas
+// are merged, it assigns all usable owners. It never assigns a partition to the same owner twice.
+func TestAssignOwners(t *testing.T) {
 	t.Parallel()
 	r := testRing(t, 5, 64, 3)
 	all := make([]uint16, 64)
@@ -21,54 +21,54 @@ func TestPlan(t *testing.T) {
 	}
 	rnd := rand.New(rand.NewPCG(1, 1))
 	for range 300 {
-		away := rnd.IntN(32) &^ (1 << 2) // a node can always ask itself
-		v := &cluster.View{Ring: r, Self: 2, Alive: present(r), Answers: func(m int) bool { return away>>m&1 == 0 }}
-		c := &coverage{asked: map[uint16][]int{}, failed: map[uint16][]int{}, standing: make([]Standing, 5)}
+		away := rnd.IntN(32) &^ (1 << 2) // This node is always usable.
+		v := &cluster.View{Ring: r, Self: 2, Alive: allAlive(r), Answers: func(m int) bool { return away>>m&1 == 0 }}
+		c := &coveragePlan{assigned: map[uint16][]int{}, failed: map[uint16][]int{}, states: make([]ReplicaState, 5)}
 		for p := range all {
-			at := cover{members: owners(v.Ring, 3, uint16(p)), enough: 1}
+			at := readSet{members: readOwners(v.Ring, 3, uint16(p)), required: 1}
 			if rnd.IntN(3) == 0 {
-				at.joint, at.enough = true, 2
+				at.merge, at.required = true, 2
 			}
-			c.covers = append(c.covers, []cover{at})
+			c.readSets = append(c.readSets, []readSet{at})
 		}
-		for range 1 + rnd.IntN(40) { // until one has failed, who was chosen is taken to be there
-			c.noteFailure(rnd.IntN(5), all[rnd.IntN(60):][:1])
+		for range 1 + rnd.IntN(40) { // Before the first failure, the plan assumes that all members of a read set are usable.
+			c.markFailed(rnd.IntN(5), all[rnd.IntN(60):][:1])
 		}
-		groups, missing := c.plan(v, all)
+		groups, missing := c.assignOwners(v, all)
 		who := map[uint16][]int{}
 		for _, g := range groups {
 			for _, p := range g.partitions {
 				who[p] = append(who[p], g.member)
-				if g.joint != c.covers[p][0].joint {
-					t.Errorf("partition %d is asked for as if joint=%v", p, g.joint)
+				if g.merge != c.readSets[p][0].merge {
+					t.Errorf("partition %d is asked for as if joint=%v", p, g.merge)
 				}
 			}
 		}
 		for _, p := range all {
-			able := slices.DeleteFunc(slices.Clone(owners(v.Ring, 3, p)),
+			able := slices.DeleteFunc(slices.Clone(readOwners(v.Ring, 3, p)),
 				func(m int) bool { return !v.Usable(m) || slices.Contains(c.failed[p], m) })
-			at := c.covers[p][0]
+			at := c.readSets[p][0]
 			asked := slices.Sorted(slices.Values(who[p]))
 			slices.Sort(able)
 			switch {
-			case slices.Contains(missing, p) != (len(able) < at.enough):
-				t.Errorf("partition %d: %v can be asked, %d needed, missing: %v", p, able, at.enough, missing)
-			case len(able) < at.enough:
-			case at.joint && !slices.Equal(asked, able), !at.joint &&
+			case slices.Contains(missing, p) != (len(able) < at.required):
+				t.Errorf("partition %d: %v can be asked, %d needed, missing: %v", p, able, at.required, missing)
+			case len(able) < at.required:
+			case at.merge && !slices.Equal(asked, able), !at.merge &&
 				(len(asked) != 1 || !slices.Contains(able, asked[0])):
-				t.Errorf("partition %d, joint=%v: %v are asked, able are %v", p, at.joint, asked, able)
+				t.Errorf("partition %d, joint=%v: %v are asked, able are %v", p, at.merge, asked, able)
 			}
 		}
-		if again, _ := c.plan(v, all); len(again) > 0 && len(missing) == 0 {
+		if again, _ := c.assignOwners(v, all); len(again) > 0 && len(missing) == 0 {
 			t.Errorf("asked once more: %v", again)
 		}
 	}
-	c := &coverage{asked: map[uint16][]int{}, covers: make([][]cover, 64)}
-	v := &cluster.View{Ring: r, Self: 2, Alive: present(r)}
-	for p := range c.covers {
-		c.covers[p] = []cover{{owners(v.Ring, 3, uint16(p)), false, 1}}
+	c := &coveragePlan{assigned: map[uint16][]int{}, readSets: make([][]readSet, 64)}
+	v := &cluster.View{Ring: r, Self: 2, Alive: allAlive(r)}
+	for p := range c.readSets {
+		c.readSets[p] = []readSet{{readOwners(v.Ring, 3, uint16(p)), false, 1}}
 	}
-	groups, _ := c.plan(v, all)
+	groups, _ := c.assignOwners(v, all)
 	for _, g := range groups {
 		if n := len(g.partitions); n < 11 || n > 15 {
 			t.Errorf("member %d has %d of 64 partitions", g.member, n)
@@ -76,7 +76,8 @@ func TestPlan(t *testing.T) {
 	}
 }
 
-// FuzzStep: stepping through the records of a partition finds what a look at each one finds.
+// FuzzStep checks that a walk which skips records as matchRecord directs finds the same buckets as
+// a full scan.
 func FuzzStep(f *testing.F) {
 	f.Add("a\x00b\x00ab\x00abc", "a", "ab")
 	f.Add("\xff\x00\xff\xff\x00"+strings.Repeat("x", 130)+"\x00", "\xff", "")
@@ -88,7 +89,7 @@ func FuzzStep(f *testing.F) {
 			}
 		}
 		slices.Sort(names)
-		s := newSpace(buckets, "", "", prefix, start)
+		s := newNameRange(bucketNames, "", "", prefix, start)
 		var want, got []string
 		for _, name := range names {
 			if k, _ := ring.ParseName(name); k.Type == "default" && strings.HasPrefix(k.Bucket, prefix) &&
@@ -98,14 +99,14 @@ func FuzzStep(f *testing.F) {
 		}
 		want = slices.Compact(want)
 		seek := func(bound string) int { at, _ := slices.BinarySearch(names, s.base+bound); return at }
-		for at := seek(s.first()); at < len(names) && strings.HasPrefix(names[at], s.base); {
-			do, entry, next, err := s.step([]byte(names[at][len(s.base):]))
-			if err != nil || do == stop {
+		for at := seek(s.firstBound()); at < len(names) && strings.HasPrefix(names[at], s.base); {
+			do, entry, next, err := s.matchRecord([]byte(names[at][len(s.base):]))
+			if err != nil || do == actionStop {
 				t.Fatalf("at %q: %v, %v", names[at], do, err)
 			}
-			if do == take {
+			if do == actionList {
 				got = append(got, bucketOf(string(entry)))
-				next = s.past(string(entry))
+				next = s.boundAfter(string(entry))
 			}
 			if to := seek(next); to <= at {
 				t.Fatalf("at %q: on to %q", names[at], next)
@@ -119,11 +120,11 @@ func FuzzStep(f *testing.F) {
 	})
 }
 
-func TestSmallest(t *testing.T) {
+func TestSmallestNames(t *testing.T) {
 	t.Parallel()
 	rnd := rand.New(rand.NewPCG(1, 1))
 	for range 200 {
-		k := smallest{limit: rnd.IntN(10), bytes: rnd.IntN(400)}
+		k := smallestNames{limit: rnd.IntN(10), bytes: rnd.IntN(400)}
 		var all []string
 		for range rnd.IntN(40) {
 			all = append(all, randomName(rnd, 8))
@@ -133,7 +134,7 @@ func TestSmallest(t *testing.T) {
 		for _, i := range rnd.Perm(len(all)) {
 			k.add(all[i])
 		}
-		got := k.sorted()
+		got := k.sortedNames()
 		if !slices.Equal(got, all[:len(got)]) || k.dropped != (len(got) < len(all)) || len(got) == 0 && len(all) > 0 ||
 			k.limit > 0 && len(got) > k.limit {
 			t.Errorf("%+v of %q: %q", k, all, got)

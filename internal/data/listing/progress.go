@@ -6,17 +6,18 @@ import (
 	"slices"
 )
 
-// errRingChanged ends a run whose members may no longer be those to ask.
+// errRingChanged stops a run whose plan was made for an older ring.
 var errRingChanged = errors.New("listing: the ring has changed")
 
-// A progress says how far a list has come. It names no member, so the list goes on from it under another ring.
+// progress records how far a listing has advanced in each partition. It refers to no member, so the
+// listing can resume from it under another ring.
 type progress struct {
-	at   []place // by partition
-	left int     // how many more names are wanted; -1 is all
+	positions []position // by partition
+	remaining int        // number of names still wanted, or -1 for all
 }
 
-// A place is where a list is in a partition: the visitor has had all names below from.
-type place struct {
+// A position is a listing's progress in one partition. All names below from have been visited.
+type position struct {
 	from string
 	done bool
 }
@@ -25,37 +26,39 @@ func newProgress(partitions, limit int) *progress {
 	if limit == 0 {
 		limit = -1
 	}
-	return &progress{make([]place, partitions), limit}
+	return &progress{make([]position, partitions), limit}
 }
 
-// took notes a page of partitions that are read in turn.
-func (p *progress) took(partitions []uint16, a *answer) {
-	p.finish(partitions[:a.finished])
-	if a.finished < len(partitions) {
-		p.at[partitions[a.finished]].from = a.from
+// recordPage advances the positions past a sequential page that was requested for the given
+// partitions.
+func (p *progress) recordPage(partitions []uint16, resp *response) {
+	p.markDone(partitions[:resp.finished])
+	if resp.finished < len(partitions) {
+		p.positions[partitions[resp.finished]].from = resp.from
 	}
 }
 
-func (p *progress) finish(partitions []uint16) {
+func (p *progress) markDone(partitions []uint16) {
 	for _, q := range partitions {
-		p.at[q].done = true
+		p.positions[q].done = true
 	}
 }
 
-// reach notes that the visitor has had all names of these partitions below a bound.
-func (p *progress) reach(partitions []uint16, bound string) {
+// advanceTo records that all names below bound have been visited in the given partitions.
+func (p *progress) advanceTo(partitions []uint16, bound string) {
 	for _, q := range partitions {
-		p.at[q].from = max(p.at[q].from, bound)
+		p.positions[q].from = max(p.positions[q].from, bound)
 	}
 }
 
-// byPlace groups partitions by where they go on. There are few such places: one for each stream that read partitions in
-// turn, and one for all that were merged.
-func (p *progress) byPlace(partitions []uint16) (places []string, at map[string][]uint16) {
-	at = make(map[string][]uint16)
+// groupByPosition groups partitions by the bound at which they continue, and returns the sorted
+// bounds. There are few distinct bounds: one for each sequential stream, and one for all merged
+// partitions.
+func (p *progress) groupByPosition(partitions []uint16) (bounds []string, partitionsAt map[string][]uint16) {
+	partitionsAt = make(map[string][]uint16)
 	for _, q := range partitions {
-		from := p.at[q].from
-		at[from] = append(at[from], q)
+		from := p.positions[q].from
+		partitionsAt[from] = append(partitionsAt[from], q)
 	}
-	return slices.Sorted(maps.Keys(at)), at
+	return slices.Sorted(maps.Keys(partitionsAt)), partitionsAt
 }

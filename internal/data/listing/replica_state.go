@@ -13,21 +13,21 @@ import (
 )
 
 // stateTimeout is how long a listing waits for the members to report the state of their replicas.
-// A member that has not responded by then is not asked for names.
+// The listing does not read a member that has not responded by then.
 const stateTimeout = time.Second
 
 // stateRequest asks a member for the state of its replicas. Version 0.1.0 sends an empty payload
 // instead, and ignores the payload that it receives.
 type stateRequest struct {
-	NVals []int `json:"levels"` // the n_vals for which the response should include sums
+	NVals []int `json:"levels"` // the n_vals for which the response should include root hashes
 }
 
-// stateResponse describes a member's hints and replicas. Version 0.1.0 neither sends nor reads Sums.
-// Older nodes also send the field `dirty`, which is ignored. They merge more replicas if they do not
-// receive that field.
+// stateResponse describes a member's hints and replicas. Version 0.1.0 neither sends nor reads
+// RootHashes. Older nodes also send the field `dirty`, which is ignored. They merge more replicas
+// if they do not receive that field.
 type stateResponse struct {
-	HintOwners []string       `json:"hints,omitempty"`  // uuids of the owners for which the member stores hints
-	Sums       map[int][]byte `json:"sums,omitempty"`   // by n_val: a Sum of 8 bytes for each partition
+	HintOwners []string       `json:"hints,omitempty"`  // UUIDs of the owners for which the member stores hints
+	RootHashes map[int][]byte `json:"sums,omitempty"`   // by n_val: a RootHash of 8 bytes for each partition
 	NValsHash  *uint64        `json:"n_vals,omitempty"` // a hash of all n_vals; nil from earlier versions
 }
 
@@ -54,12 +54,12 @@ func decodeStateResponse(payload []byte) (resp stateResponse, err error) {
 	return resp, nil
 }
 
-// toStanding decodes the sums of a response.
-func (r stateResponse) toStanding() Standing {
-	s := Standing{Plain: r.Sums == nil, HintsFor: r.HintOwners, Sums: make(map[int][]Sum, len(r.Sums))}
-	for nVal, b := range r.Sums {
+// toReplicaState converts the response, and decodes its root hashes.
+func (r stateResponse) toReplicaState() ReplicaState {
+	s := ReplicaState{Legacy: r.RootHashes == nil, HintsFor: r.HintOwners, RootHashes: make(map[int][]RootHash, len(r.RootHashes))}
+	for nVal, b := range r.RootHashes {
 		for ; len(b) >= 8; b = b[8:] {
-			s.Sums[nVal] = append(s.Sums[nVal], Sum(binary.BigEndian.Uint64(b)))
+			s.RootHashes[nVal] = append(s.RootHashes[nVal], RootHash(binary.BigEndian.Uint64(b)))
 		}
 	}
 	return s
@@ -70,10 +70,11 @@ func (r stateResponse) toStanding() Standing {
 type StateService struct {
 	View func() *cluster.View // returns nil before the ring is known
 	Call cluster.Call
-	// HintOwners returns the uuids of the owners for which this node stores hints.
+	// HintOwners returns the UUIDs of the owners for which this node stores hints.
 	HintOwners func() []string
-	// Sum returns the root hash of the local Merkle tree for a partition and an n_val, if it is known.
-	Sum func(partition uint16, nVal int) (sum uint64, ok bool)
+	// RootHash returns the root hash of the local Merkle tree for a partition and an n_val, if it
+	// is known.
+	RootHash func(partition uint16, nVal int) (sum uint64, ok bool)
 	// IsRecovering reports whether the local replica of a partition may lack acknowledged writes.
 	IsRecovering func(partition uint16) bool
 	// NValsHash returns a hash of the n_vals of all buckets.
@@ -94,45 +95,47 @@ func (s *StateService) Register(server *rpc.Server) {
 func (s *StateService) localState(nVals []int) stateResponse {
 	resp := stateResponse{HintOwners: s.HintOwners(), NValsHash: new(s.NValsHash())}
 	if v := s.View(); v != nil && len(nVals) > 0 {
-		resp.Sums = make(map[int][]byte, len(nVals))
+		resp.RootHashes = make(map[int][]byte, len(nVals))
 		for _, nVal := range nVals {
-			resp.Sums[nVal] = s.encodeSums(v.Ring.Partitions(), nVal)
+			resp.RootHashes[nVal] = s.encodeRootHashes(v.Ring.Partitions(), nVal)
 		}
 	}
 	return resp
 }
 
-// encodeSums returns the Sum of each local partition, over the buckets that have this n_val.
-func (s *StateService) encodeSums(partitions, nVal int) []byte {
+// encodeRootHashes encodes the RootHash of each local partition, over the buckets that have this
+// n_val.
+func (s *StateService) encodeRootHashes(partitions, nVal int) []byte {
 	b := make([]byte, 0, 8*partitions)
 	for p := range partitions {
-		partition, sum := uint16(p), Unsummed
-		if root, ok := s.Sum(partition, nVal); ok {
-			sum = Sum(root)
+		partition, hash := uint16(p), HashUnknown
+		if root, ok := s.RootHash(partition, nVal); ok {
+			hash = RootHash(root)
 		}
-		// This check comes last, so that it also catches a recovery that started while the sum was read.
+		// This check comes last, so that it also catches a recovery that started while the hash was
+		// read.
 		if s.IsRecovering(partition) {
-			sum = Doubtful
+			hash = HashRecovering
 		}
-		b = binary.BigEndian.AppendUint64(b, uint64(sum))
+		b = binary.BigEndian.AppendUint64(b, uint64(hash))
 	}
 	return b
 }
 
-// Collect asks all reachable members for the state of their replicas, and returns one entry for each
-// member of the ring. It implements [Config.Standings].
-func (s *StateService) Collect(ctx context.Context, v *cluster.View, nVals []int) []Standing {
+// Collect asks all reachable members for the state of their replicas, and returns one entry for
+// each member of the ring. It implements [Config.ReplicaStates].
+func (s *StateService) Collect(ctx context.Context, v *cluster.View, nVals []int) []ReplicaState {
 	members := v.Ring.Members()
-	states := make([]Standing, len(members))
+	states := make([]ReplicaState, len(members))
 	var peers []string
 	for i, m := range members {
 		switch {
 		case i == v.Self:
-			states[i] = s.localState(nVals).toStanding()
+			states[i] = s.localState(nVals).toReplicaState()
 		case v.Usable(i):
 			peers = append(peers, m.UUID)
 		default:
-			states[i].Away = true
+			states[i].Down = true
 		}
 	}
 	results := rpc.FanOut(ctx, peers, stateTimeout, func(ctx context.Context, member string) (stateResponse, error) {
@@ -148,10 +151,10 @@ func (s *StateService) Collect(ctx context.Context, v *cluster.View, nVals []int
 		i, _ := v.Ring.Index(r.Node)
 		if r.Err != nil {
 			s.Logger.Debug("could not ask a member whether its replicas are up to date", "member", members[i].Name, "err", r.Err)
-			states[i].Silent = true
+			states[i].Unresponsive = true
 			continue
 		}
-		states[i] = r.Response.toStanding()
+		states[i] = r.Response.toReplicaState()
 	}
 	return states
 }

@@ -12,171 +12,178 @@ import (
 	"cartwheel/internal/cluster"
 )
 
-// run is a list under way, as long as the members to ask are the same. Its goroutines, one per stream, end before it does.
-// Only the streams run on them; all else belongs to the caller's goroutine.
+// A run is the part of a listing that uses one ring version and one hint window. Each stream has a
+// goroutine, which exits before the run returns. Only the caller's goroutine modifies the run.
 type run struct {
 	*progress
-	c       *Coordinator
-	ctx     context.Context
-	q       Query
-	mode    mode
-	space   space
-	version uint64 // of the ring
-	of      int    // partitions of the ring
+	coordinator    *Coordinator
+	ctx            context.Context
+	query          Query
+	mode           mode
+	nameRange      nameRange
+	ringVersion    uint64
+	partitionCount int // number of partitions in the ring
 
-	levels []int // the n_vals whose owners are asked
-	coverage
-	hints   hintWindow
-	why     []string // why members could not answer, for people
-	streams sync.WaitGroup
-	shared  chan event // the events of all streams, when partitions are read in turn
+	nVals []int // the n_vals whose owners are read
+	coveragePlan
+	hints    hintWindow
+	failures []string // why members failed, for IncompleteError.Reasons
+	streams  sync.WaitGroup
+	events   chan event // shared by all sequential streams
 }
 
-// A stream fetches the pages of some partitions from one member.
+// A stream fetches the pages of a set of partitions from one member.
 type stream struct {
-	r          *run
-	member     int
-	uuid, name string
-	hintsFor   string // if not empty, the stream reads the hints for this owner
-	mode       mode
-	partitions []uint16
-	from       string // where the next page begins
-	asked      bool   // the member has made a page for this stream
-	pageBytes  int    // size of the next page
-	limit      int    // largest size of a page
-	out        chan event
+	run          *run
+	member       int
+	uuid, name   string
+	hintsFor     string // if not empty, the stream reads the hints for this owner
+	mode         mode
+	partitions   []uint16
+	from         string // the bound at which the next page starts
+	gotPage      bool   // whether the member has returned a page for this stream
+	pageBytes    int    // size of the next page
+	maxPageBytes int
+	out          chan event
 }
 
-// An event is a page, or partitions that the member cannot answer for. left are these partitions,
-// and from is where they go on; when partitions are read in turn, from is for the first of them
-// only. The last event of a stream has neither page nor left.
+// An event is a message from a stream. It carries either a page, or partitions that the member
+// failed to list. The last event of a stream carries neither.
 type event struct {
-	page  *answer
-	of    []uint16 // the partitions that the page was asked of
-	left  []uint16
-	from  string
-	owner int
-	lost  bool // the member gave no answer
-	why   string
+	page      *response
+	requested []uint16 // the partitions for which the page was requested
+	failed    []uint16
+	// from is the bound at which the failed partitions continue. In a sequential stream, it applies
+	// only to the first of them.
+	from         string
+	owner        int
+	unresponsive bool // the whole request failed, not just some partitions
+	reason       string
 }
 
-// run prepares a list and calls follow, which fetches it. Members answer for the ring that the list began with and for
-// the next one. If a member does not, and the ring has changed, follow is called again for the rest of the list.
-// The same happens at the end of a hint window.
-func (c *Coordinator) run(ctx context.Context, q Query, m mode, follow func(*run) error) error {
-	var at *progress
+// runListing plans a run and calls fetch to read its names. It repeats this for the rest of the
+// listing whenever fetch reaches the end of a hint window, or a member fails after the ring has
+// changed. Members still serve a run's ring version while they have the next one.
+func (c *Coordinator) runListing(ctx context.Context, q Query, m mode, fetch func(*run) error) error {
+	var prog *progress
 	for {
 		v := c.cfg.View()
 		if v == nil {
 			return ErrNoRing
 		}
-		if err := endCause(ctx); err != nil {
+		if err := contextError(ctx); err != nil {
 			return err
 		}
-		if at == nil {
-			at = newProgress(v.Ring.Partitions(), q.Limit)
+		if prog == nil {
+			prog = newProgress(v.Ring.Partitions(), q.Limit)
 		}
-		err := c.runUnder(ctx, v, q, m, at, follow)
+		err := c.runWithView(ctx, v, q, m, prog, fetch)
 		if !errors.Is(err, errRingChanged) && !errors.Is(err, errMoreHints) {
 			return err
 		}
 	}
 }
 
-// runUnder is run for one ring.
-func (c *Coordinator) runUnder(
-	ctx context.Context, v *cluster.View, q Query, m mode, at *progress, follow func(*run) error,
+// runWithView plans one run under the view v, calls fetch, and waits for the run's streams. It
+// plans again if the n_vals have changed during planning.
+func (c *Coordinator) runWithView(
+	ctx context.Context, v *cluster.View, q Query, m mode, prog *progress, fetch func(*run) error,
 ) error {
 	if q.N == 0 {
 		q.N = v.Ring.N()
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	r := &run{
-		progress: at, c: c, ctx: ctx, q: q, mode: m, version: v.Ring.Version(), of: v.Ring.Partitions(), levels: []int{q.N},
-		space: newSpace(m, q.Type, q.Bucket, q.Prefix, q.Start), shared: make(chan event),
+		progress: prog, coordinator: c, ctx: ctx, query: q, mode: m, ringVersion: v.Ring.Version(), partitionCount: v.Ring.Partitions(), nVals: []int{q.N},
+		nameRange: newNameRange(m, q.Type, q.Bucket, q.Prefix, q.Start), events: make(chan event),
 	}
-	if m == buckets && len(v.Levels) > 0 {
-		// The caller lists buckets with a smaller n_val by itself.
-		r.levels = slices.DeleteFunc(slices.Clone(v.Levels), func(n int) bool { return n < q.N })
-		if len(r.levels) == 0 {
-			r.levels = []int{q.N}
+	if m == bucketNames && len(v.Levels) > 0 {
+		// The caller lists the buckets with a smaller n_val separately.
+		r.nVals = slices.DeleteFunc(slices.Clone(v.Levels), func(n int) bool { return n < q.N })
+		if len(r.nVals) == 0 {
+			r.nVals = []int{q.N}
 		}
 	}
-	r.asked, r.failed = make(map[uint16][]int), make(map[uint16][]int)
-	r.survey(v)
+	r.assigned, r.failed = make(map[uint16][]int), make(map[uint16][]int)
+	r.chooseReadSets(v)
 	defer r.streams.Wait()
 	defer cancel()
-	if now := c.cfg.View(); now != nil && ctx.Err() == nil {
-		if n, learned := c.learnedN(q, v, now); learned {
+	if current := c.cfg.View(); current != nil && ctx.Err() == nil {
+		if n, changed := c.changedNVal(q, v, current); changed {
 			q.N = n
-			return c.runUnder(ctx, now, q, m, at, follow)
+			return c.runWithView(ctx, current, q, m, prog, fetch)
 		}
 	}
-	return follow(r)
+	return fetch(r)
 }
 
-// learnedN reports whether the node has learned of n_vals by which other owners have to be asked, since it had the view
-// before. It returns the N for the query then.
-func (c *Coordinator) learnedN(q Query, before, now *cluster.View) (n int, learned bool) {
+// changedNVal reports whether the n_vals have changed between two views so that the query must read
+// other owners. If so, it also returns the query's new N.
+func (c *Coordinator) changedNVal(q Query, before, current *cluster.View) (n int, changed bool) {
 	switch {
 	case q.Bucket != "" && c.cfg.N != nil:
 		n = c.cfg.N(q.Type, q.Bucket)
 		return n, n != q.N
-	case q.Bucket == "" && now.Placement != before.Placement:
-		return now.Levels[0], now.Levels[0] < q.N || !slices.Equal(now.Levels, before.Levels)
+	case q.Bucket == "" && current.Placement != before.Placement:
+		return current.Levels[0], current.Levels[0] < q.N || !slices.Equal(current.Levels, before.Levels)
 	}
 	return q.N, false
 }
 
-// split returns the partitions that are not done: those of which one copy is enough, and those whose copies are merged.
-// One that another run has begun is merged too, since streams that are merged can begin anywhere.
-// If the hint window has an end, all partitions are merged, because only a merge can stop at a name.
-func (r *run) split() (single, joint []uint16) {
-	for p, at := range r.at {
+// splitPartitions divides the unfinished partitions into those that can be read sequentially from a
+// single replica and those that must be merged.
+//
+// A partition that an earlier run has started is merged, because merged streams can start at any
+// bound. If the hint window has an end, all partitions are merged, because only a merge can stop at
+// a given name.
+func (r *run) splitPartitions() (single, merged []uint16) {
+	for p, pos := range r.positions {
 		switch {
-		case at.done:
-		case at.from != "" || r.hints.end != "" || r.joint(uint16(p)):
-			joint = append(joint, uint16(p))
+		case pos.done:
+		case pos.from != "" || r.hints.end != "" || r.needsMerge(uint16(p)):
+			merged = append(merged, uint16(p))
 		default:
 			single = append(single, uint16(p))
 		}
 	}
-	return single, joint
+	return single, merged
 }
 
-// modeOf returns the mode of the pages for a group.
-func (r *run) modeOf(g group) mode {
+// pageMode returns the mode in which the pages of an assignment are requested.
+func (r *run) pageMode(g assignment) mode {
 	switch {
-	case !g.joint || r.mode == buckets:
+	case !g.merge || r.mode == bucketNames:
 		return r.mode
-	case r.standing[g.member].Plain:
-		return keysSorted // it cannot tell versions, so its live keys count without a merge
+	case r.states[g.member].Legacy:
+		return keysSorted // The member cannot send versions, so its live keys are listed without a merge.
 	}
-	return keysVersions
+	return keysWithVersions
 }
 
-// assign returns new streams for partitions, all beginning at from, which are not started yet.
-// There are none for a partition if the members that were asked before are enough. The error is errRingChanged if the
-// run knows the members by a ring that is no longer the present one.
-func (r *run) assign(partitions []uint16, from string) ([]*stream, error) {
-	v := r.c.cfg.View()
-	if v == nil || v.Ring.Version() != r.version {
+// newStreams assigns partitions to owners, and returns unstarted streams that start at the bound
+// from. A partition gets no new stream if its assigned members are already enough.
+//
+// newStreams returns errRingChanged if the run's ring is no longer current, and an *IncompleteError
+// if a partition has too few owners.
+func (r *run) newStreams(partitions []uint16, from string) ([]*stream, error) {
+	v := r.coordinator.cfg.View()
+	if v == nil || v.Ring.Version() != r.ringVersion {
 		return nil, errRingChanged
 	}
-	groups, missing := r.plan(v, partitions)
+	assignments, missing := r.assignOwners(v, partitions)
 	if len(missing) > 0 {
-		return nil, newIncomplete(missing, r.of, append(r.explain(v, slices.Max(r.levels), missing), r.why...))
+		return nil, newIncompleteError(missing, r.partitionCount, append(r.explainMissing(v, slices.Max(r.nVals), missing), r.failures...))
 	}
 	var list []*stream
-	for _, g := range groups {
-		m, mode := v.Ring.Members()[g.member], r.modeOf(g)
+	for _, g := range assignments {
+		m, mode := v.Ring.Members()[g.member], r.pageMode(g)
 		for rest := g.partitions; len(rest) > 0; {
 			n := len(rest)
-			if !mode.inTurn() {
+			if !mode.isSequential() {
 				n = min(n, maxPagePartitions)
 			}
 			list = append(list, &stream{
-				r: r, member: g.member, uuid: m.UUID, name: m.Name, mode: mode, partitions: rest[:n:n], from: from,
+				run: r, member: g.member, uuid: m.UUID, name: m.Name, mode: mode, partitions: rest[:n:n], from: from,
 			})
 			rest = rest[n:]
 		}
@@ -184,192 +191,196 @@ func (r *run) assign(partitions []uint16, from string) ([]*stream, error) {
 	return list, nil
 }
 
-// start starts streams. Each fetches one page ahead of what was received from its channel. under is
-// how many streams share BufferBytes.
-func (r *run) start(list []*stream, under int, out func() chan event) {
+// startStreams starts a goroutine for each stream, which fetches one page ahead of its receiver.
+// total is the number of streams that share BufferBytes, and out supplies each stream's channel.
+func (r *run) startStreams(list []*stream, total int, out func() chan event) {
 	for _, s := range list {
-		s.limit = r.pageLimit(under)
-		s.pageBytes = min(firstPageBytes, s.limit) // so that the first names come soon
+		s.maxPageBytes = r.pageLimit(total)
+		s.pageBytes = min(firstPageBytes, s.maxPageBytes) // A small first page returns the first names sooner.
 		s.out = out()
-		r.streams.Go(s.fetch)
+		r.streams.Go(s.fetchPages)
 	}
 }
 
-// pageLimit returns the largest size of a page if this many streams share BufferBytes.
+// pageLimit returns the maximum page size when the given number of streams share BufferBytes.
 func (r *run) pageLimit(streams int) int {
-	return min(r.c.cfg.PageBytes, max(minPageBytes, r.c.cfg.BufferBytes/(2*streams)))
+	return min(r.coordinator.cfg.PageBytes, max(minPageBytes, r.coordinator.cfg.BufferBytes/(2*streams)))
 }
 
-// firstPageBytes is the size of a stream's first page. Each next one is four times as large, up to
-// the limit.
+// firstPageBytes is the size of a stream's first page. Each further page is four times as large, up
+// to the limit.
 const firstPageBytes = 16 << 10
 
-// inTurn calls take with each page of the partitions, in any order. If a member cannot answer for
-// some of them, it asks others.
-func (r *run) inTurn(partitions []uint16, take func(*answer) error) error {
-	list, err := r.assign(partitions, "")
+// readSequential reads each partition from one replica, and calls handlePage for each page, in any
+// order. If a member fails to list a partition, another owner continues it.
+func (r *run) readSequential(partitions []uint16, handlePage func(*response) error) error {
+	list, err := r.newStreams(partitions, "")
 	if err != nil {
 		return err
 	}
-	out := func() chan event { return r.shared }
-	r.start(list, len(list), out)
+	out := func() chan event { return r.events }
+	r.startStreams(list, len(list), out)
 	for open := len(list); open > 0; {
 		var e event
 		select {
-		case e = <-r.shared:
+		case e = <-r.events:
 		case <-r.ctx.Done():
-			return endCause(r.ctx)
+			return contextError(r.ctx)
 		}
 		switch {
 		case e.page != nil:
-			if err := take(e.page); err != nil {
+			if err := handlePage(e.page); err != nil {
 				return err
 			}
-			r.took(e.of, e.page)
-		case e.left != nil:
-			// The first of them may be half done. The others have not begun.
-			r.noteRefusal(e)
-			more, err := r.assign(e.left[:1], e.from)
-			if err == nil && len(e.left) > 1 {
+			r.recordPage(e.requested, e.page)
+		case e.failed != nil:
+			// The first failed partition may be partly read. The others have not been started.
+			r.recordFailure(e)
+			more, err := r.newStreams(e.failed[:1], e.from)
+			if err == nil && len(e.failed) > 1 {
 				var others []*stream
-				others, err = r.assign(e.left[1:], "")
+				others, err = r.newStreams(e.failed[1:], "")
 				more = append(more, others...)
 			}
 			if err != nil {
 				return err
 			}
 			open += len(more)
-			r.start(more, open, out)
+			r.startStreams(more, open, out)
 		default:
 			open--
 		}
 	}
-	r.finish(partitions)
+	r.markDone(partitions)
 	return nil
 }
 
-// noteRefusal notes that an owner could not answer for partitions.
-func (r *run) noteRefusal(e event) {
-	r.noteFailure(e.owner, e.left)
-	if e.lost {
-		r.lost = append(r.lost, e.owner)
+// recordFailure records the failure that an event reports, so that its partitions are assigned to
+// other owners.
+func (r *run) recordFailure(e event) {
+	r.markFailed(e.owner, e.failed)
+	if e.unresponsive {
+		r.unresponsive = append(r.unresponsive, e.owner)
 	}
-	if len(r.why) < 4*maxWhy {
-		r.why = append(r.why, e.why)
+	if len(r.failures) < 4*maxReasons {
+		r.failures = append(r.failures, e.reason)
 	}
 }
 
-// fetch sends the stream's pages, and an empty event at the end. It returns early when the run
-// ends.
-func (s *stream) fetch() {
+// fetchPages fetches the stream's pages and sends them to s.out, followed by an empty event. It
+// returns early if the run is cancelled.
+func (s *stream) fetchPages() {
 	for len(s.partitions) > 0 {
-		asked := s.partitions[:min(len(s.partitions), maxPagePartitions)]
-		a, err := s.page(asked)
+		requested := s.partitions[:min(len(s.partitions), maxPagePartitions)]
+		resp, err := s.nextPage(requested)
 		switch {
-		case s.r.ctx.Err() != nil:
+		case s.run.ctx.Err() != nil:
 			return
 		case err != nil:
-			why := fmt.Sprintf("member %s: %v", s.name, err)
-			if s.send(event{left: s.partitions, from: s.from, owner: s.member, lost: true, why: why}) {
+			reasons := fmt.Sprintf("member %s: %v", s.name, err)
+			if s.send(event{failed: s.partitions, from: s.from, owner: s.member, unresponsive: true, reason: reasons}) {
 				s.send(event{})
 			}
 			return
-		case len(a.refused) > 0:
-			if !s.giveUp(a.refused) {
+		case len(resp.refused) > 0:
+			if !s.releaseRefused(resp.refused) {
 				return
 			}
 			continue
 		}
-		s.asked, s.from = true, a.from
-		if s.partitions = s.partitions[a.finished:]; len(s.partitions) == 0 {
+		s.gotPage, s.from = true, resp.from
+		if s.partitions = s.partitions[resp.finished:]; len(s.partitions) == 0 {
 			s.partitions = nil
 		}
-		s.pageBytes = min(4*s.pageBytes, s.limit)
-		if a.count > 0 && !s.send(event{page: &a, of: asked}) {
+		s.pageBytes = min(4*s.pageBytes, s.maxPageBytes)
+		if resp.count > 0 && !s.send(event{page: &resp, requested: requested}) {
 			return
 		}
 	}
 	s.send(event{})
 }
 
-// giveUp removes the refused partitions from the stream and sends them back, so that other members
-// are asked. When partitions are read in turn, only the first one has begun, so only it has a
-// bound.
-func (s *stream) giveUp(list []refusal) bool {
-	left := make([]uint16, 0, len(list))
+// releaseRefused removes the refused partitions from the stream, and reports them in an event so
+// that other owners list them. It returns false if the run was cancelled. In a sequential stream
+// only the first partition has been started, so only that partition has a bound.
+func (s *stream) releaseRefused(list []refusal) bool {
+	failed := make([]uint16, 0, len(list))
 	kept := make([]uint16, 0, len(s.partitions))
 	next := 0
 	for i, p := range s.partitions {
-		if next < len(list) && list[next].at == i {
-			left = append(left, p)
+		if next < len(list) && list[next].index == i {
+			failed = append(failed, p)
 			next++
 		} else {
 			kept = append(kept, p)
 		}
 	}
 	from := s.from
-	if s.mode.inTurn() {
-		if list[0].at == 0 {
+	if s.mode.isSequential() {
+		if list[0].index == 0 {
 			s.from = ""
 		} else {
 			from = ""
 		}
 	}
 	s.partitions = kept
-	why := fmt.Sprintf("member %s: %s", s.name, list[0].text)
-	return s.send(event{left: left, from: from, owner: s.member, why: why})
+	reasons := fmt.Sprintf("member %s: %s", s.name, list[0].reason)
+	return s.send(event{failed: failed, from: from, owner: s.member, reason: reasons})
 }
 
+// send sends an event to s.out. It returns false if the run was cancelled.
 func (s *stream) send(e event) bool {
 	select {
 	case s.out <- e:
 		return true
-	case <-s.r.ctx.Done():
+	case <-s.run.ctx.Done():
 		return false
 	}
 }
 
-// page asks for the next page, again and again while the member is busy.
-func (s *stream) page(partitions []uint16) (a answer, err error) {
-	r := s.r
-	q := request{
-		mode: s.mode, fresh: !s.asked, version: r.version, n: slices.Max(r.levels),
-		typ: r.q.Type, bucket: r.q.Bucket, prefix: r.q.Prefix, start: r.q.Start,
-		from: s.from, pageBytes: s.pageBytes, names: r.q.Limit, partitions: partitions,
+// nextPage requests the next page of the given partitions. While the member is busy, it retries
+// with exponential backoff for up to BusyTimeout.
+func (s *stream) nextPage(partitions []uint16) (resp response, err error) {
+	r := s.run
+	req := request{
+		mode: s.mode, firstPage: !s.gotPage, ringVersion: r.ringVersion, nVal: slices.Max(r.nVals),
+		typ: r.query.Type, bucket: r.query.Bucket, prefix: r.query.Prefix, start: r.query.Start,
+		from: s.from, pageBytes: s.pageBytes, maxNames: r.query.Limit, partitions: partitions,
 	}
 	if s.hintsFor != "" {
-		// The limit does not apply to hints: a small one would split many tombstones into many windows.
-		q.hintsFor, q.names = s.hintsFor, 0
+		// The query's limit does not apply to hints, because a small limit would split many
+		// tombstones into many windows.
+		req.hintsFor, req.maxNames = s.hintsFor, 0
 	}
-	payload := q.encode()
-	pause := 10 * time.Millisecond
-	for until := time.Now().Add(r.c.cfg.BusyFor); ; pause = min(2*pause, time.Second) {
-		a, err = s.ask(payload, &q)
-		if err != nil || a.verdict == answered {
-			return a, err
+	payload := req.encode()
+	backoff := 10 * time.Millisecond
+	for deadline := time.Now().Add(r.coordinator.cfg.BusyTimeout); ; backoff = min(2*backoff, time.Second) {
+		resp, err = s.sendRequest(payload, &req)
+		if err != nil || resp.status == statusOK {
+			return resp, err
 		}
-		if a.verdict == refused {
-			return a, errors.New(a.text)
+		if resp.status == statusRefused {
+			return resp, errors.New(resp.reason)
 		}
-		if time.Now().After(until) {
-			return a, errors.New("the node is busy with too many other lists")
+		if time.Now().After(deadline) {
+			return resp, errors.New("the node is busy with too many other lists")
 		}
-		if err := timeutil.Sleep(r.ctx, pause); err != nil {
-			return a, err
+		if err := timeutil.Sleep(r.ctx, backoff); err != nil {
+			return resp, err
 		}
 	}
 }
 
-// ask sends one request for a page and checks the answer.
-func (s *stream) ask(payload []byte, q *request) (answer, error) {
-	ctx, cancel := context.WithTimeout(s.r.ctx, s.r.c.cfg.PageTimeout)
+// sendRequest sends one page request, which payload encodes, and returns the validated response.
+func (s *stream) sendRequest(payload []byte, req *request) (response, error) {
+	ctx, cancel := context.WithTimeout(s.run.ctx, s.run.coordinator.cfg.PageTimeout)
 	defer cancel()
-	b, err := s.r.c.cfg.Ask(ctx, s.uuid, payload)
+	b, err := s.run.coordinator.cfg.Ask(ctx, s.uuid, payload)
 	switch {
-	case ctx.Err() != nil && s.r.ctx.Err() == nil:
-		return answer{}, fmt.Errorf("no response within %v", s.r.c.cfg.PageTimeout)
+	case ctx.Err() != nil && s.run.ctx.Err() == nil:
+		return response{}, fmt.Errorf("no response within %v", s.run.coordinator.cfg.PageTimeout)
 	case err != nil:
-		return answer{}, err
+		return response{}, err
 	}
-	return decodeAnswer(b, q)
+	return decodeResponse(b, req)
 }

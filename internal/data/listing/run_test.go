@@ -16,8 +16,8 @@ import (
 	"cartwheel/ring"
 )
 
-// filled returns a cluster of three with n keys in bucket b.
-func filled(t testing.TB, n int) *fakeCluster {
+// newFilledCluster returns a cluster of three members with n keys in bucket b.
+func newFilledCluster(t testing.TB, n int) *fakeCluster {
 	c := newCluster(t, 3, 16, 3)
 	for i := range n {
 		c.put(ring.Key{Bucket: "b", Key: fmt.Sprintf("key-%05d", i)}, 0, true)
@@ -25,22 +25,22 @@ func filled(t testing.TB, n int) *fakeCluster {
 	return c
 }
 
-// queries are one of each way to list.
+// queries has one query for each kind of listing.
 var queries = map[string]Query{
 	"in turn": {Bucket: "b"}, "sorted": {Bucket: "b", Sorted: true}, "buckets": {}, "sorted buckets": {Sorted: true},
 }
 
-func TestListEndsEarly(t *testing.T) {
+func TestListingStopsOnVisitorErrorOrCancellation(t *testing.T) {
 	t.Parallel()
 	for name, q := range queries {
-		c := filled(t, 3000)
-		co := c.serve()
+		c := newFilledCluster(t, 3000)
+		co := c.newCoordinator()
 		enough := errors.New("enough")
 		if err := co.List(context.Background(), q, func([]string) error { return enough }); err != enough {
 			t.Errorf("%s: an error of the visitor: %v", name, err)
 		}
 		ctx, cancel := context.WithCancel(context.Background())
-		c.ask = func(context.Context, int, request) error { cancel(); return nil }
+		c.intercept = func(context.Context, int, request) error { cancel(); return nil }
 		if err := co.List(ctx, q, func([]string) error { return nil }); !errors.Is(err, context.Canceled) {
 			t.Errorf("%s: cancelled: %v", name, err)
 		}
@@ -64,13 +64,13 @@ func TestListNeedsARing(t *testing.T) {
 	}
 }
 
-// Close ends listings that wait for a page, and waits for them.
-func TestCloseEndsListings(t *testing.T) {
+// Close aborts listings that are waiting for a page, and waits for them to return.
+func TestCloseAbortsListings(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := filled(t, 100)
-		c.ask = func(ctx context.Context, _ int, _ request) error { <-ctx.Done(); return ctx.Err() }
+		c := newFilledCluster(t, 100)
+		c.intercept = func(ctx context.Context, _ int, _ request) error { <-ctx.Done(); return ctx.Err() }
 		c.config.PageTimeout = time.Hour
-		co := c.serve()
+		co := c.newCoordinator()
 		var ended atomic.Int32
 		for _, q := range queries {
 			go func() {
@@ -93,20 +93,20 @@ func TestCloseEndsListings(t *testing.T) {
 	})
 }
 
-// As long as a visitor does not return, each member makes one page more and then waits.
+// While a visitor blocks, each member builds at most one more page.
 func TestSlowVisitorsSlowTheScan(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for name, q := range map[string]Query{"in turn": {Bucket: "b"}, "sorted": {Bucket: "b", Sorted: true}} {
-			c := filled(t, 5000)
+			c := newFilledCluster(t, 5000)
 			c.config.PageBytes = minPageBytes
-			co := c.serve()
+			co := c.newCoordinator()
 			visits := 0
 			err := co.List(context.Background(), q, func([]string) error {
-				before := c.asked()
+				before := c.requestCount()
 				time.Sleep(time.Second)
 				synctest.Wait()
-				if visits++; visits > 1 && c.asked()-before > len(c.members) {
-					t.Errorf("%s: %d pages were fetched under one visit", name, c.asked()-before)
+				if visits++; visits > 1 && c.requestCount()-before > len(c.members) {
+					t.Errorf("%s: %d pages were fetched under one visit", name, c.requestCount()-before)
 				}
 				return nil
 			})
@@ -117,28 +117,28 @@ func TestSlowVisitorsSlowTheScan(t *testing.T) {
 	})
 }
 
-// A member that says nothing is left after PageTimeout; one that is busy is asked again, and left
-// after BusyFor.
-func TestSilentAndBusyMembers(t *testing.T) {
+// A listing abandons an unresponsive member after PageTimeout. It retries a busy member for up to
+// BusyTimeout.
+func TestUnresponsiveAndBusyMembers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := filled(t, 500)
-		c.ask = func(ctx context.Context, m int, _ request) error {
+		c := newFilledCluster(t, 500)
+		c.intercept = func(ctx context.Context, m int, _ request) error {
 			if m == 1 {
 				<-ctx.Done()
 				return ctx.Err()
 			}
 			return nil
 		}
-		began := time.Now()
-		check(t, c, c.serve(), Query{Bucket: "b"})
-		if took := time.Since(began); took != 10*time.Second { // a list and a count
+		start := time.Now()
+		checkListing(t, c, c.newCoordinator(), Query{Bucket: "b"})
+		if took := time.Since(start); took != 10*time.Second { // PageTimeout for List, and again for Count
 			t.Errorf("a silent member cost %v", took)
 		}
 	})
 	synctest.Test(t, func(t *testing.T) {
-		c := filled(t, 500)
-		c.server.Pages, c.server.Waiting = 1, 1
-		co := c.serve()
+		c := newFilledCluster(t, 500)
+		c.server.MaxConcurrent, c.server.MaxWaiting = 1, 1
+		co := c.newCoordinator()
 		held := make(chan struct{})
 		c.members[1].store.blocked = held
 		var listing sync.WaitGroup
@@ -151,7 +151,7 @@ func TestSilentAndBusyMembers(t *testing.T) {
 				ended.Add(1)
 			})
 		}
-		// One page is being made, one waits, two are turned away and come again.
+		// One page is being built and one request is queued. Two requests are rejected and retried.
 		time.Sleep(3 * time.Second)
 		if n := ended.Load(); n > 0 {
 			t.Errorf("%d listings did without the busy member", n)
@@ -164,7 +164,7 @@ func TestSilentAndBusyMembers(t *testing.T) {
 func TestIncompleteError(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, 16, 1)
-	c.away[1] = true
+	c.down[1] = true
 	var lost []uint16
 	for p := range uint16(16) {
 		if c.ring.Preference(p)[0] == 1 {
@@ -172,33 +172,33 @@ func TestIncompleteError(t *testing.T) {
 		}
 	}
 	for name, q := range queries {
-		got, err := list(c.serve(), q)
-		var lack *IncompleteError
-		if !errors.As(err, &lack) || !slices.Equal(lack.Partitions, lost) || lack.Of != 16 || len(got) > 0 {
+		got, err := list(c.newCoordinator(), q)
+		var incompleteErr *IncompleteError
+		if !errors.As(err, &incompleteErr) || !slices.Equal(incompleteErr.Partitions, lost) || incompleteErr.Of != 16 || len(got) > 0 {
 			t.Errorf("%s: %v, %d names; want partitions %v", name, err, len(got), lost)
 			continue
 		}
-		if !strings.Contains(err.Error(), ranges(lost)) || !strings.Contains(err.Error(), "member n1 is down") {
+		if !strings.Contains(err.Error(), formatRanges(lost)) || !strings.Contains(err.Error(), "member n1 is down") {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	e := newIncomplete([]uint16{9, 3, 5, 4, 3}, 16, []string{"b", "a", "b"})
+	e := newIncompleteError([]uint16{9, 3, 5, 4, 3}, 16, []string{"b", "a", "b"})
 	if want := "partitions 3-5, 9 (of 16) cannot be listed completely at the moment: b; a"; e.Error() != want {
 		t.Errorf("%v, want %s", e, want)
 	}
 }
 
-// A limit is met without a scan of everything, and a bucket without a walk over its keys.
-func TestListsCostWhatTheyNeed(t *testing.T) {
+// A limit or a prefix avoids a full scan, and a listing of buckets does not walk over their keys.
+func TestListingAvoidsFullScans(t *testing.T) {
 	t.Parallel()
-	c := filled(t, 20_000)
+	c := newFilledCluster(t, 20_000)
 	for i := range 100 {
 		c.put(ring.Key{Bucket: fmt.Sprint("other", i), Key: "k"}, 0, true)
 	}
-	co := c.serve()
+	co := c.newCoordinator()
 	looked := func() (n int) {
 		for _, m := range c.members {
-			n += m.store.looked
+			n += m.store.visited
 		}
 		return n
 	}

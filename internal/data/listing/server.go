@@ -14,154 +14,160 @@ import (
 	"cartwheel/ring"
 )
 
-// Store has this node's records.
+// Store gives access to the names of the local records.
 type Store interface {
-	// Names calls read with a walker at a snapshot, on the caller's goroutine, and returns its
-	// error. With settled the snapshot has all writes that were given to the store before the call.
-	Names(settled bool, read func(Walker) error) error
+	// Names calls read on the caller's goroutine with a Walker over a snapshot, and returns read's
+	// error. If waitForWrites is true, the snapshot includes all writes that were submitted before
+	// the call.
+	Names(waitForWrites bool, read func(Walker) error) error
 }
 
-// ServerConfig is what a Server needs. A zero field means its default.
+// ServerConfig configures a Server. Zero limits select the defaults.
 type ServerConfig struct {
-	View   func() *cluster.View // nil before the ring is known
-	Unsure func(uint16) bool    // this node may lack acknowledged objects of the partition
+	View   func() *cluster.View // returns nil before the ring is known
+	Unsure func(uint16) bool    // whether the local replica of a partition may lack acknowledged writes
 	Store  Store
 	// Hints is like Store.Names for the hints that this node stores for an owner. It returns an error
 	// if the hints must not be served.
 	Hints func(owner string, read func(Walker) error) error
 
-	// Pages is how many pages are made at once: half of the processors, at least 1. The other half
-	// is left for clients' requests.
-	Pages int
-	// Waiting is how many requests may wait for their turn: 64. Others are answered busy, and the
-	// list tries again.
-	Waiting int
+	// MaxConcurrent limits the number of pages that are built at once. The default is half of the
+	// CPUs, and at least 1, which leaves the other half for client requests.
+	MaxConcurrent int
+	// MaxWaiting limits the number of queued requests. Further requests get a busy response, which
+	// the coordinator retries. The default is 64.
+	MaxWaiting int
 
-	// A page ends at the first of these bounds, so that a list over many tombstones also gets answers.
-	// Of each partition that is merged, at least one record is read, unless it is large.
-	PageTime    time.Duration // 50 ms
-	PageRecords int           // records read: 50,000
-	PageRead    int64         // bytes read: 32 MiB
+	// A page ends when it reaches any of the following limits, so that a listing over many
+	// tombstones still gets timely responses. A merged page reads at least one record of each
+	// partition, unless that record is large.
+	PageTime    time.Duration // default 50 ms
+	PageRecords int           // records read; default 50,000
+	PageRead    int64         // bytes read; default 32 MiB
 }
 
-// WithDefaults returns c with the default in each field that is zero.
+// WithDefaults returns c with each zero limit set to its default.
 func (c ServerConfig) WithDefaults() ServerConfig {
-	c.Pages = cmp.Or(c.Pages, max(1, runtime.GOMAXPROCS(0)/2))
-	c.Waiting = cmp.Or(c.Waiting, 64)
+	c.MaxConcurrent = cmp.Or(c.MaxConcurrent, max(1, runtime.GOMAXPROCS(0)/2))
+	c.MaxWaiting = cmp.Or(c.MaxWaiting, 64)
 	c.PageTime = cmp.Or(c.PageTime, 50*time.Millisecond)
 	c.PageRecords = cmp.Or(c.PageRecords, 50_000)
 	c.PageRead = cmp.Or(c.PageRead, 32<<20)
 	return c
 }
 
-// Server answers other nodes', and this node's own, requests for pages. It is safe for concurrent
-// use and has no goroutine.
+// Server serves pages of local names to coordinators, including the one on this node. It is safe
+// for concurrent use and starts no goroutines.
 type Server struct {
 	cfg     ServerConfig
-	making  chan struct{} // a slot per page that is being made
+	slots   chan struct{} // semaphore for the pages that are being built
 	waiting atomic.Int64
 	scratch sync.Pool // of *scratch
 
 	pages, busy atomic.Uint64
 }
 
-// ServerStats counts what a Server has answered since it was made.
+// ServerStats counts the requests of a Server since its creation.
 type ServerStats struct {
-	Pages uint64 // made, refusals included
-	Busy  uint64 // refused, as too many were being made
+	Pages uint64 // requests served, including refusals
+	Busy  uint64 // requests rejected because the queue was full
 }
 
-// Stats returns the counts as they are now. It does not block.
+// Stats returns the current counters. It does not block.
 func (s *Server) Stats() ServerStats { return ServerStats{s.pages.Load(), s.busy.Load()} }
 
-// NewServer returns a server of the records of this node.
+// NewServer returns a server for the local records.
 func NewServer(cfg ServerConfig) *Server {
 	cfg = cfg.WithDefaults()
-	s := &Server{cfg: cfg, making: make(chan struct{}, cfg.Pages)}
+	s := &Server{cfg: cfg, slots: make(chan struct{}, cfg.MaxConcurrent)}
 	s.scratch.New = func() any { return new(scratch) }
 	return s
 }
 
-// Serve answers one request. It blocks until it is the request's turn, and then for PageTime and
-// one record. An error means that the request was malformed, ctx ended, or the store is closed. A
-// refusal is no error: it is in the answer.
+// Serve handles one encoded page request. It waits for a free slot, and then works for at most
+// PageTime plus the time to read one record. It returns an error if the request is malformed, ctx
+// is done or the store is closed. A refusal is not an error, but part of the response.
 func (s *Server) Serve(ctx context.Context, payload []byte) ([]byte, error) {
-	q, err := decodeRequest(payload)
+	req, err := decodeRequest(payload)
 	if err != nil {
 		return nil, err
 	}
-	if s.waiting.Add(1) > int64(s.cfg.Waiting) {
+	if s.waiting.Add(1) > int64(s.cfg.MaxWaiting) {
 		s.waiting.Add(-1)
 		s.busy.Add(1)
-		return (&answer{verdict: busy}).encode(), nil
+		return (&response{status: statusBusy}).encode(), nil
 	}
 	select {
-	case s.making <- struct{}{}:
+	case s.slots <- struct{}{}:
 		s.waiting.Add(-1)
 	case <-ctx.Done():
 		s.waiting.Add(-1)
 		return nil, ctx.Err()
 	}
-	defer func() { <-s.making }()
+	defer func() { <-s.slots }()
 	s.pages.Add(1)
 	mem := s.scratch.Get().(*scratch)
 	defer s.scratch.Put(mem)
-	a, err := s.answer(&q, mem)
+	resp, err := s.buildResponse(&req, mem)
 	if err != nil {
 		return nil, err
 	}
-	return a.encode(), nil // copies the names out of mem
+	return resp.encode(), nil // encode copies the names out of mem.
 }
 
-// answer makes the page, or a refusal.
-func (s *Server) answer(q *request, mem *scratch) (a answer, err error) {
-	cost := budget{time: s.cfg.PageTime, records: s.cfg.PageRecords, read: s.cfg.PageRead}
+// buildResponse returns the requested page, or a refusal.
+func (s *Server) buildResponse(req *request, mem *scratch) (resp response, err error) {
+	cost := budget{time: s.cfg.PageTime, records: s.cfg.PageRecords, bytesRead: s.cfg.PageRead}
 	read := func(w Walker) error {
-		a, err = makePage(q, w, cost, mem)
+		resp, err = buildPage(req, w, cost, mem)
 		return err
 	}
-	if q.hintsFor != "" {
+	if req.hintsFor != "" {
 		// A hint is valid under every ring, and the node need not own its partition.
-		err = s.cfg.Hints(q.hintsFor, read)
-		return a, err
+		err = s.cfg.Hints(req.hintsFor, read)
+		return resp, err
 	}
-	if a := s.refusal(q); a != nil {
-		return *a, nil
+	if resp := s.checkRequest(req); resp != nil {
+		return *resp, nil
 	}
-	// A write that other replicas have acknowledged may still wait in this node's store. A client that
-	// writes and then lists must see it, so the first page that a list gets from here waits for it.
-	if err := s.cfg.Store.Names(q.fresh, read); err != nil {
-		return answer{}, err
+	// A write that other replicas have acknowledged may still be queued in the local store. A
+	// client that writes and then lists must see that write, so the first page of a stream waits
+	// for the queue.
+	if err := s.cfg.Store.Names(req.firstPage, read); err != nil {
+		return response{}, err
 	}
-	// A partition that is in doubt now may have been so during the walk. Copies that others own by now may have gone.
-	if a := s.refusal(q); a != nil {
-		return *a, nil
+	// Check again. A partition that is recovering now may have been incomplete during the walk, and
+	// a partition that has moved to other owners may have been deleted.
+	if resp := s.checkRequest(req); resp != nil {
+		return *resp, nil
 	}
-	return a, nil
+	return resp, nil
 }
 
-// refusal returns why this node must not make the page, nil if it may. It judges by the ring that the list has.
-func (s *Server) refusal(q *request) *answer {
+// checkRequest returns a refusal if this node must not serve the request, and nil otherwise. It
+// checks ownership under the ring version of the request.
+func (s *Server) checkRequest(req *request) *response {
 	v := s.cfg.View()
 	if v == nil {
-		return &answer{verdict: refused, text: "the node has not joined a cluster yet"}
+		return &response{status: statusRefused, reason: "the node has not joined a cluster yet"}
 	}
-	r := v.At(q.version)
+	r := v.At(req.ringVersion)
 	if r == nil {
-		return &answer{verdict: refused, text: "the node has a different ring version"}
+		return &response{status: statusRefused, reason: "the node has a different ring version"}
 	}
-	if list := s.unfit(r, v.SelfIn(r), q); len(list) > 0 {
-		return &answer{refused: list}
+	if list := s.refusedPartitions(r, v.SelfIn(r), req); len(list) > 0 {
+		return &response{refused: list}
 	}
 	return nil
 }
 
-// unfit returns the partitions of a request that this node, the member self of r, must not answer for. An owner that
-// reads do not ask yet is still copying, and one that they no longer ask may soon lack writes.
-func (s *Server) unfit(r *ring.Ring, self int, q *request) (list []refusal) {
-	for i, p := range q.partitions {
+// refusedPartitions returns the requested partitions that this node must not serve, because they
+// are recovering or because it does not serve their reads under ring r. self is this node's index
+// in r. A future owner is still receiving the data, and a former owner may soon miss writes.
+func (s *Server) refusedPartitions(r *ring.Ring, self int, req *request) (list []refusal) {
+	for i, p := range req.partitions {
 		switch {
-		case !slices.Contains(owners(r, q.n, p), self):
+		case !slices.Contains(readOwners(r, req.nVal, p), self):
 			list = append(list, refusal{i, "the node does not own the partition"})
 		case s.cfg.Unsure(p):
 			list = append(list, refusal{i, "the node is recovering, and may lack acknowledged writes until anti-entropy has finished"})

@@ -14,99 +14,100 @@ import (
 	"cartwheel/ring"
 )
 
-// one returns the cluster's first member and a request that it can answer.
-func one(t testing.TB) (*fakeCluster, *member, request) {
-	c := filled(t, 200)
-	c.serve()
-	return c, c.members[0], request{mode: keysInTurn, version: 1, typ: "default", bucket: "b",
+// newServerFixture returns a cluster, its first member, and a request that this member can serve.
+func newServerFixture(t testing.TB) (*fakeCluster, *member, request) {
+	c := newFilledCluster(t, 200)
+	c.newCoordinator()
+	return c, c.members[0], request{mode: keysSequential, ringVersion: 1, typ: "default", bucket: "b",
 		pageBytes: maxPageBytes, partitions: []uint16{3, 5, 9}}
 }
 
-func (m *member) answer(t testing.TB, q request) answer {
+func (m *member) mustServe(t testing.TB, q request) response {
 	t.Helper()
-	a, err := ask(m.server, q)
+	a, err := serveRequest(m.server, q)
 	if err != nil {
 		t.Fatal(err)
 	}
 	return a
 }
 
-func ask(s *Server, q request) (answer, error) {
+func serveRequest(s *Server, q request) (response, error) {
 	b, err := s.Serve(context.Background(), q.encode())
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
-	return decodeAnswer(b, &q)
+	return decodeResponse(b, &q)
 }
 
 func TestServerRefuses(t *testing.T) {
 	t.Parallel()
-	c, m, q := one(t)
-	if a := m.answer(t, q); a.verdict != answered || a.finished != 3 || a.count == 0 {
+	c, m, q := newServerFixture(t)
+	if a := m.mustServe(t, q); a.status != statusOK || a.finished != 3 || a.count == 0 {
 		t.Errorf("%+v", a)
 	}
 	other := q
-	other.version = 2
-	if a := m.answer(t, other); a.verdict != refused || !strings.Contains(a.text, "version") {
+	other.ringVersion = 2
+	if a := m.mustServe(t, other); a.status != statusRefused || !strings.Contains(a.reason, "version") {
 		t.Errorf("another ring: %+v", a)
 	}
-	m.unsure[5] = true
-	if a := m.answer(t, q); len(a.refused) != 1 || a.refused[0].at != 1 || a.count != 0 {
+	m.recovering[5] = true
+	if a := m.mustServe(t, q); len(a.refused) != 1 || a.refused[0].index != 1 || a.count != 0 {
 		t.Errorf("unsure: %+v", a)
 	}
-	delete(m.unsure, 5)
+	delete(m.recovering, 5)
 	foreign := q
-	foreign.n = 1
+	foreign.nVal = 1
 	want := 0
 	for _, p := range q.partitions {
 		if !c.ring.Owns(0, p, 1) {
 			want++
 		}
 	}
-	if a := m.answer(t, foreign); len(a.refused) != want || want == 0 {
+	if a := m.mustServe(t, foreign); len(a.refused) != want || want == 0 {
 		t.Errorf("not an owner: %+v; want %d refused", a, want)
 	}
 	m.server.cfg.View = func() *cluster.View { return nil }
-	if a := m.answer(t, q); a.verdict != refused {
+	if a := m.mustServe(t, q); a.status != statusRefused {
 		t.Errorf("no ring: %+v", a)
 	}
-	for _, b := range [][]byte{nil, {format}, q.encode()[1:], append(q.encode(), 0), bytes.Repeat([]byte{0xff}, 100)} {
+	for _, b := range [][]byte{nil, {formatVersion}, q.encode()[1:], append(q.encode(), 0), bytes.Repeat([]byte{0xff}, 100)} {
 		if _, err := m.server.Serve(context.Background(), b); !errors.Is(err, ErrMalformed) {
 			t.Errorf("%x: %v", b, err)
 		}
 	}
 }
 
-// doubting makes a store in doubt by walking over it, as a damaged record does.
-type doubting struct {
+// hookedStore calls afterWalk after each walk, for example to start a recovery as a corrupt record
+// would.
+type hookedStore struct {
 	Store
-	doubt func()
+	afterWalk func()
 }
 
-func (d doubting) Names(settled bool, read func(Walker) error) error {
-	defer d.doubt()
-	return d.Store.Names(settled, read)
+func (d hookedStore) Names(waitForWrites bool, read func(Walker) error) error {
+	defer d.afterWalk()
+	return d.Store.Names(waitForWrites, read)
 }
 
-// What comes into doubt while a page is made is not part of it.
-func TestServerDoubtsWhatItMeets(t *testing.T) {
+// A partition that starts recovering while a page is being built is refused.
+func TestServerRefusesPartitionThatStartsRecovering(t *testing.T) {
 	t.Parallel()
-	for _, mode := range []mode{keysInTurn, keysSorted, countKeys} {
-		_, m, q := one(t)
+	for _, mode := range []mode{keysSequential, keysSorted, countKeys} {
+		_, m, q := newServerFixture(t)
 		q.mode = mode
-		m.server.cfg.Store = doubting{m.store, func() { m.unsure[9] = true }}
-		if a := m.answer(t, q); len(a.refused) != 1 || a.refused[0].at != 2 || a.count != 0 || a.list != "" {
+		m.server.cfg.Store = hookedStore{m.store, func() { m.recovering[9] = true }}
+		if a := m.mustServe(t, q); len(a.refused) != 1 || a.refused[0].index != 2 || a.count != 0 || a.decodedNames != "" {
 			t.Errorf("mode %d: %+v", mode, a)
 		}
 	}
 }
 
-// Pages are made one after the other; some wait, the rest is told that the member is busy.
+// The server builds one page at a time, queues two requests, and rejects the rest as busy.
 func TestServerIsBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, _, q := one(t)
-		c.server = ServerConfig{Pages: 1, Waiting: 2}
-		c.serve()
+		c, _, q := newServerFixture(t)
+		c.server = ServerConfig{MaxConcurrent: 1, MaxWaiting: 2}
+		c.newCoordinator()
 		m := c.members[0]
 		m.store.blocked = make(chan struct{})
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
@@ -119,8 +120,8 @@ func TestServerIsBounded(t *testing.T) {
 					got <- err.Error()
 					return
 				}
-				a, err := decodeAnswer(b, &q)
-				got <- fmt.Sprint(a.verdict, err)
+				a, err := decodeResponse(b, &q)
+				got <- fmt.Sprint(a.status, err)
 			}()
 			synctest.Wait()
 		}
@@ -134,16 +135,16 @@ func TestServerIsBounded(t *testing.T) {
 		}
 		close(m.store.blocked)
 		count[<-got]++
-		want := map[string]int{fmt.Sprint(busy, error(nil)): 2, context.DeadlineExceeded.Error(): 2,
-			fmt.Sprint(answered, error(nil)): 1}
+		want := map[string]int{fmt.Sprint(statusBusy, error(nil)): 2, context.DeadlineExceeded.Error(): 2,
+			fmt.Sprint(statusOK, error(nil)): 1}
 		if fmt.Sprint(count) != fmt.Sprint(want) {
 			t.Errorf("%v, want %v", count, want)
 		}
 	})
 }
 
-// A page ends when its cost is spent, also if all that it looked at is deleted.
-func TestPagesOverNothing(t *testing.T) {
+// A page ends when its budget is spent, even if it has found only tombstones.
+func TestPagesOverTombstonesStayWithinBudget(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1, 4, 1)
 	for i := range 4000 {
@@ -151,11 +152,11 @@ func TestPagesOverNothing(t *testing.T) {
 	}
 	c.put(ring.Key{Bucket: "b", Key: "last"}, 0, true)
 	c.server.PageRecords = 100
-	co := c.serve()
+	co := c.newCoordinator()
 	for name, q := range queries {
-		before, looked := c.asked(), c.members[0].store.looked
+		before, looked := c.requestCount(), c.members[0].store.visited
 		got, err := list(co, q)
-		pages, records := c.asked()-before, c.members[0].store.looked-looked
+		pages, records := c.requestCount()-before, c.members[0].store.visited-looked
 		if err != nil || len(got) != 1 || pages < 40 {
 			t.Errorf("%s: %q, %v, %d pages", name, got, err, pages)
 		}
@@ -165,7 +166,8 @@ func TestPagesOverNothing(t *testing.T) {
 	}
 }
 
-// A page of many partitions keeps to its cost, and reads no large record that it would throw away.
+// A merged page stays within its budget, and does not read large records whose names it would
+// discard.
 func TestPagesOverLargeRecords(t *testing.T) {
 	t.Parallel()
 	const keys = 1000
@@ -175,11 +177,11 @@ func TestPagesOverLargeRecords(t *testing.T) {
 	}
 	store := c.members[0].store
 	store.size = 1 << 20
-	got, err := list(c.serve(), queries["sorted"])
+	got, err := list(c.newCoordinator(), queries["sorted"])
 	if err != nil || len(got) != keys {
 		t.Fatalf("%d names, %v", len(got), err)
 	}
-	if pages := c.asked(); store.read != keys || pages != (keys+31)/32 {
+	if pages := c.requestCount(); store.read != keys || pages != (keys+31)/32 {
 		t.Errorf("%d records of 1 MiB were read for %d names, in %d pages of 32 MiB", store.read, keys, pages)
 	}
 }

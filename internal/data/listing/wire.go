@@ -13,238 +13,250 @@ import (
 var ErrMalformed = errors.New("listing: malformed message")
 
 const (
-	// format begins each message. Another number is another version of this protocol.
-	format = 1
+	// formatVersion is the first byte of each message, and identifies the version of this protocol.
+	formatVersion = 1
 
-	// maxPageBytes bounds the names of a page with their lengths; a few of the longest names may
-	// exceed it. minPageBytes is the least that a request may ask for.
+	// maxPageBytes limits the encoded names of a page, although a few very long names may exceed
+	// it. minPageBytes is the smallest page size that a request may specify.
 	maxPageBytes = 256 << 10
 	minPageBytes = 1 << 10
-	// maxAnswerBytes is more than any page has: a name has up to 8 KiB, and each version of an
-	// object takes some 50 bytes without its value.
-	maxAnswerBytes = maxPageBytes + 512<<10
-	// maxPagePartitions bounds the partitions of a page: each of those that are merged costs a
+	// maxResponseBytes exceeds the size of any valid page. A name has up to 8 KiB, and each version
+	// of an object takes about 50 bytes without its value.
+	maxResponseBytes = maxPageBytes + 512<<10
+	// maxPagePartitions limits the partitions in one request, because each merged partition costs a
 	// seek.
 	maxPagePartitions = 256
-	// maxNameBytes bounds each string of a request. A bound (from) is a little longer than a name.
-	maxNameBytes = 16 << 10
-	maxText      = 256 // bytes of an explanation
-	maxN         = 1 << 31
+	// maxNameBytes limits each string in a request. It allows for bounds, which are slightly longer
+	// than names.
+	maxNameBytes   = 16 << 10
+	maxReasonBytes = 256 // limits the reason in a refusal
+	maxN           = 1 << 31
 )
 
-// A request asks a member for a page of some of its partitions. Every string may hold any bytes.
+// A request asks a member for one page of names from some of its partitions. The strings may
+// contain arbitrary bytes.
 type request struct {
-	mode       mode
-	fresh      bool   // the first page that a stream asks for
-	version    uint64 // of the sender's ring
-	n          int    // the n_val by which the member owns the partitions
-	typ        string
-	bucket     string // "" in mode buckets
-	prefix     string
-	start      string
-	from       string // where the page begins: in the first partition, or in all if they are merged
-	pageBytes  int    // about how large the page should be
-	names      int    // the most names on the page; 0 is no bound
-	partitions []uint16
-	hintsFor   string // if not empty, the page lists the member's hints for the owner with this uuid
+	mode        mode
+	firstPage   bool   // whether this is the first page of a stream
+	ringVersion uint64 // the coordinator's ring version
+	nVal        int    // the n_val under which the member must own the partitions
+	typ         string
+	bucket      string // "" in mode bucketNames
+	prefix      string
+	start       string
+	from        string // start bound for the first partition, or for all partitions if they are merged
+	pageBytes   int    // approximate size of the page
+	maxNames    int    // 0 means no limit
+	partitions  []uint16
+	hintsFor    string // if not empty, the page lists the member's hints for the owner with this UUID
 }
 
-// Integers are unsigned varints, strings have their length in front.
+// encode returns the wire format of the request. Integers are unsigned varints, and strings are
+// prefixed with their length.
 //
-//	request = 0x01 mode fresh version n pageBytes names type bucket prefix start from count partition* hintsFor?
+//	request = 0x01 mode firstPage ringVersion nVal pageBytes maxNames type bucket prefix start from count partition* hintsFor?
 //
-// A version that cannot list hints rejects a request with hintsFor as malformed.
-func (q *request) encode() []byte {
-	size := 64 + len(q.typ) + len(q.bucket) + len(q.prefix) + len(q.start) + len(q.from) + 3*len(q.partitions)
-	b := wire.AppendBool(append(make([]byte, 0, size), format, byte(q.mode)), q.fresh)
-	b = binary.AppendUvarint(b, q.version)
-	b = binary.AppendUvarint(b, uint64(max(q.n, 0)))
-	b = binary.AppendUvarint(b, uint64(q.pageBytes))
-	b = binary.AppendUvarint(b, uint64(q.names))
-	for _, s := range []string{q.typ, q.bucket, q.prefix, q.start, q.from} {
+// A release that cannot list hints rejects a request with hintsFor as malformed.
+func (req *request) encode() []byte {
+	size := 64 + len(req.typ) + len(req.bucket) + len(req.prefix) + len(req.start) + len(req.from) + 3*len(req.partitions)
+	b := wire.AppendBool(append(make([]byte, 0, size), formatVersion, byte(req.mode)), req.firstPage)
+	b = binary.AppendUvarint(b, req.ringVersion)
+	b = binary.AppendUvarint(b, uint64(max(req.nVal, 0)))
+	b = binary.AppendUvarint(b, uint64(req.pageBytes))
+	b = binary.AppendUvarint(b, uint64(req.maxNames))
+	for _, s := range []string{req.typ, req.bucket, req.prefix, req.start, req.from} {
 		b = wire.AppendBytes(b, s)
 	}
-	b = binary.AppendUvarint(b, uint64(len(q.partitions)))
-	for _, p := range q.partitions {
+	b = binary.AppendUvarint(b, uint64(len(req.partitions)))
+	for _, p := range req.partitions {
 		b = binary.AppendUvarint(b, uint64(p))
 	}
-	if q.hintsFor != "" {
-		b = wire.AppendBytes(b, q.hintsFor)
+	if req.hintsFor != "" {
+		b = wire.AppendBytes(b, req.hintsFor)
 	}
 	return b
 }
 
-// decodeRequest decodes a request. It accepts only what encode writes. The error wraps
+// decodeRequest decodes a request. It accepts only the canonical encoding, and its errors wrap
 // [ErrMalformed].
-func decodeRequest(b []byte) (q request, err error) {
-	d := decode(b)
-	q.mode = mode(d.Uint(uint64(modes) - 1))
-	q.fresh = d.Bool()
-	q.version = d.Uint(1<<64 - 1)
-	q.n = int(d.Uint(maxN))
-	q.pageBytes = int(d.Uint(maxPageBytes))
-	q.names = int(d.Uint(maxN))
-	for _, s := range []*string{&q.typ, &q.bucket, &q.prefix, &q.start, &q.from} {
-		*s = d.text(maxNameBytes)
+func decodeRequest(b []byte) (req request, err error) {
+	d := newDecoder(b)
+	req.mode = mode(d.Uint(uint64(numModes) - 1))
+	req.firstPage = d.Bool()
+	req.ringVersion = d.Uint(1<<64 - 1)
+	req.nVal = int(d.Uint(maxN))
+	req.pageBytes = int(d.Uint(maxPageBytes))
+	req.maxNames = int(d.Uint(maxN))
+	for _, s := range []*string{&req.typ, &req.bucket, &req.prefix, &req.start, &req.from} {
+		*s = d.readString(maxNameBytes)
 	}
 	count := d.Uint(maxPagePartitions)
-	if q.pageBytes < minPageBytes || count == 0 || q.mode == buckets && q.bucket != "" {
+	if req.pageBytes < minPageBytes || count == 0 || req.mode == bucketNames && req.bucket != "" {
 		d.Fail("empty request")
 	}
 	if d.Err() == nil {
-		q.partitions = make([]uint16, 0, count)
+		req.partitions = make([]uint16, 0, count)
 	}
 	for range count {
-		q.partitions = append(q.partitions, uint16(d.Uint(1<<16-1)))
+		req.partitions = append(req.partitions, uint16(d.Uint(1<<16-1)))
 	}
 	if d.Len() > 0 {
-		if q.hintsFor = d.text(maxNameBytes); q.hintsFor == "" {
+		if req.hintsFor = d.readString(maxNameBytes); req.hintsFor == "" {
 			d.Fail("the owner of the hints is empty")
 		}
 	}
 	if err := d.End(); err != nil {
 		return request{}, err
 	}
-	return q, nil
+	return req, nil
 }
 
-// A verdict says whether a request was answered.
-type verdict uint8
+// status says whether a member has served a request.
+type status uint8
 
 const (
-	answered verdict = iota
-	busy             // too many pages are being made: ask again later
-	refused          // the member has another ring or none; text says which
+	statusOK      status = iota
+	statusBusy           // the member's queue is full, so retry later
+	statusRefused        // the member has a different ring or none, as the reason explains
 
-	verdicts
+	numStatuses
 )
 
-// A refusal says why the member cannot answer for a partition.
+// A refusal explains why a member cannot list a partition.
 type refusal struct {
-	at   int // index of the partition in the request
-	text string
+	index  int // index of the partition in the request
+	reason string
 }
 
-// An answer is a page, or says why there is none.
-type answer struct {
-	verdict verdict
-	text    string    // why the request was refused
-	refused []refusal // ascending; if there are any, the rest is empty, and the caller asks without them
-	// The first finished partitions of the request are done. The others go on at from.
+// A response contains a page, or the reason why there is none.
+type response struct {
+	status status
+	reason string // set with statusRefused
+	// refused lists the refused partitions in ascending order. If there are any, the response
+	// contains no page, and the coordinator repeats the request without them.
+	refused []refusal
+	// finished is the number of leading partitions in the request that are complete. The listing of
+	// the others continues at the bound from.
 	finished int
 	from     string
-	count    uint64 // number of names, in mode countKeys also those that are not sent
-	// names has each name with its length in front, followed by its versions in mode keysVersions. The
-	// sender sets names, the receiver list.
-	names []byte
-	list  string
+	count    uint64 // number of names; in mode countKeys, the names themselves are not sent
+	// names contains the names, each prefixed with its length and, in mode keysWithVersions,
+	// followed by its versions. The sender sets names, and decodeResponse returns the same bytes in
+	// decodedNames.
+	names        []byte
+	decodedNames string
 }
 
-// The answer is encoded with its names last, so that they are copied once.
+// encode returns the wire format of the response. The names come last, so that they are copied only
+// once.
 //
-//	answer = 0x01 verdict text count (at text)* finished from count names
-func (a *answer) encode() []byte {
-	b := append(make([]byte, 0, 64+len(a.text)+len(a.from)+len(a.names)), format, byte(a.verdict))
-	b = wire.AppendBytes(b, cut(a.text))
-	b = binary.AppendUvarint(b, uint64(len(a.refused)))
-	for _, r := range a.refused {
-		b = wire.AppendBytes(binary.AppendUvarint(b, uint64(r.at)), cut(r.text))
+//	response = 0x01 status reason count (index reason)* finished from count names
+func (resp *response) encode() []byte {
+	b := append(make([]byte, 0, 64+len(resp.reason)+len(resp.from)+len(resp.names)), formatVersion, byte(resp.status))
+	b = wire.AppendBytes(b, truncateReason(resp.reason))
+	b = binary.AppendUvarint(b, uint64(len(resp.refused)))
+	for _, r := range resp.refused {
+		b = wire.AppendBytes(binary.AppendUvarint(b, uint64(r.index)), truncateReason(r.reason))
 	}
-	b = binary.AppendUvarint(b, uint64(a.finished))
-	b = wire.AppendBytes(b, a.from)
-	b = binary.AppendUvarint(b, a.count)
-	return append(b, a.names...)
+	b = binary.AppendUvarint(b, uint64(resp.finished))
+	b = wire.AppendBytes(b, resp.from)
+	b = binary.AppendUvarint(b, resp.count)
+	return append(b, resp.names...)
 }
 
-// cut shortens a text for people.
-func cut(text string) string { return strings.ToValidUTF8(text[:min(len(text), maxText)], "") }
+// truncateReason shortens text to at most maxReasonBytes of valid UTF-8.
+func truncateReason(text string) string {
+	return strings.ToValidUTF8(text[:min(len(text), maxReasonBytes)], "")
+}
 
-// decodeAnswer decodes the answer to q. It accepts only a possible one, so that no peer can cause
-// an endless or a disordered list. The names are a copy of their part of b.
-func decodeAnswer(b []byte, q *request) (a answer, err error) {
-	if len(b) > maxAnswerBytes {
-		return answer{}, fmt.Errorf("%w: a page of %d bytes", ErrMalformed, len(b))
+// decodeResponse decodes and validates the response to req, so that a faulty peer cannot cause an
+// endless or unsorted listing. The result does not alias b.
+func decodeResponse(b []byte, req *request) (resp response, err error) {
+	if len(b) > maxResponseBytes {
+		return response{}, fmt.Errorf("%w: a page of %d bytes", ErrMalformed, len(b))
 	}
-	d := decode(b)
-	a.verdict = verdict(d.Uint(uint64(verdicts) - 1))
-	a.text = d.text(maxText)
-	for range d.Uint(uint64(len(q.partitions))) {
-		r := refusal{at: int(d.Uint(uint64(len(q.partitions) - 1))), text: d.text(maxText)}
-		if k := len(a.refused); k > 0 && a.refused[k-1].at >= r.at {
+	d := newDecoder(b)
+	resp.status = status(d.Uint(uint64(numStatuses) - 1))
+	resp.reason = d.readString(maxReasonBytes)
+	for range d.Uint(uint64(len(req.partitions))) {
+		r := refusal{index: int(d.Uint(uint64(len(req.partitions) - 1))), reason: d.readString(maxReasonBytes)}
+		if k := len(resp.refused); k > 0 && resp.refused[k-1].index >= r.index {
 			d.Fail("refusals out of order")
 		}
 		if d.Err() != nil {
 			break
 		}
-		a.refused = append(a.refused, r)
+		resp.refused = append(resp.refused, r)
 	}
-	a.finished = int(d.Uint(uint64(len(q.partitions))))
-	a.from = d.text(maxNameBytes)
-	a.count = d.Uint(1<<64 - 1)
+	resp.finished = int(d.Uint(uint64(len(req.partitions))))
+	resp.from = d.readString(maxNameBytes)
+	resp.count = d.Uint(1<<64 - 1)
 	if d.Err() != nil {
-		return answer{}, d.Err()
+		return response{}, d.Err()
 	}
-	a.list = string(d.Rest())
-	if err := a.check(q); err != nil {
-		return answer{}, err
+	resp.decodedNames = string(d.Rest())
+	if err := resp.validate(req); err != nil {
+		return response{}, err
 	}
-	return a, nil
+	return resp, nil
 }
 
-// check returns an error if a cannot be the answer to q.
-func (a *answer) check(q *request) error {
-	wrong := func(what string) error { return fmt.Errorf("%w: %s", ErrMalformed, what) }
-	if a.verdict != answered || len(a.refused) > 0 {
-		if a.finished != 0 || a.from != "" || a.count != 0 || a.list != "" ||
-			a.verdict != answered && len(a.refused) > 0 {
-			return wrong("a refusal must not contain names")
+// validate returns an error if resp is not a possible response to req.
+func (resp *response) validate(req *request) error {
+	malformed := func(what string) error { return fmt.Errorf("%w: %s", ErrMalformed, what) }
+	if resp.status != statusOK || len(resp.refused) > 0 {
+		if resp.finished != 0 || resp.from != "" || resp.count != 0 || resp.decodedNames != "" ||
+			resp.status != statusOK && len(resp.refused) > 0 {
+			return malformed("a refusal must not contain names")
 		}
 		return nil
 	}
-	all := len(q.partitions)
+	all := len(req.partitions)
 	switch {
-	case a.finished == all && a.from != "", !q.mode.inTurn() && a.finished != 0 && a.finished != all:
-		return wrong("bad bounds")
-	case a.finished == 0 && a.from <= q.from:
-		return wrong("the page makes no progress")
+	case resp.finished == all && resp.from != "", !req.mode.isSequential() && resp.finished != 0 && resp.finished != all:
+		return malformed("bad bounds")
+	case resp.finished == 0 && resp.from <= req.from:
+		return malformed("the page makes no progress")
 	}
-	return a.checkNames(q)
+	return resp.validateNames(req)
 }
 
-// checkNames returns an error if the names are not of the range and order that q asks for.
-func (a *answer) checkNames(q *request) error {
-	wrong := func(what string) error { return fmt.Errorf("%w: %s", ErrMalformed, what) }
+// validateNames returns an error if the names are malformed, or violate the range or the order that
+// req specifies.
+func (resp *response) validateNames(req *request) error {
+	malformed := func(what string) error { return fmt.Errorf("%w: %s", ErrMalformed, what) }
 	found, last := uint64(0), ""
-	for rest := a.list; rest != ""; found++ {
+	for rest := resp.decodedNames; rest != ""; found++ {
 		name, tail, ok := cutName(rest)
-		if ok && q.mode == keysVersions {
+		if ok && req.mode == keysWithVersions {
 			_, tail, ok = cutName(tail)
 		}
-		if !ok || q.mode == countKeys {
-			return wrong("bad names")
+		if !ok || req.mode == countKeys {
+			return malformed("bad names")
 		}
-		if q.mode.inTurn() {
+		if req.mode.isSequential() {
 			rest = tail
 			continue
 		}
-		// The bound may lie within the records of a bucket. Then this bucket can still come.
-		below := name < q.from && !(q.mode == buckets && strings.HasPrefix(q.from, name))
-		if below || found > 0 && name <= last || a.finished == 0 && name >= a.from {
-			return wrong("names out of order")
+		// The bound may lie within the records of a bucket, in which case that bucket may still
+		// appear.
+		below := name < req.from && !(req.mode == bucketNames && strings.HasPrefix(req.from, name))
+		if below || found > 0 && name <= last || resp.finished == 0 && name >= resp.from {
+			return malformed("names out of order")
 		}
 		last, rest = name, tail
 	}
-	if q.mode != countKeys && found != a.count {
-		return wrong("bad count")
+	if req.mode != countKeys && found != resp.count {
+		return malformed("bad count")
 	}
 	return nil
 }
 
-// cutName takes the first name off.
+// cutName splits off the first length-prefixed string of s. ok is false if the encoding is invalid.
 func cutName(s string) (name, rest string, ok bool) {
 	var length uint64
 	n := 0
-	if s != "" && s[0] < 0x80 { // the usual case is a short name
+	if s != "" && s[0] < 0x80 { // Most names have a one-byte length.
 		length, n = uint64(s[0]), 1
 	} else {
 		length, n = binary.Uvarint([]byte(s[:min(len(s), binary.MaxVarintLen64)]))
@@ -255,18 +267,19 @@ func cutName(s string) (name, rest string, ok bool) {
 	return s[n : n+int(length)], s[n+int(length):], true
 }
 
-// decoder reads the common parts of both messages.
+// decoder reads the fields that requests and responses have in common.
 type decoder struct{ wire.Reader }
 
-func decode(b []byte) *decoder {
+// newDecoder returns a decoder for a message, after checking its format version.
+func newDecoder(b []byte) *decoder {
 	d := &decoder{wire.Read(b, ErrMalformed)}
-	if d.Uint(255) != format {
+	if d.Uint(255) != formatVersion {
 		d.Fail("unknown format")
 	}
 	return d
 }
 
-func (d *decoder) text(limit int) string {
+func (d *decoder) readString(limit int) string {
 	s := d.Bytes()
 	if len(s) > limit {
 		d.Fail("a string of %d bytes", len(s))

@@ -1,47 +1,47 @@
-// Package resolve makes one value of several siblings, by a rule that a bucket has chosen. It
-// is pure: siblings in, one sibling out, whatever their order.
+// Package resolve merges the siblings of an object into one value, using the strategy that the
+// bucket has configured. The HTTP API calls [Siblings] when it responds to a read.
 //
-// # Model
+// # Strategies
 //
-// Concurrent writes leave siblings, and by default a reader gets them all and decides (§4.4 of
-// the Dynamo paper). For some kinds of data the decision is always the same, and a bucket may
-// leave it to the server:
+// Concurrent writes create siblings, and by default the client receives them all and reconciles
+// them (§4.4 of the Dynamo paper). For some kinds of data the reconciliation is always the same,
+// so a bucket may leave it to the server:
 //
-//   - [LWW]: the sibling with the latest (time, dot). For any content type.
-//   - [Union]: JSON arrays as sets. Each element once, in an order of its own: null, false,
-//     true, numbers by value, strings by their bytes, arrays, objects.
-//   - [Max]: the greatest of JSON numbers, compared exactly, whatever their length.
-//   - [JSONMerge]: JSON objects laid over each other in the order of (time, dot), the latest on
-//     top: fields of all of them, objects within objects likewise; where two siblings have
-//     different values for a field, the later sibling's.
+//   - [LWW] chooses the sibling with the latest (time, dot). It works for any content type.
+//   - [Union] treats JSON arrays as sets. The result has each element once, in this order: null,
+//     false, true, numbers by value, strings bytewise, arrays, objects.
+//   - [Max] chooses the greatest JSON number. Numbers of any length are compared exactly.
+//   - [JSONMerge] merges JSON objects recursively. The result has the fields of all siblings. If two
+//     siblings have different values for a field, the one with the later (time, dot) wins.
 //
-// The resolved value is made for one answer and not stored. The answer's context covers all
-// siblings, so the reader's next write replaces them.
+// The resolved value is computed for one response and is not stored. The response's context covers
+// all siblings, so the client's next write replaces them.
 //
-// # What is promised
+// # Guarantees
 //
-// The result depends on the set of siblings alone: not on their order, not on repetitions, and
-// adding the result to them changes nothing. So any two nodes that know the same siblings show
-// the same bytes. Numbers keep their spelling and lose no digit: 1, 1.0 and 1e0 are equal; of
-// equal ones the shortest spelling stays in a union, and the latest sibling with [Max].
-// Tombstones beside live siblings count as absent.
+// The result depends only on the set of siblings. Their order and duplicates do not matter, and
+// adding the result to the set changes nothing. Any two nodes with the same siblings therefore
+// return the same bytes. Tombstones are ignored if there are live siblings.
 //
-// Nothing is guessed. Union, Max and JSONMerge refuse, and the siblings are shown, unless each
-// live sibling has the same JSON content type (application/json or one that ends in +json, in
-// UTF-8) and a value that parses, has the right form, names no field twice, spells no half of a
-// surrogate pair, and keeps within [MaxDepth], [MaxBytes] and [MaxValues].
+// Numbers keep their spelling and lose no digits. 1, 1.0 and 1e0 are equal. Among equal numbers,
+// Union keeps the shortest spelling, and Max keeps the latest sibling.
 //
-// # What is not promised
+// Union, Max and JSONMerge never guess. They fail, and the client receives the siblings, unless all
+// live siblings have the same JSON content type (application/json or a type that ends in +json, in
+// UTF-8). Each value must also be valid JSON of the right kind, without duplicate field names or
+// unpaired surrogates, and within [MaxDepth], [MaxBytes] and [MaxValues].
 //
-// A sibling does not say what its writer changed, only what came out. So what one writer removed
-// from a set or an object comes back if another one still had it, as in the shopping cart of
-// §4.4. And with JSONMerge a field that the later writer merely carried along wins over the
-// change of it that the earlier one made: it is for fields that are mostly written apart, and
-// wrong for counters. Time decides in LWW and JSONMerge, and clocks may be wrong.
+// # Limitations
+//
+// A sibling contains a writer's whole value, not the change that the writer made. An element or
+// field that one writer removed therefore reappears if another sibling still has it, as in the
+// shopping cart of §4.4. With JSONMerge, a field that the later writer left unchanged overwrites
+// the earlier writer's change. JSONMerge thus suits fields that are rarely written concurrently,
+// and is wrong for counters. LWW and JSONMerge rely on timestamps, and clocks may be wrong.
 //
 // # Concurrency
 //
-// Functions without state; siblings are only read.
+// The package has no state and does not modify the siblings.
 //
-//	one, ok := resolve.Siblings(resolve.Union, object.Shown())
+//	resolved, ok := resolve.Siblings(resolve.Union, object.Shown())
 package resolve

@@ -9,27 +9,29 @@ import (
 	"unicode/utf8"
 )
 
-// parser makes values of text that is known to be valid JSON. encoding/json would do that, too, but of a name that
-// occurs twice its maps show one, its tokens take twice the time and five times the allocations, and halves of
-// surrogate pairs become other characters. encoding/json/v2, which is strict, is an experiment in Go 1.26.
+// parser parses JSON into values, after encoding/json has validated the syntax.
+//
+// encoding/json is not suitable for the parsing itself. Its maps hide duplicate field names, its
+// tokens take twice the time and five times the allocations, and it replaces unpaired surrogates
+// with other characters. The strict encoding/json/v2 is still experimental in Go 1.26.
 type parser struct {
-	rest []byte
-	left int // how many values it may still make
+	rest       []byte
+	valuesLeft int // number of values that may still be parsed
 }
 
-// parse returns the value of a whole text. ok is false if it is not JSON in UTF-8, or something
-// that cannot be merged with certainty: see the package document.
+// parse parses a complete JSON document. ok is false if b is not JSON in UTF-8, or cannot be merged
+// safely (see the package comment).
 func (p *parser) parse(b []byte) (v value, ok bool) {
-	// The standard library judges the grammar. It takes ill-formed strings as well, and so
-	// would make equal what was different: those are refused here and in unquote.
+	// json.Valid checks the grammar, but accepts ill-formed strings. Decoding those could make
+	// different strings equal, so they are rejected here and in unescape.
 	if !utf8.Valid(b) || !json.Valid(b) {
 		return v, false
 	}
 	p.rest = b
-	return p.next(MaxDepth)
+	return p.parseValue(MaxDepth)
 }
 
-// peek skips white space and returns the byte after it.
+// peek skips white space and returns the next byte without consuming it.
 func (p *parser) peek() byte {
 	n := 0
 	for p.rest[n] <= ' ' {
@@ -39,98 +41,97 @@ func (p *parser) peek() byte {
 	return p.rest[0]
 }
 
-// next parses the next value, whose arrays and objects may lie depth deep in each other.
-func (p *parser) next(depth int) (v value, ok bool) {
-	if p.left--; p.left < 0 {
+// parseValue parses the next value, which may nest at most depth levels of arrays and objects.
+func (p *parser) parseValue(depth int) (v value, ok bool) {
+	if p.valuesLeft--; p.valuesLeft < 0 {
 		return v, false
 	}
 	switch c := p.peek(); c {
 	case 'n':
-		return p.word(null, "null"), true
+		return p.parseLiteral(kindNull, "null"), true
 	case 'f':
-		return p.word(no, "false"), true
+		return p.parseLiteral(kindFalse, "false"), true
 	case 't':
-		return p.word(yes, "true"), true
+		return p.parseLiteral(kindTrue, "true"), true
 	case '"':
-		v.kind = text
-		v.text, ok = p.str()
+		v.kind = kindString
+		v.text, ok = p.parseString()
 		return v, ok
 	case '[', '{':
 		if depth == 0 {
 			return v, false
 		}
 		if c == '[' {
-			return p.array(depth - 1)
+			return p.parseArray(depth - 1)
 		}
-		return p.object(depth - 1)
+		return p.parseObject(depth - 1)
 	}
 	n := 0
 	for n < len(p.rest) && strings.IndexByte("+-.eE0123456789", p.rest[n]) >= 0 {
 		n++
 	}
-	v = value{kind: number, text: string(p.rest[:n])}
+	v = value{kind: kindNumber, text: string(p.rest[:n])}
 	p.rest = p.rest[n:]
 	d, ok := parseDecimal(v.text)
 	v.number = &d
 	return v, ok
 }
 
-func (p *parser) word(k kind, spelled string) value {
-	p.rest = p.rest[len(spelled):]
+func (p *parser) parseLiteral(k kind, literal string) value {
+	p.rest = p.rest[len(literal):]
 	return value{kind: k}
 }
 
-func (p *parser) array(depth int) (v value, ok bool) {
-	v.kind = array
+func (p *parser) parseArray(depth int) (v value, ok bool) {
+	v.kind = kindArray
 	p.rest = p.rest[1:]
 	for p.peek() != ']' {
-		item, ok := p.next(depth)
+		item, ok := p.parseValue(depth)
 		if !ok {
 			return v, false
 		}
 		v.items = append(v.items, item)
-		p.comma()
+		p.skipComma()
 	}
 	p.rest = p.rest[1:]
 	return v, true
 }
 
-func (p *parser) object(depth int) (v value, ok bool) {
-	v.kind = object
+func (p *parser) parseObject(depth int) (v value, ok bool) {
+	v.kind = kindObject
 	p.rest = p.rest[1:]
 	for p.peek() != '}' {
-		name, ok := p.str()
+		name, ok := p.parseString()
 		if !ok {
 			return v, false
 		}
-		p.peek() // the colon
+		p.peek() // Skip to the colon.
 		p.rest = p.rest[1:]
-		member, ok := p.next(depth)
+		member, ok := p.parseValue(depth)
 		if !ok {
 			return v, false
 		}
 		v.fields = append(v.fields, field{name, member})
-		p.comma()
+		p.skipComma()
 	}
 	p.rest = p.rest[1:]
 	slices.SortFunc(v.fields, func(a, b field) int { return strings.Compare(a.name, b.name) })
 	for i := 1; i < len(v.fields); i++ {
 		if v.fields[i].name == v.fields[i-1].name {
-			return v, false // which of the two is meant, readers disagree about
+			return v, false // JSON parsers disagree about which duplicate wins.
 		}
 	}
 	return v, true
 }
 
-// comma skips one, if it comes next.
-func (p *parser) comma() {
+// skipComma consumes the next token if it is a comma.
+func (p *parser) skipComma() {
 	if p.peek() == ',' {
 		p.rest = p.rest[1:]
 	}
 }
 
-// str parses a string.
-func (p *parser) str() (s string, ok bool) {
+func (p *parser) parseString() (s string, ok bool) {
 	n, escaped := 1, false
 	for p.rest[n] != '"' {
 		if p.rest[n] == '\\' {
@@ -144,12 +145,12 @@ func (p *parser) str() (s string, ok bool) {
 	if !escaped {
 		return string(quoted), true
 	}
-	return unquote(quoted)
+	return unescape(quoted)
 }
 
-// unquote replaces the escapes of a string without its quotes. ok is false if half of a
-// surrogate pair stands alone: no text has such a character.
-func unquote(b []byte) (s string, ok bool) {
+// unescape decodes the escape sequences in the contents of a JSON string. ok is false if the string
+// contains an unpaired surrogate, which is not a valid character.
+func unescape(b []byte) (s string, ok bool) {
 	out := make([]byte, 0, len(b))
 	for len(b) > 0 {
 		n := bytes.IndexByte(b, '\\')
@@ -160,13 +161,13 @@ func unquote(b []byte) (s string, ok bool) {
 		switch {
 		case len(b) == 0:
 		case b[1] == 'u':
-			r := hex4(b[2:])
+			r := parseHex4(b[2:])
 			b = b[6:]
 			if utf16.IsSurrogate(r) {
 				if len(b) < 6 || b[0] != '\\' || b[1] != 'u' {
 					return "", false
 				}
-				if r = utf16.DecodeRune(r, hex4(b[2:])); r == utf8.RuneError {
+				if r = utf16.DecodeRune(r, parseHex4(b[2:])); r == utf8.RuneError {
 					return "", false
 				}
 				b = b[6:]
@@ -183,8 +184,8 @@ func unquote(b []byte) (s string, ok bool) {
 	return string(out), true
 }
 
-// hex4 reads four hexadecimal digits.
-func hex4(b []byte) (r rune) {
+// parseHex4 parses the four hexadecimal digits at the start of b.
+func parseHex4(b []byte) (r rune) {
 	for _, c := range b[:4] {
 		switch {
 		case c <= '9':

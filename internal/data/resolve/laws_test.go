@@ -14,7 +14,7 @@ import (
 	"cartwheel/vclock"
 )
 
-// randomJSON writes a JSON text with few different values, so that they often meet again.
+// randomJSON writes random JSON. It draws from few distinct values, so that siblings often overlap.
 func randomJSON(r *rand.Rand, b *strings.Builder, depth int) {
 	kinds := 6
 	if depth == 0 {
@@ -62,13 +62,13 @@ func randomObject(r *rand.Rand, b *strings.Builder, depth int) {
 	b.WriteByte('}')
 }
 
-// randomSiblings returns some with values that the rule takes, times that sometimes are equal,
-// and distinct dots.
-func randomSiblings(r *rand.Rand, how How) []vclock.Sibling {
+// randomSiblings returns siblings whose values suit the strategy. Their dots are distinct, and
+// their times are sometimes equal.
+func randomSiblings(r *rand.Rand, strategy How) []vclock.Sibling {
 	s := make([]vclock.Sibling, 1+r.IntN(5))
 	for i := range s {
 		var b strings.Builder
-		switch how {
+		switch strategy {
 		case Union:
 			randomArray(r, &b, 3)
 		case JSONMerge:
@@ -84,9 +84,9 @@ func randomSiblings(r *rand.Rand, how How) []vclock.Sibling {
 	return s
 }
 
-// tree parses JSON with the standard library, numbers as exact fractions in text, so that equal
-// values are equal as Go values.
-func tree(t testing.TB, b []byte) any {
+// parseReference parses JSON with the standard library. It represents numbers as exact fractions,
+// so that equal JSON values are equal Go values.
+func parseReference(t testing.TB, b []byte) any {
 	t.Helper()
 	d := json.NewDecoder(bytes.NewReader(b))
 	d.UseNumber()
@@ -94,12 +94,12 @@ func tree(t testing.TB, b []byte) any {
 	if err := d.Decode(&v); err != nil {
 		t.Fatalf("%s: %v", b, err)
 	}
-	return exact(v)
+	return withExactNumbers(v)
 }
 
 type fraction string
 
-func exact(v any) any {
+func withExactNumbers(v any) any {
 	switch v := v.(type) {
 	case json.Number:
 		r, ok := new(big.Rat).SetString(v.String())
@@ -109,21 +109,22 @@ func exact(v any) any {
 		return fraction(r.String())
 	case []any:
 		for i := range v {
-			v[i] = exact(v[i])
+			v[i] = withExactNumbers(v[i])
 		}
 	case map[string]any:
 		for k := range v {
-			v[k] = exact(v[k])
+			v[k] = withExactNumbers(v[k])
 		}
 	}
 	return v
 }
 
-// same is a text that is equal for equal trees: maps are printed sorted.
-func same(v any) string { return fmt.Sprintf("%#v", v) }
+// canonical returns a string that is equal for equal results of parseReference, because fmt prints
+// maps in sorted order.
+func canonical(v any) string { return fmt.Sprintf("%#v", v) }
 
-// naive resolves with the standard library, in the plainest way.
-func naive(t testing.TB, how How, s []vclock.Sibling) any {
+// resolveNaively is a reference implementation that uses the standard library.
+func resolveNaively(t testing.TB, strategy How, s []vclock.Sibling) any {
 	t.Helper()
 	s = slices.Clone(s)
 	slices.SortFunc(s, func(a, b vclock.Sibling) int {
@@ -132,12 +133,12 @@ func naive(t testing.TB, how How, s []vclock.Sibling) any {
 		}
 		return a.Dot.Compare(b.Dot)
 	})
-	switch how {
+	switch strategy {
 	case Union:
 		set := map[string]bool{}
 		for i := range s {
-			for _, e := range tree(t, s[i].Value).([]any) {
-				set[same(e)] = true
+			for _, e := range parseReference(t, s[i].Value).([]any) {
+				set[canonical(e)] = true
 			}
 		}
 		return slices.Sorted(maps.Keys(set))
@@ -153,79 +154,79 @@ func naive(t testing.TB, how How, s []vclock.Sibling) any {
 	case JSONMerge:
 		merged := map[string]any{}
 		for i := range s {
-			assign(merged, tree(t, s[i].Value).(map[string]any))
+			mergeMaps(merged, parseReference(t, s[i].Value).(map[string]any))
 		}
 		return merged
 	}
-	return tree(t, s[len(s)-1].Value)
+	return parseReference(t, s[len(s)-1].Value)
 }
 
-// assign sets the fields of from in to.
-func assign(to, from map[string]any) {
+// mergeMaps recursively copies the fields of from into to.
+func mergeMaps(to, from map[string]any) {
 	for name, v := range from {
 		below, a := to[name].(map[string]any)
 		above, b := v.(map[string]any)
 		if a && b {
-			assign(below, above)
+			mergeMaps(below, above)
 		} else {
 			to[name] = v
 		}
 	}
 }
 
-// checkLaws checks one set of siblings that the rule can resolve.
-func checkLaws(t testing.TB, r *rand.Rand, how How, s []vclock.Sibling) {
+// checkLaws checks the algebraic laws on one set of siblings that the strategy can resolve.
+func checkLaws(t testing.TB, r *rand.Rand, strategy How, s []vclock.Sibling) {
 	t.Helper()
-	one, ok := Siblings(how, s)
+	one, ok := Siblings(strategy, s)
 	if !ok {
-		t.Fatalf("%s refuses %s", how, show(s))
+		t.Fatalf("%s refuses %s", strategy, formatSiblings(s))
 	}
-	want, got := naive(t, how, s), tree(t, one.Value)
-	if how == Union {
+	want, got := resolveNaively(t, strategy, s), parseReference(t, one.Value)
+	if strategy == Union {
 		var elements []string
 		for _, e := range got.([]any) {
-			elements = append(elements, same(e))
+			elements = append(elements, canonical(e))
 		}
 		slices.Sort(elements)
 		if distinct := slices.Compact(slices.Clone(elements)); len(s) > 1 && len(distinct) != len(elements) {
-			t.Fatalf("%s of %s: %s has an element twice", how, show(s), one.Value)
+			t.Fatalf("%s of %s: %s has an element twice", strategy, formatSiblings(s), one.Value)
 		}
 		got = slices.Compact(elements)
 	}
-	if same(got) != same(want) {
-		t.Fatalf("%s of %s: %s, want %s", how, show(s), same(got), same(want))
+	if canonical(got) != canonical(want) {
+		t.Fatalf("%s of %s: %s, want %s", strategy, formatSiblings(s), canonical(got), canonical(want))
 	}
 
-	more := append(slices.Clone(s), s[r.IntN(len(s))]) // commutative and idempotent
+	more := append(slices.Clone(s), s[r.IntN(len(s))]) // The merge is commutative and idempotent.
 	r.Shuffle(len(more), func(i, j int) { more[i], more[j] = more[j], more[i] })
-	if again, ok := Siblings(how, more); !ok || !bytes.Equal(again.Value, one.Value) || again.Dot != one.Dot {
-		t.Fatalf("%s of %s: %q, shuffled and with one twice %q, %v", how, show(s), one.Value, again.Value, ok)
+	if again, ok := Siblings(strategy, more); !ok || !bytes.Equal(again.Value, one.Value) || again.Dot != one.Dot {
+		t.Fatalf("%s of %s: %q, shuffled and with one twice %q, %v", strategy, formatSiblings(s), one.Value, again.Value, ok)
 	}
-	if len(s) > 1 || how != Union { // one array alone is shown as it is, and need not be a set
-		if again, ok := Siblings(how, append(slices.Clone(s), one)); !ok || !bytes.Equal(again.Value, one.Value) {
-			t.Fatalf("%s of %s: %q, with the result among them %q, %v", how, show(s), one.Value, again.Value, ok)
+	if len(s) > 1 || strategy != Union { // A single array is returned unchanged, and need not be a set.
+		if again, ok := Siblings(strategy, append(slices.Clone(s), one)); !ok || !bytes.Equal(again.Value, one.Value) {
+			t.Fatalf("%s of %s: %q, with the result among them %q, %v", strategy, formatSiblings(s), one.Value, again.Value, ok)
 		}
 	}
-	if how == Union || how == Max { // values alone decide: in any order of times, and step by step
+	if strategy == Union || strategy == Max { // Only the values matter, so the merge ignores times and is associative.
 		for i := range more {
 			more[i].Time = vclock.Time(r.IntN(4))
 		}
-		again, _ := Siblings(how, more)
-		if a, b := tree(t, again.Value), tree(t, one.Value); len(s) > 1 && same(a) != same(b) {
-			t.Fatalf("%s of %s: %q, at other times %q", how, show(s), one.Value, again.Value)
+		again, _ := Siblings(strategy, more)
+		if a, b := parseReference(t, again.Value), parseReference(t, one.Value); len(s) > 1 && canonical(a) != canonical(b) {
+			t.Fatalf("%s of %s: %q, at other times %q", strategy, formatSiblings(s), one.Value, again.Value)
 		}
 		if len(s) > 2 {
-			part, _ := Siblings(how, s[1:])
+			part, _ := Siblings(strategy, s[1:])
 			part.Dot = vclock.Dot{Actor: vclock.Actor{Run: 99}, Counter: 1}
-			again, _ := Siblings(how, []vclock.Sibling{part, s[0]})
-			if a, b := tree(t, again.Value), tree(t, one.Value); same(a) != same(b) {
-				t.Fatalf("%s of %s: %q, in two steps %q", how, show(s), one.Value, again.Value)
+			again, _ := Siblings(strategy, []vclock.Sibling{part, s[0]})
+			if a, b := parseReference(t, again.Value), parseReference(t, one.Value); canonical(a) != canonical(b) {
+				t.Fatalf("%s of %s: %q, in two steps %q", strategy, formatSiblings(s), one.Value, again.Value)
 			}
 		}
 	}
 }
 
-func show(s []vclock.Sibling) string {
+func formatSiblings(s []vclock.Sibling) string {
 	var b strings.Builder
 	for i := range s {
 		fmt.Fprintf(&b, "\n  %d/%d %q", s[i].Time, s[i].Dot.Counter, s[i].Value)
@@ -236,19 +237,19 @@ func show(s []vclock.Sibling) string {
 func TestLaws(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	for range 700 {
-		for _, how := range []How{LWW, Union, Max, JSONMerge} {
-			checkLaws(t, r, how, randomSiblings(r, how))
+		for _, strategy := range []How{LWW, Union, Max, JSONMerge} {
+			checkLaws(t, r, strategy, randomSiblings(r, strategy))
 		}
 	}
 }
 
-// FuzzLaws checks the laws on siblings that a seed makes.
+// FuzzLaws checks the laws on siblings that are generated from a seed.
 func FuzzLaws(f *testing.F) {
 	f.Add(uint64(1), uint64(2))
 	f.Fuzz(func(t *testing.T, a, b uint64) {
 		r := rand.New(rand.NewPCG(a, b))
-		how := LWW + How(r.IntN(4))
-		checkLaws(t, r, how, randomSiblings(r, how))
+		strategy := LWW + How(r.IntN(4))
+		checkLaws(t, r, strategy, randomSiblings(r, strategy))
 	})
 }
 
@@ -258,7 +259,7 @@ func FuzzParse(f *testing.F) {
 		f.Add([]byte(seed))
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
-		p := parser{left: 1000}
+		p := parser{valuesLeft: 1000}
 		v, ok := p.parse(b)
 		if !ok {
 			return
@@ -266,31 +267,31 @@ func FuzzParse(f *testing.F) {
 		if !json.Valid(b) {
 			t.Fatalf("%q is no JSON", b)
 		}
-		out := v.append(nil)
+		out := v.appendJSON(nil)
 		if len(out) > len(b) {
 			t.Fatalf("%q became longer: %q", b, out)
 		}
-		again, ok := (&parser{left: 1000}).parse(out)
-		if !ok || compare(&v, &again) != 0 || compareSpelling(&v, &again) != 0 || !bytes.Equal(again.append(nil), out) {
-			t.Fatalf("%q became %q and then %q", b, out, again.append(nil))
+		again, ok := (&parser{valuesLeft: 1000}).parse(out)
+		if !ok || compareValues(&v, &again) != 0 || compareSpelling(&v, &again) != 0 || !bytes.Equal(again.appendJSON(nil), out) {
+			t.Fatalf("%q became %q and then %q", b, out, again.appendJSON(nil))
 		}
 		if bytes.ContainsAny(b, "eE") {
-			return // exact fractions of large exponents take long
+			return // Exact fractions with large exponents are slow to compute.
 		}
-		if got, want := tree(t, out), tree(t, b); same(got) != same(want) {
+		if got, want := parseReference(t, out), parseReference(t, b); canonical(got) != canonical(want) {
 			t.Fatalf("%q became %q", b, out)
 		}
 	})
 }
 
-// FuzzCompareNumbers compares with exact fractions.
+// FuzzCompareNumbers checks decimal.compare against big.Rat.
 func FuzzCompareNumbers(f *testing.F) {
 	f.Add("1e3", "1000.0")
 	f.Add("-0.001", "-1e-3")
 	f.Add("123456789012345678901234567890", "123456789012345678901234567891")
 	f.Fuzz(func(t *testing.T, a, b string) {
-		x, okX := small(a)
-		y, okY := small(b)
+		x, okX := parseSmallNumber(a)
+		y, okY := parseSmallNumber(b)
 		if !okX || !okY {
 			return
 		}
@@ -302,8 +303,8 @@ func FuzzCompareNumbers(f *testing.F) {
 	})
 }
 
-// small returns a JSON number that is cheap to compute with.
-func small(s string) (*big.Rat, bool) {
+// parseSmallNumber parses s if it is a JSON number that is cheap to compute with.
+func parseSmallNumber(s string) (*big.Rat, bool) {
 	d := strings.TrimLeft(s, "-")
 	if d == "" || d[0] < '0' || d[0] > '9' || strings.TrimSpace(s) != s || !json.Valid([]byte(s)) || len(s) > 100 {
 		return nil, false
@@ -321,13 +322,13 @@ func BenchmarkSiblings(b *testing.B) {
 		fields = append(fields, fmt.Sprintf(`"field%d":{"n":%d}`, i, i))
 	}
 	list, set := "["+strings.Join(items, ",")+"]", "{"+strings.Join(fields, ",")+"}"
-	for how, s := range map[How][]vclock.Sibling{
+	for strategy, s := range map[How][]vclock.Sibling{
 		LWW: jsonSiblings(list, list), Union: jsonSiblings(list, list), Max: jsonSiblings("17", "23"), JSONMerge: jsonSiblings(set, set),
 	} {
-		b.Run(fmt.Sprintf("%s/bytes=%d", how, len(s[0].Value)+len(s[1].Value)), func(b *testing.B) {
+		b.Run(fmt.Sprintf("%s/bytes=%d", strategy, len(s[0].Value)+len(s[1].Value)), func(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {
-				if _, ok := Siblings(how, s); !ok {
+				if _, ok := Siblings(strategy, s); !ok {
 					b.Fatal("refused")
 				}
 			}

@@ -6,19 +6,20 @@ import (
 	"strings"
 )
 
-// decimal is the value of a JSON number: 0.DIGITS times ten to the power of point. Zero has no
-// digits. The first and the last digit are not 0, so equal numbers have equal decimals.
+// decimal is the exact value of a JSON number: 0.DIGITS times ten to the power of point. Zero has
+// no digits. The first and the last digit are never 0, so equal numbers have equal representations.
 type decimal struct {
 	negative bool
 	digits   string
 	point    int
 }
 
-// maxExponent bounds what is written after the e of a number, so that arithmetic with it cannot
-// overflow. A number beyond it is not compared.
+// maxExponent limits the exponent of a number, so that arithmetic on it cannot overflow. Siblings
+// with a larger exponent are not resolved.
 const maxExponent = 1 << 30
 
-// parseDecimal reads a number that is valid JSON. ok is false if its exponent is beyond the bound.
+// parseDecimal parses a valid JSON number. ok is false if the magnitude of its exponent exceeds
+// maxExponent.
 func parseDecimal(s string) (d decimal, ok bool) {
 	s, d.negative = strings.CutPrefix(s, "-")
 	if i := strings.IndexAny(s, "eE"); i >= 0 {
@@ -28,9 +29,9 @@ func parseDecimal(s string) (d decimal, ok bool) {
 		}
 		d.point, s = e, s[:i]
 	}
-	whole, fraction, _ := strings.Cut(s, ".")
-	d.point += len(whole)
-	d.digits = whole
+	integer, fraction, _ := strings.Cut(s, ".")
+	d.point += len(integer)
+	d.digits = integer
 	if fraction != "" {
 		d.digits += fraction
 	}
@@ -38,12 +39,12 @@ func parseDecimal(s string) (d decimal, ok bool) {
 	d.point -= len(d.digits) - len(significant)
 	d.digits = strings.TrimRight(significant, "0")
 	if d.digits == "" {
-		return decimal{}, true // -0 and 0e5 are 0
+		return decimal{}, true // -0 and 0e5 are both 0.
 	}
 	return d, true
 }
 
-// compare compares by the exact values.
+// compare compares two numbers exactly, and returns -1, 0 or 1.
 func (d *decimal) compare(o *decimal) int {
 	if s := d.sign(); s != o.sign() {
 		return cmp.Compare(s, o.sign())
@@ -55,7 +56,7 @@ func (d *decimal) compare(o *decimal) int {
 	return c
 }
 
-// sign is -1, 0 or 1.
+// sign returns -1, 0 or 1.
 func (d *decimal) sign() int {
 	switch {
 	case d.digits == "":

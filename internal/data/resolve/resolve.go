@@ -8,10 +8,11 @@ import (
 	"cartwheel/vclock"
 )
 
-// How is the rule by which siblings become one value. The zero How is none: all are shown.
+// Strategy is the rule that merges siblings into one value. The zero value, ShowAll, does not merge
+// them.
 type How uint8
 
-// The rules; the package document says what each does.
+// The package comment describes the strategies.
 const (
 	ShowAll How = iota
 	LWW
@@ -20,57 +21,57 @@ const (
 	JSONMerge
 )
 
-// Limits of what is resolved; they bound the memory and the time that a read can cost the node,
-// which answers thousands at once. Beyond them the siblings are shown, and their reader resolves
-// them.
+// These limits bound the memory and CPU time of one read, because a node serves thousands of reads
+// at once. If siblings exceed a limit, the client receives them and must reconcile them itself.
 const (
-	MaxDepth  = 32      // levels of arrays and objects
-	MaxBytes  = 1 << 20 // of all values together, so that the result is no longer than a value may be
-	MaxValues = 1 << 14 // JSON values in all siblings together, of up to 700 bytes of memory each
+	MaxDepth  = 32      // nesting levels of arrays and objects
+	MaxBytes  = 1 << 20 // total size of all siblings, so that the result cannot exceed the size limit of a value
+	MaxValues = 1 << 14 // total number of JSON values in all siblings; each takes up to 700 bytes of memory
 )
 
-// Siblings returns the one value of the live siblings among s, or ok false if the rule does not
-// fit them or is ShowAll. One live sibling alone is returned as it is.
+// Siblings merges the live siblings in s into one. ok is false if there are none, if the strategy
+// is ShowAll, or if it cannot be applied to their values. A single live sibling is returned
+// unchanged.
 //
-// Content type, metadata, time and dot are those of the sibling that LWW and Max choose, and of
-// the latest one otherwise; the dot does not name the result. Content-Encoding is metadata, and
-// the caller's to look at first: a compressed value does not parse. The result may share memory
-// with s, which is not changed.
-func Siblings(how How, s []vclock.Sibling) (one vclock.Sibling, ok bool) {
-	live := inOrder(s)
+// The content type, metadata, time and dot come from the sibling that LWW or Max chooses, and
+// otherwise from the latest sibling, so the dot does not identify the result. The caller must check
+// Content-Encoding in the metadata first, because a compressed value does not parse. The result may
+// alias s, which is not modified.
+func Siblings(strategy How, s []vclock.Sibling) (resolved vclock.Sibling, ok bool) {
+	live := sortedLiveSiblings(s)
 	switch {
-	case how == ShowAll || how > JSONMerge || len(live) == 0:
-		return one, false
-	case how == LWW || len(live) == 1:
+	case strategy == ShowAll || strategy > JSONMerge || len(live) == 0:
+		return resolved, false
+	case strategy == LWW || len(live) == 1:
 		return *live[len(live)-1], true
 	}
 	values, ok := parseAll(live)
 	if !ok {
-		return one, false
+		return resolved, false
 	}
-	if how == Max {
-		i, ok := greatest(values)
+	if strategy == Max {
+		i, ok := maxNumberIndex(values)
 		if !ok {
-			return one, false
+			return resolved, false
 		}
 		return *live[i], true
 	}
-	merge := union
-	if how == JSONMerge {
-		merge = overlayAll
+	merge := unionArrays
+	if strategy == JSONMerge {
+		merge = mergeIfObjects
 	}
 	merged, ok := merge(values)
 	if !ok {
-		return one, false
+		return resolved, false
 	}
-	one = *live[len(live)-1]
-	one.Value = merged.append(nil)
-	one.RequestID = vclock.RequestID{} // no request has written this
-	return one, true
+	resolved = *live[len(live)-1]
+	resolved.Value = merged.appendJSON(nil)
+	resolved.RequestID = vclock.RequestID{} // No request has written the merged value.
+	return resolved, true
 }
 
-// inOrder returns the live siblings, each once, the latest last.
-func inOrder(s []vclock.Sibling) []*vclock.Sibling {
+// sortedLiveSiblings returns the live siblings without duplicates, from the oldest to the latest.
+func sortedLiveSiblings(s []vclock.Sibling) []*vclock.Sibling {
 	live := make([]*vclock.Sibling, 0, len(s))
 	for i := range s {
 		if !s[i].Deleted {
@@ -81,8 +82,8 @@ func inOrder(s []vclock.Sibling) []*vclock.Sibling {
 	return slices.CompactFunc(live, func(a, b *vclock.Sibling) bool { return compareSiblings(a, b) == 0 })
 }
 
-// compareSiblings orders by time, then dot, then all that a result can show: after a corruption
-// two siblings may share a dot.
+// compareSiblings orders siblings by time and dot, and then by their contents, because two siblings
+// may share a dot after corruption.
 func compareSiblings(a, b *vclock.Sibling) int {
 	if c := cmp.Or(cmp.Compare(a.Time, b.Time), a.Dot.Compare(b.Dot)); c != 0 {
 		return c
@@ -93,21 +94,21 @@ func compareSiblings(a, b *vclock.Sibling) int {
 		}), cmp.Compare(a.Expiry, b.Expiry))
 }
 
-// parseAll parses the values of all siblings, in their order. ok is false if one is not JSON,
-// their content types differ, or they are too much.
+// parseAll parses the values of the siblings, in order. ok is false if a value is not JSON, the
+// content types differ, or the values exceed the limits.
 func parseAll(live []*vclock.Sibling) (values []value, ok bool) {
-	left := MaxBytes
-	p := parser{left: MaxValues}
-	media, ok := jsonType(live[0].ContentType)
+	bytesLeft := MaxBytes
+	p := parser{valuesLeft: MaxValues}
+	media, ok := jsonMediaType(live[0].ContentType)
 	if !ok {
 		return nil, false
 	}
 	values = make([]value, 0, min(len(live), MaxValues))
 	for _, s := range live {
-		if m, ok := jsonType(s.ContentType); !ok || !strings.EqualFold(m, media) {
+		if m, ok := jsonMediaType(s.ContentType); !ok || !strings.EqualFold(m, media) {
 			return nil, false
 		}
-		if left -= len(s.Value); left < 0 {
+		if bytesLeft -= len(s.Value); bytesLeft < 0 {
 			return nil, false
 		}
 		v, ok := p.parse(s.Value)
@@ -119,8 +120,9 @@ func parseAll(live []*vclock.Sibling) (values []value, ok bool) {
 	return values, true
 }
 
-// jsonType returns the media type of a content type; ok is false unless it is JSON in UTF-8.
-func jsonType(contentType string) (media string, ok bool) {
+// jsonMediaType returns the media type of a content type. ok is false unless it denotes JSON in
+// UTF-8.
+func jsonMediaType(contentType string) (media string, ok bool) {
 	media, parameters, _ := strings.Cut(contentType, ";")
 	media = strings.TrimSpace(media)
 	const suffix = "+json"

@@ -15,7 +15,7 @@ func (h How) String() string {
 	return map[How]string{ShowAll: "none", LWW: "lww", Union: "union", Max: "max", JSONMerge: "json_merge"}[h]
 }
 
-// sibling is one with the dot and time n, so that a later one is later in both.
+// sibling returns a sibling whose dot and time both increase with n.
 func sibling(n uint64, contentType, value string) vclock.Sibling {
 	return vclock.Sibling{
 		Dot:         vclock.Dot{Actor: vclock.Actor{Run: n, Epoch: 1}, Counter: n},
@@ -27,7 +27,7 @@ func sibling(n uint64, contentType, value string) vclock.Sibling {
 	}
 }
 
-// jsonSiblings gives each value a later time than the one before.
+// jsonSiblings returns a JSON sibling for each value, with increasing times.
 func jsonSiblings(values ...string) []vclock.Sibling {
 	var s []vclock.Sibling
 	for i, v := range values {
@@ -36,7 +36,7 @@ func jsonSiblings(values ...string) []vclock.Sibling {
 	return s
 }
 
-func TestRules(t *testing.T) {
+func TestStrategies(t *testing.T) {
 	const refused = "refused"
 	for _, c := range []struct {
 		how    How
@@ -51,17 +51,19 @@ func TestRules(t *testing.T) {
 		{Union, `[1,2] | [2,3]`, `[1,2,3]`},
 		{Union, `["milk"] | ["bread","milk"]`, `["bread","milk"]`},
 		{Union, `[] | []`, `[]`},
-		{Union, `[2,2,1] | []`, `[1,2]`}, // a set, also what was none before
+		{Union, `[2,2,1] | []`, `[1,2]`}, // duplicates within one sibling are removed
 		{Union, ` [ 1 ] | [
  2 ]  `, `[1,2]`},
-		{Union, `[{"a":1,"b":[2]}] | [{"b":[2],"a":1}, {"b":[2.0],"a":1}]`, `[{"a":1,"b":[2]}]`}, // equal whatever the order of fields
-		{Union, `[[2,1]] | [[1,2]]`, `[[1,2],[2,1]]`},                                            // but not of elements
+		// the order of fields does not matter
+		{Union, `[{"a":1,"b":[2]}] | [{"b":[2],"a":1}, {"b":[2.0],"a":1}]`, `[{"a":1,"b":[2]}]`},
+		// the order of elements does matter
+		{Union, `[[2,1]] | [[1,2]]`, `[[1,2],[2,1]]`},
 		{Union, `["A"] | ["\u0041"]`, `["A"]`},
 		{Union, `["\/","\ud83d\ude00"] | ["/","😀"]`, `["/","😀"]`},
 		{Union, `["\b\f\n\r\t\u0001\"\\"] | []`, `["\b\f\n\r\t\u0001\"\\"]`},
 		{Union, `["\u000A\u001f"] | ["\n"]`, `["\n","\n\u001f"]`},
 		{Union, `[10,9,-1,1e3,0.5] | ["",null,true,false,{},[]]`, `[null,false,true,-1,0.5,9,10,1e3,"",[],{}]`},
-		{Union, `[1.0, 100] | [1, 1e2, 1.00]`, `[1,100]`}, // the shortest spelling, then the first by its bytes
+		{Union, `[1.0, 100] | [1, 1e2, 1.00]`, `[1,100]`}, // the shortest spelling wins, then the bytewise smallest
 		{Union, `[123456789012345678901234567890] | [123456789012345678901234567891]`,
 			`[123456789012345678901234567890,123456789012345678901234567891]`},
 		{Union, `[0.1] | [0.1000000000000000055511151231257827]`, `[0.1,0.1000000000000000055511151231257827]`},
@@ -89,14 +91,14 @@ func TestRules(t *testing.T) {
 		{Max, `3 | 2`, `3`},
 		{Max, `-3 | -2 | -2.5`, `-2`},
 		{Max, `10 | 9`, `10`},
-		{Max, `9007199254740993 | 9007199254740992`, `9007199254740993`}, // alike as floating point
+		{Max, `9007199254740993 | 9007199254740992`, `9007199254740993`}, // equal as float64
 		{Max, `-9007199254740993 | -9007199254740992`, `-9007199254740992`},
 		{Max, `1e400 | 9e399`, `1e400`},
 		{Max, `1E+2 | 99.99`, `1E+2`},
 		{Max, `1e-2 | 0.001`, `1e-2`},
-		{Max, `0 | -0.0`, `-0.0`}, // equal: the later one
+		{Max, `0 | -0.0`, `-0.0`}, // the later of equal numbers wins
 		{Max, `0.0 | -1e-999`, `0.0`},
-		{Max, ` 7  | 5`, ` 7 `}, // as it was written
+		{Max, ` 7  | 5`, ` 7 `}, // the original bytes are kept
 		{Max, `1 | "2"`, refused},
 		{Max, `1 | null`, refused},
 		{Max, `1 | 0x10`, refused},
@@ -109,7 +111,7 @@ func TestRules(t *testing.T) {
 		{JSONMerge, `{"a":{"x":1}} | {"a":5}`, `{"a":5}`},
 		{JSONMerge, `{"a":5} | {"a":{"x":1}}`, `{"a":{"x":1}}`},
 		{JSONMerge, `{"a":{"x":1}} | {"a":5} | {"a":{"y":1}}`, `{"a":{"y":1}}`},
-		{JSONMerge, `{"a":[1]} | {"a":[2]}`, `{"a":[2]}`}, // lists are values like others
+		{JSONMerge, `{"a":[1]} | {"a":[2]}`, `{"a":[2]}`}, // arrays are replaced, not merged
 		{JSONMerge, `{"a":1} | {"a":null}`, `{"a":null}`},
 		{JSONMerge, `{"b":1,"a":1,"":0} | {}`, `{"":0,"a":1,"b":1}`},
 		{JSONMerge, `{} | []`, refused},
@@ -127,8 +129,8 @@ func TestRules(t *testing.T) {
 	}
 }
 
-// What is shown with a resolved value must not depend on anything but the siblings.
-func TestWhoseMetadata(t *testing.T) {
+// The metadata of a resolved value must depend only on the siblings.
+func TestMetadataOfResolvedValue(t *testing.T) {
 	s := jsonSiblings(`[1]`, `[2]`)
 	one, ok := Siblings(Union, s)
 	if !ok || one.Dot != s[1].Dot || one.Time != s[1].Time || one.Meta[0].Value != "2" || one.RequestID != (vclock.RequestID{}) {
@@ -139,11 +141,11 @@ func TestWhoseMetadata(t *testing.T) {
 		t.Errorf("max: %+v, %v, want the first sibling", one, ok)
 	}
 	s = jsonSiblings(`{"a":1}`, `{"a":2}`)
-	s[0].Time, s[1].Time = 9, 9 // then the dot decides
+	s[0].Time, s[1].Time = 9, 9 // The dot breaks the tie.
 	if one, ok := Siblings(JSONMerge, s); !ok || string(one.Value) != `{"a":2}` {
 		t.Errorf("equal times: %s, %v", one.Value, ok)
 	}
-	s[1].Dot, s[1].Meta = s[0].Dot, s[0].Meta // a corruption: then the content
+	s[1].Dot, s[1].Meta = s[0].Dot, s[0].Meta // If corruption has duplicated a dot, the content breaks the tie.
 	a, _ := Siblings(JSONMerge, s)
 	s[0], s[1] = s[1], s[0]
 	if b, ok := Siblings(JSONMerge, s); !ok || !bytes.Equal(a.Value, b.Value) {
@@ -151,7 +153,7 @@ func TestWhoseMetadata(t *testing.T) {
 	}
 }
 
-func TestTombstonesAreAbsent(t *testing.T) {
+func TestTombstonesAreIgnored(t *testing.T) {
 	s := jsonSiblings(`[1]`, ``, `[2]`, ``)
 	s[1].Deleted, s[3].Deleted = true, true
 	if one, ok := Siblings(Union, s); !ok || string(one.Value) != `[1,2]` {
@@ -180,7 +182,7 @@ func TestContentTypes(t *testing.T) {
 		{"application/json", "Application/JSON; charset=UTF-8", true},
 		{"application/json", `application/json; x=y; charset="utf-8"`, true},
 		{"application/vnd.cart+json", "application/vnd.cart+JSON", true},
-		{"application/json", "application/vnd.cart+json", false}, // not the same kind of thing
+		{"application/json", "application/vnd.cart+json", false}, // different media types
 		{"application/json", "text/plain", false},
 		{"application/json", "application/json; charset=latin1", false},
 		{"text/plain", "text/plain", false},
@@ -198,7 +200,7 @@ func TestContentTypes(t *testing.T) {
 	}
 }
 
-func TestBounds(t *testing.T) {
+func TestLimits(t *testing.T) {
 	half := "[" + strings.Repeat("1,", MaxValues/2-3) + "1]" // 1 for the array, MaxValues/2-2 for its elements
 	for _, c := range []struct {
 		name   string
@@ -217,7 +219,7 @@ func TestBounds(t *testing.T) {
 	}
 }
 
-func TestSiblingsAreOnlyRead(t *testing.T) {
+func TestSiblingsAreNotModified(t *testing.T) {
 	s := jsonSiblings(`[3,1]`, `[2]`, `[1]`)
 	before := fmt.Sprintf("%+v", s)
 	one, _ := Siblings(Union, s)
@@ -229,8 +231,8 @@ func TestSiblingsAreOnlyRead(t *testing.T) {
 	}
 }
 
-// TestManySiblingsAreMergedAtOnce: one large object among many small ones must not be copied for
-// each of them, or a read of some bytes more costs the node a hundred times the memory.
+// A large object must not be copied for each of many small siblings. Otherwise a few more bytes of
+// siblings would multiply the memory of a read by a hundred.
 func TestManySiblingsAreMergedAtOnce(t *testing.T) {
 	var large strings.Builder
 	large.WriteString(`{"a":0`)

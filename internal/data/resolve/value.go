@@ -5,26 +5,26 @@ import (
 	"strings"
 )
 
-// kind is what a JSON value is, in the order in which values of different kinds are sorted.
+// kind is the type of a JSON value. Values of different kinds sort in the order of these constants.
 type kind uint8
 
 const (
-	null kind = iota
-	no
-	yes
-	number
-	text
-	array
-	object
+	kindNull kind = iota
+	kindFalse
+	kindTrue
+	kindNumber
+	kindString
+	kindArray
+	kindObject
 )
 
-// value is one parsed JSON value. Values may share memory and are not changed once made.
+// value is a parsed JSON value. Values are immutable and may share memory.
 type value struct {
 	kind   kind
-	text   string   // of a string, decoded; of a number, as it was written
-	number *decimal // of a number
-	items  []value  // of an array
-	fields []field  // of an object, sorted by name, each name once
+	text   string   // the decoded string, or the original spelling of a number
+	number *decimal // set for a number
+	items  []value  // elements of an array
+	fields []field  // fields of an object, sorted by their unique names
 }
 
 type field struct {
@@ -32,34 +32,34 @@ type field struct {
 	value value
 }
 
-// compare orders values by kind, then by what they mean: it is 0 for equal numbers and strings
-// that are spelled differently.
-func compare(a, b *value) int {
+// compareValues orders values by kind and then by meaning. It returns 0 for equal numbers or
+// strings that are spelled differently.
+func compareValues(a, b *value) int {
 	if a.kind != b.kind {
 		return cmp.Compare(a.kind, b.kind)
 	}
 	switch a.kind {
-	case number:
+	case kindNumber:
 		return a.number.compare(b.number)
-	case text:
+	case kindString:
 		return strings.Compare(a.text, b.text)
-	case array:
-		return compareItems(a.items, b.items, compare)
-	case object:
-		return compareFields(a.fields, b.fields, compare)
+	case kindArray:
+		return compareItems(a.items, b.items, compareValues)
+	case kindObject:
+		return compareFields(a.fields, b.fields, compareValues)
 	}
 	return 0
 }
 
-// compareSpelling orders values that compare as equal by the spellings of their numbers, the
-// shorter first. Nothing else of a spelling is kept.
+// compareSpelling breaks ties of compareValues by the spelling of the numbers, shortest first.
+// Parsing preserves no other differences in spelling.
 func compareSpelling(a, b *value) int {
 	switch a.kind {
-	case number:
+	case kindNumber:
 		return cmp.Or(cmp.Compare(len(a.text), len(b.text)), strings.Compare(a.text, b.text))
-	case array:
+	case kindArray:
 		return compareItems(a.items, b.items, compareSpelling)
-	case object:
+	case kindObject:
 		return compareFields(a.fields, b.fields, compareSpelling)
 	}
 	return 0
@@ -86,27 +86,27 @@ func compareFields(a, b []field, each func(a, b *value) int) int {
 	return cmp.Compare(len(a), len(b))
 }
 
-// append appends the value as JSON without white space, fields sorted by name. It is not longer
-// than the text that the value was parsed from.
-func (v *value) append(b []byte) []byte {
+// appendJSON appends the value as compact JSON with sorted fields. The output is never longer than
+// the text from which the value was parsed.
+func (v *value) appendJSON(b []byte) []byte {
 	switch v.kind {
-	case null:
+	case kindNull:
 		return append(b, "null"...)
-	case no:
+	case kindFalse:
 		return append(b, "false"...)
-	case yes:
+	case kindTrue:
 		return append(b, "true"...)
-	case number:
+	case kindNumber:
 		return append(b, v.text...)
-	case text:
+	case kindString:
 		return appendQuoted(b, v.text)
-	case array:
+	case kindArray:
 		b = append(b, '[')
 		for i := range v.items {
 			if i > 0 {
 				b = append(b, ',')
 			}
-			b = v.items[i].append(b)
+			b = v.items[i].appendJSON(b)
 		}
 		return append(b, ']')
 	}
@@ -116,12 +116,13 @@ func (v *value) append(b []byte) []byte {
 			b = append(b, ',')
 		}
 		b = append(appendQuoted(b, v.fields[i].name), ':')
-		b = v.fields[i].value.append(b)
+		b = v.fields[i].value.appendJSON(b)
 	}
 	return append(b, '}')
 }
 
-// appendQuoted escapes what JSON demands and nothing else: text in any script stays readable.
+// appendQuoted appends s as a JSON string. It escapes only the characters that JSON requires, so
+// that non-ASCII text stays readable.
 func appendQuoted(b []byte, s string) []byte {
 	const hex = "0123456789abcdef"
 	b = append(b, '"')

@@ -10,7 +10,8 @@ import (
 	"cartwheel/ring"
 )
 
-// emptyEndpoint asks a member whether it stores no object with a name prefix: see namePrefix.
+// emptyEndpoint asks a member whether it stores no object with a given name prefix (see
+// namePrefix).
 var emptyEndpoint = rpc.Endpoint[string, bool]{
 	Kind: cluster.KindBucketEmpty, Data: rpc.ServesPartitions,
 	Request: rpc.String(), Response: rpc.Codec[bool]{Encode: encodeBool, Decode: decodeBool},
@@ -30,7 +31,7 @@ func decodeBool(payload []byte) (bool, error) {
 	return payload[0] == 1, nil
 }
 
-// Register registers the endpoint that tells peers whether a bucket is empty on this node.
+// Register registers the endpoint that reports whether a bucket is empty on this node.
 func (s *Service) Register(server *rpc.Server) {
 	emptyEndpoint.Handle(server, func(_ context.Context, _, prefix string) (bool, error) {
 		if !isNamePrefix(prefix) {
