@@ -30,7 +30,7 @@ var bigValue = make([]byte, 100)
 
 // bigObject is what every store has under a name unless it was told otherwise.
 func bigObject(name string) vclock.Object {
-	dot := vclock.Dot{Actor: vclock.Actor{Run: hashOf(name) | 1, Epoch: 1}, Counter: 1}
+	dot := vclock.Dot{Actor: vclock.Actor{Run: hashName(name) | 1, Epoch: 1}, Counter: 1}
 	return vclock.Object{Clock: vclock.Clock{dot},
 		Siblings: []vclock.Sibling{{Dot: dot, Time: 1, ContentType: "text/plain", Value: bigValue}}}
 }
@@ -97,7 +97,7 @@ func bigPair(tb testing.TB, keys int, empty bool) (*fakeCluster, []*bigStore) {
 			s.own[p] = make(map[string]vclock.Object)
 		}
 		stores = append(stores, s)
-		k := n.k()
+		k := n.manager()
 		k.cfg.Store, k.cfg.Pause = s, time.Nanosecond
 		k.cfg.N = func(string) int { return 3 }
 		k.cfg.Sender = senderFunc(func(_ context.Context, member string, items []cluster.Item) ([]bool, error) {
@@ -162,14 +162,14 @@ func BenchmarkExchange(b *testing.B) {
 					stores[i%2].Merge(uint16(p), name, o.Object, func(error) {})
 				}
 				round++
-				before := c.nodes[0].k().Stats()
+				before := c.nodes[0].manager().Stats()
 				b.StartTimer()
 				began := cpuTime(b)
-				if err := c.nodes[0].k().Exchange(context.Background(), "node-1"); err != nil {
+				if err := c.nodes[0].manager().Exchange(context.Background(), "node-1"); err != nil {
 					b.Fatal(err)
 				}
 				used += cpuTime(b) - began
-				after := c.nodes[0].k().Stats()
+				after := c.nodes[0].manager().Stats()
 				if got := after.RepairedHere +
 					after.RepairedThere - before.RepairedHere - before.RepairedThere; got != uint64(differing) {
 					b.Fatalf("%d objects repaired, want %d", got, differing)
@@ -192,7 +192,7 @@ func BenchmarkWiped(b *testing.B) {
 	var used time.Duration
 	for b.Loop() {
 		began := cpuTime(b)
-		if err := c.nodes[0].k().Exchange(context.Background(), "node-1"); err != nil {
+		if err := c.nodes[0].manager().Exchange(context.Background(), "node-1"); err != nil {
 			b.Fatal(err)
 		}
 		used += cpuTime(b) - began
@@ -204,7 +204,7 @@ func BenchmarkWiped(b *testing.B) {
 			}
 			clear(stores[0].own[p])
 		}
-		c.nodes[0].k().Rebuild()
+		c.nodes[0].manager().Rebuild()
 		c.nodes[0].build()
 		b.StartTimer()
 	}
@@ -215,7 +215,7 @@ func BenchmarkWiped(b *testing.B) {
 // BenchmarkUpdate is what a commit pays; the goal is 500 ns and no allocation.
 func BenchmarkUpdate(b *testing.B) {
 	c := newCluster(b, 1, 256)
-	k := c.nodes[0].k()
+	k := c.nodes[0].manager()
 	c.build()
 	k.cfg.N = func(string) int { return 3 }
 	names := make([]string, 1<<16)
@@ -236,10 +236,10 @@ func BenchmarkUpdate(b *testing.B) {
 }
 
 func BenchmarkUnsure(b *testing.B) {
-	k := newCluster(b, 1, 256).nodes[0].k()
+	k := newCluster(b, 1, 256).nodes[0].manager()
 	b.ReportAllocs()
 	for b.Loop() {
-		k.Unsure(77)
+		k.IsRecovering(77)
 	}
 }
 
@@ -257,12 +257,12 @@ func BenchmarkTreeMemory(b *testing.B) {
 			var used uint64
 			for b.Loop() {
 				before := heap()
-				parts := make([]part, 256)
+				parts := make([]partitionState, 256)
 				name := make([]byte, 0, 64)
 				for i := range keys {
 					name = fmt.Appendf(name[:0], "key-%020d", i)
-					h := hashOf(string(name))
-					treeOf(&parts[r.Partition(string(name))].trees, 3).change(h, 0, 1)
+					h := hashName(string(name))
+					getOrAddTree(&parts[r.Partition(string(name))].trees, 3).replaceDigest(h, 0, 1)
 				}
 				used = heap() - before
 				runtime.KeepAlive(parts)

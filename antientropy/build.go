@@ -12,168 +12,170 @@ import (
 )
 
 const (
-	// scanStep is how many records are read between two waits at the throttle.
+	// scanStep is the number of records that a scan reads between two waits for the throttle.
 	scanStep = 256
-	// scanRetry is the pause after a scan that could not be used.
-	scanRetry = time.Second
+	// scanRetryDelay is the delay after a scan that failed or whose trees were discarded.
+	scanRetryDelay = time.Second
 )
 
-// buildTrees scans partitions, one at a time, until ctx ends: first those without trees, then those
-// that are to be scanned again. In between it scans for the scrub.
-func (k *Keeper) buildTrees(ctx context.Context) {
-	// Partitions are scanned one after the other: each scan keeps old versions on the disk, and
-	// competes with clients for it.
-	at := 0 // where the search for a wanted scan goes on
+// buildTrees scans partitions until ctx is done. Partitions without trees come first, and then
+// those for which a rescan was requested. When neither exists, it runs the scans of the scrubber.
+func (m *Manager) buildTrees(ctx context.Context) {
+	// Only one scan runs at a time, because a scan's snapshot keeps old versions on disk, and its
+	// reads compete with clients.
+	cursor := 0 // the partition at which nextScan resumes its search
 	for ctx.Err() == nil {
-		// What is wanted comes first. Only when nothing is, the scrub has its turn.
-		p, found := k.nextScan(&at)
-		if found {
-			if err := k.scanPartition(ctx, p); err != nil && ctx.Err() == nil {
-				k.log.Warn("could not build the Merkle tree of a partition; will retry",
+		p, corruptNames := m.nextScan(&cursor)
+		if corruptNames {
+			if err := m.scanPartition(ctx, p); err != nil && ctx.Err() == nil {
+				m.log.Warn("could not build the Merkle tree of a partition; will retry",
 					"partition", p, "err", err)
-				_ = timeutil.Sleep(ctx, scanRetry)
+				_ = timeutil.Sleep(ctx, scanRetryDelay)
 			}
 			continue
 		}
-		wake(k.jobSignal) // exchanges that waited for these trees can begin
+		wake(m.jobSignal) // Sessions that were waiting for the new trees can start.
 		select {
 		case <-ctx.Done():
-		case <-k.scanSignal:
-			// A partition was marked, or a tree was found wrong.
-		case scan := <-k.scrubs:
+		case <-m.scanSignal:
+			// A scan has been requested.
+		case scan := <-m.scrubScans:
 			scan()
 		}
 	}
 }
 
-// nextScan returns a partition to scan, searching by turns from *at on. Partitions without trees go
-// first.
-func (k *Keeper) nextScan(at *int) (partition uint16, found bool) {
-	parts := k.parts.Load()
-	if parts == nil {
+// nextScan returns a partition that needs a scan, preferring partitions without trees. It searches
+// round-robin from *cursor, and advances the cursor.
+func (m *Manager) nextScan(cursor *int) (partition uint16, corruptNames bool) {
+	states := m.partitions.Load()
+	if states == nil {
 		return 0, false
 	}
-	// A partition without trees cannot be compared, and may be one whose reads are refused until it
-	// is.
+	// A partition without trees is urgent because it cannot be compared, and if it is recovering,
+	// it serves no reads until then.
 	for _, urgent := range []bool{true, false} {
-		for i := range *parts {
-			turn := (*at + i) % len(*parts)
-			p := &(*parts)[turn]
+		for i := range *states {
+			index := (*cursor + i) % len(*states)
+			p := &(*states)[index]
 			p.mu.Lock()
 			wanted := p.scanWanted && (!urgent || !p.ready)
 			p.mu.Unlock()
 			if wanted {
-				*at = turn + 1 // a partition whose scan always fails must not block the others
-				return uint16(turn), true
+				*cursor = index + 1 // A scan that always fails must not block the others.
+				return uint16(index), true
 			}
 		}
 	}
 	return 0, false
 }
 
-// errChanged means that a scan could not be used, as a corrupt record was replaced meanwhile.
-var errChanged = errors.New("antientropy: a corrupt record was replaced during the scan, so the partition must be scanned again")
+// errScanInvalidated means that the trees of a scan were discarded, for example because a corrupt
+// record was replaced during the scan.
+var errScanInvalidated = errors.New("antientropy: a corrupt record was replaced during the scan, so the partition must be scanned again")
 
-// readsPerMove is how many records may be read at the price of moving one, which costs a message
-// and a commit. At the full price a scan would use up the whole pace, and deliveries would wait.
+// readsPerMove is the number of record reads that the throttle counts as one transferred object,
+// which costs a message and a commit. If reads counted in full, a scan would use up the whole rate
+// and delay transfers.
 const readsPerMove = 16
 
-// waitToRead waits until n more records may be read.
-func (k *Keeper) waitToRead(ctx context.Context, n int) error {
-	return k.cfg.Throttle.Wait(ctx, (n+readsPerMove-1)/readsPerMove)
+// waitToRead blocks until the throttle allows n more records to be read.
+func (m *Manager) waitToRead(ctx context.Context, n int) error {
+	return m.cfg.Throttle.Wait(ctx, (n+readsPerMove-1)/readsPerMove)
 }
 
-// scanPartition builds new trees for a partition and puts them in the place of the old ones.
+// scanPartition builds new trees for a partition from a snapshot of the store, and installs them.
 //
-// Changes that are committed after the snapshot go into the new trees as they happen (part.update),
-// before or after the scan adds the same key: XOR and addition give the same sum in any order.
+// Commits after the snapshot are applied to the new trees as they happen (see
+// partitionState.applyCommit). It does not matter whether the scan has reached the key yet, because
+// XOR and addition are commutative. For example, a key changes from digest A to B during the scan:
 //
-// Example, for a key that changes from digest A to B while the scan runs:
-//
-//	the snapshot is taken           the new tree is empty
-//	the store reports A -> B        minus A, plus B
-//	the scan comes to the key: A    minus A, plus B, plus A  =  B
-func (k *Keeper) scanPartition(ctx context.Context, partition uint16) error {
-	return k.scanEach(ctx, partition, func(vclock.Object, error) error { return nil })
+//	the snapshot is taken       the new tree is empty
+//	the store reports A -> B    -A +B
+//	the scan reads the key      -A +B +A = B
+func (m *Manager) scanPartition(ctx context.Context, partition uint16) error {
+	return m.scanAndVisit(ctx, partition, func(vclock.Object, error) error { return nil })
 }
 
-// scanEach is scanPartition that also gives every record to each, whose error ends the scan.
-func (k *Keeper) scanEach(ctx context.Context, partition uint16, each func(vclock.Object, error) error) error {
-	p := k.part(partition)
-	found := make(map[string]bool)
-	damaged := 0
+// scanAndVisit is like scanPartition, but also calls visit with every record. An error from visit
+// aborts the scan.
+func (m *Manager) scanAndVisit(ctx context.Context, partition uint16, visit func(vclock.Object, error) error) error {
+	p := m.localPartition(partition)
+	corruptNames := make(map[string]bool)
+	corruptCount := 0
 	count := 0
-	var waited error
-	err := k.cfg.Store.Scan(partition, "", p.startScan, func(name string, o vclock.Object, err error) bool {
-		if waited = each(o, err); waited != nil {
+	var abortErr error
+	err := m.cfg.Store.Scan(partition, "", p.startScan, func(name string, o vclock.Object, err error) bool {
+		if abortErr = visit(o, err); abortErr != nil {
 			return false
 		}
 		if count++; count%scanStep == 0 {
-			// The snapshot stays open meanwhile: it keeps old versions on disk, for one partition.
-			if waited = k.waitToRead(ctx, scanStep); waited != nil {
+			// The snapshot stays open during the wait, and keeps old versions on disk.
+			if abortErr = m.waitToRead(ctx, scanStep); abortErr != nil {
 				return false
 			}
 		}
-		// A record that cannot be read stays in the tree, with a digest that no object has. So the
-		// tree differs from the peer's, and the exchange fetches the object.
+		// An unreadable record enters the tree with a digest that no object has. The tree then
+		// differs from the peer's, so the next session fetches the object.
 		digest := digestOf(o)
 		if err != nil {
 			digest = corruptDigest
-			damaged++
-			if len(found) < maxKnownCorrupt {
-				found[name] = true
+			corruptCount++
+			if len(corruptNames) < maxKnownCorrupt {
+				corruptNames[name] = true
 			}
-			// The peers do not have such a name, so the tree would differ from theirs for ever.
-			if !k.plausible(partition, name) {
+			// No peer has a key with a corrupt name, so the trees would differ forever.
+			if !m.isValidName(partition, name) {
 				return true
 			}
 		}
-		p.addScanned(k.cfg.N(name), hashOf(name), digest)
+		p.addScanned(m.cfg.N(name), hashName(name), digest)
 		return true
 	})
 	if err == nil {
-		err = waited
+		err = abortErr
 	}
-	// What was read since the last wait is paid for as well. With few records per partition that is
-	// all.
+	// Also count the records since the last wait. In a small partition, these are all records.
 	if rest := count % scanStep; err == nil && rest > 0 {
-		err = k.waitToRead(ctx, rest)
+		err = m.waitToRead(ctx, rest)
 	}
 	if err != nil {
 		p.abortScan()
 		return fmt.Errorf("scan partition %d: %w", partition, err)
 	}
-	return k.installTrees(partition, p, found, damaged)
+	return m.installTrees(partition, p, corruptNames, corruptCount)
 }
 
-// plausible reports whether the name of an unreadable record can be right. If the name itself is
-// damaged, trees and pages leave the record out, since no peer has that name. The right name is
-// missing then, and an exchange fetches its object.
-func (k *Keeper) plausible(partition uint16, name string) bool {
+// isValidName reports whether the name of an unreadable record is well-formed and belongs to the
+// partition. Trees and pages omit a record whose name is corrupt, because no peer has that name.
+// The real key is then missing locally, so a session fetches its object.
+func (m *Manager) isValidName(partition uint16, name string) bool {
 	_, err := ring.ParseName(name)
-	p := k.currentPlan()
+	p := m.currentPlacement()
 	return err == nil && p != nil && p.view.Ring.Partition(name) == partition
 }
 
-// installTrees ends a scan. found are its corrupt records, at most maxKnownCorrupt; damaged counts
-// all.
-func (k *Keeper) installTrees(partition uint16, p *part, found map[string]bool, damaged int) error {
-	done := p.finishScan(found)
-	k.stats.rebuilds.Add(1)
-	if done.drift {
-		k.stats.drift.Add(1)
-		k.log.Warn("the Merkle tree of a partition did not match its records and was rebuilt", "partition", partition)
+// installTrees replaces a partition's trees with those of the completed scan, and marks the
+// partition as recovering if the scan found new corruption. corruptNames holds at most
+// maxKnownCorrupt of the corruptCount corrupt records. It returns errScanInvalidated if the new
+// trees cannot be used.
+func (m *Manager) installTrees(partition uint16, p *partitionState, corruptNames map[string]bool, corruptCount int) error {
+	outcome := p.finishScan(corruptNames)
+	m.stats.rebuilds.Add(1)
+	if outcome.drift {
+		m.stats.drift.Add(1)
+		m.log.Warn("the Merkle tree of a partition did not match its records and was rebuilt", "partition", partition)
 	}
-	// This node may have acknowledged what these records had. It must not answer reads with "not
-	// found".
-	if len(done.damaged) > 0 {
-		k.stats.corrupt.Add(uint64(len(done.damaged)))
-		k.log.Error("found unreadable records; anti-entropy will fetch them from the other replicas",
-			"partition", partition, "records", damaged)
-		k.markUnsure(partition)
+	// This node may have acknowledged the writes in these records, so it must not report their keys
+	// as missing.
+	if len(outcome.newlyCorrupt) > 0 {
+		m.stats.corrupt.Add(uint64(len(outcome.newlyCorrupt)))
+		m.log.Error("found unreadable records; anti-entropy will fetch them from the other replicas",
+			"partition", partition, "records", corruptCount)
+		m.setRecovering(partition)
 	}
-	if !done.installed {
-		return errChanged
+	if !outcome.installed {
+		return errScanInvalidated
 	}
 	return nil
 }

@@ -31,9 +31,9 @@ func TestFencedOwnerCanLeave(t *testing.T) {
 		defer c.halt()
 		next := firstLeaves(t, c.ring, c.nodes[0].uuid)
 		c.take(next)
-		c.nodes[1].k().Copied(next.Version)
+		c.nodes[1].manager().PartitionsToCopy(next.Version)
 		time.Sleep(2 * time.Minute)
-		if left := c.nodes[1].k().Copied(next.Version); left != 0 {
+		if left := c.nodes[1].manager().PartitionsToCopy(next.Version); left != 0 {
 			t.Errorf("%d partitions are still to be copied", left)
 		}
 	})
@@ -44,16 +44,16 @@ func TestOlderPlanComesLast(t *testing.T) {
 	c := newCluster(t, 4, 16, 3)
 	copying := firstLeaves(t, c.ring, c.nodes[0].uuid)
 	c.take(copying)
-	n, k := c.nodes[1], c.nodes[1].k()
+	n, k := c.nodes[1], c.nodes[1].manager()
 	k.cfg.View = func() *cluster.View {
 		old := n.view.Load()
 		k.cfg.View = n.view.Load
 		switching, _ := copying.Advance()
 		c.take(switching)
-		k.followRing()
+		k.syncWithRing()
 		return old
 	}
-	k.followRing()
+	k.syncWithRing()
 	if unsure := k.Status().Unsure; unsure != 0 {
 		t.Errorf("%d partitions refuse reads after they were copied", unsure)
 	}
@@ -73,15 +73,15 @@ func (c *countingThrottle) Wait(ctx context.Context, n int) error {
 func TestSendersPayForWhatIsPulled(t *testing.T) {
 	const keys = 1000
 	c := newCluster(t, 3, 4, 3)
-	k, throttle := c.nodes[0].k(), &countingThrottle{}
+	k, throttle := c.nodes[0].manager(), &countingThrottle{}
 	k.cfg.Throttle = throttle
 	for i := range keys {
 		c.nodes[0].store.put(nameOf("bucket", i), "v")
 	}
-	a := responder{k: k, plan: k.followRing(), from: c.nodes[1].uuid, member: 1}
+	a := responder{manager: k, placement: k.syncWithRing(), from: c.nodes[1].uuid, member: 1}
 	for partition := range uint16(4) {
-		q := encodeKeys(0, keysRequest{pair: pair{partition, 3}, objects: true, leaves: allLeaves()})
-		if _, err := a.keys(read(q[len(request(0)):])); err != nil {
+		q := encodeKeys(0, keysRequest{id: treeID{partition, 3}, withObjects: true, leaves: allLeaves()})
+		if _, err := a.serveKeys(newReader(q[len(newRequest(0)):])); err != nil {
 			t.Fatal(err)
 		}
 	}

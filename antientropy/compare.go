@@ -8,42 +8,45 @@ import (
 	"cartwheel/internal/cluster"
 )
 
-// compareRoots returns the pairs whose roots differ. Most exchanges end here, at about 10 bytes per
-// pair: with 256 shared partitions that is 3 KB every 10 s.
-func (x *exchange) compareRoots(ctx context.Context, open []*comparison) (differ []*comparison, err error) {
-	for chunk := range slices.Chunk(open, maxPairs) {
-		// The peer refuses if it knows other n_vals: a tree of n=3 would have other keys there.
-		q := rootsRequest{levels: x.plan.view.Levels}
-		var asked []*comparison
+// compareRoots compares root hashes with the peer, and returns the comparisons whose roots differ.
+// Most sessions need only this step, which costs about 10 bytes per tree, or 3 KB for 256 shared
+// partitions.
+func (s *session) compareRoots(ctx context.Context, remaining []*comparison) (differ []*comparison, err error) {
+	for chunk := range slices.Chunk(remaining, maxTreesPerRequest) {
+		// The peer refuses the request if it knows different n_vals, because its trees would then
+		// hold different keys.
+		req := rootsRequest{nVals: s.placement.view.Levels}
+		var requested []*comparison
 		for _, c := range chunk {
-			// A pair without a tree here is not asked for. So the replies belong to asked, not to
-			// chunk.
+			// The request omits trees that are not available locally, so the replies correspond to
+			// requested and not to chunk.
 			if c.readTree(func(t *tree) {
-				q.pairs = append(q.pairs, c.pair)
-				q.hashes = append(q.hashes, t.root.hash())
-				c.count = uint64(t.root.count)
+				req.ids = append(req.ids, c.treeID)
+				req.hashes = append(req.hashes, t.root.hash())
+				c.localCount = uint64(t.root.count)
 			}) {
-				asked = append(asked, c)
+				requested = append(requested, c)
 			}
 		}
-		// The trees are not locked while the message travels. A write in between makes a
-		// difference, which the second comparison a second later takes back.
-		answer, err := x.call(ctx, cluster.KindRoots, encodeRoots(x.version, q))
+		// The trees are not locked during the call. A concurrent write can cause a difference,
+		// which the second comparison dismisses.
+		response, err := s.callPeer(ctx, cluster.KindRoots, encodeRoots(s.ringVersion, req))
 		if err != nil {
 			return nil, err
 		}
-		replies, err := decodeRootReplies(answer, len(asked))
+		replies, err := decodeRootReplies(response, len(requested))
 		if err != nil {
 			return nil, err
 		}
-		for i, c := range asked {
-			// A pair with equal roots is done: it was equal at this moment.
+		for i, c := range requested {
+			// Equal roots prove that the replicas were equal at this moment.
 			switch r := replies[i]; r.state {
 			case stateOK:
-				c.result = same
+				c.result = resultEqual
 			case stateRebuilding:
-				// The peer scans the partition, as after a crash. A later exchange tries again.
-				c.result = skipped
+				// The peer is scanning the partition, for example after a crash. A later session
+				// tries again.
+				c.result = resultSkipped
 			case stateDiffers:
 				c.peerCount = r.count
 				differ = append(differ, c)
@@ -53,59 +56,61 @@ func (x *exchange) compareRoots(ctx context.Context, open []*comparison) (differ
 	return differ, nil
 }
 
-// readTree calls f with this side's tree. Without a tree the pair is skipped.
+// readTree calls f with the local tree. If there is no valid tree, it marks the comparison as
+// skipped and returns false.
 func (c *comparison) readTree(f func(*tree)) bool {
-	if c.part.readTree(c.n, f) {
+	if c.local.readTree(c.n, f) {
 		return true
 	}
-	c.result = skipped
+	c.result = resultSkipped
 	return false
 }
 
-// compareLeaves returns the pairs with leaves that differ twice, a pause apart. Every other leaf
-// was equal at one of the two moments, which is what the exchange has to prove.
-func (x *exchange) compareLeaves(ctx context.Context, open []*comparison) ([]*comparison, error) {
-	open, err := x.compareBranches(ctx, open)
-	if err != nil || len(open) == 0 {
+// compareLeaves returns the comparisons with leaves that differ both before and after Config.Pause.
+// Every other leaf was equal at one of the two moments, which is all that a session has to prove.
+func (s *session) compareLeaves(ctx context.Context, remaining []*comparison) ([]*comparison, error) {
+	remaining, err := s.compareBranches(ctx, remaining)
+	if err != nil || len(remaining) == 0 {
 		return nil, err
 	}
-	if open, err = x.compareMarkedLeaves(ctx, open); err != nil || len(open) == 0 {
+	if remaining, err = s.compareMarkedLeaves(ctx, remaining); err != nil || len(remaining) == 0 {
 		return nil, err
 	}
-	// Example: client writes reach this node some milliseconds before the peer. At any moment a
-	// busy partition has leaves that differ, but other ones a second later.
-	_ = timeutil.Sleep(ctx, x.k.cfg.Pause)
-	return x.compareMarkedLeaves(ctx, open)
+	// A write reaches the two nodes a few milliseconds apart. A busy partition therefore always has
+	// some leaves that differ, but they are different leaves after the pause.
+	_ = timeutil.Sleep(ctx, s.manager.cfg.Pause)
+	return s.compareMarkedLeaves(ctx, remaining)
 }
 
-// compareBranches returns the pairs with branches that differ, and marks all leaves of these
-// branches.
-func (x *exchange) compareBranches(ctx context.Context, open []*comparison) (differ []*comparison, err error) {
-	for chunk := range slices.Chunk(open, maxHashes) {
-		// Each pair has one group of 32 hashes in the answer.
-		pairs := make([]pair, len(chunk))
+// compareBranches returns the comparisons whose branch hashes differ from the peer's, and marks all
+// leaves of those branches as possibly different.
+func (s *session) compareBranches(ctx context.Context, remaining []*comparison) (differ []*comparison, err error) {
+	for chunk := range slices.Chunk(remaining, maxHashGroups) {
+		// The response has one group of 32 hashes per tree.
+		ids := make([]treeID, len(chunk))
 		groups := make([]int, len(chunk))
 		for i, c := range chunk {
-			pairs[i], groups[i] = c.pair, 1
+			ids[i], groups[i] = c.treeID, 1
 		}
-		answer, err := x.call(ctx, cluster.KindBranches, encodeBranches(x.version, pairs))
+		response, err := s.callPeer(ctx, cluster.KindBranches, encodeBranches(s.ringVersion, ids))
 		if err != nil {
 			return nil, err
 		}
-		theirs, err := decodeHashes(answer, groups)
+		peerHashes, err := decodeHashes(response, groups)
 		if err != nil {
 			return nil, err
 		}
 		for i, c := range chunk {
-			if theirs[i] == nil {
-				// The peer's tree was dropped since it compared the root.
-				c.result = skipped
+			if peerHashes[i] == nil {
+				// The peer has discarded its tree since the roots were compared.
+				c.result = resultSkipped
 				continue
 			}
 			if c.readTree(func(t *tree) {
-				for b, ours := range t.branches() {
-					if ours != theirs[i][0][b] {
-						// All 32 leaves of the branch may differ. The next step finds out which do.
+				for b, localHash := range t.branchHashes() {
+					if localHash != peerHashes[i][0][b] {
+						// Any of the branch's 32 leaves may differ. compareMarkedLeaves narrows
+						// them down.
 						c.leaves[b] = ^uint32(0)
 					}
 				}
@@ -117,64 +122,64 @@ func (x *exchange) compareBranches(ctx context.Context, open []*comparison) (dif
 	return differ, nil
 }
 
-// appendIfDifferent appends c to list if it has leaves that differ. Otherwise the pair is equal.
+// appendIfDifferent appends c to differ if c still has marked leaves. Otherwise it records that the
+// trees are equal.
 func (c *comparison) appendIfDifferent(differ []*comparison) []*comparison {
-	if c.leaves.empty() {
-		c.result = same
+	if c.leaves.isEmpty() {
+		c.result = resultEqual
 		return differ
 	}
 	return append(differ, c)
 }
 
-// compareMarkedLeaves removes the leaves that are equal now, and returns the pairs that have others
-// left.
+// compareMarkedLeaves fetches the peer's hashes of the marked leaves, and unmarks the leaves that
+// are now equal. It returns the comparisons that still have marked leaves.
 //
-// It is called three times for a pair that differs: after the branches, after a pause, and when the
-// repair begins. A leaf that is equal once is out for good.
-func (x *exchange) compareMarkedLeaves(ctx context.Context, open []*comparison) (differ []*comparison, err error) {
-	for len(open) > 0 {
+// It runs three times for a tree that differs: after the branches are compared, after a pause, and
+// when the repair starts. A leaf that was equal once is not marked again.
+func (s *session) compareMarkedLeaves(ctx context.Context, remaining []*comparison) (differ []*comparison, err error) {
+	for len(remaining) > 0 {
 		var list []leavesRequest
 		var groups []int
 		total := 0
-		for _, c := range open {
-			// The peer is asked for whole branches, of 32 leaves each.
-			set := c.leaves.branches()
-			n := len(bitsOf(set))
-			if total += n; total > maxHashes {
-				// The answer would be too long. The other pairs go into the next message. One pair
-				// always fits, as it has 32 branches.
+		for _, c := range remaining {
+			// Leaves are requested by whole branches.
+			set := c.leaves.branchSet()
+			n := len(setBits(set))
+			if total += n; total > maxHashGroups {
+				// The response would be too long, so the remaining trees go into the next request.
+				// A single tree always fits, because it has only 32 branches.
 				break
 			}
-			list = append(list, leavesRequest{c.pair, set})
+			list = append(list, leavesRequest{c.treeID, set})
 			groups = append(groups, n)
 		}
-		answer, err := x.call(ctx, cluster.KindLeaves, encodeLeaves(x.version, list))
+		response, err := s.callPeer(ctx, cluster.KindLeaves, encodeLeaves(s.ringVersion, list))
 		if err != nil {
 			return nil, err
 		}
-		theirs, err := decodeHashes(answer, groups)
+		peerHashes, err := decodeHashes(response, groups)
 		if err != nil {
 			return nil, err
 		}
-		for i, c := range open[:len(list)] {
-			if theirs[i] == nil {
-				c.result = skipped
-			} else if c.readTree(func(t *tree) { c.removeEqual(t, bitsOf(list[i].branches), theirs[i]) }) {
+		for i, c := range remaining[:len(list)] {
+			if peerHashes[i] == nil {
+				c.result = resultSkipped
+			} else if c.readTree(func(t *tree) { c.unmarkEqualLeaves(t, setBits(list[i].branches), peerHashes[i]) }) {
 				differ = c.appendIfDifferent(differ)
 			}
 		}
-		open = open[len(list):]
+		remaining = remaining[len(list):]
 	}
 	return differ, nil
 }
 
-// removeEqual removes the leaves that are equal in both trees. theirs are the peer's hashes, by
-// branch.
-func (c *comparison) removeEqual(t *tree, branches []int, theirs [][fanout]uint64) {
+// unmarkEqualLeaves unmarks the leaves whose hashes are the same in t and on the peer.
+// peerHashes[i] holds the peer's leaf hashes for branches[i].
+func (c *comparison) unmarkEqualLeaves(t *tree, branches []int, peerHashes [][fanout]uint64) {
 	for i, branch := range branches {
-		for leaf, ours := range t.leaves(branch) {
-			// Also a leaf that was not marked: to remove it again changes nothing.
-			if ours == theirs[i][leaf] {
+		for leaf, localHash := range t.leafHashes(branch) {
+			if localHash == peerHashes[i][leaf] {
 				c.leaves[branch] &^= 1 << leaf
 			}
 		}

@@ -12,62 +12,69 @@ import (
 	"cartwheel/vclock"
 )
 
-// Store is the node's own store.
+// Store is the part of the local store that anti-entropy uses. It covers the node's replicas, but
+// not its hints.
 type Store interface {
-	// Scan visits the own records of a partition whose names come after the given one ("" is before
-	// all), ascending by name, as of one snapshot, until visit returns false. began, if not nil, is
-	// called between two commits: every change before it is in the snapshot, every later one goes
-	// to [Keeper.Update]. visit gets an error for a record that cannot be read. Scan blocks. The
-	// objects belong to visit.
-	Scan(partition uint16, after string, began func(), visit func(name string, o vclock.Object, err error) bool) error
-	// Get returns an object, the zero one if it is missing. The object is the caller's.
+	// Scan calls visit with the records of a partition in ascending order of name, until visit
+	// returns false. It starts after the given name, or at the first record if after is "". Scan
+	// reads one snapshot, and blocks. visit receives an error for an unreadable record, and may
+	// keep the objects.
+	//
+	// If onSnapshot is not nil, it is called between two commits. Every earlier change is in the
+	// snapshot, and every later change is reported to [Manager.Update].
+	Scan(partition uint16, after string, onSnapshot func(), visit func(name string, o vclock.Object, err error) bool) error
+	// Get returns an object, or the zero object if the key is missing. The caller may keep the
+	// object.
 	Get(partition uint16, name string) (vclock.Object, error)
-	// Merge joins an object into the store. done is called once, with nil when the
-	// object is durable and Update has been called. Merge does not block.
+	// Merge merges an object into the store without blocking. It calls done once, with nil if the
+	// object is durable and [Manager.Update] has been called.
 	Merge(partition uint16, name string, o vclock.Object, done func(error))
 }
 
-// Throttle limits the node's background work. A Sender waits for its own throttle.
+// Throttle limits the rate of the node's background work. Config.Sender throttles the objects that
+// it sends by itself.
 type Throttle interface {
-	// Wait blocks until n more objects may be read, or ctx ends.
+	// Wait blocks until n more objects may be read, or ctx is done.
 	Wait(ctx context.Context, n int) error
-	// Move does so for objects that are copied. An operator may hold them up for long.
+	// Move is like Wait for objects that are copied between nodes. It blocks for as long as an
+	// operator has paused such transfers.
 	Move(ctx context.Context, n int) error
 }
 
-// Config says how a [Keeper] works. Durations and numbers of zero mean the default given with
-// them; the other fields are required, except Fenced, LowOnSpace, UnsureChanged and Logger. N and View
-// must not block.
+// Config configures a [Manager]. A zero duration or number selects the default. The other fields
+// are required, except for Grace, `Fenced`, LowOnSpace, UnsureChanged and Logger. N and View must
+// not block.
 type Config struct {
-	View     func() *cluster.View  // the present view; nil before the ring is known
-	N        func(name string) int // n_val of the bucket of a key; called for each commit
-	Run      uint64                // the store's run, which stamps what Save returns
+	View     func() *cluster.View  // returns the current view, or nil before the ring is known
+	N        func(name string) int // returns the n_val of a key's bucket; called for every commit
+	Run      uint64                // the store's run ID, which Save records with the trees
 	Store    Store
 	Sender   cluster.Sender
 	Throttle Throttle
-	Call     cluster.Call   // answered by Serve
-	Grace    *cluster.Grace // has a hold while a partition is repaired; may be nil
-	// Fenced returns why the store refuses writes, nil if it accepts them. It must not block. A nil
-	// Fenced never refuses.
+	Call     cluster.Call   // sends a request to another member's Serve
+	Grace    *cluster.Grace // held while a partition is being repaired
+	// `Fenced` returns the reason why the store is read-only, or nil if the store accepts writes.
+	// It must not block. By default, the store is never read-only.
 	Fenced func() error
 	// LowOnSpace reports whether the store refuses writes only for lack of disk space, and so still
-	// accepts tombstones. It must not block or call the Keeper.
+	// accepts tombstones. It must not block or call the Manager.
 	LowOnSpace func() bool
-	// UnsureChanged is called with all unsure partitions soon after they have changed, once there
-	// is a ring, so that the node can keep them for its next life. Calls never overlap. Exchanges
-	// wait for each call, which may write a small file. The callee owns the slice.
+	// UnsureChanged is called with all recovering partitions soon after that set has changed,
+	// provided that the ring is known, so that the node can persist the set across restarts. Calls
+	// never overlap. The callback may write a small file, but sessions wait for it. It may keep the
+	// slice.
 	UnsureChanged func(partitions []uint16)
 	Logger        *slog.Logger
 
-	Interval     time.Duration // from one regular exchange to the next, on average; 10 s
-	Pause        time.Duration // between two comparisons that must both find a difference; 1 s
-	ScrubEvery   time.Duration // each record is read again once in this time; 7 days
-	CallTimeout  time.Duration // for the answer to one message; 10 s
-	MaxExchanges int           // exchanges that this node begins at once, and as many that it serves; 2
-	Parallel     int           // partitions that one exchange repairs at once; 4
+	Interval     time.Duration // mean time between routine sessions; default 10 s
+	Pause        time.Duration // delay before a difference is checked again; default 1 s
+	ScrubEvery   time.Duration // time in which a scrub reads every record once; default 7 days
+	CallTimeout  time.Duration // timeout of one request; default 10 s
+	MaxExchanges int           // limit on concurrent sessions, in each direction; default 2
+	Parallel     int           // partitions that one session repairs concurrently; default 4
 }
 
-// WithDefaults returns c with the default in each field that is zero.
+// WithDefaults returns a copy of c in which zero fields have their default values.
 func (c Config) WithDefaults() Config {
 	c.Interval = cmp.Or(c.Interval, 10*time.Second)
 	c.Pause = cmp.Or(c.Pause, time.Second)
@@ -90,7 +97,7 @@ func (c Config) WithDefaults() Config {
 	return c
 }
 
-// Validate reports every problem of a configuration that has its defaults.
+// Validate returns all problems of a configuration to which WithDefaults has been applied.
 func (c Config) Validate() error {
 	var errs []error
 	check := func(ok bool, format string, args ...any) {
@@ -105,13 +112,13 @@ func (c Config) Validate() error {
 	check(c.Throttle != nil, "Throttle is required")
 	check(c.Call != nil, "Call is required")
 	for _, d := range []struct {
-		what  string
+		name  string
 		value time.Duration
 	}{
 		{"interval", c.Interval}, {"pause", c.Pause},
 		{"scrub interval", c.ScrubEvery}, {"call timeout", c.CallTimeout},
 	} {
-		check(d.value > 0, "the %s must be positive, got %v", d.what, d.value)
+		check(d.value > 0, "the %s must be positive, got %v", d.name, d.value)
 	}
 	check(c.MaxExchanges > 0, "MaxExchanges must be positive, got %d", c.MaxExchanges)
 	check(c.Parallel > 0, "Parallel must be positive, got %d", c.Parallel)

@@ -26,16 +26,16 @@ func TestWithoutARing(t *testing.T) {
 	n := c.nodes[0]
 	view := n.view.Swap(nil)
 	n.renew()
-	k := n.k()
+	k := n.manager()
 	k.Update(1, "x", 0, 5, false)
-	k.MarkUnsure(1)
+	k.MarkRecovering(1)
 	k.MarkDirty("node-1", 1)
 	k.Rebuild()
 	k.Wake()
 	if err := k.Exchange(t.Context(), "node-1"); err == nil {
 		t.Error("an exchange without a ring")
 	}
-	if answer, err := k.Serve("node-1", cluster.KindEnd, request(1)); err != nil || outcome(answer[0]) != refused {
+	if answer, err := k.Serve("node-1", cluster.KindEnd, newRequest(1)); err != nil || outcome(answer[0]) != outcomeRefused {
 		t.Errorf("served without a ring: %v, %v", answer, err)
 	}
 	if s := k.Status(); len(s.Verified) != 0 {
@@ -43,7 +43,7 @@ func TestWithoutARing(t *testing.T) {
 	}
 	n.view.Store(view)
 	n.build()
-	if !k.Unsure(1) || k.Status().Rebuilding != 0 {
+	if !k.IsRecovering(1) || k.Status().Rebuilding != 0 {
 		t.Errorf("%+v", k.Status())
 	}
 	if err := k.Close(); err != nil || k.Close() != nil {

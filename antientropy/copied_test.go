@@ -52,7 +52,7 @@ func TestNextOwnersCopy(t *testing.T) {
 			}
 		}
 		synctest.Wait()
-		if unsure := joins.k().Status().Unsure; gained == 0 || unsure < gained {
+		if unsure := joins.manager().Status().Unsure; gained == 0 || unsure < gained {
 			t.Errorf("%d partitions are unsure, %d are gained", unsure, gained)
 		}
 		began := time.Now()
@@ -60,7 +60,7 @@ func TestNextOwnersCopy(t *testing.T) {
 			time.Sleep(time.Second)
 			left = 0
 			for _, n := range c.nodes {
-				left += n.k().Copied(next.Version)
+				left += n.manager().PartitionsToCopy(next.Version)
 			}
 			if time.Since(began) > 10*time.Minute {
 				t.Fatalf("after %v %d partitions are left", time.Since(began), left)
@@ -69,7 +69,7 @@ func TestNextOwnersCopy(t *testing.T) {
 		c.mu.Lock()
 		t.Logf("copied after %v; %d bytes of messages with keys, %d sent", time.Since(began), c.bytes[cluster.KindKeys], c.bytes[0])
 		c.mu.Unlock()
-		if joins.k().Status().Unsure != 0 {
+		if joins.manager().Status().Unsure != 0 {
 			t.Error("all was copied, and still there is doubt")
 		}
 		for i := range keys {
@@ -95,15 +95,15 @@ func TestCopiedIsCountedAnew(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if c.nodes[1].k().Copied(next.Version) == 0 {
+		if c.nodes[1].manager().PartitionsToCopy(next.Version) == 0 {
 			t.Error("copied for a ring that is not here yet")
 		}
 		c.take(next)
-		if c.nodes[1].k().Copied(next.Version) == 0 {
+		if c.nodes[1].manager().PartitionsToCopy(next.Version) == 0 {
 			t.Error("exchanges from before the count are counted")
 		}
 		time.Sleep(time.Minute)
-		if left := c.nodes[1].k().Copied(next.Version); left != 0 {
+		if left := c.nodes[1].manager().PartitionsToCopy(next.Version); left != 0 {
 			t.Errorf("%d partitions are left after a minute", left)
 		}
 	})
@@ -118,7 +118,7 @@ func TestWhatIsGained(t *testing.T) {
 	c.take(doc)
 	c.build()
 	for _, n := range c.nodes {
-		if s := n.k().Status(); s.Unsure != 0 {
+		if s := n.manager().Status(); s.Unsure != 0 {
 			t.Errorf("%s is unsure of %d partitions, and nothing has changed", n.uuid, s.Unsure)
 		}
 	}
@@ -129,15 +129,15 @@ func TestWhatIsGained(t *testing.T) {
 	c.take(next)
 	part := 0
 	for _, n := range c.nodes {
-		p := n.k().followRing()
+		p := n.manager().syncWithRing()
 		for partition := range uint16(c.ring.Partitions()) {
 			gains := c.ring.Gains(n.index, partition, 3)
-			if n.k().Unsure(partition) != gains {
+			if n.manager().IsRecovering(partition) != gains {
 				t.Errorf("%s gains partition %d: %v, and is unsure: %v", n.uuid, partition, gains, !gains)
 			}
 			if !gains && c.ring.Gains(n.index, partition, 1) {
 				part++
-				if !p.moves(partition) {
+				if !p.isMoving(partition) {
 					t.Errorf("%s does not wait for the buckets that it gets of partition %d", n.uuid, partition)
 				}
 			}
@@ -153,8 +153,8 @@ func TestWhatIsGained(t *testing.T) {
 	c.nodes = c.nodes[:4]
 	c.take(before)
 	for _, n := range c.nodes {
-		k := n.k()
-		k.clearMarks(k.followRing())
+		k := n.manager()
+		k.clearRecovered(k.syncWithRing())
 		if s := k.Status(); s.Unsure != 0 || k.Copying().Partitions != 0 || len(n.unsure) != 0 {
 			t.Errorf("%s after the change was cancelled: %+v, told %v", n.uuid, k.Copying(), n.unsure)
 		}
@@ -180,18 +180,18 @@ func TestRestartWhileCopying(t *testing.T) {
 		c.take(next)
 		c.alive(true, 0) // nobody waits for the dead
 		joins := c.nodes[4]
-		for joins.k().Copied(next.Version) > 0 {
+		for joins.manager().PartitionsToCopy(next.Version) > 0 {
 			time.Sleep(time.Second)
 		}
 		joins.halt()
 		joins.renew()
-		gained := joins.k().Copied(next.Version)
-		if gained == 0 || joins.k().Status().Unsure == 0 {
+		gained := joins.manager().PartitionsToCopy(next.Version)
+		if gained == 0 || joins.manager().Status().Unsure == 0 {
 			t.Error("nothing is known of the copy after a restart, and it is trusted")
 		}
 		joins.start()
 		time.Sleep(time.Minute)
-		if left := joins.k().Copied(next.Version); left != 0 || joins.k().Status().Unsure != 0 {
+		if left := joins.manager().PartitionsToCopy(next.Version); left != 0 || joins.manager().Status().Unsure != 0 {
 			t.Errorf("%d partitions are left", left)
 		}
 	})
@@ -209,7 +209,7 @@ func TestCopiedCountsByTheLatestNVals(t *testing.T) {
 	c.build()
 	c.levels = []int{1, 3}
 	c.alive(true)
-	if gains.k().Copied(next.Version) == 0 {
+	if gains.manager().PartitionsToCopy(next.Version) == 0 {
 		t.Error("it has heard nobody, and says that it has the keys with n=1")
 	}
 }

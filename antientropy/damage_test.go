@@ -23,11 +23,11 @@ func TestScanMeetsCorruptRecords(t *testing.T) {
 	c.build()
 	hot, late := nameOf("b", 7), nameOf("b", 3)
 	n.store.damage(hot)
-	n.k().MarkCorrupt(0, hot)
+	n.manager().MarkCorrupt(0, hot)
 	n.store.during = func() { _, _ = n.store.Get(0, hot) }
-	if err := n.k().scanPartition(t.Context(), 0); err != nil || !n.k().part(0).knowsCorrupt(hot) {
+	if err := n.manager().scanPartition(t.Context(), 0); err != nil || !n.manager().localPartition(0).knowsCorrupt(hot) {
 		t.Fatalf("%v, known %v: a client that reads a corrupt record keeps its partition without trees", err,
-			n.k().part(0).knowsCorrupt(hot))
+			n.manager().localPartition(0).knowsCorrupt(hot))
 	}
 	n.checkTrees()
 
@@ -37,11 +37,11 @@ func TestScanMeetsCorruptRecords(t *testing.T) {
 		n.store.damage(late)
 		_, _ = n.store.Get(0, late)
 	}
-	n.k().part(0).requestScan()
-	if err := n.k().scanPartition(t.Context(), 0); err == nil {
+	n.manager().localPartition(0).requestScan()
+	if err := n.manager().scanPartition(t.Context(), 0); err == nil {
 		t.Error("a scan is believed that had passed a record before it was damaged")
 	}
-	if err := n.k().scanPartition(t.Context(), 0); err != nil || !n.k().part(0).knowsCorrupt(late) {
+	if err := n.manager().scanPartition(t.Context(), 0); err != nil || !n.manager().localPartition(0).knowsCorrupt(late) {
 		t.Errorf("the next one: %v", err)
 	}
 	n.checkTrees()
@@ -51,8 +51,8 @@ func TestScanMeetsCorruptRecords(t *testing.T) {
 		n.store.damage(nameOf("b", i))
 	}
 	for range 2 {
-		n.k().MarkUnsure(0)
-		if err := n.k().scanPartition(t.Context(), 0); err != nil {
+		n.manager().MarkRecovering(0)
+		if err := n.manager().scanPartition(t.Context(), 0); err != nil {
 			t.Fatal(err)
 		}
 		n.checkTrees()
@@ -69,8 +69,8 @@ func TestScanFails(t *testing.T) {
 		c.nodes[0].store.unscanned = map[uint16]error{0: errors.New("a damaged block")}
 		c.start()
 		defer c.halt()
-		if !wait(time.Minute, func() bool { return c.nodes[0].k().Status().Rebuilding == 1 }) {
-			t.Fatalf("%d partitions without trees", c.nodes[0].k().Status().Rebuilding)
+		if !wait(time.Minute, func() bool { return c.nodes[0].manager().Status().Rebuilding == 1 }) {
+			t.Fatalf("%d partitions without trees", c.nodes[0].manager().Status().Rebuilding)
 		}
 		ring := c.ring
 		if !wait(time.Minute, func() bool {
@@ -120,10 +120,10 @@ func TestDamagedNames(t *testing.T) {
 				}
 				c.build()
 				ctx := context.Background()
-				if err := c.nodes[first].k().Exchange(ctx, c.nodes[1-first].uuid); err != nil {
+				if err := c.nodes[first].manager().Exchange(ctx, c.nodes[1-first].uuid); err != nil {
 					t.Fatal(err)
 				}
-				if err := c.nodes[first].k().Exchange(ctx, c.nodes[1-first].uuid); err != nil {
+				if err := c.nodes[first].manager().Exchange(ctx, c.nodes[1-first].uuid); err != nil {
 					t.Errorf("the second exchange: %v", err)
 				}
 				s.mu.Lock()
@@ -167,7 +167,7 @@ func TestUnsureBesideFencedOwner(t *testing.T) {
 		}
 		doubted := c.nodes[1]
 		doubted.renew()
-		doubted.k().MarkAllUnsure()
+		doubted.manager().MarkAllRecovering()
 		c.start()
 		defer c.halt()
 		if !wait(2*time.Minute, func() bool { return doubted.unsureCount() == 0 }) {
@@ -185,7 +185,7 @@ func TestUnsureBesideFencedOwner(t *testing.T) {
 				t.Errorf("sure without %q", name)
 			}
 		}
-		for _, v := range doubted.k().Status().Verified {
+		for _, v := range doubted.manager().Status().Verified {
 			if v.Member == "node-2" && !v.At.IsZero() {
 				t.Errorf("partition %d is called verified with the fenced owner", v.Partition)
 			}
@@ -223,14 +223,14 @@ func TestFetchesNoMoreThanItHolds(t *testing.T) {
 			}
 			return nil
 		})
-		if err := c.nodes[0].k().Exchange(t.Context(), "node-1"); err != nil || c.unequal() != 0 || fetches < 4 {
+		if err := c.nodes[0].manager().Exchange(t.Context(), "node-1"); err != nil || c.unequal() != 0 || fetches < 4 {
 			t.Errorf("%v, %d copies differ, %d fetches", err, c.unequal(), fetches)
 		}
 	})
 }
 
 // knowsCorrupt reports whether the trees have the record as a corrupt one.
-func (p *part) knowsCorrupt(name string) bool {
+func (p *partitionState) knowsCorrupt(name string) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.corrupt[name]

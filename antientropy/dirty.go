@@ -9,128 +9,133 @@ import (
 	"cartwheel/internal/cluster"
 )
 
-// A dirtyMark says that this node and another owner of a partition differ: one side lacks a write
-// that no hint will bring.
+// A dirtyMark records that a partition needs repair, because one of its replicas has missed a write
+// for which no node stores a hint.
 //
-// Example: n2 was away while k was written, and no other node had room for a hint. The coordinator
-// marks k's partition at n2. When n2 is back, that partition is compared before all others.
+// For example, a key is written while n2 is down, and no fallback node has space for a hint. The
+// coordinator marks the key's partition on n2 as dirty. When n2 comes back, that partition is
+// compared before all others.
 type dirtyMark struct {
-	seq   uint64 // see Keeper.mu
+	seq   uint64 // Manager.mu.seq when the replica was last marked
 	since time.Time
 }
 
-// MarkDirty says that an owner (by uuid) lacks a write of a partition that no hint will bring. The
-// partition is exchanged with that owner as soon as possible, before other work. If this node does
-// not own the partition, it tells an owner that is alive. Marks only make it faster: regular
-// exchanges find the same differences, so marks are kept in memory only. A mark is dropped if the
-// member does not own the partition, or has no other owner.
+// MarkDirty records that an owner, given by its UUID, has missed a write to a partition, and that
+// no hint will deliver the write. The partition is repaired with that owner as soon as possible,
+// ahead of other work. If this node does not own the partition, it forwards the mark to an owner
+// that is up. The mark is ignored if the member does not own the partition, or is its only owner.
 //
-// Example: n1, n2 and n3 own a partition, and n2 lacks a write.
+// Marks are kept only in memory. They merely speed up the repair, because routine sessions find the
+// same differences.
 //
-//	this node is   marks
-//	n1             n2
-//	n2             n1 and n3, as either may have the write
-//	n4             n2; Run hands the mark to n1 or n3
-func (k *Keeper) MarkDirty(member string, partition uint16) {
-	p := k.currentPlan()
+// For example, n1, n2 and n3 own a partition, and n2 has missed a write:
+//
+//	this node   replicas that it marks
+//	n1          n2
+//	n2          n1 and n3, because either may have the write
+//	n4          n2; Run forwards the mark to n1 or n3
+func (m *Manager) MarkDirty(member string, partition uint16) {
+	p := m.currentPlacement()
 	if p == nil {
-		// Without a ring there are no owners, and no replicas that could differ.
 		return
 	}
-	owners := ownersOf(p, partition)
-	// With one owner there is nobody to compare with.
+	owners := ownerUUIDs(p, partition)
+	// A single owner has no other replica to compare with.
 	if !slices.Contains(owners, member) || len(owners) < 2 {
 		return
 	}
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	k.mu.seq++
-	for _, o := range owners {
-		// A mark is kept for the other side of an exchange: the member that lacks the write.
-		if o == p.self || o != member && member != p.self {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.mu.seq++
+	for _, owner := range owners {
+		// A mark names the peer of a future session, which is normally the member that missed the
+		// write.
+		if owner == p.self || owner != member && member != p.self {
 			continue
 		}
-		// If this node lacks the write, it does not know which owner has it. So it marks itself as
-		// different from each of them, and compares with all.
-		m := dirtyMark{seq: k.mu.seq, since: time.Now()}
-		// The mark gets a new seq: an exchange that has begun before now does not end it. But it
-		// tells since when the partition has been dirty.
-		if former, ok := k.mu.dirty[replica{o, partition}]; ok {
-			m.since = former.since
+		// If this node missed the write, it does not know which owner has the write, so it marks
+		// all other owners.
+		mark := dirtyMark{seq: m.mu.seq, since: time.Now()}
+		// The mark gets a new seq, so that a session that is already running cannot clear it. It
+		// keeps the time at which the partition first became dirty.
+		if previous, ok := m.mu.dirty[replicaID{owner, partition}]; ok {
+			mark.since = previous.since
 		}
-		k.mu.dirty[replica{o, partition}] = m
+		m.mu.dirty[replicaID{owner, partition}] = mark
 	}
-	wake(k.jobSignal)
+	wake(m.jobSignal)
 }
 
-// ownersOf returns the uuids of all owners of a partition, nil if there is no such partition.
-func ownersOf(p *plan, partition uint16) []string {
+// ownerUUIDs returns the UUIDs of all owners of a partition, or nil if there is no such partition.
+func ownerUUIDs(p *placement, partition uint16) []string {
 	var uuids []string
-	for _, m := range p.owners(partition) {
+	for _, m := range p.ownerIndices(partition) {
 		uuids = append(uuids, p.view.Ring.Members()[m].UUID)
 	}
 	return uuids
 }
 
-// A sentMark is a mark in a message to another member.
-type sentMark struct {
+// A wireMark is a dirty mark as it is sent to another member.
+type wireMark struct {
 	member    string
 	partition uint16
 }
 
-// maxMarks bounds the marks in one message.
-const maxMarks = 1024
+// maxMarksPerRequest limits the number of dirty marks in one request.
+const maxMarksPerRequest = 1024
 
-// marksFor returns marks of partitions that this node does not own, and a live member that owns all
-// of these partitions and can repair them. Marks that no longer fit the ring are dropped.
+// marksToForward returns dirty marks of partitions that this node does not own, and a usable member
+// that owns all those partitions and can repair them. It also deletes the marks that the current
+// ring has made obsolete.
 //
-// Example: n4 coordinates a write of a key that n1, n2 and n3 own, and n2 misses it. n4 has no copy
-// to compare with, so it hands the mark to n1 or n3.
-func (k *Keeper) marksFor(p *plan, usable func(member string) bool) (to string, marks map[replica]dirtyMark) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	for at, m := range k.mu.dirty {
-		owners := ownersOf(p, at.partition)
-		if !slices.Contains(owners, at.member) || len(owners) < 2 {
-			delete(k.mu.dirty, at)
+// For example, n4 coordinates a write to a key that n1, n2 and n3 own, and n2 misses the write. n4
+// has no replica to compare with, so it forwards the mark to n1 or n3.
+func (m *Manager) marksToForward(p *placement, usable func(member string) bool) (to string, marks map[replicaID]dirtyMark) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for key, mark := range m.mu.dirty {
+		owners := ownerUUIDs(p, key.partition)
+		if !slices.Contains(owners, key.member) || len(owners) < 2 {
+			delete(m.mu.dirty, key)
 			continue
 		}
-		if p.owns(at.partition) || len(marks) == maxMarks {
-			// This node can compare the partition itself.
+		if p.ownsPartition(key.partition) || len(marks) == maxMarksPerRequest {
+			// This node can repair the partition itself, or the request is full.
 			continue
 		}
-		for _, o := range owners {
-			// The first member that will do gets the message. Then only its marks are collected.
-			if o == at.member || to != "" && o != to || to == "" && !usable(o) {
+		for _, owner := range owners {
+			// The first usable owner becomes the recipient. After that, only marks of its
+			// partitions are collected.
+			if owner == key.member || to != "" && owner != to || to == "" && !usable(owner) {
 				continue
 			}
-			to = o
+			to = owner
 			if marks == nil {
-				marks = make(map[replica]dirtyMark)
+				marks = make(map[replicaID]dirtyMark)
 			}
-			marks[at] = m
+			marks[key] = mark
 			break
 		}
 	}
 	return to, marks
 }
 
-// sendMarks sends marks to a member, and forgets them once it has them.
-func (k *Keeper) sendMarks(ctx context.Context, p *plan, to string, marks map[replica]dirtyMark) error {
-	list := make([]sentMark, 0, len(marks))
-	for at := range marks {
-		list = append(list, sentMark(at))
+// sendMarks forwards dirty marks to a member, and deletes them locally once the member has accepted
+// them.
+func (m *Manager) sendMarks(ctx context.Context, p *placement, to string, marks map[replicaID]dirtyMark) error {
+	list := make([]wireMark, 0, len(marks))
+	for key := range marks {
+		list = append(list, wireMark(key))
 	}
-	if _, err := k.call(ctx, to, cluster.KindDirty, encodeDirty(p.view.Ring.Version(), list)); err != nil {
+	if _, err := m.callMember(ctx, to, cluster.KindDirty, encodeDirty(p.view.Ring.Version(), list)); err != nil {
 		return fmt.Errorf("report %d partitions that need repair: %w", len(list), err)
 	}
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	for at, m := range marks {
-		// Example: n2 misses another write while the message is on its way. That mark is newer and
-		// stays.
-		if k.mu.dirty[at] == m { // otherwise the partition was marked again meanwhile
-			delete(k.mu.dirty, at)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for key, mark := range marks {
+		// Keep a mark that was renewed during the call, because it stands for another missed write.
+		if m.mu.dirty[key] == mark {
+			delete(m.mu.dirty, key)
 		}
 	}
 	return nil

@@ -1,67 +1,75 @@
-// Package antientropy makes the replicas of a partition equal, however they came to differ, and
-// knows when they last were (DeCandia et al., "Dynamo", SOSP 2007, §4.7).
+// Package antientropy finds and repairs the differences between the replicas of a partition,
+// whatever caused them, by comparing Merkle trees (DeCandia et al., "Dynamo", SOSP 2007, §4.7). It
+// also copies partitions to their new owners, recovers partitions that have lost data, and scrubs
+// the store for corruption.
 //
-// # Trees
+// # Merkle trees
 //
-// A [Keeper] has one digest tree for each pair of a partition and an n_val that its keys' buckets
-// have. All owners of a pair hold the same keys, so their trees can be compared. Every commit of the
-// store changes one leaf ([Keeper.Update]); a scan of the store builds a tree anew (part.go, build.go).
+// A [Manager] keeps one tree for each combination of a partition and an n_val. All keys of a tree
+// have the same owners, so the owners can compare their trees. Every commit of the store updates
+// one leaf ([Manager.Update]), and a scan of a partition rebuilds its trees.
 //
-// # Exchanges
+// # Sessions
 //
-// [Keeper.Run] compares the trees with one other owner every Config.Interval, by turns, and at once
-// where a replica is known to lack something. An exchange goes down the trees, so it reads keys only
-// in partitions that differ:
+// [Manager.Run] starts a session with one other owner every Config.Interval, round-robin, and
+// immediately if a replica is known to need repair. Exported names call a session an exchange. A
+// session descends the trees, so it reads keys only in partitions that differ:
 //
 //	roots -> pause -> roots again -> branches -> leaves -> pause -> leaves again -> keys -> repair
 //
-// Only what differs both times goes on, since a write may be on its way to one of the sides. A key
-// that differs is merged on both sides; an exchange makes no new write.
+// A difference counts only if it persists after a pause, because a write may still be in flight to
+// one of the nodes. An object that differs is merged on both nodes. A session never creates a new
+// version.
+//
+// # Membership changes
+//
+// During a membership change, the current and the next owners all share a partition. A new owner
+// pulls the partition in sessions that it starts, and receives each object about once. The
+// partition is recovering on that node until then. [Manager.PartitionsToCopy] reports when the node
+// has everything.
+//
+// # Guarantees
+//
+//   - A partition counts as verified with a member only if each part of it was equal on both nodes
+//     at some moment since the session started, or was repaired and is durable on both nodes.
+//   - A recovering partition serves no reads until sessions have received all objects of every other
+//     owner, no matter how long an owner is down.
+//   - Two members compare a tree only if both own it in the same ring version, and know the same
+//     n_vals. Otherwise the request is refused.
+//
+// Trees are compared by 64-bit hashes, so a difference is missed with a probability of 2^-64. Peers
+// are trusted: an attacker who can choose digests could hide a difference.
+//
+// # Differences from the paper
+//
+//   - Trees cover fixed partitions (strategy 3 of §6.2), so a ring change invalidates no tree.
+//   - A leaf summarizes all keys that hash to it, instead of the value of one key. Trees therefore
+//     have a fixed size, and the cost of a write does not depend on the number of keys.
 //
 // # Where to read
 //
-//	keeper.go, plan.go           the state of a Keeper; what follows from the ring
-//	tree.go, part.go, build.go   trees, and the scans that build them
-//	scrub.go                     the slow round that reads all records again
-//	schedule.go                  with which member to exchange next
-//	exchange.go, compare.go      an exchange: what differs; repair.go, pairrepair.go: its repair
-//	serve.go, answer.go          the other side of an exchange; page.go: keys on their way
-//	unsure.go, dirty.go          partitions that may lack data, here or at another owner
-//	copied.go, strays.go         what next owners have to get, and former ones to give up
-//	wire.go, save.go             the formats of messages and of saved trees
+// Start with session.go.
 //
-// # While owners change
+//	manager.go, placement.go         the Manager's state, and the trees that it shares with each member
+//	tree.go, partition.go, build.go  the trees, and the scans that build them
+//	schedule.go                      the choice of the next session
+//	session.go, compare.go           a session, and how it finds differences
+//	repair.go, repair_tree.go        how a session repairs differences
+//	serve.go, responder.go, page.go  the peer's side of a session, and pages of keys
+//	recovery.go, dirty.go            partitions that may lack writes, here or on another owner
+//	rebalance.go, misplaced.go       the data that new owners need, and that former owners still have
+//	fulldisk.go                      the exceptions for a node that is low on disk space
+//	scrub.go, scrub_service.go       the slow scan that verifies all stored data
+//	wire.go, save.go                 the formats of messages and of saved trees
 //
-// The present and the next owners of a partition share it. A new owner gets it from the present ones in exchanges that it
-// begins, each object about once. Until then the partition is unsure here. [Keeper.Copied] says when a node can be a next
-// owner of all its partitions.
+// # Usage
 //
-// # Promises
-//
-//   - A partition counts as verified with a member only if each part of it was equal on both sides
-//     at some moment since the exchange began, or was repaired and is durable on both sides.
-//   - An unsure partition, whose reads are refused, stays so until exchanges have brought here
-//     everything that each other owner has of it, however long an owner is away.
-//   - Two members compare a pair only if both own it in the same version of the ring and know the
-//     same n_vals. Otherwise there is no answer, never a wrong one.
-//
-// Equality is that of 64-bit sums: a difference goes unseen with a chance of 2^-64. Peers are
-// trusted: somebody who chooses digests could hide one.
-//
-// # Departures from the paper
-//
-//   - Trees cover fixed partitions (strategy 3 of §6.2), so a change of the ring makes none useless.
-//   - A leaf is a sum over all keys that hash to it, not the hash of one key's value. So trees have
-//     a fixed size, and a write costs the same however many keys there are.
-//
-// # Use
-//
-//	k, err := antientropy.New(antientropy.Config{View: view, N: levelOf, Run: store.Run(), Store: own,
-//		Sender: sender, Throttle: pace, Call: call})
+//	m, err := antientropy.New(antientropy.Config{View: view, N: nValOf, Run: store.Run(), Store: replicas,
+//		Sender: sender, Throttle: throttle, Call: call})
 //	if err != nil {
 //		return err
 //	}
-//	k.Load(saved, store.FormerRun()) // a storage.Observer calls k.Update from here on
-//	err = k.Run(ctx)                 // meanwhile k.Serve answers the peers
-//	k.Close()                        // then close the store, and keep k.Save()
+//	m.Load(saved, store.FormerRun()) // from here on, a storage.Observer calls m.Update
+//	err = m.Run(ctx)                 // meanwhile, m.Serve handles the requests of peers
+//	m.Close()                        // then close the store, and persist m.Save()
 package antientropy

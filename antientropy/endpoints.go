@@ -20,9 +20,9 @@ var endpoints = []rpc.RawEndpoint{
 	rpc.Raw(cluster.KindEnd, rpc.NoObjects),
 }
 
-// Register registers [Keeper.Serve] for the requests of anti-entropy sessions.
-func (k *Keeper) Register(s *rpc.Server) {
+// Register registers [Manager.Serve] for the requests of anti-entropy sessions.
+func (m *Manager) Register(s *rpc.Server) {
 	rpc.HandleAll(s, func(_ context.Context, from string, kind cluster.Kind, payload []byte) ([]byte, error) {
-		return k.Serve(from, kind, payload)
+		return m.Serve(from, kind, payload)
 	}, endpoints...)
 }

@@ -34,8 +34,8 @@ func (c *fakeCluster) exchangeAll() error {
 	var errs []error
 	for _, n := range c.nodes {
 		for _, m := range c.nodes {
-			if n != m && len(n.k().currentPlan().shared[m.uuid]) > 0 {
-				errs = append(errs, n.k().Exchange(context.Background(), m.uuid))
+			if n != m && len(n.manager().currentPlacement().shared[m.uuid]) > 0 {
+				errs = append(errs, n.manager().Exchange(context.Background(), m.uuid))
 			}
 		}
 	}
@@ -64,7 +64,7 @@ func TestExchangeMakesEqual(t *testing.T) {
 				before := cl.unequal()
 				cl.build()
 				if c.members == 2 {
-					if err := cl.nodes[0].k().Exchange(t.Context(), "node-1"); err != nil || cl.unequal() != 0 {
+					if err := cl.nodes[0].manager().Exchange(t.Context(), "node-1"); err != nil || cl.unequal() != 0 {
 						t.Fatalf("after one exchange: %v, %d copies differ", err, cl.unequal())
 					}
 				}
@@ -79,7 +79,7 @@ func TestExchangeMakesEqual(t *testing.T) {
 				}
 				for _, n := range cl.nodes {
 					n.checkTrees()
-					if s := n.k().Status(); s.Never != 0 || s.Oldest.IsZero() || s.Rebuilding != 0 {
+					if s := n.manager().Status(); s.Never != 0 || s.Oldest.IsZero() || s.Rebuilding != 0 {
 						t.Errorf("%s: status %+v", n.uuid, s)
 					}
 				}
@@ -98,7 +98,7 @@ func TestNothingToFind(t *testing.T) {
 		c.build()
 		scans := c.nodes[0].store.scans.Load() + c.nodes[1].store.scans.Load()
 		began := time.Now()
-		if err := c.nodes[0].k().Exchange(t.Context(), "node-1"); err != nil {
+		if err := c.nodes[0].manager().Exchange(t.Context(), "node-1"); err != nil {
 			t.Fatal(err)
 		}
 		if took := time.Since(began); took != 0 {
@@ -120,7 +120,7 @@ func TestRootsAreComparedTwice(t *testing.T) {
 		}
 		c.build()
 		c.late(nameOf("b", 7))
-		if err := c.nodes[0].k().Exchange(t.Context(), "node-1"); err != nil {
+		if err := c.nodes[0].manager().Exchange(t.Context(), "node-1"); err != nil {
 			t.Fatal(err)
 		}
 		if c.calls[cluster.KindRoots] != 2 || c.calls[cluster.KindBranches] != 0 || c.calls[cluster.KindKeys] != 0 {
@@ -134,7 +134,7 @@ func (c *fakeCluster) late(name string) {
 	p := c.ring.Partition(name)
 	c.nodes[0].store.put(name, "=late")
 	o, _ := c.nodes[0].store.Get(p, name)
-	time.AfterFunc(c.nodes[0].k().cfg.Pause/2, func() {
+	time.AfterFunc(c.nodes[0].manager().cfg.Pause/2, func() {
 		c.nodes[1].store.Merge(p, name, o, func(error) {})
 	})
 }
@@ -162,10 +162,10 @@ func TestLeavesAreComparedTwice(t *testing.T) {
 			}
 			return nil
 		}
-		if err := c.nodes[0].k().Exchange(t.Context(), "node-1"); err != nil {
+		if err := c.nodes[0].manager().Exchange(t.Context(), "node-1"); err != nil {
 			t.Error(err)
 		}
-		if s := c.nodes[0].k().Stats(); s.RepairedHere != 1 || s.RepairedThere != 0 ||
+		if s := c.nodes[0].manager().Stats(); s.RepairedHere != 1 || s.RepairedThere != 0 ||
 			c.calls[cluster.KindLeaves] != 3 {
 			t.Errorf("%+v, calls %v", s, c.calls)
 		}
@@ -191,7 +191,7 @@ func TestSlowWriteIsNoReasonToRead(t *testing.T) {
 			}
 			return nil
 		}
-		if err := c.nodes[0].k().Exchange(t.Context(), "node-1"); err != nil {
+		if err := c.nodes[0].manager().Exchange(t.Context(), "node-1"); err != nil {
 			t.Error(err)
 		}
 		if now := c.nodes[0].store.scans.Load() + c.nodes[1].store.scans.Load(); now != scans ||
@@ -235,7 +235,7 @@ func TestExchangeUnderWrites(t *testing.T) {
 		}
 		for _, n := range c.nodes {
 			n.checkTrees()
-			if s := n.k().Stats(); s.Drift != 0 {
+			if s := n.manager().Stats(); s.Drift != 0 {
 				t.Errorf("%s: drift %d", n.uuid, s.Drift)
 			}
 		}
@@ -261,7 +261,7 @@ func TestFailuresAtEveryStep(t *testing.T) {
 				}
 				return nil
 			}
-			err := c.nodes[0].k().Exchange(t.Context(), "node-1")
+			err := c.nodes[0].manager().Exchange(t.Context(), "node-1")
 			if reached && err == nil {
 				t.Errorf("step %d failed without an error", step)
 			}
@@ -270,7 +270,7 @@ func TestFailuresAtEveryStep(t *testing.T) {
 			}
 			checkVerified(t, c)
 			c.fail = nil
-			if err := c.nodes[0].k().Exchange(t.Context(), "node-1"); err != nil {
+			if err := c.nodes[0].manager().Exchange(t.Context(), "node-1"); err != nil {
 				t.Errorf("after a failure at step %d: %v", step, err)
 			}
 			if n := c.unequal(); n != 0 {
@@ -290,7 +290,7 @@ func TestFailuresAtEveryStep(t *testing.T) {
 // the two lacks something.
 func checkVerified(t *testing.T, c *fakeCluster) {
 	t.Helper()
-	for _, v := range c.nodes[0].k().Status().Verified {
+	for _, v := range c.nodes[0].manager().Status().Verified {
 		i, _ := c.ring.Index(v.Member)
 		if v.At.IsZero() {
 			continue
@@ -316,18 +316,18 @@ func TestFailedRepairs(t *testing.T) {
 			c := newCluster(t, 2, 4)
 			c.scatter(rand.New(rand.NewPCG(6, 6)), 400, 60)
 			c.build()
-			half := func(name string) error { return []error{nil, errCut}[hashOf(name)%2] }
+			half := func(name string) error { return []error{nil, errCut}[hashName(name)%2] }
 			if side == "merge" {
 				c.nodes[0].store.fail = half
 			} else {
 				c.send = func(_, _ string, it cluster.Item) error { return half(it.Name) }
 			}
-			if err := c.nodes[0].k().Exchange(t.Context(), "node-1"); err == nil {
+			if err := c.nodes[0].manager().Exchange(t.Context(), "node-1"); err == nil {
 				t.Errorf("%s: no error", side)
 			}
 			checkVerified(t, c)
 			c.nodes[0].store.fail, c.send = nil, nil
-			if err := c.nodes[0].k().Exchange(t.Context(), "node-1"); err != nil || c.unequal() != 0 {
+			if err := c.nodes[0].manager().Exchange(t.Context(), "node-1"); err != nil || c.unequal() != 0 {
 				t.Errorf("%s: the next exchange: %v, %d copies differ", side, err, c.unequal())
 			}
 		})
@@ -342,7 +342,7 @@ func TestPartialAcks(t *testing.T) {
 			c.nodes[0].store.put(nameOf("b", i), "v")
 		}
 		c.build()
-		k := c.nodes[0].k()
+		k := c.nodes[0].manager()
 		k.cfg.Sender = senderFunc(func(_ context.Context, _ string, items []cluster.Item) ([]bool, error) {
 			return make([]bool, len(items)), nil // nothing is durable, and nobody says why
 		})
@@ -371,10 +371,10 @@ func TestBulk(t *testing.T) {
 			for i := range 2000 {
 				c.nodes[full].store.put(nameOf("b", i), value)
 			}
-			c.nodes[full].store.put(nameOf("big", 1), string(make([]byte, 3*pageBytes)))
+			c.nodes[full].store.put(nameOf("big", 1), string(make([]byte, 3*maxPageBytes)))
 			c.nodes[empty].store.put(nameOf("b", 3), "=other")
 			c.build()
-			if err := c.nodes[0].k().Exchange(t.Context(), "node-1"); err != nil {
+			if err := c.nodes[0].manager().Exchange(t.Context(), "node-1"); err != nil {
 				t.Fatal(err)
 			}
 			if n := c.unequal(); n != 0 {
@@ -400,15 +400,15 @@ func TestOneRepairOfAPartition(t *testing.T) {
 			server, claim, from int
 			want                outcome
 		}{
-			{0, 1, 2, claimed}, {2, 1, 0, claimed}, {0, 1, 1, claimed}, {1, 0, 0, answered},
+			{0, 1, 2, outcomeClaimed}, {2, 1, 0, outcomeClaimed}, {0, 1, 1, outcomeClaimed}, {1, 0, 0, outcomeOK},
 		} {
-			k := c.nodes[s.server].k()
-			k.part(2).claimRepair(c.nodes[s.claim].uuid)
+			k := c.nodes[s.server].manager()
+			k.localPartition(2).claimRepair(c.nodes[s.claim].uuid)
 			for _, p := range []uint16{1, 2} {
 				all := allLeaves()
 				answer, err := k.Serve(c.nodes[s.from].uuid, cluster.KindKeys,
-					encodeKeys(1, keysRequest{pair: pair{p, 3}, leaves: all}))
-				want := answered
+					encodeKeys(1, keysRequest{id: treeID{p, 3}, leaves: all}))
+				want := outcomeOK
 				if p == 2 {
 					want = s.want
 				}
@@ -416,23 +416,23 @@ func TestOneRepairOfAPartition(t *testing.T) {
 					t.Errorf("%+v, partition %d: %v, %v", s, p, answer[0], err)
 				}
 			}
-			k.part(2).release()
-			clear(k.mu.sessions)
+			k.localPartition(2).releaseRepair()
+			clear(k.mu.inbound)
 		}
 		for _, side := range []int{0, 1} {
-			p := c.nodes[side].k().part(2)
+			p := c.nodes[side].manager().localPartition(2)
 			p.claimRepair("node-2")
 			calls := c.calls[cluster.KindKeys]
-			if err := c.nodes[0].k().Exchange(t.Context(), "node-1"); err == nil ||
+			if err := c.nodes[0].manager().Exchange(t.Context(), "node-1"); err == nil ||
 				c.calls[cluster.KindKeys] == calls && side == 0 {
 				t.Errorf("err %v, calls %v", err, c.calls)
 			}
-			for _, v := range c.nodes[0].k().Status().Verified {
+			for _, v := range c.nodes[0].manager().Status().Verified {
 				if v.Member == "node-1" && v.At.IsZero() != (v.Partition == 2) {
 					t.Errorf("claimed on side %d: %+v", side, v)
 				}
 			}
-			p.release()
+			p.releaseRepair()
 		}
 	})
 }
@@ -451,14 +451,14 @@ func TestFilledFromAllSides(t *testing.T) {
 		var wg sync.WaitGroup
 		for _, way := range [][2]int{{2, 0}, {2, 1}, {0, 2}, {1, 2}} {
 			wg.Go(func() {
-				if err := c.nodes[way[0]].k().Exchange(t.Context(), c.nodes[way[1]].uuid); err != nil {
+				if err := c.nodes[way[0]].manager().Exchange(t.Context(), c.nodes[way[1]].uuid); err != nil {
 					t.Log(err) // another one has the partition
 				}
 			})
 		}
 		wg.Wait()
-		pulled := wiped.k().Stats().RepairedHere
-		pushed := c.nodes[0].k().Stats().RepairedThere + c.nodes[1].k().Stats().RepairedThere
+		pulled := wiped.manager().Stats().RepairedHere
+		pushed := c.nodes[0].manager().Stats().RepairedThere + c.nodes[1].manager().Stats().RepairedThere
 		// Four times 2000 without any order among the four.
 		if pulled+pushed > 5000 || len(wiped.store.content()) < 1000 {
 			t.Errorf("%d objects were pulled and %d pushed, %d of 2000 are there", pulled, pushed,
@@ -481,13 +481,13 @@ func TestServeRefuses(t *testing.T) {
 	c := newCluster(t, 5, 16, 1, 3)
 	c.build()
 	n := c.nodes[0]
-	p := n.k().currentPlan()
+	p := n.manager().currentPlacement()
 	var foreign uint16
 	for slices.Contains(p.owned, foreign) {
 		foreign++
 	}
-	roots := func(version uint64, levels []int, q pair) []byte {
-		return encodeRoots(version, rootsRequest{levels: levels, pairs: []pair{q}, hashes: []uint64{0}})
+	roots := func(version uint64, levels []int, q treeID) []byte {
+		return encodeRoots(version, rootsRequest{nVals: levels, ids: []treeID{q}, hashes: []uint64{0}})
 	}
 	good := p.shared["node-1"][0]
 	for _, r := range []struct {
@@ -495,29 +495,29 @@ func TestServeRefuses(t *testing.T) {
 		payload    []byte
 		want       outcome
 	}{
-		{"as it should be", "node-1", roots(1, []int{1, 3}, good), answered},
-		{"another ring version", "node-1", roots(2, []int{1, 3}, good), refused},
-		{"other levels", "node-1", roots(1, []int{3}, good), refused},
-		{"a stranger", "node-9", roots(1, []int{1, 3}, good), refused},
-		{"itself", "node-0", roots(1, []int{1, 3}, good), refused},
-		{"a partition of others", "node-1", roots(1, []int{1, 3}, pair{foreign, 3}), refused},
-		{"no such partition", "node-1", roots(1, []int{1, 3}, pair{999, 3}), refused},
-		{"no such level", "node-1", roots(1, []int{1, 3}, pair{good.partition, 2}), refused},
+		{"as it should be", "node-1", roots(1, []int{1, 3}, good), outcomeOK},
+		{"another ring version", "node-1", roots(2, []int{1, 3}, good), outcomeRefused},
+		{"other levels", "node-1", roots(1, []int{3}, good), outcomeRefused},
+		{"a stranger", "node-9", roots(1, []int{1, 3}, good), outcomeRefused},
+		{"itself", "node-0", roots(1, []int{1, 3}, good), outcomeRefused},
+		{"a partition of others", "node-1", roots(1, []int{1, 3}, treeID{foreign, 3}), outcomeRefused},
+		{"no such partition", "node-1", roots(1, []int{1, 3}, treeID{999, 3}), outcomeRefused},
+		{"no such level", "node-1", roots(1, []int{1, 3}, treeID{good.partition, 2}), outcomeRefused},
 	} {
-		n.k().mu.sessions = make(map[string]*session)
-		answer, err := n.k().Serve(r.from, cluster.KindRoots, r.payload)
+		n.manager().mu.inbound = make(map[string]*inboundSession)
+		answer, err := n.manager().Serve(r.from, cluster.KindRoots, r.payload)
 		if err != nil || outcome(answer[0]) != r.want {
 			t.Errorf("%s: answer %q, err %v, want outcome %d", r.what, answer, err, r.want)
 		}
 	}
-	if _, err := n.k().Serve("node-1", 99, []byte{1}); err == nil {
+	if _, err := n.manager().Serve("node-1", 99, []byte{1}); err == nil {
 		t.Error("an unknown kind is answered")
 	}
-	if _, err := n.k().Serve("node-1", cluster.KindRoots, []byte{1}); !errors.Is(err, errMalformed) {
+	if _, err := n.manager().Serve("node-1", cluster.KindRoots, []byte{1}); !errors.Is(err, errMalformed) {
 		t.Errorf("a malformed message: %v", err)
 	}
-	n.k().Close()
-	if _, err := n.k().Serve("node-1", cluster.KindEnd, request(1)); !errors.Is(err, errClosed) {
+	n.manager().Close()
+	if _, err := n.manager().Serve("node-1", cluster.KindEnd, newRequest(1)); !errors.Is(err, errClosed) {
 		t.Errorf("after Close: %v", err)
 	}
 }
@@ -527,24 +527,24 @@ func TestServesFewAtOnce(t *testing.T) {
 		c := newCluster(t, 4, 8, 5)
 		c.build()
 		begin := func(i int) outcome {
-			answer, err := c.nodes[0].k().Serve(c.nodes[i].uuid, cluster.KindRoots,
-				encodeRoots(1, rootsRequest{levels: []int{5}}))
+			answer, err := c.nodes[0].manager().Serve(c.nodes[i].uuid, cluster.KindRoots,
+				encodeRoots(1, rootsRequest{nVals: []int{5}}))
 			if err != nil {
 				t.Fatal(err)
 			}
 			return outcome(answer[0])
 		}
-		if a, b, d := begin(1), begin(2), begin(3); a != answered || b != answered || d != busy {
+		if a, b, d := begin(1), begin(2), begin(3); a != outcomeOK || b != outcomeOK || d != outcomeBusy {
 			t.Errorf("three exchanges: %d %d %d, want the third busy", a, b, d)
 		}
-		if _, err := c.nodes[0].k().Serve("node-1", cluster.KindEnd, request(1)); err != nil {
+		if _, err := c.nodes[0].manager().Serve("node-1", cluster.KindEnd, newRequest(1)); err != nil {
 			t.Fatal(err)
 		}
-		if begin(3) != answered {
+		if begin(3) != outcomeOK {
 			t.Error("busy although one has ended")
 		}
-		time.Sleep(sessionIdle + time.Second)
-		if begin(1) != answered {
+		time.Sleep(sessionIdleTimeout + time.Second)
+		if begin(1) != outcomeOK {
 			t.Error("busy although the others are silent")
 		}
 	})
@@ -557,17 +557,17 @@ func TestRebuildingPartitionIsSkipped(t *testing.T) {
 			c := newCluster(t, 2, 4)
 			c.scatter(rand.New(rand.NewPCG(8, 8)), 300, 100)
 			c.build()
-			c.nodes[side].k().part(2).distrust()
-			if err := c.nodes[0].k().Exchange(t.Context(), "node-1"); err == nil {
+			c.nodes[side].manager().localPartition(2).invalidateTrees()
+			if err := c.nodes[0].manager().Exchange(t.Context(), "node-1"); err == nil {
 				t.Error("no error although a partition has no trees")
 			}
-			for _, v := range c.nodes[0].k().Status().Verified {
+			for _, v := range c.nodes[0].manager().Status().Verified {
 				if v.At.IsZero() != (v.Partition == 2) {
 					t.Errorf("side %d: %+v", side, v)
 				}
 			}
 			c.build()
-			if err := c.nodes[0].k().Exchange(t.Context(), "node-1"); err != nil || c.unequal() != 0 {
+			if err := c.nodes[0].manager().Exchange(t.Context(), "node-1"); err != nil || c.unequal() != 0 {
 				t.Errorf("once built: %v, %d copies differ", err, c.unequal())
 			}
 		})
@@ -583,10 +583,10 @@ func TestDriftIsMended(t *testing.T) {
 				c.everywhere(nameOf("b", i), "v")
 			}
 			c.build()
-			p := c.nodes[side].k().part(1)
+			p := c.nodes[side].manager().localPartition(1)
 			p.trees[0].blocks[3].xor[5] ^= 1
 			p.trees[0].root.xor ^= 1
-			k := c.nodes[0].k()
+			k := c.nodes[0].manager()
 			for i := range 2 {
 				if err := k.Exchange(t.Context(), "node-1"); err == nil {
 					t.Errorf("exchange %d finds no fault", i)
@@ -597,7 +597,7 @@ func TestDriftIsMended(t *testing.T) {
 				t.Errorf("after the scan: %v", err)
 			}
 			c.nodes[side].checkTrees()
-			if d := c.nodes[side].k().Stats().Drift; d == 0 {
+			if d := c.nodes[side].manager().Stats().Drift; d == 0 {
 				t.Error("drift was not counted where it was")
 			}
 		})
@@ -610,16 +610,16 @@ func TestImpossibleUpdate(t *testing.T) {
 	n := c.nodes[0]
 	n.store.put(nameOf("b", 1), "v")
 	c.build()
-	n.k().Update(0, nameOf("b", 2), 77, 0, false)
-	if s := n.k().Status(); s.Rebuilding != 1 || n.k().Stats().Drift != 1 {
+	n.manager().Update(0, nameOf("b", 2), 77, 0, false)
+	if s := n.manager().Status(); s.Rebuilding != 1 || n.manager().Stats().Drift != 1 {
 		t.Errorf("status %+v", s)
 	}
 	// While there are no trees, the end of the scan shows it.
 	n.store.during = func() {
 		n.store.during = nil
-		n.k().Update(0, nameOf("b", 2), 77, 0, false)
+		n.manager().Update(0, nameOf("b", 2), 77, 0, false)
 	}
-	if err := n.k().scanPartition(t.Context(), 0); err == nil {
+	if err := n.manager().scanPartition(t.Context(), 0); err == nil {
 		t.Error("impossible trees are believed")
 	}
 	c.build()

@@ -188,7 +188,7 @@ type fakeNode struct {
 	index  int
 	uuid   string
 	store  *fakeStore
-	keeper atomic.Pointer[Keeper]
+	keeper atomic.Pointer[Manager]
 	view   atomic.Pointer[cluster.View]
 	stop   context.CancelFunc
 	done   chan struct{}
@@ -301,7 +301,7 @@ func (n *fakeNode) renew() {
 	n.store.changed, n.store.met = k.Update, k.MarkCorrupt
 }
 
-func (n *fakeNode) k() *Keeper { return n.keeper.Load() }
+func (n *fakeNode) manager() *Manager { return n.keeper.Load() }
 
 func (n *fakeNode) call(ctx context.Context, member string, kind cluster.Kind, payload []byte) ([]byte, error) {
 	c := n.c
@@ -317,7 +317,7 @@ func (n *fakeNode) call(ctx context.Context, member string, kind cluster.Kind, p
 		return nil, err
 	}
 	i, _ := n.view.Load().Ring.Index(member) // c.ring may change
-	answer, err := c.nodes[i].k().Serve(n.uuid, kind, payload)
+	answer, err := c.nodes[i].manager().Serve(n.uuid, kind, payload)
 	c.mu.Lock()
 	c.bytes[kind] += len(answer)
 	c.mu.Unlock()
@@ -366,7 +366,7 @@ func (n *fakeNode) Send(ctx context.Context, member string, items []cluster.Item
 func (n *fakeNode) start() {
 	ctx, stop := context.WithCancel(context.Background())
 	n.stop, n.done = stop, make(chan struct{})
-	k, done := n.k(), n.done
+	k, done := n.manager(), n.done
 	go func() {
 		defer close(done)
 		if err := k.Run(ctx); err != nil {
@@ -378,7 +378,7 @@ func (n *fakeNode) start() {
 func (n *fakeNode) halt() {
 	n.stop()
 	<-n.done
-	n.k().Close()
+	n.manager().Close()
 }
 
 func (c *fakeCluster) start() {
@@ -401,8 +401,8 @@ func (c *fakeCluster) build() {
 }
 
 func (n *fakeNode) build() {
-	k := n.k()
-	k.followRing()
+	k := n.manager()
+	k.syncWithRing()
 	at := 0
 	for {
 		p, found := k.nextScan(&at)
@@ -468,21 +468,21 @@ func (c *fakeCluster) unequal() int {
 // checkTrees compares the trees of the node with what its store says.
 func (n *fakeNode) checkTrees() {
 	n.c.t.Helper()
-	k := n.k()
+	k := n.manager()
 	wanted := make([][]*tree, n.c.ring.Partitions())
 	for name, digest := range n.store.content() {
-		treeOf(&wanted[n.c.ring.Partition(name)], n.c.n(name)).change(hashOf(name), 0, digest)
+		getOrAddTree(&wanted[n.c.ring.Partition(name)], n.c.n(name)).replaceDigest(hashName(name), 0, digest)
 	}
 	for p, want := range wanted {
-		if !k.currentPlan().owns(uint16(p)) {
+		if !k.currentPlacement().ownsPartition(uint16(p)) {
 			continue
 		}
-		part := k.part(uint16(p))
-		if _, ready := part.state(); !ready {
+		part := k.localPartition(uint16(p))
+		if _, ready := part.treeStatus(); !ready {
 			n.c.t.Errorf("%s: partition %d has no trees", n.uuid, p)
 			continue
 		}
-		if !sameTrees(part.trees, want) {
+		if !equalTrees(part.trees, want) {
 			n.c.t.Errorf("%s: the trees of partition %d are not those of the store", n.uuid, p)
 		}
 	}

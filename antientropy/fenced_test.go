@@ -69,7 +69,7 @@ func TestFencedNodeFetchesNothing(t *testing.T) {
 		})
 		c.start()
 		defer c.halt()
-		fenced.k().MarkDirty(fenced.uuid, 3)
+		fenced.manager().MarkDirty(fenced.uuid, 3)
 		time.Sleep(10 * time.Minute)
 		c.mu.Lock()
 		if len(asked) > 0 {
@@ -107,10 +107,10 @@ func TestExchangeEndsWhenNothingIsStored(t *testing.T) {
 		n.store.fail = func(string) error { return errCut }
 		for round := range 20 {
 			before := c.calls[cluster.KindKeys]
-			if err := n.k().Exchange(t.Context(), "node-1"); !errors.Is(err, errCut) {
+			if err := n.manager().Exchange(t.Context(), "node-1"); !errors.Is(err, errCut) {
 				t.Fatal(err)
 			}
-			if pages := c.calls[cluster.KindKeys] - before; pages > n.k().cfg.Parallel {
+			if pages := c.calls[cluster.KindKeys] - before; pages > n.manager().cfg.Parallel {
 				t.Fatalf("round %d: %d pages were fetched for a store that takes nothing", round, pages)
 			}
 		}
@@ -118,7 +118,7 @@ func TestExchangeEndsWhenNothingIsStored(t *testing.T) {
 			t.Errorf("%d lines in 20 exchanges, want 1", got)
 		}
 		n.store.fail = nil
-		if err := n.k().Exchange(t.Context(), "node-1"); err != nil || c.unequal() != 0 {
+		if err := n.manager().Exchange(t.Context(), "node-1"); err != nil || c.unequal() != 0 {
 			t.Errorf("%v, %d copies differ", err, c.unequal())
 		}
 	})

@@ -49,7 +49,7 @@ func TestStayingBehindLosesNoCopy(t *testing.T) {
 		dead := func(m int) bool { return r.Members()[m].Dead }
 		behind := map[int][]uint16{}
 		for m := range r.Members() {
-			behind[m] = newPlan(&cluster.View{Ring: r, Self: m, Levels: levels}, nil).retained
+			behind[m] = newPlacement(&cluster.View{Ring: r, Self: m, Levels: levels}, nil).skippable
 			stayed += len(behind[m])
 		}
 		for p := range uint16(r.Partitions()) {

@@ -77,13 +77,13 @@ func moveOnce(t *testing.T, every time.Duration) {
 				}
 			})
 		}
-		joins, seen := c.nodes[4].k(), Copying{}
+		joins, seen := c.nodes[4].manager(), Copying{}
 		began := time.Now()
 		for left := 1; left > 0; {
 			time.Sleep(time.Second)
 			left = 0
 			for _, n := range c.nodes {
-				left += n.k().Copied(next.Version)
+				left += n.manager().PartitionsToCopy(next.Version)
 			}
 			if s := joins.Copying(); seen.Keys == 0 {
 				seen = s

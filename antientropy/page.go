@@ -9,133 +9,136 @@ import (
 )
 
 const (
-	// pageScan and pageTime bound the work for one page. Without them a page for few leaves could
-	// scan a whole partition, and the peer would wait too long.
-	pageScan = 16384
-	pageTime = 2 * time.Second
-	// entryBytes is the size of an entry besides name and object.
-	entryBytes = 16
+	// maxPageRecords and maxPageTime limit the scan for one page. Without them, a page for a few
+	// leaves could scan a whole partition, and the peer would wait too long.
+	maxPageRecords = 16384
+	maxPageTime    = 2 * time.Second
+	// entryOverhead is the size of an entry without its name and object.
+	entryOverhead = 16
 )
 
-// A span says which keys a page has: keys of a pair in some leaves, after a name and, if upto is
-// not "", up to another.
-type span struct {
-	pair        pair
+// A pageQuery selects the keys of a page: those in the given leaves of one tree, with names greater
+// than after and at most upto. An empty upto means that there is no upper bound.
+type pageQuery struct {
+	id          treeID
 	leaves      *leafSet
 	after, upto string
-	objects     bool // with objects, not only digests
-	sent        bool // the objects go to a peer
+	withObjects bool // include the objects, and not only their digests
+	forPeer     bool // the objects will be sent to a peer
 }
 
-// page reads one page of the own store. A page that ends early says how far it came. If ctx ends
-// before the first key, page returns an error.
+// readPage reads one page from the local store. The page reports the range of names that it covers.
+// If ctx is done before the first record has been read, readPage returns an error.
 //
-//	why the page ends              upto             done
-//	full, or too much was read     the last name    false
-//	the span has an end            that end         false
-//	no more keys in the partition  ""               true
-func (k *Keeper) page(ctx context.Context, s span) (page, error) {
-	r := pageReader{k: k, span: s, deadline: time.Now().Add(pageTime)}
-	err := k.cfg.Store.Scan(s.pair.partition, s.after, nil, func(name string, o vclock.Object, err error) bool {
-		return r.visit(ctx, name, o, err)
+//	reason for the end of the page      upto                 done
+//	it is full, or hit a scan limit     the last name read   false
+//	the query has an upper bound        that bound           false
+//	the partition has no more keys      ""                   true
+func (m *Manager) readPage(ctx context.Context, query pageQuery) (page, error) {
+	r := pageReader{manager: m, query: query, deadline: time.Now().Add(maxPageTime)}
+	err := m.cfg.Store.Scan(query.id.partition, query.after, nil, func(name string, o vclock.Object, err error) bool {
+		return r.visitRecord(ctx, name, o, err)
 	})
 	if err != nil {
-		return page{}, fmt.Errorf("scan partition %d: %w", s.pair.partition, err)
+		return page{}, fmt.Errorf("scan partition %d: %w", query.id.partition, err)
 	}
-	if rest := r.scanned - r.counted; rest > 0 && r.waitErr == nil {
-		r.waitErr = r.pay(ctx, rest)
+	if rest := r.scanned - r.chargedRecords; rest > 0 && r.waitErr == nil {
+		r.waitErr = r.waitForThrottle(ctx, rest)
 	}
-	// With one record or more the page is of use, although it is short.
+	// A short page is still useful if it covers at least one record.
 	if r.waitErr != nil && r.last == "" {
 		return page{}, r.waitErr
 	}
 	switch {
-	case r.stopped:
+	case r.truncated:
 		r.page.upto = r.last
-	case s.upto != "":
-		r.page.upto = s.upto
+	case query.upto != "":
+		r.page.upto = query.upto
 	default:
 		r.page.done = true
 	}
 	return r.page, nil
 }
 
-// pageReader fills one page from a scan.
 type pageReader struct {
-	k        *Keeper
-	span     span
+	manager  *Manager
+	query    pageQuery
 	deadline time.Time
 
-	page    page
-	size    int    // bytes in the page
-	scanned int    // records
-	counted int    // records that the throttle has counted as read
-	paid    int    // entries that the throttle has counted as moved
-	last    string // the last name that the page covers
-	stopped bool   // the page ends early
-	waitErr error  // why the throttle let no more records be read
+	page           page
+	size           int    // bytes in the page
+	scanned        int    // records that the page covers
+	chargedRecords int    // records that the throttle has counted as read
+	chargedEntries int    // entries that the throttle has counted as transferred
+	last           string // the last name that the page covers
+	truncated      bool   // the page ends before the end of the query
+	waitErr        error  // the error of the last wait for the throttle
 }
 
-// visit takes one record of the scan and returns false when the page is complete.
-func (r *pageReader) visit(ctx context.Context, name string, o vclock.Object, err error) (more bool) {
-	partition := r.span.pair.partition
+// visitRecord handles one record of the scan, and returns false when the page is complete.
+func (r *pageReader) visitRecord(ctx context.Context, name string, o vclock.Object, err error) (more bool) {
+	partition := r.query.id.partition
 	if err != nil {
-		// This may be the first reader that meets the damage.
-		r.k.MarkCorrupt(partition, name)
-		if !r.k.plausible(partition, name) {
+		// This may be the first read that finds the corruption.
+		r.manager.MarkCorrupt(partition, name)
+		if !r.manager.isValidName(partition, name) {
 			return true
 		}
 	}
-	if r.span.upto != "" && name > r.span.upto {
-		// The page is complete, so stopped stays false.
+	if r.query.upto != "" && name > r.query.upto {
+		// The page covers the whole query, so it is not truncated.
 		return false
 	}
-	if !r.mayRead(ctx) || !r.add(name, o, err) {
-		r.stopped = true
+	if !r.waitForNextRecord(ctx) || !r.addRecord(name, o, err) {
+		r.truncated = true
 		return false
 	}
-	// Also for a record that the span does not want: the page says of it that it has no such key.
+	// The page also covers the records that the query does not select.
 	r.last = name
 	r.scanned++
 	return true
 }
 
-// mayRead reports whether the page may cover another record.
-func (r *pageReader) mayRead(ctx context.Context) bool {
-	if r.scanned == pageScan || r.size >= pageBytes {
+// waitForNextRecord reports whether the page may cover another record. It waits for the throttle
+// after every scanStep records.
+func (r *pageReader) waitForNextRecord(ctx context.Context) bool {
+	if r.scanned == maxPageRecords || r.size >= maxPageBytes {
 		return false
 	}
-	// The first record is free, so that each page gets a little further, however busy the node is.
+	// The first records are read without waiting, so that every page makes progress even on a busy
+	// node.
 	if r.scanned == 0 || r.scanned%scanStep != 0 {
 		return true
 	}
-	r.waitErr = r.pay(ctx, scanStep)
+	r.waitErr = r.waitForThrottle(ctx, scanStep)
 	return r.waitErr == nil && !time.Now().After(r.deadline)
 }
 
-// pay waits at the throttle for records that were read. An object that goes to a peer has the full price: a new member has
-// no clients yet, so only the senders notice when copying slows requests down.
-func (r *pageReader) pay(ctx context.Context, records int) error {
-	r.counted += records
-	if r.span.sent {
-		records += (len(r.page.entries) - r.paid) * (readsPerMove - 1)
-		r.paid = len(r.page.entries)
+// waitForThrottle charges the given number of scanned records to the throttle, and waits. Objects
+// that go to a peer count as full transfers. The sender has to throttle them, because a new member
+// has no clients yet and cannot notice that copying slows requests down.
+func (r *pageReader) waitForThrottle(ctx context.Context, records int) error {
+	r.chargedRecords += records
+	if r.query.forPeer {
+		records += (len(r.page.entries) - r.chargedEntries) * (readsPerMove - 1)
+		r.chargedEntries = len(r.page.entries)
 	}
-	return r.k.waitToRead(ctx, records)
+	return r.manager.waitToRead(ctx, records)
 }
 
-// add puts a record into the page if the span wants it. It returns false if there is no room.
-func (r *pageReader) add(name string, o vclock.Object, err error) bool {
-	e, wanted := r.k.entryOf(r.span, name, o, err)
+// addRecord adds a record to the page if the query selects it. It returns false if the page is
+// full.
+func (r *pageReader) addRecord(name string, o vclock.Object, err error) bool {
+	e, wanted := r.manager.makeEntry(r.query, name, o, err)
 	if !wanted {
 		return true
 	}
-	cost := len(name) + entryBytes
-	if r.span.objects && e.digest != corruptDigest {
+	cost := len(name) + entryOverhead
+	if r.query.withObjects && e.digest != corruptDigest {
 		cost += o.Size()
 	}
-	// One record always fits, however large. Otherwise the exchange would not get beyond that one.
-	if r.size > 0 && r.size+cost > pageBytes {
+	// The first entry always fits, because a session could otherwise never get past a large object.
+	if r.size > 0 && r.size+cost > maxPageBytes {
 		return false
 	}
 	r.size += cost
@@ -143,18 +146,19 @@ func (r *pageReader) add(name string, o vclock.Object, err error) bool {
 	return true
 }
 
-// entryOf returns the entry for one record; wanted is false if the record is not in the span.
-func (k *Keeper) entryOf(s span, name string, o vclock.Object, err error) (e entry, wanted bool) {
-	if k.cfg.N(name) != s.pair.n || !s.leaves.has(leafOfName(name)) {
+// makeEntry converts a scanned record to a page entry. wanted is false if the record is not in the
+// query's tree and leaves, or has no object.
+func (m *Manager) makeEntry(query pageQuery, name string, o vclock.Object, err error) (e entry, wanted bool) {
+	if m.cfg.N(name) != query.id.n || !query.leaves.has(leafOfName(name)) {
 		return entry{}, false
 	}
 	if err != nil {
 		return entry{name: name, digest: corruptDigest}, true
 	}
 	e = entry{name: name, digest: digestOf(o)}
-	if s.objects {
+	if query.withObjects {
 		e.object = o
 	}
-	// A record without an object, as after a drop, counts as missing.
+	// A record without an object, such as a dropped one, counts as missing.
 	return e, e.digest != 0
 }

@@ -14,34 +14,34 @@ import (
 	"cartwheel/vclock"
 )
 
-// repair repairs the partitions, cfg.Parallel at once. An error of the peer ends the exchange. A
-// problem with one partition only leaves that one unverified.
-func (x *exchange) repair(ctx context.Context, open []*comparison) error {
+// repairAll repairs the trees that differ, up to Config.Parallel partitions at a time. It stops at
+// the first error. A problem that concerns only one partition is not an error, and leaves that
+// partition unverified.
+func (s *session) repairAll(ctx context.Context, remaining []*comparison) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	// The pairs of a partition are repaired by one worker, one after the other: there is one claim
-	// for all.
-	slices.SortFunc(open, func(a, b *comparison) int { return int(a.partition) - int(b.partition) })
-	groups := slices.Collect(byPartition(open))
-	// Each exchange starts at a random partition. Several exchanges that repair the same partitions
-	// then seldom meet in one, and the later one finds the partition repaired.
+	// One worker repairs all trees of a partition in sequence, because they share one claim.
+	slices.SortFunc(remaining, func(a, b *comparison) int { return int(a.partition) - int(b.partition) })
+	groups := slices.Collect(groupByPartition(remaining))
+	// Start at a random partition. Concurrent sessions that repair the same partitions then rarely
+	// compete for one, and the later session finds the partition already repaired.
 	if len(groups) > 1 {
-		at := rand.IntN(len(groups))
-		groups = slices.Concat(groups[at:], groups[:at])
+		start := rand.IntN(len(groups))
+		groups = slices.Concat(groups[start:], groups[:start])
 	}
-	// Each worker takes the next partition that nobody has taken.
+	// Each worker takes the next unassigned partition.
 	var next atomic.Int64
 	var wg sync.WaitGroup
-	for range min(x.k.cfg.Parallel, len(groups)) {
+	for range min(s.manager.cfg.Parallel, len(groups)) {
 		wg.Go(func() {
 			for ctx.Err() == nil {
 				i := int(next.Add(1)) - 1
 				if i >= len(groups) {
 					return
 				}
-				if err := x.repairPartition(ctx, groups[i]); err != nil {
-					// The first error ends the other workers, too: the peer is gone, or the store
-					// refuses everything.
+				if err := s.repairPartition(ctx, groups[i]); err != nil {
+					// Stop the other workers too, because the peer is unreachable or the store
+					// refuses all objects.
 					cancel(err)
 				}
 			}
@@ -51,8 +51,9 @@ func (x *exchange) repair(ctx context.Context, open []*comparison) error {
 	return context.Cause(ctx)
 }
 
-// byPartition groups comparisons by their partition.
-func byPartition(list []*comparison) func(func([]*comparison) bool) {
+// groupByPartition yields the runs of comparisons that have the same partition. The list must be
+// sorted by partition.
+func groupByPartition(list []*comparison) func(func([]*comparison) bool) {
 	return func(yield func([]*comparison) bool) {
 		for len(list) > 0 {
 			n := 1
@@ -67,25 +68,26 @@ func byPartition(list []*comparison) func(func([]*comparison) bool) {
 	}
 }
 
-// repairPartition repairs all pairs of one partition, unless another exchange is doing so.
-func (x *exchange) repairPartition(ctx context.Context, group []*comparison) error {
-	p := group[0].part
-	if !p.claimRepair(x.peer) {
-		// The other exchange brings the objects. This one leaves the partition unverified.
+// repairPartition repairs all trees of one partition, unless another session is already repairing
+// it.
+func (s *session) repairPartition(ctx context.Context, group []*comparison) error {
+	p := group[0].local
+	if !p.claimRepair(s.peer) {
+		// The other session transfers the objects, and this one leaves the partition unverified.
 		for _, c := range group {
-			c.result = skipped
+			c.result = resultSkipped
 		}
 		return nil
 	}
-	defer p.release()
-	defer x.k.cfg.Grace.Hold().Release()
+	defer p.releaseRepair()
+	defer s.manager.cfg.Grace.Hold().Release()
 	for _, c := range group {
 		var err error
-		c.result, err = x.repairPair(ctx, c)
-		// The peer is busy, or repairs the partition with another member. The other partitions go
-		// on.
-		if r, ok := errors.AsType[*refusal](err); ok && r.outcome != refused {
-			c.result = skipped
+		c.result, err = s.repairTree(ctx, c)
+		// The peer is busy, or is repairing the partition with another member. The session
+		// continues with the other partitions.
+		if r, ok := errors.AsType[*refusal](err); ok && r.outcome != outcomeRefused {
+			c.result = resultSkipped
 			return nil
 		}
 		if err != nil {
@@ -95,111 +97,114 @@ func (x *exchange) repairPartition(ctx context.Context, group []*comparison) err
 	return nil
 }
 
-// repairPair compares the keys of the leaves that differ, page by page, and repairs both sides.
+// repairTree compares the keys in the marked leaves page by page, and repairs both nodes.
 //
-// The peer's pages and those of this node end at different names, so they are lined up:
+// The peer's pages and the local pages end at different names, so they have to be aligned:
 //
-//	peer's page    a b d f h     covers all names up to h
-//	own page       a b c         ended early, and covers all names up to c
-//	compared now   a b c         c is missing at the peer
-//	next round     d f h         with own keys from c on
-func (x *exchange) repairPair(ctx context.Context, c *comparison) (result, error) {
-	if done, err := x.recheck(ctx, c); done || err != nil {
+//	peer's page      a  b     d  f  h    covers all names up to h
+//	local page       a  b  c             ended early, and covers all names up to c
+//	compared now     a  b  c             the peer lacks c
+//	next iteration            d  f  h    compared with the local keys after c
+func (s *session) repairTree(ctx context.Context, c *comparison) (treeResult, error) {
+	if done, err := s.recheckTree(ctx, c); done || err != nil {
 		return c.result, err
 	}
-	m := &pairRepair{x: x, c: c}
+	repair := &treeRepair{session: s, c: c}
 	var remote page
 	for after, done := "", false; !done; {
-		// All of the peer's page is used up.
+		// The peer's page has been consumed.
 		if !remote.done && remote.upto <= after {
 			var err error
-			if remote, err = x.requestKeys(ctx, c, after); err != nil {
-				return pending, err
+			if remote, err = s.requestKeys(ctx, c, after); err != nil {
+				return resultPending, err
 			}
 		}
-		// Own objects come with the page, as most of them are needed: they go to the peer, or are
-		// compared.
-		local, err := x.k.page(ctx, span{
-			pair: c.pair, leaves: &c.leaves, after: after, upto: remote.upto, objects: true,
+		// Read the local objects with the page, because most of them will be merged or sent to the
+		// peer.
+		local, err := s.manager.readPage(ctx, pageQuery{
+			id: c.treeID, leaves: &c.leaves, after: after, upto: remote.upto, withObjects: true,
 		})
 		if err != nil {
-			return pending, err
+			return resultPending, err
 		}
-		// Only names that both pages cover can be compared. The others wait for the next page.
-		// If the own page is the last one, it covers every name.
+		// Only names that both pages cover can be compared, and the others wait for the next local
+		// page. The last local page covers all names.
 		n := len(remote.entries)
 		if !local.done {
 			for n = 0; n < len(remote.entries) && remote.entries[n].name <= local.upto; n++ {
 			}
 		}
-		if err := m.repairKeys(ctx, differences(local.entries, remote.entries[:n])); err != nil {
-			return pending, err
+		if err := repair.repairKeys(ctx, diffEntries(local.entries, remote.entries[:n])); err != nil {
+			return resultPending, err
 		}
 		remote.entries = remote.entries[n:]
 		after, done = local.upto, local.done
 	}
-	return m.verdict(), nil
+	return repair.finishRepair(), nil
 }
 
-// recheck compares a pair once more when its repair begins, and reports whether nothing is left to
-// repair. That may be long after the last comparison: slow writes have arrived meanwhile, or
-// another exchange has brought the objects. Reading the keys for nothing would cost as much as the
-// partition is large.
-func (x *exchange) recheck(ctx context.Context, c *comparison) (bool, error) {
-	open := []*comparison{c}
-	if c.whole {
-		// Only the roots were compared. If the other exchange has brought most keys, it is worth finding out which are left.
+// recheckTree compares a tree again just before its repair, and reports whether the repair can be
+// omitted. The last comparison may be old, so slow writes may have arrived, or another session may
+// have transferred the objects. An unnecessary repair would scan the whole partition.
+func (s *session) recheckTree(ctx context.Context, c *comparison) (bool, error) {
+	remaining := []*comparison{c}
+	if c.fullSync {
+		// Only the roots have been compared so far. If another session has transferred most keys
+		// since, it now pays to compare the leaves.
 		var err error
-		if open, err = x.compareRoots(ctx, open); err != nil || len(open) == 0 {
+		if remaining, err = s.compareRoots(ctx, remaining); err != nil || len(remaining) == 0 {
 			return true, err
 		}
-		if open, _ = splitBySize(open); len(open) == 0 {
+		if remaining, _ = splitBySize(remaining); len(remaining) == 0 {
 			return false, nil
 		}
 		c.leaves = leafSet{}
-		if open, err = x.compareBranches(ctx, open); err != nil || len(open) == 0 {
+		if remaining, err = s.compareBranches(ctx, remaining); err != nil || len(remaining) == 0 {
 			return true, err
 		}
 	}
-	open, err := x.compareMarkedLeaves(ctx, open)
-	return len(open) == 0, err
+	remaining, err := s.compareMarkedLeaves(ctx, remaining)
+	return len(remaining) == 0, err
 }
 
-// requestKeys asks the peer for a page and checks that its keys are of this pair.
-func (x *exchange) requestKeys(ctx context.Context, c *comparison, after string) (page, error) {
-	q := keysRequest{pair: c.pair, objects: c.pull, leaves: c.leaves, after: after}
-	answer, err := x.call(ctx, cluster.KindKeys, encodeKeys(x.version, q))
+// requestKeys requests the peer's next page of keys, and checks that they belong to the partition
+// and its marked leaves.
+func (s *session) requestKeys(ctx context.Context, c *comparison, after string) (page, error) {
+	req := keysRequest{id: c.treeID, withObjects: c.pull, leaves: c.leaves, after: after}
+	response, err := s.callPeer(ctx, cluster.KindKeys, encodeKeys(s.ringVersion, req))
 	if err != nil {
 		return page{}, err
 	}
-	pg, err := decodePage(answer, c.pull, after)
+	pg, err := decodePage(response, c.pull, after)
 	if err != nil {
 		return page{}, err
 	}
-	// A key that is not of this pair would be stored where no reader looks for it.
+	// A key of another partition would be stored where no read can find it.
 	for _, e := range pg.entries {
 		if _, err := ring.ParseName(e.name); err != nil {
 			return page{}, fmt.Errorf("%w: %w", errMalformed, err)
 		}
-		if x.plan.view.Ring.Partition(e.name) != c.partition || !c.leaves.has(leafOfName(e.name)) {
+		if s.placement.view.Ring.Partition(e.name) != c.partition || !c.leaves.has(leafOfName(e.name)) {
 			return page{}, fmt.Errorf("%w: key %.64q does not belong to partition %d", errMalformed, e.name, c.partition)
 		}
 	}
 	return pg, nil
 }
 
-// A difference is a key whose objects differ. A side without the key has the zero entry.
+// A difference is a key whose objects differ on the two nodes. A node that lacks the key has the
+// zero entry.
 type difference struct {
 	name          string
 	local, remote entry
 }
 
-// differences compares two lists that are ascending by name.
-func differences(local, remote []entry) (list []difference) {
+// diffEntries returns the keys that are in only one of two lists, or that have different digests.
+// Both lists must be sorted by name.
+func diffEntries(local, remote []entry) (list []difference) {
 	for len(local) > 0 || len(remote) > 0 {
 		switch {
 		case len(remote) == 0 || len(local) > 0 && local[0].name < remote[0].name:
-			// Only this node has the name.
+			// Only this node has the key.
 			list = append(list, difference{name: local[0].name, local: local[0]})
 			local = local[1:]
 		case len(local) == 0 || remote[0].name < local[0].name:
@@ -215,30 +220,30 @@ func differences(local, remote []entry) (list []difference) {
 	return list
 }
 
-// readable reports whether the side has a readable object.
-func (e *entry) readable() bool { return e.digest != 0 && e.digest != corruptDigest }
+// isReadable reports whether the entry stands for an object that is neither missing nor corrupt.
+func (e *entry) isReadable() bool { return e.digest != 0 && e.digest != corruptDigest }
 
-// repaired decides how to repair a difference, given both sides' objects: this node must merge
-// here, the peer must merge there. A missing object means nothing to do. Both are joins of existing
-// objects: an exchange makes no new write.
-func (d *difference) repaired() (here, there vclock.Object) {
+// objectsToMerge returns the objects that this node and the peer must merge to resolve the
+// difference. A missing object means that the node needs nothing. Both results derive from existing
+// objects, so a session never creates a new version.
+func (d *difference) objectsToMerge() (forLocal, forPeer vclock.Object) {
 	switch {
-	case d.local.readable() && d.remote.readable():
+	case d.local.isReadable() && d.remote.isReadable():
 		merged, _ := vclock.MergeOrLater(d.local.object, d.remote.object)
 		digest := digestOf(merged)
-		// The merge brings something new here. The store merges by itself, so it gets what the peer
-		// has.
+		// The peer has something new. The local store performs the merge itself, so it needs only
+		// the peer's object.
 		if digest != d.local.digest {
-			here = d.remote.object
+			forLocal = d.remote.object
 		}
-		// The peer gets the merge, as it also has what was there before.
+		// The peer receives the merged object, which includes its own version.
 		if digest != d.remote.digest {
-			there = merged
+			forPeer = merged
 		}
-	case d.remote.readable():
-		here = d.remote.object
-	case d.local.readable():
-		there = d.local.object
+	case d.remote.isReadable():
+		forLocal = d.remote.object
+	case d.local.isReadable():
+		forPeer = d.local.object
 	}
-	return here, there
+	return forLocal, forPeer
 }

@@ -11,70 +11,72 @@ import (
 	"github.com/cespare/xxhash/v2"
 )
 
-// saveFormat begins every saved file. Another layout or hash needs another saveFormat.
+// saveFormat is the magic string at the start of saved trees. It must change if the layout or the
+// hash function changes.
 const saveFormat = "cwtrees1"
 
-// The layout, integers as unsigned varints unless sized:
+// Saved trees have the following layout. Integers without a size in bytes are unsigned varints.
 //
 //	format run[8] partitions (partition trees (n (branches[4] (leaves[4] (count xor[8])*)*))*)* checksum[8]
 //
-// with a bit set for each branch that has leaves and each leaf that has keys.
+// branches and leaves are bit sets of the branches and leaves that have keys.
 
-// Save returns the trees that can be trusted, for Load in the next life. Call it after the store
-// was closed in good order, when nothing changes any more.
+// Save encodes the valid trees for [Manager.Load] after a restart. Call it after the store has been
+// closed cleanly, so that no more commits can follow.
 //
-// Without saved trees a start reads every record once before the node can compare anything.
-func (k *Keeper) Save() []byte {
-	b := binary.BigEndian.AppendUint64([]byte(saveFormat), k.cfg.Run)
-	parts := k.parts.Load()
-	if parts == nil {
-		parts = new([]part)
+// Without saved trees, a node must read every record at startup before it can compare its replicas.
+func (m *Manager) Save() []byte {
+	b := binary.BigEndian.AppendUint64([]byte(saveFormat), m.cfg.Run)
+	states := m.partitions.Load()
+	if states == nil {
+		states = new([]partitionState)
 	}
-	b = wire.AppendUint(b, len(*parts))
-	for i := range *parts {
-		b = (*parts)[i].save(b, i)
+	b = wire.AppendUint(b, len(*states))
+	for i := range *states {
+		b = (*states)[i].appendTrees(b, i)
 	}
 	return binary.BigEndian.AppendUint64(b, xxhash.Sum64(b))
 }
 
-// save appends the partition. It leaves out one that must be scanned at the next start: without
-// trees, in doubt, or with corrupt records, which the new life has to find again.
-func (p *part) save(b []byte, partition int) []byte {
+// appendTrees appends the encoded trees of the partition to b. It omits a partition that must be
+// scanned after the restart: one that has no valid trees, is waiting for a scan, or has corrupt
+// records that the next process has to find again.
+func (p *partitionState) appendTrees(b []byte, partition int) []byte {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	// Load takes what is here for the truth.
+	// Load trusts the saved trees without checking them against the store.
 	if !p.ready || p.scanWanted || len(p.corrupt) > 0 {
 		return b
 	}
 	b = wire.AppendUint(wire.AppendUint(b, partition), len(p.trees))
 	for _, t := range p.trees {
-		b = t.save(wire.AppendUint(b, t.n))
+		b = t.appendLeaves(wire.AppendUint(b, t.n))
 	}
 	return b
 }
 
-// save appends the leaves that have keys. A full tree takes about 10 KiB.
-func (t *tree) save(b []byte) []byte {
+// appendLeaves appends the encoded leaves that have keys to b. A full tree takes about 10 KiB.
+func (t *tree) appendLeaves(b []byte) []byte {
 	var branches uint32
 	for i, blk := range t.blocks {
-		if blk != nil && blk.used() != 0 {
+		if blk != nil && blk.usedLeaves() != 0 {
 			branches |= 1 << i
 		}
 	}
 	b = binary.BigEndian.AppendUint32(b, branches)
-	for _, i := range bitsOf(branches) {
+	for _, i := range setBits(branches) {
 		blk := t.blocks[i]
-		used := blk.used()
+		used := blk.usedLeaves()
 		b = binary.BigEndian.AppendUint32(b, used)
-		for _, j := range bitsOf(used) {
+		for _, j := range setBits(used) {
 			b = binary.BigEndian.AppendUint64(wire.AppendUint(b, uint32(blk.count[j])), blk.xor[j])
 		}
 	}
 	return b
 }
 
-// used returns the set of leaves with keys.
-func (b *block) used() (set uint32) {
+// usedLeaves returns a bit set of the leaves that have keys.
+func (b *leafBlock) usedLeaves() (set uint32) {
 	for i, n := range b.count {
 		if n > 0 {
 			set |= 1 << i
@@ -83,38 +85,40 @@ func (b *block) used() (set uint32) {
 	return set
 }
 
-// Load takes over what Save returned in the store's former life, before the first Update. It
-// returns false if the data is damaged or of another run. Then the store may have changed since,
-// and all trees are built anew. The caller deletes the saved data first, so that no later life
-// loads it.
+// Load restores the trees that Save returned, and must be called before the first Update.
+// previousRun is the ID of the run that last used the store. Load returns false if the data is
+// corrupt or from a different run. The store may then have changed since, so all trees are rebuilt.
 //
-//	run 1 ends in good order   Save writes the trees
-//	run 2 starts               the file is read and deleted, Load takes the trees
-//	run 2 crashes              there is no file
-//	run 3 starts               all partitions are scanned
-func (k *Keeper) Load(data []byte, former uint64) bool {
-	loaded, partitions, err := decodeSaved(data, former)
+// The caller must delete the saved data first, so that no later process loads it:
+//
+//	run 1 stops cleanly   Save encodes the trees
+//	run 2 starts          the file is read and deleted, and Load restores the trees
+//	run 2 crashes         there is no file
+//	run 3 starts          all partitions are scanned
+func (m *Manager) Load(data []byte, previousRun uint64) bool {
+	loaded, partitions, err := decodeSavedTrees(data, previousRun)
 	if err != nil {
-		k.log.Info("the saved Merkle trees cannot be used; rebuilding all of them", "err", err)
+		m.log.Info("the saved Merkle trees cannot be used; rebuilding all of them", "err", err)
 		return false
 	}
-	// The node stopped before it knew the ring, so there was nothing to save.
+	// The node stopped before it knew the ring, so it had no trees.
 	if partitions == 0 {
 		return true
 	}
-	parts := make([]part, partitions)
+	states := make([]partitionState, partitions)
 	for partition, trees := range loaded {
-		if !k.Unsure(partition) { // what is unsure is scanned
-			parts[partition].trees, parts[partition].ready = trees, true
+		if !m.IsRecovering(partition) { // A recovering partition is always scanned.
+			states[partition].trees, states[partition].ready = trees, true
 		}
 	}
-	// If there are parts already, changes were told to them, and the loaded trees would lack these.
-	k.parts.CompareAndSwap(nil, &parts)
+	// If the partitions already exist, they may have received commits that the loaded trees lack.
+	m.partitions.CompareAndSwap(nil, &states)
 	return true
 }
 
-// decodeSaved returns the trees by partition, and the number of partitions of the ring.
-func decodeSaved(data []byte, former uint64) (loaded map[uint16][]*tree, partitions int, err error) {
+// decodeSavedTrees returns the saved trees by partition, and the ring's number of partitions. It
+// fails unless previousRun saved them.
+func decodeSavedTrees(data []byte, previousRun uint64) (loaded map[uint16][]*tree, partitions int, err error) {
 	body := len(data) - 8
 	if body < len(saveFormat) || string(data[:len(saveFormat)]) != saveFormat {
 		return nil, 0, errors.New("unknown file format")
@@ -122,10 +126,11 @@ func decodeSaved(data []byte, former uint64) (loaded map[uint16][]*tree, partiti
 	if binary.BigEndian.Uint64(data[body:]) != xxhash.Sum64(data[:body]) {
 		return nil, 0, errors.New("the file is corrupt")
 	}
-	r := read(data[len(saveFormat):body])
-	// Example: the file comes from a backup. Its trees are of run 1, and run 2 has used the store since.
-	if run := r.Uint64(); run != former || former == 0 {
-		return nil, 0, fmt.Errorf("the Merkle trees were saved by process %x, but the store was last used by process %x", run, former)
+	r := newReader(data[len(saveFormat):body])
+	// For example, a file that was restored from a backup holds the trees of run 1, but run 2 has
+	// used the store since.
+	if run := r.Uint64(); run != previousRun || previousRun == 0 {
+		return nil, 0, fmt.Errorf("the Merkle trees were saved by process %x, but the store was last used by process %x", run, previousRun)
 	}
 	partitions = int(r.Uint(maxPartitions))
 	loaded = make(map[uint16][]*tree)
@@ -136,39 +141,39 @@ func decodeSaved(data []byte, former uint64) (loaded map[uint16][]*tree, partiti
 			break
 		}
 		last = partition
-		loaded[uint16(partition)] = r.trees()
+		loaded[uint16(partition)] = r.readSavedTrees()
 	}
 	return loaded, partitions, r.End()
 }
 
-// trees reads the trees of one partition. What only a bug can have written, such as a leaf without
-// keys, is refused like damage.
-func (r *reader) trees() (trees []*tree) {
+// readSavedTrees reads the trees of one partition. Data that only a bug could have written, such as
+// a leaf without keys, is treated as corrupt.
+func (r *reader) readSavedTrees() (trees []*tree) {
 	for range r.Count(5) {
-		t := &tree{n: int(r.Uint(maxLevel))}
+		t := &tree{n: int(r.Uint(maxNVal))}
 		if len(trees) > 0 && t.n <= trees[len(trees)-1].n {
 			r.Fail("trees out of order")
 			return nil
 		}
-		r.tree(t)
+		r.readSavedLeaves(t)
 		trees = append(trees, t)
 	}
 	return trees
 }
 
-// tree reads the leaves and sums them up: the root is not in the file.
-func (r *reader) tree(t *tree) {
-	for _, i := range bitsOf(r.Uint32()) {
-		b := new(block)
+// readSavedLeaves reads the leaves of a tree into t, and computes the root, which is not saved.
+func (r *reader) readSavedLeaves(t *tree) {
+	for _, i := range setBits(r.Uint32()) {
+		b := new(leafBlock)
 		t.blocks[i] = b
 		set := r.Uint32()
-		for _, j := range bitsOf(set) {
+		for _, j := range setBits(set) {
 			b.count[j], b.xor[j] = int32(r.Uint(math.MaxInt32)), r.Uint64()
 			if b.count[j] == 0 {
 				r.Fail("empty leaf")
 				return
 			}
-			// The counts of leaves fit 31 bits each, their sum may not.
+			// Each leaf's count fits in 31 bits, but their sum may not.
 			t.root.count += int64(b.count[j])
 			t.root.xor ^= b.xor[j]
 		}

@@ -17,30 +17,30 @@ func saved(t testing.TB) ([]byte, *fakeCluster) {
 	c := newCluster(t, 2, 16, 1, 2, 3)
 	c.scatter(rand.New(rand.NewPCG(1, 1)), 400, 100)
 	c.build()
-	return c.nodes[0].k().Save(), c
+	return c.nodes[0].manager().Save(), c
 }
 
 func TestSaveAndLoad(t *testing.T) {
 	data, c := saved(t)
 	n := c.nodes[0]
-	before := n.k()
+	before := n.manager()
 	n.renew()
-	if !n.k().Load(data, 7) {
+	if !n.manager().Load(data, 7) {
 		t.Fatal("refused")
 	}
-	n.k().followRing()
-	if s := n.k().Status(); s.Rebuilding != 0 {
+	n.manager().syncWithRing()
+	if s := n.manager().Status(); s.Rebuilding != 0 {
 		t.Errorf("%d partitions are rebuilt", s.Rebuilding)
 	}
 	n.checkTrees()
-	for p := range *before.parts.Load() {
-		if !sameTrees(before.part(uint16(p)).trees, n.k().part(uint16(p)).trees) {
+	for p := range *before.partitions.Load() {
+		if !equalTrees(before.localPartition(uint16(p)).trees, n.manager().localPartition(uint16(p)).trees) {
 			t.Errorf("partition %d came back otherwise", p)
 		}
 	}
 	n.store.put(nameOf("b", 5), "new")
 	n.checkTrees()
-	if again := n.k().Save(); bytes.Equal(again, data) {
+	if again := n.manager().Save(); bytes.Equal(again, data) {
 		t.Error("a change after Load is not saved")
 	}
 }
@@ -51,13 +51,13 @@ func TestLoadBeforeTheRing(t *testing.T) {
 	n := c.nodes[0]
 	view := n.view.Swap(nil)
 	n.renew()
-	if !n.k().Load(data, 7) {
+	if !n.manager().Load(data, 7) {
 		t.Fatal("refused")
 	}
 	n.store.put(nameOf("b", 5), "new")
 	n.store.put(nameOf("n3", 3), "=new")
 	n.view.Store(view)
-	n.k().followRing()
+	n.manager().syncWithRing()
 	n.checkTrees()
 }
 
@@ -66,19 +66,19 @@ func TestSavesOnlyWhatIsTrusted(t *testing.T) {
 	_, c := saved(t)
 	n := c.nodes[0]
 	n.store.damage(n.store.names(3)[0])
-	n.k().part(3).requestScan()
+	n.manager().localPartition(3).requestScan()
 	n.build()
-	n.k().MarkUnsure(5)
-	n.k().part(7).requestScan()
-	data := n.k().Save()
+	n.manager().MarkRecovering(5)
+	n.manager().localPartition(7).requestScan()
+	data := n.manager().Save()
 	n.renew()
-	n.k().MarkUnsure(9) // as the node kept it
-	if !n.k().Load(data, 7) {
+	n.manager().MarkRecovering(9) // as the node kept it
+	if !n.manager().Load(data, 7) {
 		t.Fatal("refused")
 	}
-	n.k().followRing()
+	n.manager().syncWithRing()
 	for p := range uint16(16) {
-		_, ready := n.k().part(p).state()
+		_, ready := n.manager().localPartition(p).treeStatus()
 		if want := p != 3 && p != 5 && p != 7 && p != 9; ready != want {
 			t.Errorf("partition %d: ready %v, want %v", p, ready, want)
 		}
@@ -107,11 +107,11 @@ func TestLoadRefuses(t *testing.T) {
 	} {
 		n := c.nodes[0]
 		n.renew()
-		if n.k().Load(r.data, r.former) {
+		if n.manager().Load(r.data, r.former) {
 			t.Errorf("%s: loaded", r.what)
 		}
-		n.k().followRing()
-		if s := n.k().Status(); s.Rebuilding != 16 {
+		n.manager().syncWithRing()
+		if s := n.manager().Status(); s.Rebuilding != 16 {
 			t.Errorf("%s: %d partitions are rebuilt, want 16", r.what, s.Rebuilding)
 		}
 	}
@@ -122,11 +122,11 @@ func TestLoadOfAnotherRing(t *testing.T) {
 	data, _ := saved(t)
 	c := newCluster(t, 2, 8)
 	n := c.nodes[0]
-	if !n.k().Load(data, 7) {
+	if !n.manager().Load(data, 7) {
 		t.Fatal("refused")
 	}
-	n.k().followRing()
-	if s := n.k().Status(); s.Rebuilding != 8 {
+	n.manager().syncWithRing()
+	if s := n.manager().Status(); s.Rebuilding != 8 {
 		t.Errorf("%d partitions are rebuilt, want all", s.Rebuilding)
 	}
 }
@@ -142,16 +142,16 @@ func TestOrderlyRestart(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		n := c.nodes[0]
 		n.halt()
-		data := n.k().Save()
+		data := n.manager().Save()
 		n.renew()
-		if !n.k().Load(data, 7) {
+		if !n.manager().Load(data, 7) {
 			t.Fatal("refused")
 		}
 		scans := n.store.scans.Load()
 		n.start()
 		defer c.halt()
 		time.Sleep(2 * time.Minute)
-		if s := n.k().Stats(); n.store.scans.Load() != scans || s.Rebuilds != 0 || s.Exchanges == 0 {
+		if s := n.manager().Stats(); n.store.scans.Load() != scans || s.Rebuilds != 0 || s.Exchanges == 0 {
 			t.Errorf("%d scans, %+v", n.store.scans.Load()-scans, s)
 		}
 	})
@@ -165,17 +165,17 @@ func FuzzLoad(f *testing.F) {
 	n.store.put(nameOf("b", 1), "v")
 	n.store.put(nameOf("n1", 2), "v")
 	c.build()
-	data := n.k().Save()
+	data := n.manager().Save()
 	f.Add(data[len(head) : len(data)-8])
 	f.Add([]byte{})
 	f.Fuzz(func(t *testing.T, b []byte) {
 		b = append(bytes.Clone(head), b...)
 		b = binary.BigEndian.AppendUint64(b, xxhash.Sum64(b))
 		n.renew()
-		if !n.k().Load(b, 7) {
+		if !n.manager().Load(b, 7) {
 			return
 		}
-		if got := n.k().Save(); !bytes.Equal(got, b) {
+		if got := n.manager().Save(); !bytes.Equal(got, b) {
 			t.Errorf("loaded %x, saved %x", b, got)
 		}
 	})
@@ -188,15 +188,15 @@ func TestLoadOfNoRing(t *testing.T) {
 		n := c.nodes[0]
 		view := n.view.Swap(nil)
 		n.renew()
-		nothing := n.k().Save()
+		nothing := n.manager().Save()
 		n.renew()
-		if !n.k().Load(nothing, 7) {
+		if !n.manager().Load(nothing, 7) {
 			t.Fatal("refused")
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		time.AfterFunc(time.Second, func() { n.view.Store(view) })
-		if err := n.k().Run(ctx); err != nil {
+		if err := n.manager().Run(ctx); err != nil {
 			t.Fatal(err)
 		}
 		n.checkTrees()

@@ -11,245 +11,243 @@ import (
 )
 
 const (
-	// tick is how often Run looks for work without being woken: a member may have died, or the wait
-	// after a failure may be over.
-	tick = time.Second
-	// backoffMin and backoffMax bound the wait after an exchange that failed or left differences.
+	// pollInterval is how often Run checks for work without being woken, because a member may have
+	// gone down or a backoff may have expired.
+	pollInterval = time.Second
+	// backoffMin and backoffMax limit the delay after a session that failed or left differences.
 	backoffMin = time.Second
 	backoffMax = 30 * time.Second
 )
 
-// A peer is what the scheduler knows of a member.
-type peer struct {
-	active   bool      // this node is exchanging with the member, or sending marks
-	regular  time.Time // start of the last regular exchange
-	failures int       // in a row
-	retry    time.Time // no exchange before this time
+// A peerState is the scheduler's state for one member.
+type peerState struct {
+	active      bool      // a job with the member is running
+	lastRoutine time.Time // the start of the last routine session
+	failures    int       // number of consecutive failed jobs
+	retryAt     time.Time // no job starts before this time
 }
 
-// A job is one thing to do with a member.
+// A job is either a session with a member, or the forwarding of dirty marks to it.
 type job struct {
 	member     string
-	partitions []uint16              // to exchange; nil means all
-	marks      map[replica]dirtyMark // to send instead of an exchange
+	partitions []uint16                // the partitions of the session; nil means all
+	marks      map[replicaID]dirtyMark // if not nil, these marks are sent instead of running a session
 }
 
-// Run keeps trees and replicas up to date until ctx ends. It returns nil after everything that it
-// began has ended. It is called once.
+// Run builds the trees and runs sessions until ctx is done. It returns nil after all its goroutines
+// have exited. Call it only once.
 //
-// Two kinds of goroutines work here: one scans partitions, and up to MaxExchanges do jobs with other
-// members, one job per member at a time.
-//
-// What wakes Run, besides the ticker: a mark, a member that is back, trees that are complete, and
-// the end of a job.
-func (k *Keeper) Run(ctx context.Context) error {
+// One goroutine scans partitions, and up to Config.MaxExchanges goroutines run jobs, at most one
+// per member. Run checks for work every second, and immediately when a partition is marked, a
+// member comes back, the scans have finished, or a job has finished.
+func (m *Manager) Run(ctx context.Context) error {
 	var wg sync.WaitGroup
 	defer wg.Wait()
-	wg.Go(func() { k.buildTrees(ctx) })
-	slots := make(chan struct{}, k.cfg.MaxExchanges)
-	// Nodes that start together do not all begin an exchange at the same moment.
-	regular := time.Now().Add(rand.N(k.cfg.Interval))
-	ticker := time.NewTicker(tick)
+	wg.Go(func() { m.buildTrees(ctx) })
+	slots := make(chan struct{}, m.cfg.MaxExchanges)
+	// The random delay keeps nodes that start together from running their sessions at the same
+	// time.
+	nextRoutine := time.Now().Add(rand.N(m.cfg.Interval))
+	ticker := time.NewTicker(pollInterval)
 	defer ticker.Stop()
 	for ctx.Err() == nil {
 		now := time.Now()
-		// Without a ring there is nobody to compare with. The ticker looks again.
-		if p := k.followRing(); p != nil {
-			// A member that came back makes some marks and comparisons due, so this comes before
-			// the choice.
-			k.noteMembers(p)
-			k.clearMarks(p)
-			// Only this goroutine fills slots, so the send below never waits.
+		if p := m.syncWithRing(); p != nil {
+			// A liveness change makes new comparisons due, so record it before choosing jobs.
+			m.recordLiveness(p)
+			m.clearRecovered(p)
+			// Only this goroutine fills slots, so the send never blocks.
 			for len(slots) < cap(slots) {
-				j, ok := k.nextJob(p, now, &regular)
+				j, ok := m.nextJob(p, now, &nextRoutine)
 				if !ok {
 					break
 				}
 				slots <- struct{}{}
-				// The job keeps the plan that it was chosen by. If the ring changes meanwhile, the
-				// peer refuses.
+				// If the ring changes during the job, the peer refuses its requests.
 				wg.Go(func() {
-					k.runJob(ctx, p, j)
+					m.runJob(ctx, p, j)
 					<-slots
-					wake(k.jobSignal)
+					wake(m.jobSignal)
 				})
 			}
 		}
 		select {
 		case <-ctx.Done():
-		case <-k.jobSignal:
+		case <-m.jobSignal:
 		case <-ticker.C:
 		}
 	}
 	return nil
 }
 
-// Wake is called when a member has returned: work that waits for the member begins at once.
-func (k *Keeper) Wake() {
-	if p := k.currentPlan(); p != nil {
-		k.noteMembers(p)
+// Wake resets all backoffs and makes Run check for work immediately. Call it when a member has come
+// back.
+func (m *Manager) Wake() {
+	if p := m.currentPlacement(); p != nil {
+		m.recordLiveness(p)
 	}
-	k.mu.Lock()
-	for _, s := range k.mu.peers {
-		// The pause after failures was for a member that did not answer.
-		s.failures, s.retry = 0, time.Time{}
+	m.mu.Lock()
+	for _, state := range m.mu.peers {
+		state.failures, state.retryAt = 0, time.Time{}
 	}
-	k.mu.Unlock()
-	wake(k.jobSignal)
+	m.mu.Unlock()
+	wake(m.jobSignal)
 }
 
-// peerLocked returns what is known of a member, and makes an empty entry for a new one.
-func (k *Keeper) peerLocked(member string) *peer {
-	s := k.mu.peers[member]
+// peerStateLocked returns the scheduler's state for a member, and creates the state if necessary.
+func (m *Manager) peerStateLocked(member string) *peerState {
+	s := m.mu.peers[member]
 	if s == nil {
-		s = new(peer)
-		k.mu.peers[member] = s
+		s = new(peerState)
+		m.mu.peers[member] = s
 	}
 	return s
 }
 
-// runJob does a job and decides when the member may have the next one.
-func (k *Keeper) runJob(ctx context.Context, p *plan, j job) {
-	began, low := time.Now(), k.cfg.LowOnSpace()
-	if low && !p.copying() {
-		// Partitions that cannot be repaired now stay urgent, and would keep all others from their turn.
+// runJob runs a job and marks its member as inactive. If the job fails, it sets a backoff for the
+// member.
+func (m *Manager) runJob(ctx context.Context, p *placement, j job) {
+	start, lowOnSpace := time.Now(), m.cfg.LowOnSpace()
+	if lowOnSpace && !p.isCopying() {
+		// Compare all partitions. Those that cannot be repaired now stay urgent, and would
+		// otherwise starve the others.
 		j.partitions = nil
 	}
 	var err error
 	if j.marks != nil {
-		err = k.sendMarks(ctx, p, j.member, j.marks)
+		err = m.sendMarks(ctx, p, j.member, j.marks)
 	} else {
-		err = k.exchange(ctx, j.member, j.partitions)
+		err = m.runSession(ctx, j.member, j.partitions)
 	}
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	s := k.peerLocked(j.member)
-	s.active = false
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	state := m.peerStateLocked(j.member)
+	state.active = false
 	if err == nil {
-		s.failures, s.retry = 0, time.Time{}
+		state.failures, state.retryAt = 0, time.Time{}
 		return
 	}
-	// 1 s, 2 s, 4 s, up to 30 s, each varied by half.
-	wait := min(backoffMin<<min(s.failures, 10), backoffMax)
-	if low {
-		wait = max(wait, restWhenLow(time.Since(began)))
+	// The backoff doubles from 1 s up to 30 s, with 50% jitter.
+	wait := min(backoffMin<<min(state.failures, 10), backoffMax)
+	if lowOnSpace {
+		wait = max(wait, lowSpaceBackoff(time.Since(start)))
 	}
-	s.failures++
-	s.retry = time.Now().Add(timeutil.Jitter(wait, wait/2))
+	state.failures++
+	state.retryAt = time.Now().Add(timeutil.Jitter(wait, wait/2))
 	if ctx.Err() == nil {
-		k.log.Debug("anti-entropy with a member failed; will retry", "peer", j.member, "wait", wait, "err", err)
+		m.log.Debug("anti-entropy with a member failed; will retry", "peer", j.member, "wait", wait, "err", err)
 	}
 }
 
-// nextJob chooses a job and marks its member as active.
-func (k *Keeper) nextJob(p *plan, now time.Time, regular *time.Time) (job, bool) {
-	j, ok := k.chooseJob(p, now, regular)
+// nextJob chooses a job and marks its member as active. It returns false if there is no work.
+func (m *Manager) nextJob(p *placement, now time.Time, nextRoutine *time.Time) (job, bool) {
+	j, ok := m.chooseJob(p, now, nextRoutine)
 	if ok {
-		k.mu.Lock()
-		k.peerLocked(j.member).active = true
-		k.mu.Unlock()
+		m.mu.Lock()
+		m.peerStateLocked(j.member).active = true
+		m.mu.Unlock()
 	}
 	return j, ok
 }
 
-// chooseJob looks for work in this order:
+// chooseJob returns the most urgent job, in this order:
 //
-//  1. partitions that are dirty or unsure;
-//  2. marks of partitions that this node does not own;
-//  3. partitions not compared since a member came or went;
-//  4. the regular exchange, if it is due.
+//  1. A session for partitions that are dirty, recovering, or needed for a membership change.
+//  2. The forwarding of marks for partitions that this node does not own.
+//  3. A session for partitions that have not been verified since a member went down or came up.
+//  4. The routine session, if it is due. chooseJob then advances *nextRoutine.
 //
-// Only Run calls chooseJob, so a member that it found free stays free. The exception is a caller of
-// Exchange; then some work is done twice.
-func (k *Keeper) chooseJob(p *plan, now time.Time, regular *time.Time) (job, bool) {
-	k.mu.Lock()
+// Only Run calls chooseJob, so an inactive member stays inactive. A concurrent call of Exchange is
+// the exception, and only causes duplicate work.
+func (m *Manager) chooseJob(p *placement, now time.Time, nextRoutine *time.Time) (job, bool) {
+	m.mu.Lock()
 	usable := func(member string) bool {
-		s := k.peerLocked(member)
-		return member != p.self && p.alive(member) && !s.active && !now.Before(s.retry)
+		state := m.peerStateLocked(member)
+		return member != p.self && p.isUp(member) && !state.active && !now.Before(state.retryAt)
 	}
 	var peers []string
-	// Any live member may take over marks. Only members that share partitions can be compared with.
-	able := make(map[string]bool)
-	for _, m := range p.view.Ring.Members() {
-		if able[m.UUID] = usable(m.UUID); able[m.UUID] && len(p.shared[m.UUID]) > 0 {
-			peers = append(peers, m.UUID)
+	// Any member that is up can accept marks, but a session needs shared partitions.
+	available := make(map[string]bool)
+	for _, member := range p.view.Ring.Members() {
+		if available[member.UUID] = usable(member.UUID); available[member.UUID] && len(p.shared[member.UUID]) > 0 {
+			peers = append(peers, member.UUID)
 		}
 	}
-	if k.cfg.Fenced() != nil && !k.cfg.LowOnSpace() {
-		peers = nil // the store could not keep their objects; they fetch themselves what they lack
+	if m.cfg.Fenced() != nil && !m.cfg.LowOnSpace() {
+		peers = nil // A read-only store cannot accept objects. The peers fetch what they lack in their own sessions.
 	}
-	k.mu.Unlock()
-	if k.cfg.LowOnSpace() && p.copying() {
-		if j, ok := k.firstWith(p, peers, k.awaitedLocked); ok {
+	m.mu.Unlock()
+	if m.cfg.LowOnSpace() && p.isCopying() {
+		if j, ok := m.findSessionJob(p, peers, m.isAwaitedLocked); ok {
 			return j, true
 		}
-		peers = nil // members serve few sessions at once, and the new owners need them
+		peers = nil // Members serve only a few sessions at a time, and the new owners need those slots.
 	}
-	if j, ok := k.firstWith(p, peers, k.urgentLocked); ok {
+	if j, ok := m.findSessionJob(p, peers, m.isUrgentLocked); ok {
 		return j, true
 	}
-	if to, marks := k.marksFor(p, func(member string) bool { return able[member] }); marks != nil {
+	if to, marks := m.marksToForward(p, func(member string) bool { return available[member] }); marks != nil {
 		return job{member: to, marks: marks}, true
 	}
-	// Example: n2 has coordinated a write that n3 missed, and restarts. Nobody remembers that n3
-	// lacks the write, so all owners compare once more after the restart.
-	if j, ok := k.firstWith(p, peers, func(at replica) bool { return !k.comparedLocked(at) }); ok {
+	// For example, n2 coordinates a write that n3 misses, and then restarts. The dirty mark is
+	// lost, so all owners compare their replicas again.
+	if j, ok := m.findSessionJob(p, peers, func(key replicaID) bool { return !m.isVerifiedLocked(key) }); ok {
 		return j, true
 	}
-	if now.Before(*regular) || len(peers) == 0 {
+	if now.Before(*nextRoutine) || len(peers) == 0 {
 		return job{}, false
 	}
-	// All that is known to be needed is done. The regular exchange finds what nobody knows of.
-	*regular = now.Add(timeutil.Jitter(k.cfg.Interval, k.cfg.Interval/2))
-	return job{member: k.nextRegularPeer(p, peers, now)}, true
+	// No known difference is left. The routine session finds the unknown ones.
+	*nextRoutine = now.Add(timeutil.Jitter(m.cfg.Interval, m.cfg.Interval/2))
+	return job{member: m.nextRoutinePeer(p, peers, now)}, true
 }
 
-// nextRegularPeer returns the member whose last regular exchange began longest ago. If there are
-// several, it returns the one with the oldest verified partition. By turns, as a member with which
-// every exchange fails must not block the others.
-func (k *Keeper) nextRegularPeer(p *plan, peers []string, now time.Time) string {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	// When the last exchange with the member proved its oldest partition equal. Zero if one never
-	// was.
+// nextRoutinePeer picks the peer whose last routine session started longest ago, and records that
+// its turn has come. Among equals, it picks the peer with the least recently verified partition.
+// Taking turns keeps a peer whose sessions always fail from blocking the others.
+func (m *Manager) nextRoutinePeer(p *placement, peers []string, now time.Time) string {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	// oldest returns the least recent verification of a partition that is shared with the member,
+	// or zero if some partition has never been verified.
 	oldest := func(member string) time.Time {
 		at := now
-		for _, q := range p.shared[member] {
-			if v := k.mu.verified[replica{member, q.partition}].at; v.Before(at) {
+		for _, id := range p.shared[member] {
+			if v := m.mu.verified[replicaID{member, id.partition}].at; v.Before(at) {
 				at = v
 			}
 		}
 		return at
 	}
 	best := slices.MinFunc(peers, func(a, b string) int {
-		if c := k.mu.peers[a].regular.Compare(k.mu.peers[b].regular); c != 0 {
+		if c := m.mu.peers[a].lastRoutine.Compare(m.mu.peers[b].lastRoutine); c != 0 {
 			return c
 		}
 		return oldest(a).Compare(oldest(b))
 	})
-	// Noted at the start: a member whose exchanges fail has had its turn.
-	k.mu.peers[best].regular = now
+	// Record the turn now, so that it counts even if the session fails.
+	m.mu.peers[best].lastRoutine = now
 	return best
 }
 
-// firstWith returns an exchange with the first peer that shares a wanted partition, for all wanted
-// partitions whose trees can be compared.
-func (k *Keeper) firstWith(p *plan, peers []string, wantedLocked func(replica) bool) (job, bool) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	// All wanted partitions of one member go into one exchange, as they share its messages.
+// findSessionJob returns a job for the first of the peers that has replicas for which wantedLocked
+// is true. The job covers all such partitions that have valid local trees. wantedLocked is called
+// with m.mu held.
+func (m *Manager) findSessionJob(p *placement, peers []string, wantedLocked func(replicaID) bool) (job, bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	// One session covers all wanted partitions of a member, so that they share its requests.
 	for _, member := range peers {
 		var list []uint16
-		for _, q := range p.shared[member] {
-			// The pairs of one partition follow each other, and an exchange takes all of them.
-			if len(list) > 0 && list[len(list)-1] == q.partition || !wantedLocked(replica{member, q.partition}) {
+		for _, id := range p.shared[member] {
+			// The trees of a partition are adjacent in the list, and a session covers all of them.
+			if len(list) > 0 && list[len(list)-1] == id.partition || !wantedLocked(replicaID{member, id.partition}) {
 				continue
 			}
-			if part := k.part(q.partition); part != nil {
-				// Without a tree the partition would be skipped anyway. It becomes a job after its
-				// scan.
-				if _, ready := part.state(); ready {
-					list = append(list, q.partition)
+			if state := m.localPartition(id.partition); state != nil {
+				// A session would skip a partition without trees, so it waits for its scan.
+				if _, ready := state.treeStatus(); ready {
+					list = append(list, id.partition)
 				}
 			}
 		}
@@ -260,14 +258,15 @@ func (k *Keeper) firstWith(p *plan, peers []string, wantedLocked func(replica) b
 	return job{}, false
 }
 
-// urgentLocked reports whether a replica is to be compared before others.
-func (k *Keeper) urgentLocked(at replica) bool {
-	_, dirty := k.mu.dirty[at]
-	return dirty || k.awaitedLocked(at)
+// isUrgentLocked reports whether a replica must be compared ahead of others, because it is dirty or
+// this node is waiting for its objects.
+func (m *Manager) isUrgentLocked(key replicaID) bool {
+	_, dirty := m.mu.dirty[key]
+	return dirty || m.isAwaitedLocked(key)
 }
 
-// awaitedLocked reports whether this node still has to receive the objects of a replica: for a recovering partition, or
-// for a membership change.
-func (k *Keeper) awaitedLocked(at replica) bool {
-	return k.Unsure(at.partition) && k.mu.verified[at].received <= k.markedLocked(at.partition) || k.toHearLocked(at)
+// isAwaitedLocked reports whether this node must still receive the objects of a replica, either to
+// recover the partition or for a membership change.
+func (m *Manager) isAwaitedLocked(key replicaID) bool {
+	return m.IsRecovering(key.partition) && m.mu.verified[key].receivedSeq <= m.recoveringSeqLocked(key.partition) || m.needsCopyFromLocked(key)
 }

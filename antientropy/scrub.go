@@ -12,33 +12,35 @@ import (
 )
 
 const (
-	// scrubRetry is the pause after a step that failed.
-	scrubRetry = time.Minute
-	// scrubSave is the least time between two saves of mere progress: each costs two syncs.
-	scrubSave = time.Second
-	// bytesPerRead bytes cost as much at the throttle as one small record.
+	// scrubRetryDelay is the delay after a failed step.
+	scrubRetryDelay = time.Minute
+	// scrubSaveInterval is the minimum time between two saves that only record progress, because
+	// each save costs two syncs.
+	scrubSaveInterval = time.Second
+	// bytesPerRead is the number of bytes that the throttle counts as the read of one small record.
 	bytesPerRead = 1 << 10
 )
 
-// A Round reads all that a node stores, in one step per partition.
+// A Round is one scrub of all data on a node. It has one step per partition.
 type Round struct {
 	Began          time.Time `json:"began"`
 	Ended          time.Time `json:"ended,omitzero"`
-	Forced         bool      `json:"forced"`  // it does not wait between its steps
-	Done           int       `json:"done"`    // steps
-	Records        int64     `json:"records"` // with hints
+	Forced         bool      `json:"forced"`  // an operator started the round, so it does not wait between steps
+	Done           int       `json:"done"`    // number of completed steps
+	Records        int64     `json:"records"` // number of records and hints read
 	DamagedRecords int       `json:"damaged_records"`
 	DamagedTables  int       `json:"damaged_tables"`
-	TablesLeft     int       `json:"tables_left"` // damaged, and not replaced
+	TablesLeft     int       `json:"tables_left"` // corrupt tables that were not replaced
 }
 
-// ScrubState is what a scrub keeps over a restart.
+// ScrubState is the progress of the scrub, which is persisted across restarts.
 type ScrubState struct {
 	Round Round `json:"round"`
-	Last  Round `json:"last,omitzero"` // the last whole round
+	Last  Round `json:"last,omitzero"` // the last complete round
 }
 
-// Age returns the time since the last whole round ended, or since the first one began.
+// Age returns the time since the last complete round finished, or since the first round started if
+// none has finished.
 func (s ScrubState) Age() time.Duration {
 	if s.Last.Ended.IsZero() {
 		return time.Since(s.Round.Began)
@@ -46,44 +48,48 @@ func (s ScrubState) Age() time.Duration {
 	return time.Since(s.Last.Ended)
 }
 
-// ScrubDisk is what a scrub needs beside the node's own records. All methods block.
+// ScrubDisk gives a scrub access to the data that [Store] does not cover. All methods block.
 type ScrubDisk interface {
-	// Tables reads one part of the store's files past all caches, and calls wait before each read. It
-	// returns how many were damaged, and how many of these it could not replace.
+	// Tables verifies one of parts shares of the store's table files, bypassing all caches. It
+	// calls wait before each read. It returns the number of corrupt tables, and how many of those
+	// it could not replace.
 	Tables(ctx context.Context, part, parts int, wait func(bytes int) error) (damaged, left int, err error)
-	// Hints gives visit the hints of a partition, until visit fails.
-	Hints(partition uint16, visit func(owner string, o vclock.Object, damage error) error) error
-	// Save keeps the state for the next life.
+	// Hints calls visit with each hint of a partition, until visit returns an error. visit receives
+	// the read error of a corrupt hint.
+	Hints(partition uint16, visit func(owner string, o vclock.Object, readErr error) error) error
+	// Save persists the state across restarts.
 	Save(ScrubState) error
 }
 
-// Scrubber makes one round in Config.ScrubEvery, to find damage that no reader has met. The keeper
-// repairs it as any other. All methods are safe for concurrent use.
+// Scrubber reads all stored data once per Config.ScrubEvery, to find corruption that no other read
+// has found. The [Manager] repairs it like any other corruption. All methods are safe for
+// concurrent use.
 type Scrubber struct {
-	k       *Keeper
-	disk    ScrubDisk
-	forced  chan struct{} // has a token when Force has begun a round
-	state   atomic.Pointer[ScrubState]
-	failure atomic.Pointer[error] // of the last step; nil if it went well
-	found   atomic.Int64
+	manager          *Manager
+	disk             ScrubDisk
+	forced           chan struct{} // wakes Run when Force has started a round
+	state            atomic.Pointer[ScrubState]
+	lastErr          atomic.Pointer[error] // the error of the last step, or nil
+	corruptionsFound atomic.Int64
 
-	mu    sync.Mutex // held while the state is changed and saved
-	saved time.Time
+	mu       sync.Mutex // held while the state is changed and saved
+	lastSave time.Time
 }
 
-// NewScrubber returns a scrubber that goes on from a saved state, or from the zero one.
-func NewScrubber(k *Keeper, disk ScrubDisk, st ScrubState) *Scrubber {
-	// A clock that ran ahead must not hold the round up.
+// NewScrubber returns a Scrubber that resumes from a saved state. The zero state starts a new
+// round.
+func NewScrubber(m *Manager, disk ScrubDisk, st ScrubState) *Scrubber {
+	// A start time in the future, from a clock that was ahead, must not delay the round.
 	if now := time.Now(); st.Round.Began.IsZero() || st.Round.Began.After(now) {
 		st.Round.Began = now
 	}
-	s := &Scrubber{k: k, disk: disk, forced: make(chan struct{}, 1)}
+	s := &Scrubber{manager: m, disk: disk, forced: make(chan struct{}, 1)}
 	s.state.Store(&st)
 	return s
 }
 
-// Force begins a round that does not wait between its steps, unless such a round is under way. It blocks
-// until that is saved.
+// Force starts a round that does not wait between its steps, unless such a round is already
+// running. It blocks until the new state is saved.
 func (s *Scrubber) Force() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -94,16 +100,18 @@ func (s *Scrubber) Force() error {
 		}
 		s.state.Store(&st)
 	}
-	s.failure.Store(nil)
+	s.lastErr.Store(nil)
 	wake(s.forced)
 	return nil
 }
 
-// Run makes rounds until ctx ends. The keeper has to run as well.
+// Run scrubs the store until ctx is done. [Manager.Run] must be running too, because it performs
+// the scans.
 func (s *Scrubber) Run(ctx context.Context) {
-	// Without this a node that restarts often would never come to its first step.
+	// Save the start time of the round. Otherwise a node that restarts often would never reach its
+	// first step.
 	first := s.state.Load()
-	s.advance(first, *first, true)
+	s.updateState(first, *first, true)
 	for ctx.Err() == nil {
 		if wait := s.stepIfDue(ctx); wait > 0 {
 			select {
@@ -115,73 +123,77 @@ func (s *Scrubber) Run(ctx context.Context) {
 	}
 }
 
-// stepIfDue returns how long to wait before the next call.
+// stepIfDue scrubs the next partition if its turn has come, and returns how long to wait before the
+// next call.
 func (s *Scrubber) stepIfDue(ctx context.Context) time.Duration {
-	plan := s.k.followRing()
-	if plan == nil {
-		return tick
+	p := s.manager.syncWithRing()
+	if p == nil {
+		return pollInterval
 	}
-	old, steps := s.state.Load(), plan.view.Ring.Partitions()
+	old, steps := s.state.Load(), p.view.Ring.Partitions()
 	r := old.Round
-	if r.Done < 0 || r.Done >= steps { // saved with another ring
+	if r.Done < 0 || r.Done >= steps { // The state was saved with a different ring.
 		r.Done = 0
 	}
-	// Example: with 256 partitions and 7 days, a step is due every 39 minutes. A node that was away catches up.
-	due := r.Began.Add(s.k.cfg.ScrubEvery / time.Duration(steps) * time.Duration(r.Done+1))
+	// With 256 partitions and 7 days, a step is due every 39 minutes. A node that was down catches
+	// up.
+	due := r.Began.Add(s.manager.cfg.ScrubEvery / time.Duration(steps) * time.Duration(r.Done+1))
 	if wait := time.Until(due); wait > 0 && !r.Forced {
 		return wait
 	}
-	err := s.step(ctx, &r, steps)
+	err := s.scrubPartition(ctx, &r, steps)
 	found := r.DamagedRecords + r.DamagedTables - old.Round.DamagedRecords - old.Round.DamagedTables
-	s.found.Add(int64(found))
+	s.corruptionsFound.Add(int64(found))
 	if err != nil {
 		if ctx.Err() == nil {
-			s.failure.Store(&err)
-			s.k.log.Warn("the scrub was interrupted by an error; will retry", "partition", r.Done, "err", err)
+			s.lastErr.Store(&err)
+			s.manager.log.Warn("the scrub was interrupted by an error; will retry", "partition", r.Done, "err", err)
 		}
-		return scrubRetry
+		return scrubRetryDelay
 	}
-	s.failure.Store(nil)
+	s.lastErr.Store(nil)
 	if r.Done++; r.Done < steps {
-		s.advance(old, ScrubState{Round: r, Last: old.Last}, found > 0)
+		s.updateState(old, ScrubState{Round: r, Last: old.Last}, found > 0)
 		return 0
 	}
 	r.Ended = time.Now()
-	s.advance(old, ScrubState{Round: Round{Began: r.Ended}, Last: r}, true)
-	s.k.log.Info("the scrub has finished checking all records", "records", r.Records,
+	s.updateState(old, ScrubState{Round: Round{Began: r.Ended}, Last: r}, true)
+	s.manager.log.Info("the scrub has finished checking all records", "records", r.Records,
 		"damaged_records", r.DamagedRecords, "damaged_tables", r.DamagedTables)
 	return 0
 }
 
-// advance replaces the state old, unless Force has done so. News are saved at once.
-func (s *Scrubber) advance(old *ScrubState, next ScrubState, news bool) {
+// updateState replaces the state with next, unless Force has replaced old in the meantime. It saves
+// the state if saveNow is true, or if scrubSaveInterval has passed since the last save.
+func (s *Scrubber) updateState(old *ScrubState, next ScrubState, saveNow bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !s.state.CompareAndSwap(old, &next) || !news && time.Since(s.saved) < scrubSave {
+	if !s.state.CompareAndSwap(old, &next) || !saveNow && time.Since(s.lastSave) < scrubSaveInterval {
 		return
 	}
 	if err := s.disk.Save(next); err != nil {
-		s.k.log.Warn("could not save the progress of the scrub; a restart would repeat some of its work", "err", err)
+		s.manager.log.Warn("could not save the progress of the scrub; a restart would repeat some of its work", "err", err)
 	}
-	s.saved = time.Now()
+	s.lastSave = time.Now()
 }
 
-// step reads a part of the tables, and the hints and own records of a partition. It adds to r what it finds.
-func (s *Scrubber) step(ctx context.Context, r *Round, steps int) error {
-	if err := s.k.cfg.Fenced(); err != nil {
+// scrubPartition runs the next step of a round, which verifies a share of the tables, and the hints
+// and records of one partition. It adds its findings to r.
+func (s *Scrubber) scrubPartition(ctx context.Context, r *Round, steps int) error {
+	if err := s.manager.cfg.Fenced(); err != nil {
 		return err
 	}
-	partition, unpaid := uint16(r.Done), 0
+	partition, unchargedBytes := uint16(r.Done), 0
 	wait := func(bytes int) error {
-		if unpaid += bytes; unpaid < scanStep*bytesPerRead {
+		if unchargedBytes += bytes; unchargedBytes < scanStep*bytesPerRead {
 			return nil
 		}
-		reads := unpaid / bytesPerRead
-		unpaid = 0
-		return s.k.waitToRead(ctx, reads)
+		reads := unchargedBytes / bytesPerRead
+		unchargedBytes = 0
+		return s.manager.waitToRead(ctx, reads)
 	}
-	count := func(o vclock.Object, damage error) error {
-		if r.Records++; damage != nil {
+	count := func(o vclock.Object, readErr error) error {
+		if r.Records++; readErr != nil {
 			r.DamagedRecords++
 		}
 		return wait(o.Size())
@@ -191,50 +203,51 @@ func (s *Scrubber) step(ctx context.Context, r *Round, steps int) error {
 	if err != nil {
 		return err
 	}
-	err = s.disk.Hints(partition, func(owner string, o vclock.Object, damage error) error {
-		if damage != nil {
-			s.k.MarkDirty(owner, partition) // an exchange has to bring the owner what the hint held
+	err = s.disk.Hints(partition, func(owner string, o vclock.Object, readErr error) error {
+		if readErr != nil {
+			s.manager.MarkDirty(owner, partition) // A session must deliver the write that the hint held.
 		}
-		return count(o, damage)
+		return count(o, readErr)
 	})
 	if err != nil {
 		return err
 	}
 	scanned := make(chan error, 1)
 	select {
-	case s.k.scrubs <- func() { scanned <- s.k.scanEach(ctx, partition, count) }:
+	case s.manager.scrubScans <- func() { scanned <- s.manager.scanAndVisit(ctx, partition, count) }:
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	// With errChanged all was read. The keeper scans once more for its trees.
-	if err := <-scanned; !errors.Is(err, errChanged) {
+	// errScanInvalidated still means that all records were read. The Manager scans again to build
+	// its trees.
+	if err := <-scanned; !errors.Is(err, errScanInvalidated) {
 		return err
 	}
 	return nil
 }
 
-// ScrubStatus is the state of a scrubber at one moment.
+// ScrubStatus is a snapshot of a Scrubber's state.
 type ScrubStatus struct {
 	ScrubState
-	Partitions int   // steps of a round; 0 without a ring
-	Err        error // why the last step failed
-	Found      int64 // damaged tables and records that were met in this life
-	Repairing  int   // partitions that are unsure
-	Unrepaired int   // own records that cannot be read now, and tables that a round had to leave
+	Partitions int   // number of steps in a round, or 0 if there is no ring
+	Err        error // the error of the last step
+	Found      int64 // corrupt tables and records found since the process started
+	Repairing  int   // number of recovering partitions
+	Unrepaired int   // records that are still unreadable, and corrupt tables that were not replaced
 }
 
-// Status returns the present state. It asks no disk.
+// Status returns the current state without accessing the disk.
 func (s *Scrubber) Status() ScrubStatus {
-	st := ScrubStatus{ScrubState: *s.state.Load(), Found: s.found.Load()}
-	if err := s.failure.Load(); err != nil {
+	st := ScrubStatus{ScrubState: *s.state.Load(), Found: s.corruptionsFound.Load()}
+	if err := s.lastErr.Load(); err != nil {
 		st.Err = *err
 	}
-	st.Repairing = s.k.countUnsure(s.k.currentPlan())
+	st.Repairing = s.manager.countRecovering(s.manager.currentPlacement())
 	st.Unrepaired = max(st.Round.TablesLeft, st.Last.TablesLeft)
-	if parts := s.k.parts.Load(); parts != nil {
-		st.Partitions = len(*parts)
-		for i := range *parts {
-			p := &(*parts)[i]
+	if states := s.manager.partitions.Load(); states != nil {
+		st.Partitions = len(*states)
+		for i := range *states {
+			p := &(*states)[i]
 			p.mu.Lock()
 			st.Unrepaired += len(p.corrupt)
 			p.mu.Unlock()

@@ -47,12 +47,12 @@ type ScrubService struct {
 
 // NewScrubService returns a service that resumes the scrub that is saved in files. countDataLoss
 // returns the number of unacknowledged data-loss reports.
-func NewScrubService(k *Keeper, store *storage.Store, files datadir.Files, countDataLoss func() int) *ScrubService {
+func NewScrubService(m *Manager, store *storage.Store, files datadir.Files, countDataLoss func() int) *ScrubService {
 	state, err := datadir.LoadJSON[ScrubState](files, ScrubFile)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		k.log.Warn("could not read the saved progress of the scrub; starting a new scrub", "err", err)
+		m.log.Warn("could not read the saved progress of the scrub; starting a new scrub", "err", err)
 	}
-	return &ScrubService{NewScrubber(k, storeScrubDisk{store, files, k.cfg.View}, state), countDataLoss}
+	return &ScrubService{NewScrubber(m, storeScrubDisk{store, files, m.cfg.View}, state), countDataLoss}
 }
 
 // Register registers the endpoints that report and start this node's scrub.
@@ -88,8 +88,8 @@ func (s *ScrubService) CollectReports(ctx context.Context, startNow bool) []Scru
 	if startNow {
 		endpoint = scrubNowEndpoint
 	}
-	v := s.k.cfg.View()
-	results := endpoint.Broadcast(ctx, s.k.cfg.Call, rpc.AllMembers(v), 0, rpc.None{})
+	v := s.manager.cfg.View()
+	results := endpoint.Broadcast(ctx, s.manager.cfg.Call, rpc.AllMembers(v), 0, rpc.None{})
 	reports := make([]ScrubReport, len(results))
 	for i, r := range results {
 		member, _ := v.Ring.Index(r.Node)

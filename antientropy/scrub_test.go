@@ -45,7 +45,7 @@ func TestScrub(t *testing.T) {
 		}
 		c.build()
 		n.store.during = func() {
-			if _, counted := n.k().Strays(); !counted {
+			if _, counted := n.manager().MisplacedRecords(); !counted {
 				t.Error("a scrub holds up those who wait for the count of strays")
 			}
 		}
@@ -54,7 +54,7 @@ func TestScrub(t *testing.T) {
 		live := func(force bool) ScrubStatus {
 			ctx, cancel := context.WithTimeout(t.Context(), 61*time.Second)
 			defer cancel()
-			s := NewScrubber(n.k(), disk, disk.saved)
+			s := NewScrubber(n.manager(), disk, disk.saved)
 			var running sync.WaitGroup
 			running.Go(func() { s.Run(ctx) })
 			if synctest.Wait(); force && s.Force() != nil {

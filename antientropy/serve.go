@@ -10,32 +10,34 @@ import (
 )
 
 const (
-	// sessionIdle is after how long without a message an exchange that this node serves loses its
-	// place: the member that began it may have died.
-	sessionIdle = 15 * time.Second
-	// sessionCalls bounds the messages of one exchange that are served at once.
-	sessionCalls = 64
-	// serveTime bounds how long one message waits for the throttle. Pages end well before.
-	serveTime = 8 * time.Second
-	// maxPairs bounds the pairs in one message, and with it the answer.
-	maxPairs = 8192
-	// maxHashes bounds the groups of 32 hashes in one answer, which then has at most pageBytes.
-	maxHashes = pageBytes / (fanout * 8)
-	// maxFetch and maxFetchBytes bound the names in one message.
-	maxFetch      = 256
+	// sessionIdleTimeout is the time without a request after which an inbound session loses its
+	// slot, because the member that started it may have crashed.
+	sessionIdleTimeout = 15 * time.Second
+	// maxRequestsPerSession limits the requests of one session that are served concurrently.
+	maxRequestsPerSession = 64
+	// serveTimeout limits how long a request waits for the throttle. A page normally ends much
+	// earlier.
+	serveTimeout = 8 * time.Second
+	// maxTreesPerRequest limits the trees in a roots request, and thereby the size of its response.
+	maxTreesPerRequest = 8192
+	// maxHashGroups limits the groups of 32 hashes in one response, so that they fit into
+	// maxPageBytes.
+	maxHashGroups = maxPageBytes / (fanout * 8)
+	// maxFetchKeys and maxFetchBytes limit the number and the total size of the names in a fetch
+	// request.
+	maxFetchKeys  = 256
 	maxFetchBytes = 128 << 10
 )
 
-// A session is an exchange that this node serves.
-//
-// There is no message that opens one: the first message of a member does, and its last one, or
-// silence, ends it.
-type session struct {
-	last   time.Time
-	active int
+// An inboundSession is a session that another member has started with this node. The member's first
+// request opens it implicitly, and an end request or the idle timeout closes it.
+type inboundSession struct {
+	lastActive time.Time
+	inFlight   int
 }
 
-// refusal is an answer that says why there is no better one. It is no failure of either side.
+// A refusal is a response that declines a request and gives the reason. It does not mean that
+// either node has failed.
 type refusal struct {
 	outcome outcome
 	text    string
@@ -43,51 +45,54 @@ type refusal struct {
 
 func (r *refusal) Error() string { return "antientropy: " + r.text }
 
-func refuse(format string, args ...any) error {
-	return &refusal{refused, fmt.Sprintf(format, args...)}
+// newRefusal returns a refusal with outcomeRefused, which makes the peer abort its session.
+func newRefusal(format string, args ...any) error {
+	return &refusal{outcomeRefused, fmt.Sprintf(format, args...)}
 }
 
 var (
-	errBusy    = &refusal{busy, "too many concurrent anti-entropy sessions"}
-	errClaimed = &refusal{claimed, "the partition is already being repaired with another member"}
+	errBusy    = &refusal{outcomeBusy, "too many concurrent anti-entropy sessions"}
+	errClaimed = &refusal{outcomeClaimed, "the partition is already being repaired with another member"}
 )
 
-// Sum returns a sum over the objects of a partition whose buckets have that n_val, as of a moment
-// during the call. Owners with equal sums have equal objects. ok is false if there is no tree that
-// can be trusted, or no such n_val.
+// Sum returns the root hash of a partition's tree for n_val n, as of some moment during the call.
+// Owners with equal sums have equal objects. ok is false if the partition has no valid trees, or no
+// bucket has that n_val.
 //
-// Lists ask for this: if the sums of enough owners are equal, one of them is as good as all.
-func (k *Keeper) Sum(partition uint16, n int) (sum uint64, ok bool) {
-	p, plan := k.part(partition), k.currentPlan()
-	if p == nil || plan == nil || !slices.Contains(plan.view.Levels, n) {
+// Key listings use the sums: if enough owners have the same sum, it is sufficient to read one of
+// them.
+func (m *Manager) Sum(partition uint16, n int) (sum uint64, ok bool) {
+	p, current := m.localPartition(partition), m.currentPlacement()
+	if p == nil || current == nil || !slices.Contains(current.view.Levels, n) {
 		return 0, false
 	}
 	ok = p.readTree(n, func(t *tree) { sum = t.root.hash() })
 	return sum, ok
 }
 
-// Serve answers a message of a member (by uuid), of the kinds from [cluster.KindRoots] to
-// [cluster.KindEnd]. It blocks, for some seconds at most. An error means that the message was
-// malformed, the store failed, or the keeper is closed. A refusal is no error: it is in the answer.
-func (k *Keeper) Serve(from string, kind cluster.Kind, payload []byte) ([]byte, error) {
-	// Refused before the payload is even decoded, so that a busy node pays little for it.
-	done, err := k.admit(from, kind)
+// Serve handles a session request from the member with the given UUID. The kinds range from
+// [cluster.KindRoots] to [cluster.KindEndSession]. Serve blocks for a few seconds at most. It
+// returns an error if the request is malformed, the store fails, or the Manager is closed. A
+// refusal is encoded in the response instead.
+func (m *Manager) Serve(from string, kind cluster.Kind, payload []byte) ([]byte, error) {
+	// Check the limits before decoding the payload, so that a refusal costs a busy node little.
+	done, err := m.admitRequest(from, kind)
 	if err != nil {
-		return answerRefusal(err)
+		return encodeRefusal(err)
 	}
 	defer done()
-	k.stats.bytesIn.Add(uint64(len(payload)))
-	answer, err := k.serve(from, kind, payload)
+	m.stats.bytesIn.Add(uint64(len(payload)))
+	response, err := m.dispatchRequest(from, kind, payload)
 	if err != nil {
-		answer, err = answerRefusal(err)
+		response, err = encodeRefusal(err)
 	}
-	k.stats.bytesOut.Add(uint64(len(answer)))
-	return answer, err
+	m.stats.bytesOut.Add(uint64(len(response)))
+	return response, err
 }
 
-// answerRefusal turns a refusal into an answer: its outcome and the reason. Other errors stay
-// errors.
-func answerRefusal(err error) ([]byte, error) {
+// encodeRefusal converts a *refusal to a response with its outcome and reason. It returns any other
+// error unchanged.
+func encodeRefusal(err error) ([]byte, error) {
 	r, ok := errors.AsType[*refusal](err)
 	if !ok {
 		return nil, err
@@ -95,104 +100,106 @@ func answerRefusal(err error) ([]byte, error) {
 	return append([]byte{byte(r.outcome)}, r.text...), nil
 }
 
-// admit gives a message a place among those that are served, or refuses it. The caller calls done
-// after the answer.
-func (k *Keeper) admit(from string, kind cluster.Kind) (done func(), err error) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	if k.mu.closed {
+// admitRequest registers a request as in flight. It fails if the Manager is closed, or if a limit
+// on sessions or requests has been reached. The caller must call done after it has built the
+// response.
+func (m *Manager) admitRequest(from string, kind cluster.Kind) (done func(), err error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.mu.closed {
 		return nil, errClosed
 	}
-	// Marks, wishes for a scan and the end of an exchange are short. They need no place among the
-	// exchanges.
+	// These requests are cheap, so they need no session slot.
 	if kind == cluster.KindRescan || kind == cluster.KindDirty || kind == cluster.KindEnd {
-		// The place is free at once for another member.
+		// Free the slot for another member immediately.
 		if kind == cluster.KindEnd {
-			delete(k.mu.sessions, from)
+			delete(m.mu.inbound, from)
 		}
-		k.serving.Add(1)
-		return k.serving.Done, nil
+		m.serving.Add(1)
+		return m.serving.Done, nil
 	}
-	s, err := k.sessionLocked(from)
+	s, err := m.inboundSessionLocked(from)
 	if err != nil {
 		return nil, err
 	}
-	s.active++
-	k.serving.Add(1)
+	s.inFlight++
+	m.serving.Add(1)
 	return func() {
-		k.mu.Lock()
-		s.active--
-		s.last = time.Now()
-		k.mu.Unlock()
-		k.serving.Done()
+		m.mu.Lock()
+		s.inFlight--
+		s.lastActive = time.Now()
+		m.mu.Unlock()
+		m.serving.Done()
 	}, nil
 }
 
-// sessionLocked returns the session of a member. Any message of a member without a session opens
-// one, if there are not MaxExchanges already. Sessions that were silent for long make room.
+// inboundSessionLocked returns the session of a member, and opens one if necessary. It returns
+// errBusy if Config.MaxExchanges other sessions are open, or if the session has too many requests
+// in flight.
 //
-// Example: n2 and n3 exchange with this node. n4 is told so, and tries again after about a
-// second. When n2 dies without a word, its place is free after 15 s.
-func (k *Keeper) sessionLocked(from string) (*session, error) {
+// For example, n2 and n3 have sessions with this node, so n4 is refused and retries after about a
+// second. If n2 crashes, its slot becomes free after sessionIdleTimeout.
+func (m *Manager) inboundSessionLocked(from string) (*inboundSession, error) {
 	now := time.Now()
-	s := k.mu.sessions[from]
+	s := m.mu.inbound[from]
 	if s == nil {
-		// Only a member without a session needs room, so only then the silent ones are looked for.
-		for m, o := range k.mu.sessions {
-			if o.active == 0 && now.Sub(o.last) > sessionIdle {
-				delete(k.mu.sessions, m)
+		// Idle sessions are expired only here, when a new session needs a slot.
+		for member, other := range m.mu.inbound {
+			if other.inFlight == 0 && now.Sub(other.lastActive) > sessionIdleTimeout {
+				delete(m.mu.inbound, member)
 			}
 		}
-		if len(k.mu.sessions) >= k.cfg.MaxExchanges {
+		if len(m.mu.inbound) >= m.cfg.MaxExchanges {
 			return nil, errBusy
 		}
-		s = new(session)
-		k.mu.sessions[from] = s
+		s = new(inboundSession)
+		m.mu.inbound[from] = s
 	}
-	if s.active >= sessionCalls {
+	if s.inFlight >= maxRequestsPerSession {
 		return nil, errBusy
 	}
-	s.last = now
+	s.lastActive = now
 	return s, nil
 }
 
-// serve answers a message, or returns a refusal or an error.
-func (k *Keeper) serve(from string, kind cluster.Kind, payload []byte) ([]byte, error) {
-	r := read(payload)
+// dispatchRequest checks that the sender is another member with the same ring version, and passes
+// the request to its handler. The error may be a *refusal.
+func (m *Manager) dispatchRequest(from string, kind cluster.Kind, payload []byte) ([]byte, error) {
+	r := newReader(payload)
 	version := r.Uint(1<<64 - 1)
 	if r.Err() != nil {
 		return nil, r.Err()
 	}
-	p := k.currentPlan()
+	p := m.currentPlacement()
 	if p == nil {
-		return nil, refuse("this node has no ring yet")
+		return nil, newRefusal("this node has no ring yet")
 	}
-	// The two sides may see other owners, so an answer could not be trusted.
-	if ours := p.view.Ring.Version(); ours != version {
-		return nil, refuse("the request uses ring version %d, but this node has version %d", version, ours)
+	// The two nodes may disagree on the owners, so a response could be misleading.
+	if localVersion := p.view.Ring.Version(); localVersion != version {
+		return nil, newRefusal("the request uses ring version %d, but this node has version %d", version, localVersion)
 	}
 	member, ok := p.view.Ring.Index(from)
 	if !ok || member == p.view.Self {
-		return nil, refuse("%q is not another member of the ring", from)
+		return nil, newRefusal("%q is not another member of the ring", from)
 	}
-	a := &responder{k: k, plan: p, from: from, member: member}
+	rs := &responder{manager: m, placement: p, from: from, member: member}
 	switch kind {
 	case cluster.KindRoots:
-		return a.roots(r)
+		return rs.serveRoots(r)
 	case cluster.KindBranches:
-		return a.branches(r)
+		return rs.serveBranches(r)
 	case cluster.KindLeaves:
-		return a.leaves(r)
+		return rs.serveLeaves(r)
 	case cluster.KindKeys:
-		return a.keys(r)
+		return rs.serveKeys(r)
 	case cluster.KindFetch:
-		return a.fetch(r)
+		return rs.serveFetch(r)
 	case cluster.KindRescan:
-		return a.rescan(r)
+		return rs.serveRescan(r)
 	case cluster.KindDirty:
-		return a.dirty(r)
+		return rs.serveDirtyMarks(r)
 	case cluster.KindEnd:
-		return []byte{byte(answered)}, r.End()
+		return []byte{byte(outcomeOK)}, r.End()
 	}
 	return nil, fmt.Errorf("antientropy: unknown kind %d", kind)
 }

@@ -7,47 +7,49 @@ import (
 	"time"
 )
 
-// Pair says how a partition stands with one other owner.
+// Pair is the state of a partition with respect to one other owner.
 type Pair struct {
 	Partition uint16
-	Member    string // uuid
-	// At is when both were last found or made equal, in Status.Verified. It is zero if they were
-	// not since this node started, or since a member last came or went: then it is not known
-	// whether one of them lacks a write. In Status.Dirty it is since when the partition is dirty.
+	Member    string // the other owner's UUID
+	// In Status.Verified, At is when the two replicas were last found or made equal. It is zero if
+	// that has not happened since this node started, or since a member last went down or came up,
+	// so that either replica may lack a write. In Status.Dirty, At is when the partition became
+	// dirty.
 	At time.Time
 }
 
-// Status is the state of a keeper at one moment. Its slices are the caller's, sorted by partition,
-// then member.
+// Status is a snapshot of a Manager's state. The caller may keep the slices, which are sorted by
+// partition and then by member.
 type Status struct {
-	Verified []Pair    // every partition with every other owner
-	Dirty    []Pair    // marks of [Keeper.MarkDirty], also of partitions that this node does not own
-	Oldest   time.Time // the earliest of Verified; zero if one is zero or there are none
-	Never    int       // entries of Verified whose At is zero
+	Verified []Pair    // one entry per owned partition and other owner
+	Dirty    []Pair    // the marks of [Manager.MarkDirty], including those yet to be forwarded
+	Oldest   time.Time // the earliest At in Verified, which may be zero
+	Never    int       // number of entries in Verified whose At is zero
 
-	Unsure     int      // partitions whose reads are refused
-	Rebuilding int      // partitions without trees, or with some that wait for a scan; owned or not
-	Active     []string // members that this node is exchanging with, or handing marks to
-	Serving    int      // exchanges of other members that this node serves
+	Unsure     int      // number of owned partitions that are recovering
+	Rebuilding int      // partitions, owned or not, that have no trees or await a scan
+	Active     []string // members with which this node is running a session or forwarding marks
+	Serving    int      // number of sessions that this node is serving
 }
 
-// Status returns the present state. It costs as much as there are partitions times owners.
-func (k *Keeper) Status() Status {
-	// Parts have locks of their own, so they are counted before mu is taken.
-	p := k.currentPlan()
-	s := Status{Unsure: k.countUnsure(p), Rebuilding: k.countRebuilding(p)}
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	k.addVerifiedLocked(&s, p)
-	for at, m := range k.mu.dirty {
-		s.Dirty = append(s.Dirty, Pair{at.partition, at.member, m.since})
+// Status returns the current state. Its cost is proportional to the number of partitions times the
+// number of owners.
+func (m *Manager) Status() Status {
+	// Partitions have their own locks, so count them before locking mu.
+	p := m.currentPlacement()
+	s := Status{Unsure: m.countRecovering(p), Rebuilding: m.countRebuilding(p)}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.addVerifiedLocked(&s, p)
+	for key, mark := range m.mu.dirty {
+		s.Dirty = append(s.Dirty, Pair{key.partition, key.member, mark.since})
 	}
-	for member, peer := range k.mu.peers {
+	for member, peer := range m.mu.peers {
 		if peer.active {
 			s.Active = append(s.Active, member)
 		}
 	}
-	s.Serving = len(k.mu.sessions)
+	s.Serving = len(m.mu.inbound)
 	byPartition := func(a, b Pair) int {
 		return cmp.Or(cmp.Compare(a.Partition, b.Partition), cmp.Compare(a.Member, b.Member))
 	}
@@ -57,44 +59,44 @@ func (k *Keeper) Status() Status {
 	return s
 }
 
-// countUnsure returns how many own partitions are unsure.
-func (k *Keeper) countUnsure(p *plan) (n int) {
-	for _, partition := range p.ownedOrNone() {
-		if k.Unsure(partition) {
+// countRecovering returns the number of owned partitions that are recovering.
+func (m *Manager) countRecovering(p *placement) (n int) {
+	for _, partition := range p.ownedPartitions() {
+		if m.IsRecovering(partition) {
 			n++
 		}
 	}
 	return n
 }
 
-// countRebuilding returns how many partitions have no trees that can be trusted, or are to be scanned again: until then
-// they may have strays that nobody knows of.
-func (k *Keeper) countRebuilding(p *plan) (n int) {
-	parts := k.parts.Load()
-	if parts == nil && p != nil {
-		// The ring is known, and Run has not looked at it yet.
+// countRebuilding returns the number of partitions that have no valid trees or are waiting for a
+// rescan. Such partitions may hold misplaced records that have not been counted yet.
+func (m *Manager) countRebuilding(p *placement) (n int) {
+	states := m.partitions.Load()
+	if states == nil && p != nil {
+		// The ring is known, but Run has not created the partitions yet.
 		return p.view.Ring.Partitions()
 	}
-	if parts == nil {
+	if states == nil {
 		return 0
 	}
-	for i := range *parts {
-		if counted := (*parts)[i].eachTree(func(*tree) {}); !counted {
+	for i := range *states {
+		if upToDate := (*states)[i].forEachTree(func(*tree) {}); !upToDate {
 			n++
 		}
 	}
 	return n
 }
 
-// addVerifiedLocked fills Verified, Never and Oldest.
-func (k *Keeper) addVerifiedLocked(s *Status, p *plan) {
-	for _, partition := range p.ownedOrNone() {
-		for _, member := range p.others(partition) {
+// addVerifiedLocked fills in s.Verified, s.Never and s.Oldest.
+func (m *Manager) addVerifiedLocked(s *Status, p *placement) {
+	for _, partition := range p.ownedPartitions() {
+		for _, member := range p.otherOwners(partition) {
 			v := Pair{Partition: partition, Member: member}
-			// An exchange from before a member came or went proves nothing any more. Then At stays
+			// A session from before the last liveness change no longer proves anything, so At stays
 			// zero.
-			if at := (replica{member, partition}); k.comparedLocked(at) {
-				v.At = k.mu.verified[at].at
+			if key := (replicaID{member, partition}); m.isVerifiedLocked(key) {
+				v.At = m.mu.verified[key].at
 			}
 			s.Verified = append(s.Verified, v)
 			if v.At.IsZero() {
@@ -107,58 +109,60 @@ func (k *Keeper) addVerifiedLocked(s *Status, p *plan) {
 	}
 }
 
-// Stats are counters since New.
+// Stats holds the counters of a Manager since it was created.
 type Stats struct {
-	Exchanges     uint64 // begun by this node and answered
-	Failed        uint64 // begun by this node and refused, or not answered
-	RepairedHere  uint64 // objects merged into the own store
+	Exchanges     uint64 // sessions that this node started and the peer accepted
+	Failed        uint64 // sessions that this node started and the peer refused or did not respond to
+	RepairedHere  uint64 // objects merged into the local store
 	RepairedThere uint64 // objects that peers have merged
-	BytesIn       uint64 // of messages from peers, in exchanges that either side began
-	BytesOut      uint64 // to peers; what the Sender sends counts by its size
-	Served        uint64 // of BytesOut, the answers with objects
-	Rebuilds      uint64 // partitions scanned
-	Drift         uint64 // times that trees were found wrong
-	Lost          uint64 // commits that replaced a corrupt record, each of which costs a scan
-	Corrupt       uint64 // records newly found corrupt by scans
+	BytesIn       uint64 // bytes received, in sessions that either node started
+	BytesOut      uint64 // bytes sent, including the estimated size of objects given to Config.Sender
+	Served        uint64 // the part of BytesOut that was responses with objects
+	Rebuilds      uint64 // completed partition scans
+	Drift         uint64 // times that trees turned out to be wrong
+	Lost          uint64 // commits that replaced a corrupt record and thereby caused a scan
+	Corrupt       uint64 // corrupt records that scans have newly found
 }
 
 type counters struct {
-	exchanges, failed, here, there, bytesIn, bytesOut, served, rebuilds, drift, lost, corrupt atomic.Uint64
+	sessions, failed, repairedLocal, repairedRemote, bytesIn, bytesOut, served, rebuilds, drift, lost, corrupt atomic.Uint64
 }
 
-// count counts an exchange by how its first message fared.
-func (c *counters) count(err error) {
+// countSession counts a session as accepted or failed, given the error of its first request.
+func (c *counters) countSession(err error) {
 	if err != nil {
 		c.failed.Add(1)
 		return
 	}
-	c.exchanges.Add(1)
+	c.sessions.Add(1)
 }
 
-// Stats returns the counters.
-func (k *Keeper) Stats() Stats {
-	c := &k.stats
+// Stats returns a snapshot of the counters.
+func (m *Manager) Stats() Stats {
+	c := &m.stats
 	return Stats{
-		Exchanges: c.exchanges.Load(), Failed: c.failed.Load(),
-		RepairedHere: c.here.Load(), RepairedThere: c.there.Load(),
+		Exchanges: c.sessions.Load(), Failed: c.failed.Load(),
+		RepairedHere: c.repairedLocal.Load(), RepairedThere: c.repairedRemote.Load(),
 		BytesIn: c.bytesIn.Load(), BytesOut: c.bytesOut.Load(), Served: c.served.Load(),
 		Rebuilds: c.rebuilds.Load(), Drift: c.drift.Load(), Lost: c.lost.Load(), Corrupt: c.corrupt.Load(),
 	}
 }
 
-// KeysPerPartition returns the mean number of keys in the partitions that this node owns, by its trees. Partitions that are
-// unsure or being scanned are left out. It is 0 if all are.
-func (k *Keeper) KeysPerPartition() float64 {
-	p := k.currentPlan()
+// KeysPerPartition returns the mean number of keys in the partitions that this node owns, according
+// to their trees. It ignores partitions that are recovering or have no valid trees, and returns 0
+// if none is left.
+func (m *Manager) KeysPerPartition() float64 {
+	p := m.currentPlacement()
 	var keys, counted int64
-	for _, partition := range p.ownedOrNone() {
-		// With one bucket of a high n_val a node owns a little of further partitions.
-		part := k.part(partition)
-		if part == nil || k.Unsure(partition) || !p.view.Ring.Owns(p.view.Self, partition, 0) {
+	for _, partition := range p.ownedPartitions() {
+		// Count only partitions that this node owns for the default n_val. A bucket with a higher
+		// n_val gives it a few keys of further partitions.
+		state := m.localPartition(partition)
+		if state == nil || m.IsRecovering(partition) || !p.view.Ring.Owns(p.view.Self, partition, 0) {
 			continue
 		}
-		if _, ready := part.state(); ready {
-			keys, counted = keys+part.keys(), counted+1
+		if _, ready := state.treeStatus(); ready {
+			keys, counted = keys+state.keyCount(), counted+1
 		}
 	}
 	return float64(keys) / float64(max(1, counted))
@@ -166,17 +170,17 @@ func (k *Keeper) KeysPerPartition() float64 {
 
 // Keys returns the number of keys in the node's store, including tombstones and misplaced records. It reads the Merkle trees,
 // not the store, so known is false until the trees of all partitions are built.
-func (k *Keeper) Keys() (keys int64, known bool) {
-	parts := k.parts.Load()
-	if parts == nil {
+func (m *Manager) Keys() (keys int64, known bool) {
+	states := m.partitions.Load()
+	if states == nil {
 		return 0, false
 	}
-	for i := range *parts {
-		part := &(*parts)[i]
-		if _, ready := part.state(); !ready {
+	for i := range *states {
+		state := &(*states)[i]
+		if _, ready := state.treeStatus(); !ready {
 			return 0, false
 		}
-		keys += part.keys()
+		keys += state.keyCount()
 	}
 	return keys, true
 }

@@ -24,7 +24,7 @@ func TestStrays(t *testing.T) {
 				continue
 			}
 			want[p]++
-			if n.k().currentPlan().owns(p) {
+			if n.manager().currentPlacement().ownsPartition(p) {
 				notAtN++
 			} else {
 				theirs++
@@ -34,9 +34,9 @@ func TestStrays(t *testing.T) {
 	if theirs == 0 || notAtN == 0 {
 		t.Fatalf("%d keys of others, %d not owned at their n_val: the test shows nothing", theirs, notAtN)
 	}
-	check := func(when string, k *Keeper) []Stray {
+	check := func(when string, k *Manager) []Misplaced {
 		t.Helper()
-		list, all := k.Strays()
+		list, all := k.MisplacedRecords()
 		if !all {
 			t.Errorf("%s: not all partitions are counted", when)
 		}
@@ -50,21 +50,21 @@ func TestStrays(t *testing.T) {
 		}
 		return list
 	}
-	first := check("as they came", n.k())
-	n.k().Rebuild()
-	if _, all := n.k().Strays(); all {
+	first := check("as they came", n.manager())
+	n.manager().Rebuild()
+	if _, all := n.manager().MisplacedRecords(); all {
 		t.Error("strays are taken for counted while a scan is due")
 	}
 	n.build()
-	if again := check("scanned", n.k()); !slices.Equal(first, again) {
+	if again := check("scanned", n.manager()); !slices.Equal(first, again) {
 		t.Error("the same strays have other sums after a scan")
 	}
-	saved := n.k().Save()
+	saved := n.manager().Save()
 	n.renew()
-	if !n.k().Load(saved, 7) {
+	if !n.manager().Load(saved, 7) {
 		t.Fatal("the trees were not loaded")
 	}
-	if loaded := check("loaded", n.k()); !slices.Equal(first, loaded) {
+	if loaded := check("loaded", n.manager()); !slices.Equal(first, loaded) {
 		t.Error("the same strays have other sums after a restart")
 	}
 	for _, name := range names {
@@ -73,7 +73,7 @@ func TestStrays(t *testing.T) {
 		}
 	}
 	clear(want)
-	check("dropped", n.k())
+	check("dropped", n.manager())
 }
 
 func TestKeys(t *testing.T) {
@@ -81,13 +81,13 @@ func TestKeys(t *testing.T) {
 	for i := range 100 {
 		n.store.put(nameOf("b", i), "v")
 	}
-	if keys, known := n.k().Keys(); known {
+	if keys, known := n.manager().Keys(); known {
 		t.Errorf("%d keys are reported before the trees are built", keys)
 	}
 	n.build()
 	n.store.put(nameOf("b", 0), "overwritten")
 	n.store.put(nameOf("n1", 0), "v")
-	if keys, known := n.k().Keys(); !known || keys != 101 {
+	if keys, known := n.manager().Keys(); !known || keys != 101 {
 		t.Errorf("Keys() = %d, %v, want 101", keys, known)
 	}
 }

@@ -9,19 +9,19 @@ import (
 	"cartwheel/vclock"
 )
 
-// Every tree has a root, 32 branches, and 32 leaves under each branch. The low bits of a name's
-// hash choose the leaf, as the top bits have chosen the partition. A tree takes 12 KiB with all
-// leaves in use: 3 MiB for 256 partitions, with a million keys or more.
+// Every tree has a root, 32 branches, and 32 leaves per branch. The low bits of a name's hash
+// select the leaf, and the high bits select the partition. A tree takes 12 KiB when all its leaves
+// are in use, so 256 partitions take 3 MiB even with millions of keys.
 const (
-	fanout = 32
-	leaves = fanout * fanout
+	fanout        = 32
+	leavesPerTree = fanout * fanout
 )
 
-// corruptDigest is the digest of a record that cannot be read. No object has this digest, save by a
-// chance of 2^-64, so an exchange sees a difference and fetches the object from the peer.
+// corruptDigest is the digest of an unreadable record. A real object has this digest only with a
+// probability of 2^-64, so a session sees a difference and fetches the object from the peer.
 const corruptDigest = ^uint64(0)
 
-// digestOf returns the digest of an object in the trees; 0 is a missing one.
+// digestOf returns the digest with which an object enters the trees, or 0 if the object is missing.
 func digestOf(o vclock.Object) uint64 {
 	if o.Missing() {
 		return 0
@@ -29,12 +29,12 @@ func digestOf(o vclock.Object) uint64 {
 	return o.Digest()
 }
 
-// mix returns 64 bits that depend on all bits of a and b. For the same a, different b give
-// different results.
+// mixHashes combines two hashes so that the result depends on all bits of both. For a fixed a,
+// different values of b give different results.
 //
-// The entry of a key is mix(hash of its name, digest of its object). With the digest alone, an object
-// under a wrong name would make no difference.
-func mix(a, b uint64) uint64 {
+// A key contributes mixHashes(hash of its name, digest of its object) to a tree. With the digest
+// alone, an object under the wrong name would go unnoticed.
+func mixHashes(a, b uint64) uint64 {
 	const odd = 0xd6e8feb86659fd93
 	x := a ^ bits.RotateLeft64(b*0x9e3779b97f4a7c15, 32)
 	x ^= x >> 32
@@ -44,99 +44,100 @@ func mix(a, b uint64) uint64 {
 	return x ^ x>>32
 }
 
-// A cell sums up a set of keys: the XOR of their entries, and their number. The number finds an
-// entry that was added twice, which the XOR alone would cancel out.
+// A summary represents a set of keys by the XOR of their contributions and by their number. The
+// count reveals a key that was added twice, which the XOR alone would cancel out:
 //
-//	add k1       xor = e1         count = 1
-//	add k2       xor = e1 ^ e2    count = 2
-//	add k1       xor = e2         count = 3     a bug: k1 was there already
+//	add k1   xor = e1        count = 1
+//	add k2   xor = e1 ^ e2   count = 2
+//	add k1   xor = e2        count = 3   a bug: k1 was already in the set
 //
-// Without the count, the third line would be the sum of k2 alone.
-type cell struct {
+// Without the count, the third line would look like the set that has only k2.
+type summary struct {
 	xor   uint64
 	count int64
 }
 
-// hash returns the value that two replicas compare; 0 for no keys.
-func (c cell) hash() uint64 {
-	if c == (cell{}) {
+// hash returns the value that replicas compare, which is 0 for the empty set.
+func (c summary) hash() uint64 {
+	if c == (summary{}) {
 		return 0
 	}
-	return mix(c.xor, uint64(c.count))
+	return mixHashes(c.xor, uint64(c.count))
 }
 
-// A block has the leaves of one branch. It is made with the first key of the branch.
-//
-// It takes 384 bytes, and with 32 of them a tree has its 12 KiB.
-type block struct {
+// A leafBlock holds the leaves of one branch in 384 bytes. It is allocated when the branch gets its
+// first key.
+type leafBlock struct {
 	xor   [fanout]uint64
 	count [fanout]int32
 }
 
-// A tree sums up the keys of one pair of partition and n. The zero tree has no keys. The lock of
-// its partition guards it.
+// A tree is the Merkle tree of the keys that have one partition and one n_val. The zero tree has no
+// keys. The lock of its partitionState guards it.
 //
-//	root ──┬── branch 0 ───┬── leaf 0     names whose hash is 0 modulo 1024
+//	root ──┬── branch 0 ───┬── leaf 0      names whose hash is 0 modulo 1024
 //	       │               ├── ...
 //	       │               └── leaf 31
 //	       ├── ...
 //	       └── branch 31 ──┬── ...
 //	                       └── leaf 1023
 //
-// Only the root and the leaves are kept. The sum of a branch is made of its leaves when somebody
-// asks.
+// Only the root and the leaves are stored. Branch hashes are computed from the leaves on demand.
 type tree struct {
 	n      int
-	root   cell
-	blocks [fanout]*block
+	root   summary
+	blocks [fanout]*leafBlock
 }
 
-// hashOf returns the hash that also chooses a name's partition, by other bits.
-func hashOf(name string) uint64 { return xxhash.Sum64String(name) }
+// hashName returns the hash of a key's name. The ring selects the partition with other bits of the
+// same hash.
+func hashName(name string) uint64 { return xxhash.Sum64String(name) }
 
-// leafOf returns the number of the leaf, 0 to 1023. Its branch is that number divided by 32.
-func leafOf(hash uint64) int { return int(hash % leaves) }
+// leafOfHash returns the leaf, from 0 to 1023, for the hash of a name. The leaf's branch is that
+// number divided by fanout.
+func leafOfHash(hash uint64) int { return int(hash % leavesPerTree) }
 
-func leafOfName(name string) int { return leafOf(hashOf(name)) }
+func leafOfName(name string) int { return leafOfHash(hashName(name)) }
 
-// change replaces the digest of a name, given by its hash; 0 is a missing object. It returns false
-// if no set of keys can have the new sum of the leaf.
-func (t *tree) change(hash, before, after uint64) bool {
-	leaf := leafOf(hash)
+// replaceDigest changes the digest of the key with the given name hash from before to after. A
+// digest of 0 means that the key is missing. It returns false if the leaf is inconsistent
+// afterwards.
+func (t *tree) replaceDigest(hash, before, after uint64) bool {
+	leaf := leafOfHash(hash)
 	b := t.blocks[leaf/fanout]
 	if b == nil {
-		b = new(block)
+		b = new(leafBlock)
 		t.blocks[leaf/fanout] = b
 	}
 	at := leaf % fanout
 	var delta uint64
 	if before != 0 {
-		// XOR takes out what it has put in before.
-		delta = mix(hash, before)
+		// XOR is its own inverse, so this removes the previous contribution.
+		delta = mixHashes(hash, before)
 		b.count[at]--
 		t.root.count--
 	}
 	if after != 0 {
-		delta ^= mix(hash, after)
+		delta ^= mixHashes(hash, after)
 		b.count[at]++
 		t.root.count++
 	}
 	b.xor[at] ^= delta
 	t.root.xor ^= delta
-	return possible(b.xor[at], b.count[at])
+	return isConsistentLeaf(b.xor[at], b.count[at])
 }
 
-// possible reports whether a set of keys can have this sum.
-func possible(xor uint64, count int32) bool { return count > 0 || count == 0 && xor == 0 }
+// isConsistentLeaf reports whether some set of keys can have this XOR and count.
+func isConsistentLeaf(xor uint64, count int32) bool { return count > 0 || count == 0 && xor == 0 }
 
-// possible reports whether a set of keys can have these leaves.
-func (t *tree) possible() bool {
+// isConsistent reports whether isConsistentLeaf is true for all leaves.
+func (t *tree) isConsistent() bool {
 	for _, b := range t.blocks {
 		if b == nil {
 			continue
 		}
 		for i := range b.xor {
-			if !possible(b.xor[i], b.count[i]) {
+			if !isConsistentLeaf(b.xor[i], b.count[i]) {
 				return false
 			}
 		}
@@ -144,55 +145,56 @@ func (t *tree) possible() bool {
 	return true
 }
 
-// branches returns the hashes of the branches.
-func (t *tree) branches() (hashes [fanout]uint64) {
+// branchHashes computes the hashes of all branches from their leaves.
+func (t *tree) branchHashes() (hashes [fanout]uint64) {
 	for i, b := range t.blocks {
 		if b == nil {
 			continue
 		}
-		var c cell
+		var c summary
 		for j := range b.xor {
 			c.xor ^= b.xor[j]
 			c.count += int64(b.count[j])
 		}
-		// A branch without keys keeps the hash 0, whether its block was made or not.
+		// A branch without keys has the hash 0, whether or not its block has been allocated.
 		hashes[i] = c.hash()
 	}
 	return hashes
 }
 
-// leaves returns the hashes of the leaves of one branch.
-func (t *tree) leaves(branch int) (hashes [fanout]uint64) {
+// leafHashes returns the hashes of the leaves of one branch.
+func (t *tree) leafHashes(branch int) (hashes [fanout]uint64) {
 	if b := t.blocks[branch]; b != nil {
 		for j := range b.xor {
-			hashes[j] = cell{b.xor[j], int64(b.count[j])}.hash()
+			hashes[j] = summary{b.xor[j], int64(b.count[j])}.hash()
 		}
 	}
 	return hashes
 }
 
-// equal reports whether both sum up the same keys.
+// equal reports whether both trees summarize the same keys and digests.
 func (t *tree) equal(o *tree) bool {
-	// Cheap, and enough to tell most trees apart. Different leaves can have the same sum, so all
-	// are compared.
+	// The roots tell most trees apart cheaply. Different leaves can add up to the same root, so
+	// compare the leaves too.
 	if t.root != o.root {
 		return false
 	}
 	for i := range t.blocks {
-		if t.leaves(i) != o.leaves(i) {
+		if t.leafHashes(i) != o.leafHashes(i) {
 			return false
 		}
 	}
 	return true
 }
 
-// treeOf returns the tree for n and makes it if there is none. The list is short and sorted by n.
-func treeOf(trees *[]*tree, n int) *tree {
+// getOrAddTree returns the tree for n_val n from a short sorted list, and inserts an empty tree if
+// there is none.
+func getOrAddTree(trees *[]*tree, n int) *tree {
 	for i, t := range *trees {
 		if t.n == n {
 			return t
 		}
-		// The list stays sorted, as Load expects the trees of a saved partition.
+		// Keep the list sorted, because Load expects saved trees in that order.
 		if t.n > n {
 			t = &tree{n: n}
 			*trees = slices.Insert(*trees, i, t)
@@ -204,16 +206,17 @@ func treeOf(trees *[]*tree, n int) *tree {
 	return t
 }
 
-// sameTrees reports whether a and b have the same keys for every n.
-func sameTrees(a, b []*tree) bool {
-	var none tree
+// equalTrees reports whether a and b have equal trees for every n_val. An absent tree equals an
+// empty one.
+func equalTrees(a, b []*tree) bool {
+	var empty tree
 	find := func(in []*tree, n int) *tree {
 		for _, t := range in {
 			if t.n == n {
 				return t
 			}
 		}
-		return &none
+		return &empty
 	}
 	for _, t := range slices.Concat(a, b) {
 		if !find(a, t.n).equal(find(b, t.n)) {
@@ -223,9 +226,8 @@ func sameTrees(a, b []*tree) bool {
 	return true
 }
 
-// A leafSet is a set of leaves, by branch.
-//
-// Example: s[5] = 1<<12 is leaf 12 of branch 5, which is leaf 172 of the tree.
+// A leafSet is a bit set of leaves, indexed by branch. For example, s[5] = 1<<12 is leaf 12 of
+// branch 5, which is leaf 172 of the tree.
 type leafSet [fanout]uint32
 
 func allLeaves() (s leafSet) {
@@ -237,25 +239,25 @@ func allLeaves() (s leafSet) {
 
 func (s *leafSet) add(leaf int)      { s[leaf/fanout] |= 1 << (leaf % fanout) }
 func (s *leafSet) has(leaf int) bool { return s[leaf/fanout]>>(leaf%fanout)&1 == 1 }
-func (s *leafSet) empty() bool       { return *s == leafSet{} }
+func (s *leafSet) isEmpty() bool     { return *s == leafSet{} }
 
-// without and common return the difference and the intersection.
-func (s leafSet) without(o leafSet) leafSet {
+// subtract returns the leaves that are in s but not in o.
+func (s leafSet) subtract(o leafSet) leafSet {
 	for i := range s {
 		s[i] &^= o[i]
 	}
 	return s
 }
 
-func (s leafSet) common(o leafSet) leafSet {
+func (s leafSet) intersect(o leafSet) leafSet {
 	for i := range s {
 		s[i] &= o[i]
 	}
 	return s
 }
 
-// branches returns the set of branches that have a leaf in s.
-func (s *leafSet) branches() (set uint32) {
+// branchSet returns a bit set of the branches that have a leaf in s.
+func (s *leafSet) branchSet() (set uint32) {
 	for i := range s {
 		if s[i] != 0 {
 			set |= 1 << i

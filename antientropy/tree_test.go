@@ -8,11 +8,11 @@ import (
 )
 
 // naive is a tree computed from scratch: the sum of each leaf's keys.
-func naive(keys map[string]uint64) (cells [leaves]cell) {
+func naive(keys map[string]uint64) (cells [leavesPerTree]summary) {
 	for name, digest := range keys {
-		h := hashOf(name)
-		cells[leafOf(h)].xor ^= mix(h, digest)
-		cells[leafOf(h)].count++
+		h := hashName(name)
+		cells[leafOfHash(h)].xor ^= mixHashes(h, digest)
+		cells[leafOfHash(h)].count++
 	}
 	return cells
 }
@@ -24,7 +24,7 @@ func TestTreeFollowsChanges(t *testing.T) {
 	for range 20_000 {
 		name := nameOf("b", rnd.IntN(3000))
 		after := rnd.Uint64() >> rnd.IntN(64) // now and then 0
-		if !tr.change(hashOf(name), keys[name], after) {
+		if !tr.replaceDigest(hashName(name), keys[name], after) {
 			t.Fatalf("change of %q from %x to %x is taken to be impossible", name, keys[name], after)
 		}
 		if keys[name] = after; after == 0 {
@@ -32,11 +32,11 @@ func TestTreeFollowsChanges(t *testing.T) {
 		}
 	}
 	want := naive(keys)
-	var root cell
-	branches := tr.branches()
+	var root summary
+	branches := tr.branchHashes()
 	for b := range fanout {
-		var sum cell
-		for l, got := range tr.leaves(b) {
+		var sum summary
+		for l, got := range tr.leafHashes(b) {
 			c := want[b*fanout+l]
 			if got != c.hash() {
 				t.Fatalf("leaf %d of branch %d is %x, want %x", l, b, got, c.hash())
@@ -48,13 +48,13 @@ func TestTreeFollowsChanges(t *testing.T) {
 		}
 		root.xor, root.count = root.xor^sum.xor, root.count+sum.count
 	}
-	if tr.root != root || !tr.possible() {
-		t.Fatalf("root %v, want %v; possible %v", tr.root, root, tr.possible())
+	if tr.root != root || !tr.isConsistent() {
+		t.Fatalf("root %v, want %v; possible %v", tr.root, root, tr.isConsistent())
 	}
 }
 
 func TestTreeNoticesTheImpossible(t *testing.T) {
-	h := hashOf("x")
+	h := hashName("x")
 	for _, c := range []struct {
 		what    string
 		changes [][2]uint64
@@ -65,9 +65,9 @@ func TestTreeNoticesTheImpossible(t *testing.T) {
 		var tr tree
 		ok := true
 		for _, ch := range c.changes {
-			ok = tr.change(h, ch[0], ch[1])
+			ok = tr.replaceDigest(h, ch[0], ch[1])
 		}
-		if ok || tr.possible() {
+		if ok || tr.isConsistent() {
 			t.Errorf("%s: not noticed", c.what)
 		}
 	}
@@ -78,8 +78,8 @@ func TestMixKeepsApart(t *testing.T) {
 	seen := make(map[uint64]bool)
 	for a := range uint64(300) {
 		for b := range uint64(300) {
-			seen[mix(a<<54, b)] = true
-			seen[mix(a, b<<54)] = true
+			seen[mixHashes(a<<54, b)] = true
+			seen[mixHashes(a, b<<54)] = true
 		}
 	}
 	if len(seen) < 2*300*300-600 {
@@ -92,7 +92,7 @@ func TestMixKeepsApart(t *testing.T) {
 func TestTreesUnderConcurrentChanges(t *testing.T) {
 	c := newCluster(t, 1, 4, 1, 3)
 	n := c.nodes[0]
-	n.k().followRing()
+	n.manager().syncWithRing()
 	var writers sync.WaitGroup
 	for w := range 3 {
 		writers.Go(func() {
@@ -112,7 +112,7 @@ func TestTreesUnderConcurrentChanges(t *testing.T) {
 	builder.Go(func() {
 		for {
 			for p := range uint16(4) {
-				if err := n.k().scanPartition(context.Background(), p); err != nil {
+				if err := n.manager().scanPartition(context.Background(), p); err != nil {
 					t.Error(err)
 				}
 			}
@@ -127,7 +127,7 @@ func TestTreesUnderConcurrentChanges(t *testing.T) {
 	close(stop)
 	builder.Wait()
 	n.checkTrees()
-	if s := n.k().Stats(); s.Drift != 0 || s.Rebuilds < 4 {
+	if s := n.manager().Stats(); s.Drift != 0 || s.Rebuilds < 4 {
 		t.Errorf("drift %d after %d rebuilds", s.Drift, s.Rebuilds)
 	}
 }
@@ -139,7 +139,7 @@ func TestChangesDuringAScan(t *testing.T) {
 	for i := range 100 {
 		n.store.put(nameOf("b", i*2), "v")
 	}
-	n.k().followRing()
+	n.manager().syncWithRing()
 	n.store.during = func() {
 		for i := range 200 {
 			switch i % 3 {
@@ -151,12 +151,12 @@ func TestChangesDuringAScan(t *testing.T) {
 		}
 	}
 	for range 3 {
-		if err := n.k().scanPartition(context.Background(), 0); err != nil {
+		if err := n.manager().scanPartition(context.Background(), 0); err != nil {
 			t.Fatal(err)
 		}
 		n.checkTrees()
 	}
-	if n.k().Stats().Drift != 0 {
+	if n.manager().Stats().Drift != 0 {
 		t.Error("drift")
 	}
 }
@@ -166,15 +166,15 @@ func TestAnswersWhileBuilding(t *testing.T) {
 	c := newCluster(t, 1, 1)
 	n := c.nodes[0]
 	n.store.put(nameOf("b", 1), "v")
-	n.k().followRing()
-	part := n.k().part(0)
+	n.manager().syncWithRing()
+	part := n.manager().localPartition(0)
 	var ready []bool
 	n.store.during = func() {
-		_, r := part.state()
+		_, r := part.treeStatus()
 		ready = append(ready, r)
 	}
 	for range 2 {
-		if err := n.k().scanPartition(context.Background(), 0); err != nil {
+		if err := n.manager().scanPartition(context.Background(), 0); err != nil {
 			t.Fatal(err)
 		}
 	}

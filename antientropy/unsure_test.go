@@ -26,7 +26,7 @@ func TestSure(t *testing.T) {
 		{"n=3, one not heard", []uint64{11, 0}, false},
 		{"n=5, one not heard", []uint64{11, 12, 13, 0}, false},
 	} {
-		if got := canTrust(mark, c.heard); got != c.want {
+		if got := isRecovered(mark, c.heard); got != c.want {
 			t.Errorf("%s: %v, want %v", c.what, got, c.want)
 		}
 	}
@@ -42,7 +42,7 @@ func wait(d time.Duration, what func() bool) bool {
 	return what()
 }
 
-func (n *fakeNode) unsureCount() int { return n.k().Status().Unsure }
+func (n *fakeNode) unsureCount() int { return n.manager().Status().Unsure }
 
 // wipe empties the store of a node that is not running, and gives it a new life that knows.
 func (n *fakeNode) wipe() {
@@ -52,7 +52,7 @@ func (n *fakeNode) wipe() {
 	}
 	n.store.mu.Unlock()
 	n.renew()
-	n.k().MarkAllUnsure()
+	n.manager().MarkAllRecovering()
 }
 
 // A node that lost everything is unsure until it has all of it from both others.
@@ -64,7 +64,7 @@ func TestWipedNode(t *testing.T) {
 		}
 		n := c.nodes[1]
 		n.wipe()
-		if !n.k().Unsure(3) || !n.k().Unsure(60_000) {
+		if !n.manager().IsRecovering(3) || !n.manager().IsRecovering(60_000) {
 			t.Error("not all partitions are unsure")
 		}
 		c.start()
@@ -75,7 +75,7 @@ func TestWipedNode(t *testing.T) {
 			}
 			return n.unsureCount() == 0
 		}) {
-			t.Fatalf("still unsure: %+v", n.k().Status())
+			t.Fatalf("still unsure: %+v", n.manager().Status())
 		}
 		if c.unequal() != 0 {
 			t.Errorf("sure although %d copies differ", c.unequal())
@@ -86,7 +86,7 @@ func TestWipedNode(t *testing.T) {
 			t.Errorf("the node was told %d times, last %v", n.told, n.unsure)
 		}
 		// Both others had the half: what one sent, the other did not send again.
-		if got := n.k().Stats().RepairedHere; got > 1300 {
+		if got := n.manager().Stats().RepairedHere; got > 1300 {
 			t.Errorf("%d objects were merged for 1000 missing ones", got)
 		}
 	})
@@ -102,7 +102,7 @@ func TestUnsureWaitsForOwners(t *testing.T) {
 		c.scatter(rand.New(rand.NewPCG(1, 1)), 200, 20)
 		c.alive(false)
 		n := c.nodes[0]
-		n.k().MarkAllUnsure()
+		n.manager().MarkAllRecovering()
 		c.start()
 		defer c.halt()
 		if wait(5*time.Minute, func() bool { return n.unsureCount() < 8 }) {
@@ -114,7 +114,7 @@ func TestUnsureWaitsForOwners(t *testing.T) {
 		}
 		c.alive(true)
 		if !wait(10*time.Second, func() bool { return n.unsureCount() == 0 }) {
-			t.Fatalf("unsure although both others have answered: %+v", n.k().Status())
+			t.Fatalf("unsure although both others have answered: %+v", n.manager().Status())
 		}
 	})
 }
@@ -131,12 +131,12 @@ func TestComingsAndGoingsAreCompared(t *testing.T) {
 		c.start()
 		defer c.halt()
 		n := c.nodes[0]
-		never := func() int { return n.k().Status().Never }
+		never := func() int { return n.manager().Status().Never }
 		if !wait(10*time.Second, func() bool { return never() == 0 }) {
 			t.Fatalf("%d copies were not compared after the start", never())
 		}
 		shared := map[string]int{}
-		for _, v := range n.k().Status().Verified {
+		for _, v := range n.manager().Status().Verified {
 			shared[v.Member]++
 		}
 		// Nothing is compared again before the test has looked.
@@ -144,7 +144,7 @@ func TestComingsAndGoingsAreCompared(t *testing.T) {
 			t.Helper()
 			c.failing(func(string, string, cluster.Kind) error { return errCut })
 			change()
-			if got, want := never(), len(n.k().Status().Verified); got != want {
+			if got, want := never(), len(n.manager().Status().Verified); got != want {
 				t.Errorf("%d copies of %d are unknown as a member %s", got, want, what)
 			}
 		}
@@ -177,7 +177,7 @@ func TestComingsAndGoingsAreCompared(t *testing.T) {
 			v := *n.view.Load()
 			v.Lives = []uint64{0, 0, 7, 0}
 			n.view.Store(&v)
-			n.k().Wake()
+			n.manager().Wake()
 		})
 	})
 }
@@ -189,7 +189,7 @@ func TestAllUnsureAtOnce(t *testing.T) {
 		c.scatter(rand.New(rand.NewPCG(1, 1)), 300, 60)
 		for _, n := range c.nodes {
 			n.renew()
-			n.k().MarkAllUnsure()
+			n.manager().MarkAllRecovering()
 		}
 		c.alive(false)
 		c.nodes[0].start()
@@ -215,11 +215,11 @@ func TestAllUnsureAtOnce(t *testing.T) {
 func TestUnsureAlone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 1, 4)
-		c.nodes[0].k().MarkAllUnsure()
+		c.nodes[0].manager().MarkAllRecovering()
 		c.start()
 		defer c.halt()
 		synctest.Wait()
-		if c.nodes[0].unsureCount() != 0 || c.nodes[0].k().Unsure(1) {
+		if c.nodes[0].unsureCount() != 0 || c.nodes[0].manager().IsRecovering(1) {
 			t.Error("unsure although nobody could know better")
 		}
 	})
@@ -233,24 +233,24 @@ func TestMarkDuringExchange(t *testing.T) {
 			c := newCluster(t, 2, 1)
 			c.scatter(rand.New(rand.NewPCG(2, 2)), 200, 50)
 			c.build()
-			k := c.nodes[0].k()
-			k.MarkUnsure(0)
+			k := c.nodes[0].manager()
+			k.MarkRecovering(0)
 			c.build()
 			marked := false
 			c.fail = func(_, _ string, got cluster.Kind) error {
 				if got == kind && !marked {
 					marked = true
-					k.markUnsure(0) // as a scan does that met a corrupt record: the trees stay
+					k.setRecovering(0) // as a scan does that met a corrupt record: the trees stay
 				}
 				return nil
 			}
 			if err := k.Exchange(t.Context(), "node-1"); err != nil || !marked {
 				t.Fatalf("kind %d: %v, marked %v", kind, err, marked)
 			}
-			if !k.Unsure(0) {
+			if !k.IsRecovering(0) {
 				t.Errorf("kind %d: the exchange under way cleared the mark", kind)
 			}
-			if err := k.Exchange(t.Context(), "node-1"); err != nil || k.Unsure(0) {
+			if err := k.Exchange(t.Context(), "node-1"); err != nil || k.IsRecovering(0) {
 				t.Errorf("kind %d: unsure after a whole exchange, %v", kind, err)
 			}
 		})
@@ -262,10 +262,10 @@ func TestDoubtDuringExchange(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 2, 4)
 		c.build()
-		k := c.nodes[0].k()
+		k := c.nodes[0].manager()
 		c.fail = func(_, _ string, kind cluster.Kind) error {
 			if kind == cluster.KindEnd {
-				k.MarkUnsure(2)
+				k.MarkRecovering(2)
 				if err := k.scanPartition(t.Context(), 2); err != nil { // ready again, but not the same
 					t.Error(err)
 				}
@@ -283,7 +283,7 @@ func TestDoubtDuringExchange(t *testing.T) {
 	})
 }
 
-// MarkUnsure does not believe the trees: they cannot tell that a record went bad under them.
+// MarkRecovering does not believe the trees: they cannot tell that a record went bad under them.
 func TestMarkUnsureScansAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 2, 1)
@@ -293,12 +293,12 @@ func TestMarkUnsureScansAgain(t *testing.T) {
 		c.build()
 		n := c.nodes[0]
 		n.store.damage(nameOf("b", 7))
-		n.k().MarkUnsure(0)
-		if err := n.k().Exchange(t.Context(), "node-1"); err == nil || !n.k().Unsure(0) {
+		n.manager().MarkRecovering(0)
+		if err := n.manager().Exchange(t.Context(), "node-1"); err == nil || !n.manager().IsRecovering(0) {
 			t.Errorf("an exchange with the old trees made the partition sure: %v", err)
 		}
 		n.build()
-		if err := n.k().Exchange(t.Context(), "node-1"); err != nil {
+		if err := n.manager().Exchange(t.Context(), "node-1"); err != nil {
 			t.Error(err)
 		}
 		if c.unequal() != 0 {
@@ -322,16 +322,16 @@ func TestCorruptRecords(t *testing.T) {
 		for i := range 5 {
 			n.store.damage(nameOf("b", i*11))
 		}
-		n.k().Rebuild()
+		n.manager().Rebuild()
 		if !wait(5*time.Second, func() bool { return n.unsureCount() > 0 }) {
 			t.Fatal("no partition is unsure")
 		}
 		if !wait(time.Minute, func() bool { return n.unsureCount() == 0 }) {
-			t.Fatalf("still unsure: %+v %+v", n.k().Status(), n.k().Stats())
+			t.Fatalf("still unsure: %+v %+v", n.manager().Status(), n.manager().Stats())
 		}
 		// It fetches them, or another owner finds them missing and sends them.
-		s := n.k().Stats()
-		mended := s.RepairedHere + c.nodes[0].k().Stats().RepairedThere + c.nodes[1].k().Stats().RepairedThere
+		s := n.manager().Stats()
+		mended := s.RepairedHere + c.nodes[0].manager().Stats().RepairedThere + c.nodes[1].manager().Stats().RepairedThere
 		if c.unequal() != 0 || s.Corrupt != 5 || s.Lost != 0 || mended < 5 {
 			t.Errorf("%d copies differ, %d mended, %+v", c.unequal(), mended, s)
 		}
@@ -353,21 +353,21 @@ func TestHopelesslyCorrupt(t *testing.T) {
 			n.store.damage(lost)
 		}
 		c.nodes[0].store.damage(lost2)
-		c.nodes[0].k().MarkCorrupt(0, lost)
+		c.nodes[0].manager().MarkCorrupt(0, lost)
 		c.start()
 		defer c.halt()
 		if !wait(time.Minute, func() bool { return c.nodes[0].unsureCount() == 0 && c.nodes[1].unsureCount() == 0 }) {
-			t.Fatalf("still unsure: %+v", c.nodes[0].k().Status())
+			t.Fatalf("still unsure: %+v", c.nodes[0].manager().Status())
 		}
 		for range 20 {
-			c.nodes[0].k().MarkCorrupt(0, lost) // a client reads it
+			c.nodes[0].manager().MarkCorrupt(0, lost) // a client reads it
 			time.Sleep(time.Second)
 			if c.nodes[0].unsureCount() != 0 {
 				t.Fatal("a known corrupt record makes the partition unsure again")
 			}
 		}
 		// A write replaces it, and nothing need be scanned for that.
-		before := c.nodes[0].k().Stats()
+		before := c.nodes[0].manager().Stats()
 		c.nodes[0].store.put(lost, "new")
 		if !wait(time.Minute, func() bool {
 			o, err := c.nodes[1].store.Get(0, lost)
@@ -376,7 +376,7 @@ func TestHopelesslyCorrupt(t *testing.T) {
 		}) {
 			t.Fatal("the new value did not come to the other owner")
 		}
-		if after := c.nodes[0].k().Stats(); after.Lost != before.Lost || after.Rebuilds != before.Rebuilds {
+		if after := c.nodes[0].manager().Stats(); after.Lost != before.Lost || after.Rebuilds != before.Rebuilds {
 			t.Errorf("%+v, then %+v", before, after)
 		}
 	})
@@ -391,7 +391,7 @@ func TestLostUpdate(t *testing.T) {
 		c.build()
 		n.store.damage(nameOf("b", 1))
 		n.store.put(nameOf("b", 1), "w")
-		if s := n.k().Stats(); s.Lost != 1 || n.k().Status().Rebuilding != 1 {
+		if s := n.manager().Stats(); s.Lost != 1 || n.manager().Status().Rebuilding != 1 {
 			t.Errorf("%+v", s)
 		}
 		c.build()
@@ -402,24 +402,24 @@ func TestLostUpdate(t *testing.T) {
 			n.store.during = nil
 			n.store.put(nameOf("b", 1), "x")
 		}
-		if err := n.k().scanPartition(t.Context(), 0); err == nil {
+		if err := n.manager().scanPartition(t.Context(), 0); err == nil {
 			t.Error("a scan is believed that may have met the corrupt record")
 		}
 		c.build()
 		n.checkTrees()
 		// One that is known: the scan lists it as corrupt, which it is not any more.
 		n.store.damage(nameOf("b", 1))
-		n.k().MarkUnsure(0)
+		n.manager().MarkRecovering(0)
 		c.build()
-		n.k().part(0).requestScan()
+		n.manager().localPartition(0).requestScan()
 		n.store.during = func() {
 			n.store.during = nil
 			n.store.put(nameOf("b", 1), "y")
 		}
-		_ = n.k().scanPartition(t.Context(), 0)
+		_ = n.manager().scanPartition(t.Context(), 0)
 		c.build()
 		n.checkTrees()
-		if n.k().part(0).knowsCorrupt(nameOf("b", 1)) {
+		if n.manager().localPartition(0).knowsCorrupt(nameOf("b", 1)) {
 			t.Error("a sound record is held to be corrupt")
 		}
 	})
@@ -435,14 +435,14 @@ func TestNoAllocations(t *testing.T) {
 		n.store.put(names[i], "v")
 	}
 	c.build()
-	n.k().cfg.N = func(string) int { return 3 }
+	n.manager().cfg.N = func(string) int { return 3 }
 	digests := n.store.content()
 	i := 0
 	if got := testing.AllocsPerRun(5000, func() {
 		name := names[i%len(names)]
-		n.k().Update(c.ring.Partition(name), name, digests[name], digests[name]+1, false)
+		n.manager().Update(c.ring.Partition(name), name, digests[name], digests[name]+1, false)
 		digests[name]++
-		_ = n.k().Unsure(1)
+		_ = n.manager().IsRecovering(1)
 		i++
 	}); got != 0 {
 		t.Errorf("%v allocations per update", got)
@@ -470,18 +470,18 @@ func TestDirty(t *testing.T) {
 		name := nameOf("b", 5)
 		p := c.ring.Partition(name)
 		c.nodes[0].store.put(name, "w")
-		c.nodes[0].k().MarkDirty("node-1", p)
-		c.nodes[0].k().MarkDirty("node-1", 999) // no such partition
-		c.nodes[0].k().MarkDirty("node-9", p)   // no such member
+		c.nodes[0].manager().MarkDirty("node-1", p)
+		c.nodes[0].manager().MarkDirty("node-1", 999) // no such partition
+		c.nodes[0].manager().MarkDirty("node-9", p)   // no such member
 		time.Sleep(time.Minute)
-		if d := c.nodes[0].k().Status().Dirty; len(d) != 1 || d[0].Member != "node-1" || d[0].Partition != p {
+		if d := c.nodes[0].manager().Status().Dirty; len(d) != 1 || d[0].Member != "node-1" || d[0].Partition != p {
 			t.Fatalf("dirty: %v", d)
 		}
 		c.failing(nil)
 		c.alive(true)
 		// Two pauses and the tick of a member that may be in another exchange.
-		if !wait(8*time.Second, func() bool { return len(c.nodes[0].k().Status().Dirty) == 0 }) {
-			t.Fatalf("still dirty: %+v", c.nodes[0].k().Status())
+		if !wait(8*time.Second, func() bool { return len(c.nodes[0].manager().Status().Dirty) == 0 }) {
+			t.Fatalf("still dirty: %+v", c.nodes[0].manager().Status())
 		}
 		o, _ := c.nodes[1].store.Get(p, name)
 		if len(o.Siblings) != 2 {
@@ -495,7 +495,7 @@ func TestOwnDirtyMarkNeedsAllOwners(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, 4)
 		c.build()
-		k := c.nodes[0].k()
+		k := c.nodes[0].manager()
 		k.MarkDirty("node-0", 2)
 		for done, peer := range []string{"node-1", "node-2"} {
 			if dirty := k.Status().Dirty; len(dirty) != 2-done {
@@ -519,19 +519,19 @@ func TestDirtyUntilItSucceeds(t *testing.T) {
 		defer c.halt()
 		time.Sleep(time.Second)
 		c.failing(func(string, string, cluster.Kind) error { return errCut })
-		c.nodes[0].k().MarkDirty("node-1", 2)
-		before := c.nodes[0].k().Stats().Failed
+		c.nodes[0].manager().MarkDirty("node-1", 2)
+		before := c.nodes[0].manager().Stats().Failed
 		time.Sleep(10 * time.Minute)
-		tries := c.nodes[0].k().Stats().Failed - before
+		tries := c.nodes[0].manager().Stats().Failed - before
 		if tries < 15 || tries > 60 {
 			t.Errorf("%d tries in 10 minutes", tries)
 		}
-		if len(c.nodes[0].k().Status().Dirty) != 1 {
+		if len(c.nodes[0].manager().Status().Dirty) != 1 {
 			t.Error("the mark is gone")
 		}
 		c.failing(nil)
-		c.nodes[0].k().Wake()
-		if !wait(3*time.Second, func() bool { return len(c.nodes[0].k().Status().Dirty) == 0 }) {
+		c.nodes[0].manager().Wake()
+		if !wait(3*time.Second, func() bool { return len(c.nodes[0].manager().Status().Dirty) == 0 }) {
 			t.Error("still dirty after the member returned")
 		}
 	})
@@ -543,7 +543,7 @@ func TestDirtyDuringExchange(t *testing.T) {
 		c := newCluster(t, 2, 1)
 		c.nodes[0].store.put(nameOf("b", 1), "v")
 		c.build()
-		k := c.nodes[0].k()
+		k := c.nodes[0].manager()
 		c.fail = func(_, _ string, kind cluster.Kind) error {
 			if kind == cluster.KindEnd {
 				k.MarkDirty("node-1", 0)
@@ -562,7 +562,7 @@ func TestDirtyHandedOver(t *testing.T) {
 		c := newCluster(t, 5, 16)
 		outsider := c.nodes[0]
 		var p uint16
-		for outsider.k().currentPlan().owns(p) {
+		for outsider.manager().currentPlacement().ownsPartition(p) {
 			p++
 		}
 		owners := c.ring.Preference(p)[:3]
@@ -576,10 +576,10 @@ func TestDirtyHandedOver(t *testing.T) {
 		defer c.halt()
 		c.alive(true, owners...)
 		time.Sleep(time.Second)
-		outsider.k().MarkDirty(c.nodes[lacking].uuid, p)
-		outsider.k().MarkDirty(outsider.uuid, p) // not an owner
+		outsider.manager().MarkDirty(c.nodes[lacking].uuid, p)
+		outsider.manager().MarkDirty(outsider.uuid, p) // not an owner
 		time.Sleep(10 * time.Second)
-		if d := outsider.k().Status().Dirty; len(d) != 1 {
+		if d := outsider.manager().Status().Dirty; len(d) != 1 {
 			t.Fatalf("dirty at the outsider: %v", d)
 		}
 		c.failing(func(_, _ string, kind cluster.Kind) error {
@@ -590,18 +590,18 @@ func TestDirtyHandedOver(t *testing.T) {
 		})
 		c.alive(true, lacking, last)
 		time.Sleep(time.Second)
-		if d := outsider.k().Status().Dirty; len(d) != 1 {
+		if d := outsider.manager().Status().Dirty; len(d) != 1 {
 			t.Fatal("the mark is forgotten although nobody has it")
 		}
 		c.failing(nil)
-		if !wait(5*time.Second, func() bool { return len(outsider.k().Status().Dirty) == 0 }) {
+		if !wait(5*time.Second, func() bool { return len(outsider.manager().Status().Dirty) == 0 }) {
 			t.Fatal("the mark was not handed over")
 		}
-		if d := c.nodes[heir].k().Status().Dirty; len(d) != 1 || d[0].Member != c.nodes[lacking].uuid {
+		if d := c.nodes[heir].manager().Status().Dirty; len(d) != 1 || d[0].Member != c.nodes[lacking].uuid {
 			t.Fatalf("dirty at the heir: %v", d)
 		}
 		c.alive(true)
-		if !wait(10*time.Second, func() bool { return len(c.nodes[heir].k().Status().Dirty) == 0 }) {
+		if !wait(10*time.Second, func() bool { return len(c.nodes[heir].manager().Status().Dirty) == 0 }) {
 			t.Fatal("still dirty")
 		}
 		if o, _ := c.nodes[lacking].store.Get(p, name); o.Missing() {
@@ -613,7 +613,7 @@ func TestDirtyHandedOver(t *testing.T) {
 // What this node itself lacks, it gets from each of the others.
 func TestDirtySelf(t *testing.T) {
 	c := newCluster(t, 3, 4)
-	k := c.nodes[0].k()
+	k := c.nodes[0].manager()
 	k.MarkDirty("node-0", 1)
 	var members []string
 	for _, d := range k.Status().Dirty {
@@ -638,13 +638,13 @@ func TestAlwaysOn(t *testing.T) {
 			t.Errorf("%d copies differ after 3 minutes", n)
 		}
 		for _, n := range c.nodes {
-			if s := n.k().Status(); s.Never != 0 || time.Since(s.Oldest) > 3*time.Minute {
+			if s := n.manager().Status(); s.Never != 0 || time.Since(s.Oldest) > 3*time.Minute {
 				t.Errorf("%s: %d never verified, oldest %v ago", n.uuid, s.Never, time.Since(s.Oldest))
 			}
 		}
-		before := c.nodes[0].k().Stats()
+		before := c.nodes[0].manager().Stats()
 		time.Sleep(10 * time.Minute)
-		after := c.nodes[0].k().Stats()
+		after := c.nodes[0].manager().Stats()
 		if n := after.Exchanges - before.Exchanges; n < 40 || n > 80 {
 			t.Errorf("%d exchanges in 10 minutes, want about 60", n)
 		}

@@ -9,167 +9,166 @@ import (
 	"cartwheel/vclock"
 )
 
-// pageBytes bounds an answer with keys or objects; one larger object goes alone.
-const pageBytes = 256 << 10
+// maxPageBytes limits a response with keys or objects. A larger object is sent by itself.
+const maxPageBytes = 256 << 10
 
-// Requests begin with the ring version, answers with an outcome. Integers are unsigned varints,
-// hashes 8 bytes, strings have their length in front.
+// A request starts with the ring version, and a response starts with an outcome. Integers are
+// unsigned varints, hashes have 8 bytes, and strings have a length prefix. A tree is a partition
+// and an n_val.
 //
-//	roots     levels [pair hash]        -> [state (differs: hash count)]
-//	branches  [pair]                    -> [state (else: 32 hashes)]
-//	leaves    [pair branches]           -> [state (else: 32 hashes per branch)]
-//	keys      pair objects leaves after -> done upto [name digest | name object]
-//	fetch     pair [name]               -> [state object]
-//	rescan    [partition]               -> nothing
-//	dirty     [member partition]        -> nothing
-//	end                                 -> nothing
+//	roots     [n_val] [tree hash]         -> [state (if it differs: hash count)]
+//	branches  [tree]                      -> [state (if OK: 32 hashes)]
+//	leaves    [tree branches]             -> [state (if OK: 32 hashes per branch)]
+//	keys      tree objects leaves after   -> done upto [name digest | name object]
+//	fetch     tree [name]                 -> [state object]
+//	rescan    [partition]                 -> nothing
+//	dirty     [member partition]          -> nothing
+//	end                                   -> nothing
 //
-// The answer to fetch covers as many of the names as fit, from the first one on.
+// The response to fetch covers the longest prefix of the names that fits.
 
-// An outcome says whether a request was answered.
+// An outcome is the first byte of a response, and says whether the request was served. The
+// requesting node reacts as follows:
 //
-// What the asking side does:
-//
-//	answered   goes on
-//	busy       during a repair: leaves this partition for later; before: ends the exchange
-//	refused    ends the exchange
-//	claimed    leaves this partition for later
+//	outcomeOK        it continues
+//	outcomeBusy      it skips the partition during a repair, and otherwise aborts the session
+//	outcomeRefused   it aborts the session
+//	outcomeClaimed   it skips the partition
 type outcome byte
 
 const (
-	answered outcome = iota
-	busy             // too many exchanges are served: try again later
-	refused          // another ring version, no owner, or the like; the reason follows as text
-	claimed          // the partition is being repaired with another member: try again later
+	outcomeOK      outcome = iota
+	outcomeBusy            // the node is serving too many sessions; retry later
+	outcomeRefused         // for example, the ring versions differ; the reason follows as text
+	outcomeClaimed         // the partition is being repaired with another member; retry later
 )
 
-// A state is the answer for one pair or object.
-type state byte
+// An itemState is the part of a response that describes one tree or object.
+type itemState byte
 
 const (
-	stateOK         state = iota // of a pair: equal, or the hashes follow
-	stateDiffers                 // the answer to roots
-	stateRebuilding              // there are no trees that can be trusted
-	stateMissing                 // of an object
-	stateUnreadable              // of an object
+	stateOK         itemState = iota // the roots are equal, or the hashes or the object follow
+	stateDiffers                     // the roots differ
+	stateRebuilding                  // the partition has no valid trees
+	stateMissing                     // only for objects
+	stateUnreadable                  // only for objects
 )
 
-// request begins a request: with the version of the ring that the sender sees.
-func request(version uint64) []byte { return wire.AppendUint(nil, version) }
+// newRequest returns the header of a request, which is the sender's ring version.
+func newRequest(version uint64) []byte { return wire.AppendUint(nil, version) }
 
-// A rootsRequest compares whole pairs.
+// A rootsRequest asks the peer to compare the root hashes of some trees.
 type rootsRequest struct {
-	levels []int
-	pairs  []pair
-	hashes []uint64 // of the sender, by pair
+	nVals  []int
+	ids    []treeID
+	hashes []uint64 // the sender's root hash for each of ids
 }
 
-// encodeRoots makes the first message of an exchange. For partitions 0 and 1 with n=3 in ring
-// version 1:
+// encodeRoots encodes the first request of a session. For partitions 0 and 1 with n_val 3 in ring
+// version 1, the result is:
 //
 //	01 | 01 03 | 02 | 00 03 hash[8] | 01 03 hash[8]
 func encodeRoots(version uint64, q rootsRequest) []byte {
-	b := wire.AppendUint(request(version), len(q.levels))
-	for _, n := range q.levels {
+	b := wire.AppendUint(newRequest(version), len(q.nVals))
+	for _, n := range q.nVals {
 		b = wire.AppendUint(b, n)
 	}
-	b = wire.AppendUint(b, len(q.pairs))
-	for i, p := range q.pairs {
-		b = binary.BigEndian.AppendUint64(appendPair(b, p), q.hashes[i])
+	b = wire.AppendUint(b, len(q.ids))
+	for i, id := range q.ids {
+		b = binary.BigEndian.AppendUint64(appendTreeID(b, id), q.hashes[i])
 	}
 	return b
 }
 
-// roots decodes encodeRoots. The numbers given to Count, here and below, are the least bytes of an
-// item.
-func (r *reader) roots() (q rootsRequest, err error) {
+// readRootsRequest decodes what encodeRoots wrote after the header. In all these decoders, the
+// argument of Count is the minimum size of an item in bytes.
+func (r *reader) readRootsRequest() (q rootsRequest, err error) {
 	for range r.Count(1) {
-		q.levels = append(q.levels, int(r.Uint(maxLevel)))
+		q.nVals = append(q.nVals, int(r.Uint(maxNVal)))
 	}
 	for range r.Count(10) {
-		q.pairs = append(q.pairs, r.pair())
+		q.ids = append(q.ids, r.readTreeID())
 		q.hashes = append(q.hashes, r.Uint64())
 	}
 	return q, r.End()
 }
 
-// A rootReply is the answer for one pair.
+// A rootReply is the result of comparing the root of one tree.
 type rootReply struct {
-	state state
-	hash  uint64 // of the peer, if it differs
-	count uint64 // of keys, if it differs
+	state itemState
+	hash  uint64 // the responder's root hash, if it differs
+	count uint64 // the responder's number of keys, if the root differs
 }
 
-func appendRoot(b []byte, a rootReply) []byte {
-	b = append(b, byte(a.state))
-	if a.state == stateDiffers {
-		b = wire.AppendUint(binary.BigEndian.AppendUint64(b, a.hash), a.count)
+func appendRootReply(b []byte, reply rootReply) []byte {
+	b = append(b, byte(reply.state))
+	if reply.state == stateDiffers {
+		b = wire.AppendUint(binary.BigEndian.AppendUint64(b, reply.hash), reply.count)
 	}
 	return b
 }
 
-// decodeRootReplies decodes n replies. They have no pairs in them, and come in the order of the
-// request.
+// decodeRootReplies decodes a response with n replies, which are in the order of the request.
 func decodeRootReplies(b []byte, n int) ([]rootReply, error) {
-	r := read(b)
+	r := newReader(b)
 	replies := make([]rootReply, n)
 	for i := range replies {
-		a := rootReply{state: state(r.Uint(uint64(stateRebuilding)))}
-		if a.state == stateDiffers {
-			a.hash, a.count = r.Uint64(), r.Uint(math.MaxInt64)
+		reply := rootReply{state: itemState(r.Uint(uint64(stateRebuilding)))}
+		if reply.state == stateDiffers {
+			reply.hash, reply.count = r.Uint64(), r.Uint(math.MaxInt64)
 		}
-		replies[i] = a
+		replies[i] = reply
 	}
 	return replies, r.End()
 }
 
-func encodeBranches(version uint64, pairs []pair) []byte {
-	b := wire.AppendUint(request(version), len(pairs))
-	for _, p := range pairs {
-		b = appendPair(b, p)
+func encodeBranches(version uint64, ids []treeID) []byte {
+	b := wire.AppendUint(newRequest(version), len(ids))
+	for _, id := range ids {
+		b = appendTreeID(b, id)
 	}
 	return b
 }
 
-func (r *reader) branches() (pairs []pair, err error) {
+func (r *reader) readBranchesRequest() (ids []treeID, err error) {
 	for range r.Count(2) {
-		pairs = append(pairs, r.pair())
+		ids = append(ids, r.readTreeID())
 	}
-	return pairs, r.End()
+	return ids, r.End()
 }
 
-// A leavesRequest asks for the leaves of the branches in the set.
+// A leavesRequest asks for the leaf hashes of a bit set of branches in one tree.
 type leavesRequest struct {
-	pair     pair
+	id       treeID
 	branches uint32
 }
 
 func encodeLeaves(version uint64, list []leavesRequest) []byte {
-	b := wire.AppendUint(request(version), len(list))
+	b := wire.AppendUint(newRequest(version), len(list))
 	for _, q := range list {
-		b = wire.AppendUint(appendPair(b, q.pair), q.branches)
+		b = wire.AppendUint(appendTreeID(b, q.id), q.branches)
 	}
 	return b
 }
 
-func (r *reader) leaves() (list []leavesRequest, err error) {
+func (r *reader) readLeavesRequest() (list []leavesRequest, err error) {
 	for range r.Count(3) {
-		list = append(list, leavesRequest{r.pair(), uint32(r.Uint(math.MaxUint32))})
+		list = append(list, leavesRequest{r.readTreeID(), uint32(r.Uint(math.MaxUint32))})
 	}
 	return list, r.End()
 }
 
-// decodeHashes decodes the answer to branches and to leaves: for each i, groups[i] times 32
-// hashes, or nil if the peer has no trees for it.
+// decodeHashes decodes the response to a branches or leaves request. Element i of the result has
+// groups[i] groups of 32 hashes, or is nil if the peer has no valid tree.
 func decodeHashes(b []byte, groups []int) ([][][fanout]uint64, error) {
-	r := read(b)
+	r := newReader(b)
 	all := make([][][fanout]uint64, len(groups))
 	for i, n := range groups {
-		switch state(r.Uint(uint64(stateRebuilding))) {
+		switch itemState(r.Uint(uint64(stateRebuilding))) {
 		case stateOK:
 			all[i] = make([][fanout]uint64, n)
 			for j := range all[i] {
-				all[i][j] = r.hashes()
+				all[i][j] = r.readHashGroup()
 			}
 		case stateRebuilding:
 		default:
@@ -179,25 +178,25 @@ func decodeHashes(b []byte, groups []int) ([][][fanout]uint64, error) {
 	return all, r.End()
 }
 
-// A keysRequest asks for a page of the keys in some leaves, after a name.
+// A keysRequest asks for the page of keys in some leaves that starts after a given name.
 type keysRequest struct {
-	pair    pair
-	objects bool // with objects, not only digests
-	leaves  leafSet
-	after   string
+	id          treeID
+	withObjects bool // include the objects, and not only their digests
+	leaves      leafSet
+	after       string
 }
 
 func encodeKeys(version uint64, q keysRequest) []byte {
-	b := wire.AppendBool(appendPair(request(version), q.pair), q.objects)
-	// Always 128 bytes, a bit per leaf.
+	b := wire.AppendBool(appendTreeID(newRequest(version), q.id), q.withObjects)
+	// The leaves always take 128 bytes, with one bit per leaf.
 	for _, set := range q.leaves {
 		b = binary.BigEndian.AppendUint32(b, set)
 	}
 	return wire.AppendBytes(b, q.after)
 }
 
-func (r *reader) keys() (q keysRequest, err error) {
-	q.pair, q.objects = r.pair(), r.Bool()
+func (r *reader) readKeysRequest() (q keysRequest, err error) {
+	q.id, q.withObjects = r.readTreeID(), r.Bool()
 	for i := range q.leaves {
 		if b := r.Take(4); b != nil {
 			q.leaves[i] = binary.BigEndian.Uint32(b)
@@ -207,17 +206,18 @@ func (r *reader) keys() (q keysRequest, err error) {
 	return q, r.End()
 }
 
-// An entry is a key with its digest, and its object if the request wants objects.
+// An entry is a key of a page with its digest, and with its object if objects were requested.
 type entry struct {
 	name   string
-	digest uint64 // corruptDigest: it cannot be read
+	digest uint64 // corruptDigest if the record is unreadable
 	object vclock.Object
 }
 
-// A page has the keys after some name, ascending: up to upto, or all if done.
+// A page holds the selected keys after some name, in ascending order. It covers the names up to and
+// including upto, or all remaining names if done is true.
 type page struct {
 	entries []entry
-	upto    string // "" if done
+	upto    string // "" if done is true
 	done    bool
 }
 
@@ -230,7 +230,7 @@ func appendPage(b []byte, p page, objects bool) []byte {
 		case !objects:
 			b = binary.BigEndian.AppendUint64(b, e.digest)
 		case e.digest == corruptDigest:
-			// An empty object stands for one that cannot be read.
+			// An empty object stands for an unreadable record.
 			b = wire.AppendUint(b, 0)
 		default:
 			b = e.object.Append(wire.AppendUint(b, e.object.Size()))
@@ -239,10 +239,10 @@ func appendPage(b []byte, p page, objects bool) []byte {
 	return b
 }
 
-// decodePage decodes the answer to keys. It refuses a page whose keys are out of order, and one
-// that does not go beyond after: the exchange would never end.
+// decodePage decodes the response to a keys request. It rejects a page whose keys are out of order,
+// and a page that does not advance beyond after, because the session would never finish.
 func decodePage(b []byte, objects bool, after string) (p page, err error) {
-	r := read(b)
+	r := newReader(b)
 	p.done, p.upto = r.Bool(), r.Text()
 	last := after
 	for range r.Count(2) {
@@ -255,7 +255,7 @@ func decodePage(b []byte, objects bool, after string) (p page, err error) {
 			e.object = cluster.ReadObject(&r.Reader, encoded)
 			e.digest = digestOf(e.object)
 		}
-		// A missing object has no entry, so a digest of 0 is an error, too.
+		// A missing object has no entry, so a digest of 0 is malformed too.
 		if e.name <= last || !p.done && e.name > p.upto || e.digest == 0 {
 			r.Fail("keys out of order")
 			break
@@ -263,36 +263,37 @@ func decodePage(b []byte, objects bool, after string) (p page, err error) {
 		last = e.name
 		p.entries = append(p.entries, e)
 	}
-	// A page that is not the last one says how far it goes, and goes further than the one before.
+	// Every page but the last must have an upper bound, which must be greater than that of the
+	// previous page.
 	if p.done != (p.upto == "") || !p.done && p.upto <= after {
 		r.Fail("bad bounds")
 	}
 	return p, r.End()
 }
 
-func encodeFetch(version uint64, q pair, names []string) []byte {
-	b := wire.AppendUint(appendPair(request(version), q), len(names))
+func encodeFetch(version uint64, id treeID, names []string) []byte {
+	b := wire.AppendUint(appendTreeID(newRequest(version), id), len(names))
 	for _, name := range names {
 		b = wire.AppendBytes(b, name)
 	}
 	return b
 }
 
-func (r *reader) fetch() (q pair, names []string, err error) {
-	q = r.pair()
+func (r *reader) readFetchRequest() (id treeID, names []string, err error) {
+	id = r.readTreeID()
 	for range r.Count(1) {
 		names = append(names, r.Text())
 	}
-	return q, names, r.End()
+	return id, names, r.End()
 }
 
-// A fetched is the answer for one name.
-type fetched struct {
-	state  state // OK, missing or unreadable
+// A fetchResult is the part of a fetch response for one key.
+type fetchResult struct {
+	state  itemState // stateOK, stateMissing or stateUnreadable
 	object vclock.Object
 }
 
-func appendFetched(b []byte, f fetched) []byte {
+func appendFetchResult(b []byte, f fetchResult) []byte {
 	b = append(b, byte(f.state))
 	if f.state == stateOK {
 		b = f.object.Append(wire.AppendUint(b, f.object.Size()))
@@ -300,13 +301,14 @@ func appendFetched(b []byte, f fetched) []byte {
 	return b
 }
 
-// decodeFetched decodes the answer to a request for asked objects. It has at least one.
-func decodeFetched(b []byte, asked int) ([]fetched, error) {
-	r := read(b)
-	var list []fetched
-	// The answer has as many objects as fitted, and does not say how many.
-	for r.Len() > 0 && len(list) < asked {
-		f := fetched{state: state(r.Uint(uint64(stateUnreadable)))}
+// decodeFetchResults decodes the response to a fetch request, which has at least one and at most
+// the requested number of results.
+func decodeFetchResults(b []byte, requested int) ([]fetchResult, error) {
+	r := newReader(b)
+	var list []fetchResult
+	// The response has no count, and holds as many objects as fit.
+	for r.Len() > 0 && len(list) < requested {
+		f := fetchResult{state: itemState(r.Uint(uint64(stateUnreadable)))}
 		switch f.state {
 		case stateOK:
 			f.object = cluster.ReadObject(&r.Reader, r.Bytes())
@@ -323,31 +325,31 @@ func decodeFetched(b []byte, asked int) ([]fetched, error) {
 }
 
 func encodeRescan(version uint64, partitions []uint16) []byte {
-	b := wire.AppendUint(request(version), len(partitions))
+	b := wire.AppendUint(newRequest(version), len(partitions))
 	for _, p := range partitions {
 		b = wire.AppendUint(b, p)
 	}
 	return b
 }
 
-func (r *reader) rescan() (partitions []uint16, err error) {
+func (r *reader) readRescanRequest() (partitions []uint16, err error) {
 	for range r.Count(1) {
-		partitions = append(partitions, r.partition())
+		partitions = append(partitions, r.readPartition())
 	}
 	return partitions, r.End()
 }
 
-func encodeDirty(version uint64, list []sentMark) []byte {
-	b := wire.AppendUint(request(version), len(list))
+func encodeDirty(version uint64, list []wireMark) []byte {
+	b := wire.AppendUint(newRequest(version), len(list))
 	for _, m := range list {
 		b = wire.AppendUint(wire.AppendBytes(b, m.member), m.partition)
 	}
 	return b
 }
 
-func (r *reader) dirty() (list []sentMark, err error) {
+func (r *reader) readDirtyRequest() (list []wireMark, err error) {
 	for range r.Count(2) {
-		list = append(list, sentMark{r.Text(), r.partition()})
+		list = append(list, wireMark{r.Text(), r.readPartition()})
 	}
 	return list, r.End()
 }

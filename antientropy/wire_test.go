@@ -22,53 +22,53 @@ func object(run uint64, values ...string) vclock.Object {
 
 // FuzzRequests: a request is refused or is exactly what its encoder writes.
 func FuzzRequests(f *testing.F) {
-	q := pair{3, 2}
-	f.Add(uint8(cluster.KindRoots), encodeRoots(9, rootsRequest{[]int{1, 3}, []pair{q, {700, 3}}, []uint64{5, 6}}))
-	f.Add(uint8(cluster.KindBranches), encodeBranches(9, []pair{q, q}))
+	q := treeID{3, 2}
+	f.Add(uint8(cluster.KindRoots), encodeRoots(9, rootsRequest{[]int{1, 3}, []treeID{q, {700, 3}}, []uint64{5, 6}}))
+	f.Add(uint8(cluster.KindBranches), encodeBranches(9, []treeID{q, q}))
 	f.Add(uint8(cluster.KindLeaves), encodeLeaves(9, []leavesRequest{{q, 0x80000001}}))
 	f.Add(uint8(cluster.KindKeys), encodeKeys(9, keysRequest{q, true, allLeaves(), "after"}))
 	f.Add(uint8(cluster.KindFetch), encodeFetch(9, q, []string{"a", ""}))
 	f.Add(uint8(cluster.KindRescan), encodeRescan(9, []uint16{1, 65535}))
-	f.Add(uint8(cluster.KindDirty), encodeDirty(9, []sentMark{{"node", 4}}))
-	f.Add(uint8(cluster.KindEnd), request(9))
+	f.Add(uint8(cluster.KindDirty), encodeDirty(9, []wireMark{{"node", 4}}))
+	f.Add(uint8(cluster.KindEnd), newRequest(9))
 	f.Fuzz(func(t *testing.T, kind uint8, b []byte) {
-		r := read(b)
+		r := newReader(b)
 		version := r.Uint(math.MaxUint64)
 		var again []byte
 		var err error
 		switch cluster.Kind(kind) {
 		case cluster.KindRoots:
 			var q rootsRequest
-			q, err = r.roots()
+			q, err = r.readRootsRequest()
 			again = encodeRoots(version, q)
 		case cluster.KindBranches:
-			var list []pair
-			list, err = r.branches()
+			var list []treeID
+			list, err = r.readBranchesRequest()
 			again = encodeBranches(version, list)
 		case cluster.KindLeaves:
 			var list []leavesRequest
-			list, err = r.leaves()
+			list, err = r.readLeavesRequest()
 			again = encodeLeaves(version, list)
 		case cluster.KindKeys:
 			var q keysRequest
-			q, err = r.keys()
+			q, err = r.readKeysRequest()
 			again = encodeKeys(version, q)
 		case cluster.KindFetch:
-			var q pair
+			var q treeID
 			var names []string
-			q, names, err = r.fetch()
+			q, names, err = r.readFetchRequest()
 			again = encodeFetch(version, q, names)
 		case cluster.KindRescan:
 			var list []uint16
-			list, err = r.rescan()
+			list, err = r.readRescanRequest()
 			again = encodeRescan(version, list)
 		case cluster.KindDirty:
-			var list []sentMark
-			list, err = r.dirty()
+			var list []wireMark
+			list, err = r.readDirtyRequest()
 			again = encodeDirty(version, list)
 		default:
 			err = r.End()
-			again = request(version)
+			again = newRequest(version)
 		}
 		if err == nil && !bytes.Equal(again, b) {
 			t.Errorf("kind %d: decoded %x, encoded %x", kind, b, again)
@@ -79,13 +79,13 @@ func FuzzRequests(f *testing.F) {
 // FuzzAnswers: an answer is refused or is exactly what its encoder writes.
 func FuzzAnswers(f *testing.F) {
 	o := object(1, "a", "b")
-	f.Add(uint8(0), "", 2, appendRoot(appendRoot(nil, rootReply{stateDiffers, 7, 8}), rootReply{}))
-	f.Add(uint8(1), "", 1, appendHashes([]byte{byte(stateOK)}, [fanout]uint64{1, 2}))
+	f.Add(uint8(0), "", 2, appendRootReply(appendRootReply(nil, rootReply{stateDiffers, 7, 8}), rootReply{}))
+	f.Add(uint8(1), "", 1, appendHashGroup([]byte{byte(stateOK)}, [fanout]uint64{1, 2}))
 	f.Add(uint8(2), "a", 0, appendPage(nil, page{entries: []entry{{"b", 5, o}, {"c", corruptDigest, o}},
 		upto: "d"}, false))
 	f.Add(uint8(3), "a", 0, appendPage(nil, page{entries: []entry{{"b", 5, o}, {"c", corruptDigest, o}},
 		done: true}, true))
-	f.Add(uint8(4), "", 3, appendFetched(appendFetched(nil, fetched{stateOK, o}), fetched{state: stateMissing}))
+	f.Add(uint8(4), "", 3, appendFetchResult(appendFetchResult(nil, fetchResult{stateOK, o}), fetchResult{state: stateMissing}))
 	f.Fuzz(func(t *testing.T, kind uint8, after string, n int, b []byte) {
 		if n < 0 || n > 100 {
 			return
@@ -97,7 +97,7 @@ func FuzzAnswers(f *testing.F) {
 			var list []rootReply
 			list, err = decodeRootReplies(b, n)
 			for _, a := range list {
-				again = appendRoot(again, a)
+				again = appendRootReply(again, a)
 			}
 		case 1:
 			groups := slices.Repeat([]int{1}, n)
@@ -107,7 +107,7 @@ func FuzzAnswers(f *testing.F) {
 				if h == nil {
 					again = append(again, byte(stateRebuilding))
 				} else {
-					again = appendHashes(append(again, byte(stateOK)), h[0])
+					again = appendHashGroup(append(again, byte(stateOK)), h[0])
 				}
 			}
 		case 2, 3:
@@ -118,10 +118,10 @@ func FuzzAnswers(f *testing.F) {
 				t.Errorf("a page after %q up to %q gets nowhere", after, p.upto)
 			}
 		case 4:
-			var list []fetched
-			list, err = decodeFetched(b, n)
+			var list []fetchResult
+			list, err = decodeFetchResults(b, n)
 			for _, o := range list {
-				again = appendFetched(again, o)
+				again = appendFetchResult(again, o)
 			}
 		default:
 			return
@@ -139,18 +139,18 @@ func FuzzServe(f *testing.F) {
 		c.everywhere(nameOf("b", i), "v")
 	}
 	c.build()
-	q := pair{1, 3}
-	f.Add(uint8(cluster.KindRoots), encodeRoots(1, rootsRequest{[]int{3}, []pair{q}, []uint64{5}}))
-	f.Add(uint8(cluster.KindBranches), encodeBranches(1, []pair{q}))
+	q := treeID{1, 3}
+	f.Add(uint8(cluster.KindRoots), encodeRoots(1, rootsRequest{[]int{3}, []treeID{q}, []uint64{5}}))
+	f.Add(uint8(cluster.KindBranches), encodeBranches(1, []treeID{q}))
 	f.Add(uint8(cluster.KindLeaves), encodeLeaves(1, []leavesRequest{{q, 3}}))
 	f.Add(uint8(cluster.KindKeys), encodeKeys(1, keysRequest{q, false, allLeaves(), ""}))
 	f.Add(uint8(cluster.KindKeys), encodeKeys(1, keysRequest{q, true, allLeaves(), "\x07"}))
 	f.Add(uint8(cluster.KindFetch), encodeFetch(1, q, c.nodes[0].store.names(1)[:3]))
 	f.Add(uint8(cluster.KindRescan), encodeRescan(1, []uint16{1, 60000}))
-	f.Add(uint8(cluster.KindDirty), encodeDirty(1, []sentMark{{"node-1", 1}}))
-	f.Add(uint8(cluster.KindEnd), request(1))
+	f.Add(uint8(cluster.KindDirty), encodeDirty(1, []wireMark{{"node-1", 1}}))
+	f.Add(uint8(cluster.KindEnd), newRequest(1))
 	f.Fuzz(func(t *testing.T, kind uint8, b []byte) {
-		answer, err := c.nodes[0].k().Serve("node-1", cluster.Kind(kind), b)
+		answer, err := c.nodes[0].manager().Serve("node-1", cluster.Kind(kind), b)
 		if err == nil && len(answer) == 0 {
 			t.Error("no answer")
 		}
@@ -188,12 +188,12 @@ func TestDecodePageRefuses(t *testing.T) {
 
 // A count in a short message makes nobody allocate.
 func TestHugeCounts(t *testing.T) {
-	b := binary.AppendUvarint(request(1), 1<<40)
-	r := read(b[1:])
-	if list, err := r.branches(); err == nil || len(list) > 0 {
+	b := binary.AppendUvarint(newRequest(1), 1<<40)
+	r := newReader(b[1:])
+	if list, err := r.readBranchesRequest(); err == nil || len(list) > 0 {
 		t.Errorf("%d pairs, %v", len(list), err)
 	}
-	if _, err := decodeFetched(nil, 1); err == nil {
+	if _, err := decodeFetchResults(nil, 1); err == nil {
 		t.Error("an answer without an object is taken")
 	}
 }
@@ -214,7 +214,7 @@ func TestJoin(t *testing.T) {
 		{"b1", "a1b1c1", "a01c01"},
 	} {
 		got := ""
-		for _, d := range differences(list(c.local), list(c.remote)) {
+		for _, d := range diffEntries(list(c.local), list(c.remote)) {
 			got += d.name + string('0'+byte(d.local.digest)) + string('0'+byte(d.remote.digest))
 		}
 		if got != c.want {
@@ -243,7 +243,7 @@ func TestRepaired(t *testing.T) {
 		{"corrupt there", e(a), bad, vclock.Object{}, a},
 		{"corrupt here, missing there", bad, none, vclock.Object{}, vclock.Object{}},
 	} {
-		to, from := (&difference{local: c.local, remote: c.remote}).repaired()
+		to, from := (&difference{local: c.local, remote: c.remote}).objectsToMerge()
 		if !to.Equal(c.to) || !from.Equal(c.from) {
 			t.Errorf("%s: merge here %v, there %v", c.what, to, from)
 		}

@@ -8,12 +8,12 @@ import (
 )
 
 // Worker returns the background job that builds the Merkle trees and runs anti-entropy sessions.
-func (k *Keeper) Worker() worker.Worker {
-	return worker.Worker{Name: "anti-entropy", Run: k.Run, Metrics: k.collectMetrics}
+func (m *Manager) Worker() worker.Worker {
+	return worker.Worker{Name: "anti-entropy", Run: m.Run, Metrics: m.collectMetrics}
 }
 
-func (k *Keeper) collectMetrics() []metric.Sample {
-	stats, status := k.Stats(), k.Status()
+func (m *Manager) collectMetrics() []metric.Sample {
+	stats, status := m.Stats(), m.Status()
 	return []metric.Sample{
 		metric.Counter("antientropy_exchanges_total", "Anti-entropy sessions that this node started and the peer responded to.", float64(stats.Exchanges)),
 		metric.Counter("antientropy_exchanges_failed_total", "Anti-entropy sessions that this node started and the peer rejected or did not respond to.",
@@ -32,7 +32,7 @@ func (k *Keeper) collectMetrics() []metric.Sample {
 			float64(status.Never)),
 		metric.Gauge("partitions_rebuilding", "Partitions whose Merkle tree is being built.", float64(status.Rebuilding)),
 		metric.Gauge("transfers_active", "Partitions that this node still has to copy or verify for a membership change.",
-			float64(k.Copying().Partitions)),
+			float64(m.Copying().Partitions)),
 	}
 }
 

@@ -320,8 +320,8 @@ func TestFullMemberRecoversAPartitionFromItsReserve(t *testing.T) {
 			t.Fatal("n2 has the last key, so the test shows too little")
 		}
 		partition := full.keyOf(last).Partition
-		full.repair.antiEntropy.MarkUnsure(partition)
-		p.await("the recovery", func() bool { return !full.repair.antiEntropy.Unsure(partition) })
+		full.repair.antiEntropy.MarkRecovering(partition)
+		p.await("the recovery", func() bool { return !full.repair.antiEntropy.IsRecovering(partition) })
 		if full.copy(last).Missing() || p.lacking(full, keys) == 0 {
 			t.Errorf("n2 lacks the key: %t; it lacks %d keys in all", full.copy(last).Missing(), p.lacking(full, keys))
 		}

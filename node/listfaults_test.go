@@ -194,7 +194,7 @@ func TestListsEndWithTheirClient(t *testing.T) {
 			return n
 		}
 		for _, m := range nodes {
-			m.lists.pages = listing.NewServer(listing.ServerConfig{View: m.clusterView, Unsure: m.repair.antiEntropy.Unsure, Store: nameStore{m.Node.store, m.props.Set}, PageRecords: 1})
+			m.lists.pages = listing.NewServer(listing.ServerConfig{View: m.clusterView, Unsure: m.repair.antiEntropy.IsRecovering, Store: nameStore{m.Node.store, m.props.Set}, PageRecords: 1})
 			for _, to := range nodes {
 				p.net.SetLink(host(m), host(to), memnet.Link{Delay: 5 * time.Millisecond})
 			}

@@ -79,7 +79,7 @@ func TestLists(t *testing.T) {
 		}
 		everywhere(nodes...)
 
-		nodes[1].repair.antiEntropy.MarkAllUnsure()
+		nodes[1].repair.antiEntropy.MarkAllRecovering()
 		everywhere(nodes...)
 		p.await("it to be sure", func() bool { return nodes[1].Whole() })
 
@@ -90,7 +90,7 @@ func TestLists(t *testing.T) {
 		everywhere(nodes[:2]...)
 
 		// With one owner per partition, those of the two others cannot be listed.
-		nodes[1].repair.antiEntropy.MarkAllUnsure()
+		nodes[1].repair.antiEntropy.MarkAllRecovering()
 		q := listing.Query{Bucket: "narrow", N: 1}
 		_, err := nodes[0].list(q, nil)
 		var lack *listing.IncompleteError

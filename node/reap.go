@@ -77,7 +77,7 @@ type reapRepairState struct{ n *Node }
 // Elsewhere returns why this node may have misplaced records, or "" if it has none, and the current
 // value of repair.drops.
 func (m reapRepairState) Elsewhere() (reason string, drops uint64) {
-	switch partitions, counted := m.n.repair.antiEntropy.Strays(); {
+	switch partitions, counted := m.n.repair.antiEntropy.MisplacedRecords(); {
 	case len(partitions) > 0:
 		reason = "has misplaced records to transfer to their owners"
 	case !counted:

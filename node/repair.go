@@ -25,7 +25,7 @@ type repair struct {
 	throttle     *throttle.Throttle
 	sender       *transfer.Sender
 	receiver     *transfer.Receiver
-	antiEntropy  *antientropy.Keeper
+	antiEntropy  *antientropy.Manager
 	scrubber     *antientropy.ScrubService
 	handoff      *hintedhandoff.Handoff
 	cleanup      *cleanup.Handover
@@ -116,7 +116,7 @@ func (n *Node) openCleanup() {
 // misplacedPartitions returns the partitions that have misplaced records according to the Merkle
 // trees.
 func (n *Node) misplacedPartitions() (found []cleanup.Found) {
-	list, _ := n.repair.antiEntropy.Strays()
+	list, _ := n.repair.antiEntropy.MisplacedRecords()
 	for _, s := range list {
 		found = append(found, cleanup.Found{Partition: s.Partition, Records: s.Keys, Sum: s.Sum})
 	}
@@ -165,7 +165,7 @@ func (n *Node) Whole() bool { return n.isLocallyInSync() && len(n.losses.Open())
 // isLocallyInSync is like Whole, but ignores open data-loss incidents.
 func (n *Node) isLocallyInSync() bool {
 	r := n.Repair()
-	if _, counted := n.repair.antiEntropy.Strays(); !counted {
+	if _, counted := n.repair.antiEntropy.MisplacedRecords(); !counted {
 		return false
 	}
 	return len(r.Hints)+len(r.Dirty)+len(r.Unsure)+r.Rebuilding+countUnverified(r) == 0 && r.Strays.Records == 0

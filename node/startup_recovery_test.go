@@ -137,8 +137,8 @@ func TestDamagedDocuments(t *testing.T) {
 				switch {
 				case err != nil && (!c.refused || !strings.Contains(err.Error(), c.file)):
 					t.Errorf("%s %s: %v", what, c.file, err)
-				case err == nil && (c.refused || n.repair.antiEntropy.Unsure(1) != c.unsure):
-					t.Errorf("%s %s: refused: false, unsure: %t", what, c.file, n.repair.antiEntropy.Unsure(1))
+				case err == nil && (c.refused || n.repair.antiEntropy.IsRecovering(1) != c.unsure):
+					t.Errorf("%s %s: refused: false, unsure: %t", what, c.file, n.repair.antiEntropy.IsRecovering(1))
 				}
 				if err == nil {
 					if err := n.Close(); err != nil {

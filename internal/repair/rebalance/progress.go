@@ -22,7 +22,7 @@ import (
 type Config struct {
 	View        func() *cluster.View // returns nil before the ring is known
 	Store       *storage.Store
-	AntiEntropy *antientropy.Keeper
+	AntiEntropy *antientropy.Manager
 	// OpenIncidents returns a digest of the data-loss incidents that are not repaired yet.
 	OpenIncidents func() uint64
 	// Drained reports whether all requests that started under an older ring version have finished.
@@ -63,7 +63,7 @@ func (r *Reporter) Report(version uint64, allDrained bool) membership.Report {
 	report.Drained, report.JoinerHints = true, r.countHintsForJoiners(v.Ring)
 	partitionsLeft := 0
 	if allDrained {
-		partitionsLeft = r.cfg.AntiEntropy.Copied(version)
+		partitionsLeft = r.cfg.AntiEntropy.PartitionsToCopy(version)
 	}
 	report.Copied = allDrained && partitionsLeft == 0
 	pendingHandoff := r.describePendingHandoff(v)
@@ -137,7 +137,7 @@ func (r *Reporter) describePendingCopy(v *cluster.View) (text string, keys int64
 // describePendingHandoff describes the data that this node must still transfer to other members, or
 // returns "" if there is none. Hints count only if this node has left the cluster.
 func (r *Reporter) describePendingHandoff(v *cluster.View) string {
-	misplaced, counted := r.cfg.AntiEntropy.Strays()
+	misplaced, counted := r.cfg.AntiEntropy.MisplacedRecords()
 	var records, hints int64
 	for _, partition := range misplaced {
 		records += partition.Keys

@@ -21,12 +21,12 @@ type Epochs interface {
 // Tracker keeps the set of recovering partitions in memory, and removes a partition from the set
 // when it has been repaired. Package antientropy implements it.
 type Tracker interface {
-	// `Unsure` reports whether a partition is recovering.
-	Unsure(partition uint16) bool
-	// MarkUnsure starts the recovery of a partition.
-	MarkUnsure(partition uint16)
-	// MarkAllUnsure starts the recovery of all partitions, even before the ring is known.
-	MarkAllUnsure()
+	// IsRecovering reports whether a partition is recovering.
+	IsRecovering(partition uint16) bool
+	// MarkRecovering starts the recovery of a partition.
+	MarkRecovering(partition uint16)
+	// MarkAllRecovering starts the recovery of all partitions, even before the ring is known.
+	MarkAllRecovering()
 	// MarkCorrupt starts the recovery of a partition, unless the record is already known to be corrupt.
 	MarkCorrupt(partition uint16, name string)
 }
@@ -64,10 +64,10 @@ func NewGuard(cfg Config) (*Guard, error) {
 func (g *Guard) Attach(t Tracker) {
 	g.tracker = t
 	if g.file.saved.All {
-		t.MarkAllUnsure()
+		t.MarkAllRecovering()
 	}
 	for _, p := range g.file.saved.Partitions {
-		t.MarkUnsure(p)
+		t.MarkRecovering(p)
 	}
 }
 
@@ -79,12 +79,12 @@ func (g *Guard) CheckPartition(partition uint16) error { return g.epochs.Outdate
 
 // IsRecovering reports whether a partition may lack acknowledged writes. Readers need
 // [Guard.IsUnavailable] instead, which also covers a stale store.
-func (g *Guard) IsRecovering(partition uint16) bool { return g.tracker.Unsure(partition) }
+func (g *Guard) IsRecovering(partition uint16) bool { return g.tracker.IsRecovering(partition) }
 
 // IsUnavailable reports whether the local records of a partition must not be used for reads, lists
 // or backups, because the partition is stale or recovering.
 func (g *Guard) IsUnavailable(partition uint16) bool {
-	return g.epochs.OutdatedIn(partition) != nil || g.tracker.Unsure(partition)
+	return g.epochs.OutdatedIn(partition) != nil || g.tracker.IsRecovering(partition)
 }
 
 // UnavailablePartitions returns the unavailable partitions in ascending order, for a ring that has
@@ -116,14 +116,14 @@ func (g *Guard) IfCurrent(read func() error) error {
 
 // MarkRecovering starts the recovery of a partition, and records that on disk before it returns.
 func (g *Guard) MarkRecovering(partition uint16) {
-	g.tracker.MarkUnsure(partition)
+	g.tracker.MarkRecovering(partition)
 	g.file.addPartition(partition)
 }
 
 // MarkAllRecovering is like MarkRecovering for all partitions. It is for data loss that could be
 // anywhere in the store.
 func (g *Guard) MarkAllRecovering() {
-	g.tracker.MarkAllUnsure()
+	g.tracker.MarkAllRecovering()
 	if err := g.file.addAllPartitions(); err != nil {
 		g.log.Error("could not record on disk that all partitions are recovering; after a restart the node could serve incomplete data",
 			"err", err)
@@ -134,7 +134,7 @@ func (g *Guard) MarkAllRecovering() {
 // must call it before it completes the request that found the record.
 func (g *Guard) MarkCorrupt(partition uint16, name string) {
 	g.tracker.MarkCorrupt(partition, name)
-	if g.tracker.Unsure(partition) {
+	if g.tracker.IsRecovering(partition) {
 		g.file.addPartition(partition)
 	}
 }
@@ -152,5 +152,5 @@ func (g *Guard) MarkReverted(partitions []uint16, all bool) {
 // SaveRecovering replaces the list of recovering partitions on disk. The tracker calls it, in the
 // order of the changes, whenever its set has changed.
 func (g *Guard) SaveRecovering(partitions []uint16) {
-	g.file.replacePartitions(partitions, g.tracker.Unsure)
+	g.file.replacePartitions(partitions, g.tracker.IsRecovering)
 }

@@ -56,6 +56,6 @@ func (g *Guard) CheckStartup(s Startup) (dataloss.Cause, error) {
 	if err := g.file.addAllPartitions(); err != nil {
 		return "", err
 	}
-	g.tracker.MarkAllUnsure()
+	g.tracker.MarkAllRecovering()
 	return cause, nil
 }

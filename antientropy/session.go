@@ -1,0 +1,289 @@
+package antientropy
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"cartwheel/internal/base/timeutil"
+	"cartwheel/internal/cluster"
+)
+
+// A treeResult is what a session has established about one tree. Higher values prove more, and the
+// result of a partition is the lowest result of its trees.
+type treeResult uint8
+
+const (
+	resultPending       treeResult = iota // there is no result yet, or the session was aborted
+	resultSkipped                         // a node has no tree, or is repairing the partition with another member
+	resultFailed                          // a difference could not be repaired
+	resultFalseMismatch                   // the trees differ, but all keys match
+	resultReceived                        // this node has all of the peer's objects, but the peer refused some
+	resultEqual                           // equal at some moment of the session, or durably repaired on both nodes
+)
+
+// A comparison is the state of one tree in a session. Each step of the session narrows down where
+// the tree may differ from the peer's: first the root, then the leaves, and then the keys in those
+// leaves.
+type comparison struct {
+	treeID
+	local      *partitionState
+	generation uint64 // the generation of the local trees when the session started
+	result     treeResult
+	localCount uint64  // number of local keys when the roots were last compared
+	peerCount  uint64  // number of keys on the peer at that time
+	leaves     leafSet // the marked leaves, which may differ
+	fullSync   bool    // one node lacks most keys, so all leaves are marked
+	pull       bool    // this node lacks most keys, so the peer sends objects instead of digests
+}
+
+// A session compares the trees that this node shares with one peer, and repairs the differences.
+//
+// For example, the peer lacks only key k, which is in leaf 12 of branch 5 of partition 17:
+//
+//	request                          response
+//	roots of all shared trees        partition 17 differs
+//	  (a pause of 1 s, in which writes in flight arrive)
+//	root of partition 17 again       it still differs
+//	branches of partition 17         32 hashes, of which number 5 differs
+//	leaves of branch 5               32 hashes, of which number 12 differs
+//	  (a pause of 1 s)
+//	leaves of branch 5 again         number 12 still differs
+//	the same when the repair starts  number 12 still differs
+//	keys in leaf 12                  their names and digests, without k
+//	store k (through Config.Sender)  k is durable
+//	end of the session
+//
+// If nothing differs, only the first and the last request are sent.
+type session struct {
+	manager            *Manager
+	placement          *placement
+	peer               string
+	ringVersion        uint64
+	startSeq           uint64 // Manager.mu.seq when the session started
+	comparisons        []*comparison
+	toRescan           []uint16 // partitions with a repeated false mismatch; guarded by Manager.mu
+	peerRefusesObjects atomic.Bool
+}
+
+var errSessionActive = errors.New("antientropy: a session with this member is already in progress")
+
+// Exchange runs one session with the member that has the given UUID. It compares all shared
+// partitions and repairs both nodes, so it may block for two pauses and the repair. It returns nil
+// if every partition was verified.
+//
+// Run schedules sessions by itself. Tests call Exchange to run one immediately.
+func (m *Manager) Exchange(ctx context.Context, member string) error {
+	m.mu.Lock()
+	state := m.peerStateLocked(member)
+	wasActive := state.active
+	state.active = true
+	m.mu.Unlock()
+	if wasActive {
+		return errSessionActive
+	}
+	defer func() {
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		state.active = false
+	}()
+	return m.runSession(ctx, member, nil)
+}
+
+// runSession is like Exchange, but covers only the given partitions, which must be sorted. nil
+// means all partitions. The caller must have marked the peer as active, because two concurrent
+// sessions with one member would repair the same differences twice.
+func (m *Manager) runSession(ctx context.Context, member string, only []uint16) error {
+	p := m.syncWithRing()
+	if p == nil {
+		return errors.New("antientropy: there is no ring yet")
+	}
+	s := &session{manager: m, placement: p, peer: member, ringVersion: p.view.Ring.Version()}
+	for _, id := range p.shared[member] {
+		if only != nil {
+			if _, wanted := slices.BinarySearch(only, id.partition); !wanted {
+				continue
+			}
+		}
+		s.comparisons = append(s.comparisons, &comparison{treeID: id, local: m.localPartition(id.partition)})
+	}
+	if len(s.comparisons) == 0 {
+		return fmt.Errorf("antientropy: this node shares none of the requested partitions with %q", member)
+	}
+	m.mu.Lock()
+	m.mu.seq++
+	// The session can clear only the dirty and recovering marks from before this moment. A later
+	// mark may concern a partition that it has already compared.
+	s.startSeq = m.mu.seq
+	m.mu.Unlock()
+	start := time.Now()
+	// The counters include concurrent sessions, so the logged numbers may be too high.
+	localBefore, remoteBefore := m.stats.repairedLocal.Load(), m.stats.repairedRemote.Load()
+	err := s.run(ctx)
+	unverified := m.recordResults(s)
+	m.log.Debug("anti-entropy session finished", "peer", member, "pairs", len(s.comparisons), "left", unverified,
+		"repaired here", m.stats.repairedLocal.Load()-localBefore, "repaired there", m.stats.repairedRemote.Load()-remoteBefore,
+		"took", time.Since(start), "err", err)
+	switch {
+	case err != nil:
+		return fmt.Errorf("anti-entropy session with %s: %w", member, err)
+	case unverified > 0:
+		return fmt.Errorf("anti-entropy session with %s: could not verify %d of the partitions", member, unverified)
+	}
+	return nil
+}
+
+// recordResults records which partitions a finished session has verified, and clears the dirty and
+// recovering marks that this resolves. It returns the number of partitions that were not verified.
+//
+//	result           verified   this node has all of the peer's objects
+//	resultEqual      yes        yes
+//	resultReceived   no         yes
+//	others           no         unknown
+func (m *Manager) recordResults(s *session) (unverified int) {
+	results := make(map[uint16]treeResult) // the lowest result of each partition's trees
+	for _, c := range s.comparisons {
+		r := c.result
+		if gen, ready := c.local.treeStatus(); !ready || gen != c.generation {
+			// The local tree has turned out to be wrong during the session, so the comparison
+			// proves nothing.
+			r = resultPending
+		}
+		if before, seen := results[c.partition]; seen {
+			// A partition has one tree per n_val, and the worst result counts.
+			r = min(r, before)
+		}
+		results[c.partition] = r
+	}
+	now := time.Now()
+	m.mu.Lock()
+	for partition, r := range results {
+		key := replicaID{s.peer, partition}
+		v := m.mu.verified[key]
+		if r < resultEqual {
+			unverified++
+		} else {
+			v.at, v.equalSeq = now, s.startSeq
+			if mark, ok := m.mu.dirty[key]; ok && mark.seq < s.startSeq {
+				delete(m.mu.dirty, key)
+			}
+		}
+		if r >= resultReceived {
+			// This suffices to recover the local replica (see isRecovered), even if the peer still
+			// lacks objects.
+			v.receivedSeq = s.startSeq
+			m.mu.verified[key] = v
+		}
+	}
+	m.mu.Unlock()
+	if p := m.currentPlacement(); p != nil {
+		m.clearRecovered(p)
+	}
+	return unverified
+}
+
+// run compares the trees level by level, and repairs those that differ. An error aborts the
+// session.
+func (s *session) run(ctx context.Context) error {
+	var remaining []*comparison
+	for _, c := range s.comparisons {
+		var ready bool
+		if c.generation, ready = c.local.treeStatus(); !ready {
+			// The partition has no valid trees until its scan has finished.
+			c.result = resultSkipped
+			continue
+		}
+		remaining = append(remaining, c)
+	}
+	// Each of the following steps keeps only the trees that still differ.
+	remaining, err := s.compareRoots(ctx, remaining)
+	// The first request shows whether the peer accepts the session.
+	s.manager.stats.countSession(err)
+	if err != nil {
+		return err
+	}
+	// The peer serves only a few sessions at a time, so free the slot as soon as possible.
+	defer s.sendEnd(ctx)
+	if len(remaining) > 0 {
+		s.manager.estimateKeysToCopy(s, remaining)
+		// Writes that were in flight arrive during the pause. A busy partition may then differ
+		// because of another write, which the comparison of its leaves dismisses.
+		_ = timeutil.Sleep(ctx, s.manager.cfg.Pause)
+		if remaining, err = s.compareRoots(ctx, remaining); err != nil {
+			return err
+		}
+	}
+	// Trees in which one node lacks most keys are repaired without comparing their leaves.
+	similar, lacking := splitBySize(remaining)
+	if similar, err = s.compareLeaves(ctx, similar); err != nil {
+		return err
+	}
+	return s.repairAll(ctx, append(lacking, similar...))
+}
+
+// splitBySize separates the trees in which one node has less than a quarter of the other node's
+// keys, and marks all their leaves. Nearly all of those leaves differ, so comparing them would be
+// wasted.
+//
+// For example, a node with an empty disk has 0 of 10,000 keys. It pulls pages that contain the
+// objects, instead of listing the keys and then fetching the objects.
+func splitBySize(remaining []*comparison) (similar, lacking []*comparison) {
+	for _, c := range remaining {
+		c.pull = c.localCount*4 < c.peerCount
+		c.fullSync = c.pull || c.peerCount*4 < c.localCount
+		if c.fullSync {
+			c.leaves = allLeaves()
+			lacking = append(lacking, c)
+		} else {
+			similar = append(similar, c)
+		}
+	}
+	return similar, lacking
+}
+
+// sendEnd notifies the peer that the session is over, and which partitions it should rescan. Errors
+// are only logged, because the peer expires an idle session, and finds a wrong tree in its own
+// sessions.
+func (s *session) sendEnd(ctx context.Context) {
+	s.manager.mu.Lock()
+	// Concurrent repairs append to the list under the lock.
+	rescan := s.toRescan
+	s.manager.mu.Unlock()
+	if len(rescan) > 0 {
+		if _, err := s.callPeer(ctx, cluster.KindRescan, encodeRescan(s.ringVersion, rescan)); err != nil {
+			s.manager.log.Debug("could not request a partition rescan from the peer", "peer", s.peer, "err", err)
+		}
+	}
+	if _, err := s.callPeer(ctx, cluster.KindEnd, newRequest(s.ringVersion)); err != nil {
+		s.manager.log.Debug("could not notify the peer that the anti-entropy session has finished", "peer", s.peer, "err", err)
+	}
+}
+
+// callPeer sends a request to the peer of this session. See Manager.callMember.
+func (s *session) callPeer(ctx context.Context, kind cluster.Kind, payload []byte) ([]byte, error) {
+	return s.manager.callMember(ctx, s.peer, kind, payload)
+}
+
+// callMember sends a request with Config.CallTimeout, and returns the response without its outcome
+// byte. Any outcome other than outcomeOK is returned as a *refusal.
+func (m *Manager) callMember(ctx context.Context, member string, kind cluster.Kind, payload []byte) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, m.cfg.CallTimeout)
+	defer cancel()
+	m.stats.bytesOut.Add(uint64(len(payload)))
+	response, err := m.cfg.Call(ctx, member, kind, payload)
+	m.stats.bytesIn.Add(uint64(len(response)))
+	if err != nil {
+		return nil, err
+	}
+	// A later release may send other outcomes, but none of them can mean success.
+	if len(response) == 0 || response[0] > byte(outcomeClaimed) {
+		return nil, fmt.Errorf("%w: bad outcome", errMalformed)
+	}
+	if o := outcome(response[0]); o != outcomeOK {
+		return nil, &refusal{o, fmt.Sprintf("%s refused the request: %s", member, response[1:])}
+	}
+	return response[1:], nil
+}
