@@ -12,15 +12,17 @@ import (
 	"cartwheel/vclock"
 )
 
-// After a change of the ring the owners have nearly every stray, or a later version of it. So a former owner asks before it
-// sends, with the clock of each stray. Digests would not do: clients go on writing, and a digest cannot tell a later
-// version from an earlier one.
+// After a ring change, the owners already have nearly every misplaced record, or a newer version of
+// it. A former owner therefore first sends only the vector clocks, and asks which records the owner
+// has. Digests would not work, because clients keep writing, and a digest cannot tell a newer
+// version from an older one.
 //
-//	question = count (shared name-rest clock)*      shared: bytes that the name has in common with the one before
-//	answer   = has*                                 one byte for each
+//	request  = count (shared name-suffix clock)*    shared: length of the prefix in common with the previous name
+//	response = has*                                 one byte per record
 
-// maxAsked bounds the reads that one question costs an owner. A longer question is malformed.
-const maxAsked = 256
+// maxRecordsPerRequest limits the reads that one request costs an owner. A longer request is
+// malformed.
+const maxRecordsPerRequest = 256
 
 var errMalformed = errors.New("malformed message about misplaced records")
 
@@ -28,14 +30,15 @@ var errMalformed = errors.New("malformed message about misplaced records")
 // strength of the response, so a stale store must not respond.
 var hasEndpoint = rpc.Raw(cluster.KindHas, rpc.ServesObjects)
 
-// Ask returns the [Config].Has that asks owners with cluster.KindHas. [Answer] is the other side.
+// NewHasVersions returns a function for [Config.HasVersions] that sends its requests through call.
+// [ServeHasVersions] handles them on the owner.
 func Ask(call cluster.Call) func(ctx context.Context, owner string, items []cluster.Item) ([]bool, error) {
 	return func(ctx context.Context, owner string, items []cluster.Item) ([]bool, error) {
-		answer, err := hasEndpoint.Call(ctx, call, owner, encodeQuestion(items))
+		response, err := hasEndpoint.Call(ctx, call, owner, encodeHasRequest(items))
 		if err != nil {
 			return nil, err
 		}
-		r, has := wire.Read(answer, errMalformed), make([]bool, len(items))
+		r, has := wire.Read(response, errMalformed), make([]bool, len(items))
 		for i := range has {
 			has[i] = r.Bool()
 		}
@@ -43,70 +46,74 @@ func Ask(call cluster.Call) func(ctx context.Context, owner string, items []clus
 	}
 }
 
-// Copies are the records of an owner.
-type Copies interface {
-	// Get returns an object, the zero one if it is missing.
+// Replicas is the store of an owner.
+type Replicas interface {
+	// Get returns an object, or the zero object if the key is missing.
 	Get(partition uint16, name string) (vclock.Object, error)
-	// Merge calls done when the object, and all that was stored before it, is on the disk.
+	// Merge merges an object into the store. It calls done when the object and all earlier writes
+	// are on disk.
 	Merge(partition uint16, name string, o vclock.Object, done func(error))
 }
 
-// Answer says which of the strays in a question this node owns and has durably. It waits for the disk. v may be nil.
-func Answer(v *cluster.View, copies Copies, question []byte) (answer []byte, err error) {
+// ServeHasVersions handles a request of [NewHasVersions]. For each record, the response says
+// whether this node owns the key and has that version or a newer one. It blocks until those
+// versions are on disk. v is nil if there is no ring yet.
+func ServeHasVersions(v *cluster.View, replicas Replicas, request []byte) (response []byte, err error) {
 	if v == nil {
 		return nil, errors.New("this node has no ring yet")
 	}
-	items, err := decodeQuestion(question)
+	items, err := decodeHasRequest(request)
 	if err != nil {
 		return nil, err
 	}
 	var last cluster.Item
-	for _, stray := range items {
-		own := cluster.Item{Partition: v.Ring.Partition(stray.Name), Name: stray.Name}
-		// A record that cannot be read counts as missing: the stray replaces it.
-		own.Object, err = copies.Get(own.Partition, own.Name)
-		has := err == nil && v.Ring.Owns(v.Self, own.Partition, v.N(own.Name)) && covers(own.Object, stray.Object.Clock)
-		if answer = wire.AppendBool(answer, has); has {
-			last = own
+	for _, misplaced := range items {
+		local := cluster.Item{Partition: v.Ring.Partition(misplaced.Name), Name: misplaced.Name}
+		// An unreadable record counts as missing, so the misplaced record replaces it.
+		local.Object, err = replicas.Get(local.Partition, local.Name)
+		has := err == nil && v.Ring.Owns(v.Self, local.Partition, v.N(local.Name)) && coversClock(local.Object, misplaced.Object.Clock)
+		if response = wire.AppendBool(response, has); has {
+			last = local
 		}
 	}
 	if last.Name == "" {
-		return answer, nil
+		return response, nil
 	}
-	// The sender is about to delete its copies, and with durability=os ours may be in memory only. This merge changes
-	// nothing, and syncs all of them.
+	// The sender is about to delete its records, and with durability=os the local ones may be only
+	// in memory. This merge changes nothing, but syncs all of them.
 	synced := make(chan error, 1)
-	copies.Merge(last.Partition, last.Name, last.Object, func(err error) { synced <- err })
+	replicas.Merge(last.Partition, last.Name, last.Object, func(err error) { synced <- err })
 	if err := <-synced; err != nil {
 		return nil, fmt.Errorf("sync the replicas to disk: %w", err)
 	}
-	return answer, nil
+	return response, nil
 }
 
-// covers reports whether o has seen every write and every mark of a clock. Then o has each of those values, or what
-// replaced it.
-func covers(o vclock.Object, c vclock.Clock) bool {
+// coversClock reports whether o's clock includes every write and every request marker of c. o then
+// holds each of those values, or a value that replaced it.
+func coversClock(o vclock.Object, c vclock.Clock) bool {
 	return !o.Missing() && o.Clock.Join(c).Equal(o.Clock)
 }
 
-func encodeQuestion(items []cluster.Item) []byte {
-	b, before := wire.AppendUint(nil, len(items)), ""
+// encodeHasRequest encodes the names and clocks of the items, without their values.
+func encodeHasRequest(items []cluster.Item) []byte {
+	b, previous := wire.AppendUint(nil, len(items)), ""
 	for _, it := range items {
 		shared := 0
-		for shared < min(len(before), len(it.Name)) && before[shared] == it.Name[shared] {
+		for shared < min(len(previous), len(it.Name)) && previous[shared] == it.Name[shared] {
 			shared++
 		}
 		clock := vclock.Object{Clock: it.Object.Clock}
 		b = wire.AppendBytes(wire.AppendUint(b, shared), it.Name[shared:])
-		b, before = clock.Append(wire.AppendUint(b, clock.Size())), it.Name
+		b, previous = clock.Append(wire.AppendUint(b, clock.Size())), it.Name
 	}
 	return b
 }
 
-// decodeQuestion returns items that have a name and a clock.
-func decodeQuestion(b []byte) (items []cluster.Item, err error) {
+// decodeHasRequest decodes a request into items that have only a name and a clock.
+func decodeHasRequest(b []byte) (items []cluster.Item, err error) {
 	r, name := wire.Read(b, errMalformed), ""
-	for range r.Uint(maxAsked) {
+	for range r.Uint(maxRecordsPerRequest) {
 		name = name[:r.Uint(uint64(len(name)))] + r.Text()
 		if _, err := ring.ParseName(name); err != nil {
 			r.Fail("%v", err)

@@ -43,7 +43,7 @@ func TestOwnerSaysWhatItHas(t *testing.T) {
 	} {
 		view := &cluster.View{Ring: r, Self: r.Preference(r.Partition(name))[c.place], N: func(string) int { return 3 }}
 		ask := Ask(func(_ context.Context, _ string, _ cluster.Kind, question []byte) ([]byte, error) {
-			return Answer(view, c.oneCopy, question)
+			return ServeHasVersions(view, c.oneCopy, question)
 		})
 		has, err := ask(t.Context(), "owner", []cluster.Item{{Name: name, Object: stray.Object}})
 		if !errors.Is(err, c.syncErr) || slices.Contains(has, true) != c.want {
@@ -59,8 +59,8 @@ func FuzzQuestion(f *testing.F) {
 		items = append(items, cluster.Item{Name: ring.Key{Bucket: "b", Key: key}.Name(), Object: vclock.Object{Clock: clock}})
 	}
 	same := func(a, b cluster.Item) bool { return a.Name == b.Name && a.Object.Clock.Equal(b.Object.Clock) }
-	whole := encodeQuestion(items)
-	if got, err := decodeQuestion(whole); err != nil || !slices.EqualFunc(got, items, same) {
+	whole := encodeHasRequest(items)
+	if got, err := decodeHasRequest(whole); err != nil || !slices.EqualFunc(got, items, same) {
 		f.Fatalf("%v, %v; want %v", got, err, items)
 	}
 	for end := range len(whole) + 1 {
@@ -68,8 +68,8 @@ func FuzzQuestion(f *testing.F) {
 	}
 	f.Add([]byte{1, 9, 0, 0}) // shares more than the name before has
 	f.Fuzz(func(t *testing.T, b []byte) {
-		if items, err := decodeQuestion(b); err == nil {
-			if again, err := decodeQuestion(encodeQuestion(items)); err != nil || !slices.EqualFunc(again, items, same) {
+		if items, err := decodeHasRequest(b); err == nil {
+			if again, err := decodeHasRequest(encodeHasRequest(items)); err != nil || !slices.EqualFunc(again, items, same) {
 				t.Errorf("%v comes back as %v, %v", items, again, err)
 			}
 		}

@@ -1,22 +1,27 @@
-// Package cleanup hands records that this node does not own to their owners. Such strays are left
-// after a change of the ring, after a change of a bucket's n_val, or by a late merge (DeCandia et
-// al., "Dynamo", SOSP 2007, §4.9).
+// Package cleanup transfers misplaced records to their owners, and then deletes them locally. A
+// record is misplaced if this node stores it but does not own its key. That happens after a ring
+// change, after a change of a bucket's n_val, or when a merge arrives late (DeCandia et al.,
+// "Dynamo", SOSP 2007, §4.9).
 //
-// A [Handover] asks every few seconds which partitions have strays ([Config.Found]). It reads such a
-// partition page by page, compares it with each owner ([Config.Has]) and sends what the owner lacks.
-// A record that every owner has durably is deleted here.
+// Every few seconds, a [Cleaner] checks which partitions have misplaced records
+// ([Config.Misplaced]). It reads each such partition page by page, asks every owner which records
+// it already has ([Config.HasVersions]), and sends the others. A record that all owners have stored
+// durably is deleted. Start reading at cleaner.go, and continue with pass.go.
 //
-// # Promises
+// # Guarantees
 //
-//   - A record is deleted only after every owner had it or acknowledged it in the same pass, and only
-//     if it has not changed since. It has no other way out: no age, no number of failures.
-//   - Nothing is deleted while owners change, or unless all members agree on who the owners are, and
-//     no owner may lack data of the partition ([Config.Agree]). The owners get the records before that.
-//   - Nobody waits for a member that an operator gave up.
-//   - An owner that is away, or a record that cannot be sent, does not hold up the others.
+//   - A readable record is deleted only if every owner has confirmed or acknowledged it in the same
+//     pass, and it has not changed since. Neither age nor repeated failures cause its deletion.
+//   - Nothing is deleted during a membership change, or unless all members agree on the owners and
+//     no owner is recovering the partition ([Config.ConfirmOwners]). The owners receive the records
+//     even before that.
+//   - Force-removed members are not waited for.
+//   - An owner that is down, or a record that cannot be sent, does not delay the transfer of the
+//     others.
 //
-// Reads do not look at strays. From the moment at which the cluster agrees on other owners until
-// these have the record, which takes some seconds, a read may miss it or return an old value.
+// Reads do not consult misplaced records. For the few seconds between a change of the owners and
+// the transfer of a record, a read may miss the record or return an old value.
 //
-// New starts nothing. Run does everything on its own goroutine; Status may be called at any time.
+// New starts no goroutines, and Run does all the work on its caller's goroutine. Status may be
+// called at any time.
 package cleanup

@@ -11,120 +11,125 @@ import (
 )
 
 const (
-	// A page is sent as one batch. pageOverhead is more than what an item takes in the batch beside
-	// its name and object. Writes of clients wait behind the deletions of a page, so it has few records.
+	// pageRecords and pageBytes limit a page, which is sent as one batch. A page has few records,
+	// because client writes queue behind its deletions. pageOverhead is an upper bound on the size
+	// of an item without its name and object.
 	pageRecords  = 64
 	pageBytes    = 256 << 10
 	pageOverhead = 64
-	// readStep is how many records are read between two waits at Config.Read.
+	// readStep is the number of records that are read between two calls of Config.WaitToRead.
 	readStep = 256
-	// readsPerStray is the price of a stray at Config.Read: each owner reads its copy, and this node commits a deletion.
-	readsPerStray = 16
+	// readsPerRecord is the number of reads that the throttle charges for a misplaced record,
+	// because each owner reads its replica and this node commits a deletion.
+	readsPerRecord = 16
 )
 
-// pass is one walk over the partitions with strays.
+// pass is one iteration over the partitions that have misplaced records.
 type pass struct {
-	h       *Handover
-	view    *cluster.View
-	usable  []bool        // by member, whether it could be reached when the pass began
-	err     error         // the first reason why a stray was left
-	silent  map[int]error // members that did not answer get nothing more in this pass
-	dropped int
+	cleaner      *Handover
+	view         *cluster.View
+	usable       []bool        // which members were reachable when the pass started
+	err          error         // the first reason why a record was left
+	unresponsive map[int]error // members whose call failed, and that the rest of the pass skips
+	dropped      int
 
-	// The answer of Config.Agree, and when it was given.
-	asked    time.Time
-	doubted  func(member int, partition uint16) bool
-	disagree error
+	// The following fields cache the time and the results of the last call of Config.ConfirmOwners.
+	confirmedAt  time.Time
+	isRecovering func(member int, partition uint16) bool
+	confirmErr   error
 }
 
-// noteReason notes the reason why a stray is left, and returns it.
-func (p *pass) noteReason(err error) error {
+// recordReason saves err as the reason why records were left, unless there already is one. It
+// returns err.
+func (p *pass) recordReason(err error) error {
 	if p.err == nil {
 		p.err = err
 	}
 	return err
 }
 
-// mayDrop returns why strays of the partition must not be deleted now, nil if they may.
-func (p *pass) mayDrop(ctx context.Context, partition uint16) error {
+// checkCanDelete returns nil if the misplaced records of a partition may be deleted now, and
+// otherwise the reason why not. It may block to query all members.
+func (p *pass) checkCanDelete(ctx context.Context, partition uint16) error {
 	if p.view.Ring.Also() != nil {
-		return p.noteReason(errors.New("a membership change is in progress"))
+		return p.recordReason(errors.New("a membership change is in progress"))
 	}
 	for i, usable := range p.usable {
 		if !usable && !p.view.Ring.Members()[i].Dead {
-			return p.noteReason(fmt.Errorf("member %s is down", p.name(i)))
+			return p.recordReason(fmt.Errorf("member %s is down", p.memberName(i)))
 		}
 	}
-	if p.asked.IsZero() || p.disagree == nil && time.Since(p.asked) > agreementLasts {
-		p.doubted, p.disagree = p.h.cfg.Agree(ctx, p.view)
-		p.asked = time.Now()
+	if p.confirmedAt.IsZero() || p.confirmErr == nil && time.Since(p.confirmedAt) > confirmationTTL {
+		p.isRecovering, p.confirmErr = p.cleaner.cfg.Agree(ctx, p.view)
+		p.confirmedAt = time.Now()
 	}
-	if p.disagree != nil {
-		return p.noteReason(p.disagree)
+	if p.confirmErr != nil {
+		return p.recordReason(p.confirmErr)
 	}
 	for _, m := range p.view.Ring.Preference(partition) {
-		if m != p.view.Self && !p.view.Ring.Members()[m].Dead && p.doubted(m, partition) {
-			return p.noteReason(fmt.Errorf("member %s is still recovering partition %d",
-				p.name(m), partition))
+		if m != p.view.Self && !p.view.Ring.Members()[m].Dead && p.isRecovering(m, partition) {
+			return p.recordReason(fmt.Errorf("member %s is still recovering partition %d",
+				p.memberName(m), partition))
 		}
 	}
 	return nil
 }
 
-func (p *pass) name(member int) string { return p.view.Ring.Members()[member].Name }
+func (p *pass) memberName(member int) string { return p.view.Ring.Members()[member].Name }
 
-// delivery is a page of strays on its way.
+// delivery tracks one page of misplaced records while the page is being sent.
 type delivery struct {
-	records []Record
-	n       []int // n_val of each
-	left    []int // owners that have not acknowledged it
+	records    []Record
+	nVals      []int // the n_val of each record
+	acksNeeded []int // missing acknowledgements per record
 }
 
-// handOver sends the strays of one partition to their owners and deletes them if it may. It reports
-// whether all owners have all of them.
-func (p *pass) handOver(ctx context.Context, partition uint16) (all bool) {
-	defer p.h.cfg.Grace.Hold().Release()
+// transferPartition sends the misplaced records of one partition to their owners, and deletes the
+// acknowledged ones if that is safe. It reports whether all owners now have all the records.
+func (p *pass) transferPartition(ctx context.Context, partition uint16) (all bool) {
+	defer p.cleaner.cfg.Grace.Hold().Release()
 	all = true
 	for after, more := "", true; more; {
-		var c *delivery
+		var d *delivery
 		var err error
-		if c, after, more, err = p.readPage(ctx, partition, after); err != nil {
-			p.noteReason(fmt.Errorf("read partition %d: %w", partition, err))
+		if d, after, more, err = p.readPage(ctx, partition, after); err != nil {
+			p.recordReason(fmt.Errorf("read partition %d: %w", partition, err))
 			return false
 		}
-		if p.h.cfg.Read(ctx, len(c.records)*readsPerStray) != nil {
-			return false // ctx has ended
+		if p.cleaner.cfg.Read(ctx, len(d.records)*readsPerRecord) != nil {
+			return false // ctx is done.
 		}
-		p.send(ctx, partition, c)
-		for _, n := range c.left {
+		p.deliverPage(ctx, partition, d)
+		for _, n := range d.acksNeeded {
 			all = all && n == 0
 		}
 		if ctx.Err() != nil {
 			return false
 		}
-		if len(c.records) > 0 && p.mayDrop(ctx, partition) == nil {
-			p.deleteAcknowledged(ctx, partition, c)
+		if len(d.records) > 0 && p.checkCanDelete(ctx, partition) == nil {
+			p.deleteAcknowledged(ctx, partition, d)
 		}
 	}
 	return all
 }
 
-// readPage reads the next strays. last is the name after which the next page begins. The scan is
-// closed before anything is sent, so that the store can free the space of deleted records.
+// readPage reads the next page of misplaced records, starting after the given name. last is the
+// name after which the following page starts. The scan is closed before anything is sent, so that
+// the store can reclaim the space of deleted records.
 func (p *pass) readPage(
 	ctx context.Context, partition uint16, after string,
-) (c *delivery, last string, more bool, err error) {
-	c, last = &delivery{}, after
-	var waited error
+) (d *delivery, last string, more bool, err error) {
+	d, last = &delivery{}, after
+	var waitErr error
 	count, size := 0, 0
-	err = p.h.cfg.Store.Scan(partition, after, func(r Record) bool {
+	err = p.cleaner.cfg.Store.Scan(partition, after, func(r Record) bool {
 		if count++; count%readStep == 0 {
-			if waited = p.h.cfg.Read(ctx, readStep); waited != nil {
+			if waitErr = p.cleaner.cfg.Read(ctx, readStep); waitErr != nil {
 				return false
 			}
 		}
 		if r.Name == "" {
-			return true // without a name there is no owner
+			return true // The owners of a record without a readable name are unknown.
 		}
 		n := p.view.N(r.Name)
 		if p.view.Ring.Owns(p.view.Self, partition, n) {
@@ -132,119 +137,123 @@ func (p *pass) readPage(
 			return true
 		}
 		size += pageOverhead + len(r.Name) + r.Object.Size()
-		if len(c.records) == pageRecords || len(c.records) > 0 && size > pageBytes {
+		if len(d.records) == pageRecords || len(d.records) > 0 && size > pageBytes {
 			more = true
 			return false
 		}
 		last = r.Name
-		// If all owners were given up, there is nobody who could take it. It stays until others own it.
-		left := max(1, len(p.view.Ring.Holders(partition, n)))
+		// If all owners were force-removed, no node can acknowledge the record. It stays until it
+		// has new owners.
+		acksNeeded := max(1, len(p.view.Ring.Holders(partition, n)))
 		if r.Err != nil {
-			left = 0 // nothing can be sent, so it is deleted like one that all owners have
+			acksNeeded = 0 // An unreadable record cannot be sent, so it is just deleted.
 		}
-		c.records, c.n, c.left = append(c.records, r), append(c.n, n), append(c.left, left)
+		d.records, d.nVals, d.acksNeeded = append(d.records, r), append(d.nVals, n), append(d.acksNeeded, acksNeeded)
 		return true
 	})
-	return c, last, more, errors.Join(err, waited)
+	return d, last, more, errors.Join(err, waitErr)
 }
 
-// send sends each owner the strays that it lacks, one owner after the other.
-func (p *pass) send(ctx context.Context, partition uint16, c *delivery) {
+// deliverPage sends each owner in turn the records of the page that it lacks, and counts the
+// acknowledgements in d.
+func (p *pass) deliverPage(ctx context.Context, partition uint16, d *delivery) {
 	for _, member := range p.view.Ring.Preference(partition) {
 		var items []cluster.Item
-		var at []int // indices of the items in c
-		for i, r := range c.records {
-			if r.Err == nil && slices.Contains(p.view.Ring.Holders(partition, c.n[i]), member) {
-				items = append(items, cluster.Item{Partition: partition, N: c.n[i], Name: r.Name, Object: r.Object})
-				at = append(at, i)
+		var indices []int // the position of each item in d
+		for i, r := range d.records {
+			if r.Err == nil && slices.Contains(p.view.Ring.Holders(partition, d.nVals[i]), member) {
+				items = append(items, cluster.Item{Partition: partition, N: d.nVals[i], Name: r.Name, Object: r.Object})
+				indices = append(indices, i)
 			}
 		}
-		lacks := 0
-		for i, has := range p.compare(ctx, member, items) {
+		missing := 0
+		for i, has := range p.queryOwner(ctx, member, items) {
 			if has {
-				c.left[at[i]]--
+				d.acksNeeded[indices[i]]--
 				continue
 			}
-			items[lacks], at[lacks] = items[i], at[i]
-			lacks++
+			items[missing], indices[missing] = items[i], indices[i]
+			missing++
 		}
-		if lacks == 0 {
+		if missing == 0 {
 			continue
 		}
-		for i, ok := range p.sendTo(ctx, member, items[:lacks]) {
+		for i, ok := range p.sendTo(ctx, member, items[:missing]) {
 			if ok {
-				c.left[at[i]]--
+				d.acksNeeded[indices[i]]--
 			}
 		}
 	}
 }
 
-// compare returns for each item whether an owner has it already.
-func (p *pass) compare(ctx context.Context, member int, items []cluster.Item) []bool {
-	if len(items) > 0 && p.usable[member] && p.silent[member] == nil {
-		if has, err := p.h.cfg.Has(ctx, p.view.UUID(member), items); err == nil {
+// queryOwner returns, for each item, whether the owner already has it.
+func (p *pass) queryOwner(ctx context.Context, member int, items []cluster.Item) []bool {
+	if len(items) > 0 && p.usable[member] && p.unresponsive[member] == nil {
+		if has, err := p.cleaner.cfg.Has(ctx, p.view.UUID(member), items); err == nil {
 			return has
 		}
 	}
-	// An owner that does not say is sent everything: it may be of a version that does not know the question.
+	// Without a response, send all items. The owner may run an older release that does not know the
+	// request.
 	return make([]bool, len(items))
 }
 
-// sendTo sends items to an owner and returns which of them it has acknowledged as durable.
+// sendTo sends items to an owner, and returns which of them the owner has acknowledged as durable.
+// The result may be shorter than items.
 func (p *pass) sendTo(ctx context.Context, member int, items []cluster.Item) []bool {
 	if !p.usable[member] {
-		p.noteReason(fmt.Errorf("member %s is down", p.name(member)))
+		p.recordReason(fmt.Errorf("member %s is down", p.memberName(member)))
 		return nil
 	}
-	if p.silent[member] != nil {
+	if p.unresponsive[member] != nil {
 		return nil
 	}
-	acked, err := p.h.cfg.Sender.Send(ctx, p.view.Ring.Members()[member].UUID, items)
+	acked, err := p.cleaner.cfg.Sender.Send(ctx, p.view.Ring.Members()[member].UUID, items)
 	if err != nil {
-		p.noteReason(err)
+		p.recordReason(err)
 		if _, refused := errors.AsType[*cluster.RefusedError](err); !refused {
-			p.silent[member] = err
+			p.unresponsive[member] = err
 		}
 	}
 	return acked[:min(len(acked), len(items))]
 }
 
-// deleteAcknowledged deletes the strays that all owners have, and waits for the store. A record
-// that has changed since it was read stays: the store compares its digest.
-func (p *pass) deleteAcknowledged(ctx context.Context, partition uint16, c *delivery) {
-	// If other members are the owners now, all strays stay.
-	if now := p.h.cfg.View(); now == nil || !sameOwners(now, p.view) {
+// deleteAcknowledged deletes the records that all owners have, and waits for the store. The store
+// compares digests, so it keeps a record that has changed since it was read.
+func (p *pass) deleteAcknowledged(ctx context.Context, partition uint16, d *delivery) {
+	// Keep all records if the owners have changed during the pass.
+	if now := p.cleaner.cfg.View(); now == nil || !sameOwners(now, p.view) {
 		return
 	}
 	type result struct {
 		dropped bool
 		err     error
 	}
-	results := make(chan result, len(c.records)) // room for all: the callbacks never wait
-	begun := 0
-	for i, r := range c.records {
-		if c.left[i] != 0 {
+	results := make(chan result, len(d.records)) // buffered, so that the callbacks never block
+	started := 0
+	for i, r := range d.records {
+		if d.acksNeeded[i] != 0 {
 			continue
 		}
-		begun++
+		started++
 		var digest uint64
 		if r.Err == nil {
 			digest = r.Object.Digest()
 		} else {
-			p.h.cfg.Logger.Error("discarding a misplaced record because it is unreadable",
+			p.cleaner.cfg.Logger.Error("discarding a misplaced record because it is unreadable",
 				"partition", partition, "key", r.Name, "err", r.Err)
 		}
-		p.h.cfg.Store.Drop(partition, r.Name, digest,
+		p.cleaner.cfg.Store.Drop(partition, r.Name, digest,
 			func(dropped bool, err error) { results <- result{dropped, err} })
 	}
-	for range begun {
+	for range started {
 		select {
 		case r := <-results:
 			if r.err != nil {
-				p.noteReason(fmt.Errorf("delete a record: %w", r.err))
+				p.recordReason(fmt.Errorf("delete a record: %w", r.err))
 			} else if r.dropped {
 				p.dropped++
-				p.h.handed.Add(1)
+				p.cleaner.transferred.Add(1)
 			}
 		case <-ctx.Done():
 			return

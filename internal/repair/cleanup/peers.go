@@ -32,14 +32,14 @@ var ownershipEndpoint = rpc.Endpoint[rpc.None, ownership]{
 type PeerService struct {
 	View     func() *cluster.View // returns nil before the ring is known
 	Call     cluster.Call
-	Replicas Copies
+	Replicas Replicas
 	// NValsHash returns a hash of the n_vals of all buckets.
 	NValsHash func() uint64
 	// Recovering returns the partitions whose local replicas may lack acknowledged writes.
 	Recovering func() []uint16
 }
 
-// Register registers the endpoints that [PeerService.ConfirmOwners] and [Ask] call.
+// Register registers the endpoints that [PeerService.ConfirmOwners] and [NewHasVersions] call.
 func (s *PeerService) Register(server *rpc.Server) {
 	ownershipEndpoint.Handle(server, func(context.Context, string, rpc.None) (ownership, error) {
 		v := s.View()
@@ -51,12 +51,13 @@ func (s *PeerService) Register(server *rpc.Server) {
 		return local, nil
 	})
 	hasEndpoint.Handle(server, func(_ context.Context, _ string, request []byte) ([]byte, error) {
-		return Answer(s.View(), s.Replicas, request)
+		return ServeHasVersions(s.View(), s.Replicas, request)
 	})
 }
 
-// ConfirmOwners checks that all other members have the same ring and n_vals as v. The returned function
-// reports whether a member, given by its index, is recovering a partition. It implements [Config.Agree].
+// ConfirmOwners checks that all other members have the same ring and n_vals as v. The returned
+// function reports whether a member, given by its index, is recovering a partition. It implements
+// [Config.ConfirmOwners].
 func (s *PeerService) ConfirmOwners(ctx context.Context, v *cluster.View) (isRecovering func(member int, partition uint16) bool, err error) {
 	want, members := newOwnership(v.Ring, v.Placement), v.Ring.Members()
 	recovering := make([]map[uint16]bool, len(members))

@@ -10,22 +10,22 @@ import (
 	"cartwheel/ring"
 )
 
-// Scope says which of a member's copies are affected.
+// Scope describes which part of a member's data is affected.
 type Scope struct {
 	All        bool     `json:"all,omitempty"` // all records and all hints
 	Hints      bool     `json:"hints,omitempty"`
-	Partitions []uint16 `json:"partitions,omitempty"` // ascending; the member's own records there
+	Partitions []uint16 `json:"partitions,omitempty"` // the member's replicas of these partitions, in ascending order
 	NVal       int      `json:"n_val,omitempty"`      // if set, only buckets with this n_val are affected
 }
 
-// Copies are the copies that one member has lost.
+// Copies describes the replicas and hints that one member has lost.
 type Copies struct {
-	Member string `json:"member"` // uuid
+	Member string `json:"member"` // UUID
 	Name   string `json:"name"`
 	Scope  Scope  `json:"scope"`
 }
 
-// Severity says how sure it is that data is lost.
+// Severity is the degree of certainty that data has been lost.
 type Severity int
 
 // The severities, in ascending order.
@@ -38,17 +38,18 @@ const (
 // Risk is the result of [Assess].
 type Risk struct {
 	Severity Severity `json:"severity,omitempty"`
-	Text     string   `json:"text,omitempty"` // says what is lost; empty if Severity is None
+	Text     string   `json:"text,omitempty"` // describes the loss; empty if Severity is None
 }
 
-// writeQuorum is the least that a bucket's properties require before a write is acknowledged.
+// writeQuorum is the minimum that a bucket's properties require before a write is acknowledged.
 type writeQuorum struct {
 	nVal   int
-	copies int // distinct nodes
+	nodes  int // number of distinct nodes
 	owners int // how many of these nodes must be owners; the others may be fallback nodes
 }
 
-// quorumOf resolves a bucket's properties for a ring that has room for the given number of replicas.
+// quorumOf computes a bucket's write quorum, given the number of owners that each of its keys has
+// in the ring.
 func quorumOf(b props.Properties, replicas int) writeQuorum {
 	resolve := func(q props.Quorum) int {
 		switch q {
@@ -62,21 +63,22 @@ func quorumOf(b props.Properties, replicas int) writeQuorum {
 	// A delete uses rw in place of w.
 	q := writeQuorum{nVal: b.NVal, owners: resolve(b.PW)}
 	copies := func(w props.Quorum) int { return max(resolve(w), resolve(b.EffectiveDW(w))) }
-	q.copies = max(1, min(copies(b.W), copies(b.RW)), resolve(b.NodeConfirms), q.owners)
+	q.nodes = max(1, min(copies(b.W), copies(b.RW)), resolve(b.NodeConfirms), q.owners)
 	if !b.SloppyQuorum {
-		q.owners = q.copies
+		q.owners = q.nodes
 	}
 	return q
 }
 
-// Assess returns what the cluster loses when the copies in lost disappear, given that the copies in
-// earlier are already gone. Losses that earlier causes alone are not reported again.
+// Assess returns the risk of data loss if the data in lost disappears, given that the data in
+// earlier is already gone. A loss that earlier causes by itself is not reported again.
 //
-// buckets has the properties in use. A request that asks for fewer copies than its bucket requires
-// (w=1) has accepted the risk, and is not considered.
+// buckets holds the properties in use. A request with a lower quorum than its bucket's (such as
+// w=1) has accepted the risk, and is not considered.
 //
-// Until a membership change is complete, every write has its full quorum among the previous owners and
-// their fallbacks. So that placement decides, and joining members do not count.
+// Until a membership change is complete, every write has its full quorum among the previous owners
+// and their fallback nodes. Assess therefore uses that placement, and does not count joining
+// members.
 func Assess(r *ring.Ring, buckets []props.Properties, earlier, lost []Copies) Risk {
 	a := assessment{ring: r, nodes: map[string]bool{}, affected: map[string]bool{}}
 	for _, m := range r.Members() {
@@ -88,7 +90,7 @@ func Assess(r *ring.Ring, buckets []props.Properties, earlier, lost []Copies) Ri
 		// A member that has been removed may have had hints.
 		if counts, member := a.nodes[c.Member]; counts || !member {
 			a.nodes[c.Member] = true
-			a.copies = append(a.copies, lostCopies{Copies: c, isNew: i >= len(earlier)})
+			a.losses = append(a.losses, memberLoss{Copies: c, isNew: i >= len(earlier)})
 		}
 	}
 	for _, counts := range a.nodes {
@@ -101,47 +103,51 @@ func Assess(r *ring.Ring, buckets []props.Properties, earlier, lost []Copies) Ri
 		quorums = append(quorums, quorumOf(b, len(previousOwners(r, 0, b.NVal))))
 	}
 	slices.SortFunc(quorums, func(x, y writeQuorum) int {
-		return cmp.Or(cmp.Compare(x.nVal, y.nVal), cmp.Compare(x.copies, y.copies), cmp.Compare(x.owners, y.owners))
+		return cmp.Or(cmp.Compare(x.nVal, y.nVal), cmp.Compare(x.nodes, y.nodes), cmp.Compare(x.owners, y.owners))
 	})
-	var worst result
+	var worst finding
 	for _, q := range slices.Compact(quorums) {
-		if res := a.forQuorum(q); res.severity > worst.severity {
+		if res := a.assessQuorum(q); res.severity > worst.severity {
 			worst = res
 		}
 	}
-	return worst.risk()
+	return worst.toRisk()
 }
 
-type lostCopies struct {
+// memberLoss is the data that one member has lost. isNew is false for an earlier loss.
+type memberLoss struct {
 	Copies
 	isNew bool
 }
 
+// assessment holds the inputs of one call of Assess.
 type assessment struct {
 	ring   *ring.Ring
-	nodes  map[string]bool // by uuid: whether the node's copies count toward a write quorum
+	nodes  map[string]bool // by UUID: whether the node counts toward a write quorum
 	size   int             // how many nodes count
-	copies []lostCopies    // of the nodes that count
+	losses []memberLoss    // the losses of the nodes that count
 
-	affected map[string]bool // the nodes that have lost copies, including joining members
+	affected map[string]bool // the nodes that have lost data, including joining members
 
-	hasLeft bool // a member has left, and may still have hints for the owners, however few these are
+	// hasLeft is true if a member has left. It may still store hints, however few members remain.
+	hasLeft bool
 }
 
-// result describes the partitions with the highest severity for one write quorum.
-type result struct {
+// A finding describes the partitions with the highest severity for one write quorum.
+type finding struct {
 	quorum     writeQuorum
 	severity   Severity
 	partitions int
 	names      []string
 }
 
-func (a *assessment) forQuorum(q writeQuorum) result {
-	res := result{quorum: q}
+// assessQuorum assesses all partitions for one write quorum, and returns the most severe finding.
+func (a *assessment) assessQuorum(q writeQuorum) finding {
+	res := finding{quorum: q}
 	for p := range a.ring.Partitions() {
-		severity, names := a.forPartition(uint16(p), q)
+		severity, names := a.assessPartition(uint16(p), q)
 		if severity > res.severity {
-			res = result{quorum: q, severity: severity}
+			res = finding{quorum: q, severity: severity}
 		}
 		if severity == res.severity && severity > None {
 			res.partitions++
@@ -151,13 +157,14 @@ func (a *assessment) forQuorum(q writeQuorum) result {
 	return res
 }
 
-// forPartition returns the severity for one partition, and the names of the members involved.
-func (a *assessment) forPartition(p uint16, q writeQuorum) (Severity, []string) {
+// assessPartition returns the severity for one partition and write quorum, and the names of the
+// members involved.
+func (a *assessment) assessPartition(p uint16, q writeQuorum) (Severity, []string) {
 	owners := previousOwners(a.ring, p, q.nVal)
-	hasFallbacks := q.owners < q.copies && (a.size > q.nVal || a.hasLeft)
-	lostRecords, lostHints := map[string]string{}, map[string]string{} // names by uuid
+	hasFallbacks := q.owners < q.nodes && (a.size > q.nVal || a.hasLeft)
+	lostRecords, lostHints := map[string]string{}, map[string]string{} // names by UUID
 	var ownerIsNew, fallbackIsNew bool
-	for _, c := range a.copies {
+	for _, c := range a.losses {
 		if c.Scope.NVal != 0 && c.Scope.NVal != q.nVal {
 			continue
 		}
@@ -180,13 +187,14 @@ func (a *assessment) forPartition(p uint16, q writeQuorum) (Severity, []string) 
 	for _, name := range lostHints {
 		names = append(names, name)
 	}
-	if (ownerIsNew || fallbackIsNew) && len(lostRecords) >= q.owners && len(names) >= q.copies {
+	if (ownerIsNew || fallbackIsNew) && len(lostRecords) >= q.owners && len(names) >= q.nodes {
 		return Possible, names
 	}
 	return None, nil
 }
 
-// previousOwners returns the owners from before the open membership change, if there is one.
+// previousOwners returns the owners of a partition. During a membership change, it returns the
+// owners from before the change.
 func previousOwners(r *ring.Ring, p uint16, nVal int) []int {
 	if r.Stage() == ring.StageSwitching {
 		return r.Also().Owners(p, nVal)
@@ -201,7 +209,8 @@ func (a *assessment) nextOwnerSurvives(p uint16, nVal int) bool {
 	})
 }
 
-func (res result) risk() Risk {
+// toRisk converts the finding to a Risk with a description for operators.
+func (res finding) toRisk() Risk {
 	where := fmt.Sprintf("%d partitions", res.partitions)
 	if res.partitions == 1 {
 		where = "1 partition"
@@ -209,14 +218,14 @@ func (res result) risk() Risk {
 	names := strings.Join(res.names, ", ")
 	switch res.severity {
 	case Certain:
-		if res.quorum.nVal > len(res.names) { // the ring has fewer members than that
+		if res.quorum.nVal > len(res.names) { // The ring has fewer members than n_val.
 			return Risk{Certain, fmt.Sprintf("the only replicas of %s are on %s", where, names)}
 		}
 		return Risk{Certain, fmt.Sprintf("the only replicas of %s (n_val=%d) are on %s", where, res.quorum.nVal, names)}
 	case Possible:
 		needs := "only 1 node"
-		if res.quorum.copies > 1 {
-			needs = fmt.Sprintf("%d nodes", res.quorum.copies)
+		if res.quorum.nodes > 1 {
+			needs = fmt.Sprintf("%d nodes", res.quorum.nodes)
 		}
 		return Risk{Possible, fmt.Sprintf("acknowledged writes in %s may exist only on %s, because a write (n_val=%d) is acknowledged when it has reached %s",
 			where, names, res.quorum.nVal, needs)}

@@ -9,7 +9,8 @@ import (
 	"time"
 )
 
-// Cause says how a member lost its copies. The values are stored, and clients see them.
+// Cause is the reason why a member lost data. The values are persisted, and appear in the admin
+// API.
 type Cause string
 
 // The causes of incidents.
@@ -20,7 +21,7 @@ const (
 	Removed        Cause = "removed"
 	UncleanStop    Cause = "unclean_stop"    // with --durability os; never reported as data loss by itself
 	PropertiesLost Cause = "properties_lost" // no objects are affected
-	ReportsLost    Cause = "reports_lost"    // likewise
+	ReportsLost    Cause = "reports_lost"    // no objects are affected
 )
 
 // causeTexts complete a sentence that starts with the member's name.
@@ -34,15 +35,15 @@ var causeTexts = map[Cause]string{
 	ReportsLost:    "started with missing or outdated data-loss reports",
 }
 
-// Incident is an event in which one member lost copies. Every field changes in one direction only,
-// so two versions of an incident always merge.
+// Incident is an event in which one member lost data. Every field changes in one direction only, so
+// two versions of an incident always merge.
 type Incident struct {
 	ID string `json:"id"`
 	Copies
 	Cause Cause     `json:"cause"`
 	Time  time.Time `json:"time"`
 
-	// NewFiles is set if the member's store may consist of other files since.
+	// NewFiles is true if the incident may have replaced the files of the member's store.
 	NewFiles bool `json:"new_files,omitempty"`
 
 	Pending      bool     `json:"pending,omitempty"` // Risk is not known yet, because the node has no ring
@@ -54,14 +55,17 @@ type Incident struct {
 // Unacknowledged reports whether the incident is data loss that no operator has acknowledged.
 func (i Incident) Unacknowledged() bool { return i.Risk.Severity > i.Acknowledged }
 
-func (i Incident) finished() bool { return i.Repaired && !i.Pending && !i.Unacknowledged() }
+// isFinished reports whether the incident needs no further action: it has been assessed and
+// repaired, and any data loss has been acknowledged.
+func (i Incident) isFinished() bool { return i.Repaired && !i.Pending && !i.Unacknowledged() }
 
-// Event says what happened to the member.
+// Event describes what happened to the member.
 func (i Incident) Event() string { return i.Name + " " + cmp.Or(causeTexts[i.Cause], "lost data") }
 
-// String says what happened, and what is lost.
+// String describes what happened, and which data may be lost.
 func (i Incident) String() string { return i.Event() + ", and " + i.Risk.Text }
 
+// merge combines two versions of the same incident. The result does not depend on their order.
 func (i Incident) merge(o Incident) Incident {
 	if o.Time.Before(i.Time) {
 		i.Time = o.Time
@@ -71,39 +75,39 @@ func (i Incident) merge(o Incident) Incident {
 		All: i.Scope.All || o.Scope.All, Hints: i.Scope.Hints || o.Scope.Hints, NVal: min(i.Scope.NVal, o.Scope.NVal),
 		Partitions: slices.Compact(slices.Sorted(slices.Values(slices.Concat(i.Scope.Partitions, o.Scope.Partitions)))),
 	}
-	i.Risk, i.NewFiles = worse(i.Risk, o.Risk), i.NewFiles || o.NewFiles
+	i.Risk, i.NewFiles = maxRisk(i.Risk, o.Risk), i.NewFiles || o.NewFiles
 	i.Pending, i.Repaired, i.Acknowledged = i.Pending && o.Pending, i.Repaired || o.Repaired, max(i.Acknowledged, o.Acknowledged)
 	return i
 }
 
-// worse returns the more severe risk. Among equally severe risks, every node picks the same one.
-func worse(a, b Risk) Risk {
+// maxRisk returns the more severe risk. Among equally severe risks, every node picks the same one.
+func maxRisk(a, b Risk) Risk {
 	if cmp.Or(cmp.Compare(a.Severity, b.Severity), cmp.Compare(len(a.Text), len(b.Text)), cmp.Compare(a.Text, b.Text)) < 0 {
 		return b
 	}
 	return a
 }
 
-// start is one start of a member's process.
-type start struct {
+// processStart identifies one start of a member's process.
+type processStart struct {
 	Count uint64 `json:"count"` // 1 for the first start on a data directory
-	Run   uint64 `json:"run"`   // random
+	Run   uint64 `json:"run"`   // the random run ID of the process
 }
 
-func (s start) compare(o start) int {
+func (s processStart) compare(o processStart) int {
 	return cmp.Or(cmp.Compare(s.Count, o.Count), cmp.Compare(s.Run, o.Run))
 }
 
-// Bounds of the document. The oldest entries are dropped first.
+// These limits bound the size of the document. The oldest entries are dropped first.
 const (
 	maxFinished = 256 // incidents that need no further action
 	maxStarts   = 8   // per member
 )
 
-// document is what members store and exchange. It is immutable once it is shared.
+// document is the state that members store and exchange. It is immutable once it is shared.
 type document struct {
-	Incidents map[string]Incident `json:"incidents"` // by ID
-	Starts    map[string][]start  `json:"starts"`    // by member, ascending
+	Incidents map[string]Incident       `json:"incidents"` // by ID
+	Starts    map[string][]processStart `json:"starts"`    // by member UUID, oldest first
 }
 
 func decodeDocument(data []byte) (d document, err error) {
@@ -128,7 +132,7 @@ func (d document) encode() []byte {
 
 // merge returns a new document with the contents of both. It is commutative and idempotent.
 func (d document) merge(o document) document {
-	m := document{Incidents: map[string]Incident{}, Starts: map[string][]start{}}
+	m := document{Incidents: map[string]Incident{}, Starts: map[string][]processStart{}}
 	for _, from := range []document{d, o} {
 		for id, i := range from.Incidents {
 			known, ok := m.Incidents[id]
@@ -138,30 +142,33 @@ func (d document) merge(o document) document {
 			m.Incidents[id] = known.merge(i)
 		}
 		for member, starts := range from.Starts {
-			all := slices.Compact(slices.SortedFunc(slices.Values(slices.Concat(m.Starts[member], starts)), start.compare))
+			all := slices.Compact(slices.SortedFunc(slices.Values(slices.Concat(m.Starts[member], starts)), processStart.compare))
 			m.Starts[member] = all[max(0, len(all)-maxStarts):]
 		}
 	}
-	finished := m.list(Incident.finished)
+	finished := m.filterIncidents(Incident.isFinished)
 	for _, i := range finished[:max(0, len(finished)-maxFinished)] {
 		delete(m.Incidents, i.ID)
 	}
 	return m
 }
 
-// list returns the matching incidents, oldest first.
-func (d document) list(match func(Incident) bool) []Incident {
+// filterIncidents returns the matching incidents, oldest first.
+func (d document) filterIncidents(match func(Incident) bool) []Incident {
 	list := slices.DeleteFunc(slices.Collect(maps.Values(d.Incidents)), func(i Incident) bool { return !match(i) })
 	slices.SortFunc(list, func(a, b Incident) int { return cmp.Or(a.Time.Compare(b.Time), cmp.Compare(a.ID, b.ID)) })
 	return list
 }
 
-// open returns the incidents that are not repaired yet, oldest first.
-func (d document) open() []Incident { return d.list(func(i Incident) bool { return !i.Repaired }) }
+// openIncidents returns the incidents that are not repaired yet, oldest first.
+func (d document) openIncidents() []Incident {
+	return d.filterIncidents(func(i Incident) bool { return !i.Repaired })
+}
 
-// lostCopies returns the copies of the open incidents, except those of one incident.
-func (d document) lostCopies(except string) (all []Copies) {
-	for _, i := range d.open() {
+// openLosses returns the data lost in all open incidents, except for the incident with the given
+// ID.
+func (d document) openLosses(except string) (all []Copies) {
+	for _, i := range d.openIncidents() {
 		if i.ID != except {
 			all = append(all, i.Copies)
 		}
@@ -169,11 +176,12 @@ func (d document) lostCopies(except string) (all []Copies) {
 	return all
 }
 
-// forgotStart reports whether other knows a start of the member that d should know and does not.
-// Starts from before the oldest one in d prove nothing, because d may have dropped them.
-func (d document) forgotStart(other document, member string) bool {
+// lacksStart reports whether other records a start of the member that d should have too, which
+// proves that d is an old copy. Starts from before the oldest one in d prove nothing if d may have
+// dropped them.
+func (d document) lacksStart(other document, member string) bool {
 	own := d.Starts[member]
-	return slices.ContainsFunc(other.Starts[member], func(s start) bool {
+	return slices.ContainsFunc(other.Starts[member], func(s processStart) bool {
 		return !slices.Contains(own, s) && (len(own) < maxStarts || s.compare(own[0]) > 0)
 	})
 }

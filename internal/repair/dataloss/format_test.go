@@ -24,7 +24,7 @@ var jsonFormats = []formattest.Case{
 				NewFiles: true, Pending: true, Risk: Risk{Severity: 4, Text: "text"},
 				Repaired: true, Acknowledged: 5,
 			}},
-			Starts: map[string][]start{"key": {{Count: 6, Run: 7}}},
+			Starts: map[string][]processStart{"key": {{Count: 6, Run: 7}}},
 		},
 		JSON: `{
 				"incidents": {"key": {

@@ -16,16 +16,16 @@ import (
 	"cartwheel/ring"
 )
 
-// Config connects a [Tracker]. All fields are required.
+// Config connects a [Tracker] to the node. All fields are required.
 type Config struct {
-	Self, Name string // of this node
+	Self, Name string // this node's UUID and name
 	Run        uint64 // identifies this process
 
 	Save    func([]byte) error        // makes the document durable
 	Buckets func() []props.Properties // the properties in use
 	// Publish sends the document to the other members. It blocks for a bounded time.
 	Publish func(ctx context.Context, document []byte)
-	// InSync asks all members, and reports whether none of them has anything left to repair.
+	// InSync queries all members, and reports whether none of them has anything left to repair.
 	InSync func(context.Context) bool
 	// RolledBack is called when another member proves that this node's data directory is an old copy.
 	RolledBack func()
@@ -34,10 +34,10 @@ type Config struct {
 }
 
 const (
-	// checkEvery is the interval at which a node with open incidents checks whether they are repaired.
-	checkEvery = time.Second
-	// maxUnfinished bounds the incidents of one member. Further damage is recorded as one incident
-	// that covers all of the member's data.
+	// checkInterval is how often a node with open incidents checks whether they are repaired.
+	checkInterval = time.Second
+	// maxUnfinished limits the unfinished incidents of one member. Further corruption is recorded
+	// as one incident that covers all of the member's data.
 	maxUnfinished = 32
 )
 
@@ -52,7 +52,7 @@ type Tracker struct {
 
 	mu      sync.Mutex // held from a change until it is saved
 	ring    *ring.Ring // nil while the current ring is not known; incidents stay pending until then
-	version uint64     // of the newest ring that is known to exist
+	version uint64     // the version of the newest ring that is known to exist
 	merging int        // calls of Merge that have found a rollback; incidents stay pending until they have merged
 	unsaved bool
 }
@@ -66,12 +66,13 @@ type snapshot struct {
 }
 
 func newSnapshot(d document) *snapshot {
-	s := &snapshot{document: d, encoded: d.encode(), unacknowledged: d.list(Incident.Unacknowledged)}
-	s.digest = hash(s.encoded)
+	s := &snapshot{document: d, encoded: d.encode(), unacknowledged: d.filterIncidents(Incident.Unacknowledged)}
+	s.digest = hash64(s.encoded)
 	return s
 }
 
-func hash(data []byte) uint64 {
+// hash64 returns the first 64 bits of the SHA-256 hash of data.
+func hash64(data []byte) uint64 {
 	sum := sha256.Sum256(data)
 	return binary.BigEndian.Uint64(sum[:])
 }
@@ -90,8 +91,8 @@ func New(cfg Config, saved []byte) (t *Tracker, err error) {
 
 // Started records the start of this process.
 func (t *Tracker) Started() {
-	t.record(func(d document) {
-		next := start{Count: 1, Run: t.cfg.Run}
+	t.updateAndPublish(func(d document) {
+		next := processStart{Count: 1, Run: t.cfg.Run}
 		if own := d.Starts[t.cfg.Self]; len(own) > 0 {
 			next.Count = own[len(own)-1].Count + 1
 		}
@@ -105,29 +106,31 @@ func (t *Tracker) Started() {
 // The caller has already marked the affected partitions as recovering; otherwise another member could
 // see the cluster in sync, and close the incident too early.
 func (t *Tracker) ReportStore(cause Cause, name string) {
-	t.record(func(d document) { t.report(d, cause, name, Scope{All: true}, cause != UncleanStop) })
+	t.updateAndPublish(func(d document) { t.addIncident(d, cause, name, Scope{All: true}, cause != UncleanStop) })
 }
 
-// ReportCorruption is ReportStore for corruption that stays in the store's files. Such corruption is met
-// again and again, also after restarts, and an operator should have to acknowledge it only once.
+// ReportCorruption is like ReportStore for corruption that remains in the store's files. Such
+// corruption is found repeatedly, also after restarts, and an operator should have to acknowledge
+// it only once.
 func (t *Tracker) ReportCorruption(name string, scope Scope) {
-	t.record(func(d document) {
-		// A new store reuses the names of tables, so names count from the last incident that may have
-		// replaced the whole store.
-		if replaced := d.list(func(i Incident) bool { return i.Member == t.cfg.Self && i.NewFiles }); len(replaced) > 0 {
+	t.updateAndPublish(func(d document) {
+		// A new store reuses the names of tables, so qualify the name with the last incident that
+		// may have replaced the whole store.
+		if replaced := d.filterIncidents(func(i Incident) bool { return i.Member == t.cfg.Self && i.NewFiles }); len(replaced) > 0 {
 			name += " after " + replaced[len(replaced)-1].ID
 		}
-		t.report(d, Corruption, name, scope, false)
+		t.addIncident(d, Corruption, name, scope, false)
 	})
 }
 
-// report adds an incident of this node to d, or extends the incident that has the same name.
-func (t *Tracker) report(d document, cause Cause, name string, scope Scope, newFiles bool) {
-	if own := d.list(func(i Incident) bool { return i.Member == t.cfg.Self && !i.finished() }); len(own) >= maxUnfinished {
+// addIncident adds an incident of this node to d, or extends the incident that has the same name.
+func (t *Tracker) addIncident(d document, cause Cause, name string, scope Scope, newFiles bool) {
+	if own := d.filterIncidents(func(i Incident) bool { return i.Member == t.cfg.Self && !i.isFinished() }); len(own) >= maxUnfinished {
 		name, scope = "overflow after "+own[0].ID, Scope{All: true}
 	}
 	if cause == UncleanStop {
-		name += " (unclean stop)" // such an incident is never assessed, so it must not absorb another one
+		// An unclean stop is never assessed, so it must not share its ID with another incident.
+		name += " (unclean stop)"
 	}
 	i := newIncident(Copies{t.cfg.Self, t.cfg.Name, scope}, cause, name)
 	i.NewFiles = newFiles
@@ -142,30 +145,33 @@ func (t *Tracker) report(d document, cause Cause, name string, scope Scope, newF
 
 // ReportMetadata records that this node has lost metadata, and that no member could supply it.
 func (t *Tracker) ReportMetadata(cause Cause) {
-	t.record(func(d document) {
+	t.updateAndPublish(func(d document) {
 		i := newIncident(Copies{Member: t.cfg.Self, Name: t.cfg.Name}, cause, fmt.Sprint(cause, t.cfg.Run))
 		i.Pending, i.Repaired, i.Risk = false, true, Risk{Possible, "no other member had an up-to-date replica"}
 		d.Incidents[i.ID] = i
 	})
 }
 
+// newIncident returns a pending incident. Its ID derives from the member and the name, so repeated
+// reports of one event merge.
 func newIncident(c Copies, cause Cause, name string) Incident {
-	id := fmt.Sprintf("%012x", hash([]byte(c.Member+" "+name))>>16)
+	id := fmt.Sprintf("%012x", hash64([]byte(c.Member+" "+name))>>16)
 	return Incident{ID: id, Copies: c, Cause: cause, Time: time.Now().UTC().Truncate(time.Millisecond), Pending: true}
 }
 
 // SetRing installs a ring, and records an incident for each member that the ring marks as
 // force-removed. Every member derives the same incident, so none is missed if a member crashes.
 func (t *Tracker) SetRing(r *ring.Ring) {
-	t.record(func(d document) {
+	t.updateAndPublish(func(d document) {
 		if r.Version() < t.version {
 			return
 		}
 		t.ring, t.version = r, r.Version()
 		for _, m := range r.Members() {
 			i := newIncident(Copies{m.UUID, m.Name, Scope{All: true}}, Removed, "removed")
-			// From the stage switching on, a joining member keeps its place. Its incident has to be assessed
-			// now, because the next ring no longer shows that the previous owners have its data.
+			// From ring.StageSwitching on, a joining member keeps its place in the ring. Its
+			// incident has to be assessed now, because the next ring no longer shows that the
+			// previous owners have its data.
 			keepsPlace := m.Status != ring.StatusJoining || r.Stage() == ring.StageSwitching
 			if _, known := d.Incidents[i.ID]; m.Dead && keepsPlace && !known {
 				d.Incidents[i.ID] = i
@@ -174,8 +180,8 @@ func (t *Tracker) SetRing(r *ring.Ring) {
 	})
 }
 
-// AwaitRing postpones all assessments until SetRing installs at least this version. The ring of an
-// old copy may lack the very members that have the other replicas.
+// AwaitRing postpones all assessments until SetRing installs at least this version. The ring in an
+// old copy of the data directory may lack the members that have the other replicas.
 func (t *Tracker) AwaitRing(version uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -184,10 +190,10 @@ func (t *Tracker) AwaitRing(version uint64) {
 	}
 }
 
-// RemovalRisk returns what would be lost if these members of r were force-removed now. Members that
-// are already removed add no risk, so an operator has to insist only once.
+// RemovalRisk returns the risk of data loss if these members of r were force-removed now. Members
+// that are already removed add no risk, so an operator has to confirm each removal only once.
 func (t *Tracker) RemovalRisk(r *ring.Ring, uuids []string) Risk {
-	earlier := t.state.Load().lostCopies("")
+	earlier := t.state.Load().openLosses("")
 	var lost []Copies
 	for _, m := range r.Members() {
 		if c := (Copies{m.UUID, m.Name, Scope{All: true}}); m.Dead {
@@ -205,8 +211,8 @@ func (t *Tracker) RemovalRisk(r *ring.Ring, uuids []string) Risk {
 // Forced records that an operator has removed these members with --force, and has thereby accepted
 // that recent writes may be lost. The loss of whole replicas still has to be acknowledged.
 func (t *Tracker) Forced(uuids []string) {
-	t.record(func(d document) {
-		for _, i := range d.open() {
+	t.updateAndPublish(func(d document) {
+		for _, i := range d.openIncidents() {
 			if i.Cause == Removed && slices.Contains(uuids, i.Member) {
 				i.Acknowledged = max(i.Acknowledged, Possible)
 				d.Incidents[i.ID] = i
@@ -215,26 +221,27 @@ func (t *Tracker) Forced(uuids []string) {
 	})
 }
 
-// Unacknowledged returns the data loss that no operator has acknowledged, oldest first. The slice is
-// shared and read-only.
+// Unacknowledged returns the data loss that no operator has acknowledged, oldest first. The caller
+// must not modify the slice.
 func (t *Tracker) Unacknowledged() []Incident { return t.state.Load().unacknowledged }
 
 // Losses returns all recorded data loss, acknowledged or not, oldest first.
 func (t *Tracker) Losses() []Incident {
-	return t.state.Load().list(func(i Incident) bool { return i.Risk.Severity > None })
+	return t.state.Load().filterIncidents(func(i Incident) bool { return i.Risk.Severity > None })
 }
 
 // Open returns the incidents after which the members have not been in sync yet, oldest first.
-func (t *Tracker) Open() []Incident { return t.state.Load().open() }
+func (t *Tracker) Open() []Incident { return t.state.Load().openIncidents() }
 
-// OpenDigest is equal on two members that know the same open incidents. It is never 0.
+// OpenDigest returns a hash of the IDs of the open incidents, so that members can compare them. It
+// is never 0.
 func (t *Tracker) OpenDigest() uint64 {
 	var ids []string
 	for _, i := range t.Open() {
 		ids = append(ids, i.ID)
 	}
 	slices.Sort(ids)
-	return hash(fmt.Append(nil, ids)) | 1
+	return hash64(fmt.Append(nil, ids)) | 1
 }
 
 // UnknownIDError is returned by [Tracker.Acknowledge] for an ID that names no data loss.
@@ -252,7 +259,7 @@ func (t *Tracker) Acknowledge(ctx context.Context, ids []string) error {
 			return UnknownIDError(id)
 		}
 	}
-	err := t.update(func(d document) {
+	err := t.updateDocument(func(d document) {
 		for _, id := range ids {
 			if i, ok := d.Incidents[id]; ok {
 				i.Acknowledged = max(i.Acknowledged, i.Risk.Severity)
@@ -264,34 +271,36 @@ func (t *Tracker) Acknowledge(ctx context.Context, ids []string) error {
 	return err
 }
 
-// Digest is part of gossip.Document.
+// Digest returns a hash of the document. It implements gossip.Document.
 func (t *Tracker) Digest() uint64 { return t.state.Load().digest }
 
-// Encode is part of gossip.Document.
+// Encode returns the encoded document. It implements gossip.Document.
 func (t *Tracker) Encode() ([]byte, error) { return bytes.Clone(t.state.Load().encoded), nil }
 
-// Merge takes in the whole document of another member. It is part of gossip.Document.
+// Merge merges the encoded document of another member into the local one. It implements
+// gossip.Document.
 func (t *Tracker) Merge(data []byte) error {
 	other, err := decodeDocument(data)
 	if err != nil {
 		return err
 	}
-	// This comes first: after the merge, a restarted node could not detect the rollback again.
-	// The assessment comes last, because an old copy may list incidents as open that have been repaired.
-	rolledBack := t.state.Load().forgotStart(other, t.cfg.Self)
+	// Report a rollback before the merge, because a node that restarts after the merge could not
+	// detect the rollback again. Assess only after the merge, because an old copy may list
+	// incidents as open that have been repaired.
+	rolledBack := t.state.Load().lacksStart(other, t.cfg.Self)
 	if rolledBack {
 		t.mu.Lock()
 		t.merging++
 		t.mu.Unlock()
 		t.cfg.RolledBack()
 	}
-	return t.update(func(d document) {
+	return t.updateDocument(func(d document) {
 		if rolledBack {
 			t.merging--
 		}
 		merged := d.merge(other)
 		// If both members recorded incidents at the same time, neither has assessed them together.
-		concurrent := slices.ContainsFunc(d.open(), func(i Incident) bool { _, known := other.Incidents[i.ID]; return !known })
+		concurrent := slices.ContainsFunc(d.openIncidents(), func(i Incident) bool { _, known := other.Incidents[i.ID]; return !known })
 		for id, i := range merged.Incidents {
 			if _, known := d.Incidents[id]; !known && concurrent && !i.Repaired {
 				i.Pending = true
@@ -304,9 +313,9 @@ func (t *Tracker) Merge(data []byte) error {
 	})
 }
 
-// Run publishes local changes and closes incidents that are repaired, until ctx ends.
+// Run publishes local changes and closes repaired incidents until ctx is done.
 func (t *Tracker) Run(ctx context.Context) {
-	tick := time.NewTicker(checkEvery)
+	tick := time.NewTicker(checkInterval)
 	defer tick.Stop()
 	for {
 		select {
@@ -320,14 +329,15 @@ func (t *Tracker) Run(ctx context.Context) {
 	}
 }
 
-// closeRepaired closes the incidents that were known before the members reported that they are in sync.
+// closeRepaired closes the open incidents if all members are in sync. It closes only incidents that
+// were known before it queried the members.
 func (t *Tracker) closeRepaired(ctx context.Context) {
 	open := t.Open()
 	if len(open) == 0 || !t.cfg.InSync(ctx) {
 		t.retrySave()
 		return
 	}
-	t.record(func(d document) {
+	t.updateAndPublish(func(d document) {
 		for _, before := range open {
 			if i, ok := d.Incidents[before.ID]; ok && !i.Pending {
 				i.Repaired = true
@@ -337,16 +347,18 @@ func (t *Tracker) closeRepaired(ctx context.Context) {
 	})
 }
 
+// retrySave saves the document again if the last save failed.
 func (t *Tracker) retrySave() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.unsaved = t.unsaved && t.cfg.Save(t.state.Load().encoded) != nil // the first failure was logged
+	t.unsaved = t.unsaved && t.cfg.Save(t.state.Load().encoded) != nil // The first failure was logged.
 }
 
-// record applies a local event, for a caller that has to go on even if the disk fails.
-func (t *Tracker) record(change func(document)) {
+// updateAndPublish applies a local change with updateDocument, and has Run publish the result. It
+// only logs a failure to save, because its callers must continue even if the disk fails.
+func (t *Tracker) updateAndPublish(change func(document)) {
 	before := t.state.Load()
-	if err := t.update(change); err != nil {
+	if err := t.updateDocument(change); err != nil {
 		t.cfg.Logger.Error("could not save the data-loss reports; retrying every second", "err", err)
 	}
 	if t.state.Load() != before {
@@ -357,18 +369,18 @@ func (t *Tracker) record(change func(document)) {
 	}
 }
 
-// update lets change modify a copy of the document, assesses the pending incidents, and saves the
-// result if it differs.
-func (t *Tracker) update(change func(document)) error {
+// updateDocument calls change with a copy of the document, assesses the pending incidents, and
+// installs and saves the result if it differs.
+func (t *Tracker) updateDocument(change func(document)) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	before := t.state.Load()
 	d := document{}.merge(before.document)
 	change(d)
-	for _, i := range d.list(func(i Incident) bool { return i.Pending && t.ring != nil && t.merging == 0 }) {
+	for _, i := range d.filterIncidents(func(i Incident) bool { return i.Pending && t.ring != nil && t.merging == 0 }) {
 		// With --durability os the operator has accepted that a power cut loses recent writes.
 		if i.Pending = false; i.Cause != UncleanStop {
-			i.Risk = worse(i.Risk, Assess(t.ring, t.cfg.Buckets(), d.lostCopies(i.ID), []Copies{i.Copies}))
+			i.Risk = maxRisk(i.Risk, Assess(t.ring, t.cfg.Buckets(), d.openLosses(i.ID), []Copies{i.Copies}))
 		}
 		d.Incidents[i.ID] = i
 	}

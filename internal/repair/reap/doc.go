@@ -1,47 +1,56 @@
-// Package reap removes the records of keys that have ended: deleted ones, and those whose values have expired.
+// Package reap permanently removes the records of deleted keys and of keys whose values have
+// expired.
 //
-// A tombstone is what keeps an older copy of a value from coming back. So it goes only with proof that there is no such
-// copy: not at an owner, not in a hint or a stray, not in the memory of a request, not in a socket. No clock is part of
-// that proof. docs/decisions/0029 has the reasons.
+// A tombstone keeps an older copy of a value from being resurrected. It is therefore removed only
+// with proof that no such copy exists: not on an owner, in a hint, in a misplaced record, in the
+// memory of a request, or in a socket buffer. The proof does not depend on clocks.
+// docs/decisions/0029 gives the reasons.
 //
-// # A round
+// # Reaping rounds
 //
-// The first owner of a partition leads its rounds. Any objection or silence ends a round, and a later one begins anew.
+// The first owner of a partition leads its rounds. If any member objects or does not respond, the
+// round is aborted and retried later. Each round has a number, its reap epoch.
 //
-//	step      who           says or does
-//	roll      all members   their clocks; the leader then finds records that have ended by all of them
-//	vouch     the owners    "I have this very object"
-//	look      all members   "I keep no stray", and how many hints they have
-//	drain     all members   wait for all that they had begun, and flush their connections
-//	promise   all members   "still none, and none has passed through"; store the round's number among their records
-//	hints     hint holders  which of the records they have hints for; these stay (hinted.go)
-//	note      all members   store which partitions are reaped under that number
-//	confirm   all members   "I am still the same process"
-//	drop      the owners    delete each record, unless it has changed
+//	step      participants   action
+//	roll      all members    report their clocks; the leader selects records that are due by all of them
+//	verify    the owners     confirm that they have identical records
+//	look      all members    confirm that they have no misplaced records, and count their hints
+//	drain     all members    wait for their operations in flight, and flush their connections
+//	promise   all members    confirm that no hint or misplaced record has moved since; store the epoch
+//	hints     hint holders   report the records that they have hints for, which are then kept
+//	note      all members    save the epoch for each reaped partition, outside the store
+//	confirm   all members    confirm that they have not restarted
+//	drop      the owners     delete each record, unless it has changed
 //
-// An owner that misses the last step hands the tombstone back to the others, never a value.
+// If an owner misses the last step, anti-entropy can only spread the tombstone again, and never a
+// value.
 //
-// # Directories from the past
+// # Stale stores
 //
-// The proof does not cover a copy of a data directory that is put back later. Nodes tell each other their latest reap
-// number when they connect. A store with a lower one is outdated: its node gives nothing away until it has sifted its
-// records. Damage that may uncover older versions of records counts alike.
+// The proof does not cover a copy of a data directory that is restored later. Nodes therefore
+// exchange their latest reap epoch when they connect. A store with a lower epoch is stale, and its
+// node passes on no objects until it has revalidated its records against the other owners.
+// Corruption that may expose older versions of records makes a store stale too.
 //
-// A number is valid only together with the ring of the node that announces it. A copy from before a
-// membership change may have reaped on its own, so the other members ignore its number, and the copy
-// discards all its numbers before it installs the current ring ([Ledger.Rewind]).
+// An epoch is valid only together with the ring of the node that announces it. A copy from before a
+// membership change may have reaped on its own, so the other members ignore its epoch, and the copy
+// discards all its epochs before it installs the current ring ([Epochs.Rewind]).
 //
 // # Buckets with a ttl
 //
-// Where every value ever written expires, an older copy that comes back is hidden anyway. Each owner drops such records
-// alone, a day after all that they may have replaced has expired.
+// If every value ever written to a bucket expires, a resurrected value has expired too and stays
+// invisible. Each owner drops such records without a round, one day after every value that they may
+// have replaced has expired.
 //
 // # Where to read
 //
-//	rules.go              when a record has ended
-//	census.go, find.go    how many there are, and where
-//	round.go, serve.go    the two sides of a round; wire.go: its messages
-//	ledger.go, fetch.go   reap numbers, and how a node gets the numbers that it has missed
-//	sift.go               how an outdated node revalidates its records
-//	reaper.go, status.go  the loop, and what operators are told
+// Start with round.go.
+//
+//	rules.go                      when a record may be reaped
+//	counts.go, find.go            how many such records exist, and how they are found
+//	round.go, serve.go, hints.go  the leader's and the members' sides of a round
+//	wire.go                       the messages
+//	epochs.go, epochs_fetch.go    reap epochs, and how a node gets the epochs that it has missed
+//	revalidate.go                 how a node revalidates a stale store
+//	reaper.go, status.go          the main loop, and the status for operators
 package reap

@@ -12,73 +12,80 @@ import (
 )
 
 const (
-	// roundBytes bounds the memory of the records that one round reaps. Others wait for the next round.
-	roundBytes  = 8 << 20
-	recordBytes = 96 // more than a record takes beside its name
-	// pageRecords is how many records are in one message. Writes of clients wait behind the deletions of a page.
+	// roundBytes limits the memory for the records of one round. Further records wait for the next
+	// round.
+	roundBytes     = 8 << 20
+	recordOverhead = 96 // an upper bound on the memory of a record without its name
+	// pageRecords is the number of records in one message. It is small, because client writes queue
+	// behind the deletions of a page.
 	pageRecords = 128
 
-	// So many records may be scanned at the price of moving one, or read for an outdated node, which serves nothing meanwhile.
+	// The throttle counts scansPerMove scanned records, or readsPerMove records read by name, as
+	// one transferred object. The second price is low because such reads serve a stale node, which
+	// is unavailable in the meantime.
 	scansPerMove = 16
 	readsPerMove = 8
-	scanStep     = 256 // records between two waits
+	scanStep     = 256 // records scanned between two waits for the throttle
 
-	// vainPerSecond bounds the records that are scanned for the sake of a few among them, in the whole ring. With a million
-	// keys a lone tombstone may so wait 7 minutes, with a hundred million 11 hours.
-	vainPerSecond = 2500
+	// wastedScansPerSecond limits the rate, across the whole ring, at which records are scanned
+	// only to find a few reapable ones among them. A single tombstone may therefore wait 7 minutes
+	// among a million keys, and 11 hours among a hundred million.
+	wastedScansPerSecond = 2500
 )
 
-// record names a stored object.
+// record identifies one version of a stored object.
 type record struct {
-	name     string
-	digest   uint64
-	instants earliest
+	name   string
+	digest uint64
+	times  reapTimes
 }
 
-// found is the outcome of a search in one partition.
-type found struct {
+// searchResult is the result of searching one partition for records to reap.
+type searchResult struct {
 	partition uint16
-	records   []record // that may go
-	staying   earliest // of all others
-	read      int64
-	full      bool // there was no room for more
+	records   []record  // the candidates for reaping
+	remaining reapTimes // the earliest times of all other records
+	scanned   int64
+	truncated bool // the round's memory budget ran out
 }
 
-// rest says until when a partition is not scanned again, unless many of its records are tombstones.
-type rest struct {
-	until time.Time
-	read  int64
+// A cooldown postpones the next search of a partition, unless many of its records are tombstones.
+type cooldown struct {
+	until   time.Time
+	scanned int64
 }
 
-// scan visits records at the pace of background work.
-func (r *Reaper) scan(ctx context.Context, s storage.Scan, visit func(storage.Item) bool) error {
-	var waited error
+// scanThrottled calls visit with the readable records of a scan until visit returns false, at the
+// rate that the throttle allows.
+func (r *Reaper) scanThrottled(ctx context.Context, s storage.Scan, visit func(storage.Item) bool) error {
+	var waitErr error
 	count := 0
 	s.Visit = func(i storage.Item) bool {
 		if count++; count%scanStep == 0 {
-			waited = r.cfg.Wait(ctx, scanStep/scansPerMove)
+			waitErr = r.cfg.Wait(ctx, scanStep/scansPerMove)
 		}
-		// The store tells the node of a corrupt record, and repair replaces it.
-		return waited == nil && (i.Err != nil || visit(i))
+		// Skip a corrupt record. The store reports it to the node, and anti-entropy replaces it.
+		return waitErr == nil && (i.Err != nil || visit(i))
 	}
 	err := r.cfg.Store.Scan(s)
-	return errors.Join(err, waited, ctx.Err())
+	return errors.Join(err, waitErr, ctx.Err())
 }
 
-// search reads a partition for the records that are wanted, and takes their size from room as long as some is left.
-func (r *Reaper) search(ctx context.Context, partition uint16, room *int, wanted func(earliest) bool) (*found, error) {
-	f := &found{partition: partition, staying: noRecords}
-	r.cfg.Census.with(partition, func(t *tally) { t.fresh = noRecords })
-	err := r.scan(ctx, storage.Scan{Partition: partition}, func(i storage.Item) bool {
-		if f.read++; !mayEnd(i.Object) {
+// searchPartition scans a partition for records whose reap times satisfy wanted. It subtracts their
+// size from *budget, and selects no more records once the budget is used up.
+func (r *Reaper) searchPartition(ctx context.Context, partition uint16, budget *int, wanted func(reapTimes) bool) (*searchResult, error) {
+	f := &searchResult{partition: partition, remaining: noRecords}
+	r.cfg.Census.updatePartition(partition, func(t *partitionCounts) { t.sinceSearch = noRecords })
+	err := r.scanThrottled(ctx, storage.Scan{Partition: partition}, func(i storage.Item) bool {
+		if f.scanned++; !mayBecomeReapable(i.Object) {
 			return true
 		}
-		e := r.cfg.Census.bucket(i.Key.Name).instants(i.Object, r.cfg.Store.Remembers(i.Key))
-		if *room > 0 && wanted(e) {
-			*room -= recordBytes + len(i.Key.Name)
+		e := r.cfg.Census.bucketOf(i.Key.Name).reapTimesOf(i.Object, r.cfg.Store.Remembers(i.Key))
+		if *budget > 0 && wanted(e) {
+			*budget -= recordOverhead + len(i.Key.Name)
 			f.records = append(f.records, record{i.Key.Name, i.Object.Digest(), e})
 		} else {
-			f.staying.add(e)
+			f.remaining.keepEarliest(e)
 		}
 		return true
 	})
@@ -88,26 +95,29 @@ func (r *Reaper) search(ctx context.Context, partition uint16, room *int, wanted
 	return f, nil
 }
 
-// dropped tells the census that the records of a search are gone.
-func (r *Reaper) dropped(f *found) {
-	r.cfg.Census.with(f.partition, func(t *tally) {
-		t.First = f.staying
-		t.First.add(t.fresh)
+// updateEarliestTimes recomputes the earliest reap times of a partition after the records of a
+// search have been dropped.
+func (r *Reaper) updateEarliestTimes(f *searchResult) {
+	r.cfg.Census.updatePartition(f.partition, func(t *partitionCounts) {
+		t.Earliest = f.remaining
+		t.Earliest.keepEarliest(t.sinceSearch)
 	})
 }
 
-// restAfter returns the rest of a partition that was reaped.
-func restAfter(f *found, partitions int) rest {
-	vain := max(0, f.read-scansPerMove*int64(len(f.records))) * int64(partitions)
-	return rest{time.Now().Add(time.Duration(vain) * (time.Second / vainPerSecond)), f.read}
+// cooldownAfter returns the cooldown of a partition after a search. It grows with the number of
+// records that were scanned without being reaped.
+func cooldownAfter(f *searchResult, partitions int) cooldown {
+	wasted := max(0, f.scanned-scansPerMove*int64(len(f.records))) * int64(partitions)
+	return cooldown{time.Now().Add(time.Duration(wasted) * (time.Second / wastedScansPerSecond)), f.scanned}
 }
 
-// duePartitions returns the partitions that this node leads and that are worth a search, by turns.
+// duePartitions returns the partitions that this node leads, that may have records due by cutoff,
+// and that are not cooling down. The order is round-robin.
 func (r *Reaper) duePartitions(v *cluster.View, cutoff int64) (due []uint16) {
 	for i := range v.Ring.Partitions() {
-		p := uint16((r.next + i) % v.Ring.Partitions())
-		if t := r.cfg.Census.of(p); t.First.Due <= cutoff && leads(v, p) {
-			if rest := r.rests[p]; !time.Now().Before(rest.until) || t.Counts.Tombstones*scansPerMove >= rest.read {
+		p := uint16((r.nextPartition + i) % v.Ring.Partitions())
+		if t := r.cfg.Census.forPartition(p); t.Earliest.Due <= cutoff && isLeader(v, p) {
+			if pause := r.cooldowns[p]; !time.Now().Before(pause.until) || t.Counts.Tombstones*scansPerMove >= pause.scanned {
 				due = append(due, p)
 			}
 		}
@@ -115,56 +125,60 @@ func (r *Reaper) duePartitions(v *cluster.View, cutoff int64) (due []uint16) {
 	return due
 }
 
-// findDue returns records for one round. more says that there was no room for all.
-func (r *Reaper) findDue(ctx context.Context, v *cluster.View, cutoff int64) (all []*found, more bool, err error) {
-	room := roundBytes
+// findDue searches the due partitions for the records of one round. more is true if the memory
+// budget ran out.
+func (r *Reaper) findDue(ctx context.Context, v *cluster.View, cutoff int64) (results []*searchResult, more bool, err error) {
+	budget := roundBytes
 	for _, p := range r.duePartitions(v, cutoff) {
-		f, err := r.search(ctx, p, &room, func(e earliest) bool { return e.Due <= cutoff })
+		f, err := r.searchPartition(ctx, p, &budget, func(e reapTimes) bool { return e.Due <= cutoff })
 		if err != nil {
 			return nil, false, err
 		}
-		all, r.next = append(all, f), int(p)+1
-		if f.full = room <= 0; f.full {
-			return all, true, nil
+		results, r.nextPartition = append(results, f), int(p)+1
+		if f.truncated = budget <= 0; f.truncated {
+			return results, true, nil
 		}
 	}
-	return all, false, nil
+	return results, false, nil
 }
 
-// dropLapsed drops what needs no proof. It asks nobody.
-func (r *Reaper) dropLapsed(ctx context.Context, v *cluster.View) error {
-	now := r.now()
+// dropExpiredByTTL drops the local records that need no round, because their bucket has always had
+// a ttl. It contacts no other node.
+func (r *Reaper) dropExpiredByTTL(ctx context.Context, v *cluster.View) error {
+	now := r.nowMillis()
 	for p := range v.Ring.Partitions() {
-		if r.cfg.Census.of(uint16(p)).First.Lapse > now {
+		if r.cfg.Census.forPartition(uint16(p)).Earliest.TTLDrop > now {
 			continue
 		}
-		room := roundBytes
-		f, err := r.search(ctx, uint16(p), &room, func(e earliest) bool { return e.Lapse <= now })
+		budget := roundBytes
+		f, err := r.searchPartition(ctx, uint16(p), &budget, func(e reapTimes) bool { return e.TTLDrop <= now })
 		if err != nil {
 			return err
 		}
 		for page := range slices.Chunk(f.records, pageRecords) {
-			if err := r.drop(ctx, f.partition, page, never); err != nil {
+			if err := r.dropRecords(ctx, f.partition, page, never); err != nil {
 				return err
 			}
 		}
-		r.dropped(f)
+		r.updateEarliestTimes(f)
 	}
 	return nil
 }
 
-// price returns as how many moved objects it counts to vouch for records, or to drop them. Each reads the database by name.
-func price(page []record) int { return len(page) - len(page)/5 }
+// throttleCost returns the number of transferred objects that the throttle charges for verifying or
+// dropping a page of records. Both operations look up each record by name.
+func throttleCost(page []record) int { return len(page) - len(page)/5 }
 
-// drop deletes own records that have not changed, and waits for the store. number is that of the round, or never for
-// records that need none.
-func (r *Reaper) drop(ctx context.Context, partition uint16, page []record, number uint64) (err error) {
-	if err := r.cfg.Wait(ctx, price(page)); err != nil {
+// dropRecords deletes the local records that still have the given digests, and waits for the store.
+// epoch is that of the round, or never for records that need no round. It fails if serveClocks has
+// cancelled the round.
+func (r *Reaper) dropRecords(ctx context.Context, partition uint16, page []record, epoch uint64) (err error) {
+	if err := r.cfg.Wait(ctx, throttleCost(page)); err != nil {
 		return err
 	}
-	r.dropping.Lock()
-	if number <= r.void {
-		r.dropping.Unlock()
+	r.dropMu.Lock()
+	if epoch <= r.cancelledEpoch {
+		r.dropMu.Unlock()
 		return errors.New("tombstone reaping was interrupted, because a member with stale data began to compare its records with this node; will retry")
 	}
 	done := make(chan error, len(page))
@@ -179,7 +193,7 @@ func (r *Reaper) drop(ctx context.Context, partition uint16, page []record, numb
 			},
 		})
 	}
-	r.dropping.Unlock()
+	r.dropMu.Unlock()
 	for range page {
 		if e := <-done; e != nil {
 			err = fmt.Errorf("drop records of partition %d: %w", partition, e)

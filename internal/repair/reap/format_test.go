@@ -13,8 +13,8 @@ func TestJSONFormats(t *testing.T) { formattest.Check(t, jsonFormats) }
 var jsonFormats = []formattest.Case{
 	{
 		Name: "step request",
-		Value: step{
-			Step: "step", Number: 1, Partitions: []uint16{2},
+		Value: stepRequest{
+			Step: "step", Epoch: 1, Partitions: []uint16{2},
 			Names: [][]byte{[]byte("names")}, ByKey: true,
 		},
 		JSON: `{
@@ -24,9 +24,9 @@ var jsonFormats = []formattest.Case{
 	},
 	{
 		Name: "step response",
-		Value: word{
-			Run: 1, Owners: owners{Ring: 2, NVals: 3}, Objection: "objection",
-			Passed: 4, Promised: 5, Now: 6, Cutoff: 7, Hints: 8, Hinted: []int{9},
+		Value: vote{
+			Run: 1, Owners: ownersVersion{Ring: 2, NVals: 3}, Objection: "objection",
+			HandedOff: 4, StoreEpoch: 5, Now: 6, Cutoff: 7, Hints: 8, Hinted: []int{9},
 		},
 		JSON: `{
 				"run": 1, "owners": {"ring": 2, "n_vals": 3}, "objection": "objection",
@@ -56,9 +56,9 @@ var jsonFormats = []formattest.Case{
 	},
 	{
 		Name: "reaped.json",
-		Value: entries{
-			Reaped: numbers{1: 2}, Adopted: true, Damage: 3,
-			Damaged: map[uint16]bool{4: true}, Rewound: 5, Unaccounted: 6,
+		Value: epochState{
+			Reaped: epochMap{1: 2}, Adopted: true, Corruptions: 3,
+			CorruptPartitions: map[uint16]bool{4: true}, Rewound: 5, Unaccounted: 6,
 		},
 		JSON: `{
 				"reaped": {"1": 2}, "adopted": true, "damage": 3, "damaged": {"4": true},
@@ -67,11 +67,11 @@ var jsonFormats = []formattest.Case{
 	},
 	{
 		Name: "tombstones.json",
-		Value: savedCensus{
+		Value: savedCounts{
 			Run: 1,
-			Tallies: map[uint16]tally{2: {
-				Counted: true, Counts: counts{Tombstones: 3, Expiring: 4},
-				First: earliest{Deleted: 5, Due: 6, Lapse: 7},
+			Partitions: map[uint16]partitionCounts{2: {
+				Counted: true, Counts: recordCounts{Tombstones: 3, Expiring: 4},
+				Earliest: reapTimes{Deleted: 5, Due: 6, TTLDrop: 7},
 			}},
 		},
 		JSON: `{

@@ -13,112 +13,125 @@ import (
 	"cartwheel/vclock"
 )
 
-// DefaultAfter is how long a record stays after its end. The proof needs no time. Clients do: one that repeats a request
-// must still find what became of it.
+// DefaultAfter is the default time for which a record is kept after its deletion or expiry. The
+// proof needs no delay, but a client that retries a request must still find the outcome of its
+// first attempt.
 const DefaultAfter = 5 * time.Minute
 
-// Config connects a [Reaper]. Only the last group of fields may be left out.
+// Config connects a [Reaper] to the node. Only the last group of fields is optional.
 type Config struct {
-	View   func() *cluster.View // nil before there is a ring
-	Call   cluster.Call         // answered by Serve
+	View   func() *cluster.View // returns nil before there is a ring
+	Call   cluster.Call         // sends a request to another member's Serve
 	Store  *storage.Store
 	Census *Census
 	Ledger *Ledger
 	Grace  *cluster.Grace
-	Copies Copies
-	// Wait blocks until background work may be done that is worth moving so many objects.
+	Copies LocalState
+	// Wait blocks until the throttle allows background work that costs as much as transferring the
+	// given number of objects.
 	Wait func(ctx context.Context, objects int) error
-	// SetAside makes values of one partition durable outside of the store, for an operator.
+	// Quarantine durably saves values of one partition outside the store, where an operator can
+	// inspect them.
 	SetAside func([]cluster.Item) error
 
-	After  time.Duration    // a record stays so long after its end; DefaultAfter; negative: for ever
-	Every  time.Duration    // between two looks for records that are due; After, within 1 s and 20 s
-	Now    func() time.Time // the wall clock
-	Logger *slog.Logger
+	// After is how long a record is kept after its deletion or expiry. The default is DefaultAfter,
+	// and a negative value disables reaping.
+	After time.Duration
+	// Interval is the time between two checks for due records. The default is After, limited to
+	// between 1 s and 20 s.
+	Interval time.Duration
+	Now      func() time.Time // the wall clock
+	Logger   *slog.Logger
 }
 
-// Copies is what the node knows of copies that are not where they belong.
-type Copies interface {
-	// Elsewhere returns why the node may have records that others own, "" if it has none. passed counts the hints and
-	// strays that it has begun to delete; it is read after the other.
-	Elsewhere() (why string, passed uint64)
-	// Unsure reports whether the node may lack acknowledged writes of a partition.
+// LocalState connects the reaper to the node's knowledge of misplaced and missing data.
+type LocalState interface {
+	// CheckMisplaced returns the reason why the node may have misplaced records, or "" if it has
+	// none. handedOff counts the hints and misplaced records whose deletion the node has started,
+	// and must be read after that check.
+	Elsewhere() (reason string, handedOff uint64)
+	// IsRecovering reports whether the node may lack acknowledged writes of a partition.
 	Unsure(partition uint16) bool
-	// Recover durably marks a partition as recovering.
+	// MarkRecovering durably marks a partition as recovering.
 	Recover(partition uint16)
-	// RolledBack reports that the store is an old copy, so that any partition may lack writes.
+	// ReportRollback reports that the store is an old copy, so that any partition may lack writes.
 	RolledBack()
-	// LoseHints reports that hints are about to be quarantined after corruption. A hint that no owner
-	// knows may have been reaped, or may be a copy of a write that has not been delivered yet.
-	LoseHints(reapNumber uint64)
+	// ReportLostHints reports that hints are about to be quarantined after corruption. A hint that
+	// no owner knows may have been reaped, or may hold a write that has not been delivered yet.
+	LoseHints(epoch uint64)
 }
 
-// Reaper reaps the partitions that its node leads, and takes part in the rounds of the others. It is safe for concurrent
-// use.
+// Reaper reaps the partitions that its node leads, takes part in the rounds of other members, and
+// revalidates a stale store. It is safe for concurrent use.
 type Reaper struct {
-	cfg     Config
-	started time.Time
-	rests   map[uint16]rest // Run's own
-	next    int             // Run's own: the partition at which the next search begins
+	cfg           Config
+	started       time.Time
+	cooldowns     map[uint16]cooldown // used only by Run
+	nextPartition int                 // the partition at which the next search starts; used only by Run
 
-	reaped, setAside atomic.Uint64
-	tookPart         atomic.Bool // this process has promised a round
+	reaped, quarantined atomic.Uint64
+	hasPromised         atomic.Bool // this process has taken the promise step of a round
 
-	// numbering has a token while the number of a round is stored, and while a rewind discards all
-	// numbers. It is not a mutex, because simulated time stands still while a goroutine waits for one.
-	numbering chan struct{}
+	// epochSem is held while the epoch of a round is stored, and while a rewind discards all
+	// epochs. It is not a mutex, because simulated time stands still while a goroutine waits for a
+	// mutex.
+	epochSem chan struct{}
 
-	dropping sync.Mutex // held while the drops of a page are queued; guards void
-	void     uint64     // rounds up to this number drop nothing here any more
+	dropMu         sync.Mutex // held while the drops of a page are queued; guards cancelledEpoch
+	cancelledEpoch uint64     // rounds up to this epoch may no longer drop local records
 
-	mu      sync.Mutex
-	failure string // of the last round or sifting; "" if that went well
+	mu          sync.Mutex
+	lastFailure string // the error of the last round or revalidation, or ""
 }
 
-// New returns a reaper that only serves requests until it is run. [Ledger.Opened] must have been called.
+// New returns a Reaper, which only serves requests until Run is called. [Epochs.InitFromStore] must
+// have been called.
 func New(cfg Config) *Reaper {
 	cfg.After = cmp.Or(cfg.After, DefaultAfter)
-	cfg.Every = cmp.Or(cfg.Every, min(max(cfg.After, time.Second), 20*time.Second))
+	cfg.Interval = cmp.Or(cfg.Interval, min(max(cfg.After, time.Second), 20*time.Second))
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	if cfg.Now == nil {
 		cfg.Now = time.Now
 	}
-	return &Reaper{cfg: cfg, started: time.Now(), rests: map[uint16]rest{}, void: cfg.Store.ReapNumber(), numbering: make(chan struct{}, 1)}
+	return &Reaper{cfg: cfg, started: time.Now(), cooldowns: map[uint16]cooldown{}, cancelledEpoch: cfg.Store.ReapNumber(), epochSem: make(chan struct{}, 1)}
 }
 
-// Run reaps and sifts until ctx ends. It is called once, when there is a ring, and returns nil.
+// Run reaps records and revalidates a stale store until ctx is done, and then returns nil. Call it
+// once, after the ring is known.
 func (r *Reaper) Run(ctx context.Context) error {
-	// A round may wait long for other members, and an outdated node serves no read until it has sifted.
-	var sifting sync.WaitGroup
-	defer sifting.Wait()
-	sifting.Go(func() { r.keepCurrent(ctx) })
-	for more := false; r.cfg.After > 0 && (more || pause(ctx, r.cfg.Every, nil)); {
+	// Revalidation has its own goroutine, because a round may wait a long time for other members,
+	// and a stale store serves no reads in the meantime.
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	wg.Go(func() { r.revalidateLoop(ctx) })
+	for more := false; r.cfg.After > 0 && (more || sleepOrWake(ctx, r.cfg.Interval, nil)); {
 		more = false
 		if v := r.cfg.View(); v.Self >= 0 && r.cfg.Ledger.Outdated() == nil {
-			err := r.dropLapsed(ctx, v)
+			err := r.dropExpiredByTTL(ctx, v)
 			if err == nil {
-				more, err = r.lead(ctx, v)
+				more, err = r.leadRound(ctx, v)
 			}
-			r.report(err, slog.LevelDebug, "tombstone reaping is postponed")
+			r.recordOutcome(err, slog.LevelDebug, "tombstone reaping is postponed")
 		}
 	}
 	return nil
 }
 
-// report keeps the outcome for Status, and logs a failure unless it is the same as before.
-func (r *Reaper) report(err error, level slog.Level, message string) {
+// recordOutcome saves the outcome of a round or revalidation for Status, and logs an error unless
+// it equals the previous one.
+func (r *Reaper) recordOutcome(err error, level slog.Level, message string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	before := r.failure
-	if r.failure = ""; err != nil {
-		if r.failure = err.Error(); r.failure != before {
+	before := r.lastFailure
+	if r.lastFailure = ""; err != nil {
+		if r.lastFailure = err.Error(); r.lastFailure != before {
 			r.cfg.Logger.Log(context.Background(), level, message, "why", err)
 		}
 	}
 }
 
-// pause waits for a time or a token. It returns false when ctx has ended.
-func pause(ctx context.Context, d time.Duration, wake <-chan struct{}) bool {
+// sleepOrWake waits for d, or until wake has a token. It returns false if ctx is done.
+func sleepOrWake(ctx context.Context, d time.Duration, wake <-chan struct{}) bool {
 	select {
 	case <-ctx.Done():
 	case <-wake:
@@ -127,16 +140,20 @@ func pause(ctx context.Context, d time.Duration, wake <-chan struct{}) bool {
 	return ctx.Err() == nil
 }
 
-// Lapsed reports whether this node would drop the object by itself. Repair need not store it: owners whose clocks differ
-// would hand it to and fro.
+// CanDropByTTL reports whether this node would drop the object without a round. Repair need not
+// store such an object. Otherwise owners whose clocks differ would keep sending it back and forth.
 func (r *Reaper) Lapsed(name string, o vclock.Object) bool {
-	return r.cfg.After > 0 && r.cfg.Census.lapsed(name, o, r.now())
+	return r.cfg.After > 0 && r.cfg.Census.canDropByTTL(name, o, r.nowMillis())
 }
 
-func (r *Reaper) now() int64 { return r.cfg.Now().UnixMilli() }
+func (r *Reaper) nowMillis() int64 { return r.cfg.Now().UnixMilli() }
 
-// cutoff returns the instant up to which records are due by this node's clock.
-func (r *Reaper) cutoff() int64 { return r.now() - r.cfg.After.Milliseconds() }
+// dueCutoff returns the latest due time, in Unix milliseconds, with which a record may be reaped
+// according to the local clock.
+func (r *Reaper) dueCutoff() int64 { return r.nowMillis() - r.cfg.After.Milliseconds() }
 
-// leads reports whether this node is the first owner of a partition. That one owns it at every n_val.
-func leads(v *cluster.View, partition uint16) bool { return v.Ring.Preference(partition)[0] == v.Self }
+// isLeader reports whether this node leads the rounds of a partition. The leader is the first
+// owner, which owns the partition for every n_val.
+func isLeader(v *cluster.View, partition uint16) bool {
+	return v.Ring.Preference(partition)[0] == v.Self
+}

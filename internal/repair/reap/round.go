@@ -13,40 +13,42 @@ import (
 	"cartwheel/internal/cluster"
 )
 
-// answerWithin bounds one question. A drain waits for requests, which go on for 10 s after their answer.
-const answerWithin = 30 * time.Second
+// requestTimeout limits one request of a round. The drain step waits for client requests, which can
+// continue for 10 s after their response.
+const requestTimeout = 30 * time.Second
 
-// round is one attempt to prove that some records may go.
+// round is the leader's state in one attempt to prove that some records may be reaped.
 type round struct {
 	*Reaper
-	view   *cluster.View
-	roll   []word // by member
-	number uint64 // final from the promise on
+	view      *cluster.View
+	rollVotes []vote // the votes of the roll step, by member index
+	epoch     uint64 // final from the promise step on
 }
 
-// lead runs a round if records are due. more says that another round is worth while at once.
-func (r *Reaper) lead(ctx context.Context, v *cluster.View) (more bool, err error) {
-	if len(r.duePartitions(v, r.cutoff())) == 0 {
+// leadRound runs one round if any records are due. more is true if further records are due, so that
+// another round should follow immediately.
+func (r *Reaper) leadRound(ctx context.Context, view *cluster.View) (more bool, err error) {
+	if len(r.duePartitions(view, r.dueCutoff())) == 0 {
 		return false, nil
 	}
-	if err := obstacle(v); err != nil {
+	if err := checkClusterReady(view); err != nil {
 		return false, err
 	}
-	x := &round{Reaper: r, view: v}
-	if x.roll, err = x.take(ctx, step{Step: stepRoll}); err != nil {
+	rnd := &round{Reaper: r, view: view}
+	if rnd.rollVotes, err = rnd.runStep(ctx, stepRequest{Step: stepRoll}); err != nil {
 		return false, err
 	}
-	cutoff, err := x.readClocks(x.roll)
+	cutoff, err := rnd.chooseCutoffAndEpoch(rnd.rollVotes)
 	if err != nil {
 		return false, err
 	}
-	all, more, err := r.findDue(ctx, v, cutoff)
+	results, more, err := r.findDue(ctx, view, cutoff)
 	if err != nil {
 		return false, err
 	}
 	var partitions []uint16
-	for _, f := range all {
-		if err := x.keepVouched(ctx, f, cutoff); err != nil {
+	for _, f := range results {
+		if err := rnd.excludeUnverified(ctx, f, cutoff); err != nil {
 			return false, err
 		}
 		if len(f.records) > 0 {
@@ -54,122 +56,132 @@ func (r *Reaper) lead(ctx context.Context, v *cluster.View) (more bool, err erro
 		}
 	}
 	if len(partitions) > 0 {
-		if err := x.prove(ctx, all, partitions); err != nil {
+		if err := rnd.proveNoOlderCopies(ctx, results, partitions); err != nil {
 			return false, err
 		}
 	}
-	for _, f := range all {
-		if err := x.dropEverywhere(ctx, f); err != nil {
+	for _, f := range results {
+		if err := rnd.dropOnAllOwners(ctx, f); err != nil {
 			return false, err
 		}
 	}
 	return more && len(partitions) > 0, nil
 }
 
-// obstacle returns why no round can succeed, as far as the view tells.
-func obstacle(v *cluster.View) error {
-	if !v.Ring.Settled() {
+// checkClusterReady returns an error if no round can succeed, because a membership change is in
+// progress or a member is down.
+func checkClusterReady(view *cluster.View) error {
+	if !view.Ring.Settled() {
 		return errors.New("a membership change is in progress")
 	}
-	for i, m := range v.Ring.Members() {
-		if i != v.Self && !v.Alive[i] {
+	for i, m := range view.Ring.Members() {
+		if i != view.Self && !view.Alive[i] {
 			return fmt.Errorf("member %s is down", m.Name)
 		}
 	}
 	return nil
 }
 
-// prove returns nil if nothing is left anywhere that is older than what the owners have vouched for. It removes from all
-// the records for which there are hints.
-func (x *round) prove(ctx context.Context, all []*found, partitions []uint16) error {
-	before, err := x.take(ctx, step{Step: stepLook})
+// proveNoOlderCopies runs the steps from look to confirm. If it returns nil, no copy that is older
+// than the verified records exists anywhere in the cluster. It removes the records that have hints
+// from the search results.
+func (rnd *round) proveNoOlderCopies(ctx context.Context, results []*searchResult, partitions []uint16) error {
+	before, err := rnd.runStep(ctx, stepRequest{Step: stepLook})
 	if err != nil {
 		return err
 	}
-	if _, err := x.take(ctx, step{Step: stepDrain}); err != nil {
+	if _, err := rnd.runStep(ctx, stepRequest{Step: stepDrain}); err != nil {
 		return err
 	}
-	for _, w := range before {
-		x.number = max(x.number, w.Promised+1)
+	for _, v := range before {
+		rnd.epoch = max(rnd.epoch, v.StoreEpoch+1)
 	}
-	after, err := x.take(ctx, step{Step: stepPromise, Number: x.number})
+	after, err := rnd.runStep(ctx, stepRequest{Step: stepPromise, Epoch: rnd.epoch})
 	if err != nil {
 		return err
 	}
 	for i := range after {
-		// A late request may have left a hint that was delivered twice, and the second one is still on its way.
-		if after[i].Passed != before[i].Passed {
-			return fmt.Errorf("member %s transferred writes to other nodes while tombstones were being reaped; will retry", x.view.Ring.Members()[i].Name)
+		// A late request may have left a hint that was delivered twice, and the second delivery may
+		// still be in flight.
+		if after[i].HandedOff != before[i].HandedOff {
+			return fmt.Errorf("member %s transferred writes to other nodes while tombstones were being reaped; will retry", rnd.view.Ring.Members()[i].Name)
 		}
 	}
-	if err := x.keepUnhinted(ctx, all, after); err != nil {
+	if err := rnd.excludeHinted(ctx, results, after); err != nil {
 		return err
 	}
-	if _, err := x.take(ctx, step{Step: stepNote, Number: x.number, Partitions: partitions}); err != nil {
+	if _, err := rnd.runStep(ctx, stepRequest{Step: stepNote, Epoch: rnd.epoch, Partitions: partitions}); err != nil {
 		return err
 	}
-	// A member that starts with an old directory after this hears the number from whomever it meets.
-	_, err = x.take(ctx, step{Step: stepConfirm})
+	// A member that starts with an old data directory after this step learns the epoch from any
+	// member that it connects to.
+	_, err = rnd.runStep(ctx, stepRequest{Step: stepConfirm})
 	return err
 }
 
-// clockSlack allows for answers that take their time.
+// clockSlack allows for the delay of the members' responses when their clocks are compared.
 const clockSlack = 5 * time.Second
 
-// readClocks returns the instant up to which records are due by all clocks. It gives the round a number halfway between that
-// and now, so that the number parts reaped values from later ones although clocks differ. A number in the future would put
-// later writes in question, and numbers never fall. So a clock that is far off ends the round.
-func (x *round) readClocks(words []word) (cutoff int64, err error) {
+// chooseCutoffAndEpoch returns the time up to which records are due by the clocks of all members.
+// It also sets the round's epoch halfway between the cutoff and the current time, so that the epoch
+// separates reaped values from later ones even if clocks differ.
+//
+// It fails if a clock is far ahead. An epoch in the future would make later writes subject to
+// revalidation, and epochs never decrease.
+func (rnd *round) chooseCutoffAndEpoch(votes []vote) (cutoff int64, err error) {
 	cutoff, slowest, fastest := never, 0, 0
-	for i, w := range words {
-		cutoff, x.number = min(cutoff, w.Cutoff), max(x.number, uint64(max(0, w.Cutoff+w.Now)/2))
-		if w.Now < words[slowest].Now {
+	for i, v := range votes {
+		cutoff, rnd.epoch = min(cutoff, v.Cutoff), max(rnd.epoch, uint64(max(0, v.Cutoff+v.Now)/2))
+		if v.Now < votes[slowest].Now {
 			slowest = i
 		}
-		if w.Now > words[fastest].Now {
+		if v.Now > votes[fastest].Now {
 			fastest = i
 		}
 	}
-	if int64(x.number) > words[slowest].Now+clockSlack.Milliseconds() {
-		members, apart := x.view.Ring.Members(), time.Duration(words[fastest].Now-words[slowest].Now)*time.Millisecond
+	if int64(rnd.epoch) > votes[slowest].Now+clockSlack.Milliseconds() {
+		members, apart := rnd.view.Ring.Members(), time.Duration(votes[fastest].Now-votes[slowest].Now)*time.Millisecond
 		return 0, fmt.Errorf("the clock of member %s is %v ahead of the clock of %s",
 			members[fastest].Name, apart.Round(time.Second), members[slowest].Name)
 	}
 	return cutoff, nil
 }
 
-// take has every member take a step, and returns their words if the round may go on.
-func (x *round) take(ctx context.Context, s step) ([]word, error) {
-	members := x.view.Ring.Members()
-	words := make([]word, len(members))
+// runStep has all members take a step concurrently, and returns their votes by member index. It
+// fails if a member does not respond, objects, sees different owners, or has restarted since the
+// roll step.
+func (rnd *round) runStep(ctx context.Context, s stepRequest) ([]vote, error) {
+	members := rnd.view.Ring.Members()
+	votes := make([]vote, len(members))
 	s.ByKey = true
-	return words, cmp.Or(eachMember(x.view, func(i int) error {
-		w := &words[i]
-		switch err := x.askJSON(ctx, x.view, i, cluster.KindReapStep, s, w); {
+	return votes, cmp.Or(forEachMember(rnd.view, func(i int) error {
+		v := &votes[i]
+		switch err := rnd.callJSON(ctx, rnd.view, i, cluster.KindReapStep, s, v); {
 		case err != nil:
 			return err
-		case w.Objection != "":
-			return fmt.Errorf("member %s %s", members[i].Name, w.Objection)
-		case w.Owners != ownersOf(x.view):
+		case v.Objection != "":
+			return fmt.Errorf("member %s %s", members[i].Name, v.Objection)
+		case v.Owners != ownersVersionOf(rnd.view):
 			return fmt.Errorf("member %s has a different ring version or different n_val settings", members[i].Name)
-		case x.roll != nil && w.Run != x.roll[i].Run:
+		case rnd.rollVotes != nil && v.Run != rnd.rollVotes[i].Run:
 			return fmt.Errorf("member %s restarted while tombstones were being reaped; will retry", members[i].Name)
 		}
 		return nil
 	})...)
 }
 
-// keepVouched leaves in f the records for which all their owners vouch. Repair makes the others equal.
-func (x *round) keepVouched(ctx context.Context, f *found, cutoff int64) error {
+// excludeUnverified removes the records from f that some owner does not confirm as identical and
+// due. Anti-entropy repairs those that differ, so that a later round can reap them.
+func (rnd *round) excludeUnverified(ctx context.Context, f *searchResult, cutoff int64) error {
 	var kept []record
-	for records := range x.pages(f.records) {
-		answers, err := x.askOwners(ctx, cluster.KindReapVouch, page{ownersOf(x.view), f.partition, uint64(cutoff), records})
+	for records := range rnd.splitIntoPages(f.records) {
+		responses, err := rnd.callOwners(ctx, cluster.KindReapVouch, pageRequest{ownersVersionOf(rnd.view), f.partition, uint64(cutoff), records})
 		if err != nil {
 			return err
 		}
 		for i, rec := range records {
-			if slices.ContainsFunc(answers, func(a []byte) bool { return len(a) != len(records) || a[i] != 1 }) {
-				f.staying.add(rec.instants)
+			if slices.ContainsFunc(responses, func(a []byte) bool { return len(a) != len(records) || a[i] != 1 }) {
+				f.remaining.keepEarliest(rec.times)
 			} else {
 				kept = append(kept, rec)
 			}
@@ -179,26 +191,27 @@ func (x *round) keepVouched(ctx context.Context, f *found, cutoff int64) error {
 	return nil
 }
 
-// dropEverywhere has the owners drop page after page. They do it at the same time, or an exchange would hand it back.
-func (x *round) dropEverywhere(ctx context.Context, f *found) error {
-	for records := range x.pages(f.records) {
-		if _, err := x.askOwners(ctx, cluster.KindReapDrop, page{ownersOf(x.view), f.partition, x.number, records}); err != nil {
+// dropOnAllOwners has the owners drop the records of f, page by page. All owners drop a page at the
+// same time, because anti-entropy would otherwise copy the records back.
+func (rnd *round) dropOnAllOwners(ctx context.Context, f *searchResult) error {
+	for records := range rnd.splitIntoPages(f.records) {
+		if _, err := rnd.callOwners(ctx, cluster.KindReapDrop, pageRequest{ownersVersionOf(rnd.view), f.partition, rnd.epoch, records}); err != nil {
 			return err
 		}
 	}
-	x.dropped(f)
-	if !f.full || len(f.records) == 0 {
-		x.rests[f.partition] = restAfter(f, x.view.Ring.Partitions())
+	rnd.updateEarliestTimes(f)
+	if !f.truncated || len(f.records) == 0 {
+		rnd.cooldowns[f.partition] = cooldownAfter(f, rnd.view.Ring.Partitions())
 	}
 	return nil
 }
 
-// pages cuts records into pages of one n_val each, and so of the same owners.
-func (x *round) pages(records []record) func(yield func([]record) bool) {
+// splitIntoPages yields pages of records that have the same n_val, and therefore the same owners.
+func (rnd *round) splitIntoPages(records []record) func(yield func([]record) bool) {
 	return func(yield func([]record) bool) {
 		for len(records) > 0 {
-			size, n := 1, x.view.N(records[0].name)
-			for size < min(len(records), pageRecords) && x.view.N(records[size].name) == n {
+			size, n := 1, rnd.view.N(records[0].name)
+			for size < min(len(records), pageRecords) && rnd.view.N(records[size].name) == n {
 				size++
 			}
 			if !yield(records[:size]) {
@@ -209,22 +222,22 @@ func (x *round) pages(records []record) func(yield func([]record) bool) {
 	}
 }
 
-// askOwners returns the answers of the owners of a page.
-func (x *round) askOwners(ctx context.Context, kind cluster.Kind, p page) ([][]byte, error) {
-	owners, question := x.view.Ring.Owners(p.partition, x.view.N(p.records[0].name)), p.encode()
+// callOwners sends a page to its owners concurrently, and returns their responses.
+func (rnd *round) callOwners(ctx context.Context, kind cluster.Kind, p pageRequest) ([][]byte, error) {
+	owners, request := rnd.view.Ring.Owners(p.partition, rnd.view.N(p.records[0].name)), p.encode()
 	if kind == cluster.KindReapVouch {
 		// The leader has just read its own records.
-		owners = slices.DeleteFunc(slices.Clone(owners), func(m int) bool { return m == x.view.Self })
+		owners = slices.DeleteFunc(slices.Clone(owners), func(m int) bool { return m == rnd.view.Self })
 	}
-	answers := make([][]byte, len(owners))
-	return answers, cmp.Or(atOnce(len(owners), func(i int) (err error) {
-		answers[i], err = x.ask(ctx, x.view, owners[i], kind, question)
+	responses := make([][]byte, len(owners))
+	return responses, cmp.Or(runParallel(len(owners), func(i int) (err error) {
+		responses[i], err = rnd.callMember(ctx, rnd.view, owners[i], kind, request)
 		return err
 	})...)
 }
 
-// atOnce calls f with 0 to n-1 side by side, and returns the outcomes.
-func atOnce(n int, f func(i int) error) []error {
+// runParallel calls f concurrently for each i from 0 to n-1, and returns the errors by index.
+func runParallel(n int, f func(i int) error) []error {
 	errs := make([]error, n)
 	var calls sync.WaitGroup
 	for i := range n {
@@ -234,32 +247,35 @@ func atOnce(n int, f func(i int) error) []error {
 	return errs
 }
 
-func eachMember(v *cluster.View, f func(member int) error) []error {
-	return atOnce(len(v.Ring.Members()), f)
+// forEachMember calls f concurrently for every member, including this node, and returns the errors
+// by member index.
+func forEachMember(view *cluster.View, f func(member int) error) []error {
+	return runParallel(len(view.Ring.Members()), f)
 }
 
-// ask asks a member, which may be this node.
-func (r *Reaper) ask(ctx context.Context, v *cluster.View, member int, kind cluster.Kind, question []byte) (answer []byte, err error) {
-	ctx, cancel := context.WithTimeout(ctx, answerWithin)
+// callMember sends a request to the member with the given index, which may be this node.
+func (r *Reaper) callMember(ctx context.Context, view *cluster.View, member int, kind cluster.Kind, request []byte) (response []byte, err error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	if member == v.Self {
-		answer, err = r.Serve(ctx, kind, question)
+	if member == view.Self {
+		response, err = r.Serve(ctx, kind, request)
 	} else {
-		answer, err = r.cfg.Call(ctx, v.UUID(member), kind, question)
+		response, err = r.cfg.Call(ctx, view.UUID(member), kind, request)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("member %s: %w", v.Ring.Members()[member].Name, err)
+		return nil, fmt.Errorf("member %s: %w", view.Ring.Members()[member].Name, err)
 	}
-	return answer, nil
+	return response, nil
 }
 
-func (r *Reaper) askJSON(ctx context.Context, v *cluster.View, member int, kind cluster.Kind, question, answer any) error {
-	b, err := json.Marshal(question)
+// callJSON is like callMember for a request and a response in JSON. response must be a pointer.
+func (r *Reaper) callJSON(ctx context.Context, view *cluster.View, member int, kind cluster.Kind, request, response any) error {
+	b, err := json.Marshal(request)
 	if err != nil {
 		return err
 	}
-	if b, err = r.ask(ctx, v, member, kind, b); err != nil {
+	if b, err = r.callMember(ctx, view, member, kind, b); err != nil {
 		return err
 	}
-	return json.Unmarshal(b, answer)
+	return json.Unmarshal(b, response)
 }

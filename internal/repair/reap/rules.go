@@ -8,31 +8,34 @@ import (
 	"cartwheel/vclock"
 )
 
-// Instants are unix milliseconds.
+// All times in this package are Unix milliseconds.
 const (
 	never = math.MaxInt64
 	hour  = int64(time.Hour / time.Millisecond)
 	day   = 24 * hour
 )
 
-// Bucket is what reaping needs of a bucket's properties.
+// Bucket holds the properties of a bucket that affect reaping.
 type Bucket struct {
-	LastWins bool          // only the last write is shown
-	Bound    time.Duration // no value of the bucket has ever lived longer; 0 if that is not known
+	LastWins bool          // reads return only the newest sibling
+	Bound    time.Duration // the longest lifetime that any value of the bucket has had, or 0 if unknown
 }
 
-func written(s *vclock.Sibling) int64 { return s.Time.Wall().UnixMilli() }
+func writeTime(s *vclock.Sibling) int64 { return s.Time.Wall().UnixMilli() }
 
-// hidden returns from when on no reader is shown the sibling.
-func hidden(s *vclock.Sibling) int64 {
+// invisibleFrom returns the time from which reads no longer return the sibling, or never if it is a
+// value without an expiry.
+func invisibleFrom(s *vclock.Sibling) int64 {
 	if !s.Deleted && s.Expiry == 0 {
 		return never
 	}
-	return max(written(s), s.Expiry)
+	return max(writeTime(s), s.Expiry)
 }
 
-// mayEnd reports whether o ends in any kind of bucket. Most objects do not, and need no look at their bucket.
-func mayEnd(o vclock.Object) bool {
+// mayBecomeReapable reports whether o could be reaped in some kind of bucket, because it has a
+// tombstone, an expiring value or no siblings. Most objects have none of these, so their bucket
+// need not be looked up.
+func mayBecomeReapable(o vclock.Object) bool {
 	for i := range o.Siblings {
 		if s := &o.Siblings[i]; s.Deleted || s.Expiry != 0 {
 			return true
@@ -46,31 +49,34 @@ func isTombstone(o vclock.Object) bool {
 	return !o.Missing() && !slices.ContainsFunc(o.Siblings, func(s vclock.Sibling) bool { return !s.Deleted })
 }
 
-// end returns from when on no reader is shown anything of o.
-func (b Bucket) end(o vclock.Object) (at int64) {
+// deadFrom returns the time from which reads return no value of o, or never.
+func (b Bucket) deadFrom(o vclock.Object) (at int64) {
 	if last, ok := o.Winner(); ok && b.LastWins {
-		return hidden(&last)
+		return invisibleFrom(&last)
 	}
 	for i := range o.Siblings {
-		at = max(at, hidden(&o.Siblings[i]))
+		at = max(at, invisibleFrom(&o.Siblings[i]))
 	}
 	return at
 }
 
-// due returns the instant that has to lie Config.After in the past before o may be reaped. With the record goes the
-// knowledge of its requests, and a client may repeat one under an Idempotency-Key much later. So such a record stays for a
-// day. named says that the store remembers such a write that is no longer in o.
-func (b Bucket) due(o vclock.Object, named bool) int64 {
-	if named || slices.ContainsFunc(o.Siblings, func(s vclock.Sibling) bool { return s.RequestID.IsLasting() }) {
-		return max(b.end(o), o.LatestTime().Wall().UnixMilli()+day)
+// dueTime returns the time that must lie Config.After in the past before o may be reaped.
+//
+// Reaping also discards a key's request ids, and a client may retry a write with an Idempotency-Key
+// much later. A record with such a write is therefore kept for a day. hasIdempotencyKey means that
+// the store remembers such a write that is no longer a sibling of o.
+func (b Bucket) dueTime(o vclock.Object, hasIdempotencyKey bool) int64 {
+	if hasIdempotencyKey || slices.ContainsFunc(o.Siblings, func(s vclock.Sibling) bool { return s.RequestID.IsLasting() }) {
+		return max(b.deadFrom(o), o.LatestTime().Wall().UnixMilli()+day)
 	}
-	return b.end(o)
+	return b.deadFrom(o)
 }
 
-// lapse returns from when on an owner may drop o alone: all that o has replaced has expired then, also by a clock that is a
-// day behind. It is a full hour, so that all owners drop the same bunch at the same time.
-func (b Bucket) lapse(o vclock.Object) int64 {
-	at := max(Bucket{}.end(o), o.LatestTime().Wall().Add(b.Bound).UnixMilli())
+// ttlDropTime returns the time from which an owner may drop o without a round, or never. By then,
+// every value that o has replaced has expired, even by a clock that is a day behind. The time is
+// rounded up to a full hour, so that all owners drop the same records at the same time.
+func (b Bucket) ttlDropTime(o vclock.Object) int64 {
+	at := max(Bucket{}.deadFrom(o), o.LatestTime().Wall().Add(b.Bound).UnixMilli())
 	if b.Bound == 0 || at > never-2*day {
 		return never
 	}

@@ -28,8 +28,8 @@ func TestRecordsEndWhenReadersSeeNothing(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 1))
 	for range 5000 {
 		o, b := anyObject(rng), Bucket{LastWins: rng.IntN(2) == 0, Bound: time.Hour}
-		end, lapse := b.end(o), b.lapse(o)
-		if lives := o.Lives(time.UnixMilli(min(end, 9*day)), b.LastWins); lives != (end == never) || !lives && !o.Missing() && !mayEnd(o) {
+		end, lapse := b.deadFrom(o), b.ttlDropTime(o)
+		if lives := o.Lives(time.UnixMilli(min(end, 9*day)), b.LastWins); lives != (end == never) || !lives && !o.Missing() && !mayBecomeReapable(o) {
 			t.Fatalf("%+v ends at %d in %+v, and lives then: %t", o, end, b, lives)
 		}
 		if lapse != never && (o.Lives(time.UnixMilli(lapse-day), false) || lapse < o.LatestTime().Wall().UnixMilli()+hour+day || lapse%hour != 0) {
@@ -59,13 +59,13 @@ func TestCensusEqualsACount(t *testing.T) {
 		}
 		c.EndCount(7)
 		change()
-		var want counts
+		var want recordCounts
 		for _, o := range store {
-			if want.add(o, 1); !o.Missing() && (Bucket{}).end(o) < c.of(7).First.Due {
-				t.Fatalf("%+v is due before %d", o, c.of(7).First.Due)
+			if want.addObject(o, 1); !o.Missing() && (Bucket{}).deadFrom(o) < c.forPartition(7).Earliest.Due {
+				t.Fatalf("%+v is due before %d", o, c.forPartition(7).Earliest.Due)
 			}
 		}
-		if got := c.of(7).Counts; got != want {
+		if got := c.forPartition(7).Counts; got != want {
 			t.Fatalf("%+v, want %+v", got, want)
 		}
 	}
@@ -78,15 +78,15 @@ func TestLedgerKnowsAnOutdatedStore(t *testing.T) {
 		l.Promised(promised)
 		return l
 	}
-	want := func(when string, l *Ledger, outdated bool, err error) {
+	want := func(when string, l *Ledger, stale bool, err error) {
 		t.Helper()
-		if err != nil || (l.Outdated() != nil) != outdated {
+		if err != nil || (l.Outdated() != nil) != stale {
 			t.Errorf("%s: %v, %v", when, l.Outdated(), err)
 		}
 	}
 	l := open(5)
 	want("damage before any reap", l, false, l.Reverted(nil, true))
-	want("its own round", l, false, l.merge(numbers{3: 5}))
+	want("its own round", l, false, l.mergeEpochs(epochMap{3: 5}))
 	l.Hear(6)
 	want("a round that it has missed", l, true, nil)
 	want("older objects", open(4), true, nil)
@@ -96,13 +96,13 @@ func TestLedgerKnowsAnOutdatedStore(t *testing.T) {
 }
 
 func FuzzPage(f *testing.F) {
-	f.Add(page{owners{3, 4}, 5, 6, []record{{name: "k", digest: 1 << 63}}}.encode())
+	f.Add(pageRequest{ownersVersion{3, 4}, 5, 6, []record{{name: "k", digest: 1 << 63}}}.encode())
 	f.Fuzz(func(t *testing.T, b []byte) {
-		p, err := decodePage(b)
+		p, err := decodePageRequest(b)
 		if err != nil {
 			return
 		}
-		if again, err := decodePage(p.encode()); err != nil || !bytes.Equal(again.encode(), p.encode()) {
+		if again, err := decodePageRequest(p.encode()); err != nil || !bytes.Equal(again.encode(), p.encode()) {
 			t.Errorf("%+v comes back as %+v, %v", p, again, err)
 		}
 	})
@@ -111,7 +111,7 @@ func FuzzPage(f *testing.F) {
 func TestOldTombstonesAreExplained(t *testing.T) {
 	now := time.Now()
 	s := Survey{Members: []Member{{"n1", &Status{AfterSeconds: 300, Leads: Keys{Tombstones: 1, Oldest: now.Add(-time.Hour)}}}}}
-	s.sumUp(now)
+	s.summarize(now)
 	for _, cause := range []string{"has not reached these tombstones", "Idempotency-Key", "cartwheel delete"} {
 		if len(s.Waits) != 1 || !strings.Contains(s.Waits[0], cause) {
 			t.Errorf("%q lacks %q", s.Waits, cause)

@@ -14,103 +14,110 @@ import (
 	"cartwheel/vclock"
 )
 
-// Serve answers a member's question of the kinds from [cluster.KindReapStep] to [cluster.KindTombstones]. It may wait for
-// the disk, for other nodes and for the Grace, so its caller must have no hold.
-func (r *Reaper) Serve(ctx context.Context, kind cluster.Kind, question []byte) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, answerWithin)
+// Serve handles a member's request. The kinds range from [cluster.KindReapStep] to
+// [cluster.KindTombstones]. Serve may wait for the disk, for other nodes and for the grace period,
+// so the caller must not hold Config.Grace.
+func (r *Reaper) Serve(ctx context.Context, kind cluster.Kind, request []byte) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	v := r.cfg.View()
-	if v == nil {
+	view := r.cfg.View()
+	if view == nil {
 		return nil, errors.New("reap: this node has no ring yet")
 	}
 	switch kind {
 	case cluster.KindReapStep:
-		return r.serveStep(ctx, v, question)
+		return r.serveStep(ctx, view, request)
 	case cluster.KindReapBarrier:
-		return nil, nil // the transport has done what it is for
+		return nil, nil // The transport has already enforced the barrier.
 	case cluster.KindReapNumbers:
 		var latest uint64
-		if err := json.Unmarshal(question, &latest); err != nil {
+		if err := json.Unmarshal(request, &latest); err != nil {
 			return nil, fmt.Errorf("%w: %w", errMalformed, err)
 		}
 		r.cfg.Ledger.Hear(latest)
-		if e, _ := r.cfg.Ledger.read(); e.Rewound == 0 {
-			return json.Marshal(e.Reaped)
+		if state, _ := r.cfg.Ledger.snapshot(); state.Rewound == 0 {
+			return json.Marshal(state.Reaped)
 		}
-		return json.Marshal(numbers{})
+		return json.Marshal(epochMap{})
 	case cluster.KindTombstones:
 		return json.Marshal(r.Status())
 	}
-	p, err := decodePage(question)
+	p, err := decodePageRequest(request)
 	switch {
 	case err != nil:
 		return nil, err
-	case p.owners != ownersOf(v):
+	case p.owners != ownersVersionOf(view):
 		return nil, errors.New("the two nodes have different ring versions or different n_val settings")
 	case kind == cluster.KindReapVouch:
-		return r.vouch(ctx, p)
+		return r.serveVerify(ctx, p)
 	case kind == cluster.KindReapDrop:
-		return nil, r.drop(ctx, p.partition, p.records, p.since)
+		return nil, r.dropRecords(ctx, p.partition, p.records, p.since)
 	case kind == cluster.KindReapWitness:
-		return r.witness(ctx, p)
+		return r.serveClocks(ctx, p)
 	}
 	return nil, fmt.Errorf("reap: unknown kind %d", kind)
 }
 
-func (r *Reaper) serveStep(ctx context.Context, v *cluster.View, question []byte) ([]byte, error) {
-	var s step
-	if err := json.Unmarshal(question, &s); err != nil {
+// serveStep takes one step of another member's round, unless this node objects, and responds with
+// its vote.
+func (r *Reaper) serveStep(ctx context.Context, view *cluster.View, request []byte) ([]byte, error) {
+	var s stepRequest
+	if err := json.Unmarshal(request, &s); err != nil {
 		return nil, fmt.Errorf("%w: %w", errMalformed, err)
 	}
-	// Also before the step: a promise would make an outdated store look current.
-	w := r.word(s.ByKey)
+	// Check for objections before the step too, because a promise would make a stale store look
+	// current.
+	v := r.currentVote(s.ByKey)
 	if wait := min(r.cfg.After, DefaultAfter); time.Since(r.started) < wait {
-		// Clients that have waited for it repeat their requests now, however old these are.
-		w.Objection = fmt.Sprintf("was started less than %v ago", wait)
+		// Clients that waited for this node retry their requests now, however old those requests
+		// are.
+		v.Objection = fmt.Sprintf("was started less than %v ago", wait)
 	}
-	if w.Objection == "" {
+	if v.Objection == "" {
 		var hinted []int
 		var err error
 		if s.Step == stepHints {
-			hinted, err = r.hinted(s)
+			hinted, err = r.findHintedKeys(s)
 		} else {
-			err = r.takeStep(ctx, v, s)
+			err = r.takeStep(ctx, view, s)
 		}
 		if err != nil {
 			return nil, err
 		}
-		w = r.word(s.ByKey)
-		w.Hinted = hinted
+		v = r.currentVote(s.ByKey)
+		v.Hinted = hinted
 	}
-	return json.Marshal(w)
+	return json.Marshal(v)
 }
 
-func (r *Reaper) takeStep(ctx context.Context, v *cluster.View, s step) error {
+// takeStep performs this node's part of any step except stepHints.
+func (r *Reaper) takeStep(ctx context.Context, view *cluster.View, s stepRequest) error {
 	switch s.Step {
 	case stepRoll, stepLook, stepConfirm:
 		return nil
 	case stepDrain:
-		if err := r.drain(ctx); err != nil {
+		if err := r.waitForInFlight(ctx); err != nil {
 			return err
 		}
-		// Calls that ended without an answer may still be on their way.
-		return cmp.Or(eachMember(v, func(i int) error {
-			_, err := r.ask(ctx, v, i, cluster.KindReapBarrier, nil)
+		// Requests whose calls timed out may still be in transit.
+		return cmp.Or(forEachMember(view, func(i int) error {
+			_, err := r.callMember(ctx, view, i, cluster.KindReapBarrier, nil)
 			return err
 		})...)
 	case stepPromise:
-		// What came before the barriers of the others is in the store's queue after this, and then in the store.
-		if err := r.drain(ctx); err != nil {
+		// Requests that arrived before the other members' barriers are in the store's queue after
+		// this wait, and committed after the promise.
+		if err := r.waitForInFlight(ctx); err != nil {
 			return err
 		}
-		r.tookPart.Store(true)
-		return r.ifStillCurrent(v, func() error { return r.promise(s.Number) })
+		r.hasPromised.Store(true)
+		return r.ifStillCurrent(view, func() error { return r.raiseStoreEpoch(s.Epoch) })
 	case stepNote:
-		return r.ifStillCurrent(v, func() error {
-			return r.cfg.Ledger.change(func(e *entries) {
-				e.Adopted = false // no partition is recovering, or this node would have objected
+		return r.ifStillCurrent(view, func() error {
+			return r.cfg.Ledger.updateState(func(state *epochState) {
+				state.Adopted = false // No partition is recovering, or this node would have objected.
 				for _, p := range s.Partitions {
-					e.Reaped[p] = max(e.Reaped[p], s.Number)
+					state.Reaped[p] = max(state.Reaped[p], s.Epoch)
 				}
 			})
 		})
@@ -118,12 +125,13 @@ func (r *Reaper) takeStep(ctx context.Context, v *cluster.View, s step) error {
 	return fmt.Errorf("reap: unknown step %.32q", s.Step)
 }
 
-// ifStillCurrent stores the number of a round, unless the ring has changed or the store has become
-// outdated since the step started. Otherwise the number of an old copy could survive a rewind.
-func (r *Reaper) ifStillCurrent(v *cluster.View, store func() error) error {
-	r.numbering <- struct{}{}
-	defer func() { <-r.numbering }()
-	if r.cfg.View().Ring.Version() != v.Ring.Version() {
+// ifStillCurrent calls store, which stores the epoch of a round, unless the ring has changed or the
+// store has become stale since the step started. Otherwise the epoch of an old copy could survive a
+// rewind.
+func (r *Reaper) ifStillCurrent(view *cluster.View, store func() error) error {
+	r.epochSem <- struct{}{}
+	defer func() { <-r.epochSem }()
+	if r.cfg.View().Ring.Version() != view.Ring.Version() {
 		return errors.New("the ring changed while tombstones were being reaped; will retry")
 	}
 	if err := r.cfg.Ledger.Outdated(); err != nil {
@@ -132,53 +140,59 @@ func (r *Reaper) ifStillCurrent(v *cluster.View, store func() error) error {
 	return store()
 }
 
-func (r *Reaper) drain(ctx context.Context) error {
+// waitForInFlight waits for the grace period, so that all operations that now hold objects in
+// memory have finished.
+func (r *Reaper) waitForInFlight(ctx context.Context) error {
 	if err := r.cfg.Grace.Wait(ctx); err != nil {
 		return fmt.Errorf("wait for in-flight requests and repairs: %w", err)
 	}
 	return nil
 }
 
-func (r *Reaper) promise(number uint64) error {
-	if err := r.cfg.Store.RaiseReapNumber(number); err != nil {
+// raiseStoreEpoch waits for the store's queued writes, and durably raises its epoch. With the epoch
+// 0, it only waits.
+func (r *Reaper) raiseStoreEpoch(epoch uint64) error {
+	if err := r.cfg.Store.RaiseReapNumber(epoch); err != nil {
 		return fmt.Errorf("record the tombstone reaping in the store: %w", err)
 	}
-	r.cfg.Ledger.Promised(number)
+	r.cfg.Ledger.Promised(epoch)
 	return nil
 }
 
-// word says how this node stands now. Hints are an objection unless byKey is set.
-func (r *Reaper) word(byKey bool) word {
-	v := r.cfg.View()
-	w := word{Run: r.cfg.Store.Run(), Owners: ownersOf(v), Promised: r.cfg.Store.ReapNumber(), Now: r.now(), Cutoff: r.cutoff()}
-	w.Hints = r.hintCount() // before Passed is read
-	if w.Objection, w.Passed = r.cfg.Copies.Elsewhere(); w.Hints > 0 && !byKey {
-		w.Objection = fmt.Sprintf("has undelivered hints (%d)", w.Hints)
+// currentVote describes this node's current state, including any reason why it objects to reaping.
+// Hints are an objection unless byKey is true.
+func (r *Reaper) currentVote(byKey bool) vote {
+	view := r.cfg.View()
+	v := vote{Run: r.cfg.Store.Run(), Owners: ownersVersionOf(view), StoreEpoch: r.cfg.Store.ReapNumber(), Now: r.nowMillis(), Cutoff: r.dueCutoff()}
+	v.Hints = r.hintCount() // This must be read before HandedOff.
+	if v.Objection, v.HandedOff = r.cfg.Copies.Elsewhere(); v.Hints > 0 && !byKey {
+		v.Objection = fmt.Sprintf("has undelivered hints (%d)", v.Hints)
 	}
-	unsure := 0
-	for p := range v.Ring.Partitions() {
+	recovering := 0
+	for p := range view.Ring.Partitions() {
 		if r.cfg.Copies.Unsure(uint16(p)) {
-			unsure++
+			recovering++
 		}
 	}
-	switch e, _ := r.cfg.Ledger.read(); {
+	switch state, _ := r.cfg.Ledger.snapshot(); {
 	case r.cfg.After < 0:
-		w.Objection = "was started with --reap-after never"
+		v.Objection = "was started with --reap-after never"
 	case r.cfg.Store.Failed() != nil:
-		w.Objection = "is read-only"
+		v.Objection = "is read-only"
 	case r.cfg.Ledger.Outdated() != nil:
-		w.Objection = "is checking its stale data directory for values that have been deleted"
-	case e.Reaped.latest() < r.cfg.Ledger.Latest():
-		w.Objection = "is still finding out which tombstone reaping it has missed"
-	case unsure > 0:
-		w.Objection = fmt.Sprintf("is recovering %d of %d partitions", unsure, v.Ring.Partitions())
+		v.Objection = "is checking its stale data directory for values that have been deleted"
+	case state.Reaped.maxEpoch() < r.cfg.Ledger.Latest():
+		v.Objection = "is still finding out which tombstone reaping it has missed"
+	case recovering > 0:
+		v.Objection = fmt.Sprintf("is recovering %d of %d partitions", recovering, view.Ring.Partitions())
 	}
-	return w
+	return v
 }
 
-// vouch says for each record whether this node has the same one, and finds it due.
-func (r *Reaper) vouch(ctx context.Context, p page) (answer []byte, err error) {
-	if err := r.cfg.Wait(ctx, price(p.records)); err != nil {
+// serveVerify responds with one byte per record, which says whether this node has an identical
+// record and considers it due.
+func (r *Reaper) serveVerify(ctx context.Context, p pageRequest) (response []byte, err error) {
+	if err := r.cfg.Wait(ctx, throttleCost(p.records)); err != nil {
 		return nil, err
 	}
 	for _, rec := range p.records {
@@ -187,28 +201,31 @@ func (r *Reaper) vouch(ctx context.Context, p page) (answer []byte, err error) {
 		if err != nil {
 			return nil, err
 		}
-		due := r.cfg.Census.bucket(rec.name).due(o, r.cfg.Store.Remembers(key))
-		answer = wire.AppendBool(answer, o.Digest() == rec.digest && due <= int64(p.since))
+		due := r.cfg.Census.bucketOf(rec.name).dueTime(o, r.cfg.Store.Remembers(key))
+		response = wire.AppendBool(response, o.Digest() == rec.digest && due <= int64(p.since))
 	}
-	return answer, nil
+	return response, nil
 }
 
-// witness tells an outdated node the clocks of some keys, if this node's records are from after a reap that the other one
-// has missed. A node that only has the numbers of others, and is still being filled, knows nothing of what was reaped.
-func (r *Reaper) witness(ctx context.Context, p page) ([]byte, error) {
+// serveClocks responds to a node that is revalidating a stale store with the vector clocks of the
+// requested keys. This node acts as a witness only if its records are from after a round that the
+// other node has missed. A node that has only adopted the epochs of others and is still recovering
+// cannot know what was reaped.
+func (r *Reaper) serveClocks(ctx context.Context, p pageRequest) ([]byte, error) {
 	if err := r.cfg.Wait(ctx, len(p.records)/readsPerMove); err != nil {
 		return nil, err
 	}
-	// The other node keeps a value that a tombstone here covers, until repair ends it. No earlier proof knows of that value.
-	r.dropping.Lock()
-	r.void = r.cfg.Store.ReapNumber()
-	r.dropping.Unlock()
-	// This waits for the drops that are queued already. A fenced store makes none.
-	if err := r.promise(0); err != nil && !errors.Is(err, storage.ErrFenced) {
+	// Cancel the drops of all rounds so far. The stale node keeps a value that a local tombstone
+	// covers until repair removes it, and no earlier proof has accounted for that value.
+	r.dropMu.Lock()
+	r.cancelledEpoch = r.cfg.Store.ReapNumber()
+	r.dropMu.Unlock()
+	// Wait for the drops that are already queued. A read-only store performs none.
+	if err := r.raiseStoreEpoch(0); err != nil && !errors.Is(err, storage.ErrFenced) {
 		return nil, err
 	}
-	current, sure := r.cfg.Ledger.OutdatedIn(p.partition) == nil, !r.cfg.Copies.Unsure(p.partition)
-	e, _ := r.cfg.Ledger.read()
+	current, inSync := r.cfg.Ledger.OutdatedIn(p.partition) == nil, !r.cfg.Copies.Unsure(p.partition)
+	state, _ := r.cfg.Ledger.snapshot()
 	var clocks []byte
 	for _, rec := range p.records {
 		o, err := r.cfg.Store.Get(storage.Key{Partition: p.partition, Name: rec.name})
@@ -217,10 +234,10 @@ func (r *Reaper) witness(ctx context.Context, p page) ([]byte, error) {
 		}
 		clocks = wire.AppendBytes(clocks, vclock.Object{Clock: o.Clock}.Append(nil))
 	}
-	// Asked again, as these reads may have found damage.
-	current, sure = current && r.cfg.Ledger.OutdatedIn(p.partition) == nil, sure && !r.cfg.Copies.Unsure(p.partition)
-	if !current || e.Reaped[p.partition] <= p.since || e.Adopted && !sure {
+	// Check again, because the reads may have found corruption.
+	current, inSync = current && r.cfg.Ledger.OutdatedIn(p.partition) == nil, inSync && !r.cfg.Copies.Unsure(p.partition)
+	if !current || state.Reaped[p.partition] <= p.since || state.Adopted && !inSync {
 		return []byte{0, 0}, nil
 	}
-	return append(wire.AppendBool([]byte{1}, sure), clocks...), nil
+	return append(wire.AppendBool([]byte{1}, inSync), clocks...), nil
 }

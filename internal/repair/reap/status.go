@@ -10,26 +10,27 @@ import (
 	"cartwheel/internal/cluster"
 )
 
-// Status is what one node knows of its records that end. Its JSON is the answer to cluster.KindTombstones, and part of
-// the HTTP interface.
+// Status describes the tombstones and expiring records of one node. Its JSON form is the response
+// to cluster.KindTombstones, and part of the admin API.
 type Status struct {
-	Counted    bool  `json:"counted"`    // false: there may be more than the numbers say
+	Counted    bool  `json:"counted"`    // if false, the counts may be too low
 	Tombstones int64 `json:"tombstones"` // records of deleted keys
-	Expiring   int64 `json:"expiring"`   // records with a value that has an end, be it past or not
-	// Leads is the part of these in partitions whose rounds the node leads. Over all members it has each key once.
+	Expiring   int64 `json:"expiring"`   // records with a value that has an expiry time, past or future
+	// Leads counts only the partitions whose rounds this node leads, so its sum over all members
+	// includes each key once.
 	Leads        Keys    `json:"leads"`
-	Reaped       uint64  `json:"reaped"`              // records, since the node's start
-	SetAside     uint64  `json:"set_aside"`           // likewise
-	AfterSeconds float64 `json:"reap_after_seconds"`  // negative: never
-	Objection    string  `json:"objection,omitempty"` // why it lets no round succeed
-	Failure      string  `json:"failure,omitempty"`   // why its own last round or sifting has failed
+	Reaped       uint64  `json:"reaped"`              // records reaped since the node started
+	SetAside     uint64  `json:"set_aside"`           // records quarantined since the node started
+	AfterSeconds float64 `json:"reap_after_seconds"`  // negative if reaping is disabled
+	Objection    string  `json:"objection,omitempty"` // why this node blocks reaping
+	Failure      string  `json:"failure,omitempty"`   // why its last round or revalidation failed
 }
 
-// Keys counts keys that end.
+// Keys counts deleted and expiring keys.
 type Keys struct {
 	Tombstones int64     `json:"tombstones"`
 	Expiring   int64     `json:"expiring"`
-	Oldest     time.Time `json:"oldest,omitzero"` // no tombstone is older
+	Oldest     time.Time `json:"oldest,omitzero"` // no tombstone is older than this
 }
 
 func (k *Keys) add(o Keys) {
@@ -40,10 +41,10 @@ func (k *Keys) add(o Keys) {
 	}
 }
 
-// Status asks no other node and no disk.
+// Status returns the local status without accessing the disk or other nodes.
 func (r *Reaper) Status() Status {
 	r.mu.Lock()
-	s := Status{Reaped: r.reaped.Load(), SetAside: r.setAside.Load(), AfterSeconds: r.cfg.After.Seconds(), Failure: r.failure}
+	s := Status{Reaped: r.reaped.Load(), SetAside: r.quarantined.Load(), AfterSeconds: r.cfg.After.Seconds(), Failure: r.lastFailure}
 	r.mu.Unlock()
 	if r.cfg.After < 0 {
 		s.AfterSeconds = -1
@@ -52,55 +53,56 @@ func (r *Reaper) Status() Status {
 	if v == nil {
 		return s
 	}
-	w := r.word(true)
+	w := r.currentVote(true)
 	if s.Counted, s.Objection = true, w.Objection; s.Objection == "" && w.Hints > 0 {
 		s.Objection = fmt.Sprintf("has undelivered hints (%d), which delay tombstone reaping for their keys", w.Hints)
 	}
 	for p := range v.Ring.Partitions() {
-		t := r.cfg.Census.of(uint16(p))
+		t := r.cfg.Census.forPartition(uint16(p))
 		if !t.Counted {
 			s.Counted = false
 			continue
 		}
 		k := Keys{Tombstones: t.Counts.Tombstones, Expiring: t.Counts.Expiring}
-		if t.First.Deleted != never {
-			k.Oldest = time.UnixMilli(t.First.Deleted).UTC()
+		if t.Earliest.Deleted != never {
+			k.Oldest = time.UnixMilli(t.Earliest.Deleted).UTC()
 		}
 		s.Tombstones += k.Tombstones
 		s.Expiring += k.Expiring
-		if leads(v, uint16(p)) {
+		if isLeader(v, uint16(p)) {
 			s.Leads.add(k)
 		}
 	}
 	return s
 }
 
-// Survey is what all members know.
+// Survey is the reaping status of the whole cluster.
 type Survey struct {
 	Keys
-	Complete bool     `json:"complete"` // all members have answered and counted
-	Waits    []string `json:"waits"`    // why records are not reaped yet
+	Complete bool     `json:"complete"` // all members have responded and have counted their records
+	Waits    []string `json:"waits"`    // the reasons why records have not been reaped yet
 	Members  []Member `json:"members"`
 }
 
-// Member is the answer of one member. Without one, Status is nil.
+// Member is the status of one member. Status is nil if the member did not respond.
 type Member struct {
 	Name string `json:"name"`
 	*Status
 }
 
-// Survey asks all members, for some seconds at most. There must be a ring.
+// Survey collects the status of all members, which takes a few seconds at most. The ring must be
+// known.
 func (r *Reaper) Survey(ctx context.Context) Survey {
-	ctx, cancel := context.WithTimeout(ctx, askWithin)
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	v := r.cfg.View()
 	s := Survey{Complete: true, Members: make([]Member, len(v.Ring.Members())), Waits: []string{}}
-	errs := eachMember(v, func(i int) error {
+	errs := forEachMember(v, func(i int) error {
 		m := &s.Members[i]
 		if m.Name = v.Ring.Members()[i].Name; i != v.Self && !v.Alive[i] {
 			return fmt.Errorf("member %s is down", m.Name)
 		}
-		switch err := r.askJSON(ctx, v, i, cluster.KindTombstones, nil, &m.Status); {
+		switch err := r.callJSON(ctx, v, i, cluster.KindTombstones, nil, &m.Status); {
 		case err == nil:
 			return nil
 		case cluster.IsUnknownKind(err):
@@ -110,27 +112,28 @@ func (r *Reaper) Survey(ctx context.Context) Survey {
 			return fmt.Errorf("member %s is unresponsive", m.Name)
 		}
 	})
-	for _, err := range append(errs, obstacle(v)) {
+	for _, err := range append(errs, checkClusterReady(v)) {
 		if err != nil {
 			s.Waits = append(s.Waits, err.Error())
 		}
 	}
 	slices.SortFunc(s.Members, func(a, b Member) int { return cmp.Compare(a.Name, b.Name) })
-	s.sumUp(r.cfg.Now())
+	s.summarize(r.cfg.Now())
 	return s
 }
 
-// sumUp adds up the members' answers, and says what the tombstones wait for.
-func (s *Survey) sumUp(now time.Time) {
+// summarize adds up the members' counts, and fills in the reasons why tombstones have not been
+// reaped yet.
+func (s *Survey) summarize(now time.Time) {
 	var after time.Duration
 	var failures []string
-	var most int64
+	var maxTombstones int64
 	for _, m := range s.Members {
 		if s.Complete = s.Complete && m.Status != nil && m.Counted; m.Status == nil {
 			continue
 		}
 		s.add(m.Leads)
-		most = max(most, m.Tombstones)
+		maxTombstones = max(maxTombstones, m.Tombstones)
 		after = max(after, time.Duration(m.AfterSeconds*float64(time.Second)))
 		if m.Objection != "" {
 			s.Waits = append(s.Waits, "member "+m.Name+" "+m.Objection)
@@ -139,7 +142,7 @@ func (s *Survey) sumUp(now time.Time) {
 			failures = append(failures, m.Failure)
 		}
 	}
-	s.Tombstones = max(s.Tombstones, most) // the leader of a partition may be away, or lack some
+	s.Tombstones = max(s.Tombstones, maxTombstones) // A partition's leader may be down, or may lack some tombstones.
 	switch {
 	case len(s.Waits) > 0:
 	case len(failures) > 0:

@@ -10,63 +10,66 @@ import (
 
 var errMalformed = errors.New("reap: malformed message")
 
-// The steps that all members take. The names are on the wire.
+// These are the steps that all members take. The values are part of the protocol, and the package
+// comment explains them.
 const (
 	stepRoll    = "roll"
 	stepLook    = "look"
 	stepDrain   = "drain"
 	stepPromise = "promise"
-	stepHints   = "hints" // only for members that have reported hints: see hinted.go
+	stepHints   = "hints" // only for members that have reported hints: see hints.go
 	stepNote    = "note"
 	stepConfirm = "confirm"
 )
 
-// step is the question of cluster.KindReapStep, as JSON.
-type step struct {
+// stepRequest is the JSON request of cluster.KindReapStep.
+type stepRequest struct {
 	Step       string   `json:"step"`
-	Number     uint64   `json:"number,omitempty"`     // from the promise on
-	Partitions []uint16 `json:"partitions,omitempty"` // of the note; one for stepHints
-	Names      [][]byte `json:"names,omitempty"`      // of stepHints
-	ByKey      bool     `json:"by_key,omitempty"`     // the leader checks hints key by key, so they are no objection
+	Epoch      uint64   `json:"number,omitempty"`     // for stepPromise and stepNote
+	Partitions []uint16 `json:"partitions,omitempty"` // for stepNote; exactly one for stepHints
+	Names      [][]byte `json:"names,omitempty"`      // for stepHints
+	ByKey      bool     `json:"by_key,omitempty"`     // the leader checks hints by key, so they are not an objection
 }
 
-// word is a member's answer to a step, of a moment after it has taken the step.
-type word struct {
-	Run       uint64 `json:"run"` // of its process
-	Owners    owners `json:"owners"`
-	Objection string `json:"objection,omitempty"`
-	Passed    uint64 `json:"passed"`   // see Copies.Elsewhere
-	Promised  uint64 `json:"promised"` // the number in its store
-	Now       int64  `json:"now"`
-	Cutoff    int64  `json:"cutoff"`
-	Hints     int64  `json:"hints,omitempty"`  // how many it has
-	Hinted    []int  `json:"hinted,omitempty"` // the names of stepHints that it has hints for, as indices
+// A vote is a member's response to a step. It describes the member's state after the step.
+type vote struct {
+	Run        uint64        `json:"run"` // the run ID, which changes on restart
+	Owners     ownersVersion `json:"owners"`
+	Objection  string        `json:"objection,omitempty"`
+	HandedOff  uint64        `json:"passed"`   // see LocalState.CheckMisplaced
+	StoreEpoch uint64        `json:"promised"` // the epoch in the member's store
+	Now        int64         `json:"now"`
+	Cutoff     int64         `json:"cutoff"`
+	Hints      int64         `json:"hints,omitempty"`  // the number of hints that the member stores
+	Hinted     []int         `json:"hinted,omitempty"` // for stepHints, the indices of the names that have hints
 }
 
-// owners is equal on nodes that agree who owns what.
-type owners struct {
+// ownersVersion is equal on nodes that agree on the owners of all keys.
+type ownersVersion struct {
 	Ring  uint64 `json:"ring"`
 	NVals uint64 `json:"n_vals"`
 }
 
-func ownersOf(v *cluster.View) owners { return owners{v.Ring.Version(), v.Placement} }
+func ownersVersionOf(v *cluster.View) ownersVersion {
+	return ownersVersion{v.Ring.Version(), v.Placement}
+}
 
-// page is the question of the kinds that are about records:
+// pageRequest is the request of the kinds that name records:
 //
-//	page = ring n_vals partition since count (name digest)*
+//	request = ring n_vals partition since count (name digest)*
 //
-//	kind             since                             answer
-//	KindReapVouch    the round's cutoff                one byte for each record: it may go
-//	KindReapDrop     the round's number                empty
-//	KindReapWitness  the number of the asking store    witness sure (clock)*; clocks only from a witness
-type page struct {
-	owners    owners
+//	kind             since                     response
+//	KindReapVerify   the round's cutoff        one byte per record: whether it may be reaped
+//	KindReapDrop     the round's epoch         empty
+//	KindReapClocks   the stale store's epoch   isWitness inSync (clock)*, with clocks only from a witness
+type pageRequest struct {
+	owners    ownersVersion
 	partition uint16
 	since     uint64
 	records   []record
 }
 
-func (p page) encode() []byte {
+func (p pageRequest) encode() []byte {
 	b := wire.AppendUint(wire.AppendUint(nil, p.owners.Ring), p.owners.NVals)
 	b = wire.AppendUint(wire.AppendUint(wire.AppendUint(b, p.partition), p.since), len(p.records))
 	for _, rec := range p.records {
@@ -75,10 +78,10 @@ func (p page) encode() []byte {
 	return b
 }
 
-func decodePage(b []byte) (page, error) {
+func decodePageRequest(b []byte) (pageRequest, error) {
 	r := wire.Read(b, errMalformed)
-	p := page{
-		owners:    owners{r.Uint(math.MaxUint64), r.Uint(math.MaxUint64)},
+	p := pageRequest{
+		owners:    ownersVersion{r.Uint(math.MaxUint64), r.Uint(math.MaxUint64)},
 		partition: uint16(r.Uint(math.MaxUint16)), since: r.Uint(math.MaxInt64),
 	}
 	for range r.Uint(pageRecords) {

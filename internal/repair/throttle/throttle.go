@@ -13,24 +13,24 @@ import (
 )
 
 const (
-	// burst is how many objects may pass at once: one batch of a transfer.
+	// burst is the number of objects that may pass at once, which is one batch of a transfer.
 	burst = 256
-	// maxPause is the longest wait that a sender is asked for. It is well below the time after
-	// which a silent peer looks broken.
+	// maxPause is the longest pause that a sender is asked for. It is well below the time after
+	// which a peer counts as unresponsive.
 	maxPause = 4 * time.Second
-	// maxTook is the most that one operation counts. One that ran into its time limit means that a
-	// peer is away, not that this node is loaded.
-	maxTook = time.Second
+	// maxLatency caps the latency that is recorded for one operation. A timeout means that a peer
+	// is down, and not that this node is overloaded.
+	maxLatency = time.Second
 )
 
-// Config bounds the rate, in objects per second. A zero field means the default given with it.
+// Config limits the rate, in objects per second. A zero field selects the default.
 type Config struct {
-	Floor   float64 // 1500
-	Busy    float64 // 6000; the most while clients ask for 100 operations per second or more
-	Ceiling float64 // 20000
+	Floor   float64 // the minimum rate; default 1500
+	Busy    float64 // the maximum while clients send at least 100 operations per second; default 6000
+	Ceiling float64 // the maximum rate; default 20000
 }
 
-// WithDefaults returns c with the default in each field that is zero.
+// WithDefaults returns a copy of c in which zero fields have their default values.
 func (c Config) WithDefaults() Config {
 	c.Floor = cmp.Or(c.Floor, 1500)
 	c.Ceiling = cmp.Or(c.Ceiling, max(20000, c.Floor))
@@ -38,10 +38,10 @@ func (c Config) WithDefaults() Config {
 	return c
 }
 
-// Validate returns all that is wrong with c, defaults filled in.
+// Validate returns all problems of a configuration to which WithDefaults has been applied.
 func (c Config) Validate() error {
 	var problems []error
-	if !(c.Floor >= 1) { // also NaN
+	if !(c.Floor >= 1) { // This form also rejects NaN.
 		problems = append(problems, fmt.Errorf("throttle: the minimum rate must be at least 1 object/s, got %v", c.Floor))
 	}
 	if !(c.Ceiling >= c.Floor && c.Ceiling <= 1e9) {
@@ -57,81 +57,82 @@ func (c Config) Validate() error {
 // Throttle limits the background work of a node. It is safe for concurrent use and needs no
 // closing.
 type Throttle struct {
-	started  time.Time
-	gathered atomic.Uint64 // the open window: microseconds << countBits | operations
-	taken    atomic.Int64  // objects that passed in the open window
-	due      atomic.Int64  // nanoseconds after started at which the open window may be judged
+	started   time.Time
+	latencies atomic.Uint64 // the current window's total microseconds << countBits | operations
+	objects   atomic.Int64  // objects that passed in the current window
+	windowEnd atomic.Int64  // the earliest end of the current window, in nanoseconds since started
 
 	mu struct {
 		sync.Mutex
-		steering
-		began time.Duration // of the open window, after started
+		controller
+		windowStart time.Duration // the start of the current window, relative to started
 	}
 
 	sent, received *rate.Limiter
-	held           atomic.Pointer[hold] // nil until an operator says something
-	abandon        func() error
+	limit          atomic.Pointer[operatorLimit] // nil until an operator sets a limit
+	checkAbort     func() error
 }
 
-// countBits is the width of the count in gathered. That is enough for 16 million operations per
-// window, and leaves room for 12 days of their time.
+// countBits is the width of the count in Throttle.latencies. It allows 16 million operations per
+// window, and leaves enough bits for 12 days of total latency.
 const countBits = 24
 
-// New returns a throttle. cfg must be valid. The throttle begins with a rest at the floor, in which
-// it learns the usual mean.
+// New returns a Throttle for a valid configuration. The throttle starts at the minimum rate, in
+// order to measure the baseline latency.
 func New(cfg Config) *Throttle {
 	cfg = cfg.WithDefaults()
 	t := &Throttle{
-		started:  time.Now(),
-		abandon:  func() error { return nil },
-		sent:     rate.NewLimiter(rate.Limit(cfg.Floor), burst),
-		received: rate.NewLimiter(rate.Limit(cfg.Floor), burst),
+		started:    time.Now(),
+		checkAbort: func() error { return nil },
+		sent:       rate.NewLimiter(rate.Limit(cfg.Floor), burst),
+		received:   rate.NewLimiter(rate.Limit(cfg.Floor), burst),
 	}
-	t.mu.steering = steering{floor: cfg.Floor, busy: cfg.Busy, ceiling: cfg.Ceiling, rate: cfg.Floor, rest: restFor}
-	t.due.Store(int64(window))
+	t.mu.controller = controller{minRate: cfg.Floor, busyLimit: cfg.Busy, maxRate: cfg.Ceiling, rate: cfg.Floor, calibrationLeft: calibrationTime}
+	t.windowEnd.Store(int64(window))
 	return t
 }
 
-// Foreground reports how long an operation of a client took. It costs some tens of nanoseconds and
-// never waits.
+// RecordLatency records how long a client operation took. It costs some tens of nanoseconds, and
+// never blocks.
 func (t *Throttle) Foreground(took time.Duration) {
-	us := uint64(min(max(took, 0), maxTook)/time.Microsecond) + 1
-	t.gathered.Add(us<<countBits | 1)
+	us := uint64(min(max(took, 0), maxLatency)/time.Microsecond) + 1
+	t.latencies.Add(us<<countBits | 1)
 	t.closeWindow()
 }
 
-// closeWindow judges the open window if it has lasted long enough. It never waits: if another
-// goroutine is judging, there is nothing left to do.
+// closeWindow ends the current window if it has lasted long enough, and adjusts the rate. It never
+// blocks, and returns immediately if another goroutine holds the lock.
 func (t *Throttle) closeWindow() {
 	now := time.Since(t.started)
-	if int64(now) < t.due.Load() || !t.mu.TryLock() {
+	if int64(now) < t.windowEnd.Load() || !t.mu.TryLock() {
 		return
 	}
 	defer t.mu.Unlock()
-	lasted := now - t.mu.began
-	if lasted < window {
-		return // another goroutine has just judged it
+	duration := now - t.mu.windowStart
+	if duration < window {
+		return // Another goroutine has just closed the window.
 	}
-	if n := t.gathered.Load() & (1<<countBits - 1); n < minOperations && lasted < maxWindow {
+	if n := t.latencies.Load() & (1<<countBits - 1); n < minOperations && duration < maxWindow {
 		return
 	}
-	g := t.gathered.Swap(0)
-	w := sample{operations: int64(g & (1<<countBits - 1)), lasted: lasted, worked: t.taken.Swap(0) > 0}
+	g := t.latencies.Swap(0)
+	w := sample{operations: int64(g & (1<<countBits - 1)), duration: duration, hadBackground: t.objects.Swap(0) > 0}
 	if w.operations > 0 {
 		w.mean = time.Duration(g>>countBits) * time.Microsecond / time.Duration(w.operations)
 	}
-	before := t.mu.effective()
-	t.mu.judge(w)
-	if after := t.mu.effective(); after != before {
+	before := t.mu.effectiveRate()
+	t.mu.adjustRate(w)
+	if after := t.mu.effectiveRate(); after != before {
 		t.sent.SetLimit(rate.Limit(after))
 		t.received.SetLimit(rate.Limit(after))
 	}
-	t.mu.began = now
-	t.due.Store(int64(now + window))
+	t.mu.windowStart = now
+	t.windowEnd.Store(int64(now + window))
 }
 
-// Wait blocks until n more objects may be sent. Callers are served in turn. The error is ctx's, and
-// comes at once when the deadline is too near; then a part of n may have been counted.
+// Wait blocks until n more objects may be sent. Callers are served in order. Wait returns ctx's
+// error, and fails immediately if the wait would exceed ctx's deadline. Part of n may have been
+// counted in that case.
 func (t *Throttle) Wait(ctx context.Context, n int) error {
 	for n > 0 {
 		t.closeWindow()
@@ -142,38 +143,39 @@ func (t *Throttle) Wait(ctx context.Context, n int) error {
 			}
 			return fmt.Errorf("throttle: wait to send %d objects: %w", n, context.DeadlineExceeded)
 		}
-		t.taken.Add(int64(part))
+		t.objects.Add(int64(part))
 		n -= part
 	}
 	return ctx.Err()
 }
 
-// Pause counts n objects as received and returns how long their sender is to wait before it sends
-// the next ones, at most four seconds. It never blocks. When senders have to wait four seconds
-// already, nothing more is counted, and the caller refuses batches. Pause(0) returns how long they
-// have to wait.
+// ChargeReceived counts n objects as received, and returns how long their sender must pause before
+// it sends more, which is at most four seconds. It never blocks. Once the pause has reached four
+// seconds, nothing more is counted, and the caller should refuse batches. ChargeReceived(0) only
+// returns the current pause.
 func (t *Throttle) Pause(n int) time.Duration {
 	t.closeWindow()
 	now := time.Now()
-	owed := t.received.ReserveN(now, 0).DelayFrom(now)
-	for n > 0 && owed < maxPause {
+	delay := t.received.ReserveN(now, 0).DelayFrom(now)
+	for n > 0 && delay < maxPause {
 		part := min(n, burst)
-		owed = t.received.ReserveN(now, part).DelayFrom(now)
-		t.taken.Add(int64(part))
+		delay = t.received.ReserveN(now, part).DelayFrom(now)
+		t.objects.Add(int64(part))
 		n -= part
 	}
-	return min(owed, maxPause)
+	return min(delay, maxPause)
 }
 
-// Rate returns the objects per second that may pass now in each direction.
+// Rate returns the current limit in objects per second, which applies to each direction.
 func (t *Throttle) Rate() float64 {
 	t.closeWindow()
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.mu.effective()
+	return t.mu.effectiveRate()
 }
 
-// Yielding reports whether the clients' operations were slower than usual in the last window.
+// IsBackingOff reports whether client operations were slower than their baseline in the last
+// window, which lowers the rate.
 func (t *Throttle) Yielding() bool {
 	t.closeWindow()
 	t.mu.Lock()

@@ -101,7 +101,7 @@ func TestSlowedClientsGetRoomButRepairEnds(t *testing.T) {
 		}
 		// At 3350 objects/s the mean is 3 ms, half above the usual; one step up is 370.
 		if high > 5500 {
-			t.Errorf("the rate rose to %v: clients at %v are taken for usual", high, th.mu.usual)
+			t.Errorf("the rate rose to %v: clients at %v are taken for usual", high, th.mu.baseline)
 		}
 		// Now they are slow whatever the background does, ever more so: it keeps the floor.
 		passed.Store(0)
@@ -109,7 +109,7 @@ func TestSlowedClientsGetRoomButRepairEnds(t *testing.T) {
 		began := time.Now()
 		clients(th, 1, 40*time.Second, func() time.Duration {
 			worse += worse / 13000
-			return min(worse, maxTook)
+			return min(worse, maxLatency)
 		})
 		if got, want := float64(passed.Load()), 1500*time.Since(began).Seconds(); got < want*0.98 {
 			t.Errorf("%v objects in %v, the floor is %v", got, time.Since(began), want)
@@ -141,15 +141,15 @@ func TestLoadChangesForGood(t *testing.T) {
 			clients(th, 1, 15*time.Second, steady(2*time.Millisecond))
 			clients(th, 1, 15*time.Second, steady(usual))
 			if r := th.Rate(); r < 6000 || th.Yielding() {
-				t.Errorf("15 s after the usual went from 2 ms to %v: %v objects/s, usual %v", usual, r, th.mu.usual)
+				t.Errorf("15 s after the usual went from 2 ms to %v: %v objects/s, usual %v", usual, r, th.mu.baseline)
 			}
 			clients(th, 1, 3*time.Minute, steady(usual))
-			if d := th.mu.usual - usual; d.Abs() > usual/20+2*time.Microsecond {
-				t.Errorf("3 min later the usual is %v, want %v", th.mu.usual, usual)
+			if d := th.mu.baseline - usual; d.Abs() > usual/20+2*time.Microsecond {
+				t.Errorf("3 min later the usual is %v, want %v", th.mu.baseline, usual)
 			}
 			// The new baseline is one: twice as slow is slow.
 			clients(th, 1, time.Second, steady(2*usual+time.Millisecond))
-			if !th.Yielding() && th.mu.rest == 0 && 2*usual < maxTook {
+			if !th.Yielding() && th.mu.calibrationLeft == 0 && 2*usual < maxLatency {
 				t.Errorf("twice the usual of %v is not slow", usual)
 			}
 		})

@@ -1,27 +1,28 @@
-// Package transfer moves whole objects from one node to another in acknowledged batches, at the
-// pace that the receiver sets. Hint delivery and exchanges send through it.
+// Package transfer sends objects from one node to another in acknowledged batches, at a rate that
+// the receiver controls. Hinted handoff, anti-entropy, cleanup and restores all send through it.
 //
-// A [Sender] cuts items into batches and sends each as a call of kind [cluster.KindItems]. A
-// [Receiver] merges each item into its store and answers when the last one is done: what became of
-// each item, and how long the sender is to wait before the next batch. There is no session, only
-// calls, so a receiver has nothing to clean up after a sender that disappears.
+// A [Sender] splits items into batches, and sends each batch as a request of kind
+// [cluster.KindTransfer]. A [Receiver] merges the items into its store. When the last merge has
+// finished, it responds with the outcome of each item, and with the time that the sender must pause
+// before its next batch. The protocol has no sessions, so a receiver has nothing to clean up when a
+// sender disappears.
 //
-// # Promises
+// # Guarantees
 //
-//   - [Sender.Send] reports an item as acknowledged only when the receiver has answered that the
-//     item is on its disk. A lost, late, malformed or short answer acknowledges nothing. The item may
-//     be sent again then: a merge does no harm when it is repeated.
-//   - The sender alone never decides who owns a key: a receiver refuses items that it does not own,
-//     and whole batches of another ring version.
-//   - An item that the receiver refuses or fails to store does not hold up the others.
-//   - The receiver's pause holds for everything that this sender sends to that member. All senders
-//     share one account, so more of them do not raise the rate.
+//   - [Sender.Send] reports an item as acknowledged only if the receiver has responded that the item
+//     is on its disk. A lost, late, malformed or truncated response acknowledges nothing. The item
+//     may then be sent again, because merges are idempotent.
+//   - The sender does not decide who owns a key. A receiver refuses the items that it does not own,
+//     and whole batches whose ring version is neither its current nor its previous one.
+//   - An item that the receiver refuses or fails to store does not affect the others.
+//   - A pause applies to everything that the Sender sends to that member. The receiver charges all
+//     senders to one budget, so more senders do not raise the rate.
 //
-// Sender and Receiver are safe for concurrent use, start no goroutine and need no closing.
+// Sender and Receiver are safe for concurrent use, start no goroutines, and need no closing.
 //
 //	s := transfer.NewSender(transfer.SenderConfig{Call: call, Version: version, Wait: throttle.Wait})
 //	acked, err := s.Send(ctx, owner, items)
 //
-//	r := transfer.NewReceiver(transfer.ReceiverConfig{View: view, Store: store, Pause: throttle.Pause})
-//	r.Serve(req.Payload, func(answer []byte, err error) { … }) // in the transport's handler
+//	r := transfer.NewReceiver(transfer.ReceiverConfig{View: view, Store: store, Pause: throttle.ChargeReceived})
+//	r.Register(server, cluster.KindTransfer)
 package transfer

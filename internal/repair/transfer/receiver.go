@@ -10,44 +10,44 @@ import (
 	"cartwheel/vclock"
 )
 
-// Store stores the items that arrive.
+// Store is the local store into which a Receiver merges items.
 type Store interface {
-	// Merge merges o into this node's copy of the key. It must not block. done is called once, from
-	// any goroutine, with nil when everything in o is durable here.
+	// Merge merges o into the local replica of the key. It must not block. It calls done once, from
+	// any goroutine, with nil if all of o is durable.
 	Merge(partition uint16, name string, o vclock.Object, done func(error))
 }
 
-// ReceiverConfig connects and bounds a Receiver. View, Store and Pause are required.
+// ReceiverConfig configures a Receiver. View, Store and Pause are required.
 type ReceiverConfig struct {
-	View  func() *cluster.View // nil before there is a ring
+	View  func() *cluster.View // returns nil before there is a ring
 	Store Store
-	// Pause counts n objects as received and returns how long their sender is to wait. It must not
-	// block. Pause(0) returns how long senders have to wait already.
+	// Pause counts n objects as received, and returns how long their sender must pause. It must not
+	// block. Pause(0) only returns the current pause.
 	Pause      func(n int) time.Duration
-	MaxBatches int   // merged at once; 32
-	MaxBytes   int64 // payload of these batches; 64 MiB
+	MaxBatches int   // limit on the batches in flight; default 32
+	MaxBytes   int64 // limit on the total payload of those batches; default 64 MiB
 }
 
-// ReceiverStats count what a Receiver did since it was made.
+// ReceiverStats holds the counters of a Receiver since it was created.
 type ReceiverStats struct {
-	Stored  uint64 // items
-	Refused uint64 // items that this node does not own
-	Failed  uint64 // items that the store refused
-	Busy    uint64 // batches turned away because too much was under way
-	Ring    uint64 // batches turned away because they were of another ring version
+	Stored    uint64 // items that were stored
+	Refused   uint64 // items that this node does not own
+	Failed    uint64 // items that the store refused
+	Busy      uint64 // batches rejected because the receiver was overloaded
+	WrongRing uint64 // batches rejected because of their ring version
 }
 
-// Receiver serves batches. It is safe for concurrent use.
+// Receiver stores the batches that other members send. It is safe for concurrent use.
 type Receiver struct {
 	cfg   ReceiverConfig
-	stats struct{ stored, refused, failed, busy, ring atomic.Uint64 }
+	stats struct{ stored, refused, failed, busy, wrongRing atomic.Uint64 }
 
 	mu      sync.Mutex
 	batches int
 	bytes   int64
 }
 
-// NewReceiver returns a Receiver.
+// NewReceiver returns a Receiver, with defaults for the limits that cfg does not set.
 func NewReceiver(cfg ReceiverConfig) *Receiver {
 	if cfg.MaxBatches <= 0 {
 		cfg.MaxBatches = 32
@@ -59,127 +59,128 @@ func NewReceiver(cfg ReceiverConfig) *Receiver {
 }
 
 const (
-	// maxOwed is how long senders may have to wait before new batches are refused. It is below the
-	// longest pause that a throttle counts, so the account stays exact.
-	maxOwed = 3 * time.Second
-	// fullPause is the least wait of a sender whose batch was refused because too much was under
-	// way.
-	fullPause = 100 * time.Millisecond
+	// maxBacklog is the pause above which new batches are rejected. It is below the longest pause
+	// that the throttle accounts for, so every accepted batch is counted.
+	maxBacklog = 3 * time.Second
+	// minBusyPause is the minimum pause for a sender whose batch was rejected because the receiver
+	// was overloaded.
+	minBusyPause = 100 * time.Millisecond
 )
 
-// Serve answers one batch. reply is called exactly once, possibly before Serve returns, with the
-// answer or with an error that wraps [ErrMalformed]. Until then payload must not change.
+// Serve handles one batch. It calls reply exactly once, possibly before it returns, with the
+// response or with an error that wraps [ErrMalformed]. The payload must not be modified until then.
 //
-// Serve does not block, so it may run on the goroutine that reads a connection; decoding a batch
+// Serve does not block, so it may run on the goroutine that reads a connection. Decoding a batch
 // takes 0.2 ms.
 func (r *Receiver) Serve(payload []byte, reply func([]byte, error)) {
-	if pause := r.admit(len(payload)); pause > 0 {
+	if pause := r.admitBatch(len(payload)); pause > 0 {
 		r.stats.busy.Add(1)
-		reply(answer{verdict: busy, pause: pause, text: "too many transfers are in progress"}.encode(), nil)
+		reply(response{status: batchBusy, pause: pause, text: "too many transfers are in progress"}.encode(), nil)
 		return
 	}
 	version, items, err := decodeBatch(payload)
 	if err != nil {
-		r.release(len(payload))
+		r.releaseBatch(len(payload))
 		reply(nil, err)
 		return
 	}
 	view := r.cfg.View()
 	if view == nil || view.At(version) == nil {
-		r.release(len(payload))
-		r.stats.ring.Add(1)
-		reply(otherRingAnswer(view, version).encode(), nil)
+		r.releaseBatch(len(payload))
+		r.stats.wrongRing.Add(1)
+		reply(wrongRingResponse(view, version).encode(), nil)
 		return
 	}
-	b := &batch{r: r, size: len(payload), reply: reply, began: time.Now()}
-	b.answer = answer{version: version, items: make([]outcome, len(items))}
-	b.pause = r.cfg.Pause(cost(len(items), len(payload)))
-	b.open.Store(int64(len(items)))
-	by := view.At(version) // the ring that the sender had
+	b := &batch{r: r, size: len(payload), reply: reply, start: time.Now()}
+	b.response = response{version: version, items: make([]outcome, len(items))}
+	b.pause = r.cfg.Pause(throttleCost(len(items), len(payload)))
+	b.pending.Store(int64(len(items)))
+	senderRing := view.At(version)
 	for i := range items {
 		it := &items[i]
-		if !view.Holds(by, it.Partition, it.Name, it.N) {
-			b.record(i, refused, fmt.Errorf("this node does not own partition %d with n=%d in ring version %d",
+		if !view.Holds(senderRing, it.Partition, it.Name, it.N) {
+			b.finishItem(i, itemRefused, fmt.Errorf("this node does not own partition %d with n=%d in ring version %d",
 				it.Partition, it.N, version))
 			continue
 		}
 		r.cfg.Store.Merge(it.Partition, it.Name, it.Object, func(err error) {
 			if err != nil {
-				b.record(i, failed, err)
+				b.finishItem(i, itemFailed, err)
 				return
 			}
-			b.record(i, stored, nil)
+			b.finishItem(i, itemStored, nil)
 		})
 	}
 }
 
-// otherRingAnswer refuses a batch of another ring version.
-func otherRingAnswer(view *cluster.View, version uint64) answer {
-	a := answer{verdict: otherRing, text: "this node has no ring yet"}
+// wrongRingResponse returns the response that rejects a batch because of its ring version. view may
+// be nil.
+func wrongRingResponse(view *cluster.View, version uint64) response {
+	resp := response{status: batchWrongRing, text: "this node has no ring yet"}
 	if view != nil {
-		a.version = view.Ring.Version()
-		a.text = fmt.Sprintf("the batch uses ring version %d, but this node has version %d", version, a.version)
+		resp.version = view.Ring.Version()
+		resp.text = fmt.Sprintf("the batch uses ring version %d, but this node has version %d", version, resp.version)
 	}
-	return a
+	return resp
 }
 
-// admit reserves memory for a batch of so many bytes, or returns how long its sender is to wait.
-// This protects the memory and the store's queue from many senders at once. A lone batch may have
-// any size.
-func (r *Receiver) admit(size int) time.Duration {
-	owed := r.cfg.Pause(0)
+// admitBatch reserves capacity for a batch of the given size and returns 0. If the receiver is
+// overloaded, it instead returns how long the sender must pause. This protects the memory and the
+// store's queue from many concurrent senders. A single batch may have any size.
+func (r *Receiver) admitBatch(size int) time.Duration {
+	backlog := r.cfg.Pause(0)
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if owed > maxOwed || r.batches >= r.cfg.MaxBatches || r.batches > 0 && r.bytes+int64(size) > r.cfg.MaxBytes {
-		return max(owed, fullPause)
+	if backlog > maxBacklog || r.batches >= r.cfg.MaxBatches || r.batches > 0 && r.bytes+int64(size) > r.cfg.MaxBytes {
+		return max(backlog, minBusyPause)
 	}
 	r.batches++
 	r.bytes += int64(size)
 	return 0
 }
 
-// release gives back what admit has reserved.
-func (r *Receiver) release(size int) {
+// releaseBatch frees the capacity that admitBatch reserved.
+func (r *Receiver) releaseBatch(size int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.batches--
 	r.bytes -= int64(size)
 }
 
-// batch is one batch whose items are being merged. Each outcome is written once. The goroutine that
-// records the last one sees them all, and replies.
+// batch tracks a received batch while its items are being merged. Each outcome is written once. The
+// goroutine that records the last outcome sees all of them, and sends the response.
 type batch struct {
-	r     *Receiver
-	size  int
-	reply func([]byte, error)
-	began time.Time
-	open  atomic.Int64 // items without an outcome
+	r       *Receiver
+	size    int
+	reply   func([]byte, error)
+	start   time.Time
+	pending atomic.Int64 // items without an outcome
 
 	textOnce sync.Once
-	answer
+	response
 }
 
-// record stores the outcome of one item, and replies after the last one.
-func (b *batch) record(i int, o outcome, err error) {
+// finishItem records the outcome of item i, and sends the response if it was the last one.
+func (b *batch) finishItem(i int, o outcome, err error) {
 	b.items[i] = o
 	if err != nil {
 		b.textOnce.Do(func() { b.text = err.Error() })
 	}
-	if b.open.Add(-1) > 0 {
+	if b.pending.Add(-1) > 0 {
 		return
 	}
-	b.r.release(b.size)
-	b.r.stats.stored.Add(b.count(stored))
-	b.r.stats.refused.Add(b.count(refused))
-	b.r.stats.failed.Add(b.count(failed))
-	b.pause -= time.Since(b.began) // the sender has waited this long already
+	b.r.releaseBatch(b.size)
+	b.r.stats.stored.Add(b.countOutcome(itemStored))
+	b.r.stats.refused.Add(b.countOutcome(itemRefused))
+	b.r.stats.failed.Add(b.countOutcome(itemFailed))
+	b.pause -= time.Since(b.start) // The sender has already waited this long.
 	b.reply(b.encode(), nil)
 }
 
-// Stats returns the counters.
+// Stats returns a snapshot of the counters.
 func (r *Receiver) Stats() ReceiverStats {
 	return ReceiverStats{
 		Stored: r.stats.stored.Load(), Refused: r.stats.refused.Load(), Failed: r.stats.failed.Load(),
-		Busy: r.stats.busy.Load(), Ring: r.stats.ring.Load(),
+		Busy: r.stats.busy.Load(), WrongRing: r.stats.wrongRing.Load(),
 	}
 }

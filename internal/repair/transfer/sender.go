@@ -13,33 +13,33 @@ import (
 	"cartwheel/internal/cluster"
 )
 
-// The errors of a Send, besides those of the call itself. Match them with errors.Is.
+// Send can return these errors in addition to those of the call. Match them with errors.Is.
 var (
-	// ErrBusy means that the member refused the batch several times in a row, as it had too much to
-	// do.
+	// ErrBusy means that the member rejected a batch several times in a row because it was
+	// overloaded.
 	ErrBusy = errors.New("transfer: the member is busy")
-	// ErrRing means that the member's ring has another version than the sender's.
+	// ErrRing means that the member rejected a batch because of the sender's ring version.
 	ErrRing = errors.New("transfer: the member has a different ring version")
 )
 
-// SenderConfig connects a Sender. All fields but Timeout are required.
+// SenderConfig configures a Sender. All fields except Timeout are required.
 type SenderConfig struct {
 	Call cluster.Call
 	// Version returns the version of this node's ring.
 	Version func() uint64
-	// Wait blocks until n more objects may be sent. An error ends the Send.
+	// Wait blocks until n more objects may be sent. An error aborts the Send.
 	Wait func(ctx context.Context, n int) error
-	// Timeout bounds one call, which gets one more second per MiB; 10 s.
+	// Timeout limits one call, which gets an additional second per MiB. The default is 10 s.
 	Timeout time.Duration
 }
 
-// SenderStats count what a Sender did since it was made.
+// SenderStats holds the counters of a Sender since it was created.
 type SenderStats struct {
-	Batches uint64 // that were answered, busy ones not counted
+	Batches uint64 // batches that receivers accepted
 	Acked   uint64 // items that the receivers stored
-	Bytes   uint64 // of those batches
-	Busy    uint64 // batches that were refused for now
-	Failed  uint64 // calls without a usable answer
+	Bytes   uint64 // the total size of the accepted batches
+	Busy    uint64 // batches that a busy receiver rejected, and that were retried
+	Failed  uint64 // calls without a valid response
 }
 
 // Sender sends items to members. It is safe for concurrent use.
@@ -47,53 +47,53 @@ type Sender struct {
 	cfg   SenderConfig
 	stats struct{ batches, acked, bytes, busy, failed atomic.Uint64 }
 
-	open cluster.UnderWay // batches
+	inFlight cluster.UnderWay // batches in flight, by ring version
 
-	mu     sync.Mutex
-	paused map[string]time.Time // when each paused member may get the next batch
+	mu          sync.Mutex
+	pausedUntil map[string]time.Time // when each paused member may receive the next batch
 }
 
-// NewSender returns a Sender.
+// NewSender returns a Sender, with the default timeout if cfg sets none.
 func NewSender(cfg SenderConfig) *Sender {
 	if cfg.Timeout <= 0 {
 		cfg.Timeout = 10 * time.Second
 	}
-	return &Sender{cfg: cfg, paused: make(map[string]time.Time)}
+	return &Sender{cfg: cfg, pausedUntil: make(map[string]time.Time)}
 }
 
-// maxBusy is how often a batch is offered to a busy member before the Send fails.
-const maxBusy = 8
+// maxBusyAttempts is the number of times that a batch is sent to a busy member before Send fails.
+const maxBusyAttempts = 8
 
-// Send sends the items to the member in batches, one after the other, each when the member's pause
-// is over and the sender's pace allows it. acked has an entry for each item: true if the member has
-// answered that its store has the item.
+// Send sends the items to a member in sequential batches. Each batch waits for the local throttle,
+// and for any pause that the member has requested. acked[i] is true if the member has confirmed
+// that it stored items[i].
 //
 // The error is nil if and only if all items are acknowledged. A *[cluster.RefusedError] means that
-// all were answered but not all stored. After any other error (the call's, [ErrBusy], [ErrRing],
-// [ErrMalformed], ctx's) the items of the failed batch and those after it are not acknowledged; the
-// member may have stored the ones of the failed batch nevertheless.
+// the member responded to all batches, but did not store all items. After any other error (the
+// call's, ctx's, [ErrBusy], [ErrRing] or [ErrMalformed]), the failed batch and all later ones are
+// unacknowledged, although the member may have stored the failed batch.
 func (s *Sender) Send(ctx context.Context, member string, items []cluster.Item) (acked []bool, err error) {
 	acked = make([]bool, len(items))
 	var partial *cluster.RefusedError
 	for from := 0; from < len(items); {
 		n, size := nextBatch(items[from:])
-		a, err := s.sendBatch(ctx, member, items[from:from+n], size)
+		resp, err := s.sendBatch(ctx, member, items[from:from+n], size)
 		if err != nil {
 			return acked, fmt.Errorf("send %d objects to member %s: %w", n, member, err)
 		}
-		partial = a.addTo(acked[from:from+n], member, partial)
+		partial = resp.recordAcks(acked[from:from+n], member, partial)
 		from += n
 	}
 	if partial != nil {
-		return acked, partial // never a nil pointer: as an error that would not be nil
+		return acked, partial // A nil *RefusedError would be a non-nil error.
 	}
 	return acked, nil
 }
 
-// count returns how many items ended as o.
-func (a answer) count(o outcome) uint64 {
+// countOutcome returns the number of items with the outcome o.
+func (resp response) countOutcome(o outcome) uint64 {
 	n := uint64(0)
-	for _, item := range a.items {
+	for _, item := range resp.items {
 		if item == o {
 			n++
 		}
@@ -101,17 +101,18 @@ func (a answer) count(o outcome) uint64 {
 	return n
 }
 
-// addTo marks the acknowledged items and counts the others in partial.
-func (a answer) addTo(acked []bool, member string, partial *cluster.RefusedError) *cluster.RefusedError {
-	for i, o := range a.items {
-		acked[i] = o == stored
+// recordAcks sets acked for each item of the batch. It counts the items that were not stored in
+// partial, which it allocates if necessary and returns.
+func (resp response) recordAcks(acked []bool, member string, partial *cluster.RefusedError) *cluster.RefusedError {
+	for i, o := range resp.items {
+		acked[i] = o == itemStored
 		if acked[i] {
 			continue
 		}
 		if partial == nil {
-			partial = &cluster.RefusedError{Member: member, Text: a.text}
+			partial = &cluster.RefusedError{Member: member, Text: resp.text}
 		}
-		if o == refused {
+		if o == itemRefused {
 			partial.Refused++
 		} else {
 			partial.Failed++
@@ -120,88 +121,92 @@ func (a answer) addTo(acked []bool, member string, partial *cluster.RefusedError
 	return partial
 }
 
-// sendBatch sends one batch, again and again while the member is busy.
-func (s *Sender) sendBatch(ctx context.Context, member string, items []cluster.Item, size int) (answer, error) {
-	if err := s.cfg.Wait(ctx, cost(len(items), size)); err != nil {
-		return answer{}, err
+// sendBatch waits for the throttle and sends one batch. It retries while the member is busy, up to
+// maxBusyAttempts.
+func (s *Sender) sendBatch(ctx context.Context, member string, items []cluster.Item, size int) (response, error) {
+	if err := s.cfg.Wait(ctx, throttleCost(len(items), size)); err != nil {
+		return response{}, err
 	}
-	version := s.begin()
-	defer s.open.End(version)
+	version := s.startBatch()
+	defer s.inFlight.End(version)
 	payload := encodeBatch(version, items, size)
-	for try := 1; ; try++ {
+	for attempt := 1; ; attempt++ {
 		if err := s.awaitPause(ctx, member); err != nil {
-			return answer{}, err
+			return response{}, err
 		}
-		a, err := s.call(ctx, member, payload, len(items))
+		resp, err := s.callMember(ctx, member, payload, len(items))
 		if err != nil {
 			s.stats.failed.Add(1)
-			return answer{}, err
+			return response{}, err
 		}
-		if a.verdict == busy {
-			// Random, so that the refused senders do not all come back at the same time.
-			a.pause += rand.N(a.pause + time.Millisecond)
+		if resp.status == batchBusy {
+			// Add jitter, so that rejected senders do not all retry at the same time.
+			resp.pause += rand.N(resp.pause + time.Millisecond)
 		}
-		s.pause(member, a.pause)
+		s.extendPause(member, resp.pause)
 		switch {
-		case a.verdict == otherRing:
-			return answer{}, fmt.Errorf("%w: %d, %s", ErrRing, a.version, a.text)
-		case a.verdict == accepted:
+		case resp.status == batchWrongRing:
+			return response{}, fmt.Errorf("%w: %d, %s", ErrRing, resp.version, resp.text)
+		case resp.status == batchAccepted:
 			s.stats.batches.Add(1)
 			s.stats.bytes.Add(uint64(len(payload)))
-			s.stats.acked.Add(a.count(stored))
-			return a, nil
-		case try == maxBusy:
-			return answer{}, fmt.Errorf("%w: %s", ErrBusy, a.text)
+			s.stats.acked.Add(resp.countOutcome(itemStored))
+			return resp, nil
+		case attempt == maxBusyAttempts:
+			return response{}, fmt.Errorf("%w: %s", ErrBusy, resp.text)
 		}
 		s.stats.busy.Add(1)
 	}
 }
 
-// begin counts a batch and returns the ring version that it is sent under.
-func (s *Sender) begin() uint64 {
+// startBatch registers a batch as in flight, and returns the ring version under which it must be
+// sent.
+func (s *Sender) startBatch() uint64 {
 	for {
 		version := s.cfg.Version()
-		if s.open.Begin(version); s.cfg.Version() == version {
+		if s.inFlight.Begin(version); s.cfg.Version() == version {
 			return version
 		}
-		s.open.End(version) // the ring has changed meanwhile, see [cluster.UnderWay]
+		s.inFlight.End(version) // The ring has changed in the meantime. See [cluster.InFlight].
 	}
 }
 
-// Drained reports whether no batch is on its way that began under an older ring than that of this version, which is
-// the present one.
-func (s *Sender) Drained(version uint64) bool { return s.open.Drained(version) }
+// Drained reports whether all batches that started under a ring older than version have finished.
+// version must be the current ring version.
+func (s *Sender) Drained(version uint64) bool { return s.inFlight.Drained(version) }
 
-func (s *Sender) call(ctx context.Context, member string, payload []byte, items int) (answer, error) {
+// callMember makes one attempt to send an encoded batch of the given number of items, and decodes
+// the response.
+func (s *Sender) callMember(ctx context.Context, member string, payload []byte, items int) (response, error) {
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.Timeout+time.Duration(len(payload)>>20)*time.Second)
 	defer cancel()
 	b, err := s.cfg.Call(ctx, member, cluster.KindItems, payload)
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
-	return decodeAnswer(b, items)
+	return decodeResponse(b, items)
 }
 
-// pause notes that the member wants nothing for this long.
-func (s *Sender) pause(member string, d time.Duration) {
+// extendPause records that the member must not receive a batch for at least d.
+func (s *Sender) extendPause(member string, d time.Duration) {
 	if d <= 0 {
 		return
 	}
 	until := time.Now().Add(d)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if until.After(s.paused[member]) {
-		s.paused[member] = until
+	if until.After(s.pausedUntil[member]) {
+		s.pausedUntil[member] = until
 	}
 }
 
-// awaitPause waits until the member's pause is over, also when it is prolonged meanwhile.
+// awaitPause blocks until the member's pause is over, including any extension during the wait.
 func (s *Sender) awaitPause(ctx context.Context, member string) error {
 	for {
 		s.mu.Lock()
-		left := time.Until(s.paused[member])
+		left := time.Until(s.pausedUntil[member])
 		if left <= 0 {
-			delete(s.paused, member)
+			delete(s.pausedUntil, member)
 		}
 		s.mu.Unlock()
 		if left <= 0 {
@@ -213,7 +218,7 @@ func (s *Sender) awaitPause(ctx context.Context, member string) error {
 	}
 }
 
-// Stats returns the counters.
+// Stats returns a snapshot of the counters.
 func (s *Sender) Stats() SenderStats {
 	return SenderStats{
 		Batches: s.stats.batches.Load(), Acked: s.stats.acked.Load(), Bytes: s.stats.bytes.Load(),

@@ -94,7 +94,7 @@ func TestRingBeforeIsTaken(t *testing.T) {
 	if !s.Drained(8) {
 		t.Error("nothing is on its way")
 	}
-	s.open.Begin(7)
+	s.inFlight.Begin(7)
 	if s.Drained(8) || !s.Drained(7) {
 		t.Error("a batch of the ring before is on its way")
 	}
@@ -109,8 +109,8 @@ func TestUnconfirmedIsNotAcknowledged(t *testing.T) {
 		"empty":            func([]byte) ([]byte, error) { return nil, nil },
 		"cut short":        func(b []byte) ([]byte, error) { return b[:len(b)-1], nil },
 		"too long":         func(b []byte) ([]byte, error) { return append(b, 0), nil },
-		"for fewer items":  func([]byte) ([]byte, error) { return answer{items: make([]outcome, 43)}.encode(), nil },
-		"for more items":   func([]byte) ([]byte, error) { return answer{items: make([]outcome, 45)}.encode(), nil },
+		"for fewer items":  func([]byte) ([]byte, error) { return response{items: make([]outcome, 43)}.encode(), nil },
+		"for more items":   func([]byte) ([]byte, error) { return response{items: make([]outcome, 45)}.encode(), nil },
 		"unknown outcome":  func(b []byte) ([]byte, error) { b[5] = 99; return b, nil },
 		"another protocol": func(b []byte) ([]byte, error) { b[0] = 2; return b, nil },
 	} {
@@ -202,7 +202,7 @@ func TestBusyForEver(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := &memory{}
 		r := receiver(m, present)
-		r.cfg.Pause = func(int) time.Duration { return maxOwed + time.Second }
+		r.cfg.Pause = func(int) time.Duration { return maxBacklog + time.Second }
 		s := senderTo(r)
 		began := time.Now()
 		_, err := s.Send(t.Context(), "b", itemsOf(1, 1))
@@ -271,7 +271,7 @@ func TestPauseHoldsForAll(t *testing.T) {
 			for i := range sent {
 				total, least = total+sent[i].Load(), min(least, sent[i].Load())
 			}
-			// Beyond the rate: what was admitted within maxOwed, and one batch each.
+			// Beyond the rate: what was admitted within maxBacklog, and one batch each.
 			if high := int64(2000*seconds + 2000*3 + nodes*4*256); total > high || total < 2000*seconds*9/10 {
 				t.Errorf("%d nodes: %d objects in %d s at 2000/s", nodes, total, seconds)
 			}

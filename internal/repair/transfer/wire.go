@@ -13,29 +13,30 @@ import (
 var ErrMalformed = errors.New("transfer: malformed message")
 
 const (
-	// format begins each batch and each answer. Another number is another version of this protocol.
-	format = 1
+	// formatVersion is the first byte of every batch and response, and identifies the version of
+	// this protocol.
+	formatVersion = 1
 
-	// MaxBatchItems and MaxBatchBytes bound a batch. Together with its head a batch of small
-	// objects fits in one frame of the transport.
+	// MaxBatchItems and MaxBatchBytes limit a batch. A batch of small objects, including its
+	// header, fits into one frame of the transport.
 	MaxBatchItems = 256
 	MaxBatchBytes = 256 << 10
 
-	headBytes    = 1 + 2*binary.MaxVarintLen64     // format, ring version, number of items
+	headerBytes  = 1 + 2*binary.MaxVarintLen64     // format, ring version, number of items
 	minItemBytes = 1 + 1 + 1 + 1 + 3               // partition, n, two lengths, the empty object
-	maxN         = 1 << 31                         // far above any real n, far below an overflow
-	maxPause     = time.Minute                     // in an answer; real pauses are a few seconds
-	maxText      = 512                             // bytes of an explanation
-	itemOverhead = 4 * (binary.MaxVarintLen64 - 2) // the most that an item has around name and object
+	maxN         = 1 << 31                         // far above any real n_val, and far below an overflow
+	maxPause     = time.Minute                     // the longest pause in a response; real pauses are a few seconds
+	maxText      = 512                             // the maximum length of a response's text
+	itemOverhead = 4 * (binary.MaxVarintLen64 - 2) // the maximum size of an item without its name and object
 )
 
-// itemBytes returns an upper bound of the encoded size of an item.
+// itemBytes returns an upper bound on the encoded size of an item.
 func itemBytes(it *cluster.Item) int { return itemOverhead + len(it.Name) + it.Object.Size() }
 
-// nextBatch returns how many of the items go into the next batch (at least one, if there is one), and an
-// upper bound of the batch's encoded size.
+// nextBatch returns how many of the items fit into the next batch, and an upper bound on the
+// batch's encoded size. The first item always fits.
 func nextBatch(items []cluster.Item) (n, size int) {
-	size = headBytes
+	size = headerBytes
 	for n < min(len(items), MaxBatchItems) {
 		more := itemBytes(&items[n])
 		if n > 0 && size+more > MaxBatchBytes {
@@ -47,14 +48,14 @@ func nextBatch(items []cluster.Item) (n, size int) {
 	return n, size
 }
 
-// cost returns how many objects a batch counts as at both throttles: its items, or its size in
-// units of 4 KiB if that is more.
-func cost(items, size int) int { return max(items, (size+4<<10-1)/(4<<10)) }
+// throttleCost returns the number of objects that the sender's and the receiver's throttles charge
+// for a batch. That is the number of items, or the size in units of 4 KiB if that is larger.
+func throttleCost(items, size int) int { return max(items, (size+4<<10-1)/(4<<10)) }
 
-// encodeBatch encodes items for a receiver with that ring version. size is a guess of the result's
-// length.
+// encodeBatch encodes items with the sender's ring version. size is a hint for the buffer's
+// capacity.
 func encodeBatch(version uint64, items []cluster.Item, size int) []byte {
-	b := append(make([]byte, 0, size), format)
+	b := append(make([]byte, 0, size), formatVersion)
 	b = binary.AppendUvarint(b, version)
 	b = binary.AppendUvarint(b, uint64(len(items)))
 	for i := range items {
@@ -73,7 +74,7 @@ func encodeBatch(version uint64, items []cluster.Item, size int) []byte {
 // b. The error wraps [ErrMalformed].
 func decodeBatch(b []byte) (version uint64, items []cluster.Item, err error) {
 	d := wire.Read(b, ErrMalformed)
-	if d.Uint(format) != format {
+	if d.Uint(formatVersion) != formatVersion {
 		d.Fail("unknown format")
 	}
 	version = d.Uint(1<<64 - 1)
@@ -96,83 +97,84 @@ func decodeBatch(b []byte) (version uint64, items []cluster.Item, err error) {
 	return version, items, nil
 }
 
-// outcome says what happened to one item.
+// outcome is the result for one item of a batch.
 type outcome uint8
 
 const (
-	failed  outcome = iota // the receiver's store has refused the item
-	refused                // the receiver does not own the key
-	stored                 // the receiver's store has the item
+	itemFailed  outcome = iota // the receiver's store could not store the item
+	itemRefused                // the receiver does not own the key
+	itemStored                 // the receiver's store has the item
 
-	outcomes // their number
+	numOutcomes
 )
 
-// verdict says whether the receiver accepted a batch.
-type verdict uint8
+// batchStatus says whether the receiver accepted a batch.
+type batchStatus uint8
 
 const (
-	accepted  verdict = iota // accepted: see the items' outcomes
-	busy                     // refused: too much is under way
-	otherRing                // refused: the receiver has no ring, or another version of it
+	batchAccepted  batchStatus = iota // the response has an outcome for each item
+	batchBusy                         // the receiver is overloaded
+	batchWrongRing                    // the receiver has no ring, or not the batch's version
 
-	verdicts // their number
+	numBatchStatuses
 )
 
-// answer is the receiver's answer to a batch.
-type answer struct {
-	verdict verdict
-	pause   time.Duration // whole milliseconds on the wire, rounded up
-	version uint64        // of the receiver's ring; 0 if it has none
-	items   []outcome     // of each item in order, if the batch was accepted
-	text    string        // the first problem, for people; at most maxText bytes
+// response is the receiver's response to a batch.
+type response struct {
+	status  batchStatus
+	pause   time.Duration // rounded up to whole milliseconds on the wire
+	version uint64        // the receiver's ring version, or 0 if it has no ring
+	items   []outcome     // the outcome of each item, if the batch was accepted
+	text    string        // a description of the first problem; truncated to maxText bytes
 }
 
-func (a answer) encode() []byte {
-	ms := (min(max(a.pause, 0), maxPause) + time.Millisecond - 1) / time.Millisecond
-	text := a.text[:min(len(a.text), maxText)]
-	b := append(make([]byte, 0, len(a.items)+len(text)+40), format, byte(a.verdict))
+func (resp response) encode() []byte {
+	ms := (min(max(resp.pause, 0), maxPause) + time.Millisecond - 1) / time.Millisecond
+	text := resp.text[:min(len(resp.text), maxText)]
+	b := append(make([]byte, 0, len(resp.items)+len(text)+40), formatVersion, byte(resp.status))
 	b = binary.AppendUvarint(b, uint64(ms))
-	b = binary.AppendUvarint(b, a.version)
-	b = binary.AppendUvarint(b, uint64(len(a.items)))
-	for _, o := range a.items {
+	b = binary.AppendUvarint(b, resp.version)
+	b = binary.AppendUvarint(b, uint64(len(resp.items)))
+	for _, o := range resp.items {
 		b = append(b, byte(o))
 	}
 	b = binary.AppendUvarint(b, uint64(len(text)))
 	return append(b, text...)
 }
 
-// decodeAnswer decodes the answer to a batch of so many items. It accepts only what encode writes.
-func decodeAnswer(b []byte, items int) (answer, error) {
+// decodeResponse decodes the response to a batch with the given number of items. It accepts only
+// what encode writes.
+func decodeResponse(b []byte, items int) (response, error) {
 	d := wire.Read(b, ErrMalformed)
-	if d.Uint(format) != format {
+	if d.Uint(formatVersion) != formatVersion {
 		d.Fail("unknown format")
 	}
-	a := answer{verdict: verdict(d.Uint(uint64(verdicts) - 1))}
-	a.pause = time.Duration(d.Uint(uint64(maxPause/time.Millisecond))) * time.Millisecond
-	a.version = d.Uint(1<<64 - 1)
+	resp := response{status: batchStatus(d.Uint(uint64(numBatchStatuses) - 1))}
+	resp.pause = time.Duration(d.Uint(uint64(maxPause/time.Millisecond))) * time.Millisecond
+	resp.version = d.Uint(1<<64 - 1)
 	raw := d.Bytes()
 	text := d.Bytes()
 	if len(text) > maxText {
 		d.Fail("a text of %d bytes", len(text))
 	}
-	a.text = string(text)
+	resp.text = string(text)
 	want := items
-	if a.verdict != accepted {
+	if resp.status != batchAccepted {
 		want = 0
 	}
 	if d.Err() == nil && len(raw) != want {
 		d.Fail("%d outcomes for %d items", len(raw), want)
 	}
-	a.items = make([]outcome, 0, want)
+	resp.items = make([]outcome, 0, want)
 	for _, o := range raw {
-		if o >= byte(outcomes) {
+		if o >= byte(numOutcomes) {
 			d.Fail("unknown outcome")
 			break
 		}
-		a.items = append(a.items, outcome(o))
+		resp.items = append(resp.items, outcome(o))
 	}
 	if err := d.End(); err != nil {
-		return answer{}, err
+		return response{}, err
 	}
-	return a, nil
+	return resp, nil
 }

@@ -69,31 +69,31 @@ func TestCost(t *testing.T) {
 	for _, c := range []struct{ items, size, want int }{
 		{256, 256 << 10, 256}, {1, 100, 1}, {1, 16 << 20, 4096}, {3, 256 << 10, 64}, {1, 4097, 2},
 	} {
-		if got := cost(c.items, c.size); got != c.want {
+		if got := throttleCost(c.items, c.size); got != c.want {
 			t.Errorf("%d items of %d bytes cost %d, want %d", c.items, c.size, got, c.want)
 		}
 	}
 }
 
 func TestAnswerRoundTrip(t *testing.T) {
-	for _, a := range []answer{
-		{items: []outcome{stored, refused, failed}, version: 9, text: "why"},
-		{verdict: busy, pause: 1500 * time.Millisecond, items: []outcome{}},
-		{verdict: otherRing, version: 1 << 63, text: strings.Repeat("x", maxText), items: []outcome{}},
+	for _, a := range []response{
+		{items: []outcome{itemStored, itemRefused, itemFailed}, version: 9, text: "why"},
+		{status: batchBusy, pause: 1500 * time.Millisecond, items: []outcome{}},
+		{status: batchWrongRing, version: 1 << 63, text: strings.Repeat("x", maxText), items: []outcome{}},
 	} {
-		got, err := decodeAnswer(a.encode(), len(a.items))
+		got, err := decodeResponse(a.encode(), len(a.items))
 		if err != nil || !reflect.DeepEqual(got, a) {
 			t.Errorf("got %+v, %v, want %+v", got, err, a)
 		}
-		if _, err := decodeAnswer(a.encode(), len(a.items)+1); a.verdict == accepted && !errors.Is(err, ErrMalformed) {
+		if _, err := decodeResponse(a.encode(), len(a.items)+1); a.status == batchAccepted && !errors.Is(err, ErrMalformed) {
 			t.Errorf("an answer for one item less: %v", err)
 		}
 	}
-	long := answer{pause: time.Hour, text: strings.Repeat("y", 9999)}
-	if got, err := decodeAnswer(long.encode(), 0); err != nil || got.pause != maxPause || len(got.text) != maxText {
+	long := response{pause: time.Hour, text: strings.Repeat("y", 9999)}
+	if got, err := decodeResponse(long.encode(), 0); err != nil || got.pause != maxPause || len(got.text) != maxText {
 		t.Errorf("what is too long is cut: %v, %v, %d", err, got.pause, len(got.text))
 	}
-	if got, _ := decodeAnswer(answer{pause: time.Microsecond}.encode(), 0); got.pause != time.Millisecond {
+	if got, _ := decodeResponse(response{pause: time.Microsecond}.encode(), 0); got.pause != time.Millisecond {
 		t.Errorf("a short pause became %v", got.pause)
 	}
 }
@@ -102,7 +102,7 @@ func TestAnswerRoundTrip(t *testing.T) {
 func FuzzBatch(f *testing.F) {
 	f.Add(encodeBatch(7, itemsOf(3, 5), 0))
 	f.Add(encodeBatch(0, itemsOf(1, 0), 0))
-	f.Add([]byte{format, 1, 0xff, 0x01})
+	f.Add([]byte{formatVersion, 1, 0xff, 0x01})
 	f.Fuzz(func(t *testing.T, b []byte) {
 		version, items, err := decodeBatch(b)
 		if err != nil {
@@ -119,17 +119,17 @@ func FuzzBatch(f *testing.F) {
 
 // FuzzAnswer: the same for answers, and never an outcome for an item that was not sent.
 func FuzzAnswer(f *testing.F) {
-	f.Add(answer{items: []outcome{stored, refused}, version: 3, text: "t"}.encode(), uint8(2))
-	f.Add(answer{verdict: busy, pause: time.Second}.encode(), uint8(0))
+	f.Add(response{items: []outcome{itemStored, itemRefused}, version: 3, text: "t"}.encode(), uint8(2))
+	f.Add(response{status: batchBusy, pause: time.Second}.encode(), uint8(0))
 	f.Fuzz(func(t *testing.T, b []byte, items uint8) {
-		a, err := decodeAnswer(b, int(items))
+		a, err := decodeResponse(b, int(items))
 		if err != nil {
 			if !errors.Is(err, ErrMalformed) || a.items != nil {
 				t.Fatalf("%+v, %v", a, err)
 			}
 			return
 		}
-		if a.verdict == accepted && len(a.items) != int(items) || a.verdict != accepted && len(a.items) != 0 {
+		if a.status == batchAccepted && len(a.items) != int(items) || a.status != batchAccepted && len(a.items) != 0 {
 			t.Fatalf("%d outcomes for %d items", len(a.items), items)
 		}
 		if !bytes.Equal(a.encode(), b) {

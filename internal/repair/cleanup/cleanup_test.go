@@ -435,7 +435,7 @@ func TestStraysStayWhile(t *testing.T) {
 					c.wantSent(2 * len(names))
 				}
 				c.check(names)
-				if s := c.h.Status(); s.Records != 3 || s.Waiting == "" || s.Handed != 0 {
+				if s := c.h.Status(); s.Records != 3 || s.Waiting == "" || s.Transferred != 0 {
 					t.Errorf("status %+v", s)
 				}
 				c.mu.Lock()
@@ -443,7 +443,7 @@ func TestStraysStayWhile(t *testing.T) {
 				c.mu.Unlock()
 				time.Sleep(time.Minute) // sleep-ok: in a bubble
 				c.check(nil, names...)
-				if s := c.h.Status(); s != (Status{Handed: 3}) {
+				if s := c.h.Status(); s != (Status{Transferred: 3}) {
 					t.Errorf("status %+v", s)
 				}
 				cancel()

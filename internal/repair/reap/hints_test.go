@@ -21,18 +21,18 @@ func TestHintsCountOnlyIfNothingChangedSinceThePromise(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	promised := word{Run: 7, Passed: 3, Hints: 2}
+	promised := vote{Run: 7, HandedOff: 3, Hints: 2}
 	for name, c := range map[string]struct {
-		lastPage word // the response for the second of two pages
+		lastPage vote // the response for the second of two pages
 		goesOn   bool
 	}{
-		"nothing has changed":      {word{Run: 7, Passed: 3, Hinted: []int{0}}, true},
-		"a hint was deleted":       {word{Run: 7, Passed: 4}, false},
-		"the member has restarted": {word{Run: 9, Passed: 3}, false},
-		"the member objects":       {word{Run: 7, Passed: 3, Objection: "takes no writes"}, false},
+		"nothing has changed":      {vote{Run: 7, HandedOff: 3, Hinted: []int{0}}, true},
+		"a hint was deleted":       {vote{Run: 7, HandedOff: 4}, false},
+		"the member has restarted": {vote{Run: 9, HandedOff: 3}, false},
+		"the member objects":       {vote{Run: 7, HandedOff: 3, Objection: "takes no writes"}, false},
 	} {
 		t.Run(name, func(t *testing.T) {
-			responses := []word{{Run: 7, Passed: 3, Hinted: []int{1}}, c.lastPage}
+			responses := []vote{{Run: 7, HandedOff: 3, Hinted: []int{1}}, c.lastPage}
 			x := &round{view: &cluster.View{Ring: r}, Reaper: &Reaper{cfg: Config{
 				Wait: func(context.Context, int) error { return nil },
 				Call: func(context.Context, string, cluster.Kind, []byte) ([]byte, error) {
@@ -41,11 +41,11 @@ func TestHintsCountOnlyIfNothingChangedSinceThePromise(t *testing.T) {
 					return json.Marshal(response)
 				},
 			}}}
-			f := &found{staying: noRecords}
+			f := &searchResult{remaining: noRecords}
 			for i := range pageRecords + 2 {
 				f.records = append(f.records, record{name: fmt.Sprint(i)})
 			}
-			err := x.keepUnhinted(t.Context(), []*found{f}, []word{{}, promised})
+			err := x.excludeHinted(t.Context(), []*searchResult{f}, []vote{{}, promised})
 			if (err == nil) != c.goesOn {
 				t.Fatalf("the error is %v, and the round should go on: %v", err, c.goesOn)
 			}

@@ -1,0 +1,175 @@
+package reap
+
+import (
+	"encoding/json"
+	"sync"
+
+	"cartwheel/vclock"
+)
+
+// recordCounts holds the numbers of reapable records in a partition.
+type recordCounts struct {
+	Tombstones int64 `json:"Tombstones"`
+	Expiring   int64 `json:"Expiring"` // records with a value that has an expiry time, past or future
+}
+
+// addObject adds n to the count that o belongs to, if any.
+func (c *recordCounts) addObject(o vclock.Object, n int64) {
+	switch {
+	case isTombstone(o):
+		c.Tombstones += n
+	case o.Expires():
+		c.Expiring += n
+	}
+}
+
+// reapTimes holds the times that govern the reaping of a record, in Unix milliseconds. For a set of
+// records, it holds the earliest time of each kind.
+type reapTimes struct {
+	// Deleted is when a tombstone was written, or never for other records.
+	Deleted int64 `json:"Deleted"`
+	// Due is the result of Bucket.dueTime.
+	Due int64 `json:"Due"`
+	// TTLDrop is the result of Bucket.ttlDropTime.
+	TTLDrop int64 `json:"Lapse"`
+}
+
+var noRecords = reapTimes{never, never, never}
+
+// keepEarliest lowers each time in e to the corresponding time in f, if that is earlier.
+func (e *reapTimes) keepEarliest(f reapTimes) {
+	*e = reapTimes{min(e.Deleted, f.Deleted), min(e.Due, f.Due), min(e.TTLDrop, f.TTLDrop)}
+}
+
+// reapTimesOf computes the reap times of an object. See dueTime for hasIdempotencyKey.
+func (b Bucket) reapTimesOf(o vclock.Object, hasIdempotencyKey bool) reapTimes {
+	e := reapTimes{never, b.dueTime(o, hasIdempotencyKey), b.ttlDropTime(o)}
+	if isTombstone(o) {
+		e.Deleted = Bucket{}.deadFrom(o)
+	}
+	return e
+}
+
+// partitionCounts holds the counts and the earliest reap times of one partition.
+type partitionCounts struct {
+	Counted  bool         `json:"Counted"`
+	Counts   recordCounts `json:"Counts"` // exact once Counted is true
+	Earliest reapTimes    `json:"First"`  // a lower bound, because removing a record does not raise it
+
+	scanCounts  recordCounts // the counts of the running scan, plus the commits since its snapshot
+	sinceSearch reapTimes    // the earliest times of the commits since the last search started
+}
+
+// Counts tracks the tombstones and expiring records of each partition, so that the reaper scans
+// only partitions that have something to reap. It observes the store's commits, and the scans that
+// build the Merkle trees. It is safe for concurrent use.
+type Census struct {
+	bucketOf func(name string) Bucket
+
+	mu         sync.Mutex
+	partitions map[uint16]*partitionCounts
+}
+
+// NewCounts returns a Counts in which no partition has been counted yet. bucket returns the
+// properties for a key's name, and must not block.
+func NewCensus(bucket func(name string) Bucket) *Census {
+	return &Census{bucketOf: bucket, partitions: map[uint16]*partitionCounts{}}
+}
+
+// updatePartition calls f with the counts of a partition, while holding the lock.
+func (c *Census) updatePartition(partition uint16, f func(*partitionCounts)) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.partitions[partition] == nil {
+		c.partitions[partition] = &partitionCounts{Earliest: noRecords}
+	}
+	f(c.partitions[partition])
+}
+
+// forPartition returns a copy of the counts of a partition.
+func (c *Census) forPartition(partition uint16) (t partitionCounts) {
+	c.updatePartition(partition, func(now *partitionCounts) { t = *now })
+	return t
+}
+
+// ObserveCommit updates the counts for a commit that changed a record from before to after. It must
+// not be called for hints. It does not block.
+func (c *Census) Change(partition uint16, name string, before, after vclock.Object) {
+	if !mayBecomeReapable(before) && !mayBecomeReapable(after) {
+		return
+	}
+	c.updatePartition(partition, func(t *partitionCounts) {
+		if t.Counts.addObject(before, -1); t.Counted && t.Counts.Tombstones == 0 {
+			t.Earliest.Deleted = never
+		}
+		t.Counts.addObject(after, 1)
+		t.scanCounts.addObject(before, -1)
+		c.addLocked(t, name, after)
+	})
+}
+
+// addLocked adds an object to the scan counts and the earliest times of its partition.
+func (c *Census) addLocked(t *partitionCounts, name string, o vclock.Object) {
+	if mayBecomeReapable(o) {
+		e := c.bucketOf(name).reapTimesOf(o, false)
+		t.scanCounts.addObject(o, 1)
+		t.Earliest.keepEarliest(e)
+		t.sinceSearch.keepEarliest(e)
+	}
+}
+
+// StartScan starts to recount a partition. Call it between two commits, when a scan of the whole
+// partition takes its snapshot. Then call AddScanned with each record, and FinishScan if the scan
+// was complete. Only one such scan may run per partition.
+func (c *Census) BeginCount(partition uint16) {
+	c.updatePartition(partition, func(t *partitionCounts) { t.scanCounts = recordCounts{} })
+}
+
+// AddScanned counts a record of the running scan.
+func (c *Census) Count(partition uint16, name string, o vclock.Object) {
+	if mayBecomeReapable(o) {
+		c.updatePartition(partition, func(t *partitionCounts) { c.addLocked(t, name, o) })
+	}
+}
+
+// FinishScan replaces the counts of a partition with those of the completed scan.
+func (c *Census) EndCount(partition uint16) {
+	c.updatePartition(partition, func(t *partitionCounts) { t.Counted, t.Counts = true, t.scanCounts })
+}
+
+// canDropByTTL reports whether an owner may drop the object without a round at the given time.
+func (c *Census) canDropByTTL(name string, o vclock.Object, now int64) bool {
+	return mayBecomeReapable(o) && c.bucketOf(name).ttlDropTime(o) <= now
+}
+
+// savedCounts is the persisted form of Counts, which is written after the store was closed cleanly.
+type savedCounts struct {
+	Run        uint64                     `json:"Run"`
+	Partitions map[uint16]partitionCounts `json:"Tallies"`
+}
+
+// Save encodes the counts for [Counts.Load] after a restart. The store must be closed, and run is
+// its run ID.
+func (c *Census) Save(run uint64) ([]byte, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	saved := savedCounts{run, make(map[uint16]partitionCounts, len(c.partitions))}
+	for p, t := range c.partitions {
+		saved.Partitions[p] = *t
+	}
+	return json.Marshal(saved)
+}
+
+// Load restores the counts that Save returned, and must be called before the first commit. It
+// returns false if the data is corrupt, or was not saved by formerRun, the run that last used the
+// store.
+func (c *Census) Load(data []byte, formerRun uint64) bool {
+	var saved savedCounts
+	if json.Unmarshal(data, &saved) != nil || saved.Run != formerRun {
+		return false
+	}
+	for p, counts := range saved.Partitions {
+		c.updatePartition(p, func(t *partitionCounts) { *t = counts })
+	}
+	return true
+}

@@ -1,0 +1,83 @@
+package throttle
+
+import (
+	"context"
+	"time"
+
+	"golang.org/x/time/rate"
+)
+
+// operatorLimit is a limit on transfers that an operator has set. It is immutable. When another
+// limit replaces it, replaced is closed to wake the waiting callers.
+type operatorLimit struct {
+	paused   bool
+	limiter  *rate.Limiter // nil means no limit
+	replaced chan struct{}
+}
+
+// SetOperatorLimit restricts [Throttle.Move] regardless of the client load. While paused is true,
+// no objects may be moved. Otherwise maxRate is the limit in objects per second, and 0 means that
+// only the adaptive rate applies. The new limit also applies to callers that are already waiting.
+// [Throttle.Wait] is not affected.
+func (t *Throttle) Hold(paused bool, maxRate float64) {
+	next := &operatorLimit{paused: paused, replaced: make(chan struct{})}
+	if maxRate > 0 {
+		next.limiter = rate.NewLimiter(rate.Limit(maxRate), burst)
+	}
+	if old := t.limit.Swap(next); old != nil {
+		close(old.replaced)
+	}
+}
+
+// SetAbortCheck sets a function that Move calls every second while it waits for the operator's
+// limit. If f returns an error, Move returns that error. Call SetAbortCheck before the first Move.
+func (t *Throttle) AbandonIf(f func() error) { t.checkAbort = f }
+
+// Move is like [Throttle.Wait] for objects that are copied between nodes. It also obeys
+// [Throttle.SetOperatorLimit].
+func (t *Throttle) Move(ctx context.Context, n int) error {
+	for left := n; left > 0; left -= burst {
+		for retry := true; retry; {
+			limit := t.limit.Load()
+			if limit == nil {
+				break
+			}
+			var err error
+			if retry, err = limit.waitToMove(ctx, min(left, burst), t.checkAbort); err != nil {
+				return err
+			}
+		}
+	}
+	return t.Wait(ctx, n)
+}
+
+// waitToMove blocks until the limit allows n objects to be moved. retry is true if the limit was
+// replaced in the meantime, so that the caller must wait for the new one.
+func (limit *operatorLimit) waitToMove(ctx context.Context, n int, checkAbort func() error) (retry bool, err error) {
+	var due <-chan time.Time // stays nil while paused
+	if !limit.paused {
+		if limit.limiter == nil {
+			return false, nil
+		}
+		delay := limit.limiter.ReserveN(time.Now(), n).Delay()
+		if delay == 0 {
+			return false, nil
+		}
+		timer := time.NewTimer(delay)
+		defer timer.Stop()
+		due = timer.C
+	}
+	for err == nil {
+		select {
+		case <-due:
+			return false, nil
+		case <-limit.replaced:
+			return true, nil
+		case <-ctx.Done():
+			err = ctx.Err()
+		case <-time.After(time.Second):
+			err = checkAbort()
+		}
+	}
+	return false, err
+}
