@@ -7,11 +7,11 @@ import (
 	"time"
 )
 
-// Two of five nodes go on when the others are lost for ever: they serve what they have, and others can join them. One of the
-// lost that comes back serves nothing.
-func TestGoOnAlone(t *testing.T) {
-	inPlace(t, func(t *testing.T, p *place) {
-		nodes := p.cluster(5)
+// Two of five nodes force-remove the other three, which are lost. The two keep serving, and a new
+// node can join them. A removed node that comes back does not serve.
+func TestMinorityContinuesAfterForceRemovingMajority(t *testing.T) {
+	withTestEnv(t, func(t *testing.T, env *testEnv) {
+		nodes := env.startCluster(5)
 		for i := range 100 {
 			nodes[0].put(fmt.Sprint("k", i), "old")
 		}
@@ -24,10 +24,10 @@ func TestGoOnAlone(t *testing.T) {
 		if err := nodes[1].reconfigurer.Load().GoOnWithout(context.Background(), lost); err != nil {
 			t.Fatal(err)
 		}
-		p.settled(nodes[:2]...)
-		back := p.start(nodes[2].cfg)
-		both := append(nodes[:2:2], p.join("n6", 6))
-		p.settled(both...)
+		env.awaitSettled(nodes[:2]...)
+		back := env.start(nodes[2].cfg)
+		both := append(nodes[:2:2], env.startJoiner("n6", 6))
+		env.awaitSettled(both...)
 		for i := range 100 {
 			both[i%3].put(fmt.Sprint("n", i), "new")
 			both[(i+1)%3].get(fmt.Sprint("n", i), "new")

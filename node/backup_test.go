@@ -22,43 +22,43 @@ import (
 	"cartwheel/vclock"
 )
 
-func (m *machine) backupJob() *backupjob.Job {
+func (m *testNode) backupJob() *backupjob.Job {
 	return &backupjob.Job{
-		HTTP: m.p.http, Endpoints: []string{m.Self().HTTP}, RetryFor: 10 * time.Second,
-		Note: func(text string) { m.p.t.Log(text) }, Listed: func(backup.Outcome, string) error { return nil },
+		HTTP: m.env.http, Endpoints: []string{m.Self().HTTP}, RetryFor: 10 * time.Second,
+		Note: func(text string) { m.env.t.Log(text) }, Listed: func(backup.Outcome, string) error { return nil },
 	}
 }
 
-func (m *machine) backUp(name, since string) (dir string, _ backupjob.Progress) {
-	m.p.t.Helper()
-	dir, j := filepath.Join(m.p.disks, name), m.backupJob()
-	if err := j.Backup(m.p.t.Context(), dir, since); err != nil {
-		m.p.t.Fatal(err)
+func (m *testNode) backUp(name, since string) (dir string, _ backupjob.Progress) {
+	m.env.t.Helper()
+	dir, j := filepath.Join(m.env.dir, name), m.backupJob()
+	if err := j.Backup(m.env.t.Context(), dir, since); err != nil {
+		m.env.t.Fatal(err)
 	}
 	return dir, j.Progress()
 }
 
-// restoreFrom restores, and compares the counts unless they are "".
-func (m *machine) restoreFrom(path string, o backup.Options, counts string) {
-	m.p.t.Helper()
+// restoreFrom restores a backup, and checks the counts of outcomes unless counts is empty.
+func (m *testNode) restoreFrom(path string, o backup.Options, counts string) {
+	m.env.t.Helper()
 	j := m.backupJob()
 	j.Bucket, j.Revive, j.DryRun, j.Fast = o.Bucket, o.Revive, o.DryRun, o.Fast
-	err := j.Restore(m.p.t.Context(), path)
+	err := j.Restore(m.env.t.Context(), path)
 	if got := fmt.Sprint(j.Progress().Counts); err != nil || counts != "" && got != "map["+counts+"]" {
-		m.p.t.Fatalf("restore with %+v: %s, %v; want %s", o, got, err, counts)
+		m.env.t.Fatalf("restore with %+v: %s, %v; want %s", o, got, err, counts)
 	}
 }
 
-// joinedObjects returns the merge of what the nodes have.
-func joinedObjects(nodes ...*machine) map[string]vclock.Object {
+// mergedObjects returns the merged replicas of all keys on the nodes, by name.
+func mergedObjects(nodes ...*testNode) map[string]vclock.Object {
 	all := map[string]vclock.Object{}
 	for _, m := range nodes {
-		for p := range m.View().Ring.Partitions() {
-			if err := m.replicaStore.Scan(uint16(p), "", nil, func(name string, o vclock.Object, _ error) bool {
+		for partition := range m.View().Ring.Partitions() {
+			if err := m.replicaStore.Scan(uint16(partition), "", nil, func(name string, o vclock.Object, _ error) bool {
 				all[name], _ = vclock.Merge(all[name], o)
 				return true
 			}); err != nil {
-				m.p.t.Fatal(err)
+				m.env.t.Fatal(err)
 			}
 		}
 	}
@@ -79,8 +79,9 @@ func wantErrorWith(t *testing.T, err error, text string) {
 	}
 }
 
-// putEachKind writes what the kept backups have.
-func (m *machine) putEachKind() {
+// putSampleData writes one of each kind of object and property. The backups in testdata contain the
+// same data.
+func (m *testNode) putSampleData() {
 	m.want(204, "PUT", "/types/T/props", `{"props":{"n_val":2,"last_write_wins":true}}`, asProps...)
 	m.setProps(204, "narrow", `{"n_val":1,"ttl":86400}`)
 	m.want(204, "PUT", "/types/T/buckets/%FF/keys/%00%2F", "\x00\xff", asText...)
@@ -92,7 +93,8 @@ func (m *machine) putEachKind() {
 	m.want(204, "DELETE", "/buckets/b/keys/deleted", "")
 }
 
-func (m *machine) wantEachKind() {
+// wantSampleData checks that the node serves everything that putSampleData writes.
+func (m *testNode) wantSampleData() {
 	m.get("plain", "value")
 	for _, c := range []struct {
 		status     int
@@ -100,48 +102,51 @@ func (m *machine) wantEachKind() {
 	}{
 		{200, "/types/T/props", `\"n_val\":2`}, {200, "/buckets/narrow/props", `\"n_val\":1`},
 		{200, "/types/T/buckets/%FF/keys/%00%2F", `"\x00\xff"`},
-		{200, "/buckets/narrow/keys/k", "Colour:[red]"}, {200, "/buckets/narrow/keys/k", "Expires:[2000-01-02"}, // a bubble begins a day before
+		// simulated time starts on 2000-01-01
+		{200, "/buckets/narrow/keys/k", "Colour:[red]"}, {200, "/buckets/narrow/keys/k", "Expires:[2000-01-02"},
 		{300, "/buckets/b/keys/siblings", "first"}, {300, "/buckets/b/keys/siblings", "second"},
 		{404, "/buckets/b/keys/deleted", "X-Riak-Vclock"},
 	} {
-		if a := m.want(c.status, "GET", c.path, "", "Accept", "multipart/mixed, */*"); !strings.Contains(a.String(), c.text) {
-			m.p.t.Errorf("%s lacks %s: %v", c.path, c.text, a)
+		if resp := m.want(c.status, "GET", c.path, "", "Accept", "multipart/mixed, */*"); !strings.Contains(resp.String(), c.text) {
+			m.env.t.Errorf("%s lacks %s: %v", c.path, c.text, resp)
 		}
 	}
 	if ttl := m.props.Set().Bucket("", "narrow").TTL; ttl != 24*time.Hour {
-		m.p.t.Errorf("the ttl in force is %v", ttl)
+		m.env.t.Errorf("the ttl in force is %v", ttl)
 	}
 }
 
-// The files are of the first version that made backups. Never make them anew: every version must restore them.
-func TestKeptBackupsRestore(t *testing.T) {
+// The first version that supported backups wrote these files. Never regenerate them, because every
+// later version must be able to restore them.
+func TestBackupsOfFirstFormatRestore(t *testing.T) {
 	for _, name := range []string{"format1", "format1.cwb"} {
-		inPlace(t, func(t *testing.T, p *place) {
-			m := p.cluster(1)[0]
+		withTestEnv(t, func(t *testing.T, env *testEnv) {
+			m := env.startCluster(1)[0]
 			m.restoreFrom("../internal/data/backup/testdata/"+name, backup.Options{}, "restored:5")
-			m.wantEachKind()
+			m.wantSampleData()
 		})
 	}
 }
 
 func twoPartitions(c *Config) { c.Partitions = 2 }
 
-// Each owner lacks other keys, over several pages. The target has other partitions, and grows during the restore.
+// Each owner is missing different keys, across several pages. The target cluster has a different
+// number of partitions, and grows during the restore.
 //
 //test:heavy
-func TestBackupMergesCopiesAndRestoresElsewhere(t *testing.T) {
+func TestBackupMergesReplicasAndRestoresToOtherCluster(t *testing.T) {
 	var file bytes.Buffer
 	var want map[string]vclock.Object
-	inPlace(t, func(t *testing.T, p *place) {
-		nodes := p.cluster(3, twoPartitions)
-		nodes[0].putEachKind()
+	withTestEnv(t, func(t *testing.T, env *testEnv) {
+		nodes := env.startCluster(3, twoPartitions)
+		nodes[0].putSampleData()
 		nodes[0].want(204, "POST", "/cluster/change/pause", "")
 		var stored sync.WaitGroup
 		for i, m := range nodes {
 			for k := range 1100 {
 				name, value := ring.Key{Bucket: "many", Key: fmt.Sprint(k, "-", i)}.Name(), []byte("v")
 				if i == 1 && k%100 == 0 {
-					value = make([]byte, 400<<10) // its pages end earlier
+					value = make([]byte, 400<<10) // makes this node's pages end earlier
 				}
 				stored.Add(1)
 				o := vclock.Record{}.Put(vclock.Write{Value: value}, vclock.NewActors(1)).Object
@@ -149,30 +154,30 @@ func TestBackupMergesCopiesAndRestoresElsewhere(t *testing.T) {
 			}
 		}
 		stored.Wait()
-		want = joinedObjects(nodes...)
+		want = mergedObjects(nodes...)
 		if err := nodes[0].backupJob().BackupStream(t.Context(), &file); err != nil {
 			t.Fatal(err)
 		}
 	})
-	inPlace(t, func(t *testing.T, p *place) {
-		first := p.cluster(1)[0]
+	withTestEnv(t, func(t *testing.T, env *testEnv) {
+		first := env.startCluster(1)[0]
 		first.want(204, "POST", "/cluster/change/throttle", `{"objects_per_second":500}`)
-		second, j := p.join("n2", 2), first.backupJob()
+		second, j := env.startJoiner("n2", 2), first.backupJob()
 		if err := j.RestoreStream(t.Context(), &file); err != nil || j.Progress().Objects != 3305 {
 			t.Fatal(j.Progress(), err)
 		}
-		p.settled(first, second)
-		second.wantEachKind()
-		wantSameObjects(t, joinedObjects(first, second), want)
-		if n := len(joinedObjects(second)); n < len(want)-1 { // one has n_val 1
+		env.awaitSettled(first, second)
+		second.wantSampleData()
+		wantSameObjects(t, mergedObjects(first, second), want)
+		if n := len(mergedObjects(second)); n < len(want)-1 { // one key has n_val 1
 			t.Errorf("the new owner has %d of %d objects", n, len(want))
 		}
 	})
 }
 
 func TestBackupIsCompleteOrFails(t *testing.T) {
-	inPlace(t, func(t *testing.T, p *place) {
-		nodes := p.cluster(3, func(c *Config) { c.Partitions = 64 }) // so many that each node is the first owner of some
+	withTestEnv(t, func(t *testing.T, env *testEnv) {
+		nodes := env.startCluster(3, func(c *Config) { c.Partitions = 64 }) // enough for each node to be the first owner of some
 		m := nodes[0]
 		m.put("before", "v")
 		nodes[2].stop()
@@ -180,26 +185,26 @@ func TestBackupIsCompleteOrFails(t *testing.T) {
 		if _, got := m.backUp("two", ""); got.Objects != 2 {
 			t.Errorf("with one node away: %+v", got)
 		}
-		nodes[2] = p.start(nodes[2].cfg)
-		p.await("n3", func() bool { return together(nodes) })
+		nodes[2] = env.start(nodes[2].cfg)
+		env.await("n3", func() bool { return allConnected(nodes) })
 		m.setProps(204, "narrow", `{"n_val":1}`)
-		away := 2
-		if v := nodes[2].View(); v.Ring.Owns(v.Self, 0, 1) { // the first partition is to succeed
-			away = 1
+		down := 2
+		if v := nodes[2].View(); v.Ring.Owns(v.Self, 0, 1) { // The backup of the first partition must succeed.
+			down = 1
 		}
-		nodes[away].stop()
-		dir := filepath.Join(p.disks, "resumed")
-		wantErrorWith(t, m.backupJob().Backup(t.Context(), dir, ""), "n_val 1: member "+nodes[away].cfg.Name)
+		nodes[down].stop()
+		dir := filepath.Join(env.dir, "resumed")
+		wantErrorWith(t, m.backupJob().Backup(t.Context(), dir, ""), "n_val 1: member "+nodes[down].cfg.Name)
 		wantErrorWith(t, m.backupJob().Restore(t.Context(), dir), "unfinished")
-		nodes[away] = p.start(nodes[away].cfg)
-		p.await("its return", func() bool { return together(nodes) })
+		nodes[down] = env.start(nodes[down].cfg)
+		env.await("its return", func() bool { return allConnected(nodes) })
 		if _, got := nodes[2].backUp("resumed", ""); got.Objects != 2 || got.Reused == 0 {
 			t.Errorf("resumed: %+v", got)
 		}
 		wantErrorWith(t, m.backupJob().Backup(t.Context(), dir, ""), "already contains a finished backup")
-		wantErrorWith(t, m.backupJob().Backup(t.Context(), p.disks, ""), "files that are not part of a backup")
+		wantErrorWith(t, m.backupJob().Backup(t.Context(), env.dir, ""), "files that are not part of a backup")
 
-		// The only copy of a write is a hint.
+		// A write exists only as a hint.
 		m.want(204, "POST", "/cluster/change/pause", "")
 		name, v := ring.Key{Bucket: "narrow", Key: "k"}.Name(), m.View()
 		key := storage.Key{Partition: v.Ring.Partition(name), Name: name}
@@ -218,11 +223,11 @@ func TestBackupIsCompleteOrFails(t *testing.T) {
 	})
 }
 
-func TestIncrementalBackupAndDamagedFiles(t *testing.T) {
-	inPlace(t, func(t *testing.T, p *place) {
-		m, target := p.cluster(1)[0], p.start(p.config("other", 9, 1))
-		m.putEachKind()
-		p.await("the trees", func() bool {
+func TestIncrementalBackupWithCorruptFiles(t *testing.T) {
+	withTestEnv(t, func(t *testing.T, env *testEnv) {
+		m, target := env.startCluster(1)[0], env.start(env.config("other", 9, 1))
+		m.putSampleData()
+		env.await("the trees", func() bool {
 			for i := range uint16(16) {
 				if _, ok := m.repair.antiEntropy.Sum(i, 1); !ok {
 					return false
@@ -234,20 +239,20 @@ func TestIncrementalBackupAndDamagedFiles(t *testing.T) {
 		m.put("later", "v")
 		changed := m.View().Ring.Partition(ring.Key{Bucket: "b", Key: "later"}.Name())
 		file := fmt.Sprintf("%05d.cwb", changed^1)
-		cut := func(dir string) {
+		truncate := func(dir string) {
 			info, err := os.Stat(filepath.Join(dir, file))
 			if err != nil || os.Truncate(filepath.Join(dir, file), info.Size()-1) != nil {
 				t.Fatal("cut a file:", err)
 			}
 		}
-		cut(first)
+		truncate(first)
 		second, got := m.backUp("second", first)
 		if got.Reused != 14 || got.Objects != 6 {
 			t.Errorf("one partition has changed and one file is cut off: %+v", got)
 		}
 		wantErrorWith(t, target.backupJob().Restore(t.Context(), first), file+": the backup is corrupt: the data is truncated")
 		target.restoreFrom(second, backup.Options{DryRun: true}, "restored:6")
-		if len(joinedObjects(target)) > 0 || target.props.Set().HasType("T") {
+		if len(mergedObjects(target)) > 0 || target.props.Set().HasType("T") {
 			t.Error("a damaged backup or a dry run has stored something")
 		}
 		if err := os.RemoveAll(first); err != nil {
@@ -266,18 +271,19 @@ func TestIncrementalBackupAndDamagedFiles(t *testing.T) {
 	})
 }
 
-// The reap number rises at the worst moments: just after a backup has read, and just before a restore has.
+// The reap epoch advances at the worst moments: just after a backup has read the objects, and just
+// before a restore reads them.
 func TestRestoreAfterReaping(t *testing.T) {
-	inPlace(t, func(t *testing.T, p *place) {
-		nodes := p.cluster(3, func(c *Config) { c.Partitions = 1 })
+	withTestEnv(t, func(t *testing.T, env *testEnv) {
+		nodes := env.startCluster(3, func(c *Config) { c.Partitions = 1 })
 		m := nodes[0]
-		var number, risesAt, held atomic.Int64
+		var epoch, advanceOnKind, held atomic.Int64
 		cfg := m.backupConfig()
-		cfg.ReapNumber = func(uint16) uint64 { return 1<<40 + uint64(number.Load()) }
+		cfg.ReapNumber = func(uint16) uint64 { return 1<<40 + uint64(epoch.Load()) }
 		cfg.HoldReaping = func() func() { held.Add(1); return func() { held.Add(-1) } }
 		cfg.Call = func(ctx context.Context, member string, kind cluster.Kind, payload []byte) ([]byte, error) {
-			if risesAt.CompareAndSwap(int64(kind), 0) {
-				number.Add(1)
+			if advanceOnKind.CompareAndSwap(int64(kind), 0) {
+				epoch.Add(1)
 			}
 			if kind == cluster.KindBackupCopies && held.Load() == 0 {
 				t.Error("copies are read while reaping goes on")
@@ -287,35 +293,35 @@ func TestRestoreAfterReaping(t *testing.T) {
 		m.backups.Service = backup.New(cfg)
 		m.put("reaped", "r")
 		m.put("deleted", "d")
-		risesAt.Store(int64(cluster.KindBackupScan))
+		advanceOnKind.Store(int64(cluster.KindBackupScan))
 		early, _ := m.backUp("early", "")
 		late, _ := m.backUp("late", "")
 		name := ring.Key{Bucket: "b", Key: "reaped"}.Name()
-		var aside bytes.Buffer
-		w, err := archive.NewWriter(&aside, archive.Header{Cluster: m.View().Ring.Cluster()})
-		if err != nil || w.Add(name+"-aside", joinedObjects(m)[name]) != nil || w.Close() != nil || os.WriteFile(late+".cwb", aside.Bytes(), 0o600) != nil {
+		var quarantined bytes.Buffer
+		w, err := archive.NewWriter(&quarantined, archive.Header{Cluster: m.View().Ring.Cluster()})
+		if err != nil || w.Add(name+"-aside", mergedObjects(m)[name]) != nil || w.Close() != nil || os.WriteFile(late+".cwb", quarantined.Bytes(), 0o600) != nil {
 			t.Fatal("write a file:", err)
 		}
 		m.want(204, "DELETE", "/buckets/b/keys/reaped?w=3", "")
 		m.want(204, "DELETE", "/buckets/b/keys/deleted?w=3", "")
-		nodes[2].stop() // with its tombstones
+		nodes[2].stop() // This node keeps its tombstones.
 		for _, n := range nodes[:2] {
 			done := make(chan bool, 1)
-			n.store.Drop(storage.Drop{Key: storage.Key{Name: name}, Digest: joinedObjects(n)[name].Digest(), Done: func(ok bool, _ error) { done <- ok }})
+			n.store.Drop(storage.Drop{Key: storage.Key{Name: name}, Digest: mergedObjects(n)[name].Digest(), Done: func(ok bool, _ error) { done <- ok }})
 			if !<-done {
 				t.Fatal("the tombstone stays")
 			}
 		}
 		m.restoreFrom(early, backup.Options{}, "deleted:1 reaped:1")
-		risesAt.Store(int64(cluster.KindBackupCopies))
+		advanceOnKind.Store(int64(cluster.KindBackupCopies))
 		m.restoreFrom(late, backup.Options{}, "deleted:1 reaped:1")
 		m.restoreFrom(late+".cwb", backup.Options{DryRun: true}, "reaped:1")
 		m.restoreFrom(late+".cwb", backup.Options{Revive: true}, "revived:1")
 		m.restoreFrom(late, backup.Options{Revive: true, Fast: true}, "revived:2")
 		m.restoreFrom(late, backup.Options{Revive: true}, "unchanged:2")
-		nodes[2] = p.start(nodes[2].cfg)
-		p.await("repair", func() bool {
-			return together(nodes) && maps.EqualFunc(joinedObjects(nodes[2]), joinedObjects(m), vclock.Object.Equal)
+		nodes[2] = env.start(nodes[2].cfg)
+		env.await("repair", func() bool {
+			return allConnected(nodes) && maps.EqualFunc(mergedObjects(nodes[2]), mergedObjects(m), vclock.Object.Equal)
 		})
 		nodes[2].get("reaped", "r")
 		nodes[2].get("reaped-aside", "r")
@@ -326,8 +332,8 @@ func TestRestoreAfterReaping(t *testing.T) {
 	})
 }
 
-// backups is a part of TestOpenAPIIsTrue.
-func (d *driver) backups() {
+// checkBackups covers the routes for backup and restore.
+func (d *apiDriver) checkBackups() {
 	for _, method := range []string{"GET", "HEAD"} {
 		d.send(200, method, "/backup", "")
 		d.send(400, method, "/backup?partition=16", "")
@@ -339,13 +345,13 @@ func (d *driver) backups() {
 	d.send(200, "POST", "/restore", page)
 	d.send(400, "POST", "/restore?dryrun=true", page)
 	d.send(400, "POST", "/restore", page[:len(page)-1])
-	d.announce(413, "POST", "/restore", "application/octet-stream", 2*archive.MaxBytes)
+	d.sendOversized(413, "POST", "/restore", "application/octet-stream", 2*archive.MaxBytes)
 	d.sendTo(d.unready, 503, "POST", "/restore", page)
 }
 
-func TestRestoreSaysWhatItLeaves(t *testing.T) {
-	inPlace(t, func(t *testing.T, p *place) {
-		m := p.cluster(1)[0]
+func TestRestoreReportsSkippedProperties(t *testing.T) {
+	withTestEnv(t, func(t *testing.T, env *testEnv) {
+		m := env.startCluster(1)[0]
 		m.setProps(204, "b", `{"allow_mult":false,"ttl":60,"r":1}`)
 		m.setProps(204, "own", `{"ttl":60}`)
 		m.put("k", "saved")
@@ -354,12 +360,12 @@ func TestRestoreSaysWhatItLeaves(t *testing.T) {
 		m.setProps(204, "own", `{"ttl":0}`)
 		m.delete("k")
 		m.put("k", "later")
-		j, said := m.backupJob(), ""
-		j.Revive, j.Note = true, func(text string) { said += text + "\n" }
+		j, notes := m.backupJob(), ""
+		j.Revive, j.Note = true, func(text string) { notes += text + "\n" }
 		must(t, j.Restore(t.Context(), saved))
 		if b := m.props.Set().Bucket("", "b"); b.Lossy() || b.TTL != 0 || b.R != 1 || j.Progress().Counts[backup.Rewritten] != 1 ||
-			!strings.Contains(said, "except allow_mult false, ttl 60") || !strings.Contains(said, "the backup has ttl 60") {
-			t.Errorf("the bucket in use has %+v; %v:\n%s", b, j.Progress().Counts, said)
+			!strings.Contains(notes, "except allow_mult false, ttl 60") || !strings.Contains(notes, "the backup has ttl 60") {
+			t.Errorf("the bucket in use has %+v; %v:\n%s", b, j.Progress().Counts, notes)
 		}
 		j = m.backupJob()
 		j.Bucket = "mistyped"

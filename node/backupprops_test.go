@@ -11,9 +11,10 @@ import (
 	"cartwheel/internal/data/props/propsync"
 )
 
-// Each write of the properties costs time in proportion to all buckets, so one write for each bucket would be quadratic.
+// Each write of the properties takes time in proportion to the number of buckets, so one write per
+// bucket would take quadratic time.
 func TestRestoreAppliesPropertiesInBatches(t *testing.T) {
-	inPlace(t, func(t *testing.T, p *place) {
+	withTestEnv(t, func(t *testing.T, env *testEnv) {
 		const buckets = 50
 		var writes atomic.Int64
 		newTable := func() *props.Table {
@@ -39,14 +40,14 @@ func TestRestoreAppliesPropertiesInBatches(t *testing.T) {
 		_, err = saved.Merge(props.TTLEver(saved.Set(), changes))
 		must(t, err)
 
-		nodes := p.cluster(2, twoPartitions)
-		p.settled(nodes...)
+		nodes := env.startCluster(2, twoPartitions)
+		env.awaitSettled(nodes...)
 		nodes[0].want(204, "PUT", "/buckets/7/keys/k", "value", asText...)
 		nodes[0].props.SetTable(newTable())
 		writes.Store(0)
-		told, err := propsync.BackupProperties{Service: nodes[0].propSync}.Restore(t.Context(), saved.Set().Encode(), backup.Options{})
-		if err != nil || len(told) != len(changes) || writes.Load() > 3 {
-			t.Errorf("restored %d of %d entries in %d writes: %v", len(told), len(changes), writes.Load(), err)
+		restored, err := propsync.BackupProperties{Service: nodes[0].propSync}.Restore(t.Context(), saved.Set().Encode(), backup.Options{})
+		if err != nil || len(restored) != len(changes) || writes.Load() > 3 {
+			t.Errorf("restored %d of %d entries in %d writes: %v", len(restored), len(changes), writes.Load(), err)
 		}
 		for i := range buckets {
 			b, empty := nodes[1].props.Set().Bucket("", fmt.Sprint(i)), i != 7

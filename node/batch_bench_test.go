@@ -13,10 +13,10 @@ import (
 	"time"
 )
 
-// BenchmarkBatch stores values of 100 bytes in three nodes of one process, N=3, fsync on, over
-// real sockets: one by one, and a hundred in a batch, from the same number of clients. An
-// operation is one value; x-of-single is how often a batch stores what single puts stored
-// in the same time, in the same run. The clients live in the same process and cost it both ways.
+// BenchmarkBatch compares single PUTs with batches of 100, for the same number of clients. It
+// stores values of 100 bytes in three nodes in one process, with N=3, fsync and real sockets. One
+// operation is one value. x-of-single is the throughput of batches relative to single PUTs in the
+// same run. The CPU time includes the clients, which run in the same process.
 func BenchmarkBatch(b *testing.B) {
 	_, addrs := startBenchCluster(b)
 	for _, clients := range []int{1, 16} {
@@ -25,7 +25,7 @@ func BenchmarkBatch(b *testing.B) {
 			b.Run(fmt.Sprintf("clients=%d/lines=%d", clients, lines), func(b *testing.B) {
 				b.ReportAllocs()
 				before, start := cpuTime(b), time.Now()
-				putFrom(b, addrs, clients, max(lines, 1), lines > 0)
+				putConcurrently(b, addrs, clients, max(lines, 1), lines > 0)
 				rate := float64(b.N) / time.Since(start).Seconds()
 				b.ReportMetric(rate, "puts/s")
 				b.ReportMetric(microseconds(cpuTime(b)-before)/float64(b.N), "cpu-us/put")
@@ -39,8 +39,9 @@ func BenchmarkBatch(b *testing.B) {
 	}
 }
 
-// putFrom stores b.N values, per at a time, from that many clients at once.
-func putFrom(b *testing.B, addrs []string, clients, per int, batch bool) {
+// putConcurrently stores b.N values from concurrent clients, with perRequest values in each
+// request.
+func putConcurrently(b *testing.B, addrs []string, clients, perRequest int, batch bool) {
 	transport := &http.Transport{MaxIdleConnsPerHost: clients}
 	defer transport.CloseIdleConnections()
 	web := http.Client{Transport: transport}
@@ -50,7 +51,7 @@ func putFrom(b *testing.B, addrs []string, clients, per int, batch bool) {
 	for c := range clients {
 		go func() {
 			for {
-				first := int(next.Add(int64(per))) - per
+				first := int(next.Add(int64(perRequest))) - perRequest
 				if first >= b.N {
 					errs <- nil
 					return
@@ -58,9 +59,9 @@ func putFrom(b *testing.B, addrs []string, clients, per int, batch bool) {
 				method, url, kind, body := "PUT", fmt.Sprintf("http://%s/buckets/bench/keys/k%d", addrs[c%len(addrs)], first), "text/plain", []byte(value)
 				if batch {
 					method, url, kind = "POST", "http://"+addrs[c%len(addrs)]+"/buckets/bench/batch", "application/x-ndjson"
-					body = batchOf(first, min(per, b.N-first), value)
+					body = batchOf(first, min(perRequest, b.N-first), value)
 				}
-				if err := storeOnce(&web, method, url, kind, body); err != nil {
+				if err := sendWrite(&web, method, url, kind, body); err != nil {
 					errs <- err
 					return
 				}
@@ -82,21 +83,21 @@ func batchOf(first, n int, value string) []byte {
 	return lines.Bytes()
 }
 
-// storeOnce makes a request, and checks each line of the answer if it has any.
-func storeOnce(web *http.Client, method, url, kind string, body []byte) error {
+// sendWrite sends a PUT or a batch, and checks the status of the response and of each line in it.
+func sendWrite(web *http.Client, method, url, contentType string, body []byte) error {
 	req, err := http.NewRequest(method, url, bytes.NewReader(body))
 	if err != nil {
 		return err
 	}
-	req.Header.Set("Content-Type", kind)
+	req.Header.Set("Content-Type", contentType)
 	resp, err := web.Do(req)
 	if err != nil {
 		return err
 	}
 	defer resp.Body.Close()
-	answer, err := io.ReadAll(resp.Body)
-	if err != nil || resp.StatusCode > 299 || bytes.Count(answer, []byte(`"status":204`)) != bytes.Count(answer, []byte("\n")) {
-		return fmt.Errorf("%s: %v %s", resp.Status, err, answer)
+	result, err := io.ReadAll(resp.Body)
+	if err != nil || resp.StatusCode > 299 || bytes.Count(result, []byte(`"status":204`)) != bytes.Count(result, []byte("\n")) {
+		return fmt.Errorf("%s: %v %s", resp.Status, err, result)
 	}
 	return nil
 }

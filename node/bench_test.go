@@ -15,14 +15,15 @@ import (
 	"time"
 )
 
-// BenchmarkCluster runs requests against three nodes of one process, N=3, R=W=2, fsync on, over real sockets. GET1 is a GET with
-// r=1. The figure is user and system time of the servers; the generator is another process, so a profile shows only nodes.
+// BenchmarkCluster sends requests to three nodes in one process, with N=3, R=W=2, fsync and real
+// sockets. GET1 is a GET with r=1. It reports the servers' CPU time. The load generator is a
+// separate process, so a profile shows only the nodes.
 func BenchmarkCluster(b *testing.B) {
 	_, addrs := startBenchCluster(b, func(c *Config) { c.Memory = 4 << 30 })
-	inTurns(b, variant{"cpu", addrs})
+	compareVariants(b, variant{"cpu", addrs})
 }
 
-// awaitIdle waits until this process uses less than a fifth of a core, or for a minute.
+// awaitIdle waits up to a minute until this process uses less than a fifth of a core.
 func awaitIdle(b *testing.B) {
 	const pause = 50 * time.Millisecond
 	tick := time.NewTicker(pause)
@@ -37,7 +38,7 @@ func awaitIdle(b *testing.B) {
 
 func microseconds(d time.Duration) float64 { return float64(d.Nanoseconds()) / 1000 }
 
-// cpuTime is the processor time that this process has used so far.
+// cpuTime returns the CPU time that this process has used so far.
 func cpuTime(b *testing.B) time.Duration {
 	user, kernel := cpuTimes(b)
 	return user + kernel
@@ -51,13 +52,14 @@ func cpuTimes(b *testing.B) (user, kernel time.Duration) {
 	return time.Duration(u.Utime.Nano()), time.Duration(u.Stime.Nano())
 }
 
-// startBenchCluster returns three nodes that serve and their HTTP addresses.
+// startBenchCluster starts three nodes, waits until they are ready, and returns them with their
+// HTTP addresses.
 func startBenchCluster(b *testing.B, change ...func(*Config)) ([]*Node, []string) {
 	return startBenchNodes(b, 3, change...)
 }
 
 func startBenchNodes(b *testing.B, count int, change ...func(*Config)) ([]*Node, []string) {
-	dir := b.TempDir() // its removal is the last thing to happen
+	dir := b.TempDir() // created first, so that it is removed last
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	b.Cleanup(func() { cancel(); running.Wait() })
@@ -88,7 +90,7 @@ func startBenchNodes(b *testing.B, count int, change ...func(*Config)) ([]*Node,
 	for _, addr := range addrs {
 		awaitReady(b, addr)
 	}
-	// One value per key, so that objects keep their size.
+	// Last write wins keeps one value per key, so objects do not grow.
 	setBenchProps(b, addrs[0], "bench", `{"props":{"last_write_wins":true}}`)
 	return nodes, addrs
 }

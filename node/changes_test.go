@@ -9,23 +9,24 @@ import (
 	"cartwheel/internal/cluster/plan"
 )
 
-// The objects are in no table yet, and the plan knows their size all the same.
-func TestPlanSaysWhatMoves(t *testing.T) {
-	inPlace(t, func(t *testing.T, p *place) {
-		nodes := p.cluster(1)
+// The plan estimates the bytes to transfer correctly, although the objects are not in a database
+// table yet.
+func TestPlanEstimatesTransferSize(t *testing.T) {
+	withTestEnv(t, func(t *testing.T, env *testEnv) {
+		nodes := env.startCluster(1)
 		for i := range 200 {
-			a, err := nodes[0].ask("PUT", fmt.Sprint("/buckets/b/keys/", i), strings.Repeat("v", 10*i), "Content-Type", "text/plain")
-			if err != nil || a.status != 204 {
-				t.Fatal(a, err)
+			resp, err := nodes[0].request("PUT", fmt.Sprint("/buckets/b/keys/", i), strings.Repeat("v", 10*i), "Content-Type", "text/plain")
+			if err != nil || resp.status != 204 {
+				t.Fatal(resp, err)
 			}
 		}
-		nodes = append(nodes, p.join("n2", 2, func(c *Config) { c.Staged = true }))
+		nodes = append(nodes, env.startJoiner("n2", 2, func(c *Config) { c.Staged = true }))
 		var plan plan.Forecast
-		p.await("the change", func() bool {
-			a, err := nodes[0].ask("POST", "/cluster/change", `{"join":["n2"]}`, "Content-Type", "application/json")
-			return err == nil && a.status == 202 && json.Unmarshal([]byte(a.body), &plan) == nil
+		env.await("the change", func() bool {
+			resp, err := nodes[0].request("POST", "/cluster/change", `{"join":["n2"]}`, "Content-Type", "application/json")
+			return err == nil && resp.status == 202 && json.Unmarshal([]byte(resp.body), &plan) == nil
 		})
-		p.settled(nodes...)
+		env.awaitSettled(nodes...)
 		moved := 0.0
 		for _, s := range (*apiNode)(nodes[0].Node).Samples() {
 			if s.Name == "transfer_bytes_total" {

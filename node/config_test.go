@@ -11,8 +11,9 @@ func validConfig() Config {
 	return Config{Name: "n1", DataDir: "d", HTTP: "127.0.0.1:8098", Peer: "127.0.0.1:8099"}.WithDefaults()
 }
 
-// Settings stay as they were for the first start, also where a node takes the place of a lost member.
-func TestExpectNobodyWhereARingIs(t *testing.T) {
+// A node that replaces a lost member, or is staged, may still have the --expect setting of the
+// bootstrap.
+func TestExpectIsIgnoredWhenJoiningExistingCluster(t *testing.T) {
 	for _, c := range []Config{{Expect: 3, Replace: "n3"}, {Expect: 3, Staged: true}} {
 		if got := c.WithDefaults().Expect; got != 1 {
 			t.Errorf("%+v expects %d members of a first ring", c, got)
@@ -20,10 +21,10 @@ func TestExpectNobodyWhereARingIs(t *testing.T) {
 	}
 }
 
-func TestConfigIsChecked(t *testing.T) {
+func TestConfigValidation(t *testing.T) {
 	for name, c := range map[string]struct {
 		change func(*Config)
-		want   string // in the error; "" none
+		want   string // part of the error, or "" for no error
 	}{
 		"defaults":                 {func(c *Config) {}, ""},
 		"no name":                  {func(c *Config) { c.Name = "" }, "name"},

@@ -5,33 +5,34 @@ import (
 	"time"
 )
 
-// sleep-ok: the test runs in a bubble, by inPlace.
+// sleep-ok: the test runs in a bubble, by withTestEnv.
 
-// Two clients repeat their writes on the other side of a cut, in a bucket where the last write wins. So each write replaces
-// the other one on one side. The later one stays, whether a read or an exchange brings the sides together.
-func TestCrossedRetries(t *testing.T) {
+// Two clients retry their writes on the other side of a network partition, in a last-write-wins
+// bucket. Each write therefore replaces the other one on one side. The later write must win,
+// whether a read or anti-entropy merges the sides.
+func TestRetriesOnBothSidesOfAPartition(t *testing.T) {
 	for name, read := range map[string]bool{"read": true, "exchange": false} {
 		t.Run(name, func(t *testing.T) {
-			inPlace(t, func(t *testing.T, p *place) {
-				nodes := p.cluster(2)
+			withTestEnv(t, func(t *testing.T, env *testEnv) {
+				nodes := env.startCluster(2)
 				nodes[0].setProps(204, "b", `{"allow_mult":false}`)
-				p.net.Partition([]string{"10.0.0.1"}, []string{"10.0.0.2"})
+				env.net.Partition([]string{"10.0.0.1"}, []string{"10.0.0.2"})
 				for i, value := range []string{"a", "b", "b", "a"} {
 					nodes[i/2].want(204, "PUT", "/buckets/b/keys/k?w=1", value,
 						"Content-Type", "text/plain", "X-Cartwheel-Request-Id", "0000000000000000000000000000000"+value)
-					time.Sleep(10 * time.Second) // until nothing of it is on its way
+					time.Sleep(10 * time.Second) // until none of its messages is in flight
 				}
-				p.net.HealAll()
+				env.net.HealAll()
 				if read {
-					p.await("a read of both", func() bool {
-						a, err := nodes[0].ask("GET", "/buckets/b/keys/k?r=2", "")
-						if err != nil || a.status != 503 && a.body != "a" {
-							t.Fatal(a, err)
+					env.await("a read of both", func() bool {
+						resp, err := nodes[0].request("GET", "/buckets/b/keys/k?r=2", "")
+						if err != nil || resp.status != 503 && resp.body != "a" {
+							t.Fatal(resp, err)
 						}
-						return a.status == 200
+						return resp.status == 200
 					})
 				}
-				p.settled(nodes...)
+				env.awaitSettled(nodes...)
 				for _, m := range nodes {
 					m.get("k?r=1", "a")
 				}

@@ -1,6 +1,6 @@
 package node
 
-// sleep-ok: every test runs in the bubble of inPlace.
+// sleep-ok: every test runs in the bubble of withTestEnv.
 
 import (
 	"context"
@@ -17,7 +17,8 @@ import (
 	"cartwheel/internal/server/httpserver"
 )
 
-// balancer sends requests in turn to the nodes whose /readyz was 200 when it last asked. It repeats nothing.
+// balancer is a round-robin load balancer. It uses the nodes whose last /readyz probe succeeded,
+// and never retries a request.
 type balancer struct {
 	http  *http.Client
 	nodes []string
@@ -25,7 +26,7 @@ type balancer struct {
 	next  atomic.Uint32
 }
 
-func (b *balancer) watch(ctx context.Context) {
+func (b *balancer) probeNodes(ctx context.Context) {
 	for ctx.Err() == nil {
 		for i, n := range b.nodes {
 			res, err := b.http.Get("http://" + n + "/readyz")
@@ -45,7 +46,7 @@ func (b *balancer) put(key string) error {
 		if !b.ready[i].Load() {
 			continue
 		}
-		// POST, as a transport repeats a PUT by itself.
+		// Use POST, because http.Transport may retry a PUT by itself.
 		res, err := b.http.Post("http://"+b.nodes[i]+"/buckets/b/keys/"+key, "text/plain", strings.NewReader("v"))
 		if err != nil {
 			return err
@@ -59,13 +60,13 @@ func (b *balancer) put(key string) error {
 	return fmt.Errorf("no node is ready")
 }
 
-// Nodes are restarted one after the other behind a balancer, and no write is refused.
+// No write fails while the nodes behind a load balancer are restarted one at a time.
 //
 //test:heavy
 func TestRollingRestartBehindBalancer(t *testing.T) {
-	inPlace(t, func(t *testing.T, p *place) {
-		nodes := p.cluster(3)
-		host := p.net.Host("10.0.9.8")
+	withTestEnv(t, func(t *testing.T, env *testEnv) {
+		nodes := env.startCluster(3)
+		host := env.net.Host("10.0.9.8")
 		transport := &http.Transport{DialContext: func(ctx context.Context, _, addr string) (net.Conn, error) { return host.Dial(ctx, addr) }}
 		defer transport.CloseIdleConnections()
 		b := &balancer{http: &http.Client{Transport: transport}, ready: make([]atomic.Bool, len(nodes))}
@@ -76,7 +77,7 @@ func TestRollingRestartBehindBalancer(t *testing.T) {
 		var wg sync.WaitGroup
 		defer wg.Wait()
 		defer cancel()
-		wg.Go(func() { b.watch(ctx) })
+		wg.Go(func() { b.probeNodes(ctx) })
 		time.Sleep(3 * time.Second)
 		var written atomic.Int64
 		for w := range 4 {
@@ -98,8 +99,8 @@ func TestRollingRestartBehindBalancer(t *testing.T) {
 			if took := time.Since(start); took < httpserver.DefaultDrain || took > httpserver.DefaultDrain+3*time.Second {
 				t.Errorf("%s took %v to stop, want a little over %v", n.cfg.Name, took, httpserver.DefaultDrain)
 			}
-			nodes[i] = p.start(n.cfg)
-			p.await("the node to be back", func() bool { return together(nodes) })
+			nodes[i] = env.start(n.cfg)
+			env.await("the node to be back", func() bool { return allConnected(nodes) })
 		}
 		time.Sleep(3 * time.Second)
 		if written.Load() < 1000 {
@@ -108,32 +109,32 @@ func TestRollingRestartBehindBalancer(t *testing.T) {
 	})
 }
 
-// A node that drains says so and serves on, on connections that end with their answer. Without a balancer it stops
-// at once.
+// A draining node fails /readyz but keeps serving, and closes each connection after its response.
+// Without a load balancer, a node stops at once.
 func TestDrain(t *testing.T) {
-	inPlace(t, func(t *testing.T, p *place) {
-		n := p.cluster(1, func(c *Config) { c.Drain = 10 * time.Second })[0]
+	withTestEnv(t, func(t *testing.T, env *testEnv) {
+		n := env.startCluster(1, func(c *Config) { c.Drain = 10 * time.Second })[0]
 		n.cancel()
 		time.Sleep(9 * time.Second)
-		a := n.want(http.StatusServiceUnavailable, "GET", "/readyz", "")
-		if a.body != `{"error":"stopping"}`+"\n" {
-			t.Errorf("/readyz answers %q", a.body)
+		resp := n.want(http.StatusServiceUnavailable, "GET", "/readyz", "")
+		if resp.body != `{"error":"stopping"}`+"\n" {
+			t.Errorf("/readyz answers %q", resp.body)
 		}
 		n.put("k", "v")
 		n.get("k", "v")
-		line, err := p.net.Host("10.0.9.8").Dial(t.Context(), n.Self().HTTP)
+		conn, err := env.net.Host("10.0.9.8").Dial(t.Context(), n.Self().HTTP)
 		if err != nil {
 			t.Fatal(err)
 		}
-		defer line.Close()
-		_, _ = io.WriteString(line, "GET /livez HTTP/1.1\r\nHost: a\r\n\r\n")
-		if answer, err := io.ReadAll(line); err != nil || !strings.Contains(string(answer), "200 OK\r\n") || !strings.Contains(string(answer), "\r\nConnection: close\r\n") {
-			t.Errorf("the connection goes on, or nothing was served: %v, %q", err, answer)
+		defer conn.Close()
+		_, _ = io.WriteString(conn, "GET /livez HTTP/1.1\r\nHost: a\r\n\r\n")
+		if raw, err := io.ReadAll(conn); err != nil || !strings.Contains(string(raw), "200 OK\r\n") || !strings.Contains(string(raw), "\r\nConnection: close\r\n") {
+			t.Errorf("the connection goes on, or nothing was served: %v, %q", err, raw)
 		}
 		time.Sleep(2 * time.Second)
-		<-n.ended
-		n = p.start(p.config("n1", 1, 1))
-		p.await("the node to be back", func() bool { return n.Ready() == nil })
+		<-n.exited
+		n = env.start(env.config("n1", 1, 1))
+		env.await("the node to be back", func() bool { return n.Ready() == nil })
 		n.want(http.StatusOK, "GET", "/readyz", "")
 		start := time.Now()
 		if n.stop(); time.Since(start) > time.Second {

@@ -9,8 +9,8 @@ import (
 	"cartwheel/node"
 )
 
-// A node of a cluster of three, as cmd/cartwheel runs it: the same on each machine, but for
-// the name. It stops in order when the process is told to.
+// This example runs one node of a three-node cluster, as the cartwheel command does. The other
+// nodes differ only in their names and addresses. The node shuts down gracefully on an interrupt.
 func Example() {
 	n, err := node.New(node.Config{
 		Name: "n1", DataDir: "/var/lib/cartwheel",
@@ -19,12 +19,12 @@ func Example() {
 		Logger: slog.Default(),
 	})
 	if err != nil {
-		slog.Error("start", "err", err) // a sentence for the operator
+		slog.Error("start", "err", err) // The error is written for the operator.
 		return
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
-	if err := n.Run(ctx); err != nil { // closes the node
+	if err := n.Run(ctx); err != nil { // Run closes the node.
 		slog.Error("run", "err", err)
 	}
 }

@@ -1,6 +1,6 @@
 package node
 
-// sleep-ok: every test runs in the bubble of inPlace.
+// sleep-ok: every test runs in the bubble of withTestEnv.
 
 import (
 	"errors"
@@ -22,25 +22,27 @@ import (
 	"cartwheel/vclock"
 )
 
-// smallDisk holds about 5 MiB of data beside the reserve of a store with memtables of 1 MiB.
+// smallDisk holds about 5 MiB of data in addition to the free-space reserve of a store with
+// memtables of 1 MiB.
 const smallDisk = 20 << 20
 
-// fakeDisks has the size of each node's disk, by name. The free space is that size minus what the store occupies.
+// fakeDisks holds the size of each node's disk, by node name. The free space is that size minus the
+// size of the store.
 type fakeDisks map[string]*atomic.Int64
 
-// attach returns a change of the configuration that puts a node on a disk of the given size.
+// attach returns a configuration option that puts a node on a disk of the given size.
 func (d fakeDisks) attach(t *testing.T, bytes int64) func(*Config) {
 	return func(cfg *Config) {
 		size, dir := new(atomic.Int64), filepath.Join(cfg.DataDir, "objects")
 		size.Store(bytes)
 		d[cfg.Name] = size
-		cfg.Storage.FreeBytes = func() int64 { return max(0, size.Load()-occupied(t, dir)) }
-		reapsSoon(cfg)
+		cfg.Storage.FreeBytes = func() int64 { return max(0, size.Load()-diskUsage(t, dir)) }
+		fastReaping(cfg)
 	}
 }
 
-// occupied returns the disk space that the files of a directory take.
-func occupied(t *testing.T, dir string) (n int64) {
+// diskUsage returns the disk space that the files in dir occupy.
+func diskUsage(t *testing.T, dir string) (n int64) {
 	entries, err := os.ReadDir(dir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		t.Error(err)
@@ -53,63 +55,66 @@ func occupied(t *testing.T, dir string) (n int64) {
 	return n
 }
 
-// onFakeDisks is inPlace for a test that needs the store to reclaim space.
-func onFakeDisks(t *testing.T, test func(t *testing.T, p *place, disks fakeDisks)) {
+// withFakeDisks is withTestEnv for a test that needs the store to reclaim space.
+func withFakeDisks(t *testing.T, test func(t *testing.T, env *testEnv, disks fakeDisks)) {
 	if !storage.Patched() {
 		t.Skip("Badger without the patches of internal/devtools/badgerpatch cannot reclaim space on request")
 	}
-	inPlace(t, func(t *testing.T, p *place) { test(t, p, fakeDisks{}) })
+	withTestEnv(t, func(t *testing.T, env *testEnv) { test(t, env, fakeDisks{}) })
 }
 
-func (m *machine) readOnly() bool { return m.store.LowOnSpace() != nil }
+func (m *testNode) isReadOnly() bool { return m.store.LowOnSpace() != nil }
 
 var bulkyValue = strings.Repeat("v", 20_000)
 
 // fillUntilRefused writes until the cluster has refused writes for some seconds. It returns the acknowledged keys.
-func (m *machine) fillUntilRefused(headers ...string) (keys []string) {
-	m.p.t.Helper()
+func (m *testNode) fillUntilRefused(headers ...string) (keys []string) {
+	m.env.t.Helper()
 	for i, refused := 0, 0; refused < 30; i++ {
 		key := fmt.Sprint("k", i)
-		a, err := m.ask("PUT", "/buckets/b/keys/"+key, bulkyValue, append(headers, asText...)...)
+		resp, err := m.request("PUT", "/buckets/b/keys/"+key, bulkyValue, append(headers, asText...)...)
 		switch {
-		case err == nil && a.status == http.StatusNoContent && i < 5000:
+		case err == nil && resp.status == http.StatusNoContent && i < 5000:
 			keys, refused = append(keys, key), 0
-		case err == nil && a.status == http.StatusServiceUnavailable && strings.Contains(a.body, "is full"):
+		case err == nil && resp.status == http.StatusServiceUnavailable && strings.Contains(resp.body, "is full"):
 			refused++
 			time.Sleep(200 * time.Millisecond)
 		default:
-			m.p.t.Fatalf("write %d: %v, %v", i, a, err)
+			m.env.t.Fatalf("write %d: %v, %v", i, resp, err)
 		}
 	}
 	return keys
 }
 
-// fullCluster returns nodes that are all in read-only mode, and the keys that they have acknowledged. The disks differ
-// in size, so some owners lack the last writes, and with more than three nodes there are hints for them.
-func (p *place) fullCluster(disks fakeDisks, n int, headers ...string) (nodes []*machine, keys []string) {
-	p.t.Helper()
-	// With more partitions, those that move between old members are small enough for the reserve.
-	nodes = p.cluster(n, disks.attach(p.t, smallDisk), func(c *Config) { c.Partitions = 64 })
+// startFullCluster returns nodes that are all in read-only mode, and the keys that they have
+// acknowledged. The disks differ in size, so some owners are missing the last writes. With more
+// than three nodes, there are hints for those writes.
+func (env *testEnv) startFullCluster(disks fakeDisks, n int, headers ...string) (nodes []*testNode, keys []string) {
+	env.t.Helper()
+	// With more partitions, each partition that moves between old members is small enough for the
+	// free-space reserve.
+	nodes = env.startCluster(n, disks.attach(env.t, smallDisk), func(c *Config) { c.Partitions = 64 })
 	disks["n2"].Add(-3 << 20)
 	keys = nodes[0].fillUntilRefused(headers...)
-	// The last nodes with space can meet no quorum, so clients cannot fill them. Their disks are shrunk instead.
-	p.await("read-only mode on all nodes", func() bool {
+	// The last nodes with free space cannot reach a quorum, so clients cannot fill them. Shrink
+	// their disks instead.
+	env.await("read-only mode on all nodes", func() bool {
 		for _, m := range nodes {
 			s := m.store.Stats()
 			disks[m.cfg.Name].Add(min(0, s.FloorBytes-s.FreeBytes-4096))
 		}
 		time.Sleep(10 * time.Second)
-		return !slices.ContainsFunc(nodes, func(m *machine) bool { return !m.readOnly() })
+		return !slices.ContainsFunc(nodes, func(m *testNode) bool { return !m.isReadOnly() })
 	})
 	return nodes, keys
 }
 
-// awaitWritable waits until all nodes accept writes and have told each other so.
-func (p *place) awaitWritable(nodes []*machine) {
-	p.t.Helper()
-	p.await("the end of read-only mode", func() bool {
-		return !slices.ContainsFunc(nodes, func(m *machine) bool {
-			return m.readOnly() || strings.Contains(m.want(http.StatusOK, "GET", "/cluster", "").body, `"storage":"down"`)
+// awaitWritable waits until all nodes accept writes, and know that the other nodes do.
+func (env *testEnv) awaitWritable(nodes []*testNode) {
+	env.t.Helper()
+	env.await("the end of read-only mode", func() bool {
+		return !slices.ContainsFunc(nodes, func(m *testNode) bool {
+			return m.isReadOnly() || strings.Contains(m.want(http.StatusOK, "GET", "/cluster", "").body, `"storage":"down"`)
 		})
 	})
 	for _, m := range nodes {
@@ -117,16 +122,16 @@ func (p *place) awaitWritable(nodes []*machine) {
 	}
 }
 
-func (p *place) hintCount(nodes []*machine) (n int64) {
+func (env *testEnv) hintCount(nodes []*testNode) (n int64) {
 	for _, m := range nodes {
 		n += m.store.Stats().HintCount
 	}
 	return n
 }
 
-func (p *place) clientOf(m *machine) *client.Client {
-	c, err := client.New(client.Config{HTTPClient: p.http, Endpoints: []string{m.Self().HTTP}})
-	must(p.t, err)
+func (env *testEnv) clientOf(m *testNode) *client.Client {
+	c, err := client.New(client.Config{HTTPClient: env.http, Endpoints: []string{m.Self().HTTP}})
+	must(env.t, err)
 	return c
 }
 
@@ -134,9 +139,9 @@ func (p *place) clientOf(m *machine) *client.Client {
 func TestFullClusterRecoversByDeletes(t *testing.T) {
 	for _, how := range []string{"plain deletes", "deletes with a request id", "bucket drop"} {
 		t.Run(how, func(t *testing.T) {
-			onFakeDisks(t, func(t *testing.T, p *place, disks fakeDisks) {
-				nodes, keys := p.fullCluster(disks, 3)
-				if p.lacking(nodes[1], keys) == 0 {
+			withFakeDisks(t, func(t *testing.T, env *testEnv, disks fakeDisks) {
+				nodes, keys := env.startFullCluster(disks, 3)
+				if env.countMissing(nodes[1], keys) == 0 {
 					t.Fatal("n2 lacks no key, so the test shows too little")
 				}
 				nodes[1].want(http.StatusOK, "GET", "/readyz", "")
@@ -148,26 +153,27 @@ func TestFullClusterRecoversByDeletes(t *testing.T) {
 						nodes[1].want(http.StatusNoContent, "DELETE", "/buckets/b/keys/"+key, "", "X-Cartwheel-Request-Id", fmt.Sprintf("%032x", i+1))
 					}
 				default:
-					c := p.clientOf(nodes[1])
+					c := env.clientOf(nodes[1])
 					defer c.Close()
 					_, err := c.DropBucket(t.Context(), client.Bucket{Name: "b"}, client.DropOptions{})
 					must(t, err)
 				}
-				p.awaitWritable(nodes)
-				if how != "deletes with a request id" { // their tombstones stay for a day
-					p.reaped(nodes, keys...)
+				env.awaitWritable(nodes)
+				if how != "deletes with a request id" { // Their tombstones are kept for a day.
+					env.awaitReaped(nodes, keys...)
 				}
 			})
 		})
 	}
 }
 
-// The tombstones of the bucket do not fit into the reserve at once, so the drop has to wait for a compaction.
+// The bucket's tombstones do not fit into the free-space reserve at once, so the drop has to wait
+// for a compaction.
 //
 //test:heavy
 func TestDropWaitsWhileAFullNodeReclaims(t *testing.T) {
-	onFakeDisks(t, func(t *testing.T, p *place, disks fakeDisks) {
-		m := p.cluster(1, disks.attach(t, 1<<40))[0]
+	withFakeDisks(t, func(t *testing.T, env *testEnv, disks fakeDisks) {
+		m := env.startCluster(1, disks.attach(t, 1<<40))[0]
 		var lines strings.Builder
 		for i := range 1000 {
 			fmt.Fprintf(&lines, `{"op":"put","key":"%0900d","value":"%04000d"}`+"\n", i, 0)
@@ -176,7 +182,7 @@ func TestDropWaitsWhileAFullNodeReclaims(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		s := m.store.Stats()
 		disks["n1"].Add(s.FloorBytes - s.FreeBytes - 5<<20)
-		// The compaction waits for this reader, for longer than the usual attempts of a drop last.
+		// This reader blocks the compaction for longer than a drop would normally retry.
 		var reader sync.WaitGroup
 		defer reader.Wait()
 		reader.Go(func() {
@@ -184,7 +190,7 @@ func TestDropWaitsWhileAFullNodeReclaims(t *testing.T) {
 				t.Error(err)
 			}
 		})
-		c := p.clientOf(m)
+		c := env.clientOf(m)
 		defer c.Close()
 		if dropped, err := c.DropBucket(t.Context(), client.Bucket{Name: "b"}, client.DropOptions{}); err != nil || dropped.Dropped != 1000 {
 			t.Errorf("%+v, %v", dropped, err)
@@ -199,32 +205,32 @@ func TestDropWaitsWhileAFullNodeReclaims(t *testing.T) {
 //
 //test:heavy
 func TestFullClusterRecoversWhenValuesExpire(t *testing.T) {
-	onFakeDisks(t, func(t *testing.T, p *place, disks fakeDisks) {
-		nodes, keys := p.fullCluster(disks, 5, "X-Cartwheel-Expires", "+3m")
+	withFakeDisks(t, func(t *testing.T, env *testEnv, disks fakeDisks) {
+		nodes, keys := env.startFullCluster(disks, 5, "X-Cartwheel-Expires", "+3m")
 		time.Sleep(time.Minute)
-		if p.hintCount(nodes) == 0 {
+		if env.hintCount(nodes) == 0 {
 			t.Fatal("there are no hints, so the test shows too little")
 		}
 		time.Sleep(2 * time.Minute)
-		p.reaped(nodes, keys...)
-		p.awaitWritable(nodes)
-		p.await("the delivery of all hints", func() bool { return p.hintCount(nodes) == 0 })
+		env.awaitReaped(nodes, keys...)
+		env.awaitWritable(nodes)
+		env.await("the delivery of all hints", func() bool { return env.hintCount(nodes) == 0 })
 	})
 }
 
-// A hint that cannot be delivered keeps its own key from being reaped, and no other key.
-func TestHintKeepsOnlyItsKeyFromReaping(t *testing.T) {
-	onFakeDisks(t, func(t *testing.T, p *place, disks fakeDisks) {
-		nodes, _ := p.storedOnce(disks.attach(t, 1<<40))
+// An undeliverable hint prevents the reaping of its own key, but not of other keys.
+func TestHintBlocksReapingOfItsKeyOnly(t *testing.T) {
+	withFakeDisks(t, func(t *testing.T, env *testEnv, disks fakeDisks) {
+		nodes, _ := env.startWithOneKey(disks.attach(t, 1<<40))
 		nodes[0].put("other", "v")
 		// The owner is read-only, and refuses the value in the hint.
 		owner := nodes[1].store.Stats()
 		disks[nodes[1].cfg.Name].Add(owner.FloorBytes - owner.FreeBytes - 4096)
 		concurrent := vclock.Record{}.Put(vclock.Write{Value: []byte("late")}, vclock.NewActors(7)).Object
-		nodes[3].receive("k", nodes[1].self.UUID, concurrent)
+		nodes[3].mergeLocally("k", nodes[1].self.UUID, concurrent)
 		nodes[0].delete("k", "other")
-		p.reaped(nodes, "other")
-		time.Sleep(someRounds)
+		env.awaitReaped(nodes, "other")
+		time.Sleep(reapWait)
 		nodes[0].wantRecord("k", "a member has a hint for it")
 	})
 }
@@ -235,24 +241,24 @@ func TestHintKeepsOnlyItsKeyFromReaping(t *testing.T) {
 func TestFullClusterRecoversByNewMembers(t *testing.T) {
 	for _, old := range []int{3, 5} {
 		t.Run(fmt.Sprint(old, " members"), func(t *testing.T) {
-			onFakeDisks(t, func(t *testing.T, p *place, disks fakeDisks) {
-				nodes, keys := p.fullCluster(disks, old)
+			withFakeDisks(t, func(t *testing.T, env *testEnv, disks fakeDisks) {
+				nodes, keys := env.startFullCluster(disks, old)
 				var names []string
 				for i := old + 1; i <= 2*old; i++ {
 					names = append(names, fmt.Sprint("n", i))
-					nodes = append(nodes, p.join(fmt.Sprint("n", i), i, func(c *Config) { c.Staged = true }))
+					nodes = append(nodes, env.startJoiner(fmt.Sprint("n", i), i, func(c *Config) { c.Staged = true }))
 				}
-				var last reply
+				var last response
 				defer func() { t.Logf("the last response to the change: %.300s", last) }()
-				p.await("the change to be accepted", func() bool {
+				env.await("the change to be accepted", func() bool {
 					var err error
-					last, err = nodes[0].ask("POST", "/cluster/change", `{"join":["`+strings.Join(names, `","`)+`"]}`, "Content-Type", "application/json")
+					last, err = nodes[0].request("POST", "/cluster/change", `{"join":["`+strings.Join(names, `","`)+`"]}`, "Content-Type", "application/json")
 					return err == nil && last.status == http.StatusAccepted
 				})
-				p.await("the change to end", func() bool { return nodes[0].View().Ring.Settled() && len(nodes[0].View().Alive) == len(nodes) })
-				p.awaitWritable(nodes)
-				p.settled(nodes...)
-				p.equal(nodes, keys)
+				env.await("the change to end", func() bool { return nodes[0].View().Ring.Settled() && len(nodes[0].View().Alive) == len(nodes) })
+				env.awaitWritable(nodes)
+				env.awaitSettled(nodes...)
+				env.awaitReplicasEqual(nodes, keys)
 			})
 		})
 	}
@@ -260,10 +266,10 @@ func TestFullClusterRecoversByNewMembers(t *testing.T) {
 
 // Another program fills the disk of one member to the last byte, and later frees it again.
 func TestFullMemberAmongHealthyOnes(t *testing.T) {
-	onFakeDisks(t, func(t *testing.T, p *place, disks fakeDisks) {
-		nodes := p.cluster(4, disks.attach(t, 1<<40))
+	withFakeDisks(t, func(t *testing.T, env *testEnv, disks fakeDisks) {
+		nodes := env.startCluster(4, disks.attach(t, 1<<40))
 		disks["n1"].Store(0)
-		keys := keysOf("k", 50)
+		keys := numberedKeys("k", 50)
 		for _, key := range keys {
 			nodes[0].put(key, "v")
 			nodes[0].get(key, "v")
@@ -272,10 +278,10 @@ func TestFullMemberAmongHealthyOnes(t *testing.T) {
 		if body := nodes[0].want(http.StatusOK, "GET", "/metrics", "").body; !strings.Contains(body, "cartwheel_storage_fenced 1") {
 			t.Error("the metrics do not show read-only mode")
 		}
-		p.await("the others to hear of it", func() bool { return kinds(nodes[1].verdict()) != "" && p.hintCount(nodes) > 0 })
+		env.await("the others to hear of it", func() bool { return findingKinds(nodes[1].fetchHealth()) != "" && env.hintCount(nodes) > 0 })
 		disks["n1"].Store(1 << 40)
-		p.awaitWritable(nodes)
-		p.equal(nodes, keys)
+		env.awaitWritable(nodes)
+		env.awaitReplicasEqual(nodes, keys)
 	})
 }
 
@@ -284,59 +290,60 @@ func TestFullMemberAmongHealthyOnes(t *testing.T) {
 //
 //test:heavy
 func TestFullMemberFetchesTheDeletesThatItMissed(t *testing.T) {
-	onFakeDisks(t, func(t *testing.T, p *place, disks fakeDisks) {
-		nodes := p.cluster(3, disks.attach(t, 1<<40))
-		old := keysOf("z", 50)
+	withFakeDisks(t, func(t *testing.T, env *testEnv, disks fakeDisks) {
+		nodes := env.startCluster(3, disks.attach(t, 1<<40))
+		old := numberedKeys("z", 50)
 		for _, key := range old {
 			nodes[0].want(http.StatusNoContent, "PUT", "/buckets/b/keys/"+key+"?w=all", "v", asText...)
 		}
 		nodes[2].stop()
 		// The reserve is so large that n3 stays in read-only mode, whatever it frees.
 		nodes[2].cfg.Storage.MinFreeBytes = 1 << 50
-		for _, key := range keysOf("a", 400) {
+		for _, key := range numberedKeys("a", 400) {
 			nodes[0].put(key, bulkyValue)
 		}
 		nodes[0].delete(old...)
-		p.restart(nodes, 2)
-		p.await("n3 to be back", func() bool { return together(nodes) })
-		if !nodes[2].readOnly() {
+		env.restart(nodes, 2)
+		env.await("n3 to be back", func() bool { return allConnected(nodes) })
+		if !nodes[2].isReadOnly() {
 			t.Fatal("n3 has not started in read-only mode")
 		}
-		p.await("n3 to get the tombstones", func() bool {
-			return !slices.ContainsFunc(old, func(key string) bool { return nodes[2].copy(key).Lives(time.Now(), false) })
+		env.await("n3 to get the tombstones", func() bool {
+			return !slices.ContainsFunc(old, func(key string) bool { return nodes[2].localObject(key).Lives(time.Now(), false) })
 		})
 		nodes[2].get("a1", bulkyValue)
 	})
 }
 
-// A full member may use its reserve for a partition that it cannot serve otherwise, and for no other.
+// A full member may use its free-space reserve only for a partition that it could not serve
+// otherwise.
 //
 //test:heavy
 func TestFullMemberRecoversAPartitionFromItsReserve(t *testing.T) {
-	onFakeDisks(t, func(t *testing.T, p *place, disks fakeDisks) {
-		nodes, keys := p.fullCluster(disks, 3)
+	withFakeDisks(t, func(t *testing.T, env *testEnv, disks fakeDisks) {
+		nodes, keys := env.startFullCluster(disks, 3)
 		full, last := nodes[1], keys[len(keys)-1]
-		if !full.copy(last).Missing() {
+		if !full.localObject(last).Missing() {
 			t.Fatal("n2 has the last key, so the test shows too little")
 		}
-		partition := full.keyOf(last).Partition
+		partition := full.storageKey(last).Partition
 		full.repair.antiEntropy.MarkRecovering(partition)
-		p.await("the recovery", func() bool { return !full.repair.antiEntropy.IsRecovering(partition) })
-		if full.copy(last).Missing() || p.lacking(full, keys) == 0 {
-			t.Errorf("n2 lacks the key: %t; it lacks %d keys in all", full.copy(last).Missing(), p.lacking(full, keys))
+		env.await("the recovery", func() bool { return !full.repair.antiEntropy.IsRecovering(partition) })
+		if full.localObject(last).Missing() || env.countMissing(full, keys) == 0 {
+			t.Errorf("n2 lacks the key: %t; it lacks %d keys in all", full.localObject(last).Missing(), env.countMissing(full, keys))
 		}
 	})
 }
 
 func TestNodeKeepsABallastFile(t *testing.T) {
-	inPlace(t, func(t *testing.T, p *place) {
-		m := p.cluster(1)[0]
+	withTestEnv(t, func(t *testing.T, env *testEnv) {
+		m := env.startCluster(1)[0]
 		filled := func() bool {
 			info, err := os.Stat(filepath.Join(m.cfg.DataDir, "ballast"))
 			return err == nil && info.Size() == m.cfg.Storage.BallastBytes()
 		}
-		p.await("the ballast", filled)
+		env.await("the ballast", filled)
 		must(t, m.dir.ReleaseBallast(1<<20))
-		p.await("the ballast to be refilled", filled)
+		env.await("the ballast to be refilled", filled)
 	})
 }

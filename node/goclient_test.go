@@ -24,9 +24,9 @@ import (
 	"cartwheel/node"
 )
 
-// withNodes runs f in a bubble with a client of three real nodes.
+// withNodes runs f in a synctest bubble, with a client of three real nodes.
 func withNodes(t *testing.T, cfg client.Config, f func(t *testing.T, c *client.Client)) {
-	disks := t.TempDir() // outlives the bubble
+	disks := t.TempDir() // must outlive the bubble
 	synctest.Test(t, func(t *testing.T) {
 		network := memnet.New(memnet.Config{Link: memnet.Link{Delay: 200 * time.Microsecond}})
 		var (
@@ -42,7 +42,7 @@ func withNodes(t *testing.T, cfg client.Config, f func(t *testing.T, c *client.C
 		defer func() {
 			stop()
 			running.Wait()
-			time.Sleep(time.Minute) // probes of the membership that are under way end by themselves
+			time.Sleep(time.Minute) // Let gossip's probes in flight time out.
 			if t.Failed() {
 				t.Logf("log:\n%s", &logs)
 			}
@@ -53,7 +53,7 @@ func withNodes(t *testing.T, cfg client.Config, f func(t *testing.T, c *client.C
 				Name: fmt.Sprintf("n%d", i+1), DataDir: filepath.Join(disks, host), HTTP: host + ":80", Peer: host + ":7000", Insecure: true,
 				Join: join, Expect: 3, Partitions: 16, Network: network.Host(host), Logger: logger,
 			}
-			config.Storage.MemTableBytes = 1 << 20 // a larger one takes longer to make than the test
+			config.Storage.MemTableBytes = 1 << 20 // Allocating a larger one would take longer than the test.
 			n, err := node.New(config)
 			if err != nil {
 				t.Fatal(err)
@@ -84,14 +84,14 @@ func withNodes(t *testing.T, cfg client.Config, f func(t *testing.T, c *client.C
 // This test runs the Go client against real nodes. It is not in package client, because "go mod tidy" in a module that
 // imports the client downloads the dependencies of the client's tests too.
 func TestGoClient(t *testing.T) {
-	// A read takes some 800 us here, so that many are hedged.
+	// A read takes about 800 us here, so many reads are hedged.
 	withNodes(t, client.Config{HedgeAfter: 600 * time.Microsecond}, func(t *testing.T, c *client.Client) {
 		for _, part := range []struct {
 			name string
 			run  func(t *testing.T, c *client.Client)
 		}{
-			{"cluster", clusterOnNodes}, {"types and properties", typesOnNodes}, {"conditions", conditionsOnNodes}, {"create", createOnNodes},
-			{"updates", updatesOnNodes}, {"batches", batchesOnNodes}, {"lists", listsOnNodes}, {"expiry", expiryOnNodes},
+			{"cluster", checkClusterStatus}, {"types and properties", checkTypes}, {"conditions", checkConditions}, {"create", checkCreate},
+			{"updates", checkUpdates}, {"batches", checkBatches}, {"lists", checkLists}, {"expiry", checkExpiry},
 		} {
 			part.run(t, c)
 			if t.Failed() {
@@ -108,18 +108,18 @@ func must(t *testing.T, what string, err error) {
 	}
 }
 
-func typesOnNodes(t *testing.T, c *client.Client) {
+func checkTypes(t *testing.T, c *client.Client) {
 	ctx, bucket := t.Context(), client.Bucket{Type: "carts", Name: "b"}
 	_, err := c.TypeProperties(ctx, "carts")
 	if e, ok := errors.AsType[*client.StatusError](err); !ok || e.Status != 404 {
 		t.Errorf("a type that is not there: %v", err)
 	}
 	must(t, "make a type", c.SetTypeProperties(ctx, "carts", nil))
-	time.Sleep(5 * time.Second) // it spreads
+	time.Sleep(5 * time.Second) // Wait for the type to reach all nodes.
 	must(t, "change a type", c.SetTypeProperties(ctx, "carts", map[string]any{"w": 3, "resolve": "union"}))
 	must(t, "change a bucket", c.SetProperties(ctx, bucket, map[string]any{"r": 1}))
 	time.Sleep(5 * time.Second)
-	for range 3 { // each node
+	for range 3 { // once per node
 		types, err := c.Types(ctx)
 		slices.Sort(types)
 		if err != nil || !slices.Equal(types, []string{"carts", "default"}) {
@@ -139,7 +139,7 @@ func typesOnNodes(t *testing.T, c *client.Client) {
 	}
 }
 
-func conditionsOnNodes(t *testing.T, c *client.Client) {
+func checkConditions(t *testing.T, c *client.Client) {
 	ctx, k := t.Context(), client.Key{Bucket: "conditions", Key: "k"}
 	opts := client.PutOptions{Conditions: client.Conditions{IfNoneMatch: "*"}, IdempotencyKey: "first", Quorum: client.Quorum{Consistency: client.ConsistencyStrict}}
 	obj, err := c.Put(ctx, k, client.Value{Body: []byte("v")}, opts)
@@ -147,7 +147,7 @@ func conditionsOnNodes(t *testing.T, c *client.Client) {
 	if obj.Receipt.Consistency != client.ConsistencyStrict || obj.Receipt.Primaries < 2 {
 		t.Errorf("receipt %v", obj.Receipt)
 	}
-	// At the next node, which has not seen the first attempt.
+	// The retry goes to the next node, which has not seen the first attempt.
 	_, err = c.Put(ctx, k, client.Value{Body: []byte("v")}, opts)
 	must(t, "the same write again", err)
 	opts.IdempotencyKey = "another"
@@ -176,7 +176,7 @@ func conditionsOnNodes(t *testing.T, c *client.Client) {
 	}
 }
 
-func createOnNodes(t *testing.T, c *client.Client) {
+func checkCreate(t *testing.T, c *client.Client) {
 	ctx, bucket := t.Context(), client.Bucket{Name: "created"}
 	for range 2 {
 		k, obj, err := c.Create(ctx, bucket, client.Value{Body: []byte("v"), Meta: map[string]string{"a": "b"}}, client.PutOptions{IdempotencyKey: "once", ReturnBody: true})
@@ -190,7 +190,7 @@ func createOnNodes(t *testing.T, c *client.Client) {
 	}
 }
 
-func updatesOnNodes(t *testing.T, c *client.Client) {
+func checkUpdates(t *testing.T, c *client.Client) {
 	ctx, k := t.Context(), client.Key{Bucket: "counters", Key: "visits"}
 	add := func(siblings []client.Value) (client.Value, error) {
 		return slices.MaxFunc(siblings, func(a, b client.Value) int { return bytes.Compare(a.Body, b.Body) }), nil
@@ -236,7 +236,7 @@ func updatesOnNodes(t *testing.T, c *client.Client) {
 	}
 }
 
-func batchesOnNodes(t *testing.T, c *client.Client) {
+func checkBatches(t *testing.T, c *client.Client) {
 	ctx, bucket := t.Context(), client.Bucket{Name: "batched"}
 	value := client.Value{
 		ContentType: "text/plain", Meta: map[string]string{"color": "red"}, Body: []byte("grün"),
@@ -263,7 +263,7 @@ func batchesOnNodes(t *testing.T, c *client.Client) {
 	if e, ok := errors.AsType[*client.NotFoundError](got[6].Err); !ok || !e.Deleted || e.Context == "" {
 		t.Errorf("deleted: %v", got[6].Err)
 	}
-	// The batch of a get gives the context of the next write, and a put too.
+	// A put in a batch returns a context for the next write, as a get does.
 	next, err := c.BatchDo(ctx, bucket, []client.BatchOp{{Kind: client.BatchPut, Key: "a", Context: got[0].Object.Context, Value: value}}, client.BatchOptions{})
 	must(t, "put with context", err)
 	if after, err := c.Get(ctx, bucket.Key("a"), client.GetOptions{}); err != nil || after.Siblings || next[0].Err != nil {
@@ -271,7 +271,7 @@ func batchesOnNodes(t *testing.T, c *client.Client) {
 	}
 }
 
-func listsOnNodes(t *testing.T, c *client.Client) {
+func checkLists(t *testing.T, c *client.Client) {
 	ctx, bucket := t.Context(), client.Bucket{Type: "carts", Name: "list/ed"}
 	var ops []client.BatchOp
 	var want []string
@@ -322,7 +322,7 @@ func listsOnNodes(t *testing.T, c *client.Client) {
 	}
 }
 
-func expiryOnNodes(t *testing.T, c *client.Client) {
+func checkExpiry(t *testing.T, c *client.Client) {
 	ctx, bucket := t.Context(), client.Bucket{Name: "sessions"}
 	put, err := c.Put(ctx, bucket.Key("a"), client.Value{Body: []byte("v"), TTL: 2 * time.Second}, client.PutOptions{ReturnBody: true})
 	must(t, "put", err)
@@ -341,18 +341,18 @@ func expiryOnNodes(t *testing.T, c *client.Client) {
 	if o := got[1].Object; o == nil || !o.Values[0].Expires.Equal(value.Expires) {
 		t.Errorf("written back it is %+v (%v), and should end at %v", o, got[1].Err, value.Expires)
 	}
-	time.Sleep(time.Until(value.Expires)) // in the bubble of withNodes
+	time.Sleep(time.Until(value.Expires)) // simulated time
 	_, err = c.Get(ctx, bucket.Key("b"), client.GetOptions{})
 	if !errors.Is(err, client.ErrNotFound) || err.Error() != "client: sessions/b has expired" {
 		t.Errorf("after its end: %v", err)
 	}
 }
 
-// clusterOnNodes checks the client's types against the responses of real nodes.
-func clusterOnNodes(t *testing.T, c *client.Client) {
+// checkClusterStatus checks the client's types against the responses of real nodes.
+func checkClusterStatus(t *testing.T, c *client.Client) {
 	var v *client.Cluster
 	dead := func(m client.Member) bool { return !m.Alive }
-	for range 600 { // at first the nodes have not yet heard of each other
+	for range 600 { // At first the nodes do not see each other as up.
 		var err error
 		v, err = c.Cluster(t.Context())
 		must(t, "cluster", err)

@@ -9,34 +9,35 @@ import (
 	"time"
 )
 
-// BenchmarkGrowth lets one thing grow at a time, and runs that cluster in turns with a small one: three nodes, 2,048 keys, one
-// bucket, 64 connections. Values have 100 bytes, and 64 requests are under way. With CARTWHEEL_MANY_KEYS=10000000 there
-// are also 1,000 buckets and 10,000 connections, with fewer keys fewer of them.
+// BenchmarkGrowth scales up one dimension at a time, and alternates between that cluster and a
+// small one with three nodes, 2,048 keys, one bucket and 64 connections. Values have 100 bytes, and
+// 64 requests are in flight. The numbers of buckets and connections grow with CARTWHEEL_MANY_KEYS,
+// up to 1,000 buckets and 10,000 connections.
 func BenchmarkGrowth(b *testing.B) {
 	keys := manyKeys(b)
 	for _, c := range []struct {
 		name  string
 		nodes int
-		load  *order
+		load  *loadJob
 	}{
-		{"nodes", 7, &order{Span: benchKeys}},
-		{"nodes-and-clients", 7, &order{Span: benchKeys, Clients: 7 * benchConns}},
-		{"buckets", 3, &order{Span: benchKeys, Buckets: min(keys/100, 1000)}},
-		{"connections", 3, &order{Span: benchKeys, Conns: min(keys/10, 10_000)}},
-		{"keys", 3, &order{Span: keys}},
+		{"nodes", 7, &loadJob{Span: benchKeys}},
+		{"nodes-and-clients", 7, &loadJob{Span: benchKeys, Clients: 7 * benchConns}},
+		{"buckets", 3, &loadJob{Span: benchKeys, Buckets: min(keys/100, 1000)}},
+		{"connections", 3, &loadJob{Span: benchKeys, Conns: min(keys/10, 10_000)}},
+		{"keys", 3, &loadJob{Span: keys}},
 	} {
 		b.Run("more="+c.name, func(b *testing.B) {
 			if c.nodes > 3 && keys < benchKeys {
-				c.nodes = 4 // a trial run
+				c.nodes = 4 // This is only a smoke test.
 			}
 			g := startGenerator(b)
-			large, small := startLoaded(b, g, c.nodes, c.load), startLoaded(b, g, 3, &order{Span: benchKeys})
+			large, small := startLoaded(b, g, c.nodes, c.load), startLoaded(b, g, 3, &loadJob{Span: benchKeys})
 			for _, op := range []string{"GET100", "PUT100"} {
 				b.Run("op="+op, func(b *testing.B) {
-					var base, grown usage
+					var base, grown resourceUsage
 					for left := b.N; left > 0; left -= benchKeys {
-						small.turn(b, op, min(left, benchKeys), &base)
-						large.turn(b, op, min(left, benchKeys), &grown)
+						small.measure(b, op, min(left, benchKeys), &base)
+						large.measure(b, op, min(left, benchKeys), &grown)
 					}
 					base.report(b, "small")
 					grown.report(b, "large")
@@ -47,15 +48,15 @@ func BenchmarkGrowth(b *testing.B) {
 	}
 }
 
-// loaded is a cluster that has all keys of its load.
-type loaded struct {
+// loadedCluster is a cluster that already stores all keys of its load.
+type loadedCluster struct {
 	nodes []*Node
 	g     *generator
-	load  *order
+	load  *loadJob
 }
 
-func startLoaded(b *testing.B, g *generator, count int, load *order) loaded {
-	l := loaded{g: g, load: load}
+func startLoaded(b *testing.B, g *generator, count int, load *loadJob) loadedCluster {
+	l := loadedCluster{g: g, load: load}
 	l.nodes, load.Addrs = startBenchNodes(b, count, func(c *Config) { c.Memory = 4 << 30 })
 	for i := range load.Buckets {
 		setBenchProps(b, load.Addrs[0], fmt.Sprint("bench", i), `{"props":{"last_write_wins":true}}`)
@@ -64,30 +65,32 @@ func startLoaded(b *testing.B, g *generator, count int, load *order) loaded {
 		fillStores(b, l.nodes, "bench", load.Span)
 		awaitIdle(b)
 	} else {
-		// Every connection gets a request: a node closes those that never send one.
-		l.turn(b, "PUT100", max(load.Span, 5*load.Conns), new(usage))
+		// Send a request on every connection, because a node closes connections that never send
+		// one.
+		l.measure(b, "PUT100", max(load.Span, 5*load.Conns), new(resourceUsage))
 	}
 	load.Random = true
 	return l
 }
 
-// usage is what requests have cost a cluster.
-type usage struct {
-	cpu, kernel, collector time.Duration // the last two are parts of the first
+// resourceUsage is the cost of a cluster's requests.
+type resourceUsage struct {
+	cpu, kernel, collector time.Duration // cpu includes kernel and collector
 	commits, calls, writes int64
 }
 
-// turn makes n requests, and adds their cost to sum.
-func (l loaded) turn(b *testing.B, op string, n int, sum *usage) {
-	l.count(b, -1, sum)
+// measure sends n requests, and adds their cost to sum.
+func (l loadedCluster) measure(b *testing.B, op string, n int, sum *resourceUsage) {
+	l.addCounters(b, -1, sum)
 	l.load.Op, l.load.N = op, n
 	if _, err := l.g.send(l.load); err != nil {
-		failed(b, err)
+		failOrSkip(b, err)
 	}
-	l.count(b, +1, sum)
+	l.addCounters(b, +1, sum)
 }
 
-func (l loaded) count(b *testing.B, sign int64, sum *usage) {
+// addCounters adds the current counters, multiplied by sign, to sum.
+func (l loadedCluster) addCounters(b *testing.B, sign int64, sum *resourceUsage) {
 	user, kernel := cpuTimes(b)
 	collector := []metrics.Sample{{Name: "/cpu/classes/gc/total:cpu-seconds"}}
 	metrics.Read(collector)
@@ -102,7 +105,7 @@ func (l loaded) count(b *testing.B, sign int64, sum *usage) {
 	}
 }
 
-func (u usage) report(b *testing.B, name string) {
+func (u resourceUsage) report(b *testing.B, name string) {
 	for unit, d := range map[string]time.Duration{"-us/op": u.cpu, "-kernel-us/op": u.kernel, "-gc-us/op": u.collector} {
 		b.ReportMetric(microseconds(d)/float64(b.N), name+unit)
 	}

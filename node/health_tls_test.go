@@ -14,16 +14,16 @@ import (
 //
 //test:heavy
 func TestHealthExplainsRejectedCertificate(t *testing.T) {
-	inPlace(t, func(t *testing.T, p *place) {
-		old, next := p.peerCA(certifiedCluster), p.peerCA(certifiedCluster)
-		nodes := p.cluster(3, old.certify)
-		give := func(m *machine, by peerCA, lasts time.Duration) {
+	withTestEnv(t, func(t *testing.T, env *testEnv) {
+		old, next := env.newPeerCA(certifiedCluster), env.newPeerCA(certifiedCluster)
+		nodes := env.startCluster(3, old.certify)
+		installCert := func(m *testNode, by peerCA, lasts time.Duration) {
 			b := by.issue(certs.RoleNode, m.cfg.Name, certs.Validity{From: time.Now(), Until: time.Now().Add(lasts)})
 			b.Authorities = append(b.Authorities, old.Certificate, next.Certificate)
 			must(t, b.Write(m.cfg.Certs, certs.RoleNode))
 			must(t, m.Reload(m.cfg))
 		}
-		says := func(m *machine, kind string, words ...string) {
+		wantFinding := func(m *testNode, kind string, words ...string) {
 			t.Helper()
 			first := m.monitor.Health(t.Context()).Findings[0]
 			for _, w := range append(words, "; fix the certificates") {
@@ -33,14 +33,14 @@ func TestHealthExplainsRejectedCertificate(t *testing.T) {
 			}
 		}
 
-		give(nodes[1], old, 90*24*time.Hour)
-		give(nodes[2], next, 90*24*time.Hour) // before n1 knows that authority
-		time.Sleep(30 * time.Second)          // sleep-ok: in the bubble of inPlace
-		says(nodes[1], health.Link, "n1 rejects the connection with n3: ", "not in ca.crt")
+		installCert(nodes[1], old, 90*24*time.Hour)
+		installCert(nodes[2], next, 90*24*time.Hour) // n1 does not trust this CA yet.
+		time.Sleep(30 * time.Second)                 // sleep-ok: in the bubble of withTestEnv
+		wantFinding(nodes[1], health.Link, "n1 rejects the connection with n3: ", "not in ca.crt")
 
-		give(nodes[2], old, 5*time.Second)
-		time.Sleep(45 * time.Second) // sleep-ok: in the bubble of inPlace
-		says(nodes[0], health.Away, "n3 has been down", "rejects the connection with n3: ", "expired on 2000-01-01")
-		says(nodes[2], health.Away, "rejects the connection with n3: ", "expired on 2000-01-01")
+		installCert(nodes[2], old, 5*time.Second)
+		time.Sleep(45 * time.Second) // sleep-ok: in the bubble of withTestEnv
+		wantFinding(nodes[0], health.Away, "n3 has been down", "rejects the connection with n3: ", "expired on 2000-01-01")
+		wantFinding(nodes[2], health.Away, "rejects the connection with n3: ", "expired on 2000-01-01")
 	})
 }

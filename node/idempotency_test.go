@@ -1,6 +1,6 @@
 package node
 
-// sleep-ok: every test runs in the bubble of inPlace.
+// sleep-ok: every test runs in the bubble of withTestEnv.
 
 import (
 	"fmt"
@@ -11,56 +11,58 @@ import (
 	"testing"
 )
 
-// try is a write with an Idempotency-Key that was done once.
-type try struct {
+// retryableWrite is a write with an Idempotency-Key that has succeeded once.
+type retryableWrite struct {
 	what, path string
-	again      func(m *machine)
+	retry      func(m *testNode)
 }
 
-// named is a write with an Idempotency-Key.
-func (m *machine) named(status int, method, path, body, name string, headers ...string) reply {
-	m.p.t.Helper()
-	return m.want(status, method, path, body, append(headers, "Content-Type", "text/plain", "Idempotency-Key", name)...)
+// writeIdempotent sends a write with an Idempotency-Key, and checks the status.
+func (m *testNode) writeIdempotent(status int, method, path, body, idempotencyKey string, headers ...string) response {
+	m.env.t.Helper()
+	return m.want(status, method, path, body, append(headers, "Content-Type", "text/plain", "Idempotency-Key", idempotencyKey)...)
 }
 
-// state is what a read shows: the values, and the context, which has every dot ever minted.
-func (m *machine) state(path string) (values, context string) {
-	m.p.t.Helper()
-	a, err := m.ask("GET", path+"?r=all", "", "Accept", "multipart/mixed, */*;q=0.5")
+// readAllReplicas reads an object with r=all. It returns the values and the context, which covers
+// every dot of the object.
+func (m *testNode) readAllReplicas(path string) (values, context string) {
+	m.env.t.Helper()
+	resp, err := m.request("GET", path+"?r=all", "", "Accept", "multipart/mixed, */*;q=0.5")
 	if err != nil {
-		m.p.t.Error(err)
+		m.env.t.Error(err)
 	}
-	return a.body, a.header.Get("X-Riak-Vclock")
+	return resp.body, resp.header.Get("X-Riak-Vclock")
 }
 
-// unchanged fails if a retry has left anything behind.
-func (m *machine) unchanged(path, what string, retry func()) {
-	m.p.t.Helper()
-	values, context := m.state(path)
+// wantUnchanged fails the test if retry changes the values or the context of the object at path.
+func (m *testNode) wantUnchanged(path, what string, retry func()) {
+	m.env.t.Helper()
+	values, context := m.readAllReplicas(path)
 	retry()
-	if v, c := m.state(path); v != values || c != context {
-		m.p.t.Errorf("%s: %q became %q (context changed: %v)", what, values, v, c != context)
+	if v, c := m.readAllReplicas(path); v != values || c != context {
+		m.env.t.Errorf("%s: %q became %q (context changed: %v)", what, values, v, c != context)
 	}
 }
 
-// replace writes a value in place of what is there.
-func (m *machine) replace(path, value string) {
-	m.p.t.Helper()
-	_, context := m.state(path)
+// overwrite replaces all current values of the object at path.
+func (m *testNode) overwrite(path, value string) {
+	m.env.t.Helper()
+	_, context := m.readAllReplicas(path)
 	m.want(http.StatusNoContent, "PUT", path+"?w=all", value, "Content-Type", "text/plain", "X-Riak-Vclock", context)
 }
 
-// tryAll does a write of each form at the first node, in a bucket of their own.
-func tryAll(nodes []*machine, bucket string) []try {
-	p, first, keys := nodes[0].p, nodes[0], "/buckets/"+url.PathEscape(bucket)+"/keys"
-	var tries []try
-	add := func(what, path string, do func(m *machine)) {
+// writeEachForm sends each form of idempotent write to the first node, and returns the writes for
+// retrying.
+func writeEachForm(nodes []*testNode, bucket string) []retryableWrite {
+	env, first, keys := nodes[0].env, nodes[0], "/buckets/"+url.PathEscape(bucket)+"/keys"
+	var writes []retryableWrite
+	add := func(what, path string, do func(m *testNode)) {
 		do(first)
-		tries = append(tries, try{bucket + ": " + what, path, do})
+		writes = append(writes, retryableWrite{bucket + ": " + what, path, do})
 	}
 	put := func(name string, headers ...string) {
 		path := keys + "/" + name
-		add(name, path, func(m *machine) { m.named(http.StatusNoContent, "PUT", path, "one", "n", headers...) })
+		add(name, path, func(m *testNode) { m.writeIdempotent(http.StatusNoContent, "PUT", path, "one", "n", headers...) })
 	}
 	put("blind-put")
 	put("create", "If-None-Match", "*")
@@ -68,97 +70,98 @@ func tryAll(nodes []*machine, bucket string) []try {
 		path := keys + "/" + name
 		first.want(http.StatusNoContent, "PUT", path, "one", "Content-Type", "text/plain")
 		with := headers(first.want(http.StatusOK, "GET", path, "").header)
-		add(name, path, func(m *machine) { m.named(http.StatusNoContent, "DELETE", path, "", "n", with...) })
+		add(name, path, func(m *testNode) { m.writeIdempotent(http.StatusNoContent, "DELETE", path, "", "n", with...) })
 	}
 	remove("blind-delete", func(http.Header) []string { return nil })
 	remove("delete-with-context", func(h http.Header) []string { return []string{"X-Riak-Vclock", h.Get("X-Riak-Vclock")} })
 	remove("delete-if-match", func(h http.Header) []string { return []string{"If-Match", h.Get("ETag")} })
 	chosen := ""
-	add("chosen key", chosen, func(m *machine) {
-		at := m.named(http.StatusCreated, "POST", keys, "one", "n").header.Get("Location")
+	add("chosen key", chosen, func(m *testNode) {
+		at := m.writeIdempotent(http.StatusCreated, "POST", keys, "one", "n").header.Get("Location")
 		if chosen == "" {
 			chosen = at
 		}
 		if at != chosen {
-			p.t.Errorf("%s: stored at %s, first at %s", bucket, at, chosen)
+			env.t.Errorf("%s: stored at %s, first at %s", bucket, at, chosen)
 		}
 	})
-	tries[len(tries)-1].path = chosen
+	writes[len(writes)-1].path = chosen
 	first.want(http.StatusNoContent, "PUT", keys+"/b2", "one", "Content-Type", "text/plain")
-	batch := func(m *machine) {
+	batch := func(m *testNode) {
 		const lines = `{"op":"put","key":"b1","value":"one"}` + "\n" + `{"op":"delete","key":"b2"}` + "\n"
-		a := m.want(http.StatusOK, "POST", strings.TrimSuffix(keys, "keys")+"batch", lines, "Content-Type", "application/x-ndjson", "Idempotency-Key", "n")
-		if strings.Count(a.body, `"status":204`) != 2 {
-			p.t.Errorf("%s: %s", bucket, a.body)
+		resp := m.want(http.StatusOK, "POST", strings.TrimSuffix(keys, "keys")+"batch", lines, "Content-Type", "application/x-ndjson", "Idempotency-Key", "n")
+		if strings.Count(resp.body, `"status":204`) != 2 {
+			env.t.Errorf("%s: %s", bucket, resp.body)
 		}
 	}
 	add("put of a batch", keys+"/b1", batch)
-	return append(tries, try{bucket + ": delete of a batch", keys + "/b2", batch})
+	return append(writes, retryableWrite{bucket + ": delete of a batch", keys + "/b2", batch})
 }
 
-// again stops nodes and starts them again.
-func again(all []*machine, which ...*machine) {
-	p := all[0].p
+// restartNodes stops the nodes in which, starts them again, and waits until all nodes are
+// connected.
+func restartNodes(all []*testNode, which ...*testNode) {
+	env := all[0].env
 	for _, m := range which {
 		m.stop()
 	}
 	for i, m := range all {
 		if slices.Contains(which, m) {
-			all[i] = p.start(m.cfg)
+			all[i] = env.start(m.cfg)
 		}
 	}
-	p.await("them to be back", func() bool { return together(all) })
+	env.await("them to be back", func() bool { return allConnected(all) })
 }
 
-func replaceAll(m *machine, tries []try) {
-	for _, one := range tries {
-		m.replace(one.path, "two")
+func overwriteAll(m *testNode, writes []retryableWrite) {
+	for _, one := range writes {
+		m.overwrite(one.path, "two")
 	}
 }
 
-// A retry is recognized by every node, owner or not, whatever has become of the object: it is
-// answered as the first time and leaves nothing behind, so that a DELETE, above all, deletes no
-// value that was written since. That its conditions held the first time only does not matter.
+// Every node recognizes a retry, whether or not it is an owner, and whatever has happened to the
+// object since. The retry gets the original response and changes nothing. In particular, a retried
+// DELETE does not delete a newer value. The conditions of the write are not evaluated again.
 func TestRetryAtAnyNode(t *testing.T) {
 	for _, change := range []struct {
 		what string
-		size int // of the cluster; of three nodes all are owners
-		make func(nodes []*machine, tries []try)
+		size int // number of nodes; with three, every node is an owner
+		make func(nodes []*testNode, writes []retryableWrite)
 	}{
-		{"nothing", 3, func([]*machine, []try) {}},
-		{"replaced", 3, func(nodes []*machine, tries []try) { replaceAll(nodes[2], tries) }},
-		{"replaced", 5, func(nodes []*machine, tries []try) { replaceAll(nodes[2], tries) }},
-		{"deleted", 5, func(nodes []*machine, tries []try) {
-			for _, one := range tries {
-				if a, err := nodes[2].ask("DELETE", one.path+"?w=all", ""); err != nil || a.status/100 == 5 {
-					t.Error(a, err)
+		{"nothing", 3, func([]*testNode, []retryableWrite) {}},
+		{"replaced", 3, func(nodes []*testNode, writes []retryableWrite) { overwriteAll(nodes[2], writes) }},
+		{"replaced", 5, func(nodes []*testNode, writes []retryableWrite) { overwriteAll(nodes[2], writes) }},
+		{"deleted", 5, func(nodes []*testNode, writes []retryableWrite) {
+			for _, one := range writes {
+				if resp, err := nodes[2].request("DELETE", one.path+"?w=all", ""); err != nil || resp.status/100 == 5 {
+					t.Error(resp, err)
 				}
 			}
 		}},
-		{"replaced, one restarted", 3, func(nodes []*machine, tries []try) {
-			replaceAll(nodes[2], tries)
-			again(nodes, nodes[0])
+		{"replaced, one restarted", 3, func(nodes []*testNode, writes []retryableWrite) {
+			overwriteAll(nodes[2], writes)
+			restartNodes(nodes, nodes[0])
 		}},
-		{"all restarted, replaced", 3, func(nodes []*machine, tries []try) {
-			again(nodes, slices.Clone(nodes)...)
-			replaceAll(nodes[2], tries)
+		{"all restarted, replaced", 3, func(nodes []*testNode, writes []retryableWrite) {
+			restartNodes(nodes, slices.Clone(nodes)...)
+			overwriteAll(nodes[2], writes)
 		}},
 	} {
 		t.Run(fmt.Sprint(change.what, " of ", change.size), func(t *testing.T) {
-			inPlace(t, func(t *testing.T, p *place) {
-				nodes := p.cluster(change.size)
-				tries := tryAll(nodes, change.what)
-				change.make(nodes, tries)
+			withTestEnv(t, func(t *testing.T, env *testEnv) {
+				nodes := env.startCluster(change.size)
+				writes := writeEachForm(nodes, change.what)
+				change.make(nodes, writes)
 				retry := func() {
-					for _, one := range tries {
+					for _, one := range writes {
 						for _, m := range slices.Backward(nodes) {
-							one.again(m)
+							one.retry(m)
 						}
 					}
 				}
-				for _, one := range tries { // the lines of a batch are repeated together
+				for _, one := range writes { // Nest the checks, because the lines of a batch are retried together.
 					before := retry
-					retry = func() { nodes[1].unchanged(one.path, one.what, before) }
+					retry = func() { nodes[1].wantUnchanged(one.path, one.what, before) }
 				}
 				retry()
 			})

@@ -11,19 +11,19 @@ import (
 	"cartwheel/storage"
 )
 
-// Nobody could bring back the objects of a node that is alone in its ring, and a disk that is not
-// mounted looks the same: it has to be told that they are lost.
+// No other member can restore the objects of a single node, and an unmounted disk looks like an
+// emptied store. The node therefore starts only if the operator confirms the loss.
 func TestEmptiedStoreIsRefused(t *testing.T) {
-	inPlace(t, func(t *testing.T, p *place) {
-		nodes := p.cluster(1)
+	withTestEnv(t, func(t *testing.T, env *testEnv) {
+		nodes := env.startCluster(1)
 		cfg := nodes[0].cfg
 		nodes[0].stop()
-		p.up = nil
+		env.started = nil
 		objects := filepath.Join(cfg.DataDir, "objects")
 		if err := os.RemoveAll(objects); err != nil {
 			t.Fatal(err)
 		}
-		cfg.Network = p.net.Host("10.0.0.1")
+		cfg.Network = env.net.Host("10.0.0.1")
 		if _, err := New(cfg); !errors.Is(err, storage.ErrEmptied) || !strings.Contains(err.Error(), "--accept-empty-store") {
 			t.Fatalf("start without objects: %v", err)
 		}
@@ -31,27 +31,28 @@ func TestEmptiedStoreIsRefused(t *testing.T) {
 			t.Errorf("the refused start made something at %s: %v", objects, err)
 		}
 		cfg.AcceptEmptyStore = true
-		m := p.start(cfg)
-		p.await("the node without objects", func() bool { return m.Ready() == nil && m.Whole() })
+		m := env.start(cfg)
+		env.await("the node without objects", func() bool { return m.Ready() == nil && m.Whole() })
 		m.want(http.StatusNotFound, "GET", "/buckets/b/keys/k", "")
 		m.stop()
-		p.up = nil
-		// From here on it is an ordinary store again.
-		cfg.AcceptEmptyStore, cfg.Network = false, p.net.Host("10.0.0.1")
-		again := p.start(cfg)
-		p.await("the node again", func() bool { return again.Ready() == nil && again.Whole() })
+		env.started = nil
+		// Later starts do not need the flag.
+		cfg.AcceptEmptyStore, cfg.Network = false, env.net.Host("10.0.0.1")
+		again := env.start(cfg)
+		env.await("the node again", func() bool { return again.Ready() == nil && again.Whole() })
 	})
 }
 
-// Two members' objects were exchanged: each would answer for keys that it never had.
+// The stores of two members are swapped. If they started, each would serve partitions whose keys it
+// never had.
 func TestForeignStoreIsRefused(t *testing.T) {
-	inPlace(t, func(t *testing.T, p *place) {
-		nodes := p.cluster(2)
+	withTestEnv(t, func(t *testing.T, env *testEnv) {
+		nodes := env.startCluster(2)
 		a, b := nodes[0].cfg.DataDir, nodes[1].cfg.DataDir
 		for _, m := range nodes {
 			m.stop()
 		}
-		p.up = nil
+		env.started = nil
 		for _, move := range [][2]string{{a + "/objects", a + "/x"}, {b + "/objects", a + "/objects"}, {a + "/x", b + "/objects"}} {
 			if err := os.Rename(move[0], move[1]); err != nil {
 				t.Fatal(err)
@@ -65,20 +66,20 @@ func TestForeignStoreIsRefused(t *testing.T) {
 	})
 }
 
-// A member's directory under another name is most likely another member's directory; other
-// settings that the ring has fixed are said to be ignored.
+// A node refuses a data directory that belongs to a member with another name. It only warns of
+// other settings that differ from the ring.
 func TestOtherNameIsRefused(t *testing.T) {
-	inPlace(t, func(t *testing.T, p *place) {
-		nodes := p.cluster(1)
+	withTestEnv(t, func(t *testing.T, env *testEnv) {
+		nodes := env.startCluster(1)
 		cfg := nodes[0].cfg
 		nodes[0].stop()
-		p.up = nil
+		env.started = nil
 		renamed := cfg
-		renamed.Name, renamed.Network = "zebra", p.net.Host("10.0.0.1")
-		m := p.start(renamed)
-		p.await("the end of the node with another name", func() bool {
+		renamed.Name, renamed.Network = "zebra", env.net.Host("10.0.0.1")
+		m := env.start(renamed)
+		env.await("the end of the node with another name", func() bool {
 			select {
-			case <-m.ended:
+			case <-m.exited:
 				return true
 			default:
 				return false
@@ -87,17 +88,17 @@ func TestOtherNameIsRefused(t *testing.T) {
 		if m.err == nil || !strings.Contains(m.err.Error(), "belongs to member n1") || !strings.Contains(m.err.Error(), "--name n1") {
 			t.Errorf("another name: %v", m.err)
 		}
-		p.up, m.err = nil, nil
+		env.started, m.err = nil, nil
 		moved := cfg
-		moved.Zone, moved.Weight, moved.Network = "z9", 7, p.net.Host("10.0.0.1")
-		m = p.start(moved)
-		p.await("the node in another zone", func() bool { return m.Ready() == nil })
+		moved.Zone, moved.Weight, moved.Network = "z9", 7, env.net.Host("10.0.0.1")
+		m = env.start(moved)
+		env.await("the node in another zone", func() bool { return m.Ready() == nil })
 		for _, setting := range []string{"setting=zone given=z9", "setting=weight given=7"} {
-			if !strings.Contains(p.logs.String(), setting) {
+			if !strings.Contains(env.logs.String(), setting) {
 				t.Errorf("the log does not say %q", setting)
 			}
 		}
-		if strings.Contains(p.logs.String(), "setting=n ") {
+		if strings.Contains(env.logs.String(), "setting=n ") {
 			t.Error("the log complains of a setting that was not given")
 		}
 	})

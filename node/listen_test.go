@@ -16,7 +16,7 @@ import (
 	"cartwheel/internal/testkit/memnet"
 )
 
-// lateNetwork has the address only after some seconds.
+// lateNetwork fails every Listen with err until the time from.
 type lateNetwork struct {
 	transport.Network
 	from time.Time
@@ -41,16 +41,16 @@ func TestAwaitAddresses(t *testing.T) {
 		{errors.New("another fault"), false},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			began := time.Now()
+			start := time.Now()
 			var log strings.Builder
 			cfg := validConfig()
 			cfg.HTTP, cfg.Peer = "10.0.0.1:8098", "10.0.0.1:8099"
 			cfg.Logger = slog.New(slog.NewTextHandler(&log, nil))
-			cfg.Network = lateNetwork{memnet.New(memnet.Config{}).Host("10.0.0.1"), began.Add(10 * time.Second), c.err}
+			cfg.Network = lateNetwork{memnet.New(memnet.Config{}).Host("10.0.0.1"), start.Add(10 * time.Second), c.err}
 			if err := cfg.AwaitAddresses(t.Context()); err != nil {
 				t.Error(err)
 			}
-			if took := time.Since(began); took >= 10*time.Second != c.wait || strings.Count(log.String(), "\n") > 1 || c.wait == (log.String() == "") {
+			if took := time.Since(start); took >= 10*time.Second != c.wait || strings.Count(log.String(), "\n") > 1 || c.wait == (log.String() == "") {
 				t.Errorf("%v: waited %v; log:\n%s", c.err, took, log.String())
 			}
 			ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)

@@ -18,9 +18,9 @@ import (
 	"cartwheel/vclock"
 )
 
-// BenchmarkList lists a bucket of three nodes of one process, N=3, over real sockets: 20,000 keys with
-// values of 100 bytes, or as many as CARTWHEEL_MANY_KEYS says. first-ms is until the first names
-// are there, heap-MiB how much more memory the heap had at most, all three nodes together, than before.
+// BenchmarkList lists a bucket on three nodes in one process, with N=3 and real sockets. The bucket
+// has 20,000 keys, or CARTWHEEL_MANY_KEYS, with values of 100 bytes. first-ms is the time until the
+// first names arrive. heap-MiB is the peak heap growth of all three nodes together.
 func BenchmarkList(b *testing.B) {
 	keys := manyKeys(b)
 	nodes, _ := startBenchCluster(b)
@@ -46,7 +46,7 @@ func BenchmarkList(b *testing.B) {
 					return nil
 				})
 				if err != nil {
-					failed(b, err)
+					failOrSkip(b, err)
 				}
 				if n != c.want {
 					b.Fatalf("%d names, want %d", n, c.want)
@@ -59,7 +59,7 @@ func BenchmarkList(b *testing.B) {
 		measureList(b, nodes[0], keys, func(func()) int64 {
 			n, err := nodes[0].lists.Count(context.Background(), listing.Query{Bucket: "list"})
 			if err != nil {
-				failed(b, err)
+				failOrSkip(b, err)
 			}
 			if n != int64(keys) {
 				b.Fatalf("%d, want %d", n, keys)
@@ -67,13 +67,14 @@ func BenchmarkList(b *testing.B) {
 			return n
 		})
 	})
-	// The same when no two copies of a partition are equal, so that all of them are merged.
-	fillOdd(b, nodes)
+	// Repeat the count when no two replicas of a partition are equal, so that all replicas have to
+	// be merged.
+	makeReplicasDiffer(b, nodes)
 	b.Run("what=merged", func(b *testing.B) {
 		measureList(b, nodes[0], keys, func(func()) int64 {
 			n, err := nodes[0].lists.Count(context.Background(), listing.Query{Bucket: "list"})
 			if err != nil {
-				failed(b, err)
+				failOrSkip(b, err)
 			}
 			if n != int64(keys) {
 				b.Fatalf("%d, want %d", n, keys)
@@ -83,8 +84,9 @@ func BenchmarkList(b *testing.B) {
 	})
 }
 
-// fillOdd gives the first two of three stores an object in each partition that the others lack, until they are repaired.
-func fillOdd(b *testing.B, nodes []*Node) {
+// makeReplicasDiffer gives the first two of three stores an object in each partition that the other
+// stores lack until they are repaired.
+func makeReplicasDiffer(b *testing.B, nodes []*Node) {
 	ids := vclock.NewActors(54321)
 	r := nodes[0].view.Load().Ring
 	for at, n := range nodes[:2] {
@@ -93,10 +95,10 @@ func fillOdd(b *testing.B, nodes []*Node) {
 			name := ring.Key{Bucket: "odd", Key: fmt.Sprint(at, "-", i)}.Name()
 			if p := r.Partition(name); !done[p] {
 				done[p] = true
-				answer := make(chan error, 1)
+				merged := make(chan error, 1)
 				n.store.Merge(storage.Merge{Key: storage.Key{Partition: p, Name: name},
-					Object: vclock.Record{}.Put(vclock.Write{}, ids).Object, Done: func(err error) { answer <- err }})
-				if err := <-answer; err != nil {
+					Object: vclock.Record{}.Put(vclock.Write{}, ids).Object, Done: func(err error) { merged <- err }})
+				if err := <-merged; err != nil {
 					b.Fatal(err)
 				}
 			}
@@ -126,8 +128,8 @@ func measureList(b *testing.B, n *Node, keys int, list func(first func()) int64)
 	})
 	before, start := cpuTime(b), time.Now()
 	for b.Loop() {
-		began := time.Now()
-		names += list(func() { firsts += time.Since(began) })
+		start := time.Now()
+		names += list(func() { firsts += time.Since(start) })
 	}
 	took, cpu := time.Since(start), cpuTime(b)-before
 	close(stop)
@@ -144,7 +146,8 @@ func heapBytes() uint64 {
 	return m.HeapInuse
 }
 
-// fillStores puts objects into the stores of all nodes, which own everything, as a merge would.
+// fillStores merges objects directly into the stores of all nodes. Every node must own every
+// partition.
 func fillStores(b *testing.B, nodes []*Node, bucket string, keys int) {
 	value := make([]byte, 100)
 	ids := vclock.NewActors(12345)
@@ -180,7 +183,7 @@ func fillStores(b *testing.B, nodes []*Node, bucket string, keys int) {
 	}
 }
 
-// manyKeys is how many keys a benchmark of large stores has.
+// manyKeys returns the number of keys for a benchmark of large stores.
 func manyKeys(b *testing.B) int {
 	keys := 20_000
 	if s := os.Getenv("CARTWHEEL_MANY_KEYS"); s != "" {

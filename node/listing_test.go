@@ -12,8 +12,9 @@ import (
 	"cartwheel/internal/data/listing"
 )
 
-// list returns what a node lists, sorted, and calls after with the number of batches so far.
-func (m *machine) list(q listing.Query, after func(batches int)) ([]string, error) {
+// listNames runs a list on the node, and returns the names in sorted order. If after is not nil, it
+// is called after each batch with the number of batches so far.
+func (m *testNode) listNames(q listing.Query, after func(batches int)) ([]string, error) {
 	var got []string
 	batches := 0
 	err := m.lists.List(context.Background(), q, func(names []string) error {
@@ -25,36 +26,36 @@ func (m *machine) list(q listing.Query, after func(batches int)) ([]string, erro
 		return nil
 	})
 	if q.Sorted && !slices.IsSorted(got) {
-		m.p.t.Errorf("%s: not sorted: %.200q", m.cfg.Name, got)
+		m.env.t.Errorf("%s: not sorted: %.200q", m.cfg.Name, got)
 	}
 	slices.Sort(got)
 	return got, err
 }
 
-func (m *machine) wantList(q listing.Query, want []string) {
-	m.p.t.Helper()
-	got, err := m.list(q, nil)
+func (m *testNode) wantList(q listing.Query, want []string) {
+	m.env.t.Helper()
+	got, err := m.listNames(q, nil)
 	if err != nil || !slices.Equal(got, want) {
-		m.p.t.Errorf("%s: %+v: %v\n got %d: %.300q\nwant %d: %.300q", m.cfg.Name, q, err, len(got), got, len(want), want)
+		m.env.t.Errorf("%s: %+v: %v\n got %d: %.300q\nwant %d: %.300q", m.cfg.Name, q, err, len(got), got, len(want), want)
 	}
 }
 
-// bothWays are the keys of the tests' bucket in turn and sorted.
-var bothWays = []listing.Query{{Bucket: "b"}, {Bucket: "b", Sorted: true}}
+// keyQueries are the unsorted and the sorted query for the keys of bucket b.
+var keyQueries = []listing.Query{{Bucket: "b"}, {Bucket: "b", Sorted: true}}
 
-// smallLists lets a node's lists take many pages.
-func (m *machine) smallLists() {
+// useSmallListPages makes the node's lists span many pages.
+func (m *testNode) useSmallListPages() {
 	m.lists.Coordinator.Close()
 	cfg := m.listingConfig()
 	cfg.PageBytes = 1 << 10
 	m.lists.Coordinator = listing.New(cfg)
 }
 
-// Every node lists the same, without what was deleted, also while one of them is away or in doubt.
+// Every node lists the same live keys, even while one node is down or recovering.
 func TestLists(t *testing.T) {
-	inPlace(t, func(t *testing.T, p *place) {
-		nodes := p.cluster(3)
-		keys := keysOf("k", 40)
+	withTestEnv(t, func(t *testing.T, env *testEnv) {
+		nodes := env.startCluster(3)
+		keys := numberedKeys("k", 40)
 		slices.Sort(keys)
 		for i, k := range keys {
 			nodes[i%3].put(k, "v")
@@ -64,15 +65,15 @@ func TestLists(t *testing.T) {
 		nodes[0].want(http.StatusNoContent, "PUT", "/buckets/longer/keys/k", "v", "Content-Type", "text/plain")
 		nodes[0].want(http.StatusNoContent, "PUT", "/buckets/gone/keys/k", "v", "Content-Type", "text/plain")
 		nodes[0].want(http.StatusNoContent, "DELETE", "/buckets/gone/keys/k", "")
-		p.equal(nodes, keys)
-		everywhere := func(nodes ...*machine) {
+		env.awaitReplicasEqual(nodes, keys)
+		everywhere := func(nodes ...*testNode) {
 			t.Helper()
 			for _, m := range nodes {
-				for _, q := range bothWays {
+				for _, q := range keyQueries {
 					m.wantList(q, keys)
 				}
 				m.wantList(listing.Query{}, []string{"b", "longer"})
-				if n, err := m.lists.Count(context.Background(), bothWays[0]); err != nil || n != int64(len(keys)) {
+				if n, err := m.lists.Count(context.Background(), keyQueries[0]); err != nil || n != int64(len(keys)) {
 					t.Errorf("%s counts %d, %v", m.cfg.Name, n, err)
 				}
 			}
@@ -81,25 +82,25 @@ func TestLists(t *testing.T) {
 
 		nodes[1].repair.antiEntropy.MarkAllRecovering()
 		everywhere(nodes...)
-		p.await("it to be sure", func() bool { return nodes[1].Whole() })
+		env.await("it to be sure", func() bool { return nodes[1].Whole() })
 
 		nodes[0].setProps(http.StatusNoContent, "narrow", `{"n_val":1}`)
 		nodes[2].stop()
-		everywhere(nodes[:2]...) // not seen to be gone yet
-		p.await("it to be seen gone", func() bool { return !nodes[0].View().Alive[nodes[2].View().Self] })
+		everywhere(nodes[:2]...) // The node is not marked as down yet.
+		env.await("it to be seen gone", func() bool { return !nodes[0].View().Alive[nodes[2].View().Self] })
 		everywhere(nodes[:2]...)
 
-		// With one owner per partition, those of the two others cannot be listed.
+		// With n_val=1, the partitions of the other two nodes cannot be listed.
 		nodes[1].repair.antiEntropy.MarkAllRecovering()
 		q := listing.Query{Bucket: "narrow", N: 1}
-		_, err := nodes[0].list(q, nil)
+		_, err := nodes[0].listNames(q, nil)
 		var lack *listing.IncompleteError
 		if !errors.As(err, &lack) || len(lack.Partitions) == 0 || len(lack.Partitions) >= 16 || lack.Of != 16 {
 			t.Errorf("%+v: %v", q, err)
 		}
-		for _, p := range lack.Partitions {
-			if nodes[0].View().Ring.Owns(nodes[0].View().Self, p, 1) {
-				t.Errorf("partition %d is named, which the node has itself", p)
+		for _, partition := range lack.Partitions {
+			if nodes[0].View().Ring.Owns(nodes[0].View().Self, partition, 1) {
+				t.Errorf("partition %d is named, which the node has itself", partition)
 			}
 		}
 		page := nodes[0].want(http.StatusOK, "GET", "/metrics", "").body
@@ -116,31 +117,31 @@ func TestLists(t *testing.T) {
 	})
 }
 
-// A member falls silent in the middle of a list: another owner goes on where it was, without a name
-// twice or lost.
-func TestListsOutliveAMember(t *testing.T) {
-	inPlace(t, func(t *testing.T, p *place) {
-		nodes := p.cluster(3)
+// A member becomes unresponsive during a list. Another owner continues from the same position,
+// without repeating or skipping a name.
+func TestListsFailOverToAnotherOwner(t *testing.T) {
+	withTestEnv(t, func(t *testing.T, env *testEnv) {
+		nodes := env.startCluster(3)
 		var keys []string
 		for i := range 150 {
 			keys = append(keys, fmt.Sprintf("%03d%s", i, strings.Repeat("x", 100)))
 			nodes[0].put(keys[i], "v")
 		}
-		p.equal(nodes, keys)
-		nodes[0].smallLists()
-		for _, q := range bothWays {
-			began := false
-			got, err := nodes[0].list(q, func(batches int) {
+		env.awaitReplicasEqual(nodes, keys)
+		nodes[0].useSmallListPages()
+		for _, q := range keyQueries {
+			paused := false
+			got, err := nodes[0].listNames(q, func(batches int) {
 				if batches == 2 {
-					began = true
-					p.net.Pause("10.0.0.2")
+					paused = true
+					env.net.Pause("10.0.0.2")
 				}
 			})
-			if err != nil || !slices.Equal(got, keys) || !began {
-				t.Errorf("%+v: %d names, %v; paused: %t", q, len(got), err, began)
+			if err != nil || !slices.Equal(got, keys) || !paused {
+				t.Errorf("%+v: %d names, %v; paused: %t", q, len(got), err, paused)
 			}
-			p.net.Resume("10.0.0.2")
-			p.await("it to be back", func() bool { return together(nodes) })
+			env.net.Resume("10.0.0.2")
+			env.await("it to be back", func() bool { return allConnected(nodes) })
 		}
 	})
 }

@@ -1,6 +1,6 @@
 package node
 
-// sleep-ok: every test runs in the bubble of inPlace.
+// sleep-ok: every test runs in the bubble of withTestEnv.
 
 import (
 	"bytes"
@@ -18,19 +18,19 @@ import (
 )
 
 func TestOneNode(t *testing.T) {
-	inPlace(t, func(t *testing.T, p *place) {
-		n := p.cluster(1)[0]
+	withTestEnv(t, func(t *testing.T, env *testEnv) {
+		n := env.startCluster(1)[0]
 		n.want(http.StatusOK, "GET", "/readyz", "")
 		n.put("k", "v")
 		n.get("k", "v")
 		if got := n.want(http.StatusOK, "GET", "/buckets/b/keys/k", "").header.Get("X-Cartwheel-Receipt"); !strings.Contains(got, "primaries=1") {
 			t.Errorf("receipt of a read: %q", got)
 		}
-		if n.prop("b", "n_val") != 3.0 || n.prop("b", "allow_mult") != true {
-			t.Errorf("default properties: %v, %v", n.prop("b", "n_val"), n.prop("b", "allow_mult"))
+		if n.bucketProp("b", "n_val") != 3.0 || n.bucketProp("b", "allow_mult") != true {
+			t.Errorf("default properties: %v, %v", n.bucketProp("b", "n_val"), n.bucketProp("b", "allow_mult"))
 		}
 		n.setProps(http.StatusNoContent, "b", `{"allow_mult":false}`)
-		if n.prop("b", "allow_mult") != false {
+		if n.bucketProp("b", "allow_mult") != false {
 			t.Error("a property was not set")
 		}
 		n.want(http.StatusNoContent, "DELETE", "/buckets/b/keys/k", "")
@@ -44,9 +44,9 @@ func TestOneNode(t *testing.T) {
 	})
 }
 
-func TestThreeNodesServeWhatOneTook(t *testing.T) {
-	inPlace(t, func(t *testing.T, p *place) {
-		nodes := p.cluster(3)
+func TestEveryNodeServesEveryWrite(t *testing.T) {
+	withTestEnv(t, func(t *testing.T, env *testEnv) {
+		nodes := env.startCluster(3)
 		for i, m := range nodes {
 			m.put("of-"+m.cfg.Name, m.cfg.Name)
 			for j := range nodes {
@@ -60,9 +60,9 @@ func TestThreeNodesServeWhatOneTook(t *testing.T) {
 	})
 }
 
-func TestNothingIsServedBeforeTheRing(t *testing.T) {
-	inPlace(t, func(t *testing.T, p *place) {
-		n := p.start(p.config("n1", 1, 3))
+func TestNodeServesNoObjectsBeforeJoining(t *testing.T) {
+	withTestEnv(t, func(t *testing.T, env *testEnv) {
+		n := env.start(env.config("n1", 1, 3))
 		time.Sleep(3 * time.Second)
 		n.want(http.StatusOK, "GET", "/livez", "")
 		n.want(http.StatusServiceUnavailable, "GET", "/readyz", "")
@@ -70,26 +70,26 @@ func TestNothingIsServedBeforeTheRing(t *testing.T) {
 		n.want(http.StatusServiceUnavailable, "PUT", "/buckets/b/keys/k", "v", "Content-Type", "text/plain")
 		n.setProps(http.StatusServiceUnavailable, "b", `{"allow_mult":false}`)
 		n.setProps(http.StatusServiceUnavailable, "b", `{"n_val":1}`)
-		if n.prop("b", "allow_mult") != true {
+		if n.bucketProp("b", "allow_mult") != true {
 			t.Error("a refused change shows")
 		}
 	})
 }
 
 func TestLateNodeIsRefused(t *testing.T) {
-	inPlace(t, func(t *testing.T, p *place) {
-		nodes := p.cluster(3)
-		cfg := p.config("n4", 4, 3)
-		late := p.start(cfg)
-		<-late.ended
+	withTestEnv(t, func(t *testing.T, env *testEnv) {
+		nodes := env.startCluster(3)
+		cfg := env.config("n4", 4, 3)
+		late := env.start(cfg)
+		<-late.exited
 		if !errors.Is(late.err, membership.ErrNotMember) {
 			t.Errorf("a fourth node ended with %v", late.err)
 		}
 		late.err = nil
 		nodes[0].put("k", "v")
-		// It let go of everything: the same start is refused in the same way.
-		again := p.start(cfg)
-		<-again.ended
+		// The node has released all its resources, so a second start fails in the same way.
+		again := env.start(cfg)
+		<-again.exited
 		if !errors.Is(again.err, membership.ErrNotMember) {
 			t.Errorf("the second attempt ended with %v", again.err)
 		}
@@ -97,18 +97,19 @@ func TestLateNodeIsRefused(t *testing.T) {
 	})
 }
 
-// A member whose disk is not mounted is told so. With three files of another member it comes back on an empty one.
+// A member whose disk is not mounted waits for an operator. With three metadata files copied from
+// another member, it can rejoin on an empty disk.
 func TestLostDirectory(t *testing.T) {
-	inPlace(t, func(t *testing.T, p *place) {
-		nodes := p.cluster(3)
+	withTestEnv(t, func(t *testing.T, env *testEnv) {
+		nodes := env.startCluster(3)
 		nodes[0].put("k", "v")
-		p.equal(nodes, []string{"k"})
+		env.awaitReplicasEqual(nodes, []string{"k"})
 		dir, uuid := nodes[2].cfg.DataDir, nodes[2].Node.self.UUID
-		empty := p.loseVolume(nodes[2])
+		empty := env.loseVolume(nodes[2])
 		// The waiting node exits when another directory appears at its path, as it does when a disk is mounted late.
 		before := fileContents(t, dir+"-lost")
 		must(t, errors.Join(os.Rename(dir, dir+"-hidden"), os.Rename(dir+"-lost", dir)))
-		<-empty.ended
+		<-empty.exited
 		if !maps.Equal(before, fileContents(t, dir)) {
 			t.Error("the waiting node has changed the member's directory")
 		}
@@ -130,38 +131,38 @@ func TestLostDirectory(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		p.restart(nodes, 2)
-		if !strings.Contains(p.logs.String(), "the store is missing or empty") {
+		env.restart(nodes, 2)
+		if !strings.Contains(env.logs.String(), "the store is missing or empty") {
 			t.Error("it does not know that it lacks what it had")
 		}
-		p.await("all to be back", func() bool { return together(nodes) })
-		p.equal(nodes, []string{"k"})
+		env.await("all to be back", func() bool { return allConnected(nodes) })
+		env.awaitReplicasEqual(nodes, []string{"k"})
 		nodes[2].get("k", "v")
 	})
 }
 
 func TestRestartOfOneNode(t *testing.T) {
-	inPlace(t, func(t *testing.T, p *place) {
-		nodes := p.cluster(3)
+	withTestEnv(t, func(t *testing.T, env *testEnv) {
+		nodes := env.startCluster(3)
 		nodes[0].put("before", "1")
 		nodes[1].stop()
-		p.await("the others to see it gone", func() bool { return !together([]*machine{nodes[0], nodes[2]}) })
+		env.await("the others to see it gone", func() bool { return !allConnected([]*testNode{nodes[0], nodes[2]}) })
 		nodes[0].put("meanwhile", "2")
-		nodes[1] = p.start(nodes[1].cfg)
-		p.await("it to be back", func() bool { return together(nodes) })
+		nodes[1] = env.start(nodes[1].cfg)
+		env.await("it to be back", func() bool { return allConnected(nodes) })
 		nodes[1].get("before", "1")
 		nodes[1].get("meanwhile", "2")
 	})
 }
 
 func TestNodeComesBackAtAnotherAddress(t *testing.T) {
-	inPlace(t, func(t *testing.T, p *place) {
-		nodes := p.cluster(3)
+	withTestEnv(t, func(t *testing.T, env *testEnv) {
+		nodes := env.startCluster(3)
 		nodes[0].put("k", "v")
 		nodes[2].stop()
-		cfg := p.config("n3", 33, 3)
-		nodes[2] = p.start(cfg)
-		p.await("it to be back", func() bool { return together(nodes) })
+		cfg := env.config("n3", 33, 3)
+		nodes[2] = env.start(cfg)
+		env.await("it to be back", func() bool { return allConnected(nodes) })
 		nodes[2].get("k", "v")
 		nodes[0].want(http.StatusNoContent, "PUT", "/buckets/b/keys/all?w=all", "v", "Content-Type", "text/plain")
 	})
@@ -170,24 +171,24 @@ func TestNodeComesBackAtAnotherAddress(t *testing.T) {
 func TestAllNodesComeBack(t *testing.T) {
 	for name, shift := range map[string]int{"same addresses": 0, "other addresses": 20} {
 		t.Run(name, func(t *testing.T) {
-			inPlace(t, func(t *testing.T, p *place) {
-				nodes := p.cluster(3)
+			withTestEnv(t, func(t *testing.T, env *testEnv) {
+				nodes := env.startCluster(3)
 				nodes[0].put("k", "v")
 				nodes[0].setProps(http.StatusNoContent, "b", `{"allow_mult":false}`)
 				for _, m := range nodes {
 					m.stop()
 				}
 				for i, m := range nodes {
-					cfg := p.config(m.cfg.Name, i+1+shift, 3)
+					cfg := env.config(m.cfg.Name, i+1+shift, 3)
 					if shift != 0 {
-						cfg.Join = []string{"10.0.0.21:7000"} // one address that is right is enough
+						cfg.Join = []string{"10.0.0.21:7000"} // One correct seed is enough.
 					}
-					nodes[i] = p.start(cfg)
+					nodes[i] = env.start(cfg)
 				}
-				p.await("the cluster to be back", func() bool { return together(nodes) })
+				env.await("the cluster to be back", func() bool { return allConnected(nodes) })
 				for _, m := range nodes {
 					m.get("k", "v")
-					if m.prop("b", "allow_mult") != false {
+					if m.bucketProp("b", "allow_mult") != false {
 						t.Errorf("%s has lost a property", m.cfg.Name)
 					}
 				}
@@ -197,41 +198,41 @@ func TestAllNodesComeBack(t *testing.T) {
 	}
 }
 
-func TestRingDecidesAboutN(t *testing.T) {
-	inPlace(t, func(t *testing.T, p *place) {
-		n := p.cluster(1)[0]
+func TestRingOverridesConfiguredN(t *testing.T) {
+	withTestEnv(t, func(t *testing.T, env *testEnv) {
+		n := env.startCluster(1)[0]
 		n.setProps(http.StatusNoContent, "b", `{"allow_mult":false}`)
 		n.stop()
 		cfg := n.cfg
-		cfg.N = 5 // a flag that only counts for a new ring
-		n = p.start(cfg)
-		p.await("the node", func() bool { return n.Ready() == nil })
-		if got := n.prop("b", "n_val"); got != 3.0 {
+		cfg.N = 5 // only applies to a new cluster
+		n = env.start(cfg)
+		env.await("the node", func() bool { return n.Ready() == nil })
+		if got := n.bucketProp("b", "n_val"); got != 3.0 {
 			t.Errorf("default n_val %v, the ring has 3", got)
 		}
-		if n.prop("b", "allow_mult") != false {
+		if n.bucketProp("b", "allow_mult") != false {
 			t.Error("a property was lost")
 		}
 	})
 }
 
-func TestFencedStore(t *testing.T) {
-	inPlace(t, func(t *testing.T, p *place) {
-		nodes := p.cluster(3)
+func TestReadOnlyStore(t *testing.T) {
+	withTestEnv(t, func(t *testing.T, env *testEnv) {
+		nodes := env.startCluster(3)
 		nodes[0].put("k", "v")
-		// The guard asks for the free space of a directory that is gone.
+		// Moving the directory makes the store's check of its free space fail.
 		objects := filepath.Join(nodes[0].cfg.DataDir, "objects")
 		if err := os.Rename(objects, objects+".away"); err != nil {
 			t.Fatal(err)
 		}
-		p.await("the fence", func() bool { return nodes[0].Ready() != nil })
+		env.await("the fence", func() bool { return nodes[0].Ready() != nil })
 		nodes[0].want(http.StatusServiceUnavailable, "GET", "/readyz", "")
 		nodes[0].want(http.StatusOK, "GET", "/livez", "")
-		nodes[0].get("k", "v") // also of itself
+		nodes[0].get("k", "v") // The read-only node still serves reads.
 		nodes[0].want(http.StatusOK, "GET", "/buckets/b/keys/k?r=all", "")
-		nodes[0].put("other", "w") // two others take it
+		nodes[0].put("other", "w") // The other two nodes store the write.
 		nodes[1].want(http.StatusServiceUnavailable, "PUT", "/buckets/b/keys/k?w=all", "v", "Content-Type", "text/plain")
-		p.await("the others to hear of it", func() bool {
+		env.await("the others to hear of it", func() bool {
 			for _, peer := range nodes[1].gossip.Load().Peers() {
 				if peer.UUID == nodes[0].Self().UUID {
 					return peer.Alive && peer.StorageDown
@@ -243,15 +244,15 @@ func TestFencedStore(t *testing.T) {
 			t.Fatal(err)
 		}
 		nodes[0].stop()
-		nodes[0] = p.start(nodes[0].cfg)
-		p.await("the node to take writes again", func() bool { return nodes[0].Ready() == nil })
+		nodes[0] = env.start(nodes[0].cfg)
+		env.await("the node to take writes again", func() bool { return nodes[0].Ready() == nil })
 	})
 }
 
 func TestSecondProcessOnOneDirectory(t *testing.T) {
-	inPlace(t, func(t *testing.T, p *place) {
-		p.cluster(1)
-		cfg := p.config("n1", 2, 1)
+	withTestEnv(t, func(t *testing.T, env *testEnv) {
+		env.startCluster(1)
+		cfg := env.config("n1", 2, 1)
 		if n, err := New(cfg); err == nil || !strings.Contains(err.Error(), "in use") {
 			t.Errorf("a second process on a directory: %v", err)
 			if err == nil {
@@ -262,22 +263,22 @@ func TestSecondProcessOnOneDirectory(t *testing.T) {
 }
 
 func TestClonedDirectoryIsRefused(t *testing.T) {
-	inPlace(t, func(t *testing.T, p *place) {
-		nodes := p.cluster(3)
+	withTestEnv(t, func(t *testing.T, env *testEnv) {
+		nodes := env.startCluster(3)
 		nodes[2].stop()
-		copyDir(t, nodes[2].cfg.DataDir, filepath.Join(p.disks, "clone"))
-		nodes[2] = p.start(nodes[2].cfg)
-		p.await("the cluster", func() bool { return together(nodes) })
-		cfg := p.config("n3", 4, 3)
-		cfg.DataDir = filepath.Join(p.disks, "clone")
-		clone := p.start(cfg)
-		<-clone.ended
+		copyDir(t, nodes[2].cfg.DataDir, filepath.Join(env.dir, "clone"))
+		nodes[2] = env.start(nodes[2].cfg)
+		env.await("the cluster", func() bool { return allConnected(nodes) })
+		cfg := env.config("n3", 4, 3)
+		cfg.DataDir = filepath.Join(env.dir, "clone")
+		clone := env.start(cfg)
+		<-clone.exited
 		if !errors.Is(clone.err, cluster.ErrDuplicate) {
 			t.Errorf("a cloned directory ended with %v", clone.err)
 		}
 		clone.err = nil
 		nodes[2].put("k", "v")
-		if !together(nodes) {
+		if !allConnected(nodes) {
 			t.Error("the clone did harm")
 		}
 	})

@@ -6,18 +6,18 @@ import (
 	"testing"
 )
 
-// TestLargeNValDoesNotStopRepair: nodes tell each other all n_vals in use before they compare their
-// copies. One that the message cannot carry would end every comparison in the cluster.
+// Nodes exchange all n_vals in use before an anti-entropy session. An n_val that does not fit into
+// that message would stop anti-entropy in the whole cluster.
 func TestLargeNValDoesNotStopRepair(t *testing.T) {
-	inPlace(t, func(t *testing.T, p *place) {
-		nodes := p.cluster(3)
+	withTestEnv(t, func(t *testing.T, env *testEnv) {
+		nodes := env.startCluster(3)
 		for _, n := range []string{"100000", "2147483647", "65"} {
-			if a := nodes[0].setProps(http.StatusBadRequest, "wide", `{"n_val":`+n+`}`); !strings.Contains(a.body, `"n_val":"more_than_64"`) {
-				t.Errorf("n_val %s: %v", n, a)
+			if resp := nodes[0].setProps(http.StatusBadRequest, "wide", `{"n_val":`+n+`}`); !strings.Contains(resp.body, `"n_val":"more_than_64"`) {
+				t.Errorf("n_val %s: %v", n, resp)
 			}
 		}
 		nodes[0].setProps(http.StatusNoContent, "wide", `{"n_val":64}`)
-		p.await("every node to have compared its copies with the others'", func() bool {
+		env.await("every node to have compared its copies with the others'", func() bool {
 			for _, m := range nodes {
 				verified := m.Repair().Verified
 				for _, v := range verified {

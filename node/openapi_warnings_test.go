@@ -1,11 +1,12 @@
 package node
 
-// warnings causes each kind of response with a misspelt parameter, and with format=json where that adds a header.
-func (d *driver) warnings() {
+// checkWarnings provokes each kind of response with a misspelled parameter. It adds format=json
+// where that adds a header.
+func (d *apiDriver) checkWarnings() {
 	d.t.Helper()
 	const (
 		key     = "/buckets/b/keys/warned"
-		guarded = "/buckets/bc/keys/warned" // its bucket requires a context
+		guarded = "/buckets/bc/keys/warned" // This bucket requires a context.
 		typo    = "?tiemout=1"
 		asJSON  = typo + "&format=json"
 	)
@@ -17,8 +18,8 @@ func (d *driver) warnings() {
 	d.send(412, "GET", key+typo, "", "If-Match", `"x"`)
 	d.send(400, "GET", key+typo+"&r=x", "")
 	d.send(503, "GET", key+typo+"&timeout=0", "")
-	d.send(409, "PUT", key+typo, "v", with(asText, "X-Riak-If-Not-Modified", "x")...)
-	d.send(412, "PUT", key+typo, "v", with(asText, "If-None-Match", "*")...)
+	d.send(409, "PUT", key+typo, "v", withHeaders(asText, "X-Riak-If-Not-Modified", "x")...)
+	d.send(412, "PUT", key+typo, "v", withHeaders(asText, "If-None-Match", "*")...)
 	d.send(204, "PUT", key, "w", asText...)
 	d.send(300, "GET", key+typo, "")
 	d.send(204, "DELETE", key+typo, "")

@@ -9,9 +9,10 @@ import (
 	"time"
 )
 
-// BenchmarkChangeProps changes one bucket after the other, at three nodes by turns, while 5,000 have
-// properties of their own. cpu-us/node is what a change costs each node, client and HTTP included;
-// peer-bytes/op is what all nodes send each other for it, gossip not counted.
+// BenchmarkChangeProps changes the properties of one bucket at a time, through each of three nodes
+// in turn, while 5,000 buckets have properties. cpu-us/node is the CPU time of a change per node,
+// including the client and HTTP. peer-bytes/op is the traffic between all nodes for a change,
+// excluding gossip.
 func BenchmarkChangeProps(b *testing.B) {
 	const buckets = 5000
 	nodes, addrs := startBenchCluster(b)

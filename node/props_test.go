@@ -1,6 +1,6 @@
 package node
 
-// sleep-ok: every test runs in the bubble of inPlace.
+// sleep-ok: every test runs in the bubble of withTestEnv.
 
 import (
 	"context"
@@ -22,38 +22,38 @@ import (
 )
 
 func TestPropertiesReachAllNodes(t *testing.T) {
-	inPlace(t, func(t *testing.T, p *place) {
-		nodes := p.cluster(3)
+	withTestEnv(t, func(t *testing.T, env *testEnv) {
+		nodes := env.startCluster(3)
 		nodes[0].setProps(http.StatusNoContent, "b", `{"allow_mult":false}`)
 		for _, m := range nodes {
-			// The answer waited for the live members.
-			if m.prop("b", "allow_mult") != false {
+			// The response was sent only after all live members had the change.
+			if m.bucketProp("b", "allow_mult") != false {
 				t.Errorf("%s does not have the property", m.cfg.Name)
 			}
 		}
 		nodes[2].stop()
 		nodes[1].setProps(http.StatusNoContent, "b", `{"r":1}`)
 		nodes[0].setProps(http.StatusNoContent, "other", `{"w":1}`)
-		nodes[2] = p.start(nodes[2].cfg)
-		p.await("the node that was away to learn what it missed", func() bool {
-			return nodes[2].Ready() == nil && nodes[2].prop("b", "r") == 1.0 && nodes[2].prop("other", "w") == 1.0
+		nodes[2] = env.start(nodes[2].cfg)
+		env.await("the node that was away to learn what it missed", func() bool {
+			return nodes[2].Ready() == nil && nodes[2].bucketProp("b", "r") == 1.0 && nodes[2].bucketProp("other", "w") == 1.0
 		})
 		for _, m := range nodes {
-			if m.prop("b", "allow_mult") != false || m.prop("b", "r") != 1.0 {
-				t.Errorf("%s: allow_mult %v, r %v", m.cfg.Name, m.prop("b", "allow_mult"), m.prop("b", "r"))
+			if m.bucketProp("b", "allow_mult") != false || m.bucketProp("b", "r") != 1.0 {
+				t.Errorf("%s: allow_mult %v, r %v", m.cfg.Name, m.bucketProp("b", "allow_mult"), m.bucketProp("b", "r"))
 			}
 		}
 	})
 }
 
-// Properties outlive a crash, as their log does, and an orderly stop leaves all of them in props.json, which is
-// all that the version before the log reads.
-func TestPropertiesAreKept(t *testing.T) {
-	inPlace(t, func(t *testing.T, p *place) {
-		m := p.cluster(1)[0]
+// Properties survive a crash through their log. A clean shutdown writes all of them to props.json,
+// which is the only file that older versions read.
+func TestPropertiesSurviveCrashAndShutdown(t *testing.T) {
+	withTestEnv(t, func(t *testing.T, env *testEnv) {
+		m := env.startCluster(1)[0]
 		m.setProps(http.StatusNoContent, "a", `{"r":1}`)
 		m.setProps(http.StatusNoContent, "b", `{"w":1}`)
-		crashed := filepath.Join(p.disks, "crashed")
+		crashed := filepath.Join(env.dir, "crashed")
 		copyDir(t, m.cfg.DataDir, crashed)
 		m.stop()
 		document, err := os.ReadFile(filepath.Join(m.cfg.DataDir, props.SnapshotFile))
@@ -65,11 +65,11 @@ func TestPropertiesAreKept(t *testing.T) {
 		}
 		for _, dir := range []string{m.cfg.DataDir, crashed} {
 			cfg := m.cfg
-			cfg.DataDir, cfg.Network = dir, p.net.Host("10.0.0.1")
-			again := p.start(cfg)
-			p.await("the node to be ready", func() bool { return again.Ready() == nil })
-			if again.prop("a", "r") != 1.0 || again.prop("b", "w") != 1.0 {
-				t.Errorf("%s: r %v, w %v", dir, again.prop("a", "r"), again.prop("b", "w"))
+			cfg.DataDir, cfg.Network = dir, env.net.Host("10.0.0.1")
+			again := env.start(cfg)
+			env.await("the node to be ready", func() bool { return again.Ready() == nil })
+			if again.bucketProp("a", "r") != 1.0 || again.bucketProp("b", "w") != 1.0 {
+				t.Errorf("%s: r %v, w %v", dir, again.bucketProp("a", "r"), again.bucketProp("b", "w"))
 			}
 			again.stop()
 		}
@@ -77,42 +77,43 @@ func TestPropertiesAreKept(t *testing.T) {
 }
 
 func TestNValChangesOnlyWhileTheBucketIsEmpty(t *testing.T) {
-	inPlace(t, func(t *testing.T, p *place) {
-		nodes := p.cluster(3)
+	withTestEnv(t, func(t *testing.T, env *testEnv) {
+		nodes := env.startCluster(3)
 		nodes[0].setProps(http.StatusNoContent, "empty", `{"n_val":1}`)
 		nodes[1].setProps(http.StatusNoContent, "b", `{"n_val":1}`)
-		// One object, on one node, and it does not matter which one is asked.
+		// One object on one node blocks the change, whichever node receives the request.
 		nodes[2].put("k", "v")
 		for _, m := range nodes {
 			m.setProps(http.StatusConflict, "b", `{"n_val":2}`)
 			m.setProps(http.StatusNoContent, "b", `{"n_val":1,"r":1}`)
 		}
 		nodes[0].want(http.StatusConflict, "DELETE", "/buckets/b/props", "")
-		// A tombstone is an object.
+		// A tombstone also counts as an object.
 		nodes[0].want(http.StatusNoContent, "DELETE", "/buckets/b/keys/k", "")
 		nodes[0].setProps(http.StatusConflict, "b", `{"n_val":2}`)
-		// Buckets whose names begin alike are others.
+		// A bucket whose name only shares a prefix is not affected.
 		nodes[0].setProps(http.StatusNoContent, "b2", `{"n_val":2}`)
 
 		nodes[2].stop()
-		a := nodes[0].setProps(http.StatusServiceUnavailable, "empty", `{"n_val":2}`)
-		if !strings.Contains(a.body, "n3") {
-			t.Errorf("the refusal does not name the member that is away: %v", a)
+		resp := nodes[0].setProps(http.StatusServiceUnavailable, "empty", `{"n_val":2}`)
+		if !strings.Contains(resp.body, "n3") {
+			t.Errorf("the refusal does not name the member that is away: %v", resp)
 		}
 		nodes[0].setProps(http.StatusNoContent, "empty", `{"r":1}`)
 	})
 }
 
-// A change of properties that comes while the first view is made is in the view that follows.
-func TestPropertiesChangeBesideTheFirstView(t *testing.T) {
-	inPlace(t, func(t *testing.T, p *place) {
-		n := p.cluster(1)[0]
+// A change of properties that arrives while the first view is being built must appear in the next
+// view.
+func TestPropertiesChangeWhileFirstViewIsBuilt(t *testing.T) {
+	withTestEnv(t, func(t *testing.T, env *testEnv) {
+		n := env.startCluster(1)[0]
 		change, err := props.ParseChange("", "b", []byte(`{"props":{"n_val":1}}`))
 		if err != nil {
 			t.Fatal(err)
 		}
 		synctest.Wait()
-		// The node has read the properties, and has no view yet.
+		// Simulate a node that has read the properties but has no view yet.
 		n.viewMu.Lock()
 		first := n.view.Swap(nil)
 		applied := make(chan error)
@@ -120,7 +121,7 @@ func TestPropertiesChangeBesideTheFirstView(t *testing.T) {
 		for n.props.Set().Placement() == first.Placement {
 			runtime.Gosched()
 		}
-		for range 10_000 { // time enough to overtake the view
+		for range 10_000 { // Give the change enough time to overtake the view.
 			runtime.Gosched()
 		}
 		n.view.Store(first)
@@ -134,19 +135,20 @@ func TestPropertiesChangeBesideTheFirstView(t *testing.T) {
 	})
 }
 
-// prefixes is a store that is asked for nothing else.
-type prefixes func(prefix string) (bool, error)
+// prefixFunc is a fake store that only implements HasPrefix.
+type prefixFunc func(prefix string) (bool, error)
 
-func (f prefixes) HasPrefix(prefix string) (bool, error) { return f(prefix) }
+func (f prefixFunc) HasPrefix(prefix string) (bool, error) { return f(prefix) }
 
-// Views say who is away. None waits until a disk has said whether buckets are empty.
-func TestNoViewWaitsForTheDisk(t *testing.T) {
-	inPlace(t, func(t *testing.T, p *place) {
-		n := p.cluster(1)[0]
+// A new view may mark a member as down, so it must not wait while the store checks whether buckets
+// are empty.
+func TestViewUpdateDoesNotWaitForDisk(t *testing.T) {
+	withTestEnv(t, func(t *testing.T, env *testEnv) {
+		n := env.startCluster(1)[0]
 		synctest.Wait()
-		looks := 0
-		n.propSync.Objects = prefixes(func(string) (bool, error) {
-			looks++
+		checks := 0
+		n.propSync.Objects = prefixFunc(func(string) (bool, error) {
+			checks++
 			if !n.viewMu.TryLock() {
 				t.Error("the store is asked with the lock that the next view needs")
 				return false, nil
@@ -155,16 +157,15 @@ func TestNoViewWaitsForTheDisk(t *testing.T) {
 			return false, nil
 		})
 		n.setProps(http.StatusNoContent, "b", `{"n_val":1}`)
-		if looks < 2 { // one for the client, and one for the trees
-			t.Errorf("%d looks into the store: the test shows nothing", looks)
+		if checks < 2 { // one check for the client's request, and one for the Merkle trees
+			t.Errorf("%d looks into the store: the test shows nothing", checks)
 		}
 	})
 }
 
-// ringDocument and properties refuse what is none.
-func TestDocumentsRefuseWhatIsNone(t *testing.T) {
-	inPlace(t, func(t *testing.T, p *place) {
-		n := p.cluster(1)[0]
+func TestGossipDocumentsRejectInvalidData(t *testing.T) {
+	withTestEnv(t, func(t *testing.T, env *testEnv) {
+		n := env.startCluster(1)[0]
 		d := ringDocument{n.Node}
 		own, err := d.Encode()
 		if err != nil || d.Merge(own) != nil {
@@ -187,9 +188,9 @@ func TestDocumentsRefuseWhatIsNone(t *testing.T) {
 	})
 }
 
-func TestAsk(t *testing.T) {
-	inPlace(t, func(t *testing.T, p *place) {
-		nodes := p.cluster(2)
+func TestPeerCalls(t *testing.T) {
+	withTestEnv(t, func(t *testing.T, env *testEnv) {
+		nodes := env.startCluster(2)
 		a, b := nodes[0].Node, nodes[1].Node
 		bucket := []byte(ring.Key{Bucket: "b"}.Name())
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
@@ -205,7 +206,7 @@ func TestAsk(t *testing.T) {
 			uuid, addr string
 			kind       cluster.Kind
 			payload    string
-			want       error // nil: any
+			want       error // nil means any error
 		}{
 			"another node at the address": {"somebody", b.self.Peer, cluster.KindBucketEmpty, string(bucket), transport.ErrWrongNode},
 			"this node itself":            {"", a.self.Peer, cluster.KindBucketEmpty, string(bucket), cluster.ErrSelf},
@@ -226,7 +227,7 @@ func TestAsk(t *testing.T) {
 			t.Errorf("a member that rejects a request, as an older version does, must count as responsive: %v", err)
 		}
 
-		p.net.Pause("10.0.0.2")
+		env.net.Pause("10.0.0.2")
 		current := a.View().Ring
 		if i, _ := current.Index(b.self.UUID); a.monitor.Collector().Nodes(ctx, current).Nodes[i].Responsive {
 			t.Error("a silent member seems to answer")
@@ -238,28 +239,29 @@ func TestAsk(t *testing.T) {
 		if took := time.Since(start); err == nil || took > 310*time.Millisecond {
 			t.Errorf("a silent node, 300 ms: %v after %v", err, took)
 		}
-		given, giveUp := context.WithCancel(t.Context())
-		time.AfterFunc(100*time.Millisecond, giveUp)
+		cancelable, cancelCall := context.WithCancel(t.Context())
+		time.AfterFunc(100*time.Millisecond, cancelCall)
 		start = time.Now()
-		_, err = a.peers.CallNodeAt(given, "", b.self.Peer, cluster.KindBucketEmpty, bucket)
+		_, err = a.peers.CallNodeAt(cancelable, "", b.self.Peer, cluster.KindBucketEmpty, bucket)
 		if took := time.Since(start); !errors.Is(err, context.Canceled) || took > 110*time.Millisecond {
 			t.Errorf("given up after 100 ms: %v after %v", err, took)
 		}
-		p.net.Resume("10.0.0.2")
+		env.net.Resume("10.0.0.2")
 	})
 }
 
-// A node without a ring answers members' questions, which it should not get, with a refusal.
+// A node without a ring rejects the requests that only members may send, with exactly one response
+// each.
 func TestServeWithoutRing(t *testing.T) {
-	inPlace(t, func(t *testing.T, p *place) {
-		n := p.start(p.config("n1", 1, 3))
+	withTestEnv(t, func(t *testing.T, env *testEnv) {
+		n := env.start(env.config("n1", 1, 3))
 		for _, kind := range []transport.Kind{0, transport.Kind(cluster.KindDocument), transport.Kind(cluster.KindPush), 16, 17, 18, 99} {
-			answers := make(chan transport.Response, 2)
-			n.endpoints.Serve(transport.Peer{}, transport.Request{Kind: kind, Payload: []byte("?")}, func(r transport.Response) { answers <- r })
+			responses := make(chan transport.Response, 2)
+			n.endpoints.Serve(transport.Peer{}, transport.Request{Kind: kind, Payload: []byte("?")}, func(r transport.Response) { responses <- r })
 			time.Sleep(time.Second)
-			if len(answers) != 1 {
-				t.Errorf("kind %d: %d answers", kind, len(answers))
-			} else if r := <-answers; r.Status == transport.StatusOK {
+			if len(responses) != 1 {
+				t.Errorf("kind %d: %d answers", kind, len(responses))
+			} else if r := <-responses; r.Status == transport.StatusOK {
 				t.Errorf("kind %d was served", kind)
 			}
 		}

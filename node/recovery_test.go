@@ -1,6 +1,6 @@
 package node
 
-// sleep-ok: every test with a node runs in the bubble of inPlace.
+// sleep-ok: every test with a node runs in the bubble of withTestEnv.
 
 import (
 	"fmt"
@@ -18,14 +18,14 @@ import (
 	"cartwheel/internal/data/props"
 )
 
-// change posts a membership change.
-func (m *machine) change(status int, body string) reply {
-	m.p.t.Helper()
+// postChange requests a membership change, and checks the status.
+func (m *testNode) postChange(status int, body string) response {
+	m.env.t.Helper()
 	return m.want(status, "POST", "/cluster/change", body, "Content-Type", "application/json")
 }
 
 // wantNoLoss fails if one of the nodes reports data loss.
-func wantNoLoss(t *testing.T, nodes ...*machine) {
+func wantNoLoss(t *testing.T, nodes ...*testNode) {
 	t.Helper()
 	for _, m := range nodes {
 		if losses := m.DataLoss(); len(losses) > 0 {
@@ -34,48 +34,48 @@ func wantNoLoss(t *testing.T, nodes ...*machine) {
 	}
 }
 
-// grownFromOne returns a cluster that has grown from one node to three, and a function that puts the
-// first node's directory from before the growth back. That directory has the value "old" under the keys
-// "stays" and "gone", and tombstones in most partitions.
-func (p *place) grownFromOne() (nodes []*machine, putBack func(part string)) {
-	nodes = p.cluster(1)
-	for _, key := range append(keysOf("t", 40), "stays", "gone") {
+// growFromOneNode returns a cluster that has grown from one node to three, and a function that
+// rolls the first node back to before the growth. The old directory has the value "old" under the
+// keys "stays" and "gone", and tombstones in most partitions.
+func (env *testEnv) growFromOneNode() (nodes []*testNode, rollBack func(part string)) {
+	nodes = env.startCluster(1)
+	for _, key := range append(numberedKeys("t", 40), "stays", "gone") {
 		nodes[0].put(key, "old")
 	}
-	nodes[0].delete(keysOf("t", 40)...)
-	nodes[0].cfg.ReapAfter = time.Second // from the next start on
-	putBack = p.snapshot(nodes, 0)
-	nodes = append(nodes, p.join("n2", 2, reapsSoon), p.join("n3", 3, reapsSoon))
-	p.settled(nodes...)
-	return nodes, putBack
+	nodes[0].delete(numberedKeys("t", 40)...)
+	nodes[0].cfg.ReapAfter = time.Second // takes effect at the next start
+	rollBack = env.snapshot(nodes, 0)
+	nodes = append(nodes, env.startJoiner("n2", 2, fastReaping), env.startJoiner("n3", 3, fastReaping))
+	env.awaitSettled(nodes...)
+	return nodes, rollBack
 }
 
-// The old copy is the only member of its ring, so it can reap on its own. Its reap number is then the
-// highest in the cluster, and proves nothing.
-func TestOldCopyFromBeforeAMembershipChange(t *testing.T) {
-	for name, alone := range map[string]time.Duration{"reaps alone": someRounds, "meets the others at once": 0} {
+// The rolled-back node is the only member of its old ring, so it can reap on its own. Its reap
+// epoch is then the highest in the cluster, and must be ignored.
+func TestRollbackToBeforeAMembershipChange(t *testing.T) {
+	for name, alone := range map[string]time.Duration{"reaps alone": reapWait, "meets the others at once": 0} {
 		t.Run(name, func(t *testing.T) {
-			inPlace(t, func(t *testing.T, p *place) {
-				nodes, putBack := p.grownFromOne()
-				keys := keysOf("k", 40)
+			withTestEnv(t, func(t *testing.T, env *testEnv) {
+				nodes, rollBack := env.growFromOneNode()
+				keys := numberedKeys("k", 40)
 				for _, key := range keys {
 					nodes[1].put(key, "new")
 				}
 				nodes[1].delete("gone")
-				p.reaped(nodes, "gone")
+				env.awaitReaped(nodes, "gone")
 				nodes[0].stop()
-				putBack(".")
+				rollBack(".")
 				if alone > 0 {
-					p.net.Partition([]string{"10.0.0.1"}, []string{"10.0.0.2", "10.0.0.3"})
+					env.net.Partition([]string{"10.0.0.1"}, []string{"10.0.0.2", "10.0.0.3"})
 				}
-				p.restart(nodes, 0)
+				env.restart(nodes, 0)
 				if alone > 0 {
 					time.Sleep(alone)
-					p.reaped(nodes[:1], "t1")
+					env.awaitReaped(nodes[:1], "t1")
 					nodes[0].put("meanwhile", "alone")
-					p.net.HealAll()
+					env.net.HealAll()
 				}
-				p.settled(nodes...)
+				env.awaitSettled(nodes...)
 				for _, m := range nodes {
 					for _, key := range keys {
 						m.get(key+"?r=all", "new")
@@ -91,42 +91,42 @@ func TestOldCopyFromBeforeAMembershipChange(t *testing.T) {
 				}
 				wantNoLoss(t, nodes...)
 				nodes[1].delete("stays")
-				p.reaped(nodes, "stays")
+				env.awaitReaped(nodes, "stays")
 			})
 		})
 	}
 }
 
-// By the old copy's properties the key has no other owner that could be asked about it.
-func TestOldCopyWithAnOldNVal(t *testing.T) {
-	inPlace(t, func(t *testing.T, p *place) {
-		nodes, keys := p.cluster(3, reapsSoon), keysOf("k", 20)
+// According to the old properties, the key has no other owner that could revalidate it.
+func TestRollbackToAnOldNVal(t *testing.T) {
+	withTestEnv(t, func(t *testing.T, env *testEnv) {
+		nodes, keys := env.startCluster(3, fastReaping), numberedKeys("k", 20)
 		nodes[0].setProps(http.StatusNoContent, "b", `{"n_val":1}`)
 		for _, key := range keys {
 			nodes[0].put(key, "old")
 		}
-		putBack := p.snapshot(nodes, 2)
+		rollBack := env.snapshot(nodes, 2)
 		nodes[0].delete(keys...)
-		p.reaped(nodes, keys...)
+		env.awaitReaped(nodes, keys...)
 		nodes[0].setProps(http.StatusNoContent, "b", `{"n_val":3}`)
 		nodes[2].stop()
-		putBack(".")
-		p.net.Partition([]string{"10.0.0.3"}, []string{"10.0.0.1", "10.0.0.2"})
-		p.restart(nodes, 2)
-		p.await("its start", func() bool { return nodes[2].View() != nil })
-		// The reap numbers arrive, and the properties do not yet.
+		rollBack(".")
+		env.net.Partition([]string{"10.0.0.3"}, []string{"10.0.0.1", "10.0.0.2"})
+		env.restart(nodes, 2)
+		env.await("its start", func() bool { return nodes[2].View() != nil })
+		// The node receives the reap epochs, but not yet the properties.
 		all := nodes[0].repair.reapEpochs
 		numbers, err := os.ReadFile(filepath.Join(nodes[0].cfg.DataDir, reapEpochsFile))
 		must(t, err)
 		nodes[2].stop()
 		must(t, os.WriteFile(filepath.Join(nodes[2].cfg.DataDir, reapEpochsFile), numbers, 0o600))
-		p.restart(nodes, 2)
-		time.Sleep(someRounds)
+		env.restart(nodes, 2)
+		time.Sleep(reapWait)
 		if nodes[2].repair.reapEpochs.Latest() != all.Latest() || nodes[2].repair.reapEpochs.Outdated() == nil {
 			t.Error("the old copy has finished revalidating without asking any member")
 		}
-		p.net.HealAll()
-		p.settled(nodes...)
+		env.net.HealAll()
+		env.awaitSettled(nodes...)
 		for _, key := range keys {
 			nodes[0].want(http.StatusNotFound, "GET", "/buckets/b/keys/"+key+"?r=all", "")
 		}
@@ -134,50 +134,50 @@ func TestOldCopyWithAnOldNVal(t *testing.T) {
 }
 
 // Nothing was reaped and the ring is the same, so only the other members know that the node has run since.
-func TestOldCopyIsDetectedByItsStarts(t *testing.T) {
-	inPlace(t, func(t *testing.T, p *place) {
-		nodes := p.cluster(3)
-		putBack := p.snapshot(nodes, 2)
-		time.Sleep(5 * time.Second) // gossip spreads the start
+func TestRollbackIsDetectedByForgottenStart(t *testing.T) {
+	withTestEnv(t, func(t *testing.T, env *testEnv) {
+		nodes := env.startCluster(3)
+		rollBack := env.snapshot(nodes, 2)
+		time.Sleep(5 * time.Second) // Let gossip spread the record of the start.
 		nodes[1].stop()
 		nodes[0].put("k", "v")
 		nodes[2].stop()
-		putBack(".")
+		rollBack(".")
 		nodes[0].repair.throttle.Hold(true, 0)
-		p.restart(nodes, 2)
-		p.await("its start", func() bool { return nodes[2].Ready() == nil })
+		env.restart(nodes, 2)
+		env.await("its start", func() bool { return nodes[2].Ready() == nil })
 		nodes[0].stop()
-		p.restart(nodes, 1)
+		env.restart(nodes, 1)
 		time.Sleep(15 * time.Second)
-		nodes[1].want(http.StatusServiceUnavailable, "GET", "/buckets/b/keys/k", "") // two 404s would hide the write
-		p.restart(nodes, 0)
-		p.settled(nodes...)
+		nodes[1].want(http.StatusServiceUnavailable, "GET", "/buckets/b/keys/k", "") // Two 404s would hide the write.
+		env.restart(nodes, 0)
+		env.awaitSettled(nodes...)
 		nodes[2].get("k?r=all", "v")
 		wantNoLoss(t, nodes...)
 	})
 }
 
 func TestRestoreAfterARollback(t *testing.T) {
-	inPlace(t, func(t *testing.T, p *place) {
-		nodes, keys := p.cluster(1, reapsSoon), keysOf("k", 20)
+	withTestEnv(t, func(t *testing.T, env *testEnv) {
+		nodes, keys := env.startCluster(1, fastReaping), numberedKeys("k", 20)
 		nodes[0].setProps(http.StatusNoContent, "b", `{"last_write_wins":true}`)
 		for _, key := range keys {
 			nodes[0].put(key, "sunday")
 		}
-		putBack := p.snapshot(nodes, 0)
+		rollBack := env.snapshot(nodes, 0)
 		for _, key := range keys {
 			nodes[0].put(key, "monday")
 		}
 		saved, _ := nodes[0].backUp("monday", "")
 		nodes[0].stop()
-		putBack(".")
-		p.restart(nodes, 0)
-		p.settled(nodes...)
-		for _, key := range keysOf("t", 60) {
+		rollBack(".")
+		env.restart(nodes, 0)
+		env.awaitSettled(nodes...)
+		for _, key := range numberedKeys("t", 60) {
 			nodes[0].put(key, "v")
 			nodes[0].delete(key)
 		}
-		p.reaped(nodes, keysOf("t", 60)...)
+		env.awaitReaped(nodes, numberedKeys("t", 60)...)
 		nodes[0].restoreFrom(saved, backup.Options{}, "restored:20")
 		nodes[0].get("k7", "monday")
 	})
@@ -195,7 +195,8 @@ var metadataFaults = map[string]func(path, old string) error{
 	},
 }
 
-// A single node has no member that could supply a file, so each one is checked against something else.
+// A single node has no other member that could supply a lost file, so it must check each file
+// against its other data.
 //
 //test:heavy
 func TestMetadataFileOfASingleNode(t *testing.T) {
@@ -205,24 +206,24 @@ func TestMetadataFileOfASingleNode(t *testing.T) {
 	} {
 		for name, fault := range metadataFaults {
 			t.Run(file+" "+name, func(t *testing.T) {
-				inPlace(t, func(t *testing.T, p *place) {
-					nodes := p.cluster(1, reapsSoon)
+				withTestEnv(t, func(t *testing.T, env *testEnv) {
+					nodes := env.startCluster(1, fastReaping)
 					nodes[0].setProps(http.StatusNoContent, "b", `{"r":1}`)
 					nodes[0].put("first", "v")
 					nodes[0].delete("first")
-					p.reaped(nodes, "first")
-					p.snapshot(nodes, 0)
+					env.awaitReaped(nodes, "first")
+					env.snapshot(nodes, 0)
 					nodes[0].setProps(http.StatusNoContent, "b", `{"r":"all"}`)
 					nodes[0].put("stays", "v")
 					nodes[0].put("gone", "v")
 					saved, _ := nodes[0].backUp("saved", "")
 					nodes[0].delete("gone")
-					p.reaped(nodes, "gone")
+					env.awaitReaped(nodes, "gone")
 					nodes[0].stop()
 					dir := nodes[0].cfg.DataDir
 					must(t, fault(filepath.Join(dir, file), filepath.Join(dir+"-then", file)))
-					p.restart(nodes, 0)
-					p.settled(nodes...)
+					env.restart(nodes, 0)
+					env.awaitSettled(nodes...)
 					nodes[0].restoreFrom(saved, backup.Options{}, "reaped:1 unchanged:1")
 					nodes[0].want(http.StatusNotFound, "GET", "/buckets/b/keys/gone", "")
 					nodes[0].get("stays", "v")
@@ -233,8 +234,8 @@ func TestMetadataFileOfASingleNode(t *testing.T) {
 					nodes[0].wantLoss(wantLoss)
 					nodes[0].acknowledgeAll()
 					nodes[0].stop()
-					p.restart(nodes, 0)
-					p.settled(nodes...)
+					env.restart(nodes, 0)
+					env.awaitSettled(nodes...)
 					wantNoLoss(t, nodes...)
 				})
 			})
@@ -242,37 +243,37 @@ func TestMetadataFileOfASingleNode(t *testing.T) {
 	}
 }
 
-// In a cluster the other members supply what is lost, and there is nothing to report.
+// In a cluster, the other members supply a lost file, so there is no data loss to report.
 //
 //test:heavy
 func TestMetadataFileOfAMember(t *testing.T) {
 	for _, file := range []string{reapEpochsFile, membership.RingFile, props.SnapshotFile, lossFile, datadir.StoreInfoFile} {
 		for name, fault := range metadataFaults {
 			t.Run(file+" "+name, func(t *testing.T) {
-				inPlace(t, func(t *testing.T, p *place) {
-					nodes := p.cluster(1, reapsSoon) // n1 has no --join address
+				withTestEnv(t, func(t *testing.T, env *testEnv) {
+					nodes := env.startCluster(1, fastReaping) // n1 has no --join address
 					nodes[0].setProps(http.StatusNoContent, "b", `{"r":1}`)
 					nodes[0].put("first", "v")
 					nodes[0].delete("first")
-					p.reaped(nodes, "first")
-					p.snapshot(nodes, 0)
-					nodes = append(nodes, p.join("n2", 2, reapsSoon))
-					p.settled(nodes...)
+					env.awaitReaped(nodes, "first")
+					env.snapshot(nodes, 0)
+					nodes = append(nodes, env.startJoiner("n2", 2, fastReaping))
+					env.awaitSettled(nodes...)
 					nodes[0].setProps(http.StatusNoContent, "b", `{"r":"all"}`)
 					nodes[0].put("stays", "v")
 					nodes[0].put("gone", "v")
 					saved, _ := nodes[0].backUp("saved", "")
 					nodes[0].delete("gone")
-					p.reaped(nodes, "gone")
+					env.awaitReaped(nodes, "gone")
 					nodes[0].stop()
 					dir := nodes[0].cfg.DataDir
 					must(t, fault(filepath.Join(dir, file), filepath.Join(dir+"-then", file)))
-					p.restart(nodes, 0)
-					p.await("its start", func() bool { return nodes[0].Ready() == nil })
-					if r := nodes[0].prop("b", "r"); r != "all" {
+					env.restart(nodes, 0)
+					env.await("its start", func() bool { return nodes[0].Ready() == nil })
+					if r := nodes[0].bucketProp("b", "r"); r != "all" {
 						t.Errorf("the node serves with r=%v", r)
 					}
-					p.settled(nodes...)
+					env.awaitSettled(nodes...)
 					nodes[0].restoreFrom(saved, backup.Options{}, "reaped:1 unchanged:1")
 					nodes[0].get("stays", "v")
 					wantNoLoss(t, nodes...)
@@ -284,8 +285,8 @@ func TestMetadataFileOfAMember(t *testing.T) {
 
 // Without store.json and without objects, the directory would look like that of a new node.
 func TestMissingStoreFileDoesNotHideAnEmptyStore(t *testing.T) {
-	inPlace(t, func(t *testing.T, p *place) {
-		nodes := p.cluster(1)
+	withTestEnv(t, func(t *testing.T, env *testEnv) {
+		nodes := env.startCluster(1)
 		nodes[0].put("k", "v")
 		nodes[0].stop()
 		cfg := nodes[0].cfg
@@ -300,74 +301,75 @@ func TestMissingStoreFileDoesNotHideAnEmptyStore(t *testing.T) {
 	})
 }
 
-// A member that was down or cut off has the current bucket properties before it coordinates a write.
+// A member that was down or partitioned fetches the current bucket properties before it coordinates
+// a write.
 func TestReturningMemberUsesCurrentProperties(t *testing.T) {
 	for name, restarts := range map[string]bool{"restarted": true, "cut off": false} {
 		t.Run(name, func(t *testing.T) {
-			inPlace(t, func(t *testing.T, p *place) {
-				nodes := p.cluster(3, func(c *Config) { c.NoDefaultSiblings = true })
+			withTestEnv(t, func(t *testing.T, env *testEnv) {
+				nodes := env.startCluster(3, func(c *Config) { c.NoDefaultSiblings = true })
 				if restarts {
 					nodes[2].stop()
 				} else {
-					p.net.Partition([]string{"10.0.0.3"}, []string{"10.0.0.1", "10.0.0.2"})
+					env.net.Partition([]string{"10.0.0.3"}, []string{"10.0.0.1", "10.0.0.2"})
 				}
 				time.Sleep(time.Minute)
 				nodes[0].setProps(http.StatusNoContent, "b", `{"allow_mult":true,"ttl":"1h"}`)
 				if restarts {
-					p.restart(nodes, 2)
+					env.restart(nodes, 2)
 				} else {
 					nodes[2].want(http.StatusNoContent, "PUT", "/buckets/b/keys/apart?w=1", "v", "Content-Type", "text/plain")
-					p.net.HealAll()
+					env.net.HealAll()
 				}
 				// The first write that has a quorum proves that the node reaches another member.
 				for i := 0; ; i++ {
-					a, err := nodes[2].ask("PUT", fmt.Sprint("/buckets/b/keys/k", i), "v", "Content-Type", "text/plain")
-					if err == nil && a.status == http.StatusNoContent {
+					resp, err := nodes[2].request("PUT", fmt.Sprint("/buckets/b/keys/k", i), "v", "Content-Type", "text/plain")
+					if err == nil && resp.status == http.StatusNoContent {
 						break
 					}
 					if time.Sleep(5 * time.Millisecond); i > 20_000 {
-						t.Fatalf("the node does not come back: %v, %v", a, err)
+						t.Fatalf("the node does not come back: %v, %v", resp, err)
 					}
 				}
-				wantIn(t, nodes[2].want(http.StatusNoContent, "PUT", "/buckets/b/keys/next", "v", "Content-Type", "text/plain"), "expires=")
+				wantContains(t, nodes[2].want(http.StatusNoContent, "PUT", "/buckets/b/keys/next", "v", "Content-Type", "text/plain"), "expires=")
 			})
 		})
 	}
 }
 
 func TestInterruptedStartIsNoDataLoss(t *testing.T) {
-	inPlace(t, func(t *testing.T, p *place) {
-		nodes := p.cluster(1)
+	withTestEnv(t, func(t *testing.T, env *testEnv) {
+		nodes := env.startCluster(1)
 		nodes[0].put("k", "v")
 		nodes[0].stop()
-		// The start ends right after the store has been opened, as it would in a crash.
+		// Make the start fail right after the store has been opened, like a crash.
 		trees := filepath.Join(nodes[0].cfg.DataDir, treesFile)
 		must(t, os.Remove(trees))
 		must(t, os.Mkdir(trees, 0o700))
 		for range 2 {
-			nodes[0].failToStart(func(*Config) {}, "trees")
+			nodes[0].wantStartError(func(*Config) {}, "trees")
 		}
 		must(t, os.RemoveAll(trees))
-		p.restart(nodes, 0)
-		p.settled(nodes...)
+		env.restart(nodes, 0)
+		env.awaitSettled(nodes...)
 		nodes[0].get("k", "v")
 		wantNoLoss(t, nodes...)
 	})
 }
 
 // A single node that has lost its whole directory forms a new cluster, and only its backups still know the old one.
-func TestBackupWarnsThatTheEarlierOneIsOfAnotherCluster(t *testing.T) {
-	inPlace(t, func(t *testing.T, p *place) {
-		nodes := p.cluster(1)
+func TestIncrementalBackupWarnsOfBaseFromOtherCluster(t *testing.T) {
+	withTestEnv(t, func(t *testing.T, env *testEnv) {
+		nodes := env.startCluster(1)
 		nodes[0].put("k", "v")
 		earlier, _ := nodes[0].backUp("earlier", "")
 		nodes[0].stop()
 		must(t, os.RemoveAll(nodes[0].cfg.DataDir))
-		p.restart(nodes, 0)
-		p.settled(nodes...)
+		env.restart(nodes, 0)
+		env.awaitSettled(nodes...)
 		j, notes := nodes[0].backupJob(), ""
 		j.Note = func(text string) { notes += text }
-		must(t, j.Backup(t.Context(), filepath.Join(p.disks, "later"), earlier))
+		must(t, j.Backup(t.Context(), filepath.Join(env.dir, "later"), earlier))
 		if !strings.Contains(notes, "is a backup of another cluster") {
 			t.Errorf("the backup notes %q", notes)
 		}

@@ -1,6 +1,6 @@
 package node
 
-// sleep-ok: every test runs in the bubble of inPlace.
+// sleep-ok: every test runs in the bubble of withTestEnv.
 
 import (
 	"fmt"
@@ -9,13 +9,13 @@ import (
 	"time"
 )
 
-// A node that can ask no owner whether a write was done before must not store it in the place of
-// one: the hint would bring a value back that was replaced.
-func TestRetryIsNotMintedByFallback(t *testing.T) {
-	inPlace(t, func(t *testing.T, p *place) {
-		nodes := p.cluster(5)
+// A fallback node that cannot ask any owner whether a write is a retry must not store the write.
+// Its hint could resurrect a value that has been replaced.
+func TestFallbackDoesNotCoordinateRetry(t *testing.T) {
+	withTestEnv(t, func(t *testing.T, env *testEnv) {
+		nodes := env.startCluster(5)
 		const path = "/buckets/b/keys/cut"
-		var owner, other *machine
+		var owner, other *testNode
 		var owners, others []string
 		for _, m := range nodes {
 			host := m.cfg.Network.(interface{ Name() string }).Name()
@@ -32,17 +32,17 @@ func TestRetryIsNotMintedByFallback(t *testing.T) {
 		owner.want(http.StatusNoContent, "PUT", path+"?w=all&pw=all", "two", append([]string{"X-Riak-Vclock", first}, plain...)...)
 		before := owner.want(http.StatusOK, "GET", path, "").header.Get("X-Riak-Vclock")
 
-		p.net.Partition(owners, others)
-		time.Sleep(30 * time.Second) // they are known to be away
+		env.net.Partition(owners, others)
+		time.Sleep(30 * time.Second) // until the owners are marked as down
 		other.want(http.StatusServiceUnavailable, "PUT", path+"?timeout=5000", "one", try...)
-		p.net.HealAll()
-		p.await("a whole cluster", func() bool {
+		env.net.HealAll()
+		env.await("a whole cluster", func() bool {
 			for _, m := range nodes {
 				if !m.Whole() {
 					return false
 				}
 			}
-			return together(nodes)
+			return allConnected(nodes)
 		})
 		other.want(http.StatusNoContent, "PUT", path, "one", try...)
 		after := owner.want(http.StatusOK, "GET", path+"?r=all", "")
@@ -52,16 +52,16 @@ func TestRetryIsNotMintedByFallback(t *testing.T) {
 	})
 }
 
-// What a write asks of the object was judged the first time: a repetition under its request id is told that it
-// was done, also once its value was replaced.
-func TestConditionsOfARetryAreNotJudgedAnew(t *testing.T) {
+// The conditions of a write are evaluated only once. A retry with the same request id succeeds,
+// even after the value has been replaced.
+func TestRetryDoesNotReevaluateConditions(t *testing.T) {
 	for what, c := range map[string]struct{ header, props string }{
 		"a condition":     {"If-None-Match", `{}`},
 		"require_context": {"X-Other", `{"require_context":true}`},
 	} {
 		t.Run(what, func(t *testing.T) {
-			inPlace(t, func(t *testing.T, p *place) {
-				nodes := p.cluster(3)
+			withTestEnv(t, func(t *testing.T, env *testEnv) {
+				nodes := env.startCluster(3)
 				nodes[0].setProps(http.StatusNoContent, "b", c.props)
 				const path = "/buckets/b/keys/k"
 				try := []string{"Content-Type", "text/plain", "X-Cartwheel-Request-Id", fmt.Sprintf("%032d", 7), c.header, "*"}

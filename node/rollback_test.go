@@ -1,6 +1,6 @@
 package node
 
-// sleep-ok: every test with a node runs in the bubble of inPlace.
+// sleep-ok: every test with a node runs in the bubble of withTestEnv.
 
 import (
 	"net/http"
@@ -15,124 +15,129 @@ import (
 	"cartwheel/storage"
 )
 
-// A snapshot of a running node looks like an unclean stop at first, which is no data loss by itself.
+// A snapshot of a running node first looks like an unclean shutdown, which by itself is not data
+// loss.
 func TestRollbackIsReportedAfterAnUncleanStop(t *testing.T) {
-	inPlace(t, func(t *testing.T, p *place) {
-		nodes := p.cluster(3, func(c *Config) { c.Durability = storage.OS })
+	withTestEnv(t, func(t *testing.T, env *testEnv) {
+		nodes := env.startCluster(3, func(c *Config) { c.Durability = storage.OS })
 		nodes[0].setProps(http.StatusNoContent, "b", `{"n_val":1}`)
-		putBack := nodes[2].copyRunning()
+		rollBack := nodes[2].snapshotRunning()
 		nodes[2].stop()
-		p.restart(nodes, 2)
-		p.settled(nodes...)
-		time.Sleep(5 * time.Second) // gossip spreads the start
+		env.restart(nodes, 2)
+		env.awaitSettled(nodes...)
+		time.Sleep(5 * time.Second) // Let gossip spread the record of the start.
 		nodes[2].stop()
-		putBack()
-		p.restart(nodes, 2)
-		p.settled(nodes...)
+		rollBack()
+		env.restart(nodes, 2)
+		env.awaitSettled(nodes...)
 		nodes[0].wantLoss("n3 started from an old copy of its data")
 	})
 }
 
 // snapshotWhileJoining grows a cluster from one node to two, and copies the directory of one of them
 // while the second node is joining.
-func (p *place) snapshotWhileJoining(of int, props string) (nodes []*machine, putBack func()) {
-	nodes = p.cluster(1)
+func (env *testEnv) snapshotWhileJoining(of int, props string) (nodes []*testNode, rollBack func()) {
+	nodes = env.startCluster(1)
 	nodes[0].setProps(http.StatusNoContent, "b", props)
 	nodes[0].want(http.StatusNoContent, "POST", "/cluster/change/pause", "")
 	nodes[0].put("k", "v")
-	nodes = append(nodes, p.join("n2", 2))
-	p.await("the change", func() bool { v := nodes[1].View(); return v != nil && v.Ring.Stage() == ring.StageCopying })
-	putBack = nodes[of].copyRunning()
+	nodes = append(nodes, env.startJoiner("n2", 2))
+	env.await("the change", func() bool { v := nodes[1].View(); return v != nil && v.Ring.Stage() == ring.StageCopying })
+	rollBack = nodes[of].snapshotRunning()
 	nodes[0].want(http.StatusNoContent, "POST", "/cluster/change/resume", "")
-	p.settled(nodes...)
-	return nodes, putBack
+	env.awaitSettled(nodes...)
+	return nodes, rollBack
 }
 
-// startCutOff restarts one of two nodes, and connects it to the other one only when it serves.
-func (p *place) startCutOff(nodes []*machine, i int) {
-	p.net.Partition([]string{"10.0.0.1"}, []string{"10.0.0.2"})
-	p.restart(nodes, i)
-	p.await("its start", func() bool { return nodes[i].View() != nil })
+// restartPartitioned partitions two nodes from each other, restarts nodes[i], and waits until it
+// has a view. The caller heals the network.
+func (env *testEnv) restartPartitioned(nodes []*testNode, i int) {
+	env.net.Partition([]string{"10.0.0.1"}, []string{"10.0.0.2"})
+	env.restart(nodes, i)
+	env.await("its start", func() bool { return nodes[i].View() != nil })
 }
 
-// By its own ring the old copy is a joining member, which has nothing to lose.
-func TestOldCopyFromWhileItWasJoining(t *testing.T) {
-	inPlace(t, func(t *testing.T, p *place) {
-		nodes, putBack := p.snapshotWhileJoining(1, `{"n_val":1}`)
-		putBack()
-		p.startCutOff(nodes, 1)
-		p.net.HealAll()
-		p.settled(nodes...)
+// According to its old ring, the rolled-back node is a joining member, which has no data to lose.
+func TestRollbackToWhileNodeWasJoining(t *testing.T) {
+	withTestEnv(t, func(t *testing.T, env *testEnv) {
+		nodes, rollBack := env.snapshotWhileJoining(1, `{"n_val":1}`)
+		rollBack()
+		env.restartPartitioned(nodes, 1)
+		env.net.HealAll()
+		env.awaitSettled(nodes...)
 		nodes[0].wantLoss("(n_val=1) are on n2")
 	})
 }
 
-// The old copy learns of the rollback before it gets the current ring. By its own ring it is the only owner.
+// The node learns of its rollback before it gets the current ring. According to its old ring, it is
+// the only owner.
 func TestRollbackIsAssessedByTheCurrentRing(t *testing.T) {
-	inPlace(t, func(t *testing.T, p *place) {
-		nodes, putBack := p.snapshotWhileJoining(0, `{"r":1}`)
+	withTestEnv(t, func(t *testing.T, env *testEnv) {
+		nodes, rollBack := env.snapshotWhileJoining(0, `{"r":1}`)
 		nodes[0].stop()
-		p.restart(nodes, 0)
-		p.settled(nodes...)
-		time.Sleep(5 * time.Second) // gossip spreads the start
+		env.restart(nodes, 0)
+		env.awaitSettled(nodes...)
+		time.Sleep(5 * time.Second) // Let gossip spread the record of the start.
 		nodes[0].stop()
-		putBack()
-		p.startCutOff(nodes, 0)
+		rollBack()
+		env.restartPartitioned(nodes, 0)
 		// After a handshake, gossip fetches the documents in any order.
 		nodes[0].onHandshake(transport.Peer{Node: nodes[1].self.UUID, Addr: nodes[1].self.Peer}, nodes[1].handshakePosition())
 		document, err := nodes[1].losses.Encode()
 		must(t, err)
 		must(t, nodes[0].losses.Merge(document))
-		p.net.HealAll()
-		p.settled(nodes...)
+		env.net.HealAll()
+		env.awaitSettled(nodes...)
 		wantNoLoss(t, nodes...)
 	})
 }
 
-// The snapshot of n3 shows an incident of n1 as open, which has been repaired since.
-func TestOldCopyIgnoresIncidentsThatAreRepaired(t *testing.T) {
-	inPlace(t, func(t *testing.T, p *place) {
-		nodes := p.cluster(3)
+// The snapshot of n3 shows an incident of n1 as open, although the incident has since been
+// repaired.
+func TestRollbackDoesNotReopenRepairedIncidents(t *testing.T) {
+	withTestEnv(t, func(t *testing.T, env *testEnv) {
+		nodes := env.startCluster(3)
 		nodes[1].stop() // keeps the incident open
 		nodes[0].recoverAllPartitions(dataloss.Corruption, "a table")
-		p.await("the incident", func() bool { return len(nodes[2].losses.Open()) > 0 })
-		putBack := nodes[2].copyRunning()
+		env.await("the incident", func() bool { return len(nodes[2].losses.Open()) > 0 })
+		rollBack := nodes[2].snapshotRunning()
 		nodes[2].stop()
-		p.restart(nodes, 1)
-		p.restart(nodes, 2)
-		p.settled(nodes...)
-		time.Sleep(5 * time.Second) // gossip spreads the start
+		env.restart(nodes, 1)
+		env.restart(nodes, 2)
+		env.awaitSettled(nodes...)
+		time.Sleep(5 * time.Second) // Let gossip spread the record of the start.
 		nodes[2].stop()
-		putBack()
-		p.net.Partition([]string{"10.0.0.3"}, []string{"10.0.0.1", "10.0.0.2"})
-		p.restart(nodes, 2)
-		p.await("its start", func() bool { return nodes[2].View() != nil })
+		rollBack()
+		env.net.Partition([]string{"10.0.0.3"}, []string{"10.0.0.1", "10.0.0.2"})
+		env.restart(nodes, 2)
+		env.await("its start", func() bool { return nodes[2].View() != nil })
 		document, err := nodes[0].losses.Encode() // as gossip delivers it
 		must(t, err)
 		must(t, nodes[2].losses.Merge(document))
-		p.net.HealAll()
-		p.settled(nodes...)
+		env.net.HealAll()
+		env.awaitSettled(nodes...)
 		wantNoLoss(t, nodes...)
 	})
 }
 
-// Neither the ring, the properties nor the reap number differ, so the handshake shows nothing.
-func TestOldCopyIsDetectedAsSoonAsItConnects(t *testing.T) {
-	inPlace(t, func(t *testing.T, p *place) {
-		nodes := p.cluster(2)
-		putBack := p.snapshot(nodes, 1)
-		time.Sleep(5 * time.Second) // gossip spreads the start
+// The ring, the properties and the reap epoch are all unchanged, so the handshake alone does not
+// reveal the rollback.
+func TestRollbackIsDetectedOnFirstConnection(t *testing.T) {
+	withTestEnv(t, func(t *testing.T, env *testEnv) {
+		nodes := env.startCluster(2)
+		rollBack := env.snapshot(nodes, 1)
+		time.Sleep(5 * time.Second) // Let gossip spread the record of the start.
 		nodes[1].stop()
-		putBack(".")
-		p.startCutOff(nodes, 1)
+		rollBack(".")
+		env.restartPartitioned(nodes, 1)
 		time.Sleep(time.Minute)
-		p.net.HealAll()
-		p.await("a connection", func() bool {
+		env.net.HealAll()
+		env.await("a connection", func() bool {
 			_, err := nodes[1].peers.CallAddr(t.Context(), nodes[0].self.Peer, cluster.KindDocument, []byte("ring"))
 			return err == nil
 		})
 		time.Sleep(20 * time.Millisecond)
-		if !strings.Contains(p.logs.String(), "it is an old copy") {
+		if !strings.Contains(env.logs.String(), "it is an old copy") {
 			t.Error("the old copy has reached a member, and still serves its data")
 		}
 	})

@@ -52,8 +52,8 @@ func declaredKinds(t *testing.T) map[string]cluster.Kind {
 func TestEveryKindHasAnEndpoint(t *testing.T) {
 	kinds := declaredKinds(t)
 	openKinds := []cluster.Kind{cluster.KindHello, cluster.KindForm, cluster.KindJoin, cluster.KindReplace}
-	inPlace(t, func(t *testing.T, p *place) {
-		n, err := New(p.config("n1", 1, 1))
+	withTestEnv(t, func(t *testing.T, env *testEnv) {
+		n, err := New(env.config("n1", 1, 1))
 		must(t, err)
 		defer func() { must(t, n.Close()) }()
 		names := map[cluster.Kind]string{}
@@ -78,14 +78,14 @@ func TestStaleStorePassesOnNoObjects(t *testing.T) {
 	// These kinds are checked whatever they declare, so that a changed declaration fails the test.
 	serving := []cluster.Kind{cluster.KindKeys, cluster.KindFetch, cluster.KindHas}
 	sending := []cluster.Kind{cluster.KindItems, cluster.KindBackupItems, cluster.KindMerge}
-	inPlace(t, func(t *testing.T, p *place) {
-		nodes := p.cluster(3, func(c *Config) { c.Partitions = 1 })
+	withTestEnv(t, func(t *testing.T, env *testEnv) {
+		nodes := env.startCluster(3, func(c *Config) { c.Partitions = 1 })
 		nodes[0].put("k", "v")
 		for _, m := range nodes {
 			m.repair.reapEpochs.Promised(1)
 			m.repair.reapEpochs.Hear(1)
 		}
-		makeStale := func(m *machine) (release func()) {
+		makeStale := func(m *testNode) (release func()) {
 			hold := m.repair.grace.Hold() // keeps revalidation from finishing
 			m.repair.recovery.MarkReverted([]uint16{0}, false)
 			return hold.Release
@@ -123,12 +123,12 @@ func TestStaleStorePassesOnNoObjects(t *testing.T) {
 }
 
 // sendMerge sends an object of partition 0 to another node's replica, as a coordinator does.
-func (m *machine) sendMerge(to *machine) error {
+func (m *testNode) sendMerge(to *testNode) error {
 	v, done := m.View(), make(chan error, 1)
 	member, _ := v.Ring.Index(to.self.UUID)
 	v.Replicas[member].Merge(quorum.Merge{
 		Target:  quorum.Target{Name: ring.Key{Bucket: "b", Key: "k"}.Name(), N: 3, Ring: v.Ring.Version()},
-		Encoded: written(1, 1, false).Append(nil), Budget: time.Second,
+		Encoded: newObject(1, 1, false).Append(nil), Budget: time.Second,
 		Done: func(r quorum.WriteReply) { done <- r.Err },
 	})
 	return <-done

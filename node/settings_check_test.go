@@ -8,21 +8,21 @@ import (
 	"time"
 )
 
-// sleep-ok: every test runs in the bubble of inPlace.
+// sleep-ok: every test runs in the bubble of withTestEnv.
 
 // A member with a different --default-allow-mult is named in every node's log, and in /cluster.
 func TestDifferentDefaultAllowMultIsReported(t *testing.T) {
-	inPlace(t, func(t *testing.T, p *place) {
-		logs := map[string]*lines{}
-		nodes := p.cluster(3, func(c *Config) {
-			logs[c.Name] = &lines{}
+	withTestEnv(t, func(t *testing.T, env *testEnv) {
+		logs := map[string]*logBuffer{}
+		nodes := env.startCluster(3, func(c *Config) {
+			logs[c.Name] = &logBuffer{}
 			c.Logger = slog.New(slog.NewTextHandler(logs[c.Name], &slog.HandlerOptions{Level: slog.LevelWarn}))
 			c.NoDefaultSiblings = c.Name == "n2"
 		})
 		time.Sleep(time.Minute)
 		const words = "a different --default-allow-mult"
 		for name, others := range map[string]string{"n1": `others=n2`, "n2": `others="n1, n3"`, "n3": `others=n2`} {
-			// The others may have become known one after the other.
+			// The node may have learned of the other members one at a time.
 			got := logs[name].String()
 			if count := strings.Count(got, words); !strings.Contains(got, others) && !strings.Contains(got, `others="n3, n1"`) || count < 1 || count > 2 {
 				t.Errorf("%s: want %s once:\n%s", name, others, got)
@@ -42,17 +42,17 @@ func TestDifferentDefaultAllowMultIsReported(t *testing.T) {
 
 // A single node with N=3 warns that each key has only one replica.
 func TestRingSmallerThanNIsLogged(t *testing.T) {
-	inPlace(t, func(t *testing.T, p *place) {
+	withTestEnv(t, func(t *testing.T, env *testEnv) {
 		for _, c := range []struct {
 			n    int
 			want string
 		}{{3, "only 1 replica"}, {1, ""}} {
-			var log lines
-			cfg := p.config(fmt.Sprint("of-", c.n), c.n, 1)
+			var log logBuffer
+			cfg := env.config(fmt.Sprint("of-", c.n), c.n, 1)
 			cfg.N = c.n
 			cfg.Logger = slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn}))
-			m := p.start(cfg)
-			p.await("the node to serve", func() bool { return m.Ready() == nil })
+			m := env.start(cfg)
+			env.await("the node to serve", func() bool { return m.Ready() == nil })
 			m.stop()
 			if got := log.String(); strings.Contains(got, "fewer members") != (c.want != "") || !strings.Contains(got, c.want) {
 				t.Errorf("n=%d: %s", c.n, got)

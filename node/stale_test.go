@@ -6,23 +6,24 @@ import (
 	"time"
 )
 
-// sleep-ok: every test here runs in a bubble, by inPlace.
+// sleep-ok: every test here runs in a bubble, by withTestEnv.
 
-// Damage uncovers a hint of a partition that the node has come to own. Its own records there are served, and not sifted.
+// Corruption exposes an old hint for a partition that the node now owns. The hint must not be
+// merged into the local replica, which is served without being revalidated.
 //
 //test:heavy
-func TestUncoveredHintStaysOutOfOwnRecords(t *testing.T) {
-	inPlace(t, func(t *testing.T, p *place) {
-		nodes, value := p.storedOnce()
+func TestResurrectedHintIsNotMergedLocally(t *testing.T) {
+	withTestEnv(t, func(t *testing.T, env *testEnv) {
+		nodes, value := env.startWithOneKey()
 		nodes[0].delete("k")
-		p.reaped(nodes, "k")
-		hold := nodes[0].repair.grace.Hold() // the delivery comes before the sifting
+		env.awaitReaped(nodes, "k")
+		hold := nodes[0].repair.grace.Hold() // lets the delivery run before revalidation
 		nodes[0].repair.recovery.MarkReverted(nil, false)
-		nodes[0].receive("k", nodes[3].self.UUID, value)
-		time.Sleep(someRounds)
+		nodes[0].mergeLocally("k", nodes[3].self.UUID, value)
+		time.Sleep(reapWait)
 		hold.Release()
-		p.await("the sifting", func() bool { return nodes[0].repair.reapEpochs.Outdated() == nil })
-		time.Sleep(time.Minute) // for the exchange that ends the doubt
+		env.await("the sifting", func() bool { return nodes[0].repair.reapEpochs.Outdated() == nil })
+		time.Sleep(time.Minute) // until anti-entropy has finished the recovery
 		nodes[1].want(http.StatusNotFound, "GET", "/buckets/b/keys/k?r=all", "")
 	})
 }

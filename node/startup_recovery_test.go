@@ -18,19 +18,20 @@ import (
 	"cartwheel/storage"
 )
 
-// A start can end, by a crash or a full disk, between the store's opening, which leaves the new run
-// in it, and the noting of the doubt. The next one must not take the store for the one it was.
-func TestDoubtSurvivesACrashAtTheStart(t *testing.T) {
-	inPlace(t, func(t *testing.T, p *place) {
-		nodes := p.cluster(3)
-		keys := keysOf("k", 20)
+// A crash or a full disk can interrupt a start after the store has recorded the new incarnation,
+// but before the partitions are marked as recovering. The next start must still detect that the
+// store was emptied.
+func TestRecoverySurvivesCrashDuringStart(t *testing.T) {
+	withTestEnv(t, func(t *testing.T, env *testEnv) {
+		nodes := env.startCluster(3)
+		keys := numberedKeys("k", 20)
 		for _, k := range keys {
 			nodes[0].put(k, "v")
 		}
-		p.equal(nodes, keys)
+		env.awaitReplicasEqual(nodes, keys)
 		nodes[1].stop()
 		dir := nodes[1].cfg.DataDir
-		said, err := os.ReadFile(filepath.Join(dir, datadir.StoreInfoFile))
+		storeInfo, err := os.ReadFile(filepath.Join(dir, datadir.StoreInfoFile))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -38,7 +39,7 @@ func TestDoubtSurvivesACrashAtTheStart(t *testing.T) {
 			t.Fatal(err)
 		}
 		cfg := nodes[1].cfg
-		cfg.Network = p.net.Host("10.0.0.2")
+		cfg.Network = env.net.Host("10.0.0.2")
 		n, err := New(cfg)
 		if err != nil {
 			t.Fatal(err)
@@ -46,34 +47,34 @@ func TestDoubtSurvivesACrashAtTheStart(t *testing.T) {
 		if err := n.Close(); err != nil {
 			t.Fatal(err)
 		}
-		// As it was when the store had just been opened.
+		// Restore the files to their state just after the store was opened.
 		for _, made := range []string{recovery.StateFile, treesFile} {
 			if err := os.Remove(filepath.Join(dir, made)); err != nil {
 				t.Fatal(err)
 			}
 		}
-		if err := os.WriteFile(filepath.Join(dir, datadir.StoreInfoFile), said, 0o600); err != nil {
+		if err := os.WriteFile(filepath.Join(dir, datadir.StoreInfoFile), storeInfo, 0o600); err != nil {
 			t.Fatal(err)
 		}
 		nodes[2].stop()
-		p.restart(nodes, 1)
-		p.await("the node without objects", func() bool { return nodes[1].Ready() == nil })
+		env.restart(nodes, 1)
+		env.await("the node without objects", func() bool { return nodes[1].Ready() == nil })
 		nodes[1].want(http.StatusServiceUnavailable, "GET", "/buckets/b/keys/none?r=2", "")
-		p.restart(nodes, 2)
-		p.await("all to be back", func() bool { return together(nodes) })
-		p.equal(nodes, keys)
+		env.restart(nodes, 2)
+		env.await("all to be back", func() bool { return allConnected(nodes) })
+		env.awaitReplicasEqual(nodes, keys)
 	})
 }
 
-// A node starts with a damaged table, and gets back what was in it.
-func TestDamagedTableIsRefilled(t *testing.T) {
-	inPlace(t, func(t *testing.T, p *place) {
-		nodes := p.cluster(3)
-		keys := keysOf("k", 20)
+// A node starts with corrupt tables, and recovers their objects from the other replicas.
+func TestCorruptTableIsRecoveredFromReplicas(t *testing.T) {
+	withTestEnv(t, func(t *testing.T, env *testEnv) {
+		nodes := env.startCluster(3)
+		keys := numberedKeys("k", 20)
 		for _, k := range keys {
 			nodes[0].put(k, "v")
 		}
-		p.equal(nodes, keys)
+		env.awaitReplicasEqual(nodes, keys)
 		nodes[1].stop()
 		objects := filepath.Join(nodes[1].cfg.DataDir, "objects")
 		tables, err := filepath.Glob(filepath.Join(objects, "*.sst"))
@@ -85,30 +86,31 @@ func TestDamagedTableIsRefilled(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			data[len(data)-40] ^= 1 // of the index
+			data[len(data)-40] ^= 1 // a bit of the table's index
 			if err := os.WriteFile(path, data, 0o600); err != nil {
 				t.Fatal(err)
 			}
 		}
-		p.restart(nodes, 1)
-		p.await("all to be back", func() bool { return together(nodes) })
-		p.equal(nodes, keys)
-		if aside, err := os.ReadDir(filepath.Join(objects, "damaged")); err != nil || len(aside) < len(tables) {
-			t.Errorf("set aside: %v, %v", aside, err)
+		env.restart(nodes, 1)
+		env.await("all to be back", func() bool { return allConnected(nodes) })
+		env.awaitReplicasEqual(nodes, keys)
+		if quarantined, err := os.ReadDir(filepath.Join(objects, "damaged")); err != nil || len(quarantined) < len(tables) {
+			t.Errorf("set aside: %v, %v", quarantined, err)
 		}
 	})
 }
 
-// A disk damages a small document of a member. The node starts and doubts what it has to, or says which file it is.
-// A ring with another n was in force on one node once, and a changed property on all.
-func TestDamagedDocuments(t *testing.T) {
-	inPlace(t, func(t *testing.T, p *place) {
-		nodes := p.cluster(3)
+// When a metadata file is corrupt, the node either starts and recovers its partitions if necessary,
+// or refuses to start and names the file. Undetected corruption once gave one node a ring with a
+// different n, and changed a property on all nodes.
+func TestCorruptMetadataFiles(t *testing.T) {
+	withTestEnv(t, func(t *testing.T, env *testEnv) {
+		nodes := env.startCluster(3)
 		nodes[1].setProps(http.StatusNoContent, "b", `{"r":1}`)
 		must(t, nodes[1].inventory.Save(recovery.StateFile, []byte(`{"all":true}`+"\n")))
 		nodes[1].stop()
 		cfg := nodes[1].cfg
-		if !noticesDamage(t, filepath.Join(p.disks, "probe")) {
+		if !detectsCorruption(t, filepath.Join(env.dir, "probe")) {
 			t.Skip("the file system keeps no checksums")
 		}
 		for _, c := range []struct {
@@ -119,20 +121,20 @@ func TestDamagedDocuments(t *testing.T) {
 			{membership.RingFile, true, false}, {props.SnapshotFile, true, false}, {"cartwheel.json", true, false},
 		} {
 			path := filepath.Join(cfg.DataDir, c.file)
-			for what, damage := range map[string]func([]byte) []byte{
+			for what, corrupt := range map[string]func([]byte) []byte{
 				"flipped": func(b []byte) []byte { b[len(b)/3] ^= 1; return b },
 				"cut":     func(b []byte) []byte { return b[:len(b)/2] },
 				"empty":   func([]byte) []byte { return nil },
 			} {
-				whole, err := os.ReadFile(path)
+				intact, err := os.ReadFile(path)
 				if err != nil {
 					t.Fatal(err)
 				}
-				damaged := damage(slices.Clone(whole))
-				if err := os.WriteFile(path, damaged, 0o600); err != nil {
+				corrupted := corrupt(slices.Clone(intact))
+				if err := os.WriteFile(path, corrupted, 0o600); err != nil {
 					t.Fatal(err)
 				}
-				cfg.Network = p.net.Host("10.0.0.2")
+				cfg.Network = env.net.Host("10.0.0.2")
 				n, err := New(cfg)
 				switch {
 				case err != nil && (!c.refused || !strings.Contains(err.Error(), c.file)):
@@ -145,8 +147,8 @@ func TestDamagedDocuments(t *testing.T) {
 						t.Error(err)
 					}
 				}
-				if now, err := os.ReadFile(path); err == nil && slices.Equal(now, damaged) {
-					if err := os.WriteFile(path, whole, 0o600); err != nil {
+				if now, err := os.ReadFile(path); err == nil && slices.Equal(now, corrupted) {
+					if err := os.WriteFile(path, intact, 0o600); err != nil {
 						t.Fatal(err)
 					}
 				}
@@ -170,8 +172,9 @@ func markInSync(t *testing.T, path string) {
 	must(t, errors.Join(datadir.SaveJSON(dir, datadir.StoreInfoFile, l), dir.Save(recovery.StateFile, []byte("{}"))))
 }
 
-// noticesDamage reports whether the file system keeps checksums of documents.
-func noticesDamage(t *testing.T, path string) bool {
+// detectsCorruption reports whether the file system at path supports the checksums of metadata
+// files.
+func detectsCorruption(t *testing.T, path string) bool {
 	t.Helper()
 	dir, err := datadir.Open(path)
 	if err != nil {
@@ -185,13 +188,14 @@ func noticesDamage(t *testing.T, path string) bool {
 	return errors.Is(err, datadir.ErrDamaged)
 }
 
-// Two owners acknowledged a write. One has lost its disk, the other is away: the third, which was down at the time,
-// and the one with the new disk are a majority, and must not say together that there is no such key.
+// Two owners acknowledge a write. Then one loses its disk, and the other goes down. The node with
+// the new disk and the third owner, which missed the write, form a majority, but must not report
+// the key as missing.
 //
 //test:heavy
-func TestNewDiskWhileTheOtherHolderIsAway(t *testing.T) {
-	inPlace(t, func(t *testing.T, p *place) {
-		nodes := p.cluster(3)
+func TestNewDiskWhileOtherReplicaIsDown(t *testing.T) {
+	withTestEnv(t, func(t *testing.T, env *testEnv) {
+		nodes := env.startCluster(3)
 		nodes[2].stop()
 		nodes[0].want(http.StatusNoContent, "PUT", "/buckets/b/keys/k?pw=2&dw=2", "v", "Content-Type", "text/plain")
 		nodes[1].stop()
@@ -199,18 +203,18 @@ func TestNewDiskWhileTheOtherHolderIsAway(t *testing.T) {
 		if err := os.RemoveAll(filepath.Join(nodes[0].cfg.DataDir, "objects")); err != nil {
 			t.Fatal(err)
 		}
-		p.restart(nodes, 0)
-		p.restart(nodes, 2)
-		p.await("both to serve", func() bool { return nodes[0].Ready() == nil && nodes[2].Ready() == nil })
+		env.restart(nodes, 0)
+		env.restart(nodes, 2)
+		env.await("both to serve", func() bool { return nodes[0].Ready() == nil && nodes[2].Ready() == nil })
 		for range 30 {
-			time.Sleep(10 * time.Second) // sleep-ok: inPlace runs it in a bubble
-			for _, m := range []*machine{nodes[0], nodes[2]} {
+			time.Sleep(10 * time.Second) // sleep-ok: withTestEnv runs it in a bubble
+			for _, m := range []*testNode{nodes[0], nodes[2]} {
 				m.want(http.StatusServiceUnavailable, "GET", "/buckets/b/keys/k?pr=2", "")
 			}
 		}
-		p.restart(nodes, 1)
-		p.await("all to be back", func() bool { return together(nodes) })
-		p.equal(nodes, []string{"k"})
+		env.restart(nodes, 1)
+		env.await("all to be back", func() bool { return allConnected(nodes) })
+		env.awaitReplicasEqual(nodes, []string{"k"})
 		for _, m := range nodes {
 			m.get("k", "v")
 		}
@@ -220,47 +224,47 @@ func TestNewDiskWhileTheOtherHolderIsAway(t *testing.T) {
 // A node with a new disk waits for every other owner. Deleting its list of recovering partitions does
 // not end the wait, because the dead owner may have the only copy of a write. A forced removal does.
 func TestRecoveryWaitsUntilADeadOwnerIsRemoved(t *testing.T) {
-	inPlace(t, func(t *testing.T, p *place) {
-		nodes := p.cluster(3)
+	withTestEnv(t, func(t *testing.T, env *testEnv) {
+		nodes := env.startCluster(3)
 		nodes[0].put("k", "v")
-		p.equal(nodes, []string{"k"})
+		env.awaitReplicasEqual(nodes, []string{"k"})
 		nodes[1].stop()
 		nodes[0].stop()
 		if err := os.RemoveAll(filepath.Join(nodes[0].cfg.DataDir, "objects")); err != nil {
 			t.Fatal(err)
 		}
-		p.restart(nodes, 0)
-		p.await("it to have what the other one has", func() bool { return nodes[0].Ready() == nil && p.lacking(nodes[0], []string{"k"}) == 0 })
-		time.Sleep(time.Minute) // sleep-ok: inPlace runs it in a bubble
+		env.restart(nodes, 0)
+		env.await("it to have what the other one has", func() bool { return nodes[0].Ready() == nil && env.countMissing(nodes[0], []string{"k"}) == 0 })
+		time.Sleep(time.Minute) // sleep-ok: withTestEnv runs it in a bubble
 		nodes[2].want(http.StatusServiceUnavailable, "GET", "/buckets/b/keys/k", "")
 		nodes[0].stop()
 		if err := os.Remove(filepath.Join(nodes[0].cfg.DataDir, recovery.StateFile)); err != nil {
 			t.Fatal(err)
 		}
-		p.restart(nodes, 0)
-		time.Sleep(time.Minute) // sleep-ok: inPlace runs it in a bubble
+		env.restart(nodes, 0)
+		time.Sleep(time.Minute) // sleep-ok: withTestEnv runs it in a bubble
 		nodes[2].want(http.StatusServiceUnavailable, "GET", "/buckets/b/keys/k", "")
-		wantIn(t, nodes[2].change(http.StatusConflict, `{"remove":["n2"]}`), "may exist only on n1, n2")
-		nodes[2].change(http.StatusAccepted, `{"remove":["n2"],"force":true}`)
-		p.await("it to vote", func() bool {
-			a, err := nodes[2].ask("GET", "/buckets/b/keys/k", "")
-			return err == nil && a.status == http.StatusOK
+		wantContains(t, nodes[2].postChange(http.StatusConflict, `{"remove":["n2"]}`), "may exist only on n1, n2")
+		nodes[2].postChange(http.StatusAccepted, `{"remove":["n2"],"force":true}`)
+		env.await("it to vote", func() bool {
+			resp, err := nodes[2].request("GET", "/buckets/b/keys/k", "")
+			return err == nil && resp.status == http.StatusOK
 		})
 		nodes[2].want(http.StatusNotFound, "GET", "/buckets/b/keys/none", "")
 	})
 }
 
-// With n=1 no other member has copies, however many there are.
-func TestEmptiedStoreIsRefusedWithoutCopies(t *testing.T) {
-	inPlace(t, func(t *testing.T, p *place) {
-		nodes := p.cluster(2, func(c *Config) { c.N = 1 })
+// With n=1, no other member has replicas, however many members there are.
+func TestEmptiedStoreIsRefusedWithoutOtherReplicas(t *testing.T) {
+	withTestEnv(t, func(t *testing.T, env *testEnv) {
+		nodes := env.startCluster(2, func(c *Config) { c.N = 1 })
 		cfg := nodes[0].cfg
 		nodes[0].stop()
-		p.up = p.up[1:]
+		env.started = env.started[1:]
 		if err := os.RemoveAll(filepath.Join(cfg.DataDir, "objects")); err != nil {
 			t.Fatal(err)
 		}
-		cfg.Network = p.net.Host("10.0.0.1")
+		cfg.Network = env.net.Host("10.0.0.1")
 		if n, err := New(cfg); !errors.Is(err, storage.ErrEmptied) {
 			t.Errorf("start without objects: %v", err)
 			if err == nil {
@@ -270,8 +274,8 @@ func TestEmptiedStoreIsRefusedWithoutCopies(t *testing.T) {
 	})
 }
 
-// Whatever made the context end, a stop that was asked for is no failure.
-func TestRunReturnsNilWhateverEndedIt(t *testing.T) {
+// A requested shutdown is not an error, whatever the cause of the context's cancellation.
+func TestRunReturnsNilForAnyCancellationCause(t *testing.T) {
 	for name, until := range map[string]func(context.Context) (context.Context, context.CancelFunc){
 		"a deadline": func(ctx context.Context) (context.Context, context.CancelFunc) {
 			return context.WithTimeout(ctx, 3*time.Second)
@@ -283,8 +287,8 @@ func TestRunReturnsNilWhateverEndedIt(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			inPlace(t, func(t *testing.T, p *place) {
-				n, err := New(p.config("n1", 1, 1))
+			withTestEnv(t, func(t *testing.T, env *testEnv) {
+				n, err := New(env.config("n1", 1, 1))
 				if err != nil {
 					t.Fatal(err)
 				}

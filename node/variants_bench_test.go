@@ -10,8 +10,9 @@ import (
 	"cartwheel/internal/base/certs"
 )
 
-// BenchmarkHTTPS runs the requests of BenchmarkCluster without TLS, with TLS between the nodes, and with TLS for the clients
-// too. The three take turns, so that a busy machine slows them alike. The figures are processor time of the servers.
+// BenchmarkHTTPS runs the requests of BenchmarkCluster without TLS, with TLS between the nodes, and
+// with TLS for clients too. The three variants alternate, so that a busy machine slows them
+// equally. It reports the servers' CPU time.
 func BenchmarkHTTPS(b *testing.B) {
 	dir := b.TempDir()
 	if _, err := certs.Init(dir, certs.Plan{Nodes: []certs.Node{{Name: "n1"}, {Name: "n2"}, {Name: "n3"}}}); err != nil {
@@ -20,21 +21,21 @@ func BenchmarkHTTPS(b *testing.B) {
 	_, plain := startBenchCluster(b)
 	_, peers := startBenchCluster(b, func(c *Config) { c.Certs, c.TLS = filepath.Join(dir, c.Name), certs.Prefer })
 	https := []string{"https://" + peers[0], "https://" + peers[1], "https://" + peers[2]}
-	inTurns(b, variant{"plain", plain}, variant{"tls-peers", peers}, variant{"tls-all", https})
+	compareVariants(b, variant{"plain", plain}, variant{"tls-peers", peers}, variant{"tls-all", https})
 }
 
-// BenchmarkLean measures the lean road beside net/http.
+// BenchmarkLean compares the HTTP fast path with net/http.
 func BenchmarkLean(b *testing.B) {
 	_, without := startBenchCluster(b, func(c *Config) { c.NoLeanHTTP = true })
 	_, with := startBenchCluster(b)
-	inTurns(b, variant{"net/http", without}, variant{"lean", with})
+	compareVariants(b, variant{"net/http", without}, variant{"lean", with})
 }
 
-// BenchmarkDigests measures what digests in memory save where no record is cached.
+// BenchmarkDigests measures how much CPU time the digest cache saves when no records are cached.
 func BenchmarkDigests(b *testing.B) {
 	_, without := startBenchCluster(b, func(c *Config) { c.Storage.CacheBytes, c.Storage.DigestBytes = 1, 1 })
 	_, with := startBenchCluster(b, func(c *Config) { c.Storage.CacheBytes = 1 })
-	inTurns(b, variant{"without", without}, variant{"with", with})
+	compareVariants(b, variant{"without", without}, variant{"with", with})
 }
 
 type variant struct {
@@ -42,17 +43,18 @@ type variant struct {
 	addrs []string
 }
 
-// inTurns reports the processor time of the first variant, and that of the others as its multiples.
-func inTurns(b *testing.B, variants ...variant) {
+// compareVariants alternates between the variants. It reports the CPU time of the first variant,
+// and that of the others relative to the first.
+func compareVariants(b *testing.B, variants ...variant) {
 	g := startGenerator(b)
-	for _, op := range []string{"PUT", "GET", "GET1"} { // the first writes what the others read
+	for _, op := range []string{"PUT", "GET", "GET1"} { // The PUTs write the keys that the GETs read.
 		b.Run("op="+op, func(b *testing.B) {
 			cpu := make([]time.Duration, len(variants))
 			for left := b.N; left > 0; left -= benchKeys {
 				for i, v := range variants {
 					before := cpuTime(b)
 					if err := g.run(op, v.addrs, 0, min(left, benchKeys)); err != nil {
-						failed(b, err)
+						failOrSkip(b, err)
 					}
 					cpu[i] += cpuTime(b) - before
 				}

@@ -8,12 +8,12 @@ import (
 
 // With two of three nodes down, a write succeeds exactly if its W and any explicit DW are 1.
 func TestWriteWithOneNodeLeft(t *testing.T) {
-	inPlace(t, func(t *testing.T, p *place) {
-		nodes := p.cluster(3)
+	withTestEnv(t, func(t *testing.T, env *testEnv) {
+		nodes := env.startCluster(3)
 		n := nodes[0]
 		n.setProps(http.StatusNoContent, "one", `{"w":1,"rw":1}`)
 		n.setProps(http.StatusNoContent, "explicit", `{"w":1,"rw":1,"dw":"quorum"}`)
-		p.settled(nodes...)
+		env.awaitSettled(nodes...)
 		for _, bucket := range []string{"b", "one", "explicit"} {
 			n.want(http.StatusNoContent, "PUT", "/buckets/"+bucket+"/keys/old?w=all", "v", "Content-Type", "text/plain")
 		}

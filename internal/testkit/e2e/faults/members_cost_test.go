@@ -65,7 +65,7 @@ func TestGrowUnderLoad(t *testing.T) {
 	t.Attr("five_nodes", after.beside(calm))
 	t.Attr("moved", fmt.Sprintf("%.1f MB, %.3f of the plan", moved/1e6, moved/plan.Bytes))
 	// Less may move: a key that a client writes before its turn reaches the new owners with that write. Without clients
-	// the plan holds both ways, see TestPlanSaysWhatMoves in package node.
+	// the plan holds both ways, see TestPlanEstimatesTransferSize in package node.
 	if moved == 0 || moved > 1.05*plan.Bytes {
 		t.Errorf("%.0f bytes have moved, and the plan said %.0f", moved, plan.Bytes)
 	}

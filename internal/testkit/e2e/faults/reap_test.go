@@ -23,16 +23,16 @@ func TestPlantedBugsOfDeletes(t *testing.T) {
 		name, test string
 		edits      []e2e.Edit
 	}{
-		{"hints looked for once", "TestReapingLooksForHintsTwice", []e2e.Edit{{File: round, Old: "after[i].Passed != before[i].Passed", New: "false"}}},
-		{"no grace period", "TestReapingWaitsForARequestThatStandsStill", []e2e.Edit{{File: serve, Old: "r.cfg.Grace.Wait(ctx)", New: "ctx.Err()"}}},
+		{"hints looked for once", "TestReapingChecksForHintsTwice", []e2e.Edit{{File: round, Old: "after[i].Passed != before[i].Passed", New: "false"}}},
+		{"no grace period", "TestReapingWaitsForStalledRequest", []e2e.Edit{{File: serve, Old: "r.cfg.Grace.Wait(ctx)", New: "ctx.Err()"}}},
 		{"without the word of one member", "TestReapingWaitsForAHintHolder", []e2e.Edit{{File: round, Old: "		w := &words[i]\n", New: `		w := &words[i]
 			if k := "\x07default\x01bk"; !x.view.Ring.Owns(i, x.view.Ring.Partition(k), 0) {
 				w.Cutoff = x.cutoff()
 				return nil
 			}
 `}}},
-		{"reap number ignored", "TestOldDirectoryBringsNothingBack", []e2e.Edit{{File: "internal/repair/reap/ledger.go", Old: "if l.outdated.Load() {", New: "if false {"}}},
-		{"tombstone dropped on restore", "TestKeptBackupsRestore", []e2e.Edit{{File: "internal/data/backup/decide.go", Old: "case !lived && reaped:", New: "case !lived:"}}},
+		{"reap number ignored", "TestRollbackDoesNotResurrectReapedKeys", []e2e.Edit{{File: "internal/repair/reap/ledger.go", Old: "if l.outdated.Load() {", New: "if false {"}}},
+		{"tombstone dropped on restore", "TestBackupsOfFirstFormatRestore", []e2e.Edit{{File: "internal/data/backup/decide.go", Old: "case !lived && reaped:", New: "case !lived:"}}},
 		{"expiry judged by the leader only", "TestReapingWaitsForTheSlowestClock", []e2e.Edit{{File: round, Old: "x.readClocks(x.roll)", New: "x.readClocks(x.roll[v.Self:][:1])"}}},
 	} {
 		t.Run(bug.name, func(t *testing.T) {

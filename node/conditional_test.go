@@ -1,0 +1,45 @@
+package node
+
+import (
+	"errors"
+	"net/http"
+	"testing"
+
+	"cartwheel/client"
+)
+
+// In a bucket that resolves siblings, a client can make a conditional write with the ETag and
+// context of a read, whichever resolve mode the read used. The write is rejected once another write
+// has happened.
+func TestConditionalWriteWithETagOfSiblings(t *testing.T) {
+	withTestEnv(t, func(t *testing.T, env *testEnv) {
+		nodes := env.startCluster(3)
+		nodes[0].setProps(http.StatusNoContent, "sets", `{"resolve":"union"}`)
+		c, err := client.New(client.Config{Endpoints: []string{"http://" + nodes[0].Self().HTTP}, HTTPClient: &http.Client{Transport: env.http.Transport}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer c.Close()
+		for _, resolve := range []string{"", client.ResolveSiblings, "lww"} {
+			key := client.Key{Bucket: "sets", Key: "k" + resolve}
+			put := func(body string, options client.PutOptions) error {
+				_, err := c.Put(t.Context(), key, client.Value{ContentType: "application/json", Body: []byte(body)}, options)
+				return err
+			}
+			if err := errors.Join(put(`["a"]`, client.PutOptions{}), put(`["b"]`, client.PutOptions{})); err != nil {
+				t.Fatal(err)
+			}
+			read, err := c.Get(t.Context(), key, client.GetOptions{Resolve: resolve})
+			if err != nil {
+				t.Fatal(err)
+			}
+			guarded := client.PutOptions{Context: read.Context, Conditions: client.Conditions{IfMatch: read.ETag}}
+			if err := put(`["a","b","c"]`, guarded); err != nil {
+				t.Errorf("read with resolve=%q, tag %s, and nobody else writes: %v", resolve, read.ETag, err)
+			}
+			if err := put(`["d"]`, guarded); !errors.Is(err, client.ErrPrecondition) {
+				t.Errorf("read with resolve=%q before another write: %v", resolve, err)
+			}
+		}
+	})
+}

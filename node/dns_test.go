@@ -1,0 +1,203 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/netip"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"cartwheel/internal/base/hostaddr"
+	"cartwheel/internal/cluster/membership"
+	"cartwheel/internal/cluster/transport"
+)
+
+// fakeDNS is a name server whose records a test can change.
+type fakeDNS struct{ records sync.Map }
+
+func (d *fakeDNS) set(name string, ips ...string) {
+	var addrs []netip.Addr
+	for _, ip := range ips {
+		addrs = append(addrs, netip.MustParseAddr(ip))
+	}
+	d.records.Store(name, addrs)
+}
+
+func (d *fakeDNS) lookup(_ context.Context, name string) ([]netip.Addr, error) {
+	if addrs, ok := d.records.Load(name); ok {
+		return addrs.([]netip.Addr), nil
+	}
+	return nil, &net.DNSError{Err: "no such host", Name: name, IsNotFound: true}
+}
+
+// configure returns cfg with d as its resolver, and with the given seeds.
+func (d *fakeDNS) configure(cfg Config, join ...string) Config {
+	cfg.Lookup, cfg.Network, cfg.Join = d.lookup, namedNetwork{cfg.Network, d.lookup}, join
+	return cfg
+}
+
+// namedNetwork adds host names to an in-memory network.
+type namedNetwork struct {
+	transport.Network
+	lookup hostaddr.Lookup
+}
+
+func (n namedNetwork) Dial(ctx context.Context, addr string) (net.Conn, error) {
+	return n.lookup.Dial(ctx, "tcp", addr, func(ctx context.Context, _, addr string) (net.Conn, error) { return n.Network.Dial(ctx, addr) })
+}
+
+func (n namedNetwork) Listen(addr string) (net.Listener, error) {
+	addrs, err := n.lookup.Expand(context.Background(), addr)
+	if err != nil {
+		return nil, err
+	}
+	return n.Network.Listen(addrs[0])
+}
+
+// wantWaiting checks that the node is still not ready after some seconds, and that it gives this reason.
+func (m *testNode) wantWaiting(reason string) {
+	m.env.t.Helper()
+	time.Sleep(8 * time.Second) // sleep-ok: withTestEnv runs the test in a synctest bubble
+	if err := m.Ready(); err == nil || !strings.Contains(err.Error(), reason) {
+		m.env.t.Fatalf("%s: Ready() = %v, want %q", m.cfg.Name, err, reason)
+	}
+}
+
+func TestJoinNameWithSeveralAddresses(t *testing.T) {
+	withTestEnv(t, func(t *testing.T, env *testEnv) {
+		// Each node finds itself first, and then dead addresses.
+		var nodes []*testNode
+		for i := 1; i <= 2; i++ {
+			d := new(fakeDNS)
+			d.set("peers", fmt.Sprintf("10.0.0.%d", i), "fd00::1", "10.0.0.99", "10.0.0.1", "10.0.0.2")
+			nodes = append(nodes, env.start(d.configure(env.config(fmt.Sprintf("n%d", i), i, 2), "peers:7000")))
+		}
+		env.await("the bootstrap", func() bool { return allConnected(nodes) })
+		nodes[0].put("k", "v")
+
+		d := new(fakeDNS)
+		joiner := env.start(d.configure(env.config("n3", 3, 1), "peers:7000"))
+		joiner.wantWaiting("peers:7000 cannot be resolved")
+		d.set("peers", "10.0.0.3")
+		joiner.wantWaiting("peers:7000 resolves only to this node")
+		d.set("peers", "10.0.0.3", "10.0.0.99", "10.0.0.2")
+		env.await("the join", func() bool { return allConnected(append(nodes, joiner)) })
+		joiner.get("k", "v")
+	})
+}
+
+func TestMembersFindEachOtherByNameAfterAllHaveMoved(t *testing.T) {
+	withTestEnv(t, func(t *testing.T, env *testEnv) {
+		nodes := env.startCluster(2)
+		nodes[1].stop()
+		nodes[0].setProps(http.StatusNoContent, "b", `{"allow_mult":false}`)
+		nodes[0].stop()
+
+		first, second := new(fakeDNS), new(fakeDNS)
+		first.set("peers", "10.0.0.11")
+		second.set("peers", "10.0.0.12", "10.0.0.99", "10.0.0.11")
+		nodes[0] = env.start(first.configure(env.config("n1", 11, 2), "peers:7000"))
+		env.await("n1 to serve", func() bool { return nodes[0].Ready() == nil })
+		nodes[1] = env.start(second.configure(env.config("n2", 12, 2), "peers:7000"))
+		env.await("n2 to serve", func() bool { return nodes[1].Ready() == nil })
+		if !nodes[1].fetchedLosses.Load() || nodes[1].bucketProp("b", "allow_mult") != false {
+			t.Error("n2 serves without having fetched the metadata")
+		}
+		env.await("the members to see each other", func() bool { return allConnected(nodes) })
+	})
+}
+
+// Earlier releases could create a second cluster behind one name.
+func TestJoinNameLeadsToTwoClusters(t *testing.T) {
+	withTestEnv(t, func(t *testing.T, env *testEnv) {
+		a, b := env.start(env.config("a", 1, 1)), env.start(env.config("b", 2, 1))
+		env.await("both clusters", func() bool { return a.Ready() == nil && b.Ready() == nil })
+		d := new(fakeDNS)
+		d.set("peers", "10.0.0.3", "10.0.0.2", "10.0.0.1")
+		joiner := env.start(d.configure(env.config("c", 3, 1), "peers:7000"))
+		joiner.wantWaiting("two different clusters")
+		joiner.stop()
+
+		b.stop()
+		b = env.start(d.configure(env.config("b", 2, 1), "peers:7000"))
+		if <-b.exited; !errors.Is(b.err, membership.ErrOtherCluster) || !strings.Contains(b.err.Error(), "without --join") {
+			t.Errorf("b exited with %v", b.err)
+		}
+		b.err = nil
+	})
+}
+
+func TestAdvertisedNameWithSeveralAddresses(t *testing.T) {
+	withTestEnv(t, func(t *testing.T, env *testEnv) {
+		d := new(fakeDNS)
+		d.set("db1", "10.0.0.99", "fd00::1", "10.0.0.1")
+		d.set("db2", "10.0.0.2", "10.0.0.1")
+		var nodes []*testNode
+		for i, name := range []string{"db1", "db2"} {
+			cfg := d.configure(env.config(name, i+1, 2), "db1:7000")
+			cfg.Advertise = name
+			nodes = append(nodes, env.start(cfg))
+		}
+		nodes[1].wantWaiting("db2:7000 also leads to another node, at 10.0.0.1:7000")
+		d.set("db2", "10.0.0.2")
+		env.await("the bootstrap", func() bool { return allConnected(nodes) })
+		if got := nodes[0].bootstrapper.Address().String(); got != "10.0.0.1:7000" {
+			t.Errorf("db1 announces %s, where it does not listen", got)
+		}
+	})
+}
+
+func TestOwnNameResolvesToLoopback(t *testing.T) {
+	withTestEnv(t, func(t *testing.T, env *testEnv) {
+		var nodes []*testNode
+		for i, name := range []string{"db1", "db2"} {
+			d := new(fakeDNS)
+			d.set("db1", "10.0.0.1")
+			d.set("db2", "10.0.0.2")
+			d.set(name, "127.0.1.1")
+			cfg := d.configure(env.config(name, i+1, 2), "db1:7000", "db2:7000")
+			cfg.Advertise = name
+			nodes = append(nodes, env.start(cfg))
+		}
+		env.await("the bootstrap", func() bool { return allConnected(nodes) })
+		for range 60 {
+			if time.Sleep(500 * time.Millisecond); !allConnected(nodes) {
+				t.Fatal("a member is reported as down")
+			}
+		}
+	})
+}
+
+func TestNodeOnLoopbackDoesNotJoinOtherMachines(t *testing.T) {
+	for _, host := range []string{"db1", "127.0.1.1"} {
+		withTestEnv(t, func(t *testing.T, env *testEnv) {
+			d := new(fakeDNS)
+			d.set("db1", "127.0.1.1")
+			d.set("db2", "2001:db8::2")
+			cfg := env.config("db1", 1, 2)
+			cfg.HTTP, cfg.Peer, cfg.Network = host+":80", host+":7000", env.net.Host("127.0.1.1")
+			env.start(d.configure(cfg, "db1:7000", "db2:7000")).wantWaiting("cannot reach this node at the loopback address 127.0.1.1:7000")
+			for _, flag := range []string{"--peer", "--http"} {
+				if warned := strings.Contains(env.logs.String(), flag+" resolves to a loopback address"); warned != (host == "db1") {
+					t.Errorf("%s %s: warned: %v", flag, host, warned)
+				}
+			}
+		})
+	}
+}
+
+func TestJoinAddressIsAnHTTPPort(t *testing.T) {
+	withTestEnv(t, func(t *testing.T, env *testEnv) {
+		cfg := env.config("n2", 2, 1)
+		cfg.Join = []string{env.startCluster(1)[0].Self().HTTP}
+		env.start(cfg).wantWaiting("10.0.0.1:80 accepts connections but does not respond as a peer, so --join may have a node's --http address")
+		if log := env.logs.String(); !strings.Contains(log, "waiting to join the cluster") || strings.Contains(log, "waiting to bootstrap") {
+			t.Error("the node does not say that it is waiting to join")
+		}
+	})
+}
