@@ -28,7 +28,7 @@ func TestTokensReloadWithoutRestart(t *testing.T) {
 		}
 		wantStatusText := func(words string) {
 			t.Helper()
-			time.Sleep(2*filePollInterval + time.Second) // sleep-ok: withTestEnv is a bubble
+			time.Sleep(2*filePollInterval + time.Second) // sleep-ok: simulated time
 			got := a.want(200, "GET", "/cluster", "", shop...)
 			if doc.check("GET", "/cluster", got); !strings.Contains(got.body, words) {
 				t.Errorf("/cluster lacks %s: %s", words, got.body)
@@ -57,7 +57,7 @@ func TestTokensReloadWithoutRestart(t *testing.T) {
 		// If the default tokens file has been deleted, the reloaded settings name no tokens file.
 		must(t, os.Remove(file(b)))
 		if b.Reload(b.cfg) == nil {
-			t.Error("a file that is gone is no error")
+			t.Error("a reload with a missing tokens file succeeded")
 		}
 		b.want(401, "GET", "/stats", "")
 		b.want(200, "GET", "/stats", "", shop...)
@@ -69,7 +69,7 @@ func TestTokensReloadWithoutRestart(t *testing.T) {
 		for _, path := range strings.Fields("/metrics /stats /cluster /cluster/nodes /cluster/history /cluster/tombstones /cluster/scrub") {
 			got := a.want(200, "GET", path, "", shop...).body
 			if strings.Contains(got, "hushed") || strings.Contains(got+env.logs.String(), secret) {
-				t.Errorf("%s or the log tells too much: %s", path, got)
+				t.Errorf("%s or the log leaks a secret: %s", path, got)
 			}
 		}
 		set(auth.Off)

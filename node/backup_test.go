@@ -16,6 +16,8 @@ import (
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/data/backup"
 	"cartwheel/internal/data/backup/archive"
+	"cartwheel/internal/data/props"
+	"cartwheel/internal/data/props/propsync"
 	"cartwheel/internal/tools/backupjob"
 	"cartwheel/ring"
 	"cartwheel/storage"
@@ -69,13 +71,6 @@ func wantSameObjects(t *testing.T, got, want map[string]vclock.Object) {
 	t.Helper()
 	if !maps.EqualFunc(got, want, vclock.Object.Equal) {
 		t.Errorf("%d objects differ from the %d that were saved", len(got), len(want))
-	}
-}
-
-func wantErrorWith(t *testing.T, err error, text string) {
-	t.Helper()
-	if err == nil || !strings.Contains(err.Error(), text) {
-		t.Errorf("got %v, want an error with %q", err, text)
 	}
 }
 
@@ -183,7 +178,7 @@ func TestBackupIsCompleteOrFails(t *testing.T) {
 		nodes[2].stop()
 		m.put("meanwhile", "v")
 		if _, got := m.backUp("two", ""); got.Objects != 2 {
-			t.Errorf("with one node away: %+v", got)
+			t.Errorf("with one node down: %+v", got)
 		}
 		nodes[2] = env.start(nodes[2].cfg)
 		env.await("n3", func() bool { return allConnected(nodes) })
@@ -197,7 +192,7 @@ func TestBackupIsCompleteOrFails(t *testing.T) {
 		wantErrorWith(t, m.backupJob().Backup(t.Context(), dir, ""), "n_val 1: member "+nodes[down].cfg.Name)
 		wantErrorWith(t, m.backupJob().Restore(t.Context(), dir), "unfinished")
 		nodes[down] = env.start(nodes[down].cfg)
-		env.await("its return", func() bool { return allConnected(nodes) })
+		env.await("the node to reconnect", func() bool { return allConnected(nodes) })
 		if _, got := nodes[2].backUp("resumed", ""); got.Objects != 2 || got.Reused == 0 {
 			t.Errorf("resumed: %+v", got)
 		}
@@ -253,7 +248,7 @@ func TestIncrementalBackupWithCorruptFiles(t *testing.T) {
 		wantErrorWith(t, target.backupJob().Restore(t.Context(), first), file+": the backup is corrupt: the data is truncated")
 		target.restoreFrom(second, backup.Options{DryRun: true}, "restored:6")
 		if len(mergedObjects(target)) > 0 || target.props.Set().HasType("T") {
-			t.Error("a damaged backup or a dry run has stored something")
+			t.Error("a corrupt backup or a dry run has stored something")
 		}
 		if err := os.RemoveAll(first); err != nil {
 			t.Fatal(err)
@@ -286,7 +281,7 @@ func TestRestoreAfterReaping(t *testing.T) {
 				epoch.Add(1)
 			}
 			if kind == cluster.KindBackupCopies && held.Load() == 0 {
-				t.Error("copies are read while reaping goes on")
+				t.Error("replicas were read without blocking reaping")
 			}
 			return m.peers.Call(ctx, member, kind, payload)
 		}
@@ -370,5 +365,52 @@ func TestRestoreReportsSkippedProperties(t *testing.T) {
 		j = m.backupJob()
 		j.Bucket = "mistyped"
 		wantErrorWith(t, j.Backup(t.Context(), saved+"2", ""), "has no object")
+	})
+}
+
+// Each write of the properties takes time in proportion to the number of buckets, so one write per
+// bucket would take quadratic time.
+func TestRestoreAppliesPropertiesInBatches(t *testing.T) {
+	withTestEnv(t, func(t *testing.T, env *testEnv) {
+		const buckets = 50
+		var writes atomic.Int64
+		newTable := func() *props.Table {
+			table, err := props.NewTable(props.Config{
+				Node: "node", Defaults: props.Defaults{N: 3}, Save: func([]byte) error { writes.Add(1); return nil },
+			}, nil)
+			must(t, err)
+			return table
+		}
+		saved := newTable()
+		change, err := props.ParseTypeChange("T", []byte(`{"props":{"r":1}}`))
+		must(t, err)
+		changes := []props.Change{change}
+		for i := range buckets {
+			change, err := props.ParseChange("", fmt.Sprint(i), []byte(`{"props":{"ttl":60}}`))
+			must(t, err)
+			changes = append(changes, change)
+		}
+		for _, batch := range [][]props.Change{changes[:1], changes[1:]} {
+			_, err = saved.Apply(batch...)
+			must(t, err)
+		}
+		_, err = saved.Merge(props.TTLEver(saved.Set(), changes))
+		must(t, err)
+
+		nodes := env.startCluster(2, twoPartitions)
+		env.awaitSettled(nodes...)
+		nodes[0].want(204, "PUT", "/buckets/7/keys/k", "value", asText...)
+		nodes[0].props.SetTable(newTable())
+		writes.Store(0)
+		restored, err := propsync.BackupProperties{Service: nodes[0].propSync}.Restore(t.Context(), saved.Set().Encode(), backup.Options{})
+		if err != nil || len(restored) != len(changes) || writes.Load() > 3 {
+			t.Errorf("restored %d of %d entries in %d writes: %v", len(restored), len(changes), writes.Load(), err)
+		}
+		for i := range buckets {
+			b, empty := nodes[1].props.Set().Bucket("", fmt.Sprint(i)), i != 7
+			if (b.TTL == time.Minute) != empty || b.TTLEver != empty {
+				t.Errorf("the other member has %+v for bucket %d", b, i)
+			}
+		}
 	})
 }

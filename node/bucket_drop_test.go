@@ -4,15 +4,18 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"strings"
 	"testing"
 	"time"
 
 	"cartwheel/client"
 	"cartwheel/internal/repair/throttle"
+	"cartwheel/ring"
+	"cartwheel/vclock"
 )
 
-// sleep-ok: every test here runs in a bubble, by withTestEnv.
+// sleep-ok: withTestEnv simulates time.
 
 // checkBucketDrops covers the routes that drop a bucket.
 func (d *apiDriver) checkBucketDrops() {
@@ -67,7 +70,7 @@ func TestResumedDropKeepsNewKeys(t *testing.T) {
 		}}, nodes[0])
 		time.Sleep(5 * time.Second)
 		if left := fmt.Sprintf("{\"count\":%d}\n", keys-first.Dropped); !errors.Is(err, context.Canceled) || first.Total != keys || count() != left {
-			t.Fatalf("called off: %+v, %v, %s", first, err, count())
+			t.Fatalf("canceled: %+v, %v, %s", first, err, count())
 		}
 
 		nodes[1].put("new", "new")
@@ -80,7 +83,7 @@ func TestResumedDropKeepsNewKeys(t *testing.T) {
 			t.Fatalf("the node has stopped, and the drop is complete: %+v", done)
 		}
 		if done, err := drop(t.Context(), again, nodes...); err != nil || done.Kept != 1 || count() != "{\"count\":1}\n" {
-			t.Fatalf("gone on: %+v, %v, %s", done, err, count())
+			t.Fatalf("resumed: %+v, %v, %s", done, err, count())
 		}
 		nodes[2].get("new", "new")
 		nodes[2].want(200, "GET", "/buckets/bb/keys/0", "")
@@ -89,6 +92,48 @@ func TestResumedDropKeepsNewKeys(t *testing.T) {
 		_, err = drop(t.Context(), client.DropOptions{}, nodes[3])
 		if _, ok := errors.AsType[*client.QuorumError](err); !ok {
 			t.Errorf("without a majority: %v", err)
+		}
+	})
+}
+
+// Two fallbacks have acknowledged a write that no read of the owners can see yet. A drop must not
+// report success while that key is still listed, whether or not the owners have an older value.
+//
+//test:heavy
+func TestDropWaitsForWritesThatExistOnlyAsHints(t *testing.T) {
+	for _, older := range []bool{false, true} {
+		withTestEnv(t, func(t *testing.T, env *testEnv) {
+			nodes := env.inPreferenceOrder(env.startCluster(5), "b", "k")
+			pauseRepair(nodes, true)
+			k, now := ring.Key{Bucket: "b", Key: "k"}, vclock.TimeOf(time.Now().Add(-time.Second))
+			if older {
+				env.storeObject(k, newObject(1, now, false), nodes[:3]...)
+			}
+			for i := range 2 {
+				nodes[3+i].storeHint(nodes[i], k, newObject(2, now, false))
+			}
+			drop := func() response { return nodes[2].want(http.StatusOK, "DELETE", "/buckets/b?confirm=b", "") }
+			wantContains(t, drop(), "repeat the drop when hinted handoff has finished")
+
+			time.AfterFunc(5*time.Second, func() { pauseRepair(nodes, false) })
+			wantContains(t, drop(), `"dropped":1,"kept":0,"done":true`)
+			env.awaitInSync(nodes)
+			nodes[0].wantList(keyQueries[0], nil)
+		})
+	}
+}
+
+func TestDropWithABrokenLink(t *testing.T) {
+	withTestEnv(t, func(t *testing.T, env *testEnv) {
+		nodes := env.startCluster(5)
+		env.net.Partition([]string{hostOfNode(nodes[0])}, []string{hostOfNode(nodes[1])})
+		for _, m := range nodes[:3] {
+			for i, key := range numberedKeys(m.cfg.Name, 40) {
+				nodes[i%2].put(key, "v")
+			}
+			time.Sleep(time.Millisecond) // sleep-ok: simulated time
+			wantContains(t, m.want(http.StatusOK, "DELETE", "/buckets/b?confirm=b", ""), `"dropped":40,"kept":0,"done":true`)
+			nodes[4].wantList(keyQueries[0], nil)
 		}
 	})
 }

@@ -45,7 +45,7 @@ func TestTypesReachAllNodes(t *testing.T) {
 		nodes[1].setType(http.StatusNoContent, "t", `{"pw":2}`)
 		nodes[0].setType(http.StatusNoContent, "late", `{}`)
 		nodes[2] = env.start(nodes[2].cfg)
-		env.await("the node that was away to learn what it missed", func() bool {
+		env.await("the restarted node to fetch the changes that it missed", func() bool {
 			return nodes[2].Ready() == nil && nodes[2].typedBucketProp("t", "b", "pw") == 2.0 && nodes[2].typedBucketProp("late", "b", "pw") == 0.0
 		})
 		env.await("the nodes to see each other", func() bool { return allConnected(nodes) })
@@ -100,7 +100,7 @@ func TestNValOfATypeChangesOnlyWhileItIsEmpty(t *testing.T) {
 		nodes[2].stop()
 		resp := nodes[0].setType(http.StatusServiceUnavailable, "new", `{"n_val":2}`)
 		if !strings.Contains(resp.body, "n3") {
-			t.Errorf("the refusal does not name the member that is away: %v", resp)
+			t.Errorf("the error does not name the member that is down: %v", resp)
 		}
 		nodes[0].setType(http.StatusNoContent, "new", `{"r":1}`)
 	})

@@ -1,7 +1,5 @@
 package node
 
-// sleep-ok: every test with a node runs in the bubble of withTestEnv.
-
 import (
 	"slices"
 	"testing"
@@ -11,12 +9,14 @@ import (
 	"cartwheel/internal/cluster"
 )
 
+// sleep-ok: withTestEnv simulates time.
+
 // Writes add request markers to vector clocks, unless a member that is up runs version 0.1.0, which
 // would never remove them.
 func TestRequestMarkersRequireSupportOnAllLiveMembers(t *testing.T) {
 	withTestEnv(t, func(t *testing.T, env *testEnv) {
 		nodes := env.startCluster(3)
-		env.await("all to write marks", func() bool {
+		env.await("all nodes to support request markers", func() bool {
 			for _, n := range nodes {
 				if !n.View().Supports(cluster.CapRequestMarkers) {
 					return false

@@ -1,7 +1,5 @@
 package node
 
-// sleep-ok: every test runs in the bubble of withTestEnv.
-
 import (
 	"context"
 	"fmt"
@@ -16,21 +14,7 @@ import (
 	"cartwheel/ring"
 )
 
-// networkHost returns the name of the node's host in the in-memory network.
-func (m *testNode) networkHost() string { return m.cfg.Network.(interface{ Name() string }).Name() }
-
-// inPreferenceOrder returns the nodes in the order of the key's preference list.
-func (env *testEnv) inPreferenceOrder(nodes []*testNode, bucket, key string) (list []*testNode) {
-	v := nodes[0].View()
-	for _, i := range v.Ring.Preference(v.Ring.Partition(ring.Key{Type: ring.DefaultType, Bucket: bucket, Key: key}.Name())) {
-		for _, m := range nodes {
-			if m.self.UUID == v.Ring.Members()[i].UUID {
-				list = append(list, m)
-			}
-		}
-	}
-	return list
-}
+// sleep-ok: withTestEnv simulates time.
 
 // setNValDuringPartition sets the n_val of an empty bucket to 1 on one node. That node is
 // partitioned after all members have confirmed that the bucket is empty, but before they learn of
@@ -54,14 +38,6 @@ func (env *testEnv) setNValDuringPartition(nodes []*testNode, at *testNode, buck
 	if err := at.propSync.Apply(context.Background(), change); err != nil {
 		env.t.Fatal(err)
 	}
-}
-
-// awaitInSync waits until all nodes are connected and have nothing left to repair.
-func (env *testEnv) awaitInSync(nodes []*testNode) {
-	env.t.Helper()
-	env.await("a whole cluster", func() bool {
-		return allConnected(nodes) && !slices.ContainsFunc(nodes, func(m *testNode) bool { return !m.Whole() })
-	})
 }
 
 // A write that was acknowledged under the old n_val reaches the owner under the new n_val, whether
@@ -113,12 +89,12 @@ func TestMisplacedRecordsSurviveRestart(t *testing.T) {
 			nodes[i].stop()
 			env.restart(nodes, i)
 		}
-		env.await("the strays to be found", func() bool {
+		env.await("the misplaced records to be found", func() bool {
 			return nodes[1].Repair().Strays.Records == 1 && nodes[2].Repair().Strays.Records == 1 && nodes[1].Repair().Strays.Waiting != ""
 		})
 		time.Sleep(time.Minute)
 		if r := nodes[1].Repair(); r.Strays.Records != 1 || nodes[1].Whole() {
-			t.Errorf("while the owner is away: %+v, whole: %v", r, nodes[1].Whole())
+			t.Errorf("while the owner is down: %+v, in sync: %v", r, nodes[1].Whole())
 		}
 		env.restart(nodes, 0)
 		env.awaitInSync(nodes)

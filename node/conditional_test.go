@@ -35,7 +35,7 @@ func TestConditionalWriteWithETagOfSiblings(t *testing.T) {
 			}
 			guarded := client.PutOptions{Context: read.Context, Conditions: client.Conditions{IfMatch: read.ETag}}
 			if err := put(`["a","b","c"]`, guarded); err != nil {
-				t.Errorf("read with resolve=%q, tag %s, and nobody else writes: %v", resolve, read.ETag, err)
+				t.Errorf("read with resolve=%q, tag %s, and no other write: %v", resolve, read.ETag, err)
 			}
 			if err := put(`["d"]`, guarded); !errors.Is(err, client.ErrPrecondition) {
 				t.Errorf("read with resolve=%q before another write: %v", resolve, err)

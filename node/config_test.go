@@ -34,7 +34,7 @@ func TestConfigValidation(t *testing.T) {
 		"zone":                     {func(c *Config) { c.Zone = "rack-1" }, ""},
 		"zone with a slash":        {func(c *Config) { c.Zone = "a/b" }, "zone"},
 		"no directory":             {func(c *Config) { c.DataDir = "" }, "data"},
-		"nobody expected":          {func(c *Config) { c.Expect = -1 }, "expect"},
+		"negative expect":          {func(c *Config) { c.Expect = -1 }, "expect"},
 		"too many expected":        {func(c *Config) { c.Expect = 1025 }, "expect"},
 		"weight":                   {func(c *Config) { c.Weight = 101 }, "weight"},
 		"partitions, no power":     {func(c *Config) { c.Partitions = 100 }, "partitions"},
@@ -83,7 +83,7 @@ func TestConfigReportsAllProblemsAtOnce(t *testing.T) {
 		}
 	}
 	if _, newErr := New(Config{Name: "?"}); newErr == nil {
-		t.Error("New takes what Validate refuses")
+		t.Error("New accepted a configuration that Validate rejects")
 	}
 }
 
@@ -95,5 +95,20 @@ func TestParseDurability(t *testing.T) {
 	}
 	if _, err := ParseDurability("maybe"); err == nil || !strings.Contains(err.Error(), "maybe") {
 		t.Errorf("an unknown word: %v", err)
+	}
+}
+
+func TestHTTPHost(t *testing.T) {
+	for _, c := range []struct{ http, peer, advertise, want string }{
+		{"127.0.0.1:1", "127.0.0.2:2", "", "127.0.0.1"},
+		{"0.0.0.0:1", "127.0.0.2:2", "", "127.0.0.2"},
+		{":1", "127.0.0.2:2", "db1", "db1"},
+		{"[::]:1", "[::]:2", "db1", "db1"},
+		{"localhost:1", "10.0.0.1:2", "db1", "localhost"},
+	} {
+		cfg := Config{HTTP: c.http, Peer: c.peer, Advertise: c.advertise}.WithDefaults()
+		if got := cfg.httpHost(); got != c.want {
+			t.Errorf("http %s peer %s advertise %s: %q, want %q", c.http, c.peer, c.advertise, got, c.want)
+		}
 	}
 }

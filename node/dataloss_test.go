@@ -1,7 +1,5 @@
 package node
 
-// sleep-ok: every test with a node runs in the bubble of withTestEnv.
-
 import (
 	"encoding/json"
 	"fmt"
@@ -17,6 +15,8 @@ import (
 	"cartwheel/internal/monitor/health"
 	"cartwheel/internal/repair/dataloss"
 )
+
+// sleep-ok: withTestEnv simulates time.
 
 // wantLoss checks that the health summary, the metrics, the scrub and backups all show data loss,
 // and that the report contains text.
@@ -140,7 +140,7 @@ func TestLossInABucketWithOneReplica(t *testing.T) {
 		nodes[2].stop()
 		nodes[0].stop()
 		env.restart(nodes, 0)
-		env.await("its start", func() bool { return nodes[0].Ready() == nil })
+		env.await("the node to start", func() bool { return nodes[0].Ready() == nil })
 		nodes[0].acknowledgeAll()
 		env.restart(nodes, 2)
 		env.awaitSettled(nodes...)

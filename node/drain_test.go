@@ -1,7 +1,5 @@
 package node
 
-// sleep-ok: every test runs in the bubble of withTestEnv.
-
 import (
 	"context"
 	"fmt"
@@ -16,6 +14,8 @@ import (
 
 	"cartwheel/internal/server/httpserver"
 )
+
+// sleep-ok: withTestEnv simulates time.
 
 // balancer is a round-robin load balancer. It uses the nodes whose last /readyz probe succeeded,
 // and never retries a request.
@@ -118,7 +118,7 @@ func TestDrain(t *testing.T) {
 		time.Sleep(9 * time.Second)
 		resp := n.want(http.StatusServiceUnavailable, "GET", "/readyz", "")
 		if resp.body != `{"error":"stopping"}`+"\n" {
-			t.Errorf("/readyz answers %q", resp.body)
+			t.Errorf("/readyz returned %q", resp.body)
 		}
 		n.put("k", "v")
 		n.get("k", "v")
@@ -129,7 +129,7 @@ func TestDrain(t *testing.T) {
 		defer conn.Close()
 		_, _ = io.WriteString(conn, "GET /livez HTTP/1.1\r\nHost: a\r\n\r\n")
 		if raw, err := io.ReadAll(conn); err != nil || !strings.Contains(string(raw), "200 OK\r\n") || !strings.Contains(string(raw), "\r\nConnection: close\r\n") {
-			t.Errorf("the connection goes on, or nothing was served: %v, %q", err, raw)
+			t.Errorf("want a response that closes the connection, got %v, %q", err, raw)
 		}
 		time.Sleep(2 * time.Second)
 		<-n.exited

@@ -3,26 +3,17 @@ package node
 import (
 	"fmt"
 	"net/http"
-	"strings"
 	"testing"
 	"time"
 )
 
-// sleep-ok: every test here runs in a bubble, by withTestEnv.
+// sleep-ok: withTestEnv simulates time.
 
 // putExpiring writes a JSON value without a context. expires is the value of X-Cartwheel-Expires,
 // and may be empty.
 func (m *testNode) putExpiring(status int, key, value, expires string, headers ...string) response {
 	return m.want(status, "PUT", "/buckets/b/keys/"+key, value,
 		append(headers, "Content-Type", "application/json", "X-Cartwheel-Expires", expires)...)
-}
-
-// wantContains fails the test unless the body or the headers of the response contain text.
-func wantContains(t *testing.T, resp response, text string) {
-	t.Helper()
-	if all := resp.body + fmt.Sprint(resp.header); !strings.Contains(all, text) {
-		t.Errorf("%q is not in %s", text, all)
-	}
 }
 
 // minuteOne is one minute after the start of simulated time.
@@ -84,7 +75,7 @@ func TestSiblingExpiryInvalidatesCachedResponses(t *testing.T) {
 		wantContains(t, before[all], "X-Cartwheel-Expires: "+minuteOne)
 		wantContains(t, m.want(200, "GET", all+"?resolve=lww", ""), minuteOne)
 		if end := before[union].header.Get("X-Cartwheel-Expires"); end != "" {
-			t.Errorf("the union is said to end at %s, and one of its values never does", end)
+			t.Errorf("the union expires at %s, although one of its values never expires", end)
 		}
 		sleepUntilMinuteOne(0)
 		for path, resp := range before {

@@ -1,17 +1,16 @@
 package node
 
-// sleep-ok: every test runs in the bubble of withTestEnv.
-
 import (
 	"fmt"
 	"net/http"
-	"slices"
 	"testing"
 	"time"
 
 	"cartwheel/ring"
 	"cartwheel/storage"
 )
+
+// sleep-ok: withTestEnv simulates time.
 
 // One request gets two dots, because the first owner is unresponsive and the write is forwarded to
 // a second owner. The first owner comes back after the client has replaced or deleted the value.
@@ -20,8 +19,8 @@ import (
 //test:heavy
 func TestWriteWithTwoDotsStaysReplaced(t *testing.T) {
 	faults := map[string]func(env *testEnv, owner string, others []string){
-		"stands still": func(env *testEnv, owner string, _ []string) { env.net.Pause(owner) },
-		"cannot be heard": func(env *testEnv, owner string, others []string) {
+		"paused": func(env *testEnv, owner string, _ []string) { env.net.Pause(owner) },
+		"responses are lost": func(env *testEnv, owner string, others []string) {
 			for _, to := range others {
 				env.net.Cut(owner, to)
 			}
@@ -77,7 +76,7 @@ func TestWriteWithTwoDotsStaysReplaced(t *testing.T) {
 					}
 					env.net.Resume(unresponsive)
 					env.net.HealAll()
-					env.await("all to be back", func() bool { return allConnected(nodes) })
+					env.await("all nodes to reconnect", func() bool { return allConnected(nodes) })
 					time.Sleep(30 * time.Second)
 					after, err := nodes[list[1]].request("GET", path+"?r=all", "")
 					want := fmt.Sprint("v", 1+c.later)
@@ -147,13 +146,4 @@ func TestForwardedWritesLeaveFewRequestMarkers(t *testing.T) {
 			t.Errorf("%d marks in an object of %d bytes, %v", marks, o.Size(), err)
 		}
 	})
-}
-
-// preferenceIndices returns the indices into nodes in the order of the key's preference list.
-func preferenceIndices(nodes []*testNode, k ring.Key) (order []int) {
-	v := nodes[0].View()
-	for _, member := range v.Ring.Preference(v.Ring.Partition(k.Name())) {
-		order = append(order, slices.IndexFunc(nodes, func(m *testNode) bool { return m.Self().UUID == v.Ring.Members()[member].UUID }))
-	}
-	return order
 }

@@ -1,7 +1,5 @@
 package node
 
-// sleep-ok: every test runs in the bubble of withTestEnv.
-
 import (
 	"errors"
 	"fmt"
@@ -21,6 +19,8 @@ import (
 	"cartwheel/storage"
 	"cartwheel/vclock"
 )
+
+// sleep-ok: withTestEnv simulates time.
 
 // smallDisk holds about 5 MiB of data in addition to the free-space reserve of a store with
 // memtables of 1 MiB.
@@ -278,7 +278,7 @@ func TestFullMemberAmongHealthyOnes(t *testing.T) {
 		if body := nodes[0].want(http.StatusOK, "GET", "/metrics", "").body; !strings.Contains(body, "cartwheel_storage_fenced 1") {
 			t.Error("the metrics do not show read-only mode")
 		}
-		env.await("the others to hear of it", func() bool { return findingKinds(nodes[1].fetchHealth()) != "" && env.hintCount(nodes) > 0 })
+		env.await("the other nodes to learn of read-only mode", func() bool { return findingKinds(nodes[1].fetchHealth()) != "" && env.hintCount(nodes) > 0 })
 		disks["n1"].Store(1 << 40)
 		env.awaitWritable(nodes)
 		env.awaitReplicasEqual(nodes, keys)

@@ -328,23 +328,23 @@ func checkExpiry(t *testing.T, c *client.Client) {
 	must(t, "put", err)
 	value := put.Values[0]
 	if left := time.Until(value.Expires); left < time.Second || left > 2*time.Second {
-		t.Fatalf("the value ends in %v", left)
+		t.Fatalf("the value expires in %v", left)
 	}
 	put, err = c.Put(ctx, bucket.Key("a"), value, client.PutOptions{Context: put.Context, ReturnBody: true})
 	if must(t, "write back", err); !put.Values[0].Expires.IsZero() {
-		t.Error("a new write ends with the value that it replaces")
+		t.Error("a new write inherited the expiry of the value that it replaced")
 	}
 	value.ExpireAt = value.Expires
 	ops := []client.BatchOp{{Kind: client.BatchPut, Key: "b", Value: value}, {Kind: client.BatchGet, Key: "b"}}
 	got, err := c.BatchDo(ctx, bucket, ops, client.BatchOptions{})
 	must(t, "batch", err)
 	if o := got[1].Object; o == nil || !o.Values[0].Expires.Equal(value.Expires) {
-		t.Errorf("written back it is %+v (%v), and should end at %v", o, got[1].Err, value.Expires)
+		t.Errorf("the rewritten value is %+v (%v), and should expire at %v", o, got[1].Err, value.Expires)
 	}
 	time.Sleep(time.Until(value.Expires)) // simulated time
 	_, err = c.Get(ctx, bucket.Key("b"), client.GetOptions{})
 	if !errors.Is(err, client.ErrNotFound) || err.Error() != "client: sessions/b has expired" {
-		t.Errorf("after its end: %v", err)
+		t.Errorf("after the expiry: %v", err)
 	}
 }
 
@@ -359,7 +359,7 @@ func checkClusterStatus(t *testing.T, c *client.Client) {
 		if !slices.ContainsFunc(v.Members, dead) {
 			break
 		}
-		time.Sleep(100 * time.Millisecond) // sleep-ok: in the bubble of withNodes
+		time.Sleep(100 * time.Millisecond) // sleep-ok: simulated time
 	}
 	if !v.Ready || v.ID == "" || v.RingVersion == 0 || v.Partitions != 16 || v.N != 3 || v.Durability != "fsync" || v.Cores == 0 || v.Verdict == nil || v.Verdict.Text == "" || len(v.Members) != 3 {
 		t.Fatalf("%s", v.Raw)

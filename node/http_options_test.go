@@ -1,7 +1,5 @@
 package node
 
-// sleep-ok: every test runs in the bubble of withTestEnv.
-
 import (
 	"compress/gzip"
 	"io"
@@ -82,7 +80,7 @@ func TestConsistencyNames(t *testing.T) {
 		}
 		nodes[1].stop()
 		nodes[2].stop()
-		env.await("them to be seen gone", func() bool {
+		env.await("the nodes to be marked as down", func() bool {
 			alive := nodes[0].View().Alive
 			return !alive[0] && !alive[1] || !alive[1] && !alive[2] || !alive[0] && !alive[2]
 		})

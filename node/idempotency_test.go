@@ -1,7 +1,5 @@
 package node
 
-// sleep-ok: every test runs in the bubble of withTestEnv.
-
 import (
 	"fmt"
 	"net/http"
@@ -23,17 +21,6 @@ func (m *testNode) writeIdempotent(status int, method, path, body, idempotencyKe
 	return m.want(status, method, path, body, append(headers, "Content-Type", "text/plain", "Idempotency-Key", idempotencyKey)...)
 }
 
-// readAllReplicas reads an object with r=all. It returns the values and the context, which covers
-// every dot of the object.
-func (m *testNode) readAllReplicas(path string) (values, context string) {
-	m.env.t.Helper()
-	resp, err := m.request("GET", path+"?r=all", "", "Accept", "multipart/mixed, */*;q=0.5")
-	if err != nil {
-		m.env.t.Error(err)
-	}
-	return resp.body, resp.header.Get("X-Riak-Vclock")
-}
-
 // wantUnchanged fails the test if retry changes the values or the context of the object at path.
 func (m *testNode) wantUnchanged(path, what string, retry func()) {
 	m.env.t.Helper()
@@ -42,13 +29,6 @@ func (m *testNode) wantUnchanged(path, what string, retry func()) {
 	if v, c := m.readAllReplicas(path); v != values || c != context {
 		m.env.t.Errorf("%s: %q became %q (context changed: %v)", what, values, v, c != context)
 	}
-}
-
-// overwrite replaces all current values of the object at path.
-func (m *testNode) overwrite(path, value string) {
-	m.env.t.Helper()
-	_, context := m.readAllReplicas(path)
-	m.want(http.StatusNoContent, "PUT", path+"?w=all", value, "Content-Type", "text/plain", "X-Riak-Vclock", context)
 }
 
 // writeEachForm sends each form of idempotent write to the first node, and returns the writes for
@@ -96,21 +76,6 @@ func writeEachForm(nodes []*testNode, bucket string) []retryableWrite {
 	}
 	add("put of a batch", keys+"/b1", batch)
 	return append(writes, retryableWrite{bucket + ": delete of a batch", keys + "/b2", batch})
-}
-
-// restartNodes stops the nodes in which, starts them again, and waits until all nodes are
-// connected.
-func restartNodes(all []*testNode, which ...*testNode) {
-	env := all[0].env
-	for _, m := range which {
-		m.stop()
-	}
-	for i, m := range all {
-		if slices.Contains(which, m) {
-			all[i] = env.start(m.cfg)
-		}
-	}
-	env.await("them to be back", func() bool { return allConnected(all) })
 }
 
 func overwriteAll(m *testNode, writes []retryableWrite) {

@@ -77,7 +77,7 @@ func TestOtherNameIsRefused(t *testing.T) {
 		renamed := cfg
 		renamed.Name, renamed.Network = "zebra", env.net.Host("10.0.0.1")
 		m := env.start(renamed)
-		env.await("the end of the node with another name", func() bool {
+		env.await("the renamed node to exit", func() bool {
 			select {
 			case <-m.exited:
 				return true
@@ -102,19 +102,4 @@ func TestOtherNameIsRefused(t *testing.T) {
 			t.Error("the log complains of a setting that was not given")
 		}
 	})
-}
-
-func TestHTTPHost(t *testing.T) {
-	for _, c := range []struct{ http, peer, advertise, want string }{
-		{"127.0.0.1:1", "127.0.0.2:2", "", "127.0.0.1"},
-		{"0.0.0.0:1", "127.0.0.2:2", "", "127.0.0.2"},
-		{":1", "127.0.0.2:2", "db1", "db1"},
-		{"[::]:1", "[::]:2", "db1", "db1"},
-		{"localhost:1", "10.0.0.1:2", "db1", "localhost"},
-	} {
-		cfg := Config{HTTP: c.http, Peer: c.peer, Advertise: c.advertise}.WithDefaults()
-		if got := cfg.httpHost(); got != c.want {
-			t.Errorf("http %s peer %s advertise %s: %q, want %q", c.http, c.peer, c.advertise, got, c.want)
-		}
-	}
 }

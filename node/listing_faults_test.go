@@ -15,34 +15,8 @@ import (
 	"cartwheel/internal/data/props"
 	"cartwheel/internal/testkit/memnet"
 	"cartwheel/ring"
-	"cartwheel/storage"
 	"cartwheel/vclock"
 )
-
-// storeObject merges an object directly into the stores of the nodes, bypassing the coordinator.
-func (env *testEnv) storeObject(k ring.Key, o vclock.Object, nodes ...*testNode) {
-	env.t.Helper()
-	for _, m := range nodes {
-		done := make(chan error, 1)
-		name := k.Name()
-		m.Node.store.Merge(storage.Merge{
-			Key: storage.Key{Partition: m.View().Ring.Partition(name), Name: name}, Object: o, Done: func(err error) { done <- err },
-		})
-		if err := <-done; err != nil {
-			env.t.Fatal(err)
-		}
-	}
-}
-
-// newObject returns an object with a single write or tombstone, whose dot is from the given
-// incarnation.
-func newObject(incarnation uint64, at vclock.Time, deleted bool) vclock.Object {
-	w := vclock.Write{Time: at, Deleted: deleted, ContentType: "text/plain"}
-	if !deleted {
-		w.Value = []byte("v")
-	}
-	return vclock.Record{}.Put(w, vclock.NewActors(incarnation)).Object
-}
 
 // In a last-write-wins bucket, a later concurrent delete hides a value, so lists must omit the key.
 // Other buckets keep the value.
@@ -82,49 +56,34 @@ func TestListsIncludeWritesThatAReplicaMissed(t *testing.T) {
 		var keys []string
 		for try := 1; ; try++ {
 			nodes[2].stop()
-			env.await("it to be seen gone", func() bool { return !nodes[0].View().Alive[nodes[2].View().Self] })
+			env.await("the node to be marked as down", func() bool { return !nodes[0].View().Alive[nodes[2].View().Self] })
 			more := numberedKeys(fmt.Sprint("k", try, "-"), 60)
 			for _, k := range more {
 				nodes[0].put(k, "v")
 			}
 			keys = append(keys, more...)
-			env.await("the other to have all", func() bool { return env.countMissing(nodes[1], keys) == 0 })
+			env.await("the second node to have all keys", func() bool { return env.countMissing(nodes[1], keys) == 0 })
 			// The coordinator cannot repair the restarted node. The other node may do so first, in
 			// which case the loop tries again.
 			env.net.Partition([]string{"10.0.0.1"}, []string{"10.0.0.3"})
 			nodes[2] = env.start(nodes[2].cfg)
-			env.await("it to be back", func() bool { return nodes[1].View().Alive[nodes[1].ringIndexOf(nodes[2])] })
+			env.await("the node to reconnect", func() bool { return nodes[1].View().Alive[nodes[1].ringIndexOf(nodes[2])] })
 			if env.countMissing(nodes[2], keys) > 0 {
 				break
 			}
 			if try == 10 {
-				t.Fatal("it never lacks anything: the test proves nothing")
+				t.Fatal("the node was never missing a key, so the test proves nothing")
 			}
 			env.net.HealAll()
-			env.await("all to see each other", func() bool { return allConnected(nodes) })
+			env.await("all nodes to connect", func() bool { return allConnected(nodes) })
 		}
 		slices.Sort(keys)
 		for _, q := range keyQueries {
 			nodes[1].wantList(q, keys)
 		}
 		env.net.HealAll()
-		env.await("all to be whole", func() bool { return env.countMissing(nodes[2], keys) == 0 && allConnected(nodes) })
+		env.await("all nodes to be in sync", func() bool { return env.countMissing(nodes[2], keys) == 0 && allConnected(nodes) })
 	})
-}
-
-// countMissing returns how many of the keys of bucket b are not in the node's store.
-func (env *testEnv) countMissing(m *testNode, keys []string) (n int) {
-	v := m.View()
-	if v == nil {
-		return len(keys)
-	}
-	for _, k := range keys {
-		name := ring.Key{Bucket: "b", Key: k}.Name()
-		if o, err := m.Node.store.Get(storage.Key{Partition: v.Ring.Partition(name), Name: name}); err != nil || o.Missing() {
-			n++
-		}
-	}
-	return n
 }
 
 // A list does not wait for a hanging disk, even on the coordinator, because other replicas have all
@@ -158,23 +117,17 @@ func TestListsSkipHangingLocalDisk(t *testing.T) {
 				resp.Body.Close()
 			}
 		}()
-		time.Sleep(100 * time.Millisecond) // sleep-ok: withTestEnv runs it in a bubble
+		time.Sleep(100 * time.Millisecond) // sleep-ok: simulated time
 		start := time.Now()
 		nodes[0].wantList(listing.Query{Bucket: "b"}, keys)
 		if took := time.Since(start); took > 8*time.Second {
-			t.Errorf("it took %v", took)
+			t.Errorf("the operation took %v", took)
 		}
 		cancel()
 		hanging.Store(false)
 		close(hang)
-		env.await("it to be whole", func() bool { return nodes[0].Whole() && nodes[0].Ready() == nil })
+		env.await("the node to be in sync", func() bool { return nodes[0].Whole() && nodes[0].Ready() == nil })
 	})
-}
-
-// ringIndexOf returns the index of node o among the members of m's ring.
-func (m *testNode) ringIndexOf(o *testNode) int {
-	i, _ := m.View().Ring.Index(o.Self().UUID)
-	return i
 }
 
 // When a client disconnects during a list, all members stop working on the list. The bubble also
@@ -214,7 +167,7 @@ func TestListsStopWhenClientDisconnects(t *testing.T) {
 			}
 			if resp, err := env.http.Do(req); err == nil {
 				if _, err = io.Copy(io.Discard, resp.Body); err == nil {
-					t.Errorf("%s: it was over before the client left", query)
+					t.Errorf("%s: the list finished before the client disconnected", query)
 				}
 				resp.Body.Close()
 			}
@@ -227,11 +180,6 @@ func TestListsStopWhenClientDisconnects(t *testing.T) {
 			}
 		}
 	})
-}
-
-func hostOfNode(m *testNode) string {
-	name, _, _ := strings.Cut(m.Self().HTTP, ":")
-	return name
 }
 
 // While a member is down, an empty bucket with n_val=1 does not make bucket listings fail, in its
@@ -283,6 +231,59 @@ func TestBucketListUsesMissedNValChange(t *testing.T) {
 			t.Fatal("the node has not missed the change")
 		}
 		if got := nodes[2].want(http.StatusOK, "GET", "/buckets?buckets=true", "").body; !strings.Contains(got, `"solo"`) {
+			t.Errorf("the list is %s", got)
+		}
+	})
+}
+
+// The coordinator has missed a change of n_val, and gossip has not delivered the change yet.
+func TestListFetchesMissedNValChange(t *testing.T) {
+	withTestEnv(t, func(t *testing.T, env *testEnv) {
+		nodes := env.startCluster(3)
+		for i, list := range []string{"/buckets/b0/keys?keys=true", "/buckets?buckets=true"} {
+			bucket := fmt.Sprint("b", i)
+			change, err := props.ParseChange("", bucket, []byte(`{"props":{"n_val":1}}`))
+			must(t, err)
+			delta, err := nodes[0].props.Table().Apply(change)
+			must(t, err)
+			nodes[0].onPropsChanged()
+			must(t, nodes[1].props.Merge(delta))
+			want := []string{bucket}
+			for k := range 20 {
+				key := fmt.Sprint("k", k)
+				nodes[0].want(http.StatusNoContent, "PUT", "/buckets/"+bucket+"/keys/"+key, "v", "Content-Type", "text/plain")
+				want = append(want, key)
+			}
+			if nodes[2].View().Placement == nodes[0].View().Placement {
+				t.Fatal("the node has not missed the change")
+			}
+			got := nodes[2].want(http.StatusOK, "GET", list, "").body
+			for _, name := range [][]string{want[1:], want[:1]}[i] {
+				if !strings.Contains(got, `"`+name+`"`) {
+					t.Errorf("%s lacks %s: %s", list, name, got)
+				}
+			}
+			if nodes[2].View().Placement != nodes[0].View().Placement {
+				t.Errorf("%s has not fetched the n_val", list)
+			}
+		}
+	})
+}
+
+// The coordinator has missed the reset of the only n_val that differed from the cluster's default.
+func TestListFetchesMissedNValReset(t *testing.T) {
+	withTestEnv(t, func(t *testing.T, env *testEnv) {
+		nodes := env.inPreferenceOrder(env.startCluster(3, delayAntiEntropy), "b", "k")
+		nodes[1].setProps(http.StatusNoContent, "b", `{"n_val":1}`)
+		delta, err := nodes[1].props.Table().Apply(props.ResetChange("", "b"))
+		must(t, err)
+		nodes[1].onPropsChanged()
+		must(t, nodes[2].props.Merge(delta))
+		env.storeObject(ring.Key{Bucket: "b", Key: "k"}, newObject(1, 10, false), nodes[1:]...)
+		if nodes[0].View().Placement == 0 {
+			t.Fatal("the node has not missed the change")
+		}
+		if got := nodes[0].want(http.StatusOK, "GET", "/buckets/b/keys?keys=true", "").body; !strings.Contains(got, `"k"`) {
 			t.Errorf("the list is %s", got)
 		}
 	})

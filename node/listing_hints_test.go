@@ -21,7 +21,7 @@ import (
 	"cartwheel/vclock"
 )
 
-// sleep-ok: every test here runs in a bubble, by withTestEnv.
+// sleep-ok: withTestEnv simulates time.
 
 // pauseRepair pauses or resumes hinted handoff and anti-entropy.
 func pauseRepair(nodes []*testNode, paused bool) {
@@ -156,7 +156,7 @@ func TestListsAndBackupsReadHints(t *testing.T) {
 		nodes[3].put("k", "v")
 		nodes[3].want(http.StatusNoContent, "DELETE", "/buckets/b/keys/deleted", "", "X-Riak-Vclock", read.header.Get("X-Riak-Vclock"))
 		env.net.HealAll()
-		env.await("all to see each other", func() bool { return allConnected(nodes) })
+		env.await("all nodes to connect", func() bool { return allConnected(nodes) })
 		time.Sleep(20 * time.Second)
 		env.wantListedAndSaved([]string{"k"}, nodes...)
 		// The owners have not changed, but the earlier file must not be reused.

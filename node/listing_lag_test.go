@@ -28,11 +28,11 @@ func (env *testEnv) missWritesOnThirdNode(nodes []*testNode) (keys []string) {
 	for _, k := range old {
 		nodes[0].put(k, "v")
 	}
-	env.await("all to have the old keys", func() bool {
+	env.await("all nodes to have the old keys", func() bool {
 		return env.countMissing(nodes[0], old)+env.countMissing(nodes[1], old)+env.countMissing(nodes[2], old) == 0
 	})
 	nodes[2].stop()
-	env.await("it to be seen gone", func() bool { return !nodes[0].View().Alive[nodes[0].ringIndexOf(nodes[2])] })
+	env.await("the node to be marked as down", func() bool { return !nodes[0].View().Alive[nodes[0].ringIndexOf(nodes[2])] })
 	keys = numberedKeys("k", 60)
 	slices.Sort(keys)
 	for _, k := range keys {
@@ -65,20 +65,20 @@ func TestListsThroughARollingRestart(t *testing.T) {
 		nodes := env.startCluster(3, delayAntiEntropy)
 		keys := env.missWritesOnThirdNode(nodes)
 		env.restart(nodes, 2)
-		env.await("it to serve", func() bool { return nodes[2].Ready() == nil })
+		env.await("the node to be ready", func() bool { return nodes[2].Ready() == nil })
 		for _, i := range []int{0, 1} {
-			env.await("all to be back", func() bool { return allConnected(nodes) })
+			env.await("all nodes to reconnect", func() bool { return allConnected(nodes) })
 			env.wantListed(keys, nodes...)
 			nodes[i].stop()
 			env.wantListed(keys, nodes[1-i], nodes[2])
 			env.restart(nodes, i)
-			env.await("it to serve", func() bool { return nodes[i].Ready() == nil })
+			env.await("the node to be ready", func() bool { return nodes[i].Ready() == nil })
 			env.wantListed(keys, nodes[1-i], nodes[2])
 		}
-		env.await("all to be back", func() bool { return allConnected(nodes) })
+		env.await("all nodes to reconnect", func() bool { return allConnected(nodes) })
 		env.wantListed(keys, nodes...)
 		if env.countMissing(nodes[2], keys) != len(keys) {
-			t.Error("it was repaired: the test proves nothing")
+			t.Error("the node was repaired, so the test proves nothing")
 		}
 		for _, m := range nodes {
 			if m.Whole() {
@@ -96,10 +96,10 @@ func TestListsWhileCoordinatorOfMissedWritesIsUnresponsive(t *testing.T) {
 		keys := env.missWritesOnThirdNode(nodes)
 		env.net.Pause(hostOfNode(nodes[0]))
 		env.restart(nodes, 2)
-		env.await("it to be back", func() bool { return nodes[2].Ready() == nil && nodes[1].View().Alive[nodes[1].ringIndexOf(nodes[2])] })
+		env.await("the node to reconnect", func() bool { return nodes[2].Ready() == nil && nodes[1].View().Alive[nodes[1].ringIndexOf(nodes[2])] })
 		for range 8 {
 			env.wantListed(keys, nodes[1])
-			time.Sleep(time.Second) // sleep-ok: withTestEnv runs it in a bubble
+			time.Sleep(time.Second) // sleep-ok: simulated time
 		}
 		env.net.Pause(hostOfNode(nodes[1]))
 		for _, q := range append(keyQueries, listing.Query{}) {
@@ -111,7 +111,7 @@ func TestListsWhileCoordinatorOfMissedWritesIsUnresponsive(t *testing.T) {
 		}
 		env.net.Resume(hostOfNode(nodes[0]))
 		env.net.Resume(hostOfNode(nodes[1]))
-		env.await("all to be back", func() bool { return allConnected(nodes) })
+		env.await("all nodes to reconnect", func() bool { return allConnected(nodes) })
 		env.wantListed(keys, nodes...)
 	})
 }

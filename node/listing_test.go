@@ -82,12 +82,12 @@ func TestLists(t *testing.T) {
 
 		nodes[1].repair.antiEntropy.MarkAllRecovering()
 		everywhere(nodes...)
-		env.await("it to be sure", func() bool { return nodes[1].Whole() })
+		env.await("the node to finish recovering", func() bool { return nodes[1].Whole() })
 
 		nodes[0].setProps(http.StatusNoContent, "narrow", `{"n_val":1}`)
 		nodes[2].stop()
 		everywhere(nodes[:2]...) // The node is not marked as down yet.
-		env.await("it to be seen gone", func() bool { return !nodes[0].View().Alive[nodes[2].View().Self] })
+		env.await("the node to be marked as down", func() bool { return !nodes[0].View().Alive[nodes[2].View().Self] })
 		everywhere(nodes[:2]...)
 
 		// With n_val=1, the partitions of the other two nodes cannot be listed.
@@ -141,7 +141,7 @@ func TestListsFailOverToAnotherOwner(t *testing.T) {
 				t.Errorf("%+v: %d names, %v; paused: %t", q, len(got), err, paused)
 			}
 			env.net.Resume("10.0.0.2")
-			env.await("it to be back", func() bool { return allConnected(nodes) })
+			env.await("the node to reconnect", func() bool { return allConnected(nodes) })
 		}
 	})
 }

@@ -93,7 +93,7 @@ func failOrSkip(b *testing.B, err error) {
 	b.Fatal(err)
 }
 
-var errBusy = errors.New("the nodes have too much to do")
+var errBusy = errors.New("the nodes are overloaded")
 
 // run sends n requests for the benchKeys keys that start at first. The connections are spread over
 // addrs.
@@ -324,7 +324,7 @@ func (c *rawConn) readResponse(r benchRequest) (context string, err error) {
 		return "", err
 	}
 	if len(line) < 12 || string(line[9:12]) != r.want {
-		return "", fmt.Errorf("answer %q, want status %s", line, r.want)
+		return "", fmt.Errorf("response %q, want status %s", line, r.want)
 	}
 	size := 0
 	for {

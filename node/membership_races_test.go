@@ -1,93 +1,19 @@
 package node
 
-// sleep-ok: every test with a node runs in the bubble of withTestEnv.
-
 import (
-	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net/http"
-	"strings"
 	"testing"
 	"time"
 
 	"cartwheel/internal/cluster/membership"
-	"cartwheel/internal/cluster/transport"
-	"cartwheel/internal/data/props"
 	"cartwheel/ring"
 )
 
-// nextRingWithJoiner returns the ring version after doc, in which n2 joins.
-func nextRingWithJoiner(doc ring.Document) ring.Document {
-	next := doc
-	next.Version, next.Parent = doc.Version+1, doc.Hash()
-	next.Members = append([]ring.Member{}, doc.Members...)
-	next.Members = append(next.Members, ring.Member{UUID: "00000000-0000-4000-8000-000000000002", Name: "n2", Peer: "10.0.0.2:7000", Weight: 1, Status: ring.StatusJoining})
-	return next
-}
-
-// A request with a newer ring arrives when another goroutine has saved that ring but not installed
-// it yet.
-func TestFetchRingInstallsSavedRing(t *testing.T) {
-	withTestEnv(t, func(t *testing.T, env *testEnv) {
-		n := env.startCluster(1)[0]
-		next := nextRingWithJoiner(n.View().Ring.Document())
-		if _, err := n.bootstrapper.Chain().Take(next); err != nil {
-			t.Fatal(err)
-		}
-		if err := n.fetchRing(transport.Peer{Node: "n2", Addr: "10.0.0.2:7000"}, next.Version); err != nil {
-			t.Fatal(err)
-		}
-		if v := n.View(); v.Ring.Version() != next.Version || v.Before == nil || len(n.gossip.Load().Peers()) != 2 {
-			t.Errorf("the request is served by version %d, among %d members", v.Ring.Version(), len(n.gossip.Load().Peers()))
-		}
-	})
-}
-
-// Requests that wait for an unavailable ring time out concurrently, not one after another.
-func TestFetchRingTimesOutConcurrently(t *testing.T) {
-	withTestEnv(t, func(t *testing.T, env *testEnv) {
-		n := env.startCluster(1)[0]
-		start, ended := time.Now(), make(chan error)
-		for range 100 {
-			go func() { ended <- n.fetchRing(transport.Peer{Node: "n2", Addr: "10.0.0.2:7000"}, 9) }()
-		}
-		for range 100 {
-			if err := <-ended; err == nil {
-				t.Error("nobody has the ring")
-			}
-		}
-		if took := time.Since(start); took > ringFetchTimeout+time.Second {
-			t.Errorf("it took %v", took)
-		}
-	})
-}
-
-func TestRingChangesDuringAStart(t *testing.T) {
-	withTestEnv(t, func(t *testing.T, env *testEnv) {
-		n, err := New(env.config("n1", 1, 1))
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer n.Close()
-		n.transport.Start()
-		first, err := n.bootstrapper.Run(t.Context())
-		if err != nil {
-			t.Fatal(err)
-		}
-		if err := n.installRing(nextRingWithJoiner(first)); err != nil {
-			t.Fatal(err)
-		}
-		if err := n.joinCluster(context.Background(), first); err != nil {
-			t.Fatal(err)
-		}
-		if v, peers := n.View(), n.gossip.Load().Peers(); v.Ring.Version() != first.Version+1 || len(peers) != 2 {
-			t.Errorf("version %d of the ring, and %d members", v.Ring.Version(), len(peers))
-		}
-	})
-}
+// sleep-ok: withTestEnv simulates time.
 
 // In each stage of a membership change, all nodes stop and come back in a different order at new
 // addresses. The change must still complete.
@@ -126,7 +52,7 @@ func TestAllAddressesChangeInEachStage(t *testing.T) {
 //
 //test:heavy
 func TestForceRemovalOfPartitionedMember(t *testing.T) {
-	for name, replaced := range map[string]bool{"given up": false, "replaced": true} {
+	for name, replaced := range map[string]bool{"force-removed": false, "replaced": true} {
 		t.Run(name, func(t *testing.T) {
 			withTestEnv(t, func(t *testing.T, env *testEnv) {
 				nodes := env.startCluster(4)
@@ -166,9 +92,9 @@ func TestForceRemovalOfPartitionedMember(t *testing.T) {
 				env.net.HealAll()
 				healed := time.Now()
 				<-isolated.exited
-				t.Logf("%d writes through it, and it ends %v after it is back: %v", len(acked), time.Since(healed), isolated.err)
+				t.Logf("the isolated node acknowledged %d writes, and exited %v after the network healed: %v", len(acked), time.Since(healed), isolated.err)
 				if !errors.Is(isolated.err, membership.ErrRemoved) || time.Since(healed) > 30*time.Second {
-					t.Errorf("it ends after %v: %v", time.Since(healed), isolated.err)
+					t.Errorf("the removed node exited after %v: %v", time.Since(healed), isolated.err)
 				}
 				isolated.err = nil
 				<-client
@@ -248,7 +174,7 @@ func TestClientsOfAMemberThatLeaves(t *testing.T) {
 		if err := nodes[0].reconfigurer.Load().Change(t.Context(), ring.Change{Leave: []string{leaver.self.UUID}}); err != nil {
 			t.Fatal(err)
 		}
-		env.await("a word to the balancer", func() bool { return leaver.drainer.IsDraining() })
+		env.await("the node to start draining", func() bool { return leaver.drainer.IsDraining() })
 		leaver.want(http.StatusServiceUnavailable, "GET", "/readyz", "")
 		for range 40 { // The node keeps serving until the load balancer has noticed.
 			leaver.put("late", "v")
@@ -302,58 +228,5 @@ func TestNValChangesWhileOwnersChange(t *testing.T) {
 		check()
 		env.awaitSettled(nodes...)
 		check()
-	})
-}
-
-// The coordinator has missed a change of n_val, and gossip has not delivered the change yet.
-func TestListFetchesMissedNValChange(t *testing.T) {
-	withTestEnv(t, func(t *testing.T, env *testEnv) {
-		nodes := env.startCluster(3)
-		for i, list := range []string{"/buckets/b0/keys?keys=true", "/buckets?buckets=true"} {
-			bucket := fmt.Sprint("b", i)
-			change, err := props.ParseChange("", bucket, []byte(`{"props":{"n_val":1}}`))
-			must(t, err)
-			delta, err := nodes[0].props.Table().Apply(change)
-			must(t, err)
-			nodes[0].onPropsChanged()
-			must(t, nodes[1].props.Merge(delta))
-			want := []string{bucket}
-			for k := range 20 {
-				key := fmt.Sprint("k", k)
-				nodes[0].want(http.StatusNoContent, "PUT", "/buckets/"+bucket+"/keys/"+key, "v", "Content-Type", "text/plain")
-				want = append(want, key)
-			}
-			if nodes[2].View().Placement == nodes[0].View().Placement {
-				t.Fatal("the node has not missed the change")
-			}
-			got := nodes[2].want(http.StatusOK, "GET", list, "").body
-			for _, name := range [][]string{want[1:], want[:1]}[i] {
-				if !strings.Contains(got, `"`+name+`"`) {
-					t.Errorf("%s lacks %s: %s", list, name, got)
-				}
-			}
-			if nodes[2].View().Placement != nodes[0].View().Placement {
-				t.Errorf("%s has not fetched the n_val", list)
-			}
-		}
-	})
-}
-
-// The coordinator has missed the reset of the only n_val that differed from the cluster's default.
-func TestListFetchesMissedNValReset(t *testing.T) {
-	withTestEnv(t, func(t *testing.T, env *testEnv) {
-		nodes := env.inPreferenceOrder(env.startCluster(3, delayAntiEntropy), "b", "k")
-		nodes[1].setProps(http.StatusNoContent, "b", `{"n_val":1}`)
-		delta, err := nodes[1].props.Table().Apply(props.ResetChange("", "b"))
-		must(t, err)
-		nodes[1].onPropsChanged()
-		must(t, nodes[2].props.Merge(delta))
-		env.storeObject(ring.Key{Bucket: "b", Key: "k"}, newObject(1, 10, false), nodes[1:]...)
-		if nodes[0].View().Placement == 0 {
-			t.Fatal("the node has not missed the change")
-		}
-		if got := nodes[0].want(http.StatusOK, "GET", "/buckets/b/keys?keys=true", "").body; !strings.Contains(got, `"k"`) {
-			t.Errorf("the list is %s", got)
-		}
 	})
 }

@@ -1,7 +1,5 @@
 package node
 
-// sleep-ok: every test with a node runs in the bubble of withTestEnv.
-
 import (
 	"fmt"
 	"net/http"
@@ -11,6 +9,8 @@ import (
 
 	"cartwheel/ring"
 )
+
+// sleep-ok: withTestEnv simulates time.
 
 func TestJoinerThatDiesIsRemovedInEveryStage(t *testing.T) {
 	for _, stage := range []ring.Stage{ring.StageNone, ring.StageCopying, ring.StageSwitching} {

@@ -2,54 +2,22 @@ package node
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
 
 	"cartwheel/internal/cluster/membership"
+	"cartwheel/internal/cluster/plan"
 	"cartwheel/ring"
 )
-
-// startJoiner starts a node that joins the cluster through n1.
-func (env *testEnv) startJoiner(name string, host int, change ...func(*Config)) *testNode {
-	cfg := env.config(name, host, 1)
-	cfg.Join = []string{"10.0.0.1:7000"}
-	for _, f := range change {
-		f(&cfg)
-	}
-	return env.start(cfg)
-}
-
-// awaitSettled waits until the nodes are the only members, no membership change is in progress, and
-// all nodes are in sync.
-func (env *testEnv) awaitSettled(nodes ...*testNode) {
-	env.t.Helper()
-	start := time.Now()
-	env.await(fmt.Sprintf("a ring of %d", len(nodes)), func() bool {
-		if time.Since(start) > 100*time.Second {
-			for _, m := range nodes {
-				if v := m.View(); v != nil {
-					env.t.Logf("%s: version %d, stage %q, %d members, whole %v; it waits for %q", m.cfg.Name, v.Ring.Version(),
-						v.Ring.Stage(), len(v.Ring.Members()), m.Whole(), m.reconfigurer.Load().Status().Waits)
-				}
-			}
-		}
-		for _, m := range nodes {
-			v := m.View()
-			if v == nil || !v.Ring.Settled() || len(v.Ring.Members()) != len(nodes) || !m.Whole() {
-				return false
-			}
-		}
-		return allConnected(nodes)
-	})
-	env.t.Logf("a ring of %d after %v", len(nodes), time.Since(start))
-}
 
 // backgroundWriter reads and updates its keys in a loop, through each of its nodes in turn. It
 // fails the test if a request fails or a read is stale.
@@ -83,7 +51,7 @@ func (env *testEnv) startWriter(nodes func() []*testNode) *backgroundWriter {
 				return
 			}
 			w.last[key] = value
-			time.Sleep(pause) // sleep-ok: in a bubble
+			time.Sleep(pause) // sleep-ok: simulated time
 		}
 	})
 	return w
@@ -138,7 +106,7 @@ func TestLeave(t *testing.T) {
 		env.awaitSettled(nodes[:3]...)
 		<-nodes[3].exited
 		if nodes[3].err != nil {
-			t.Errorf("who has left ends with %v", nodes[3].err)
+			t.Errorf("the member that left exited with %v", nodes[3].err)
 		}
 		nodes[3].err = nil
 		w.nodes = func() []*testNode { return nodes[:3] }
@@ -146,7 +114,7 @@ func TestLeave(t *testing.T) {
 		back := env.start(nodes[3].cfg)
 		<-back.exited
 		if !errors.Is(back.err, membership.ErrRemoved) {
-			t.Errorf("it came back: %v", back.err)
+			t.Errorf("restarting the member that left returned %v", back.err)
 		}
 		back.err = nil
 	})
@@ -170,9 +138,70 @@ func TestReplace(t *testing.T) {
 		env.awaitSettled(nodes...)
 		members := nodes[0].View().Ring.Members()
 		if !slices.ContainsFunc(members, func(m ring.Member) bool { return m.Tokens == tokens && m.UUID == nodes[3].self.UUID }) {
-			t.Errorf("it did not take the tokens over: %+v", members)
+			t.Errorf("the replacement did not take over the ring tokens: %+v", members)
 		}
 		w.nodes = func() []*testNode { return nodes }
 		w.stopAndVerify()
+	})
+}
+
+// Two of five nodes force-remove the other three, which are lost. The two keep serving, and a new
+// node can join them. A removed node that comes back does not serve.
+func TestMinorityContinuesAfterForceRemovingMajority(t *testing.T) {
+	withTestEnv(t, func(t *testing.T, env *testEnv) {
+		nodes := env.startCluster(5)
+		for i := range 100 {
+			nodes[0].put(fmt.Sprint("k", i), "old")
+		}
+		var lost []string
+		for _, m := range nodes[2:] {
+			m.stop()
+			lost = append(lost, m.self.UUID)
+		}
+		time.Sleep(20 * time.Second) // sleep-ok: simulated time
+		if err := nodes[1].reconfigurer.Load().GoOnWithout(context.Background(), lost); err != nil {
+			t.Fatal(err)
+		}
+		env.awaitSettled(nodes[:2]...)
+		back := env.start(nodes[2].cfg)
+		both := append(nodes[:2:2], env.startJoiner("n6", 6))
+		env.awaitSettled(both...)
+		for i := range 100 {
+			both[i%3].put(fmt.Sprint("n", i), "new")
+			both[(i+1)%3].get(fmt.Sprint("n", i), "new")
+		}
+		if back.View() != nil {
+			t.Error("a force-removed node serves after a restart")
+		}
+	})
+}
+
+// The plan estimates the bytes to transfer correctly, although the objects are not in a database
+// table yet.
+func TestPlanEstimatesTransferSize(t *testing.T) {
+	withTestEnv(t, func(t *testing.T, env *testEnv) {
+		nodes := env.startCluster(1)
+		for i := range 200 {
+			resp, err := nodes[0].request("PUT", fmt.Sprint("/buckets/b/keys/", i), strings.Repeat("v", 10*i), "Content-Type", "text/plain")
+			if err != nil || resp.status != 204 {
+				t.Fatal(resp, err)
+			}
+		}
+		nodes = append(nodes, env.startJoiner("n2", 2, func(c *Config) { c.Staged = true }))
+		var plan plan.Forecast
+		env.await("the change", func() bool {
+			resp, err := nodes[0].request("POST", "/cluster/change", `{"join":["n2"]}`, "Content-Type", "application/json")
+			return err == nil && resp.status == 202 && json.Unmarshal([]byte(resp.body), &plan) == nil
+		})
+		env.awaitSettled(nodes...)
+		moved := 0.0
+		for _, s := range (*apiNode)(nodes[0].Node).Samples() {
+			if s.Name == "transfer_bytes_total" {
+				moved = s.Value
+			}
+		}
+		if ratio := moved / float64(plan.Bytes); !(ratio > 0.95 && ratio < 1.05) {
+			t.Errorf("%.0f bytes have moved, and the plan said %d", moved, plan.Bytes)
+		}
 	})
 }

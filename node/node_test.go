@@ -1,7 +1,5 @@
 package node
 
-// sleep-ok: every test runs in the bubble of withTestEnv.
-
 import (
 	"bytes"
 	"errors"
@@ -16,6 +14,8 @@ import (
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/cluster/membership"
 )
+
+// sleep-ok: withTestEnv simulates time.
 
 func TestOneNode(t *testing.T) {
 	withTestEnv(t, func(t *testing.T, env *testEnv) {
@@ -71,7 +71,7 @@ func TestNodeServesNoObjectsBeforeJoining(t *testing.T) {
 		n.setProps(http.StatusServiceUnavailable, "b", `{"allow_mult":false}`)
 		n.setProps(http.StatusServiceUnavailable, "b", `{"n_val":1}`)
 		if n.bucketProp("b", "allow_mult") != true {
-			t.Error("a refused change shows")
+			t.Error("a rejected change took effect")
 		}
 	})
 }
@@ -83,7 +83,7 @@ func TestLateNodeIsRefused(t *testing.T) {
 		late := env.start(cfg)
 		<-late.exited
 		if !errors.Is(late.err, membership.ErrNotMember) {
-			t.Errorf("a fourth node ended with %v", late.err)
+			t.Errorf("a fourth node exited with %v", late.err)
 		}
 		late.err = nil
 		nodes[0].put("k", "v")
@@ -91,7 +91,7 @@ func TestLateNodeIsRefused(t *testing.T) {
 		again := env.start(cfg)
 		<-again.exited
 		if !errors.Is(again.err, membership.ErrNotMember) {
-			t.Errorf("the second attempt ended with %v", again.err)
+			t.Errorf("the second attempt exited with %v", again.err)
 		}
 		again.err = nil
 	})
@@ -114,7 +114,7 @@ func TestLostDirectory(t *testing.T) {
 			t.Error("the waiting node has changed the member's directory")
 		}
 		if empty.err == nil || !strings.Contains(empty.err.Error(), "was mounted, moved or deleted") {
-			t.Errorf("the waiting node ended with %v", empty.err)
+			t.Errorf("the waiting node exited with %v", empty.err)
 		}
 		empty.err = nil
 		must(t, errors.Join(os.RemoveAll(dir), os.Rename(dir+"-hidden", dir), empty.store.Close()))
@@ -133,9 +133,9 @@ func TestLostDirectory(t *testing.T) {
 		}
 		env.restart(nodes, 2)
 		if !strings.Contains(env.logs.String(), "the store is missing or empty") {
-			t.Error("it does not know that it lacks what it had")
+			t.Error("the node did not detect its empty store")
 		}
-		env.await("all to be back", func() bool { return allConnected(nodes) })
+		env.await("all nodes to reconnect", func() bool { return allConnected(nodes) })
 		env.awaitReplicasEqual(nodes, []string{"k"})
 		nodes[2].get("k", "v")
 	})
@@ -146,10 +146,10 @@ func TestRestartOfOneNode(t *testing.T) {
 		nodes := env.startCluster(3)
 		nodes[0].put("before", "1")
 		nodes[1].stop()
-		env.await("the others to see it gone", func() bool { return !allConnected([]*testNode{nodes[0], nodes[2]}) })
+		env.await("the node to be marked as down", func() bool { return !allConnected([]*testNode{nodes[0], nodes[2]}) })
 		nodes[0].put("meanwhile", "2")
 		nodes[1] = env.start(nodes[1].cfg)
-		env.await("it to be back", func() bool { return allConnected(nodes) })
+		env.await("the node to reconnect", func() bool { return allConnected(nodes) })
 		nodes[1].get("before", "1")
 		nodes[1].get("meanwhile", "2")
 	})
@@ -162,7 +162,7 @@ func TestNodeComesBackAtAnotherAddress(t *testing.T) {
 		nodes[2].stop()
 		cfg := env.config("n3", 33, 3)
 		nodes[2] = env.start(cfg)
-		env.await("it to be back", func() bool { return allConnected(nodes) })
+		env.await("the node to reconnect", func() bool { return allConnected(nodes) })
 		nodes[2].get("k", "v")
 		nodes[0].want(http.StatusNoContent, "PUT", "/buckets/b/keys/all?w=all", "v", "Content-Type", "text/plain")
 	})
@@ -216,39 +216,6 @@ func TestRingOverridesConfiguredN(t *testing.T) {
 	})
 }
 
-func TestReadOnlyStore(t *testing.T) {
-	withTestEnv(t, func(t *testing.T, env *testEnv) {
-		nodes := env.startCluster(3)
-		nodes[0].put("k", "v")
-		// Moving the directory makes the store's check of its free space fail.
-		objects := filepath.Join(nodes[0].cfg.DataDir, "objects")
-		if err := os.Rename(objects, objects+".away"); err != nil {
-			t.Fatal(err)
-		}
-		env.await("the fence", func() bool { return nodes[0].Ready() != nil })
-		nodes[0].want(http.StatusServiceUnavailable, "GET", "/readyz", "")
-		nodes[0].want(http.StatusOK, "GET", "/livez", "")
-		nodes[0].get("k", "v") // The read-only node still serves reads.
-		nodes[0].want(http.StatusOK, "GET", "/buckets/b/keys/k?r=all", "")
-		nodes[0].put("other", "w") // The other two nodes store the write.
-		nodes[1].want(http.StatusServiceUnavailable, "PUT", "/buckets/b/keys/k?w=all", "v", "Content-Type", "text/plain")
-		env.await("the others to hear of it", func() bool {
-			for _, peer := range nodes[1].gossip.Load().Peers() {
-				if peer.UUID == nodes[0].Self().UUID {
-					return peer.Alive && peer.StorageDown
-				}
-			}
-			return false
-		})
-		if err := os.Rename(objects+".away", objects); err != nil {
-			t.Fatal(err)
-		}
-		nodes[0].stop()
-		nodes[0] = env.start(nodes[0].cfg)
-		env.await("the node to take writes again", func() bool { return nodes[0].Ready() == nil })
-	})
-}
-
 func TestSecondProcessOnOneDirectory(t *testing.T) {
 	withTestEnv(t, func(t *testing.T, env *testEnv) {
 		env.startCluster(1)
@@ -274,12 +241,12 @@ func TestClonedDirectoryIsRefused(t *testing.T) {
 		clone := env.start(cfg)
 		<-clone.exited
 		if !errors.Is(clone.err, cluster.ErrDuplicate) {
-			t.Errorf("a cloned directory ended with %v", clone.err)
+			t.Errorf("the node with a cloned directory exited with %v", clone.err)
 		}
 		clone.err = nil
 		nodes[2].put("k", "v")
 		if !allConnected(nodes) {
-			t.Error("the clone did harm")
+			t.Error("the clone disrupted the cluster")
 		}
 	})
 }

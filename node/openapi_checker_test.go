@@ -148,7 +148,7 @@ func (d *specChecker) reportUnseen(except map[string]string) {
 		for method, op := range item.Operations() {
 			for status := range op.Responses.Map() {
 				if name := method + " " + template + " " + status; !d.seenResponses[name] && except[status] == "" && except[name] == "" {
-					d.t.Errorf("nothing was answered with %s", name)
+					d.t.Errorf("no response matched %s", name)
 				}
 			}
 		}
@@ -157,7 +157,7 @@ func (d *specChecker) reportUnseen(except map[string]string) {
 		for _, header := range slices.Sorted(maps.Keys(r.Value.Headers)) {
 			name := "#/components/responses/" + response + " " + http.CanonicalHeaderKey(header)
 			if !d.seenHeaders[name] && except[response+" "+header] == "" {
-				d.t.Errorf("no answer %s had the header %s", response, header)
+				d.t.Errorf("no response %s had the header %s", response, header)
 			}
 		}
 	}

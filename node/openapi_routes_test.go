@@ -382,7 +382,7 @@ func (d *apiDriver) checkStatusRoutes() {
 	compressible := strings.Repeat("text ", 1000)
 	d.send(204, "PUT", "/buckets/b/keys/large", compressible, asText...)
 	if resp := d.send(200, "GET", "/buckets/b/keys/large", "", "Accept-Encoding", "gzip"); len(resp.body) >= len(compressible) {
-		d.t.Error("the answer is not compressed")
+		d.t.Error("the response is not compressed")
 	}
 	for _, m := range []string{"GET", "HEAD"} {
 		for _, path := range []string{"/", "/openapi.yaml", "/ping", "/livez", "/readyz", "/stats", "/cluster", "/cluster/latencies", "/cluster/explain?bucket=b&key=large"} {

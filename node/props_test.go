@@ -1,10 +1,6 @@
 package node
 
-// sleep-ok: every test runs in the bubble of withTestEnv.
-
 import (
-	"context"
-	"errors"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -12,13 +8,8 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
-	"time"
 
-	"cartwheel/internal/cluster"
-	"cartwheel/internal/cluster/rpc"
-	"cartwheel/internal/cluster/transport"
 	"cartwheel/internal/data/props"
-	"cartwheel/ring"
 )
 
 func TestPropertiesReachAllNodes(t *testing.T) {
@@ -35,7 +26,7 @@ func TestPropertiesReachAllNodes(t *testing.T) {
 		nodes[1].setProps(http.StatusNoContent, "b", `{"r":1}`)
 		nodes[0].setProps(http.StatusNoContent, "other", `{"w":1}`)
 		nodes[2] = env.start(nodes[2].cfg)
-		env.await("the node that was away to learn what it missed", func() bool {
+		env.await("the restarted node to fetch the changes that it missed", func() bool {
 			return nodes[2].Ready() == nil && nodes[2].bucketProp("b", "r") == 1.0 && nodes[2].bucketProp("other", "w") == 1.0
 		})
 		for _, m := range nodes {
@@ -58,7 +49,7 @@ func TestPropertiesSurviveCrashAndShutdown(t *testing.T) {
 		m.stop()
 		document, err := os.ReadFile(filepath.Join(m.cfg.DataDir, props.SnapshotFile))
 		if err != nil || !strings.Contains(string(document), `"bucket":"a"`) || !strings.Contains(string(document), `"bucket":"b"`) {
-			t.Errorf("after an orderly stop %s has %s, %v", props.SnapshotFile, document, err)
+			t.Errorf("after a clean shutdown %s has %s, %v", props.SnapshotFile, document, err)
 		}
 		if log, err := os.ReadFile(filepath.Join(crashed, props.LogFile)); err != nil || len(log) == 0 {
 			t.Errorf("the log has %q, %v: the test shows nothing", log, err)
@@ -97,7 +88,7 @@ func TestNValChangesOnlyWhileTheBucketIsEmpty(t *testing.T) {
 		nodes[2].stop()
 		resp := nodes[0].setProps(http.StatusServiceUnavailable, "empty", `{"n_val":2}`)
 		if !strings.Contains(resp.body, "n3") {
-			t.Errorf("the refusal does not name the member that is away: %v", resp)
+			t.Errorf("the error does not name the member that is down: %v", resp)
 		}
 		nodes[0].setProps(http.StatusNoContent, "empty", `{"r":1}`)
 	})
@@ -158,7 +149,7 @@ func TestViewUpdateDoesNotWaitForDisk(t *testing.T) {
 		})
 		n.setProps(http.StatusNoContent, "b", `{"n_val":1}`)
 		if checks < 2 { // one check for the client's request, and one for the Merkle trees
-			t.Errorf("%d looks into the store: the test shows nothing", checks)
+			t.Errorf("the store was checked %d times, so the test proves nothing", checks)
 		}
 	})
 }
@@ -188,82 +179,30 @@ func TestGossipDocumentsRejectInvalidData(t *testing.T) {
 	})
 }
 
-func TestPeerCalls(t *testing.T) {
+// Nodes exchange all n_vals in use before an anti-entropy session. An n_val that does not fit into
+// that message would stop anti-entropy in the whole cluster.
+func TestLargeNValDoesNotStopRepair(t *testing.T) {
 	withTestEnv(t, func(t *testing.T, env *testEnv) {
-		nodes := env.startCluster(2)
-		a, b := nodes[0].Node, nodes[1].Node
-		bucket := []byte(ring.Key{Bucket: "b"}.Name())
-		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-		defer cancel()
-		if got, err := a.peers.CallNodeAt(ctx, b.self.UUID, b.self.Peer, cluster.KindBucketEmpty, bucket); err != nil || string(got) != "\x01" {
-			t.Errorf("an empty bucket: %q, %v", got, err)
-		}
-		nodes[0].put("k", "v")
-		if got, err := a.peers.CallNodeAt(ctx, "", b.self.Peer, cluster.KindBucketEmpty, bucket); err != nil || string(got) != "\x00" {
-			t.Errorf("a bucket with an object: %q, %v", got, err)
-		}
-		for name, c := range map[string]struct {
-			uuid, addr string
-			kind       cluster.Kind
-			payload    string
-			want       error // nil means any error
-		}{
-			"another node at the address": {"somebody", b.self.Peer, cluster.KindBucketEmpty, string(bucket), transport.ErrWrongNode},
-			"this node itself":            {"", a.self.Peer, cluster.KindBucketEmpty, string(bucket), cluster.ErrSelf},
-			"nobody":                      {"", "10.0.0.77:7000", cluster.KindBucketEmpty, string(bucket), transport.ErrUnreachable},
-			"not a bucket":                {"", b.self.Peer, cluster.KindBucketEmpty, "?", nil},
-			"a key":                       {"", b.self.Peer, cluster.KindBucketEmpty, ring.Key{Bucket: "b", Key: "k"}.Name(), nil},
-			"all buckets":                 {"", b.self.Peer, cluster.KindBucketEmpty, "", nil},
-			"no such kind":                {"", b.self.Peer, 15, "", nil},
-			"no such kind, replica's":     {"", b.self.Peer, 99, "", nil},
-			"no such document":            {"", b.self.Peer, cluster.KindDocument, "?", nil},
-		} {
-			if got, err := a.peers.CallNodeAt(ctx, c.uuid, c.addr, c.kind, []byte(c.payload)); err == nil || c.want != nil && !errors.Is(err, c.want) {
-				t.Errorf("%s: %q, %v; want %v", name, got, err, c.want)
+		nodes := env.startCluster(3)
+		for _, n := range []string{"100000", "2147483647", "65"} {
+			if resp := nodes[0].setProps(http.StatusBadRequest, "wide", `{"n_val":`+n+`}`); !strings.Contains(resp.body, `"n_val":"more_than_64"`) {
+				t.Errorf("n_val %s: %v", n, resp)
 			}
 		}
-
-		if _, err := a.peers.Call(ctx, b.self.UUID, cluster.KindTell, []byte("{")); err == nil || rpc.IsUnresponsive(err) {
-			t.Errorf("a member that rejects a request, as an older version does, must count as responsive: %v", err)
-		}
-
-		env.net.Pause("10.0.0.2")
-		current := a.View().Ring
-		if i, _ := current.Index(b.self.UUID); a.monitor.Collector().Nodes(ctx, current).Nodes[i].Responsive {
-			t.Error("a silent member seems to answer")
-		}
-		short, stop := context.WithTimeout(t.Context(), 300*time.Millisecond)
-		defer stop()
-		start := time.Now()
-		_, err := a.peers.CallNodeAt(short, "", b.self.Peer, cluster.KindBucketEmpty, bucket)
-		if took := time.Since(start); err == nil || took > 310*time.Millisecond {
-			t.Errorf("a silent node, 300 ms: %v after %v", err, took)
-		}
-		cancelable, cancelCall := context.WithCancel(t.Context())
-		time.AfterFunc(100*time.Millisecond, cancelCall)
-		start = time.Now()
-		_, err = a.peers.CallNodeAt(cancelable, "", b.self.Peer, cluster.KindBucketEmpty, bucket)
-		if took := time.Since(start); !errors.Is(err, context.Canceled) || took > 110*time.Millisecond {
-			t.Errorf("given up after 100 ms: %v after %v", err, took)
-		}
-		env.net.Resume("10.0.0.2")
-	})
-}
-
-// A node without a ring rejects the requests that only members may send, with exactly one response
-// each.
-func TestServeWithoutRing(t *testing.T) {
-	withTestEnv(t, func(t *testing.T, env *testEnv) {
-		n := env.start(env.config("n1", 1, 3))
-		for _, kind := range []transport.Kind{0, transport.Kind(cluster.KindDocument), transport.Kind(cluster.KindPush), 16, 17, 18, 99} {
-			responses := make(chan transport.Response, 2)
-			n.endpoints.Serve(transport.Peer{}, transport.Request{Kind: kind, Payload: []byte("?")}, func(r transport.Response) { responses <- r })
-			time.Sleep(time.Second)
-			if len(responses) != 1 {
-				t.Errorf("kind %d: %d answers", kind, len(responses))
-			} else if r := <-responses; r.Status == transport.StatusOK {
-				t.Errorf("kind %d was served", kind)
+		nodes[0].setProps(http.StatusNoContent, "wide", `{"n_val":64}`)
+		env.await("anti-entropy to verify all partitions", func() bool {
+			for _, m := range nodes {
+				verified := m.Repair().Verified
+				for _, v := range verified {
+					if v.Never > 0 {
+						return false
+					}
+				}
+				if len(verified) != 2 {
+					return false
+				}
 			}
-		}
+			return true
+		})
 	})
 }

@@ -1,7 +1,5 @@
 package node
 
-// sleep-ok: every test with a node runs in the bubble of withTestEnv.
-
 import (
 	"context"
 	"net/http"
@@ -14,6 +12,8 @@ import (
 	"cartwheel/storage"
 	"cartwheel/vclock"
 )
+
+// sleep-ok: withTestEnv simulates time.
 
 // During a membership change, a read with read_repair=before starts a second request while a call
 // of the first one may still be in flight. Both must release their holds on the grace period.
@@ -37,7 +37,7 @@ func TestReadWithWriteBackReleasesGracePeriod(t *testing.T) {
 		defer cancel()
 		work.Go(func() {
 			if nodes[0].repair.grace.Wait(ctx) != nil {
-				t.Error("a hold is left, and no round will ever succeed")
+				t.Error("a hold on the grace period has leaked, which would block reaping forever")
 			}
 		})
 		for _, host := range []string{"10.0.0.2", "10.0.0.3"} {
@@ -78,7 +78,7 @@ func TestTombstoneUsedForRevalidationIsNotReaped(t *testing.T) {
 		}
 		synctest.Wait()
 		request.Release()
-		env.await("the proof", func() bool { return nodes[0].repair.reapEpochs.Latest() > 0 })
+		env.await("the reap epoch to advance", func() bool { return nodes[0].repair.reapEpochs.Latest() > 0 })
 		time.Sleep(200 * time.Millisecond)
 		nodes[0].wantRecord("k", "its throttle is busy")
 		nodes[1].revertTo(value)
@@ -99,10 +99,30 @@ func TestRevalidationUsesPeerWithCorruptionInOtherPartition(t *testing.T) {
 		request := nodes[1].repair.grace.Hold()
 		nodes[1].repair.recovery.MarkReverted([]uint16{nodes[1].storageKey("k").Partition ^ 1}, false)
 		nodes[0].revertTo(value)
-		env.await("the sifting", func() bool { return nodes[0].repair.reapEpochs.Outdated() == nil })
+		env.await("revalidation", func() bool { return nodes[0].repair.reapEpochs.Outdated() == nil })
 		request.Release()
 		env.awaitInSync(nodes)
 		time.Sleep(time.Second)
 		nodes[0].want(http.StatusNotFound, "GET", "/buckets/b/keys/k", "")
+	})
+}
+
+// Corruption exposes an old hint for a partition that the node now owns. The hint must not be
+// merged into the local replica, which is served without being revalidated.
+//
+//test:heavy
+func TestResurrectedHintIsNotMergedLocally(t *testing.T) {
+	withTestEnv(t, func(t *testing.T, env *testEnv) {
+		nodes, value := env.startWithOneKey()
+		nodes[0].delete("k")
+		env.awaitReaped(nodes, "k")
+		hold := nodes[0].repair.grace.Hold() // lets the delivery run before revalidation
+		nodes[0].repair.recovery.MarkReverted(nil, false)
+		nodes[0].mergeLocally("k", nodes[3].self.UUID, value)
+		time.Sleep(reapWait)
+		hold.Release()
+		env.await("revalidation", func() bool { return nodes[0].repair.reapEpochs.Outdated() == nil })
+		time.Sleep(time.Minute) // until anti-entropy has finished the recovery
+		nodes[1].want(http.StatusNotFound, "GET", "/buckets/b/keys/k?r=all", "")
 	})
 }

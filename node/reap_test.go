@@ -1,7 +1,5 @@
 package node
 
-// sleep-ok: every test with a node runs in the bubble of withTestEnv.
-
 import (
 	"net/http"
 	"os"
@@ -19,24 +17,14 @@ import (
 	"cartwheel/vclock"
 )
 
+// sleep-ok: withTestEnv simulates time.
+
 // fastReaping is a configuration option that reaps tombstones after one second.
 func fastReaping(cfg *Config) { cfg.ReapAfter = time.Second }
 
 // reapWait is long enough for a record to be reaped with fastReaping, unless something blocks
 // reaping.
 const reapWait = 8 * time.Second
-
-func (m *testNode) delete(keys ...string) {
-	m.env.t.Helper()
-	for _, key := range keys {
-		m.want(http.StatusNoContent, "DELETE", "/buckets/b/keys/"+key, "")
-	}
-}
-
-func (m *testNode) storageKey(key string) storage.Key {
-	name := ring.Key{Type: ring.DefaultType, Bucket: "b", Key: key}.Name()
-	return storage.Key{Partition: m.View().Ring.Partition(name), Name: name}
-}
 
 // mergeLocally stores an object as a delayed message would. It stores a hint if hint is the UUID of
 // an owner, and a local replica if hint is empty.
@@ -51,7 +39,7 @@ func (m *testNode) mergeLocally(key, hint string, o vclock.Object) {
 func (env *testEnv) awaitReaped(nodes []*testNode, keys ...string) {
 	env.t.Helper()
 	for _, key := range keys {
-		env.await("the end of "+key, func() bool {
+		env.await("the reaping of "+key, func() bool {
 			return !slices.ContainsFunc(nodes, func(m *testNode) bool { return !m.localObject(key).Missing() })
 		})
 	}
@@ -135,7 +123,7 @@ func TestReapingWaitsForAHintHolder(t *testing.T) {
 		nodes[0].wantRecord("k", "a member has an older hint")
 		nodes[0].wantReapBlocked(nodes[3].cfg.Name + " is down")
 		env.restart(nodes, 3)
-		env.await("its return", func() bool { return allConnected(nodes) })
+		env.await("the node to reconnect", func() bool { return allConnected(nodes) })
 		env.awaitReaped(nodes, "k")
 	})
 }
@@ -216,16 +204,16 @@ func TestBucketWithTTLIsReapedWhileAMemberIsDown(t *testing.T) {
 				nodes[0].delete("deleted")
 				clocks.set(25*time.Hour, nodes...)
 				time.Sleep(reapWait)
-				nodes[0].wantRecord("deleted", "its value lives by a clock that is a day behind")
+				nodes[0].wantRecord("deleted", "its value has not expired on a clock that is a day behind")
 				clocks.set(28*time.Hour, nodes...)
 				time.Sleep(reapWait)
 				if whileEmpty {
 					env.awaitReaped(nodes[:2], "deleted", "expired")
 				} else {
-					nodes[0].wantRecord("deleted", "the absent member has a value without an end")
+					nodes[0].wantRecord("deleted", "the member that is down has a value that never expires")
 				}
 				env.restart(nodes, 2)
-				env.await("its return", func() bool { return allConnected(nodes) })
+				env.await("the node to reconnect", func() bool { return allConnected(nodes) })
 				env.awaitReaped(nodes, "deleted", "expired")
 			})
 		})
@@ -239,7 +227,7 @@ func (env *testEnv) snapshot(nodes []*testNode, i int) (rollBack func(part strin
 	nodes[i].stop()
 	copyDir(env.t, dir, dir+"-then")
 	env.restart(nodes, i)
-	env.await("its return", func() bool { return allConnected(nodes) })
+	env.await("the node to reconnect", func() bool { return allConnected(nodes) })
 	return func(part string) {
 		must(env.t, os.RemoveAll(filepath.Join(dir, part)))
 		must(env.t, os.Rename(filepath.Join(dir+"-then", part), filepath.Join(dir, part)))
@@ -265,11 +253,11 @@ func TestRollbackDoesNotResurrectReapedKeys(t *testing.T) {
 				// until it reaches a member. It accepts a write as a sibling of the old value.
 				env.net.Partition([]string{"10.0.0.3"}, []string{"10.0.0.1", "10.0.0.2"})
 				env.restart(nodes, 2)
-				env.await("its start", func() bool { return nodes[2].View() != nil })
+				env.await("the node to start", func() bool { return nodes[2].View() != nil })
 				writer := map[string]*testNode{".": nodes[2], "objects": nodes[0]}[part]
 				writer.want(http.StatusNoContent, "PUT", "/buckets/b/keys/apart?w=1", "new", "Content-Type", "text/plain")
 				env.net.HealAll()
-				env.await("its return", func() bool { return allConnected(nodes) })
+				env.await("the node to reconnect", func() bool { return allConnected(nodes) })
 				env.awaitReplicasEqual(nodes, []string{"stays", "anew", "apart"})
 				for _, m := range nodes {
 					m.want(http.StatusNotFound, "GET", "/buckets/b/keys/gone?r=all", "")
@@ -279,7 +267,7 @@ func TestRollbackDoesNotResurrectReapedKeys(t *testing.T) {
 				}
 				files, err := filepath.Glob(filepath.Join(nodes[2].cfg.DataDir, recovery.QuarantineDir, "*"))
 				if got := nodes[2].Reaping().SetAside; err != nil || got != 3 || len(files) != 1 {
-					t.Fatalf("%d records were set aside, in %q, %v; want 3 in one file", got, files, err)
+					t.Fatalf("%d records were quarantined, in %q, %v; want 3 in one file", got, files, err)
 				}
 				nodes[0].put("apart", "beside")
 				nodes[0].restoreFrom(files[0], backup.Options{Revive: true}, "")
@@ -310,7 +298,7 @@ func TestOldDirectoryFillsEmptyNodes(t *testing.T) {
 		for i := range nodes {
 			env.restart(nodes, i)
 		}
-		env.await("their return", func() bool { return allConnected(nodes) })
+		env.await("the nodes to reconnect", func() bool { return allConnected(nodes) })
 		env.awaitReplicasEqual(nodes, []string{"k"})
 		nodes[0].get("k", "old")
 	})
@@ -348,14 +336,14 @@ func TestNewMemberLearnsReapEpochs(t *testing.T) {
 		env.await("the change", func() bool { return nodes[0].View().Ring.Stage() == ring.StageCopying })
 		nodes[3].delete("k10")
 		time.Sleep(reapWait)
-		nodes[0].wantRecord("k10", "the members change")
+		nodes[0].wantRecord("k10", "a membership change is in progress")
 		nodes[0].want(http.StatusNoContent, "POST", "/cluster/change/resume", "")
 		env.awaitSettled(nodes...)
 		env.awaitReplicasEqual(nodes, keys[11:])
 		env.awaitReaped(nodes, "k10")
 		at := nodes[0].storageKey("k0").Partition
 		if got, want := nodes[3].repair.reapEpochs.Number(at), nodes[0].repair.reapEpochs.Number(at); got != want || want == 0 {
-			t.Errorf("it has the number %d, another member %d", got, want)
+			t.Errorf("the new member has reap epoch %d, and another member %d", got, want)
 		}
 	})
 }
@@ -382,7 +370,7 @@ func TestRevalidationFinishesWhileTransfersArePaused(t *testing.T) {
 		nodes[3].mergeLocally("k", nodes[1].self.UUID, value)
 		time.Sleep(reapWait) // A paused delivery now holds the hint.
 		nodes[3].repair.recovery.MarkReverted(nil, false)
-		env.await("the sifting", func() bool { return nodes[3].repair.reapEpochs.Outdated() == nil })
+		env.await("revalidation", func() bool { return nodes[3].repair.reapEpochs.Outdated() == nil })
 		nodes[3].repair.throttle.Hold(false, 0)
 		time.Sleep(reapWait)
 		env.awaitReaped(nodes, "k")

@@ -1,7 +1,5 @@
 package node
 
-// sleep-ok: every test with a node runs in the bubble of withTestEnv.
-
 import (
 	"fmt"
 	"net/http"
@@ -18,11 +16,7 @@ import (
 	"cartwheel/internal/data/props"
 )
 
-// postChange requests a membership change, and checks the status.
-func (m *testNode) postChange(status int, body string) response {
-	m.env.t.Helper()
-	return m.want(status, "POST", "/cluster/change", body, "Content-Type", "application/json")
-}
+// sleep-ok: withTestEnv simulates time.
 
 // wantNoLoss fails if one of the nodes reports data loss.
 func wantNoLoss(t *testing.T, nodes ...*testNode) {
@@ -113,7 +107,7 @@ func TestRollbackToAnOldNVal(t *testing.T) {
 		rollBack(".")
 		env.net.Partition([]string{"10.0.0.3"}, []string{"10.0.0.1", "10.0.0.2"})
 		env.restart(nodes, 2)
-		env.await("its start", func() bool { return nodes[2].View() != nil })
+		env.await("the node to start", func() bool { return nodes[2].View() != nil })
 		// The node receives the reap epochs, but not yet the properties.
 		all := nodes[0].repair.reapEpochs
 		numbers, err := os.ReadFile(filepath.Join(nodes[0].cfg.DataDir, reapEpochsFile))
@@ -145,7 +139,7 @@ func TestRollbackIsDetectedByForgottenStart(t *testing.T) {
 		rollBack(".")
 		nodes[0].repair.throttle.Hold(true, 0)
 		env.restart(nodes, 2)
-		env.await("its start", func() bool { return nodes[2].Ready() == nil })
+		env.await("the node to start", func() bool { return nodes[2].Ready() == nil })
 		nodes[0].stop()
 		env.restart(nodes, 1)
 		time.Sleep(15 * time.Second)
@@ -269,7 +263,7 @@ func TestMetadataFileOfAMember(t *testing.T) {
 					dir := nodes[0].cfg.DataDir
 					must(t, fault(filepath.Join(dir, file), filepath.Join(dir+"-then", file)))
 					env.restart(nodes, 0)
-					env.await("its start", func() bool { return nodes[0].Ready() == nil })
+					env.await("the node to start", func() bool { return nodes[0].Ready() == nil })
 					if r := nodes[0].bucketProp("b", "r"); r != "all" {
 						t.Errorf("the node serves with r=%v", r)
 					}

@@ -1,7 +1,5 @@
 package node
 
-// sleep-ok: withTestEnv runs each test inside a bubble.
-
 import (
 	"context"
 	"hash/crc32"
@@ -15,6 +13,8 @@ import (
 
 	"cartwheel/internal/monitor/health"
 )
+
+// sleep-ok: withTestEnv simulates time.
 
 // loseVolume restarts a member with the same settings and an empty data directory, and waits until the new node has asked
 // to join. The old directory is kept with the suffix "-lost".

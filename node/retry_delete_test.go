@@ -1,7 +1,5 @@
 package node
 
-// sleep-ok: every test runs in the bubble of withTestEnv.
-
 import (
 	"context"
 	"fmt"
@@ -158,7 +156,7 @@ func TestClientDeletesOnce(t *testing.T) {
 				t.Fatal(err)
 			}
 			if err := test.del(t.Context(), c, client.Key{Bucket: test.bucket, Key: test.key}); err != nil || lost.afterLoss != nil {
-				t.Errorf("%s: %v, answer lost %t", path, err, lost.afterLoss == nil)
+				t.Errorf("%s: %v, response lost: %t", path, err, lost.afterLoss == nil)
 			}
 			if resp := nodes[1].want(http.StatusOK, "GET", path+"?r=all", ""); resp.body != "new" {
 				t.Errorf("%s: the new value is gone: %q", path, resp.body)

@@ -1,13 +1,15 @@
 package node
 
-// sleep-ok: every test runs in the bubble of withTestEnv.
-
 import (
 	"fmt"
 	"net/http"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 )
+
+// sleep-ok: withTestEnv simulates time.
 
 // A fallback node that cannot ask any owner whether a write is a retry must not store the write.
 // Its hint could resurrect a value that has been replaced.
@@ -36,7 +38,7 @@ func TestFallbackDoesNotCoordinateRetry(t *testing.T) {
 		time.Sleep(30 * time.Second) // until the owners are marked as down
 		other.want(http.StatusServiceUnavailable, "PUT", path+"?timeout=5000", "one", try...)
 		env.net.HealAll()
-		env.await("a whole cluster", func() bool {
+		env.await("all nodes to be in sync", func() bool {
 			for _, m := range nodes {
 				if !m.Whole() {
 					return false
@@ -73,4 +75,80 @@ func TestRetryDoesNotReevaluateConditions(t *testing.T) {
 			})
 		})
 	}
+}
+
+// Two clients retry their writes on the other side of a network partition, in a last-write-wins
+// bucket. Each write therefore replaces the other one on one side. The later write must win,
+// whether a read or anti-entropy merges the sides.
+func TestRetriesOnBothSidesOfAPartition(t *testing.T) {
+	for name, read := range map[string]bool{"read": true, "anti-entropy": false} {
+		t.Run(name, func(t *testing.T) {
+			withTestEnv(t, func(t *testing.T, env *testEnv) {
+				nodes := env.startCluster(2)
+				nodes[0].setProps(204, "b", `{"allow_mult":false}`)
+				env.net.Partition([]string{"10.0.0.1"}, []string{"10.0.0.2"})
+				for i, value := range []string{"a", "b", "b", "a"} {
+					nodes[i/2].want(204, "PUT", "/buckets/b/keys/k?w=1", value,
+						"Content-Type", "text/plain", "X-Cartwheel-Request-Id", "0000000000000000000000000000000"+value)
+					time.Sleep(10 * time.Second) // until none of its messages is in flight
+				}
+				env.net.HealAll()
+				if read {
+					env.await("a read of both", func() bool {
+						resp, err := nodes[0].request("GET", "/buckets/b/keys/k?r=2", "")
+						if err != nil || resp.status != 503 && resp.body != "a" {
+							t.Fatal(resp, err)
+						}
+						return resp.status == 200
+					})
+				}
+				env.awaitSettled(nodes...)
+				for _, m := range nodes {
+					m.get("k?r=1", "a")
+				}
+			})
+		})
+	}
+}
+
+// A client that uses its trace id as the request id sends different writes with the same id. Every
+// node must reject the second write instead of reporting it as stored.
+func TestDifferentWriteWithSameRequestIDIsRejected(t *testing.T) {
+	withTestEnv(t, func(t *testing.T, env *testEnv) {
+		nodes := env.startCluster(5) // Some nodes are not owners, and forward the write.
+		for _, name := range []string{"X-Cartwheel-Request-Id", "Idempotency-Key"} {
+			id := []string{name, "0123456789abcdef0123456789abcdef"}
+			path := "/buckets/b/keys/" + name
+			nodes[0].want(http.StatusNoContent, "PUT", path+"?w=all", "first", append(id, "Content-Type", "text/plain")...)
+			context := nodes[0].want(http.StatusOK, "GET", path, "").header.Get("X-Riak-Vclock")
+			for _, m := range nodes {
+				for _, other := range []struct{ body, contentType, meta string }{
+					{"second", "text/plain", ""}, {"first", "text/html", ""}, {"first", "text/plain", "red"},
+				} {
+					headers := slices.Concat(id, []string{"Content-Type", other.contentType, "X-Riak-Vclock", context})
+					if other.meta != "" {
+						headers = append(headers, "X-Riak-Meta-Color", other.meta)
+					}
+					resp := m.want(http.StatusUnprocessableEntity, "PUT", path, other.body, headers...)
+					if !strings.Contains(resp.body, "use a new id for each write") {
+						t.Errorf("%s: %q", name, resp.body)
+					}
+				}
+				m.want(http.StatusNoContent, "PUT", path, "first", append(id, "Content-Type", "text/plain")...) // a true retry
+				if resp := m.want(http.StatusOK, "GET", path, ""); resp.body != "first" {
+					t.Errorf("%s: %q", name, resp.body)
+				}
+			}
+		}
+		// A line of a batch gets the same response.
+		const line = `{"op":"put","key":"X-Cartwheel-Request-Id","value":"second","request_id":"0123456789abcdef0123456789abcdef"}` + "\n"
+		resp := nodes[1].want(http.StatusOK, "POST", "/buckets/b/batch", line, "Content-Type", "application/x-ndjson")
+		if !strings.Contains(resp.body, `"status":422`) {
+			t.Error(resp.body)
+		}
+		// A put and a delete with the same id are separate writes.
+		nodes[2].want(http.StatusNoContent, "DELETE", "/buckets/b/keys/X-Cartwheel-Request-Id", "",
+			"X-Cartwheel-Request-Id", "0123456789abcdef0123456789abcdef")
+		nodes[2].want(http.StatusNotFound, "GET", "/buckets/b/keys/X-Cartwheel-Request-Id", "")
+	})
 }

@@ -1,16 +1,18 @@
 package node
 
-// sleep-ok: all tests run in bubbles.
-
 import (
+	"context"
 	"errors"
 	"slices"
 	"testing"
 	"time"
 
 	"cartwheel/internal/cluster/membership"
+	"cartwheel/internal/cluster/transport"
 	"cartwheel/ring"
 )
+
+// sleep-ok: withTestEnv simulates time.
 
 // Two of three members are leaving when the third is lost. The two have the only replicas, so they
 // must stay.
@@ -32,15 +34,6 @@ func TestAllNextOwnersAreLost(t *testing.T) {
 			nodes[1].get("k", "v")
 		})
 	}
-}
-
-// stopAbruptly closes the node's transport before stopping the node. During a graceful shutdown,
-// the node could still agree to further ring versions.
-func (m *testNode) stopAbruptly() {
-	if err := m.transport.Close(); err != nil {
-		m.env.t.Error(err)
-	}
-	m.stop()
 }
 
 // Two goroutines install rings, and the older ring comes last. The node must keep the cluster label
@@ -83,13 +76,13 @@ func TestExitStatusOfLeavingMember(t *testing.T) {
 				want = membership.ErrRemoved
 				adopt(doc.GiveUp(m.self.UUID))
 			} else {
-				env.await("it to be clean", func() bool { return m.rebalanceProgress.Report(doc.Version, true).Clean })
+				env.await("the node to transfer all its data", func() bool { return m.rebalanceProgress.Report(doc.Version, true).Clean })
 				missed, _ := doc.Advance()
 				adopt(missed.Begin(ring.Change{}))
 			}
 			<-m.exited
 			if !errors.Is(m.err, want) {
-				t.Errorf("given up: %v; it ends with %v", forceRemoved, m.err)
+				t.Errorf("force-removed: %v; the node exited with %v", forceRemoved, m.err)
 			}
 			m.err = nil
 		})
@@ -112,5 +105,75 @@ func TestAllAddressesChangeWithJoinerAsOnlySeed(t *testing.T) {
 		}
 		env.awaitSettled(nodes...)
 		nodes[2].get("k", "v")
+	})
+}
+
+// nextRingWithJoiner returns the ring version after doc, in which n2 joins.
+func nextRingWithJoiner(doc ring.Document) ring.Document {
+	next := doc
+	next.Version, next.Parent = doc.Version+1, doc.Hash()
+	next.Members = append([]ring.Member{}, doc.Members...)
+	next.Members = append(next.Members, ring.Member{UUID: "00000000-0000-4000-8000-000000000002", Name: "n2", Peer: "10.0.0.2:7000", Weight: 1, Status: ring.StatusJoining})
+	return next
+}
+
+// A request with a newer ring arrives when another goroutine has saved that ring but not installed
+// it yet.
+func TestFetchRingInstallsSavedRing(t *testing.T) {
+	withTestEnv(t, func(t *testing.T, env *testEnv) {
+		n := env.startCluster(1)[0]
+		next := nextRingWithJoiner(n.View().Ring.Document())
+		if _, err := n.bootstrapper.Chain().Take(next); err != nil {
+			t.Fatal(err)
+		}
+		if err := n.fetchRing(transport.Peer{Node: "n2", Addr: "10.0.0.2:7000"}, next.Version); err != nil {
+			t.Fatal(err)
+		}
+		if v := n.View(); v.Ring.Version() != next.Version || v.Before == nil || len(n.gossip.Load().Peers()) != 2 {
+			t.Errorf("the request is served by version %d, among %d members", v.Ring.Version(), len(n.gossip.Load().Peers()))
+		}
+	})
+}
+
+// Requests that wait for an unavailable ring time out concurrently, not one after another.
+func TestFetchRingTimesOutConcurrently(t *testing.T) {
+	withTestEnv(t, func(t *testing.T, env *testEnv) {
+		n := env.startCluster(1)[0]
+		start, ended := time.Now(), make(chan error)
+		for range 100 {
+			go func() { ended <- n.fetchRing(transport.Peer{Node: "n2", Addr: "10.0.0.2:7000"}, 9) }()
+		}
+		for range 100 {
+			if err := <-ended; err == nil {
+				t.Error("fetching a ring that no node has succeeded")
+			}
+		}
+		if took := time.Since(start); took > ringFetchTimeout+time.Second {
+			t.Errorf("the operation took %v", took)
+		}
+	})
+}
+
+func TestRingChangesDuringAStart(t *testing.T) {
+	withTestEnv(t, func(t *testing.T, env *testEnv) {
+		n, err := New(env.config("n1", 1, 1))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer n.Close()
+		n.transport.Start()
+		first, err := n.bootstrapper.Run(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := n.installRing(nextRingWithJoiner(first)); err != nil {
+			t.Fatal(err)
+		}
+		if err := n.joinCluster(context.Background(), first); err != nil {
+			t.Fatal(err)
+		}
+		if v, peers := n.View(), n.gossip.Load().Peers(); v.Ring.Version() != first.Version+1 || len(peers) != 2 {
+			t.Errorf("version %d of the ring, and %d members", v.Ring.Version(), len(peers))
+		}
 	})
 }

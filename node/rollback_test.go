@@ -1,7 +1,5 @@
 package node
 
-// sleep-ok: every test with a node runs in the bubble of withTestEnv.
-
 import (
 	"net/http"
 	"strings"
@@ -14,6 +12,8 @@ import (
 	"cartwheel/ring"
 	"cartwheel/storage"
 )
+
+// sleep-ok: withTestEnv simulates time.
 
 // A snapshot of a running node first looks like an unclean shutdown, which by itself is not data
 // loss.
@@ -54,7 +54,7 @@ func (env *testEnv) snapshotWhileJoining(of int, props string) (nodes []*testNod
 func (env *testEnv) restartPartitioned(nodes []*testNode, i int) {
 	env.net.Partition([]string{"10.0.0.1"}, []string{"10.0.0.2"})
 	env.restart(nodes, i)
-	env.await("its start", func() bool { return nodes[i].View() != nil })
+	env.await("the node to start", func() bool { return nodes[i].View() != nil })
 }
 
 // According to its old ring, the rolled-back node is a joining member, which has no data to lose.
@@ -110,7 +110,7 @@ func TestRollbackDoesNotReopenRepairedIncidents(t *testing.T) {
 		rollBack()
 		env.net.Partition([]string{"10.0.0.3"}, []string{"10.0.0.1", "10.0.0.2"})
 		env.restart(nodes, 2)
-		env.await("its start", func() bool { return nodes[2].View() != nil })
+		env.await("the node to start", func() bool { return nodes[2].View() != nil })
 		document, err := nodes[0].losses.Encode() // as gossip delivers it
 		must(t, err)
 		must(t, nodes[2].losses.Merge(document))

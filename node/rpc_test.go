@@ -1,6 +1,8 @@
 package node
 
 import (
+	"context"
+	"errors"
 	"go/ast"
 	"go/parser"
 	"go/token"
@@ -13,6 +15,7 @@ import (
 
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/cluster/rpc"
+	"cartwheel/internal/cluster/transport"
 	"cartwheel/internal/repair/reap"
 	"cartwheel/quorum"
 	"cartwheel/ring"
@@ -132,4 +135,84 @@ func (m *testNode) sendMerge(to *testNode) error {
 		Done: func(r quorum.WriteReply) { done <- r.Err },
 	})
 	return <-done
+}
+
+func TestPeerCalls(t *testing.T) {
+	withTestEnv(t, func(t *testing.T, env *testEnv) {
+		nodes := env.startCluster(2)
+		a, b := nodes[0].Node, nodes[1].Node
+		bucket := []byte(ring.Key{Bucket: "b"}.Name())
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		if got, err := a.peers.CallNodeAt(ctx, b.self.UUID, b.self.Peer, cluster.KindBucketEmpty, bucket); err != nil || string(got) != "\x01" {
+			t.Errorf("an empty bucket: %q, %v", got, err)
+		}
+		nodes[0].put("k", "v")
+		if got, err := a.peers.CallNodeAt(ctx, "", b.self.Peer, cluster.KindBucketEmpty, bucket); err != nil || string(got) != "\x00" {
+			t.Errorf("a bucket with an object: %q, %v", got, err)
+		}
+		for name, c := range map[string]struct {
+			uuid, addr string
+			kind       cluster.Kind
+			payload    string
+			want       error // nil means any error
+		}{
+			"another node at the address": {"somebody", b.self.Peer, cluster.KindBucketEmpty, string(bucket), transport.ErrWrongNode},
+			"this node itself":            {"", a.self.Peer, cluster.KindBucketEmpty, string(bucket), cluster.ErrSelf},
+			"nobody":                      {"", "10.0.0.77:7000", cluster.KindBucketEmpty, string(bucket), transport.ErrUnreachable},
+			"not a bucket":                {"", b.self.Peer, cluster.KindBucketEmpty, "?", nil},
+			"a key":                       {"", b.self.Peer, cluster.KindBucketEmpty, ring.Key{Bucket: "b", Key: "k"}.Name(), nil},
+			"all buckets":                 {"", b.self.Peer, cluster.KindBucketEmpty, "", nil},
+			"no such kind":                {"", b.self.Peer, 15, "", nil},
+			"no such kind, replica's":     {"", b.self.Peer, 99, "", nil},
+			"no such document":            {"", b.self.Peer, cluster.KindDocument, "?", nil},
+		} {
+			if got, err := a.peers.CallNodeAt(ctx, c.uuid, c.addr, c.kind, []byte(c.payload)); err == nil || c.want != nil && !errors.Is(err, c.want) {
+				t.Errorf("%s: %q, %v; want %v", name, got, err, c.want)
+			}
+		}
+
+		if _, err := a.peers.Call(ctx, b.self.UUID, cluster.KindTell, []byte("{")); err == nil || rpc.IsUnresponsive(err) {
+			t.Errorf("a member that rejects a request, as an older version does, must count as responsive: %v", err)
+		}
+
+		env.net.Pause("10.0.0.2")
+		current := a.View().Ring
+		if i, _ := current.Index(b.self.UUID); a.monitor.Collector().Nodes(ctx, current).Nodes[i].Responsive {
+			t.Error("an unresponsive member is reported as responsive")
+		}
+		short, stop := context.WithTimeout(t.Context(), 300*time.Millisecond)
+		defer stop()
+		start := time.Now()
+		_, err := a.peers.CallNodeAt(short, "", b.self.Peer, cluster.KindBucketEmpty, bucket)
+		if took := time.Since(start); err == nil || took > 310*time.Millisecond {
+			t.Errorf("an unresponsive node with a timeout of 300 ms: %v after %v", err, took)
+		}
+		cancelable, cancelCall := context.WithCancel(t.Context())
+		time.AfterFunc(100*time.Millisecond, cancelCall)
+		start = time.Now()
+		_, err = a.peers.CallNodeAt(cancelable, "", b.self.Peer, cluster.KindBucketEmpty, bucket)
+		if took := time.Since(start); !errors.Is(err, context.Canceled) || took > 110*time.Millisecond {
+			t.Errorf("canceled after 100 ms: %v after %v", err, took)
+		}
+		env.net.Resume("10.0.0.2")
+	})
+}
+
+// A node without a ring rejects the requests that only members may send, with exactly one response
+// each.
+func TestServeWithoutRing(t *testing.T) {
+	withTestEnv(t, func(t *testing.T, env *testEnv) {
+		n := env.start(env.config("n1", 1, 3))
+		for _, kind := range []transport.Kind{0, transport.Kind(cluster.KindDocument), transport.Kind(cluster.KindPush), 16, 17, 18, 99} {
+			responses := make(chan transport.Response, 2)
+			n.endpoints.Serve(transport.Peer{}, transport.Request{Kind: kind, Payload: []byte("?")}, func(r transport.Response) { responses <- r })
+			time.Sleep(time.Second)
+			if len(responses) != 1 {
+				t.Errorf("kind %d: %d responses", kind, len(responses))
+			} else if r := <-responses; r.Status == transport.StatusOK {
+				t.Errorf("kind %d was served", kind)
+			}
+		}
+	})
 }

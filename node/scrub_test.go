@@ -80,7 +80,7 @@ func TestScrubRepairsAFlippedBit(t *testing.T) {
 		}
 		nodes[1].stop()
 		env.restart(nodes, 1)
-		env.await("all to be back", func() bool { return allConnected(nodes) })
+		env.await("all nodes to reconnect", func() bool { return allConnected(nodes) })
 		env.awaitReplicasEqual(nodes, keys)
 		if got := nodes[1].requestScrub("GET")[1].Last; !got.Ended.Equal(last.Ended) {
 			t.Errorf("after a restart: %+v, want %+v", got, last)

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// sleep-ok: every test runs in the bubble of withTestEnv.
+// sleep-ok: withTestEnv simulates time.
 
 // A member with a different --default-allow-mult is named in every node's log, and in /cluster.
 func TestDifferentDefaultAllowMultIsReported(t *testing.T) {
@@ -31,7 +31,7 @@ func TestDifferentDefaultAllowMultIsReported(t *testing.T) {
 		for _, m := range nodes {
 			body := m.want(200, "GET", "/cluster", "").body
 			if !strings.Contains(body, "true on n1, n3 but false on n2") {
-				t.Errorf("%s: the verdict does not speak of it: %s", m.cfg.Name, body)
+				t.Errorf("%s: the health summary does not mention the difference: %s", m.cfg.Name, body)
 			}
 			if strings.Count(body, `"default_allow_mult":true`) != 2 || strings.Count(body, `"default_allow_mult":false`) != 1 {
 				t.Errorf("%s: %s", m.cfg.Name, body)

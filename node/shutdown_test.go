@@ -1,7 +1,5 @@
 package node
 
-// sleep-ok: every test runs in the bubble of withTestEnv.
-
 import (
 	"context"
 	"fmt"
@@ -21,6 +19,8 @@ import (
 	"cartwheel/internal/server/httpserver"
 	"cartwheel/quorum"
 )
+
+// sleep-ok: withTestEnv simulates time.
 
 // hangingReplica is a replica that never responds, like one whose disk hangs.
 type hangingReplica struct{}
@@ -48,7 +48,7 @@ func TestShutdownRespondsToAllRequests(t *testing.T) {
 				method := []string{"GET", "PUT", "DELETE"}[i%3]
 				resp, err := n.request(method, "/buckets/b/keys/slow?r=all&w=all&timeout=60000", "v", "Content-Type", "text/plain")
 				if err != nil || resp.status != http.StatusServiceUnavailable {
-					t.Errorf("a request under way got %v, %v; want 503", resp, err)
+					t.Errorf("a request in flight got %v, %v; want 503", resp, err)
 				}
 				responded.Add(1)
 			})
@@ -78,7 +78,7 @@ func TestShutdownRespondsToAllRequests(t *testing.T) {
 		}
 		wg.Wait()
 		if _, err := n.request("GET", "/ping", ""); err == nil {
-			t.Error("a stopped node answers")
+			t.Error("a stopped node still responds")
 		}
 	})
 }
@@ -145,7 +145,7 @@ func TestCloseWaitsForRunningHandlers(t *testing.T) {
 					t.Error(err)
 				}
 				if !begun.Load() || !ended.Load() {
-					t.Errorf("begun: %v, ended: %v", begun.Load(), ended.Load())
+					t.Errorf("handler started: %v, finished: %v", begun.Load(), ended.Load())
 				}
 			})
 		})
@@ -170,7 +170,7 @@ func TestStopUnderLoad(t *testing.T) {
 						return
 					}
 					if resp.status != http.StatusNoContent && resp.status != http.StatusServiceUnavailable {
-						t.Errorf("answer %v", resp)
+						t.Errorf("unexpected response %v", resp)
 					}
 					mu.Lock()
 					responded++
@@ -188,7 +188,7 @@ func TestStopUnderLoad(t *testing.T) {
 			t.Error("nothing was acknowledged")
 		}
 		if begun := nodes[0].Coordinator().Stats().Puts; responded < begun {
-			t.Errorf("%d requests were begun and %d answered", begun, responded)
+			t.Errorf("%d requests were started, but only %d got a response", begun, responded)
 		}
 		for _, key := range acked {
 			nodes[1].get(key, key)
@@ -245,14 +245,14 @@ func TestFailedStartReleasesEverything(t *testing.T) {
 				c.Storage.MaxSiblings = -1
 				return func() { c.Storage.MaxSiblings = old }
 			},
-			"damaged properties": func(c *Config) func() {
+			"corrupt properties": func(c *Config) func() {
 				file := filepath.Join(c.DataDir, props.SnapshotFile)
 				if err := os.WriteFile(file, []byte("?"), 0o600); err != nil {
 					t.Fatal(err)
 				}
 				return func() { os.Remove(file) }
 			},
-			"damaged ring": func(c *Config) func() {
+			"corrupt ring": func(c *Config) func() {
 				file := filepath.Join(c.DataDir, "ring.json")
 				if err := os.WriteFile(file, []byte("?"), 0o600); err != nil {
 					t.Fatal(err)

@@ -1,7 +1,5 @@
 package node
 
-// sleep-ok: every test with a node runs in the bubble of withTestEnv.
-
 import (
 	"net/http"
 	"os"
@@ -12,6 +10,8 @@ import (
 
 	"cartwheel/internal/data/props"
 )
+
+// sleep-ok: withTestEnv simulates time.
 
 // snapshotRunning copies the data directory of a running node, as a crash or a volume snapshot
 // would leave it. The returned function stops the node, and replaces its directory with the copy.

@@ -61,7 +61,7 @@ func TestRecoverySurvivesCrashDuringStart(t *testing.T) {
 		env.await("the node without objects", func() bool { return nodes[1].Ready() == nil })
 		nodes[1].want(http.StatusServiceUnavailable, "GET", "/buckets/b/keys/none?r=2", "")
 		env.restart(nodes, 2)
-		env.await("all to be back", func() bool { return allConnected(nodes) })
+		env.await("all nodes to reconnect", func() bool { return allConnected(nodes) })
 		env.awaitReplicasEqual(nodes, keys)
 	})
 }
@@ -92,10 +92,10 @@ func TestCorruptTableIsRecoveredFromReplicas(t *testing.T) {
 			}
 		}
 		env.restart(nodes, 1)
-		env.await("all to be back", func() bool { return allConnected(nodes) })
+		env.await("all nodes to reconnect", func() bool { return allConnected(nodes) })
 		env.awaitReplicasEqual(nodes, keys)
 		if quarantined, err := os.ReadDir(filepath.Join(objects, "damaged")); err != nil || len(quarantined) < len(tables) {
-			t.Errorf("set aside: %v, %v", quarantined, err)
+			t.Errorf("quarantined: %v, %v", quarantined, err)
 		}
 	})
 }
@@ -114,8 +114,8 @@ func TestCorruptMetadataFiles(t *testing.T) {
 			t.Skip("the file system keeps no checksums")
 		}
 		for _, c := range []struct {
-			file            string
-			refused, unsure bool
+			file                string
+			refused, recovering bool
 		}{
 			{recovery.StateFile, false, true}, {datadir.StoreInfoFile, false, true}, {treesFile, false, false}, {"roster.json", false, false},
 			{membership.RingFile, true, false}, {props.SnapshotFile, true, false}, {"cartwheel.json", true, false},
@@ -139,8 +139,8 @@ func TestCorruptMetadataFiles(t *testing.T) {
 				switch {
 				case err != nil && (!c.refused || !strings.Contains(err.Error(), c.file)):
 					t.Errorf("%s %s: %v", what, c.file, err)
-				case err == nil && (c.refused || n.repair.antiEntropy.IsRecovering(1) != c.unsure):
-					t.Errorf("%s %s: refused: false, unsure: %t", what, c.file, n.repair.antiEntropy.IsRecovering(1))
+				case err == nil && (c.refused || n.repair.antiEntropy.IsRecovering(1) != c.recovering):
+					t.Errorf("%s %s: refused: false, recovering: %t", what, c.file, n.repair.antiEntropy.IsRecovering(1))
 				}
 				if err == nil {
 					if err := n.Close(); err != nil {
@@ -207,13 +207,13 @@ func TestNewDiskWhileOtherReplicaIsDown(t *testing.T) {
 		env.restart(nodes, 2)
 		env.await("both to serve", func() bool { return nodes[0].Ready() == nil && nodes[2].Ready() == nil })
 		for range 30 {
-			time.Sleep(10 * time.Second) // sleep-ok: withTestEnv runs it in a bubble
+			time.Sleep(10 * time.Second) // sleep-ok: simulated time
 			for _, m := range []*testNode{nodes[0], nodes[2]} {
 				m.want(http.StatusServiceUnavailable, "GET", "/buckets/b/keys/k?pr=2", "")
 			}
 		}
 		env.restart(nodes, 1)
-		env.await("all to be back", func() bool { return allConnected(nodes) })
+		env.await("all nodes to reconnect", func() bool { return allConnected(nodes) })
 		env.awaitReplicasEqual(nodes, []string{"k"})
 		for _, m := range nodes {
 			m.get("k", "v")
@@ -234,19 +234,19 @@ func TestRecoveryWaitsUntilADeadOwnerIsRemoved(t *testing.T) {
 			t.Fatal(err)
 		}
 		env.restart(nodes, 0)
-		env.await("it to have what the other one has", func() bool { return nodes[0].Ready() == nil && env.countMissing(nodes[0], []string{"k"}) == 0 })
-		time.Sleep(time.Minute) // sleep-ok: withTestEnv runs it in a bubble
+		env.await("the node to fetch the key from the remaining owner", func() bool { return nodes[0].Ready() == nil && env.countMissing(nodes[0], []string{"k"}) == 0 })
+		time.Sleep(time.Minute) // sleep-ok: simulated time
 		nodes[2].want(http.StatusServiceUnavailable, "GET", "/buckets/b/keys/k", "")
 		nodes[0].stop()
 		if err := os.Remove(filepath.Join(nodes[0].cfg.DataDir, recovery.StateFile)); err != nil {
 			t.Fatal(err)
 		}
 		env.restart(nodes, 0)
-		time.Sleep(time.Minute) // sleep-ok: withTestEnv runs it in a bubble
+		time.Sleep(time.Minute) // sleep-ok: simulated time
 		nodes[2].want(http.StatusServiceUnavailable, "GET", "/buckets/b/keys/k", "")
 		wantContains(t, nodes[2].postChange(http.StatusConflict, `{"remove":["n2"]}`), "may exist only on n1, n2")
 		nodes[2].postChange(http.StatusAccepted, `{"remove":["n2"],"force":true}`)
-		env.await("it to vote", func() bool {
+		env.await("the node to serve reads", func() bool {
 			resp, err := nodes[2].request("GET", "/buckets/b/keys/k", "")
 			return err == nil && resp.status == http.StatusOK
 		})

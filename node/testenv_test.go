@@ -2,14 +2,13 @@ package node
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
-	"io"
 	"log/slog"
 	"net"
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -19,7 +18,9 @@ import (
 
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/testkit/memnet"
+	"cartwheel/ring"
 	"cartwheel/storage"
+	"cartwheel/vclock"
 )
 
 // testEnv is the environment of an integration test: an in-memory network, a directory for the
@@ -33,16 +34,6 @@ type testEnv struct {
 	logs    *logBuffer
 	http    *http.Client
 	started []*testNode
-}
-
-// testNode is a running node with helpers for tests. Helpers that take only a key use the bucket
-// "b".
-type testNode struct {
-	*Node
-	env    *testEnv
-	cancel context.CancelFunc
-	exited chan struct{}
-	err    error // the result of Run, valid once exited is closed
 }
 
 // fastTempDir is like t.TempDir, but uses shared memory if enough is free. Simulated time stops
@@ -170,87 +161,198 @@ func (env *testEnv) await(what string, ok func() bool) {
 	env.t.Helper()
 	for limit := time.Now().Add(2 * time.Minute); !ok(); time.Sleep(50 * time.Millisecond) {
 		if time.Now().After(limit) {
-			env.t.Fatalf("waited in vain for %s", what)
+			env.t.Fatalf("timed out waiting for %s", what)
 		}
 	}
 }
 
-// stop shuts the node down gracefully, and fails the test if Run has returned an error.
-func (m *testNode) stop() {
-	m.env.t.Helper()
-	m.cancel()
-	<-m.exited
-	if m.err != nil {
-		m.env.t.Errorf("stop %s: %v", m.cfg.Name, m.err)
-	}
-	m.err = nil
-}
-
-// response is the result of an HTTP request.
-type response struct {
-	status int
-	header http.Header
-	body   string
-}
-
-func (resp response) String() string {
-	return fmt.Sprintf("%d %q %v", resp.status, resp.body, resp.header)
-}
-
-// request sends an HTTP request to the node. headers alternates between names and values.
-func (m *testNode) request(method, path, body string, headers ...string) (response, error) {
-	req, err := http.NewRequest(method, "http://"+m.Self().HTTP+path, strings.NewReader(body))
+func must(t *testing.T, err error) {
+	t.Helper()
 	if err != nil {
-		return response{}, err
-	}
-	for i := 0; i < len(headers); i += 2 {
-		req.Header.Set(headers[i], headers[i+1])
-	}
-	resp, err := m.env.http.Do(req)
-	if err != nil {
-		return response{}, err
-	}
-	defer resp.Body.Close()
-	b, err := io.ReadAll(resp.Body)
-	return response{resp.StatusCode, resp.Header, string(b)}, err
-}
-
-// want sends a request, and fails the test unless the response has the given status.
-func (m *testNode) want(status int, method, path, body string, headers ...string) response {
-	m.env.t.Helper()
-	resp, err := m.request(method, path, body, headers...)
-	if err != nil || resp.status != status {
-		m.env.t.Errorf("%s: %s %s: %v, %v; want status %d", m.cfg.Name, method, path, resp, err, status)
-	}
-	return resp
-}
-
-func (m *testNode) put(key, value string) {
-	m.env.t.Helper()
-	m.want(http.StatusNoContent, "PUT", "/buckets/b/keys/"+key, value, "Content-Type", "text/plain")
-}
-
-// get reads a key, and fails the test unless it has the value want.
-func (m *testNode) get(key, want string) {
-	m.env.t.Helper()
-	if resp := m.want(http.StatusOK, "GET", "/buckets/b/keys/"+key, ""); resp.body != want {
-		m.env.t.Errorf("%s has %q under %s, want %q", m.cfg.Name, resp.body, key, want)
+		t.Fatal(err)
 	}
 }
 
-func (m *testNode) setProps(status int, bucket, props string) response {
-	m.env.t.Helper()
-	return m.want(status, "PUT", "/buckets/"+bucket+"/props", `{"props":`+props+`}`, "Content-Type", "application/json")
+// startJoiner starts a node that joins the cluster through n1.
+func (env *testEnv) startJoiner(name string, host int, change ...func(*Config)) *testNode {
+	cfg := env.config(name, host, 1)
+	cfg.Join = []string{"10.0.0.1:7000"}
+	for _, f := range change {
+		f(&cfg)
+	}
+	return env.start(cfg)
 }
 
-func (m *testNode) bucketProp(bucket, name string) any {
-	m.env.t.Helper()
-	resp := m.want(http.StatusOK, "GET", "/buckets/"+bucket+"/props", "")
-	var got struct{ Props map[string]any }
-	if err := json.Unmarshal([]byte(resp.body), &got); err != nil {
-		m.env.t.Error(err)
+// restart starts the stopped node nodes[i] again with the same configuration, and stores the new
+// node in nodes[i].
+func (env *testEnv) restart(nodes []*testNode, i int) {
+	env.t.Helper()
+	cfg := nodes[i].cfg
+	cfg.Network = env.net.Host(strings.TrimSuffix(cfg.Peer, ":7000"))
+	for j, m := range env.started {
+		if m == nodes[i] {
+			env.started = append(env.started[:j:j], env.started[j+1:]...)
+			break
+		}
 	}
-	return got.Props[name]
+	nodes[i] = env.start(cfg)
+}
+
+// restartNodes stops the nodes in which, starts them again, and waits until all nodes are
+// connected.
+func restartNodes(all []*testNode, which ...*testNode) {
+	env := all[0].env
+	for _, m := range which {
+		m.stop()
+	}
+	for i, m := range all {
+		if slices.Contains(which, m) {
+			all[i] = env.start(m.cfg)
+		}
+	}
+	env.await("the nodes to reconnect", func() bool { return allConnected(all) })
+}
+
+// awaitSettled waits until the nodes are the only members, no membership change is in progress, and
+// all nodes are in sync.
+func (env *testEnv) awaitSettled(nodes ...*testNode) {
+	env.t.Helper()
+	start := time.Now()
+	env.await(fmt.Sprintf("a ring of %d", len(nodes)), func() bool {
+		if time.Since(start) > 100*time.Second {
+			for _, m := range nodes {
+				if v := m.View(); v != nil {
+					env.t.Logf("%s: version %d, stage %q, %d members, in sync: %v, waiting for %q", m.cfg.Name, v.Ring.Version(),
+						v.Ring.Stage(), len(v.Ring.Members()), m.Whole(), m.reconfigurer.Load().Status().Waits)
+				}
+			}
+		}
+		for _, m := range nodes {
+			v := m.View()
+			if v == nil || !v.Ring.Settled() || len(v.Ring.Members()) != len(nodes) || !m.Whole() {
+				return false
+			}
+		}
+		return allConnected(nodes)
+	})
+	env.t.Logf("a ring of %d after %v", len(nodes), time.Since(start))
+}
+
+// awaitInSync waits until all nodes are connected and have nothing left to repair.
+func (env *testEnv) awaitInSync(nodes []*testNode) {
+	env.t.Helper()
+	env.await("all nodes to be in sync", func() bool {
+		return allConnected(nodes) && !slices.ContainsFunc(nodes, func(m *testNode) bool { return !m.Whole() })
+	})
+}
+
+// awaitReplicasEqual waits until all owners have the same replica of each key, and all nodes are in
+// sync. It reads the stores directly, so it triggers no read repair.
+func (env *testEnv) awaitReplicasEqual(nodes []*testNode, keys []string) {
+	env.t.Helper()
+	var state string
+	defer func() {
+		if env.t.Failed() {
+			env.t.Logf("last seen: %s", state)
+		}
+	}()
+	env.await("equal replicas", func() bool {
+		for _, key := range keys {
+			var first *testNode
+			for _, m := range nodes {
+				switch {
+				case !m.owns(key):
+				case m.localObject(key).Missing():
+					state = m.cfg.Name + " lacks " + key
+					return false
+				case first == nil:
+					first = m
+				case !m.localObject(key).Equal(first.localObject(key)):
+					state = m.cfg.Name + " differs from " + first.cfg.Name + " at " + key
+					return false
+				}
+			}
+		}
+		return true
+	})
+	env.await("nothing left to repair", func() bool {
+		for _, m := range nodes {
+			if !m.Whole() {
+				state = fmt.Sprintf("%s: %+v", m.cfg.Name, m.Repair())
+				return false
+			}
+		}
+		return true
+	})
+}
+
+// inPreferenceOrder returns the nodes in the order of the key's preference list.
+func (env *testEnv) inPreferenceOrder(nodes []*testNode, bucket, key string) (list []*testNode) {
+	v := nodes[0].View()
+	for _, i := range v.Ring.Preference(v.Ring.Partition(ring.Key{Type: ring.DefaultType, Bucket: bucket, Key: key}.Name())) {
+		for _, m := range nodes {
+			if m.self.UUID == v.Ring.Members()[i].UUID {
+				list = append(list, m)
+			}
+		}
+	}
+	return list
+}
+
+// preferenceIndices returns the indices into nodes in the order of the key's preference list.
+func preferenceIndices(nodes []*testNode, k ring.Key) (order []int) {
+	v := nodes[0].View()
+	for _, member := range v.Ring.Preference(v.Ring.Partition(k.Name())) {
+		order = append(order, slices.IndexFunc(nodes, func(m *testNode) bool { return m.Self().UUID == v.Ring.Members()[member].UUID }))
+	}
+	return order
+}
+
+// storeObject merges an object directly into the stores of the nodes, bypassing the coordinator.
+func (env *testEnv) storeObject(k ring.Key, o vclock.Object, nodes ...*testNode) {
+	env.t.Helper()
+	for _, m := range nodes {
+		done := make(chan error, 1)
+		name := k.Name()
+		m.Node.store.Merge(storage.Merge{
+			Key: storage.Key{Partition: m.View().Ring.Partition(name), Name: name}, Object: o, Done: func(err error) { done <- err },
+		})
+		if err := <-done; err != nil {
+			env.t.Fatal(err)
+		}
+	}
+}
+
+// countMissing returns how many of the keys of bucket b are not in the node's store.
+func (env *testEnv) countMissing(m *testNode, keys []string) (n int) {
+	v := m.View()
+	if v == nil {
+		return len(keys)
+	}
+	for _, k := range keys {
+		name := ring.Key{Bucket: "b", Key: k}.Name()
+		if o, err := m.Node.store.Get(storage.Key{Partition: v.Ring.Partition(name), Name: name}); err != nil || o.Missing() {
+			n++
+		}
+	}
+	return n
+}
+
+// newObject returns an object with a single write or tombstone, whose dot is from the given
+// incarnation.
+func newObject(incarnation uint64, at vclock.Time, deleted bool) vclock.Object {
+	w := vclock.Write{Time: at, Deleted: deleted, ContentType: "text/plain"}
+	if !deleted {
+		w.Value = []byte("v")
+	}
+	return vclock.Record{}.Put(w, vclock.NewActors(incarnation)).Object
+}
+
+func numberedKeys(prefix string, n int) (keys []string) {
+	for i := range n {
+		keys = append(keys, fmt.Sprint(prefix, i))
+	}
+	return keys
 }
 
 // copyDir copies a data directory, like an operator who clones a disk.
@@ -279,9 +381,9 @@ func (l *logBuffer) String() string {
 	return l.b.String()
 }
 
-func must(t *testing.T, err error) {
+func wantErrorWith(t *testing.T, err error, text string) {
 	t.Helper()
-	if err != nil {
-		t.Fatal(err)
+	if err == nil || !strings.Contains(err.Error(), text) {
+		t.Errorf("got %v, want an error with %q", err, text)
 	}
 }

@@ -84,7 +84,7 @@ func TestMembershipChangesWithExternalCA(t *testing.T) {
 			case <-m.exited:
 				must(t, m.err)
 			case <-time.After(time.Minute):
-				t.Fatalf("%s has left and runs on", m.cfg.Name)
+				t.Fatalf("%s has left but is still running", m.cfg.Name)
 			}
 		}
 		replacement.get("k", "v")
@@ -98,7 +98,7 @@ func TestPeersReturnAfterAllCertificatesExpired(t *testing.T) {
 			brief := certs.Validity{From: time.Now(), Until: time.Now().Add(10 * time.Second)}
 			must(t, ca.issue(certs.RoleNode, c.Name, brief).Write(c.Certs, certs.RoleNode))
 		})
-		env.await("the nodes to part", func() bool { return !allConnected(nodes[:1]) && !allConnected(nodes[1:]) })
+		env.await("the nodes to disconnect", func() bool { return !allConnected(nodes[:1]) && !allConnected(nodes[1:]) })
 		for _, m := range nodes {
 			ca.certify(&Config{Name: m.cfg.Name})
 		}

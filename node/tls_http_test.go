@@ -3,6 +3,7 @@ package node
 import (
 	"bufio"
 	"crypto/tls"
+	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -16,6 +17,7 @@ import (
 	"time"
 
 	"cartwheel/internal/base/certs"
+	"cartwheel/internal/cluster/membership"
 	"cartwheel/internal/server/auth"
 )
 
@@ -26,7 +28,7 @@ func TestHTTPSFollowsReloads(t *testing.T) {
 		dir := filepath.Join(env.dir, "certs")
 		_, err := certs.Init(dir, certs.Plan{Days: 29, Nodes: []certs.Node{{Name: "n1", Hosts: []string{"10.0.0.1"}}}})
 		must(t, err)
-		time.Sleep(27 * 24 * time.Hour) // sleep-ok: in the bubble of withTestEnv
+		time.Sleep(27 * 24 * time.Hour) // sleep-ok: simulated time
 		m := env.startCluster(1, func(c *Config) { c.Certs, c.TLS = filepath.Join(dir, "n1"), certs.Plain })[0]
 		first, err := certs.ReadBundle(m.cfg.Certs, certs.RoleNode)
 		must(t, err)
@@ -59,7 +61,7 @@ func TestHTTPSFollowsReloads(t *testing.T) {
 		wantText("http", "/ping", "400 ", "use https://")
 
 		must(t, os.Truncate(filepath.Join(cfg.Certs, certs.NodeFile), 200))
-		time.Sleep(3 * filePollInterval) // sleep-ok: in the bubble of withTestEnv
+		time.Sleep(3 * filePollInterval) // sleep-ok: simulated time
 		wantText("https", "/cluster", "served by "+certs.Serial(first.Chain[0]), "n1 rejected the new certificates", "node.crt is truncated")
 		wantText("https", "/metrics", "certificate_reload_failing 1\n", "plain_connections_total 2\n", "http_handshakes_failed_total 1\n",
 			fmt.Sprintf(`{kind="node"} %g`, float64(first.Chain[0].NotAfter.Unix())))
@@ -69,19 +71,19 @@ func TestHTTPSFollowsReloads(t *testing.T) {
 		must(t, err)
 		next, err := tree.Issue(certs.Order{Role: certs.RoleNode, Name: "n1", Days: 99, Renew: true, Hosts: []string{"10.0.0.1", "db.example"}})
 		must(t, err)
-		time.Sleep(filePollInterval) // sleep-ok: in the bubble of withTestEnv
+		time.Sleep(filePollInterval) // sleep-ok: simulated time
 		wantText("https", "/cluster", "served by "+certs.Serial(next), `"state":"well"`)
 		g := m.browserGuard()
 		g.Loopback = true
 		for host, want := range map[string]int{"db.example:80": 0, "other.example": 421} {
 			if got, _ := g.Check(&http.Request{Method: "GET", Host: host, ProtoMajor: 1, ProtoMinor: 1}); got != want {
-				t.Errorf("the guard answers %d to %s", got, host)
+				t.Errorf("the guard returned %d for %s", got, host)
 			}
 		}
 		c, err := env.net.Host("10.0.9.9").Dial(t.Context(), "10.0.0.1:80")
 		must(t, err)
 		_ = tls.Client(c, &tls.Config{RootCAs: first.Pool(), ServerName: "other.example"}).Handshake()
-		time.Sleep(time.Second) // sleep-ok: in the bubble of withTestEnv
+		time.Sleep(time.Second) // sleep-ok: simulated time
 		c.Close()
 		for _, want := range []string{"rejected this node's certificate", "db.example, localhost", next.Issuer.CommonName, "until 2000-05-06"} {
 			if !strings.Contains(env.logs.String(), want) {
@@ -147,4 +149,62 @@ func TestInsecureRule(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestPeerNamesWithDotsAndCapitals(t *testing.T) {
+	withTestEnv(t, func(t *testing.T, env *testEnv) {
+		issuer := issueExternalCert(t, nil, "root")
+		env.useHTTPS(issuer.Authorities[0], "db.shop.example")
+		nodes := env.startCluster(2, twoPartitions, func(c *Config) {
+			c.Name = strings.ToUpper(c.Name) + ".eu"
+			c.Certs, c.PeerNames = filepath.Join(env.dir, "certs-"+c.Name), "n*.eu.shop.example"
+			must(t, issueExternalCert(t, issuer, strings.ToLower(c.Name)+".shop.example").Write(c.Certs, "tls"))
+		})
+		env.awaitSettled(nodes...)
+		impostor := issueExternalCert(t, issuer, "n1.eu.shop.example").Chain
+		if r := nodes[0].trust.Check(impostor, nodes[1].self.UUID); r == nil || r.Reason != membership.ReasonWrongName {
+			t.Errorf("the certificate of N1.eu was accepted for N2.eu: %v", r)
+		}
+		own, _ := nodes[1].certs.Own()
+		if r := nodes[0].trust.Check([]*x509.Certificate{own}, nodes[1].self.UUID); r != nil {
+			t.Errorf("the certificate of N2.eu was rejected: %v", r)
+		}
+	})
+}
+
+// A certificate that is valid for five minutes is healthy at first, and is reported again after each renewal.
+func TestShortLivedHTTPCertificate(t *testing.T) {
+	withTestEnv(t, func(t *testing.T, env *testEnv) {
+		public, err := certs.NewAuthority(certifiedCluster, certs.Days(9))
+		must(t, err)
+		dir := filepath.Join(env.dir, "web")
+		renew := func() {
+			b, err := public.Issue(certs.RoleNode, "web", certs.Validity{From: time.Now(), Until: time.Now().Add(5 * time.Minute)}, "shop.example")
+			must(t, err)
+			must(t, b.Write(dir, "tls"))
+		}
+		renew()
+		env.useHTTPS(public.Certificate, "shop.example")
+		env.startCluster(1, twoPartitions, env.newPeerCA(certifiedCluster).certify, func(c *Config) {
+			c.HTTPCert, c.HTTPKey = filepath.Join(dir, "tls.crt"), filepath.Join(dir, "tls.key")
+		})
+		wantText := func(path, want string) {
+			t.Helper()
+			if text := fetchText(env.http, "https://10.0.0.1:80"+path); !strings.Contains(text, want) {
+				t.Errorf("%s lacks %q: %.2000s", path, want, text)
+			}
+		}
+		const warning = "the HTTP certificate of n1 expires on"
+		wantText("/metrics", `certificate_lifetime_seconds{kind="http"} 300`)
+		for range 2 {
+			time.Sleep(2 * filePollInterval) // sleep-ok: simulated time
+			wantText("/cluster", `"state":"well"`)
+			time.Sleep(265 * time.Second) // sleep-ok: simulated time
+			wantText("/cluster", warning)
+			renew()
+		}
+		if n := strings.Count(env.logs.String(), warning); n != 2 {
+			t.Errorf("the log has %d warnings, want one for each certificate", n)
+		}
+	})
 }

@@ -1,0 +1,84 @@
+package node
+
+import (
+	"errors"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+)
+
+func TestReadOnlyStore(t *testing.T) {
+	withTestEnv(t, func(t *testing.T, env *testEnv) {
+		nodes := env.startCluster(3)
+		nodes[0].put("k", "v")
+		// Moving the directory makes the store's check of its free space fail.
+		objects := filepath.Join(nodes[0].cfg.DataDir, "objects")
+		if err := os.Rename(objects, objects+".away"); err != nil {
+			t.Fatal(err)
+		}
+		env.await("read-only mode", func() bool { return nodes[0].Ready() != nil })
+		nodes[0].want(http.StatusServiceUnavailable, "GET", "/readyz", "")
+		nodes[0].want(http.StatusOK, "GET", "/livez", "")
+		nodes[0].get("k", "v") // The read-only node still serves reads.
+		nodes[0].want(http.StatusOK, "GET", "/buckets/b/keys/k?r=all", "")
+		nodes[0].put("other", "w") // The other two nodes store the write.
+		nodes[1].want(http.StatusServiceUnavailable, "PUT", "/buckets/b/keys/k?w=all", "v", "Content-Type", "text/plain")
+		env.await("the other nodes to learn of read-only mode", func() bool {
+			for _, peer := range nodes[1].gossip.Load().Peers() {
+				if peer.UUID == nodes[0].Self().UUID {
+					return peer.Alive && peer.StorageDown
+				}
+			}
+			return false
+		})
+		if err := os.Rename(objects+".away", objects); err != nil {
+			t.Fatal(err)
+		}
+		nodes[0].stop()
+		nodes[0] = env.start(nodes[0].cfg)
+		env.await("the node to take writes again", func() bool { return nodes[0].Ready() == nil })
+	})
+}
+
+// A read-only node falls further and further behind, but must not keep starting anti-entropy
+// sessions or flood the log. It still serves reads.
+//
+//test:heavy
+func TestReadOnlyNodeStartsNoAntiEntropySessions(t *testing.T) {
+	withTestEnv(t, func(t *testing.T, env *testEnv) {
+		var full atomic.Bool
+		nodes := env.startCluster(3, func(cfg *Config) {
+			if cfg.Name == "n3" {
+				cfg.Storage.Commit = func(store func() error) error {
+					if full.Load() {
+						return errors.New("no space left on device")
+					}
+					return store()
+				}
+			}
+		})
+		full.Store(true)
+		keys := numberedKeys("k", 50)
+		for _, k := range keys {
+			nodes[0].put(k, "v")
+		}
+		env.await("the node to become read-only", func() bool { return nodes[2].Ready() != nil })
+		time.Sleep(time.Minute) // sleep-ok: simulated time
+		before, logged := nodes[2].repair.antiEntropy.Stats(), strings.Count(env.logs.String(), "\n")
+		time.Sleep(10 * time.Minute)
+		if now := nodes[2].repair.antiEntropy.Stats(); now.Exchanges+now.Failed > before.Exchanges+before.Failed {
+			t.Errorf("anti-entropy sessions of the read-only node: %+v, ten minutes later %+v", before, now)
+		}
+		if n := strings.Count(env.logs.String(), "\n") - logged; n > 20 {
+			t.Errorf("%d lines in ten minutes", n)
+		}
+		if n := env.countMissing(nodes[2], keys); n == 0 {
+			t.Error("the node is missing no key, so the test proves nothing")
+		}
+		nodes[2].want(http.StatusOK, "GET", "/buckets/b/keys/k1", "")
+	})
+}
