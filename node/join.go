@@ -31,7 +31,7 @@ func (n *Node) openBootstrapper() (err error) {
 	return err
 }
 
-// joinCluster installs doc as the first ring of this process, fetches the current metadata from the
+// joinCluster installs doc as the initial ring of this process, fetches the current metadata from the
 // other members, and starts gossip. The node has a view when joinCluster returns nil.
 func (n *Node) joinCluster(ctx context.Context, doc ring.Document) error {
 	if err := n.checkCertCluster(); err != nil {

@@ -149,7 +149,7 @@ func inDefaultType(path string) string {
 // equivalent prefix for a bucket type that does not exist, or "" if the routes have no types.
 func (d *apiDriver) checkObjects(prefix, unknown string) {
 	d.t.Helper()
-	strict := strings.Replace(prefix, "/b/", "/bc/", 1) // the bucket that requires a context
+	strict := strings.Replace(prefix, "/b/", "/bc/", 1) // This bucket requires a context.
 	name := strings.NewReplacer("/", "-").Replace(prefix)
 	k, two := prefix+"k"+name, prefix+"two"+name
 	md5sum := md5.Sum([]byte("v"))
