@@ -1,7 +1,9 @@
-// Package browser opens pages in a real browser, as people do, and notes what it complains about and which
-// addresses it asks. Tests that need it are skipped, with the reason, where Chromium is not installed.
+// Package browser lets tests drive web pages, such as the web console and the benchmark report, in
+// headless Chromium. It records the errors that a page reports and the URLs that it requests. A
+// test that uses this package is skipped if Chromium is not installed.
 //
-// A [Browser] is one tab. It ends with its test, and fails that test itself when it cannot do what it is told.
+// Call [Open] to get a [Browser], which is one tab. The browser is closed when the test ends. Its
+// methods return no errors, and fail the test instead.
 package browser
 
 import (
@@ -23,10 +25,11 @@ import (
 	"github.com/chromedp/chromedp"
 )
 
-// ShotsEnv names a directory for screenshots.
+// ScreenshotDirEnv is the environment variable that names the directory in which Screenshot saves
+// its files.
 const ShotsEnv = "CARTWHEEL_SHOTS"
 
-// Browser is one tab.
+// Browser is one tab of a Chromium process that belongs to one test.
 type Browser struct {
 	t        testing.TB
 	ctx      context.Context
@@ -35,12 +38,13 @@ type Browser struct {
 	requests []string
 }
 
-// Open starts a browser that ends with the test, or skips the test where there is none.
+// Open starts a browser, which is closed when the test ends or after five minutes. It skips the
+// test if Chromium is not installed.
 func Open(t testing.TB) *Browser {
 	t.Helper()
 	path, err := exec.LookPath("chromium")
 	if err != nil {
-		t.Skip("not tried in a real browser: chromium is not installed")
+		t.Skip("this test needs a browser, and chromium is not installed")
 	}
 	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath(path), chromedp.UserDataDir(t.TempDir()), chromedp.NoSandbox)
 	for _, flag := range []string{"disable-gpu", "disable-component-update", "hide-scrollbars"} {
@@ -51,7 +55,7 @@ func Open(t testing.TB) *Browser {
 	ctx, stop := chromedp.NewExecAllocator(ctx, options...)
 	t.Cleanup(stop)
 	b := &Browser{t: t}
-	ctx, closeTab := chromedp.NewContext(ctx, chromedp.WithListener(b.note))
+	ctx, closeTab := chromedp.NewContext(ctx, chromedp.WithListener(b.recordEvent))
 	t.Cleanup(closeTab)
 	b.ctx = ctx
 	if _, err := chromedp.Call(b.ctx, network.Enable, network.EnableParams{}); err != nil {
@@ -63,8 +67,9 @@ func Open(t testing.TB) *Browser {
 	return b
 }
 
-// note gathers what the browser says while it works.
-func (b *Browser) note(event any) {
+// recordEvent records console messages, exceptions, log entries and network requests for
+// DrainEvents.
+func (b *Browser) recordEvent(event any) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	switch e := event.(type) {
@@ -85,7 +90,8 @@ func (b *Browser) note(event any) {
 	}
 }
 
-// Told returns what the browser has complained about and asked for since the last call.
+// DrainEvents returns the events since the last call. problems lists the console messages, uncaught
+// exceptions and browser log entries, and requests lists the requested URLs.
 func (b *Browser) Told() (problems, requests []string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -94,7 +100,7 @@ func (b *Browser) Told() (problems, requests []string) {
 	return problems, requests
 }
 
-// Go opens an address and waits until an element is there.
+// Navigate opens url and waits until an element matches the CSS selector.
 func (b *Browser) Go(url, selector string) {
 	b.t.Helper()
 	if err := chromedp.Do(b.ctx, chromedp.Navigate(url), chromedp.WaitReady(chromedp.CSS(selector))); err != nil {
@@ -102,7 +108,8 @@ func (b *Browser) Go(url, selector string) {
 	}
 }
 
-// View sets the size of the window and the colour scheme, "light" or "dark".
+// SetViewport sets the size of the window and the preferred colour scheme, which is "light" or
+// "dark".
 func (b *Browser) View(width, height int64, scheme string) {
 	b.t.Helper()
 	if err := chromedp.Do(b.ctx, chromedp.EmulateViewport(width, height)); err != nil {
@@ -114,7 +121,7 @@ func (b *Browser) View(width, height int64, scheme string) {
 	}
 }
 
-// Eval returns the value of a script.
+// Eval evaluates a JavaScript expression in the current page and returns its value.
 func Eval[T any](b *Browser, script string) T {
 	b.t.Helper()
 	v, err := chromedp.Run(b.ctx, chromedp.Evaluate[T](script))
@@ -124,21 +131,23 @@ func Eval[T any](b *Browser, script string) T {
 	return v
 }
 
-// Until waits until a script is true, and fails after a time. Elements may come and go meanwhile: a script that misses
-// one is not true yet.
-func (b *Browser) Until(what, script string, within time.Duration) {
+// WaitUntil polls a JavaScript expression until it is true, and fails the test after the timeout.
+// An exception counts as false, because the elements that the script needs may not exist yet. what
+// describes the condition in the failure message.
+func (b *Browser) Until(what, script string, timeout time.Duration) {
 	b.t.Helper()
 	tick := time.NewTicker(100 * time.Millisecond)
 	defer tick.Stop()
-	for end := time.Now().Add(within); time.Now().Before(end); <-tick.C {
+	for end := time.Now().Add(timeout); time.Now().Before(end); <-tick.C {
 		if Eval[bool](b, "(() => { try { return !!("+script+") } catch { return false } })()") {
 			return
 		}
 	}
-	b.t.Fatalf("%s: not within %v; the page says: %.2000s", what, within, Eval[string](b, "document.body.innerText"))
+	b.t.Fatalf("waiting for %s: timed out after %v; page text: %.2000s", what, timeout, Eval[string](b, "document.body.innerText"))
 }
 
-// Shoot saves a picture of the whole page if that is asked for.
+// Screenshot saves an image of the whole page as name.png in the directory that [ScreenshotDirEnv]
+// names. It does nothing if that variable is not set.
 func (b *Browser) Shoot(name string) {
 	b.t.Helper()
 	dir := os.Getenv(ShotsEnv)

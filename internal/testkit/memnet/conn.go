@@ -9,35 +9,34 @@ import (
 	"time"
 )
 
-// conn is one end of a stream. Everything in it is guarded by the network's
-// mutex.
+// conn is one end of a stream. Net.mu guards all its fields.
 type conn struct {
 	n             *Net
 	host          *host
-	link          *link // from this host to the peer's
+	link          *link // the link from this host to the peer's host
 	peer          *conn
 	local, remote Addr
 	seed          uint64
 
-	in     []segment // for this end to read, in order
-	unread int       // bytes in in
-	sent   int64     // bytes ever written by this end
-	last   time.Time // arrival of the latest segment written
-	limit  int64     // the stream breaks when this end has sent so much; 0: never
+	inbound     []segment // segments that this end has yet to read, in order
+	unread      int       // bytes that the peer has written and this end has not read
+	sent        int64     // total bytes written by this end
+	lastArrival time.Time // arrival time of the last segment that this end sent
+	resetAfter  int64     // the stream is reset when sent reaches this; 0 means never
 
-	closed    bool  // by this end
-	writeDone bool  // this end will write no more
-	err       error // the stream broke
-	rd, wd    time.Time
-	wake      signal
+	closed                      bool  // this end was closed
+	writeClosed                 bool  // CloseWrite was called
+	err                         error // set once the stream has failed
+	readDeadline, writeDeadline time.Time
+	wake                        signal
 }
 
-// drawReset decides how many bytes this end may send: exponentially distributed
-// with the link's mean.
-func (c *conn) drawReset() {
+// drawResetOffset chooses the number of bytes after which this end resets the stream. The number is
+// exponentially distributed with the mean Link.ResetEvery.
+func (c *conn) drawResetOffset() {
 	if c.link.ResetEvery > 0 {
 		u := float64(mix(c.seed, 2)>>11+1) / (1 << 53)
-		c.limit = 1 + int64(-math.Log(u)*float64(c.link.ResetEvery))
+		c.resetAfter = 1 + int64(-math.Log(u)*float64(c.link.ResetEvery))
 	}
 }
 
@@ -61,17 +60,17 @@ func (c *conn) Read(b []byte) (int, error) {
 func (c *conn) readLocked(b []byte) (int, error) {
 	for {
 		now := time.Now()
-		if err := c.brokenLocked(now); err != nil {
+		if err := c.checkBrokenLocked(now); err != nil {
 			return 0, err
 		}
-		if passed(c.rd, now) {
+		if hasExpired(c.readDeadline, now) {
 			return 0, os.ErrDeadlineExceeded
 		}
 		if len(b) == 0 {
 			return 0, nil
 		}
-		if c.arrivedLocked(now) {
-			s := &c.in[0]
+		if c.isReadableLocked(now) {
+			s := &c.inbound[0]
 			switch {
 			case s.reset:
 				c.err = syscall.ECONNRESET
@@ -81,25 +80,26 @@ func (c *conn) readLocked(b []byte) (int, error) {
 			}
 			return c.consumeLocked(b, now), nil
 		}
-		c.wake.wait(&c.n.mu, earliest(c.rd, c.nextEventLocked(now)), nil)
+		c.wake.wait(&c.n.mu, earliest(c.readDeadline, c.nextEventLocked(now)), nil)
 	}
 }
 
-// arrivedLocked reports whether the first segment can be read now.
-func (c *conn) arrivedLocked(now time.Time) bool {
-	return len(c.in) > 0 && !c.in[0].held && !c.in[0].at.After(now) && !c.host.paused
+// isReadableLocked reports whether the first inbound segment has arrived and can be read now.
+func (c *conn) isReadableLocked(now time.Time) bool {
+	return len(c.inbound) > 0 && !c.inbound[0].held && !c.inbound[0].at.After(now) && !c.host.paused
 }
 
-// consumeLocked moves arrived bytes into b.
+// consumeLocked moves the bytes that have arrived into b, wakes a blocked writer, and returns the
+// number of bytes.
 func (c *conn) consumeLocked(b []byte, now time.Time) int {
 	k := 0
-	for k < len(b) && c.arrivedLocked(now) && c.in[0].data != nil {
-		s := &c.in[0]
+	for k < len(b) && c.isReadableLocked(now) && c.inbound[0].data != nil {
+		s := &c.inbound[0]
 		m := copy(b[k:], s.data)
 		k += m
 		if s.data = s.data[m:]; len(s.data) == 0 {
-			c.in[0] = segment{}
-			c.in = c.in[1:]
+			c.inbound[0] = segment{}
+			c.inbound = c.inbound[1:]
 		}
 	}
 	c.unread -= k
@@ -107,25 +107,26 @@ func (c *conn) consumeLocked(b []byte, now time.Time) int {
 	return k
 }
 
-// brokenLocked returns why this end can do nothing any more.
-func (c *conn) brokenLocked(now time.Time) error {
+// checkBrokenLocked returns the error that makes this end unusable, or nil. It breaks the
+// connection first if the stall timeout has expired.
+func (c *conn) checkBrokenLocked(now time.Time) error {
 	if c.closed {
 		return net.ErrClosed
 	}
-	if c.err == nil && passed(c.stallsAtLocked(), now) {
+	if c.err == nil && hasExpired(c.stallDeadlineLocked(), now) {
 		c.n.stats.Stalled++
 		c.breakLocked(syscall.ETIMEDOUT)
 	}
 	return c.err
 }
 
-// stallsAtLocked is when held bytes break the stream at this end, zero if none
-// are held by a cut.
-func (c *conn) stallsAtLocked() time.Time {
+// stallDeadlineLocked returns the time at which this end times out because a cut link holds its
+// bytes. It returns zero if no bytes are held by a cut link.
+func (c *conn) stallDeadlineLocked() time.Time {
 	if !c.link.cut {
 		return time.Time{}
 	}
-	for _, s := range c.peer.in {
+	for _, s := range c.peer.inbound {
 		if s.held {
 			since := s.at
 			if since.Before(c.link.cutSince) {
@@ -137,16 +138,16 @@ func (c *conn) stallsAtLocked() time.Time {
 	return time.Time{}
 }
 
-// nextEventLocked is when something happens that no broadcast tells: a segment
-// arrives, or held bytes break the stream.
+// nextEventLocked returns the time of the next segment arrival or stall timeout, or zero if there
+// is none. No broadcast announces these events, so a blocked caller needs a timer.
 func (c *conn) nextEventLocked(now time.Time) time.Time {
-	next := c.stallsAtLocked()
-	for _, s := range c.in {
+	next := c.stallDeadlineLocked()
+	for _, s := range c.inbound {
 		if s.held {
 			break
 		}
-		// Bytes that have arrived don't matter to a writer, and a reader takes them
-		// without waiting, unless its host is paused.
+		// Skip segments that have already arrived. They do not affect a writer, and a reader
+		// consumes them without waiting, unless its host is paused.
 		if s.at.After(now) {
 			return earliest(next, s.at)
 		}
@@ -165,43 +166,44 @@ func (c *conn) writeLocked(b []byte) (int, error) {
 	written := 0
 	for {
 		now := time.Now()
-		if err := c.brokenLocked(now); err != nil {
+		if err := c.checkBrokenLocked(now); err != nil {
 			return written, err
 		}
-		if passed(c.wd, now) {
+		if hasExpired(c.writeDeadline, now) {
 			return written, os.ErrDeadlineExceeded
 		}
-		if c.writeDone || c.refusedLocked(now) {
+		if c.writeClosed || c.sawPeerCloseLocked(now) {
 			return written, syscall.EPIPE
 		}
 		if written == len(b) {
 			return written, nil
 		}
-		room := min(c.n.cfg.StreamBytes-c.peer.unread, len(b)-written)
-		if room > 0 {
-			chunk := append([]byte(nil), b[written:written+room]...)
-			c.pushLocked(segment{data: chunk}, now)
-			written += room
-			if c.limit > 0 && c.sent >= c.limit {
+		space := min(c.n.cfg.StreamBytes-c.peer.unread, len(b)-written)
+		if space > 0 {
+			chunk := append([]byte(nil), b[written:written+space]...)
+			c.sendSegmentLocked(segment{data: chunk}, now)
+			written += space
+			if c.resetAfter > 0 && c.sent >= c.resetAfter {
 				c.resetLocked()
 				return written, syscall.ECONNRESET
 			}
 			continue
 		}
-		c.wake.wait(&c.n.mu, earliest(c.wd, c.nextEventLocked(now)), nil)
+		c.wake.wait(&c.n.mu, earliest(c.writeDeadline, c.nextEventLocked(now)), nil)
 	}
 }
 
-// refusedLocked reports whether this end has learned that the peer reads no more.
-func (c *conn) refusedLocked(now time.Time) bool {
-	if len(c.in) == 0 || c.host.paused {
+// sawPeerCloseLocked reports whether the peer's close or reset has arrived at this end, after which
+// writes fail.
+func (c *conn) sawPeerCloseLocked(now time.Time) bool {
+	if len(c.inbound) == 0 || c.host.paused {
 		return false
 	}
-	s := c.in[len(c.in)-1]
-	return (s.fin && s.gone || s.reset) && !s.held && !s.at.After(now)
+	s := c.inbound[len(c.inbound)-1]
+	return (s.fin && s.closed || s.reset) && !s.held && !s.at.After(now)
 }
 
-// Close ends the stream in both directions. What was written still arrives.
+// Close closes both directions of the stream. Bytes that were already written are still delivered.
 func (c *conn) Close() error {
 	c.n.mu.Lock()
 	defer c.n.mu.Unlock()
@@ -217,26 +219,26 @@ func (c *conn) closeLocked() {
 		return
 	}
 	if c.err == nil {
-		c.pushLocked(segment{fin: true, gone: true}, time.Now())
+		c.sendSegmentLocked(segment{fin: true, closed: true}, time.Now())
 	}
 	c.closed = true
-	c.in = nil
+	c.inbound = nil
 	delete(c.host.conns, c)
 	c.wake.broadcast()
 	c.peer.wake.broadcast()
 }
 
-// CloseWrite tells the peer that no more bytes come.
+// CloseWrite closes the writing direction, so that the peer reads EOF after the remaining bytes.
 func (c *conn) CloseWrite() error {
 	c.n.mu.Lock()
 	defer c.n.mu.Unlock()
 	now := time.Now()
-	if err := c.brokenLocked(now); err != nil {
+	if err := c.checkBrokenLocked(now); err != nil {
 		return c.opError("close", err)
 	}
-	if !c.writeDone {
-		c.writeDone = true
-		c.pushLocked(segment{fin: true}, now)
+	if !c.writeClosed {
+		c.writeClosed = true
+		c.sendSegmentLocked(segment{fin: true}, now)
 		c.wake.broadcast()
 	}
 	return nil
@@ -253,10 +255,10 @@ func (c *conn) setDeadlines(rd, wd *time.Time) error {
 		return c.opError("set", net.ErrClosed)
 	}
 	if rd != nil {
-		c.rd = *rd
+		c.readDeadline = *rd
 	}
 	if wd != nil {
-		c.wd = *wd
+		c.writeDeadline = *wd
 	}
 	c.wake.broadcast()
 	return nil

@@ -8,8 +8,8 @@ import (
 
 var errCrashed = fmt.Errorf("host crashed: %w", net.ErrClosed)
 
-// Cut stops one direction between two hosts until Heal. What is under way still
-// arrives.
+// Cut blocks the direction from one host to another until Heal is called. Data that is already in
+// flight still arrives.
 func (n *Net) Cut(from, to string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -20,22 +20,23 @@ func (n *Net) Cut(from, to string) {
 	n.wakeLocked(l.from)
 }
 
-// Heal ends a cut. Streams with held bytes go on, or break, as the seed says.
+// Heal restores a link that was cut. Each stream with held bytes either continues or is reset (see
+// Link.ResetOnHeal).
 func (n *Net) Heal(from, to string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.healLocked(n.linkLocked(from, to))
-	n.topo.broadcast()
+	n.topologyChanged.broadcast()
 }
 
-// HealAll ends all cuts.
+// HealAll restores all links that were cut.
 func (n *Net) HealAll() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for _, l := range n.links {
 		n.healLocked(l)
 	}
-	n.topo.broadcast()
+	n.topologyChanged.broadcast()
 }
 
 func (n *Net) healLocked(l *link) {
@@ -45,7 +46,8 @@ func (n *Net) healLocked(l *link) {
 	now := time.Now()
 	for c := range l.from.conns {
 		if c.link == l {
-			_ = c.brokenLocked(now) // an end that stalled, but did not look, breaks before it could go on
+			// Stall timeouts are detected lazily, so apply them before the streams can continue.
+			_ = c.checkBrokenLocked(now)
 		}
 	}
 	l.cut = false
@@ -54,16 +56,16 @@ func (n *Net) healLocked(l *link) {
 		if c.link != l {
 			continue
 		}
-		if c.holdsLocked() && chance(mix(c.seed, mix(4, l.heals)), l.ResetOnHeal) {
+		if c.hasHeldDataLocked() && withProbability(mix(c.seed, mix(4, l.heals)), l.ResetOnHeal) {
 			c.resetLocked()
 		} else {
-			c.releaseLocked(now)
+			c.sendHeldLocked(now)
 		}
 	}
 }
 
-// Partition cuts both directions between each host of one group and each of the
-// other.
+// Partition creates a network partition by cutting both directions between every host in a and
+// every host in b.
 func (n *Net) Partition(a, b []string) {
 	for _, x := range a {
 		for _, y := range b {
@@ -73,19 +75,19 @@ func (n *Net) Partition(a, b []string) {
 	}
 }
 
-// Pause holds all traffic from and to a host until Resume.
+// Pause holds all traffic from and to a host until Resume is called.
 func (n *Net) Pause(name string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.hostLocked(name).paused = true
 }
 
-// Resume ends a pause. What was held leaves and arrives now.
+// Resume ends the pause of a host, and releases the traffic that was held.
 func (n *Net) Resume(name string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.resumeLocked(n.hostLocked(name))
-	n.topo.broadcast()
+	n.topologyChanged.broadcast()
 }
 
 func (n *Net) resumeLocked(h *host) {
@@ -109,12 +111,12 @@ func (n *Net) resumeLocked(h *host) {
 		}
 	}
 	for c := range h.conns {
-		c.releaseLocked(now)
+		c.sendHeldLocked(now)
 	}
 	n.wakeLocked(h)
 }
 
-// Reset breaks all streams between two hosts.
+// Reset resets all streams between two hosts.
 func (n *Net) Reset(a, b string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -126,15 +128,15 @@ func (n *Net) Reset(a, b string) {
 	}
 }
 
-// Crash takes everything from a host that it has open, without a farewell: its
-// own operations fail with net.ErrClosed, the other ends of its streams are
-// reset as soon as the link lets it through. What was held is lost. The
-// [Host] values of the name are of no use any more; [Net.Host] gives a new one.
+// Crash abruptly closes all connections and listeners of a host, and discards its held traffic. The
+// host's own operations fail with net.ErrClosed, and its peers see a reset as soon as the link
+// delivers it. Existing [Host] values with this name become unusable, and [Net.Host] returns a new
+// one.
 func (n *Net) Crash(name string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	h := n.hostLocked(name)
-	h.life++
+	h.incarnation++
 	h.paused = false
 	for _, l := range h.listeners {
 		l.closeLocked()
@@ -152,10 +154,11 @@ func (n *Net) Crash(name string) {
 		c.breakLocked(errCrashed)
 		c.closeLocked()
 	}
-	n.topo.broadcast()
+	n.topologyChanged.broadcast()
 }
 
-// wakeLocked lets all who wait on a host's connections look again.
+// wakeLocked wakes all goroutines that are blocked on a host's connections, so that they check
+// their condition again.
 func (n *Net) wakeLocked(h *host) {
 	for c := range h.conns {
 		c.wake.broadcast()

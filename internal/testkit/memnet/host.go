@@ -8,16 +8,16 @@ import (
 	"time"
 )
 
-// maxBacklog bounds the streams that a listener has not accepted; more are
-// refused.
+// maxBacklog limits the streams that wait for Accept on one listener. Further attempts to connect
+// are refused.
 const maxBacklog = 128
 
-// Host is the network as one host sees it, in one of its lives. It implements
-// the Network interface of package transport.
+// Host is one host's access to the network, and is valid until that host crashes. It implements the
+// Network interface of package transport.
 type Host struct {
-	n    *Net
-	h    *host
-	life int
+	n           *Net
+	h           *host
+	incarnation int
 }
 
 // Name returns the host's name.
@@ -27,19 +27,20 @@ func (h *Host) opError(op string, addr Addr, err error) error {
 	return &net.OpError{Op: op, Net: "mem", Addr: addr, Err: err}
 }
 
-// aliveLocked fails once the host has crashed.
-func (h *Host) aliveLocked() error {
-	if h.h.life != h.life {
+// checkAliveLocked returns an error if the host has crashed since h was created.
+func (h *Host) checkAliveLocked() error {
+	if h.h.incarnation != h.incarnation {
 		return fmt.Errorf("host %s has crashed: %w", h.h.name, net.ErrClosed)
 	}
 	return nil
 }
 
-// claimLocked checks an address to listen on and picks a port for port 0.
-func (h *Host) claimLocked(addr string, taken func(int) bool) (int, error) {
-	name, port, err := split(addr)
+// choosePortLocked validates a listen address and returns its port, or a free port if the address
+// has port 0. inUse reports whether a port is already in use.
+func (h *Host) choosePortLocked(addr string, inUse func(int) bool) (int, error) {
+	name, port, err := parseAddr(addr)
 	if err == nil {
-		err = h.aliveLocked()
+		err = h.checkAliveLocked()
 	}
 	if err != nil {
 		return 0, err
@@ -48,20 +49,20 @@ func (h *Host) claimLocked(addr string, taken func(int) bool) (int, error) {
 		return 0, syscall.EADDRNOTAVAIL
 	}
 	if port == 0 {
-		return h.h.freePort(taken)
+		return h.h.freePort(inUse)
 	}
-	if taken(port) {
+	if inUse(port) {
 		return 0, syscall.EADDRINUSE
 	}
 	return port, nil
 }
 
-// Listen accepts streams at addr, whose host part is this host or empty. Port 0
-// picks a free one.
+// Listen listens for streams on addr, whose host part must be this host's name or empty. Port 0
+// selects a free port.
 func (h *Host) Listen(addr string) (net.Listener, error) {
 	h.n.mu.Lock()
 	defer h.n.mu.Unlock()
-	port, err := h.claimLocked(addr, func(p int) bool { return h.h.listeners[p] != nil })
+	port, err := h.choosePortLocked(addr, func(p int) bool { return h.h.listeners[p] != nil })
 	if err != nil {
 		return nil, h.opError("listen", Addr(addr), err)
 	}
@@ -70,12 +71,12 @@ func (h *Host) Listen(addr string) (net.Listener, error) {
 	return l, nil
 }
 
-// ListenPacket sends and receives packets at addr, likewise. Its WriteTo takes
-// any net.Addr and goes by its text.
+// ListenPacket opens a packet socket on addr, with the same address rules as Listen. The socket's
+// WriteTo accepts any net.Addr, and uses only its String method.
 func (h *Host) ListenPacket(addr string) (net.PacketConn, error) {
 	h.n.mu.Lock()
 	defer h.n.mu.Unlock()
-	port, err := h.claimLocked(addr, func(p int) bool { return h.h.packets[p] != nil })
+	port, err := h.choosePortLocked(addr, func(p int) bool { return h.h.packets[p] != nil })
 	if err != nil {
 		return nil, h.opError("listen", Addr(addr), err)
 	}
@@ -84,8 +85,8 @@ func (h *Host) ListenPacket(addr string) (net.PacketConn, error) {
 	return p, nil
 }
 
-// Dial opens a stream to addr. It takes one delay of the link there and one of
-// the link back, and waits while either is cut or either host is paused.
+// Dial opens a stream to addr. It takes one round trip, and blocks while either direction is cut or
+// either host is paused.
 func (h *Host) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	c, err := h.dial(ctx, addr)
 	if err != nil {
@@ -94,29 +95,30 @@ func (h *Host) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	return c, nil
 }
 
+// dial performs the handshake of Dial, and returns errors without the net.OpError wrapper.
 func (h *Host) dial(ctx context.Context, addr string) (*conn, error) {
-	name, port, err := split(addr)
+	name, port, err := parseAddr(addr)
 	if err != nil {
 		return nil, err
 	}
 	n := h.n
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	there, back := n.linkLocked(h.h.name, name), n.linkLocked(name, h.h.name)
-	ordinal := there.streams
-	there.streams++
-	if err := h.crossLocked(ctx, there, mix(there.seed, ordinal)); err != nil {
+	outbound, inbound := n.linkLocked(h.h.name, name), n.linkLocked(name, h.h.name)
+	ordinal := outbound.streams
+	outbound.streams++
+	if err := h.traverseLinkLocked(ctx, outbound, mix(outbound.seed, ordinal)); err != nil {
 		return nil, err
 	}
-	l := there.to.listeners[port]
+	l := outbound.to.listeners[port]
 	var c *conn
 	if l != nil && len(l.backlog) < cap(l.backlog) {
-		c, err = h.openLocked(there, back, l, ordinal)
+		c, err = h.openLocked(outbound, inbound, l, ordinal)
 		if err != nil {
 			return nil, err
 		}
 	}
-	if err := h.crossLocked(ctx, back, mix(back.seed, ordinal)); err != nil {
+	if err := h.traverseLinkLocked(ctx, inbound, mix(inbound.seed, ordinal)); err != nil {
 		if c != nil {
 			c.closeLocked()
 		}
@@ -128,8 +130,9 @@ func (h *Host) dial(ctx context.Context, addr string) (*conn, error) {
 	return c, nil
 }
 
-// crossLocked takes as long as one crossing of l does.
-func (h *Host) crossLocked(ctx context.Context, l *link, roll uint64) error {
+// traverseLinkLocked simulates one handshake message on l. It waits until the link is usable, and
+// then for the link's delay, whose jitter roll determines. It releases Net.mu while it waits.
+func (h *Host) traverseLinkLocked(ctx context.Context, l *link, roll uint64) error {
 	n := h.n
 	var at time.Time
 	for {
@@ -137,56 +140,59 @@ func (h *Host) crossLocked(ctx context.Context, l *link, roll uint64) error {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		if err := h.aliveLocked(); err != nil {
+		if err := h.checkAliveLocked(); err != nil {
 			return err
 		}
-		open := !l.blocked() && !l.to.paused
+		open := !l.isBlocked() && !l.to.paused
 		if open && at.IsZero() {
-			at = l.arrival(now, roll)
+			at = l.arrivalTime(now, roll)
 		}
 		if !at.IsZero() && !now.Before(at) && !l.to.paused {
 			return nil
 		}
-		// Once it has left only the delay matters, and whether the receiver runs.
+		// Once the message has left, a cut no longer affects it. It waits only for the delay, and
+		// for a paused receiver to resume.
 		until := at
-		if passed(at, now) {
+		if hasExpired(at, now) {
 			until = time.Time{}
 		}
-		n.topo.wait(&n.mu, until, ctx.Done())
+		n.topologyChanged.wait(&n.mu, until, ctx.Done())
 	}
 }
 
-// openLocked makes the two ends of a stream and gives one to the listener.
-func (h *Host) openLocked(there, back *link, l *listener, ordinal uint64) (*conn, error) {
+// openLocked creates both ends of a stream, queues the server's end on the listener, and returns
+// the client's end.
+func (h *Host) openLocked(outbound, inbound *link, l *listener, ordinal uint64) (*conn, error) {
 	n := h.n
 	port, err := h.h.freePort(func(int) bool { return false })
 	if err != nil {
 		return nil, err
 	}
-	seed := mix(there.seed, mix(1, ordinal))
-	local, remote := h.h.join(port), l.addr()
-	a := &conn{n: n, host: h.h, link: there, local: local, remote: remote, seed: mix(seed, 0)}
-	b := &conn{n: n, host: l.host, link: back, local: remote, remote: local, seed: mix(seed, 1)}
+	seed := mix(outbound.seed, mix(1, ordinal))
+	local, remote := h.h.addrForPort(port), l.addr()
+	a := &conn{n: n, host: h.h, link: outbound, local: local, remote: remote, seed: mix(seed, 0)}
+	b := &conn{n: n, host: l.host, link: inbound, local: remote, remote: local, seed: mix(seed, 1)}
 	a.peer, b.peer = b, a
-	a.drawReset()
-	b.drawReset()
+	a.drawResetOffset()
+	b.drawResetOffset()
 	a.host.conns[a] = struct{}{}
 	b.host.conns[b] = struct{}{}
 	n.stats.Streams++
-	l.backlog <- b // has room: looked at under the lock that all senders hold
+	// This cannot block, because dial checked the backlog and all senders hold Net.mu.
+	l.backlog <- b
 	return a, nil
 }
 
-// listener is a host's end of a port for streams.
+// listener implements net.Listener for one port of a host.
 type listener struct {
 	n       *Net
 	host    *host
 	port    int
 	backlog chan *conn
-	closed  chan struct{} // guarded by n.mu for closing
+	closed  chan struct{} // closed with n.mu held
 }
 
-func (l *listener) addr() Addr     { return l.host.join(l.port) }
+func (l *listener) addr() Addr     { return l.host.addrForPort(l.port) }
 func (l *listener) Addr() net.Addr { return l.addr() }
 
 func (l *listener) Accept() (net.Conn, error) {
@@ -211,7 +217,8 @@ func (l *listener) Close() error {
 	return nil
 }
 
-// closeLocked refuses what was not accepted.
+// closeLocked closes the listener and resets the connections that it has not accepted. It returns
+// false if the listener was already closed.
 func (l *listener) closeLocked() bool {
 	if l.host.listeners[l.port] != l {
 		return false

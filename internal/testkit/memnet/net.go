@@ -9,62 +9,61 @@ import (
 	"time"
 )
 
-// Config says how a [Net] behaves. A zero field means the default given with it.
+// Config configures a [Net]. A zero field selects its default.
 type Config struct {
-	Seed         uint64        // of all randomness; 0 is a seed like others
-	Link         Link          // of links without their own
-	StreamBytes  int           // written and not yet read, per direction of a stream; 64 KiB
-	StallTimeout time.Duration // held data breaks a stream after this; 15 s
+	Seed         uint64        // seed of all random decisions; 0 is a valid seed
+	Link         Link          // parameters of all links, unless SetLink overrides them
+	StreamBytes  int           // limit on unread bytes per stream direction; default 64 KiB
+	StallTimeout time.Duration // time after which a stream with held data fails; default 15 s
 }
 
-// Link is the behaviour of one direction between two hosts. The zero Link is
-// perfect.
+// Link describes the behaviour of one direction between two hosts. The zero Link has no delay and
+// no faults.
 type Link struct {
-	Delay      time.Duration // of everything
-	Jitter     time.Duration // up to this is added; packets may overtake each other, streams stay in order
+	Delay      time.Duration // minimum delay of packets and stream data
+	Jitter     time.Duration // maximum extra delay, which reorders packets but not stream data
 	Drop       float64       // probability that a packet is lost
 	Duplicate  float64       // probability that a packet arrives twice
-	ResetEvery int64         // mean number of bytes after which a stream breaks; 0: never
+	ResetEvery int64         // mean number of bytes before a stream is reset; 0 means never
 
-	// ResetOnHeal is the probability that a stream with held data breaks when the
-	// link is healed.
+	// ResetOnHeal is the probability that a stream with held data is reset when the link is healed.
 	ResetOnHeal float64
 }
 
-// Stats counts what the network did to its users.
+// Stats counts the traffic and the injected faults of a network.
 type Stats struct {
-	Packets    uint64 // sent
-	Lost       uint64 // dropped by chance or by a cut link
-	Overflowed uint64 // dropped because a queue was full or nobody listened
+	Packets    uint64 // packets sent
+	Lost       uint64 // packets dropped at random or by a cut link
+	Overflowed uint64 // packets dropped because a queue was full or the port was closed
 	Duplicated uint64
-	Streams    uint64 // opened
-	Resets     uint64 // streams broken by chance, Reset or Crash
-	Stalled    uint64 // stream ends that broke after StallTimeout
+	Streams    uint64 // streams opened
+	Resets     uint64 // streams reset at random, by Reset or by Crash
+	Stalled    uint64 // stream ends that failed after StallTimeout
 }
 
-// Net is a network of hosts. It needs no closing.
+// Net is an in-memory network of hosts. It does not need to be closed.
 type Net struct {
 	cfg Config
 
-	mu    sync.Mutex // guards everything in the network; nobody waits with it held
-	hosts map[string]*host
-	links map[[2]string]*link
-	topo  signal // a link or host changed
-	stats Stats
+	mu              sync.Mutex // guards all state of the network; released while waiting
+	hosts           map[string]*host
+	links           map[[2]string]*link
+	topologyChanged signal // broadcast when the state of a link or host changes
+	stats           Stats
 }
 
-// host is the state behind all Host values of one name.
+// host is the state that all Host values with the same name share.
 type host struct {
-	name      string
-	life      int // crashes so far
-	paused    bool
-	listeners map[int]*listener
-	packets   map[int]*packetConn
-	conns     map[*conn]struct{}
-	lastPort  int
+	name        string
+	incarnation int // number of crashes so far
+	paused      bool
+	listeners   map[int]*listener
+	packets     map[int]*packetConn
+	conns       map[*conn]struct{}
+	lastPort    int
 }
 
-// link is one direction between two hosts.
+// link is the state of one direction between two hosts.
 type link struct {
 	Link
 	from, to *host
@@ -72,9 +71,9 @@ type link struct {
 	cut      bool
 	cutSince time.Time
 	heals    uint64
-	streams  uint64   // opened so far, from this side
-	packets  uint64   // sent so far
-	held     []packet // sent while the sender is paused
+	streams  uint64   // number of dials in this direction
+	packets  uint64   // number of packets sent
+	held     []packet // packets sent while the sender is paused
 }
 
 // New returns a network without hosts.
@@ -88,13 +87,13 @@ func New(cfg Config) *Net {
 	return &Net{cfg: cfg, hosts: make(map[string]*host), links: make(map[[2]string]*link)}
 }
 
-// Host returns the network as seen from the host of that name, which comes into
-// being with this. After a crash it is the host's next life.
+// Host returns the named host's access to the network, and creates the host if necessary. After a
+// crash, it returns the host's next incarnation.
 func (n *Net) Host(name string) *Host {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	h := n.hostLocked(name)
-	return &Host{n: n, h: h, life: h.life}
+	return &Host{n: n, h: h, incarnation: h.incarnation}
 }
 
 func (n *Net) hostLocked(name string) *host {
@@ -105,7 +104,7 @@ func (n *Net) hostLocked(name string) *host {
 			listeners: make(map[int]*listener),
 			packets:   make(map[int]*packetConn),
 			conns:     make(map[*conn]struct{}),
-			lastPort:  49151, // ephemeral ports begin after it
+			lastPort:  49151, // ephemeral ports start at 49152
 		}
 		n.hosts[name] = h
 	}
@@ -122,25 +121,26 @@ func (n *Net) linkLocked(from, to string) *link {
 	return l
 }
 
-// SetLink gives one direction between two hosts its own behaviour.
+// SetLink sets the parameters of the direction from one host to another.
 func (n *Net) SetLink(from, to string, l Link) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.linkLocked(from, to).Link = l
 }
 
-// Stats returns the counters.
+// Stats returns a snapshot of the counters.
 func (n *Net) Stats() Stats {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.stats
 }
 
-// blocked reports whether nothing leaves on l now.
-func (l *link) blocked() bool { return l.cut || l.from.paused }
+// isBlocked reports whether the link is cut or its sender is paused.
+func (l *link) isBlocked() bool { return l.cut || l.from.paused }
 
-// arrival is when something sent now on l arrives; roll decides the jitter.
-func (l *link) arrival(now time.Time, roll uint64) time.Time {
+// arrivalTime returns the time at which data that is sent now arrives. The random number roll
+// determines the jitter.
+func (l *link) arrivalTime(now time.Time, roll uint64) time.Time {
 	at := now.Add(l.Delay)
 	if l.Jitter > 0 {
 		at = at.Add(time.Duration(roll % uint64(l.Jitter)))
@@ -148,7 +148,7 @@ func (l *link) arrival(now time.Time, roll uint64) time.Time {
 	return at
 }
 
-// Addr is an address in the network, "host:port".
+// Addr is a network address of the form "host:port". It implements net.Addr.
 type Addr string
 
 // Network returns "mem".
@@ -157,10 +157,10 @@ func (Addr) Network() string { return "mem" }
 // String returns the address itself.
 func (a Addr) String() string { return string(a) }
 
-// join makes the address of a port of h.
-func (h *host) join(port int) Addr { return Addr(net.JoinHostPort(h.name, strconv.Itoa(port))) }
+// addrForPort returns the address of the given port on h.
+func (h *host) addrForPort(port int) Addr { return Addr(net.JoinHostPort(h.name, strconv.Itoa(port))) }
 
-func split(addr string) (name string, port int, err error) {
+func parseAddr(addr string) (name string, port int, err error) {
 	name, text, err := net.SplitHostPort(addr)
 	if err != nil {
 		return "", 0, err
@@ -172,13 +172,13 @@ func split(addr string) (name string, port int, err error) {
 	return name, port, nil
 }
 
-// freePort returns a port that taken does not know.
-func (h *host) freePort(taken func(port int) bool) (int, error) {
+// freePort returns the next ephemeral port for which inUse returns false.
+func (h *host) freePort(inUse func(port int) bool) (int, error) {
 	for range 65535 - 49151 {
 		if h.lastPort++; h.lastPort > 65535 {
 			h.lastPort = 49152
 		}
-		if !taken(h.lastPort) {
+		if !inUse(h.lastPort) {
 			return h.lastPort, nil
 		}
 	}

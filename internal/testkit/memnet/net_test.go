@@ -37,7 +37,7 @@ func TestNetwork(t *testing.T) {
 	}
 }
 
-// nettest's checks wait in real time, some tenths of a second.
+// The checks of nettest run in real time, and take a few tenths of a second.
 func TestConn(t *testing.T) {
 	for _, link := range []memnet.Link{{}, {Delay: 100 * time.Microsecond, Jitter: 100 * time.Microsecond}} {
 		t.Run(fmt.Sprint(link.Delay), func(t *testing.T) {
@@ -59,7 +59,7 @@ func connect(n *memnet.Net, from, to string) (dialed, accepted net.Conn, err err
 	if dialed, err = n.Host(from).Dial(context.Background(), l.Addr().String()); err != nil {
 		return nil, nil, err
 	}
-	// Close resets what was not accepted, so it comes last.
+	// Close the listener last, because Close resets connections that were not accepted.
 	accepted, err = l.Accept()
 	return dialed, accepted, errors.Join(err, l.Close())
 }
@@ -74,7 +74,8 @@ func mustConnect(t *testing.T, n *memnet.Net, from, to string) (dialed, accepted
 	return c, a
 }
 
-func bubble(t *testing.T, cfg memnet.Config, f func(t *testing.T, n *memnet.Net)) {
+// runInBubble calls f with a new network inside a synctest bubble.
+func runInBubble(t *testing.T, cfg memnet.Config, f func(t *testing.T, n *memnet.Net)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) { f(t, memnet.New(cfg)) })
 }
@@ -96,11 +97,11 @@ func write(t *testing.T, c net.Conn, s string) {
 
 func TestStreamDelay(t *testing.T) {
 	cfg := memnet.Config{Link: memnet.Link{Delay: 10 * time.Millisecond, Jitter: 10 * time.Millisecond}}
-	bubble(t, cfg, func(t *testing.T, n *memnet.Net) {
+	runInBubble(t, cfg, func(t *testing.T, n *memnet.Net) {
 		start := time.Now()
 		c, a := mustConnect(t, n, "n1", "n2")
 		if d := time.Since(start); d < 20*time.Millisecond || d > 40*time.Millisecond {
-			t.Errorf("connected after %v, want two crossings", d)
+			t.Errorf("connected after %v, want one round trip", d)
 		}
 		var want bytes.Buffer
 		start = time.Now()
@@ -109,16 +110,16 @@ func TestStreamDelay(t *testing.T) {
 			want.WriteString(s)
 			write(t, c, s)
 		}
-		readString(t, a, want.String()) // in order, whatever the jitter
+		readString(t, a, want.String()) // in order, despite the jitter
 		if d := time.Since(start); d < 10*time.Millisecond || d > 20*time.Millisecond {
 			t.Errorf("read after %v", d)
 		}
 	})
 }
 
-// The end of a stream does not overtake its bytes.
-func TestEndArrivesLast(t *testing.T) {
-	bubble(t, memnet.Config{Link: memnet.Link{Delay: 100 * time.Millisecond}}, func(t *testing.T, n *memnet.Net) {
+// The FIN of a stream must not overtake its data, even if the link has become faster.
+func TestCloseArrivesAfterData(t *testing.T) {
+	runInBubble(t, memnet.Config{Link: memnet.Link{Delay: 100 * time.Millisecond}}, func(t *testing.T, n *memnet.Net) {
 		c, a := mustConnect(t, n, "n1", "n2")
 		write(t, c, "bytes")
 		n.SetLink("n1", "n2", memnet.Link{})
@@ -127,14 +128,14 @@ func TestEndArrivesLast(t *testing.T) {
 		write(t, a, "n2 does not know yet")
 		time.Sleep(50 * time.Millisecond)
 		if _, err := a.Write([]byte("x")); !errors.Is(err, syscall.EPIPE) {
-			t.Errorf("Write after the end arrived: %v", err)
+			t.Errorf("Write after the close arrived: %v", err)
 		}
 		readString(t, a, "bytes")
 	})
 }
 
-func TestWindow(t *testing.T) {
-	bubble(t, memnet.Config{StreamBytes: 100}, func(t *testing.T, n *memnet.Net) {
+func TestWriteBlocksWhenWindowIsFull(t *testing.T) {
+	runInBubble(t, memnet.Config{StreamBytes: 100}, func(t *testing.T, n *memnet.Net) {
 		c, a := mustConnect(t, n, "n1", "n2")
 		c.SetWriteDeadline(time.Now().Add(time.Second))
 		if k, err := c.Write(make([]byte, 150)); k != 100 || err == nil {
@@ -148,8 +149,8 @@ func TestWindow(t *testing.T) {
 	})
 }
 
-func TestCutStreamGoesOnAfterHeal(t *testing.T) {
-	bubble(t, memnet.Config{}, func(t *testing.T, n *memnet.Net) {
+func TestCutStreamContinuesAfterHeal(t *testing.T) {
+	runInBubble(t, memnet.Config{}, func(t *testing.T, n *memnet.Net) {
 		c, a := mustConnect(t, n, "n1", "n2")
 		n.Cut("n1", "n2")
 		write(t, c, "held")
@@ -165,9 +166,9 @@ func TestCutStreamGoesOnAfterHeal(t *testing.T) {
 	})
 }
 
-func TestCutStreamMayBreakOnHeal(t *testing.T) {
+func TestCutStreamMayResetOnHeal(t *testing.T) {
 	outcomes := func(seed uint64) (broken []bool) {
-		bubble(t, memnet.Config{Seed: seed, Link: memnet.Link{ResetOnHeal: 0.5}}, func(t *testing.T, n *memnet.Net) {
+		runInBubble(t, memnet.Config{Seed: seed, Link: memnet.Link{ResetOnHeal: 0.5}}, func(t *testing.T, n *memnet.Net) {
 			for range 40 {
 				c, a := mustConnect(t, n, "n1", "n2")
 				n.Cut("n1", "n2")
@@ -184,23 +185,23 @@ func TestCutStreamMayBreakOnHeal(t *testing.T) {
 	}
 	one := outcomes(1)
 	if !slices.Contains(one, true) || !slices.Contains(one, false) {
-		t.Errorf("40 streams with one fate: %v", one)
+		t.Errorf("all 40 streams have the same outcome: %v", one)
 	}
 	if !slices.Equal(one, outcomes(1)) {
-		t.Error("the same seed, another fate")
+		t.Error("the same seed gives different outcomes")
 	}
 	if slices.Equal(one, outcomes(2)) {
-		t.Error("another seed, the same fate")
+		t.Error("different seeds give the same outcomes")
 	}
 }
 
-func TestCutStreamStalls(t *testing.T) {
-	bubble(t, memnet.Config{StallTimeout: 5 * time.Second}, func(t *testing.T, n *memnet.Net) {
+func TestCutStreamTimesOut(t *testing.T) {
+	runInBubble(t, memnet.Config{StallTimeout: 5 * time.Second}, func(t *testing.T, n *memnet.Net) {
 		c, a := mustConnect(t, n, "n1", "n2")
 		n.Cut("n1", "n2")
 		write(t, c, "never arrives")
 		start := time.Now()
-		_, err := c.Read(make([]byte, 1)) // also an end that only reads finds out
+		_, err := c.Read(make([]byte, 1)) // a blocked reader also gets the timeout
 		if d := time.Since(start); !errors.Is(err, syscall.ETIMEDOUT) || d != 5*time.Second {
 			t.Errorf("Read = %v after %v", err, d)
 		}
@@ -216,7 +217,7 @@ func TestCutStreamStalls(t *testing.T) {
 
 func TestDialWaitsForHeal(t *testing.T) {
 	for _, cut := range [][2]string{{"n1", "n2"}, {"n2", "n1"}} {
-		bubble(t, memnet.Config{}, func(t *testing.T, n *memnet.Net) {
+		runInBubble(t, memnet.Config{}, func(t *testing.T, n *memnet.Net) {
 			l, err := n.Host("n2").Listen("n2:1")
 			if err != nil {
 				t.Fatal(err)
@@ -239,13 +240,13 @@ func TestDialWaitsForHeal(t *testing.T) {
 	}
 }
 
-func TestCutUnderAPendingRead(t *testing.T) {
-	bubble(t, memnet.Config{Link: memnet.Link{Delay: time.Second}}, func(t *testing.T, n *memnet.Net) {
+func TestCutDeliversDataInFlight(t *testing.T) {
+	runInBubble(t, memnet.Config{Link: memnet.Link{Delay: time.Second}}, func(t *testing.T, n *memnet.Net) {
 		c, a := mustConnect(t, n, "n1", "n2")
 		write(t, c, "left")
 		n.Cut("n1", "n2")
 		write(t, c, "held")
-		readString(t, a, "left") // it was under way
+		readString(t, a, "left") // already in flight when the link was cut
 		a.SetReadDeadline(time.Now().Add(5 * time.Second))
 		if _, err := a.Read(make([]byte, 1)); err == nil {
 			t.Error("held bytes arrive")
@@ -254,30 +255,30 @@ func TestCutUnderAPendingRead(t *testing.T) {
 }
 
 func TestPause(t *testing.T) {
-	bubble(t, memnet.Config{}, func(t *testing.T, n *memnet.Net) {
+	runInBubble(t, memnet.Config{}, func(t *testing.T, n *memnet.Net) {
 		c, a := mustConnect(t, n, "n1", "n2")
-		p, q := mustPackets(t, n, "n1", "n2")
+		p, q := mustListenPackets(t, n, "n1", "n2")
 		n.Pause("n2")
 		write(t, c, "to")
 		write(t, a, "from")
 		send(t, p, q, "to")
 		send(t, q, p, "from")
-		soon := time.Now().Add(20 * time.Second) // longer than a stall: a pause is none
+		deadline := time.Now().Add(20 * time.Second) // a pause must not trigger the stall timeout of 15 s
 		for _, d := range []interface{ SetReadDeadline(time.Time) error }{c, a, p, q} {
-			d.SetReadDeadline(soon)
+			d.SetReadDeadline(deadline)
 		}
 		var wg sync.WaitGroup
 		for _, x := range []net.Conn{c, a} {
 			wg.Go(func() {
 				if _, err := x.Read(make([]byte, 9)); err == nil {
-					t.Errorf("%v hears something", x.LocalAddr())
+					t.Errorf("%v receives data during the pause", x.LocalAddr())
 				}
 			})
 		}
 		for _, x := range []net.PacketConn{p, q} {
 			wg.Go(func() {
 				if _, _, err := x.ReadFrom(make([]byte, 9)); err == nil {
-					t.Errorf("%v hears something", x.LocalAddr())
+					t.Errorf("%v receives data during the pause", x.LocalAddr())
 				}
 			})
 		}
@@ -294,7 +295,7 @@ func TestPause(t *testing.T) {
 }
 
 func TestCrash(t *testing.T) {
-	bubble(t, memnet.Config{Link: memnet.Link{Delay: time.Millisecond}}, func(t *testing.T, n *memnet.Net) {
+	runInBubble(t, memnet.Config{Link: memnet.Link{Delay: time.Millisecond}}, func(t *testing.T, n *memnet.Net) {
 		c, a := mustConnect(t, n, "n1", "n2")
 		old := n.Host("n2")
 		l, err := old.Listen("n2:8099")
@@ -332,7 +333,7 @@ func TestCrash(t *testing.T) {
 
 func TestRandomResets(t *testing.T) {
 	lengths := func(seed uint64, chunk int) (got []int) {
-		bubble(t, memnet.Config{Seed: seed, Link: memnet.Link{ResetEvery: 10_000}}, func(t *testing.T, n *memnet.Net) {
+		runInBubble(t, memnet.Config{Seed: seed, Link: memnet.Link{ResetEvery: 10_000}}, func(t *testing.T, n *memnet.Net) {
 			for range 50 {
 				c, a := mustConnect(t, n, "n1", "n2")
 				go io.Copy(io.Discard, a)
@@ -357,7 +358,7 @@ func TestRandomResets(t *testing.T) {
 	if sum < 50*5_000 || sum > 50*20_000 {
 		t.Errorf("mean %d bytes until a reset, want about 10,000", sum/50)
 	}
-	// How the bytes are cut into writes changes nothing but the rounding.
+	// The size of the writes only rounds the offset of the reset up.
 	for i, k := range lengths(7, 64) {
 		if want := (one[i] + 63) / 64 * 64; k != want {
 			t.Errorf("stream %d breaks after %d bytes, want %d", i, k, want)
@@ -366,7 +367,7 @@ func TestRandomResets(t *testing.T) {
 }
 
 func TestReset(t *testing.T) {
-	bubble(t, memnet.Config{}, func(t *testing.T, n *memnet.Net) {
+	runInBubble(t, memnet.Config{}, func(t *testing.T, n *memnet.Net) {
 		c, a := mustConnect(t, n, "n1", "n2")
 		other, far := mustConnect(t, n, "n1", "n3")
 		n.Reset("n2", "n1")
@@ -380,7 +381,7 @@ func TestReset(t *testing.T) {
 	})
 }
 
-func mustPackets(t *testing.T, n *memnet.Net, from, to string) (p, q net.PacketConn) {
+func mustListenPackets(t *testing.T, n *memnet.Net, from, to string) (p, q net.PacketConn) {
 	t.Helper()
 	p, err := n.Host(from).ListenPacket(from + ":0")
 	if err != nil {
@@ -409,7 +410,7 @@ func receive(t *testing.T, q net.PacketConn, want string) {
 	}
 }
 
-// drain returns what arrives until nothing does for a second.
+// drain returns the packets that arrive until the socket has been idle for a second.
 func drain(q net.PacketConn) (got []string) {
 	b := make([]byte, 100)
 	for {
@@ -426,8 +427,8 @@ func drain(q net.PacketConn) (got []string) {
 func TestPacketFaults(t *testing.T) {
 	run := func(seed uint64) (got []string) {
 		link := memnet.Link{Delay: time.Millisecond, Jitter: 50 * time.Millisecond, Drop: 0.2, Duplicate: 0.2}
-		bubble(t, memnet.Config{Seed: seed, Link: link}, func(t *testing.T, n *memnet.Net) {
-			p, q := mustPackets(t, n, "n1", "n2")
+		runInBubble(t, memnet.Config{Seed: seed, Link: link}, func(t *testing.T, n *memnet.Net) {
+			p, q := mustListenPackets(t, n, "n1", "n2")
 			for i := range 500 {
 				send(t, p, q, fmt.Sprint(i))
 				time.Sleep(time.Millisecond)
@@ -445,19 +446,19 @@ func TestPacketFaults(t *testing.T) {
 	}
 	one := run(3)
 	if slices.IsSorted(one) {
-		t.Error("nothing overtakes anything")
+		t.Error("no packet was reordered")
 	}
 	if !slices.Equal(one, run(3)) {
-		t.Error("the same seed, other packets")
+		t.Error("the same seed delivers different packets")
 	}
 	if slices.Equal(one, run(4)) {
-		t.Error("another seed, the same packets")
+		t.Error("different seeds deliver the same packets")
 	}
 }
 
 func TestPacketsAreBounded(t *testing.T) {
-	bubble(t, memnet.Config{}, func(t *testing.T, n *memnet.Net) {
-		p, q := mustPackets(t, n, "n1", "n2")
+	runInBubble(t, memnet.Config{}, func(t *testing.T, n *memnet.Net) {
+		p, q := mustListenPackets(t, n, "n1", "n2")
 		n.Pause("n1")
 		for range 5000 {
 			send(t, p, q, "x")
@@ -467,15 +468,15 @@ func TestPacketsAreBounded(t *testing.T) {
 			send(t, p, q, "x")
 		}
 		if got := len(drain(q)); got != 1024 {
-			t.Errorf("%d packets waited", got)
+			t.Errorf("%d packets were queued, want 1024", got)
 		}
 	})
 }
 
 func TestPartition(t *testing.T) {
-	bubble(t, memnet.Config{}, func(t *testing.T, n *memnet.Net) {
-		p1, p2 := mustPackets(t, n, "n1", "n2")
-		p3, _ := mustPackets(t, n, "n3", "n4")
+	runInBubble(t, memnet.Config{}, func(t *testing.T, n *memnet.Net) {
+		p1, p2 := mustListenPackets(t, n, "n1", "n2")
+		p3, _ := mustListenPackets(t, n, "n3", "n4")
 		n.Partition([]string{"n1"}, []string{"n2", "n3"})
 		for _, x := range []net.PacketConn{p1, p2, p3} {
 			for _, y := range []net.PacketConn{p1, p2, p3} {

@@ -9,40 +9,40 @@ import (
 )
 
 const (
-	// What UDP over IPv4 can carry.
+	// maxPacketBytes is the largest payload of a UDP packet over IPv4.
 	maxPacketBytes = 65507
-	// Packets on their way to one socket, or held on one link; more are dropped.
+	// maxQueuedPackets limits the packets that are queued for one socket, or held on one link.
+	// Further packets are dropped.
 	maxQueuedPackets = 1024
 )
 
 type packet struct {
-	at   time.Time // of arrival
-	seq  uint64    // on its link; breaks ties
+	at   time.Time // arrival time
+	seq  uint64    // sequence number on the link, which orders simultaneous arrivals
 	from Addr
-	port int // where it goes
+	port int // destination port
 	data []byte
 }
 
-// packetConn is a host's end of a port for packets. Everything in it is guarded
-// by the network's mutex.
+// packetConn implements net.PacketConn for one port of a host. Net.mu guards all its fields.
 type packetConn struct {
-	n      *Net
-	host   *host
-	port   int
-	closed bool
-	queue  packetHeap
-	rd, wd time.Time
-	wake   signal
+	n                           *Net
+	host                        *host
+	port                        int
+	closed                      bool
+	queue                       packetHeap
+	readDeadline, writeDeadline time.Time
+	wake                        signal
 }
 
-func (p *packetConn) addr() Addr          { return p.host.join(p.port) }
+func (p *packetConn) addr() Addr          { return p.host.addrForPort(p.port) }
 func (p *packetConn) LocalAddr() net.Addr { return p.addr() }
 
 func (p *packetConn) opError(op string, err error) error {
 	return &net.OpError{Op: op, Net: "mem", Source: p.addr(), Err: err}
 }
 
-// ReadFrom waits for a packet; what does not fit into b is lost.
+// ReadFrom waits for a packet. A packet that is longer than b is truncated.
 func (p *packetConn) ReadFrom(b []byte) (int, net.Addr, error) {
 	p.n.mu.Lock()
 	defer p.n.mu.Unlock()
@@ -51,10 +51,10 @@ func (p *packetConn) ReadFrom(b []byte) (int, net.Addr, error) {
 		switch {
 		case p.closed:
 			return 0, nil, p.opError("read", net.ErrClosed)
-		case passed(p.rd, now):
+		case hasExpired(p.readDeadline, now):
 			return 0, nil, p.opError("read", os.ErrDeadlineExceeded)
 		}
-		until := p.rd
+		until := p.readDeadline
 		if len(p.queue) > 0 && !p.host.paused {
 			if !p.queue[0].at.After(now) {
 				k := heap.Pop(&p.queue).(packet)
@@ -66,10 +66,9 @@ func (p *packetConn) ReadFrom(b []byte) (int, net.Addr, error) {
 	}
 }
 
-// WriteTo sends a packet to the address that addr's text names. Like a
-// datagram's, its loss is no error.
+// WriteTo sends a packet to addr.String(). As with UDP, a lost packet is not an error.
 func (p *packetConn) WriteTo(b []byte, addr net.Addr) (int, error) {
-	name, port, err := split(addr.String())
+	name, port, err := parseAddr(addr.String())
 	if err != nil {
 		return 0, p.opError("write", err)
 	}
@@ -78,7 +77,7 @@ func (p *packetConn) WriteTo(b []byte, addr net.Addr) (int, error) {
 	switch {
 	case p.closed:
 		return 0, p.opError("write", net.ErrClosed)
-	case passed(p.wd, time.Now()):
+	case hasExpired(p.writeDeadline, time.Now()):
 		return 0, p.opError("write", os.ErrDeadlineExceeded)
 	case len(b) > maxPacketBytes:
 		return 0, p.opError("write", syscall.EMSGSIZE)
@@ -89,7 +88,7 @@ func (p *packetConn) WriteTo(b []byte, addr net.Addr) (int, error) {
 	l.packets++
 	k := packet{seq: seq, from: p.addr(), port: port, data: append([]byte(nil), b...)}
 	switch roll := mix(l.seed, seq); {
-	case l.cut || chance(mix(roll, 1), l.Drop):
+	case l.cut || withProbability(mix(roll, 1), l.Drop):
 		p.n.stats.Lost++
 	case l.from.paused:
 		if len(l.held) < maxQueuedPackets {
@@ -103,12 +102,13 @@ func (p *packetConn) WriteTo(b []byte, addr net.Addr) (int, error) {
 	return len(b), nil
 }
 
-// deliverLocked lets a packet leave now, perhaps twice.
+// deliverLocked queues a packet at its destination socket, with the link's delay and possibly a
+// duplicate.
 func (n *Net) deliverLocked(l *link, k packet, now time.Time) {
 	to := l.to.packets[k.port]
 	roll := mix(l.seed, k.seq)
 	copies := 1
-	if chance(mix(roll, 2), l.Duplicate) {
+	if withProbability(mix(roll, 2), l.Duplicate) {
 		copies = 2
 		n.stats.Duplicated++
 	}
@@ -117,7 +117,7 @@ func (n *Net) deliverLocked(l *link, k packet, now time.Time) {
 			n.stats.Overflowed++
 			continue
 		}
-		k.at = l.arrival(now, mix(roll, uint64(3+i)))
+		k.at = l.arrivalTime(now, mix(roll, uint64(3+i)))
 		heap.Push(&to.queue, k)
 		to.wake.broadcast()
 	}
@@ -150,16 +150,16 @@ func (p *packetConn) setDeadlines(rd, wd *time.Time) error {
 		return p.opError("set", net.ErrClosed)
 	}
 	if rd != nil {
-		p.rd = *rd
+		p.readDeadline = *rd
 	}
 	if wd != nil {
-		p.wd = *wd
+		p.writeDeadline = *wd
 	}
 	p.wake.broadcast()
 	return nil
 }
 
-// packetHeap orders packets by arrival.
+// packetHeap is a min-heap of packets, ordered by arrival time.
 type packetHeap []packet
 
 func (h packetHeap) Len() int { return len(h) }

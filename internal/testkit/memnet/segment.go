@@ -5,83 +5,86 @@ import (
 	"time"
 )
 
-// segment is what travels in a stream: bytes, or one of its ends.
+// segment is the unit of transmission in a stream. It carries data, a FIN or a reset.
 type segment struct {
-	at    time.Time // of arrival; when it was written, while held
-	held  bool      // the link was blocked: it has not left yet
-	data  []byte
-	fin   bool // no more bytes
-	gone  bool // with fin: the peer does not read any more either
-	reset bool // the stream broke
+	at     time.Time // arrival time, or the time of the write while the segment is held
+	held   bool      // not sent yet, because the link is blocked
+	data   []byte
+	fin    bool // the sender will write no more bytes
+	closed bool // with fin: the sender has also stopped reading
+	reset  bool // the sender has reset the stream
 }
 
-// pushLocked sends a segment to the peer.
-func (c *conn) pushLocked(s segment, now time.Time) {
-	s.at, s.held = now, c.link.blocked()
+// sendSegmentLocked sends a segment to the peer, or holds it if the link is blocked.
+func (c *conn) sendSegmentLocked(s segment, now time.Time) {
+	s.at, s.held = now, c.link.isBlocked()
 	if !s.held {
-		s.at = c.arrivalLocked(now, c.sent)
+		s.at = c.scheduleArrivalLocked(now, c.sent)
 	}
 	c.sent += int64(len(s.data))
 	c.peer.unread += len(s.data)
 	if c.peer.closed {
-		return // nobody will read it, but it fills the window: nothing is acknowledged
+		// The segment is discarded, but it still fills the window, because a closed peer
+		// acknowledges nothing.
+		return
 	}
-	c.peer.in = append(c.peer.in, s)
+	c.peer.inbound = append(c.peer.inbound, s)
 	c.peer.wake.broadcast()
 }
 
-// arrivalLocked is when what leaves now, at the given offset, arrives: never
-// before what left earlier.
-func (c *conn) arrivalLocked(now time.Time, offset int64) time.Time {
-	at := c.link.arrival(now, mix(c.seed, mix(3, uint64(offset))))
-	if at.Before(c.last) {
-		at = c.last
+// scheduleArrivalLocked returns the arrival time of a segment that is sent now at the given stream
+// offset. The time is never earlier than that of the previous segment, so the stream stays in
+// order.
+func (c *conn) scheduleArrivalLocked(now time.Time, offset int64) time.Time {
+	at := c.link.arrivalTime(now, mix(c.seed, mix(3, uint64(offset))))
+	if at.Before(c.lastArrival) {
+		at = c.lastArrival
 	}
-	c.last = at
+	c.lastArrival = at
 	return at
 }
 
-// releaseLocked sends what was held, if the link lets it.
-func (c *conn) releaseLocked(now time.Time) {
-	if c.link.blocked() {
+// sendHeldLocked sends the held segments of this end, unless the link is still blocked.
+func (c *conn) sendHeldLocked(now time.Time) {
+	if c.link.isBlocked() {
 		return
 	}
-	for i := range c.peer.in {
-		if s := &c.peer.in[i]; s.held {
-			s.held, s.at = false, c.arrivalLocked(now, c.sent)
+	for i := range c.peer.inbound {
+		if s := &c.peer.inbound[i]; s.held {
+			s.held, s.at = false, c.scheduleArrivalLocked(now, c.sent)
 		}
 	}
 	c.peer.wake.broadcast()
 	c.wake.broadcast()
 }
 
-// holdsLocked reports whether something that this end wrote has not left yet.
-func (c *conn) holdsLocked() bool {
-	return len(c.peer.in) > 0 && c.peer.in[len(c.peer.in)-1].held
+// hasHeldDataLocked reports whether the link still holds a segment that this end has written.
+func (c *conn) hasHeldDataLocked() bool {
+	return len(c.peer.inbound) > 0 && c.peer.inbound[len(c.peer.inbound)-1].held
 }
 
-// resetLocked breaks both ends at once.
+// resetLocked fails both ends immediately with ECONNRESET.
 func (c *conn) resetLocked() {
 	c.n.stats.Resets++
 	c.breakLocked(syscall.ECONNRESET)
 	c.peer.breakLocked(syscall.ECONNRESET)
 }
 
-// breakLocked ends this end with err; the peer sees a reset when it arrives.
+// breakLocked fails this end with err, and sends a reset to the peer.
 func (c *conn) breakLocked(err error) {
 	if c.closed || c.err != nil {
 		return
 	}
 	c.err = err
-	// What has not left is lost with this end.
-	for i, s := range c.peer.in {
+	// Segments that are still held are lost with this end.
+	for i, s := range c.peer.inbound {
 		if s.held {
-			c.peer.in = c.peer.in[:i]
+			c.peer.inbound = c.peer.inbound[:i]
 			break
 		}
 	}
 	if !c.peer.closed {
-		c.pushLocked(segment{reset: true}, time.Now())
+		c.sendSegmentLocked(segment{reset: true}, time.Now())
 	}
 	c.wake.broadcast()
 	c.peer.wake.broadcast()

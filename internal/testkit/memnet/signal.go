@@ -5,14 +5,14 @@ import (
 	"time"
 )
 
-// signal wakes those who wait for a change of something that a mutex guards. A
-// sync.Cond would not do: it has no time limit.
+// signal is a condition variable for state that a mutex guards. Unlike sync.Cond, it supports a
+// deadline.
 type signal struct {
 	ch      chan struct{}
 	waiters int
 }
 
-// broadcast wakes all who wait. The mutex is held.
+// broadcast wakes all waiters. The caller must hold the mutex.
 func (s *signal) broadcast() {
 	if s.waiters > 0 {
 		close(s.ch)
@@ -20,8 +20,8 @@ func (s *signal) broadcast() {
 	}
 }
 
-// wait releases mu until the next broadcast, the given time (zero: never), or
-// until stop (may be nil) is closed.
+// wait releases mu, blocks until the next broadcast, the time until or the closing of stop, and
+// locks mu again. A zero time means no deadline, and stop may be nil.
 func (s *signal) wait(mu *sync.Mutex, until time.Time, stop <-chan struct{}) {
 	if s.ch == nil {
 		s.ch = make(chan struct{})
@@ -30,20 +30,20 @@ func (s *signal) wait(mu *sync.Mutex, until time.Time, stop <-chan struct{}) {
 	s.waiters++
 	mu.Unlock()
 	defer mu.Lock()
-	var over <-chan time.Time
+	var timeout <-chan time.Time
 	if !until.IsZero() {
 		t := time.NewTimer(time.Until(until))
 		defer t.Stop()
-		over = t.C
+		timeout = t.C
 	}
 	select {
 	case <-ch:
-	case <-over:
+	case <-timeout:
 	case <-stop:
 	}
 }
 
-// earliest returns the earlier of two times, of which zero means never.
+// earliest returns the earlier of two times. The zero time means never.
 func earliest(a, b time.Time) time.Time {
 	if a.IsZero() || !b.IsZero() && b.Before(a) {
 		return b
@@ -51,10 +51,10 @@ func earliest(a, b time.Time) time.Time {
 	return a
 }
 
-// passed reports whether a deadline, zero for none, has passed.
-func passed(deadline, now time.Time) bool { return !deadline.IsZero() && !now.Before(deadline) }
+// hasExpired reports whether a deadline has passed. The zero deadline never expires.
+func hasExpired(deadline, now time.Time) bool { return !deadline.IsZero() && !now.Before(deadline) }
 
-// mix hashes two numbers into one (the finalizer of splitmix64).
+// mix hashes two numbers into one with the finalizer of splitmix64.
 func mix(a, b uint64) uint64 {
 	x := a ^ b*0x9e3779b97f4a7c15
 	x = (x ^ x>>30) * 0xbf58476d1ce4e5b9
@@ -62,7 +62,7 @@ func mix(a, b uint64) uint64 {
 	return x ^ x>>31
 }
 
-// hashString is FNV-1a.
+// hashString returns the FNV-1a hash of s.
 func hashString(s string) uint64 {
 	h := uint64(14695981039346656037)
 	for i := range len(s) {
@@ -71,5 +71,5 @@ func hashString(s string) uint64 {
 	return h
 }
 
-// chance reports true with probability p, as roll decides.
-func chance(roll uint64, p float64) bool { return float64(roll>>11)/(1<<53) < p }
+// withProbability returns true with probability p, given a uniformly distributed roll.
+func withProbability(roll uint64, p float64) bool { return float64(roll>>11)/(1<<53) < p }

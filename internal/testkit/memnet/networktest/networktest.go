@@ -1,6 +1,6 @@
-// Package networktest checks that something behaves like a network: the
-// operating system's sockets and the in-memory network pass the same [Cases],
-// so that what is tested over one holds over the other.
+// Package networktest is a conformance suite for implementations of [Network]. The operating
+// system's sockets and the in-memory network pass the same [Cases], so the results of tests that
+// use one also hold for the other.
 package networktest
 
 import (
@@ -15,40 +15,40 @@ import (
 	"time"
 )
 
-// Network is the interface under test, the same as package transport's.
+// Network is the interface under test. It equals the Network interface of package transport.
 type Network interface {
 	Listen(addr string) (net.Listener, error)
 	Dial(ctx context.Context, addr string) (net.Conn, error)
 	ListenPacket(addr string) (net.PacketConn, error)
 }
 
-// Case is one property. Run gets a network of which addr, with port 0, is an
-// address to listen on. It uses no subtests, so that it may run in a bubble.
+// Case is one conformance test. Run gets the network and a listen address with port 0. Run starts
+// no subtests, so it can be called inside a synctest bubble.
 type Case struct {
 	Name string
 	Run  func(t *testing.T, n Network, addr string)
 }
 
-// Cases returns all properties.
+// Cases returns all conformance tests.
 func Cases() []Case {
 	return []Case{
-		{"echo", echo},
-		{"half close", halfClose},
-		{"port taken", portTaken},
-		{"refused", refused},
-		{"dial ends with its context", dialContext},
-		{"close unblocks accept", closeUnblocksAccept},
-		{"close unblocks read and write", closeUnblocks},
-		{"write to a closed peer fails in the end", writeToClosed},
-		{"deadlines", deadlines},
-		{"addresses", addresses},
-		{"packets", packets},
-		{"packet deadlines and close", packetClose},
+		{"echo", testEcho},
+		{"half close", testHalfClose},
+		{"port in use", testPortInUse},
+		{"refused", testConnectionRefused},
+		{"dial with a canceled context", testDialCanceled},
+		{"close unblocks accept", testCloseUnblocksAccept},
+		{"close unblocks read and write", testCloseUnblocksReadAndWrite},
+		{"write to a closed peer eventually fails", testWriteToClosedPeer},
+		{"deadlines", testDeadlines},
+		{"addresses", testAddresses},
+		{"packets", testPackets},
+		{"packet deadlines and close", testPacketDeadlineAndClose},
 	}
 }
 
-// pair opens a stream.
-func pair(t *testing.T, n Network, addr string) (dialed, accepted net.Conn) {
+// connPair opens a stream and returns both ends, which are closed when the test ends.
+func connPair(t *testing.T, n Network, addr string) (dialed, accepted net.Conn) {
 	t.Helper()
 	l, err := n.Listen(addr)
 	if err != nil {
@@ -70,8 +70,8 @@ func pair(t *testing.T, n Network, addr string) (dialed, accepted net.Conn) {
 	return c, a
 }
 
-func echo(t *testing.T, n Network, addr string) {
-	c, a := pair(t, n, addr)
+func testEcho(t *testing.T, n Network, addr string) {
+	c, a := connPair(t, n, addr)
 	sent := make([]byte, 300_000)
 	for i := range sent {
 		sent[i] = byte(i * 7)
@@ -89,7 +89,7 @@ func echo(t *testing.T, n Network, addr string) {
 		if k, err := c.Write(b); err != nil || k != len(b) {
 			t.Errorf("Write = %d, %v", k, err)
 		}
-		clear(b) // the network has its own copy
+		clear(b) // Write must have copied the buffer
 		c.(interface{ CloseWrite() error }).CloseWrite()
 	})
 	got, err := io.ReadAll(c)
@@ -98,8 +98,8 @@ func echo(t *testing.T, n Network, addr string) {
 	}
 }
 
-func halfClose(t *testing.T, n Network, addr string) {
-	c, a := pair(t, n, addr)
+func testHalfClose(t *testing.T, n Network, addr string) {
+	c, a := connPair(t, n, addr)
 	if err := c.(interface{ CloseWrite() error }).CloseWrite(); err != nil {
 		t.Fatal(err)
 	}
@@ -118,7 +118,7 @@ func halfClose(t *testing.T, n Network, addr string) {
 	}
 }
 
-func portTaken(t *testing.T, n Network, addr string) {
+func testPortInUse(t *testing.T, n Network, addr string) {
 	l, err := n.Listen(addr)
 	if err != nil {
 		t.Fatal(err)
@@ -128,7 +128,7 @@ func portTaken(t *testing.T, n Network, addr string) {
 	}
 	p, err := n.ListenPacket(l.Addr().String())
 	if err != nil {
-		t.Fatalf("packets on the port of the streams: %v", err)
+		t.Fatalf("ListenPacket on the port of a stream listener: %v", err)
 	}
 	defer p.Close()
 	if _, err := n.ListenPacket(l.Addr().String()); err == nil {
@@ -142,7 +142,7 @@ func portTaken(t *testing.T, n Network, addr string) {
 	l.Close()
 }
 
-func refused(t *testing.T, n Network, addr string) {
+func testConnectionRefused(t *testing.T, n Network, addr string) {
 	l, err := n.Listen(addr)
 	if err != nil {
 		t.Fatal(err)
@@ -161,7 +161,7 @@ func refused(t *testing.T, n Network, addr string) {
 	}
 }
 
-func dialContext(t *testing.T, n Network, addr string) {
+func testDialCanceled(t *testing.T, n Network, addr string) {
 	l, err := n.Listen(addr)
 	if err != nil {
 		t.Fatal(err)
@@ -175,7 +175,7 @@ func dialContext(t *testing.T, n Network, addr string) {
 	}
 }
 
-func closeUnblocksAccept(t *testing.T, n Network, addr string) {
+func testCloseUnblocksAccept(t *testing.T, n Network, addr string) {
 	l, err := n.Listen(addr)
 	if err != nil {
 		t.Fatal(err)
@@ -193,8 +193,8 @@ func closeUnblocksAccept(t *testing.T, n Network, addr string) {
 	}
 }
 
-func closeUnblocks(t *testing.T, n Network, addr string) {
-	c, _ := pair(t, n, addr)
+func testCloseUnblocksReadAndWrite(t *testing.T, n Network, addr string) {
+	c, _ := connPair(t, n, addr)
 	errs := make(chan error)
 	go func() {
 		_, err := c.Read(make([]byte, 1))
@@ -207,7 +207,8 @@ func closeUnblocks(t *testing.T, n Network, addr string) {
 		}
 		errs <- err
 	}()
-	// The writer blocks when the window is full; how long that takes differs.
+	// Give the writer time to fill the window and block. How long that takes depends on the
+	// network.
 	time.Sleep(20 * time.Millisecond)
 	c.Close()
 	for range 2 {
@@ -223,8 +224,8 @@ func closeUnblocks(t *testing.T, n Network, addr string) {
 	}
 }
 
-func writeToClosed(t *testing.T, n Network, addr string) {
-	c, a := pair(t, n, addr)
+func testWriteToClosedPeer(t *testing.T, n Network, addr string) {
+	c, a := connPair(t, n, addr)
 	a.Close()
 	if err := c.SetWriteDeadline(time.Now().Add(10 * time.Second)); err != nil {
 		t.Fatal(err)
@@ -234,12 +235,12 @@ func writeToClosed(t *testing.T, n Network, addr string) {
 		_, err = c.Write(b)
 	}
 	if errors.Is(err, os.ErrDeadlineExceeded) || errors.Is(err, net.ErrClosed) {
-		t.Errorf("Write = %v, want that of a broken stream", err)
+		t.Errorf("Write = %v, want a broken pipe or a reset", err)
 	}
 }
 
-func deadlines(t *testing.T, n Network, addr string) {
-	c, a := pair(t, n, addr)
+func testDeadlines(t *testing.T, n Network, addr string) {
+	c, a := connPair(t, n, addr)
 	check := func(what string, err error) {
 		t.Helper()
 		var timeout net.Error
@@ -257,7 +258,7 @@ func deadlines(t *testing.T, n Network, addr string) {
 		_, err := c.Read(make([]byte, 1))
 		done <- err
 	}()
-	c.SetReadDeadline(time.Now().Add(-time.Second)) // reaches a Read under way
+	c.SetReadDeadline(time.Now().Add(-time.Second)) // must interrupt the blocked Read
 	check("Read in flight", <-done)
 
 	c.SetReadDeadline(time.Time{})
@@ -265,7 +266,7 @@ func deadlines(t *testing.T, n Network, addr string) {
 		t.Fatal(err)
 	}
 	if k, err := c.Read(make([]byte, 1)); k != 1 || err != nil {
-		t.Errorf("Read after the deadline was taken back = %d, %v", k, err)
+		t.Errorf("Read after the deadline was cleared = %d, %v", k, err)
 	}
 	c.SetWriteDeadline(time.Now().Add(10 * time.Millisecond))
 	for b := make([]byte, 1<<20); err == nil || errors.Is(err, os.ErrDeadlineExceeded); {
@@ -276,8 +277,8 @@ func deadlines(t *testing.T, n Network, addr string) {
 	check("Write", err)
 }
 
-func addresses(t *testing.T, n Network, addr string) {
-	c, a := pair(t, n, addr)
+func testAddresses(t *testing.T, n Network, addr string) {
+	c, a := connPair(t, n, addr)
 	if c.RemoteAddr().String() != a.LocalAddr().String() || c.LocalAddr().String() != a.RemoteAddr().String() {
 		t.Errorf("dialed %v -> %v, accepted %v -> %v", c.LocalAddr(), c.RemoteAddr(), a.LocalAddr(), a.RemoteAddr())
 	}
@@ -288,11 +289,11 @@ func addresses(t *testing.T, n Network, addr string) {
 	}
 }
 
-// text is an address of which only the text is known.
-type text string
+// stringAddr is a net.Addr that is only a string. WriteTo must accept it.
+type stringAddr string
 
-func (text) Network() string  { return "text" }
-func (a text) String() string { return string(a) }
+func (stringAddr) Network() string  { return "text" }
+func (a stringAddr) String() string { return string(a) }
 
 func packetPair(t *testing.T, n Network, addr string) (p, q net.PacketConn) {
 	t.Helper()
@@ -306,10 +307,10 @@ func packetPair(t *testing.T, n Network, addr string) (p, q net.PacketConn) {
 	return p, q
 }
 
-func packets(t *testing.T, n Network, addr string) {
+func testPackets(t *testing.T, n Network, addr string) {
 	p, q := packetPair(t, n, addr)
 	b := []byte("one")
-	if k, err := p.WriteTo(b, text(q.LocalAddr().String())); k != 3 || err != nil {
+	if k, err := p.WriteTo(b, stringAddr(q.LocalAddr().String())); k != 3 || err != nil {
 		t.Fatalf("WriteTo = %d, %v", k, err)
 	}
 	copy(b, "xxx")
@@ -327,15 +328,15 @@ func packets(t *testing.T, n Network, addr string) {
 	if _, err := p.WriteTo(make([]byte, 70_000), from); err == nil {
 		t.Error("a packet of 70,000 bytes can be sent")
 	}
-	if _, err := p.WriteTo(b, text("no port")); err == nil {
-		t.Error("a packet to no port can be sent")
+	if _, err := p.WriteTo(b, stringAddr("no port")); err == nil {
+		t.Error("WriteTo succeeds without a port")
 	}
-	if _, err := p.WriteTo(make([]byte, 10_000), text(q.LocalAddr().String())); err != nil {
+	if _, err := p.WriteTo(make([]byte, 10_000), stringAddr(q.LocalAddr().String())); err != nil {
 		t.Errorf("a packet of 10,000 bytes: %v", err)
 	}
 }
 
-func packetClose(t *testing.T, n Network, addr string) {
+func testPacketDeadlineAndClose(t *testing.T, n Network, addr string) {
 	p, q := packetPair(t, n, addr)
 	p.SetReadDeadline(time.Now().Add(10 * time.Millisecond))
 	if _, _, err := p.ReadFrom(make([]byte, 1)); !errors.Is(err, os.ErrDeadlineExceeded) {

@@ -1,5 +1,8 @@
-// Package rawhttp connects tests with an HTTP server in memory, byte by byte: in a bubble of testing/synctest it
-// needs no socket, so that timeouts take no time. A [Listener] has no buffer; who dials waits until the server accepts.
+// Package rawhttp lets tests exchange raw bytes with an HTTP server over in-memory connections. It
+// needs no sockets, so it works in a testing/synctest bubble, where timeouts take no real time.
+//
+// Create a [Listener] with [Listen], run the server with [Serve], and send requests with
+// [Exchange]. The listener has no backlog, so Dial blocks until the server accepts the connection.
 package rawhttp
 
 import (
@@ -12,7 +15,7 @@ import (
 	"testing"
 )
 
-// Listener hands out one end of each connection that a test has made.
+// Listener is a net.Listener whose connections come from Dial and Inject.
 type Listener struct {
 	conns  chan net.Conn
 	closed chan struct{}
@@ -22,7 +25,7 @@ type Listener struct {
 // Listen returns a new listener.
 func Listen() *Listener { return &Listener{conns: make(chan net.Conn), closed: make(chan struct{})} }
 
-// Accept is that of net.Listener.
+// Accept implements net.Listener.
 func (l *Listener) Accept() (net.Conn, error) {
 	select {
 	case c := <-l.conns:
@@ -32,32 +35,33 @@ func (l *Listener) Accept() (net.Conn, error) {
 	}
 }
 
-// Close is that of net.Listener.
+// Close implements net.Listener.
 func (l *Listener) Close() error {
 	l.once.Do(func() { close(l.closed) })
 	return nil
 }
 
-// Addr is that of net.Listener.
+// Addr implements net.Listener. It returns a placeholder address.
 func (l *Listener) Addr() net.Addr { return &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)} }
 
-// Dial returns the client's end of a new connection once the server has the other.
+// Dial opens a connection, waits until the server has accepted it, and returns the client's end.
 func (l *Listener) Dial() net.Conn {
-	near, far := net.Pipe()
-	l.Give(far)
-	return near
+	client, server := net.Pipe()
+	l.Give(server)
+	return client
 }
 
-// Give hands the server a connection that the test has made itself.
+// Inject passes a connection that the test has created to the server, and waits until the server
+// has accepted it.
 func (l *Listener) Give(c net.Conn) { l.conns <- c }
 
-// Server is one of net/http, or like it.
+// Server is the part of http.Server that Serve needs.
 type Server interface {
 	Serve(net.Listener) error
 	Close() error
 }
 
-// Serve runs a server until the test, or its bubble, ends.
+// Serve runs a server in the background until the test, or its synctest bubble, ends.
 func Serve(t *testing.T, s Server, l net.Listener) {
 	t.Helper()
 	done := make(chan error, 1)
@@ -72,14 +76,15 @@ func Serve(t *testing.T, s Server, l net.Listener) {
 	})
 }
 
-// Exchange writes raw bytes and reads one answer with its body. The writer goes on beside the reader,
-// as the server may answer before it has read everything.
+// Exchange writes raw to the connection, and returns one response and its body. It writes and reads
+// concurrently, because the server may respond before it has read the whole request.
 func Exchange(t *testing.T, c net.Conn, in *bufio.Reader, raw string) (*http.Response, string) {
 	t.Helper()
 	sent := make(chan struct{})
 	go func() {
 		defer close(sent)
-		_, _ = io.WriteString(c, raw) // fails when the server has closed, which the reader sees
+		// The write fails if the server has closed the connection, which the reader also notices.
+		_, _ = io.WriteString(c, raw)
 	}()
 	r, err := http.ReadResponse(in, nil)
 	if err != nil {
