@@ -11,9 +11,9 @@ import (
 	"time"
 )
 
-// newHTTP returns a client of the HTTP interfaces of all nodes. It is a host of its own: the nemesis
-// does nothing to its links.
-func (c *Cluster) newHTTP() *http.Client {
+// newHTTPClient returns a client for the HTTP API of all nodes. The client has its own host, whose
+// links the nemesis never cuts.
+func (c *Cluster) newHTTPClient() *http.Client {
 	from := c.net.Host("10.0.9.1")
 	return &http.Client{
 		Timeout: 8 * time.Second,
@@ -24,17 +24,17 @@ func (c *Cluster) newHTTP() *http.Client {
 	}
 }
 
-// found has the bucket that clients write to made as the plan says, and waits until every node
-// knows it.
-func (c *Cluster) found() bool {
-	bucket := keyOf(0).Bucket
-	want := map[string]any{"n_val": float64(c.plan.nval), "last_write_wins": c.plan.lossy}
-	if !c.await("the bucket's properties being taken", func() bool { return c.setProps(0, bucket, want) == nil }) {
+// createBucket sets the planned n_val and last-write-wins properties on the clients' bucket, and
+// waits until every node has them. It returns false if it has failed the test.
+func (c *Cluster) createBucket() bool {
+	bucket := clientKey(0).Bucket
+	want := map[string]any{"n_val": float64(c.plan.nval), "last_write_wins": c.plan.lastWriteWins}
+	if !c.waitFor("the bucket properties to be accepted", func() bool { return c.setProps(0, bucket, want) == nil }) {
 		return false
 	}
-	return c.await("all nodes knowing the bucket", func() bool {
-		for _, i := range c.up() {
-			got, err := c.props(i, bucket)
+	return c.waitFor("all nodes to have the bucket properties", func() bool {
+		for _, i := range c.activeMachines() {
+			got, err := c.getProps(i, bucket)
 			if err != nil || got["n_val"] != want["n_val"] || got["last_write_wins"] != want["last_write_wins"] {
 				return false
 			}
@@ -43,11 +43,11 @@ func (c *Cluster) found() bool {
 	})
 }
 
-// errRefused is the answer to a change of properties that was not made, and will not be.
-var errRefused = errors.New("sim: the properties are refused")
+// errPropsRejected means that a node has definitely rejected a change of bucket properties.
+var errPropsRejected = errors.New("sim: the bucket properties were rejected")
 
-// setProps changes properties of a bucket at machine i. Another error than errRefused leaves open
-// whether they changed.
+// setProps changes the properties of a bucket through machine i. After any error other than
+// errPropsRejected, the outcome is unknown.
 func (c *Cluster) setProps(i int, bucket string, values map[string]any) error {
 	body, err := json.Marshal(map[string]any{"props": values})
 	if err != nil {
@@ -67,23 +67,23 @@ func (c *Cluster) setProps(i int, bucket string, values map[string]any) error {
 	case http.StatusNoContent:
 		return nil
 	case http.StatusConflict:
-		return errRefused
+		return errPropsRejected
 	}
 	return fmt.Errorf("set the properties of %s: %s", bucket, resp.Status)
 }
 
-// props returns the properties of a bucket as machine i knows them.
-func (c *Cluster) props(i int, bucket string) (map[string]any, error) {
+// getProps returns machine i's view of the properties of a bucket.
+func (c *Cluster) getProps(i int, bucket string) (map[string]any, error) {
 	resp, err := c.http.Get(c.propsURL(i, bucket))
 	if err != nil {
 		return nil, err
 	}
 	defer resp.Body.Close()
-	var answer struct{ Props map[string]any }
-	if err := json.NewDecoder(resp.Body).Decode(&answer); err != nil {
+	var result struct{ Props map[string]any }
+	if err := json.NewDecoder(resp.Body).Decode(&result); err != nil {
 		return nil, err
 	}
-	return answer.Props, nil
+	return result.Props, nil
 }
 
 func (c *Cluster) propsURL(i int, bucket string) string {

@@ -10,12 +10,13 @@ import (
 	"cartwheel/vclock"
 )
 
-// Check returns every violation of the promises, and how many pairs of requests it compared for
-// the promises of quorum reads. final is the state of each key after all have converged.
-func (h *History) Check(final map[ring.Key]vclock.Object) (bad []string, compared int) {
+// Check verifies the history against the invariants in the package comment. final is the object of
+// each key after convergence. Check returns all violations, and the number of request pairs with
+// overlapping quorums that it compared.
+func (h *History) Check(final map[ring.Key]vclock.Object) (violations []string, compared int) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	bad = append(bad, h.faults...)
+	violations = append(violations, h.violations...)
 	writes, reads := map[ring.Key][]*write{}, map[ring.Key][]*read{}
 	for _, w := range h.writes {
 		writes[w.key] = append(writes[w.key], w)
@@ -26,69 +27,76 @@ func (h *History) Check(final map[ring.Key]vclock.Object) (bad []string, compare
 	}
 	for key, ws := range writes {
 		h.resolveDeletes(ws, reads[key])
-		bad = append(bad, h.comebacks(key, ws, reads[key], final[key])...)
-		if h.lossy {
-			bad = append(bad, h.emptied(key, ws, final[key])...)
+		violations = append(violations, h.checkResurrections(key, ws, reads[key], final[key])...)
+		if h.lastWriteWins {
+			violations = append(violations, h.checkNotEmpty(key, ws, final[key])...)
 			continue
 		}
-		kept := accounted(ws, h.orReaped(ws, ids(final[key])), time.Time{})
+		kept := coveredWrites(ws, h.withReapable(ws, requestIDs(final[key])), time.Time{})
 		for _, w := range ws {
-			if !w.acked.IsZero() && !kept[w.id] && !h.excused(w) {
-				bad = append(bad, fmt.Sprintf("key %s: acknowledged and lost: %s", key.Key, w.story()))
+			if !w.acked.IsZero() && !kept[w.id] && !h.mayBeLost(w) {
+				violations = append(violations, fmt.Sprintf("key %s: acknowledged write is lost: %s", key.Key, w.describe()))
 			}
 		}
 		for _, r := range reads[key] {
-			missed, n := h.missed(ws, reads[key], r)
-			bad, compared = append(bad, missed...), compared+n
+			missed, n := h.checkQuorumRead(ws, reads[key], r)
+			violations, compared = append(violations, missed...), compared+n
 		}
 	}
-	return bad, compared
+	return violations, compared
 }
 
-// missed returns what a read had to see and did not, and how many requests it was compared with.
-func (h *History) missed(writes []*write, reads []*read, r *read) (bad []string, compared int) {
-	found := accounted(writes, h.orReaped(writes, r.found), r.end)
+// checkQuorumRead verifies that r saw every earlier write, and the result of every earlier
+// repairing read, whose quorum overlaps with that of r. It returns the violations and the number of
+// such earlier requests.
+func (h *History) checkQuorumRead(writes []*write, reads []*read, r *read) (violations []string, compared int) {
+	found := coveredWrites(writes, h.withReapable(writes, r.found), r.end)
 	for _, w := range writes {
-		if !w.meets(r) {
+		if !w.mustBeVisibleTo(r) {
 			continue
 		}
-		if compared++; !found[w.id] && !h.shaken(w, r.end) {
-			bad = append(bad, fmt.Sprintf("key %s: %s does not see %s, acknowledged %v before", r.key.Key, r.what, w.story(), r.start.Sub(w.acked)))
+		if compared++; !found[w.id] && !h.readMayMiss(w, r.end) {
+			violations = append(violations, fmt.Sprintf("key %s: %s does not see %s, which was acknowledged %v earlier",
+				r.key.Key, r.description, w.describe(), r.start.Sub(w.acked)))
 		}
 	}
 	for _, e := range reads {
-		if !e.firm || !e.stored().meets(r) {
+		if !e.repaired || !e.asWrite().mustBeVisibleTo(r) {
 			continue
 		}
 		compared++
 		for id := range e.found {
-			if !found[id] && !h.shaken(e.stored(), r.end) {
-				bad = append(bad, fmt.Sprintf("key %s: %s does not see %x, which %s saw and repaired %v before", r.key.Key,
-					r.what, id[:4], e.what, r.start.Sub(e.end)))
+			if !found[id] && !h.readMayMiss(e.asWrite(), r.end) {
+				violations = append(violations, fmt.Sprintf("key %s: %s does not see %x, which %s saw and repaired %v earlier", r.key.Key,
+					r.description, id[:4], e.description, r.start.Sub(e.end)))
 			}
 		}
 	}
-	return bad, compared
+	return violations, compared
 }
 
-// emptied demands of a key where the last write wins what is left of the promise: something is there
-// if anything was acknowledged.
-func (h *History) emptied(key ring.Key, writes []*write, final vclock.Object) (bad []string) {
-	left := h.orReaped(writes, ids(final))
+// checkNotEmpty is the durability check for a last-write-wins key. Any single write may be
+// overwritten, but the final object must not be empty if a write was acknowledged.
+func (h *History) checkNotEmpty(key ring.Key, writes []*write, final vclock.Object) (violations []string) {
+	remaining := h.withReapable(writes, requestIDs(final))
 	for _, w := range writes {
-		if len(left) == 0 && !w.acked.IsZero() && !h.excused(w) {
-			bad = append(bad, fmt.Sprintf("key %s: nothing is there, and acknowledged was %s", key.Key, w.story()))
+		if len(remaining) == 0 && !w.acked.IsZero() && !h.mayBeLost(w) {
+			violations = append(violations, fmt.Sprintf("key %s: the object is empty although a write was acknowledged: %s", key.Key, w.describe()))
 		}
 	}
-	return bad
+	return violations
 }
 
-// resolveDeletes finds out what the deletes without a context have replaced. Each surely has what had
-// been acknowledged before by owners of which it must have asked one. It may have replaced all that
-// had begun when somebody first saw it done: it is done once, however often it was sent.
+// resolveDeletes works out which writes each delete without a context has replaced, and stores them
+// in the delete's replaces and mayReplace sets.
+//
+// The delete has certainly replaced the earlier writes whose quorum overlaps with that of its
+// internal read. It may have replaced any write that started before the delete was first
+// acknowledged or seen by a read. Later writes are safe, because the delete takes effect only once,
+// however often it was sent.
 func (h *History) resolveDeletes(writes []*write, reads []*read) {
 	for _, d := range writes {
-		if !d.any {
+		if !d.deletesAll {
 			continue
 		}
 		done := d.acked
@@ -97,32 +105,35 @@ func (h *History) resolveDeletes(writes []*write, reads []*read) {
 				done = r.end
 			}
 		}
-		judged := done
-		if judged.IsZero() {
-			judged = time.Now()
+		checkedAt := done
+		if checkedAt.IsZero() {
+			checkedAt = time.Now()
 		}
-		d.maybe = map[vclock.RequestID]bool{}
+		d.mayReplace = map[vclock.RequestID]bool{}
 		for _, w := range writes {
 			if w != d && (done.IsZero() || !w.start.After(done)) {
-				d.maybe[w.id] = true
+				d.mayReplace[w.id] = true
 			}
-			asked := read{start: d.start, receipt: quorum.Receipt{Primaries: d.looked, N: w.receipt.N}}
-			if w.meets(&asked) && !h.shaken(w, judged) {
-				d.seen[w.id] = true
+			internalRead := read{start: d.start, receipt: quorum.Receipt{Primaries: d.minOwnersRead, N: w.receipt.N}}
+			if w.mustBeVisibleTo(&internalRead) && !h.readMayMiss(w, checkedAt) {
+				d.replaces[w.id] = true
 			}
 		}
 	}
 }
 
-// mayMiss reports whether the loss may have met a write that not all owners had, or that has one owner.
-func (w *write) mayMiss(l loss) bool {
-	before := !w.start.After(l.at) || l.open || !w.start.After(l.until)
-	return before && (w.acked.After(l.since) || w.receipt.N == 1)
+// isExposedTo reports whether the data loss l may have affected w. That is the case if w started
+// before the loss was over, and either w has only one owner or the cluster had not converged
+// between the acknowledgement and the loss.
+func (w *write) isExposedTo(l loss) bool {
+	before := !w.start.After(l.at) || l.ongoing || !w.start.After(l.until)
+	return before && (w.acked.After(l.convergedAt) || w.receipt.N == 1)
 }
 
-// excused reports whether a write may be lost: only one disk had it when it was acknowledged, and
-// a disk lost data before all owners had the write; or none had it, and the power went.
-func (h *History) excused(w *write) bool {
+// mayBeLost reports whether the injected faults excuse the loss of an acknowledged write. Either
+// the write had fewer than two durable replicas and a disk lost data before convergence, or it had
+// no durable replica and a node lost power.
+func (h *History) mayBeLost(w *write) bool {
 	for _, l := range h.losses {
 		enough := 2
 		if l.unsynced {
@@ -131,40 +142,42 @@ func (h *History) excused(w *write) bool {
 		if w.receipt.Durable >= enough {
 			continue
 		}
-		if w.mayMiss(l) {
+		if w.isExposedTo(l) {
 			return true
 		}
 	}
 	return false
 }
 
-// lostAfter reports whether a disk lost durable data after a time. What has one copy may be gone then.
-func (h *History) lostAfter(t time.Time) bool {
+// hasDiskLossAfter reports whether a disk lost durable data after t, which may have destroyed any
+// key with only one replica.
+func (h *History) hasDiskLossAfter(t time.Time) bool {
 	return slices.ContainsFunc(h.losses, func(l loss) bool { return !l.unsynced && l.at.After(t) })
 }
 
-// shaken reports whether a quorum read that ended at seen need not see a write that had been
-// acknowledged: a disk lost data after the write was stored and before all had it, and either no other
-// one had it, or a node that then became whole again may have asked none that had it, since others
-// were away as well.
-func (h *History) shaken(w *write, seen time.Time) bool {
+// readMayMiss reports whether a data loss excuses a quorum read that ended at readEnd for missing
+// the acknowledged write w. The loss must have happened before the write reached all owners. In
+// addition, either no second owner had the write, or the node may have recovered while the other
+// owners with the write were unreachable.
+func (h *History) readMayMiss(w *write, readEnd time.Time) bool {
 	for _, l := range h.losses {
-		copies := w.receipt.Primaries // a hint is not asked for what a node has lost
+		// Fallback nodes do not count, because a node does not recover from hints.
+		replicas := w.receipt.Primaries
 		if !l.unsynced {
-			copies = min(copies, w.receipt.Durable)
+			replicas = min(replicas, w.receipt.Durable)
 		}
-		if (!l.calm || copies < 2) && w.mayMiss(l) && seen.After(l.at) {
+		if (!l.othersUp || replicas < 2) && w.isExposedTo(l) && readEnd.After(l.at) {
 			return true
 		}
 	}
 	return false
 }
 
-// accounted returns the writes whose effect is in found: they are there, or replaced by an
-// accounted write whose client had read them. Writes that began after until (if set) cannot
-// have replaced anything.
-func accounted(writes []*write, found map[vclock.RequestID]bool, until time.Time) map[vclock.RequestID]bool {
-	in := map[vclock.RequestID]bool{}
+// coveredWrites returns the writes in found, together with all writes that they have or may have
+// replaced, directly or indirectly. If until is not zero, writes that started after until are
+// ignored, because they cannot have replaced anything by then.
+func coveredWrites(writes []*write, found map[vclock.RequestID]bool, until time.Time) map[vclock.RequestID]bool {
+	covered := map[vclock.RequestID]bool{}
 	byID := map[vclock.RequestID]*write{}
 	for _, w := range writes {
 		byID[w.id] = w
@@ -172,19 +185,19 @@ func accounted(writes []*write, found map[vclock.RequestID]bool, until time.Time
 	var add func(id vclock.RequestID)
 	add = func(id vclock.RequestID) {
 		w := byID[id]
-		if w == nil || in[id] || !until.IsZero() && w.start.After(until) {
+		if w == nil || covered[id] || !until.IsZero() && w.start.After(until) {
 			return
 		}
-		in[id] = true
-		for s := range w.seen {
+		covered[id] = true
+		for s := range w.replaces {
 			add(s)
 		}
-		for s := range w.maybe {
+		for s := range w.mayReplace {
 			add(s)
 		}
 	}
 	for id := range found {
 		add(id)
 	}
-	return in
+	return covered
 }

@@ -16,56 +16,63 @@ import (
 	"cartwheel/vclock"
 )
 
-// at is a moment of a scripted history, in seconds.
-func at(seconds int) time.Time { return time.Unix(int64(1000+seconds), 0) }
+// atSecond returns the time of the given second of a scripted history.
+func atSecond(seconds int) time.Time { return time.Unix(int64(1000+seconds), 0) }
 
-// script is a history of one key; the moments of its requests are its own to choose.
+// script builds a history of one key with explicit request times, to test the checker.
 type script struct {
 	h     *History
 	key   ring.Key
 	final []vclock.RequestID
 }
 
-func scripted() *script { return &script{h: newHistory(plan{nodes: 3}), key: keyOf(0)} }
+func newScript() *script { return &script{h: newHistory(plan{nodes: 3}), key: clientKey(0)} }
 
-func id(name byte) vclock.RequestID { return vclock.RequestID{name} }
+func testID(name byte) vclock.RequestID { return vclock.RequestID{name} }
 
-func owners(n int) quorum.Receipt {
+// ownerReceipt returns the receipt of a request in which n of 3 owners took part.
+func ownerReceipt(n int) quorum.Receipt {
 	return quorum.Receipt{Replicas: n, Primaries: n, Durable: n, N: 3}
 }
 
-// write adds a write of a client that had read seen, acknowledged at end by a receipt.
+// write adds a write that replaces the writes in seen, and is acknowledged at end with the receipt
+// r.
 func (s *script) write(name byte, start, end int, r quorum.Receipt, seen ...byte) *script {
-	w := s.h.begin(write{id: id(name), key: s.key, start: at(start), seen: map[vclock.RequestID]bool{}, what: "write " + string(name)})
+	w := s.h.recordWrite(write{id: testID(name), key: s.key, start: atSecond(start), replaces: map[vclock.RequestID]bool{},
+		description: "write " + string(name)})
 	for _, n := range seen {
-		w.seen[id(n)] = true
+		w.replaces[testID(n)] = true
 	}
-	w.acked, w.receipt = at(end), r
+	w.acked, w.receipt = atSecond(end), r
 	return s
 }
 
-func (s *script) read(start, end int, r quorum.Receipt, firm bool, found ...byte) *script {
+// read adds a read that returned the writes in found.
+func (s *script) read(start, end int, r quorum.Receipt, repaired bool, found ...byte) *script {
 	m := map[vclock.RequestID]bool{}
 	for _, n := range found {
-		m[id(n)] = true
+		m[testID(n)] = true
 	}
-	s.h.read(read{key: s.key, found: m, start: at(start), end: at(end), receipt: r, firm: firm, what: fmt.Sprintf("read %d", start)})
+	s.h.recordRead(read{key: s.key, found: m, start: atSecond(start), end: atSecond(end), receipt: r, repaired: repaired,
+		description: fmt.Sprintf("read %d", start)})
 	return s
 }
 
-// lose adds a loss; the moments 0 stand for never.
-func (s *script) lose(when, since int, calm bool) *script {
-	l := loss{at: at(when), calm: calm}
-	if since > 0 {
-		l.since = at(since)
+// addLoss adds a data loss at the second when. convergedAt is the second of the last convergence,
+// or 0 if there was none.
+func (s *script) addLoss(when, convergedAt int, othersUp bool) *script {
+	l := loss{at: atSecond(when), othersUp: othersUp}
+	if convergedAt > 0 {
+		l.convergedAt = atSecond(convergedAt)
 	}
 	s.h.losses = append(s.h.losses, l)
 	return s
 }
 
-func (s *script) ends(names ...byte) *script {
+// endsWith sets the writes that the final object contains.
+func (s *script) endsWith(names ...byte) *script {
 	for _, n := range names {
-		s.final = append(s.final, id(n))
+		s.final = append(s.final, testID(n))
 	}
 	return s
 }
@@ -75,71 +82,84 @@ func TestHistoryCheck(t *testing.T) {
 	for _, c := range []struct {
 		name string
 		s    *script
-		want string // a part of the only violation; "" for none
+		want string // a substring of the only violation, or "" for none
 	}{
-		{"nothing happens", scripted(), ""},
-		{"a write is there", scripted().write('a', 1, 2, owners(2)).ends('a'), ""},
-		{"a write is lost", scripted().write('a', 1, 2, owners(2)), "lost: write a"},
-		{"a hinted write is lost", scripted().write('a', 1, 2, hinted), "lost: write a"},
-		{"replaced by who had read it", scripted().write('a', 1, 2, owners(2)).write('b', 3, 4, owners(2), 'a').ends('b'), ""},
-		{"replaced blindly", scripted().write('a', 1, 2, owners(2)).write('b', 3, 4, owners(2)).ends('b'), "lost: write a"},
-		{"a loss excuses one copy", scripted().write('a', 1, 2, owners(1)).lose(3, 0, true), ""},
-		{"a loss does not excuse two copies", scripted().write('a', 1, 2, owners(2)).lose(3, 0, false), "lost: write a"},
-		{"a loss before the write", scripted().lose(1, 0, false).write('a', 2, 3, owners(1)), "lost: write a"},
-		{"converged before the loss", scripted().write('a', 1, 2, owners(1)).lose(5, 3, false), "lost: write a"},
+		{"nothing happens", newScript(), ""},
+		{"a write survives", newScript().write('a', 1, 2, ownerReceipt(2)).endsWith('a'), ""},
+		{"a write is lost", newScript().write('a', 1, 2, ownerReceipt(2)), "is lost: write a"},
+		{"a hinted write is lost", newScript().write('a', 1, 2, hinted), "is lost: write a"},
+		{"replaced by a client that had read it",
+			newScript().write('a', 1, 2, ownerReceipt(2)).write('b', 3, 4, ownerReceipt(2), 'a').endsWith('b'), ""},
+		{"replaced blindly", newScript().write('a', 1, 2, ownerReceipt(2)).write('b', 3, 4, ownerReceipt(2)).endsWith('b'), "is lost: write a"},
+		{"a disk loss excuses a write with one replica", newScript().write('a', 1, 2, ownerReceipt(1)).addLoss(3, 0, true), ""},
+		{"a disk loss does not excuse a write with two replicas",
+			newScript().write('a', 1, 2, ownerReceipt(2)).addLoss(3, 0, false), "is lost: write a"},
+		{"a loss before the write", newScript().addLoss(1, 0, false).write('a', 2, 3, ownerReceipt(1)), "is lost: write a"},
+		{"converged before the loss", newScript().write('a', 1, 2, ownerReceipt(1)).addLoss(5, 3, false), "is lost: write a"},
 
-		{"quorum reads quorum", scripted().write('a', 1, 2, owners(2)).ends('a').read(3, 4, owners(2), false), "read 3 does not see write a"},
-		{"quorum reads one", scripted().write('a', 1, 2, owners(1)).ends('a').read(3, 4, owners(2), false), ""},
-		{"all reads one", scripted().write('a', 1, 2, owners(1)).ends('a').read(3, 4, owners(3), false), "does not see write a"},
-		{"a fallback's copy", scripted().write('a', 1, 2, hinted).ends('a').read(3, 4, owners(2), false), ""},
-		{"not acknowledged yet", scripted().write('a', 1, 4, owners(2)).ends('a').read(3, 5, owners(2), false), ""},
-		{"a later write cannot explain", scripted().write('a', 1, 2, owners(2)).write('b', 5, 6, owners(2), 'a').ends('b').
-			read(3, 4, owners(2), false, 'b'), "does not see write a"},
-		{"a calm loss", scripted().write('a', 1, 2, owners(2)).ends('a').lose(3, 0, true).read(4, 5, owners(2), false), "does not see write a"},
-		{"a calm loss of one copy", scripted().write('a', 1, 2, owners(1)).ends('a').lose(3, 0, true).read(4, 5, owners(3), false), ""},
-		{"a wild loss", scripted().write('a', 1, 2, owners(2)).ends('a').lose(3, 0, false).read(4, 5, owners(2), false), ""},
-		{"a wild loss after the read", scripted().write('a', 1, 2, owners(2)).ends('a').read(3, 4, owners(2), false).lose(6, 0, false), "does not see write a"},
+		{"R=2 must see W=2",
+			newScript().write('a', 1, 2, ownerReceipt(2)).endsWith('a').read(3, 4, ownerReceipt(2), false), "read 3 does not see write a"},
+		{"R=2 may miss W=1", newScript().write('a', 1, 2, ownerReceipt(1)).endsWith('a').read(3, 4, ownerReceipt(2), false), ""},
+		{"R=3 must see W=1", newScript().write('a', 1, 2, ownerReceipt(1)).endsWith('a').read(3, 4, ownerReceipt(3), false), "does not see write a"},
+		{"a fallback node does not count towards the overlap",
+			newScript().write('a', 1, 2, hinted).endsWith('a').read(3, 4, ownerReceipt(2), false), ""},
+		{"not acknowledged yet", newScript().write('a', 1, 4, ownerReceipt(2)).endsWith('a').read(3, 5, ownerReceipt(2), false), ""},
+		{"a later write does not excuse a stale read",
+			newScript().write('a', 1, 2, ownerReceipt(2)).write('b', 5, 6, ownerReceipt(2), 'a').endsWith('b').
+				read(3, 4, ownerReceipt(2), false, 'b'), "does not see write a"},
+		{"a loss with the other nodes up", newScript().write('a',
+			1, 2, ownerReceipt(2)).endsWith('a').addLoss(3, 0, true).read(4, 5, ownerReceipt(2), false), "does not see write a"},
+		{"a loss of the only replica with the other nodes up",
+			newScript().write('a', 1, 2, ownerReceipt(1)).endsWith('a').addLoss(3, 0, true).read(4, 5, ownerReceipt(3), false), ""},
+		{"a loss during other faults",
+			newScript().write('a', 1, 2, ownerReceipt(2)).endsWith('a').addLoss(3, 0, false).read(4, 5, ownerReceipt(2), false), ""},
+		{"a loss after the read", newScript().write('a',
+			1, 2, ownerReceipt(2)).endsWith('a').read(3, 4, ownerReceipt(2), false).addLoss(6, 0, false), "does not see write a"},
 
-		{"a firm read goes back", scripted().write('a', 1, 9, owners(1)).ends('a').read(2, 3, owners(2), true, 'a').read(4, 5, owners(2), false), "does not see 61000000, which read 2 saw"},
-		{"a read without repair goes back", scripted().write('a', 1, 9, owners(1)).ends('a').read(2, 3, owners(2), false, 'a').read(4, 5, owners(2), false), ""},
-		{"at the same time", scripted().write('a', 1, 9, owners(1)).ends('a').read(2, 5, owners(2), true, 'a').read(4, 5, owners(2), false), ""},
-		{"without an owner in common", scripted().write('a', 1, 9, owners(1)).ends('a').read(2, 3, owners(2), true, 'a').read(4, 5, owners(1), false), ""},
+		{"non-monotonic read after a repairing read", newScript().write('a', 1, 9, ownerReceipt(1)).endsWith('a').read(2,
+			3, ownerReceipt(2), true, 'a').read(4, 5, ownerReceipt(2), false), "does not see 61000000, which read 2 saw"},
+		{"non-monotonic read after an ordinary read", newScript().write('a',
+			1, 9, ownerReceipt(1)).endsWith('a').read(2, 3, ownerReceipt(2), false, 'a').read(4, 5, ownerReceipt(2), false), ""},
+		{"concurrent reads", newScript().write('a',
+			1, 9, ownerReceipt(1)).endsWith('a').read(2, 5, ownerReceipt(2), true, 'a').read(4, 5, ownerReceipt(2), false), ""},
+		{"reads without overlapping quorums", newScript().write('a',
+			1, 9, ownerReceipt(1)).endsWith('a').read(2, 3, ownerReceipt(2), true, 'a').read(4, 5, ownerReceipt(1), false), ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			var o vclock.Object
 			for _, id := range c.s.final {
 				o.Siblings = append(o.Siblings, vclock.Sibling{RequestID: id})
 			}
-			bad, _ := c.s.h.Check(map[ring.Key]vclock.Object{c.s.key: o})
-			if c.want == "" && len(bad) > 0 || c.want != "" && (len(bad) != 1 || !strings.Contains(bad[0], c.want)) {
-				t.Errorf("got %q, want %q", bad, c.want)
+			violations, _ := c.s.h.Check(map[ring.Key]vclock.Object{c.s.key: o})
+			if c.want == "" && len(violations) > 0 || c.want != "" && (len(violations) != 1 || !strings.Contains(violations[0], c.want)) {
+				t.Errorf("got %q, want %q", violations, c.want)
 			}
 		})
 	}
 }
 
-func TestHistoryObservesDots(t *testing.T) {
+func TestCheckDotsFindsReusedDotsAndUnknownValues(t *testing.T) {
 	h := newHistory(plan{nodes: 3})
 	for _, n := range []byte{'a', 'b'} {
-		h.begin(write{id: id(n), key: keyOf(0)})
-		h.observe(keyOf(0), vclock.Object{Siblings: []vclock.Sibling{{Dot: vclock.Dot{Counter: 1}, RequestID: id(n)}}})
+		h.recordWrite(write{id: testID(n), key: clientKey(0)})
+		h.checkDots(clientKey(0), vclock.Object{Siblings: []vclock.Sibling{{Dot: vclock.Dot{Counter: 1}, RequestID: testID(n)}}})
 	}
-	h.observe(keyOf(1), vclock.Object{Siblings: []vclock.Sibling{{Dot: vclock.Dot{Counter: 1}, RequestID: id('x')}}})
-	bad, _ := h.Check(nil)
-	if len(bad) != 2 || !strings.Contains(bad[0], "was used for two writes") || !strings.Contains(bad[1], "never written") {
-		t.Errorf("got %q", bad)
+	h.checkDots(clientKey(1), vclock.Object{Siblings: []vclock.Sibling{{Dot: vclock.Dot{Counter: 1}, RequestID: testID('x')}}})
+	violations, _ := h.Check(nil)
+	if len(violations) != 2 || !strings.Contains(violations[0], "was used for two writes") || !strings.Contains(violations[1], "never written") {
+		t.Errorf("got %q", violations)
 	}
 }
 
-func TestPlanIsTheSeeds(t *testing.T) {
+func TestPlanIsDeterministic(t *testing.T) {
 	seen := map[int]int{}
 	for seed := range uint64(200) {
 		p, again := newPlan(seed, rand.New(rand.NewPCG(seed, 0))), newPlan(seed, rand.New(rand.NewPCG(seed, 0)))
 		if p != again {
 			t.Fatalf("seed %d: %v and %v", seed, p, again)
 		}
-		if p.split >= p.span {
-			t.Errorf("%v: the split never ends", p)
+		if p.longPartition >= p.roundDuration {
+			t.Errorf("%v: the partition outlasts the round", p)
 		}
 		seen[p.nodes]++
 	}
@@ -173,8 +193,8 @@ func TestFlipBit(t *testing.T) {
 	for i := range data {
 		if got[i] != data[i] {
 			differ++
-			if from := bytes.Index(data, valueMark); i < from || i >= from+len(valueMark) {
-				t.Errorf("byte %d is outside of the value's mark", i)
+			if from := bytes.Index(data, valuePattern); i < from || i >= from+len(valuePattern) {
+				t.Errorf("byte %d is outside valuePattern", i)
 			}
 		}
 	}

@@ -11,57 +11,61 @@ import (
 	"cartwheel/vclock"
 )
 
-// session is one client: it remembers what it last read of each key.
-type session struct {
-	c     *Cluster
-	h     *History
-	name  string
-	rng   *rand.Rand
-	style style
-	think int // it waits up to so many milliseconds between two requests
-	last  map[ring.Key]view
-	ops   int
+// kvClient is the main workload. It reads, writes and deletes random keys through the coordinators
+// of random nodes, and records each request in the history.
+type kvClient struct {
+	c              *Cluster
+	h              *History
+	name           string
+	rng            *rand.Rand
+	style          quorumStyle
+	maxThinkMillis int // maximum pause between two requests
+	lastReads      map[ring.Key]readResult
+	ops            int
 }
 
-// style is what a client asks for as a rule.
-type style int
+// quorumStyle selects the quorum options that a client uses.
+type quorumStyle int
 
 const (
-	anyNode   style = iota // fallbacks may stand in for owners
-	ownersToo              // a majority of owners reads and writes, repaired before the answer: read your writes, monotonic reads
-	noSloppy               // fallbacks count for nothing
-	styles
+	sloppyQuorums quorumStyle = iota // fallback nodes count towards R and W
+	// ownerMajorities requires a majority of the owners (PR and PW), and makes reads repair before
+	// they respond. This gives read-your-writes and monotonic reads.
+	ownerMajorities
+	strictQuorums // fallback nodes do not count
+	numQuorumStyles
 )
 
-func keyOf(i int) ring.Key {
+// clientKey returns the i-th key of the main workload.
+func clientKey(i int) ring.Key {
 	return ring.Key{Type: "default", Bucket: "sim", Key: fmt.Sprintf("k%d", i)}
 }
 
-// run works until the deadline.
-func (s *session) run(until time.Time) {
+// run sends requests until the deadline.
+func (s *kvClient) run(until time.Time) {
 	for time.Now().Before(until) {
-		time.Sleep(time.Duration(s.rng.IntN(s.think)) * time.Millisecond)
+		time.Sleep(time.Duration(s.rng.IntN(s.maxThinkMillis)) * time.Millisecond)
 		if s.ops++; s.c.plan.reaps {
-			s.live()
+			s.runReapingStep()
 			continue
 		}
-		key := keyOf(s.rng.IntN(keys))
+		key := clientKey(s.rng.IntN(keyCount))
 		if s.rng.IntN(100) < 45 {
-			s.read(key)
+			s.readKey(key)
 		} else {
-			s.write(key)
+			s.writeKey(key)
 		}
 	}
 }
 
-// options draws levels: mostly majorities, sometimes others.
-func (s *session) options() quorum.Options {
+// randomOptions returns the quorum options for one request. Most requests use majorities.
+func (s *kvClient) randomOptions() quorum.Options {
 	o := quorum.Options{
-		N: s.c.plan.nval, Lossy: s.c.plan.lossy, R: quorum.LevelQuorum, W: quorum.LevelQuorum, DW: quorum.LevelQuorum, NotFoundOK: true,
+		N: s.c.plan.nval, Lossy: s.c.plan.lastWriteWins, R: quorum.LevelQuorum, W: quorum.LevelQuorum, DW: quorum.LevelQuorum, NotFoundOK: true,
 		Timeout: time.Duration(500+s.rng.IntN(4000)) * time.Millisecond,
 	}
-	sloppy(&o, s.style != noSloppy)
-	if s.style == ownersToo {
+	setSloppy(&o, s.style != strictQuorums)
+	if s.style == ownerMajorities {
 		o.PR, o.PW, o.RepairBefore = quorum.LevelQuorum, quorum.LevelQuorum, true
 		return o
 	}
@@ -78,123 +82,142 @@ func (s *session) options() quorum.Options {
 	return o
 }
 
-func (s *session) read(key ring.Key) { s.readAt(s.rng.IntN(len(s.c.machines)), key, s.options()) }
+// readKey reads a key through a random node.
+func (s *kvClient) readKey(key ring.Key) {
+	s.readVia(s.rng.IntN(len(s.c.machines)), key, s.randomOptions())
+}
 
-func (s *session) readAt(at int, key ring.Key, o quorum.Options) {
+// readVia reads a key through the given machine. If the read succeeds, it records the result in the
+// history and keeps the context for the client's next write.
+func (s *kvClient) readVia(via int, key ring.Key, o quorum.Options) {
 	var got quorum.GetResult
 	start := time.Now()
-	if !s.c.ask(at, func(c *quorum.Coordinator) (err error) {
+	if !s.c.callCoordinator(via, func(c *quorum.Coordinator) (err error) {
 		got, err = c.Get(context.Background(), quorum.GetRequest{Key: key, Options: o})
 		return err
 	}) {
 		return
 	}
-	s.learn(got.Object, read{key: key, start: start, receipt: got.Receipt, firm: o.RepairBefore, promise: promised(o, o.PR, o.R),
-		what: fmt.Sprintf("the read of %s at %s (r=%d, %+v)", s.name, s.c.machines[at].name, o.R, got.Receipt)})
-	s.last[key] = viewOf(key, got.Object)
+	s.recordResponse(got.Object, read{key: key, start: start, receipt: got.Receipt, repaired: o.RepairBefore, guarantee: guaranteeFor(o, o.PR, o.R),
+		description: fmt.Sprintf("the read of %s at %s (r=%d, %+v)", s.name, s.c.machines[via].name, o.R, got.Receipt)})
+	s.lastReads[key] = newReadResult(key, got.Object)
 }
 
-// learn notes an answer that showed an object.
-func (s *session) learn(o vclock.Object, r read) {
+// recordResponse records that a response contained the object o. r describes the request, and
+// recordResponse fills in its end time and result.
+func (s *kvClient) recordResponse(o vclock.Object, r read) {
 	if o.Missing() && r.receipt.Primaries == 0 {
-		return // a write that was forwarded answers without the object
+		return // the response to a forwarded write has no object
 	}
-	r.end, r.found = time.Now(), ids(o)
-	s.h.observe(r.key, o)
-	s.h.read(r)
+	r.end, r.found = time.Now(), requestIDs(o)
+	s.h.checkDots(r.key, o)
+	s.h.recordRead(r)
 }
 
-// ask has a node do something, and reports whether its client got an answer without an error.
-func (c *Cluster) ask(at int, do func(*quorum.Coordinator) error) bool {
-	n, life := c.running(at)
+// callCoordinator runs a request on the coordinator of the given machine, and reports whether a
+// real client would have received a successful response. It returns false if the node is down, or
+// has stopped during the request. It blocks while the process is frozen.
+func (c *Cluster) callCoordinator(via int, do func(*quorum.Coordinator) error) bool {
+	n, incarnation := c.runningNode(via)
 	if n == nil {
 		return false
 	}
-	still := &c.machines[at].disk.still
-	still.pass()
+	freeze := &c.machines[via].disk.freeze
+	freeze.waitForThaw()
 	err := do(n.Coordinator())
-	still.pass()
-	_, now := c.running(at)
-	return err == nil && now == life
+	freeze.waitForThaw()
+	_, current := c.runningNode(via)
+	return err == nil && current == incarnation
 }
 
-func (s *session) write(key ring.Key) {
-	o := s.options()
+// writeKey writes or deletes a key, usually with the context of the client's last read, and records
+// the request in the history.
+func (s *kvClient) writeKey(key ring.Key) {
+	o := s.randomOptions()
 	req := quorum.PutRequest{Key: key, ContentType: "text/plain", Options: o}
 	for i := range req.RequestID {
 		req.RequestID[i] = byte(s.rng.Uint32())
 	}
 	if req.RequestID.IsLasting() {
-		req.RequestID[0]++ // its record would stay for a day
+		// Avoid ids that look like idempotency keys, whose records would stay for a day.
+		req.RequestID[0]++
 	}
 	kind := "blind write"
-	seen := map[vclock.RequestID]bool{}
-	if known := s.last[key]; known.context != nil && s.rng.IntN(5) > 0 {
+	replaces := map[vclock.RequestID]bool{}
+	if lastRead := s.lastReads[key]; lastRead.context != nil && s.rng.IntN(5) > 0 {
 		kind = "write"
-		req.Context, seen = known.context, known.saw
+		req.Context, replaces = lastRead.context, lastRead.writes
 		if roll := s.rng.IntN(6); roll == 0 || s.c.plan.reaps && roll < 4 {
 			kind, req.Deleted = "delete", true
 		}
 	} else if !s.c.plan.reaps && s.rng.IntN(6) == 0 {
-		s.deleteAny(key, req.RequestID, o)
+		s.deleteWithoutContext(key, req.RequestID, o)
 		return
 	}
-	what := fmt.Sprintf("%s %x of %s (w=%d)", kind, req.RequestID[:4], s.name, o.W)
-	var life time.Duration
+	description := fmt.Sprintf("%s %x of %s (w=%d)", kind, req.RequestID[:4], s.name, o.W)
+	var ttl time.Duration
 	if !req.Deleted {
-		if life = s.lifetime(); life > 0 {
-			req.Expiry = time.Now().Add(life).UnixMilli()
+		if ttl = s.randomTTL(); ttl > 0 {
+			req.Expiry = time.Now().Add(ttl).UnixMilli()
 		}
-		req.Value = []byte(what)
+		req.Value = []byte(description)
 		if s.rng.IntN(60) == 0 {
-			req.Value = append(req.Value, make([]byte, 150<<10)...) // in chunks and, with siblings, in parts
+			// Occasionally write a value that the store splits into chunks. With siblings, the
+			// object also exceeds one transport frame.
+			req.Value = append(req.Value, make([]byte, 150<<10)...)
 		}
 	}
-	w := s.h.begin(write{id: req.RequestID, key: key, seen: seen, start: time.Now(), what: what, deleted: req.Deleted, life: life,
-		promise: promised(o, o.PW, o.W)})
-	s.insist(w, func(at int) bool {
+	w := s.h.recordWrite(write{id: req.RequestID, key: key, replaces: replaces, start: time.Now(), description: description,
+		deleted: req.Deleted, ttl: ttl,
+		guarantee: guaranteeFor(o, o.PW, o.W)})
+	s.sendWithRetries(w, func(via int) bool {
 		var res quorum.PutResult
-		req.Attempt = len(w.tries)
-		ok := s.c.ask(at, func(c *quorum.Coordinator) (err error) {
+		req.Attempt = len(w.attempts)
+		ok := s.c.callCoordinator(via, func(c *quorum.Coordinator) (err error) {
 			res, err = c.Put(context.Background(), req)
 			return err
 		})
 		if ok {
-			s.learn(res.Object, read{key: key, start: w.start, receipt: quorum.Receipt{N: res.Receipt.N}, what: "the response to " + what})
-			s.h.acknowledge(w, res.Receipt)
+			s.recordResponse(res.Object,
+				read{key: key, start: w.start, receipt: quorum.Receipt{N: res.Receipt.N}, description: "the response to " + description})
+			s.h.recordAck(w, res.Receipt)
 		}
 		return ok
 	})
 }
 
-// deleteAny deletes whatever is there. What that is only the node knows, which reads it first.
-func (s *session) deleteAny(key ring.Key, id vclock.RequestID, o quorum.Options) {
-	w := s.h.begin(write{id: id, key: key, seen: map[vclock.RequestID]bool{}, start: time.Now(),
-		what: fmt.Sprintf("delete %x of %s without a context (w=%d)", id[:4], s.name, o.W), any: true, looked: s.c.plan.owners(o),
-		promise: promised(o, o.PW, o.W)})
-	s.insist(w, func(at int) bool {
+// deleteWithoutContext sends a delete for which the coordinator reads the context itself. The
+// client cannot know which writes the delete replaced, so resolveDeletes works that out later.
+func (s *kvClient) deleteWithoutContext(key ring.Key, id vclock.RequestID, o quorum.Options) {
+	w := s.h.recordWrite(write{id: id, key: key, replaces: map[vclock.RequestID]bool{}, start: time.Now(),
+		description: fmt.Sprintf("delete %x of %s without a context (w=%d)", id[:4], s.name, o.W), deletesAll: true,
+		minOwnersRead: s.c.plan.minOwnersRead(o),
+		guarantee:     guaranteeFor(o, o.PW, o.W)})
+	s.sendWithRetries(w, func(via int) bool {
 		var res quorum.DeleteResult
-		ok := s.c.ask(at, func(c *quorum.Coordinator) (err error) {
-			res, err = c.Delete(context.Background(), quorum.DeleteRequest{Key: key, RequestID: id, Attempt: len(w.tries), Options: o})
+		ok := s.c.callCoordinator(via, func(c *quorum.Coordinator) (err error) {
+			res, err = c.Delete(context.Background(), quorum.DeleteRequest{Key: key, RequestID: id, Attempt: len(w.attempts), Options: o})
 			return err
 		})
 		switch {
 		case ok && res.NotFound:
-			s.learn(res.Object, read{key: key, start: w.tries[len(w.tries)-1].at, receipt: res.Receipt, what: "the read before " + w.what})
+			s.recordResponse(res.Object,
+				read{key: key, start: w.attempts[len(w.attempts)-1].at, receipt: res.Receipt, description: "the read before " + w.description})
 		case ok:
-			s.h.acknowledge(w, res.Receipt)
+			s.h.recordAck(w, res.Receipt)
 		}
 		return ok
 	})
 }
 
-// insist has a client try a write at one node after the other until it is acknowledged, or it gives
-// up. Tries with one id are one write, though more than one node may have stored it.
-func (s *session) insist(w *write, put func(at int) bool) {
+// sendWithRetries calls put with a random machine up to three times, until the write is
+// acknowledged. All attempts share one request id and count as one write, although several nodes
+// may store it. Reaping histories never retry.
+func (s *kvClient) sendWithRetries(w *write, put func(via int) bool) {
 	for range 1 + s.rng.IntN(3) {
-		at := s.rng.IntN(len(s.c.machines))
-		w.tries = append(w.tries, try{s.c.machines[at].name, time.Now()})
-		if put(at) || s.c.plan.reaps {
+		via := s.rng.IntN(len(s.c.machines))
+		w.attempts = append(w.attempts, attempt{s.c.machines[via].name, time.Now()})
+		if put(via) || s.c.plan.reaps {
 			return
 		}
 	}

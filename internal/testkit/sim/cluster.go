@@ -21,88 +21,93 @@ import (
 	"cartwheel/storage"
 )
 
-// machine is one host with its disk, and the node that runs on it now, if any.
+// machine is a simulated host with its disk, its clock and the node that currently runs on it, if
+// any.
 type machine struct {
-	name, host string
-	dir        string // the data directory; another one after each power cut
-	disk       disk
-	clock      clock
-	desk       chan struct{} // has a token while an operator talks with the node: see order
+	name, host  string
+	dir         string // the data directory, which changes with each power cut
+	disk        disk
+	clock       clock
+	operatorSem chan struct{} // serializes operator requests; see requestChange
 
-	mu   sync.Mutex
-	life int        // counts starts and ends: an answer is an answer only within one life
-	node *node.Node // nil while down
-	part part       // what operators want of it
+	mu sync.Mutex
+	// incarnation increases whenever a node starts or stops. A response is valid only if the
+	// incarnation did not change during the request.
+	incarnation int
+	node        *node.Node // nil while the node is down
+	intent      intent     // whether the operators want the machine in the cluster
 
-	joins    bool   // its node joins a ring, and is not one of the first
-	joining  bool   // it has yet to become a member
-	refused  bool   // the members do not take the node that was started last
-	expelled bool   // it was given up while it lived
-	replace  string // the member whose place it takes
-	stop     context.CancelFunc
-	done     chan error
+	joinsExisting bool   // the node joins an existing cluster instead of bootstrapping
+	joining       bool   // the node is not a full member yet
+	rejected      bool   // the last node exited because it was refused or removed
+	forceRemoved  bool   // the node was force-removed while it was running
+	replaces      string // the name of the member that the node replaces
+	stop          context.CancelFunc
+	done          chan error
 }
 
-// Cluster is a simulated cluster.
+// Cluster is a set of simulated machines on one in-memory network.
 type Cluster struct {
 	t        testing.TB
 	net      *memnet.Net
 	machines []*machine
 	plan     plan
-	disks    string
+	dataRoot string
 	log      *slog.Logger
 	http     *http.Client
 
-	mu      sync.Mutex // guards what follows
-	work    Work       // of nodes that have ended
-	started time.Time
-	buried  map[string]bool // uuids of nodes that are gone for ever
-	lost    []string        // of them those that operators have to give up
-	minRing uint64          // lower ring versions exist only in old copies of data directories
+	mu             sync.Mutex  // guards the following fields
+	stoppedStats   RepairStats // summed over the nodes that were stopped
+	lastStartedAt  time.Time
+	retired        map[string]bool // UUIDs of nodes that will never run again
+	toForceRemove  []string        // UUIDs of dead nodes that an operator must force-remove
+	minRingVersion uint64          // lower versions exist only in old snapshots of data directories
 }
 
-// newCluster starts the nodes of a plan and waits until they serve.
+// newCluster creates the machines of a plan, starts the initial nodes, and waits until they are
+// ready.
 func newCluster(t testing.TB, p plan, rng *rand.Rand, log *slog.Logger) *Cluster {
-	c := &Cluster{t: t, plan: p, disks: t.TempDir(), log: log, buried: map[string]bool{},
-		net: memnet.New(memnet.Config{Seed: rng.Uint64(), Link: goodLink})}
-	c.http = c.newHTTP()
+	c := &Cluster{t: t, plan: p, dataRoot: t.TempDir(), log: log, retired: map[string]bool{},
+		net: memnet.New(memnet.Config{Seed: rng.Uint64(), Link: healthyLink})}
+	c.http = c.newHTTPClient()
 	for i := range p.nodes + p.spare {
 		name := fmt.Sprintf("n%d", i+1)
 		c.machines = append(c.machines, &machine{
-			name: name, host: fmt.Sprintf("10.0.0.%d", i+1), dir: filepath.Join(c.disks, name), desk: make(chan struct{}, 1),
+			name: name, host: fmt.Sprintf("10.0.0.%d", i+1), dir: filepath.Join(c.dataRoot, name), operatorSem: make(chan struct{}, 1),
 			disk: disk{rng: rand.New(rand.NewPCG(rng.Uint64(), 3))},
 		})
 	}
 	for i, m := range c.machines[:p.nodes] {
-		m.part = member
-		c.start(i)
+		m.intent = intentMember
+		c.startNode(i)
 	}
-	c.await("the bootstrap", func() bool { return c.serving() == p.nodes })
+	c.waitFor("the cluster to bootstrap", func() bool { return c.countReady() == p.nodes })
 	return c
 }
 
 func peerAddr(m *machine) string { return m.host + ":7000" }
 
-// config returns the configuration of node i on a machine.
-func (c *Cluster) config(i int, m *machine) node.Config {
+// nodeConfig returns the configuration for node i when it runs on m. m is machine i, except for a
+// clone.
+func (c *Cluster) nodeConfig(i int, m *machine) node.Config {
 	cfg := node.Config{
 		Name: m.name, DataDir: m.dir, HTTP: m.host + ":80", Peer: peerAddr(m), Insecure: true,
 		Join: []string{peerAddr(c.machines[(i+1)%c.plan.nodes]), peerAddr(c.machines[0])}, Expect: c.plan.nodes,
-		Partitions: 16, N: 3, Durability: c.plan.durability(i), Network: c.net.Host(m.host), Logger: c.log.With("on", m.name),
-		Storage: storage.Config{MemTableBytes: 1 << 20, CommitTimeout: hungAfter, Commit: m.disk.commit,
-			FreeBytes: m.disk.free, Now: m.clock.now},
+		Partitions: 16, N: 3, Durability: c.plan.durabilityOf(i), Network: c.net.Host(m.host), Logger: c.log.With("on", m.name),
+		Storage: storage.Config{MemTableBytes: 1 << 20, CommitTimeout: commitTimeout, Commit: m.disk.commit,
+			FreeBytes: m.disk.freeBytes, Now: m.clock.now},
 		Gossip: gossip.Config{RejoinEvery: 2 * time.Second},
 		Quorum: quorum.Config{FollowUpTimeout: 3 * time.Second},
 	}
-	configure(&cfg, c.plan)
+	configureRepair(&cfg, c.plan)
 	if c.plan.zones > 0 {
 		cfg.Zone = fmt.Sprint("z", i%c.plan.zones)
 	}
 	if c.plan.nodes == 1 {
 		cfg.Join = nil
 	}
-	if m.joins {
-		cfg.Join, cfg.Expect, cfg.Replace = nil, 1, m.replace
+	if m.joinsExisting {
+		cfg.Join, cfg.Expect, cfg.Replace = nil, 1, m.replaces
 		for _, other := range c.machines {
 			if other != m {
 				cfg.Join = append(cfg.Join, peerAddr(other))
@@ -112,10 +117,11 @@ func (c *Cluster) config(i int, m *machine) node.Config {
 	return cfg
 }
 
-// start boots the node of machine i on the disk that it has.
-func (c *Cluster) start(i int) {
+// startNode starts a node on the current data directory of machine i. It does not wait until the
+// node is ready.
+func (c *Cluster) startNode(i int) {
 	m := c.machines[i]
-	n, err := node.New(c.config(i, m))
+	n, err := node.New(c.nodeConfig(i, m))
 	if err != nil {
 		c.t.Errorf("start %s: %v", m.name, err)
 		return
@@ -124,36 +130,37 @@ func (c *Cluster) start(i int) {
 	done := make(chan error, 1)
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.life++
-	m.node, m.stop, m.done, m.refused = n, stop, done, false
+	m.incarnation++
+	m.node, m.stop, m.done, m.rejected = n, stop, done, false
 	go func() {
 		err := n.Run(ctx)
-		c.ended(m, n, err)
+		c.handleExit(m, n, err)
 		done <- err
 	}()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.started = time.Now()
+	c.lastStartedAt = time.Now()
 }
 
-// lastStart returns when a node was last started.
+// lastStart returns the time at which any node was last started.
 func (c *Cluster) lastStart() time.Time {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.started
+	return c.lastStartedAt
 }
 
-// running returns the node of machine i, nil while it is down, and the number of its life.
-func (c *Cluster) running(i int) (*node.Node, int) {
+// runningNode returns the node of machine i, or nil if it is down, and the machine's incarnation.
+func (c *Cluster) runningNode(i int) (*node.Node, int) {
 	m := c.machines[i]
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.node, m.life
+	return m.node, m.incarnation
 }
 
-// detachNode takes the node of machine i away from the clients; what it answers from now on counts
-// as no answer.
-func (c *Cluster) detachNode(i int) (stop context.CancelFunc, done chan error, fenced bool) {
+// detachNode marks the node of machine i as down, so that clients ignore its remaining responses.
+// The caller must call stop and wait for done. stop is nil if no node was running. readOnly reports
+// that the node had a ring but was not ready, as in read-only mode.
+func (c *Cluster) detachNode(i int) (stop context.CancelFunc, done chan error, readOnly bool) {
 	m := c.machines[i]
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -161,65 +168,68 @@ func (c *Cluster) detachNode(i int) (stop context.CancelFunc, done chan error, f
 		return nil, nil, false
 	}
 	c.mu.Lock()
-	c.work.add(work(m.node))
+	c.stoppedStats.add(repairStatsOf(m.node))
 	c.mu.Unlock()
-	fenced = m.node.View() != nil && m.node.Ready() != nil
-	m.life++
+	readOnly = m.node.View() != nil && m.node.Ready() != nil
+	m.incarnation++
 	m.node = nil
-	return m.stop, m.done, fenced
+	return m.stop, m.done, readOnly
 }
 
-// halt stops the node of machine i in order.
-func (c *Cluster) halt(i int) {
+// stopNode shuts the node of machine i down gracefully and waits for it to exit. It does nothing if
+// the node is down.
+func (c *Cluster) stopNode(i int) {
 	m := c.machines[i]
-	if stop, done, fenced := c.detachNode(i); stop != nil {
+	if stop, done, readOnly := c.detachNode(i); stop != nil {
 		stop()
-		// A store that was fenced may say at its end what is wrong with the disk.
-		if err := <-done; err != nil && !fenced && !errors.Is(err, membership.ErrRemoved) {
+		// A store in read-only mode may return its disk error when it closes.
+		if err := <-done; err != nil && !readOnly && !errors.Is(err, membership.ErrRemoved) {
 			c.t.Errorf("stop %s: %v", m.name, err)
 		}
 	}
 }
 
-// crash cuts the power of machine i: its connections are gone at once, and of its disk only
-// what had been synced is left. With durability=os that is a loss; calm as in [loss].
-func (c *Cluster) crash(h *History, i int, calm bool, rng *rand.Rand) {
+// crashNode simulates a power cut of machine i. Its connections are dropped immediately, and its
+// disk keeps only synced data. With durability=os, crashNode records this as a data loss in h; see
+// loss.othersUp for the meaning of othersUp.
+func (c *Cluster) crashNode(h *History, i int, othersUp bool, rng *rand.Rand) {
 	m := c.machines[i]
 	stop, done, _ := c.detachNode(i)
 	if stop == nil {
 		return
 	}
 	c.net.Crash(m.host)
-	if c.plan.durability(i) == storage.OS {
-		h.lose(loss{unsynced: true, calm: calm})
+	if c.plan.durabilityOf(i) == storage.OS {
+		h.recordLoss(loss{unsynced: true, othersUp: othersUp})
 	}
-	disk := filepath.Join(c.disks, fmt.Sprintf("%s-life%d", m.name, m.life))
-	if err := powerCut(m.dir, disk, rng.Uint64()); err != nil {
+	disk := filepath.Join(c.dataRoot, fmt.Sprintf("%s-crash%d", m.name, m.incarnation))
+	if err := copyAfterPowerCut(m.dir, disk, rng.Uint64()); err != nil {
 		c.t.Errorf("cut the power of %s: %v", m.name, err)
 	}
-	// What still runs in the old process reaches nobody and a disk that is thrown away.
+	// The old node's shutdown has no effect, because its host has crashed and its directory is
+	// about to be deleted.
 	stop()
 	<-done
 	if err := os.RemoveAll(m.dir); err != nil {
-		c.t.Errorf("throw the old disk of %s away: %v", m.name, err)
+		c.t.Errorf("delete the old data directory of %s: %v", m.name, err)
 	}
 	m.dir = disk
 }
 
-// serving returns how many nodes are up and have a ring.
-func (c *Cluster) serving() (n int) {
+// countReady returns the number of nodes that are running and ready.
+func (c *Cluster) countReady() (n int) {
 	for i := range c.machines {
-		if node, _ := c.running(i); node != nil && node.Ready() == nil {
+		if node, _ := c.runningNode(i); node != nil && node.Ready() == nil {
 			n++
 		}
 	}
 	return n
 }
 
-// together returns whether every node sees every other one alive.
-func (c *Cluster) together() bool {
-	for _, i := range c.up() {
-		node, _ := c.running(i)
+// allMembersUp reports whether every active machine has a ready node that sees all members as up.
+func (c *Cluster) allMembersUp() bool {
+	for _, i := range c.activeMachines() {
+		node, _ := c.runningNode(i)
 		if node == nil || node.Ready() != nil {
 			return false
 		}
@@ -232,39 +242,44 @@ func (c *Cluster) together() bool {
 	return true
 }
 
-// patience is how long a whole cluster may take to be as it should: longer than any backoff.
-const patience = time.Minute
+// waitTimeout limits how long a cluster without faults may take to reach an expected state. It is
+// longer than any backoff in a node.
+const waitTimeout = time.Minute
 
-// await waits, in the bubble's time, for something that must come about.
-func (c *Cluster) await(what string, ok func() bool) bool { return c.within(patience, what, ok) }
+// waitFor polls ok until it returns true. After waitTimeout of virtual time, it fails the test and
+// returns false. what describes the condition in the failure message.
+func (c *Cluster) waitFor(what string, ok func() bool) bool {
+	return c.waitForWithin(waitTimeout, what, ok)
+}
 
-func (c *Cluster) within(patience time.Duration, what string, ok func() bool) bool {
-	for limit := time.Now().Add(patience); time.Now().Before(limit); {
+// waitForWithin is like waitFor, with the given timeout.
+func (c *Cluster) waitForWithin(timeout time.Duration, what string, ok func() bool) bool {
+	for limit := time.Now().Add(timeout); time.Now().Before(limit); {
 		if ok() {
 			return true
 		}
 		time.Sleep(100 * time.Millisecond)
 	}
-	c.t.Errorf("%v passed without %s", patience, what)
+	c.t.Errorf("timed out after %v while waiting for %s", timeout, what)
 	return false
 }
 
-// total returns what all nodes did so far.
-func (c *Cluster) total() Work {
+// totalStats returns the sum of the repair statistics of the running and the stopped nodes.
+func (c *Cluster) totalStats() RepairStats {
 	c.mu.Lock()
-	sum := c.work
+	sum := c.stoppedStats
 	c.mu.Unlock()
 	for i := range c.machines {
-		if n, _ := c.running(i); n != nil {
-			sum.add(work(n))
+		if n, _ := c.runningNode(i); n != nil {
+			sum.add(repairStatsOf(n))
 		}
 	}
 	return sum
 }
 
-// close stops all nodes.
-func (c *Cluster) close() {
+// stopAllNodes shuts all nodes down gracefully.
+func (c *Cluster) stopAllNodes() {
 	for i := range c.machines {
-		c.halt(i)
+		c.stopNode(i)
 	}
 }

@@ -13,127 +13,133 @@ import (
 )
 
 const (
-	// objectsDir is where a data directory has its store.
+	// objectsDir is the subdirectory of a data directory that holds the store.
 	objectsDir = "objects"
-	// goneDir is where it is while the disk is unplugged.
-	goneDir = "unplugged"
-	// hungAfter is the commit timeout of the simulated nodes: shorter than in production, so that
-	// a hanging disk is found within a history.
-	hungAfter = 4 * time.Second
+	// unpluggedDir is the name of the store's directory while the disk is unplugged.
+	unpluggedDir = "unplugged"
+	// commitTimeout is the time after which a simulated node treats its disk as hung. It is shorter
+	// than in production, so that it expires within a history.
+	commitTimeout = 4 * time.Second
 )
 
-// disk is how a machine's disk behaves at the moment. It is safe for concurrent use.
+// disk injects delays, errors and lack of space into a machine's store. It is safe for concurrent
+// use.
 type disk struct {
-	mu   sync.Mutex
-	rng  *rand.Rand
-	hang time.Duration // the next transaction takes so long
-	fail failure       // of the next transaction
-	full bool
-	room int64 // the free bytes while the disk is full
+	mu           sync.Mutex
+	rng          *rand.Rand
+	nextDelay    time.Duration // duration of the next commit, if not 0
+	nextFailure  commitFailure // how the next commit fails
+	full         bool
+	freeWhenFull int64 // free bytes while full is set
 
-	still standstill // of the process that uses it
+	freeze processFreeze // blocks commits while the node's process is frozen
 }
 
-// failure is how a transaction fails.
-type failure uint8
+// commitFailure is the way in which a commit fails.
+type commitFailure uint8
 
 const (
-	works      failure = iota
-	failsWrite         // nothing is stored
-	failsSync          // it is stored, and nobody can be sure
+	noFailure    commitFailure = iota
+	writeFailure               // the commit fails and stores nothing
+	syncFailure                // the commit stores the data, but returns an error
 )
 
 var errDisk = errors.New("sim: input/output error")
 
-// commit makes a transaction durable by calling store. About every third takes a while, so that
-// power cuts also hit writes that others have heard of and this node has not stored.
+// commit is the store's commit hook. It calls store, and injects any pending delay or failure.
+// About every third commit is slow, so that power cuts also hit writes that were sent to other
+// replicas but are not yet stored locally.
 func (d *disk) commit(store func() error) error {
 	d.mu.Lock()
-	length, fail := d.hang, d.fail
-	d.hang, d.fail = 0, works
-	if length == 0 && d.rng.IntN(3) == 0 {
-		length = time.Duration(d.rng.IntN(60)) * time.Millisecond
+	duration, fail := d.nextDelay, d.nextFailure
+	d.nextDelay, d.nextFailure = 0, noFailure
+	if duration == 0 && d.rng.IntN(3) == 0 {
+		duration = time.Duration(d.rng.IntN(60)) * time.Millisecond
 	}
 	d.mu.Unlock()
-	time.Sleep(length)
-	d.still.pass()
-	defer d.still.pass()
-	if fail == failsWrite {
+	time.Sleep(duration)
+	d.freeze.waitForThaw()
+	defer d.freeze.waitForThaw()
+	if fail == writeFailure {
 		return errDisk
 	}
 	if err := store(); err != nil {
 		return err
 	}
-	if fail == failsSync {
+	if fail == syncFailure {
 		return errDisk
 	}
 	return nil
 }
 
-// free returns the free bytes.
-func (d *disk) free() int64 {
+// freeBytes is the store's hook for the free disk space.
+func (d *disk) freeBytes() int64 {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.full {
-		return d.room
+		return d.freeWhenFull
 	}
 	return 1 << 40
 }
 
-// fill leaves only so many bytes free, until enlarge is called.
-func (d *disk) fill(room int64) {
+// limitSpace makes the disk report only freeBytes of free space, until restoreSpace is called.
+func (d *disk) limitSpace(freeBytes int64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.full, d.room = true, room
+	d.full, d.freeWhenFull = true, freeBytes
 }
 
-func (d *disk) enlarge() {
+// restoreSpace undoes limitSpace.
+func (d *disk) restoreSpace() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.full = false
 }
 
-// failNext makes the next transaction fail.
-func (d *disk) failNext(how failure) {
+// failNext makes the next commit fail in the given way.
+func (d *disk) failNext(how commitFailure) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.fail = how
+	d.nextFailure = how
 }
 
-// clock is a machine's wall clock: the bubble's, off by so much. It is safe for concurrent use.
+// clock is a machine's wall clock, which is the bubble's time plus an offset. It is safe for
+// concurrent use.
 type clock struct{ offset atomic.Int64 }
 
 func (c *clock) now() time.Time { return time.Now().Add(time.Duration(c.offset.Load())) }
 
-// hangFor makes the next transaction take that long.
-func (d *disk) hangFor(length time.Duration) {
+// hangFor makes the next commit take the given time.
+func (d *disk) hangFor(duration time.Duration) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.hang = length
+	d.nextDelay = duration
 }
 
-// unplug takes the disk away from a running store: what it asks of the directory fails from now
-// on. plug brings it back; it does nothing to a disk that is there.
-func unplug(dir string) error {
-	return os.Rename(filepath.Join(dir, objectsDir), filepath.Join(dir, goneDir))
+// unplugDisk simulates the removal of a disk by renaming the directory of a running store, so that
+// the store's operations on that path fail.
+func unplugDisk(dir string) error {
+	return os.Rename(filepath.Join(dir, objectsDir), filepath.Join(dir, unpluggedDir))
 }
 
-func plug(dir string) error {
-	err := os.Rename(filepath.Join(dir, goneDir), filepath.Join(dir, objectsDir))
+// replugDisk undoes unplugDisk. It does nothing if the disk is not unplugged.
+func replugDisk(dir string) error {
+	err := os.Rename(filepath.Join(dir, unpluggedDir), filepath.Join(dir, objectsDir))
 	if errors.Is(err, os.ErrNotExist) {
 		return nil
 	}
 	return err
 }
 
-// wipe deletes the objects of a stopped node and leaves all else.
-func wipe(dir string) error { return os.RemoveAll(filepath.Join(dir, objectsDir)) }
+// wipeObjects deletes the store of a stopped node, and keeps its metadata files.
+func wipeObjects(dir string) error { return os.RemoveAll(filepath.Join(dir, objectsDir)) }
 
-// valueMark is in every value that a client writes with a text: see session.write.
-var valueMark = []byte(" of c")
+// valuePattern occurs in every value that kvClient.writeKey writes, which lets flipBit find values
+// in a table.
+var valuePattern = []byte(" of c")
 
-// flipBit flips one bit within a stored value of a stopped node. It reports false if no table
-// has a value: then nothing was done.
+// flipBit flips one bit of a random value in the Badger tables of a stopped node. It returns false
+// if the tables contain no value.
 func flipBit(dir string, rng *rand.Rand) (bool, error) {
 	tables, err := filepath.Glob(filepath.Join(dir, objectsDir, "*.sst"))
 	if err != nil {
@@ -150,7 +156,7 @@ func flipBit(dir string, rng *rand.Rand) (bool, error) {
 			return false, err
 		}
 		for at := 0; ; at++ {
-			i := bytes.Index(data[at:], valueMark)
+			i := bytes.Index(data[at:], valuePattern)
 			if i < 0 {
 				break
 			}
@@ -166,7 +172,7 @@ func flipBit(dir string, rng *rand.Rand) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	data[p.offset+rng.IntN(len(valueMark))] ^= 1 << rng.IntN(8)
+	data[p.offset+rng.IntN(len(valuePattern))] ^= 1 << rng.IntN(8)
 	if err := os.WriteFile(p.table, data, 0o644); err != nil {
 		return false, fmt.Errorf("flip a bit: %w", err)
 	}

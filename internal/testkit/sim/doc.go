@@ -1,70 +1,102 @@
-// Package sim runs whole clusters inside a testing/synctest bubble: real nodes with real
-// stores on disk, over an in-memory network, under a seeded schedule of faults, and checks
-// what clients saw.
+// Package sim tests whole clusters with randomized fault injection, in the style of Jepsen. It runs
+// real nodes with real stores inside a testing/synctest bubble, connects them with an in-memory
+// network, injects faults, and checks what the clients observed.
 //
-// A history has a cluster, clients and a nemesis, all driven by one seed. The cluster has one to five
-// nodes, with durability fsync, os or a mixture; the clients' bucket has n_val 3 or another one, and
-// keeps siblings or lets the last write win. The clients read, write with what they read, write blindly,
-// and delete, also without a context, through random nodes, and repeat at other nodes what was not
-// acknowledged, under the same id; most let fallbacks stand in for owners, some want owners only. In
-// some histories new buckets get other properties while they are first written to. The nemesis
+// One run with its own random seed is called a history. The bubble's clock is virtual, so a minute
+// of faults takes about a second. The seed determines the workload and the faults, but not the
+// scheduling of goroutines, so a failing seed may need several runs to fail again. Replay a seed
+// with "make sim SEED=n".
 //
-//   - cuts links one way or both, isolates machines, leaves one machine as the only bridge between
-//     two halves, lets links flap, splits the cluster for more than a minute;
-//   - drops, doubles and delays packets, resets connections, pauses hosts, lets processes stand still
-//     with their disk;
-//   - stops nodes, one or all, and crashes them with the power: what their disk had not synced is
-//     gone;
-//   - lets disks hang, and takes them away from a running node;
-//   - lets a disk lose what it had stored durably: everything, one record to a flipped bit, or all
-//     that is newer than a copy that is put back; but
-//     never at two nodes before all copies are whole again, so that a write that two disks had is
-//     never gone from all.
+// # Where to start
 //
-// In half of the histories there are more machines than the first ring has, and operators change the members meanwhile
-// (operators.go): nodes join, leave, get another weight, are replaced when their disks are gone, and are given up though they live.
-// Two operators want different things at once, and some give a change up. In the end there is one settled ring, with just the members
-// that they want; who was removed has ended of itself.
+//	sim.go        Run, and the steps of one round
+//	plan.go       the parameters that a seed selects
+//	cluster.go    machines, and how nodes start, stop and crash
+//	client*.go    the workloads
+//	nemesis.go    the fault injector; faults_*.go implement the faults
+//	history.go    the record of all requests; check*.go verify it
+//	recovery*.go  recovery histories
 //
-// A round ends with everything mended and no requests. Then the cluster has to converge by itself:
-// within bounded time all owners of every key have the same object, no hint is kept, and nothing
-// is left to repair; and it stays so. These must hold ([History.Check]):
+// To add a fault, write a method of nemesis and add it to one of the fault tables. Any change to
+// the tables, or to the order in which random numbers are drawn, changes what the regression seeds
+// in sim_test.go test.
 //
-//   - no acknowledged write is lost: it is there, or a write whose client had read it is. Excused
-//     are writes that were acknowledged with one durable copy before a disk lost data;
-//   - a read sees every write that was acknowledged before it began, if the owners that the two
-//     counted must have one in common. Fallbacks promise no more than the line above;
-//   - what a read with repair before the answer has seen, later reads see, likewise. With owners'
-//     majorities each client so reads its own writes, and never goes back;
-//   - what was replaced is gone for good: no answer, and not the final state, shows a write beside one
-//     whose client had read it, or after such a one that it must know (returned.go has the rule). Writes
-//     count, not dots: however often and wherever one was stored, it is replaced once;
-//   - no dot was ever used for two writes.
+// # Workload
 //
-// Where the last write wins only the latter two hold, and that something is left.
+// A cluster starts with one to five nodes, whose durability is fsync, os or a mixture. The clients'
+// bucket has a random n_val, and either keeps siblings or uses last-write-wins. The clients read,
+// write and delete through random nodes, with and without a context. They retry an unacknowledged
+// write with the same request id. Some clients use sloppy quorums, and others count only owners.
+// Additional clients list keys, resend writes over HTTP with an Idempotency-Key, and change the
+// properties of new buckets during their first write.
 //
-// One more client lists. A list that is not an error has every key, once, that all owners had before the first
-// fault, whatever became of their disks since, and none that nobody wrote; when all have converged, every node
-// lists just what lives.
+// # Faults
 //
-// Another one speaks HTTP and gives each write an Idempotency-Key, under which it repeats it, also when it has
-// replaced it. If all owners had the write and none was started again since, it stays replaced. In a quarter
-// of the histories only links fail, so that this is so for all of its writes.
+// The nemesis injects these faults:
 //
-// Every other history reaps at full speed, and some of its values expire (reaping.go). A delete or an expired value may
-// then be gone with all that it replaced. There nodes also stay away with their hints, and clones run beside their originals.
-// All else holds as above, and in the end no record is left of a key that has ended.
+//   - It cuts links in one or both directions, isolates machines, leaves one machine as the only
+//     bridge between two halves, makes links flap, and partitions the cluster for more than a
+//     minute.
+//   - It drops, duplicates and delays packets, resets connections, pauses hosts, freezes processes,
+//     and makes clocks jump.
+//   - It restarts or crashes one node or all nodes. A crash is a power cut, which loses all unsynced
+//     data.
+//   - It makes disks hang, fail or fill up, and unplugs them from running nodes.
+//   - It destroys durable data: a whole store, one record (by a flipped bit), or everything that is
+//     newer than a snapshot. This happens to at most one node before the cluster converges again, so
+//     a write that was on two disks always survives.
 //
-// Every third seed stands for a recovery history instead (recovery.go). There an operator deals with four mishaps, one
-// after the other, while clients read and write: old snapshots, backups and restores, bucket drops, dead members that
-// are removed or replaced, corrupt or full disks, and missing metadata files. After each one the cluster has to
-// converge, and these rules must hold:
+// Half of the histories have spare machines, and operators change the membership while the faults
+// occur. Nodes join, leave, change their weight, are replaced after losing their disks, and are
+// force-removed while they still run. Operators also request concurrent changes, and cancel
+// changes. Eventually all nodes must have the same settled ring with exactly the intended members,
+// and every removed node must have exited.
 //
-//   - unless the operator has used --force, every acknowledged write is readable and no replaced value is back, or
-//     else the cluster reports data loss;
-//   - the cluster reports data loss only if the lost copies could have been the only ones.
+// # Invariants
 //
-// The clock is the bubble's, so a minute of faults takes a second. The schedule is a
-// function of the seed; the interleaving of goroutines is not, so a seed that failed may
-// need several runs to fail again.
+// At the end of a round, all faults are healed and the clients stop. The cluster must then converge
+// by itself within a time limit, and stay converged: all owners of every key have the same object,
+// and no hints or repairs are pending. [History.Check] then verifies these invariants:
+//
+//   - No acknowledged write is lost. The final object contains the write, or a later write that
+//     replaced it. The exception is a write that had only one durable replica when a disk lost data.
+//   - A read sees every write that was acknowledged before the read started, if the owners in their
+//     quorums must overlap. Fallback nodes do not count towards the overlap.
+//   - If a read repaired the replicas before it responded, later reads with an overlapping quorum
+//     see what it saw. With majorities of owners, clients therefore get read-your-writes and
+//     monotonic reads.
+//   - A replaced value is never resurrected, either in a response or in the final state (see
+//     findResurrections). This rule is about writes and not about dots, because a retried write may
+//     be stored under several dots.
+//   - No dot is used for two different writes.
+//
+// With last-write-wins, only the last two invariants apply, and a key with an acknowledged write
+// must not be empty.
+//
+// A successful listing must return every static key (a key that all owners stored before the first
+// fault) exactly once, and no key that was never written. After convergence, every node must list
+// exactly the live keys.
+//
+// A write that is resent with its Idempotency-Key after it was replaced must stay replaced,
+// provided that all owners stored it and no node has restarted since. A quarter of the histories
+// inject no restarts, so that this case is common.
+//
+// # Reaping histories
+//
+// Every second history reaps with almost no delay, and gives some values a TTL (reaping.go). A
+// tombstone or an expired value may then disappear, together with everything that it replaced.
+// These histories also keep nodes with hints down for a long time, and run a clone of a node at the
+// same time as the original. The same invariants apply, and in the end no record of a deleted or
+// expired key may remain.
+//
+// # Recovery histories
+//
+// Every third seed selects a recovery history instead (recovery.go). A simulated operator handles
+// four scenarios in sequence while clients read and write. The scenarios include old snapshots,
+// backups and restores, bucket drops, dead members, corrupt or full disks, and missing metadata
+// files. After each scenario the cluster must converge, and these invariants must hold:
+//
+//   - Unless the operator has used --force or the cluster reports data loss, every acknowledged
+//     write is readable and no replaced value is resurrected.
+//   - The cluster reports data loss only if the lost replicas could have been the only ones.
 package sim

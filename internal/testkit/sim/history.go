@@ -11,77 +11,81 @@ import (
 	"cartwheel/vclock"
 )
 
-// write is one client write as the clients know it.
+// write is one write or delete in the history, including all its retries.
 type write struct {
-	id      vclock.RequestID
-	key     ring.Key
-	seen    map[vclock.RequestID]bool // the writes whose values its client had read
-	start   time.Time
-	acked   time.Time // zero: failed, or nobody knows
-	receipt quorum.Receipt
-	promise assurance // of owners that have it when the members have changed; nil: none
-	what    string    // for messages
-	tries   []try     // of its client, until it was acknowledged
-	again   time.Time // when its client last repeated it after that; zero: never
-	deleted bool
-	life    time.Duration // of its value; 0: for ever
+	id          vclock.RequestID
+	key         ring.Key
+	replaces    map[vclock.RequestID]bool // the writes that the client had read, and whose context it sent
+	start       time.Time
+	acked       time.Time // zero if the write failed or its outcome is unknown
+	receipt     quorum.Receipt
+	guarantee   ownerGuarantee // applies to reads on another ring version; nil means no guarantee
+	description string         // for failure messages
+	attempts    []attempt      // the attempts up to the acknowledgement
+	resentAt    time.Time      // the last resend after the acknowledgement, or zero
+	deleted     bool
+	ttl         time.Duration // 0 if the value never expires
 
-	// A delete without a context replaces whatever the node finds that does it.
-	any    bool
-	looked int                       // owners that it asks at least
-	maybe  map[vclock.RequestID]bool // what it may have replaced, beside seen: see resolveDeletes
+	// deletesAll is set for a delete without a context, which replaces all values that its
+	// coordinator reads. The following two fields apply only to such deletes.
+	deletesAll    bool
+	minOwnersRead int                       // the minimum number of owners that the coordinator reads
+	mayReplace    map[vclock.RequestID]bool // writes that it may also have replaced; see resolveDeletes
 }
 
-// try is one sending of a write.
-type try struct {
+// attempt records to which node a write was sent, and when.
+type attempt struct {
 	node string
 	at   time.Time
 }
 
-// meets reports whether a read that was answered must know the write: it had been acknowledged
-// before, and the owners that the two counted have one in common. While owners change, the next ones have only what the
-// levels of the write have promised.
-func (w *write) meets(r *read) bool {
+// mustBeVisibleTo reports whether w was acknowledged before r started, and the owners in their two
+// quorums must overlap. If the ring changed in between, the write's receipt says nothing about the
+// new owners, so only the guarantee of the requested quorum counts.
+func (w *write) mustBeVisibleTo(r *read) bool {
 	if w.acked.IsZero() || !w.acked.Before(r.start) {
 		return false
 	}
 	owners := w.receipt.Primaries
 	if w.receipt.Ring != r.receipt.Ring {
-		if w.promise == nil {
+		if w.guarantee == nil {
 			return false
 		}
-		owners = w.promise(r.receipt.N)
+		owners = w.guarantee(r.receipt.N)
 	}
 	return owners+r.receipt.Primaries > r.receipt.N
 }
 
-// read is one answered read.
+// read is one successful response that returned an object.
 type read struct {
-	key        ring.Key
-	found      map[vclock.RequestID]bool
-	start, end time.Time
-	receipt    quorum.Receipt
-	firm       bool // what it found was brought to all that it counted before it answered
-	promise    assurance
-	what       string
+	key         ring.Key
+	found       map[vclock.RequestID]bool
+	start, end  time.Time
+	receipt     quorum.Receipt
+	repaired    bool // the read repaired all replicas in its quorum before it responded
+	guarantee   ownerGuarantee
+	description string
 }
 
-// stored is what a firm read has seen to, as if its client had written it.
-func (r *read) stored() *write {
+// asWrite returns the write that is equivalent to a repairing read, because such a read has stored
+// its result on all replicas in its quorum.
+func (r *read) asWrite() *write {
 	receipt := r.receipt
 	receipt.Durable = receipt.Primaries
-	return &write{start: r.start, acked: r.end, receipt: receipt, promise: r.promise}
+	return &write{start: r.start, acked: r.end, receipt: receipt, guarantee: r.guarantee}
 }
 
-// loss is a moment at which a disk lost what it had stored.
+// loss records that a node lost stored data.
 type loss struct {
-	at    time.Time
-	until time.Time // it was over then, if that took a while
-	since time.Time // all had converged then; zero: never before
-	calm  bool      // all others were there until the node was whole again
+	at          time.Time
+	until       time.Time // the end of the loss, if it was ongoing
+	convergedAt time.Time // the last convergence before the loss, or zero
+	othersUp    bool      // all other nodes were up until this node had recovered
 
-	open     bool // a node was given up that may go on for a while: until all have converged it may lose more
-	unsynced bool // only what the node had not synced: its writes are acknowledged before that
+	// ongoing is set for a force-removed node or a clone that is still running. The writes that it
+	// accepts may be lost until the cluster converges.
+	ongoing  bool
+	unsynced bool // only unsynced writes were lost, which durability=os acknowledges
 }
 
 type dotKey struct {
@@ -89,28 +93,30 @@ type dotKey struct {
 	dot vclock.Dot
 }
 
-// History collects what the clients of one run did and saw. It is safe for concurrent use.
+// History records the requests and responses of all clients, and the injected data losses, for
+// Check. It is safe for concurrent use.
 type History struct {
-	lossy  bool // the last write wins: siblings are dropped, and only they
-	owners int  // of each anchor
-	reaps  bool
-	aged   atomic.Bool // the clocks of all members were far ahead at once
+	lastWriteWins  bool // the clients' bucket keeps only the newest sibling
+	staticOwners   int  // the number of owners of each static key
+	reaps          bool
+	longTTLExpired atomic.Bool // all members' clocks were once far enough ahead to expire longTTL
 
-	mu        sync.Mutex
-	writes    map[vclock.RequestID]*write
-	reads     []read
-	dots      map[dotKey]vclock.RequestID
-	faults    []string // violations found while it ran
-	losses    []loss
-	converged time.Time
+	mu          sync.Mutex
+	writes      map[vclock.RequestID]*write
+	reads       []read
+	dots        map[dotKey]vclock.RequestID
+	violations  []string // found while the clients were running
+	losses      []loss
+	convergedAt time.Time
 }
 
 func newHistory(p plan) *History {
-	return &History{lossy: p.lossy, reaps: p.reaps, owners: min(p.nodes, anchorCopies), writes: map[vclock.RequestID]*write{},
+	return &History{lastWriteWins: p.lastWriteWins, reaps: p.reaps, staticOwners: min(p.nodes, staticNVal), writes: map[vclock.RequestID]*write{},
 		dots: map[dotKey]vclock.RequestID{}}
 }
 
-func ids(o vclock.Object) map[vclock.RequestID]bool {
+// requestIDs returns the set of the request ids of an object's siblings.
+func requestIDs(o vclock.Object) map[vclock.RequestID]bool {
 	m := map[vclock.RequestID]bool{}
 	for i := range o.Siblings {
 		m[o.Siblings[i].RequestID] = true
@@ -118,17 +124,20 @@ func ids(o vclock.Object) map[vclock.RequestID]bool {
 	return m
 }
 
-// view is what a client has read of a key: the writes, and what it sends with a write that replaces
-// them. The zero view is of a key that is missing.
-type view struct {
-	saw     map[vclock.RequestID]bool
+// readResult is the result of a client's last read of a key: the writes that it returned, and the
+// context that replaces them. The zero value stands for a missing key.
+type readResult struct {
+	writes  map[vclock.RequestID]bool
 	context vclock.Clock
 }
 
-func viewOf(key ring.Key, o vclock.Object) view { return view{ids(seen(key, o)), o.Context()} }
+func newReadResult(key ring.Key, o vclock.Object) readResult {
+	return readResult{requestIDs(withHistoryIDs(key, o)), o.Context()}
+}
 
-// begin notes a write before it is sent; whoever reads its value later finds it here.
-func (h *History) begin(w write) *write {
+// recordWrite adds a write to the history. It must be called before the write is sent, because
+// another client may read the value before the write is acknowledged.
+func (h *History) recordWrite(w write) *write {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	p := &w
@@ -136,15 +145,15 @@ func (h *History) begin(w write) *write {
 	return p
 }
 
-// acknowledge notes that the write was acknowledged now.
-func (h *History) acknowledge(w *write, r quorum.Receipt) {
+// recordAck records that the write has just been acknowledged with the given receipt.
+func (h *History) recordAck(w *write, r quorum.Receipt) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	w.acked, w.receipt = time.Now(), r
 }
 
-// acknowledged returns how many writes were acknowledged.
-func (h *History) acknowledged() (n int) {
+// countAcknowledged returns the number of acknowledged writes.
+func (h *History) countAcknowledged() (n int) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for _, w := range h.writes {
@@ -155,50 +164,53 @@ func (h *History) acknowledged() (n int) {
 	return n
 }
 
-// observe notes the dots of an object that anybody saw.
-func (h *History) observe(key ring.Key, o vclock.Object) {
+// checkDots remembers the dots of an object that a node has returned. It records a violation if a
+// dot belongs to two different writes, or if the object has a value that no client wrote.
+func (h *History) checkDots(key ring.Key, o vclock.Object) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if n := o.Conflicts(); n > 0 {
-		h.faults = append(h.faults, fmt.Sprintf("key %s: %d siblings share a dot with another", key.Key, n))
+		h.violations = append(h.violations, fmt.Sprintf("key %s: %d siblings share a dot with another", key.Key, n))
 	}
 	for _, s := range o.Siblings {
 		k := dotKey{key, s.Dot}
 		if id, ok := h.dots[k]; ok && id != s.RequestID {
-			h.faults = append(h.faults, fmt.Sprintf("key %s: dot %v was used for two writes, %x and %x", key.Key, s.Dot, id[:4], s.RequestID[:4]))
+			h.violations = append(h.violations,
+				fmt.Sprintf("key %s: dot %v was used for two writes, %x and %x", key.Key, s.Dot, id[:4], s.RequestID[:4]))
 		}
 		h.dots[k] = s.RequestID
 		if h.writes[s.RequestID] == nil {
-			h.faults = append(h.faults, fmt.Sprintf("key %s: a value that was never written: %x", key.Key, s.RequestID))
+			h.violations = append(h.violations, fmt.Sprintf("key %s: value %x was never written", key.Key, s.RequestID))
 		}
 	}
 }
 
-func (h *History) read(r read) {
+func (h *History) recordRead(r read) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.reads = append(h.reads, r)
 }
 
-// lose notes that a stopped node's disk loses data now. What was never synced may be old.
-func (h *History) lose(l loss) {
+// recordLoss records that a node loses data now. A loss of unsynced data is not limited by the last
+// convergence, because unsynced writes may be older than that.
+func (h *History) recordLoss(l loss) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	l.at = time.Now()
 	if !l.unsynced {
-		l.since = h.converged
+		l.convergedAt = h.convergedAt
 	}
 	h.losses = append(h.losses, l)
 }
 
-// converge notes that all owners have everything now.
-func (h *History) converge() {
+// recordConvergence records that all owners now have all writes, which also ends any ongoing loss.
+func (h *History) recordConvergence() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.converged = time.Now()
+	h.convergedAt = time.Now()
 	for i := range h.losses {
-		if l := &h.losses[i]; l.open {
-			l.open, l.until = false, h.converged
+		if l := &h.losses[i]; l.ongoing {
+			l.ongoing, l.until = false, h.convergedAt
 		}
 	}
 }

@@ -8,8 +8,9 @@ import (
 	"time"
 )
 
-// nemesis breaks things on schedule, in one round of a history. It belongs to one goroutine,
-// which waits for what it started before it returns.
+// nemesis injects random faults during one round of a history. Its run method drives it from one
+// goroutine. Faults that take time continue in background goroutines, for which run waits before it
+// returns.
 type nemesis struct {
 	c    *Cluster
 	h    *History
@@ -18,145 +19,155 @@ type nemesis struct {
 	log  func(format string, args ...any)
 	wg   sync.WaitGroup
 
-	mu          sync.Mutex
-	left, right []string       // the halves of the long split, nil without one
-	claimed     map[int]bool   // machines that something is being done to
-	faults      map[string]int // by kind
-	lost        bool           // a disk has lost data in this round
-	canceled    atomic.Int64   // counts how often operators have given a change up, and have had their answers
+	mu           sync.Mutex
+	left, right  []string       // the hosts on each side of the long network partition, or nil
+	claimed      map[int]bool   // machines that a fault is currently using
+	faultCounts  map[string]int // by name
+	dataLost     bool           // a disk has lost data in this round
+	cancelEvents atomic.Int64   // increases before and after each request to cancel a change
 }
 
-// fault is something that can break. strike begins it and reports false if it is not possible
-// now.
+// fault is an entry of a fault table. weight is its relative probability. inject starts the fault,
+// and returns false if the fault is not possible at the moment.
 type fault struct {
 	name   string
 	weight int
-	strike func(x *nemesis) bool
-	of     scope
+	inject func(x *nemesis) bool
+	scope  faultScope
 }
 
-// scope is what breaks.
-type scope int
+// faultScope classifies faults, so that a plan can exclude some of them.
+type faultScope int
 
 const (
-	links    scope = iota
-	machines       // they stay up, and keep what is in their memory
-	disks          // or power
+	scopeNetwork faultScope = iota
+	scopeProcess            // the node keeps running, and keeps its memory
+	scopeDisk               // the node may restart, crash or lose data
 )
 
-var schedule = []fault{
-	{"heal", 20, (*nemesis).healAll, links},
-	{"cut one way", 8, (*nemesis).cutOneWay, links},
-	{"cut", 8, (*nemesis).cutBothWays, links},
-	{"isolate", 8, (*nemesis).isolate, links},
-	{"deaf", 5, (*nemesis).deaf, links},
-	{"bridge", 5, (*nemesis).bridge, links},
-	{"flap", 6, (*nemesis).flap, links},
-	{"weather", 8, (*nemesis).badWeather, links},
-	{"reset", 6, (*nemesis).reset, links},
-	{"pause", 8, (*nemesis).pause, machines},
-	{"standstill", 10, (*nemesis).freeze, machines},
-	{"power", 14, (*nemesis).cutPower, disks},
-	{"power of all", 4, (*nemesis).cutPowerOfAll, disks},
-	{"stop", 5, (*nemesis).stop, disks},
-	{"stop all", 2, (*nemesis).stopAll, disks},
-	{"hung disk", 4, (*nemesis).hangDisk, disks},
-	{"lost disk", 4, (*nemesis).loseDisk, disks},
-	{"disk error", 8, (*nemesis).breakDisk, disks},
-	{"clock", 6, (*nemesis).setClock, machines},
-	{"data loss", 16, (*nemesis).loseData, disks},
-	{"old copy", 5, (*nemesis).restoreCopy, disks},
+// baseFaults is the fault table that the nemesis uses by default.
+var baseFaults = []fault{
+	{"heal", 20, (*nemesis).healNetwork, scopeNetwork},
+	{"cut one way", 8, (*nemesis).cutOneWay, scopeNetwork},
+	{"cut both ways", 8, (*nemesis).cutBothWays, scopeNetwork},
+	{"isolate", 8, (*nemesis).isolateMachine, scopeNetwork},
+	{"isolate one way", 5, (*nemesis).isolateOneWay, scopeNetwork},
+	{"bridge", 5, (*nemesis).partitionWithBridge, scopeNetwork},
+	{"flap", 6, (*nemesis).flapLink, scopeNetwork},
+	{"degraded links", 8, (*nemesis).degradeLinks, scopeNetwork},
+	{"reset", 6, (*nemesis).resetConnections, scopeNetwork},
+	{"pause", 8, (*nemesis).pauseHost, scopeProcess},
+	{"freeze", 10, (*nemesis).freezeRandomNode, scopeProcess},
+	{"crash", 14, (*nemesis).crashRandomNode, scopeDisk},
+	{"crash all", 4, (*nemesis).crashAllNodes, scopeDisk},
+	{"restart", 5, (*nemesis).restartRandomNode, scopeDisk},
+	{"restart all", 2, (*nemesis).restartAllNodes, scopeDisk},
+	{"hung disk", 4, (*nemesis).hangDisk, scopeDisk},
+	{"unplugged disk", 4, (*nemesis).unplugRandomDisk, scopeDisk},
+	{"disk error", 8, (*nemesis).failDisk, scopeDisk},
+	{"clock skew", 6, (*nemesis).skewClock, scopeProcess},
+	{"data loss", 16, (*nemesis).loseData, scopeDisk},
+	{"old snapshot", 5, (*nemesis).restoreOldSnapshot, scopeDisk},
 }
 
-// run breaks and mends until the deadline, then mends everything.
-func (x *nemesis) run(until time.Time, split time.Duration) {
-	if split > 0 {
-		x.splitFor(split)
+// run injects faults until the deadline, and then heals all of them. If longPartition is positive,
+// it starts with a network partition of that duration.
+func (x *nemesis) run(until time.Time, longPartition time.Duration) {
+	if longPartition > 0 {
+		x.startLongPartition(longPartition)
 	}
 	for time.Now().Before(until) {
 		time.Sleep(time.Duration(200+x.rng.IntN(3000)) * time.Millisecond)
-		if x.strike(); x.plan.reaps {
+		if x.injectRandomFault(); x.plan.reaps {
 			x.allowReaping()
 		}
 	}
-	x.mend()
+	x.healEverything()
 }
 
-// mend waits for what was started and mends everything.
-func (x *nemesis) mend() {
+// healEverything waits for the faults in the background to finish, restores all links, and starts
+// the nodes that should be running.
+func (x *nemesis) healEverything() {
 	x.wg.Wait()
-	x.heal()
+	x.healLinks()
 	for _, m := range x.c.machines {
 		x.c.net.Resume(m.host)
-		x.setLinks(m.host, goodLink)
+		x.setLinks(m.host, healthyLink)
 	}
 	for i := range x.c.machines {
-		if n, _ := x.c.running(i); n == nil && x.c.wanted(i) != away && !x.c.turnedAway(i) {
-			x.c.start(i)
+		if n, _ := x.c.runningNode(i); n == nil && x.c.intentOf(i) != intentAbsent && !x.c.wasRejected(i) {
+			x.c.startNode(i)
 		}
 	}
 }
 
-// strike does something by weight; what is not possible now is nothing.
-func (x *nemesis) strike() {
+// injectRandomFault injects one fault from baseFaults or, in a history with spare machines, from
+// membershipFaults.
+func (x *nemesis) injectRandomFault() {
 	if x.plan.spare > 0 && x.rng.IntN(2) == 0 {
 		if x.rng.IntN(2) == 0 {
-			x.heal() // or hardly any change would end before the faults do
+			// Heal the links, or hardly any membership change would finish before the end of the
+			// round.
+			x.healLinks()
 		}
-		x.draw(operations)
+		x.injectFrom(membershipFaults)
 	} else {
-		x.draw(schedule)
+		x.injectFrom(baseFaults)
 	}
 }
 
-func (x *nemesis) draw(schedule []fault) {
+// injectFrom picks a fault from the table by weight, and injects it. It does nothing if the plan
+// excludes that fault, or if the fault is not possible at the moment.
+func (x *nemesis) injectFrom(table []fault) {
 	total := 0
-	for _, f := range schedule {
+	for _, f := range table {
 		total += f.weight
 	}
 	roll := x.rng.IntN(total)
-	i := slices.IndexFunc(schedule, func(f fault) bool { roll -= f.weight; return roll < 0 })
-	if schedule[i].of == disks && x.plan.linksOnly || schedule[i].of == links && len(x.c.machines) == 1 {
+	i := slices.IndexFunc(table, func(f fault) bool { roll -= f.weight; return roll < 0 })
+	if table[i].scope == scopeDisk && x.plan.noRestarts || table[i].scope == scopeNetwork && len(x.c.machines) == 1 {
 		return
 	}
-	if schedule[i].strike(x) {
-		x.count(schedule[i].name)
+	if table[i].inject(x) {
+		x.countFault(table[i].name)
 	}
 }
 
-func (x *nemesis) count(name string) {
+func (x *nemesis) countFault(name string) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	x.faults[name]++
+	x.faultCounts[name]++
 }
 
-// pair returns two different hosts.
-func (x *nemesis) pair() (a, b string) {
-	p := x.hosts(x.rng.Perm(len(x.c.machines)))
+// randomHostPair returns the hosts of two different random machines.
+func (x *nemesis) randomHostPair() (a, b string) {
+	p := x.hostsOf(x.rng.Perm(len(x.c.machines)))
 	return p[0], p[1]
 }
 
-// apart reports whether the long split separates two hosts.
-func (x *nemesis) apart(a, b string) bool {
+// arePartitioned reports whether two hosts are on different sides of the long network partition.
+func (x *nemesis) arePartitioned(a, b string) bool {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	return x.left != nil && slices.Contains(x.left, a) != slices.Contains(x.left, b)
 }
 
-func (x *nemesis) seconds(most int) time.Duration {
-	return time.Duration(x.rng.IntN(most*1000)) * time.Millisecond
+func (x *nemesis) randomDuration(maxSeconds int) time.Duration {
+	return time.Duration(x.rng.IntN(maxSeconds*1000)) * time.Millisecond
 }
 
-// fork returns randomness for a goroutine.
-func (x *nemesis) fork() *rand.Rand { return rand.New(rand.NewPCG(x.rng.Uint64(), 0)) }
+// forkRNG derives a new random generator for a background goroutine, because x.rng is not safe for
+// concurrent use.
+func (x *nemesis) forkRNG() *rand.Rand { return rand.New(rand.NewPCG(x.rng.Uint64(), 0)) }
 
-// claim takes machine i, whose node runs, so that nothing else is done to it until release.
-func (x *nemesis) claim(i int) bool {
-	n, _ := x.c.running(i)
+// claimRunning reserves machine i for one fault until releaseMachine is called. It returns false if
+// the machine's node is down or another fault has claimed the machine.
+func (x *nemesis) claimRunning(i int) bool {
+	n, _ := x.c.runningNode(i)
 	return n != nil && x.claimMachine(i)
 }
 
-// claimMachine is claim whether a node runs or not.
+// claimMachine is like claimRunning, but also accepts a machine whose node is down.
 func (x *nemesis) claimMachine(i int) bool {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -167,7 +178,8 @@ func (x *nemesis) claimMachine(i int) bool {
 	return true
 }
 
-func (x *nemesis) release(i int) {
+// releaseMachine makes machine i available to other faults again.
+func (x *nemesis) releaseMachine(i int) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	x.claimed[i] = false

@@ -11,104 +11,115 @@ import (
 	"cartwheel/vclock"
 )
 
-// plan is what a seed decides before a history begins.
+// plan holds the parameters of a history, which its seed determines before the history starts.
 type plan struct {
-	seed      uint64
-	nodes     int           // of the first ring
-	spare     int           // further machines, which join and leave meanwhile; 0: the members stay as they are
-	rounds    int           // of faults and load, each followed by convergence
-	span      time.Duration // of one round, in the bubble's time
-	split     time.Duration // for how long the first round begins with the cluster cut in two; 0: not
-	think     int           // a client waits up to so many milliseconds between two requests
-	hintBytes int64         // a node's room for hints; 0: the default
-	losses    bool          // in each round a disk may lose data
-	linksOnly bool          // machines and disks work; what they keep in memory stays
-	nval      int           // of the bucket that clients write to
-	lossy     bool          // the last write wins there
-	tenants   bool          // buckets get other properties when they are first written to
-	reaps     bool          // records of keys that have ended go at once; else never
-	zones     int           // machines take turns among so many zones; 0: no zones
-	pageCache uint          // a bit for each machine: with durability=os, it acknowledges what a power cut takes
+	seed             uint64
+	nodes            int           // the number of nodes that bootstrap the cluster
+	spare            int           // extra machines for membership changes; 0 means no changes
+	rounds           int           // each round runs faults and load, and then waits for convergence
+	roundDuration    time.Duration // in virtual time
+	longPartition    time.Duration // duration of the network partition that starts the first round, or 0
+	maxThinkMillis   int           // maximum pause between two requests of a client
+	hintBytes        int64         // each node's limit for hints; 0 selects the default
+	allowDataLoss    bool          // one disk may lose data in each round
+	noRestarts       bool          // excludes the faults with scopeDisk, so nodes keep their memory
+	nval             int           // the n_val of the clients' bucket
+	lastWriteWins    bool          // a property of the clients' bucket
+	newBuckets       bool          // enables newBucketClient
+	reaps            bool          // reap deleted and expired keys immediately, instead of never
+	zones            int           // the number of zones, assigned round-robin; 0 means no zones
+	osDurabilityMask uint          // bit i gives machine i durability=os instead of fsync
 }
 
 const (
-	keys    = 5
-	clients = 4
-	// tinyHintBytes is room for a handful of hints, so that it runs out within seconds.
+	keyCount    = 5
+	clientCount = 4
+	// tinyHintBytes allows only a few hints, so that a node reaches the limit within seconds.
 	tinyHintBytes = 2 << 10
 )
 
-// newPlan draws the plan of a seed.
+// newPlan returns the plan for a seed. rng must be derived from that seed.
 func newPlan(seed uint64, rng *rand.Rand) plan {
-	p := plan{seed: seed, nodes: []int{3, 3, 4, 5, 5, 5}[rng.IntN(6)], rounds: 1, span: 25 * time.Second, think: 200}
+	p := plan{seed: seed, nodes: []int{3, 3, 4, 5, 5, 5}[rng.IntN(6)], rounds: 1, roundDuration: 25 * time.Second, maxThinkMillis: 200}
 	switch rng.IntN(8) {
 	case 0:
-		p.span, p.think = 90*time.Second, 600
-		p.split = time.Minute + time.Duration(rng.IntN(15_000))*time.Millisecond
+		p.roundDuration, p.maxThinkMillis = 90*time.Second, 600
+		p.longPartition = time.Minute + time.Duration(rng.IntN(15_000))*time.Millisecond
 	case 1, 2:
-		p.rounds, p.span = 2, 15*time.Second
+		p.rounds, p.roundDuration = 2, 15*time.Second
 	}
 	if rng.IntN(5) == 0 {
 		p.hintBytes = tinyHintBytes
 	}
-	p.losses = rng.IntN(2) == 0
-	p.linksOnly = rand.New(rand.NewPCG(seed, 7)).IntN(4) == 0 // draws of its own, so that older seeds stay what they were
-	p.vary(rand.New(rand.NewPCG(seed, 8)))
-	if rng := rand.New(rand.NewPCG(seed, 11)); rng.IntN(2) == 0 { // the regressions stay what they were
+	p.allowDataLoss = rng.IntN(2) == 0
+	// Options that were added later use their own generators, so that the regression seeds keep
+	// their meaning.
+	p.noRestarts = rand.New(rand.NewPCG(seed, 7)).IntN(4) == 0
+	p.randomizeCluster(rand.New(rand.NewPCG(seed, 8)))
+	if rng := rand.New(rand.NewPCG(seed, 11)); rng.IntN(2) == 0 {
 		p.spare = 1 + rng.IntN(2)
-		// Machines die for good, unless the page cache of another one has the only other copy.
-		p.losses = p.pageCache == 0 && min(p.nodes, p.nval) > 1
+		// Let machines die permanently, unless the only other replica of a write could be in a page
+		// cache, or there is no other replica.
+		p.allowDataLoss = p.osDurabilityMask == 0 && min(p.nodes, p.nval) > 1
 	}
 	if seed >= firstReapingSeed && seed%2 == 1 {
-		p.reaps, p.span, p.think = true, p.span+5*time.Second, 2*p.think+400
+		p.reaps, p.roundDuration, p.maxThinkMillis = true, p.roundDuration+5*time.Second, 2*p.maxThinkMillis+400
 	}
 	return p
 }
 
-// firstReapingSeed is above the seeds of the older regressions. From here on the odd seeds reap.
+// firstReapingSeed is the lowest seed that can select a reaping or recovery history. It is above
+// the regression seeds that predate those histories. From here on, the odd seeds reap.
 const firstReapingSeed = 10_000
 
-// vary makes about half of the clusters unlike the usual one.
-func (p *plan) vary(rng *rand.Rand) {
+// randomizeCluster gives some plans an unusual cluster size, n_val, durability or bucket
+// configuration.
+func (p *plan) randomizeCluster(rng *rand.Rand) {
 	switch rng.IntN(16) {
 	case 0:
-		p.nodes, p.split = 1, 0
+		p.nodes, p.longPartition = 1, 0
 	case 1, 2:
 		p.nodes = 2
 	}
 	p.nval = []int{3, 3, 3, 3, 3, 1, 2, 5}[rng.IntN(8)]
-	p.lossy = rng.IntN(6) == 0
-	p.tenants = rng.IntN(4) == 0
+	p.lastWriteWins = rng.IntN(6) == 0
+	p.newBuckets = rng.IntN(4) == 0
 	switch rng.IntN(8) {
 	case 0:
-		p.pageCache = ^uint(0)
+		p.osDurabilityMask = ^uint(0)
 	case 1:
-		p.pageCache = uint(rng.IntN(1 << p.nodes))
+		p.osDurabilityMask = uint(rng.IntN(1 << p.nodes))
 	}
-	p.losses = (p.losses || p.pageCache != 0) && min(p.nodes, p.nval) > 1 // nobody could bring an only copy back
+	// A sole replica could not be recovered.
+	p.allowDataLoss = (p.allowDataLoss || p.osDurabilityMask != 0) && min(p.nodes, p.nval) > 1
 }
 
-// owners returns how many owners a read with these levels counts at least; 0 if that changes with the members.
-func (p plan) owners(o quorum.Options) int {
+// minOwnersRead returns the minimum number of owners in the quorum of a read with these options. It
+// returns 0 if the membership may change, because the number is then unknown.
+func (p plan) minOwnersRead(o quorum.Options) int {
 	if p.spare > 0 {
 		return 0
 	}
-	return promised(o, o.PR, o.R)(min(p.nval, p.nodes))
+	return guaranteeFor(o, o.PR, o.R)(min(p.nval, p.nodes))
 }
 
-// assurance is how many of n owners have what was acknowledged, whichever these are by then.
-type assurance func(n int) int
+// ownerGuarantee returns how many of a key's n owners are guaranteed to have an acknowledged write,
+// even if the owners have changed since.
+type ownerGuarantee func(n int) int
 
-func promised(o quorum.Options, owners, any quorum.Level) assurance {
+// guaranteeFor returns the guarantee of a request whose owner quorum (PR or PW) is owners, and
+// whose overall quorum (R or W) is replicas. With a sloppy quorum, only the owner quorum counts.
+func guaranteeFor(o quorum.Options, owners, replicas quorum.Level) ownerGuarantee {
 	return func(n int) int {
 		if o.Sloppy {
-			return resolve(owners, n)
+			return resolveQuorum(owners, n)
 		}
-		return max(resolve(owners, n), resolve(any, n))
+		return max(resolveQuorum(owners, n), resolveQuorum(replicas, n))
 	}
 }
 
-func resolve(level quorum.Level, n int) int {
+// resolveQuorum converts a consistency level into a number of replicas out of n.
+func resolveQuorum(level quorum.Level, n int) int {
 	switch level {
 	case quorum.LevelQuorum:
 		return n/2 + 1
@@ -118,17 +129,17 @@ func resolve(level quorum.Level, n int) int {
 	return min(int(level), n)
 }
 
-// copies returns the n_val of the bucket of a key.
-func (p plan) copies(key ring.Key) int {
-	if key.Bucket == anchorBucket {
-		return anchorCopies
+// nValOf returns the n_val of the key's bucket.
+func (p plan) nValOf(key ring.Key) int {
+	if key.Bucket == staticBucket {
+		return staticNVal
 	}
 	return p.nval
 }
 
-// shows reports whether a reader is shown a value of the object.
-func (p plan) shows(o vclock.Object) bool {
-	if o = o.At(time.Now()); p.lossy {
+// isLive reports whether a read of the object would return a value now.
+func (p plan) isLive(o vclock.Object) bool {
+	if o = o.At(time.Now()); p.lastWriteWins {
 		winner, ok := o.Winner()
 		return ok && !winner.Deleted
 	}
@@ -136,26 +147,26 @@ func (p plan) shows(o vclock.Object) bool {
 	return len(shown) > 0 && !shown[0].Deleted
 }
 
-func (p plan) durability(machine int) storage.Durability {
-	if p.pageCache>>machine&1 == 1 {
+func (p plan) durabilityOf(machine int) storage.Durability {
+	if p.osDurabilityMask>>machine&1 == 1 {
 		return storage.OS
 	}
 	return storage.Fsync
 }
 
 func (p plan) String() string {
-	text := fmt.Sprintf("seed %d, %d nodes, %d x %v", p.seed, p.nodes, p.rounds, p.span)
+	text := fmt.Sprintf("seed %d, %d nodes, %d x %v", p.seed, p.nodes, p.rounds, p.roundDuration)
 	if p.spare > 0 {
-		text += fmt.Sprintf(", %d more join and leave", p.spare)
+		text += fmt.Sprintf(", %d spare machines", p.spare)
 	}
-	if p.split > 0 {
-		text += fmt.Sprintf(", split for %v", p.split)
+	if p.longPartition > 0 {
+		text += fmt.Sprintf(", network partition for %v", p.longPartition)
 	}
 	if p.hintBytes > 0 {
-		text += fmt.Sprintf(", room for %d bytes of hints", p.hintBytes)
+		text += fmt.Sprintf(", hints limited to %d bytes", p.hintBytes)
 	}
-	if p.linksOnly {
-		text += ", only links fail"
+	if p.noRestarts {
+		text += ", no restarts"
 	}
 	if p.nval != 3 {
 		text += fmt.Sprintf(", n_val %d", p.nval)
@@ -163,14 +174,14 @@ func (p plan) String() string {
 	if p.reaps {
 		text += ", reaping"
 	}
-	if p.tenants {
-		text += ", new buckets change"
+	if p.newBuckets {
+		text += ", property changes in new buckets"
 	}
-	if p.lossy {
-		text += ", the last write wins"
+	if p.lastWriteWins {
+		text += ", last-write-wins"
 	}
 	for i := range p.nodes + p.spare {
-		if p.durability(i) == storage.OS {
+		if p.durabilityOf(i) == storage.OS {
 			text += fmt.Sprintf(", n%d has durability=os", i+1)
 		}
 	}

@@ -9,98 +9,106 @@ import (
 	"cartwheel/vclock"
 )
 
-// In a history that reaps, records go a second after their end. Its clients delete much and move on to other keys. They
-// repeat nothing: a retry is known only as long as its record stays.
+// In a reaping history, records are reaped about a second after they are deleted or expire. The
+// clients delete often, and move on to other keys. They never retry, because a node recognizes a
+// retry only while the key's record exists.
 const (
-	reapAfter  = time.Millisecond
-	mortalKeys = 20
-	// longLife ends within a history only by a clock that is far ahead.
-	longLife = 12 * time.Hour
+	reapAfter       = time.Millisecond
+	reapingKeyCount = 20
+	// longTTL expires within a history only if the clocks are far ahead.
+	longTTL = 12 * time.Hour
 )
 
-// live is one turn of a client in such a history.
-func (s *session) live() {
-	key := keyOf((int(time.Now().Unix()/2) + s.rng.IntN(3)) % mortalKeys)
+// runReapingStep writes or deletes one key in a reaping history, usually after reading it. The key
+// mostly comes from a small window that moves over time, so that deleted keys are left alone long
+// enough to be reaped.
+func (s *kvClient) runReapingStep() {
+	key := clientKey((int(time.Now().Unix()/2) + s.rng.IntN(3)) % reapingKeyCount)
 	if s.rng.IntN(8) == 0 {
-		key = keyOf(s.rng.IntN(mortalKeys))
+		key = clientKey(s.rng.IntN(reapingKeyCount))
 	}
 	if s.rng.IntN(4) > 0 {
-		s.read(key)
+		s.readKey(key)
 	}
-	s.write(key)
+	s.writeKey(key)
 }
 
-// lifetime draws how long a value lives, 0 for ever.
-func (s *session) lifetime() time.Duration {
+// randomTTL returns the TTL for a new value, or 0 for no expiry. Only reaping histories use TTLs.
+func (s *kvClient) randomTTL() time.Duration {
 	if !s.c.plan.reaps {
 		return 0
 	}
-	return []time.Duration{0, 0, 0, 0, time.Second, longLife}[s.rng.IntN(6)]
+	return []time.Duration{0, 0, 0, 0, time.Second, longTTL}[s.rng.IntN(6)]
 }
 
-// againstReaping are the faults that such a history has more often.
-var againstReaping = []fault{
-	{"old copy", 4, (*nemesis).restoreCopy, disks},
-	{"data loss", 2, (*nemesis).loseData, disks},
-	{"clock", 3, (*nemesis).setClock, machines},
-	{"standstill", 2, (*nemesis).freeze, machines},
-	{"isolate", 2, (*nemesis).isolate, links},
-	{"hint holder away", 4, (*nemesis).stopHintHolder, disks},
+// reapingFaults is the table of additional faults for reaping histories.
+var reapingFaults = []fault{
+	{"old snapshot", 4, (*nemesis).restoreOldSnapshot, scopeDisk},
+	{"data loss", 2, (*nemesis).loseData, scopeDisk},
+	{"clock skew", 3, (*nemesis).skewClock, scopeProcess},
+	{"freeze", 2, (*nemesis).freezeRandomNode, scopeProcess},
+	{"isolate", 2, (*nemesis).isolateMachine, scopeNetwork},
+	{"hint holder down", 4, (*nemesis).stopHintHolder, scopeDisk},
 }
 
-// stopHintHolder isolates a machine until another one keeps hints, and takes that one down. It stays away while the clients
-// delete what it holds, and for many rounds of reaping after that.
+// stopHintHolder isolates a machine until a node stores hints, and then takes that node down. The
+// node stays down while the clients delete the hinted keys, and for many rounds of reaping after
+// that, so its hints could resurrect those keys.
 func (x *nemesis) stopHintHolder() bool {
-	if len(x.c.up()) <= x.plan.nval { // nobody can stand in
+	if len(x.c.activeMachines()) <= x.plan.nval { // there are no fallback nodes
 		return false
 	}
-	x.isolate()
-	defer x.heal()
+	x.isolateMachine()
+	defer x.healLinks()
 	for range 8 {
 		time.Sleep(500 * time.Millisecond)
-		for _, i := range x.c.up() {
-			if n, _ := x.c.running(i); n != nil && n.View() != nil && len(n.Repair().Hints) > 0 {
-				return x.claim(i) && x.bounceClaimed(i, x.rng.IntN(2) == 0, 10*time.Second+x.seconds(20))
+		for _, i := range x.c.activeMachines() {
+			if n, _ := x.c.runningNode(i); n != nil && n.View() != nil && len(n.Repair().Hints) > 0 {
+				return x.claimRunning(i) && x.bounceClaimed(i, x.rng.IntN(2) == 0, 10*time.Second+x.randomDuration(20))
 			}
 		}
 	}
 	return false
 }
 
-// allowReaping follows a fault. Often it mends everything for a while, or no round would ever end.
+// allowReaping runs after each fault of a reaping history. Usually it heals the links and resets
+// the clocks for a while, because otherwise no round of reaping would complete. It then injects one
+// of reapingFaults.
 func (x *nemesis) allowReaping() {
 	if x.rng.IntN(3) == 0 {
 		return
 	}
-	time.Sleep(x.seconds(4))
-	x.heal()
-	x.c.setClocksRight()
-	time.Sleep(x.seconds(4))
-	x.draw(againstReaping)
-	time.Sleep(x.seconds(6))
+	time.Sleep(x.randomDuration(4))
+	x.healLinks()
+	x.c.resetClocks()
+	time.Sleep(x.randomDuration(4))
+	x.injectFrom(reapingFaults)
+	time.Sleep(x.randomDuration(6))
 }
 
-func (c *Cluster) setClocksRight() {
+// resetClocks removes the clock skew of all machines.
+func (c *Cluster) resetClocks() {
 	for _, m := range c.machines {
 		m.clock.offset.Store(0)
 	}
 }
 
-// watchClocks notes when the clocks of all members of some node's ring are so far ahead that long lives have ended.
+// watchClocks sets h.longTTLExpired if the clocks of all members of some node's ring are so far
+// ahead that values with longTTL can be reaped. It polls until stop is closed.
 func (c *Cluster) watchClocks(h *History, stop <-chan struct{}) {
 	for {
 		ahead := map[string]bool{}
 		for _, m := range c.machines {
-			ahead[m.name] = time.Duration(m.clock.offset.Load()) > longLife-time.Hour
+			ahead[m.name] = time.Duration(m.clock.offset.Load()) > longTTL-time.Hour
 		}
 		for i := range c.machines {
-			if n, _ := c.running(i); n != nil && n.View() != nil {
+			if n, _ := c.runningNode(i); n != nil && n.View() != nil {
 				all := true
 				for _, m := range n.View().Ring.Members() {
 					all = all && ahead[m.Name]
 				}
 				if all {
-					h.aged.Store(true)
+					h.longTTLExpired.Store(true)
 				}
 			}
 		}
@@ -112,25 +120,28 @@ func (c *Cluster) watchClocks(h *History, stop <-chan struct{}) {
 	}
 }
 
-// orReaped returns found with the writes that may have been reaped, together with all that they had replaced.
-func (h *History) orReaped(writes []*write, found map[vclock.RequestID]bool) map[vclock.RequestID]bool {
+// withReapable returns the ids in found, plus the deletes and expired writes that may have been
+// reaped. The checker treats those writes as present, which also accounts for the writes that they
+// replaced. It does not modify found.
+func (h *History) withReapable(writes []*write, found map[vclock.RequestID]bool) map[vclock.RequestID]bool {
 	if !h.reaps {
 		return found
 	}
 	found = maps.Clone(found)
 	for _, w := range writes {
-		if w.deleted || w.life > 0 && (w.life < longLife || h.aged.Load()) {
+		if w.deleted || w.ttl > 0 && (w.ttl < longTTL || h.longTTLExpired.Load()) {
 			found[w.id] = true
 		}
 	}
 	return found
 }
 
-// unreaped returns a complaint if the object is still to be reaped. One that a clock ahead has stamped is not due yet.
-func (p plan) unreaped(key ring.Key, o vclock.Object) string {
+// checkReaped returns a message if the object should have been reaped but still exists, and
+// otherwise "". An object with a future timestamp from a skewed clock is not due yet.
+func (p plan) checkReaped(key ring.Key, o vclock.Object) string {
 	soon := time.Now().Add(10 * time.Second)
-	if !p.reaps || o.Missing() || o.Lives(soon, p.lossy) || o.LatestTime().Wall().After(soon) {
+	if !p.reaps || o.Missing() || o.Lives(soon, p.lastWriteWins) || o.LatestTime().Wall().After(soon) {
 		return ""
 	}
-	return fmt.Sprintf("key %s has ended and is not reaped", key.Key)
+	return fmt.Sprintf("key %s is deleted or expired, but was not reaped", key.Key)
 }

@@ -21,88 +21,92 @@ import (
 const (
 	recoveryMachines = 7
 	recoveryKeys     = 12 // per bucket
-	episodesPerRun   = 4
+	scenariosPerRun  = 4
 
 	plainBucket    = "plain"    // has the default n_val
-	otherBucket    = "other"    // has the n_val of the plan
-	expiringBucket = "sessions" // has a short ttl, so that every partition has something to reap
+	otherBucket    = "other"    // has the plan's n_val
+	expiringBucket = "sessions" // has a short TTL, so that every partition has records to reap
 )
 
-// isRecoverySeed reports whether a seed stands for a recovery history.
+// isRecoverySeed reports whether a seed selects a recovery history.
 func isRecoverySeed(seed uint64) bool { return seed >= firstReapingSeed && seed%3 == 0 }
 
-// recovery is a history in which an operator deals with one mishap after another.
+// recovery is the state of a recovery history, in which an operator handles a sequence of failure
+// scenarios.
 type recovery struct {
-	c      *Cluster
-	rng    *rand.Rand
-	ledger *ledger
-	log    func(format string, args ...any)
-	out    Outcome
+	c     *Cluster
+	rng   *rand.Rand
+	model *model
+	log   func(format string, args ...any)
+	out   Outcome
 
-	snapshots []snapshot // copies of data directories, since the last loss
-	backups   []string   // likewise
-	names     int        // counts values, buckets and directories, so that each has its own name
+	snapshots   []snapshot // taken since the last data loss
+	backups     []string   // directories of the backups since the last data loss
+	nameCounter int        // makes the names of values, buckets and directories unique
 
-	// The running episode sets these.
-	forced    bool // the operator has used --force, and has accepted a loss
-	mayReport bool // members have lost copies that could have been the only ones
+	// The current scenario sets the following fields, and verifyScenario resets them.
+	forced        bool // the operator has accepted data loss by using --force
+	mayReportLoss bool // the lost replicas could have been the only ones
 }
 
-// runRecovery runs a recovery history inside the bubble of t.
+// runRecovery runs a recovery history. The caller must be in a synctest bubble.
 func runRecovery(t *testing.T, seed uint64) Outcome {
 	rng, start := rand.New(rand.NewPCG(seed, 0x7ec0)), time.Now()
-	var trace lines
+	var trace logBuffer
 	p := plan{seed: seed, nodes: []int{1, 1, 1, 2, 3, 3, 5, 6}[rng.IntN(8)], nval: []int{1, 2, 3, 3, 5}[rng.IntN(5)], reaps: true}
 	p.spare, p.zones = recoveryMachines-p.nodes, 3*rng.IntN(2)
-	r := &recovery{rng: rng, ledger: newLedger(), out: Outcome{Faults: map[string]int{}}}
+	r := &recovery{rng: rng, model: newModel(), out: Outcome{Faults: map[string]int{}}}
 	r.log = func(format string, args ...any) {
 		fmt.Fprintf(&trace, "%8.3fs "+format+"\n", append([]any{time.Since(start).Seconds()}, args...)...)
 	}
 	r.c = newCluster(t, p, rng, slog.New(slog.NewTextHandler(&trace, &slog.HandlerOptions{Level: slog.LevelWarn})))
-	defer time.Sleep(time.Minute) // as in Run
-	defer r.c.close()
+	defer time.Sleep(time.Minute) // see Run
+	defer r.c.stopAllNodes()
 	if r.setProps(otherBucket, map[string]any{"n_val": p.nval}) && r.setProps(expiringBucket, map[string]any{"ttl": "1s"}) {
-		r.work(3 * time.Second)
-		for done := 0; r.verify() && done < episodesPerRun; done++ {
-			r.playEpisode()
+		r.runClientsFor(3 * time.Second)
+		for done := 0; r.verifyScenario() && done < scenariosPerRun; done++ {
+			r.runRandomScenario()
 		}
 	}
-	r.out.Work = r.c.total()
+	r.out.RepairStats = r.c.totalStats()
 	if t.Failed() {
-		t.Logf("what happened:\n%s", trace.String())
+		t.Logf("event log:\n%s", trace.String())
 	}
-	t.Logf("seed %d, recovery, %d nodes at first, n_val %d: %v", seed, p.nodes, p.nval, r.out)
+	t.Logf("seed %d, recovery, %d initial nodes, n_val %d: %v", seed, p.nodes, p.nval, r.out)
 	return r.out
 }
 
-// playEpisode draws episodes until one is possible.
-func (r *recovery) playEpisode() {
+// runRandomScenario picks a scenario by weight among those that suit the current number of members,
+// and runs it.
+func (r *recovery) runRandomScenario() {
 	total := 0
-	for _, e := range episodes {
+	for _, e := range scenarios {
 		total += e.weight
 	}
 	for {
 		roll := r.rng.IntN(total)
-		e := episodes[slices.IndexFunc(episodes, func(e episode) bool { roll -= e.weight; return roll < 0 })]
-		if members := len(r.c.up()); members >= e.least && members <= e.most {
-			r.log("== %s, with %d members", e.name, members)
+		e := scenarios[slices.IndexFunc(scenarios, func(e scenario) bool { roll -= e.weight; return roll < 0 })]
+		if members := len(r.c.activeMachines()); members >= e.minSize && members <= e.maxSize {
+			r.log("== scenario %q, with %d members", e.name, members)
 			r.out.Faults[e.name]++
-			e.play(r)
+			e.run(r)
 			return
 		}
 	}
 }
 
-// verify waits until the cluster has converged, and checks the rule of these histories: unless the
-// operator has used --force, every acknowledged write is readable, or the cluster reports data loss. A
-// report without a cause is a violation too, since it would make the rule meaningless.
-func (r *recovery) verify() bool {
-	now, ok := r.converge()
+// verifyScenario waits for convergence and checks the invariant of recovery histories: unless the
+// operator has used --force, either every acknowledged write is readable or the cluster reports
+// data loss. A report without a cause is also a violation, because it would make the invariant
+// meaningless. After a loss, verifyScenario follows the recovery procedure. It returns false if the
+// test has failed.
+func (r *recovery) verifyScenario() bool {
+	current, ok := r.waitForConvergence()
 	if !ok {
 		return false
 	}
-	problems, reports := r.ledger.check(now), r.reports()
-	if len(reports) > 0 && !r.mayReport {
+	problems, reports := r.model.checkContents(current), r.dataLossReports()
+	if len(reports) > 0 && !r.mayReportLoss {
 		r.c.t.Errorf("data loss is reported without a cause: %v", reports)
 	}
 	if len(reports) == 0 && !r.forced {
@@ -116,74 +120,79 @@ func (r *recovery) verify() bool {
 		if len(problems) > 0 {
 			r.out.Faults["losses that were reported or forced"]++
 		}
-		if now, ok = r.recoverFromLoss(reports); !ok {
+		if current, ok = r.recoverFromLoss(reports); !ok {
 			return false
 		}
 	}
-	r.ledger.rebase(now, lost)
-	r.forced, r.mayReport = false, false
+	r.model.rebase(current, lost)
+	r.forced, r.mayReportLoss = false, false
 	return !r.c.t.Failed()
 }
 
-// converge heals the network, waits until nothing is left to repair, and returns what all owners have.
-func (r *recovery) converge() (now contents, ok bool) {
+// waitForConvergence heals the network, finishes any membership change, waits until nothing needs
+// repair, and returns the contents on which all owners agree.
+func (r *recovery) waitForConvergence() (current contents, ok bool) {
 	r.c.net.HealAll()
-	if !r.c.finish() {
+	if !r.c.finishMembershipChanges() {
 		return nil, false
 	}
-	why := ""
-	converged := func() bool { now, why = r.readAll(); return why == "" }
-	for range 2 { // in between, gossip spreads the last start and the last report
+	reason := ""
+	converged := func() bool { current, reason = r.readIfConverged(); return reason == "" }
+	// Check twice, so that gossip has time to spread the latest restart and data-loss report.
+	for range 2 {
 		time.Sleep(3 * time.Second)
-		if !r.c.within(3*patience, "convergence", converged) {
-			r.c.t.Error(why)
+		if !r.c.waitForWithin(3*waitTimeout, "convergence", converged) {
+			r.c.t.Error(reason)
 			return nil, false
 		}
 	}
-	return now, true
+	return current, true
 }
 
-// readAll returns the values of all keys, or why the cluster has not converged.
-func (r *recovery) readAll() (_ contents, why string) {
-	for _, i := range r.c.up() {
-		if n, _ := r.c.running(i); n == nil || n.Ready() != nil {
+// readIfConverged returns the values of all keys if the cluster has converged. Otherwise it returns
+// the reason why not.
+func (r *recovery) readIfConverged() (_ contents, reason string) {
+	for _, i := range r.c.activeMachines() {
+		if n, _ := r.c.runningNode(i); n == nil || n.Ready() != nil {
 			return nil, r.c.machines[i].name + " is not ready"
-		} else if todo := unfinished(n); todo != "" {
-			return nil, r.c.machines[i].name + ": " + todo
+		} else if pending := pendingRepairs(n); pending != "" {
+			return nil, r.c.machines[i].name + ": " + pending
 		}
 	}
-	now := contents{}
-	n, _ := r.c.running(r.c.up()[0])
+	current := contents{}
+	n, _ := r.c.runningNode(r.c.activeMachines()[0])
 	for _, key := range recoveryKeyList() {
-		copies, err := n.Coordinator().Explain(context.Background(), key, r.nVal(key))
+		replicas, err := n.Coordinator().Explain(context.Background(), key, r.nVal(key))
 		if err != nil {
 			return nil, err.Error()
 		}
-		for _, c := range copies {
-			if c.Err != nil || !slices.Equal(valuesOf(c.Object), valuesOf(copies[0].Object)) {
-				return nil, fmt.Sprintf("the owners of %v differ: %v", key, c.Err)
+		for _, c := range replicas {
+			if c.Err != nil || !slices.Equal(valuesOf(c.Object), valuesOf(replicas[0].Object)) {
+				return nil, fmt.Sprintf("the replicas of %v differ or are unreadable (error: %v)", key, c.Err)
 			}
 		}
-		if values := valuesOf(copies[0].Object); len(values) > 0 {
-			now[key] = values
+		if values := valuesOf(replicas[0].Object); len(values) > 0 {
+			current[key] = values
 		}
 	}
-	return now, ""
+	return current, ""
 }
 
-// reports returns the unacknowledged data loss, which all members have to agree on.
-func (r *recovery) reports() (first []dataloss.Incident) {
-	for at, i := range r.c.up() {
-		n, _ := r.c.running(i)
-		if own := n.DataLoss(); at == 0 {
-			first = own
-		} else if len(own) != len(first) {
-			r.c.t.Errorf("%s reports %v, and another member %v", r.c.machines[i].name, own, first)
+// dataLossReports returns the unacknowledged data-loss incidents. It fails the test if the members
+// report different numbers of incidents.
+func (r *recovery) dataLossReports() (first []dataloss.Incident) {
+	for at, i := range r.c.activeMachines() {
+		n, _ := r.c.runningNode(i)
+		if incidents := n.DataLoss(); at == 0 {
+			first = incidents
+		} else if len(incidents) != len(first) {
+			r.c.t.Errorf("%s reports the data loss %v, but another member reports %v", r.c.machines[i].name, incidents, first)
 		}
 	}
 	return first
 }
 
+// recoveryKeyList returns all keys that the clients of a recovery history write.
 func recoveryKeyList() (all []ring.Key) {
 	for _, bucket := range []string{plainBucket, otherBucket} {
 		for i := range recoveryKeys {
@@ -200,6 +209,7 @@ func (r *recovery) nVal(key ring.Key) int {
 	return ring.DefaultN
 }
 
+// valuesOf returns the distinct values that a read of the object returns, in sorted order.
 func valuesOf(o vclock.Object) (values []string) {
 	for _, s := range o.Shown() {
 		if !s.Deleted {
@@ -210,24 +220,28 @@ func valuesOf(o vclock.Object) (values []string) {
 	return slices.Compact(values)
 }
 
-// newName returns a name that this history has not used. Only the operator's goroutine calls it.
+// newName returns a name that is unique within this history. Only the operator's goroutine may call
+// it.
 func (r *recovery) newName(prefix string) string {
-	r.names++
-	return fmt.Sprint(prefix, r.names)
+	r.nameCounter++
+	return fmt.Sprint(prefix, r.nameCounter)
 }
 
-// work lets clients read and write for a while.
-func (r *recovery) work(length time.Duration) { r.during(func() { time.Sleep(length) }) }
+// runClientsFor lets the clients read and write for the given time.
+func (r *recovery) runClientsFor(duration time.Duration) {
+	r.runClientsDuring(func() { time.Sleep(duration) })
+}
 
-// during lets clients read and write through random nodes while the operator does something.
-func (r *recovery) during(operator func()) {
+// runClientsDuring lets the clients read and write through random nodes until operator returns.
+func (r *recovery) runClientsDuring(operator func()) {
 	ctx, stop := context.WithCancel(context.Background())
 	var running sync.WaitGroup
-	var done [clients]Outcome
+	var done [clientCount]Outcome
 	for i := range done {
 		name, rng := r.newName("c"), rand.New(rand.NewPCG(r.rng.Uint64(), 1))
 		running.Go(func() {
-			// Clients slow down during a long wait, which would otherwise add many writes and no new cases.
+			// The clients slow down over time, because a long wait would otherwise add many writes
+			// but no new cases.
 			for pause := 200 * time.Millisecond; ctx.Err() == nil; pause += 50 * time.Millisecond {
 				done[i].Operations++
 				if r.readAndWrite(rng, fmt.Sprint(name, "-", done[i].Operations)) {
@@ -248,15 +262,15 @@ func (r *recovery) during(operator func()) {
 	}
 }
 
-// readAndWrite replaces or deletes a random key with the default quorums. If the key cannot be read,
-// the value is written without a context. It reports whether the write was acknowledged.
+// readAndWrite reads a random key and then replaces or deletes it, with the default quorums. If the
+// read fails, it writes the value without a context. It reports whether the write was acknowledged.
 func (r *recovery) readAndWrite(rng *rand.Rand, value string) bool {
-	keys, members := recoveryKeyList(), r.c.up()
-	key, at := keys[rng.IntN(len(keys))], members[rng.IntN(len(members))]
+	keys, members := recoveryKeyList(), r.c.activeMachines()
+	key, via := keys[rng.IntN(len(keys))], members[rng.IntN(len(members))]
 	o := quorum.Options{N: r.nVal(key), R: quorum.LevelQuorum, W: quorum.LevelQuorum, DW: quorum.LevelQuorum, NotFoundOK: true,
 		Sloppy: true, Timeout: time.Second}
 	var got quorum.GetResult
-	if !r.c.ask(at, func(c *quorum.Coordinator) (err error) {
+	if !r.c.callCoordinator(via, func(c *quorum.Coordinator) (err error) {
 		got, err = c.Get(context.Background(), quorum.GetRequest{Key: key, Options: o})
 		return err
 	}) {
@@ -269,46 +283,52 @@ func (r *recovery) readAndWrite(rng *rand.Rand, value string) bool {
 	} else {
 		req.Value = []byte(value)
 	}
-	e := r.ledger.begin(key, value, valuesOf(got.Object))
+	e := r.model.recordWrite(key, value, valuesOf(got.Object))
 	var res quorum.PutResult
-	ok := r.c.ask(at, func(c *quorum.Coordinator) (err error) {
+	ok := r.c.callCoordinator(via, func(c *quorum.Coordinator) (err error) {
 		res, err = c.Put(context.Background(), req)
 		return err
 	})
 	if ok {
-		r.ledger.acknowledge(e, r.c.isOldRing(res.Receipt.Ring))
+		r.model.recordAck(e, r.c.isOldRing(res.Receipt.Ring))
 	}
 	return ok
 }
 
-// setProps sets bucket properties through some member.
+// setProps sets bucket properties through random members, and retries until that succeeds or times
+// out.
 func (r *recovery) setProps(bucket string, values map[string]any) bool {
-	return r.c.await("the properties of "+bucket, func() bool { return r.c.setProps(r.runningMember(), bucket, values) == nil })
+	return r.c.waitFor("a member to accept the properties of "+bucket, func() bool { return r.c.setProps(r.runningMember(), bucket, values) == nil })
 }
 
-// runningMember returns a random member whose node runs.
+// runningMember returns a random machine whose node is running and has a ring. If there is none, it
+// returns the first active machine.
 func (r *recovery) runningMember() int {
-	running := slices.DeleteFunc(r.c.up(), func(i int) bool { n, _ := r.c.running(i); return n == nil || n.View() == nil })
+	running := slices.DeleteFunc(r.c.activeMachines(), func(i int) bool { n, _ := r.c.runningNode(i); return n == nil || n.View() == nil })
 	if len(running) == 0 {
-		return r.c.up()[0]
+		return r.c.activeMachines()[0]
 	}
 	return running[r.rng.IntN(len(running))]
 }
 
-// expireAndReap writes short-lived values through one node, and waits long enough for a round of reaping.
-func (r *recovery) expireAndReap(at int) {
+// expireAndReap writes short-lived values through the given machine, and waits long enough for a
+// round of reaping.
+func (r *recovery) expireAndReap(via int) {
 	for i := range 40 {
-		// Failures do not matter: the values only give the partitions something to reap.
-		if _, status, err := r.c.putHTTP(at, expiringBucket, fmt.Sprint("s", i), "timeout=200", "v", nil); err != nil || status != http.StatusNoContent {
+		// A failure is harmless, because the values exist only to give the partitions records to
+		// reap.
+		if _, status,
+			err := r.c.putHTTP(via, expiringBucket, fmt.Sprint("s", i), "timeout=200", "v", nil); err != nil || status != http.StatusNoContent {
 			break
 		}
 	}
 	time.Sleep(5 * time.Second)
 }
 
-// request sends an operator's request to a machine, and returns the status and the body. The status is 0
-// if there was no response.
-func (c *Cluster) request(i int, method, path, body string) (int, string) {
+// sendRequest sends an operator's HTTP request to machine i. It returns the status and the text of
+// the whole response, including its headers. If there is no response, it returns 0 and the text of
+// the error.
+func (c *Cluster) sendRequest(i int, method, path, body string) (int, string) {
 	req, err := http.NewRequest(method, "http://"+c.machines[i].host+":80"+path, strings.NewReader(body))
 	if err != nil {
 		return 0, err.Error()
@@ -328,9 +348,10 @@ func (c *Cluster) request(i int, method, path, body string) (int, string) {
 	return resp.StatusCode, text.String()
 }
 
-// isOldRing reports whether only an old copy of a data directory can have this ring version.
+// isOldRing reports whether this ring version can only come from an old snapshot of a data
+// directory.
 func (c *Cluster) isOldRing(version uint64) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return version < c.minRing
+	return version < c.minRingVersion
 }

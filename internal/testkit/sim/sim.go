@@ -19,31 +19,32 @@ import (
 	"cartwheel/vclock"
 )
 
-// Outcome is what came of one history.
+// Outcome holds the statistics of one or more histories. Tests use it to verify that the histories
+// have exercised the cluster.
 type Outcome struct {
-	Operations   int
-	Acknowledged int
-	Compared     int // pairs of requests for the promises of quorum reads
-	Listed       int // lists that were complete
-	NotListed    int // lists that failed
-	Repeated     int // named writes repeated after their acknowledgement, and answered
-	Revivable    int // of them those that a node might have stored again after they were replaced
-	Rings        int // that followed the first one
-	Faults       map[string]int
-	Work         Work
+	Operations     int
+	Acknowledged   int
+	Compared       int // request pairs with overlapping quorums that were checked
+	Listings       int // listings that succeeded
+	FailedListings int // listings that failed
+	Resent         int // successful resends of acknowledged writes
+	ResentChecked  int // writes resent after they were replaced, and checked
+	Rings          int // ring versions after the initial one
+	Faults         map[string]int
+	RepairStats    RepairStats
 }
 
-// add adds another history's outcome to o.
+// add adds the statistics of p to o.
 func (o *Outcome) add(p Outcome) {
 	o.Operations += p.Operations
 	o.Acknowledged += p.Acknowledged
 	o.Compared += p.Compared
-	o.Listed += p.Listed
-	o.NotListed += p.NotListed
-	o.Repeated += p.Repeated
-	o.Revivable += p.Revivable
+	o.Listings += p.Listings
+	o.FailedListings += p.FailedListings
+	o.Resent += p.Resent
+	o.ResentChecked += p.ResentChecked
 	o.Rings += p.Rings
-	o.Work.add(p.Work)
+	o.RepairStats.add(p.RepairStats)
 	if o.Faults == nil {
 		o.Faults = map[string]int{}
 	}
@@ -57,183 +58,187 @@ func (o Outcome) String() string {
 	for _, name := range slices.Sorted(maps.Keys(o.Faults)) {
 		faults = append(faults, fmt.Sprintf("%s %d", name, o.Faults[name]))
 	}
-	return fmt.Sprintf("%d operations, %d acknowledged writes, %d pairs compared, %d lists (%d more failed), "+
-		"%d writes repeated (%d when replaced), %d hints, %d repairs, %d records reaped, %d quarantined, %d more rings; faults: %s",
-		o.Operations, o.Acknowledged, o.Compared, o.Listed, o.NotListed, o.Repeated, o.Revivable, o.Work.Hints,
-		o.Work.Repairs, o.Work.Reaped, o.Work.SetAside, o.Rings, strings.Join(faults, ", "))
+	return fmt.Sprintf("%d operations, %d acknowledged writes, %d pairs compared, %d listings (%d more failed), "+
+		"%d writes resent (%d after they were replaced), %d hints, %d read repairs, %d records reaped, %d quarantined, %d ring changes; faults: %s",
+		o.Operations, o.Acknowledged, o.Compared, o.Listings, o.FailedListings, o.Resent, o.ResentChecked, o.RepairStats.Hints,
+		o.RepairStats.ReadRepairs, o.RepairStats.Reaped, o.RepairStats.Quarantined, o.Rings, strings.Join(faults, ", "))
 }
 
-// Run runs one history inside the bubble of t and reports every violation as an error.
+// Run runs the history for a seed, and reports each violation as an error of t. The caller must be
+// in a synctest bubble. If the test fails, Run also logs the faults and the nodes' warnings in
+// chronological order.
 func Run(t *testing.T, seed uint64) Outcome {
 	if isRecoverySeed(seed) {
 		return runRecovery(t, seed)
 	}
 	rng := rand.New(rand.NewPCG(seed, 0xca47))
 	start := time.Now()
-	var trace lines
-	note := func(format string, args ...any) {
+	var trace logBuffer
+	logf := func(format string, args ...any) {
 		fmt.Fprintf(&trace, "%8.3fs "+format+"\n", append([]any{time.Since(start).Seconds()}, args...)...)
 	}
 	p := newPlan(seed, rng)
 	c := newCluster(t, p, rng, slog.New(slog.NewTextHandler(&trace, &slog.HandlerOptions{Level: slog.LevelWarn})))
-	// memberlist's probes under way outlive its shutdown by their timeouts; what never ends is
-	// reported by the bubble.
+	// Wait for memberlist's probes in flight, which outlive its shutdown until they time out. The
+	// bubble reports any goroutine that still runs after that.
 	defer time.Sleep(time.Minute)
-	defer c.close()
+	defer c.stopAllNodes()
 	h := newHistory(p)
-	if !c.found() || !c.anchor(h) {
+	if !c.createBucket() || !c.writeStaticKeys(h) {
 		return Outcome{}
 	}
 	if p.spare > 0 {
 		ctx, stop := context.WithCancel(context.Background())
 		defer stop()
-		go c.tellRings(ctx, note)
+		go c.logRingChanges(ctx, logf)
 	}
 	if p.reaps {
 		stop := make(chan struct{})
 		defer close(stop)
 		go c.watchClocks(h, stop)
 	}
-	r := &run{c: c, h: h, note: note, out: Outcome{Faults: map[string]int{}}}
-	r.lister = &lister{c: c, h: r.h, rng: rand.New(rand.NewPCG(seed, 4))}
-	r.tenants = &tenants{c: c, h: r.h, rng: rand.New(rand.NewPCG(seed, 6))}
-	r.shopper = newShopper(c, r.h, rand.New(rand.NewPCG(seed, 5)))
-	for i := range clients {
-		r.sessions = append(r.sessions, &session{
+	r := &runner{c: c, h: h, logf: logf, out: Outcome{Faults: map[string]int{}}}
+	r.listClient = &listClient{c: c, h: r.h, rng: rand.New(rand.NewPCG(seed, 4))}
+	r.newBucketClient = &newBucketClient{c: c, h: r.h, rng: rand.New(rand.NewPCG(seed, 6))}
+	r.retryClient = newRetryClient(c, r.h, rand.New(rand.NewPCG(seed, 5)))
+	for i := range clientCount {
+		r.kvClients = append(r.kvClients, &kvClient{
 			c: c, h: r.h, name: fmt.Sprintf("c%d", i), rng: rand.New(rand.NewPCG(rng.Uint64(), 1)),
-			style: style(rng.IntN(int(styles))), think: p.think, last: map[ring.Key]view{},
+			style: quorumStyle(rng.IntN(int(numQuorumStyles))), maxThinkMillis: p.maxThinkMillis, lastReads: map[ring.Key]readResult{},
 		})
 	}
 	for i := range p.rounds {
-		if !r.round(i, rng) {
+		if !r.runRound(i, rng) {
 			break
 		}
 	}
-	r.out.Acknowledged = r.h.acknowledged()
-	r.out.Listed, r.out.NotListed = r.lister.done, r.lister.short
-	r.out.Repeated = r.shopper.late
-	r.out.Work = c.total()
+	r.out.Acknowledged = r.h.countAcknowledged()
+	r.out.Listings, r.out.FailedListings = r.listClient.succeeded, r.listClient.failed
+	r.out.Resent = r.retryClient.resends
+	r.out.RepairStats = c.totalStats()
 	if t.Failed() {
-		t.Logf("%v; what happened:\n%s", p, trace.String())
+		t.Logf("%v; event log:\n%s", p, trace.String())
 	}
 	t.Logf("%v: %v", p, r.out)
 	return r.out
 }
 
-// run is a history under way.
-type run struct {
-	c        *Cluster
-	h        *History
-	sessions []*session
-	shopper  *shopper
-	lister   *lister
-	tenants  *tenants
-	note     func(format string, args ...any)
-	out      Outcome
+// runner holds the cluster and the clients of a running history.
+type runner struct {
+	c               *Cluster
+	h               *History
+	kvClients       []*kvClient
+	retryClient     *retryClient
+	listClient      *listClient
+	newBucketClient *newBucketClient
+	logf            func(format string, args ...any)
+	out             Outcome
 }
 
-// round is one time of faults and load with the convergence after it. It reports false if
-// something was violated.
-func (r *run) round(i int, rng *rand.Rand) bool {
-	c, until := r.c, time.Now().Add(r.c.plan.span)
+// runRound runs round i: it runs the clients and the nemesis for the planned time, waits for
+// convergence, and checks all invariants. It returns false if the test has failed.
+func (r *runner) runRound(i int, rng *rand.Rand) bool {
+	c, until := r.c, time.Now().Add(r.c.plan.roundDuration)
 	x := &nemesis{
-		c: c, h: r.h, plan: c.plan, rng: rand.New(rand.NewPCG(rng.Uint64(), 2)), log: r.note,
-		claimed: map[int]bool{}, faults: r.out.Faults,
+		c: c, h: r.h, plan: c.plan, rng: rand.New(rand.NewPCG(rng.Uint64(), 2)), log: r.logf,
+		claimed: map[int]bool{}, faultCounts: r.out.Faults,
 	}
-	split := c.plan.split
+	longPartition := c.plan.longPartition
 	if i > 0 {
-		split = 0
+		longPartition = 0
 	}
 	var wg sync.WaitGroup
-	for _, s := range r.sessions {
+	for _, s := range r.kvClients {
 		ops := s.ops
 		wg.Go(func() { s.run(until) })
 		defer func() { r.out.Operations += s.ops - ops }()
 	}
 	if !c.plan.reaps {
-		wg.Go(func() { r.shopper.run(until) })
+		wg.Go(func() { r.retryClient.run(until) })
 	}
-	wg.Go(func() { r.lister.run(until) })
+	wg.Go(func() { r.listClient.run(until) })
 	if c.plan.spare > 0 {
-		wg.Go(func() { x.visit(until) })
+		wg.Go(func() { x.pollStaticKeys(until) })
 	}
-	wg.Go(func() { r.tenants.run(until) })
-	wg.Go(func() { x.run(until, split) })
+	wg.Go(func() { r.newBucketClient.run(until) })
+	wg.Go(func() { x.run(until, longPartition) })
 	wg.Wait()
 	if c.plan.reaps {
-		c.setClocksRight()
+		c.resetClocks()
 	}
-	r.note("all faults healed")
-	if c.plan.spare > 0 && !c.finish() {
+	r.logf("all faults healed")
+	if c.plan.spare > 0 && !c.finishMembershipChanges() {
 		return false
 	}
-	if !c.await("all nodes seeing each other", c.together) {
+	if !c.waitFor("all nodes to see each other as up", c.allMembersUp) {
 		return false
 	}
 	if i == c.plan.rounds-1 {
-		c.retry(r.h)
+		c.checkRetriedWrites(r.h)
 	}
-	final := c.settle(r.h)
+	final := c.waitForConvergence(r.h)
 	if final == nil {
 		return false
 	}
-	r.note("all converged")
-	r.lister.settled(final)
-	r.tenants.settled()
-	r.h.converge()
-	bad, compared := r.h.Check(final)
-	again, looked := revived(r.shopper.orders, slices.Collect(maps.Values(r.h.writes)), final, c.lastStart())
-	bad = append(bad, again...)
-	for _, b := range bad {
+	r.logf("the cluster has converged")
+	r.listClient.checkConverged(final)
+	r.newBucketClient.checkConverged()
+	r.h.recordConvergence()
+	violations, compared := r.h.Check(final)
+	resendViolations, checked := checkResentWrites(r.retryClient.ackedWrites, slices.Collect(maps.Values(r.h.writes)), final, c.lastStart())
+	violations = append(violations, resendViolations...)
+	for _, b := range violations {
 		c.t.Error(b)
 	}
 	for key := range final {
-		if slices.ContainsFunc(bad, func(b string) bool { return strings.HasPrefix(b, "key "+key.Key+":") }) {
-			c.t.Log(r.h.tale(key))
+		if slices.ContainsFunc(violations, func(b string) bool { return strings.HasPrefix(b, "key "+key.Key+":") }) {
+			c.t.Log(r.h.timeline(key))
 		}
 	}
-	r.out.Compared, r.out.Revivable = compared, looked
-	if n, _ := c.running(c.up()[0]); n != nil {
+	r.out.Compared, r.out.ResentChecked = compared, checked
+	if n, _ := c.runningNode(c.activeMachines()[0]); n != nil {
 		r.out.Rings = int(n.View().Ring.Version()) - 1
 	}
 	return !c.t.Failed()
 }
 
-// retry sends one write twice with one request id through every node: the cluster is whole, so
-// each must be acknowledged soon, and it must stay one value.
-func (c *Cluster) retry(h *History) {
-	for _, i := range c.up() {
-		n, _ := c.running(i)
-		o := quorum.Options{N: c.plan.nval, Lossy: c.plan.lossy, W: quorum.LevelAll, DW: quorum.LevelAll, Timeout: 5 * time.Second}
-		req := quorum.PutRequest{Key: keyOf(i % keys), RequestID: vclock.RequestID{1, byte(i)}, Value: []byte("again"), Options: o}
-		w := h.begin(write{id: req.RequestID, key: req.Key, start: time.Now(), what: fmt.Sprintf("retried write %d", i)})
+// checkRetriedWrites sends one write per node twice with the same request id. All faults must be
+// healed, so that each attempt is soon acknowledged. The two attempts must result in only one
+// value.
+func (c *Cluster) checkRetriedWrites(h *History) {
+	for _, i := range c.activeMachines() {
+		n, _ := c.runningNode(i)
+		o := quorum.Options{N: c.plan.nval, Lossy: c.plan.lastWriteWins, W: quorum.LevelAll, DW: quorum.LevelAll, Timeout: 5 * time.Second}
+		req := quorum.PutRequest{Key: clientKey(i % keyCount), RequestID: vclock.RequestID{1, byte(i)}, Value: []byte("again"), Options: o}
+		w := h.recordWrite(write{id: req.RequestID, key: req.Key, start: time.Now(), description: fmt.Sprintf("retried write %d", i)})
 		for range 2 {
 			var res quorum.PutResult
 			var err error
-			if !c.await(w.what+" at "+c.machines[i].name, func() bool {
+			if !c.waitFor(w.description+" at "+c.machines[i].name, func() bool {
 				res, err = n.Coordinator().Put(context.Background(), req)
 				return err == nil
 			}) {
-				c.t.Errorf("the last answer: %s", reasons(err))
+				c.t.Errorf("last error: %s", errorWithCauses(err))
 				continue
 			}
-			h.acknowledge(w, res.Receipt)
-			h.observe(req.Key, res.Object)
-			minted := 0
+			h.recordAck(w, res.Receipt)
+			h.checkDots(req.Key, res.Object)
+			stored := 0
 			for _, s := range res.Object.Siblings {
 				if s.RequestID == req.RequestID {
-					minted++
+					stored++
 				}
 			}
-			if minted > 1 {
-				c.t.Errorf("%s was minted %d times by one node", w.what, minted)
+			if stored > 1 {
+				c.t.Errorf("%s was stored as %d siblings although both attempts went to one node", w.description, stored)
 			}
 		}
 	}
 }
 
-// reasons is err with what the replicas said.
-func reasons(err error) string {
+// errorWithCauses formats err, and appends the errors of the individual replicas if it is a quorum
+// failure.
+func errorWithCauses(err error) string {
 	text := err.Error()
 	if e, ok := errors.AsType[*quorum.UnsatisfiedError](err); ok {
 		for _, cause := range e.Causes {
@@ -243,19 +248,19 @@ func reasons(err error) string {
 	return text
 }
 
-// lines is a log that several goroutines write to.
-type lines struct {
+// logBuffer collects log output. It is safe for concurrent use.
+type logBuffer struct {
 	mu sync.Mutex
 	b  bytes.Buffer
 }
 
-func (l *lines) Write(b []byte) (int, error) {
+func (l *logBuffer) Write(b []byte) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.b.Write(b)
 }
 
-func (l *lines) String() string {
+func (l *logBuffer) String() string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.b.String()

@@ -13,18 +13,19 @@ import (
 	"time"
 )
 
-// regressions are seeds that once found a bug; each says which.
+// regressions lists the seeds that once found a bug, with a description of that bug.
 var regressions = []struct {
 	seed  uint64
 	found string
 }{
-	{5, "a node that was cut off stored a write, its client repeated it elsewhere, and when the nodes met it was there again beside what had replaced it"},
-	{9, "the same where two nodes have each key"},
-	{616, "a hint was given up when the owner had it in memory only"},
-	{5007, "a bucket's first write came while its n_val changed, and was on nodes that did not own it any more"},
+	{5, "a partitioned node stored a write that the client retried elsewhere; after the partition, the write reappeared as a sibling of its replacement"},
+	{9, "the same bug with two replicas per key"},
+	{616, "a hint was deleted before the owner had synced it"},
+	{5007, "a bucket's first write raced with a change of its n_val, and was stored on nodes that no longer owned it"},
 }
 
-func history(t *testing.T, seed uint64) (out Outcome) {
+// runHistory runs the history for a seed as a subtest, in its own synctest bubble.
+func runHistory(t *testing.T, seed uint64) (out Outcome) {
 	t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) { out = Run(t, seed) })
 	})
@@ -33,57 +34,61 @@ func history(t *testing.T, seed uint64) (out Outcome) {
 
 func TestRegressions(t *testing.T) {
 	for _, r := range regressions {
-		history(t, r.seed)
+		runHistory(t, r.seed)
 	}
 }
 
-// minHistories is how many histories TestHistories runs where that is possible in twice its time.
+// minHistories is the number of histories for which TestHistories may take up to twice its time
+// budget.
 const minHistories = 25
 
-// TestHistories runs new seeds for CARTWHEEL_SIM_FOR (default 10 s), as many as CARTWHEEL_SIM_HISTORIES says, or the one of
-// CARTWHEEL_SIM_SEED. On a slow machine it takes up to twice as long, and says so if even that is
-// not enough for minHistories.
+// TestHistories runs histories with new seeds for the duration in CARTWHEEL_SIM_FOR (default 10 s).
+// If that variable is set and the machine is slow, the test takes up to twice as long to reach
+// minHistories, and reports if it still falls short. CARTWHEEL_SIM_HISTORIES sets a fixed number of
+// histories instead, and CARTWHEEL_SIM_SEED replays one seed.
 func TestHistories(t *testing.T) {
 	if text := os.Getenv("CARTWHEEL_SIM_SEED"); text != "" {
 		seed, err := strconv.ParseUint(text, 10, 64)
 		if err != nil {
-			t.Fatalf("CARTWHEEL_SIM_SEED=%s is no number", text)
+			t.Fatalf("CARTWHEEL_SIM_SEED=%s is not a number", text)
 		}
-		history(t, seed)
+		runHistory(t, seed)
 		return
 	}
-	budget, least := 10*time.Second, 0
+	budget, minCount := 10*time.Second, 0
 	if text := os.Getenv("CARTWHEEL_SIM_FOR"); text != "" {
 		var err error
 		if budget, err = time.ParseDuration(text); err != nil {
-			t.Fatalf("CARTWHEEL_SIM_FOR=%s is no duration", text)
+			t.Fatalf("CARTWHEEL_SIM_FOR=%s is not a duration", text)
 		}
-		least = minHistories
+		minCount = minHistories
 	}
 	if testing.Short() {
-		t.Skip("simulated histories take their time; not with -short")
+		t.Skip("the simulation is too slow for -short")
 	}
 	first, step := uint64(time.Now().UnixNano())&^1, uint64(1)
 	if os.Getenv("CARTWHEEL_SIM_REAPING") != "" {
-		first, step = first/6*6+1, 6 // only the histories that reap, and are not about recovery
+		first, step = first/6*6+1, 6 // only reaping histories that are not recovery histories
 	}
 	if os.Getenv("CARTWHEEL_SIM_RECOVERY") != "" {
 		first, step = first/3*3, 3
 	}
 	t.Logf("first seed %d", first)
-	began := time.Now()
+	startedAt := time.Now()
 	enough := func(histories int64) bool {
-		took := time.Since(began)
-		return took > budget && (histories >= int64(least) || took > 2*budget)
+		took := time.Since(startedAt)
+		return took > budget && (histories >= int64(minCount) || took > 2*budget)
 	}
 	if text := os.Getenv("CARTWHEEL_SIM_HISTORIES"); text != "" {
 		wanted, err := strconv.ParseInt(text, 10, 64)
 		if err != nil {
-			t.Fatalf("CARTWHEEL_SIM_HISTORIES=%s is no number", text)
+			t.Fatalf("CARTWHEEL_SIM_HISTORIES=%s is not a number", text)
 		}
 		enough = func(histories int64) bool { return histories >= wanted }
 	}
-	defer debug.SetGCPercent(debug.SetGCPercent(400)) // little lives, and every store that opens leaves megabytes behind
+	// Collect less often, because the live heap is small and opening a store creates megabytes of
+	// garbage.
+	defer debug.SetGCPercent(debug.SetGCPercent(400))
 	var next atomic.Int64
 	var mu sync.Mutex
 	var total Outcome // guarded by mu
@@ -97,7 +102,7 @@ func TestHistories(t *testing.T) {
 						next.Add(-1)
 						return
 					}
-					out := history(t, first+step*uint64(i))
+					out := runHistory(t, first+step*uint64(i))
 					mu.Lock()
 					total.add(out)
 					mu.Unlock()
@@ -106,15 +111,15 @@ func TestHistories(t *testing.T) {
 		}
 	})
 	histories := fmt.Sprint(next.Load())
-	if next.Load() < int64(least) {
-		histories += fmt.Sprintf(", fewer than the %d wanted: this machine is slow", least)
+	if next.Load() < int64(minCount) {
+		histories += fmt.Sprintf(", fewer than the %d wanted: this machine is slow", minCount)
 	}
 	t.Attr("histories", histories)
 	t.Logf("%s from seed %d: %v", histories, first, total)
-	if total.Acknowledged == 0 || step != 3 && (total.Compared == 0 || total.Listed <= total.NotListed/10) || total.Repeated == 0 && step == 1 {
-		t.Error("no write was acknowledged or repeated in any history, no read came after one, or hardly a list was complete: nothing was tried")
+	if total.Acknowledged == 0 || step != 3 && (total.Compared == 0 || total.Listings <= total.FailedListings/10) || total.Resent == 0 && step == 1 {
+		t.Error("the histories tested too little: no write was acknowledged or resent, no read followed a write, or almost all listings failed")
 	}
-	if next.Load() >= 10 && total.Work.Reaped == 0 {
+	if next.Load() >= 10 && total.RepairStats.Reaped == 0 {
 		t.Error("no record was reaped in any history")
 	}
 }

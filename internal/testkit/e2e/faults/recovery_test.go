@@ -19,12 +19,12 @@ func TestSimulationFindsPlantedRecoveryBugs(t *testing.T) {
 		name, violation string
 		edits           []e2e.Edit
 	}{
-		{"the reap number of an old copy counts", `acknowledged value .* is lost|replaced value .* is back`, []e2e.Edit{
+		{"the reap number of an old copy counts", `acknowledged value .* is lost|replaced value .* was resurrected`, []e2e.Edit{
 			{File: "internal/cluster/view.go", Old: "return old != 0 && old+1 < current", New: "return false"},
 			// Without this, the cluster would at least report the loss.
 			{File: "node/reap.go", Old: "m.n.rolledBack()", New: "m.n.repair.damagedAll()"},
 		}},
-		{"a restore keeps an older value after reaping", `the restore has left`, []e2e.Edit{
+		{"a restore keeps an older value after reaping", `the restore kept the old values`, []e2e.Edit{
 			{File: "internal/data/backup/decide.go", Old: "return saved.Clock.Covers(s.Dot) }", New: "return false }"},
 		}},
 		{"the guard ignores fallbacks", `acknowledged value .* is lost`, []e2e.Edit{

@@ -11,14 +11,16 @@ import (
 	"cartwheel/storage/storagetest"
 )
 
-// powerCut copies a data directory as a power cut at this moment leaves it. The small
-// documents are written, synced and renamed, so a copy of them is what is left; the store's
-// directory loses what was not synced. What the dying node still does meanwhile must not make
-// documents and objects of two moments: then the copy is made anew.
-func powerCut(src, dst string, seed uint64) error {
+// copyAfterPowerCut copies the data directory src to dst, in the state in which a power cut at this
+// moment would leave it. The store loses its unsynced data. The metadata files are copied
+// unchanged, because nodes replace them atomically and sync them.
+//
+// The node is still running. If it changes a metadata file during the copy, the copy starts again,
+// so that the files and the store are from the same moment.
+func copyAfterPowerCut(src, dst string, seed uint64) error {
 	const tries = 100
 	for range tries {
-		before, err := documents(src)
+		before, err := readMetadataFiles(src)
 		if err != nil {
 			return err
 		}
@@ -28,7 +30,7 @@ func powerCut(src, dst string, seed uint64) error {
 		if err := storagetest.CrashCopy(filepath.Join(src, objectsDir), filepath.Join(dst, objectsDir), seed); err != nil {
 			return err
 		}
-		after, err := documents(src)
+		after, err := readMetadataFiles(src)
 		if err != nil {
 			return err
 		}
@@ -42,16 +44,17 @@ func powerCut(src, dst string, seed uint64) error {
 		}
 		return nil
 	}
-	return fmt.Errorf("copy %s: its documents changed at each of %d tries", src, tries)
+	return fmt.Errorf("copy %s: its metadata files changed during each of %d attempts", src, tries)
 }
 
-// documents returns the files of a data directory beside the store.
-func documents(dir string) (map[string]string, error) {
+// readMetadataFiles returns the contents of the files at the top level of a data directory, by
+// name.
+func readMetadataFiles(dir string) (map[string]string, error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		return nil, err
 	}
-	docs := map[string]string{}
+	files := map[string]string{}
 	for _, e := range entries {
 		if e.IsDir() {
 			continue
@@ -63,7 +66,7 @@ func documents(dir string) (map[string]string, error) {
 		if err != nil {
 			return nil, err
 		}
-		docs[e.Name()] = string(data)
+		files[e.Name()] = string(data)
 	}
-	return docs, nil
+	return files, nil
 }

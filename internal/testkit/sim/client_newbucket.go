@@ -1,0 +1,156 @@
+package sim
+
+import (
+	"fmt"
+	"io"
+	"maps"
+	"math/rand/v2"
+	"net/http"
+	"strings"
+	"sync"
+	"time"
+
+	"cartwheel/quorum"
+)
+
+// newBucket is a bucket whose properties one node changes while another node handles its first
+// write. This tests a race: n_val may change only while a bucket is empty, but no node can be
+// certain that it is empty.
+type newBucket struct {
+	bucket string
+	*write // the write of the bucket's only key
+}
+
+// newBucketClient creates buckets, and races the first write to each bucket against a change of its
+// properties.
+type newBucketClient struct {
+	c       *Cluster
+	h       *History
+	rng     *rand.Rand
+	buckets []*newBucket
+}
+
+const newBucketKey = "k"
+
+// run creates buckets until the deadline. It does nothing unless the plan enables this client.
+func (s *newBucketClient) run(until time.Time) {
+	for s.c.plan.newBuckets && time.Now().Before(until) {
+		time.Sleep(time.Duration(s.rng.IntN(3000)) * time.Millisecond)
+		b := &newBucket{bucket: fmt.Sprintf("t%02d", len(s.buckets))}
+		s.buckets = append(s.buckets, b)
+		change := map[string]any{"n_val": 1 + s.rng.IntN(5), "allow_mult": s.rng.IntN(2) == 0}
+		via, other, pause := s.rng.IntN(len(s.c.machines)), s.rng.IntN(len(s.c.machines)), time.Duration(s.rng.IntN(40))*time.Millisecond
+		b.write = &write{start: time.Now(), description: fmt.Sprintf("the first write of bucket %s, sent to %s while %s set %v",
+			b.bucket, s.c.machines[via].name, s.c.machines[other].name, change)}
+		var wg sync.WaitGroup
+		wg.Go(func() {
+			// The outcome does not matter, as long as all nodes agree on the properties in the end.
+			_ = s.c.setProps(other, b.bucket, change)
+		})
+		time.Sleep(pause)
+		receipt, status, err := s.c.putHTTP(via, b.bucket, newBucketKey, "w=quorum&pw=quorum&timeout=3000", b.bucket, nil)
+		if err == nil && status == http.StatusNoContent {
+			b.acked, b.receipt = time.Now(), receipt
+		}
+		wg.Wait()
+	}
+}
+
+// checkConverged verifies that all nodes have the same properties for each new bucket, and that
+// each acknowledged write is readable through every node.
+func (s *newBucketClient) checkConverged() {
+	for _, b := range s.buckets {
+		want, reason := s.agreedProps(b.bucket)
+		// Retry, because a node that was partitioned fetches the properties only every few seconds.
+		for range 6 {
+			if reason == "" {
+				break
+			}
+			time.Sleep(10 * time.Second)
+			want, reason = s.agreedProps(b.bucket)
+		}
+		if reason != "" {
+			s.c.t.Errorf("bucket %s: %s", b.bucket, reason)
+		}
+		if b.acked.IsZero() || s.h.mayBeLost(b.write) || fmt.Sprint(want["n_val"]) == "1" && s.h.hasDiskLossAfter(b.start) {
+			continue
+		}
+		for _, i := range s.c.activeMachines() {
+			m := s.c.machines[i]
+			if value, err := s.readFromAllOwners(i, b.bucket); value != b.bucket {
+				s.c.t.Errorf("bucket %s: acknowledged write is lost: %s: n_val is %v, and %s responds with %q (%v)", b.bucket, b.describe(),
+					want["n_val"], m.name, value, err)
+				break
+			}
+		}
+	}
+}
+
+// agreedProps returns the bucket's properties. If the nodes disagree, reason describes the first
+// difference.
+func (s *newBucketClient) agreedProps(bucket string) (want map[string]any, reason string) {
+	for _, i := range s.c.activeMachines() {
+		m := s.c.machines[i]
+		got, err := s.c.getProps(i, bucket)
+		if want == nil {
+			want = got
+		}
+		if err != nil || !maps.EqualFunc(got, want, func(a, b any) bool { return fmt.Sprint(a) == fmt.Sprint(b) }) {
+			return want, fmt.Sprintf("%s has the properties %v (error: %v), but another node has %v", m.name, got, err, want)
+		}
+	}
+	return want, ""
+}
+
+// readFromAllOwners reads the bucket's key with PR=all through the given machine. It retries a
+// quorum failure, because the read may itself discover a corrupt record, after which that owner
+// refuses reads until anti-entropy has repaired it.
+func (s *newBucketClient) readFromAllOwners(via int, bucket string) (value string, err error) {
+	for range 10 {
+		value, err = s.c.getHTTP(via, bucket, newBucketKey, "r=all&pr=all")
+		if err == nil && !strings.Contains(value, "unsatisfied") {
+			break
+		}
+		time.Sleep(10 * time.Second)
+	}
+	return value, err
+}
+
+// putHTTP writes a text value through the HTTP API of machine i. status is 0 if there was no
+// response, and receipt is set only if status is 204.
+func (c *Cluster) putHTTP(i int, bucket, key, query, value string, header map[string]string) (
+	receipt quorum.Receipt, status int, err error) {
+	req, err := http.NewRequest(http.MethodPut, c.objectURL(i, bucket, key, query), strings.NewReader(value))
+	if err != nil {
+		return receipt, 0, err
+	}
+	req.Header.Set("Content-Type", "text/plain")
+	for name, value := range header {
+		req.Header.Set(name, value)
+	}
+	resp, err := c.http.Do(req)
+	if err != nil {
+		return receipt, 0, err
+	}
+	defer resp.Body.Close()
+	if resp.StatusCode == http.StatusNoContent {
+		receipt, err = parseReceipt(resp.Header.Get("X-Cartwheel-Receipt"))
+	}
+	return receipt, resp.StatusCode, err
+}
+
+// getHTTP reads a key through the HTTP API of machine i, and returns the response body regardless
+// of the status.
+func (c *Cluster) getHTTP(i int, bucket, key, query string) (string, error) {
+	resp, err := c.http.Get(c.objectURL(i, bucket, key, query))
+	if err != nil {
+		return "", err
+	}
+	defer resp.Body.Close()
+	text, err := io.ReadAll(resp.Body)
+	return string(text), err
+}
+
+func (c *Cluster) objectURL(i int, bucket, key, query string) string {
+	return "http://" + c.machines[i].host + ":80/buckets/" + bucket + "/keys/" + key + "?" + query
+}

@@ -1,0 +1,133 @@
+package sim
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"cartwheel/ring"
+	"cartwheel/vclock"
+)
+
+// RepairStats counts the repair and reaping work of nodes.
+type RepairStats struct {
+	Hints               uint64 // writes sent to fallback nodes because an owner was down
+	ReadRepairs         uint64 // objects that reads sent to stale replicas
+	Reaped, Quarantined uint64 // numbers of records
+}
+
+func (w *RepairStats) add(v RepairStats) {
+	w.Hints += v.Hints
+	w.ReadRepairs += v.ReadRepairs
+	w.Reaped += v.Reaped
+	w.Quarantined += v.Quarantined
+}
+
+// allRecovered reports whether every active machine has a running node without recovering
+// partitions.
+func (c *Cluster) allRecovered() bool {
+	for _, i := range c.activeMachines() {
+		if n, _ := c.runningNode(i); n == nil || isRecovering(n) {
+			return false
+		}
+	}
+	return true
+}
+
+// allKeys returns the keys of kvClient and retryClient, and the static keys.
+func allKeys() (list []ring.Key) {
+	for i := range max(keyCount, reapingKeyCount) {
+		list = append(list, clientKey(i))
+	}
+	for i := range retryKeyCount {
+		list = append(list, retryClientKey(i))
+	}
+	for _, name := range staticKeyNames() {
+		list = append(list, staticKey(name))
+	}
+	return list
+}
+
+// withHistoryIDs returns the object with the request ids that the history uses for its writes.
+// Those differ from the stored ids only for the keys of retryClient.
+func withHistoryIDs(key ring.Key, o vclock.Object) vclock.Object {
+	if key.Key[0] == retryClientKey(0).Key[0] {
+		return withIDsFromValues(o)
+	}
+	return o
+}
+
+// stableFor is the time for which a converged cluster must stay converged.
+const stableFor = 5 * time.Second
+
+// waitForConvergence waits until no repairs are pending and all owners of every key have the same
+// object, and checks that this state lasts. It sends no client reads, so read repair cannot help.
+// It returns the object of each key. If the cluster never converges, it fails the test and
+// returns nil.
+func (c *Cluster) waitForConvergence(h *History) map[ring.Key]vclock.Object {
+	var final map[ring.Key]vclock.Object
+	reason := ""
+	// Try several times, because stale gossip may still mark a member as down long after its
+	// return.
+	for range 3 {
+		if !c.waitFor("convergence", func() bool { final, reason = c.readIfConverged(h); return reason == "" }) {
+			c.t.Errorf("not converged: %s", reason)
+			return nil
+		}
+		time.Sleep(stableFor)
+		if _, reason = c.readIfConverged(h); reason == "" {
+			return final
+		}
+	}
+	c.t.Errorf("the cluster did not stay converged for %v without requests: %s", stableFor, reason)
+	return final
+}
+
+// readIfConverged returns the object of each key if the cluster has converged: no repairs are
+// pending, the ring is settled, all owners agree, and nothing is left to reap. Otherwise it returns
+// the reason why not.
+func (c *Cluster) readIfConverged(h *History) (_ map[ring.Key]vclock.Object, reason string) {
+	var unrepaired []string
+	for _, i := range c.activeMachines() {
+		n, _ := c.runningNode(i)
+		if n == nil {
+			return nil, c.machines[i].name + " is down"
+		}
+		if pending := pendingRepairs(n); pending != "" {
+			unrepaired = append(unrepaired, c.machines[i].name+": "+pending)
+		}
+	}
+	if unrepaired != nil {
+		return nil, strings.Join(unrepaired, "; ")
+	}
+	if reason := c.checkRingSettled(); reason != "" {
+		return nil, reason
+	}
+	n, _ := c.runningNode(c.activeMachines()[0])
+	final := map[ring.Key]vclock.Object{}
+	for _, key := range allKeys() {
+		replicas, err := n.Coordinator().Explain(context.Background(), key, c.plan.nValOf(key))
+		if err != nil {
+			return nil, fmt.Sprintf("explain %s: %v", key.Key, err)
+		}
+		if want := min(c.plan.nValOf(key), len(c.activeMachines())); len(replicas) != want {
+			return nil, fmt.Sprintf("key %s has %d replicas, want %d", key.Key, len(replicas), want)
+		}
+		for _, replica := range replicas {
+			if replica.Err != nil {
+				return nil, fmt.Sprintf("explain %s: member %d: %v", key.Key, replica.Member, replica.Err)
+			}
+			h.checkDots(key, withHistoryIDs(key, replica.Object))
+			if !replica.Object.Equal(replicas[0].Object) {
+				return nil, fmt.Sprintf("key %s: owners %d and %d differ:\n%+v\n%+v", key.Key, replicas[0].Member, replica.Member,
+					replicas[0].Object.Clock, replica.Object.Clock)
+			}
+		}
+		if reason := c.plan.checkReaped(key, replicas[0].Object); reason != "" {
+			return nil, fmt.Sprintf("%s: %+v", reason, n.Reaping())
+		}
+		final[key] = withHistoryIDs(key, replicas[0].Object)
+	}
+	return final, ""
+}

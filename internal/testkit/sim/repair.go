@@ -1,0 +1,58 @@
+package sim
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"cartwheel/antientropy"
+	"cartwheel/node"
+	"cartwheel/quorum"
+)
+
+// This file configures and inspects the repair mechanisms of a node.
+
+// configureRepair sets the plan's hint limit and reaping delay, and shortens the anti-entropy
+// intervals so that repairs finish within a history.
+func configureRepair(cfg *node.Config, p plan) {
+	cfg.Storage.MaxHintBytes = p.hintBytes
+	if cfg.ReapAfter = -1; p.reaps {
+		cfg.ReapAfter = reapAfter
+	}
+	cfg.AntiEntropy = antientropy.Config{Interval: 2 * time.Second, Pause: 300 * time.Millisecond, CallTimeout: 3 * time.Second}
+}
+
+// setSloppy sets whether fallback nodes count towards the quorums.
+func setSloppy(o *quorum.Options, sloppy bool) { o.Sloppy = sloppy }
+
+// pendingRepairs describes why the node's replicas are not in sync yet. It returns "" if they are
+// in sync.
+func pendingRepairs(n *node.Node) string {
+	if n.Whole() {
+		return ""
+	}
+	r := n.Repair()
+	pending := []string{"not in sync"}
+	for _, h := range r.Hints {
+		pending = append(pending, fmt.Sprintf("%d hints for %s (%s)", h.Count, h.Owner, h.Error))
+	}
+	for _, d := range r.Dirty {
+		pending = append(pending, fmt.Sprintf("partitions %v of %s need repair", d.Partitions, d.Owner))
+	}
+	if len(r.Unsure) > 0 {
+		pending = append(pending, fmt.Sprintf("partitions %v are recovering", r.Unsure))
+	}
+	if r.Rebuilding > 0 {
+		pending = append(pending, fmt.Sprintf("%d partitions have no Merkle tree", r.Rebuilding))
+	}
+	return strings.Join(pending, ", ")
+}
+
+// isRecovering reports whether the node has recovering partitions, for which it serves no reads.
+func isRecovering(n *node.Node) bool { return len(n.Repair().Unsure) > 0 }
+
+// repairStatsOf returns the node's repair and reaping counters.
+func repairStatsOf(n *node.Node) RepairStats {
+	s, r := n.Coordinator().Stats(), n.Reaping()
+	return RepairStats{Hints: s.HintsSent, ReadRepairs: s.ReadRepairs, Reaped: r.Reaped, Quarantined: r.SetAside}
+}
