@@ -11,66 +11,82 @@ import (
 	"time"
 )
 
-// Bounds of one request of a batch, which are the server's.
+// The limits of one batch request. The limits on lines and bytes are those of the server.
 const (
 	maxBatchLines = 1000
 	maxBatchBytes = 8 << 20
-	// maxKeyWrites bounds the writes of one key in a request. A key knows its latest 16, those of other clients included.
-	maxKeyWrites = 8
-	// maxBatchRest bounds what may follow the last answer: nothing but the end.
-	maxBatchRest = 1 << 10
+	// maxWritesPerKey limits the writes to one key in a request. A key remembers only its latest 16
+	// request ids, including those of other clients.
+	maxWritesPerKey = 8
+	// maxBatchDrainBytes limits how much is read after the last result, where only the end of the
+	// body is expected.
+	maxBatchDrainBytes = 1 << 10
 )
 
-// BatchKind is what an operation of a batch does.
+// BatchKind is the kind of a [BatchOp].
 type BatchKind string
 
-// The operations of a batch.
+// The kinds of operation that a batch can contain.
 const (
 	BatchGet    BatchKind = "get"
 	BatchPut    BatchKind = "put"
 	BatchDelete BatchKind = "delete"
 )
 
-// BatchOp is one operation of a batch.
+// BatchOp is one operation for [Client.BatchDo].
 type BatchOp struct {
-	Kind  BatchKind
-	Key   string // UTF-8: a batch is JSON
-	Value Value  // of a put
-	// Context of a put or delete is as in PutOptions and DeleteOptions. A delete without one deletes what
-	// it finds; a repetition does nothing as long as the key remembers the first time.
-	Context   string
-	RequestID string // likewise
+	Kind BatchKind
+	// Key must be valid UTF-8, because a batch is sent as JSON.
+	Key string
+	// Value is the value that a put stores.
+	Value Value
+	// Context is the context of the read that a put or delete follows, as in [PutOptions.Context].
+	// A delete without a context deletes the values that the server finds, and a retry of that
+	// delete has no effect as long as the key remembers its request id. A get must not have a
+	// context.
+	Context string
+	// RequestID identifies a put or delete, as in [PutOptions.RequestID]. If it is empty, the
+	// client generates one. A get must not have a request id.
+	RequestID string
 }
 
-// BatchResult is what came of one operation.
+// BatchResult is the result of one [BatchOp].
 type BatchResult struct {
-	Key       Key
-	RequestID string // of a put or delete, to repeat it
-	// Object is what was read, or of a write its receipt. After a put that stands alone under
-	// its key it has the context for the next write. nil if there is an error.
+	Key Key
+	// RequestID is the request id of a put or delete. Pass it in [BatchOp.RequestID] to retry the
+	// operation safely.
+	RequestID string
+	// Object is the object that a get has read, or nil if Err is set. For a write, it has the
+	// receipt. If a put left the key without siblings, Object also has the context for the next
+	// write.
 	Object *Object
-	// Err is one of the errors of Get, Put and Delete, or the error of the whole batch.
+	// Err is an error that [Client.Get], [Client.Put] or [Client.Delete] could return, or the error
+	// of the whole batch if the operation has no result of its own.
 	Err error
 }
 
-// BatchOptions hold for all operations of a batch. The timeout is that of one request of up to
-// 1,000 operations.
+// BatchOptions are the options of [Client.BatchDo], and apply to every operation. [Quorum.Timeout]
+// limits each request, which has up to 1,000 operations.
 type BatchOptions struct {
 	Quorum
-	ReturnBody bool // of puts, as in PutOptions
+	// ReturnBody makes each put return the object, as in [PutOptions.ReturnBody].
+	ReturnBody bool
 }
 
-// BatchDo carries out operations on one bucket, in few requests instead of one each. It is not a
-// transaction: each operation succeeds or fails for itself, in no order except that those of
-// one key follow each other. The results are in the order of the operations.
+// BatchDo executes many operations on one bucket in as few requests as possible, and returns their
+// results in the same order. A batch is not a transaction, so each operation succeeds or fails
+// independently. Operations on the same key run in order, and other operations may run
+// concurrently.
 //
-// An operation that the server refused, or that missed its quorum, has an error in its result and
-// is not repeated. A request that broke off is repeated for the operations without an answer; writes
-// are stored once all the same. The error that BatchDo returns is about a whole request: bad
-// input, found before anything was sent (no results then), or no answer; the operations
-// without an answer have it in their results too, and those after them were not sent.
+// Check [BatchResult.Err] for every operation. An operation that the server rejects, or that misses
+// its quorum, is not retried. If a response is interrupted, the client resends the operations that
+// have no result yet, and their request ids prevent duplicate writes.
+//
+// The returned error concerns the batch as a whole. If an operation is invalid, BatchDo sends
+// nothing and returns no results. If a request fails, BatchDo sends no further requests, and sets
+// the same error in every result that is still missing.
 func (c *Client) BatchDo(ctx context.Context, bucket Bucket, ops []BatchOp, opts BatchOptions) ([]BatchResult, error) {
-	path, err := bucket.path()
+	path, err := bucket.urlPath()
 	if err != nil {
 		return nil, err
 	}
@@ -83,13 +99,13 @@ func (c *Client) BatchDo(ctx context.Context, bucket Bucket, ops []BatchOp, opts
 				r.RequestID = NewRequestID()
 			}
 		}
-		if b.lines[i], err = op.line(r.RequestID); err != nil {
+		if b.lines[i], err = op.encodeLine(r.RequestID); err != nil {
 			return nil, fmt.Errorf("client: operation %d of the batch: %w", i+1, err)
 		}
 	}
 	for i := 0; i < len(ops) && err == nil; {
-		end := b.fits(i)
-		err = b.run(ctx, i, end)
+		end := b.requestEnd(i)
+		err = b.sendWithRetries(ctx, i, end)
 		i = end
 	}
 	if err != nil {
@@ -102,7 +118,7 @@ func (c *Client) BatchDo(ctx context.Context, bucket Bucket, ops []BatchOp, opts
 	return b.results, err
 }
 
-// batch is a batch under way. Its slices are parallel.
+// batch is the state of one BatchDo call. The slices ops, lines and results are parallel.
 type batch struct {
 	c       *Client
 	path    string
@@ -112,12 +128,13 @@ type batch struct {
 	results []BatchResult
 }
 
-// fits returns the end of the operations that go into one request from i on, at least one.
+// requestEnd returns the exclusive end index of the request that starts with operation i. A request
+// has at least one operation.
 //
-// A repeated request does the writes that their key does not know, and skips those that it knows. So one that
-// the key may not know must not be followed by another write of the key, which it would undo. A key knows only its
-// latest writes.
-func (b *batch) fits(i int) int {
+// When a request is retried, the server skips the writes whose ids the key remembers, and executes
+// the others. A write whose id was forgotten would run again and undo the later writes to its key,
+// so the number of writes per key is limited.
+func (b *batch) requestEnd(i int) int {
 	bytes, end, writes := 0, i, map[string]int{}
 	for end < len(b.lines) && end-i < maxBatchLines {
 		bytes += len(b.lines[end])
@@ -125,7 +142,7 @@ func (b *batch) fits(i int) int {
 			break
 		}
 		if op := &b.ops[end]; op.Kind != BatchGet {
-			if writes[op.Key]++; writes[op.Key] > maxKeyWrites {
+			if writes[op.Key]++; writes[op.Key] > maxWritesPerKey {
 				break
 			}
 		}
@@ -134,16 +151,18 @@ func (b *batch) fits(i int) int {
 	return end
 }
 
-// run carries out the operations from..end, in one request unless it breaks off.
-func (b *batch) run(ctx context.Context, from, end int) error {
+// sendWithRetries executes the operations in [from, end). If the response is interrupted, it
+// resends the operations that have no result. Only attempts that make no progress count towards
+// Config.Retries.
+func (b *batch) sendWithRetries(ctx context.Context, from, end int) error {
 	for failures := 0; ; failures++ {
-		again := failures > 0
-		next, err := b.once(ctx, from, end, again)
-		broken, ok := errors.AsType[*brokenBatch](err)
+		isRetry := failures > 0
+		next, err := b.sendOnce(ctx, from, end, isRetry)
+		interrupted, ok := errors.AsType[*interruptedBatchError](err)
 		switch {
 		case ok:
-		case again:
-			return b.giveUp(from, end, err)
+		case isRetry:
+			return b.wrapIfIndeterminate(from, end, err)
 		default:
 			return err
 		}
@@ -151,35 +170,35 @@ func (b *batch) run(ctx context.Context, from, end int) error {
 			from, failures = next, 0
 		}
 		if ctx.Err() != nil {
-			broken.err = ctx.Err() // which says nothing about the endpoint
+			interrupted.err = ctx.Err() // the caller's cancellation is not the endpoint's fault
 		} else {
-			b.c.endpoints.failed(broken.index, time.Now())
+			b.c.endpoints.recordFailure(interrupted.endpointIndex, time.Now())
 		}
-		if ctx.Err() != nil || failures >= max(b.c.cfg.Retries, 0) || pause(ctx, failures) != nil {
-			return b.giveUp(from, end, fmt.Errorf("client: the batch response from %s was interrupted: %w", broken.endpoint, broken.err))
+		if ctx.Err() != nil || failures >= max(b.c.cfg.Retries, 0) || sleepBackoff(ctx, failures) != nil {
+			return b.wrapIfIndeterminate(from, end, fmt.Errorf("client: the batch response from %s was interrupted: %w", interrupted.endpoint, interrupted.err))
 		}
 	}
 }
 
-// brokenBatch is an answer that ended before its last line.
-type brokenBatch struct {
-	endpoint string
-	index    int
-	err      error
+// interruptedBatchError reports a batch response that ended before its last result.
+type interruptedBatchError struct {
+	endpoint      string
+	endpointIndex int
+	err           error
 }
 
-func (e *brokenBatch) Error() string { return e.err.Error() }
+func (e *interruptedBatchError) Error() string { return e.err.Error() }
 
-// giveUp returns err, which ends a batch of which something was sent: it says whether what has no
-// answer may have been done.
-func (b *batch) giveUp(from, end int, err error) error {
-	if _, said := errors.AsType[*IndeterminateError](err); err != nil && !said && b.writes(from, end) {
+// wrapIfIndeterminate wraps err in an IndeterminateError if the operations in [from, end) include a
+// write. Those operations were sent but have no result, so they may have been executed.
+func (b *batch) wrapIfIndeterminate(from, end int, err error) error {
+	if _, wrapped := errors.AsType[*IndeterminateError](err); err != nil && !wrapped && b.hasWrites(from, end) {
 		return &IndeterminateError{Err: err}
 	}
 	return err
 }
 
-func (b *batch) writes(from, end int) bool {
+func (b *batch) hasWrites(from, end int) bool {
 	for _, op := range b.ops[from:end] {
 		if op.Kind != BatchGet {
 			return true
@@ -188,9 +207,10 @@ func (b *batch) writes(from, end int) bool {
 	return false
 }
 
-// once makes one request and takes its answers. It returns the first operation without one.
-func (b *batch) once(ctx context.Context, from, end int, again bool) (next int, err error) {
-	query := b.opts.query()
+// sendOnce sends the operations in [from, end) and stores their results. It returns the index of
+// the first operation without a result. isRetry means that the operations were sent before.
+func (b *batch) sendOnce(ctx context.Context, from, end int, isRetry bool) (next int, err error) {
+	query := b.opts.queryParams()
 	if b.opts.ReturnBody {
 		query.Set("returnbody", "true")
 	}
@@ -200,43 +220,43 @@ func (b *batch) once(ctx context.Context, from, end int, again bool) (next int, 
 	}
 	header := http.Header{"Content-Type": {ndjson}}
 	switch {
-	case again:
+	case isRetry:
 		header.Set(headerAttempt, "2")
 	case !slices.ContainsFunc(b.ops[from:end], func(op BatchOp) bool { return op.RequestID != "" }):
 		header.Set(headerAttempt, "1")
 	}
-	rep, err := b.c.do(ctx, call{
+	resp, err := b.c.do(ctx, call{
 		method: http.MethodPost, path: b.path, query: query, header: header,
-		accept: ndjson, body: body, timeout: b.opts.Timeout, write: b.writes(from, end), stream: true, prompt: true,
+		accept: ndjson, body: body, timeout: b.opts.Timeout, write: b.hasWrites(from, end), stream: true, watchBody: true,
 	})
 	if err != nil {
 		return from, err
 	}
-	if rep.status != http.StatusOK {
-		return from, rep.statusError()
+	if resp.status != http.StatusOK {
+		return from, resp.statusError()
 	}
-	// Closing a body that was read, or of which the rest is not wanted.
-	defer func() { _ = rep.stream.Close() }()
-	rep.doubtful = rep.doubtful || again
-	lines := &boundedReader{r: rep.stream}
+	// An error from Close is irrelevant, because the body has been read or is no longer needed.
+	defer func() { _ = resp.stream.Close() }()
+	resp.maybeExecuted = resp.maybeExecuted || isRetry
+	lines := &boundedReader{r: resp.stream}
 	dec := json.NewDecoder(lines)
 	for i := from; i < end; i++ {
-		var a batchAnswer
-		lines.left = maxReplyBytes
+		var a batchResultLine
+		lines.remaining = maxResponseBytes
 		if err := dec.Decode(&a); err != nil {
-			return i, &brokenBatch{rep.endpoint, rep.index, err}
+			return i, &interruptedBatchError{resp.endpoint, resp.endpointIndex, err}
 		}
 		if a.Key == "" && (a.Status < 400 || a.Status == http.StatusNotFound) {
-			return i, b.giveUp(i, end, fmt.Errorf("%w: %w", ErrUnreachable, notNode(rep.endpoint, "a batch result without a key")))
+			return i, b.wrapIfIndeterminate(i, end, fmt.Errorf("%w: %w", ErrUnreachable, notNodeError(resp.endpoint, "a batch result without a key")))
 		}
 		if a.Key != "" && a.Key != b.ops[i].Key {
-			return i, b.giveUp(i, end, fmt.Errorf("client: %s returned a result for key %.100q, "+
-				"but the next key in the batch is %.100q", rep.endpoint, a.Key, b.ops[i].Key))
+			return i, b.wrapIfIndeterminate(i, end, fmt.Errorf("client: %s returned a result for key %.100q, "+
+				"but the next key in the batch is %.100q", resp.endpoint, a.Key, b.ops[i].Key))
 		}
-		b.results[i].Object, b.results[i].Err = a.result(rep, b.results[i].Key, b.ops[i].Kind)
+		b.results[i].Object, b.results[i].Err = a.toObject(resp, b.results[i].Key, b.ops[i].Kind)
 	}
-	// Only a connection whose answer was read to its end serves again. All answers are here, so
-	// nothing hangs on how it ends.
-	_, _ = io.CopyN(io.Discard, rep.stream, maxBatchRest)
+	// Read to the end of the body, so that the connection can be reused. All results have arrived,
+	// so an error does not matter.
+	_, _ = io.CopyN(io.Discard, resp.stream, maxBatchDrainBytes)
 	return end, nil
 }

@@ -18,8 +18,9 @@ import (
 	"cartwheel/internal/base/hostaddr"
 )
 
-// Defaults of Config.
+// The defaults of [Config].
 const (
+	// DefaultEndpoint is the address of a node that runs on the local host with default settings.
 	DefaultEndpoint = "http://127.0.0.1:8098"
 
 	defaultTimeout  = 15 * time.Second
@@ -27,54 +28,65 @@ const (
 	defaultCooldown = 5 * time.Second
 )
 
-// Limits of the client's own transport.
+// The limits of the default transport.
 const (
-	// maxIdlePerEndpoint lets as many concurrent callers keep their connections. The default of
-	// net/http is 2, with which a busy client spends its time in connecting.
+	// maxIdlePerEndpoint lets this many concurrent callers reuse their connections. With the
+	// default of net/http, which is 2, a busy client would spend most of its time connecting.
 	maxIdlePerEndpoint = 1024
 	idleTimeout        = 90 * time.Second
-	// dialTimeout is short because another endpoint usually answers sooner.
+	// dialTimeout is short, because failing over to another endpoint is usually faster than
+	// waiting.
 	dialTimeout = 3 * time.Second
-	// continueTimeout is how long a large value waits for the server's consent.
+	// continueTimeout is how long a large request waits for "100 Continue" before it sends its body
+	// anyway.
 	continueTimeout = time.Second
 )
 
-// Config says where the cluster is and how patient the client should be. The zero value
-// works against one node on this machine.
+// Config configures a [Client]. The zero value connects to a single node at [DefaultEndpoint].
 type Config struct {
-	// Endpoints are base URLs of nodes, such as "http://10.0.0.1:8098"; without a scheme http
-	// is meant. Empty means DefaultEndpoint.
+	// Endpoints are the base URLs of nodes, such as "http://10.0.0.1:8098". The default scheme is
+	// http. Any node can serve any request, so list several nodes for failover. If Endpoints is
+	// empty, the client uses [DefaultEndpoint].
 	Endpoints []string
-	// HTTPClient sends the requests; nil means a client with connection pooling for many
-	// concurrent callers. A client given here should set no Timeout of its own. Where its transport has a
-	// MaxConnsPerHost, one more connection asks an endpoint whether it lives.
+	// HTTPClient sends the requests. If it is nil, the client creates one whose connection pool
+	// suits many concurrent callers. A custom HTTPClient should not set its own Timeout. If its
+	// transport sets MaxConnsPerHost, liveness probes use an additional connection.
 	HTTPClient *http.Client
-	// TLS is for endpoints with https: authorities, server name, a certificate of the client. It is
-	// copied. nil means the system's authorities. It goes with the client's own transport only.
+	// TLS configures https endpoints: the trusted CAs, the server name and the client certificate.
+	// [New] copies it. If it is nil, the system's CAs are trusted. TLS cannot be combined with
+	// HTTPClient.
 	TLS *tls.Config
-	// Token is sent as a bearer token with every request. It needs https, unless an endpoint is
-	// on this machine: anyone on the way could read it.
+	// Token is sent as a bearer token with every request. To protect the token, [New] then requires
+	// https for every endpoint that is not on the local host.
 	Token string
-	// Timeout limits one attempt; the server is told, so that it gives up in time. 0 means 15 s.
+	// Timeout is the time limit of one attempt. The client sends the limit to the server, and waits
+	// two more seconds for the server's response. The default is 15 seconds. To limit a whole call
+	// including its retries, use a context with a deadline.
 	Timeout time.Duration
-	// Retries is how many attempts may follow the first one; 0 means 3, a negative number none.
+	// Retries is the maximum number of attempts after the first. The default is 3, and a negative
+	// number disables retries.
 	Retries int
-	// Cooldown is how long an endpoint is left alone after it failed, as long as there is another
-	// one; 0 means 5 s.
+	// Cooldown is how long the client prefers other endpoints after an endpoint has failed. The
+	// default is 5 seconds.
 	Cooldown time.Duration
-	// GiveUpSilent ends a call with ErrUnreachable once all endpoints are silent, after two seconds each,
-	// as people at a terminal want it. Without it an attempt at the last one waits as long as it may take.
+	// GiveUpSilent makes a call fail with [ErrUnreachable] as soon as all endpoints have proved
+	// unresponsive, which takes two seconds for each endpoint. This suits interactive programs. By
+	// default, the attempt at the last endpoint waits for its full timeout.
 	GiveUpSilent bool
-	// HedgeAfter is how long a Get, Head or GetJSON waits for one endpoint before it asks a second one as
-	// well; the first answer counts. 0 means never. Take about the 95th percentile of what reads
-	// take: then one read in twenty costs twice, and a slow node is felt that long at most.
+	// HedgeAfter enables hedged reads. If a Get, Head or GetJSON has waited this long for one
+	// endpoint, the client also sends it to a second endpoint. It uses the first response and
+	// cancels the other request. An endpoint that is overtaken three times in a row enters a
+	// cooldown. The default is 0, which disables hedging.
+	//
+	// A good value is the 95th percentile of the read latency. About one read in twenty is then
+	// sent twice, and a slow node adds at most that delay to a read.
 	HedgeAfter time.Duration
-	// Warned is called with what a node says of a change that it has carried out although it may be
-	// a mistake, such as a property whose name nobody knows. nil means that nobody wants to know.
+	// Warned, if not nil, receives the node's warning about a change of properties that succeeded
+	// but may be a mistake, such as setting a property with an unknown name.
 	Warned func(text string)
 }
 
-// withDefaults returns the configuration with its zero fields replaced.
+// withDefaults returns a copy of c in which unset fields have their default values.
 func (c Config) withDefaults() Config {
 	if len(c.Endpoints) == 0 {
 		c.Endpoints = []string{DefaultEndpoint}
@@ -91,18 +103,19 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// Client talks to one cluster. It is safe for concurrent use; Close ends it.
+// Client is a client for one cluster. It is safe for concurrent use. Create it with [New], and call
+// [Client.Close] when it is no longer needed.
 type Client struct {
-	cfg       Config
-	http      *http.Client
-	pings     *http.Client    // asks for signs of life; mostly http itself
-	own       *http.Transport // made here; nil if the caller's does for everything
-	endpoints *endpoints
-	pinged    sync.Map // by base URL, the time.Time of the last success of pingsLikeNode
+	cfg          Config
+	http         *http.Client
+	pingClient   *http.Client    // sends GET /ping; the same as http unless that limits its connections
+	ownTransport *http.Transport // the transport that New created and Close cleans up, or nil
+	endpoints    *endpointPool
+	verifiedAt   sync.Map // maps a base URL to the time.Time at which pingsLikeNode last succeeded
 }
 
-// New returns a client for the cluster that cfg names. It connects to nothing yet. All
-// problems of cfg are reported together.
+// New returns a client for the cluster at cfg.Endpoints. It opens no connections, so it succeeds
+// even if the cluster is down. If cfg is invalid, the error lists all of its problems.
 func New(cfg Config) (*Client, error) {
 	cfg = cfg.withDefaults()
 	var problems []error
@@ -133,35 +146,36 @@ func New(cfg Config) (*Client, error) {
 		return nil, err
 	}
 	c := &Client{cfg: cfg, http: cfg.HTTPClient}
-	c.endpoints = newEndpoints(bases, cfg.Cooldown, c.silent)
-	c.endpoints.watched = len(bases) > 1 || cfg.GiveUpSilent
+	c.endpoints = newEndpointPool(bases, cfg.Cooldown, c.isUnresponsive)
+	c.endpoints.watchRequests = len(bases) > 1 || cfg.GiveUpSilent
 	if c.http == nil {
-		c.own = newTransport(cfg.TLS)
-		c.http = &http.Client{Transport: c.own, CheckRedirect: keepRedirect}
+		c.ownTransport = newTransport(cfg.TLS)
+		c.http = &http.Client{Transport: c.ownTransport, CheckRedirect: doNotFollowRedirects}
 	}
-	c.pings = c.http
+	c.pingClient = c.http
 	if t, ok := c.http.Transport.(*http.Transport); ok && t.MaxConnsPerHost > 0 {
-		// With all connections waiting for slow answers a ping would wait for them, too, and the endpoint seem silent.
-		c.own = t.Clone()
-		c.own.MaxConnsPerHost = 0
+		// Probes need their own transport. If slow requests occupied all connections, a probe would
+		// queue behind them, and the endpoint would appear unresponsive.
+		c.ownTransport = t.Clone()
+		c.ownTransport.MaxConnsPerHost = 0
 		pings := *c.http
-		pings.Transport, c.pings = c.own, &pings
+		pings.Transport, c.pingClient = c.ownTransport, &pings
 	}
 	return c, nil
 }
 
-// Close drops the idle connections of the client's own transport, and asks silent endpoints for no
-// further sign of life; requests that still run are not touched. It may be called twice.
+// Close stops the liveness probes, and closes the idle connections that the client owns. It does
+// not interrupt calls that are in flight. Close may be called more than once.
 func (c *Client) Close() {
 	c.endpoints.close()
-	if c.own != nil {
-		c.own.CloseIdleConnections()
+	if c.ownTransport != nil {
+		c.ownTransport.CloseIdleConnections()
 	}
 }
 
-// newTransport returns a pooled transport. Values arrive as they were stored: no transparent
-// decompression.
-func newTransport(security *tls.Config) *http.Transport {
+// newTransport returns the default transport. Transparent decompression is disabled, so that values
+// arrive exactly as they were stored.
+func newTransport(tlsConfig *tls.Config) *http.Transport {
 	dialer := &net.Dialer{KeepAlive: 30 * time.Second}
 	dial := func(ctx context.Context, network, addr string) (net.Conn, error) {
 		ctx, cancel := context.WithTimeout(ctx, dialTimeout)
@@ -171,22 +185,23 @@ func newTransport(security *tls.Config) *http.Transport {
 	return &http.Transport{
 		Proxy:                 http.ProxyFromEnvironment,
 		DialContext:           dial,
-		MaxIdleConns:          0, // no limit beyond the one per endpoint
+		MaxIdleConns:          0, // only the limit per endpoint applies
 		MaxIdleConnsPerHost:   maxIdlePerEndpoint,
 		IdleConnTimeout:       idleTimeout,
 		TLSHandshakeTimeout:   dialTimeout,
 		ExpectContinueTimeout: continueTimeout,
 		DisableCompression:    true,
-		TLSClientConfig:       security.Clone(), // of nil: nil
+		TLSClientConfig:       tlsConfig.Clone(), // the clone of nil is nil
 	}
 }
 
-// checkToken returns what is wrong with sending the token to the endpoints.
+// checkToken returns an error if the token is not a valid header value, and otherwise one error for
+// each remote endpoint that would receive the token unencrypted.
 func checkToken(token string, bases []string) []error {
 	if token == "" {
 		return nil
 	}
-	// The token itself stays out of the errors, which end up in logs.
+	// The errors must not contain the token, because they may be logged.
 	if strings.ContainsFunc(token, func(r rune) bool { return r <= ' ' || r >= 0x7f }) {
 		return []error{errors.New("client: the token contains a character that is not allowed in an HTTP header")}
 	}
@@ -194,7 +209,7 @@ func checkToken(token string, bases []string) []error {
 	for _, base := range bases {
 		u, err := url.Parse(base)
 		if err != nil || u.Scheme == "https" {
-			continue // no error: the base was parsed before
+			continue // err is always nil, because parseEndpoint has validated base
 		}
 		if ip := net.ParseIP(u.Hostname()); u.Hostname() != "localhost" && (ip == nil || !ip.IsLoopback()) {
 			problems = append(problems, fmt.Errorf("client: the endpoint %s does not use TLS, "+
@@ -204,11 +219,12 @@ func checkToken(token string, bases []string) []error {
 	return problems
 }
 
-// keepRedirect returns a redirect to the caller as an answer: nodes never redirect, so one
-// means that the endpoint is something else.
-func keepRedirect(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
+// doNotFollowRedirects makes an http.Client return a redirect instead of following it. The routes
+// that this package uses never redirect, so a redirect comes from some other server.
+func doNotFollowRedirects(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 
-// parseEndpoint returns the base URL of an endpoint without a trailing slash.
+// parseEndpoint validates an entry of Config.Endpoints, and returns its base URL without a trailing
+// slash.
 func parseEndpoint(s string) (string, error) {
 	s = strings.TrimSpace(s)
 	full := s
@@ -220,7 +236,7 @@ func parseEndpoint(s string) (string, error) {
 		return "", fmt.Errorf("client: the endpoint %q is not an http or https URL such as %s", s, DefaultEndpoint)
 	}
 	if u.User != nil {
-		// It would end up in error messages and logs.
+		// Credentials in the URL would appear in error messages and logs.
 		return "", fmt.Errorf("client: the endpoint URL for %s must not contain a user name or password", u.Host)
 	}
 	if u.RawQuery != "" || u.Fragment != "" {
@@ -229,27 +245,32 @@ func parseEndpoint(s string) (string, error) {
 	return strings.TrimRight(u.String(), "/"), nil
 }
 
-// NewRequestID returns a fresh random request id: 32 hex digits.
+// NewRequestID returns a new random request id of 32 hexadecimal digits, for use in
+// [PutOptions.RequestID].
 func NewRequestID() string {
 	var id [16]byte
-	// crypto/rand.Read never fails: it ends the process if the system has no randomness.
+	// crypto/rand.Read never returns an error. It crashes the program if the system has no
+	// randomness.
 	_, _ = rand.Read(id[:])
-	id[0] |= 0x80 // nodes take an id that begins with "ik" for that of an Idempotency-Key, and remember it longer
+	// Nodes treat an id whose first bytes are "ik" as derived from an Idempotency-Key, and remember
+	// it for longer. Setting the top bit rules out that prefix.
+	id[0] |= 0x80
 	return hex.EncodeToString(id[:])
 }
 
-// GetJSON reads one of the cluster's JSON resources, such as "/cluster", and decodes it into v.
-// An error other than failing to reach an endpoint is a *StatusError or the decoder's.
+// GetJSON reads a JSON resource of the admin API, such as "/cluster/ring", and decodes it into v.
+// path must be escaped, and query may be nil. A 503 response results in a [*QuorumError], and any
+// other status except 200 in a [*StatusError].
 func (c *Client) GetJSON(ctx context.Context, path string, query url.Values, v any) error {
-	rep, err := c.do(ctx, call{method: http.MethodGet, path: path, query: query, accept: "application/json", hedge: true})
+	resp, err := c.do(ctx, call{method: http.MethodGet, path: path, query: query, accept: "application/json", hedge: true})
 	if err != nil {
 		return err
 	}
-	if rep.status != http.StatusOK {
-		return rep.statusError()
+	if resp.status != http.StatusOK {
+		return resp.statusError()
 	}
-	if err := json.Unmarshal(rep.body, v); err != nil {
-		return fmt.Errorf("client: decode the response from %s%s: %w", rep.endpoint, path, err)
+	if err := json.Unmarshal(resp.body, v); err != nil {
+		return fmt.Errorf("client: decode the response from %s%s: %w", resp.endpoint, path, err)
 	}
 	return nil
 }

@@ -7,103 +7,117 @@ import (
 	"time"
 )
 
-// Cluster is how one node sees the cluster: itself, the ring, the members, and what is left to repair. Fields that an
-// older node does not know are zero.
+// Cluster is one node's view of the cluster: the node's own state, the ring, the members and
+// pending repairs. [Client.Cluster] returns it. Fields that an older node does not report have
+// their zero values.
 type Cluster struct {
 	ID          string   `json:"cluster"`
-	Node        string   `json:"node"` // that answered
+	Node        string   `json:"node"` // the name of the node that responded
 	Version     string   `json:"version"`
-	Durability  string   `json:"durability"` // when a write of that node counts: "fsync" or "os"
-	Cores       int      `json:"cores"`      // that it may use
-	Ready       bool     `json:"ready"`      // it serves
-	NotReady    string   `json:"not_ready"`  // why not, if it says so
-	Fenced      string   `json:"fenced"`     // why its store takes no writes; empty: it does
+	Durability  string   `json:"durability"` // "fsync" if the node syncs writes before it acknowledges them, otherwise "os"
+	Cores       int      `json:"cores"`      // the number of CPU cores that the node may use
+	Ready       bool     `json:"ready"`      // whether the node serves requests
+	NotReady    string   `json:"not_ready"`  // why the node is not ready, if it gives a reason
+	Fenced      string   `json:"fenced"`     // why the node is read-only; empty if it accepts writes
 	RingVersion uint64   `json:"ring_version"`
-	Settled     bool     `json:"settled"` // no change of the ring is under way
+	Settled     bool     `json:"settled"` // true if no membership change is in progress
 	Partitions  int      `json:"partitions"`
-	N           int      `json:"n"` // replicas of a key, unless its bucket says otherwise
+	N           int      `json:"n"` // the default number of replicas of a key
 	Members     []Member `json:"members"`
 	Repair      Repair   `json:"repair"`
-	Verdict     *Verdict `json:"verdict"` // nil: the node is of an older version
+	Verdict     *Verdict `json:"verdict"` // the cluster's health; nil from an older node
 
-	Versions *Versions `json:"versions"` // nil: the node is of an older version, or has no ring
+	Versions *Versions `json:"versions"` // nil from an older node, or from a node without a ring
 
-	MemoryLimit int64 `json:"memory_limit"` // bytes that the node may take
+	MemoryLimit int64 `json:"memory_limit"` // the node's memory limit in bytes
 
-	// Raw is the whole answer, with what this type does not have.
+	// Raw is the whole response, including fields that this type does not have.
 	Raw json.RawMessage `json:"-"`
 }
 
-// Member is a member of the ring.
+// Member describes one member of the cluster.
 type Member struct {
 	Name       string  `json:"name"`
 	UUID       string  `json:"uuid"`
 	Status     string  `json:"status"` // "joining", "member", "leaving" or "removed"
 	Alive      bool    `json:"alive"`
-	Storage    string  `json:"storage"` // "ok", or "down" if its store takes no writes
-	Calls      string  `json:"calls"`   // "ok", or "open" while it is left alone as it did not answer
+	Storage    string  `json:"storage"` // "ok", or "down" if the member is read-only
+	Calls      string  `json:"calls"`   // "ok", or "open" if the member is unresponsive and its circuit breaker is open
 	Zone       string  `json:"zone"`
-	HTTP       string  `json:"http"`       // host:port
-	Partitions int     `json:"partitions"` // of which it has a replica
-	Share      float64 `json:"share"`      // of all replicas, 0 to 1
+	HTTP       string  `json:"http"`       // the address of the member's HTTP API, as host:port
+	Partitions int     `json:"partitions"` // the number of partitions that the member stores
+	Share      float64 `json:"share"`      // the member's fraction of all partition replicas, from 0 to 1
 
-	Scheme string     `json:"scheme"` // of HTTP: "http" or "https"; empty from older nodes
-	TLS    *MemberTLS `json:"tls"`    // nil if it has no certificates or does not answer
+	Scheme string     `json:"scheme"` // "http" or "https"; empty from an older node
+	TLS    *MemberTLS `json:"tls"`    // nil if the member has no certificates or did not respond
 
 	// ReplacedBy names the node that is taking the place of this removed member. If that node has taken over the name as well,
 	// Name is the member's UUID.
 	ReplacedBy string `json:"replaced_by"`
 }
 
-// Repair is what a node knows of copies that are not where they belong. Members have their names.
+// Repair describes the pending repairs that one node knows of. It identifies members by name.
 type Repair struct {
-	HintsPending int64      `json:"hints_pending"` // writes that the node keeps for others
+	HintsPending int64      `json:"hints_pending"` // the total number of hints that the node stores
 	Hints        []Hints    `json:"hints"`
 	Dirty        []Dirty    `json:"dirty"`
-	Unsure       []int      `json:"unsure"`     // partitions in which the node may lack acknowledged writes
-	Rebuilding   int        `json:"rebuilding"` // partitions that it scans before they can be compared
+	Unsure       []int      `json:"unsure"`     // the partitions that the node is recovering, because it may have lost writes
+	Rebuilding   int        `json:"rebuilding"` // the number of partitions whose Merkle trees are being built
 	Verified     []Verified `json:"verified"`
 }
 
-// Hints are writes that a node keeps for their owner.
+// Hints summarizes the hints that a node stores for one owner. A hint is a write that the node
+// accepted while the owner was unreachable.
 type Hints struct {
 	Owner string `json:"owner"`
 	Count int64  `json:"count"`
-	Error string `json:"error"` // of the last attempt to deliver them; empty if it went well
+	Error string `json:"error"` // the error of the last delivery attempt, if it failed
 }
 
-// Dirty is a member that lacks writes.
+// Dirty lists the partitions in which an owner needs repair, because it has missed writes for which
+// no node stored a hint.
 type Dirty struct {
 	Owner      string `json:"owner"`
 	Partitions []int  `json:"partitions"`
 }
 
-// Verified says how fresh the comparison with another member is.
+// Verified reports how recently anti-entropy has verified the partitions that a node shares with
+// one peer.
 type Verified struct {
-	Peer          string  `json:"peer"`
-	Partitions    int     `json:"partitions"` // that both have
-	Never         int     `json:"never"`      // not compared since a member last came or went
+	Peer string `json:"peer"`
+	// Partitions is the number of shared partitions.
+	Partitions int `json:"partitions"`
+	// Never is how many of those partitions have not been verified since the node started, or since
+	// a member last went down or came back.
+	Never int `json:"never"`
+	// OldestSeconds is the age of the least recent verification among the other partitions.
 	OldestSeconds float64 `json:"oldest_seconds"`
 }
 
-// Verdict says whether all is well.
+// Verdict is the cluster's overall health.
 type Verdict struct {
-	State    string    `json:"state"`    // "well", "mending" if the cluster sees to it by itself, or "trouble"
-	Text     string    `json:"text"`     // the worst finding in a sentence, or that all is well
-	Findings []Finding `json:"findings"` // the worst first
+	// State is "well" (healthy), "mending" (repairing itself) or "trouble" (degraded, so an
+	// operator must act).
+	State string `json:"state"`
+	// Text summarizes the most severe finding, or says that the cluster is healthy.
+	Text string `json:"text"`
+	// Findings lists the problems, most severe first.
+	Findings []Finding `json:"findings"`
 }
 
-// Finding is one thing that is not as it should be.
+// Finding is one problem that affects the cluster's health. State has the same values as
+// [Verdict.State], and Kind identifies the type of problem, such as "disk" or "clock".
 type Finding struct {
 	State  string    `json:"state"`
 	Kind   string    `json:"kind"`
-	Member string    `json:"member"` // that it is about; empty: the whole cluster
-	Since  time.Time `json:"since"`  // zero: not known
-	What   string    `json:"what"`   // is wrong
-	Do     string    `json:"do"`     // about it
+	Member string    `json:"member"` // the affected member, or empty for the whole cluster
+	Since  time.Time `json:"since"`  // when the problem started, or zero if that is unknown
+	What   string    `json:"what"`   // a description of the problem
+	Do     string    `json:"do"`     // advice for the operator
 }
 
-// Cluster asks one node how it sees the cluster. A node that does not serve yet answers, too.
+// Cluster returns one node's view of the cluster. It also succeeds if that node is not ready to
+// serve other requests.
 func (c *Client) Cluster(ctx context.Context) (*Cluster, error) {
 	v := &Cluster{}
 	if err := c.GetJSON(ctx, "/cluster", nil, &v.Raw); err != nil {

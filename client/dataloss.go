@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// DataLoss is the cluster's record of lost data.
+// DataLoss is the cluster's record of lost data. [Client.DataLoss] returns it.
 type DataLoss struct {
 	Reports []LossReport `json:"reports"` // oldest first
 
@@ -21,8 +21,8 @@ type LossReport struct {
 	Time         time.Time `json:"time"`
 	Member       string    `json:"member"`
 	Cause        string    `json:"cause"`
-	Certain      bool      `json:"certain"` // no other replica existed; otherwise only recent writes are at risk
-	What         string    `json:"what"`    // a sentence for people
+	Certain      bool      `json:"certain"` // true if no other replica existed; otherwise only recent writes are at risk
+	What         string    `json:"what"`    // a human-readable description
 	Acknowledged bool      `json:"acknowledged"`
 }
 
@@ -43,6 +43,6 @@ func (c *Client) DataLoss(ctx context.Context) (*DataLoss, error) {
 // AcknowledgeDataLoss marks reports as acknowledged, so that they no longer fail health checks and
 // backups. It restores nothing, and it is safe to repeat.
 func (c *Client) AcknowledgeDataLoss(ctx context.Context, ids ...string) error {
-	_, err := c.changeMembers(ctx, dataLossPath+"/acknowledge", map[string][]string{"ids": ids}, false)
+	_, err := c.postJSON(ctx, dataLossPath+"/acknowledge", map[string][]string{"ids": ids}, false)
 	return err
 }

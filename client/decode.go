@@ -12,10 +12,10 @@ import (
 	"time"
 )
 
-// object turns the answer to a read, or to a write that returns the body, into an object or an
+// decodeObject converts the response to a read, or to a write with ReturnBody, into an object or an
 // error.
-func (r *reply) object(method string, key Key) (*Object, error) {
-	obj := &Object{Context: r.header.Get(headerContext), ETag: unquoted(r.header.Get("Etag")), Receipt: r.receipt()}
+func (r *response) decodeObject(method string, key Key) (*Object, error) {
+	obj := &Object{Context: r.header.Get(headerContext), ETag: unquoteETag(r.header.Get("Etag")), Receipt: r.receipt()}
 	switch {
 	case r.status == http.StatusOK || r.status == http.StatusCreated || r.status == http.StatusNoContent:
 		obj.Values = []Value{newValue(r.header, r.body)}
@@ -31,41 +31,43 @@ func (r *reply) object(method string, key Key) (*Object, error) {
 		}
 		obj.Values = values
 		return obj, nil
-	case r.status == http.StatusNotFound && r.isNotFound():
-		return nil, r.notFound(key)
+	case r.status == http.StatusNotFound && r.isKeyNotFound():
+		return nil, r.notFoundError(key)
 	}
 	return nil, r.statusError()
 }
 
-// isNotFound tells the 404 of a key from that of an unknown bucket type, or of a server that is
-// no node at all.
-func (r *reply) isNotFound() bool {
+// isKeyNotFound reports whether a 404 response means that the key has no value. A 404 can also mean
+// that the bucket type is unknown, or that the server is not a node.
+func (r *response) isKeyNotFound() bool {
 	return r.header.Get(headerContext) != "" || r.header.Get("X-Cartwheel-Receipt") != "" || strings.TrimSpace(string(r.body)) == "not found"
 }
 
-func (r *reply) notFound(key Key) error {
+func (r *response) notFoundError(key Key) error {
 	return &NotFoundError{
 		Key: key, Deleted: r.header.Get(headerDeleted) == "true",
 		Context: r.header.Get(headerContext), Receipt: r.receipt(),
 	}
 }
 
-// parseSiblings reads a multipart/mixed body. Every part is a value byte for byte; a body that
-// ends early is an error, so that no sibling is lost in silence.
+// parseSiblings decodes a multipart/mixed body into one value per part. A truncated body is an
+// error, because the caller's next write would otherwise replace siblings that the caller has never
+// seen.
 func parseSiblings(contentType string, body []byte) ([]Value, error) {
 	media, params, err := mime.ParseMediaType(contentType)
 	if err != nil || media != "multipart/mixed" || params["boundary"] == "" {
 		return nil, fmt.Errorf("the content type %q is not multipart/mixed with a boundary", contentType)
 	}
-	// The reader takes some early ends for the right one.
+	// multipart.Reader mistakes some truncated bodies for complete ones, so check for the closing
+	// boundary.
 	if !bytes.Contains(body, []byte("--"+params["boundary"]+"--")) {
 		return nil, errors.New("the response body is truncated")
 	}
 	parts := multipart.NewReader(bytes.NewReader(body), params["boundary"])
 	var values []Value
 	for {
-		// The raw part: NextPart would decode a Content-Transfer-Encoding that the value's
-		// writer happened to send.
+		// NextPart would decode the body if the value was stored with a Content-Transfer-Encoding
+		// header.
 		part, err := parts.NextRawPart()
 		if errors.Is(err, io.EOF) {
 			break
@@ -85,12 +87,12 @@ func parseSiblings(contentType string, body []byte) ([]Value, error) {
 	return values, nil
 }
 
-// newValue reads one value from its headers, of a reply or of a part.
+// newValue builds a Value from the headers and the body of a response or of a multipart part.
 func newValue(h http.Header, body []byte) Value {
 	v := Value{
 		ContentType:     h.Get("Content-Type"),
 		ContentEncoding: h.Get("Content-Encoding"),
-		VTag:            unquoted(h.Get("Etag")),
+		VTag:            unquoteETag(h.Get("Etag")),
 		Deleted:         h.Get(headerDeleted) == "true",
 		Body:            body,
 	}
@@ -101,7 +103,7 @@ func newValue(h http.Header, body []byte) Value {
 		v.Expires = t
 	}
 	for name, values := range h {
-		// A server may send names that are not canonical, so the prefix is matched without case.
+		// A server may send header names that are not in canonical form.
 		canonical := http.CanonicalHeaderKey(name)
 		switch {
 		case strings.HasPrefix(canonical, metaPrefix):
@@ -118,8 +120,7 @@ func newValue(h http.Header, body []byte) Value {
 	return v
 }
 
-// unquoted returns an entity tag without its quotes.
-func unquoted(etag string) string { return strings.Trim(etag, `"`) }
+func unquoteETag(etag string) string { return strings.Trim(etag, `"`) }
 
 func (v *Value) addExtra(name string, values []string) {
 	if len(values) == 0 {
@@ -131,8 +132,8 @@ func (v *Value) addExtra(name string, values []string) {
 	v.Extra[name] = append(v.Extra[name], values...)
 }
 
-// storedLinks drops the link to the bucket that the server adds to every object; stored back it
-// would be refused.
+// storedLinks splits Link headers into links, and removes the rel="up" link that the server adds to
+// every object. The server would reject that link if the value were written back.
 func storedLinks(values []string) []string {
 	var out []string
 	for _, value := range values {

@@ -54,7 +54,7 @@ func FuzzReplies(f *testing.F) {
 		if v := newValue(h, nil); v.Meta["a"] != text {
 			t.Errorf("metadata %q became %q", text, v.Meta["a"])
 		}
-		e := (&reply{status: 503, header: h, body: []byte(body)}).quorumError()
+		e := (&response{status: 503, header: h, body: []byte(body)}).quorumError()
 		if e.Got < 0 || e.Wanted < 0 {
 			t.Errorf("text %q became %+v", body, e)
 		}

@@ -1,92 +1,136 @@
-// Package client reads and writes a Cartwheel cluster over its HTTP interface. It needs the
-// standard library only.
+// Package client is the Go client for Cartwheel, a Dynamo-style key-value store. It uses the
+// cluster's HTTP API, handles failover and retries, and depends only on the standard library.
 //
-// # Model
+// Create one [Client] with [New], and share it between goroutines:
 //
-// A [Key] names an object. What a reader gets is an [Object]: the values found and a context,
-// an opaque string that says what was read. A writer that read the object first hands the
-// context back with [PutOptions.Context] or [DeleteOptions.Context]; its write then replaces
-// exactly what that reader saw. A write without a context, or one that was overtaken, becomes a
-// sibling: the next read returns all values (Object.Siblings is true), and the application
-// settles it by writing one value with the context of that read. This is the model of Dynamo
-// (section 4.4); the wire conventions are those of Riak's HTTP API.
+//	c, err := client.New(client.Config{Endpoints: []string{"10.0.0.1:8098", "10.0.0.2:8098"}})
+//	if err != nil {
+//		return err
+//	}
+//	defer c.Close()
+//	key := client.Key{Bucket: "carts", Key: "alice"}
+//	obj, err := c.Get(ctx, key, client.GetOptions{})
 //
-// [Client.Update] does all of that: it reads, merges siblings with a function of the application,
-// changes the value and writes it, on condition that nobody else wrote meanwhile; if somebody
-// did, it begins anew. How many replicas a request asks is in [Quorum], by number or by name.
+// # Contexts and siblings
+//
+// A [Key] identifies an object. [Client.Get] returns an [Object], which has the key's values and a
+// context. The context is an opaque encoding of the object's vector clock, and is unrelated to
+// [context.Context]. To change a value, read it, and pass the context in [PutOptions.Context] or
+// [DeleteOptions.Context]. The write then replaces exactly the values that were read.
+//
+// A write does not replace values that its context does not cover, such as the value of a
+// concurrent write. The key then has several values, which are called siblings. The next read
+// returns all of them and sets [Object.Siblings]. The application resolves the conflict by writing
+// one merged value with the context of that read. Section 4.4 of the Dynamo paper describes this
+// model, and the HTTP API follows Riak's conventions. A bucket can also be configured to keep only
+// the newest value.
+//
+// [Client.Update] performs the whole read-modify-write cycle. It reads the key, merges any siblings
+// with a function that you supply, applies your change, and writes the result. It starts again if
+// another client has changed the key in the meantime.
+//
+// Each of these operations accepts a [Quorum], which sets how many replicas must respond.
 //
 // # Lists and batches
 //
-// [Client.Keys] and [Client.Buckets] are iterators over streams: they hold a few thousand names
-// at a time, however long the list is. A list that cannot be completed ends in an error, never in
-// silence. [Client.KeysPage] is for lists in portions. [Client.BatchDo] carries out
-// many operations in few requests; it is not a transaction.
+// [Client.Keys] and [Client.Buckets] return iterators that stream a list of any length in bounded
+// memory. An incomplete list always ends with an error. [Client.KeysPage] and [Client.BucketsPage]
+// return one page at a time. [Client.BatchDo] executes many operations in few requests, but is not
+// a transaction.
 //
-// [Client.Cluster] tells who is in the cluster, whether all is well, and what is left to repair.
+// # Administration
 //
-// # Endpoints and retries
+// [Client.Cluster] reports the members, the cluster's health and pending repairs.
+// [Client.SetProperties] configures a bucket, and [Client.ChangeMembers] adds and removes nodes.
+// [Client.GetJSON] reads the resources of the admin API that have no method of their own.
 //
-// A client knows one or more endpoints and takes them in turn. One that could not be reached,
-// broke off or is not ready is left alone for a few seconds ([Config].Cooldown); then one request
-// finds out how it is. [Client.Health] shows what is known. An attempt is repeated when
+// # Errors
 //
-//   - the endpoint is silent, see below: at the next endpoint at once;
-//   - the endpoint could not be reached or the connection broke off: at the next endpoint at
-//     once, and when all were tried, again after a pause with backoff and jitter, up to
-//     [Config].Retries further attempts;
-//   - the node answered 503: at the endpoints that were not tried yet, without a pause, because
-//     another node may see more replicas or have more room. With one endpoint, or when a node
-//     answers that the request's own time ran out, the answer is returned at once;
-//   - the node answered 429: after the time that its Retry-After names, unless that outlasts the
-//     caller's deadline or [Config].Timeout.
+// Use [errors.Is] with the package's sentinel errors, and [errors.As] to get the details. These are
+// the most important errors:
+//   - [*NotFoundError], which matches [ErrNotFound], means that the key has no value.
+//   - [*QuorumError] means that too few replicas responded. A write that fails with this error may
+//     have reached some replicas, and may become visible later.
+//   - [*IndeterminateError] means that the outcome of a write is unknown.
+//   - [*StatusError] means that the node rejected the request.
+//   - [ErrUnreachable] means that no endpoint responded.
 //
-// Any other answer is final.
+// # Failover and retries
 //
-// A status code alone never counts as a success or as a missing key. An endpoint that redirects, or whose response does
-// not come from a node or from Riak, is treated like a broken connection, and the error matches [ErrNotNode]. The client
-// recognizes nodes by their response headers. If those are missing from an otherwise plausible response, it checks the
-// endpoint with GET /ping, and relies on the result for one second. A test double should send X-Cartwheel-Receipt.
+// The client sends requests to its endpoints in round-robin order. An endpoint that is unreachable,
+// drops a connection or is not ready enters a cooldown ([Config.Cooldown]), during which the client
+// prefers other endpoints. After the cooldown, a single request tests the endpoint. [Client.Health]
+// reports the state of each endpoint.
 //
-// Slow is not silent. An endpoint that has answered nothing for half a second while a request waits there, or
-// since one that its caller gave up, is asked for a sign of life (GET /ping). If any answer comes, the
-// request goes on waiting, a count for minutes if need be, and is not sent twice. If none comes within
-// 1.5 s, the endpoint is silent: the requests there go to the next one, and no call begins there until it
-// shows a sign of life. So a silent node costs a call two seconds, or its deadline, once.
-// Where several requests wait and nothing comes, further ones prefer other endpoints meanwhile. One
-// that lives, but lets three calls in a row run into their deadlines, is left alone for a while too. With one
-// endpoint, and at the last one that a call has not tried, an attempt waits as long as it may take, unless
-// [Config].GiveUpSilent is set.
+// A call is retried up to [Config.Retries] times, in these cases:
+//   - If the endpoint is unreachable or unresponsive, or the connection breaks, the call moves to
+//     the next endpoint immediately. When it has tried all endpoints, it starts another round after
+//     an exponential backoff with jitter.
+//   - If the node returns 503, the call immediately moves to an endpoint that it has not tried,
+//     because another node may reach more replicas or be less busy. The call fails if there is no
+//     such endpoint, or if the 503 reports that the request's timeout has expired.
+//   - If the node returns 429, the call waits as long as the Retry-After header says. It fails
+//     instead if the wait would exceed the caller's deadline or [Config.Timeout].
 //
-// Repeating a write is safe here, although it may have been executed before the connection
-// broke: each Put and Delete carries a request id (X-Cartwheel-Request-Id) that stays the same
-// for all its attempts. A replica that knows the id stores nothing twice, and two siblings with
-// one id are shown as one value. A Delete without a context reads one first, so that no repetition
-// deletes what was stored since. A server of another make does not know the header, so with one
-// set Retries to a negative number. When no attempt succeeded and one of them may have been
-// executed, as its connection broke, the error is an [*IndeterminateError]; a later Put with the
-// same [PutOptions.RequestID] is again safe.
+// A 502 or 504 from a proxy counts as a broken connection. Any other response is final.
 //
-// A write with conditions, and [Client.Create], carry an Idempotency-Key instead: the server answers a
-// repetition as it answered the first attempt, although the condition no longer holds, or
-// the key would be another one. [PutOptions.IdempotencyKey] gives a name of the application's own,
-// such as an order number, under which a write happens once.
+// # Retrying writes
 //
-// With [Config].HedgeAfter a Get, Head or GetJSON that waits longer than that for one endpoint is sent to a
-// second one as well. The first answer counts, and the other request is called off. An
-// endpoint that loses several times in a row is left alone for a while.
+// A write may have been stored although its connection broke. A retry is safe nevertheless, because
+// all attempts of a Put or Delete carry the same request id (X-Cartwheel-Request-Id). A replica
+// that knows the id does not store the write again, and two siblings with the same id are returned
+// as one value. A Delete without a context first reads the context, so that a retry cannot delete a
+// newer value. Other servers, such as Riak, ignore the request id, so disable retries when you use
+// this client with them.
 //
-// A write that ends in a [*QuorumError] may become visible later as well: too few replicas
-// confirmed it, which is not the same as none.
+// Conditional writes and [Client.Create] carry an Idempotency-Key header instead. A retry then gets
+// the same response as the first attempt, even if the first attempt made the condition false, and
+// Create returns the same key. Set [PutOptions.IdempotencyKey] to use an identifier of your own,
+// such as an order number.
+//
+// If no attempt succeeded but one of them may have been executed, the error is an
+// [*IndeterminateError]. You can safely repeat the write with the identifier in that error.
+//
+// # Slow and unresponsive endpoints
+//
+// The client distinguishes a slow endpoint from an unresponsive one. If a request has waited for
+// half a second and the endpoint has sent no response to any request in that time, the client
+// probes the endpoint with GET /ping. The client also probes an endpoint when a caller abandons a
+// request.
+//   - If the probe gets any response, the endpoint is merely slow. The request keeps waiting until
+//     its timeout, and is not sent twice.
+//   - If the probe gets no response within 1.5 seconds, the endpoint is unresponsive. Its requests
+//     move to other endpoints, and new calls avoid it until it responds to a probe.
+//
+// An unresponsive node therefore delays the calls that are waiting for it by about two seconds, and
+// does not delay later calls. New calls also avoid an endpoint while it is being probed, or while
+// it has many more outstanding requests than the others. An endpoint that responds to probes but
+// lets three consecutive calls miss their deadlines enters a cooldown.
+//
+// A call that has no untried endpoint or no retry left waits for its full timeout, unless
+// [Config.GiveUpSilent] is set.
+//
+// To reduce tail latency further, enable hedged reads with [Config.HedgeAfter].
+//
+// # Proxies and test doubles
+//
+// The client never infers a success or a missing key from the status code alone, because a proxy
+// may have sent the response. A redirect, or a response that comes from neither a node nor Riak,
+// counts as a broken connection, and the error matches [ErrNotNode]. The client recognizes nodes by
+// their response headers. If an otherwise plausible response lacks those headers, the client
+// verifies the endpoint with GET /ping, and caches a success for one second. A test double should
+// send the X-Cartwheel-Receipt header.
 //
 // # Concurrency
 //
-// A [Client] is safe for concurrent use and keeps its connections; make one and share it.
-// A hedged read has two goroutines while it runs, and waits for both. Asking an endpoint for a sign of life takes
-// one, for 1.5 s at most; [Client.Close] ends it.
+// A Client is safe for concurrent use, and pools its connections. A hedged read runs up to two
+// goroutines, and waits for both. A probe runs in a background goroutine for at most 1.5 seconds,
+// and [Client.Close] stops it.
 //
 // # Security
 //
-// [Config].TLS is for endpoints with https, [Config].Token is sent as a bearer token. A token
-// is never sent without TLS, except to this machine. A call whose TLS handshake is refused tries each
-// endpoint once. [Denied] tells such an error, and 401, 403 and 426, from those that may pass.
+// [Config.TLS] configures https endpoints, and [Config.Token] is sent as a bearer token. The client
+// never sends a token without TLS, except to the local host. If TLS handshakes are rejected, a call
+// tries each endpoint only once. [Denied] identifies the TLS and authorization errors that a retry
+// cannot fix.
 package client

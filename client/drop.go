@@ -10,72 +10,78 @@ import (
 	"time"
 )
 
-// dropSilence is how long a drop may be silent. A node tells twice a second how far it is.
-const dropSilence = 10 * time.Second
+// dropIdleTimeout is how long the response to DropBucket may be idle. A node reports its progress
+// twice a second.
+const dropIdleTimeout = 10 * time.Second
 
-// DropOptions steer a DropBucket.
+// DropOptions are the options of [Client.DropBucket].
 type DropOptions struct {
-	// Before spares the keys that were written after it, by the nodes' clocks. Zero means the moment at which the drop
-	// begins. To go on with a drop that failed, pass the Before that it returned.
+	// Before is the cutoff time. Keys that were written after it, according to the nodes' clocks,
+	// are kept. The default is the time at which the drop starts. To resume a drop that failed,
+	// pass the [Dropped.Before] that it returned.
 	Before time.Time
-	// Progress is called about twice a second, on the caller's goroutine. It may be nil.
+	// Progress, if not nil, is called about twice a second on the caller's goroutine.
 	Progress func(Dropped)
 }
 
-// Dropped is how far a drop has come.
+// Dropped is the progress or the result of [Client.DropBucket].
 type Dropped struct {
-	Before  time.Time `json:"before"`  // see DropOptions
-	Total   int64     `json:"total"`   // keys at the beginning; 0 until they are counted
-	Dropped int64     `json:"dropped"` // keys; too few if a node died before it could tell
-	Kept    int64     `json:"kept"`    // keys that were written after Before
+	Before  time.Time `json:"before"`  // the cutoff time; see DropOptions.Before
+	Total   int64     `json:"total"`   // the number of keys at the start; 0 until they have been counted
+	Dropped int64     `json:"dropped"` // the number of deleted keys; too low if a node died before it reported them
+	Kept    int64     `json:"kept"`    // the number of keys that were written after the cutoff time
 }
 
-// DropBucket deletes all keys of a bucket, except those that are written meanwhile. The bucket's properties stay. It
-// blocks until all is done or ctx ends, which stops the drop. A drop that breaks off goes on at another endpoint. The
-// result is valid also beside an error; a *QuorumError means that too few nodes answer.
+// DropBucket deletes all keys of a bucket, except for those that are written after the drop starts.
+// It keeps the bucket's properties.
+//
+// DropBucket blocks until the drop has finished. Canceling ctx stops the drop. If the response is
+// interrupted, the client resumes the drop, on another endpoint if possible. The result is valid
+// even if there is an error. A [*QuorumError] means that too few nodes responded.
 func (c *Client) DropBucket(ctx context.Context, bucket Bucket, opts DropOptions) (Dropped, error) {
-	done := Dropped{Before: opts.Before}
-	path, err := bucket.path()
+	progress := Dropped{Before: opts.Before}
+	path, err := bucket.urlPath()
 	if err != nil {
-		return done, err
+		return progress, err
 	}
 	for failures := 0; ; failures++ {
 		query := url.Values{"confirm": {bucket.Name}}
-		if !done.Before.IsZero() {
-			query.Set("before", done.Before.UTC().Format(time.RFC3339Nano))
+		if !progress.Before.IsZero() {
+			query.Set("before", progress.Before.UTC().Format(time.RFC3339Nano))
 		}
-		rep, err := c.do(ctx, call{
-			method: http.MethodDelete, path: path, query: query, accept: ndjson, timeout: maxTimeout, stream: true, silence: dropSilence,
+		resp, err := c.do(ctx, call{
+			method: http.MethodDelete, path: path, query: query, accept: ndjson, timeout: maxTimeout, stream: true, idleTimeout: dropIdleTimeout,
 		})
 		if err != nil {
-			return done, err
+			return progress, err
 		}
-		if rep.status != http.StatusOK {
-			return done, rep.statusError()
+		if resp.status != http.StatusOK {
+			return progress, resp.statusError()
 		}
-		earlier := done.Dropped
-		if err = done.follow(rep, opts.Progress); err == nil {
-			return done, nil
+		droppedBefore := progress.Dropped
+		if err = progress.readProgress(resp, opts.Progress); err == nil {
+			return progress, nil
 		}
-		if done.Dropped > earlier {
+		if progress.Dropped > droppedBefore {
 			failures = 0
 		}
 		if ctx.Err() != nil {
-			return done, fmt.Errorf("client: drop %v: %w", bucket, ctx.Err())
+			return progress, fmt.Errorf("client: drop %v: %w", bucket, ctx.Err())
 		}
-		c.endpoints.failed(rep.index, time.Now())
-		if failures >= max(c.cfg.Retries, 0) || pause(ctx, failures) != nil {
-			return done, errors.Join(err, ctx.Err())
+		c.endpoints.recordFailure(resp.endpointIndex, time.Now())
+		if failures >= max(c.cfg.Retries, 0) || sleepBackoff(ctx, failures) != nil {
+			return progress, errors.Join(err, ctx.Err())
 		}
 	}
 }
 
-// follow adds what one answer tells to d, and closes the answer.
-func (d *Dropped) follow(rep *reply, progress func(Dropped)) error {
-	defer func() { _ = rep.stream.Close() }() // all that matters was read
-	body := &boundedReader{r: rep.stream}
+// readProgress reads the progress lines of one response into d, calls progress for each line, and
+// closes the response. It returns nil if the drop has finished.
+func (d *Dropped) readProgress(resp *response, progress func(Dropped)) error {
+	defer func() { _ = resp.stream.Close() }() // the outcome is already known
+	body := &boundedReader{r: resp.stream}
 	dec := json.NewDecoder(body)
-	earlier := d.Dropped
+	droppedBefore := d.Dropped
 	for {
 		var line struct {
 			Before  time.Time `json:"before"`
@@ -85,21 +91,22 @@ func (d *Dropped) follow(rep *reply, progress func(Dropped)) error {
 			Done    bool      `json:"done"`
 			Error   string    `json:"error"`
 		}
-		body.left = maxReplyBytes
+		body.remaining = maxResponseBytes
 		if err := dec.Decode(&line); err != nil {
-			return fmt.Errorf("client: the response from %s was interrupted while dropping the bucket: %w", rep.endpoint, err)
+			return fmt.Errorf("client: the response from %s was interrupted while dropping the bucket: %w", resp.endpoint, err)
 		}
 		if d.Before.IsZero() {
 			d.Before = line.Before
 		}
-		// Each attempt meets the kept keys again, and none of the dropped ones.
-		d.Total, d.Dropped, d.Kept = max(d.Total, line.Total), earlier+line.Dropped, line.Kept
+		// Only the dropped keys add up across attempts, because each attempt counts the kept keys
+		// again.
+		d.Total, d.Dropped, d.Kept = max(d.Total, line.Total), droppedBefore+line.Dropped, line.Kept
 		if progress != nil {
 			progress(*d)
 		}
 		switch {
 		case line.Error != "":
-			return &QuorumError{Endpoint: rep.endpoint, Message: line.Error}
+			return &QuorumError{Endpoint: resp.endpoint, Message: line.Error}
 		case line.Done:
 			return nil
 		}

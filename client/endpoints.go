@@ -7,152 +7,164 @@ import (
 	"time"
 )
 
-// slowLimit is how many calls in a row an endpoint may lose before it rests. It loses a call when another endpoint answers
-// first, or when the caller's deadline comes first. Such an endpoint hangs, though it may show signs of life.
-const slowLimit = 3
+// maxSlowCalls is the number of consecutive slow calls after which an endpoint enters a cooldown. A
+// call is slow if a hedged request overtakes it, or if the caller's deadline expires. This catches
+// an endpoint that responds to probes but hangs on real requests.
+const maxSlowCalls = 3
 
-// endpoints hands out base URLs in turn and remembers which ones failed lately. It is safe for
-// concurrent use.
-type endpoints struct {
-	bases    []string
-	cooldown time.Duration
-	ask      func(ctx context.Context, base string) (silent bool)
-	watched  bool            // it matters whether one is silent
-	life     context.Context // of what asks
-	end      context.CancelFunc
-	asking   sync.WaitGroup
+// endpointPool chooses endpoints in round-robin order, and tracks their failures and liveness. It
+// identifies an endpoint by its index in baseURLs. It is safe for concurrent use.
+type endpointPool struct {
+	baseURLs      []string
+	cooldown      time.Duration
+	probe         func(ctx context.Context, base string) (unresponsive bool)
+	watchRequests bool            // whether requests are watched to detect an unresponsive endpoint
+	probeCtx      context.Context // canceled by close
+	cancelProbes  context.CancelFunc
+	probes        sync.WaitGroup
 
-	mu     sync.Mutex
-	next   int              // where the next turn begins
-	states []endpointHealth // parallel to bases
-	signs  []signs          // likewise
+	mu       sync.Mutex
+	next     int             // the next endpoint in round-robin order
+	states   []endpointState // parallel to baseURLs
+	liveness []livenessState // parallel to baseURLs
 }
 
-// endpointHealth is how the last requests to one endpoint have ended.
-type endpointHealth struct {
-	rests    time.Time // until when it is avoided; zero: it answered since it last failed
-	failures int       // since its last answer
-	slow     int       // calls that it lost since its last answer, see slowLimit
-	silent   bool      // nothing came from it, not even a sign of life
+// endpointState records the outcomes of the recent requests to one endpoint.
+type endpointState struct {
+	cooldownUntil time.Time // zero if the endpoint has responded since its last failure
+	failures      int       // failures since the last response
+	slowCalls     int       // slow calls since the last response; see maxSlowCalls
+	unresponsive  bool      // the last probe timed out
 }
 
-// EndpointHealth is what a client knows of one endpoint.
+// EndpointHealth is the client's view of one endpoint. [Client.Health] returns it.
 type EndpointHealth struct {
-	URL        string
-	Failures   int       // requests in a row that it did not answer
-	RestsUntil time.Time // until then others are preferred; zero if it answered last
+	URL string
+	// Failures is the number of consecutive failed requests and probes.
+	Failures int
+	// RestsUntil is the end of the endpoint's cooldown, before which the client prefers other
+	// endpoints. It is zero if the endpoint has responded since its last failure.
+	RestsUntil time.Time
 }
 
-func newEndpoints(bases []string, cooldown time.Duration, ask func(context.Context, string) bool) *endpoints {
-	e := &endpoints{bases: bases, cooldown: cooldown, ask: ask, states: make([]endpointHealth, len(bases)), signs: make([]signs, len(bases))}
-	e.life, e.end = context.WithCancel(context.Background())
+func newEndpointPool(bases []string, cooldown time.Duration, probe func(context.Context, string) bool) *endpointPool {
+	e := &endpointPool{baseURLs: bases, cooldown: cooldown, probe: probe, states: make([]endpointState, len(bases)), liveness: make([]livenessState, len(bases))}
+	e.probeCtx, e.cancelProbes = context.WithCancel(context.Background())
 	return e
 }
 
-// Health returns what the client knows of its endpoints from the requests it made, in the order
-// of Config.Endpoints.
+// Health returns the state of each endpoint, in the order of [Config.Endpoints]. It sends no
+// requests, and reflects only the client's earlier calls. For the health of the cluster, use
+// [Client.Cluster].
 func (c *Client) Health() []EndpointHealth {
 	e := c.endpoints
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	out := make([]EndpointHealth, len(e.bases))
+	out := make([]EndpointHealth, len(e.baseURLs))
 	for i, s := range e.states {
-		out[i] = EndpointHealth{URL: e.bases[i], Failures: s.failures, RestsUntil: s.rests}
+		out[i] = EndpointHealth{URL: e.baseURLs[i], Failures: s.failures, RestsUntil: s.cooldownUntil}
 	}
 	return out
 }
 
-// pick returns the index of an endpoint that the call has not tried: the next in turn that does
-// not rest, else the one whose rest ends first, a silent one last. It returns false when all were tried.
-func (e *endpoints) pick(now time.Time, tried []bool) (int, bool) {
+// pick returns an endpoint that the call has not tried, or false if there is none. It prefers the
+// next healthy endpoint in round-robin order, and otherwise takes the best of the unhealthy
+// endpoints.
+func (e *endpointPool) pick(now time.Time, tried []bool) (int, bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if i, ok := e.healthyLocked(now, tried); ok {
+	if i, ok := e.pickHealthyLocked(now, tried); ok {
 		return i, true
 	}
 	best := -1
-	for k := range e.bases {
-		i := (e.next + k) % len(e.bases)
-		if !tried[i] && (best < 0 || e.states[i].better(e.states[best])) {
+	for k := range e.baseURLs {
+		i := (e.next + k) % len(e.baseURLs)
+		if !tried[i] && (best < 0 || e.states[i].isBetterThan(e.states[best])) {
 			best = i
 		}
 	}
 	return best, best >= 0
 }
 
-// better reports whether s is the better one of two endpoints that should be left alone.
-func (s endpointHealth) better(than endpointHealth) bool {
-	if s.silent != than.silent {
-		return than.silent
+// isBetterThan ranks two unhealthy endpoints. A responsive endpoint is better than an unresponsive
+// one, and otherwise the endpoint whose cooldown ends first is better.
+func (s endpointState) isBetterThan(other endpointState) bool {
+	if s.unresponsive != other.unresponsive {
+		return other.unresponsive
 	}
-	return s.rests.Before(than.rests)
+	return s.cooldownUntil.Before(other.cooldownUntil)
 }
 
-// pickHealthy returns the next endpoint in turn that the call has not tried and that does not
-// rest, if there is one.
-func (e *endpoints) pickHealthy(now time.Time, tried []bool) (int, bool) {
+// pickHealthy returns the next healthy endpoint in round-robin order that the call has not tried,
+// or false if there is none.
+func (e *endpointPool) pickHealthy(now time.Time, tried []bool) (int, bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	return e.healthyLocked(now, tried)
+	return e.pickHealthyLocked(now, tried)
 }
 
-func (e *endpoints) healthy(i int, now time.Time, tried []bool) bool {
+// isCandidateLocked reports whether endpoint i is healthy and the call has not tried it. It starts
+// a probe if the endpoint was unresponsive and its cooldown has ended.
+func (e *endpointPool) isCandidateLocked(i int, now time.Time, tried []bool) bool {
 	switch s := &e.states[i]; {
-	case tried[i] || s.rests.After(now) || e.signs[i].suspected():
+	case tried[i] || s.cooldownUntil.After(now) || e.liveness[i].isSuspect():
 		return false
-	case s.silent:
-		return !e.askLocked(i) // no request has to find out
+	case s.unresponsive:
+		return !e.startProbeLocked(i) // a probe tests the endpoint, so that no call has to
 	}
 	return true
 }
 
-func (e *endpoints) healthyLocked(now time.Time, tried []bool) (int, bool) {
+// pickHealthyLocked implements pickHealthy. The caller must hold e.mu.
+func (e *endpointPool) pickHealthyLocked(now time.Time, tried []bool) (int, bool) {
 	fewest := math.MaxInt / 4
-	for i := range e.bases {
-		if e.healthy(i, now, tried) {
-			fewest = min(fewest, e.signs[i].owed)
+	for i := range e.baseURLs {
+		if e.isCandidateLocked(i, now, tried) {
+			fewest = min(fewest, e.liveness[i].outstanding)
 		}
 	}
-	for k := range e.bases {
-		i := (e.next + k) % len(e.bases)
+	for k := range e.baseURLs {
+		i := (e.next + k) % len(e.baseURLs)
 		s := &e.states[i]
-		// An endpoint that owes many more answers than others may be silent. Until that is known, further calls go
-		// elsewhere.
-		if !e.healthy(i, now, tried) || e.signs[i].owed > 2*fewest+1 {
+		// An endpoint with many more outstanding requests than the others may be unresponsive.
+		// Avoid it until it responds.
+		if !e.isCandidateLocked(i, now, tried) || e.liveness[i].outstanding > 2*fewest+1 {
 			continue
 		}
-		if !s.rests.IsZero() {
-			// Its rest is over, and it may still be silent. One call finds out; the others go elsewhere until then.
-			s.rests = now.Add(e.cooldown)
+		if !s.cooldownUntil.IsZero() {
+			// The cooldown has ended, but the endpoint may still be down. Let this call test it,
+			// and extend the cooldown for all other calls.
+			s.cooldownUntil = now.Add(e.cooldown)
 		}
-		e.next = (i + 1) % len(e.bases)
+		e.next = (i + 1) % len(e.baseURLs)
 		return i, true
 	}
 	return -1, false
 }
 
-// failed lets an endpoint rest.
-func (e *endpoints) failed(i int, now time.Time) {
+// recordFailure counts a failure of endpoint i, and starts its cooldown.
+func (e *endpointPool) recordFailure(i int, now time.Time) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.states[i].failures++
-	e.states[i].rests = now.Add(e.cooldown)
+	e.states[i].cooldownUntil = now.Add(e.cooldown)
 }
 
-// overtaken notes that another endpoint answered a hedged read first, or that the caller's deadline came first.
-func (e *endpoints) overtaken(i int, now time.Time) {
+// recordSlowCall records that a hedged request overtook endpoint i, or that the caller's deadline
+// expired first. It starts a cooldown after maxSlowCalls such calls.
+func (e *endpointPool) recordSlowCall(i int, now time.Time) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	s := &e.states[i]
-	if s.slow++; s.slow >= slowLimit {
-		s.slow, s.rests = 0, now.Add(e.cooldown)
+	if s.slowCalls++; s.slowCalls >= maxSlowCalls {
+		s.slowCalls, s.cooldownUntil = 0, now.Add(e.cooldown)
 	}
 }
 
-// answered ends the rest of an endpoint.
-func (e *endpoints) answered(i int) {
+// recordResponse marks endpoint i as healthy, which ends any cooldown.
+func (e *endpointPool) recordResponse(i int) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.states[i] = endpointHealth{}
-	e.signs[i].heard, e.signs[i].owed = time.Now(), 0
+	e.states[i] = endpointState{}
+	e.liveness[i].lastResponse, e.liveness[i].outstanding = time.Now(), 0
 }

@@ -10,36 +10,51 @@ import (
 	"time"
 )
 
-// Errors to match with errors.Is. Those with more to say have a type of their own, for
-// errors.As.
+// Sentinel errors for use with [errors.Is]. For details, use [errors.As] with the error types of
+// this package.
 var (
-	ErrNotFound    = errors.New("client: not found")            // a *NotFoundError
-	ErrBadRequest  = errors.New("client: bad request")          // the server's (400, 415), or found before sending
-	ErrTooLarge    = errors.New("client: too large")            // the value (413) or the names (414)
-	ErrUnreachable = errors.New("client: no endpoint answered") // every attempt failed before an answer came
-	// Of conditions (Conditions) and of the bucket property require_context.
-	ErrNotModified     = errors.New("client: not modified")           // 304: what the caller has is still true
-	ErrPrecondition    = errors.New("client: a condition failed")     // 412: the key holds something else
-	ErrContextRequired = errors.New("client: the context is missing") // 428: the bucket takes no blind writes
+	// ErrNotFound means that the key has no value. The error is a [*NotFoundError].
+	ErrNotFound = errors.New("client: not found")
+	// ErrBadRequest means that the request is invalid. Either the server rejected it (400 or 415),
+	// or the client did not send it.
+	ErrBadRequest = errors.New("client: bad request")
+	// ErrTooLarge means that the value (413), or the name of the bucket or key (414), exceeds the
+	// server's limit.
+	ErrTooLarge = errors.New("client: too large")
+	// ErrUnreachable means that every attempt failed without a usable response.
+	ErrUnreachable = errors.New("client: no endpoint answered")
 
-	// ErrNotReady matches a *QuorumError or *ListError from a node that does not serve requests, because it is
-	// starting or has left its cluster. Such a node contacted no replica, so no quorum was missed.
+	// ErrNotModified means that a conditional read found the object unchanged (304).
+	ErrNotModified = errors.New("client: not modified")
+	// ErrPrecondition means that one of the request's [Conditions] is false (412).
+	ErrPrecondition = errors.New("client: a condition failed")
+	// ErrContextRequired means that the bucket's property require_context forbids a write without a
+	// context (428).
+	ErrContextRequired = errors.New("client: the context is missing")
+
+	// ErrNotReady matches a [*QuorumError] or [*ListError] from a node that does not serve
+	// requests, because it is starting or has left its cluster. Such a node contacted no replica,
+	// so no quorum was missed.
 	ErrNotReady = errors.New("client: the node is not ready")
-	// ErrNotNode says that something other than a node responded, such as a proxy's maintenance page or a redirect to a
-	// login page. The client treats that endpoint as unreachable.
+	// ErrNotNode means that something other than a node responded, such as a proxy's maintenance
+	// page or a redirect to a login page. The client treats that endpoint as unreachable.
 	ErrNotNode = errors.New("the response does not come from a Cartwheel node")
-	// ErrServerTimeout matches a *QuorumError or *ListError that a node sent because the request's timeout expired.
+	// ErrServerTimeout matches a [*QuorumError] or [*ListError] that a node sent because the
+	// request's timeout expired.
 	ErrServerTimeout = errors.New("client: the request timed out on the server")
-	// ErrBadContext matches a *StatusError for a context that is corrupt, or that belongs to another key or cluster.
-	// The error also matches ErrBadRequest.
+	// ErrBadContext matches a [*StatusError] for a context that is corrupt, or that belongs to
+	// another key or cluster. The error also matches ErrBadRequest.
 	ErrBadContext = errors.New("client: the context is not valid for this key")
 )
 
-// NotFoundError says that the key holds no value. It matches ErrNotFound.
+// NotFoundError reports that a key has no value. It matches [ErrNotFound].
 type NotFoundError struct {
-	Key     Key
-	Deleted bool   // the key held a value once; Context covers the deletion
-	Context string // of the deletion; pass it to a Put to replace it. Empty for a key never written
+	Key Key
+	// Deleted is true if the key had a value that was deleted.
+	Deleted bool
+	// Context is the context of the tombstone. Pass it to the Put that recreates the key. It is
+	// empty if the key was never written.
+	Context string
 	Receipt Receipt
 }
 
@@ -53,17 +68,18 @@ func (e *NotFoundError) Error() string {
 	return fmt.Sprintf("client: %v not found", e.Key)
 }
 
-// Is makes errors.Is(err, ErrNotFound) true.
+// Is reports whether target is [ErrNotFound].
 func (e *NotFoundError) Is(target error) bool { return target == ErrNotFound }
 
-// QuorumError says that a request did not meet its quorum: too few replicas, too slow ones, or
-// a node without room (503). A write that ends so may become visible later.
+// QuorumError reports a 503 response. Usually too few replicas responded in time, but the node may
+// also be overloaded or not ready. A failed write is not rolled back, so it may have reached some
+// replicas and may become visible later.
 type QuorumError struct {
 	Endpoint    string
-	Message     string        // the server's text
-	Requirement string        // which one failed, such as "PW"; empty if the text names none
-	Got, Wanted int           // for Requirement
-	RetryAfter  time.Duration // the server's advice; 0 if it gave none
+	Message     string        // the server's error message
+	Requirement string        // the quorum that was missed, such as "PW"; empty if Message names none
+	Got, Wanted int           // the replicas that responded, and that Requirement demands
+	RetryAfter  time.Duration // the delay that the server suggests before a retry, or 0
 	Receipt     Receipt
 }
 
@@ -71,8 +87,8 @@ func (e *QuorumError) Error() string {
 	return fmt.Sprintf("client: %s: quorum not reached: %s", e.Endpoint, e.Message)
 }
 
-// Is matches ErrNotReady and ErrServerTimeout.
-func (e *QuorumError) Is(target error) bool { return unavailableIs(e.Message, target) }
+// Is reports whether the error matches [ErrNotReady] or [ErrServerTimeout].
+func (e *QuorumError) Is(target error) bool { return matchesUnavailable(e.Message, target) }
 
 // Some conditions share a status code, and only the text of the response tells them apart. This file is the only place
 // that compares these texts. TestTextsThatClientsMatch in package httpapi keeps the server from changing them.
@@ -84,8 +100,9 @@ const (
 	tlsRequiredText  = "an HTTPS server"        // part of a 400, also from other servers written in Go
 )
 
-// unavailableIs reports whether the message of a 503 response or of a failed list stands for the sentinel error target.
-func unavailableIs(message string, target error) bool {
+// matchesUnavailable reports whether the message of a 503 response or of a failed list corresponds
+// to the sentinel error target.
+func matchesUnavailable(message string, target error) bool {
 	switch target {
 	case ErrNotReady:
 		return strings.HasPrefix(message, notReadyText)
@@ -95,33 +112,37 @@ func unavailableIs(message string, target error) bool {
 	return false
 }
 
-// timedOut reports whether the request's own time ran out, so that another attempt would only
-// make the caller wait longer than it asked for.
+// timedOut reports whether the request's timeout expired on the server. Such a request is not
+// retried, because the caller would wait longer than it asked to.
 func (e *QuorumError) timedOut() bool { return e.Is(ErrServerTimeout) }
 
-// notReady reports whether the answer is that of a node that serves no request yet, or no more.
-func (r *reply) notReady() bool {
-	return r.status == http.StatusServiceUnavailable && unavailableIs(r.message(), ErrNotReady)
+// isNotReady reports whether the response comes from a node that is starting or has stopped serving
+// requests.
+func (r *response) isNotReady() bool {
+	return r.status == http.StatusServiceUnavailable && matchesUnavailable(r.errorMessage(), ErrNotReady)
 }
 
-// disowns reports whether a node refused a request without asking what came of an earlier attempt
-// elsewhere. A failed condition does not count: that is judged for all attempts at once, by their
-// idempotency key. Nor does a key that is not there, which is what a delete wants.
-func (r *reply) disowns() bool {
+// ignoresEarlierAttempts reports whether the response is a rejection that says nothing about the
+// outcome of earlier attempts. That is true of every 4xx status except two. A 412 accounts for all
+// attempts, because they share an idempotency key. A 404 for the key is the outcome that a delete
+// wants.
+func (r *response) ignoresEarlierAttempts() bool {
 	return r.status >= 400 && r.status < 500 && r.status != http.StatusPreconditionFailed &&
-		!(r.status == http.StatusNotFound && r.isNotFound())
+		!(r.status == http.StatusNotFound && r.isKeyNotFound())
 }
 
-// unsatisfied matches the server's text about a quorum that was not met.
-var unsatisfied = regexp.MustCompile(`^(\w+)-value unsatisfied: (\d{1,9})/(\d{1,9})`)
+// unsatisfiedQuorumPattern matches the server's message about a missed quorum, such as "PW-value
+// unsatisfied: 1/2".
+var unsatisfiedQuorumPattern = regexp.MustCompile(`^(\w+)-value unsatisfied: (\d{1,9})/(\d{1,9})`)
 
-// StatusError is any other answer that is not a success. It matches the error above that belongs
-// to its status.
+// StatusError reports an unsuccessful response that no more specific error type covers. It matches
+// the sentinel error for its status, such as [ErrBadRequest] for 400 or [ErrPrecondition] for 412.
 type StatusError struct {
 	Endpoint string
 	Status   int
-	Message  string // the server's text, one line or a few
-	// RetryAfter is how long the server asks to wait, as with 429; 0 if it does not say.
+	Message  string // the server's error message, which may have several lines
+	// RetryAfter is the delay that the server asks for before a retry, as it does with 429. It is 0
+	// if the server gave none.
 	RetryAfter time.Duration
 }
 
@@ -129,7 +150,7 @@ func (e *StatusError) Error() string {
 	return fmt.Sprintf("client: %s: %d %s: %s", e.Endpoint, e.Status, http.StatusText(e.Status), e.Message)
 }
 
-// Is matches the sentinel of the status.
+// Is reports whether target is a sentinel error for the response's status.
 func (e *StatusError) Is(target error) bool {
 	switch e.Status {
 	case http.StatusBadRequest, http.StatusUnsupportedMediaType:
@@ -156,10 +177,12 @@ func (e *StatusError) Is(target error) bool {
 	return false
 }
 
-// IndeterminateError says that a write may or may not have been executed: the connection broke,
-// or the caller's context ended, after the request may have reached a node. What another node then
-// answered, if one did, is in Err. Repeating the write with the same RequestID or IdempotencyKey,
-// whichever is set, is safe. Both are empty for a batch, whose operations have ids of their own.
+// IndeterminateError reports a write whose outcome is unknown. The request may have reached a node
+// before the connection broke or the caller's context was done. Err is the last failure, which may
+// be another node's rejection of a retry.
+//
+// It is safe to repeat the write with RequestID or IdempotencyKey, whichever is set. For a batch,
+// both are empty, and each operation has its own [BatchResult.RequestID].
 type IndeterminateError struct {
 	RequestID      string
 	IdempotencyKey string
@@ -170,34 +193,35 @@ func (e *IndeterminateError) Error() string {
 	return "client: the write may or may not have been stored: " + strings.TrimPrefix(e.Err.Error(), "client: ")
 }
 
-// Unwrap returns the cause.
+// Unwrap returns the underlying error.
 func (e *IndeterminateError) Unwrap() error { return e.Err }
 
-// quorumError turns a 503 into its error.
-func (r *reply) quorumError() *QuorumError {
+// quorumError converts a 503 response into an error.
+func (r *response) quorumError() *QuorumError {
 	e := &QuorumError{
-		Endpoint: r.endpoint, Message: r.message(),
+		Endpoint: r.endpoint, Message: r.errorMessage(),
 		RetryAfter: parseRetryAfter(r.header.Get("Retry-After")), Receipt: r.receipt(),
 	}
-	if m := unsatisfied.FindStringSubmatch(e.Message); m != nil {
+	if m := unsatisfiedQuorumPattern.FindStringSubmatch(e.Message); m != nil {
 		e.Requirement = m[1]
-		// At most nine digits were matched, so neither can fail.
+		// The pattern matches at most nine digits, so neither conversion can fail.
 		e.Got, _ = strconv.Atoi(m[2])
 		e.Wanted, _ = strconv.Atoi(m[3])
 	}
 	return e
 }
 
-// statusError turns any other failure into its error.
-func (r *reply) statusError() error {
+// statusError converts an unsuccessful response into a *QuorumError if its status is 503, and into
+// a *StatusError otherwise.
+func (r *response) statusError() error {
 	if r.status == http.StatusServiceUnavailable {
 		return r.quorumError()
 	}
-	return &StatusError{Endpoint: r.endpoint, Status: r.status, Message: r.message(), RetryAfter: parseRetryAfter(r.header.Get("Retry-After"))}
+	return &StatusError{Endpoint: r.endpoint, Status: r.status, Message: r.errorMessage(), RetryAfter: parseRetryAfter(r.header.Get("Retry-After"))}
 }
 
-// parseRetryAfter reads the seconds form of the header; the date form, which nodes do not send,
-// counts as none.
+// parseRetryAfter parses a Retry-After header that has a number of seconds. It returns 0 for
+// anything else, including the date form, which nodes do not send.
 func parseRetryAfter(s string) time.Duration {
 	n, err := strconv.ParseUint(strings.TrimSpace(s), 10, 16)
 	if err != nil {

@@ -8,18 +8,27 @@ import (
 	"time"
 )
 
-// Conditions make a request depend on what the key holds. A read whose condition fails ends in an
-// error that matches ErrNotModified or ErrPrecondition, a write in ErrPrecondition. The server
-// reads the key and then writes: a check, not a lock, so of two writers at the same moment
-// both may pass. Their values are siblings then.
+// Conditions make a request depend on the current state of the key, using the conditional headers
+// of HTTP. If a condition is false, a write fails with [ErrPrecondition], and a read fails with
+// [ErrNotModified] or ErrPrecondition.
+//
+// A conditional write is not an atomic compare-and-set. The server reads the key and then writes it
+// without a lock, so two concurrent writes can both pass the check. Their values then become
+// siblings.
 type Conditions struct {
-	IfMatch           string    // an ETag that the key must have, or "*": any value
-	IfNoneMatch       string    // an ETag that it must not have, or "*": the key must hold nothing
-	IfModifiedSince   time.Time // of reads
+	// IfMatch is the [Object.ETag] that the key must have, or "*" if the key must have any value.
+	IfMatch string
+	// IfNoneMatch is an [Object.ETag] that the key must not have, or "*" if the key must have no
+	// value.
+	IfNoneMatch string
+	// IfModifiedSince requires that the key has changed after this time. It applies only to reads.
+	IfModifiedSince time.Time
+	// IfUnmodifiedSince requires that the key has not changed after this time. Both times have a
+	// resolution of one second.
 	IfUnmodifiedSince time.Time
 }
 
-// setHeader adds the conditions that are set.
+// setHeader adds a header to h for each condition that is set.
 func (c Conditions) setHeader(h http.Header) error {
 	for _, tag := range [...]struct{ name, value string }{{"If-Match", c.IfMatch}, {"If-None-Match", c.IfNoneMatch}} {
 		switch {
@@ -47,11 +56,13 @@ func (c Conditions) setHeader(h http.Header) error {
 	return nil
 }
 
-// writeID names a write, so that repeating it is harmless. At most one field is set.
+// writeID identifies a write, so that the server can recognize its retries. At most one field may
+// be set.
 type writeID struct{ requestID, idempotencyKey string }
 
-// setHeader adds the id, a fresh one if none is set. Conditions ask for an idempotency key: under a
-// request id alone, a repetition would be judged by what the first attempt stored.
+// setHeader validates the id and adds it to h. It generates an id if none is set. A conditional
+// write always sends its id as an idempotency key, because a retry could otherwise fail its
+// condition on the value that the first attempt stored.
 func (id writeID) setHeader(h http.Header, conditions Conditions) error {
 	const maxKeyBytes = 255
 	key := id.idempotencyKey
@@ -59,7 +70,7 @@ func (id writeID) setHeader(h http.Header, conditions Conditions) error {
 		request := id.requestID
 		if request == "" {
 			request = NewRequestID()
-			h.Set(headerAttempt, "1") // nobody else knows the id
+			h.Set(headerAttempt, "1") // a new id cannot have been sent before
 		}
 		if !isRequestID(request) {
 			return fmt.Errorf("client: the request id %q must be 32 hexadecimal digits: %w", request, ErrBadRequest)
@@ -83,8 +94,8 @@ func isRequestID(s string) bool {
 	return len(s) == 32 && strings.Trim(s, "0123456789abcdefABCDEF") == ""
 }
 
-// writeHeader sets the context, the id and the conditions of a write.
-func writeHeader(h http.Header, context string, id writeID, conditions Conditions) error {
+// setWriteHeaders adds the context, the id and the conditions of a write to h.
+func setWriteHeaders(h http.Header, context string, id writeID, conditions Conditions) error {
 	if context != "" {
 		if err := checkHeaderValue("context", context); err != nil {
 			return err
@@ -97,8 +108,8 @@ func writeHeader(h http.Header, context string, id writeID, conditions Condition
 	return conditions.setHeader(h)
 }
 
-// requestHeader returns the headers that describe a value. What HTTP cannot carry unchanged is
-// refused here rather than altered on the way.
+// requestHeader returns the request headers for the value's metadata. It rejects metadata that HTTP
+// cannot carry unchanged.
 func (v Value) requestHeader() (http.Header, error) {
 	h := http.Header{}
 	for name, values := range v.Extra {
@@ -116,7 +127,7 @@ func (v Value) requestHeader() (http.Header, error) {
 	case v.TTL < 0:
 		return nil, fmt.Errorf("client: the TTL %v is negative: %w", v.TTL, ErrBadRequest)
 	case v.TTL > 0:
-		h.Set(headerExpires, "+"+millis(v.TTL)+"ms")
+		h.Set(headerExpires, "+"+formatMillis(v.TTL)+"ms")
 	case !v.ExpireAt.IsZero():
 		h.Set(headerExpires, v.ExpireAt.UTC().Format(time.RFC3339Nano))
 	}
@@ -139,8 +150,8 @@ func (v Value) requestHeader() (http.Header, error) {
 	return h, nil
 }
 
-// checkHeaderValue refuses what an HTTP header cannot carry: control characters, and blanks at
-// either end, which are stripped on the way.
+// checkHeaderValue rejects a value that an HTTP header cannot carry unchanged. Control characters
+// are illegal, and leading or trailing whitespace would be stripped.
 func checkHeaderValue(name, value string) error {
 	bad := func(r rune) bool { return r < ' ' && r != '\t' || r == 0x7f }
 	if strings.ContainsFunc(value, bad) || textproto.TrimString(value) != value {
@@ -150,10 +161,10 @@ func checkHeaderValue(name, value string) error {
 	return nil
 }
 
-// isToken reports whether s can be part of a header name.
+// isToken reports whether s is an HTTP token, and can therefore be part of a header name.
 func isToken(s string) bool {
 	for i := range len(s) {
-		ch := s[i] | 0x20 // letters in lower case
+		ch := s[i] | 0x20 // converts a letter to lower case
 		if (ch < 'a' || 'z' < ch) && (s[i] < '0' || '9' < s[i]) && !strings.ContainsRune("-_.!#$%&'*+^`|~", rune(s[i])) {
 			return false
 		}

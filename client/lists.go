@@ -15,158 +15,178 @@ import (
 	"time"
 )
 
-// How long a list may take when neither its options nor its context say so.
+// The default time limits of a whole list.
 const (
 	keysTimeout    = 8 * time.Minute
 	bucketsTimeout = 5 * time.Minute
-	// defaultPage is the length of a page without a limit.
-	defaultPage = 1000
+	// defaultPageSize is the number of names in a page if the options set no limit.
+	defaultPageSize = 1000
 )
 
-// ListOptions choose what is listed and how. Names are compared byte by byte.
+// ListOptions are the options for listing keys or buckets. Names are compared bytewise.
 type ListOptions struct {
-	Prefix string // only names that begin with it
-	Start  string // only names that do not come before it
-	Limit  int    // at most so many names, the first ones; they come sorted. 0 means all
-	Sorted bool   // ascending; a list that breaks off can then go on at another endpoint
-	// Continuation of an earlier Page: go on after it. The prefix must be the same.
+	// Prefix restricts the list to names that start with it.
+	Prefix string
+	// Start restricts the list to names that are greater than or equal to it.
+	Start string
+	// Limit is the maximum number of names. A list with a limit is always sorted. 0 means no limit
+	// for an iterator, and 1,000 for a page.
+	Limit int
+	// Sorted returns the names in ascending order. It also lets the client resume an interrupted
+	// list on another endpoint.
+	Sorted bool
+	// Continuation resumes the list after an earlier page; see [Page.Continuation]. Prefix must be
+	// the same as for that page.
 	Continuation string
-	// Timeout limits the whole list, also the time that the caller takes for the names; 0 means
-	// 8 minutes for keys and 5 for buckets. A deadline of the context shortens it.
+	// Timeout limits the whole list, including the time that the caller spends in its loop. The
+	// default is 8 minutes for keys and 5 minutes for buckets. An earlier deadline of the context
+	// takes precedence.
 	Timeout time.Duration
 }
 
-// Page is a part of a list.
+// Page is one page of a list of keys or buckets.
 type Page struct {
-	Names        []string // sorted, the caller's
-	Continuation string   // for ListOptions of the next page; empty: this is the last one
+	// Names is sorted in ascending order. The caller may modify it.
+	Names []string
+	// Continuation is the [ListOptions.Continuation] for the next page. It is empty on the last
+	// page.
+	Continuation string
 }
 
-// ListError says that a list could not be completed: no node could list some part of the ring, the
-// time ran out, or the connection broke off. What was listed before is true, but not all.
+// ListError reports an incomplete list. Either no node could list some part of the ring, the
+// timeout expired, or the connection broke. The names that arrived before the error are valid.
 type ListError struct {
 	Endpoint   string
-	Message    string        // names what could not be listed
-	Names      int64         // that came before
-	RetryAfter time.Duration // the server's advice; 0 if it gave none
-	Err        error         // what broke off; nil if the server said so itself
-	begun      bool          // the server had begun to list, so that another one may go on
+	Message    string        // the reason, such as the partitions that could not be listed
+	Names      int64         // the number of names that arrived before the error
+	RetryAfter time.Duration // the delay that the server suggests before a retry, or 0
+	Err        error         // the error from reading the response; nil if the server reported the failure
+	started    bool          // the server had started its response, so the list may be resumed
 }
 
 func (e *ListError) Error() string {
 	return fmt.Sprintf("client: %s: the list is incomplete after %d names: %s", e.Endpoint, e.Names, e.Message)
 }
 
-// Unwrap returns the cause.
+// Unwrap returns the underlying error.
 func (e *ListError) Unwrap() error { return e.Err }
 
-// Is matches ErrNotReady and ErrServerTimeout.
-func (e *ListError) Is(target error) bool { return unavailableIs(e.Message, target) }
+// Is reports whether the error matches [ErrNotReady] or [ErrServerTimeout].
+func (e *ListError) Is(target error) bool { return matchesUnavailable(e.Message, target) }
 
-// timedOut reports whether the list took longer than it might.
+// timedOut reports whether the list's timeout expired, on the server or in the client.
 func (e *ListError) timedOut() bool {
 	return e.Is(ErrServerTimeout) || errors.Is(e.Err, context.DeadlineExceeded)
 }
 
-// Keys lists the keys of a bucket as they come from the server, each once. The loop holds a
-// few thousand names at a time, and a slow one slows the server down. An error is the last
-// thing that comes; then the list is not complete, see ListError. Leaving the loop
-// ends the request. A key written or deleted meanwhile may be listed or not.
+// Keys returns an iterator over the keys of a bucket, which yields each key once. The keys are
+// streamed, so the client holds only a few thousand at a time, and a slow loop slows down the
+// server. Breaking out of the loop cancels the request.
 //
-// A list is a scan of all that the cluster stores in the bucket: it is for maintenance, not for
-// serving requests.
+// If the list cannot be completed, the last iteration yields an error, which is usually a
+// [*ListError]. A list is not a snapshot, so it may or may not include keys that are written or
+// deleted concurrently.
+//
+// Without [ListOptions.Prefix], the cluster scans the whole bucket. Use such lists for maintenance,
+// and not to serve requests.
 func (c *Client) Keys(ctx context.Context, bucket Bucket, opts ListOptions) iter.Seq2[string, error] {
-	path, err := bucket.path()
-	return c.names(ctx, path+"/keys", "keys", opts, err)
+	path, err := bucket.urlPath()
+	return c.streamNames(ctx, path+"/keys", "keys", opts, err)
 }
 
-// Buckets lists the buckets of a type that hold at least one key, otherwise like Keys. An empty
-// typ is the default type.
+// Buckets returns an iterator over the non-empty buckets of a bucket type. It otherwise behaves
+// like [Client.Keys]. An empty typ means the default type.
 func (c *Client) Buckets(ctx context.Context, typ string, opts ListOptions) iter.Seq2[string, error] {
-	return c.names(ctx, typePath(typ)+"/buckets", "buckets", opts, nil)
+	return c.streamNames(ctx, typePath(typ)+"/buckets", "buckets", opts, nil)
 }
 
-// KeysPage returns the first keys of a bucket in order, opts.Limit of them or 1000, and where to
-// go on. It is never longer than what fits in 64 MiB.
+// KeysPage returns one page of a bucket's keys in ascending order. The page has at most opts.Limit
+// keys, or 1,000 by default. To get the next page, pass [Page.Continuation] in
+// [ListOptions.Continuation]. KeysPage fails if the response exceeds 64 MiB.
 func (c *Client) KeysPage(ctx context.Context, bucket Bucket, opts ListOptions) (Page, error) {
-	path, err := bucket.path()
+	path, err := bucket.urlPath()
 	if err != nil {
 		return Page{}, err
 	}
-	return c.page(ctx, path+"/keys", "keys", opts)
+	return c.fetchPage(ctx, path+"/keys", "keys", opts)
 }
 
-// BucketsPage returns the first buckets of a type in order, like KeysPage.
+// BucketsPage returns one page of the buckets of a bucket type. It otherwise behaves like
+// [Client.KeysPage].
 func (c *Client) BucketsPage(ctx context.Context, typ string, opts ListOptions) (Page, error) {
-	return c.page(ctx, typePath(typ)+"/buckets", "buckets", opts)
+	return c.fetchPage(ctx, typePath(typ)+"/buckets", "buckets", opts)
 }
 
-// Count returns how many keys a bucket holds, of those that opts.Prefix and opts.Start choose. The
-// cluster scans the bucket for it. Other options are refused.
+// Count returns the number of keys in a bucket that match opts.Prefix and opts.Start. The cluster
+// scans the keys to count them, as it does for [Client.Keys]. opts.Limit and opts.Continuation must
+// not be set.
 func (c *Client) Count(ctx context.Context, bucket Bucket, opts ListOptions) (int64, error) {
-	path, err := bucket.path()
+	path, err := bucket.urlPath()
 	if err != nil {
 		return 0, err
 	}
 	if opts.Limit != 0 || opts.Continuation != "" {
 		return 0, fmt.Errorf("client: Limit and Continuation cannot be used when counting: %w", ErrBadRequest)
 	}
-	cl, err := opts.call(path+"/keys", "keys", "count")
+	cl, err := opts.newCall(path+"/keys", "keys", "count")
 	if err != nil {
 		return 0, err
 	}
-	rep, err := c.do(ctx, cl)
+	resp, err := c.do(ctx, cl)
 	if err != nil {
 		return 0, err
 	}
-	var answer struct {
+	var body struct {
 		Count *int64 `json:"count"`
 	}
-	if rep.status != http.StatusOK {
-		return 0, rep.listError()
+	if resp.status != http.StatusOK {
+		return 0, resp.listError()
 	}
-	if err := json.Unmarshal(rep.body, &answer); err != nil || answer.Count == nil {
-		return 0, fmt.Errorf("client: the response from %s does not contain a count: %.100q", rep.endpoint, rep.body)
+	if err := json.Unmarshal(resp.body, &body); err != nil || body.Count == nil {
+		return 0, fmt.Errorf("client: the response from %s does not contain a count: %.100q", resp.endpoint, resp.body)
 	}
-	return *answer.Count, nil
+	return *body.Count, nil
 }
 
-func (c *Client) page(ctx context.Context, path, noun string, opts ListOptions) (Page, error) {
+// fetchPage requests one page of a list. noun is "keys" or "buckets".
+func (c *Client) fetchPage(ctx context.Context, path, noun string, opts ListOptions) (Page, error) {
 	if opts.Limit == 0 {
-		opts.Limit = defaultPage
+		opts.Limit = defaultPageSize
 	}
-	cl, err := opts.call(path, noun, "true")
+	cl, err := opts.newCall(path, noun, "true")
 	if err != nil {
 		return Page{}, err
 	}
-	rep, err := c.do(ctx, cl)
+	resp, err := c.do(ctx, cl)
 	if err != nil {
 		return Page{}, err
 	}
-	if rep.status != http.StatusOK {
-		return Page{}, rep.listError()
+	if resp.status != http.StatusOK {
+		return Page{}, resp.listError()
 	}
-	var o listObject
-	if err := json.Unmarshal(rep.body, &o); err != nil {
-		return Page{}, fmt.Errorf("client: decode the list from %s: %w", rep.endpoint, err)
+	var o listChunk
+	if err := json.Unmarshal(resp.body, &o); err != nil {
+		return Page{}, fmt.Errorf("client: decode the list from %s: %w", resp.endpoint, err)
 	}
-	names, err := o.names(noun)
+	names, err := o.decodeNames(noun)
 	if err == nil && names == nil {
 		err = errors.New("the response does not contain a list")
 	}
 	if err != nil || o.Error != "" {
-		return Page{}, o.failure(rep, 0, err)
+		return Page{}, o.toListError(resp, 0, err)
 	}
 	return Page{Names: names, Continuation: o.Continuation}, nil
 }
 
-// call makes the request of a list. form is "true", "stream" or "count".
-func (o ListOptions) call(path, noun, form string) (call, error) {
+// newCall builds the request for a list. noun is "keys" or "buckets". mode is "true" for a single
+// JSON object, "stream" or "count".
+func (o ListOptions) newCall(path, noun, mode string) (call, error) {
 	if o.Limit < 0 {
 		return call{}, fmt.Errorf("client: the limit %d is negative: %w", o.Limit, ErrBadRequest)
 	}
-	// Names are any bytes, which JSON strings are not: they come percent-encoded.
-	query := url.Values{noun: {form}, "encoding": {"url"}}
+	// Request percent-encoded names, because a name may contain bytes that a JSON string cannot
+	// carry.
+	query := url.Values{noun: {mode}, "encoding": {"url"}}
 	for _, p := range [...]struct{ name, value string }{
 		{"prefix", o.Prefix}, {"start", o.Start}, {"continuation", o.Continuation},
 	} {
@@ -180,27 +200,29 @@ func (o ListOptions) call(path, noun, form string) (call, error) {
 	if o.Sorted {
 		query.Set("sort", "true")
 	}
-	return call{method: http.MethodGet, path: path, query: query, accept: "application/json", timeout: o.within(noun)}, nil
+	return call{method: http.MethodGet, path: path, query: query, accept: "application/json", timeout: o.effectiveTimeout(noun)}, nil
 }
 
-// within is how long the whole list may take.
-func (o ListOptions) within(noun string) time.Duration {
+// effectiveTimeout returns the time limit of the whole list. noun is "keys" or "buckets".
+func (o ListOptions) effectiveTimeout(noun string) time.Duration {
 	if noun == "buckets" {
 		return cmp.Or(o.Timeout, bucketsTimeout)
 	}
 	return cmp.Or(o.Timeout, keysTimeout)
 }
 
-// listObject is one object of a list.
-type listObject struct {
+// listChunk is one JSON object in the response to a list. A page is a single chunk, and a stream is
+// a sequence of chunks.
+type listChunk struct {
 	Keys         []string `json:"keys"`
 	Buckets      []string `json:"buckets"`
 	Continuation string   `json:"continuation"`
 	Error        string   `json:"error"`
 }
 
-// names returns the object's names, decoded; nil if it has no list at all.
-func (o *listObject) names(noun string) ([]string, error) {
+// decodeNames percent-decodes the chunk's keys or buckets in place, and returns them. It returns
+// nil if the chunk has no such field.
+func (o *listChunk) decodeNames(noun string) ([]string, error) {
 	list := o.Keys
 	if noun == "buckets" {
 		list = o.Buckets
@@ -218,9 +240,10 @@ func (o *listObject) names(noun string) ([]string, error) {
 	return list, nil
 }
 
-// failure is the error of an object that has one, or could not be read.
-func (o *listObject) failure(rep *reply, names int64, err error) error {
-	e := &ListError{Endpoint: rep.endpoint, Message: o.Error, Names: names, Err: err, begun: true}
+// toListError returns the *ListError for a chunk that contains an error message, or that could not
+// be read because of err. names is the number of names received so far.
+func (o *listChunk) toListError(resp *response, names int64, err error) error {
+	e := &ListError{Endpoint: resp.endpoint, Message: o.Error, Names: names, Err: err, started: true}
 	switch {
 	case errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF):
 		e.Message = "the response is truncated"
@@ -232,12 +255,13 @@ func (o *listObject) failure(rep *reply, names int64, err error) error {
 	return e
 }
 
-// listError turns an answer that is no list into its error.
-func (r *reply) listError() error {
+// listError converts an unsuccessful response to a list request into a *ListError if its status is
+// 503, and into a *StatusError otherwise.
+func (r *response) listError() error {
 	err := r.statusError()
-	busy, ok := errors.AsType[*QuorumError](err)
+	unavailable, ok := errors.AsType[*QuorumError](err)
 	if !ok {
 		return err
 	}
-	return &ListError{Endpoint: r.endpoint, Message: busy.Message, RetryAfter: busy.RetryAfter}
+	return &ListError{Endpoint: r.endpoint, Message: unavailable.Message, RetryAfter: unavailable.RetryAfter}
 }

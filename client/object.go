@@ -8,10 +8,11 @@ import (
 	"time"
 )
 
-// Key names an object. An empty Type and "default" are the same.
+// Key identifies an object by its bucket type, bucket and key. Bucket and Key may contain any
+// bytes, but must not be empty. An empty Type means "default".
 type Key struct{ Type, Bucket, Key string }
 
-// String returns the key for people: bucket/key or type/bucket/key.
+// String returns the key for display, as bucket/key or type/bucket/key.
 func (k Key) String() string {
 	if k.Type == "" || k.Type == "default" {
 		return k.Bucket + "/" + k.Key
@@ -19,21 +20,21 @@ func (k Key) String() string {
 	return k.Type + "/" + k.Bucket + "/" + k.Key
 }
 
-// path returns the escaped path of the object.
-func (k Key) path() (string, error) {
+// urlPath returns the escaped URL path of the object, or an error if the bucket or key is empty.
+func (k Key) urlPath() (string, error) {
 	if k.Bucket == "" || k.Key == "" {
 		return "", fmt.Errorf("client: bucket and key must not be empty: %w", ErrBadRequest)
 	}
 	return typePath(k.Type) + "/buckets/" + escapeSegment(k.Bucket) + "/keys/" + escapeSegment(k.Key), nil
 }
 
-// Bucket names a bucket. An empty Type and "default" are the same.
+// Bucket identifies a bucket, which is a namespace for keys. An empty Type means "default".
 type Bucket struct{ Type, Name string }
 
-// Key returns a key of the bucket.
+// Key returns the [Key] with the given name in this bucket.
 func (b Bucket) Key(key string) Key { return Key{Type: b.Type, Bucket: b.Name, Key: key} }
 
-// String returns the bucket for people: bucket or type/bucket.
+// String returns the bucket for display, as bucket or type/bucket.
 func (b Bucket) String() string {
 	if b.Type == "" || b.Type == "default" {
 		return b.Name
@@ -41,15 +42,15 @@ func (b Bucket) String() string {
 	return b.Type + "/" + b.Name
 }
 
-// path returns the escaped path of the bucket.
-func (b Bucket) path() (string, error) {
+// urlPath returns the escaped URL path of the bucket, or an error if its name is empty.
+func (b Bucket) urlPath() (string, error) {
 	if b.Name == "" {
 		return "", fmt.Errorf("client: the bucket must not be empty: %w", ErrBadRequest)
 	}
 	return typePath(b.Type) + "/buckets/" + escapeSegment(b.Name), nil
 }
 
-// typePath returns what stands before /buckets: nothing for the default type.
+// typePath returns the URL path prefix of a bucket type, which is empty for the default type.
 func typePath(name string) string {
 	if name == "" || name == "default" {
 		return ""
@@ -57,9 +58,9 @@ func typePath(name string) string {
 	return "/types/" + escapeSegment(name)
 }
 
-// escapeSegment escapes one path segment so that any byte string arrives unchanged. It escapes
-// "+" too, which servers of this API read as a space, and the segments "." and "..", which
-// would otherwise be taken for a step within the path.
+// escapeSegment escapes a path segment so that any byte string arrives unchanged. Unlike
+// url.PathEscape, it also escapes "+", which the server reads as a space, and the segments "." and
+// "..", which would be resolved as relative paths.
 func escapeSegment(s string) string {
 	dots := s == "." || s == ".."
 	var b strings.Builder
@@ -75,69 +76,89 @@ func escapeSegment(s string) string {
 	return b.String()
 }
 
-// Value is one value of an object.
+// Value is one value of an object, with its metadata.
 type Value struct {
-	ContentType     string            // empty in a Put means application/octet-stream
-	ContentEncoding string            // as stored; the body is not decoded
-	Meta            map[string]string // user metadata; names in lower case, as HTTP does not keep their case
-	Extra           http.Header       // Link and X-Riak-Index-* headers; keep them when writing a value back
-	Body            []byte
+	// ContentType is the media type of Body. The default for a write is "application/octet-stream".
+	ContentType string
+	// ContentEncoding is stored with the value. The client neither encodes nor decodes Body.
+	ContentEncoding string
+	// Meta is user metadata. A read returns the names in lower case, because HTTP does not preserve
+	// their case.
+	Meta map[string]string
+	// Extra has the Link and X-Riak-Index-* headers. Preserve it when you write a modified value
+	// back.
+	Extra http.Header
+	// Body is the content of the value. It may be empty.
+	Body []byte
 
-	// Of a value that is written; a read leaves both zero. Without them the value ends as the bucket's ttl says, or never.
-	// To keep the end of a value that was read, set ExpireAt to its Expires.
-	TTL      time.Duration // the value ends after this time, by the server's clock
-	ExpireAt time.Time     // the value ends then, if TTL is 0
+	// TTL makes a written value expire after this duration, according to the server's clock. If
+	// neither TTL nor ExpireAt is set, the bucket's property ttl applies, if there is one. A read
+	// leaves TTL zero.
+	TTL time.Duration
+	// ExpireAt makes a written value expire at this time. It is ignored if TTL is set. A read
+	// leaves ExpireAt zero, so copy Expires to ExpireAt to keep the expiry time of a value that you
+	// write back.
+	ExpireAt time.Time
 
-	// Of a value that was read; ignored in a Put.
-	VTag         string    // names this value among siblings
-	LastModified time.Time // in whole seconds, zero if unknown
-	Expires      time.Time // when the value ends; zero: never
-	Deleted      bool      // a tombstone: the key was deleted, Body is empty
+	// A read sets the following fields, and a write ignores them.
+	VTag         string    // identifies this value among its siblings; see GetOptions.VTag
+	LastModified time.Time // in whole seconds; zero if unknown
+	Expires      time.Time // when the value expires; zero if it does not
+	Deleted      bool      // the value is a tombstone, and Body is empty
 }
 
-// Object is what a key holds.
+// Object is the state of a key: its values, and the context with which a write replaces them.
 type Object struct {
-	// Context says what was read; pass it to the write that replaces it. Opaque.
+	// Context is the object's vector clock in an opaque encoding. Pass it to the write that
+	// replaces these values.
 	Context string
-	// Values has one value, or all siblings in the server's order. It is the caller's.
+	// Values has the key's only value, or all of its siblings in the server's order. A sibling may
+	// be a tombstone; see [Value.Deleted]. The caller may modify the slice.
 	Values []Value
-	// Siblings: the key has several values. After Head, Values is empty then.
+	// Siblings is true if the key has several concurrent values. In that case, [Client.Head] leaves
+	// Values empty.
 	Siblings bool
-	// ETag names this state of the key, for Conditions; it changes with every write. Empty if the
-	// answer had none.
-	ETag    string
+	// ETag identifies this version of the object for use in [Conditions]. It changes with every
+	// write, and is empty if the response had none.
+	ETag string
+	// Receipt reports how many replicas took part in the request.
 	Receipt Receipt
 }
 
-// Receipt says what a request really met. A reply without one leaves it zero.
+// Receipt reports how many replicas took part in a request. It counts only the replicas that had
+// responded when the coordinator sent its response, and slower replicas still receive a write. It
+// is the zero value if the response had no X-Cartwheel-Receipt header.
 type Receipt struct {
-	Replicas  int    // distinct nodes that answered in time
-	Primaries int    // of them owners of the key
-	Fallbacks int    // of them nodes that stood in for an owner
-	Durable   int    // of them that had the write on disk
-	N         int    // effective N
-	Ring      uint64 // ring version
-	Lossy     bool   // the bucket keeps one value and drops concurrent ones
-	// Consistency is the named level of the request; empty if it named none.
+	Replicas  int    // the number of distinct nodes that responded
+	Primaries int    // how many of those nodes are owners of the key
+	Fallbacks int    // how many of those nodes are fallbacks for an unreachable owner
+	Durable   int    // how many of those nodes synced the write to disk
+	N         int    // the bucket's n_val, or the number of members if that is smaller
+	Ring      uint64 // the version of the coordinator's ring
+	Lossy     bool   // the bucket keeps one value per key, and discards concurrent writes
+	// Consistency is the request's named consistency level, if it had one.
 	Consistency string
-	// Resolved says how siblings became the one value that was shown: the bucket's property
-	// "resolve". Empty if there was nothing to resolve.
+	// Resolved is the rule with which the server merged siblings into one value; see
+	// [GetOptions.Resolve]. It is empty if the server merged nothing.
 	Resolved string
-	Expired  int               // values that a read has hidden, as they have ended
-	Extra    map[string]string // names this client does not know; nil if none
-	text     string
+	// Expired is the number of expired values that a read omitted.
+	Expired int
+	// Extra has the fields that this client does not know or cannot parse. It is nil if there are
+	// none.
+	Extra map[string]string
+	text  string
 }
 
 // String returns the receipt as the server sent it.
 func (r Receipt) String() string { return r.text }
 
-// parseReceipt reads a receipt header. A name it does not know, or whose value it cannot read,
-// is kept in Extra: a newer server must not fail an older client.
+// parseReceipt parses an X-Cartwheel-Receipt header. It keeps unknown and malformed fields in
+// Extra, so that a newer server cannot break an older client.
 func parseReceipt(s string) Receipt {
 	r := Receipt{text: s}
 	for field := range strings.FieldsSeq(s) {
 		name, value, _ := strings.Cut(field, "=")
-		if !r.set(name, value) {
+		if !r.setField(name, value) {
 			if r.Extra == nil {
 				r.Extra = make(map[string]string)
 			}
@@ -147,8 +168,9 @@ func parseReceipt(s string) Receipt {
 	return r
 }
 
-// set stores a known field and reports whether it did.
-func (r *Receipt) set(name, value string) bool {
+// setField parses one field of a receipt into r. It returns false if the field is unknown or
+// malformed.
+func (r *Receipt) setField(name, value string) bool {
 	number := map[string]*int{
 		"replicas": &r.Replicas, "primaries": &r.Primaries, "fallbacks": &r.Fallbacks, "durable": &r.Durable, "n": &r.N,
 		"expired": &r.Expired,

@@ -22,28 +22,35 @@ const (
 	indexPrefix       = "X-Riak-Index-"
 )
 
-// acceptValues asks for siblings with their values; anything else is served as stored.
+// acceptValues is the Accept header of object requests. It asks for siblings as a multipart body,
+// and accepts a single value of any type.
 const acceptValues = "multipart/mixed, */*;q=0.5"
 
-// Get reads an object. A key without a value is a *NotFoundError, a missed quorum a
-// *QuorumError.
+// Get reads the object at key. If the key has siblings, the object has all of them.
+//
+// The error is a [*NotFoundError] if the key has no value, and a [*QuorumError] if too few replicas
+// responded.
 func (c *Client) Get(ctx context.Context, key Key, opts GetOptions) (*Object, error) {
-	return c.read(ctx, http.MethodGet, key, opts)
+	return c.readObject(ctx, http.MethodGet, key, opts)
 }
 
-// Head reads what Get reads, without the bodies: for the context alone, and for whether the key
-// exists. With several siblings no value is described, only Object.Siblings is set. An error has no
-// text of the server's, as HTTP allows no body in the answer: who has to know why calls Get.
+// Head is like [Client.Get], but does not transfer the bodies of values. Use it to get a key's
+// context or to check that the key exists. If the key has siblings, Head sets [Object.Siblings] and
+// returns no values.
+//
+// Errors lack the server's message, because a response to HEAD has no body. Call Get if you need
+// the message.
 func (c *Client) Head(ctx context.Context, key Key, opts GetOptions) (*Object, error) {
-	return c.read(ctx, http.MethodHead, key, opts)
+	return c.readObject(ctx, http.MethodHead, key, opts)
 }
 
-func (c *Client) read(ctx context.Context, method string, key Key, opts GetOptions) (*Object, error) {
-	path, err := key.path()
+// readObject implements Get and Head.
+func (c *Client) readObject(ctx context.Context, method string, key Key, opts GetOptions) (*Object, error) {
+	path, err := key.urlPath()
 	if err != nil {
 		return nil, err
 	}
-	query := opts.query()
+	query := opts.queryParams()
 	if opts.VTag != "" {
 		query.Set("vtag", opts.VTag)
 	}
@@ -57,80 +64,82 @@ func (c *Client) read(ctx context.Context, method string, key Key, opts GetOptio
 			return nil, err
 		}
 	}
-	rep, err := c.do(ctx, call{
+	resp, err := c.do(ctx, call{
 		method: method, path: path, query: query, header: header, accept: acceptValues, timeout: opts.Timeout, object: true, hedge: true,
 	})
 	if err != nil {
 		return nil, err
 	}
-	return rep.object(method, key)
+	return resp.decodeObject(method, key)
 }
 
-// Put stores a value. Without opts.Context it is a blind write that becomes a sibling of
-// whatever the key holds. The Object has the Receipt, and with opts.ReturnBody what the key
-// holds now.
+// Put stores a value at key, and replaces the values that opts.Context covers. Without a context,
+// the value normally becomes a sibling of any existing values.
+//
+// The returned object has only the receipt, unless opts.ReturnBody is set. After a [*QuorumError]
+// or an [*IndeterminateError], the value may have been stored.
 func (c *Client) Put(ctx context.Context, key Key, value Value, opts PutOptions) (*Object, error) {
-	path, err := key.path()
+	path, err := key.urlPath()
 	if err != nil {
 		return nil, err
 	}
-	rep, err := c.write(ctx, http.MethodPut, path, value, opts)
+	resp, err := c.writeValue(ctx, http.MethodPut, path, value, opts)
 	if err != nil {
 		return nil, err
 	}
-	if rep.status == http.StatusNoContent && !opts.ReturnBody {
-		return &Object{Receipt: rep.receipt()}, nil
+	if resp.status == http.StatusNoContent && !opts.ReturnBody {
+		return &Object{Receipt: resp.receipt()}, nil
 	}
-	return rep.object(http.MethodPut, key)
+	return resp.decodeObject(http.MethodPut, key)
 }
 
-// Create stores a value under a key that the server chooses, and returns that key and what Put
-// returns.
+// Create stores a value under a new key that the server generates. It returns that key, and
+// otherwise behaves like [Client.Put]. Retries do not create additional keys.
 func (c *Client) Create(ctx context.Context, bucket Bucket, value Value, opts PutOptions) (Key, *Object, error) {
-	path, err := bucket.path()
+	path, err := bucket.urlPath()
 	if err != nil {
 		return Key{}, nil, err
 	}
-	if opts.IdempotencyKey == "" { // a repetition must find the key of the first time
+	if opts.IdempotencyKey == "" { // with an idempotency key, a retry returns the key of the first attempt
 		opts.IdempotencyKey, opts.RequestID = cmp.Or(opts.RequestID, NewRequestID()), ""
 	}
-	rep, err := c.write(ctx, http.MethodPost, path+"/keys", value, opts)
+	resp, err := c.writeValue(ctx, http.MethodPost, path+"/keys", value, opts)
 	if err != nil {
 		return Key{}, nil, err
 	}
-	if rep.status != http.StatusCreated {
-		return Key{}, nil, rep.statusError()
+	if resp.status != http.StatusCreated {
+		return Key{}, nil, resp.statusError()
 	}
-	location := rep.header.Get("Location")
+	location := resp.header.Get("Location")
 	name, err := url.PathUnescape(location[strings.LastIndexByte(location, '/')+1:])
 	if err != nil || name == "" {
-		return Key{}, nil, fmt.Errorf("client: %s stored the value, but the Location header %q does not contain a key", rep.endpoint, location)
+		return Key{}, nil, fmt.Errorf("client: %s stored the value, but the Location header %q does not contain a key", resp.endpoint, location)
 	}
 	key := bucket.Key(name)
 	if !opts.ReturnBody {
-		return key, &Object{Receipt: rep.receipt()}, nil
+		return key, &Object{Receipt: resp.receipt()}, nil
 	}
-	obj, err := rep.object(http.MethodPost, key)
+	obj, err := resp.decodeObject(http.MethodPost, key)
 	return key, obj, err
 }
 
-// write sends a value.
-func (c *Client) write(ctx context.Context, method, path string, value Value, opts PutOptions) (*reply, error) {
+// writeValue sends the request of a Put or Create, and returns the response whatever its status.
+func (c *Client) writeValue(ctx context.Context, method, path string, value Value, opts PutOptions) (*response, error) {
 	header, err := value.requestHeader()
 	if err != nil {
 		return nil, err
 	}
 	id := writeID{opts.RequestID, opts.IdempotencyKey}
-	if err := writeHeader(header, opts.Context, id, opts.Conditions); err != nil {
+	if err := setWriteHeaders(header, opts.Context, id, opts.Conditions); err != nil {
 		return nil, err
 	}
-	query := opts.query()
+	query := opts.queryParams()
 	if opts.ReturnBody {
 		query.Set("returnbody", "true")
 	}
 	body := value.Body
 	if body == nil {
-		body = []byte{} // an empty value is a value
+		body = []byte{} // a nil body would mean that the request has no body
 	}
 	return c.do(ctx, call{
 		method: method, path: path, query: query, header: header,
@@ -138,59 +147,64 @@ func (c *Client) write(ctx context.Context, method, path string, value Value, op
 	})
 }
 
-// Delete deletes an object: a write of a tombstone. With opts.Context it replaces what that
-// read saw, whether or not the key still holds it. Without one the client reads the key first: if it
-// has no value that is a *NotFoundError, else what was read is deleted, however many attempts that
-// takes. A value stored meanwhile stays.
+// Delete deletes the object at key by writing a tombstone. The options determine which values it
+// deletes:
+//   - With opts.Context, Delete replaces the values that the context covers, whether or not the key
+//     still has them.
+//   - Without a context, the client first reads the key, and then deletes the values that it found.
+//     If the key has no value, the error is a [*NotFoundError].
+//   - Without a context but with a RequestID or IdempotencyKey, the call may be a retry of an
+//     earlier call. The server then reads the key, and deletes nothing if the key remembers that
+//     identifier.
 //
-// With a RequestID or an IdempotencyKey, and no context, the call may repeat an earlier one: then the
-// server reads, and deletes nothing if the key remembers that call. Finding the key deleted after an
-// attempt without an answer is a success.
+// In a bucket that keeps siblings, a value that is written after the read survives, however many
+// attempts the delete takes. If a response is lost and the retry finds the key deleted, Delete
+// succeeds.
 func (c *Client) Delete(ctx context.Context, key Key, opts DeleteOptions) (Receipt, error) {
-	path, err := key.path()
+	path, err := key.urlPath()
 	if err != nil {
 		return Receipt{}, err
 	}
 	id := writeID{opts.RequestID, opts.IdempotencyKey}
 	if opts.Context == "" && id == (writeID{}) {
-		opts.Context, err = c.contextOf(ctx, key, opts.Quorum)
+		opts.Context, err = c.readContext(ctx, key, opts.Quorum)
 		missing, ok := errors.AsType[*NotFoundError](err)
 		switch {
 		case ok && opts.Conditions == (Conditions{}):
 			return missing.Receipt, err
-		case err != nil && !ok: // what conditions make of a missing key is the server's to say
+		case err != nil && !ok: // if the key is missing, the server evaluates the conditions
 			return Receipt{}, err
 		}
 	}
 	header := http.Header{}
-	if err := writeHeader(header, opts.Context, id, opts.Conditions); err != nil {
+	if err := setWriteHeaders(header, opts.Context, id, opts.Conditions); err != nil {
 		return Receipt{}, err
 	}
-	rep, err := c.do(ctx, call{
-		method: http.MethodDelete, path: path, query: opts.query(), header: header,
+	resp, err := c.do(ctx, call{
+		method: http.MethodDelete, path: path, query: opts.queryParams(), header: header,
 		accept: "*/*", timeout: opts.Timeout, object: true, write: true,
 	})
 	if err != nil {
 		return Receipt{}, err
 	}
 	switch {
-	case rep.status == http.StatusNoContent:
-		return rep.receipt(), nil
-	case rep.status == http.StatusNotFound && rep.doubtful && rep.header.Get(headerDeleted) == "true":
-		return rep.receipt(), nil
-	case rep.status == http.StatusNotFound && rep.isNotFound():
-		return rep.receipt(), rep.notFound(key)
+	case resp.status == http.StatusNoContent:
+		return resp.receipt(), nil
+	case resp.status == http.StatusNotFound && resp.maybeExecuted && resp.header.Get(headerDeleted) == "true":
+		return resp.receipt(), nil
+	case resp.status == http.StatusNotFound && resp.isKeyNotFound():
+		return resp.receipt(), resp.notFoundError(key)
 	}
-	return rep.receipt(), rep.statusError()
+	return resp.receipt(), resp.statusError()
 }
 
-// contextOf reads the context of what is to be deleted.
-func (c *Client) contextOf(ctx context.Context, key Key, q Quorum) (string, error) {
+// readContext reads the current context of a key for a Delete.
+func (c *Client) readContext(ctx context.Context, key Key, q Quorum) (string, error) {
 	if q.R == "" && q.W == "" {
-		q.R = q.RW // as in the DELETE
+		q.R = q.RW // the server applies RW to the read of a DELETE in the same way
 	}
 	obj, err := c.Head(ctx, key, GetOptions{Quorum: q})
-	if refused(err) { // with a text, or not at all
+	if needsErrorMessage(err) { // a GET either succeeds or returns the error with its message
 		obj, err = c.Get(ctx, key, GetOptions{Quorum: q})
 	}
 	if err != nil {
@@ -199,11 +213,11 @@ func (c *Client) contextOf(ctx context.Context, key Key, q Quorum) (string, erro
 	return obj.Context, nil
 }
 
-// refused reports whether a node gave err as its answer to a HEAD, so that it has no text. A node that
-// ran out of time would only do so again.
-func refused(err error) bool {
-	if short, ok := errors.AsType[*QuorumError](err); ok {
-		return !short.timedOut()
+// needsErrorMessage reports whether a failed HEAD should be repeated as a GET to obtain the
+// server's error message. A timeout is not repeated, because the caller would wait twice.
+func needsErrorMessage(err error) bool {
+	if quorumErr, ok := errors.AsType[*QuorumError](err); ok {
+		return !quorumErr.timedOut()
 	}
 	_, ok := errors.AsType[*StatusError](err)
 	return ok

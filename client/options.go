@@ -6,79 +6,107 @@ import (
 	"time"
 )
 
-// Quorum holds the settings that every request takes. An empty field means the bucket's own
-// property. R, W, PR, PW, DW, RW and NodeConfirms are a number or one of one, quorum, all,
-// default; the Booleans are "true", "false" or "default".
+// Quorum has the consistency settings and the timeout of a request. An empty field means that the
+// bucket's property applies, so the zero value is a good default.
+//
+// R, PR, W, PW, DW, RW and NodeConfirms are a number such as "2", or one of "one", "quorum", "all"
+// and "default". NotFoundOK, BasicQuorum and SloppyQuorum are "true", "false" or "default".
 //
 // If neither the request nor the bucket sets DW, it is the smaller of a quorum and W (RW for a
-// delete). So W: "1" is enough to have a write acknowledged by a single replica.
+// delete). Setting W to "1" is therefore enough to have a write acknowledged by a single replica.
 type Quorum struct {
-	// Consistency is a level by name: ConsistencyFast, ConsistencySafe, ... The other fields, where
-	// set, win over what the name stands for.
-	Consistency  string
-	R, PR        string // replicas, and of them primaries, that must answer a read
-	W, PW, DW    string // the same for a write; DW: that have it on disk
-	RW           string // for a delete: R and W when neither is given
-	NodeConfirms string // distinct nodes that must answer
-	NotFoundOK   string // a "not found" counts as an answer
-	BasicQuorum  string // give up as soon as a majority has not found the key
-	SloppyQuorum string // other nodes may stand in for owners that cannot be reached
-	ReadRepair   string // "before" or "after" the answer
-	// Timeout is the server's limit for one attempt; 0 means Config.Timeout. A deadline of the
-	// context shortens it.
+	// Consistency is a named consistency level, such as [ConsistencyFast] or [ConsistencyStrict],
+	// which sets several of the following fields at once. Fields that are set explicitly take
+	// precedence.
+	Consistency string
+	// R is the number of replicas that must respond to a read. PR is how many of them must be
+	// owners of the key (primaries), as opposed to fallback nodes.
+	R, PR string
+	// W is the number of replicas that must acknowledge a write. PW is how many of them must be
+	// owners, and DW is how many must have stored the write.
+	W, PW, DW string
+	// RW sets both R and W for a delete that specifies neither.
+	RW string
+	// NodeConfirms is the number of distinct nodes that must respond.
+	NodeConfirms string
+	// NotFoundOK says whether an owner's "not found" counts towards R.
+	NotFoundOK string
+	// BasicQuorum says whether a read returns "not found" as soon as a majority of the replicas
+	// lacks the key. It matters only if NotFoundOK is "false".
+	BasicQuorum string
+	// SloppyQuorum says whether fallback nodes count towards the quorums in place of unreachable
+	// owners.
+	SloppyQuorum string
+	// ReadRepair says whether stale replicas are repaired "before" or "after" the response.
+	ReadRepair string
+	// Timeout is the time limit of one attempt. The default is [Config.Timeout]. An earlier
+	// deadline of the context takes precedence.
 	Timeout time.Duration
 }
 
-// Named levels of consistency, for Quorum.Consistency.
+// The named consistency levels for [Quorum.Consistency].
 const (
-	ConsistencyFast    = "fast"    // one replica is enough; may miss the last write
-	ConsistencyDefault = "default" // the bucket's properties
-	ConsistencySafe    = "safe"    // majorities, with at least one owner among them
-	ConsistencyStrict  = "strict"  // majorities of the owners; nobody stands in for them
+	// ConsistencyFast waits for one replica, so a read may miss the latest write.
+	ConsistencyFast = "fast"
+	// ConsistencyDefault uses the bucket's properties.
+	ConsistencyDefault = "default"
+	// ConsistencySafe waits for a majority of the replicas, of which at least one must be an owner.
+	ConsistencySafe = "safe"
+	// ConsistencyStrict waits for a majority of the owners, and does not count fallback nodes.
+	ConsistencyStrict = "strict"
 )
 
-// GetOptions steer a Get or Head.
+// GetOptions are the options of [Client.Get] and [Client.Head].
 type GetOptions struct {
 	Quorum
 	Conditions
-	VTag string // only this one of several siblings
-	// Resolve overrides the bucket's property "resolve": ResolveSiblings shows the siblings. Empty
-	// means the bucket's.
+	// VTag selects the one sibling that has this [Value.VTag].
+	VTag string
+	// Resolve overrides the bucket's property "resolve", which is the rule with which the server
+	// merges siblings in its response. Use [ResolveSiblings] to get the unmerged siblings.
 	Resolve string
 }
 
-// ResolveSiblings asks for the siblings of a bucket whose property "resolve" hides them.
+// ResolveSiblings is the [GetOptions.Resolve] rule that returns all siblings, even if the bucket
+// normally merges them.
 const ResolveSiblings = "siblings"
 
-// PutOptions steer a Put.
+// PutOptions are the options of [Client.Put] and [Client.Create].
 type PutOptions struct {
 	Quorum
 	Conditions
-	Context string // of the read that this write replaces; empty: a blind write
-	// ReturnBody asks for the object after the write; without it the answer has no Context and
-	// no Values.
+	// Context is the [Object.Context] of the read whose values this write replaces. Leave it empty
+	// for a new key.
+	Context string
+	// ReturnBody makes the write return the resulting object. Otherwise, the returned object has no
+	// Context and no Values.
 	ReturnBody bool
-	// RequestID makes repeating the write harmless, see NewRequestID; empty means a fresh one. A write
-	// with conditions, and Create, send it as their IdempotencyKey.
+	// RequestID identifies the write, so that a retry is not stored twice. It has 32 hexadecimal
+	// digits; see [NewRequestID]. By default, the client generates an id for each call, so set it
+	// only if your application retries calls itself. Never use one id for two different writes.
+	// Conditional writes and Create send the id as an idempotency key.
 	RequestID string
-	// IdempotencyKey takes the place of RequestID: any 1 to 255 bytes of visible ASCII. A repetition is
-	// also answered as the first time: with conditions that held then, and with the same key if the
-	// server chose it.
+	// IdempotencyKey is an alternative to RequestID that can be any 1 to 255 visible ASCII
+	// characters, such as an order number. A retry gets the same response as the first attempt,
+	// even if its conditions are no longer true, and Create returns the same key. It is an error to
+	// set both fields.
 	IdempotencyKey string
 }
 
-// DeleteOptions steer a Delete.
+// DeleteOptions are the options of [Client.Delete].
 type DeleteOptions struct {
 	Quorum
 	Conditions
-	Context        string // of the read that this delete follows; empty: the client reads first
+	// Context is the [Object.Context] of the read whose values are deleted. If it is empty, the key
+	// is read first.
+	Context        string
 	RequestID      string // as in PutOptions
 	IdempotencyKey string // as in PutOptions
 }
 
-// query returns the parameters that are set. The timeout is not among them, because it
-// depends on the attempt.
-func (q Quorum) query() url.Values {
+// queryParams returns the query parameters for the fields that are set. It omits the timeout, which
+// is computed for each attempt.
+func (q Quorum) queryParams() url.Values {
 	v := url.Values{}
 	for _, p := range [...]struct{ name, value string }{
 		{"consistency", q.Consistency}, {"r", q.R}, {"pr", q.PR}, {"w", q.W}, {"pw", q.PW}, {"dw", q.DW}, {"rw", q.RW},
@@ -92,7 +120,8 @@ func (q Quorum) query() url.Values {
 	return v
 }
 
-// millis formats a duration for the timeout parameter. It rounds up: 0 would time out at once.
-func millis(d time.Duration) string {
+// formatMillis formats d as a number of milliseconds. It rounds up, because a timeout of 0 would
+// expire immediately.
+func formatMillis(d time.Duration) string {
 	return strconv.FormatInt(int64((d+time.Millisecond-1)/time.Millisecond), 10)
 }

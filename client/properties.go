@@ -7,51 +7,53 @@ import (
 	"net/http"
 )
 
-// SetProperties changes the properties of a bucket that props names, and leaves the others as
-// they are. The node that answers has stored the change; others may learn of it a moment later.
-// A value that the server refuses is a *StatusError that matches ErrBadRequest, and changes
-// nothing.
+// SetProperties sets the given properties of a bucket, such as "n_val" or "allow_mult", and leaves
+// its other properties unchanged. When it returns, the responding node has stored the change, but
+// other nodes may learn of it a moment later.
+//
+// If the server rejects a value, nothing changes, and the error is a [*StatusError] that matches
+// [ErrBadRequest]. See also [Config.Warned].
 func (c *Client) SetProperties(ctx context.Context, bucket Bucket, props map[string]any) error {
-	path, err := bucket.path()
+	path, err := bucket.urlPath()
 	if err != nil {
 		return err
 	}
 	return c.putProperties(ctx, path, "bucket "+bucket.String(), props)
 }
 
-// Properties returns the properties of a bucket as the node that answers knows them: its own, and
-// for the others those of its type. Numbers are float64, as encoding/json makes them.
+// Properties returns the properties of a bucket as the responding node knows them, including those
+// that the bucket inherits from its type. Numbers have the type float64.
 func (c *Client) Properties(ctx context.Context, bucket Bucket) (map[string]any, error) {
-	path, err := bucket.path()
+	path, err := bucket.urlPath()
 	if err != nil {
 		return nil, err
 	}
 	return c.getProperties(ctx, path)
 }
 
-// ResetProperties puts a bucket back to the properties of its type.
+// ResetProperties removes a bucket's own properties, so that it inherits all properties from its
+// type.
 func (c *Client) ResetProperties(ctx context.Context, bucket Bucket) error {
-	path, err := bucket.path()
+	path, err := bucket.urlPath()
 	if err != nil {
 		return err
 	}
-	return c.change(ctx, call{method: http.MethodDelete, path: path + "/props", accept: "*/*"})
+	return c.sendPropertyChange(ctx, call{method: http.MethodDelete, path: path + "/props", accept: "*/*"})
 }
 
-// Types returns the names of the bucket types, "default" among them, as the node that answers
-// knows them.
+// Types returns the names of the bucket types that the responding node knows, including "default".
 func (c *Client) Types(ctx context.Context) ([]string, error) {
-	var answer struct {
+	var body struct {
 		Types []string `json:"types"`
 	}
-	if err := c.GetJSON(ctx, "/types", nil, &answer); err != nil {
+	if err := c.GetJSON(ctx, "/types", nil, &body); err != nil {
 		return nil, err
 	}
-	return answer.Types, nil
+	return body.Types, nil
 }
 
-// SetTypeProperties changes properties of a bucket type as SetProperties does for a bucket, and
-// makes the type if there is none of that name. Without any properties it only makes it.
+// SetTypeProperties sets properties of a bucket type, as [Client.SetProperties] does for a bucket.
+// It creates the type if necessary. With empty props, it only creates the type.
 func (c *Client) SetTypeProperties(ctx context.Context, name string, props map[string]any) error {
 	if name == "" {
 		return errNoType
@@ -62,8 +64,8 @@ func (c *Client) SetTypeProperties(ctx context.Context, name string, props map[s
 	return c.putProperties(ctx, "/types/"+escapeSegment(name), "type "+name, props)
 }
 
-// TypeProperties returns the properties of a bucket type. One that does not exist is a *StatusError
-// with status 404.
+// TypeProperties returns the properties of a bucket type. If the type does not exist, the error is
+// a [*StatusError] with status 404.
 func (c *Client) TypeProperties(ctx context.Context, name string) (map[string]any, error) {
 	if name == "" {
 		return nil, errNoType
@@ -73,39 +75,42 @@ func (c *Client) TypeProperties(ctx context.Context, name string) (map[string]an
 
 var errNoType = fmt.Errorf("client: the name of a bucket type must not be empty: %w", ErrBadRequest)
 
-func (c *Client) putProperties(ctx context.Context, path, what string, props map[string]any) error {
+// putProperties sets properties of the bucket or bucket type at path. subject names that bucket or
+// type in errors.
+func (c *Client) putProperties(ctx context.Context, path, subject string, props map[string]any) error {
 	body, err := json.Marshal(map[string]any{"props": props})
 	if err != nil {
-		return fmt.Errorf("client: encode the properties of %s: %w: %w", what, ErrBadRequest, err)
+		return fmt.Errorf("client: encode the properties of %s: %w: %w", subject, ErrBadRequest, err)
 	}
-	return c.change(ctx, call{
+	return c.sendPropertyChange(ctx, call{
 		method: http.MethodPut, path: path + "/props", header: http.Header{"Content-Type": {"application/json"}},
 		accept: "application/json", body: body,
 	})
 }
 
-// change sends what may be repeated without harm: setting the same again changes nothing, so no
-// attempt leaves doubt behind.
-func (c *Client) change(ctx context.Context, cl call) error {
-	rep, err := c.do(ctx, cl)
+// sendPropertyChange sends a request that sets or resets properties, and passes any warning to
+// Config.Warned. Such a request is idempotent, so it is not marked as a write, and never fails with
+// an IndeterminateError.
+func (c *Client) sendPropertyChange(ctx context.Context, cl call) error {
+	resp, err := c.do(ctx, cl)
 	if err != nil {
 		return err
 	}
-	if rep.status != http.StatusNoContent {
-		return rep.statusError()
+	if resp.status != http.StatusNoContent {
+		return resp.statusError()
 	}
-	if text := rep.header.Get("X-Cartwheel-Warning"); text != "" && c.cfg.Warned != nil {
+	if text := resp.header.Get("X-Cartwheel-Warning"); text != "" && c.cfg.Warned != nil {
 		c.cfg.Warned(text)
 	}
 	return nil
 }
 
 func (c *Client) getProperties(ctx context.Context, path string) (map[string]any, error) {
-	var answer struct {
+	var body struct {
 		Props map[string]any `json:"props"`
 	}
-	if err := c.GetJSON(ctx, path+"/props", nil, &answer); err != nil {
+	if err := c.GetJSON(ctx, path+"/props", nil, &body); err != nil {
 		return nil, err
 	}
-	return answer.Props, nil
+	return body.Props, nil
 }

@@ -20,63 +20,68 @@ import (
 )
 
 const (
-	// maxReplyBytes bounds a reply in memory: a server's largest object (16 MiB with all
-	// siblings) fits several times.
-	maxReplyBytes = 64 << 20
-	// maxMessageBytes bounds the text of an error.
+	// maxResponseBytes limits the memory for one response, or for one JSON object of a stream. It
+	// is several times the server's largest object, which is 16 MiB including all siblings.
+	maxResponseBytes = 64 << 20
+	// maxMessageBytes limits the length of an error message from the server.
 	maxMessageBytes = 1 << 10
-	// expectBytes is the size from which a value waits for the server's consent before it is
-	// sent. It is the server's default limit: a larger value is probably refused, and a refusal
-	// that meets a half-sent body may be lost with the connection.
-	expectBytes = 1 << 20
-	// serverGrace is how much longer than the server's own limit an attempt waits, so that the
-	// server's answer about its timeout still arrives.
+	// expectContinueBytes is the body size above which a request sends "Expect: 100-continue". It
+	// is the server's default limit for values. The server will probably reject a larger value, and
+	// a rejection that arrives in the middle of the body can be lost when the connection closes.
+	expectContinueBytes = 1 << 20
+	// serverGrace is how long an attempt waits beyond the timeout that it sent to the server, so
+	// that the server's own timeout response can still arrive.
 	serverGrace = 2 * time.Second
-	// maxTimeout is the longest limit of an attempt; a longer one counts as this. Servers read
-	// up to 24 days, and no sum with a limit overflows.
+	// maxTimeout caps the timeout of an attempt. It is below the 24 days that the server can parse,
+	// and adding to it cannot overflow.
 	maxTimeout = 24 * time.Hour
 
 	backoffBase = 50 * time.Millisecond
 	backoffMax  = time.Second
 )
 
-// call is one request, to be sent as often as it takes.
+// call describes one logical request, which may be sent in several attempts.
 type call struct {
 	method  string
-	path    string // escaped
+	path    string // already escaped
 	query   url.Values
 	header  http.Header
 	accept  string
 	body    []byte
-	timeout time.Duration // the server's limit; 0: the client's
-	write   bool
-	object  bool // the request reads, writes or deletes one key
-	hedge   bool // a second endpoint may be asked meanwhile, see Config.HedgeAfter
-	stream  bool // an answer of 200 is left unread, in reply.stream
-	// silence is how long a stream may say nothing; 0: as long as the call may take.
-	silence time.Duration
-	// prompt says that the stream is read without a pause: it is watched to its end, like an answer in one piece.
-	prompt bool
-	// stay says that there is no other endpoint to go to when this one is silent.
-	stay bool
+	timeout time.Duration // the timeout of each attempt; 0 means Config.Timeout
+	// write means that a lost response results in an IndeterminateError.
+	write  bool
+	object bool // the request reads, writes or deletes one key
+	hedge  bool // the request may be hedged; see Config.HedgeAfter
+	stream bool // the body of a 200 response is left unread in response.stream
+	// idleTimeout limits how long a stream may deliver no data. With 0, only the call's timeout
+	// applies.
+	idleTimeout time.Duration
+	// watchBody keeps the detection of unresponsive endpoints active until the stream ends, instead
+	// of only until its headers arrive. Set it only if the stream is read without pauses.
+	watchBody bool
+	// noFailover means that the call has no endpoint or retry left to use if this endpoint is
+	// unresponsive.
+	noFailover bool
 }
 
-// reply is an answer, read to its end.
-type reply struct {
-	endpoint string
-	index    int // of the endpoint
-	status   int
-	header   http.Header
-	body     []byte
-	stream   io.ReadCloser // in place of body; closing it ends the request
-	doubtful bool          // an earlier attempt of this write may have been executed
+// response is an HTTP response whose body has been read completely, unless stream is set.
+type response struct {
+	endpoint      string
+	endpointIndex int // the endpoint's index in the pool
+	status        int
+	header        http.Header
+	body          []byte
+	stream        io.ReadCloser // set instead of body; closing it cancels the request
+	maybeExecuted bool          // an earlier attempt of this write may have been executed
 }
 
-func (r *reply) receipt() Receipt { return parseReceipt(r.header.Get("X-Cartwheel-Receipt")) }
+func (r *response) receipt() Receipt { return parseReceipt(r.header.Get("X-Cartwheel-Receipt")) }
 
-// message returns the text of an error reply, or its status in words. Outside the object API
-// errors are JSON objects with the text under "error".
-func (r *reply) message() string {
+// errorMessage returns the server's message from an error response, or the standard text of the
+// status if there is none. Outside the object API, the message is the "error" field of a JSON
+// object.
+func (r *response) errorMessage() string {
 	var coded struct {
 		Error string `json:"error"`
 	}
@@ -86,7 +91,9 @@ func (r *reply) message() string {
 	text := strings.TrimSpace(string(r.body[:min(len(r.body), maxMessageBytes)]))
 	if text == "" && r.status == http.StatusServiceUnavailable &&
 		r.header.Get("X-Cartwheel-Receipt") != "" && r.header.Get("Retry-After") == "" {
-		return timedOutText // to a HEAD; whatever else a node answers with 503 says when to come back
+		// A response to HEAD has no body. It is a timeout, because every other 503 from a node has
+		// a Retry-After header.
+		return timedOutText
 	}
 	if text == "" || strings.HasPrefix(r.header.Get("Content-Type"), "text/html") {
 		return http.StatusText(r.status)
@@ -94,15 +101,17 @@ func (r *reply) message() string {
 	return text
 }
 
-// do sends a call until an answer is final, as the package comment describes.
-func (c *Client) do(ctx context.Context, cl call) (*reply, error) {
+// do sends a call with failover and retries, as the package comment describes. It returns the final
+// response, which may have an error status. It returns an error if there is no usable response, or
+// if the response leaves the outcome of a write unknown.
+func (c *Client) do(ctx context.Context, cl call) (*response, error) {
 	var (
-		tried    = make([]bool, len(c.endpoints.bases))
-		busy     *reply // the last 503, of a node that serves if there was one
-		lastErr  error
-		doubtful bool
-		round    int
-		onlyTLS  = true // every attempt ended in a refused handshake
+		tried         = make([]bool, len(c.endpoints.baseURLs))
+		unavailable   *response // the last 503, preferably from a node that is ready
+		lastErr       error
+		maybeExecuted bool
+		round         int
+		onlyTLSErrors = true // every attempt so far failed in the TLS handshake
 	)
 	if cl.timeout < 0 {
 		return nil, fmt.Errorf("client: the timeout %v is negative: %w", cl.timeout, ErrBadRequest)
@@ -110,10 +119,10 @@ func (c *Client) do(ctx context.Context, cl call) (*reply, error) {
 	for attempt := 0; attempt <= max(c.cfg.Retries, 0); attempt++ {
 		i, ok := c.endpoints.pick(time.Now(), tried)
 		if !ok {
-			if busy != nil || onlyTLS {
+			if unavailable != nil || onlyTLSErrors {
 				break
 			}
-			if err := pause(ctx, round); err != nil {
+			if err := sleepBackoff(ctx, round); err != nil {
 				break
 			}
 			round++
@@ -121,74 +130,77 @@ func (c *Client) do(ctx context.Context, cl call) (*reply, error) {
 			i, _ = c.endpoints.pick(time.Now(), tried)
 		}
 		tried[i] = true
-		if doubtful && cl.header.Get(headerAttempt) != "" {
+		if maybeExecuted && cl.header.Get(headerAttempt) != "" {
 			cl.header = cl.header.Clone()
 			cl.header.Set(headerAttempt, strconv.Itoa(attempt+1))
 		}
-		cl.stay = attempt >= c.cfg.Retries
-		out := c.attempt(ctx, cl, i, tried)
-		c.note(ctx, out)
-		onlyTLS = onlyTLS && out.err != nil && handshakeRefused(out.err)
-		if err := out.err; err != nil {
+		cl.noFailover = attempt >= c.cfg.Retries
+		result := c.runAttempt(ctx, cl, i, tried)
+		c.recordResult(ctx, result)
+		onlyTLSErrors = onlyTLSErrors && result.err != nil && isHandshakeRejected(result.err)
+		if err := result.err; err != nil {
 			lastErr = err
-			doubtful = doubtful || cl.write && !neverSent(err)
-			if ctx.Err() != nil || out.hopeless() || c.cfg.GiveUpSilent && errors.Is(err, ErrSilent) && !slices.Contains(tried, false) {
+			maybeExecuted = maybeExecuted || cl.write && !neverSent(err)
+			if ctx.Err() != nil || result.isPermanentError() || c.cfg.GiveUpSilent && errors.Is(err, ErrSilent) && !slices.Contains(tried, false) {
 				break
 			}
 			continue
 		}
-		rep := out.rep
-		rep.doubtful, rep.index = doubtful, out.endpoint
-		if rep.status == http.StatusTooManyRequests && attempt < c.cfg.Retries && c.awaitTurn(ctx, rep) {
-			tried[out.endpoint] = false
+		resp := result.resp
+		resp.maybeExecuted, resp.endpointIndex = maybeExecuted, result.endpoint
+		if resp.status == http.StatusTooManyRequests && attempt < c.cfg.Retries && c.waitRetryAfter(ctx, resp) {
+			tried[result.endpoint] = false
 			continue
 		}
-		if rep.status != http.StatusServiceUnavailable || rep.quorumError().timedOut() {
-			if doubtful && rep.disowns() {
-				return nil, cl.inDoubt(rep.statusError())
+		if resp.status != http.StatusServiceUnavailable || resp.quorumError().timedOut() {
+			if maybeExecuted && resp.ignoresEarlierAttempts() {
+				return nil, cl.indeterminateError(resp.statusError())
 			}
-			return rep, nil
+			return resp, nil
 		}
-		if notReady := rep.notReady(); !notReady || busy == nil {
-			busy = rep
-			doubtful = doubtful || cl.write && !notReady
+		if notReady := resp.isNotReady(); !notReady || unavailable == nil {
+			unavailable = resp
+			maybeExecuted = maybeExecuted || cl.write && !notReady
 		}
 	}
-	// A node that serves nobody cannot speak for one whose answer was lost.
-	if busy != nil && ctx.Err() == nil && !(doubtful && busy.notReady()) {
-		return busy, nil
+	// A 503 from a node that is not ready must not hide an earlier attempt whose outcome is
+	// unknown.
+	if unavailable != nil && ctx.Err() == nil && !(maybeExecuted && unavailable.isNotReady()) {
+		return unavailable, nil
 	}
-	if onlyTLS {
+	if onlyTLSErrors {
 		lastErr = fmt.Errorf("%w: %w", ErrTLS, lastErr)
 	}
-	return nil, giveUp(ctx, cl, lastErr, doubtful)
+	return nil, finalError(ctx, cl, lastErr, maybeExecuted)
 }
 
-// giveUp returns the error of a call that got no answer.
-func giveUp(ctx context.Context, cl call, err error, doubtful bool) error {
+// finalError returns the error for a call that got no usable response. err is the error of the last
+// attempt.
+func finalError(ctx context.Context, cl call, err error, maybeExecuted bool) error {
 	if cause := ctx.Err(); cause != nil {
 		err = fmt.Errorf("client: %s %s: %w", cl.method, cl.path, cause)
-	} else if !errors.Is(err, errReplyTooLarge) && !errors.Is(err, ErrBadRequest) {
+	} else if !errors.Is(err, errResponseTooLarge) && !errors.Is(err, ErrBadRequest) {
 		err = fmt.Errorf("%w: %w", ErrUnreachable, err)
 	} else {
 		err = fmt.Errorf("client: %w", err)
 	}
-	if doubtful {
-		return cl.inDoubt(err)
+	if maybeExecuted {
+		return cl.indeterminateError(err)
 	}
 	return err
 }
 
-// inDoubt returns the error of a write that may have been executed.
-func (cl call) inDoubt(err error) error {
+// indeterminateError wraps err in an *IndeterminateError that has the identifier of the write.
+func (cl call) indeterminateError(err error) error {
 	return &IndeterminateError{
 		RequestID: cl.header.Get(headerRequestID), IdempotencyKey: cl.header.Get(headerIdempotency), Err: err,
 	}
 }
 
-// pause waits before round n (0, 1, ...) of attempts: exponential, with half of it at random so
-// that clients that failed together do not return together.
-func pause(ctx context.Context, n int) error {
+// sleepBackoff sleeps before retry round n, which counts from 0. The delay grows exponentially, and
+// half of it is random, so that clients that failed together do not retry together. It returns an
+// error if ctx is done first.
+func sleepBackoff(ctx context.Context, n int) error {
 	d := min(backoffBase<<min(max(n, 0), 10), backoffMax)
 	t := time.NewTimer(d/2 + rand.N(d/2))
 	defer t.Stop()
@@ -200,123 +212,126 @@ func pause(ctx context.Context, n int) error {
 	}
 }
 
-var errReplyTooLarge = fmt.Errorf("the response is larger than %d MiB", maxReplyBytes>>20)
+var errResponseTooLarge = fmt.Errorf("the response is larger than %d MiB", maxResponseBytes>>20)
 
-// send makes one attempt at one endpoint. A gateway that answers in place of a node (502, 504)
-// is an error like a broken connection.
-func (c *Client) send(ctx context.Context, i int, cl call) (*reply, error) {
-	base, limit := c.endpoints.bases[i], cl.timeout
-	if limit == 0 {
-		limit = c.cfg.Timeout
+// sendWatched sends one request to endpoint i, and applies the attempt's timeout. It aborts the
+// request with ErrSilent if the endpoint proves unresponsive, or if a stream is idle for too long.
+// The caller must close the response's stream, if there is one.
+func (c *Client) sendWatched(ctx context.Context, i int, cl call) (*response, error) {
+	base, timeout := c.endpoints.baseURLs[i], cl.timeout
+	if timeout == 0 {
+		timeout = c.cfg.Timeout
 	}
-	limit = min(limit, maxTimeout)
+	timeout = min(timeout, maxTimeout)
 	if deadline, ok := ctx.Deadline(); ok {
-		limit = min(limit, time.Until(deadline))
+		timeout = min(timeout, time.Until(deadline))
 	}
-	if limit <= 0 {
-		<-ctx.Done() // the deadline has passed; its timer may be a moment behind
+	if timeout <= 0 {
+		<-ctx.Done() // the deadline has passed, but its timer may not have fired yet
 	}
 	if err := ctx.Err(); err != nil {
-		return nil, notSent{err}
+		return nil, notSentError{err}
 	}
-	ctx, cancel := context.WithTimeout(ctx, limit+serverGrace)
-	leave := cancel
-	if cl.stay && !c.cfg.GiveUpSilent {
-		leave = nil
+	ctx, cancel := context.WithTimeout(ctx, timeout+serverGrace)
+	abort := cancel
+	if cl.noFailover && !c.cfg.GiveUpSilent {
+		abort = nil
 	}
-	wait := c.endpoints.wait(i, len(cl.body), leave)
+	watch := c.endpoints.watchRequest(i, len(cl.body), abort)
 	if !cl.stream {
 		defer cancel()
-		rep, err := c.exchange(ctx, base, cl, limit)
-		if wait.end() && err != nil {
-			err = silenceOf(base, err)
+		resp, err := c.roundTrip(ctx, base, cl, timeout)
+		if watch.stop() && err != nil {
+			err = unresponsiveError(base, err)
 		}
-		return rep, err
+		return resp, err
 	}
-	body := &openBody{silence: cl.silence, cancel: cancel}
-	stop := body.watch()
-	rep, err := c.exchange(ctx, base, cl, limit)
+	body := &streamBody{idleTimeout: cl.idleTimeout, cancel: cancel}
+	stop := body.startIdleTimer()
+	resp, err := c.roundTrip(ctx, base, cl, timeout)
 	stop()
-	if cl.prompt && err == nil && rep.stream != nil {
-		body.wait = wait
-	} else if wait.end() && (err != nil || rep.stream != nil) {
-		if err == nil { // the answer began in that moment, and is called off
-			_ = rep.stream.Close()
+	if cl.watchBody && err == nil && resp.stream != nil {
+		body.liveness = watch
+	} else if watch.stop() && (err != nil || resp.stream != nil) {
+		if err == nil { // the response arrived just as the request was aborted
+			_ = resp.stream.Close()
 		}
-		err = silenceOf(base, err)
+		err = unresponsiveError(base, err)
 	}
 	if err != nil {
 		cancel()
-		return nil, body.judge(err)
+		return nil, body.classifyError(err)
 	}
-	if rep.stream == nil {
+	if resp.stream == nil {
 		cancel()
-		return rep, nil
+		return resp, nil
 	}
-	body.ReadCloser, rep.stream = rep.stream, body
-	return rep, nil
+	body.ReadCloser, resp.stream = resp.stream, body
+	return resp, nil
 }
 
-// exchange sends one request and reads the answer, but for what is to be streamed.
-func (c *Client) exchange(ctx context.Context, base string, cl call, limit time.Duration) (*reply, error) {
-	req, err := cl.request(ctx, base, limit)
+// roundTrip sends one HTTP request, and reads the response unless it is a successful stream. It
+// returns an error if the response does not come from a node, which includes a proxy's 502 or 504.
+func (c *Client) roundTrip(ctx context.Context, base string, cl call, timeout time.Duration) (*response, error) {
+	req, err := cl.newHTTPRequest(ctx, base, timeout)
 	if err != nil {
-		return nil, notSent{fmt.Errorf("build the request: %w: %w", ErrBadRequest, err)}
+		return nil, notSentError{fmt.Errorf("build the request: %w: %w", ErrBadRequest, err)}
 	}
-	c.authorize(req)
-	var line connecting
+	c.setAuthHeader(req)
+	var conn connTracker
 	if cl.write {
-		req = req.WithContext(line.watch(req.Context()))
+		req = req.WithContext(conn.withTrace(req.Context()))
 	}
-	res, err := c.http.Do(req)
+	httpResp, err := c.http.Do(req)
 	if err != nil {
-		return nil, line.judge(err)
+		return nil, conn.classifyError(err)
 	}
-	if cl.stream && res.StatusCode == http.StatusOK {
-		if err := c.checkSender(ctx, base, cl, res, nil); err != nil {
-			_ = res.Body.Close()
+	if cl.stream && httpResp.StatusCode == http.StatusOK {
+		if err := c.checkSender(ctx, base, cl, httpResp, nil); err != nil {
+			_ = httpResp.Body.Close()
 			return nil, err
 		}
-		return &reply{endpoint: base, status: res.StatusCode, header: res.Header, stream: res.Body}, nil
+		return &response{endpoint: base, status: httpResp.StatusCode, header: httpResp.Header, stream: httpResp.Body}, nil
 	}
-	defer res.Body.Close()
-	body, err := readBody(res)
+	defer httpResp.Body.Close()
+	body, err := readBody(httpResp)
 	if err != nil {
 		return nil, fmt.Errorf("read the response from %s: %w", base, err)
 	}
-	if err := c.checkSender(ctx, base, cl, res, body); err != nil {
+	if err := c.checkSender(ctx, base, cl, httpResp, body); err != nil {
 		return nil, err
 	}
-	rep := &reply{endpoint: base, status: res.StatusCode, header: res.Header, body: body}
-	if rep.status == http.StatusBadGateway || rep.status == http.StatusGatewayTimeout {
-		return nil, rep.statusError()
+	resp := &response{endpoint: base, status: httpResp.StatusCode, header: httpResp.Header, body: body}
+	if resp.status == http.StatusBadGateway || resp.status == http.StatusGatewayTimeout {
+		return nil, resp.statusError()
 	}
-	return rep, nil
+	return resp, nil
 }
 
-func (c *Client) authorize(req *http.Request) {
+func (c *Client) setAuthHeader(req *http.Request) {
 	if c.cfg.Token != "" {
 		req.Header.Set("Authorization", "Bearer "+c.cfg.Token)
 	}
 }
 
-// readBody reads a reply to its end, in one piece when its length is known.
-func readBody(res *http.Response) ([]byte, error) {
-	if n := res.ContentLength; n >= 0 && n <= maxReplyBytes && res.Request.Method != http.MethodHead {
+// readBody reads a whole response body of up to maxResponseBytes. It allocates only once if the
+// length is known.
+func readBody(httpResp *http.Response) ([]byte, error) {
+	if n := httpResp.ContentLength; n >= 0 && n <= maxResponseBytes && httpResp.Request.Method != http.MethodHead {
 		body := make([]byte, n)
-		_, err := io.ReadFull(res.Body, body)
+		_, err := io.ReadFull(httpResp.Body, body)
 		return body, err
 	}
-	body, err := io.ReadAll(io.LimitReader(res.Body, maxReplyBytes+1))
-	if err == nil && len(body) > maxReplyBytes {
-		return nil, errReplyTooLarge
+	body, err := io.ReadAll(io.LimitReader(httpResp.Body, maxResponseBytes+1))
+	if err == nil && len(body) > maxResponseBytes {
+		return nil, errResponseTooLarge
 	}
 	return body, err
 }
 
-// request builds the HTTP request of one attempt.
-func (cl call) request(ctx context.Context, base string, limit time.Duration) (*http.Request, error) {
-	query := url.Values{"timeout": {millis(limit)}}
+// newHTTPRequest builds the HTTP request for one attempt.
+func (cl call) newHTTPRequest(ctx context.Context, base string, timeout time.Duration) (*http.Request, error) {
+	query := url.Values{"timeout": {formatMillis(timeout)}}
 	for name, values := range cl.query {
 		query[name] = values
 	}
@@ -332,43 +347,45 @@ func (cl call) request(ctx context.Context, base string, limit time.Duration) (*
 		req.Header[name] = values
 	}
 	req.Header.Set("Accept", cl.accept)
-	// Said explicitly, or a transport other than the client's own would ask for gzip and decode
-	// it. The second part lets a value pass that is stored with an encoding.
+	// Without this header, a custom transport would request gzip and decompress the value. The
+	// wildcard admits values that were stored with a content encoding.
 	req.Header.Set("Accept-Encoding", "identity, *;q=0.5")
-	if len(cl.body) > expectBytes {
+	if len(cl.body) > expectContinueBytes {
 		req.Header.Set("Expect", "100-continue")
 	}
 	return req, nil
 }
 
-// connecting knows whether a request ever had a connection. A context that ends while one is made says only
-// that it ended.
-type connecting struct{ wanted, got atomic.Bool }
+// connTracker records whether a request obtained a connection. If the context is done during the
+// dial, the error alone does not show that nothing was sent.
+type connTracker struct{ requested, obtained atomic.Bool }
 
-func (l *connecting) watch(ctx context.Context) context.Context {
+// withTrace returns a context that reports the connection events of a request to the tracker.
+func (t *connTracker) withTrace(ctx context.Context) context.Context {
 	return httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
-		GetConn: func(string) { l.wanted.Store(true) },
-		GotConn: func(httptrace.GotConnInfo) { l.got.Store(true) },
+		GetConn: func(string) { t.requested.Store(true) },
+		GotConn: func(httptrace.GotConnInfo) { t.obtained.Store(true) },
 	})
 }
 
-// judge returns err as one of connecting if there was no connection.
-func (l *connecting) judge(err error) error {
-	if l.wanted.Load() && !l.got.Load() && !neverSent(err) {
+// classifyError wraps err as a dial error if the request was still waiting for a connection, so
+// that neverSent recognizes it.
+func (t *connTracker) classifyError(err error) error {
+	if t.requested.Load() && !t.obtained.Load() && !neverSent(err) {
 		return &net.OpError{Op: "dial", Err: err}
 	}
 	return err
 }
 
-// notSent marks an error from before anything was sent.
-type notSent struct{ error }
+// notSentError marks an error that occurred before the request was sent.
+type notSentError struct{ error }
 
-func (e notSent) Unwrap() error { return e.error }
+func (e notSentError) Unwrap() error { return e.error }
 
-// neverSent reports whether err proves that no byte of the request reached a server: there was
-// no connection. Anything else counts as possibly sent.
+// neverSent reports whether err proves that the request did not reach a server. After any other
+// error, the request may have been executed.
 func neverSent(err error) bool {
-	var unsent notSent
+	var unsent notSentError
 	var op *net.OpError
-	return errors.As(err, &unsent) || errors.As(err, &op) && op.Op == "dial" || handshakeRefused(err)
+	return errors.As(err, &unsent) || errors.As(err, &op) && op.Op == "dial" || isHandshakeRejected(err)
 }

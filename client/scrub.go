@@ -7,32 +7,33 @@ import (
 	"time"
 )
 
-// Scrub says how far the members have read their disks again, and what they found.
+// Scrub is the progress and the results of the members' scrubs. A scrub reads all of a member's
+// data and verifies its checksums to find corruption.
 type Scrub struct {
 	Members []MemberScrub `json:"members"`
 
-	// Raw is the whole answer, with what this type does not have.
+	// Raw is the whole response, including fields that this type does not have.
 	Raw json.RawMessage `json:"-"`
 }
 
-// MemberScrub is the scrub of one member.
+// MemberScrub is the scrub status of one member.
 type MemberScrub struct {
 	Name       string     `json:"name"`
-	Error      string     `json:"error"` // why it tells nothing, or why its round does not go on
+	Error      string     `json:"error"` // why the member did not report, or why its scrub is stalled
 	Partitions int        `json:"partitions"`
-	Round      ScrubRound `json:"round"`      // under way; zero if the member tells nothing
-	Last       ScrubRound `json:"last"`       // the last whole one; zero if there was none
-	Repairing  int        `json:"repairing"`  // partitions that wait for the copies of other members
-	Unrepaired int        `json:"unrepaired"` // tables and records that are still damaged
-	DataLoss   int        `json:"data_loss"`  // reports of data loss that the member knows and that are not acknowledged
+	Round      ScrubRound `json:"round"`      // the current round; zero if the member did not report
+	Last       ScrubRound `json:"last"`       // the last completed round; zero if there is none
+	Repairing  int        `json:"repairing"`  // the number of partitions that are waiting for repair from other replicas
+	Unrepaired int        `json:"unrepaired"` // the number of tables and records that are still corrupt
+	DataLoss   int        `json:"data_loss"`  // the number of unacknowledged data loss reports that the member knows of
 }
 
-// ScrubRound is one reading of all that a member stores.
+// ScrubRound is one pass of a scrub over all of a member's data.
 type ScrubRound struct {
 	Began          time.Time `json:"began"`
 	Ended          time.Time `json:"ended"`
-	Forced         bool      `json:"forced"` // by ScrubNow
-	Done           int       `json:"done"`   // partitions
+	Forced         bool      `json:"forced"` // the round was started by Client.ScrubNow
+	Done           int       `json:"done"`   // the number of partitions that have been checked
 	Records        int64     `json:"records"`
 	DamagedRecords int       `json:"damaged_records"`
 	DamagedTables  int       `json:"damaged_tables"`
@@ -40,7 +41,8 @@ type ScrubRound struct {
 
 const scrubPath = "/cluster/scrub"
 
-// Scrub asks all members about their scrubs.
+// Scrub returns the scrub status of every member. It succeeds even if a member is down, so check
+// [MemberScrub.Error].
 func (c *Client) Scrub(ctx context.Context) (*Scrub, error) {
 	var raw json.RawMessage
 	if err := c.GetJSON(ctx, scrubPath, nil, &raw); err != nil {
@@ -49,14 +51,15 @@ func (c *Client) Scrub(ctx context.Context) (*Scrub, error) {
 	return decodeScrub(raw)
 }
 
-// ScrubNow lets each member that answers begin a round, unless a forced one is under way there. It does not wait for
-// the rounds.
+// ScrubNow starts a scrub on every member that responds, except on members that are still running a
+// scrub from an earlier ScrubNow. It does not wait for the scrubs to finish. Use [Client.Scrub] to
+// follow their progress.
 func (c *Client) ScrubNow(ctx context.Context) (*Scrub, error) {
-	rep, err := c.changeMembers(ctx, scrubPath, struct{}{}, false) // a repetition does no harm
+	resp, err := c.postJSON(ctx, scrubPath, struct{}{}, false) // the request is idempotent
 	if err != nil {
 		return nil, err
 	}
-	return decodeScrub(rep.body)
+	return decodeScrub(resp.body)
 }
 
 func decodeScrub(raw json.RawMessage) (*Scrub, error) {

@@ -12,30 +12,31 @@ import (
 	"time"
 )
 
-// nameList is a list under way.
-type nameList struct {
+// listStream is the state of one iteration over a list of keys or buckets.
+type listStream struct {
 	c     *Client
 	path  string
 	noun  string
-	opts  ListOptions // Start, Limit and Continuation move on when the list is resumed
-	count int64       // names handed out
-	last  string      // of them
+	opts  ListOptions // Start, Limit and Continuation are updated when the list is resumed
+	count int64       // the number of names yielded so far
+	last  string      // the last name yielded
 }
 
-// listSilence is how long a stream may be silent. A node that finds nothing for long says so every
-// ten seconds.
-const listSilence = 45 * time.Second
+// listIdleTimeout is how long a streamed list may deliver no data. A node that has no names to send
+// sends a keep-alive every ten seconds.
+const listIdleTimeout = 45 * time.Second
 
-// errLeft says that the caller left the loop.
-var errLeft = errors.New("client: the caller stopped iterating")
+// errIterationStopped means that the caller broke out of its loop.
+var errIterationStopped = errors.New("client: the caller stopped iterating")
 
-// names returns the iterator of a list; one that cannot begin yields err.
-func (c *Client) names(ctx context.Context, path, noun string, opts ListOptions, err error) iter.Seq2[string, error] {
+// streamNames returns an iterator over a list. noun is "keys" or "buckets". If err is not nil, the
+// iterator yields only that error.
+func (c *Client) streamNames(ctx context.Context, path, noun string, opts ListOptions, err error) iter.Seq2[string, error] {
 	return func(yield func(string, error) bool) {
 		if err == nil {
-			// Each loop over the iterator is a list of its own.
-			l := nameList{c: c, path: path, noun: noun, opts: opts}
-			if err := l.run(ctx, yield); err != nil && !errors.Is(err, errLeft) {
+			// Each loop over the iterator starts a new list.
+			l := listStream{c: c, path: path, noun: noun, opts: opts}
+			if err := l.run(ctx, yield); err != nil && !errors.Is(err, errIterationStopped) {
 				yield("", err)
 			}
 			return
@@ -44,24 +45,24 @@ func (c *Client) names(ctx context.Context, path, noun string, opts ListOptions,
 	}
 }
 
-// run hands out the names. A list that breaks off is resumed where it stood, if it is sorted; an
-// unsorted one only before its first name, because nobody knows which ones are left.
-func (l *nameList) run(ctx context.Context, yield func(string, error) bool) error {
-	deadline := time.Now().Add(l.opts.within(l.noun))
+// run yields all names. If the response is interrupted, it resumes the list after the last name.
+// Only attempts that make no progress count towards Config.Retries.
+func (l *listStream) run(ctx context.Context, yield func(string, error) bool) error {
+	deadline := time.Now().Add(l.opts.effectiveTimeout(l.noun))
 	for failures := 0; ; failures++ {
 		before := l.count
-		err := l.once(ctx, yield)
-		broken, ok := errors.AsType[*ListError](err)
-		if !ok || !broken.begun || broken.timedOut() || !l.resumable() {
+		err := l.requestOnce(ctx, yield)
+		listErr, ok := errors.AsType[*ListError](err)
+		if !ok || !listErr.started || listErr.timedOut() || !l.canResume() {
 			return err
 		}
 		if l.count > before {
 			failures = 0
 		}
-		if failures >= max(l.c.cfg.Retries, 0) || pause(ctx, failures) != nil {
+		if failures >= max(l.c.cfg.Retries, 0) || sleepBackoff(ctx, failures) != nil {
 			return err
 		}
-		if l.count > before && l.advance(l.count-before) {
+		if l.count > before && l.skipYielded(l.count-before) {
 			return nil
 		}
 		if l.opts.Timeout = time.Until(deadline); l.opts.Timeout <= 0 {
@@ -70,12 +71,14 @@ func (l *nameList) run(ctx context.Context, yield func(string, error) bool) erro
 	}
 }
 
-func (l *nameList) resumable() bool { return l.opts.Sorted || l.opts.Limit > 0 || l.count == 0 }
+// canResume reports whether an interrupted list can be continued. An unsorted list can only be
+// restarted before its first name, because the remaining names are unknown.
+func (l *listStream) canResume() bool { return l.opts.Sorted || l.opts.Limit > 0 || l.count == 0 }
 
-// advance moves the options behind the last of the n names that came, and reports whether those
-// were all that was asked for.
-func (l *nameList) advance(n int64) (done bool) {
-	l.opts.Start, l.opts.Continuation = l.last+"\x00", "" // the next name there can be
+// skipYielded updates the options so that the next request starts after the n names that the last
+// request yielded. It reports whether those names have reached the limit.
+func (l *listStream) skipYielded(n int64) (done bool) {
+	l.opts.Start, l.opts.Continuation = l.last+"\x00", "" // the smallest name after l.last
 	if l.opts.Limit == 0 {
 		return false
 	}
@@ -83,65 +86,65 @@ func (l *nameList) advance(n int64) (done bool) {
 	return l.opts.Limit <= 0
 }
 
-// once makes one request and hands out its names.
-func (l *nameList) once(ctx context.Context, yield func(string, error) bool) error {
-	cl, err := l.opts.call(l.path, l.noun, "stream")
+// requestOnce sends one list request, and yields the names in its response.
+func (l *listStream) requestOnce(ctx context.Context, yield func(string, error) bool) error {
+	cl, err := l.opts.newCall(l.path, l.noun, "stream")
 	if err != nil {
 		return err
 	}
-	cl.stream, cl.silence = true, listSilence
-	rep, err := l.c.do(ctx, cl)
+	cl.stream, cl.idleTimeout = true, listIdleTimeout
+	resp, err := l.c.do(ctx, cl)
 	if err != nil {
 		return err
 	}
-	if rep.status != http.StatusOK {
-		err := rep.listError()
+	if resp.status != http.StatusOK {
+		err := resp.listError()
 		if e, ok := errors.AsType[*ListError](err); ok {
 			e.Names = l.count
 		}
 		return err
 	}
-	// Closing ends a request of which the rest is not wanted; what the body still says then is of
-	// no interest.
-	defer func() { _ = rep.stream.Close() }()
-	err = l.read(rep, yield)
-	if broken, ok := errors.AsType[*ListError](err); ok && broken.Err != nil {
+	// Close cancels the request if the rest of the response is not needed, so its error is
+	// irrelevant.
+	defer func() { _ = resp.stream.Close() }()
+	err = l.yieldNames(resp, yield)
+	if listErr, ok := errors.AsType[*ListError](err); ok && listErr.Err != nil {
 		if ctx.Err() != nil {
 			return fmt.Errorf("client: list %s after %d names: %w", l.path, l.count, ctx.Err())
 		}
-		if !broken.timedOut() {
-			l.c.endpoints.failed(rep.index, time.Now())
+		if !listErr.timedOut() {
+			l.c.endpoints.recordFailure(resp.endpointIndex, time.Now())
 		}
 	}
 	return err
 }
 
-// read hands out the names of one answer, object by object, up to the last one: an empty list, or
-// one with a continuation. An answer that ends before that is broken off.
-func (l *nameList) read(rep *reply, yield func(string, error) bool) error {
-	body := &boundedReader{r: rep.stream}
+// yieldNames decodes a response chunk by chunk, and yields the names. A complete response ends with
+// a chunk that has an empty list or a continuation. Any other ending results in a *ListError.
+func (l *listStream) yieldNames(resp *response, yield func(string, error) bool) error {
+	body := &boundedReader{r: resp.stream}
 	dec := json.NewDecoder(body)
-	left := l.opts.Limit
+	remaining := l.opts.Limit
 	for ended := false; ; {
-		var o listObject
-		body.left = maxReplyBytes
+		var o listChunk
+		body.remaining = maxResponseBytes
 		err := dec.Decode(&o)
 		if errors.Is(err, io.EOF) && ended {
 			return nil
 		}
 		var names []string
 		if err == nil {
-			names, err = o.names(l.noun)
+			names, err = o.decodeNames(l.noun)
 		}
 		if err != nil || o.Error != "" {
-			return o.failure(rep, l.count, err)
+			return o.toListError(resp, l.count, err)
 		}
 		for _, name := range names {
 			l.count, l.last = l.count+1, name
 			if !yield(name, nil) {
-				return errLeft
+				return errIterationStopped
 			}
-			if left--; left == 0 {
+			if remaining--; remaining == 0 {
 				return nil
 			}
 		}
@@ -149,65 +152,69 @@ func (l *nameList) read(rep *reply, yield func(string, error) bool) error {
 	}
 }
 
-// openBody is a body that is read after the call; closing it ends the request.
-type openBody struct {
+// streamBody is a response body that is read after the call has returned. It enforces the idle
+// timeout, and closing it cancels the request.
+type streamBody struct {
 	io.ReadCloser
-	silence time.Duration
-	cancel  context.CancelFunc
-	silent  atomic.Bool // the server said nothing for so long
-	wait    *wait       // nil: over once the answer has begun
+	idleTimeout time.Duration
+	cancel      context.CancelFunc
+	idleExpired atomic.Bool   // the idle timeout has canceled the request
+	liveness    *requestWatch // nil unless call.watchBody is set
 }
 
-// watch ends the request unless the function that it returns is called in time.
-func (b *openBody) watch() (stop func()) {
-	if b.silence == 0 {
+// startIdleTimer cancels the request unless the returned function is called within the idle
+// timeout.
+func (b *streamBody) startIdleTimer() (stop func()) {
+	if b.idleTimeout == 0 {
 		return func() {}
 	}
-	t := time.AfterFunc(b.silence, func() {
-		b.silent.Store(true)
+	t := time.AfterFunc(b.idleTimeout, func() {
+		b.idleExpired.Store(true)
 		b.cancel()
 	})
 	return func() { t.Stop() }
 }
 
-// judge returns the reason of an error.
-func (b *openBody) judge(err error) error {
-	if err != nil && b.silent.Load() {
+// classifyError replaces err with ErrSilent if the idle timeout canceled the request.
+func (b *streamBody) classifyError(err error) error {
+	if err != nil && b.idleExpired.Load() {
 		return ErrSilent
 	}
 	return err
 }
 
-// Read waits for the server; the time that the caller takes between two reads does not count.
-func (b *openBody) Read(p []byte) (int, error) {
-	stop := b.watch()
+// Read reads from the body. Only the time spent inside Read counts towards the idle timeout, so a
+// slow caller does not trigger it.
+func (b *streamBody) Read(p []byte) (int, error) {
+	stop := b.startIdleTimer()
 	n, err := b.ReadCloser.Read(p)
 	stop()
-	if err != nil && b.wait != nil && b.wait.end() {
+	if err != nil && b.liveness != nil && b.liveness.stop() {
 		err = ErrSilent
 	}
-	return n, b.judge(err)
+	return n, b.classifyError(err)
 }
 
-func (b *openBody) Close() error {
-	if b.wait != nil {
-		b.wait.end()
+func (b *streamBody) Close() error {
+	if b.liveness != nil {
+		b.liveness.stop()
 	}
 	b.cancel()
 	return b.ReadCloser.Close()
 }
 
-// boundedReader ends in an error when one object of an answer is larger than anything a node sends.
+// boundedReader fails with errResponseTooLarge after it has read `remaining` bytes. Callers reset
+// that budget before each JSON object of a stream.
 type boundedReader struct {
-	r    io.Reader
-	left int64
+	r         io.Reader
+	remaining int64
 }
 
 func (b *boundedReader) Read(p []byte) (int, error) {
-	if b.left <= 0 {
-		return 0, errReplyTooLarge
+	if b.remaining <= 0 {
+		return 0, errResponseTooLarge
 	}
 	n, err := b.r.Read(p)
-	b.left -= int64(n)
+	b.remaining -= int64(n)
 	return n, err
 }

@@ -7,30 +7,37 @@ import (
 	"time"
 )
 
-// Tombstones says how many deleted keys still have a record in the cluster, and why.
+// Tombstones reports how many deleted keys still have a record in the cluster, and why those
+// records have not been reaped. [Client.Tombstones] returns it.
 type Tombstones struct {
-	Keys     int64              `json:"tombstones"` // each deleted key once
-	Expiring int64              `json:"expiring"`   // keys with a value that has an end, be it past or not
-	Oldest   time.Time          `json:"oldest"`     // no tombstone is older; zero if there is none
-	Complete bool               `json:"complete"`   // false: some member has not answered or counted, so there may be more
-	Waits    []string           `json:"waits"`      // why they are not reaped yet, for people
+	Keys     int64     `json:"tombstones"` // the number of deleted keys, not counting replicas
+	Expiring int64     `json:"expiring"`   // the number of keys with a value that has expired or will expire
+	Oldest   time.Time `json:"oldest"`     // a lower bound on the time of the oldest tombstone; zero if there is none
+	// Complete is false if a member has not responded or counted, so the counts may be too low.
+	Complete bool               `json:"complete"`
+	Waits    []string           `json:"waits"` // human-readable reasons why tombstones have not been reaped
 	Members  []MemberTombstones `json:"members"`
 
-	// Raw is the whole answer, with what this type does not have.
+	// Raw is the whole response, including fields that this type does not have.
 	Raw json.RawMessage `json:"-"`
 }
 
-// MemberTombstones counts the records of one member.
+// MemberTombstones has the tombstone counts of one member.
 type MemberTombstones struct {
 	Name     string `json:"name"`
-	Counted  bool   `json:"counted"` // false: it has not answered, or is still counting
+	Counted  bool   `json:"counted"` // false if the member did not respond or is still counting
 	Records  int64  `json:"tombstones"`
 	Expiring int64  `json:"expiring"`
-	Reaped   uint64 `json:"reaped"`    // since its start
-	SetAside uint64 `json:"set_aside"` // since its start: records whose values may have been reaped while it had an old directory
+	// Reaped is the number of records that the member has reaped since it started.
+	Reaped uint64 `json:"reaped"`
+	// SetAside is the number of records that the member has quarantined since it started, because
+	// its data directory was stale and their values may have been deleted and reaped on other
+	// members.
+	SetAside uint64 `json:"set_aside"`
 }
 
-// Tombstones asks one node, which asks all members.
+// Tombstones returns the tombstone counts of the whole cluster. The responding node collects them
+// from all members.
 func (c *Client) Tombstones(ctx context.Context) (*Tombstones, error) {
 	t := &Tombstones{}
 	if err := c.GetJSON(ctx, "/cluster/tombstones", nil, &t.Raw); err != nil {

@@ -7,24 +7,25 @@ import (
 	"slices"
 )
 
-// defaultUpdates is how often Update reads and writes, unless its options say otherwise.
-const defaultUpdates = 10
+// defaultUpdateAttempts is the default of UpdateOptions.Attempts.
+const defaultUpdateAttempts = 10
 
-// UpdateOptions steer an Update.
+// UpdateOptions are the options of [Client.Update].
 type UpdateOptions struct {
-	Quorum // of the reads and the writes
-	// Merge makes one value of several, from which Change goes on. It must not depend on their
-	// order. nil means that siblings end the update with a *SiblingsError.
+	Quorum // applies to both the reads and the writes
+	// Merge combines siblings into the one value that the change function receives. Its result must
+	// not depend on the order of the siblings, and it is never passed tombstones. If Merge is nil,
+	// Update fails with a [*SiblingsError] when it finds several values.
 	Merge func(siblings []Value) (Value, error)
-	// Attempts is how often the key is read and written before the update is given up because
-	// others keep changing it; 0 means 10.
+	// Attempts is the maximum number of read-modify-write cycles if other clients keep changing the
+	// key. The default is 10.
 	Attempts int
-	// Unguarded leaves out the condition on the write, which costs the server a read. The write then
-	// always succeeds, and is a sibling of what was written since the read.
+	// Unguarded makes the write unconditional, which saves the server a read. A concurrent write
+	// then causes no retry, and the two values become siblings.
 	Unguarded bool
 }
 
-// SiblingsError says that a key has several values and nobody to make one of them.
+// SiblingsError reports that [Client.Update] found siblings, and that [UpdateOptions.Merge] is nil.
 type SiblingsError struct {
 	Key    Key
 	Object *Object // the siblings and their context
@@ -34,28 +35,31 @@ func (e *SiblingsError) Error() string {
 	return fmt.Sprintf("client: %v has %d siblings; merge them, and write the result with the context that was read", e.Key, len(e.Object.Values))
 }
 
-// Update reads a key, calls change with its value, and writes what change returns with the
-// context of the read. Without a value exists is false. It returns what the key holds after the
-// write. An error of change or of opts.Merge ends the update and is returned as it is; so a change that
-// finds nothing to do returns an error of its own, and nothing is written.
+// Update performs a read-modify-write cycle on a key. It reads the key, merges any siblings with
+// opts.Merge, and calls change with the value. If the key has no value, exists is false. Update
+// then writes the result with the context of the read, and returns the object after the write.
 //
-// When another writer was faster the key is read again and change called anew, after a pause that
-// grows, until opts.Attempts; the last error then matches ErrPrecondition. So change must be free of effects. Two
-// writers at the very same moment can both pass: then the object that Update returns has siblings,
-// nothing is lost, and the next Update merges them.
+// If change or opts.Merge returns an error, Update writes nothing and returns that error unwrapped.
+// To skip the write, return an error of your own.
+//
+// If another client changes the key between the read and the write, Update backs off and starts
+// again, so change must have no side effects. After opts.Attempts cycles, it fails with an error
+// that matches [ErrPrecondition]. This check is not atomic, so two simultaneous writes can both
+// pass it. Their values then become siblings, which the next Update merges, so neither value is
+// lost.
 //
 // If too few replicas respond to confirm that a key is missing, as when two of its three owners are
 // down, Update reads one replica (r=1) and writes without a condition. change may then see an old
-// value, or none although the key exists. The values that it did not see become siblings, so nothing
-// is lost. Update does this only if the bucket keeps siblings and shows them, and if neither opts
-// nor the bucket's property r asks for a particular read quorum. Set opts.R to "quorum" to get the
-// *QuorumError instead.
+// value, or none although the key exists. The values that it did not see become siblings, so
+// nothing is lost. Update does this only if the bucket keeps siblings and returns them, and if
+// neither opts nor the bucket's property r asks for a particular read quorum. Set opts.R to
+// "quorum" to get the [*QuorumError] instead.
 func (c *Client) Update(
 	ctx context.Context, key Key, change func(current Value, exists bool) (Value, error), opts UpdateOptions,
 ) (*Object, error) {
 	attempts := opts.Attempts
 	if attempts == 0 {
-		attempts = defaultUpdates
+		attempts = defaultUpdateAttempts
 	}
 	if attempts < 0 {
 		return nil, fmt.Errorf("client: the number of attempts (%d) is negative: %w", attempts, ErrBadRequest)
@@ -80,7 +84,7 @@ func (c *Client) Update(
 		if n+1 >= attempts {
 			return nil, fmt.Errorf("client: could not update %v in %d attempts, because other clients kept changing it: %w", key, attempts, err)
 		}
-		if pause(ctx, n) != nil {
+		if sleepBackoff(ctx, n) != nil {
 			return nil, fmt.Errorf("client: update %v: %w", key, ctx.Err())
 		}
 	}
@@ -89,9 +93,9 @@ func (c *Client) Update(
 // missedDefaultR reports whether a read reached some replicas but fewer than R, and the caller left
 // the choice of R to the bucket.
 func missedDefaultR(err error, q Quorum) bool {
-	short, ok := errors.AsType[*QuorumError](err)
+	quorumErr, ok := errors.AsType[*QuorumError](err)
 	isDefault := func(value string) bool { return value == "" || value == "default" }
-	return ok && short.Requirement == "R" && short.Got > 0 && isDefault(q.R) && isDefault(q.Consistency)
+	return ok && quorumErr.Requirement == "R" && quorumErr.Got > 0 && isDefault(q.R) && isDefault(q.Consistency)
 }
 
 // toleratesStaleReads reports whether a bucket with these properties has the default read quorum,
@@ -102,7 +106,8 @@ func toleratesStaleReads(props map[string]any) bool {
 		(rule == "" || rule == ResolveSiblings)
 }
 
-// readForUpdate returns the one value of a key, nil if it has none, and how to write the next one.
+// readForUpdate reads a key and merges its siblings. It returns the value, or nil if there is none,
+// and the options for the write that replaces the value.
 func (c *Client) readForUpdate(ctx context.Context, key Key, opts UpdateOptions) (*Value, PutOptions, error) {
 	put := PutOptions{Quorum: opts.Quorum, ReturnBody: true}
 	obj, err := c.Get(ctx, key, GetOptions{Quorum: opts.Quorum})
@@ -129,12 +134,12 @@ func (c *Client) readForUpdate(ctx context.Context, key Key, opts UpdateOptions)
 	}
 	put.Context = obj.Context
 	if !opts.Unguarded {
-		put.IfMatch = obj.ETag // without one there is no condition
+		put.IfMatch = obj.ETag // an empty ETag means no condition
 	}
 	if !obj.Siblings {
 		return &obj.Values[0], put, nil
 	}
-	// A deletion beside values: the context covers it, and it has nothing to merge.
+	// Tombstones have no content to merge. The context covers them, so the write replaces them.
 	live := slices.DeleteFunc(slices.Clone(obj.Values), func(v Value) bool { return v.Deleted })
 	switch {
 	case len(live) == 0:

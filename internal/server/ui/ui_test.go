@@ -60,7 +60,7 @@ func TestPageIsWhole(t *testing.T) {
 			t.Fatal(err)
 		}
 		size += len(data)
-		if types[e.Name()[strings.LastIndex(e.Name(), "."):]] == "" {
+		if contentTypes[e.Name()[strings.LastIndex(e.Name(), "."):]] == "" {
 			t.Errorf("%s has no content type", e.Name())
 		}
 		for _, m := range names.FindAllStringSubmatch(string(data), -1) {
@@ -132,10 +132,10 @@ func TestFront(t *testing.T) {
 	ask("/via/n2/buckets/b/keys/a%2Fb", "n2", "/buckets/b/keys/a%2Fb body")
 	ask("/via/n3/", "", "the local cluster has no node named n3")
 	nodes["n1"].Close()
-	f.since = f.since.Add(-signLasts)
+	f.checkedAt = f.checkedAt.Add(-readyValidFor)
 	ask("/x", "n2", "/x body")
 	nodes["n2"].Close()
-	f.since = f.since.Add(-signLasts)
+	f.checkedAt = f.checkedAt.Add(-readyValidFor)
 	ask("/x", "", "no node of the local cluster is ready to serve requests")
 	for what, h := range map[string]http.Handler{"true": f, "false": page} {
 		body, err := io.ReadAll(get(t, h, "GET", "/ui/front.json").Body)

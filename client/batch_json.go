@@ -12,7 +12,7 @@ import (
 
 const ndjson = "application/x-ndjson"
 
-// batchLine is the line of one operation.
+// batchLine is the JSON form of one operation in a batch request.
 type batchLine struct {
 	Op              BatchKind           `json:"op"`
 	Key             string              `json:"key"`
@@ -28,8 +28,8 @@ type batchLine struct {
 	Indexes         map[string][]string `json:"indexes,omitempty"`
 }
 
-// batchAnswer is the line that answers it.
-type batchAnswer struct {
+// batchResultLine is the JSON form of one result in a batch response.
+type batchResultLine struct {
 	Key      string       `json:"key"`
 	Status   int          `json:"status"`
 	Error    string       `json:"error"`
@@ -41,7 +41,8 @@ type batchAnswer struct {
 	batchValue
 }
 
-// batchValue is one value in an answer: Value if it is UTF-8, else Base64.
+// batchValue is one value in a batchResultLine. The body is in Value if it is valid UTF-8, and in
+// Base64 otherwise.
 type batchValue struct {
 	VTag            string              `json:"vtag"`
 	LastModified    string              `json:"last_modified"`
@@ -55,8 +56,8 @@ type batchValue struct {
 	Base64          []byte              `json:"base64"`
 }
 
-// line returns the operation as a line, or why it can be none.
-func (op *BatchOp) line(requestID string) ([]byte, error) {
+// encodeLine validates the operation, and returns it as one line of JSON.
+func (op *BatchOp) encodeLine(requestID string) ([]byte, error) {
 	l := batchLine{Op: op.Kind, Key: op.Key, Context: op.Context, RequestID: requestID}
 	switch op.Kind {
 	case BatchGet:
@@ -82,7 +83,7 @@ func (op *BatchOp) line(requestID string) ([]byte, error) {
 		}
 	}
 	var b bytes.Buffer
-	enc := json.NewEncoder(&b) // ends the line
+	enc := json.NewEncoder(&b) // Encode appends the newline
 	enc.SetEscapeHTML(false)
 	if err := enc.Encode(l); err != nil {
 		return nil, fmt.Errorf("encode the operation: %w: %w", ErrBadRequest, err)
@@ -90,7 +91,8 @@ func (op *BatchOp) line(requestID string) ([]byte, error) {
 	return b.Bytes(), nil
 }
 
-// setValue is strict as the headers of a Put are: what JSON would alter is refused.
+// setValue copies v into the line. It validates v as Put does, and also rejects metadata that JSON
+// cannot carry unchanged.
 func (l *batchLine) setValue(v Value) error {
 	header, err := v.requestHeader()
 	if err != nil {
@@ -120,7 +122,7 @@ func (l *batchLine) setValue(v Value) error {
 			return fmt.Errorf("the header %s cannot be sent in a batch: %w", name, ErrBadRequest)
 		}
 	}
-	if utf8.Valid(v.Body) && !muchEscaped(v.Body) {
+	if utf8.Valid(v.Body) && !doublesWhenEscaped(v.Body) {
 		text := string(v.Body)
 		l.Value = &text
 	} else {
@@ -129,48 +131,51 @@ func (l *batchLine) setValue(v Value) error {
 	return nil
 }
 
-// muchEscaped reports whether text would be more than twice as long as a JSON string, and so too
-// long for a line though the server takes the value alone.
-func muchEscaped(text []byte) bool {
-	more := 0
+// doublesWhenEscaped reports whether JSON escaping could more than double the length of text. Such
+// a value is sent as base64, because its line could otherwise exceed the server's limit although
+// the value itself does not.
+func doublesWhenEscaped(text []byte) bool {
+	growth := 0
 	for _, c := range text {
 		switch {
 		case c == '"' || c == '\\':
-			more++
-		case c == 0xe2: // U+2028 begins so
-			more += 3
+			growth++
+		case c == 0xe2: // the first byte of U+2028 and U+2029, which encoding/json escapes
+			growth += 3
 		case c < ' ':
-			more += 5
+			growth += 5
 		}
 	}
-	return more > len(text)
+	return growth > len(text)
 }
 
-// result turns an answer into what the operation alone would have returned.
-func (a *batchAnswer) result(rep *reply, key Key, kind BatchKind) (*Object, error) {
-	obj := &Object{Context: a.Context, ETag: unquoted(a.ETag), Receipt: parseReceipt(a.Receipt)}
+// toObject returns the object or the error that Get, Put or Delete would have returned for this
+// operation.
+func (a *batchResultLine) toObject(resp *response, key Key, kind BatchKind) (*Object, error) {
+	obj := &Object{Context: a.Context, ETag: unquoteETag(a.ETag), Receipt: parseReceipt(a.Receipt)}
 	switch {
 	case a.Status == http.StatusOK:
-		obj.Values = []Value{a.batchValue.value()}
+		obj.Values = []Value{a.batchValue.toValue()}
 	case a.Status == http.StatusMultipleChoices:
 		obj.Siblings = true
 		for i := range a.Siblings {
-			obj.Values = append(obj.Values, a.Siblings[i].value())
+			obj.Values = append(obj.Values, a.Siblings[i].toValue())
 		}
 	case a.Status == http.StatusNoContent:
-	case a.Status == http.StatusNotFound && kind == BatchDelete && a.Deleted && rep.doubtful:
-		// Deleted by the attempt whose answer is missing.
+	case a.Status == http.StatusNotFound && kind == BatchDelete && a.Deleted && resp.maybeExecuted:
+		// This is a success, because an earlier attempt whose response was lost may have deleted
+		// the key.
 	case a.Status == http.StatusNotFound:
 		return nil, &NotFoundError{Key: key, Deleted: a.Deleted, Context: a.Context, Receipt: obj.Receipt}
 	default:
-		one := reply{endpoint: rep.endpoint, status: a.Status, body: []byte(a.Error), header: http.Header{"X-Cartwheel-Receipt": {a.Receipt}}}
+		one := response{endpoint: resp.endpoint, status: a.Status, body: []byte(a.Error), header: http.Header{"X-Cartwheel-Receipt": {a.Receipt}}}
 		return nil, one.statusError()
 	}
 	return obj, nil
 }
 
-// value returns the value with its headers where Get has them.
-func (b *batchValue) value() Value {
+// toValue converts b to the form that Get returns.
+func (b *batchValue) toValue() Value {
 	v := Value{ContentType: b.ContentType, ContentEncoding: b.ContentEncoding, Meta: b.Meta, VTag: b.VTag, Body: b.Base64, Expires: b.Expires}
 	if b.Value != nil {
 		v.Body = []byte(*b.Value)

@@ -18,7 +18,7 @@ func TestBatchLineOfControlCharactersFits(t *testing.T) {
 		"mixed": bytes.Repeat([]byte("\x01aaaaaaaaaaaaaa\"\""), largest/17), "text": bytes.Repeat([]byte("a"), largest),
 	} {
 		op := BatchOp{Kind: BatchPut, Key: "k", Value: Value{ContentType: "text/plain", Body: body}}
-		line, err := op.line(NewRequestID())
+		line, err := op.encodeLine(NewRequestID())
 		if err != nil || len(line) > 2*largest+64<<10 {
 			t.Errorf("%s: a line of %d bytes, %v", name, len(line), err)
 		}

@@ -12,7 +12,7 @@ func TestChangeOfMembers(t *testing.T) {
 	var asked, answer string
 	status := http.StatusOK
 	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		w.Header().Set("Content-Security-Policy", nodePolicy)
+		w.Header().Set("Content-Security-Policy", nodeCSP)
 		body, _ := io.ReadAll(r.Body)
 		asked = r.Method + " " + r.URL.Path + " " + string(body)
 		w.Header().Set("Content-Type", "application/json")

@@ -1,0 +1,107 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"slices"
+	"sync"
+	"time"
+)
+
+// attemptResult is the response or the error of one request to one endpoint.
+type attemptResult struct {
+	endpoint int
+	sentAt   time.Time
+	resp     *response
+	err      error
+}
+
+// isFinal reports whether the result is a response that another endpoint could not improve on.
+func (o attemptResult) isFinal() bool {
+	return o.err == nil && o.resp.status != http.StatusServiceUnavailable
+}
+
+// isPermanentError reports whether the call would fail in the same way at every endpoint.
+func (o attemptResult) isPermanentError() bool {
+	return errors.Is(o.err, errResponseTooLarge) || errors.Is(o.err, ErrBadRequest)
+}
+
+// runAttempt sends a call to endpoint i. If the call can be hedged and that endpoint is slow,
+// runAttempt also sends the call to a second endpoint, and marks the second endpoint in tried.
+func (c *Client) runAttempt(ctx context.Context, cl call, i int, tried []bool) attemptResult {
+	if !cl.hedge || c.cfg.HedgeAfter == 0 || len(tried) < 2 {
+		return c.tryEndpoint(ctx, cl, i, tried)
+	}
+	return c.tryHedged(ctx, cl, i, tried)
+}
+
+// tryEndpoint sends a call to endpoint i without hedging.
+func (c *Client) tryEndpoint(ctx context.Context, cl call, i int, tried []bool) attemptResult {
+	sentAt := time.Now()
+	cl.noFailover = cl.noFailover || !slices.Contains(tried, false)
+	resp, err := c.sendWatched(ctx, i, cl)
+	return attemptResult{i, sentAt, resp, err}
+}
+
+// tryHedged sends a call to endpoint i, and after Config.HedgeAfter also to a second healthy
+// endpoint. It returns the first final result, or the more useful result if neither is final. It
+// cancels the other request, and waits for that request to return.
+func (c *Client) tryHedged(ctx context.Context, cl call, i int, tried []bool) attemptResult {
+	hedgeCtx, cancel := context.WithCancel(ctx)
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	defer cancel() // runs before wg.Wait
+	results := make(chan attemptResult, 2)
+	start := func(i int) {
+		tried := slices.Clone(tried)
+		wg.Go(func() { results <- c.tryEndpoint(hedgeCtx, cl, i, tried) })
+	}
+	start(i)
+	hedgeTimer := time.NewTimer(c.cfg.HedgeAfter)
+	defer hedgeTimer.Stop()
+	select {
+	case o := <-results:
+		return o
+	case <-hedgeTimer.C:
+	}
+	second, ok := c.endpoints.pickHealthy(time.Now(), tried)
+	if !ok {
+		return <-results
+	}
+	tried[second] = true
+	start(second)
+	winner := <-results
+	if winner.isFinal() {
+		if winner.endpoint == second {
+			c.endpoints.recordSlowCall(i, time.Now())
+		}
+		return winner
+	}
+	loser := winner
+	winner = <-results
+	if winner.err != nil && (loser.err == nil || loser.isPermanentError()) {
+		loser, winner = winner, loser // a 503 or a permanent error is more informative than a broken connection
+	}
+	c.recordResult(ctx, loser)
+	return winner
+}
+
+// recordResult updates the endpoint's health with the result of an attempt. A request that the
+// caller's context interrupted does not count as a failure, but triggers a probe.
+func (c *Client) recordResult(ctx context.Context, o attemptResult) {
+	switch {
+	case o.err == nil && o.resp.isNotReady():
+		c.endpoints.recordFailure(o.endpoint, time.Now())
+	case o.err == nil:
+		c.endpoints.recordResponse(o.endpoint)
+	case o.isPermanentError():
+	case ctx.Err() == nil:
+		c.endpoints.recordFailure(o.endpoint, time.Now())
+	case !errors.As(o.err, new(notSentError)):
+		c.endpoints.recordAbandoned(o.endpoint, o.sentAt)
+		if errors.Is(ctx.Err(), context.DeadlineExceeded) {
+			c.endpoints.recordSlowCall(o.endpoint, time.Now())
+		}
+	}
+}

@@ -1,0 +1,202 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"time"
+)
+
+const (
+	// probeAfter is how long a request waits for a response before the client probes the endpoint.
+	probeAfter = 500 * time.Millisecond
+	// probeTimeout is the time limit of a probe. It allows for a new connection to the other side
+	// of the world.
+	probeTimeout = 1500 * time.Millisecond
+	// sendTimePerKiB extends probeAfter for each KiB of the request body, because the link may be
+	// slow.
+	sendTimePerKiB = time.Millisecond
+)
+
+// ErrSilent matches the error of a call that the client aborted because the server was
+// unresponsive.
+var ErrSilent = errors.New("the server stopped responding")
+
+// unresponsiveError returns the error for a request that the client aborted because the endpoint
+// base is unresponsive. It does not wrap err, which would suggest that the caller canceled the
+// request, but it preserves whether the request was sent.
+func unresponsiveError(base string, err error) error {
+	unresponsive := fmt.Errorf("%s: %w", base, ErrSilent)
+	if err != nil && neverSent(err) {
+		return &net.OpError{Op: "dial", Err: unresponsive}
+	}
+	return unresponsive
+}
+
+// livenessState is the state with which the client tells a slow endpoint from an unresponsive one.
+// endpointPool.mu guards it.
+type livenessState struct {
+	lastResponse time.Time       // when the endpoint last responded to any call
+	probeStart   time.Time       // when the running probe started; zero if there is none
+	waiters      []*requestWatch // the requests that are waiting for the probe's result
+	inFlight     int             // the number of requests that are waiting for the endpoint
+	outstanding  int             // how many of those were sent after lastResponse
+}
+
+// isSuspect reports whether a probe is running, and the endpoint has not responded to any call
+// since the probe started.
+func (s *livenessState) isSuspect() bool {
+	return !s.probeStart.IsZero() && !s.lastResponse.After(s.probeStart)
+}
+
+// requestWatch watches one request in flight. It has the endpoint probed if the request takes long,
+// and aborts the request if the endpoint is unresponsive. endpointPool.mu guards since and the
+// fields after it.
+type requestWatch struct {
+	pool     *endpointPool
+	endpoint int
+	abort    context.CancelFunc // cancels the request; nil if the request must keep waiting
+	since    time.Time          // the start of the current waiting period
+	timer    *time.Timer
+	stopped  bool
+	aborted  bool
+}
+
+// watchRequest starts to watch a request to endpoint i whose body has bodyBytes bytes. The caller
+// must stop the watch when the request ends. The watch does nothing if the client has a single
+// endpoint and Config.GiveUpSilent is not set, because the request could neither fail over nor fail
+// early.
+func (e *endpointPool) watchRequest(i, bodyBytes int, abort context.CancelFunc) *requestWatch {
+	w := &requestWatch{pool: e, endpoint: i, abort: abort, since: time.Now()}
+	if e.watchRequests {
+		e.mu.Lock()
+		defer e.mu.Unlock()
+		e.liveness[i].inFlight++
+		e.liveness[i].outstanding++
+		w.timer = time.AfterFunc(probeAfter+time.Duration(bodyBytes>>10)*sendTimePerKiB, w.onTimer)
+	}
+	return w
+}
+
+// stop ends the watch, and reports whether the request was aborted because the endpoint is
+// unresponsive. It may be called more than once.
+func (w *requestWatch) stop() (aborted bool) {
+	if w.timer == nil {
+		return false
+	}
+	w.pool.mu.Lock()
+	defer w.pool.mu.Unlock()
+	if !w.stopped {
+		w.timer.Stop()
+		w.stopped = true
+		s := &w.pool.liveness[w.endpoint]
+		s.inFlight--
+		s.outstanding = min(s.outstanding, s.inFlight)
+	}
+	return w.aborted
+}
+
+// onTimer runs when the request has waited for probeAfter. It probes the endpoint, unless the
+// endpoint has responded to another call in the meantime.
+func (w *requestWatch) onTimer() {
+	w.pool.mu.Lock()
+	defer w.pool.mu.Unlock()
+	s := &w.pool.liveness[w.endpoint]
+	switch {
+	case w.stopped:
+	case s.lastResponse.After(w.since):
+		w.resetTimerLocked()
+	case w.pool.startProbeLocked(w.endpoint):
+		s.waiters = append(s.waiters, w)
+	}
+}
+
+func (w *requestWatch) resetTimerLocked() {
+	w.since = time.Now()
+	w.timer.Reset(probeAfter)
+}
+
+// recordAbandoned records that a caller stopped waiting for a request that was sent at sentAt. The
+// endpoint may be slow or unresponsive, so it is probed unless it has responded to another call
+// since then.
+func (e *endpointPool) recordAbandoned(i int, sentAt time.Time) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if len(e.baseURLs) > 1 && !e.liveness[i].lastResponse.After(sentAt) {
+		e.startProbeLocked(i)
+	}
+}
+
+// startProbeLocked probes endpoint i in the background, unless a probe is already running. It
+// returns false if the pool is closed, in which case finishProbe will not be called.
+func (e *endpointPool) startProbeLocked(i int) bool {
+	if e.probeCtx.Err() != nil {
+		return false
+	}
+	if e.liveness[i].probeStart.IsZero() {
+		e.liveness[i].probeStart = time.Now()
+		e.probes.Go(func() { e.finishProbe(i, e.probe(e.probeCtx, e.baseURLs[i])) })
+	}
+	return true
+}
+
+// isUnresponsive probes an endpoint with GET /ping, and reports whether the probe timed out. Any
+// response proves that the endpoint is responsive. So does a refused connection, because it does
+// not delay callers.
+func (c *Client) isUnresponsive(ctx context.Context, base string) bool {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, base+"/ping", nil)
+	if err != nil {
+		return false
+	}
+	c.setAuthHeader(req)
+	httpResp, err := c.pingClient.Do(req)
+	if err != nil {
+		return errors.Is(ctx.Err(), context.DeadlineExceeded)
+	}
+	_, _ = io.CopyN(io.Discard, httpResp.Body, maxMessageBytes) // drain the body, so that the connection can be reused
+	_ = httpResp.Body.Close()
+	return false
+}
+
+// finishProbe applies the result of a probe. If the endpoint is unresponsive, it enters a cooldown,
+// and the waiting requests that can fail over are aborted. New calls then avoid the endpoint until
+// it responds to a probe.
+func (e *endpointPool) finishProbe(i int, unresponsive bool) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	s, state, now := &e.liveness[i], &e.states[i], time.Now()
+	unresponsive = unresponsive && s.isSuspect()
+	waiters := s.waiters
+	s.probeStart, s.waiters = time.Time{}, nil
+	switch {
+	case unresponsive:
+		state.failures++
+		state.unresponsive, state.cooldownUntil = true, now.Add(e.cooldown)
+	case state.unresponsive && e.probeCtx.Err() == nil:
+		*state = endpointState{}
+	}
+	for _, w := range waiters {
+		switch {
+		case w.stopped:
+		case unresponsive && w.abort != nil:
+			w.aborted = true
+			w.abort()
+		default:
+			w.resetTimerLocked()
+		}
+	}
+}
+
+// close cancels the running probes and waits for them. Afterwards, unresponsive endpoints are no
+// longer detected.
+func (e *endpointPool) close() {
+	e.mu.Lock()
+	e.cancelProbes() // under the lock, so that no probe starts afterwards
+	e.mu.Unlock()
+	e.probes.Wait()
+}

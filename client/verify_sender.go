@@ -1,0 +1,99 @@
+package client
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+)
+
+const (
+	// nodeCSP is the Content-Security-Policy of a node's responses, other than values. Version
+	// 0.1.0 does not send it.
+	nodeCSP = "default-src 'none'; style-src 'unsafe-inline'; sandbox"
+	// pingValidFor is how long a successful ping vouches for the responses of an endpoint that have no identifying header.
+	pingValidFor = time.Second
+)
+
+// hasNodeHeaders reports whether the headers show that a node or Riak sent the response.
+func hasNodeHeaders(h http.Header) bool {
+	return len(h["X-Cartwheel-Receipt"]) > 0 || len(h[headerContext]) > 0 ||
+		slices.Contains(h["Content-Security-Policy"], nodeCSP) || strings.Contains(h.Get("Server"), "WebMachine")
+}
+
+// checkSender returns an error that matches ErrNotNode if a response reports a success or a missing key, or is a redirect,
+// and does not come from a node. Other failures pass, because the sender does not change their meaning. body is nil for a stream.
+func (c *Client) checkSender(ctx context.Context, base string, cl call, httpResp *http.Response, body []byte) error {
+	status := httpResp.StatusCode
+	switch {
+	case httpResp.Request != nil && httpResp.Request.Method != cl.method:
+		return notNodeError(base, "a redirect that changed the "+cl.method+" into a "+httpResp.Request.Method)
+	case status > http.StatusMultipleChoices && status < 400 && status != http.StatusNotModified:
+		target, _, _ := strings.Cut(httpResp.Header.Get("Location"), "?") // the query of a login page may contain secrets
+		return notNodeError(base, fmt.Sprintf("a redirect (%d) to %.200q", status, target))
+	case status >= 400 && status != http.StatusNotFound, hasNodeHeaders(httpResp.Header):
+		return nil
+	}
+	media, _, _ := strings.Cut(httpResp.Header.Get("Content-Type"), ";")
+	var genuine bool
+	switch {
+	case status == http.StatusOK && (cl.path == "/ping" || cl.path == "/readyz"):
+		genuine = isOKBody(body)
+	case status == http.StatusOK && cl.stream:
+		genuine = media != "text/html" // the caller checks the form of each line
+	case status == http.StatusNoContent, status == http.StatusNotModified, status == http.StatusCreated && len(body) == 0,
+		status == http.StatusNotFound && media != "text/html", !cl.object && json.Valid(body):
+		// Version 0.1.0 sends such responses, and so does Riak behind a proxy that replaces the
+		// Server header.
+		var err error
+		if genuine, err = c.pingsLikeNode(ctx, base); err != nil {
+			return fmt.Errorf("check that %s is a node: %w", base, pingError{err})
+		}
+	}
+	if genuine {
+		return nil
+	}
+	if media == "" {
+		return notNodeError(base, fmt.Sprintf("status %d", status))
+	}
+	return notNodeError(base, fmt.Sprintf("status %d with the content type %.60q", status, media))
+}
+
+// pingError is the failure of a ping that followed a request. It does not unwrap, because a refused
+// connection would suggest that the request itself was never sent.
+type pingError struct{ error }
+
+func notNodeError(base, got string) error {
+	return fmt.Errorf("%w: %s returned %s", ErrNotNode, base, got)
+}
+
+func isOKBody(body []byte) bool { return string(bytes.TrimSpace(body)) == "OK" }
+
+// pingsLikeNode reports whether an endpoint responds to GET /ping as nodes and Riak do. It caches a
+// success for pingValidFor.
+func (c *Client) pingsLikeNode(ctx context.Context, base string) (bool, error) {
+	if at, ok := c.verifiedAt.Load(base); ok && time.Since(at.(time.Time)) < pingValidFor {
+		return true, nil
+	}
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, base+"/ping", nil)
+	if err != nil {
+		return false, err
+	}
+	c.setAuthHeader(req)
+	httpResp, err := c.pingClient.Do(req)
+	if err != nil {
+		return false, err
+	}
+	defer httpResp.Body.Close()
+	body, err := io.ReadAll(io.LimitReader(httpResp.Body, maxMessageBytes))
+	if err != nil || httpResp.StatusCode != http.StatusOK || !isOKBody(body) && !hasNodeHeaders(httpResp.Header) {
+		return false, err
+	}
+	c.verifiedAt.Store(base, time.Now())
+	return true, nil
+}
