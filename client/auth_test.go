@@ -16,7 +16,7 @@ import (
 	"cartwheel/client"
 )
 
-func TestWhatIsRepeatedOfRefusals(t *testing.T) {
+func TestOnlyRateLimitRejectionsAreRetried(t *testing.T) {
 	for name, tt := range map[string]struct {
 		status, times int
 		retryAfter    string
@@ -27,8 +27,8 @@ func TestWhatIsRepeatedOfRefusals(t *testing.T) {
 		"401":                     {401, 9, "2", time.Hour, client.ErrUnauthenticated, 1},
 		"403":                     {403, 9, "2", time.Hour, client.ErrForbidden, 1},
 		"426":                     {426, 9, "2", time.Hour, client.ErrTLSRequired, 1},
-		"429 that passes":         {429, 2, "2", time.Hour, nil, 3},
-		"429 that stays":          {429, 9, "2", time.Hour, client.ErrRateLimited, 4},
+		"temporary 429":           {429, 2, "2", time.Hour, nil, 3},
+		"persistent 429":          {429, 9, "2", time.Hour, client.ErrRateLimited, 4},
 		"429 beyond the deadline": {429, 9, "2", time.Second, client.ErrRateLimited, 1},
 		"429 beyond the timeout":  {429, 9, "60", time.Hour, client.ErrRateLimited, 1},
 	} {
@@ -61,7 +61,7 @@ func TestWhatIsRepeatedOfRefusals(t *testing.T) {
 	}
 }
 
-func TestRefusedHandshakeIsTriedOncePerEndpoint(t *testing.T) {
+func TestRejectedHandshakeIsTriedOncePerEndpoint(t *testing.T) {
 	var handshakes atomic.Int64
 	start := func() string {
 		s := httptest.NewUnstartedServer(http.NotFoundHandler())
@@ -78,7 +78,7 @@ func TestRefusedHandshakeIsTriedOncePerEndpoint(t *testing.T) {
 	if !errors.Is(err, client.ErrTLS) || !errors.Is(err, client.ErrUnreachable) || !client.Denied(err) {
 		t.Errorf("got %v", err)
 	}
-	if n := handshakes.Load(); n < 2 || n > 20 { // a slow machine adds requests for signs of life
+	if n := handshakes.Load(); n < 2 || n > 20 { // on a slow machine, probes add handshakes
 		t.Errorf("%d handshakes with 2 endpoints", n)
 	}
 }

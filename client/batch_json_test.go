@@ -7,12 +7,12 @@ import (
 	"testing"
 )
 
-// A value of control characters is valid text, and six times as long with its escapes: longer than a
-// server lets a line be.
+// A value of control characters is valid UTF-8, but JSON escaping would make it six times as long,
+// which exceeds the server's limit for a line.
 //
 //test:heavy
 func TestBatchLineOfControlCharactersFits(t *testing.T) {
-	const largest = 1 << 20 // of a value
+	const largest = 1 << 20 // the server's default limit for a value
 	for name, body := range map[string][]byte{
 		"zeros": make([]byte, largest), "quotes": bytes.Repeat([]byte{'"'}, largest), "separators": []byte(strings.Repeat("\u2028", largest/3)),
 		"mixed": bytes.Repeat([]byte("\x01aaaaaaaaaaaaaa\"\""), largest/17), "text": bytes.Repeat([]byte("a"), largest),
@@ -27,7 +27,7 @@ func TestBatchLineOfControlCharactersFits(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got := append([]byte(nil), l.Base64...); l.Value == nil && !bytes.Equal(got, body) || l.Value != nil && *l.Value != string(body) {
-			t.Errorf("%s: another value arrives", name)
+			t.Errorf("%s: the decoded value differs", name)
 		}
 	}
 }

@@ -16,13 +16,14 @@ import (
 	"cartwheel/client"
 )
 
-// batchNode answers batches: gets find the key as value, puts and deletes are kept by their ids.
+// batchNode is a fake node for batches. A get returns the key as its value, and writes are counted
+// by request id.
 type batchNode struct {
 	mu         sync.Mutex
-	ids        map[string]int // how often each was seen
-	requests   []int          // operations of each
+	ids        map[string]int // the number of times that each request id was received
+	requests   []int          // the number of operations in each request
 	queries    []string
-	breakAfter int // answers of the first request; 0: all
+	breakAfter int // if positive, the first response is aborted after this many results
 }
 
 func (n *batchNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -62,14 +63,14 @@ func (n *batchNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-func puts(n int) (ops []client.BatchOp) {
+func putOps(n int) (ops []client.BatchOp) {
 	for i := range n {
 		ops = append(ops, client.BatchOp{Kind: client.BatchPut, Key: fmt.Sprint(i)})
 	}
 	return ops
 }
 
-func TestBatchLinesCarryWhatPutSends(t *testing.T) {
+func TestBatchLineEncoding(t *testing.T) {
 	var lines []string
 	c := serve(t, func(w http.ResponseWriter, r *http.Request) {
 		b, _ := io.ReadAll(r.Body)
@@ -102,12 +103,12 @@ func TestBatchLinesCarryWhatPutSends(t *testing.T) {
 	}
 	lines = nil
 	for name, op := range map[string]client.BatchOp{
-		"no kind": {Key: "k"}, "no key": {Kind: client.BatchGet}, "a key in bytes": {Kind: client.BatchGet, Key: "\xff"},
-		"a get with context": {Kind: client.BatchGet, Key: "k", Context: "c"}, "an id": {Kind: client.BatchDelete, Key: "k", RequestID: "x"},
-		"context":    {Kind: client.BatchPut, Key: "k", Context: "\n"},
-		"metadata":   {Kind: client.BatchPut, Key: "k", Value: client.Value{Meta: map[string]string{"a b": ""}}},
-		"not UTF-8":  {Kind: client.BatchPut, Key: "k", Value: client.Value{Meta: map[string]string{"a": "\xff"}}},
-		"odd header": {Kind: client.BatchPut, Key: "k", Value: client.Value{Extra: http.Header{"X-Y": {"z"}}}},
+		"no kind": {Key: "k"}, "no key": {Kind: client.BatchGet}, "a key that is not UTF-8": {Kind: client.BatchGet, Key: "\xff"},
+		"a get with context": {Kind: client.BatchGet, Key: "k", Context: "c"}, "an invalid request id": {Kind: client.BatchDelete, Key: "k", RequestID: "x"},
+		"context":               {Kind: client.BatchPut, Key: "k", Context: "\n"},
+		"metadata":              {Kind: client.BatchPut, Key: "k", Value: client.Value{Meta: map[string]string{"a b": ""}}},
+		"not UTF-8":             {Kind: client.BatchPut, Key: "k", Value: client.Value{Meta: map[string]string{"a": "\xff"}}},
+		"an unsupported header": {Kind: client.BatchPut, Key: "k", Value: client.Value{Extra: http.Header{"X-Y": {"z"}}}},
 	} {
 		results, err := c.BatchDo(t.Context(), client.Bucket{Name: "b"}, []client.BatchOp{{Kind: client.BatchGet, Key: "k"}, op}, client.BatchOptions{})
 		if !errors.Is(err, client.ErrBadRequest) || results != nil || lines != nil || !strings.Contains(err.Error(), "operation 2") {
@@ -129,7 +130,7 @@ func TestBatchResults(t *testing.T) {
 {"key":"8","status":404,"error":"not found","deleted":true}
 `)
 	})
-	ops := puts(9)
+	ops := putOps(9)
 	ops[8].Kind = client.BatchDelete
 	got, err := c.BatchDo(t.Context(), client.Bucket{Name: "b"}, ops, client.BatchOptions{ReturnBody: true})
 	if err != nil || len(got) != 9 {
@@ -159,18 +160,18 @@ func TestBatchResults(t *testing.T) {
 	}
 }
 
-// More than a request may hold goes in several.
+// A batch that exceeds the limit on lines or bytes is split into several requests.
 //
 //test:heavy
-func TestBatchesAreCut(t *testing.T) {
+func TestLargeBatchIsSplit(t *testing.T) {
 	n := &batchNode{ids: map[string]int{}}
 	c := serve(t, n.ServeHTTP)
-	got, err := c.BatchDo(t.Context(), client.Bucket{Name: "b"}, puts(2500), client.BatchOptions{Quorum: client.Quorum{W: "1"}})
+	got, err := c.BatchDo(t.Context(), client.Bucket{Name: "b"}, putOps(2500), client.BatchOptions{Quorum: client.Quorum{W: "1"}})
 	if err != nil || len(got) != 2500 || fmt.Sprint(n.requests) != "[1000 1000 500]" || n.queries[0] != "timeout=15000&w=1" {
 		t.Errorf("%v, %v, %v", err, n.requests, n.queries)
 	}
 	n.requests = nil
-	large := puts(5)
+	large := putOps(5)
 	for i := range large {
 		large[i].Value.Body = []byte(strings.Repeat("x", 3<<20))
 	}
@@ -178,17 +179,17 @@ func TestBatchesAreCut(t *testing.T) {
 		t.Errorf("%v, %v", err, n.requests)
 	}
 	if got, err := c.BatchDo(t.Context(), client.Bucket{Name: "b"}, nil, client.BatchOptions{}); err != nil || len(got) != 0 {
-		t.Errorf("nothing to do: %v, %v", got, err)
+		t.Errorf("an empty batch: %v, %v", got, err)
 	}
 }
 
-// What has no answer is repeated, and only that, with the same ids.
-func TestBrokenBatchesGoOn(t *testing.T) {
+// Only the operations without a result are resent, and they keep their request ids.
+func TestInterruptedBatchIsResumed(t *testing.T) {
 	n := &batchNode{ids: map[string]int{}, breakAfter: 4}
-	node := func(*log) http.HandlerFunc { return n.ServeHTTP }
-	ops := append(puts(5), client.BatchOp{Kind: client.BatchGet, Key: "g"}, client.BatchOp{Kind: client.BatchDelete, Key: "d"})
-	ops[4].Kind = client.BatchDelete // the first without an answer, though it may have been carried out
-	cluster(t, client.Config{}, map[string]func(*log) http.HandlerFunc{"a": node, "b": node}, func(t *testing.T, c *client.Client, _ *log) {
+	node := func(*requestLog) http.HandlerFunc { return n.ServeHTTP }
+	ops := append(putOps(5), client.BatchOp{Kind: client.BatchGet, Key: "g"}, client.BatchOp{Kind: client.BatchDelete, Key: "d"})
+	ops[4].Kind = client.BatchDelete // the first operation without a result, which the node has executed
+	withCluster(t, client.Config{}, map[string]func(*requestLog) http.HandlerFunc{"a": node, "b": node}, func(t *testing.T, c *client.Client, _ *requestLog) {
 		got, err := c.BatchDo(t.Context(), client.Bucket{Name: "b"}, ops, client.BatchOptions{})
 		if err != nil || fmt.Sprint(n.requests) != "[7 3]" {
 			t.Fatalf("%v, %v", n.requests, err)
@@ -199,12 +200,12 @@ func TestBrokenBatchesGoOn(t *testing.T) {
 			}
 		}
 		if n.ids[got[4].RequestID] != 2 {
-			t.Errorf("the fifth was seen %d times", n.ids[got[4].RequestID])
+			t.Errorf("the fifth operation was received %d times", n.ids[got[4].RequestID])
 		}
 	})
 	n = &batchNode{ids: map[string]int{}, breakAfter: 2}
-	cluster(t, client.Config{Retries: -1}, map[string]func(*log) http.HandlerFunc{"a": node}, func(t *testing.T, c *client.Client, _ *log) {
-		got, err := c.BatchDo(t.Context(), client.Bucket{Name: "b"}, puts(1003), client.BatchOptions{})
+	withCluster(t, client.Config{Retries: -1}, map[string]func(*requestLog) http.HandlerFunc{"a": node}, func(t *testing.T, c *client.Client, _ *requestLog) {
+		got, err := c.BatchDo(t.Context(), client.Bucket{Name: "b"}, putOps(1003), client.BatchOptions{})
 		if _, ok := errors.AsType[*client.IndeterminateError](err); !ok || len(got) != 1003 || len(n.requests) != 1 {
 			t.Fatalf("%d results, %v", len(got), err)
 		}
@@ -213,29 +214,29 @@ func TestBrokenBatchesGoOn(t *testing.T) {
 		}
 	})
 	n = &batchNode{ids: map[string]int{}, breakAfter: 1}
-	cluster(t, client.Config{Retries: -1}, map[string]func(*log) http.HandlerFunc{"a": node}, func(t *testing.T, c *client.Client, _ *log) {
+	withCluster(t, client.Config{Retries: -1}, map[string]func(*requestLog) http.HandlerFunc{"a": node}, func(t *testing.T, c *client.Client, _ *requestLog) {
 		gets := []client.BatchOp{{Kind: client.BatchGet, Key: "x"}, {Kind: client.BatchGet, Key: "y"}}
 		_, err := c.BatchDo(t.Context(), client.Bucket{Name: "b"}, gets, client.BatchOptions{})
-		if _, doubt := errors.AsType[*client.IndeterminateError](err); err == nil || doubt {
-			t.Errorf("reads leave no doubt: %v", err)
+		if _, indeterminate := errors.AsType[*client.IndeterminateError](err); err == nil || indeterminate {
+			t.Errorf("got %v, want an error that is not indeterminate", err)
 		}
 	})
 }
 
-func TestBatchesThatAreRefusedOrMixedUp(t *testing.T) {
+func TestBatchFailsIfRejectedOrResultsMismatch(t *testing.T) {
 	c := serve(t, func(w http.ResponseWriter, r *http.Request) { w.WriteHeader(http.StatusRequestEntityTooLarge) })
-	got, err := c.BatchDo(t.Context(), client.Bucket{Name: "b"}, puts(2), client.BatchOptions{})
+	got, err := c.BatchDo(t.Context(), client.Bucket{Name: "b"}, putOps(2), client.BatchOptions{})
 	if !errors.Is(err, client.ErrTooLarge) || len(got) != 2 || got[1].Err != err {
 		t.Errorf("%+v, %v", got, err)
 	}
 	c = serve(t, func(w http.ResponseWriter, r *http.Request) {
 		_, _ = io.WriteString(w, `{"key":"0","status":204}{"key":"7","status":204}`)
 	})
-	got, err = c.BatchDo(t.Context(), client.Bucket{Name: "b"}, puts(2), client.BatchOptions{})
+	got, err = c.BatchDo(t.Context(), client.Bucket{Name: "b"}, putOps(2), client.BatchOptions{})
 	if err == nil || got[0].Err != nil || got[1].Err == nil || !strings.Contains(err.Error(), "the next key in the batch") {
-		t.Errorf("answers out of order: %+v, %v", got, err)
+		t.Errorf("results out of order: %+v, %v", got, err)
 	}
-	if _, err := c.BatchDo(t.Context(), client.Bucket{}, puts(1), client.BatchOptions{}); !errors.Is(err, client.ErrBadRequest) {
+	if _, err := c.BatchDo(t.Context(), client.Bucket{}, putOps(1), client.BatchOptions{}); !errors.Is(err, client.ErrBadRequest) {
 		t.Errorf("no bucket: %v", err)
 	}
 }

@@ -16,10 +16,10 @@ import (
 
 const receiptText = "replicas=2 primaries=1 fallbacks=1 durable=2 n=3 ring=17 lossy=true hedged=1"
 
-func TestNewRefusesBadConfigurations(t *testing.T) {
+func TestNewRejectsInvalidConfig(t *testing.T) {
 	for _, tc := range []struct {
 		cfg  client.Config
-		want string // part of the error; empty: accepted
+		want string // a substring of the error; empty if the config is valid
 	}{
 		{client.Config{}, ""},
 		{client.Config{Endpoints: []string{"10.0.0.1:8098", "https://h/prefix/"}}, ""},
@@ -74,7 +74,7 @@ func TestGetReadsValueMetadataAndReceipt(t *testing.T) {
 		h.Set("Etag", `"abc"`)
 		h.Set("Last-Modified", "Wed, 22 Nov 2023 09:30:00 GMT")
 		h.Set("Content-Type", "text/plain; charset=utf-8")
-		h.Set("Content-Encoding", "gzip") // not really: the client must not decode
+		h.Set("Content-Encoding", "gzip") // the body is not compressed, so decompressing it would fail
 		h.Set("X-Cartwheel-Receipt", receiptText)
 		h["x-riak-meta-color"] = []string{"red"}
 		h.Set("X-Riak-Meta-Two-Words", "a b")
@@ -145,7 +145,7 @@ func TestRequestsCarryTheirOptions(t *testing.T) {
 	}
 }
 
-func TestPutRefusesWhatHeadersCannotCarry(t *testing.T) {
+func TestPutRejectsInvalidHeaders(t *testing.T) {
 	c := serve(t, func(http.ResponseWriter, *http.Request) { t.Error("the request was sent") })
 	key := client.Key{Bucket: "b", Key: "k"}
 	for name, tc := range map[string]struct {
@@ -171,31 +171,31 @@ func TestPutRefusesWhatHeadersCannotCarry(t *testing.T) {
 	}
 }
 
-// Each status of the interface has one error.
-func TestStatusMatrix(t *testing.T) {
-	type answer struct {
+// Each status code maps to the same error for Get, Put and Delete.
+func TestStatusCodesMapToErrors(t *testing.T) {
+	type reply struct {
 		status int
 		body   string
 		header map[string]string
 	}
 	receipt := map[string]string{"X-Cartwheel-Receipt": "replicas=1 n=3", "Retry-After": "1"}
 	for name, tc := range map[string]struct {
-		answer
-		is   error // nil: none of the sentinels
+		reply
+		is   error // the sentinel that the error matches, or nil
 		text string
 	}{
-		"not found":     {answer{404, "not found\n", nil}, client.ErrNotFound, "b/k not found"},
-		"tombstone":     {answer{404, "not found\n", map[string]string{"X-Riak-Vclock": "c", "X-Riak-Deleted": "true"}}, client.ErrNotFound, "b/k was deleted"},
-		"unknown type":  {answer{404, "Unknown bucket type: T", nil}, nil, "Unknown bucket type: T"},
-		"another site":  {answer{404, "<html>no</html>", map[string]string{"Content-Type": "text/html"}}, nil, "404 Not Found: Not Found"},
-		"bad parameter": {answer{400, "Bad timeout value \"abc\"\n", nil}, client.ErrBadRequest, `Bad timeout value "abc"`},
-		"media type":    {answer{415, "no\n", nil}, client.ErrBadRequest, "415"},
-		"too large":     {answer{413, "the value is larger than 1048576 bytes\n", nil}, client.ErrTooLarge, "1048576"},
-		"names too big": {answer{414, "too long\n", nil}, client.ErrTooLarge, "too long"},
-		"precondition":  {answer{412, "", nil}, nil, "412 Precondition Failed"},
-		"server error":  {answer{500, "Error:\nboom\n", nil}, nil, "boom"},
-		"redirect":      {answer{302, "", map[string]string{"Location": "http://127.0.0.1:1/"}}, client.ErrUnreachable, "302"},
-		"quorum":        {answer{503, "PW-value unsatisfied: 1/2\n", receipt}, nil, "PW-value unsatisfied: 1/2"},
+		"not found":     {reply{404, "not found\n", nil}, client.ErrNotFound, "b/k not found"},
+		"tombstone":     {reply{404, "not found\n", map[string]string{"X-Riak-Vclock": "c", "X-Riak-Deleted": "true"}}, client.ErrNotFound, "b/k was deleted"},
+		"unknown type":  {reply{404, "Unknown bucket type: T", nil}, nil, "Unknown bucket type: T"},
+		"another site":  {reply{404, "<html>no</html>", map[string]string{"Content-Type": "text/html"}}, nil, "404 Not Found: Not Found"},
+		"bad parameter": {reply{400, "Bad timeout value \"abc\"\n", nil}, client.ErrBadRequest, `Bad timeout value "abc"`},
+		"media type":    {reply{415, "no\n", nil}, client.ErrBadRequest, "415"},
+		"too large":     {reply{413, "the value is larger than 1048576 bytes\n", nil}, client.ErrTooLarge, "1048576"},
+		"names too big": {reply{414, "too long\n", nil}, client.ErrTooLarge, "too long"},
+		"precondition":  {reply{412, "", nil}, nil, "412 Precondition Failed"},
+		"server error":  {reply{500, "Error:\nboom\n", nil}, nil, "boom"},
+		"redirect":      {reply{302, "", map[string]string{"Location": "http://127.0.0.1:1/"}}, client.ErrUnreachable, "302"},
+		"quorum":        {reply{503, "PW-value unsatisfied: 1/2\n", receipt}, nil, "PW-value unsatisfied: 1/2"},
 	} {
 		c := serve(t, func(w http.ResponseWriter, r *http.Request) {
 			for k, v := range tc.header {
@@ -221,7 +221,7 @@ func TestStatusMatrix(t *testing.T) {
 	}
 }
 
-func TestErrorsCarryTheirNumbers(t *testing.T) {
+func TestErrorsHaveDetailsOfResponse(t *testing.T) {
 	status := 503
 	c := serve(t, func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Retry-After", "7")
@@ -286,9 +286,9 @@ func TestPutReturnsTheBody(t *testing.T) {
 	}
 }
 
-// A value beyond the server's limit is announced first; the refusal arrives although the
-// body was never sent.
-func TestLargeValueIsRefusedBeforeItIsSent(t *testing.T) {
+// A value above the server's limit is sent with "Expect: 100-continue", so the rejection arrives
+// before the body is sent.
+func TestLargeValueIsRejectedBeforeItIsSent(t *testing.T) {
 	c := serve(t, func(w http.ResponseWriter, r *http.Request) {
 		if large := r.ContentLength > 1<<20; large != (r.Header.Get("Expect") == "100-continue") {
 			t.Errorf("%d bytes came with Expect %q", r.ContentLength, r.Header.Get("Expect"))
@@ -299,7 +299,7 @@ func TestLargeValueIsRefusedBeforeItIsSent(t *testing.T) {
 		_, _ = io.Copy(io.Discard, r.Body)
 		w.WriteHeader(http.StatusNoContent)
 	})
-	for range 20 { // a lost race would show as a broken connection
+	for range 20 { // repeated, because sending the body early would break the connection only sometimes
 		_, err := c.Put(t.Context(), client.Key{Bucket: "b", Key: "k"}, client.Value{Body: bytes.Repeat([]byte("x"), 8<<20)}, client.PutOptions{})
 		if !errors.Is(err, client.ErrTooLarge) {
 			t.Fatalf("8 MiB: %v, want ErrTooLarge", err)

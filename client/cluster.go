@@ -51,8 +51,8 @@ type Member struct {
 	Scheme string     `json:"scheme"` // "http" or "https"; empty from an older node
 	TLS    *MemberTLS `json:"tls"`    // nil if the member has no certificates or did not respond
 
-	// ReplacedBy names the node that is taking the place of this removed member. If that node has taken over the name as well,
-	// Name is the member's UUID.
+	// ReplacedBy names the node that is replacing this removed member. If that node has taken over
+	// the name as well, Name is the member's UUID.
 	ReplacedBy string `json:"replaced_by"`
 }
 

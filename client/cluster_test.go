@@ -29,6 +29,6 @@ func TestCluster(t *testing.T) {
 	}
 	answer = `{"members":1}`
 	if _, err = c.Cluster(t.Context()); err == nil || !strings.Contains(err.Error(), "decode the response from /cluster") {
-		t.Errorf("another answer: %v", err)
+		t.Errorf("a malformed response: %v", err)
 	}
 }

@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// Whatever bytes two values hold, they come back unchanged as long as the boundary is not in
-// them, which the server guarantees.
+// Sibling values of any bytes are decoded unchanged, provided that they do not contain the
+// boundary. The server guarantees that.
 func FuzzSiblings(f *testing.F) {
 	f.Add("a", "b", "B")
 	f.Add("\r\n", "--B", "Bound")
@@ -30,8 +30,8 @@ func FuzzSiblings(f *testing.F) {
 	})
 }
 
-// What a server sends may be anything: reading it never panics, and a receipt keeps each field.
-func FuzzReplies(f *testing.F) {
+// Decoding an arbitrary response never panics, and a receipt keeps all of its fields.
+func FuzzResponses(f *testing.F) {
 	f.Add("multipart/mixed; boundary=x", "\r\n--x\r\n\r\na\r\n--x--", "replicas=2 n=3 ring=17 more=1")
 	f.Add("multipart/mixed", "", "replicas=-1 n=99999999999999999999 lossy=maybe =")
 	f.Fuzz(func(t *testing.T, contentType, body, text string) {
@@ -61,7 +61,7 @@ func FuzzReplies(f *testing.F) {
 	})
 }
 
-func TestSiblingsThatEndEarlyAreAnError(t *testing.T) {
+func TestTruncatedSiblingsAreAnError(t *testing.T) {
 	const body = "\r\n--x\r\nEtag: 1\r\n\r\na\r\n--x\r\nEtag: 2\r\n\r\nb\r\n--x--"
 	for n := range len(body) + 1 {
 		if got, err := parseSiblings("multipart/mixed; boundary=x", []byte(body[:n])); (err == nil) != (n == len(body)) {

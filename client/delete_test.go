@@ -10,13 +10,13 @@ import (
 	"cartwheel/client"
 )
 
-// A Delete without a context reads one first, once, and sends it with each attempt. So a node that has not heard of
-// the first attempt deletes nothing that was stored since.
-func TestDeleteReadsOnce(t *testing.T) {
+// A Delete without a context reads the context once, and sends it with every attempt. A node that
+// missed the first attempt therefore cannot delete a newer value.
+func TestDeleteReadsContextOnce(t *testing.T) {
 	var mu sync.Mutex
-	var sent []string // method and context of each request
+	var sent []string // the method and the context of each request
 	found := http.StatusOK
-	node := func(*log) http.HandlerFunc {
+	node := func(*requestLog) http.HandlerFunc {
 		return func(w http.ResponseWriter, r *http.Request) {
 			mu.Lock()
 			defer mu.Unlock()
@@ -26,13 +26,13 @@ func TestDeleteReadsOnce(t *testing.T) {
 				w.Header().Set("X-Riak-Vclock", []string{"first", "later"}[min(len(sent)-1, 1)])
 				w.WriteHeader(found)
 			case len(sent) < 3:
-				panic(http.ErrAbortHandler) // it may have deleted
+				panic(http.ErrAbortHandler) // the delete may have been executed
 			default:
 				w.WriteHeader(http.StatusNoContent)
 			}
 		}
 	}
-	cluster(t, client.Config{}, nodes{"a": node, "b": node}, func(t *testing.T, c *client.Client, _ *log) {
+	withCluster(t, client.Config{}, nodes{"a": node, "b": node}, func(t *testing.T, c *client.Client, _ *requestLog) {
 		_, err := c.Delete(t.Context(), key, client.DeleteOptions{})
 		if want := []string{"HEAD ", "DELETE first", "DELETE first"}; err != nil || !slices.Equal(sent, want) {
 			t.Errorf("sent %q, %v; want %q", sent, err, want)

@@ -10,16 +10,16 @@ import (
 	"cartwheel/client"
 )
 
-func TestDropGoesOnWithItsInstant(t *testing.T) {
+func TestResumedDropKeepsCutoffTime(t *testing.T) {
 	const before = "2026-01-31T12:00:00.123Z"
-	answers := []string{`"total":9,"dropped":4,"kept":1`, `"total":5,"dropped":1,"error":"stopping"`, `"total":4,"dropped":2,"kept":2,"done":true`}
-	var asked atomic.Int64
+	responses := []string{`"total":9,"dropped":4,"kept":1`, `"total":5,"dropped":1,"error":"stopping"`, `"total":4,"dropped":2,"kept":2,"done":true`}
+	var requests atomic.Int64
 	srv := httptest.NewServer(asNode(func(w http.ResponseWriter, r *http.Request) {
-		n := asked.Add(1)
+		n := requests.Add(1)
 		if r.FormValue("confirm") != "a+b" || (r.FormValue("before") == before) != (n > 1) {
 			t.Errorf("request %d is %s", n, r.URL)
 		}
-		fmt.Fprintf(w, "{\"before\":%q,%s}\n", before, answers[n-1])
+		fmt.Fprintf(w, "{\"before\":%q,%s}\n", before, responses[n-1])
 	}))
 	defer srv.Close()
 	c, err := client.New(client.Config{Endpoints: []string{srv.URL}})

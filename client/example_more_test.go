@@ -12,12 +12,12 @@ import (
 	"cartwheel/client"
 )
 
-// connect returns a client of a cluster, and a function that ends both.
+// connect starts a fake cluster. It returns a client for it, and a function that closes both.
 func connect(h http.Handler) (*client.Client, func()) {
 	cluster := httptest.NewServer(asNode(h.ServeHTTP))
 	c, err := client.New(client.Config{Endpoints: []string{cluster.URL}})
 	if err != nil {
-		panic(err) // the URL is one
+		panic(err) // the URL of a test server is always valid
 	}
 	return c, func() {
 		c.Close()
@@ -25,11 +25,11 @@ func connect(h http.Handler) (*client.Client, func()) {
 	}
 }
 
-// Add to a shopping cart that two devices changed at the same time: their carts are merged, and
-// what is written replaces both.
+// Add an item to a shopping cart that two devices have changed concurrently. Update merges the two
+// carts, and its write replaces both.
 func ExampleClient_Update() {
-	c, end := connect(&register{version: 2, values: []string{"milk", "bread butter"}})
-	defer end()
+	c, cleanup := connect(&keyNode{version: 2, values: []string{"milk", "bread butter"}})
+	defer cleanup()
 	union := func(siblings []client.Value) (client.Value, error) {
 		items := map[string]bool{}
 		for _, v := range siblings {
@@ -41,7 +41,7 @@ func ExampleClient_Update() {
 		for item := range items {
 			all = append(all, item)
 		}
-		slices.Sort(all) // every reader merges to the same
+		slices.Sort(all) // the result must not depend on the order of the siblings
 		return client.Value{ContentType: "text/plain", Body: []byte(strings.Join(all, " "))}, nil
 	}
 	addTea := func(cart client.Value, exists bool) (client.Value, error) {
@@ -58,10 +58,10 @@ func ExampleClient_Update() {
 	// bread butter milk tea
 }
 
-// List the keys that begin with a year, in order.
+// List the keys that have a prefix, in ascending order.
 func ExampleClient_Keys() {
-	c, end := connect(&lister{names: []string{"2025-12", "2026-01", "2026-02", "2027-01"}})
-	defer end()
+	c, cleanup := connect(&listNode{names: []string{"2025-12", "2026-01", "2026-02", "2027-01"}})
+	defer cleanup()
 	for key, err := range c.Keys(context.Background(), client.Bucket{Name: "reports"}, client.ListOptions{Prefix: "2026-", Sorted: true}) {
 		if err != nil {
 			fmt.Println(err) // the list is incomplete
@@ -76,8 +76,8 @@ func ExampleClient_Keys() {
 
 // Read and write several keys in one request. Each operation has its own result.
 func ExampleClient_BatchDo() {
-	c, end := connect(&batchNode{ids: map[string]int{}})
-	defer end()
+	c, cleanup := connect(&batchNode{ids: map[string]int{}})
+	defer cleanup()
 	results, err := c.BatchDo(context.Background(), client.Bucket{Name: "cities"}, []client.BatchOp{
 		{Kind: client.BatchPut, Key: "rome", Value: client.Value{ContentType: "text/plain", Body: []byte("it")}},
 		{Kind: client.BatchGet, Key: "oslo"},
@@ -93,25 +93,26 @@ func ExampleClient_BatchDo() {
 		case len(r.Object.Values) > 0:
 			fmt.Printf("%s is %s\n", r.Key, r.Object.Values[0].Body)
 		default:
-			fmt.Println(r.Key, "is stored at", r.Object.Receipt.Replicas)
+			fmt.Println(r.Key, "is stored on", r.Object.Receipt.Replicas, "replicas")
 		}
 	}
 	// Output:
-	// cities/rome is stored at 2
+	// cities/rome is stored on 2 replicas
 	// cities/oslo is oslo
 }
 
-// Write a key only if it holds nothing yet.
+// Write a key only if it has no value yet. The check is not atomic, so two simultaneous writes
+// could both succeed and become siblings.
 func ExampleConditions() {
-	c, end := connect(&register{})
-	defer end()
-	for _, who := range []string{"alice", "bob"} {
-		_, err := c.Put(context.Background(), client.Key{Bucket: "seats", Key: "12a"}, client.Value{Body: []byte(who)},
+	c, cleanup := connect(&keyNode{})
+	defer cleanup()
+	for _, name := range []string{"alice", "bob"} {
+		_, err := c.Put(context.Background(), client.Key{Bucket: "seats", Key: "12a"}, client.Value{Body: []byte(name)},
 			client.PutOptions{Conditions: client.Conditions{IfNoneMatch: "*"}})
 		if errors.Is(err, client.ErrPrecondition) {
-			fmt.Println(who, "came too late")
+			fmt.Println(name, "came too late")
 		} else if err == nil {
-			fmt.Println(who, "has the seat")
+			fmt.Println(name, "has the seat")
 		}
 	}
 	// Output:

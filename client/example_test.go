@@ -11,10 +11,9 @@ import (
 	"cartwheel/client"
 )
 
-// exampleCluster stands for a running cluster: one key of which two clients wrote a value at
-// the same time.
+// exampleCluster starts a fake cluster with one key, which has two siblings from concurrent writes.
 func exampleCluster() *httptest.Server {
-	settled := ""
+	resolved := ""
 	return httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("X-Cartwheel-Receipt", "replicas=2 primaries=2 fallbacks=0 durable=2 n=3 ring=17")
 		w.Header().Set("X-Riak-Vclock", "b3BhcXVl")
@@ -25,11 +24,11 @@ func exampleCluster() *httptest.Server {
 			_, _ = io.WriteString(w, "not found\n")
 		case r.Method == http.MethodPut:
 			body, _ := io.ReadAll(r.Body)
-			settled = string(body)
+			resolved = string(body)
 			w.WriteHeader(http.StatusNoContent)
-		case settled != "":
+		case resolved != "":
 			w.Header().Set("Content-Type", "text/plain")
-			_, _ = io.WriteString(w, settled)
+			_, _ = io.WriteString(w, resolved)
 		default:
 			w.Header().Set("Content-Type", "multipart/mixed; boundary=x")
 			w.WriteHeader(http.StatusMultipleChoices)
@@ -38,8 +37,8 @@ func exampleCluster() *httptest.Server {
 	}))
 }
 
-// Read a key, settle its siblings by writing one value with the context of the read, and
-// read the result.
+// Read a key, resolve its siblings by writing one value with the context of the read, and read the
+// result.
 func Example() {
 	cluster := exampleCluster()
 	defer cluster.Close()
@@ -67,18 +66,18 @@ func Example() {
 		fmt.Println(err)
 		return
 	}
-	fmt.Println("on disk at", put.Receipt.Durable, "of", put.Receipt.N)
+	fmt.Println("synced to disk on", put.Receipt.Durable, "of", put.Receipt.N, "replicas")
 	if got, err = c.Get(ctx, cart, client.GetOptions{}); err == nil {
 		fmt.Printf("now %s\n", got.Values[0].Body)
 	}
 	// Output:
 	// sibling milk
 	// sibling bread
-	// on disk at 2 of 3
+	// synced to disk on 2 of 3 replicas
 	// now milk bread
 }
 
-// Tell a key without a value from a cluster that cannot answer.
+// Distinguish a missing key from a missed quorum.
 func ExampleClient_Get_errors() {
 	cluster := exampleCluster()
 	defer cluster.Close()

@@ -13,9 +13,10 @@ import (
 	"cartwheel/client"
 )
 
-// takes answers after a while, unless the request is called off before. It shows at once that it lives.
-func takes(d time.Duration, code int, node string, calledOff *sync.Map) func(*log) http.HandlerFunc {
-	return func(l *log) http.HandlerFunc {
+// slowNode returns a node that responds with the status code after d, and responds to probes
+// immediately. If the request is canceled first, the node stores its name in canceled.
+func slowNode(d time.Duration, code int, node string, canceled *sync.Map) func(*requestLog) http.HandlerFunc {
+	return func(l *requestLog) http.HandlerFunc {
 		return func(w http.ResponseWriter, r *http.Request) {
 			if r.URL.Path == "/ping" {
 				return
@@ -27,7 +28,7 @@ func takes(d time.Duration, code int, node string, calledOff *sync.Map) func(*lo
 				w.WriteHeader(code)
 				_, _ = io.WriteString(w, node)
 			case <-r.Context().Done():
-				calledOff.Store(node, true)
+				canceled.Store(node, true)
 			}
 		}
 	}
@@ -36,40 +37,54 @@ func takes(d time.Duration, code int, node string, calledOff *sync.Map) func(*lo
 func TestHedgedReads(t *testing.T) {
 
 	const ms = time.Millisecond
-	broken := func(l *log) http.HandlerFunc { return breaksOff(l, "a") }
+	broken := func(l *requestLog) http.HandlerFunc { return abortHandler(l, "a") }
 	for _, tc := range []struct {
 		name string
-		// what a, b and c do; nil: refuses connections
-		a, b  func(off *sync.Map) func(*log) http.HandlerFunc
+		// the behaviour of nodes a and b; a nil node refuses connections
+		a, b  func(canceled *sync.Map) func(*requestLog) http.HandlerFunc
 		seen  string
-		value string // the node whose answer counts; empty: an error
+		value string // the node whose response is used; empty if the read fails
 		took  time.Duration
-		off   string // the node whose request is called off
+		off   string // the node whose request is canceled
 	}{
 		{"the first is fast",
-			func(off *sync.Map) func(*log) http.HandlerFunc { return takes(19*ms, 200, "a", off) },
-			func(off *sync.Map) func(*log) http.HandlerFunc { return takes(0, 200, "b", off) }, "a", "a", 19 * ms, ""},
+			func(canceled *sync.Map) func(*requestLog) http.HandlerFunc {
+				return slowNode(19*ms, 200, "a", canceled)
+			},
+			func(canceled *sync.Map) func(*requestLog) http.HandlerFunc { return slowNode(0, 200, "b", canceled) }, "a", "a", 19 * ms, ""},
 		{"the second overtakes",
-			func(off *sync.Map) func(*log) http.HandlerFunc { return takes(time.Hour, 200, "a", off) },
-			func(off *sync.Map) func(*log) http.HandlerFunc { return takes(5*ms, 200, "b", off) }, "a b", "b", 25 * ms, "a"},
-		{"the first answers all the same",
-			func(off *sync.Map) func(*log) http.HandlerFunc { return takes(30*ms, 200, "a", off) },
-			func(off *sync.Map) func(*log) http.HandlerFunc { return takes(time.Hour, 200, "b", off) }, "a b", "a", 30 * ms, "b"},
-		{"not found is an answer",
-			func(off *sync.Map) func(*log) http.HandlerFunc { return takes(time.Hour, 200, "a", off) },
-			func(off *sync.Map) func(*log) http.HandlerFunc { return takes(5*ms, 404, "b", off) }, "a b", "", 25 * ms, "a"},
-		{"too few replicas is not the last word",
-			func(off *sync.Map) func(*log) http.HandlerFunc { return takes(50*ms, 200, "a", off) },
-			func(off *sync.Map) func(*log) http.HandlerFunc { return takes(5*ms, 503, "b", off) }, "a b", "a", 50 * ms, ""},
-		{"the first breaks off, before the second is asked",
-			func(*sync.Map) func(*log) http.HandlerFunc { return broken },
-			func(off *sync.Map) func(*log) http.HandlerFunc { return takes(5*ms, 200, "b", off) }, "a b", "b", 5 * ms, ""},
+			func(canceled *sync.Map) func(*requestLog) http.HandlerFunc {
+				return slowNode(time.Hour, 200, "a", canceled)
+			},
+			func(canceled *sync.Map) func(*requestLog) http.HandlerFunc { return slowNode(5*ms, 200, "b", canceled) }, "a b", "b", 25 * ms, "a"},
+		{"the first responds after the hedge was sent",
+			func(canceled *sync.Map) func(*requestLog) http.HandlerFunc {
+				return slowNode(30*ms, 200, "a", canceled)
+			},
+			func(canceled *sync.Map) func(*requestLog) http.HandlerFunc {
+				return slowNode(time.Hour, 200, "b", canceled)
+			}, "a b", "a", 30 * ms, "b"},
+		{"not found is final",
+			func(canceled *sync.Map) func(*requestLog) http.HandlerFunc {
+				return slowNode(time.Hour, 200, "a", canceled)
+			},
+			func(canceled *sync.Map) func(*requestLog) http.HandlerFunc { return slowNode(5*ms, 404, "b", canceled) }, "a b", "", 25 * ms, "a"},
+		{"a missed quorum is not final",
+			func(canceled *sync.Map) func(*requestLog) http.HandlerFunc {
+				return slowNode(50*ms, 200, "a", canceled)
+			},
+			func(canceled *sync.Map) func(*requestLog) http.HandlerFunc { return slowNode(5*ms, 503, "b", canceled) }, "a b", "a", 50 * ms, ""},
+		{"the first connection breaks before the hedge",
+			func(*sync.Map) func(*requestLog) http.HandlerFunc { return broken },
+			func(canceled *sync.Map) func(*requestLog) http.HandlerFunc { return slowNode(5*ms, 200, "b", canceled) }, "a b", "b", 5 * ms, ""},
 		{"the second refuses",
-			func(off *sync.Map) func(*log) http.HandlerFunc { return takes(50*ms, 200, "a", off) },
-			func(*sync.Map) func(*log) http.HandlerFunc { return nil }, "a", "a", 50 * ms, ""},
+			func(canceled *sync.Map) func(*requestLog) http.HandlerFunc {
+				return slowNode(50*ms, 200, "a", canceled)
+			},
+			func(*sync.Map) func(*requestLog) http.HandlerFunc { return nil }, "a", "a", 50 * ms, ""},
 	} {
-		var off sync.Map
-		cluster(t, client.Config{HedgeAfter: 20 * ms, Retries: 1}, nodes{"a": tc.a(&off), "b": tc.b(&off)}, func(t *testing.T, c *client.Client, l *log) {
+		var canceled sync.Map
+		withCluster(t, client.Config{HedgeAfter: 20 * ms, Retries: 1}, nodes{"a": tc.a(&canceled), "b": tc.b(&canceled)}, func(t *testing.T, c *client.Client, l *requestLog) {
 			start := time.Now()
 			obj, err := c.Get(t.Context(), key, client.GetOptions{})
 			var value string
@@ -78,66 +93,67 @@ func TestHedgedReads(t *testing.T) {
 			}
 			took := time.Since(start)
 			time.Sleep(time.Millisecond) // sleep-ok: in the bubble of cluster
-			seen, _ := l.take()
+			seen, _ := l.drain()
 			if seen != tc.seen || value != tc.value || took != tc.took {
 				t.Errorf("%s: seen by %q, got %q after %v (%v)", tc.name, seen, value, took, err)
 			}
-			if _, ok := off.Load(tc.off); ok != (tc.off != "") {
-				t.Errorf("%s: the request to %q was called off: %t", tc.name, tc.off, ok)
+			if _, ok := canceled.Load(tc.off); ok != (tc.off != "") {
+				t.Errorf("%s: the request to %q was canceled: %t", tc.name, tc.off, ok)
 			}
 		})
 	}
 }
 
-// When neither of the two can answer, it goes on elsewhere, and the server's word is kept.
-func TestHedgedReadsGoOn(t *testing.T) {
+// If both hedged requests fail, the read moves to a third endpoint. Without one, the node's 503
+// takes precedence over a broken connection.
+func TestHedgedReadFailsOver(t *testing.T) {
 	const ms = time.Millisecond
-	var off sync.Map
-	slowlyBroken := func(l *log) http.HandlerFunc {
+	var canceled sync.Map
+	slowlyBroken := func(l *requestLog) http.HandlerFunc {
 		return func(w http.ResponseWriter, r *http.Request) {
 			l.add("a", r)
 			<-time.After(50 * ms)
 			panic(http.ErrAbortHandler)
 		}
 	}
-	nodes := map[string]func(*log) http.HandlerFunc{"a": takes(50*ms, 503, "a", &off), "b": takes(5*ms, 503, "b", &off), "c": takes(0, 200, "c", &off)}
-	cluster(t, client.Config{HedgeAfter: 20 * ms}, nodes, func(t *testing.T, c *client.Client, l *log) {
+	nodes := map[string]func(*requestLog) http.HandlerFunc{"a": slowNode(50*ms, 503, "a", &canceled), "b": slowNode(5*ms, 503, "b", &canceled), "c": slowNode(0, 200, "c", &canceled)}
+	withCluster(t, client.Config{HedgeAfter: 20 * ms}, nodes, func(t *testing.T, c *client.Client, l *requestLog) {
 		if _, err := c.Get(t.Context(), key, client.GetOptions{}); err != nil {
 			t.Error(err)
 		}
-		if seen, _ := l.take(); seen != "a b c" {
+		if seen, _ := l.drain(); seen != "a b c" {
 			t.Errorf("seen by %s", seen)
 		}
 	})
 	delete(nodes, "c")
 	nodes["a"] = slowlyBroken
-	cluster(t, client.Config{HedgeAfter: 20 * ms}, nodes, func(t *testing.T, c *client.Client, l *log) {
+	withCluster(t, client.Config{HedgeAfter: 20 * ms}, nodes, func(t *testing.T, c *client.Client, l *requestLog) {
 		_, err := c.Get(t.Context(), key, client.GetOptions{})
 		if _, ok := errors.AsType[*client.QuorumError](err); !ok {
 			t.Error(err)
 		}
-		if seen, _ := l.take(); seen != "a b" || c.Health()[0].Failures != 1 {
+		if seen, _ := l.drain(); seen != "a b" || c.Health()[0].Failures != 1 {
 			t.Errorf("seen by %s, health %+v", seen, c.Health())
 		}
 	})
 }
 
-// Only reads are sent twice, and only to an endpoint that is well.
-func TestWhatIsNotHedged(t *testing.T) {
-	var off sync.Map
-	nodes := map[string]func(*log) http.HandlerFunc{"a": takes(time.Second, 204, "a", &off), "b": takes(time.Second, 204, "b", &off)}
+// Only reads are hedged, and only to a healthy endpoint.
+func TestOnlyReadsAreHedgedToHealthyEndpoints(t *testing.T) {
+	var canceled sync.Map
+	nodes := map[string]func(*requestLog) http.HandlerFunc{"a": slowNode(time.Second, 204, "a", &canceled), "b": slowNode(time.Second, 204, "b", &canceled)}
 	cfg := client.Config{HedgeAfter: time.Millisecond}
-	cluster(t, cfg, nodes, func(t *testing.T, c *client.Client, l *log) {
+	withCluster(t, cfg, nodes, func(t *testing.T, c *client.Client, l *requestLog) {
 		_, _ = c.Put(t.Context(), key, client.Value{}, client.PutOptions{})
 		_, _ = c.Delete(t.Context(), key, client.DeleteOptions{Context: "c"})
 		_ = c.SetProperties(t.Context(), client.Bucket{Name: "b"}, nil)
-		if seen, _ := l.take(); len(strings.Fields(seen)) != 3 {
+		if seen, _ := l.drain(); len(strings.Fields(seen)) != 3 {
 			t.Errorf("seen by %s", seen)
 		}
 	})
 	nodes["b"] = nil
-	cluster(t, cfg, nodes, func(t *testing.T, c *client.Client, l *log) {
-		for range 3 { // the second finds b refusing
+	withCluster(t, cfg, nodes, func(t *testing.T, c *client.Client, l *requestLog) {
+		for range 3 { // these reads find that b refuses connections
 			_, _ = c.Get(t.Context(), key, client.GetOptions{})
 		}
 		start := time.Now()
@@ -146,7 +162,7 @@ func TestWhatIsNotHedged(t *testing.T) {
 			t.Errorf("%v after %v, health %+v", err, time.Since(start), h)
 		}
 	})
-	cluster(t, cfg, map[string]func(*log) http.HandlerFunc{"a": takes(time.Second, 200, "a", &off)}, func(t *testing.T, c *client.Client, _ *log) {
+	withCluster(t, cfg, map[string]func(*requestLog) http.HandlerFunc{"a": slowNode(time.Second, 200, "a", &canceled)}, func(t *testing.T, c *client.Client, _ *requestLog) {
 		if _, err := c.Get(t.Context(), key, client.GetOptions{}); err != nil {
 			t.Errorf("one endpoint: %v", err)
 		}
@@ -154,9 +170,9 @@ func TestWhatIsNotHedged(t *testing.T) {
 }
 
 func TestHedgedReadsEndWithTheirContext(t *testing.T) {
-	var off sync.Map
-	nodes := map[string]func(*log) http.HandlerFunc{"a": takes(time.Hour, 200, "a", &off), "b": takes(time.Hour, 200, "b", &off)}
-	cluster(t, client.Config{HedgeAfter: time.Millisecond}, nodes, func(t *testing.T, c *client.Client, _ *log) {
+	var canceled sync.Map
+	nodes := map[string]func(*requestLog) http.HandlerFunc{"a": slowNode(time.Hour, 200, "a", &canceled), "b": slowNode(time.Hour, 200, "b", &canceled)}
+	withCluster(t, client.Config{HedgeAfter: time.Millisecond}, nodes, func(t *testing.T, c *client.Client, _ *requestLog) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		start := time.Now()
@@ -172,58 +188,59 @@ func TestHedgedReadsEndWithTheirContext(t *testing.T) {
 	})
 }
 
-// An endpoint that keeps losing is left alone: with it the delay would be part of every second read.
-func TestHangingEndpointIsLeftAloneByHedgedReads(t *testing.T) {
-	var off sync.Map
-	nodes := map[string]func(*log) http.HandlerFunc{"a": takes(time.Hour, 200, "a", &off), "b": takes(0, 200, "b", &off)}
-	cluster(t, client.Config{HedgeAfter: 10 * time.Millisecond, Cooldown: time.Minute}, nodes, func(t *testing.T, c *client.Client, l *log) {
+// An endpoint that is repeatedly overtaken enters a cooldown. Otherwise, every second read would
+// pay the hedging delay.
+func TestOvertakenEndpointEntersCooldown(t *testing.T) {
+	var canceled sync.Map
+	nodes := map[string]func(*requestLog) http.HandlerFunc{"a": slowNode(time.Hour, 200, "a", &canceled), "b": slowNode(0, 200, "b", &canceled)}
+	withCluster(t, client.Config{HedgeAfter: 10 * time.Millisecond, Cooldown: time.Minute}, nodes, func(t *testing.T, c *client.Client, l *requestLog) {
 		for range 30 {
 			if _, err := c.Get(t.Context(), key, client.GetOptions{}); err != nil {
 				t.Fatal(err)
 			}
 		}
-		seen, _ := l.take()
+		seen, _ := l.drain()
 		if n := strings.Count(seen, "a"); n != 3 {
-			t.Errorf("a was asked %d times: %s", n, seen)
+			t.Errorf("a received %d requests: %s", n, seen)
 		}
 	})
 }
 
-// When a rest ends one caller finds out how things are; the others do not wait with it.
-func TestOneCallerTriesAnEndpointAgain(t *testing.T) {
-	var off sync.Map
-	nodes := map[string]func(*log) http.HandlerFunc{"a": takes(time.Hour, 204, "a", &off), "b": takes(0, 204, "b", &off)}
-	cluster(t, client.Config{Timeout: time.Second, Cooldown: 10 * time.Second}, nodes, func(t *testing.T, c *client.Client, l *log) {
+// When a cooldown ends, one call tests the endpoint, and the other calls use other endpoints.
+func TestOneCallTestsEndpointAfterCooldown(t *testing.T) {
+	var canceled sync.Map
+	nodes := map[string]func(*requestLog) http.HandlerFunc{"a": slowNode(time.Hour, 204, "a", &canceled), "b": slowNode(0, 204, "b", &canceled)}
+	withCluster(t, client.Config{Timeout: time.Second, Cooldown: 10 * time.Second}, nodes, func(t *testing.T, c *client.Client, l *requestLog) {
 		put := func() { _, _ = c.Put(t.Context(), key, client.Value{}, client.PutOptions{}) }
-		put() // a hangs, b stores
+		put() // a hangs, and b stores the value
 		if h := c.Health(); h[0].Failures != 1 || h[0].URL != "http://a:1" || time.Until(h[0].RestsUntil) != 10*time.Second || h[1].Failures != 0 {
 			t.Errorf("health %+v", h)
 		}
 		time.Sleep(11 * time.Second) // sleep-ok: in the bubble of cluster
-		l.take()
+		l.drain()
 		var wg sync.WaitGroup
 		for range 10 {
 			wg.Go(put)
 		}
 		wg.Wait()
-		if seen, _ := l.take(); strings.Count(seen, "a") != 1 || strings.Count(seen, "b") != 10 {
+		if seen, _ := l.drain(); strings.Count(seen, "a") != 1 || strings.Count(seen, "b") != 10 {
 			t.Errorf("seen by %s", seen)
 		}
 	})
 }
 
-// A node that starts or stops answers at once, but takes no requests for a while.
-func TestNodeThatIsNotReadyRests(t *testing.T) {
-	nodes := map[string]func(*log) http.HandlerFunc{
-		"a": status(503, "this node is not ready: it has not joined a cluster yet; wait until /readyz returns 200\n")("a"), "b": status(204, "")("b"),
+// A node that is starting or stopping responds quickly, but will reject requests for a while.
+func TestNotReadyNodeEntersCooldown(t *testing.T) {
+	nodes := map[string]func(*requestLog) http.HandlerFunc{
+		"a": statusNode(503, "this node is not ready: it has not joined a cluster yet; wait until /readyz returns 200\n")("a"), "b": statusNode(204, "")("b"),
 	}
-	cluster(t, client.Config{}, nodes, func(t *testing.T, c *client.Client, l *log) {
+	withCluster(t, client.Config{}, nodes, func(t *testing.T, c *client.Client, l *requestLog) {
 		for range 5 {
 			if _, err := c.Put(t.Context(), key, client.Value{}, client.PutOptions{}); err != nil {
 				t.Fatal(err)
 			}
 		}
-		if seen, _ := l.take(); seen != "a b b b b b" {
+		if seen, _ := l.drain(); seen != "a b b b b b" {
 			t.Errorf("seen by %s", seen)
 		}
 	})

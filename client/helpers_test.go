@@ -13,7 +13,7 @@ import (
 	"cartwheel/client"
 )
 
-// newClient returns a client that is closed with the test.
+// newClient returns a client that is closed when the test ends.
 func newClient(t testing.TB, cfg client.Config) *client.Client {
 	t.Helper()
 	c, err := client.New(cfg)
@@ -32,7 +32,7 @@ func asNode(h http.HandlerFunc) http.HandlerFunc {
 	}
 }
 
-// serve starts a server and returns a client of it.
+// serve starts a fake node with the handler h, and returns a client for it that does not retry.
 func serve(t testing.TB, h http.HandlerFunc) *client.Client {
 	t.Helper()
 	srv := httptest.NewServer(asNode(h))
@@ -40,8 +40,8 @@ func serve(t testing.TB, h http.HandlerFunc) *client.Client {
 	return newClient(t, client.Config{Endpoints: []string{srv.URL}, Retries: -1})
 }
 
-// multipartBody writes siblings as the interface describes: each part preceded by a line break
-// and the boundary, values raw.
+// multipartBody encodes siblings as a node does. Each part is preceded by a line break and the
+// boundary, and values are not escaped.
 func multipartBody(boundary string, parts ...string) string {
 	var b strings.Builder
 	for _, p := range parts {
@@ -123,7 +123,8 @@ func (n *pipeNet) dial(ctx context.Context, network, addr string) (net.Conn, err
 	}
 }
 
-// client returns an HTTP client over the network and a function that ends it.
+// client returns an HTTP client that uses this network, and a function that closes its idle
+// connections.
 func (n *pipeNet) client() (*http.Client, func()) {
 	tr := &http.Transport{DialContext: n.dial}
 	return &http.Client{Transport: tr}, tr.CloseIdleConnections

@@ -16,12 +16,12 @@ import (
 	"cartwheel/client"
 )
 
-// A node carries out a part of a batch and dies; whatever comes of the repetition, the rest may
-// have been carried out.
-func TestRepeatedBatchStaysInDoubt(t *testing.T) {
+// A node executes part of a batch and crashes. If the retry fails in any way, the outcome of the
+// remaining operations is unknown.
+func TestFailedBatchRetryIsIndeterminate(t *testing.T) {
 	for name, then := range map[string]func(w http.ResponseWriter){
-		"no room":     func(w http.ResponseWriter) { w.WriteHeader(http.StatusServiceUnavailable) },
-		"a refusal":   func(w http.ResponseWriter) { w.WriteHeader(http.StatusNotFound) },
+		"overloaded":  func(w http.ResponseWriter) { w.WriteHeader(http.StatusServiceUnavailable) },
+		"rejected":    func(w http.ResponseWriter) { w.WriteHeader(http.StatusNotFound) },
 		"unreachable": nil,
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -45,9 +45,9 @@ func TestRepeatedBatchStaysInDoubt(t *testing.T) {
 					return transport.RoundTrip(r)
 				}),
 			}})
-			got, err := c.BatchDo(t.Context(), client.Bucket{Name: "b"}, puts(3), client.BatchOptions{})
-			if _, doubt := errors.AsType[*client.IndeterminateError](err); !doubt || requests.Load() < 2 {
-				t.Errorf("%v leaves no doubt", err)
+			got, err := c.BatchDo(t.Context(), client.Bucket{Name: "b"}, putOps(3), client.BatchOptions{})
+			if _, indeterminate := errors.AsType[*client.IndeterminateError](err); !indeterminate || requests.Load() < 2 {
+				t.Errorf("got %v, want an IndeterminateError after a retry", err)
 			}
 			if got[0].Err != nil || got[1].Err != err || got[2].Err != err {
 				t.Errorf("%v, %v, %v", got[0].Err, got[1].Err, got[2].Err)
@@ -56,33 +56,34 @@ func TestRepeatedBatchStaysInDoubt(t *testing.T) {
 	}
 }
 
-// What the caller calls off says nothing about the endpoint.
-func TestCalledOffBatchBlamesNoEndpoint(t *testing.T) {
-	halfAnAnswer := func(*log) http.HandlerFunc {
+// A batch that the caller cancels does not count as a failure of the endpoint.
+func TestCanceledBatchIsNotEndpointFailure(t *testing.T) {
+	partialResponse := func(*requestLog) http.HandlerFunc {
 		return func(w http.ResponseWriter, r *http.Request) {
 			_, _ = io.WriteString(w, `{"key":"0","status":204}`+"\n")
 			_ = http.NewResponseController(w).Flush()
 			<-r.Context().Done()
 		}
 	}
-	cluster(t, client.Config{}, map[string]func(*log) http.HandlerFunc{"a": halfAnAnswer}, func(t *testing.T, c *client.Client, _ *log) {
+	withCluster(t, client.Config{}, map[string]func(*requestLog) http.HandlerFunc{"a": partialResponse}, func(t *testing.T, c *client.Client, _ *requestLog) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		got, err := c.BatchDo(ctx, client.Bucket{Name: "b"}, puts(2), client.BatchOptions{})
-		if _, doubt := errors.AsType[*client.IndeterminateError](err); !doubt || got[0].Err != nil || !errors.Is(err, context.DeadlineExceeded) {
-			t.Errorf("called off: %+v, %v", got[0], err)
+		got, err := c.BatchDo(ctx, client.Bucket{Name: "b"}, putOps(2), client.BatchOptions{})
+		if _, indeterminate := errors.AsType[*client.IndeterminateError](err); !indeterminate || got[0].Err != nil || !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("canceled: %+v, %v", got[0], err)
 		}
 		if h := c.Health()[0]; h.Failures != 0 || !h.RestsUntil.IsZero() {
-			t.Errorf("the endpoint answered, and yet %+v", h)
+			t.Errorf("the cancellation counted as a failure: %+v", h)
 		}
 	})
 }
 
-// A node that serves nobody knows nothing of what another one may have stored.
-func TestNotReadyHidesNothing(t *testing.T) {
+// A 503 from a node that is not ready must not hide the failure of an attempt at another node,
+// which may have stored the write.
+func TestNotReadyDoesNotHideEarlierFailure(t *testing.T) {
 	const starting = "this node is not ready: it has not joined a cluster yet; wait until /readyz returns 200\n"
 
-	notReady, unmet := status(503, starting), status(503, "DW-value unsatisfied: 1/2\nThe write may have been stored on fewer replicas than requested and may still become visible.\n")
+	notReady, unmet := statusNode(503, starting), statusNode(503, "DW-value unsatisfied: 1/2\nThe write may have been stored on fewer replicas than requested and may still become visible.\n")
 	for _, tc := range []struct {
 		name  string
 		nodes nodes
@@ -90,45 +91,45 @@ func TestNotReadyHidesNothing(t *testing.T) {
 		doubt bool
 	}{
 		{"a missed quorum", nodes{"a": unmet("a"), "b": notReady("b")}, "DW-value unsatisfied: 1/2", false},
-		{"a missed quorum after it", nodes{"a": notReady("a"), "b": unmet("b")}, "DW-value unsatisfied: 1/2", false},
-		{"an answer that broke off", nodes{"a": func(l *log) http.HandlerFunc { return breaksOff(l, "a") }, "b": notReady("b")}, "EOF", true},
-		{"nothing", nodes{"a": nil, "b": notReady("b")}, "not ready", false},
-		{"nothing of two", nodes{"a": notReady("a"), "b": notReady("b")}, "not ready", false},
+		{"not ready, then a missed quorum", nodes{"a": notReady("a"), "b": unmet("b")}, "DW-value unsatisfied: 1/2", false},
+		{"a broken connection", nodes{"a": func(l *requestLog) http.HandlerFunc { return abortHandler(l, "a") }, "b": notReady("b")}, "EOF", true},
+		{"a refused connection", nodes{"a": nil, "b": notReady("b")}, "not ready", false},
+		{"no node is ready", nodes{"a": notReady("a"), "b": notReady("b")}, "not ready", false},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			cluster(t, client.Config{}, tc.nodes, func(t *testing.T, c *client.Client, _ *log) {
+			withCluster(t, client.Config{}, tc.nodes, func(t *testing.T, c *client.Client, _ *requestLog) {
 				_, err := c.Put(t.Context(), key, client.Value{}, client.PutOptions{})
-				_, doubt := errors.AsType[*client.IndeterminateError](err)
-				if doubt != tc.doubt || err == nil || !strings.Contains(err.Error(), tc.says) {
-					t.Errorf("%v: in doubt %t, want %t and %q", err, doubt, tc.doubt, tc.says)
+				_, indeterminate := errors.AsType[*client.IndeterminateError](err)
+				if indeterminate != tc.doubt || err == nil || !strings.Contains(err.Error(), tc.says) {
+					t.Errorf("%v: indeterminate %t, want %t and %q", err, indeterminate, tc.doubt, tc.says)
 				}
 			})
 		})
 	}
 }
 
-// A node that refuses a repetition does not know what came of the first attempt elsewhere.
-func TestRefusedRepetitionStaysInDoubt(t *testing.T) {
-	broken := func(l *log) http.HandlerFunc { return breaksOff(l, "a") }
+// A node that rejects a retry does not know the outcome of the first attempt at another node.
+func TestRejectedRetryIsIndeterminate(t *testing.T) {
+	broken := func(l *requestLog) http.HandlerFunc { return abortHandler(l, "a") }
 	condition := client.Conditions{IfNoneMatch: "*"}
 	for _, tc := range []struct {
 		name       string
-		first      func(*log) http.HandlerFunc
+		first      func(*requestLog) http.HandlerFunc
 		status     int
 		body       string
 		conditions client.Conditions
 		doubt      bool
 	}{
-		{"a type that it does not know yet", broken, 404, "Unknown bucket type: t", client.Conditions{}, true},
+		{"an unknown bucket type", broken, 404, "Unknown bucket type: t", client.Conditions{}, true},
 		{"too many siblings", broken, 409, "the object has too many siblings\n", client.Conditions{}, true},
 		{"a context is required", broken, 428, "\n", client.Conditions{}, true},
-		{"a condition, which it judges for both", broken, 412, "\n", condition, false},
-		{"nothing was sent before", nil, 404, "Unknown bucket type: t", client.Conditions{}, false},
-		{"nobody executed anything", status(503, "this node is not ready: it has no ring yet\n")("a"), 409, "\n", client.Conditions{}, false},
+		{"a failed condition covers both attempts", broken, 412, "\n", condition, false},
+		{"the first attempt was never sent", nil, 404, "Unknown bucket type: t", client.Conditions{}, false},
+		{"the first node was not ready", statusNode(503, "this node is not ready: it has no ring yet\n")("a"), 409, "\n", client.Conditions{}, false},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			nodes := map[string]func(*log) http.HandlerFunc{"a": tc.first, "b": status(tc.status, tc.body)("b")}
-			cluster(t, client.Config{}, nodes, func(t *testing.T, c *client.Client, _ *log) {
+			nodes := map[string]func(*requestLog) http.HandlerFunc{"a": tc.first, "b": statusNode(tc.status, tc.body)("b")}
+			withCluster(t, client.Config{}, nodes, func(t *testing.T, c *client.Client, _ *requestLog) {
 				for _, write := range []func() error{
 					func() error {
 						_, err := c.Put(t.Context(), key, client.Value{}, client.PutOptions{Conditions: tc.conditions})
@@ -143,9 +144,9 @@ func TestRefusedRepetitionStaysInDoubt(t *testing.T) {
 					if h := c.Health()[0]; !h.RestsUntil.IsZero() {
 						time.Sleep(time.Until(h.RestsUntil)) // sleep-ok: in the bubble of cluster; the next one begins there again
 					}
-					_, doubt := errors.AsType[*client.IndeterminateError](err)
-					if _, refused := errors.AsType[*client.StatusError](err); doubt != tc.doubt || !refused {
-						t.Errorf("%v: in doubt %t, want %t", err, doubt, tc.doubt)
+					_, indeterminate := errors.AsType[*client.IndeterminateError](err)
+					if _, refused := errors.AsType[*client.StatusError](err); indeterminate != tc.doubt || !refused {
+						t.Errorf("%v: indeterminate %t, want %t", err, indeterminate, tc.doubt)
 					}
 				}
 			})
@@ -153,9 +154,9 @@ func TestRefusedRepetitionStaysInDoubt(t *testing.T) {
 	}
 }
 
-// A request id names a write of a key. Where the server chooses the key, it would choose another
-// one at the second attempt.
-func TestCreateUnderARequestIDIsDoneOnce(t *testing.T) {
+// A request id is scoped to one key, so a retried Create would generate a second key. Create must
+// send the id as an idempotency key instead.
+func TestCreateWithRequestIDCreatesOneKey(t *testing.T) {
 	const id = "00112233445566778899aabbccddeeff"
 	created := map[string]bool{}
 	c := serve(t, func(w http.ResponseWriter, r *http.Request) {
@@ -173,16 +174,16 @@ func TestCreateUnderARequestIDIsDoneOnce(t *testing.T) {
 		}
 	}
 	if len(created) != 1 {
-		t.Errorf("one write has made the keys %v", created)
+		t.Errorf("one write created the keys %v", created)
 	}
 	_, _, err := c.Create(t.Context(), client.Bucket{Name: "b"}, client.Value{}, client.PutOptions{RequestID: id, IdempotencyKey: "x"})
 	if !errors.Is(err, client.ErrBadRequest) {
-		t.Errorf("two names: %v", err)
+		t.Errorf("both a request id and an idempotency key: %v", err)
 	}
 }
 
-// Requests that follow each other need one connection.
-func TestConnectionsAreKept(t *testing.T) {
+// Sequential requests share one connection.
+func TestConnectionsAreReused(t *testing.T) {
 	streamed := func(w http.ResponseWriter, lines ...string) {
 		for _, line := range lines {
 			_, _ = io.WriteString(w, line+"\n")
@@ -200,7 +201,7 @@ func TestConnectionsAreKept(t *testing.T) {
 		default:
 			w.WriteHeader(http.StatusNoContent)
 		}
-		<-time.After(time.Millisecond) // the end of the body comes for itself
+		<-time.After(time.Millisecond) // makes the end of the body arrive separately
 	}))
 	srv.Config.ConnState = func(_ net.Conn, s http.ConnState) {
 		if s == http.StateNew {
@@ -212,7 +213,7 @@ func TestConnectionsAreKept(t *testing.T) {
 	c := newClient(t, client.Config{Endpoints: []string{srv.URL}})
 	for name, request := range map[string]func() error{
 		"batch": func() error {
-			_, err := c.BatchDo(t.Context(), client.Bucket{Name: "b"}, puts(2), client.BatchOptions{})
+			_, err := c.BatchDo(t.Context(), client.Bucket{Name: "b"}, putOps(2), client.BatchOptions{})
 			return err
 		},
 		"list": func() error {

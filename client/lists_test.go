@@ -19,15 +19,15 @@ import (
 	"cartwheel/client"
 )
 
-// lister answers lists of sorted names as a node does: a few in each object of a stream, the
-// last object empty. breakAfter > 0: the stream is cut off after so many names.
-type lister struct {
+// listNode is a fake node that lists sorted names. A stream has three names per chunk, and ends
+// with an empty chunk. If breakAfter is positive, the stream is aborted after that many names.
+type listNode struct {
 	names      []string
 	breakAfter int
-	ending     string // in place of the last object and the end
+	ending     string // if set, replaces the final chunk
 }
 
-func (l *lister) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (l *listNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	q := r.URL.Query()
 	noun := "keys"
 	if strings.HasSuffix(r.URL.Path, "/buckets") {
@@ -65,7 +65,7 @@ func (l *lister) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			}
 			_, _ = io.WriteString(w, text(chunk)+"}")
 			if i == 0 {
-				_, _ = io.WriteString(w, text(nil)+"}") // a sign of life
+				_, _ = io.WriteString(w, text(nil)+"}") // a keep-alive
 			}
 		}
 		if l.ending != "" {
@@ -78,14 +78,14 @@ func (l *lister) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-func (l *lister) node(log *log, name string) http.HandlerFunc {
+func (l *listNode) withLog(log *requestLog, name string) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		log.add(name, r)
 		l.ServeHTTP(w, r)
 	}
 }
 
-// collect returns the names up to the first error.
+// collect returns the names that seq yields before its first error, and that error.
 func collect(seq func(func(string, error) bool)) (names []string, err error) {
 	for name, e := range seq {
 		if e != nil {
@@ -100,7 +100,7 @@ var someNames = []string{"", "a", "a b", "a+b", "a/b", "a\x00", "+%", "b%41", "b
 
 func TestListsKeepEveryByteOfTheNames(t *testing.T) {
 	var got string
-	l := &lister{names: slices.Sorted(slices.Values(someNames))}
+	l := &listNode{names: slices.Sorted(slices.Values(someNames))}
 	c := serve(t, func(w http.ResponseWriter, r *http.Request) {
 		got = r.URL.EscapedPath()
 		l.ServeHTTP(w, r)
@@ -138,7 +138,7 @@ func TestListsKeepEveryByteOfTheNames(t *testing.T) {
 	}
 }
 
-func TestListsRefuseBadOptions(t *testing.T) {
+func TestListsRejectInvalidOptions(t *testing.T) {
 	c := serve(t, func(http.ResponseWriter, *http.Request) { t.Error("the request was sent") })
 	ctx, b := t.Context(), client.Bucket{Name: "b"}
 	_, noBucket := collect(c.Keys(ctx, client.Bucket{}, client.ListOptions{}))
@@ -153,19 +153,19 @@ func TestListsRefuseBadOptions(t *testing.T) {
 	}
 }
 
-// Less than the whole list is never the end of a loop without an error.
-func TestShortListsAreErrors(t *testing.T) {
+// An incomplete list always ends with an error.
+func TestIncompleteListsAreErrors(t *testing.T) {
 	for name, tc := range map[string]struct{ ending, want string }{
-		"an error of the server":    {`{"error":"partition 7 (of 256) cannot be listed completely at the moment"}`, "partition 7"},
-		"its time ran out":          {`{"error":"timeout"}`, "timeout"},
-		"the last object missing":   {" ", "is truncated"},
-		"cut in an object":          {`{"keys":["x`, "is truncated"},
-		"no JSON":                   {`{"keys":["x"]}<html>`, "invalid character"},
-		"a name that is not coded":  {`{"keys":["%zz"]}{"keys":[]}`, "percent-encoded"},
-		"an object without a list":  {`{}`, "is truncated"},
-		"an object of another kind": {`{"buckets":[]}`, "is truncated"},
+		"an error of the server":   {`{"error":"partition 7 (of 256) cannot be listed completely at the moment"}`, "partition 7"},
+		"a server timeout":         {`{"error":"timeout"}`, "timeout"},
+		"no final chunk":           {" ", "is truncated"},
+		"truncated in a chunk":     {`{"keys":["x`, "is truncated"},
+		"no JSON":                  {`{"keys":["x"]}<html>`, "invalid character"},
+		"invalid percent-encoding": {`{"keys":["%zz"]}{"keys":[]}`, "percent-encoded"},
+		"a chunk without a list":   {`{}`, "is truncated"},
+		"buckets instead of keys":  {`{"buckets":[]}`, "is truncated"},
 	} {
-		l := &lister{names: []string{"a", "b", "c", "d"}, ending: tc.ending}
+		l := &listNode{names: []string{"a", "b", "c", "d"}, ending: tc.ending}
 		c := serve(t, l.ServeHTTP)
 		names, err := collect(c.Keys(t.Context(), client.Bucket{Name: "b"}, client.ListOptions{}))
 		short, ok := errors.AsType[*client.ListError](err)
@@ -175,14 +175,16 @@ func TestShortListsAreErrors(t *testing.T) {
 	}
 }
 
-// A sorted list goes on at another endpoint where it broke off; an unsorted one cannot.
-func TestBrokenListsGoOn(t *testing.T) {
+// An interrupted list is resumed on another endpoint only if it is sorted.
+func TestInterruptedListIsResumed(t *testing.T) {
 	all := strings.Split("a b c d e f g h i j k l", " ")
-	nodes := func(n ...int) map[string]func(*log) http.HandlerFunc {
-		m := map[string]func(*log) http.HandlerFunc{}
+	nodes := func(n ...int) map[string]func(*requestLog) http.HandlerFunc {
+		m := map[string]func(*requestLog) http.HandlerFunc{}
 		for i, breakAfter := range n {
 			name := string(rune('a' + i))
-			m[name] = func(l *log) http.HandlerFunc { return (&lister{names: all, breakAfter: breakAfter}).node(l, name) }
+			m[name] = func(l *requestLog) http.HandlerFunc {
+				return (&listNode{names: all, breakAfter: breakAfter}).withLog(l, name)
+			}
 		}
 		return m
 	}
@@ -190,37 +192,37 @@ func TestBrokenListsGoOn(t *testing.T) {
 		name   string
 		opts   client.ListOptions
 		breaks []int
-		want   int // names
+		want   int // the number of names
 		seen   string
 	}{
 		{"sorted", client.ListOptions{Sorted: true}, []int{3, 3, 3}, 12, "a b c a"},
 		{"limited", client.ListOptions{Limit: 7}, []int{3, 3, 0}, 7, "a b c"},
-		{"a limit that is met when it breaks", client.ListOptions{Limit: 3}, []int{3, 0}, 3, "a"},
+		{"the limit is reached before the interruption", client.ListOptions{Limit: 3}, []int{3, 0}, 3, "a"},
 		{"unsorted", client.ListOptions{}, []int{6, 0}, 6, "a"},
 	} {
-		cluster(t, client.Config{}, nodes(tc.breaks...), func(t *testing.T, c *client.Client, l *log) {
+		withCluster(t, client.Config{}, nodes(tc.breaks...), func(t *testing.T, c *client.Client, l *requestLog) {
 			names, err := collect(c.Keys(t.Context(), client.Bucket{Name: "b"}, tc.opts))
-			seen, _ := l.take()
+			seen, _ := l.drain()
 			if !slices.Equal(names, all[:tc.want]) || (err == nil) != (tc.name != "unsorted") || seen != tc.seen {
 				t.Errorf("%s: seen by %s, got %q, %v", tc.name, seen, names, err)
 			}
 		})
 	}
-	// Progress counts: only attempts without a new name are few.
+	// Only attempts that yield no new name count towards Retries.
 	long := strings.Split(strings.Repeat("x", 40), "")
 	for i := range long {
 		long[i] = fmt.Sprintf("%02d", i)
 	}
-	cluster(t, client.Config{Retries: 1}, map[string]func(*log) http.HandlerFunc{
-		"a": func(l *log) http.HandlerFunc { return (&lister{names: long, breakAfter: 3}).node(l, "a") },
-	}, func(t *testing.T, c *client.Client, l *log) {
+	withCluster(t, client.Config{Retries: 1}, map[string]func(*requestLog) http.HandlerFunc{
+		"a": func(l *requestLog) http.HandlerFunc { return (&listNode{names: long, breakAfter: 3}).withLog(l, "a") },
+	}, func(t *testing.T, c *client.Client, l *requestLog) {
 		names, err := collect(c.Keys(t.Context(), client.Bucket{Name: "b"}, client.ListOptions{Sorted: true}))
-		if seen, _ := l.take(); err != nil || !slices.Equal(names, long) || len(strings.Fields(seen)) != 14 {
-			t.Errorf("a list that breaks off often: seen by %s, got %q, %v", seen, names, err)
+		if seen, _ := l.drain(); err != nil || !slices.Equal(names, long) || len(strings.Fields(seen)) != 14 {
+			t.Errorf("a list that is often interrupted: seen by %s, got %q, %v", seen, names, err)
 		}
 	})
-	cluster(t, client.Config{Retries: 2}, map[string]func(*log) http.HandlerFunc{
-		"a": func(l *log) http.HandlerFunc {
+	withCluster(t, client.Config{Retries: 2}, map[string]func(*requestLog) http.HandlerFunc{
+		"a": func(l *requestLog) http.HandlerFunc {
 			return func(w http.ResponseWriter, r *http.Request) {
 				l.add("a", r)
 				_, _ = io.WriteString(w, `{"keys":[]}`)
@@ -228,24 +230,24 @@ func TestBrokenListsGoOn(t *testing.T) {
 				panic(http.ErrAbortHandler)
 			}
 		},
-	}, func(t *testing.T, c *client.Client, l *log) {
+	}, func(t *testing.T, c *client.Client, l *requestLog) {
 		_, err := collect(c.Keys(t.Context(), client.Bucket{Name: "b"}, client.ListOptions{}))
-		if seen, _ := l.take(); err == nil || seen != "a a a" {
-			t.Errorf("a list that never comes on: seen by %s, %v", seen, err)
+		if seen, _ := l.drain(); err == nil || seen != "a a a" {
+			t.Errorf("a list that makes no progress: seen by %s, %v", seen, err)
 		}
 	})
 }
 
-// Which answers before the first name lead to another endpoint.
-func TestListsBeginElsewhere(t *testing.T) {
-	list := func(l *log) http.HandlerFunc { return (&lister{names: []string{"x"}}).node(l, "b") }
-	busy := status(503, "no member can list partitions 3-5 of 256 completely now\n")("a")
-	cluster(t, client.Config{}, map[string]func(*log) http.HandlerFunc{"a": busy, "b": list}, func(t *testing.T, c *client.Client, _ *log) {
+// A 503 before the first name moves the list to another endpoint, and a 404 is final.
+func TestListFailsOverBeforeFirstName(t *testing.T) {
+	list := func(l *requestLog) http.HandlerFunc { return (&listNode{names: []string{"x"}}).withLog(l, "b") }
+	busy := statusNode(503, "no member can list partitions 3-5 of 256 completely now\n")("a")
+	withCluster(t, client.Config{}, map[string]func(*requestLog) http.HandlerFunc{"a": busy, "b": list}, func(t *testing.T, c *client.Client, _ *requestLog) {
 		if names, err := collect(c.Keys(t.Context(), client.Bucket{Name: "b"}, client.ListOptions{})); err != nil || len(names) != 1 {
 			t.Errorf("%q, %v", names, err)
 		}
 	})
-	cluster(t, client.Config{}, map[string]func(*log) http.HandlerFunc{"a": busy}, func(t *testing.T, c *client.Client, l *log) {
+	withCluster(t, client.Config{}, map[string]func(*requestLog) http.HandlerFunc{"a": busy}, func(t *testing.T, c *client.Client, l *requestLog) {
 		_, streamed := collect(c.Keys(t.Context(), client.Bucket{Name: "b"}, client.ListOptions{}))
 		_, counted := c.Count(t.Context(), client.Bucket{Name: "b"}, client.ListOptions{})
 		_, paged := c.KeysPage(t.Context(), client.Bucket{Name: "b"}, client.ListOptions{})
@@ -254,12 +256,12 @@ func TestListsBeginElsewhere(t *testing.T) {
 				t.Errorf("%s: %v", what, err)
 			}
 		}
-		if seen, _ := l.take(); seen != "a a a" {
+		if seen, _ := l.drain(); seen != "a a a" {
 			t.Errorf("seen by %s", seen)
 		}
 	})
-	unknown := status(404, "Unknown bucket type: T")("a")
-	cluster(t, client.Config{}, map[string]func(*log) http.HandlerFunc{"a": unknown}, func(t *testing.T, c *client.Client, _ *log) {
+	unknown := statusNode(404, "Unknown bucket type: T")("a")
+	withCluster(t, client.Config{}, map[string]func(*requestLog) http.HandlerFunc{"a": unknown}, func(t *testing.T, c *client.Client, _ *requestLog) {
 		_, err := collect(c.Buckets(t.Context(), "T", client.ListOptions{}))
 		if e, ok := errors.AsType[*client.StatusError](err); !ok || e.Status != 404 {
 			t.Errorf("%v", err)
@@ -267,11 +269,11 @@ func TestListsBeginElsewhere(t *testing.T) {
 	})
 }
 
-// A server that falls silent is given up, one that is slow but shows signs of life is not, and a
-// slow caller is not the server's silence.
-func TestSilentLists(t *testing.T) {
-	slow := func(pause time.Duration) map[string]func(*log) http.HandlerFunc {
-		return map[string]func(*log) http.HandlerFunc{"a": func(*log) http.HandlerFunc {
+// An idle stream is aborted, but a slow stream with keep-alives is not. The time that the caller
+// spends in its loop does not count as idle.
+func TestListIdleTimeout(t *testing.T) {
+	slow := func(pause time.Duration) map[string]func(*requestLog) http.HandlerFunc {
+		return map[string]func(*requestLog) http.HandlerFunc{"a": func(*requestLog) http.HandlerFunc {
 			return func(w http.ResponseWriter, r *http.Request) {
 				for range 5 {
 					_, _ = io.WriteString(w, `{"keys":[]}`)
@@ -286,35 +288,35 @@ func TestSilentLists(t *testing.T) {
 			}
 		}}
 	}
-	cluster(t, client.Config{Retries: -1}, slow(40*time.Second), func(t *testing.T, c *client.Client, _ *log) {
+	withCluster(t, client.Config{Retries: -1}, slow(40*time.Second), func(t *testing.T, c *client.Client, _ *requestLog) {
 		for _, err := range c.Keys(t.Context(), client.Bucket{Name: "b"}, client.ListOptions{}) {
 			if time.Sleep(3 * time.Minute); err != nil {
 				t.Errorf("slow: %v", err)
 			}
 		}
 	})
-	cluster(t, client.Config{Retries: -1}, slow(time.Hour), func(t *testing.T, c *client.Client, _ *log) {
+	withCluster(t, client.Config{Retries: -1}, slow(time.Hour), func(t *testing.T, c *client.Client, _ *requestLog) {
 		start := time.Now()
 		_, err := collect(c.Keys(t.Context(), client.Bucket{Name: "b"}, client.ListOptions{}))
 		if took := time.Since(start); err == nil || !strings.Contains(err.Error(), "stopped responding") || took != 45*time.Second {
-			t.Errorf("silent: %v after %v", err, took)
+			t.Errorf("idle: %v after %v", err, took)
 		}
 	})
-	hang := map[string]func(*log) http.HandlerFunc{
-		"a": func(l *log) http.HandlerFunc { return hangs(l, "a") },
-		"b": func(l *log) http.HandlerFunc { return (&lister{names: []string{"x"}}).node(l, "b") },
+	hang := map[string]func(*requestLog) http.HandlerFunc{
+		"a": func(l *requestLog) http.HandlerFunc { return hangHandler(l, "a") },
+		"b": func(l *requestLog) http.HandlerFunc { return (&listNode{names: []string{"x"}}).withLog(l, "b") },
 	}
-	cluster(t, client.Config{}, hang, func(t *testing.T, c *client.Client, l *log) {
+	withCluster(t, client.Config{}, hang, func(t *testing.T, c *client.Client, l *requestLog) {
 		names, err := collect(c.Keys(t.Context(), client.Bucket{Name: "b"}, client.ListOptions{}))
-		if seen, _ := l.take(); err != nil || len(names) != 1 || seen != "a b" {
-			t.Errorf("a node that does not even begin: seen by %s, %q, %v", seen, names, err)
+		if seen, _ := l.drain(); err != nil || len(names) != 1 || seen != "a b" {
+			t.Errorf("a node that never responds: seen by %s, %q, %v", seen, names, err)
 		}
 	})
 }
 
-// The caller's context and timeout end a list, and reach the server.
-func TestListsEndInTime(t *testing.T) {
-	endless := map[string]func(*log) http.HandlerFunc{"a": func(*log) http.HandlerFunc {
+// The context's deadline and ListOptions.Timeout both limit a list, and are sent to the server.
+func TestListTimeouts(t *testing.T) {
+	endless := map[string]func(*requestLog) http.HandlerFunc{"a": func(*requestLog) http.HandlerFunc {
 		return func(w http.ResponseWriter, r *http.Request) {
 			for {
 				_, _ = io.WriteString(w, `{"keys":["`+r.URL.Query().Get("timeout")+`"]}`)
@@ -336,7 +338,7 @@ func TestListsEndInTime(t *testing.T) {
 		{"timeout", "20000", 0, 20 * time.Second, 22 * time.Second},
 		{"default", "480000", 0, 0, 482 * time.Second},
 	} {
-		cluster(t, client.Config{}, endless, func(t *testing.T, c *client.Client, _ *log) {
+		withCluster(t, client.Config{}, endless, func(t *testing.T, c *client.Client, _ *requestLog) {
 			ctx, cancel := t.Context(), context.CancelFunc(func() {})
 			if tc.deadline > 0 {
 				ctx, cancel = context.WithTimeout(ctx, tc.deadline)
@@ -351,8 +353,8 @@ func TestListsEndInTime(t *testing.T) {
 	}
 }
 
-// Leaving the loop ends the request, at once and for good.
-func TestLeavingALoopEndsTheList(t *testing.T) {
+// Breaking out of the loop cancels the request immediately, and the list is not resumed.
+func TestBreakCancelsList(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var network pipeNet
 		gone := make(chan struct{})
@@ -378,12 +380,13 @@ func TestLeavingALoopEndsTheList(t *testing.T) {
 		}
 		<-gone
 		if took := time.Since(start); n != 5 || took != 0 {
-			t.Errorf("%d names, and the server wrote on for %v", n, took)
+			t.Errorf("%d names, and the server kept writing for %v", n, took)
 		}
 	})
 }
 
-// manyNames answers with a list of objects of 500 names, 100 bytes each.
+// manyNames returns a handler that streams the given number of chunks, each with 500 names of 100
+// bytes.
 func manyNames(objects int) http.HandlerFunc {
 	names := strings.Repeat(`,"`+strings.Repeat("n", 100)+`"`, 500)
 	object := []byte(`{"keys":[` + names[1:] + "]}")
@@ -397,8 +400,8 @@ func manyNames(objects int) http.HandlerFunc {
 	}
 }
 
-// The memory of a loop does not grow with the list.
-func TestListsAreNotKept(t *testing.T) {
+// The client's memory use does not grow with the length of a list.
+func TestListMemoryIsBounded(t *testing.T) {
 	const count = 60_000 // 6 MB of names
 	c := serve(t, manyNames(count/500))
 	var before, after runtime.MemStats
@@ -434,8 +437,8 @@ func BenchmarkKeys(b *testing.B) {
 	b.ReportMetric(float64(n)/b.Elapsed().Seconds(), "names/s")
 }
 
-// An answer that is no list is not taken for an empty one.
-func TestNoListIsNoEmptyPage(t *testing.T) {
+// A response without a list must not be mistaken for an empty page.
+func TestResponseWithoutListIsAnError(t *testing.T) {
 	c := serve(t, func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "{}") })
 	if p, err := c.KeysPage(t.Context(), client.Bucket{Name: "b"}, client.ListOptions{}); err == nil {
 		t.Errorf("keys: %+v", p)
@@ -445,9 +448,9 @@ func TestNoListIsNoEmptyPage(t *testing.T) {
 	}
 }
 
-// The timeout holds for the whole list, however often it is resumed.
-func TestResumedListsEndInTime(t *testing.T) {
-	slow := func(*log) http.HandlerFunc {
+// The timeout applies to the whole list, however often it is resumed.
+func TestListTimeoutSpansResumptions(t *testing.T) {
+	slow := func(*requestLog) http.HandlerFunc {
 		return func(w http.ResponseWriter, r *http.Request) {
 			_, _ = io.WriteString(w, fmt.Sprintf(`{"keys":["%s0"]}`, url.PathEscape(r.URL.Query().Get("start"))))
 			_ = http.NewResponseController(w).Flush()
@@ -458,7 +461,7 @@ func TestResumedListsEndInTime(t *testing.T) {
 			panic(http.ErrAbortHandler)
 		}
 	}
-	cluster(t, client.Config{}, map[string]func(*log) http.HandlerFunc{"a": slow}, func(t *testing.T, c *client.Client, _ *log) {
+	withCluster(t, client.Config{}, map[string]func(*requestLog) http.HandlerFunc{"a": slow}, func(t *testing.T, c *client.Client, _ *requestLog) {
 		start := time.Now()
 		names := 0
 		var failed error

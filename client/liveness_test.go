@@ -17,13 +17,14 @@ import (
 	"cartwheel/client"
 )
 
-func silent(name string) func(*log) http.HandlerFunc {
-	return func(l *log) http.HandlerFunc { return hangs(l, name) }
+// unresponsiveNode returns a node that responds neither to requests nor to probes.
+func unresponsiveNode(name string) func(*requestLog) http.HandlerFunc {
+	return func(l *requestLog) http.HandlerFunc { return hangHandler(l, name) }
 }
 
-// well answers whatever the client may ask for.
-func well(name string) func(*log) http.HandlerFunc {
-	return func(l *log) http.HandlerFunc {
+// healthyNode returns a node that responds successfully to each request of sampleCalls.
+func healthyNode(name string) func(*requestLog) http.HandlerFunc {
+	return func(l *requestLog) http.HandlerFunc {
 		return func(w http.ResponseWriter, r *http.Request) {
 			l.add(name, r)
 			_, _ = io.Copy(io.Discard, r.Body)
@@ -41,8 +42,8 @@ func well(name string) func(*log) http.HandlerFunc {
 	}
 }
 
-// calls are one of each kind of request.
-func calls(c *client.Client) map[string]func(context.Context) error {
+// sampleCalls returns one call of each kind, by name.
+func sampleCalls(c *client.Client) map[string]func(context.Context) error {
 	bucket := client.Bucket{Name: "b"}
 	return map[string]func(context.Context) error{
 		"put": func(ctx context.Context) error {
@@ -66,7 +67,7 @@ func calls(c *client.Client) map[string]func(context.Context) error {
 			return err
 		},
 		"batch": func(ctx context.Context) error {
-			_, err := c.BatchDo(ctx, bucket, puts(1), client.BatchOptions{})
+			_, err := c.BatchDo(ctx, bucket, putOps(1), client.BatchOptions{})
 			return err
 		},
 		"types": func(ctx context.Context) error {
@@ -76,13 +77,14 @@ func calls(c *client.Client) map[string]func(context.Context) error {
 	}
 }
 
-type nodes = map[string]func(*log) http.HandlerFunc
+// nodes maps the name of each fake node to the constructor of its handler.
+type nodes = map[string]func(*requestLog) http.HandlerFunc
 
-// One node of three says nothing. That costs the first call two seconds, and the others nothing.
-func TestSilentNodeCostsOneCallTwoSeconds(t *testing.T) {
-	for name := range calls(nil) {
-		cluster(t, client.Config{}, nodes{"a": silent("a"), "b": well("b"), "c": well("c")}, func(t *testing.T, c *client.Client, l *log) {
-			call := calls(c)[name]
+// One of three nodes is unresponsive. That delays the first call by two seconds, and no later call.
+func TestUnresponsiveNodeDelaysOnlyFirstCall(t *testing.T) {
+	for name := range sampleCalls(nil) {
+		withCluster(t, client.Config{}, nodes{"a": unresponsiveNode("a"), "b": healthyNode("b"), "c": healthyNode("c")}, func(t *testing.T, c *client.Client, l *requestLog) {
+			call := sampleCalls(c)[name]
 			for i := range 100 {
 				start := time.Now()
 				err := call(t.Context())
@@ -95,33 +97,34 @@ func TestSilentNodeCostsOneCallTwoSeconds(t *testing.T) {
 				}
 				time.Sleep(time.Second) // sleep-ok: in the bubble of cluster
 			}
-			if seen, _ := l.take(); strings.Count(seen, "a") != 1 {
+			if seen, _ := l.drain(); strings.Count(seen, "a") != 1 {
 				t.Errorf("%s: seen by %s", name, seen)
 			}
 		})
 	}
 }
 
-// People at a terminal do not wait for a minute.
+// With GiveUpSilent, a call fails after two seconds for each unresponsive endpoint.
 func TestGiveUpSilent(t *testing.T) {
-	for name := range calls(nil) {
-		for n, all := range map[time.Duration]nodes{1: {"a": silent("a")}, 2: {"a": silent("a"), "b": silent("b")}} {
-			cluster(t, client.Config{GiveUpSilent: true}, all, func(t *testing.T, c *client.Client, _ *log) {
+	for name := range sampleCalls(nil) {
+		for n, all := range map[time.Duration]nodes{1: {"a": unresponsiveNode("a")}, 2: {"a": unresponsiveNode("a"), "b": unresponsiveNode("b")}} {
+			withCluster(t, client.Config{GiveUpSilent: true}, all, func(t *testing.T, c *client.Client, _ *requestLog) {
 				start := time.Now()
-				err := calls(c)[name](t.Context())
+				err := sampleCalls(c)[name](t.Context())
 				if took := time.Since(start); !errors.Is(err, client.ErrUnreachable) || took != n*2*time.Second {
-					t.Errorf("%s at %d silent endpoints: %v after %v", name, n, err, took)
+					t.Errorf("%s at %d unresponsive endpoints: %v after %v", name, n, err, took)
 				}
 			})
 		}
 	}
 }
 
-// With a deadline that is shorter than it takes to know, one call is lost, and no further one.
-func TestSilentNodeAndDeadlines(t *testing.T) {
-	for name := range calls(nil) {
-		cluster(t, client.Config{}, nodes{"a": silent("a"), "b": well("b"), "c": well("c")}, func(t *testing.T, c *client.Client, _ *log) {
-			call, failed := calls(c)[name], 0
+// If the deadline is shorter than the time needed to detect an unresponsive node, only the first
+// call fails.
+func TestUnresponsiveNodeFailsOneCallWithShortDeadline(t *testing.T) {
+	for name := range sampleCalls(nil) {
+		withCluster(t, client.Config{}, nodes{"a": unresponsiveNode("a"), "b": healthyNode("b"), "c": healthyNode("c")}, func(t *testing.T, c *client.Client, _ *requestLog) {
+			call, failed := sampleCalls(c)[name], 0
 			for range 200 {
 				ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
 				if call(ctx) != nil {
@@ -137,9 +140,10 @@ func TestSilentNodeAndDeadlines(t *testing.T) {
 	}
 }
 
-// A node that is stuck, but shows that it lives, loses three deadlines in a row before it is left alone.
-func TestStuckNodeAndDeadlines(t *testing.T) {
-	cluster(t, client.Config{Cooldown: time.Minute}, nodes{"a": takes(time.Hour, 204, "a", new(sync.Map)), "b": well("b")}, func(t *testing.T, c *client.Client, _ *log) {
+// A node that hangs on requests but responds to probes enters a cooldown after three missed
+// deadlines.
+func TestHangingNodeEntersCooldownAfterMissedDeadlines(t *testing.T) {
+	withCluster(t, client.Config{Cooldown: time.Minute}, nodes{"a": slowNode(time.Hour, 204, "a", new(sync.Map)), "b": healthyNode("b")}, func(t *testing.T, c *client.Client, _ *requestLog) {
 		failed := 0
 		for range 60 {
 			ctx, cancel := context.WithTimeout(t.Context(), 500*time.Millisecond)
@@ -155,9 +159,10 @@ func TestStuckNodeAndDeadlines(t *testing.T) {
 	})
 }
 
-// Writers go on beside a silent node: each waits for it once at most.
-func TestWritersBesideASilentNode(t *testing.T) {
-	cluster(t, client.Config{}, nodes{"a": silent("a"), "b": well("b"), "c": well("c")}, func(t *testing.T, c *client.Client, l *log) {
+// Concurrent writers keep their throughput despite an unresponsive node, and each waits for that
+// node at most once.
+func TestConcurrentWritersAvoidUnresponsiveNode(t *testing.T) {
+	withCluster(t, client.Config{}, nodes{"a": unresponsiveNode("a"), "b": healthyNode("b"), "c": healthyNode("c")}, func(t *testing.T, c *client.Client, l *requestLog) {
 		var (
 			wg        sync.WaitGroup
 			start     = time.Now()
@@ -189,24 +194,25 @@ func TestWritersBesideASilentNode(t *testing.T) {
 				t.Errorf("second %d: %d writes", i, n)
 			}
 		}
-		if seen, _ := l.take(); int64(strings.Count(seen, "a")) != waited.Load() || waited.Load() > 10 {
-			t.Errorf("%d writes waited, %d were sent to the silent node", waited.Load(), strings.Count(seen, "a"))
+		if seen, _ := l.drain(); int64(strings.Count(seen, "a")) != waited.Load() || waited.Load() > 10 {
+			t.Errorf("%d writes waited, %d were sent to the unresponsive node", waited.Load(), strings.Count(seen, "a"))
 		}
 	})
 }
 
-// A node that is slow, however slow, keeps its requests: sent again, they would only make more work.
-func TestSlowNodeIsNotSilent(t *testing.T) {
-	var off sync.Map
-	cluster(t, client.Config{}, nodes{"a": takes(14*time.Second, 204, "a", &off), "b": well("b")}, func(t *testing.T, c *client.Client, l *log) {
+// A slow node keeps its requests, because resending them would only add load.
+func TestSlowNodeIsNotUnresponsive(t *testing.T) {
+	var canceled sync.Map
+	withCluster(t, client.Config{}, nodes{"a": slowNode(14*time.Second, 204, "a", &canceled), "b": healthyNode("b")}, func(t *testing.T, c *client.Client, l *requestLog) {
 		start := time.Now()
 		_, err := c.Put(t.Context(), key, client.Value{}, client.PutOptions{})
-		if seen, _ := l.take(); err != nil || seen != "a" || time.Since(start) != 14*time.Second {
-			t.Errorf("it lives: seen by %s, %v after %v", seen, err, time.Since(start))
+		if seen, _ := l.drain(); err != nil || seen != "a" || time.Since(start) != 14*time.Second {
+			t.Errorf("a slow node: seen by %s, %v after %v", seen, err, time.Since(start))
 		}
 	})
-	// So crowded that a sign of life takes longer than anyone waits, but it answers one after the other.
-	crowded := func(l *log) http.HandlerFunc {
+	// This node is too overloaded to respond to probes, but it keeps responding to requests one at
+	// a time.
+	overloaded := func(l *requestLog) http.HandlerFunc {
 		turn := make(chan struct{}, 1)
 		return func(w http.ResponseWriter, r *http.Request) {
 			l.add("a", r)
@@ -221,9 +227,9 @@ func TestSlowNodeIsNotSilent(t *testing.T) {
 			w.WriteHeader(http.StatusNoContent)
 		}
 	}
-	cluster(t, client.Config{}, nodes{"a": crowded, "b": well("b")}, func(t *testing.T, c *client.Client, l *log) {
+	withCluster(t, client.Config{}, nodes{"a": overloaded, "b": healthyNode("b")}, func(t *testing.T, c *client.Client, l *requestLog) {
 		var wg sync.WaitGroup
-		for range 60 { // half of them begin at each
+		for range 60 { // half of the writes go to each node
 			wg.Go(func() {
 				if _, err := c.Put(t.Context(), key, client.Value{}, client.PutOptions{}); err != nil {
 					t.Error(err)
@@ -231,51 +237,52 @@ func TestSlowNodeIsNotSilent(t *testing.T) {
 			})
 		}
 		wg.Wait()
-		if seen, _ := l.take(); len(strings.Fields(seen)) != 60 {
+		if seen, _ := l.drain(); len(strings.Fields(seen)) != 60 {
 			t.Errorf("60 writes were sent %d times", len(strings.Fields(seen)))
 		}
 	})
 }
 
-// A node that falls silent in the middle of a batch is left too, and the rest is carried out elsewhere.
-func TestSilenceWithinABatch(t *testing.T) {
-	begins := func(l *log) http.HandlerFunc {
+// If a node becomes unresponsive in the middle of a batch, the remaining operations move to another
+// node.
+func TestBatchFailsOverFromUnresponsiveNode(t *testing.T) {
+	begins := func(l *requestLog) http.HandlerFunc {
 		return func(w http.ResponseWriter, r *http.Request) {
 			if strings.HasSuffix(r.URL.Path, "/batch") {
 				_, _ = io.WriteString(w, `{"key":"0","status":204}`+"\n")
 				_ = http.NewResponseController(w).Flush()
 			}
-			hangs(l, "a")(w, r)
+			hangHandler(l, "a")(w, r)
 		}
 	}
-	rest := func(l *log) http.HandlerFunc {
+	rest := func(l *requestLog) http.HandlerFunc {
 		return func(w http.ResponseWriter, r *http.Request) {
 			l.add("b", r)
 			_, _ = io.WriteString(w, `{"key":"1","status":204}`+"\n")
 		}
 	}
-	cluster(t, client.Config{}, nodes{"a": begins, "b": rest}, func(t *testing.T, c *client.Client, l *log) {
+	withCluster(t, client.Config{}, nodes{"a": begins, "b": rest}, func(t *testing.T, c *client.Client, l *requestLog) {
 		start := time.Now()
-		_, err := c.BatchDo(t.Context(), client.Bucket{Name: "b"}, puts(2), client.BatchOptions{})
-		if seen, _ := l.take(); err != nil || seen != "a b" || time.Since(start).Round(time.Second) != 2*time.Second {
+		_, err := c.BatchDo(t.Context(), client.Bucket{Name: "b"}, putOps(2), client.BatchOptions{})
+		if seen, _ := l.drain(); err != nil || seen != "a b" || time.Since(start).Round(time.Second) != 2*time.Second {
 			t.Errorf("seen by %s, %v after %v", seen, err, time.Since(start))
 		}
 	})
 }
 
-// Nobody pays for finding out that a node is back.
-func TestSilentNodeComesBack(t *testing.T) {
+// A probe detects that a node has recovered, so that no call has to wait for the node.
+func TestUnresponsiveNodeRecovers(t *testing.T) {
 	var back atomic.Bool
-	a := func(l *log) http.HandlerFunc {
+	a := func(l *requestLog) http.HandlerFunc {
 		return func(w http.ResponseWriter, r *http.Request) {
 			if back.Load() {
-				well("a")(l)(w, r)
+				healthyNode("a")(l)(w, r)
 				return
 			}
-			hangs(l, "a")(w, r)
+			hangHandler(l, "a")(w, r)
 		}
 	}
-	cluster(t, client.Config{}, nodes{"a": a, "b": well("b")}, func(t *testing.T, c *client.Client, l *log) {
+	withCluster(t, client.Config{}, nodes{"a": a, "b": healthyNode("b")}, func(t *testing.T, c *client.Client, l *requestLog) {
 		put := func() {
 			start := time.Now()
 			if _, err := c.Put(t.Context(), key, client.Value{}, client.PutOptions{}); err != nil || time.Since(start) > 2*time.Second {
@@ -286,32 +293,32 @@ func TestSilentNodeComesBack(t *testing.T) {
 		for range 30 {
 			put()
 		}
-		if seen, _ := l.take(); strings.Count(seen, "a") != 1 {
-			t.Errorf("while a is silent: %s", seen)
+		if seen, _ := l.drain(); strings.Count(seen, "a") != 1 {
+			t.Errorf("while a is unresponsive: %s", seen)
 		}
 		back.Store(true)
 		for range 10 {
 			put()
 		}
-		if seen, _ := l.take(); strings.Count(seen, "a") < 2 || c.Health()[0].Failures != 0 {
+		if seen, _ := l.drain(); strings.Count(seen, "a") < 2 || c.Health()[0].Failures != 0 {
 			t.Errorf("after a is back: %s, health %+v", seen, c.Health())
 		}
 	})
 }
 
-// When all are silent there is nowhere to go: the last one is waited for, and a short pause of the whole
-// cluster fails nothing.
-func TestPauseOfAllNodes(t *testing.T) {
-	pause := func(name string) func(*log) http.HandlerFunc {
-		return func(l *log) http.HandlerFunc {
+// If all nodes are unresponsive, the call waits for the last one. A short pause of the whole
+// cluster therefore causes no failure.
+func TestCallSurvivesPauseOfAllNodes(t *testing.T) {
+	pause := func(name string) func(*requestLog) http.HandlerFunc {
+		return func(l *requestLog) http.HandlerFunc {
 			ends := time.Now().Add(10 * time.Second)
 			return func(w http.ResponseWriter, r *http.Request) {
 				<-time.After(time.Until(ends))
-				well(name)(l)(w, r)
+				healthyNode(name)(l)(w, r)
 			}
 		}
 	}
-	cluster(t, client.Config{}, nodes{"a": pause("a"), "b": pause("b"), "c": pause("c")}, func(t *testing.T, c *client.Client, _ *log) {
+	withCluster(t, client.Config{}, nodes{"a": pause("a"), "b": pause("b"), "c": pause("c")}, func(t *testing.T, c *client.Client, _ *requestLog) {
 		start := time.Now()
 		if _, err := c.Put(t.Context(), key, client.Value{}, client.PutOptions{}); err != nil || time.Since(start) != 10*time.Second {
 			t.Errorf("%v after %v", err, time.Since(start))
@@ -319,11 +326,12 @@ func TestPauseOfAllNodes(t *testing.T) {
 	})
 }
 
-// What is left because its connection was never made is not in doubt, and the caller called nothing off.
-func TestUnreachableHostLeavesNoDoubt(t *testing.T) {
-	cluster(t, client.Config{}, nodes{"a": well("a")}, func(t *testing.T, _ *client.Client, _ *log) {
+// A write that is aborted while it is still connecting is not indeterminate, and its error does not
+// claim that the caller canceled it.
+func TestAbortedDialIsNotIndeterminate(t *testing.T) {
+	withCluster(t, client.Config{}, nodes{"a": healthyNode("a")}, func(t *testing.T, _ *client.Client, _ *requestLog) {
 		dropped := &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-			select { // a firewall that drops
+			select { // simulates a firewall that drops packets
 			case <-ctx.Done():
 			case <-time.After(3 * time.Second):
 			}
@@ -332,22 +340,22 @@ func TestUnreachableHostLeavesNoDoubt(t *testing.T) {
 		c := newClient(t, client.Config{Endpoints: []string{"a:1", "b:1"}, Retries: 1, HTTPClient: &http.Client{Transport: dropped}})
 		start := time.Now()
 		_, err := c.Put(t.Context(), key, client.Value{}, client.PutOptions{})
-		_, doubt := errors.AsType[*client.IndeterminateError](err)
-		if doubt || !errors.Is(err, client.ErrUnreachable) || errors.Is(err, context.Canceled) || time.Since(start) != 5*time.Second {
+		_, indeterminate := errors.AsType[*client.IndeterminateError](err)
+		if indeterminate || !errors.Is(err, client.ErrUnreachable) || errors.Is(err, context.Canceled) || time.Since(start) != 5*time.Second {
 			t.Errorf("%v after %v", err, time.Since(start))
 		}
 		time.Sleep(3 * time.Second) // sleep-ok: in the bubble of cluster; the transport goes on dialing
 	})
 }
 
-// Loops that are left, contexts that end and reads that lose leave nothing behind: the bubble ends only when
-// no goroutine is left, and no node has a request then.
-func TestNothingIsLeftBehind(t *testing.T) {
-	var under atomic.Int64
-	node := func(*log) http.HandlerFunc {
+// Abandoned lists, expired contexts and overtaken hedged reads leak neither goroutines, which
+// synctest would detect, nor requests on a node.
+func TestAbandonedCallsLeakNothing(t *testing.T) {
+	var inFlight atomic.Int64
+	node := func(*requestLog) http.HandlerFunc {
 		return func(w http.ResponseWriter, r *http.Request) {
-			under.Add(1)
-			defer under.Add(-1)
+			inFlight.Add(1)
+			defer inFlight.Add(-1)
 			for i := 0; r.URL.Query().Get("keys") == "stream" && r.Context().Err() == nil; i++ {
 				if _, err := fmt.Fprintf(w, `{"keys":["k%d"]}`, i); err != nil {
 					return
@@ -362,7 +370,7 @@ func TestNothingIsLeftBehind(t *testing.T) {
 			}
 		}
 	}
-	cluster(t, client.Config{HedgeAfter: 5 * time.Millisecond}, nodes{"a": node, "b": node, "c": silent("c")}, func(t *testing.T, c *client.Client, _ *log) {
+	withCluster(t, client.Config{HedgeAfter: 5 * time.Millisecond}, nodes{"a": node, "b": node, "c": unresponsiveNode("c")}, func(t *testing.T, c *client.Client, _ *requestLog) {
 		for i := range 100 {
 			for range c.Keys(t.Context(), client.Bucket{Name: "b"}, client.ListOptions{}) {
 				break
@@ -377,8 +385,8 @@ func TestNothingIsLeftBehind(t *testing.T) {
 			t.Errorf("Close took %v", took)
 		}
 		time.Sleep(100 * time.Millisecond) // sleep-ok: in the bubble of cluster
-		if n := under.Load(); n != 0 {
-			t.Errorf("%d requests are still under way", n)
+		if n := inFlight.Load(); n != 0 {
+			t.Errorf("%d requests are still in flight", n)
 		}
 		if _, err := c.Put(t.Context(), key, client.Value{}, client.PutOptions{}); err != nil {
 			t.Errorf("after Close: %v", err)
@@ -386,12 +394,12 @@ func TestNothingIsLeftBehind(t *testing.T) {
 	})
 }
 
-// An HTTP client of the caller's may have few connections to a node. When all of them wait for slow answers, the node
-// is not silent: it is asked over one of its own.
-func TestAllConnectionsWait(t *testing.T) {
+// A custom HTTP client may limit its connections per host. If slow requests occupy all of them, the
+// probe uses a separate connection, so the node does not appear unresponsive.
+func TestProbeBypassesConnectionLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var network pipeNet
-		var l log
+		var l requestLog
 		cfg := client.Config{Endpoints: []string{"http://a:1", "http://b:1"}}
 		for _, node := range []string{"a", "b"} {
 			defer network.serve(node+":1", func(w http.ResponseWriter, r *http.Request) {
@@ -415,13 +423,14 @@ func TestAllConnectionsWait(t *testing.T) {
 		if _, err := c.Put(t.Context(), key, client.Value{}, client.PutOptions{}); err != nil {
 			t.Error(err)
 		}
-		if seen, _ := l.take(); seen != "a" {
+		if seen, _ := l.drain(); seen != "a" {
 			t.Errorf("the write was sent to %s", seen)
 		}
 	})
 }
 
-// lateBody is a transport whose answer begins when the request was called off.
+// lateBody is a transport that returns its response only after the request was canceled. It counts
+// the bodies that are still open.
 type lateBody struct{ open atomic.Int32 }
 
 func (l *lateBody) RoundTrip(r *http.Request) (*http.Response, error) {
@@ -436,8 +445,8 @@ func (l *lateBody) RoundTrip(r *http.Request) (*http.Response, error) {
 func (l *lateBody) Read([]byte) (int, error) { return 0, io.ErrUnexpectedEOF }
 func (l *lateBody) Close() error             { l.open.Add(-1); return nil }
 
-// A list whose answer begins when its endpoint was given up is closed.
-func TestAnswerAfterGivingUp(t *testing.T) {
+// The client closes a streamed response that arrives just after it has aborted the request.
+func TestResponseAfterAbortIsClosed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var late lateBody
 		c, err := client.New(client.Config{GiveUpSilent: true, HTTPClient: &http.Client{Transport: &late}})
@@ -449,7 +458,7 @@ func TestAnswerAfterGivingUp(t *testing.T) {
 			t.Error(err)
 		}
 		if n := late.open.Load(); n != 0 {
-			t.Errorf("%d answers were left open", n)
+			t.Errorf("%d response bodies were left open", n)
 		}
 	})
 }

@@ -8,16 +8,16 @@ import (
 	"testing"
 )
 
-func TestChangeOfMembers(t *testing.T) {
-	var asked, answer string
+func TestMembershipChangeRequests(t *testing.T) {
+	var request, responseBody string
 	status := http.StatusOK
 	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Security-Policy", nodeCSP)
 		body, _ := io.ReadAll(r.Body)
-		asked = r.Method + " " + r.URL.Path + " " + string(body)
+		request = r.Method + " " + r.URL.Path + " " + string(body)
 		w.Header().Set("Content-Type", "application/json")
 		w.WriteHeader(status)
-		_, _ = io.WriteString(w, answer)
+		_, _ = io.WriteString(w, responseBody)
 	}))
 	defer srv.Close()
 	c, err := New(Config{Endpoints: []string{srv.URL}})
@@ -26,30 +26,30 @@ func TestChangeOfMembers(t *testing.T) {
 	}
 	defer c.Close()
 
-	answer = `{"open":true,"stage":"copying","left":3,"waiting":[{"name":"n4"}],"more":1}`
-	if v, err := c.Change(t.Context()); err != nil || !v.Open || *v.Left != 3 || v.Waiting[0].Name != "n4" || string(v.Raw) != answer {
+	responseBody = `{"open":true,"stage":"copying","left":3,"waiting":[{"name":"n4"}],"more":1}`
+	if v, err := c.Change(t.Context()); err != nil || !v.Open || *v.Left != 3 || v.Waiting[0].Name != "n4" || string(v.Raw) != responseBody {
 		t.Errorf("%+v %v", v, err)
 	}
-	if plan, err := c.PlanChange(t.Context(), MemberChange{Leave: []string{"n3"}}); err != nil || string(plan) != answer ||
-		asked != `POST /cluster/change {"leave":["n3"],"plan":true}` {
-		t.Errorf("%s %v: %s", plan, err, asked)
+	if plan, err := c.PlanChange(t.Context(), MemberChange{Leave: []string{"n3"}}); err != nil || string(plan) != responseBody ||
+		request != `POST /cluster/change {"leave":["n3"],"plan":true}` {
+		t.Errorf("%s %v: %s", plan, err, request)
 	}
 	status = http.StatusAccepted
-	if err := c.ChangeMembers(t.Context(), MemberChange{Weight: map[string]int{"n1": 2}}); err != nil || asked != `POST /cluster/change {"weight":{"n1":2}}` {
-		t.Errorf("%v: %s", err, asked)
+	if err := c.ChangeMembers(t.Context(), MemberChange{Weight: map[string]int{"n1": 2}}); err != nil || request != `POST /cluster/change {"weight":{"n1":2}}` {
+		t.Errorf("%v: %s", err, request)
 	}
 	for want, do := range map[string]func() error{
 		"POST /cluster/change/pause {}":                            func() error { return c.PauseCopying(t.Context()) },
 		"POST /cluster/change/resume {}":                           func() error { return c.ResumeCopying(t.Context()) },
 		`POST /cluster/change/throttle {"objects_per_second":500}`: func() error { return c.LimitCopying(t.Context(), 500) },
 	} {
-		if err := do(); err != nil || asked != want {
-			t.Errorf("%v: %s, want %s", err, asked, want)
+		if err := do(); err != nil || request != want {
+			t.Errorf("%v: %s, want %s", err, request, want)
 		}
 	}
-	status, answer = http.StatusConflict, `{"error":"no membership change is in progress"}`
+	status, responseBody = http.StatusConflict, `{"error":"no membership change is in progress"}`
 	err = c.CancelChange(t.Context())
-	if e, ok := errors.AsType[*StatusError](err); !ok || e.Status != 409 || e.Message != "no membership change is in progress" || asked != "POST /cluster/change/cancel {}" {
-		t.Errorf("%v: %s", err, asked)
+	if e, ok := errors.AsType[*StatusError](err); !ok || e.Status != 409 || e.Message != "no membership change is in progress" || request != "POST /cluster/change/cancel {}" {
+		t.Errorf("%v: %s", err, request)
 	}
 }

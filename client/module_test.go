@@ -9,8 +9,9 @@ import (
 	"testing"
 )
 
-// docs/develop/clients.md says how a program in a module of its own gets this package. The commands must work
-// without a module proxy, which they do only if neither the client nor its tests import the server.
+// docs/develop/clients.md explains how to use this package from another module. Its commands must
+// work without a module proxy, which requires that neither the client nor its tests import the
+// server.
 func TestFromAnotherModule(t *testing.T) {
 	if _, err := exec.LookPath("go"); err != nil {
 		t.Skipf("there is no Go command: %v", err)

@@ -34,7 +34,7 @@ func TestProperties(t *testing.T) {
 	}
 }
 
-func TestPropertiesRefused(t *testing.T) {
+func TestPropertiesRejected(t *testing.T) {
 	c := serve(t, func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
 		w.WriteHeader(http.StatusBadRequest)

@@ -19,14 +19,14 @@ import (
 
 var key = client.Key{Bucket: "b", Key: "k"}
 
-// log records which node saw which request id. Asking for a sign of life does not count.
-type log struct {
+// requestLog records the node and the request id of each request, except for probes.
+type requestLog struct {
 	mu    sync.Mutex
 	nodes []string
 	ids   []string
 }
 
-func (l *log) add(node string, r *http.Request) {
+func (l *requestLog) add(node string, r *http.Request) {
 	if r.URL.Path == "/ping" {
 		return
 	}
@@ -36,7 +36,9 @@ func (l *log) add(node string, r *http.Request) {
 	l.ids = append(l.ids, r.Header.Get("X-Cartwheel-Request-Id"))
 }
 
-func (l *log) take() (nodes string, ids []string) {
+// drain returns the recorded node names, separated by spaces, and the request ids. It then clears
+// the log.
+func (l *requestLog) drain() (nodes string, ids []string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	nodes, ids = strings.Join(l.nodes, " "), l.ids
@@ -44,8 +46,8 @@ func (l *log) take() (nodes string, ids []string) {
 	return nodes, ids
 }
 
-// What a node may do with a request.
-func answers(l *log, node string, status int, body string) http.HandlerFunc {
+// replyHandler logs each request, and responds with the given status and body.
+func replyHandler(l *requestLog, node string, status int, body string) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		l.add(node, r)
 		_, _ = io.Copy(io.Discard, r.Body)
@@ -54,7 +56,8 @@ func answers(l *log, node string, status int, body string) http.HandlerFunc {
 	}
 }
 
-func breaksOff(l *log, node string) http.HandlerFunc {
+// abortHandler logs each request, and drops the connection without a response.
+func abortHandler(l *requestLog, node string) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		l.add(node, r)
 		_, _ = io.Copy(io.Discard, r.Body)
@@ -62,7 +65,8 @@ func breaksOff(l *log, node string) http.HandlerFunc {
 	}
 }
 
-func hangs(l *log, node string) http.HandlerFunc {
+// hangHandler logs each request, and never responds.
+func hangHandler(l *requestLog, node string) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		l.add(node, r)
 		_, _ = io.Copy(io.Discard, r.Body)
@@ -70,14 +74,14 @@ func hangs(l *log, node string) http.HandlerFunc {
 	}
 }
 
-// cluster runs f in a bubble with a client of the nodes a, b, c...; a nil handler is a node that
-// refuses connections.
-func cluster(t *testing.T, cfg client.Config, nodes map[string]func(*log) http.HandlerFunc, f func(t *testing.T, c *client.Client, l *log)) {
+// withCluster runs f in a synctest bubble, with a client whose endpoints are the given fake nodes
+// in the order of their names. A nil node refuses connections.
+func withCluster(t *testing.T, cfg client.Config, nodes map[string]func(*requestLog) http.HandlerFunc, f func(t *testing.T, c *client.Client, l *requestLog)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		var (
 			network pipeNet
-			l       log
+			l       requestLog
 		)
 		for name, h := range nodes {
 			cfg.Endpoints = append(cfg.Endpoints, "http://"+name+":1")
@@ -98,48 +102,50 @@ func cluster(t *testing.T, cfg client.Config, nodes map[string]func(*log) http.H
 	})
 }
 
-func status(code int, body string) func(node string) func(*log) http.HandlerFunc {
-	return func(node string) func(*log) http.HandlerFunc {
-		return func(l *log) http.HandlerFunc { return answers(l, node, code, body) }
+// statusNode returns a constructor for named nodes that always respond with the given status and
+// body.
+func statusNode(code int, body string) func(node string) func(*requestLog) http.HandlerFunc {
+	return func(node string) func(*requestLog) http.HandlerFunc {
+		return func(l *requestLog) http.HandlerFunc { return replyHandler(l, node, code, body) }
 	}
 }
 
-func TestAttempts(t *testing.T) {
+func TestRetryPolicy(t *testing.T) {
 
-	ok, busy, unmet, late := status(204, ""), status(503, "overloaded\n"), status(503, "PW-value unsatisfied: 1/2\n"), status(503, "request timed out\n")
-	bad, gateway := status(400, "no\n"), status(502, "")
-	broken := func(n string) func(*log) http.HandlerFunc {
-		return func(l *log) http.HandlerFunc { return breaksOff(l, n) }
+	ok, busy, unmet, late := statusNode(204, ""), statusNode(503, "overloaded\n"), statusNode(503, "PW-value unsatisfied: 1/2\n"), statusNode(503, "request timed out\n")
+	bad, gateway := statusNode(400, "no\n"), statusNode(502, "")
+	broken := func(n string) func(*requestLog) http.HandlerFunc {
+		return func(l *requestLog) http.HandlerFunc { return abortHandler(l, n) }
 	}
 	for _, tc := range []struct {
 		name    string
 		retries int
 		nodes   nodes
-		seen    string // nodes that saw the put, in order
-		want    string // part of the error; empty: stored
+		seen    string // the nodes that received the put, in order
+		want    string // a substring of the error; empty if the put succeeds
 	}{
-		{"the first answers", 0, nodes{"a": ok("a"), "b": ok("b")}, "a", ""},
-		{"a refused connection goes on to the next", 0, nodes{"a": nil, "b": ok("b")}, "b", ""},
-		{"a broken connection goes on to the next", 0, nodes{"a": broken("a"), "b": ok("b")}, "a b", ""},
+		{"the first endpoint responds", 0, nodes{"a": ok("a"), "b": ok("b")}, "a", ""},
+		{"a refused connection fails over", 0, nodes{"a": nil, "b": ok("b")}, "b", ""},
+		{"a broken connection fails over", 0, nodes{"a": broken("a"), "b": ok("b")}, "a b", ""},
 		{"a gateway's failure counts as a broken connection", 0, nodes{"a": gateway("a"), "b": ok("b")}, "a b", ""},
-		{"a busy node: another may have room", 0, nodes{"a": busy("a"), "b": nil, "c": ok("c")}, "a c", ""},
-		{"a missed quorum: another may see more", 0, nodes{"a": unmet("a"), "b": ok("b")}, "a b", ""},
-		{"each endpoint is asked once about a quorum", 0, nodes{"a": unmet("a"), "b": unmet("b")}, "a b", "PW-value"},
-		{"one endpoint is not pressed", 0, nodes{"a": unmet("a")}, "a", "PW-value"},
-		{"an answer beats a refused connection", 0, nodes{"a": unmet("a"), "b": nil}, "a", "PW-value"},
+		{"an overloaded node fails over", 0, nodes{"a": busy("a"), "b": nil, "c": ok("c")}, "a c", ""},
+		{"a missed quorum fails over", 0, nodes{"a": unmet("a"), "b": ok("b")}, "a b", ""},
+		{"a missed quorum is tried once per endpoint", 0, nodes{"a": unmet("a"), "b": unmet("b")}, "a b", "PW-value"},
+		{"a missed quorum is not retried at the only endpoint", 0, nodes{"a": unmet("a")}, "a", "PW-value"},
+		{"a 503 takes precedence over a refused connection", 0, nodes{"a": unmet("a"), "b": nil}, "a", "PW-value"},
 		{"a timeout is final", 0, nodes{"a": late("a"), "b": ok("b")}, "a", "timed out"},
-		{"a refusal is final", 0, nodes{"a": bad("a"), "b": ok("b")}, "a", "400"},
-		{"three further attempts at one endpoint", 0, nodes{"a": broken("a")}, "a a a a", "may or may not"},
+		{"a 400 is final", 0, nodes{"a": bad("a"), "b": ok("b")}, "a", "400"},
+		{"three retries at the only endpoint", 0, nodes{"a": broken("a")}, "a a a a", "may or may not"},
 		{"no retries", -1, nodes{"a": broken("a"), "b": ok("b")}, "a", "may or may not"},
-		{"never sent is certain", 0, nodes{"a": nil, "b": nil}, "", "no endpoint answered"},
+		{"an unsent write is not indeterminate", 0, nodes{"a": nil, "b": nil}, "", "no endpoint answered"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			cluster(t, client.Config{Retries: tc.retries}, tc.nodes, func(t *testing.T, c *client.Client, l *log) {
+			withCluster(t, client.Config{Retries: tc.retries}, tc.nodes, func(t *testing.T, c *client.Client, l *requestLog) {
 				_, err := c.Put(t.Context(), key, client.Value{Body: []byte("v")}, client.PutOptions{})
 				if (err == nil) != (tc.want == "") || err != nil && !strings.Contains(err.Error(), tc.want) {
 					t.Errorf("got error %v, want one with %q", err, tc.want)
 				}
-				seen, ids := l.take()
+				seen, ids := l.drain()
 				if seen != tc.seen {
 					t.Errorf("the put was seen by %q, want %q", seen, tc.seen)
 				}
@@ -155,31 +161,31 @@ func TestAttempts(t *testing.T) {
 }
 
 func TestPutsHaveDifferentRequestIDs(t *testing.T) {
-	cluster(t, client.Config{}, map[string]func(*log) http.HandlerFunc{"a": status(204, "")("a")}, func(t *testing.T, c *client.Client, l *log) {
+	withCluster(t, client.Config{}, map[string]func(*requestLog) http.HandlerFunc{"a": statusNode(204, "")("a")}, func(t *testing.T, c *client.Client, l *requestLog) {
 		for range 3 {
 			_, _ = c.Put(t.Context(), key, client.Value{}, client.PutOptions{})
 			_, _ = c.Delete(t.Context(), key, client.DeleteOptions{Context: "c"})
 		}
-		_, ids := l.take()
+		_, ids := l.drain()
 		if slices.Sort(ids); len(slices.Compact(ids)) != 6 || len(ids[0]) != 32 {
 			t.Errorf("six writes had the ids %q", ids)
 		}
 	})
 }
 
-func TestIndeterminateErrorCanBeRepeated(t *testing.T) {
-	nodes := map[string]func(*log) http.HandlerFunc{"a": func(l *log) http.HandlerFunc { return breaksOff(l, "a") }}
-	cluster(t, client.Config{Retries: -1}, nodes, func(t *testing.T, c *client.Client, l *log) {
+func TestIndeterminateWriteCanBeRetriedWithSameID(t *testing.T) {
+	nodes := map[string]func(*requestLog) http.HandlerFunc{"a": func(l *requestLog) http.HandlerFunc { return abortHandler(l, "a") }}
+	withCluster(t, client.Config{Retries: -1}, nodes, func(t *testing.T, c *client.Client, l *requestLog) {
 		_, err := c.Put(t.Context(), key, client.Value{}, client.PutOptions{})
-		doubt, ok := errors.AsType[*client.IndeterminateError](err)
+		indeterminate, ok := errors.AsType[*client.IndeterminateError](err)
 		if !ok || !errors.Is(err, client.ErrUnreachable) {
 			t.Fatalf("got %v", err)
 		}
-		_, _ = c.Put(t.Context(), key, client.Value{}, client.PutOptions{RequestID: doubt.RequestID})
-		if _, ids := l.take(); len(ids) != 2 || ids[0] != ids[1] || ids[0] == "" {
+		_, _ = c.Put(t.Context(), key, client.Value{}, client.PutOptions{RequestID: indeterminate.RequestID})
+		if _, ids := l.drain(); len(ids) != 2 || ids[0] != ids[1] || ids[0] == "" {
 			t.Errorf("ids %q", ids)
 		}
-		if _, err := c.Get(t.Context(), key, client.GetOptions{}); errors.As(err, &doubt) || !errors.Is(err, client.ErrUnreachable) {
+		if _, err := c.Get(t.Context(), key, client.GetOptions{}); errors.As(err, &indeterminate) || !errors.Is(err, client.ErrUnreachable) {
 			t.Errorf("a read is never indeterminate: %v", err)
 		}
 	})
@@ -189,8 +195,8 @@ type transportFunc func(*http.Request) (*http.Response, error)
 
 func (f transportFunc) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
 
-// Only a connection that was never made proves that nothing was stored.
-func TestWhatLeavesAWriteInDoubt(t *testing.T) {
+// Only a failure to connect proves that a write was not stored.
+func TestWhichTransportErrorsAreIndeterminate(t *testing.T) {
 	reset := errors.New("connection reset by peer")
 	for name, tc := range map[string]struct {
 		err   error
@@ -209,15 +215,16 @@ func TestWhatLeavesAWriteInDoubt(t *testing.T) {
 			Transport: transportFunc(func(*http.Request) (*http.Response, error) { return nil, tc.err }),
 		}})
 		_, err := c.Put(t.Context(), key, client.Value{}, client.PutOptions{})
-		if _, doubt := errors.AsType[*client.IndeterminateError](err); doubt != tc.doubt || !errors.Is(err, tc.err) {
-			t.Errorf("%s: in doubt: %t, want %t (%v)", name, doubt, tc.doubt, err)
+		if _, indeterminate := errors.AsType[*client.IndeterminateError](err); indeterminate != tc.doubt || !errors.Is(err, tc.err) {
+			t.Errorf("%s: indeterminate %t, want %t (%v)", name, indeterminate, tc.doubt, err)
 		}
 	}
 }
 
-// A delete that the server reads for, and whose first attempt may have worked, finds the tombstone at the second.
-func TestRepeatedDeleteFindsItsOwnTombstone(t *testing.T) {
-	tombstone := func(l *log) http.HandlerFunc {
+// A delete without a context succeeds if its first attempt may have been executed, and the retry
+// finds a tombstone.
+func TestRetriedDeleteFindsItsOwnTombstone(t *testing.T) {
+	tombstone := func(l *requestLog) http.HandlerFunc {
 		return func(w http.ResponseWriter, r *http.Request) {
 			l.add("b", r)
 			w.Header().Set("X-Riak-Vclock", "c")
@@ -226,15 +233,15 @@ func TestRepeatedDeleteFindsItsOwnTombstone(t *testing.T) {
 			_, _ = io.WriteString(w, "not found\n")
 		}
 	}
-	for _, first := range []func(*log) http.HandlerFunc{
-		func(l *log) http.HandlerFunc { return breaksOff(l, "a") },
-		status(503, "W-value unsatisfied: 1/2\n")("a"),
+	for _, first := range []func(*requestLog) http.HandlerFunc{
+		func(l *requestLog) http.HandlerFunc { return abortHandler(l, "a") },
+		statusNode(503, "W-value unsatisfied: 1/2\n")("a"),
 		nil,
 	} {
-		cluster(t, client.Config{}, map[string]func(*log) http.HandlerFunc{"a": first, "b": tombstone}, func(t *testing.T, c *client.Client, l *log) {
+		withCluster(t, client.Config{}, map[string]func(*requestLog) http.HandlerFunc{"a": first, "b": tombstone}, func(t *testing.T, c *client.Client, l *requestLog) {
 			_, err := c.Delete(t.Context(), key, client.DeleteOptions{RequestID: client.NewRequestID()})
-			if seen, _ := l.take(); seen == "a b" && err != nil {
-				t.Errorf("after a doubtful attempt: %v, want success", err)
+			if seen, _ := l.drain(); seen == "a b" && err != nil {
+				t.Errorf("after an indeterminate attempt: %v, want success", err)
 			} else if seen == "b" && !errors.Is(err, client.ErrNotFound) {
 				t.Errorf("after a refused connection: %v, want not found", err)
 			}
@@ -242,28 +249,28 @@ func TestRepeatedDeleteFindsItsOwnTombstone(t *testing.T) {
 	}
 }
 
-func TestEndpointsTakeTurnsAndRest(t *testing.T) {
-	nodes := map[string]func(*log) http.HandlerFunc{
-		"a": status(204, "")("a"),
-		"b": func(l *log) http.HandlerFunc { return breaksOff(l, "b") },
-		"c": status(204, "")("c"),
+func TestRoundRobinSkipsEndpointInCooldown(t *testing.T) {
+	nodes := map[string]func(*requestLog) http.HandlerFunc{
+		"a": statusNode(204, "")("a"),
+		"b": func(l *requestLog) http.HandlerFunc { return abortHandler(l, "b") },
+		"c": statusNode(204, "")("c"),
 	}
-	cluster(t, client.Config{Cooldown: 10 * time.Second}, nodes, func(t *testing.T, c *client.Client, l *log) {
+	withCluster(t, client.Config{Cooldown: 10 * time.Second}, nodes, func(t *testing.T, c *client.Client, l *requestLog) {
 		puts := func(n int) string {
 			for range n {
 				if _, err := c.Put(t.Context(), key, client.Value{}, client.PutOptions{}); err != nil {
 					t.Errorf("put: %v", err)
 				}
 			}
-			nodes, _ := l.take()
+			nodes, _ := l.drain()
 			return nodes
 		}
 		if got := puts(6); got != "a b c a c a c" {
-			t.Errorf("while b rests: %s", got)
+			t.Errorf("during the cooldown of b: %s", got)
 		}
 		time.Sleep(9 * time.Second)
 		if got := puts(2); strings.Contains(got, "b") {
-			t.Errorf("after 9 s b should still rest: %s", got)
+			t.Errorf("after 9 s b should still be in its cooldown: %s", got)
 		}
 		time.Sleep(2 * time.Second)
 		if got := puts(3); !strings.Contains(got, "b") {
@@ -272,10 +279,10 @@ func TestEndpointsTakeTurnsAndRest(t *testing.T) {
 	})
 }
 
-// A rest is no ban: when every endpoint rests, they are tried all the same.
-func TestAllEndpointsRestingAreStillTried(t *testing.T) {
-	nodes := map[string]func(*log) http.HandlerFunc{"a": nil, "b": nil}
-	cluster(t, client.Config{Retries: -1, Cooldown: time.Hour}, nodes, func(t *testing.T, c *client.Client, _ *log) {
+// If all endpoints are in their cooldown, the client tries them anyway.
+func TestEndpointsInCooldownAreLastResort(t *testing.T) {
+	nodes := map[string]func(*requestLog) http.HandlerFunc{"a": nil, "b": nil}
+	withCluster(t, client.Config{Retries: -1, Cooldown: time.Hour}, nodes, func(t *testing.T, c *client.Client, _ *requestLog) {
 		for range 5 {
 			if _, err := c.Get(t.Context(), key, client.GetOptions{}); !errors.Is(err, client.ErrUnreachable) {
 				t.Fatalf("got %v", err)
@@ -284,16 +291,16 @@ func TestAllEndpointsRestingAreStillTried(t *testing.T) {
 	})
 }
 
-func TestHangingEndpointIsGivenUp(t *testing.T) {
-	nodes := map[string]func(*log) http.HandlerFunc{
-		"a": takes(time.Hour, 204, "a", new(sync.Map)), // it lives
-		"b": status(204, "")("b"),
+func TestHangingEndpointTimesOutAndFailsOver(t *testing.T) {
+	nodes := map[string]func(*requestLog) http.HandlerFunc{
+		"a": slowNode(time.Hour, 204, "a", new(sync.Map)), // responds to probes
+		"b": statusNode(204, "")("b"),
 	}
-	cluster(t, client.Config{Timeout: 4 * time.Second}, nodes, func(t *testing.T, c *client.Client, l *log) {
+	withCluster(t, client.Config{Timeout: 4 * time.Second}, nodes, func(t *testing.T, c *client.Client, l *requestLog) {
 		start := time.Now()
 		_, err := c.Put(t.Context(), key, client.Value{}, client.PutOptions{})
-		seen, ids := l.take()
-		// The server's limit plus the grace for its answer.
+		seen, ids := l.drain()
+		// The first attempt lasts for the timeout plus the grace period of two seconds.
 		if took := time.Since(start); err != nil || seen != "a b" || took != 6*time.Second {
 			t.Errorf("seen by %q after %v, error %v", seen, took, err)
 		}
@@ -304,53 +311,53 @@ func TestHangingEndpointIsGivenUp(t *testing.T) {
 }
 
 func TestBackoffGrowsAndIsBounded(t *testing.T) {
-	nodes := map[string]func(*log) http.HandlerFunc{"a": nil}
-	cluster(t, client.Config{Retries: 20}, nodes, func(t *testing.T, c *client.Client, _ *log) {
+	nodes := map[string]func(*requestLog) http.HandlerFunc{"a": nil}
+	withCluster(t, client.Config{Retries: 20}, nodes, func(t *testing.T, c *client.Client, _ *requestLog) {
 		start := time.Now()
 		_, _ = c.Get(t.Context(), key, client.GetOptions{})
-		// 50, 100, ... ms up to 1 s, sixteen of them at the bound, each at least half.
+		// The delays double from 50 ms up to 1 s, and jitter shortens each by up to half.
 		if took := time.Since(start); took < 8*time.Second || took > 18*time.Second {
 			t.Errorf("20 retries took %v", took)
 		}
 	})
 }
 
-func TestContextEndsACall(t *testing.T) {
-	hang := map[string]func(*log) http.HandlerFunc{"a": func(l *log) http.HandlerFunc { return hangs(l, "a") }}
-	refuse := map[string]func(*log) http.HandlerFunc{"a": nil}
-	for name, nodes := range map[string]map[string]func(*log) http.HandlerFunc{"in flight": hang, "between attempts": refuse} {
-		cluster(t, client.Config{Retries: 1000}, nodes, func(t *testing.T, c *client.Client, l *log) {
+func TestContextCancelsCall(t *testing.T) {
+	hang := map[string]func(*requestLog) http.HandlerFunc{"a": func(l *requestLog) http.HandlerFunc { return hangHandler(l, "a") }}
+	refuse := map[string]func(*requestLog) http.HandlerFunc{"a": nil}
+	for name, nodes := range map[string]map[string]func(*requestLog) http.HandlerFunc{"in flight": hang, "between attempts": refuse} {
+		withCluster(t, client.Config{Retries: 1000}, nodes, func(t *testing.T, c *client.Client, l *requestLog) {
 			ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
 			defer cancel()
 			start := time.Now()
 			_, err := c.Put(ctx, key, client.Value{}, client.PutOptions{})
-			_, doubt := errors.AsType[*client.IndeterminateError](err)
-			if took := time.Since(start); took != 3*time.Second || !errors.Is(err, context.DeadlineExceeded) || doubt != (name == "in flight") {
+			_, indeterminate := errors.AsType[*client.IndeterminateError](err)
+			if took := time.Since(start); took != 3*time.Second || !errors.Is(err, context.DeadlineExceeded) || indeterminate != (name == "in flight") {
 				t.Errorf("%s: %v after %v", name, err, took)
 			}
 			canceled, cancelNow := context.WithCancel(t.Context())
 			cancelNow()
-			l.take()
+			l.drain()
 			_, err = c.Put(canceled, key, client.Value{}, client.PutOptions{})
-			if _, doubt := errors.AsType[*client.IndeterminateError](err); !errors.Is(err, context.Canceled) || doubt {
+			if _, indeterminate := errors.AsType[*client.IndeterminateError](err); !errors.Is(err, context.Canceled) || indeterminate {
 				t.Errorf("%s: canceled before the start: %v", name, err)
 			}
-			if seen, _ := l.take(); seen != "" {
+			if seen, _ := l.drain(); seen != "" {
 				t.Errorf("%s: a canceled put was sent to %s", name, seen)
 			}
 		})
 	}
 }
 
-func TestDeadlineTravelsToTheServer(t *testing.T) {
+func TestDeadlineIsSentToServer(t *testing.T) {
 	var got string
-	node := func(*log) http.HandlerFunc {
+	node := func(*requestLog) http.HandlerFunc {
 		return func(w http.ResponseWriter, r *http.Request) {
 			got = r.URL.Query().Get("timeout")
 			w.WriteHeader(204)
 		}
 	}
-	cluster(t, client.Config{Timeout: 9 * time.Second}, map[string]func(*log) http.HandlerFunc{"a": node}, func(t *testing.T, c *client.Client, _ *log) {
+	withCluster(t, client.Config{Timeout: 9 * time.Second}, map[string]func(*requestLog) http.HandlerFunc{"a": node}, func(t *testing.T, c *client.Client, _ *requestLog) {
 		for _, tc := range []struct {
 			deadline, option time.Duration
 			want             string
@@ -370,9 +377,10 @@ func TestDeadlineTravelsToTheServer(t *testing.T) {
 	})
 }
 
-// Many callers at once, half of them giving up: the bubble ends only when no goroutine is left.
-func TestConcurrentCallersLeaveNothingBehind(t *testing.T) {
-	node := func(l *log) http.HandlerFunc {
+// Many goroutines make calls, and some of the calls time out. synctest fails the test if a
+// goroutine leaks.
+func TestConcurrentCallsLeakNoGoroutines(t *testing.T) {
+	node := func(l *requestLog) http.HandlerFunc {
 		return func(w http.ResponseWriter, r *http.Request) {
 			if r.Method == http.MethodGet {
 				<-r.Context().Done()
@@ -382,7 +390,7 @@ func TestConcurrentCallersLeaveNothingBehind(t *testing.T) {
 			w.WriteHeader(204)
 		}
 	}
-	cluster(t, client.Config{}, map[string]func(*log) http.HandlerFunc{"a": node, "b": node}, func(t *testing.T, c *client.Client, _ *log) {
+	withCluster(t, client.Config{}, map[string]func(*requestLog) http.HandlerFunc{"a": node, "b": node}, func(t *testing.T, c *client.Client, _ *requestLog) {
 		var wg sync.WaitGroup
 		for i := range 64 {
 			wg.Go(func() {

@@ -19,8 +19,8 @@ func siblingServer(t testing.TB, contentType, body string) *client.Client {
 	})
 }
 
-// Values come back byte for byte: with line breaks at either end, and with bytes that look
-// almost like the boundary.
+// Values are returned unchanged, even with line breaks at either end or with bytes that resemble
+// the boundary.
 func TestSiblingsKeepEveryByte(t *testing.T) {
 	values := []string{
 		"plain", "", "\r\n", "\r\n\r\n", "ends with a line break\r\n", "\r\n--", "--", "\r\n--Bound", "\r\n--Bxy\r\n",
@@ -67,19 +67,19 @@ func TestSiblingsKeepTheirHeaders(t *testing.T) {
 	}
 }
 
-// Fewer siblings than the server has would make the next write drop the missing ones, so
-// anything odd is an error.
-func TestDamagedSiblingsAreAnError(t *testing.T) {
+// A malformed multipart body must be an error. If the client returned only some siblings, the next
+// write would discard the others.
+func TestMalformedSiblingsAreAnError(t *testing.T) {
 	whole := multipartBody("x", "Etag: a\r\n\r\none", "Etag: b\r\n\r\ntwo")
 	for name, tc := range map[string]struct{ contentType, body string }{
-		"cut in a value":      {"multipart/mixed; boundary=x", whole[:len(whole)-10]},
-		"cut in a header":     {"multipart/mixed; boundary=x", whole[:strings.LastIndex(whole, "Etag")+2]},
-		"cut between":         {"multipart/mixed; boundary=x", whole[:strings.LastIndex(whole, "\r\n--x\r\n")]},
-		"no part":             {"multipart/mixed; boundary=x", "\r\n--x--\r\n"},
-		"other boundary":      {"multipart/mixed; boundary=y", whole},
-		"no boundary":         {"multipart/mixed", whole},
-		"list of tags":        {"text/plain", "Siblings:\na\nb\n"},
-		"content type broken": {"multipart/mixed; boundary", whole},
+		"truncated in a value":    {"multipart/mixed; boundary=x", whole[:len(whole)-10]},
+		"truncated in a header":   {"multipart/mixed; boundary=x", whole[:strings.LastIndex(whole, "Etag")+2]},
+		"truncated between parts": {"multipart/mixed; boundary=x", whole[:strings.LastIndex(whole, "\r\n--x\r\n")]},
+		"no part":                 {"multipart/mixed; boundary=x", "\r\n--x--\r\n"},
+		"other boundary":          {"multipart/mixed; boundary=y", whole},
+		"no boundary":             {"multipart/mixed", whole},
+		"list of tags":            {"text/plain", "Siblings:\na\nb\n"},
+		"content type broken":     {"multipart/mixed; boundary", whole},
 	} {
 		c := siblingServer(t, tc.contentType, tc.body)
 		got, err := c.Get(t.Context(), client.Key{Bucket: "b", Key: "k"}, client.GetOptions{})

@@ -9,9 +9,9 @@ import (
 	"cartwheel/client"
 )
 
-// Over HTTP/1.0, which proxies speak, an answer ends where its connection does. A list that was cut
-// off there is not taken for a complete one.
-func TestListsWithoutLengthNeedTheirEnd(t *testing.T) {
+// Some proxies use HTTP/1.0, in which the end of the connection ends the response. A list that is
+// truncated in this way must not be mistaken for a complete one.
+func TestListOverHTTP10NeedsFinalChunk(t *testing.T) {
 	for body, want := range map[string]struct {
 		names    int
 		complete bool

@@ -13,8 +13,8 @@ import (
 	"cartwheel/client"
 )
 
-// No timeout makes a call hang: one that cannot be meant is refused, one that is longer than
-// any request takes is cut to what the server reads.
+// No timeout makes a call hang. A negative timeout is rejected, and a huge timeout is capped at a
+// value that the server can parse.
 func TestExtremeTimeouts(t *testing.T) {
 	for _, c := range []struct {
 		timeout time.Duration
@@ -51,13 +51,13 @@ func TestExtremeTimeouts(t *testing.T) {
 	}
 }
 
-// A HEAD has no text. That the time ran out is known from what a node leaves out, so that no other
-// endpoint is asked to spend the same time once more.
-func TestTimeoutOfAHead(t *testing.T) {
+// A response to HEAD has no error message, so the client recognizes a timeout by the missing
+// Retry-After header. It must not spend the same timeout again at another endpoint.
+func TestHeadTimeoutIsNotRetried(t *testing.T) {
 	var requests atomic.Int64
 	var endpoints []string
 	node := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path == "/ping" { // a client asks when an answer is late
+		if r.URL.Path == "/ping" { // the client probes if a response is late
 			return
 		}
 		requests.Add(1)

@@ -14,20 +14,20 @@ import (
 	"cartwheel/client"
 )
 
-// register is one key that keeps its conditions and contexts: a value is replaced by a write that
-// has its context, and is a sibling of any other.
-type register struct {
+// keyNode is a fake node with one key, which supports conditions and contexts. A write with the
+// current context replaces the values, and any other write adds a sibling.
+type keyNode struct {
 	mu      sync.Mutex
 	version int
 	values  []string
 	deleted bool
-	// before runs before each PUT, without the lock.
+	// before is called before each PUT with the PUT's number. mu is not held during the call.
 	before  func(put int)
 	puts    int
-	context string // of the last one
+	context string // the context of the last PUT
 }
 
-func (s *register) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (s *keyNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	body, _ := io.ReadAll(r.Body)
 	if r.Method == http.MethodPut {
 		s.mu.Lock()
@@ -74,7 +74,7 @@ func (s *register) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-func (s *register) store(value, context string) {
+func (s *keyNode) store(value, context string) {
 	if context == strconv.Itoa(s.version) || s.version == 0 {
 		s.values = nil
 	}
@@ -90,9 +90,9 @@ func increment(v client.Value, exists bool) (client.Value, error) {
 	return client.Value{Body: []byte(strconv.Itoa(n + 1))}, err
 }
 
-// Many counters at once: nothing is lost, and the condition keeps siblings away.
+// Concurrent increments of a counter lose no update, and the conditional writes prevent siblings.
 func TestUpdatesAreNotLost(t *testing.T) {
-	s := &register{}
+	s := &keyNode{}
 	c := serve(t, s.ServeHTTP)
 	var wg sync.WaitGroup
 	for range 8 {
@@ -111,7 +111,7 @@ func TestUpdatesAreNotLost(t *testing.T) {
 }
 
 func TestUpdateReturnsWhatItWrote(t *testing.T) {
-	s := &register{deleted: true, version: 3}
+	s := &keyNode{deleted: true, version: 3}
 	c := serve(t, s.ServeHTTP)
 	obj, err := c.Update(t.Context(), key, increment, client.UpdateOptions{})
 	if err != nil || string(obj.Values[0].Body) != "1" || obj.Context != "4" || s.context != "3" || s.puts != 1 {
@@ -119,9 +119,9 @@ func TestUpdateReturnsWhatItWrote(t *testing.T) {
 	}
 }
 
-// Siblings are merged first; without a way to merge them nothing is written.
+// Update merges siblings before it calls change. Without a Merge function, it writes nothing.
 func TestUpdateMergesSiblings(t *testing.T) {
-	s := &register{version: 2, values: []string{"3", "4"}}
+	s := &keyNode{version: 2, values: []string{"3", "4"}}
 	c := serve(t, s.ServeHTTP)
 	_, err := c.Update(t.Context(), key, increment, client.UpdateOptions{})
 	if e, ok := errors.AsType[*client.SiblingsError](err); !ok || e.Object.Context != "2" || s.puts != 0 || !strings.Contains(err.Error(), "siblings") {
@@ -148,9 +148,10 @@ func TestUpdateMergesSiblings(t *testing.T) {
 	}
 }
 
-// A writer in between is noticed, and with Unguarded becomes a sibling.
-func TestUpdateMeetsAnotherWriter(t *testing.T) {
-	intrude := func(s *register, until int) {
+// A write between the read and the write of an Update causes a retry. With Unguarded, it causes
+// siblings instead.
+func TestUpdateWithConcurrentWriter(t *testing.T) {
+	intrude := func(s *keyNode, until int) {
 		s.before = func(put int) {
 			if put <= until {
 				s.mu.Lock()
@@ -163,7 +164,7 @@ func TestUpdateMeetsAnotherWriter(t *testing.T) {
 		name  string
 		opts  client.UpdateOptions
 		until int
-		want  string // the values at the end
+		want  string // the key's final values
 		err   error
 		puts  int
 	}{
@@ -173,9 +174,9 @@ func TestUpdateMeetsAnotherWriter(t *testing.T) {
 		{"unguarded", client.UpdateOptions{Unguarded: true}, 1, "10 6", nil, 1},
 		{"negative", client.UpdateOptions{Attempts: -1}, 0, "5", client.ErrBadRequest, 0},
 	} {
-		s := &register{version: 1, values: []string{"5"}}
+		s := &keyNode{version: 1, values: []string{"5"}}
 		intrude(s, tc.until)
-		cluster(t, client.Config{}, map[string]func(*log) http.HandlerFunc{"a": func(*log) http.HandlerFunc { return s.ServeHTTP }}, func(t *testing.T, c *client.Client, _ *log) {
+		withCluster(t, client.Config{}, map[string]func(*requestLog) http.HandlerFunc{"a": func(*requestLog) http.HandlerFunc { return s.ServeHTTP }}, func(t *testing.T, c *client.Client, _ *requestLog) {
 			start := time.Now()
 			_, err := c.Update(t.Context(), key, increment, tc.opts)
 			if got := strings.Join(s.values, " "); got != tc.want || !errors.Is(err, tc.err) || (err == nil) != (tc.err == nil) || s.puts != tc.puts {
@@ -188,8 +189,8 @@ func TestUpdateMeetsAnotherWriter(t *testing.T) {
 	}
 }
 
-func TestChangeMayRefuse(t *testing.T) {
-	s := &register{version: 1, values: []string{"5"}}
+func TestUpdateStopsOnError(t *testing.T) {
+	s := &keyNode{version: 1, values: []string{"5"}}
 	c := serve(t, s.ServeHTTP)
 	enough := errors.New("enough")
 	_, err := c.Update(t.Context(), key, func(client.Value, bool) (client.Value, error) { return client.Value{}, enough }, client.UpdateOptions{})

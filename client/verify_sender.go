@@ -26,8 +26,9 @@ func hasNodeHeaders(h http.Header) bool {
 		slices.Contains(h["Content-Security-Policy"], nodeCSP) || strings.Contains(h.Get("Server"), "WebMachine")
 }
 
-// checkSender returns an error that matches ErrNotNode if a response reports a success or a missing key, or is a redirect,
-// and does not come from a node. Other failures pass, because the sender does not change their meaning. body is nil for a stream.
+// checkSender returns an error that matches ErrNotNode if a response does not come from a node, and
+// reports a success, a missing key or a redirect. Other failures pass, because the sender does not
+// change their meaning. body is nil for a stream.
 func (c *Client) checkSender(ctx context.Context, base string, cl call, httpResp *http.Response, body []byte) error {
 	status := httpResp.StatusCode
 	switch {

@@ -42,7 +42,8 @@ func TestConditionsAndIdempotencyKeys(t *testing.T) {
 	check("put", map[string]string{"If-Match": `"v"`, "If-Unmodified-Since": "Sun, 22 Nov 2026 08:30:00 GMT", "Idempotency-Key": "order/17"})
 	_, _ = c.Delete(ctx, key, client.DeleteOptions{IdempotencyKey: "k"})
 	check("delete", map[string]string{"Idempotency-Key": "k"})
-	// Under a request id alone a repetition would be judged by what the first attempt stored.
+	// A conditional write sends its request id as an idempotency key. Otherwise, a retry could fail
+	// its condition on the value of the first attempt.
 	id := client.NewRequestID()
 	_, _ = c.Put(ctx, key, client.Value{}, client.PutOptions{RequestID: id, Conditions: client.Conditions{IfNoneMatch: "*"}})
 	check("a request id with a condition", map[string]string{"If-None-Match": "*", "Idempotency-Key": id})
@@ -77,9 +78,10 @@ func TestConditionsThatFail(t *testing.T) {
 	}
 }
 
-// All attempts of one Create have one key, so that the server finds the first one's.
+// All attempts of one Create have the same idempotency key, so that the server can return the key
+// of the first attempt.
 func TestCreate(t *testing.T) {
-	created := func(l *log) http.HandlerFunc {
+	created := func(l *requestLog) http.HandlerFunc {
 		return func(w http.ResponseWriter, r *http.Request) {
 			r.Header.Set("X-Cartwheel-Request-Id", r.Header.Get("Idempotency-Key"))
 			l.add("b", r)
@@ -92,7 +94,7 @@ func TestCreate(t *testing.T) {
 			_, _ = io.Copy(w, r.Body)
 		}
 	}
-	broken := func(l *log) http.HandlerFunc {
+	broken := func(l *requestLog) http.HandlerFunc {
 		return func(w http.ResponseWriter, r *http.Request) {
 			r.Header.Set("X-Cartwheel-Request-Id", r.Header.Get("Idempotency-Key"))
 			l.add("a", r)
@@ -100,18 +102,18 @@ func TestCreate(t *testing.T) {
 		}
 	}
 	bucket := client.Bucket{Type: "t", Name: "b/1"}
-	cluster(t, client.Config{}, map[string]func(*log) http.HandlerFunc{"a": broken, "b": created}, func(t *testing.T, c *client.Client, l *log) {
+	withCluster(t, client.Config{}, map[string]func(*requestLog) http.HandlerFunc{"a": broken, "b": created}, func(t *testing.T, c *client.Client, l *requestLog) {
 		k, obj, err := c.Create(t.Context(), bucket, client.Value{Body: []byte("v")}, client.PutOptions{ReturnBody: true})
 		if err != nil || k != bucket.Key("K/2") || string(obj.Values[0].Body) != "v" || obj.Context != "ctx" {
 			t.Errorf("%v, %+v, %v", k, obj, err)
 		}
-		if seen, ids := l.take(); seen != "a b" || len(ids[0]) != 32 || ids[0] != ids[1] {
+		if seen, ids := l.drain(); seen != "a b" || len(ids[0]) != 32 || ids[0] != ids[1] {
 			t.Errorf("seen by %s, ids %q", seen, ids)
 		}
 	})
-	cluster(t, client.Config{Retries: -1}, map[string]func(*log) http.HandlerFunc{"a": broken}, func(t *testing.T, c *client.Client, _ *log) {
+	withCluster(t, client.Config{Retries: -1}, map[string]func(*requestLog) http.HandlerFunc{"a": broken}, func(t *testing.T, c *client.Client, _ *requestLog) {
 		_, _, err := c.Create(t.Context(), bucket, client.Value{}, client.PutOptions{IdempotencyKey: "mine"})
-		if doubt, ok := errors.AsType[*client.IndeterminateError](err); !ok || doubt.IdempotencyKey != "mine" || doubt.RequestID != "" {
+		if indeterminate, ok := errors.AsType[*client.IndeterminateError](err); !ok || indeterminate.IdempotencyKey != "mine" || indeterminate.RequestID != "" {
 			t.Errorf("got %v", err)
 		}
 	})
@@ -124,7 +126,7 @@ func TestCreate(t *testing.T) {
 	}
 }
 
-func TestReceiptAndETagOfNamedLevels(t *testing.T) {
+func TestReceiptOfNamedConsistencyLevel(t *testing.T) {
 	c := serve(t, func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("X-Cartwheel-Receipt", "replicas=2 n=3 consistency=strict resolved=union")
 		w.Header().Set("Etag", `"set.x"`)
@@ -141,7 +143,7 @@ func TestTLSAndTokens(t *testing.T) {
 		token = r.Header.Get("Authorization")
 		w.WriteHeader(http.StatusNoContent)
 	}))
-	srv.Config.ErrorLog = stdlog.New(io.Discard, "", 0) // it is told of the stranger below
+	srv.Config.ErrorLog = stdlog.New(io.Discard, "", 0) // silences the failed handshake of the untrusting client below
 	srv.StartTLS()
 	t.Cleanup(srv.Close)
 	trusted := srv.Client().Transport.(*http.Transport).TLSClientConfig
@@ -149,19 +151,19 @@ func TestTLSAndTokens(t *testing.T) {
 	if _, err := c.Put(t.Context(), key, client.Value{}, client.PutOptions{}); err != nil || token != "Bearer secret" {
 		t.Errorf("token %q, %v", token, err)
 	}
-	stranger := newClient(t, client.Config{Endpoints: []string{srv.URL}, Retries: -1})
-	if _, err := stranger.Get(t.Context(), key, client.GetOptions{}); !errors.Is(err, client.ErrUnreachable) {
-		t.Errorf("an unknown authority: %v", err)
+	untrusting := newClient(t, client.Config{Endpoints: []string{srv.URL}, Retries: -1})
+	if _, err := untrusting.Get(t.Context(), key, client.GetOptions{}); !errors.Is(err, client.ErrUnreachable) {
+		t.Errorf("an unknown CA: %v", err)
 	}
 	for name, tc := range map[string]struct {
 		cfg  client.Config
 		want string
 	}{
 		"a token in the clear":         {client.Config{Endpoints: []string{"http://10.0.0.1:8098"}, Token: "secret"}, "does not use TLS"},
-		"a token on this machine":      {client.Config{Endpoints: []string{"http://127.0.0.1:8098", "[::1]:1", "localhost"}, Token: "secret"}, ""},
+		"a token for the local host":   {client.Config{Endpoints: []string{"http://127.0.0.1:8098", "[::1]:1", "localhost"}, Token: "secret"}, ""},
 		"a token with TLS":             {client.Config{Endpoints: []string{"https://10.0.0.1:8098"}, Token: "secret"}, ""},
 		"a token that breaks a header": {client.Config{Token: "secret\r\nX: y"}, "character"},
-		"two ways to say TLS":          {client.Config{TLS: &tls.Config{}, HTTPClient: &http.Client{}}, "TLS"},
+		"both TLS and HTTPClient":      {client.Config{TLS: &tls.Config{}, HTTPClient: &http.Client{}}, "TLS"},
 		"a negative delay":             {client.Config{HedgeAfter: -1}, "negative"},
 	} {
 		_, err := client.New(tc.cfg)

@@ -56,7 +56,7 @@ func (l *largeBucket) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			<-r.Context().Done()
 		}
 	default:
-		(&node{copies: 3}).ServeHTTP(w, r)
+		(&fakeNode{nVal: 3}).ServeHTTP(w, r)
 	}
 }
 
@@ -95,7 +95,7 @@ func enter(b *browser.Browser, selector, value string) {
 	  const field = document.querySelector(%q);
 	  field.value = %q;
 	  return field.dispatchEvent(new Event("input")) && field.dispatchEvent(new Event("change"));
-	})()`, selector, value), soon)
+	})()`, selector, value), waitTimeout)
 }
 
 // The table of keys loads one page, with a few requests at a time, and never downloads a large value.
@@ -106,7 +106,7 @@ func TestKeyTableIsBounded(t *testing.T) {
 	defer s.CloseClientConnections()
 	b := browser.Open(t)
 	b.Go(s.URL+"/ui/#/data/b", "header nav")
-	b.Until("all rows", `!document.querySelector(".keys").textContent.includes("Loading")`, soon)
+	b.Until("all rows", `!document.querySelector(".keys").textContent.includes("Loading")`, waitTimeout)
 	expectText(b, row("k024"), "5 B", "value of k024")
 	expectText(b, row(hugeKey), "1.0 MiB", "Too large to preview")
 	expectText(b, row(endlessKey), "value of "+endlessKey, "xxx…")
@@ -119,19 +119,19 @@ func TestKeyTableIsBounded(t *testing.T) {
 
 	press(t, b, "Next")
 	expectText(b, row("k049"), "value of k049")
-	b.Until("one page of rows", `document.querySelectorAll(".keys tbody tr").length === 25`, soon)
+	b.Until("one page of rows", `document.querySelectorAll(".keys tbody tr").length === 25`, waitTimeout)
 	press(t, b, "Previous")
 	expectText(b, row("k000"), "value of k000")
 	enter(b, ".toolbar input", "k")
 	press(t, b, "Filter")
 	expectText(b, ".pager .wrong", "The keys could not be listed: too few owners are up")
-	b.Until("no outdated rows", `!document.querySelector(".keys")`, soon)
+	b.Until("no outdated rows", `!document.querySelector(".keys")`, waitTimeout)
 }
 
 // A write keeps the expiry time of the value that it replaces, unless the user clears that option or enters a TTL.
 func TestWriteOptions(t *testing.T) {
 	const path, expires = "/buckets/b/keys/k", "2099-01-01T00:00:00Z"
-	n := &node{values: map[string]*value{path: {body: "text", header: http.Header{"X-Cartwheel-Expires": {expires}}}}}
+	n := &fakeNode{values: map[string]*storedValue{path: {body: "text", header: http.Header{"X-Cartwheel-Expires": {expires}}}}}
 	s := httptest.NewServer(n)
 	defer s.Close()
 	b := browser.Open(t)
@@ -142,7 +142,7 @@ func TestWriteOptions(t *testing.T) {
 		press(t, b, "Write")
 		writes++
 		expectText(b, ".editor .command", fmt.Sprint("X-Riak-Vclock: c", writes))
-		n.set(func() {
+		n.withLock(func() {
 			if v := n.values[path]; v.query != wantQuery || v.header.Get("X-Cartwheel-Expires") != wantExpires {
 				t.Errorf("write %d has the query %q and the headers %v", writes, v.query, v.header)
 			}
@@ -153,7 +153,7 @@ func TestWriteOptions(t *testing.T) {
 	expectWrite("", "")
 
 	enter(b, ".editor [name=ttl]", "a while")
-	b.Until("a disabled button", `document.querySelector(".editor .wrong") && document.querySelector(".editor .main").disabled`, soon)
+	b.Until("a disabled button", `document.querySelector(".editor .wrong") && document.querySelector(".editor .main").disabled`, waitTimeout)
 	enter(b, ".editor [name=ttl]", "1h30m")
 	enter(b, ".editor [name=w]", "1")
 	enter(b, ".editor [name=dw]", "all")

@@ -13,7 +13,7 @@ import (
 // expectText waits until the element contains all the texts.
 func expectText(b *browser.Browser, selector string, texts ...string) {
 	for _, text := range texts {
-		b.Until(text+" in "+selector, fmt.Sprintf("document.querySelector(%q).textContent.includes(%q)", selector, text), soon)
+		b.Until(text+" in "+selector, fmt.Sprintf("document.querySelector(%q).textContent.includes(%q)", selector, text), waitTimeout)
 	}
 }
 

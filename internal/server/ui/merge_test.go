@@ -18,7 +18,7 @@ func unusualKeys(w http.ResponseWriter, r *http.Request) {
 	case r.URL.Path == "/cluster/explain":
 		http.NotFound(w, r)
 	case !isKey:
-		(&node{copies: 3}).ServeHTTP(w, r)
+		(&fakeNode{nVal: 3}).ServeHTTP(w, r)
 	case key == "page":
 		fmt.Fprint(w, "<html>Back soon</html>")
 	case key == "login":

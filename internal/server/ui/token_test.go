@@ -12,8 +12,9 @@ import (
 	"cartwheel/internal/testkit/browser"
 )
 
-// guarded lets the token "reader" read bucket b, and refuses all else. It tells of a 401 if refused has room.
-func guarded(t *testing.T, n *node, refused chan<- struct{}) http.HandlerFunc {
+// requireToken lets the token "reader" read bucket b, and rejects all other API requests. It
+// signals each 401 on refused, unless that would block.
+func requireToken(t *testing.T, n *fakeNode, refused chan<- struct{}) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		switch {
 		case Serve(w, r):
@@ -39,40 +40,42 @@ func guarded(t *testing.T, n *node, refused chan<- struct{}) http.HandlerFunc {
 
 func TestSignInAndOut(t *testing.T) {
 	refused := make(chan struct{}, 1)
-	n := &node{values: map[string]*value{"/buckets/b/keys/k": {body: "private"}, "/buckets/b/keys/picture": {}}}
-	s := httptest.NewServer(guarded(t, n, refused))
+	n := &fakeNode{values: map[string]*storedValue{"/buckets/b/keys/k": {body: "private"}, "/buckets/b/keys/picture": {}}}
+	s := httptest.NewServer(requireToken(t, n, refused))
 	defer s.Close()
 	b := browser.Open(t)
-	says := func(words string) { b.Until(words, fmt.Sprintf("document.body.innerText.includes(%q)", words), soon) }
+	expectOnPage := func(words string) {
+		b.Until(words, fmt.Sprintf("document.body.innerText.includes(%q)", words), waitTimeout)
+	}
 	signIn := func(token string) {
 		browser.Eval[string](b, fmt.Sprintf(`document.querySelector(".sign-in input").value = %q`, token))
 		press(t, b, "Sign in")
 	}
 	b.Go(s.URL+"/ui/#/data/b/k", ".sign-in")
 	signIn("two wörds")
-	says("This is not a valid token")
+	expectOnPage("This is not a valid token")
 	signIn("wrong")
-	says("rejected this token")
+	expectOnPage("rejected this token")
 	b.Shoot("sign-in")
 	signIn(" reader ")
-	says("private")
+	expectOnPage("private")
 	b.Until("the token in sessionStorage alone",
-		`sessionStorage.length === 1 && !localStorage.length && !document.cookie && !document.body.innerHTML.includes("reader")`, soon)
+		`sessionStorage.length === 1 && !localStorage.length && !document.cookie && !document.body.innerHTML.includes("reader")`, waitTimeout)
 	press(t, b, "Write")
-	says("Permission denied: reader may only read b")
+	expectOnPage("Permission denied: reader may only read b")
 
 	b.Go(s.URL+"/ui/?again#/data/b/picture", "header nav a")
-	b.Until("a picture, without signing in again", `document.querySelector(".value img")?.naturalWidth === 7`, soon)
+	b.Until("a picture, without signing in again", `document.querySelector(".value img")?.naturalWidth === 7`, waitTimeout)
 	browser.Eval[string](b, `location.hash = "#/data/other/k"`)
-	b.Until("the refusal, and no editor",
-		`document.querySelector(".wrong")?.textContent.startsWith("Permission denied") && !document.querySelector("textarea")`, soon)
+	b.Until("the rejection, and no editor",
+		`document.querySelector(".wrong")?.textContent.startsWith("Permission denied") && !document.querySelector("textarea")`, waitTimeout)
 
-	<-refused // of the wrong token
+	<-refused // the 401 for the wrong token
 	press(t, b, "Sign out")
-	select { // the test can run no script while the page loads anew
+	select { // the test cannot run scripts while the page reloads
 	case <-refused:
-	case <-time.After(soon):
-		t.Fatal("the page does not ask without the token")
+	case <-time.After(waitTimeout):
+		t.Fatal("the console sent no request after signing out")
 	}
-	b.Until("the form", `document.querySelector(".sign-in") && !sessionStorage.length`, soon)
+	b.Until("the form", `document.querySelector(".sign-in") && !sessionStorage.length`, waitTimeout)
 }

@@ -20,14 +20,14 @@ func get(t *testing.T, h http.Handler, method, path string, header ...string) *h
 	return w.Result()
 }
 
-var page = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+var consoleHandler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 	if !Serve(w, r) {
 		http.NotFound(w, r)
 	}
 })
 
 func TestServe(t *testing.T) {
-	first := get(t, page, "GET", "/ui/")
+	first := get(t, consoleHandler, "GET", "/ui/")
 	body, err := io.ReadAll(first.Body)
 	if err != nil || first.StatusCode != 200 || !strings.HasPrefix(string(body), "<!doctype html>") {
 		t.Fatalf("%d, %v: %.60s", first.StatusCode, err, body)
@@ -35,18 +35,18 @@ func TestServe(t *testing.T) {
 	if p := first.Header.Get("Content-Security-Policy"); !strings.HasPrefix(p, "default-src 'self';") || strings.Contains(p, "unsafe") {
 		t.Errorf("policy %q", p)
 	}
-	if again := get(t, page, "GET", "/ui/", "If-None-Match", first.Header.Get("ETag")); again.StatusCode != 304 {
+	if again := get(t, consoleHandler, "GET", "/ui/", "If-None-Match", first.Header.Get("ETag")); again.StatusCode != 304 {
 		t.Errorf("the same page again: %d", again.StatusCode)
 	}
 	for _, path := range []string{"/ui", "/ui/none.js", "/ui/../ui.go", "/ui/page/index.html", "/", "/uix"} {
-		if r := get(t, page, "GET", path); r.StatusCode != 404 {
+		if r := get(t, consoleHandler, "GET", path); r.StatusCode != 404 {
 			t.Errorf("%s: %d", path, r.StatusCode)
 		}
 	}
 }
 
-// The page is small, and names nothing that is not in it: neither files that are missing nor other hosts.
-func TestPageIsWhole(t *testing.T) {
+// The console is small, and refers neither to missing files nor to other hosts.
+func TestConsoleIsSmallAndSelfContained(t *testing.T) {
 	entries, err := files.ReadDir("page")
 	if err != nil {
 		t.Fatal(err)
@@ -69,8 +69,8 @@ func TestPageIsWhole(t *testing.T) {
 			}
 		}
 		for _, url := range regexp.MustCompile(`https?://[\w.]+`).FindAllString(string(data), -1) {
-			if url != "http://www.w3.org" { // the name of SVG
-				t.Errorf("%s names %s", e.Name(), url)
+			if url != "http://www.w3.org" { // the XML namespace of SVG
+				t.Errorf("%s refers to %s", e.Name(), url)
 			}
 		}
 	}
@@ -79,18 +79,18 @@ func TestPageIsWhole(t *testing.T) {
 	}
 }
 
-func TestWanted(t *testing.T) {
+func TestIsBrowserNavigation(t *testing.T) {
 	for _, tc := range []struct {
 		name   string
 		header []string
 		want   bool
 	}{
 		{"a browser", []string{"Sec-Fetch-Dest", "document", "Accept", "text/html"}, true},
-		{"one that came to an address without TLS", []string{"Accept", "text/html,application/xhtml+xml,application/xml;q=0.9,*/*;q=0.8"}, true},
+		{"a browser without TLS", []string{"Accept", "text/html,application/xhtml+xml,application/xml;q=0.9,*/*;q=0.8"}, true},
 		{"a script of a page", []string{"Sec-Fetch-Dest", "empty", "Accept", "text/html,application/xhtml+xml"}, false},
 		{"curl", []string{"Accept", "*/*"}, false},
 		{"a client that wants HTML", []string{"Accept", "text/html"}, false},
-		{"nothing", nil, false},
+		{"no headers", nil, false},
 	} {
 		r := httptest.NewRequest("GET", "/", nil)
 		for i := 0; i < len(tc.header); i += 2 {
@@ -102,8 +102,8 @@ func TestWanted(t *testing.T) {
 	}
 }
 
-// The front goes on with the node that answers, whichever dies, and changes neither path nor body.
-func TestFront(t *testing.T) {
+// The proxy fails over to a node that is ready, and forwards the path and the body unchanged.
+func TestProxy(t *testing.T) {
 	nodes, addresses := map[string]*httptest.Server{}, map[string]string{}
 	for _, name := range []string{"n1", "n2"} {
 		s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -118,7 +118,7 @@ func TestFront(t *testing.T) {
 		nodes[name], addresses[name] = s, s.Listener.Addr().String()
 	}
 	f := NewFront([]string{"n1", "n2"}, addresses, nil)
-	ask := func(path, node, want string) {
+	expectResponse := func(path, node, want string) {
 		t.Helper()
 		r := httptest.NewRequest("PUT", path, strings.NewReader("body"))
 		r.Header.Set("Origin", "http://here")
@@ -128,16 +128,16 @@ func TestFront(t *testing.T) {
 			t.Errorf("%s: %d by %q: %s", path, w.Code, w.Header().Get("Node"), w.Body)
 		}
 	}
-	ask("/buckets/b/keys/a%2Fb%20c?w=2", "n1", "/buckets/b/keys/a%2Fb%20c?w=2 body")
-	ask("/via/n2/buckets/b/keys/a%2Fb", "n2", "/buckets/b/keys/a%2Fb body")
-	ask("/via/n3/", "", "the local cluster has no node named n3")
+	expectResponse("/buckets/b/keys/a%2Fb%20c?w=2", "n1", "/buckets/b/keys/a%2Fb%20c?w=2 body")
+	expectResponse("/via/n2/buckets/b/keys/a%2Fb", "n2", "/buckets/b/keys/a%2Fb body")
+	expectResponse("/via/n3/", "", "the local cluster has no node named n3")
 	nodes["n1"].Close()
 	f.checkedAt = f.checkedAt.Add(-readyValidFor)
-	ask("/x", "n2", "/x body")
+	expectResponse("/x", "n2", "/x body")
 	nodes["n2"].Close()
 	f.checkedAt = f.checkedAt.Add(-readyValidFor)
-	ask("/x", "", "no node of the local cluster is ready to serve requests")
-	for what, h := range map[string]http.Handler{"true": f, "false": page} {
+	expectResponse("/x", "", "no node of the local cluster is ready to serve requests")
+	for what, h := range map[string]http.Handler{"true": f, "false": consoleHandler} {
 		body, err := io.ReadAll(get(t, h, "GET", "/ui/front.json").Body)
 		if err != nil || !strings.Contains(string(body), `"chaos": `+what) {
 			t.Errorf("chaos is not %s: %s, %v", what, body, err)
