@@ -7,8 +7,9 @@ import (
 	"testing"
 )
 
-// What operators need of memberlist's lines is shown at the usual level, and nothing that every start brings.
-func TestLinesOfMemberlist(t *testing.T) {
+// memberlist's errors and warnings are visible at the default log level, but the lines that every
+// restart causes are not.
+func TestMemberlistLogLevels(t *testing.T) {
 	for line, level := range map[string]string{
 		"[ERR] memberlist: no port":                            "WARN",
 		"[WARN] memberlist: Rejected node n2":                  "INFO",

@@ -29,7 +29,7 @@ func resolveTo(ips ...string) hostaddr.Lookup {
 func TestRouteToMemberThatAnnouncesLoopback(t *testing.T) {
 	const announced = "127.0.1.1:7000"
 	for _, test := range []struct {
-		ips  []string // of the member's name, on this machine
+		ips  []string // what the member's name resolves to on this machine
 		want string
 	}{
 		{[]string{"10.0.0.1"}, "10.0.0.1:7000"},

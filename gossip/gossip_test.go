@@ -22,7 +22,7 @@ import (
 	"cartwheel/ring"
 )
 
-// mapStore is a Store in memory. It outlives the nodes that use it, like a disk.
+// mapStore is an in-memory Store. Like a disk, it outlives the nodes that use it.
 type mapStore struct {
 	mu   sync.Mutex
 	docs map[string][]byte
@@ -47,7 +47,7 @@ func (s *mapStore) Load(name string) ([]byte, error) {
 	return slices.Clone(data), nil
 }
 
-// setDocument is a growing set of words, encoded with spaces between them.
+// setDocument is a grow-only set of words, encoded with spaces between them.
 type setDocument struct {
 	mu    sync.Mutex
 	words []string // sorted
@@ -79,34 +79,36 @@ func (d *setDocument) has(word string) bool {
 	return slices.Contains(d.words, word)
 }
 
-// machines is a set of them with the same ring on one network.
-type machines struct {
+// testCluster is a set of nodes that share one ring and one network.
+type testCluster struct {
 	t       testing.TB
 	uuid    string
 	network func(host string) transport.Network
 	roster  []ring.Member
-	nodes   []*machine
+	nodes   []*testNode
 	disks   []*mapStore
 	words   []*setDocument
-	seeds   []string // of every member launched from now on
+	seeds   []string // used by all members that are started afterwards
 	lookup  hostaddr.Lookup
 }
 
-// machine is a running node; its disk and document belong to the cluster.
-type machine struct {
+// testNode is a running node. Its store and document belong to the testCluster, so that they
+// survive a restart.
+type testNode struct {
 	*Gossip
-	wire      *transport.Transport
-	down      atomic.Bool // the store
-	hangs     atomic.Bool // every call, until its deadline
-	hanging   atomic.Int64
-	changes   atomic.Int64
-	served    [256]atomic.Int64 // by kind
-	conflicts chan string
+	wire        *transport.Transport
+	storageDown atomic.Bool
+	hangs       atomic.Bool // makes every call hang until its deadline
+	hanging     atomic.Int64
+	changes     atomic.Int64
+	served      [256]atomic.Int64 // requests served, by kind
+	conflicts   chan string
 }
 
-// newCluster returns a cluster of n members at 10.0.prefix.i:7000, none of which runs.
-func newCluster(t testing.TB, network func(host string) transport.Network, prefix, n int) *machines {
-	c := &machines{t: t, uuid: fmt.Sprintf("cluster-%d", prefix), network: network}
+// newCluster returns a cluster of n members with the addresses 10.0.prefix.i:7000. It starts none
+// of them.
+func newCluster(t testing.TB, network func(host string) transport.Network, prefix, n int) *testCluster {
+	c := &testCluster{t: t, uuid: fmt.Sprintf("cluster-%d", prefix), network: network}
 	for i := range n {
 		c.roster = append(c.roster, ring.Member{
 			UUID: fmt.Sprintf("uuid-%d-%d", prefix, i), Name: fmt.Sprintf("n%d", i),
@@ -120,32 +122,32 @@ func newCluster(t testing.TB, network func(host string) transport.Network, prefi
 	return c
 }
 
-func memCluster(t testing.TB, n *memnet.Net, prefix, nodes int) *machines {
+func newMemnetCluster(t testing.TB, n *memnet.Net, prefix, nodes int) *testCluster {
 	return newCluster(t, func(host string) transport.Network { return n.Host(host) }, prefix, nodes)
 }
 
-// launch runs member i at addr, whatever else runs with its uuid.
-func (c *machines) launch(i int, addr string) *machine {
+// startAt starts member i at addr, even if another node with its UUID is running.
+func (c *testCluster) startAt(i int, addr string) *testNode {
 	c.t.Helper()
-	m := &machine{conflicts: make(chan string, 100)}
+	m := &testNode{conflicts: make(chan string, 100)}
 	host, _, err := net.SplitHostPort(addr)
 	if err != nil {
 		c.t.Fatal(err)
 	}
 	m.wire, err = transport.New(transport.Config{
 		Network: c.network(host), Listen: addr, Node: c.roster[i].UUID, Cluster: c.uuid,
-		Open: func(k transport.Kind) bool { return cluster.Kind(k) == cluster.KindHello }, Handler: m.handle,
+		Open: func(k transport.Kind) bool { return cluster.Kind(k) == cluster.KindHello }, Handler: m.handleRequest,
 	})
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	addr = m.wire.Addr().String() // with the port that was picked
+	addr = m.wire.Addr().String() // with the actual port
 	m.Gossip, err = New(Config{
 		Self:    cluster.Node{UUID: c.roster[i].UUID, Name: c.roster[i].Name, HTTP: c.roster[i].HTTP, Peer: addr},
 		Cluster: c.uuid, Roster: c.roster, RingVersion: func() uint64 { return 1 },
-		Seeds: c.seeds, Lookup: c.lookup, Wire: m.wire.Gossip(), Store: c.disks[i], Call: m.call,
+		Seeds: c.seeds, Lookup: c.lookup, Wire: m.wire.Gossip(), Store: c.disks[i], Call: m.callAddr,
 		Documents:   map[string]Document{"words": c.words[i]},
-		StorageDown: m.down.Load, Changed: func() { m.changes.Add(1) }, Conflict: func(addr string) { m.conflicts <- addr },
+		StorageDown: m.storageDown.Load, Changed: func() { m.changes.Add(1) }, Conflict: func(addr string) { m.conflicts <- addr },
 	})
 	if err != nil {
 		c.t.Fatal(err)
@@ -157,15 +159,15 @@ func (c *machines) launch(i int, addr string) *machine {
 	return m
 }
 
-func (c *machines) start(i int) { c.nodes[i] = c.launch(i, c.roster[i].Peer) }
+func (c *testCluster) start(i int) { c.nodes[i] = c.startAt(i, c.roster[i].Peer) }
 
-func (c *machines) startAll() {
+func (c *testCluster) startAll() {
 	for i := range c.nodes {
 		c.start(i)
 	}
 }
 
-func (m *machine) stop(t testing.TB) {
+func (m *testNode) stop(t testing.TB) {
 	t.Helper()
 	for range 2 { // Close may be called twice
 		if err := m.Gossip.Close(); err != nil {
@@ -177,16 +179,15 @@ func (m *machine) stop(t testing.TB) {
 	}
 }
 
-// kill ends member i without a word.
-func (c *machines) kill(i int) {
+// kill stops member i without announcing its departure.
+func (c *testCluster) kill(i int) {
 	c.nodes[i].stop(c.t)
 	c.nodes[i] = nil
 }
 
-// end kills all. In a bubble time stands still once its function has returned, so what
-// memberlist still has under way gets its time here; what stays then is a leak, which the
-// bubble reports.
-func (c *machines) end() {
+// killAll kills all nodes, and gives memberlist's goroutines time to exit. A synctest bubble stops
+// its clock when its function returns, and reports any remaining goroutine as a leak.
+func (c *testCluster) killAll() {
 	for i, m := range c.nodes {
 		if m != nil {
 			c.kill(i)
@@ -195,7 +196,7 @@ func (c *machines) end() {
 	time.Sleep(20 * time.Second)
 }
 
-func (m *machine) handle(_ transport.Peer, req transport.Request, reply func(transport.Response)) {
+func (m *testNode) handleRequest(_ transport.Peer, req transport.Request, reply func(transport.Response)) {
 	m.served[req.Kind].Add(1)
 	data, err := m.Serve(cluster.Kind(req.Kind), req.Payload)
 	if err != nil {
@@ -205,7 +206,7 @@ func (m *machine) handle(_ transport.Peer, req transport.Request, reply func(tra
 	reply(transport.Response{Payload: data})
 }
 
-func (m *machine) call(ctx context.Context, addr string, kind cluster.Kind, payload []byte) ([]byte, error) {
+func (m *testNode) callAddr(ctx context.Context, addr string, kind cluster.Kind, payload []byte) ([]byte, error) {
 	deadline, ok := ctx.Deadline()
 	if !ok {
 		return nil, errors.New("a call without a deadline")
@@ -232,8 +233,8 @@ func (m *machine) call(ctx context.Context, addr string, kind cluster.Kind, payl
 	return r.resp.Payload, r.err
 }
 
-// sees returns whom member i sees alive, as digits.
-func (c *machines) sees(i int) string {
+// aliveAt returns the members that member i considers alive, as a string of their indices.
+func (c *testCluster) aliveAt(i int) string {
 	var alive string
 	for j, m := range c.roster {
 		for _, p := range c.nodes[i].Peers() {
@@ -245,16 +246,18 @@ func (c *machines) sees(i int) string {
 	return alive
 }
 
-// within fails the test unless all that run see exactly want before the time is over. It
-// returns how long it took.
-func (c *machines) within(limit time.Duration, want string) time.Duration {
+// waitForAlive fails the test unless aliveAt equals want on all running nodes within the limit. It
+// returns how long that took.
+func (c *testCluster) waitForAlive(limit time.Duration, want string) time.Duration {
 	c.t.Helper()
-	return c.eventually(limit, "see "+want, func(i int) bool { return c.sees(i) == want })
+	return c.eventually(limit, "see "+want, func(i int) bool { return c.aliveAt(i) == want })
 }
 
-func (c *machines) eventually(limit time.Duration, what string, ok func(i int) bool) time.Duration {
+// eventually fails the test unless ok is true for all running nodes within the limit. It returns
+// how long that took.
+func (c *testCluster) eventually(limit time.Duration, what string, ok func(i int) bool) time.Duration {
 	c.t.Helper()
-	begin := time.Now()
+	start := time.Now()
 	for {
 		missing := -1
 		for i, m := range c.nodes {
@@ -262,122 +265,124 @@ func (c *machines) eventually(limit time.Duration, what string, ok func(i int) b
 				missing = i
 			}
 		}
-		switch took := time.Since(begin); {
+		switch took := time.Since(start); {
 		case missing < 0:
 			c.t.Logf("all %s after %v", what, took)
 			return took
 		case took > limit:
-			c.t.Fatalf("after %v member %d does not %s; it sees %s alive", limit, missing, what, c.sees(missing))
+			c.t.Fatalf("after %v member %d does not %s; it sees %s alive", limit, missing, what, c.aliveAt(missing))
 		}
 		time.Sleep(100 * time.Millisecond)
 	}
 }
 
-// bubble runs f in a bubble with a network whose links take a millisecond.
-func bubble(t *testing.T, f func(t *testing.T, n *memnet.Net)) {
+// runWithNetwork runs f in a synctest bubble, with an in-memory network that has a latency of one
+// millisecond.
+func runWithNetwork(t *testing.T, f func(t *testing.T, n *memnet.Net)) {
 	synctest.Test(t, func(t *testing.T) {
 		f(t, memnet.New(memnet.Config{Seed: 1, Link: memnet.Link{Delay: time.Millisecond}}))
 	})
 }
 
-func TestGossipDeathAndReturn(t *testing.T) {
-	bubble(t, func(t *testing.T, n *memnet.Net) {
-		c := memCluster(t, n, 0, 3)
-		defer c.end()
+func TestGossipDetectsFailureAndReturn(t *testing.T) {
+	runWithNetwork(t, func(t *testing.T, n *memnet.Net) {
+		c := newMemnetCluster(t, n, 0, 3)
+		defer c.killAll()
 		c.startAll()
-		c.within(5*time.Second, "012")
+		c.waitForAlive(5*time.Second, "012")
 		c.kill(1)
-		// Until probed (one of two each second), direct and indirect probe, suspicion of six
-		// probe intervals.
-		c.within(15*time.Second, "02")
+		// The limit covers the wait for a probe (one of two peers per second), the direct and
+		// indirect probes, and six probe intervals of suspicion.
+		c.waitForAlive(15*time.Second, "02")
 		if c.nodes[0].changes.Load() < 2 {
 			t.Error("Changed was not called")
 		}
 		c.start(1)
-		c.within(10*time.Second, "012")
+		c.waitForAlive(10*time.Second, "012")
 	})
 }
 
 func TestGossipLeave(t *testing.T) {
-	bubble(t, func(t *testing.T, n *memnet.Net) {
-		c := memCluster(t, n, 0, 3)
-		defer c.end()
+	runWithNetwork(t, func(t *testing.T, n *memnet.Net) {
+		c := newMemnetCluster(t, n, 0, 3)
+		defer c.killAll()
 		c.startAll()
-		c.within(5*time.Second, "012")
+		c.waitForAlive(5*time.Second, "012")
 		if err := c.nodes[2].Leave(2 * time.Second); err != nil {
 			t.Error(err)
 		}
 		left := c.nodes[2]
 		c.kill(2)
-		c.within(2*time.Second, "01")
+		c.waitForAlive(2*time.Second, "01")
 		if err := left.Leave(time.Second); err != nil {
 			t.Errorf("Leave after Close: %v", err)
 		}
 		c.start(2)
-		c.within(10*time.Second, "012")
+		c.waitForAlive(10*time.Second, "012")
 	})
 }
 
-// The ring gets a member that gossip has met already, and loses one.
-func TestGossipRoster(t *testing.T) {
-	bubble(t, func(t *testing.T, n *memnet.Net) {
-		c := memCluster(t, n, 0, 4)
-		defer c.end()
+// The ring gains a member that memberlist already knows, and then loses a member.
+func TestGossipFollowsRosterChanges(t *testing.T) {
+	runWithNetwork(t, func(t *testing.T, n *memnet.Net) {
+		c := newMemnetCluster(t, n, 0, 4)
+		defer c.killAll()
 		all := c.roster
 		c.roster = all[:3]
 		for i := range 3 {
 			c.start(i)
 		}
-		c.within(5*time.Second, "012")
+		c.waitForAlive(5*time.Second, "012")
 		c.roster = all
-		c.start(3) // it has the new ring first
+		c.start(3) // The new member has the new ring before the others.
 		time.Sleep(5 * time.Second)
 		for i := range 3 {
-			if got := c.sees(i); got != "012" {
+			if got := c.aliveAt(i); got != "012" {
 				t.Errorf("member %d sees %s with a ring of three", i, got)
 			}
 			c.nodes[i].SetRoster(all)
-			if got := c.sees(i); got != "0123" {
+			if got := c.aliveAt(i); got != "0123" {
 				t.Errorf("member %d sees %s with the new ring", i, got)
 			}
 		}
 		for _, m := range c.nodes {
 			m.SetRoster(all[1:])
 		}
-		c.within(time.Second, "123")
+		c.waitForAlive(time.Second, "123")
 		time.Sleep(time.Minute)
-		c.within(time.Second, "123")
+		c.waitForAlive(time.Second, "123")
 		c.nodes[1].SetRoster(all)
-		c.eventually(10*time.Second, "see all again", func(i int) bool { return i != 1 || c.sees(i) == "0123" })
+		c.eventually(10*time.Second, "see all again", func(i int) bool { return i != 1 || c.aliveAt(i) == "0123" })
 	})
 }
 
-// A member may come back from another address, at once or after the others have found it
-// dead, and whether it said goodbye or not (B21). Nobody may take it for a twin.
-func TestGossipMove(t *testing.T) {
-	for _, away := range []time.Duration{0, time.Minute} {
-		t.Run(away.String(), func(t *testing.T) {
-			bubble(t, func(t *testing.T, n *memnet.Net) {
-				c := memCluster(t, n, 0, 3)
-				defer c.end()
+// A member may return at a new address, either before or after the other members have detected its
+// failure. No node may mistake it for a duplicate.
+func TestGossipMemberChangesAddress(t *testing.T) {
+	for _, downtime := range []time.Duration{0, time.Minute} {
+		t.Run(downtime.String(), func(t *testing.T) {
+			runWithNetwork(t, func(t *testing.T, n *memnet.Net) {
+				c := newMemnetCluster(t, n, 0, 3)
+				defer c.killAll()
 				c.startAll()
-				c.within(5*time.Second, "012")
+				c.waitForAlive(5*time.Second, "012")
 				c.kill(1)
-				time.Sleep(away)
+				time.Sleep(downtime)
 				const addr = "10.0.0.77:7000"
-				c.nodes[1] = c.launch(1, addr)
+				c.nodes[1] = c.startAt(1, addr)
 				c.eventually(20*time.Second, "see the member at its new address", func(i int) bool {
 					p := c.nodes[i].Peers()[1]
-					return c.sees(i) == "012" && p.Peer == addr
+					return c.aliveAt(i) == "012" && p.Peer == addr
 				})
 				time.Sleep(time.Minute)
-				c.within(0, "012")
+				c.waitForAlive(0, "012")
 				for i, m := range c.nodes {
 					if len(m.conflicts) > 0 {
-						t.Errorf("member %d takes it for two", i)
+						t.Errorf("member %d reports a duplicate", i)
 					}
 				}
-				// The address outlives a restart of the others while it is away.
+				// The new address survives a restart of another member while the moved member is
+				// down.
 				c.kill(1)
 				c.kill(0)
 				c.start(0)
@@ -389,32 +394,32 @@ func TestGossipMove(t *testing.T) {
 	}
 }
 
-func TestGossipTwin(t *testing.T) {
-	bubble(t, func(t *testing.T, n *memnet.Net) {
-		c := memCluster(t, n, 0, 3)
-		defer c.end()
+func TestGossipDetectsDuplicateUUID(t *testing.T) {
+	runWithNetwork(t, func(t *testing.T, n *memnet.Net) {
+		c := newMemnetCluster(t, n, 0, 3)
+		defer c.killAll()
 		c.startAll()
-		c.within(5*time.Second, "012")
-		twin := c.launch(1, "10.0.0.77:7000")
-		defer twin.stop(t)
+		c.waitForAlive(5*time.Second, "012")
+		duplicate := c.startAt(1, "10.0.0.77:7000")
+		defer duplicate.stop(t)
 		select {
-		case addr := <-twin.conflicts:
+		case addr := <-duplicate.conflicts:
 			if addr != c.roster[1].Peer {
-				t.Errorf("the twin is said to be at %s", addr)
+				t.Errorf("the duplicate is reported at %s", addr)
 			}
 		case <-time.After(time.Minute):
-			t.Error("a second process with the same uuid was not told")
+			t.Error("a second process with the same uuid was not detected")
 		}
 	})
 }
 
-// memberlist alone stays split after a long cut (B18).
-func TestGossipHealsLongCut(t *testing.T) {
-	bubble(t, func(t *testing.T, n *memnet.Net) {
-		c := memCluster(t, n, 0, 5)
-		defer c.end()
+// memberlist alone does not recover from a long network partition.
+func TestGossipRecoversFromLongPartition(t *testing.T) {
+	runWithNetwork(t, func(t *testing.T, n *memnet.Net) {
+		c := newMemnetCluster(t, n, 0, 5)
+		defer c.killAll()
 		c.startAll()
-		c.within(10*time.Second, "01234")
+		c.waitForAlive(10*time.Second, "01234")
 		left, right := []string{"10.0.0.1", "10.0.0.2", "10.0.0.3"}, []string{"10.0.0.4", "10.0.0.5"}
 		n.Partition(left, right)
 		c.words[0].Merge([]byte("left"))
@@ -423,87 +428,87 @@ func TestGossipHealsLongCut(t *testing.T) {
 		c.nodes[4].Publish()
 		time.Sleep(10 * time.Minute)
 		for i, want := range []string{"012", "012", "012", "34", "34"} {
-			if got := c.sees(i); got != want {
-				t.Errorf("while cut member %d sees %s, want %s", i, got, want)
+			if got := c.aliveAt(i); got != want {
+				t.Errorf("during the partition, member %d sees %s, want %s", i, got, want)
 			}
 		}
 		if c.words[0].has("right") || !c.words[1].has("left") {
-			t.Error("documents crossed the cut, or did not spread on one side")
+			t.Error("documents crossed the partition, or did not spread on one side")
 		}
 		n.HealAll()
-		c.within(30*time.Second, "01234")
+		c.waitForAlive(30*time.Second, "01234")
 		c.eventually(30*time.Second, "have both changes", func(i int) bool { return c.words[i].has("left") && c.words[i].has("right") })
 	})
 }
 
-// All stop and start at once, so that nobody remembers anything but what is on disk (B19);
-// then one restarts so fast that the others have not noticed.
+// First all nodes restart at once, so that only the saved state remains. Then one node restarts so
+// quickly that the others detect no failure.
 func TestGossipRestarts(t *testing.T) {
-	bubble(t, func(t *testing.T, n *memnet.Net) {
-		c := memCluster(t, n, 0, 5)
-		defer c.end()
+	runWithNetwork(t, func(t *testing.T, n *memnet.Net) {
+		c := newMemnetCluster(t, n, 0, 5)
+		defer c.killAll()
 		c.startAll()
-		c.within(10*time.Second, "01234")
+		c.waitForAlive(10*time.Second, "01234")
 		time.Sleep(time.Minute)
 		for i := range c.nodes {
 			c.kill(i)
 		}
 		c.startAll()
-		c.within(10*time.Second, "01234")
-		life := func(i int) uint32 {
+		c.waitForAlive(10*time.Second, "01234")
+		incarnation := func(i int) uint32 {
 			peers := c.nodes[i].Peers()
 			return peers[slices.IndexFunc(peers, func(p Peer) bool { return p.UUID == c.nodes[3].cfg.Self.UUID })].Life
 		}
-		before := life(0)
+		before := incarnation(0)
 		c.kill(3)
 		c.start(3)
-		c.within(5*time.Second, "01234")
-		c.eventually(5*time.Second, "know that a process is another one", func(i int) bool { return i == 3 || before != 0 && life(i) != before })
+		c.waitForAlive(5*time.Second, "01234")
+		c.eventually(5*time.Second, "see the new incarnation", func(i int) bool { return i == 3 || before != 0 && incarnation(i) != before })
 		time.Sleep(time.Minute)
-		c.within(0, "01234")
+		c.waitForAlive(0, "01234")
 	})
 }
 
-// All stop and come back elsewhere: no address on any disk is right, the seeds are.
-func TestGossipAllMoved(t *testing.T) {
-	bubble(t, func(t *testing.T, n *memnet.Net) {
-		c := memCluster(t, n, 0, 3)
-		defer c.end()
+// All nodes restart at new addresses, so only the seeds are still correct.
+func TestGossipUsesSeedsAfterAllMembersMove(t *testing.T) {
+	runWithNetwork(t, func(t *testing.T, n *memnet.Net) {
+		c := newMemnetCluster(t, n, 0, 3)
+		defer c.killAll()
 		c.startAll()
-		c.within(10*time.Second, "012")
+		c.waitForAlive(10*time.Second, "012")
 		for i := range c.nodes {
 			c.kill(i)
 		}
 		c.seeds = []string{"10.0.9.1:7000"}
 		for i := range c.nodes {
-			c.nodes[i] = c.launch(i, fmt.Sprintf("10.0.9.%d:7000", i+1))
+			c.nodes[i] = c.startAt(i, fmt.Sprintf("10.0.9.%d:7000", i+1))
 		}
-		c.within(30*time.Second, "012")
+		c.waitForAlive(30*time.Second, "012")
 	})
 }
 
-// On a network that loses a third of the packets nobody is taken for dead: probes that are lost are
-// made good through others and over streams.
+// No member is declared dead when 30% of the packets are lost, because indirect and TCP probes
+// compensate.
 func TestGossipLossyNetwork(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := memnet.New(memnet.Config{Seed: 7, Link: memnet.Link{Delay: 5 * time.Millisecond, Jitter: 50 * time.Millisecond, Drop: 0.3, Duplicate: 0.1}})
-		c := memCluster(t, n, 0, 5)
-		defer c.end()
+		c := newMemnetCluster(t, n, 0, 5)
+		defer c.killAll()
 		c.startAll()
-		c.within(30*time.Second, "01234")
+		c.waitForAlive(30*time.Second, "01234")
 		for range 3 * 60 {
 			time.Sleep(time.Second)
-			c.within(0, "01234")
+			c.waitForAlive(0, "01234")
 		}
 	})
 }
 
 func TestGossipDocumentPushed(t *testing.T) {
-	bubble(t, func(t *testing.T, n *memnet.Net) {
-		c := memCluster(t, n, 0, 3)
-		defer c.end()
+	runWithNetwork(t, func(t *testing.T, n *memnet.Net) {
+		c := newMemnetCluster(t, n, 0, 3)
+		defer c.killAll()
 		c.startAll()
-		c.within(5*time.Second, "012")
+		c.waitForAlive(5*time.Second, "012")
 		c.words[0].Merge([]byte("apple"))
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
@@ -515,7 +520,7 @@ func TestGossipDocumentPushed(t *testing.T) {
 		}
 		time.Sleep(time.Minute)
 		for i, m := range c.nodes {
-			// While the words about the change cross each other a few may be in vain.
+			// A few unnecessary pulls are allowed while the digests propagate.
 			if pulls := m.served[cluster.KindDocument].Load(); pulls > 4 {
 				t.Errorf("member %d was asked %d times for a document that all have", i, pulls)
 			}
@@ -523,14 +528,14 @@ func TestGossipDocumentPushed(t *testing.T) {
 	})
 }
 
-// Changes in a row, made at one member after the other, are pushed and nothing else: whole documents would
-// cost more with each change. One push that is lost is made good all the same.
-func TestGossipChangesInARow(t *testing.T) {
-	bubble(t, func(t *testing.T, n *memnet.Net) {
-		c := memCluster(t, n, 0, 3)
-		defer c.end()
+// A series of changes on different members is spread by pushes alone, because pulling whole
+// documents would cost more with each change. A lost push is still repaired by a pull.
+func TestGossipSeriesOfChangesNeedsFewPulls(t *testing.T) {
+	runWithNetwork(t, func(t *testing.T, n *memnet.Net) {
+		c := newMemnetCluster(t, n, 0, 3)
+		defer c.killAll()
 		c.startAll()
-		c.within(5*time.Second, "012")
+		c.waitForAlive(5*time.Second, "012")
 		const changes = 300
 		change := func(i int) string {
 			word := fmt.Sprintf("w%04d", i)
@@ -574,23 +579,23 @@ func TestGossipChangesInARow(t *testing.T) {
 
 //test:heavy
 func TestGossipDocumentPulled(t *testing.T) {
-	bubble(t, func(t *testing.T, n *memnet.Net) {
-		c := memCluster(t, n, 0, 3)
-		defer c.end()
+	runWithNetwork(t, func(t *testing.T, n *memnet.Net) {
+		c := newMemnetCluster(t, n, 0, 3)
+		defer c.killAll()
 		c.startAll()
-		c.within(5*time.Second, "012")
-		n.Cut("10.0.0.1", "10.0.0.3") // one way: too short to be taken for dead
+		c.waitForAlive(5*time.Second, "012")
+		n.Cut("10.0.0.1", "10.0.0.3") // one direction only, and too short for failure detection
 		c.words[0].Merge([]byte("apple"))
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		if got := c.nodes[0].Broadcast(ctx, "words", []byte("apple")); got != 1 {
 			t.Errorf("Broadcast reached %d, want 1", got)
 		}
-		// From member 1, while the link from member 0 is still cut.
+		// Member 2 pulls from member 1, because the link from member 0 is still cut.
 		c.eventually(10*time.Second, "have the change", func(i int) bool { return c.words[i].has("apple") })
 		n.HealAll()
-		c.within(20*time.Second, "012")
-		// A change of two at once: each pulls from the other, and it ends.
+		c.waitForAlive(20*time.Second, "012")
+		// After concurrent changes, each member pulls from the other, and then the pulls stop.
 		c.words[0].Merge([]byte("pear"))
 		c.words[2].Merge([]byte("plum"))
 		c.nodes[0].Publish()
@@ -611,14 +616,14 @@ func TestGossipDocumentPulled(t *testing.T) {
 	})
 }
 
-// A document is fetched whole also when merges have made it larger than what one node alone
-// may put into it.
+// A document can still be pulled after merges have made it larger than the limit for a single
+// change.
 //
 //test:heavy
 func TestGossipLargeDocumentPulled(t *testing.T) {
-	bubble(t, func(t *testing.T, n *memnet.Net) {
-		c := memCluster(t, n, 0, 2)
-		defer c.end()
+	runWithNetwork(t, func(t *testing.T, n *memnet.Net) {
+		c := newMemnetCluster(t, n, 0, 2)
+		defer c.killAll()
 		long := strings.Repeat("x", 9<<20)
 		c.words[0].Merge([]byte(long))
 		c.startAll()
@@ -626,13 +631,13 @@ func TestGossipLargeDocumentPulled(t *testing.T) {
 	})
 }
 
-// While a member cannot get what it lacks, the others do not ask it for what they have.
-func TestGossipPullsOnce(t *testing.T) {
-	bubble(t, func(t *testing.T, n *memnet.Net) {
-		c := memCluster(t, n, 0, 3)
-		defer c.end()
+// While a member lags behind, the other members do not repeatedly pull its old document.
+func TestGossipDoesNotPullFromLaggingMember(t *testing.T) {
+	runWithNetwork(t, func(t *testing.T, n *memnet.Net) {
+		c := newMemnetCluster(t, n, 0, 3)
+		defer c.killAll()
 		c.startAll()
-		c.within(5*time.Second, "012")
+		c.waitForAlive(5*time.Second, "012")
 		c.nodes[2].hangs.Store(true)
 		c.words[0].Merge([]byte("apple"))
 		c.nodes[0].Publish()
@@ -648,14 +653,13 @@ func TestGossipPullsOnce(t *testing.T) {
 	})
 }
 
-// A member that hears packets but answers no request must not keep the others' view of who
-// is alive waiting.
-func TestGossipViewDoesNotWaitForPulls(t *testing.T) {
-	bubble(t, func(t *testing.T, n *memnet.Net) {
-		c := memCluster(t, n, 0, 4)
-		defer c.end()
+// A pull that hangs must not delay updates of Peers.
+func TestGossipPeersDoNotWaitForPulls(t *testing.T) {
+	runWithNetwork(t, func(t *testing.T, n *memnet.Net) {
+		c := newMemnetCluster(t, n, 0, 4)
+		defer c.killAll()
 		c.startAll()
-		c.within(5*time.Second, "0123")
+		c.waitForAlive(5*time.Second, "0123")
 		c.nodes[0].hangs.Store(true)
 		c.words[1].Merge([]byte("apple"))
 		c.nodes[1].Publish()
@@ -663,22 +667,22 @@ func TestGossipViewDoesNotWaitForPulls(t *testing.T) {
 		if c.nodes[0].hanging.Load() == 0 {
 			t.Fatal("no pull was tried")
 		}
-		c.nodes[1].down.Store(true)
+		c.nodes[1].storageDown.Store(true)
 		c.nodes[1].Publish()
-		time.Sleep(1500 * time.Millisecond) // the pull takes longer
+		time.Sleep(1500 * time.Millisecond) // shorter than the pull's timeout
 		if !c.nodes[0].Peers()[1].StorageDown {
-			t.Error("news of a member waits for a pull")
+			t.Error("an update of Peers waits for a pull")
 		}
 	})
 }
 
 func TestGossipStorageDown(t *testing.T) {
-	bubble(t, func(t *testing.T, n *memnet.Net) {
-		c := memCluster(t, n, 0, 3)
-		defer c.end()
+	runWithNetwork(t, func(t *testing.T, n *memnet.Net) {
+		c := newMemnetCluster(t, n, 0, 3)
+		defer c.killAll()
 		c.startAll()
-		c.within(5*time.Second, "012")
-		c.nodes[1].down.Store(true)
+		c.waitForAlive(5*time.Second, "012")
+		c.nodes[1].storageDown.Store(true)
 		c.nodes[1].Publish()
 		c.eventually(5*time.Second, "know that the store is down", func(i int) bool {
 			p := c.nodes[i].Peers()
@@ -687,42 +691,43 @@ func TestGossipStorageDown(t *testing.T) {
 	})
 }
 
-// Another publication catches a short read-only period, which ends before the node polls its store.
+// An unrelated Publish captures a short read-only period, which ends before the node polls its
+// store.
 func TestGossipCorrectsAnOutdatedStorageState(t *testing.T) {
-	bubble(t, func(t *testing.T, n *memnet.Net) {
-		c := memCluster(t, n, 0, 3)
-		defer c.end()
+	runWithNetwork(t, func(t *testing.T, n *memnet.Net) {
+		c := newMemnetCluster(t, n, 0, 3)
+		defer c.killAll()
 		c.startAll()
-		c.within(5*time.Second, "012")
-		c.nodes[1].down.Store(true)
+		c.waitForAlive(5*time.Second, "012")
+		c.nodes[1].storageDown.Store(true)
 		c.nodes[1].Publish()
 		c.eventually(5*time.Second, "know that the store is down", func(i int) bool { return c.nodes[i].Peers()[1].StorageDown })
-		c.nodes[1].down.Store(false)
+		c.nodes[1].storageDown.Store(false)
 		c.nodes[1].PublishStorage()
 		c.eventually(5*time.Second, "know that the store is up", func(i int) bool { return !c.nodes[i].Peers()[1].StorageDown })
 	})
 }
 
-// Two clusters on one network, one of whose nodes gets the address of a node of the other,
-// stay apart (B20).
+// Two clusters on one network stay separate, even when a node of one cluster takes over an address
+// of the other.
 func TestGossipClustersStayApart(t *testing.T) {
-	bubble(t, func(t *testing.T, n *memnet.Net) {
-		a, b := memCluster(t, n, 0, 3), memCluster(t, n, 1, 3)
-		defer b.end()
-		defer a.end()
+	runWithNetwork(t, func(t *testing.T, n *memnet.Net) {
+		a, b := newMemnetCluster(t, n, 0, 3), newMemnetCluster(t, n, 1, 3)
+		defer b.killAll()
+		defer a.killAll()
 		a.startAll()
 		b.startAll()
-		a.within(5*time.Second, "012")
-		b.within(5*time.Second, "012")
+		a.waitForAlive(5*time.Second, "012")
+		b.waitForAlive(5*time.Second, "012")
 		b.words[0].Merge([]byte("b"))
 		a.kill(2)
 		b.kill(2)
-		b.nodes[2] = b.launch(2, a.roster[2].Peer)
-		a.within(15*time.Second, "01")
-		b.within(20*time.Second, "012")
+		b.nodes[2] = b.startAt(2, a.roster[2].Peer)
+		a.waitForAlive(15*time.Second, "01")
+		b.waitForAlive(20*time.Second, "012")
 		time.Sleep(2 * time.Minute)
-		a.within(0, "01")
-		b.within(0, "012")
+		a.waitForAlive(0, "01")
+		b.waitForAlive(0, "012")
 		if got := a.nodes[0].lifecycle.list.NumMembers(); got != 2 {
 			t.Errorf("memberlist has %d members of a, want 2", got)
 		}
@@ -734,16 +739,16 @@ func TestGossipClustersStayApart(t *testing.T) {
 	})
 }
 
-// Nodes that hear of a stranger in their own cluster keep to the ring.
+// Peers lists only the ring's members, even if memberlist knows another node of the same cluster.
 func TestGossipIgnoresNonMembers(t *testing.T) {
-	bubble(t, func(t *testing.T, n *memnet.Net) {
-		c := memCluster(t, n, 0, 3)
-		defer c.end()
-		small := memCluster(t, n, 0, 2) // the same cluster, as the first two know it
-		defer small.end()
+	runWithNetwork(t, func(t *testing.T, n *memnet.Net) {
+		c := newMemnetCluster(t, n, 0, 3)
+		defer c.killAll()
+		small := newMemnetCluster(t, n, 0, 2) // the same cluster with an older ring
+		defer small.killAll()
 		c.start(2)
 		small.startAll()
-		small.eventually(20*time.Second, "see each other", func(i int) bool { return small.sees(i) == "01" })
+		small.eventually(20*time.Second, "see each other", func(i int) bool { return small.aliveAt(i) == "01" })
 		time.Sleep(20 * time.Second)
 		if got := small.nodes[0].Peers(); len(got) != 2 {
 			t.Errorf("%v are members, want two", got)
@@ -767,12 +772,13 @@ func TestNewRefusesLongMetadata(t *testing.T) {
 	}
 }
 
-// Whatever the digests, the ring version and the store become later, NodeMeta fits: memberlist
-// panics otherwise.
+// NodeMeta must fit for any later digests, ring version and store state, because memberlist panics
+// otherwise.
 func TestMetadataNeverGrowsTooLong(t *testing.T) {
 	for n := 300; n < 520; n++ {
 		g, err := New(Config{
-			Self:        cluster.Node{UUID: "u", Name: "n", HTTP: strings.Repeat("<", n/6), Peer: "h:2"}, // escaped: six bytes each
+			// JSON escapes each of these as six bytes.
+			Self:        cluster.Node{UUID: "u", Name: "n", HTTP: strings.Repeat("<", n/6), Peer: "h:2"},
 			RingVersion: func() uint64 { return 1<<64 - 1 }, StorageDown: func() bool { return true }, Store: newStore(),
 			Documents: map[string]Document{"ring": fullDigest{}, "props": fullDigest{}},
 		})
@@ -833,7 +839,7 @@ func TestGossipServe(t *testing.T) {
 	g := &Gossip{cfg: Config{Documents: map[string]Document{"words": words}}.WithDefaults(), wakePeers: make(chan struct{}, 1)}
 	for _, c := range []struct {
 		kind          cluster.Kind
-		payload, want string // want: the answer, or "error: " and a part of it
+		payload, want string // want is the response, or "error: " and part of the error
 	}{
 		{cluster.KindDocument, "words", "a"},
 		{cluster.KindDocument, "nothing", `error: unknown metadata document "nothing"`},
@@ -852,7 +858,7 @@ func TestGossipServe(t *testing.T) {
 	}
 }
 
-func TestRosterDamaged(t *testing.T) {
+func TestCorruptRosterIsIgnored(t *testing.T) {
 	store := newStore()
 	store.docs[rosterFile] = []byte("?")
 	g, err := New(Config{
@@ -873,19 +879,20 @@ func TestGossipSockets(t *testing.T) {
 	}
 	c := newCluster(t, func(string) transport.Network { return transport.TCP() }, 0, 3)
 	for i := range c.nodes {
-		// Each knows the addresses of those before it, and they learn its own.
-		c.nodes[i] = c.launch(i, "127.0.0.1:0")
+		// Each node knows only the addresses of the earlier nodes, which learn its address through
+		// gossip.
+		c.nodes[i] = c.startAt(i, "127.0.0.1:0")
 		c.roster = slices.Clone(c.roster)
 		c.roster[i].Peer = c.nodes[i].wire.Addr().String()
 	}
 	deadline := time.After(20 * time.Second)
 	tick := time.NewTicker(20 * time.Millisecond)
 	defer tick.Stop()
-	for c.sees(0) != "012" || c.sees(1) != "012" || c.sees(2) != "012" {
+	for c.aliveAt(0) != "012" || c.aliveAt(1) != "012" || c.aliveAt(2) != "012" {
 		select {
 		case <-tick.C:
 		case <-deadline:
-			t.Fatalf("they see %s, %s, %s", c.sees(0), c.sees(1), c.sees(2))
+			t.Fatalf("they see %s, %s, %s", c.aliveAt(0), c.aliveAt(1), c.aliveAt(2))
 		}
 	}
 	c.words[0].Merge([]byte("apple"))
@@ -908,7 +915,7 @@ func FuzzGossipServe(f *testing.F) {
 		g := &Gossip{cfg: Config{Documents: map[string]Document{"words": words}}.WithDefaults(), wakePeers: make(chan struct{}, 1)}
 		_, err := g.Serve(cluster.Kind(kind), payload)
 		if err != nil && len(words.words) > 0 {
-			t.Error("a refused change was taken in")
+			t.Error("a refused change was merged")
 		}
 	})
 }

@@ -10,7 +10,8 @@ import (
 	"cartwheel/ring"
 )
 
-// Each document takes room in the metadata. A node must still start after an upgrade that adds a document.
+// Each document takes space in the metadata. A node must still start after an upgrade that adds a
+// document.
 func TestLongNamesStillFitWithAnotherDocument(t *testing.T) {
 	self := cluster.Node{UUID: "u", Name: strings.Repeat("n", 63), Zone: strings.Repeat("z", 63)}
 	for length := 100; ; length++ {

@@ -277,7 +277,7 @@ func (f *Former) Serve(kind cluster.Kind, payload []byte) ([]byte, error) {
 	return nil, fmt.Errorf("gossip: %w %d", cluster.ErrUnknownKind, kind)
 }
 
-// serveProposal durably promises to accept the proposed initial ring, unless this node is committed
+// addPromiseSteps durably promises to accept the proposed initial ring, unless this node is committed
 // to another ring or cluster.
 func (f *Former) serveProposal(p proposal) promiseResponse {
 	// The lock is held during the save, so that the file has the latest promise and nothing is

@@ -20,38 +20,39 @@ import (
 	"cartwheel/ring"
 )
 
-// TestFormerHistories lets nodes form a ring while messages are lost, doubled, late and
-// reordered, links are cut one way and processes die, and then heals everything. At no time
-// may two rings share a member; in the end all have the ring, or are told that they are not
-// in it. A seed fixes the schedule; in which order goroutines draw their luck it does not.
+// TestBootstrapHistories bootstraps a cluster while messages are lost, duplicated, delayed and
+// reordered, links fail in one direction, and processes crash. It then heals all faults. Two rings
+// must never share a member, and in the end each node must either have the ring or know that it is
+// not a member. The seed determines the fault schedule, but not the order in which goroutines draw
+// random numbers.
 //
 //test:heavy
-func TestFormerHistories(t *testing.T) {
+func TestBootstrapHistories(t *testing.T) {
 	histories := 60
 	if testing.Short() {
 		histories = 24
 	}
-	// So few more than expected that two rings, if any, must share a member.
+	// There are so few surplus nodes that any two rings would have to share a member.
 	shapes := []struct{ expect, nodes int }{{2, 3}, {3, 3}, {3, 4}, {3, 5}}
 	for seed := range uint64(histories) {
 		s := shapes[seed%uint64(len(shapes))]
 		t.Run(fmt.Sprintf("seed=%d/expect=%d/nodes=%d", seed, s.expect, s.nodes), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) { formerHistory(t, seed, s.nodes, s.expect) })
+			synctest.Test(t, func(t *testing.T) { runBootstrapHistory(t, seed, s.nodes, s.expect) })
 		})
 	}
 }
 
-func formerHistory(t *testing.T, seed uint64, nodes, expect int) {
-	w := newWorld(t, seed)
+func runBootstrapHistory(t *testing.T, seed uint64, nodes, expect int) {
+	w := newTestNetwork(t, seed)
 	defer w.close()
-	rng := rand.New(rand.NewPCG(seed, 2)) // of the schedule
+	rng := rand.New(rand.NewPCG(seed, 2)) // for the fault schedule
 	w.drop, w.duplicate, w.delay = 0.4*rng.Float64(), 0.3*rng.Float64(), time.Duration(rng.Int64N(int64(callTimeout)))
 	upTo := func(d time.Duration) time.Duration { return time.Duration(rng.Int64N(int64(d))) }
 	for range 25 {
 		i := 1 + rng.IntN(nodes)
-		addr := selfAt(i).Peer
+		addr := nodeIdentity(i).Peer
 		switch n := w.nodes[addr]; {
-		case n == nil || n.former == nil:
+		case n == nil || n.bootstrapper == nil:
 			w.start(i, expect)
 		case rng.IntN(4) == 0:
 			w.crash(n)
@@ -59,53 +60,54 @@ func formerHistory(t *testing.T, seed uint64, nodes, expect int) {
 			w.isolate(addr, nodes, rng.IntN(2) == 0)
 		default:
 			w.mu.Lock()
-			link := [2]string{addr, selfAt(1 + rng.IntN(nodes)).Peer}
+			link := [2]string{addr, nodeIdentity(1 + rng.IntN(nodes)).Peer}
 			w.cut[link] = !w.cut[link]
 			w.mu.Unlock()
 		}
 		select {
 		case <-time.After(upTo(3 * time.Second)):
-		case first := <-w.formed:
-			// The worst moment: nobody else knows of the ring. Hide whoever has it until it
-			// is forgotten, and see what the others make of their promises.
+		case first := <-w.ringSaved:
+			// This is the worst moment, because no other node knows the ring yet. Isolate the
+			// proposer until the other nodes have forgotten it, to test that they keep their
+			// promises.
 			w.isolate(first, nodes, true)
 			for i := 1; i <= nodes; i++ {
-				if n := w.nodes[selfAt(i).Peer]; n != nil && n.addr != first && n.former != nil && rng.IntN(2) == 0 {
+				if n := w.nodes[nodeIdentity(i).Peer]; n != nil && n.addr != first && n.bootstrapper != nil && rng.IntN(2) == 0 {
 					w.crash(n)
 				}
 			}
 			for i := 1; i <= nodes; i++ {
-				if n := w.nodes[selfAt(i).Peer]; (n == nil || n.former == nil) && rng.IntN(4) != 0 {
+				if n := w.nodes[nodeIdentity(i).Peer]; (n == nil || n.bootstrapper == nil) && rng.IntN(4) != 0 {
 					w.start(i, expect)
 				}
 			}
 			time.Sleep(candidateTTL + upTo(2*candidateTTL))
 		}
-		w.check()
+		w.checkRingsDisjoint()
 	}
 	w.mu.Lock()
 	w.drop, w.duplicate, w.delay = 0, 0, 10*time.Millisecond
 	clear(w.cut)
 	w.mu.Unlock()
 	for i := 1; i <= nodes; i++ {
-		if n := w.nodes[selfAt(i).Peer]; n == nil || n.former == nil {
+		if n := w.nodes[nodeIdentity(i).Peer]; n == nil || n.bootstrapper == nil {
 			w.start(i, expect)
 		}
 	}
 	time.Sleep(30 * time.Second)
-	w.check()
-	w.judge(expect)
+	w.checkRingsDisjoint()
+	w.checkBootstrapped(expect)
 }
 
-func TestFormerOfOne(t *testing.T) {
+func TestBootstrapSingleNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t, 1)
+		w := newTestNetwork(t, 1)
 		defer w.close()
-		// The one that wants to join has the lower uuid, is there first, and expects 1 too.
-		joiner := &formNode{uuid: selfAt(1).UUID, addr: selfAt(1).Peer, store: newStore()}
+		// The joiner has the lower UUID, starts first, and also has --expect 1.
+		joiner := &testNode{uuid: nodeIdentity(1).UUID, addr: nodeIdentity(1).Peer, store: newStore()}
 		w.nodes[joiner.addr] = joiner
 		cfg := w.config(joiner, 1, 1)
-		cfg.Seeds = []string{selfAt(2).Peer}
+		cfg.Seeds = []string{nodeIdentity(2).Peer}
 		w.run(joiner, cfg)
 		time.Sleep(time.Second)
 		single := w.start(2, 1)
@@ -119,17 +121,17 @@ func TestFormerOfOne(t *testing.T) {
 	})
 }
 
-// Nodes of the first version do not answer somebody of no cluster who wants to join.
+// Version 0.1.0 refuses join requests from nodes outside the cluster.
 func TestJoinOldCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t, 1)
+		w := newTestNetwork(t, 1)
 		defer w.close()
 		w.start(2, 1)
 		time.Sleep(5 * time.Second)
-		joiner := &formNode{uuid: selfAt(1).UUID, addr: selfAt(1).Peer, store: newStore()}
+		joiner := &testNode{uuid: nodeIdentity(1).UUID, addr: nodeIdentity(1).Peer, store: newStore()}
 		w.nodes[joiner.addr] = joiner
 		cfg := w.config(joiner, 1, 1)
-		cfg.Seeds = []string{selfAt(2).Peer}
+		cfg.Seeds = []string{nodeIdentity(2).Peer}
 		call := cfg.Call
 		cfg.Call = func(ctx context.Context, addr string, kind cluster.Kind, payload []byte) ([]byte, error) {
 			if kind == cluster.KindJoin {
@@ -145,14 +147,15 @@ func TestJoinOldCluster(t *testing.T) {
 	})
 }
 
-// One list of addresses serves all nodes, this one too; an address named twice is no other node.
-func TestFormerSeedsNameItself(t *testing.T) {
-	self := selfAt(1).Peer
+// All nodes may use the same seed list. A node's own address, even if it is repeated or an alias,
+// does not count as another node.
+func TestBootstrapWithOwnAddressAsSeed(t *testing.T) {
+	self := nodeIdentity(1).Peer
 	for _, seeds := range [][]string{{self}, {self, self}, {"localhost:7000"}, {"127.0.0.1:7000", self, "127.0.0.1:7000"}} {
 		synctest.Test(t, func(t *testing.T) {
-			w := newWorld(t, 1)
+			w := newTestNetwork(t, 1)
 			defer w.close()
-			n := &formNode{uuid: selfAt(1).UUID, addr: self, store: newStore()}
+			n := &testNode{uuid: nodeIdentity(1).UUID, addr: self, store: newStore()}
 			w.nodes[n.addr] = n
 			cfg := w.config(n, 1, 1)
 			cfg.Seeds = seeds
@@ -171,13 +174,13 @@ func TestFormerSeedsNameItself(t *testing.T) {
 	}
 }
 
-// A node that was started and is gone for good (its machine was replaced before the ring was
-// there) must not be waited for, whatever its uuid.
-func TestFormerForgetsTheGone(t *testing.T) {
+// Bootstrap must not wait for a node that has disappeared permanently, such as a replaced machine,
+// whatever its UUID.
+func TestBootstrapForgetsLostCandidate(t *testing.T) {
 	for _, gone := range []int{1, 2, 4} {
 		t.Run(fmt.Sprint(gone), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				w := newWorld(t, 1)
+				w := newTestNetwork(t, 1)
 				defer w.close()
 				up := slices.DeleteFunc([]int{1, 2, 3, 4}, func(i int) bool { return i == gone })
 				n := w.start(gone, 3)
@@ -191,28 +194,28 @@ func TestFormerForgetsTheGone(t *testing.T) {
 					w.start(i, 3)
 				}
 				time.Sleep(30 * time.Second)
-				w.check()
-				w.judge(3)
+				w.checkRingsDisjoint()
+				w.checkBootstrapped(3)
 			})
 		})
 	}
 }
 
-func TestFormerRestart(t *testing.T) {
+func TestRestartUsesSavedRing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t, 1)
+		w := newTestNetwork(t, 1)
 		defer w.close()
 		for i := 1; i <= 3; i++ {
 			w.start(i, 3)
 		}
 		time.Sleep(10 * time.Second)
-		w.judge(3)
-		n := w.nodes[selfAt(2).Peer]
+		w.checkBootstrapped(3)
+		n := w.nodes[nodeIdentity(2).Peer]
 		before, _ := w.outcome(n)
 		for _, m := range w.nodes {
 			w.crash(m)
 		}
-		w.start(2, 3) // alone: its ring is on its disk
+		w.start(2, 3) // It needs no other node, because its ring is saved.
 		time.Sleep(5 * time.Second)
 		if doc, err := w.outcome(n); err != nil || doc.Cluster != before.Cluster {
 			t.Errorf("after the restart: %v, %v", doc, err)
@@ -220,12 +223,12 @@ func TestFormerRestart(t *testing.T) {
 	})
 }
 
-func TestFormerDuplicate(t *testing.T) {
-	// twin starts a second process with the uuid of node 2 at another address, on a copy of
-	// its store, knowing only the given seeds.
-	twin := func(w *world, seeds ...string) *formNode {
-		original := w.nodes[selfAt(2).Peer]
-		n := &formNode{uuid: original.uuid, addr: "10.0.0.99:7000", store: newStore(), life: 4711}
+func TestBootstrapDetectsDuplicateUUID(t *testing.T) {
+	// startDuplicate starts a second process with the UUID of node 2 at another address, with a
+	// copy of its store and the given seeds.
+	startDuplicate := func(w *testNetwork, seeds ...string) *testNode {
+		original := w.nodes[nodeIdentity(2).Peer]
+		n := &testNode{uuid: original.uuid, addr: "10.0.0.99:7000", store: newStore(), incarnation: 4711}
 		n.store.docs = maps.Clone(original.store.docs)
 		w.mu.Lock()
 		w.nodes[n.addr] = n
@@ -239,14 +242,14 @@ func TestFormerDuplicate(t *testing.T) {
 		name, seed     string
 		formed, either bool
 	}{
-		{"of a node that forms, greeted", selfAt(2).Peer, false, false},
-		{"of a node that forms, through another", selfAt(1).Peer, false, true},
-		{"of a member", selfAt(2).Peer, true, false},
-		{"of a member, found in its own ring document", selfAt(1).Peer, true, false},
+		{"of a bootstrapping node, contacted directly", nodeIdentity(2).Peer, false, false},
+		{"of a bootstrapping node, reported by another", nodeIdentity(1).Peer, false, true},
+		{"of a member", nodeIdentity(2).Peer, true, false},
+		{"of a member, found in its own ring document", nodeIdentity(1).Peer, true, false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				w := newWorld(t, 1)
+				w := newTestNetwork(t, 1)
 				defer w.close()
 				original := w.start(2, 3)
 				w.start(1, 3)
@@ -254,11 +257,12 @@ func TestFormerDuplicate(t *testing.T) {
 					w.start(3, 3)
 				}
 				time.Sleep(5 * time.Second)
-				second := twin(w, c.seed)
-				time.Sleep(2 * time.Minute) // node 3 may not answer, which makes rounds of seconds, and who is told of whom is chance
+				second := startDuplicate(w, c.seed)
+				time.Sleep(2 * time.Minute) // Rounds take seconds if node 3 is down, and discovery is random.
 				_, err1 := w.outcome(original)
 				_, err2 := w.outcome(second)
-				// While both form, a third one tells each of the other, and either may be told first.
+				// While both are bootstrapping, a third node reports each to the other, so either
+				// may exit first.
 				if c.either && errors.Is(err1, cluster.ErrDuplicate) {
 					err1, err2 = err2, err1
 				}
@@ -271,11 +275,11 @@ func TestFormerDuplicate(t *testing.T) {
 			})
 		})
 	}
-	t.Run("told by Call", func(t *testing.T) {
+	t.Run("reported by Call", func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
-			w := newWorld(t, 1)
+			w := newTestNetwork(t, 1)
 			defer w.close()
-			n := &formNode{uuid: selfAt(2).UUID, addr: selfAt(2).Peer, store: newStore()}
+			n := &testNode{uuid: nodeIdentity(2).UUID, addr: nodeIdentity(2).Peer, store: newStore()}
 			w.nodes[n.addr] = n
 			cfg := w.config(n, 2, 3)
 			cfg.Call = func(context.Context, string, cluster.Kind, []byte) ([]byte, error) {
@@ -290,14 +294,14 @@ func TestFormerDuplicate(t *testing.T) {
 	})
 }
 
-// An address of an earlier life that somebody else has by now is no reason to end.
-func TestFormerAddressReused(t *testing.T) {
+// A node does not exit when an unrelated node has taken over its previous address.
+func TestBootstrapIgnoresReusedAddress(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t, 1)
+		w := newTestNetwork(t, 1)
 		defer w.close()
-		moved := selfAt(2)
-		moved.Peer = selfAt(9).Peer
-		old := &formNode{uuid: moved.UUID, addr: moved.Peer, store: newStore(), life: 1}
+		moved := nodeIdentity(2)
+		moved.Peer = nodeIdentity(9).Peer
+		old := &testNode{uuid: moved.UUID, addr: moved.Peer, store: newStore(), incarnation: 1}
 		w.nodes[old.addr] = old
 		cfg := w.config(old, 2, 3)
 		cfg.Self = moved
@@ -305,14 +309,14 @@ func TestFormerAddressReused(t *testing.T) {
 		w.start(1, 3)
 		time.Sleep(3 * time.Second)
 		w.crash(old)
-		w.start(9, 1) // a cluster of its own, at the address
+		w.start(9, 1) // a separate cluster at the old address
 		time.Sleep(time.Second)
 		w.start(2, 3)
 		time.Sleep(3 * time.Second)
 		w.start(3, 3)
 		time.Sleep(20 * time.Second)
 		for i := 1; i <= 3; i++ {
-			n := w.nodes[selfAt(i).Peer]
+			n := w.nodes[nodeIdentity(i).Peer]
 			if doc, err := w.outcome(n); err != nil || len(doc.Members) != 3 {
 				t.Errorf("%s: %v, %v", n.uuid, doc, err)
 			}
@@ -320,14 +324,14 @@ func TestFormerAddressReused(t *testing.T) {
 	})
 }
 
-// A member that was told to join an address which another cluster has by now goes on if a member of its own
-// cluster answers, waits for one if there is any, and ends if it is alone.
-func TestFormerSeedOfAnotherCluster(t *testing.T) {
+// If a seed now belongs to another cluster, a member starts when a member of its own cluster
+// responds, and waits until then. It exits if it is the only member of its ring.
+func TestSeedBelongsToAnotherCluster(t *testing.T) {
 	for _, c := range []struct {
 		name    string
 		members int
-		up      bool // another member is
-		moved   bool // to an address that is only known from an earlier life
+		up      bool // another member is up
+		moved   bool // that member's new address is only in LastAddresses
 		seeds   []int
 	}{
 		{"another member is up and has moved", 3, true, true, []int{9}},
@@ -339,7 +343,7 @@ func TestFormerSeedOfAnotherCluster(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				w := newWorld(t, 1)
+				w := newTestNetwork(t, 1)
 				defer w.close()
 				members := []int{2, 1, 3}[:c.members]
 				for _, i := range members {
@@ -349,24 +353,24 @@ func TestFormerSeedOfAnotherCluster(t *testing.T) {
 				time.Sleep(10 * time.Second)
 				for _, i := range members {
 					if i != 1 || !c.up {
-						w.crash(w.nodes[selfAt(i).Peer])
+						w.crash(w.nodes[nodeIdentity(i).Peer])
 					}
 				}
-				n := w.nodes[selfAt(2).Peer]
+				n := w.nodes[nodeIdentity(2).Peer]
 				if c.moved {
 					w.mu.Lock()
-					w.nodes["10.0.0.77:7000"] = w.nodes[selfAt(1).Peer]
-					delete(w.nodes, selfAt(1).Peer)
+					w.nodes["10.0.0.77:7000"] = w.nodes[nodeIdentity(1).Peer]
+					delete(w.nodes, nodeIdentity(1).Peer)
 					w.mu.Unlock()
 				}
 				before, _ := ring.DecodeDocument(n.store.docs[RingFile])
 				cfg := w.config(n, 2, c.members)
 				cfg.Seeds = nil
 				if c.moved {
-					cfg.Moved = map[string]string{selfAt(1).UUID: "10.0.0.77:7000"}
+					cfg.Moved = map[string]string{nodeIdentity(1).UUID: "10.0.0.77:7000"}
 				}
 				for _, i := range c.seeds {
-					cfg.Seeds = append(cfg.Seeds, selfAt(i).Peer)
+					cfg.Seeds = append(cfg.Seeds, nodeIdentity(i).Peer)
 				}
 				w.run(n, cfg)
 				time.Sleep(10 * time.Second)
@@ -378,8 +382,8 @@ func TestFormerSeedOfAnotherCluster(t *testing.T) {
 					}
 					return
 				case !c.up:
-					if doc.Cluster != "" || err != nil || !strings.Contains(n.former.Waiting(), "a different cluster") {
-						t.Errorf("alone it has the ring %q, %v, and says %q", doc.Cluster, err, n.former.Waiting())
+					if doc.Cluster != "" || err != nil || !strings.Contains(n.bootstrapper.Waiting(), "a different cluster") {
+						t.Errorf("alone it has the ring %q, %v, and says %q", doc.Cluster, err, n.bootstrapper.Waiting())
 					}
 					w.start(3, 3)
 					time.Sleep(10 * time.Second)
@@ -393,12 +397,13 @@ func TestFormerSeedOfAnotherCluster(t *testing.T) {
 	}
 }
 
-// A name that does not exist yet is waited for, by a node that forms a ring and by one that has it. It says so once.
-func TestFormerAwaitsItsName(t *testing.T) {
+// A node waits until its advertised name resolves, both at bootstrap and after a restart, and logs
+// that only once.
+func TestStartWaitsForOwnNameToResolve(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t, 1)
+		w := newTestNetwork(t, 1)
 		defer w.close()
-		n := &formNode{uuid: selfAt(1).UUID, addr: selfAt(1).Peer, store: newStore()}
+		n := &testNode{uuid: nodeIdentity(1).UUID, addr: nodeIdentity(1).Peer, store: newStore()}
 		w.nodes[n.addr] = n
 		for _, life := range []string{"first", "second"} {
 			var known atomic.Bool
@@ -409,29 +414,29 @@ func TestFormerAwaitsItsName(t *testing.T) {
 			cfg.Self.Peer = "node-1.example:7000"
 			cfg.Lookup = func(ctx context.Context, host string) ([]netip.Addr, error) {
 				if !known.Load() {
-					return lookup(ctx, host)
+					return lookupNothing(ctx, host)
 				}
 				return []netip.Addr{address.Addr()}, nil
 			}
 			w.run(n, cfg)
 			time.Sleep(time.Minute)
-			if doc, err := w.outcome(n); doc.Cluster != "" || err != nil || !strings.Contains(n.former.Waiting(), "cannot be resolved") {
-				t.Errorf("%s life: without an address it ends with %q, %v, and says %q", life, doc.Cluster, err, n.former.Waiting())
+			if doc, err := w.outcome(n); doc.Cluster != "" || err != nil || !strings.Contains(n.bootstrapper.Waiting(), "cannot be resolved") {
+				t.Errorf("%s start: without an address it ends with %q, %v, and says %q", life, doc.Cluster, err, n.bootstrapper.Waiting())
 			}
 			known.Store(true)
 			time.Sleep(5 * time.Second)
-			if doc, err := w.outcome(n); doc.Cluster == "" || err != nil || n.former.Address() != address {
-				t.Errorf("%s life: got the ring %q, %v, address %v", life, doc.Cluster, err, n.former.Address())
+			if doc, err := w.outcome(n); doc.Cluster == "" || err != nil || n.bootstrapper.Address() != address {
+				t.Errorf("%s start: got the ring %q, %v, address %v", life, doc.Cluster, err, n.bootstrapper.Address())
 			}
 			w.crash(n)
 			if strings.Count(log.String(), "\n") != 1 {
-				t.Errorf("%s life: want one line:\n%s", life, log.String())
+				t.Errorf("%s start: want one line:\n%s", life, log.String())
 			}
 		}
 	})
 }
 
-func TestFormerConfig(t *testing.T) {
+func TestInvalidBootstrapConfig(t *testing.T) {
 	for _, c := range []struct {
 		name   string
 		change func(*FormConfig)
@@ -444,7 +449,7 @@ func TestFormerConfig(t *testing.T) {
 		{"stored promise", func(c *FormConfig) { c.Store.Save(promiseFile, []byte("?")) }, "read the accepted bootstrap proposal"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			cfg := testFormer(t, 1, newStore()).cfg
+			cfg := newIsolatedBootstrapper(t, 1, newStore()).cfg
 			c.change(&cfg)
 			if _, err := NewFormer(cfg); err == nil || !strings.Contains(err.Error(), c.want) {
 				t.Errorf("NewFormer: %v, want %q", err, c.want)
@@ -453,12 +458,12 @@ func TestFormerConfig(t *testing.T) {
 	}
 }
 
-func FuzzFormerServe(f *testing.F) {
+func FuzzBootstrapperServe(f *testing.F) {
 	p, err := json.Marshal(proposalOf(f, 1, 1, 2, 3))
 	if err != nil {
 		f.Fatal(err)
 	}
-	h, err := json.Marshal(hello{From: nodeInfo{Self: selfAt(1), Life: 1, Expect: 3}, Known: []nodeInfo{{Self: selfAt(3)}}})
+	h, err := json.Marshal(hello{From: nodeInfo{Self: nodeIdentity(1), Life: 1, Expect: 3}, Known: []nodeInfo{{Self: nodeIdentity(3)}}})
 	if err != nil {
 		f.Fatal(err)
 	}
@@ -468,7 +473,7 @@ func FuzzFormerServe(f *testing.F) {
 	f.Add(uint8(cluster.KindHello), []byte(`{"Known":[{"Self":{"UUID":"x"}}],"Document":{}}`))
 	f.Add(uint8(cluster.KindDocument), []byte{})
 	f.Fuzz(func(t *testing.T, kind uint8, payload []byte) {
-		node := testFormer(t, 2, newStore())
+		node := newIsolatedBootstrapper(t, 2, newStore())
 		if _, err := node.Serve(cluster.Kind(kind), payload); err == nil && cluster.Kind(kind) != cluster.KindHello && cluster.Kind(kind) != cluster.KindForm {
 			t.Errorf("kind %d was answered", kind)
 		}
@@ -478,7 +483,7 @@ func FuzzFormerServe(f *testing.F) {
 		if p := node.state.agreement.promise; p != nil && !isMember(&p.Document, node.cfg.Self.UUID) {
 			t.Error("promised a ring without this node")
 		}
-		// The same bytes as an answer to a greeting: any error is one of the other node's answer.
+		// Also process the bytes as a hello response, which may fail but must not panic.
 		_, _ = node.handleHelloResult("", "", callResult{data: payload}, node.state.agreement.promiseCount)
 	})
 }

@@ -9,13 +9,13 @@ import (
 	"cartwheel/ring"
 )
 
-// ringOfThree returns a first ring of the nodes 1 to 3.
+// ringOfThree returns an initial ring of the nodes 1 to 3.
 func ringOfThree(t testing.TB) ring.Document {
 	return proposalOf(t, 1, 1, 2, 3).Document
 }
 
-// after returns the ring that follows doc when the weight of its first member changes.
-func after(t testing.TB, doc ring.Document, weight int) ring.Document {
+// withNewWeight returns the successor of doc that starts to change the weight of the first member.
+func withNewWeight(t testing.TB, doc ring.Document, weight int) ring.Document {
 	t.Helper()
 	next, err := doc.Begin(ring.Change{Place: map[string]ring.Place{doc.Members[0].UUID: {Weight: weight}}})
 	if err != nil {
@@ -31,7 +31,7 @@ func TestChain(t *testing.T) {
 		t.Fatalf("an empty store: %v, %v", c.Document(), err)
 	}
 	first := ringOfThree(t)
-	second, other := after(t, first, 2), after(t, first, 3)
+	second, other := withNewWeight(t, first, 2), withNewWeight(t, first, 3)
 	third, _ := second.Advance()
 	fourth, _ := third.Advance()
 	for _, step := range []struct {
@@ -55,10 +55,10 @@ func TestChain(t *testing.T) {
 			t.Errorf("%s: %v, %v", step.name, changed, err)
 		}
 	}
-	store.fail = errors.New("no room")
+	store.saveErr = errors.New("no room")
 	fifth, _ := fourth.Begin(ring.Change{})
 	if changed, err := c.Take(fifth); changed || err == nil || c.Document().Version != 4 {
-		t.Errorf("a ring that is not on the disk is taken: %v", err)
+		t.Errorf("a ring that could not be saved is adopted: %v", err)
 	}
 	if again, err := NewChain(store); err != nil || again.Document().Hash() != fourth.Hash() {
 		t.Errorf("a new process has %v, %v", again, err)
@@ -89,10 +89,10 @@ func TestVoters(t *testing.T) {
 	}
 }
 
-// Who has another ring than the proposer takes part in none of its decisions.
-func TestCast(t *testing.T) {
+// An acceptor grants no ballot of a proposer that has a different ring.
+func TestApplyBallot(t *testing.T) {
 	first := ringOfThree(t)
-	second := after(t, first, 2)
+	second := withNewWeight(t, first, 2)
 	step := ballotRequest{Version: 1, Parent: first.Hash(), Value: encodeRing(second)}
 	step.Ballot = step.Ballot.Next()
 	v, a := acceptorState{}.applyBallot(first, step)
@@ -123,7 +123,7 @@ func TestCast(t *testing.T) {
 	}
 }
 
-func TestPlace(t *testing.T) {
+func TestCheckAdmission(t *testing.T) {
 	doc := ringOfThree(t)
 	doc.Removed = []string{"gone"}
 	doc.Members[2].Dead = true
@@ -132,20 +132,20 @@ func TestPlace(t *testing.T) {
 		j    joiner
 		want error
 	}{
-		{"a new one", joiner{Node: selfAt(4)}, nil},
-		{"a member", joiner{Node: selfAt(1)}, nil},
+		{"a new one", joiner{Node: nodeIdentity(4)}, nil},
+		{"a member", joiner{Node: nodeIdentity(1)}, nil},
 		{"one that was removed", joiner{Node: cluster.Node{UUID: "gone", Name: "x"}}, ErrRemoved},
-		{"one that was given up", joiner{Node: selfAt(3)}, ErrRemoved},
+		{"a force-removed member", joiner{Node: nodeIdentity(3)}, ErrRemoved},
 		{"a name in use", joiner{Node: cluster.Node{UUID: "new", Name: "n3", Weight: 1}}, ErrNameTaken},
 		{"a name that it takes over", joiner{Node: cluster.Node{UUID: "new", Name: "n3", Weight: 1}, Replace: "n3"}, nil},
-		{"a place under another name", joiner{Node: selfAt(4), Replace: "n3"}, nil},
+		{"a place under another name", joiner{Node: nodeIdentity(4), Replace: "n3"}, nil},
 		{"a name in use, and another place", joiner{Node: cluster.Node{UUID: "new", Name: "n1", Weight: 1}, Replace: "n3"}, ErrNameTaken},
 	} {
 		if err := c.j.checkAdmission(&doc); !errors.Is(err, c.want) {
 			t.Errorf("%s: %v, want %v", c.name, err, c.want)
 		}
 	}
-	for _, j := range []joiner{{Node: selfAt(4), Replace: "n9"}, {Node: cluster.Node{UUID: "new", Name: "n4"}}} {
+	for _, j := range []joiner{{Node: nodeIdentity(4), Replace: "n9"}, {Node: cluster.Node{UUID: "new", Name: "n4"}}} {
 		if err := j.checkAdmission(&doc); err == nil {
 			t.Errorf("%+v may ask", j)
 		}
@@ -155,7 +155,7 @@ func TestPlace(t *testing.T) {
 // The joining node wraps the refusal that a member sends, so the refusal must not start with the same words.
 func TestUnknownMemberToReplace(t *testing.T) {
 	doc := ringOfThree(t)
-	err := joiner{Node: selfAt(4), Replace: "n9"}.checkAdmission(&doc)
+	err := joiner{Node: nodeIdentity(4), Replace: "n9"}.checkAdmission(&doc)
 	if !errors.Is(err, ErrJoinRefused) || strings.Contains(err.Error(), ErrJoinRefused.Error()) {
 		t.Errorf("got %v", err)
 	}

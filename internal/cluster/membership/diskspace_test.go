@@ -11,22 +11,22 @@ import (
 	"cartwheel/ring"
 )
 
-// A node whose disk is too small does not join by itself, and an operator may insist.
-func TestJoinWithoutRoom(t *testing.T) {
-	inTown(t, func(t *testing.T, w *town) {
+// A node whose disk is too small does not join automatically, but an operator can force the change.
+func TestJoinWithoutDiskSpace(t *testing.T) {
+	runWithCluster(t, func(t *testing.T, w *testCluster) {
 		w.disk = &plan.Disk{Used: 100 << 20, Room: 1 << 30}
-		n := w.begin(4, 3, func(cfg *FormConfig) { cfg.Disk = func() plan.Disk { return plan.Disk{Room: 20 << 20} } })
+		n := w.startNode(4, 3, func(cfg *FormConfig) { cfg.Disk = func() plan.Disk { return plan.Disk{Room: 20 << 20} } })
 		time.Sleep(20 * time.Second)
-		if reason := n.former.Waiting(); !strings.Contains(reason, "n4 would receive 81 MiB but has only 20 MiB available") {
+		if reason := n.bootstrapper.Waiting(); !strings.Contains(reason, "n4 would receive 81 MiB but has only 20 MiB available") {
 			t.Errorf("it waits: %s", reason)
 		}
-		s := w.at(2).changer.Status()
+		s := w.node(2).reconfigurer.Status()
 		if len(s.Joining) != 1 || s.Room[n.uuid] != 20<<20 {
 			t.Errorf("known of it: %+v", s)
 		}
-		if err := w.at(2).changer.Change(t.Context(), ring.Change{Join: s.Joining}); err != nil {
+		if err := w.node(2).reconfigurer.Change(t.Context(), ring.Change{Join: s.Joining}); err != nil {
 			t.Fatal(err)
 		}
-		w.settled(4, time.Minute)
+		w.waitForMembers(4, time.Minute)
 	})
 }

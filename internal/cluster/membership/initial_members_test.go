@@ -8,10 +8,10 @@ import (
 	"cartwheel/internal/cluster"
 )
 
-func TestLineup(t *testing.T) {
+func TestChooseInitialMembers(t *testing.T) {
 	for _, c := range []struct {
 		name, self, nodes string // uuid:expect, or uuid=name:expect
-		want              string // uuids, or the start of the reason
+		want              string // the UUIDs, or a prefix of the reason
 	}{
 		{"alone", "b", "b:1", "b"},
 		{"alone, with a joiner of a lower uuid", "b", "a:1 b:1", "b"},
@@ -43,7 +43,7 @@ func TestLineup(t *testing.T) {
 			}
 			got = strings.TrimSpace(got)
 			if got != c.want && (members != nil || !strings.HasPrefix(got, c.want)) {
-				t.Errorf("lineup(%s of %s) = %q, want %q", c.self, c.nodes, got, c.want)
+				t.Errorf("chooseInitialMembers(%s of %s) = %q, want %q", c.self, c.nodes, got, c.want)
 			}
 		})
 	}

@@ -12,7 +12,7 @@ import (
 // doc.
 type pollResult struct {
 	doc            ring.Document
-	reports        map[string]Report // by UUID, from the members that responded
+	reports        map[string]Report // by UUID
 	joiners        []joiner
 	accepted       *ring.Document           // a successor of doc that some member has accepted
 	unreachableFor map[string]time.Duration // how long each member has been unreachable, by UUID

@@ -12,55 +12,60 @@ import (
 
 func noRisk(ring.Document, []string) (string, error) { return "", nil }
 
-// What follows of itself from what the members say, and what it waits for.
-func TestNext(t *testing.T) {
+// TestNextRing checks which ring the leader proposes for the result of a poll, or why it waits.
+func TestNextRing(t *testing.T) {
 	first := ringOfThree(t)
-	open := after(t, first, 2)
-	asks := joiner{Node: selfAt(4), Waited: time.Minute}
-	replaces := joiner{Node: selfAt(4), Replace: "n3", Waited: time.Minute}
-	other := joiner{Node: selfAt(5), Replace: "n3", Waited: time.Minute}
-	promiseCount, err := first.GiveUp(selfAt(3).UUID)
+	changing := withNewWeight(t, first, 2)
+	newcomer := joiner{Node: nodeIdentity(4), Waited: time.Minute}
+	replacement := joiner{Node: nodeIdentity(4), Replace: "n3", Waited: time.Minute}
+	other := joiner{Node: nodeIdentity(5), Replace: "n3", Waited: time.Minute}
+	oneDead, err := first.GiveUp(nodeIdentity(3).UUID)
 	if err != nil {
 		t.Fatal(err)
 	}
-	invited, err := first.Invite(ring.Change{Join: []ring.Member{asks.asMember(&first)}})
+	invited, err := first.Invite(ring.Change{Join: []ring.Member{newcomer.asMember(&first)}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	silent := func(p *pollResult) { delete(p.reports, selfAt(3).UUID); p.unreachableFor[selfAt(3).UUID] = time.Minute }
+	unreachable := func(p *pollResult) {
+		delete(p.reports, nodeIdentity(3).UUID)
+		p.unreachableFor[nodeIdentity(3).UUID] = time.Minute
+	}
 	for _, c := range []struct {
 		name   string
 		doc    ring.Document
 		change func(*pollResult)
-		want   string // stage and members of the next ring, or a part of what it waits for; "": nothing to do
+		// want is the stage and member count of the next ring, or part of the wait reason, or "" if
+		// there is nothing to do.
+		want string
 	}{
 		{"nothing is wanted", first, nil, ""},
-		{"a change is open", open, nil, "switching 3"},
-		{"a member is silent", open, silent, "member n3 does not answer"},
-		{"one replaces a member for which an open change waits", open, func(p *pollResult) { silent(p); p.joiners = []joiner{replaces} }, "copying 3 without n3"},
-		{"one replaces a member for which those who were invited wait", invited, func(p *pollResult) { silent(p); p.joiners = []joiner{other} }, " 4"},
-		{"one asks to join", first, func(p *pollResult) { p.joiners = []joiner{asks} }, " 4"},
-		{"one was invited", invited, nil, "copying 4"},
-		{"one was invited, and is lost", invited, func(p *pollResult) {
-			delete(p.reports, selfAt(4).UUID)
-			p.unreachableFor[selfAt(4).UUID] = time.Minute
+		{"a change is in progress", changing, nil, "switching 3"},
+		{"a member is unreachable", changing, unreachable, "member n3 does not answer"},
+		{"a node replaces a member that blocks the change", changing, func(p *pollResult) { unreachable(p); p.joiners = []joiner{replacement} }, "copying 3 without n3"},
+		{"a node replaces a member that blocks an invitation", invited, func(p *pollResult) { unreachable(p); p.joiners = []joiner{other} }, " 4"},
+		{"a node asks to join", first, func(p *pollResult) { p.joiners = []joiner{newcomer} }, " 4"},
+		{"a node was invited", invited, nil, "copying 4"},
+		{"a node was invited, and is lost", invited, func(p *pollResult) {
+			delete(p.reports, nodeIdentity(4).UUID)
+			p.unreachableFor[nodeIdentity(4).UUID] = time.Minute
 		}, " 4"},
-		{"one has just asked", first, func(p *pollResult) { p.joiners = []joiner{{Node: selfAt(4)}} }, "waits a few seconds for more joining nodes"},
-		{"one waits for an operator", first, func(p *pollResult) { p.joiners = []joiner{{Node: selfAt(4), Staged: true}} }, ""},
-		{"one asks, and a member is silent", first, func(p *pollResult) { silent(p); p.joiners = []joiner{asks} }, "member n3 does not answer"},
-		{"one replaces a silent member", first, func(p *pollResult) { silent(p); p.joiners = []joiner{replaces} }, " 3"},
-		{"one replaces a member that is there", first, func(p *pollResult) { p.joiners = []joiner{replaces} }, "stop the old member first"},
-		{"two replace one that is dead", promiseCount, func(p *pollResult) {
-			p.joiners = []joiner{replaces, other}
+		{"a node has just asked", first, func(p *pollResult) { p.joiners = []joiner{{Node: nodeIdentity(4)}} }, "waits a few seconds for more joining nodes"},
+		{"a node waits for an operator", first, func(p *pollResult) { p.joiners = []joiner{{Node: nodeIdentity(4), Staged: true}} }, ""},
+		{"a node asks to join, and a member is unreachable", first, func(p *pollResult) { unreachable(p); p.joiners = []joiner{newcomer} }, "member n3 does not answer"},
+		{"a node replaces an unreachable member", first, func(p *pollResult) { unreachable(p); p.joiners = []joiner{replacement} }, " 3"},
+		{"a node replaces a live member", first, func(p *pollResult) { p.joiners = []joiner{replacement} }, "stop the old member first"},
+		{"two nodes replace the same dead member", oneDead, func(p *pollResult) {
+			p.joiners = []joiner{replacement, other}
 		}, " 4"},
-		{"a member was given up a moment ago", promiseCount, nil, ""},
-		{"a member was given up", promiseCount, func(p *pollResult) { p.age = time.Minute }, "copying 3"},
-		{"a proposer has died", first, func(p *pollResult) { p.accepted = &open }, "copying 3"},
-		{"there are two chains", open, func(p *pollResult) { p.forkErr = ErrFork }, "two different rings"},
-		{"this is the smaller side", open, func(p *pollResult) { silent(p); delete(p.reports, selfAt(2).UUID) }, "majority of the 3 voting members, but n2, n3"},
-		{"a member of the first version", first, func(p *pollResult) {
-			p.reports[selfAt(2).UUID] = Report{Version: 1, Waits: "upgrade it"}
-			p.joiners = []joiner{asks}
+		{"a member was force-removed a moment ago", oneDead, nil, ""},
+		{"a member was force-removed", oneDead, func(p *pollResult) { p.age = time.Minute }, "copying 3"},
+		{"a proposer has died", first, func(p *pollResult) { p.accepted = &changing }, "copying 3"},
+		{"the chain has forked", changing, func(p *pollResult) { p.forkErr = ErrFork }, "two different rings"},
+		{"this node is in the minority", changing, func(p *pollResult) { unreachable(p); delete(p.reports, nodeIdentity(2).UUID) }, "majority of the 3 voting members, but n2, n3"},
+		{"a member runs version 0.1.0", first, func(p *pollResult) {
+			p.reports[nodeIdentity(2).UUID] = Report{Version: 1, Waits: "upgrade it"}
+			p.joiners = []joiner{newcomer}
 		}, "member n2: upgrade it"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -87,35 +92,35 @@ func TestNext(t *testing.T) {
 	}
 }
 
-// Nothing that is copied counts until all members know the same n_vals.
-func TestDrained(t *testing.T) {
+// Copying does not count until all members know the same n_vals.
+func TestDrainingNeedsEqualNVals(t *testing.T) {
 	doc := ringOfThree(t)
 	reports := map[string]Report{}
 	for _, m := range doc.Members {
 		reports[m.UUID] = Report{Version: 1, Drained: true, NVals: 7}
 	}
 	if !allDrained(doc, reports) {
-		t.Error("all have drained, and know the same")
+		t.Error("not drained although all members have drained and know the same n_vals")
 	}
-	reports[selfAt(2).UUID] = Report{Version: 1, Drained: true, NVals: 8}
+	reports[nodeIdentity(2).UUID] = Report{Version: 1, Drained: true, NVals: 8}
 	if allDrained(doc, reports) {
-		t.Error("one may not know of a bucket")
+		t.Error("drained although the members know different n_vals")
 	}
 }
 
-// So many strangers are remembered, and each for some seconds.
+// A member remembers at most maxJoiners requests, each for joinerTTL.
 func TestJoinersAreBounded(t *testing.T) {
 	js, now := joiners{}, time.Now()
 	for i := range maxJoiners {
-		if err := js.recordRequest(joiner{Node: selfAt(i)}, now); err != nil {
+		if err := js.recordRequest(joiner{Node: nodeIdentity(i)}, now); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if err := js.recordRequest(joiner{Node: selfAt(maxJoiners)}, now); !errors.Is(err, errTooManyJoiners) {
+	if err := js.recordRequest(joiner{Node: nodeIdentity(maxJoiners)}, now); !errors.Is(err, errTooManyJoiners) {
 		t.Errorf("one too many: %v", err)
 	}
 	now = now.Add(joinerTTL + time.Second)
-	if err := js.recordRequest(joiner{Node: selfAt(maxJoiners)}, now); err != nil || len(js.listRecent(now)) != 1 {
+	if err := js.recordRequest(joiner{Node: nodeIdentity(maxJoiners)}, now); err != nil || len(js.listRecent(now)) != 1 {
 		t.Errorf("later: %v, %d joiners", err, len(js))
 	}
 }
@@ -134,7 +139,7 @@ func TestReplacementKeepsZoneAndWeight(t *testing.T) {
 	}
 }
 
-func TestWhoLacksMostIsNamed(t *testing.T) {
+func TestWaitReasonNamesMemberWithMostToCopy(t *testing.T) {
 	doc := ring.Document{Stage: ring.StageCopying, Members: []ring.Member{{UUID: "1", Name: "old"}, {UUID: "2", Name: "new"}}}
 	reports := map[string]Report{"1": {Drained: true, Waits: "it compares"}, "2": {Drained: true, Lacks: 900, Waits: "it copies"}}
 	if got := checkReady(doc, reports); got != "member new: it copies" {

@@ -15,42 +15,43 @@ import (
 	"cartwheel/ring"
 )
 
-// TestChangerHistories changes rings from several nodes at once while messages are lost, doubled and late, links are cut and
-// processes die. Each ring that comes to a disk is checked (see saved). When all is healed, changes go on.
+// TestReconfigHistories requests changes on several nodes at once while messages are lost,
+// duplicated and delayed, links fail, and processes crash. checkSavedRing checks each saved ring.
+// After the faults are healed, the changes must complete.
 //
 //test:heavy
-func TestChangerHistories(t *testing.T) {
+func TestReconfigHistories(t *testing.T) {
 	histories := 16
 	if os.Getenv("CARTWHEEL_E2E_LONG") != "" {
 		histories = 40
 	}
 	for seed := range uint64(histories) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) { changerHistory(t, seed) })
+			synctest.Test(t, func(t *testing.T) { runReconfigHistory(t, seed) })
 		})
 	}
 }
 
-func changerHistory(t *testing.T, seed uint64) {
+func runReconfigHistory(t *testing.T, seed uint64) {
 	const nodes = 6
-	w := found(t, seed)
+	w := startThreeMembers(t, seed)
 	defer w.close()
-	rng := rand.New(rand.NewPCG(seed, 2)) // of the schedule
+	rng := rand.New(rand.NewPCG(seed, 2)) // for the fault schedule
 	w.mu.Lock()
 	w.drop, w.duplicate, w.delay = 0.2*rng.Float64(), 0.3*rng.Float64(), time.Duration(rng.Int64N(int64(time.Second)))
 	w.mu.Unlock()
 	for range 40 {
 		i := 1 + rng.IntN(nodes)
-		n := w.at(i)
+		n := w.node(i)
 		switch {
-		case n == nil || n.former == nil:
-			w.begin(i, 3)
+		case n == nil || n.bootstrapper == nil:
+			w.startNode(i, 3)
 		case rng.IntN(5) == 0:
 			w.crash(n)
 		case rng.IntN(6) == 0:
 			w.isolate(n.addr, nodes, rng.IntN(3) == 0)
 		default:
-			w.wish(n, selfAt(1+rng.IntN(nodes)).UUID, rng.IntN(8))
+			w.requestChange(n, nodeIdentity(1+rng.IntN(nodes)).UUID, rng.IntN(8))
 		}
 		time.Sleep(time.Duration(rng.Int64N(int64(8 * time.Second))))
 	}
@@ -59,25 +60,26 @@ func changerHistory(t *testing.T, seed uint64) {
 	clear(w.cut)
 	w.mu.Unlock()
 	for i := 1; i <= nodes; i++ {
-		if n := w.at(i); n == nil || n.former == nil {
-			w.begin(i, 3)
+		if n := w.node(i); n == nil || n.bootstrapper == nil {
+			w.startNode(i, 3)
 		}
 	}
-	time.Sleep(10 * time.Minute) // several changes may be due, one after the other
-	w.allKnow()
+	time.Sleep(10 * time.Minute) // Several changes may have to run in sequence.
+	w.checkConverged()
 }
 
-// wish asks a member for a change, without waiting for what comes of it.
-func (w *town) wish(n *formNode, uuid string, what int) {
+// requestChange starts one of several kinds of change on a member, and does not wait for the
+// result.
+func (w *testCluster) requestChange(n *testNode, uuid string, choice int) {
 	w.mu.Lock()
-	c := n.changer
+	c := n.reconfigurer
 	w.mu.Unlock()
 	if c == nil {
 		return
 	}
-	w.ends.Go(func() {
+	w.background.Go(func() {
 		ctx := context.Background()
-		switch what {
+		switch choice {
 		case 0:
 			_ = c.Cancel(ctx)
 		case 1, 2:
@@ -85,13 +87,14 @@ func (w *town) wish(n *formNode, uuid string, what int) {
 		case 3:
 			_ = c.Change(ctx, ring.Change{Dead: []string{uuid}})
 		default:
-			_ = c.Change(ctx, ring.Change{Place: map[string]ring.Place{uuid: {Weight: 1 + what}}})
+			_ = c.Change(ctx, ring.Change{Place: map[string]ring.Place{uuid: {Weight: 1 + choice}}})
 		}
 	})
 }
 
-// allKnow fails the test unless all have the same ring without an open change, or know that they were removed.
-func (w *town) allKnow() {
+// checkConverged fails the test unless each node either has the same final ring or has exited with
+// ErrRemoved.
+func (w *testCluster) checkConverged() {
 	w.t.Helper()
 	members := 0
 	w.mu.Lock()
@@ -104,7 +107,7 @@ func (w *town) allKnow() {
 		}
 	}
 	w.mu.Unlock()
-	if _, reason := w.agreed(members); reason != "" {
+	if _, reason := w.commonRing(members); reason != "" {
 		w.t.Errorf("in the end: %s", reason)
 	}
 }

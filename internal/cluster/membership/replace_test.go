@@ -1,6 +1,6 @@
 package membership
 
-// sleep-ok: a town is always inside a bubble.
+// sleep-ok: a testCluster always runs inside a bubble.
 
 import (
 	"context"
@@ -14,8 +14,8 @@ import (
 
 // Older members refuse a node that has a member's name. The node must then exit with the advice that works for them.
 func TestNameTakenInOlderCluster(t *testing.T) {
-	inTown(t, func(t *testing.T, w *town) {
-		n := w.begin(4, 3, func(cfg *FormConfig) {
+	runWithCluster(t, func(t *testing.T, w *testCluster) {
+		n := w.startNode(4, 3, func(cfg *FormConfig) {
 			cfg.Self.Name = "n3"
 			call := cfg.Call
 			cfg.Call = func(ctx context.Context, addr string, kind cluster.Kind, payload []byte) ([]byte, error) {
@@ -34,15 +34,15 @@ func TestNameTakenInOlderCluster(t *testing.T) {
 
 // Waiting nodes that expect each other must not bootstrap a second cluster when the members become unreachable.
 func TestWaitingNodesDoNotBootstrap(t *testing.T) {
-	inTown(t, func(t *testing.T, w *town) {
-		var waiting []*formNode
+	runWithCluster(t, func(t *testing.T, w *testCluster) {
+		var waiting []*testNode
 		for i, name := range []string{"n2", "n3"} {
-			waiting = append(waiting, w.begin(4+i, 3, func(cfg *FormConfig) {
-				cfg.Self.Name, cfg.Expect, cfg.Seeds = name, 2, []string{selfAt(1).Peer, selfAt(4).Peer, selfAt(5).Peer}
+			waiting = append(waiting, w.startNode(4+i, 3, func(cfg *FormConfig) {
+				cfg.Self.Name, cfg.Expect, cfg.Seeds = name, 2, []string{nodeIdentity(1).Peer, nodeIdentity(4).Peer, nodeIdentity(5).Peer}
 			}))
 		}
 		time.Sleep(5 * time.Second)
-		w.crash(w.at(1))
+		w.crash(w.node(1))
 		time.Sleep(30 * time.Second)
 		for _, n := range waiting {
 			if doc, err := w.outcome(n); err != nil || len(doc.Members) > 0 {

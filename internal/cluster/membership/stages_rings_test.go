@@ -10,66 +10,68 @@ import (
 	"cartwheel/ring"
 )
 
-// set is a set of nodes, by their numbers.
-type set uint8
+// nodeSet is a bit set of node indices.
+type nodeSet uint8
 
-func (s set) has(i int) bool { return s&(1<<i) != 0 }
-func (s set) size() int      { return bits.OnesCount8(uint8(s)) }
+func (s nodeSet) has(i int) bool { return s&(1<<i) != 0 }
+func (s nodeSet) size() int      { return bits.OnesCount8(uint8(s)) }
 
-// changePlan is a change of the ring, and the key that the search looks at. Nodes have one letter each; "a b" are two.
+// changePlan describes a membership change, and the key that the search follows. Each node is one
+// letter, and lists are separated by spaces, as in "a b".
 type changePlan struct {
-	members string // before the change
+	members string // the members before the change
 	join    string
 	leave   string
-	dead    string // they live on, and know nothing of it
-	replace bool   // who joins gets the tokens of who leaves
-	n       int    // owners of a key; 0: three
-	owners  string // of the key: before the change, and after it
+	dead    string // force-removed, but still running and unaware of it
+	replace bool   // the joining node gets the tokens of the leaving node
+	n       int    // n_val; 0 means 3
+	owners  string // the key's owners before the change; next has those after it
 	next    string
 
-	// What an operator decides while the change is open, and how many rings after the first one. Nobody waits for the
-	// members then.
-	meanwhile func(ring.Document) (ring.Document, bool)
-	after     uint8
+	// intervention is an operator's decision during the change, which does not wait for the
+	// members. after is the number of versions of the change that precede it.
+	intervention func(ring.Document) (ring.Document, bool)
+	after        uint8
 }
 
-func (p changePlan) with(after uint8, meanwhile func(ring.Document) (ring.Document, bool)) changePlan {
-	p.after, p.meanwhile = after, meanwhile
+func (p changePlan) withIntervention(after uint8, intervention func(ring.Document) (ring.Document, bool)) changePlan {
+	p.after, p.intervention = after, intervention
 	return p
 }
 
-func givenUp(name string) func(ring.Document) (ring.Document, bool) {
+func forceRemove(name string) func(ring.Document) (ring.Document, bool) {
 	return func(d ring.Document) (ring.Document, bool) {
 		next, err := d.GiveUp(uuidOf(name))
 		return next, err == nil
 	}
 }
 
-// stop is one version of the ring, and what it means for the key.
-type stop struct {
-	doc     ring.Document
-	members set // that were not given up
-	left    set
-	ask     set // owners that reads ask
-	also    set // the other placement that writes need, while owners change
+// ringVersion is one version of the ring, with the key's owners in that version.
+type ringVersion struct {
+	doc         ring.Document
+	members     nodeSet // members that are not force-removed
+	left        nodeSet
+	readOwners  nodeSet // the owners that serve reads
+	otherOwners nodeSet // the second set of owners that writes need during a change
 }
 
-func (s *stop) owners() set { return (s.ask | s.also) & s.members }
+func (s *ringVersion) owners() nodeSet { return (s.readOwners | s.otherOwners) & s.members }
 
-// road is the ring versions of a change, as the rule gives them one after the other.
-type road struct {
+// ringSequence holds the ring versions of a change, in the order in which the real rules produce
+// them.
+type ringSequence struct {
 	changePlan
 	change    ring.Change
-	names     []string // of the nodes
-	partition uint16   // of the key
-	stops     []stop
+	names     []string // node names by index
+	partition uint16   // the key's partition
+	versions  []ringVersion
 }
 
 func uuidOf(name string) string { return "uuid-of-" + name }
 
-func newRoad(t *testing.T, p changePlan) *road {
+func newRingSequence(t *testing.T, p changePlan) *ringSequence {
 	t.Helper()
-	r := &road{changePlan: p, names: strings.Fields(p.members + " " + p.join)}
+	r := &ringSequence{changePlan: p, names: strings.Fields(p.members + " " + p.join)}
 	doc := ring.Document{Cluster: "c", Version: 1, Partitions: 64, N: cmp.Or(p.n, 3), Tokens: 16}
 	for _, name := range strings.Fields(p.members) {
 		doc.Members = append(doc.Members, ring.Member{UUID: uuidOf(name), Name: name, Weight: 1, Status: ring.StatusMember})
@@ -92,8 +94,8 @@ func newRoad(t *testing.T, p changePlan) *road {
 		t.Fatal(err)
 	}
 	for ; int(r.partition) < doc.Partitions; r.partition++ {
-		if s := r.stop(t, copying); s.ask == r.set(p.owners) && s.also == r.set(p.next) {
-			r.stops = []stop{r.stop(t, doc)}
+		if s := r.newVersion(t, copying); s.readOwners == r.parseNodes(p.owners) && s.otherOwners == r.parseNodes(p.next) {
+			r.versions = []ringVersion{r.newVersion(t, doc)}
 			return r
 		}
 	}
@@ -101,8 +103,8 @@ func newRoad(t *testing.T, p changePlan) *road {
 	return nil
 }
 
-// set returns the nodes with these names.
-func (r *road) set(names string) (s set) {
+// parseNodes returns the set of the named nodes.
+func (r *ringSequence) parseNodes(names string) (s nodeSet) {
 	for i, name := range r.names {
 		if strings.Contains(names, name) {
 			s |= 1 << i
@@ -111,44 +113,44 @@ func (r *road) set(names string) (s set) {
 	return s
 }
 
-// stop computes the ring of a document.
-func (r *road) stop(t *testing.T, doc ring.Document) stop {
+// newVersion computes the members and the key's owners for a ring document.
+func (r *ringSequence) newVersion(t *testing.T, doc ring.Document) ringVersion {
 	t.Helper()
 	placed, err := ring.New(doc)
 	if err != nil {
 		t.Fatal(err)
 	}
-	named := func(members []int) (s set) {
+	named := func(members []int) (s nodeSet) {
 		for _, m := range members {
-			s |= r.set(placed.Members()[m].Name)
+			s |= r.parseNodes(placed.Members()[m].Name)
 		}
 		return s
 	}
-	s := stop{doc: doc, ask: named(placed.Preference(r.partition)[:placed.EffectiveN(0)])}
+	s := ringVersion{doc: doc, readOwners: named(placed.Preference(r.partition)[:placed.EffectiveN(0)])}
 	if placed.Also() != nil {
-		s.also = named(placed.Also().Owners(r.partition, 0))
+		s.otherOwners = named(placed.Also().Owners(r.partition, 0))
 	}
 	for _, m := range doc.Members {
 		if !m.Dead {
-			s.members |= r.set(m.Name)
+			s.members |= r.parseNodes(m.Name)
 		}
 		if m.Status == ring.StatusLeft {
-			s.left |= r.set(m.Name)
+			s.left |= r.parseNodes(m.Name)
 		}
 	}
 	return s
 }
 
-// said is what the members have reported of the newest ring.
-type said struct {
+// reportedProgress is what the members have reported for the newest ring.
+type reportedProgress struct {
 	newest                       uint8
-	have, drained, copied, clean set
+	have, drained, copied, clean nodeSet
 }
 
-func (r *road) reports(s said) map[string]Report {
+func (r *ringSequence) buildReports(s reportedProgress) map[string]Report {
 	reports := map[string]Report{}
 	for i, name := range r.names {
-		version := r.stops[s.newest].doc.Version
+		version := r.versions[s.newest].doc.Version
 		if !s.have.has(i) {
 			version--
 		}
@@ -159,18 +161,20 @@ func (r *road) reports(s said) map[string]Report {
 	return reports
 }
 
-// invited is how many rings come before owners change.
-func (r *road) invited() uint8 {
+// inviteVersions returns the number of versions that only invite new members, before the owners
+// change.
+func (r *ringSequence) inviteVersions() uint8 {
 	if len(r.change.Join) > 0 {
 		return 1
 	}
 	return 0
 }
 
-// goesOn asks the rule whether the next ring may be decided, and adds that to the road.
-func (r *road) goesOn(t *testing.T, s said, wrong flaw) bool {
+// tryAdvance reports whether the real rules allow the next ring, and appends that ring to the
+// sequence if it is new.
+func (r *ringSequence) tryAdvance(t *testing.T, s reportedProgress, omitted omittedRule) bool {
 	t.Helper()
-	doc, reports := r.stops[s.newest].doc, r.reports(s)
+	doc, reports := r.versions[s.newest].doc, r.buildReports(s)
 	var next *ring.Document
 	var err error
 	switch {
@@ -178,8 +182,8 @@ func (r *road) goesOn(t *testing.T, s said, wrong flaw) bool {
 		next, _, err = firstRingOfChange(doc, r.change, reports)
 	case doc.Invites():
 		next, _, err = firstRingOfChange(doc, ring.Change{}, reports)
-	case r.after > 0 && s.newest == r.after+r.invited():
-		decided, possible := r.meanwhile(doc)
+	case r.after > 0 && s.newest == r.after+r.inviteVersions():
+		decided, possible := r.intervention(doc)
 		if !possible {
 			t.Fatal("an operator could not decide that")
 		}
@@ -193,28 +197,28 @@ func (r *road) goesOn(t *testing.T, s said, wrong flaw) bool {
 	if next == nil {
 		return false
 	}
-	if wrong == noSwitching && next.Stage == ring.StageSwitching {
+	if omitted == noSwitching && next.Stage == ring.StageSwitching {
 		after, _ := next.Advance()
 		after.Version = next.Version
 		next = &after
 	}
-	if int(s.newest)+1 == len(r.stops) {
-		r.stops = append(r.stops, r.stop(t, *next))
+	if int(s.newest)+1 == len(r.versions) {
+		r.versions = append(r.versions, r.newVersion(t, *next))
 	}
 	return true
 }
 
-// String is the table of the rings that were reached.
-func (r *road) String() string {
+// String returns a table of the ring versions that were reached.
+func (r *ringSequence) String() string {
 	var text strings.Builder
-	for _, s := range r.stops {
+	for _, s := range r.versions {
 		fmt.Fprintf(&text, "  ring %d: stage %-9q reads ask %s, writes go to %s\n",
-			s.doc.Version, s.doc.Stage, r.named(s.ask), r.named(s.ask|s.also))
+			s.doc.Version, s.doc.Stage, r.formatNodes(s.readOwners), r.formatNodes(s.readOwners|s.otherOwners))
 	}
 	return text.String()
 }
 
-func (r *road) named(s set) string {
+func (r *ringSequence) formatNodes(s nodeSet) string {
 	var names []string
 	for i, name := range r.names {
 		if s.has(i) {

@@ -10,55 +10,58 @@ import (
 	"cartwheel/ring"
 )
 
-// These tests go through everything that can happen while the owners of a key change: one write, one read that begins after
-// the write was acknowledged, and one change of the ring, message by message, in every order. No read may miss the write, and
-// some member must have it on its disk at any time.
+// These tests model-check a change of a key's owners. They explore every order of the messages of
+// one write, one read that starts after the write was acknowledged, and one membership change. The
+// read must never miss the write, and some member must have the write on disk at all times.
 //
-// Which ring comes next, who owns the key, and when the next ring may be decided are the real thing: ring.Document, ring.Ring,
-// begin, follow and drained. The nodes are a small model (stages_moves_test.go). To see why a rule is there, read what happens
-// without it: go test -v -run TestStagesNeedEachRule ./internal/cluster/membership
+// The rings, the owners and the conditions for the next ring come from the real code:
+// ring.Document, ring.Ring, firstRingOfChange, advanceChange and allDrained. The nodes are a small
+// model (stages_moves_test.go). To see why a rule exists, read the trace of what happens without
+// it:
+//
+//	go test -v -run TestStagesNeedEachRule ./internal/cluster/membership
 
-// flaw is a rule that is left out.
-type flaw string
+// omittedRule describes a safety rule that the model deliberately breaks.
+type omittedRule string
 
 const (
-	none                  flaw = ""
-	dropsWithoutComparing flaw = "who owns a key no longer deletes its copy without giving it to the owners"
-	drainsWithoutQueue    flaw = "a member says that it has drained while writes wait in its store's queue"
-	copiesTooEarly        flaw = "what a member copies counts before all have drained"
-	cleanTooEarly         flaw = "that a member has no strays counts before all have drained"
-	hintsAtWhoLeft        flaw = "who has left still takes hints"
-	servesRemoved         flaw = "members serve a node that was removed"
-	onlyNewOwnersCopy     flaw = "only new owners copy"
-	copiesFromOne         flaw = "a new owner copies from one owner only"
-	ownHintCountsTwice    flaw = "the hint that a coordinator keeps for a next owner also counts among the present owners"
-	noSwitching           flaw = "there is no stage between copying and the end"
+	noOmission            omittedRule = ""
+	dropsWithoutComparing omittedRule = "a former owner deletes its record without sending it to the owners"
+	drainsWithoutQueue    omittedRule = "a member says that it has drained while writes wait in its store's queue"
+	copiesTooEarly        omittedRule = "what a member copies counts before all have drained"
+	cleanTooEarly         omittedRule = "a report of no misplaced records counts before all have drained"
+	leftMemberKeepsHints  omittedRule = "a member that has left still stores hints"
+	servesRemoved         omittedRule = "members serve a node that was removed"
+	onlyNewOwnersCopy     omittedRule = "only new owners copy"
+	copiesFromOne         omittedRule = "a new owner copies from one owner only"
+	ownHintCountsTwice    omittedRule = "the hint that a coordinator keeps for a next owner also counts among the present owners"
+	noSwitching           omittedRule = "there is no stage between copying and the end"
 )
 
-// scenario is a change with a write and a read.
+// scenario is a membership change with a concurrent write and read.
 type scenario struct {
 	name string
 	changePlan
 	writer  string // the node that coordinates the write
-	reader  string // "" if nobody reads
-	w, r    level
-	hint    string // owner for whom the writer may keep a hint that counts
-	ownHint bool   // that hint counts only among the next owners, while they copy
-	long    bool   // it takes seconds
+	reader  string // the node that coordinates the read, or "" for no read
+	w, r    quorumSize
+	hint    string // an owner for which the writer may store a hint that counts as an acknowledgement
+	ownHint bool   // the hint counts only among the next owners, in the copying stage
+	long    bool   // the search takes seconds
 }
 
-// level is how many owners must answer.
-type level string
+// quorumSize says how many owners must respond.
+type quorumSize string
 
 const (
-	oneOwner  level = "one"
-	quorum    level = "quorum"
-	allOwners level = "all"
+	oneOwner  quorumSize = "one"
+	quorum    quorumSize = "quorum"
+	allOwners quorumSize = "all"
 )
 
-// enough reports whether so many of the owners have answered.
-func enough(responses, owners set, l level) bool {
-	need := map[level]int{oneOwner: 1, quorum: owners.size()/2 + 1, allOwners: owners.size()}
+// hasQuorum reports whether enough of the owners have responded.
+func hasQuorum(responses, owners nodeSet, l quorumSize) bool {
+	need := map[quorumSize]int{oneOwner: 1, quorum: owners.size()/2 + 1, allOwners: owners.size()}
 	return (responses & owners).size() >= need[l]
 }
 
@@ -83,24 +86,24 @@ var scenarios = []scenario{
 	{name: "one member becomes two", changePlan: grown, writer: "a", reader: "b", w: oneOwner, r: allOwners},
 	{name: "a fourth member joins", changePlan: moved, writer: "c", reader: "a", w: quorum, r: quorum},
 
-	{name: "the writer is removed while it lives", changePlan: replacedDead, writer: "p", reader: "q", w: quorum, r: quorum},
-	{name: "it is given up while the next owners copy", changePlan: pair.with(1, givenUp("p")), writer: "p", reader: "q", w: oneOwner, r: allOwners},
-	{name: "it is given up while reads switch", changePlan: pair.with(2, givenUp("p")), writer: "p", reader: "q", w: oneOwner, r: allOwners},
-	{name: "it is given up after that", changePlan: pair.with(3, givenUp("p")), writer: "p", reader: "q", w: oneOwner, r: allOwners},
-	{name: "an owner is given up", changePlan: pair.with(1, givenUp("a")), writer: "p", reader: "q", w: allOwners, r: oneOwner},
-	{name: "the change is cancelled", changePlan: pair.with(1, ring.Document.Cancel), writer: "p", reader: "q", w: oneOwner, r: allOwners},
-	{name: "one of three is replaced, the writer given up", changePlan: replaced.with(1, givenUp("p")), writer: "p", reader: "q", w: quorum, r: quorum, long: true},
-	{name: "one of three is replaced, the change cancelled", changePlan: replaced.with(1, ring.Document.Cancel), writer: "p", reader: "q", w: quorum, r: quorum, long: true},
+	{name: "the writer is removed while it is running", changePlan: replacedDead, writer: "p", reader: "q", w: quorum, r: quorum},
+	{name: "the writer is force-removed while the next owners copy", changePlan: pair.withIntervention(1, forceRemove("p")), writer: "p", reader: "q", w: oneOwner, r: allOwners},
+	{name: "the writer is force-removed while reads switch", changePlan: pair.withIntervention(2, forceRemove("p")), writer: "p", reader: "q", w: oneOwner, r: allOwners},
+	{name: "the writer is force-removed after the switch", changePlan: pair.withIntervention(3, forceRemove("p")), writer: "p", reader: "q", w: oneOwner, r: allOwners},
+	{name: "an owner is force-removed", changePlan: pair.withIntervention(1, forceRemove("a")), writer: "p", reader: "q", w: allOwners, r: oneOwner},
+	{name: "the change is cancelled", changePlan: pair.withIntervention(1, ring.Document.Cancel), writer: "p", reader: "q", w: oneOwner, r: allOwners},
+	{name: "one of three is replaced, the writer force-removed", changePlan: replaced.withIntervention(1, forceRemove("p")), writer: "p", reader: "q", w: quorum, r: quorum, long: true},
+	{name: "one of three is replaced, the change cancelled", changePlan: replaced.withIntervention(1, ring.Document.Cancel), writer: "p", reader: "q", w: quorum, r: quorum, long: true},
 
-	{name: "a hint for who leaves", changePlan: single, writer: "p", w: oneOwner, hint: "c"},
-	{name: "a hint for who joins", changePlan: single, writer: "p", w: oneOwner, hint: "d"},
-	{name: "a hint for who leaves, N=3", changePlan: replaced, writer: "p", w: oneOwner, hint: "c", long: true},
-	{name: "a hint for who joins, N=3", changePlan: replaced, writer: "p", w: oneOwner, hint: "d", long: true},
+	{name: "a hint for the leaving owner", changePlan: single, writer: "p", w: oneOwner, hint: "c"},
+	{name: "a hint for the joining owner", changePlan: single, writer: "p", w: oneOwner, hint: "d"},
+	{name: "a hint for the leaving owner, N=3", changePlan: replaced, writer: "p", w: oneOwner, hint: "c", long: true},
+	{name: "a hint for the joining owner, N=3", changePlan: replaced, writer: "p", w: oneOwner, hint: "d", long: true},
 	{name: "a hint that only the next owners count, the writer leaves", changePlan: shrunk, writer: "c", w: quorum, hint: "a", ownHint: true},
 	{name: "a hint that only the next owners count, the writer stays", changePlan: shrunk, writer: "b", w: quorum, hint: "a", ownHint: true},
 	{name: "a hint for the second member", changePlan: grown, writer: "a", w: quorum, hint: "b", ownHint: true},
-	{name: "a hint for a joining owner, the change cancelled", changePlan: moved.with(1, ring.Document.Cancel), writer: "c", w: quorum, hint: "d", ownHint: true},
-	{name: "who leaves has a hint", changePlan: holderLeaves, writer: "h", w: oneOwner, hint: "c"},
+	{name: "a hint for a joining owner, the change cancelled", changePlan: moved.withIntervention(1, ring.Document.Cancel), writer: "c", w: quorum, hint: "d", ownHint: true},
+	{name: "the leaving member has a hint", changePlan: holderLeaves, writer: "h", w: oneOwner, hint: "c"},
 }
 
 //test:heavy
@@ -110,14 +113,14 @@ func TestStages(t *testing.T) {
 			if c.long && os.Getenv("CARTWHEEL_E2E_LONG") == "" {
 				t.Skip("make test-long runs it")
 			}
-			s := explore(t, c, none)
-			if s.wrongEnd != "" {
-				t.Fatalf("%s\n%s", s.wrongEnd, s.story())
+			s := explore(t, c, noOmission)
+			if s.violation != "" {
+				t.Fatalf("%s\n%s", s.violation, s.formatTrace())
 			}
-			if _, open := s.stops[len(s.stops)-1].doc.Advance(); open || len(s.stops) < 3 {
-				t.Errorf("the change never came to its end:\n%s", s.road)
+			if _, open := s.versions[len(s.versions)-1].doc.Advance(); open || len(s.versions) < 3 {
+				t.Errorf("the change never came to its end:\n%s", s.ringSequence)
 			}
-			t.Logf("%d states\n%s", len(s.scenes), s.road)
+			t.Logf("%d states\n%s", len(s.states), s.ringSequence)
 		})
 	}
 }
@@ -125,141 +128,143 @@ func TestStages(t *testing.T) {
 //test:heavy
 func TestStagesNeedEachRule(t *testing.T) {
 	for _, c := range []struct {
-		without  flaw
+		without  omittedRule
 		scenario string
 		end      string
 	}{
-		{dropsWithoutComparing, "a hint for who leaves", lost},
-		{cleanTooEarly, "a hint for who leaves", lost},
-		{hintsAtWhoLeft, "who leaves has a hint", lost},
-		{drainsWithoutQueue, "the writer is removed while it lives", stale},
-		{copiesTooEarly, "one of two is replaced, R=1", stale},
-		{servesRemoved, "the writer is removed while it lives", stale},
-		{onlyNewOwnersCopy, "three members become two", stale},
-		{copiesFromOne, "one of two is replaced, W=1", stale},
-		{ownHintCountsTwice, "a hint that only the next owners count, the writer stays", tooFew},
-		{noSwitching, "one of two is replaced, W=1", stale},
+		{dropsWithoutComparing, "a hint for the leaving owner", lostWrite},
+		{cleanTooEarly, "a hint for the leaving owner", lostWrite},
+		{leftMemberKeepsHints, "the leaving member has a hint", lostWrite},
+		{drainsWithoutQueue, "the writer is removed while it is running", staleRead},
+		{copiesTooEarly, "one of two is replaced, R=1", staleRead},
+		{servesRemoved, "the writer is removed while it is running", staleRead},
+		{onlyNewOwnersCopy, "three members become two", staleRead},
+		{copiesFromOne, "one of two is replaced, W=1", staleRead},
+		{ownHintCountsTwice, "a hint that only the next owners count, the writer stays", tooFewReplicas},
+		{noSwitching, "one of two is replaced, W=1", staleRead},
 	} {
 		t.Run(string(c.without), func(t *testing.T) {
 			named := func(s scenario) bool { return s.name == c.scenario }
 			s := explore(t, scenarios[slices.IndexFunc(scenarios, named)], c.without)
-			if s.wrongEnd != c.end {
-				t.Fatalf("%d states, and the end is %q, not %q\n%s", len(s.scenes), s.wrongEnd, c.end, s.story())
+			if s.violation != c.end {
+				t.Fatalf("%d states, and the end is %q, not %q\n%s", len(s.states), s.violation, c.end, s.formatTrace())
 			}
-			t.Logf("%s\n%s", s.wrongEnd, s.story())
+			t.Logf("%s\n%s", s.violation, s.formatTrace())
 		})
 	}
 }
 
 const (
-	stale   = "the read misses the write"
-	lost    = "no member has the write that was acknowledged"
-	tooFew  = "fewer present owners have the write than it asked for"
-	unfound = "neither enough of the owners that reads ask nor a hint for them has the write"
+	staleRead       = "the read misses the write"
+	lostWrite       = "no member has the write that was acknowledged"
+	tooFewReplicas  = "fewer present owners have the write than it asked for"
+	unreadableWrite = "neither enough of the owners that reads ask nor a hint for them has the write"
 )
 
-// stageSearch is the scenes that were found, nearest to the start first, and how each one came about.
+// stageSearch is a breadth-first search. It holds the states found so far, and the step that led to
+// each.
 type stageSearch struct {
-	*road
+	*ringSequence
 	t                       *testing.T
-	wrong                   flaw
-	writer, reader, hintFor int // -1: nobody
-	w, r                    level
+	omitted                 omittedRule
+	writer, reader, hintFor int // node indices, or -1 for none
+	w, r                    quorumSize
 	ownHint                 bool
 
-	seen     map[scene]struct{}
-	scenes   []scene
-	steps    []step
-	now      int32 // the scene that is looked at
-	wrongEnd string
-	rule     map[said]verdict // what the rule has said before
+	seen      map[stageState]struct{}
+	states    []stageState
+	steps     []traceStep
+	current   int32 // index of the state that is being expanded
+	violation string
+	ruleCache map[reportedProgress]ruleResult // earlier results of evaluateRules
 }
 
-// step is how a scene came about, in words, of one node and sometimes of another one.
-type step struct {
-	from      int32
-	who, whom int8
-	words     string
+// traceStep describes the step that led to a state. Its text may refer to up to two nodes.
+type traceStep struct {
+	from        int32
+	node, other int8
+	text        string
 }
 
-// verdict is what the rule says of the members' reports.
-type verdict struct{ allDrained, goesOn bool }
+// ruleResult is the result of the real rules for a set of reports.
+type ruleResult struct{ allDrained, mayAdvance bool }
 
-// explore goes on until all scenes were looked at, or one is wrong. Then no shorter way leads to a wrong one.
-func explore(t *testing.T, c scenario, wrong flaw) *stageSearch {
-	s := &stageSearch{road: newRoad(t, c.changePlan), t: t, wrong: wrong, w: c.w, r: c.r, ownHint: c.ownHint, seen: map[scene]struct{}{}, rule: map[said]verdict{}}
-	s.writer, s.reader, s.hintFor = s.number(c.writer), s.number(c.reader), s.number(c.hint)
-	s.add(scene{}, "", 0, 0)
-	for ; int(s.now) < len(s.scenes); s.now++ {
-		m := s.scenes[s.now]
-		if s.wrongEnd = s.judge(&m); s.wrongEnd != "" {
+// explore searches until it has seen all states or finds a violation. The trace of a violation is a
+// shortest one.
+func explore(t *testing.T, c scenario, omitted omittedRule) *stageSearch {
+	s := &stageSearch{ringSequence: newRingSequence(t, c.changePlan), t: t, omitted: omitted, w: c.w, r: c.r, ownHint: c.ownHint, seen: map[stageState]struct{}{}, ruleCache: map[reportedProgress]ruleResult{}}
+	s.writer, s.reader, s.hintFor = s.nodeIndex(c.writer), s.nodeIndex(c.reader), s.nodeIndex(c.hint)
+	s.add(stageState{}, "", 0, 0)
+	for ; int(s.current) < len(s.states); s.current++ {
+		m := s.states[s.current]
+		if s.violation = s.checkInvariants(&m); s.violation != "" {
 			break
 		}
-		s.moves(m)
+		s.addSuccessors(m)
 	}
 	return s
 }
 
-// judge returns what is wrong, "" if nothing is.
-func (s *stageSearch) judge(m *scene) string {
-	members := s.stops[m.newest].members
+// checkInvariants returns the invariant that m violates, or "".
+func (s *stageSearch) checkInvariants(m *stageState) string {
+	members := s.versions[m.newest].members
 	hint := m.hint.state != noHint && members.has(s.writer)
 	switch {
-	case m.read.state == underWay && enough(m.without, s.stops[m.read.ring].ask, s.r):
-		return stale
-	case m.write.state >= answered && m.stored&members == 0 && !hint:
-		return lost
-	case !s.ownHint || m.write.state < answered:
-	case m.write.state == answered && !enough(m.stored, s.stops[m.write.ring].ask, s.w):
-		return tooFew
-	case !hint && !enough(m.stored, s.stops[m.newest].ask, s.w) && m.stored&^s.stops[m.newest].ask == 0:
-		return unfound
+	case m.read.state == inFlight && hasQuorum(m.notFound, s.versions[m.read.ring].readOwners, s.r):
+		return staleRead
+	case m.write.state >= acknowledged && m.stored&members == 0 && !hint:
+		return lostWrite
+	case !s.ownHint || m.write.state < acknowledged:
+	case m.write.state == acknowledged && !hasQuorum(m.stored, s.versions[m.write.ring].readOwners, s.w):
+		return tooFewReplicas
+	case !hint && !hasQuorum(m.stored, s.versions[m.newest].readOwners, s.w) && m.stored&^s.versions[m.newest].readOwners == 0:
+		return unreadableWrite
 	}
 	return ""
 }
 
-func (s *stageSearch) add(m scene, words string, who, whom int) {
-	s.report(&m)
+func (s *stageSearch) add(m stageState, text string, node, other int) {
+	s.updateReports(&m)
 	if _, known := s.seen[m]; known {
 		return
 	}
 	s.seen[m] = struct{}{}
-	s.scenes = append(s.scenes, m)
-	s.steps = append(s.steps, step{s.now, int8(who), int8(whom), words})
+	s.states = append(s.states, m)
+	s.steps = append(s.steps, traceStep{s.current, int8(node), int8(other), text})
 }
 
-// story tells how the present scene came about.
-func (s *stageSearch) story() string {
-	if s.wrongEnd == "" {
+// formatTrace returns the steps that led to the violation, or "" if there is none.
+func (s *stageSearch) formatTrace() string {
+	if s.violation == "" {
 		return ""
 	}
-	var story string
-	for at := s.now; at > 0; at = s.steps[at].from {
-		how, m := s.steps[at], s.scenes[at]
-		version := func(at uint8) string { return fmt.Sprint(s.stops[at].doc.Version) }
-		words := strings.NewReplacer("WHOM", s.names[how.whom], "WHO", s.names[how.who],
-			"RING", version(m.at[how.who]), "NEWEST", version(m.newest))
-		story = "  " + words.Replace(how.words) + "\n" + story
+	var trace string
+	for at := s.current; at > 0; at = s.steps[at].from {
+		how, m := s.steps[at], s.states[at]
+		version := func(at uint8) string { return fmt.Sprint(s.versions[at].doc.Version) }
+		words := strings.NewReplacer("WHOM", s.names[how.other], "WHO", s.names[how.node],
+			"RING", version(m.at[how.node]), "NEWEST", version(m.newest))
+		trace = "  " + words.Replace(how.text) + "\n" + trace
 	}
-	return s.road.String() + story
+	return s.ringSequence.String() + trace
 }
 
-// ask asks the rule, once for each set of reports.
-func (s *stageSearch) ask(m *scene) verdict {
-	reports := said{m.newest, s.have(m), m.drained, m.copied, m.clean}
-	v, known := s.rule[reports]
+// evaluateRules applies the real rules to the reports in m, and caches the result.
+func (s *stageSearch) evaluateRules(m *stageState) ruleResult {
+	reports := reportedProgress{m.newest, s.nodesWithNewest(m), m.drained, m.copied, m.clean}
+	v, known := s.ruleCache[reports]
 	if !known {
-		v = verdict{allDrained(s.stops[m.newest].doc, s.reports(reports)), s.goesOn(s.t, reports, s.wrong)}
-		s.rule[reports] = v
+		v = ruleResult{allDrained(s.versions[m.newest].doc, s.buildReports(reports)), s.tryAdvance(s.t, reports, s.omitted)}
+		s.ruleCache[reports] = v
 	}
 	return v
 }
 
-func (s *stageSearch) allDrained(m *scene) bool { return s.ask(m).allDrained }
-func (s *stageSearch) may(m *scene) bool        { return s.ask(m).goesOn }
+func (s *stageSearch) allDrained(m *stageState) bool { return s.evaluateRules(m).allDrained }
+func (s *stageSearch) mayAdvance(m *stageState) bool { return s.evaluateRules(m).mayAdvance }
 
-// have returns the nodes that have the newest ring.
-func (s *stageSearch) have(m *scene) (have set) {
+// nodesWithNewest returns the nodes that have the newest ring.
+func (s *stageSearch) nodesWithNewest(m *stageState) (have nodeSet) {
 	for i := range s.names {
 		if m.at[i] == m.newest {
 			have |= 1 << i
@@ -268,8 +273,8 @@ func (s *stageSearch) have(m *scene) (have set) {
 	return have
 }
 
-// number returns the number of a node, -1 for "".
-func (r *road) number(name string) int {
+// nodeIndex returns the index of the named node, or -1 for "".
+func (r *ringSequence) nodeIndex(name string) int {
 	for i := range r.names {
 		if r.names[i] == name {
 			return i

@@ -7,27 +7,27 @@ import (
 	"time"
 )
 
-// All members go by the latest word of an operator, also one that was away or starts again.
-func TestSteer(t *testing.T) {
-	inTown(t, func(t *testing.T, w *town) {
+// All members use the latest throttle, including members that were unreachable or have restarted.
+func TestThrottleReachesAllMembers(t *testing.T) {
+	runWithCluster(t, func(t *testing.T, w *testCluster) {
 		all := func(what string, want Pace) {
 			t.Helper()
 			for i := 1; i <= 3; i++ {
-				if got := w.at(i).changer.Status().Pace; got != want {
+				if got := w.node(i).reconfigurer.Status().Pace; got != want {
 					t.Errorf("%s: n%d has %+v, want %+v", what, i, got, want)
 				}
 			}
 		}
-		w.at(1).changer.Steer(t.Context(), func(p *Pace) { p.Rate = 500 })
+		w.node(1).reconfigurer.Steer(t.Context(), func(p *Pace) { p.Rate = 500 })
 		all("a limit", Pace{Rate: 500})
-		w.isolate(w.at(1).addr, 3, true)
-		w.at(3).changer.Steer(t.Context(), func(p *Pace) { p.Paused = true })
-		w.isolate(w.at(1).addr, 3, false)
-		w.crash(w.at(2))
-		w.begin(2, 3)
+		w.isolate(w.node(1).addr, 3, true)
+		w.node(3).reconfigurer.Steer(t.Context(), func(p *Pace) { p.Paused = true })
+		w.isolate(w.node(1).addr, 3, false)
+		w.crash(w.node(2))
+		w.startNode(2, 3)
 		time.Sleep(10 * time.Second)
 		all("after an absence and a restart", Pace{Paused: true, Rate: 500})
-		w.at(2).changer.Steer(t.Context(), func(p *Pace) { p.Paused = false })
+		w.node(2).reconfigurer.Steer(t.Context(), func(p *Pace) { p.Paused = false })
 		all("resumed", Pace{Rate: 500})
 	})
 }

@@ -9,17 +9,18 @@ import (
 	"cartwheel/ring"
 )
 
-// What comes in goes out somewhere, little more moves than the new shares need, and shares are fair where zones are even.
+// The partition counts add up, few more partitions move than necessary, and the shares are fair if
+// the zones are equal.
 func TestSimulations(t *testing.T) {
 	for name, tc := range map[string]struct {
 		Simulation
-		copies int     // at least
-		most   float64 // times the least
+		copies int     // the minimum number of transfers
+		most   float64 // the maximum ratio of Transfers to MinTransfers
 	}{
 		"nothing":         {Simulation{Nodes: 12, Zones: 3, Partitions: 1024, N: 3}, 0, 0},
 		"one more":        {Simulation{Nodes: 12, Zones: 1, Partitions: 1024, N: 3, Add: 1}, 200, 1.2},
 		"one fewer":       {Simulation{Nodes: 12, Zones: 1, Partitions: 1024, N: 3, Remove: 1}, 200, 1.2},
-		"another for one": {Simulation{Nodes: 12, Zones: 3, Partitions: 1024, N: 3, Replace: true}, 200, 1},
+		"replacement":     {Simulation{Nodes: 12, Zones: 3, Partitions: 1024, N: 3, Replace: true}, 200, 1},
 		"weights":         {Simulation{Nodes: 6, Zones: 1, Partitions: 256, N: 3, Weights: []int{1, 2}, Add: 2}, 50, 1.2},
 		"the first three": {Simulation{Nodes: 1, Zones: 1, Partitions: 64, N: 3, Add: 2}, 128, 1},
 	} {
@@ -51,7 +52,7 @@ func TestSimulations(t *testing.T) {
 	}
 }
 
-func TestRefusedSimulations(t *testing.T) {
+func TestInvalidSimulations(t *testing.T) {
 	good := Simulation{Nodes: 3, Zones: 1, Partitions: 64, N: 3}
 	for words, change := range map[string]func(*Simulation){
 		"1 to 1000":    func(s *Simulation) { s.Add = 998 },
@@ -83,13 +84,13 @@ func TestRisks(t *testing.T) {
 		disks          map[string]Disk
 		refused, risks []string
 	}{
-		"none but the zones": {three, ring.Change{}, nil, nil, []string{`if zone "x" fails, 16 partitions`}},
-		"leave":              {three, ring.Change{Leave: []string{"a"}}, nil, nil, []string{"2 replicas instead of 3", `zone "x"`, `zone "y"`}},
-		"one is dead":        {three, ring.Change{Dead: []string{"a"}}, nil, nil, []string{"2 replicas instead of 3", `zone "x"`, `zone "y"`}},
-		"two are dead":       {three, ring.Change{Dead: []string{"a", "b"}}, nil, nil, []string{"16 partitions will have only one replica", "1 replica instead of 3"}},
-		"another was dead":   {aIsDead, ring.Change{Dead: []string{"b"}}, nil, nil, []string{"16 partitions will have only one replica", "1 replica instead of 3"}},
-		"it was insisted":    {aIsDead, ring.Change{Dead: []string{"a"}}, nil, nil, []string{"2 replicas instead of 3", `zone "x"`, `zone "y"`}},
-		"no room": {three, ring.Change{Leave: []string{"a", "b"}, Join: []ring.Member{member("d", "x"), member("e", "z")}},
+		"none but the zones":    {three, ring.Change{}, nil, nil, []string{`if zone "x" fails, 16 partitions`}},
+		"leave":                 {three, ring.Change{Leave: []string{"a"}}, nil, nil, []string{"2 replicas instead of 3", `zone "x"`, `zone "y"`}},
+		"one is dead":           {three, ring.Change{Dead: []string{"a"}}, nil, nil, []string{"2 replicas instead of 3", `zone "x"`, `zone "y"`}},
+		"two are dead":          {three, ring.Change{Dead: []string{"a", "b"}}, nil, nil, []string{"16 partitions will have only one replica", "1 replica instead of 3"}},
+		"another was dead":      {aIsDead, ring.Change{Dead: []string{"b"}}, nil, nil, []string{"16 partitions will have only one replica", "1 replica instead of 3"}},
+		"already force-removed": {aIsDead, ring.Change{Dead: []string{"a"}}, nil, nil, []string{"2 replicas instead of 3", `zone "x"`, `zone "y"`}},
+		"no disk space": {three, ring.Change{Leave: []string{"a", "b"}, Join: []ring.Member{member("d", "x"), member("e", "z")}},
 			map[string]Disk{"a": {Used: 160 << 20, Room: 0}, "d": {Room: 159 << 20}, "e": {Room: -1}}, []string{"d would receive 160 MiB but has only 159 MiB available"}, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -97,9 +98,9 @@ func TestRisks(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			for _, said := range []struct{ got, want []string }{{f.Refused, tc.refused}, {f.Risks, tc.risks}} {
-				if !slices.EqualFunc(said.got, said.want, strings.Contains) {
-					t.Errorf("%q, want %q", said.got, said.want)
+			for _, check := range []struct{ got, want []string }{{f.Refused, tc.refused}, {f.Risks, tc.risks}} {
+				if !slices.EqualFunc(check.got, check.want, strings.Contains) {
+					t.Errorf("%q, want %q", check.got, check.want)
 				}
 			}
 		})
@@ -118,8 +119,8 @@ func TestBytesAndTime(t *testing.T) {
 	}
 }
 
-// Who is dead can be given up at any time, and what that means is said then too.
-func TestGivingUpDuringChange(t *testing.T) {
+// A dead member can be force-removed in any stage of a change, and the plan reports the risk.
+func TestForceRemovalDuringChange(t *testing.T) {
 	d := ring.Document{Cluster: "c", Version: 1, Partitions: 16, N: 2, Tokens: 16}
 	for _, name := range []string{"a", "b", "c"} {
 		d.Members = append(d.Members, ring.Member{UUID: name, Name: name, Weight: 1, Status: ring.StatusMember})
@@ -135,12 +136,13 @@ func TestGivingUpDuringChange(t *testing.T) {
 		t.Error(err)
 	}
 	if _, err := OfGivingUp(d, []string{"x"}); err == nil {
-		t.Error("a stranger is given up")
+		t.Error("an unknown member can be force-removed")
 	}
 }
 
-// A disk that holds the copies and no more would fence its store before they have all come.
-func TestRoomToCompact(t *testing.T) {
+// A disk with space for only the new partitions would become read-only before all of them have
+// arrived.
+func TestDiskNeedsSpaceForCompaction(t *testing.T) {
 	d := ring.Document{Cluster: "c", Version: 1, Partitions: 16, N: 2, Tokens: 16, Members: []ring.Member{{UUID: "a", Name: "a", Weight: 1, Status: ring.StatusMember}}}
 	join := ring.Change{Join: []ring.Member{{UUID: "b", Name: "b", Weight: 1}}}
 	for _, tc := range []struct {
@@ -154,7 +156,8 @@ func TestRoomToCompact(t *testing.T) {
 	}
 }
 
-// Full members can get new neighbours if they receive nothing, or no more than their reserve holds.
+// Nodes can join a cluster of full members, if those members receive nothing or no more than their
+// reserve can hold.
 func TestFullMembersMayShrink(t *testing.T) {
 	s := Simulation{Zones: 1}
 	for _, tc := range []struct {

@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// cpu is the processor time that this process has used so far.
-func cpu(b *testing.B) time.Duration {
+// cpuTime returns the CPU time that this process has used so far.
+func cpuTime(b *testing.B) time.Duration {
 	var u syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {
 		b.Fatal(err)
@@ -18,9 +18,8 @@ func cpu(b *testing.B) time.Duration {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
-// BenchmarkCall is one replica write as the transport sees it. cpu-us/call is
-// user and system time of both ends together; calls/write tells how well frames
-// coalesce.
+// BenchmarkCall measures a call with the size of a replica write. cpu-us/call is the user and
+// system time of both ends together, and calls/write shows how well frames are batched.
 func BenchmarkCall(b *testing.B) {
 	for _, mode := range []string{"inline", "goroutine"} {
 		for _, callers := range []int{1, 64} {
@@ -35,12 +34,12 @@ func BenchmarkCall(b *testing.B) {
 }
 
 func benchmarkCall(b *testing.B, inline bool, callers int, trust Trust) {
-	answer := make([]byte, 16)
+	response := make([]byte, 16)
 	server := benchNode(b, "server", trust, func(_ Peer, _ Request, reply func(Response)) {
 		if inline {
-			reply(Response{Payload: answer})
+			reply(Response{Payload: response})
 		} else {
-			go reply(Response{Payload: answer})
+			go reply(Response{Payload: response})
 		}
 	})
 	client := benchNode(b, "client", trust, nil)
@@ -65,7 +64,7 @@ func benchmarkCall(b *testing.B, inline bool, callers int, trust Trust) {
 				if _, ok := <-tickets; !ok {
 					break
 				}
-				for range 16 { // so that handing out tickets costs little beside the calls
+				for range 16 { // Each ticket covers several calls, so that its cost is negligible.
 					if err := call(done); err != nil {
 						failed = err
 					}
@@ -74,7 +73,7 @@ func benchmarkCall(b *testing.B, inline bool, callers int, trust Trust) {
 			ended <- failed
 		}()
 	}
-	before, writes := cpu(b), client.Stats().Writes
+	before, writes := cpuTime(b), client.Stats().Writes
 	calls := 0
 	for b.Loop() {
 		if calls++; calls%16 == 0 {
@@ -87,7 +86,7 @@ func benchmarkCall(b *testing.B, inline bool, callers int, trust Trust) {
 			b.Error(err)
 		}
 	}
-	used := cpu(b) - before
+	used := cpuTime(b) - before
 	b.ReportMetric(float64(used.Nanoseconds())/1000/float64(calls), "cpu-us/call")
 	if w := client.Stats().Writes - writes; w > 0 {
 		b.ReportMetric(float64(calls)/float64(w), "calls/write")

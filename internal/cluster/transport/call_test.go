@@ -18,19 +18,19 @@ import (
 
 // sleep-ok: every test here runs in a bubble, by this package's own helper.
 
-func TestCallCarriesEverything(t *testing.T) {
-	inWorld(t, memnet.Config{Link: memnet.Link{Delay: time.Millisecond}}, func(w world) {
+func TestCallCarriesAllFields(t *testing.T) {
+	runWithNetwork(t, memnet.Config{Link: memnet.Link{Delay: time.Millisecond}}, func(w testEnv) {
 		var from Peer
 		var got Request
-		n2 := w.node("n2", func(c *Config) {
+		n2 := w.startNode("n2", func(c *Config) {
 			c.Handler = func(p Peer, req Request, reply func(Response)) {
 				from, got = p, req
 				reply(Response{Status: StatusHandler + 3, Ring: 1 << 60, Payload: []byte("answer")})
 				reply(Response{Payload: []byte("second")})
 			}
 		})
-		n1 := w.node("n1")
-		c := start(n1, "n2:8099", Request{Kind: 250, Ring: 1<<63 + 1, Budget: 1500 * time.Microsecond * 1000,
+		n1 := w.startNode("n1")
+		c := callAsync(n1, "n2:8099", Request{Kind: 250, Ring: 1<<63 + 1, Budget: 1500 * time.Microsecond * 1000,
 			Payload: []byte("question")})
 		res := <-c
 		if res.err != nil || res.Status != StatusHandler+3 || res.Ring != 1<<60 || string(res.Payload) != "answer" {
@@ -39,9 +39,10 @@ func TestCallCarriesEverything(t *testing.T) {
 		if want := (Peer{Node: "uuid-n1", Cluster: "c", Addr: "n1:8099", Member: true, Version: 1}); from != want {
 			t.Errorf("peer %+v, want %+v", from, want)
 		}
-		// Connecting took four crossings of 1 ms: what is left of the budget is told.
+		// Connecting took four one-way trips of 1 ms, and the handler receives the remaining
+		// timeout.
 		if got.Budget < 1494*time.Millisecond || got.Budget > 1497*time.Millisecond {
-			t.Errorf("budget %v", got.Budget)
+			t.Errorf("timeout %v", got.Budget)
 		}
 		got.Budget = 0
 		if want := (Request{Kind: 250, Ring: 1<<63 + 1, Payload: []byte("question")}); !reflect.DeepEqual(got, want) {
@@ -54,17 +55,17 @@ func TestCallCarriesEverything(t *testing.T) {
 	})
 }
 
-func TestAnswersOutOfOrder(t *testing.T) {
-	inWorld(t, memnet.Config{Link: memnet.Link{Delay: time.Millisecond, Jitter: time.Millisecond}}, func(w world) {
-		w.node("n2")
-		n1 := w.node("n1")
+func TestResponsesOutOfOrder(t *testing.T) {
+	runWithNetwork(t, memnet.Config{Link: memnet.Link{Delay: time.Millisecond, Jitter: time.Millisecond}}, func(w testEnv) {
+		w.startNode("n2")
+		n1 := w.startNode("n1")
 		var wg sync.WaitGroup
 		for i := range 64 {
 			wg.Go(func() {
 				rng := rand.New(rand.NewPCG(1, uint64(i)))
 				for range 20 {
 					delay := (time.Duration(rng.IntN(50)) * time.Millisecond).String()
-					res := ask(n1, "n2:8099", Request{Kind: lateKind, Payload: []byte(delay)})
+					res := callSync(n1, "n2:8099", Request{Kind: delayedKind, Payload: []byte(delay)})
 					if res.err != nil || string(res.Payload) != delay {
 						t.Errorf("%v %q, want %q", res.err, res.Payload, delay)
 					}
@@ -79,12 +80,12 @@ func TestAnswersOutOfOrder(t *testing.T) {
 }
 
 func TestFramesCoalesce(t *testing.T) {
-	inWorld(t, memnet.Config{Link: memnet.Link{Delay: time.Millisecond}}, func(w world) {
-		w.node("n2")
-		n1 := w.node("n1")
-		var calls []<-chan outcome
-		for i := range 200 { // all wait for the connection
-			calls = append(calls, start(n1, "n2:8099", Request{Kind: echoKind, Payload: fmt.Append(nil, i)}))
+	runWithNetwork(t, memnet.Config{Link: memnet.Link{Delay: time.Millisecond}}, func(w testEnv) {
+		w.startNode("n2")
+		n1 := w.startNode("n1")
+		var calls []<-chan callResult
+		for i := range 200 { // All calls wait for the connection.
+			calls = append(calls, callAsync(n1, "n2:8099", Request{Kind: echoKind, Payload: fmt.Append(nil, i)}))
 		}
 		for i, c := range calls {
 			if res := <-c; res.err != nil || string(res.Payload) != fmt.Sprint(i) {
@@ -98,10 +99,10 @@ func TestFramesCoalesce(t *testing.T) {
 }
 
 func TestLargeMessages(t *testing.T) {
-	inWorld(t, memnet.Config{Link: memnet.Link{Delay: time.Millisecond}}, func(w world) {
+	runWithNetwork(t, memnet.Config{Link: memnet.Link{Delay: time.Millisecond}}, func(w testEnv) {
 		small := func(c *Config) { c.MaxFrameBytes, c.MaxMessageBytes = 4<<10, 1<<20 }
-		n2 := w.node("n2", small)
-		n1 := w.node("n1")
+		n2 := w.startNode("n2", small)
+		n1 := w.startNode("n1")
 		w.mustEcho(n1, "n2:8099")
 		rng := rand.New(rand.NewPCG(1, 2))
 		var wg sync.WaitGroup
@@ -110,7 +111,7 @@ func TestLargeMessages(t *testing.T) {
 			for i := range payload {
 				payload[i] = byte(rng.Uint32())
 			}
-			c := start(n1, "n2:8099", Request{Kind: echoKind, Ring: uint64(size), Payload: payload})
+			c := callAsync(n1, "n2:8099", Request{Kind: echoKind, Ring: uint64(size), Payload: payload})
 			wg.Go(func() {
 				if res := <-c; res.err != nil || !bytes.Equal(res.Payload, payload) || res.Ring != uint64(size) {
 					t.Errorf("%d bytes: %d came back, %v", size, len(res.Payload), res.err)
@@ -118,45 +119,45 @@ func TestLargeMessages(t *testing.T) {
 			})
 		}
 		wg.Wait()
-		res := ask(n1, "n2:8099", Request{Kind: echoKind, Payload: make([]byte, 1<<20+1)})
+		res := callSync(n1, "n2:8099", Request{Kind: echoKind, Payload: make([]byte, 1<<20+1)})
 		if !errors.Is(res.err, ErrTooLarge) {
 			t.Errorf("over the peer's limit: %v", res.err)
 		}
-		res = ask(n2, "n1:8099", Request{Kind: echoKind, Payload: make([]byte, 1<<20+1)})
+		res = callSync(n2, "n1:8099", Request{Kind: echoKind, Payload: make([]byte, 1<<20+1)})
 		if !errors.Is(res.err, ErrTooLarge) {
 			t.Errorf("over the own limit: %v", res.err)
 		}
 	})
 }
 
-func TestLargeAnswerIsRefused(t *testing.T) {
-	inWorld(t, memnet.Config{}, func(w world) {
-		n2 := w.node("n2", func(c *Config) {
+func TestOversizedResponseIsRefused(t *testing.T) {
+	runWithNetwork(t, memnet.Config{}, func(w testEnv) {
+		n2 := w.startNode("n2", func(c *Config) {
 			c.Handler = func(_ Peer, _ Request, reply func(Response)) {
 				reply(Response{Ring: 9, Payload: make([]byte, 1<<20+1)})
 			}
 		})
-		n1 := w.node("n1", func(c *Config) { c.MaxMessageBytes = 1 << 20 })
-		res := ask(n1, "n2:8099", Request{Kind: echoKind})
+		n1 := w.startNode("n1", func(c *Config) { c.MaxMessageBytes = 1 << 20 })
+		res := callSync(n1, "n2:8099", Request{Kind: echoKind})
 		if res.err != nil || res.Status != StatusTooLarge || res.Ring != 9 || n2.Stats().OversizedResponses != 1 {
 			t.Errorf("%+v", res)
 		}
 	})
 }
 
-// A small answer overtakes a large message that is under way.
+// A small message overtakes large messages that are in flight.
 func TestPartsInterleave(t *testing.T) {
-	inWorld(t, memnet.Config{Link: memnet.Link{Delay: time.Millisecond}}, func(w world) {
-		w.node("n2", func(c *Config) { c.MaxFrameBytes = 16 << 10 })
-		n1 := w.node("n1", func(c *Config) { c.MaxFrameBytes = 16 << 10 })
+	runWithNetwork(t, memnet.Config{Link: memnet.Link{Delay: time.Millisecond}}, func(w testEnv) {
+		w.startNode("n2", func(c *Config) { c.MaxFrameBytes = 16 << 10 })
+		n1 := w.startNode("n1", func(c *Config) { c.MaxFrameBytes = 16 << 10 })
 		w.mustEcho(n1, "n2:8099")
-		// 64 KiB per crossing: each large call takes over 30 ms each way.
-		var large []<-chan outcome
+		// With 64 KiB per one-way trip, each large call takes over 30 ms in each direction.
+		var large []<-chan callResult
 		for range 2 {
-			large = append(large, start(n1, "n2:8099", Request{Kind: echoKind, Payload: make([]byte, 2<<20)}))
+			large = append(large, callAsync(n1, "n2:8099", Request{Kind: echoKind, Payload: make([]byte, 2<<20)}))
 		}
 		for range 5 {
-			res := ask(n1, "n2:8099", Request{Kind: echoKind, Payload: []byte("small")})
+			res := callSync(n1, "n2:8099", Request{Kind: echoKind, Payload: []byte("small")})
 			if res.err != nil || res.took > 10*time.Millisecond {
 				t.Errorf("small call: %v after %v", res.err, res.took)
 			}
@@ -170,25 +171,25 @@ func TestPartsInterleave(t *testing.T) {
 }
 
 func TestTimeout(t *testing.T) {
-	inWorld(t, memnet.Config{}, func(w world) {
-		n2 := w.node("n2")
-		n1 := w.node("n1")
+	runWithNetwork(t, memnet.Config{}, func(w testEnv) {
+		n2 := w.startNode("n2")
+		n1 := w.startNode("n1")
 		w.mustEcho(n1, "n2:8099")
 		var wg sync.WaitGroup
 		for _, ms := range []int{1000, 7, 3, 250, 251, 252, 253, 999, 1} {
-			budget := time.Duration(ms) * time.Millisecond
-			c := start(n1, "n2:8099", Request{Kind: deafKind, Budget: budget})
+			timeout := time.Duration(ms) * time.Millisecond
+			c := callAsync(n1, "n2:8099", Request{Kind: ignoredKind, Budget: timeout})
 			wg.Go(func() {
 				res := <-c
-				if !errors.Is(res.err, ErrTimeout) || res.took < budget || res.took > budget+minSweepInterval {
-					t.Errorf("budget %v: %v after %v", budget, res.err, res.took)
+				if !errors.Is(res.err, ErrTimeout) || res.took < timeout || res.took > timeout+minSweepInterval {
+					t.Errorf("timeout %v: %v after %v", timeout, res.err, res.took)
 				}
 			})
 		}
-		// An answer that comes too late harms nobody.
-		late := start(n1, "n2:8099", Request{Kind: lateKind, Budget: time.Millisecond, Payload: []byte("100ms")})
+		// A late response is ignored.
+		late := callAsync(n1, "n2:8099", Request{Kind: delayedKind, Budget: time.Millisecond, Payload: []byte("100ms")})
 		if res := <-late; !errors.Is(res.err, ErrTimeout) {
-			t.Errorf("late answer: %v", res.err)
+			t.Errorf("late response: %v", res.err)
 		}
 		wg.Wait()
 		w.mustEcho(n1, "n2:8099")
@@ -198,28 +199,28 @@ func TestTimeout(t *testing.T) {
 		if s := n1.Stats(); s.Timeouts != 10 || s.Dials != 1 || s.InFlight != 0 {
 			t.Errorf("%+v", s)
 		}
-		synctest.Wait() // n2 counts the echo as answered a moment after the answer has left
+		synctest.Wait() // n2 updates its counter just after it has sent the response.
 		if got := n2.Stats().InboundNow; got != 9 {
 			t.Errorf("%d requests with the handler, want the 9 that it never answers", got)
 		}
-		for _, budget := range []time.Duration{-1, 0} {
+		for _, timeout := range []time.Duration{-1, 0} {
 			var got error
-			n1.Call("n2:8099", Request{Kind: echoKind, Budget: budget}, func(_ Response, err error) { got = err })
+			n1.Call("n2:8099", Request{Kind: echoKind, Budget: timeout}, func(_ Response, err error) { got = err })
 			if !errors.Is(got, ErrTimeout) {
-				t.Errorf("budget %v: %v", budget, got)
+				t.Errorf("timeout %v: %v", timeout, got)
 			}
 		}
 	})
 }
 
-// The rest of a large request is not sent once its time is over.
+// The rest of a large request is not sent after its timeout.
 func TestTimeoutAbortsLargeRequest(t *testing.T) {
-	inWorld(t, memnet.Config{Link: memnet.Link{Delay: 10 * time.Millisecond}}, func(w world) {
-		n2 := w.node("n2")
-		n1 := w.node("n1")
+	runWithNetwork(t, memnet.Config{Link: memnet.Link{Delay: 10 * time.Millisecond}}, func(w testEnv) {
+		n2 := w.startNode("n2")
+		n1 := w.startNode("n1")
 		w.mustEcho(n1, "n2:8099")
 		before := n1.Stats().BytesOut
-		res := ask(n1, "n2:8099", Request{Kind: echoKind, Budget: 100 * time.Millisecond,
+		res := callSync(n1, "n2:8099", Request{Kind: echoKind, Budget: 100 * time.Millisecond,
 			Payload: make([]byte, 64<<20)})
 		if !errors.Is(res.err, ErrTimeout) {
 			t.Error(res.err)
@@ -241,7 +242,7 @@ func TestTimeoutAbortsLargeRequest(t *testing.T) {
 }
 
 func incomingLinks(t *Transport) (links []*link) {
-	synctest.Wait() // the readers are idle
+	synctest.Wait() // Wait until the readers are idle.
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for c := range t.mu.incoming {
@@ -251,15 +252,15 @@ func incomingLinks(t *Transport) (links []*link) {
 }
 
 func TestBusyInFlight(t *testing.T) {
-	inWorld(t, memnet.Config{}, func(w world) {
-		w.node("n2")
-		n1 := w.node("n1", func(c *Config) { c.MaxInFlight = 10 })
-		for range 2 { // while connecting, and connected
-			var calls []<-chan outcome
+	runWithNetwork(t, memnet.Config{}, func(w testEnv) {
+		w.startNode("n2")
+		n1 := w.startNode("n1", func(c *Config) { c.MaxInFlight = 10 })
+		for range 2 { // once while connecting, and once when connected
+			var calls []<-chan callResult
 			for range 10 {
-				calls = append(calls, start(n1, "n2:8099", Request{Kind: lateKind, Payload: []byte("1s")}))
+				calls = append(calls, callAsync(n1, "n2:8099", Request{Kind: delayedKind, Payload: []byte("1s")}))
 			}
-			if res := ask(n1, "n2:8099", Request{Kind: echoKind}); !errors.Is(res.err, ErrBusy) || res.took != 0 {
+			if res := callSync(n1, "n2:8099", Request{Kind: echoKind}); !errors.Is(res.err, ErrBusy) || res.took != 0 {
 				t.Errorf("the 11th call: %v after %v", res.err, res.took)
 			}
 			for _, c := range calls {
@@ -272,16 +273,16 @@ func TestBusyInFlight(t *testing.T) {
 }
 
 func TestBusyQueue(t *testing.T) {
-	inWorld(t, memnet.Config{}, func(w world) {
-		w.node("n2")
-		n1 := w.node("n1", func(c *Config) {
+	runWithNetwork(t, memnet.Config{}, func(w testEnv) {
+		w.startNode("n2")
+		n1 := w.startNode("n1", func(c *Config) {
 			c.MaxFrameBytes, c.MaxQueuedBytes, c.MaxMessageBytes = 100_000, 1_000_000, 3_000_000
 		})
 		w.mustEcho(n1, "n2:8099")
 		w.net.Pause("n2")
 		try := func(size int) (taken int) {
 			for {
-				c := start(n1, "n2:8099", Request{Kind: echoKind, Budget: time.Second, Payload: make([]byte, size)})
+				c := callAsync(n1, "n2:8099", Request{Kind: echoKind, Budget: time.Second, Payload: make([]byte, size)})
 				synctest.Wait()
 				if len(c) == 1 {
 					if res := <-c; !errors.Is(res.err, ErrBusy) {
@@ -305,37 +306,37 @@ func TestBusyQueue(t *testing.T) {
 }
 
 func TestBusyInbound(t *testing.T) {
-	inWorld(t, memnet.Config{}, func(w world) {
-		n2 := w.node("n2", func(c *Config) { c.MaxInbound = 3 })
-		n1 := w.node("n1")
+	runWithNetwork(t, memnet.Config{}, func(w testEnv) {
+		n2 := w.startNode("n2", func(c *Config) { c.MaxInbound = 3 })
+		n1 := w.startNode("n1")
 		for range 3 {
-			start(n1, "n2:8099", Request{Kind: lateKind, Payload: []byte("1s")})
+			callAsync(n1, "n2:8099", Request{Kind: delayedKind, Payload: []byte("1s")})
 		}
-		res := ask(n1, "n2:8099", Request{Kind: echoKind})
+		res := callSync(n1, "n2:8099", Request{Kind: echoKind})
 		if res.err != nil || res.Status != StatusBusy || n2.Stats().BusyResponses != 1 {
 			t.Errorf("%+v", res)
 		}
-		time.Sleep(time.Second + time.Millisecond) // the late answers have left by then
+		time.Sleep(time.Second + time.Millisecond) // The delayed responses have been sent by then.
 		w.mustEcho(n1, "n2:8099")
 	})
 }
 
-// A peer that asks and never reads its answers does not fill the memory.
-func TestUnreadAnswersStopReading(t *testing.T) {
-	inWorld(t, memnet.Config{}, func(w world) {
-		n2 := w.node("n2", func(c *Config) {
+// A peer that sends requests but never reads the responses cannot exhaust the memory.
+func TestUnreadResponsesStopReading(t *testing.T) {
+	runWithNetwork(t, memnet.Config{}, func(w testEnv) {
+		n2 := w.startNode("n2", func(c *Config) {
 			c.MaxFrameBytes, c.MaxQueuedBytes = 8<<10, 64<<10
 			c.Handler = func(_ Peer, _ Request, reply func(Response)) { reply(Response{Payload: make([]byte, 8<<10)}) }
 		})
 		c := w.dialRaw("n2:8099")
-		w.greet(c, rawHello())
+		w.swapHellos(c, rawHello())
 		c.SetWriteDeadline(time.Now().Add(time.Second))
 		for id := uint64(1); ; id++ {
-			if _, err := c.Write(frame(header{id: id, kind: 1}, make([]byte, 1000))); err != nil {
+			if _, err := c.Write(encodeFrame(header{id: id, kind: 1}, make([]byte, 1000))); err != nil {
 				break
 			}
 		}
-		// A window, a queue and a few more of 8 KiB each.
+		// The network's window, the queue and a few more responses, of 8 KiB each.
 		if s := n2.Stats(); s.Requests < 8 || s.Requests > 40 {
 			t.Errorf("%d requests taken", s.Requests)
 		}
@@ -347,15 +348,15 @@ func TestUnreadAnswersStopReading(t *testing.T) {
 }
 
 func TestClientGoneMidRequest(t *testing.T) {
-	inWorld(t, memnet.Config{}, func(w world) {
+	runWithNetwork(t, memnet.Config{}, func(w testEnv) {
 		var reply func(Response)
-		n2 := w.node("n2", func(c *Config) {
+		n2 := w.startNode("n2", func(c *Config) {
 			c.Handler = func(_ Peer, _ Request, r func(Response)) { reply = r }
 		})
 		c := w.dialRaw("n2:8099")
-		w.greet(c, rawHello())
-		half := frame(header{id: 2, kind: 1}, make([]byte, 1000))[:500]
-		w.sendFrames(c, frame(header{id: 1, kind: 1}, nil), half)
+		w.swapHellos(c, rawHello())
+		half := encodeFrame(header{id: 2, kind: 1}, make([]byte, 1000))[:500]
+		w.sendFrames(c, encodeFrame(header{id: 1, kind: 1}, nil), half)
 		synctest.Wait()
 		c.Close()
 		synctest.Wait()
@@ -370,15 +371,15 @@ func TestClientGoneMidRequest(t *testing.T) {
 }
 
 func TestCloseDuringCalls(t *testing.T) {
-	inWorld(t, memnet.Config{Link: memnet.Link{Delay: time.Millisecond}}, func(w world) {
-		n2 := w.node("n2")
-		n1 := w.node("n1")
+	runWithNetwork(t, memnet.Config{Link: memnet.Link{Delay: time.Millisecond}}, func(w testEnv) {
+		n2 := w.startNode("n2")
+		n1 := w.startNode("n1")
 		w.mustEcho(n1, "n2:8099")
 		w.net.Cut("n1", "n4")
-		var calls []<-chan outcome
-		for _, addr := range []string{"n2:8099", "n3:8099", "n4:8099"} { // connected, connecting, connecting for long
+		var calls []<-chan callResult
+		for _, addr := range []string{"n2:8099", "n3:8099", "n4:8099"} { // connected, connecting, and hanging in connect
 			for range 5 {
-				calls = append(calls, start(n1, addr, Request{Kind: deafKind}))
+				calls = append(calls, callAsync(n1, addr, Request{Kind: ignoredKind}))
 			}
 		}
 		var wg sync.WaitGroup
@@ -398,7 +399,7 @@ func TestCloseDuringCalls(t *testing.T) {
 				t.Error(res.err)
 			}
 		}
-		if res := ask(n1, "n2:8099", Request{Kind: echoKind}); !errors.Is(res.err, ErrClosed) {
+		if res := callSync(n1, "n2:8099", Request{Kind: echoKind}); !errors.Is(res.err, ErrClosed) {
 			t.Errorf("call after Close: %v", res.err)
 		}
 		n1.SetCluster("d")
@@ -406,23 +407,23 @@ func TestCloseDuringCalls(t *testing.T) {
 		if s := n2.Stats(); s.Incoming != 0 {
 			t.Errorf("%+v", s)
 		}
-		w.node("n1") // the address is free again
+		w.startNode("n1") // The address is free again.
 	})
 }
 
-// Whatever happens to the network, each call has one outcome, in time, and an
-// answer is that call's own.
-func TestStorm(t *testing.T) {
+// Under random network faults, each call completes exactly once and in time, and never gets another
+// call's response.
+func TestCallsUnderRandomFaults(t *testing.T) {
 	for seed := range uint64(8) {
-		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) { storm(t, seed) })
+		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) { runRandomFaults(t, seed) })
 	}
 }
 
-func storm(t *testing.T, seed uint64) {
+func runRandomFaults(t *testing.T, seed uint64) {
 	cfg := memnet.Config{Seed: seed, Link: memnet.Link{
 		Delay: time.Millisecond, Jitter: 2 * time.Millisecond, ResetEvery: 1 << 20, ResetOnHeal: 0.5,
 	}}
-	inWorld(t, cfg, func(w world) {
+	runWithNetwork(t, cfg, func(w testEnv) {
 		names := []string{"n1", "n2", "n3"}
 		var nodes []*Transport
 		small := func(c *Config) {
@@ -430,7 +431,7 @@ func storm(t *testing.T, seed uint64) {
 			c.IdleTimeout = 2 * time.Second
 		}
 		for _, name := range names {
-			nodes = append(nodes, w.node(name, small))
+			nodes = append(nodes, w.startNode(name, small))
 		}
 		var answered, ended atomic.Int64
 		var wg sync.WaitGroup
@@ -440,8 +441,8 @@ func storm(t *testing.T, seed uint64) {
 				for k := range 300 {
 					payload := bytes.Repeat(fmt.Appendf(nil, "%d-%d ", i, k),
 						1+rng.IntN(10)*rng.IntN(10)*rng.IntN(10)*10)
-					budget := time.Duration(1+rng.IntN(200)) * time.Millisecond
-					callOnce(t, nodes[rng.IntN(3)], names[rng.IntN(3)], budget, payload, func(err error) {
+					timeout := time.Duration(1+rng.IntN(200)) * time.Millisecond
+					callOnce(t, nodes[rng.IntN(3)], names[rng.IntN(3)], timeout, payload, func(err error) {
 						ended.Add(1)
 						if err == nil {
 							answered.Add(1)
@@ -451,7 +452,7 @@ func storm(t *testing.T, seed uint64) {
 				}
 			})
 		}
-		wg.Go(func() { disturb(w, rand.New(rand.NewPCG(seed, 99)), names, nodes) })
+		wg.Go(func() { injectFaults(w, rand.New(rand.NewPCG(seed, 99)), names, nodes) })
 		wg.Wait()
 		time.Sleep(10 * time.Second)
 		if ended.Load() != 1800 || answered.Load() < 300 {
@@ -470,31 +471,32 @@ func storm(t *testing.T, seed uint64) {
 	})
 }
 
-// callOnce makes a call and checks that it has one outcome, in time, and no other call's answer.
+// callOnce makes a call, and checks that it completes exactly once, in time, and with its own
+// response.
 func callOnce(
-	t *testing.T, from *Transport, to string, budget time.Duration, payload []byte, ended func(error),
+	t *testing.T, from *Transport, to string, timeout time.Duration, payload []byte, ended func(error),
 ) {
 	begin, once := time.Now(), new(atomic.Int32)
-	from.Call(to+":8099", Request{Kind: echoKind, Budget: budget, Payload: payload}, func(res Response, err error) {
+	from.Call(to+":8099", Request{Kind: echoKind, Budget: timeout, Payload: payload}, func(res Response, err error) {
 		if once.Add(1) != 1 {
 			t.Error("two outcomes")
 		}
-		if took := time.Since(begin); took > budget+minSweepInterval {
-			t.Errorf("outcome after %v of %v", took, budget)
+		if took := time.Since(begin); took > timeout+minSweepInterval {
+			t.Errorf("outcome after %v of %v", took, timeout)
 		}
 		if err == nil && res.Status != StatusOK {
 			err = fmt.Errorf("status %d", res.Status)
 		}
 		if err == nil && !bytes.Equal(res.Payload, payload) {
-			t.Errorf("an answer of %d bytes to a request of %d", len(res.Payload), len(payload))
+			t.Errorf("a response of %d bytes to a request of %d", len(res.Payload), len(payload))
 		}
 		ended(err)
 	})
 }
 
-// disturb cuts, resets and pauses connections and changes clusters for some seconds, and then makes all
-// well again.
-func disturb(w world, rng *rand.Rand, names []string, nodes []*Transport) {
+// injectFaults cuts, resets and pauses connections and changes cluster UUIDs for a few seconds, and
+// then removes all faults.
+func injectFaults(w testEnv, rng *rand.Rand, names []string, nodes []*Transport) {
 	for range 30 {
 		a, b := names[rng.IntN(3)], names[rng.IntN(3)]
 		switch rng.IntN(5) {
@@ -531,8 +533,8 @@ func TestConfigErrors(t *testing.T) {
 			t.Errorf("%q is not in %q", want, err)
 		}
 	}
-	inWorld(t, memnet.Config{}, func(w world) {
-		w.node("n1")
+	runWithNetwork(t, memnet.Config{}, func(w testEnv) {
+		w.startNode("n1")
 		if _, err := New(Config{Network: w.net.Host("n1"), Listen: "n1:8099", Node: "x"}); err == nil ||
 			!strings.Contains(err.Error(), "n1:8099") {
 			t.Errorf("port taken: %v", err)
@@ -540,34 +542,35 @@ func TestConfigErrors(t *testing.T) {
 	})
 }
 
-// TestBusyNodeShowsThatItLives: who has a request in hand and no answer yet is heard often enough to
-// be told from one that is away, also after it was heard for another reason.
-func TestBusyNodeShowsThatItLives(t *testing.T) {
-	inWorld(t, memnet.Config{Link: memnet.Link{Delay: time.Millisecond}}, func(w world) {
-		n1, _ := w.node("n1"), w.node("n2")
+// A node with a pending request signals activity often enough to be distinguished from a node that
+// is down, even after a long idle period.
+func TestBusyNodeSignalsActivity(t *testing.T) {
+	runWithNetwork(t, memnet.Config{Link: memnet.Link{Delay: time.Millisecond}}, func(w testEnv) {
+		n1, _ := w.startNode("n1"), w.startNode("n2")
 		w.mustEcho(n1, "n2:8099")
 		time.Sleep(10 * time.Second)
-		answer := start(n1, "n2:8099", Request{Kind: deafKind, Budget: 5 * time.Second})
+		result := callAsync(n1, "n2:8099", Request{Kind: ignoredKind, Budget: 5 * time.Second})
 		time.Sleep(200 * time.Millisecond)
-		for len(answer) == 0 {
+		for len(result) == 0 {
 			if quiet := n1.Quiet("n2:8099"); quiet > 150*time.Millisecond {
-				t.Fatalf("nothing came for %v from a node that is well", quiet)
+				t.Fatalf("no activity for %v from a healthy node", quiet)
 			}
 			time.Sleep(7 * time.Millisecond)
 		}
 	})
 }
 
-// TestDeafNodeIsQuiet: what a node says that does not hear this one is no sign that it will answer.
-func TestDeafNodeIsQuiet(t *testing.T) {
-	inWorld(t, memnet.Config{Link: memnet.Link{Delay: time.Millisecond}}, func(w world) {
-		n1, _ := w.node("n1"), w.node("n2")
+// Ordinary heartbeats do not count as activity, because a node that receives nothing sends them
+// too.
+func TestIdleHeartbeatsAreNotActivity(t *testing.T) {
+	runWithNetwork(t, memnet.Config{Link: memnet.Link{Delay: time.Millisecond}}, func(w testEnv) {
+		n1, _ := w.startNode("n1"), w.startNode("n2")
 		w.mustEcho(n1, "n2:8099")
 		for range 500 {
 			before := n1.Quiet("n2:8099")
 			time.Sleep(10 * time.Millisecond)
 			if now := n1.Quiet("n2:8099"); now < before {
-				t.Fatalf("it was quiet for %v, then for %v, and had nothing to answer", before, now)
+				t.Fatalf("the time since the last activity fell from %v to %v without any request", before, now)
 			}
 		}
 	})

@@ -14,18 +14,17 @@ import (
 
 const fuzzFrameBytes = 8 << 10
 
-// FuzzFrames reads arbitrary bytes as a connection would: no panic, no memory
-// beyond what has arrived, and each frame that is accepted is the only encoding
-// of what it says.
+// FuzzFrames reads arbitrary bytes as a connection would. The reader must not panic or allocate
+// more than has arrived, and each accepted frame must be the only encoding of its content.
 func FuzzFrames(f *testing.F) {
 	part := bytes.Repeat([]byte("p"), minPartBytes)
 	for _, frames := range [][]byte{
-		frame(header{flags: flagHeartbeat}, nil),
-		frame(header{id: 1, kind: 2, ring: 3, timeoutMillis: 4}, []byte("request")),
-		frame(header{id: 1, kind: 2, ring: 3, flags: flagResponse}, []byte("answer")),
-		append(frame(header{id: 1, flags: flagMore}, part), frame(header{id: 1, flags: flagPart}, part)...),
-		append(frame(header{id: 1, flags: flagMore}, part), frame(header{id: 1, flags: flagPart | flagAbort}, nil)...),
-		append(frame(header{id: 1, flags: flagMore}, part), frame(header{id: 2, flags: flagMore}, part)...),
+		encodeFrame(header{flags: flagHeartbeat}, nil),
+		encodeFrame(header{id: 1, kind: 2, ring: 3, timeoutMillis: 4}, []byte("request")),
+		encodeFrame(header{id: 1, kind: 2, ring: 3, flags: flagResponse}, []byte("answer")),
+		append(encodeFrame(header{id: 1, flags: flagMore}, part), encodeFrame(header{id: 1, flags: flagPart}, part)...),
+		append(encodeFrame(header{id: 1, flags: flagMore}, part), encodeFrame(header{id: 1, flags: flagPart | flagAbort}, nil)...),
+		append(encodeFrame(header{id: 1, flags: flagMore}, part), encodeFrame(header{id: 2, flags: flagMore}, part)...),
 		[]byte("\xff\xff\xff\xff and more"),
 	} {
 		f.Add(frames)
@@ -64,7 +63,7 @@ func FuzzFrames(f *testing.F) {
 	})
 }
 
-// checkAssembler compares what is counted with what is kept.
+// checkAssembler checks that the assembler's byte count matches the buffered parts.
 func checkAssembler(t *testing.T, a *assembler) {
 	t.Helper()
 	var held int64
@@ -81,8 +80,8 @@ func checkAssembler(t *testing.T, a *assembler) {
 	}
 }
 
-// FuzzParts sends messages of arbitrary sizes through the queue, with some
-// cancelled, and compares what comes out of the assembler with what went in.
+// FuzzParts sends messages of arbitrary sizes through the queue and cancels some of them. The
+// assembler's output must match the input.
 func FuzzParts(f *testing.F) {
 	f.Add([]byte{1, 2, 3}, uint16(4096))
 	f.Add([]byte{255, 0, 255, 7, 130, 129, 128}, uint16(5000))
@@ -91,14 +90,14 @@ func FuzzParts(f *testing.F) {
 		l := link{queue: newQueue(), maxFrame: limit}
 		l.queue.setLimits(limit, 300<<10)
 		want := make(map[uint64][]byte)
-		var later []*atomic.Bool // cancelled once the first parts have left
+		var later []*atomic.Bool // cancelled after the first parts were sent
 		for i, s := range sizes[:min(len(sizes), 50)] {
 			id := uint64(i + 1)
 			payload := bytes.Repeat([]byte{s}, int(s)*1000)
 			over := new(atomic.Bool)
 			over.Store(s%16 == 3)
 			l.enqueueMessage(header{id: id, kind: s, ring: id, timeoutMillis: 9}, payload, 0, 0, over)
-			if !over.Load() || int64(len(payload)) <= limit { // a small message has left its sender's hands
+			if !over.Load() || int64(len(payload)) <= limit { // A small message cannot be cancelled once it is queued.
 				want[id] = payload
 			}
 			if s%16 == 5 {
@@ -177,13 +176,13 @@ func FuzzHello(f *testing.F) {
 	})
 }
 
-func TestFrameDamage(t *testing.T) {
-	whole := frame(header{id: 77, kind: 3, ring: 5, timeoutMillis: 1000}, []byte("a payload"))
+func TestFrameCorruptionIsDetected(t *testing.T) {
+	whole := encodeFrame(header{id: 77, kind: 3, ring: 5, timeoutMillis: 1000}, []byte("a payload"))
 	for i := range len(whole) * 8 {
 		b := bytes.Clone(whole)
 		b[i/8] ^= 1 << (i % 8)
 		if _, _, err := readFrame(bufio.NewReader(bytes.NewReader(b)), 1000); err == nil {
-			t.Errorf("bit %d is wrong, and nobody sees it", i)
+			t.Errorf("bit %d is flipped, but the frame is accepted", i)
 		}
 	}
 	for i := range whole {
@@ -201,7 +200,7 @@ func TestAssemblerLimits(t *testing.T) {
 	for name, frames := range map[string][]header{
 		"one message":       {begin(1), on(1), on(1), on(1)},
 		"several messages":  {begin(1), begin(2), begin(3), begin(4)},
-		"message unwanted":  {{id: 1}, on(1), on(1), on(1)}, // id 1 is refused below
+		"message unwanted":  {{id: 1}, on(1), on(1), on(1)}, // id 1 is discarded below
 		"one after another": {begin(1), {id: 1, flags: flagPart}, begin(1), on(1), {id: 1, flags: flagPart}},
 	} {
 		a := assembler{max: 3 * minPartBytes}
@@ -225,8 +224,8 @@ func TestAssemblerLimits(t *testing.T) {
 	}
 }
 
-// What is kept of messages that nobody wants is little, but it must not pile up.
-func TestAssemblerForgottenMessagesAreBounded(t *testing.T) {
+// A discarded message needs little memory, but the number of such messages must be limited too.
+func TestAssemblerDiscardedMessagesAreBounded(t *testing.T) {
 	part := make([]byte, minPartBytes)
 	a := assembler{max: 1 << 20}
 	for id := uint64(1); id <= 100_000; id++ {
@@ -241,13 +240,13 @@ func TestAssemblerForgottenMessagesAreBounded(t *testing.T) {
 	t.Errorf("%d messages are open at once", len(a.open))
 }
 
-func TestMilliseconds(t *testing.T) {
+func TestTimeoutToMillis(t *testing.T) {
 	for d, want := range map[time.Duration]uint32{
 		1: 1, time.Millisecond: 1, time.Millisecond + 1: 2, time.Second: 1000,
 		100 * 24 * time.Hour: math.MaxUint32, math.MaxInt64: math.MaxUint32, -5: 1,
 	} {
 		if got := timeoutToMillis(d); got != want {
-			t.Errorf("milliseconds(%d) = %d, want %d", d, got, want)
+			t.Errorf("timeoutToMillis(%d) = %d, want %d", d, got, want)
 		}
 	}
 }

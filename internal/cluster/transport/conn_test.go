@@ -18,39 +18,40 @@ import (
 // sleep-ok: every test here runs in a bubble, by this package's own helper.
 
 func TestUnreachableAndBack(t *testing.T) {
-	inWorld(t, memnet.Config{Link: memnet.Link{Delay: time.Millisecond}}, func(w world) {
-		n1 := w.node("n1")
-		if res := ask(n1, "n2:8099", Request{Kind: echoKind}); !errors.Is(res.err, ErrUnreachable) ||
+	runWithNetwork(t, memnet.Config{Link: memnet.Link{Delay: time.Millisecond}}, func(w testEnv) {
+		n1 := w.startNode("n1")
+		if res := callSync(n1, "n2:8099", Request{Kind: echoKind}); !errors.Is(res.err, ErrUnreachable) ||
 			res.took != 2*time.Millisecond {
 			t.Errorf("first call: %v after %v", res.err, res.took)
 		}
 		time.Sleep(time.Millisecond)
-		if res := ask(n1, "n2:8099", Request{Kind: echoKind}); !errors.Is(res.err, ErrUnreachable) || res.took != 0 {
+		if res := callSync(n1, "n2:8099", Request{Kind: echoKind}); !errors.Is(res.err, ErrUnreachable) || res.took != 0 {
 			t.Errorf("second call: %v after %v", res.err, res.took)
 		}
 		time.Sleep(time.Minute)
-		// 7 attempts while the pause doubles from 50 ms to 5 s, then one each 2.5 to 5 s.
+		// There are 7 attempts while the backoff doubles from 50 ms to 5 s, and then one every 2.5
+		// to 5 s.
 		if s := n1.Stats(); s.Dials < 17 || s.Dials > 32 || s.DialFailures != s.Dials {
 			t.Errorf("%d attempts in a minute", s.Dials)
 		}
-		w.node("n2")
+		w.startNode("n2")
 		time.Sleep(5*time.Second + 10*time.Millisecond)
 		w.mustEcho(n1, "n2:8099")
 	})
 }
 
-// Only the first attempt makes calls wait, however long the later ones take.
+// Calls wait only for the first attempt to connect, however long the later attempts take.
 func TestCallsDoNotWaitForLaterAttempts(t *testing.T) {
-	inWorld(t, memnet.Config{}, func(w world) {
-		n1 := w.node("n1")
+	runWithNetwork(t, memnet.Config{}, func(w testEnv) {
+		n1 := w.startNode("n1")
 		w.net.Cut("n1", "n2")
-		if res := ask(n1, "n2:8099", Request{Kind: echoKind}); !errors.Is(res.err, ErrUnreachable) ||
+		if res := callSync(n1, "n2:8099", Request{Kind: echoKind}); !errors.Is(res.err, ErrUnreachable) ||
 			res.took != 2*time.Second {
 			t.Errorf("first call: %v after %v", res.err, res.took)
 		}
 		for range 100 {
 			time.Sleep(100 * time.Millisecond)
-			if res := ask(n1, "n2:8099", Request{Kind: echoKind}); !errors.Is(res.err, ErrUnreachable) ||
+			if res := callSync(n1, "n2:8099", Request{Kind: echoKind}); !errors.Is(res.err, ErrUnreachable) ||
 				res.took != 0 {
 				t.Fatalf("%v after %v", res.err, res.took)
 			}
@@ -58,9 +59,9 @@ func TestCallsDoNotWaitForLaterAttempts(t *testing.T) {
 	})
 }
 
-// A peer that greets and hangs up is not called as fast as possible.
+// A peer that closes each connection after the handshake is not redialed in a tight loop.
 func TestShortConnectionsBackOff(t *testing.T) {
-	inWorld(t, memnet.Config{}, func(w world) {
+	runWithNetwork(t, memnet.Config{}, func(w testEnv) {
 		l, err := w.net.Host("raw").Listen("raw:1")
 		if err != nil {
 			t.Fatal(err)
@@ -73,12 +74,12 @@ func TestShortConnectionsBackOff(t *testing.T) {
 					return
 				}
 				nc.Write(rawHello().appendTo(nil))
-				io.CopyN(io.Discard, nc, 40) // its greeting has begun to arrive
+				io.CopyN(io.Discard, nc, 40) // Wait for the start of the caller's hello.
 				nc.Close()
 			}
 		}()
-		n1 := w.node("n1")
-		ask(n1, "raw:1", Request{Kind: echoKind})
+		n1 := w.startNode("n1")
+		callSync(n1, "raw:1", Request{Kind: echoKind})
 		time.Sleep(time.Minute)
 		if s := n1.Stats(); s.Dials > 32 {
 			t.Errorf("%d connections in a minute", s.Dials)
@@ -86,15 +87,15 @@ func TestShortConnectionsBackOff(t *testing.T) {
 	})
 }
 
-// A peer that is back says so by connecting: nobody waits for the backoff.
+// An incoming connection shows that a peer is up again, and ends the backoff.
 //
 //test:heavy
-func TestPeerThatConnectsIsTried(t *testing.T) {
-	inWorld(t, memnet.Config{Link: memnet.Link{Delay: time.Millisecond}}, func(w world) {
-		n1 := w.node("n1", func(c *Config) { c.BackoffMax = time.Hour; c.IdleTimeout = 24 * time.Hour })
-		ask(n1, "n2:8099", Request{Kind: echoKind})
+func TestIncomingConnectionEndsBackoff(t *testing.T) {
+	runWithNetwork(t, memnet.Config{Link: memnet.Link{Delay: time.Millisecond}}, func(w testEnv) {
+		n1 := w.startNode("n1", func(c *Config) { c.BackoffMax = time.Hour; c.IdleTimeout = 24 * time.Hour })
+		callSync(n1, "n2:8099", Request{Kind: echoKind})
 		time.Sleep(10 * time.Hour)
-		n2 := w.node("n2")
+		n2 := w.startNode("n2")
 		w.mustEcho(n2, "n1:8099")
 		time.Sleep(10 * time.Millisecond)
 		w.mustEcho(n1, "n2:8099")
@@ -102,32 +103,32 @@ func TestPeerThatConnectsIsTried(t *testing.T) {
 }
 
 func TestCrashFailsCalls(t *testing.T) {
-	inWorld(t, memnet.Config{Link: memnet.Link{Delay: time.Millisecond}}, func(w world) {
-		w.node("n2")
-		n1 := w.node("n1")
+	runWithNetwork(t, memnet.Config{Link: memnet.Link{Delay: time.Millisecond}}, func(w testEnv) {
+		w.startNode("n2")
+		n1 := w.startNode("n1")
 		w.mustEcho(n1, "n2:8099")
 		time.Sleep(10 * time.Second)
-		c := start(n1, "n2:8099", Request{Kind: deafKind})
+		c := callAsync(n1, "n2:8099", Request{Kind: ignoredKind})
 		time.Sleep(time.Second)
 		w.net.Crash("n2")
 		if res := <-c; !errors.Is(res.err, ErrUnreachable) || res.took != time.Second+time.Millisecond {
 			t.Errorf("%v after %v", res.err, res.took)
 		}
-		w.node("n2")
+		w.startNode("n2")
 		time.Sleep(200 * time.Millisecond)
 		w.mustEcho(n1, "n2:8099")
 	})
 }
 
-// A link that swallows everything, in either direction or both, is noticed.
-func TestCutLinkIsNoticed(t *testing.T) {
+// A link that silently drops all data, in one or both directions, is detected.
+func TestBlackholedLinkIsDetected(t *testing.T) {
 	for name, cuts := range map[string][][2]string{
 		"there": {{"n1", "n2"}}, "back": {{"n2", "n1"}}, "both": {{"n1", "n2"}, {"n2", "n1"}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			inWorld(t, memnet.Config{Link: memnet.Link{Delay: time.Millisecond}}, func(w world) {
-				n2 := w.node("n2")
-				n1 := w.node("n1")
+			runWithNetwork(t, memnet.Config{Link: memnet.Link{Delay: time.Millisecond}}, func(w testEnv) {
+				n2 := w.startNode("n2")
+				n1 := w.startNode("n1")
 				w.mustEcho(n1, "n2:8099")
 				time.Sleep(time.Hour / 20) // idle, within the idle timeout
 				if s := n1.Stats(); s.Dials != 1 {
@@ -136,7 +137,7 @@ func TestCutLinkIsNoticed(t *testing.T) {
 				for _, c := range cuts {
 					w.net.Cut(c[0], c[1])
 				}
-				res := ask(n1, "n2:8099", Request{Kind: echoKind})
+				res := callSync(n1, "n2:8099", Request{Kind: echoKind})
 				if !errors.Is(res.err, ErrUnreachable) || res.took > 2600*time.Millisecond {
 					t.Errorf("%v after %v", res.err, res.took)
 				}
@@ -155,13 +156,13 @@ func TestCutLinkIsNoticed(t *testing.T) {
 	}
 }
 
-func TestIdleAddressIsForgotten(t *testing.T) {
-	inWorld(t, memnet.Config{}, func(w world) {
-		n2 := w.node("n2")
-		n1 := w.node("n1", func(c *Config) { c.IdleTimeout = time.Minute })
+func TestIdlePeerIsRemoved(t *testing.T) {
+	runWithNetwork(t, memnet.Config{}, func(w testEnv) {
+		n2 := w.startNode("n2")
+		n1 := w.startNode("n1", func(c *Config) { c.IdleTimeout = time.Minute })
 		w.mustEcho(n1, "n2:8099")
-		ask(n1, "n3:8099", Request{Kind: echoKind}) // unreachable
-		late := start(n1, "n2:8099", Request{Kind: lateKind, Budget: time.Hour, Payload: []byte("3m")})
+		callSync(n1, "n3:8099", Request{Kind: echoKind}) // unreachable
+		late := callAsync(n1, "n2:8099", Request{Kind: delayedKind, Budget: time.Hour, Payload: []byte("3m")})
 		time.Sleep(2 * time.Minute)
 		if res := <-late; res.err != nil {
 			t.Errorf("a call that takes longer: %v", res.err)
@@ -182,18 +183,18 @@ func TestClusters(t *testing.T) {
 		member   bool
 	}{{"c", "c", true}, {"c", "d", false}, {"", "c", false}, {"c", "", false}, {"", "", false}} {
 		t.Run(c.one+"-"+c.two, func(t *testing.T) {
-			inWorld(t, memnet.Config{}, func(w world) {
+			runWithNetwork(t, memnet.Config{}, func(w testEnv) {
 				var from Peer
-				w.node("n2", func(cfg *Config) {
+				w.startNode("n2", func(cfg *Config) {
 					cfg.Cluster = c.two
 					cfg.Handler = func(p Peer, _ Request, reply func(Response)) { from = p; reply(Response{}) }
 				})
-				n1 := w.node("n1", func(cfg *Config) { cfg.Cluster = c.one })
-				if res := ask(n1, "n2:8099", Request{Kind: openKind}); res.err != nil || from.Member != c.member ||
+				n1 := w.startNode("n1", func(cfg *Config) { cfg.Cluster = c.one })
+				if res := callSync(n1, "n2:8099", Request{Kind: openKind}); res.err != nil || from.Member != c.member ||
 					from.Cluster != c.one {
 					t.Errorf("open kind: %v, peer %+v", res.err, from)
 				}
-				res := ask(n1, "n2:8099", Request{Kind: echoKind})
+				res := callSync(n1, "n2:8099", Request{Kind: echoKind})
 				if c.member != (res.err == nil) || !c.member && !errors.Is(res.err, ErrWrongCluster) {
 					t.Errorf("other kind: %v", res.err)
 				}
@@ -202,24 +203,24 @@ func TestClusters(t *testing.T) {
 	}
 }
 
-// The serving side relies on itself, not on the caller's manners.
-func TestStrangerIsRefused(t *testing.T) {
-	inWorld(t, memnet.Config{}, func(w world) {
-		n2 := w.node("n2")
+// The serving side checks the cluster itself, and does not rely on the caller's check.
+func TestPeerOfOtherClusterIsRefused(t *testing.T) {
+	runWithNetwork(t, memnet.Config{}, func(w testEnv) {
+		n2 := w.startNode("n2")
 		c := w.dialRaw("n2:8099")
-		w.greet(c, rawHello(func(h *hello) { h.cluster = "d" }))
+		w.swapHellos(c, rawHello(func(h *hello) { h.cluster = "d" }))
 		w.sendFrames(c,
-			frame(header{id: 1, kind: uint8(echoKind)}, nil),
-			frame(header{id: 2, kind: uint8(openKind)}, nil),
-			frame(header{id: 3, kind: uint8(echoKind), flags: flagMore}, make([]byte, 100_000)),
-			frame(header{id: 3, kind: uint8(echoKind), flags: flagMore | flagPart}, make([]byte, 100_000)))
+			encodeFrame(header{id: 1, kind: uint8(echoKind)}, nil),
+			encodeFrame(header{id: 2, kind: uint8(openKind)}, nil),
+			encodeFrame(header{id: 3, kind: uint8(echoKind), flags: flagMore}, make([]byte, 100_000)),
+			encodeFrame(header{id: 3, kind: uint8(echoKind), flags: flagMore | flagPart}, make([]byte, 100_000)))
 		for _, want := range []header{
 			{id: 1, kind: uint8(StatusRefused), flags: flagResponse},
 			{id: 2, kind: uint8(StatusOK), flags: flagResponse},
 			{id: 3, kind: uint8(StatusRefused), flags: flagResponse},
 		} {
-			if h, _, err := c.next(); err != nil || h != want {
-				t.Errorf("answer %+v, %v; want %+v", h, err, want)
+			if h, _, err := c.nextFrame(); err != nil || h != want {
+				t.Errorf("response %+v, %v; want %+v", h, err, want)
 			}
 		}
 		for _, l := range incomingLinks(n2) {
@@ -233,13 +234,13 @@ func TestStrangerIsRefused(t *testing.T) {
 	})
 }
 
-// A node learns its cluster from a request and answers it; from then on both
-// sides are members.
-func TestFormingACluster(t *testing.T) {
-	inWorld(t, memnet.Config{Link: memnet.Link{Delay: time.Millisecond}}, func(w world) {
+// A node learns its cluster from a request, and still responds to that request. Afterwards, both
+// sides treat each other as members.
+func TestHandlerSetsCluster(t *testing.T) {
+	runWithNetwork(t, memnet.Config{Link: memnet.Link{Delay: time.Millisecond}}, func(w testEnv) {
 		none := func(c *Config) { c.Cluster = "" }
 		var n2 *Transport
-		n2 = w.node("n2", none, func(c *Config) {
+		n2 = w.startNode("n2", none, func(c *Config) {
 			c.Handler = func(p Peer, req Request, reply func(Response)) {
 				if req.Kind == openKind {
 					n2.SetCluster(string(req.Payload))
@@ -247,15 +248,15 @@ func TestFormingACluster(t *testing.T) {
 				serveTest(p, req, reply)
 			}
 		})
-		n1 := w.node("n1", none)
+		n1 := w.startNode("n1", none)
 		w.mustOpen(n1, "n2:8099", "")
-		pending := start(n1, "n2:8099", Request{Kind: openKind, Payload: []byte("new")})
+		pending := callAsync(n1, "n2:8099", Request{Kind: openKind, Payload: []byte("new")})
 		time.Sleep(500 * time.Microsecond)
-		n1.SetCluster("new") // while the call is under way
+		n1.SetCluster("new") // while the call is in flight
 		if res := <-pending; res.err != nil || string(res.Payload) != "new" {
 			t.Fatalf("form: %q, %v", res.Payload, res.err)
 		}
-		w.mustEcho(n1, "n2:8099") // at once
+		w.mustEcho(n1, "n2:8099") // works immediately
 		w.mustEcho(n2, "n1:8099")
 		time.Sleep(time.Second)
 		if s := n1.Stats(); s.Outgoing != 1 || n2.Stats().Incoming != 1 {
@@ -264,10 +265,11 @@ func TestFormingACluster(t *testing.T) {
 	})
 }
 
-// A member has met a node before that one joined. Once the news has crossed the link, no call fails.
+// A member has connected to a node before that node joined. No call fails once the request to
+// reconnect has arrived.
 func TestPeerJoinsTheCluster(t *testing.T) {
-	inWorld(t, memnet.Config{Link: memnet.Link{Delay: time.Millisecond}}, func(w world) {
-		n1, n2 := w.node("n1"), w.node("n2", func(c *Config) { c.Cluster = "" })
+	runWithNetwork(t, memnet.Config{Link: memnet.Link{Delay: time.Millisecond}}, func(w testEnv) {
+		n1, n2 := w.startNode("n1"), w.startNode("n2", func(c *Config) { c.Cluster = "" })
 		w.mustOpen(n1, "n2:8099", "")
 		n2.SetCluster("c")
 		time.Sleep(1500 * time.Microsecond)
@@ -275,13 +277,13 @@ func TestPeerJoinsTheCluster(t *testing.T) {
 	})
 }
 
-// A cluster that is named during a handshake is not missed.
+// A SetCluster during a handshake takes effect.
 func TestSetClusterWhileConnecting(t *testing.T) {
-	inWorld(t, memnet.Config{Link: memnet.Link{Delay: 10 * time.Millisecond}}, func(w world) {
-		w.node("n2")
-		n1 := w.node("n1", func(c *Config) { c.Cluster = "" })
-		c := start(n1, "n2:8099", Request{Kind: echoKind})
-		time.Sleep(25 * time.Millisecond) // connected after 20, greeted after 40
+	runWithNetwork(t, memnet.Config{Link: memnet.Link{Delay: 10 * time.Millisecond}}, func(w testEnv) {
+		w.startNode("n2")
+		n1 := w.startNode("n1", func(c *Config) { c.Cluster = "" })
+		c := callAsync(n1, "n2:8099", Request{Kind: echoKind})
+		time.Sleep(25 * time.Millisecond) // Connecting takes 20 ms, and the handshake ends at 40 ms.
 		n1.SetCluster("c")
 		if res := <-c; res.err != nil || n1.Stats().Dials != 2 {
 			t.Errorf("%v, %d attempts", res.err, n1.Stats().Dials)
@@ -289,9 +291,9 @@ func TestSetClusterWhileConnecting(t *testing.T) {
 	})
 }
 
-func (w world) mustOpen(t *Transport, addr, payload string) {
+func (w testEnv) mustOpen(t *Transport, addr, payload string) {
 	w.Helper()
-	if res := ask(t, addr, Request{Kind: openKind, Payload: []byte(payload)}); res.err != nil {
+	if res := callSync(t, addr, Request{Kind: openKind, Payload: []byte(payload)}); res.err != nil {
 		w.Fatal(res.err)
 	}
 }
@@ -308,14 +310,14 @@ func TestVersions(t *testing.T) {
 		{VersionRange{3, 4}, VersionRange{1, 2}, 0},
 	} {
 		t.Run(fmt.Sprint(c.one, c.two), func(t *testing.T) {
-			inWorld(t, memnet.Config{}, func(w world) {
+			runWithNetwork(t, memnet.Config{}, func(w testEnv) {
 				var got uint16
-				w.node("n2", func(cfg *Config) {
+				w.startNode("n2", func(cfg *Config) {
 					cfg.Versions = c.two
 					cfg.Handler = func(p Peer, _ Request, reply func(Response)) { got = p.Version; reply(Response{}) }
 				})
-				n1 := w.node("n1", func(cfg *Config) { cfg.Versions = c.one })
-				res := ask(n1, "n2:8099", Request{Kind: echoKind})
+				n1 := w.startNode("n1", func(cfg *Config) { cfg.Versions = c.one })
+				res := callSync(n1, "n2:8099", Request{Kind: echoKind})
 				if got != c.want {
 					t.Errorf("version %d, want %d", got, c.want)
 				}
@@ -330,25 +332,25 @@ func TestVersions(t *testing.T) {
 }
 
 func TestSelfAndDuplicate(t *testing.T) {
-	inWorld(t, memnet.Config{}, func(w world) {
-		told := make(chan string, 10)
+	runWithNetwork(t, memnet.Config{}, func(w testEnv) {
+		reported := make(chan string, 10)
 		clone := func(c *Config) {
 			c.Node = "same"
-			c.Duplicate = func(addr string) { told <- c.Network.(*memnet.Host).Name() + " hears of " + addr }
+			c.Duplicate = func(addr string) { reported <- c.Network.(*memnet.Host).Name() + " hears of " + addr }
 		}
-		n1 := w.node("n1", clone)
-		if res := ask(n1, "n1:8099", Request{Kind: echoKind}); !errors.Is(res.err, ErrSelf) {
+		n1 := w.startNode("n1", clone)
+		if res := callSync(n1, "n1:8099", Request{Kind: echoKind}); !errors.Is(res.err, ErrSelf) {
 			t.Errorf("own address: %v", res.err)
 		}
-		if len(told) != 0 {
-			t.Error("a node takes itself for another")
+		if len(reported) != 0 {
+			t.Error("a node reports itself as a duplicate")
 		}
-		w.node("n2", clone)
-		if res := ask(n1, "n2:8099", Request{Kind: openKind}); !errors.Is(res.err, ErrDuplicateNode) {
+		w.startNode("n2", clone)
+		if res := callSync(n1, "n2:8099", Request{Kind: openKind}); !errors.Is(res.err, ErrDuplicateNode) {
 			t.Errorf("a clone: %v", res.err)
 		}
 		synctest.Wait()
-		got := []string{<-told, <-told}
+		got := []string{<-reported, <-reported}
 		slices.Sort(got)
 		if want := []string{"n1 hears of n2:8099", "n2 hears of n1:8099"}; !slices.Equal(got, want) {
 			t.Errorf("told %q", got)
@@ -357,15 +359,15 @@ func TestSelfAndDuplicate(t *testing.T) {
 }
 
 func TestWrongNode(t *testing.T) {
-	inWorld(t, memnet.Config{}, func(w world) {
-		n2 := w.node("n2")
-		n1 := w.node("n1")
-		for range 2 { // while connecting, and connected
-			if res := ask(n1, "n2:8099", Request{Kind: echoKind, Node: "uuid-n3"}); !errors.Is(res.err, ErrWrongNode) {
+	runWithNetwork(t, memnet.Config{}, func(w testEnv) {
+		n2 := w.startNode("n2")
+		n1 := w.startNode("n1")
+		for range 2 { // once while connecting, and once when connected
+			if res := callSync(n1, "n2:8099", Request{Kind: echoKind, Node: "uuid-n3"}); !errors.Is(res.err, ErrWrongNode) {
 				t.Errorf("another node: %v", res.err)
 			}
 		}
-		if res := ask(n1, "n2:8099", Request{Kind: echoKind, Node: "uuid-n2"}); res.err != nil ||
+		if res := callSync(n1, "n2:8099", Request{Kind: echoKind, Node: "uuid-n2"}); res.err != nil ||
 			n2.Stats().Requests != 1 {
 			t.Errorf("the right node: %v, %d requests", res.err, n2.Stats().Requests)
 		}
@@ -373,44 +375,44 @@ func TestWrongNode(t *testing.T) {
 }
 
 func TestMalformedFromClient(t *testing.T) {
-	ok := frame(header{id: 1, kind: 1}, []byte("payload"))
-	damaged := slices.Clone(ok)
-	damaged[len(damaged)-1] ^= 1
+	ok := encodeFrame(header{id: 1, kind: 1}, []byte("payload"))
+	corrupt := slices.Clone(ok)
+	corrupt[len(corrupt)-1] ^= 1
 	huge := slices.Clone(ok)
 	copy(huge, "\xff\xff\xff\xff")
 	tiny := slices.Clone(ok)
 	copy(tiny, "\x00\x00\x00\x05")
 	more := make([]byte, minPartBytes)
 	for name, bytes := range map[string][]byte{
-		"damaged":               damaged,
-		"huge":                  huge,
-		"shorter than a header": tiny,
-		"unknown flag":          frame(header{id: 1, flags: 128}, nil),
-		"no id":                 frame(header{}, nil),
-		"answer":                frame(header{id: 1, flags: flagResponse}, nil),
-		"loud heartbeat":        frame(header{flags: flagHeartbeat}, []byte("x")),
-		"heartbeat with id":     frame(header{id: 1, flags: flagHeartbeat}, nil),
-		"small part":            frame(header{id: 1, flags: flagMore}, more[1:]),
-		"part of nothing":       frame(header{id: 1, flags: flagPart}, more),
-		"abort of nothing":      frame(header{id: 1, flags: flagPart | flagAbort}, nil),
-		"abort with more":       frame(header{id: 1, flags: flagPart | flagAbort | flagMore}, more),
-		"part with a ring":      frame(header{id: 1, ring: 1, flags: flagPart}, more),
-		"begins twice": append(frame(header{id: 1, flags: flagMore}, more),
-			frame(header{id: 1, flags: flagMore}, more)...),
-		"whole inside parts": append(frame(header{id: 1, flags: flagMore}, more), frame(header{id: 1}, more)...),
-		"kind changes": append(frame(header{id: 1, flags: flagMore}, more),
-			frame(header{id: 1, kind: 2, flags: flagPart}, more)...),
-		"empty last part": append(frame(header{id: 1, flags: flagMore}, more),
-			frame(header{id: 1, flags: flagPart}, nil)...),
+		"corrupt":                corrupt,
+		"huge":                   huge,
+		"shorter than a header":  tiny,
+		"unknown flag":           encodeFrame(header{id: 1, flags: 128}, nil),
+		"no id":                  encodeFrame(header{}, nil),
+		"response":               encodeFrame(header{id: 1, flags: flagResponse}, nil),
+		"heartbeat with payload": encodeFrame(header{flags: flagHeartbeat}, []byte("x")),
+		"heartbeat with id":      encodeFrame(header{id: 1, flags: flagHeartbeat}, nil),
+		"small part":             encodeFrame(header{id: 1, flags: flagMore}, more[1:]),
+		"part of nothing":        encodeFrame(header{id: 1, flags: flagPart}, more),
+		"abort of nothing":       encodeFrame(header{id: 1, flags: flagPart | flagAbort}, nil),
+		"abort with more":        encodeFrame(header{id: 1, flags: flagPart | flagAbort | flagMore}, more),
+		"part with a ring":       encodeFrame(header{id: 1, ring: 1, flags: flagPart}, more),
+		"begins twice": append(encodeFrame(header{id: 1, flags: flagMore}, more),
+			encodeFrame(header{id: 1, flags: flagMore}, more)...),
+		"whole inside parts": append(encodeFrame(header{id: 1, flags: flagMore}, more), encodeFrame(header{id: 1}, more)...),
+		"kind changes": append(encodeFrame(header{id: 1, flags: flagMore}, more),
+			encodeFrame(header{id: 1, kind: 2, flags: flagPart}, more)...),
+		"empty last part": append(encodeFrame(header{id: 1, flags: flagMore}, more),
+			encodeFrame(header{id: 1, flags: flagPart}, nil)...),
 	} {
 		t.Run(name, func(t *testing.T) {
-			inWorld(t, memnet.Config{}, func(w world) {
-				n2 := w.node("n2")
+			runWithNetwork(t, memnet.Config{}, func(w testEnv) {
+				n2 := w.startNode("n2")
 				c := w.dialRaw("n2:8099")
-				w.greet(c, rawHello())
+				w.swapHellos(c, rawHello())
 				w.sendFrames(c, bytes)
-				if _, _, err := c.next(); err == nil {
-					t.Error("an answer")
+				if _, _, err := c.nextFrame(); err == nil {
+					t.Error("got a response")
 				}
 				synctest.Wait()
 				if s := n2.Stats(); s.Malformed != 1 || s.Requests != 0 || s.Incoming != 0 {
@@ -428,18 +430,18 @@ func TestMalformedFromServer(t *testing.T) {
 	for name, c := range map[string]struct {
 		greeting, frames []byte
 	}{
-		"other magic":    {greeting: []byte("HTTP/1.1 400 Bad Request\r\n")},
-		"damaged hello":  {greeting: badSum},
-		"endless hello":  {greeting: []byte(callMagic + "\xff\xff1234")},
-		"no node":        {greeting: rawHello(func(h *hello) { h.node = "" }).appendTo(nil)},
-		"tiny frames":    {greeting: rawHello(func(h *hello) { h.maxFrame = 1 }).appendTo(nil)},
-		"empty versions": {greeting: rawHello(func(h *hello) { h.versions = VersionRange{2, 1} }).appendTo(nil)},
-		"silence":        {},
-		"request":        {greeting, frame(header{id: 1}, nil)},
-		"budget":         {greeting, frame(header{id: 1, flags: flagResponse, timeoutMillis: 1}, nil)},
+		"other magic":             {greeting: []byte("HTTP/1.1 400 Bad Request\r\n")},
+		"corrupt hello":           {greeting: badSum},
+		"endless hello":           {greeting: []byte(callMagic + "\xff\xff1234")},
+		"no node":                 {greeting: rawHello(func(h *hello) { h.node = "" }).appendTo(nil)},
+		"tiny frames":             {greeting: rawHello(func(h *hello) { h.maxFrame = 1 }).appendTo(nil)},
+		"empty versions":          {greeting: rawHello(func(h *hello) { h.versions = VersionRange{2, 1} }).appendTo(nil)},
+		"silence":                 {},
+		"request":                 {greeting, encodeFrame(header{id: 1}, nil)},
+		"response with a timeout": {greeting, encodeFrame(header{id: 1, flags: flagResponse, timeoutMillis: 1}, nil)},
 	} {
 		t.Run(name, func(t *testing.T) {
-			inWorld(t, memnet.Config{}, func(w world) {
+			runWithNetwork(t, memnet.Config{}, func(w testEnv) {
 				l, err := w.net.Host("raw").Listen("raw:1")
 				if err != nil {
 					t.Fatal(err)
@@ -457,8 +459,8 @@ func TestMalformedFromServer(t *testing.T) {
 						nc.Close()
 					}
 				}()
-				n1 := w.node("n1")
-				res := ask(n1, "raw:1", Request{Kind: echoKind, Budget: 3 * time.Second})
+				n1 := w.startNode("n1")
+				res := callSync(n1, "raw:1", Request{Kind: echoKind, Budget: 3 * time.Second})
 				if !errors.Is(res.err, ErrUnreachable) || res.took > 2*time.Second {
 					t.Errorf("%v after %v", res.err, res.took)
 				}
@@ -467,10 +469,11 @@ func TestMalformedFromServer(t *testing.T) {
 	}
 }
 
-// What arrives before a handshake is over costs little and does not stay.
+// Connections that do not complete the handshake are limited in number, and are closed after the
+// timeout.
 func TestUnfinishedHandshakes(t *testing.T) {
-	inWorld(t, memnet.Config{}, func(w world) {
-		n2 := w.node("n2", func(c *Config) { c.MaxConns = 4 })
+	runWithNetwork(t, memnet.Config{}, func(w testEnv) {
+		n2 := w.startNode("n2", func(c *Config) { c.MaxConns = 4 })
 		for _, greeting := range []string{"", "GET / HTTP/1.1\r\n\r\n", callMagic, callMagic + "\x00\x01....x"} {
 			c := w.dialRaw("n2:8099")
 			c.Write([]byte(greeting))
@@ -487,7 +490,7 @@ func TestUnfinishedHandshakes(t *testing.T) {
 		w.dialRaw("n2:8099")
 		w.dialRaw("n2:8099")
 		synctest.Wait()
-		if over := w.dialRaw("n2:8099"); over != (raw{}) {
+		if over := w.dialRaw("n2:8099"); over != (rawConn{}) {
 			if _, err := over.Read(make([]byte, 1)); err == nil {
 				t.Error("the fifth connection is served")
 			}
@@ -497,15 +500,15 @@ func TestUnfinishedHandshakes(t *testing.T) {
 			t.Errorf("%v after %v", err, time.Since(begin))
 		}
 		synctest.Wait()
-		w.mustEcho(w.node("n1"), "n2:8099")
+		w.mustEcho(w.startNode("n1"), "n2:8099")
 	})
 }
 
 func TestTooManyAddresses(t *testing.T) {
-	inWorld(t, memnet.Config{}, func(w world) {
-		n1 := w.node("n1", func(c *Config) { c.MaxConns = 3 })
+	runWithNetwork(t, memnet.Config{}, func(w testEnv) {
+		n1 := w.startNode("n1", func(c *Config) { c.MaxConns = 3 })
 		for i := range 4 {
-			res := ask(n1, fmt.Sprintf("x%d:1", i), Request{Kind: echoKind})
+			res := callSync(n1, fmt.Sprintf("x%d:1", i), Request{Kind: echoKind})
 			if want := []error{ErrUnreachable, ErrUnreachable, ErrUnreachable, ErrBusy}[i]; !errors.Is(res.err, want) {
 				t.Errorf("address %d: %v", i, res.err)
 			}
@@ -514,8 +517,8 @@ func TestTooManyAddresses(t *testing.T) {
 }
 
 func TestGossip(t *testing.T) {
-	inWorld(t, memnet.Config{Link: memnet.Link{Delay: time.Millisecond}}, func(w world) {
-		n1, n2 := w.node("n1"), w.node("n2")
+	runWithNetwork(t, memnet.Config{Link: memnet.Link{Delay: time.Millisecond}}, func(w testEnv) {
+		n1, n2 := w.startNode("n1"), w.startNode("n2")
 		c, err := n1.Gossip().Dial("n2:8099", time.Second)
 		if err != nil {
 			t.Fatal(err)
@@ -527,7 +530,7 @@ func TestGossip(t *testing.T) {
 		a := <-n2.Gossip().Streams()
 		defer a.Close()
 		b := make([]byte, 9)
-		time.Sleep(time.Minute) // the handshake's deadline is gone
+		time.Sleep(time.Minute) // The handshake's deadline must no longer apply.
 		if _, err := io.ReadFull(a, b); err != nil || string(b) != "push/pull" {
 			t.Errorf("read %q, %v", b, err)
 		}
@@ -541,7 +544,7 @@ func TestGossip(t *testing.T) {
 		if _, err := n1.Gossip().Dial("n3:8099", time.Second); err == nil {
 			t.Error("a stream to nowhere")
 		}
-		// Nobody takes them: a few wait, the others are closed.
+		// If the streams are not received, a few are buffered and the rest are closed.
 		for range maxWaitingStreams + 5 {
 			c, err := n1.Gossip().Dial("n2:8099", time.Second)
 			if err != nil {
@@ -563,7 +566,7 @@ func TestGossip(t *testing.T) {
 	})
 }
 
-// The same over real sockets, with everything on one port number.
+// Calls and gossip packets work over real sockets, on one port number.
 func TestRealSockets(t *testing.T) {
 	if testing.Short() {
 		t.Skip("uses real sockets")
@@ -585,7 +588,7 @@ func TestRealSockets(t *testing.T) {
 		wg.Go(func() {
 			for k := range 50 {
 				payload := strings.Repeat(fmt.Sprintf("%d/%d ", i, k), 1+k*k*3)
-				if res := ask(n1, addr, Request{Kind: echoKind, Payload: []byte(payload)}); res.err != nil ||
+				if res := callSync(n1, addr, Request{Kind: echoKind, Payload: []byte(payload)}); res.err != nil ||
 					string(res.Payload) != payload {
 					t.Errorf("%d bytes: %d came back, %v", len(payload), len(res.Payload), res.err)
 				}
@@ -604,7 +607,7 @@ func TestRealSockets(t *testing.T) {
 	if _, err := New(Config{Listen: addr, Node: "three"}); err == nil || !strings.Contains(err.Error(), "in use") {
 		t.Errorf("port taken: %v", err)
 	}
-	pending := start(n1, addr, Request{Kind: deafKind})
+	pending := callAsync(n1, addr, Request{Kind: ignoredKind})
 	n2.Close()
 	if res := <-pending; !errors.Is(res.err, ErrUnreachable) {
 		t.Errorf("after the peer closed: %v", res.err)

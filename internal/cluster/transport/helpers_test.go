@@ -13,26 +13,26 @@ import (
 )
 
 const (
-	echoKind Kind = iota + 1 // answers with the payload
-	lateKind                 // answers after the time that the payload names
-	deafKind                 // never answers
-	openKind                 // served to anybody
+	echoKind    Kind = iota + 1 // responds with the payload
+	delayedKind                 // responds after the duration in the payload
+	ignoredKind                 // never responds
+	openKind                    // is served across clusters
 )
 
-// world is an in-memory network with nodes; it lives in a bubble, which fails
-// the test if any goroutine is left at its end.
-type world struct {
+// testEnv is an in-memory network for test nodes. It runs in a synctest bubble, which fails the
+// test if a goroutine leaks.
+type testEnv struct {
 	*testing.T
 	net *memnet.Net
 }
 
-func inWorld(t *testing.T, cfg memnet.Config, f func(w world)) {
+func runWithNetwork(t *testing.T, cfg memnet.Config, f func(w testEnv)) {
 	t.Helper()
-	synctest.Test(t, func(t *testing.T) { f(world{t, memnet.New(cfg)}) })
+	synctest.Test(t, func(t *testing.T) { f(testEnv{t, memnet.New(cfg)}) })
 }
 
-// node starts a node at name:8099 in cluster "c".
-func (w world) node(name string, change ...func(*Config)) *Transport {
+// startNode starts a node at name:8099 in cluster "c".
+func (w testEnv) startNode(name string, change ...func(*Config)) *Transport {
 	w.Helper()
 	cfg := Config{
 		Network: w.net.Host(name),
@@ -57,8 +57,8 @@ func (w world) node(name string, change ...func(*Config)) *Transport {
 
 func serveTest(_ Peer, req Request, reply func(Response)) {
 	switch req.Kind {
-	case deafKind:
-	case lateKind:
+	case ignoredKind:
+	case delayedKind:
 		d, err := time.ParseDuration(string(req.Payload))
 		if err != nil {
 			reply(Response{Status: StatusError})
@@ -70,35 +70,35 @@ func serveTest(_ Peer, req Request, reply func(Response)) {
 	}
 }
 
-type outcome struct {
+type callResult struct {
 	Response
 	err  error
 	took time.Duration
 }
 
-// start makes a call; its outcome arrives in the channel.
-func start(t *Transport, addr string, req Request) <-chan outcome {
+// callAsync starts a call, and returns a channel that receives its result.
+func callAsync(t *Transport, addr string, req Request) <-chan callResult {
 	if req.Budget == 0 {
 		req.Budget = 10 * time.Second
 	}
 	begin := time.Now()
-	c := make(chan outcome, 2) // a second outcome would be seen
-	t.Call(addr, req, func(res Response, err error) { c <- outcome{res, err, time.Since(begin)} })
+	c := make(chan callResult, 2) // so that a second result would be visible
+	t.Call(addr, req, func(res Response, err error) { c <- callResult{res, err, time.Since(begin)} })
 	return c
 }
 
-func ask(t *Transport, addr string, req Request) outcome { return <-start(t, addr, req) }
+func callSync(t *Transport, addr string, req Request) callResult { return <-callAsync(t, addr, req) }
 
-// mustEcho checks that calls work.
-func (w world) mustEcho(t *Transport, addr string) {
+// mustEcho fails the test unless a call to addr succeeds.
+func (w testEnv) mustEcho(t *Transport, addr string) {
 	w.Helper()
-	if got := ask(t, addr, Request{Kind: echoKind, Payload: []byte("hello")}); got.err != nil ||
+	if got := callSync(t, addr, Request{Kind: echoKind, Payload: []byte("hello")}); got.err != nil ||
 		string(got.Payload) != "hello" {
 		w.Fatalf("echo from %s: %q, %v", addr, got.Payload, got.err)
 	}
 }
 
-// rawHello is what a peer without a Transport says.
+// rawHello returns a valid hello for a rawConn.
 func rawHello(change ...func(*hello)) hello {
 	h := hello{versions: VersionRange{1, 1}, incarnation: 7, maxFrame: 256 << 10, maxMessage: 128 << 20, node: "raw",
 		cluster: "c", addr: "raw:1"}
@@ -108,24 +108,24 @@ func rawHello(change ...func(*hello)) hello {
 	return h
 }
 
-// raw is a peer that speaks by hand.
-type raw struct {
+// rawConn is a connection on which a test speaks the wire protocol directly.
+type rawConn struct {
 	net.Conn
 	r *bufio.Reader
 }
 
-func (w world) dialRaw(addr string) raw {
+func (w testEnv) dialRaw(addr string) rawConn {
 	w.Helper()
 	c, err := w.net.Host("raw").Dial(context.Background(), addr)
 	if err != nil {
 		w.Fatal(err)
 	}
 	w.Cleanup(func() { c.Close() })
-	return raw{c, bufio.NewReader(c)}
+	return rawConn{c, bufio.NewReader(c)}
 }
 
-// greet shakes hands on either side: write own, read other's.
-func (w world) greet(c raw, own hello) hello {
+// swapHellos writes the given hello and reads the peer's.
+func (w testEnv) swapHellos(c rawConn, own hello) hello {
 	w.Helper()
 	if _, err := c.Write(own.appendTo(nil)); err != nil {
 		w.Fatal(err)
@@ -141,7 +141,7 @@ func (w world) greet(c raw, own hello) hello {
 	return other
 }
 
-func (w world) sendFrames(c raw, frames ...[]byte) {
+func (w testEnv) sendFrames(c rawConn, frames ...[]byte) {
 	w.Helper()
 	for _, f := range frames {
 		if _, err := c.Write(f); err != nil {
@@ -150,8 +150,8 @@ func (w world) sendFrames(c raw, frames ...[]byte) {
 	}
 }
 
-// next returns the next frame that is no heartbeat.
-func (c raw) next() (header, []byte, error) {
+// nextFrame returns the next frame that is not a heartbeat.
+func (c rawConn) nextFrame() (header, []byte, error) {
 	for {
 		h, payload, err := readFrame(c.r, 256<<10)
 		if err != nil || !h.hasFlag(flagHeartbeat) {
@@ -160,4 +160,4 @@ func (c raw) next() (header, []byte, error) {
 	}
 }
 
-func frame(h header, payload []byte) []byte { return appendFrame(nil, h, payload) }
+func encodeFrame(h header, payload []byte) []byte { return appendFrame(nil, h, payload) }

@@ -7,19 +7,19 @@ import (
 	"time"
 )
 
-// TestAwakeClockStandsStill: the clock goes on while somebody looks, and not while nobody can.
-func TestAwakeClockStandsStill(t *testing.T) {
+// The clock advances while its loop runs, and stops while the loop does not.
+func TestPauseClockStopsDuringPause(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := pauseClock{start: time.Now()}
 		for i := range 3 {
-			ctx, heldUp := context.WithTimeout(t.Context(), time.Second-time.Millisecond)
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second-time.Millisecond)
 			a.run(ctx)
-			heldUp()
+			cancel()
 			before := a.now()
 			time.Sleep(10 * time.Second)
 			if went, all := a.now()-before, a.now(); went > 2*pauseCheckInterval ||
 				all > time.Duration(i+1)*(time.Second+2*pauseCheckInterval) || all < time.Duration(i+1)*(time.Second-pauseCheckInterval) {
-				t.Errorf("after %d seconds it shows %v; while nobody looked it went on by %v", i+1, all, went)
+				t.Errorf("after %d seconds it shows %v; during the pause it advanced by %v", i+1, all, went)
 			}
 		}
 	})

@@ -17,7 +17,7 @@ import (
 	"time"
 )
 
-// peerEnv makes this test's binary the peer of BenchmarkPeer.
+// peerEnv is the environment variable that makes the test binary act as the peer of BenchmarkPeer.
 const peerEnv = "CARTWHEEL_BENCH_PEER"
 
 func TestMain(m *testing.M) {
@@ -28,13 +28,13 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// The kinds that the peer serves.
+// These are the kinds that the peer serves.
 const (
-	benchKind Kind = 1 // a request's first two bytes are the size of the answer
-	usageKind Kind = 2 // the CPU time of the peer, in nanoseconds
+	benchKind Kind = 1 // the request's first two bytes give the size of the response
+	usageKind Kind = 2 // returns the peer's CPU time in nanoseconds
 )
 
-func usage() time.Duration {
+func processCPUTime() time.Duration {
 	var u syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {
 		panic(err)
@@ -42,12 +42,13 @@ func usage() time.Duration {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
-// servePeer serves calls, from a goroutine each as a store does, until standard input ends.
+// servePeer serves calls until standard input is closed. Like a store, it responds from another
+// goroutine.
 func servePeer() {
 	t, err := New(Config{Listen: "127.0.0.1:0", Node: "server", Cluster: "c",
 		Handler: func(_ Peer, req Request, reply func(Response)) {
 			if req.Kind == usageKind {
-				reply(Response{Payload: binary.BigEndian.AppendUint64(nil, uint64(usage()))})
+				reply(Response{Payload: binary.BigEndian.AppendUint64(nil, uint64(processCPUTime()))})
 				return
 			}
 			go reply(Response{Payload: make([]byte, binary.BigEndian.Uint16(req.Payload))})
@@ -61,8 +62,8 @@ func servePeer() {
 	t.Close()
 }
 
-// BenchmarkPeer is a call between two processes: 1.1 KiB as a replica's write has, or as
-// little as a read's digest. cpu-us/call is user and system time of both.
+// BenchmarkPeer measures calls between two processes, with the sizes of a replica write (1.1 KiB)
+// and of a digest read. cpu-us/call is the user and system time of both processes.
 func BenchmarkPeer(b *testing.B) {
 	addr := startPeer(b)
 	client := benchNode(b, "client", nil, nil)
@@ -81,17 +82,17 @@ func BenchmarkPeer(b *testing.B) {
 }
 
 func benchmarkPeer(b *testing.B, client *Transport, addr string, payload []byte, callers int) {
-	call := func(kind Kind, done chan outcome) outcome {
+	call := func(kind Kind, done chan callResult) callResult {
 		client.Call(addr, Request{Kind: kind, Budget: 5 * time.Second, Payload: payload},
-			func(res Response, err error) { done <- outcome{Response: res, err: err} })
+			func(res Response, err error) { done <- callResult{Response: res, err: err} })
 		return <-done
 	}
 	both := func() time.Duration {
-		res := call(usageKind, make(chan outcome, 1))
+		res := call(usageKind, make(chan callResult, 1))
 		if res.err != nil {
 			b.Fatal(res.err)
 		}
-		return usage() + time.Duration(binary.BigEndian.Uint64(res.Payload))
+		return processCPUTime() + time.Duration(binary.BigEndian.Uint64(res.Payload))
 	}
 	before, stats := both(), client.Stats()
 	b.ReportAllocs()
@@ -100,7 +101,7 @@ func benchmarkPeer(b *testing.B, client *Transport, addr string, payload []byte,
 	var wg sync.WaitGroup
 	for range callers {
 		wg.Go(func() {
-			done := make(chan outcome, 1)
+			done := make(chan callResult, 1)
 			for next.Add(1) <= int64(b.N) {
 				if res := call(benchKind, done); res.err != nil {
 					b.Error(res.err)

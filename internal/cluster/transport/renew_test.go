@@ -7,32 +7,33 @@ import (
 	"cartwheel/internal/testkit/memnet"
 )
 
-func TestPeerIsHeardOnAReplacedConnection(t *testing.T) {
-	inWorld(t, memnet.Config{}, func(w world) {
-		a, trust := w.secure("a", Require)
-		w.secure("b", Require)
-		call := start(a, "b:8099", Request{Kind: lateKind, Payload: []byte("3s")})
+func TestActivityOnReplacedConnectionCounts(t *testing.T) {
+	runWithNetwork(t, memnet.Config{}, func(w testEnv) {
+		a, trust := w.startTLSNode("a", Require)
+		w.startTLSNode("b", Require)
+		call := callAsync(a, "b:8099", Request{Kind: delayedKind, Payload: []byte("3s")})
 		time.Sleep(100 * time.Millisecond) // sleep-ok: in a bubble
 		trust.set(Require)
 		time.Sleep(2 * time.Second) // sleep-ok: in a bubble
 		if quiet, dials := a.Quiet("b:8099"), a.Stats().Dials; quiet > 200*time.Millisecond || dials != 2 {
-			w.Errorf("the peer works on a call and seems silent for %v; %d connections", quiet, dials)
+			w.Errorf("the peer works on a call and shows no activity for %v; %d connections", quiet, dials)
 		}
 		w.must((<-call).err)
 	})
 }
 
-// Its certificate may expire, or its authority be retired, while it is connected.
-func TestRemovedPeerGainsNothingByAnotherRefusal(t *testing.T) {
-	inWorld(t, memnet.Config{}, func(w world) {
-		b, trust := w.secure("b", Require)
+// A removed peer stays blocked if its certificate expires or its CA is retired while it is
+// connected.
+func TestRemovedPeerStaysBlockedAfterAnotherRefusal(t *testing.T) {
+	runWithNetwork(t, memnet.Config{}, func(w testEnv) {
+		b, trust := w.startTLSNode("b", Require)
 		trust.refuse(&Refusal{ReasonRemoved, "removed"})
 		c, _ := w.dialRawTLS("b:8099", authMessage{Node: "raw"})
 		_, err := exchangeHellos(w.Context(), c, rawHello())
 		w.must(err)
 		trust.refuse(&Refusal{"date", "expired"})
 		time.Sleep(time.Second) // sleep-ok: in a bubble
-		_, err = c.Write(frame(header{id: 1, kind: uint8(echoKind), timeoutMillis: 1000}, nil))
+		_, err = c.Write(encodeFrame(header{id: 1, kind: uint8(echoKind), timeoutMillis: 1000}, nil))
 		w.must(err)
 		time.Sleep(time.Second) // sleep-ok: in a bubble
 		if s := b.Stats(); s.FramesIn != 1 || s.Requests != 0 {

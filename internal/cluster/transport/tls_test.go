@@ -57,23 +57,23 @@ func (t *testTrust) TLS() *tls.Config {
 	}
 }
 
-// secure starts a node in a mode; in the empty one it has no certificate.
-func (w world) secure(name string, m Mode, change ...func(*Config)) (*Transport, *testTrust) {
+// startTLSNode starts a node in the given TLS mode. With the empty mode, the node has no Trust.
+func (w testEnv) startTLSNode(name string, m Mode, change ...func(*Config)) (*Transport, *testTrust) {
 	if m == "" {
-		return w.node(name, change...), nil
+		return w.startNode(name, change...), nil
 	}
 	trust := newTrust(w, m)
-	return w.node(name, append(change, trust.use)...), trust
+	return w.startNode(name, append(change, trust.use)...), trust
 }
 
-func (w world) must(err error) {
+func (w testEnv) must(err error) {
 	w.Helper()
 	if err != nil {
 		w.Fatal(err)
 	}
 }
 
-func (w world) packetArrives(from, to *Transport) bool {
+func (w testEnv) packetArrives(from, to *Transport) bool {
 	_, err := from.Gossip().Packets().WriteTo([]byte("ping"), Addr(to.Addr().String()))
 	w.must(err)
 	w.must(to.Gossip().Packets().SetReadDeadline(time.Now().Add(100 * time.Millisecond)))
@@ -82,7 +82,7 @@ func (w world) packetArrives(from, to *Transport) bool {
 	return err == nil && string(buf[:n]) == "ping" && sender.String() == from.Addr().String()
 }
 
-func (w world) streamArrives(from, to *Transport) bool {
+func (w testEnv) streamArrives(from, to *Transport) bool {
 	out, err := from.Gossip().Dial(to.Addr().String(), time.Second)
 	if err != nil {
 		return false
@@ -99,25 +99,26 @@ func (w world) streamArrives(from, to *Transport) bool {
 	}
 }
 
-// dialRawTLS connects by hand, and returns the peer's introduction.
-func (w world) dialRawTLS(addr string, own authMessage) (c *tls.Conn, other authMessage) {
+// dialRawTLS runs the TLS handshake and the authentication directly, and returns the peer's
+// authMessage.
+func (w testEnv) dialRawTLS(addr string, own authMessage) (c *tls.Conn, other authMessage) {
 	c = tls.Client(w.dialRaw(addr).Conn, newTrust(w, Require).TLS())
 	w.must(errors.Join(own.writeTo(c), other.readFrom(c), own.writeTo(c)))
 	return c, other
 }
 
-func TestEachModeWithEach(t *testing.T) {
+func TestAllTLSModeCombinations(t *testing.T) {
 	modes := []Mode{"", Plain, Prefer, Require}
 	for i := range len(modes) * len(modes) {
 		from, to := modes[i/len(modes)], modes[i%len(modes)]
 		t.Run(fmt.Sprintf("%s to %s", from, to), func(t *testing.T) {
-			inWorld(t, memnet.Config{}, func(w world) {
-				a, _ := w.secure("a", from)
-				b, _ := w.secure("b", to)
+			runWithNetwork(t, memnet.Config{}, func(w testEnv) {
+				a, _ := w.startTLSNode("a", from)
+				b, _ := w.startTLSNode("b", to)
 				speaks := func(m Mode) bool { return m == Prefer || m == Require }
 				works := (to != Require || speaks(from)) && (from != Require || to != "")
 				large := bytes.Repeat([]byte("0123456789"), 60_000)
-				got := ask(a, "b:8099", Request{Kind: echoKind, Payload: large})
+				got := callSync(a, "b:8099", Request{Kind: echoKind, Payload: large})
 				call, stream, packet := bytes.Equal(got.Payload, large), w.streamArrives(a, b), w.packetArrives(a, b)
 				if call != works || stream != works || packet != works {
 					w.Errorf("call %v (%v), stream %v, packet %v; want all %v", call, got.err, stream, packet, works)
@@ -136,21 +137,21 @@ func TestEachModeWithEach(t *testing.T) {
 	}
 }
 
-func TestChangingOverFailsNoCall(t *testing.T) {
-	inWorld(t, memnet.Config{Link: memnet.Link{Delay: 2 * time.Millisecond}}, func(w world) {
+func TestModeChangeFailsNoCall(t *testing.T) {
+	runWithNetwork(t, memnet.Config{Link: memnet.Link{Delay: 2 * time.Millisecond}}, func(w testEnv) {
 		barrier := func(c *Config) { c.Barrier = openKind }
-		a, ofA := w.secure("a", Plain, barrier)
-		b, ofB := w.secure("b", Plain, barrier)
-		var calls []<-chan outcome
+		a, ofA := w.startTLSNode("a", Plain, barrier)
+		b, ofB := w.startTLSNode("b", Plain, barrier)
+		var calls []<-chan callResult
 		for _, mode := range []Mode{Plain, Prefer, Require, Require, Prefer, Plain} {
 			for _, trust := range []*testTrust{ofA, ofB} {
 				trust.set(mode)
 				for range 300 {
-					calls = append(calls, start(a, "b:8099", Request{Kind: lateKind, Payload: []byte("700ms")}))
-					start(a, "b:8099", Request{Kind: openKind})
+					calls = append(calls, callAsync(a, "b:8099", Request{Kind: delayedKind, Payload: []byte("700ms")}))
+					callAsync(a, "b:8099", Request{Kind: openKind})
 					time.Sleep(7 * time.Millisecond) // sleep-ok: in a bubble
 					if quiet := a.Quiet("b:8099"); quiet > 200*time.Millisecond {
-						w.Fatalf("%s: the peer seems silent for %v", mode, quiet)
+						w.Fatalf("%s: the peer shows no activity for %v", mode, quiet)
 					}
 				}
 			}
@@ -161,7 +162,7 @@ func TestChangingOverFailsNoCall(t *testing.T) {
 			if (err == nil) != (mode == Require) || b.PlainPeers()["uuid-a"] != (mode == Plain) || !w.packetArrives(a, b) {
 				w.Errorf("%s: taking the UDP port: %v; plain: %v; or a packet is lost", mode, err, b.PlainPeers())
 			}
-			w.must(ask(a, "b:8099", Request{Kind: openKind}).err)
+			w.must(callSync(a, "b:8099", Request{Kind: openKind}).err)
 		}
 		for _, c := range calls {
 			w.must((<-c).err)
@@ -169,30 +170,30 @@ func TestChangingOverFailsNoCall(t *testing.T) {
 	})
 }
 
-func TestDistrustEndsOpenConnections(t *testing.T) {
+func TestRefusalClosesOpenConnections(t *testing.T) {
 	for i := range 4 {
 		byCaller, reason := i%2 == 0, []string{"date", ReasonRemoved}[i/2]
-		inWorld(t, memnet.Config{}, func(w world) {
-			a, ofA := w.secure("a", Require)
-			b, trust := w.secure("b", Require)
-			judge, judged := b, a
+		runWithNetwork(t, memnet.Config{}, func(w testEnv) {
+			a, ofA := w.startTLSNode("a", Require)
+			b, trust := w.startTLSNode("b", Require)
+			refuser, refused := b, a
 			if byCaller {
-				judge, judged, trust = a, b, ofA
+				refuser, refused, trust = a, b, ofA
 			}
-			underWay := start(a, "b:8099", Request{Kind: lateKind, Payload: []byte("3s")})
+			inFlight := callAsync(a, "b:8099", Request{Kind: delayedKind, Payload: []byte("3s")})
 			before := w.packetArrives(a, b)
 			synctest.Wait()
 			trust.refuse(&Refusal{reason, "as the test says"})
-			w.must((<-underWay).err)
-			got := ask(a, "b:8099", Request{Kind: echoKind})
+			w.must((<-inFlight).err)
+			got := callSync(a, "b:8099", Request{Kind: echoKind})
 			if !strings.Contains(fmt.Sprint(got.err, string(got.Payload)), "as the test says") || !before || w.packetArrives(a, b) || w.streamArrives(a, b) {
 				w.Errorf("%d: something still passes; the call: %v", i, got)
 			}
-			got = ask(a, "b:8099", Request{Kind: openKind})
+			got = callSync(a, "b:8099", Request{Kind: openKind})
 			if served := got.err == nil && got.Status == StatusOK; served != (reason == ReasonRemoved && !byCaller) {
-				w.Errorf("%d: the farewell: %v", i, got)
+				w.Errorf("%d: the call of RemovedPeerKind: %v", i, got)
 			}
-			for n, want := range map[*Transport]string{judge: reason, judged: ReasonByPeer} {
+			for n, want := range map[*Transport]string{refuser: reason, refused: ReasonByPeer} {
 				if counts, latest := n.Refusals(); counts[want] == 0 || latest[0].Text != "as the test says" {
 					w.Errorf("%d: %s has %v, %v", i, n.Addr(), counts, latest)
 				}
@@ -207,29 +208,29 @@ func TestDistrustEndsOpenConnections(t *testing.T) {
 	}
 }
 
-// A version without TLS does not understand the request for a new connection.
-func TestPlainCallerThatStaysIsCutOff(t *testing.T) {
-	inWorld(t, memnet.Config{}, func(w world) {
-		b, trust := w.secure("b", Prefer)
+// A version without TLS ignores the request to reconnect, so its connection must be closed.
+func TestPlainCallerIsDisconnected(t *testing.T) {
+	runWithNetwork(t, memnet.Config{}, func(w testEnv) {
+		b, trust := w.startTLSNode("b", Prefer)
 		c := w.dialRaw("b:8099")
-		w.greet(c, rawHello())
+		w.swapHellos(c, rawHello())
 		trust.set(Require)
 		for range 11 {
-			_, _ = c.Write(frame(header{flags: flagHeartbeat}, nil)) // the last one may fail
-			time.Sleep(time.Second)                                  // sleep-ok: in a bubble
+			_, _ = c.Write(encodeFrame(header{flags: flagHeartbeat}, nil)) // The last write may fail.
+			time.Sleep(time.Second)                                        // sleep-ok: in a bubble
 		}
 		if s := b.Stats(); s.Incoming != 0 || s.HeartbeatTimeouts != 0 {
 			w.Errorf("%+v", s)
 		}
-		if told := w.greet(w.dialRaw("b:8099"), rawHello()); told.cluster != "a node with --tls require" {
-			w.Errorf("a plain caller is told %+v", told)
+		if got := w.swapHellos(w.dialRaw("b:8099"), rawHello()); got.cluster != "a node with --tls require" {
+			w.Errorf("a plain caller is told %+v", got)
 		}
 	})
 }
 
-func TestCallerThatGoesOnIsNotServed(t *testing.T) {
-	inWorld(t, memnet.Config{}, func(w world) {
-		b, trust := w.secure("b", Require)
+func TestCallerThatIgnoresRefusalIsNotServed(t *testing.T) {
+	runWithNetwork(t, memnet.Config{}, func(w testEnv) {
+		b, trust := w.startTLSNode("b", Require)
 		for _, tc := range []struct {
 			node    string
 			refusal *Refusal
@@ -241,11 +242,11 @@ func TestCallerThatGoesOnIsNotServed(t *testing.T) {
 			{"raw", &Refusal{ReasonRemoved, "removed"}, []byte(packetMagic + "\x00\x00")},
 		} {
 			trust.refuse(tc.refusal)
-			c, told := w.dialRawTLS("b:8099", authMessage{Node: tc.node, Clock: time.Now().Add(24 * time.Hour)})
-			if tc.refusal != nil && !strings.HasSuffix(told.Refusal.Text, "clocks of the two nodes are 24h0m0s apart") {
-				w.Errorf("the caller is told %v", told.Refusal)
+			c, got := w.dialRawTLS("b:8099", authMessage{Node: tc.node, Clock: time.Now().Add(24 * time.Hour)})
+			if tc.refusal != nil && !strings.HasSuffix(got.Refusal.Text, "clocks of the two nodes are 24h0m0s apart") {
+				w.Errorf("the caller is told %v", got.Refusal)
 			}
-			_, _ = c.Write(tc.sends) // it may be closed already
+			_, _ = c.Write(tc.sends) // The connection may already be closed.
 			if n, _ := c.Read(make([]byte, 1)); n > 0 || b.Stats().GossipStreams > 0 {
 				w.Errorf("%+v is served", tc)
 			}
@@ -260,34 +261,34 @@ func TestCallerThatGoesOnIsNotServed(t *testing.T) {
 }
 
 func TestBarrierOverTLS(t *testing.T) {
-	inWorld(t, memnet.Config{}, func(w world) {
-		b, _ := w.secure("b", Require, func(c *Config) { c.Barrier = echoKind })
+	runWithNetwork(t, memnet.Config{}, func(w testEnv) {
+		b, _ := w.startTLSNode("b", Require, func(c *Config) { c.Barrier = echoKind })
 		abandoned, _ := w.dialRawTLS("b:8099", authMessage{Node: "uuid-a"})
 		_, err := exchangeHellos(context.Background(), abandoned, rawHello(func(h *hello) { h.node = "uuid-a" }))
 		w.must(err)
-		a, _ := w.secure("a", Require)
+		a, _ := w.startTLSNode("a", Require)
 		w.mustEcho(a, "b:8099")
-		_, err = abandoned.Write(frame(header{id: 1, kind: uint8(deafKind), timeoutMillis: 1000}, nil))
+		_, err = abandoned.Write(encodeFrame(header{id: 1, kind: uint8(ignoredKind), timeoutMillis: 1000}, nil))
 		if synctest.Wait(); b.Stats().Requests != 1 {
 			w.Errorf("a request came after the barrier; its write: %v", err)
 		}
 	})
 }
 
-func TestPacketsPassQueuedCallsAndOutliveFaults(t *testing.T) {
-	inWorld(t, memnet.Config{Link: memnet.Link{Delay: 5 * time.Millisecond}}, func(w world) {
-		a, _ := w.secure("a", Require)
-		b, _ := w.secure("b", Require)
-		var last <-chan outcome
+func TestPacketsOvertakeCallsAndSurviveReconnects(t *testing.T) {
+	runWithNetwork(t, memnet.Config{Link: memnet.Link{Delay: 5 * time.Millisecond}}, func(w testEnv) {
+		a, _ := w.startTLSNode("a", Require)
+		b, _ := w.startTLSNode("b", Require)
+		var last <-chan callResult
 		for range 30 {
-			last = start(a, "b:8099", Request{Kind: echoKind, Payload: make([]byte, 200<<10)})
+			last = callAsync(a, "b:8099", Request{Kind: echoKind, Payload: make([]byte, 200<<10)})
 		}
 		if !w.packetArrives(a, b) || len(last) > 0 {
 			w.Error("the packet did not come before the calls")
 		}
 		w.must((<-last).err)
 		w.must(b.Close())
-		if b, _ = w.secure("b", Require); !w.packetArrives(a, b) {
+		if b, _ = w.startTLSNode("b", Require); !w.packetArrives(a, b) {
 			w.Error("the first packet after a restart is lost")
 		}
 		time.Sleep(6 * time.Minute) // sleep-ok: in a bubble
@@ -305,8 +306,8 @@ type countedWrites struct {
 func (c *countedWrites) Write(b []byte) (int, error) { c.n++; return c.Conn.Write(b) }
 
 func TestRecordsShareAWrite(t *testing.T) {
-	inWorld(t, memnet.Config{}, func(w world) {
-		b, _ := w.secure("b", Require)
+	runWithNetwork(t, memnet.Config{}, func(w testEnv) {
+		b, _ := w.startTLSNode("b", Require)
 		below := &countedWrites{Conn: w.dialRaw("b:8099").Conn}
 		c := b.newTLSConn(tls.Client, below, nil)
 		w.must(c.Handshake())
@@ -329,16 +330,16 @@ func TestRefusalsAreBounded(t *testing.T) {
 	}
 }
 
-func TestCallersAtTheWrongPortAreNamed(t *testing.T) {
+func TestWrongProtocolIsExplainedInLog(t *testing.T) {
 	for first, want := range map[string]string{
 		tlsMagic + "\x01\x05": "uses TLS, but this node was started without --certs",
 		"GET ":                "an HTTP request on the peer port",
 		"POST":                "an HTTP request on the peer port",
 		"\x00abc":             `starts with the unexpected bytes \"\\x00abc`,
 	} {
-		inWorld(t, memnet.Config{}, func(w world) {
+		runWithNetwork(t, memnet.Config{}, func(w testEnv) {
 			var log bytes.Buffer
-			b := w.node("b", func(c *Config) { c.Logger = slog.New(slog.NewTextHandler(&log, nil)) })
+			b := w.startNode("b", func(c *Config) { c.Logger = slog.New(slog.NewTextHandler(&log, nil)) })
 			_, err := io.WriteString(w.dialRaw("b:8099").Conn, first)
 			w.must(err)
 			time.Sleep(time.Second)
