@@ -57,7 +57,8 @@ func (m metadata) encode() []byte {
 func (g *Gossip) localMetadata() metadata {
 	m := metadata{
 		Name: g.cfg.Self.Name, HTTP: g.cfg.Self.HTTP, Peer: g.cfg.Self.Peer, Zone: g.cfg.Self.Zone,
-		RingVersion: g.cfg.RingVersion(), StorageDown: g.cfg.StorageDown(), Incarnation: g.incarnation, Settings: g.cfg.Settings, Digests: map[string]string{},
+		RingVersion: g.cfg.RingVersion(), StorageDown: g.cfg.StorageDown(), Incarnation: g.incarnation,
+		Settings: g.cfg.Settings, Digests: map[string]string{},
 		Capabilities: g.cfg.Capabilities,
 	}
 	for name, d := range g.cfg.Documents {

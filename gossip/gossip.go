@@ -188,7 +188,10 @@ type Gossip struct {
 // long for memberlist's metadata.
 func New(cfg Config) (*Gossip, error) {
 	cfg = cfg.WithDefaults()
-	g := &Gossip{cfg: cfg, wakePeers: make(chan struct{}, 1), wakeSync: make(chan struct{}, 1), unknownSince: map[pullKey]time.Time{}, incarnation: rand.Uint32() | 1}
+	g := &Gossip{
+		cfg: cfg, wakePeers: make(chan struct{}, 1), wakeSync: make(chan struct{}, 1),
+		unknownSince: map[pullKey]time.Time{}, incarnation: rand.Uint32() | 1,
+	}
 	// A node that fitted in an earlier release must still start, although the metadata has grown. The name and the
 	// zone are left out first, because every release takes them from the ring document.
 	if g.maxMetadataSize() > memberlist.MetaMaxSize {

@@ -87,7 +87,8 @@ func (v acceptorState) applyBallot(doc ring.Document, s ballotRequest) (acceptor
 	}
 	if s.Value == nil {
 		granted = a.Prepare(s.Ballot)
-	} else if next, err := ring.DecodeDocument(s.Value); err != nil || next.Cluster != doc.Cluster || next.Version != doc.Version+1 || next.Parent != parent ||
+	} else if next, err := ring.DecodeDocument(s.Value); err != nil || next.Cluster != doc.Cluster ||
+		next.Version != doc.Version+1 || next.Parent != parent ||
 		isSplit(doc, next) != s.Split {
 		return v, ballotResponse{Reason: fmt.Sprintf("the proposed ring is not a valid successor of version %d", doc.Version)}
 	} else {

@@ -89,7 +89,8 @@ func (a *agreement) releaseIfAbandoned(h hello, promiseCount int) {
 	// decide that document. This holds only if the request was sent after the promise, because an
 	// older response may predate the proposal. If the proposer has decided, the promise stays until
 	// this node has saved the ring.
-	if p := a.promise; p != nil && promiseCount == a.promiseCount && p.Proposer == h.From.Self.UUID && h.Document == nil && h.Proposal != p.Document.Hash() {
+	if p := a.promise; p != nil && promiseCount == a.promiseCount && p.Proposer == h.From.Self.UUID &&
+		h.Document == nil && h.Proposal != p.Document.Hash() {
 		a.promise = nil
 	}
 }

@@ -184,7 +184,8 @@ func (f *Former) Run(ctx context.Context) (ring.Document, error) {
 		case f.chain.Document() != nil:
 		case len(contacts) > 0:
 			err = f.requestJoin(ctx, contacts)
-		case f.cfg.Replace != "" || f.cfg.Staged || f.state.foundCluster || f.cfg.Expect == 1 && slices.ContainsFunc(f.state.seeds, f.state.mayBeOtherNode):
+		case f.cfg.Replace != "" || f.cfg.Staged || f.state.foundCluster ||
+			f.cfg.Expect == 1 && slices.ContainsFunc(f.state.seeds, f.state.mayBeOtherNode):
 			// A node that was told to join other nodes never bootstraps without them. With
 			// --replace or --staged, that holds even if --join names only its own address.
 			if reason := f.state.withSeedProblem("no other member responds at any --join address"); f.setWaitReason(reason) {

@@ -251,7 +251,8 @@ func handleOtherClusterSeed(members int, ownMember bool, otherClusterErr error) 
 func (f *bootstrapState) nextProposal(blank ring.Document, now time.Time) (p *proposal, reason string) {
 	members, reason := chooseInitialMembers(f.self.Self.UUID, f.candidates.recentContacts(now))
 	if f.agreement.promise != nil {
-		members, reason = nil, "this node accepted the initial ring proposed by node "+f.agreement.promise.describeProposer()+" and is waiting for confirmation"
+		members, reason = nil, "this node accepted the initial ring proposed by node "+
+			f.agreement.promise.describeProposer()+" and is waiting for confirmation"
 	}
 	// Abandon any earlier proposal. Nodes that have promised it release their promises when they
 	// see the next hello response.

@@ -95,7 +95,10 @@ func (j joiner) checkAdmission(doc *ring.Document) error {
 	case j.Replace != "" && j.Replace != j.Node.Name && old == nil:
 		return unknownMemberError(j.Replace)
 	}
-	trial := ring.Document{Cluster: doc.Cluster, Version: 1, Partitions: doc.Partitions, N: doc.N, Tokens: doc.Tokens, Members: []ring.Member{j.asMember(doc)}}
+	trial := ring.Document{
+		Cluster: doc.Cluster, Version: 1, Partitions: doc.Partitions, N: doc.N, Tokens: doc.Tokens,
+		Members: []ring.Member{j.asMember(doc)},
+	}
 	return trial.Validate()
 }
 

@@ -38,7 +38,10 @@ type progressResponse struct {
 func (c *Changer) pollMembers(ctx context.Context, asLeader bool) pollResult {
 	p := pollResult{doc: *c.cfg.Chain.Document(), reports: map[string]Report{}, unreachableFor: map[string]time.Duration{}, risk: c.cfg.RemovalRisk}
 	c.mu.Lock()
-	q := progressRequest{Version: p.doc.Version, Drained: c.history.drained && c.history.version == p.doc.Version, FromLeader: asLeader, Waits: c.waitReason, Pace: c.throttle}
+	q := progressRequest{
+		Version: p.doc.Version, Drained: c.history.drained && c.history.version == p.doc.Version,
+		FromLeader: asLeader, Waits: c.waitReason, Pace: c.throttle,
+	}
 	c.mu.Unlock()
 
 	// Encode each form of the request only once, because the ring of a large cluster takes about

@@ -90,7 +90,8 @@ func NewChanger(cfg ChangerConfig) (*Changer, error) {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
-	v, err := loadFile(cfg.Store, ballotFile, "vote on the next ring version", func(b []byte) (v acceptorState, err error) { return v, json.Unmarshal(b, &v) })
+	v, err := loadFile(cfg.Store, ballotFile, "vote on the next ring version",
+		func(b []byte) (v acceptorState, err error) { return v, json.Unmarshal(b, &v) })
 	if err != nil {
 		return nil, err
 	}
