@@ -15,7 +15,7 @@ import (
 // polls and proposals.
 const decisionTimeout = 10 * time.Second
 
-// Errors of [Changer.Change] and [Changer.Cancel].
+// Errors of [Reconfigurer.Change] and [Reconfigurer.Cancel].
 var (
 	ErrChangeOpen = errors.New("another membership change is in progress")
 	ErrTooLate    = errors.New("there is no membership change that can be cancelled; " +

@@ -24,8 +24,8 @@ func (f *Former) Register(s *rpc.Server) {
 	}, helloEndpoint, bootstrapEndpoint, replaceEndpoint)
 }
 
-// RegisterChanger registers the endpoints for membership changes. A node creates its Changer only
-// when it has a ring, and current returns nil until then.
+// RegisterReconfigurer registers the endpoints for membership changes. A node creates its
+// Reconfigurer only when it has a ring, and current returns nil until then.
 func RegisterChanger(s *rpc.Server, current func() *Changer) {
 	rpc.HandleAll(s, func(_ context.Context, from string, kind cluster.Kind, payload []byte) ([]byte, error) {
 		if c := current(); c != nil {

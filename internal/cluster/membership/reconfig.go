@@ -82,7 +82,7 @@ type Status struct {
 	Room    map[string]int64 // disk space of the joining nodes by UUID, if known
 
 	Staged    []string // UUIDs of the joining nodes that wait for an operator to commit a change
-	NameTaken []string // UUIDs of the joining nodes that have a member's name, and wait for [Changer.Replace]
+	NameTaken []string // UUIDs of the joining nodes that have a member's name, and wait for [Reconfigurer.Replace]
 }
 
 // NewReconfigurer loads the saved Paxos state and returns a Reconfigurer. It starts no goroutines.
