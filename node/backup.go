@@ -32,11 +32,11 @@ func (n *Node) backupConfig() backup.Config {
 		MaxBlockBytes: backup.BlockLimit(n.cfg.Memory),
 
 		View: n.clusterView, Call: n.peers.Call, Store: n.replicaStore, Properties: propsync.BackupProperties{Service: n.propSync},
-		Sum: antiEntropy.Sum, Unsure: n.repair.recovery.IsUnavailable, Hinted: n.hintOwners, ScanHints: n.scanHints,
+		RootHash: antiEntropy.Sum, IsRecovering: n.repair.recovery.IsUnavailable, HintOwners: n.hintOwners, ScanHints: n.scanHints,
 		Missed: antiEntropy.MarkDirty, Wait: n.repair.throttle.Move,
-		Paced: n.newRestoreSender(cluster.KindItems), Fast: n.newRestoreSender(cluster.KindBackupItems),
+		Throttled: n.newRestoreSender(cluster.KindItems), Unthrottled: n.newRestoreSender(cluster.KindBackupItems),
 		DataLoss: n.describeOldestLoss, ErrCorrupt: storage.ErrCorrupt,
-		ReapNumber: n.repair.reapEpochs.Number, HoldReaping: func() func() { return n.repair.grace.Hold().Release },
+		ReapEpoch: n.repair.reapEpochs.Number, HoldReaping: func() func() { return n.repair.grace.Hold().Release },
 	}
 }
 

@@ -274,7 +274,7 @@ func TestRestoreAfterReaping(t *testing.T) {
 		m := nodes[0]
 		var epoch, advanceOnKind, held atomic.Int64
 		cfg := m.backupConfig()
-		cfg.ReapNumber = func(uint16) uint64 { return 1<<40 + uint64(epoch.Load()) }
+		cfg.ReapEpoch = func(uint16) uint64 { return 1<<40 + uint64(epoch.Load()) }
 		cfg.HoldReaping = func() func() { held.Add(1); return func() { held.Add(-1) } }
 		cfg.Call = func(ctx context.Context, member string, kind cluster.Kind, payload []byte) ([]byte, error) {
 			if advanceOnKind.CompareAndSwap(int64(kind), 0) {

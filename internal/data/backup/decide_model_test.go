@@ -11,12 +11,12 @@ import (
 	"cartwheel/vclock"
 )
 
-// keyState is one key at one moment, both as the store has it and as a model describes it. The
-// model uses sets of write names instead of clocks, and it remembers what reaping makes the store
-// forget.
+// keyState is the state of one key, both as the store has it and as a model describes it. The model
+// uses sets of write names instead of clocks, and it retains the history that reaping removes from
+// the store.
 type keyState struct {
-	object     vclock.Object
-	reapNumber uint64
+	object    vclock.Object
+	reapEpoch uint64
 
 	current  map[string]bool // writes that are siblings of the record; tombstones start with "-"
 	replaced map[string]bool // writes that clients have overwritten or deleted
@@ -34,10 +34,10 @@ func (k keyState) values() []string {
 
 // keyHistory applies operations to a key. A single backup is taken at some point.
 type keyHistory struct {
-	story
+	versionMaker
 	keyState
 	snapshot keyState // an earlier state of the data directory
-	clock    uint64   // the source of reap numbers, which rise even after a rollback
+	clock    uint64   // source of reap epochs, which increase even after a rollback
 }
 
 // historySteps are the operations of a history.
@@ -72,10 +72,10 @@ func (h *keyHistory) write(prefix string, read keyState) {
 	h.current[name] = true
 }
 
-// reap runs a round in the key's partition. The round removes the key if the key is deleted.
+// reap runs a reaping round in the key's partition, which removes the key if it is deleted.
 func (h *keyHistory) reap() {
 	h.clock++
-	h.reapNumber = h.clock
+	h.reapEpoch = h.clock
 	if len(h.values()) == 0 {
 		maps.Copy(h.replaced, h.current)
 		h.object, h.current = vclock.Object{}, map[string]bool{}
@@ -119,29 +119,29 @@ func TestRestoreFollowsModel(t *testing.T) {
 }
 
 // checkRestore restores a key and returns the rule that the result violates, if any.
-func checkRestore(saved, present keyState, revive bool) (outcome Outcome, problem string) {
-	j := judge{revive: revive, then: saved.reapNumber, reap: present.reapNumber, now: now, run: rand.Uint64}
-	sent, outcome := j.decide(saved.object, present.object, false)
-	after := merged(present.object, sent)
-	result := strings.Fields(strings.ReplaceAll(shown(after), "-", ""))
-	for _, v := range present.values() {
+func checkRestore(saved, current keyState, revive bool) (outcome Outcome, problem string) {
+	j := restorePolicy{revive: revive, backupEpoch: saved.reapEpoch, currentEpoch: current.reapEpoch, now: now, randomID: rand.Uint64}
+	sent, outcome := j.decide(saved.object, current.object, false)
+	after := merged(current.object, sent)
+	result := strings.Fields(strings.ReplaceAll(formatValues(after), "-", ""))
+	for _, v := range current.values() {
 		if !saved.replaced[v] && !slices.Contains(result, v) {
 			return outcome, fmt.Sprintf("%s is lost, although the backup does not replace it", v)
 		}
 	}
 	for _, v := range result {
-		if present.replaced[v] && outcome != Revived {
+		if current.replaced[v] && outcome != Revived {
 			return outcome, fmt.Sprintf("%s was deleted or overwritten, and is back", v)
 		}
 	}
 	// The record is an older version of the saved one, so the restore has to bring it up to date.
-	older := len(present.current) > 0
-	for name := range present.current {
+	older := len(current.current) > 0
+	for name := range current.current {
 		older = older && (saved.current[name] || saved.replaced[name])
 	}
 	listed := outcome != Restored && outcome != Unchanged
 	for _, v := range saved.values() {
-		if !present.replaced[v] && !slices.Contains(result, v) && (older || !listed) {
+		if !current.replaced[v] && !slices.Contains(result, v) && (older || !listed) {
 			return outcome, fmt.Sprintf("%s is not restored", v)
 		}
 	}

@@ -12,11 +12,12 @@ import (
 
 var now = time.UnixMilli(1000)
 
-// story makes the versions of a key.
-type story struct{ time vclock.Time }
+// versionMaker creates versions of a key with increasing timestamps.
+type versionMaker struct{ time vclock.Time }
 
-// put replaces o. An empty value is a delete, and "expired" has ended.
-func (s *story) put(o vclock.Object, value string) vclock.Object {
+// put returns the result of overwriting o. An empty value is a delete, and the value "expired" has
+// already expired.
+func (s *versionMaker) put(o vclock.Object, value string) vclock.Object {
 	s.time += 10
 	w := vclock.Write{Context: o.Context(), RequestID: vclock.NewRequestID(), Time: s.time, Deleted: value == "", Value: []byte(value)}
 	if value == "expired" {
@@ -32,8 +33,8 @@ func merged(objects ...vclock.Object) (m vclock.Object) {
 	return m
 }
 
-// shown has "-" for a tombstone.
-func shown(o vclock.Object) string {
+// formatValues returns the sorted values that a read would return, with "-" for a tombstone.
+func formatValues(o vclock.Object) string {
 	var values []string
 	for _, s := range o.At(now).Shown() {
 		values = append(values, max(string(s.Value), "-"))
@@ -43,7 +44,7 @@ func shown(o vclock.Object) string {
 }
 
 func TestDecide(t *testing.T) {
-	var s story
+	var s versionMaker
 	var none vclock.Object
 	a, other := s.put(none, "a"), s.put(none, "x")
 	b, tomb, expired := s.put(a, "b"), s.put(a, ""), s.put(none, "expired")
@@ -81,14 +82,14 @@ func TestDecide(t *testing.T) {
 		{"deleted", "foreign reaped", a, tomb, Deleted, "-"},
 	} {
 		has := func(flag string) bool { return strings.Contains(c.flags, flag) }
-		j := judge{revive: has("revive"), foreign: has("foreign"), then: 1 << 40, reap: 1 << 40, now: now, run: rand.Uint64}
+		j := restorePolicy{revive: has("revive"), foreign: has("foreign"), backupEpoch: 1 << 40, currentEpoch: 1 << 40, now: now, randomID: rand.Uint64}
 		if has("reaped") {
-			j.reap++
+			j.currentEpoch++
 		}
 		o, outcome := j.decide(c.saved, c.present, has("lossy"))
 		after := merged(c.present, o)
-		if outcome != c.outcome || shown(after) != c.shown || !o.Missing() && !o.Equal(after) {
-			t.Errorf("%s (%s): %s %q, sent %v; want %s %q and the join", c.name, c.flags, outcome, shown(after), o, c.outcome, c.shown)
+		if outcome != c.outcome || formatValues(after) != c.shown || !o.Missing() && !o.Equal(after) {
+			t.Errorf("%s (%s): %s %q, sent %v; want %s %q and the join", c.name, c.flags, outcome, formatValues(after), o, c.outcome, c.shown)
 		}
 		if again, _ := j.decide(c.saved, after, has("lossy")); !merged(after, again).Equal(after) {
 			t.Errorf("%s (%s): the second restore changes something", c.name, c.flags)
@@ -96,22 +97,22 @@ func TestDecide(t *testing.T) {
 	}
 }
 
-func TestRevivedValuesMeetOtherCopies(t *testing.T) {
-	var s story
+func TestRevivedValuesMergeWithOtherReplicas(t *testing.T) {
+	var s versionMaker
 	a := s.put(vclock.Object{}, "a")
 	tomb := s.put(a, "")
-	for _, present := range []vclock.Object{tomb, {}} {
-		j := judge{revive: true, reap: 1, now: now, stamp: s.time, run: rand.Uint64}
-		one, _ := j.decide(a, present, true)
-		two, _ := j.decide(a, present, true)
-		if m := merged(one, two, tomb, a); shown(m) != "a" || !m.Lives(now, true) {
+	for _, current := range []vclock.Object{tomb, {}} {
+		j := restorePolicy{revive: true, currentEpoch: 1, now: now, stamp: s.time, randomID: rand.Uint64}
+		one, _ := j.decide(a, current, true)
+		two, _ := j.decide(a, current, true)
+		if m := merged(one, two, tomb, a); formatValues(m) != "a" || !m.Lives(now, true) {
 			t.Errorf("two restores, the tombstone and the old value make %v", m)
 		}
-		if last, _ := merged(one, s.put(present, "new")).Winner(); string(last.Value) != "new" {
+		if last, _ := merged(one, s.put(current, "new")).Winner(); string(last.Value) != "new" {
 			t.Errorf("a client's write has lost against %v", last)
 		}
-		j.reap++
-		if three, _ := j.decide(a, vclock.Object{}, false); shown(merged(three, s.put(one, ""))) != "a" {
+		j.currentEpoch++
+		if three, _ := j.decide(a, vclock.Object{}, false); formatValues(merged(three, s.put(one, ""))) != "a" {
 			t.Error("the tombstone of a revived value has replaced the next one")
 		}
 	}

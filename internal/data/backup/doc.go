@@ -1,16 +1,22 @@
-// Package backup is a node's part in backups and restores. Package archive has the files, and package job the command's part.
+// Package backup implements the server side of backup and restore. [Service.Page] reads one page of
+// a partition from its replicas, and [Service.Restore] merges one page into the cluster. Package
+// archive defines the format of pages and files, and package backupjob drives these calls for the
+// command line.
 //
-// Both go page by page, and a node remembers nothing between two pages. So each request may be repeated, at any node and
-// under another ring.
+// A node keeps no state between pages, so a client may retry any request on any node, even after
+// the ring has changed.
 //
-// # Promises
+// # Guarantees
 //
-//   - A page has each object of its range that a write quorum acknowledged before, or a later version of it, by the rule
-//     of package listing: it merges the owners and the hints of all members that respond. If fewer than half of the
-//     owners respond, there is an error and no page (survey.go). With [Query.Partial] there is a page that names its gap.
-//   - A restore replaces nothing that was written since the backup. In the cluster of the backup it brings no deleted value
-//     back, unless it is told to (decide.go).
-//   - When a page is restored, a majority of the owners has it on disk. Repair takes it to the others.
+//   - A page contains each object in its range that a write quorum acknowledged before the request,
+//     or a later version of that object. Like package listing, it merges the owners and the hints of
+//     all members that respond. If fewer than half of the owners respond, the request fails
+//     (survey.go). With [Query.Partial], it returns a page that reports the gap instead.
+//   - A restore overwrites nothing that was written since the backup. In the cluster that the backup
+//     came from, it resurrects no deleted value unless [Options.Revive] is set (decide.go).
+//   - After a page is restored, a majority of the owners has stored it durably. Anti-entropy copies
+//     it to the other owners.
 //
-// A [Service] is safe for concurrent use, and no goroutine of it outlives a call.
+// A [Service] is safe for concurrent use, and its goroutines do not outlive the call that started
+// them.
 package backup

@@ -8,9 +8,9 @@ import (
 )
 
 var (
-	standingEndpoint = readEndpoint(cluster.KindBackupStanding)
-	scanEndpoint     = readEndpoint(cluster.KindBackupScan)
-	copiesEndpoint   = readEndpoint(cluster.KindBackupCopies)
+	stateEndpoint = readEndpoint(cluster.KindBackupStanding)
+	scanEndpoint  = readEndpoint(cluster.KindBackupScan)
+	fetchEndpoint = readEndpoint(cluster.KindBackupCopies)
 )
 
 // readEndpoint declares a request that reads one partition. It holds the grace period. Otherwise
@@ -26,5 +26,5 @@ func readEndpoint(kind cluster.Kind) rpc.RawEndpoint {
 func (s *Service) Register(server *rpc.Server) {
 	rpc.HandleAll(server, func(_ context.Context, _ string, kind cluster.Kind, payload []byte) ([]byte, error) {
 		return s.Serve(kind, payload)
-	}, standingEndpoint, scanEndpoint, copiesEndpoint)
+	}, stateEndpoint, scanEndpoint, fetchEndpoint)
 }

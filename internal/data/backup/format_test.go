@@ -12,9 +12,9 @@ func TestJSONFormats(t *testing.T) { formattest.Check(t, jsonFormats) }
 var jsonFormats = []formattest.Case{
 	{
 		Name: "replica state response",
-		Value: standing{
-			Unfit: "unfit", Hinted: []string{"hinted"}, Sums: map[int]uint64{1: 2},
-			Loss: "loss",
+		Value: replicaState{
+			Refusal: "unfit", HintOwners: []string{"hinted"}, RootHashes: map[int]uint64{1: 2},
+			DataLoss: "loss",
 		},
 		JSON: `{
 				"unfit": "unfit", "hinted": ["hinted"], "sums": {"1": 2}, "loss": "loss"

@@ -13,16 +13,19 @@ import (
 	"cartwheel/vclock"
 )
 
-// Query names a page.
+// Query selects one page of a backup.
 type Query struct {
 	Partition uint16
-	Bucket    string // the name of its empty key, with which all of its names begin; "": all buckets
-	After     string // Next of the page before
-	Unless    string // if the partition has this digest, the page has no objects
-	Partial   bool   // if too few owners can be read, or after data loss, return what can be read and a gap instead of an error
+	Bucket    string // name prefix of one bucket (the name of its empty key); "" means all buckets
+	After     string // Header.Next of the previous page
+	Unless    string // if the partition still has this digest, the page contains no objects
+	// Partial makes Page return the readable objects and a gap, instead of an error, if too few
+	// owners can be read or the cluster has reported data loss.
+	Partial bool
 }
 
-// Begin returns an archive without objects: the header of a backup that begins now.
+// Begin returns an archive without objects, whose header describes a backup that starts now. bucket
+// has the same meaning as Query.Bucket.
 func (s *Service) Begin(bucket string) ([]byte, error) {
 	v := s.cfg.View()
 	if v == nil {
@@ -37,12 +40,13 @@ func (s *Service) Begin(bucket string) ([]byte, error) {
 	})
 }
 
-// Page returns an archive with the next objects of a partition.
+// Page returns an archive with the next objects of a partition, merged from its owners and hints.
+// If Header.Next is not empty, more pages follow.
 func (s *Service) Page(ctx context.Context, q Query) ([]byte, error) {
-	if err := s.making.take(ctx); err != nil {
+	if err := s.pageSem.acquire(ctx); err != nil {
 		return nil, err
 	}
-	defer s.making.give()
+	defer s.pageSem.release()
 	v := s.cfg.View()
 	if v == nil {
 		return nil, errNoRing
@@ -50,49 +54,52 @@ func (s *Service) Page(ctx context.Context, q Query) ([]byte, error) {
 	if int(q.Partition) >= v.Ring.Partitions() {
 		return nil, fmt.Errorf("%w: the partition must be between 0 and %d", ErrRequest, v.Ring.Partitions()-1)
 	}
-	levels := v.Levels
+	nVals := v.Levels
 	if q.Bucket != "" {
-		levels = []int{v.N(q.Bucket)}
+		nVals = []int{v.N(q.Bucket)}
 	}
-	// Before the objects: a value that is read now may be deleted and reaped before the page is made.
-	reap := s.cfg.ReapNumber(q.Partition)
-	told := s.survey(ctx, v, q.Partition)
-	loss := told.dataLoss()
+	// Read the reap epoch before the objects, because a value may be deleted and reaped between
+	// being read and the end of this request.
+	reapEpoch := s.cfg.ReapEpoch(q.Partition)
+	sv := s.surveyPartition(ctx, v, q.Partition)
+	loss := sv.checkDataLoss()
 	if loss != nil && !q.Partial {
 		return nil, loss
 	}
-	scan := question{partition: q.Partition, bucket: q.Bucket, after: q.After}
-	hints := s.readHints(ctx, told, scan)
-	s.refreshSums(ctx, told, slices.Max(levels))
-	for { // each round excludes a member
-		members, sums, shortfall := told.sources(levels)
+	scan := peerRequest{partition: q.Partition, bucket: q.Bucket, after: q.After}
+	hints := s.readHints(ctx, sv, scan)
+	s.refreshRootHashes(ctx, sv, slices.Max(nVals))
+	for { // Each retry excludes at least one member.
+		members, hashes, shortfall := sv.chooseSources(nVals)
 		h := archive.Header{Cluster: v.Ring.Realm(), Bucket: []byte(q.Bucket)}
 		if shortfall != "" {
-			// If the request has run out of time, the owners may be readable at the next attempt.
+			// If the request has timed out, do not report a gap, because the owners may be readable
+			// on the next attempt.
 			if !q.Partial || ctx.Err() != nil {
-				return nil, told.tooFewOwners(shortfall)
+				return nil, sv.tooFewOwnersError(shortfall)
 			}
 			h.Gaps = []archive.Gap{{Partition: int(q.Partition), Reason: "too few owners could be read for buckets with " + shortfall}}
 		} else if loss != nil {
 			h.Gaps = []archive.Gap{{Partition: int(q.Partition), Reason: "the cluster had a data loss report that was not acknowledged"}}
 		}
-		// The sums do not cover hints, so a page with hints has no digest.
-		if len(sums) == len(levels) && len(hints) == 0 && loss == nil {
-			// With the reap number, since the sums are as before once a new key is deleted and reaped.
-			sum := sha256.Sum256(fmt.Appendf(nil, "%s %d %q %d %v %v", h.Cluster, q.Partition, q.Bucket, reap, levels, sums))
+		// The root hashes do not cover hints, so a page with hints has no digest.
+		if len(hashes) == len(nVals) && len(hints) == 0 && loss == nil {
+			// The digest includes the reap epoch, because the hashes return to their old values
+			// once a new key has been deleted and reaped.
+			sum := sha256.Sum256(fmt.Appendf(nil, "%s %d %q %d %v %v", h.Cluster, q.Partition, q.Bucket, reapEpoch, nVals, hashes))
 			if h.Digest = hex.EncodeToString(sum[:16]); h.Digest == q.Unless {
 				return archive.Encode(h)
 			}
 		}
-		pages, errs := askAll(ctx, s, v, members, scanEndpoint, scan, decodeScanned)
-		if told.exclude(errs) {
+		pages, errs := callMembers(ctx, s, v, members, scanEndpoint, scan, decodeScanResult)
+		if sv.excludeFailed(errs) {
 			continue
 		}
 		batch, next := mergePages(append(pages, hints...))
 		if h.Next = []byte(next); len(batch.Entries) == 0 {
 			return archive.Encode(h)
 		}
-		block, err := s.codec.Pack(&batch, reap)
+		block, err := s.codec.Pack(&batch, reapEpoch)
 		if err != nil {
 			return nil, err
 		}
@@ -100,8 +107,10 @@ func (s *Service) Page(ctx context.Context, q Query) ([]byte, error) {
 	}
 }
 
-// mergePages merges the copies of several members, as far as all of them have read.
-func mergePages(pages []scanned) (batch archive.Batch, next string) {
+// mergePages merges the scan results of several members into one batch, up to the last name that
+// all of them have reached. next is the name after which the following page starts, or "" at the
+// end of the partition.
+func mergePages(pages []scanResult) (batch archive.Batch, next string) {
 	var all []archive.Entry
 	for _, p := range pages {
 		all = append(all, p.entries...)

@@ -19,23 +19,23 @@ import (
 	"cartwheel/vclock"
 )
 
-// Options steer a restore.
+// Options configures a restore.
 type Options struct {
-	Bucket string // as in [Query]
-	Revive bool   // keys that are deleted now are written anew
-	DryRun bool   // nothing is stored
-	Fast   bool   // the pace of repair does not hold
+	Bucket string // restore only this bucket; same format as [Query.Bucket]
+	Revive bool   // write keys again that have been deleted since the backup
+	DryRun bool   // report the outcome without storing anything
+	Fast   bool   // bypass the repair throttle
 }
 
-// Report says what the restore of a page did, or would do.
+// Report describes the effect of restoring a page, or the expected effect in a dry run.
 type Report struct {
 	Foreign    bool                 `json:"other_cluster"`
 	Counts     map[Outcome]int64    `json:"counts"`
-	Keys       map[Outcome][]string `json:"keys,omitempty"` // as paths of the HTTP interface
+	Keys       map[Outcome][]string `json:"keys,omitempty"` // keys as paths of the HTTP API
 	Properties []string             `json:"properties,omitempty"`
 }
 
-func (r *Report) add(name string, o Outcome) {
+func (r *Report) addOutcome(name string, o Outcome) {
 	if r.Counts[o]++; o == Restored || o == Unchanged {
 		return
 	}
@@ -55,34 +55,34 @@ func pathOf(name string) string {
 	return path
 }
 
-// stepWithin bounds a step, and so the time for which reaping is held.
-const stepWithin = 30 * time.Second
+// stepTimeout bounds one call of restoreStep, and thus the time for which it delays reaping.
+const stepTimeout = 30 * time.Second
 
-// restore is the restore of one page.
-type restore struct {
+// pageRestore holds the state of one call of Restore.
+type pageRestore struct {
 	*Service
 	Options
 	report Report
 }
 
-// Restore restores an archive of one block at most: first its properties, then its objects. After an error some of the objects
-// may be stored, and the call can be repeated.
+// Restore restores an archive with at most one block: first its bucket properties, and then its
+// objects. After an error, some objects may already be stored, and the call can safely be retried.
 func (s *Service) Restore(ctx context.Context, page []byte, o Options) (Report, error) {
 	v := s.cfg.View()
 	if v == nil {
 		return Report{}, errNoRing
 	}
-	if err := s.restoring.take(ctx); err != nil {
+	if err := s.restoreSem.acquire(ctx); err != nil {
 		return Report{}, err
 	}
-	defer s.restoring.give()
+	defer s.restoreSem.release()
 	h, blocks, err := archive.ReadPage(bytes.NewReader(page))
 	if err != nil {
 		return Report{}, fmt.Errorf("%w: %w", ErrRequest, err)
 	}
 	var entries []archive.Entry
 	if len(blocks) > 0 {
-		release, err := s.admit(ctx, blocks[0])
+		release, err := s.admitBlock(ctx, blocks[0])
 		if err != nil {
 			return Report{}, err
 		}
@@ -94,18 +94,19 @@ func (s *Service) Restore(ctx context.Context, page []byte, o Options) (Report, 
 	if o.Bucket = cmp.Or(o.Bucket, string(h.Bucket)); len(h.Bucket) > 0 && o.Bucket != string(h.Bucket) {
 		return Report{}, fmt.Errorf("%w: the backup contains a different bucket", ErrRequest)
 	}
-	r := restore{s, o, Report{Foreign: h.Cluster != v.Ring.Realm(), Counts: map[Outcome]int64{}, Keys: map[Outcome][]string{}}}
+	r := pageRestore{s, o, Report{Foreign: h.Cluster != v.Ring.Realm(), Counts: map[Outcome]int64{}, Keys: map[Outcome][]string{}}}
 	if len(h.Properties) > 0 {
 		if r.report.Properties, err = s.cfg.Properties.Restore(ctx, h.Properties, o); err != nil {
 			return Report{}, fmt.Errorf("restore the bucket properties: %w", err)
 		}
 	}
 	entries = slices.DeleteFunc(entries, func(e archive.Entry) bool { return !strings.HasPrefix(e.Name, o.Bucket) })
-	// This cluster may have other partitions than that of the backup.
+	// This cluster may have a different number of partitions than the backup.
 	slices.SortStableFunc(entries, func(a, b archive.Entry) int {
 		return cmp.Compare(v.Ring.Partition(a.Name), v.Ring.Partition(b.Name))
 	})
-	// Waits lie between the steps, where they do not hold reaping. The first one stops a restore while copying is paused.
+	// Throttle between the steps, where waiting does not delay reaping. The wait before the first
+	// step blocks a restore while repair is paused.
 	for owed := min(1, len(entries)); owed > 0; {
 		if !o.Fast && !o.DryRun {
 			if err := s.cfg.Wait(ctx, owed); err != nil {
@@ -115,7 +116,7 @@ func (s *Service) Restore(ctx context.Context, page []byte, o Options) (Report, 
 		if len(entries) == 0 {
 			break
 		}
-		done, cost, err := r.step(ctx, entries, blocks[0].Reap)
+		done, cost, err := r.restoreStep(ctx, entries, blocks[0].ReapEpoch)
 		if err != nil {
 			return Report{}, err
 		}
@@ -124,22 +125,26 @@ func (s *Service) Restore(ctx context.Context, page []byte, o Options) (Report, 
 	return r.report, nil
 }
 
-// admit refuses a block that is too large for this node, and lets large blocks through one at a time. A small page can
-// unpack to a large block, so the limits on request bodies do not protect the node's memory.
-func (s *Service) admit(ctx context.Context, b archive.Block) (release func(), err error) {
+// admitBlock rejects a block that is too large for this node, and admits only one large block at a
+// time. A small page can decompress to a large block, so the limit on request bodies does not
+// protect the node's memory. After a nil error, the caller must call release.
+func (s *Service) admitBlock(ctx context.Context, b archive.Block) (release func(), err error) {
 	switch size := b.UnpackedBytes(); {
-	case size <= archive.OrdinaryBytes, size > archive.MaxBytes: // Unpack refuses the second case without allocating.
+	case size <= archive.OrdinaryBytes, size > archive.MaxBytes: // Unpack rejects the second case without allocating.
 		return func() {}, nil
 	case size > uint64(s.cfg.MaxBlockBytes):
 		return nil, fmt.Errorf("%w: a block of the backup unpacks to %d MiB, but this node's limit is %d MiB; "+
 			"restore through a node with a --memory of at least 1GiB", ErrRequest, (size-1)>>20+1, s.cfg.MaxBlockBytes>>20)
 	}
-	return s.restoringLarge.give, s.restoringLarge.take(ctx)
+	return s.largeBlockSem.release, s.largeBlockSem.acquire(ctx)
 }
 
-// step reads, decides and merges the first entries, at least one. cost is what it has sent, as repair counts it.
-func (r *restore) step(ctx context.Context, entries []archive.Entry, then uint64) (done, cost int, err error) {
-	ctx, cancel := context.WithTimeout(ctx, stepWithin)
+// restoreStep restores some leading entries that have the same partition and n_val. It reads their
+// replicas, decides each key's outcome, and sends the results to the owners. done is the number of
+// entries that it has handled, at least one. cost is the amount of data sent, in the units of the
+// repair throttle.
+func (r *pageRestore) restoreStep(ctx context.Context, entries []archive.Entry, backupEpoch uint64) (done, cost int, err error) {
+	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	release := r.cfg.HoldReaping()
 	defer release()
@@ -148,79 +153,85 @@ func (r *restore) step(ctx context.Context, entries []archive.Entry, then uint64
 	if i := slices.IndexFunc(entries, func(e archive.Entry) bool { return v.Ring.Partition(e.Name) != p || v.N(e.Name) != n }); i > 0 {
 		entries = entries[:i]
 	}
-	j := judge{revive: r.Revive, foreign: r.report.Foreign, then: then, now: time.Now(), stamp: r.clock.Now(0), run: rand.Uint64}
-	told := r.survey(ctx, v, p)
-	// Undelivered hints merge with the restored objects later. Only a revived value could win against them.
+	policy := restorePolicy{revive: r.Revive, foreign: r.report.Foreign, backupEpoch: backupEpoch, now: time.Now(), stamp: r.clock.Now(0), randomID: rand.Uint64}
+	sv := r.surveyPartition(ctx, v, p)
+	// Undelivered hints can be ignored, because they merge with the restored objects later. Only a
+	// revived value could wrongly supersede them.
 	if !r.Revive {
-		clear(told.unreadHints)
+		clear(sv.unreadHints)
 	}
-	copies, done, err := r.read(ctx, told, n, entries)
+	replicas, done, err := r.fetchReplicas(ctx, sv, n, entries)
 	if err != nil {
 		return 0, 0, err
 	}
-	// After the copies: if a tombstone was missing from them, the number has risen by now.
-	j.reap = r.cfg.ReapNumber(p)
-	items, holders := make([][]cluster.Item, len(copies)), v.Ring.Holders(p, n)
+	// Read the reap epoch after the replicas. If a tombstone was missing from them because it was
+	// reaped, the epoch has increased by now.
+	policy.currentEpoch = r.cfg.ReapEpoch(p)
+	items, holders := make([][]cluster.Item, len(replicas)), v.Ring.Holders(p, n)
 	for i, e := range entries[:done] {
-		var present vclock.Object
-		for _, list := range copies {
+		var current vclock.Object
+		for _, list := range replicas {
 			if list != nil {
-				present, _ = vclock.MergeOrLater(present, list[i])
+				current, _ = vclock.MergeOrLater(current, list[i])
 			}
 		}
-		o, outcome := j.decide(e.Object, present, r.cfg.Properties.Lossy(e.Name))
-		if r.report.add(e.Name, outcome); o.Missing() || r.DryRun {
+		o, outcome := policy.decide(e.Object, current, r.cfg.Properties.Lossy(e.Name))
+		if r.report.addOutcome(e.Name, outcome); o.Missing() || r.DryRun {
 			continue
 		}
-		// Also if nothing changes: an earlier try may have reached one owner only.
+		// Send even if the merged object is unchanged, because an earlier attempt may have reached
+		// only one owner.
 		for _, m := range holders {
-			if copies[m] == nil || !copies[m][i].Equal(o) {
+			if replicas[m] == nil || !replicas[m][i].Equal(o) {
 				items[m] = append(items[m], cluster.Item{Partition: p, N: n, Name: e.Name, Object: o})
 				cost += max(1, o.Size()>>12)
 			}
 		}
 	}
 	if cost > 0 {
-		err = r.send(ctx, told, n, items)
+		err = r.sendToOwners(ctx, sv, n, items)
 	}
 	return done, cost, err
 }
 
-// read returns by member the copies of the first count entries, nil for members that were not read.
-func (r *restore) read(ctx context.Context, told *survey, n int, entries []archive.Entry) (copies [][]vclock.Object, count int, err error) {
-	q := question{partition: told.partition}
+// fetchReplicas fetches the entries' current objects from all readable owners. replicas is indexed
+// by member, and is nil for members that were not read. Responses are limited in size, so only the
+// first count entries have been fetched from every owner.
+func (r *pageRestore) fetchReplicas(ctx context.Context, sv *survey, n int, entries []archive.Entry) (replicas [][]vclock.Object, count int, err error) {
+	q := peerRequest{partition: sv.partition}
 	for _, e := range entries {
-		q.versions = append(q.versions, version{e.Name, e.Object.Digest()})
+		q.versions = append(q.versions, objectVersion{e.Name, e.Object.Digest()})
 	}
-	decode := func(b []byte) ([]vclock.Object, error) { return decodeCopies(b, entries) }
-	for { // each round excludes a member
-		able, err := told.able(n)
+	decode := func(b []byte) ([]vclock.Object, error) { return decodeFetchResponse(b, entries) }
+	for { // Each retry excludes at least one member.
+		owners, err := sv.requireReadableOwners(n)
 		if err != nil {
 			return nil, 0, err
 		}
-		copies, errs := askAll(ctx, r.Service, told.v, able, copiesEndpoint, q, decode)
-		if told.exclude(errs) {
+		replicas, errs := callMembers(ctx, r.Service, sv.view, owners, fetchEndpoint, q, decode)
+		if sv.excludeFailed(errs) {
 			continue
 		}
 		count = len(entries)
-		for _, m := range able {
-			count = min(count, len(copies[m]))
+		for _, m := range owners {
+			count = min(count, len(replicas[m]))
 		}
-		return copies, count, nil
+		return replicas, count, nil
 	}
 }
 
-// send gives each member its items. A majority of the owners must take them, and while owners change one of the next owners too.
-func (r *restore) send(ctx context.Context, told *survey, n int, items [][]cluster.Item) error {
-	v, p, sender := told.v, told.partition, r.cfg.Paced
+// sendToOwners sends each member its items. It fails unless a majority of the owners has stored
+// them. During a membership change, it requires a majority of both the old and the new owners.
+func (r *pageRestore) sendToOwners(ctx context.Context, sv *survey, n int, items [][]cluster.Item) error {
+	v, p, sender := sv.view, sv.partition, r.cfg.Throttled
 	if r.Fast {
-		sender = r.cfg.Fast
+		sender = r.cfg.Unthrottled
 	}
 	errs := make([]error, len(items))
 	var sending sync.WaitGroup
 	for m, list := range items {
 		if !v.Usable(m) {
-			errs[m] = errAway
+			errs[m] = errDown
 		}
 		if len(list) == 0 {
 			continue
@@ -235,22 +246,22 @@ func (r *restore) send(ctx context.Context, told *survey, n int, items [][]clust
 		})
 	}
 	sending.Wait()
-	groups := [][]int{readers(v.Ring, p, n)}
+	groups := [][]int{readOwners(v.Ring, p, n)}
 	if also := v.Ring.Also(); also != nil {
 		groups = append(groups, also.Owners(p, n))
 	}
 	for _, owners := range groups {
-		var why []string
+		var failures []string
 		for _, m := range owners {
 			if errs[m] != nil {
-				why = append(why, fmt.Sprintf("member %s: %v", v.Ring.Members()[m].Name, errs[m]))
+				failures = append(failures, fmt.Sprintf("member %s: %v", v.Ring.Members()[m].Name, errs[m]))
 			}
 		}
-		if 2*len(why) >= len(owners) {
-			return fmt.Errorf("too few owners of partition %d have stored the objects: %s", p, strings.Join(why, "; "))
+		if 2*len(failures) >= len(owners) {
+			return fmt.Errorf("too few owners of partition %d have stored the objects: %s", p, strings.Join(failures, "; "))
 		}
 	}
-	// New owners may have copied the partition before the items came.
+	// New owners may have copied the partition before the items arrived.
 	if now := r.cfg.View(); now.Ring.Version() != v.Ring.Version() || now.Placement != v.Placement {
 		return errors.New("the owners changed while objects were being restored")
 	}

@@ -14,7 +14,7 @@ import (
 	"cartwheel/internal/data/backup/archive"
 )
 
-// blockOf returns the beginning of a block that declares its unpacked size.
+// blockOf returns a block that consists only of a zstd header with the given uncompressed size.
 func blockOf(size uint32) archive.Block {
 	return archive.Block{Count: 1, Packed: binary.LittleEndian.AppendUint32([]byte("\x28\xb5\x2f\xfd\xa0"), size)}
 }
@@ -37,20 +37,20 @@ func TestBlockTooLargeForTheNodeIsRefused(t *testing.T) {
 func TestLargeBlocksAreRestoredOneAtATime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := New(Config{MaxBlockBytes: archive.MaxBytes})
-		release, err := s.admit(t.Context(), blockOf(100<<20))
+		release, err := s.admitBlock(t.Context(), blockOf(100<<20))
 		if err != nil {
 			t.Fatal(err)
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
-		if _, err := s.admit(ctx, blockOf(2<<20)); err != nil {
+		if _, err := s.admitBlock(ctx, blockOf(2<<20)); err != nil {
 			t.Errorf("an ordinary block waited: %v", err)
 		}
-		if _, err := s.admit(ctx, blockOf(100<<20)); err == nil {
+		if _, err := s.admitBlock(ctx, blockOf(100<<20)); err == nil {
 			t.Error("a second large block did not wait")
 		}
 		release()
-		if _, err := s.admit(t.Context(), blockOf(100<<20)); err != nil {
+		if _, err := s.admitBlock(t.Context(), blockOf(100<<20)); err != nil {
 			t.Error(err)
 		}
 	})

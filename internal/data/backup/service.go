@@ -13,98 +13,114 @@ import (
 	"cartwheel/vclock"
 )
 
-// ErrRequest is wrapped by the errors of requests that would fail again. All other errors may pass.
+// ErrRequest is wrapped by the errors of requests that must not be retried. All other errors may be
+// temporary.
 var ErrRequest = errors.New("the request was rejected")
 
-// ErrDataLoss is wrapped by the error of a page while the cluster has data loss that is not acknowledged.
-// A backup that succeeded would let a rotation delete the older backups, which still have the lost data.
+// ErrDataLoss is wrapped by the error of Page while the cluster has unacknowledged data loss. A
+// successful backup would let a rotation delete the older backups, which still have the lost data.
 var ErrDataLoss = errors.New("the cluster has lost data")
 
 var errNoRing = errors.New("this node has not joined a cluster yet")
 
-// A Visitor receives records in the order of their names, and returns false to end the scan. The
+// A Visitor receives records in the order of their names, and returns false to stop the scan. The
 // error is not nil if the record is corrupt.
 type Visitor = func(name string, o vclock.Object, err error) bool
 
-// Store has this node's own copies.
+// Store gives access to the local replicas.
 type Store interface {
 	Get(partition uint16, name string) (vclock.Object, error)
-	Scan(partition uint16, after string, began func(), visit Visitor) error
+	Scan(partition uint16, after string, started func(), visit Visitor) error
 }
 
-// Properties are those of buckets and types.
+// Properties gives access to the properties of buckets and bucket types.
 type Properties interface {
 	Encode() ([]byte, error)
-	// Lossy reports whether the last write wins in the bucket of a name.
+	// Lossy reports whether an object's name belongs to a last-write-wins bucket.
 	Lossy(name string) bool
-	// Restore sets what a document of Encode has and the cluster lacks, and returns a sentence for each bucket or type.
+	// Restore applies those properties in a document from Encode that the cluster lacks. It returns
+	// a message for each bucket or type that it changes.
 	Restore(ctx context.Context, document []byte, o Options) ([]string, error)
 }
 
-// Config connects a Service. All fields are required.
+// Config holds the dependencies of a Service. All fields are required.
 type Config struct {
 	MaxBlockBytes int64 // the largest unpacked block that this node restores; see [BlockLimit]
 
-	ErrCorrupt error // what an error of Store wraps if a record is corrupt
+	ErrCorrupt error // wrapped by the errors of Store for a corrupt record
 
-	View       func() *cluster.View // nil before the ring is known
-	Call       cluster.Call         // answered by [Service.Serve], also that of this node
+	View       func() *cluster.View // returns nil before the ring is known
+	Call       cluster.Call         // calls [Service.Serve] on any member, including this node
 	Store      Store
 	Properties Properties
 
-	Sum    func(partition uint16, n int) (sum uint64, ok bool) // of this node's tree
-	Unsure func(partition uint16) bool                         // this node may lack acknowledged objects
-	Hinted func(partition uint16) ([]string, error)            // the members for which this node keeps hints
+	// RootHash returns the root hash of the local Merkle tree for a partition and an n_val, if it
+	// is known.
+	RootHash func(partition uint16, n int) (sum uint64, ok bool)
+	// IsRecovering reports whether the local replica of a partition may lack acknowledged writes.
+	IsRecovering func(partition uint16) bool
+	// HintOwners returns the UUIDs of the owners for which this node stores hints in a partition.
+	HintOwners func(partition uint16) ([]string, error)
 	// ScanHints visits the hints of a partition that this node stores for an owner, starting after a
 	// name. It returns an error if the hints must not be served.
 	ScanHints func(owner string, partition uint16, after string, visit Visitor) error
 
-	// Paced and Fast send to any member, this node included. Only the first lets members ask for pauses.
-	Paced, Fast cluster.Sender
-	Wait        func(ctx context.Context, n int) error // until n more copies may be moved
-	Missed      func(member string, partition uint16)  // the member lacks something, and repair is to bring it
+	// Throttled and Unthrottled send objects to any member, including this node. Only Throttled
+	// lets the receiver slow the sender down.
+	Throttled, Unthrottled cluster.Sender
+	// Wait blocks until the repair throttle allows n more objects to be sent.
+	Wait func(ctx context.Context, n int) error
+	// Missed records that a member has missed writes to a partition, so that anti-entropy repairs
+	// it.
+	Missed func(member string, partition uint16)
 
 	// DataLoss describes data loss that no operator has acknowledged, or returns "".
 	DataLoss func() string
-	// ReapNumber rises on all members before a tombstone of the partition is dropped.
-	ReapNumber func(partition uint16) uint64
-	// HoldReaping keeps the tombstones that are written from now on, until release is called.
+	// ReapEpoch returns the reap epoch of a partition. The epoch increases on all members before
+	// any of the partition's tombstones is reaped.
+	ReapEpoch func(partition uint16) uint64
+	// HoldReaping prevents the reaping of tombstones that are written from now on, until release is
+	// called.
 	HoldReaping func() (release func())
 }
 
 const (
-	// atOnce is how many pages a node makes at once, and how many it restores. Other requests wait.
-	atOnce = 8
-	// readWithin is how long a member may take to read a page. Then the others are asked.
-	readWithin = 15 * time.Second
+	// maxConcurrentPages limits the concurrent calls of Page, and separately those of Restore.
+	// Further requests wait.
+	maxConcurrentPages = 8
+	// readTimeout is how long a member may take to respond to a scan or fetch. After that, the
+	// other owners are used.
+	readTimeout = 15 * time.Second
 )
 
-// Service makes and restores pages for this node's clients, and answers other nodes that do.
+// Service produces and restores backup pages for this node's clients, and serves the requests of
+// other nodes that do the same.
 type Service struct {
-	cfg               Config
-	codec             archive.Codec
-	clock             vclock.HybridClock
-	making, restoring turns
-	restoringLarge    turns // held for a block that exceeds archive.OrdinaryBytes
+	cfg                 Config
+	codec               archive.Codec
+	clock               vclock.HybridClock
+	pageSem, restoreSem semaphore
+	largeBlockSem       semaphore // held for a block that exceeds archive.OrdinaryBytes
 }
 
 // New returns a Service.
 func New(cfg Config) *Service {
-	return &Service{cfg: cfg, making: make(turns, atOnce), restoring: make(turns, atOnce), restoringLarge: make(turns, 1)}
+	return &Service{cfg: cfg, pageSem: make(semaphore, maxConcurrentPages), restoreSem: make(semaphore, maxConcurrentPages), largeBlockSem: make(semaphore, 1)}
 }
 
-// BlockLimit returns the size of the largest unpacked block that a node with so much memory restores. The lower bound
-// leaves room for every object that a write can create. Only the merging of replicas creates larger objects.
+// BlockLimit returns the size of the largest uncompressed block that a node with the given memory
+// budget restores. Even the minimum fits every object that a write can create. Only merging
+// replicas can create larger objects.
 func BlockLimit(memory int64) int64 {
-	if memory == 0 { // no limit is configured
+	if memory == 0 { // No limit is configured.
 		return archive.MaxBytes
 	}
 	return min(max(memory/8, 32<<20), archive.MaxBytes)
 }
 
-type turns chan struct{}
+type semaphore chan struct{}
 
-func (t turns) take(ctx context.Context) error {
+func (t semaphore) acquire(ctx context.Context) error {
 	select {
 	case t <- struct{}{}:
 		return nil
@@ -113,27 +129,30 @@ func (t turns) take(ctx context.Context) error {
 	}
 }
 
-func (t turns) give() { <-t }
+func (t semaphore) release() { <-t }
 
-// askAll puts one question to some members at once. Answers and errors are by member.
-func askAll[T any](ctx context.Context, s *Service, v *cluster.View, members []int, endpoint rpc.RawEndpoint, q question,
+// callMembers sends one request to the given members in parallel. The responses and errors are
+// indexed like the members of the ring.
+func callMembers[T any](ctx context.Context, s *Service, v *cluster.View, members []int, endpoint rpc.RawEndpoint, q peerRequest,
 	decode func([]byte) (T, error),
 ) ([]T, []error) {
-	q.ring, q.placement = v.Ring.Version(), v.Placement
+	q.ringVersion, q.placement = v.Ring.Version(), v.Placement
 	uuids := make([]string, len(members))
 	for i, m := range members {
 		uuids[i] = v.UUID(m)
 	}
-	// Decoding in the codec keeps it parallel: a response can hold a whole page of objects.
+	// The codec decodes the responses in parallel, which matters because each can hold a whole page
+	// of objects.
 	typed := rpc.Endpoint[[]byte, T]{Kind: endpoint.Kind, Request: endpoint.Request, Response: rpc.Codec[T]{Decode: decode}}
-	answers, errs := make([]T, len(v.Alive)), make([]error, len(v.Alive))
-	for i, r := range typed.Broadcast(ctx, s.cfg.Call, uuids, readWithin, q.encode()) {
-		answers[members[i]], errs[members[i]] = r.Response, r.Err
+	responses, errs := make([]T, len(v.Alive)), make([]error, len(v.Alive))
+	for i, r := range typed.Broadcast(ctx, s.cfg.Call, uuids, readTimeout, q.encode()) {
+		responses[members[i]], errs[members[i]] = r.Response, r.Err
 	}
-	return answers, errs
+	return responses, errs
 }
 
-// readers returns the owners that reads ask. While owners change, the others may lack objects. Shared, read-only.
-func readers(r *ring.Ring, partition uint16, n int) []int {
+// readOwners returns the owners that serve reads for a partition. During a membership change, the
+// other owners may lack objects. The caller must not modify the result.
+func readOwners(r *ring.Ring, partition uint16, n int) []int {
 	return r.Preference(partition)[:r.EffectiveN(n)]
 }

@@ -11,17 +11,19 @@ import (
 	"cartwheel/internal/cluster"
 )
 
-// standingWithin is how long a member may take to say how its copies stand. Then the page goes on without it.
-const standingWithin = 2 * time.Second
+// stateTimeout is how long a member may take to report the state of its replica. After that, the
+// request continues without the member.
+const stateTimeout = 2 * time.Second
 
-var errAway = errors.New("the node is down")
+var errDown = errors.New("the node is down")
 
-// A survey is what the members have said of one partition. The slices are by member.
+// A survey holds the states that the members have reported for one partition. The slices are
+// indexed like the members of the ring.
 type survey struct {
-	v         *cluster.View
+	view      *cluster.View
 	partition uint16
-	standing  []standing
-	unfit     []error // why the member is not asked for objects
+	states    []replicaState
+	excluded  []error // why the member's replica is not read, or nil
 	// unreadHints says why the hints that the member stores have not been read. It is nil if the
 	// member reported none, or if they have been read.
 	unreadHints []error
@@ -29,37 +31,39 @@ type survey struct {
 
 var errHintsPending = errors.New("hinted handoff has not finished")
 
-// survey asks all members, since any of them may keep hints.
-func (s *Service) survey(ctx context.Context, v *cluster.View, partition uint16) *survey {
+// surveyPartition collects the state of a partition from all members that are up, because any
+// member may store hints.
+func (s *Service) surveyPartition(ctx context.Context, v *cluster.View, partition uint16) *survey {
 	size := len(v.Alive)
-	told := &survey{v, partition, make([]standing, size), make([]error, size), make([]error, size)}
+	sv := &survey{v, partition, make([]replicaState, size), make([]error, size), make([]error, size)}
 	var usable []int
 	for m := range size {
 		if v.Usable(m) {
 			usable = append(usable, m)
 		} else {
-			told.unfit[m] = errAway
+			sv.excluded[m] = errDown
 		}
 	}
-	for m, st := range s.askStandings(ctx, told, usable) {
-		if told.standing[m] = st; len(st.Hinted) > 0 {
-			told.unreadHints[m] = errHintsPending
+	for m, st := range s.fetchStates(ctx, sv, usable) {
+		if sv.states[m] = st; len(st.HintOwners) > 0 {
+			sv.unreadHints[m] = errHintsPending
 		}
 	}
-	return told
+	return sv
 }
 
-// askStandings returns the standings of some members, and excludes those that cannot be read.
-func (s *Service) askStandings(ctx context.Context, told *survey, members []int) []standing {
-	ctx, cancel := context.WithTimeout(ctx, standingWithin)
+// fetchStates requests the replica states of the given members, and excludes from the survey each
+// member that fails or refuses.
+func (s *Service) fetchStates(ctx context.Context, sv *survey, members []int) []replicaState {
+	ctx, cancel := context.WithTimeout(ctx, stateTimeout)
 	defer cancel()
-	list, errs := askAll(ctx, s, told.v, members, standingEndpoint, question{partition: told.partition}, decodeStanding)
+	list, errs := callMembers(ctx, s, sv.view, members, stateEndpoint, peerRequest{partition: sv.partition}, decodeState)
 	for m, st := range list {
-		if errs[m] == nil && st.Unfit != "" {
-			errs[m] = errors.New(st.Unfit)
+		if errs[m] == nil && st.Refusal != "" {
+			errs[m] = errors.New(st.Refusal)
 		}
 	}
-	told.exclude(errs)
+	sv.excludeFailed(errs)
 	return list
 }
 
@@ -67,121 +71,121 @@ func (s *Service) askStandings(ctx context.Context, told *survey, members []int)
 //
 // Call it before the owners are read. A fallback deletes a hint only after the owner has stored it,
 // so a write that has left the hints is found at the owner afterwards.
-func (s *Service) readHints(ctx context.Context, told *survey, q question) (pages []scanned) {
+func (s *Service) readHints(ctx context.Context, sv *survey, q peerRequest) (pages []scanResult) {
 	var fallbacks []int
-	for m, st := range told.standing {
-		if len(st.Hinted) > 0 {
+	for m, st := range sv.states {
+		if len(st.HintOwners) > 0 {
 			fallbacks = append(fallbacks, m)
 		}
 	}
 	q.hints = true
-	responses, errs := askAll(ctx, s, told.v, fallbacks, scanEndpoint, q, decodeScanned)
+	responses, errs := callMembers(ctx, s, sv.view, fallbacks, scanEndpoint, q, decodeScanResult)
 	for _, m := range fallbacks {
-		if told.unreadHints[m] = errs[m]; errs[m] == nil && (len(responses[m].entries) > 0 || responses[m].next != "") {
+		if sv.unreadHints[m] = errs[m]; errs[m] == nil && (len(responses[m].entries) > 0 || responses[m].next != "") {
 			pages = append(pages, responses[m])
 		}
 	}
 	return pages
 }
 
-// refreshSums asks the owners for their sums again. The sums of the survey may have been taken
-// before a hint was delivered that its fallback no longer reported.
-func (s *Service) refreshSums(ctx context.Context, told *survey, n int) {
-	unfit := func(m int) bool { return told.unfit[m] != nil }
-	owners := slices.DeleteFunc(slices.Clone(readers(told.v.Ring, told.partition, n)), unfit)
-	for m, st := range s.askStandings(ctx, told, owners) {
-		told.standing[m].Sums = st.Sums
+// refreshRootHashes requests the owners' root hashes again. A hint may have been delivered after
+// its owner reported a hash and before its fallback reported its hints, so that the survey shows
+// neither.
+func (s *Service) refreshRootHashes(ctx context.Context, sv *survey, n int) {
+	isExcluded := func(m int) bool { return sv.excluded[m] != nil }
+	owners := slices.DeleteFunc(slices.Clone(readOwners(sv.view.Ring, sv.partition, n)), isExcluded)
+	for m, st := range s.fetchStates(ctx, sv, owners) {
+		sv.states[m].RootHashes = st.RootHashes
 	}
 }
 
-// dataLoss returns an error if a member knows of data loss. All members are asked, because gossip may
-// not have spread a report that is only a moment old.
-func (s *survey) dataLoss() error {
-	for _, st := range s.standing {
-		if st.Loss != "" {
-			return fmt.Errorf(`%w: %s; keep the older backups, and run "cartwheel data-loss" for the next steps`, ErrDataLoss, st.Loss)
+// checkDataLoss returns an error if any member has reported data loss. It uses the states of all
+// members, because gossip may not yet have spread a recent report.
+func (s *survey) checkDataLoss() error {
+	for _, st := range s.states {
+		if st.DataLoss != "" {
+			return fmt.Errorf(`%w: %s; keep the older backups, and run "cartwheel data-loss" for the next steps`, ErrDataLoss, st.DataLoss)
 		}
 	}
 	return nil
 }
 
-// exclude notes the members that have failed, and reports whether there are any.
-func (s *survey) exclude(errs []error) (some bool) {
+// excludeFailed excludes each member that has an error in errs, and reports whether there was any.
+func (s *survey) excludeFailed(errs []error) (anyFailed bool) {
 	for m, err := range errs {
 		if err != nil {
-			s.unfit[m], some = err, true
+			s.excluded[m], anyFailed = err, true
 		}
 	}
-	return some
+	return anyFailed
 }
 
-// readable returns the owners that can be read for buckets with an n_val. If they may lack an
-// acknowledged write, it also returns the reason.
+// readableOwners returns the owners that can be read for buckets with the n_val n. If together they
+// may lack an acknowledged write, shortfall gives the reason.
 //
-// The rule is that of lists: half of the owners, together with their hints, overlap every write
-// quorum. An owner with unread hints is read, but does not count.
-func (s *survey) readable(n int) (members []int, shortfall string) {
-	owners, all := readers(s.v.Ring, s.partition, n), s.v.Ring.Members()
-	var why []string
+// The rule is the same as for listings: half of the owners, together with their hints, overlap
+// every write quorum. An owner with unread hints is read, but does not count.
+func (s *survey) readableOwners(n int) (members []int, shortfall string) {
+	owners, all := readOwners(s.view.Ring, s.partition, n), s.view.Ring.Members()
+	var problems []string
 	for _, m := range owners {
-		if s.unfit[m] != nil {
-			why = append(why, fmt.Sprintf("member %s: %v", all[m].Name, s.unfit[m]))
+		if s.excluded[m] != nil {
+			problems = append(problems, fmt.Sprintf("member %s: %v", all[m].Name, s.excluded[m]))
 			continue
 		}
 		members = append(members, m)
 		for fallback, err := range s.unreadHints {
-			if err != nil && slices.Contains(s.standing[fallback].Hinted, all[m].UUID) {
-				why = append(why, fmt.Sprintf("member %s may be missing writes, because the hints for it on member %s could not be read: %v",
+			if err != nil && slices.Contains(s.states[fallback].HintOwners, all[m].UUID) {
+				problems = append(problems, fmt.Sprintf("member %s may be missing writes, because the hints for it on member %s could not be read: %v",
 					all[m].Name, all[fallback].Name, err))
 				break
 			}
 		}
 	}
-	if len(owners)-len(why) >= (len(owners)+1)/2 {
+	if len(owners)-len(problems) >= (len(owners)+1)/2 {
 		return members, ""
 	}
-	slices.Sort(why) // Partitions with the same missing owners then have the same reason.
-	return members, fmt.Sprintf("n_val %d: %s", n, strings.Join(why, "; "))
+	slices.Sort(problems) // Partitions with the same missing owners then have the same reason.
+	return members, fmt.Sprintf("n_val %d: %s", n, strings.Join(problems, "; "))
 }
 
-// able returns the owners that can be read for buckets with an n_val, or an error if they may lack
-// an acknowledged write.
-func (s *survey) able(n int) ([]int, error) {
-	members, shortfall := s.readable(n)
+// requireReadableOwners is like readableOwners, but returns a shortfall as an error.
+func (s *survey) requireReadableOwners(n int) ([]int, error) {
+	members, shortfall := s.readableOwners(n)
 	if shortfall != "" {
-		return nil, s.tooFewOwners(shortfall)
+		return nil, s.tooFewOwnersError(shortfall)
 	}
 	return members, nil
 }
 
-func (s *survey) tooFewOwners(shortfall string) error {
+func (s *survey) tooFewOwnersError(shortfall string) error {
 	return fmt.Errorf("too few owners of partition %d can be read for buckets with %s", s.partition, shortfall)
 }
 
-// sources returns the members whose replicas make a page: for each n_val one owner if the sums
-// agree, and otherwise all readable owners. sums has the sums that agree. shortfall is not empty if
-// the page may lack an acknowledged write.
-func (s *survey) sources(levels []int) (members []int, sums []uint64, shortfall string) {
+// chooseSources returns the members whose replicas are merged into a page. For each n_val it
+// chooses one owner if the root hashes agree, and otherwise all readable owners. hashes contains
+// the hashes that agree. shortfall is not empty if the page may lack an acknowledged write.
+func (s *survey) chooseSources(nVals []int) (members []int, hashes []uint64, shortfall string) {
 	var shortfalls []string
-	for _, n := range levels {
-		able, short := s.readable(n)
+	for _, n := range nVals {
+		readable, short := s.readableOwners(n)
 		if short != "" {
-			members, shortfalls = append(members, able...), append(shortfalls, short)
+			members, shortfalls = append(members, readable...), append(shortfalls, short)
 			continue
 		}
-		first := s.standing[able[0]].Sums[n]
-		if slices.ContainsFunc(able, func(m int) bool { sum, ok := s.standing[m].Sums[n]; return !ok || sum != first }) {
-			members = append(members, able...)
+		first := s.states[readable[0]].RootHashes[n]
+		if slices.ContainsFunc(readable, func(m int) bool { sum, ok := s.states[m].RootHashes[n]; return !ok || sum != first }) {
+			members = append(members, readable...)
 			continue
 		}
-		switch sums = append(sums, first); {
-		case slices.ContainsFunc(able, func(m int) bool { return slices.Contains(members, m) }):
-		case slices.Contains(able, s.v.Self):
-			members = append(members, s.v.Self)
+		switch hashes = append(hashes, first); {
+		case slices.ContainsFunc(readable, func(m int) bool { return slices.Contains(members, m) }):
+		case slices.Contains(readable, s.view.Self):
+			members = append(members, s.view.Self)
 		default:
-			members = append(members, able[0])
+			members = append(members, readable[0])
 		}
 	}
 	slices.Sort(members)
-	return slices.Compact(members), sums, strings.Join(shortfalls, "; ")
+	return slices.Compact(members), hashes, strings.Join(shortfalls, "; ")
 }

@@ -11,7 +11,7 @@ import (
 	"cartwheel/vclock"
 )
 
-func written(t testing.TB, count int) (file []byte, entries []Entry) {
+func writeTestArchive(t testing.TB, count int) (file []byte, entries []Entry) {
 	var b bytes.Buffer
 	w, err := NewWriter(&b, Header{Cluster: "c"})
 	ids := vclock.NewActors(1)
@@ -38,16 +38,16 @@ func (c *Codec) readAll(file []byte) (all []Entry, err error) {
 	return all, err
 }
 
-func TestWhatIsWrittenIsRead(t *testing.T) {
-	file, want := written(t, 2*MaxEntries+1)
+func TestRoundTrip(t *testing.T) {
+	file, want := writeTestArchive(t, 2*MaxEntries+1)
 	got, err := new(Codec).readAll(file)
 	if err != nil || !slices.EqualFunc(got, want, func(a, b Entry) bool { return a.Name == b.Name && a.Object.Equal(b.Object) }) {
 		t.Errorf("read %d of %d entries, or others: %v", len(got), len(want), err)
 	}
 }
 
-func TestAllDamageIsNoticed(t *testing.T) {
-	file, _ := written(t, 3)
+func TestAnyCorruptionIsDetected(t *testing.T) {
+	file, _ := writeTestArchive(t, 3)
 	var c Codec
 	for i := range file {
 		flipped := slices.Clone(file)
@@ -63,12 +63,13 @@ func TestAllDamageIsNoticed(t *testing.T) {
 	if _, err := c.readAll(slices.Concat(file[:len(empty)-end], file[len(file)-end:])); err == nil {
 		t.Error("a missing block is not noticed")
 	}
-	if _, err := c.readAll([]byte(family + "3\n")); !strings.Contains(fmt.Sprint(err), "newer version") {
+	if _, err := c.readAll([]byte(magicPrefix + "3\n")); !strings.Contains(fmt.Sprint(err), "newer version") {
 		t.Errorf("another format: %v", err)
 	}
 }
 
-// Gaps survive in both forms, cannot be lost to damage, and are outside of what format 1 allows.
+// Gaps survive a round trip both in the header and in a 'G' frame. Corruption cannot hide them, and
+// neither form is valid in format 1.
 func TestGaps(t *testing.T) {
 	gaps := []Gap{{3, "n4 is down"}, {7, "n5 is down"}}
 	inHeader, err := Encode(Header{Cluster: "c", Gaps: gaps})
@@ -84,7 +85,7 @@ func TestGaps(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if kind, _, err := r.frame(); err != nil || kind != 'G' {
+	if kind, _, err := r.readFrame(); err != nil || kind != 'G' {
 		t.Errorf("the frame after the header is %q, %v", kind, err)
 	}
 	for _, file := range [][]byte{inHeader, atEnd.Bytes()} {
@@ -104,12 +105,12 @@ func TestGaps(t *testing.T) {
 }
 
 func FuzzRead(f *testing.F) {
-	file, entries := written(f, 2)
+	file, entries := writeTestArchive(f, 2)
 	f.Add(file)
 	f.Add((&Batch{Entries: entries}).Append(nil))
 	var c Codec
 	f.Fuzz(func(t *testing.T, b []byte) {
-		_, _ = c.readAll(b) // it must not panic
+		_, _ = c.readAll(b) // It must not panic.
 		if entries, err := DecodeEntries(b); err == nil && !bytes.Equal((&Batch{Entries: entries}).Append(nil), b) {
 			t.Error("entries have two encodings")
 		}

@@ -14,7 +14,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 )
 
-func TestOtherFormatsAreNamed(t *testing.T) {
+func TestErrorNamesOtherFileFormats(t *testing.T) {
 	for in, want := range map[string]string{
 		"":                      "not a Cartwheel backup: it is empty",
 		`{"key":"k","value":1}`: `it is JSON; use "cartwheel load"`,

@@ -15,45 +15,47 @@ import (
 	"cartwheel/internal/base/wire"
 )
 
-// ErrDamaged is wrapped by the errors about an archive that is not as it was written.
-var ErrDamaged = errors.New("the backup is corrupt")
+// ErrCorrupt is wrapped by the errors for an archive that was modified or truncated.
+var ErrCorrupt = errors.New("the backup is corrupt")
 
 const (
-	// maxHeaderBytes bounds the header and the list of gaps. It is four times the limit for the properties of all buckets.
+	// maxHeaderBytes limits the header and the list of gaps. It is four times the size limit for
+	// the properties of all buckets.
 	maxHeaderBytes = 32 << 20
 	maxPartitions  = 1 << 16
 )
 
-// Reader reads one archive. It hands out nothing before its checksum was compared.
+// Reader reads one archive. It verifies the checksum of each frame before it returns the frame's
+// contents.
 type Reader struct {
 	Header Header
 
-	r   io.Reader
-	at  int64 // bytes read
-	sum uint32
+	r      io.Reader
+	offset int64 // number of bytes read
+	crc    uint32
 }
 
-// NewReader reads an archive up to the end of its header.
+// NewReader reads and validates the archive's first line and header.
 func NewReader(from io.Reader) (*Reader, error) {
 	r := &Reader{r: from}
 	first := make([]byte, len(magic))
 	n, err := io.ReadFull(from, first)
-	first, r.at = first[:n], int64(n)
+	first, r.offset = first[:n], int64(n)
 	switch {
 	case err != nil && !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF):
 		return nil, err
-	case n > 0 && n < len(magic) && strings.HasPrefix(family, string(first[:min(n, len(family))])):
-		return nil, fmt.Errorf("%w: the data is truncated after %d bytes", ErrDamaged, n)
-	case !strings.HasPrefix(string(first), family):
-		more, _ := io.ReadAll(io.LimitReader(from, filekind.HeadBytes)) // After an error, the message is only less specific.
-		return nil, notBackup(append(first, more...))
+	case n > 0 && n < len(magic) && strings.HasPrefix(magicPrefix, string(first[:min(n, len(magicPrefix))])):
+		return nil, fmt.Errorf("%w: the data is truncated after %d bytes", ErrCorrupt, n)
+	case !strings.HasPrefix(string(first), magicPrefix):
+		more, _ := io.ReadAll(io.LimitReader(from, filekind.HeadBytes)) // A read error only makes the message less specific.
+		return nil, notBackupError(append(first, more...))
 	case first[n-1] == '\r':
-		return nil, fmt.Errorf("%w: its line endings were converted as if it were text; copy it again in binary mode", ErrDamaged)
+		return nil, fmt.Errorf("%w: its line endings were converted as if it were text; copy it again in binary mode", ErrCorrupt)
 	case string(first) != magic && string(first) != magicPartial:
 		return nil, fmt.Errorf("the backup has format %q, "+
-			"which requires a newer version of Cartwheel", strings.TrimSpace(string(first[len(family):])))
+			"which requires a newer version of Cartwheel", strings.TrimSpace(string(first[len(magicPrefix):])))
 	}
-	kind, payload, err := r.frame()
+	kind, payload, err := r.readFrame()
 	if err != nil {
 		return nil, err
 	}
@@ -63,16 +65,17 @@ func NewReader(from io.Reader) (*Reader, error) {
 		}
 	}
 	if r.Header.Cluster == "" {
-		return nil, fmt.Errorf("%w: the header is missing or has no cluster id", ErrDamaged)
+		return nil, fmt.Errorf("%w: the header is missing or has no cluster id", ErrCorrupt)
 	}
 	if string(first) != r.Header.firstLine() { // No checksum covers the first line.
-		return nil, fmt.Errorf("%w: the format version does not match the header", ErrDamaged)
+		return nil, fmt.Errorf("%w: the format version does not match the header", ErrCorrupt)
 	}
 	return r, nil
 }
 
-// notBackup returns an error that says what a file with this beginning is instead.
-func notBackup(head []byte) error {
+// notBackupError returns the error for a file that is not a backup. It guesses the actual format
+// from head, the first bytes of the file.
+func notBackupError(head []byte) error {
 	const problem = "this is not a Cartwheel backup"
 	text := bytes.TrimLeft(head, "\uFEFF \t\r\n")
 	switch kind := filekind.Detect(head); {
@@ -102,7 +105,7 @@ func decodeHeader(payload []byte) (Header, error) {
 		Gaps  partitionList[Gap]    `json:"gaps"`
 	}
 	if err := json.Unmarshal(payload, &h); err != nil {
-		return Header{}, fmt.Errorf("%w: decode the header: %w", ErrDamaged, err)
+		return Header{}, fmt.Errorf("%w: decode the header: %w", ErrCorrupt, err)
 	}
 	h.Header.Files, h.Header.Gaps = h.Files, h.Gaps
 	return h.Header, nil
@@ -111,7 +114,8 @@ func decodeHeader(payload []byte) (Header, error) {
 // partitionList is a JSON array with at most one element for each partition.
 type partitionList[T any] []T
 
-// UnmarshalJSON stops at the limit, because the elements can take much more memory than their text.
+// UnmarshalJSON stops decoding at maxPartitions, because the elements can take much more memory
+// than their JSON text.
 func (l *partitionList[T]) UnmarshalJSON(text []byte) error {
 	if text[0] != '[' {
 		return json.Unmarshal(text, (*[]T)(l))
@@ -129,24 +133,25 @@ func (l *partitionList[T]) UnmarshalJSON(text []byte) error {
 	return err
 }
 
-// Blocks gives each block to visit, which may keep it. It returns nil only if the archive was undamaged. Only then does
-// Header.Gaps have all gaps, because they can follow the blocks.
+// Blocks calls visit for each remaining block, which visit may retain. It returns nil only if the
+// whole archive is intact. Header.Gaps is complete only after that, because gaps can follow the
+// blocks.
 func (r *Reader) Blocks(visit func(Block) error) error {
 	for {
-		kind, payload, err := r.frame()
+		kind, payload, err := r.readFrame()
 		if err != nil {
 			return err
 		}
 		if kind == kindEnd {
-			return r.end()
+			return r.expectEOF()
 		}
 		if kind == kindGaps {
-			return r.gaps(payload)
+			return r.readGapsAndEnd(payload)
 		}
-		fields := wire.Read(payload, ErrDamaged)
-		b := Block{Reap: fields.Uint(math.MaxUint64), Count: int(fields.Uint(MaxEntries)), Packed: fields.Rest()}
+		fields := wire.Read(payload, ErrCorrupt)
+		b := Block{ReapEpoch: fields.Uint(math.MaxUint64), Count: int(fields.Uint(MaxEntries)), Packed: fields.Rest()}
 		if kind != kindBlock || fields.Err() != nil {
-			return fmt.Errorf("%w: the frame before byte %d is not a data block", ErrDamaged, r.at)
+			return fmt.Errorf("%w: the frame before byte %d is not a data block", ErrCorrupt, r.offset)
 		}
 		if err := visit(b); err != nil {
 			return err
@@ -154,39 +159,42 @@ func (r *Reader) Blocks(visit func(Block) error) error {
 	}
 }
 
-// Checksum returns that of the last frame that was read.
-func (r *Reader) Checksum() uint32 { return r.sum }
+// Checksum returns the checksum of the last frame that was read, which also covers all earlier
+// frames.
+func (r *Reader) Checksum() uint32 { return r.crc }
 
-// gaps adds the payload of a frame with gaps to the header, and reads the end of the archive.
-func (r *Reader) gaps(payload []byte) error {
+// readGapsAndEnd adds the gaps in a 'G' frame's payload to the header, and reads the end frame that
+// must follow.
+func (r *Reader) readGapsAndEnd(payload []byte) error {
 	var gaps partitionList[Gap]
 	if err := json.Unmarshal(payload, &gaps); err != nil {
-		return fmt.Errorf("%w: decode the list of gaps: %w", ErrDamaged, err)
+		return fmt.Errorf("%w: decode the list of gaps: %w", ErrCorrupt, err)
 	}
 	r.Header.Gaps = append(r.Header.Gaps, gaps...)
-	kind, _, err := r.frame()
+	kind, _, err := r.readFrame()
 	if err != nil {
 		return err
 	}
 	if kind != kindEnd {
-		return fmt.Errorf("%w: unexpected frame after the list of gaps, before byte %d", ErrDamaged, r.at)
+		return fmt.Errorf("%w: unexpected frame after the list of gaps, before byte %d", ErrCorrupt, r.offset)
 	}
-	return r.end()
+	return r.expectEOF()
 }
 
-func (r *Reader) end() error {
+func (r *Reader) expectEOF() error {
 	switch _, err := io.ReadFull(r.r, make([]byte, 1)); {
 	case err == nil:
-		return fmt.Errorf("%w: unexpected data after the end marker at byte %d", ErrDamaged, r.at)
+		return fmt.Errorf("%w: unexpected data after the end marker at byte %d", ErrCorrupt, r.offset)
 	case !errors.Is(err, io.EOF):
 		return err
 	}
 	return nil
 }
 
-func (r *Reader) frame() (kind byte, payload []byte, err error) {
-	began := r.at
-	head, err := r.take(5)
+// readFrame reads the next frame and verifies its checksum.
+func (r *Reader) readFrame() (kind byte, payload []byte, err error) {
+	start := r.offset
+	head, err := r.readBytes(5)
 	if err != nil {
 		return 0, nil, err
 	}
@@ -196,27 +204,28 @@ func (r *Reader) frame() (kind byte, payload []byte, err error) {
 		limit = MaxBytes
 	}
 	if length > limit {
-		return 0, nil, fmt.Errorf("%w: the frame at byte %d has a length of %d bytes, but the limit is %d MiB", ErrDamaged, began, length, limit>>20)
+		return 0, nil, fmt.Errorf("%w: the frame at byte %d has a length of %d bytes, but the limit is %d MiB", ErrCorrupt, start, length, limit>>20)
 	}
-	rest, err := r.take(int(length) + 4)
+	rest, err := r.readBytes(int(length) + 4)
 	if err != nil {
 		return 0, nil, err
 	}
-	if r.sum = checksum(checksum(r.sum, head), rest[:length]); r.sum != binary.BigEndian.Uint32(rest[length:]) {
-		return 0, nil, fmt.Errorf("%w: checksum mismatch in the frame at byte %d", ErrDamaged, began)
+	if r.crc = updateChecksum(updateChecksum(r.crc, head), rest[:length]); r.crc != binary.BigEndian.Uint32(rest[length:]) {
+		return 0, nil, fmt.Errorf("%w: checksum mismatch in the frame at byte %d", ErrCorrupt, start)
 	}
 	return head[0], rest[:length], nil
 }
 
-// take reads n bytes. Memory grows with the bytes that have come, since n may be damaged.
-func (r *Reader) take(n int) (b []byte, err error) {
+// readBytes reads exactly n bytes. It grows the buffer only as data arrives, because n may come
+// from a corrupt length field.
+func (r *Reader) readBytes(n int) (b []byte, err error) {
 	for len(b) < n {
-		more := min(n-len(b), max(len(b), 2*fullBytes))
+		more := min(n-len(b), max(len(b), 2*targetBlockBytes))
 		b = slices.Grow(b, more)
 		got, err := io.ReadFull(r.r, b[len(b):len(b)+more])
-		b, r.at = b[:len(b)+got], r.at+int64(got)
+		b, r.offset = b[:len(b)+got], r.offset+int64(got)
 		if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-			return nil, fmt.Errorf("%w: the data is truncated after %d bytes", ErrDamaged, r.at)
+			return nil, fmt.Errorf("%w: the data is truncated after %d bytes", ErrCorrupt, r.offset)
 		}
 		if err != nil {
 			return nil, err
@@ -225,7 +234,8 @@ func (r *Reader) take(n int) (b []byte, err error) {
 	return b, nil
 }
 
-// ReadPage reads a whole archive of one block at most, as it travels over HTTP.
+// ReadPage reads a page, which is a complete archive with at most one block. Backups and restores
+// transfer pages over HTTP.
 func ReadPage(from io.Reader) (h Header, blocks []Block, err error) {
 	r, err := NewReader(from)
 	if err != nil {

@@ -14,34 +14,35 @@ import (
 )
 
 const (
-	family = "cartwheel backup "
-	magic  = family + "1\n"
-	// magicPartial begins an archive whose header has gaps.
-	magicPartial = family + "2\n"
+	magicPrefix = "cartwheel backup "
+	magic       = magicPrefix + "1\n"
+	// magicPartial is the first line of an archive whose header has gaps.
+	magicPartial = magicPrefix + "2\n"
 
 	kindHeader, kindBlock, kindGaps, kindEnd = 'H', 'B', 'G', 'E'
 )
 
-// A Gap names a partition of which acknowledged writes may be missing from a backup.
+// A Gap identifies a partition for which a backup may lack acknowledged writes.
 type Gap struct {
 	Partition int    `json:"partition"`
-	Reason    string `json:"reason"` // for people: which owners could not be read, and why
+	Reason    string `json:"reason"` // explains to the user which owners could not be read, and why
 }
 
-// Header says what an archive is. Only Cluster is required.
+// Header describes an archive. Only Cluster is required.
 type Header struct {
-	Cluster    string          `json:"cluster"`              // uuid of the ring's realm; reap numbers have a meaning only there
-	Time       time.Time       `json:"time,omitzero"`        // at which the backup began
-	Partitions int             `json:"partitions,omitempty"` // of the cluster
-	Bucket     []byte          `json:"bucket,omitempty"`     // the beginning of all names, if only one bucket was saved
-	Properties json.RawMessage `json:"properties,omitempty"` // the document of package props
-	Files      []uint32        `json:"files,omitempty"`      // of a manifest: the last checksum of each partition's file
-	Digest     string          `json:"digest,omitempty"`     // of a partition: the same while its objects are; "": not known
-	Next       []byte          `json:"next,omitempty"`       // of a page: the name after which the next page begins
-	Gaps       []Gap           `json:"gaps,omitempty"`       // of a partial backup; see also [Reader.Blocks]
+	// UUID of the ring's realm, within which reap epochs are comparable
+	Cluster    string          `json:"cluster"`
+	Time       time.Time       `json:"time,omitzero"`        // when the backup started
+	Partitions int             `json:"partitions,omitempty"` // number of partitions in the cluster
+	Bucket     []byte          `json:"bucket,omitempty"`     // common prefix of all names, if only one bucket was saved
+	Properties json.RawMessage `json:"properties,omitempty"` // bucket properties, as encoded by package props
+	Files      []uint32        `json:"files,omitempty"`      // in a manifest: the final checksum of each partition's file
+	Digest     string          `json:"digest,omitempty"`     // changes whenever the partition's objects change; "" if unknown
+	Next       []byte          `json:"next,omitempty"`       // in a page: the name after which the next page starts
+	Gaps       []Gap           `json:"gaps,omitempty"`       // set in a partial backup; see also [Reader.Blocks]
 }
 
-// firstLine returns the line that begins an archive with this header.
+// firstLine returns the magic line for an archive with this header.
 func (h *Header) firstLine() string {
 	if len(h.Gaps) > 0 {
 		return magicPartial
@@ -49,19 +50,20 @@ func (h *Header) firstLine() string {
 	return magic
 }
 
-func checksum(sum uint32, b []byte) uint32 {
+func updateChecksum(sum uint32, b []byte) uint32 {
 	return crc32.Update(sum, crc32.MakeTable(crc32.Castagnoli), b)
 }
 
-// Writer writes one archive. It is not safe for concurrent use, and of no use after an error.
+// Writer writes one archive. It is not safe for concurrent use, and must not be used after an
+// error.
 type Writer struct {
-	w     io.Writer
-	sum   uint32
-	added Batch
-	codec Codec
+	w       io.Writer
+	crc     uint32
+	pending Batch
+	codec   Codec
 }
 
-// NewWriter begins an archive.
+// NewWriter writes the first line and the header of an archive.
 func NewWriter(to io.Writer, h Header) (*Writer, error) {
 	header, err := json.Marshal(h)
 	if err != nil {
@@ -71,49 +73,52 @@ func NewWriter(to io.Writer, h Header) (*Writer, error) {
 		return nil, err
 	}
 	w := &Writer{w: to}
-	return w, w.frame(kindHeader, header, nil)
+	return w, w.writeFrame(kindHeader, header, nil)
 }
 
-// Add writes an object with the reap number 0. The object must not be changed before Close.
+// Add adds an object to the current block, whose reap epoch is 0. The caller must not modify the
+// object before Close.
 func (w *Writer) Add(name string, o vclock.Object) error {
 	e := Entry{name, o}
-	if err := e.check(); err != nil {
+	if err := e.validate(); err != nil {
 		return err
 	}
-	if w.added.Add(e); w.added.Full() {
-		return w.flush()
+	if w.pending.Add(e); w.pending.Full() {
+		return w.writePending()
 	}
 	return nil
 }
 
-func (w *Writer) flush() error {
-	if len(w.added.Entries) == 0 {
+// writePending writes the entries that Add has collected as one block.
+func (w *Writer) writePending() error {
+	if len(w.pending.Entries) == 0 {
 		return nil
 	}
-	b, err := w.codec.Pack(&w.added, 0)
+	b, err := w.codec.Pack(&w.pending, 0)
 	if err != nil {
 		return err
 	}
-	w.added = Batch{}
+	w.pending = Batch{}
 	return w.AddBlocks(b)
 }
 
-// AddBlocks writes blocks as they are.
+// AddBlocks writes blocks that are already compressed.
 func (w *Writer) AddBlocks(blocks ...Block) error {
 	for _, b := range blocks {
-		if err := w.frame(kindBlock, wire.AppendUint(wire.AppendUint(nil, b.Reap), b.Count), b.Packed); err != nil {
+		if err := w.writeFrame(kindBlock, wire.AppendUint(wire.AppendUint(nil, b.ReapEpoch), b.Count), b.Packed); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// Close ends the archive, which counts as cut off until then. The caller syncs and closes its file.
+// Close writes the end frame, without which readers treat the archive as truncated. It does not
+// sync or close the underlying file.
 func (w *Writer) Close() error { return w.CloseWithGaps(nil) }
 
 // CloseWithGaps is like Close, but marks the archive as partial if there are gaps.
 func (w *Writer) CloseWithGaps(gaps []Gap) error {
-	if err := w.flush(); err != nil {
+	if err := w.writePending(); err != nil {
 		return err
 	}
 	if len(gaps) > 0 {
@@ -121,35 +126,38 @@ func (w *Writer) CloseWithGaps(gaps []Gap) error {
 		if err != nil {
 			return err
 		}
-		if err := w.frame(kindGaps, payload, nil); err != nil {
+		if err := w.writeFrame(kindGaps, payload, nil); err != nil {
 			return err
 		}
 	}
-	return w.frame(kindEnd, nil, nil)
+	return w.writeFrame(kindEnd, nil, nil)
 }
 
-// Flush writes all that was added, and returns the bytes that would end the archive here. More may be added in their place.
+// Flush writes all pending entries, and returns the end frame that would complete the archive at
+// this point. It does not write that frame, so more entries may still be added.
 func (w *Writer) Flush() (end []byte, err error) {
-	if err := w.flush(); err != nil {
+	if err := w.writePending(); err != nil {
 		return nil, err
 	}
 	var b bytes.Buffer
-	err = (&Writer{w: &b, sum: w.sum}).Close()
+	err = (&Writer{w: &b, crc: w.crc}).Close()
 	return b.Bytes(), err
 }
 
-// Checksum returns that of the last frame.
-func (w *Writer) Checksum() uint32 { return w.sum }
+// Checksum returns the checksum of the last frame that was written, which also covers all earlier
+// frames.
+func (w *Writer) Checksum() uint32 { return w.crc }
 
-// frame writes a payload of two parts, so that the large one is not copied.
-func (w *Writer) frame(kind byte, small, large []byte) error {
+// writeFrame writes a frame whose payload is small followed by large. The payload has two parts so
+// that the large part is not copied.
+func (w *Writer) writeFrame(kind byte, small, large []byte) error {
 	length := len(small) + len(large)
 	if length > MaxBytes {
 		return fmt.Errorf("a frame is limited to %d bytes, but this frame has %d", MaxBytes, length)
 	}
 	head := append(binary.BigEndian.AppendUint32([]byte{kind}, uint32(length)), small...)
-	w.sum = checksum(checksum(w.sum, head), large)
-	for _, b := range [][]byte{head, large, binary.BigEndian.AppendUint32(nil, w.sum)} {
+	w.crc = updateChecksum(updateChecksum(w.crc, head), large)
+	for _, b := range [][]byte{head, large, binary.BigEndian.AppendUint32(nil, w.crc)} {
 		if _, err := w.w.Write(b); err != nil {
 			return err
 		}
@@ -157,7 +165,7 @@ func (w *Writer) frame(kind byte, small, large []byte) error {
 	return nil
 }
 
-// Encode returns a whole archive.
+// Encode returns a complete archive with the given header and blocks.
 func Encode(h Header, blocks ...Block) ([]byte, error) {
 	var b bytes.Buffer
 	w, err := NewWriter(&b, h)
