@@ -11,11 +11,11 @@ import (
 )
 
 const (
-	maxRefused    = 100 // clients whose refusals are told apart at one time; see entry for more
-	maxFieldBytes = 512 // of what a client has written; the rest is cut off
+	maxRefusedClients = 100 // clients whose refusals are counted separately; see clientEntry
+	maxFieldBytes     = 512 // client-supplied fields are truncated to this length
 )
 
-// Event is a line of the audit log.
+// Event is one entry of the audit log.
 type Event struct {
 	Client
 	Time      time.Time
@@ -23,47 +23,52 @@ type Event struct {
 	Target    string // path and query
 	RequestID string
 	Outcome   string // "allowed", "refused" or "observed"
-	Why       string // it was not allowed
-	Status    int    // of the answer; if observed, of that which Require would have given
+	Why       string // why the request was not allowed
+	Status    int    // HTTP status; for "observed", the status that Require would have returned
 }
 
-type audit struct {
-	path                string
-	log                 *slog.Logger
-	unopened, unwritten trouble
-	opened              os.FileInfo // reopen's own
+// auditLog writes audit events to a file, or to the node's log if no file is usable.
+type auditLog struct {
+	path              string
+	log               *slog.Logger
+	openErr, writeErr lastError
+	fileInfo          os.FileInfo // identifies the open file; used only by reopen
 
-	writing sync.Mutex // guards file
-	file    *os.File
+	fileMu sync.Mutex // guards file
+	file   *os.File
 
-	counting sync.Mutex // guards refused
-	refused  map[Client]*refusals
+	refusedMu sync.Mutex // guards refused
+	refused   map[Client]*refusalCount
 }
 
-// refusals are those of a client since its last line.
-type refusals struct {
-	told  bool
-	count int
-	last  Event
+// refusalCount counts a client's refusals since its last line in the audit log.
+type refusalCount struct {
+	firstLogged bool
+	count       int
+	last        Event
 }
 
-// Acted records what an admin has done. It waits for the file, but not for the disk.
+// Acted records an admin request in the audit log. It blocks on the write, but does not sync
+// the file.
 func (g *Gate) Acted(e Event) {
-	if g.audits() {
-		g.audit.write(e.cut(), 1)
+	if g.isAuditEnabled() {
+		g.audit.writeEvent(e.truncateFields(), 1)
 	}
 }
 
-// Refused records a client's first refusal at once. Further ones share a line at each Reload, so nobody can fill the disk.
+// Refused records a refused request in the audit log. It writes a client's first refusal
+// immediately. Further refusals are summarized in one line at each Reload, so that a client cannot
+// fill the disk.
 func (g *Gate) Refused(e Event) {
-	if e = e.cut(); g.audits() && g.audit.first(e) {
-		g.audit.write(e, 1)
+	if e = e.truncateFields(); g.isAuditEnabled() && g.audit.countRefusal(e) {
+		g.audit.writeEvent(e, 1)
 	}
 }
 
-func (g *Gate) audits() bool { return g.audit.path != "" || g.policy.Load().Mode != Off }
+func (g *Gate) isAuditEnabled() bool { return g.audit.path != "" || g.policy.Load().Mode != Off }
 
-func (e Event) cut() Event {
+// truncateFields returns e with its client-supplied fields limited to maxFieldBytes.
+func (e Event) truncateFields() Event {
 	for _, text := range [...]*string{&e.Method, &e.Target, &e.RequestID} {
 		if len(*text) > maxFieldBytes {
 			*text = strings.Clone((*text)[:maxFieldBytes])
@@ -72,78 +77,85 @@ func (e Event) cut() Event {
 	return e
 }
 
-func (a *audit) first(e Event) bool {
-	a.counting.Lock()
-	defer a.counting.Unlock()
-	r := entry(a.refused, e.Client, maxRefused)
-	if !r.told {
-		r.told = true
+// countRefusal returns true for a client's first refusal, which the caller must log. It counts any
+// further refusal for flushRefusals.
+func (a *auditLog) countRefusal(e Event) bool {
+	a.refusedMu.Lock()
+	defer a.refusedMu.Unlock()
+	r := clientEntry(a.refused, e.Client, maxRefusedClients)
+	if !r.firstLogged {
+		r.firstLogged = true
 		return true
 	}
 	r.count, r.last = r.count+1, e
 	return false
 }
 
-// flush writes the last refusal of each client with their number, and forgets the clients that had none.
-func (a *audit) flush() {
-	var due []refusals
-	a.counting.Lock()
+// flushRefusals writes each client's last counted refusal together with the count. It removes the
+// clients that have had no further refusals.
+func (a *auditLog) flushRefusals() {
+	var due []refusalCount
+	a.refusedMu.Lock()
 	for c, r := range a.refused {
 		if r.count == 0 {
 			delete(a.refused, c)
 			continue
 		}
-		r.last.Client = c // which may stand for many
+		r.last.Client = c // The entry may be shared by many addresses.
 		due = append(due, *r)
 		r.count = 0
 	}
-	a.counting.Unlock()
+	a.refusedMu.Unlock()
 	for _, r := range due {
-		a.write(r.last, r.count)
+		a.writeEvent(r.last, r.count)
 	}
 }
 
-// write puts a line into the file. If that fails the node's log gets it: a full disk must not keep admins from acting.
-func (a *audit) write(e Event, count int) {
+// writeEvent appends one line to the audit file, which represents count events. If there is no file
+// or the write fails, it uses the node's log instead, because a full disk must not block admin
+// requests.
+func (a *auditLog) writeEvent(e Event, count int) {
 	line := slog.NewRecord(e.Time, slog.LevelInfo, "audit", 0)
 	line.Add("name", e.Name, "address", e.Address, "method", Redact(e.Method), "target", Redact(e.Target),
 		"outcome", e.Outcome, "why", e.Why, "status", e.Status, "count", count, "request_id", Redact(e.RequestID))
-	a.writing.Lock()
-	defer a.writing.Unlock()
+	a.fileMu.Lock()
+	defer a.fileMu.Unlock()
 	if a.file != nil {
 		err := slog.NewJSONHandler(a.file, nil).Handle(context.Background(), line)
-		if a.unwritten.set(err) {
+		if a.writeErr.update(err) {
 			a.log.Error("cannot write to the audit log; writing audit events to this log instead", "err", err)
 		}
 		if err == nil {
 			return
 		}
 	}
-	_ = a.log.Handler().Handle(context.Background(), line) // whatever the log's level; no place is left for an error
+	_ = a.log.Handler().Handle(context.Background(), line) // This bypasses the log level. An error cannot be reported anywhere.
 }
 
-// reopen opens the file by its name, which a rotation has given to a new one. If that fails the old one stays in use.
-func (a *audit) reopen() error {
+// reopenFile opens the audit file by its path again, to follow log rotation. If that fails, the
+// previous file stays in use.
+func (a *auditLog) reopenFile() error {
 	if a.path == "" {
 		return nil
 	}
 	f, err := os.OpenFile(a.path, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600)
-	if a.unopened.set(err) {
+	if a.openErr.update(err) {
 		a.log.Error("cannot open the audit log", "err", err)
 	}
 	if err != nil {
 		return fmt.Errorf("audit log: %w", err)
 	}
-	if info, err := f.Stat(); err == nil && !os.SameFile(info, a.opened) {
-		a.opened = info
-		a.unwritten.set(nil) // that was the trouble of another file
+	if info, err := f.Stat(); err == nil && !os.SameFile(info, a.fileInfo) {
+		a.fileInfo = info
+		a.writeErr.update(nil) // The write error belonged to the previous file.
 	}
-	return a.use(f)
+	return a.swapFile(f)
 }
 
-func (a *audit) use(f *os.File) (err error) {
-	a.writing.Lock()
-	defer a.writing.Unlock()
+// swapFile makes f, which may be nil, the audit file, and closes the previous file.
+func (a *auditLog) swapFile(f *os.File) (err error) {
+	a.fileMu.Lock()
+	defer a.fileMu.Unlock()
 	if a.file != nil {
 		err = a.file.Close()
 	}

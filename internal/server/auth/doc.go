@@ -1,9 +1,12 @@
-// Package auth decides who may do what.
+// Package auth implements token authentication, authorization, per-client rate limits and the audit
+// log for the HTTP API.
 //
-// A [Token] has a name, a [Role], and perhaps patterns of buckets. Only its hash is kept, in a file that [Add] and
-// [Remove] edit. [Token.Allows] is the rule, a pure function.
+// A [Token] has a name, a [Role] and optional bucket patterns. Only the hash of its secret is
+// stored, in a tokens file that [Add] and [Remove] edit. [Token.Allows] is the authorization rule,
+// and is a pure function.
 //
-// A node has one [Gate]. It follows the file, hands each request the [Policy] of that moment, limits the rate of each
-// client, and writes the audit log. The package knows nothing of routes, nor of other nodes: the node that a client
-// reaches decides alone.
+// Each node has one [Gate], which is the place to start reading. The gate reloads the tokens file,
+// gives each request the current [Policy], limits each client's request rate, and writes the audit
+// log. The package knows nothing about routes or other nodes: the node that receives a request
+// authorizes it alone.
 package auth

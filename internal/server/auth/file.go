@@ -17,30 +17,31 @@ import (
 	"cartwheel/internal/base/smallfile"
 )
 
-// FileName is the name of the tokens file in a directory of certificates.
+// FileName is the name of the tokens file in a certificate directory.
 const FileName = "tokens.yaml"
 
-// maxFileBytes is room for some 30,000 tokens. A larger file is refused.
+// maxFileBytes limits the size of a tokens file, and allows about 30,000 tokens.
 const maxFileBytes = 4 << 20
 
-// List returns the tokens in a file. An error names the file and the line.
+// List returns the tokens in a file. Errors include the path, and the line where applicable.
 func List(path string) ([]Token, error) {
-	f, err := load(path)
+	f, err := loadTokensFile(path)
 	if err != nil {
-		return nil, inFile(path, err)
+		return nil, wrapFileError(path, err)
 	}
 	return f.tokens, nil
 }
 
-// Add puts a token into a file, which it makes if there is none.
+// Add adds a token to a file, and creates the file if necessary.
 func Add(path string, t Token) error {
-	return inFile(path, edit(path, func(f *file) error {
-		if f.index(t.Name) >= 0 {
+	return wrapFileError(path, editTokensFile(path, func(f *tokensFile) error {
+		if f.indexOf(t.Name) >= 0 {
 			return fmt.Errorf("a token named %s already exists; choose another name, or remove the existing token first", t.Name)
 		}
 		var entry yaml.Node
-		f.list().Style, f.list().Content = 0, append(f.list().Content, &entry)
-		// The hash is last: a file that is cut short must not hold a valid token without its buckets.
+		f.listNode().Style, f.listNode().Content = 0, append(f.listNode().Content, &entry)
+		// The hash comes last, so that a truncated file cannot contain a valid token without its
+		// bucket restrictions.
 		return entry.Encode(struct {
 			Name    string   `yaml:"name"`
 			Role    string   `yaml:"role"`
@@ -50,26 +51,27 @@ func Add(path string, t Token) error {
 	}))
 }
 
-// Remove takes a token out of a file.
+// Remove removes the token with the given name from a file.
 func Remove(path, name string) error {
 	if _, err := List(path); err != nil {
 		return err
 	}
-	return inFile(path, edit(path, func(f *file) error {
-		i := f.index(name)
+	return wrapFileError(path, editTokensFile(path, func(f *tokensFile) error {
+		i := f.indexOf(name)
 		if i < 0 {
 			return fmt.Errorf("there is no token named %q", Redact(name))
 		}
-		f.list().Content = slices.Delete(f.list().Content, i, i+1)
+		f.listNode().Content = slices.Delete(f.listNode().Content, i, i+1)
 		return nil
 	}))
 }
 
-func (f *file) index(name string) int {
+func (f *tokensFile) indexOf(name string) int {
 	return slices.IndexFunc(f.tokens, func(t Token) bool { return t.Name == name })
 }
 
-func inFile(path string, err error) error {
+// wrapFileError prefixes err with the path of the tokens file. It returns nil if err is nil.
+func wrapFileError(path string, err error) error {
 	if err == nil {
 		return nil
 	}
@@ -79,7 +81,7 @@ func inFile(path string, err error) error {
 	return fmt.Errorf("tokens file %s: %w", Redact(path), err)
 }
 
-func read(path string) ([]byte, error) {
+func readTokensFile(path string) ([]byte, error) {
 	data, err := smallfile.Read(path, maxFileBytes)
 	if len(data) > maxFileBytes {
 		return nil, fmt.Errorf("the file is larger than %d MiB", maxFileBytes>>20)
@@ -87,16 +89,17 @@ func read(path string) ([]byte, error) {
 	return data, err
 }
 
-func load(path string) (*file, error) {
-	data, err := read(path)
+func loadTokensFile(path string) (*tokensFile, error) {
+	data, err := readTokensFile(path)
 	if err != nil {
 		return nil, err
 	}
-	return parse(data)
+	return parseTokensFile(data)
 }
 
-// edit changes a file as a whole or not at all. It locks the directory, so that no edit undoes another.
-func edit(path string, change func(*file) error) error {
+// editTokensFile applies change to a tokens file atomically, and creates the file if necessary. It
+// locks the directory, so that concurrent edits do not overwrite each other.
+func editTokensFile(path string, change func(*tokensFile) error) error {
 	if target, err := filepath.EvalSymlinks(path); err == nil {
 		path = target
 	}
@@ -108,9 +111,9 @@ func edit(path string, change func(*file) error) error {
 	if err := syscall.Flock(int(dir.Fd()), syscall.LOCK_EX); err != nil {
 		return fmt.Errorf("lock the directory: %w", err)
 	}
-	f, err := load(path)
+	f, err := loadTokensFile(path)
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, errEmpty) {
-		f, err = parse([]byte("# The tokens that may access the cluster. Every node needs this file. See \"cartwheel token --help\".\n\n[]"))
+		f, err = parseTokensFile([]byte("# The tokens that may access the cluster. Every node needs this file. See \"cartwheel token --help\".\n\n[]"))
 	}
 	if err != nil {
 		return err
@@ -125,21 +128,22 @@ func edit(path string, change func(*file) error) error {
 	if len(data) > maxFileBytes {
 		return fmt.Errorf("the change would make the file larger than %d MiB; remove unused tokens first", maxFileBytes>>20)
 	}
-	if _, err := parse(data); err != nil {
+	if _, err := parseTokensFile(data); err != nil {
 		return fmt.Errorf("the change would make the file invalid: %w", err)
 	}
-	return errors.Join(replace(path, data), dirsync.IfSupported(dir))
+	return errors.Join(replaceFile(path, data), dirsync.IfSupported(dir))
 }
 
-// replace keeps the owner and mode of a file: root edits it, and the node's user must still read it.
-func replace(path string, data []byte) error {
+// replaceFile atomically replaces a file's contents. It preserves the owner and mode, because the
+// node's user must still be able to read a file that root has edited.
+func replaceFile(path string, data []byte) error {
 	f, err := os.CreateTemp(filepath.Dir(path), ".tokens-*")
 	if err != nil {
 		return err
 	}
 	defer os.Remove(f.Name())
 	_, err = f.Write(data)
-	if old, absent := os.Stat(path); absent == nil {
+	if old, statErr := os.Stat(path); statErr == nil {
 		owner := old.Sys().(*syscall.Stat_t)
 		err = errors.Join(err, f.Chown(int(owner.Uid), int(owner.Gid)), f.Chmod(old.Mode().Perm()))
 	}

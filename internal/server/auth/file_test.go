@@ -17,7 +17,7 @@ func must(t *testing.T, err error) {
 	}
 }
 
-func added(t *testing.T, path, name string, buckets ...string) string {
+func addToken(t *testing.T, path, name string, buckets ...string) string {
 	token, secret, err := NewToken(name, Write, buckets...)
 	if err == nil {
 		err = Add(path, token)
@@ -28,7 +28,7 @@ func added(t *testing.T, path, name string, buckets ...string) string {
 	return secret
 }
 
-func content(t *testing.T, path string) string {
+func readString(t *testing.T, path string) string {
 	t.Helper()
 	b, err := os.ReadFile(path)
 	must(t, err)
@@ -54,8 +54,8 @@ func TestPatterns(t *testing.T) {
 	}
 }
 
-func TestFilesAsPeopleSaveThem(t *testing.T) {
-	clean, err := parse([]byte(shop))
+func TestParseToleratesEditorVariations(t *testing.T) {
+	clean, err := parseTokensFile([]byte(shop))
 	must(t, err)
 	var wide []byte
 	for _, r := range "\ufeff" + shop {
@@ -63,13 +63,13 @@ func TestFilesAsPeopleSaveThem(t *testing.T) {
 	}
 	for _, text := range []string{"\ufeff" + shop, string(wide), strings.ReplaceAll(shop, "\n", " \r\n"), "---\n# ours\n" + shop,
 		strings.NewReplacer("ab", "AB", "role: write", "Role: WRITE", "carts", "default/carts").Replace(shop)} {
-		if f, err := parse([]byte(text)); err != nil || Digest(f.tokens) != Digest(clean.tokens) {
+		if f, err := parseTokensFile([]byte(text)); err != nil || Digest(f.tokens) != Digest(clean.tokens) {
 			t.Errorf("%q has other tokens: %v", text, err)
 		}
 	}
 }
 
-func TestMistakesNameTheirLineAndNoSecret(t *testing.T) {
+func TestParseErrorsHaveLineAndNoSecret(t *testing.T) {
 	_, secret, err := NewToken("x", Read)
 	must(t, err)
 	for _, c := range [][3]string{
@@ -79,31 +79,31 @@ func TestMistakesNameTheirLineAndNoSecret(t *testing.T) {
 		{"  role: write\n", "", "line 1: the token has no role"}, {shop, shop + shop, "line 5"}, {shop, shop + "  name: b", "line 5"},
 		{shop, "", "empty"}, {shop, secret, "expected a list"}, {shop, shop + "---\n" + shop, "after the list"}, {shop, "- &a [*a]", "line 1"},
 	} {
-		_, err := parse([]byte(strings.Replace(shop, c[0], c[1], 1)))
+		_, err := parseTokensFile([]byte(strings.Replace(shop, c[0], c[1], 1)))
 		if err == nil || !strings.Contains(err.Error(), c[2]) || strings.Contains(err.Error(), secret[4:]) {
 			t.Errorf("%q: %v", c, err)
 		}
 	}
 }
 
-func TestAFileCutShortWidensNoToken(t *testing.T) {
+func TestTruncatedFileGrantsNoAccess(t *testing.T) {
 	path := filepath.Join(t.TempDir(), FileName)
-	added(t, path, "shop", "carts")
-	text := content(t, path)
+	addToken(t, path, "shop", "carts")
+	text := readString(t, path)
 	for n := range len(text) - 1 {
-		if f, err := parse([]byte(text[:n])); err == nil {
+		if f, err := parseTokensFile([]byte(text[:n])); err == nil {
 			t.Errorf("%q has the tokens %v", text[:n], f.tokens)
 		}
 	}
 }
 
-func TestEditsKeepTheRest(t *testing.T) {
+func TestEditsPreserveOtherTokensCommentsAndMode(t *testing.T) {
 	path := filepath.Join(t.TempDir(), FileName)
 	must(t, os.WriteFile(path, []byte("# ask Anna\n"+shop), 0o600))
 	must(t, os.Chmod(path, 0o640))
 	var wg sync.WaitGroup
 	for i := range 8 {
-		wg.Go(func() { added(t, path, fmt.Sprint(i), "*/*") })
+		wg.Go(func() { addToken(t, path, fmt.Sprint(i), "*/*") })
 	}
 	wg.Wait()
 	must(t, Remove(path, "3"))
@@ -111,7 +111,7 @@ func TestEditsKeepTheRest(t *testing.T) {
 	must(t, err)
 	info, err := os.Stat(path)
 	must(t, err)
-	if text := content(t, path); len(tokens) != 8 || info.Mode() != 0o640 || !strings.Contains(text, "Anna") || Redact(text) != text {
+	if text := readString(t, path); len(tokens) != 8 || info.Mode() != 0o640 || !strings.Contains(text, "Anna") || Redact(text) != text {
 		t.Errorf("%v\n%s", info.Mode(), text)
 	}
 }

@@ -9,41 +9,43 @@ import (
 	"time"
 )
 
-// Config is what a gate needs.
+// Config configures a Gate.
 type Config struct {
 	Settings
-	AuditLog string       // a file; without one the lines go to Logger, unless Mode is Off
+	AuditLog string       // path of the audit file; if empty, events go to Logger unless Mode is Off
 	Logger   *slog.Logger // required
 }
 
-// Gate is a node's state of access. It is safe for concurrent use.
+// Gate holds a node's access control state: its policy, rate limits and audit log. It is safe for
+// concurrent use.
 type Gate struct {
 	log    *slog.Logger
 	policy atomic.Pointer[Policy]
 
-	loading sync.Mutex // guards closed and content
-	closed  bool
-	content []byte  // of the policy's file
-	failure trouble // of the last reading
+	reloadMu  sync.Mutex // guards closed and content
+	closed    bool
+	content   []byte    // the tokens file from which the policy was built
+	reloadErr lastError // result of the last Reload
 
-	limits   limits
-	observed observed
-	audit    audit
+	limits   rateLimits
+	observed observedClients
+	audit    auditLog
 }
 
-// Open reads the tokens and opens the audit log. If either fails there is no gate, and the node must not start.
+// Open reads the tokens and opens the audit log. If it fails, the node must not start.
 func Open(cfg Config) (*Gate, error) {
 	g := &Gate{log: cfg.Logger}
-	g.limits.clients, g.observed.clients, g.audit.refused = map[Client]*allowance{}, map[Client]*Sighting{}, map[Client]*refusals{}
+	g.limits.clients, g.observed.clients, g.audit.refused = map[Client]*clientLimiter{}, map[Client]*ObservedClient{}, map[Client]*refusalCount{}
 	g.audit.path, g.audit.log = cfg.AuditLog, cfg.Logger
 	g.policy.Store(newPolicy(Settings{Mode: Off}, nil))
-	if err := errors.Join(g.load(cfg.Settings), g.audit.reopen()); err != nil {
+	if err := errors.Join(g.loadPolicy(cfg.Settings), g.audit.reopenFile()); err != nil {
 		return nil, errors.Join(err, g.Close())
 	}
 	return g, nil
 }
 
-// Policy returns what holds now. It returns nil if there is nothing to check, limit or record, and for a nil gate.
+// Policy returns the current policy. It returns nil if authentication, rate limits and the audit
+// log are all disabled, or if g is nil.
 func (g *Gate) Policy() *Policy {
 	if g == nil {
 		return nil
@@ -54,38 +56,41 @@ func (g *Gate) Policy() *Policy {
 	return nil
 }
 
-// Reload takes the settings, reads the tokens, opens the audit log anew and tidies the tables. The owner calls it every
-// few seconds. If the tokens file is wrong the old policy holds. The error is logged once, and stands in the status.
+// Reload applies the settings, reads the tokens file again, reopens the audit log, and prunes the
+// per-client tables. The node calls it every few seconds. If the tokens file is invalid, the
+// previous policy stays in effect, and the error is logged once and reported by Status.
 func (g *Gate) Reload(s Settings) error {
-	g.loading.Lock()
-	defer g.loading.Unlock()
+	g.reloadMu.Lock()
+	defer g.reloadMu.Unlock()
 	if g.closed {
 		return nil
 	}
-	err := g.load(s)
-	if g.failure.set(err) {
+	err := g.loadPolicy(s)
+	if g.reloadErr.update(err) {
 		g.log.Error("cannot reload the tokens; the previous tokens and access settings stay in effect", "err", err)
 	}
-	g.limits.forget(time.Now())
-	g.observed.forget(time.Now())
-	g.audit.flush()
-	return errors.Join(err, g.audit.reopen())
+	g.limits.pruneIdle(time.Now())
+	g.observed.pruneExpired(time.Now())
+	g.audit.flushRefusals()
+	return errors.Join(err, g.audit.reopenFile())
 }
 
-func (g *Gate) load(s Settings) (err error) {
-	f := &file{}
+// loadPolicy reads the tokens file and installs a new policy, unless both the settings and the file
+// are unchanged.
+func (g *Gate) loadPolicy(s Settings) (err error) {
+	f := &tokensFile{}
 	var content []byte
 	if s.Mode != Off {
-		if content, err = read(s.Tokens); err != nil {
-			return inFile(s.Tokens, err)
+		if content, err = readTokensFile(s.Tokens); err != nil {
+			return wrapFileError(s.Tokens, err)
 		}
 	}
 	if s == g.policy.Load().Settings && bytes.Equal(content, g.content) {
 		return nil
 	}
 	if s.Mode != Off {
-		if f, err = parse(content); err != nil {
-			return inFile(s.Tokens, err)
+		if f, err = parseTokensFile(content); err != nil {
+			return wrapFileError(s.Tokens, err)
 		}
 	}
 	p := newPolicy(s, f.tokens)
@@ -99,11 +104,12 @@ func (g *Gate) load(s Settings) (err error) {
 	return nil
 }
 
-// Close writes the refusals that were only counted, and closes the audit log. It may be called twice.
+// Close writes the pending refusal counts and closes the audit log. It may be called more than
+// once.
 func (g *Gate) Close() error {
-	g.loading.Lock()
-	defer g.loading.Unlock()
+	g.reloadMu.Lock()
+	defer g.reloadMu.Unlock()
 	g.closed = true
-	g.audit.flush()
-	return g.audit.use(nil)
+	g.audit.flushRefusals()
+	return g.audit.swapFile(nil)
 }

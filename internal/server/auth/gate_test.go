@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-func opened(t *testing.T, cfg Config) (*Gate, *strings.Builder) {
+func openGate(t *testing.T, cfg Config) (*Gate, *strings.Builder) {
 	var log strings.Builder
 	cfg.Logger = slog.New(slog.NewTextHandler(&log, nil))
 	g, err := Open(cfg)
@@ -19,8 +19,8 @@ func opened(t *testing.T, cfg Config) (*Gate, *strings.Builder) {
 	return g, &log
 }
 
-func TestLimits(t *testing.T) {
-	g, _ := opened(t, Config{Settings: Settings{Mode: Off, Rate: 2}})
+func TestRateLimits(t *testing.T) {
+	g, _ := openGate(t, Config{Settings: Settings{Mode: Off, Rate: 2}})
 	now := time.Now()
 	waits := func(c Client, want ...time.Duration) {
 		t.Helper()
@@ -34,21 +34,21 @@ func TestLimits(t *testing.T) {
 	waits(Client{"a", "there"}, time.Second/2)
 	g.Charge(Client{"a", "here"}, now, 5)
 	waits(Client{"a", "here"}, 3*time.Second)
-	for i := range maxLimited + 10 {
+	for i := range maxLimitedClients + 10 {
 		g.Admit(Client{Address: fmt.Sprint(i)}, now)
 	}
 	waits(Client{"", "new"}, time.Second/2)
 	waits(Client{"b", "new"}, 0, 0)
 	now = now.Add(2 * time.Second)
-	if g.limits.forget(now); len(g.limits.clients) != 1 {
+	if g.limits.pruneIdle(now); len(g.limits.clients) != 1 {
 		t.Errorf("%d clients are kept, and one is in debt", len(g.limits.clients))
 	}
 	waits(Client{"a", "here"}, time.Second)
 }
 
-// Requests do not reach the limit in the order in which they have read the clock.
-func TestLateRequestsGainNothing(t *testing.T) {
-	g, _ := opened(t, Config{Settings: Settings{Mode: Off, Rate: 100}})
+// Requests can reach the limiter in a different order than the one in which they read the clock.
+func TestOutOfOrderTimestampsDoNotRaiseRate(t *testing.T) {
+	g, _ := openGate(t, Config{Settings: Settings{Mode: Off, Rate: 100}})
 	now, served := time.Now(), 0
 	for i := range time.Duration(1000) {
 		if g.Admit(Client{Name: "a"}, now.Add(-i%2*20*time.Millisecond)) == 0 {
@@ -62,28 +62,28 @@ func TestLateRequestsGainNothing(t *testing.T) {
 
 func TestAuditLogIsBoundedAndRotates(t *testing.T) {
 	path, s := filepath.Join(t.TempDir(), "audit"), Settings{Mode: Off}
-	g, _ := opened(t, Config{Settings: s, AuditLog: path})
-	for i := range maxRefused + 50 {
+	g, _ := openGate(t, Config{Settings: s, AuditLog: path})
+	for i := range maxRefusedClients + 50 {
 		g.Refused(Event{Client: Client{Address: fmt.Sprint(i)}, Target: "/a\nb" + strings.Repeat("c", 9000)})
 	}
 	must(t, os.Rename(path, path+".1"))
 	must(t, g.Reload(s))
 	g.Acted(Event{Target: "/later"})
-	old := content(t, path+".1")
-	if n := strings.Count(old, "\n"); n != maxRefused+2 || len(old) > 1000*n || !strings.Contains(old, `"count":49`) {
+	old := readString(t, path+".1")
+	if n := strings.Count(old, "\n"); n != maxRefusedClients+2 || len(old) > 1000*n || !strings.Contains(old, `"count":49`) {
 		t.Errorf("%d lines of %d bytes", n, len(old))
 	}
-	if !strings.Contains(content(t, path), "/later") {
+	if !strings.Contains(readString(t, path), "/later") {
 		t.Error("the new file lacks its line")
 	}
 }
 
-func TestAuditLinesSurviveAFileThatFails(t *testing.T) {
+func TestAuditFallsBackToNodeLog(t *testing.T) {
 	path, s := filepath.Join(t.TempDir(), "audit"), Settings{Mode: Off}
-	g, log := opened(t, Config{Settings: s, AuditLog: path})
+	g, log := openGate(t, Config{Settings: s, AuditLog: path})
 	readOnly, err := os.Open(path)
 	must(t, err)
-	must(t, g.audit.use(readOnly))
+	must(t, g.audit.swapFile(readOnly))
 	g.Acted(Event{Target: "/restore"})
 	must(t, g.Reload(s))
 	if g.Status().AuditError == "" || !strings.Contains(log.String(), "target=/restore") {

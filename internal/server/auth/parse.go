@@ -12,23 +12,26 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// file is the content of a tokens file. The document keeps the comments; its list has one entry for each token.
-type file struct {
+// tokensFile is a parsed tokens file. It keeps the YAML document so that edits preserve comments.
+// The document's list has one entry for each token.
+type tokensFile struct {
 	document yaml.Node
 	tokens   []Token
 }
 
-func (f *file) list() *yaml.Node { return f.document.Content[0] }
+func (f *tokensFile) listNode() *yaml.Node { return f.document.Content[0] }
 
-// errEmpty keeps a file that somebody has just begun to write from locking everybody out.
+// errEmpty rejects an empty file. Otherwise a reload during a rewrite of the file would lock out
+// all clients.
 var errEmpty = errors.New(`the file is empty; create a token with "cartwheel token add"`)
 
-// parse reads a tokens file. It is strict, as a field that it passed over could be the one that confines a token.
-func parse(data []byte) (*file, error) {
+// parseTokensFile parses the contents of a tokens file. It rejects unknown fields, because a
+// misspelled field could be the one that restricts a token.
+func parseTokensFile(data []byte) (*tokensFile, error) {
 	if err := cmp.Or(checkSeparators(data), CheckDirectives(data)); err != nil {
 		return nil, err
 	}
-	var f file
+	var f tokensFile
 	decoder := yaml.NewDecoder(bytes.NewReader(data))
 	if err := decoder.Decode(&f.document); errors.Is(err, io.EOF) {
 		return nil, errEmpty
@@ -38,21 +41,21 @@ func parse(data []byte) (*file, error) {
 	if !errors.Is(decoder.Decode(new(yaml.Node)), io.EOF) {
 		return nil, errors.New(`unexpected content after the list of tokens; remove the "---" or "[]"`)
 	}
-	if f.list().Kind != yaml.SequenceNode {
-		return nil, at(f.list(), errors.New(`expected a list of tokens, each starting with "- name:"`))
+	if f.listNode().Kind != yaml.SequenceNode {
+		return nil, errorAtLine(f.listNode(), errors.New(`expected a list of tokens, each starting with "- name:"`))
 	}
 	const depth = 3 // tokens, their fields, and the items of buckets
-	if err := new(expansion).add(f.list(), depth); err != nil {
+	if err := new(expandedSize).addNode(f.listNode(), depth); err != nil {
 		return nil, err
 	}
-	seen := map[any]int{} // the line of each name and hash
-	for _, entry := range f.list().Content {
+	seen := map[any]int{} // line number by token name and by hash
+	for _, entry := range f.listNode().Content {
 		t, err := parseToken(entry)
 		if err != nil {
 			return nil, err
 		}
 		if line := max(seen[t.Name], seen[t.hash]); line > 0 {
-			return nil, at(entry, fmt.Errorf("this token has the same name or sha256 as the token on line %d", line))
+			return nil, errorAtLine(entry, fmt.Errorf("this token has the same name or sha256 as the token on line %d", line))
 		}
 		seen[t.Name], seen[t.hash] = entry.Line, entry.Line
 		f.tokens = append(f.tokens, t)
@@ -60,7 +63,7 @@ func parse(data []byte) (*file, error) {
 	return &f, nil
 }
 
-func at(n *yaml.Node, err error) error { return fmt.Errorf("line %d: %w", n.Line, err) }
+func errorAtLine(n *yaml.Node, err error) error { return fmt.Errorf("line %d: %w", n.Line, err) }
 
 func parseToken(entry *yaml.Node) (Token, error) {
 	var t Token
@@ -69,30 +72,30 @@ func parseToken(entry *yaml.Node) (Token, error) {
 		key := entry.Content[i]
 		field := strings.ToLower(key.Value)
 		if seen[field] {
-			return t, at(key, fmt.Errorf(`the field %s occurs twice in this token; start each new token with "- "`, field))
+			return t, errorAtLine(key, fmt.Errorf(`the field %s occurs twice in this token; start each new token with "- "`, field))
 		}
 		seen[field] = true
-		if err := t.set(field, resolved(entry.Content[i+1])); err != nil {
-			return t, at(key, err)
+		if err := t.setField(field, resolveAlias(entry.Content[i+1])); err != nil {
+			return t, errorAtLine(key, err)
 		}
 	}
 	for _, field := range [...]string{"name", "role", "sha256"} {
 		if !seen[field] {
-			return t, at(entry, fmt.Errorf("the token has no %s field", field))
+			return t, errorAtLine(entry, fmt.Errorf("the token has no %s field", field))
 		}
 	}
 	return t, nil
 }
 
-// resolved returns what an alias stands for, and any other node itself.
-func resolved(n *yaml.Node) *yaml.Node {
+// resolveAlias returns the target of a YAML alias, or n itself if it is not an alias.
+func resolveAlias(n *yaml.Node) *yaml.Node {
 	if n.Alias != nil {
 		return n.Alias
 	}
 	return n
 }
 
-func (t *Token) set(field string, value *yaml.Node) (err error) {
+func (t *Token) setField(field string, value *yaml.Node) (err error) {
 	switch field {
 	case "name":
 		t.Name, err = value.Value, checkName(value.Value)
@@ -101,8 +104,8 @@ func (t *Token) set(field string, value *yaml.Node) (err error) {
 	case "buckets":
 		t.Buckets, err = parsePatterns(value)
 	case "sha256":
-		hash, wrong := hex.DecodeString(value.Value)
-		if wrong != nil || len(hash) != len(t.hash) {
+		hash, hexErr := hex.DecodeString(value.Value)
+		if hexErr != nil || len(hash) != len(t.hash) {
 			return errors.New("sha256 must be 64 hexadecimal digits (the hash of the token, not the token itself)")
 		}
 		copy(t.hash[:], hash)
@@ -118,7 +121,7 @@ func parsePatterns(value *yaml.Node) ([]Pattern, error) {
 	}
 	var patterns []Pattern
 	for _, n := range value.Content {
-		p, err := ParsePattern(resolved(n).Value)
+		p, err := ParsePattern(resolveAlias(n).Value)
 		if err != nil {
 			return nil, err
 		}

@@ -9,10 +9,12 @@ import (
 
 const defaultType = "default"
 
-// Pattern names buckets: BUCKET of the default type, or TYPE/BUCKET. A star at the end of either stands for any rest.
+// Pattern matches buckets. It is written as BUCKET for the default type, or as TYPE/BUCKET. A
+// trailing * in either part matches any suffix.
 type Pattern struct{ bucketType, bucket string }
 
-// ParsePattern reads a pattern. The first slash ends the type; later ones belong to the bucket.
+// ParsePattern parses a pattern. The first slash ends the type, and later slashes belong to the
+// bucket.
 func ParsePattern(text string) (Pattern, error) {
 	text = strings.TrimSpace(text)
 	p := Pattern{defaultType, text}
@@ -21,24 +23,27 @@ func ParsePattern(text string) (Pattern, error) {
 	}
 	for _, part := range [...]string{p.bucketType, p.bucket} {
 		if part == "" || !utf8.ValidString(part) || strings.Contains(strings.TrimSuffix(part, "*"), "*") {
-			// Without the text: /cluster shows this error to tokens that may not know the bucket.
+			// Omit the pattern, because /cluster shows this error to clients that must not learn
+			// the bucket's name.
 			return Pattern{}, errors.New("a bucket pattern must be BUCKET or TYPE/BUCKET, and * is allowed only at the end of either part")
 		}
 	}
 	return p, nil
 }
 
-// String returns the pattern with its type.
+// String returns the pattern in the form TYPE/BUCKET.
 func (p Pattern) String() string { return p.bucketType + "/" + p.bucket }
 
-func (p Pattern) matches(bucketType, bucket string) bool {
-	return p.matchesType(bucketType) && match(p.bucket, bucket)
+func (p Pattern) matchesBucket(bucketType, bucket string) bool {
+	return p.matchesType(bucketType) && matchWildcard(p.bucket, bucket)
 }
 
-func (p Pattern) matchesType(name string) bool { return match(p.bucketType, cmp.Or(name, defaultType)) }
+func (p Pattern) matchesType(name string) bool {
+	return matchWildcard(p.bucketType, cmp.Or(name, defaultType))
+}
 
-func match(pattern, name string) bool {
-	if prefix, open := strings.CutSuffix(pattern, "*"); open {
+func matchWildcard(pattern, name string) bool {
+	if prefix, hasWildcard := strings.CutSuffix(pattern, "*"); hasWildcard {
 		return strings.HasPrefix(name, prefix)
 	}
 	return pattern == name

@@ -6,24 +6,24 @@ import (
 	"slices"
 )
 
-// Mode says what becomes of a request that no token allows.
+// Mode determines how a node handles a request that no token allows.
 type Mode string
 
-// The modes.
+// These are the values of the setting `auth`.
 const (
-	Off     Mode = "off"     // nobody looks at tokens
-	Observe Mode = "observe" // the request is served, and counted
+	Off     Mode = "off"     // tokens are not checked
+	Observe Mode = "observe" // the request is served, but recorded
 	Require Mode = "require" // the request is refused
 )
 
-// Settings are what an operator may change while a node runs.
+// Settings are the options that an operator can change while a node is running.
 type Settings struct {
 	Mode   Mode
-	Tokens string // the file; not read if Mode is Off
-	Rate   int    // requests per second of one client; 0: any number
+	Tokens string // path of the tokens file; not read if Mode is Off
+	Rate   int    // requests per second for each client; 0 means unlimited
 }
 
-// Policy is the settings and the tokens of one moment. It never changes.
+// Policy is an immutable snapshot of the settings and the tokens.
 type Policy struct {
 	Settings
 	byHash map[[sha256.Size]byte]*Token
@@ -42,13 +42,16 @@ func newPolicy(s Settings, tokens []Token) *Policy {
 	return p
 }
 
-// BySecret returns the token with a secret, or nil. Its time tells about hashes at most, and they lead to no secret.
-func (p *Policy) BySecret(secret string) *Token { return p.byHash[hashOf(secret)] }
+// BySecret returns the token with the given secret, or nil. The lookup does not take constant time,
+// but its timing can reveal only hashes, from which no secret can be derived.
+func (p *Policy) BySecret(secret string) *Token { return p.byHash[hashSecret(secret)] }
 
-// ByName returns the token of a client that has proved its name by a certificate, or nil.
+// ByName returns the token with the given name, or nil. Use it only for a name that a client
+// certificate has proved.
 func (p *Policy) ByName(name string) *Token { return p.byName[name] }
 
-// Digest is the same for files with the same tokens, whatever their order, comments and line ends.
+// Digest returns a short fingerprint of a set of tokens. It does not depend on their order, or on
+// the comments and line endings of their file.
 func Digest(tokens []Token) string {
 	var lines []string
 	for _, t := range tokens {
@@ -58,20 +61,21 @@ func Digest(tokens []Token) string {
 	return fmt.Sprintf("%.6x", sha256.Sum256(fmt.Append(nil, lines)))
 }
 
-// Client is who has sent a request.
+// Client identifies the sender of a request.
 type Client struct {
-	Name    string // of its token; empty without one
-	Address string // without a port
+	Name    string // name of the client's token; empty if it has none
+	Address string // without the port
 }
 
-// others is the address of all clients that find no room in a table.
-const others = "others"
+// sharedAddress replaces a client's address in an entry that several addresses share.
+const sharedAddress = "others"
 
-// entry returns a client's entry in a table, which it makes if need be. If the table has most entries, new clients
-// without a token share one, and those with a token share that of their name. So strangers crowd nobody out.
-func entry[T any](table map[Client]*T, c Client, most int) *T {
-	if table[c] == nil && len(table) >= most {
-		c.Address = others
+// clientEntry returns a client's entry in a table, and creates the entry if necessary. Once the
+// table has maxEntries entries, new anonymous clients share one entry, and new clients with a token
+// share one entry per token. Anonymous clients therefore cannot crowd out authenticated ones.
+func clientEntry[T any](table map[Client]*T, c Client, maxEntries int) *T {
+	if table[c] == nil && len(table) >= maxEntries {
+		c.Address = sharedAddress
 	}
 	if table[c] == nil {
 		table[c] = new(T)

@@ -20,7 +20,7 @@ var tagDirective = regexp.MustCompile(`%TAG[ \t]+!`)
 // CheckDirectives rejects YAML text with a %TAG directive. Such directives have no meaning in Cartwheel's files, and can
 // make the parser use quadratic time and memory.
 func CheckDirectives(data []byte) error {
-	if tagDirective.Match(bytes.ReplaceAll(data, []byte{0}, nil)) { // without its zero bytes, UTF-16 matches too
+	if tagDirective.Match(bytes.ReplaceAll(data, []byte{0}, nil)) { // Removing zero bytes makes UTF-16 text match too.
 		return errors.New("the file contains a %TAG directive, which is not supported; remove it")
 	}
 	return nil
@@ -45,12 +45,13 @@ func checkSeparators(data []byte) error {
 	return nil
 }
 
-// expansion is the size of a document with its aliases written out.
-type expansion struct{ items, bytes int }
+// expandedSize is the size of a YAML document after expanding its aliases.
+type expandedSize struct{ items, bytes int }
 
-// add counts a node and its descendants down to a depth, and stops at the first limit that they exceed.
-func (e *expansion) add(n *yaml.Node, depth int) error {
-	n = resolved(n)
+// addNode adds the size of a node and of its descendants down to the given depth. It fails as soon
+// as the total exceeds a limit.
+func (e *expandedSize) addNode(n *yaml.Node, depth int) error {
+	n = resolveAlias(n)
 	if e.items++; e.items > maxItems {
 		return errTooManyItems
 	}
@@ -58,7 +59,7 @@ func (e *expansion) add(n *yaml.Node, depth int) error {
 		return fmt.Errorf("with its aliases expanded, the file is larger than %d MiB", maxFileBytes>>20)
 	}
 	for i := 0; depth > 0 && i < len(n.Content); i++ {
-		if err := e.add(n.Content[i], depth-1); err != nil {
+		if err := e.addNode(n.Content[i], depth-1); err != nil {
 			return err
 		}
 	}

@@ -23,7 +23,7 @@ func TestTokensFileLimits(t *testing.T) {
 		{"%TAG !a! b\n---\n[]", "%TAG directive"},
 		{"&a [*a]", "has no name"},
 	} {
-		if _, err := parse([]byte(c.text)); (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
+		if _, err := parseTokensFile([]byte(c.text)); (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%.40q: %v, want %q", c.text, err, c.want)
 		}
 	}

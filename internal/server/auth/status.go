@@ -10,77 +10,83 @@ import (
 )
 
 const (
-	maxSightings = 16        // clients that a status names; see entry for more
-	sightingsFor = time.Hour // after its last request a client is named so long
+	maxObservedClients = 16        // clients that Status lists separately; see clientEntry
+	observedRetention  = time.Hour // how long Status lists a client after its last request
 )
 
-// Status says what a gate enforces, which may be less than it was told.
+// Status describes the policy that a gate enforces, which may differ from the configuration if a
+// reload has failed.
 type Status struct {
 	Mode        Mode
 	Tokens      int
-	Digest      string     // of the tokens; empty if Mode is Off
-	TokensError string     // why the file's present content does not hold
-	AuditError  string     // why the audit log cannot be written
-	Observed    uint64     // requests that Observe has served and Require would have refused
-	Sightings   []Sighting // their clients, the latest first; only if Mode is Observe
+	Digest      string           // fingerprint of the tokens; empty if Mode is Off
+	TokensError string           // why the current tokens file was rejected
+	AuditError  string           // why the audit log cannot be written
+	Observed    uint64           // requests that were served in mode Observe, but that Require would refuse
+	Sightings   []ObservedClient // the senders of those requests, most recent first; only in mode Observe
 }
 
-// Sighting is a client that Require would refuse.
-type Sighting struct {
+// ObservedClient is a client whose requests mode Require would refuse.
+type ObservedClient struct {
 	Client
-	Why      string // of its last request
+	Why      string // why its last request would be refused
 	Requests uint64
 	Last     time.Time
 }
 
-// Status returns a snapshot. It waits for no file.
+// Status returns a snapshot of the gate's state. It does not block on file I/O.
 func (g *Gate) Status() Status {
 	p := g.policy.Load()
-	s := Status{Mode: p.Mode, Tokens: len(p.byName), Digest: p.digest, TokensError: g.failure.get(),
-		AuditError: cmp.Or(g.audit.unwritten.get(), g.audit.unopened.get()), Observed: g.observed.total.Load()}
+	s := Status{Mode: p.Mode, Tokens: len(p.byName), Digest: p.digest, TokensError: g.reloadErr.get(),
+		AuditError: cmp.Or(g.audit.writeErr.get(), g.audit.openErr.get()), Observed: g.observed.total.Load()}
 	if p.Mode == Observe {
-		s.Sightings = g.observed.list()
+		s.Sightings = g.observed.sortedClients()
 	}
 	return s
 }
 
-// Observed notes a request that is served only because the mode is Observe.
-func (g *Gate) Observed(c Client, why string, now time.Time) {
+// Observed records a request that is served only because the mode is Observe.
+func (g *Gate) Observed(c Client, reason string, now time.Time) {
 	o := &g.observed
 	o.total.Add(1)
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	s := entry(o.clients, c, maxSightings)
-	s.Why, s.Requests, s.Last = why, s.Requests+1, now
+	s := clientEntry(o.clients, c, maxObservedClients)
+	s.Why, s.Requests, s.Last = reason, s.Requests+1, now
 }
 
-type observed struct {
+// observedClients tracks the clients whose requests are served only because the mode is Observe.
+type observedClients struct {
 	total   atomic.Uint64
 	mu      sync.Mutex
-	clients map[Client]*Sighting
+	clients map[Client]*ObservedClient
 }
 
-func (o *observed) list() (list []Sighting) {
+func (o *observedClients) sortedClients() (list []ObservedClient) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	for c, s := range o.clients {
-		list = append(list, Sighting{c, s.Why, s.Requests, s.Last})
+		list = append(list, ObservedClient{c, s.Why, s.Requests, s.Last})
 	}
-	slices.SortFunc(list, func(a, b Sighting) int { return cmp.Or(b.Last.Compare(a.Last), cmp.Compare(a.Address, b.Address)) })
+	slices.SortFunc(list, func(a, b ObservedClient) int {
+		return cmp.Or(b.Last.Compare(a.Last), cmp.Compare(a.Address, b.Address))
+	})
 	return list
 }
 
-func (o *observed) forget(now time.Time) {
+func (o *observedClients) pruneExpired(now time.Time) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	maps.DeleteFunc(o.clients, func(_ Client, s *Sighting) bool { return now.Sub(s.Last) >= sightingsFor })
+	maps.DeleteFunc(o.clients, func(_ Client, s *ObservedClient) bool { return now.Sub(s.Last) >= observedRetention })
 }
 
-// trouble is the last error of something that is tried again and again.
-type trouble struct{ text atomic.Value }
+// lastError holds the error of the latest attempt of a repeated operation. It is safe for
+// concurrent use.
+type lastError struct{ text atomic.Value }
 
-// set notes how an attempt has ended, and reports whether that is a new error.
-func (t *trouble) set(err error) bool {
+// update records the result of an attempt, and reports whether it is an error that differs from the
+// previous result.
+func (t *lastError) update(err error) bool {
 	if err == nil {
 		t.text.Store("")
 		return false
@@ -88,7 +94,7 @@ func (t *trouble) set(err error) bool {
 	return t.text.Swap(err.Error()) != err.Error()
 }
 
-func (t *trouble) get() string {
+func (t *lastError) get() string {
 	text, _ := t.text.Load().(string)
 	return text
 }

@@ -6,9 +6,10 @@ import (
 	"testing"
 )
 
-// The directories of procfs cannot be synced, like those of CIFS. The edit fails there, but it must not be because of that.
+// Directories in procfs cannot be synced, just like those on CIFS. The edit fails in procfs, but
+// must not fail for that reason.
 func TestEditDoesNotNeedDirectorySync(t *testing.T) {
-	if err := edit("/proc/tokens.yaml", func(*file) error { return nil }); errors.Is(err, syscall.EINVAL) {
+	if err := editTokensFile("/proc/tokens.yaml", func(*tokensFile) error { return nil }); errors.Is(err, syscall.EINVAL) {
 		t.Errorf("got %v", err)
 	}
 }

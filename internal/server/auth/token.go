@@ -10,10 +10,10 @@ import (
 	"strings"
 )
 
-// Role says what a token may do. Each role includes those before it.
+// Role determines what a token may do. Each role includes the permissions of the lower roles.
 type Role uint8
 
-// The roles.
+// These are the roles in ascending order.
 const (
 	Read Role = iota + 1
 	Write
@@ -22,10 +22,10 @@ const (
 
 var roleNames = []string{Read: "read", Write: "write", Admin: "admin"}
 
-// String returns the role as people write it.
+// String returns the role's name as it appears in a tokens file.
 func (r Role) String() string { return roleNames[r] }
 
-// ParseRole reads a role in any case.
+// ParseRole parses a role's name, ignoring case.
 func ParseRole(text string) (Role, error) {
 	if i := slices.Index(roleNames, strings.ToLower(strings.TrimSpace(text))); i > 0 {
 		return Role(i), nil
@@ -33,26 +33,31 @@ func ParseRole(text string) (Role, error) {
 	return 0, fmt.Errorf("unknown role %q: use read, write or admin", Redact(text))
 }
 
-// Token is what a node knows of a token: all but the secret.
+// Token is an entry of the tokens file. It contains the hash of the secret, but not the secret
+// itself.
 type Token struct {
 	Name    string
 	Role    Role
-	Buckets []Pattern // none: all buckets
+	Buckets []Pattern // empty means all buckets
 	hash    [sha256.Size]byte
 }
 
-// secretPrefix lets people and scanners recognize a secret that has gone astray.
+// secretPrefix lets people and secret scanners recognize a leaked secret.
 const secretPrefix = "cwt_"
 
 var (
-	validName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._@-]{0,63}$`)
-	secrets   = regexp.MustCompile(`(?i)` + secretPrefix + `[a-z2-7]{20,}`)
+	validName     = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._@-]{0,63}$`)
+	secretPattern = regexp.MustCompile(`(?i)` + secretPrefix + `[a-z2-7]{20,}`)
 )
 
-// Redact returns text without the secrets in it. People paste them into the wrong field, or into a URL.
-func Redact(text string) string { return secrets.ReplaceAllLiteralString(text, secretPrefix+"...") }
+// Redact replaces the token secrets in text with a placeholder. Users sometimes paste a secret into
+// the wrong field or into a URL, and it must not appear in logs or errors.
+func Redact(text string) string {
+	return secretPattern.ReplaceAllLiteralString(text, secretPrefix+"...")
+}
 
-// NewToken makes a token and its secret. The secret has 256 random bits, so a fast hash is enough to keep it.
+// NewToken creates a token and its secret. The secret has 256 random bits, so a fast hash is
+// sufficient to store it.
 func NewToken(name string, role Role, buckets ...string) (t Token, secret string, err error) {
 	if err := checkName(name); err != nil {
 		return Token{}, "", err
@@ -66,41 +71,42 @@ func NewToken(name string, role Role, buckets ...string) (t Token, secret string
 		t.Buckets = append(t.Buckets, p)
 	}
 	var random [32]byte
-	rand.Read(random[:]) // never fails
+	rand.Read(random[:]) // It never fails.
 	secret = secretPrefix + strings.ToLower(base32.StdEncoding.WithPadding(base32.NoPadding).EncodeToString(random[:]))
-	t.hash = hashOf(secret)
+	t.hash = hashSecret(secret)
 	return t, secret, nil
 }
 
-func hashOf(secret string) [sha256.Size]byte {
-	var room [64]byte // spares an allocation
-	return sha256.Sum256(append(room[:0], secret...))
+func hashSecret(secret string) [sha256.Size]byte {
+	var buf [64]byte // avoids an allocation
+	return sha256.Sum256(append(buf[:0], secret...))
 }
 
 func checkName(name string) error {
-	if !validName.MatchString(name) || secrets.MatchString(name) {
+	if !validName.MatchString(name) || secretPattern.MatchString(name) {
 		return fmt.Errorf("%.80q is not a valid token name: use up to 64 letters, digits and . _ @ -", Redact(name))
 	}
 	return nil
 }
 
-// Allows reports whether t has the role in a bucket. The names are decoded; the type "" is the default one.
+// Allows reports whether t has at least the given role in a bucket. The names must already be
+// URL-decoded, and "" means the default type.
 func (t *Token) Allows(role Role, bucketType, bucket string) bool {
 	return t.Role >= role &&
-		(len(t.Buckets) == 0 || slices.ContainsFunc(t.Buckets, func(p Pattern) bool { return p.matches(bucketType, bucket) }))
+		(len(t.Buckets) == 0 || slices.ContainsFunc(t.Buckets, func(p Pattern) bool { return p.matchesBucket(bucketType, bucket) }))
 }
 
-// AllowsAll reports whether t has the role in every bucket that there can be.
+// AllowsAll reports whether t has at least the given role in all buckets of all types.
 func (t *Token) AllowsAll(role Role) bool {
 	return t.Role >= role && (len(t.Buckets) == 0 || slices.Contains(t.Buckets, Pattern{"*", "*"}))
 }
 
-// Sees reports whether t may read some bucket of a type.
+// Sees reports whether t may read any bucket of a type.
 func (t *Token) Sees(bucketType string) bool {
 	return len(t.Buckets) == 0 || slices.ContainsFunc(t.Buckets, func(p Pattern) bool { return p.matchesType(bucketType) })
 }
 
-// Patterns returns the token's buckets as people write them.
+// Patterns returns the token's bucket patterns as strings.
 func (t *Token) Patterns() []string {
 	texts := make([]string, len(t.Buckets))
 	for i, p := range t.Buckets {

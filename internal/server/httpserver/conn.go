@@ -10,161 +10,169 @@ import (
 	"time"
 )
 
-// conn is a connection of a Listener. Its methods may be called by
-// several goroutines, as net.Conn says.
+// conn wraps a socket that a Listener has accepted. It adds lazy deadlines, accounting of header
+// memory, handling of half-closed connections, and a response to header timeouts. Like any
+// net.Conn, it is safe for concurrent use.
 type conn struct {
 	net.Conn // the socket
 
-	mu      sync.Mutex // guards the fields up to late
-	in, out deadline   // of reads and of writes
-	changed sync.Cond  // the deadline of reads, or closed
-	closed  bool
-	heard   bool // a part of a request has come since the last answer
-	late    bool // the rest of it did not come in time
+	mu                          sync.Mutex // guards the fields up to timedOut
+	readDeadline, writeDeadline lazyDeadline
+	changed                     sync.Cond // signalled when readDeadline or closed changes
+	closed                      bool
+	requestStarted              bool // request bytes have arrived since the last write
+	timedOut                    bool // the last read timed out
 
-	head   head        // of the request that net/http serves
-	unread []byte      // what the lean road has left for net/http; the reader's own
-	grace  time.Time   // see graceTime; set while nobody reads
-	finish atomic.Bool // see Finish
-	gone   func()      // called once, when the connection is closed
-	until  time.Time   // if not zero, all reads end then, whatever their deadline; set before use
-	begun  atomic.Bool // the first byte has come
-	noTLS  func()      // if not nil, called when that begins a handshake; set before use
+	header          headerCharge // memory charged for the request header that net/http is reading
+	unread          []byte       // bytes that the fast path has left for net/http; owned by the reader
+	graceUntil      time.Time    // see halfCloseGrace; set only while no read is in progress
+	finishAfterEOF  atomic.Bool  // see FinishAfterHalfClose
+	onClose         func()       // called once, after the socket is closed
+	spareUntil      time.Time    // caps all read deadlines of a spare connection, else zero; set before use
+	gotFirstByte    atomic.Bool
+	onUnexpectedTLS func() // if not nil, called when the first byte starts a TLS handshake; set before use
 }
 
-func newConn(nc net.Conn, gone func()) *conn {
-	c := &conn{Conn: nc, in: deadline{set: nc.SetReadDeadline}, out: deadline{set: nc.SetWriteDeadline}, gone: gone}
+func newConn(nc net.Conn, onClose func()) *conn {
+	c := &conn{Conn: nc, readDeadline: lazyDeadline{setSocket: nc.SetReadDeadline}, writeDeadline: lazyDeadline{setSocket: nc.SetWriteDeadline}, onClose: onClose}
 	c.changed.L = &c.mu
 	return c
 }
 
-// Read is that of net.Conn.
-func (c *conn) Read(p []byte) (int, error) { return c.readVia(p, c.receive) }
+// Read implements net.Conn.
+func (c *conn) Read(p []byte) (int, error) { return c.readVia(p, c.readSocket) }
 
-// readVia is Read through what carries HTTP.
+// readVia implements Read on top of the function read, which returns the plaintext HTTP stream. It
+// first returns the bytes that the fast path has left. It also delays EOF (see holdEOF) and
+// enforces the header budget.
 func (c *conn) readVia(p []byte, read func([]byte) (int, error)) (n int, err error) {
 	if n = copy(p, c.unread); n > 0 {
 		c.unread = c.unread[n:]
 	} else if n, err = read(p); err == io.EOF {
 		return n, c.holdEOF()
 	}
-	if !c.head.admit(p[:n]) {
+	if !c.header.chargeBytes(p[:n]) {
 		return 0, net.ErrClosed
 	}
 	return n, err
 }
 
-func (c *conn) receive(p []byte) (n int, err error) {
-	if err := c.begin(&c.in); err != nil {
+// readSocket reads from the socket, and retries a read that an outdated deadline has interrupted.
+func (c *conn) readSocket(p []byte) (n int, err error) {
+	if err := c.startIO(&c.readDeadline); err != nil {
 		return 0, err
 	}
 	for {
-		if n, err = c.Conn.Read(p); err == nil || n > 0 || !c.outdated(&c.in, err) {
+		if n, err = c.Conn.Read(p); err == nil || n > 0 || !c.shouldRetry(&c.readDeadline, err) {
 			break
 		}
 	}
-	if n > 0 && c.noTLS != nil && !c.begun.Swap(true) && p[0] == handshakeByte {
-		c.noTLS()
+	if n > 0 && c.onUnexpectedTLS != nil && !c.gotFirstByte.Swap(true) && p[0] == tlsHandshakeByte {
+		c.onUnexpectedTLS()
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.in.waiting--
-	c.heard = c.heard || n > 0
-	c.late = errors.Is(err, os.ErrDeadlineExceeded)
+	c.readDeadline.inFlight--
+	c.requestStarted = c.requestStarted || n > 0
+	c.timedOut = errors.Is(err, os.ErrDeadlineExceeded)
 	return n, err
 }
 
-// Write is that of net.Conn.
+// Write implements net.Conn.
 func (c *conn) Write(p []byte) (n int, err error) {
-	if err := c.begin(&c.out); err != nil {
+	if err := c.startIO(&c.writeDeadline); err != nil {
 		return 0, err
 	}
 	for {
 		var more int
 		more, err = c.Conn.Write(p[n:])
-		if n += more; err == nil || !c.outdated(&c.out, err) {
+		if n += more; err == nil || !c.shouldRetry(&c.writeDeadline, err) {
 			break
 		}
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.out.waiting--
-	c.heard = false
+	c.writeDeadline.inFlight--
+	c.requestStarted = false
 	return n, err
 }
 
-func (c *conn) begin(d *deadline) error {
+func (c *conn) startIO(d *lazyDeadline) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return d.begin()
+	return d.startIO()
 }
 
-func (c *conn) outdated(d *deadline, err error) bool {
+func (c *conn) shouldRetry(d *lazyDeadline, err error) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return d.outdated(err)
+	return d.renewIfOutdated(err)
 }
 
-// SetReadDeadline is that of net.Conn.
+// SetReadDeadline implements net.Conn.
 func (c *conn) SetReadDeadline(t time.Time) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !c.until.IsZero() && (t.IsZero() || t.After(c.until)) {
-		t = c.until
+	if !c.spareUntil.IsZero() && (t.IsZero() || t.After(c.spareUntil)) {
+		t = c.spareUntil
 	}
 	c.changed.Signal()
-	return c.in.change(t)
+	return c.readDeadline.update(t)
 }
 
-// SetWriteDeadline is that of net.Conn.
+// SetWriteDeadline implements net.Conn.
 func (c *conn) SetWriteDeadline(t time.Time) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.out.change(t)
+	return c.writeDeadline.update(t)
 }
 
-// SetDeadline is that of net.Conn.
+// SetDeadline implements net.Conn.
 func (c *conn) SetDeadline(t time.Time) error {
 	return errors.Join(c.SetReadDeadline(t), c.SetWriteDeadline(t))
 }
 
-// lateAnswer answers a header that did not come in time. net/http would close the connection without an answer.
-const lateAnswer = "HTTP/1.1 408 Request Timeout\r\nConnection: close\r\nContent-Length: 42\r\n" +
+// headerTimeoutResponse is sent to a client whose request header did not arrive in time. net/http
+// would close the connection without a response.
+const headerTimeoutResponse = "HTTP/1.1 408 Request Timeout\r\nConnection: close\r\nContent-Length: 42\r\n" +
 	"Content-Type: text/plain\r\n\r\ntimed out waiting for the request headers\n"
 
-// Close closes the connection. A client whose header did not come in time gets lateAnswer.
+// Close closes the connection. If a request header has timed out, Close first sends
+// headerTimeoutResponse.
 func (c *conn) Close() error { return c.closeVia(c.Conn) }
 
-// closeVia is Close through what carries HTTP. With nil nothing is sent.
+// closeVia implements Close on top of via, the connection that carries the plaintext HTTP stream.
+// If via is nil, it closes the socket without sending anything.
 func (c *conn) closeVia(via net.Conn) error {
-	first, tell := c.end()
+	first, sendTimeout := c.markClosed()
 	if via == nil {
-		via, tell = c.Conn, false
+		via, sendTimeout = c.Conn, false
 	}
-	if tell {
-		// Nothing was sent before, so the answer fits the socket's buffer.
+	if sendTimeout {
+		// Nothing has been sent for this request, so the response fits into the socket's buffer.
 		_ = via.SetWriteDeadline(time.Now().Add(time.Second))
-		_, _ = via.Write([]byte(lateAnswer))
+		_, _ = via.Write([]byte(headerTimeoutResponse))
 	}
 	err := via.Close()
 	if first {
-		c.gone() // only now its descriptor is free
+		c.onClose() // The file descriptor is free only now.
 	}
 	return err
 }
 
-// end marks the connection as closed. first is true for the first call.
-func (c *conn) end() (first, tell bool) {
+// markClosed marks the connection as closed. first is true for the first call, and sendTimeout is
+// true if that call must also send headerTimeoutResponse.
+func (c *conn) markClosed() (first, sendTimeout bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	first = !c.closed
 	c.closed = true
 	c.changed.Signal()
-	return first, first && c.heard && c.late
+	return first, first && c.requestStarted && c.timedOut
 }
 
-// CloseWrite closes the half of the connection that carries answers, if the socket can do that. net/http then gives the
-// client time to read the last one.
+// CloseWrite shuts down the sending side of the connection, if the socket supports that. net/http
+// uses it to give the client time to read the last response.
 func (c *conn) CloseWrite() error {
 	if half, ok := c.Conn.(interface{ CloseWrite() error }); ok {
 		return half.CloseWrite()

@@ -17,9 +17,9 @@ import (
 	"cartwheel/internal/testkit/rawhttp"
 )
 
-const patience = 50 * time.Millisecond // of package lean
+const watchInterval = 50 * time.Millisecond // as in package fastpath
 
-// serve runs a server in the present bubble until the test ends.
+// serve runs a server in the current synctest bubble until the test ends.
 func serve(t *testing.T, h http.Handler, cfg Config) *rawhttp.Listener {
 	t.Helper()
 	l := rawhttp.Listen()
@@ -27,8 +27,8 @@ func serve(t *testing.T, h http.Handler, cfg Config) *rawhttp.Listener {
 	return l
 }
 
-// accepted returns a connection as a Listener makes them, over one end of a pipe, and the other end.
-func accepted(t *testing.T) (c, far net.Conn) {
+// acceptPipe returns one end of a pipe, wrapped by a Listener, and the other end.
+func acceptPipe(t *testing.T) (c, far net.Conn) {
 	t.Helper()
 	l := rawhttp.Listen()
 	near, far := net.Pipe()
@@ -41,8 +41,8 @@ func accepted(t *testing.T) (c, far net.Conn) {
 	return c, far
 }
 
-// A connection times out when the plain one does, whatever deadlines were set before and
-// while it waited, and works again after the next one.
+// A conn times out exactly when an unwrapped connection does, whichever deadlines are set before
+// and during the call. It works again after the next deadline is set.
 func TestDeadlines(t *testing.T) {
 	step := func(rng *rand.Rand) time.Time {
 		switch rng.IntN(5) {
@@ -53,7 +53,8 @@ func TestDeadlines(t *testing.T) {
 		}
 		return time.Now().Add(time.Duration(rng.IntN(40)) * time.Second)
 	}
-	// timeouts returns when, since the start, each of some reads or writes timed out.
+	// timeouts runs several reads or writes, and returns the time from the start at which each one
+	// timed out.
 	timeouts := func(t *testing.T, c, far net.Conn, seed uint64, set func(time.Time) error, act func([]byte) (int, error)) (at []time.Duration) {
 		rng, start := rand.New(rand.NewPCG(seed, 1)), time.Now()
 		for range 10 {
@@ -71,7 +72,7 @@ func TestDeadlines(t *testing.T) {
 				t.Fatal(err)
 			}
 			time.Sleep(time.Minute)
-			if err := set(time.Now().Add(time.Second)); err != nil { // what still waits waits no longer
+			if err := set(time.Now().Add(time.Second)); err != nil { // This ends a call that is still blocked.
 				t.Fatal(err)
 			}
 			if err := <-done; !errors.Is(err, os.ErrDeadlineExceeded) {
@@ -83,7 +84,7 @@ func TestDeadlines(t *testing.T) {
 	}
 	for seed := range uint64(60) {
 		synctest.Test(t, func(t *testing.T) {
-			c, far := accepted(t)
+			c, far := acceptPipe(t)
 			near, end := net.Pipe()
 			defer near.Close()
 			defer end.Close()
@@ -105,10 +106,10 @@ func TestDeadlines(t *testing.T) {
 	}
 }
 
-// A write that an outdated deadline interrupts goes on where it was.
-func TestWriteGoesOn(t *testing.T) {
+// A write that an outdated deadline interrupts continues with the remaining bytes.
+func TestWriteResumesAfterOutdatedDeadline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, far := accepted(t)
+		c, far := acceptPipe(t)
 		if err := c.SetWriteDeadline(time.Now().Add(3 * time.Second)); err != nil {
 			t.Fatal(err)
 		}
@@ -136,32 +137,32 @@ func TestWriteGoesOn(t *testing.T) {
 	})
 }
 
-// counted counts what reaches the connection below.
-type counted struct {
+// countingConn counts the calls that reach the underlying connection.
+type countingConn struct {
 	net.Conn
-	bytes, deadlines *atomic.Int64 // reads of one byte; deadlines set
+	bytes, deadlines *atomic.Int64 // number of one-byte reads, and of deadlines set
 }
 
-func (c counted) Read(p []byte) (int, error) {
+func (c countingConn) Read(p []byte) (int, error) {
 	if len(p) == 1 {
 		c.bytes.Add(1)
 	}
 	return c.Conn.Read(p)
 }
 
-func (c counted) SetReadDeadline(t time.Time) error {
+func (c countingConn) SetReadDeadline(t time.Time) error {
 	c.deadlines.Add(1)
 	return c.Conn.SetReadDeadline(t)
 }
 
-func (c counted) SetWriteDeadline(t time.Time) error {
+func (c countingConn) SetWriteDeadline(t time.Time) error {
 	c.deadlines.Add(1)
 	return c.Conn.SetWriteDeadline(t)
 }
 
-// Requests that are over soon cost the connection below no watch and no deadline, but for the
-// first of each.
-func TestFastRequests(t *testing.T) {
+// Fast requests cause no disconnect check on the underlying connection, and set only its first read
+// and write deadlines.
+func TestFastRequestsAvoidWatchAndDeadlines(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var bytes, deadlines atomic.Int64
 		took := 10 * time.Millisecond
@@ -169,7 +170,7 @@ func TestFastRequests(t *testing.T) {
 		l := serve(t, slow, Config{})
 		near, far := net.Pipe()
 		defer near.Close()
-		l.Give(counted{far, &bytes, &deadlines})
+		l.Give(countingConn{far, &bytes, &deadlines})
 		in := bufio.NewReader(near)
 		for range 100 {
 			rawhttp.Exchange(t, near, in, "GET / HTTP/1.1\r\nHost: x\r\n\r\n")
@@ -188,7 +189,7 @@ func TestFastRequests(t *testing.T) {
 	})
 }
 
-// A client may send its next request while the first one is slow, and none of it is lost.
+// A client may send its next request while the first one is still running, and no byte is lost.
 func TestPipelined(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -215,15 +216,15 @@ func TestPipelined(t *testing.T) {
 	})
 }
 
-// A request whose client goes away, or whose server is closed, learns of it in time, whether
-// its client is watched already or not.
-func TestWatch(t *testing.T) {
+// A request is cancelled promptly when its client disconnects or the server is closed, whether or
+// not the disconnect check has already started.
+func TestDisconnectCancelsRequest(t *testing.T) {
 	for name, test := range map[string]struct {
 		after time.Duration
-		close bool // the server, else the client goes
+		close bool // close the server instead of the client
 		in    time.Duration
 	}{
-		"client, at once": {0, false, 2 * patience},
+		"client, at once": {0, false, 2 * watchInterval},
 		"client, later":   {time.Second, false, 0},
 		"server, at once": {0, true, 0},
 		"server, later":   {time.Second, true, 0},

@@ -8,7 +8,8 @@ import (
 	"strings"
 )
 
-// ParseOrigin returns an origin as browsers spell it: in lower case, and without a default port or a trailing slash.
+// ParseOrigin validates an origin and returns it in the form that browsers send: in lower case, and
+// without a default port or a trailing slash.
 func ParseOrigin(text string) (string, error) {
 	origin := strings.TrimSuffix(strings.ToLower(strings.TrimSpace(text)), "/")
 	u, err := url.Parse(origin)
@@ -23,15 +24,15 @@ func ParseOrigin(text string) (string, error) {
 	case u.Scheme == "https":
 		return strings.TrimSuffix(origin, ":443"), nil
 	}
-	return origin, nil // such as that of a browser extension
+	return origin, nil // For example, this is the origin of a browser extension.
 }
 
-// CORSOrigin returns the origin of the page behind a request if it is one of CORSOrigins, and otherwise "".
+// CORSOrigin returns the request's origin if it is one of CORSOrigins, and otherwise "".
 func (g *Guard) CORSOrigin(r *http.Request) string {
 	if len(g.CORSOrigins) == 0 {
 		return ""
 	}
-	if page := origin(r); slices.Contains(g.CORSOrigins, page) {
+	if page := requestOrigin(r); slices.Contains(g.CORSOrigins, page) {
 		return page
 	}
 	return ""

@@ -6,55 +6,63 @@ import (
 	"time"
 )
 
-// deadline is the deadline of a connection's reads, or of its writes. net/http sets it often, and it hardly ever passes.
+// lazyDeadline is the read or write deadline of a connection. net/http changes deadlines often, but
+// they rarely expire.
 //
-// So the socket keeps an older, earlier deadline. If that passes while a read or write waits, outdated moves it, and the
-// call is repeated. conn.mu guards all of it.
-type deadline struct {
-	want    time.Time             // zero: none
-	socket  time.Time             // what the socket has
-	waiting int                   // reads, or writes, under way
-	set     func(time.Time) error // sets that of the socket
+// The socket therefore keeps an older deadline as long as that is earlier than the wanted one. If
+// the older deadline interrupts a read or write, renewIfOutdated replaces it and the call is
+// retried. conn.mu guards all fields.
+type lazyDeadline struct {
+	want      time.Time             // the deadline that the caller has set; zero means none
+	socket    time.Time             // the deadline that the socket has
+	inFlight  int                   // number of reads or writes in progress
+	setSocket func(time.Time) error // sets the socket's deadline
 }
 
-// passed needs no clock for the first second of 1970, with which net/http ends the watch of every request.
-func (d *deadline) passed() bool {
+// hasExpired reports whether the wanted deadline has passed. It avoids reading the clock for a
+// deadline in the first second of 1970, which net/http sets after every request to abort its
+// background read.
+func (d *lazyDeadline) hasExpired() bool {
 	return !d.want.IsZero() && (d.want.Unix() <= 1 || time.Until(d.want) <= 0)
 }
 
-// change makes t the deadline, also of reads or writes that wait already.
-func (d *deadline) change(t time.Time) error {
+// update sets the wanted deadline to t. The change also affects reads or writes that are already in
+// progress.
+func (d *lazyDeadline) update(t time.Time) error {
 	d.want = t
-	if d.waiting == 0 {
+	if d.inFlight == 0 {
 		return nil
 	}
-	return d.hand()
+	return d.applyIfEarlier()
 }
 
-// begin is called before a read or a write waits.
-func (d *deadline) begin() error {
-	if err := d.hand(); err != nil {
+// startIO must be called before each read or write. If it succeeds, the caller must decrement
+// inFlight afterwards.
+func (d *lazyDeadline) startIO() error {
+	if err := d.applyIfEarlier(); err != nil {
 		return err
 	}
-	d.waiting++
+	d.inFlight++
 	return nil
 }
 
-// hand gives the socket the wanted deadline, unless the socket has an earlier one.
-func (d *deadline) hand() error {
+// applyIfEarlier sets the wanted deadline on the socket, unless the socket already has one that is
+// not later.
+func (d *lazyDeadline) applyIfEarlier() error {
 	if d.want.IsZero() || !d.socket.IsZero() && !d.want.Before(d.socket) {
 		return nil
 	}
-	return d.move()
+	return d.applyToSocket()
 }
 
-func (d *deadline) move() error {
+func (d *lazyDeadline) applyToSocket() error {
 	d.socket = d.want
-	return d.set(d.want)
+	return d.setSocket(d.want)
 }
 
-// outdated reports whether a read or write has failed with err because the socket had an old deadline. It then gives the
-// socket the wanted one, and the caller repeats the call.
-func (d *deadline) outdated(err error) bool {
-	return errors.Is(err, os.ErrDeadlineExceeded) && !d.passed() && d.move() == nil
+// renewIfOutdated reports whether a read or write failed with err only because the socket had an
+// outdated deadline. In that case it sets the wanted deadline on the socket, and the caller must
+// retry.
+func (d *lazyDeadline) renewIfOutdated(err error) bool {
+	return errors.Is(err, os.ErrDeadlineExceeded) && !d.hasExpired() && d.applyToSocket() == nil
 }

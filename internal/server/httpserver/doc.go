@@ -1,9 +1,13 @@
-// Package httpserver lies between the network and an HTTP interface. It bounds how many connections there are and how
-// long each may take ([New], [Listener]). It also refuses requests that a foreign web page makes through somebody's
-// browser ([Guard]). One port takes connections with and without TLS (tls.go).
+// Package httpserver is the connection layer between the network and the HTTP API. [Listener]
+// limits the number of client connections and accepts both TLS and plaintext on one port (tls.go).
+// [Server] applies timeouts and header limits, and is the place to start reading. [Guard] rejects
+// requests that a foreign web page makes through a user's browser, and [Drainer] moves clients to
+// other nodes before a shutdown.
 //
-// Each connection begins on the lean road (road.go). After its first unusual request it stays with net/http.
+// Each connection starts on the HTTP fast path (fastpath.go and package fastpath). At its first
+// request that the fast path does not support, the connection moves to net/http and stays there.
 //
-// Both roads set several deadlines for each request, and nearly all requests end before one matters. So a connection of
-// [Listener] gives its socket a deadline only when a read or write has to wait (deadline.go).
+// Both servers set several deadlines per request, and nearly all requests finish long before any of
+// them. As an optimization, the connections of a [Listener] therefore apply a deadline to the
+// socket lazily (deadline.go).
 package httpserver

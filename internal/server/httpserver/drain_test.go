@@ -14,10 +14,10 @@ func TestDrainPeriodDependsOnSettingAndProbes(t *testing.T) {
 		want       time.Duration
 	}{
 		{0, 0, 0, 0},
-		{0, 1, time.Second, 0}, // a script that waited for the start
+		{0, 1, time.Second, 0}, // a script that waited for startup
 		{0, 2, time.Second, DefaultDrain},
 		{0, 900, time.Minute, DefaultDrain},
-		{0, 900, time.Minute + 1, 0}, // the balancer has gone
+		{0, 900, time.Minute + 1, 0}, // the load balancer has stopped probing
 		{time.Second, 0, 0, time.Second},
 		{time.Hour, 900, 0, time.Hour},
 		{-1, 900, 0, 0},

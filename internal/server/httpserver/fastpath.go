@@ -8,43 +8,44 @@ import (
 	"cartwheel/internal/server/httpserver/fastpath"
 )
 
-// road is the lean road. It lies between a listener and net/http, for which it is a listener of the connections that have
-// met an unusual request.
-type road struct {
+// fastPathListener sits between a Listener and net/http, and serves simple requests itself. When a
+// connection sends any other request, Accept passes that connection to net/http.
+type fastPathListener struct {
 	net.Listener
-	server  *Server
-	arrived chan arrival
-	closed  chan struct{}
+	server   *Server
+	handoffs chan acceptResult
+	closed   chan struct{}
 
-	mu    sync.Mutex
-	conns map[*fastpath.Conn]net.Conn // bounded by the listener
-	done  bool
+	mu       sync.Mutex
+	conns    map[*fastpath.Conn]net.Conn // bounded by the connection limit
+	isClosed bool
 }
 
-// arrival is a result of Accept.
-type arrival struct {
+// acceptResult is a connection or an error for Accept to return.
+type acceptResult struct {
 	conn net.Conn
 	err  error
 }
 
-// run accepts connections until the road is closed. net/http judges errors: it waits before it takes the next one, or closes
-// the road.
-func (r *road) run() {
+// acceptLoop accepts connections until the listener is closed. It passes spare connections and
+// errors on to net/http, which responds to an error by backing off or by closing the listener.
+func (r *fastPathListener) acceptLoop() {
 	for {
 		nc, err := r.Listener.Accept()
-		if c := own(nc); c != nil && c.until.IsZero() {
-			r.enter(nc)
-		} else if !r.handOver(arrival{nc, err}) {
+		if c := own(nc); c != nil && c.spareUntil.IsZero() {
+			r.startConn(nc)
+		} else if !r.handOver(acceptResult{nc, err}) {
 			return
 		}
 	}
 }
 
-// enter begins to serve a connection.
-func (r *road) enter(nc net.Conn) {
+// startConn starts a goroutine that serves a connection on the fast path, and hands it over to
+// net/http if necessary.
+func (r *fastPathListener) startConn(nc net.Conn) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.done {
+	if r.isClosed {
 		_ = nc.Close()
 		return
 	}
@@ -54,12 +55,12 @@ func (r *road) enter(nc net.Conn) {
 		ctx, cancel := context.WithCancel(connContext(context.Background(), nc))
 		defer cancel()
 		defer context.AfterFunc(r.server.ctx, func() {
-			_ = nc.Close() // first, or a handler that gives up would still answer
+			_ = nc.Close() // Close first, or the cancelled handler would still send a response.
 			cancel()
 		})()
 		if unread := c.Serve(ctx); unread != nil {
 			own(nc).unread = unread
-			r.handOver(arrival{conn: nc})
+			r.handOver(acceptResult{conn: nc})
 		} else {
 			_ = nc.Close()
 		}
@@ -69,10 +70,11 @@ func (r *road) enter(nc net.Conn) {
 	})
 }
 
-// handOver waits for net/http, and reports whether it has come. Otherwise it closes the connection.
-func (r *road) handOver(a arrival) bool {
+// handOver blocks until net/http accepts the result. If the listener is closed first, handOver
+// closes the connection and returns false.
+func (r *fastPathListener) handOver(a acceptResult) bool {
 	select {
-	case r.arrived <- a:
+	case r.handoffs <- a:
 		return true
 	case <-r.closed:
 		if a.conn != nil {
@@ -82,32 +84,33 @@ func (r *road) handOver(a arrival) bool {
 	}
 }
 
-// Accept is that of net.Listener.
-func (r *road) Accept() (net.Conn, error) {
+// Accept returns the next connection that net/http must serve.
+func (r *fastPathListener) Accept() (net.Conn, error) {
 	select {
-	case a := <-r.arrived:
+	case a := <-r.handoffs:
 		return a.conn, a.err
 	case <-r.closed:
 		return nil, net.ErrClosed
 	}
 }
 
-// Close closes the listener and the idle connections. The others end after their answer. net/http calls it once.
-func (r *road) Close() error {
+// Close closes the listener and the idle connections. Busy connections close after their response.
+// net/http calls Close only once.
+func (r *fastPathListener) Close() error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.done = true
+	r.isClosed = true
 	close(r.closed)
 	for c, nc := range r.conns {
 		if c.Stop() {
-			r.server.running.Go(func() { _ = nc.Close() }) // the last words of TLS may have to wait
+			r.server.running.Go(func() { _ = nc.Close() }) // Sending the TLS close alert may block.
 		}
 	}
 	return r.Listener.Close()
 }
 
-// count returns how many connections are on the road, which may be nil.
-func (r *road) count() int {
+// connCount returns the number of connections on the fast path. The receiver may be nil.
+func (r *fastPathListener) connCount() int {
 	if r == nil {
 		return 0
 	}

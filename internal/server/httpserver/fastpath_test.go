@@ -18,8 +18,9 @@ import (
 	"cartwheel/internal/testkit/rawhttp"
 )
 
-// Requests in the forms of common clients. All belong on the lean road. Their queries tell [obey] how to answer.
-var usual = []string{
+// commonRequests are requests as common clients send them, all of which must take the fast path.
+// Their queries tell [runScript] how to respond.
+var commonRequests = []string{
 	"GET /buckets/b/keys/k?w5 HTTP/1.1\r\nHost: 127.0.0.1:8098\r\nUser-Agent: curl/7.88.1\r\nAccept: */*\r\n\r\n",
 	"PUT /buckets/b/keys/a%2Fb?r&s204 HTTP/1.1\r\nHost: [::1]:8098\r\nContent-Length: 3\r\nContent-Type: text/plain\r\nAccept-Encoding: gzip\r\n\r\nabc",
 	"POST /riak/b?r&w9 HTTP/1.1\r\nhost: db\r\nconnection: keep-alive\r\nx-riak-index-a_bin: ä\r\nx-riak-index-a_bin: 2\r\ncontent-length: 2\r\n\r\n{}",
@@ -27,17 +28,18 @@ var usual = []string{
 	"DELETE /buckets/b/keys/k?s404&w3000&f&w1 HTTP/1.1\r\nHost: db\r\nX-Riak-Vclock: a85h==\r\nContent-Length: 0\r\n\r\n",
 }
 
-// obey takes the steps that the query names, and notes all that a handler can see.
-func obey(w http.ResponseWriter, r *http.Request, seen io.Writer) {
+// runScript performs the steps that the request's query lists, and writes everything that a handler
+// can observe to seen.
+func runScript(w http.ResponseWriter, r *http.Request, seen io.Writer) {
 	fmt.Fprintf(seen, "%s %q %q %q %q %s %q %q %d %v\n", r.Method, r.RequestURI, r.URL, r.URL.Path, r.URL.RawPath, r.Proto, r.Host, r.Header, r.ContentLength, r.Close)
-	answers := false
+	responded := false
 	for step := range strings.SplitSeq(r.URL.RawQuery, "&") {
 		kind := strings.TrimRight(step, "0123456789")
 		n, _ := strconv.ParseUint(step[len(kind):], 10, 14)
-		answers = answers || kind == "w" || kind == "f"
+		responded = responded || kind == "w" || kind == "f"
 		switch kind {
 		case "r":
-			if !answers {
+			if !responded {
 				body, err := io.ReadAll(r.Body)
 				fmt.Fprintf(seen, "%q %v\n", body, err)
 			}
@@ -61,33 +63,34 @@ func obey(w http.ResponseWriter, r *http.Request, seen io.Writer) {
 	}
 }
 
-// script is a connection whose client has sent everything, and has closed its half.
-type script struct {
+// cannedConn is a connection whose client has already sent all its input and half-closed.
+type cannedConn struct {
 	net.Conn
 	in  io.Reader
 	out bytes.Buffer
 }
 
-func (s *script) Read(p []byte) (int, error)  { return s.in.Read(p) }
-func (s *script) Write(p []byte) (int, error) { return s.out.Write(p) }
+func (s *cannedConn) Read(p []byte) (int, error)  { return s.in.Read(p) }
+func (s *cannedConn) Write(p []byte) (int, error) { return s.out.Write(p) }
 
-// converse returns what handlers and the client see of input, and how many requests took the lean road.
-func converse(t *testing.T, cfg Config, input string) (transcript string, lean int) {
+// runTranscript sends input to a server. It returns everything that the handlers and the client
+// observe, and the number of requests that took the fast path.
+func runTranscript(t *testing.T, cfg Config, input string) (transcript string, fast int) {
 	var seen strings.Builder
 	var methods []string
-	c := &script{in: strings.NewReader(input)}
+	c := &cannedConn{in: strings.NewReader(input)}
 	synctest.Test(t, func(t *testing.T) {
 		var far net.Conn
 		c.Conn, far = net.Pipe()
 		serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			if methods = append(methods, r.Method); r.Context().Value(http.ServerContextKey) == nil {
-				lean++
+				fast++
 			}
-			obey(w, r, &seen)
+			runScript(w, r, &seen)
 		}), cfg).Give(c)
-		_, _ = io.Copy(io.Discard, far) // until the server closes
+		_, _ = io.Copy(io.Discard, far) // Wait until the server closes the connection.
 	})
-	// The roads may cut a body into other chunks.
+	// Parse the responses, because the two servers may split a body into different chunks.
 	in := bufio.NewReader(&c.out)
 	for _, method := range methods {
 		r, err := http.ReadResponse(in, &http.Request{Method: method})
@@ -98,24 +101,26 @@ func converse(t *testing.T, cfg Config, input string) (transcript string, lean i
 		fmt.Fprintln(&seen, r.Proto, r.Status, r.Header, r.TransferEncoding, r.Close, len(body), strings.Trim(string(body), "v"), err)
 	}
 	_, _ = in.WriteTo(&seen)
-	return seen.String(), lean
+	return seen.String(), fast
 }
 
-func sameOnBothRoads(t *testing.T, input string) (lean int) {
-	got, lean := converse(t, Config{}, input)
-	if want, switchedOff := converse(t, Config{NoLeanRoad: true}, input); got != want || switchedOff > 0 {
+// compareWithNetHTTP checks that input has the same effect with and without the fast path. It
+// returns the number of requests that took the fast path.
+func compareWithNetHTTP(t *testing.T, input string) (fast int) {
+	got, fast := runTranscript(t, Config{}, input)
+	if want, switchedOff := runTranscript(t, Config{NoLeanRoad: true}, input); got != want || switchedOff > 0 {
 		t.Fatalf("%q\nthe lean road:\n%s\nnet/http:\n%s", input, got, want)
 	}
-	return lean
+	return fast
 }
 
-func TestUsualRequestsTakeTheLeanRoad(t *testing.T) {
-	if lean := sameOnBothRoads(t, strings.Join(usual, "")); lean != len(usual) {
-		t.Errorf("%d of %d did", lean, len(usual))
+func TestCommonRequestsTakeFastPath(t *testing.T) {
+	if fast := compareWithNetHTTP(t, strings.Join(commonRequests, "")); fast != len(commonRequests) {
+		t.Errorf("%d of %d did", fast, len(commonRequests))
 	}
 }
 
-func someRequest(random *rand.Rand) string {
+func randomRequest(random *rand.Rand) string {
 	one := func(of ...string) string { return of[random.IntN(len(of))] }
 	rarely := func(mostly string, others ...string) string {
 		return one(mostly, one(mostly, one(mostly, one(others...))))
@@ -131,45 +136,45 @@ func someRequest(random *rand.Rand) string {
 	return s + one("\r\n", "Content-Length: "+rarely("5", "05", "+5", "-0", "5, 5", "", "4", "9", "300000")+"\r\n\r\n0\r\n\r\n")
 }
 
-func TestRoadsAnswerAlike(t *testing.T) {
+func TestFastPathMatchesNetHTTP(t *testing.T) {
 	const connections = 2000
-	random, lean := rand.New(rand.NewPCG(1, 1)), 0
+	random, fast := rand.New(rand.NewPCG(1, 1)), 0
 	for range connections {
-		lean += sameOnBothRoads(t, someRequest(random)+someRequest(random)+someRequest(random))
+		fast += compareWithNetHTTP(t, randomRequest(random)+randomRequest(random)+randomRequest(random))
 	}
-	if lean < connections {
-		t.Errorf("only %d requests took the lean road", lean)
+	if fast < connections {
+		t.Errorf("only %d requests took the lean road", fast)
 	}
 }
 
-func FuzzRoads(f *testing.F) {
+func FuzzFastPath(f *testing.F) {
 	random := rand.New(rand.NewPCG(2, 2))
-	for _, request := range usual {
-		f.Add(request + someRequest(random))
+	for _, request := range commonRequests {
+		f.Add(request + randomRequest(random))
 	}
-	f.Fuzz(func(t *testing.T, input string) { sameOnBothRoads(t, input) })
+	f.Fuzz(func(t *testing.T, input string) { compareWithNetHTTP(t, input) })
 }
 
-func TestShutdownAnswersWhatIsUnderWay(t *testing.T) {
+func TestShutdownCompletesRequestsInFlight(t *testing.T) {
 	for _, cfg := range []Config{{}, {NoLeanRoad: true}} {
 		synctest.Test(t, func(t *testing.T) {
 			s, l := New(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { time.Sleep(time.Minute) }), cfg), rawhttp.Listen()
 			rawhttp.Serve(t, s, NewListener(l, 0))
 			idle, stopped := l.Dial(), make(chan error, 1)
-			rawhttp.Exchange(t, idle, bufio.NewReader(idle), usual[0])
-			busy, began := l.Dial(), time.Now()
+			rawhttp.Exchange(t, idle, bufio.NewReader(idle), commonRequests[0])
+			busy, start := l.Dial(), time.Now()
 			time.AfterFunc(time.Second, func() {
 				short, cancel := context.WithTimeout(t.Context(), time.Second)
 				defer cancel()
 				if s.Shutdown(short) == nil {
 					t.Error("Shutdown has not waited")
 				}
-				if _, err := idle.Read(make([]byte, 1)); err != io.EOF || time.Since(began) > 2*time.Second {
-					t.Errorf("the idle connection: %v after %v", err, time.Since(began))
+				if _, err := idle.Read(make([]byte, 1)); err != io.EOF || time.Since(start) > 2*time.Second {
+					t.Errorf("the idle connection: %v after %v", err, time.Since(start))
 				}
 				stopped <- s.Shutdown(t.Context())
 			})
-			if r, _ := rawhttp.Exchange(t, busy, bufio.NewReader(busy), usual[0]); r.StatusCode != http.StatusOK || !r.Close {
+			if r, _ := rawhttp.Exchange(t, busy, bufio.NewReader(busy), commonRequests[0]); r.StatusCode != http.StatusOK || !r.Close {
 				t.Errorf("%s, closes: %v", r.Status, r.Close)
 			}
 			if err := <-stopped; err != nil {
@@ -179,11 +184,11 @@ func TestShutdownAnswersWhatIsUnderWay(t *testing.T) {
 	}
 }
 
-// Clients of a stream of keys take each chunk for one JSON object.
-func TestAFlushedWriteIsOneChunk(t *testing.T) {
+// Clients of a key stream expect each chunk to be one JSON object.
+func TestFlushedWriteIsOneChunk(t *testing.T) {
 	for _, cfg := range []Config{{}, {NoLeanRoad: true}} {
 		synctest.Test(t, func(t *testing.T) {
-			c := serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { obey(w, r, io.Discard) }), cfg).Dial()
+			c := serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { runScript(w, r, io.Discard) }), cfg).Dial()
 			fmt.Fprint(c, "GET /?c&w4096&f&w4096&f HTTP/1.1\r\nHost: a\r\n\r\n")
 			if got, err := io.ReadAll(c); err != nil || bytes.Count(got, []byte("\r\n1000\r\n")) != 2 {
 				t.Errorf("%+v: %q, %v", cfg, bytes.ReplaceAll(got, []byte("v"), nil), err)
@@ -192,20 +197,21 @@ func TestAFlushedWriteIsOneChunk(t *testing.T) {
 	}
 }
 
-// A client such as "nc -N" closes its half with the request. The server may see that before the handler has begun.
-func TestAnEarlyHalfCloseEndsNoRequest(t *testing.T) {
+// A client such as "nc -N" half-closes right after its request. The server may see the EOF before
+// the handler has started.
+func TestEarlyHalfCloseDoesNotCancelRequest(t *testing.T) {
 	for _, version := range []string{"1.0", "1.1"} {
 		synctest.Test(t, func(t *testing.T) {
 			near, far := net.Pipe()
-			c := &script{Conn: near, in: strings.NewReader("DELETE / HTTP/" + version + "\r\nHost: a\r\n\r\n")}
+			c := &cannedConn{Conn: near, in: strings.NewReader("DELETE / HTTP/" + version + "\r\nHost: a\r\n\r\n")}
 			serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-				time.Sleep(patience / 2)
+				time.Sleep(watchInterval / 2)
 				fmt.Fprint(w, "quick: ", r.Context().Err())
 				Finish(r, true)
 				time.Sleep(time.Second)
 				fmt.Fprint(w, ", slow: ", r.Context().Err())
 			}), Config{}).Give(c)
-			_, _ = io.Copy(io.Discard, far) // until the server closes
+			_, _ = io.Copy(io.Discard, far) // Wait until the server closes the connection.
 			if got := c.out.String(); !strings.HasSuffix(got, "quick: <nil>, slow: <nil>") {
 				t.Errorf("%q", got)
 			}
@@ -213,7 +219,7 @@ func TestAnEarlyHalfCloseEndsNoRequest(t *testing.T) {
 	}
 }
 
-// slowToClose lets every other goroutine run before it closes.
+// slowToClose lets all other goroutines run before it closes.
 type slowToClose struct{ net.Conn }
 
 func (c slowToClose) Close() error {
@@ -221,14 +227,15 @@ func (c slowToClose) Close() error {
 	return c.Conn.Close()
 }
 
-// A handler takes the end of its context for a client that is gone. What it says then is no answer.
-func TestCloseLetsNoAnswerOut(t *testing.T) {
+// A handler interprets a cancelled context as a disconnected client, so its output is not a valid
+// response.
+func TestCloseSendsNoResponse(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, l := New(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }), Config{}), rawhttp.Listen()
 		rawhttp.Serve(t, s, NewListener(l, 0))
 		near, far := net.Pipe()
 		l.Give(slowToClose{far})
-		fmt.Fprint(near, usual[0])
+		fmt.Fprint(near, commonRequests[0])
 		synctest.Wait()
 		if err := s.Close(); err != nil {
 			t.Fatal(err)
@@ -240,14 +247,15 @@ func TestCloseLetsNoAnswerOut(t *testing.T) {
 	})
 }
 
-// TLS writes while it reads, when the client asks for new keys. If that write fails, so do all later ones.
-func TestTheDeadlineOfAnAnswerEndsWithIt(t *testing.T) {
+// TLS writes during a read when the client requests a key update. If that write fails, all later
+// writes fail too.
+func TestWriteDeadlineIsResetAfterResponse(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		served := make(chan *conn, 1)
 		c := serve(t, http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
-			served <- r.Context().Value(ownConn{}).(*conn)
+			served <- r.Context().Value(connKey{}).(*conn)
 		}), Config{WriteTimeout: time.Second}).Dial()
-		rawhttp.Exchange(t, c, bufio.NewReader(c), usual[0])
+		rawhttp.Exchange(t, c, bufio.NewReader(c), commonRequests[0])
 		go io.Copy(io.Discard, c)
 		time.Sleep(time.Minute)
 		if _, err := (<-served).Write([]byte("keys")); err != nil {
@@ -256,13 +264,13 @@ func TestTheDeadlineOfAnAnswerEndsWithIt(t *testing.T) {
 	})
 }
 
-func TestLeanCountsTheConnectionsOfTheRoad(t *testing.T) {
+func TestFastPathConnectionCount(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, l := New(http.NotFoundHandler(), Config{}), rawhttp.Listen()
 		rawhttp.Serve(t, s, NewListener(l, 0))
 		c := l.Dial()
 		in := bufio.NewReader(c)
-		for i, request := range []string{usual[0], "OPTIONS / HTTP/1.1\r\nHost: a\r\n\r\n"} {
+		for i, request := range []string{commonRequests[0], "OPTIONS / HTTP/1.1\r\nHost: a\r\n\r\n"} {
 			rawhttp.Exchange(t, c, in, request)
 			if synctest.Wait(); s.Lean() != 1-i {
 				t.Errorf("%d after %q", s.Lean(), request)

@@ -8,47 +8,51 @@ import (
 	"strings"
 )
 
-// Guard refuses requests that a foreign web page makes through the browser of somebody who can reach the node. Requests
-// of programs pass.
+// Guard rejects requests that a foreign web page makes through the browser of a user who can reach
+// the node. It does not affect clients other than browsers.
 //
-// A browser sends the requests of any page to any address. A page can use that in two ways:
+// A browser lets any page send requests to any address, which allows two attacks:
 //
-//   - It sends a write. The browser does not show the page the answer, but the node would carry out the write. Such a
-//     request names its origin, and is refused.
-//   - It lets a domain of its own point to the node's address (DNS rebinding). Then the browser takes page and node for one
-//     origin. Only the name in the request's Host is wrong. The guard checks that name if the node listens on a loopback
-//     address. Other nodes have names that they cannot know.
+//   - Cross-site request forgery: the page sends a write. The browser hides the response from the
+//     page, but the node would perform the write. Such a request carries its origin, so the guard
+//     can reject it.
+//   - DNS rebinding: the attacker points their own domain at the node's address, so the browser
+//     treats the page and the node as the same origin. Only the Host header reveals the attack. The
+//     guard checks that header if the node listens on a loopback address. Other nodes cannot know
+//     all the names under which they are reached.
 type Guard struct {
-	Loopback bool     // the node listens on a loopback address
-	Names    []string // under which it is reached, beside localhost and all addresses
-	Allowed  []string // the same, said by the operator; and pages of these hosts may write
+	Loopback bool     // whether the node listens on a loopback address
+	Names    []string // the node's host names; localhost and IP addresses are always accepted
+	Allowed  []string // further host names from --allow-host; pages from these hosts may also write
 
-	CORSOrigins []string // origins whose pages may read and write, as ParseOrigin returns them
+	CORSOrigins []string // origins whose pages may read and write, in the form of ParseOrigin
 
-	Certified func(host string) bool // reports the names of its present certificate; may be nil
+	// Certified reports whether the node's current certificate is valid for a host. It may be nil.
+	Certified func(host string) bool
 }
 
-// Check returns the status and the reason for refusing a request. The status is 0 if the request may pass.
-func (g *Guard) Check(r *http.Request) (status int, why string) {
-	if g.Loopback && !g.answersTo(r) {
+// Check returns the HTTP status and the reason with which a request must be rejected. The status is
+// 0 if the request is allowed.
+func (g *Guard) Check(r *http.Request) (status int, reason string) {
+	if g.Loopback && !g.acceptsHost(r) {
 		host := hostName(r.Host)
 		return http.StatusMisdirectedRequest, fmt.Sprintf("the host name %.100q is not allowed, as a protection against DNS rebinding; "+
-			"use 127.0.0.1 or localhost, or %s\n", host, allow(host))
+			"use 127.0.0.1 or localhost, or %s\n", host, allowHostAdvice(host))
 	}
-	if r.Method == http.MethodGet || r.Method == http.MethodHead || g.ownPage(r) || g.CORSOrigin(r) != "" {
+	if r.Method == http.MethodGet || r.Method == http.MethodHead || g.isWriteOriginAllowed(r) || g.CORSOrigin(r) != "" {
 		return 0, ""
 	}
-	page := origin(r)
+	page := requestOrigin(r)
 	from, remedy := "another site", "use a client other than a browser, or a page served from this node's own host"
 	if host := originHost(page); host != "" {
-		from, remedy = fmt.Sprintf("%.100q", page), "to allow writes from that site, "+allow(hostName(host))+
+		from, remedy = fmt.Sprintf("%.100q", page), "to allow writes from that site, "+allowHostAdvice(hostName(host))+
 			fmt.Sprintf("; if its pages call this node directly and not through a proxy, use --cors-origin %.100s instead", page)
 	}
 	return http.StatusForbidden, "cross-origin write rejected: the request comes from a web page on " + from + "; " + remedy + "\n"
 }
 
-// Embedded reports whether a foreign page loads the answer into itself, for example as a script. A link that somebody
-// follows does not.
+// Embedded reports whether a foreign page is loading the response as a subresource, such as a
+// script. It returns false if the user follows a link.
 func (g *Guard) Embedded(r *http.Request) bool {
 	site := r.Header["Sec-Fetch-Site"]
 	if len(site) > 0 && (site[0] == "same-origin" || site[0] == "none") {
@@ -58,35 +62,40 @@ func (g *Guard) Embedded(r *http.Request) bool {
 	if g.CORSOrigin(r) == "" && (len(site) == 0 || r.Header.Get("Sec-Fetch-Dest") == "document") {
 		return false
 	}
-	host := originHost(origin(r))
+	host := originHost(requestOrigin(r))
 	return host == "" || !hasName(g.Allowed, hostName(host))
 }
 
-// allow tells how to let a host in. Nodes of "cartwheel dev" take the setting from the environment.
-func allow(host string) string {
+// allowHostAdvice returns the part of an error message that explains how to allow a host. It
+// mentions the environment variable because the nodes of "cartwheel dev" read the setting from
+// there.
+func allowHostAdvice(host string) string {
 	return fmt.Sprintf("start the node with --allow-host %.100s (or set CARTWHEEL_ALLOW_HOST)", host)
 }
 
-// answersTo reports whether a node on a loopback address answers to the name in the request's Host.
+// acceptsHost reports whether a node on a loopback address accepts the request's Host header.
 //
-// Headers that proxies add, such as X-Forwarded-Host, prove nothing: a page of the same origin can set them. But a page
-// cannot speak HTTP/1.0, as nginx does to the nodes behind it, and it cannot leave out Accept-Language.
-func (g *Guard) answersTo(r *http.Request) bool {
+// Proxy headers such as X-Forwarded-Host prove nothing, because a same-origin page can set them.
+// However, a page cannot use HTTP/1.0, as nginx does for its upstream servers, and cannot omit
+// Accept-Language.
+func (g *Guard) acceptsHost(r *http.Request) bool {
 	host := hostName(r.Host)
 	switch {
-	case isAddress(host), host == "localhost", strings.HasSuffix(host, ".localhost"), hasName(g.Names, host), hasName(g.Allowed, host):
+	case isIPAddress(host), host == "localhost", strings.HasSuffix(host, ".localhost"), hasName(g.Names, host), hasName(g.Allowed, host):
 		return true
 	case !r.ProtoAtLeast(1, 1), g.Certified != nil && g.Certified(host):
 		return true
 	}
-	// The public DNS has no such names: another name of this machine, a name that a proxy gives its servers,
-	// host.docker.internal. The local network's DNS may have them, so they are for programs only.
+	// Public DNS has no such names. Examples are another name of this machine, a proxy's name for
+	// its upstream servers, and host.docker.internal. The local network's DNS may have them, so
+	// browsers must not use them.
 	private := !strings.Contains(host, ".") || strings.HasSuffix(host, ".internal") || strings.HasSuffix(host, ".local")
 	return private && len(r.Header["Accept-Language"]) == 0
 }
 
-// ownPage reports whether a request that may write comes from no web page, or from one that may.
-func (g *Guard) ownPage(r *http.Request) bool {
+// isWriteOriginAllowed reports whether a request comes from a client that is not a browser, from a
+// page of the node's own origin, or from a page of an allowed host.
+func (g *Guard) isWriteOriginAllowed(r *http.Request) bool {
 	if len(r.Header["Origin"]) == 0 && len(r.Header["Sec-Fetch-Site"]) == 0 {
 		return true
 	}
@@ -94,16 +103,18 @@ func (g *Guard) ownPage(r *http.Request) bool {
 	if origins.Check(r) == nil {
 		return true
 	}
-	host := originHost(origin(r))
-	// A page cannot send this header to another origin: the browser would ask the node first, and no preflight response allows it.
+	host := originHost(requestOrigin(r))
+	// A page cannot forge this header across origins. The browser would send a preflight request
+	// first, and no preflight response allows the header.
 	forwarded, _, _ := strings.Cut(r.Header.Get("X-Forwarded-Host"), ",")
 	return host != "" && (host == forwarded || hasName(g.Allowed, hostName(host)))
 }
 
-// origin returns the origin of the page behind a request, as its browser names it. Several headers make no valid one.
-func origin(r *http.Request) string { return strings.Join(r.Header["Origin"], ", ") }
+// requestOrigin returns the request's Origin header. It joins multiple headers, which results in an
+// invalid origin.
+func requestOrigin(r *http.Request) string { return strings.Join(r.Header["Origin"], ", ") }
 
-// originHost returns host and port of an Origin, "" if it names none.
+// originHost returns the host and port of an origin, or "" if it has none.
 func originHost(origin string) string {
 	if u, err := url.Parse(origin); err == nil {
 		return u.Host
@@ -111,7 +122,8 @@ func originHost(origin string) string {
 	return ""
 }
 
-// hostName returns the host of a Host header in the form in which names are compared; IPv6 addresses keep their brackets.
+// hostName normalizes a Host header for comparisons. It removes the port and a trailing dot, and
+// converts to lower case. IPv6 addresses keep their brackets.
 func hostName(host string) string {
 	if i := strings.LastIndexByte(host, ':'); i >= 0 && !strings.HasSuffix(host, "]") {
 		host = host[:i]
@@ -119,9 +131,9 @@ func hostName(host string) string {
 	return strings.ToLower(strings.TrimSuffix(host, "."))
 }
 
-// isAddress reports whether a host is an address and no name: it ends in a number, or has brackets. An empty host, as
-// HTTP/1.0 allows, counts as one.
-func isAddress(host string) bool {
+// isIPAddress reports whether a host is an IP address and not a name, which means that it ends in a
+// number or has brackets. An empty host, which HTTP/1.0 allows, counts as an address.
+func isIPAddress(host string) bool {
 	last := host[strings.LastIndexByte(host, '.')+1:]
 	return host == "" || host[0] == '[' || last != "" && strings.Trim(last, "0123456789") == ""
 }

@@ -6,7 +6,8 @@ import (
 	"testing"
 )
 
-// TestGuard is about who is served: programs by any way that they had before, pages of the node's own host, no others.
+// The guard allows clients other than browsers, and pages from the node's own host. It rejects all
+// other pages.
 func TestGuard(t *testing.T) {
 	loopback := Guard{Loopback: true, Names: []string{"127.0.0.1", "db.shop.example"}, Allowed: []string{"Carts.example", "[::1]"}}
 	open := Guard{Names: []string{"0.0.0.0", "10.0.0.1"}, Allowed: []string{"carts.example"}}
@@ -16,7 +17,7 @@ func TestGuard(t *testing.T) {
 		guard        Guard
 		method, host string
 		header       headers
-		want         int // 0: served
+		want         int // 0 means allowed
 		words        string
 	}{
 		{"address", loopback, "GET", "127.0.0.1:8098", nil, 0, ""},
@@ -49,7 +50,8 @@ func TestGuard(t *testing.T) {
 		{"node in a network, by a name that it does not know", open, "GET", "cw1.shop.example:8098", nil, 0, ""},
 		{"the same from its own page", open, "PUT", "cw1.shop.example:8098", headers{"Origin", "http://cw1.shop.example:8098"}, 0, ""},
 
-		{"foreign page reads", loopback, "GET", "127.0.0.1:8098", headers{"Origin", "http://foreign.example"}, 0, ""}, // its browser keeps the answer from it
+		// the browser hides the response from the page
+		{"foreign page reads", loopback, "GET", "127.0.0.1:8098", headers{"Origin", "http://foreign.example"}, 0, ""},
 		{"foreign page writes", loopback, "POST", "127.0.0.1:8098", headers{"Origin", "http://foreign.example"}, 403, `"http://foreign.example"`},
 		{"foreign page writes, the remedy", open, "PUT", "10.0.0.1:8098", headers{"Origin", "http://foreign.example:81"}, 403, "--allow-host foreign.example "},
 		{"foreign page deletes", open, "DELETE", "10.0.0.1:8098", headers{"Origin", "https://foreign.example"}, 403, ""},

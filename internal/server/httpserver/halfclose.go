@@ -7,37 +7,44 @@ import (
 	"time"
 )
 
-// endTime is how long a request of Finish goes on after its client has closed its half. Most such clients are gone, and
-// while a replica is silent their writes would take the places of others.
-const endTime = 10 * time.Second
+// halfCloseFinishTimeout is how long a request that called FinishAfterHalfClose continues after its
+// client has half-closed the connection. Most such clients are gone, and while a replica is
+// unresponsive their writes would crowd out other requests.
+const halfCloseFinishTimeout = 10 * time.Second
 
-// graceTime is how long any request goes on then. net/http watches the client before the handler has begun: a write could
-// not call Finish, and no read would be answered. The lean road begins to watch that late.
-const graceTime = 100 * time.Millisecond
+// halfCloseGrace is how long after its start any request is protected from a half-close. net/http
+// starts to watch for EOF before the handler runs. Without this period, a write could not call
+// FinishAfterHalfClose in time, and a read would get no response. The fast path starts to watch
+// only after a similar delay.
+const halfCloseGrace = 100 * time.Millisecond
 
-// holdEOF is called when a read has met the end of what the client sends, and returns the error of that read.
+// holdEOF is called when a read has reached EOF. It may delay the EOF, and returns the error for
+// that read.
 //
-// A read without a deadline watches the client of a running request, and its end would cancel the request. So such a read
-// waits until the request is over, at most for graceTime and endTime.
+// A read without a deadline is the server's check whether the client of a running request has
+// disconnected, so its EOF would cancel the request. Such a read therefore blocks until the request
+// has finished, but at most for halfCloseGrace plus halfCloseFinishTimeout.
 func (c *conn) holdEOF() error {
-	err := c.holdEOFFor(time.Until(c.grace))
-	if err == io.EOF && c.finish.Load() {
-		return c.holdEOFFor(endTime)
+	err := c.holdEOFFor(time.Until(c.graceUntil))
+	if err == io.EOF && c.finishAfterEOF.Load() {
+		return c.holdEOFFor(halfCloseFinishTimeout)
 	}
 	return err
 }
 
-func (c *conn) holdEOFFor(most time.Duration) error {
-	if most <= 0 {
+// holdEOFFor blocks until the timeout has passed, a read deadline is set, or the connection is
+// closed. It returns io.EOF, unless the connection is closed or the deadline has expired.
+func (c *conn) holdEOFFor(timeout time.Duration) error {
+	if timeout <= 0 {
 		return io.EOF
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	late := false
-	timer := time.AfterFunc(most, func() {
+	expired := false
+	timer := time.AfterFunc(timeout, func() {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		late = true
+		expired = true
 		c.changed.Signal()
 	})
 	defer timer.Stop()
@@ -45,9 +52,9 @@ func (c *conn) holdEOFFor(most time.Duration) error {
 		switch {
 		case c.closed:
 			return net.ErrClosed
-		case c.in.passed():
+		case c.readDeadline.hasExpired():
 			return os.ErrDeadlineExceeded
-		case late || !c.in.want.IsZero():
+		case expired || !c.readDeadline.want.IsZero():
 			return io.EOF
 		}
 		c.changed.Wait()

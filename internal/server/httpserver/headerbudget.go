@@ -10,77 +10,87 @@ import (
 )
 
 const (
-	// What net/http and the handler make of each byte of a header, and of each line.
-	headByteCost = 3
-	headLineCost = 128
-	// freeHeadCost of each header is not counted, as the number of connections bounds it.
-	freeHeadCost = 32 << 10
+	// These are the bytes of memory that net/http and the handler use for each byte and each line
+	// of a header.
+	headerByteCost = 3
+	headerLineCost = 128
+	// freeHeaderCost is the part of each header that is not charged to the budget, because the
+	// connection limit already bounds it.
+	freeHeaderCost = 32 << 10
 )
 
-// noRoomForHead is the answer, 503, to a large header that finds no memory. The connection is closed then.
-const noRoomForHead = "this node's memory budget for request headers is used up by other requests; try again later\n"
+// headerBudgetMessage is the body of the 503 response for a header that exceeds the budget. The
+// connection is closed afterwards.
+const headerBudgetMessage = "this node's memory budget for request headers is used up by other requests; try again later\n"
 
-// heads is the memory that large headers share, from their first byte to their answer. Only net/http reads such headers.
-type heads struct {
-	used atomic.Int64
-	most int64
+// headerBudget limits the total memory of large request headers, from their first byte until the
+// response. Only net/http reads such headers.
+type headerBudget struct {
+	used  atomic.Int64
+	limit int64
 }
 
-// head counts the present header of a connection.
-type head struct {
-	all     *heads
-	client  net.Conn    // with its TLS
-	reading atomic.Bool // the handler has not begun; so long only the connection's goroutine reads
+// headerCharge is the memory that a connection's current request header has charged to the budget.
+type headerCharge struct {
+	budget  *headerBudget
+	client  net.Conn    // the connection above TLS, for sending the 503
+	reading atomic.Bool // true until the handler starts; until then only the connection's goroutine reads
 	cost    int64
 }
 
-// follow notes that a connection of net/http has a new state.
-func (all *heads) follow(nc net.Conn, state http.ConnState) {
+// onConnState releases a connection's charge when net/http reports that the connection is new, idle
+// or closed, and starts counting its next header.
+func (b *headerBudget) onConnState(nc net.Conn, state http.ConnState) {
 	c := own(nc)
-	if c == nil || all.most == 0 || state == http.StateActive {
+	if c == nil || b.limit == 0 || state == http.StateActive {
 		return
 	}
-	c.head.all, c.head.client = all, nc
-	c.head.set(0)
-	c.head.reading.Store(true)
+	c.header.budget, c.header.client = b, nc
+	c.header.setCost(0)
+	c.header.reading.Store(true)
 }
 
-// endHead keeps bodies from counting as headers. StateActive would not do: a request that was read ahead does not get there.
-func endHead(next http.Handler) http.Handler {
+// markHeaderDone returns a handler that stops charging the connection's bytes to the header budget,
+// so that the body is not counted. http.StateActive cannot be used for this, because net/http does
+// not report it for a request that was already buffered.
+func markHeaderDone(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if c, ok := r.Context().Value(ownConn{}).(*conn); ok {
-			c.head.reading.Store(false)
+		if c, ok := r.Context().Value(connKey{}).(*conn); ok {
+			c.header.reading.Store(false)
 		}
 		next.ServeHTTP(w, r)
 	})
 }
 
-// set changes the cost of the header, and reports whether there is room for it.
-func (h *head) set(cost int64) bool {
-	more := max(cost, freeHeadCost) - max(h.cost, freeHeadCost)
+// setCost changes the header's cost, and reports whether the budget allows it. The cost is charged
+// even if the result is false.
+func (h *headerCharge) setCost(cost int64) bool {
+	more := max(cost, freeHeaderCost) - max(h.cost, freeHeaderCost)
 	h.cost = cost
-	return more == 0 || h.all.used.Add(more) <= h.all.most
+	return more == 0 || h.budget.used.Add(more) <= h.budget.limit
 }
 
-// admit counts bytes that have come. If there is no room for them, it answers the client and reports false.
-func (h *head) admit(p []byte) bool {
+// chargeBytes charges newly read header bytes to the budget. If they exceed it, chargeBytes
+// responds with 503, closes the connection and returns false.
+func (h *headerCharge) chargeBytes(p []byte) bool {
 	if !h.reading.Load() {
 		return true
 	}
-	p, _, _ = bytes.Cut(p, []byte("\n\r\n")) // the last read has the first lines of the body
-	if h.set(h.cost + int64(headByteCost*len(p)+headLineCost*bytes.Count(p, []byte{'\n'}))) {
+	p, _, _ = bytes.Cut(p, []byte("\n\r\n")) // The last read may include the start of the body.
+	if h.setCost(h.cost + int64(headerByteCost*len(p)+headerLineCost*bytes.Count(p, []byte{'\n'}))) {
 		return true
 	}
-	h.set(0)
-	// Errors mean that the client is gone. One that still sends may see only that the connection ends.
+	h.setCost(0)
+	// Errors mean that the client is gone. A client that is still sending may see only the closed
+	// connection.
 	_ = h.client.SetWriteDeadline(time.Now().Add(time.Second))
-	_, _ = h.client.Write(unavailable(noRoomForHead))
+	_, _ = h.client.Write(unavailableResponse(headerBudgetMessage))
 	_ = h.client.Close()
 	return false
 }
 
-// unavailable returns a whole 503 that ends its connection.
-func unavailable(text string) []byte {
+// unavailableResponse returns a complete HTTP 503 response with "Connection: close".
+func unavailableResponse(text string) []byte {
 	return []byte("HTTP/1.1 503 Service Unavailable\r\nConnection: close\r\nContent-Length: " + strconv.Itoa(len(text)) +
 		"\r\nContent-Type: text/plain\r\nRetry-After: 1\r\n\r\n" + text)
 }

@@ -11,7 +11,7 @@ import (
 	"cartwheel/internal/testkit/rawhttp"
 )
 
-// There is room for one large header. Small ones and bodies take none.
+// The budget fits one large header. Small headers and bodies are not charged.
 func TestLargeHeadersShareMemory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		read := func(_ http.ResponseWriter, r *http.Request) { _, _ = io.Copy(io.Discard, r.Body) }
@@ -21,7 +21,7 @@ func TestLargeHeadersShareMemory(t *testing.T) {
 		large := begin + "Cookie: " + strings.Repeat("v", 100_000)
 		ask := func(raw string, want int) {
 			t.Helper()
-			c := l.Dial() // stays open: the answer has to give the memory back
+			c := l.Dial() // It stays open, so the response must release the memory.
 			t.Cleanup(func() { c.Close() })
 			if r, body := rawhttp.Exchange(t, c, bufio.NewReader(c), raw); r.StatusCode != want {
 				t.Errorf("%d %q, want %d", r.StatusCode, body, want)
@@ -36,11 +36,12 @@ func TestLargeHeadersShareMemory(t *testing.T) {
 		ask(large+"\r\n\r\n", 503)
 		ask(begin+strings.Repeat("a:\r\n", 2000)+"\r\n", 503)
 		ask(begin+"Content-Length: 500000\r\n\r\n"+strings.Repeat("v", 500_000), 200)
-		ask(begin+"Content-Length: 500000\r\n\r\n"+strings.Repeat("1\n", 250_000), 200) // its first lines come with the header
+		// The first lines of the body arrive with the header.
+		ask(begin+"Content-Length: 500000\r\n\r\n"+strings.Repeat("1\n", 250_000), 200)
 		slow.Close()
 		synctest.Wait()
 		ask(large+"\r\n\r\n", 200)
-		if used := s.heads.used.Load(); used != 0 {
+		if used := s.headerBudget.used.Load(); used != 0 {
 			t.Errorf("%d bytes are held for nobody", used)
 		}
 	})

@@ -10,64 +10,70 @@ import (
 	"time"
 )
 
-// Listener bounds how many connections are open. Each takes a file descriptor, and the store needs some, too: if it cannot
-// open a file, it takes no writes until the process is restarted.
+// Listener limits the number of open client connections. Each connection uses a file descriptor,
+// and the store needs descriptors too: if it cannot open a file, it rejects writes until the
+// process is restarted.
 //
-// Beyond the bound a few connections are served for a moment, for supervisors and operators: see [Spare]. Any further one
-// gets a 503 before its request is read. The listener closes both kinds.
+// Beyond the limit, a few spare connections are served briefly, for supervisors and operators (see
+// [IsSpare]). Any further connection gets a 503 before its request is read. Neither kind of
+// connection is kept open.
 type Listener struct {
 	net.Listener
 
-	// TLS returns the present configuration, nil for none, and whether plain requests are refused. HandshakeFailed hears of
-	// a failed handshake, at most once in tellEvery. Both may be nil, and are set before the first Accept.
+	// TLS returns the current TLS configuration, or nil if there is none, and whether plaintext
+	// requests are rejected. HandshakeFailed is called for a failed handshake, at most once per
+	// handshakeReportInterval. Both may be nil, and must be set before the first Accept.
 	TLS             func() (config *tls.Config, required bool)
 	HandshakeFailed func(client net.Addr, err error)
 
-	// SocketBuffer, if not 0, bounds what the kernel keeps of each direction of a connection. It is set before the first Accept.
+	// SocketBuffer, if not 0, limits the kernel's send and receive buffers of each connection. It
+	// must be set before the first Accept.
 	SocketBuffer int
 
-	most                  int64
+	maxConns              int64
 	open, refused, failed atomic.Int64
-	told                  atomic.Int64 // when HandshakeFailed was called last, in Unix nanoseconds
-	plain                 plainConns
+	lastReport            atomic.Int64 // when HandshakeFailed was last called, in Unix nanoseconds
+	plaintext             plaintextTracker
 }
 
-// NewListener returns a listener that takes its connections from l, and closes l when it is
-// closed. conns is how many may be open at once; 0 means no bound.
-func NewListener(l net.Listener, conns int) *Listener {
-	return &Listener{Listener: l, most: int64(conns)}
+// NewListener wraps l, and closes l when it is closed itself. maxConns limits the open connections,
+// and 0 means no limit.
+func NewListener(l net.Listener, maxConns int) *Listener {
+	return &Listener{Listener: l, maxConns: int64(maxConns)}
 }
 
-// Open returns how many connections are open now.
+// OpenConns returns the number of open connections.
 func (l *Listener) Open() int64 { return l.open.Load() }
 
-// Refused returns how many connections were turned away since the start.
+// RefusedConns returns the total number of connections that were refused because of the limit.
 func (l *Listener) Refused() int64 { return l.refused.Load() }
 
-// Failed returns how many TLS handshakes have failed since the start.
-func (l *Listener) Failed() int64 { return l.failed.Load() }
+// FailedHandshakes returns the total number of failed TLS handshakes.
+func (l *Listener) FailedHandshakes() int64 { return l.failed.Load() }
 
-// tellEvery keeps strangers from filling the log.
-const tellEvery = 10 * time.Second
+// handshakeReportInterval limits the calls of HandshakeFailed, so that unauthenticated clients
+// cannot flood the log.
+const handshakeReportInterval = 10 * time.Second
 
-func (l *Listener) fail(c net.Conn, err error) {
+func (l *Listener) recordFailedHandshake(c net.Conn, err error) {
 	if errors.Is(err, net.ErrClosed) {
-		return // the server stops
+		return // The server is shutting down.
 	}
 	l.failed.Add(1)
-	last, now := l.told.Load(), time.Now().UnixNano()
-	if l.HandshakeFailed != nil && time.Duration(now-last).Abs() >= tellEvery && l.told.CompareAndSwap(last, now) {
+	last, now := l.lastReport.Load(), time.Now().UnixNano()
+	if l.HandshakeFailed != nil && time.Duration(now-last).Abs() >= handshakeReportInterval && l.lastReport.CompareAndSwap(last, now) {
 		l.HandshakeFailed(c.RemoteAddr(), err)
 	}
 }
 
-// buffered is a TCP connection, of package net or socket.
-type buffered interface {
+// bufferSetter is implemented by the TCP connections of the packages net and socket.
+type bufferSetter interface {
 	SetReadBuffer(bytes int) error
 	SetWriteBuffer(bytes int) error
 }
 
-// Accept waits for the next connection that may stay.
+// Accept returns the next connection that is within the limit or can be a spare connection. It
+// refuses all others.
 func (l *Listener) Accept() (net.Conn, error) {
 	for {
 		nc, err := l.Listener.Accept()
@@ -75,89 +81,95 @@ func (l *Listener) Accept() (net.Conn, error) {
 			return nil, err
 		}
 		open := l.open.Add(1)
-		if open <= l.most+spareConns || l.most == 0 {
-			if tcp, ok := nc.(buffered); ok && l.SocketBuffer > 0 {
-				_, _ = tcp.SetReadBuffer(l.SocketBuffer), tcp.SetWriteBuffer(l.SocketBuffer) // if they fail, so does the first read
+		if open <= l.maxConns+spareConns || l.maxConns == 0 {
+			if tcp, ok := nc.(bufferSetter); ok && l.SocketBuffer > 0 {
+				// If these fail, so does the first read.
+				_, _ = tcp.SetReadBuffer(l.SocketBuffer), tcp.SetWriteBuffer(l.SocketBuffer)
 			}
 			c := newConn(nc, func() { l.open.Add(-1) })
-			if open > l.most && l.most > 0 {
-				c.until = time.Now().Add(spareTime)
+			if open > l.maxConns && l.maxConns > 0 {
+				c.spareUntil = time.Now().Add(spareTimeout)
 			}
 			if l.TLS != nil {
-				return &eitherConn{conn: c, listener: l}, nil
+				return &sniffingConn{conn: c, listener: l}, nil
 			}
-			c.noTLS = func() { l.fail(c, errNoTLS) }
+			c.onUnexpectedTLS = func() { l.recordFailedHandshake(c, errTLSNotEnabled) }
 			return c, nil
 		}
 		l.open.Add(-1)
 		l.refused.Add(1)
-		l.refuse(nc)
+		l.refuseConn(nc)
 	}
 }
 
-// spareConns are for questions about the node itself when all connections are taken. A crowded node must not look dead to
-// its supervisor. spareTime is how long a request may take to come there, so that silent clients do not hold them.
+// spareConns is the number of connections beyond the limit that serve requests about the node
+// itself, so that a node at its limit does not look dead to its supervisor. spareTimeout is how
+// long such a connection may take to send its request, so that idle clients cannot occupy them.
 const (
-	spareConns = 64
-	spareTime  = time.Second
+	spareConns   = 64
+	spareTimeout = time.Second
 )
 
-// ownConn is the key under which a request's context has its connection.
-type ownConn struct{}
+// connKey is the context key for a request's *conn.
+type connKey struct{}
 
-// ownListener is the key of its listener, if that has TLS.
-type ownListener struct{}
+// listenerKey is the context key for a request's *Listener. It is set only if the listener has TLS.
+type listenerKey struct{}
 
-// own returns the conn within a connection, nil if that is not of a Listener.
+// unwrapConn returns the *conn within nc, or nil if nc does not come from a Listener.
 func own(nc net.Conn) *conn {
-	if c, ok := nc.(*eitherConn); ok {
+	if c, ok := nc.(*sniffingConn); ok {
 		return c.conn
 	}
 	c, _ := nc.(*conn)
 	return c
 }
 
-// connContext is that of http.Server.
+// connContext implements http.Server.ConnContext. It stores the connection and its listener in the
+// context.
 func connContext(ctx context.Context, nc net.Conn) context.Context {
-	if c, ok := nc.(*eitherConn); ok {
-		ctx = context.WithValue(ctx, ownListener{}, c.listener)
+	if c, ok := nc.(*sniffingConn); ok {
+		ctx = context.WithValue(ctx, listenerKey{}, c.listener)
 	}
 	if c := own(nc); c != nil {
-		return context.WithValue(ctx, ownConn{}, c)
+		return context.WithValue(ctx, connKey{}, c)
 	}
 	return ctx
 }
 
-// Spare reports whether a request came when all connections were taken. Then it is served only if it
-// asks about the node itself, and its connection is to be closed.
+// IsSpare reports whether a request arrived on a spare connection, beyond the connection limit. The
+// handler must serve such a request only if it concerns the node itself, and must close the
+// connection.
 func Spare(r *http.Request) bool {
-	c, ok := r.Context().Value(ownConn{}).(*conn)
-	return ok && !c.until.IsZero()
+	c, ok := r.Context().Value(connKey{}).(*conn)
+	return ok && !c.spareUntil.IsZero()
 }
 
-// Finish says whether a request goes on for a while after its client has closed its half of the connection. The client may
-// be gone, or may wait for its answer: the two look the same.
-func Finish(r *http.Request, yes bool) {
-	if c, ok := r.Context().Value(ownConn{}).(*conn); ok {
-		c.finish.Store(yes)
+// FinishAfterHalfClose sets whether a request continues for a while after its client has closed its
+// sending side. The server cannot tell whether such a client is gone or is waiting for the
+// response.
+func Finish(r *http.Request, enable bool) {
+	if c, ok := r.Context().Value(connKey{}).(*conn); ok {
+		c.finishAfterEOF.Store(enable)
 	}
 }
 
-// Crowded is the answer, 503, to what is not served on a spare connection.
+// TooManyConnsMessage is the body of the 503 response to a request that is rejected because of the
+// connection limit.
 const Crowded = "this node has too many open connections; close idle connections, and try again later\n"
 
-var crowdedAnswer = unavailable(Crowded)
+var tooManyConnsResponse = unavailableResponse(Crowded)
 
-// refuse answers that there are too many connections, and closes this one. It does not wait for the request. A client
-// that has sent one by then may see only that the connection ends.
-func (l *Listener) refuse(nc net.Conn) {
+// refuseConn sends tooManyConnsResponse and closes the connection, without waiting for a request. A
+// client that has already sent a request may see only the closed connection.
+func (l *Listener) refuseConn(nc net.Conn) {
 	defer nc.Close()
 	if l.TLS != nil {
 		if config, _ := l.TLS(); config != nil {
-			return // a client with TLS would take the answer for that of a plain port
+			return // A TLS client would conclude from a plaintext response that the port has no TLS.
 		}
 	}
-	// The answer fits the buffer of a new socket, so the write does not wait.
+	// The response fits into the buffer of a new socket, so the write does not block.
 	_ = nc.SetWriteDeadline(time.Now().Add(time.Second))
-	_, _ = nc.Write(crowdedAnswer)
+	_, _ = nc.Write(tooManyConnsResponse)
 }

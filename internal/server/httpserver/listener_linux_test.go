@@ -9,15 +9,15 @@ import (
 	"cartwheel/internal/base/socket"
 )
 
-// direct is a listener as a node has it.
-type direct struct{ net.Listener }
+// directListener wraps connections with socket.Direct, as a node's listener does.
+type directListener struct{ net.Listener }
 
-func (l direct) Accept() (net.Conn, error) {
+func (l directListener) Accept() (net.Conn, error) {
 	nc, err := l.Listener.Accept()
 	return socket.Direct(nc), err
 }
 
-// The kernel charges the buffers of sockets to a node's container.
+// Socket buffers count toward the memory limit of a node's container.
 func TestSocketBuffersAreBounded(t *testing.T) {
 	const bound = 12 << 10
 	tcp, err := net.Listen("tcp", "127.0.0.1:0")
@@ -25,7 +25,7 @@ func TestSocketBuffersAreBounded(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer tcp.Close()
-	for _, below := range []net.Listener{tcp, direct{tcp}} {
+	for _, below := range []net.Listener{tcp, directListener{tcp}} {
 		l := NewListener(below, 0)
 		l.SocketBuffer = bound
 		client, err := net.Dial("tcp", tcp.Addr().String())
@@ -46,7 +46,7 @@ func TestSocketBuffersAreBounded(t *testing.T) {
 			var size int
 			var refused error
 			err := raw.Control(func(fd uintptr) { size, refused = syscall.GetsockoptInt(int(fd), syscall.SOL_SOCKET, option) })
-			if err = errors.Join(err, refused); err != nil || size != 2*bound { // the kernel doubles it
+			if err = errors.Join(err, refused); err != nil || size != 2*bound { // The kernel doubles the size.
 				t.Errorf("below a %T, option %d is %d: %v", below, option, size, err)
 			}
 		}

@@ -12,12 +12,14 @@ import (
 	"time"
 )
 
-// Clients that send many requests ahead, cut into pieces at odd places and moments, get every answer
-// once and in order, and no body loses a byte: also where a request ends just when its client begins
-// to be watched, and the byte that was read for that is the first of the next request.
-func TestRequestsSentAhead(t *testing.T) {
-	// What the handler waits for, before or after it reads the body: often about patience and twice that.
-	waits := []time.Duration{0, 0, 0, patience - time.Millisecond, patience, patience + time.Millisecond, 2*patience - time.Millisecond, 2 * patience, 3 * patience}
+// Clients pipeline many requests, split at random positions and times. They must get every response
+// once and in order, and no body may lose a byte. This includes the case in which a request
+// finishes just as the disconnect check starts, so that the check reads the first byte of the next
+// request.
+func TestPipelinedRequestsWithRandomTiming(t *testing.T) {
+	// The handler waits for one of these times before or after it reads the body. Most are close to
+	// one or two watch intervals.
+	waits := []time.Duration{0, 0, 0, watchInterval - time.Millisecond, watchInterval, watchInterval + time.Millisecond, 2*watchInterval - time.Millisecond, 2 * watchInterval, 3 * watchInterval}
 	synctest.Test(t, func(t *testing.T) {
 		l := serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			wait, err := time.ParseDuration(r.URL.Query().Get("wait"))
@@ -32,7 +34,7 @@ func TestRequestsSentAhead(t *testing.T) {
 			if err != nil || readErr != nil || r.Context().Err() != nil {
 				t.Errorf("%s: %v, %v, %v", r.URL, err, readErr, r.Context().Err())
 			}
-			_, _ = fmt.Fprintf(w, "%s %d", r.URL.Path, len(body)) // an error shows at the client
+			_, _ = fmt.Fprintf(w, "%s %d", r.URL.Path, len(body)) // The client detects any error.
 		}), Config{})
 		for seed := range uint64(40) {
 			rnd := rand.New(rand.NewPCG(seed, 1))
@@ -66,7 +68,7 @@ func TestRequestsSentAhead(t *testing.T) {
 						return
 					}
 					rest = rest[n:]
-					time.Sleep(time.Duration(rnd.IntN(3)) * time.Duration(rnd.IntN(int(2*patience))))
+					time.Sleep(time.Duration(rnd.IntN(3)) * time.Duration(rnd.IntN(int(2*watchInterval))))
 				}
 				sent <- nil
 			}()

@@ -10,74 +10,80 @@ import (
 )
 
 const (
-	// plainHosts is how many hosts of plain clients are kept. A further one takes the place of the least recent.
-	plainHosts = 16
-	// plainMemory is for how long a host is kept after its last plain connection.
-	plainMemory = 10 * time.Minute
+	// maxPlaintextHosts limits the number of remembered hosts. A further host evicts the least
+	// recent one.
+	maxPlaintextHosts = 16
+	// plaintextHostRetention is how long a host is remembered after its last plaintext connection.
+	plaintextHostRetention = 10 * time.Minute
 )
 
-// plainConns knows who comes without TLS to a listener that has it. It is safe for concurrent use.
-type plainConns struct {
+// plaintextTracker tracks the clients that connect without TLS to a listener that supports TLS. It
+// is safe for concurrent use.
+type plaintextTracker struct {
 	total atomic.Int64
 
-	mu   sync.Mutex
-	open map[*eitherConn]bool // bounded by the listener
-	last map[string]time.Time // by host
+	mu       sync.Mutex
+	open     map[*sniffingConn]bool // bounded by the connection limit
+	lastSeen map[string]time.Time   // by host
 }
 
-// add notes a connection. It counts if the client could have had TLS.
-func (p *plainConns) add(c *eitherConn, counts bool) {
-	if counts {
+// add registers an open plaintext connection. It increases the total only if the client could have
+// used TLS.
+func (p *plaintextTracker) add(c *sniffingConn, tlsOffered bool) {
+	if tlsOffered {
 		p.total.Add(1)
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.open == nil {
-		p.open, p.last = map[*eitherConn]bool{}, map[string]time.Time{}
+		p.open, p.lastSeen = map[*sniffingConn]bool{}, map[string]time.Time{}
 	}
 	p.open[c] = true
 }
 
-func (p *plainConns) remove(c *eitherConn) {
+func (p *plaintextTracker) remove(c *sniffingConn) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.open[c] {
 		delete(p.open, c)
-		p.seen(c, time.Now())
+		p.recordHostLocked(c, time.Now())
 	}
 }
 
-// seen notes the host of a connection. p.mu is held.
-func (p *plainConns) seen(c net.Conn, now time.Time) {
+// recordHostLocked records that the host of c was seen at the given time. The caller must hold
+// p.mu.
+func (p *plaintextTracker) recordHostLocked(c net.Conn, now time.Time) {
 	host := c.RemoteAddr().String()
 	if h, _, err := net.SplitHostPort(host); err == nil {
 		host = h
 	}
-	if p.last[host] = now; len(p.last) > plainHosts {
-		delete(p.last, slices.MinFunc(slices.Collect(maps.Keys(p.last)), func(a, b string) int { return p.last[a].Compare(p.last[b]) }))
+	if p.lastSeen[host] = now; len(p.lastSeen) > maxPlaintextHosts {
+		delete(p.lastSeen, slices.MinFunc(slices.Collect(maps.Keys(p.lastSeen)), func(a, b string) int { return p.lastSeen[a].Compare(p.lastSeen[b]) }))
 	}
 }
 
-// PlainClients returns the hosts that had a connection without TLS lately, each with the last time.
-func (l *Listener) PlainClients() map[string]time.Time {
-	p, now := &l.plain, time.Now()
+// PlaintextClients returns the hosts that recently had a connection without TLS, with the time at
+// which each was last seen.
+func (l *Listener) PlaintextClients() map[string]time.Time {
+	p, now := &l.plaintext, time.Now()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for c := range p.open {
-		p.seen(c, now)
+		p.recordHostLocked(c, now)
 	}
-	maps.DeleteFunc(p.last, func(_ string, at time.Time) bool { return now.Sub(at) > plainMemory })
-	return maps.Clone(p.last)
+	maps.DeleteFunc(p.lastSeen, func(_ string, at time.Time) bool { return now.Sub(at) > plaintextHostRetention })
+	return maps.Clone(p.lastSeen)
 }
 
-// Plain returns how many connections came without TLS although it was offered.
-func (l *Listener) Plain() int64 { return l.plain.total.Load() }
+// PlaintextConns returns the total number of connections that did not use TLS although it was
+// offered.
+func (l *Listener) PlaintextConns() int64 { return l.plaintext.total.Load() }
 
-// EndPlain closes the connections without TLS, also in the middle of a request.
-func (l *Listener) EndPlain() {
-	l.plain.mu.Lock()
-	defer l.plain.mu.Unlock()
-	for c := range l.plain.open {
-		_ = c.Conn.Close() // net/http notices, and does the rest
+// ClosePlaintextConns closes all connections without TLS, even in the middle of a request.
+func (l *Listener) ClosePlaintextConns() {
+	l.plaintext.mu.Lock()
+	defer l.plaintext.mu.Unlock()
+	for c := range l.plaintext.open {
+		_ = c.Conn.Close() // The server notices the closed socket and cleans up.
 	}
 }

@@ -13,90 +13,95 @@ import (
 	"cartwheel/internal/server/httpserver/fastpath"
 )
 
-// AnswerTime is how long any answer may take, by default: the longest timeout of a request, a body that comes slowly,
-// and an answer that goes slowly.
+// DefaultWriteTimeout is the default time limit for a response. It covers the longest request
+// timeout, plus a slow upload of the body and a slow download of the response.
 const AnswerTime = 7 * time.Minute
 
-// Config bounds what one connection may take. A zero field means its default.
+// Config limits the time and memory of connections. Zero fields select the defaults.
 type Config struct {
-	HeaderTimeout  time.Duration // until the header of a request has come; default 10 s
-	ReadTimeout    time.Duration // until the body has come, too; default 60 s
-	WriteTimeout   time.Duration // from the header until the answer is sent; default AnswerTime
-	IdleTimeout    time.Duration // between two requests of a connection; default 2 min
-	MaxHeaderBytes int           // of a request, its first line included; default 256 KiB, more is 431
-	HeaderMemory   int64         // of all large headers under way; default no bound, more is 503
-	NoLeanRoad     bool          // net/http serves every request
+	HeaderTimeout  time.Duration // for reading the request header; default 10 s
+	ReadTimeout    time.Duration // for reading the header and the body; default 60 s
+	WriteTimeout   time.Duration // from the header to the end of the response; default DefaultWriteTimeout
+	IdleTimeout    time.Duration // between two requests on a connection; default 2 min
+	MaxHeaderBytes int           // including the request line; default 256 KiB; larger headers get 431
+	HeaderMemory   int64         // total for all large headers in flight; default unlimited; excess gets 503
+	NoLeanRoad     bool          // serve all requests with net/http
 	Logger         *slog.Logger
 }
 
-// Server serves plain requests on the lean road (see package lean), and all others with net/http.
+// Server serves simple requests on the fast path (see package fastpath), and all other requests
+// with net/http.
 type Server struct {
-	http    *http.Server
-	lean    bool
-	heads   heads
-	road    atomic.Pointer[road]
-	ctx     context.Context // of the lean road; Close ends it
-	cancel  func()
-	running sync.WaitGroup // the connections of both roads
+	http         *http.Server
+	useFastPath  bool
+	headerBudget headerBudget
+	fastPath     atomic.Pointer[fastPathListener]
+	ctx          context.Context // Close cancels it to abort the fast path's connections
+	cancel       func()
+	running      sync.WaitGroup // connections of the fast path and of net/http
 }
 
-// New returns a server for handler that no slow or silent client can hold up for
-// longer than cfg says. The caller gives it a [Listener] and stops it.
+// New returns a server for handler, whose timeouts keep slow or idle clients from holding
+// connections. Call Serve with a [Listener] to start it, and Shutdown or Close to stop it.
 func New(handler http.Handler, cfg Config) *Server {
-	s := &Server{lean: !cfg.NoLeanRoad, heads: heads{most: cfg.HeaderMemory}}
+	s := &Server{useFastPath: !cfg.NoLeanRoad, headerBudget: headerBudget{limit: cfg.HeaderMemory}}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.http = &http.Server{
-		Handler:           endHead(checkTLS(handler)),
+		Handler:           markHeaderDone(checkTLS(handler)),
 		ReadHeaderTimeout: cmp.Or(cfg.HeaderTimeout, 10*time.Second),
 		ReadTimeout:       cmp.Or(cfg.ReadTimeout, time.Minute),
 		WriteTimeout:      cmp.Or(cfg.WriteTimeout, AnswerTime),
 		IdleTimeout:       cmp.Or(cfg.IdleTimeout, 2*time.Minute),
-		// Room for 64 KiB of metadata, a key of 4 KiB in percent-encoding, and a context of some thousand entries.
+		// The default fits 64 KiB of metadata, a percent-encoded key of 4 KiB, and a context with
+		// several thousand entries.
 		MaxHeaderBytes: cmp.Or(cfg.MaxHeaderBytes, 256<<10),
 		ConnContext:    connContext,
-		ConnState:      s.follow,
+		ConnState:      s.onConnState,
 		ErrorLog:       slog.NewLogLogger(cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)).Handler(), slog.LevelDebug),
 	}
 	return s
 }
 
-// follow lets Wait know of the connections of net/http. Each is new before Serve returns.
-func (s *Server) follow(nc net.Conn, state http.ConnState) {
-	s.heads.follow(nc, state)
+// onConnState implements http.Server.ConnState. It updates the header budget, starts the half-close
+// grace period, and counts net/http's connections for Wait. net/http reports every new connection
+// before Serve returns.
+func (s *Server) onConnState(nc net.Conn, state http.ConnState) {
+	s.headerBudget.onConnState(nc, state)
 	switch state {
 	case http.StateNew:
 		s.running.Add(1)
 	case http.StateActive:
 		if c := own(nc); c != nil {
-			c.grace = time.Now().Add(graceTime)
+			c.graceUntil = time.Now().Add(halfCloseGrace)
 		}
 	case http.StateClosed, http.StateHijacked:
 		s.running.Done()
 	}
 }
 
-// Serve is that of http.Server, for one listener.
+// Serve is like http.Server.Serve, but may be called for only one listener.
 func (s *Server) Serve(l net.Listener) error {
-	if !s.lean {
+	if !s.useFastPath {
 		return s.http.Serve(l)
 	}
-	r := &road{Listener: l, server: s, arrived: make(chan arrival), closed: make(chan struct{}), conns: map[*fastpath.Conn]net.Conn{}}
-	s.road.Store(r)
+	r := &fastPathListener{Listener: l, server: s, handoffs: make(chan acceptResult), closed: make(chan struct{}), conns: map[*fastpath.Conn]net.Conn{}}
+	s.fastPath.Store(r)
 	var accepting sync.WaitGroup
 	defer accepting.Wait()
-	accepting.Go(r.run)
+	accepting.Go(r.acceptLoop)
 	return s.http.Serve(r)
 }
 
-// Lean returns how many connections are on the lean road. A nil Server has none.
+// FastPathConns returns the number of connections on the fast path. It returns 0 for a nil Server.
 func (s *Server) Lean() int {
 	if s == nil {
 		return 0
 	}
-	return s.road.Load().count()
+	return s.fastPath.Load().connCount()
 }
 
-// Shutdown takes no more requests, and waits until those under way are answered or ctx ends.
+// Shutdown stops accepting requests, and waits until all requests in flight have finished or ctx is
+// done.
 func (s *Server) Shutdown(ctx context.Context) error {
 	err := s.http.Shutdown(ctx)
 	for err == nil && s.Lean() > 0 {
@@ -115,5 +120,5 @@ func (s *Server) Close() error {
 	return s.http.Close()
 }
 
-// Wait returns when no handler runs. It is called after Close.
+// Wait blocks until all handlers have returned. Call it after Close.
 func (s *Server) Wait() { s.running.Wait() }

@@ -10,145 +10,152 @@ import (
 )
 
 const (
-	handshakeByte = 0x16             // begins every connection with TLS, and no request
-	handshakeTime = 10 * time.Second // for the first byte and the handshake together
+	tlsHandshakeByte = 0x16             // the first byte of every TLS connection, and of no HTTP request
+	handshakeTimeout = 10 * time.Second // for the first byte and the handshake together
 )
 
-// errNoTLS is the end of a handshake at a plain port. The client gets the 400 of net/http.
-var errNoTLS = errors.New("the client uses TLS, but this node serves plain HTTP; the client must use http://")
+// errTLSNotEnabled is reported when a client starts a handshake on a port without TLS. The client
+// gets a 400 response from net/http.
+var errTLSNotEnabled = errors.New("the client uses TLS, but this node serves plain HTTP; the client must use http://")
 
-// eitherConn is a connection of a Listener with TLS. Its first byte decides whether it is encrypted.
+// sniffingConn is a connection of a Listener that supports TLS. Its first byte determines whether
+// it is encrypted.
 //
-// TLS lies between the two halves of conn. The deadlines stay below: they repeat
-// a write that an old deadline has ended, which TLS would take as final.
-type eitherConn struct {
+// TLS sits between the two layers of conn: the HTTP handling is above TLS, and the lazy deadlines
+// are below it. They must be below, because they retry a write that an outdated deadline has
+// interrupted, and TLS treats any failed write as fatal.
+type sniffingConn struct {
 	*conn
-	listener *Listener
-	wire     wire
-	tls      atomic.Pointer[tls.Conn] // set after the handshake
-	plain    atomic.Bool              // set if there is none. With neither, nothing passes.
+	listener    *Listener
+	raw         rawConn
+	tls         atomic.Pointer[tls.Conn] // set after a successful handshake
+	isPlaintext atomic.Bool              // set for a plaintext connection; all I/O fails until this or tls is set
 }
 
-// ConnectionState makes the handshake. Both roads call it, on the connection's own goroutine, before the first read.
-func (c *eitherConn) ConnectionState() tls.ConnectionState {
+// ConnectionState detects the protocol and performs the TLS handshake on its first call. Both
+// net/http and the fast path call it on the connection's goroutine before the first read.
+func (c *sniffingConn) ConnectionState() tls.ConnectionState {
 	if tc := c.tls.Load(); tc != nil {
 		return tc.ConnectionState()
 	}
-	if c.plain.Load() {
+	if c.isPlaintext.Load() {
 		return tls.ConnectionState{}
 	}
-	_ = c.SetDeadline(time.Now().Add(handshakeTime)) // if it fails, so does the read
+	_ = c.SetDeadline(time.Now().Add(handshakeTimeout)) // If this fails, so does the read.
 	defer c.SetDeadline(time.Time{})
-	first := make([]byte, 4096) // the lean road needs a whole head from one read
-	n, _ := c.receive(first)
-	if c.wire = (wire{conn: c.conn, ahead: first[:n]}); n == 0 {
-		return tls.ConnectionState{} // as from a balancer that only connects
+	first := make([]byte, 4096) // The fast path needs the whole header from one read.
+	n, _ := c.readSocket(first)
+	if c.raw = (rawConn{conn: c.conn, peeked: first[:n]}); n == 0 {
+		return tls.ConnectionState{} // For example, a load balancer has only checked that it can connect.
 	}
 	config, _ := c.listener.TLS()
-	if encrypted := c.wire.ahead[0] == handshakeByte; !encrypted || config == nil {
+	if encrypted := c.raw.peeked[0] == tlsHandshakeByte; !encrypted || config == nil {
 		if encrypted {
-			c.listener.fail(c, errNoTLS)
+			c.listener.recordFailedHandshake(c, errTLSNotEnabled)
 		}
-		c.plain.Store(true)
-		c.listener.plain.add(c, config != nil)
+		c.isPlaintext.Store(true)
+		c.listener.plaintext.add(c, config != nil)
 		return tls.ConnectionState{}
 	}
-	tc := tls.Server(&c.wire, config)
+	tc := tls.Server(&c.raw, config)
 	if err := tc.Handshake(); err != nil {
-		c.listener.fail(c, err)
+		c.listener.recordFailedHandshake(c, err)
 		return tls.ConnectionState{}
 	}
-	c.setHeard(false) // the handshake is no part of a request
+	c.setRequestStarted(false) // The handshake is not part of a request.
 	c.tls.Store(tc)
 	return tc.ConnectionState()
 }
 
-func (c *eitherConn) setHeard(heard bool) {
+func (c *sniffingConn) setRequestStarted(started bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.heard = heard
+	c.requestStarted = started
 }
 
-// carrier returns what carries HTTP, or nil if nothing does.
-func (c *eitherConn) carrier() net.Conn {
+// httpStream returns the connection that carries the plaintext HTTP stream, or nil if the protocol
+// is unknown or the handshake has failed.
+func (c *sniffingConn) httpStream() net.Conn {
 	if tc := c.tls.Load(); tc != nil {
 		return tc
 	}
-	if c.plain.Load() {
-		return &c.wire
+	if c.isPlaintext.Load() {
+		return &c.raw
 	}
 	return nil
 }
 
-// Read is that of net.Conn.
-func (c *eitherConn) Read(p []byte) (int, error) {
-	via := c.carrier()
+// Read implements net.Conn.
+func (c *sniffingConn) Read(p []byte) (int, error) {
+	via := c.httpStream()
 	if via == nil {
 		return 0, net.ErrClosed
 	}
 	return c.readVia(p, func(p []byte) (int, error) {
 		n, err := via.Read(p)
 		if n > 0 {
-			c.setHeard(true) // the bytes may have come with the handshake
-			// TLS tells of the end with the last bytes, and net/http would cancel their request. The next read tells it again.
+			c.setRequestStarted(true) // The bytes may have been read from the socket together with the handshake.
+			// TLS returns EOF together with the last bytes, which would make net/http cancel their
+			// request. The next read returns the EOF again.
 			return n, nil
 		}
 		return 0, err
 	})
 }
 
-// Write is that of net.Conn.
-func (c *eitherConn) Write(p []byte) (int, error) {
-	if via := c.carrier(); via != nil {
+// Write implements net.Conn.
+func (c *sniffingConn) Write(p []byte) (int, error) {
+	if via := c.httpStream(); via != nil {
 		return via.Write(p)
 	}
 	return 0, net.ErrClosed
 }
 
-// Close is that of conn, with the last words inside TLS.
-func (c *eitherConn) Close() error {
-	if c.plain.Load() {
-		c.listener.plain.remove(c)
+// Close is like conn.Close, but sends any final response through TLS.
+func (c *sniffingConn) Close() error {
+	if c.isPlaintext.Load() {
+		c.listener.plaintext.remove(c)
 	}
-	return c.closeVia(c.carrier())
+	return c.closeVia(c.httpStream())
 }
 
-// CloseWrite is that of conn.
-func (c *eitherConn) CloseWrite() error {
+// CloseWrite is like conn.CloseWrite, but sends a close alert on a TLS connection.
+func (c *sniffingConn) CloseWrite() error {
 	if tc := c.tls.Load(); tc != nil {
 		return tc.CloseWrite()
 	}
 	return c.conn.CloseWrite()
 }
 
-// wire is the lower half of a conn: the socket with its deadlines.
-type wire struct {
+// rawConn is the lower layer of a conn, which is the socket with its lazy deadlines.
+type rawConn struct {
 	*conn
-	ahead []byte // the first bytes, until they are read again
+	peeked []byte // bytes read to detect the protocol, which Read returns first
 }
 
-func (w *wire) Read(p []byte) (int, error) {
-	if len(w.ahead) == 0 {
-		return w.receive(p)
+func (w *rawConn) Read(p []byte) (int, error) {
+	if len(w.peeked) == 0 {
+		return w.readSocket(p)
 	}
-	n := copy(p, w.ahead)
-	if w.ahead = w.ahead[n:]; len(w.ahead) == 0 {
-		w.ahead = nil
+	n := copy(p, w.peeked)
+	if w.peeked = w.peeked[n:]; len(w.peeked) == 0 {
+		w.peeked = nil
 	}
 	return n, nil
 }
 
-func (w *wire) Close() error { return w.Conn.Close() }
+func (w *rawConn) Close() error { return w.Conn.Close() }
 
-// OnlyTLS is the answer, 400, to a plain request where TLS is required.
+// TLSRequiredMessage is the body of the 400 response to a plaintext request when TLS is required.
 const OnlyTLS = "this is an HTTPS server, but the request was sent without TLS; use https:// instead of http://"
 
-// checkTLS refuses plain requests where TLS is required. From the others it takes the empty r.TLS that net/http has
-// got from their eitherConn.
+// checkTLS returns a handler that rejects plaintext requests if TLS is required. For other
+// plaintext requests it clears r.TLS, which the server has set to the empty state of their
+// sniffingConn.
 func checkTLS(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.TLS != nil && !r.TLS.HandshakeComplete {
-			if _, required := r.Context().Value(ownListener{}).(*Listener).TLS(); required {
+			if _, required := r.Context().Value(listenerKey{}).(*Listener).TLS(); required {
 				w.Header().Set("Connection", "close")
 				http.Error(w, OnlyTLS, http.StatusBadRequest)
 				return

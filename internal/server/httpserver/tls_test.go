@@ -17,7 +17,7 @@ import (
 	"cartwheel/internal/testkit/rawhttp"
 )
 
-// tlsPort is a server in a bubble that takes connections with and without TLS.
+// tlsPort is a server in a synctest bubble that accepts connections with and without TLS.
 type tlsPort struct {
 	*Listener
 	t        *testing.T
@@ -39,13 +39,14 @@ func withTLS(t *testing.T, conns int, test func(*testing.T, *tlsPort)) {
 		config := &tls.Config{Certificates: []tls.Certificate{b.Certificate()}}
 		p.TLS = func() (*tls.Config, bool) { return config, false }
 		p.HandshakeFailed = func(_ net.Addr, err error) { p.failures <- err }
-		rawhttp.Serve(t, New(http.HandlerFunc(describe), Config{}), p.Listener)
+		rawhttp.Serve(t, New(http.HandlerFunc(describeRequest), Config{}), p.Listener)
 		test(t, p)
 	})
 }
 
-// describe tells after half a second how a request has come, and whether it still goes on.
-func describe(w http.ResponseWriter, r *http.Request) {
+// describeRequest waits for half a second, and then reports how the request arrived and whether it
+// was cancelled.
+func describeRequest(w http.ResponseWriter, r *http.Request) {
 	Finish(r, r.URL.Path == "/finish")
 	time.Sleep(time.Second / 2)
 	fmt.Fprintf(w, "tls=%t spare=%t ended=%t", r.TLS != nil, Spare(r), r.Context().Err() != nil)
@@ -68,7 +69,7 @@ func (p *tlsPort) dial(host int) net.Conn {
 
 func (p *tlsPort) dialTLS() *tls.Conn { return tls.Client(p.dial(1), p.client) }
 
-func (p *tlsPort) ask(c net.Conn, request, want string) {
+func (p *tlsPort) expectResponse(c net.Conn, request, want string) {
 	p.t.Helper()
 	if _, got := rawhttp.Exchange(p.t, c, bufio.NewReader(c), request); !strings.Contains(got, want) {
 		p.t.Errorf("the answer is %q, want %q", got, want)
@@ -77,13 +78,14 @@ func (p *tlsPort) ask(c net.Conn, request, want string) {
 
 const getRoot = "GET / HTTP/1.1\r\nHost: a\r\n\r\n"
 
-// A write that times out breaks TLS for good. So the old deadlines that the socket keeps must never reach it.
-func TestTLSOutlivesOldDeadlines(t *testing.T) {
+// A write that times out breaks a TLS connection permanently, so the socket's outdated deadlines
+// must never be visible to TLS.
+func TestTLSSurvivesOutdatedDeadlines(t *testing.T) {
 	withTLS(t, 0, func(t *testing.T, p *tlsPort) {
 		secure, plain := p.dialTLS(), p.dial(1)
 		for range 2 * AnswerTime / time.Minute {
-			p.ask(secure, getRoot, "tls=true spare=false ended=false lean=true")
-			p.ask(plain, getRoot, "tls=false spare=false ended=false lean=true")
+			p.expectResponse(secure, getRoot, "tls=true spare=false ended=false lean=true")
+			p.expectResponse(plain, getRoot, "tls=false spare=false ended=false lean=true")
 			time.Sleep(time.Minute)
 		}
 	})
@@ -92,20 +94,20 @@ func TestTLSOutlivesOldDeadlines(t *testing.T) {
 func TestTLSSlowClients(t *testing.T) {
 	withTLS(t, 0, func(t *testing.T, p *tlsPort) {
 		silent, half, greeted := p.dial(1), p.dial(1), p.dialTLS()
-		_, err := half.Write([]byte{handshakeByte, 3})
+		_, err := half.Write([]byte{tlsHandshakeByte, 3})
 		p.must(err)
 		p.must(greeted.Handshake())
 		if p.Open() != 3 {
 			t.Error("the handshake has waited for the clients before it")
 		}
-		p.ask(p.dialTLS(), "GET / HTTP/1.1\r\n", "timed out waiting for the request headers")
+		p.expectResponse(p.dialTLS(), "GET / HTTP/1.1\r\n", "timed out waiting for the request headers")
 		for i, c := range []net.Conn{silent, half, greeted} {
 			if got, err := io.ReadAll(c); len(got) > 0 || err != nil {
 				t.Errorf("client %d got %q, %v", i, got, err)
 			}
 		}
-		if synctest.Wait(); p.Open() != 0 || p.Failed() != 1 {
-			t.Errorf("%d connections are open, %d handshakes have failed", p.Open(), p.Failed())
+		if synctest.Wait(); p.Open() != 0 || p.FailedHandshakes() != 1 {
+			t.Errorf("%d connections are open, %d handshakes have failed", p.Open(), p.FailedHandshakes())
 		}
 	})
 }
@@ -118,16 +120,16 @@ func TestTLSHalfClosed(t *testing.T) {
 				_, err := io.WriteString(c, strings.Replace(getRoot, "/", path, 1))
 				p.must(err)
 				p.must(c.CloseWrite())
-				p.ask(c, "", want)
+				p.expectResponse(c, "", want)
 			}
 		}
 	})
 }
 
-func TestTLSCrowded(t *testing.T) {
+func TestTLSAtConnectionLimit(t *testing.T) {
 	withTLS(t, 1, func(t *testing.T, p *tlsPort) {
 		p.dial(1)
-		p.ask(p.dialTLS(), getRoot, "tls=true spare=true")
+		p.expectResponse(p.dialTLS(), getRoot, "tls=true spare=true")
 		for range spareConns {
 			p.dial(1)
 		}
@@ -137,7 +139,7 @@ func TestTLSCrowded(t *testing.T) {
 	})
 }
 
-func TestTLSFailuresAreToldSeldom(t *testing.T) {
+func TestHandshakeFailureReportsAreRateLimited(t *testing.T) {
 	withTLS(t, 0, func(t *testing.T, p *tlsPort) {
 		p.client.MinVersion, p.client.MaxVersion = tls.VersionTLS10, tls.VersionTLS11
 		for range 3 {
@@ -145,23 +147,23 @@ func TestTLSFailuresAreToldSeldom(t *testing.T) {
 				t.Errorf("a client with TLS 1.1 gets %v", err)
 			}
 		}
-		if synctest.Wait(); p.Failed() != 3 || len(p.failures) != 1 {
-			t.Errorf("%d failures, %d told", p.Failed(), len(p.failures))
+		if synctest.Wait(); p.FailedHandshakes() != 3 || len(p.failures) != 1 {
+			t.Errorf("%d failures, %d told", p.FailedHandshakes(), len(p.failures))
 		}
 	})
 }
 
-func TestPlainClientsAreBounded(t *testing.T) {
+func TestPlaintextClientsAreBounded(t *testing.T) {
 	withTLS(t, 0, func(t *testing.T, p *tlsPort) {
-		for host := range plainHosts + 1 {
-			p.ask(p.dial(host+1), "GET / HTTP/1.0\r\n\r\n", "tls=false")
+		for host := range maxPlaintextHosts + 1 {
+			p.expectResponse(p.dial(host+1), "GET / HTTP/1.0\r\n\r\n", "tls=false")
 		}
-		if got := p.PlainClients(); len(got) != plainHosts || !got["10.0.1.1"].IsZero() {
+		if got := p.PlaintextClients(); len(got) != maxPlaintextHosts || !got["10.0.1.1"].IsZero() {
 			t.Errorf("plain clients: %v", got)
 		}
-		time.Sleep(plainMemory + time.Second)
-		p.ask(p.dial(1), getRoot, "tls=false")
-		if got := p.PlainClients(); len(got) != 1 {
+		time.Sleep(plaintextHostRetention + time.Second)
+		p.expectResponse(p.dial(1), getRoot, "tls=false")
+		if got := p.PlaintextClients(); len(got) != 1 {
 			t.Errorf("plain clients later: %v", got)
 		}
 	})

@@ -1,6 +1,6 @@
-// Package tlsmanager looks after the certificates of a running node. It applies them to the client
-// port, reloads them, warns before they expire, and reports their state. Package certs reads and
-// verifies the files.
+// Package tlsmanager manages the certificates of a running node. Its [Manager] applies them to the
+// client port, reloads them, warns before they expire, and reports their state. Package certs reads
+// and verifies the files.
 package tlsmanager
 
 import (
@@ -77,7 +77,7 @@ func (m *Manager) Reload(mode certs.Mode) error {
 	}
 	if switched := m.store.SetMode(mode); switched || renewed {
 		if m.store.Mode() == certs.Require {
-			m.listener.EndPlain()
+			m.listener.ClosePlaintextConns()
 		}
 		m.logCertificates()
 	}
@@ -132,7 +132,7 @@ func (m *Manager) logCertificates() {
 }
 
 func (m *Manager) logFailedHandshake(client net.Addr, err error) {
-	args := []any{"client", client.String(), "err", err, "total", m.listener.Failed()}
+	args := []any{"client", client.String(), "err", err, "total", m.listener.FailedHandshakes()}
 	if bad, ok := errors.AsType[*tls.CertificateVerificationError](err); ok && len(bad.UnverifiedCertificates) > 0 {
 		args = append(args, "certificate", certs.Holder(bad.UnverifiedCertificates[0]))
 	}

@@ -29,7 +29,7 @@ func (m *Manager) Report() *health.TLS {
 		t.Trusts = append(t.Trusts, a.Subject.CommonName)
 	}
 	if m.store.Mode() == certs.Prefer {
-		t.PlainClients = m.listener.PlainClients()
+		t.PlainClients = m.listener.PlaintextClients()
 	}
 	return t
 }
@@ -42,8 +42,8 @@ func (m *Manager) Metrics() []metric.Sample {
 			"uses the previous certificates, otherwise 0.",
 			Gauge: true, Value: metric.Bool(m.reloadErr.String() != "")},
 		{Name: "plain_connections_total", Help: "Client connections that did not use TLS although the node offers it.",
-			Value: float64(m.listener.Plain())},
-		{Name: "http_handshakes_failed_total", Help: "Failed TLS handshakes with clients.", Value: float64(m.listener.Failed())},
+			Value: float64(m.listener.PlaintextConns())},
+		{Name: "http_handshakes_failed_total", Help: "Failed TLS handshakes with clients.", Value: float64(m.listener.FailedHandshakes())},
 	}
 	var t health.TLS
 	if m.store != nil {

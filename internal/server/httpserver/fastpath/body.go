@@ -2,39 +2,39 @@ package fastpath
 
 import "io"
 
-// body is that of a request with a Content-Length.
-type body struct {
-	c    *Conn
-	left int64
-	err  error // why the rest will not come
+// requestBody reads the body of a request that has a Content-Length.
+type requestBody struct {
+	c         *Conn
+	remaining int64
+	err       error // set if the rest of the body cannot be read
 }
 
-func (b *body) Read(p []byte) (n int, err error) {
+func (b *requestBody) Read(p []byte) (n int, err error) {
 	switch {
-	case b.left == 0:
+	case b.remaining == 0:
 		return 0, io.EOF
 	case b.err != nil:
 		return 0, b.err
 	}
-	n, err = b.c.in.Read(p[:min(int64(len(p)), b.left)])
-	if b.left -= int64(n); b.left == 0 {
-		b.c.watch.begin()
+	n, err = b.c.in.Read(p[:min(int64(len(p)), b.remaining)])
+	if b.remaining -= int64(n); b.remaining == 0 {
+		b.c.watcher.startWatching()
 		return n, io.EOF
 	}
-	if b.err = b.c.check(err); err == io.EOF {
+	if b.err = b.c.cancelOnError(err); err == io.EOF {
 		b.err = io.ErrUnexpectedEOF
 	}
 	return n, b.err
 }
 
-func (b *body) Close() error { return b.drop() }
+func (b *requestBody) Close() error { return b.discardRest() }
 
-// cutShort reports whether a read has met the end of the connection.
-func (b *body) cutShort() bool { return b.err == io.ErrUnexpectedEOF }
+// isTruncated reports whether a read has reached the connection's EOF before the end of the body.
+func (b *requestBody) isTruncated() bool { return b.err == io.ErrUnexpectedEOF }
 
-// drop reads what the handler has left.
-func (b *body) drop() (err error) {
-	if b.left > 0 {
+// discardRest reads and discards the part of the body that the handler has not read.
+func (b *requestBody) discardRest() (err error) {
+	if b.remaining > 0 {
 		_, err = io.Copy(io.Discard, b)
 	}
 	return err

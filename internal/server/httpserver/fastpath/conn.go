@@ -13,128 +13,137 @@ import (
 	"time"
 )
 
-// The states of a connection.
+// These are the values of Conn.state.
 const (
-	idle = iota
-	busy
-	stopping // it takes no further request
+	stateIdle = iota
+	stateBusy
+	stateStopping // accepts no further request
 )
 
-// Conn serves the plain requests of one connection. Stop may be called beside Serve.
+// Conn serves the simple requests of one connection. Stop may be called concurrently with Serve.
 //
-// It ignores errors of deadlines: they mean that the socket is closed, which the next read or write says too.
+// Conn ignores errors from setting deadlines. They mean that the socket is closed, which the next
+// read or write also reports.
 type Conn struct {
-	server *http.Server
-	socket net.Conn
-	state  atomic.Int32
-	in     *bufio.Reader
-	out    *bufio.Writer
-	watch  watch
+	server  *http.Server
+	socket  net.Conn
+	state   atomic.Int32
+	in      *bufio.Reader
+	out     *bufio.Writer
+	watcher disconnectWatcher
 
-	// The present request.
-	parser  parser
-	request http.Request
-	body    body
-	answer  answer
+	// The following fields hold the current request, and are reused for the next one.
+	parser   parser
+	request  http.Request
+	body     requestBody
+	response responseWriter
 
-	fields   fields
-	second   int64 // of dateText
-	dateText []byte
+	headerWriter headerWriter
+	dateSecond   int64 // the Unix time that dateText represents
+	dateText     []byte
 }
 
-// NewConn returns a connection that has the Handler, the ErrorLog and the four timeouts of server. All must be set.
+// NewConn returns a Conn that uses the Handler, the ErrorLog and the four timeouts of server, all
+// of which must be set.
 func NewConn(server *http.Server, socket net.Conn) *Conn {
 	c := &Conn{server: server, socket: socket, out: bufio.NewWriter(socket), parser: parser{header: http.Header{}}}
-	c.watch.socket, c.answer = socket, answer{c: c, header: http.Header{}}
-	c.in = bufio.NewReader(&c.watch)
+	c.watcher.socket, c.response = socket, responseWriter{c: c, header: http.Header{}}
+	c.in = bufio.NewReader(&c.watcher)
 	return c
 }
 
-// Serve answers requests, whose contexts come from ctx, until one is not plain. It returns what it has read from the
-// beginning of that one. It returns nil if the connection is over. Then the caller closes the socket.
+// Serve serves requests, with contexts derived from ctx, until it meets a request that the fast
+// path does not support. It then returns all bytes that it has read from the start of that request.
+// It returns nil if the connection is finished, in which case the caller must close the socket.
 func (c *Conn) Serve(ctx context.Context) (unread []byte) {
-	ctx, gone := context.WithCancel(ctx)
-	defer gone()
-	c.watch.gone = gone
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	c.watcher.cancel = cancel
 	blank := (&http.Request{RemoteAddr: c.socket.RemoteAddr().String(), Body: http.NoBody}).WithContext(ctx)
 	if secure, ok := c.socket.(interface{ ConnectionState() tls.ConnectionState }); ok {
 		blank.TLS = new(secure.ConnectionState())
 	}
-	for c.await() == nil && c.state.CompareAndSwap(idle, busy) {
+	for c.awaitRequest() == nil && c.state.CompareAndSwap(stateIdle, stateBusy) {
 		data, _ := c.in.Peek(c.in.Buffered())
 		c.request = *blank
-		head := c.parser.parse(data, &c.request)
-		if head == 0 {
-			return slices.Concat(data, c.watch.early)
+		headerLen := c.parser.parseRequest(data, &c.request)
+		if headerLen == 0 {
+			return slices.Concat(data, c.watcher.readAhead)
 		}
-		_, _ = c.in.Discard(head)
-		if !c.exchange() || !c.state.CompareAndSwap(busy, idle) {
+		_, _ = c.in.Discard(headerLen)
+		if !c.serveRequest() || !c.state.CompareAndSwap(stateBusy, stateIdle) {
 			break
 		}
 	}
 	return nil
 }
 
-// await waits for the beginning of a request, as net/http does.
-func (c *Conn) await() error {
-	wait, least := c.server.IdleTimeout, 4
+// awaitRequest waits for the first bytes of the next request, with the same timeouts as net/http.
+func (c *Conn) awaitRequest() error {
+	wait, minBytes := c.server.IdleTimeout, 4
 	if c.request.Method == "" {
-		wait, least = c.server.ReadHeaderTimeout, 1
+		wait, minBytes = c.server.ReadHeaderTimeout, 1
 	}
-	_ = c.socket.SetDeadline(time.Now().Add(wait)) // of writes too: TLS answers a wish for new keys within a read
-	first, err := c.in.Peek(least)
-	if err == nil && c.request.Method == http.MethodPost { // old clients end its body with an empty line
-		_, _ = c.in.Discard(least - len(bytes.TrimLeft(first, "\r\n")))
+	// Set the write deadline too, because TLS responds to a key update during a read.
+	_ = c.socket.SetDeadline(time.Now().Add(wait))
+	first, err := c.in.Peek(minBytes)
+	if err == nil && c.request.Method == http.MethodPost { // Old clients send an empty line after a POST body.
+		_, _ = c.in.Discard(minBytes - len(bytes.TrimLeft(first, "\r\n")))
 		_, err = c.in.Peek(1)
 	}
 	return err
 }
 
-// Stop makes Serve take no further request. It reports whether none is under way: then the caller closes the socket.
-func (c *Conn) Stop() (isIdle bool) { return c.state.Swap(stopping) == idle }
+// Stop makes Serve accept no further request. It returns true if no request is in flight, in which
+// case the caller must close the socket.
+func (c *Conn) Stop() (isIdle bool) { return c.state.Swap(stateStopping) == stateIdle }
 
-// exchange answers the present request, and reports whether another one may follow.
-func (c *Conn) exchange() bool {
-	defer c.watch.end()
-	defer c.survive()
+// serveRequest runs the handler for the parsed request, and reports whether the connection can be
+// reused.
+func (c *Conn) serveRequest() bool {
+	defer c.watcher.stopWatching()
+	defer c.recoverPanic()
 	now := time.Now()
 	_ = c.socket.SetWriteDeadline(now.Add(c.server.WriteTimeout))
-	if c.body = (body{c: c, left: c.request.ContentLength}); c.body.left > 0 {
+	if c.body = (requestBody{c: c, remaining: c.request.ContentLength}); c.body.remaining > 0 {
 		_ = c.socket.SetReadDeadline(now.Add(c.server.ReadTimeout))
 		c.request.Body = &c.body
 	} else {
-		c.watch.begin()
+		c.watcher.startWatching()
 	}
-	c.answer.reset(c.request.Method == http.MethodHead)
-	c.server.Handler.ServeHTTP(&c.answer, &c.request)
-	more := c.answer.finish()
-	// A socket that is closed with unread bytes resets its connection, and the client may lose the answer.
-	return c.body.drop() == nil && more
+	c.response.reset(c.request.Method == http.MethodHead)
+	c.server.Handler.ServeHTTP(&c.response, &c.request)
+	more := c.response.finishResponse()
+	// Closing a socket with unread bytes resets the connection, which could make the client lose
+	// the response.
+	return c.body.discardRest() == nil && more
 }
 
-// survive ends the panic of a handler. The connection is cut, so that nobody takes a part of an answer for the whole.
-func (c *Conn) survive() {
+// recoverPanic recovers from a panic in the handler. serveRequest then returns false and the
+// connection is closed, so that the client cannot mistake a partial response for a complete one.
+func (c *Conn) recoverPanic() {
 	v := recover()
 	if v != nil && v != http.ErrAbortHandler {
 		c.server.ErrorLog.Printf("http: panic serving %v: %v\n%s", c.socket.RemoteAddr(), v, debug.Stack())
 	}
-	if v != nil && c.answer.began {
+	if v != nil && c.response.headerDone {
 		_ = c.out.Flush()
 	}
 }
 
-// check returns the outcome of a read or write. An error ends the request's context.
-func (c *Conn) check(err error) error {
+// cancelOnError cancels the request's context if the error of a read or write is not nil. It
+// returns err.
+func (c *Conn) cancelOnError(err error) error {
 	if err != nil {
-		c.watch.gone()
+		c.watcher.cancel()
 	}
 	return err
 }
 
-// date returns the value of the header Date.
-func (c *Conn) date() []byte {
-	if now := time.Now(); now.Unix() != c.second {
-		c.second, c.dateText = now.Unix(), now.UTC().AppendFormat(c.dateText[:0], http.TimeFormat)
+// currentDate returns the value for the Date header, which it caches for each second.
+func (c *Conn) currentDate() []byte {
+	if now := time.Now(); now.Unix() != c.dateSecond {
+		c.dateSecond, c.dateText = now.Unix(), now.UTC().AppendFormat(c.dateText[:0], http.TimeFormat)
 	}
 	return c.dateText
 }

@@ -8,84 +8,91 @@ import (
 	"time"
 )
 
-// patience is for how long a request runs before anybody looks whether its client is still there. It may be twice as long.
-const patience = 50 * time.Millisecond
+// watchInterval is the period of the disconnectWatcher's timer. A request runs for one to two
+// periods before its connection is checked.
+const watchInterval = 50 * time.Millisecond
 
-// watch notices a client that goes away while its request runs. That takes a goroutine and a read, and nearly all requests
-// end before it matters.
+// disconnectWatcher detects a client that disconnects while its request is running. Detection needs
+// a goroutine with a blocking read, but nearly all requests finish too soon for that to be useful.
 //
-// So a timer looks from time to time. When it meets the same request a second time, it reads. It stops when it meets no
-// request: to stop and start it for each one would cost too much.
-type watch struct {
-	socket net.Conn
-	gone   func()
-	early  []byte // the byte of the next request that the timer has read
+// A periodic timer therefore starts the read only when it sees the same request for the second
+// time. The timer stops only when it finds no request, because stopping and starting it for each
+// request would be too expensive.
+type disconnectWatcher struct {
+	socket    net.Conn
+	cancel    func()
+	readAhead []byte // the first byte of the next request, if the timer's read has consumed it
 
-	mu      sync.Mutex
-	on      bool // a request runs, and has read its body
-	seen    bool // by the timer
-	ticking bool
-	timer   *time.Timer
-	reading chan struct{} // not nil if the timer reads; closed when it has
+	mu       sync.Mutex
+	active   bool // a request is running, and its body has been read
+	seen     bool // the timer has already seen this request
+	ticking  bool
+	timer    *time.Timer
+	readDone chan struct{} // not nil once the timer has started a read; closed when that read returns
 }
 
-// Read reads the socket, between end and begin.
-func (w *watch) Read(p []byte) (int, error) {
-	if n := copy(p, w.early); n > 0 {
-		w.early = w.early[n:]
+// Read returns any byte that the watcher has read ahead, and otherwise reads the socket. It must
+// not be called between startWatching and stopWatching.
+func (w *disconnectWatcher) Read(p []byte) (int, error) {
+	if n := copy(p, w.readAhead); n > 0 {
+		w.readAhead = w.readAhead[n:]
 		return n, nil
 	}
 	return w.socket.Read(p)
 }
 
-func (w *watch) begin() {
+// startWatching starts to watch the connection. The request must not read the socket afterwards.
+func (w *disconnectWatcher) startWatching() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.on, w.seen = len(w.early) == 0, false
+	w.active, w.seen = len(w.readAhead) == 0, false
 	if w.timer == nil {
-		w.timer = time.AfterFunc(patience, w.look)
+		w.timer = time.AfterFunc(watchInterval, w.onTick)
 	} else if !w.ticking {
-		w.timer.Reset(patience)
+		w.timer.Reset(watchInterval)
 	}
 	w.ticking = true
 }
 
-// look is the timer's function.
-func (w *watch) look() {
-	done := w.due()
+// onTick is the timer's callback. If the request has run long enough, onTick blocks in a read of
+// the socket, and cancels the request if the client has disconnected.
+func (w *disconnectWatcher) onTick() {
+	done := w.startReadIfDue()
 	if done == nil {
 		return
 	}
 	defer close(done)
 	b := make([]byte, 1)
 	n, err := w.socket.Read(b)
-	if w.early = b[:n]; err != nil && !errors.Is(err, os.ErrDeadlineExceeded) {
-		w.gone()
+	if w.readAhead = b[:n]; err != nil && !errors.Is(err, os.ErrDeadlineExceeded) {
+		w.cancel()
 	}
 }
 
-// due returns what to close after the read, or nil if it is not the time for one.
-func (w *watch) due() chan struct{} {
+// startReadIfDue advances the timer's state. If onTick must read now, it returns the channel to
+// close after the read, and otherwise nil.
+func (w *disconnectWatcher) startReadIfDue() chan struct{} {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.ticking = w.on && !w.seen; w.ticking {
+	if w.ticking = w.active && !w.seen; w.ticking {
 		w.seen = true
-		w.timer.Reset(patience)
-	} else if w.on {
-		_ = w.socket.SetReadDeadline(time.Time{}) // if that fails, so does the read
-		w.reading = make(chan struct{})
+		w.timer.Reset(watchInterval)
+	} else if w.active {
+		_ = w.socket.SetReadDeadline(time.Time{}) // If this fails, so does the read.
+		w.readDone = make(chan struct{})
 	}
-	return w.reading
+	return w.readDone
 }
 
-// end returns when the socket is the caller's again.
-func (w *watch) end() {
+// stopWatching interrupts the timer's read, if there is one, and waits until the caller may read
+// the socket again.
+func (w *disconnectWatcher) stopWatching() {
 	w.mu.Lock()
-	reading := w.reading
-	w.on, w.reading = false, nil
+	readDone := w.readDone
+	w.active, w.readDone = false, nil
 	w.mu.Unlock()
-	if reading != nil {
+	if readDone != nil {
 		_ = w.socket.SetReadDeadline(time.Unix(1, 0))
-		<-reading
+		<-readDone
 	}
 }

@@ -1,10 +1,14 @@
-// Package fastpath serves the plainest requests of HTTP/1.1 for less processor time than net/http, with the same handler and
-// the same answers. It starts no goroutine and makes no context for a request, and it uses its memory again.
+// Package fastpath serves simple HTTP/1.1 requests with less CPU time than net/http, using the same
+// handler and producing the same responses. It starts no goroutine and creates no context per
+// request, and it reuses its buffers. Package httpserver creates a [Conn] for each new connection.
+// Start reading at [Conn.Serve].
 //
-// It never refuses a request. At the first one that is not plain (request.go says which are), [Conn.Serve] returns the bytes
-// that it has read, and net/http gets the connection. So net/http alone decides about everything that two parsers could read in
-// two ways.
+// The fast path never rejects a request. At the first request that it does not support (see
+// request.go), [Conn.Serve] returns the bytes that it has read, and net/http takes over the
+// connection. net/http alone therefore handles all input that two parsers could interpret
+// differently.
 //
-// A handler must keep nothing of a request but strings. It must not send 1xx answers or trailers, or set Transfer-Encoding. The
-// context of a request is that of its connection: it ends when the client goes away, and not with the handler.
+// A handler must not retain any part of a request except strings. It must not send 1xx responses or
+// trailers, or set Transfer-Encoding. A request's context belongs to its connection, so it is
+// cancelled when the client disconnects and not when the handler returns.
 package fastpath

@@ -9,16 +9,18 @@ import (
 	"strings"
 )
 
-// maxKeptNames bounds the names that a connection remembers. net/http writes a header with more.
-const maxKeptNames = 24
+// maxCachedNames limits the header names that a connection caches. A header with more names is
+// written by net/http.
+const maxCachedNames = 24
 
-// fields writes headers as [http.Header.Write] does. It remembers the sorted names, as the next answer mostly has the same.
-type fields struct{ names []string }
+// headerWriter produces the same output as [http.Header.Write]. It caches the sorted names, because
+// the next response usually has the same ones.
+type headerWriter struct{ names []string }
 
-func (f *fields) write(out *bufio.Writer, h http.Header) {
-	b, ok := f.spell(out.AvailableBuffer(), h)
-	if !ok && f.learn(h) {
-		b, ok = f.spell(out.AvailableBuffer(), h)
+func (f *headerWriter) write(out *bufio.Writer, h http.Header) {
+	b, ok := f.appendCached(out.AvailableBuffer(), h)
+	if !ok && f.cacheNames(h) {
+		b, ok = f.appendCached(out.AvailableBuffer(), h)
 	}
 	if ok {
 		_, _ = out.Write(b)
@@ -27,8 +29,9 @@ func (f *fields) write(out *bufio.Writer, h http.Header) {
 	}
 }
 
-// spell appends the lines of h. It fails if h has other names than the remembered ones, or a value has a line end.
-func (f *fields) spell(b []byte, h http.Header) (_ []byte, ok bool) {
+// appendCached appends the lines of h, using the cached names. It fails if h has different names,
+// or if a value contains a line break.
+func (f *headerWriter) appendCached(b []byte, h http.Header) (_ []byte, ok bool) {
 	if len(h) != len(f.names) {
 		return nil, false
 	}
@@ -48,13 +51,14 @@ func (f *fields) spell(b []byte, h http.Header) (_ []byte, ok bool) {
 	return b, true
 }
 
-// learn remembers the names of h, if they are few and plain.
-func (f *fields) learn(h http.Header) bool {
-	if f.names = f.names[:0]; len(h) > maxKeptNames {
+// cacheNames caches the sorted names of h. It returns false if there are too many, or if a name is
+// long or contains unusual characters.
+func (f *headerWriter) cacheNames(h http.Header) bool {
+	if f.names = f.names[:0]; len(h) > maxCachedNames {
 		return false
 	}
 	f.names = slices.AppendSeq(f.names, maps.Keys(h))
-	if slices.ContainsFunc(f.names, func(name string) bool { return len(name) > 64 || !isWord(name, "-_.") }) {
+	if slices.ContainsFunc(f.names, func(name string) bool { return len(name) > 64 || !isAlnumOr(name, "-_.") }) {
 		f.names = nil
 		return false
 	}

@@ -9,11 +9,11 @@ import (
 	"testing"
 )
 
-func TestFieldsWriteWhatNetHTTPWrites(t *testing.T) {
+func TestHeaderWriterMatchesNetHTTP(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	one := func(of ...string) string { return of[random.IntN(len(of))] }
-	var f fields
-	spelled := 0
+	var f headerWriter
+	cached := 0
 	for range 5000 {
 		h := http.Header{}
 		for range random.IntN(4) {
@@ -23,7 +23,7 @@ func TestFieldsWriteWhatNetHTTPWrites(t *testing.T) {
 				h[name] = append(h[name], one("v", "ä", "", " a b\t", one("w", "a\r\nB: c", "a\n", "\ra", strings.Repeat("v", 5000))))
 			}
 		}
-		for i := range (maxKeptNames + 1) * (random.IntN(50) / 49) {
+		for i := range (maxCachedNames + 1) * (random.IntN(50) / 49) {
 			h[fmt.Sprint("M", i)] = []string{"m"}
 		}
 		var got, want strings.Builder
@@ -32,11 +32,11 @@ func TestFieldsWriteWhatNetHTTPWrites(t *testing.T) {
 		if err := out.Flush(); err != nil || h.Write(&want) != nil || got.String() != want.String() {
 			t.Fatalf("%q: %q, want %q: %v", h, got.String(), want.String(), err)
 		}
-		if _, ok := f.spell(nil, h); ok {
-			spelled++
+		if _, ok := f.appendCached(nil, h); ok {
+			cached++
 		}
 	}
-	if spelled < 2500 {
-		t.Errorf("only %d headers were written without net/http", spelled)
+	if cached < 2500 {
+		t.Errorf("only %d headers were written without net/http", cached)
 	}
 }

@@ -8,30 +8,32 @@ import (
 	"strings"
 )
 
-// maxBody is below the length from which net/http closes a connection rather than read a body that nobody wants.
-const maxBody = 256<<10 - 1
+// maxBodyBytes is the largest request body on the fast path. For a larger body that the handler has
+// not read, net/http closes the connection instead of discarding the body.
+const maxBodyBytes = 256<<10 - 1
 
-// parser reads the heads of requests, one after the other, into the same memory.
+// parser parses request headers, and reuses its memory for each request.
 type parser struct {
 	header http.Header
 	values []string
 	url    url.URL
 }
 
-// parse fills r from the beginning of data, and returns the length of the head. It returns 0 unless the whole head is there,
-// and is plain:
+// parseRequest parses the request at the start of data into r, and returns the length of its
+// header. It returns 0 unless data contains the whole header and the fast path supports the
+// request:
 //
-//	GET, HEAD, PUT, POST or DELETE of a path, by HTTP/1.1
-//	each line ends in CR LF, and has no other control character
-//	one Host, and at most one Content-Length of up to maxBody
-//	no header that changes how a body comes, or what becomes of the connection
-func (p *parser) parse(data []byte, r *http.Request) int {
+//   - It is an HTTP/1.1 GET, HEAD, PUT, POST or DELETE of a path.
+//   - Each line ends in CR LF, and contains no other control character.
+//   - There is exactly one Host, and at most one Content-Length of up to maxBodyBytes.
+//   - No field changes the framing of the body or the handling of the connection.
+func (p *parser) parseRequest(data []byte, r *http.Request) int {
 	end := bytes.Index(data, []byte("\r\n\r\n"))
 	if end < 0 {
 		return 0
 	}
 	line, rest, _ := strings.Cut(string(data[:end]), "\r\n")
-	if !p.parseFirstLine(line, r) {
+	if !p.parseRequestLine(line, r) {
 		return 0
 	}
 	clear(p.header)
@@ -47,7 +49,7 @@ func (p *parser) parse(data []byte, r *http.Request) int {
 	return end + 4
 }
 
-func (p *parser) parseFirstLine(line string, r *http.Request) bool {
+func (p *parser) parseRequestLine(line string, r *http.Request) bool {
 	r.Method, line, _ = strings.Cut(line, " ")
 	r.RequestURI, r.Proto, _ = strings.Cut(line, " ")
 	r.ProtoMajor, r.ProtoMinor = 1, 1
@@ -60,19 +62,22 @@ func (p *parser) parseFirstLine(line string, r *http.Request) bool {
 	return false
 }
 
-// parseTarget is url.ParseRequestURI, which refuses control characters. Most targets have nothing for it to do.
+// parseTarget is like url.ParseRequestURI, which also rejects control characters. It avoids that
+// call for the common targets that need no decoding.
 func (p *parser) parseTarget(target string) (*url.URL, error) {
-	path, query, asks := strings.Cut(target, "?")
-	if !isWord(path, "/-_.") || asks && !isWord(query, "=&-_.") {
+	path, query, hasQuery := strings.Cut(target, "?")
+	if !isAlnumOr(path, "/-_.") || hasQuery && !isAlnumOr(query, "=&-_.") {
 		return url.ParseRequestURI(target)
 	}
 	p.url = url.URL{Path: path, RawQuery: query}
 	return &p.url, nil
 }
 
+// parseField adds one header line to r. It returns false if the fast path does not support the
+// line.
 func (p *parser) parseField(line string, r *http.Request) bool {
 	name, value, ok := strings.Cut(line, ":")
-	if !ok || !isWord(name, "-_.") || hasControl(value) {
+	if !ok || !isAlnumOr(name, "-_.") || hasControl(value) {
 		return false
 	}
 	name, value = http.CanonicalHeaderKey(name), strings.Trim(value, " ")
@@ -82,12 +87,12 @@ func (p *parser) parseField(line string, r *http.Request) bool {
 		return false
 	case "Host":
 		ok, r.Host = r.Host == "", value
-		return ok && isWord(value, "-_.:[]")
+		return ok && isAlnumOr(value, "-_.:[]")
 	case "Connection":
 		ok = value == "keep-alive" || value == "Keep-Alive"
 	case "Content-Length":
 		n, err := strconv.ParseUint(value, 10, 32)
-		ok, r.ContentLength = err == nil && n <= maxBody && earlier == nil, int64(n)
+		ok, r.ContentLength = err == nil && n <= maxBodyBytes && earlier == nil, int64(n)
 	}
 	if earlier != nil {
 		p.header[name] = append(earlier, value)
@@ -99,10 +104,11 @@ func (p *parser) parseField(line string, r *http.Request) bool {
 	return ok
 }
 
-// isWord reports whether s consists of letters, digits and such marks, and is not empty.
-func isWord(s, marks string) bool {
+// isAlnumOr reports whether s is not empty and consists only of ASCII letters, digits and the
+// characters in extra.
+func isAlnumOr(s, extra string) bool {
 	for _, c := range []byte(s) {
-		if (c < 'a' || c > 'z') && (c < 'A' || c > 'Z') && (c < '0' || c > '9') && strings.IndexByte(marks, c) < 0 {
+		if (c < 'a' || c > 'z') && (c < 'A' || c > 'Z') && (c < '0' || c > '9') && strings.IndexByte(extra, c) < 0 {
 			return false
 		}
 	}

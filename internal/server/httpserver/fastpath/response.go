@@ -7,50 +7,53 @@ import (
 	"time"
 )
 
-// heldBytes is how much of a body waits for the end of its handler, as in net/http. Such a body gets a Content-Length.
-const heldBytes = 2048
+// maxBufferedBody is how much of a response body is buffered until the handler returns, as in
+// net/http. A body within this size gets a Content-Length.
+const maxBufferedBody = 2048
 
-// answer is the http.ResponseWriter of one request. Errors of c.out stay, so the last write to it reports all.
-type answer struct {
-	c       *Conn
-	header  http.Header
-	held    []byte // the body, until the head has ended
-	status  int
-	length  int64 // that the head promises; -1: none
-	written int64 // by the handler
+// responseWriter implements http.ResponseWriter for one request. Errors of c.out are sticky, so
+// only the last write needs to be checked.
+type responseWriter struct {
+	c             *Conn
+	header        http.Header
+	buffered      []byte // start of the body, buffered until the header is complete
+	status        int
+	contentLength int64 // the declared length, or -1 if there is none
+	written       int64 // body bytes that the handler has written
 
-	headOnly bool // the request was HEAD
-	dated    bool // the handler has set Date
-	typed    bool // the type of the body is not to be guessed
-	closes   bool // the connection ends after this answer
-	began    bool // the head has ended
-	chunked  bool
+	headOnly   bool // the request's method is HEAD
+	hasDate    bool // the handler has set Date
+	noSniff    bool // Content-Type must not be detected from the body
+	closeAfter bool // close the connection after this response
+	headerDone bool // the header is complete
+	chunked    bool
 }
 
-func (a *answer) reset(headOnly bool) {
-	clear(a.header)
-	*a = answer{c: a.c, header: a.header, held: a.held[:0], length: -1, headOnly: headOnly}
+func (w *responseWriter) reset(headOnly bool) {
+	clear(w.header)
+	*w = responseWriter{c: w.c, header: w.header, buffered: w.buffered[:0], contentLength: -1, headOnly: headOnly}
 }
 
-func (a *answer) Header() http.Header { return a.header }
+func (w *responseWriter) Header() http.Header { return w.header }
 
-// SetWriteDeadline serves http.ResponseController.
-func (a *answer) SetWriteDeadline(t time.Time) error { return a.c.socket.SetWriteDeadline(t) }
+// SetWriteDeadline supports http.ResponseController.
+func (w *responseWriter) SetWriteDeadline(t time.Time) error { return w.c.socket.SetWriteDeadline(t) }
 
-func (a *answer) mayHaveBody() bool {
-	return a.status != http.StatusNoContent && a.status != http.StatusNotModified
+func (w *responseWriter) mayHaveBody() bool {
+	return w.status != http.StatusNoContent && w.status != http.StatusNotModified
 }
 
-// WriteHeader writes the handler's part of the head.
-func (a *answer) WriteHeader(status int) {
-	if a.status != 0 {
+// WriteHeader writes the status line and the handler's header fields. finishHeader adds the
+// remaining fields.
+func (w *responseWriter) WriteHeader(status int) {
+	if w.status != 0 {
 		return
 	}
-	a.status = status
-	h, out := a.header, a.c.out
-	if said := h["Content-Length"]; len(said) > 0 {
-		if n, err := strconv.ParseUint(said[0], 10, 63); err == nil && a.mayHaveBody() {
-			a.length = int64(n)
+	w.status = status
+	h, out := w.header, w.c.out
+	if declared := h["Content-Length"]; len(declared) > 0 {
+		if n, err := strconv.ParseUint(declared[0], 10, 63); err == nil && w.mayHaveBody() {
+			w.contentLength = int64(n)
 		} else {
 			delete(h, "Content-Length")
 		}
@@ -58,10 +61,10 @@ func (a *answer) WriteHeader(status int) {
 	if status == http.StatusNotModified {
 		delete(h, "Content-Type")
 	}
-	_, a.dated = h["Date"]
-	_, a.typed = h["Content-Type"]
-	a.typed = a.typed || h.Get("Content-Encoding") != ""
-	a.closes = len(h["Connection"]) > 0 && h["Connection"][0] == "close"
+	_, w.hasDate = h["Date"]
+	_, w.noSniff = h["Content-Type"]
+	w.noSniff = w.noSniff || h.Get("Content-Encoding") != ""
+	w.closeAfter = len(h["Connection"]) > 0 && h["Connection"][0] == "close"
 
 	text := http.StatusText(status)
 	if text == "" {
@@ -69,87 +72,91 @@ func (a *answer) WriteHeader(status int) {
 	}
 	line := strconv.AppendInt(append(out.AvailableBuffer(), "HTTP/1.1 "...), int64(status), 10)
 	_, _ = out.Write(append(append(append(line, ' '), text...), "\r\n"...))
-	a.c.fields.write(out, h)
+	w.c.headerWriter.write(out, h)
 }
 
-func (a *answer) Write(p []byte) (int, error) {
-	a.WriteHeader(http.StatusOK)
-	a.written += int64(len(p))
+func (w *responseWriter) Write(p []byte) (int, error) {
+	w.WriteHeader(http.StatusOK)
+	w.written += int64(len(p))
 	switch {
 	case len(p) == 0:
 		return 0, nil
-	case !a.mayHaveBody():
+	case !w.mayHaveBody():
 		return 0, http.ErrBodyNotAllowed
-	case a.length >= 0 && a.written > a.length:
+	case w.contentLength >= 0 && w.written > w.contentLength:
 		return 0, http.ErrContentLength
-	case a.began:
-		return a.send(p)
-	case len(a.held) == 0 && len(p) > heldBytes: // in one chunk: clients of a stream take each for an object
-		a.begin(p, false)
-		return a.send(p)
+	case w.headerDone:
+		return w.writeBody(p)
+	case len(w.buffered) == 0 && len(p) > maxBufferedBody: // Send one chunk, because clients of a stream expect one object per chunk.
+		w.finishHeader(p, false)
+		return w.writeBody(p)
 	}
-	n := min(len(p), heldBytes-len(a.held))
-	if a.held = append(a.held, p[:n]...); n == len(p) {
+	n := min(len(p), maxBufferedBody-len(w.buffered))
+	if w.buffered = append(w.buffered, p[:n]...); n == len(p) {
 		return n, nil
 	}
-	a.begin(a.held, false)
-	more, err := a.send(p[n:])
+	w.finishHeader(w.buffered, false)
+	more, err := w.writeBody(p[n:])
 	return n + more, err
 }
 
-// begin ends the head, and sends what was held. first is how the body begins, and whole says that no more will come.
-func (a *answer) begin(first []byte, whole bool) {
-	if a.WriteHeader(http.StatusOK); a.began {
+// finishHeader writes the remaining header fields and the buffered body, unless it has already done
+// so. first is the start of the body, from which the content type is detected. complete means that
+// the handler has returned, so the length is known.
+func (w *responseWriter) finishHeader(first []byte, complete bool) {
+	if w.WriteHeader(http.StatusOK); w.headerDone {
 		return
 	}
-	a.began = true
-	b := a.c.out.AvailableBuffer()
-	if !a.dated {
-		b = append(append(append(b, "Date: "...), a.c.date()...), "\r\n"...)
+	w.headerDone = true
+	b := w.c.out.AvailableBuffer()
+	if !w.hasDate {
+		b = append(append(append(b, "Date: "...), w.c.currentDate()...), "\r\n"...)
 	}
-	if whole && a.length < 0 && a.mayHaveBody() && (!a.headOnly || len(a.held) > 0) {
-		a.length = int64(len(a.held))
-		b = append(strconv.AppendInt(append(b, "Content-Length: "...), a.length, 10), "\r\n"...)
+	if complete && w.contentLength < 0 && w.mayHaveBody() && (!w.headOnly || len(w.buffered) > 0) {
+		w.contentLength = int64(len(w.buffered))
+		b = append(strconv.AppendInt(append(b, "Content-Length: "...), w.contentLength, 10), "\r\n"...)
 	}
-	if !a.typed && len(first) > 0 {
+	if !w.noSniff && len(first) > 0 {
 		b = append(b, "Content-Type: "+http.DetectContentType(first)+"\r\n"...)
 	}
-	// The next request begins after the body of this one. Like net/http, say nothing if the handler has seen the client's end.
-	if !a.closes && (a.c.state.Load() == stopping || !a.c.body.cutShort() && a.c.body.drop() != nil) {
-		a.closes, b = true, append(b, "Connection: close\r\n"...)
+	// The request body must be consumed before the next request. Like net/http, omit "Connection:
+	// close" if the handler has already seen the client's EOF.
+	if !w.closeAfter && (w.c.state.Load() == stateStopping || !w.c.body.isTruncated() && w.c.body.discardRest() != nil) {
+		w.closeAfter, b = true, append(b, "Connection: close\r\n"...)
 	}
-	if a.length < 0 && a.mayHaveBody() && !a.headOnly {
-		a.chunked, b = true, append(b, "Transfer-Encoding: chunked\r\n"...)
+	if w.contentLength < 0 && w.mayHaveBody() && !w.headOnly {
+		w.chunked, b = true, append(b, "Transfer-Encoding: chunked\r\n"...)
 	}
-	_, _ = a.c.out.Write(append(b, "\r\n"...))
-	_, _ = a.send(a.held)
+	_, _ = w.c.out.Write(append(b, "\r\n"...))
+	_, _ = w.writeBody(w.buffered)
 }
 
-// send writes a part of the body.
-func (a *answer) send(p []byte) (n int, err error) {
-	switch out := a.c.out; {
-	case a.headOnly || len(p) == 0:
+// writeBody writes part of the body, as one chunk if the response is chunked.
+func (w *responseWriter) writeBody(p []byte) (n int, err error) {
+	switch out := w.c.out; {
+	case w.headOnly || len(p) == 0:
 		return len(p), nil
-	case a.chunked:
+	case w.chunked:
 		_, _ = out.Write(append(strconv.AppendInt(out.AvailableBuffer(), int64(len(p)), 16), "\r\n"...))
 		n, _ = out.Write(p)
 		_, err = io.WriteString(out, "\r\n")
 	default:
 		n, err = out.Write(p)
 	}
-	return n, a.c.check(err)
+	return n, w.c.cancelOnError(err)
 }
 
-// FlushError serves http.ResponseController.
-func (a *answer) FlushError() error {
-	a.begin(a.held, false)
-	return a.c.check(a.c.out.Flush())
+// FlushError supports http.ResponseController.
+func (w *responseWriter) FlushError() error {
+	w.finishHeader(w.buffered, false)
+	return w.c.cancelOnError(w.c.out.Flush())
 }
 
-// finish sends the rest, and reports whether another answer may follow.
-func (a *answer) finish() bool {
-	if a.begin(a.held, true); a.chunked {
-		_, _ = io.WriteString(a.c.out, "0\r\n\r\n")
+// finishResponse completes and flushes the response, and reports whether the connection can be
+// reused.
+func (w *responseWriter) finishResponse() bool {
+	if w.finishHeader(w.buffered, true); w.chunked {
+		_, _ = io.WriteString(w.c.out, "0\r\n\r\n")
 	}
-	return a.FlushError() == nil && !a.closes && (a.length < 0 || a.headOnly || a.written == a.length)
+	return w.FlushError() == nil && !w.closeAfter && (w.contentLength < 0 || w.headOnly || w.written == w.contentLength)
 }
