@@ -17,35 +17,35 @@ import (
 	"cartwheel/vclock"
 )
 
-// fakeStore keeps objects in maps. Its lock is its committer.
+// fakeStore keeps objects in maps. Its lock serializes commits.
 type fakeStore struct {
-	mu        sync.Mutex
-	ring      *ring.Ring
-	objects   []map[string]vclock.Object
-	damaged   map[string]bool // cannot be read
-	changed   func(partition uint16, name string, before, after uint64, lost bool)
-	met       func(partition uint16, name string) // told of each damaged record before who met it is answered
-	unscanned map[uint16]error                    // partitions of which no scan can be made
-	fail      func(name string) error             // of a merge, if set
-	slow      time.Duration                       // of a merge
-	during    func()                              // called in the middle of each scan, if set
-	actors    *vclock.Actors
-	scans     atomic.Int64
+	mu         sync.Mutex
+	ring       *ring.Ring
+	objects    []map[string]vclock.Object
+	corrupt    map[string]bool // the unreadable records
+	onCommit   func(partition uint16, name string, before, after uint64, lost bool)
+	onCorrupt  func(partition uint16, name string) // called for a corrupt record before the read returns
+	scanErrs   map[uint16]error                    // partitions whose scans fail
+	failMerge  func(name string) error             // if set, decides which merges fail
+	mergeDelay time.Duration
+	midScan    func() // if set, called halfway through each scan
+	actors     *vclock.Actors
+	scans      atomic.Int64
 }
 
 var errUnreadable = errors.New("corrupt")
 
 func newFakeStore(r *ring.Ring, run uint64) *fakeStore {
-	s := &fakeStore{ring: r, damaged: make(map[string]bool), actors: vclock.NewActors(run)}
+	s := &fakeStore{ring: r, corrupt: make(map[string]bool), actors: vclock.NewActors(run)}
 	for range r.Partitions() {
 		s.objects = append(s.objects, make(map[string]vclock.Object))
 	}
-	s.changed = func(uint16, string, uint64, uint64, bool) {}
-	s.met = func(uint16, string) {}
+	s.onCommit = func(uint16, string, uint64, uint64, bool) {}
+	s.onCorrupt = func(uint16, string) {}
 	return s
 }
 
-func (s *fakeStore) Scan(partition uint16, after string, began func(),
+func (s *fakeStore) Scan(partition uint16, after string, onSnapshot func(),
 	visit func(string, vclock.Object, error) bool) error {
 	type record struct {
 		object vclock.Object
@@ -53,32 +53,32 @@ func (s *fakeStore) Scan(partition uint16, after string, began func(),
 	}
 	s.scans.Add(1)
 	s.mu.Lock()
-	if err := s.unscanned[partition]; err != nil {
+	if err := s.scanErrs[partition]; err != nil {
 		s.mu.Unlock()
 		return err
 	}
 	snapshot := make(map[string]record)
 	for name, o := range s.objects[partition] {
 		r := record{object: o}
-		if s.damaged[name] {
+		if s.corrupt[name] {
 			r = record{err: errUnreadable}
 		}
 		snapshot[name] = r
 	}
-	if began != nil {
-		began()
+	if onSnapshot != nil {
+		onSnapshot()
 	}
 	s.mu.Unlock()
 	names := slices.Sorted(maps.Keys(snapshot))
 	for i, name := range names {
-		if i == len(names)/2 && s.during != nil {
-			s.during()
+		if i == len(names)/2 && s.midScan != nil {
+			s.midScan()
 		}
 		if name <= after {
 			continue
 		}
 		if snapshot[name].err != nil {
-			s.met(partition, name)
+			s.onCorrupt(partition, name)
 		}
 		if !visit(name, snapshot[name].object, snapshot[name].err) {
 			break
@@ -90,16 +90,16 @@ func (s *fakeStore) Scan(partition uint16, after string, began func(),
 func (s *fakeStore) Get(partition uint16, name string) (vclock.Object, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.damaged[name] {
-		s.met(partition, name)
+	if s.corrupt[name] {
+		s.onCorrupt(partition, name)
 		return vclock.Object{}, errUnreadable
 	}
 	return s.objects[partition][name], nil
 }
 
 func (s *fakeStore) Merge(partition uint16, name string, o vclock.Object, done func(error)) {
-	if s.fail != nil {
-		if err := s.fail(name); err != nil {
+	if s.failMerge != nil {
+		if err := s.failMerge(name); err != nil {
 			done(err)
 			return
 		}
@@ -111,8 +111,8 @@ func (s *fakeStore) Merge(partition uint16, name string, o vclock.Object, done f
 		s.setLocked(partition, name, merged)
 		done(nil)
 	}
-	if s.slow > 0 {
-		time.AfterFunc(s.slow, commit)
+	if s.mergeDelay > 0 {
+		time.AfterFunc(s.mergeDelay, commit)
 		return
 	}
 	commit()
@@ -120,29 +120,30 @@ func (s *fakeStore) Merge(partition uint16, name string, o vclock.Object, done f
 
 // setLocked replaces a record, as a commit does.
 func (s *fakeStore) setLocked(partition uint16, name string, o vclock.Object) {
-	before, lost := s.objects[partition][name], s.damaged[name]
+	before, lost := s.objects[partition][name], s.corrupt[name]
 	if lost {
-		s.met(partition, name)
+		s.onCorrupt(partition, name)
 	}
-	delete(s.damaged, name)
+	delete(s.corrupt, name)
 	s.objects[partition][name] = o
 	if o.Missing() {
 		delete(s.objects[partition], name)
 	}
 	if lost {
-		s.changed(partition, name, 0, digestOf(o), true)
+		s.onCommit(partition, name, 0, digestOf(o), true)
 	} else if b, a := digestOf(before), digestOf(o); b != a {
-		s.changed(partition, name, b, a, false)
+		s.onCommit(partition, name, b, a, false)
 	}
 }
 
-// put writes a value of this node's own.
+// put writes a new version on this node only. A value that starts with "=" replaces the existing
+// siblings.
 func (s *fakeStore) put(name, value string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	p := s.ring.Partition(name)
 	var old vclock.Record
-	if !s.damaged[name] {
+	if !s.corrupt[name] {
 		old.Object = s.objects[p][name]
 	}
 	s.setLocked(p, name, old.Put(vclock.Write{Value: []byte(value), TakeLocal: value[0] == '='}, s.actors).Object)
@@ -154,21 +155,21 @@ func (s *fakeStore) drop(name string) {
 	s.setLocked(s.ring.Partition(name), name, vclock.Object{})
 }
 
-// damage makes a record unreadable without anybody knowing.
-func (s *fakeStore) damage(name string) {
+// corruptRecord makes a record unreadable without reporting it.
+func (s *fakeStore) corruptRecord(name string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.damaged[name] = true
+	s.corrupt[name] = true
 }
 
-func (s *fakeStore) content() map[string]uint64 {
+func (s *fakeStore) digests() map[string]uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	all := make(map[string]uint64)
 	for _, objects := range s.objects {
 		for name, o := range objects {
 			all[name] = digestOf(o)
-			if s.damaged[name] {
+			if s.corrupt[name] {
 				all[name] = corruptDigest
 			}
 		}
@@ -176,40 +177,41 @@ func (s *fakeStore) content() map[string]uint64 {
 	return all
 }
 
-func (s *fakeStore) names(partition uint16) []string {
+func (s *fakeStore) sortedNames(partition uint16) []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return slices.Sorted(maps.Keys(s.objects[partition]))
 }
 
-// fakeNode is one node of a cluster of fakes.
+// fakeNode is one node of a fakeCluster.
 type fakeNode struct {
-	c      *fakeCluster
-	index  int
-	uuid   string
-	store  *fakeStore
-	keeper atomic.Pointer[Manager]
-	view   atomic.Pointer[cluster.View]
-	stop   context.CancelFunc
-	done   chan struct{}
+	c       *fakeCluster
+	index   int
+	uuid    string
+	store   *fakeStore
+	current atomic.Pointer[Manager]
+	view    atomic.Pointer[cluster.View]
+	stop    context.CancelFunc
+	done    chan struct{}
 
-	mu     sync.Mutex
-	unsure []uint16 // as last told
-	told   int      // how often
+	mu                 sync.Mutex
+	reportedRecovering []uint16 // the last argument of Config.UnsureChanged
+	reportCount        int      // number of calls of Config.UnsureChanged
 }
 
 type fakeCluster struct {
 	t      testing.TB
 	ring   *ring.Ring
-	levels []int
+	nVals  []int
 	n      func(name string) int
 	nodes  []*fakeNode
 	config Config
 
-	mu    sync.Mutex
-	fail  func(from, to string, kind cluster.Kind) error // of a call, if set; called with mu held
-	send  func(from, to string, it cluster.Item) error   // of one object, if set
-	bytes map[cluster.Kind]int                           // by kind, both directions; 0: objects sent
+	mu   sync.Mutex
+	fail func(from, to string, kind cluster.Kind) error // if set, decides which calls fail; called with mu held
+	send func(from, to string, it cluster.Item) error   // if set, decides which sent objects fail
+	// traffic in both directions, by kind; kind 0 counts the Sender's objects
+	bytes map[cluster.Kind]int
 	calls map[cluster.Kind]int
 }
 
@@ -218,7 +220,8 @@ type testThrottle struct{}
 func (testThrottle) Wait(ctx context.Context, n int) error { return ctx.Err() }
 func (testThrottle) Move(ctx context.Context, n int) error { return ctx.Err() }
 
-// nameOf is a key in bucket b, whose n_val is 3, or b and a number, whose n_val that is.
+// nameOf returns the name of key i in a bucket. A bucket named by a letter and a digit has that
+// digit as its n_val, and all others have 3.
 func nameOf(bucket string, i int) string {
 	return ring.Key{Bucket: bucket, Key: fmt.Sprintf("key-%06d", i)}.Name()
 }
@@ -244,64 +247,65 @@ func testRing(t testing.TB, members, partitions int) *ring.Ring {
 	return r
 }
 
-// newCluster returns nodes with empty stores, all alive, none running.
-func newCluster(t testing.TB, members, partitions int, levels ...int) *fakeCluster {
-	c := &fakeCluster{t: t, ring: testRing(t, members, partitions), levels: levels, n: bucketN,
+// newCluster returns nodes with empty stores, which are all up but not running.
+func newCluster(t testing.TB, members, partitions int, nVals ...int) *fakeCluster {
+	c := &fakeCluster{t: t, ring: testRing(t, members, partitions), nVals: nVals, n: bucketN,
 		bytes: make(map[cluster.Kind]int), calls: make(map[cluster.Kind]int)}
-	if levels == nil {
-		c.levels = []int{3}
+	if nVals == nil {
+		c.nVals = []int{3}
 	}
 	for i, m := range c.ring.Members() {
 		c.nodes = append(c.nodes, &fakeNode{c: c, index: i, uuid: m.UUID, store: newFakeStore(c.ring, uint64(i+1))})
 	}
 	for _, n := range c.nodes {
-		n.renew()
+		n.resetManager()
 	}
-	c.alive(true)
+	c.setLiveness(true)
 	return c
 }
 
-// failing sets which calls fail.
-func (c *fakeCluster) failing(f func(from, to string, kind cluster.Kind) error) {
+// setCallFailure installs a function that decides which calls fail.
+func (c *fakeCluster) setCallFailure(f func(from, to string, kind cluster.Kind) error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.fail = f
 }
 
-// alive sets whether nodes see each other: all of them, or those listed see no other.
-func (c *fakeCluster) alive(up bool, but ...int) {
+// setLiveness makes every node see all members as up or as down. The members listed in except get
+// the opposite state.
+func (c *fakeCluster) setLiveness(up bool, except ...int) {
 	for _, n := range c.nodes {
-		v := &cluster.View{Ring: c.ring, Self: n.index, Levels: c.levels}
+		v := &cluster.View{Ring: c.ring, Self: n.index, Levels: c.nVals}
 		for i := range c.nodes {
-			v.Alive = append(v.Alive, slices.Contains(but, i) != up)
+			v.Alive = append(v.Alive, slices.Contains(except, i) != up)
 		}
 		n.view.Store(v)
-		n.keeper.Load().Wake()
+		n.current.Load().Wake()
 	}
 }
 
-// renew gives the node a new life, with the store it has.
-func (n *fakeNode) renew() {
+// resetManager gives the node a new Manager for its existing store, as a restart does.
+func (n *fakeNode) resetManager() {
 	cfg := n.c.config
 	cfg.View, cfg.N, cfg.Run, cfg.Store, cfg.Sender, cfg.Throttle = n.view.Load, n.c.n, 7, n.store, n, testThrottle{}
 	cfg.Call = n.call
 	cfg.UnsureChanged = func(list []uint16) {
 		n.mu.Lock()
 		defer n.mu.Unlock()
-		n.unsure = list
-		n.told++
+		n.reportedRecovering = list
+		n.reportCount++
 	}
-	k, err := New(cfg)
+	mgr, err := New(cfg)
 	if err != nil {
 		n.c.t.Fatal(err)
 	}
-	n.keeper.Store(k)
+	n.current.Store(mgr)
 	n.store.mu.Lock()
 	defer n.store.mu.Unlock()
-	n.store.changed, n.store.met = k.Update, k.MarkCorrupt
+	n.store.onCommit, n.store.onCorrupt = mgr.Update, mgr.MarkCorrupt
 }
 
-func (n *fakeNode) manager() *Manager { return n.keeper.Load() }
+func (n *fakeNode) manager() *Manager { return n.current.Load() }
 
 func (n *fakeNode) call(ctx context.Context, member string, kind cluster.Kind, payload []byte) ([]byte, error) {
 	c := n.c
@@ -317,17 +321,17 @@ func (n *fakeNode) call(ctx context.Context, member string, kind cluster.Kind, p
 		return nil, err
 	}
 	i, _ := n.view.Load().Ring.Index(member) // c.ring may change
-	answer, err := c.nodes[i].manager().Serve(n.uuid, kind, payload)
+	response, err := c.nodes[i].manager().Serve(n.uuid, kind, payload)
 	c.mu.Lock()
-	c.bytes[kind] += len(answer)
+	c.bytes[kind] += len(response)
 	c.mu.Unlock()
 	if err == nil {
 		err = ctx.Err()
 	}
-	return answer, err
+	return response, err
 }
 
-// Send is the node's Sender.
+// Send implements cluster.Sender by merging directly into the member's store.
 func (n *fakeNode) Send(ctx context.Context, member string, items []cluster.Item) ([]bool, error) {
 	c := n.c
 	r := n.view.Load().Ring
@@ -362,20 +366,20 @@ func (n *fakeNode) Send(ctx context.Context, member string, items []cluster.Item
 	return acked, last
 }
 
-// start runs the node until the test or stopNode ends it.
+// start runs the node's Manager until shutdown is called.
 func (n *fakeNode) start() {
 	ctx, stop := context.WithCancel(context.Background())
 	n.stop, n.done = stop, make(chan struct{})
-	k, done := n.manager(), n.done
+	mgr, done := n.manager(), n.done
 	go func() {
 		defer close(done)
-		if err := k.Run(ctx); err != nil {
+		if err := mgr.Run(ctx); err != nil {
 			n.c.t.Error(err)
 		}
 	}()
 }
 
-func (n *fakeNode) halt() {
+func (n *fakeNode) shutdown() {
 	n.stop()
 	<-n.done
 	n.manager().Close()
@@ -387,43 +391,43 @@ func (c *fakeCluster) start() {
 	}
 }
 
-func (c *fakeCluster) halt() {
+func (c *fakeCluster) shutdown() {
 	for _, n := range c.nodes {
-		n.halt()
+		n.shutdown()
 	}
 }
 
-// build gives each node its trees without running it.
-func (c *fakeCluster) build() {
+// buildTrees builds the trees of all nodes without running their Managers.
+func (c *fakeCluster) buildTrees() {
 	for _, n := range c.nodes {
-		n.build()
+		n.buildTrees()
 	}
 }
 
-func (n *fakeNode) build() {
-	k := n.manager()
-	k.syncWithRing()
+func (n *fakeNode) buildTrees() {
+	mgr := n.manager()
+	mgr.syncWithRing()
 	at := 0
 	for {
-		p, found := k.nextScan(&at)
+		p, found := mgr.nextScan(&at)
 		if !found {
 			return
 		}
-		if err := k.scanPartition(context.Background(), p); err != nil {
+		if err := mgr.scanPartition(context.Background(), p); err != nil {
 			n.c.t.Fatal(err)
 		}
 	}
 }
 
-// put writes a value at one owner of the key.
-func (c *fakeCluster) put(rnd *rand.Rand, name, value string) {
+// putOnOneOwner writes a value on a random owner of the key.
+func (c *fakeCluster) putOnOneOwner(rnd *rand.Rand, name, value string) {
 	p := c.ring.Partition(name)
 	owners := c.ring.Preference(p)[:c.ring.EffectiveN(c.n(name))]
 	c.nodes[owners[rnd.IntN(len(owners))]].store.put(name, value)
 }
 
-// everywhere brings a value to every owner of the key.
-func (c *fakeCluster) everywhere(name, value string) {
+// putOnAllOwners writes the same version on every owner of the key.
+func (c *fakeCluster) putOnAllOwners(name, value string) {
 	p := c.ring.Partition(name)
 	var o vclock.Object
 	for i, m := range c.ring.Preference(p)[:c.ring.EffectiveN(c.n(name))] {
@@ -435,9 +439,9 @@ func (c *fakeCluster) everywhere(name, value string) {
 	}
 }
 
-// unequal returns how many (key, owner) the owners do not hold alike; it also checks that nobody
-// holds what it does not own.
-func (c *fakeCluster) unequal() int {
+// countDivergent returns the number of replicas of keys that differ from the merge of all replicas.
+// It also checks that no node stores a key that it does not own.
+func (c *fakeCluster) countDivergent() int {
 	want := make(map[string]vclock.Object)
 	for _, n := range c.nodes {
 		for p, objects := range n.store.objects {
@@ -446,7 +450,7 @@ func (c *fakeCluster) unequal() int {
 				if !c.ring.Owns(n.index, uint16(p), c.n(name)) {
 					c.t.Errorf("%s holds %q of partition %d, which it does not own", n.uuid, name, p)
 				}
-				if !n.store.damaged[name] {
+				if !n.store.corrupt[name] {
 					want[name], _ = vclock.Merge(want[name], o)
 				}
 			}
@@ -465,19 +469,19 @@ func (c *fakeCluster) unequal() int {
 	return bad
 }
 
-// checkTrees compares the trees of the node with what its store says.
+// checkTrees compares the node's trees with the contents of its store.
 func (n *fakeNode) checkTrees() {
 	n.c.t.Helper()
-	k := n.manager()
+	mgr := n.manager()
 	wanted := make([][]*tree, n.c.ring.Partitions())
-	for name, digest := range n.store.content() {
+	for name, digest := range n.store.digests() {
 		getOrAddTree(&wanted[n.c.ring.Partition(name)], n.c.n(name)).replaceDigest(hashName(name), 0, digest)
 	}
 	for p, want := range wanted {
-		if !k.currentPlacement().ownsPartition(uint16(p)) {
+		if !mgr.currentPlacement().ownsPartition(uint16(p)) {
 			continue
 		}
-		part := k.localPartition(uint16(p))
+		part := mgr.localPartition(uint16(p))
 		if _, ready := part.treeStatus(); !ready {
 			n.c.t.Errorf("%s: partition %d has no trees", n.uuid, p)
 			continue

@@ -59,6 +59,7 @@ func (m *Manager) Awaits(partition uint16) bool {
 	return p != nil && containsSorted(p.moving, partition) && !containsSorted(p.skippable, partition)
 }
 
+// containsSorted reports whether a sorted list contains the partition.
 func containsSorted(ascending []uint16, partition uint16) bool {
 	_, found := slices.BinarySearch(ascending, partition)
 	return found

@@ -42,35 +42,36 @@ func copyingRings(t *testing.T) (rings []*ring.Ring) {
 	return rings
 }
 
-// Whichever owners have a write, it has no fewer copies after a change in which all full owners have stayed behind.
-func TestStayingBehindLosesNoCopy(t *testing.T) {
-	levels, stayed := []int{1, 3, 4}, 0
+// No matter which owners have a write, it has no fewer replicas after a change in which every owner
+// has skipped the partitions that it may skip.
+func TestSkippingCopyLosesNoReplica(t *testing.T) {
+	nVals, skipped := []int{1, 3, 4}, 0
 	for _, r := range copyingRings(t) {
 		dead := func(m int) bool { return r.Members()[m].Dead }
-		behind := map[int][]uint16{}
+		skippable := map[int][]uint16{}
 		for m := range r.Members() {
-			behind[m] = newPlacement(&cluster.View{Ring: r, Self: m, Levels: levels}, nil).skippable
-			stayed += len(behind[m])
+			skippable[m] = newPlacement(&cluster.View{Ring: r, Self: m, Levels: nVals}, nil).skippable
+			skipped += len(skippable[m])
 		}
 		for p := range uint16(r.Partitions()) {
-			for _, n := range levels {
+			for _, n := range nVals {
 				present := slices.DeleteFunc(slices.Clone(r.Preference(p)[:r.EffectiveN(n)]), dead)
 				next := slices.DeleteFunc(slices.Clone(r.Also().Owners(p, n)), dead)
 				for holders := 1; holders < 1<<len(present); holders++ {
 					after := 0
 					for _, m := range next {
-						if i := slices.Index(present, m); i >= 0 && holders>>i&1 == 1 || !slices.Contains(behind[m], p) {
+						if i := slices.Index(present, m); i >= 0 && holders>>i&1 == 1 || !slices.Contains(skippable[m], p) {
 							after++
 						}
 					}
 					if after < min(bits.OnesCount(uint(holders)), len(next)) {
-						t.Fatalf("owners %v become %v, and a write that is on %03b of them is left with %d copies", present, next, holders, after)
+						t.Fatalf("owners %v become %v, and a write that is on %03b of them is left with %d replicas", present, next, holders, after)
 					}
 				}
 			}
 		}
 	}
-	if stayed == 0 {
-		t.Error("no owner may stay behind")
+	if skipped == 0 {
+		t.Error("no owner may skip a partition, so the test proves nothing")
 	}
 }

@@ -89,6 +89,8 @@ func (m *Manager) needsCopyFromLocked(key replicaID) bool {
 	return !containsSorted(c.skippable, key.partition) || !m.cfg.LowOnSpace()
 }
 
+// copyProgressLocked summarizes the replicas that this node must still copy from in a membership
+// change.
 func (m *Manager) copyProgressLocked(p *placement) (c Copying) {
 	from := map[string]bool{}
 	for _, partition := range m.mu.copyState.moving {

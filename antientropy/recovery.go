@@ -71,6 +71,8 @@ func (m *Manager) setRecovering(partition uint16) {
 	wake(m.jobSignal)
 }
 
+// setRecoveringLocked marks a partition as recovering as of now, so that only later sessions can
+// clear the mark.
 func (m *Manager) setRecoveringLocked(partition uint16) {
 	m.mu.seq++
 	// Always advance the seq, because a partition that is marked again must be compared again.

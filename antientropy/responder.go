@@ -139,7 +139,8 @@ func setBits(set uint32) []int {
 // During a membership change, a new owner pulls the partition from the current owners. It refuses
 // their repairs, which would push the same objects.
 func (rs *responder) shouldRefuseRepair(partition uint16) bool {
-	if rs.manager.IsRecovering(partition) && rs.placement.isNewOwner(rs.placement.view.Self, partition) && !rs.placement.isNewOwner(rs.member, partition) {
+	if rs.manager.IsRecovering(partition) && rs.placement.isNewOwner(rs.placement.view.Self, partition) &&
+		!rs.placement.isNewOwner(rs.member, partition) {
 		return true
 	}
 	p := rs.manager.localPartition(partition)
@@ -166,7 +167,9 @@ func (rs *responder) serveKeys(r *reader) ([]byte, error) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), serveTimeout)
 	defer cancel()
-	pg, err := rs.manager.readPage(ctx, pageQuery{id: req.id, leaves: &req.leaves, after: req.after, withObjects: req.withObjects, forPeer: req.withObjects})
+	pg, err := rs.manager.readPage(ctx, pageQuery{
+		id: req.id, leaves: &req.leaves, after: req.after, withObjects: req.withObjects, forPeer: req.withObjects,
+	})
 	if errors.Is(err, context.DeadlineExceeded) {
 		// The throttle allowed no read in time because the node is busy with clients, which is not
 		// a failure.

@@ -12,19 +12,20 @@ import (
 	"github.com/cespare/xxhash/v2"
 )
 
-// saved returns what a node with keys at several levels saves, and its cluster.
-func saved(t testing.TB) ([]byte, *fakeCluster) {
+// savedTrees returns the saved trees of a node that has keys with several n_vals, and the node's
+// cluster.
+func savedTrees(t testing.TB) ([]byte, *fakeCluster) {
 	c := newCluster(t, 2, 16, 1, 2, 3)
-	c.scatter(rand.New(rand.NewPCG(1, 1)), 400, 100)
-	c.build()
+	c.putDivergentKeys(rand.New(rand.NewPCG(1, 1)), 400, 100)
+	c.buildTrees()
 	return c.nodes[0].manager().Save(), c
 }
 
 func TestSaveAndLoad(t *testing.T) {
-	data, c := saved(t)
+	data, c := savedTrees(t)
 	n := c.nodes[0]
 	before := n.manager()
-	n.renew()
+	n.resetManager()
 	if !n.manager().Load(data, 7) {
 		t.Fatal("refused")
 	}
@@ -35,7 +36,7 @@ func TestSaveAndLoad(t *testing.T) {
 	n.checkTrees()
 	for p := range *before.partitions.Load() {
 		if !equalTrees(before.localPartition(uint16(p)).trees, n.manager().localPartition(uint16(p)).trees) {
-			t.Errorf("partition %d came back otherwise", p)
+			t.Errorf("the loaded trees of partition %d differ", p)
 		}
 	}
 	n.store.put(nameOf("b", 5), "new")
@@ -45,12 +46,12 @@ func TestSaveAndLoad(t *testing.T) {
 	}
 }
 
-// Updates count from Load on, before there is a ring.
+// Loaded trees receive updates even before the ring is known.
 func TestLoadBeforeTheRing(t *testing.T) {
-	data, c := saved(t)
+	data, c := savedTrees(t)
 	n := c.nodes[0]
 	view := n.view.Swap(nil)
-	n.renew()
+	n.resetManager()
 	if !n.manager().Load(data, 7) {
 		t.Fatal("refused")
 	}
@@ -61,18 +62,18 @@ func TestLoadBeforeTheRing(t *testing.T) {
 	n.checkTrees()
 }
 
-// What must not be trusted in the next life is not saved, or not loaded.
-func TestSavesOnlyWhatIsTrusted(t *testing.T) {
-	_, c := saved(t)
+// Trees that may be wrong after a restart are either not saved or not loaded.
+func TestOnlyValidTreesSurviveRestart(t *testing.T) {
+	_, c := savedTrees(t)
 	n := c.nodes[0]
-	n.store.damage(n.store.names(3)[0])
+	n.store.corruptRecord(n.store.sortedNames(3)[0])
 	n.manager().localPartition(3).requestScan()
-	n.build()
+	n.buildTrees()
 	n.manager().MarkRecovering(5)
 	n.manager().localPartition(7).requestScan()
 	data := n.manager().Save()
-	n.renew()
-	n.manager().MarkRecovering(9) // as the node kept it
+	n.resetManager()
+	n.manager().MarkRecovering(9) // as if the mark had been persisted
 	if !n.manager().Load(data, 7) {
 		t.Fatal("refused")
 	}
@@ -86,7 +87,7 @@ func TestSavesOnlyWhatIsTrusted(t *testing.T) {
 }
 
 func TestLoadRefuses(t *testing.T) {
-	data, c := saved(t)
+	data, c := savedTrees(t)
 	sealed := func(b []byte) []byte { return binary.BigEndian.AppendUint64(b, xxhash.Sum64(b)) }
 	body := data[:len(data)-8]
 	damaged := bytes.Clone(data)
@@ -106,7 +107,7 @@ func TestLoadRefuses(t *testing.T) {
 		{"another format", sealed(append([]byte("cwtrees2"), body[8:]...)), 7},
 	} {
 		n := c.nodes[0]
-		n.renew()
+		n.resetManager()
 		if n.manager().Load(r.data, r.former) {
 			t.Errorf("%s: loaded", r.what)
 		}
@@ -117,9 +118,9 @@ func TestLoadRefuses(t *testing.T) {
 	}
 }
 
-// A load of another number of partitions is of another cluster.
+// Saved trees with a different number of partitions belong to another cluster, and are discarded.
 func TestLoadOfAnotherRing(t *testing.T) {
-	data, _ := saved(t)
+	data, _ := savedTrees(t)
 	c := newCluster(t, 2, 8)
 	n := c.nodes[0]
 	if !n.manager().Load(data, 7) {
@@ -131,25 +132,25 @@ func TestLoadOfAnotherRing(t *testing.T) {
 	}
 }
 
-// An orderly restart scans nothing and finds nothing to repair.
-func TestOrderlyRestart(t *testing.T) {
+// After a clean restart, a node scans nothing and finds nothing to repair.
+func TestCleanRestartNeedsNoScan(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, 16)
 		for i := range 300 {
-			c.everywhere(nameOf("b", i), "v")
+			c.putOnAllOwners(nameOf("b", i), "v")
 		}
 		c.start()
 		time.Sleep(10 * time.Second)
 		n := c.nodes[0]
-		n.halt()
+		n.shutdown()
 		data := n.manager().Save()
-		n.renew()
+		n.resetManager()
 		if !n.manager().Load(data, 7) {
 			t.Fatal("refused")
 		}
 		scans := n.store.scans.Load()
 		n.start()
-		defer c.halt()
+		defer c.shutdown()
 		time.Sleep(2 * time.Minute)
 		if s := n.manager().Stats(); n.store.scans.Load() != scans || s.Rebuilds != 0 || s.Exchanges == 0 {
 			t.Errorf("%d scans, %+v", n.store.scans.Load()-scans, s)
@@ -157,21 +158,21 @@ func TestOrderlyRestart(t *testing.T) {
 	})
 }
 
-// FuzzLoad: saved data is refused or is exactly what Save writes.
+// FuzzLoad checks that Load accepts only data that Save would write.
 func FuzzLoad(f *testing.F) {
 	head := append(binary.BigEndian.AppendUint64([]byte(saveFormat), 7), 4)
 	c := newCluster(f, 1, 4, 1, 3)
 	n := c.nodes[0]
 	n.store.put(nameOf("b", 1), "v")
 	n.store.put(nameOf("n1", 2), "v")
-	c.build()
+	c.buildTrees()
 	data := n.manager().Save()
 	f.Add(data[len(head) : len(data)-8])
 	f.Add([]byte{})
 	f.Fuzz(func(t *testing.T, b []byte) {
 		b = append(bytes.Clone(head), b...)
 		b = binary.BigEndian.AppendUint64(b, xxhash.Sum64(b))
-		n.renew()
+		n.resetManager()
 		if !n.manager().Load(b, 7) {
 			return
 		}
@@ -181,15 +182,16 @@ func FuzzLoad(f *testing.F) {
 	})
 }
 
-// A node that was stopped while it waited for the other members has saved no partition. Its next start scans all.
-func TestLoadOfNoRing(t *testing.T) {
+// A node that was stopped before it had a ring has saved no partitions, and scans all of them after
+// its next start.
+func TestLoadTreesSavedWithoutRing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		_, c := saved(t)
+		_, c := savedTrees(t)
 		n := c.nodes[0]
 		view := n.view.Swap(nil)
-		n.renew()
+		n.resetManager()
 		nothing := n.manager().Save()
-		n.renew()
+		n.resetManager()
 		if !n.manager().Load(nothing, 7) {
 			t.Fatal("refused")
 		}

@@ -268,5 +268,6 @@ func (m *Manager) isUrgentLocked(key replicaID) bool {
 // isAwaitedLocked reports whether this node must still receive the objects of a replica, either to
 // recover the partition or for a membership change.
 func (m *Manager) isAwaitedLocked(key replicaID) bool {
-	return m.IsRecovering(key.partition) && m.mu.verified[key].receivedSeq <= m.recoveringSeqLocked(key.partition) || m.needsCopyFromLocked(key)
+	return m.IsRecovering(key.partition) && m.mu.verified[key].receivedSeq <= m.recoveringSeqLocked(key.partition) ||
+		m.needsCopyFromLocked(key)
 }

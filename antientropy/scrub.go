@@ -50,9 +50,9 @@ func (s ScrubState) Age() time.Duration {
 
 // ScrubDisk gives a scrub access to the data that [Store] does not cover. All methods block.
 type ScrubDisk interface {
-	// Tables verifies one of parts shares of the store's table files, bypassing all caches. It
-	// calls wait before each read. It returns the number of corrupt tables, and how many of those
-	// it could not replace.
+	// Tables divides the store's table files into parts shares, and verifies share number part,
+	// bypassing all caches. It calls wait before each read. It returns the number of corrupt
+	// tables, and how many of those it could not replace.
 	Tables(ctx context.Context, part, parts int, wait func(bytes int) error) (damaged, left int, err error)
 	// Hints calls visit with each hint of a partition, until visit returns an error. visit receives
 	// the read error of a corrupt hint.

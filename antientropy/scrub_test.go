@@ -12,7 +12,7 @@ import (
 	"cartwheel/vclock"
 )
 
-// fakeDisk has one damaged hint.
+// fakeDisk is a ScrubDisk with one corrupt hint.
 type fakeDisk struct {
 	parts []int
 	saved ScrubState
@@ -33,25 +33,26 @@ func (d *fakeDisk) Hints(partition uint16, visit func(string, vclock.Object, err
 
 func (d *fakeDisk) Save(st ScrubState) error { d.saved = st; return nil }
 
-// Every record is read again once in ScrubEvery, also if no life lasts from one step to the next.
+// A scrub reads every record once per ScrubEvery, even if the node restarts between all of its
+// steps.
 func TestScrub(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 1, 8)
 		c.config.ScrubEvery = time.Hour
 		n, disk := c.nodes[0], new(fakeDisk)
-		n.renew()
+		n.resetManager()
 		for i := range 100 {
-			c.everywhere(nameOf("b", i), "v")
+			c.putOnAllOwners(nameOf("b", i), "v")
 		}
-		c.build()
-		n.store.during = func() {
+		c.buildTrees()
+		n.store.midScan = func() {
 			if _, counted := n.manager().MisplacedRecords(); !counted {
-				t.Error("a scrub holds up those who wait for the count of strays")
+				t.Error("the count of misplaced records is incomplete during a scrub")
 			}
 		}
 		c.start()
-		defer c.halt()
-		live := func(force bool) ScrubStatus {
+		defer c.shutdown()
+		runProcess := func(force bool) ScrubStatus {
 			ctx, cancel := context.WithTimeout(t.Context(), 61*time.Second)
 			defer cancel()
 			s := NewScrubber(n.manager(), disk, disk.saved)
@@ -64,18 +65,18 @@ func TestScrub(t *testing.T) {
 			return s.Status()
 		}
 		for range 60 {
-			live(false)
+			runProcess(false)
 		}
 		if r := disk.saved.Last; !slices.Equal(disk.parts, []int{0, 1, 2, 3, 4, 5, 6, 7}) || r.Records != 101 || r.DamagedRecords != 1 {
 			t.Errorf("steps %v, %+v", disk.parts, r)
 		}
 		disk.err = errors.New("no file descriptor")
-		if st := live(true); st.Err == nil || st.Round.Done != 0 {
+		if st := runProcess(true); st.Err == nil || st.Round.Done != 0 {
 			t.Errorf("with a failing disk: %+v", st)
 		}
 		disk.err = nil
-		if st := live(false); !st.Last.Forced || st.Round.Forced || st.Last.Records != 101 {
-			t.Errorf("the forced round did not go on in the next life: %+v", st)
+		if st := runProcess(false); !st.Last.Forced || st.Round.Forced || st.Last.Records != 101 {
+			t.Errorf("the forced round did not resume after a restart: %+v", st)
 		}
 	})
 }

@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// naive is a tree computed from scratch: the sum of each leaf's keys.
-func naive(keys map[string]uint64) (cells [leavesPerTree]summary) {
+// naiveLeaves computes the leaves of a tree from scratch.
+func naiveLeaves(keys map[string]uint64) (cells [leavesPerTree]summary) {
 	for name, digest := range keys {
 		h := hashName(name)
 		cells[leafOfHash(h)].xor ^= mixHashes(h, digest)
@@ -23,7 +23,7 @@ func TestTreeFollowsChanges(t *testing.T) {
 	var tr tree
 	for range 20_000 {
 		name := nameOf("b", rnd.IntN(3000))
-		after := rnd.Uint64() >> rnd.IntN(64) // now and then 0
+		after := rnd.Uint64() >> rnd.IntN(64) // occasionally 0
 		if !tr.replaceDigest(hashName(name), keys[name], after) {
 			t.Fatalf("change of %q from %x to %x is taken to be impossible", name, keys[name], after)
 		}
@@ -31,7 +31,7 @@ func TestTreeFollowsChanges(t *testing.T) {
 			delete(keys, name)
 		}
 	}
-	want := naive(keys)
+	want := naiveLeaves(keys)
 	var root summary
 	branches := tr.branchHashes()
 	for b := range fanout {
@@ -53,7 +53,7 @@ func TestTreeFollowsChanges(t *testing.T) {
 	}
 }
 
-func TestTreeNoticesTheImpossible(t *testing.T) {
+func TestTreeDetectsInconsistentChanges(t *testing.T) {
 	h := hashName("x")
 	for _, c := range []struct {
 		what    string
@@ -73,8 +73,9 @@ func TestTreeNoticesTheImpossible(t *testing.T) {
 	}
 }
 
-// An entry depends on all of name and digest, or differences would cancel each other out.
-func TestMixKeepsApart(t *testing.T) {
+// A key's contribution must depend on all bits of its name and digest, or differences could cancel
+// out.
+func TestMixHashesAvoidsCollisions(t *testing.T) {
 	seen := make(map[uint64]bool)
 	for a := range uint64(300) {
 		for b := range uint64(300) {
@@ -87,8 +88,7 @@ func TestMixKeepsApart(t *testing.T) {
 	}
 }
 
-// While partitions are built over and over and records change at the same time, the trees never
-// differ from the store.
+// The trees match the store even if partitions are rebuilt repeatedly while records change.
 func TestTreesUnderConcurrentChanges(t *testing.T) {
 	c := newCluster(t, 1, 4, 1, 3)
 	n := c.nodes[0]
@@ -132,7 +132,7 @@ func TestTreesUnderConcurrentChanges(t *testing.T) {
 	}
 }
 
-// A change in the middle of a scan, before or behind where it is, is in the result once.
+// A change during a scan is counted exactly once, whether or not the scan has already read the key.
 func TestChangesDuringAScan(t *testing.T) {
 	c := newCluster(t, 1, 1)
 	n := c.nodes[0]
@@ -140,7 +140,7 @@ func TestChangesDuringAScan(t *testing.T) {
 		n.store.put(nameOf("b", i*2), "v")
 	}
 	n.manager().syncWithRing()
-	n.store.during = func() {
+	n.store.midScan = func() {
 		for i := range 200 {
 			switch i % 3 {
 			case 0:
@@ -161,15 +161,15 @@ func TestChangesDuringAScan(t *testing.T) {
 	}
 }
 
-// The old trees answer while new ones are built; without old ones the partition has none.
-func TestAnswersWhileBuilding(t *testing.T) {
+// The old trees stay in use during a rebuild. During the first scan, the partition has no trees.
+func TestOldTreesStayInUseDuringRebuild(t *testing.T) {
 	c := newCluster(t, 1, 1)
 	n := c.nodes[0]
 	n.store.put(nameOf("b", 1), "v")
 	n.manager().syncWithRing()
 	part := n.manager().localPartition(0)
 	var ready []bool
-	n.store.during = func() {
+	n.store.midScan = func() {
 		_, r := part.treeStatus()
 		ready = append(ready, r)
 	}

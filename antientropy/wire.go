@@ -221,6 +221,8 @@ type page struct {
 	done    bool
 }
 
+// appendPage appends the encoded page to b. Each entry has its object if objects is true, and
+// otherwise its digest.
 func appendPage(b []byte, p page, objects bool) []byte {
 	b = wire.AppendUint(wire.AppendBytes(wire.AppendBool(b, p.done), p.upto), len(p.entries))
 	for i := range p.entries {

@@ -20,7 +20,7 @@ func object(run uint64, values ...string) vclock.Object {
 	return r.Object
 }
 
-// FuzzRequests: a request is refused or is exactly what its encoder writes.
+// FuzzRequests checks that the decoders accept only requests that the encoders would write.
 func FuzzRequests(f *testing.F) {
 	q := treeID{3, 2}
 	f.Add(uint8(cluster.KindRoots), encodeRoots(9, rootsRequest{[]int{1, 3}, []treeID{q, {700, 3}}, []uint64{5, 6}}))
@@ -76,8 +76,8 @@ func FuzzRequests(f *testing.F) {
 	})
 }
 
-// FuzzAnswers: an answer is refused or is exactly what its encoder writes.
-func FuzzAnswers(f *testing.F) {
+// FuzzResponses checks that the decoders accept only responses that the encoders would write.
+func FuzzResponses(f *testing.F) {
 	o := object(1, "a", "b")
 	f.Add(uint8(0), "", 2, appendRootReply(appendRootReply(nil, rootReply{stateDiffers, 7, 8}), rootReply{}))
 	f.Add(uint8(1), "", 1, appendHashGroup([]byte{byte(stateOK)}, [fanout]uint64{1, 2}))
@@ -115,7 +115,7 @@ func FuzzAnswers(f *testing.F) {
 			p, err = decodePage(b, kind == 3, after)
 			again = appendPage(again, p, kind == 3)
 			if err == nil && !p.done && p.upto <= after {
-				t.Errorf("a page after %q up to %q gets nowhere", after, p.upto)
+				t.Errorf("a page after %q up to %q does not advance", after, p.upto)
 			}
 		case 4:
 			var list []fetchResult
@@ -132,27 +132,27 @@ func FuzzAnswers(f *testing.F) {
 	})
 }
 
-// FuzzServe: whatever a member sends is answered or refused.
+// FuzzServe checks that every request gets a response or an error.
 func FuzzServe(f *testing.F) {
 	c := newCluster(f, 2, 4)
 	for i := range 50 {
-		c.everywhere(nameOf("b", i), "v")
+		c.putOnAllOwners(nameOf("b", i), "v")
 	}
-	c.build()
+	c.buildTrees()
 	q := treeID{1, 3}
 	f.Add(uint8(cluster.KindRoots), encodeRoots(1, rootsRequest{[]int{3}, []treeID{q}, []uint64{5}}))
 	f.Add(uint8(cluster.KindBranches), encodeBranches(1, []treeID{q}))
 	f.Add(uint8(cluster.KindLeaves), encodeLeaves(1, []leavesRequest{{q, 3}}))
 	f.Add(uint8(cluster.KindKeys), encodeKeys(1, keysRequest{q, false, allLeaves(), ""}))
 	f.Add(uint8(cluster.KindKeys), encodeKeys(1, keysRequest{q, true, allLeaves(), "\x07"}))
-	f.Add(uint8(cluster.KindFetch), encodeFetch(1, q, c.nodes[0].store.names(1)[:3]))
+	f.Add(uint8(cluster.KindFetch), encodeFetch(1, q, c.nodes[0].store.sortedNames(1)[:3]))
 	f.Add(uint8(cluster.KindRescan), encodeRescan(1, []uint16{1, 60000}))
 	f.Add(uint8(cluster.KindDirty), encodeDirty(1, []wireMark{{"node-1", 1}}))
 	f.Add(uint8(cluster.KindEnd), newRequest(1))
 	f.Fuzz(func(t *testing.T, kind uint8, b []byte) {
-		answer, err := c.nodes[0].manager().Serve("node-1", cluster.Kind(kind), b)
-		if err == nil && len(answer) == 0 {
-			t.Error("no answer")
+		response, err := c.nodes[0].manager().Serve("node-1", cluster.Kind(kind), b)
+		if err == nil && len(response) == 0 {
+			t.Error("empty response")
 		}
 	})
 }
@@ -171,12 +171,12 @@ func TestDecodePageRefuses(t *testing.T) {
 		ok    bool
 	}{
 		{"the last page", "a", page{entries("b", "c"), "", true}, true},
-		{"a page without keys that gets somewhere", "a", page{nil, "b", false}, true},
+		{"a page without keys that advances", "a", page{nil, "b", false}, true},
 		{"out of order", "", page{entries("c", "b"), "", true}, false},
 		{"twice the same", "", page{entries("b", "b"), "", true}, false},
 		{"from before the start", "b", page{entries("b"), "", true}, false},
 		{"beyond its end", "a", page{entries("c"), "b", false}, false},
-		{"gets nowhere", "b", page{nil, "b", false}, false},
+		{"does not advance", "b", page{nil, "b", false}, false},
 		{"done with a bound", "a", page{nil, "b", true}, false},
 		{"a missing object", "a", page{[]entry{{name: "b"}}, "", true}, false},
 	} {
@@ -186,7 +186,7 @@ func TestDecodePageRefuses(t *testing.T) {
 	}
 }
 
-// A count in a short message makes nobody allocate.
+// A huge count in a short message causes no allocation.
 func TestHugeCounts(t *testing.T) {
 	b := binary.AppendUvarint(newRequest(1), 1<<40)
 	r := newReader(b[1:])
@@ -194,11 +194,11 @@ func TestHugeCounts(t *testing.T) {
 		t.Errorf("%d pairs, %v", len(list), err)
 	}
 	if _, err := decodeFetchResults(nil, 1); err == nil {
-		t.Error("an answer without an object is taken")
+		t.Error("a response without an object is accepted")
 	}
 }
 
-func TestJoin(t *testing.T) {
+func TestDiffEntries(t *testing.T) {
 	list := func(s string) (l []entry) { // "a1b2": names and digests
 		for i := 0; i < len(s); i += 2 {
 			l = append(l, entry{name: s[i : i+1], digest: uint64(s[i+1] - '0')})
@@ -218,13 +218,13 @@ func TestJoin(t *testing.T) {
 			got += d.name + string('0'+byte(d.local.digest)) + string('0'+byte(d.remote.digest))
 		}
 		if got != c.want {
-			t.Errorf("join(%q, %q) = %q, want %q", c.local, c.remote, got, c.want)
+			t.Errorf("diffEntries(%q, %q) = %q, want %q", c.local, c.remote, got, c.want)
 		}
 	}
 }
 
-// What both sides are given makes them equal, and nothing is sent to a side that has it.
-func TestRepaired(t *testing.T) {
+// The objects to merge make both nodes equal, and a node is sent nothing that it already has.
+func TestObjectsToMerge(t *testing.T) {
 	a, b := object(1, "a"), object(2, "b")
 	both, _ := vclock.Merge(a, b)
 	e := func(o vclock.Object) entry { return entry{digest: digestOf(o), object: o} }

@@ -37,8 +37,8 @@ func bucket(nVal int, changes ...func(*props.Properties)) props.Properties {
 	return b
 }
 
-// everything returns all copies of the named members.
-func everything(names string) (lost []Copies) {
+// allDataOf returns the loss of all data of the named members.
+func allDataOf(names string) (lost []Copies) {
 	for _, name := range strings.Fields(names) {
 		lost = append(lost, Copies{name, name, Scope{All: true}})
 	}
@@ -74,7 +74,7 @@ func TestAssessFollowsTheWritePath(t *testing.T) {
 			for nodes := uint(1); nodes < 1<<members; nodes++ {
 				var lost []Copies
 				for rest := nodes; rest != 0; rest &= rest - 1 {
-					lost = append(lost, everything(r.Members()[bits.TrailingZeros(rest)].Name)...)
+					lost = append(lost, allDataOf(r.Members()[bits.TrailingZeros(rest)].Name)...)
 				}
 				want := None
 				for p := range uint16(r.Partitions()) {
@@ -107,25 +107,25 @@ func TestAssess(t *testing.T) {
 		want          Severity
 		text          string
 	}{
-		"one member":              {five, usual, nil, everything("n1"), None, ""},
-		"any two members":         {five, usual, nil, everything("n1 n2"), Possible, "16 partitions may exist only on n1, n2, because a write (n_val=3) is acknowledged when it has reached 2 nodes"},
-		"an owner is recovering":  {three, usual, some("n1", Scope{Partitions: []uint16{2}}), everything("n2"), Possible, "in 1 partition may"},
+		"one member":              {five, usual, nil, allDataOf("n1"), None, ""},
+		"any two members":         {five, usual, nil, allDataOf("n1 n2"), Possible, "16 partitions may exist only on n1, n2, because a write (n_val=3) is acknowledged when it has reached 2 nodes"},
+		"an owner is recovering":  {three, usual, some("n1", Scope{Partitions: []uint16{2}}), allDataOf("n2"), Possible, "in 1 partition may"},
 		"other partitions":        {three, usual, some("n1", Scope{Partitions: []uint16{2}}), some("n2", Scope{Partitions: []uint16{3}}), None, ""},
-		"the same member twice":   {five, usual, everything("n1"), everything("n1"), None, ""},
-		"nothing new":             {three, usual, everything("n1 n2"), some("n3", Scope{Hints: true}), None, ""},
-		"a former member":         {three, usual, everything("n9"), everything("n1"), Possible, "only on n1, n9"},
-		"the smallest n_val":      {three, single, nil, everything("n1"), Certain, "(n_val=1) are on n1"},
+		"the same member twice":   {five, usual, allDataOf("n1"), allDataOf("n1"), None, ""},
+		"nothing new":             {three, usual, allDataOf("n1 n2"), some("n3", Scope{Hints: true}), None, ""},
+		"a former member":         {three, usual, allDataOf("n9"), allDataOf("n1"), Possible, "only on n1, n9"},
+		"the smallest n_val":      {three, single, nil, allDataOf("n1"), Certain, "(n_val=1) are on n1"},
 		"a key with one replica":  {three, single, nil, some(first, Scope{Partitions: []uint16{2}, NVal: 1}), Certain, "1 partition"},
 		"a key with three":        {three, single, nil, some(first, Scope{Partitions: []uint16{2}, NVal: 3}), None, ""},
 		"a hint as the only copy": {three, single, nil, some("n1", Scope{Hints: true}), Possible, "is acknowledged when it has reached only 1 node"},
 		"w=1 with an explicit dw=quorum": {three, []props.Properties{bucket(3, func(b *props.Properties) { b.W, b.DWFollowsW = 1, false })},
-			nil, everything("n1"), None, ""},
+			nil, allDataOf("n1"), None, ""},
 		"deletes with rw=1": {three, []props.Properties{bucket(3, func(b *props.Properties) { b.RW = 1 })},
-			nil, everything("n1"), Possible, "is acknowledged when it has reached only 1 node"},
-		"a joining member":           {ringOf(t, copying, err), single, everything("n9"), everything("n4"), None, ""},
-		"one that reads ask already": {ringOf(t, switching), single, nil, everything("n4"), None, ""},
-		"a leaving member":           {ringOf(t, copying), single, nil, everything("n3"), Certain, "are on n3"},
-		"after it has been copied":   {ringOf(t, switching), single, nil, everything("n3"), Possible, "only on n3"},
+			nil, allDataOf("n1"), Possible, "is acknowledged when it has reached only 1 node"},
+		"a joining member":                           {ringOf(t, copying, err), single, allDataOf("n9"), allDataOf("n4"), None, ""},
+		"a joining member that already serves reads": {ringOf(t, switching), single, nil, allDataOf("n4"), None, ""},
+		"a leaving member":                           {ringOf(t, copying), single, nil, allDataOf("n3"), Certain, "are on n3"},
+		"after it has been copied":                   {ringOf(t, switching), single, nil, allDataOf("n3"), Possible, "only on n3"},
 	} {
 		if got := Assess(c.ring, c.buckets, c.earlier, c.lost); got.Severity != c.want || !strings.Contains(got.Text, c.text) {
 			t.Errorf("%s: %+v, want severity %d and %q", name, got, c.want, c.text)
@@ -133,7 +133,8 @@ func TestAssess(t *testing.T) {
 	}
 }
 
-// While the next owners copied, the leaving member could acknowledge a write with its own copy and a hint.
+// While the next owners were copying, the leaving member could acknowledge a write with only its
+// own replica and a hint.
 func TestMemberThatHasLeftMayHaveHints(t *testing.T) {
 	d := documentOf(3)
 	d.Members[2].Status = ring.StatusLeft

@@ -15,7 +15,7 @@ import (
 	"cartwheel/ring"
 )
 
-// member is a tracker with a disk.
+// member is a Tracker with a simulated disk.
 type member struct {
 	*Tracker
 	t          *testing.T
@@ -56,18 +56,18 @@ func (m *member) restart(r *ring.Ring) {
 	}
 }
 
-func (m *member) pull(from *member) {
+func (m *member) mergeFrom(from *member) {
 	if err := m.Merge(from.state.Load().encoded); err != nil {
 		m.t.Fatal(err)
 	}
 }
 
-func (m *member) repair() {
+func (m *member) finishRepair() {
 	m.inSync = true
 	m.closeRepaired(m.t.Context())
 }
 
-func (m *member) acknowledge() {
+func (m *member) acknowledgeAll() {
 	for _, i := range m.Unacknowledged() {
 		if err := m.Acknowledge(m.t.Context(), []string{i.ID}); err != nil {
 			m.t.Fatal(err)
@@ -88,17 +88,17 @@ func TestCorruptionIsAcknowledgedOnce(t *testing.T) {
 	m.ReportCorruption("block 1", block)
 	m.restart(r)
 	m.wantLosses(1, "after a crash before the ring was known")
-	m.repair()
+	m.finishRepair()
 	m.wantLosses(1, "in sync")
-	m.acknowledge()
+	m.acknowledgeAll()
 	m.ReportCorruption("block of unknown extent", Scope{All: true})
-	m.acknowledge()
+	m.acknowledgeAll()
 	m.restart(r)
 	m.ReportCorruption("block of unknown extent", Scope{All: true})
 	m.ReportCorruption("block 1", block)
 	m.wantLosses(0, "when the same blocks are met again")
 	m.ReportStore(StoreLost, "store")
-	m.acknowledge()
+	m.acknowledgeAll()
 	m.ReportCorruption("block 1", block)
 	m.wantLosses(1, "when a block of the next store has the same name")
 	if err := m.Acknowledge(t.Context(), []string{m.Unacknowledged()[0].ID, "typo"}); !errors.Is(err, UnknownIDError("typo")) {
@@ -113,8 +113,8 @@ func TestIncidentsCountUntilTheyAreRepaired(t *testing.T) {
 		between func(a, b *member)
 		losses  int
 	}{
-		"repaired in between":   {func(a, b *member) { a.repair(); b.pull(a) }, 0},
-		"not repaired":          {func(a, b *member) { a.closeRepaired(t.Context()); b.pull(a) }, 1},
+		"repaired in between":   {func(a, b *member) { a.finishRepair(); b.mergeFrom(a) }, 0},
+		"not repaired":          {func(a, b *member) { a.closeRepaired(t.Context()); b.mergeFrom(a) }, 1},
 		"unknown to each other": {func(a, b *member) {}, 1},
 	} {
 		a, b := newMember(t, "n1", r), newMember(t, "n2", r)
@@ -124,8 +124,8 @@ func TestIncidentsCountUntilTheyAreRepaired(t *testing.T) {
 			t.Errorf("%s: with %d open incidents, a removal has the risk %+v", name, len(b.Open()), risk)
 		}
 		b.ReportStore(StoreLost, "store")
-		b.pull(a)
-		a.pull(b)
+		b.mergeFrom(a)
+		a.mergeFrom(b)
 		a.wantLosses(c.losses, name)
 	}
 }
@@ -136,7 +136,7 @@ func TestUncleanStopIsNoLossByItself(t *testing.T) {
 	m.wantLosses(0, "after a crash with durability os")
 }
 
-func TestOldRingDoesNotDecide(t *testing.T) {
+func TestAssessmentWaitsForCurrentRing(t *testing.T) {
 	current := documentOf(3)
 	current.Version, current.Parent = 5, current.Hash()
 	m := newMember(t, "n1", ringOf(t, documentOf(1)))
@@ -150,23 +150,23 @@ func TestOldRingDoesNotDecide(t *testing.T) {
 func TestRollbackIsDetected(t *testing.T) {
 	r := ringOf(t, documentOf(3))
 	a, b := newMember(t, "n1", r), newMember(t, "n2", r)
-	b.pull(a)
+	b.mergeFrom(a)
 	for range 2 * maxStarts {
 		a.restart(r)
 	}
-	if a.pull(b); a.rolledBack != 0 {
+	if a.mergeFrom(b); a.rolledBack != 0 {
 		t.Error("a start that was dropped from the list counts as a rollback")
 	}
 	snapshot := a.disk
 	a.restart(r)
-	b.pull(a)
+	b.mergeFrom(a)
 	a.disk = snapshot
 	for range 3 {
 		a.restart(r)
 	}
-	b.pull(a)
-	a.pull(b)
-	if a.pull(b); a.rolledBack != 1 || b.rolledBack != 0 {
+	b.mergeFrom(a)
+	a.mergeFrom(b)
+	if a.mergeFrom(b); a.rolledBack != 1 || b.rolledBack != 0 {
 		t.Errorf("the old copy has seen %d rollbacks and the other member %d", a.rolledBack, b.rolledBack)
 	}
 }
@@ -190,8 +190,8 @@ func TestDocumentIsBounded(t *testing.T) {
 	}
 	m.wantLosses(maxUnfinished+1, "after many corrupt blocks")
 	for i := range maxFinished + 10 {
-		m.repair()
-		m.acknowledge()
+		m.finishRepair()
+		m.acknowledgeAll()
 		m.ReportCorruption(fmt.Sprint("key ", i), Scope{Partitions: []uint16{1}})
 	}
 	if n := len(m.state.Load().Incidents); n != maxFinished+1 {
@@ -199,7 +199,8 @@ func TestDocumentIsBounded(t *testing.T) {
 	}
 }
 
-// Whatever the members do, they end with the same document once all have heard each other.
+// After any sequence of events, the members have the same document once they have all merged each
+// other's.
 func TestMembersConverge(t *testing.T) {
 	removed, err := documentOf(4).GiveUp("n4")
 	before, after := ringOf(t, documentOf(4)), ringOf(t, removed, err)
@@ -212,12 +213,12 @@ func TestMembersConverge(t *testing.T) {
 				func() {
 					m.ReportCorruption(fmt.Sprint(rng.IntN(3)), Scope{Partitions: []uint16{uint16(rng.IntN(3))}})
 				},
-				func() { m.pull(members[rng.IntN(3)]) }, func() { m.SetRing(after) }, func() { m.restart(before) },
-				func() { m.Forced([]string{"n4"}) }, m.repair, m.acknowledge,
+				func() { m.mergeFrom(members[rng.IntN(3)]) }, func() { m.SetRing(after) }, func() { m.restart(before) },
+				func() { m.Forced([]string{"n4"}) }, m.finishRepair, m.acknowledgeAll,
 			}[rng.IntN(7)]()
 		}
 		for i := range 9 {
-			members[(i+1)%3].pull(members[i%3])
+			members[(i+1)%3].mergeFrom(members[i%3])
 		}
 		if a, b, c := members[0].disk, members[1].disk, members[2].disk; !bytes.Equal(a, b) || !bytes.Equal(b, c) {
 			t.Fatalf("seed %d:\n%s%s%s", seed, a, b, c)
@@ -236,12 +237,12 @@ func FuzzMerge(f *testing.F) {
 		}
 		digest := m.Digest()
 		if err := m.Merge(m.disk); err != nil || m.Digest() != digest {
-			t.Errorf("merging the own document changes it: %v", err)
+			t.Errorf("merging the local document changes it: %v", err)
 		}
 	})
 }
 
-// A member that crashes again and again while another member is down reaches the bound of its incidents.
+// A member that crashes repeatedly while another member is down reaches its limit of incidents.
 func TestUncleanStopsDoNotHideALoss(t *testing.T) {
 	m := newMember(t, "n1", ringOf(t, documentOf(1)))
 	for i := range maxUnfinished + 1 {
@@ -252,7 +253,7 @@ func TestUncleanStopsDoNotHideALoss(t *testing.T) {
 	m.wantLosses(1, "after the loss of the store")
 }
 
-// A scrub meets the same corrupt records each time, because a single node cannot repair them.
+// Every scrub finds the same corrupt records, because a single node cannot repair them.
 func TestKnownCorruptionIsNotReportedAgain(t *testing.T) {
 	for name, c := range map[string]struct {
 		records int
@@ -267,8 +268,8 @@ func TestKnownCorruptionIsNotReportedAgain(t *testing.T) {
 				// The second scrub reports the records that the first one could not list one by one.
 				for range 3 {
 					time.Sleep(time.Second) // sleep-ok: in a bubble; incidents are ordered by time
-					m.repair()
-					m.acknowledge()
+					m.finishRepair()
+					m.acknowledgeAll()
 					c.between(m)
 					for i := range c.records {
 						m.ReportCorruption(fmt.Sprint("key ", i), Scope{Partitions: []uint16{1}})

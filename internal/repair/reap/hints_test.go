@@ -10,8 +10,9 @@ import (
 	"cartwheel/ring"
 )
 
-// A hint that is gone when its member is asked may still be on its way to an owner. The response "no hint" is
-// therefore valid only if the member has neither deleted a hint nor restarted since its promise.
+// A hint that is gone when its member is asked may still be in flight to an owner. The response "no
+// hint" is therefore valid only if the member has neither deleted a hint nor restarted since its
+// promise.
 func TestHintsCountOnlyIfNothingChangedSinceThePromise(t *testing.T) {
 	doc := ring.Document{Cluster: "c", Version: 1, Partitions: 16, N: 3, Tokens: 16}
 	for _, name := range []string{"leader", "n2"} {
@@ -24,7 +25,7 @@ func TestHintsCountOnlyIfNothingChangedSinceThePromise(t *testing.T) {
 	promised := vote{Run: 7, HandedOff: 3, Hints: 2}
 	for name, c := range map[string]struct {
 		lastPage vote // the response for the second of two pages
-		goesOn   bool
+		proceeds bool
 	}{
 		"nothing has changed":      {vote{Run: 7, HandedOff: 3, Hinted: []int{0}}, true},
 		"a hint was deleted":       {vote{Run: 7, HandedOff: 4}, false},
@@ -46,10 +47,10 @@ func TestHintsCountOnlyIfNothingChangedSinceThePromise(t *testing.T) {
 				f.records = append(f.records, record{name: fmt.Sprint(i)})
 			}
 			err := x.excludeHinted(t.Context(), []*searchResult{f}, []vote{{}, promised})
-			if (err == nil) != c.goesOn {
-				t.Fatalf("the error is %v, and the round should go on: %v", err, c.goesOn)
+			if (err == nil) != c.proceeds {
+				t.Fatalf("the error is %v, and the round should go on: %v", err, c.proceeds)
 			}
-			if !c.goesOn {
+			if !c.proceeds {
 				return
 			}
 			if len(f.records) != pageRecords {

@@ -93,7 +93,10 @@ func New(cfg Config) *Reaper {
 	if cfg.Now == nil {
 		cfg.Now = time.Now
 	}
-	return &Reaper{cfg: cfg, started: time.Now(), cooldowns: map[uint16]cooldown{}, cancelledEpoch: cfg.Store.ReapNumber(), epochSem: make(chan struct{}, 1)}
+	return &Reaper{
+		cfg: cfg, started: time.Now(), cooldowns: map[uint16]cooldown{},
+		cancelledEpoch: cfg.Store.ReapNumber(), epochSem: make(chan struct{}, 1),
+	}
 }
 
 // Run reaps records and revalidates a stale store until ctx is done, and then returns nil. Call it

@@ -39,7 +39,8 @@ func (r *Reaper) revalidateLoop(ctx context.Context) {
 		}
 		state, storeEpoch := r.cfg.Ledger.snapshot()
 		owners := ownersVersionOf(r.cfg.View())
-		if s == nil || s.state.Corruptions != state.Corruptions || s.state.Reaped.maxEpoch() != state.Reaped.maxEpoch() || s.storeEpoch != storeEpoch || s.owners != owners {
+		if s == nil || s.state.Corruptions != state.Corruptions || s.state.Reaped.maxEpoch() != state.Reaped.maxEpoch() ||
+			s.storeEpoch != storeEpoch || s.owners != owners {
 			s = &revalidation{Reaper: r, state: state, storeEpoch: storeEpoch, owners: owners}
 		}
 		if err == nil {
@@ -242,7 +243,8 @@ func (s *revalidation) fetchPeerClocks(ctx context.Context, v *cluster.View, ite
 		}
 		r := wire.Read(response, errMalformed)
 		if witness, inSync := r.Bool(), r.Bool(); witness {
-			peers.complete, peers.clocks = peers.complete || inSync, append(peers.clocks, make([]vclock.Clock, len(items)-len(peers.clocks))...)
+			peers.complete = peers.complete || inSync
+			peers.clocks = append(peers.clocks, make([]vclock.Clock, len(items)-len(peers.clocks))...)
 			for i := range items {
 				peers.clocks[i] = peers.clocks[i].Join(cluster.ReadObject(&r, r.Bytes()).Clock)
 			}

@@ -21,6 +21,7 @@ type Bucket struct {
 	Bound    time.Duration // the longest lifetime that any value of the bucket has had, or 0 if unknown
 }
 
+// writeTime returns when a sibling was written, in Unix milliseconds.
 func writeTime(s *vclock.Sibling) int64 { return s.Time.Wall().UnixMilli() }
 
 // invisibleFrom returns the time from which reads no longer return the sibling, or never if it is a

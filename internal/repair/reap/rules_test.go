@@ -10,8 +10,9 @@ import (
 	"cartwheel/vclock"
 )
 
-// anyObject returns up to three siblings, written within a day: values, values with an end, and tombstones.
-func anyObject(rng *rand.Rand) vclock.Object {
+// randomObject returns an object with up to three siblings that were written within one day. They
+// are plain values, expiring values or tombstones.
+func randomObject(rng *rand.Rand) vclock.Object {
 	var r vclock.Record
 	actors := vclock.NewActors(1)
 	for range rng.IntN(4) {
@@ -24,10 +25,10 @@ func anyObject(rng *rand.Rand) vclock.Object {
 	return r.Object
 }
 
-func TestRecordsEndWhenReadersSeeNothing(t *testing.T) {
+func TestRecordsAreReapableOnlyWhenInvisible(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 1))
 	for range 5000 {
-		o, b := anyObject(rng), Bucket{LastWins: rng.IntN(2) == 0, Bound: time.Hour}
+		o, b := randomObject(rng), Bucket{LastWins: rng.IntN(2) == 0, Bound: time.Hour}
 		end, lapse := b.deadFrom(o), b.ttlDropTime(o)
 		if lives := o.Lives(time.UnixMilli(min(end, 9*day)), b.LastWins); lives != (end == never) || !lives && !o.Missing() && !mayBecomeReapable(o) {
 			t.Fatalf("%+v ends at %d in %+v, and lives then: %t", o, end, b, lives)
@@ -38,22 +39,22 @@ func TestRecordsEndWhenReadersSeeNothing(t *testing.T) {
 	}
 }
 
-// Records change while a scan counts them.
-func TestCensusEqualsACount(t *testing.T) {
+// The counts stay exact although records change during a scan.
+func TestCountsMatchTheStore(t *testing.T) {
 	rng := rand.New(rand.NewPCG(2, 2))
 	c := NewCensus(func(string) Bucket { return Bucket{} })
 	var store [50]vclock.Object
 	for i := range store {
-		store[i] = anyObject(rng)
+		store[i] = randomObject(rng)
 	}
 	change := func() {
-		i, next := rng.IntN(len(store)), anyObject(rng)
+		i, next := rng.IntN(len(store)), randomObject(rng)
 		c.Change(7, "k", store[i], next)
 		store[i] = next
 	}
 	for range 20 {
 		c.BeginCount(7)
-		for _, o := range store { // of a copy of the array, as a snapshot is
+		for _, o := range store { // The loop ranges over a copy of the array, like a snapshot.
 			c.Count(7, "k", o)
 			change()
 		}
@@ -71,7 +72,7 @@ func TestCensusEqualsACount(t *testing.T) {
 	}
 }
 
-func TestLedgerKnowsAnOutdatedStore(t *testing.T) {
+func TestEpochsDetectStaleStore(t *testing.T) {
 	var saved []byte
 	open := func(promised uint64) *Ledger {
 		l := NewLedger(saved, func(b []byte) error { saved = b; return nil })
@@ -85,17 +86,17 @@ func TestLedgerKnowsAnOutdatedStore(t *testing.T) {
 		}
 	}
 	l := open(5)
-	want("damage before any reap", l, false, l.Reverted(nil, true))
+	want("corruption before any reap", l, false, l.Reverted(nil, true))
 	want("its own round", l, false, l.mergeEpochs(epochMap{3: 5}))
 	l.Hear(6)
 	want("a round that it has missed", l, true, nil)
 	want("older objects", open(4), true, nil)
 	want("the same objects", open(5), false, nil)
 	err := open(5).Reverted([]uint16{3}, false)
-	want("a restart after damage", open(5), true, err)
+	want("a restart after corruption", open(5), true, err)
 }
 
-func FuzzPage(f *testing.F) {
+func FuzzPageRequest(f *testing.F) {
 	f.Add(pageRequest{ownersVersion{3, 4}, 5, 6, []record{{name: "k", digest: 1 << 63}}}.encode())
 	f.Fuzz(func(t *testing.T, b []byte) {
 		p, err := decodePageRequest(b)

@@ -163,7 +163,10 @@ func (r *Reaper) raiseStoreEpoch(epoch uint64) error {
 // Hints are an objection unless byKey is true.
 func (r *Reaper) currentVote(byKey bool) vote {
 	view := r.cfg.View()
-	v := vote{Run: r.cfg.Store.Run(), Owners: ownersVersionOf(view), StoreEpoch: r.cfg.Store.ReapNumber(), Now: r.nowMillis(), Cutoff: r.dueCutoff()}
+	v := vote{
+		Run: r.cfg.Store.Run(), Owners: ownersVersionOf(view), StoreEpoch: r.cfg.Store.ReapNumber(),
+		Now: r.nowMillis(), Cutoff: r.dueCutoff(),
+	}
 	v.Hints = r.hintCount() // This must be read before HandedOff.
 	if v.Objection, v.HandedOff = r.cfg.Copies.Elsewhere(); v.Hints > 0 && !byKey {
 		v.Objection = fmt.Sprintf("has undelivered hints (%d)", v.Hints)

@@ -33,6 +33,7 @@ type Keys struct {
 	Oldest     time.Time `json:"oldest,omitzero"` // no tombstone is older than this
 }
 
+// add adds the counts of o to k, and keeps the earlier of their oldest tombstones.
 func (k *Keys) add(o Keys) {
 	k.Tombstones += o.Tombstones
 	k.Expiring += o.Expiring

@@ -10,8 +10,9 @@ import (
 	"time"
 )
 
-// Nothing moves while paused, a limit holds for all together, and both change at once for those who wait.
-func TestHold(t *testing.T) {
+// Nothing moves while paused, a limit applies to all callers together, and a change takes effect
+// immediately for callers that are waiting.
+func TestOperatorLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		th := New(Config{Floor: 2000, Ceiling: 2000})
 		ctx, cancel := context.WithCancel(t.Context())
@@ -25,21 +26,21 @@ func TestHold(t *testing.T) {
 			})
 		}
 		for _, step := range []struct {
-			paused      bool
-			most        float64
-			least, upto int64 // in 100 s
+			paused           bool
+			maxRate          float64
+			wantMin, wantMax int64 // objects moved in 100 s
 		}{
 			{false, 0, 199_000, 201_000},
-			{true, 0, 0, 3 * 64}, // what had passed the gate
+			{true, 0, 0, 3 * 64}, // only the batches that had already passed the limit
 			{false, 10, 900, 1500},
 			{true, 10, 0, 3 * 64},
 			{false, 1e6, 199_000, 201_000},
 			{false, 0, 199_000, 201_000},
 		} {
-			th.Hold(step.paused, step.most)
+			th.Hold(step.paused, step.maxRate)
 			before := moved.Load()
 			time.Sleep(100 * time.Second)
-			if n := moved.Load() - before; n < step.least || n > step.upto {
+			if n := moved.Load() - before; n < step.wantMin || n > step.wantMax {
 				t.Errorf("%+v: %d objects", step, n)
 			}
 		}

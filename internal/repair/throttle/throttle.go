@@ -87,7 +87,9 @@ func New(cfg Config) *Throttle {
 		sent:       rate.NewLimiter(rate.Limit(cfg.Floor), burst),
 		received:   rate.NewLimiter(rate.Limit(cfg.Floor), burst),
 	}
-	t.mu.controller = controller{minRate: cfg.Floor, busyLimit: cfg.Busy, maxRate: cfg.Ceiling, rate: cfg.Floor, calibrationLeft: calibrationTime}
+	t.mu.controller = controller{
+		minRate: cfg.Floor, busyLimit: cfg.Busy, maxRate: cfg.Ceiling, rate: cfg.Floor, calibrationLeft: calibrationTime,
+	}
 	t.windowEnd.Store(int64(window))
 	return t
 }

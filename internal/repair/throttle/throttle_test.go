@@ -12,10 +12,10 @@ import (
 	"time"
 )
 
-// clients performs operations that take as long as latency says, per of them per
-// millisecond, for so long.
-func clients(t *Throttle, per int, long time.Duration, latency func() time.Duration) {
-	for end := time.Now().Add(long); time.Now().Before(end); {
+// simulateClients records per operations in every millisecond for the given duration, with the
+// latencies that latency returns.
+func simulateClients(t *Throttle, per int, duration time.Duration, latency func() time.Duration) {
+	for end := time.Now().Add(duration); time.Now().Before(end); {
 		for range per {
 			t.Foreground(latency())
 		}
@@ -23,17 +23,19 @@ func clients(t *Throttle, per int, long time.Duration, latency func() time.Durat
 	}
 }
 
-func steady(d time.Duration) func() time.Duration { return func() time.Duration { return d } }
+func constantLatency(d time.Duration) func() time.Duration { return func() time.Duration { return d } }
 
-// background takes what it can get until ctx ends and counts it.
-func background(ctx context.Context, t *Throttle, passed *atomic.Int64) {
+// runBackgroundWork takes as many objects as the throttle allows until ctx is done, and counts
+// them.
+func runBackgroundWork(ctx context.Context, t *Throttle, passed *atomic.Int64) {
 	for t.Wait(ctx, 64) == nil {
 		passed.Add(64)
 	}
 }
 
-// bubble runs f with a throttle and a background that wants more than it can get.
-func bubble(t *testing.T, f func(t *testing.T, th *Throttle, passed *atomic.Int64)) {
+// withBackgroundLoad runs f under synctest, with a throttle and with background work that saturates
+// it.
+func withBackgroundLoad(t *testing.T, f func(t *testing.T, th *Throttle, passed *atomic.Int64)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		th := New(Config{})
@@ -41,7 +43,7 @@ func bubble(t *testing.T, f func(t *testing.T, th *Throttle, passed *atomic.Int6
 		var passed atomic.Int64
 		var wg sync.WaitGroup
 		for range 4 {
-			wg.Go(func() { background(ctx, th, &passed) })
+			wg.Go(func() { runBackgroundWork(ctx, th, &passed) })
 		}
 		f(t, th, &passed)
 		cancel()
@@ -49,14 +51,14 @@ func bubble(t *testing.T, f func(t *testing.T, th *Throttle, passed *atomic.Int6
 	})
 }
 
-func TestNobodyToYieldTo(t *testing.T) {
-	bubble(t, func(t *testing.T, th *Throttle, passed *atomic.Int64) {
+func TestMaximumRateWithoutClients(t *testing.T) {
+	withBackgroundLoad(t, func(t *testing.T, th *Throttle, passed *atomic.Int64) {
 		if r := th.Rate(); r != 1500 {
-			t.Errorf("a new throttle is at %v objects/s, want the floor", r)
+			t.Errorf("a new throttle is at %v objects/s, want the minimum", r)
 		}
 		time.Sleep(1100 * time.Millisecond)
 		if r := th.Rate(); r != 20000 || th.Yielding() {
-			t.Errorf("a second without clients: %v objects/s, yielding %v", r, th.Yielding())
+			t.Errorf("a second without clients: %v objects/s, backing off %v", r, th.Yielding())
 		}
 		passed.Store(0)
 		time.Sleep(10 * time.Second)
@@ -66,12 +68,12 @@ func TestNobodyToYieldTo(t *testing.T) {
 	})
 }
 
-// Clients that are not slowed leave the background the ceiling as long as they are few, and what is
-// allowed beside busy ones else.
-func TestUnharmedClientsDoNotSlowTheBackground(t *testing.T) {
+// If client latency is normal, the rate reaches Config.Ceiling under light load, and Config.Busy
+// under heavy load.
+func TestRateWithNormalLatency(t *testing.T) {
 	for every, want := range map[time.Duration]float64{time.Millisecond: 6000, 9 * time.Millisecond: 6000,
 		12 * time.Millisecond: 20000} {
-		bubble(t, func(t *testing.T, th *Throttle, passed *atomic.Int64) {
+		withBackgroundLoad(t, func(t *testing.T, th *Throttle, passed *atomic.Int64) {
 			for end := time.Now().Add(10 * time.Second); time.Now().Before(end); time.Sleep(every) {
 				th.Foreground(2 * time.Millisecond)
 			}
@@ -82,106 +84,108 @@ func TestUnharmedClientsDoNotSlowTheBackground(t *testing.T) {
 	}
 }
 
-func TestSlowedClientsGetRoomButRepairEnds(t *testing.T) {
-	bubble(t, func(t *testing.T, th *Throttle, passed *atomic.Int64) {
-		clients(th, 1, 12*time.Second, steady(2*time.Millisecond))
-		// The background is to blame: clients are slow in proportion to its rate, and at the
-		// floor they are not. Then the rate must find a place in between, for minutes.
+func TestBacksOffButKeepsMinimumRate(t *testing.T) {
+	withBackgroundLoad(t, func(t *testing.T, th *Throttle, passed *atomic.Int64) {
+		simulateClients(th, 1, 12*time.Second, constantLatency(2*time.Millisecond))
+		// Client latency now grows with the background rate, and is normal at the minimum rate. The
+		// rate must settle in between, and stay there for minutes.
 		caused := func() time.Duration {
 			return 2*time.Millisecond + time.Duration((th.Rate()-1500)/18500*float64(10*time.Millisecond))
 		}
-		clients(th, 1, 2*time.Second, caused)
+		simulateClients(th, 1, 2*time.Second, caused)
 		low, high := math.Inf(1), 0.0
-		clients(th, 1, 3*time.Minute, func() time.Duration {
+		simulateClients(th, 1, 3*time.Minute, func() time.Duration {
 			low, high = min(low, th.Rate()), max(high, th.Rate())
 			return caused()
 		})
 		if low < 1500 {
-			t.Errorf("the rate fell to %v, below the floor", low)
+			t.Errorf("the rate fell to %v, below the minimum", low)
 		}
-		// At 3350 objects/s the mean is 3 ms, half above the usual; one step up is 370.
+		// At 3350 objects/s the mean is 3 ms, which is 50% above the baseline. One increase adds
+		// 370.
 		if high > 5500 {
-			t.Errorf("the rate rose to %v: clients at %v are taken for usual", high, th.mu.baseline)
+			t.Errorf("the rate rose to %v, with a baseline of %v", high, th.mu.baseline)
 		}
-		// Now they are slow whatever the background does, ever more so: it keeps the floor.
+		// Clients now get ever slower regardless of the background work, which must still get the
+		// minimum rate.
 		passed.Store(0)
 		worse := 20 * time.Millisecond
-		began := time.Now()
-		clients(th, 1, 40*time.Second, func() time.Duration {
+		start := time.Now()
+		simulateClients(th, 1, 40*time.Second, func() time.Duration {
 			worse += worse / 13000
 			return min(worse, maxLatency)
 		})
-		if got, want := float64(passed.Load()), 1500*time.Since(began).Seconds(); got < want*0.98 {
-			t.Errorf("%v objects in %v, the floor is %v", got, time.Since(began), want)
+		if got, want := float64(passed.Load()), 1500*time.Since(start).Seconds(); got < want*0.98 {
+			t.Errorf("%v objects in %v, the minimum is %v", got, time.Since(start), want)
 		}
 	})
 }
 
 func TestFallsWithinASecond(t *testing.T) {
-	bubble(t, func(t *testing.T, th *Throttle, passed *atomic.Int64) {
-		clients(th, 1, 9*time.Second, steady(2*time.Millisecond))
-		clients(th, 1, time.Second, steady(30*time.Millisecond))
+	withBackgroundLoad(t, func(t *testing.T, th *Throttle, passed *atomic.Int64) {
+		simulateClients(th, 1, 9*time.Second, constantLatency(2*time.Millisecond))
+		simulateClients(th, 1, time.Second, constantLatency(30*time.Millisecond))
 		if r := th.Rate(); r < 1500 || r > 1600 || !th.Yielding() {
-			t.Errorf("a second of slow clients: %v objects/s, yielding %v", r, th.Yielding())
+			t.Errorf("a second of slow clients: %v objects/s, backing off %v", r, th.Yielding())
 		}
-		clients(th, 1, 7*time.Second, steady(2*time.Millisecond))
+		simulateClients(th, 1, 7*time.Second, constantLatency(2*time.Millisecond))
 		if r := th.Rate(); r != 6000 {
 			t.Errorf("7 s after they are fast again: %v objects/s", r)
 		}
 	})
 }
 
-// TestLoadChangesForGood: whatever the new usual is, the throttle finds it, up and down.
+// After a lasting change of the latency, in either direction, the throttle learns the new baseline.
 //
 //test:heavy
-func TestLoadChangesForGood(t *testing.T) {
-	for _, usual := range []time.Duration{300 * time.Microsecond, 3 * time.Millisecond, 40 * time.Millisecond,
+func TestBaselineFollowsLastingChange(t *testing.T) {
+	for _, baseline := range []time.Duration{300 * time.Microsecond, 3 * time.Millisecond, 40 * time.Millisecond,
 		600 * time.Millisecond} {
-		bubble(t, func(t *testing.T, th *Throttle, passed *atomic.Int64) {
-			clients(th, 1, 15*time.Second, steady(2*time.Millisecond))
-			clients(th, 1, 15*time.Second, steady(usual))
+		withBackgroundLoad(t, func(t *testing.T, th *Throttle, passed *atomic.Int64) {
+			simulateClients(th, 1, 15*time.Second, constantLatency(2*time.Millisecond))
+			simulateClients(th, 1, 15*time.Second, constantLatency(baseline))
 			if r := th.Rate(); r < 6000 || th.Yielding() {
-				t.Errorf("15 s after the usual went from 2 ms to %v: %v objects/s, usual %v", usual, r, th.mu.baseline)
+				t.Errorf("15 s after the latency went from 2 ms to %v: %v objects/s, baseline %v", baseline, r, th.mu.baseline)
 			}
-			clients(th, 1, 3*time.Minute, steady(usual))
-			if d := th.mu.baseline - usual; d.Abs() > usual/20+2*time.Microsecond {
-				t.Errorf("3 min later the usual is %v, want %v", th.mu.baseline, usual)
+			simulateClients(th, 1, 3*time.Minute, constantLatency(baseline))
+			if d := th.mu.baseline - baseline; d.Abs() > baseline/20+2*time.Microsecond {
+				t.Errorf("3 min later the baseline is %v, want %v", th.mu.baseline, baseline)
 			}
-			// The new baseline is one: twice as slow is slow.
-			clients(th, 1, time.Second, steady(2*usual+time.Millisecond))
-			if !th.Yielding() && th.mu.calibrationLeft == 0 && 2*usual < maxLatency {
-				t.Errorf("twice the usual of %v is not slow", usual)
+			// The new baseline is in effect, so twice that latency counts as slow.
+			simulateClients(th, 1, time.Second, constantLatency(2*baseline+time.Millisecond))
+			if !th.Yielding() && th.mu.calibrationLeft == 0 && 2*baseline < maxLatency {
+				t.Errorf("twice the baseline of %v is not slow", baseline)
 			}
 		})
 	}
 }
 
-// TestNoiseIsNotSlowness: a load whose windows differ by chance leaves the background its pace.
+// Random variation between windows does not throttle the background work.
 func TestNoiseIsNotSlowness(t *testing.T) {
-	bubble(t, func(t *testing.T, th *Throttle, passed *atomic.Int64) {
+	withBackgroundLoad(t, func(t *testing.T, th *Throttle, passed *atomic.Int64) {
 		rnd := rand.New(rand.NewPCG(1, 2))
 		noisy := func() time.Duration { return time.Duration(rnd.ExpFloat64() * float64(3*time.Millisecond)) }
-		clients(th, 1, 20*time.Second, noisy)
+		simulateClients(th, 1, 20*time.Second, noisy)
 		passed.Store(0)
-		clients(th, 1, 2*time.Minute, noisy)
+		simulateClients(th, 1, 2*time.Minute, noisy)
 		if n := passed.Load(); n < 120*4500 {
-			t.Errorf("%d objects in 2 min beside a noisy load that is not disturbed, want nearly 6000 per second", n)
+			t.Errorf("%d objects in 2 min under a noisy but undisturbed load, want nearly 6000 per second", n)
 		}
 	})
 }
 
-func TestFewOperationsAreJudgedTogether(t *testing.T) {
+func TestWindowIsExtendedForFewOperations(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		th := New(Config{})
 		th.Foreground(time.Millisecond)
 		time.Sleep(window)
 		th.Foreground(time.Millisecond)
 		if th.Rate(); th.mu.samples != 0 {
-			t.Error("two operations in 100 ms were judged")
+			t.Error("the window was closed after two operations in 100 ms")
 		}
 		time.Sleep(maxWindow)
 		if th.Rate(); th.mu.samples != 1 {
-			t.Error("two operations in a second were not judged")
+			t.Error("the window was not closed after a second")
 		}
 	})
 }
@@ -194,9 +198,9 @@ func TestWaitEndsWithItsContext(t *testing.T) {
 			t.Fatal(err)
 		}
 		time.AfterFunc(time.Second, cancel)
-		began := time.Now()
-		if err := th.Wait(ctx, 1000); !errors.Is(err, context.Canceled) || time.Since(began) != time.Second {
-			t.Errorf("%v after %v", err, time.Since(began))
+		start := time.Now()
+		if err := th.Wait(ctx, 1000); !errors.Is(err, context.Canceled) || time.Since(start) != time.Second {
+			t.Errorf("%v after %v", err, time.Since(start))
 		}
 		if err := th.Wait(ctx, 0); !errors.Is(err, context.Canceled) {
 			t.Errorf("waiting for nothing under an ended context: %v", err)
@@ -209,24 +213,24 @@ func TestWaitEndsWithItsContext(t *testing.T) {
 	})
 }
 
-// TestPauseIsForAllSenders: senders that wait as told keep the rate together, however many.
+// Senders that obey their pauses together keep to the rate, however many there are.
 func TestPauseIsForAllSenders(t *testing.T) {
 	for _, senders := range []int{1, 3, 20} {
 		synctest.Test(t, func(t *testing.T) {
 			th := New(Config{Floor: 2000, Ceiling: 2000})
 			var received atomic.Int64
 			var wg sync.WaitGroup
-			began := time.Now()
+			start := time.Now()
 			for range senders {
 				wg.Go(func() {
-					for time.Since(began) < 60*time.Second {
+					for time.Since(start) < 60*time.Second {
 						received.Add(256)
 						time.Sleep(th.Pause(256) + time.Millisecond)
 					}
 				})
 			}
 			wg.Wait()
-			got, took := float64(received.Load()), time.Since(began).Seconds()
+			got, took := float64(received.Load()), time.Since(start).Seconds()
 			if want := 2000 * took; got > want+burst+float64(senders)*256 || got < want*0.95 {
 				t.Errorf("%d senders: %v objects in %v s, want %v", senders, got, took, want)
 			}
@@ -248,19 +252,19 @@ func TestPauseIsBounded(t *testing.T) {
 				t.Fatalf("a pause of %v", p)
 			}
 		}
-		// What is beyond the bound was not counted: it is over in time.
+		// Objects beyond the limit were not counted, so the pause ends on time.
 		time.Sleep(maxPause + 300*time.Millisecond)
 		if p := th.Pause(0); p != 0 {
-			t.Errorf("%v is owed after the longest pause", p)
+			t.Errorf("a pause of %v remains after the longest pause", p)
 		}
 	})
 }
 
 func TestSendingDoesNotHoldUpReceiving(t *testing.T) {
-	bubble(t, func(t *testing.T, th *Throttle, passed *atomic.Int64) {
+	withBackgroundLoad(t, func(t *testing.T, th *Throttle, passed *atomic.Int64) {
 		time.Sleep(5 * time.Second)
-		if owed, p := th.Pause(0), th.Pause(1); owed != 0 || p != 0 {
-			t.Errorf("a first received object is to wait %v, then %v, for what is sent", owed, p)
+		if delay, p := th.Pause(0), th.Pause(1); delay != 0 || p != 0 {
+			t.Errorf("sent objects cause pauses of %v and %v for the first received object", delay, p)
 		}
 	})
 }
@@ -299,7 +303,7 @@ func TestConcurrentUse(t *testing.T) {
 	wg.Wait()
 }
 
-func BenchmarkForeground(b *testing.B) {
+func BenchmarkRecordLatency(b *testing.B) {
 	for _, parallel := range []bool{false, true} {
 		name := "callers=1"
 		if parallel {

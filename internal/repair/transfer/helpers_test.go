@@ -12,16 +12,16 @@ import (
 	"cartwheel/vclock"
 )
 
-// object returns the object that client number i wrote, with a value of that size.
+// object returns an object with a value of the given size, written by actor number i.
 func object(i, size int) vclock.Object {
 	ids := vclock.NewActors(uint64(i) + 1)
 	return vclock.Record{}.Put(vclock.Write{Value: make([]byte, size), ContentType: "text/plain"}, ids).Object
 }
 
-// item is what client number i wrote, on its way.
+// item returns key number i with its object, ready to be sent.
 func item(i, size int) cluster.Item {
 	name := ring.Key{Type: "default", Bucket: "b", Key: fmt.Sprintf("key%d", i)}.Name()
-	return cluster.Item{Partition: present.Ring.Partition(name), N: 3, Name: name, Object: object(i, size)}
+	return cluster.Item{Partition: currentView.Ring.Partition(name), N: 3, Name: name, Object: object(i, size)}
 }
 
 func itemsOf(n, size int) []cluster.Item {
@@ -32,19 +32,20 @@ func itemsOf(n, size int) []cluster.Item {
 	return items
 }
 
-// memory is a store. It answers after delay, or with what refuse says.
-type memory struct {
+// memStore is an in-memory Store. It completes merges after delay, and fails those for which refuse
+// returns an error.
+type memStore struct {
 	delay  time.Duration
 	refuse func(name string) error
 
 	mu      sync.Mutex
 	objects map[string]vclock.Object
 	merges  int
-	held    []func(error) // with hold, unanswered merges
+	held    []func(error) // the merges that are still pending because hold is set
 	hold    bool
 }
 
-func (m *memory) Merge(_ uint16, name string, o vclock.Object, done func(error)) {
+func (m *memStore) Merge(_ uint16, name string, o vclock.Object, done func(error)) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.merges++
@@ -68,20 +69,20 @@ func (m *memory) Merge(_ uint16, name string, o vclock.Object, done func(error))
 	}
 }
 
-func (m *memory) has(name string) bool {
+func (m *memStore) has(name string) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	_, ok := m.objects[name]
 	return ok
 }
 
-func (m *memory) count() int {
+func (m *memStore) count() int {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return len(m.objects)
 }
 
-// viewOf returns what the one member of a cluster sees at that version of its ring.
+// viewOf returns the view of a single-member cluster with the given ring version.
 func viewOf(version uint64) *cluster.View {
 	d := ring.Document{
 		Cluster: "c", Version: version, Partitions: 1024, N: 1, Tokens: 1,
@@ -97,18 +98,18 @@ func viewOf(version uint64) *cluster.View {
 	return &cluster.View{Ring: r}
 }
 
-var present = viewOf(7)
+var currentView = viewOf(7)
 
 func noPause(int) time.Duration { return 0 }
 
-func receiver(m *memory, v *cluster.View) *Receiver {
+func newTestReceiver(m *memStore, v *cluster.View) *Receiver {
 	return NewReceiver(ReceiverConfig{View: func() *cluster.View { return v }, Store: m, Pause: noPause})
 }
 
 func noWait(ctx context.Context, _ int) error { return ctx.Err() }
 
-// call serves with r on this goroutine and waits for the answer.
-func call(ctx context.Context, r *Receiver, payload []byte) ([]byte, error) {
+// serveAndWait passes a batch to r, and waits for the response.
+func serveAndWait(ctx context.Context, r *Receiver, payload []byte) ([]byte, error) {
 	type result struct {
 		b   []byte
 		err error
@@ -123,14 +124,14 @@ func call(ctx context.Context, r *Receiver, payload []byte) ([]byte, error) {
 	}
 }
 
-// senderTo returns a sender at ring version 7 whose every member is r.
+// senderTo returns a Sender with ring version 7 that sends all batches to r.
 func senderTo(r *Receiver) *Sender {
 	return NewSender(SenderConfig{
 		Call: func(ctx context.Context, _ string, kind cluster.Kind, payload []byte) ([]byte, error) {
 			if kind != cluster.KindItems {
 				return nil, errors.New("wrong kind")
 			}
-			return call(ctx, r, payload)
+			return serveAndWait(ctx, r, payload)
 		},
 		Version: func() uint64 { return 7 }, Wait: noWait,
 	})

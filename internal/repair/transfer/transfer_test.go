@@ -16,8 +16,8 @@ import (
 )
 
 func TestSendStoresAndAcknowledges(t *testing.T) {
-	m := &memory{}
-	s := senderTo(receiver(m, present))
+	m := &memStore{}
+	s := senderTo(newTestReceiver(m, currentView))
 	items := itemsOf(600, 100)
 	acked, err := s.Send(t.Context(), "b", items)
 	if err != nil || slices.Contains(acked, false) || len(acked) != 600 {
@@ -36,18 +36,18 @@ func TestSendStoresAndAcknowledges(t *testing.T) {
 	}
 }
 
-// TestPartialAnswer: of one batch some items are stored, some refused, some fail.
-func TestPartialAnswer(t *testing.T) {
-	m := &memory{refuse: func(name string) error {
+// Within one batch, some items are stored, some are refused, and some fail.
+func TestPartiallyStoredBatch(t *testing.T) {
+	m := &memStore{refuse: func(name string) error {
 		if strings.HasSuffix(name, "5") {
 			return errors.New("disk on fire")
 		}
 		return nil
 	}}
-	r := receiver(m, present)
+	r := newTestReceiver(m, currentView)
 	items := itemsOf(301, 10)
 	for _, i := range []int{2, 3, 300} {
-		items[i].Partition ^= 1 // not that of the name
+		items[i].Partition ^= 1 // The partition no longer matches the name.
 	}
 	acked, err := senderTo(r).Send(t.Context(), "b", items)
 	var partial *cluster.RefusedError
@@ -64,20 +64,20 @@ func TestPartialAnswer(t *testing.T) {
 	}
 }
 
-func TestOtherRingTakesNothing(t *testing.T) {
+func TestWrongRingVersionIsRejected(t *testing.T) {
 	for name, v := range map[string]*cluster.View{"newer": viewOf(8), "older": viewOf(6), "none": nil} {
-		m := &memory{}
-		acked, err := senderTo(receiver(m, v)).Send(t.Context(), "b", itemsOf(3, 10))
+		m := &memStore{}
+		acked, err := senderTo(newTestReceiver(m, v)).Send(t.Context(), "b", itemsOf(3, 10))
 		if !errors.Is(err, ErrRing) || slices.Contains(acked, true) || m.merges != 0 {
 			t.Errorf("%s: %v, %v, %d merges", name, acked, err, m.merges)
 		}
 	}
 }
 
-// The sender may still have the ring before. What this node owned by that is taken, though it has left since: a late hint
-// may be the only copy of a write.
-func TestRingBeforeIsTaken(t *testing.T) {
-	d := present.Ring.Document()
+// The sender may still have the previous ring. The receiver accepts the keys that it owned in that
+// ring, even if it has left since, because a late hint may be the only copy of a write.
+func TestPreviousRingIsAccepted(t *testing.T) {
+	d := currentView.Ring.Document()
 	d.Version++
 	d.Members[0].Status = ring.StatusLeft
 	d.Members = append(d.Members, ring.Member{UUID: "c", Name: "c", Weight: 1, Status: ring.StatusMember})
@@ -85,26 +85,25 @@ func TestRingBeforeIsTaken(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	v := cluster.View{Ring: r, Before: present.Ring}
-	m := &memory{}
-	s := senderTo(receiver(m, &v))
+	v := cluster.View{Ring: r, Before: currentView.Ring}
+	m := &memStore{}
+	s := senderTo(newTestReceiver(m, &v))
 	if _, err := s.Send(t.Context(), "b", itemsOf(3, 10)); err != nil || m.count() != 3 {
 		t.Errorf("%v, %d items are stored", err, m.count())
 	}
 	if !s.Drained(8) {
-		t.Error("nothing is on its way")
+		t.Error("Drained is false although no batch is in flight")
 	}
 	s.inFlight.Begin(7)
 	if s.Drained(8) || !s.Drained(7) {
-		t.Error("a batch of the ring before is on its way")
+		t.Error("Drained is wrong while a batch of the previous ring is in flight")
 	}
 }
 
-// TestUnconfirmedIsNotAcknowledged: whatever goes wrong with the answer to the second batch,
-// only the first one counts.
+// Whatever goes wrong with the response to the second batch, only the first batch is acknowledged.
 func TestUnconfirmedIsNotAcknowledged(t *testing.T) {
 	gone := errors.New("gone")
-	for name, damage := range map[string]func([]byte) ([]byte, error){
+	for name, corrupt := range map[string]func([]byte) ([]byte, error){
 		"lost":             func([]byte) ([]byte, error) { return nil, gone },
 		"empty":            func([]byte) ([]byte, error) { return nil, nil },
 		"cut short":        func(b []byte) ([]byte, error) { return b[:len(b)-1], nil },
@@ -114,13 +113,13 @@ func TestUnconfirmedIsNotAcknowledged(t *testing.T) {
 		"unknown outcome":  func(b []byte) ([]byte, error) { b[5] = 99; return b, nil },
 		"another protocol": func(b []byte) ([]byte, error) { b[0] = 2; return b, nil },
 	} {
-		m, calls := &memory{}, 0
-		r := receiver(m, present)
+		m, calls := &memStore{}, 0
+		r := newTestReceiver(m, currentView)
 		s := senderTo(r)
 		s.cfg.Call = func(ctx context.Context, _ string, _ cluster.Kind, payload []byte) ([]byte, error) {
-			b, err := call(ctx, r, payload)
+			b, err := serveAndWait(ctx, r, payload)
 			if calls++; calls == 2 {
-				return damage(b)
+				return corrupt(b)
 			}
 			return b, err
 		}
@@ -140,9 +139,9 @@ func TestUnconfirmedIsNotAcknowledged(t *testing.T) {
 }
 
 func TestMalformedRequest(t *testing.T) {
-	r := receiver(&memory{}, present)
-	for range 100 { // a place in the receiver would be lost each time
-		if b, err := call(t.Context(), r, []byte("nonsense")); b != nil || !errors.Is(err, ErrMalformed) {
+	r := newTestReceiver(&memStore{}, currentView)
+	for range 100 { // A leak of capacity per request would exhaust the receiver.
+		if b, err := serveAndWait(t.Context(), r, []byte("nonsense")); b != nil || !errors.Is(err, ErrMalformed) {
 			t.Fatalf("%x, %v", b, err)
 		}
 	}
@@ -151,34 +150,36 @@ func TestMalformedRequest(t *testing.T) {
 	}
 }
 
-func TestSilentMemberTimesOut(t *testing.T) {
+func TestUnresponsiveMemberTimesOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m := &memory{hold: true}
-		s := senderTo(receiver(m, present))
-		began := time.Now()
+		m := &memStore{hold: true}
+		s := senderTo(newTestReceiver(m, currentView))
+		start := time.Now()
 		acked, err := s.Send(t.Context(), "b", itemsOf(2, 10))
 		if !errors.Is(err, context.DeadlineExceeded) || slices.Contains(acked, true) ||
-			time.Since(began) != 10*time.Second {
-			t.Errorf("%v, %v after %v", acked, err, time.Since(began))
+			time.Since(start) != 10*time.Second {
+			t.Errorf("%v, %v after %v", acked, err, time.Since(start))
 		}
-		for _, done := range m.held { // the late answer goes nowhere
+		for _, done := range m.held { // The late response is discarded.
 			done(nil)
 		}
 	})
 }
 
-// TestReceiverIsBounded: what goes beyond the bounds is turned away untouched, and the sender
-// comes again until it is taken.
+// Batches beyond the limits are rejected without being stored, and the sender retries until they
+// are accepted.
 func TestReceiverIsBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		// Three rounds of it are shorter than a sender's patience, which is seven pauses of 100 ms at least.
-		m := &memory{delay: 200 * time.Millisecond}
-		r := NewReceiver(ReceiverConfig{View: func() *cluster.View { return present }, Store: m, Pause: noPause,
+		// Three rounds of this delay are shorter than a sender's retries, which last at least seven
+		// pauses of 100 ms.
+		m := &memStore{delay: 200 * time.Millisecond}
+		r := NewReceiver(ReceiverConfig{View: func() *cluster.View { return currentView }, Store: m, Pause: noPause,
 			MaxBatches: 2, MaxBytes: 4000})
 		var wg sync.WaitGroup
 		for i := range 5 {
 			wg.Go(func() {
-				// Each from a node of its own: a pause for one is none for the others.
+				// Each batch has its own Sender, so that a pause for one does not affect the
+				// others.
 				if _, err := senderTo(r).Send(t.Context(), "b", []cluster.Item{item(i, 1900)}); err != nil {
 					t.Error(err)
 				}
@@ -186,7 +187,7 @@ func TestReceiverIsBounded(t *testing.T) {
 		}
 		synctest.Wait()
 		if n := m.count(); n != 2 {
-			t.Errorf("%d batches at work, the bound is 2", n)
+			t.Errorf("%d batches in flight, but the limit is 2", n)
 		}
 		wg.Wait()
 		if n := m.count(); n != 5 || r.Stats().Busy == 0 {
@@ -198,59 +199,59 @@ func TestReceiverIsBounded(t *testing.T) {
 	})
 }
 
-func TestBusyForEver(t *testing.T) {
+func TestSendFailsIfMemberStaysBusy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m := &memory{}
-		r := receiver(m, present)
+		m := &memStore{}
+		r := newTestReceiver(m, currentView)
 		r.cfg.Pause = func(int) time.Duration { return maxBacklog + time.Second }
 		s := senderTo(r)
-		began := time.Now()
+		start := time.Now()
 		_, err := s.Send(t.Context(), "b", itemsOf(1, 1))
-		if took := time.Since(began); !errors.Is(err, ErrBusy) || m.merges != 0 || took < 7*4*time.Second ||
+		if took := time.Since(start); !errors.Is(err, ErrBusy) || m.merges != 0 || took < 7*4*time.Second ||
 			took > 7*9*time.Second {
 			t.Errorf("%v after %v, %d merges", err, took, m.merges)
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		began = time.Now()
+		start = time.Now()
 		if _, err := s.Send(ctx, "b", itemsOf(1, 1)); !errors.Is(err, context.DeadlineExceeded) ||
-			time.Since(began) != time.Second {
-			t.Errorf("%v after %v: a pause outlives its context", err, time.Since(began))
+			time.Since(start) != time.Second {
+			t.Errorf("%v after %v: a pause outlives its context", err, time.Since(start))
 		}
 	})
 }
 
-// account is a pace: objects per second for all senders together.
-type account struct {
-	mu   sync.Mutex
-	rate float64
-	paid time.Time // until when what was received is paid for
+// fakeThrottle limits the objects per second of all senders together.
+type fakeThrottle struct {
+	mu        sync.Mutex
+	rate      float64
+	busyUntil time.Time // the time at which the received objects are paid off
 }
 
-func (a *account) Pause(n int) time.Duration {
+func (a *fakeThrottle) Pause(n int) time.Duration {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if now := time.Now(); a.paid.Before(now) {
-		a.paid = now
+	if now := time.Now(); a.busyUntil.Before(now) {
+		a.busyUntil = now
 	}
-	a.paid = a.paid.Add(time.Duration(float64(n) / a.rate * float64(time.Second)))
-	return time.Until(a.paid)
+	a.busyUntil = a.busyUntil.Add(time.Duration(float64(n) / a.rate * float64(time.Second)))
+	return time.Until(a.busyUntil)
 }
 
-// TestPauseHoldsForAll: several nodes with several goroutines each send to one member; together
-// they keep the rate that it sets, and none is starved.
+// Several nodes with several goroutines each send to one member. Together they keep to its rate,
+// and no node is starved.
 //
 //test:heavy
-func TestPauseHoldsForAll(t *testing.T) {
+func TestPauseAppliesToAllSenders(t *testing.T) {
 	for _, nodes := range []int{1, 3, 12} {
 		synctest.Test(t, func(t *testing.T) {
-			m := &memory{delay: 5 * time.Millisecond}
-			pace := &account{rate: 2000}
-			r := receiver(m, present)
-			r.cfg.Pause = pace.Pause
+			m := &memStore{delay: 5 * time.Millisecond}
+			limiter := &fakeThrottle{rate: 2000}
+			r := newTestReceiver(m, currentView)
+			r.cfg.Pause = limiter.Pause
 			var wg sync.WaitGroup
 			sent, items := make([]atomic.Int64, nodes), itemsOf(256, 10)
-			const seconds = 100 // turns go by chance: in 20 s one of twelve nodes may get none
+			const seconds = 100 // Turns are random, so in 20 s one of twelve nodes may get none.
 			ctx, cancel := context.WithTimeout(t.Context(), seconds*time.Second)
 			defer cancel()
 			for i := range nodes {
@@ -271,7 +272,8 @@ func TestPauseHoldsForAll(t *testing.T) {
 			for i := range sent {
 				total, least = total+sent[i].Load(), min(least, sent[i].Load())
 			}
-			// Beyond the rate: what was admitted within maxBacklog, and one batch each.
+			// The total may exceed the rate by the objects admitted within maxBacklog, and by one
+			// batch per goroutine.
 			if high := int64(2000*seconds + 2000*3 + nodes*4*256); total > high || total < 2000*seconds*9/10 {
 				t.Errorf("%d nodes: %d objects in %d s at 2000/s", nodes, total, seconds)
 			}
@@ -279,27 +281,27 @@ func TestPauseHoldsForAll(t *testing.T) {
 				t.Errorf("%d nodes: one of them sent only %d of %d", nodes, least, total)
 			}
 			if busy, stored := r.Stats().Busy, r.Stats().Stored/256; busy > 3*stored {
-				t.Errorf("%d nodes: %d batches turned away for %d that were taken", nodes, busy, stored)
+				t.Errorf("%d nodes: %d batches were rejected and %d accepted", nodes, busy, stored)
 			}
 		})
 	}
 }
 
-func TestPaceOfTheSender(t *testing.T) {
+func TestSenderWaitsForThrottle(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := senderTo(receiver(&memory{}, present))
-		var asked []int
+		s := senderTo(newTestReceiver(&memStore{}, currentView))
+		var charged []int
 		s.cfg.Wait = func(ctx context.Context, n int) error {
-			if asked = append(asked, n); len(asked) == 3 {
+			if charged = append(charged, n); len(charged) == 3 {
 				return context.Canceled
 			}
 			return nil
 		}
 		items := append(itemsOf(256, 10), item(256, 1<<20), item(257, 1<<20))
 		acked, err := s.Send(t.Context(), "b", items)
-		if !errors.Is(err, context.Canceled) || !slices.Equal(asked, []int{256, 257, 257}) || !acked[256] ||
+		if !errors.Is(err, context.Canceled) || !slices.Equal(charged, []int{256, 257, 257}) || !acked[256] ||
 			acked[257] {
-			t.Errorf("%v, paid %v", err, asked)
+			t.Errorf("%v, charged %v", err, charged)
 		}
 	})
 }
@@ -330,7 +332,7 @@ func BenchmarkCodec(b *testing.B) {
 func BenchmarkSend(b *testing.B) {
 	b.ReportAllocs()
 	items := itemsOf(256, 900)
-	s := senderTo(receiver(&memory{}, present))
+	s := senderTo(newTestReceiver(&memStore{}, currentView))
 	for b.Loop() {
 		if _, err := s.Send(b.Context(), "b", items); err != nil {
 			b.Fatal(err)

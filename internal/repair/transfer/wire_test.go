@@ -30,13 +30,13 @@ func TestBatchRoundTrip(t *testing.T) {
 	}
 	for _, bad := range [][]byte{append(bytes.Clone(b), 0), encodeBatch(1, nil, 0), append([]byte{2}, b[1:]...)} {
 		if _, _, err := decodeBatch(bad); !errors.Is(err, ErrMalformed) {
-			t.Errorf("a damaged batch: %v", err)
+			t.Errorf("a corrupt batch: %v", err)
 		}
 	}
 }
 
 //test:heavy
-func TestBatchesAreCut(t *testing.T) {
+func TestItemsAreSplitIntoBatches(t *testing.T) {
 	for _, c := range []struct {
 		name        string
 		items, size int
@@ -65,7 +65,7 @@ func TestBatchesAreCut(t *testing.T) {
 	}
 }
 
-func TestCost(t *testing.T) {
+func TestThrottleCost(t *testing.T) {
 	for _, c := range []struct{ items, size, want int }{
 		{256, 256 << 10, 256}, {1, 100, 1}, {1, 16 << 20, 4096}, {3, 256 << 10, 64}, {1, 4097, 2},
 	} {
@@ -75,7 +75,7 @@ func TestCost(t *testing.T) {
 	}
 }
 
-func TestAnswerRoundTrip(t *testing.T) {
+func TestResponseRoundTrip(t *testing.T) {
 	for _, a := range []response{
 		{items: []outcome{itemStored, itemRefused, itemFailed}, version: 9, text: "why"},
 		{status: batchBusy, pause: 1500 * time.Millisecond, items: []outcome{}},
@@ -86,7 +86,7 @@ func TestAnswerRoundTrip(t *testing.T) {
 			t.Errorf("got %+v, %v, want %+v", got, err, a)
 		}
 		if _, err := decodeResponse(a.encode(), len(a.items)+1); a.status == batchAccepted && !errors.Is(err, ErrMalformed) {
-			t.Errorf("an answer for one item less: %v", err)
+			t.Errorf("a response for one item less: %v", err)
 		}
 	}
 	long := response{pause: time.Hour, text: strings.Repeat("y", 9999)}
@@ -98,7 +98,7 @@ func TestAnswerRoundTrip(t *testing.T) {
 	}
 }
 
-// FuzzBatch: decoding never panics, and what decodes is what encodes to the same bytes.
+// FuzzBatch checks that decoding never panics, and that a decoded batch encodes to the same bytes.
 func FuzzBatch(f *testing.F) {
 	f.Add(encodeBatch(7, itemsOf(3, 5), 0))
 	f.Add(encodeBatch(0, itemsOf(1, 0), 0))
@@ -117,8 +117,9 @@ func FuzzBatch(f *testing.F) {
 	})
 }
 
-// FuzzAnswer: the same for answers, and never an outcome for an item that was not sent.
-func FuzzAnswer(f *testing.F) {
+// FuzzResponse is like FuzzBatch for responses. It also checks that there is exactly one outcome
+// per item sent.
+func FuzzResponse(f *testing.F) {
 	f.Add(response{items: []outcome{itemStored, itemRefused}, version: 3, text: "t"}.encode(), uint8(2))
 	f.Add(response{status: batchBusy, pause: time.Second}.encode(), uint8(0))
 	f.Fuzz(func(t *testing.T, b []byte, items uint8) {

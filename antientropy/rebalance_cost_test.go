@@ -12,38 +12,40 @@ import (
 	"cartwheel/ring"
 )
 
-// A new owner gets each object about once, although each present owner has it and compares itself with the new one.
+// A new owner receives each object about once, although every current owner has the object and runs
+// sessions with the new owner.
 //
 //test:heavy
-func TestMoveCostsOneCopy(t *testing.T) {
-	t.Run("calm", func(t *testing.T) { moveOnce(t, 0) })
-	t.Run("while clients write", func(t *testing.T) { moveOnce(t, 5*time.Millisecond) })
+func TestNewOwnerReceivesEachObjectOnce(t *testing.T) {
+	t.Run("without writes", func(t *testing.T) { checkJoinTraffic(t, 0) })
+	t.Run("while clients write", func(t *testing.T) { checkJoinTraffic(t, 5*time.Millisecond) })
 }
 
-// moveOnce adds a node while a key is written every so often.
-func moveOnce(t *testing.T, every time.Duration) {
+// checkJoinTraffic adds a node and checks the bytes sent. If every is positive, a key is written at
+// that interval in the meantime.
+func checkJoinTraffic(t *testing.T, every time.Duration) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 5, 32)
 		doc := c.ring.Document()
 		doc.Members[4].Status = ring.StatusJoining
-		c.take(doc)
+		c.setRing(doc)
 		for _, n := range c.nodes {
-			n.store.slow = time.Second // a page takes a while, so that exchanges meet
+			n.store.mergeDelay = time.Second // Slow merges make the sessions overlap.
 		}
 		value := strings.Repeat("v", 1000)
 		const keys = 4000
 		for i := range keys {
-			c.everywhere(nameOf("bucket", i), value)
+			c.putOnAllOwners(nameOf("bucket", i), value)
 		}
 		c.start()
-		defer c.halt()
-		time.Sleep(time.Minute) // all have compared with all
+		defer c.shutdown()
+		time.Sleep(time.Minute) // All pairs of members have had a session.
 		next, err := doc.Begin(ring.Change{})
 		if err != nil {
 			t.Fatal(err)
 		}
-		c.take(next)
-		moved := 0 // bytes of the objects that somebody is to get
+		c.setRing(next)
+		moved := 0 // the total size of the objects that new owners must receive
 		for i := range keys {
 			name := nameOf("bucket", i)
 			p := c.ring.Partition(name)
@@ -77,27 +79,27 @@ func moveOnce(t *testing.T, every time.Duration) {
 				}
 			})
 		}
-		joins, seen := c.nodes[4].manager(), Copying{}
-		began := time.Now()
+		joiner, seen := c.nodes[4].manager(), Copying{}
+		start := time.Now()
 		for left := 1; left > 0; {
 			time.Sleep(time.Second)
 			left = 0
 			for _, n := range c.nodes {
 				left += n.manager().PartitionsToCopy(next.Version)
 			}
-			if s := joins.Copying(); seen.Keys == 0 {
+			if s := joiner.Copying(); seen.Keys == 0 {
 				seen = s
 			}
-			if time.Since(began) > 10*time.Minute {
-				t.Fatalf("after %v %d partitions are left", time.Since(began), left)
+			if time.Since(start) > 10*time.Minute {
+				t.Fatalf("after %v %d partitions are left", time.Since(start), left)
 			}
 		}
 		t.Logf("status after a moment: %+v", seen)
 		if seen.Partitions == 0 || seen.Keys < keys/10 || seen.Keys > keys || len(seen.From) == 0 {
-			t.Error("the status does not say what is to come")
+			t.Error("Copying does not report the pending data")
 		}
-		if s := joins.Copying(); s.Partitions != 0 || s.Keys != 0 || len(s.From) != 0 {
-			t.Errorf("nothing is to come any more: %+v", s)
+		if s := joiner.Copying(); s.Partitions != 0 || s.Keys != 0 || len(s.From) != 0 {
+			t.Errorf("Copying reports pending data after the copy is complete: %+v", s)
 		}
 		c.mu.Lock()
 		defer c.mu.Unlock()
@@ -106,8 +108,8 @@ func moveOnce(t *testing.T, every time.Duration) {
 			wire += bytes
 		}
 		hashes := c.bytes[cluster.KindRoots] + c.bytes[cluster.KindBranches] + c.bytes[cluster.KindLeaves]
-		cost := float64(wire-hashes) / float64(moved) // hashes cost the same for a partition of any size
-		t.Logf("%d bytes move; in %v %d bytes were sent beside %d of hashes, %.2f times as many", moved, time.Since(began), wire-hashes, hashes, cost)
+		cost := float64(wire-hashes) / float64(moved) // Exclude hashes, whose cost does not depend on the amount of data.
+		t.Logf("%d bytes had to move; in %v, %d bytes were sent in addition to %d of hashes, %.2f times as many", moved, time.Since(start), wire-hashes, hashes, cost)
 		if cost > 1.15 {
 			t.Errorf("each object went over the wire %.2f times", cost)
 		}

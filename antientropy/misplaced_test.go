@@ -5,11 +5,11 @@ import (
 	"testing"
 )
 
-// Records that a node does not own are known by partition: those that come, those that a scan finds,
-// and those that the last life left. They are forgotten when they go.
-func TestStrays(t *testing.T) {
+// Misplaced records are counted by partition, whether they arrive by a commit, are found by a scan,
+// or are in saved trees. The counts drop when the records are removed.
+func TestMisplacedRecords(t *testing.T) {
 	c := newCluster(t, 5, 16, 1, 3)
-	c.build()
+	c.buildTrees()
 	n := c.nodes[0]
 	want := map[uint16]int64{}
 	var theirs, notAtN int
@@ -34,38 +34,38 @@ func TestStrays(t *testing.T) {
 	if theirs == 0 || notAtN == 0 {
 		t.Fatalf("%d keys of others, %d not owned at their n_val: the test shows nothing", theirs, notAtN)
 	}
-	check := func(when string, k *Manager) []Misplaced {
+	check := func(when string, mgr *Manager) []Misplaced {
 		t.Helper()
-		list, all := k.MisplacedRecords()
+		list, all := mgr.MisplacedRecords()
 		if !all {
 			t.Errorf("%s: not all partitions are counted", when)
 		}
 		for _, s := range list {
 			if s.Keys != want[s.Partition] {
-				t.Errorf("%s: partition %d has %d strays, want %d", when, s.Partition, s.Keys, want[s.Partition])
+				t.Errorf("%s: partition %d has %d misplaced records, want %d", when, s.Partition, s.Keys, want[s.Partition])
 			}
 		}
 		if len(list) != len(want) {
-			t.Errorf("%s: strays in %d partitions, want %d", when, len(list), len(want))
+			t.Errorf("%s: misplaced records in %d partitions, want %d", when, len(list), len(want))
 		}
 		return list
 	}
-	first := check("as they came", n.manager())
+	first := check("after the commits", n.manager())
 	n.manager().Rebuild()
 	if _, all := n.manager().MisplacedRecords(); all {
-		t.Error("strays are taken for counted while a scan is due")
+		t.Error("the count of misplaced records is complete although a scan is pending")
 	}
-	n.build()
+	n.buildTrees()
 	if again := check("scanned", n.manager()); !slices.Equal(first, again) {
-		t.Error("the same strays have other sums after a scan")
+		t.Error("the same misplaced records have other sums after a scan")
 	}
 	saved := n.manager().Save()
-	n.renew()
+	n.resetManager()
 	if !n.manager().Load(saved, 7) {
 		t.Fatal("the trees were not loaded")
 	}
 	if loaded := check("loaded", n.manager()); !slices.Equal(first, loaded) {
-		t.Error("the same strays have other sums after a restart")
+		t.Error("the same misplaced records have other sums after a restart")
 	}
 	for _, name := range names {
 		if !c.ring.Owns(n.index, c.ring.Partition(name), bucketN(name)) {
@@ -84,7 +84,7 @@ func TestKeys(t *testing.T) {
 	if keys, known := n.manager().Keys(); known {
 		t.Errorf("%d keys are reported before the trees are built", keys)
 	}
-	n.build()
+	n.buildTrees()
 	n.store.put(nameOf("b", 0), "overwritten")
 	n.store.put(nameOf("n1", 0), "v")
 	if keys, known := n.manager().Keys(); !known || keys != 101 {

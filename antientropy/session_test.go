@@ -14,23 +14,24 @@ import (
 	"cartwheel/internal/cluster"
 )
 
-// scatter writes keys that differ between the owners in every way: missing, older, concurrent.
-func (c *fakeCluster) scatter(rnd *rand.Rand, keys, changes int) {
+// putDivergentKeys writes keys that differ between their owners in every way: missing, older and
+// concurrent.
+func (c *fakeCluster) putDivergentKeys(rnd *rand.Rand, keys, changes int) {
 	buckets := []string{"b"}
-	for _, n := range c.levels {
+	for _, n := range c.nVals {
 		buckets = append(buckets, fmt.Sprint("n", n))
 	}
 	key := func() string { return nameOf(buckets[rnd.IntN(len(buckets))], rnd.IntN(keys)) }
 	for range keys {
-		c.everywhere(key(), "=v")
+		c.putOnAllOwners(key(), "=v")
 	}
 	for i := range changes {
-		c.put(rnd, key(), []string{"=w", "w"}[i%2])
+		c.putOnOneOwner(rnd, key(), []string{"=w", "w"}[i%2])
 	}
 }
 
-// exchangeAll lets every node exchange with every other one and returns the errors.
-func (c *fakeCluster) exchangeAll() error {
+// runAllSessions runs a session from every node to every other node, and returns the errors.
+func (c *fakeCluster) runAllSessions() error {
 	var errs []error
 	for _, n := range c.nodes {
 		for _, m := range c.nodes {
@@ -42,14 +43,14 @@ func (c *fakeCluster) exchangeAll() error {
 	return errors.Join(errs...)
 }
 
-func TestExchangeMakesEqual(t *testing.T) {
+func TestSessionsMakeReplicasEqual(t *testing.T) {
 	for _, c := range []struct {
 		members, partitions, keys, changes int
 		levels                             []int
 	}{
 		{2, 1, 100, 5, []int{3}},
 		{2, 1, 1000, 10, []int{3}}, // far fewer differences than leaves
-		{2, 1, 800, 800, []int{3}}, // more of them than are fetched at once
+		{2, 1, 800, 800, []int{3}}, // more differences than one fetch covers
 		{3, 4, 300, 300, []int{3}},
 		{3, 4, 1000, 50, []int{3}},
 		{4, 8, 500, 200, []int{1, 2, 3}},
@@ -60,22 +61,23 @@ func TestExchangeMakesEqual(t *testing.T) {
 			c.changes), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				cl := newCluster(t, c.members, c.partitions, c.levels...)
-				cl.scatter(rand.New(rand.NewPCG(1, uint64(c.keys))), max(c.keys, 200), c.changes)
-				before := cl.unequal()
-				cl.build()
+				cl.putDivergentKeys(rand.New(rand.NewPCG(1, uint64(c.keys))), max(c.keys, 200), c.changes)
+				before := cl.countDivergent()
+				cl.buildTrees()
 				if c.members == 2 {
-					if err := cl.nodes[0].manager().Exchange(t.Context(), "node-1"); err != nil || cl.unequal() != 0 {
-						t.Fatalf("after one exchange: %v, %d copies differ", err, cl.unequal())
+					if err := cl.nodes[0].manager().Exchange(t.Context(), "node-1"); err != nil || cl.countDivergent() != 0 {
+						t.Fatalf("after one session: %v, %d replicas differ", err, cl.countDivergent())
 					}
 				}
-				// Twice: what the first node gets from the last may have to go on to the second.
+				// Run twice, because an object that the first node gets from the last one may still
+				// have to reach the second.
 				for range 2 {
-					if err := cl.exchangeAll(); err != nil {
+					if err := cl.runAllSessions(); err != nil {
 						t.Fatal(err)
 					}
 				}
-				if after := cl.unequal(); before == 0 || after != 0 {
-					t.Fatalf("%d copies differed before, %d after", before, after)
+				if after := cl.countDivergent(); before == 0 || after != 0 {
+					t.Fatalf("%d replicas differed before, %d after", before, after)
 				}
 				for _, n := range cl.nodes {
 					n.checkTrees()
@@ -88,20 +90,20 @@ func TestExchangeMakesEqual(t *testing.T) {
 	}
 }
 
-// An exchange that finds nothing reads no object.
-func TestNothingToFind(t *testing.T) {
+// A session that finds no difference reads no object.
+func TestEqualReplicasAreNotScanned(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, 16)
 		for i := range 500 {
-			c.everywhere(nameOf("b", i), "v")
+			c.putOnAllOwners(nameOf("b", i), "v")
 		}
-		c.build()
+		c.buildTrees()
 		scans := c.nodes[0].store.scans.Load() + c.nodes[1].store.scans.Load()
-		began := time.Now()
+		start := time.Now()
 		if err := c.nodes[0].manager().Exchange(t.Context(), "node-1"); err != nil {
 			t.Fatal(err)
 		}
-		if took := time.Since(began); took != 0 {
+		if took := time.Since(start); took != 0 {
 			t.Errorf("took %v, want no pause", took)
 		}
 		if c.nodes[0].store.scans.Load()+c.nodes[1].store.scans.Load() != scans ||
@@ -111,15 +113,15 @@ func TestNothingToFind(t *testing.T) {
 	})
 }
 
-// A write that is on its way while the roots are compared is no difference.
+// A write that is in flight while the roots are compared does not count as a difference.
 func TestRootsAreComparedTwice(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 2, 4)
 		for i := range 500 {
-			c.everywhere(nameOf("b", i), "v")
+			c.putOnAllOwners(nameOf("b", i), "v")
 		}
-		c.build()
-		c.late(nameOf("b", 7))
+		c.buildTrees()
+		c.putWithDelay(nameOf("b", 7))
 		if err := c.nodes[0].manager().Exchange(t.Context(), "node-1"); err != nil {
 			t.Fatal(err)
 		}
@@ -129,8 +131,8 @@ func TestRootsAreComparedTwice(t *testing.T) {
 	})
 }
 
-// late writes a key at node 0 and, half a pause later, at node 1.
-func (c *fakeCluster) late(name string) {
+// putWithDelay writes a key on node 0, and half a pause later on node 1.
+func (c *fakeCluster) putWithDelay(name string) {
 	p := c.ring.Partition(name)
 	c.nodes[0].store.put(name, "=late")
 	o, _ := c.nodes[0].store.Get(p, name)
@@ -139,12 +141,12 @@ func (c *fakeCluster) late(name string) {
 	})
 }
 
-// A write on its way is no difference, also beside a real difference in the same branch.
+// A write in flight does not count as a difference, even if its branch also has a real difference.
 func TestLeavesAreComparedTwice(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 2, 1)
 		for i := range 500 {
-			c.everywhere(nameOf("b", i), "v")
+			c.putOnAllOwners(nameOf("b", i), "v")
 		}
 		lasting, moving := nameOf("b", 0), ""
 		for i := 1; moving == ""; i++ {
@@ -154,11 +156,11 @@ func TestLeavesAreComparedTwice(t *testing.T) {
 			}
 		}
 		c.nodes[1].store.put(lasting, "w")
-		c.build()
+		c.buildTrees()
 		var once sync.Once
 		c.fail = func(_, _ string, kind cluster.Kind) error {
 			if kind == cluster.KindLeaves {
-				once.Do(func() { c.late(moving) })
+				once.Do(func() { c.putWithDelay(moving) })
 			}
 			return nil
 		}
@@ -172,18 +174,18 @@ func TestLeavesAreComparedTwice(t *testing.T) {
 	})
 }
 
-// A write that took longer than the pauses, but is there when its partition's turn comes, is no reason
-// to read the partition.
-func TestSlowWriteIsNoReasonToRead(t *testing.T) {
+// A write that takes longer than the pauses, but arrives before the repair starts, does not cause a
+// scan of the partition.
+func TestSlowWriteCausesNoScan(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 2, 1)
 		for i := range 500 {
-			c.everywhere(nameOf("b", i), "v")
+			c.putOnAllOwners(nameOf("b", i), "v")
 		}
 		slow := nameOf("b", 7)
 		c.nodes[0].store.put(slow, "=slow")
 		o, _ := c.nodes[0].store.Get(0, slow)
-		c.build()
+		c.buildTrees()
 		scans := c.nodes[0].store.scans.Load() + c.nodes[1].store.scans.Load()
 		c.fail = func(_, _ string, kind cluster.Kind) error {
 			if kind == cluster.KindLeaves && c.calls[cluster.KindLeaves] == 3 {
@@ -201,37 +203,37 @@ func TestSlowWriteIsNoReasonToRead(t *testing.T) {
 	})
 }
 
-// Writes go on during exchanges; when they stop, the next ones leave nothing.
-func TestExchangeUnderWrites(t *testing.T) {
+// Writes continue during sessions. After they stop, the next sessions leave no difference.
+func TestSessionsDuringWrites(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, 4)
-		c.scatter(rand.New(rand.NewPCG(3, 3)), 500, 100)
-		c.build()
+		c.putDivergentKeys(rand.New(rand.NewPCG(3, 3)), 500, 100)
+		c.buildTrees()
 		ctx, stop := context.WithCancel(t.Context())
 		var writers sync.WaitGroup
 		for w := range 3 {
 			writers.Go(func() {
 				rnd := rand.New(rand.NewPCG(4, uint64(w)))
 				for ctx.Err() == nil {
-					c.put(rnd, nameOf("b", rnd.IntN(600)), "=x")
+					c.putOnOneOwner(rnd, nameOf("b", rnd.IntN(600)), "=x")
 					time.Sleep(time.Duration(rnd.IntN(100)) * time.Millisecond)
 				}
 			})
 		}
 		for range 3 {
-			if err := c.exchangeAll(); err != nil {
-				t.Log("under writes:", err) // a partition may be left for the next time
+			if err := c.runAllSessions(); err != nil {
+				t.Log("under writes:", err) // A partition may be left for the next session.
 			}
 		}
 		stop()
 		writers.Wait()
 		for range 2 {
-			if err := c.exchangeAll(); err != nil {
+			if err := c.runAllSessions(); err != nil {
 				t.Fatal(err)
 			}
 		}
-		if n := c.unequal(); n != 0 {
-			t.Errorf("%d copies differ", n)
+		if n := c.countDivergent(); n != 0 {
+			t.Errorf("%d replicas differ", n)
 		}
 		for _, n := range c.nodes {
 			n.checkTrees()
@@ -242,22 +244,23 @@ func TestExchangeUnderWrites(t *testing.T) {
 	})
 }
 
-var errCut = errors.New("cut")
+var errInjected = errors.New("cut")
 
-// Whatever call fails, nothing is verified that is not equal, and the next exchange does the rest.
+// No matter which call fails, only equal partitions count as verified, and the next session repairs
+// the rest.
 func TestFailuresAtEveryStep(t *testing.T) {
 	failures := 0
 	for step := 1; ; step++ {
 		reached := false
 		synctest.Test(t, func(t *testing.T) {
 			c := newCluster(t, 2, 4)
-			c.scatter(rand.New(rand.NewPCG(5, 5)), 400, 60)
-			c.build()
+			c.putDivergentKeys(rand.New(rand.NewPCG(5, 5)), 400, 60)
+			c.buildTrees()
 			calls := 0
 			c.fail = func(from, to string, kind cluster.Kind) error {
 				if calls++; calls == step && kind != cluster.KindEnd {
 					reached = true
-					return errCut
+					return errInjected
 				}
 				return nil
 			}
@@ -273,8 +276,8 @@ func TestFailuresAtEveryStep(t *testing.T) {
 			if err := c.nodes[0].manager().Exchange(t.Context(), "node-1"); err != nil {
 				t.Errorf("after a failure at step %d: %v", step, err)
 			}
-			if n := c.unequal(); n != 0 {
-				t.Errorf("after a failure at step %d: %d copies differ", step, n)
+			if n := c.countDivergent(); n != 0 {
+				t.Errorf("after a failure at step %d: %d replicas differ", step, n)
 			}
 		})
 		if !reached {
@@ -286,8 +289,8 @@ func TestFailuresAtEveryStep(t *testing.T) {
 	}
 }
 
-// checkVerified finds partitions that node 0 counts as verified with another owner although one of
-// the two lacks something.
+// checkVerified fails the test if node 0 counts a partition as verified with another owner although
+// their replicas differ.
 func checkVerified(t *testing.T, c *fakeCluster) {
 	t.Helper()
 	for _, v := range c.nodes[0].manager().Status().Verified {
@@ -295,7 +298,7 @@ func checkVerified(t *testing.T, c *fakeCluster) {
 		if v.At.IsZero() {
 			continue
 		}
-		for _, name := range append(c.nodes[0].store.names(v.Partition), c.nodes[i].store.names(v.Partition)...) {
+		for _, name := range append(c.nodes[0].store.sortedNames(v.Partition), c.nodes[i].store.sortedNames(v.Partition)...) {
 			if !c.ring.Owns(0, v.Partition, c.n(name)) || !c.ring.Owns(i, v.Partition, c.n(name)) {
 				continue
 			}
@@ -309,16 +312,16 @@ func checkVerified(t *testing.T, c *fakeCluster) {
 	}
 }
 
-// An object that could not be stored on either side leaves its partition unverified.
+// An object that either node fails to store leaves its partition unverified.
 func TestFailedRepairs(t *testing.T) {
 	for _, side := range []string{"merge", "send"} {
 		synctest.Test(t, func(t *testing.T) {
 			c := newCluster(t, 2, 4)
-			c.scatter(rand.New(rand.NewPCG(6, 6)), 400, 60)
-			c.build()
-			half := func(name string) error { return []error{nil, errCut}[hashName(name)%2] }
+			c.putDivergentKeys(rand.New(rand.NewPCG(6, 6)), 400, 60)
+			c.buildTrees()
+			half := func(name string) error { return []error{nil, errInjected}[hashName(name)%2] }
 			if side == "merge" {
-				c.nodes[0].store.fail = half
+				c.nodes[0].store.failMerge = half
 			} else {
 				c.send = func(_, _ string, it cluster.Item) error { return half(it.Name) }
 			}
@@ -326,28 +329,29 @@ func TestFailedRepairs(t *testing.T) {
 				t.Errorf("%s: no error", side)
 			}
 			checkVerified(t, c)
-			c.nodes[0].store.fail, c.send = nil, nil
-			if err := c.nodes[0].manager().Exchange(t.Context(), "node-1"); err != nil || c.unequal() != 0 {
-				t.Errorf("%s: the next exchange: %v, %d copies differ", side, err, c.unequal())
+			c.nodes[0].store.failMerge, c.send = nil, nil
+			if err := c.nodes[0].manager().Exchange(t.Context(), "node-1"); err != nil || c.countDivergent() != 0 {
+				t.Errorf("%s: the next session: %v, %d replicas differ", side, err, c.countDivergent())
 			}
 		})
 	}
 }
 
-// A sender may report some objects as not stored without an error. Each object counts by itself.
+// A sender may leave objects unacknowledged without returning an error. The partition must then
+// stay unverified.
 func TestPartialAcks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 2, 1)
 		for i := range 10 {
 			c.nodes[0].store.put(nameOf("b", i), "v")
 		}
-		c.build()
-		k := c.nodes[0].manager()
-		k.cfg.Sender = senderFunc(func(_ context.Context, _ string, items []cluster.Item) ([]bool, error) {
-			return make([]bool, len(items)), nil // nothing is durable, and nobody says why
+		c.buildTrees()
+		mgr := c.nodes[0].manager()
+		mgr.cfg.Sender = senderFunc(func(_ context.Context, _ string, items []cluster.Item) ([]bool, error) {
+			return make([]bool, len(items)), nil // no acknowledgements, and no error
 		})
-		if err := k.Exchange(t.Context(), "node-1"); err == nil || k.Status().Never != 1 {
-			t.Errorf("err %v, status %+v: want the partition unverified", err, k.Status())
+		if err := mgr.Exchange(t.Context(), "node-1"); err == nil || mgr.Status().Never != 1 {
+			t.Errorf("err %v, status %+v: want the partition unverified", err, mgr.Status())
 		}
 	})
 }
@@ -358,8 +362,9 @@ func (f senderFunc) Send(ctx context.Context, member string, items []cluster.Ite
 	return f(ctx, member, items)
 }
 
-// Pages: many keys with large values on one side, few on the other, in both directions.
-func TestBulk(t *testing.T) {
+// One node has many pages of large values and the other has almost none. The test covers both
+// directions.
+func TestFullSync(t *testing.T) {
 	for _, pull := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {
 			c := newCluster(t, 2, 2)
@@ -373,12 +378,12 @@ func TestBulk(t *testing.T) {
 			}
 			c.nodes[full].store.put(nameOf("big", 1), string(make([]byte, 3*maxPageBytes)))
 			c.nodes[empty].store.put(nameOf("b", 3), "=other")
-			c.build()
+			c.buildTrees()
 			if err := c.nodes[0].manager().Exchange(t.Context(), "node-1"); err != nil {
 				t.Fatal(err)
 			}
-			if n := c.unequal(); n != 0 {
-				t.Errorf("%d copies differ", n)
+			if n := c.countDivergent(); n != 0 {
+				t.Errorf("%d replicas differ", n)
 			}
 			if pull && c.calls[cluster.KindFetch] != 0 || c.calls[cluster.KindBranches] != 0 ||
 				c.calls[cluster.KindKeys] < 2 {
@@ -389,35 +394,35 @@ func TestBulk(t *testing.T) {
 	}
 }
 
-// A partition that is being repaired with one member is left out with others, on both sides. Of
-// two that repair it with each other, the one with the lower uuid goes on.
-func TestOneRepairOfAPartition(t *testing.T) {
+// A partition that is being repaired with one member is skipped in sessions with others, on both
+// sides. If two nodes repair it with each other, the one with the lower UUID continues.
+func TestPartitionIsRepairedWithOneMemberAtATime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, 4)
-		c.scatter(rand.New(rand.NewPCG(1, 1)), 300, 100)
-		c.build()
+		c.putDivergentKeys(rand.New(rand.NewPCG(1, 1)), 300, 100)
+		c.buildTrees()
 		for _, s := range []struct {
 			server, claim, from int
 			want                outcome
 		}{
 			{0, 1, 2, outcomeClaimed}, {2, 1, 0, outcomeClaimed}, {0, 1, 1, outcomeClaimed}, {1, 0, 0, outcomeOK},
 		} {
-			k := c.nodes[s.server].manager()
-			k.localPartition(2).claimRepair(c.nodes[s.claim].uuid)
+			mgr := c.nodes[s.server].manager()
+			mgr.localPartition(2).claimRepair(c.nodes[s.claim].uuid)
 			for _, p := range []uint16{1, 2} {
 				all := allLeaves()
-				answer, err := k.Serve(c.nodes[s.from].uuid, cluster.KindKeys,
+				response, err := mgr.Serve(c.nodes[s.from].uuid, cluster.KindKeys,
 					encodeKeys(1, keysRequest{id: treeID{p, 3}, leaves: all}))
 				want := outcomeOK
 				if p == 2 {
 					want = s.want
 				}
-				if err != nil || outcome(answer[0]) != want {
-					t.Errorf("%+v, partition %d: %v, %v", s, p, answer[0], err)
+				if err != nil || outcome(response[0]) != want {
+					t.Errorf("%+v, partition %d: %v, %v", s, p, response[0], err)
 				}
 			}
-			k.localPartition(2).releaseRepair()
-			clear(k.mu.inbound)
+			mgr.localPartition(2).releaseRepair()
+			clear(mgr.mu.inbound)
 		}
 		for _, side := range []int{0, 1} {
 			p := c.nodes[side].manager().localPartition(2)
@@ -437,57 +442,58 @@ func TestOneRepairOfAPartition(t *testing.T) {
 	})
 }
 
-// A node that lost everything is filled from all sides at once.
-func TestFilledFromAllSides(t *testing.T) {
+// A node that has lost all data is refilled by concurrent sessions, without receiving each object
+// from all of them.
+func TestConcurrentSessionsRefillEmptyNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, 64)
 		for i := range 2000 {
-			c.everywhere(nameOf("b", i), "v")
+			c.putOnAllOwners(nameOf("b", i), "v")
 		}
 		wiped := c.nodes[2]
-		wiped.wipe()
-		wiped.store.slow = 20 * time.Millisecond
-		c.build()
+		wiped.wipeStore()
+		wiped.store.mergeDelay = 20 * time.Millisecond
+		c.buildTrees()
 		var wg sync.WaitGroup
 		for _, way := range [][2]int{{2, 0}, {2, 1}, {0, 2}, {1, 2}} {
 			wg.Go(func() {
 				if err := c.nodes[way[0]].manager().Exchange(t.Context(), c.nodes[way[1]].uuid); err != nil {
-					t.Log(err) // another one has the partition
+					t.Log(err) // Another session has claimed a partition.
 				}
 			})
 		}
 		wg.Wait()
 		pulled := wiped.manager().Stats().RepairedHere
 		pushed := c.nodes[0].manager().Stats().RepairedThere + c.nodes[1].manager().Stats().RepairedThere
-		// Four times 2000 without any order among the four.
-		if pulled+pushed > 5000 || len(wiped.store.content()) < 1000 {
+		// Without claims, each of the four sessions would transfer 2000 objects.
+		if pulled+pushed > 5000 || len(wiped.store.digests()) < 1000 {
 			t.Errorf("%d objects were pulled and %d pushed, %d of 2000 are there", pulled, pushed,
-				len(wiped.store.content()))
+				len(wiped.store.digests()))
 		}
-		wiped.store.slow = 0
-		for range 2 { // the first may meet keys that came since it compared
-			if err := c.exchangeAll(); err != nil {
+		wiped.store.mergeDelay = 0
+		for range 2 { // The first round may find keys that arrived after its comparison.
+			if err := c.runAllSessions(); err != nil {
 				t.Log(err)
 			}
 		}
-		if err := c.exchangeAll(); err != nil || c.unequal() != 0 {
-			t.Errorf("in the end: %v, %d copies differ", err, c.unequal())
+		if err := c.runAllSessions(); err != nil || c.countDivergent() != 0 {
+			t.Errorf("in the end: %v, %d replicas differ", err, c.countDivergent())
 		}
 	})
 }
 
-// Refusals: what must not be compared is not.
+// Serve refuses requests whose trees cannot safely be compared.
 func TestServeRefuses(t *testing.T) {
 	c := newCluster(t, 5, 16, 1, 3)
-	c.build()
+	c.buildTrees()
 	n := c.nodes[0]
 	p := n.manager().currentPlacement()
 	var foreign uint16
 	for slices.Contains(p.owned, foreign) {
 		foreign++
 	}
-	roots := func(version uint64, levels []int, q treeID) []byte {
-		return encodeRoots(version, rootsRequest{nVals: levels, ids: []treeID{q}, hashes: []uint64{0}})
+	roots := func(version uint64, nVals []int, q treeID) []byte {
+		return encodeRoots(version, rootsRequest{nVals: nVals, ids: []treeID{q}, hashes: []uint64{0}})
 	}
 	good := p.shared["node-1"][0]
 	for _, r := range []struct {
@@ -495,23 +501,23 @@ func TestServeRefuses(t *testing.T) {
 		payload    []byte
 		want       outcome
 	}{
-		{"as it should be", "node-1", roots(1, []int{1, 3}, good), outcomeOK},
+		{"valid", "node-1", roots(1, []int{1, 3}, good), outcomeOK},
 		{"another ring version", "node-1", roots(2, []int{1, 3}, good), outcomeRefused},
-		{"other levels", "node-1", roots(1, []int{3}, good), outcomeRefused},
-		{"a stranger", "node-9", roots(1, []int{1, 3}, good), outcomeRefused},
+		{"other n_vals", "node-1", roots(1, []int{3}, good), outcomeRefused},
+		{"not a member", "node-9", roots(1, []int{1, 3}, good), outcomeRefused},
 		{"itself", "node-0", roots(1, []int{1, 3}, good), outcomeRefused},
-		{"a partition of others", "node-1", roots(1, []int{1, 3}, treeID{foreign, 3}), outcomeRefused},
+		{"a partition that the node does not own", "node-1", roots(1, []int{1, 3}, treeID{foreign, 3}), outcomeRefused},
 		{"no such partition", "node-1", roots(1, []int{1, 3}, treeID{999, 3}), outcomeRefused},
-		{"no such level", "node-1", roots(1, []int{1, 3}, treeID{good.partition, 2}), outcomeRefused},
+		{"no such n_val", "node-1", roots(1, []int{1, 3}, treeID{good.partition, 2}), outcomeRefused},
 	} {
 		n.manager().mu.inbound = make(map[string]*inboundSession)
-		answer, err := n.manager().Serve(r.from, cluster.KindRoots, r.payload)
-		if err != nil || outcome(answer[0]) != r.want {
-			t.Errorf("%s: answer %q, err %v, want outcome %d", r.what, answer, err, r.want)
+		response, err := n.manager().Serve(r.from, cluster.KindRoots, r.payload)
+		if err != nil || outcome(response[0]) != r.want {
+			t.Errorf("%s: response %q, err %v, want outcome %d", r.what, response, err, r.want)
 		}
 	}
 	if _, err := n.manager().Serve("node-1", 99, []byte{1}); err == nil {
-		t.Error("an unknown kind is answered")
+		t.Error("an unknown kind is served")
 	}
 	if _, err := n.manager().Serve("node-1", cluster.KindRoots, []byte{1}); !errors.Is(err, errMalformed) {
 		t.Errorf("a malformed message: %v", err)
@@ -522,41 +528,41 @@ func TestServeRefuses(t *testing.T) {
 	}
 }
 
-func TestServesFewAtOnce(t *testing.T) {
+func TestInboundSessionsAreLimited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 4, 8, 5)
-		c.build()
+		c.buildTrees()
 		begin := func(i int) outcome {
-			answer, err := c.nodes[0].manager().Serve(c.nodes[i].uuid, cluster.KindRoots,
+			response, err := c.nodes[0].manager().Serve(c.nodes[i].uuid, cluster.KindRoots,
 				encodeRoots(1, rootsRequest{nVals: []int{5}}))
 			if err != nil {
 				t.Fatal(err)
 			}
-			return outcome(answer[0])
+			return outcome(response[0])
 		}
 		if a, b, d := begin(1), begin(2), begin(3); a != outcomeOK || b != outcomeOK || d != outcomeBusy {
-			t.Errorf("three exchanges: %d %d %d, want the third busy", a, b, d)
+			t.Errorf("three sessions: %d %d %d, want the third busy", a, b, d)
 		}
 		if _, err := c.nodes[0].manager().Serve("node-1", cluster.KindEnd, newRequest(1)); err != nil {
 			t.Fatal(err)
 		}
 		if begin(3) != outcomeOK {
-			t.Error("busy although one has ended")
+			t.Error("busy although a session has ended")
 		}
 		time.Sleep(sessionIdleTimeout + time.Second)
 		if begin(1) != outcomeOK {
-			t.Error("busy although the others are silent")
+			t.Error("busy although the other sessions are idle")
 		}
 	})
 }
 
-// A partition without trees is left out, the others are not; once built it is verified.
+// A session skips only the partition that has no trees, and verifies it once the trees are built.
 func TestRebuildingPartitionIsSkipped(t *testing.T) {
 	for side := range 2 {
 		synctest.Test(t, func(t *testing.T) {
 			c := newCluster(t, 2, 4)
-			c.scatter(rand.New(rand.NewPCG(8, 8)), 300, 100)
-			c.build()
+			c.putDivergentKeys(rand.New(rand.NewPCG(8, 8)), 300, 100)
+			c.buildTrees()
 			c.nodes[side].manager().localPartition(2).invalidateTrees()
 			if err := c.nodes[0].manager().Exchange(t.Context(), "node-1"); err == nil {
 				t.Error("no error although a partition has no trees")
@@ -566,34 +572,34 @@ func TestRebuildingPartitionIsSkipped(t *testing.T) {
 					t.Errorf("side %d: %+v", side, v)
 				}
 			}
-			c.build()
-			if err := c.nodes[0].manager().Exchange(t.Context(), "node-1"); err != nil || c.unequal() != 0 {
-				t.Errorf("once built: %v, %d copies differ", err, c.unequal())
+			c.buildTrees()
+			if err := c.nodes[0].manager().Exchange(t.Context(), "node-1"); err != nil || c.countDivergent() != 0 {
+				t.Errorf("once built: %v, %d replicas differ", err, c.countDivergent())
 			}
 		})
 	}
 }
 
-// A tree that is wrong is found by an exchange, twice, and mended on the side where it is.
-func TestDriftIsMended(t *testing.T) {
+// Two consecutive sessions detect a wrong tree, which is then rebuilt on the node that has it.
+func TestWrongTreeIsRebuilt(t *testing.T) {
 	for side := range 2 {
 		synctest.Test(t, func(t *testing.T) {
 			c := newCluster(t, 2, 4)
 			for i := range 500 {
-				c.everywhere(nameOf("b", i), "v")
+				c.putOnAllOwners(nameOf("b", i), "v")
 			}
-			c.build()
+			c.buildTrees()
 			p := c.nodes[side].manager().localPartition(1)
 			p.trees[0].blocks[3].xor[5] ^= 1
 			p.trees[0].root.xor ^= 1
-			k := c.nodes[0].manager()
+			mgr := c.nodes[0].manager()
 			for i := range 2 {
-				if err := k.Exchange(t.Context(), "node-1"); err == nil {
-					t.Errorf("exchange %d finds no fault", i)
+				if err := mgr.Exchange(t.Context(), "node-1"); err == nil {
+					t.Errorf("session %d finds no fault", i)
 				}
 			}
-			c.build()
-			if err := k.Exchange(t.Context(), "node-1"); err != nil {
+			c.buildTrees()
+			if err := mgr.Exchange(t.Context(), "node-1"); err != nil {
 				t.Errorf("after the scan: %v", err)
 			}
 			c.nodes[side].checkTrees()
@@ -604,24 +610,24 @@ func TestDriftIsMended(t *testing.T) {
 	}
 }
 
-// An update that cannot be is noticed at once.
-func TestImpossibleUpdate(t *testing.T) {
+// An update that makes a tree inconsistent is detected immediately.
+func TestInconsistentUpdateInvalidatesTrees(t *testing.T) {
 	c := newCluster(t, 1, 1)
 	n := c.nodes[0]
 	n.store.put(nameOf("b", 1), "v")
-	c.build()
+	c.buildTrees()
 	n.manager().Update(0, nameOf("b", 2), 77, 0, false)
 	if s := n.manager().Status(); s.Rebuilding != 1 || n.manager().Stats().Drift != 1 {
 		t.Errorf("status %+v", s)
 	}
-	// While there are no trees, the end of the scan shows it.
-	n.store.during = func() {
-		n.store.during = nil
+	// While there are no trees, the end of the scan detects the inconsistency.
+	n.store.midScan = func() {
+		n.store.midScan = nil
 		n.manager().Update(0, nameOf("b", 2), 77, 0, false)
 	}
 	if err := n.manager().scanPartition(t.Context(), 0); err == nil {
-		t.Error("impossible trees are believed")
+		t.Error("inconsistent trees were installed")
 	}
-	c.build()
+	c.buildTrees()
 	n.checkTrees()
 }
