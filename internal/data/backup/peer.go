@@ -52,7 +52,10 @@ func (q *peerRequest) encode() []byte {
 
 func decodePeerRequest(b []byte) (peerRequest, error) {
 	r := wire.Read(b, errMalformed)
-	q := peerRequest{ringVersion: r.Uint(math.MaxUint64), placement: r.Uint64(), partition: uint16(r.Uint(math.MaxUint16)), bucket: r.Text(), after: r.Text()}
+	q := peerRequest{
+		ringVersion: r.Uint(math.MaxUint64), placement: r.Uint64(),
+		partition: uint16(r.Uint(math.MaxUint16)), bucket: r.Text(), after: r.Text(),
+	}
 	for range r.Uint(archive.MaxEntries) {
 		q.versions = append(q.versions, objectVersion{r.Text(), r.Uint64()})
 	}

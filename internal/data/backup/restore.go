@@ -153,7 +153,10 @@ func (r *pageRestore) restoreStep(ctx context.Context, entries []archive.Entry, 
 	if i := slices.IndexFunc(entries, func(e archive.Entry) bool { return v.Ring.Partition(e.Name) != p || v.N(e.Name) != n }); i > 0 {
 		entries = entries[:i]
 	}
-	policy := restorePolicy{revive: r.Revive, foreign: r.report.Foreign, backupEpoch: backupEpoch, now: time.Now(), stamp: r.clock.Now(0), randomID: rand.Uint64}
+	policy := restorePolicy{
+		revive: r.Revive, foreign: r.report.Foreign, backupEpoch: backupEpoch,
+		now: time.Now(), stamp: r.clock.Now(0), randomID: rand.Uint64,
+	}
 	sv := r.surveyPartition(ctx, v, p)
 	// Undelivered hints can be ignored, because they merge with the restored objects later. Only a
 	// revived value could wrongly supersede them.
@@ -197,7 +200,9 @@ func (r *pageRestore) restoreStep(ctx context.Context, entries []archive.Entry, 
 // fetchReplicas fetches the entries' current objects from all readable owners. replicas is indexed
 // by member, and is nil for members that were not read. Responses are limited in size, so only the
 // first count entries have been fetched from every owner.
-func (r *pageRestore) fetchReplicas(ctx context.Context, sv *survey, n int, entries []archive.Entry) (replicas [][]vclock.Object, count int, err error) {
+func (r *pageRestore) fetchReplicas(
+	ctx context.Context, sv *survey, n int, entries []archive.Entry,
+) (replicas [][]vclock.Object, count int, err error) {
 	q := peerRequest{partition: sv.partition}
 	for _, e := range entries {
 		q.versions = append(q.versions, objectVersion{e.Name, e.Object.Digest()})

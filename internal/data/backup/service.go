@@ -105,7 +105,12 @@ type Service struct {
 
 // New returns a Service.
 func New(cfg Config) *Service {
-	return &Service{cfg: cfg, pageSem: make(semaphore, maxConcurrentPages), restoreSem: make(semaphore, maxConcurrentPages), largeBlockSem: make(semaphore, 1)}
+	return &Service{
+		cfg:           cfg,
+		pageSem:       make(semaphore, maxConcurrentPages),
+		restoreSem:    make(semaphore, maxConcurrentPages),
+		largeBlockSem: make(semaphore, 1),
+	}
 }
 
 // BlockLimit returns the size of the largest uncompressed block that a node with the given memory

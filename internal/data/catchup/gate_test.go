@@ -60,7 +60,7 @@ func TestGateFetchesFromAllAfterAPause(t *testing.T) {
 		fetches := 0
 		g := startGate(t, func(_ context.Context, members map[string]string) {
 			if fetches++; members != nil {
-				t.Errorf("only %v are asked", members)
+				t.Errorf("fetched only from %v", members)
 			}
 		})
 		g.mu.Lock()
@@ -83,7 +83,7 @@ func TestGateIsOpenUnlessItRuns(t *testing.T) {
 		g.Run(ctx, func(_ context.Context, members map[string]string) { fetched = fetched || members["early"] != "" })
 		g.Hold("late", "10.0.0.2:7000")
 		if after := waitTime(g); before != 0 || after != 0 || !fetched {
-			t.Errorf("requests wait for %v before Run and for %v after it; the early member was asked: %v", before, after, fetched)
+			t.Errorf("requests wait for %v before Run and for %v after it; fetched from the early member: %v", before, after, fetched)
 		}
 	})
 }

@@ -250,9 +250,9 @@ func TestListingContinuesDuringMembershipChange(t *testing.T) {
 			whole++
 		}
 	}
-	t.Attr("listings", fmt.Sprintf("%d went on under another ring, %d did not", through, whole))
+	t.Attr("listings", fmt.Sprintf("%d continued under another ring, %d did not", through, whole))
 	if through < 50 {
-		t.Errorf("%d listings went on under another ring: the changes are not those meant", through)
+		t.Errorf("only %d listings continued under another ring", through)
 	}
 }
 
@@ -274,7 +274,7 @@ func TestOnlyReadOwnersServePages(t *testing.T) {
 					reads := known && slices.Contains(r.Preference(p)[:3], i)
 					near := asked == has || asked == has-1
 					if err != nil || (a.status == statusOK) != near || near && (len(a.refused) == 0) != reads {
-						t.Fatalf("%s has version %d, is asked by %d for partition %d: %+v, %v", uuid, has+1, asked+1, p, a, err)
+						t.Fatalf("%s has version %d, got a request with version %d for partition %d: %+v, %v", uuid, has+1, asked+1, p, a, err)
 					}
 				}
 			}

@@ -14,15 +14,15 @@ func TestListingFailsOverToAnotherOwner(t *testing.T) {
 	t.Parallel()
 	lose := map[string]func(c *fakeCluster, q request) error{
 		"lost": func(*fakeCluster, request) error { return errors.New("connection reset") },
-		"in doubt of the first": func(c *fakeCluster, q request) error {
+		"first partition recovering": func(c *fakeCluster, q request) error {
 			c.members[1].recovering[q.partitions[0]] = true
 			return nil
 		},
-		"in doubt of the last": func(c *fakeCluster, q request) error {
+		"last partition recovering": func(c *fakeCluster, q request) error {
 			c.members[1].recovering[q.partitions[len(q.partitions)-1]] = true
 			return nil
 		},
-		"in doubt of both": func(c *fakeCluster, q request) error {
+		"both partitions recovering": func(c *fakeCluster, q request) error {
 			c.members[1].recovering[q.partitions[0]] = true
 			c.members[1].recovering[q.partitions[len(q.partitions)-1]] = true
 			return nil
@@ -84,7 +84,7 @@ func TestFirstPageWaitsForQueuedWrites(t *testing.T) {
 			if m != 1 && lost != "" && req.from == lost {
 				moved++
 				if !req.firstPage {
-					t.Errorf("%+v: member %d goes on at %q without its last writes", q, m, lost)
+					t.Errorf("%+v: member %d continues at %q without waiting for queued writes", q, m, lost)
 				}
 			}
 			if !req.firstPage {

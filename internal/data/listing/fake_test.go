@@ -61,7 +61,7 @@ func (w *fakeWalker) Seek(partition uint16, name string) bool {
 	w.s.mu.Unlock()
 	w.part = partition
 	if w.s.broken[partition] {
-		w.err = errors.New("the walk ends at a damaged block")
+		w.err = errors.New("the walk stopped at a corrupt block")
 		return false
 	}
 	w.at, _ = slices.BinarySearchFunc(w.s.parts[partition], name,
@@ -91,7 +91,7 @@ func (w *fakeWalker) Live() (bool, error) {
 	w.s.read++
 	w.s.mu.Unlock()
 	if w.record().corrupt {
-		return false, errors.New("damaged")
+		return false, errors.New("bad checksum")
 	}
 	return w.record().live, nil
 }
@@ -99,7 +99,7 @@ func (w *fakeWalker) Live() (bool, error) {
 func (w *fakeWalker) Versions() ([]byte, error) {
 	r := w.record()
 	if r.corrupt {
-		return nil, errors.New("damaged")
+		return nil, errors.New("bad checksum")
 	}
 	if r.live {
 		return []byte{r.version, 1}, nil

@@ -69,7 +69,7 @@ func TestListUnderFaults(t *testing.T) {
 			}
 			for _, p := range incompleteErr.Partitions {
 				if c.hasHealthyOwner(p) {
-					t.Errorf("seed %d: %+v: partition %d has an owner that is well: %v", seed, q, p, err)
+					t.Errorf("seed %d: %+v: partition %d has a healthy owner: %v", seed, q, p, err)
 				}
 			}
 			if len(incompleteErr.Why) == 0 {
@@ -93,7 +93,7 @@ func TestListUnderFaults(t *testing.T) {
 	t.Attr("listings", fmt.Sprintf("%d complete, %d of them with another owner, %d incomplete", complete, moved,
 		incomplete))
 	if complete < 50 || incomplete < 20 || moved < 30 {
-		t.Errorf("%d complete, %d with another owner, %d incomplete: the faults are not those meant", complete,
+		t.Errorf("%d complete, %d with another owner, %d incomplete: the faults do not cover all cases", complete,
 			moved, incomplete)
 	}
 }

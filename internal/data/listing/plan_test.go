@@ -40,7 +40,7 @@ func TestAssignOwners(t *testing.T) {
 			for _, p := range g.partitions {
 				who[p] = append(who[p], g.member)
 				if g.merge != c.readSets[p][0].merge {
-					t.Errorf("partition %d is asked for as if joint=%v", p, g.merge)
+					t.Errorf("partition %d is assigned with merge=%v", p, g.merge)
 				}
 			}
 		}
@@ -52,15 +52,15 @@ func TestAssignOwners(t *testing.T) {
 			slices.Sort(able)
 			switch {
 			case slices.Contains(missing, p) != (len(able) < at.required):
-				t.Errorf("partition %d: %v can be asked, %d needed, missing: %v", p, able, at.required, missing)
+				t.Errorf("partition %d: %v are usable, %d required, missing: %v", p, able, at.required, missing)
 			case len(able) < at.required:
 			case at.merge && !slices.Equal(asked, able), !at.merge &&
 				(len(asked) != 1 || !slices.Contains(able, asked[0])):
-				t.Errorf("partition %d, joint=%v: %v are asked, able are %v", p, at.merge, asked, able)
+				t.Errorf("partition %d, merge=%v: %v are assigned, %v are usable", p, at.merge, asked, able)
 			}
 		}
 		if again, _ := c.assignOwners(v, all); len(again) > 0 && len(missing) == 0 {
-			t.Errorf("asked once more: %v", again)
+			t.Errorf("assigned again: %v", again)
 		}
 	}
 	c := &coveragePlan{assigned: map[uint16][]int{}, readSets: make([][]readSet, 64)}

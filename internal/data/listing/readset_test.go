@@ -143,10 +143,10 @@ func TestListingMatchesQuorumWrites(t *testing.T) {
 			return
 		}
 	}
-	t.Attr("listings", fmt.Sprintf("%d complete, %d of them merged from several copies, %d incomplete", complete,
+	t.Attr("listings", fmt.Sprintf("%d complete, %d of them merged from several replicas, %d incomplete", complete,
 		merged, incomplete))
 	if complete < 100 || merged < 50 || incomplete < 20 {
-		t.Errorf("%d complete, %d merged, %d incomplete: the faults are not those meant", complete, merged, incomplete)
+		t.Errorf("%d complete, %d merged, %d incomplete: the faults do not cover all cases", complete, merged, incomplete)
 	}
 }
 
@@ -162,7 +162,7 @@ func TestEqualReplicasAreReadOnce(t *testing.T) {
 		c.useStates = true
 		checkListing(t, c, c.newCoordinator(), q)
 		if n := c.requestCount() - pages; n >= 2*pages { // On a busy machine, some pages reach their deadline early.
-			t.Errorf("%s: %d pages, %d without asking for sums", name, n, pages)
+			t.Errorf("%s: %d pages, %d without replica states", name, n, pages)
 		}
 	}
 }

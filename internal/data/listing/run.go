@@ -94,7 +94,8 @@ func (c *Coordinator) runWithView(
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	r := &run{
-		progress: prog, coordinator: c, ctx: ctx, query: q, mode: m, ringVersion: v.Ring.Version(), partitionCount: v.Ring.Partitions(), nVals: []int{q.N},
+		progress: prog, coordinator: c, ctx: ctx, query: q, mode: m,
+		ringVersion: v.Ring.Version(), partitionCount: v.Ring.Partitions(), nVals: []int{q.N},
 		nameRange: newNameRange(m, q.Type, q.Bucket, q.Prefix, q.Start), events: make(chan event),
 	}
 	if m == bucketNames && len(v.Levels) > 0 {

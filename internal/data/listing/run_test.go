@@ -27,7 +27,7 @@ func newFilledCluster(t testing.TB, n int) *fakeCluster {
 
 // queries has one query for each kind of listing.
 var queries = map[string]Query{
-	"in turn": {Bucket: "b"}, "sorted": {Bucket: "b", Sorted: true}, "buckets": {}, "sorted buckets": {Sorted: true},
+	"sequential": {Bucket: "b"}, "sorted": {Bucket: "b", Sorted: true}, "buckets": {}, "sorted buckets": {Sorted: true},
 }
 
 func TestListingStopsOnVisitorErrorOrCancellation(t *testing.T) {
@@ -96,7 +96,7 @@ func TestCloseAbortsListings(t *testing.T) {
 // While a visitor blocks, each member builds at most one more page.
 func TestSlowVisitorsSlowTheScan(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		for name, q := range map[string]Query{"in turn": {Bucket: "b"}, "sorted": {Bucket: "b", Sorted: true}} {
+		for name, q := range map[string]Query{"sequential": {Bucket: "b"}, "sorted": {Bucket: "b", Sorted: true}} {
 			c := newFilledCluster(t, 5000)
 			c.config.PageBytes = minPageBytes
 			co := c.newCoordinator()
@@ -132,7 +132,7 @@ func TestUnresponsiveAndBusyMembers(t *testing.T) {
 		start := time.Now()
 		checkListing(t, c, c.newCoordinator(), Query{Bucket: "b"})
 		if took := time.Since(start); took != 10*time.Second { // PageTimeout for List, and again for Count
-			t.Errorf("a silent member cost %v", took)
+			t.Errorf("an unresponsive member delayed the listings by %v", took)
 		}
 	})
 	synctest.Test(t, func(t *testing.T) {
@@ -154,7 +154,7 @@ func TestUnresponsiveAndBusyMembers(t *testing.T) {
 		// One page is being built and one request is queued. Two requests are rejected and retried.
 		time.Sleep(3 * time.Second)
 		if n := ended.Load(); n > 0 {
-			t.Errorf("%d listings did without the busy member", n)
+			t.Errorf("%d listings finished without the busy member", n)
 		}
 		close(held)
 		listing.Wait()

@@ -52,7 +52,7 @@ func TestServerRefuses(t *testing.T) {
 	}
 	m.recovering[5] = true
 	if a := m.mustServe(t, q); len(a.refused) != 1 || a.refused[0].index != 1 || a.count != 0 {
-		t.Errorf("unsure: %+v", a)
+		t.Errorf("recovering: %+v", a)
 	}
 	delete(m.recovering, 5)
 	foreign := q

@@ -55,7 +55,7 @@ func FuzzResponse(f *testing.F) {
 			}
 		}
 		if a.status == statusOK && len(a.refused) == 0 && a.finished == 0 && a.from <= q.from {
-			t.Errorf("%+v gets nowhere", a)
+			t.Errorf("%+v makes no progress", a)
 		}
 		for rest, ok := a.decodedNames, true; rest != ""; {
 			if _, rest, ok = cutName(rest); !ok {
@@ -73,10 +73,10 @@ func TestInvalidResponsesAreRejected(t *testing.T) {
 		mode mode
 		a    response
 	}{
-		{"nowhere", keysSorted, response{from: "pq\x00"}},
+		{"no progress", keysSorted, response{from: "pq\x00"}},
 		{"backwards", keysSequential, response{from: "a"}},
-		{"some of the merged", keysSorted, response{finished: 1, from: "z"}},
-		{"done, and not", keysSequential, response{finished: 3, from: "z"}},
+		{"merged page finishes only some partitions", keysSorted, response{finished: 1, from: "z"}},
+		{"finished with a bound", keysSequential, response{finished: 3, from: "z"}},
 		{"out of order", keysSorted, response{from: "z", count: 2, names: []byte("\x02ps\x02pr")}},
 		{"twice", keysSorted, response{from: "z", count: 2, names: []byte("\x02ps\x02ps")}},
 		{"below the bound", keysSorted, response{from: "z", count: 1, names: []byte("\x01a")}},
@@ -85,8 +85,8 @@ func TestInvalidResponsesAreRejected(t *testing.T) {
 		{"cut short", keysSequential, response{finished: 3, count: 1, names: []byte("\x02a")}},
 		{"counted names", countKeys, response{finished: 3, count: 1, names: []byte("\x01a")}},
 		{"refused with names", keysSequential, response{refused: []refusal{{0, ""}}, count: 1, names: []byte("\x01a")}},
-		{"busy with an end", keysSequential, response{status: statusBusy, finished: 3}},
-		{"more than there are", keysSequential, response{finished: 4}},
+		{"busy with finished partitions", keysSequential, response{status: statusBusy, finished: 3}},
+		{"too many finished partitions", keysSequential, response{finished: 4}},
 		{"refused twice", keysSequential, response{refused: []refusal{{1, ""}, {1, ""}}}},
 		{"too large", keysSequential, response{finished: 3, count: 1, names: make([]byte, maxResponseBytes)}},
 	} {

@@ -157,7 +157,7 @@ func TestTombstonesAreIgnored(t *testing.T) {
 	s := jsonSiblings(`[1]`, ``, `[2]`, ``)
 	s[1].Deleted, s[3].Deleted = true, true
 	if one, ok := Siblings(Union, s); !ok || string(one.Value) != `[1,2]` {
-		t.Errorf("beside live ones: %q, %v", one.Value, ok)
+		t.Errorf("with live siblings: %q, %v", one.Value, ok)
 	}
 	if one, ok := Siblings(LWW, s); !ok || string(one.Value) != `[2]` {
 		t.Errorf("lww: %q, %v", one.Value, ok)

@@ -49,7 +49,7 @@ func TestPatterns(t *testing.T) {
 		token, _, err := NewToken("x", Write, c.pattern)
 		must(t, err)
 		if token.Allows(Read, c.bucketType, c.bucket) != c.want || token.Allows(Admin, c.bucketType, c.bucket) || token.AllowsAll(Read) {
-			t.Errorf("%+v does not hold", c)
+			t.Errorf("wrong permissions for %+v", c)
 		}
 	}
 }

@@ -34,7 +34,12 @@ type conn struct {
 }
 
 func newConn(nc net.Conn, onClose func()) *conn {
-	c := &conn{Conn: nc, readDeadline: lazyDeadline{setSocket: nc.SetReadDeadline}, writeDeadline: lazyDeadline{setSocket: nc.SetWriteDeadline}, onClose: onClose}
+	c := &conn{
+		Conn:          nc,
+		readDeadline:  lazyDeadline{setSocket: nc.SetReadDeadline},
+		writeDeadline: lazyDeadline{setSocket: nc.SetWriteDeadline},
+		onClose:       onClose,
+	}
 	c.changed.L = &c.mu
 	return c
 }

@@ -32,7 +32,7 @@ type acceptResult struct {
 func (r *fastPathListener) acceptLoop() {
 	for {
 		nc, err := r.Listener.Accept()
-		if c := own(nc); c != nil && c.spareUntil.IsZero() {
+		if c := unwrapConn(nc); c != nil && c.spareUntil.IsZero() {
 			r.startConn(nc)
 		} else if !r.handOver(acceptResult{nc, err}) {
 			return
@@ -59,7 +59,7 @@ func (r *fastPathListener) startConn(nc net.Conn) {
 			cancel()
 		})()
 		if unread := c.Serve(ctx); unread != nil {
-			own(nc).unread = unread
+			unwrapConn(nc).unread = unread
 			r.handOver(acceptResult{conn: nc})
 		} else {
 			_ = nc.Close()

@@ -109,14 +109,14 @@ func runTranscript(t *testing.T, cfg Config, input string) (transcript string, f
 func compareWithNetHTTP(t *testing.T, input string) (fast int) {
 	got, fast := runTranscript(t, Config{}, input)
 	if want, switchedOff := runTranscript(t, Config{NoLeanRoad: true}, input); got != want || switchedOff > 0 {
-		t.Fatalf("%q\nthe lean road:\n%s\nnet/http:\n%s", input, got, want)
+		t.Fatalf("%q\nthe fast path:\n%s\nnet/http:\n%s", input, got, want)
 	}
 	return fast
 }
 
 func TestCommonRequestsTakeFastPath(t *testing.T) {
 	if fast := compareWithNetHTTP(t, strings.Join(commonRequests, "")); fast != len(commonRequests) {
-		t.Errorf("%d of %d did", fast, len(commonRequests))
+		t.Errorf("%d of %d requests took the fast path", fast, len(commonRequests))
 	}
 }
 
@@ -143,7 +143,7 @@ func TestFastPathMatchesNetHTTP(t *testing.T) {
 		fast += compareWithNetHTTP(t, randomRequest(random)+randomRequest(random)+randomRequest(random))
 	}
 	if fast < connections {
-		t.Errorf("only %d requests took the lean road", fast)
+		t.Errorf("only %d requests took the fast path", fast)
 	}
 }
 

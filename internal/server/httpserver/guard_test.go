@@ -27,13 +27,13 @@ func TestGuard(t *testing.T) {
 		{"IPv6", loopback, "GET", "[::1]:8098", nil, 0, ""},
 		{"IPv6 of the default port", loopback, "GET", "[::1]", nil, 0, ""},
 		{"localhost", loopback, "DELETE", "localhost:8098", nil, 0, ""},
-		{"in other letters", loopback, "GET", "LocalHost.:8098", nil, 0, ""},
+		{"mixed case and trailing dot", loopback, "GET", "LocalHost.:8098", nil, 0, ""},
 		{"below localhost", loopback, "GET", "n1.localhost:8098", nil, 0, ""},
 		{"name of --http or --advertise", loopback, "GET", "db.shop.example:8098", nil, 0, ""},
 		{"name of --allow-host", loopback, "GET", "carts.example", nil, 0, ""},
 
 		{"rebound name", loopback, "GET", "rebind.example:8098", nil, 421, `"rebind.example"`},
-		{"rebound name, the remedy", loopback, "PUT", "Rebind.example.", nil, 421, "--allow-host rebind.example "},
+		{"rebound name, with advice", loopback, "PUT", "Rebind.example.", nil, 421, "--allow-host rebind.example "},
 		{"rebound name and its page", loopback, "PUT", "rebind.example:8098", headers{"Origin", "http://rebind.example:8098"}, 421, ""},
 		{"rebound name that says that it comes from a proxy", loopback, "GET", "rebind.example:8098",
 			headers{"X-Forwarded-Host", "localhost", "X-Forwarded-For", "127.0.0.1", "Forwarded", "host=localhost"}, 421, ""},
@@ -44,7 +44,7 @@ func TestGuard(t *testing.T) {
 
 		{"program in a container", loopback, "PUT", "host.docker.internal:8098", nil, 0, ""},
 		{"proxy that names its servers", loopback, "GET", "cartwheel", nil, 0, ""},
-		{"browser in a network of somebody else", loopback, "GET", "cartwheel", headers{"Accept-Language", ""}, 421, ""},
+		{"browser in an untrusted network", loopback, "GET", "cartwheel", headers{"Accept-Language", ""}, 421, ""},
 		{"the same by another name", loopback, "GET", "host.docker.internal:8098", headers{"Accept-Language", "de"}, 421, ""},
 
 		{"node in a network, by a name that it does not know", open, "GET", "cw1.shop.example:8098", nil, 0, ""},
@@ -53,9 +53,9 @@ func TestGuard(t *testing.T) {
 		// the browser hides the response from the page
 		{"foreign page reads", loopback, "GET", "127.0.0.1:8098", headers{"Origin", "http://foreign.example"}, 0, ""},
 		{"foreign page writes", loopback, "POST", "127.0.0.1:8098", headers{"Origin", "http://foreign.example"}, 403, `"http://foreign.example"`},
-		{"foreign page writes, the remedy", open, "PUT", "10.0.0.1:8098", headers{"Origin", "http://foreign.example:81"}, 403, "--allow-host foreign.example "},
+		{"foreign page writes, with advice", open, "PUT", "10.0.0.1:8098", headers{"Origin", "http://foreign.example:81"}, 403, "--allow-host foreign.example "},
 		{"foreign page deletes", open, "DELETE", "10.0.0.1:8098", headers{"Origin", "https://foreign.example"}, 403, ""},
-		{"page of nowhere", loopback, "POST", "127.0.0.1:8098", headers{"Origin", "null"}, 403, "another site"},
+		{"page with an opaque origin", loopback, "POST", "127.0.0.1:8098", headers{"Origin", "null"}, 403, "another site"},
 		{"foreign page, without its name", loopback, "POST", "127.0.0.1:8098", headers{"Sec-Fetch-Site", "cross-site"}, 403, ""},
 		{"another server of this machine", loopback, "POST", "127.0.0.1:8098",
 			headers{"Origin", "http://127.0.0.1:3000", "Sec-Fetch-Site", "same-site"}, 403, ""},

@@ -41,7 +41,7 @@ type headerCharge struct {
 // onConnState releases a connection's charge when net/http reports that the connection is new, idle
 // or closed, and starts counting its next header.
 func (b *headerBudget) onConnState(nc net.Conn, state http.ConnState) {
-	c := own(nc)
+	c := unwrapConn(nc)
 	if c == nil || b.limit == 0 || state == http.StateActive {
 		return
 	}

@@ -42,7 +42,7 @@ func TestLargeHeadersShareMemory(t *testing.T) {
 		synctest.Wait()
 		ask(large+"\r\n\r\n", 200)
 		if used := s.headerBudget.used.Load(); used != 0 {
-			t.Errorf("%d bytes are held for nobody", used)
+			t.Errorf("%d bytes are still charged", used)
 		}
 	})
 }

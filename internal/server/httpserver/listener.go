@@ -117,7 +117,7 @@ type connKey struct{}
 type listenerKey struct{}
 
 // unwrapConn returns the *conn within nc, or nil if nc does not come from a Listener.
-func own(nc net.Conn) *conn {
+func unwrapConn(nc net.Conn) *conn {
 	if c, ok := nc.(*sniffingConn); ok {
 		return c.conn
 	}
@@ -131,7 +131,7 @@ func connContext(ctx context.Context, nc net.Conn) context.Context {
 	if c, ok := nc.(*sniffingConn); ok {
 		ctx = context.WithValue(ctx, listenerKey{}, c.listener)
 	}
-	if c := own(nc); c != nil {
+	if c := unwrapConn(nc); c != nil {
 		return context.WithValue(ctx, connKey{}, c)
 	}
 	return ctx

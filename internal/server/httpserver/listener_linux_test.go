@@ -38,7 +38,7 @@ func TestSocketBuffersAreBounded(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer nc.Close()
-		raw, err := own(nc).Conn.(syscall.Conn).SyscallConn()
+		raw, err := unwrapConn(nc).Conn.(syscall.Conn).SyscallConn()
 		if err != nil {
 			t.Fatal(err)
 		}

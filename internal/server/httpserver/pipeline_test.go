@@ -76,10 +76,10 @@ func TestPipelinedRequestsWithRandomTiming(t *testing.T) {
 			for i, want := range wanted {
 				r, err := http.ReadResponse(in, nil)
 				if err != nil {
-					t.Fatalf("seed %d, answer %d: %v", seed, i, err)
+					t.Fatalf("seed %d, response %d: %v", seed, i, err)
 				}
 				if got, err := io.ReadAll(r.Body); err != nil || string(got) != want {
-					t.Fatalf("seed %d, answer %d: got %q, %v, want %q", seed, i, got, err, want)
+					t.Fatalf("seed %d, response %d: got %q, %v, want %q", seed, i, got, err, want)
 				}
 			}
 			if err := <-sent; err != nil {

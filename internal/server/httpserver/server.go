@@ -71,7 +71,7 @@ func (s *Server) onConnState(nc net.Conn, state http.ConnState) {
 	case http.StateNew:
 		s.running.Add(1)
 	case http.StateActive:
-		if c := own(nc); c != nil {
+		if c := unwrapConn(nc); c != nil {
 			c.graceUntil = time.Now().Add(halfCloseGrace)
 		}
 	case http.StateClosed, http.StateHijacked:
@@ -84,7 +84,10 @@ func (s *Server) Serve(l net.Listener) error {
 	if !s.useFastPath {
 		return s.http.Serve(l)
 	}
-	r := &fastPathListener{Listener: l, server: s, handoffs: make(chan acceptResult), closed: make(chan struct{}), conns: map[*fastpath.Conn]net.Conn{}}
+	r := &fastPathListener{
+		Listener: l, server: s, conns: map[*fastpath.Conn]net.Conn{},
+		handoffs: make(chan acceptResult), closed: make(chan struct{}),
+	}
 	s.fastPath.Store(r)
 	var accepting sync.WaitGroup
 	defer accepting.Wait()

@@ -50,7 +50,7 @@ func describeRequest(w http.ResponseWriter, r *http.Request) {
 	Finish(r, r.URL.Path == "/finish")
 	time.Sleep(time.Second / 2)
 	fmt.Fprintf(w, "tls=%t spare=%t ended=%t", r.TLS != nil, Spare(r), r.Context().Err() != nil)
-	fmt.Fprintf(w, " lean=%t", r.Context().Value(http.ServerContextKey) == nil)
+	fmt.Fprintf(w, " fast=%t", r.Context().Value(http.ServerContextKey) == nil)
 }
 
 func (p *tlsPort) must(err error) {
@@ -72,7 +72,7 @@ func (p *tlsPort) dialTLS() *tls.Conn { return tls.Client(p.dial(1), p.client) }
 func (p *tlsPort) expectResponse(c net.Conn, request, want string) {
 	p.t.Helper()
 	if _, got := rawhttp.Exchange(p.t, c, bufio.NewReader(c), request); !strings.Contains(got, want) {
-		p.t.Errorf("the answer is %q, want %q", got, want)
+		p.t.Errorf("the response is %q, want %q", got, want)
 	}
 }
 
@@ -84,8 +84,8 @@ func TestTLSSurvivesOutdatedDeadlines(t *testing.T) {
 	withTLS(t, 0, func(t *testing.T, p *tlsPort) {
 		secure, plain := p.dialTLS(), p.dial(1)
 		for range 2 * AnswerTime / time.Minute {
-			p.expectResponse(secure, getRoot, "tls=true spare=false ended=false lean=true")
-			p.expectResponse(plain, getRoot, "tls=false spare=false ended=false lean=true")
+			p.expectResponse(secure, getRoot, "tls=true spare=false ended=false fast=true")
+			p.expectResponse(plain, getRoot, "tls=false spare=false ended=false fast=true")
 			time.Sleep(time.Minute)
 		}
 	})
@@ -148,7 +148,7 @@ func TestHandshakeFailureReportsAreRateLimited(t *testing.T) {
 			}
 		}
 		if synctest.Wait(); p.FailedHandshakes() != 3 || len(p.failures) != 1 {
-			t.Errorf("%d failures, %d told", p.FailedHandshakes(), len(p.failures))
+			t.Errorf("%d failures, %d reported", p.FailedHandshakes(), len(p.failures))
 		}
 	})
 }

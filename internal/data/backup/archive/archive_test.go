@@ -20,7 +20,7 @@ func writeTestArchive(t testing.TB, count int) (file []byte, entries []Entry) {
 		entries, err = append(entries, e), w.Add(e.Name, e.Object)
 	}
 	if err != nil || w.Add("no name", entries[0].Object) == nil || w.Close() != nil {
-		t.Fatalf("the writer has failed, or taken a bad name: %v", err)
+		t.Fatalf("the writer failed, or accepted an invalid name: %v", err)
 	}
 	return b.Bytes(), entries
 }
@@ -42,7 +42,7 @@ func TestRoundTrip(t *testing.T) {
 	file, want := writeTestArchive(t, 2*MaxEntries+1)
 	got, err := new(Codec).readAll(file)
 	if err != nil || !slices.EqualFunc(got, want, func(a, b Entry) bool { return a.Name == b.Name && a.Object.Equal(b.Object) }) {
-		t.Errorf("read %d of %d entries, or others: %v", len(got), len(want), err)
+		t.Errorf("read %d of %d entries, or different entries: %v", len(got), len(want), err)
 	}
 }
 
@@ -52,16 +52,16 @@ func TestAnyCorruptionIsDetected(t *testing.T) {
 	for i := range file {
 		flipped := slices.Clone(file)
 		flipped[i] ^= 1 << (i % 8)
-		for what, b := range map[string][]byte{"a flipped bit": flipped, "a cut": file[:i], "a tail": slices.Concat(file, file[i:])} {
+		for what, b := range map[string][]byte{"a flipped bit": flipped, "truncation": file[:i], "trailing data": slices.Concat(file, file[i:])} {
 			if _, err := c.readAll(b); err == nil {
-				t.Errorf("%s at byte %d is not noticed", what, i)
+				t.Errorf("%s at byte %d is not detected", what, i)
 			}
 		}
 	}
 	empty, _ := Encode(Header{Cluster: "c"})
 	const end = 9
 	if _, err := c.readAll(slices.Concat(file[:len(empty)-end], file[len(file)-end:])); err == nil {
-		t.Error("a missing block is not noticed")
+		t.Error("a missing block is not detected")
 	}
 	if _, err := c.readAll([]byte(magicPrefix + "3\n")); !strings.Contains(fmt.Sprint(err), "newer version") {
 		t.Errorf("another format: %v", err)
@@ -97,7 +97,7 @@ func TestGaps(t *testing.T) {
 			changed[i] ^= '1' ^ '2'
 			for _, damaged := range [][]byte{changed, file[:i]} {
 				if _, _, err := ReadPage(bytes.NewReader(damaged)); err == nil {
-					t.Errorf("damage at byte %d is not noticed", i)
+					t.Errorf("corruption at byte %d is not detected", i)
 				}
 			}
 		}
