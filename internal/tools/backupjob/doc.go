@@ -1,5 +1,12 @@
-// Package backupjob is the work of "cartwheel backup" and "cartwheel restore". It moves pages between a node's HTTP interface and
-// files. It never unpacks one, so it needs memory for a few blocks only.
+// Package backupjob is the client side of "cartwheel backup" and "cartwheel restore". It moves
+// compressed blocks of objects between a node's /backup and /restore routes and local files. It
+// never decompresses a block, so it needs memory for only a few blocks. Package backup is the
+// node's side, and package archive defines the file format.
 //
-// A [Job] makes one backup or one restore. [Job.Progress] may be called meanwhile.
+// A [Job] performs one backup ([Job.Backup]) or one restore ([Job.Restore]). [Job.Progress] may be
+// called concurrently.
+//
+// A backup is either a single archive or a directory. A directory has one file per partition, and a
+// manifest with their checksums that is written last. Until then, it contains a marker file that
+// lets an interrupted backup resume.
 package backupjob

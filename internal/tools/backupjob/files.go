@@ -13,7 +13,7 @@ import (
 const (
 	manifestFile   = "manifest.cwb"
 	unfinishedFile = "unfinished.cwb"
-	partSuffix     = ".part" // of a file while it is written
+	partSuffix     = ".part" // appended to a file's name while it is being written
 )
 
 func partitionFile(dir string, p int) string { return filepath.Join(dir, fmt.Sprintf("%05d.cwb", p)) }
@@ -24,8 +24,8 @@ func IsBackupDir(dir string) bool {
 	return err == nil
 }
 
-// readFile opens an archive. Errors name the file.
-func readFile(path string, read func(*archive.Reader) error) error {
+// readArchive opens the archive at path and passes it to read. Its errors include the path.
+func readArchive(path string, read func(*archive.Reader) error) error {
 	f, err := os.Open(path)
 	if err != nil {
 		return err
@@ -41,16 +41,16 @@ func readFile(path string, read func(*archive.Reader) error) error {
 	return nil
 }
 
-// contents is what a whole file has.
-type contents struct {
+// archiveSummary describes an archive that has been read to its end.
+type archiveSummary struct {
 	archive.Header
 	objects, bytes int64
 	checksum       uint32
 }
 
-// verify reads a file to its end.
-func verify(path string) (c contents, err error) {
-	err = readFile(path, func(r *archive.Reader) error {
+// verifyArchive reads an archive to its end, and returns an error if it is corrupt or truncated.
+func verifyArchive(path string) (c archiveSummary, err error) {
+	err = readArchive(path, func(r *archive.Reader) error {
 		err := r.Blocks(func(b archive.Block) error {
 			c.objects += int64(b.Count)
 			c.bytes += int64(len(b.Packed))
@@ -62,8 +62,9 @@ func verify(path string) (c contents, err error) {
 	return c, err
 }
 
-// writeFile makes a file that has its name only once it is whole and on the disk.
-func writeFile(path string, write func(io.Writer) error) error {
+// writeFileAtomic writes and syncs a temporary file, and then renames it to path. The caller must
+// sync the directory.
+func writeFileAtomic(path string, write func(io.Writer) error) error {
 	f, err := os.OpenFile(path+partSuffix, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
 		return err
@@ -77,8 +78,9 @@ func writeFile(path string, write func(io.Writer) error) error {
 	return os.Rename(f.Name(), path)
 }
 
-func writeHeader(path string, h archive.Header) error {
-	return writeFile(path, func(f io.Writer) error {
+// writeHeaderFile atomically writes an archive that has only a header, such as the manifest.
+func writeHeaderFile(path string, h archive.Header) error {
+	return writeFileAtomic(path, func(f io.Writer) error {
 		w, err := archive.NewWriter(f, h)
 		if err != nil {
 			return err
@@ -87,8 +89,9 @@ func writeHeader(path string, h archive.Header) error {
 	})
 }
 
-// discard removes an unfinished backup that has the files of all partitions.
-func discard(dir string, partitions int) error {
+// removeUnfinishedBackup deletes the files of an unfinished backup, which must include those of all
+// partitions.
+func removeUnfinishedBackup(dir string, partitions int) error {
 	for p := range partitions {
 		if err := os.Remove(partitionFile(dir, p)); err != nil {
 			return err
@@ -97,8 +100,8 @@ func discard(dir string, partitions int) error {
 	return os.Remove(filepath.Join(dir, unfinishedFile))
 }
 
-// linkFile gives a file a second name, or copies it where that is not possible.
-func linkFile(from, to string) error {
+// linkOrCopy creates a hard link to a file, or a copy if linking fails.
+func linkOrCopy(from, to string) error {
 	if os.Link(from, to) == nil {
 		return nil
 	}
@@ -107,7 +110,7 @@ func linkFile(from, to string) error {
 		return err
 	}
 	defer f.Close()
-	return writeFile(to, func(w io.Writer) error {
+	return writeFileAtomic(to, func(w io.Writer) error {
 		_, err := io.Copy(w, f)
 		return err
 	})

@@ -9,8 +9,8 @@ import (
 	"cartwheel/internal/data/backup/archive"
 )
 
-// PartialError means that a job did all that it could, but that the backup which it wrote or
-// restored is partial. [Job.Note] has received the details.
+// PartialError means that a job has finished, but that the backup which it wrote or restored has
+// gaps. [Job.Notify] has received the details.
 type PartialError struct {
 	Gaps []archive.Gap // at least one
 }
@@ -22,8 +22,8 @@ func (e *PartialError) Error() string {
 	return fmt.Sprintf("the backup is partial: objects may be missing from %d partitions", len(e.Gaps))
 }
 
-// partialError returns a *PartialError, or nil if there are no gaps.
-func partialError(gaps []archive.Gap) error {
+// errorForGaps returns a *PartialError, or nil if there are no gaps.
+func errorForGaps(gaps []archive.Gap) error {
 	if len(gaps) == 0 {
 		return nil
 	}
@@ -44,8 +44,8 @@ func (j *Job) sortedGaps() []archive.Gap {
 	return slices.SortedFunc(slices.Values(j.gaps), func(a, b archive.Gap) int { return a.Partition - b.Partition })
 }
 
-// noteGaps tells the operator about gaps, with one line for all partitions that share a reason.
-func (j *Job) noteGaps(gaps []archive.Gap) {
+// reportGaps reports gaps to the operator, with one line for all partitions that share a reason.
+func (j *Job) reportGaps(gaps []archive.Gap) {
 	var reasons []string
 	partitions := map[string][]int{}
 	for _, gap := range gaps {
@@ -59,12 +59,13 @@ func (j *Job) noteGaps(gaps []archive.Gap) {
 		if len(partitions[reason]) > 1 {
 			noun = "partitions"
 		}
-		j.Note(fmt.Sprintf("gap in %s %s: %s", noun, ranges(partitions[reason]), reason))
+		j.Note(fmt.Sprintf("gap in %s %s: %s", noun, formatRanges(partitions[reason]), reason))
 	}
 }
 
-// ranges joins numbers, and writes three or more consecutive numbers as a range: "0-5, 7, 8".
-func ranges(numbers []int) string {
+// formatRanges joins sorted numbers, and writes three or more consecutive numbers as a range: "0-5,
+// 7, 8".
+func formatRanges(numbers []int) string {
 	var parts []string
 	for len(numbers) > 0 {
 		n := 1

@@ -15,10 +15,10 @@ import (
 	"cartwheel/internal/data/backup/archive"
 )
 
-// twoPages is a cluster with one partition of two pages. The owners of the second page are down
-// until the given time, so the first page has a digest and only the second has a gap. The host
-// "old" knows neither the parameter partial nor format 2.
-func twoPages(downUntil time.Time) roundTripper {
+// twoPageCluster fakes a cluster with one partition of two pages. The owners of the second page are
+// down until the given time, so the first page has a digest and only the second has a gap. The host
+// "old" supports neither the parameter partial nor format 2.
+func twoPageCluster(downUntil time.Time) roundTripper {
 	return func(r *http.Request) (*http.Response, error) {
 		q, status := r.URL.Query(), http.StatusOK
 		h, blocks := archive.Header{Cluster: "c", Partitions: 1}, []archive.Block{{Count: 1, Packed: []byte("x")}}
@@ -49,7 +49,7 @@ func twoPages(downUntil time.Time) roundTripper {
 }
 
 func partialJob(outage time.Duration, endpoints ...string) *Job {
-	j := newJob(twoPages(time.Now().Add(outage)))
+	j := newJob(twoPageCluster(time.Now().Add(outage)))
 	j.Partial, j.RetryFor, j.Endpoints = true, time.Minute, endpoints
 	return j
 }
@@ -72,14 +72,14 @@ func TestGapsAreNotInherited(t *testing.T) {
 			if err := j.Backup(t.Context(), dir, since); err != nil || j.Progress().Reused != 0 {
 				t.Errorf("%+v, %v", j.Progress(), err)
 			}
-			if c, err := verify(partitionFile(dir, 0)); err != nil || len(c.Gaps) > 0 {
+			if c, err := verifyArchive(partitionFile(dir, 0)); err != nil || len(c.Gaps) > 0 {
 				t.Errorf("the file has the gaps %v, %v", c.Gaps, err)
 			}
 		}
 		complete(incremental, partial)
 		// This is the state of a backup that was interrupted before it wrote its manifest.
 		err := errors.Join(os.Remove(filepath.Join(partial, manifestFile)),
-			writeHeader(filepath.Join(partial, unfinishedFile), archive.Header{Cluster: "c"}))
+			writeHeaderFile(filepath.Join(partial, unfinishedFile), archive.Header{Cluster: "c"}))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -107,8 +107,8 @@ func TestPartialBackupsAndOlderNodes(t *testing.T) {
 	})
 }
 
-func TestRanges(t *testing.T) {
-	if got, want := ranges([]int{0, 1, 2, 3, 5, 7, 8, 10, 11, 12}), "0-3, 5, 7, 8, 10-12"; got != want {
+func TestFormatRanges(t *testing.T) {
+	if got, want := formatRanges([]int{0, 1, 2, 3, 5, 7, 8, 10, 11, 12}), "0-3, 5, 7, 8, 10-12"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }

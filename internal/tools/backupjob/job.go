@@ -22,43 +22,46 @@ import (
 	"cartwheel/internal/data/backup/archive"
 )
 
-// Job is one backup or restore.
+// Job is one backup or restore. Set its exported fields, and then call one of its backup or restore
+// methods.
 type Job struct {
 	HTTP         *http.Client
-	Endpoints    []string          // the next one is asked when one fails
+	Endpoints    []string          // node addresses, tried in turn when one fails
 	Token        string            // sent as a bearer token, if not empty
-	RetryFor     time.Duration     // how long a page is tried that fails for a passing reason
-	Type, Bucket string            // without Bucket: all
-	Note         func(text string) // gets what an operator should know
+	RetryFor     time.Duration     // how long to retry a request after transient errors
+	Type, Bucket string            // limit the job to one bucket; an empty Bucket means all
+	Note         func(text string) // receives messages for the operator
 
-	// Partial lets a backup save what can be read of partitions with too few owners. If that happens,
-	// the backup is finished and the error is a *PartialError.
+	// Partial lets a backup save the readable data of partitions that have too few available
+	// owners. If that happens, the backup is finished and the error is a *PartialError.
 	Partial bool
 
-	// Of a restore: see [backup.Options]. Listed gets the keys of the reports, one at a time.
+	// Revive, DryRun and Fast configure a restore; see [backup.Options]. OnKey receives each key
+	// that the nodes list in their restore reports. Its calls are serialized.
 	Revive, DryRun, Fast bool
 	Listed               func(outcome backup.Outcome, path string) error
 	SkipDamaged          bool // see [Job.Restore]
 
-	endpoint atomic.Int64 // the last one that worked
-	reached  atomic.Bool  // some node has answered
-	degraded atomic.Bool  // a page has failed for RetryFor, so a partial backup accepts gaps from now on
+	lastEndpoint atomic.Int64 // index of the endpoint that last responded
+	anyResponse  atomic.Bool  // whether any node has responded yet
+	degraded     atomic.Bool  // a page has failed for RetryFor, so a partial backup accepts gaps from now on
 
 	mu       sync.Mutex
 	progress Progress
 	gaps     []archive.Gap // at most one for each partition
 }
 
-// Progress is how far a job has come.
+// Progress is the progress of a job.
 type Progress struct {
-	Done, Total    int64 // partitions of a backup, objects of a restore; Total is 0 while it is not known
-	Objects, Bytes int64 // in the backup; the bytes are compressed
-	Reused         int   // partitions that were not fetched
-	Counts         map[backup.Outcome]int64
-	Waiting        error // why the last request is repeated
+	Done, Total    int64 // partitions of a backup or objects of a restore; Total is 0 until it is known
+	Objects, Bytes int64 // objects and compressed bytes so far
+	Reused         int   // partitions whose existing files were reused
+	// Counts holds the number of objects of a restore, by outcome.
+	Counts  map[backup.Outcome]int64
+	Waiting error // the error of the last attempt, or nil if it succeeded
 }
 
-// Progress returns how far the job is now.
+// Progress returns the job's current progress.
 func (j *Job) Progress() Progress {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -67,60 +70,61 @@ func (j *Job) Progress() Progress {
 	return p
 }
 
-func (j *Job) update(change func(*Progress)) {
+func (j *Job) updateProgress(change func(*Progress)) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	change(&j.progress)
 }
 
-// request is one that may be repeated.
+// request describes an HTTP request that is safe to retry.
 type request struct {
 	method, path string
 	query        url.Values
 	body         []byte
-	within       time.Duration
-	read         func(io.Reader) error // the body of an answer with status 200
+	timeout      time.Duration
+	read         func(io.Reader) error // reads the body of a response with status 200
 }
 
-// refusal is an answer that would be the same again.
-type refusal struct{ error }
+// permanentError wraps an error that a retry would only repeat.
+type permanentError struct{ error }
 
-func (r refusal) Unwrap() error { return r.error }
+func (r permanentError) Unwrap() error { return r.error }
 
-// dataLoss is the refusal of a page with status 409: see [backup.ErrDataLoss].
-type dataLoss struct{ error }
+// dataLossError is a response with status 409; see [backup.ErrDataLoss].
+type dataLossError struct{ error }
 
 // Is matches [backup.ErrDataLoss], which arrives over HTTP as a status code.
-func (dataLoss) Is(target error) bool { return target == backup.ErrDataLoss }
+func (dataLossError) Is(target error) bool { return target == backup.ErrDataLoss }
 
-// unavailable is a response with status 503.
-type unavailable struct{ error }
+// unavailableError is a response with status 503.
+type unavailableError struct{ error }
 
-func (u unavailable) Unwrap() error { return u.error }
+func (u unavailableError) Unwrap() error { return u.error }
 
-// do tries the endpoints in turn until RetryFor has passed. If none has ever answered, it tries each once.
-func (j *Job) do(ctx context.Context, r request) error {
+// sendWithRetries sends r to the endpoints in turn, until it succeeds, fails permanently, or has
+// failed for RetryFor. If no node has responded to this job yet, it tries each endpoint only once.
+func (j *Job) sendWithRetries(ctx context.Context, r request) error {
 	if j.Bucket != "" {
 		r.query.Set("type", j.Type)
 		r.query.Set("bucket", j.Bucket)
 	}
-	var failing time.Time
+	var failingSince time.Time
 	for pause := 100 * time.Millisecond; ; pause = min(2*pause, 2*time.Second) {
 		var err error
-		first := int(j.endpoint.Load())
+		first := int(j.lastEndpoint.Load())
 		for i := range j.Endpoints {
 			at := (first + i) % len(j.Endpoints)
-			err = j.tryWatched(ctx, j.Endpoints[at], r)
-			j.update(func(p *Progress) { p.Waiting = err })
-			if _, refused := errors.AsType[refusal](err); err == nil || refused {
-				j.endpoint.Store(int64(at))
+			err = j.sendWithWatchdog(ctx, j.Endpoints[at], r)
+			j.updateProgress(func(p *Progress) { p.Waiting = err })
+			if _, permanent := errors.AsType[permanentError](err); err == nil || permanent {
+				j.lastEndpoint.Store(int64(at))
 				return err
 			}
 		}
-		if failing.IsZero() {
-			failing = time.Now()
+		if failingSince.IsZero() {
+			failingSince = time.Now()
 		}
-		if !j.reached.Load() || time.Since(failing) >= j.RetryFor {
+		if !j.anyResponse.Load() || time.Since(failingSince) >= j.RetryFor {
 			return err
 		}
 		wait := pause
@@ -133,21 +137,23 @@ func (j *Job) do(ctx context.Context, r request) error {
 	}
 }
 
-// A page may take minutes under a throttle. So a ping tells a slow node from one that stands still.
+// A throttled request may take minutes, so its timeout cannot detect a hung node quickly. Pings
+// distinguish a slow node from an unresponsive one.
 const (
-	pingAfter  = 5 * time.Second
-	pingWithin = 10 * time.Second
+	pingInterval = 5 * time.Second
+	pingTimeout  = 10 * time.Second
 )
 
-var errSilent = errors.New("the node does not respond to pings")
+var errUnresponsive = errors.New("the node does not respond to pings")
 
-// tryWatched is try, but gives a silent node up if there is another one.
-func (j *Job) tryWatched(ctx context.Context, endpoint string, r request) error {
+// sendWithWatchdog is like sendOnce, but pings the node during the request and aborts if the node
+// is unresponsive. It does so only if there is another endpoint to try.
+func (j *Job) sendWithWatchdog(ctx context.Context, endpoint string, r request) error {
 	if endpoint = strings.TrimSpace(endpoint); !strings.Contains(endpoint, "://") {
 		endpoint = "http://" + endpoint
 	}
 	if len(j.Endpoints) == 1 {
-		return j.try(ctx, endpoint, r)
+		return j.sendOnce(ctx, endpoint, r)
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	var watching sync.WaitGroup
@@ -155,20 +161,21 @@ func (j *Job) tryWatched(ctx context.Context, endpoint string, r request) error 
 	defer cancel(nil)
 	watching.Go(func() {
 		for {
-			if timeutil.Sleep(ctx, pingAfter) != nil {
+			if timeutil.Sleep(ctx, pingInterval) != nil {
 				return
 			}
-			if j.silent(ctx, endpoint) {
-				cancel(errSilent)
+			if j.isUnresponsive(ctx, endpoint) {
+				cancel(errUnresponsive)
 			}
 		}
 	})
-	return j.try(ctx, endpoint, r)
+	return j.sendOnce(ctx, endpoint, r)
 }
 
-// silent reports whether a ping runs out of time. A refusal is no silence: a node that stops still finishes its requests.
-func (j *Job) silent(ctx context.Context, endpoint string) bool {
-	ctx, cancel := context.WithTimeout(ctx, pingWithin)
+// isUnresponsive reports whether a ping to the endpoint times out. A refused connection does not
+// count, because a node that is shutting down still finishes its requests.
+func (j *Job) isUnresponsive(ctx context.Context, endpoint string) bool {
+	ctx, cancel := context.WithTimeout(ctx, pingTimeout)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodHead, endpoint+"/ping", nil)
 	if err != nil {
@@ -176,17 +183,18 @@ func (j *Job) silent(ctx context.Context, endpoint string) bool {
 	}
 	resp, err := j.HTTP.Do(req)
 	if err == nil {
-		_ = resp.Body.Close() // it is empty
+		_ = resp.Body.Close() // the body is empty
 	}
 	return err != nil && ctx.Err() != nil
 }
 
-func (j *Job) try(ctx context.Context, endpoint string, r request) error {
-	ctx, cancel := context.WithTimeout(ctx, r.within)
+// sendOnce sends r to one endpoint, and passes the body of a successful response to r.read.
+func (j *Job) sendOnce(ctx context.Context, endpoint string, r request) error {
+	ctx, cancel := context.WithTimeout(ctx, r.timeout)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, r.method, endpoint+r.path+"?"+r.query.Encode(), bytes.NewReader(r.body))
 	if err != nil {
-		return refusal{err}
+		return permanentError{err}
 	}
 	req.Header.Set("Content-Type", "application/octet-stream")
 	if j.Token != "" {
@@ -194,13 +202,13 @@ func (j *Job) try(ctx context.Context, endpoint string, r request) error {
 	}
 	resp, err := j.HTTP.Do(req)
 	if err != nil {
-		return fmt.Errorf("no response from %s: %w", endpoint, errors.Unwrap(err)) // without the long URL
+		return fmt.Errorf("no response from %s: %w", endpoint, errors.Unwrap(err)) // omit the long URL
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode == http.StatusNotFound {
 		return fmt.Errorf("%s does not serve %s: it is not a Cartwheel node, or it runs an older version", endpoint, r.path)
 	}
-	if page := strings.HasPrefix(resp.Header.Get("Content-Type"), "text/html"); resp.StatusCode < 400 && (page || resp.StatusCode != http.StatusOK) {
+	if isHTML := strings.HasPrefix(resp.Header.Get("Content-Type"), "text/html"); resp.StatusCode < 400 && (isHTML || resp.StatusCode != http.StatusOK) {
 		return fmt.Errorf("%w: %s returned status %d with the content type %.60q",
 			client.ErrNotNode, endpoint, resp.StatusCode, resp.Header.Get("Content-Type"))
 	}
@@ -208,53 +216,55 @@ func (j *Job) try(ctx context.Context, endpoint string, r request) error {
 		if err := r.read(resp.Body); err != nil {
 			return fmt.Errorf("read the response from %s: %w", endpoint, err)
 		}
-		j.reached.Store(true)
+		j.anyResponse.Store(true)
 		return nil
 	}
-	j.reached.Store(true)
-	err = failure(endpoint, resp)
+	j.anyResponse.Store(true)
+	err = errorFromResponse(endpoint, resp)
 	if resp.StatusCode == http.StatusBadRequest && r.query.Has("partial") {
-		// This is not a refusal, because another endpoint may have been upgraded.
+		// This error is not permanent, because another endpoint may have been upgraded.
 		return fmt.Errorf("%s; nodes that run a version before 0.3.0 cannot make a partial backup", strings.TrimSpace(err.Error()))
 	}
 	return err
 }
 
-// failure returns the error of an answer that is no success.
-func failure(endpoint string, resp *http.Response) error {
-	said := struct {
+// errorFromResponse converts an unsuccessful response into an error, whose type says whether to
+// retry.
+func errorFromResponse(endpoint string, resp *http.Response) error {
+	parsed := struct {
 		Error string `json:"error"`
 	}{resp.Status}
-	body, _ := io.ReadAll(io.LimitReader(resp.Body, 64<<10)) // without it the status is enough, as of a proxy's page
-	if json.Unmarshal(body, &said) != nil && len(body) > 0 && strings.HasPrefix(resp.Header.Get("Content-Type"), "text/plain") {
-		said.Error, _, _ = strings.Cut(string(body), "\n")
+	body, _ := io.ReadAll(io.LimitReader(resp.Body, 64<<10)) // without a usable body, the status is the message
+	if json.Unmarshal(body, &parsed) != nil && len(body) > 0 && strings.HasPrefix(resp.Header.Get("Content-Type"), "text/plain") {
+		parsed.Error, _, _ = strings.Cut(string(body), "\n")
 	}
-	seconds, _ := strconv.ParseUint(resp.Header.Get("Retry-After"), 10, 16) // 0 without one
+	seconds, _ := strconv.ParseUint(resp.Header.Get("Retry-After"), 10, 16) // 0 if the header is missing
 	status := &client.StatusError{
-		Endpoint: endpoint, Status: resp.StatusCode, Message: said.Error, RetryAfter: time.Duration(seconds) * time.Second,
+		Endpoint: endpoint, Status: resp.StatusCode, Message: parsed.Error, RetryAfter: time.Duration(seconds) * time.Second,
 	}
 	switch {
 	case client.Denied(status):
-		return refusal{status}
+		return permanentError{status}
 	case errors.Is(status, client.ErrRateLimited):
 		return status
 	}
-	err := fmt.Errorf("%s: %s", endpoint, said.Error)
+	err := fmt.Errorf("%s: %s", endpoint, parsed.Error)
 	if resp.StatusCode == http.StatusConflict {
-		return refusal{dataLoss{err}}
+		return permanentError{dataLossError{err}}
 	}
 	if resp.StatusCode < 500 && resp.StatusCode != http.StatusRequestTimeout {
-		return refusal{err}
+		return permanentError{err}
 	}
 	if resp.StatusCode == http.StatusServiceUnavailable {
-		return unavailable{err}
+		return unavailableError{err}
 	}
 	return err
 }
 
-// inParallel lets some workers do what feed hands over, and returns the first error. Work that was handed over before feed
-// failed is finished.
-func inParallel[T any](ctx context.Context, workers int, feed func(hand func(T) error) error, do func(context.Context, T) error) error {
+// inParallel calls do on a pool of workers for each item that feed submits, and returns the first
+// error. If do fails, the remaining work is canceled. If feed fails, the items that it has already
+// submitted are finished.
+func inParallel[T any](ctx context.Context, workers int, feed func(submit func(T) error) error, do func(context.Context, T) error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	work := make(chan T)

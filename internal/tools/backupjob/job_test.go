@@ -18,12 +18,13 @@ import (
 	"cartwheel/internal/data/backup/archive"
 )
 
-// fakeNode is a cluster of three partitions. Each has one block with so many objects.
+// fakeNode fakes a cluster of three partitions, each of which has one block with the given number
+// of objects.
 type fakeNode struct {
 	objects int
 
 	mu       sync.Mutex
-	restored []string // the partitions of the blocks
+	restored []string // the partition of each restored block
 }
 
 func (n *fakeNode) RoundTrip(r *http.Request) (*http.Response, error) {
@@ -63,21 +64,21 @@ func (d unsyncedDir) Sync() error  { return d.err }
 func TestBackupFinishesWhereDirectoriesCannotBeSynced(t *testing.T) {
 	for errno, finished := range map[syscall.Errno]bool{syscall.EINVAL: true, syscall.EIO: false} {
 		d, h := unsyncedDir{t.TempDir(), errno}, archive.Header{Cluster: "c"}
-		if err := writeHeader(filepath.Join(d.name, unfinishedFile), h); err != nil {
+		if err := writeHeaderFile(filepath.Join(d.name, unfinishedFile), h); err != nil {
 			t.Fatal(err)
 		}
-		if err := finish(d, h); (err == nil) != finished || IsBackupDir(d.name) != finished {
+		if err := finishBackup(d, h); (err == nil) != finished || IsBackupDir(d.name) != finished {
 			t.Errorf("%v: got %v", errno, err)
 		}
 	}
 }
 
-func TestEmptyBucketLeavesNoBeginning(t *testing.T) {
+func TestEmptyBucketLeavesNoUnfinishedBackup(t *testing.T) {
 	for _, next := range []string{"mistyped", "right"} {
 		dir, j := t.TempDir(), newJob(&fakeNode{})
 		j.Bucket = "mistyped"
 		if err := j.Backup(t.Context(), dir, ""); err == nil {
-			t.Fatal("a backup of nothing has succeeded")
+			t.Fatal("the backup of an empty bucket succeeded")
 		}
 		j = newJob(&fakeNode{objects: 1})
 		j.Bucket = next
@@ -92,7 +93,7 @@ func TestSkipDamagedRestoresTheOtherFiles(t *testing.T) {
 	if err := newJob(node).Backup(t.Context(), dir, ""); err != nil {
 		t.Fatal(err)
 	}
-	restore := func(skip bool, stored string, said ...string) {
+	restore := func(skip bool, stored string, wantTexts ...string) {
 		t.Helper()
 		j, notes := newJob(node), ""
 		j.SkipDamaged, j.Note, node.restored = skip, func(text string) { notes += text }, nil
@@ -100,18 +101,19 @@ func TestSkipDamagedRestoresTheOtherFiles(t *testing.T) {
 		if got := strings.Join(node.restored, ""); got != stored || err == nil {
 			t.Errorf("skip %t: partitions %q are restored, %v; want %q and an error", skip, got, err, stored)
 		}
-		for _, text := range said {
+		for _, text := range wantTexts {
 			if got := fmt.Sprint(notes, err); !strings.Contains(got, text) {
 				t.Errorf("skip %t: %q lacks %q", skip, got, text)
 			}
 		}
 	}
 	if os.Truncate(partitionFile(dir, 0), 30) != nil || os.Remove(partitionFile(dir, 2)) != nil {
-		t.Fatal("the files stay whole")
+		t.Fatal("cannot corrupt the files")
 	}
 	restore(false, "", "00000.cwb", "00002.cwb", "--skip-damaged")
 	restore(true, "1", "00000.cwb", "00002.cwb", "2 of 3")
-	// Without properties, objects could go to the wrong owners.
+	// The manifest is required, because without its properties objects could go to the wrong
+	// owners.
 	if err := os.Truncate(filepath.Join(dir, manifestFile), 30); err != nil {
 		t.Fatal(err)
 	}
@@ -122,8 +124,9 @@ type roundTripper func(*http.Request) (*http.Response, error)
 
 func (f roundTripper) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
 
-// Node b takes a minute for each page, as under a throttle, and answers pings. Node a answers nothing.
-func TestSilentNodeIsLeftAndSlowOneIsNot(t *testing.T) {
+// Node a never responds. Node b responds to pings, but takes a minute per request, like a throttled
+// node.
+func TestFailoverFromUnresponsiveNodeButNotFromSlowNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		node := &fakeNode{objects: 1}
 		j := newJob(roundTripper(func(r *http.Request) (*http.Response, error) {
@@ -141,9 +144,9 @@ func TestSilentNodeIsLeftAndSlowOneIsNot(t *testing.T) {
 			}
 		}))
 		j.Endpoints = []string{"a", "b"}
-		began := time.Now()
-		if _, err := j.post(t.Context(), archive.Header{Cluster: "c"}); err != nil || time.Since(began) > 90*time.Second {
-			t.Errorf("after %v: %v", time.Since(began), err)
+		start := time.Now()
+		if _, err := j.postRestore(t.Context(), archive.Header{Cluster: "c"}); err != nil || time.Since(start) > 90*time.Second {
+			t.Errorf("after %v: %v", time.Since(start), err)
 		}
 	})
 }

@@ -19,9 +19,12 @@ import (
 	"cartwheel/internal/data/backup/archive"
 )
 
-// Restore restores a directory or a file. It reads all files first, and stores nothing if one is damaged. With
-// SkipDamaged it restores the other files of a directory whose manifest is whole, and then returns an error. A pipe can be read
-// only once: see [Job.RestoreStream]. A partial backup is restored too, and then the error is a *PartialError.
+// Restore restores the backup in a directory or a file. It verifies all files first, and restores
+// nothing if one is corrupt. With SkipDamaged and an intact manifest, it restores the intact files
+// of a directory and then returns an error.
+//
+// A pipe can be read only once, so it is restored as by [Job.RestoreStream]. A partial backup is
+// restored too, and the error is then a *PartialError.
 func (j *Job) Restore(ctx context.Context, path string) error {
 	info, err := os.Stat(path)
 	if err != nil {
@@ -30,46 +33,46 @@ func (j *Job) Restore(ctx context.Context, path string) error {
 	if info.IsDir() {
 		path = filepath.Join(path, manifestFile)
 	} else if !info.Mode().IsRegular() {
-		return readFile(path, func(r *archive.Reader) error { return j.restoreOnce(ctx, r) })
+		return readArchive(path, func(r *archive.Reader) error { return j.restoreUnverified(ctx, r) })
 	}
-	h, files, damaged, err := j.verifyAll(ctx, path)
-	j.noteGaps(h.Gaps)
-	if err == nil && len(damaged) > 0 && !j.SkipDamaged {
-		err = fmt.Errorf("%w\nuse --skip-damaged to restore the remaining files", firstOf(damaged))
+	h, files, corrupt, err := j.verifyAll(ctx, path)
+	j.reportGaps(h.Gaps)
+	if err == nil && len(corrupt) > 0 && !j.SkipDamaged {
+		err = fmt.Errorf("%w\nuse --skip-damaged to restore the remaining files", joinFirstErrors(corrupt))
 	}
 	if err != nil {
 		return fmt.Errorf("nothing was restored: %w", err)
 	}
-	for _, err := range damaged {
+	for _, err := range corrupt {
 		j.Note(fmt.Sprintf("skipped: %v", err))
 	}
-	err = j.restore(ctx, h, func(hand func(archive.Block) error) error {
+	err = j.restoreBlocks(ctx, h, func(submit func(archive.Block) error) error {
 		for _, file := range files {
-			if err := readFile(file, func(r *archive.Reader) error { return r.Blocks(hand) }); err != nil {
+			if err := readArchive(file, func(r *archive.Reader) error { return r.Blocks(submit) }); err != nil {
 				return err
 			}
 		}
 		return nil
 	})
-	if err == nil && len(damaged) > 0 {
-		return fmt.Errorf("skipped %d of %d partitions, whose objects were not restored", len(damaged), len(h.Files))
+	if err == nil && len(corrupt) > 0 {
+		return fmt.Errorf("skipped %d of %d partitions, whose objects were not restored", len(corrupt), len(h.Files))
 	}
-	return cmp.Or(err, partialError(h.Gaps))
+	return cmp.Or(err, errorForGaps(h.Gaps))
 }
 
-// firstOf joins as many errors as one can read.
-func firstOf(damaged []error) error {
-	const most = 10
-	if more := len(damaged) - most; more > 0 {
-		return fmt.Errorf("%w\nand %d more", errors.Join(damaged[:most]...), more)
+// joinFirstErrors joins the first ten errors, and counts the rest.
+func joinFirstErrors(corrupt []error) error {
+	const maxShown = 10
+	if more := len(corrupt) - maxShown; more > 0 {
+		return fmt.Errorf("%w\nand %d more", errors.Join(corrupt[:maxShown]...), more)
 	}
-	return errors.Join(damaged...)
+	return errors.Join(corrupt...)
 }
 
-// verifyAll reads an archive, and the files that it lists if it is a manifest. It returns the whole ones, and what is wrong with
-// each other one.
-func (j *Job) verifyAll(ctx context.Context, path string) (h archive.Header, files []string, damaged []error, err error) {
-	first, err := verify(path)
+// verifyAll verifies the archive at path and, if it is a manifest, the partition files that it
+// lists. It returns the paths of the intact files, and an error for each corrupt or missing file.
+func (j *Job) verifyAll(ctx context.Context, path string) (h archive.Header, files []string, corrupt []error, err error) {
+	first, err := verifyArchive(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		err = fmt.Errorf("%s is missing, so this directory is not a backup, or the backup is unfinished", path)
 	}
@@ -82,42 +85,46 @@ func (j *Job) verifyAll(ctx context.Context, path string) (h archive.Header, fil
 			return h, nil, nil, ctx.Err()
 		}
 		file := partitionFile(filepath.Dir(path), p)
-		c, err := verify(file)
+		c, err := verifyArchive(file)
 		if err == nil && c.checksum != checksum {
 			err = fmt.Errorf("%s does not match the checksum in the backup's manifest", file)
 		}
 		if err != nil {
-			damaged = append(damaged, err)
+			corrupt = append(corrupt, err)
 			continue
 		}
 		files, total = append(files, file), total+c.objects
 	}
-	j.update(func(p *Progress) { p.Total = total })
-	return first.Header, files, damaged, nil
+	j.updateProgress(func(p *Progress) { p.Total = total })
+	return first.Header, files, corrupt, nil
 }
 
-// RestoreStream restores an archive as it is read. If it is damaged, the whole blocks before the damage are restored.
+// RestoreStream restores an archive while reading it. If the archive is corrupt, the complete
+// blocks before the corruption are restored.
 func (j *Job) RestoreStream(ctx context.Context, in io.Reader) error {
 	r, err := archive.NewReader(in)
 	if err != nil {
 		return fmt.Errorf("read the input: %w", err)
 	}
-	return j.restoreOnce(ctx, r)
+	return j.restoreUnverified(ctx, r)
 }
 
-func (j *Job) restoreOnce(ctx context.Context, r *archive.Reader) error {
+// restoreUnverified restores a single archive in one pass, without verifying it first.
+func (j *Job) restoreUnverified(ctx context.Context, r *archive.Reader) error {
 	if len(r.Header.Files) > 0 {
 		return errors.New("this file is only the manifest of a backup; pass the backup directory instead")
 	}
-	err := j.restore(ctx, r.Header, r.Blocks)
-	j.noteGaps(r.Header.Gaps) // The gaps of a stream are known only at its end.
-	return cmp.Or(err, partialError(r.Header.Gaps))
+	err := j.restoreBlocks(ctx, r.Header, r.Blocks)
+	j.reportGaps(r.Header.Gaps) // The gaps of a stream are known only at its end.
+	return cmp.Or(err, errorForGaps(r.Header.Gaps))
 }
 
-func (j *Job) restore(ctx context.Context, h archive.Header, blocks func(hand func(archive.Block) error) error) error {
+// restoreBlocks restores the bucket properties in h, and then concurrently the blocks that the
+// function blocks submits.
+func (j *Job) restoreBlocks(ctx context.Context, h archive.Header, blocks func(submit func(archive.Block) error) error) error {
 	h.Gaps = nil // With gaps the request would be in format 2, which nodes of an earlier version reject.
-	// Properties come first: an n_val can be set only while its bucket is empty.
-	first, err := j.post(ctx, h)
+	// Restore the properties first, because n_val can be set only while a bucket is empty.
+	first, err := j.postRestore(ctx, h)
 	if err != nil {
 		return err
 	}
@@ -131,17 +138,17 @@ func (j *Job) restore(ctx context.Context, h archive.Header, blocks func(hand fu
 	for _, text := range first.Properties {
 		j.Note(text)
 	}
-	j.update(func(p *Progress) { p.Counts = map[backup.Outcome]int64{} })
+	j.updateProgress(func(p *Progress) { p.Counts = map[backup.Outcome]int64{} })
 	workers := 4
 	if j.Fast {
 		workers = 8
 	}
 	err = inParallel(ctx, workers, blocks, func(ctx context.Context, b archive.Block) error {
-		report, err := j.post(ctx, archive.Header{Cluster: h.Cluster}, b)
+		report, err := j.postRestore(ctx, archive.Header{Cluster: h.Cluster}, b)
 		if err != nil {
 			return err
 		}
-		return j.count(b, report)
+		return j.recordReport(b, report)
 	})
 	if err == nil && j.Bucket != "" && j.Progress().Objects == 0 {
 		return fmt.Errorf("the backup contains no objects from the bucket %q", j.Bucket)
@@ -149,14 +156,17 @@ func (j *Job) restore(ctx context.Context, h archive.Header, blocks func(hand fu
 	return err
 }
 
-func (j *Job) post(ctx context.Context, h archive.Header, blocks ...archive.Block) (report backup.Report, err error) {
+// postRestore sends a header and blocks to POST /restore, with retries, and returns the node's
+// report.
+func (j *Job) postRestore(ctx context.Context, h archive.Header, blocks ...archive.Block) (report backup.Report, err error) {
 	body, err := archive.Encode(h, blocks...)
 	if err != nil {
 		return report, err
 	}
 	query := url.Values{"revive": {strconv.FormatBool(j.Revive)}, "dry_run": {strconv.FormatBool(j.DryRun)}, "fast": {strconv.FormatBool(j.Fast)}}
-	// The node gives up after five minutes, and says why.
-	err = j.do(ctx, request{method: http.MethodPost, path: "/restore", query: query, body: body, within: 6 * time.Minute, read: func(r io.Reader) error {
+	// The timeout exceeds the node's own limit of five minutes, so that the node can report the
+	// cause.
+	err = j.sendWithRetries(ctx, request{method: http.MethodPost, path: "/restore", query: query, body: body, timeout: 6 * time.Minute, read: func(r io.Reader) error {
 		report = backup.Report{}
 		if err := json.NewDecoder(io.LimitReader(r, archive.MaxBytes)).Decode(&report); err != nil || report.Counts != nil {
 			return err
@@ -166,7 +176,8 @@ func (j *Job) post(ctx context.Context, h archive.Header, blocks ...archive.Bloc
 	return report, err
 }
 
-func (j *Job) count(b archive.Block, report backup.Report) error {
+// recordReport adds the report for a restored block to the progress, and passes its keys to OnKey.
+func (j *Job) recordReport(b archive.Block, report backup.Report) error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.progress.Done += int64(b.Count)

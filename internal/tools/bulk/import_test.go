@@ -86,7 +86,7 @@ func TestReplaceUsesNewRequestIDs(t *testing.T) {
 		seen[<-requestIDs] = true
 	}
 	if len(seen) != 3 {
-		t.Errorf("three imports have used the names %v", seen)
+		t.Errorf("three imports used the request ids %v", seen)
 	}
 }
 
@@ -146,7 +146,7 @@ func TestImportFindsAKeyThatOneReplicaHas(t *testing.T) {
 		h, readsOne := w.Header(), r.FormValue("r") == "1" && r.FormValue("notfound_ok") == "false" && r.FormValue("pr") == "0"
 		h.Set("Server", "MochiWeb/1.1 WebMachine/1.10.9")
 		if r.Header.Get("X-Riak-URL-Encoding") != "on" {
-			t.Errorf("%s: Riak is not told to decode the names", r.URL)
+			t.Errorf("%s: the request lacks X-Riak-URL-Encoding", r.URL)
 		}
 		switch key := path.Base(r.URL.Path); {
 		case key == "keys":

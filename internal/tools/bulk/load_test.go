@@ -43,7 +43,7 @@ func fakeStore(store func(id string) error) storeFunc {
 	}
 }
 
-var errClusterDown = fmt.Errorf("%w: nobody home", client.ErrUnreachable)
+var errClusterDown = fmt.Errorf("%w: connection refused", client.ErrUnreachable)
 
 // If the whole cluster is down, the load stops after RetryFor, instead of waiting that long for
 // each record.

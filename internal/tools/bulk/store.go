@@ -208,14 +208,14 @@ func (s *storer) contextsAreForeign() bool {
 
 // recordContextResult records the result of a write that had a context from the file, and reports
 // whether the cluster rejected the context.
-func (s *storer) recordContextResult(err error) (refused bool) {
-	refused = errors.Is(err, client.ErrBadContext)
+func (s *storer) recordContextResult(err error) (rejected bool) {
+	rejected = errors.Is(err, client.ErrBadContext)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if refused {
+	if rejected {
 		s.contextsRejected++
 	} else if err == nil {
 		s.contextAccepted = true
 	}
-	return refused
+	return rejected
 }

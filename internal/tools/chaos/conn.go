@@ -11,64 +11,64 @@ import (
 	"time"
 )
 
-// pieceBytes is how much of a write passes between two looks at the switches.
-const pieceBytes = 64 << 10
+// writeChunkBytes is how much of a write is sent before the state of the link is checked again.
+const writeChunkBytes = 64 << 10
 
-// longAgo as a deadline interrupts what is under way.
-var longAgo = time.Unix(1, 0)
+// expiredDeadline is a deadline in the past, which interrupts blocked reads and writes.
+var expiredDeadline = time.Unix(1, 0)
 
-// conn is one end of a stream to a peer. What this end sends obeys the switches;
-// what it receives is the other end's matter.
+// conn is one end of a stream to a peer. It applies cuts and delays to the data that it sends. The
+// other end does the same for the opposite direction.
 type conn struct {
 	net.Conn
-	n    *Network
-	peer string
+	network *Network
+	peer    string
 
-	writing sync.Mutex // held for one whole Write, so that two do not mix; package net does the same
+	writeMu sync.Mutex // held for a whole Write, so that writes do not interleave
 
-	mu       sync.Mutex // taken before the network's
-	closed   bool
-	finished bool          // this end writes no more
-	held     bool          // the network will release it
-	deadline time.Time     // of writes
-	line     *delayLine    // nil unless delayed segments are waiting
-	broken   error         // why the delivery of a delayed segment failed
-	changed  chan struct{} // closed and replaced when a blocked Write has to check the fields above again
+	mu            sync.Mutex // acquired before Network.mu
+	closed        bool
+	writeClosed   bool // CloseWrite was called
+	held          bool // a cut holds back the end of the stream; see Network.holdClose
+	writeDeadline time.Time
+	line          *delayLine    // nil unless delayed segments are waiting
+	deliveryErr   error         // why the delivery of a delayed segment failed
+	changed       chan struct{} // closed and replaced when a blocked Write has to check the fields above again
 }
 
 func newConn(n *Network, inner net.Conn, peer string) *conn {
-	return &conn{Conn: inner, n: n, peer: peer, changed: make(chan struct{})}
+	return &conn{Conn: inner, network: n, peer: peer, changed: make(chan struct{})}
 }
 
-func (c *conn) changeLocked() {
+func (c *conn) wakeWritersLocked() {
 	close(c.changed)
 	c.changed = make(chan struct{})
 }
 
-func (c *conn) fail(op string, err error) error {
+func (c *conn) opError(op string, err error) error {
 	return &net.OpError{Op: op, Net: "tcp", Source: c.LocalAddr(), Addr: c.RemoteAddr(), Err: err}
 }
 
 // Write blocks while the link is cut or its delay line is full. It does not wait for the delay itself.
 func (c *conn) Write(b []byte) (int, error) {
-	c.writing.Lock()
-	defer c.writing.Unlock()
+	c.writeMu.Lock()
+	defer c.writeMu.Unlock()
 	written := 0
 	for {
 		delay, direct, err := c.awaitWritable()
 		if err != nil {
-			return written, c.fail("write", err)
+			return written, c.opError("write", err)
 		}
-		piece := b[written:min(written+pieceBytes, len(b))]
+		chunk := b[written:min(written+writeChunkBytes, len(b))]
 		var k int
 		if direct {
-			k, err = c.Conn.Write(piece)
+			k, err = c.Conn.Write(chunk)
 		} else {
-			k, err = c.writeDelayed(piece, delay)
+			k, err = c.writeDelayed(chunk, delay)
 		}
 		written += k
 		if err != nil && c.isClosed() {
-			err = c.fail("write", net.ErrClosed) // a held socket is open beneath
+			err = c.opError("write", net.ErrClosed) // the underlying socket stays open while its close is held
 		}
 		if err != nil || written == len(b) {
 			return written, err
@@ -76,25 +76,25 @@ func (c *conn) Write(b []byte) (int, error) {
 	}
 }
 
-// writeErrorLocked returns why this end can never write again, or nil.
+// writeErrorLocked returns the error that prevents all further writes, or nil.
 func (c *conn) writeErrorLocked() error {
 	switch {
 	case c.closed:
 		return net.ErrClosed
-	case c.finished:
+	case c.writeClosed:
 		return syscall.EPIPE
 	}
-	return c.broken
+	return c.deliveryErr
 }
 
 // awaitWritable blocks until this end may write, and returns the delay of the link. direct is true if the write can
 // bypass the delay line, because the link has no delay and no earlier data is waiting.
 func (c *conn) awaitWritable() (delay Delay, direct bool, err error) {
 	for {
-		healed, delay := c.n.link(c.peer)
+		healed, delay := c.network.linkState(c.peer)
 		c.mu.Lock()
-		err, deadline, changed := c.writeErrorLocked(), c.deadline, c.changed
-		empty, full := c.line == nil, c.line.full()
+		err, deadline, changed := c.writeErrorLocked(), c.writeDeadline, c.changed
+		empty, full := c.line == nil, c.line.isFull()
 		c.mu.Unlock()
 		switch {
 		case err != nil:
@@ -116,11 +116,11 @@ func (c *conn) awaitWritable() (delay Delay, direct bool, err error) {
 	}
 }
 
-// Read reads what the peer let through.
+// Read reads from the underlying connection. Cuts and delays are applied only by the sender.
 func (c *conn) Read(b []byte) (int, error) {
 	k, err := c.Conn.Read(b)
 	if err != nil && c.isClosed() {
-		err = c.fail("read", net.ErrClosed)
+		err = c.opError("read", net.ErrClosed)
 	}
 	return k, err
 }
@@ -131,79 +131,81 @@ func (c *conn) isClosed() bool {
 	return c.closed
 }
 
-// Close closes this end at once. The peer sees the end of the stream after the delayed data and the link's delay, and
-// not while the link is cut.
+// Close closes this end immediately. The peer sees the end of the stream after the delayed data and
+// the link's delay, and not while the link is cut.
 func (c *conn) Close() error {
 	c.mu.Lock()
 	if c.closed {
 		c.mu.Unlock()
-		return c.fail("close", net.ErrClosed)
+		return c.opError("close", net.ErrClosed)
 	}
 	c.closed = true
-	c.changeLocked()
-	writeDeadline := longAgo
+	c.wakeWritersLocked()
+	writeDeadline := expiredDeadline
 	if c.line != nil {
-		writeDeadline = time.Now().Add(lingerTimeout) // the pump is the writer, and has data to deliver
+		writeDeadline = time.Now().Add(lingerTimeout) // the pump still has data to deliver
 	}
-	held, excess := c.holdLocked(closeSegment)
+	held, evicted := c.deferCloseLocked(closeSegment)
 	if held {
 		// The deadlines wake readers and writers. Setting them fails only on a broken stream, which wakes them too.
-		_ = c.Conn.SetReadDeadline(longAgo)
+		_ = c.Conn.SetReadDeadline(expiredDeadline)
 		_ = c.Conn.SetWriteDeadline(writeDeadline)
 	}
 	c.mu.Unlock()
-	excess.release()
+	evicted.releaseClose()
 	if held {
 		return nil
 	}
 	return c.Conn.Close()
 }
 
-// CloseWrite tells the peer that no more bytes come, when the way is open. It does
-// not wait for that.
+// CloseWrite shuts down the writing side without blocking. The peer sees the end of the stream
+// after the link's delay, and not while the link is cut.
 func (c *conn) CloseWrite() error {
 	c.mu.Lock()
 	if c.closed {
 		c.mu.Unlock()
-		return c.fail("close", net.ErrClosed)
+		return c.opError("close", net.ErrClosed)
 	}
-	if c.finished && c.line != nil { // the end is in the delay line already
+	if c.writeClosed && c.line != nil { // the end is in the delay line already
 		c.mu.Unlock()
 		return nil
 	}
-	c.finished = true
-	c.changeLocked()
-	held, excess := c.holdLocked(closeWriteSegment)
+	c.writeClosed = true
+	c.wakeWritersLocked()
+	held, evicted := c.deferCloseLocked(closeWriteSegment)
 	c.mu.Unlock()
-	excess.release()
+	evicted.releaseClose()
 	if held {
 		return nil
 	}
-	return c.closeWrite()
+	return c.closeWriteNow()
 }
 
-func (c *conn) closeWrite() error {
+func (c *conn) closeWriteNow() error {
 	half, ok := c.Conn.(interface{ CloseWrite() error })
 	if !ok {
-		return c.fail("close", errors.ErrUnsupported)
+		return c.opError("close", errors.ErrUnsupported)
 	}
 	return half.CloseWrite()
 }
 
-// holdLocked reports whether the end of the stream has to wait for a delay or a cut. The caller releases
-// excess after the lock.
-func (c *conn) holdLocked(end segmentKind) (held bool, excess *conn) {
+// deferCloseLocked hands the end of the stream to the delay line or to a cut, and reports whether
+// it did. If it did not, the caller closes the underlying connection itself. The caller must call
+// releaseClose on evicted after unlocking c.mu.
+func (c *conn) deferCloseLocked(end segmentKind) (held bool, evicted *conn) {
 	if c.delayEndLocked(end) {
 		return true, nil
 	}
 	if !c.held {
-		c.held, excess = c.n.hold(c)
+		c.held, evicted = c.network.holdClose(c)
 	}
-	return c.held, excess
+	return c.held, evicted
 }
 
-// release tells the peer what was held back. A nil c does nothing.
-func (c *conn) release() {
+// releaseClose performs the Close or CloseWrite that a cut has held back. It does nothing if c is
+// nil.
+func (c *conn) releaseClose() {
 	if c == nil {
 		return
 	}
@@ -211,11 +213,11 @@ func (c *conn) release() {
 	c.held = false
 	closed := c.closed
 	c.mu.Unlock()
-	// Errors have nobody to go to: the caller was told long ago that it is closed.
+	// Errors cannot be reported, because Close or CloseWrite has already returned.
 	if closed {
 		_ = c.Conn.Close()
 	} else {
-		_ = c.closeWrite()
+		_ = c.closeWriteNow()
 	}
 }
 
@@ -223,16 +225,17 @@ func (c *conn) SetDeadline(t time.Time) error      { return c.setDeadline(t, tru
 func (c *conn) SetReadDeadline(t time.Time) error  { return c.setDeadline(t, true, false) }
 func (c *conn) SetWriteDeadline(t time.Time) error { return c.setDeadline(t, false, true) }
 
-// setDeadline holds the lock while it changes the underlying connection, or it could undo what Close has set.
+// setDeadline sets the read deadline, the write deadline or both. It holds c.mu while it changes
+// the underlying connection, because it could otherwise overwrite the deadlines that Close has set.
 func (c *conn) setDeadline(t time.Time, read, write bool) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.closed {
-		return c.fail("set", net.ErrClosed)
+		return c.opError("set", net.ErrClosed)
 	}
 	if write {
-		c.deadline = t
-		c.changeLocked()
+		c.writeDeadline = t
+		c.wakeWritersLocked()
 	}
 	write = write && c.line == nil // otherwise the pump applies the deadline when it has finished
 	switch {
@@ -246,26 +249,26 @@ func (c *conn) setDeadline(t time.Time, read, write bool) error {
 	return nil
 }
 
-// greeting begins every connection between two Networks:
+// handshakeMagic starts every connection between two Networks. The dialer sends:
 //
-//	"CWX1", length u8, as many bytes: the address of the node that connects
+//	"CWX1", a length (1 byte), and its own peer address
 //
-// and "CWX1" is the answer.
-const greeting = "CWX1"
+// The listener responds with "CWX1".
+const handshakeMagic = "CWX1"
 
-// introduce says which node connects, and waits until the other one answers.
-func (c *conn) introduce(ctx context.Context) error {
-	stop := context.AfterFunc(ctx, func() { _ = c.SetDeadline(longAgo) }) // it fails only on a closed stream
-	hello := append([]byte(greeting), byte(len(c.n.self)))
-	_, err := c.Write(append(hello, c.n.self...))
-	var answer [len(greeting)]byte
+// dialHandshake sends this node's address, and waits for the listener's response.
+func (c *conn) dialHandshake(ctx context.Context) error {
+	stop := context.AfterFunc(ctx, func() { _ = c.SetDeadline(expiredDeadline) }) // fails only if the stream is closed
+	hello := append([]byte(handshakeMagic), byte(len(c.network.self)))
+	_, err := c.Write(append(hello, c.network.self...))
+	var response [len(handshakeMagic)]byte
 	if err == nil {
-		_, err = io.ReadFull(c, answer[:])
+		_, err = io.ReadFull(c, response[:])
 	}
 	if !stop() {
 		return context.Cause(ctx)
 	}
-	if err == nil && string(answer[:]) != greeting {
+	if err == nil && string(response[:]) != handshakeMagic {
 		err = errors.New("the peer does not use fault injection, so it is not a node of this dev cluster")
 	}
 	return err

@@ -18,15 +18,16 @@ func (d Delay) sample(random float64) time.Duration {
 	return d.Mean + time.Duration((2*random-1)*float64(d.Jitter))
 }
 
-// due returns when data that is written now has to be delivered.
-func (d Delay) due() time.Time { return time.Now().Add(d.sample(rand.Float64())) }
+// deliveryTime returns when data that is written now must be delivered.
+func (d Delay) deliveryTime() time.Time { return time.Now().Add(d.sample(rand.Float64())) }
 
 // drainTimeout is how long closing a network or a packet socket waits for delayed data to be delivered.
 const drainTimeout = time.Second
 
-// pumps owns the goroutines that deliver delayed data. A pump runs only while its queue is not empty, so timers are
-// kept for reuse. There are never more timers than the largest number of pumps that have run at the same time.
-type pumps struct {
+// pumpGroup owns the goroutines that deliver delayed data, which are called pumps. A pump runs only
+// while its queue is not empty, so timers are kept for reuse. There are never more timers than the
+// largest number of pumps that have run at the same time.
+type pumpGroup struct {
 	newTimer func(context.Context) timer
 	ctx      context.Context // canceled when the pumps must discard their data and return
 	cancel   context.CancelFunc
@@ -37,14 +38,14 @@ type pumps struct {
 	idle   []timer
 }
 
-func newPumps(newTimer func(context.Context) timer) *pumps {
-	p := &pumps{newTimer: newTimer}
+func newPumpGroup(newTimer func(context.Context) timer) *pumpGroup {
+	p := &pumpGroup{newTimer: newTimer}
 	p.ctx, p.cancel = context.WithCancel(context.Background())
 	return p
 }
 
 // start runs pump in a new goroutine. After close it does nothing and returns false.
-func (p *pumps) start(pump func(timer)) bool {
+func (p *pumpGroup) start(pump func(timer)) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.closed {
@@ -66,7 +67,7 @@ func (p *pumps) start(pump func(timer)) bool {
 }
 
 // close gives the pumps drainTimeout to finish, cancels the remaining ones and waits for them. It may be called again.
-func (p *pumps) close() {
+func (p *pumpGroup) close() {
 	p.mu.Lock()
 	p.closed = true
 	p.mu.Unlock()

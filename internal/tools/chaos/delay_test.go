@@ -19,12 +19,12 @@ import (
 
 const (
 	ms = time.Millisecond
-	// wire is the one-way delay of the in-memory network that inNet creates.
-	wire = ms
+	// wireDelay is the one-way delay of the in-memory network that withThreeNodes creates.
+	wireDelay = ms
 )
 
-// delay sets the delay of what p sends to q.
-func (p *party) delay(q *party, mean, jitter time.Duration) {
+// setDelay sets the delay of the link from p to q.
+func (p *testNode) setDelay(q *testNode, mean, jitter time.Duration) {
 	p.SetDelays(map[string]Delay{q.addr: {mean, jitter}})
 }
 
@@ -51,7 +51,7 @@ func TestDelayedNetworkBehavesLikeANetwork(t *testing.T) {
 	for _, c := range networktest.Cases() {
 		t.Run(c.Name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				n := wrapped(t, memnet.New(memnet.Config{}).Host("n1"), "n1:0")
+				n := newTestNetwork(t, memnet.New(memnet.Config{}).Host("n1"), "n1:0")
 				defer n.Close()
 				// The cases listen on port 0, for which memnet assigns ports from 49152.
 				delays := map[string]Delay{"n1:0": {Mean: ms}}
@@ -66,11 +66,11 @@ func TestDelayedNetworkBehavesLikeANetwork(t *testing.T) {
 }
 
 func TestDelayIsPipelined(t *testing.T) {
-	inNet(t, func(t *testing.T, n1, n2, n3 *party) {
+	withThreeNodes(t, func(t *testing.T, n1, n2, n3 *testNode) {
 		one, two := n1.connect(t, n2)
 		other, three := n1.connect(t, n3)
 		atOne, atTwo, atThree := receive(one), receive(two), receive(three)
-		n1.delay(n2, 10*ms, 0)
+		n1.setDelay(n2, 10*ms, 0)
 		start, buffer, sent := time.Now(), []byte{0}, ""
 		for i := range 1000 {
 			buffer[0] = byte('a' + i%26) // the caller may reuse its buffer
@@ -84,7 +84,7 @@ func TestDelayIsPipelined(t *testing.T) {
 		}
 		mustWrite(t, two, "reverse direction")
 		mustWrite(t, other, "other link")
-		atOne.expectAfter(t, wire, "reverse direction", false)
+		atOne.expectAfter(t, wireDelay, "reverse direction", false)
 		atThree.expectAfter(t, 0, "other link", false)
 		atTwo.expectAfter(t, 10*ms-1, "", false)
 		atTwo.expectAfter(t, 1, sent, false)
@@ -92,11 +92,11 @@ func TestDelayIsPipelined(t *testing.T) {
 }
 
 func TestOrderSurvivesJitterAndChanges(t *testing.T) {
-	inNet(t, func(t *testing.T, n1, n2, _ *party) {
+	withThreeNodes(t, func(t *testing.T, n1, n2, _ *testNode) {
 		one, two := n1.connect(t, n2)
 		in, sent := receive(two), ""
 		for _, mean := range []time.Duration{50 * ms, 5 * ms, 0, 20 * ms, 0} {
-			n1.delay(n2, mean, mean)
+			n1.setDelay(n2, mean, mean)
 			for range 50 {
 				text := fmt.Sprint(len(sent), " ")
 				mustWrite(t, one, text)
@@ -106,14 +106,14 @@ func TestOrderSurvivesJitterAndChanges(t *testing.T) {
 		}
 		in.expectAfter(t, time.Second, sent, false)
 		mustWrite(t, one, "undelayed")
-		in.expectAfter(t, wire, sent+"undelayed", false)
+		in.expectAfter(t, wireDelay, sent+"undelayed", false)
 	})
 }
 
 func TestJitterVariesWithinItsRange(t *testing.T) {
-	inNet(t, func(t *testing.T, n1, n2, _ *party) {
+	withThreeNodes(t, func(t *testing.T, n1, n2, _ *testNode) {
 		one, two := n1.connect(t, n2)
-		n1.delay(n2, 10*ms, 4*ms)
+		n1.setDelay(n2, 10*ms, 4*ms)
 		shortest, longest := time.Hour, time.Duration(0)
 		for range 300 {
 			start := time.Now()
@@ -121,7 +121,7 @@ func TestJitterVariesWithinItsRange(t *testing.T) {
 			if _, err := two.Read(make([]byte, 1)); err != nil {
 				t.Fatal(err)
 			}
-			took := time.Since(start) - wire
+			took := time.Since(start) - wireDelay
 			shortest, longest = min(shortest, took), max(longest, took)
 		}
 		if shortest < 6*ms || shortest > 7*ms || longest < 13*ms || longest > 14*ms {
@@ -138,10 +138,10 @@ func TestEndOfStreamIsDelayed(t *testing.T) {
 	} {
 		for _, data := range []string{"", "last words"} {
 			t.Run(name+" after "+data, func(t *testing.T) {
-				inNet(t, func(t *testing.T, n1, n2, _ *party) {
+				withThreeNodes(t, func(t *testing.T, n1, n2, _ *testNode) {
 					one, two := n1.connect(t, n2)
 					atOne, atTwo := receive(one), receive(two)
-					n1.delay(n2, 10*ms, 0)
+					n1.setDelay(n2, 10*ms, 0)
 					if data != "" {
 						mustWrite(t, one, data)
 					}
@@ -156,7 +156,7 @@ func TestEndOfStreamIsDelayed(t *testing.T) {
 					if _, err := one.Write([]byte("x")); err == nil {
 						t.Error("a write after the end succeeded")
 					}
-					atTwo.expectAfter(t, 10*ms+wire-1, data, false)
+					atTwo.expectAfter(t, 10*ms+wireDelay-1, data, false)
 					atTwo.expectAfter(t, 1, data, true)
 				})
 			})
@@ -165,15 +165,15 @@ func TestEndOfStreamIsDelayed(t *testing.T) {
 }
 
 func TestFullDelayLineBlocksUntilTheDeadline(t *testing.T) {
-	inNet(t, func(t *testing.T, n1, n2, _ *party) {
+	withThreeNodes(t, func(t *testing.T, n1, n2, _ *testNode) {
 		one, two := n1.connect(t, n2)
-		n1.delay(n2, time.Second, 0)
+		n1.setDelay(n2, time.Second, 0)
 		if err := one.SetWriteDeadline(time.Now().Add(100 * ms)); err != nil {
 			t.Fatal(err)
 		}
-		data := make([]byte, maxDelayedBytes+4*pieceBytes)
+		data := make([]byte, maxDelayedBytes+4*writeChunkBytes)
 		accepted, err := one.Write(data)
-		if !errors.Is(err, os.ErrDeadlineExceeded) || accepted > maxDelayedBytes+pieceBytes {
+		if !errors.Is(err, os.ErrDeadlineExceeded) || accepted > maxDelayedBytes+writeChunkBytes {
 			t.Fatalf("Write = %d, %v; want a timeout at about %d bytes", accepted, err, maxDelayedBytes)
 		}
 		if err := one.SetWriteDeadline(time.Time{}); err != nil {
@@ -187,7 +187,7 @@ func TestFullDelayLineBlocksUntilTheDeadline(t *testing.T) {
 			}
 			received <- k
 		}()
-		if _, err := one.Write(data[accepted:]); err != nil { // continues when the line has room
+		if _, err := one.Write(data[accepted:]); err != nil { // continues when the line has space
 			t.Fatal(err)
 		}
 		one.Close()
@@ -200,9 +200,9 @@ func TestFullDelayLineBlocksUntilTheDeadline(t *testing.T) {
 // As with a socket, the write deadline does not affect data that Write has accepted. It does apply to direct writes
 // after the delay has been removed.
 func TestDeadlineAndDelayedData(t *testing.T) {
-	inNet(t, func(t *testing.T, n1, n2, _ *party) {
+	withThreeNodes(t, func(t *testing.T, n1, n2, _ *testNode) {
 		one, two := n1.connect(t, n2)
-		n1.delay(n2, 10*ms, 0)
+		n1.setDelay(n2, 10*ms, 0)
 		setDeadline := func(d time.Duration) {
 			if err := one.SetWriteDeadline(time.Now().Add(d)); err != nil {
 				t.Fatal(err)
@@ -217,7 +217,7 @@ func TestDeadlineAndDelayedData(t *testing.T) {
 		setDeadline(time.Minute)
 		mustWrite(t, one, "b")
 		n1.SetDelays(nil)
-		settle()
+		awaitDelivery()
 		if _, err := one.Write(make([]byte, 8<<20)); !errors.Is(err, os.ErrDeadlineExceeded) { // the peer does not read
 			t.Errorf("a blocked direct write returned %v", err)
 		}
@@ -225,38 +225,38 @@ func TestDeadlineAndDelayedData(t *testing.T) {
 }
 
 func TestCutHoldsDelayedData(t *testing.T) {
-	inNet(t, func(t *testing.T, n1, n2, _ *party) {
+	withThreeNodes(t, func(t *testing.T, n1, n2, _ *testNode) {
 		one, two := n1.connect(t, n2)
 		in := receive(two)
-		n1.delay(n2, 10*ms, 0)
+		n1.setDelay(n2, 10*ms, 0)
 		mustWrite(t, one, "in flight")
-		n1.Set([]string{n2.addr})
+		n1.SetCuts([]string{n2.addr})
 		one.Close()
 		in.expectAfter(t, time.Minute, "", false)
-		n1.Set(nil)
-		in.expectAfter(t, wire, "in flight", true)
+		n1.SetCuts(nil)
+		in.expectAfter(t, wireDelay, "in flight", true)
 	})
 }
 
 func TestFailedDeliveryFailsTheNextWrite(t *testing.T) {
-	inNet(t, func(t *testing.T, n1, n2, _ *party) {
+	withThreeNodes(t, func(t *testing.T, n1, n2, _ *testNode) {
 		one, two := n1.connect(t, n2)
-		n1.delay(n2, 10*ms, 0)
+		n1.setDelay(n2, 10*ms, 0)
 		two.Close()
 		mustWrite(t, one, "a")
-		settle()
+		awaitDelivery()
 		if _, err := one.Write([]byte("b")); err == nil {
 			t.Error("a write to a closed peer still succeeds")
 		}
 	})
 }
 
-func TestClosedStreamGivesUpOnAPeerThatDoesNotRead(t *testing.T) {
-	inNet(t, func(t *testing.T, n1, n2, _ *party) {
+func TestClosedStreamTimesOutIfPeerDoesNotRead(t *testing.T) {
+	withThreeNodes(t, func(t *testing.T, n1, n2, _ *testNode) {
 		one, _ := n1.connect(t, n2)
-		n1.delay(n2, 10*ms, 0)
+		n1.setDelay(n2, 10*ms, 0)
 		mustWrite(t, one, string(make([]byte, 8<<20)))
-		settle()
+		awaitDelivery()
 		one.Close()
 		time.Sleep(lingerTimeout + time.Second)
 		start := time.Now()
@@ -267,7 +267,7 @@ func TestClosedStreamGivesUpOnAPeerThatDoesNotRead(t *testing.T) {
 }
 
 func TestNetworkCloseDrainsForALimitedTime(t *testing.T) {
-	inNet(t, func(t *testing.T, n1, n2, n3 *party) {
+	withThreeNodes(t, func(t *testing.T, n1, n2, n3 *testNode) {
 		toTwo, two := n1.connect(t, n2)
 		unread, _ := n1.connect(t, n2)
 		toThree, three := n1.connect(t, n3)
@@ -280,7 +280,7 @@ func TestNetworkCloseDrainsForALimitedTime(t *testing.T) {
 		if n1.Close(); time.Since(start) != drainTimeout {
 			t.Errorf("Close took %v, want %v", time.Since(start), drainTimeout)
 		}
-		atTwo.expectAfter(t, wire, "in time", false)
+		atTwo.expectAfter(t, wireDelay, "in time", false)
 		atThree.expectAfter(t, 0, "", true)
 		if _, err := toTwo.Write([]byte("x")); !errors.Is(err, net.ErrClosed) {
 			t.Errorf("a delayed write after Close returned %v", err)
@@ -289,12 +289,12 @@ func TestNetworkCloseDrainsForALimitedTime(t *testing.T) {
 }
 
 func TestDialTakesOneRoundTrip(t *testing.T) {
-	inNet(t, func(t *testing.T, n1, n2, _ *party) {
+	withThreeNodes(t, func(t *testing.T, n1, n2, _ *testNode) {
 		start := time.Now()
 		n1.connect(t, n2)
 		undelayed := time.Since(start)
-		n1.delay(n2, 10*ms, 0)
-		n2.delay(n1, 10*ms, 0)
+		n1.setDelay(n2, 10*ms, 0)
+		n2.setDelay(n1, 10*ms, 0)
 		start = time.Now()
 		n1.connect(t, n2)
 		if added := time.Since(start) - undelayed; added != 20*ms {
@@ -304,8 +304,8 @@ func TestDialTakesOneRoundTrip(t *testing.T) {
 }
 
 func TestPacketsAreDelayed(t *testing.T) {
-	inNet(t, func(t *testing.T, n1, n2, _ *party) {
-		n1.delay(n2, 10*ms, 0)
+	withThreeNodes(t, func(t *testing.T, n1, n2, _ *testNode) {
+		n1.setDelay(n2, 10*ms, 0)
 		send := func(count int) {
 			buffer := []byte{0}
 			for i := range count {
@@ -324,7 +324,7 @@ func TestPacketsAreDelayed(t *testing.T) {
 				if _, _, err := n2.packets.ReadFrom(buffer); err != nil {
 					return got
 				}
-				if took := time.Since(sent); took != 10*ms+wire {
+				if took := time.Since(sent); took != 10*ms+wireDelay {
 					t.Fatalf("a packet took %v", took)
 				}
 			}
@@ -334,11 +334,11 @@ func TestPacketsAreDelayed(t *testing.T) {
 			t.Errorf("received %d packets, want the first %d: %v", len(got), maxDelayedPackets, got)
 		}
 		send(1)
-		n1.Set([]string{n2.addr})
+		n1.SetCuts([]string{n2.addr})
 		if got := collect(time.Now()); len(got) != 0 {
 			t.Error("a delayed packet crossed a cut")
 		}
-		n1.Set(nil)
+		n1.SetCuts(nil)
 		sent := time.Now()
 		send(1)
 		if err := n1.packets.Close(); err != nil {

@@ -43,15 +43,15 @@ type delayLine struct {
 	bytes    int       // including segmentOverhead
 }
 
-func (l *delayLine) full() bool { return l != nil && l.bytes >= maxDelayedBytes }
+func (l *delayLine) isFull() bool { return l != nil && l.bytes >= maxDelayedBytes }
 
-// writeDelayed copies a piece of a write into the delay line.
-func (c *conn) writeDelayed(piece []byte, delay Delay) (int, error) {
-	s := segment{data: bytes.Clone(piece), due: delay.due()}
+// writeDelayed copies a chunk of a write into the delay line.
+func (c *conn) writeDelayed(chunk []byte, delay Delay) (int, error) {
+	s := segment{data: bytes.Clone(chunk), due: delay.deliveryTime()}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if err := c.writeErrorLocked(); err != nil {
-		return 0, c.fail("write", err)
+		return 0, c.opError("write", err)
 	}
 	if c.line == nil {
 		if err := c.Conn.SetWriteDeadline(time.Time{}); err != nil {
@@ -59,25 +59,25 @@ func (c *conn) writeDelayed(piece []byte, delay Delay) (int, error) {
 		}
 	}
 	if !c.enqueueLocked(s) {
-		return 0, c.fail("write", net.ErrClosed)
+		return 0, c.opError("write", net.ErrClosed)
 	}
-	return len(piece), nil
+	return len(chunk), nil
 }
 
 // delayEndLocked puts the end of the stream into the delay line, and reports whether it did. If the link is cut and no
 // data is waiting, the network holds the end instead, because the network bounds the number of such streams.
 func (c *conn) delayEndLocked(kind segmentKind) bool {
-	healed, delay := c.n.link(c.peer)
+	healed, delay := c.network.linkState(c.peer)
 	if c.line == nil && (delay == Delay{} || healed != nil || c.held) {
 		return false
 	}
-	return c.enqueueLocked(segment{kind: kind, due: delay.due()})
+	return c.enqueueLocked(segment{kind: kind, due: delay.deliveryTime()})
 }
 
 // enqueueLocked appends a segment and starts a pump if none runs. It returns false if the network is closed.
 func (c *conn) enqueueLocked(s segment) bool {
 	if c.line == nil {
-		if !c.n.pumps.start(c.pump) {
+		if !c.network.pumps.start(c.runPump) {
 			return false
 		}
 		c.line = &delayLine{}
@@ -87,10 +87,10 @@ func (c *conn) enqueueLocked(s segment) bool {
 	return true
 }
 
-// pump delivers the segments of the delay line until the line is empty.
-func (c *conn) pump(t timer) {
+// runPump delivers the segments of the delay line until the line is empty.
+func (c *conn) runPump(t timer) {
 	// Closing the socket interrupts a blocked write. The stream has lost data at that point, so it cannot be used again.
-	stop := context.AfterFunc(c.n.pumps.ctx, func() { _ = c.Conn.Close() })
+	stop := context.AfterFunc(c.network.pumps.ctx, func() { _ = c.Conn.Close() })
 	defer stop()
 	c.mu.Lock()
 	s := c.line.segments[0]
@@ -98,37 +98,37 @@ func (c *conn) pump(t timer) {
 	for more := true; more; {
 		var err error
 		if t.sleepUntil(s.due) && c.awaitHeal() {
-			err = c.deliver(s)
+			err = c.deliverSegment(s)
 		} else {
 			_ = c.Conn.Close() // as above; this does not depend on whether the AfterFunc has run yet
 			err = net.ErrClosed
 		}
-		s, more = c.advance(err)
+		s, more = c.popSegment(err)
 	}
 }
 
 // awaitHeal blocks while the link is cut. It returns false if the network was closed in the meantime.
 func (c *conn) awaitHeal() bool {
-	for healed := c.n.blocked(c.peer); healed != nil; healed = c.n.blocked(c.peer) {
+	for healed := c.network.healSignal(c.peer); healed != nil; healed = c.network.healSignal(c.peer) {
 		select {
 		case <-healed:
-		case <-c.n.pumps.ctx.Done():
+		case <-c.network.pumps.ctx.Done():
 			return false
 		}
 	}
 	return true
 }
 
-// deliver applies a segment to the underlying connection.
-func (c *conn) deliver(s segment) error {
+// deliverSegment applies a segment to the underlying connection.
+func (c *conn) deliverSegment(s segment) error {
 	switch s.kind {
 	case closeWriteSegment:
-		return c.closeWrite()
+		return c.closeWriteNow()
 	case closeSegment:
 		return c.Conn.Close()
 	}
 	c.mu.Lock()
-	err := c.broken // data must not follow a gap in the stream
+	err := c.deliveryErr // data must not follow a gap in the stream
 	if err == nil && c.closed {
 		err = c.Conn.SetWriteDeadline(time.Now().Add(lingerTimeout))
 	}
@@ -139,26 +139,27 @@ func (c *conn) deliver(s segment) error {
 	return err
 }
 
-// advance removes the first segment, whose delivery returned err, and returns the next one. If there is none, the stream
-// goes back to writing directly. As with a socket, the next Write reports a failed delivery.
-func (c *conn) advance(err error) (next segment, more bool) {
+// popSegment removes the first segment, whose delivery returned err, and returns the next one. If
+// there is none, the stream goes back to writing directly. As with a socket, the next Write reports
+// a failed delivery.
+func (c *conn) popSegment(err error) (next segment, more bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	l := c.line
-	wasFull := l.full()
+	wasFull := l.isFull()
 	l.bytes -= len(l.segments[0].data) + segmentOverhead
 	l.segments[0] = segment{}
 	l.segments = l.segments[1:]
 	if len(l.segments) > 0 {
 		next, more = l.segments[0], true
 	} else if c.line = nil; err == nil && !c.closed {
-		err = c.Conn.SetWriteDeadline(c.deadline)
+		err = c.Conn.SetWriteDeadline(c.writeDeadline)
 	}
-	if c.broken == nil {
-		c.broken = err
+	if c.deliveryErr == nil {
+		c.deliveryErr = err
 	}
 	if wasFull {
-		c.changeLocked()
+		c.wakeWritersLocked()
 	}
 	return next, more
 }

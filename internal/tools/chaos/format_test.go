@@ -12,7 +12,7 @@ func TestJSONFormats(t *testing.T) { formattest.Check(t, jsonFormats) }
 var jsonFormats = []formattest.Case{
 	{
 		Name: "link table",
-		Value: state{
+		Value: linkUpdate{
 			Seq: 1,
 			Links: Links{
 				Cut:    []string{"cut"},
@@ -25,7 +25,7 @@ var jsonFormats = []formattest.Case{
 	},
 	{
 		Name:  "acknowledgement",
-		Value: receipt{Seq: 1, Error: "error"},
+		Value: linkAck{Seq: 1, Error: "error"},
 		JSON:  `{"seq": 1, "error": "error"}`,
 	},
 }

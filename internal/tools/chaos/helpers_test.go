@@ -11,30 +11,29 @@ import (
 	"cartwheel/internal/testkit/memnet"
 )
 
-// party is a node of the tests: a host with a listener and a packet socket, as the
-// transport opens them.
-type party struct {
+// testNode is a host with a listener and a packet socket, like those that the transport opens.
+type testNode struct {
 	*Network
 	addr    string
 	ln      net.Listener
 	packets net.PacketConn
 }
 
-// inNet runs f in a bubble with three nodes over links with a delay of 1 ms.
-func inNet(t *testing.T, f func(t *testing.T, n1, n2, n3 *party)) {
+// withThreeNodes runs f in a synctest bubble with three nodes, whose links have a delay of 1 ms.
+func withThreeNodes(t *testing.T, f func(t *testing.T, n1, n2, n3 *testNode)) {
 	synctest.Test(t, func(t *testing.T) {
 		mem := memnet.New(memnet.Config{Link: memnet.Link{Delay: time.Millisecond}})
-		parties := make([]*party, 3)
+		nodes := make([]*testNode, 3)
 		for i, host := range []string{"n1", "n2", "n3"} {
-			parties[i] = newParty(t, mem, host)
+			nodes[i] = newTestNode(t, mem, host)
 		}
-		f(t, parties[0], parties[1], parties[2])
+		f(t, nodes[0], nodes[1], nodes[2])
 	})
 }
 
-func newParty(t *testing.T, mem *memnet.Net, host string) *party {
+func newTestNode(t *testing.T, mem *memnet.Net, host string) *testNode {
 	t.Helper()
-	p := &party{addr: host + ":8099"}
+	p := &testNode{addr: host + ":8099"}
 	var err error
 	if p.Network, err = New(mem.Host(host), p.addr); err != nil {
 		t.Fatal(err)
@@ -46,7 +45,7 @@ func newParty(t *testing.T, mem *memnet.Net, host string) *party {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		p.Set(nil)
+		p.SetCuts(nil)
 		p.ln.Close()
 		p.packets.Close()
 		p.Close()
@@ -55,7 +54,7 @@ func newParty(t *testing.T, mem *memnet.Net, host string) *party {
 }
 
 // connect opens a stream from p to q.
-func (p *party) connect(t *testing.T, q *party) (dialed, accepted net.Conn) {
+func (p *testNode) connect(t *testing.T, q *testNode) (dialed, accepted net.Conn) {
 	t.Helper()
 	c, err := p.Dial(t.Context(), q.addr)
 	if err != nil {
@@ -72,7 +71,7 @@ func (p *party) connect(t *testing.T, q *party) (dialed, accepted net.Conn) {
 	return c, a
 }
 
-// inbox collects what arrives at one end.
+// inbox collects the data that arrives at one end of a stream.
 type inbox struct {
 	mu   sync.Mutex // guards got and err for a test that reads them while more data is in flight
 	got  []byte
@@ -80,10 +79,11 @@ type inbox struct {
 	done chan struct{}
 }
 
-// receive reads everything. Its fields may be looked at after synctest.Wait.
+// receive reads c to its end in the background. The fields of the result may be read after
+// synctest.Wait.
 func receive(c net.Conn) *inbox {
 	in := &inbox{done: make(chan struct{})}
-	go func() { // ends with the stream
+	go func() { // exits at the end of the stream
 		defer close(in.done)
 		b := make([]byte, 32<<10)
 		for {
@@ -111,8 +111,8 @@ func (in *inbox) ended() bool {
 	}
 }
 
-// settle lets everything under way arrive.
-func settle() {
+// awaitDelivery advances the clock so that all data in flight arrives.
+func awaitDelivery() {
 	time.Sleep(time.Second)
 	synctest.Wait()
 }

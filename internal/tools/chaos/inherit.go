@@ -16,21 +16,22 @@ import (
 	"cartwheel/internal/cluster/transport"
 )
 
-// firstStateWithin bounds the wait for the parent's first state.
-const firstStateWithin = 10 * time.Second
+// firstUpdateTimeout limits the wait for the parent's first update.
+const firstUpdateTimeout = 10 * time.Second
 
-// Inherited is the child's end of the switches. It is safe for concurrent use.
+// Inherited is the child's counterpart of a [Controller]. It applies the parent's updates to a
+// Network, and is safe for concurrent use.
 type Inherited struct {
-	network  *Network
-	states   *os.File
-	receipts *os.File
-	lines    *bufio.Scanner
-	wg       sync.WaitGroup
+	network *Network
+	updates *os.File
+	acks    *os.File
+	lines   *bufio.Scanner
+	wg      sync.WaitGroup
 }
 
-// Inherit takes up the pipes that [Variable], whose value fds is, names, and returns
-// when the parent's first state is in force; it follows every later one until Close.
-// self is as in [New]. The network lies over the operating system's sockets.
+// Inherit opens the control pipes and creates a Network on the operating system's sockets. fds is
+// the value of [PipesEnvVar], and self is as in [New]. Inherit returns when it has applied the
+// parent's first update, and applies later updates in the background until Close.
 func Inherit(fds, self string) (*Inherited, error) {
 	n, err := New(transport.TCP(), self)
 	if err != nil {
@@ -39,89 +40,91 @@ func Inherit(fds, self string) (*Inherited, error) {
 	n.pumps.newTimer = newPreciseTimer // real sockets run on the real clock
 	in := &Inherited{network: n}
 	first, second, _ := strings.Cut(fds, ",")
-	if in.states, err = inheritPipe(first, "states"); err != nil {
-		return nil, foreign(fds, err)
+	if in.updates, err = inheritPipe(first, "states"); err != nil {
+		return nil, badEnvError(fds, err)
 	}
-	if in.receipts, err = inheritPipe(second, "receipts"); err != nil {
-		return nil, errors.Join(foreign(fds, err), in.states.Close())
+	if in.acks, err = inheritPipe(second, "receipts"); err != nil {
+		return nil, errors.Join(badEnvError(fds, err), in.updates.Close())
 	}
-	if err := in.begin(); err != nil {
-		return nil, errors.Join(foreign(fds, err), in.Close())
+	if err := in.applyFirstUpdate(); err != nil {
+		return nil, errors.Join(badEnvError(fds, err), in.Close())
 	}
 	in.wg.Go(func() {
 		for more := true; more; {
-			// An end or an error is that of the parent, without which the node stops
-			// anyway; its last state stays in force.
-			more, _ = in.step()
+			// EOF or a pipe error means that the parent has exited, so the node is about to stop
+			// anyway. The last update stays in effect.
+			more, _ = in.applyNextUpdate()
 		}
 	})
 	return in, nil
 }
 
-func foreign(fds string, err error) error {
+// badEnvError wraps an error from using the pipes with the advice to unset PipesEnvVar.
+func badEnvError(fds string, err error) error {
 	return fmt.Errorf(`%s=%s was not set by "cartwheel dev --chaos" and must be unset: %w`, Variable, fds, err)
 }
 
-// Network returns the network whose links the parent cuts.
+// Network returns the network that the parent controls.
 func (in *Inherited) Network() *Network { return in.network }
 
-// Close closes the pipes and the network (see [Network.Close]). The last cuts stay in force. It may be called again.
+// Close closes the pipes and the network (see [Network.Close]). The last cuts stay in effect. Close
+// may be called more than once.
 func (in *Inherited) Close() error {
-	err := errors.Join(closed(in.states), closed(in.receipts))
+	err := errors.Join(closeIfOpen(in.updates), closeIfOpen(in.acks))
 	in.wg.Wait()
 	in.network.Close()
 	return err
 }
 
-func (in *Inherited) begin() error {
-	if err := in.states.SetReadDeadline(time.Now().Add(firstStateWithin)); err != nil {
+func (in *Inherited) applyFirstUpdate() error {
+	if err := in.updates.SetReadDeadline(time.Now().Add(firstUpdateTimeout)); err != nil {
 		return fmt.Errorf("wait for the initial network faults: %w", err)
 	}
-	in.lines = bufio.NewScanner(in.states)
-	more, err := in.step()
+	in.lines = bufio.NewScanner(in.updates)
+	more, err := in.applyNextUpdate()
 	if !more && err == nil {
 		err = io.ErrUnexpectedEOF
 	}
 	if err != nil {
 		return fmt.Errorf("apply the initial network faults: %w", err)
 	}
-	return in.states.SetReadDeadline(time.Time{})
+	return in.updates.SetReadDeadline(time.Time{})
 }
 
-// step takes one line from the parent and answers it. It returns false after the
-// last one.
-func (in *Inherited) step() (more bool, err error) {
+// applyNextUpdate reads one update from the parent, applies it, and acknowledges it. It returns
+// false if a pipe is closed or has failed.
+func (in *Inherited) applyNextUpdate() (more bool, err error) {
 	if !in.lines.Scan() {
 		return false, in.lines.Err()
 	}
-	answer, err := in.network.obey(in.lines.Bytes())
-	if _, sent := in.receipts.Write(answer); sent != nil {
-		return false, sent
+	response, err := in.network.applyUpdate(in.lines.Bytes())
+	if _, writeErr := in.acks.Write(response); writeErr != nil {
+		return false, writeErr
 	}
 	return true, err
 }
 
-// obey puts a line's state in force and returns the receipt. A line that cannot be
-// read changes nothing.
-func (n *Network) obey(line []byte) (answer []byte, err error) {
-	var s state
+// applyUpdate applies one line from the parent, and returns the encoded acknowledgement. An invalid
+// line changes nothing.
+func (n *Network) applyUpdate(line []byte) (response []byte, err error) {
+	var s linkUpdate
 	if err = json.Unmarshal(line, &s); err == nil && s.Seq == 0 {
 		err = errors.New("the update has no sequence number")
 	}
-	var r receipt
+	var r linkAck
 	if err != nil {
 		r.Error = err.Error()
 	} else {
 		n.SetDelays(s.Delays) // first, so that the writers that a heal wakes see the new delays
-		n.Set(s.Cut)
+		n.SetCuts(s.Cut)
 		r.Seq = s.Seq
 	}
-	answer, encodeErr := json.Marshal(r)
-	return append(answer, '\n'), errors.Join(err, encodeErr)
+	response, encodeErr := json.Marshal(r)
+	return append(response, '\n'), errors.Join(err, encodeErr)
 }
 
-// inheritPipe opens an inherited descriptor, if it is a pipe: anything else must not
-// be touched, the Go runtime has descriptors of its own.
+// inheritPipe opens an inherited file descriptor. It rejects anything but a pipe, because the
+// number might otherwise refer to one of the Go runtime's own descriptors.
 func inheritPipe(number, name string) (*os.File, error) {
 	const stderr = 2
 	fd, err := strconv.Atoi(number)
@@ -136,7 +139,7 @@ func inheritPipe(number, name string) (*os.File, error) {
 		return nil, fmt.Errorf("descriptor %d is not a pipe", fd)
 	}
 	syscall.CloseOnExec(fd)
-	// So that Close ends a read under way.
+	// Non-blocking mode lets Close interrupt a blocked read.
 	if err := syscall.SetNonblock(fd, true); err != nil {
 		return nil, fmt.Errorf("descriptor %d: %w", fd, err)
 	}

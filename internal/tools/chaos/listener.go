@@ -12,41 +12,40 @@ import (
 )
 
 const (
-	// greetWithin bounds how long a connection may take to say who it is, and how
-	// long the answer may take to leave.
-	greetWithin = 5 * time.Second
-	// maxGreeted bounds the connections that were not given to Accept yet; further
-	// ones are closed.
-	maxGreeted = 256
+	// handshakeTimeout limits reading the dialer's handshake, and separately writing the response.
+	handshakeTimeout = 5 * time.Second
+	// maxPendingConns limits the connections that Accept has not returned yet. Further connections
+	// are closed.
+	maxPendingConns = 256
 )
 
-// Listen listens. At the node's own address it accepts other Networks only.
+// Listen opens a listener. At the node's own peer address, the listener accepts only connections
+// from other Networks. At any other address it is a plain listener.
 func (n *Network) Listen(addr string) (net.Listener, error) {
 	inner, err := n.inner.Listen(addr)
 	if err != nil || addr != n.self {
 		return inner, err
 	}
-	l := &listener{Listener: inner, n: n, ready: make(chan accepted), slots: make(chan struct{}, maxGreeted)}
+	l := &listener{Listener: inner, network: n, ready: make(chan acceptResult), slots: make(chan struct{}, maxPendingConns)}
 	l.ctx, l.cancel = context.WithCancel(context.Background())
-	l.wg.Go(l.run)
+	l.wg.Go(l.acceptLoop)
 	return l, nil
 }
 
-// listener greets connections in the background, so that one that says nothing holds
-// up no other.
+// listener performs handshakes in the background, so that an idle connection does not delay others.
 type listener struct {
 	net.Listener
-	n     *Network
-	ready chan accepted
-	slots chan struct{} // one for each connection that waits in here
+	network *Network
+	ready   chan acceptResult
+	slots   chan struct{} // one token per pending connection
 
-	ctx    context.Context // ends with Close
+	ctx    context.Context // canceled by Close
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 	once   sync.Once
 }
 
-type accepted struct {
+type acceptResult struct {
 	c   net.Conn
 	err error
 }
@@ -60,8 +59,8 @@ func (l *listener) Accept() (net.Conn, error) {
 	}
 }
 
-// Close ends the listener and waits for its goroutines. Connections that nobody has
-// accepted are closed. It may be called again.
+// Close closes the listener and all connections that were not accepted, and waits for its
+// goroutines. It may be called more than once.
 func (l *listener) Close() (err error) {
 	l.once.Do(func() {
 		l.cancel()
@@ -71,12 +70,12 @@ func (l *listener) Close() (err error) {
 	return err
 }
 
-func (l *listener) run() {
+func (l *listener) acceptLoop() {
 	for {
 		inner, err := l.Listener.Accept()
 		if err != nil {
 			select { // the caller of Accept decides how long to wait before the next attempt
-			case l.ready <- accepted{err: err}:
+			case l.ready <- acceptResult{err: err}:
 				continue
 			case <-l.ctx.Done():
 				return
@@ -85,92 +84,94 @@ func (l *listener) run() {
 		select {
 		case l.slots <- struct{}{}:
 			l.wg.Go(func() {
-				l.welcome(inner)
+				l.handleConn(inner)
 				<-l.slots
 			})
 		default:
-			_ = inner.Close() // the connection is turned away, so its error does not matter
+			_ = inner.Close() // the connection is rejected, so the error does not matter
 		}
 	}
 }
 
-// welcome gives a connection to Accept once it said who it is and was answered.
-func (l *listener) welcome(inner net.Conn) {
-	stop := context.AfterFunc(l.ctx, func() { _ = inner.SetDeadline(longAgo) }) // it fails only on a closed stream
-	c, err := l.greet(inner)
+// handleConn performs the handshake on a new connection, and then passes the connection to Accept.
+func (l *listener) handleConn(inner net.Conn) {
+	stop := context.AfterFunc(l.ctx, func() { _ = inner.SetDeadline(expiredDeadline) }) // fails only if the stream is closed
+	c, err := l.acceptHandshake(inner)
 	if !stop() || err != nil {
 		_ = c.Close() // as above
 		return
 	}
 	select {
-	case l.ready <- accepted{c: c}:
+	case l.ready <- acceptResult{c: c}:
 	case <-l.ctx.Done():
 		_ = c.Close() // as above
 	}
 }
 
-// greet returns the connection of a known peer. With an error it returns what has to
-// be closed.
-func (l *listener) greet(inner net.Conn) (net.Conn, error) {
-	if err := inner.SetDeadline(time.Now().Add(greetWithin)); err != nil {
+// acceptHandshake reads the dialer's address, waits until the link to that peer is not cut, and
+// responds. It returns a connection even with an error, and the caller must then close it.
+func (l *listener) acceptHandshake(inner net.Conn) (net.Conn, error) {
+	if err := inner.SetDeadline(time.Now().Add(handshakeTimeout)); err != nil {
 		return inner, err
 	}
-	peer, err := readIntroduction(inner)
+	peer, err := readHandshake(inner)
 	if err != nil {
 		return inner, err
 	}
-	c := newConn(l.n, inner, peer)
-	for healed := l.n.blocked(peer); healed != nil; healed = l.n.blocked(peer) {
-		if err := l.linger(inner, healed); err != nil {
+	c := newConn(l.network, inner, peer)
+	for healed := l.network.healSignal(peer); healed != nil; healed = l.network.healSignal(peer) {
+		if err := l.awaitHealOrHangup(inner, healed); err != nil {
 			return c, err
 		}
 	}
-	if err := c.SetDeadline(time.Now().Add(greetWithin)); err != nil {
+	if err := c.SetDeadline(time.Now().Add(handshakeTimeout)); err != nil {
 		return c, err
 	}
-	if _, err := c.Write([]byte(greeting)); err != nil {
+	if _, err := c.Write([]byte(handshakeMagic)); err != nil {
 		return c, err
 	}
 	return c, c.SetDeadline(time.Time{})
 }
 
-// linger waits until the cut is healed or the other end gives up. Between the
-// introduction and the answer the other end says nothing.
-func (l *listener) linger(inner net.Conn, healed <-chan struct{}) error {
+// awaitHealOrHangup blocks until the cut is healed, and returns an error if the dialer disconnects
+// or the listener is closed first. The dialer sends nothing while it waits for the response, so a
+// read detects the disconnect.
+func (l *listener) awaitHealOrHangup(inner net.Conn, healed <-chan struct{}) error {
 	if err := inner.SetDeadline(time.Time{}); err != nil {
 		return err
 	}
-	over := make(chan error, 1)
+	readDone := make(chan error, 1)
 	go func() { // waited for below
 		k, err := inner.Read(make([]byte, 1))
 		if k > 0 {
 			err = errors.New("the peer sent data before the handshake was complete")
 		}
-		over <- err
+		readDone <- err
 	}()
 	select {
-	case err := <-over:
+	case err := <-readDone:
 		return err
 	case <-l.ctx.Done():
 	case <-healed:
 	}
-	err := inner.SetReadDeadline(longAgo)
-	if read := <-over; !errors.Is(read, os.ErrDeadlineExceeded) {
-		return read
+	err := inner.SetReadDeadline(expiredDeadline)
+	if readErr := <-readDone; !errors.Is(readErr, os.ErrDeadlineExceeded) {
+		return readErr
 	}
 	return errors.Join(err, l.ctx.Err())
 }
 
-// readIntroduction reads what introduce has written, and not a byte more.
-func readIntroduction(r io.Reader) (peer string, err error) {
-	var head [len(greeting) + 1]byte
+// readHandshake reads exactly the bytes that dialHandshake writes, and returns the dialer's peer
+// address.
+func readHandshake(r io.Reader) (peer string, err error) {
+	var head [len(handshakeMagic) + 1]byte
 	if _, err := io.ReadFull(r, head[:]); err != nil {
 		return "", err
 	}
-	if string(head[:len(greeting)]) != greeting {
-		return "", fmt.Errorf("the connection starts with %q instead of the fault injection handshake", head[:len(greeting)])
+	if string(head[:len(handshakeMagic)]) != handshakeMagic {
+		return "", fmt.Errorf("the connection starts with %q instead of the fault injection handshake", head[:len(handshakeMagic)])
 	}
-	name := make([]byte, head[len(greeting)])
+	name := make([]byte, head[len(handshakeMagic)])
 	if _, err := io.ReadFull(r, name); err != nil {
 		return "", err
 	}

@@ -13,15 +13,16 @@ import (
 	"cartwheel/internal/testkit/memnet"
 )
 
-// Who says something else, or nothing, is turned away and holds up nobody.
-func TestListenerTurnsStrangersAway(t *testing.T) {
+// A connection with an invalid or missing handshake is closed, and does not delay other
+// connections.
+func TestListenerRejectsBadHandshakes(t *testing.T) {
 	for name, sent := range map[string]string{
-		"nothing": "", "half": "CWX", "other protocol": "GET / HTTP/1.1\r\n\r\n", "name cut short": "CWX1\xff" + strings.Repeat("x", 254),
+		"nothing": "", "half": "CWX", "other protocol": "GET / HTTP/1.1\r\n\r\n", "truncated address": "CWX1\xff" + strings.Repeat("x", 254),
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				mem := memnet.New(memnet.Config{})
-				n1, n3 := newParty(t, mem, "n1"), newParty(t, mem, "n3")
+				n1, n3 := newTestNode(t, mem, "n1"), newTestNode(t, mem, "n3")
 				stranger, err := mem.Host("n9").Dial(t.Context(), n3.addr)
 				if err != nil {
 					t.Fatal(err)
@@ -31,24 +32,24 @@ func TestListenerTurnsStrangersAway(t *testing.T) {
 					t.Error(err)
 				}
 				n1.connect(t, n3)
-				began := time.Now()
-				if answer, err := io.ReadAll(stranger); len(answer) != 0 || err != nil {
-					t.Errorf("answered %q, %v", answer, err)
+				start := time.Now()
+				if response, err := io.ReadAll(stranger); len(response) != 0 || err != nil {
+					t.Errorf("got the response %q, %v", response, err)
 				}
-				if took := time.Since(began); took > greetWithin {
-					t.Errorf("turned away after %v", took)
+				if took := time.Since(start); took > handshakeTimeout {
+					t.Errorf("rejected after %v", took)
 				}
 			})
 		})
 	}
 }
 
-func TestListenerBoundsStrangers(t *testing.T) {
+func TestListenerLimitsPendingConnections(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		mem := memnet.New(memnet.Config{})
-		n3 := newParty(t, mem, "n3")
-		turnedAway := 0
-		for range maxGreeted + 5 {
+		n3 := newTestNode(t, mem, "n3")
+		rejected := 0
+		for range maxPendingConns + 5 {
 			c, err := mem.Host("n9").Dial(t.Context(), n3.addr)
 			if err != nil {
 				t.Fatal(err)
@@ -57,22 +58,22 @@ func TestListenerBoundsStrangers(t *testing.T) {
 			synctest.Wait()
 			c.SetReadDeadline(time.Now().Add(time.Millisecond))
 			if _, err := c.Read(make([]byte, 1)); err == io.EOF {
-				turnedAway++
+				rejected++
 			}
 		}
-		if turnedAway != 5 {
-			t.Errorf("%d connections were turned away, want 5", turnedAway)
+		if rejected != 5 {
+			t.Errorf("%d connections were rejected, want 5", rejected)
 		}
 	})
 }
 
-// Something that listens without switches is no peer.
-func TestDialStranger(t *testing.T) {
-	for name, answer := range map[string]string{"other protocol": "HTTP/1.1 400 Bad Request", "closed": ""} {
+// Dial fails if the listener does not use a Network.
+func TestDialFailsWithoutHandshake(t *testing.T) {
+	for name, response := range map[string]string{"other protocol": "HTTP/1.1 400 Bad Request", "closed": ""} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				mem := memnet.New(memnet.Config{})
-				n1 := newParty(t, mem, "n1")
+				n1 := newTestNode(t, mem, "n1")
 				ln, err := mem.Host("n9").Listen("n9:80")
 				if err != nil {
 					t.Fatal(err)
@@ -84,7 +85,7 @@ func TestDialStranger(t *testing.T) {
 						t.Error(err)
 						return
 					}
-					_, _ = io.WriteString(c, answer) // who dials may be gone
+					_, _ = io.WriteString(c, response) // the dialer may have disconnected
 					c.Close()
 				}()
 				if _, err := n1.Dial(t.Context(), "n9:80"); err == nil {
@@ -95,11 +96,11 @@ func TestDialStranger(t *testing.T) {
 	}
 }
 
-// Only the node's own address greets: clients know nothing of switches.
-func TestOtherListenersAreLeftAlone(t *testing.T) {
+// Only the peer address requires the handshake, because HTTP clients do not send it.
+func TestOtherListenersHaveNoHandshake(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		mem := memnet.New(memnet.Config{})
-		n3 := newParty(t, mem, "n3")
+		n3 := newTestNode(t, mem, "n3")
 		ln, err := n3.Listen("n3:80")
 		if err != nil {
 			t.Fatal(err)
@@ -125,21 +126,21 @@ func TestOtherListenersAreLeftAlone(t *testing.T) {
 	})
 }
 
-// Close ends all that waits in the listener.
+// Close closes all pending connections.
 func TestListenerClose(t *testing.T) {
-	inNet(t, func(t *testing.T, n1, n2, n3 *party) {
-		waiting, err := n2.Dial(t.Context(), n3.addr) // answered, never accepted
+	withThreeNodes(t, func(t *testing.T, n1, n2, n3 *testNode) {
+		waiting, err := n2.Dial(t.Context(), n3.addr) // completes the handshake, but is never accepted
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer waiting.Close()
-		n3.Set([]string{n1.addr}) // the answer to n1 is held
+		n3.SetCuts([]string{n1.addr}) // hold back the handshake response to n1
 		failed := make(chan error, 1)
 		go func() {
 			_, err := n1.Dial(t.Context(), n3.addr)
 			failed <- err
 		}()
-		settle()
+		awaitDelivery()
 		for range 2 {
 			if err := n3.ln.Close(); err != nil {
 				t.Error(err)
@@ -149,25 +150,25 @@ func TestListenerClose(t *testing.T) {
 			t.Errorf("Accept = %v", err)
 		}
 		if _, err := waiting.Read(make([]byte, 1)); err == nil {
-			t.Error("a connection that nobody accepts stays open")
+			t.Error("a pending connection stays open")
 		}
 		if len(failed) != 0 {
-			t.Errorf("n1 heard through the cut: %v", <-failed)
+			t.Errorf("n1 saw the close despite the cut: %v", <-failed)
 		}
-		n3.Set(nil)
+		n3.SetCuts(nil)
 		if err := <-failed; err == nil {
 			t.Error("Dial succeeds at a closed listener")
 		}
 	})
 }
 
-func FuzzReadIntroduction(f *testing.F) {
+func FuzzReadHandshake(f *testing.F) {
 	for _, s := range []string{"", "CWX1", "CWX1\x00", "CWX1\x03n:1rest", "CWR1\x03n:1", "CWX1\xffshort"} {
 		f.Add([]byte(s))
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
 		r := bytes.NewReader(b)
-		peer, err := readIntroduction(r)
+		peer, err := readHandshake(r)
 		if err != nil {
 			return
 		}

@@ -12,13 +12,13 @@ import (
 	"cartwheel/internal/cluster/transport"
 )
 
-// Network is a transport.Network whose links can be cut and delayed. Make it with [New].
+// Network is a transport.Network whose links can be cut and delayed. Create it with [New].
 type Network struct {
 	inner transport.Network
 	self  string
-	pumps *pumps // deliver the delayed data of all streams
+	pumps *pumpGroup // deliver the delayed data of all streams
 
-	impaired atomic.Bool // some link has a cut or a delay; changed under mu, and lets writers skip mu
+	impaired atomic.Bool // whether any link has a cut or a delay; changed under mu, and lets writers skip mu
 
 	mu     sync.Mutex
 	cuts   map[string]*cut  // by the peer's address; guarded by mu
@@ -27,27 +27,26 @@ type Network struct {
 
 var _ transport.Network = (*Network)(nil)
 
-// cut is one direction of a link, from this node to a peer, while nothing passes.
+// cut is the state of a blocked link from this node to one peer.
 type cut struct {
-	healed chan struct{} // closed when it ends
-	held   []*conn       // whose end the peer must not hear yet, the oldest first
+	healed chan struct{} // closed when the cut is healed
+	held   []*conn       // streams whose close is held back, oldest first
 }
 
-// maxHeld bounds the sockets that are kept open for a peer only because it must not
-// hear of their end. Of more, the oldest is let through.
-const maxHeld = 256
+// maxHeldCloses limits the sockets per peer that stay open only because a cut hides their close.
+// Beyond the limit, the oldest close is released.
+const maxHeldCloses = 256
 
-// maxNameBytes is the longest address that fits into an introduction.
-const maxNameBytes = 255
+// maxAddrBytes is the length of the longest address that fits into the handshake.
+const maxAddrBytes = 255
 
-// New returns a network over inner that cuts nothing yet. self is the peer address
-// of the node that uses it, "host:port" as the other nodes dial it: a listener at
-// that address greets other Networks.
+// New wraps inner in a Network without cuts or delays. self is the node's own peer address, as the
+// "host:port" that the other nodes dial. A listener at that address expects the handshake.
 func New(inner transport.Network, self string) (*Network, error) {
-	if _, _, err := net.SplitHostPort(self); err != nil || len(self) > maxNameBytes {
-		return nil, fmt.Errorf("the node's address %q is not HOST:PORT of at most %d bytes", self, maxNameBytes)
+	if _, _, err := net.SplitHostPort(self); err != nil || len(self) > maxAddrBytes {
+		return nil, fmt.Errorf("the node's address %q is not HOST:PORT of at most %d bytes", self, maxAddrBytes)
 	}
-	return &Network{inner: inner, self: self, pumps: newPumps(newRuntimeTimer), cuts: map[string]*cut{}}, nil
+	return &Network{inner: inner, self: self, pumps: newPumpGroup(newRuntimeTimer), cuts: map[string]*cut{}}, nil
 }
 
 // Close waits up to a second for the delayed data of all streams, and then closes the streams that still have some.
@@ -63,9 +62,9 @@ func (n *Network) SetDelays(delays map[string]Delay) {
 	n.impaired.Store(len(n.cuts)+len(n.delays) > 0)
 }
 
-// Set cuts the way to each of the peers, and heals the way to all others. When it
-// returns, this is in force. It never blocks.
-func (n *Network) Set(peers []string) {
+// SetCuts cuts the links to the given peers, and heals the links to all others. The change is in
+// effect when SetCuts returns. It never blocks.
+func (n *Network) SetCuts(peers []string) {
 	var release []*conn
 	n.mu.Lock()
 	for peer, c := range n.cuts {
@@ -83,19 +82,19 @@ func (n *Network) Set(peers []string) {
 	n.impaired.Store(len(n.cuts)+len(n.delays) > 0)
 	n.mu.Unlock()
 	for _, c := range release {
-		c.release()
+		c.releaseClose()
 	}
 }
 
-// blocked returns nil if the way to the peer is open, else a channel that is closed
-// when it is healed.
-func (n *Network) blocked(peer string) <-chan struct{} {
-	healed, _ := n.link(peer)
+// healSignal returns nil if the link to the peer is not cut. Otherwise it returns a channel that is
+// closed when the cut is healed.
+func (n *Network) healSignal(peer string) <-chan struct{} {
+	healed, _ := n.linkState(peer)
 	return healed
 }
 
-// link returns the result of blocked together with the delay of the link.
-func (n *Network) link(peer string) (healed <-chan struct{}, delay Delay) {
+// linkState returns the result of healSignal together with the delay of the link.
+func (n *Network) linkState(peer string) (healed <-chan struct{}, delay Delay) {
 	if !n.impaired.Load() {
 		return nil, Delay{}
 	}
@@ -107,26 +106,27 @@ func (n *Network) link(peer string) (healed <-chan struct{}, delay Delay) {
 	return healed, n.delays[peer]
 }
 
-// hold takes care of releasing c when the way to its peer is healed. It reports false
-// if the way is open. The caller releases excess, if there is one.
-func (n *Network) hold(c *conn) (held bool, excess *conn) {
+// holdClose registers c so that its close is released when the link to its peer is healed. It
+// returns false if the link is not cut. If that exceeds maxHeldCloses, it also returns the oldest
+// stream, which the caller must release.
+func (n *Network) holdClose(c *conn) (held bool, evicted *conn) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	way := n.cuts[c.peer]
-	if way == nil {
+	linkCut := n.cuts[c.peer]
+	if linkCut == nil {
 		return false, nil
 	}
-	if len(way.held) == maxHeld {
-		excess, way.held = way.held[0], way.held[1:]
+	if len(linkCut.held) == maxHeldCloses {
+		evicted, linkCut.held = linkCut.held[0], linkCut.held[1:]
 	}
-	way.held = append(way.held, c)
-	return true, excess
+	linkCut.held = append(linkCut.held, c)
+	return true, evicted
 }
 
-// Dial connects to another node's Network. It waits as long as either direction is
-// cut, at most until ctx ends.
+// Dial connects to another node's Network. It blocks while either direction of the link is cut,
+// until ctx is done.
 func (n *Network) Dial(ctx context.Context, addr string) (net.Conn, error) {
-	for healed := n.blocked(addr); healed != nil; healed = n.blocked(addr) {
+	for healed := n.healSignal(addr); healed != nil; healed = n.healSignal(addr) {
 		select {
 		case <-healed:
 		case <-ctx.Done():
@@ -138,8 +138,8 @@ func (n *Network) Dial(ctx context.Context, addr string) (net.Conn, error) {
 		return nil, err
 	}
 	c := newConn(n, inner, addr)
-	if err := c.introduce(ctx); err != nil {
-		_ = c.Close() // the dial has failed already
+	if err := c.dialHandshake(ctx); err != nil {
+		_ = c.Close() // the dial has already failed
 		return nil, dialError(addr, err)
 	}
 	return c, nil

@@ -20,13 +20,13 @@ func (n *Network) ListenPacket(addr string) (net.PacketConn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &packetConn{PacketConn: inner, n: n, pumps: newPumps(n.pumps.newTimer), queues: map[string][]packet{}}, nil
+	return &packetConn{PacketConn: inner, network: n, pumps: newPumpGroup(n.pumps.newTimer), queues: map[string][]packet{}}, nil
 }
 
 type packetConn struct {
 	net.PacketConn
-	n     *Network
-	pumps *pumps
+	network *Network
+	pumps   *pumpGroup
 
 	mu     sync.Mutex
 	queues map[string][]packet // by peer address; each entry is non-empty and has a pump
@@ -41,7 +41,7 @@ type packet struct {
 // WriteTo never blocks for a delay. Like a real network, it reports a dropped packet as sent.
 func (p *packetConn) WriteTo(b []byte, to net.Addr) (int, error) {
 	peer := to.String()
-	healed, delay := p.n.link(peer)
+	healed, delay := p.network.linkState(peer)
 	if healed != nil {
 		return len(b), nil
 	}
@@ -51,24 +51,24 @@ func (p *packetConn) WriteTo(b []byte, to net.Addr) (int, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	queue := p.queues[peer]
-	if len(queue) == 0 && !p.pumps.start(func(t timer) { p.pump(t, to) }) {
+	if len(queue) == 0 && !p.pumps.start(func(t timer) { p.runPump(t, to) }) {
 		return 0, &net.OpError{Op: "write", Net: "udp", Source: p.LocalAddr(), Addr: to, Err: net.ErrClosed}
 	}
 	if len(queue) < maxDelayedPackets {
-		p.queues[peer] = append(queue, packet{bytes.Clone(b), delay.due()})
+		p.queues[peer] = append(queue, packet{bytes.Clone(b), delay.deliveryTime()})
 	}
 	return len(b), nil
 }
 
-// pump sends the delayed packets for one peer, in order, until none is left.
-func (p *packetConn) pump(t timer, to net.Addr) {
+// runPump sends the delayed packets for one peer, in order, until none is left.
+func (p *packetConn) runPump(t timer, to net.Addr) {
 	peer := to.String()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for len(p.queues[peer]) > 0 {
 		next := p.queues[peer][0]
 		p.mu.Unlock()
-		if t.sleepUntil(next.due) && p.n.blocked(peer) == nil {
+		if t.sleepUntil(next.due) && p.network.healSignal(peer) == nil {
 			_, _ = p.PacketConn.WriteTo(next.data, to) // WriteTo has long returned, so an error amounts to packet loss
 		}
 		p.mu.Lock()

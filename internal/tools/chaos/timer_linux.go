@@ -24,7 +24,7 @@ func newPreciseTimer(ctx context.Context) timer {
 		return runtimeTimer{ctx}
 	}
 	t := &kernelTimer{fallback: runtimeTimer{ctx}, fd: fd, file: os.NewFile(uintptr(fd), "timerfd")}
-	t.stop = context.AfterFunc(ctx, func() { _ = t.file.SetReadDeadline(longAgo) }) // fails only if the timer is closed
+	t.stop = context.AfterFunc(ctx, func() { _ = t.file.SetReadDeadline(expiredDeadline) }) // fails only if the timer is closed
 	return t
 }
 

@@ -16,124 +16,133 @@ import (
 )
 
 const (
-	// stopWithin is how long a node may take to end in order.
-	stopWithin = 15 * time.Second
-	// switchWithin bounds how long a node may take to put its cuts in force; a new one has to start first.
-	switchWithin = 10 * time.Second
+	// stopTimeout is how long a node may take to shut down gracefully.
+	stopTimeout = 15 * time.Second
+	// setLinksTimeout is how long a node may take to apply its cuts and delays. It includes the
+	// startup of a new process.
+	setLinksTimeout = 10 * time.Second
 )
 
-// member is a node's place in the cluster, which its processes take one after the other.
+// member is the configuration of one node. It stays the same when the node's process is restarted.
 type member struct {
 	name string
 	http string // host:port
 	peer string // host:port
-	dir  string // of its data
+	dir  string // data directory
 
-	joins  []string // peer addresses of members, if the node came when the cluster was there
-	weight int      // of such a node; 0: the default
+	joinAddrs []string // peer addresses to join; empty for the nodes that bootstrap the cluster
+	weight    int      // weight of a joining node, or 0 for the default
 }
 
-// switches cut and delay a node's links.
-type switches interface {
-	// Set replaces the node's cuts and delays, and waits at most that long.
+// linkController cuts and delays the outgoing links of one node. *chaos.Controller implements it.
+type linkController interface {
+	// Set replaces the node's cuts and delays. It waits for the node's confirmation until the
+	// timeout.
 	Set(links chaos.Links, within time.Duration) error
 }
 
-// life is one process of a member.
-type life struct {
+// nodeProcess is one process incarnation of a member.
+type nodeProcess struct {
 	*Process
-	switches switches // nil unless cluster.emulated is set
+	links linkController // nil unless cluster.emulated is set
 
-	paused bool // guarded by cluster.mu
-	wanted bool // somebody asked for its end; guarded by cluster.mu
-	leaves bool // it ends when it has handed over what it has; guarded by cluster.mu
+	paused        bool // guarded by cluster.mu
+	exitRequested bool // stopped or killed by an operation; guarded by cluster.mu
+	leaving       bool // will exit after handing off its data; guarded by cluster.mu
 }
 
-// cluster owns the processes of its members. Operations come one at a time, by whoever holds turn.
+// cluster owns the processes of the members. Operations are serialized by opSem.
 type cluster struct {
-	place    func(i int) member // of a new node
-	gone     int                // places of earlier runs that no member has; new nodes come after them
-	breaks   bool               // faults may be made
-	emulated bool               // the links between the nodes can be cut and delayed
-	ports    *reservation       // nil unless Run has chosen the ports
-	trust    *tls.Config        // of the nodes' certificates; nil: they speak plain HTTP
-	launch   func(member) (*life, error)
-	restart  func(member, *life) string // how a person starts a dead node again
-	out      io.Writer
-	turn     chan struct{}
-	deaths   sync.WaitGroup // one goroutine for each process that is watched
+	memberAt func(i int) member // returns the member for port slot i, for a new node
+	// retiredSlots is the number of port slots that earlier runs used and that no current member
+	// has. New nodes get the slots after them.
+	retiredSlots  int
+	faultsEnabled bool         // whether the controller may inject faults
+	emulated      bool         // the links between the nodes can be cut and delayed
+	ports         *reservation // nil unless Run has chosen the ports
+	tlsConfig     *tls.Config  // trusts the nodes' certificates; nil for plain HTTP
+	launch        func(member) (*nodeProcess, error)
+	restartHint   func(member, *nodeProcess) string // returns the command that restarts a dead node
+	out           io.Writer
+	opSem         chan struct{}
+	watchers      sync.WaitGroup // one goroutine per watched process
 
-	mu      sync.Mutex
-	members []member
-	lives   []*life // the latest process of each member
-	cuts    []control.Cut
-	latency latency
-	closing bool // no death is worth a word any more
+	mu        sync.Mutex
+	members   []member
+	processes []*nodeProcess // the latest process of each member, indexed like members
+	cuts      []control.Cut
+	latency   latency
+	closing   bool // suppresses the reports of exiting processes
 }
 
 func newCluster(members []member, out io.Writer) *cluster {
-	return &cluster{members: members, out: out, turn: make(chan struct{}, 1), cuts: []control.Cut{}}
+	return &cluster{members: members, out: out, opSem: make(chan struct{}, 1), cuts: []control.Cut{}}
 }
 
-// url returns where clients reach a member.
-func (c *cluster) url(m member) string { return control.Node{HTTP: m.http, TLS: c.trust != nil}.URL() }
+// clientURL returns the base URL of a member's HTTP API.
+func (c *cluster) clientURL(m member) string {
+	return control.Node{HTTP: m.http, TLS: c.tlsConfig != nil}.URL()
+}
 
-// spawn starts a process of a member and says where it is.
-func (c *cluster) spawn(m member) (*life, error) {
+// launchAndAnnounce starts a process for a member, and prints its URL and process id.
+func (c *cluster) launchAndAnnounce(m member) (*nodeProcess, error) {
 	l, err := c.launch(m)
 	if err == nil {
-		fmt.Fprintf(c.out, "%s  %s  pid=%d\n", m.name, c.url(m), l.Pid())
+		fmt.Fprintf(c.out, "%s  %s  pid=%d\n", m.name, c.clientURL(m), l.Pid())
 	}
 	return l, err
 }
 
-// watch reports when a process has ended although nobody asked for that.
-func (c *cluster) watch(m member, l *life) {
-	c.deaths.Go(func() {
+// watchExit starts a goroutine that reports when the process exits unexpectedly or has left the
+// cluster.
+func (c *cluster) watchExit(m member, l *nodeProcess) {
+	c.watchers.Go(func() {
 		<-l.Done()
 		c.mu.Lock()
-		expected, left := l.wanted || c.closing, l.leaves && !c.closing
+		expected, left := l.exitRequested || c.closing, l.leaving && !c.closing
 		c.mu.Unlock()
 		switch {
 		case left:
 			fmt.Fprintf(c.out, "%s pid=%d has left the cluster\n", m.name, l.Pid())
 		case expected:
-		case l.ExitCode() == 0: // members can be told to leave without this program
+		case l.ExitCode() == 0: // a member can also be removed through the cluster's own API
 			fmt.Fprintf(c.out, "%s pid=%d has ended in order: it has left the cluster, or was told to stop\n  if it is still a member, start it "+
 				"again with: %s\n",
-				m.name, l.Pid(), c.restart(m, l))
+				m.name, l.Pid(), c.restartHint(m, l))
 		default:
-			fmt.Fprintf(c.out, "%s pid=%d died: %s; the others go on\n  to start it again: %s\n", m.name, l.Pid(), l.Ended(), c.restart(m, l))
+			fmt.Fprintf(c.out, "%s pid=%d died: %s; the others go on\n  to start it again: %s\n", m.name, l.Pid(), l.Ended(), c.restartHint(m, l))
 		}
 	})
 }
 
-// close ends all processes in order, paused ones too. Those that take too long are killed.
+// close stops all processes gracefully, including paused ones. It kills those that are still
+// running after stopTimeout.
 func (c *cluster) close() {
 	c.mu.Lock()
 	c.closing = true
-	lives := slices.Clone(c.lives)
+	processes := slices.Clone(c.processes)
 	c.mu.Unlock()
-	for _, l := range lives {
+	for _, l := range processes {
 		l.AskToStop()
 	}
-	end := time.Now().Add(stopWithin)
-	for _, l := range lives {
-		if !l.EndsWithin(time.Until(end)) {
+	deadline := time.Now().Add(stopTimeout)
+	for _, l := range processes {
+		if !l.EndsWithin(time.Until(deadline)) {
 			l.Kill()
 		}
 	}
-	c.deaths.Wait()
+	c.watchers.Wait()
 }
 
-// state returns all nodes, cuts and delays. A process may end at any moment.
+// state returns a snapshot of the nodes, cuts and delays. A process may exit at any time after the
+// snapshot.
 func (c *cluster) state() control.State {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	s := control.State{Cuts: slices.Clone(c.cuts)}
-	for i, l := range c.lives {
+	for i, l := range c.processes {
 		m := c.members[i]
-		n := control.Node{Name: m.name, State: control.Dead, HTTP: m.http, Peer: m.peer, TLS: c.trust != nil}
+		n := control.Node{Name: m.name, State: control.Dead, HTTP: m.http, Peer: m.peer, TLS: c.tlsConfig != nil}
 		if l.Running() {
 			n.State, n.PID = control.Running, l.Pid()
 			if l.paused {
@@ -142,12 +151,12 @@ func (c *cluster) state() control.State {
 		}
 		s.Nodes = append(s.Nodes, n)
 	}
-	return c.latency.describe(s)
+	return c.latency.annotateState(s)
 }
 
-// do carries out an operation.
-func (c *cluster) do(operation string, r control.Request) error {
-	p, err := decide(c.state(), operation, r)
+// applyOperation plans and executes a fault operation, and prints it. The caller must hold opSem.
+func (c *cluster) applyOperation(operation string, r control.Request) error {
+	p, err := planOperation(c.state(), operation, r)
 	if err != nil {
 		return err
 	}
@@ -163,98 +172,98 @@ func (c *cluster) do(operation string, r control.Request) error {
 	}
 	c.mu.Unlock()
 	var errs []error
-	for _, name := range p.renew {
-		errs = append(errs, c.renew(name))
+	for _, name := range p.nodesToSync {
+		errs = append(errs, c.syncLinks(name))
 	}
 	if err := errors.Join(errs...); err != nil {
 		return err
 	}
-	fmt.Fprintf(c.out, "chaos: %s\n", words(operation, r))
+	fmt.Fprintf(c.out, "chaos: %s\n", formatOperation(operation, r))
 	return nil
 }
 
-// of returns a member's place, and its latest process.
-func (c *cluster) of(name string) (member, *life) {
+// memberByName returns a member and its latest process. The member must exist.
+func (c *cluster) memberByName(name string) (member, *nodeProcess) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	i := slices.IndexFunc(c.members, func(m member) bool { return m.name == name })
-	return c.members[i], c.lives[i]
+	return c.members[i], c.processes[i]
 }
 
-// runStep takes one step of a plan.
+// runStep executes one step of a plan on the named node.
 func (c *cluster) runStep(s step, name string) error {
-	m, l := c.of(name)
+	m, l := c.memberByName(name)
 	switch s {
-	case kill:
-		return c.endProcess(name, l, syscall.SIGKILL)
-	case stop:
-		return c.endProcess(name, l, syscall.SIGTERM)
-	case start:
-		return c.start(m)
-	case wipe:
+	case stepKill:
+		return c.terminateProcess(name, l, syscall.SIGKILL)
+	case stepStop:
+		return c.terminateProcess(name, l, syscall.SIGTERM)
+	case stepStart:
+		return c.startMember(m)
+	case stepWipe:
 		if err := Wipe(m.dir); err != nil {
 			return fmt.Errorf("wipe %s: %w", name, err)
 		}
 		return nil
 	}
 	signal, send := syscall.SIGSTOP, l.Pause
-	if s == resume {
+	if s == stepResume {
 		signal, send = syscall.SIGCONT, l.Resume
 	}
 	if err := send(); err != nil {
 		return fmt.Errorf("send %v to %s: %w", signal, name, err)
 	}
 	c.mu.Lock()
-	l.paused = s == pause
+	l.paused = s == stepPause
 	c.mu.Unlock()
 	return nil
 }
 
-// endProcess ends a process by a signal.
-func (c *cluster) endProcess(name string, l *life, signal os.Signal) error {
+// terminateProcess sends a signal to a process, and waits up to stopTimeout for it to exit.
+func (c *cluster) terminateProcess(name string, l *nodeProcess, signal os.Signal) error {
 	c.mu.Lock()
-	l.wanted = true
+	l.exitRequested = true
 	c.mu.Unlock()
 	if err := l.Signal(signal); err != nil && !errors.Is(err, os.ErrProcessDone) {
 		return fmt.Errorf("send %v to %s: %w", signal, name, err)
 	}
-	if !l.EndsWithin(stopWithin) {
-		return fmt.Errorf(`%s did not exit within %v; use "cartwheel chaos kill"`, name, stopWithin)
+	if !l.EndsWithin(stopTimeout) {
+		return fmt.Errorf(`%s did not exit within %v; use "cartwheel chaos kill"`, name, stopTimeout)
 	}
 	return nil
 }
 
-// start starts a dead node on its data and its ports. It does not wait until the node is ready: behind cuts it may
-// never be.
-func (c *cluster) start(m member) error {
-	l, err := c.spawn(m)
+// startMember starts a process for a new or dead member. It does not wait until the node is ready,
+// because a partitioned node may never become ready.
+func (c *cluster) startMember(m member) error {
+	l, err := c.launchAndAnnounce(m)
 	if err != nil {
 		return err
 	}
 	c.mu.Lock()
 	if i := slices.IndexFunc(c.members, func(o member) bool { return o.name == m.name }); i >= 0 {
-		c.lives[i] = l
+		c.processes[i] = l
 	} else {
-		c.members, c.lives = append(c.members, m), append(c.lives, l)
+		c.members, c.processes = append(c.members, m), append(c.processes, l)
 	}
 	c.mu.Unlock()
-	c.watch(m, l)
+	c.watchExit(m, l)
 	return nil
 }
 
-// renew puts a node's cuts and delays in force. A paused node sends nothing and gets them when it is resumed, a dead one when it
-// is started.
-func (c *cluster) renew(name string) error {
-	now := c.state()
-	if n, err := find(now, name); err != nil || n.State != control.Running {
+// syncLinks sends a running node its current cuts and delays. It skips a paused or dead node, which
+// sends nothing and gets them when it is resumed or started.
+func (c *cluster) syncLinks(name string) error {
+	current := c.state()
+	if n, err := findNode(current, name); err != nil || n.State != control.Running {
 		return err
 	}
-	_, l := c.of(name)
-	err := l.switches.Set(chaos.Links{Cut: cutOff(now, name), Delays: outgoingDelays(now, name)}, switchWithin)
+	_, l := c.memberByName(name)
+	err := l.links.Set(chaos.Links{Cut: blockedPeers(current, name), Delays: outgoingDelays(current, name)}, setLinksTimeout)
 	if err == nil {
 		return nil
 	}
-	// The pipe ends a little before the process.
+	// The pipe closes shortly before the process exits, so wait a moment for the exit.
 	if !errors.Is(err, os.ErrDeadlineExceeded) && l.EndsWithin(time.Second) {
 		return fmt.Errorf("%s has exited (%s); see its log messages for the reason", name, l.Ended())
 	}

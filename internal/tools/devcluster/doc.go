@@ -1,35 +1,37 @@
-// Package devcluster runs a cluster of nodes on this machine, each node a process of its own, and breaks them
-// when it is told to: it stands behind "cartwheel dev".
+// Package devcluster implements "cartwheel dev". It runs a cluster on this machine, with one
+// process per node, and injects faults on request.
 //
 // # Model
 //
-// [Run] starts nodes n1, n2, ... and owns their processes until it returns. With [Config].Chaos it also serves
-// the control of faults, whose client and words are those of package control. An operation goes through two
-// hands: decide, a pure function of the cluster's state, refuses it or says which steps it takes; the cluster
-// takes them.
+// Start reading at [Run], which starts the nodes n1, n2, ... and owns their processes until it
+// returns. Run also serves the controller, an HTTP API that adds and removes nodes and, with
+// [Config.Chaos], injects faults (serve.go). Package control has the client and the types of that
+// API, and package chaos cuts and delays the links inside each node.
 //
-// [Config].Latency selects a latency preset. The round-trip time of a link is the sum of the preset, the link's own
-// delay and the delays of its two nodes. Each node is sent half of that time for each of its peers.
+// An operation has two phases. The pure function planOperation validates it against the cluster's
+// state and returns a plan (plan.go). The cluster then executes the plan (cluster.go).
 //
-// A [Process] is what everybody can use who starts servers and has to end them: tests with real nodes, and
-// comparisons with other stores.
+// [Config.Latency] selects a latency preset. The round-trip time of a link is the sum of the
+// preset, the link's own delay and the delays of its two nodes. Each of the two nodes applies half
+// of that time.
 //
-// # Promises
+// [Process] is a general handle for a child process, and is safe for concurrent use. End-to-end
+// tests and the comparisons with other stores use it too.
 //
-// When Run returns, no process that it started is left. When an operation of the control has been answered, it
-// is in force: the process has ended, stands still or runs, and its links are cut and delayed as the state says. A node
-// that ends by itself is reported, and not started again.
+// # Guarantees
 //
-// Not promised: that a node serves which the control has started. Behind cuts it may never do so.
+// When Run returns, all of its processes have exited. When the controller responds to an operation,
+// the operation has taken effect: the process has exited, is paused or is running, and its links
+// are cut and delayed as the state reports. A node that exits by itself is reported, but is not
+// restarted.
 //
-// # Bounds
+// The controller does not wait for a started node to become ready, because a partitioned node may
+// never do so.
 //
-// Every wait for a process has a limit; one that does not stop in time is killed when Run ends. The control does
-// one operation at a time, and reads 4 KiB of a request.
+// # Limits
 //
-// # Concurrency
+// Every wait for a process has a timeout, and Run kills the processes that do not stop in time. The
+// controller executes one operation at a time, and limits request bodies to 4 KiB.
 //
-// A Process is safe for concurrent use.
-//
-//	err := local.Run(ctx, local.Config{Program: "/usr/bin/cartwheel", Nodes: 3, Port: 8098, Out: os.Stdout, Logs: os.Stderr})
+//	err := devcluster.Run(ctx, devcluster.Config{Program: "/usr/bin/cartwheel", Nodes: 3, Port: 8098, Out: os.Stdout, Logs: os.Stderr})
 package devcluster

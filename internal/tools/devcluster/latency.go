@@ -27,8 +27,9 @@ func nodeNumber(name string) int {
 	return number
 }
 
-// describe returns the state with the latency settings, the sites of the nodes and the resulting links.
-func (l latency) describe(s control.State) control.State {
+// annotateState returns s with the latency settings, the sites of the nodes and the resulting links
+// filled in.
+func (l latency) annotateState(s control.State) control.State {
 	s.Latency, s.Delays, s.Slow, s.Links = l.preset, l.delays, l.slow, []control.Link{}
 	s.Nodes = slices.Clone(s.Nodes)
 	type added struct{ roundTrip, jitter time.Duration }
@@ -58,70 +59,70 @@ func (l latency) describe(s control.State) control.State {
 	return s
 }
 
-// decideDelay replaces the delay of one link.
-func decideDelay(now control.State, r control.Request) (plan, error) {
+// planDelay plans replacing the delay of one link.
+func planDelay(current control.State, r control.Request) (plan, error) {
 	if r != (control.Request{From: r.From, To: r.To, Delay: r.Delay, Jitter: r.Jitter}) {
-		return plan{}, refuse(http.StatusBadRequest, `invalid fields for /chaos/delay; use {"from", "to", "delay", "jitter"}`)
+		return plan{}, rejectf(http.StatusBadRequest, `invalid fields for /chaos/delay; use {"from", "to", "delay", "jitter"}`)
 	}
 	for _, name := range []string{r.From, r.To} {
-		if _, err := find(now, name); err != nil {
+		if _, err := findNode(current, name); err != nil {
 			return plan{}, err
 		}
 	}
 	if r.From == r.To {
-		return plan{}, refuse(http.StatusBadRequest, "%s has no link to itself; specify two different nodes", r.From)
+		return plan{}, rejectf(http.StatusBadRequest, "%s has no link to itself; specify two different nodes", r.From)
 	}
 	delay, jitter, err := control.ParseDelay(r.Delay, r.Jitter)
 	if err != nil {
-		return plan{}, refuse(http.StatusBadRequest, "%v", err)
+		return plan{}, rejectf(http.StatusBadRequest, "%v", err)
 	}
 	link := control.Link{From: r.From, To: r.To, RoundTripMS: control.Milliseconds(delay), JitterMS: control.Milliseconds(jitter)}
 	if nodeNumber(link.From) > nodeNumber(link.To) {
 		link.From, link.To = link.To, link.From
 	}
-	next := latencyOf(now)
+	next := latencyOf(current)
 	next.delays = replaceSorted(next.delays, link, delay > 0, func(a, b control.Link) int {
 		return cmp.Or(nodeNumber(a.From)-nodeNumber(b.From), nodeNumber(a.To)-nodeNumber(b.To))
 	})
-	return plan{cuts: now.Cuts, latency: &next, renew: []string{link.From, link.To}}, nil
+	return plan{cuts: current.Cuts, latency: &next, nodesToSync: []string{link.From, link.To}}, nil
 }
 
-// decideSlow replaces the delay that applies to all links of one node.
-func decideSlow(now control.State, r control.Request) (plan, error) {
+// planSlow plans replacing the delay that applies to all links of one node.
+func planSlow(current control.State, r control.Request) (plan, error) {
 	if r != (control.Request{Node: r.Node, Delay: r.Delay, Jitter: r.Jitter}) {
-		return plan{}, refuse(http.StatusBadRequest, `invalid fields for /chaos/slow; use {"node", "delay", "jitter"}`)
+		return plan{}, rejectf(http.StatusBadRequest, `invalid fields for /chaos/slow; use {"node", "delay", "jitter"}`)
 	}
-	if _, err := find(now, r.Node); err != nil {
+	if _, err := findNode(current, r.Node); err != nil {
 		return plan{}, err
 	}
 	delay, jitter, err := control.ParseDelay(r.Delay, r.Jitter)
 	if err != nil {
-		return plan{}, refuse(http.StatusBadRequest, "%v", err)
+		return plan{}, rejectf(http.StatusBadRequest, "%v", err)
 	}
 	node := control.SlowNode{Node: r.Node, RoundTripMS: control.Milliseconds(delay), JitterMS: control.Milliseconds(jitter)}
-	next := latencyOf(now)
+	next := latencyOf(current)
 	next.slow = replaceSorted(next.slow, node, delay > 0, func(a, b control.SlowNode) int {
 		return nodeNumber(a.Node) - nodeNumber(b.Node)
 	})
-	return plan{cuts: now.Cuts, latency: &next, renew: names(now)}, nil
+	return plan{cuts: current.Cuts, latency: &next, nodesToSync: nodeNames(current)}, nil
 }
 
-// decidePreset replaces the preset, and keeps the delays that were added to it.
-func decidePreset(now control.State, r control.Request) (plan, error) {
+// planPreset plans replacing the latency preset. The delays that were added to the preset remain.
+func planPreset(current control.State, r control.Request) (plan, error) {
 	if r != (control.Request{Latency: r.Latency}) {
-		return plan{}, refuse(http.StatusBadRequest, `invalid fields for /chaos/latency; use {"latency"}`)
+		return plan{}, rejectf(http.StatusBadRequest, `invalid fields for /chaos/latency; use {"latency"}`)
 	}
 	if r.Latency == "" {
-		return plan{}, refuse(http.StatusBadRequest, "the latency preset is missing; use %s or %s",
+		return plan{}, rejectf(http.StatusBadRequest, "the latency preset is missing; use %s or %s",
 			strings.Join(control.Presets(), ", "), control.NoPreset)
 	}
 	preset, err := control.ParsePreset(r.Latency)
 	if err != nil {
-		return plan{}, refuse(http.StatusBadRequest, "%v", err)
+		return plan{}, rejectf(http.StatusBadRequest, "%v", err)
 	}
-	next := latencyOf(now)
+	next := latencyOf(current)
 	next.preset = preset
-	return plan{cuts: now.Cuts, latency: &next, renew: names(now)}, nil
+	return plan{cuts: current.Cuts, latency: &next, nodesToSync: nodeNames(current)}, nil
 }
 
 // replaceSorted returns a sorted copy of list without the element that compares equal to item. If add is true, the copy

@@ -23,23 +23,24 @@ func formatLinks(links []control.Link) string {
 	return strings.Join(all, " ")
 }
 
-// checkDelaysInForce checks that every running node delays each link of the state by half its round trip.
-func (l *lab) checkDelaysInForce(t *testing.T, after string) {
+// checkAppliedDelays checks that every running node delays each link of the state by half its round
+// trip.
+func (l *testCluster) checkAppliedDelays(t *testing.T, after string) {
 	t.Helper()
-	now := l.state()
+	current := l.state()
 	want := map[string]map[string]chaos.Delay{}
-	for _, n := range now.Nodes {
+	for _, n := range current.Nodes {
 		want[n.Name] = map[string]chaos.Delay{}
 	}
-	for _, link := range now.Links {
-		from, _ := l.of(link.From)
-		to, _ := l.of(link.To)
+	for _, link := range current.Links {
+		from, _ := l.memberByName(link.From)
+		to, _ := l.memberByName(link.To)
 		half := chaos.Delay{Mean: time.Duration(link.RoundTripMS*500) * time.Microsecond, Jitter: time.Duration(link.JitterMS*500) * time.Microsecond}
 		want[link.From][to.peer], want[link.To][from.peer] = half, half
 	}
-	for _, n := range now.Nodes {
-		_, process := l.of(n.Name)
-		f := process.switches.(*fakeSwitches)
+	for _, n := range current.Nodes {
+		_, process := l.memberByName(n.Name)
+		f := process.links.(*fakeLinkController)
 		f.mu.Lock()
 		if n.State == control.Running && !maps.Equal(f.delays, want[n.Name]) {
 			t.Errorf("after %s, %s has the delays %v; want %v", after, n.Name, f.delays, want[n.Name])
@@ -49,8 +50,8 @@ func (l *lab) checkDelaysInForce(t *testing.T, after string) {
 }
 
 func TestLatencyOperations(t *testing.T) {
-	l := sleepers(t, 3)
-	l.place = func(int) member {
+	l := startTestCluster(t, 3)
+	l.memberAt = func(int) member {
 		return member{name: "n4", http: freeAddress(t), peer: freeAddress(t), dir: t.TempDir()}
 	}
 	const (
@@ -76,7 +77,7 @@ func TestLatencyOperations(t *testing.T) {
 		{"heal", "n1-n2:20 n1-n3:60 n1-n4:1 n2-n3:70 n2-n4:20 n3-n4:60"},
 		{"latency none", ""},
 	} {
-		l.works(t, step.operation)
+		l.mustRunChaos(t, step.operation)
 		s, err := l.State(t.Context())
 		if got := formatLinks(s.Links); err != nil || got != step.links {
 			t.Fatalf("after %s the links are %q (%v), want %q", step.operation, got, err, step.links)
@@ -87,27 +88,27 @@ func TestLatencyOperations(t *testing.T) {
 		if step.operation != "add" && !strings.HasSuffix(l.printed(), "chaos: "+step.operation+"\n") {
 			t.Errorf("%s was not printed:\n%s", step.operation, l.printed())
 		}
-		l.checkDelaysInForce(t, step.operation)
+		l.checkAppliedDelays(t, step.operation)
 	}
 }
 
 func TestLatencyOperationsKeepCutsAndTheirInput(t *testing.T) {
 	input := func() control.State {
 		settings := latency{"lan", []control.Link{{From: "n1", To: "n2", RoundTripMS: 5}}, []control.SlowNode{{Node: "n2", RoundTripMS: 7}}}
-		return settings.describe(state("running running; n1>n2"))
+		return settings.annotateState(parseState("running running; n1>n2"))
 	}
 	for _, text := range []string{"delay n1 n2 0", "delay n2 n1 9ms", "slow n2 0", "slow n1 1ms", "latency zones"} {
-		now := input()
-		operation, r := request(text)
-		p, err := decide(now, operation, r)
-		if err != nil || !slices.Equal(p.cuts, now.Cuts) || !reflect.DeepEqual(now, input()) {
-			t.Errorf("%s: error %v, cuts %v, input %+v", text, err, p.cuts, now)
+		current := input()
+		operation, r := parseOperation(text)
+		p, err := planOperation(current, operation, r)
+		if err != nil || !slices.Equal(p.cuts, current.Cuts) || !reflect.DeepEqual(current, input()) {
+			t.Errorf("%s: error %v, cuts %v, input %+v", text, err, p.cuts, current)
 		}
 	}
 }
 
 func TestLatencyRefusals(t *testing.T) {
-	now := state("running running")
+	current := parseState("running running")
 	for text, want := range map[string]string{
 		"delay n1 n1 5ms":        "400 n1 has no link to itself; specify two different nodes",
 		"delay n1 n9 5ms":        `404 unknown node "n9"; the nodes are n1 to n2`,
@@ -118,13 +119,13 @@ func TestLatencyRefusals(t *testing.T) {
 		"latency":                "400 the latency preset is missing; use lan, zones, regions or none",
 		"slow n1 5ms --jitter 5": `400 the jitter "5" has no unit; write 5ms for milliseconds`,
 	} {
-		decides(t, now, text, want)
+		checkPlan(t, current, text, want)
 	}
 	for operation, r := range map[string]control.Request{
 		"delay": {From: "n1", To: "n2", Delay: "1ms", OneWay: true}, "slow": {Node: "n1", To: "n2", Delay: "1ms"},
 		"latency": {Latency: "lan", Node: "n1"}, "cut": {From: "n1", To: "n2", Delay: "1ms"},
 	} {
-		if _, err := decide(now, operation, r); err == nil || !strings.HasPrefix(err.Error(), "invalid fields for /chaos/"+operation) {
+		if _, err := planOperation(current, operation, r); err == nil || !strings.HasPrefix(err.Error(), "invalid fields for /chaos/"+operation) {
 			t.Errorf("%s %+v: %v", operation, r, err)
 		}
 	}
@@ -132,22 +133,22 @@ func TestLatencyRefusals(t *testing.T) {
 
 // A node's site follows from its name, so it does not change when another node has left the cluster.
 func TestSitesFollowNodeNames(t *testing.T) {
-	s := latency{preset: "regions"}.describe(control.State{Nodes: []control.Node{{Name: "n2"}, {Name: "n10"}}})
+	s := latency{preset: "regions"}.annotateState(control.State{Nodes: []control.Node{{Name: "n2"}, {Name: "n10"}}})
 	if got := formatLinks(s.Links); got != "n2-n10:20" || s.Nodes[0].Site != 2 || s.Nodes[1].Site != 1 {
 		t.Errorf("links %s, nodes %+v", got, s.Nodes)
 	}
 }
 
 func TestPresetWithoutChaosAllowsNoFaults(t *testing.T) {
-	l := sleepers(t, 2)
-	l.works(t, "kill n2")
-	l.breaks = false
+	l := startTestCluster(t, 2)
+	l.mustRunChaos(t, "kill n2")
+	l.faultsEnabled = false
 	for _, text := range []string{"kill n1", "cut n1 n2", "delay n1 n2 5ms", "slow n1 5ms"} {
-		if refused, ok := errors.AsType[*control.Error](l.chaos(t, text)); !ok || refused.Status != 403 {
+		if refused, ok := errors.AsType[*control.Error](l.runChaos(t, text)); !ok || refused.Status != 403 {
 			t.Errorf("%s: %v, want status 403", text, refused)
 		}
 	}
-	l.works(t, "latency regions")
-	l.works(t, "start n2")
-	l.checkDelaysInForce(t, "start n2")
+	l.mustRunChaos(t, "latency regions")
+	l.mustRunChaos(t, "start n2")
+	l.checkAppliedDelays(t, "start n2")
 }

@@ -6,38 +6,38 @@ import (
 	"io"
 )
 
-// maxLine bounds what is kept of a line until its end comes. A longer one is cut in pieces.
-const maxLine = 64 << 10
+// maxLineBytes limits how much of an incomplete line is buffered. A longer line is split.
+const maxLineBytes = 64 << 10
 
-// nodeLines passes on what a node says, line by line, each with the node's name before it. A reader that has gone
-// away must not stop the node, so errors of the writer are dropped.
-type nodeLines struct {
-	to   io.Writer
-	name string
-	rest []byte // of the last line, without its end
+// prefixWriter forwards a node's log line by line, with the node's name as a prefix. It ignores
+// write errors, so that a closed output does not stop the node.
+type prefixWriter struct {
+	out     io.Writer
+	name    string
+	partial []byte // the incomplete last line
 }
 
-func (l *nodeLines) Write(b []byte) (int, error) {
-	l.rest = append(l.rest, b...)
+func (l *prefixWriter) Write(b []byte) (int, error) {
+	l.partial = append(l.partial, b...)
 	for {
-		line, rest, ended := bytes.Cut(l.rest, []byte("\n"))
-		if !ended && len(line) < maxLine {
+		line, rest, ended := bytes.Cut(l.partial, []byte("\n"))
+		if !ended && len(line) < maxLineBytes {
 			return len(b), nil
 		}
-		l.say(line)
-		l.rest = rest
+		l.writeLine(line)
+		l.partial = rest
 	}
 }
 
-func (l *nodeLines) say(line []byte) {
-	_, _ = fmt.Fprintf(l.to, "%s | %s\n", l.name, bytes.TrimSuffix(line, []byte("\r")))
+func (l *prefixWriter) writeLine(line []byte) {
+	_, _ = fmt.Fprintf(l.out, "%s | %s\n", l.name, bytes.TrimSuffix(line, []byte("\r")))
 }
 
-// Close passes on a last line without an end.
-func (l *nodeLines) Close() error {
-	if len(l.rest) > 0 {
-		l.say(l.rest)
-		l.rest = nil
+// Close flushes an incomplete last line.
+func (l *prefixWriter) Close() error {
+	if len(l.partial) > 0 {
+		l.writeLine(l.partial)
+		l.partial = nil
 	}
 	return nil
 }

@@ -18,8 +18,9 @@ const (
 	preferredAutoPort = 10000
 )
 
-// autoRangeStart returns the first of autoPorts ports that lie outside the kernel's range for outgoing connections, low
-// to high. If that range leaves no such room, no choice is safe and the preferred ports are as good as any.
+// autoRangeStart returns the first of autoPorts consecutive ports outside the kernel's ephemeral
+// range from low to high. If there are no such ports, no choice is safe, and it returns
+// preferredAutoPort.
 func autoRangeStart(low, high int) int {
 	const lowest, highest = 1030, 65530 // the unprivileged ports, rounded to whole slots
 	switch {
@@ -54,7 +55,7 @@ type reservation struct {
 	listeners []net.Listener
 }
 
-// reservePorts reserves consecutive slots for that many nodes among the autoPorts ports that begin at start.
+// reservePorts reserves one slot per node, consecutively, among the autoPorts ports from start.
 func reservePorts(start, nodes int) (*reservation, error) {
 	err := errors.New("the range is too small")
 	for _, slot := range rand.Perm(max(autoPorts/slotPorts-nodes+1, 0)) {
@@ -67,7 +68,7 @@ func reservePorts(start, nodes int) (*reservation, error) {
 	return nil, fmt.Errorf("find free ports for %d nodes between %d and %d: %w", nodes, start, start+autoPorts-1, err)
 }
 
-// extend reserves further slots until there are enough for that many nodes.
+// extend reserves further slots until there is one for each of the given number of nodes.
 func (r *reservation) extend(nodes int) error {
 	for len(r.listeners) < nodes {
 		first := r.port + len(r.listeners)*slotPorts

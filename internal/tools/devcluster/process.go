@@ -12,31 +12,32 @@ import (
 	"time"
 )
 
-// Process is a process that this program has started, running or ended.
+// Process is a child process, which may be running or may have exited.
 type Process struct {
 	cmd  *exec.Cmd
-	done chan struct{} // closed when it has ended and its output is complete
-	err  error         // how it ended; read after done
+	done chan struct{} // closed when the process has exited and its output is copied
+	err  error         // the result of cmd.Wait; read it only after done is closed
 }
 
-// outputAfterEnd bounds the wait for output that a child of an ended process holds open.
-const outputAfterEnd = 5 * time.Second
+// outputWaitDelay limits the wait for output after a process has exited, in case one of its
+// children keeps the pipe open.
+const outputWaitDelay = 5 * time.Second
 
-// Start starts cmd. What the process owns is closed in this order when it has ended, and also if it cannot be
-// started. Somebody has to end the process.
+// Start starts cmd. It closes the owned resources, in order, when the process exits or if it cannot
+// be started. The caller is responsible for stopping the process.
 func Start(cmd *exec.Cmd, owned ...io.Closer) (*Process, error) {
 	if cmd.WaitDelay == 0 {
-		cmd.WaitDelay = outputAfterEnd
+		cmd.WaitDelay = outputWaitDelay
 	}
 	p := &Process{cmd: cmd, done: make(chan struct{})}
 	err := cmd.Start()
 	if err != nil {
 		return nil, errors.Join(err, closeAll(owned))
 	}
-	go func() { // ends with the process; done tells
+	go func() { // closes p.done when the process has exited
 		defer close(p.done)
 		p.err = cmd.Wait()
-		_ = closeAll(owned) // the process does not need them any more
+		_ = closeAll(owned) // the process has exited, so errors do not matter
 	}()
 	return p, nil
 }
@@ -49,13 +50,13 @@ func closeAll(owned []io.Closer) error {
 	return errors.Join(errs...)
 }
 
-// Pid returns the process's id.
+// Pid returns the process id.
 func (p *Process) Pid() int { return p.cmd.Process.Pid }
 
-// Done returns a channel that is closed when the process has ended.
+// Done returns a channel that is closed when the process has exited.
 func (p *Process) Done() <-chan struct{} { return p.done }
 
-// Running reports whether the process has not ended. One that is paused has not.
+// Running reports whether the process has not exited yet. A paused process counts as running.
 func (p *Process) Running() bool {
 	select {
 	case <-p.done:
@@ -65,7 +66,8 @@ func (p *Process) Running() bool {
 	}
 }
 
-// Ended says how the process ended, such as "exit status 0" or "signal: killed". It waits for the end.
+// ExitStatus waits for the process to exit, and describes how it did, such as "exit status 0" or
+// "signal: killed".
 func (p *Process) Ended() string {
 	<-p.done
 	if p.err == nil {
@@ -74,16 +76,17 @@ func (p *Process) Ended() string {
 	return p.err.Error()
 }
 
-// ExitCode returns the exit code, -1 if a signal ended the process. It waits for the end.
+// ExitCode waits for the process to exit, and returns its exit code, or -1 if a signal terminated
+// it.
 func (p *Process) ExitCode() int {
 	<-p.done
 	return p.cmd.ProcessState.ExitCode()
 }
 
-// Signal sends a signal. That the process has ended is an os.ErrProcessDone.
+// Signal sends a signal to the process. It returns os.ErrProcessDone if the process has exited.
 func (p *Process) Signal(s os.Signal) error { return p.cmd.Process.Signal(s) }
 
-// EndsWithin waits for the end, and reports whether it came in time.
+// ExitsWithin waits up to limit for the process to exit, and reports whether it did.
 func (p *Process) EndsWithin(limit time.Duration) bool {
 	timer := time.NewTimer(limit)
 	defer timer.Stop()
@@ -95,37 +98,37 @@ func (p *Process) EndsWithin(limit time.Duration) bool {
 	}
 }
 
-// Kill ends the process at once and waits until it is gone. It may be called again.
+// Kill sends SIGKILL and waits for the process to exit. It may be called more than once.
 func (p *Process) Kill() {
-	_ = p.Signal(syscall.SIGKILL) // it may have ended already
+	_ = p.Signal(syscall.SIGKILL) // the process may have exited already
 	<-p.done
 }
 
-// AskToStop asks the process to end in order, also if it is paused. It does not wait.
+// RequestStop asks the process to shut down gracefully, even if it is paused. It does not wait.
 func (p *Process) AskToStop() {
-	_ = p.Signal(syscall.SIGTERM) // it may have ended already
-	_ = p.Signal(syscall.SIGCONT) // a paused process hears nothing else
+	_ = p.Signal(syscall.SIGTERM) // the process may have exited already
+	_ = p.Signal(syscall.SIGCONT) // a paused process handles SIGTERM only after it resumes
 }
 
 const (
-	// pausedWithin bounds the wait for a process to stand still. It takes as long as its threads need to
-	// leave the kernel.
-	pausedWithin = 10 * time.Second
-	pausedPoll   = time.Millisecond
+	// pauseTimeout limits the wait for SIGSTOP to take effect, which happens only when the
+	// process's threads leave the kernel.
+	pauseTimeout      = 10 * time.Second
+	pausePollInterval = time.Millisecond
 )
 
-// Pause stops the process in its tracks until Resume. Its connections stay open. It returns when the process
-// stands still, where the system has /proc to tell.
+// Pause freezes the process with SIGSTOP until Resume is called. Its connections stay open. On
+// systems with /proc, Pause returns only when the process has stopped.
 func (p *Process) Pause() error {
 	if err := p.Signal(syscall.SIGSTOP); err != nil {
 		return err
 	}
-	tick := time.NewTicker(pausedPoll)
+	tick := time.NewTicker(pausePollInterval)
 	defer tick.Stop()
-	limit := time.After(pausedWithin)
+	limit := time.After(pauseTimeout)
 	for {
 		stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", p.Pid()))
-		if err != nil || standsStill(string(stat)) {
+		if err != nil || isStoppedState(string(stat)) {
 			return nil
 		}
 		select {
@@ -133,19 +136,20 @@ func (p *Process) Pause() error {
 		case <-p.done:
 			return os.ErrProcessDone
 		case <-limit:
-			return fmt.Errorf("the process has not paused after %v", pausedWithin)
+			return fmt.Errorf("the process has not paused after %v", pauseTimeout)
 		}
 	}
 }
 
-// standsStill reads a line of /proc/PID/stat: PID (COMMAND) STATE ... The command may hold anything.
-func standsStill(stat string) bool {
+// isStoppedState reports whether the contents of /proc/PID/stat show a stopped process. The format
+// is "PID (COMMAND) STATE ...", and COMMAND may contain any character.
+func isStoppedState(stat string) bool {
 	return strings.HasPrefix(stat[strings.LastIndexByte(stat, ')')+1:], " T")
 }
 
-// Resume lets a paused process go on.
+// Resume continues a paused process.
 func (p *Process) Resume() error { return p.Signal(syscall.SIGCONT) }
 
-// Wipe deletes the objects of a node that does not run, as if their disk had been lost. Its identity and the ring
-// stay, so it comes back as the member that it was. dir is its data directory.
+// Wipe deletes the objects in the data directory dir of a stopped node, as if their disk had been
+// lost. The node keeps its identity and its ring, so it returns as the same member.
 func Wipe(dir string) error { return os.RemoveAll(filepath.Join(dir, "objects")) }

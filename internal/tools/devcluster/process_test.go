@@ -8,16 +8,16 @@ import (
 	"time"
 )
 
-// owned counts how often it is closed.
-type owned int
+// closeCounter counts the calls of Close.
+type closeCounter int
 
-func (o *owned) Close() error { *o++; return nil }
+func (o *closeCounter) Close() error { *o++; return nil }
 
 func TestProcess(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts processes")
 	}
-	var closed owned
+	var closed closeCounter
 	p, err := Start(exec.Command("sleep", "600"), &closed)
 	if err != nil {
 		t.Fatal(err)
@@ -27,9 +27,9 @@ func TestProcess(t *testing.T) {
 		t.Errorf("pause: %v", err)
 	}
 	if p.EndsWithin(time.Millisecond) {
-		t.Error("it has ended")
+		t.Error("the paused process has exited")
 	}
-	p.AskToStop() // a paused one hears it, too
+	p.AskToStop() // must also stop a paused process
 	if got := p.Ended(); got != "signal: terminated" || p.ExitCode() != -1 || p.Running() || closed != 1 {
 		t.Errorf("ended by %s with code %d, closed %d times", got, p.ExitCode(), closed)
 	}
@@ -45,12 +45,12 @@ func TestProcess(t *testing.T) {
 	}
 }
 
-// The name of a program may look like the rest of the line.
-func TestStandsStill(t *testing.T) {
+// The name of a program may look like the rest of the stat line.
+func TestIsStoppedState(t *testing.T) {
 	for stat, want := range map[string]bool{
 		"7 (cartwheel) T 1 7": true, "7 (cartwheel) S 1 7": false, "7 (a) T 1) R 1 7": false, "7 (a) S 1) T 1 7": true, "": false,
 	} {
-		if got := standsStill(stat); got != want {
+		if got := isStoppedState(stat); got != want {
 			t.Errorf("%q: %v", stat, got)
 		}
 	}

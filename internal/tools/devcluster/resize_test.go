@@ -12,25 +12,25 @@ import (
 
 func TestJoinerCommand(t *testing.T) {
 	cfg := Config{Program: "/bin/cartwheel", Nodes: 2, Port: 8098, Data: "/data", Flags: []string{"--n", "2"}}
-	m := cfg.member(2)
-	m.joins, m.weight = []string{"a:1", "b:2"}, 3
+	m := cfg.memberAt(2)
+	m.joinAddrs, m.weight = []string{"a:1", "b:2"}, 3
 	want := "/bin/cartwheel serve --name n3 --data /data/n3 --http 127.0.0.1:8118 --peer 127.0.0.1:8119 --n 2 --until-stdin-closes --join a:1,b:2 --weight 3"
-	if got := strings.Join(cfg.command(m), " "); got != want {
+	if got := strings.Join(cfg.commandLine(m), " "); got != want {
 		t.Errorf("%s\nwant %s", got, want)
 	}
 }
 
-// A cluster that nobody may break can grow and shrink all the same.
-func TestResize(t *testing.T) {
-	l := sleepers(t, 2)
-	l.breaks, l.emulated = false, false
+// Nodes can be added and removed even if fault injection is disabled.
+func TestAddAndRemoveNodes(t *testing.T) {
+	l := startTestCluster(t, 2)
+	l.faultsEnabled, l.emulated = false, false
 	var joined []member
 	launch := l.launch
-	l.launch = func(m member) (*life, error) {
+	l.launch = func(m member) (*nodeProcess, error) {
 		joined = append(joined, m)
 		return launch(m)
 	}
-	l.place = func(int) member {
+	l.memberAt = func(int) member {
 		return member{name: "n3", http: freeAddress(t), peer: freeAddress(t), dir: t.TempDir()}
 	}
 	refused := func(operation string, r control.Request, status int, words string) {
@@ -47,24 +47,24 @@ func TestResize(t *testing.T) {
 	if err := l.Do(t.Context(), "add", control.Request{Weight: 2}); err != nil {
 		t.Fatal(err)
 	}
-	if got := l.shape(); got != "running running running" || len(joined) != 1 || joined[0].weight != 2 || strings.Join(joined[0].joins, " ") != "peer1 peer2" {
+	if got := l.formatState(); got != "running running running" || len(joined) != 1 || joined[0].weight != 2 || strings.Join(joined[0].joinAddrs, " ") != "peer1 peer2" {
 		t.Errorf("%s: %+v", got, joined)
 	}
 	if err := l.Do(t.Context(), "remove", control.Request{Node: "n3"}); err != nil {
 		t.Fatal(err)
 	}
-	for _, one := range l.lives {
+	for _, one := range l.processes {
 		if err := one.Signal(syscall.SIGTERM); err != nil {
 			t.Fatal(err)
 		}
 	}
-	err := l.outlive(t.Context()) // which waits for new ones too
+	err := l.waitWhileNodesRun(t.Context()) // also waits for the added node
 	if text := l.printed(); err == nil || strings.Count(text, " died: ") != 2 || !strings.Contains(text, "has left the cluster") {
 		t.Errorf("%v: %s", err, text)
 	}
 }
 
-// freeAddress returns an address of this machine that nobody listens on.
+// freeAddress returns a loopback address with a free port.
 func freeAddress(t *testing.T) string {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")

@@ -24,43 +24,48 @@ import (
 // Config describes a cluster of nodes n1, n2, ... on 127.0.0.1.
 type Config struct {
 	Program string   // the cartwheel binary
-	Flags   []string // of "serve", for every node, beside those that say who it is and where
-	Nodes   int      // at least 1; not used once the members in Data have changed
+	Flags   []string // extra flags for every node's "cartwheel serve"
+	Nodes   int      // at least 1; ignored if the cluster in Data has had membership changes
 	Port    int      // node i serves HTTP at Port+10*(i-1); its peer port is one above; 0 makes Run choose free ports
-	Data    string   // the nodes keep their data in Data/n1, Data/n2, ...; empty: in a temporary directory that is removed at the end
-	Chaos   bool     // let the control at Port+9 make faults, and not only add nodes
-	Secure  bool     // require TLS and tokens; Data/certs has what that takes
-	Latency string   // the name of a latency preset (see [control.Presets]), or empty for none
+	// Data is the parent of the data directories n1, n2, ... If it is empty, Run uses a temporary
+	// directory and removes it at the end.
+	Data    string
+	Chaos   bool   // let the controller at Port+9 inject faults
+	Secure  bool   // require TLS and tokens, which are kept in Data/certs
+	Latency string // the name of a latency preset (see [control.Presets]), or empty for none
 
-	Out  io.Writer // what the cluster is and does, for people and scripts
-	Logs io.Writer // what the nodes say, each line with the node's name before it
-	// Restart returns the words by which a person starts a dead node again. command is that of its process, without
-	// what ties it to this program. It may be nil.
+	Out  io.Writer // status messages, for people and scripts
+	Logs io.Writer // the nodes' logs, with the node's name before each line
+	// Restart optionally returns the shell command with which a user restarts a dead node. command
+	// is the node's command line, without the flag that ties the node to this process.
 	Restart func(name string, command []string) string
-	// Export returns the line by which a shell gets to a Secure cluster, from a URL and the files of authority and token.
-	// It may be nil.
+	// Export optionally returns a shell command that sets up the environment for a Secure cluster,
+	// from a node's URL and the paths of the CA certificate and the admin token.
 	Export func(url, ca, token string) string
-	// Ready is called once, when all nodes serve and the control accepts requests. It may be nil, and must not block: the
-	// control responds only after Ready has returned.
+	// Ready is called once, when all nodes are ready and the controller accepts connections. It may
+	// be nil. It must not block, because the controller responds only after Ready has returned.
 	Ready func(controlURL string, state control.State)
 
 	temporary *tempDir // set by Run if Data was empty
 }
 
-// emulated reports whether the nodes communicate through package chaos, which can cut and delay their links.
-func (cfg Config) emulated() bool { return cfg.Chaos || cfg.Latency != "" }
+// isEmulated reports whether the nodes communicate through package chaos, which can cut and delay
+// their links.
+func (cfg Config) isEmulated() bool { return cfg.Chaos || cfg.Latency != "" }
 
 const (
-	readyWithin = 60 * time.Second
-	// ControlOffset is the control's port above the first node's, which no node can
-	// have: theirs end like the first one's, or one higher.
+	readyTimeout = 60 * time.Second
+	// ControlOffset is the distance of the controller's port from the first node's HTTP port. It
+	// cannot collide with a node, because nodes use only the offsets 0 and 1 in each slot of ten
+	// ports.
 	ControlOffset = 9
 
 	untilStdinCloses = "--until-stdin-closes"
 )
 
-// Run starts the cluster and says on Out when it is ready. It returns after the last node has ended: when ctx ends,
-// if a node cannot be started, and when all have died unless the control could start them again.
+// Run starts the cluster, and prints a "ready" line to cfg.Out. It runs until ctx is done, a node
+// fails to start, or all nodes have died and the controller cannot restart them. It returns after
+// all nodes have exited.
 func Run(ctx context.Context, cfg Config) error {
 	var err error
 	if cfg.Latency, err = control.ParsePreset(cfg.Latency); err != nil {
@@ -73,25 +78,25 @@ func Run(ctx context.Context, cfg Config) error {
 		defer cfg.temporary.remove()
 		cfg.Data = cfg.temporary.path
 	}
-	if cfg.Data, err = filepath.Abs(cfg.Data); err != nil { // the commands printed for restarts work anywhere
+	if cfg.Data, err = filepath.Abs(cfg.Data); err != nil { // so that the printed restart commands work in any directory
 		return fmt.Errorf("find the data directory: %w", err)
 	}
 	var ports *reservation
 	if cfg.Port == 0 {
-		stored, gone := cfg.stored()
-		if ports, err = reservePorts(autoRangeStart(ephemeralPorts()), max(cfg.Nodes, len(stored)+gone, 1)); err != nil {
+		stored, retiredSlots := cfg.storedMembers()
+		if ports, err = reservePorts(autoRangeStart(ephemeralPorts()), max(cfg.Nodes, len(stored)+retiredSlots, 1)); err != nil {
 			return err
 		}
 		defer ports.release()
 		cfg.Port = ports.port
 	}
-	members, gone := cfg.stored()
+	members, retiredSlots := cfg.storedMembers()
 	if len(members) == 0 {
-		members, gone = cfg.members(), 0
+		members, retiredSlots = cfg.initialMembers(), 0
 	} else if len(members) != cfg.Nodes {
 		fmt.Fprintf(cfg.Logs, "the cluster in %s has had membership changes, so dev starts its current members and ignores --nodes\n", cfg.Data)
 	}
-	listener, err := cfg.listen(members, ports)
+	listener, err := cfg.openControlListener(members, ports)
 	if err != nil {
 		return err
 	}
@@ -100,115 +105,118 @@ func Run(ctx context.Context, cfg Config) error {
 	}
 	cfg.Out, cfg.Logs = &syncio.Writer{W: cfg.Out}, &syncio.Writer{W: cfg.Logs}
 	c := newCluster(members, cfg.Out)
-	c.launch, c.place, c.restart, c.gone, c.ports = cfg.launch, cfg.member, cfg.restartHint, gone, ports
-	c.breaks, c.emulated, c.latency.preset = cfg.Chaos, cfg.emulated(), cfg.Latency
-	if c.trust, err = cfg.secure(members); err != nil {
+	c.launch, c.memberAt, c.restartHint, c.retiredSlots, c.ports = cfg.launchNode, cfg.memberAt, cfg.restartHint, retiredSlots, ports
+	c.faultsEnabled, c.emulated, c.latency.preset = cfg.Chaos, cfg.isEmulated(), cfg.Latency
+	if c.tlsConfig, err = cfg.ensureCredentials(members); err != nil {
 		return fmt.Errorf("prepare certificates and tokens: %w", err)
 	}
 	defer c.close()
-	if err := c.open(ctx); err != nil {
+	if err := c.startAll(ctx); err != nil {
 		return err
 	}
-	cfg.announce(c.url(members[0]), len(members))
-	for i, l := range c.lives {
-		c.watch(c.members[i], l)
+	cfg.printReady(c.clientURL(members[0]), len(members))
+	for i, l := range c.processes {
+		c.watchExit(c.members[i], l)
 	}
 	if cfg.Ready != nil {
 		cfg.Ready(cfg.controlURL(), c.state())
 	}
 	if c.emulated {
-		return c.serve(ctx, listener)
+		return c.serveControl(ctx, listener)
 	}
 	if listener == nil {
-		return c.outlive(ctx)
+		return c.waitWhileNodesRun(ctx)
 	}
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	served := make(chan error, 1)
-	go func() { served <- c.serve(ctx, listener) }() // waited for below
-	err = c.outlive(ctx)
+	go func() { served <- c.serveControl(ctx, listener) }() // waited for below
+	err = c.waitWhileNodesRun(ctx)
 	stop()
 	return errors.Join(err, <-served)
 }
 
-// listen checks that the ports of the members are free, and returns the listener of the control. If the control's port
-// is taken and only "dev add" and "dev remove" would need it, the listener is nil.
-func (cfg Config) listen(members []member, reserved *reservation) (net.Listener, error) {
+// openControlListener checks that the ports of the members are free, and returns the controller's
+// listener. If the controller's port is taken and only "dev add" and "dev remove" would need it,
+// the listener is nil.
+func (cfg Config) openControlListener(members []member, reserved *reservation) (net.Listener, error) {
 	if reserved != nil {
 		return reserved.listeners[0], nil
 	}
-	if err := cfg.portsFree(members); err != nil {
+	if err := cfg.checkPortsFree(members); err != nil {
 		return nil, err
 	}
-	l, err := net.Listen("tcp", cfg.at(0, ControlOffset))
-	if err != nil && (cfg.emulated() || cfg.Ready != nil) {
+	l, err := net.Listen("tcp", cfg.slotAddr(0, ControlOffset))
+	if err != nil && (cfg.isEmulated() || cfg.Ready != nil) {
 		return nil, fmt.Errorf("listen for \"cartwheel chaos\": %w", err)
 	}
 	return l, nil
 }
 
-func (cfg Config) controlURL() string { return "http://" + cfg.at(0, ControlOffset) }
+func (cfg Config) controlURL() string { return "http://" + cfg.slotAddr(0, ControlOffset) }
 
-// restartHint returns the command with which a person restarts a dead node.
-func (cfg Config) restartHint(m member, l *life) string {
+// restartHint returns the command with which a user restarts a dead node.
+func (cfg Config) restartHint(m member, l *nodeProcess) string {
 	command := slices.DeleteFunc(slices.Clone(l.cmd.Args), func(arg string) bool { return arg == untilStdinCloses })
 	switch {
 	case cfg.Restart != nil:
 		return cfg.Restart(m.name, command)
-	case cfg.emulated():
+	case cfg.isEmulated():
 		return "cartwheel chaos start " + m.name + " --chaos-url " + cfg.controlURL()
 	}
 	return strings.Join(command, " ")
 }
 
-// announce says that the cluster is ready, and how to use it. first is the URL of a node.
-func (cfg Config) announce(first string, nodes int) {
-	page, use := first, "try: curl "+first+"/cluster"
+// printReady prints that the cluster is ready, and how to use it. firstURL is the URL of the first
+// node.
+func (cfg Config) printReady(firstURL string, nodes int) {
+	consoleURL, usage := firstURL, "try: curl "+firstURL+"/cluster"
 	if cfg.Chaos {
-		page = cfg.controlURL() // it outlives every node
-		fmt.Fprintf(cfg.Out, "chaos  %s\n", page)
+		consoleURL = cfg.controlURL() // this console keeps working when nodes are killed
+		fmt.Fprintf(cfg.Out, "chaos  %s\n", consoleURL)
 	}
-	fmt.Fprintf(cfg.Out, "web console  %s/ui/\n", page)
+	fmt.Fprintf(cfg.Out, "web console  %s/ui/\n", consoleURL)
 	if cfg.Latency != "" {
 		fmt.Fprintf(cfg.Out, "latency preset %s; to see its delays: cartwheel chaos status --chaos-url %s\n", cfg.Latency, cfg.controlURL())
 	}
 	if cfg.Secure {
 		admin := cfg.certsPath(certs.AdminTokenFile)
 		if cfg.Export != nil {
-			fmt.Fprintln(cfg.Out, cfg.Export(first, cfg.caFile(), admin))
+			fmt.Fprintln(cfg.Out, cfg.Export(firstURL, cfg.caFile(), admin))
 		}
-		use = "ca=" + cfg.caFile() + " admin=" + admin
+		usage = "ca=" + cfg.caFile() + " admin=" + admin
 	}
-	fmt.Fprintf(cfg.Out, "ready: %d nodes, data in %s; %s\n", nodes, cfg.Data, use)
+	fmt.Fprintf(cfg.Out, "ready: %d nodes, data in %s; %s\n", nodes, cfg.Data, usage)
 }
 
-// at returns the address of the i-th node's port that is so far above its first.
-func (cfg Config) at(i, offset int) string {
+// slotAddr returns the loopback address of the port at the given offset in slot i.
+func (cfg Config) slotAddr(i, offset int) string {
 	return loopback(cfg.Port + slotPorts*i + offset)
 }
 
-func (cfg Config) members() []member {
+func (cfg Config) initialMembers() []member {
 	all := make([]member, cfg.Nodes)
 	for i := range all {
-		all[i] = cfg.member(i)
+		all[i] = cfg.memberAt(i)
 	}
 	return all
 }
 
-// member returns the place of the i-th node.
-func (cfg Config) member(i int) member {
+// memberAt returns the member that uses port slot i, counting from 0.
+func (cfg Config) memberAt(i int) member {
 	name := fmt.Sprintf("n%d", i+1)
-	return member{name: name, http: cfg.at(i, 0), peer: cfg.at(i, 1), dir: filepath.Join(cfg.Data, name)}
+	return member{name: name, http: cfg.slotAddr(i, 0), peer: cfg.slotAddr(i, 1), dir: filepath.Join(cfg.Data, name)}
 }
 
-// portsFree finds a taken port before any node has to.
-func (cfg Config) portsFree(members []member) error {
+// checkPortsFree returns an error if a port that the cluster needs is in use, before any node is
+// started.
+func (cfg Config) checkPortsFree(members []member) error {
 	var addrs []string
 	for _, m := range members {
 		addrs = append(addrs, m.http, m.peer)
 	}
-	if cfg.emulated() {
-		addrs = append(addrs, cfg.at(0, ControlOffset))
+	if cfg.isEmulated() {
+		addrs = append(addrs, cfg.slotAddr(0, ControlOffset))
 	}
 	for _, addr := range addrs {
 		l, err := net.Listen("tcp", addr)
@@ -221,14 +229,14 @@ func (cfg Config) portsFree(members []member) error {
 	return nil
 }
 
-// command returns the command line of a node.
-func (cfg Config) command(m member) []string {
+// commandLine returns the command line of a node's process.
+func (cfg Config) commandLine(m member) []string {
 	args := []string{cfg.Program, "serve", "--name", m.name, "--data", m.dir, "--http", m.http, "--peer", m.peer}
 	if cfg.Secure {
 		args = append(args, "--certs", cfg.certsPath(m.name), "--tokens", cfg.certsPath(certs.TokensFile), "--tls=require", "--auth=require")
 	}
-	if len(m.joins) > 0 {
-		args = append(append(args, cfg.Flags...), untilStdinCloses, "--join", strings.Join(m.joins, ","))
+	if len(m.joinAddrs) > 0 {
+		args = append(append(args, cfg.Flags...), untilStdinCloses, "--join", strings.Join(m.joinAddrs, ","))
 		if m.weight > 0 {
 			args = append(args, "--weight", strconv.Itoa(m.weight))
 		}
@@ -236,35 +244,38 @@ func (cfg Config) command(m member) []string {
 	}
 	args = append(args, "--expect", strconv.Itoa(cfg.Nodes))
 	args = append(append(args, cfg.Flags...), untilStdinCloses)
-	if first := cfg.at(0, 1); m.peer != first {
+	if first := cfg.slotAddr(0, 1); m.peer != first {
 		args = append(args, "--join", first)
 	}
 	return args
 }
 
-// launch starts a process of a node, with switches if its links can be cut or delayed.
-func (cfg Config) launch(m member) (*life, error) {
-	failed := func(err error) (*life, error) { return nil, fmt.Errorf("start node %s: %w", m.name, err) }
-	if err := cfg.certify(m); err != nil {
+// launchNode starts a process for a member. If the network is emulated, it attaches a link
+// controller.
+func (cfg Config) launchNode(m member) (*nodeProcess, error) {
+	failed := func(err error) (*nodeProcess, error) { return nil, fmt.Errorf("start node %s: %w", m.name, err) }
+	if err := cfg.ensureNodeCert(m); err != nil {
 		return failed(err)
 	}
-	args := cfg.command(m)
+	args := cfg.commandLine(m)
 	cmd := exec.Command(args[0], args[1:]...)
-	// A group of its own: Ctrl-C reaches this program alone, which then stops the nodes in order.
+	// Use a separate process group, so that Ctrl-C reaches only this process, which then stops the
+	// nodes gracefully.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	if _, err := cmd.StdinPipe(); err != nil { // it closes with this program, whatever ends that
+	// The pipe closes however this process exits, which makes the node stop.
+	if _, err := cmd.StdinPipe(); err != nil {
 		return failed(err)
 	}
-	lines := &nodeLines{to: cfg.Logs, name: m.name}
+	lines := &prefixWriter{out: cfg.Logs, name: m.name}
 	cmd.Stderr = lines
-	owned, l := []io.Closer{lines}, &life{}
-	if cfg.emulated() {
+	owned, l := []io.Closer{lines}, &nodeProcess{}
+	if cfg.isEmulated() {
 		controller, err := chaos.Attach(cmd)
 		if err != nil {
 			return failed(err)
 		}
 		defer controller.Started()
-		owned, l.switches = append(owned, controller), controller
+		owned, l.links = append(owned, controller), controller
 	}
 	cfg.temporary.keepFor(cmd)
 	var err error
@@ -274,40 +285,40 @@ func (cfg Config) launch(m member) (*life, error) {
 	return l, nil
 }
 
-// open starts every member and returns when all serve.
-func (c *cluster) open(ctx context.Context) error {
+// startAll starts every member, and waits until all are ready.
+func (c *cluster) startAll(ctx context.Context) error {
 	for _, m := range c.members {
-		l, err := c.spawn(m)
+		l, err := c.launchAndAnnounce(m)
 		if err != nil {
 			return err
 		}
-		c.lives = append(c.lives, l)
+		c.processes = append(c.processes, l)
 	}
 	if c.emulated {
-		for _, m := range c.members { // they wait for their first cuts and delays
-			if err := c.renew(m.name); err != nil {
+		for _, m := range c.members { // each node waits for its first cuts and delays
+			if err := c.syncLinks(m.name); err != nil {
 				return fmt.Errorf("node %w", err)
 			}
 		}
 	}
-	return c.allReady(ctx)
+	return c.awaitAllReady(ctx)
 }
 
-// allReady waits until every node serves.
-func (c *cluster) allReady(ctx context.Context) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, readyWithin, fmt.Errorf("the nodes were not ready within %v", readyWithin))
+// awaitAllReady waits up to readyTimeout until every node is ready. It fails if a node exits first.
+func (c *cluster) awaitAllReady(ctx context.Context) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, readyTimeout, fmt.Errorf("the nodes were not ready within %v", readyTimeout))
 	defer cancel()
-	web := &http.Client{Timeout: time.Second, Transport: &http.Transport{TLSClientConfig: c.trust.Clone()}}
-	defer web.CloseIdleConnections()
-	for i, l := range c.lives {
+	httpClient := &http.Client{Timeout: time.Second, Transport: &http.Transport{TLSClientConfig: c.tlsConfig.Clone()}}
+	defer httpClient.CloseIdleConnections()
+	for i, l := range c.processes {
 	waiting:
-		for !ready(ctx, web, c.url(c.members[i])) {
+		for !isReady(ctx, httpClient, c.clientURL(c.members[i])) {
 			select {
 			case <-ctx.Done():
 				return context.Cause(ctx)
 			case <-l.Done():
-				if len(c.members[i].joins) > 0 && l.ExitCode() == 0 {
-					break waiting // it was leaving when the cluster stopped, and has left now
+				if len(c.members[i].joinAddrs) > 0 && l.ExitCode() == 0 {
+					break waiting // the node was leaving when the cluster last stopped, and has now left
 				}
 				return fmt.Errorf("node %s exited before it was ready (%s)", c.members[i].name, l.Ended())
 			case <-time.After(50 * time.Millisecond):
@@ -317,26 +328,27 @@ func (c *cluster) allReady(ctx context.Context) error {
 	return nil
 }
 
-// ready reports whether the node at the URL serves.
-func ready(ctx context.Context, web *http.Client, url string) bool {
+// isReady reports whether /readyz succeeds on the node at url.
+func isReady(ctx context.Context, httpClient *http.Client, url string) bool {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url+"/readyz", nil)
 	if err != nil {
 		return false
 	}
-	resp, err := web.Do(req)
+	resp, err := httpClient.Do(req)
 	if err != nil {
 		return false
 	}
 	defer resp.Body.Close()
-	body, err := io.ReadAll(io.LimitReader(resp.Body, 16)) // another program may have taken the port
+	body, err := io.ReadAll(io.LimitReader(resp.Body, 16)) // check the body, because another program may have taken the port
 	return err == nil && resp.StatusCode == http.StatusOK && string(body) == "OK\n"
 }
 
-// outlive waits until ctx ends, or all nodes have died.
-func (c *cluster) outlive(ctx context.Context) error {
+// waitWhileNodesRun blocks until ctx is done, and then returns nil. It returns an error if all
+// nodes exit first.
+func (c *cluster) waitWhileNodesRun(ctx context.Context) error {
 	for i := 0; ; i++ {
 		c.mu.Lock()
-		all := c.lives // new ones may have come
+		all := c.processes // nodes may have been added
 		c.mu.Unlock()
 		if i == len(all) {
 			break
@@ -347,6 +359,6 @@ func (c *cluster) outlive(ctx context.Context) error {
 		case <-all[i].Done():
 		}
 	}
-	c.deaths.Wait() // all has been said
+	c.watchers.Wait() // let the watchers print their reports first
 	return errors.New("all nodes have died")
 }

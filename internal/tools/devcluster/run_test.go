@@ -8,15 +8,15 @@ import (
 	"testing"
 )
 
-// The first node is joined by the others, and all are told alike what the first ring is.
+// The other nodes join the first node, and all nodes get the same bootstrap flags.
 func TestCommands(t *testing.T) {
 	cfg := Config{Program: "/bin/cartwheel", Nodes: 2, Port: 8098, Data: "/data", Flags: []string{"--n", "2"}}
 	want := []string{
 		"/bin/cartwheel serve --name n1 --data /data/n1 --http 127.0.0.1:8098 --peer 127.0.0.1:8099 --expect 2 --n 2 --until-stdin-closes",
 		"/bin/cartwheel serve --name n2 --data /data/n2 --http 127.0.0.1:8108 --peer 127.0.0.1:8109 --expect 2 --n 2 --until-stdin-closes --join 127.0.0.1:8099",
 	}
-	for i, m := range cfg.members() {
-		if got := strings.Join(cfg.command(m), " "); got != want[i] {
+	for i, m := range cfg.initialMembers() {
+		if got := strings.Join(cfg.commandLine(m), " "); got != want[i] {
 			t.Errorf("%s\nwant %s", got, want[i])
 		}
 	}
@@ -25,9 +25,9 @@ func TestCommands(t *testing.T) {
 	}
 }
 
-// Lines come out whole, however they are written, and each says whose it is.
-func TestNodeLines(t *testing.T) {
-	long := strings.Repeat("x", maxLine)
+// Each line is forwarded whole and with the node's name, however the writes split it.
+func TestPrefixWriter(t *testing.T) {
+	long := strings.Repeat("x", maxLineBytes)
 	for _, tc := range []struct {
 		writes []string
 		want   string
@@ -39,7 +39,7 @@ func TestNodeLines(t *testing.T) {
 		{[]string{long, "y\n"}, "n1 | " + long + "\nn1 | y\n"},
 	} {
 		var out bytes.Buffer
-		l := &nodeLines{to: &out, name: "n1"}
+		l := &prefixWriter{out: &out, name: "n1"}
 		for _, w := range tc.writes {
 			if n, err := fmt.Fprint(l, w); n != len(w) || err != nil {
 				t.Errorf("Write = %d, %v", n, err)
@@ -54,7 +54,7 @@ func TestNodeLines(t *testing.T) {
 // Scripts read the paths of the CA certificate and the admin token from the "ready" line, so it must not change.
 func TestReadyLineOfSecureCluster(t *testing.T) {
 	var out bytes.Buffer
-	Config{Data: "/data", Secure: true, Out: &out}.announce("https://127.0.0.1:8098", 3)
+	Config{Data: "/data", Secure: true, Out: &out}.printReady("https://127.0.0.1:8098", 3)
 	const want = "\nready: 3 nodes, data in /data; ca=/data/certs/ca/ca.crt admin=/data/certs/admin.token\n"
 	if !strings.HasSuffix(out.String(), want) {
 		t.Errorf("got %q, want it to end with %q", out.String(), want)

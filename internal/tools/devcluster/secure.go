@@ -12,31 +12,31 @@ import (
 	"cartwheel/internal/server/auth"
 )
 
-// certsPath returns a path in the directory that is laid out as by "cartwheel certs init". All nodes share one file of
-// tokens there, so one "cartwheel token add" is enough.
+// certsPath returns a path in the certificate directory, which has the layout of "cartwheel certs
+// init". All nodes share one token file there, so one "cartwheel token add" is enough.
 func (cfg Config) certsPath(names ...string) string {
 	return filepath.Join(cfg.Data, "certs", filepath.Join(names...))
 }
 
 func (cfg Config) caFile() string { return cfg.certsPath(certs.AuthorityDir, certs.AuthorityFile) }
 
-// secure makes the authority and the admin's token, unless an earlier run has. It returns what trusts the nodes, and nil
-// without Secure.
-func (cfg Config) secure(members []member) (*tls.Config, error) {
+// ensureCredentials creates the CA and the admin token, unless an earlier run has. It returns a TLS
+// configuration that trusts the nodes, or nil if cfg.Secure is not set.
+func (cfg Config) ensureCredentials(members []member) (*tls.Config, error) {
 	if !cfg.Secure {
 		return nil, nil
 	}
-	if missing(cfg.caFile()) {
+	if isMissing(cfg.caFile()) {
 		var plan certs.Plan
-		for _, m := range members { // the cluster may have run without TLS before
-			plan.Cluster = cmp.Or(plan.Cluster, readStored[storedRing](m, "ring.json").Cluster)
+		for _, m := range members { // reuse the cluster id if the cluster has run without TLS before
+			plan.Cluster = cmp.Or(plan.Cluster, readMetadataFile[storedRing](m, "ring.json").Cluster)
 		}
 		if _, err := certs.Init(cfg.certsPath(), plan); err != nil {
 			return nil, err
 		}
 	}
-	if missing(cfg.certsPath(certs.TokensFile)) {
-		if err := cfg.makeAdmin(); err != nil {
+	if isMissing(cfg.certsPath(certs.TokensFile)) {
+		if err := cfg.createAdminToken(); err != nil {
 			return nil, err
 		}
 	}
@@ -44,7 +44,7 @@ func (cfg Config) secure(members []member) (*tls.Config, error) {
 	return &tls.Config{RootCAs: certs.Bundle{Authorities: authorities}.Pool()}, err
 }
 
-func (cfg Config) makeAdmin() error {
+func (cfg Config) createAdminToken() error {
 	token, secret, err := auth.NewToken("admin", auth.Admin)
 	if err != nil {
 		return err
@@ -55,9 +55,9 @@ func (cfg Config) makeAdmin() error {
 	return auth.Add(cfg.certsPath(certs.TokensFile), token)
 }
 
-// certify makes the certificate of a node that needs one and has none.
-func (cfg Config) certify(m member) error {
-	if !cfg.Secure || !missing(cfg.certsPath(m.name)) {
+// ensureNodeCert issues a certificate for a node of a secure cluster, unless the node has one.
+func (cfg Config) ensureNodeCert(m member) error {
+	if !cfg.Secure || !isMissing(cfg.certsPath(m.name)) {
 		return nil
 	}
 	tree, err := certs.OpenTree(cfg.certsPath())
@@ -68,7 +68,7 @@ func (cfg Config) certify(m member) error {
 	return err
 }
 
-func missing(path string) bool {
+func isMissing(path string) bool {
 	_, err := os.Stat(path)
 	return errors.Is(err, fs.ErrNotExist)
 }

@@ -15,70 +15,73 @@ import (
 	"cartwheel/internal/tools/chaos/control"
 )
 
-// The control of faults over HTTP: GET /chaos returns a control.State, and so does POST /chaos/OPERATION after it has
-// done what a control.Request says. An error is {"error": "a sentence"}.
+// This file serves the controller's HTTP API. GET /chaos returns a control.State. POST
+// /chaos/OPERATION executes a control.Request and returns the new state. An error response is
+// {"error": "message"}.
 
 const (
-	// maxRequest bounds the body of a request.
-	maxRequest = 4 << 10
-	// operationWithin bounds a whole operation: a node stops, and starts again.
-	operationWithin = stopWithin + switchWithin + 5*time.Second
+	// maxRequestBytes limits the body of a request.
+	maxRequestBytes = 4 << 10
+	// operationTimeout is the time for the longest operation, in which a node stops and starts
+	// again.
+	operationTimeout = stopTimeout + setLinksTimeout + 5*time.Second
 )
 
-// serve serves the control until ctx ends.
-func (c *cluster) serve(ctx context.Context, l net.Listener) error {
+// serveControl serves the controller's API until ctx is done.
+func (c *cluster) serveControl(ctx context.Context, l net.Listener) error {
 	srv := &http.Server{
-		Handler: c.handler(l.Addr().String()), MaxHeaderBytes: 16 << 10,
+		Handler: c.controlHandler(l.Addr().String()), MaxHeaderBytes: 16 << 10,
 		ReadTimeout: 10 * time.Second, IdleTimeout: time.Minute,
 	}
-	ended := make(chan error, 1)
-	go func() { ended <- srv.Serve(l) }() // waited for below
+	served := make(chan error, 1)
+	go func() { served <- srv.Serve(l) }() // waited for below
 	select {
 	case <-ctx.Done():
-		// Operations under way are bounded by themselves.
-		limit, cancel := context.WithTimeout(context.WithoutCancel(ctx), operationWithin)
+		// Let operations in flight finish, because each has its own timeout.
+		limit, cancel := context.WithTimeout(context.WithoutCancel(ctx), operationTimeout)
 		defer cancel()
 		err := srv.Shutdown(limit)
-		<-ended
+		<-served
 		return err
-	case err := <-ended:
+	case err := <-served:
 		return err
 	}
 }
 
-// handler serves the control at addr, the listener's. Beside it stands the page under /ui/, which outlives the nodes
-// that it kills, and passes its other requests on to them.
-func (c *cluster) handler(addr string) http.Handler {
-	_, port, _ := net.SplitHostPort(addr) // of a listener: always well-formed
+// controlHandler returns the handler for the controller, whose listener is at addr. It also serves
+// the web console under /ui/, so that the console survives the nodes that it kills. Other requests
+// are proxied to the nodes.
+func (c *cluster) controlHandler(addr string) http.Handler {
+	_, port, _ := net.SplitHostPort(addr) // a listener's address is always valid
 	hosts := []string{addr, net.JoinHostPort("localhost", port)}
 	addresses := map[string]string{}
 	for _, m := range c.members {
 		addresses[m.name] = m.http
 	}
-	front := ui.NewFront(names(c.state()), addresses, c.trust)
+	front := ui.NewFront(nodeNames(c.state()), addresses, c.tlsConfig)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		foreign := refuseForeign(r, hosts)
-		own := r.URL.Path == "/" || r.URL.Path == "/chaos" || strings.HasPrefix(r.URL.Path, "/chaos/")
+		originErr := checkSameOrigin(r, hosts)
+		isControlPath := r.URL.Path == "/" || r.URL.Path == "/chaos" || strings.HasPrefix(r.URL.Path, "/chaos/")
 		switch {
-		case foreign != nil:
-			answer(w, nil, foreign)
+		case originErr != nil:
+			writeResponse(w, nil, originErr)
 		case r.URL.Path == "/" && ui.Wanted(r):
 			http.Redirect(w, r, "ui/", http.StatusSeeOther)
-		case !own:
+		case !isControlPath:
 			front.ServeHTTP(w, r)
 		default:
-			state, err := c.obey(w, r)
-			answer(w, state, err)
+			state, err := c.handleControlRequest(w, r)
+			writeResponse(w, state, err)
 		}
 	})
 }
 
-// answer sends the state, or the error.
-func answer(w http.ResponseWriter, state any, err error) {
+// writeResponse writes state as JSON, or the error if err is not nil.
+func writeResponse(w http.ResponseWriter, state any, err error) {
 	status := http.StatusOK
 	if err != nil {
 		status = http.StatusInternalServerError
-		if r, ok := errors.AsType[*refusal](err); ok {
+		if r, ok := errors.AsType[*requestError](err); ok {
 			status = r.status
 		}
 		state = map[string]string{"error": strings.ReplaceAll(err.Error(), "\n", "; ")}
@@ -87,41 +90,42 @@ func answer(w http.ResponseWriter, state any, err error) {
 	w.Header().Set("Cache-Control", "no-store")
 	w.Header().Set("Server", control.Server)
 	w.WriteHeader(status)
-	_ = json.NewEncoder(w).Encode(state) // the client may be gone
+	_ = json.NewEncoder(w).Encode(state) // the client may have disconnected
 }
 
-// obey does what a request asks for and returns the state after it.
-func (c *cluster) obey(w http.ResponseWriter, r *http.Request) (control.State, error) {
+// handleControlRequest executes a request to /chaos or /chaos/OPERATION, and returns the resulting
+// state.
+func (c *cluster) handleControlRequest(w http.ResponseWriter, r *http.Request) (control.State, error) {
 	operation, isOperation := strings.CutPrefix(r.URL.Path, "/chaos/")
 	method := http.MethodPost
 	if !isOperation {
 		if r.URL.Path != "/chaos" {
-			return control.State{}, refuse(http.StatusNotFound, "unknown path %s; see GET /chaos", r.URL.Path)
+			return control.State{}, rejectf(http.StatusNotFound, "unknown path %s; see GET /chaos", r.URL.Path)
 		}
 		method = http.MethodGet
 	}
 	if r.Method != method {
 		w.Header().Set("Allow", method)
-		return control.State{}, refuse(http.StatusMethodNotAllowed, "use %s for %s", method, r.URL.Path)
+		return control.State{}, rejectf(http.StatusMethodNotAllowed, "use %s for %s", method, r.URL.Path)
 	}
 	if !isOperation {
 		return c.state(), nil
 	}
-	request, err := readRequest(http.MaxBytesReader(w, r.Body, maxRequest))
+	request, err := readRequest(http.MaxBytesReader(w, r.Body, maxRequestBytes))
 	if err != nil {
 		return control.State{}, err
 	}
 	select {
-	case c.turn <- struct{}{}:
-		defer func() { <-c.turn }()
-	case <-r.Context().Done(): // who asked has gone
+	case c.opSem <- struct{}{}:
+		defer func() { <-c.opSem }()
+	case <-r.Context().Done(): // the client has disconnected
 		return control.State{}, r.Context().Err()
 	}
-	do := c.do
+	do := c.applyOperation
 	if operation == "add" || operation == "remove" {
-		do = c.resize
-	} else if !c.allows(operation) {
-		return control.State{}, refuse(http.StatusForbidden, `fault injection is disabled; start the cluster with "cartwheel dev --chaos"`)
+		do = c.addOrRemoveNode
+	} else if !c.allowsOperation(operation) {
+		return control.State{}, rejectf(http.StatusForbidden, `fault injection is disabled; start the cluster with "cartwheel dev --chaos"`)
 	}
 	if err := do(operation, request); err != nil {
 		return control.State{}, err
@@ -129,29 +133,32 @@ func (c *cluster) obey(w http.ResponseWriter, r *http.Request) (control.State, e
 	return c.state(), nil
 }
 
-// allows reports whether the control accepts an operation other than add and remove. A cluster that has only a latency
-// preset accepts no faults. It accepts start, because the other nodes would reject a node that was started by hand.
-func (c *cluster) allows(operation string) bool {
-	return c.breaks || c.emulated && (operation == "latency" || operation == "start")
+// allowsOperation reports whether the controller accepts an operation other than add and remove. A
+// cluster that has only a latency preset accepts no faults. It accepts start, because the other
+// nodes would reject a node that was started by hand.
+func (c *cluster) allowsOperation(operation string) bool {
+	return c.faultsEnabled || c.emulated && (operation == "latency" || operation == "start")
 }
 
-// refuseForeign refuses what a browser sends for a page from elsewhere: it reaches loopback too.
-func refuseForeign(r *http.Request, hosts []string) error {
+// checkSameOrigin rejects requests for other host names and requests from web pages of other
+// origins. Without this check, any page could make a browser send requests to the controller on
+// loopback.
+func checkSameOrigin(r *http.Request, hosts []string) error {
 	if !slices.Contains(hosts, r.Host) {
-		return refuse(http.StatusForbidden, "request rejected: it is addressed to host %q, but this server is %s", r.Host, hosts[0])
+		return rejectf(http.StatusForbidden, "request rejected: it is addressed to host %q, but this server is %s", r.Host, hosts[0])
 	}
 	for _, origin := range r.Header.Values("Origin") {
 		if !slices.Contains(hosts, strings.TrimPrefix(origin, "http://")) {
-			return refuse(http.StatusForbidden, "request rejected: it comes from a web page at another origin, %q", origin)
+			return rejectf(http.StatusForbidden, "request rejected: it comes from a web page at another origin, %q", origin)
 		}
 	}
 	if site := r.Header.Get("Sec-Fetch-Site"); site == "cross-site" || site == "same-site" {
-		return refuse(http.StatusForbidden, "request rejected: it comes from a web page at another origin")
+		return rejectf(http.StatusForbidden, "request rejected: it comes from a web page at another origin")
 	}
 	return nil
 }
 
-// readRequest reads one JSON object; nothing at all is an empty one.
+// readRequest decodes exactly one JSON object. An empty body counts as an empty object.
 func readRequest(body io.Reader) (r control.Request, err error) {
 	decoder := json.NewDecoder(body)
 	decoder.DisallowUnknownFields()
@@ -162,7 +169,7 @@ func readRequest(body io.Reader) (r control.Request, err error) {
 		err = errors.New("it contains more than one JSON value")
 	}
 	if err != nil {
-		return r, refuse(http.StatusBadRequest, "invalid request body: %v", err)
+		return r, rejectf(http.StatusBadRequest, "invalid request body: %v", err)
 	}
 	return r, nil
 }

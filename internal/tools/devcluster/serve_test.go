@@ -11,13 +11,13 @@ import (
 )
 
 func TestHTTP(t *testing.T) {
-	l := sleepers(t, 2)
+	l := startTestCluster(t, 2)
 	port := l.url[strings.LastIndex(l.url, ":"):]
 	for _, tc := range []struct {
 		name, method, path, body string
 		host, origin             string
 		status                   int
-		words                    string // of the error
+		words                    string // substring of the response
 	}{
 		{"state", "GET", "/chaos", "", "", "", 200, ""},
 		{"no cut is an empty list", "GET", "/chaos", "", "", "", 200, `"cuts":[]`},
@@ -27,7 +27,7 @@ func TestHTTP(t *testing.T) {
 		{"foreign host", "GET", "/chaos", "", "evil.example" + port, "", 403, `addressed to host \"evil.example`},
 		{"foreign host on another port", "GET", "/chaos", "", "127.0.0.1:80", "", 403, "request rejected"},
 		{"foreign page", "POST", "/chaos/kill", `{"node":"n1"}`, "", "http://evil.example", 403, "request rejected"},
-		{"no page in particular", "POST", "/chaos/heal", "", "", "null", 403, "request rejected"},
+		{"null origin", "POST", "/chaos/heal", "", "", "null", 403, "request rejected"},
 		{"GET of an operation", "GET", "/chaos/heal", "", "", "", 405, "use POST for /chaos/heal"},
 		{"POST of the state", "POST", "/chaos", "", "", "", 405, "use GET for /chaos"},
 		{"other path", "GET", "/", "", "", "", 404, "see GET /chaos"},
@@ -39,7 +39,7 @@ func TestHTTP(t *testing.T) {
 		{"unknown field", "POST", "/chaos/kill", `{"name":"n1"}`, "", "", 400, "unknown field"},
 		{"no JSON", "POST", "/chaos/kill", `n1`, "", "", 400, "invalid request body"},
 		{"two values", "POST", "/chaos/kill", `{"node":"n1"}{"node":"n2"}`, "", "", 400, "more than one JSON value"},
-		{"too long", "POST", "/chaos/kill", `{"node":"` + strings.Repeat("x", maxRequest) + `"}`, "", "", 400, "too large"},
+		{"too long", "POST", "/chaos/kill", `{"node":"` + strings.Repeat("x", maxRequestBytes) + `"}`, "", "", 400, "too large"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			req, err := http.NewRequestWithContext(t.Context(), tc.method, l.url+tc.path, strings.NewReader(tc.body))
@@ -60,25 +60,25 @@ func TestHTTP(t *testing.T) {
 				t.Errorf("status %d, %v: %s; want %d", resp.StatusCode, err, body, tc.status)
 			}
 			if isError := bytes.HasPrefix(body, []byte(`{"error":"`)); isError != (tc.status != 200) || !bytes.Contains(body, []byte(tc.words)) {
-				t.Errorf("answered %s, want %q", body, tc.words)
+				t.Errorf("got the response %s, want %q", body, tc.words)
 			}
 			if allow := resp.Header.Get("Allow"); (tc.status == 405) != (allow != "") {
 				t.Errorf("Allow: %q", allow)
 			}
 		})
 	}
-	if got := l.shape(); got != "running running" {
+	if got := l.formatState(); got != "running running" {
 		t.Errorf("a refused request did something: %s", got)
 	}
 }
 
-// A browser may leave the origin out, but then it says how far away the page is.
-func TestControlIsNotForPages(t *testing.T) {
+// A browser may omit the Origin header, so Sec-Fetch-Site is checked too.
+func TestControllerRejectsCrossSiteRequests(t *testing.T) {
 	for site, served := range map[string]bool{"": true, "none": true, "same-origin": true, "same-site": false, "cross-site": false} {
 		r := httptest.NewRequest("POST", "/chaos/heal", nil)
 		r.Host = "127.0.0.1:8107"
 		r.Header.Set("Sec-Fetch-Site", site)
-		if err := refuseForeign(r, []string{r.Host}); (err == nil) != served {
+		if err := checkSameOrigin(r, []string{r.Host}); (err == nil) != served {
 			t.Errorf("Sec-Fetch-Site %q: %v", site, err)
 		}
 	}

@@ -7,7 +7,7 @@ import (
 	"slices"
 )
 
-// storedRing is the part of a node's ring.json that says who is a member.
+// storedRing is the part of a node's ring.json that lists the members.
 type storedRing struct {
 	Cluster string         `json:"cluster"`
 	Version uint64         `json:"version"`
@@ -25,14 +25,16 @@ type storedMember struct {
 	Dead bool   `json:"dead"`
 }
 
-// stored returns the nodes to start if the members in cfg.Data have changed since the first ring, and else none. gone
-// counts the places below the next free one that these nodes do not take.
+// storedMembers returns the nodes to start if the cluster in cfg.Data has had a membership change
+// since its bootstrap, and otherwise nil. retiredSlots is the number of port slots that were used
+// before but belong to none of these nodes.
 //
-// The newest ring decides, because a node that has left keeps its directory and refuses to start on it.
-func (cfg Config) stored() (members []member, gone int) {
+// The members come from the newest ring and not from the directories, because a node that has left
+// keeps its directory and refuses to start with it.
+func (cfg Config) storedMembers() (members []member, retiredSlots int) {
 	var newest storedRing
-	for i := range mostNodes {
-		if r := readStored[storedRing](cfg.member(i), "ring.json"); r.Version > newest.Version {
+	for i := range maxNodes {
+		if r := readMetadataFile[storedRing](cfg.memberAt(i), "ring.json"); r.Version > newest.Version {
 			newest = r
 		}
 	}
@@ -40,25 +42,26 @@ func (cfg Config) stored() (members []member, gone int) {
 		return nil, 0
 	}
 	var peers []string
-	places := 0
-	for i := range mostNodes {
-		m := cfg.member(i)
-		uuid := readStored[storedIdentity](m, "cartwheel.json").Node
+	usedSlots := 0
+	for i := range maxNodes {
+		m := cfg.memberAt(i)
+		uuid := readMetadataFile[storedIdentity](m, "cartwheel.json").Node
 		if uuid != "" || slices.ContainsFunc(newest.Members, func(s storedMember) bool { return s.Name == m.name }) {
-			places = i + 1
+			usedSlots = i + 1
 		}
 		if slices.ContainsFunc(newest.Members, func(s storedMember) bool { return s.UUID == uuid && !s.Dead }) {
 			members, peers = append(members, m), append(peers, m.peer)
 		}
 	}
 	for i := range members {
-		members[i].joins = peers // n1 may have left, and the ports may be new
+		members[i].joinAddrs = peers // n1 may have left, and the ports may have changed
 	}
-	return members, places - len(members)
+	return members, usedSlots - len(members)
 }
 
-// readStored returns a document of a node's directory, or the zero value if it is missing or damaged.
-func readStored[T any](m member, name string) (none T) {
+// readMetadataFile decodes a JSON file in a node's data directory. It returns the zero value if the
+// file is missing or corrupt.
+func readMetadataFile[T any](m member, name string) (none T) {
 	var doc T
 	text, err := os.ReadFile(filepath.Join(m.dir, name))
 	if err != nil || json.Unmarshal(text, &doc) != nil {

@@ -1,25 +1,27 @@
-// Package control is the client of the control that "cartwheel dev --chaos" serves: it breaks the
-// nodes of that cluster and the links between them, and brings them back.
+// Package control is the client of the chaos controller, the HTTP API that "cartwheel dev --chaos"
+// serves. The controller kills, pauses and restarts the nodes of that cluster, and cuts and delays
+// the links between them. Package devcluster implements the server, and shares the types of this
+// package.
 //
-// # Model
+// GET /chaos returns a [State]. POST /chaos/OPERATION executes a [Request], and responds when the
+// change has taken effect. The client recognizes the controller by the Server header of its
+// responses.
 //
-// GET /chaos returns a [State]; POST /chaos/OPERATION with a [Request] changes it, and returns when
-// the change is in force. Both sides use the types of this package. The control is told from other
-// servers by the Server header of its answers.
+// # Guarantees
 //
-// # Promises
+// A nil error means that the operation was executed. After an error other than [*Error], the
+// outcome is unknown, and the operation may still take effect later. [Client.Restore] undoes the
+// faults in either case.
 //
-// A nil error means that the operation was carried out. After any other error but [*Error] it may
-// have been, or may yet be; [Client.Restore] brings everything back in either case.
+// # Limits and concurrency
 //
-// # Bounds and concurrency
-//
-// Each request ends within [Within]; an answer longer than 1 MiB is cut off and cannot be read. A
-// Client is safe for concurrent use; the control does one operation after the other.
+// Each request times out after [RequestTimeout]. A response is truncated after 1 MiB, and then
+// fails to parse. A Client is safe for concurrent use, but the controller executes one operation at
+// a time.
 //
 //	c, err := control.New("http://127.0.0.1:8107")
 //	if err != nil {
-//		return err
+//	\treturn err
 //	}
 //	defer c.Close()
 //	err = c.Do(ctx, "kill", control.Request{Node: "n2"})
@@ -37,10 +39,10 @@ import (
 	"time"
 )
 
-// Server is the Server header of the control's answers.
+// ServerHeader is the value of the Server header in the controller's responses.
 const Server = "cartwheel-chaos"
 
-// The states of a node.
+// These are the values of Node.State.
 const (
 	Running = "running"
 	Paused  = "paused"
@@ -48,14 +50,14 @@ const (
 )
 
 const (
-	// Within bounds one request: a node may take its time to stop and to start, and there may be an
-	// operation before.
-	Within = time.Minute
-	// maxAnswer bounds an answer in memory.
-	maxAnswer = 1 << 20
+	// RequestTimeout limits one request. It is long because a node may be slow to stop and start,
+	// and the request may have to wait for an earlier operation.
+	RequestTimeout = time.Minute
+	// maxResponseBytes limits how much of a response is read.
+	maxResponseBytes = 1 << 20
 )
 
-// State is what the control says of the cluster.
+// State is the state of the cluster, as the controller reports it.
 type State struct {
 	Nodes []Node `json:"nodes"` // n1, n2, ...
 	Cuts  []Cut  `json:"cuts"`
@@ -73,11 +75,11 @@ type Node struct {
 	PID   int    `json:"pid,omitempty"`  // absent if dead
 	HTTP  string `json:"http"`           // host:port
 	Peer  string `json:"peer"`           // host:port
-	TLS   bool   `json:"tls,omitempty"`  // clients need https
+	TLS   bool   `json:"tls,omitempty"`  // whether clients must use HTTPS
 	Site  int    `json:"site,omitempty"` // 1 to 3 with a latency preset; see [Site]
 }
 
-// URL returns where clients reach the node.
+// URL returns the base URL of the node's HTTP API.
 func (n Node) URL() string {
 	if n.TLS {
 		return "https://" + n.HTTP
@@ -85,36 +87,44 @@ func (n Node) URL() string {
 	return "http://" + n.HTTP
 }
 
-// Cut is one direction in which nothing passes.
+// Cut is one blocked direction of a link.
 type Cut struct {
 	From string `json:"from"`
 	To   string `json:"to"`
 }
 
-// Request has the fields of all operations; each takes its own: kill, stop, wipe, start, restart,
-// pause and resume a node, cut two nodes, heal none; add starts a new node, and remove says that one is to go.
-// The delay operation takes From, To, Delay and Jitter, slow takes Node, Delay and Jitter, and latency takes Latency.
+// Request holds the arguments of an operation. Each operation accepts only its own fields:
+//
+//   - kill, stop, wipe, start, restart, pause and resume: Node
+//   - cut: From, To and OneWay
+//   - heal: KeepDelays
+//   - delay: From, To, Delay and Jitter
+//   - slow: Node, Delay and Jitter
+//   - latency: Latency
+//   - add, which starts a new node: Weight
+//   - remove, which announces that a node will leave: Node
 type Request struct {
 	Node   string `json:"node,omitempty"`
 	From   string `json:"from,omitempty"`
 	To     string `json:"to,omitempty"`
 	OneWay bool   `json:"oneway,omitempty"`
-	Weight int    `json:"weight,omitempty"` // of a node that is added
+	Weight int    `json:"weight,omitempty"` // weight of an added node
 
 	Delay      string `json:"delay,omitempty"`       // a round-trip time such as "20ms"; "0" removes the delay
 	Jitter     string `json:"jitter,omitempty"`      // optional; see [ParseDelay]
 	Latency    string `json:"latency,omitempty"`     // a preset, or [NoPreset]
-	KeepDelays bool   `json:"keep_delays,omitempty"` // makes heal end only the cuts
+	KeepDelays bool   `json:"keep_delays,omitempty"` // makes heal remove only the cuts
 }
 
 var (
-	// ErrNoAnswer is a control that could not be reached, or broke off.
+	// ErrNoResponse means that the controller could not be reached, or that its response was cut
+	// short.
 	ErrNoAnswer = errors.New("no response from the chaos controller")
-	// ErrOther is an answer of something else.
+	// ErrNotController means that the response came from another kind of server.
 	ErrOther = errors.New(`not the chaos controller of "cartwheel dev --chaos"`)
 )
 
-// Error is an operation that the control refused, or that failed.
+// Error is the controller's response to an operation that it rejected or that failed.
 type Error struct {
 	Status int
 	Text   string
@@ -125,23 +135,24 @@ func (e *Error) Error() string {
 	return fmt.Sprintf("%s responded with status %d: %s", e.url, e.Status, e.Text)
 }
 
-// Client talks to one control. Make it with New.
+// Client is a client of one chaos controller. Create it with New.
 type Client struct {
 	base *url.URL
 	http *http.Client
 }
 
-// New returns a client of the control at the URL, http://HOST:PORT. It connects to nothing yet.
+// New returns a client for the controller at address, which has the form http://HOST:PORT. It does
+// not connect yet.
 func New(address string) (*Client, error) {
 	base, err := url.Parse(address)
 	if err != nil || base.Scheme != "http" || base.Host == "" {
 		return nil, fmt.Errorf("invalid chaos controller URL %q; use http://HOST:PORT", address)
 	}
-	// No proxy: it is on this machine.
-	return &Client{base: base, http: &http.Client{Timeout: Within, Transport: &http.Transport{}}}, nil
+	// Bypass any proxy, because the controller is on this machine.
+	return &Client{base: base, http: &http.Client{Timeout: RequestTimeout, Transport: &http.Transport{}}}, nil
 }
 
-// Close drops the idle connections. It may be called twice.
+// Close closes the idle connections. It may be called more than once.
 func (c *Client) Close() { c.http.CloseIdleConnections() }
 
 // State returns the state of the cluster.
@@ -156,33 +167,34 @@ func (c *Client) State(ctx context.Context) (s State, err error) {
 	return s, nil
 }
 
-// Raw returns the state as JSON, with fields that this build may not know.
+// RawState returns the state as JSON, including any fields that this version does not know.
 func (c *Client) Raw(ctx context.Context) ([]byte, error) {
-	return c.exchange(ctx, http.MethodGet, c.base.JoinPath("chaos"), nil)
+	return c.sendRequest(ctx, http.MethodGet, c.base.JoinPath("chaos"), nil)
 }
 
-// Do carries out an operation and blocks until it is in force.
+// Do executes an operation, and blocks until it has taken effect.
 func (c *Client) Do(ctx context.Context, operation string, r Request) error {
 	body, err := json.Marshal(r)
 	if err != nil {
 		return fmt.Errorf("encode the request: %w", err)
 	}
-	_, err = c.exchange(ctx, http.MethodPost, c.base.JoinPath("chaos", operation), body)
+	_, err = c.sendRequest(ctx, http.MethodPost, c.base.JoinPath("chaos", operation), body)
 	return err
 }
 
-// HealCuts ends all cuts and keeps the delays.
+// HealCuts removes all cuts and keeps the delays.
 func (c *Client) HealCuts(ctx context.Context) error {
 	err := c.Do(ctx, "heal", Request{KeepDelays: true})
 	if refused, ok := errors.AsType[*Error](err); ok && refused.Status == http.StatusBadRequest {
-		// The control of an earlier release refuses the field. It has no delays that could be lost.
+		// The controller of an earlier release rejects the field. It has no delays that could be
+		// lost.
 		return c.Do(ctx, "heal", Request{})
 	}
 	return err
 }
 
-// Restore ends all cuts, resumes every paused node and starts every dead one. It keeps the delays. It continues after
-// an error, and returns all errors.
+// Restore removes all cuts, resumes every paused node and starts every dead one. It keeps the
+// delays. It continues after an error, and returns all errors.
 func (c *Client) Restore(ctx context.Context) error {
 	err := c.HealCuts(ctx)
 	state, stateErr := c.State(ctx)
@@ -195,18 +207,19 @@ func (c *Client) Restore(ctx context.Context) error {
 	return err
 }
 
-// exchange returns the body of an answer with status 200.
-func (c *Client) exchange(ctx context.Context, method string, target *url.URL, body []byte) ([]byte, error) {
+// sendRequest sends one request and returns the response body. If the controller responds with a
+// status other than 200, the error is an [*Error].
+func (c *Client) sendRequest(ctx context.Context, method string, target *url.URL, body []byte) ([]byte, error) {
 	req, err := http.NewRequestWithContext(ctx, method, target.String(), bytes.NewReader(body))
 	if err != nil {
 		return nil, fmt.Errorf("create the request: %w", err)
 	}
 	req.Header.Set("Content-Type", "application/json")
 	resp, err := c.http.Do(req)
-	var answer []byte
+	var responseBody []byte
 	if err == nil {
 		defer resp.Body.Close()
-		answer, err = io.ReadAll(io.LimitReader(resp.Body, maxAnswer))
+		responseBody, err = io.ReadAll(io.LimitReader(resp.Body, maxResponseBytes))
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrNoAnswer, err)
@@ -215,14 +228,14 @@ func (c *Client) exchange(ctx context.Context, method string, target *url.URL, b
 		return nil, fmt.Errorf("%s responded with status %d, but is %w", c.base, resp.StatusCode, ErrOther)
 	}
 	if resp.StatusCode == http.StatusOK {
-		return answer, nil
+		return responseBody, nil
 	}
-	refusal := &Error{Status: resp.StatusCode, Text: string(bytes.TrimSpace(answer)), url: target.String()}
-	var said struct {
+	statusErr := &Error{Status: resp.StatusCode, Text: string(bytes.TrimSpace(responseBody)), url: target.String()}
+	var parsed struct {
 		Error string `json:"error"`
 	}
-	if json.Unmarshal(answer, &said) == nil && said.Error != "" {
-		refusal.Text = said.Error
+	if json.Unmarshal(responseBody, &parsed) == nil && parsed.Error != "" {
+		statusErr.Text = parsed.Error
 	}
-	return nil, refusal
+	return nil, statusErr
 }

@@ -13,20 +13,20 @@ import (
 	"testing"
 )
 
-// fake is a control of three nodes that only keeps account.
-type fake struct {
+// fakeController records the requests that it receives, and reports a fixed state.
+type fakeController struct {
 	mu       sync.Mutex
 	state    State
 	requests []string
-	refuse   string // the operation on n1 that it refuses
+	refuse   string // an operation that is rejected for n1
 }
 
-func (f *fake) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (f *fakeController) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	w.Header().Set("Server", Server)
 	if r.Method == http.MethodGet && r.URL.Path == "/chaos" {
-		_ = json.NewEncoder(w).Encode(f.state) // the client may be gone
+		_ = json.NewEncoder(w).Encode(f.state) // the client may have disconnected
 		return
 	}
 	body, _ := io.ReadAll(r.Body)
@@ -34,11 +34,11 @@ func (f *fake) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	f.requests = append(f.requests, operation+" "+string(body))
 	if operation == f.refuse && strings.Contains(string(body), `"n1"`) {
 		w.WriteHeader(http.StatusConflict)
-		_, _ = io.WriteString(w, `{"error":"n1 is as it is"}`)
+		_, _ = io.WriteString(w, `{"error":"n1 is not paused"}`)
 	}
 }
 
-func start(t *testing.T, h http.Handler) *Client {
+func startTestServer(t *testing.T, h http.Handler) *Client {
 	t.Helper()
 	srv := httptest.NewServer(h)
 	t.Cleanup(srv.Close)
@@ -51,11 +51,11 @@ func start(t *testing.T, h http.Handler) *Client {
 }
 
 func TestRestore(t *testing.T) {
-	f := &fake{refuse: "resume", state: State{Nodes: []Node{{Name: "n1", State: Paused}, {Name: "n2", State: Running}, {Name: "n3", State: Dead}}}}
-	c := start(t, f)
+	f := &fakeController{refuse: "resume", state: State{Nodes: []Node{{Name: "n1", State: Paused}, {Name: "n2", State: Running}, {Name: "n3", State: Dead}}}}
+	c := startTestServer(t, f)
 	err := c.Restore(t.Context())
 	refusal, ok := errors.AsType[*Error](err)
-	if !ok || refusal.Status != http.StatusConflict || refusal.Text != "n1 is as it is" {
+	if !ok || refusal.Status != http.StatusConflict || refusal.Text != "n1 is not paused" {
 		t.Errorf("the refusal is %v", err)
 	}
 	if want := []string{`heal {"keep_delays":true}`, `resume {"node":"n1"}`, `start {"node":"n3"}`}; !slices.Equal(f.requests, want) {
@@ -68,8 +68,8 @@ func TestRestore(t *testing.T) {
 }
 
 func TestRequests(t *testing.T) {
-	f := &fake{state: State{Nodes: []Node{{Name: "n1", State: Running, PID: 7, HTTP: "h:1", Peer: "h:2"}}, Cuts: []Cut{{From: "n1", To: "n2"}}}}
-	c := start(t, f)
+	f := &fakeController{state: State{Nodes: []Node{{Name: "n1", State: Running, PID: 7, HTTP: "h:1", Peer: "h:2"}}, Cuts: []Cut{{From: "n1", To: "n2"}}}}
+	c := startTestServer(t, f)
 	for _, step := range []struct {
 		operation string
 		request   Request
@@ -96,7 +96,7 @@ func TestErrors(t *testing.T) {
 			t.Errorf("%q: %v", address, err)
 		}
 	}
-	answer := func(status int, server, body string) http.Handler {
+	respondWith := func(status int, server, body string) http.Handler {
 		return http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("Server", server)
 			w.WriteHeader(status)
@@ -104,19 +104,19 @@ func TestErrors(t *testing.T) {
 		})
 	}
 	for body, h := range map[string]http.Handler{
-		"is not the chaos controller of \"cartwheel dev": answer(404, "other", ""),
-		"responded with status 500: no JSON":             answer(500, Server, " no JSON\n"),
-		"responded with status 500: words":               answer(500, Server, `{"error":"words"}`),
-		"parse the response from":                        answer(200, Server, "no JSON"),
-		"unexpected end of JSON":                         answer(200, Server, `{"nodes":[`+strings.Repeat(" ", maxAnswer)+`]}`),
+		"is not the chaos controller of \"cartwheel dev": respondWith(404, "other", ""),
+		"responded with status 500: no JSON":             respondWith(500, Server, " no JSON\n"),
+		"responded with status 500: words":               respondWith(500, Server, `{"error":"words"}`),
+		"parse the response from":                        respondWith(200, Server, "no JSON"),
+		"unexpected end of JSON":                         respondWith(200, Server, `{"nodes":[`+strings.Repeat(" ", maxResponseBytes)+`]}`),
 	} {
-		if _, err := start(t, h).State(t.Context()); err == nil || !strings.Contains(strings.Replace(err.Error(), "but is not", "is not", 1), body) {
+		if _, err := startTestServer(t, h).State(t.Context()); err == nil || !strings.Contains(strings.Replace(err.Error(), "but is not", "is not", 1), body) {
 			t.Errorf("%v, want %s", err, body)
 		}
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if err := start(t, &fake{}).Do(ctx, "heal", Request{}); !errors.Is(err, ErrNoAnswer) || !errors.Is(err, context.Canceled) {
-		t.Errorf("an ended context: %v", err)
+	if err := startTestServer(t, &fakeController{}).Do(ctx, "heal", Request{}); !errors.Is(err, ErrNoAnswer) || !errors.Is(err, context.Canceled) {
+		t.Errorf("with a canceled context: %v", err)
 	}
 }

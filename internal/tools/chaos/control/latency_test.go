@@ -50,7 +50,7 @@ func TestParsePreset(t *testing.T) {
 	}
 }
 
-// The expected values are those of docs/latency.md.
+// The expected values are those that the manual gives for the presets.
 func TestPresetRoundTrips(t *testing.T) {
 	pairs := [][2]int{{1, 2}, {3, 1}, {2, 3}, {1, 4}, {5, 99}}
 	for preset, want := range map[string][]float64{
@@ -78,7 +78,7 @@ func TestMillisecondsAreExact(t *testing.T) {
 }
 
 func TestRestoreWorksWithAnEarlierRelease(t *testing.T) {
-	f := &fake{}
+	f := &fakeController{}
 	earlier := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, err := io.ReadAll(r.Body)
 		if err != nil || strings.Contains(string(body), "keep_delays") {
@@ -89,7 +89,7 @@ func TestRestoreWorksWithAnEarlierRelease(t *testing.T) {
 		r.Body = io.NopCloser(strings.NewReader(string(body)))
 		f.ServeHTTP(w, r)
 	})
-	if err := start(t, earlier).Restore(t.Context()); err != nil || !slices.Equal(f.requests, []string{"heal {}"}) {
+	if err := startTestServer(t, earlier).Restore(t.Context()); err != nil || !slices.Equal(f.requests, []string{"heal {}"}) {
 		t.Errorf("Restore returned %v after the requests %q", err, f.requests)
 	}
 }

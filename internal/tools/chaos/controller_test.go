@@ -15,18 +15,18 @@ import (
 	"cartwheel/internal/cluster/transport"
 )
 
-// childVariable makes the test binary a child that follows its switches.
-const childVariable = "CARTWHEEL_CHAOS_TEST_CHILD"
+// childEnvVar makes the test binary run as a child process of a Controller.
+const childEnvVar = "CARTWHEEL_CHAOS_TEST_CHILD"
 
 func TestMain(m *testing.M) {
-	if os.Getenv(childVariable) != "" {
-		os.Exit(child())
+	if os.Getenv(childEnvVar) != "" {
+		os.Exit(runChild())
 	}
 	os.Exit(m.Run())
 }
 
-// child prints, for each line on its standard input, which peers it is cut from now.
-func child() int {
+// runChild prints the peers that are currently cut, once for each line on its standard input.
+func runChild() int {
 	in, err := Inherit(os.Getenv(Variable), "127.0.0.1:1")
 	if err != nil {
 		fmt.Println(err)
@@ -36,7 +36,7 @@ func child() int {
 	for lines.Scan() {
 		var cut []string
 		for _, peer := range []string{"a:1", "b:1", "c:1"} {
-			if in.Network().blocked(peer) != nil {
+			if in.Network().healSignal(peer) != nil {
 				cut = append(cut, peer)
 			}
 		}
@@ -49,8 +49,8 @@ func child() int {
 	return 0
 }
 
-// A state is in force in the child when Set returns.
-func TestControl(t *testing.T) {
+// The child has applied an update when Set returns.
+func TestControllerSetsChildLinks(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts a process")
 	}
@@ -59,7 +59,7 @@ func TestControl(t *testing.T) {
 		t.Fatal(err)
 	}
 	cmd := exec.Command(self)
-	cmd.Env = append(os.Environ(), childVariable+"=1")
+	cmd.Env = append(os.Environ(), childEnvVar+"=1")
 	c, err := Attach(cmd)
 	if err != nil {
 		t.Fatal(err)
@@ -79,7 +79,7 @@ func TestControl(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer cmd.Process.Kill()
-	answers := bufio.NewReader(stdout)
+	childOutput := bufio.NewReader(stdout)
 	for _, peers := range [][]string{{"b:1"}, {"a:1", "c:1"}, nil, {"c:1"}} {
 		if err := c.Set(Links{Cut: peers}, 2*time.Minute); err != nil {
 			t.Fatal(err)
@@ -87,7 +87,7 @@ func TestControl(t *testing.T) {
 		if _, err := stdin.Write([]byte("?\n")); err != nil {
 			t.Fatal(err)
 		}
-		if got, err := answers.ReadString('\n'); err != nil || strings.TrimSpace(got) != strings.Join(peers, " ") {
+		if got, err := childOutput.ReadString('\n'); err != nil || strings.TrimSpace(got) != strings.Join(peers, " ") {
 			t.Errorf("cut from %q, %v; want %q", got, err, peers)
 		}
 	}
@@ -96,15 +96,16 @@ func TestControl(t *testing.T) {
 		t.Errorf("the child: %v", err)
 	}
 	if err := c.Set(Links{}, 2*time.Minute); err == nil {
-		t.Error("Set succeeds in a child that has ended")
+		t.Error("Set succeeded although the child has exited")
 	}
 	if err := errors.Join(c.Close(), c.Close()); err != nil {
 		t.Error(err)
 	}
 }
 
-// pipes returns a controller whose child is the test itself.
-func pipes(t *testing.T) (c *Controller, states *bufio.Reader, receipts *os.File) {
+// newTestController returns a controller and the child's ends of its pipes, so that the test can
+// act as the child.
+func newTestController(t *testing.T) (c *Controller, updates *bufio.Reader, acks *os.File) {
 	t.Helper()
 	cmd := exec.Command("unused")
 	c, err := Attach(cmd)
@@ -119,74 +120,74 @@ func pipes(t *testing.T) (c *Controller, states *bufio.Reader, receipts *os.File
 	return c, bufio.NewReader(cmd.ExtraFiles[0]), cmd.ExtraFiles[1]
 }
 
-// A child that does not answer is waited for so long and no longer; what it answers
-// later is not taken for the answer to something else.
-func TestControllerLateReceipt(t *testing.T) {
-	c, states, receipts := pipes(t)
-	unanswered := func(peer string) {
+// Set times out if the child does not respond, and does not mistake a late acknowledgement for that
+// of a later update.
+func TestControllerIgnoresLateAck(t *testing.T) {
+	c, updates, acks := newTestController(t)
+	setWithoutAck := func(peer string) {
 		t.Helper()
-		for within := 10 * time.Millisecond; ; within *= 2 {
-			err := c.Set(Links{Cut: []string{peer}}, within)
+		for timeout := 10 * time.Millisecond; ; timeout *= 2 {
+			err := c.Set(Links{Cut: []string{peer}}, timeout)
 			if !errors.Is(err, os.ErrDeadlineExceeded) {
 				t.Fatalf("Set(%s) = %v, want a timeout", peer, err)
 			}
-			if !strings.HasPrefix(err.Error(), "send ") { // else the time was over before the state went out
+			if !strings.HasPrefix(err.Error(), "send ") { // otherwise the timeout expired before the update was sent
 				return
 			}
 		}
 	}
-	unanswered("a:1")
-	answer := func(seq uint64, cut ...string) {
-		line, err := states.ReadBytes('\n')
-		var s state
+	setWithoutAck("a:1")
+	response := func(seq uint64, cut ...string) {
+		line, err := updates.ReadBytes('\n')
+		var s linkUpdate
 		if err != nil || json.Unmarshal(line, &s) != nil || s.Seq != seq || !slices.Equal(s.Cut, cut) {
 			t.Errorf("state %s, %v; want number %d, %v", line, err, seq, cut)
 		}
-		fmt.Fprintf(receipts, `{"seq":%d}`+"\n", seq)
+		fmt.Fprintf(acks, `{"seq":%d}`+"\n", seq)
 	}
-	answer(c.seq, "a:1")
-	unanswered("b:1") // the receipt of another state is not taken
-	answer(c.seq, "b:1")
+	response(c.seq, "a:1")
+	setWithoutAck("b:1") // must not accept the acknowledgement of the earlier update
+	response(c.seq, "b:1")
 	next := c.seq + 1
 	got := make(chan error, 1)
 	go func() { got <- c.Set(Links{Cut: []string{"c:1"}}, 2*time.Minute) }()
-	answer(next, "c:1")
+	response(next, "c:1")
 	if err := <-got; err != nil {
 		t.Error(err)
 	}
 }
 
-func TestControllerRefusal(t *testing.T) {
-	c, _, receipts := pipes(t)
-	fmt.Fprintln(receipts, `{"seq":0,"error":"no"}`)
+func TestControllerRejectsBadAcks(t *testing.T) {
+	c, _, acks := newTestController(t)
+	fmt.Fprintln(acks, `{"seq":0,"error":"no"}`)
 	if err := c.Set(Links{}, 2*time.Minute); err == nil || !strings.Contains(err.Error(), "no") {
 		t.Errorf("Set = %v", err)
 	}
-	fmt.Fprintln(receipts, "gibberish")
+	fmt.Fprintln(acks, "gibberish")
 	if err := c.Set(Links{}, 2*time.Minute); err == nil {
-		t.Error("gibberish is taken for a receipt")
+		t.Error("gibberish was accepted as an acknowledgement")
 	}
-	fmt.Fprint(receipts, `{"seq":`)
-	// The time may be over before anything is read.
-	for within := 10 * time.Millisecond; c.broken == nil && within < time.Minute; within *= 2 {
-		if err := c.Set(Links{}, within); err == nil {
-			t.Error("half a line is taken for a receipt")
+	fmt.Fprint(acks, `{"seq":`)
+	// The timeout may expire before anything is read.
+	for timeout := 10 * time.Millisecond; c.broken == nil && timeout < time.Minute; timeout *= 2 {
+		if err := c.Set(Links{}, timeout); err == nil {
+			t.Error("a partial line was accepted as an acknowledgement")
 		}
 	}
-	fmt.Fprintf(receipts, "%d}\n", c.seq+1)
+	fmt.Fprintf(acks, "%d}\n", c.seq+1)
 	if err := c.Set(Links{}, 2*time.Minute); err == nil {
-		t.Error("half a line is forgotten")
+		t.Error("Set succeeded after a partial line")
 	}
 }
 
-func TestInheritRefuses(t *testing.T) {
+func TestInheritRejectsBadDescriptors(t *testing.T) {
 	file, err := os.Open(os.DevNull)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer file.Close()
 	const noNumber = "is not the number of an inherited descriptor"
-	for fds, why := range map[string]string{
+	for fds, reason := range map[string]string{
 		"": noNumber, "3": "", "x,y": noNumber, "0,1": noNumber, "-1,-2": noNumber, "9998,9999": "bad file descriptor",
 		fmt.Sprintf("%d,%d", file.Fd(), file.Fd()): "is not a pipe",
 	} {
@@ -196,7 +197,7 @@ func TestInheritRefuses(t *testing.T) {
 			t.Errorf("Inherit(%q) succeeds", fds)
 			continue
 		}
-		for _, want := range []string{Variable + "=" + fds, "must be unset", why} {
+		for _, want := range []string{Variable + "=" + fds, "must be unset", reason} {
 			if !strings.Contains(err.Error(), want) {
 				t.Errorf("Inherit(%q) = %v: it lacks %q", fds, err, want)
 			}
@@ -204,7 +205,7 @@ func TestInheritRefuses(t *testing.T) {
 	}
 }
 
-func FuzzObey(f *testing.F) {
+func FuzzApplyUpdate(f *testing.F) {
 	for _, s := range []string{`{"seq":1,"cut":["a:1"]}`, `{"seq":2}`, `{}`, `{"seq":-1}`, `[`, ``, `null`} {
 		f.Add([]byte(s))
 	}
@@ -213,16 +214,16 @@ func FuzzObey(f *testing.F) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		n.Set([]string{"before:1"})
-		answer, err := n.obey(line)
-		var r receipt
-		if json.Unmarshal(answer, &r) != nil || !strings.HasSuffix(string(answer), "\n") || strings.Count(string(answer), "\n") != 1 {
-			t.Fatalf("answer %q is not one line of JSON", answer)
+		n.SetCuts([]string{"before:1"})
+		response, err := n.applyUpdate(line)
+		var r linkAck
+		if json.Unmarshal(response, &r) != nil || !strings.HasSuffix(string(response), "\n") || strings.Count(string(response), "\n") != 1 {
+			t.Fatalf("the acknowledgement %q is not one line of JSON", response)
 		}
 		if (err == nil) != (r.Seq > 0) || (err == nil) != (r.Error == "") {
-			t.Errorf("%v, answer %s", err, answer)
+			t.Errorf("%v, acknowledgement %s", err, response)
 		}
-		if err != nil && n.blocked("before:1") == nil {
+		if err != nil && n.healSignal("before:1") == nil {
 			t.Error("a line that cannot be read changed something")
 		}
 	})
