@@ -161,9 +161,9 @@ func TestUnsavedTextIsKept(t *testing.T) {
 
 	n.withLock(func() { n.dead = true })
 	press(t, b, "Refresh")
-	b.Until("the typed text while the node is down", hasTypedText+` && document.querySelector(".object .wrong")`, waitTimeout)
+	b.Until("the typed text while the node is down", hasTypedText+` && document.querySelector(".object .error")`, waitTimeout)
 	press(t, b, "Write")
-	b.Until("the error of the write", `document.querySelector(".editor .wrong")?.textContent.startsWith("The node did not respond")`, waitTimeout)
+	b.Until("the error of the write", `document.querySelector(".editor .error")?.textContent.startsWith("The node did not respond")`, waitTimeout)
 	n.withLock(func() { n.dead = false })
 	press(t, b, "Write")
 	b.Until("the write", `document.querySelector(".editor .done")`, waitTimeout)
@@ -193,7 +193,7 @@ func TestPropertiesShowCurrentValues(t *testing.T) {
 		  if (e.options) e.selectedIndex = 1; else e.value = 2;
 		  return e.dispatchEvent(new Event("change"));
 		})()`, control))
-		b.Until("the rejection", fmt.Sprintf(`document.querySelector(".props .wrong")?.textContent === "The request failed with status 409: not now" &&
+		b.Until("the rejection", fmt.Sprintf(`document.querySelector(".props .error")?.textContent === "The request failed with status 409: not now" &&
 		  document.activeElement.matches(".settings %s") && document.querySelector(".settings select").selectedIndex === 0 && document.querySelector(".settings input").value === "3"`, control), waitTimeout)
 	}
 	n.withLock(func() { n.nVal = 5 })
@@ -207,11 +207,11 @@ func TestHoverOverRingCreatesFewElements(t *testing.T) {
 	defer s.Close()
 	b := browser.Open(t)
 	b.Go(s.URL+"/ui/", "header nav")
-	b.Until("the ring", `document.querySelector(".wheel")`, waitTimeout)
+	b.Until("the ring", `document.querySelector(".ring-diagram")`, waitTimeout)
 	browser.Eval[bool](b, `(() => {
 	  let made = 0;
 	  for (const name of ["createElement", "createElementNS"]) { const make = document[name]; document[name] = function (...a) { made++; return make.apply(this, a); }; }
-	  const w = document.querySelector(".wheel"), box = w.getBoundingClientRect();
+	  const w = document.querySelector(".ring-diagram"), box = w.getBoundingClientRect();
 	  window.moves = [];
 	  const move = () => {
 	    made = 0;

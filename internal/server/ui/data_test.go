@@ -124,7 +124,7 @@ func TestKeyTableIsBounded(t *testing.T) {
 	expectText(b, row("k000"), "value of k000")
 	enter(b, ".toolbar input", "k")
 	press(t, b, "Filter")
-	expectText(b, ".pager .wrong", "The keys could not be listed: too few owners are up")
+	expectText(b, ".pager .error", "The keys could not be listed: too few owners are up")
 	b.Until("no outdated rows", `!document.querySelector(".keys")`, waitTimeout)
 }
 
@@ -153,7 +153,7 @@ func TestWriteOptions(t *testing.T) {
 	expectWrite("", "")
 
 	enter(b, ".editor [name=ttl]", "a while")
-	b.Until("a disabled button", `document.querySelector(".editor .wrong") && document.querySelector(".editor .main").disabled`, waitTimeout)
+	b.Until("a disabled button", `document.querySelector(".editor .error") && document.querySelector(".editor .main").disabled`, waitTimeout)
 	enter(b, ".editor [name=ttl]", "1h30m")
 	enter(b, ".editor [name=w]", "1")
 	enter(b, ".editor [name=dw]", "all")

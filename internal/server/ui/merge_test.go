@@ -55,7 +55,7 @@ func TestConsoleShowsOnlyWhatTheNodeSent(t *testing.T) {
 		t.Errorf("the first sibling is shown as %q, want %q", got, indented)
 	}
 	press(t, b, "Resolve siblings")
-	expectText(b, ".editor .wrong", "another server returned status 204")
+	expectText(b, ".editor .error", "another server returned status 204")
 	open("b/changed")
 	expectText(b, ".editor", "The node could not merge these siblings.")
 

@@ -1,8 +1,9 @@
 // Background work: a membership change, the throttle, repair tasks and recent events.
 
-import { h, ago, clock, count, list, plural } from "./dom.js";
-import { colour, state, up } from "./app.js";
+import { h } from "./dom.js";
+import { formatCount, formatDuration, formatList, formatTime, plural } from "./format.js";
 import { currentReports, hintsByOwner } from "./members.js";
+import { colourClass, isUp, state } from "./state.js";
 
 /**
  * @typedef {object} Change The response of GET /cluster/change.
@@ -13,6 +14,7 @@ import { currentReports, hintsByOwner } from "./members.js";
  * @property {number} [limit] The operator's limit in objects per second and node, or 0.
  * @property {string[]} [joining]
  * @property {string[]} [leaving]
+ * @property {any[]} [waiting] The nodes that have asked to join.
  * @property {number} copies The partition replicas that must be transferred or verified.
  * @property {?number} left
  * @property {?number} seconds_left
@@ -36,7 +38,7 @@ const progressBar = (label, done, total) => h("progress", { max: total, value: d
 export function rebalancingPanel(change) {
   const { stage, paused, copies, left, seconds_left: secondsLeft, waits } = change;
   const moves = ["joining", "leaving"].filter((verb) => change[verb]?.length)
-    .map((verb) => `${list(change[verb])} ${change[verb].length > 1 ? "are" : "is"} ${verb}`);
+    .map((verb) => `${formatList(change[verb])} ${change[verb].length > 1 ? "are" : "is"} ${verb}`);
   const current = Object.keys(STAGES).indexOf(stage), hasProgress = left != null && copies > 0;
   return h("section", { class: "rebalancing" },
     h("div", { class: "bar" },
@@ -44,14 +46,14 @@ export function rebalancingPanel(change) {
       h("ol", { class: "stages" }, Object.values(STAGES).map((name, i) => h("li", { class: i < current && "past", "aria-current": i === current && "step" }, name)))),
     hasProgress && progressBar("Rebalancing", copies - left, copies),
     h("div", { class: "bar" },
-      h("p", {}, hasProgress ? `${count(copies - left)} of ${plural(copies, "partition replica")} transferred or verified${secondsLeft ? `, about ${ago(secondsLeft)} left` : ""}` : waits),
+      h("p", {}, hasProgress ? `${formatCount(copies - left)} of ${plural(copies, "partition replica")} transferred or verified${secondsLeft ? `, about ${formatDuration(secondsLeft)} left` : ""}` : waits),
       h("p", { class: "soft" }, `Throttle: ${operatorLimit()}`)));
 }
 
 /** @returns {string} What an operator has set with "cartwheel cluster throttle" or "cartwheel cluster pause". */
 function operatorLimit() {
   if (state.change?.paused) return "paused by an operator";
-  return state.change?.limit ? `${count(state.change.limit)} objects/s per node` : "automatic";
+  return state.change?.limit ? `${formatCount(state.change.limit)} objects/s per node` : "automatic";
 }
 
 /** @type {(repair: import("./members.js").Repair) => number} The objects per second that a node may transfer now. */
@@ -66,27 +68,27 @@ function throttleDetail(reports) {
   if (state.change?.paused) return "Nodes transfer no data until you run “cartwheel cluster resume”.";
   const slowed = reports.filter(({ repair }) => repair.yielding), rates = reports.map(({ repair }) => allowedRate(repair)).filter(Number.isFinite);
   if (slowed.length) {
-    const rate = count(Math.min(...slowed.map(({ repair }) => allowedRate(repair))));
-    return `${list(slowed.map(({ name }) => name))} ${slowed.length > 1 ? "are" : "is"} throttled to ${rate} objects/s because client requests have slowed down.`;
+    const rate = formatCount(Math.min(...slowed.map(({ repair }) => allowedRate(repair))));
+    return `${formatList(slowed.map(({ name }) => name))} ${slowed.length > 1 ? "are" : "is"} throttled to ${rate} objects/s because client requests have slowed down.`;
   }
   if (state.change?.limit) return "An operator set this limit with “cartwheel cluster throttle”.";
   if (!rates.length) return "";
   const [lowest, highest] = [Math.min(...rates), Math.max(...rates)];
-  return `The current limit is ${lowest < highest ? `${count(lowest)} to ` : ""}${count(highest)} objects/s per node.`;
+  return `The current limit is ${lowest < highest ? `${formatCount(lowest)} to ` : ""}${formatCount(highest)} objects/s per node.`;
 }
 
-/** @type {Map<string, {peak: number, since: number}>} For each owner, the most hints seen, and when handoff began from there. */
+/** @type {Map<string, {peak: number, since: number}>} For each owner, the most hints seen, and the time of that peak. */
 const hintPeaks = new Map();
 
-/** @returns {Task[]} */
+/** @returns {Task[]} One task for each owner that has hints waiting. */
 function hintTasks() {
   const hints = hintsByOwner();
   for (const owner of [...hintPeaks.keys()]) if (!hints.has(owner)) hintPeaks.delete(owner);
   return [...hints].map(([owner, left]) => {
-    if (!up(owner) || left >= (hintPeaks.get(owner)?.peak || 0)) hintPeaks.set(owner, { peak: left, since: state.now });
-    if (!up(owner)) return { name: `Storing hints for ${owner}`, text: `${plural(left, "hint")} will be delivered when ${owner} is back up.` };
+    if (!isUp(owner) || left >= (hintPeaks.get(owner)?.peak || 0)) hintPeaks.set(owner, { peak: left, since: state.now });
+    if (!isUp(owner)) return { name: `Storing hints for ${owner}`, text: `${plural(left, "hint")} will be delivered when ${owner} is back up.` };
     const { peak, since } = hintPeaks.get(owner), rate = (peak - left) / Math.max(1, state.now - since);
-    return { name: `Hinted handoff to ${owner}`, done: peak - left, total: peak, text: `${count(left)} of ${plural(peak, "hint")} left${rate > 0 ? `, about ${ago(left / rate)}` : ""}` };
+    return { name: `Hinted handoff to ${owner}`, done: peak - left, total: peak, text: `${formatCount(left)} of ${plural(peak, "hint")} left${rate > 0 ? `, about ${formatDuration(left / rate)}` : ""}` };
   });
 }
 
@@ -117,7 +119,7 @@ function antiEntropyTasks(reports) {
   const total = peers.reduce((sum, peer) => sum + peer.partitions, 0), done = total - peers.reduce((sum, peer) => sum + peer.never, 0);
   if (!total) return [];
   if (done < total) return [{ name: "Anti-entropy", done, total, text: `${Math.floor(100 * done / total)}% of the replicas have been verified since a node last went down or came up.` }];
-  return [{ name: "Anti-entropy", text: `All replicas were verified within the last ${ago(Math.max(1, ...peers.map((peer) => peer.oldest_seconds)))}.` }];
+  return [{ name: "Anti-entropy", text: `All replicas were verified within the last ${formatDuration(Math.max(1, ...peers.map((peer) => peer.oldest_seconds)))}.` }];
 }
 
 /**
@@ -143,6 +145,6 @@ export function eventList(node) {
   const events = state.events.filter((event) => !node || event.node === node).slice(-MAX_EVENTS).reverse();
   return h("section", {}, h("h2", {}, "Events"),
     events.length ? h("ol", { class: "events" }, events.map((event) =>
-      h("li", {}, h("time", {}, clock(event.t)), h("i", { class: `swatch ${colour(event.node)}` }), `${event.node} ${event.text}`)))
+      h("li", {}, h("time", {}, formatTime(event.t)), h("i", { class: `swatch ${colourClass(event.node)}` }), `${event.node} ${event.text}`)))
       : h("p", { class: "soft" }, "There were no events in the last 15 minutes."));
 }

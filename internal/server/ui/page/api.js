@@ -1,27 +1,33 @@
-// What the page asks the node, and how the same is said with curl.
+// Sends requests to the HTTP API, decodes the responses, and builds the equivalent curl commands.
 
-import { ms, plural } from "./dom.js";
-import { credentials, rejected, session } from "./token.js";
+import { authHeaders, handleUnauthorized, session } from "./auth.js";
+import { formatMillis, plural } from "./format.js";
 
 /**
  * Quotes a word for a shell. Control characters become escape sequences, because a terminal would act on them when they are pasted.
  * @param {string} word
  * @returns {string}
  */
-export function quote(word) {
+export function shellQuote(word) {
   if (/^[\w@%+:,./-][\w@%+=:,./-]*$/.test(word)) return word; // zsh expands a leading "="
   const escape = (control) => `'$'${encodeURIComponent(control).replaceAll("%", "\\x")}''`;
   return `'${word.replaceAll("'", "'\\''").replace(/[\0-\x08\x0b-\x1f\x7f-\x9f]+/g, escape)}'`;
 }
 
-const segment = (t) => encodeURIComponent(t).replace(/^\.+$/, (dots) => dots.replaceAll(".", "%2E"));
+/** @type {(name: string) => string} Encodes a name as one segment of a path. */
+const encodeSegment = (name) => encodeURIComponent(name).replace(/^\.+$/, (dots) => dots.replaceAll(".", "%2E"));
 
-/** Buckets of other types than the default have their own paths. */
-const root = (type) => type === "default" ? "" : `/types/${segment(type)}`;
+/** @type {(type: string) => string} The path prefix of a bucket type, which is empty for the default type. */
+const typePrefix = (type) => type === "default" ? "" : `/types/${encodeSegment(type)}`;
 
-export const bucketsPath = (type) => `${root(type)}/buckets`;
-export const keyPath = (bucket, key, type = "default") => `${root(type)}/buckets/${segment(bucket)}/keys/${segment(key)}`;
-export const propsPath = (type, bucket) => bucket ? `${root(type)}/buckets/${segment(bucket)}/props` : `/types/${segment(type)}/props`;
+/** @type {(type: string) => string} */
+export const bucketsPath = (type) => `${typePrefix(type)}/buckets`;
+
+/** @type {(bucket: string, key: string, type?: string) => string} */
+export const keyPath = (bucket, key, type = "default") => `${typePrefix(type)}/buckets/${encodeSegment(bucket)}/keys/${encodeSegment(key)}`;
+
+/** @type {(type: string, bucket: string) => string} The path of the properties of a bucket, or of its type if bucket is empty. */
+export const propsPath = (type, bucket) => bucket ? `${typePrefix(type)}/buckets/${encodeSegment(bucket)}/props` : `/types/${encodeSegment(type)}/props`;
 
 /** @type {(name: ?string) => boolean} Browsers remove these names from a path, even if they are percent-encoded. */
 export const isDotSegment = (name) => name === "." || name === "..";
@@ -30,30 +36,33 @@ export const isDotSegment = (name) => name === "." || name === "..";
 export const dataLink = (type, ...names) =>
   ["#/data", ...names.filter(Boolean).map(encodeURIComponent)].join("/") + (type === "default" ? "" : `?type=${encodeURIComponent(type)}`);
 
-/** Whether a text can be pasted into a terminal: it is short, and none of its characters steers one. */
-const pastes = (t) => t.length < 4096 && !/[\0-\x08\x0b-\x1f\x7f-\x9f]/.test(t);
+/** @type {(text: string) => boolean} Whether text is short, and has no control characters that a terminal would act on. */
+const isSafeToPaste = (text) => text.length < 4096 && !/[\0-\x08\x0b-\x1f\x7f-\x9f]/.test(text);
 
-/** The command for a request; at is the node's own host:port if it is meant for one node. */
-export function curl(method, path, { headers = {}, body, at, show = "" } = {}) {
-  const words = ["curl", show || (method === "GET" ? "-s" : "-si")];
+/**
+ * Returns the curl command for a request. address is the host:port of a particular node, and flags replaces the default -s or -si.
+ * @type {(method: string, path: string, options?: {headers?: object, body?: any, address?: string, flags?: string}) => string}
+ */
+export function curlCommand(method, path, { headers = {}, body, address, flags = "" } = {}) {
+  const words = ["curl", flags || (method === "GET" ? "-s" : "-si")];
   if (method !== "GET") words.push("-X", method);
-  const base = at ? `${session.token ? "https:" : location.protocol}//${at}` : location.origin;
-  words.push(quote(base + path));
+  const base = address ? `${session.token ? "https:" : location.protocol}//${address}` : location.origin;
+  words.push(shellQuote(base + path));
   if (base.startsWith("https:")) words.push('--cacert "$CARTWHEEL_CA"');
   if (session.token) words.push('-H "Authorization: Bearer $(cat "$CARTWHEEL_TOKEN_FILE")"');
-  for (const [k, v] of Object.entries(headers)) words.push("-H", quote(`${k}: ${v}`));
-  if (typeof body === "string" && pastes(body)) words.push(/^@|\n/.test(body) ? "--data-raw" : "-d", quote(body));
-  else if (body) words.push("--data-binary", quote(`@${body.name || "FILE"}`));
+  for (const [name, value] of Object.entries(headers)) words.push("-H", shellQuote(`${name}: ${value}`));
+  if (typeof body === "string" && isSafeToPaste(body)) words.push(/^@|\n/.test(body) ? "--data-raw" : "-d", shellQuote(body));
+  else if (body) words.push("--data-binary", shellQuote(`@${body.name || "FILE"}`));
   return words.join(" ");
 }
 
 /**
- * @typedef {object} Reply
+ * @typedef {object} ApiResponse
  * @property {number} status It is 0 if there was no response from a node.
  * @property {Headers} headers
  * @property {Uint8Array} data
  * @property {boolean} [truncated] Whether the body was longer than maxBytes.
- * @property {number} took Milliseconds.
+ * @property {number} elapsedMs
  * @property {?Object<string, string | number>} [receipt]
  * @property {string} [error] Why there was no response.
  */
@@ -69,20 +78,20 @@ export function curl(method, path, { headers = {}, body, at, show = "" } = {}) {
  * @param {number} [options.timeout] Milliseconds.
  * @param {AbortSignal} [options.signal]
  * @param {number} [options.maxBytes] The download of a successful response stops after this many bytes.
- * @returns {Promise<Reply>}
+ * @returns {Promise<ApiResponse>}
  */
-export async function send(method, path, { headers = {}, body, via, timeout = 70000, signal, maxBytes } = {}) {
-  const began = performance.now(), { token } = session, deadline = AbortSignal.timeout(timeout);
+export async function sendRequest(method, path, { headers = {}, body, via, timeout = 70000, signal, maxBytes } = {}) {
+  const start = performance.now(), { token } = session, deadline = AbortSignal.timeout(timeout);
   try {
-    const r = await fetch((via ? `/via/${encodeURIComponent(via)}` : "") + path, {
-      method, headers: { ...headers, ...credentials() }, body, cache: "no-store", redirect: "manual",
+    const response = await fetch((via ? `/via/${encodeURIComponent(via)}` : "") + path, {
+      method, headers: { ...headers, ...authHeaders() }, body, cache: "no-store", redirect: "manual",
       signal: signal ? AbortSignal.any([signal, deadline]) : deadline });
-    if (r.status === 401) rejected(token);
-    const content = maxBytes && r.ok && r.body ? await readStart(r.body, maxBytes) : { data: new Uint8Array(await r.arrayBuffer()) };
-    checkSender(path, r, content.data);
-    return { status: r.status, headers: r.headers, ...content, took: performance.now() - began, receipt: receipt(r.headers.get("X-Cartwheel-Receipt")) };
+    if (response.status === 401) handleUnauthorized(token);
+    const content = maxBytes && response.ok && response.body ? await readPrefix(response.body, maxBytes) : { data: new Uint8Array(await response.arrayBuffer()) };
+    checkSender(path, response, content.data);
+    return { status: response.status, headers: response.headers, ...content, elapsedMs: performance.now() - start, receipt: parseReceipt(response.headers.get("X-Cartwheel-Receipt")) };
   } catch (e) {
-    return { status: 0, headers: new Headers(), data: new Uint8Array(), took: performance.now() - began, error: String(e.message || e) };
+    return { status: 0, headers: new Headers(), data: new Uint8Array(), elapsedMs: performance.now() - start, error: String(e.message || e) };
   }
 }
 
@@ -94,7 +103,7 @@ export async function send(method, path, { headers = {}, body, via, timeout = 70
  */
 function checkSender(path, { type, status, ok, headers }, data) {
   if (type === "opaqueredirect") throw new Error("a proxy redirected the request; reload the page to sign in again");
-  const isKey = /^(\/types\/[^/?]+)?\/buckets\/[^/?]+\/keys\//.test(path), isObject = /^\s*\{/.test(text(data.subarray(0, 256)));
+  const isKey = /^(\/types\/[^/?]+)?\/buckets\/[^/?]+\/keys\//.test(path), isObject = /^\s*\{/.test(decodeUTF8(data.subarray(0, 256)));
   const foreign = isKey
     ? (ok || status === 300 || status === 404 && /html/.test(headers.get("Content-Type"))) && !headers.has("X-Cartwheel-Receipt")
     : ok && status !== 204 && !isObject;
@@ -107,7 +116,7 @@ function checkSender(path, { type, status, ok, headers }, data) {
  * @param {number} maxBytes
  * @returns {Promise<{data: Uint8Array, truncated: boolean}>}
  */
-async function readStart(stream, maxBytes) {
+async function readPrefix(stream, maxBytes) {
   const reader = stream.getReader(), data = new Uint8Array(maxBytes);
   for (let length = 0; ;) {
     const { done, value: chunk } = await reader.read();
@@ -121,71 +130,74 @@ async function readStart(stream, maxBytes) {
   }
 }
 
-export const text = (data) => new TextDecoder("utf-8", { ignoreBOM: true }).decode(data); // a byte-order mark stays
+/** @type {(data: Uint8Array) => string} Preserves a byte order mark. */
+export const decodeUTF8 = (data) => new TextDecoder("utf-8", { ignoreBOM: true }).decode(data);
 
-/** JSON of a GET, or null. */
-export const json = async (path, timeout = 5000) => parsed(await send("GET", path, { timeout }));
+/** @type {(path: string, timeout?: number) => Promise<any>} Returns the decoded body, or null if the request fails. */
+export const getJSON = async (path, timeout = 5000) => parseJSON(await sendRequest("GET", path, { timeout }));
 
-/** JSON of an answer, or null. */
-export function parsed(r) {
-  if (r.status !== 200) return null;
-  try { return JSON.parse(text(r.data)); } catch { return null; }
+/** @type {(response: ApiResponse) => any} Returns the decoded body, or null unless it is valid JSON with status 200. */
+export function parseJSON(response) {
+  if (response.status !== 200) return null;
+  try { return JSON.parse(decodeUTF8(response.data)); } catch { return null; }
 }
 
-/** What became of a write or another change that did not succeed. */
-export const refused = (r) => r.status === 403 ? `Permission denied: ${reason(r)}` : r.status ? `The request failed with status ${r.status}: ${reason(r)}`
-  : `The node did not respond (${r.error}), so the change may or may not have been applied.`;
+/** @type {(response: ApiResponse) => string} Describes a failed write or a denied request in a sentence. */
+export const describeFailure = (response) => response.status === 403 ? `Permission denied: ${errorMessage(response)}` : response.status ? `The request failed with status ${response.status}: ${errorMessage(response)}`
+  : `The node did not respond (${response.error}), so the change may or may not have been applied.`;
 
-/** Why a request failed, in the node's own words. */
-export function reason(r) {
-  if (!r.status) return `the node did not respond (${r.error})`;
-  const t = text(r.data).trim();
-  try { return JSON.parse(t).error || t; } catch { return t || `status ${r.status}`; }
+/** @type {(response: ApiResponse) => string} Returns the node's error message, or the reason why there was no response. */
+export function errorMessage(response) {
+  if (!response.status) return `the node did not respond (${response.error})`;
+  const body = decodeUTF8(response.data).trim();
+  try { return JSON.parse(body).error || body; } catch { return body || `status ${response.status}`; }
 }
 
-function receipt(header) {
+/** @type {(header: ?string) => ?Object<string, string | number>} Parses the X-Cartwheel-Receipt header. */
+function parseReceipt(header) {
   if (!header) return null;
-  const out = {};
+  const receipt = {};
   for (const part of header.split(" ")) {
-    const [k, v] = part.split("=");
-    out[k] = /^\d+$/.test(v) ? Number(v) : v;
+    const [name, value] = part.split("=");
+    receipt[name] = /^\d+$/.test(value) ? Number(value) : value;
   }
-  return out;
+  return receipt;
 }
 
 /**
  * Describes the receipt of a successful request in a sentence.
- * @param {Reply} reply
+ * @param {ApiResponse} response
  * @param {"read" | "write"} kind
  * @returns {string}
  */
-export function met({ receipt: r, took }, kind) {
-  if (!r) return "";
-  const nodes = r.fallbacks ? `${plural(r.primaries, "owner")} and ${plural(r.fallbacks, "fallback node")}` : `${r.primaries} of ${plural(r.n, "replica")}`;
-  return `${kind === "read" ? "Read from" : "Acknowledged by"} ${nodes} in ${ms(took).replace(" ", "\u00a0")}.`;
+export function describeReceipt({ receipt, elapsedMs }, kind) {
+  if (!receipt) return "";
+  const nodes = receipt.fallbacks ? `${plural(receipt.primaries, "owner")} and ${plural(receipt.fallbacks, "fallback node")}` : `${receipt.primaries} of ${plural(receipt.n, "replica")}`;
+  return `${kind === "read" ? "Read from" : "Acknowledged by"} ${nodes} in ${formatMillis(elapsedMs).replace(" ", "\u00a0")}.`;
 }
 
-/** The values of an answer: one, or the parts of multipart/mixed. */
-export function values(r) {
-  const type = r.headers.get("Content-Type") || "";
+/** @type {(response: ApiResponse) => import("./values.js").Value[]} Returns the value of a read, or the siblings in a multipart body. */
+export function parseValues(response) {
+  const type = response.headers.get("Content-Type") || "";
   const boundary = /^multipart\/mixed;.*boundary="?([^";]+)/.exec(type)?.[1];
-  if (!boundary) return [{ tag: (r.headers.get("ETag") || "").replaceAll('"', ""), type, time: Date.parse(r.headers.get("Last-Modified")), expires: r.headers.get("X-Cartwheel-Expires"), meta: meta(r.headers), data: r.data }];
+  if (!boundary) return [{ tag: (response.headers.get("ETag") || "").replaceAll('"', ""), type, time: Date.parse(response.headers.get("Last-Modified")), expires: response.headers.get("X-Cartwheel-Expires"), meta: metadataHeaders(response.headers), data: response.data }];
+  // raw has one character per byte, so its offsets also apply to the binary data.
   let raw = "";
-  for (let i = 0; i < r.data.length; i += 8192) raw += String.fromCharCode(...r.data.subarray(i, i + 8192));
-  const out = [], mark = `\r\n--${boundary}`;
-  let at = raw.indexOf(mark);
-  while (at >= 0 && !raw.startsWith("--", at + mark.length)) {
-    const head = raw.indexOf("\r\n", at + mark.length) + 2, body = raw.indexOf("\r\n\r\n", head) + 4, end = raw.indexOf(mark, body);
+  for (let i = 0; i < response.data.length; i += 8192) raw += String.fromCharCode(...response.data.subarray(i, i + 8192));
+  const values = [], delimiter = `\r\n--${boundary}`;
+  let offset = raw.indexOf(delimiter);
+  while (offset >= 0 && !raw.startsWith("--", offset + delimiter.length)) {
+    const headerStart = raw.indexOf("\r\n", offset + delimiter.length) + 2, bodyStart = raw.indexOf("\r\n\r\n", headerStart) + 4, end = raw.indexOf(delimiter, bodyStart);
     const headers = new Headers();
-    for (const line of raw.slice(head, body - 4).split("\r\n")) {
+    for (const line of raw.slice(headerStart, bodyStart - 4).split("\r\n")) {
       const colon = line.indexOf(":");
       if (colon > 0) headers.append(line.slice(0, colon), line.slice(colon + 1).trim());
     }
-    out.push({ tag: (headers.get("Etag") || "").replaceAll('"', ""), type: headers.get("Content-Type") || "", time: Date.parse(headers.get("Last-Modified")), expires: headers.get("X-Cartwheel-Expires"), meta: meta(headers), data: r.data.slice(body, end) });
-    at = end;
+    values.push({ tag: (headers.get("Etag") || "").replaceAll('"', ""), type: headers.get("Content-Type") || "", time: Date.parse(headers.get("Last-Modified")), expires: headers.get("X-Cartwheel-Expires"), meta: metadataHeaders(headers), data: response.data.slice(bodyStart, end) });
+    offset = end;
   }
-  return out;
+  return values;
 }
 
-/** Metadata and index entries, by header. */
-const meta = (headers) => [...headers].filter(([k]) => /^x-riak-(meta|index)-/.test(k));
+/** @type {(headers: Headers) => [string, string][]} Returns the headers with user metadata and index entries. */
+const metadataHeaders = (headers) => [...headers].filter(([name]) => /^x-riak-(meta|index)-/.test(name));

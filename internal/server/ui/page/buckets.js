@@ -1,10 +1,11 @@
 // The table of buckets, on which the Data view opens.
 
-import { h, count, table } from "./dom.js";
-import { render } from "./app.js";
-import { bucketsPath, dataLink, json, parsed, send } from "./api.js";
+import { bucketsPath, dataLink, getJSON, parseJSON, sendRequest } from "./api.js";
+import { h, table } from "./dom.js";
+import { formatCount } from "./format.js";
 import { KeyCount, Listing, entryName, hasPath } from "./listing.js";
 import { keepsSiblings, propsView } from "./props.js";
+import { scheduleRender } from "./state.js";
 
 /** @type {import("./dom.js").Column[]} */
 const COLUMNS = [
@@ -21,8 +22,8 @@ export async function openBuckets(bucketType) {
   if (bucketType !== type) listing = new Listing("buckets", bucketsPath(bucketType), loadDetails);
   type = bucketType;
   listing.load();
-  types = (await json("/types"))?.types || [];
-  render();
+  types = (await getJSON("/types"))?.types || [];
+  scheduleRender();
 }
 
 /**
@@ -33,7 +34,7 @@ export async function openBuckets(bucketType) {
 async function loadDetails(entry, signal) {
   if (!hasPath(entry)) return {};
   const path = `${bucketsPath(type)}/${entry.encoded}`;
-  return { props: parsed(await send("GET", `${path}/props`, { signal }))?.props, keys: new KeyCount(`${path}/keys?keys=count`) };
+  return { props: parseJSON(await sendRequest("GET", `${path}/props`, { signal }))?.props, keys: new KeyCount(`${path}/keys?keys=count`) };
 }
 
 /** @type {(entry: import("./listing.js").Entry) => import("./dom.js").Row} */
@@ -46,7 +47,7 @@ function bucketRow(entry) {
     cells: [
       entryName(entry, (name) => dataLink(type, name)),
       ...(props ? [`${props.n_val} / ${props.r} / ${props.w}`, conflicts(), ttl()] : [unknown, unknown, unknown]),
-      keys?.view("Count", count) ?? unknown,
+      keys?.view("Count", formatCount) ?? unknown,
     ],
   };
 }

@@ -1,8 +1,9 @@
 // The causal history of a key: a diagram of its vector clock, with one row for each coordinator.
 
-import { h, s, list } from "./dom.js";
-import { colour } from "./app.js";
+import { h, svg } from "./dom.js";
+import { formatList } from "./format.js";
 import { coordinatorOf } from "./replicas.js";
+import { colourClass } from "./state.js";
 
 /** @typedef {import("./replicas.js").Explanation} Explanation */
 
@@ -32,7 +33,7 @@ export function recordWrite(before, after, blind) {
  * @param {Explanation} explanation
  * @returns {{rows: object[], positions: Map<string, [number, number]>, bottom: number}} The positions are keyed by dot.
  */
-function layout({ clock, live }) {
+function layoutRows({ clock, live }) {
   const actors = [...clock.values()].map((entry) => ({ entry, current: live.filter(({ dot }) => dot.run === entry.run && dot.epoch === entry.epoch) }))
     .sort((a, b) => b.current.length - a.current.length).slice(0, MAX_ROWS);
   const positions = new Map();
@@ -51,9 +52,9 @@ function layout({ clock, live }) {
 }
 
 /** @type {(live: import("./replicas.js").Version[], lastWriteWins: boolean) => string} */
-function summary(live, lastWriteWins) {
+function summaryText(live, lastWriteWins) {
   if (lastWriteWins) return "In this bucket the last write wins, so concurrent writes are discarded.";
-  if (live.length > 1) return `${list(live.map((version) => version.letter))} are concurrent writes, so they are kept as siblings.`.replace(/^a/, "A");
+  if (live.length > 1) return `${formatList(live.map((version) => version.letter))} are concurrent writes, so they are kept as siblings.`.replace(/^a/, "A");
   return "The current version supersedes all earlier writes.";
 }
 
@@ -64,10 +65,10 @@ function summary(live, lastWriteWins) {
  * @returns {HTMLElement}
  */
 export function causalityPanel(explanation, blind, lastWriteWins) {
-  const { live } = explanation, { rows, positions, bottom } = layout(explanation);
+  const { live } = explanation, { rows, positions, bottom } = layoutRows(explanation);
   const next = [NEXT_X, (TOP + bottom - ROW_HEIGHT) / 2], edges = [];
   const addEdge = (from, to, style = "") => from && to &&
-    edges.push(s("path", { class: `saw ${style}`, d: `M${from[0] - 12} ${from[1]}C${from[0] - 34} ${from[1]} ${to[0] + 34} ${to[1]} ${to[0] + 11} ${to[1]}` }));
+    edges.push(svg("path", { class: `edge ${style}`, d: `M${from[0] - 12} ${from[1]}C${from[0] - 34} ${from[1]} ${to[0] + 34} ${to[1]} ${to[0] + 11} ${to[1]}` }));
   const latestSuperseded = rows.flatMap((row) => row.superseded.slice(0, 1)).map(dotId);
   for (const { dot } of live) {
     const position = positions.get(dotId(dot)), ancestors = supersededBy.get(dotId(dot)) ?? (live.length === 1 && !lastWriteWins ? latestSuperseded : []);
@@ -75,19 +76,19 @@ export function causalityPanel(explanation, blind, lastWriteWins) {
     if (!blind) addEdge(next, position, "next");
   }
   const drawRow = ({ y, name, current, superseded, hidden }) => [
-    s("text", { x: 0, y: y + 4, class: "lane" }, name),
-    hidden > 0 && s("text", { x: SUPERSEDED_X - superseded.length * STEP + 10, y: y + 4, "text-anchor": "end", class: "axis" }, `${hidden} more`),
-    superseded.map((dot) => s("circle", { cx: positions.get(dotId(dot))[0], cy: y, r: 6, class: `gone ${colour(name)}` }, s("title", {}, `Write ${dot.counter} on ${name} (superseded)`))),
+    svg("text", { x: 0, y: y + 4, class: "lane" }, name),
+    hidden > 0 && svg("text", { x: SUPERSEDED_X - superseded.length * STEP + 10, y: y + 4, "text-anchor": "end", class: "axis" }, `${hidden} more`),
+    superseded.map((dot) => svg("circle", { cx: positions.get(dotId(dot))[0], cy: y, r: 6, class: `superseded ${colourClass(name)}` }, svg("title", {}, `Write ${dot.counter} on ${name} (superseded)`))),
     current.map(({ dot, deleted, letter }) => {
       const [cx, cy] = positions.get(dotId(dot));
-      return s("g", { class: `dot ${colour(name)}` }, s("circle", { cx, cy, r: 12 }), s("text", { x: cx, y: cy + 4.5, "text-anchor": "middle" }, deleted ? "×" : letter));
+      return svg("g", { class: `dot ${colourClass(name)}` }, svg("circle", { cx, cy, r: 12 }), svg("text", { x: cx, y: cy + 4.5, "text-anchor": "middle" }, deleted ? "×" : letter));
     }),
   ];
-  const text = summary(live, lastWriteWins), outcome = blind ? "Your write would add a sibling." : "Your write would supersede the current versions.";
-  return h("section", { class: "seen" }, h("h2", {}, "Causal history"), h("p", { class: "soft" }, text),
-    s("svg", { class: "graph", viewBox: `0 0 ${WIDTH} ${bottom - 14}`, role: "img", "aria-label": `${text} ${outcome}` },
+  const text = summaryText(live, lastWriteWins), outcome = blind ? "Your write would add a sibling." : "Your write would supersede the current versions.";
+  return h("section", { class: "causality" }, h("h2", {}, "Causal history"), h("p", { class: "soft" }, text),
+    svg("svg", { class: "graph", viewBox: `0 0 ${WIDTH} ${bottom - 14}`, role: "img", "aria-label": `${text} ${outcome}` },
       [["coordinator", 0, "start"], ["superseded", SUPERSEDED_X + 10, "end"], ["current", CURRENT_X, "middle"], ["your write", NEXT_X, "middle"]]
-        .map(([label, x, anchor]) => s("text", { x, y: 14, "text-anchor": anchor, class: "axis" }, label)),
-      edges, rows.map(drawRow), s("circle", { cx: next[0], cy: next[1], r: 12, class: "you" })),
+        .map(([label, x, anchor]) => svg("text", { x, y: 14, "text-anchor": anchor, class: "axis" }, label)),
+      edges, rows.map(drawRow), svg("circle", { cx: next[0], cy: next[1], r: 12, class: "next-write" })),
     h("p", { class: "soft" }, h("small", {}, "A line connects a write to the versions that it supersedes.")));
 }

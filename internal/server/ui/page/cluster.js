@@ -1,12 +1,13 @@
 // The Cluster view: health, the ring, the table of nodes, background work and charts.
 
-import { h, still, ago, bytes, count, list, ms, plural, table } from "./dom.js";
-import { colour, set, state, up } from "./app.js";
 import { eventList, rebalancingPanel, repairPanel } from "./activity.js";
 import { MAX_SAMPLE_AGE, chartsPanel } from "./charts.js";
+import { h, memo, table } from "./dom.js";
+import { formatBytes, formatCount, formatDuration, formatList, formatMillis, plural } from "./format.js";
+import { healthBanner, reasonLine, reasonOf } from "./health.js";
 import { diskUsed, hintsByOwner, nodeLink, reportOf, sortedMembers, stateBadge, stateOf, versionOf } from "./members.js";
 import { ringPanel } from "./ring.js";
-import { healthBanner, reasonLine, reasonOf } from "./verdict.js";
+import { colourClass, isUp, setState, state } from "./state.js";
 
 /** @type {import("./dom.js").Column[]} */
 const COLUMNS = [
@@ -19,17 +20,17 @@ const COLUMNS = [
   { name: "Version" },
 ];
 
-/** @type {(health: import("./verdict.js").Health) => unknown} */
+/** @type {(health: import("./health.js").Health) => unknown} */
 export function clusterView(health) {
   if (!state.cluster) return healthBanner(health);
   // Pointing at the ring redraws only the ring, and pointing at a chart redraws only the charts.
   return [
     healthBanner(health),
     unpatchedWarning(),
-    state.change?.open && still([state.round], () => rebalancingPanel(state.change)),
-    h("div", { class: "duo" }, ringPanel(state.pick), still([state.round], () =>
+    state.change?.open && memo([state.pollCount], () => rebalancingPanel(state.change)),
+    h("div", { class: "ring-layout" }, ringPanel(state.highlightedMember), memo([state.pollCount], () =>
       h("div", { class: "stack" }, nodesTable(), h("div", { class: "pair" }, repairPanel(), eventList())))),
-    still([state.round, state.span, state.cursor], () => chartsPanel()),
+    memo([state.pollCount, state.chartSpan, state.chartCursor], () => chartsPanel()),
   ];
 }
 
@@ -55,23 +56,23 @@ const twoLines = (main, detail) => [main, detail ? h("small", {}, detail) : null
  * @returns {import("./dom.js").Row}
  */
 function memberRow(member, hints) {
-  const { name } = member, report = reportOf(name), isUp = up(name);
-  const sample = state.series[name]?.at(-1), hasLatency = isUp && sample?.[4] != null && state.now - sample[0] < MAX_SAMPLE_AGE;
+  const { name } = member, report = reportOf(name), up = isUp(name);
+  const sample = state.series[name]?.at(-1), hasLatency = up && sample?.[4] != null && state.now - sample[0] < MAX_SAMPLE_AGE;
   const hintOwners = (report.repair?.hints || []).filter((hint) => hint.count).map((hint) => hint.owner);
-  const hintDetail = hintOwners.length ? `for ${hintOwners.length > 2 ? `${hintOwners.length} nodes` : list(hintOwners)}` : hints.has(name) && `${count(hints.get(name))} to receive`;
-  const highlight = () => set({ pick: name }), unhighlight = () => set({ pick: null });
-  const link = h("a", { class: "who", href: nodeLink(name), onfocus: highlight, onblur: unhighlight },
-    h("i", { class: `swatch ${colour(name)}${isUp ? "" : " away"}` }), name);
+  const hintDetail = hintOwners.length ? `for ${hintOwners.length > 2 ? `${hintOwners.length} nodes` : formatList(hintOwners)}` : hints.has(name) && `${formatCount(hints.get(name))} to receive`;
+  const highlight = () => setState({ highlightedMember: name }), unhighlight = () => setState({ highlightedMember: null });
+  const link = h("a", { class: "node-name", href: nodeLink(name), onfocus: highlight, onblur: unhighlight },
+    h("i", { class: `swatch ${colourClass(name)}${up ? "" : " unavailable"}` }), name);
   return {
-    attributes: { "data-key": name, class: !isUp && "down", onpointerenter: highlight, onpointerleave: unhighlight },
+    attributes: { "data-key": name, class: !up && "down", onpointerenter: highlight, onpointerleave: unhighlight },
     cells: [
       [link, member.zone ? h("span", { class: "zone" }, member.zone) : null, h("small", {}, member.http)],
-      twoLines(stateBadge(stateOf(member)), isUp ? report.started && `uptime ${ago(state.now - report.started)}` : report.seen && `seen ${ago(state.now - report.seen)} ago`),
+      twoLines(stateBadge(stateOf(member)), up ? report.started && `uptime ${formatDuration(state.now - report.started)}` : report.seen && `seen ${formatDuration(state.now - report.seen)} ago`),
       twoLines(`${(member.share * 100).toFixed(1)}%`, plural(member.partitions, "partition")),
-      count(report.keys),
-      twoLines(bytes(diskUsed(report)), report.disk_free != null && `${bytes(report.disk_free)} free`),
-      twoLines(count(report.repair?.hints_pending), hintDetail),
-      hasLatency ? twoLines(`p50 ${ms(sample[4])}`, `p99 ${ms(sample[5])}`) : "–",
+      formatCount(report.keys),
+      twoLines(formatBytes(diskUsed(report)), report.disk_free != null && `${formatBytes(report.disk_free)} free`),
+      twoLines(formatCount(report.repair?.hints_pending), hintDetail),
+      hasLatency ? twoLines(`p50 ${formatMillis(sample[4])}`, `p99 ${formatMillis(sample[5])}`) : "–",
       h("span", { class: "version", title: versionOf(name) }, versionOf(name)),
     ],
   };
@@ -87,7 +88,7 @@ function stagedRow({ name, http, replaces, needs }) {
   return {
     attributes: { "data-key": needs === "replace" || replaces === name ? `new ${name}` : name },
     cells: [
-      twoLines(h("span", { class: "who" }, h("i", { class: "swatch away" }), name), http),
+      twoLines(h("span", { class: "node-name" }, h("i", { class: "swatch unavailable" }), name), http),
       twoLines(stateBadge({ label: "waiting to join", level: "busy" }), detail),
       ...COLUMNS.slice(2).map(() => "–"),
     ],

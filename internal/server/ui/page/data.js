@@ -1,8 +1,9 @@
 // The Data view. It chooses between the list of buckets, the keys of a bucket, and one object.
 
-import { h, command, plain } from "./dom.js";
-import { dataLink, isDotSegment, quote } from "./api.js";
+import { dataLink, isDotSegment, shellQuote } from "./api.js";
 import { bucketsView, openBuckets } from "./buckets.js";
+import { commandBox, h } from "./dom.js";
+import { escapeInvisible } from "./format.js";
 import { keysView, openKeys } from "./keys.js";
 import { cancelListing } from "./listing.js";
 import { objectView, openObject } from "./object.js";
@@ -13,7 +14,7 @@ import { objectView, openObject } from "./object.js";
 let place = { type: "default", bucket: "", key: "" };
 
 /** @returns {boolean} Whether a browser can request the current bucket and key. */
-const addressable = () => !isDotSegment(place.bucket) && !isDotSegment(place.key);
+const isAddressable = () => !isDotSegment(place.bucket) && !isDotSegment(place.key);
 
 /**
  * Follows the address #/data/BUCKET/KEY, which ends in ?type=TYPE for a bucket type other than the default.
@@ -24,7 +25,7 @@ const addressable = () => !isDotSegment(place.bucket) && !isDotSegment(place.key
 export function openData(bucket = "", key = "", type = "default") {
   place = { type, bucket, key: bucket && key };
   cancelListing();
-  if (!addressable()) return;
+  if (!isAddressable()) return;
   if (place.key) openObject(place);
   else if (bucket) openKeys(place);
   else openBuckets(type);
@@ -32,7 +33,7 @@ export function openData(bucket = "", key = "", type = "default") {
 
 /** @returns {HTMLElement} */
 export function dataView() {
-  const content = !addressable() ? shellAdvice() : place.key ? objectView() : place.bucket ? keysView() : bucketsView();
+  const content = !isAddressable() ? shellAdvice() : place.key ? objectView() : place.bucket ? keysView() : bucketsView();
   return h("div", { class: "data" }, h("div", { class: "heading bar" }, breadcrumbs(), openForm()), content);
 }
 
@@ -40,8 +41,8 @@ export function dataView() {
 function breadcrumbs() {
   const { type, bucket, key } = place;
   const steps = [[type === "default" ? "Buckets" : `Buckets of type ${type}`, dataLink(type)], [bucket, dataLink(type, bucket)], [key]].filter(([name]) => name);
-  return h("h1", {}, steps.map(([name, href], i) => i === steps.length - 1 ? h("bdi", {}, plain(name))
-    : [h("a", { href }, h("bdi", {}, plain(name))), h("span", { class: "separator" }, " / ")]));
+  return h("h1", {}, steps.map(([name, href], i) => i === steps.length - 1 ? h("bdi", {}, escapeInvisible(name))
+    : [h("a", { href }, h("bdi", {}, escapeInvisible(name))), h("span", { class: "separator" }, " / ")]));
 }
 
 /** @returns {HTMLElement} The form that opens a bucket or key by name. The key does not have to exist. */
@@ -57,7 +58,7 @@ function openForm() {
     field("bucket", "Bucket"), field("key", "Key"), h("button", {}, "Open or create"));
 }
 
-/** @returns {HTMLElement} */
+/** @returns {HTMLElement} The shell command for a bucket or key that a browser cannot request. */
 function shellAdvice() {
   const names = place.key ? [place.bucket, place.key] : [place.bucket];
   const flags = [...(place.type === "default" ? [] : ["--type", place.type]), "--endpoint", location.origin];
@@ -65,5 +66,5 @@ function shellAdvice() {
   const words = ["cartwheel", place.key ? "get" : "keys", ...(names.some((name) => name.startsWith("-")) ? [...flags, "--", ...names] : [...names, ...flags])];
   return h("section", { class: "stack" },
     h("p", { class: "soft" }, "The console cannot open a bucket or key named “.” or “..”, because browsers remove these names from a URL. Use the command line instead:"),
-    command(words.map(quote).join(" ")));
+    commandBox(words.map(shellQuote).join(" ")));
 }

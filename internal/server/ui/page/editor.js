@@ -1,9 +1,9 @@
 // The form that writes or deletes a key. Unsaved changes survive navigation and failed requests.
 
-import { h, still, command } from "./dom.js";
-import { render } from "./app.js";
-import { curl, met, refused, send, text } from "./api.js";
+import { curlCommand, decodeUTF8, describeFailure, describeReceipt, sendRequest } from "./api.js";
 import { recordWrite } from "./causality.js";
+import { commandBox, h, memo } from "./dom.js";
+import { scheduleRender } from "./state.js";
 import { renderingOf } from "./values.js";
 
 /**
@@ -61,9 +61,9 @@ function newDraft(content, sources) {
  * @param {OpenObject} object
  * @param {Partial<Draft>} [change]
  */
-function edit(object, change) {
+function editDraft(object, change) {
   unsaved.set(object.path, Object.assign(object.draft, change, { edited: true }));
-  render();
+  scheduleRender();
 }
 
 /**
@@ -74,10 +74,10 @@ function edit(object, change) {
  */
 export function chooseSibling(object, sibling, label) {
   const previous = object.draft?.previous || (object.draft?.edited ? object.draft : undefined);
-  const draft = newDraft({ text: text(sibling.data), type: sibling.type, origin: `This is a copy of ${label}. You can edit it before you write it.` }, [sibling]);
+  const draft = newDraft({ text: decodeUTF8(sibling.data), type: sibling.type, origin: `This is a copy of ${label}. You can edit it before you write it.` }, [sibling]);
   object.draft = { ...draft, sibling, previous, file: draft.notEditable && new Blob([sibling.data]) };
-  if (previous) edit(object);
-  render();
+  if (previous) editDraft(object);
+  scheduleRender();
 }
 
 /** @type {(object: OpenObject) => Value[]} The values whose metadata and expiry time the write carries over. */
@@ -111,12 +111,13 @@ function buildRequest(object, method) {
 }
 
 /**
+ * Sends the write or delete, and then reloads the object.
  * @param {OpenObject} object
  * @param {"PUT" | "DELETE"} method
  */
 async function submit(object, method) {
   const { path, explanation: before, draft: { blind, text: submitted } } = object, { url, headers, body } = buildRequest(object, method);
-  const response = await send(method, url, { headers, body }), ok = response.status === 204;
+  const response = await sendRequest(method, url, { headers, body }), ok = response.status === 204;
   object.confirmingDelete = false;
   if (ok) {
     if (method === "PUT" && unsaved.get(path)?.text === submitted) unsaved.delete(path); // otherwise the user has typed more in the meantime
@@ -124,8 +125,8 @@ async function submit(object, method) {
     await object.load("?r=all") || await object.load();
     recordWrite(before, object.explanation, blind);
   }
-  object.outcome = { ok, text: ok ? met(response, "write") : refused(response) };
-  render();
+  object.outcome = { ok, text: ok ? describeReceipt(response, "write") : describeFailure(response) };
+  scheduleRender();
 }
 
 /** @type {(content: string) => boolean} */
@@ -139,22 +140,22 @@ function valueField(object) {
   if (draft.notEditable) {
     const advice = draft.file && !draft.file.name ? "Write it unchanged, or choose a file to replace it." : "Choose a file to replace it.";
     return h("label", {}, `This value is ${draft.notEditable} and cannot be edited here. ${advice}`,
-      h("input", { type: "file", onchange({ currentTarget: { files: [file] } }) { edit(object, { file, type: file?.type || draft.type }); } }));
+      h("input", { type: "file", onchange({ currentTarget: { files: [file] } }) { editDraft(object, { file, type: file?.type || draft.type }); } }));
   }
   const rows = Math.min(12, Math.max(3, draft.text.split("\n", 12).length + 1));
-  const oninput = ({ currentTarget: { value } }) => edit(object, { text: draft.crlf ? value.replaceAll("\n", "\r\n") : value });
-  return still([draft, rows], () => h("textarea", { "data-key": draft.id, rows, dir: "auto", spellcheck: "false", "aria-label": "New value", oninput }, draft.text));
+  const oninput = ({ currentTarget: { value } }) => editDraft(object, { text: draft.crlf ? value.replaceAll("\n", "\r\n") : value });
+  return memo([draft, rows], () => h("textarea", { "data-key": draft.id, rows, dir: "auto", spellcheck: "false", "aria-label": "New value", oninput }, draft.text));
 }
 
 /** @type {(object: OpenObject) => HTMLElement} The fields for the content type, the TTL and the write quorums. */
 function optionFields(object) {
   const { draft } = object, replicas = object.explanation?.n || object.read.receipt?.n || 3;
   const input = (label, name, placeholder) => h("label", {}, label, h("input", {
-    name, "data-key": draft.id, value: draft[name], placeholder, spellcheck: "false", autocomplete: "off", oninput: (event) => edit(object, { [name]: event.currentTarget.value }) }));
+    name, "data-key": draft.id, value: draft[name], placeholder, spellcheck: "false", autocomplete: "off", oninput: (event) => editDraft(object, { [name]: event.currentTarget.value }) }));
   const levels = ["", ...Array.from({ length: replicas }, (_, i) => String(i + 1)), "quorum", "all"];
   const select = (label, name, help) => {
     if (!levels.includes(quorums[name])) quorums[name] = "";
-    return h("label", { title: help }, label, h("select", { name, onchange(event) { quorums[name] = event.currentTarget.value; render(); } },
+    return h("label", { title: help }, label, h("select", { name, onchange(event) { quorums[name] = event.currentTarget.value; scheduleRender(); } },
       levels.map((level) => h("option", { value: level, selected: level === quorums[name] }, level || "Bucket default"))));
   };
   return h("div", { class: "options" },
@@ -165,20 +166,20 @@ function optionFields(object) {
 
 /** @type {(checked: boolean, onchange: (checked: boolean) => void, label: string, help: string) => HTMLElement} */
 const checkbox = (checked, onchange, label, help) => h("label", { class: "check" },
-  h("input", { type: "checkbox", checked, onchange(event) { onchange(event.currentTarget.checked); render(); } }), h("span", {}, label, h("small", {}, help)));
+  h("input", { type: "checkbox", checked, onchange(event) { onchange(event.currentTarget.checked); scheduleRender(); } }), h("span", {}, label, h("small", {}, help)));
 
 /** @type {(object: OpenObject, canWrite: boolean) => HTMLElement} */
-function buttons(object, canWrite) {
+function actionButtons(object, canWrite) {
   const { draft, outcome, read: { values } } = object;
-  const button = (label, action, style, disabled) => h("button", { type: "button", class: style, disabled, onclick() { action(); render(); } }, label);
+  const button = (label, action, style, disabled) => h("button", { type: "button", class: style, disabled, onclick() { action(); scheduleRender(); } }, label);
   const confirm = (confirming) => () => { object.confirmingDelete = confirming; };
   return h("div", { class: "actions" },
     button(values.length > 1 && !draft.blind ? "Resolve siblings" : "Write", () => submit(object, "PUT"), "main", !canWrite),
     // Cancel takes the place of the Delete button, so a double click deletes nothing.
     values.length > 0 && (object.confirmingDelete ? [button("Cancel", confirm(false)), button("Delete this key", () => submit(object, "DELETE"), "danger")] : button("Delete…", confirm(true))),
-    draft.previous ? button("Restore my changes", () => { object.draft = draft.previous; edit(object); }, "quiet")
+    draft.previous ? button("Restore my changes", () => { object.draft = draft.previous; editDraft(object); }, "quiet")
       : draft.edited && button("Discard my changes", () => { unsaved.delete(object.path); object.draft = null; }, "quiet"),
-    outcome && h("span", { role: "status", class: outcome.ok ? "done" : "wrong" }, outcome.text));
+    outcome && h("span", { role: "status", class: outcome.ok ? "done" : "error" }, outcome.text));
 }
 
 /**
@@ -198,11 +199,11 @@ export function editorPanel(object) {
     draft.origin && h("p", { class: "soft" }, draft.edited && !draft.previous ? "Your changes have not been written yet." : draft.origin),
     valueField(object),
     optionFields(object),
-    draft.type.includes("json") && !draft.notEditable && !isJSON(draft.text) && h("p", { class: "wrong" }, "The value is not valid JSON."),
-    !validTTL && h("p", { class: "wrong" }, "Enter the TTL as a number of seconds, or as a duration such as 30m, 1h30m or 7d."),
-    expiry && checkbox(draft.keepExpiry, (keepExpiry) => edit(object, { keepExpiry }), "Keep the current expiry time",
+    draft.type.includes("json") && !draft.notEditable && !isJSON(draft.text) && h("p", { class: "error" }, "The value is not valid JSON."),
+    !validTTL && h("p", { class: "error" }, "Enter the TTL as a number of seconds, or as a duration such as 30m, 1h30m or 7d."),
+    expiry && checkbox(draft.keepExpiry, (keepExpiry) => editDraft(object, { keepExpiry }), "Keep the current expiry time",
       draft.keepExpiry ? `The new value expires on ${new Date(expiry).toLocaleString("en-GB")}.` : "The new value expires only if the bucket has a TTL."),
     headers.has("X-Riak-Vclock") && checkbox(!draft.blind, (checked) => { draft.blind = !checked; }, "Send the context (X-Riak-Vclock)", contextHelp),
-    buttons(object, validTTL && !(draft.notEditable && !draft.file)),
-    command(curl(method, url, request)));
+    actionButtons(object, validTTL && !(draft.notEditable && !draft.file)),
+    commandBox(curlCommand(method, url, request)));
 }

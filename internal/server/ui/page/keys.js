@@ -1,11 +1,12 @@
 // The table of a bucket's keys, with the size, expiry, siblings and a preview of each.
 
-import { h, ago, bytes, count, plain, table } from "./dom.js";
-import { state } from "./app.js";
-import { bucketsPath, dataLink, parsed, reason, send } from "./api.js";
+import { bucketsPath, dataLink, errorMessage, parseJSON, sendRequest } from "./api.js";
+import { h, table } from "./dom.js";
+import { escapeInvisible, formatBytes, formatCount, formatDuration } from "./format.js";
 import { KeyCount, Listing, entryName, hasPath } from "./listing.js";
 import { currentProps, keepsSiblings, propsView } from "./props.js";
 import { mergeReplicas } from "./replicas.js";
+import { state } from "./state.js";
 import { decodeText, hexBytes } from "./values.js";
 
 /** A larger value is not requested at all, because a node always sends the whole value. */
@@ -42,7 +43,7 @@ export function openKeys(bucket) {
 }
 
 /** @type {(text: string) => Preview} */
-const note = (text) => ({ text, isValue: false });
+const previewNote = (text) => ({ text, isValue: false });
 
 /**
  * Loads the sizes and expiry times from /cluster/explain, whose response has no values, and then the preview.
@@ -52,14 +53,14 @@ const note = (text) => ({ text, isValue: false });
  */
 async function loadDetails(entry, signal) {
   const path = `${listing.path}/${entry.encoded}`;
-  const response = await send("GET", `/cluster/explain?type=${encodeURIComponent(place.type)}&bucket=${encodeURIComponent(place.bucket)}&key=${entry.encoded}`, { signal });
-  const explanation = parsed(response);
-  if (!explanation) return { preview: note(`Could not be loaded: ${reason(response)}`) };
-  if (explanation.owners.every((owner) => owner.error)) return { preview: note("No replica responded") };
+  const response = await sendRequest("GET", `/cluster/explain?type=${encodeURIComponent(place.type)}&bucket=${encodeURIComponent(place.bucket)}&key=${entry.encoded}`, { signal });
+  const explanation = parseJSON(response);
+  if (!explanation) return { preview: previewNote(`Could not be loaded: ${errorMessage(response)}`) };
+  if (explanation.owners.every((owner) => owner.error)) return { preview: previewNote("No replica responded") };
   const versions = mergeReplicas(explanation).live, newest = versions.findLast((version) => !version.deleted);
-  if (!newest) return { versions, preview: note("No owner has a value") };
-  if (newest.bytes > MAX_PREVIEWED_VALUE) return { versions, preview: note(`Too large to preview (${newest.content_type})`) };
-  return { versions, preview: hasPath(entry) ? await loadPreview(path, newest, signal) : note("No preview") };
+  if (!newest) return { versions, preview: previewNote("No owner has a value") };
+  if (newest.bytes > MAX_PREVIEWED_VALUE) return { versions, preview: previewNote(`Too large to preview (${newest.content_type})`) };
+  return { versions, preview: hasPath(entry) ? await loadPreview(path, newest, signal) : previewNote("No preview") };
 }
 
 /**
@@ -69,23 +70,23 @@ async function loadDetails(entry, signal) {
  * @returns {Promise<Preview>}
  */
 async function loadPreview(path, version, signal) {
-  const response = await send("GET", `${path}?vtag=${encodeURIComponent(version.vtag)}`, { signal, maxBytes: PREVIEW_BYTES });
-  if (response.status !== 200) return note(response.status === 404 ? "The value has just changed" : `Could not be loaded: ${reason(response)}`);
-  if (!response.data.length) return note("Empty value");
+  const response = await sendRequest("GET", `${path}?vtag=${encodeURIComponent(version.vtag)}`, { signal, maxBytes: PREVIEW_BYTES });
+  if (response.status !== 200) return previewNote(response.status === 404 ? "The value has just changed" : `Could not be loaded: ${errorMessage(response)}`);
+  if (!response.data.length) return previewNote("Empty value");
   const text = decodeText(response.data, response.truncated);
-  if (text == null) return note(`Binary (${version.content_type}): ${hexBytes(response.data.subarray(0, 8))}`);
-  return { text: plain(text.replace(/\s+/g, " ")) + (response.truncated ? "…" : ""), isValue: true };
+  if (text == null) return previewNote(`Binary (${version.content_type}): ${hexBytes(response.data.subarray(0, 8))}`);
+  return { text: escapeInvisible(text.replace(/\s+/g, " ")) + (response.truncated ? "…" : ""), isValue: true };
 }
 
 /**
  * @param {Version[]} values
  * @returns {unknown} When the key expires, which is when the last of its siblings does.
  */
-function expiry(values) {
+function expiryCell(values) {
   if (values.some((value) => !value.expires)) return h("span", { class: "soft" }, "Never");
   const time = new Date(Math.max(...values.map((value) => Date.parse(value.expires))));
   const seconds = time.getTime() / 1000 - (state.now || Date.now() / 1000);
-  return h("time", { datetime: time.toISOString(), title: time.toLocaleString("en-GB") }, seconds > 0 ? `in ${ago(seconds)}` : "Expired");
+  return h("time", { datetime: time.toISOString(), title: time.toLocaleString("en-GB") }, seconds > 0 ? `in ${formatDuration(seconds)}` : "Expired");
 }
 
 /**
@@ -95,11 +96,11 @@ function expiry(values) {
  */
 function keyRow(entry, showsSiblings) {
   /** @type {KeyDetails} */
-  const { versions = [], preview = note("Loading…") } = entry.details || {};
+  const { versions = [], preview = previewNote("Loading…") } = entry.details || {};
   const values = (showsSiblings ? versions : versions.slice(-1)).filter((version) => !version.deleted);
   const figures = !values.length ? ["–", "–", "–"] : [
-    bytes(values.reduce((sum, value) => sum + value.bytes, 0)), expiry(values),
-    values.length > 1 ? h("span", { class: "badge warn" }, count(values.length)) : h("span", { class: "soft" }, "None"),
+    formatBytes(values.reduce((sum, value) => sum + value.bytes, 0)), expiryCell(values),
+    values.length > 1 ? h("span", { class: "badge warn" }, formatCount(values.length)) : h("span", { class: "soft" }, "None"),
   ];
   return {
     attributes: { "data-key": entry.encoded },
@@ -116,6 +117,6 @@ export function keysView() {
     h("section", { class: "listing" },
       listing.toolbar(),
       listing.entries?.length > 0 && table("keys", COLUMNS, listing.entries.map((entry) => keyRow(entry, !props || keepsSiblings(props)))),
-      listing.footer("This bucket has no keys. To create one, enter its name in the form above.", keyCount.view("Count all", (keys) => ` of ${count(keys)}`))),
+      listing.footer("This bucket has no keys. To create one, enter its name in the form above.", keyCount.view("Count all", (keys) => ` of ${formatCount(keys)}`))),
     properties);
 }

@@ -1,7 +1,7 @@
 // The Lab's controls for network latency: the preset, and delays on one link or on all links of a node.
 
 import { h } from "./dom.js";
-import { render } from "./app.js";
+import { scheduleRender } from "./state.js";
 
 /**
  * @typedef {{round_trip_ms: number, jitter_ms: number}} Delay
@@ -13,7 +13,7 @@ import { render } from "./app.js";
  * @property {Link[]} [delays]
  * @property {SlowNode[]} [slow]
  * @property {Link[]} links The total of preset, delays and slow nodes.
- * @typedef {(operation: string, body: Object<string, string>) => unknown} Operate Sends an operation to the control.
+ * @typedef {(operation: string, body: Object<string, string>) => unknown} Operate Sends POST /chaos/OPERATION.
  */
 
 /** The presets, with their descriptions. */
@@ -29,10 +29,10 @@ const form = { from: "", to: "" };
 
 /**
  * Formats a delay as "20 ms" or "20 ± 5 ms".
- * @param {Delay} d
+ * @param {Delay} delay
  * @returns {string}
  */
-export const formatDelay = (d) => `${+d.round_trip_ms.toFixed(3)}${d.jitter_ms ? ` ± ${+d.jitter_ms.toFixed(3)}` : ""} ms`;
+export const formatDelay = (delay) => `${+delay.round_trip_ms.toFixed(3)}${delay.jitter_ms ? ` ± ${+delay.jitter_ms.toFixed(3)}` : ""} ms`;
 
 /**
  * Builds the form that adds a delay.
@@ -47,15 +47,15 @@ function delayForm(names, busy, operate) {
   if (!others.includes(form.to)) form.to = "";
   /** @type {(label: string, field: "from" | "to", values: string[]) => HTMLElement} */
   const select = (label, field, values) => h("label", {}, label,
-    h("select", { name: field, onchange(e) { form[field] = e.target.value; render(); } },
+    h("select", { name: field, onchange(event) { form[field] = event.target.value; scheduleRender(); } },
       values.map((value) => h("option", { value, selected: value === form[field] }, value || "all other nodes"))));
   // The value attribute never changes, so that a redraw does not disturb a number that is being typed.
   /** @type {(label: string, name: string, value: number) => HTMLElement} */
   const number = (label, name, value) => h("label", {}, label, h("input", { name, value, type: "number", min: 0, step: "any", required: name === "delay" }));
-  /** @param {SubmitEvent} e */
-  function onsubmit(e) {
-    e.preventDefault();
-    const { delay, jitter } = e.currentTarget.elements;
+  /** @param {SubmitEvent} event */
+  function onsubmit(event) {
+    event.preventDefault();
+    const { delay, jitter } = event.currentTarget.elements;
     const amount = { delay: `${delay.valueAsNumber}ms`, ...(jitter.valueAsNumber > 0 && { jitter: `${jitter.valueAsNumber}ms` }) };
     if (form.to) operate("delay", { from: form.from, to: form.to, ...amount });
     else operate("slow", { node: form.from, ...amount });
@@ -75,12 +75,12 @@ function delayForm(names, busy, operate) {
  */
 export function latencyControls(chaos, busy, operate) {
   const preset = chaos.latency || "none";
-  /** @type {(what: string, d: Delay, operation: string, target: Object<string, string>) => HTMLElement} */
-  const row = (what, d, operation, target) => h("li", {}, h("b", {}, what), h("span", { class: "soft" }, `+ ${formatDelay(d)}`),
+  /** @type {(what: string, delay: Delay, operation: string, target: Object<string, string>) => HTMLElement} */
+  const row = (what, delay, operation, target) => h("li", {}, h("b", {}, what), h("span", { class: "soft" }, `+ ${formatDelay(delay)}`),
     h("button", { type: "button", disabled: busy, "aria-label": `Remove the delay: ${what}`, onclick: () => operate(operation, { ...target, delay: "0" }) }, "Remove"));
   const added = [
-    ...(chaos.delays || []).map((d) => row(`${d.from} – ${d.to}`, d, "delay", { from: d.from, to: d.to })),
-    ...(chaos.slow || []).map((d) => row(`All links of ${d.node}`, d, "slow", { node: d.node }))];
+    ...(chaos.delays || []).map((delay) => row(`${delay.from} – ${delay.to}`, delay, "delay", { from: delay.from, to: delay.to })),
+    ...(chaos.slow || []).map((delay) => row(`All links of ${delay.node}`, delay, "slow", { node: delay.node }))];
   return h("div", { class: "latency" },
     h("h2", {}, "Network latency"),
     h("div", { class: "actions", role: "group", "aria-label": "Latency preset" }, Object.keys(PRESETS).map((name) =>

@@ -1,8 +1,9 @@
 // A list of buckets or keys that is loaded one page at a time, together with the details of each row.
 
-import { h, command, count, plain } from "./dom.js";
-import { render } from "./app.js";
-import { curl, isDotSegment, parsed, reason, send } from "./api.js";
+import { curlCommand, errorMessage, isDotSegment, parseJSON, sendRequest } from "./api.js";
+import { commandBox, h } from "./dom.js";
+import { escapeInvisible, formatCount } from "./format.js";
+import { scheduleRender } from "./state.js";
 
 const PAGE_SIZE = 25;
 
@@ -41,7 +42,7 @@ export const hasPath = (entry) => !isDotSegment(entry.name);
  */
 export const entryName = ({ name, encoded }, linkTo) => name == null
   ? h("span", { class: "name" }, encoded, h("small", {}, "percent-encoded (not UTF-8)"))
-  : h("a", { class: "name", href: linkTo(name), dir: "auto" }, plain(name));
+  : h("a", { class: "name", href: linkTo(name), dir: "auto" }, escapeInvisible(name));
 
 export class Listing {
   /** @type {?Entry[]} The current page, or null until it has been loaded. */
@@ -78,20 +79,20 @@ export class Listing {
     cancelListing();
     const { signal } = controller, continuation = pages.at(-1);
     Object.assign(this, { loading: true, error: "" });
-    render();
-    const response = await send("GET", this.url(`true&limit=${PAGE_SIZE}&encoding=url${continuation && `&continuation=${encodeURIComponent(continuation)}`}`), { signal });
+    scheduleRender();
+    const response = await sendRequest("GET", this.url(`true&limit=${PAGE_SIZE}&encoding=url${continuation && `&continuation=${encodeURIComponent(continuation)}`}`), { signal });
     if (signal.aborted) return;
-    const page = parsed(response);
-    Object.assign(this, { loading: false, entries: page && page[this.kind].map(entryOf), error: page ? "" : `The ${this.kind} could not be listed: ${reason(response)}` });
+    const page = parseJSON(response);
+    Object.assign(this, { loading: false, entries: page && page[this.kind].map(entryOf), error: page ? "" : `The ${this.kind} could not be listed: ${errorMessage(response)}` });
     this.#pages = pages;
     this.#next = page?.continuation || "";
-    render();
+    scheduleRender();
     const queue = [...this.entries || []];
     await Promise.all(Array.from({ length: CONCURRENCY }, async () => {
       while (queue.length && !signal.aborted) {
         const entry = queue.shift(), details = await this.loadDetails(entry, signal);
         if (!signal.aborted) entry.details = details;
-        render();
+        scheduleRender();
       }
     }));
   }
@@ -116,16 +117,16 @@ export class Listing {
    */
   footer(emptyText, extra) {
     const first = (this.#pages.length - 1) * PAGE_SIZE, rows = this.entries?.length;
-    const range = `${this.kind === "keys" ? "Keys" : "Buckets"} ${count(first + 1)} to ${count(first + rows)}`;
-    const empty = first ? `There are no more ${this.kind}.` : this.prefix ? `No ${this.kind} start with “${plain(this.prefix)}”.` : emptyText;
+    const range = `${this.kind === "keys" ? "Keys" : "Buckets"} ${formatCount(first + 1)} to ${formatCount(first + rows)}`;
+    const empty = first ? `There are no more ${this.kind}.` : this.prefix ? `No ${this.kind} start with “${escapeInvisible(this.prefix)}”.` : emptyText;
     const pageButton = (label, enabled, pages) => h("button", { type: "button", disabled: !enabled, onclick: () => this.loading || this.load(pages) }, label);
     return [
       h("div", { class: "bar pager" },
-        this.error ? h("p", { class: "wrong", role: "alert" }, this.error)
+        this.error ? h("p", { class: "error", role: "alert" }, this.error)
           : h("p", { class: "soft", role: "status" }, this.loading ? "Loading…" : rows ? [range, extra] : empty),
         (first > 0 || !!this.#next) && h("div", { class: "actions" },
           pageButton("Previous", first > 0, this.#pages.slice(0, -1)), pageButton("Next", this.#next, [...this.#pages, this.#next]))),
-      command(curl("GET", this.url(`true&limit=${PAGE_SIZE}`))),
+      commandBox(curlCommand("GET", this.url(`true&limit=${PAGE_SIZE}`))),
     ];
   }
 }
@@ -144,15 +145,15 @@ export class KeyCount {
   view(label, format) {
     if (this.#result != null) return typeof this.#result === "number" ? format(this.#result) : this.#result;
     return [h("button", { type: "button", class: "quiet count", title: "Counting scans the whole bucket", onclick: () => this.#request() }, label),
-      this.#failure && h("small", { class: "wrong", role: "alert" }, this.#failure)];
+      this.#failure && h("small", { class: "error", role: "alert" }, this.#failure)];
   }
 
   async #request() {
     this.#result = " Counting…";
-    render();
-    const response = await send("GET", this.url);
-    this.#result = parsed(response)?.count ?? null;
-    this.#failure = `The keys could not be counted: ${reason(response)}`;
-    render();
+    scheduleRender();
+    const response = await sendRequest("GET", this.url);
+    this.#result = parseJSON(response)?.count ?? null;
+    this.#failure = `The keys could not be counted: ${errorMessage(response)}`;
+    scheduleRender();
   }
 }

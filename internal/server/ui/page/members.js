@@ -1,7 +1,7 @@
-// What the console knows about each member: its state, its own report, and the hints that are stored for it.
+// The state of each member, its latest report, and the hints that other nodes store for it.
 
 import { h } from "./dom.js";
-import { heard, state, up } from "./app.js";
+import { isReachable, isUp, state } from "./state.js";
 
 /**
  * @typedef {object} Member An entry of "members" in GET /cluster.
@@ -33,7 +33,9 @@ import { heard, state, up } from "./app.js";
  *
  * @typedef {object} Report An entry of GET /cluster/nodes. Older releases omit some figures, and unknown figures are null.
  * @property {string} name
- * @property {boolean} answers
+ * @property {boolean} answers Whether the member responds to the node that serves the console.
+ * @property {string[]} [silent] The members that do not respond to this member.
+ * @property {string[]} [runs] The incarnations of the member, as they appear in dots.
  * @property {?number} seen When the report arrived, in Unix seconds.
  * @property {string} version
  * @property {?number} started
@@ -97,9 +99,9 @@ export function stateOf(member) {
   if (member.replaced_by) return { label: `being replaced by ${member.name === member.uuid ? "a new " : ""}${member.replaced_by}`, level: "busy" };
   if (member.status === "removed") return { label: "force-removed", level: "bad" };
   if (!member.alive) return { label: "down", level: "bad" };
-  if (!up(member.name)) return { label: "unresponsive", level: "bad" };
+  if (!isUp(member.name)) return { label: "unresponsive", level: "bad" };
   if (report.fenced || member.storage === "down") return { label: "read-only", level: "warn" };
-  if (member.calls === "open" || !heard(member.name)) return { label: `unreachable from ${state.cluster.node}`, level: "warn" };
+  if (member.calls === "open" || !isReachable(member.name)) return { label: `unreachable from ${state.cluster.node}`, level: "warn" };
   if (member.status === "joining" || member.status === "leaving") return { label: member.status, level: "busy" };
   if (report.repair?.unsure?.length) return { label: "recovering", level: "busy" };
   return { label: "up", level: "good" };

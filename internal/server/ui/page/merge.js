@@ -1,6 +1,6 @@
 // Suggests one value to replace the siblings of a key. The node merges JSON values, because it keeps every digit of a number.
 
-import { send, text } from "./api.js";
+import { decodeUTF8, sendRequest } from "./api.js";
 
 /** @typedef {{text: string, type: string, origin: string}} Suggestion "origin" tells the user how the text was made. */
 
@@ -16,22 +16,22 @@ const originOf = (method) => `The suggested value ${method}. You can edit it bef
 
 /**
  * @param {string} url The path and query of the read.
- * @param {import("./api.js").Reply & {values: import("./values.js").Value[]}} read
+ * @param {import("./api.js").ApiResponse & {values: import("./values.js").Value[]}} read
  * @returns {Promise<Suggestion>}
  */
 export async function suggestMerge(url, { values, headers }) {
   if (!values.length) return { text: "", type: "text/plain", origin: "" };
-  const texts = values.map((value) => text(value.data)), { type } = values[0];
+  const texts = values.map((value) => decodeUTF8(value.data)), { type } = values[0];
   if (values.length === 1) return { text: texts[0], type, origin: "" };
   if (!type.includes("json")) {
     return { text: [...new Set(texts.flatMap((each) => each.split("\n")))].join("\n"), type, origin: originOf("combines the lines of all siblings") };
   }
   const rule = RULES[texts[0].trimStart()[0]] || RULES.number;
-  const merged = await send("GET", `${url}${url.includes("?") ? "&" : "?"}resolve=${rule.name}`);
+  const merged = await sendRequest("GET", `${url}${url.includes("?") ? "&" : "?"}resolve=${rule.name}`);
   // A response with another context may lack a sibling that the write would replace.
   if (merged.status === 200 && merged.receipt?.resolved && merged.headers.get("X-Riak-Vclock") === headers.get("X-Riak-Vclock")) {
-    return { text: text(merged.data), type, origin: originOf(rule.method) };
+    return { text: decodeUTF8(merged.data), type, origin: originOf(rule.method) };
   }
   const newest = values.reduce((a, b) => b.time >= a.time ? b : a);
-  return { text: text(newest.data), type: newest.type, origin: "The node could not merge these siblings. This is a copy of one of them, so add what you need from the others." };
+  return { text: decodeUTF8(newest.data), type: newest.type, origin: "The node could not merge these siblings. This is a copy of one of them, so add what you need from the others." };
 }

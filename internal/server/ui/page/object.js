@@ -1,12 +1,12 @@
 // The page of one key: it reads the object and arranges its values, the editor, the causal history and the replicas.
 
-import { h, still } from "./dom.js";
-import { render, state } from "./app.js";
-import { keyPath, met, reason, refused, send, values } from "./api.js";
+import { describeFailure, describeReceipt, errorMessage, keyPath, parseValues, sendRequest } from "./api.js";
 import { causalityPanel } from "./causality.js";
+import { h, memo } from "./dom.js";
 import { chooseSibling, editorPanel, savedDraft } from "./editor.js";
 import { suggestMerge } from "./merge.js";
-import { explain, replicasPanel } from "./replicas.js";
+import { fetchExplanation, replicasPanel } from "./replicas.js";
+import { scheduleRender, state } from "./state.js";
 import { valueCards } from "./values.js";
 
 /** The replicas are inspected again after this many milliseconds, which is once per poll. */
@@ -15,11 +15,11 @@ const EXPLAIN_INTERVAL = 1900;
 /** @type {import("./replicas.js").Quorums} These settings stay when the user opens another key. */
 const quorums = { mode: "read", r: 2, w: 2, strict: false };
 
-/** Everything that the console knows about the key that is open. A late response updates its own instance, never the next key's. */
+/** The state of the key that is open. A late response updates its own instance, never the next key's. */
 export class OpenObject {
   /**
    * The last successful read, or else the first failed one.
-   * @type {?(import("./api.js").Reply & {values: import("./values.js").Value[], suggestion: import("./merge.js").Suggestion})}
+   * @type {?(import("./api.js").ApiResponse & {values: import("./values.js").Value[], suggestion: import("./merge.js").Suggestion})}
    */
   read = null;
   /** Why the latest read failed, or "". */
@@ -45,23 +45,24 @@ export class OpenObject {
    * @returns {Promise<boolean>} Whether the read succeeded.
    */
   async load(query = "") {
-    const [response] = await Promise.all([send("GET", this.path + query, { headers: { Accept: "multipart/mixed, */*;q=0.5" } }), this.inspectReplicas()]);
+    const [response] = await Promise.all([sendRequest("GET", this.path + query, { headers: { Accept: "multipart/mixed, */*;q=0.5" } }), this.inspectReplicas()]);
     if (response.status === 401) return false; // the key is read again after the user signs in
-    const ok = succeeded(response);
-    this.readError = ok ? "" : reason(response);
+    const ok = isConclusive(response);
+    this.readError = ok ? "" : errorMessage(response);
     if (ok || !this.read) {
-      const read = { ...response, values: response.status === 200 || response.status === 300 ? values(response) : [] };
+      const read = { ...response, values: response.status === 200 || response.status === 300 ? parseValues(response) : [] };
       this.read = { ...read, suggestion: await suggestMerge(this.path + query, read) };
       if (!this.draft?.edited) this.draft = null;
     }
-    render();
+    scheduleRender();
     return ok;
   }
 
+  /** Fetches the state of each replica from /cluster/explain. */
   async inspectReplicas() {
     this.explainedAt = Date.now();
-    this.explanation = await explain(this.place, this.quorums());
-    render();
+    this.explanation = await fetchExplanation(this.place, this.quorums());
+    scheduleRender();
   }
 
   /** @returns {import("./replicas.js").Quorums} The user's quorums, limited to N, because a node rejects larger ones. */
@@ -82,15 +83,15 @@ export function openObject(place) {
   if (!object.read) object.load();
 }
 
-/** @type {(response: import("./api.js").Reply) => boolean} Whether the response tells what the key contains. */
-const succeeded = ({ status }) => status > 0 && status < 500 && status !== 403 && status !== 429;
+/** @type {(response: import("./api.js").ApiResponse) => boolean} Whether the response shows the state of the key, which includes a 404. */
+const isConclusive = ({ status }) => status > 0 && status < 500 && status !== 403 && status !== 429;
 
 /** @returns {string} */
 function describeRead() {
   const { status, headers, receipt, values: { length } } = object.read;
   if (receipt?.resolved) return `This key has siblings, which the read has merged with the rule “${receipt.resolved}”.`;
   if (length) return length > 1 ? `This key has ${length} siblings.` : "This key has one value.";
-  if (status !== 404 || !receipt) return `The key could not be read: ${reason(object.read)}`;
+  if (status !== 404 || !receipt) return `The key could not be read: ${errorMessage(object.read)}`;
   if (!headers.get("X-Riak-Deleted")) return "This key does not exist yet.";
   return receipt?.expired ? "The value of this key has expired." : "This key has been deleted.";
 }
@@ -98,7 +99,7 @@ function describeRead() {
 /** @returns {boolean} Whether the replicas now have other values than the last read returned. */
 function hasChanged() {
   const { explanation, read } = object;
-  if (!explanation || !succeeded(read) || read.receipt?.resolved) return false; // a resolved value matches none of the stored versions
+  if (!explanation || !isConclusive(read) || read.receipt?.resolved) return false; // a resolved value matches none of the stored versions
   const visible = read.receipt?.lossy ? explanation.live.slice(-1) : explanation.live;
   const vtags = visible.filter((version) => !version.deleted).map((version) => version.vtag);
   return vtags.length !== read.values.length || !read.values.every((value) => vtags.some((vtag) => value.tag.startsWith(vtag)));
@@ -108,19 +109,19 @@ function hasChanged() {
 export function objectView() {
   const { read, explanation, path, readError } = object;
   if (!read) return h("p", { class: "soft" }, "Loading…");
-  if (read.status === 403) return h("section", {}, h("p", { class: "wrong", role: "alert" }, refused(read)), h("p", { class: "soft" }, "Sign out to use another token."));
+  if (read.status === 403) return h("section", {}, h("p", { class: "error", role: "alert" }, describeFailure(read)), h("p", { class: "soft" }, "Sign out to use another token."));
   if (Date.now() - object.explainedAt > EXPLAIN_INTERVAL) object.inspectReplicas();
   const refresh = (style) => h("button", { type: "button", class: style, onclick: () => object.load() }, "Refresh");
-  const editor = succeeded(read) && editorPanel(object), blind = !!object.draft?.blind;
+  const editor = isConclusive(read) && editorPanel(object), blind = !!object.draft?.blind;
   const setQuorums = (change) => { Object.assign(quorums, change); object.inspectReplicas(); };
   return h("div", { class: "object", "data-key": path },
     h("section", {},
-      h("p", { class: "soft" }, `${describeRead()} ${succeeded(read) ? met(read, "read") : ""} `, refresh("quiet")),
-      readError && succeeded(read) && h("p", { class: "wrong", role: "alert" }, `The values below are from an earlier read, because the latest read failed: ${readError}`),
+      h("p", { class: "soft" }, `${describeRead()} ${isConclusive(read) ? describeReceipt(read, "read") : ""} `, refresh("quiet")),
+      readError && isConclusive(read) && h("p", { class: "error", role: "alert" }, `The values below are from an earlier read, because the latest read failed: ${readError}`),
       hasChanged() && h("p", { class: "notice", role: "status" }, "The replicas have changed since this read. ", refresh())),
     read.values.length > 0 && valueCards(read.values, explanation?.live || [], path, (value, label) => chooseSibling(object, value, label)),
     h("div", { class: "halves" },
       h("div", { class: "stack" }, editor,
-        explanation?.live.length > 0 && still([explanation, blind, state.nodes], () => causalityPanel(explanation, blind, !!read.receipt?.lossy))),
+        explanation?.live.length > 0 && memo([explanation, blind, state.nodes], () => causalityPanel(explanation, blind, !!read.receipt?.lossy))),
       explanation && replicasPanel(explanation, object.quorums(), { path, draft: object.draft, setQuorums, read: (query) => object.load(query) })));
 }

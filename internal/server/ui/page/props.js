@@ -1,25 +1,25 @@
-// The properties of a bucket, or of a type: shown in words, changed one at a time.
+// The panel that shows and edits the properties of a bucket or a bucket type. Each change is saved immediately.
 
-import { h, command } from "./dom.js";
-import { render } from "./app.js";
-import { curl, parsed, propsPath, reason, refused, send, text } from "./api.js";
+import { curlCommand, decodeUTF8, describeFailure, errorMessage, parseJSON, propsPath, sendRequest } from "./api.js";
+import { commandBox, h } from "./dom.js";
+import { scheduleRender } from "./state.js";
 
-const LEVELS = ["one", "quorum", "all"], YES = [true, false];
+const QUORUMS = ["one", "quorum", "all"], BOOLEANS = [true, false];
 
 /** For each property, its label and either its choices or the type of its input field. */
-const KNOWN = {
+const PROPERTIES = {
   n_val: ["Replicas per key", "number"],
-  r: ["Read quorum", LEVELS],
-  w: ["Write quorum", LEVELS],
-  dw: ["Durable write quorum", ["default", ...LEVELS]],
+  r: ["Read quorum", QUORUMS],
+  w: ["Write quorum", QUORUMS],
+  dw: ["Durable write quorum", ["default", ...QUORUMS]],
   pr: ["Owners required for a read", "number"],
   pw: ["Owners required for a write", "number"],
-  sloppy_quorum: ["Count fallback nodes in quorums", YES],
+  sloppy_quorum: ["Count fallback nodes in quorums", BOOLEANS],
   ttl: ["Time to live (0 for no expiry)", "text"],
-  allow_mult: ["Keep concurrent writes as siblings", YES],
-  last_write_wins: ["Last write wins", YES],
+  allow_mult: ["Keep concurrent writes as siblings", BOOLEANS],
+  last_write_wins: ["Last write wins", BOOLEANS],
   resolve: ["Resolve siblings on read", ["siblings", "lww", "union", "max", "json_merge"]],
-  require_context: ["Require a context to overwrite", YES],
+  require_context: ["Require a context to overwrite", BOOLEANS],
   read_repair: ["Read repair, relative to the response", ["before", "after"]],
 };
 
@@ -27,72 +27,79 @@ const KNOWN = {
 export const keepsSiblings = (props) => props.allow_mult && !props.last_write_wins;
 
 /** @returns {?Object<string, any>} The properties that propsView has last shown, or null while they are loading. */
-export const currentProps = () => p.props;
+export const currentProps = () => panel.props;
 
 /** @type {(name: string) => any} A node reports an unset dw as "quorum", although it then follows w. */
-const valueOf = (name) => name === "dw" && p.props.dw_follows_w ? "default" : p.props[name];
+const valueOf = (name) => name === "dw" && panel.props.dw_follows_w ? "default" : panel.props[name];
 
-/** @type {(response: import("./api.js").Reply) => string} */
-const describeFailure = (response) => response.status === 400 && text(response.data).includes("not_seconds_or_duration")
-  ? "The TTL was not changed. Enter a number of seconds, or a duration such as 30m, 1h30m or 7d, up to 100 years." : refused(response);
+/** @type {(response: import("./api.js").ApiResponse) => string} */
+const describeChangeFailure = (response) => response.status === 400 && decodeUTF8(response.data).includes("not_seconds_or_duration")
+  ? "The TTL was not changed. Enter a number of seconds, or a duration such as 30m, 1h30m or 7d, up to 100 years." : describeFailure(response);
 
-const EVERY = 4000; // ms, after which they are read again: others change them too
-const p = { path: "", props: null, asked: 0, busy: false, said: "", unread: false, ok: true, last: null };
+/** The properties are reloaded after this many milliseconds, because other clients can change them. */
+const RELOAD_INTERVAL = 4000;
 
-async function read(path) {
-  if (path !== p.path) Object.assign(p, { path, props: null, said: "", last: null });
-  p.asked = Date.now();
-  const r = await send("GET", path);
-  if (path !== p.path) return false;
-  const props = parsed(r)?.props;
-  if (!props) Object.assign(p, { said: `The properties could not be loaded: ${reason(r)}`, unread: true, ok: false });
-  else Object.assign(p, { props }, p.unread && { said: "", unread: false });
-  render();
+/** The state of the panel. message reports the last change or a failed load, and lastCommand is the curl command for that change. */
+const panel = { path: "", props: null, loadedAt: 0, busy: false, message: "", loadFailed: false, ok: true, lastCommand: null };
+
+/** @type {(path: string) => Promise<boolean>} Returns false if the request failed, or if the panel has moved to another path. */
+async function loadProps(path) {
+  if (path !== panel.path) Object.assign(panel, { path, props: null, message: "", lastCommand: null });
+  panel.loadedAt = Date.now();
+  const response = await sendRequest("GET", path);
+  if (path !== panel.path) return false;
+  const props = parseJSON(response)?.props;
+  if (!props) Object.assign(panel, { message: `The properties could not be loaded: ${errorMessage(response)}`, loadFailed: true, ok: false });
+  else Object.assign(panel, { props }, panel.loadFailed && { message: "", loadFailed: false });
+  scheduleRender();
   return !!props;
 }
 
-async function change(method, body) {
-  const path = p.path;
-  p.busy = true;
-  p.last = curl(method, path, { headers: body ? { "Content-Type": "application/json" } : {}, body });
-  render();
-  const r = await send(method, path, { headers: { "Content-Type": "application/json" }, body });
-  p.busy = false;
-  const ok = r.status === 204, last = p.last;
-  const said = ok ? r.headers.get("X-Cartwheel-Warning") || "The change was saved and sent to all nodes that are up." : describeFailure(r);
-  if (path === p.path && await read(path) && path === p.path) Object.assign(p, { said, ok, last });
-  render();
+/** @type {(method: "PUT" | "DELETE", body?: string) => Promise<void>} Sets or resets properties, and then reloads them. */
+async function changeProps(method, body) {
+  const path = panel.path;
+  panel.busy = true;
+  panel.lastCommand = curlCommand(method, path, { headers: body ? { "Content-Type": "application/json" } : {}, body });
+  scheduleRender();
+  const response = await sendRequest(method, path, { headers: { "Content-Type": "application/json" }, body });
+  panel.busy = false;
+  const ok = response.status === 204, lastCommand = panel.lastCommand;
+  const message = ok ? response.headers.get("X-Cartwheel-Warning") || "The change was saved and sent to all nodes that are up." : describeChangeFailure(response);
+  if (path === panel.path && await loadProps(path) && path === panel.path) Object.assign(panel, { message, ok, lastCommand });
+  scheduleRender();
 }
 
-const word = (v) => v === true ? "yes" : v === false ? "no" : v === "default" ? "follows w" : String(v);
+/** @type {(value: unknown) => string} */
+const choiceLabel = (value) => value === true ? "yes" : value === false ? "no" : value === "default" ? "follows w" : String(value);
 
-function control(name, value, choices) {
-  const label = KNOWN[name][0], set = (v) => change("PUT", JSON.stringify({ props: { [name]: v } }));
-  // Not disabled meanwhile: that would take the focus from whoever uses the keyboard.
+/** @type {(name: string, value: any, choices: string | unknown[]) => HTMLElement} The input or select that edits one property. */
+function propertyControl(name, value, choices) {
+  const label = PROPERTIES[name][0], save = (newValue) => changeProps("PUT", JSON.stringify({ props: { [name]: newValue } }));
+  // The control stays enabled during a request, because disabling it would remove the keyboard focus.
   if (typeof choices === "string") {
-    const onchange = async ({ currentTarget: el }) => {
-      const entered = el.value.trim();
-      await set(/^\d*$/.test(entered) ? Number(entered) : entered);
-      el.value = p.props?.[name] ?? el.value;
+    const onchange = async ({ currentTarget: input }) => {
+      const entered = input.value.trim();
+      await save(/^\d*$/.test(entered) ? Number(entered) : entered);
+      input.value = panel.props?.[name] ?? input.value;
     };
     // A word such as "quorum" would be invisible in a number field.
     const field = choices === "number" && typeof value === "number" ? { type: "number", min: 0, max: 64 } : { spellcheck: "false", autocomplete: "off" };
     return h("input", { ...field, value, "data-key": name, "aria-label": label, onchange });
   }
-  const all = choices.includes(value) ? choices : [...choices, value];
-  return h("select", { "data-key": name, "aria-label": label, onchange: (e) => set(all[e.currentTarget.selectedIndex]) },
-    all.map((c) => h("option", { selected: c === value }, word(c))));
+  const options = choices.includes(value) ? choices : [...choices, value];
+  return h("select", { "data-key": name, "aria-label": label, onchange: (event) => save(options[event.currentTarget.selectedIndex]) },
+    options.map((choice) => h("option", { selected: choice === value }, choiceLabel(choice))));
 }
 
-/** The section for a bucket; without one for its type. */
+/** @type {(type: string, bucket: string) => HTMLElement} The panel for a bucket, or for its type if bucket is empty. */
 export function propsView(type, bucket) {
   const path = propsPath(type, bucket);
-  if (path !== p.path || (!p.busy && Date.now() - p.asked > EVERY)) read(path);
+  if (path !== panel.path || (!panel.busy && Date.now() - panel.loadedAt > RELOAD_INTERVAL)) loadProps(path);
   return h("section", { class: "props" }, h("h2", {}, bucket ? "Bucket properties" : `Properties of the bucket type ${type}`),
     h("p", { class: "soft" }, "Changes take effect immediately."),
-    p.props && h("dl", { class: "settings" }, Object.entries(KNOWN).filter(([name]) => name in p.props).map(([name, [label, choices]]) =>
-      [h("dt", {}, label, h("small", {}, name)), h("dd", {}, control(name, valueOf(name), choices))])),
-    p.said && h("p", { class: p.ok ? "done" : "wrong", role: "status" }, p.said),
-    p.props && bucket && h("div", { class: "actions" }, h("button", { type: "button", disabled: p.busy, onclick: () => change("DELETE") }, "Reset to defaults")),
-    command(p.last || curl("GET", path)));
+    panel.props && h("dl", { class: "settings" }, Object.entries(PROPERTIES).filter(([name]) => name in panel.props).map(([name, [label, choices]]) =>
+      [h("dt", {}, label, h("small", {}, name)), h("dd", {}, propertyControl(name, valueOf(name), choices))])),
+    panel.message && h("p", { class: panel.ok ? "done" : "error", role: "status" }, panel.message),
+    panel.props && bucket && h("div", { class: "actions" }, h("button", { type: "button", disabled: panel.busy, onclick: () => changeProps("DELETE") }, "Reset to defaults")),
+    commandBox(panel.lastCommand || curlCommand("GET", path)));
 }

@@ -1,9 +1,10 @@
-// Where a key is stored, what each replica holds, and what a read or a write would return now.
+// Shows the replicas of a key and their versions, and predicts the outcome of a read or write.
 
-import { h, still, command, list, plural } from "./dom.js";
-import { colour, state, up } from "./app.js";
-import { curl, json } from "./api.js";
-import { replicas, wheel } from "./wheel.js";
+import { curlCommand, getJSON } from "./api.js";
+import { commandBox, h, memo } from "./dom.js";
+import { formatList, plural } from "./format.js";
+import { preferenceListMarkers, ringDiagram } from "./ring-diagram.js";
+import { colourClass, isUp, state } from "./state.js";
 
 /**
  * @typedef {{run: string, epoch: number, counter: number}} Dot A dot, or an entry of a vector clock. "run" identifies a node's process.
@@ -19,15 +20,15 @@ import { replicas, wheel } from "./wheel.js";
  * @property {string} letter The label that the console gives it: A for the oldest version, then B, and so on.
  *
  * @typedef {{name: string, alive: boolean, error?: string, missing?: boolean, digest?: string, clock?: Dot[], siblings?: Version[]}} Owner
- * @typedef {{ok: boolean, perhaps?: boolean, asked: string[], stand_ins: string[], got?: number, want?: number, may_miss?: string[]}} Outlook
+ * @typedef {{ok: boolean, perhaps?: boolean, asked: string[], stand_ins: string[], got?: number, want?: number, may_miss?: string[]}} DryRun
  *
  * @typedef {object} Explanation The response of GET /cluster/explain, together with the result of mergeReplicas.
  * @property {number} partition
  * @property {number} n
  * @property {string[]} preference
  * @property {Owner[]} owners
- * @property {Outlook} read
- * @property {Outlook} write
+ * @property {DryRun} read
+ * @property {DryRun} write
  * @property {Map<string, Dot>} clock
  * @property {Version[]} live
  *
@@ -43,9 +44,9 @@ const strictQuery = (strict) => strict ? "&sloppy_quorum=false" : "";
  * @param {Omit<Quorums, "mode">} quorums
  * @returns {Promise<?Explanation>}
  */
-export async function explain({ type, bucket, key }, { r, w, strict }) {
+export async function fetchExplanation({ type, bucket, key }, { r, w, strict }) {
   const names = Object.entries({ type, bucket, key }).map(([name, value]) => `${name}=${encodeURIComponent(value)}`).join("&");
-  const explanation = await json(`/cluster/explain?${names}&r=${r}&w=${w}${strictQuery(strict)}`);
+  const explanation = await getJSON(`/cluster/explain?${names}&r=${r}&w=${w}${strictQuery(strict)}`);
   return explanation && { ...explanation, ...mergeReplicas(explanation) };
 }
 
@@ -82,7 +83,7 @@ export const coordinatorOf = (dot) => [...state.nodes.values()].find((node) => n
  * @param {"read" | "write"} mode
  * @returns {Prediction}
  */
-export function predict(explanation, mode) {
+export function predictOutcome(explanation, mode) {
   const { asked: contacted, stand_ins: fallbacks } = explanation[mode];
   return { contacted, fallbacks, ...(mode === "write" ? predictWrite : predictRead)(explanation) };
 }
@@ -91,8 +92,8 @@ export function predict(explanation, mode) {
 function predictWrite({ write: { ok, asked, stand_ins: fallbacks, got, want }, owners }) {
   const unavailable = owners.map((owner) => owner.name).filter((name) => !asked.includes(name)).slice(0, fallbacks.length);
   const stored = [
-    asked.length > 0 && `${list(asked)} would store the value.`,
-    fallbacks.length > 0 && `${list(fallbacks)} would store a hint for ${list(unavailable)}.`,
+    asked.length > 0 && `${formatList(asked)} would store the value.`,
+    fallbacks.length > 0 && `${formatList(fallbacks)} would store a hint for ${formatList(unavailable)}.`,
   ].filter(Boolean).join(" ");
   if (ok) return { level: fallbacks.length ? "warn" : "good", title: `The write would succeed (204) and reach ${plural(asked.length + fallbacks.length, "node")}.`, text: stored };
   return {
@@ -106,7 +107,7 @@ function predictRead({ read: { ok, perhaps, got, want, may_miss: mayMiss }, owne
   const shortfall = `it needs ${plural(want, "replica")}, and ${got} of the owners would respond`;
   if (!ok && perhaps) return { level: "warn", title: `The read might fail: ${shortfall}.`, text: "The read succeeds only if a fallback node has a hint for this key. Otherwise it returns 503." };
   if (!ok) return { level: "bad", title: `The read would fail (503): ${shortfall}.`, text: "Lower R, or allow fallback nodes." };
-  const letters = (versions) => list(versions.map((version) => version.letter));
+  const letters = (versions) => formatList(versions.map((version) => version.letter));
   const missed = live.filter((version) => mayMiss?.includes(version.vtag)), values = live.filter((version) => !version.deleted);
   if (missed.length) return { level: "warn", title: `The read might miss ${letters(missed)}.`, text: "The write has not reached enough replicas yet for this R." };
   const result = !values.length ? "find no value (404)" : values.length > 1 ? `return the siblings ${letters(values)} (300)` : `return ${letters(values)} (200)`;
@@ -124,17 +125,17 @@ function predictRead({ read: { ok, perhaps, got, want, may_miss: mayMiss }, owne
  * @returns {SVGElement}
  */
 export function replicaDiagram({ owners, preference, live, partition }, { contacted, fallbacks }) {
-  const contents = (owner) => owner.error || !up(owner.name) ? "" : owner.missing ? "empty"
+  const contentsOf = (owner) => owner.error || !isUp(owner.name) ? "" : owner.missing ? "empty"
     : live.filter((version) => owner.siblings?.some((held) => held.vtag === version.vtag)).map((version) => version.deleted ? "×" : version.letter).join(" ") || "stale";
-  const spots = preference.slice(0, Math.max(owners.length, 7)).map((name, i) => {
-    const owner = owners[i], copy = owner ? contents(owner) : "";
-    const role = !up(name) ? "away" : contacted.includes(name) ? "asked" : fallbacks.includes(name) ? "stands" : owner ? "idle" : "other";
-    const description = owner ? `is owner ${i + 1} (${copy || "unavailable"})` : role === "stands" ? "is a fallback node" : "does not own this key";
-    return { name, role, copy, title: `${name} ${description}` };
+  const nodes = preference.slice(0, Math.max(owners.length, 7)).map((name, i) => {
+    const owner = owners[i], contents = owner ? contentsOf(owner) : "";
+    const role = !isUp(name) ? "unavailable" : contacted.includes(name) ? "contacted" : fallbacks.includes(name) ? "fallback" : owner ? "idle" : "other";
+    const description = owner ? `is owner ${i + 1} (${contents || "unavailable"})` : role === "fallback" ? "is a fallback node" : "does not own this key";
+    return { name, role, contents, title: `${name} ${description}` };
   });
-  return wheel({
-    ring: state.ring, up, colour, part: partition, alone: true, label: `Partition ${partition}: ${spots.map((spot) => spot.title).join(", ")}`,
-    hub: replicas(partition, state.ring.owners.length, spots, colour),
+  return ringDiagram({
+    ring: state.ring, isUp, colourClass, selected: partition, faded: true, label: `Partition ${partition}: ${nodes.map((node) => node.title).join(", ")}`,
+    centre: preferenceListMarkers(partition, state.ring.owners.length, nodes, colourClass),
   });
 }
 
@@ -150,22 +151,22 @@ export function replicaDiagram({ owners, preference, live, partition }, { contac
  * @returns {HTMLElement}
  */
 export function replicasPanel(explanation, { mode, r, w, strict }, { path, draft, setQuorums, read }) {
-  const { n, partition, owners } = explanation, prediction = predict(explanation, mode);
+  const { n, partition, owners } = explanation, prediction = predictOutcome(explanation, mode);
   const query = `?${mode === "read" ? `r=${r}` : `w=${w}`}${strictQuery(strict)}`;
-  const slider = (name, value, sliderMode) => h("label", { class: "slide" }, h("span", {}, h("b", {}, `${name.toUpperCase()} = ${value}`), ` ${sliderMode} quorum`),
+  const slider = (name, value, sliderMode) => h("label", { class: "slider" }, h("span", {}, h("b", {}, `${name.toUpperCase()} = ${value}`), ` ${sliderMode} quorum`),
     h("input", { type: "range", min: 1, max: n, value, oninput: (event) => setQuorums({ [name]: Number(event.currentTarget.value), mode: sliderMode }) }));
-  return h("section", { class: "place" }, h("h2", {}, "Replicas"),
-    h("p", { class: "soft" }, `The key is in partition ${partition}, which is owned by ${list(owners.map((owner) => owner.name))}.`),
-    state.ring && still([explanation, mode, state.ring, state.nodes], () => replicaDiagram(explanation, prediction)),
+  return h("section", { class: "replicas" }, h("h2", {}, "Replicas"),
+    h("p", { class: "soft" }, `The key is in partition ${partition}, which is owned by ${formatList(owners.map((owner) => owner.name))}.`),
+    state.ring && memo([explanation, mode, state.ring, state.nodes], () => replicaDiagram(explanation, prediction)),
     h("div", { class: "tabs", role: "group", "aria-label": "Kind of request" }, ["read", "write"].map((kind) =>
       h("button", { type: "button", "aria-pressed": String(mode === kind), onclick: () => setQuorums({ mode: kind }) }, `Predict a ${kind}`))),
-    h("div", { class: `says ${prediction.level}`, role: "status" }, h("p", {}, h("i", { class: "mark" }), h("b", {}, prediction.title)), h("p", {}, prediction.text)),
+    h("div", { class: `prediction ${prediction.level}`, role: "status" }, h("p", {}, h("i", { class: "mark" }), h("b", {}, prediction.title)), h("p", {}, prediction.text)),
     slider("r", r, "read"), slider("w", w, "write"),
     h("label", { class: "check" }, h("input", { type: "checkbox", checked: strict, onchange: (event) => setQuorums({ strict: event.currentTarget.checked }) }),
       h("span", {}, "Strict quorum (fallback nodes do not count)")),
     h("p", { class: "soft" }, r + w > n ? `R + W > N, so a read sees the latest acknowledged write${strict ? "" : ", unless fallback nodes were part of a quorum"}.`
       : "R + W ≤ N, so a read may miss the latest write."),
     mode === "read" && h("div", { class: "actions" }, h("button", { type: "button", onclick: () => read(query) }, `Read with R = ${r}`)),
-    command(mode === "read" ? curl("GET", path + query, { show: "-si" })
-      : curl("PUT", path + query, { headers: { "Content-Type": draft?.type || "text/plain" }, body: draft?.text ?? "" })));
+    commandBox(mode === "read" ? curlCommand("GET", path + query, { flags: "-si" })
+      : curlCommand("PUT", path + query, { headers: { "Content-Type": draft?.type || "text/plain" }, body: draft?.text ?? "" })));
 }

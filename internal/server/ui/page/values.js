@@ -1,9 +1,10 @@
 // Displays stored values: as text, formatted JSON, an image or a hex dump. A value is never interpreted as HTML.
 
-import { h, still, bytes } from "./dom.js";
-import { colour } from "./app.js";
+import { session } from "./auth.js";
+import { h, memo } from "./dom.js";
+import { formatBytes } from "./format.js";
 import { coordinatorOf } from "./replicas.js";
-import { session } from "./token.js";
+import { colourClass } from "./state.js";
 
 /**
  * @typedef {{tag: string, type: string, time: number, expires: ?string, meta: [string, string][], data: Uint8Array}} Value A value from a read.
@@ -61,7 +62,7 @@ function indentJSON(text) {
 }
 
 /** @type {(value: Value) => Rendering} */
-function format(value) {
+function renderValue(value) {
   const text = decodeText(value.data);
   if (text == null) return { text: hexDump(value.data.subarray(0, MAX_DUMPED_BYTES)), truncated: value.data.length > MAX_DUMPED_BYTES, binary: true };
   if (text.length > MAX_SHOWN_CHARACTERS) return { text: text.slice(0, MAX_SHOWN_CHARACTERS), truncated: true };
@@ -78,7 +79,7 @@ const renderings = new WeakMap();
 /** @type {(value: Value) => Rendering & {lines: Set<string>}} */
 export function renderingOf(value) {
   if (!renderings.has(value)) {
-    const rendering = format(value);
+    const rendering = renderValue(value);
     renderings.set(value, { ...rendering, lines: new Set(rendering.text.split("\n").map(normalise)) });
   }
   return renderings.get(value);
@@ -104,8 +105,8 @@ const imageURL = (value, path) => session.token
 export function valueCards(values, versions, path, choose) {
   return h("div", { class: "values" }, values.map((value) => {
     const version = versions.find(({ vtag }) => value.tag.startsWith(vtag)), letter = version?.letter, coordinator = version && coordinatorOf(version.dot);
-    return still([value, letter, coordinator, coordinator && colour(coordinator)], () =>
-      card(value, values.filter((other) => other !== value), { letter, coordinator, path, choose }));
+    return memo([value, letter, coordinator, coordinator && colourClass(coordinator)], () =>
+      valueCard(value, values.filter((other) => other !== value), { letter, coordinator, path, choose }));
   }));
 }
 
@@ -115,12 +116,12 @@ export function valueCards(values, versions, path, choose) {
  * @param {{letter?: string, coordinator?: ?string, path: string, choose: (value: Value, label: string) => void}} context
  * @returns {HTMLElement}
  */
-function card(value, siblings, { letter, coordinator, path, choose }) {
+function valueCard(value, siblings, { letter, coordinator, path, choose }) {
   const { text, truncated } = renderingOf(value), label = letter ? `value ${letter}` : "this value";
   const differs = (line) => siblings.some((sibling) => !renderingOf(sibling).lines.has(normalise(line)));
   const written = `Written${value.time ? ` ${new Date(value.time).toLocaleString("en-GB")}` : ""}${coordinator ? `, coordinated by ${coordinator}` : ""}`;
-  return h("article", { class: `value ${coordinator ? colour(coordinator) : ""}` },
-    h("header", {}, letter && h("b", { class: "letter" }, letter), h("span", {}, `${value.type}, ${bytes(value.data.length)}`, h("br"), h("small", {}, written))),
+  return h("article", { class: `value ${coordinator ? colourClass(coordinator) : ""}` },
+    h("header", {}, letter && h("b", { class: "letter" }, letter), h("span", {}, `${value.type}, ${formatBytes(value.data.length)}`, h("br"), h("small", {}, written))),
     value.type.startsWith("image/") && h("img", { src: imageURL(value, path), alt: `The image in ${label}` }),
     h("pre", { tabindex: 0, dir: "auto", "aria-label": `The contents of ${label}` }, text.split("\n").map((line, i) => [i ? "\n" : "", differs(line) ? h("mark", {}, line) : line])),
     truncated && h("small", {}, "Only the start of the value is shown."),

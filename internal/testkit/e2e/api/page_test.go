@@ -85,7 +85,7 @@ func TestPage(t *testing.T) {
 	p.press("Lab")
 	p.says("Quorums, step by step")
 	for _, step := range []string{"Write “green”", "Read with R = 2", "Kill", "Write “black”", "Read with R = 2, then R = 3", "Start", "Write both", "Write “mint and chai”"} {
-		find := fmt.Sprintf(`[...document.querySelectorAll(".story li.present button.main")].find((e) => e.textContent.startsWith(%q) && !e.disabled)`, step)
+		find := fmt.Sprintf(`[...document.querySelectorAll(".tutorial li.present button.main")].find((e) => e.textContent.startsWith(%q) && !e.disabled)`, step)
 		p.Until("the step "+step, find, e2e.ShortTimeout)
 		browser.Eval[bool](p.Browser, "("+find+").click() || true")
 	}
@@ -118,7 +118,7 @@ func TestPage(t *testing.T) {
 		t.Fatal(err)
 	}
 	start := time.Now()
-	p.Until("the node to be named", `document.querySelector(".verdict h1").textContent.startsWith("Degraded: n1 ")`, e2e.ShortTimeout)
+	p.Until("the node to be named", `document.querySelector(".health h1").textContent.startsWith("Degraded: n1 ")`, e2e.ShortTimeout)
 	t.Logf("the page named the dead node after %v", time.Since(start))
 	p.says("Degraded: n1 is down")
 	p.checkOutage(d)
@@ -132,7 +132,7 @@ func (p *page) checkOutage(d *e2e.Dev) {
 		p.put(d.HTTP(1), fmt.Sprint("/buckets/outage/keys/k", i), "value")
 	}
 	p.shows(row("n1"), "down")
-	p.shows(".wheel", "4/5", "n1 is down")
+	p.shows(".ring-diagram", "4/5", "n1 is down")
 	p.Until("a cross on the marker of n1 only", `[...document.querySelectorAll(".marker:has(.cross) > text")].map((e) => e.textContent).join() === "n1"`, e2e.ShortTimeout)
 	p.shows(".members", "for n1")
 	p.shows(".tasks", "Storing hints for n1")
@@ -266,7 +266,7 @@ const readableScript = `(() => {
   const seen = new Set();
   for (const e of document.querySelectorAll("body *")) {
     const own = [...e.childNodes].some((n) => n.nodeType === 3 && n.data.trim()), box = e.getBoundingClientRect(), style = getComputedStyle(e);
-    if (!own || box.width < 2 || box.height < 2 || e.closest(".unseen, .skip, [disabled], .dim") || style.visibility === "hidden") continue;
+    if (!own || box.width < 2 || box.height < 2 || e.closest(".visually-hidden, .skip, [disabled], .dim") || style.visibility === "hidden") continue;
     const a = light(rgb(e instanceof SVGElement ? style.fill : style.color)), b = light(ground(e)), ratio = (Math.max(a, b) + .05) / (Math.min(a, b) + .05);
     const what = e.nodeName + " " + e.getAttribute("class") + ": " + e.textContent.trim().slice(0, 30);
     if (ratio < 4.5 && !seen.has(what)) { seen.add(what); faults.push("contrast " + ratio.toFixed(2) + " of " + what); }

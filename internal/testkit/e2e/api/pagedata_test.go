@@ -121,7 +121,7 @@ func (p *page) changeProperties(node *e2e.Node) {
 	awaitProperty("ttl", "7d")
 	p.Until("the new TTL", `document.querySelector(".settings [data-key=ttl]").getAttribute("value") === "7d"`, e2e.ShortTimeout)
 	p.enter(".settings [data-key=ttl]", "soon")
-	p.shows(".props .wrong", "The TTL was not changed.")
+	p.shows(".props .error", "The TTL was not changed.")
 }
 
 // checkSingleReplica opens a key whose bucket has fewer replicas than the default R and W, and resolves siblings on read.
@@ -137,7 +137,7 @@ func (p *page) checkSingleReplica(address string) {
 	p.press("scores")
 	p.press("top")
 	p.says("merged with the rule “max”")
-	p.shows(".place", "Read with R = 1")
+	p.shows(".replicas", "Read with R = 1")
 	p.Until("no notice of a change", `!document.querySelector(".notice")`, e2e.ShortTimeout)
 }
 

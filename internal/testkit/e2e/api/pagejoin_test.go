@@ -40,7 +40,7 @@ func TestPageJoin(t *testing.T) {
 	operate("/pause", "")
 	operate("", `{"join": ["n4"]}`)
 	p.shows(cell("n4", "State"), "joining")
-	p.shows(".wheel", "n4 is joining")
+	p.shows(".ring-diagram", "n4 is joining")
 	p.shows(".rebalancing", "Rebalancing is paused: n4 is joining", "Throttle: paused by an operator", "partition replicas transferred")
 	p.inspect("joining")
 

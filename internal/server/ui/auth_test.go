@@ -68,7 +68,7 @@ func TestSignInAndOut(t *testing.T) {
 	b.Until("a picture, without signing in again", `document.querySelector(".value img")?.naturalWidth === 7`, waitTimeout)
 	browser.Eval[string](b, `location.hash = "#/data/other/k"`)
 	b.Until("the rejection, and no editor",
-		`document.querySelector(".wrong")?.textContent.startsWith("Permission denied") && !document.querySelector("textarea")`, waitTimeout)
+		`document.querySelector(".error")?.textContent.startsWith("Permission denied") && !document.querySelector("textarea")`, waitTimeout)
 
 	<-refused // the 401 for the wrong token
 	press(t, b, "Sign out")

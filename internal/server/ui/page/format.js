@@ -1,0 +1,41 @@
+// Formats numbers, times and names for display. A missing number is shown as a dash.
+
+/** @type {(name: string) => string} Escapes characters that are invisible, or that change the direction of the surrounding text. */
+export const escapeInvisible = (name) => name.replace(/[\p{Cc}\u2028-\u202e\u2066-\u2069\ufeff]/gu, (c) => `\\u${c.charCodeAt(0).toString(16).padStart(4, "0")}`);
+
+/** @type {(n: number, singular: string, many?: string) => string} Returns "1 key" or "2 keys". */
+export const plural = (n, singular, many = singular + "s") => `${formatCount(n)} ${n === 1 ? singular : many}`;
+
+/** @type {(n: ?number) => string} */
+export const formatCount = (n) => n == null ? "–" : Math.round(n).toLocaleString("en-US");
+
+/** @type {(names: string[]) => string} Returns "a, b and c". */
+export const formatList = (names) => names.length < 2 ? names.join("") : names.slice(0, -1).join(", ") + " and " + names.at(-1);
+
+/** @type {(n: ?number) => string} */
+export function formatBytes(n) {
+  if (n == null) return "–";
+  const units = ["B", "KiB", "MiB", "GiB", "TiB"];
+  let i = 0;
+  while (n >= 1024 && i < units.length - 1) { n /= 1024; i++; }
+  return `${n >= 100 || i === 0 ? Math.round(n) : n.toFixed(1)} ${units[i]}`;
+}
+
+/** @type {(millis: ?number) => string} */
+export function formatMillis(millis) {
+  if (millis == null) return "–";
+  if (millis >= 1000) return `${(millis / 1000).toFixed(1)} s`;
+  return `${millis >= 10 ? Math.round(millis) : millis.toFixed(1)} ms`;
+}
+
+/** @type {(seconds: number) => string} Rounds to a single unit, such as "5 min". */
+export function formatDuration(seconds) {
+  const rounded = Math.max(0, Math.round(seconds));
+  if (rounded < 90) return `${rounded} s`;
+  if (rounded < 5400) return `${Math.round(rounded / 60)} min`;
+  if (rounded < 129600) return `${Math.round(rounded / 3600)} h`;
+  return `${Math.round(rounded / 86400)} days`;
+}
+
+/** @type {(seconds: number) => string} Formats a Unix time as the local time of day. */
+export const formatTime = (seconds) => new Date(seconds * 1000).toLocaleTimeString("en-GB");

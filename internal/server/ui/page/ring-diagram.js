@@ -1,0 +1,130 @@
+// Draws the ring as SVG. Each partition is a sector, which has one band for each replica. The first owner is the outermost band.
+
+import { memo, svg } from "./dom.js";
+
+/** @typedef {{ring_version: number, n: number, members: string[], owners: number[][]}} Ring Each partition's owners are indices into members. */
+
+const OUTER_RADIUS = 200, FIRST_BAND_WIDTH = 24, OTHER_BANDS_WIDTH = 22;
+
+/** The radius of the free area inside the ring. */
+export const INNER_RADIUS = OUTER_RADIUS - FIRST_BAND_WIDTH - OTHER_BANDS_WIDTH - 8;
+
+/** The partition that was last passed to onHover. Key presses can arrive faster than renders, so "selected" may be outdated. */
+let lastHovered = null;
+
+/** @type {WeakMap<Ring, string[][]>} */
+const outlineCache = new WeakMap();
+
+/** @type {(radius: number, angle: number) => string} Returns "x y". Angles are in radians, clockwise from the top. */
+const polarPoint = (radius, angle) => `${(radius * Math.sin(angle)).toFixed(2)} ${(-radius * Math.cos(angle)).toFixed(2)}`;
+
+/** @type {(inner: number, outer: number, start: number, end: number) => string} The SVG path between two radii and two angles. */
+function sectorPath(inner, outer, start, end) {
+  return `M${polarPoint(outer, start)}A${outer} ${outer} 0 ${end - start > Math.PI ? 1 : 0} 1 ${polarPoint(outer, end)}L${polarPoint(inner, end)}A${inner} ${inner} 0 ${end - start > Math.PI ? 1 : 0} 0 ${polarPoint(inner, start)}Z`;
+}
+
+/** @type {(index: number, replicas: number) => number[]} The inner and outer radius of the band for the replica at index. */
+function bandRadii(index, replicas) {
+  if (index === 0) return [OUTER_RADIUS - FIRST_BAND_WIDTH, OUTER_RADIUS];
+  const width = OTHER_BANDS_WIDTH / Math.max(1, replicas - 1), top = OUTER_RADIUS - FIRST_BAND_WIDTH - 2 - (index - 1) * width;
+  return [top - width + 1.5, top];
+}
+
+/** @type {(ring: Ring) => string[][]} For each member and each band, one SVG path with all sectors that the member owns. */
+function memberOutlines(ring) {
+  if (outlineCache.has(ring)) return outlineCache.get(ring);
+  const partitions = ring.owners.length, sectorAngle = 2 * Math.PI / partitions, gap = Math.min(0.008, sectorAngle / 8);
+  const outlines = ring.members.map(() => Array.from({ length: ring.n }, () => ""));
+  ring.owners.forEach((owners, partition) => owners.forEach((member, i) => {
+    const [inner, outer] = bandRadii(i, owners.length);
+    outlines[member][i] += sectorPath(inner, outer, partition * sectorAngle + gap, (partition + 1) * sectorAngle - gap);
+  }));
+  outlineCache.set(ring, outlines);
+  return outlines;
+}
+
+/**
+ * @param {object} options
+ * @param {Ring} options.ring
+ * @param {(name: string) => boolean} options.isUp
+ * @param {(name: string) => string} options.colourClass
+ * @param {?string} [options.highlighted] All other members are dimmed.
+ * @param {?number} options.selected The partition to outline.
+ * @param {number[]} [options.marked] The partitions to mark on the rim.
+ * @param {unknown} options.centre The elements inside the ring.
+ * @param {string} options.label
+ * @param {(partition: ?number) => void} [options.onHover] Makes the ring respond to the pointer and the arrow keys.
+ * @param {boolean} [options.faded] Whether the ring is only a background for the centre.
+ * @returns {SVGElement}
+ */
+export function ringDiagram({ ring, isUp, colourClass, highlighted, selected, marked, centre, label, onHover, faded }) {
+  const partitions = ring.owners.length, sectorAngle = 2 * Math.PI / partitions;
+  const partitionAt = (event) => {
+    const box = event.currentTarget.getBoundingClientRect();
+    const x = (event.clientX - box.left) / box.width - .5, y = (event.clientY - box.top) / box.height - .5, r = Math.hypot(x, y);
+    if (r < .32 || r > .5) return null;
+    return Math.floor(((Math.atan2(x, -y) + 2 * Math.PI) % (2 * Math.PI)) / sectorAngle);
+  };
+  const hover = (partition) => { lastHovered = partition; onHover(partition); };
+  const interactive = onHover && {
+    tabindex: 0, role: "slider", "aria-valuemin": 0, "aria-valuemax": partitions - 1, "aria-valuenow": selected ?? 0,
+    "aria-valuetext": selected == null ? "No partition selected" : `partition ${selected}: ${ring.owners[selected].map((m) => ring.members[m]).join(", ")}`,
+    onpointermove: (event) => hover(partitionAt(event)), onpointerleave: () => hover(null), onblur: () => hover(null),
+    onkeydown(event) {
+      const step = { ArrowRight: 1, ArrowUp: 1, ArrowLeft: -1, ArrowDown: -1, PageUp: Math.ceil(partitions / 8), PageDown: -Math.ceil(partitions / 8) }[event.key];
+      if (step == null && event.key !== "Escape") return;
+      event.preventDefault();
+      hover(event.key === "Escape" ? null : ((lastHovered ?? -1) + step + partitions) % partitions);
+    },
+  };
+  return svg("svg", { viewBox: "-214 -214 428 428", class: "ring-diagram" + (faded ? " faded" : ring.members.every(isUp) ? "" : " outage"), "aria-label": label, role: "img", ...interactive },
+    // The ring can have thousands of sectors, so they are not rebuilt when the pointer moves.
+    memo([ring, highlighted, ring.members.map(isUp).join()], () => svg("g", {}, memberOutlines(ring).map((bands, m) => {
+      const name = ring.members[m];
+      return svg("g", { class: `${colourClass(name)}${isUp(name) ? "" : " unavailable"}${highlighted && highlighted !== name ? " dim" : ""}` },
+        bands.map((d, i) => d && svg("path", { d, class: i ? "replica" : "first" })));
+    }))),
+    marked?.length ? svg("path", { class: "marks", d: marked.map((partition) => sectorPath(OUTER_RADIUS + 4, OUTER_RADIUS + 9, partition * sectorAngle, (partition + 1) * sectorAngle)).join("") }) : null,
+    selected != null && svg("path", { class: "selected", d: sectorPath(INNER_RADIUS + 4, OUTER_RADIUS + 3, selected * sectorAngle, (selected + 1) * sectorAngle) }),
+    centre);
+}
+
+/** @type {(name: string) => string} Shortens a name to fit a circle. The names of nodes usually differ at the end. */
+export const shortName = (name) => name.length > 5 ? `…${name.slice(-4)}` : name;
+
+/** @type {(lines: [text: string, style: string][]) => SVGElement[]} Lays out lines of text in the centre of the ring. */
+export function centreText(lines) {
+  const height = { big: 46, head: 26, small: 19, alarm: 21 };
+  const total = lines.reduce((sum, [, style]) => sum + height[style], 0);
+  let y = -total / 2;
+  return lines.map(([text, style]) => {
+    y += height[style];
+    return svg("text", { class: `centre ${style}`, "text-anchor": "middle", y: (y - height[style] * .24).toFixed(1) }, text);
+  });
+}
+
+/**
+ * Draws a circle for each node in a key's preference list, with a line to the key's partition.
+ * @param {number} partition
+ * @param {number} partitions The number of partitions in the ring.
+ * @param {{name: string, title: string, contents: string, role: string}[]} nodes contents labels the versions that the node stores.
+ *   role is "contacted", "fallback", "unavailable", "idle" (an owner that is not contacted) or "other".
+ * @param {(name: string) => string} colourClass
+ * @returns {unknown[]}
+ */
+export function preferenceListMarkers(partition, partitions, nodes, colourClass) {
+  const start = (partition + .5) * 2 * Math.PI / partitions, radius = INNER_RADIUS - 42;
+  const angles = nodes.map((_, i) => start + (i + .5) * 2 * Math.PI / nodes.length);
+  const from = polarPoint(INNER_RADIUS + 4, start);
+  return [
+    nodes.map((node, i) => node.role !== "other" && svg("path", { class: `link ${node.role} ${colourClass(node.name)}`, d: `M${from}Q${polarPoint(radius * .62, start)} ${polarPoint(radius, angles[i])}` })),
+    nodes.map((node, i) => {
+      const [px, py] = polarPoint(radius, angles[i]).split(" ");
+      return svg("g", { class: `node-circle ${node.role} ${colourClass(node.name)}`, transform: `translate(${px} ${py})` },
+        svg("circle", { r: 25 }),
+        svg("text", { "text-anchor": "middle", y: node.contents ? -1 : 5 }, shortName(node.name)),
+        node.contents && svg("text", { "text-anchor": "middle", y: 14, class: "tag" }, node.contents),
+        svg("title", {}, node.title));
+    }),
+  ];
+}
