@@ -10,7 +10,7 @@ LICENSES := THIRD-PARTY-LICENSES.txt
 LIST_LICENSES = CGO_ENABLED=0 packaging/licenses.sh
 # The manual and every file that it links to. Files in deploy and examples are selected by pattern, because users keep
 # private keys and downloaded data in those directories.
-MANUAL := README.md CHANGELOG.md CONTRIBUTING.md LICENSE docs httpapi/openapi.yaml internal/data/backup/archive/doc.go \
+MANUAL := README.md ARCHITECTURE.md CHANGELOG.md CONTRIBUTING.md LICENSE docs httpapi/openapi.yaml internal/data/backup/archive/doc.go \
 	$(wildcard deploy/compose.yaml deploy/kubernetes/*.yaml deploy/kubernetes/cert-manager/*.yaml \
 		deploy/prometheus/*.y*ml deploy/grafana/*.json) \
 	$(wildcard $(foreach type,md sh go py js mjs,examples/*.$(type) examples/*/*.$(type)))
