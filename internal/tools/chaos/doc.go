@@ -46,7 +46,7 @@
 //	cmd := exec.Command("cartwheel", "serve", ...)
 //	controller, err := chaos.Attach(cmd)
 //	if err != nil {
-//	\treturn err
+//		return err
 //	}
 //	defer controller.Close()
 //	err = cmd.Start()

@@ -21,7 +21,7 @@
 //
 //	c, err := control.New("http://127.0.0.1:8107")
 //	if err != nil {
-//	\treturn err
+//		return err
 //	}
 //	defer c.Close()
 //	err = c.Do(ctx, "kill", control.Request{Node: "n2"})
