@@ -94,7 +94,7 @@ type Verified struct {
 	OldestSeconds float64 `json:"oldest_seconds"`
 }
 
-// Verdict is the cluster's overall health.
+// A [Verdict] is the cluster's overall health.
 type Verdict struct {
 	// State is "well" (healthy), "mending" (repairing itself) or "trouble" (degraded, so an
 	// operator must act).
