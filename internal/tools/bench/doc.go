@@ -1,34 +1,46 @@
-// Package bench measures what a choice of N, R and W costs on a running cluster. It applies the same load once for each
-// configuration, and records throughput, latency, errors, CPU time, stale reads, and availability during faults. The
-// code and the JSON call a configuration a cell.
+// Package bench implements "cartwheel bench", which measures what a choice of N, R and W costs on a
+// running cluster. It applies the same load once for each configuration (one combination of N, R
+// and W), and records throughput, latency, errors, CPU time, stale reads, and availability during
+// faults. The results of one configuration are a [result.Cell], because the JSON calls them
+// `cells`.
 //
-// # Model
+// Start reading at [Run.Do]. The subpackages do the individual steps:
 //
-// A run ([New], [Run.Do]) asks the nodes about their cluster, creates a bucket for each N, and writes its keys. It then
-// measures one configuration after the other: warm-up, load, and optionally stale reads (package staleness). The result
-// is a [result.Run], which package report presents.
+//   - workload generates the operations, keys and values.
+//   - load sends the operations and records their latencies.
+//   - staleness measures stale reads, and pbs predicts them.
+//   - availability probes the cluster during a fault.
+//   - result defines the results and their JSON format.
+//   - report presents the results as text, HTML and PNG.
 //
-// With faults, the time of the load is divided into equal parts, and every second part has a fault. One fault takes the
-// middle third, and two take the second and the fourth fifth. Package availability probes the cluster during each fault.
+// # Phases of a run
 //
-// A [Matrix] lists the configurations. Requests have only the parameters that a configuration names.
+// A run reads the status of the cluster, creates a bucket for each N, and preloads the keys. It
+// then measures the configurations of the [Matrix] one after the other. Each configuration has a
+// warm-up, the measured load, and optionally a measurement of stale reads. Requests carry only the
+// quorum parameters that the configuration names.
+//
+// With faults, the measured time is divided into equal parts, and every second part has a fault.
+// One fault takes the middle third, and two faults take the second and the fourth fifth.
 //
 // # Guarantees
 //
-// All facts about the cluster were read from its nodes in this run. CPU time covers the measured part of the load, and is
-// 0 if it could not be read. Faults are undone before [Run.Do] returns, also after an error or when its context has ended.
+// Everything that the result states about the cluster was read from its nodes during this run. CPU
+// time covers the measured part of the load, and is 0 if it could not be read. Faults are undone
+// before [Run.Do] returns, even after an error or a cancellation.
 //
-// Configurations are not independent: they share nodes, disks and a bucket, so compactions that one leaves behind run
-// during the next. Objects keep their size, because the buckets keep one value for each key (allow_mult=false).
+// Configurations are not independent. They share nodes, disks and a bucket, so compactions caused
+// by one configuration may run during the next. Objects do not grow, because the buckets keep only
+// one value for each key (allow_mult=false).
 //
 // # Limits and concurrency
 //
-// A run has at most [MaxCells] configurations. The caller drops the [Run.Buckets]. A Run is used once, and any goroutine
-// may call Progress at any time.
+// A run has at most [MaxConfigurations] configurations. The caller is responsible for dropping
+// [Run.Buckets]. A Run can be used only once, and any goroutine may call Progress at any time.
 //
-//	run, err := bench.New(bench.Config{Targets: urls, Workload: "mixed:0.8", R: []string{"1", "2"}, W: []string{"1", "2"}})
+//	run, err := bench.New(bench.Config{Targets: urls, Workload: "mixed:0.8", R: []string{"1", "2"}})
 //	if err != nil {
-//		return err
+//	\treturn err
 //	}
-//	found, err := run.Do(ctx)
+//	results, err := run.Do(ctx)
 package bench

@@ -28,14 +28,14 @@ func TestLook(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if names(s.cluster.Nodes) != "n2 n1" || names(s.watched) != "n2 n1 n3" || s.cluster.Members != 4 || s.cluster.N != 3 || s.cluster.Partitions != 64 {
-		t.Errorf("targets %s, watched %s, %+v", names(s.cluster.Nodes), names(s.watched), s.cluster)
+	if names(s.cluster.Nodes) != "n2 n1" || names(s.monitored) != "n2 n1 n3" || s.cluster.Members != 4 || s.cluster.N != 3 || s.cluster.Partitions != 64 {
+		t.Errorf("targets %s, watched %s, %+v", names(s.cluster.Nodes), names(s.monitored), s.cluster)
 	}
 	if s.cluster.Durability != "fsync,os,unknown" {
 		t.Errorf("durability %q", s.cluster.Durability)
 	}
-	if want := (result.Node{Name: "n2", URL: c.nodes[1].url, Version: "v1", Durability: "os", Cores: 2, Zone: "z-n2"}); s.watched[0] != want {
-		t.Errorf("%+v, want %+v", s.watched[0], want)
+	if want := (result.Node{Name: "n2", URL: c.nodes[1].url, Version: "v1", Durability: "os", Cores: 2, Zone: "z-n2"}); s.monitored[0] != want {
+		t.Errorf("%+v, want %+v", s.monitored[0], want)
 	}
 }
 
@@ -73,7 +73,7 @@ func TestDurability(t *testing.T) {
 		for word := range strings.FieldsSeq(tc.nodes) {
 			nodes = append(nodes, result.Node{Durability: strings.Trim(word, "-")})
 		}
-		if got := durability(nodes, tc.members); got != tc.want {
+		if got := durabilityModes(nodes, tc.members); got != tc.want {
 			t.Errorf("%s of %d: %q, want %q", tc.nodes, tc.members, got, tc.want)
 		}
 	}
@@ -95,7 +95,7 @@ func TestMachine(t *testing.T) {
 		t.Errorf("from nowhere: %q", got)
 	}
 	for text, want := range map[string]int64{"16 kB": 16384, "-1 kB": 0, "x kB": 0, "": 0} {
-		if got := kilobytes(text); got != want {
+		if got := parseKilobytes(text); got != want {
 			t.Errorf("%q is %d, want %d", text, got, want)
 		}
 	}
@@ -109,16 +109,16 @@ process_cpu_seconds_total_other 99
 process_resident_memory_bytes 1.5e+06 1700000000
 process_start_time_seconds{label="x"} 7
 `
-	got, err := readMetrics(strings.NewReader(page))
+	got, err := parseMetrics(strings.NewReader(page))
 	if _, labelled := got[metricStart]; err != nil || labelled || got[metricCPU] != 12.5 || got[metricRSS] != 1.5e6 {
 		t.Errorf("%v, %v", got, err)
 	}
 	for _, value := range []string{"x", "NaN", "+Inf", "-1"} {
-		if got, err := readMetrics(strings.NewReader(metricCPU + " " + value + "\n")); err != nil || len(got) > 0 {
+		if got, err := parseMetrics(strings.NewReader(metricCPU + " " + value + "\n")); err != nil || len(got) > 0 {
 			t.Errorf("%s: %v, %v", value, got, err)
 		}
 	}
-	if got, err := readMetrics(strings.NewReader("<html>")); err != nil || len(got) != 0 {
+	if got, err := parseMetrics(strings.NewReader("<html>")); err != nil || len(got) != 0 {
 		t.Errorf("no metrics: %v, %v", got, err)
 	}
 }
@@ -132,17 +132,17 @@ func TestMeter(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.watched[3].URL = "http://127.0.0.1:1"
-	m := Config{}.newMeter(s.watched)
+	s.monitored[3].URL = "http://127.0.0.1:1"
+	m := Config{}.newUsageMeter(s.monitored)
 	defer m.close()
-	before := m.read(t.Context())
+	before := m.takeSample(t.Context())
 	c.nodes[0].cpu.Add(40)
 	c.nodes[4].metrics = metricCPU + " 1000\n" + metricStart + " 6\n" // another process
 	busy := time.Now().Add(20 * time.Millisecond)
 	for time.Now().Before(busy) { // processor time of our own
 	}
-	nodes, own := m.between(before, m.read(t.Context()))
-	want := []result.Use{{Name: "n1", CPUSeconds: 41, RSSBytes: 1 << 20}, {Name: "n2"}, {Name: "n3"}, {Name: "n4"}, {Name: "n5"}}
+	nodes, own := m.usageBetween(before, m.takeSample(t.Context()))
+	want := []result.Usage{{Name: "n1", CPUSeconds: 41, RSSBytes: 1 << 20}, {Name: "n2"}, {Name: "n3"}, {Name: "n4"}, {Name: "n5"}}
 	for i, u := range nodes {
 		if u != want[i] {
 			t.Errorf("%+v, want %+v", u, want[i])
@@ -169,7 +169,7 @@ func TestSpent(t *testing.T) {
 		{at(1, 5), map[string]float64{metricCPU: 3}, 0},
 		{map[string]float64{metricCPU: 1}, map[string]float64{metricCPU: 3}, 2},
 	} {
-		if got := spent(tc.from, tc.to); got != tc.want {
+		if got := cpuSecondsBetween(tc.from, tc.to); got != tc.want {
 			t.Errorf("%v to %v: %v, want %v", tc.from, tc.to, got, tc.want)
 		}
 	}

@@ -17,55 +17,59 @@ func Faults() []string { return []string{"kill", "pause", "cut", "partition"} }
 // SplitsNetwork reports whether a kind of fault is a network partition.
 func SplitsNetwork(kind string) bool { return kind == "cut" || kind == "partition" }
 
-// fault is a kind of fault, applied to the nodes of one cluster.
+// fault is the plan for injecting one kind of fault into a specific cluster.
 type fault struct {
-	kind       string
-	nodes      []string // that are killed, paused, or separated from the others
-	begin, end []control.Step
-	reachable  []control.Node // that still serve clients
+	kind                   string
+	nodes                  []string // the nodes that are killed, paused or partitioned away
+	injectSteps, undoSteps []control.Step
+	reachable              []control.Node // the nodes that still accept client requests
 }
 
-// planFault chooses the nodes of a fault: the last one, or for "partition" the largest minority. The choice is the same
-// for every configuration, so that the results can be compared.
+// planFault chooses the nodes that a fault affects: the last node, or for "partition" the largest
+// possible minority. The choice is the same for every configuration, so that the results are
+// comparable.
 func planFault(kind string, cluster control.State) fault {
 	all := cluster.Nodes
-	hit := 1
+	affected := 1
 	if kind == "partition" {
-		hit = max((len(all)-1)/2, 1)
+		affected = max((len(all)-1)/2, 1)
 	}
 	var names []string
 	for _, n := range all {
 		names = append(names, n.Name)
 	}
-	others := names[:len(all)-hit]
+	others := names[:len(all)-affected]
 	f := fault{kind: kind, nodes: names[len(others):], reachable: all[:len(others)]}
 	switch kind {
 	case "kill":
-		f.begin, f.end = control.NodeSteps("kill", f.nodes...), control.NodeSteps("start", f.nodes...)
+		f.injectSteps, f.undoSteps = control.NodeSteps("kill", f.nodes...), control.NodeSteps("start", f.nodes...)
 	case "pause":
-		f.begin, f.end = control.NodeSteps("pause", f.nodes...), control.NodeSteps("resume", f.nodes...)
+		f.injectSteps, f.undoSteps = control.NodeSteps("pause", f.nodes...), control.NodeSteps("resume", f.nodes...)
 	default:
-		f.begin, f.end, f.reachable = control.PartitionSteps(f.nodes, others), control.HealSteps(), all
+		f.injectSteps, f.undoSteps, f.reachable = control.PartitionSteps(f.nodes, others), control.HealSteps(), all
 	}
 	return f
 }
 
-// faults injects the faults of a run.
-type faults struct {
+// faultInjector injects the faults of a run through the chaos controller.
+type faultInjector struct {
 	control *control.Client
-	cluster control.State // before the run
+	cluster control.State // the state before the run
 	planned []fault
-	// awaitRecovery blocks until the cluster has recovered from a fault, or until its context ends. It may be nil.
+	// awaitRecovery blocks until the cluster has recovered from a fault, or until its context is
+	// canceled. It may be nil.
 	awaitRecovery func(context.Context)
 }
 
-// newFaults asks the chaos control for its nodes, which must all be running and connected. The caller closes the result.
-func newFaults(ctx context.Context, url string, kinds []string) (*faults, error) {
-	to, err := control.New(url)
+// newFaultInjector reads the cluster's state from the chaos controller at url, and plans one fault
+// of each given kind. It fails unless all nodes are running and connected. The caller closes the
+// injector.
+func newFaultInjector(ctx context.Context, url string, kinds []string) (*faultInjector, error) {
+	controller, err := control.New(url)
 	if err != nil {
 		return nil, fmt.Errorf("bench: %w", err)
 	}
-	state, err := to.State(ctx)
+	state, err := controller.State(ctx)
 	for _, n := range state.Nodes {
 		if n.State != control.Running && err == nil {
 			err = fmt.Errorf("%s is %s; start or resume it before you run the benchmark", n.Name, n.State)
@@ -79,38 +83,43 @@ func newFaults(ctx context.Context, url string, kinds []string) (*faults, error)
 		err = fmt.Errorf("faults need at least two nodes, and the cluster has %d", len(state.Nodes))
 	}
 	if err != nil {
-		to.Close()
+		controller.Close()
 		return nil, fmt.Errorf("bench: cannot benchmark the cluster with the chaos controller at %s: %w", url, err)
 	}
-	f := &faults{control: to, cluster: state}
+	f := &faultInjector{control: controller, cluster: state}
 	for _, kind := range kinds {
 		f.planned = append(f.planned, planFault(kind, state))
 	}
 	return f, nil
 }
 
-func (f *faults) close() { f.control.Close() }
+func (f *faultInjector) close() { f.control.Close() }
 
-// faultLength returns how long each of so many faults lasts. The measured time has equal parts, and every second part has
-// a fault.
+// faultLength returns how long each fault lasts if the given number of faults must fit into the
+// measured time. That time is divided into equal parts, and every second part has a fault.
 func faultLength(measured time.Duration, faults int) time.Duration {
 	return measured / time.Duration(2*faults+1)
 }
 
-// drive injects the faults of one configuration, whose measured time begins now. It calls show with the fault that is in
-// force, or with "" for none. While the i-th fault is in force it calls observe, and the fault lasts until observe has
-// returned. It undoes all faults before it returns, also if ctx ends; the end of ctx is not an error.
-func (f *faults) drive(
+// injectAll injects the planned faults one after the other, spread over a measurement of the given
+// length that starts now. It calls show with a description of the active fault, or with "" when no
+// fault is active. During the i-th fault it calls observe(i), and the fault lasts at least until
+// observe returns.
+//
+// injectAll undoes all faults before it returns, even if ctx is canceled. Cancellation is not an
+// error.
+func (f *faultInjector) injectAll(
 	ctx context.Context, length time.Duration, show func(string), observe func(i int) *result.Availability,
 ) (events []result.Event, err error) {
-	began := time.Now()
-	now := func() float64 { return min(time.Since(began), length).Seconds() }
+	start := time.Now()
+	now := func() float64 { return min(time.Since(start), length).Seconds() }
 	defer show("")
 	part := faultLength(length, len(f.planned))
 	for i, fault := range f.planned {
-		from := began.Add(part * time.Duration(2*i+1))
+		from := start.Add(part * time.Duration(2*i+1))
 		if i > 0 && f.awaitRecovery != nil {
-			// Otherwise the probes would blame this fault for the previous one, such as for a node that is still starting.
+			// Otherwise the probes would blame this fault for effects of the previous fault, such
+			// as a node that is still starting.
 			f.awaitRecovery(ctx)
 		}
 		if timeutil.Sleep(ctx, time.Until(from)) != nil {
@@ -118,16 +127,16 @@ func (f *faults) drive(
 		}
 		events = append(events, result.Event{Name: fault.kind, Nodes: fault.nodes, Begin: now()})
 		show(fault.kind + " " + strings.Join(fault.nodes, ", "))
-		err := f.send(ctx, fault.begin)
+		err := f.applySteps(ctx, fault.injectSteps)
 		if err == nil {
 			events[i].Availability = observe(i)
 			err = timeutil.Sleep(ctx, time.Until(from.Add(part)))
 		}
 		if err == nil {
-			err = f.send(ctx, fault.end)
+			err = f.applySteps(ctx, fault.undoSteps)
 		}
 		if err != nil {
-			err = f.undo(ctx, err)
+			err = f.restoreCluster(ctx, err)
 		}
 		events[i].End = now()
 		if err != nil || ctx.Err() != nil {
@@ -138,10 +147,12 @@ func (f *faults) drive(
 	return events, nil
 }
 
-// undo restores the cluster after err, even if ctx has ended. It returns the error to report.
-func (f *faults) undo(ctx context.Context, err error) error {
-	if failed := f.control.RestoreDetached(ctx); failed != nil {
-		return fmt.Errorf("bench: undo the faults: %w", failed)
+// restoreCluster undoes all faults after err has interrupted the injection, even if ctx is
+// canceled. It returns the error to report: the failure to restore the cluster if there was one,
+// nil after a cancellation, and otherwise err.
+func (f *faultInjector) restoreCluster(ctx context.Context, err error) error {
+	if restoreErr := f.control.RestoreDetached(ctx); restoreErr != nil {
+		return fmt.Errorf("bench: undo the faults: %w", restoreErr)
 	}
 	if ctx.Err() != nil {
 		return nil
@@ -149,23 +160,26 @@ func (f *faults) undo(ctx context.Context, err error) error {
 	return err
 }
 
-func (f *faults) send(ctx context.Context, steps []control.Step) error {
+// applySteps sends the steps to the chaos controller in order. The error names the step that
+// failed.
+func (f *faultInjector) applySteps(ctx context.Context, steps []control.Step) error {
 	if applied, err := f.control.Apply(ctx, steps); err != nil {
 		return fmt.Errorf("bench: inject a fault: %s: %w", steps[applied].Operation, err)
 	}
 	return nil
 }
 
-// describe adds the simulated network delays to a result.
-func (f *faults) describe(c *result.Cluster) {
+// describeDelays copies the latency preset and the simulated round-trip times into c.
+func (f *faultInjector) describeDelays(c *result.Cluster) {
 	c.Latency = f.cluster.Latency
 	for _, l := range f.cluster.Links {
 		c.Links = append(c.Links, result.Link{From: l.From, To: l.To, RoundTrip: l.RoundTripMS * 1000})
 	}
 }
 
-// addresses returns the HTTP addresses of the nodes that serve clients during the fault.
-func (f fault) addresses() []string {
+// reachableAddresses returns the HTTP addresses of the nodes that accept client requests during the
+// fault.
+func (f fault) reachableAddresses() []string {
 	list := make([]string, len(f.reachable))
 	for i, n := range f.reachable {
 		list[i] = n.HTTP

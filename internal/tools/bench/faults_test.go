@@ -30,12 +30,12 @@ func TestPlanFault(t *testing.T) {
 		}
 		f := planFault(tc.kind, cluster)
 		cuts := 0
-		for _, s := range f.begin {
+		for _, s := range f.injectSteps {
 			if s.Operation == "cut" && slices.Contains(f.nodes, s.From) && !slices.Contains(f.nodes, s.To) {
 				cuts++
 			}
 		}
-		if strings.Join(f.nodes, " ") != tc.hit || cuts != tc.cuts || len(f.addresses()) != tc.reachable {
+		if strings.Join(f.nodes, " ") != tc.hit || cuts != tc.cuts || len(f.reachableAddresses()) != tc.reachable {
 			t.Errorf("%+v: got %+v", tc, f)
 		}
 	}
@@ -43,14 +43,14 @@ func TestPlanFault(t *testing.T) {
 
 func TestFaultsAreMadeAndUndone(t *testing.T) {
 	c := startControl(t)
-	f, err := newFaults(t.Context(), c.url, []string{"kill", "pause", "cut"})
+	f, err := newFaultInjector(t.Context(), c.url, []string{"kill", "pause", "cut"})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer f.close()
 	const length = 700 * time.Millisecond
 	var shown []string
-	events, err := f.drive(t.Context(), length, func(words string) { shown = append(shown, words) }, func(i int) *result.Availability {
+	events, err := f.injectAll(t.Context(), length, func(words string) { shown = append(shown, words) }, func(i int) *result.Availability {
 		return &result.Availability{Deadline: float64(len(c.asked()))} // shows that the fault is in force meanwhile
 	})
 	if err != nil || len(events) != 3 {
@@ -76,14 +76,14 @@ func TestFaultsAreMadeAndUndone(t *testing.T) {
 // Starting a node returns before the node is ready, and a node that is cut off while it starts never becomes ready.
 func TestFaultWaitsForRecoveryFromThePreviousOne(t *testing.T) {
 	c := startControl(t)
-	f, err := newFaults(t.Context(), c.url, []string{"kill", "pause"})
+	f, err := newFaultInjector(t.Context(), c.url, []string{"kill", "pause"})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer f.close()
 	var waitedAfter []string
 	f.awaitRecovery = func(context.Context) { waitedAfter = slices.Clone(c.asked()) }
-	if _, err := f.drive(t.Context(), time.Millisecond, func(string) {}, observeNothing); err != nil {
+	if _, err := f.injectAll(t.Context(), time.Millisecond, func(string) {}, observeNothing); err != nil {
 		t.Fatal(err)
 	}
 	if want := []string{"kill n3", "start n3"}; !slices.Equal(waitedAfter, want) {
@@ -96,19 +96,19 @@ func TestFaultsLeaveNothingBehind(t *testing.T) {
 	for _, kind := range Faults() {
 		t.Run(kind, func(t *testing.T) {
 			c := startControl(t)
-			f, err := newFaults(t.Context(), c.url, []string{kind})
+			f, err := newFaultInjector(t.Context(), c.url, []string{kind})
 			if err != nil {
 				t.Fatal(err)
 			}
 			defer f.close()
 			ctx, cancel := context.WithCancel(t.Context())
-			begin := f.planned[0].begin
+			begin := f.planned[0].injectSteps
 			c.done = func(requests int) {
 				if requests == len(begin) {
 					cancel()
 				}
 			}
-			events, err := f.drive(ctx, 600*time.Millisecond, func(string) {}, observeNothing)
+			events, err := f.injectAll(ctx, 600*time.Millisecond, func(string) {}, observeNothing)
 			if err != nil || len(events) != 1 || events[0].End == 0 {
 				t.Errorf("%v, %v", events, err)
 			}
@@ -118,12 +118,12 @@ func TestFaultsLeaveNothingBehind(t *testing.T) {
 	t.Run("half made", func(t *testing.T) {
 		c := startControl(t)
 		c.broken = "kill"
-		f, err := newFaults(t.Context(), c.url, []string{"pause", "kill"})
+		f, err := newFaultInjector(t.Context(), c.url, []string{"pause", "kill"})
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer f.close()
-		_, err = f.drive(t.Context(), 100*time.Millisecond, func(string) {}, observeNothing)
+		_, err = f.injectAll(t.Context(), 100*time.Millisecond, func(string) {}, observeNothing)
 		if err == nil || !strings.Contains(err.Error(), "inject a fault: kill: ") {
 			t.Errorf("got %v", err)
 		}
@@ -135,25 +135,25 @@ func TestFaultsLeaveNothingBehind(t *testing.T) {
 	t.Run("cannot be undone", func(t *testing.T) {
 		c := startControl(t)
 		c.broken = "resume"
-		f, err := newFaults(t.Context(), c.url, []string{"pause"})
+		f, err := newFaultInjector(t.Context(), c.url, []string{"pause"})
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer f.close()
-		if _, err = f.drive(t.Context(), 100*time.Millisecond, func(string) {}, observeNothing); err == nil || !strings.Contains(err.Error(), "undo the faults") {
+		if _, err = f.injectAll(t.Context(), 100*time.Millisecond, func(string) {}, observeNothing); err == nil || !strings.Contains(err.Error(), "undo the faults") {
 			t.Errorf("got %v", err)
 		}
 	})
 	t.Run("before the first", func(t *testing.T) {
 		c := startControl(t)
-		f, err := newFaults(t.Context(), c.url, Faults())
+		f, err := newFaultInjector(t.Context(), c.url, Faults())
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer f.close()
 		ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 		defer cancel()
-		if events, err := f.drive(ctx, 10*time.Minute, func(string) {}, observeNothing); err != nil || len(events) > 0 || len(c.asked()) > 0 {
+		if events, err := f.injectAll(ctx, 10*time.Minute, func(string) {}, observeNothing); err != nil || len(events) > 0 || len(c.asked()) > 0 {
 			t.Errorf("%v, %v, %q", events, err, c.asked())
 		}
 	})
@@ -169,7 +169,7 @@ func TestFaultsNeedAWholeCluster(t *testing.T) {
 	} {
 		c := startControl(t)
 		breakIt(c)
-		if f, err := newFaults(t.Context(), c.url, Faults()); err == nil || !strings.Contains(err.Error(), want) {
+		if f, err := newFaultInjector(t.Context(), c.url, Faults()); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, %v", want, f, err)
 		}
 	}

@@ -10,71 +10,77 @@ import (
 	"cartwheel/internal/tools/bench/result"
 )
 
-// These words of a matrix stand for whole configurations.
+// These keywords of a matrix stand for predefined configurations.
 const (
-	// AllCells is every R and W from 1 to N.
-	AllCells = "all"
-	// ClassicCells is R=1 W=1, majority quorums, R=1 W=N and R=N W=1.
+	// MatrixAll stands for every combination of R and W from 1 to N.
+	MatrixAll = "all"
+	// MatrixClassic stands for R=1 W=1, majority quorums, R=1 W=N, and R=N W=1.
 	ClassicCells = "classic"
-	// DefaultCell sends no parameters, so the bucket's properties apply.
+	// MatrixDefault sends no quorum parameters, so the bucket's properties apply.
 	DefaultCell = "default"
 )
 
-// The kinds of quorum.
+// These are the kinds of quorum.
 const (
-	Sloppy = "sloppy" // fallback nodes count
-	Strict = "strict" // only the key's owners count
+	Sloppy = "sloppy" // fallback nodes count toward the quorum
+	Strict = "strict" // only the key's owners count toward the quorum
 )
 
-// Limits of a matrix.
 const (
-	// MaxN is the largest number of replicas.
+	// MaxN is the largest supported replication factor.
 	MaxN = 16
-	// MaxCells is the largest number of configurations in a run. AllCells has that many with MaxN.
-	MaxCells = MaxN * MaxN
+	// MaxConfigurations is the largest number of configurations in a run. MatrixAll reaches this
+	// limit with N=MaxN.
+	MaxConfigurations = MaxN * MaxN
 )
 
-// Matrix is a list of configurations whose quorums may still be words such as "quorum". [Matrix.Cells] turns them into
-// numbers for one N. The zero value is empty.
-type Matrix []spec
+// Matrix is a list of configurations whose quorums may still be symbolic, such as "quorum".
+// [Matrix.Configurations] resolves them to numbers for one N. The zero value is empty.
+type Matrix []matrixEntry
 
-// spec is one entry of a matrix. If its N is zero, it applies to every N.
-type spec struct {
-	word string // as the user wrote it, in lower case; empty for an entry from --r and --w
+// matrixEntry is one entry of a Matrix. An entry whose N is zero applies to every N.
+type matrixEntry struct {
+	text string // the user's input in lower case; empty if built from --r and --w
 	result.Levels
-	setsSloppy    bool // the user chose the kind of quorum in this entry
-	mayRepeat     bool // the entry was generated, so a duplicate is dropped instead of refused
+	setsSloppy    bool // the entry itself chooses sloppy or strict quorums
+	mayRepeat     bool // generated entry, so a duplicate is dropped instead of rejected
 	onlyIfOverlap bool // the entry is dropped unless R+W>N
 }
 
-// level is a quorum of a configuration, with the name of its request parameter.
-type level struct {
-	name  string
-	value *string
-	least int
+// quorumParam refers to one quorum field of a result.Levels. It has the name of the request
+// parameter and the smallest valid number.
+type quorumParam struct {
+	name    string
+	value   *string
+	minimum int
 }
 
-func levels(l *result.Levels) [5]level {
-	return [...]level{{"r", &l.R, 1}, {"w", &l.W, 1}, {"pr", &l.PR, 0}, {"pw", &l.PW, 0}, {"dw", &l.DW, 1}}
+// quorumParams returns the five quorum parameters of l. Their value pointers refer to the fields of
+// l.
+func quorumParams(l *result.Levels) [5]quorumParam {
+	return [...]quorumParam{{"r", &l.R, 1}, {"w", &l.W, 1}, {"pr", &l.PR, 0}, {"pw", &l.PW, 0}, {"dw", &l.DW, 1}}
 }
 
-// checkLevel reports whether value, in lower case, is a quorum of at least least replicas.
-func checkLevel(value string, least int) error {
-	if n, err := strconv.Atoi(value); err == nil && n >= least && n <= MaxN || slices.Contains([]string{"one", "quorum", "all"}, value) {
+// checkQuorum returns an error unless value is "one", "quorum", "all", or a number from minimum to
+// MaxN. The value must be in lower case.
+func checkQuorum(value string, minimum int) error {
+	if n, err := strconv.Atoi(value); err == nil && n >= minimum && n <= MaxN || slices.Contains([]string{"one", "quorum", "all"}, value) {
 		return nil
 	}
-	return fmt.Errorf("use a number from %d to %d, one, quorum or all", least, MaxN)
+	return fmt.Errorf("use a number from %d to %d, one, quorum or all", minimum, MaxN)
 }
 
-// ParseMatrix reads configurations that are separated by spaces, such as "r=1,w=2 R=2,W=2,pr=1,sloppy=false,n=5", or the
-// words "all", "classic" and "default". Letter case and spaces after commas are ignored. It reports every mistake.
+// ParseMatrix parses a list of configurations that are separated by spaces, such as "r=1,w=2
+// R=2,W=2,pr=1,sloppy=false,n=5". The list may also contain the keywords "all", "classic" and
+// "default". Letter case and spaces after commas are ignored. The error reports every invalid
+// entry.
 func ParseMatrix(text string) (m Matrix, err error) {
 	var errs []error
 	joined := strings.ReplaceAll(strings.Join(strings.Fields(strings.ToLower(text)), " "), ", ", ",")
 	for word := range strings.FieldsSeq(joined) {
-		s := spec{word: word, Levels: result.Levels{Sloppy: true}, mayRepeat: word == ClassicCells}
-		if word != AllCells && word != ClassicCells && word != DefaultCell {
-			if err := s.parse(); err != nil {
+		s := matrixEntry{text: word, Levels: result.Levels{Sloppy: true}, mayRepeat: word == ClassicCells}
+		if word != MatrixAll && word != ClassicCells && word != DefaultCell {
+			if err := s.parseFields(); err != nil {
 				errs = append(errs, fmt.Errorf("bench: --matrix %.60q: %w", word, err))
 			}
 		}
@@ -84,27 +90,27 @@ func ParseMatrix(text string) (m Matrix, err error) {
 	case len(errs) > 0:
 	case len(m) == 0:
 		errs = append(errs, errors.New(`bench: --matrix is empty; name configurations such as "r=1,w=1 r=2,w=2", or "all"`))
-	case len(m) > MaxCells:
-		errs = append(errs, fmt.Errorf("bench: --matrix has %d configurations; the limit is %d", len(m), MaxCells))
+	case len(m) > MaxConfigurations:
+		errs = append(errs, fmt.Errorf("bench: --matrix has %d configurations; the limit is %d", len(m), MaxConfigurations))
 	}
 	return m, errors.Join(errs...)
 }
 
-// parse reads the fields of an entry.
-func (s *spec) parse() error {
-	const known = "r, w, pr, pw, dw, sloppy, n"
+// parseFields parses the comma-separated name=value pairs of s.text into the other fields of s.
+func (s *matrixEntry) parseFields() error {
+	const validNames = "r, w, pr, pw, dw, sloppy, n"
 	seen := map[string]bool{}
-	for field := range strings.SplitSeq(s.word, ",") {
+	for field := range strings.SplitSeq(s.text, ",") {
 		name, value, ok := strings.Cut(field, "=")
-		fields := levels(&s.Levels)
-		at := slices.IndexFunc(fields[:], func(l level) bool { return l.name == name })
+		fields := quorumParams(&s.Levels)
+		at := slices.IndexFunc(fields[:], func(l quorumParam) bool { return l.name == name })
 		switch {
 		case !ok:
-			return fmt.Errorf("%.60q is not of the form name=value; the names are %s", field, known)
+			return fmt.Errorf("%.60q is not of the form name=value; the names are %s", field, validNames)
 		case seen[name]:
 			return fmt.Errorf("%s is given twice; separate configurations with a space", name)
 		case at >= 0:
-			if err := checkLevel(value, fields[at].least); err != nil {
+			if err := checkQuorum(value, fields[at].minimum); err != nil {
 				return fmt.Errorf("%s=%.60s: %w", name, value, err)
 			}
 			*fields[at].value = value
@@ -118,20 +124,21 @@ func (s *spec) parse() error {
 				return fmt.Errorf("n=%.60s: use a number from 1 to %d", value, MaxN)
 			}
 		default:
-			return fmt.Errorf("%.60q is not a known name; the names are %s", name, known)
+			return fmt.Errorf("%.60q is not a known name; the names are %s", name, validNames)
 		}
 		seen[name] = true
 	}
 	return nil
 }
 
-// Combine returns every combination of the values of --r and --w. An empty list stands for a majority, the default of a bucket.
+// Combine returns a matrix with every combination of the values of --r and --w. An empty list
+// stands for a majority, which is the default of a bucket.
 func Combine(rs, ws []string) (m Matrix, err error) {
 	var errs []error
 	clean := func(flag string, values []string) (list []string) {
 		for _, v := range values {
 			v = strings.ToLower(strings.TrimSpace(v))
-			if err := checkLevel(v, 1); err != nil {
+			if err := checkQuorum(v, 1); err != nil {
 				errs = append(errs, fmt.Errorf("bench: --%s %.60q: %w", flag, v, err))
 			} else if !slices.Contains(list, v) {
 				list = append(list, v)
@@ -145,14 +152,14 @@ func Combine(rs, ws []string) (m Matrix, err error) {
 	rs, ws = clean("r", rs), clean("w", ws)
 	for _, r := range rs {
 		for _, w := range ws {
-			m = append(m, spec{Levels: result.Levels{R: r, W: w, Sloppy: true}, mayRepeat: true})
+			m = append(m, matrixEntry{Levels: result.Levels{R: r, W: w, Sloppy: true}, mayRepeat: true})
 		}
 	}
 	return m, errors.Join(errs...)
 }
 
-// WithQuorums returns each entry once for each of the kinds, [Sloppy] and [Strict]. An entry that chooses its own kind
-// is left as it is.
+// WithQuorums returns a matrix that has each entry once for each of the given kinds of quorum,
+// [Sloppy] and [Strict]. An entry that chooses its own kind is left unchanged.
 func (m Matrix) WithQuorums(kinds []string) (Matrix, error) {
 	var sloppy []bool
 	for _, kind := range kinds {
@@ -177,7 +184,8 @@ func (m Matrix) WithQuorums(kinds []string) (Matrix, error) {
 	return out, nil
 }
 
-// WithStrictCounterparts adds a strict configuration for each sloppy one with R+W>N.
+// WithStrictCounterparts returns a matrix that adds a strict variant of each sloppy configuration
+// with R+W>N.
 func (m Matrix) WithStrictCounterparts() (out Matrix) {
 	for _, s := range m {
 		out = append(out, s)
@@ -187,11 +195,12 @@ func (m Matrix) WithStrictCounterparts() (out Matrix) {
 	return out
 }
 
-// Cells returns the configurations for n replicas, in order and with numbers as quorums. It returns nil if every entry
-// is for another n. A quorum above n is an error, and so is a configuration that the user has named twice.
-func (m Matrix) Cells(n int) (cells []result.Levels, err error) {
+// Configurations returns the configurations for the replication factor n, in the order of the
+// matrix and with numeric quorums. It returns nil if every entry is for another N. A quorum above n
+// is an error, and so is a configuration that the user has listed twice.
+func (m Matrix) Configurations(n int) (configurations []result.Levels, err error) {
 	var problems []string
-	complain := func(format string, args ...any) {
+	addProblem := func(format string, args ...any) {
 		if text := fmt.Sprintf(format, args...); !slices.Contains(problems, text) {
 			problems = append(problems, text)
 		}
@@ -201,16 +210,16 @@ func (m Matrix) Cells(n int) (cells []result.Levels, err error) {
 			continue
 		}
 		for _, l := range s.expand(n) {
-			for _, f := range levels(&l) {
+			for _, f := range quorumParams(&l) {
 				if v, err := strconv.Atoi(*f.value); err == nil && v > n {
-					complain("%s: %s=%d is above N=%d, the number of replicas", s.source(f.name), strings.ToUpper(f.name), v, n)
+					addProblem("%s: %s=%d is above N=%d, the number of replicas", s.sourceFlag(f.name), strings.ToUpper(f.name), v, n)
 				}
 			}
-			switch repeated := slices.Contains(cells, l); {
+			switch repeated := slices.Contains(configurations, l); {
 			case repeated && !s.mayRepeat:
-				complain("%s: the configuration %s is listed twice", s.source(""), Name(l))
-			case !repeated && (overlap(l) || !s.onlyIfOverlap):
-				cells = append(cells, l)
+				addProblem("%s: the configuration %s is listed twice", s.sourceFlag(""), ConfigurationName(l))
+			case !repeated && (quorumsOverlap(l) || !s.onlyIfOverlap):
+				configurations = append(configurations, l)
 			}
 		}
 	}
@@ -218,26 +227,28 @@ func (m Matrix) Cells(n int) (cells []result.Levels, err error) {
 	for _, text := range problems {
 		errs = append(errs, errors.New("bench: "+text))
 	}
-	return cells, errors.Join(errs...)
+	return configurations, errors.Join(errs...)
 }
 
-// source names the flag that set one of the entry's quorums.
-func (s spec) source(level string) string {
-	if s.word == "" {
-		return "--" + level
+// sourceFlag returns the command-line flag that set the entry's quorum parameter param, for use in
+// error messages.
+func (s matrixEntry) sourceFlag(param string) string {
+	if s.text == "" {
+		return "--" + param
 	}
-	return fmt.Sprintf("--matrix %.60q", s.word)
+	return fmt.Sprintf("--matrix %.60q", s.text)
 }
 
-// expand returns the configurations that an entry stands for.
-func (s spec) expand(n int) (cells []result.Levels) {
+// expand returns the configurations that the entry stands for with the replication factor n. It
+// resolves keywords and symbolic quorums to numbers.
+func (s matrixEntry) expand(n int) (configurations []result.Levels) {
 	s.N = n
 	add := func(r, w int) {
 		s.R, s.W = strconv.Itoa(r), strconv.Itoa(w)
-		cells = append(cells, s.Levels)
+		configurations = append(configurations, s.Levels)
 	}
-	switch s.word {
-	case AllCells:
+	switch s.text {
+	case MatrixAll:
 		for i := range n * n {
 			add(i/n+1, i%n+1)
 		}
@@ -247,18 +258,19 @@ func (s spec) expand(n int) (cells []result.Levels) {
 		add(1, n)
 		add(n, 1)
 	default:
-		for _, f := range levels(&s.Levels) {
+		for _, f := range quorumParams(&s.Levels) {
 			if *f.value != "" {
-				*f.value = strconv.Itoa(replicas(*f.value, n))
+				*f.value = strconv.Itoa(quorumSize(*f.value, n))
 			}
 		}
-		cells = append(cells, s.Levels)
+		configurations = append(configurations, s.Levels)
 	}
-	return cells
+	return configurations
 }
 
-// replicas returns the number that a valid quorum stands for.
-func replicas(value string, n int) int {
+// quorumSize returns the number of replicas, out of n, that a valid quorum value such as "quorum"
+// or "2" stands for.
+func quorumSize(value string, n int) int {
 	switch value {
 	case "one":
 		return 1
@@ -267,6 +279,6 @@ func replicas(value string, n int) int {
 	case "all":
 		return n
 	}
-	v, _ := strconv.Atoi(value) // checkLevel has accepted it
+	v, _ := strconv.Atoi(value) // checkQuorum has validated the value.
 	return v
 }

@@ -12,8 +12,8 @@ import (
 func shape(cells []result.Levels) string {
 	var out []string
 	for _, l := range cells {
-		get, put := Queries(l)
-		out = append(out, Name(l)+" ["+get+"|"+put+"]")
+		get, put := QueryStrings(l)
+		out = append(out, ConfigurationName(l)+" ["+get+"|"+put+"]")
 	}
 	return strings.Join(out, "; ")
 }
@@ -53,7 +53,7 @@ func TestMatrix(t *testing.T) {
 			t.Errorf("%q: %v", tc.text, err)
 			continue
 		}
-		if cells, err := m.Cells(tc.n); err != nil || shape(cells) != tc.want {
+		if cells, err := m.Configurations(tc.n); err != nil || shape(cells) != tc.want {
 			t.Errorf("%q for n=%d:\n got %s, %v\nwant %s", tc.text, tc.n, shape(cells), err, tc.want)
 		}
 	}
@@ -101,7 +101,7 @@ func TestMatrixErrors(t *testing.T) {
 			t.Errorf("%q: %v", text, err)
 			continue
 		}
-		if cells, err := m.Cells(3); err == nil || !strings.Contains(err.Error(), want) {
+		if cells, err := m.Configurations(3); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %s, %v, want %s", text, shape(cells), err, want)
 		}
 	}
@@ -126,14 +126,14 @@ func TestListsAndKindsOfQuorum(t *testing.T) {
 		{r: "2", quorums: "loose", want: `bench: --quorum "loose": use sloppy, strict, or both separated by a comma`},
 		{r: "2", matrix: "all", want: "bench: --matrix cannot be combined with --r or --w; use one way to name the configurations"},
 	} {
-		m, err := Config{R: list(tc.r), W: list(tc.w), Quorums: list(tc.quorums), Matrix: tc.matrix, AddStrict: tc.addStrict}.matrix()
+		m, err := Config{R: list(tc.r), W: list(tc.w), Quorums: list(tc.quorums), Matrix: tc.matrix, AddStrict: tc.addStrict}.buildMatrix()
 		var cells []result.Levels
 		if err == nil {
-			cells, err = m.Cells(3)
+			cells, err = m.Configurations(3)
 		}
 		var names []string
 		for _, l := range cells {
-			names = append(names, strings.TrimPrefix(Name(l), "N=3 "))
+			names = append(names, strings.TrimPrefix(ConfigurationName(l), "N=3 "))
 		}
 		got := strings.Join(names, "; ")
 		if err != nil {
@@ -157,19 +157,19 @@ func FuzzMatrix(f *testing.F) {
 		if err != nil {
 			return
 		}
-		cells, err := m.Cells(n)
+		cells, err := m.Configurations(n)
 		if err != nil {
 			return
 		}
 		names := map[string]bool{}
 		var again []string
 		for _, l := range cells {
-			if names[Name(l)] {
-				t.Errorf("%q: two cells %s", text, Name(l))
+			if names[ConfigurationName(l)] {
+				t.Errorf("%q: two cells %s", text, ConfigurationName(l))
 			}
-			names[Name(l)] = true
+			names[ConfigurationName(l)] = true
 			word := []string{"sloppy=" + strconv.FormatBool(l.Sloppy)}
-			for _, field := range levels(&l) {
+			for _, field := range quorumParams(&l) {
 				if *field.value == "" {
 					continue
 				}
@@ -184,10 +184,10 @@ func FuzzMatrix(f *testing.F) {
 			return
 		}
 		second, err := ParseMatrix(strings.Join(again, " "))
-		if err != nil && len(again) <= MaxCells {
+		if err != nil && len(again) <= MaxConfigurations {
 			t.Fatalf("%q became %q: %v", text, again, err)
 		}
-		if same, err := second.Cells(n); len(again) <= MaxCells && (err != nil || shape(same) != shape(cells)) {
+		if same, err := second.Configurations(n); len(again) <= MaxConfigurations && (err != nil || shape(same) != shape(cells)) {
 			t.Errorf("%q: %s, then %s, %v", text, shape(cells), shape(same), err)
 		}
 	})

@@ -11,55 +11,60 @@ import (
 	"cartwheel/internal/tools/bench/load"
 )
 
-// Times of the preparation.
 const (
-	preparePause = 50 * time.Millisecond
-	knownWithin  = 15 * time.Second
+	// pollInterval is the pause between two requests while waiting for a node's state to change.
+	pollInterval = 50 * time.Millisecond
+	// propertiesTimeout limits the wait for a target to receive the properties of a new bucket.
+	propertiesTimeout = 15 * time.Second
 )
 
-// fillClients is the least number of clients that write the keys. With fewer, a slow network would make this take minutes.
-const fillClients = 64
+// minPreloadClients is the minimum number of clients that preload the keys. With fewer clients,
+// preloading over a slow network would take minutes.
+const minPreloadClients = 64
 
-// prepare makes the bucket, waits until every target knows it, and writes the keys.
-func (r *Run) prepare(ctx context.Context, s series) error {
-	r.phase("creating the bucket " + s.bucket)
-	all, err := client.New(client.Config{Endpoints: r.cfg.Targets, TLS: r.cfg.TLS, Token: r.cfg.Token})
+// prepareBucket creates the bucket of s, waits until every target has its properties, and preloads
+// the keys of the availability probes and of the load.
+func (r *Run) prepareBucket(ctx context.Context, s bucketGroup) error {
+	r.setPhase("creating the bucket " + s.bucket)
+	api, err := client.New(client.Config{Endpoints: r.cfg.Targets, TLS: r.cfg.TLS, Token: r.cfg.Token})
 	if err != nil {
 		return err
 	}
-	defer all.Close()
-	if err := all.SetProperties(ctx, client.Bucket{Name: s.bucket}, s.props); err != nil {
+	defer api.Close()
+	if err := api.SetProperties(ctx, client.Bucket{Name: s.bucket}, s.props); err != nil {
 		return fmt.Errorf("bench: create the bucket %s: %w", s.bucket, err)
 	}
-	r.made = append(r.made, s.bucket)
+	r.createdBuckets = append(r.createdBuckets, s.bucket)
 	for _, target := range r.cfg.Targets {
-		if err := r.awaitKnown(ctx, target, s); err != nil {
+		if err := r.awaitProperties(ctx, target, s); err != nil {
 			return err
 		}
 	}
 	if err := r.prepareProbes(ctx, s.bucket); err != nil {
 		return err
 	}
-	if mix := r.plan.workload.Mix(); mix["get"]+mix["update"] == 0 && len(s.cells) == 1 {
-		return nil // the only load writes what is missing
+	if mix := r.plan.workload.Mix(); mix["get"]+mix["update"] == 0 && len(s.configurations) == 1 {
+		// A single write-only load needs no existing keys, and no later configuration has to start
+		// from the same state.
+		return nil
 	}
-	r.filled.Store(0)
-	r.set(func() { r.now.Phase, r.now.Keys = "writing the keys", r.plan.keys.Len() })
-	defer r.set(func() { r.now.Keys = 0 })
-	fill := r.load(r.cfg.access(r.plan.addresses, s.bucket))
-	fill.Clients = max(fill.Clients, fillClients)
-	if err := load.Fill(ctx, fill, &r.filled); err != nil {
+	r.preloaded.Store(0)
+	r.withLock(func() { r.progress.Phase, r.progress.Keys = "writing the keys", r.plan.keys.Len() })
+	defer r.withLock(func() { r.progress.Keys = 0 })
+	fill := r.loadConfig(r.cfg.bucketAccess(r.plan.addresses, s.bucket))
+	fill.Clients = max(fill.Clients, minPreloadClients)
+	if err := load.Fill(ctx, fill, &r.preloaded); err != nil {
 		return fmt.Errorf("bench: write the keys with the default quorum: %w", err)
 	}
 	return nil
 }
 
-// prepareProbes writes the keys with which the availability during each fault is measured.
+// prepareProbes creates an availability probe for each fault, and writes the keys of the probes.
 func (r *Run) prepareProbes(ctx context.Context, bucket string) error {
 	r.probes = nil
 	for i := range r.cfg.During {
 		p := availability.New(fmt.Sprintf("fault%d", i+1), faultLength(r.cfg.For, len(r.cfg.During)))
-		if err := p.Prepare(ctx, r.cfg.access(r.plan.addresses, bucket)); err != nil {
+		if err := p.Prepare(ctx, r.cfg.bucketAccess(r.plan.addresses, bucket)); err != nil {
 			return fmt.Errorf("bench: write the keys for the availability probes: %w", err)
 		}
 		r.probes = append(r.probes, p)
@@ -67,14 +72,15 @@ func (r *Run) prepareProbes(ctx context.Context, bucket string) error {
 	return nil
 }
 
-// awaitKnown waits until a target has the properties of the bucket.
-func (r *Run) awaitKnown(ctx context.Context, target string, s series) error {
-	c, err := r.cfg.clientOf(target)
+// awaitProperties waits until the target has the properties of the bucket of s. It fails after
+// propertiesTimeout.
+func (r *Run) awaitProperties(ctx context.Context, target string, s bucketGroup) error {
+	c, err := r.cfg.newNodeClient(target)
 	if err != nil {
 		return err
 	}
 	defer c.Close()
-	ctx, cancel := context.WithTimeout(ctx, knownWithin)
+	ctx, cancel := context.WithTimeout(ctx, propertiesTimeout)
 	defer cancel()
 	for {
 		have, err := c.Properties(ctx, client.Bucket{Name: s.bucket})
@@ -86,7 +92,7 @@ func (r *Run) awaitKnown(ctx context.Context, target string, s series) error {
 		if err == nil {
 			return nil
 		}
-		if timeutil.Sleep(ctx, preparePause) != nil {
+		if timeutil.Sleep(ctx, pollInterval) != nil {
 			return fmt.Errorf("bench: %s has not received the properties of the bucket %s: %w", target, s.bucket, err)
 		}
 	}

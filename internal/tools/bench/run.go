@@ -18,118 +18,126 @@ import (
 	"cartwheel/internal/tools/bench/result"
 )
 
-// Run is one run. Make it with New; Do may be called once.
+// Run is one run of the benchmark. Create it with [New], and call Do once.
 type Run struct {
-	cfg    Config
-	plan   plan
-	bucket string // beginning of the buckets' names
-	meter  *meter
-	faults *faults               // nil without a chaos control
-	probes []*availability.Probe // one for each fault, for the current bucket
+	cfg          Config
+	plan         plan
+	bucketPrefix string // Config.Prefix with a random suffix
+	meter        *usageMeter
+	faults       *faultInjector        // nil without a chaos controller
+	probes       []*availability.Probe // one for each fault, in the current bucket
 
-	made   []string     // buckets
-	filled atomic.Int64 // keys written, of the bucket that is being prepared
+	createdBuckets []string
+	preloaded      atomic.Int64 // number of keys written to the bucket that is being prepared
 
-	mu      sync.Mutex
-	now     Progress
-	running *load.Run // of the cell under way; nil: none
-	began   time.Time // of the cell under way; zero: none is
+	// mu guards the following fields, which Progress reads.
+	mu          sync.Mutex
+	progress    Progress
+	currentLoad *load.Run // nil while no load is running
+	cellStart   time.Time // start of the current configuration; zero between configurations
 }
 
-// Progress is how far a run has come.
+// Progress describes how far a run has advanced.
 type Progress struct {
-	Phase       string // in words
-	Cell, Cells int    // from 1; 0 before the first
-	Name        string // of the cell
-	// Of the cell under way: successful operations and failed ones so far, and of the last
-	// interval the rate and the latencies.
+	Phase string // the current activity, for display
+	// Cell is the number of the current configuration, starting at 1, or 0 before the first
+	// configuration. Cells is the total number.
+	Cell, Cells int
+	Name        string // name of the current configuration
+	// Ops and Errors count the successful and the failed operations of the current load. Rate, P50
+	// and P99 describe its last timeline interval.
 	Ops, Errors int64
-	Rate        float64 // per second
+	Rate        float64 // operations per second
 	P50, P99    time.Duration
-	Fault       string // in force; empty: none
-	Filled      int64  // keys written before the first cell, of Keys
-	Keys        int64  // 0: none are being written
-	Share       float64
-	Left        time.Duration // about, for the cells; 0 before their number is known
+	Fault       string // the active fault, or empty
+	Filled      int64  // number of keys preloaded so far
+	Keys        int64  // number of keys to preload, or 0 while not preloading
+	// Share is the completed fraction of the run, from 0 to 1.
+	Share float64
+	Left  time.Duration // estimated time for the remaining configurations; 0 until they are known
 }
 
-// New prepares a run; nothing is sent yet.
+// New applies the defaults to cfg, validates it, and returns a run. It does not contact the
+// cluster.
 func New(cfg Config) (*Run, error) {
 	cfg = cfg.WithDefaults()
-	p, err := cfg.plan()
+	p, err := cfg.parsePlan()
 	if err != nil {
 		return nil, err
 	}
 	var random [4]byte
-	_, _ = rand.Read(random[:]) // never fails
-	return &Run{cfg: cfg, plan: p, bucket: cfg.Prefix + "-" + hex.EncodeToString(random[:]), now: Progress{Phase: "reading the cluster status"}}, nil
+	_, _ = rand.Read(random[:]) // crypto/rand never fails.
+	return &Run{cfg: cfg, plan: p, bucketPrefix: cfg.Prefix + "-" + hex.EncodeToString(random[:]), progress: Progress{Phase: "reading the cluster status"}}, nil
 }
 
-// Progress may be called at any time.
+// Progress returns the current progress. Any goroutine may call it at any time.
 func (r *Run) Progress() Progress {
 	r.mu.Lock()
-	p, l := r.now, r.running
-	each := r.cellTime()
-	done, whole := time.Duration(p.Cell)*each, time.Duration(p.Cells)*each
-	if !r.began.IsZero() {
-		done -= max(each-time.Since(r.began), 0) // what a cell takes besides was not foreseen
+	p, l := r.progress, r.currentLoad
+	perCell := r.timePerConfiguration()
+	done, total := time.Duration(p.Cell)*perCell, time.Duration(p.Cells)*perCell
+	if !r.cellStart.IsZero() {
+		// A configuration may take longer than estimated, but it never counts for more than its
+		// share.
+		done -= max(perCell-time.Since(r.cellStart), 0)
 	}
 	r.mu.Unlock()
 	if p.Keys > 0 {
-		p.Filled = r.filled.Load()
+		p.Filled = r.preloaded.Load()
 	}
-	if whole > 0 {
-		p.Share, p.Left = float64(done)/float64(whole), whole-done
+	if total > 0 {
+		p.Share, p.Left = float64(done)/float64(total), total-done
 	}
 	if l != nil {
 		s := l.Snapshot()
 		p.Phase, p.Ops, p.Errors, p.Rate = s.Phase, s.Ops, s.Errors, s.Rate
-		p.P50, p.P99 = micros(s.P50), micros(s.P99)
+		p.P50, p.P99 = fromMicros(s.P50), fromMicros(s.P99)
 	}
 	return p
 }
 
-// Buckets returns the names of the buckets that Do has made. Call it after Do.
-func (r *Run) Buckets() []string { return r.made }
+// Buckets returns the names of the buckets that Do has created. Call it after Do has returned.
+func (r *Run) Buckets() []string { return r.createdBuckets }
 
-func micros(v float64) time.Duration { return time.Duration(v * float64(time.Microsecond)) }
+func fromMicros(v float64) time.Duration { return time.Duration(v * float64(time.Microsecond)) }
 
-func (r *Run) set(change func()) {
+// withLock calls change while holding r.mu.
+func (r *Run) withLock(change func()) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	change()
 }
 
-func (r *Run) phase(words string) { r.set(func() { r.now.Phase = words }) }
+func (r *Run) setPhase(phase string) { r.withLock(func() { r.progress.Phase = phase }) }
 
-// Do runs to the end and blocks until then. After an error, and when ctx has ended, the result has the
-// cells that were complete before; it is nil if there is none.
+// Do runs the benchmark and blocks until it has finished. After an error or a cancellation, the
+// result contains the configurations that were completed. The result is nil if none was completed.
 func (r *Run) Do(ctx context.Context) (*result.Run, error) {
-	began := time.Now()
-	found, err := r.cfg.surveyOnceSettled(ctx)
+	start := time.Now()
+	surveyed, err := r.cfg.surveyAfterStartup(ctx)
 	if err != nil {
 		return nil, err
 	}
-	all, err := r.cfg.series(r.plan.matrix, r.bucket, found.cluster)
+	groups, err := r.cfg.groupByBucket(r.plan.matrix, r.bucketPrefix, surveyed.cluster)
 	if err != nil {
 		return nil, err
 	}
-	r.set(func() { r.now.Cells = countCells(all) })
-	r.meter = r.cfg.newMeter(found.watched)
+	r.withLock(func() { r.progress.Cells = countConfigurations(groups) })
+	r.meter = r.cfg.newUsageMeter(surveyed.monitored)
 	defer r.meter.close()
 	if r.cfg.Chaos != "" {
-		if r.faults, err = newFaults(ctx, r.cfg.Chaos, r.cfg.During); err != nil {
+		if r.faults, err = newFaultInjector(ctx, r.cfg.Chaos, r.cfg.During); err != nil {
 			return nil, err
 		}
 		defer r.faults.close()
-		r.faults.awaitRecovery = func(ctx context.Context) { r.awaitNodes(ctx, serving) }
-		r.faults.describe(&found.cluster)
+		r.faults.awaitRecovery = func(ctx context.Context) { r.awaitNodes(ctx, isServing) }
+		r.faults.describeDelays(&surveyed.cluster)
 	}
-	found.cluster.Local = r.cfg.Local
-	out := r.describe(found, all)
-	out.Began = began
-	err = r.measure(ctx, all, out)
-	out.Seconds = time.Since(began).Seconds()
+	surveyed.cluster.Local = r.cfg.Local
+	out := r.newResult(surveyed, groups)
+	out.Began = start
+	err = r.measureAll(ctx, groups, out)
+	out.Seconds = time.Since(start).Seconds()
 	if len(out.Cells) == 0 && err != nil {
 		if problem := out.Cluster.Problem; problem != "" && ctx.Err() == nil {
 			err = fmt.Errorf("%w; the cluster was already degraded before the run: %s", err, problem)
@@ -139,8 +147,9 @@ func (r *Run) Do(ctx context.Context) (*result.Run, error) {
 	return out, err
 }
 
-// cellTime is what one cell is to take.
-func (r *Run) cellTime() time.Duration {
+// timePerConfiguration returns the planned duration of one configuration: its warm-up, its load,
+// and its measurement of stale reads.
+func (r *Run) timePerConfiguration() time.Duration {
 	d := r.cfg.WarmUp + r.cfg.For
 	if r.cfg.Staleness {
 		d += r.cfg.StalenessFor
@@ -148,14 +157,15 @@ func (r *Run) cellTime() time.Duration {
 	return d
 }
 
-// describe returns a result that has everything but cells.
-func (r *Run) describe(found *survey, all []series) *result.Run {
+// newResult returns a result that describes the software, the machine, the cluster and the load,
+// and has no measurements yet.
+func (r *Run) newResult(surveyed *survey, groups []bucketGroup) *result.Run {
 	var buckets []string
 	var ns []int
-	for _, s := range all {
+	for _, s := range groups {
 		buckets, ns = append(buckets, s.bucket), append(ns, s.n)
 	}
-	props := maps.Clone(all[0].props)
+	props := maps.Clone(groups[0].props)
 	if len(ns) > 1 {
 		props["n_val"] = ns
 	}
@@ -163,7 +173,7 @@ func (r *Run) describe(found *survey, all []series) *result.Run {
 		Schema: result.Schema, Command: r.cfg.Command,
 		Software: result.Software{Version: r.cfg.Version, Go: runtime.Version(), OS: runtime.GOOS, Arch: runtime.GOARCH},
 		Machine:  Machine(),
-		Cluster:  found.cluster,
+		Cluster:  surveyed.cluster,
 		Load: result.Load{
 			Workload: r.plan.workload.String(), Mix: r.plan.workload.Mix(), Bucket: strings.Join(buckets, ","), Properties: props,
 			Keys: int(r.plan.keys.Len()), Distribution: r.plan.keys.String(), ValueMin: r.plan.sizes.Min, ValueMax: r.plan.sizes.Max,
@@ -173,21 +183,24 @@ func (r *Run) describe(found *survey, all []series) *result.Run {
 	}
 }
 
-// measure measures all cells.
-func (r *Run) measure(ctx context.Context, all []series, out *result.Run) error {
-	for _, s := range all {
-		if err := r.prepare(ctx, s); err != nil {
+// measureAll prepares each bucket, measures its configurations, and appends their results to out.
+// It stops at the first error.
+func (r *Run) measureAll(ctx context.Context, groups []bucketGroup, out *result.Run) error {
+	for _, s := range groups {
+		if err := r.prepareBucket(ctx, s); err != nil {
 			return err
 		}
-		for i, l := range s.cells {
+		for i, l := range s.configurations {
 			if i > 0 && len(r.cfg.During) > 0 {
 				r.awaitRepair(ctx)
 			}
-			r.set(func() { r.now.Cell, r.now.Name, r.began = r.now.Cell+1, Name(l), time.Now() })
-			cell, err := r.cell(ctx, s.bucket, out.Cluster.Members, l)
-			r.set(func() { r.began = time.Time{} })
+			r.withLock(func() {
+				r.progress.Cell, r.progress.Name, r.cellStart = r.progress.Cell+1, ConfigurationName(l), time.Now()
+			})
+			cell, err := r.measureConfiguration(ctx, s.bucket, out.Cluster.Members, l)
+			r.withLock(func() { r.cellStart = time.Time{} })
 			if err != nil {
-				return fmt.Errorf("measure %s: %w", Name(l), err)
+				return fmt.Errorf("measure %s: %w", ConfigurationName(l), err)
 			}
 			out.Cells = append(out.Cells, cell)
 		}
@@ -195,8 +208,8 @@ func (r *Run) measure(ctx context.Context, all []series, out *result.Run) error 
 	return nil
 }
 
-// Barren returns an error that names the cells in which no operation succeeded, with what went
-// wrong; nil if there is none.
+// CheckSuccesses returns an error that names each configuration in which no operation succeeded,
+// together with its errors. It returns nil if every configuration had at least one success.
 func Barren(run *result.Run) error {
 	var errs []error
 	for _, c := range run.Cells {
@@ -204,8 +217,9 @@ func Barren(run *result.Run) error {
 			errs = append(errs, fmt.Errorf("no operation was sent for %s", c.Name))
 			continue
 		}
-		if failed := c.Ops[0].Failed() - c.Ops[0].Errors["unsent"]; failed >= c.Ops[0].Count { // unsent ones are not in Count
-			causes := strings.Join(result.Causes(c.Ops[0].Errors), ", ")
+		// Count excludes unsent operations.
+		if failed := c.Ops[0].Failed() - c.Ops[0].Errors["unsent"]; failed >= c.Ops[0].Count {
+			causes := strings.Join(result.DescribeErrors(c.Ops[0].Errors), ", ")
 			errs = append(errs, fmt.Errorf("no operation succeeded for %s; errors: %s", c.Name, causes))
 		}
 	}

@@ -228,11 +228,11 @@ func TestRunEndsWithoutItsFaults(t *testing.T) {
 	cfg := short(c)
 	cfg.Chaos, cfg.During, cfg.For = chaos.url, []string{"kill"}, 300*time.Millisecond
 	r := newRun(t, cfg)
-	began := time.Now()
+	start := time.Now()
 	if run, err := r.Do(t.Context()); err == nil || run != nil || !strings.Contains(err.Error(), "inject a fault: kill") {
 		t.Errorf("%v, %v", run, err)
 	}
-	if took := time.Since(began); took >= calmWithin {
+	if took := time.Since(start); took >= recoveryTimeout {
 		t.Errorf("it took %v", took)
 	}
 }
@@ -393,7 +393,7 @@ func TestALocalClusterGetsTimeToSettle(t *testing.T) {
 	c.nodes[0].said["verdict"] = &clearingVerdict{}
 	cfg := short(c)
 	cfg.Local = true
-	if s, err := cfg.surveyOnceSettled(t.Context()); err != nil || s.cluster.Problem != "" {
+	if s, err := cfg.surveyAfterStartup(t.Context()); err != nil || s.cluster.Problem != "" {
 		t.Errorf("got %+v, %v", s, err)
 	}
 }
@@ -401,9 +401,9 @@ func TestALocalClusterGetsTimeToSettle(t *testing.T) {
 func TestInterval(t *testing.T) {
 	for length, want := range map[time.Duration]time.Duration{
 		10 * time.Millisecond: 100 * time.Millisecond, time.Second: 100 * time.Millisecond, 10 * time.Second: 200 * time.Millisecond,
-		time.Minute: time.Second, time.Hour: time.Minute, longest: 30 * time.Minute,
+		time.Minute: time.Second, time.Hour: time.Minute, maxDuration: 30 * time.Minute,
 	} {
-		if got := interval(length); got != want {
+		if got := timelineInterval(length); got != want {
 			t.Errorf("%v: %v, want %v", length, got, want)
 		}
 	}
@@ -418,11 +418,11 @@ func TestEffective(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		cells, err := m.Cells(3)
+		cells, err := m.Configurations(3)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if r, w := effective(cells[0]); [2]int{r, w} != want {
+		if r, w := effectiveQuorums(cells[0]); [2]int{r, w} != want {
 			t.Errorf("%s: R=%d W=%d, want %v", text, r, w, want)
 		}
 	}
@@ -434,10 +434,10 @@ func TestSeriesFollowsTheMatrix(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	all, err := Config{}.series(m, "b", result.Cluster{Members: 5, N: 3})
+	all, err := Config{}.groupByBucket(m, "b", result.Cluster{Members: 5, N: 3})
 	var got []string
 	for _, s := range all {
-		got = append(got, fmt.Sprint(s.bucket, " ", s.props["n_val"], ": ", shape(s.cells)))
+		got = append(got, fmt.Sprint(s.bucket, " ", s.props["n_val"], ": ", shape(s.configurations)))
 	}
 	want := []string{"b-n3 <nil>: N=3 R=1 [r=1|]; N=3 R=2 [r=2|]", "b-n5 5: N=5 R=2 W=2 [r=2|w=2]"}
 	if err != nil || !slices.Equal(got, want) {

@@ -6,23 +6,24 @@ import (
 	"cartwheel/internal/tools/bench/load"
 )
 
-// pool keeps the idle clients of each node. A client knows only its own node, so it cannot fail over to another one.
-type pool struct {
+// clientPool keeps the idle clients of each node. Each client knows only one node, so it cannot
+// fail over and hide that node's failures.
+type clientPool struct {
 	access load.Access
 
 	mu   sync.Mutex
-	idle [][]*load.Client // by target
+	idle [][]*load.Client // indexed like access.Targets
 }
 
-func newPool(access load.Access) *pool {
-	return &pool{access: access, idle: make([][]*load.Client, len(access.Targets))}
+func newClientPool(access load.Access) *clientPool {
+	return &clientPool{access: access, idle: make([][]*load.Client, len(access.Targets))}
 }
 
-func (p *pool) size() int { return len(p.access.Targets) }
+func (p *clientPool) nodeCount() int { return len(p.access.Targets) }
 
-// with calls do with a client of the node that is not in use elsewhere.
-func (p *pool) with(node int, do func(*load.Client) error) error {
-	c := p.take(node)
+// withClient lends do a client of the given node, and returns the client to the pool afterwards.
+func (p *clientPool) withClient(node int, do func(*load.Client) error) error {
+	c := p.takeClient(node)
 	err := do(c)
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -30,7 +31,9 @@ func (p *pool) with(node int, do func(*load.Client) error) error {
 	return err
 }
 
-func (p *pool) take(node int) *load.Client {
+// takeClient removes an idle client of the given node from the pool, or creates a client if none is
+// idle.
+func (p *clientPool) takeClient(node int) *load.Client {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if last := len(p.idle[node]) - 1; last >= 0 {
@@ -38,13 +41,13 @@ func (p *pool) take(node int) *load.Client {
 		p.idle[node] = p.idle[node][:last]
 		return c
 	}
-	one := p.access
-	one.Targets = one.Targets[node : node+1]
-	return one.Client(0)
+	single := p.access
+	single.Targets = single.Targets[node : node+1]
+	return single.Client(0)
 }
 
 // close closes all connections. No client may be in use.
-func (p *pool) close() {
+func (p *clientPool) close() {
 	for _, clients := range p.idle {
 		for _, c := range clients {
 			c.Close()

@@ -19,19 +19,19 @@ const (
 	maxProbes   = 1000
 	minInterval = 2500 * time.Microsecond
 	maxDeadline = time.Second
-	// prepareClients is the number of concurrent writes of Prepare.
+	// prepareClients is the number of concurrent writes in Prepare.
 	prepareClients = 64
 )
 
-// schedule says when the probes of one fault start.
+// schedule determines how many probes run during one fault, and when they start.
 type schedule struct {
 	probes   int
 	interval time.Duration
-	deadline time.Duration // of each request
+	deadline time.Duration // timeout of each request
 }
 
-// scheduleFor spreads probes over a fault of the given length, so that the write and the read of the last probe end
-// before the fault does.
+// scheduleFor spreads probes evenly over a fault of the given length, so that the write and the
+// read of the last probe finish before the fault ends.
 func scheduleFor(length time.Duration) schedule {
 	deadline := min(length/4, maxDeadline)
 	window := length - 2*deadline
@@ -39,21 +39,25 @@ func scheduleFor(length time.Duration) schedule {
 	return schedule{probes: probes, interval: window / time.Duration(probes), deadline: deadline}
 }
 
-// Probe measures one fault in one bucket, once for each configuration. Its runs must not overlap.
+// Probe measures availability during one fault in one bucket. Its Run method is called once for
+// each configuration, and the calls must not overlap.
 type Probe struct {
 	prefix   string
 	schedule schedule
-	version  int // the value that the last run wrote
+	version  int // incremented by each run, and written as the value
 }
 
-// New returns a probe for a fault of the given length. Its keys begin with prefix, which must need no escaping.
+// New returns a probe for a fault of the given length. The probe's keys start with prefix, which
+// must not need URL escaping.
 func New(prefix string, length time.Duration) *Probe {
 	return &Probe{prefix: prefix, schedule: scheduleFor(length)}
 }
 
-func (p *Probe) key(i int) string { return p.prefix + "-" + strconv.Itoa(i) }
+func (p *Probe) keyName(i int) string { return p.prefix + "-" + strconv.Itoa(i) }
 
-func (p *Probe) value() []byte { return []byte(strconv.Itoa(p.version)) }
+// currentValue returns the value that the current run writes. The value differs for each run, so a
+// value left by an earlier run counts as stale.
+func (p *Probe) currentValue() []byte { return []byte(strconv.Itoa(p.version)) }
 
 // Prepare writes the probe's keys to all replicas. It returns the first error.
 func (p *Probe) Prepare(ctx context.Context, access load.Access) error {
@@ -67,8 +71,8 @@ func (p *Probe) Prepare(ctx context.Context, access load.Access) error {
 			c := access.Client(i)
 			defer c.Close()
 			for k := int(next.Add(1) - 1); k < p.schedule.probes && ctx.Err() == nil; k = int(next.Add(1) - 1) {
-				if err := c.Put(ctx, p.key(k), p.value(), nil); err != nil {
-					fail(fmt.Errorf("write %s: %w", p.key(k), err))
+				if err := c.Put(ctx, p.keyName(k), p.currentValue(), nil); err != nil {
+					fail(fmt.Errorf("write %s: %w", p.keyName(k), err))
 				}
 			}
 		})
@@ -77,30 +81,31 @@ func (p *Probe) Prepare(ctx context.Context, access load.Access) error {
 	return context.Cause(ctx)
 }
 
-// Run probes the targets of access, with its queries, and blocks for at most the length of the fault. If ctx ends
-// earlier, the counts are incomplete.
+// Run probes the targets of access with its query parameters, and blocks for at most the length of
+// the fault. If ctx is canceled earlier, the counts are incomplete.
 func (p *Probe) Run(ctx context.Context, access load.Access) *result.Availability {
 	p.version++
 	access.Timeout = p.schedule.deadline
-	nodes := newPool(access)
+	nodes := newClientPool(access)
 	defer nodes.close()
 	var counts counts
 	var wg sync.WaitGroup
-	wait, free := access.Waiter(ctx, false)
-	defer free()
-	began := time.Now()
-	last := began.Add(time.Duration(p.schedule.probes) * p.schedule.interval)
+	wait, release := access.Waiter(ctx, false)
+	defer release()
+	start := time.Now()
+	lastStart := start.Add(time.Duration(p.schedule.probes) * p.schedule.interval)
 	for i := range p.schedule.probes {
-		// On an overloaded machine, probes that are too late to finish during the fault are left out.
-		if !wait(time.Until(began.Add(time.Duration(i)*p.schedule.interval))) || time.Now().After(last) {
+		// On an overloaded machine, skip the probes that would start too late to finish during the
+		// fault.
+		if !wait(time.Until(start.Add(time.Duration(i)*p.schedule.interval))) || time.Now().After(lastStart) {
 			break
 		}
-		wg.Go(func() { counts.add(p.probe(ctx, nodes, i)) })
+		wg.Go(func() { counts.add(p.writeAndRead(ctx, nodes, i)) })
 	}
 	wg.Wait()
 	return &result.Availability{
 		Deadline: float64(p.schedule.deadline / time.Microsecond),
-		Reads:    counts.reads, Writes: counts.writes, StaleReads: result.CountStale(counts.stale, counts.checked),
+		Reads:    counts.reads, Writes: counts.writes, StaleReads: result.NewStaleReads(counts.stale, counts.checked),
 	}
 }
 
@@ -110,37 +115,41 @@ type outcome struct {
 	sawWrite          bool
 }
 
-// probe writes the i-th key and reads it through another node.
-func (p *Probe) probe(ctx context.Context, nodes *pool, i int) (o outcome) {
-	writer, reader := load.Pair(i, nodes.size())
-	want := p.value()
-	o.writeErr = nodes.with(writer, func(c *load.Client) error { return c.Put(ctx, p.key(i), want, nil) })
-	o.readErr = nodes.with(reader, func(c *load.Client) error {
-		got, _, err := c.Get(ctx, p.key(i))
+// writeAndRead runs the i-th probe: it writes the i-th key through one node and reads the key
+// through another node.
+func (p *Probe) writeAndRead(ctx context.Context, nodes *clientPool, i int) (o outcome) {
+	writer, reader := load.NodePair(i, nodes.nodeCount())
+	want := p.currentValue()
+	o.writeErr = nodes.withClient(writer, func(c *load.Client) error { return c.Put(ctx, p.keyName(i), want, nil) })
+	o.readErr = nodes.withClient(reader, func(c *load.Client) error {
+		got, _, err := c.Get(ctx, p.keyName(i))
 		o.sawWrite = err == nil && bytes.Equal(got, want)
 		return err
 	})
-	if errors.Is(o.readErr, load.ErrNotFound) { // a successful response, but a stale one
+	if errors.Is(o.readErr, load.ErrNotFound) { // The read succeeded, but it is stale.
 		o.readErr = nil
 	}
 	return o
 }
 
-// counts adds up outcomes. It is safe for concurrent use.
+// counts accumulates the outcomes of probes. It is safe for concurrent use.
 type counts struct {
 	mu             sync.Mutex
 	reads, writes  result.Attempts
 	checked, stale int64
 }
 
+// add counts the write and the read of one probe. The read is checked for staleness only if both
+// requests succeeded.
 func (c *counts) add(o outcome) {
 	if errors.Is(o.writeErr, syscall.EMFILE) || errors.Is(o.readErr, syscall.EMFILE) {
-		return // this process has no descriptor left, which says nothing about the cluster
+		// This process has run out of file descriptors, which is no failure of the cluster.
+		return
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	count(&c.writes, o.writeErr)
-	count(&c.reads, o.readErr)
+	countAttempt(&c.writes, o.writeErr)
+	countAttempt(&c.reads, o.readErr)
 	if o.writeErr == nil && o.readErr == nil {
 		c.checked++
 		if !o.sawWrite {
@@ -149,7 +158,9 @@ func (c *counts) add(o outcome) {
 	}
 }
 
-func count(a *result.Attempts, err error) {
+// countAttempt adds one request to a: as a success if err is nil, and otherwise under the kind of
+// its error.
+func countAttempt(a *result.Attempts, err error) {
 	a.Sent++
 	if err == nil {
 		a.Succeeded++
@@ -158,5 +169,5 @@ func count(a *result.Attempts, err error) {
 	if a.Errors == nil {
 		a.Errors = map[string]int64{}
 	}
-	a.Errors[load.Kind(err)]++
+	a.Errors[load.ErrorKind(err)]++
 }

@@ -144,7 +144,7 @@ func TestProbe(t *testing.T) {
 				if took := time.Since(began); took > length {
 					t.Errorf("the probes took %v, longer than the fault", took)
 				}
-				if !equal(got.Reads, tc.reads) || !equal(got.Writes, tc.writes) || got.StaleReads != result.CountStale(tc.stale, tc.checked) || got.Deadline != 750_000 {
+				if !equal(got.Reads, tc.reads) || !equal(got.Writes, tc.writes) || got.StaleReads != result.NewStaleReads(tc.stale, tc.checked) || got.Deadline != 750_000 {
 					t.Errorf("got %+v", got)
 				}
 				if want := map[string]bool{"PUT w=all": true, "PUT w=2": true, "GET r=2": true}; !maps.Equal(c.queries, want) {

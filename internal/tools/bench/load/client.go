@@ -21,21 +21,22 @@ import (
 	"cartwheel/internal/base/socket"
 )
 
-// Errors of a request, besides [Status] and those of the network.
+// A request fails with one of these errors, with a [StatusError], or with a network error.
 var (
 	ErrNotFound  = errors.New("load: not found")
 	ErrTimeout   = errors.New("load: no response within the timeout")
 	ErrMalformed = errors.New("load: malformed response")
 )
 
-// Status is an answer that is no success.
-type Status int
+// StatusError is the status code of an unsuccessful HTTP response.
+type StatusError int
 
-func (s Status) Error() string { return "status " + strconv.Itoa(int(s)) }
+func (s StatusError) Error() string { return "status " + strconv.Itoa(int(s)) }
 
-// Kind names an error as results do: "503", "timeout", "malformed", or "connection" for all others.
-func Kind(err error) string {
-	if status, ok := errors.AsType[Status](err); ok {
+// ErrorKind returns the name under which results count an error: a status code such as "503",
+// "timeout", "malformed", or "connection" for all other errors.
+func ErrorKind(err error) string {
+	if status, ok := errors.AsType[StatusError](err); ok {
 		return strconv.Itoa(int(status))
 	}
 	switch {
@@ -48,51 +49,55 @@ func Kind(err error) string {
 }
 
 const (
-	// maxDialTime bounds one attempt to connect, below the timeout of requests.
+	// maxDialTime limits one connection attempt, unless the request timeout is even shorter.
 	maxDialTime = time.Second
-	// readBytes takes the usual answer in one read.
-	readBytes = 16 << 10
-	// maxBody bounds an answer: an object with siblings may be several times a value.
-	maxBody = 64 << 20
+	// readBufferBytes is large enough to receive a typical response with one read call.
+	readBufferBytes = 16 << 10
+	// maxBodyBytes limits the body of a response. An object with siblings may be several times as
+	// large as one value.
+	maxBodyBytes = 64 << 20
 )
 
-// Access is where requests go, and what they have in common.
+// Access holds the addresses of the nodes, and the settings that all requests to them share.
 type Access struct {
-	Targets            []string // host:port of nodes
+	Targets            []string // host:port of each node
 	Bucket             string
-	GetQuery, PutQuery string        // as "r=2&pr=1", escaped, without "?"
-	Timeout            time.Duration // of one request, kept within a twentieth
-	TLS                *tls.Config   // nil: plain HTTP
+	GetQuery, PutQuery string        // escaped query strings without "?", such as "r=2&pr=1"
+	Timeout            time.Duration // timeout of one request; may expire up to 5% late
+	TLS                *tls.Config   // nil for plain HTTP
 	Token              string        // sent as a bearer token, if not empty
-	// Dial connects otherwise than over TCP. It is for tests in a bubble of synctest, so that with it
-	// waits are those of the runtime, too.
+	// Dial replaces TCP connections in tests that run in a synctest bubble. If Dial is set,
+	// [Access.Waiter] uses only the runtime's timers, so that waits follow the bubble's clock.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 }
 
-// Client is one client of a cluster, with one connection. That is made when it is needed, and anew after an
-// error: after a timeout, and if a node does not answer, to the next target. One goroutine uses it.
+// Client is a minimal HTTP/1.1 client with one connection. It connects on demand, and reconnects
+// after an error. After a timeout or a failed connection attempt, it moves on to the next target. A
+// Client is not safe for concurrent use.
 type Client struct {
-	access  Access
-	path    string
-	at      int      // the target
-	conn    net.Conn // nil: none
-	unbind  func() bool
-	until   time.Time // the deadline that conn has
-	in      *bufio.Reader
-	out     []byte
-	body    []byte
-	vclock  []byte
-	genuine bool // a header shows that a node or Riak sent this response
-	closing bool // the node ends the connection after this answer
+	access            Access
+	path              string
+	target            int      // index into access.Targets
+	conn              net.Conn // nil while not connected
+	stopCloseOnCancel func() bool
+	deadline          time.Time // the deadline that is set on conn
+	in                *bufio.Reader
+	out               []byte
+	body              []byte
+	vclock            []byte
+	fromStore         bool // a header shows that Cartwheel or Riak sent the response
+	closing           bool // the node closes the connection after this response
 }
 
-// Client returns the i-th client, not connected, which begins at the i-th target.
+// Client returns the i-th client, which is not connected yet. The client starts with target i
+// modulo the number of targets, so that the clients are spread evenly.
 func (a Access) Client(i int) *Client {
 	path := " /buckets/" + url.PathEscape(a.Bucket) + "/keys/"
-	return &Client{access: a, path: path, at: i % len(a.Targets), in: bufio.NewReaderSize(nil, readBytes)}
+	return &Client{access: a, path: path, target: i % len(a.Targets), in: bufio.NewReaderSize(nil, readBufferBytes)}
 }
 
-// Connect makes one attempt to connect if there is no connection. The end of ctx ends the connection.
+// Connect makes one attempt to connect, unless the client is already connected. The connection is
+// closed when ctx is canceled.
 func (c *Client) Connect(ctx context.Context) error {
 	if c.conn != nil {
 		return nil
@@ -103,73 +108,76 @@ func (c *Client) Connect(ctx context.Context) error {
 	}
 	limited, cancel := context.WithTimeout(ctx, min(c.access.Timeout, maxDialTime))
 	defer cancel()
-	conn, err := dial(limited, "tcp", c.access.Targets[c.at])
+	conn, err := dial(limited, "tcp", c.access.Targets[c.target])
 	if err == nil && c.access.TLS != nil {
-		conn, err = c.access.handshake(ctx, conn, c.access.Targets[c.at])
+		conn, err = c.access.handshakeTLS(ctx, conn, c.access.Targets[c.target])
 	}
 	if err != nil {
-		c.at = (c.at + 1) % len(c.access.Targets)
+		c.target = (c.target + 1) % len(c.access.Targets)
 		return err
 	}
-	c.conn, c.until, c.unbind = conn, time.Time{}, context.AfterFunc(ctx, func() { conn.Close() })
+	c.conn, c.deadline, c.stopCloseOnCancel = conn, time.Time{}, context.AfterFunc(ctx, func() { conn.Close() })
 	c.in.Reset(conn)
 	return nil
 }
 
-// Close ends the connection. The next request makes another one.
+// Close closes the connection. The next request opens a new connection.
 func (c *Client) Close() {
 	if c.conn != nil {
-		c.unbind()
+		c.stopCloseOnCancel()
 		c.conn.Close()
 		c.conn = nil
 	}
 }
 
-// Get reads a key, whose name needs no escaping. Value and context are valid until the next request.
+// Get reads a key, which must not need URL escaping. The returned value and context are valid only
+// until the next request.
 func (c *Client) Get(ctx context.Context, key string) (value, vclock []byte, err error) {
 	if err := c.Connect(ctx); err != nil {
 		return nil, nil, err
 	}
-	c.begin("GET", key, c.access.GetQuery)
+	c.startRequest("GET", key, c.access.GetQuery)
 	c.out = append(c.out, "\r\n"...)
-	err = c.exchange()
+	err = c.roundTrip()
 	return c.body, c.vclock, err
 }
 
-// Put writes a key, with the context of a read if vclock is not empty. After an error other than a status the
-// write may have happened nevertheless.
+// Put writes a key. If vclock is not empty, Put sends it as the context. After an error other than
+// a [StatusError], the write may still have been applied.
 func (c *Client) Put(ctx context.Context, key string, value, vclock []byte) error {
 	if err := c.Connect(ctx); err != nil {
 		return err
 	}
-	c.begin("PUT", key, c.access.PutQuery)
+	c.startRequest("PUT", key, c.access.PutQuery)
 	b := append(c.out, "Content-Type: application/octet-stream\r\n"...)
 	if len(vclock) > 0 {
 		b = append(append(append(b, "X-Riak-Vclock: "...), vclock...), "\r\n"...)
 	}
 	b = append(strconv.AppendInt(append(b, "Content-Length: "...), int64(len(value)), 10), "\r\n\r\n"...)
-	c.out = append(b, value...) // one write of all is cheaper than the call that takes two pieces
-	return c.exchange()
+	c.out = append(b, value...) // Copying the value is cheaper than a vectored write.
+	return c.roundTrip()
 }
 
-func (c *Client) begin(method, key, query string) {
+// startRequest replaces c.out with the request line and the headers that all requests share.
+func (c *Client) startRequest(method, key, query string) {
 	b := append(append(append(c.out[:0], method...), c.path...), key...)
 	if query != "" {
 		b = append(append(b, '?'), query...)
 	}
-	c.out = append(append(append(b, " HTTP/1.1\r\nHost: "...), c.access.Targets[c.at]...), "\r\n"...)
+	c.out = append(append(append(b, " HTTP/1.1\r\nHost: "...), c.access.Targets[c.target]...), "\r\n"...)
 	if c.access.Token != "" {
 		c.out = append(append(append(c.out, "Authorization: Bearer "...), c.access.Token...), "\r\n"...)
 	}
 }
 
-// exchange sends what is in out and reads the answer.
-func (c *Client) exchange() error {
-	// A deadline is set a little too late and then serves all requests that it gives at least
-	// their time, so that setting it costs next to nothing.
-	if need := time.Now().Add(c.access.Timeout); c.until.Before(need) {
-		c.until = need.Add(c.access.Timeout / 20)
-		if err := c.conn.SetDeadline(c.until); err != nil {
+// roundTrip sends the request in c.out, reads the response, and converts an unsuccessful status to
+// an error.
+func (c *Client) roundTrip() error {
+	// Set the deadline 5% later than needed, and reuse it for every request to which it still gives
+	// the full timeout. Most requests then avoid the cost of SetDeadline.
+	if need := time.Now().Add(c.access.Timeout); c.deadline.Before(need) {
+		c.deadline = need.Add(c.access.Timeout / 20)
+		if err := c.conn.SetDeadline(c.deadline); err != nil {
 			c.Close()
 			return err
 		}
@@ -177,31 +185,34 @@ func (c *Client) exchange() error {
 	status := 0
 	_, err := c.conn.Write(c.out)
 	if err == nil {
-		status, err = c.read()
+		status, err = c.readResponse()
 	}
 	if err != nil || c.closing {
 		c.Close()
 	}
 	switch {
 	case errors.Is(err, os.ErrDeadlineExceeded):
-		c.at = (c.at + 1) % len(c.access.Targets) // a node that hangs accepts connections all the same
+		// Move on to the next target. A hung node still accepts connections, so Connect would not
+		// notice it.
+		c.target = (c.target + 1) % len(c.access.Targets)
 		return ErrTimeout
 	case err != nil:
 		return err
-	case !c.genuine && (status < 300 || status == http.StatusNotFound):
+	case !c.fromStore && (status < 300 || status == http.StatusNotFound):
 		return fmt.Errorf("%w: status %d has no receipt, so it does not come from a Cartwheel node", ErrMalformed, status)
 	case status == http.StatusNotFound:
 		return ErrNotFound
 	case status >= 300:
-		return Status(status)
+		return StatusError(status)
 	}
 	return nil
 }
 
-// read reads an answer, with a length or in chunks, and returns its status.
-func (c *Client) read() (status int, err error) {
-	c.body, c.vclock, c.genuine, c.closing = c.body[:0], c.vclock[:0], false, false
-	line, err := c.line()
+// readResponse reads one response into the client's buffers and returns its status code. The body
+// may have a Content-Length or be chunked.
+func (c *Client) readResponse() (status int, err error) {
+	c.body, c.vclock, c.fromStore, c.closing = c.body[:0], c.vclock[:0], false, false
+	line, err := c.readLine()
 	if err != nil {
 		return 0, err
 	}
@@ -214,7 +225,7 @@ func (c *Client) read() (status int, err error) {
 	}
 	length, chunked := -1, false
 	for {
-		if line, err = c.line(); err != nil {
+		if line, err = c.readLine(); err != nil {
 			return 0, err
 		}
 		if len(line) == 0 {
@@ -223,24 +234,24 @@ func (c *Client) read() (status int, err error) {
 		name, value, _ := bytes.Cut(line, []byte(":"))
 		value = bytes.TrimSpace(value)
 		switch {
-		case is(name, "content-length"):
-			if length, err = strconv.Atoi(string(value)); err != nil || length < 0 || length > maxBody {
+		case equalFold(name, "content-length"):
+			if length, err = strconv.Atoi(string(value)); err != nil || length < 0 || length > maxBodyBytes {
 				return 0, fmt.Errorf("%w: length %.40q", ErrMalformed, value)
 			}
-		case is(name, "transfer-encoding"):
-			chunked = is(value, "chunked")
-		case is(name, "connection"):
-			c.closing = is(value, "close")
-		case is(name, "x-riak-vclock"):
-			c.vclock, c.genuine = append(c.vclock, value...), true
-		case is(name, "x-cartwheel-receipt"), is(name, "server") && bytes.Contains(value, []byte("WebMachine")):
-			c.genuine = true
+		case equalFold(name, "transfer-encoding"):
+			chunked = equalFold(value, "chunked")
+		case equalFold(name, "connection"):
+			c.closing = equalFold(value, "close")
+		case equalFold(name, "x-riak-vclock"):
+			c.vclock, c.fromStore = append(c.vclock, value...), true
+		case equalFold(name, "x-cartwheel-receipt"), equalFold(name, "server") && bytes.Contains(value, []byte("WebMachine")):
+			c.fromStore = true
 		}
 	}
 	switch {
 	case status == http.StatusNoContent:
 	case chunked:
-		err = c.chunks()
+		err = c.readChunkedBody()
 	case length < 0:
 		err = fmt.Errorf("%w: status %d without a length", ErrMalformed, status)
 	default:
@@ -253,28 +264,29 @@ func (c *Client) read() (status int, err error) {
 	return status, err
 }
 
-// chunks reads a body in chunks, and its trailer.
-func (c *Client) chunks() (err error) {
-	if c.body, err = io.ReadAll(io.LimitReader(httputil.NewChunkedReader(c.in), maxBody)); err != nil {
+// readChunkedBody reads a chunked body into c.body and discards the trailer.
+func (c *Client) readChunkedBody() (err error) {
+	if c.body, err = io.ReadAll(io.LimitReader(httputil.NewChunkedReader(c.in), maxBodyBytes)); err != nil {
 		return fmt.Errorf("%w: %w", ErrMalformed, err)
 	}
 	for {
-		if line, err := c.line(); err != nil || len(line) == 0 {
+		if line, err := c.readLine(); err != nil || len(line) == 0 {
 			return err
 		}
 	}
 }
 
-// line returns the next line without its end, valid until more is read.
-func (c *Client) line() ([]byte, error) {
+// readLine returns the next line without its line ending. The result is valid only until the next
+// read.
+func (c *Client) readLine() ([]byte, error) {
 	line, err := c.in.ReadSlice('\n')
 	if errors.Is(err, bufio.ErrBufferFull) {
-		err = fmt.Errorf("%w: a line of more than %d bytes", ErrMalformed, readBytes)
+		err = fmt.Errorf("%w: a line of more than %d bytes", ErrMalformed, readBufferBytes)
 	}
 	return bytes.TrimRight(line, "\r\n"), err
 }
 
-// is compares a name with one in lower case.
-func is(name []byte, lower string) bool {
+// equalFold reports whether name equals lower, ignoring case.
+func equalFold(name []byte, lower string) bool {
 	return len(name) == len(lower) && strings.EqualFold(string(name), lower)
 }

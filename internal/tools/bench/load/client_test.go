@@ -39,7 +39,7 @@ func TestFates(t *testing.T) {
 		"no length":            {"get", reply{raw: head("|")}, "0 map[malformed:all]"},
 		"a length of no bytes": {"get", reply{raw: head("Content-Length: -1||")}, "0 map[malformed:all]"},
 		"a huge length":        {"get", reply{raw: head("Content-Length: 67108865||")}, "0 map[malformed:all]"},
-		"an endless line":      {"get", reply{raw: head(strings.Repeat("x", 2*readBytes))}, "0 map[malformed:all]"},
+		"an endless line":      {"get", reply{raw: head(strings.Repeat("x", 2*readBufferBytes))}, "0 map[malformed:all]"},
 		"a foreign 200":        {"get", reply{raw: "HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n"}, "0 map[malformed:all]"},
 		"a foreign 204":        {"put", reply{raw: "HTTP/1.1 204 No Content\r\n\r\n"}, "0 map[malformed:all]"},
 		"a foreign 404":        {"get", reply{raw: "HTTP/1.1 404 Not Found\r\nContent-Length: 0\r\n\r\n"}, "0 map[malformed:all]"},
@@ -93,7 +93,7 @@ func TestClient(t *testing.T) {
 func TestWaiter(t *testing.T) {
 	for _, precise := range []bool{false, true} {
 		ctx, cancel := context.WithCancel(t.Context())
-		wait, free := Access{}.Waiter(ctx, precise)
+		wait, release := Access{}.Waiter(ctx, precise)
 		for _, d := range []time.Duration{-1, 0, 300 * time.Microsecond, 3 * time.Millisecond} {
 			if began := time.Now(); !wait(d) || time.Since(began) < d {
 				t.Errorf("a wait of %v took %v", d, time.Since(began))
@@ -103,7 +103,7 @@ func TestWaiter(t *testing.T) {
 		if wait(time.Hour) || wait(0) {
 			t.Error("it waits after the end")
 		}
-		free()
+		release()
 	}
 }
 

@@ -1,40 +1,47 @@
-// Package load puts a load on a store and measures what its clients see: on Cartwheel over HTTP/1.1, or on another
-// store through what [Config].Connect returns.
+// Package load is the benchmark's load generator. It sends the operations of package workload to a
+// store, and records throughput, latency and errors as the clients see them. It talks to Cartwheel
+// over HTTP/1.1, and to other stores through [Config].Connect. Start reading at [Run.Do].
 //
-// # Model
+// # Closed and open loops
 //
-// A [Run] has a number of clients, each with one request under way at a time. In a closed loop (Config.Rate is 0)
-// a client sends as soon as it has the last answer. In an open loop every operation has a moment at which it is due:
-// operation k of client i at (i + k*Clients)/Rate after the start. Its latency is counted from that moment, not from
-// when it was sent. A client that fell behind sends at once and keeps its schedule, so a stall is seen in
-// the latency of every operation that it delayed (no coordinated omission).
+// A [Run] has a fixed number of clients, each with at most one request in flight. In a closed loop
+// (Config.Rate is 0), a client sends its next request as soon as it has the previous response. In
+// an open loop, operation k of client i is due (i + k*Clients)/Rate seconds after the start. Its
+// latency counts from that moment, even if the request is sent later. A client that has fallen
+// behind sends immediately and keeps its schedule, so a stall appears in the latency of every
+// operation that it delayed. This avoids coordinated omission.
 //
-// A run connects all clients, warms up without recording, measures, and lets the requests that are
-// under way end, for at most a second. Operations that were due in the measured time and could
-// not be sent before its end are counted as errors of the kind "unsent"; a backlog does not make
-// a run longer, and is not dropped silently. That of the warm-up ends with the warm-up.
+// A run connects all clients, warms up without recording, measures, and then gives the requests in
+// flight at most one second to finish. Operations that were due in the measured time but could not
+// be sent before its end count as "unsent" errors. A backlog therefore never extends a run, and is
+// never dropped silently. Only the backlog of the warm-up is discarded, when the warm-up ends.
 //
 // # What is counted
 //
-//   - An answer of 2xx is a success. 404 to a read is a success too, and counted as not found besides.
-//   - Any other answer is an error under its status, "503". Without one the kinds are "timeout",
-//     "connection" (refused, reset, closed), "malformed" (not HTTP, or more than the bounds
-//     allow), "unsent", and "unfinished" (under way a second after the end).
-//   - An update is a read and a write with the context of the read; its latency is that of both.
-//   - Latencies are those of successful operations, in microseconds up to an hour with three
-//     digits; those of the time line with two.
-//   - An operation is recorded if it began (in an open loop: was due) in the measured time. One
-//     that ended after it has a latency, and does not count for the rate. The time line has
-//     operations where they ended, also the few that began in the warm-up.
+//   - A 2xx response is a success. A 404 response to a read is a success too, and is also counted as
+//     not found.
+//   - Any other response is an error that is counted under its status code, such as "503". The other
+//     kinds of error are "timeout", "connection" (refused, reset or closed), "malformed" (invalid
+//     HTTP, or above the size limits), "unsent", and "unfinished" (still in flight one second after
+//     the end).
+//   - An update is a read followed by a write with the read's context. Its latency covers both
+//     requests.
+//   - Latencies are recorded only for successful operations, in microseconds and up to one hour.
+//     They have three significant digits, or two in the timeline.
+//   - An operation is recorded if it started (in an open loop, was due) in the measured time. If it
+//     finished after that time, it contributes a latency but does not count toward the rate. The
+//     timeline counts each operation in the interval in which it finished, including the few
+//     operations that started in the warm-up.
 //
 // # Cost
 //
-// The generator runs on the machine that it measures as often as not, so a [Client] writes and reads HTTP/1.1 by
-// itself: one goroutine for each connection, a request is one write, an answer one read. With 64 clients an operation
-// costs about 10 us of processor time, nearly all of it in the kernel (BenchmarkRun).
+// The generator often shares a machine with the nodes, so [Client] implements HTTP/1.1 itself. It
+// uses one goroutine per connection, one write call per request, and usually one read call per
+// response. With 64 clients, an operation costs about 10 µs of CPU time, nearly all of it in the
+// kernel (see BenchmarkRun).
 //
 // # Concurrency
 //
-// A Run is used once; Snapshot may be called by any goroutine at any time. Do returns after its last goroutine has
-// ended.
+// A Run can be used only once. Any goroutine may call Snapshot at any time. Do returns after its
+// last goroutine has exited.
 package load

@@ -13,12 +13,13 @@ import (
 	"cartwheel/internal/tools/bench/workload"
 )
 
-// patience is how long one key is tried in vain before Fill gives up.
-const patience = 30 * time.Second
+// fillRetryTimeout is how long Fill retries one key before it fails.
+const fillRetryTimeout = 30 * time.Second
 
-// Fill writes each key of a load once, as fast as the store takes them, and blocks until all are written. What fails
-// is tried again, with pauses; a status other than 503 and 429, or a key that cannot be written for half a minute, ends
-// it with an error, and so does ctx. Done counts the keys written so far.
+// Fill preloads the store. It writes each key of c once, as fast as the store accepts the writes,
+// and increments done for each written key. Failed writes are retried with backoff. Fill returns an
+// error if a write gets a status other than 503 or 429, if a key cannot be written for 30 seconds,
+// or if ctx is canceled.
 func Fill(ctx context.Context, c Config, done *atomic.Int64) error {
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
@@ -27,15 +28,15 @@ func Fill(ctx context.Context, c Config, done *atomic.Int64) error {
 	var wg sync.WaitGroup
 	for i := range min(c.Clients, int(c.Keys.Len())) {
 		wg.Go(func() {
-			operate, err := c.operate(ctx, i)
+			operate, err := c.connectClient(ctx, i)
 			if operate == nil {
 				fail(err)
 				return
 			}
 			random := workload.Rand(c.Seed, i)
 			for key := next.Add(1) - 1; key < c.Keys.Len() && ctx.Err() == nil; key = next.Add(1) - 1 {
-				if err := insist(ctx, operate, workload.Op{Kind: workload.Put, Key: key, Value: values.Next(random)}); err != nil {
-					fail(fmt.Errorf("write %s: %w", KeyName(key), err)) // the first one stays
+				if err := retryOperation(ctx, operate, workload.Op{Kind: workload.Put, Key: key, Value: values.Next(random)}); err != nil {
+					fail(fmt.Errorf("write %s: %w", KeyName(key), err)) // Only the first cause is kept.
 					return
 				}
 				done.Add(1)
@@ -46,17 +47,18 @@ func Fill(ctx context.Context, c Config, done *atomic.Int64) error {
 	return context.Cause(ctx)
 }
 
-// insist makes an operation, with as many attempts as it needs.
-func insist(ctx context.Context, operate Operate, op workload.Op) error {
-	pause := firstPause
-	for begun := time.Now(); ; pause = min(2*pause, lastPause) {
+// retryOperation repeats op with exponential backoff until it succeeds. It fails on a status other
+// than 503 or 429, after fillRetryTimeout, or when ctx is canceled.
+func retryOperation(ctx context.Context, operate Operate, op workload.Op) error {
+	pause := minBackoff
+	for start := time.Now(); ; pause = min(2*pause, maxBackoff) {
 		err := operate(ctx, op)
-		status, answered := errors.AsType[Status](err)
+		status, responded := errors.AsType[StatusError](err)
 		switch {
-		case err == nil || answered && status != http.StatusServiceUnavailable && status != http.StatusTooManyRequests:
+		case err == nil || responded && status != http.StatusServiceUnavailable && status != http.StatusTooManyRequests:
 			return err
-		case time.Since(begun) > patience:
-			return fmt.Errorf("gave up after %v: %w", patience, err)
+		case time.Since(start) > fillRetryTimeout:
+			return fmt.Errorf("gave up after %v: %w", fillRetryTimeout, err)
 		}
 		if timeutil.Sleep(ctx, pause) != nil {
 			return context.Cause(ctx)

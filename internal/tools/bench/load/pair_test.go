@@ -7,7 +7,7 @@ func TestPairs(t *testing.T) {
 	for n := 2; n <= 7; n++ {
 		seen := map[[2]int]int{}
 		for i := range 3 * n * (n - 1) {
-			w, r := Pair(i, n)
+			w, r := NodePair(i, n)
 			if w == r {
 				t.Errorf("%d targets: client %d reads where it writes", n, i)
 			}

@@ -11,50 +11,55 @@ import (
 	"cartwheel/internal/tools/bench/workload"
 )
 
-// drainTime is how long requests that are under way at the end may take.
+// drainTime is how long the requests that are in flight at the end of a run may take to finish.
 const drainTime = time.Second
 
-// Operate makes one operation. [ErrNotFound] is a success of a read.
+// Operate executes one operation against a store. It returns [ErrNotFound] if a read found no
+// value, which counts as a success.
 type Operate func(ctx context.Context, op workload.Op) error
 
-// Config is a load.
+// Config describes a load.
 type Config struct {
 	Access
-	// Connect returns what makes the operations of the i-th client; nil: a [Client] of Access. So other stores
-	// get the same load. What it returns ends with ctx.
+	// Connect returns the function that executes the operations of the i-th client, so that other
+	// stores can receive the same load. That function must stop and release its connection when ctx
+	// is canceled. If Connect is nil, the run uses a [Client] with the settings in Access.
 	Connect func(ctx context.Context, i int) (Operate, error)
 
 	Workload workload.Workload
 	Keys     workload.Keys
 	Sizes    workload.Sizes
 
-	Clients  int           // with one request under way each
-	Rate     float64       // operations per second of all clients in the open loop; 0: closed loop
-	WarmUp   time.Duration // not recorded
-	For      time.Duration // measured
-	Interval time.Duration // of the time line
-	Seed     uint64        // of the operations
-	// Baseline is the length of the first part of For, whose operations are also reported separately; 0 for none.
+	Clients  int           // each with at most one request in flight
+	Rate     float64       // total operations per second in an open loop, or 0 for a closed loop
+	WarmUp   time.Duration // unmeasured time at the start
+	For      time.Duration // measured time
+	Interval time.Duration // resolution of the timeline
+	Seed     uint64        // seed of the operations and values
+	// Baseline is the length of an initial part of For whose operations are also reported
+	// separately. Zero disables the baseline.
 	Baseline time.Duration
-	// Begun is called once, when the measured part begins. It must not block. May be nil.
+	// OnMeasurementStart is called once, when the warm-up ends. It must not block, and it may be
+	// nil.
 	Begun func()
 }
 
-// Run is one load. [New] makes one; it is used once.
+// Run is one execution of a load. Create it with [New], and call Do once.
 type Run struct {
 	Config
-	start  atomic.Pointer[time.Time] // when all clients were connected; nil before
-	ledger *ledger
+	start    atomic.Pointer[time.Time] // set once all clients are connected
+	recorder *recorder
 }
 
-// New returns a run that has not begun.
-func New(c Config) *Run { return &Run{Config: c, ledger: newLedger(c)} }
+// New returns a run that has not started yet.
+func New(c Config) *Run { return &Run{Config: c, recorder: newRecorder(c)} }
 
-// Do makes the run and blocks until it has ended. It fails if ctx ends before, or if no target answers.
+// Do generates the load and blocks until the run has finished. It fails if ctx is canceled, or if a
+// client cannot connect to any target.
 func (r *Run) Do(ctx context.Context) (*Outcome, error) {
-	own, cancel := context.WithCancel(ctx)
+	runCtx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	clients, err := r.connect(own)
+	clients, err := r.connectWorkers(runCtx)
 	if err != nil {
 		return nil, err
 	}
@@ -63,7 +68,9 @@ func (r *Run) Do(ctx context.Context) (*Outcome, error) {
 	if r.Begun != nil {
 		timer := time.AfterFunc(r.WarmUp, r.Begun)
 		defer func() {
-			if timer.Stop() { // on a machine so busy that it has not come to it yet, or after an end in the warm-up
+			// The timer has not fired, because the machine is very busy or the run was canceled
+			// during the warm-up.
+			if timer.Stop() {
 				r.Begun()
 			}
 		}()
@@ -71,24 +78,25 @@ func (r *Run) Do(ctx context.Context) (*Outcome, error) {
 	defer time.AfterFunc(r.WarmUp+r.For+min(drainTime, r.Timeout), cancel).Stop()
 	var wg sync.WaitGroup
 	for _, c := range clients {
-		wg.Go(func() { c.work(own) })
+		wg.Go(func() { c.runOperations(runCtx) })
 	}
 	wg.Wait()
 	if ctx.Err() != nil {
 		return nil, ctx.Err()
 	}
-	return r.ledger.outcome(), nil
+	return r.recorder.buildOutcome(), nil
 }
 
-// connect connects every client, each to its own target or the next that answers.
-func (r *Run) connect(ctx context.Context) ([]*loader, error) {
-	space, values := r.Keys.Open(), r.Sizes.Values(r.Seed)
-	clients, errs := make([]*loader, r.Clients), make([]error, r.Clients)
+// connectWorkers creates one worker for each client and connects them concurrently. Each worker
+// uses its own target, or the next target that accepts the connection.
+func (r *Run) connectWorkers(ctx context.Context) ([]*worker, error) {
+	space, values := r.Keys.NewSpace(), r.Sizes.Values(r.Seed)
+	clients, errs := make([]*worker, r.Clients), make([]error, r.Clients)
 	var wg sync.WaitGroup
 	for i := range clients {
 		wg.Go(func() {
-			c := &loader{run: r, stream: workload.NewStream(r.Workload, space, values, r.Seed, i), schedule: schedule{i, r.Clients, r.Rate}}
-			c.operate, errs[i] = r.operate(ctx, i)
+			c := &worker{run: r, stream: workload.NewStream(r.Workload, space, values, r.Seed, i), schedule: schedule{i, r.Clients, r.Rate}}
+			c.operate, errs[i] = r.connectClient(ctx, i)
 			clients[i] = c
 		})
 	}
@@ -101,37 +109,40 @@ func (r *Run) connect(ctx context.Context) ([]*loader, error) {
 	return clients, nil
 }
 
-// operate returns what makes the operations of a client, connected; with an error it can connect later.
-func (c Config) operate(ctx context.Context, i int) (do Operate, err error) {
+// connectClient connects the i-th client and returns the function that executes its operations. If
+// no target accepts the connection, connectClient returns both an error and a usable function,
+// which connects on demand. If c.Connect is set, connectClient only calls c.Connect.
+func (c Config) connectClient(ctx context.Context, i int) (do Operate, err error) {
 	if c.Connect != nil {
 		return c.Connect(ctx, i)
 	}
-	to := c.Client(i)
+	client := c.Client(i)
 	for range c.Targets {
-		if err = to.Connect(ctx); err == nil {
+		if err = client.Connect(ctx); err == nil {
 			break
 		}
 	}
 	return func(ctx context.Context, op workload.Op) error {
 		var vclock []byte
-		var found error
+		var readErr error
 		if op.Kind == workload.Get || op.Kind == workload.Update {
-			_, vclock, found = to.Get(ctx, KeyName(op.Key))
-			if op.Kind == workload.Get || found != nil && !errors.Is(found, ErrNotFound) {
-				return found
+			_, vclock, readErr = client.Get(ctx, KeyName(op.Key))
+			if op.Kind == workload.Get || readErr != nil && !errors.Is(readErr, ErrNotFound) {
+				return readErr
 			}
 		}
-		if err := to.Put(ctx, KeyName(op.Key), op.Value, vclock); err != nil {
-			if errors.Is(err, ErrNotFound) { // which is no success of a write
-				return Status(404)
+		if err := client.Put(ctx, KeyName(op.Key), op.Value, vclock); err != nil {
+			if errors.Is(err, ErrNotFound) { // For a write, 404 is a failure.
+				return StatusError(404)
 			}
 			return err
 		}
-		return found
+		return readErr
 	}, err
 }
 
-// KeyName returns the name of key i, 0 <= i: "user" and at least ten digits, as in user0000000042.
+// KeyName returns the name of key i, which must not be negative. The name is "user" followed by ten
+// digits, as in user0000000042.
 func KeyName(i int64) string {
 	b := []byte("user0000000000")
 	for at := len(b) - 1; i > 0 && at >= len("user"); at-- {
@@ -141,95 +152,99 @@ func KeyName(i int64) string {
 	return string(b)
 }
 
-// pauses are those between attempts to reach a store that does not answer: after the first failure in a row there is
-// none, and then each is twice as long as the one before.
-type pauses struct{ next time.Duration }
+// backoff computes the pauses between attempts to reach a store that does not respond. There is no
+// pause after the first failure in a row. After that, the pause doubles from minBackoff up to
+// maxBackoff.
+type backoff struct{ next time.Duration }
 
 const (
-	firstPause = 5 * time.Millisecond
-	lastPause  = 500 * time.Millisecond
+	minBackoff = 5 * time.Millisecond
+	maxBackoff = 500 * time.Millisecond
 )
 
-// after returns the pause after an operation.
-func (p *pauses) after(err error) (pause time.Duration) {
-	if _, answered := errors.AsType[Status](err); err == nil || answered || errors.Is(err, ErrNotFound) {
+// pauseAfter returns how long to pause after an operation that returned err. Any response from the
+// store, even an error status, resets the backoff.
+func (p *backoff) pauseAfter(err error) (pause time.Duration) {
+	if _, responded := errors.AsType[StatusError](err); err == nil || responded || errors.Is(err, ErrNotFound) {
 		p.next = 0
 		return 0
 	}
 	pause = p.next
-	p.next = min(max(2*p.next, firstPause), lastPause)
+	p.next = min(max(2*p.next, minBackoff), maxBackoff)
 	return pause
 }
 
-// loader is one client of a run. One goroutine uses it.
-type loader struct {
-	run      *Run
-	operate  Operate
-	stream   *workload.Stream
-	schedule schedule
-	k        int64 // operations of the schedule that were begun, or are not to be
-	wait     func(time.Duration) bool
-	pauses   pauses
-	batch    []record
-	handed   time.Duration // when the last batch was handed in
+// worker is one client of a run. Only one goroutine uses it.
+type worker struct {
+	run       *Run
+	operate   Operate
+	stream    *workload.Stream
+	schedule  schedule
+	nextOp    int64 // index of the next operation in the schedule
+	wait      func(time.Duration) bool
+	backoff   backoff
+	batch     []record
+	lastFlush time.Duration // when the last batch was passed to the recorder
 }
 
-// now returns the time since the start.
-func (r *Run) now() time.Duration { return time.Since(*r.start.Load()) }
+// elapsed returns the time since all clients were connected.
+func (r *Run) elapsed() time.Duration { return time.Since(*r.start.Load()) }
 
-// work makes operations until the run ends.
-func (c *loader) work(ctx context.Context) {
+// runOperations executes and records operations until the run ends. In an open loop, it finally
+// records how many scheduled operations were not sent.
+func (c *worker) runOperations(ctx context.Context) {
 	r := c.run
-	var free func()
-	c.wait, free = r.Waiter(ctx, r.Rate > 0)
-	defer free()
+	var release func()
+	c.wait, release = r.Waiter(ctx, r.Rate > 0)
+	defer release()
 	for {
-		begin, ok := c.next()
+		start, ok := c.awaitNextOp()
 		if !ok {
 			break
 		}
 		op := c.stream.Next()
 		err := c.operate(ctx, op)
 		c.stream.Done(op)
-		end := r.now()
-		c.batch = append(c.batch, record{op.Kind, begin, end, fate(ctx, err)})
-		if len(c.batch) >= batchSize || end-c.handed > batchTime {
-			r.ledger.addBatch(c.batch)
-			c.batch, c.handed = c.batch[:0], end
+		end := r.elapsed()
+		c.batch = append(c.batch, record{op.Kind, start, end, operationStatus(ctx, err)})
+		if len(c.batch) >= batchSize || end-c.lastFlush > batchTime {
+			r.recorder.addBatch(c.batch)
+			c.batch, c.lastFlush = c.batch[:0], end
 		}
-		if pause := c.pauses.after(err); pause > 0 && !c.wait(pause) {
+		if pause := c.backoff.pauseAfter(err); pause > 0 && !c.wait(pause) {
 			break
 		}
 	}
-	r.ledger.addBatch(c.batch)
+	r.recorder.addBatch(c.batch)
 	if r.Rate > 0 {
-		r.ledger.leave(c.schedule.before(r.WarmUp+r.For) - max(c.k, c.schedule.before(r.WarmUp)))
+		r.recorder.addUnsent(c.schedule.countDueBefore(r.WarmUp+r.For) - max(c.nextOp, c.schedule.countDueBefore(r.WarmUp)))
 	}
 }
 
-// next blocks until the client is to begin an operation and returns the moment that its latency
-// counts from, or false at the end of the run.
-func (c *loader) next() (begin time.Duration, ok bool) {
+// awaitNextOp blocks until the worker's next operation is due, and returns the time from which its
+// latency counts. It returns false at the end of the run.
+func (c *worker) awaitNextOp() (start time.Duration, ok bool) {
 	r := c.run
-	now, end := r.now(), r.WarmUp+r.For
+	now, end := r.elapsed(), r.WarmUp+r.For
 	if r.Rate == 0 || now >= end {
 		return now, now < end
 	}
-	// The backlog of the warm-up ends with it: worked off in the measured time, it would take the place of
-	// operations that count, and count for nothing itself.
-	if now >= r.WarmUp && c.schedule.due(c.k) < r.WarmUp {
-		c.k = c.schedule.before(r.WarmUp)
+	// Discard the backlog of the warm-up. Those operations are not recorded, so executing them in
+	// the measured time would only displace operations that are recorded.
+	if now >= r.WarmUp && c.schedule.dueTime(c.nextOp) < r.WarmUp {
+		c.nextOp = c.schedule.countDueBefore(r.WarmUp)
 	}
-	begin = c.schedule.due(c.k)
-	if begin >= end || begin > now && !c.wait(begin-now) {
+	start = c.schedule.dueTime(c.nextOp)
+	if start >= end || start > now && !c.wait(start-now) {
 		return 0, false
 	}
-	c.k++
-	return begin, true
+	c.nextOp++
+	return start, true
 }
 
-// fate names what became of an operation: "" for a success.
-func fate(ctx context.Context, err error) string {
+// operationStatus returns the record status of an operation that returned err: "" for a success,
+// notFound, "unfinished" if the end of the run interrupted the operation, or the kind of error.
+func operationStatus(ctx context.Context, err error) string {
 	switch {
 	case err == nil:
 		return ""
@@ -238,5 +253,5 @@ func fate(ctx context.Context, err error) string {
 	case ctx.Err() != nil:
 		return "unfinished"
 	}
-	return Kind(err)
+	return ErrorKind(err)
 }

@@ -359,13 +359,13 @@ func TestSchedule(t *testing.T) {
 		s := schedule{r.IntN(clients), clients, math.Exp(r.Float64() * 12)}
 		at := time.Duration(r.Int64N(int64(2 * time.Second)))
 		if r.IntN(2) == 0 {
-			at = min(s.due(r.Int64N(1000)), 10*time.Second) // the borders
+			at = min(s.dueTime(r.Int64N(1000)), 10*time.Second) // the borders
 		}
 		want := int64(0)
-		for s.due(want) < at {
+		for s.dueTime(want) < at {
 			want++
 		}
-		if got := s.before(at); got != want {
+		if got := s.countDueBefore(at); got != want {
 			t.Fatalf("%+v: %d operations before %v, want %d", s, got, at, want)
 		}
 	}

@@ -7,13 +7,15 @@ import (
 	"cartwheel/internal/base/timeutil"
 )
 
-// Waiter returns a function that blocks for a time, and returns false as soon as ctx has ended. On Linux the
-// runtime's timers are up to a millisecond late in a process that is idle, so precise ones are the kernel's there,
-// which are late by some ten microseconds. One goroutine uses it, and calls free at the end.
-func (a Access) Waiter(ctx context.Context, precise bool) (wait func(time.Duration) bool, free func()) {
+// Waiter returns a sleep function for use by one goroutine, which must call release when it is
+// done. The sleep function returns false as soon as ctx is canceled.
+//
+// On Linux, the runtime's timers fire up to a millisecond late in an idle process. If precise is
+// set, Waiter therefore uses a kernel timer, which is late by only tens of microseconds.
+func (a Access) Waiter(ctx context.Context, precise bool) (wait func(time.Duration) bool, release func()) {
 	if precise && a.Dial == nil {
-		if wait, free = kernelWaiter(ctx); wait != nil {
-			return wait, free
+		if wait, release = kernelWaiter(ctx); wait != nil {
+			return wait, release
 		}
 	}
 	return func(d time.Duration) bool { return timeutil.Sleep(ctx, d) == nil }, func() {}

@@ -1,48 +1,56 @@
-// Package pbs predicts how stale the reads of a quorum system are, from how long its messages
-// take: the WARS model of "Probabilistically Bounded Staleness for Practical Partial Quorums"
-// (Bailis et al., VLDB 2012), solved by drawing random latencies.
+// Package pbs predicts how stale the reads of a quorum system are, given the latencies of its
+// messages. It implements the WARS model of "Probabilistically Bounded Staleness for Practical
+// Partial Quorums" (Bailis et al., VLDB 2012) as a Monte Carlo simulation. Package staleness feeds
+// it with measured latencies. Start reading at [Model] and [Predict].
 //
 // # Model
 //
-// A write is sent to N replicas at once. Each has it after a time W, and its acknowledgement
-// is back after a further A. The write counts as acknowledged when Model.W of them are back. Some
-// time t later a read is sent: each replica asked looks at its copy after R, and its
-// answer is back after a further S. The read ends with the first Model.R answers; it is fresh
-// if one of them comes from a replica that had the write when it looked. A [Model] draws W, A,
-// R and S from [Legs]; the unit of time is the caller's, the same everywhere.
+// A write is sent to N replicas at once. Each replica stores the write after a time W, and its
+// acknowledgement arrives after a further time A. The write counts as acknowledged when Model.W
+// acknowledgements have arrived. A time t later, a read is sent. Each contacted replica reads its
+// value after a time R, and its response arrives after a further time S. The read completes with
+// the first Model.R responses. It is fresh if one of these responses comes from a replica that
+// already had the write.
 //
-// One set of latencies has one moment from which on a read is fresh:
+// A [Model] draws W, A, R and S from its [Legs]. The caller chooses the unit of time, and must use
+// it throughout.
+//
+// Each set of drawn latencies determines the smallest t at which a read is fresh:
 //
 //	min over the replicas that are read of (W - R) - time of the acknowledgement
 //
-// so one round of draws ([Predict]) answers for every t and every probability. Latencies are
-// drawn in the same order whatever the levels are: predictions from one seed, seen over t, R or
-// W, never fall where they must rise.
+// One simulation ([Predict]) therefore gives the probability for every t. Latencies are drawn in
+// the same order regardless of the quorums, so predictions with the same seed never decrease as t,
+// R or W increases.
 //
-// # What differs from the paper
+// # Differences from the paper
 //
-//   - The paper's systems send every read to all N replicas and take the first R answers
-//     ([Model].ReadAll). Cartwheel asks R replicas, and others only when those are slow; which
-//     ones is then chosen without regard to how fast they will be.
-//   - In the paper every message crosses the network. In Cartwheel the node that coordinates a
-//     write is an owner of the key, and one that coordinates a read often is: with
-//     [Model].Local set, their own replicas are written and read without the network, and own
-//     replicas are read first. Writer and reader use different nodes, of [Model].Members in all.
-//   - [Model].Client is the way between client and node, where the t that matters is the
-//     client's.
+//   - The paper's systems send every read to all N replicas and use the first R responses
+//     ([Model].ReadAll). Cartwheel contacts R replicas, and contacts others only if those are slow.
+//     The model therefore chooses the R replicas regardless of their latencies.
+//   - In the paper, every message crosses the network. In Cartwheel, the coordinator of a write is
+//     an owner of the key, and the coordinator of a read often is. If [Model].Local is set,
+//     coordinators access their local replica without the network, and a read uses the local replica
+//     first. The writer and the reader use different nodes out of [Model].Members.
+//   - [Model].Client adds the latency between client and node, so that t is measured at the client.
 //
 // # What is not modelled
 //
-// Latencies are independent of each other. On a real machine they are not: a stall of a
-// disk that replicas share delays all of them, and what is slow for the write is slow for the
-// read after it. [Model].Writes keeps together what was measured of one write. A read that is
-// slow asks further replicas, which makes it fresher; repair, hints and exchanges do too. No
-// replica fails: what a fault does to freshness must be measured.
+// The model treats latencies as independent, which real latencies are not. A stall of a shared disk
+// delays all replicas, and a stall that slows a write also slows the following read. [Model].Writes
+// preserves only the correlation between the replicas of one write.
 //
-// # Promises
+// The model also ignores that a slow read contacts further replicas, and it ignores read repair,
+// hinted handoff and anti-entropy. All of these make reads fresher. Replicas never fail in the
+// model, so the effect of a fault must be measured.
 //
-// The package is pure: equal arguments give equal results on every machine with one Go
-// version. With n rounds a probability p is within 4*sqrt(p*(1-p)/n) of the model's, except
-// once in some 16,000 times. A [Prediction] is safe for concurrent use. Arguments are not checked: R and W are 1 to
-// N, which is at most 32, and Members at least N.
+// # Guarantees
+//
+// The package is deterministic: with the same Go version, equal arguments give equal results on
+// every machine. With n rounds, an estimated probability p is within 4*sqrt(p*(1-p)/n) of the
+// model's exact probability, except in about one of 16,000 cases. A [Prediction] is safe for
+// concurrent use.
+//
+// Arguments are not validated. R and W must be from 1 to N, N must be at most 32, and Members must
+// be at least N, or zero.
 package pbs

@@ -6,51 +6,57 @@ import (
 	"slices"
 )
 
-// Legs are the latencies of a message's way to a replica and back: of a write W and A, of a
-// read R and S. The time that the replica itself takes belongs to W and R.
+// Legs are the one-way latencies between a coordinator and a replica: W for a write request, A for
+// its acknowledgement, R for a read request, and S for its response. W and R include the replica's
+// processing time.
 type Legs struct{ W, A, R, S Sampler }
 
-// Model is a quorum system whose staleness is to be predicted.
+// Model describes a quorum system whose staleness is to be predicted.
 type Model struct {
 	N, R, W int
 	Legs    Legs
-	// ReadAll: a read asks all N replicas and takes the first R answers. Else it asks R: the
-	// coordinator's own, if it has one, and others at random.
+	// ReadAll makes a read contact all N replicas and use the first R responses. Otherwise a read
+	// contacts R replicas: the coordinator's local replica, if there is one, and others at random.
 	ReadAll bool
-	// Local, if set, are the legs between a coordinator and its own replica. The write's
-	// coordinator has one then, and the read's, another node, if it is one of the N.
+	// Local, if set, holds the latencies between a coordinator and its local replica. The write's
+	// coordinator then always has a replica. The read's coordinator is a different node, which has
+	// a replica only if it is one of the N owners.
 	Local *Legs
-	// Members is how many nodes there are, for Local: of more than N, some coordinate for keys
-	// of which they have no replica, and pass a write on to a node that has one. 0: N.
+	// Members is the number of nodes, and matters only if Local is set. With more than N members,
+	// some nodes receive requests for keys that they do not own, and forward such writes to an
+	// owner. Zero means N.
 	Members int
-	// Writes, if not empty, are measured writes, to be drawn as a whole: of each N times until the
-	// replicas acknowledged, with Local the coordinator's own first. A replica has the write A
-	// before that, at the earliest at once; W is not used. So what slows all copies of a write
-	// alike, as a disk that they share, stays together.
+	// Writes, if not empty, holds measured writes, from which each round draws one. Each element
+	// has the N times at which the replicas' acknowledgements arrived, starting with the local
+	// replica's if Local is set. A replica stores the write a time A before its acknowledgement
+	// arrives, but not before time 0. Legs.W is not used. Drawing complete writes preserves delays
+	// that affect all replicas together, such as those of a shared disk.
 	Writes [][]float64
-	// Client is one way between a client and its coordinator; nil takes no time.
+	// Client is the one-way latency between a client and its coordinator. Nil means zero.
 	Client Sampler
 }
 
-// maxReplicas bounds N.
+// maxReplicas is the largest supported N.
 const maxReplicas = 32
 
-// round is one draw of everything: one write and one read of it.
+// round is one trial of the simulation: a write, and a read of the same key. Its times are indexed
+// by replica.
 type round struct {
 	m   *Model
 	rng *rand.Rand
 
-	visible [maxReplicas]float64 // from sending the write until the replica has it
-	acked   [maxReplicas]float64 // until its acknowledgement is back
-	looked  [maxReplicas]float64 // from sending the read until the replica looks
-	replied [maxReplicas]float64 // until its answer is back
-	order   [maxReplicas]int     // the replicas, in the order in which the read takes their answers
+	visible [maxReplicas]float64 // from sending the write until the replica has stored it
+	acked   [maxReplicas]float64 // from sending the write until the acknowledgement arrives
+	readAt  [maxReplicas]float64 // from sending the read until the replica reads its value
+	replied [maxReplicas]float64 // from sending the read until the response arrives
+	order   [maxReplicas]int     // the replicas, in the order in which the read uses their responses
 
-	forwarded bool // the write went through a node that has no replica
-	reader    int  // the replica of the read's coordinator, -1 for none
+	forwarded bool // the write was received by a node without a replica
+	reader    int  // the local replica of the read's coordinator, or -1
 }
 
-// drawCoordinators draws which nodes coordinate. The write's coordinator in the end has replica 0.
+// drawCoordinators randomly chooses the nodes that receive the write and the read. The node that
+// finally coordinates the write always has replica 0.
 func (d *round) drawCoordinators() {
 	m, local := d.m, d.m.Local != nil
 	members := max(m.Members, m.N)
@@ -59,8 +65,9 @@ func (d *round) drawCoordinators() {
 	if !local {
 		return
 	}
-	// Nodes 0 to N-1 have the replicas. A write that comes to another node is passed to 0;
-	// else 0 stands for whoever the writer is. The reader is any node but the writer's.
+	// Nodes 0 to N-1 hold the replicas. Any other node forwards the write to node 0. If the writer
+	// is an owner itself, it is renumbered as node 0. The reader is any node other than the node
+	// that received the write.
 	d.forwarded = writer >= m.N
 	if !d.forwarded {
 		reader++
@@ -70,10 +77,11 @@ func (d *round) drawCoordinators() {
 	}
 }
 
-// write draws the way of one write.
-func (d *round) write() {
+// drawWrite draws the times at which each replica stores and acknowledges a write, and sets
+// d.visible and d.acked.
+func (d *round) drawWrite() {
 	if len(d.m.Writes) > 0 {
-		d.measured(d.m.Writes[d.rng.IntN(len(d.m.Writes))])
+		d.useMeasuredWrite(d.m.Writes[d.rng.IntN(len(d.m.Writes))])
 		return
 	}
 	for i := range d.m.N {
@@ -86,9 +94,9 @@ func (d *round) write() {
 	}
 }
 
-// measured draws the way of one write from its measured times. Their order means nothing, as
-// the replicas that are read are drawn at random.
-func (d *round) measured(times []float64) {
+// useMeasuredWrite sets d.acked to the times of a measured write, and derives d.visible from them.
+// The order of the remote replicas does not matter, because the read chooses among them at random.
+func (d *round) useMeasuredWrite(times []float64) {
 	copy(d.acked[:], times)
 	for i := range times {
 		legs := &d.m.Legs
@@ -99,67 +107,71 @@ func (d *round) measured(times []float64) {
 	}
 }
 
-// commit returns when the write is acknowledged by its coordinator, as all times counted from
-// its sending to the replicas.
-func (d *round) commit() float64 {
+// commitTime returns the time from sending the write to the replicas until the coordinator has W
+// acknowledgements.
+func (d *round) commitTime() float64 {
 	ranked := d.acked
 	slices.Sort(ranked[:d.m.N])
 	return ranked[d.m.W-1]
 }
 
-// relay draws the way of the acknowledgement to the client.
-func (d *round) relay() float64 {
-	way := d.m.Legs.A(d.rng)
+// drawAckToClient draws the time that the coordinator's acknowledgement takes to reach the client,
+// including the extra hop of a forwarded write.
+func (d *round) drawAckToClient() float64 {
+	hop := d.m.Legs.A(d.rng)
 	if !d.forwarded {
-		way = 0
+		hop = 0
 	}
-	return way + d.client()
+	return hop + d.drawClientLatency()
 }
 
-// client draws one way between client and node.
-func (d *round) client() float64 {
+// drawClientLatency draws the one-way latency between a client and a node.
+func (d *round) drawClientLatency() float64 {
 	if d.m.Client == nil {
 		return 0
 	}
 	return d.m.Client(d.rng)
 }
 
-// read draws the way of the read, and in which order it takes the answers.
-func (d *round) read() {
+// drawRead draws the latencies of a read for each replica, and the order in which the read uses the
+// responses.
+func (d *round) drawRead() {
 	n := d.m.N
 	for i := range n {
 		legs := &d.m.Legs
 		if i == d.reader {
 			legs = d.m.Local
 		}
-		d.looked[i] = legs.R(d.rng)
-		d.replied[i] = d.looked[i] + legs.S(d.rng)
-		// The inside-out shuffle; replaced below where the order is not left to chance.
+		d.readAt[i] = legs.R(d.rng)
+		d.replied[i] = d.readAt[i] + legs.S(d.rng)
+		// This is an inside-out Fisher-Yates shuffle. The code below adjusts the order where it is
+		// not random.
 		j := d.rng.IntN(i + 1)
 		d.order[i] = d.order[j]
 		d.order[j] = i
 	}
 	if order := d.order[:n]; d.m.ReadAll {
 		slices.SortFunc(order, func(a, b int) int { return cmp.Compare(d.replied[a], d.replied[b]) })
-	} else if own := slices.Index(order, d.reader); own > 0 {
-		order[0], order[own] = order[own], order[0]
+	} else if local := slices.Index(order, d.reader); local > 0 {
+		order[0], order[local] = order[local], order[0]
 	}
 }
 
-// readTook returns how long the read's coordinator took.
-func (d *round) readTook() (took float64) {
+// readLatency returns how long the read's coordinator waits for its R responses.
+func (d *round) readLatency() (took float64) {
 	for _, i := range d.order[:d.m.R] {
 		took = max(took, d.replied[i])
 	}
 	return took
 }
 
-// freshFrom returns the moment after which a read must be sent by its coordinator, counted
-// from the sending of the write, to see it.
-func (d *round) freshFrom(visible []float64) float64 {
-	from := visible[d.order[0]] - d.looked[d.order[0]]
+// earliestFreshRead returns the earliest time at which the coordinator can send the drawn read and
+// still see a write. The write becomes visible on the replicas at the given times. All times count
+// from the sending of the write.
+func (d *round) earliestFreshRead(visible []float64) float64 {
+	from := visible[d.order[0]] - d.readAt[d.order[0]]
 	for _, i := range d.order[1:d.m.R] {
-		from = min(from, visible[i]-d.looked[i])
+		from = min(from, visible[i]-d.readAt[i])
 	}
 	return from
 }

@@ -62,10 +62,10 @@ func TestLatencyQuantiles(t *testing.T) {
 			{"3 3", Model{N: 3, R: 3, W: 3, Legs: legs}, 1 + last, 2 + last},
 		} {
 			p := predict(c.m, manyRounds)
-			if got := share(p.reads, c.read); !near(got, q) {
+			if got := fractionAtMost(p.reads, c.read); !near(got, q) {
 				t.Errorf("%s: %.4f of the reads took %v, want %v", c.name, got, c.read, q)
 			}
-			if got := share(p.writes, c.sent); !near(got, q) {
+			if got := fractionAtMost(p.writes, c.sent); !near(got, q) {
 				t.Errorf("%s: %.4f of the writes took %v, want %v", c.name, got, c.sent, q)
 			}
 		}
@@ -146,7 +146,7 @@ func TestLocal(t *testing.T) {
 func TestWritesTogether(t *testing.T) {
 	none := Constant(0)
 	m := Model{N: 3, R: 1, W: 1, Legs: Legs{W: Empirical([]float64{1, 9}), A: none, R: none, S: none}, Writes: [][]float64{{1, 1, 1}, {9, 9, 9}}}
-	if p := predict(m, manyRounds); p.Fresh(0) != 1 || !near(share(p.writes, 1), 0.5) || last(p.writes) != 9 {
+	if p := predict(m, manyRounds); p.Fresh(0) != 1 || !near(fractionAtMost(p.writes, 1), 0.5) || last(p.writes) != 9 {
 		t.Errorf("together: fresh with %v", p.Fresh(0))
 	}
 	m.Writes = nil
@@ -174,7 +174,7 @@ func TestMembers(t *testing.T) {
 	own := &Legs{W: Constant(1), A: Constant(0), R: Constant(0), S: Constant(0)}
 	p := predict(Model{N: 3, R: 1, W: 1, Legs: legs, Local: own, Members: 9}, manyRounds)
 	// The reader owns a replica in three of nine cases.
-	if got := share(p.reads, 0); !near(got, 1./3) {
+	if got := fractionAtMost(p.reads, 0); !near(got, 1./3) {
 		t.Errorf("%v of the reads are local, want a third", got)
 	}
 	// Fresh at once: if the replica of the writer is read. It is the reader's own in one of nine

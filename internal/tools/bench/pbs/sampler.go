@@ -2,22 +2,24 @@ package pbs
 
 import "math/rand/v2"
 
-// Sampler draws one latency, at least 0.
+// Sampler draws one latency from a distribution. The result is never negative.
 type Sampler func(*rand.Rand) float64
 
-// Constant is a latency that is always the same.
+// Constant returns a sampler that always returns v.
 func Constant(v float64) Sampler { return func(*rand.Rand) float64 { return v } }
 
-// Empirical draws one of the measured latencies, of which there is at least one, each as likely as the others.
+// Empirical returns a sampler that picks uniformly from the measured times, which must not be
+// empty.
 func Empirical(times []float64) Sampler {
 	return func(r *rand.Rand) float64 { return times[r.IntN(len(times))] }
 }
 
-// Half draws from a whole and returns half of it, as one way of a round trip.
-func Half(whole Sampler) Sampler { return func(r *rand.Rand) float64 { return whole(r) / 2 } }
+// Half returns a sampler for one direction of a round trip. It returns half of a draw from
+// roundTrip.
+func Half(roundTrip Sampler) Sampler { return func(r *rand.Rand) float64 { return roundTrip(r) / 2 } }
 
-// Less draws from whole and takes away a draw from part, down to 0: what remains of a round
-// trip when a leg of it is taken out.
-func Less(whole, part Sampler) Sampler {
-	return func(r *rand.Rand) float64 { return max(0, whole(r)-part(r)) }
+// Subtract returns a sampler for the rest of a round trip without one of its legs. It returns a
+// draw from total minus a draw from part, but at least 0.
+func Subtract(total, part Sampler) Sampler {
+	return func(r *rand.Rand) float64 { return max(0, total(r)-part(r)) }
 }

@@ -49,8 +49,8 @@ func TestPublishedTable(t *testing.T) {
 			share func(float64) float64
 		}{
 			{"fresh", row.within, p.Fresh},
-			{"read", row.get, func(v float64) float64 { return share(p.reads, v) }},
-			{"write", row.sent, func(v float64) float64 { return share(p.writes, v) }},
+			{"read", row.get, func(v float64) float64 { return fractionAtMost(p.reads, v) }},
+			{"write", row.sent, func(v float64) float64 { return fractionAtMost(p.writes, v) }},
 		} {
 			low, high := q.share(q.want.value-q.want.half), q.share(q.want.value+q.want.half)
 			if q.want.value == 0 {

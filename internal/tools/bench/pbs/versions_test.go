@@ -49,21 +49,21 @@ func TestVersionsAgainstTimeline(t *testing.T) {
 			var visible [writes][maxReplicas]float64
 			now := 0.0
 			for j := range writes {
-				d.write()
+				d.drawWrite()
 				sent[j], visible[j] = now, d.visible
-				acked[j] = now + d.commit()
+				acked[j] = now + d.commitTime()
 				now = acked[j] + pause(rng)
 			}
 			for range per {
 				at := acked[writes/2] + rng.Float64()*(acked[writes-2]-acked[writes/2])
-				d.read()
+				d.drawRead()
 				known, seen := -1, -1
 				for j := range writes {
 					if acked[j] <= at {
 						known = j
 					}
 					for _, i := range d.order[:m.R] {
-						if sent[j]+visible[j][i] <= at+d.looked[i] {
+						if sent[j]+visible[j][i] <= at+d.readAt[i] {
 							seen = j
 						}
 					}
@@ -103,5 +103,5 @@ func TestVersionsLaws(t *testing.T) {
 }
 
 func versions(m Model, pause Sampler, most int) []float64 {
-	return Versions(m, pause, most, manyRounds, 1)
+	return PredictVersions(m, pause, most, manyRounds, 1)
 }

@@ -8,16 +8,17 @@ import (
 )
 
 const (
-	// maxBars is how many cells one chart of bars has; more continue in the next.
+	// maxBars is the number of bars in one chart. Further bars continue in another chart.
 	maxBars   = 15
 	barHeight = 14
-	maxStacks = 8 // nodes with a segment of their own; the rest share the last
+	maxStacks = 8 // segments per bar; any further nodes share the last segment
 )
 
-// bar is a horizontal bar of one or more segments, its name above and its length behind it.
+// bar is a horizontal bar with one or more segments. Its name is drawn above it, and its total to
+// its right.
 type bar struct {
 	name     string
-	segments []float64 // usable and not negative
+	segments []float64 // finite and not negative
 }
 
 func (b bar) total() (sum float64) {
@@ -27,36 +28,38 @@ func (b bar) total() (sum float64) {
 	return sum
 }
 
-// drawBars returns what draws bars below each other. Segments are numbered where they have room for it.
+// drawBars returns a chart.draw function that draws the bars one below the other. Segments are
+// numbered if they are wide enough.
 func drawBars(bars []bar, format func(float64) string) func(*drawing, float64) float64 {
 	return func(d *drawing, top float64) float64 {
-		most, room := 0.0, 0.0
+		longest, labelWidth := 0.0, 0.0
 		for _, b := range bars {
-			most, room = max(most, b.total()), max(room, lengthOf(format(b.total()), labelSize)+8)
+			longest, labelWidth = max(longest, b.total()), max(labelWidth, estimateWidth(format(b.total()), labelSize)+8)
 		}
-		if most == 0 {
-			most = 1
+		if longest == 0 {
+			longest = 1
 		}
 		for _, b := range bars {
-			d.write(ink, labelSize, begins, point{0, top + labelSize}, fit(b.name, labelSize, d.wide))
+			d.drawText(inkColor, labelSize, alignLeft, point{0, top + labelSize}, fitText(b.name, labelSize, d.width))
 			top += labelSize + 5
 			x := 0.0
 			for i, s := range b.segments {
-				length := s / most * (d.wide - room)
-				d.box(series[i%len(series)], x, top, max(length-1, 0), barHeight)
+				length := s / longest * (d.width - labelWidth)
+				d.fillRect(seriesColors[i%len(seriesColors)], x, top, max(length-1, 0), barHeight)
 				if len(b.segments) > 1 && length > 16 {
-					d.write(paper, 10, centered, point{x + length/2, top + 11}, fmt.Sprint(i+1))
+					d.drawText(paperColor, 10, alignCenter, point{x + length/2, top + 11}, fmt.Sprint(i+1))
 				}
 				x += length
 			}
-			d.write(muted, labelSize, begins, point{x + 6, top + 11}, format(b.total()))
+			d.drawText(mutedColor, labelSize, alignLeft, point{x + 6, top + 11}, format(b.total()))
 			top += barHeight + 9
 		}
 		return top
 	}
 }
 
-// barGroups divides bars into charts of about equal size. It returns none for a single bar, which compares nothing.
+// barGroups divides bars into charts of about equal size. It returns no chart for a single bar,
+// because there is nothing to compare.
 func barGroups(bars []bar) [][]bar {
 	if len(bars) < 2 {
 		return nil
@@ -68,56 +71,58 @@ func barGroups(bars []bar) [][]bar {
 	return groups
 }
 
-// metricBars draws a metric for configurations that are not part of a heat map.
+// metricBars returns bar charts of one metric, for the configurations that are not part of a heat
+// map.
 func metricBars(cells []*result.Cell, x metric) (charts []chart) {
 	var bars []bar
 	for _, c := range cells {
-		if v, ok := x.known(c); ok {
+		if v, ok := x.valueOf(c); ok {
 			bars = append(bars, bar{cellName(c), []float64{v}})
 		}
 	}
-	_, _, text := x.spread(cells)
+	_, _, text := x.valueRange(cells)
 	for _, group := range barGroups(bars) {
-		charts = append(charts, chart{ID: "bars-" + x.id, title: x.title, sub: "by configuration",
-			desc: fmt.Sprintf("Bars of %s. %s", plural(len(group), "configuration"), text), draw: drawBars(group, x.format)})
+		charts = append(charts, chart{ID: "bars-" + x.id, title: x.title, subtitle: "by configuration",
+			altText: fmt.Sprintf("Bars of %s. %s", pluralize(len(group), "configuration"), text), draw: drawBars(group, x.format)})
 	}
 	return charts
 }
 
-// cpuCharts draws the processor time per operation of each node, stacked.
+// cpuCharts returns bar charts of each configuration's CPU time per operation, with one stacked
+// segment for each node.
 func cpuCharts(cells []result.Cell) (charts []chart) {
 	var measured []*result.Cell
 	var nodes []string
 	for i := range cells {
 		c := &cells[i]
-		if len(c.Nodes) > 0 && usable(cpuPerOp(c, c.Nodes...)) {
+		if len(c.Nodes) > 0 && isFinite(cpuPerOp(c, c.Nodes...)) {
 			measured = append(measured, c)
 		}
 		for _, u := range c.Nodes {
-			nodes = insert(nodes, u.Name)
+			nodes = appendUnique(nodes, u.Name)
 		}
 	}
-	var keys []key
+	var legend []legendEntry
 	for i, name := range nodes[:min(len(nodes), maxStacks)] {
 		if i == maxStacks-1 && len(nodes) > maxStacks {
 			name = fmt.Sprintf("the other %d", len(nodes)-i)
 		}
-		keys = append(keys, key{fmt.Sprintf("%d: %s", i+1, name), swatch(series[i])})
+		legend = append(legend, legendEntry{fmt.Sprintf("%d: %s", i+1, name), swatchSymbol(seriesColors[i])})
 	}
 	var bars []bar
 	for _, c := range measured {
-		b := bar{cellName(c), make([]float64, len(keys))}
+		b := bar{cellName(c), make([]float64, len(legend))}
 		for _, u := range c.Nodes {
-			if v := cpuPerOp(c, u); usable(v) {
+			if v := cpuPerOp(c, u); isFinite(v) {
 				b.segments[min(slices.Index(nodes, u.Name), maxStacks-1)] += v
 			}
 		}
 		bars = append(bars, b)
 	}
 	for _, group := range barGroups(bars) {
-		charts = append(charts, chart{ID: "cpu", title: "CPU time per operation", sub: "user and system time, by node", keys: keys,
-			desc: fmt.Sprintf("Stacked bars of %s, with one segment per node (%s).", plural(len(group), "configuration"), plural(len(nodes), "node")),
-			draw: drawBars(group, inMicros)})
+		charts = append(charts, chart{ID: "cpu", title: "CPU time per operation", subtitle: "user and system time, by node", legend: legend,
+			altText: fmt.Sprintf("Stacked bars of %s, with one segment per node (%s).", pluralize(len(group), "configuration"), pluralize(len(nodes), "node")),
+			draw:    drawBars(group, formatMicros)})
 	}
 	return charts
 }

@@ -104,7 +104,7 @@ func TestBrowser(t *testing.T) {
 		run  *result.Run
 	}{{"sample", sampleRun()}, {"faults", faultRun()}, {"large", largeRun()}, {"classic", classicRun()}} {
 		b.show(t, c.run)
-		charts := len(charts(c.run))
+		charts := len(allCharts(c.run))
 		for _, width := range []int64{1280, 400} {
 			looks := map[string]look{}
 			for _, scheme := range []string{"light", "dark"} {

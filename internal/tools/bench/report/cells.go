@@ -11,37 +11,39 @@ import (
 	"cartwheel/internal/tools/bench/result"
 )
 
-// matrix is a full grid of cells: one for each of its R and W, with all else the same.
+// matrix is a set of configurations that differ only in R and W. In a full matrix, every
+// combination of rs and ws is present.
 type matrix struct {
-	name   string // "N=3", and what else its cells have in common
+	name   string // the settings that the configurations share, such as "N=3"
 	rs, ws []string
 	cells  []*result.Cell
 }
 
-// at returns the cell of an R and a W.
-func (m *matrix) at(r, w string) *result.Cell {
+// cellAt returns the configuration with the given R and W, which must exist.
+func (m *matrix) cellAt(r, w string) *result.Cell {
 	i := slices.IndexFunc(m.cells, func(c *result.Cell) bool { return c.Levels.R == r && c.Levels.W == w })
 	return m.cells[i]
 }
 
-// matrices finds the matrices among the cells, in order of appearance, and the cells that are in none.
-func matrices(cells []result.Cell) (full []*matrix, others []*result.Cell) {
+// findMatrices returns the full matrices of at least 2 by 2 configurations, in order of appearance,
+// and the configurations that belong to none of them.
+func findMatrices(cells []result.Cell) (full []*matrix, others []*result.Cell) {
 	var all []*matrix
 	for i := range cells {
 		l := cells[i].Levels
-		at := slices.IndexFunc(all, func(m *matrix) bool { return m.name == common(l) })
+		at := slices.IndexFunc(all, func(m *matrix) bool { return m.name == matrixName(l) })
 		if at < 0 {
-			at, all = len(all), append(all, &matrix{name: common(l)})
+			at, all = len(all), append(all, &matrix{name: matrixName(l)})
 		}
 		m := all[at]
-		m.cells, m.rs, m.ws = append(m.cells, &cells[i]), insert(m.rs, l.R), insert(m.ws, l.W)
+		m.cells, m.rs, m.ws = append(m.cells, &cells[i]), appendUnique(m.rs, l.R), appendUnique(m.ws, l.W)
 	}
 	for _, m := range all {
 		if len(m.rs) < 2 || len(m.ws) < 2 || len(m.cells) != len(m.rs)*len(m.ws) {
 			others = append(others, m.cells...)
 			continue
 		}
-		byNumber := func(a, b string) int { return cmp.Compare(level(a), level(b)) }
+		byNumber := func(a, b string) int { return cmp.Compare(quorumNumber(a), quorumNumber(b)) }
 		slices.SortStableFunc(m.rs, byNumber)
 		slices.SortStableFunc(m.ws, byNumber)
 		full = append(full, m)
@@ -49,19 +51,20 @@ func matrices(cells []result.Cell) (full []*matrix, others []*result.Cell) {
 	return full, others
 }
 
-func insert(list []string, s string) []string {
+func appendUnique(list []string, s string) []string {
 	if slices.Contains(list, s) {
 		return list
 	}
 	return append(list, s)
 }
 
-// common names what the cells of a matrix have in common.
-func common(l result.Levels) string {
+// matrixName describes the settings of a configuration other than R and W, such as "N=3 PR=1
+// strict". Configurations with the same matrixName belong to the same matrix.
+func matrixName(l result.Levels) string {
 	name := fmt.Sprintf("N=%d", l.N)
 	for _, p := range [][2]string{{"PR", l.PR}, {"PW", l.PW}, {"DW", l.DW}} {
 		if p[1] != "" {
-			name += " " + p[0] + "=" + clip(p[1], 12)
+			name += " " + p[0] + "=" + truncate(p[1], 12)
 		}
 	}
 	if !l.Sloppy {
@@ -70,89 +73,95 @@ func common(l result.Levels) string {
 	return name
 }
 
-// level is the number of replicas that a level asks for; 0 if none was sent.
-func level(s string) int {
+// quorumNumber returns the number in a quorum value, or 0 if the quorum was left at its default.
+func quorumNumber(s string) int {
 	n, _ := strconv.Atoi(s)
 	return n
 }
 
-// levelName names a row or a column.
-func levelName(letter, value string) string {
+// quorumLabel returns a label such as "R=2", or "R default" if value is empty.
+func quorumLabel(letter, value string) string {
 	if value == "" {
 		return letter + " default"
 	}
-	return letter + "=" + clip(value, 8)
+	return letter + "=" + truncate(value, 8)
 }
 
-// op returns a configuration's operations of one kind while no fault was in force. If there were none, the rate and the
-// latencies are NaN.
-func op(c *result.Cell, kind string) result.Op {
+// faultFreeOp returns a configuration's results for one kind of operation. If the run had faults,
+// the results cover only the time before the first fault. Missing values are NaN, as in findOp.
+func faultFreeOp(c *result.Cell, kind string) result.Op {
 	if len(c.BeforeFaults) > 0 {
-		return opAmong(c.BeforeFaults, kind)
+		return findOp(c.BeforeFaults, kind)
 	}
-	return opAmong(c.Ops, kind)
+	return findOp(c.Ops, kind)
 }
 
-func opAmong(ops []result.Op, kind string) result.Op {
-	no := math.NaN()
-	o := result.Op{Rate: no}
+// findOp returns the entry of ops for the given kind. Its latencies are NaN if no such operation
+// succeeded, and its rate is NaN too if no such operation occurred.
+func findOp(ops []result.Op, kind string) result.Op {
+	nan := math.NaN()
+	o := result.Op{Rate: nan}
 	if i := slices.IndexFunc(ops, func(o result.Op) bool { return o.Kind == kind && o.Count > 0 }); i >= 0 {
 		o = ops[i]
 	}
-	if o.Latency.P50 == 0 { // no operation succeeded
-		o.Latency = result.Latency{Mean: no, P50: no, P90: no, P99: no, P999: no}
+	if o.Latency.P50 == 0 { // No operation succeeded.
+		o.Latency = result.Latency{Mean: nan, P50: nan, P90: nan, P99: nan, P999: nan}
 	}
 	return o
 }
 
-// all is the entry that sums the others up.
-const all = "all"
+// kindAll is the kind of the result.Op that sums up all other kinds.
+const kindAll = "all"
 
-// kinds returns the kinds of operations in the order of their appearance, without the sum, unless
-// the sum is all there is.
-func kinds(cells []result.Cell) (found []string) {
+// operationKinds returns the kinds of operation that occur in cells, in order of appearance. It
+// includes kindAll only if there is no other kind.
+func operationKinds(cells []result.Cell) (found []string) {
 	for i := range cells {
 		for _, o := range cells[i].Ops {
-			if o.Kind != all && o.Count > 0 {
-				found = insert(found, o.Kind)
+			if o.Kind != kindAll && o.Count > 0 {
+				found = appendUnique(found, o.Kind)
 			}
 		}
 	}
 	if len(found) == 0 {
-		return []string{all}
+		return []string{kindAll}
 	}
 	return found
 }
 
-// cpuPerOp is the processor time per operation in microseconds; not a number if it is not known.
-func cpuPerOp(c *result.Cell, uses ...result.Use) float64 {
+// cpuPerOp returns the total CPU time of the given processes per operation of c, in microseconds.
+// It returns NaN if the CPU time of any process is unknown.
+func cpuPerOp(c *result.Cell, processes ...result.Usage) float64 {
 	sum := 0.0
-	for _, u := range uses {
+	for _, u := range processes {
 		if u.CPUSeconds <= 0 {
-			return math.NaN() // not known, of a process that was restarted: the sum would be too low
+			// The time is unknown, for example after a restart, so the sum would be too low.
+			return math.NaN()
 		}
 		sum += u.CPUSeconds
 	}
-	return sum * 1e6 / float64(opAmong(c.Ops, all).Count) // 0 of 0 is no number
+	return sum * 1e6 / float64(findOp(c.Ops, kindAll).Count) // 0/0 is NaN.
 }
 
-// withoutCPU returns the nodes whose processor time is not known in some cell.
-func withoutCPU(cells []result.Cell) (nodes []string) {
+// nodesWithoutCPU returns the names of the nodes whose CPU time is unknown in at least one
+// configuration.
+func nodesWithoutCPU(cells []result.Cell) (nodes []string) {
 	for _, c := range cells {
 		for _, u := range c.Nodes {
 			if u.CPUSeconds == 0 {
-				nodes = insert(nodes, clip(u.Name, 24))
+				nodes = appendUnique(nodes, truncate(u.Name, 24))
 			}
 		}
 	}
 	return nodes
 }
 
-// listed joins names as in a sentence. Of a long list, it gives the first names and the number of the others.
-func listed(names []string) string {
-	const most = 6
-	if left := len(names) - most; left > 0 {
-		names = append(slices.Clone(names[:most]), fmt.Sprintf("%d more", left))
+// joinNames joins names as in "a, b and c". It shortens a long list to the first six names and the
+// number of the others.
+func joinNames(names []string) string {
+	const maxNames = 6
+	if omitted := len(names) - maxNames; omitted > 0 {
+		names = append(slices.Clone(names[:maxNames]), fmt.Sprintf("%d more", omitted))
 	}
 	if last := len(names) - 1; last > 0 {
 		return strings.Join(names[:last], ", ") + " and " + names[last]

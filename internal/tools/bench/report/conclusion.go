@@ -10,28 +10,31 @@ import (
 )
 
 const (
-	// noise is the ratio of two mean latencies below which a run cannot tell which configuration is faster.
-	noise = 1.2
-	// worthMentioning is the ratio by which reads or writes alone must be faster for a configuration to be an alternative.
-	worthMentioning = 1.5
+	// noiseRatio is the ratio of two mean latencies below which a run cannot show which
+	// configuration is faster.
+	noiseRatio = 1.2
+	// alternativeSpeedup is the factor by which a configuration's reads or writes must be faster
+	// than those of the recommended configuration for it to be named as an alternative.
+	alternativeSpeedup = 1.5
 	// maxFailedShare is the share of failed operations above which a configuration is not ranked. Latency counts only
 	// successful operations, so a configuration that fails its slow requests would look fast.
 	maxFailedShare = 0.01
-	// minOperations is the least number of operations from which a mean latency is ranked.
+	// minOperations is the number of operations that a configuration needs in order to be ranked.
 	minOperations = 20
 )
 
-// Conclude computes the advice that follows from the figures of a run. It returns nil if nothing was measured.
+// Conclude derives advice from the results of a run. It returns nil if no configuration was
+// measured.
 func Conclude(run *result.Run) *result.Conclusion {
 	if len(run.Cells) == 0 {
 		return nil
 	}
-	ranked, failing := rank(run.Cells)
-	fresh := keep(ranked, neverStale)
+	ranked, failing := rankByLatency(run.Cells)
+	fresh := filterCells(ranked, neverStale)
 	c := &result.Conclusion{}
 	if problem := run.Cluster.Problem; problem != "" {
-		c.Findings = append(c.Findings, finding("The cluster was degraded before the run, so these figures may mislead: %s. "+
-			"See \"cartwheel status\".", strings.TrimSuffix(clip(problem, 200), ".")))
+		c.Findings = append(c.Findings, newFinding("The cluster was degraded before the run, so these figures may mislead: %s. "+
+			"See \"cartwheel status\".", strings.TrimSuffix(truncate(problem, 200), ".")))
 	}
 	if len(ranked) > 0 {
 		c.Fastest = ranked[0].Name
@@ -40,36 +43,37 @@ func Conclude(run *result.Run) *result.Conclusion {
 	case len(ranked) == 0:
 	case len(fresh) > 0:
 		c.FastestFresh = fresh[0].Name
-		c.Findings = append(c.Findings, recommend(fresh), staleGain(ranked, failing, fresh[0]))
+		c.Findings = append(c.Findings, recommendFastest(fresh), speedupFromStaleReads(ranked, failing, fresh[0]))
 	default:
 		c.Findings = append(c.Findings, withoutRecommendation(ranked, failing))
 	}
 	c.Findings = append(c.Findings, durabilityWarning(run.Cells)...)
-	if unknown := keep(ranked, tooFewSamples); len(unknown) > 0 {
-		c.Findings = append(c.Findings, finding("Too few reads were sampled with %s. Increase --staleness-for to judge stale reads.",
+	if unknown := filterCells(ranked, tooFewSamples); len(unknown) > 0 {
+		c.Findings = append(c.Findings, newFinding("Too few reads were sampled with %s. Increase --staleness-for to judge stale reads.",
 			namesOf(unknown)))
 	}
-	tooShort := func(c *result.Cell) bool { return op(c, all).Count < minOperations }
-	if short := keep(failing, tooShort); len(short) > 0 {
-		c.Findings = append(c.Findings, finding("Too few operations finished to rank %s. Increase --for.", namesOf(short)))
+	tooShort := func(c *result.Cell) bool { return faultFreeOp(c, kindAll).Count < minOperations }
+	if short := filterCells(failing, tooShort); len(short) > 0 {
+		c.Findings = append(c.Findings, newFinding("Too few operations finished to rank %s. Increase --for.", namesOf(short)))
 	}
-	if failed := keep(failing, func(c *result.Cell) bool { return !tooShort(c) }); len(failed) > 0 {
-		c.Findings = append(c.Findings, finding("Not ranked, because more than %s of the operations failed: %s.",
-			percent(maxFailedShare), namesOf(failed)))
+	if failed := filterCells(failing, func(c *result.Cell) bool { return !tooShort(c) }); len(failed) > 0 {
+		c.Findings = append(c.Findings, newFinding("Not ranked, because more than %s of the operations failed: %s.",
+			formatPercent(maxFailedShare), namesOf(failed)))
 	}
 	c.Findings = append(c.Findings, faultFindings(run)...)
 	return c
 }
 
-func finding(format string, args ...any) result.Finding {
+func newFinding(format string, args ...any) result.Finding {
 	return result.Finding{Text: fmt.Sprintf(format, args...)}
 }
 
-// rank sorts the configurations by mean latency, and separates those whose latency means little because they failed.
-func rank(cells []result.Cell) (ranked, failing []*result.Cell) {
+// rankByLatency sorts the configurations by mean latency, fastest first. Configurations with too
+// few operations or too many failures cannot be ranked, and are returned in failing.
+func rankByLatency(cells []result.Cell) (ranked, failing []*result.Cell) {
 	for i := range cells {
 		c := &cells[i]
-		if o := op(c, all); o.Count >= minOperations && o.Latency.Mean > 0 && float64(o.Failed()) <= maxFailedShare*float64(o.Count) {
+		if o := faultFreeOp(c, kindAll); o.Count >= minOperations && o.Latency.Mean > 0 && float64(o.Failed()) <= maxFailedShare*float64(o.Count) {
 			ranked = append(ranked, c)
 		} else {
 			failing = append(failing, c)
@@ -79,17 +83,19 @@ func rank(cells []result.Cell) (ranked, failing []*result.Cell) {
 	return ranked, failing
 }
 
-func meanLatency(c *result.Cell) float64 { return op(c, all).Latency.Mean }
+// meanLatency returns the mean latency of all operations before any fault, in microseconds.
+func meanLatency(c *result.Cell) float64 { return faultFreeOp(c, kindAll).Latency.Mean }
 
-func keep(cells []*result.Cell, wanted func(*result.Cell) bool) []*result.Cell {
+// filterCells returns a new slice with the configurations for which wanted returns true.
+func filterCells(cells []*result.Cell, wanted func(*result.Cell) bool) []*result.Cell {
 	return slices.DeleteFunc(slices.Clone(cells), func(c *result.Cell) bool { return !wanted(c) })
 }
 
-func overlaps(c *result.Cell) bool { return c.Overlap }
+func quorumsOverlap(c *result.Cell) bool { return c.Overlap }
 
-// laterStale counts the stale reads of the probes that [result.Cell.StaleReads] leaves out: those that waited after the
-// write, and those that raced with a continuous writer.
-func laterStale(c *result.Cell) (stale int64) {
+// otherStaleReads counts the stale reads that [result.Cell.StaleReads] does not include: reads that
+// waited after the write, and reads that raced with a continuous writer.
+func otherStaleReads(c *result.Cell) (stale int64) {
 	if c.Staleness == nil || c.StaleReads == nil {
 		return 0
 	}
@@ -102,8 +108,8 @@ func laterStale(c *result.Cell) (stale int64) {
 	return stale - c.StaleReads.Stale
 }
 
-// staleFault returns the first fault during which a configuration had stale reads, or nil.
-func staleFault(c *result.Cell) *result.Event {
+// firstStaleFault returns the first fault during which a configuration had stale reads, or nil.
+func firstStaleFault(c *result.Cell) *result.Event {
 	for i, e := range c.Events {
 		if e.Availability != nil && e.Availability.StaleReads.Stale > 0 {
 			return &c.Events[i]
@@ -112,62 +118,71 @@ func staleFault(c *result.Cell) *result.Event {
 	return nil
 }
 
-// hadStale reports whether any probe saw a stale read.
-func hadStale(c *result.Cell) bool {
-	return c.StaleReads != nil && c.StaleReads.Stale > 0 || laterStale(c) > 0 || staleFault(c) != nil
+// hadStaleReads reports whether any probe of a configuration saw a stale read, with or without a
+// fault.
+func hadStaleReads(c *result.Cell) bool {
+	return c.StaleReads != nil && c.StaleReads.Stale > 0 || otherStaleReads(c) > 0 || firstStaleFault(c) != nil
 }
 
+// neverStale reports whether a configuration had enough sampled reads, and no stale read in any
+// probe.
 func neverStale(c *result.Cell) bool {
-	return c.StaleReads != nil && c.StaleReads.Enough && !hadStale(c)
-}
-func tooFewSamples(c *result.Cell) bool {
-	return c.StaleReads != nil && !c.StaleReads.Enough && !hadStale(c)
+	return c.StaleReads != nil && c.StaleReads.Enough && !hadStaleReads(c)
 }
 
-// recommend names the fastest of the configurations without stale reads, and its alternatives.
-func recommend(fresh []*result.Cell) result.Finding {
+// tooFewSamples reports whether a configuration had no stale read, but too few sampled reads to
+// draw a conclusion.
+func tooFewSamples(c *result.Cell) bool {
+	return c.StaleReads != nil && !c.StaleReads.Enough && !hadStaleReads(c)
+}
+
+// recommendFastest returns a finding that recommends fresh[0] and lists its caveats and
+// alternatives. fresh holds the configurations without stale reads, fastest first, and must not be
+// empty.
+func recommendFastest(fresh []*result.Cell) result.Finding {
 	best := fresh[0]
-	f := finding("Fastest without stale reads: %s.", withLatencies(best))
-	guaranteed := keep(fresh, overlaps)
+	f := newFinding("Fastest without stale reads: %s.", nameWithLatencies(best))
+	guaranteed := filterCells(fresh, quorumsOverlap)
 	if !best.Overlap {
 		text := "Its R+W is not greater than N, so stale reads remain possible."
 		if len(guaranteed) > 0 {
-			text += " The fastest with R+W>N is " + withLatencies(guaranteed[0]) + "."
+			text += " The fastest with R+W>N is " + nameWithLatencies(guaranteed[0]) + "."
 		}
 		f.Items = append(f.Items, text)
 	}
 	mentioned := []*result.Cell{best}
-	if i := slices.IndexFunc(best.Events, failedWithoutANode); i >= 0 {
-		text := fmt.Sprintf("It failed requests during the %s.", clip(best.Events[i].Name, 24))
-		if others := keep(fresh, toleratesANodeFailure); len(others) > 0 {
-			text += " The fastest configuration that kept serving requests is " + withLatencies(others[0]) + "."
+	if i := slices.IndexFunc(best.Events, failedDuringNodeFault); i >= 0 {
+		text := fmt.Sprintf("It failed requests during the %s.", truncate(best.Events[i].Name, 24))
+		if others := filterCells(fresh, toleratesNodeFaults); len(others) > 0 {
+			text += " The fastest configuration that kept serving requests is " + nameWithLatencies(others[0]) + "."
 			mentioned = append(mentioned, others[0])
 		}
 		f.Items = append(f.Items, text)
 	}
 	for _, kind := range []string{"get", "put"} {
-		median := func(c *result.Cell) float64 { return op(c, kind).Latency.P50 }
-		candidates := keep(guaranteed, func(c *result.Cell) bool {
-			return median(c)*worthMentioning < median(best) && !slices.Contains(mentioned, c)
+		median := func(c *result.Cell) float64 { return faultFreeOp(c, kind).Latency.P50 }
+		candidates := filterCells(guaranteed, func(c *result.Cell) bool {
+			return median(c)*alternativeSpeedup < median(best) && !slices.Contains(mentioned, c)
 		})
 		if len(candidates) > 0 {
 			c := slices.MinFunc(candidates, func(a, b *result.Cell) int { return cmp.Compare(median(a), median(b)) })
-			f.Items = append(f.Items, fmt.Sprintf("For faster %s: %s.", operations(kind), withLatencies(c)))
+			f.Items = append(f.Items, fmt.Sprintf("For faster %s: %s.", operationNoun(kind), nameWithLatencies(c)))
 			mentioned = append(mentioned, c)
 		}
 	}
-	ties := keep(fresh, func(c *result.Cell) bool {
-		return meanLatency(c) < noise*meanLatency(best) && !slices.Contains(mentioned, c)
+	ties := filterCells(fresh, func(c *result.Cell) bool {
+		return meanLatency(c) < noiseRatio*meanLatency(best) && !slices.Contains(mentioned, c)
 	})
 	if len(ties) > 0 {
-		f.Items = append(f.Items, fmt.Sprintf("About as fast (within %s): %s.", percent(noise-1), namesOf(ties)))
+		f.Items = append(f.Items, fmt.Sprintf("About as fast (within %s): %s.", formatPercent(noiseRatio-1), namesOf(ties)))
 	}
 	return f
 }
 
-// failedWithoutANode reports whether requests failed while a node was killed or paused. A network partition does not
-// count, because every configuration without stale reads has to fail some requests then.
-func failedWithoutANode(e result.Event) bool {
+// failedDuringNodeFault reports whether more than maxFailedShare of the reads or writes failed
+// while a node was killed or paused. A network partition does not count, because every
+// configuration without stale reads has to fail some requests during a partition.
+func failedDuringNodeFault(e result.Event) bool {
 	if e.Availability == nil || e.Name != "kill" && e.Name != "pause" {
 		return false
 	}
@@ -175,64 +190,68 @@ func failedWithoutANode(e result.Event) bool {
 	return failed(e.Availability.Reads) || failed(e.Availability.Writes)
 }
 
-func toleratesANodeFailure(c *result.Cell) bool {
-	return !slices.ContainsFunc(c.Events, failedWithoutANode)
+func toleratesNodeFaults(c *result.Cell) bool {
+	return !slices.ContainsFunc(c.Events, failedDuringNodeFault)
 }
 
-// durabilityWarning says what W=1 costs besides stale reads. It returns nothing if no configuration has it.
+// durabilityWarning returns a warning that W=1 can lose acknowledged writes. It returns nil unless
+// some configuration has W=1 and N>1.
 func durabilityWarning(cells []result.Cell) []result.Finding {
 	if !slices.ContainsFunc(cells, func(c result.Cell) bool { return c.EffectiveW == 1 && c.Levels.N > 1 }) {
 		return nil
 	}
-	return []result.Finding{finding("With W=1, an acknowledged write may be on one disk only, and is lost if that disk fails.")}
+	return []result.Finding{newFinding("With W=1, an acknowledged write may be on one disk only, and is lost if that disk fails.")}
 }
 
-// staleGain compares the fastest configuration that had stale reads with best, which had none.
-func staleGain(ranked, failing []*result.Cell, best *result.Cell) result.Finding {
-	stale := keep(ranked, hadStale)
+// speedupFromStaleReads returns a finding on how much speed is gained by accepting stale reads. It
+// compares the fastest configuration that had stale reads with best, which had none.
+func speedupFromStaleReads(ranked, failing []*result.Cell, best *result.Cell) result.Finding {
+	stale := filterCells(ranked, hadStaleReads)
 	if len(stale) == 0 {
-		if slices.ContainsFunc(failing, hadStale) {
-			return finding("This run cannot show the gain from accepting stale reads, " +
+		if slices.ContainsFunc(failing, hadStaleReads) {
+			return newFinding("This run cannot show the gain from accepting stale reads, " +
 				"because none of the configurations that had stale reads could be ranked.")
 		}
-		if measured := slices.Concat(ranked, failing); len(keep(measured, overlaps)) == len(measured) {
-			return finding("To see what accepting stale reads would gain, also measure R=1 W=1.")
+		if measured := slices.Concat(ranked, failing); len(filterCells(measured, quorumsOverlap)) == len(measured) {
+			return newFinding("To see what accepting stale reads would gain, also measure R=1 W=1.")
 		}
-		return finding("This run cannot show the gain from accepting stale reads, because no configuration had any.")
+		return newFinding("This run cannot show the gain from accepting stale reads, because no configuration had any.")
 	}
 	c := stale[0]
 	ratio := meanLatency(best) / meanLatency(c)
-	if ratio < noise {
-		return finding("Accepting stale reads gained no speed: %s was not clearly faster, and %s.", withLatencies(c), staleClause(c))
+	if ratio < noiseRatio {
+		return newFinding("Accepting stale reads gained no speed: %s was not clearly faster, and %s.", nameWithLatencies(c), describeStaleReads(c))
 	}
-	return finding("If you accept stale reads, %s is %s times as fast on average, but %s.", withLatencies(c), twoDigits(ratio), staleClause(c))
+	return newFinding("If you accept stale reads, %s is %s times as fast on average, but %s.", nameWithLatencies(c), twoDigits(ratio), describeStaleReads(c))
 }
 
-// staleClause says how many reads were stale, for a configuration that had stale reads.
-func staleClause(c *result.Cell) string {
-	counts := func(s result.StaleReads) string { return thousands(s.Stale) + " of " + plural(s.Reads, "read") }
+// describeStaleReads returns a clause that states how many reads were stale. The configuration must
+// have had stale reads.
+func describeStaleReads(c *result.Cell) string {
+	counts := func(s result.StaleReads) string { return formatCount(s.Stale) + " of " + pluralize(s.Reads, "read") }
 	switch {
 	case c.StaleReads != nil && c.StaleReads.Stale > 0:
 		return counts(*c.StaleReads) + " right after a write were stale"
-	case laterStale(c) > 0:
-		return "further staleness probes saw " + plural(laterStale(c), "stale read")
+	case otherStaleReads(c) > 0:
+		return "further staleness probes saw " + pluralize(otherStaleReads(c), "stale read")
 	}
-	e := staleFault(c)
-	return counts(e.Availability.StaleReads) + " were stale during the " + clip(e.Name, 24)
+	e := firstStaleFault(c)
+	return counts(e.Availability.StaleReads) + " were stale during the " + truncate(e.Name, 24)
 }
 
-// withoutRecommendation describes a run in which no configuration is known to be free of stale reads.
+// withoutRecommendation returns the main finding of a run in which no ranked configuration is known
+// to be free of stale reads. ranked must not be empty.
 func withoutRecommendation(ranked, failing []*result.Cell) result.Finding {
 	measured := slices.Concat(ranked, failing)
-	f := finding("Fastest: %s.", withLatencies(ranked[0]))
+	f := newFinding("Fastest: %s.", nameWithLatencies(ranked[0]))
 	if len(measured) == 1 {
-		f = finding("Only one configuration can be ranked: %s. Compare several with --r 1,2 --w 1,2.", withLatencies(ranked[0]))
+		f = newFinding("Only one configuration can be ranked: %s. Compare several with --r 1,2 --w 1,2.", nameWithLatencies(ranked[0]))
 	}
-	if hadStale(ranked[0]) {
-		f.Items = append(f.Items, "However, "+staleClause(ranked[0])+".")
+	if hadStaleReads(ranked[0]) {
+		f.Items = append(f.Items, "However, "+describeStaleReads(ranked[0])+".")
 	}
-	if guaranteed := keep(ranked, overlaps); len(guaranteed) > 0 && guaranteed[0] != ranked[0] {
-		f.Items = append(f.Items, "Fastest with R+W>N: "+withLatencies(guaranteed[0])+".")
+	if guaranteed := filterCells(ranked, quorumsOverlap); len(guaranteed) > 0 && guaranteed[0] != ranked[0] {
+		f.Items = append(f.Items, "Fastest with R+W>N: "+nameWithLatencies(guaranteed[0])+".")
 	}
 	switch {
 	case ranked[0].StaleReads == nil && len(ranked[0].Events) > 0:
@@ -240,39 +259,40 @@ func withoutRecommendation(ranked, failing []*result.Cell) result.Finding {
 			"use --staleness and the addresses of at least two nodes.")
 	case ranked[0].StaleReads == nil:
 		f.Items = append(f.Items, "Stale reads were not measured. That needs --staleness and the addresses of at least two nodes.")
-	case len(keep(measured, hadStale)) == len(measured):
+	case len(filterCells(measured, hadStaleReads)) == len(measured):
 		f.Items = append(f.Items, "Every configuration had stale reads. To avoid them, choose R+W>N and strict quorums, "+
 			"such as --r quorum --w quorum --quorum strict.")
 	}
 	return f
 }
 
-// withLatencies returns a configuration's name with the median latency of each kind of operation.
-func withLatencies(c *result.Cell) string {
+// nameWithLatencies returns a configuration's name with the median latency of each kind of operation.
+func nameWithLatencies(c *result.Cell) string {
 	var parts []string
-	for _, kind := range kinds([]result.Cell{*c}) {
-		parts = append(parts, operations(kind)+" "+inMicros(op(c, kind).Latency.P50))
+	for _, kind := range operationKinds([]result.Cell{*c}) {
+		parts = append(parts, operationNoun(kind)+" "+formatMicros(faultFreeOp(c, kind).Latency.P50))
 	}
 	return cellName(c) + " (" + strings.Join(parts, ", ") + ")"
 }
 
-// operations returns the everyday plural of a kind of operation.
-func operations(kind string) string {
+// operationNoun returns the plural noun for a kind of operation, such as "reads" for "get".
+func operationNoun(kind string) string {
 	switch kind {
 	case "get":
 		return "reads"
 	case "put":
 		return "writes"
-	case all:
+	case kindAll:
 		return "operations"
 	}
-	return clip(kind, 16) + "s"
+	return truncate(kind, 16) + "s"
 }
 
+// namesOf lists the names of the configurations for use in a sentence.
 func namesOf(cells []*result.Cell) string {
 	names := make([]string, len(cells))
 	for i, c := range cells {
 		names[i] = cellName(c)
 	}
-	return listed(names)
+	return joinNames(names)
 }

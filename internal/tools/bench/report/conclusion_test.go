@@ -20,7 +20,7 @@ func measured(r, w int, readMS, writeMS float64, stale int64, changes ...func(*r
 			{Kind: "all", Count: 1000, Rate: 100, Latency: latency((readMS + writeMS) / 2)},
 			{Kind: "get", Count: 500, Latency: latency(readMS)}, {Kind: "put", Count: 500, Latency: latency(writeMS)},
 		},
-		StaleReads: new(result.CountStale(stale, 1000)),
+		StaleReads: new(result.NewStaleReads(stale, 1000)),
 	}
 	for _, change := range changes {
 		change(&c)
@@ -37,7 +37,7 @@ func during(kind string, reads, writes, stale int64) func(*result.Cell) {
 		c.BeforeFaults = c.Ops
 		c.Events = append(c.Events, result.Event{Name: kind, Nodes: nodes, Availability: &result.Availability{
 			Deadline: 750_000, Reads: result.Attempts{Sent: 600, Succeeded: reads}, Writes: result.Attempts{Sent: 600, Succeeded: writes},
-			StaleReads: result.CountStale(stale, reads*writes/600),
+			StaleReads: result.NewStaleReads(stale, reads*writes/600),
 		}})
 	}
 }
@@ -60,11 +60,11 @@ func classicRun() *result.Run {
 }
 
 func TestConclusion(t *testing.T) {
-	fewSamples := func(c *result.Cell) { c.StaleReads = new(result.CountStale(0, 17)) }
+	fewSamples := func(c *result.Cell) { c.StaleReads = new(result.NewStaleReads(0, 17)) }
 	unmeasured := func(c *result.Cell) { c.StaleReads = nil }
 	failing := func(c *result.Cell) { c.Ops[0].Errors = map[string]int64{"503": 11} }
 	staleLater := func(c *result.Cell) {
-		c.Staleness = &result.Staleness{Times: []result.Freshness{{Reads: 1000, Fresh: 1000}}, Versions: []result.Age{{Reads: 50, Fresh: 47}}}
+		c.Staleness = &result.Staleness{Times: []result.Freshness{{Reads: 1000, Fresh: 1000}}, Versions: []result.VersionLag{{Reads: 50, Fresh: 47}}}
 	}
 	degraded := runOf(measured(2, 2, 2, 2, 0))
 	degraded.Cluster.Problem = "n3 is down"
@@ -165,7 +165,7 @@ func TestNoChartHasASingleBar(t *testing.T) {
 	}
 	single := sampleRun()
 	single.Cells = single.Cells[:1]
-	for _, c := range charts(single) {
+	for _, c := range allCharts(single) {
 		if strings.HasPrefix(c.ID, "bars-") || c.ID == "cpu" || c.ID == "latency-staleness" {
 			t.Errorf("a run with one configuration has the chart %s", c.ID)
 		}

@@ -8,73 +8,78 @@ import (
 	"unicode/utf8"
 )
 
-// drawing is a picture as a list of shapes, the first at the bottom. The page shows it as SVG,
-// and [PNG] writes it as pixels. Lengths are pixels of the page, y grows downwards.
+// drawing is an image as a list of shapes, in which later shapes cover earlier ones. The page shows
+// a drawing as SVG, and [PNG] rasterizes it. Coordinates are CSS pixels, and y grows downwards.
 type drawing struct {
-	wide, high float64
-	shapes     []shape
+	width, height float64
+	shapes        []shape
 }
 
 type point struct{ x, y float64 }
 
-// shape is an area; with a width it is a line; with a text it is that text, at its only point.
+// shape is a text at points[0] if text is set, a line if width is set, and otherwise a filled
+// polygon.
 type shape struct {
-	color  role
+	color  themeColor
 	points []point
 	width  float64
 	dash   []float64
 	text   string
 	size   float64
 	bold   bool
-	halo   bool    // the text hides the lines behind it
-	anchor float64 // which part of the text lies left of the point: begins, centered or ends
+	halo   bool    // the text has a background that hides lines behind it
+	anchor float64 // fraction of the text that lies to the left of its point
 }
 
-// Anchors of a text.
+// These are the values of shape.anchor.
 const (
-	begins   = 0.0
-	centered = 0.5
-	ends     = 1.0
+	alignLeft   = 0.0
+	alignCenter = 0.5
+	alignRight  = 1.0
 )
 
-func (d *drawing) area(color role, points ...point) {
+func (d *drawing) fillPolygon(color themeColor, points ...point) {
 	d.shapes = append(d.shapes, shape{color: color, points: points})
 }
 
-func (d *drawing) box(color role, x, y, wide, high float64) {
-	d.area(color, point{x, y}, point{x + wide, y}, point{x + wide, y + high}, point{x, y + high})
+func (d *drawing) fillRect(color themeColor, x, y, width, height float64) {
+	d.fillPolygon(color, point{x, y}, point{x + width, y}, point{x + width, y + height}, point{x, y + height})
 }
 
-func (d *drawing) line(color role, width float64, dash []float64, points ...point) {
+func (d *drawing) drawLine(color themeColor, width float64, dash []float64, points ...point) {
 	d.shapes = append(d.shapes, shape{color: color, width: width, dash: dash, points: points})
 }
 
-// write puts a text on a base line.
-func (d *drawing) write(color role, size, anchor float64, at point, text string) {
+// drawText adds a text whose baseline passes through at. anchor aligns the text horizontally
+// relative to that point.
+func (d *drawing) drawText(color themeColor, size, anchor float64, at point, text string) {
 	d.shapes = append(d.shapes, shape{color: color, size: size, anchor: anchor, points: []point{at}, text: text})
 }
 
-// mark draws the i-th of the signs that tell lines apart where colours do not.
-func (d *drawing) mark(color role, i int, at point) { d.largeMark(color, i, 3.4, at) }
+// drawMarker draws the i-th marker shape in its standard size. Markers distinguish lines without
+// relying on colour.
+func (d *drawing) drawMarker(color themeColor, i int, at point) { d.drawSizedMarker(color, i, 3.4, at) }
 
-func (d *drawing) largeMark(color role, i int, radius float64, at point) {
-	signs := [...]struct{ corners, turn float64 }{{20, 0}, {4, 0.125}, {3, 0.75}, {4, 0}, {3, 0.25}, {5, 0.75}, {6, 0}}
-	s := signs[i%len(signs)]
+// drawSizedMarker draws the i-th marker shape, a regular polygon, with the given radius.
+func (d *drawing) drawSizedMarker(color themeColor, i int, radius float64, at point) {
+	markers := [...]struct{ corners, turn float64 }{{20, 0}, {4, 0.125}, {3, 0.75}, {4, 0}, {3, 0.25}, {5, 0.75}, {6, 0}}
+	s := markers[i%len(markers)]
 	var corners []point
 	for c := range int(s.corners) {
 		sin, cos := math.Sincos(2 * math.Pi * (float64(c)/s.corners + s.turn))
 		corners = append(corners, point{at.x + radius*cos, at.y + radius*sin})
 	}
-	d.area(color, corners...)
+	d.fillPolygon(color, corners...)
 }
 
-// svg returns the drawing as an element of an HTML page. Name says what it shows to those who do not see it.
-func (d *drawing) svg(class, name string) string {
+// toSVG returns the drawing as an svg element with the given CSS class. label describes the drawing
+// for screen readers.
+func (d *drawing) toSVG(class, label string) string {
 	var b strings.Builder
-	fmt.Fprintf(&b, `<svg class="%s" viewBox="0 0 %.0f %.0f" role="img" aria-label="%s">`, class, d.wide, d.high, html.EscapeString(name))
+	fmt.Fprintf(&b, `<svg class="%s" viewBox="0 0 %.0f %.0f" role="img" aria-label="%s">`, class, d.width, d.height, html.EscapeString(label))
 	for _, s := range d.shapes {
 		if s.text != "" {
-			weight, anchor := "", map[float64]string{centered: ` text-anchor="middle"`, ends: ` text-anchor="end"`}[s.anchor]
+			weight, anchor := "", map[float64]string{alignCenter: ` text-anchor="middle"`, alignRight: ` text-anchor="end"`}[s.anchor]
 			if s.bold {
 				weight = ` font-weight="600"`
 			}
@@ -103,15 +108,17 @@ func (d *drawing) svg(class, name string) string {
 	return b.String()
 }
 
-// letter is the width of an average character as a part of the size of its text. The page takes the
-// face of the reader's system, so that no text can be measured; few are wider.
-const letter = 0.64
+// charWidth is the estimated width of an average character, as a fraction of the font size. Text
+// cannot be measured, because the page uses the reader's system font. Few fonts are wider than this
+// estimate.
+const charWidth = 0.64
 
-func lengthOf(text string, size float64) float64 {
-	return float64(utf8.RuneCountInString(text)) * letter * size
+// estimateWidth returns the approximate width of text in the given font size.
+func estimateWidth(text string, size float64) float64 {
+	return float64(utf8.RuneCountInString(text)) * charWidth * size
 }
 
-// fit shortens a text to a length.
-func fit(text string, size, length float64) string {
-	return clip(text, max(int(length/letter/size), 1))
+// fitText truncates text so that its estimated width in the given font size is at most width.
+func fitText(text string, size, width float64) string {
+	return truncate(text, max(int(width/charWidth/size), 1))
 }

@@ -8,7 +8,7 @@ import (
 	"cartwheel/internal/tools/bench/result"
 )
 
-// observation is what the probes of one configuration saw during one fault.
+// observation holds the results of the availability probes for one configuration during one fault.
 type observation struct {
 	cell *result.Cell
 	*result.Availability
@@ -16,8 +16,8 @@ type observation struct {
 
 // fault is one fault of a run, with the observations of all configurations.
 type fault struct {
-	event result.Event
-	seen  []observation
+	event        result.Event
+	observations []observation
 }
 
 // faultsOf groups the observations of a run by fault. Every configuration has the same faults in the same order.
@@ -29,72 +29,74 @@ func faultsOf(run *result.Run) (faults []fault) {
 				faults = append(faults, fault{event: e})
 			}
 			if e.Availability != nil {
-				faults[j].seen = append(faults[j].seen, observation{c, e.Availability})
+				faults[j].observations = append(faults[j].observations, observation{c, e.Availability})
 			}
 		}
 	}
-	return slices.DeleteFunc(faults, func(f fault) bool { return len(f.seen) == 0 })
+	return slices.DeleteFunc(faults, func(f fault) bool { return len(f.observations) == 0 })
 }
 
-func (f fault) nodes() string { return clip(strings.Join(f.event.Nodes, ","), 24) }
+func (f fault) nodeNames() string { return truncate(strings.Join(f.event.Nodes, ","), 24) }
 
-// while returns the beginning of a sentence about the fault.
-func (f fault) while() string {
-	nodes, was := listed(strings.Split(f.nodes(), ",")), "was"
+// whileClause returns the start of a sentence about the fault, such as "While n3 was down".
+func (f fault) whileClause() string {
+	nodes, was := joinNames(strings.Split(f.nodeNames(), ",")), "was"
 	if len(f.event.Nodes) > 1 {
 		was = "were"
 	}
 	state := map[string]string{"kill": "down", "pause": "paused", "cut": "cut off from the other nodes",
 		"partition": "cut off from the other nodes"}[f.event.Name]
 	if state == "" {
-		return "During " + clip(f.event.Name, 24)
+		return "During " + truncate(f.event.Name, 24)
 	}
 	return fmt.Sprintf("While %s %s %s", nodes, was, state)
 }
 
-// faultTable has one row for each fault and configuration.
+// faultTable returns a table with one row for each fault and configuration.
 func faultTable(run *result.Run) table {
-	t := table{Caption: "During faults", Left: 2,
-		Head: []string{"fault", "configuration", overlapColumn, "reads served", "writes served", staleColumn}}
+	t := table{Caption: "During faults", LeftColumns: 2,
+		Header: []string{"fault", "configuration", overlapColumn, "reads served", "writes served", staleColumn}}
 	for _, f := range faultsOf(run) {
-		for _, o := range f.seen {
-			t.Rows = append(t.Rows, []string{clip(f.event.Name, 24) + " " + f.nodes(), cellName(o.cell), yesNo(o.cell.Overlap),
-				served(o.Reads), served(o.Writes), staleText(&o.StaleReads)})
+		for _, o := range f.observations {
+			t.Rows = append(t.Rows, []string{truncate(f.event.Name, 24) + " " + f.nodeNames(), cellName(o.cell), yesNo(o.cell.Overlap),
+				formatServed(o.Reads), formatServed(o.Writes), staleText(&o.StaleReads)})
 		}
 	}
 	return t
 }
 
-// faultNote explains the table of faults. It is empty if the run had none.
+// faultNote returns the explanation of the fault table, or "" if the run had no faults.
 func faultNote(run *result.Run) string {
 	faults := faultsOf(run)
 	if len(faults) == 0 {
 		return ""
 	}
 	return fmt.Sprintf("A request counts as served if it succeeded within %s. Requests were spread evenly over the running nodes.",
-		tickMicros(faults[0].seen[0].Deadline))
+		tickMicros(faults[0].observations[0].Deadline))
 }
 
-// served prints the share of successful requests, or their counts if they are too few for a share.
-func served(a result.Attempts) string {
+// formatServed formats the share of successful requests, or their counts if there are too few
+// requests for a share.
+func formatServed(a result.Attempts) string {
 	if a.Sent < result.MinSamples {
 		return countText(a.Succeeded, a.Sent)
 	}
-	return shareOf(a.Succeeded, a.Sent)
+	return formatRatio(a.Succeeded, a.Sent)
 }
 
-// faultFindings says what each configuration did during each fault.
+// faultFindings describes how each configuration behaved during each fault, and adds advice on
+// sloppy quorums. If the run had no faults, it suggests injecting one.
 func faultFindings(run *result.Run) (list []result.Finding) {
 	faults := faultsOf(run)
 	for _, f := range faults {
-		list = append(list, result.Finding{Text: f.while() + ":", Items: f.behaviours()})
+		list = append(list, result.Finding{Text: f.whileClause() + ":", Items: f.describeBehaviours()})
 	}
 	if len(faults) == 0 {
 		flags := "--during kill"
 		if !run.Cluster.Local {
 			flags += " (with --local or --chaos)"
 		}
-		list = append(list, finding("This run injected no faults. Add %s to see what each configuration does when a node fails.", flags))
+		list = append(list, newFinding("This run injected no faults. Add %s to see what each configuration does when a node fails.", flags))
 	}
 	if text := sloppyAdvice(run, faults); text != "" {
 		list = append(list, result.Finding{Text: text})
@@ -102,16 +104,16 @@ func faultFindings(run *result.Run) (list []result.Finding) {
 	return list
 }
 
-// extent says whether none, some or all of the requests failed.
-type extent int
+// failureExtent states whether none, some or all of the requests failed.
+type failureExtent int
 
 const (
-	noneFailed extent = iota
+	noneFailed failureExtent = iota
 	someFailed
 	allFailed
 )
 
-func extentOf(a result.Attempts) extent {
+func failureExtentOf(a result.Attempts) failureExtent {
 	switch a.Succeeded {
 	case a.Sent:
 		return noneFailed
@@ -122,28 +124,30 @@ func extentOf(a result.Attempts) extent {
 }
 
 func (o observation) hadFailures() bool {
-	return extentOf(o.Reads) != noneFailed || extentOf(o.Writes) != noneFailed
+	return failureExtentOf(o.Reads) != noneFailed || failureExtentOf(o.Writes) != noneFailed
 }
 
-// behaviour is what configurations must have in common to share a sentence.
+// behaviour classifies an observation. Configurations with the same behaviour are described in one
+// sentence.
 type behaviour struct {
 	tooFew, stale bool
-	reads, writes extent
+	reads, writes failureExtent
 }
 
-func (o observation) behaviour() behaviour {
+func (o observation) classify() behaviour {
 	if o.Writes.Sent < result.MinSamples {
 		return behaviour{tooFew: true}
 	}
-	return behaviour{stale: o.StaleReads.Stale > 0, reads: extentOf(o.Reads), writes: extentOf(o.Writes)}
+	return behaviour{stale: o.StaleReads.Stale > 0, reads: failureExtentOf(o.Reads), writes: failureExtentOf(o.Writes)}
 }
 
-// behaviours returns one sentence for each group of configurations that behaved alike.
-func (f fault) behaviours() (sentences []string) {
+// describeBehaviours returns one sentence for each group of configurations that behaved alike
+// during the fault.
+func (f fault) describeBehaviours() (sentences []string) {
 	var order []behaviour
 	groups := map[behaviour][]observation{}
-	for _, o := range f.seen {
-		b := o.behaviour()
+	for _, o := range f.observations {
+		b := o.classify()
 		if groups[b] == nil {
 			order = append(order, b)
 		}
@@ -154,12 +158,14 @@ func (f fault) behaviours() (sentences []string) {
 		for _, o := range groups[b] {
 			cells = append(cells, o.cell)
 		}
-		sentences = append(sentences, namesOf(cells)+" "+b.describe(groups[b])+".")
+		sentences = append(sentences, namesOf(cells)+" "+b.describeGroup(groups[b])+".")
 	}
 	return sentences
 }
 
-func (b behaviour) describe(group []observation) string {
+// describeGroup returns the predicate of a sentence about a group of observations with this
+// behaviour, such as "served all requests, with stale reads".
+func (b behaviour) describeGroup(group []observation) string {
 	if b.tooFew {
 		return "had too few samples; increase --for"
 	}
@@ -181,36 +187,38 @@ func (b behaviour) describe(group []observation) string {
 	return text
 }
 
-// servedShare returns words such as "all reads", "no writes" or "40% to 60% of the reads".
-func servedShare(e extent, noun string, group []observation, of func(observation) result.Attempts) string {
+// servedShare returns a phrase such as "all reads", "no writes" or "40% to 60% of the reads".
+// attempts selects the reads or the writes of an observation.
+func servedShare(e failureExtent, noun string, group []observation, attempts func(observation) result.Attempts) string {
 	if e != someFailed {
-		return map[extent]string{noneFailed: "all ", allFailed: "no "}[e] + noun
+		return map[failureExtent]string{noneFailed: "all ", allFailed: "no "}[e] + noun
 	}
-	least, most := 1.0, 0.0
+	lowest, highest := 1.0, 0.0
 	for _, o := range group {
-		share := float64(of(o).Succeeded) / float64(of(o).Sent)
-		least, most = min(least, share), max(most, share)
+		share := float64(attempts(o).Succeeded) / float64(attempts(o).Sent)
+		lowest, highest = min(lowest, share), max(highest, share)
 	}
-	text := roundShare(least)
-	if roundShare(most) != text {
-		text += " to " + roundShare(most)
+	text := wholePercent(lowest)
+	if wholePercent(highest) != text {
+		text += " to " + wholePercent(highest)
 	}
 	return text + " of the " + noun
 }
 
-// sloppyAdvice says what R+W>N is worth with sloppy quorums. It is empty if the run has no such configuration.
+// sloppyAdvice explains that R+W>N does not prevent stale reads with sloppy quorums, and cites the
+// run's results if they show it. It returns "" if the run has no sloppy configuration with R+W>N.
 func sloppyAdvice(run *result.Run, faults []fault) string {
 	sloppyOverlap := func(c result.Cell) bool { return c.Overlap && c.Levels.Sloppy }
 	if !slices.ContainsFunc(run.Cells, sloppyOverlap) {
 		return ""
 	}
 	for _, f := range faults {
-		if !slices.ContainsFunc(f.seen, func(o observation) bool { return sloppyOverlap(*o.cell) && o.StaleReads.Stale > 0 }) {
+		if !slices.ContainsFunc(f.observations, func(o observation) bool { return sloppyOverlap(*o.cell) && o.StaleReads.Stale > 0 }) {
 			continue
 		}
 		text := "R+W>N did not prevent stale reads with sloppy quorums, because fallback nodes acknowledged writes or served reads " +
 			"in place of owners that they could not reach."
-		strict := slices.DeleteFunc(slices.Clone(f.seen), func(o observation) bool { return !o.cell.Overlap || o.cell.Levels.Sloppy })
+		strict := slices.DeleteFunc(slices.Clone(f.observations), func(o observation) bool { return !o.cell.Overlap || o.cell.Levels.Sloppy })
 		switch {
 		case len(strict) == 0:
 			return text + " Add --quorum sloppy,strict to compare with strict quorums."

@@ -8,28 +8,30 @@ import (
 	"unicode/utf8"
 )
 
-// dash stands for what has no value.
+// dash is printed in place of a missing value.
 const dash = "–"
 
-// usable reports whether v can be drawn.
-func usable(v float64) bool { return !math.IsNaN(v) && !math.IsInf(v, 0) }
+// isFinite reports whether v is neither NaN nor infinite.
+func isFinite(v float64) bool { return !math.IsNaN(v) && !math.IsInf(v, 0) }
 
-// threeDigits prints v with three digits, without an exponent.
+// threeDigits formats v with three significant digits and without an exponent. It keeps all digits
+// before the decimal point.
 func threeDigits(v float64) string {
 	if v == 0 {
 		return "0"
 	}
-	// The exponent of the rounded number, which may be larger: 0.9996 is printed as 1.00.
+	// Use the exponent of the rounded number, which may be larger than that of v: 0.9996 is printed
+	// as 1.00.
 	_, exponent, _ := strings.Cut(strconv.FormatFloat(v, 'e', 2, 64), "e")
 	e, err := strconv.Atoi(exponent)
 	if err != nil {
-		return dash // not a number
+		return dash // v is NaN or infinite.
 	}
 	return strconv.FormatFloat(v, 'f', min(max(2-e, 0), 9), 64)
 }
 
-// significant prints v with at most three digits, without zeros that say nothing.
-func significant(v float64) string {
+// trimmedDigits is like threeDigits, but omits trailing zeros after the decimal point.
+func trimmedDigits(v float64) string {
 	s := threeDigits(v)
 	if strings.Contains(s, ".") {
 		s = strings.TrimRight(strings.TrimRight(s, "0"), ".")
@@ -37,15 +39,15 @@ func significant(v float64) string {
 	return s
 }
 
-// scaled prints v in the largest unit that leaves at least 1 before the point. Units rise, each
-// with its size.
-func scaled(v float64, units []unit, number func(float64) string) string {
-	if !usable(v) || v < 0 {
+// formatWithUnit formats v in the largest unit in which its value is at least 1, using number for
+// the digits. The units must be in ascending order. A negative or non-finite v gives a dash.
+func formatWithUnit(v float64, units []unit, number func(float64) string) string {
+	if !isFinite(v) || v < 0 {
 		return dash
 	}
 	u := units[0]
 	for _, next := range units {
-		// What rounds to a whole one of the next unit is written in it.
+		// A value that rounds up to 1 of the next unit is written in that unit.
 		if v >= next.size*0.9995 {
 			u = next
 		}
@@ -58,40 +60,42 @@ type unit struct {
 	name string
 }
 
-// inMicros prints a time given in microseconds.
-func inMicros(v float64) string { return scaled(v, timeUnits(), threeDigits) }
+// formatMicros formats a time that is given in microseconds, with three digits and a suitable unit.
+func formatMicros(v float64) string { return formatWithUnit(v, timeUnits(), threeDigits) }
 
-// Time prints a time as the table does, with three digits; a dash if it is not above 0.
+// FormatDuration formats d as the tables do, with three digits and a suitable unit. It returns a
+// dash unless d is positive.
 func Time(d time.Duration) string {
 	if d <= 0 {
 		return dash
 	}
-	return inMicros(float64(d) / float64(time.Microsecond))
+	return formatMicros(float64(d) / float64(time.Microsecond))
 }
 
-// tickMicros prints a round time for an axis.
-func tickMicros(v float64) string { return scaled(v, timeUnits(), significant) }
+// tickMicros is like formatMicros, but omits trailing zeros. It suits round times such as axis
+// ticks.
+func tickMicros(v float64) string { return formatWithUnit(v, timeUnits(), trimmedDigits) }
 
 func timeUnits() []unit { return []unit{{1, " µs"}, {1e3, " ms"}, {1e6, " s"}} }
 
-// short prints a number for a chart.
-func short(v float64) string {
-	return scaled(v, []unit{{1, ""}, {1e3, "k"}, {1e6, "M"}, {1e9, "G"}}, significant)
+// formatCompact formats a number with a metric suffix, such as "27k".
+func formatCompact(v float64) string {
+	return formatWithUnit(v, []unit{{1, ""}, {1e3, "k"}, {1e6, "M"}, {1e9, "G"}}, trimmedDigits)
 }
 
-func inBytes(v int64) string {
-	return scaled(float64(v), []unit{{1, " B"}, {1 << 10, " KiB"}, {1 << 20, " MiB"}, {1 << 30, " GiB"}, {1 << 40, " TiB"}}, significant)
+func formatBytes(v int64) string {
+	return formatWithUnit(float64(v), []unit{{1, " B"}, {1 << 10, " KiB"}, {1 << 20, " MiB"}, {1 << 30, " GiB"}, {1 << 40, " TiB"}}, trimmedDigits)
 }
 
-func inSeconds(v float64) string {
-	if !usable(v) || v < 0 {
+func formatSeconds(v float64) string {
+	if !isFinite(v) || v < 0 {
 		return dash
 	}
-	return significant(v) + " s"
+	return trimmedDigits(v) + " s"
 }
 
-// thousands prints a count with commas.
-func thousands[T int | int64](v T) string {
+// formatCount formats an integer with commas as thousands separators.
+func formatCount[T int | int64](v T) string {
 	s := strconv.FormatInt(int64(v), 10)
 	sign := ""
 	if v < 0 {
@@ -103,86 +107,92 @@ func thousands[T int | int64](v T) string {
 	return sign + s
 }
 
-// perSecond prints a rate for a table.
-func perSecond(v float64) string {
+// formatRate formats a rate without its unit. Rates of 100 or more are rounded to integers.
+func formatRate(v float64) string {
 	switch {
-	case !usable(v) || v < 0 || v > math.MaxInt64:
+	case !isFinite(v) || v < 0 || v > math.MaxInt64:
 		return dash
 	case v < 100:
-		return significant(v)
+		return trimmedDigits(v)
 	}
-	return thousands(int64(math.Round(v)))
+	return formatCount(int64(math.Round(v)))
 }
 
-// percent prints a probability. Only what is exactly 1 is printed as 100%.
-func percent(p float64) string {
-	if !usable(p) || p < 0 || p > 1 {
+// formatPercent formats a probability as a percentage with up to two decimals. Only exactly 1 is
+// printed as 100%.
+func formatPercent(p float64) string {
+	if !isFinite(p) || p < 0 || p > 1 {
 		return dash
 	}
-	const most = 0.9999
-	if p < 1 && p > most {
+	const highest = 0.9999
+	if p < 1 && p > highest {
 		return ">99.99%"
 	}
 	s := strconv.FormatFloat(p*100, 'f', 2, 64)
 	return strings.TrimRight(strings.TrimRight(s, "0"), ".") + "%"
 }
 
-// tickPercent prints a round share for an axis.
+// tickPercent formats a round fraction as a percentage for an axis tick.
 func tickPercent(v float64) string {
 	return strconv.FormatFloat(math.Round(v*1e6)/1e4, 'f', -1, 64) + "%"
 }
 
-// shareOf prints which share of all were hits.
-func shareOf(hits, of int64) string {
-	if of <= 0 {
+// formatRatio formats hits/total as a percentage, as formatShare does. It returns a dash if total
+// is not positive.
+func formatRatio(hits, total int64) string {
+	if total <= 0 {
 		return dash
 	}
-	return shareText(float64(hits)/float64(of), of)
+	return formatShare(float64(hits)/float64(total), total)
 }
 
-// shareText prints a share of so many samples, with no more digits than they justify.
-func shareText(p float64, samples int64) string {
+// formatShare formats the fraction p as a percentage, with decimals only if the number of samples
+// justifies them.
+func formatShare(p float64, samples int64) string {
 	const enoughForDecimals = 1000
 	if samples >= enoughForDecimals {
-		return percent(p)
+		return formatPercent(p)
 	}
-	return roundShare(p)
+	return wholePercent(p)
 }
 
-// roundShare prints a share in whole percent. Only exactly 1 is 100%, and only exactly 0 is 0%.
-func roundShare(p float64) string {
-	const most = 0.995
+// wholePercent formats a fraction as a percentage without decimals. Only exactly 1 is printed as
+// 100%, and only exactly 0 as 0%.
+func wholePercent(p float64) string {
+	const highest = 0.995
 	switch {
 	case !(p > 0 && p < 1):
-		return percent(p)
-	case p >= most:
+		return formatPercent(p)
+	case p >= highest:
 		return ">99%"
-	case p < 1-most:
+	case p < 1-highest:
 		return "<1%"
 	}
 	return strconv.FormatFloat(p*100, 'f', 0, 64) + "%"
 }
 
-// twoDigits prints a ratio of at least 1.
+// twoDigits formats a ratio of at least 1 with one decimal, or as an integer if it rounds to 10 or
+// more.
 func twoDigits(ratio float64) string {
 	if ratio >= 9.95 {
-		return thousands(int64(math.Round(ratio)))
+		return formatCount(int64(math.Round(ratio)))
 	}
 	return strconv.FormatFloat(ratio, 'f', 1, 64)
 }
 
-// clip returns at most n characters of s on one line.
-func clip(s string, n int) string {
-	s = printable(s)
+// truncate escapes the unprintable characters of s, and shortens the result to at most n
+// characters. A shortened result ends with an ellipsis.
+func truncate(s string, n int) string {
+	s = escapeUnprintable(s)
 	if utf8.RuneCountInString(s) <= n {
 		return s
 	}
 	return string([]rune(s)[:n-1]) + "…"
 }
 
-// printable escapes what would change a terminal's state or break a line: names come from
-// other people.
-func printable(s string) string {
+// escapeUnprintable escapes the characters that could break a line or change a terminal's state.
+// Names in a run come from the cluster or the user, and cannot be trusted.
+func escapeUnprintable(s string) string {
 	var b strings.Builder
 	for _, r := range s {
 		if strconv.IsPrint(r) {

@@ -14,19 +14,20 @@ import (
 //go:embed page.gohtml
 var pageSource string
 
-var pageTemplate = template.Must(template.New("page").Funcs(template.FuncMap{"withCode": withCode}).Parse(pageSource))
+var pageTemplate = template.Must(template.New("page").Funcs(template.FuncMap{"splitFlags": splitFlags}).Parse(pageSource))
 
 // flagsInText matches command-line flags with their values, such as "--r 2 --w 2" or "--during kill".
 var flagsInText = regexp.MustCompile(`--[a-z-]+(?: (?:[0-9][0-9,]*|quorum|kill|partition|sloppy,strict|strict)\b)?`)
 
-// span is a part of a sentence.
+// span is a part of a sentence that is either plain text or code.
 type span struct {
 	Text   string
 	IsCode bool
 }
 
-// withCode splits a sentence so that the page can set its flags as code.
-func withCode(sentence string) (spans []span) {
+// splitFlags splits a sentence into spans, so that the page can format its command-line flags as
+// code.
+func splitFlags(sentence string) (spans []span) {
 	done := 0
 	for _, at := range flagsInText.FindAllStringIndex(sentence, -1) {
 		spans = append(spans, span{Text: sentence[done:at[0]]}, span{Text: sentence[at[0]:at[1]], IsCode: true})
@@ -35,7 +36,7 @@ func withCode(sentence string) (spans []span) {
 	return append(spans, span{Text: sentence[done:]})
 }
 
-// section is a heading of the page with charts and their values.
+// section is a part of the page with a heading, notes, charts, and tables of the charts' values.
 type section struct {
 	ID, Title string
 	Notes     []string
@@ -43,17 +44,18 @@ type section struct {
 	Tables    []table
 }
 
-// HTML writes a run as one page that needs nothing else: no file, no server, no script. It returns the error of w.
+// HTML writes the report as one self-contained page, which needs no other file, server or script.
+// It returns any error from w.
 func HTML(w io.Writer, run *result.Run) error {
 	title := "Cartwheel benchmark"
 	if run.Load.Workload != "" {
-		title += ": " + clip(run.Load.Workload, 40)
+		title += ": " + truncate(run.Load.Workload, 40)
 	}
 	page := map[string]any{
-		"Title": title, "Light": template.CSS(variables(false)), "Dark": template.CSS(variables(true)),
-		"Setting": setting(run), "Conclusion": Conclude(run), "Summary": summary(run), "Notes": notes(run),
-		"Faults": faultTable(run), "FaultNote": faultNote(run), "Sections": sections(run),
-		"Command": printable(run.Command), "Facts": facts(run), "Nodes": nodeTable(run.Cluster), "Schema": run.Schema,
+		"Title": title, "Light": template.CSS(cssVariables(false)), "Dark": template.CSS(cssVariables(true)),
+		"Setting": describeSetup(run), "Conclusion": Conclude(run), "Summary": summaryTable(run), "Notes": summaryNotes(run),
+		"Faults": faultTable(run), "FaultNote": faultNote(run), "Sections": buildSections(run),
+		"Command": escapeUnprintable(run.Command), "Facts": setupFacts(run), "Nodes": nodeTable(run.Cluster), "Schema": run.Schema,
 	}
 	if c, ok := tradeOffChart(run); ok {
 		page["TradeOff"] = c
@@ -65,10 +67,11 @@ func HTML(w io.Writer, run *result.Run) error {
 	return nil
 }
 
-// sections returns all headings that have something to show, with charts whose ids differ.
-func sections(run *result.Run) (list []section) {
+// buildSections returns the sections of the page that have content. It adds a numeric suffix to
+// duplicate chart IDs.
+func buildSections(run *result.Run) (list []section) {
 	seen := map[string]int{}
-	for _, s := range []section{overview(run), latencySection(run), timeSection(run), staleSection(run), cpuSection(run)} {
+	for _, s := range []section{comparisonSection(run), latencySection(run), timelineSection(run), stalenessSection(run), cpuSection(run)} {
 		for i := range s.Charts {
 			c := &s.Charts[i]
 			if seen[c.ID]++; seen[c.ID] > 1 {
@@ -82,12 +85,13 @@ func sections(run *result.Run) (list []section) {
 	return list
 }
 
-// overview shows what the cells differ in: heat maps of matrices, and bars of what is left.
-func overview(run *result.Run) section {
+// comparisonSection compares the configurations, with heat maps for full matrices and bar charts
+// for the other configurations.
+func comparisonSection(run *result.Run) section {
 	s := section{ID: "cells", Title: "Configurations compared"}
-	full, others := matrices(run.Cells)
+	full, others := findMatrices(run.Cells)
 	for _, m := range full {
-		for _, x := range metrics(run.Cells) {
+		for _, x := range comparisonMetrics(run.Cells) {
 			s.Charts = append(s.Charts, heatMap(m, x))
 		}
 	}
@@ -95,28 +99,28 @@ func overview(run *result.Run) section {
 		s.Notes = []string{"In a heat map, R increases to the right and W upwards. Stronger blue is better and stronger orange is worse. " +
 			"The colour scales begin at 0, so that small differences look small."}
 	}
-	for _, x := range metrics(run.Cells) {
+	for _, x := range comparisonMetrics(run.Cells) {
 		s.Charts = append(s.Charts, metricBars(others, x)...)
 	}
 	return s
 }
 
-// cpuSection shows what the nodes and the generator used.
+// cpuSection shows the CPU time and memory that the nodes and the load generator used.
 func cpuSection(run *result.Run) section {
 	s := section{ID: "cpu", Title: "CPU time", Charts: cpuCharts(run.Cells)}
-	t := table{Caption: "CPU time and memory of each process", Left: 2,
-		Head: []string{"configuration", "process", "CPU time", "CPU per operation", "memory at the end"}}
+	t := table{Caption: "CPU time and memory of each process", LeftColumns: 2,
+		Header: []string{"configuration", "process", "CPU time", "CPU per operation", "memory at the end"}}
 	for i := range run.Cells {
 		c := &run.Cells[i]
 		for _, u := range append(c.Nodes[:len(c.Nodes):len(c.Nodes)], c.Generator) {
 			cpu, memory := dash, dash
 			if u.CPUSeconds > 0 {
-				cpu = inSeconds(u.CPUSeconds)
+				cpu = formatSeconds(u.CPUSeconds)
 			}
 			if u.RSSBytes > 0 {
-				memory = inBytes(u.RSSBytes)
+				memory = formatBytes(u.RSSBytes)
 			}
-			t.Rows = append(t.Rows, []string{cellName(c), printable(u.Name), cpu, inMicros(cpuPerOp(c, u)), memory})
+			t.Rows = append(t.Rows, []string{cellName(c), escapeUnprintable(u.Name), cpu, formatMicros(cpuPerOp(c, u)), memory})
 		}
 	}
 	if len(t.Rows) > 0 {
@@ -125,8 +129,9 @@ func cpuSection(run *result.Run) section {
 	return s
 }
 
-// slug returns letters, digits and dashes of a name, for an id and the name of a file.
-func slug(s string) string {
+// slugify reduces s to at most 24 lower-case letters, digits and dashes, for use in an HTML id or a
+// file name.
+func slugify(s string) string {
 	s = strings.Map(func(r rune) rune {
 		switch {
 		case r >= 'a' && r <= 'z' || r >= '0' && r <= '9':

@@ -21,15 +21,15 @@ import (
 	"golang.org/x/image/vector"
 )
 
-// PNG writes every chart of the page as a picture into dir, which it makes if need be, and returns
-// the paths in the order of the page. Pictures of the same names are replaced.
+// PNG writes each chart of the page as a PNG file into dir, and returns the paths in the order of
+// the page. It creates dir if necessary, and replaces existing files of the same names.
 func PNG(dir string, run *result.Run) ([]string, error) {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return nil, fmt.Errorf("make directory for pictures: %w", err)
 	}
 	var files []string
-	for _, c := range charts(run) {
-		picture, err := c.paint(c.fullWidth()).pixels()
+	for _, c := range allCharts(run) {
+		picture, err := c.layOut(c.fullWidth()).toPNG()
 		if err != nil {
 			return files, fmt.Errorf("draw picture %s: %w", c.ID, err)
 		}
@@ -42,47 +42,47 @@ func PNG(dir string, run *result.Run) ([]string, error) {
 	return files, nil
 }
 
-// charts returns all charts of the page, in its order.
-func charts(run *result.Run) (list []chart) {
+// allCharts returns all charts in the order in which the page shows them.
+func allCharts(run *result.Run) (list []chart) {
 	if c, ok := tradeOffChart(run); ok {
 		list = append(list, c)
 	}
-	for _, s := range sections(run) {
+	for _, s := range buildSections(run) {
 		list = append(list, s.Charts...)
 	}
 	return list
 }
 
 const (
-	density = 2  // pixels of a picture for one of the page, for screens that have so many
-	margin  = 12 // around a picture, in pixels of the page
+	pixelRatio = 2  // image pixels per CSS pixel, for high-density screens
+	margin     = 12 // around the image, in CSS pixels
 )
 
-// canvas is a picture that is being made.
+// canvas is an image that is being rasterized, with a cache of font faces.
 type canvas struct {
 	image *image.RGBA
 	faces map[string]font.Face
 }
 
-// pixels returns the drawing as a PNG.
-func (d *drawing) pixels() ([]byte, error) {
-	size := image.Rect(0, 0, int((d.wide+2*margin)*density), int((d.high+2*margin)*density))
+// toPNG rasterizes the drawing and returns the content of a PNG file.
+func (d *drawing) toPNG() ([]byte, error) {
+	size := image.Rect(0, 0, int((d.width+2*margin)*pixelRatio), int((d.height+2*margin)*pixelRatio))
 	c := canvas{image.NewRGBA(size), map[string]font.Face{}}
-	draw.Draw(c.image, size, paper.paint(), image.Point{}, draw.Src)
+	draw.Draw(c.image, size, paperColor.uniformImage(), image.Point{}, draw.Src)
 	for _, s := range d.shapes {
 		points := make([]point, len(s.points))
 		for i, p := range s.points {
-			points[i] = point{(p.x + margin) * density, (p.y + margin) * density}
+			points[i] = point{(p.x + margin) * pixelRatio, (p.y + margin) * pixelRatio}
 		}
 		switch {
 		case s.text != "":
-			if err := c.write(s, points[0]); err != nil {
+			if err := c.drawText(s, points[0]); err != nil {
 				return nil, err
 			}
 		case s.width == 0:
-			c.fill(s.color, [][]point{points})
+			c.fillPolygons(s.color, [][]point{points})
 		default:
-			c.fill(s.color, outline(points, s.width*density/2, s.dash))
+			c.fillPolygons(s.color, strokePolygons(points, s.width*pixelRatio/2, s.dash))
 		}
 	}
 	var b bytes.Buffer
@@ -90,22 +90,25 @@ func (d *drawing) pixels() ([]byte, error) {
 	return b.Bytes(), err
 }
 
-func (r role) paint() image.Image {
+// uniformImage returns an image that is filled with the colour's light value, as a source for
+// drawing.
+func (r themeColor) uniformImage() image.Image {
 	return image.NewUniform(color.RGBA{uint8(r.light >> 16), uint8(r.light >> 8), uint8(r.light), 0xff})
 }
 
-// fill draws areas, all of which turn the same way, as one.
-func (c canvas) fill(r role, areas [][]point) {
+// fillPolygons fills the union of the polygons. All polygons must have the same winding direction,
+// or their overlaps would cancel out.
+func (c canvas) fillPolygons(r themeColor, polygons [][]point) {
 	low, high := point{math.Inf(1), math.Inf(1)}, point{math.Inf(-1), math.Inf(-1)}
-	for _, area := range areas {
+	for _, area := range polygons {
 		for _, p := range area {
 			low, high = point{min(low.x, p.x), min(low.y, p.y)}, point{max(high.x, p.x), max(high.y, p.y)}
 		}
 	}
-	// Only the part that changes: a whole picture takes a hundred times as long.
+	// Rasterize only the bounding box, because the whole image takes a hundred times as long.
 	part := image.Rect(int(low.x)-1, int(low.y)-1, int(high.x)+2, int(high.y)+2)
 	raster := vector.NewRasterizer(part.Dx(), part.Dy())
-	for _, area := range areas {
+	for _, area := range polygons {
 		for i, p := range area {
 			x, y := float32(p.x-float64(part.Min.X)), float32(p.y-float64(part.Min.Y))
 			if i == 0 {
@@ -116,14 +119,14 @@ func (c canvas) fill(r role, areas [][]point) {
 		}
 		raster.ClosePath()
 	}
-	raster.Draw(c.image, part, r.paint(), image.Point{})
+	raster.Draw(c.image, part, r.uniformImage(), image.Point{})
 }
 
-// outline returns the areas that a line of twice the radius covers. One without dashes has round
-// corners and ends.
-func outline(points []point, radius float64, dash []float64) (areas [][]point) {
-	gone := 0.0 // of the present dash or gap
-	at := 0
+// strokePolygons returns polygons that cover a line through points, with a width of twice the
+// radius and an optional dash pattern. A solid line has round joins and caps.
+func strokePolygons(points []point, radius float64, dash []float64) (polygons [][]point) {
+	consumed := 0.0 // length already used of the current dash or gap
+	dashIndex := 0
 	for i, p := range points {
 		if len(dash) == 0 {
 			var disc []point
@@ -131,7 +134,7 @@ func outline(points []point, radius float64, dash []float64) (areas [][]point) {
 				sin, cos := math.Sincos(math.Pi / 4 * float64(corner))
 				disc = append(disc, point{p.x + radius*cos, p.y + radius*sin})
 			}
-			areas = append(areas, disc)
+			polygons = append(polygons, disc)
 		}
 		if i == 0 {
 			continue
@@ -141,26 +144,26 @@ func outline(points []point, radius float64, dash []float64) (areas [][]point) {
 		for done := 0.0; done < length; {
 			step, drawn := length-done, true
 			if len(dash) > 0 {
-				left := dash[at%len(dash)]*density - gone
-				step, drawn = min(step, left), at%2 == 0
-				if gone += step; step == left {
-					at, gone = at+1, 0
+				left := dash[dashIndex%len(dash)]*pixelRatio - consumed
+				step, drawn = min(step, left), dashIndex%2 == 0
+				if consumed += step; step == left {
+					dashIndex, consumed = dashIndex+1, 0
 				}
 			}
 			if drawn {
 				ux, uy := (p.x-from.x)/length, (p.y-from.y)/length
 				a, b := point{from.x + ux*done, from.y + uy*done}, point{from.x + ux*(done+step), from.y + uy*(done+step)}
 				nx, ny := -uy*radius, ux*radius
-				areas = append(areas, []point{{a.x - nx, a.y - ny}, {b.x - nx, b.y - ny}, {b.x + nx, b.y + ny}, {a.x + nx, a.y + ny}})
+				polygons = append(polygons, []point{{a.x - nx, a.y - ny}, {b.x - nx, b.y - ny}, {b.x + nx, b.y + ny}, {a.x + nx, a.y + ny}})
 			}
 			done += step
 		}
 	}
-	return areas
+	return polygons
 }
 
-// write draws a text in the Go fonts, which come with the program.
-func (c canvas) write(s shape, at point) error {
+// drawText draws a text shape in the Go fonts, which are compiled into the binary.
+func (c canvas) drawText(s shape, at point) error {
 	name := fmt.Sprint(s.size, s.bold)
 	if c.faces[name] == nil {
 		source := goregular.TTF
@@ -171,15 +174,15 @@ func (c canvas) write(s shape, at point) error {
 		if err != nil {
 			return err
 		}
-		if c.faces[name], err = opentype.NewFace(parsed, &opentype.FaceOptions{Size: s.size * density, DPI: 72}); err != nil {
+		if c.faces[name], err = opentype.NewFace(parsed, &opentype.FaceOptions{Size: s.size * pixelRatio, DPI: 72}); err != nil {
 			return err
 		}
 	}
-	pen := font.Drawer{Dst: c.image, Src: s.color.paint(), Face: c.faces[name]}
+	pen := font.Drawer{Dst: c.image, Src: s.color.uniformImage(), Face: c.faces[name]}
 	left := at.x - s.anchor*float64(pen.MeasureString(s.text))/64
 	if s.halo {
-		width, size := float64(pen.MeasureString(s.text))/64, s.size*density
-		c.fill(paper, [][]point{{{left, at.y - size*0.8}, {left + width, at.y - size*0.8}, {left + width, at.y + size*0.2}, {left, at.y + size*0.2}}})
+		width, size := float64(pen.MeasureString(s.text))/64, s.size*pixelRatio
+		c.fillPolygons(paperColor, [][]point{{{left, at.y - size*0.8}, {left + width, at.y - size*0.8}, {left + width, at.y + size*0.2}, {left, at.y + size*0.2}}})
 	}
 	pen.Dot = fixed.Point26_6{X: fixed.Int26_6(left * 64), Y: fixed.Int26_6(at.y * 64)}
 	pen.DrawString(s.text)

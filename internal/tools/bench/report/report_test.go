@@ -123,7 +123,7 @@ func TestNamesCannotBreakOut(t *testing.T) {
 		if problems := flaws(pageOf(t, run)); len(problems) > 0 {
 			t.Errorf("%q: %q", name, problems)
 		}
-		for _, chart := range charts(run) {
+		for _, chart := range allCharts(run) {
 			if strings.Trim(chart.ID, "abcdefghijklmnopqrstuvwxyz0123456789-") != "" || len(chart.ID) > 80 {
 				t.Errorf("%q: a chart has the id %q", name, chart.ID)
 			}
@@ -144,7 +144,7 @@ func TestPictures(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if want := len(charts(run)); len(files) != want || want < 9 || filepath.Base(files[0]) != "latency-staleness.png" {
+	if want := len(allCharts(run)); len(files) != want || want < 9 || filepath.Base(files[0]) != "latency-staleness.png" {
 		t.Errorf("%d charts give the pictures %q", want, files)
 	}
 	for _, file := range files {
@@ -177,7 +177,7 @@ func TestTable(t *testing.T) {
 	few.Cells = few.Cells[:2]
 	for i := range few.Cells {
 		few.Cells[i].Ops, few.Cells[i].Staleness = few.Cells[i].Ops[:2], nil
-		few.Cells[i].StaleReads = new(result.CountStale(int64(10-10*i), 17))
+		few.Cells[i].StaleReads = new(result.NewStaleReads(int64(10-10*i), 17))
 	}
 	few.Cells[1].Ops[0].Errors, few.Cells[1].Nodes[1].CPUSeconds = map[string]int64{"503": 212, "timeout": 64}, 0
 	for name, run := range map[string]*result.Run{"classic": classicRun(), "few": few, "empty": {}} {
@@ -197,7 +197,7 @@ func TestTable(t *testing.T) {
 	for range 30 {
 		few.Cells = append(few.Cells, few.Cells[1])
 	}
-	if list := notes(few); len(list) != 2+maxCellNotes+1 || list[len(list)-1] != "See the JSON for 21 more notes." {
+	if list := summaryNotes(few); len(list) != 2+maxCellNotes+1 || list[len(list)-1] != "See the JSON for 21 more notes." {
 		t.Errorf("%d notes, the last: %s", len(list), list[len(list)-1])
 	}
 	if err := errors.Join(Table(broken{}, few, false), HTML(broken{}, few)); !errors.Is(err, os.ErrClosed) {

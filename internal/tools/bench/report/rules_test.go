@@ -14,17 +14,17 @@ import (
 
 func TestFormats(t *testing.T) {
 	for _, c := range []struct{ got, want string }{
-		{inMicros(0), "0 µs"}, {inMicros(0.456), "0.456 µs"}, {inMicros(12.34), "12.3 µs"}, {inMicros(999.4), "999 µs"}, {inMicros(999.6), "1.00 ms"},
-		{inMicros(13_000), "13.0 ms"}, {inMicros(1e6), "1.00 s"}, {inMicros(90e6), "90.0 s"}, {inMicros(math.NaN()), dash}, {inMicros(-1), dash},
-		{tickMicros(1000), "1 ms"}, {tickMicros(2500), "2.5 ms"}, {short(27_031), "27k"}, {short(999.96), "1k"}, {short(1.5e6), "1.5M"},
-		{inBytes(1024), "1 KiB"}, {inBytes(34359738368), "32 GiB"}, {thousands(1234567), "1,234,567"}, {thousands(-1234), "-1,234"}, {thousands(999), "999"},
-		{percent(1), "100%"}, {percent(0.99999), ">99.99%"}, {percent(0.9755), "97.55%"}, {percent(0.5), "50%"}, {percent(-1), dash}, {percent(1.1), dash},
-		{shareOf(7, 17), "41%"}, {shareOf(17, 17), "100%"}, {shareOf(0, 17), "0%"}, {shareOf(998, 999), ">99%"}, {shareOf(1, 999), "<1%"}, {shareOf(994, 999), "99%"},
-		{shareOf(1953, 2000), "97.65%"}, {shareOf(99_999, 100_000), ">99.99%"}, {shareOf(0, 0), dash}, {shareOf(3, 2), dash}, {shareText(math.NaN(), 5), dash},
+		{formatMicros(0), "0 µs"}, {formatMicros(0.456), "0.456 µs"}, {formatMicros(12.34), "12.3 µs"}, {formatMicros(999.4), "999 µs"}, {formatMicros(999.6), "1.00 ms"},
+		{formatMicros(13_000), "13.0 ms"}, {formatMicros(1e6), "1.00 s"}, {formatMicros(90e6), "90.0 s"}, {formatMicros(math.NaN()), dash}, {formatMicros(-1), dash},
+		{tickMicros(1000), "1 ms"}, {tickMicros(2500), "2.5 ms"}, {formatCompact(27_031), "27k"}, {formatCompact(999.96), "1k"}, {formatCompact(1.5e6), "1.5M"},
+		{formatBytes(1024), "1 KiB"}, {formatBytes(34359738368), "32 GiB"}, {formatCount(1234567), "1,234,567"}, {formatCount(-1234), "-1,234"}, {formatCount(999), "999"},
+		{formatPercent(1), "100%"}, {formatPercent(0.99999), ">99.99%"}, {formatPercent(0.9755), "97.55%"}, {formatPercent(0.5), "50%"}, {formatPercent(-1), dash}, {formatPercent(1.1), dash},
+		{formatRatio(7, 17), "41%"}, {formatRatio(17, 17), "100%"}, {formatRatio(0, 17), "0%"}, {formatRatio(998, 999), ">99%"}, {formatRatio(1, 999), "<1%"}, {formatRatio(994, 999), "99%"},
+		{formatRatio(1953, 2000), "97.65%"}, {formatRatio(99_999, 100_000), ">99.99%"}, {formatRatio(0, 0), dash}, {formatRatio(3, 2), dash}, {formatShare(math.NaN(), 5), dash},
 		{twoDigits(1.26), "1.3"}, {twoDigits(9.96), "10"}, {countText(0, 4812), "0 of 4,812"}, {countText(0, 99), "0 of 99 (too few)"},
-		{countText(0, 0), "no samples"}, {listed([]string{"a", "b", "c"}), "a, b and c"}, {listed(strings.Split("abcdefgh", "")), "a, b, c, d, e, f and 2 more"},
+		{countText(0, 0), "no samples"}, {joinNames([]string{"a", "b", "c"}), "a, b and c"}, {joinNames(strings.Split("abcdefgh", "")), "a, b, c, d, e, f and 2 more"},
 		{Time(1260 * time.Microsecond), "1.26 ms"}, {Time(0), dash}, {Time(999), "0.999 µs"},
-		{perSecond(12.345), "12.3"}, {perSecond(49_460.4), "49,460"}, {clip("abcdef", 4), "abc…"}, {clip("ä\nö", 9), `ä\nö`},
+		{formatRate(12.345), "12.3"}, {formatRate(49_460.4), "49,460"}, {truncate("abcdef", 4), "abc…"}, {truncate("ä\nö", 9), `ä\nö`},
 	} {
 		if c.got != c.want {
 			t.Errorf("got %q, want %q", c.got, c.want)
@@ -49,7 +49,7 @@ func TestMatrices(t *testing.T) {
 		{"a row", whole()[:3], 0, 3},
 		{"none", nil, 0, 0},
 	} {
-		full, others := matrices(c.cells)
+		full, others := findMatrices(c.cells)
 		if len(full) != c.full || len(others) != c.other {
 			t.Errorf("%s: %d matrices and %d others, want %d and %d", c.name, len(full), len(others), c.full, c.other)
 		}
@@ -66,7 +66,7 @@ func TestBorders(t *testing.T) {
 		for i := 1; i <= n; i++ {
 			m.rs, m.ws = append(m.rs, fmt.Sprint(i)), append(m.ws, fmt.Sprint(i))
 		}
-		lines := m.borders()
+		lines := m.overlapBorders()
 		for _, l := range lines {
 			r, w := l[0].x+1, l[0].y+1 // of the cell above and to the right of where it begins
 			before := r + w - 1        // of the one on its other side
@@ -93,7 +93,7 @@ func TestWilson(t *testing.T) {
 					hits++
 				}
 			}
-			if lo, hi := wilson(hits, 300); lo <= p && p <= hi {
+			if lo, hi := wilsonInterval(hits, 300); lo <= p && p <= hi {
 				inside++
 			}
 		}
@@ -101,7 +101,7 @@ func TestWilson(t *testing.T) {
 			t.Errorf("p=%v lies in %.3f of the intervals, want about 0.95", p, share)
 		}
 	}
-	if lo, hi := wilson(100, 100); hi != 1 || lo < 0.95 || lo > 0.97 {
+	if lo, hi := wilsonInterval(100, 100); hi != 1 || lo < 0.95 || lo > 0.97 {
 		t.Errorf("100 of 100: %v to %v", lo, hi)
 	}
 }
@@ -112,14 +112,14 @@ func TestAxes(t *testing.T) {
 	for range 2000 {
 		lo := math.Pow(10, rng.Float64()*12-4)
 		hi := lo * math.Pow(10, rng.Float64()*5)
-		if a := logarithmic(lo, hi, 5, tickMicros); a.lo > math.Log10(lo)+1e-9 || a.hi < math.Log10(hi)-1e-9 || len(a.ticks) < 2 || len(a.ticks) > 6 {
+		if a := logAxis(lo, hi, 5, tickMicros); a.lo > math.Log10(lo)+1e-9 || a.hi < math.Log10(hi)-1e-9 || len(a.ticks) < 2 || len(a.ticks) > 6 {
 			t.Fatalf("logarithmic(%v, %v) is %+v", lo, hi, a)
 		}
-		if a := linear(0, hi, 5, short); a.lo != 0 || a.hi < hi*0.999 || a.hi > hi*2.6 || len(a.ticks) < 2 || len(a.ticks) > 7 {
+		if a := linearAxis(0, hi, 5, formatCompact); a.lo != 0 || a.hi < hi*0.999 || a.hi > hi*2.6 || len(a.ticks) < 2 || len(a.ticks) > 7 {
 			t.Fatalf("linear(%v) is %+v", hi, a)
 		}
-		if least := rng.Float64(); linear(least, 1, 5, tickPercent).hi != 1 {
-			t.Fatalf("shares from %v on: %+v", least, linear(least, 1, 5, tickPercent))
+		if lowest := rng.Float64(); linearAxis(lowest, 1, 5, tickPercent).hi != 1 {
+			t.Fatalf("shares from %v on: %+v", lowest, linearAxis(lowest, 1, 5, tickPercent))
 		}
 	}
 }

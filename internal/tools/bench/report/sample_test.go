@@ -60,12 +60,12 @@ func sampleCell(n, r, w int) result.Cell {
 			{Kind: "put", Count: count - count/2, Rate: rate / 2, Latency: put},
 		},
 		Timeline:  sampleTimeline(seconds, rate, both, nil),
-		Generator: result.Use{Name: "generator", CPUSeconds: float64(count) * 14e-6, RSSBytes: 48 << 20},
+		Generator: result.Usage{Name: "generator", CPUSeconds: float64(count) * 14e-6, RSSBytes: 48 << 20},
 		Staleness: sampleStaleness(n, r, w),
 	}
-	c.StaleReads = new(result.CountStale(2000-c.Staleness.Times[0].Fresh, 2000))
+	c.StaleReads = new(result.NewStaleReads(2000-c.Staleness.Times[0].Fresh, 2000))
 	for i := range 3 {
-		c.Nodes = append(c.Nodes, result.Use{Name: fmt.Sprintf("n%d", i+1), CPUSeconds: float64(count) * (38 + 4*float64(r+w) + 3*rng.Float64()) * 1e-6, RSSBytes: 210 << 20})
+		c.Nodes = append(c.Nodes, result.Usage{Name: fmt.Sprintf("n%d", i+1), CPUSeconds: float64(count) * (38 + 4*float64(r+w) + 3*rng.Float64()) * 1e-6, RSSBytes: 210 << 20})
 	}
 	return c
 }
@@ -123,7 +123,7 @@ func sampleStaleness(n, r, w int) *result.Staleness {
 	}
 	for k := range 5 {
 		p := 1 - math.Pow(stale, float64(k+1))
-		s.Versions = append(s.Versions, result.Age{K: k, Reads: 20_000, Fresh: int64(20_000*p) - int64(stale*20*float64(rng.IntN(3))), Predicted: p})
+		s.Versions = append(s.Versions, result.VersionLag{K: k, Reads: 20_000, Fresh: int64(20_000*p) - int64(stale*20*float64(rng.IntN(3))), Predicted: p})
 	}
 	return s
 }
@@ -143,7 +143,7 @@ func largeRun() *result.Run {
 		c.Levels.PR = pr
 		c.Nodes = nil
 		for i := range 9 {
-			c.Nodes = append(c.Nodes, result.Use{Name: fmt.Sprintf("node-with-a-long-name-%d", i+1), CPUSeconds: float64(1 + i%3)})
+			c.Nodes = append(c.Nodes, result.Usage{Name: fmt.Sprintf("node-with-a-long-name-%d", i+1), CPUSeconds: float64(1 + i%3)})
 		}
 		run.Cells = append(run.Cells, c)
 	}

@@ -8,60 +8,62 @@ import (
 	"cartwheel/internal/tools/bench/result"
 )
 
-// table is rows of text under a header, for the terminal and the page.
+// table is a table of text, which both the terminal and the page can show. The page template uses
+// its exported fields and methods.
 type table struct {
-	Caption string
-	Head    []string
-	Rows    [][]string
-	Left    int // the number of leading columns that are aligned left; at least the first one is
+	Caption     string
+	Header      []string
+	Rows        [][]string
+	LeftColumns int // number of leading left-aligned columns; 0 means 1
 }
 
-// Numeric reports whether the i-th column is aligned right.
-func (t table) Numeric(i int) bool { return i >= max(t.Left, 1) }
+// IsNumeric reports whether the i-th column holds numbers, and is therefore aligned right.
+func (t table) IsNumeric(i int) bool { return i >= max(t.LeftColumns, 1) }
 
-// The columns that the summary and the table of faults share.
+// The summary table and the fault table share these column names.
 const (
 	overlapColumn = "R+W>N"
 	staleColumn   = "stale reads"
 )
 
-// maxKinds is the number of kinds of operation that can have their own columns in a line of a terminal.
+// maxKinds is the number of kinds of operation whose latency columns fit into one line of a
+// terminal.
 const maxKinds = 2
 
-// summary has one row for each configuration. Each kind of operation has its own latency columns, because R slows only
-// reads and W only writes.
-func summary(run *result.Run) table {
-	t := table{Caption: "All configurations", Head: []string{"configuration", overlapColumn, "ops/s"}}
-	apart := kinds(run.Cells)
-	if len(apart) < 2 || len(apart) > maxKinds {
-		apart = nil
-		t.Head = append(t.Head, "p50", "p99", "p99.9")
+// summaryTable returns a table with one row for each configuration. In a mixed workload, each kind
+// of operation has its own latency columns, because R affects only reads and W only writes.
+func summaryTable(run *result.Run) table {
+	t := table{Caption: "All configurations", Header: []string{"configuration", overlapColumn, "ops/s"}}
+	separateKinds := operationKinds(run.Cells)
+	if len(separateKinds) < 2 || len(separateKinds) > maxKinds {
+		separateKinds = nil
+		t.Header = append(t.Header, "p50", "p99", "p99.9")
 	}
-	for _, kind := range apart {
-		t.Head = append(t.Head, clip(kind, 8)+" p50", clip(kind, 8)+" p99")
+	for _, kind := range separateKinds {
+		t.Header = append(t.Header, truncate(kind, 8)+" p50", truncate(kind, 8)+" p99")
 	}
-	t.Head = append(t.Head, "errors")
-	cpu, stale := showsCPU(run), measuredStaleness(run.Cells)
+	t.Header = append(t.Header, "errors")
+	cpu, stale := showsCPU(run), hasStalenessResults(run.Cells)
 	if cpu {
-		t.Head = append(t.Head, "CPU/op")
+		t.Header = append(t.Header, "CPU/op")
 	}
 	if stale {
-		t.Head = append(t.Head, staleColumn)
+		t.Header = append(t.Header, staleColumn)
 	}
 	for i := range run.Cells {
 		c := &run.Cells[i]
-		sum := op(c, all)
-		row := []string{cellName(c), yesNo(c.Overlap), perSecond(sum.Rate)}
-		if len(apart) == 0 {
-			row = append(row, inMicros(sum.Latency.P50), inMicros(sum.Latency.P99), inMicros(sum.Latency.P999))
+		sum := faultFreeOp(c, kindAll)
+		row := []string{cellName(c), yesNo(c.Overlap), formatRate(sum.Rate)}
+		if len(separateKinds) == 0 {
+			row = append(row, formatMicros(sum.Latency.P50), formatMicros(sum.Latency.P99), formatMicros(sum.Latency.P999))
 		}
-		for _, kind := range apart {
-			l := op(c, kind).Latency
-			row = append(row, inMicros(l.P50), inMicros(l.P99))
+		for _, kind := range separateKinds {
+			l := faultFreeOp(c, kind).Latency
+			row = append(row, formatMicros(l.P50), formatMicros(l.P99))
 		}
-		row = append(row, thousands(sum.Failed()))
+		row = append(row, formatCount(sum.Failed()))
 		if cpu {
-			row = append(row, inMicros(cpuPerOp(c, c.Nodes...)))
+			row = append(row, formatMicros(cpuPerOp(c, c.Nodes...)))
 		}
 		if stale {
 			row = append(row, staleText(c.StaleReads))
@@ -75,11 +77,11 @@ func hasFaults(run *result.Run) bool {
 	return slices.ContainsFunc(run.Cells, func(c result.Cell) bool { return len(c.BeforeFaults) > 0 })
 }
 
-// showsCPU reports whether the summary has the column of CPU time. That time covers the faults too, so it does not
-// belong in a table of the time before them.
+// showsCPU reports whether the summary table has a column for CPU time. With faults, the table
+// covers only the time before the first fault, whereas CPU time covers the whole measurement.
 func showsCPU(run *result.Run) bool { return !hasFaults(run) }
 
-func measuredStaleness(cells []result.Cell) bool {
+func hasStalenessResults(cells []result.Cell) bool {
 	return slices.ContainsFunc(cells, func(c result.Cell) bool { return c.StaleReads != nil })
 }
 
@@ -90,7 +92,7 @@ func yesNo(b bool) string {
 	return "no"
 }
 
-// staleText prints a count of stale reads.
+// staleText formats a count of stale reads, or returns a dash if stale reads were not measured.
 func staleText(s *result.StaleReads) string {
 	if s == nil {
 		return dash
@@ -98,101 +100,103 @@ func staleText(s *result.StaleReads) string {
 	return countText(s.Stale, s.Reads)
 }
 
-// countText prints "3 of 4,812", and says if the samples are too few to judge from.
-func countText(part, whole int64) string {
-	text := thousands(part) + " of " + thousands(whole)
+// countText formats a count as in "3 of 4,812", and adds a remark if there are too few samples to
+// draw a conclusion.
+func countText(part, total int64) string {
+	text := formatCount(part) + " of " + formatCount(total)
 	switch {
-	case whole == 0:
+	case total == 0:
 		return "no samples"
-	case whole < result.MinSamples:
+	case total < result.MinSamples:
 		return text + " (too few)"
 	}
 	return text
 }
 
-// maxCellNotes limits the notes that are about single configurations.
+// maxCellNotes limits the number of notes about individual configurations.
 const maxCellNotes = 10
 
-// notes returns the sentences that explain the summary.
-func notes(run *result.Run) (list []string) {
+// summaryNotes returns the sentences that explain the summary table.
+func summaryNotes(run *result.Run) (list []string) {
 	if hasFaults(run) {
 		list = append(list, "These figures were measured while no fault was in force.")
 	}
-	if measuredStaleness(run.Cells) {
+	if hasStalenessResults(run.Cells) {
 		list = append(list, "Stale reads are the worst case: each read directly follows a write of its key through another node.")
 	}
-	if nodes := withoutCPU(run.Cells); len(nodes) > 0 && showsCPU(run) {
-		list = append(list, "CPU/op is missing because the CPU time of "+listed(nodes)+" is unknown or too short to measure.")
+	if nodes := nodesWithoutCPU(run.Cells); len(nodes) > 0 && showsCPU(run) {
+		list = append(list, "CPU/op is missing because the CPU time of "+joinNames(nodes)+" is unknown or too short to measure.")
 	}
-	var single []string
+	var cellNotes []string
 	for i := range run.Cells {
 		c := &run.Cells[i]
-		if o := op(c, all); o.Failed() > 0 {
-			single = append(single, "Errors with "+cellName(c)+": "+errorKinds(o.Errors)+".")
+		if o := faultFreeOp(c, kindAll); o.Failed() > 0 {
+			cellNotes = append(cellNotes, "Errors with "+cellName(c)+": "+errorKinds(o.Errors)+".")
 		}
-		if laterStale(c) > 0 && c.StaleReads.Stale == 0 {
-			single = append(single, "With "+cellName(c)+", "+staleClause(c)+".")
+		if otherStaleReads(c) > 0 && c.StaleReads.Stale == 0 {
+			cellNotes = append(cellNotes, "With "+cellName(c)+", "+describeStaleReads(c)+".")
 		}
 	}
-	if left := len(single) - maxCellNotes; left > 0 {
-		single = append(single[:maxCellNotes], fmt.Sprintf("See the JSON for %s.", plural(left, "more note")))
+	if omitted := len(cellNotes) - maxCellNotes; omitted > 0 {
+		cellNotes = append(cellNotes[:maxCellNotes], fmt.Sprintf("See the JSON for %s.", pluralize(omitted, "more note")))
 	}
-	return append(list, single...)
+	return append(list, cellNotes...)
 }
 
-// setting describes the cluster and the load in one sentence.
-func setting(run *result.Run) string {
+// describeSetup describes the cluster and the load in one sentence.
+func describeSetup(run *result.Run) string {
 	c, l := run.Cluster, run.Load
-	parts := []string{plural(c.Members, "node")}
+	parts := []string{pluralize(c.Members, "node")}
 	if c.Local {
-		parts[0] = plural(c.Members, "local node")
+		parts[0] = pluralize(c.Members, "local node")
 	}
 	if len(c.Links) > 0 {
-		parts = append(parts, "simulated round trips "+delays(c.Links))
+		parts = append(parts, "simulated round trips "+describeDelays(c.Links))
 	}
 	if len(c.Nodes) < c.Members {
 		var names []string
 		for _, n := range c.Nodes {
-			names = append(names, clip(n.Name, 24))
+			names = append(names, truncate(n.Name, 24))
 		}
-		parts = append(parts, "requests to "+listed(names))
+		parts = append(parts, "requests to "+joinNames(names))
 	}
-	clients := plural(l.Clients, "client")
+	clients := pluralize(l.Clients, "client")
 	if l.Rate > 0 {
-		clients = perSecond(l.Rate) + " operations/s"
+		clients = formatRate(l.Rate) + " operations/s"
 	}
-	return strings.Join(append(parts, mix(l), clients), "; ") + "."
+	return strings.Join(append(parts, describeMix(l), clients), "; ") + "."
 }
 
-// mix describes a workload in a few words.
-func mix(l result.Load) string {
+// describeMix describes a workload in a few words, such as "80% reads".
+func describeMix(l result.Load) string {
 	switch reads, writes := l.Mix["get"], l.Mix["put"]; {
 	case reads > 0 && writes > 0:
-		return percent(reads) + " reads"
+		return formatPercent(reads) + " reads"
 	case reads == 1:
 		return "only reads"
 	case writes == 1:
 		return "only writes"
 	}
-	return "workload " + clip(l.Workload, 24)
+	return "workload " + truncate(l.Workload, 24)
 }
 
-// delays describes simulated delays: each link if they are few, and otherwise their range.
-func delays(links []result.Link) string {
-	const few = 3
-	if len(links) > few {
-		least, most := links[0].RoundTrip, links[0].RoundTrip
+// describeDelays describes the simulated round-trip times. It lists up to three links, and gives
+// only the range for more links. links must not be empty.
+func describeDelays(links []result.Link) string {
+	const maxListed = 3
+	if len(links) > maxListed {
+		lowest, highest := links[0].RoundTrip, links[0].RoundTrip
 		for _, l := range links {
-			least, most = min(least, l.RoundTrip), max(most, l.RoundTrip)
+			lowest, highest = min(lowest, l.RoundTrip), max(highest, l.RoundTrip)
 		}
-		if least == most {
-			return tickMicros(most)
+		if lowest == highest {
+			return tickMicros(highest)
 		}
-		return tickMicros(least) + " to " + tickMicros(most)
+		return tickMicros(lowest) + " to " + tickMicros(highest)
 	}
 	var parts []string
 	for _, l := range links {
-		parts = append(parts, fmt.Sprintf("%s-%s %s", clip(l.From, 24), clip(l.To, 24), tickMicros(l.RoundTrip)))
+		parts = append(parts, fmt.Sprintf("%s-%s %s", truncate(l.From, 24), truncate(l.To, 24), tickMicros(l.RoundTrip)))
 	}
 	return strings.Join(parts, ", ")
 }

@@ -10,7 +10,7 @@ import (
 	"cartwheel/internal/tools/bench/result"
 )
 
-// The attributes of the terminal.
+// These are ANSI escape sequences.
 const (
 	bold  = "\x1b[1m"
 	red   = "\x1b[31m"
@@ -20,15 +20,16 @@ const (
 // textWidth is the column at which sentences are wrapped.
 const textWidth = 100
 
-// Table writes a run for a terminal: a table with one line for each configuration, a table of the faults if there were
-// any, and the conclusion. With color, headings are bold and configurations with errors are red. Names in the run cannot
-// change the terminal's state. It returns the error of w.
+// Table writes the report for a terminal: a table with one line for each configuration, a table of
+// the faults if there were any, and the conclusion. If color is set, headings are bold and
+// configurations with errors are red. Names in the run are escaped, so they cannot change the
+// terminal's state. Table returns any error from w.
 func Table(w io.Writer, run *result.Run, color bool) error {
 	t := terminal{color: color}
 	if len(run.Cells) == 0 {
-		t.line("No configuration was measured.", "")
+		t.writeLine("No configuration was measured.", "")
 	} else {
-		t.run(run)
+		t.writeReport(run)
 	}
 	if _, err := io.WriteString(w, t.String()); err != nil {
 		return fmt.Errorf("write table: %w", err)
@@ -36,45 +37,47 @@ func Table(w io.Writer, run *result.Run, color bool) error {
 	return nil
 }
 
-// terminal collects the lines of the output.
+// terminal buffers the text report.
 type terminal struct {
 	strings.Builder
 	color bool
 }
 
-func (t *terminal) run(run *result.Run) {
-	t.paragraph(setting(run), "", "")
-	t.line("", "")
-	t.table(summary(run), func(row int) bool { return op(&run.Cells[row], all).Failed() > 0 })
-	for _, note := range notes(run) {
-		t.paragraph(note, "", "")
+func (t *terminal) writeReport(run *result.Run) {
+	t.writeParagraph(describeSetup(run), "", "")
+	t.writeLine("", "")
+	t.writeTable(summaryTable(run), func(row int) bool { return faultFreeOp(&run.Cells[row], kindAll).Failed() > 0 })
+	for _, note := range summaryNotes(run) {
+		t.writeParagraph(note, "", "")
 	}
 	if faults := faultTable(run); len(faults.Rows) > 0 {
-		t.line("", "")
-		t.table(faults, func(int) bool { return false })
-		t.paragraph(faultNote(run), "", "")
+		t.writeLine("", "")
+		t.writeTable(faults, func(int) bool { return false })
+		t.writeParagraph(faultNote(run), "", "")
 	}
-	t.line("", "")
-	t.line("Conclusion", bold)
+	t.writeLine("", "")
+	t.writeLine("Conclusion", bold)
 	for _, f := range Conclude(run).Findings {
-		t.paragraph(f.Text, "- ", "  ")
+		t.writeParagraph(f.Text, "- ", "  ")
 		for _, item := range f.Items {
-			t.paragraph(item, "  - ", "    ")
+			t.writeParagraph(item, "  - ", "    ")
 		}
 	}
 }
 
-func (t *terminal) line(text, attribute string) {
+// writeLine writes one line. If colour is enabled, it applies the ANSI sequence attribute, which
+// may be empty.
+func (t *terminal) writeLine(text, attribute string) {
 	if t.color && attribute != "" {
 		text = attribute + text + reset
 	}
 	t.WriteString(text + "\n")
 }
 
-// table writes aligned columns. Rows for which failed is true are red.
-func (t *terminal) table(of table, failed func(row int) bool) {
-	widths := make([]int, len(of.Head))
-	for _, row := range append([][]string{of.Head}, of.Rows...) {
+// writeTable writes a table with aligned columns. Rows for which failed returns true are red.
+func (t *terminal) writeTable(tbl table, failed func(row int) bool) {
+	widths := make([]int, len(tbl.Header))
+	for _, row := range append([][]string{tbl.Header}, tbl.Rows...) {
 		for i, text := range row {
 			widths[i] = max(widths[i], utf8.RuneCountInString(text))
 		}
@@ -83,27 +86,29 @@ func (t *terminal) table(of table, failed func(row int) bool) {
 		fields := make([]string, len(row))
 		for i, text := range row {
 			pad := strings.Repeat(" ", widths[i]-utf8.RuneCountInString(text))
-			if fields[i] = text + pad; of.Numeric(i) {
+			if fields[i] = text + pad; tbl.IsNumeric(i) {
 				fields[i] = pad + text
 			}
 		}
 		return strings.TrimRight(strings.Join(fields, "  "), " ")
 	}
-	t.line(aligned(of.Head), bold)
-	for i, row := range of.Rows {
+	t.writeLine(aligned(tbl.Header), bold)
+	for i, row := range tbl.Rows {
 		attribute := ""
 		if failed(i) {
 			attribute = red
 		}
-		t.line(aligned(row), attribute)
+		t.writeLine(aligned(row), attribute)
 	}
 }
 
-// continuation matches a word that belongs to the one before it: a part of a configuration's name, or a unit.
+// continuation matches a word that must stay on the same line as the preceding word: a part of a
+// configuration's name, or a unit.
 var continuation = regexp.MustCompile(`^(?:(?:R|W|PR|PW|DW)=|(?:strict|default|µs|ms|s)\b)`)
 
-// paragraph writes wrapped text. Its first line begins with first, and the others with indent.
-func (t *terminal) paragraph(text, first, indent string) {
+// writeParagraph writes text wrapped at textWidth. The first line starts with first, and the other
+// lines start with indent.
+func (t *terminal) writeParagraph(text, first, indent string) {
 	var words []string
 	for word := range strings.FieldsSeq(text) {
 		if len(words) > 0 && continuation.MatchString(word) {
@@ -118,11 +123,11 @@ func (t *terminal) paragraph(text, first, indent string) {
 		case i == 0:
 			line += word
 		case utf8.RuneCountInString(line+" "+word) > textWidth:
-			t.line(line, "")
+			t.writeLine(line, "")
 			line = indent + word
 		default:
 			line += " " + word
 		}
 	}
-	t.line(line, "")
+	t.writeLine(line, "")
 }

@@ -14,34 +14,36 @@ const (
 	tradeOffHeight = 290
 	labelHeight    = 16
 	markRadius     = 5
-	// maxLabelShift is the number of label heights by which a label may be moved away from its mark.
+	// maxLabelShift is the number of label heights by which a label may be moved away from its
+	// marker.
 	maxLabelShift = 9
 )
 
-// The marks of configurations with and without R+W>N differ in colour and in shape.
+// The markers of configurations with and without R+W>N differ in both colour and shape.
 var (
-	overlapMark   = markStyle{series[0], 0}
-	noOverlapMark = markStyle{series[1], 2}
+	overlapMark   = markStyle{seriesColors[0], 0}
+	noOverlapMark = markStyle{seriesColors[1], 2}
 )
 
 type markStyle struct {
-	color role
+	color themeColor
 	shape int
 }
 
-func (m markStyle) sign(d *drawing, at point) {
-	d.largeMark(m.color, m.shape, markRadius, point{at.x + signWidth/2, at.y})
+// drawSymbol draws the marker as a legend symbol.
+func (m markStyle) drawSymbol(d *drawing, at point) {
+	d.drawSizedMarker(m.color, m.shape, markRadius, point{at.x + symbolWidth/2, at.y})
 }
 
-// tradeOffChart plots each configuration's mean latency against its share of stale reads. It returns false if fewer than
-// two configurations have both figures.
+// tradeOffChart plots each configuration's mean latency against its share of stale reads. It
+// returns false if fewer than two configurations have both values.
 func tradeOffChart(run *result.Run) (chart, bool) {
-	ranked, _ := rank(run.Cells)
-	cells := keep(ranked, func(c *result.Cell) bool { return c.StaleReads != nil && c.StaleReads.Enough })
+	ranked, _ := rankByLatency(run.Cells)
+	cells := filterCells(ranked, func(c *result.Cell) bool { return c.StaleReads != nil && c.StaleReads.Enough })
 	if len(cells) < 2 {
 		return chart{}, false
 	}
-	// The recommended configuration comes first, so that its label gets the best place.
+	// Move the recommended configuration to the front, so that its label gets the best position.
 	recommended := slices.IndexFunc(cells, neverStale)
 	fastest, slowest := meanLatency(cells[0]), meanLatency(cells[len(cells)-1])
 	if recommended > 0 {
@@ -52,25 +54,27 @@ func tradeOffChart(run *result.Run) (chart, bool) {
 	for _, c := range cells {
 		stalest = max(stalest, staleShare(c))
 	}
-	x, y := linear(0, stalest, 4, tickPercent), logarithmic(fastest/1.1, slowest*1.1, 8, tickMicros)
-	x.lo = -x.hi / 25 // so that the marks at 0% do not lie on the frame
-	prefix, sub := sharedN(cells), "Mean latency (log scale); lower left is better"
+	x, y := linearAxis(0, stalest, 4, tickPercent), logAxis(fastest/1.1, slowest*1.1, 8, tickMicros)
+	// Keep the markers at 0% off the edge of the panel.
+	x.lo = -x.hi / 25
+	prefix, sub := sharedNPrefix(cells), "Mean latency (log scale); lower left is better"
 	if prefix != "" {
 		sub = strings.TrimSpace(prefix) + ". " + sub
 	}
-	return chart{ID: "latency-staleness", title: "Latency against stale reads", sub: sub, Wide: true, width: tradeOffWidth,
-		keys: []key{{"R+W>N", overlapMark.sign}, {"R+W≤N", noOverlapMark.sign}},
-		desc: fmt.Sprintf("Scatter plot of %s. The summary table has the same figures.", plural(len(cells), "configuration")),
+	return chart{ID: "latency-staleness", title: "Latency against stale reads", subtitle: sub, Wide: true, width: tradeOffWidth,
+		legend:  []legendEntry{{"R+W>N", overlapMark.drawSymbol}, {"R+W≤N", noOverlapMark.drawSymbol}},
+		altText: fmt.Sprintf("Scatter plot of %s. The summary table has the same figures.", pluralize(len(cells), "configuration")),
 		draw: func(d *drawing, top float64) float64 {
-			p := panel{d, y.room(), top + 8, d.wide - 14, top + tradeOffHeight, x, y}
-			p.grid()
-			p.write(muted, labelSize, centered, point{(p.left + p.right) / 2, p.bottom + 36}, "stale reads right after a write")
-			p.scatter(cells, prefix, recommended >= 0)
+			p := panel{d, y.labelWidth(), top + 8, d.width - 14, top + tradeOffHeight, x, y}
+			p.drawAxes()
+			p.drawText(mutedColor, labelSize, alignCenter, point{(p.left + p.right) / 2, p.bottom + 36}, "stale reads right after a write")
+			p.drawScatter(cells, prefix, recommended >= 0)
 			return p.bottom + 42
 		}}, true
 }
 
-// staleShare is the share of stale reads right after a write. It is NaN if there are too few samples.
+// staleShare returns the share of stale reads right after a write, or NaN if there are too few
+// samples.
 func staleShare(c *result.Cell) float64 {
 	if c.StaleReads == nil || !c.StaleReads.Enough {
 		return math.NaN()
@@ -78,8 +82,9 @@ func staleShare(c *result.Cell) float64 {
 	return float64(c.StaleReads.Stale) / float64(c.StaleReads.Reads)
 }
 
-// sharedN returns the beginning of the names, such as "N=3 ", if all configurations have the same N.
-func sharedN(cells []*result.Cell) string {
+// sharedNPrefix returns the common prefix of the configurations' names, such as "N=3 ", or "" if
+// their N differs.
+func sharedNPrefix(cells []*result.Cell) string {
 	prefix := fmt.Sprintf("N=%d ", cells[0].Levels.N)
 	if slices.ContainsFunc(cells, func(c *result.Cell) bool { return !strings.HasPrefix(c.Name, prefix) }) {
 		return ""
@@ -87,33 +92,35 @@ func sharedN(cells []*result.Cell) string {
 	return prefix
 }
 
-// scatter draws a mark for each configuration, and a label where there is room. If highlight is set, the first label is bold.
-func (p panel) scatter(cells []*result.Cell, prefix string, highlight bool) {
+// drawScatter draws a marker for each configuration, and a label if there is space for it. The
+// labels omit prefix. If highlight is set, the first configuration is labelled in bold as the
+// recommended one.
+func (p panel) drawScatter(cells []*result.Cell, prefix string, highlight bool) {
 	marks := make([]point, len(cells))
 	var taken []rectangle
 	for i, c := range cells {
-		marks[i] = p.at(staleShare(c), math.Log10(meanLatency(c)))
+		marks[i] = p.position(staleShare(c), math.Log10(meanLatency(c)))
 		taken = append(taken, rectangle{marks[i].x - markRadius, marks[i].y - markRadius, marks[i].x + markRadius, marks[i].y + markRadius})
 	}
 	for i, c := range cells {
-		text := clip(strings.TrimPrefix(cellName(c), prefix), 28) + ": " + inMicros(meanLatency(c))
+		text := truncate(strings.TrimPrefix(cellName(c), prefix), 28) + ": " + formatMicros(meanLatency(c))
 		if i == 0 && highlight {
 			text += ", fastest without stale reads"
-		} else if c.StaleReads.Stale == 0 && staleFault(c) != nil {
-			text += ", stale during the " + clip(staleFault(c).Name, 12)
+		} else if c.StaleReads.Stale == 0 && firstStaleFault(c) != nil {
+			text += ", stale during the " + truncate(firstStaleFault(c).Name, 12)
 		}
-		text = fit(text, labelSize, p.right-p.left-40)
-		box, ok := placeLabel(marks[i], lengthOf(text, labelSize), rectangle{p.left, p.top - labelHeight/2, p.right, p.bottom}, taken)
+		text = fitText(text, labelSize, p.right-p.left-40)
+		box, ok := placeLabel(marks[i], estimateWidth(text, labelSize), rectangle{p.left, p.top - labelHeight/2, p.right, p.bottom}, taken)
 		if !ok {
 			continue
 		}
 		taken = append(taken, box)
-		near, anchor := point{box.left, box.top + labelHeight/2}, begins
+		near, anchor := point{box.left, box.top + labelHeight/2}, alignLeft
 		if box.right < marks[i].x {
-			near.x, anchor = box.right, ends
+			near.x, anchor = box.right, alignRight
 		}
-		p.line(muted, 0.75, nil, marks[i], point{near.x + (anchor*2-1)*3, near.y})
-		p.write(ink, labelSize, anchor, point{near.x, near.y + 4}, text)
+		p.drawLine(mutedColor, 0.75, nil, marks[i], point{near.x + (anchor*2-1)*3, near.y})
+		p.drawText(inkColor, labelSize, anchor, point{near.x, near.y + 4}, text)
 		p.shapes[len(p.shapes)-1].bold = i == 0 && highlight
 		p.shapes[len(p.shapes)-1].halo = true
 	}
@@ -122,7 +129,7 @@ func (p panel) scatter(cells []*result.Cell, prefix string, highlight bool) {
 		if c.Overlap {
 			style = overlapMark
 		}
-		p.largeMark(style.color, style.shape, markRadius, marks[i])
+		p.drawSizedMarker(style.color, style.shape, markRadius, marks[i])
 	}
 }
 
@@ -132,18 +139,20 @@ func (r rectangle) intersects(o rectangle) bool {
 	return r.left < o.right && o.left < r.right && r.top < o.bottom && o.top < r.bottom
 }
 
-func (r rectangle) within(o rectangle) bool {
+func (r rectangle) isInside(o rectangle) bool {
 	return r.left >= o.left && r.right <= o.right && r.top >= o.top && r.bottom <= o.bottom
 }
 
-// placeLabel returns the free place for a label that is nearest to its mark, on the right of the mark if possible.
+// placeLabel returns the position nearest to the marker at which a label lies inside area and
+// overlaps nothing in taken. It prefers the right side of the marker, and returns false if no
+// position is free.
 func placeLabel(mark point, width float64, area rectangle, taken []rectangle) (rectangle, bool) {
 	const gap, step = 22, 4
 	for shift := 0.0; shift <= maxLabelShift*labelHeight; shift += step {
 		for _, left := range []float64{mark.x + gap, mark.x - gap - width} {
 			for _, middle := range []float64{mark.y - shift, mark.y + shift} {
 				box := rectangle{left, middle - labelHeight/2, left + width, middle + labelHeight/2}
-				if box.within(area) && !slices.ContainsFunc(taken, box.intersects) {
+				if box.isInside(area) && !slices.ContainsFunc(taken, box.intersects) {
 					return box, true
 				}
 			}

@@ -1,16 +1,16 @@
-// Package result is what a run of the benchmark found: the values behind the
-// final table, the file of --json, and the report.
+// Package result defines the results of a benchmark run. Package bench fills in a [Run], package
+// report presents it, and "cartwheel bench --json" writes it to a file.
 //
 // # Schema
 //
-// A [Run] marshals to one JSON object whose field "schema" is [Schema]. Within one
-// schema, fields are added and never renamed, removed or given another meaning.
-// Times of requests are in microseconds, other times in seconds, sizes in bytes;
-// the names say which.
+// A [Run] marshals to one JSON object whose field "schema" is [Schema]. Within one schema, fields
+// may be added, but they are never renamed, removed or given another meaning. Request latencies are
+// in microseconds, other times are in seconds, and sizes are in bytes. The JSON names state the
+// unit.
 //
 // # Concurrency
 //
-// A Run is made by one goroutine and not changed after it is complete.
+// One goroutine builds a Run, and the Run is not changed once it is complete.
 package result
 
 import (
@@ -21,15 +21,16 @@ import (
 	"time"
 )
 
-// Schema names the layout of the JSON.
+// Schema identifies the version of the JSON format.
 const Schema = "cartwheel-bench/1"
 
-// Run is one run of the benchmark: one load on one cluster, once per cell of its matrix.
+// Run holds the results of one benchmark run, which applies the same load to one cluster once for
+// each configuration.
 type Run struct {
 	Schema   string    `json:"schema"`
 	Began    time.Time `json:"began"`
-	Seconds  float64   `json:"seconds"` // all of the run
-	Command  string    `json:"command"` // the command line that made it
+	Seconds  float64   `json:"seconds"` // duration of the whole run
+	Command  string    `json:"command"` // the command line of the run
 	Software Software  `json:"software"`
 	Machine  Machine   `json:"machine"`
 	Cluster  Cluster   `json:"cluster"`
@@ -39,13 +40,14 @@ type Run struct {
 	Conclusion *Conclusion `json:"conclusion,omitempty"`
 }
 
-// Conclusion is the advice that follows from a run.
+// Conclusion is the advice that follows from the results of a run.
 type Conclusion struct {
-	// Fastest names the configuration with the lowest mean latency, and FastestFresh the one with the lowest mean
-	// latency among those that had enough samples and no stale read. Each is empty if there is no such configuration.
+	// Fastest names the configuration with the lowest mean latency. FastestFresh names the fastest
+	// configuration that had enough samples and no stale read. Each is empty if there is no such
+	// configuration.
 	Fastest      string `json:"fastest,omitempty"`
 	FastestFresh string `json:"fastest_without_stale_reads,omitempty"`
-	// Findings are paragraphs for people. Their wording may change.
+	// Findings are meant for human readers, and their wording may change.
 	Findings []Finding `json:"findings"`
 }
 
@@ -55,7 +57,7 @@ type Finding struct {
 	Items []string `json:"items,omitempty"` // a list that follows the text
 }
 
-// Software is the build of the generator.
+// Software identifies the build of the load generator.
 type Software struct {
 	Version string `json:"version"`
 	Go      string `json:"go"`
@@ -63,28 +65,30 @@ type Software struct {
 	Arch    string `json:"arch"`
 }
 
-// Machine is where the generator ran.
+// Machine describes the machine on which the load generator ran.
 type Machine struct {
-	CPU         string `json:"cpu"` // model; empty: not known
+	CPU         string `json:"cpu"` // CPU model; empty if unknown
 	Cores       int    `json:"cores"`
-	Procs       int    `json:"procs,omitempty"` // of them those that the generator used at once (GOMAXPROCS)
-	MemoryBytes int64  `json:"memory_bytes"`    // 0: not known
+	Procs       int    `json:"procs,omitempty"` // GOMAXPROCS of the generator
+	MemoryBytes int64  `json:"memory_bytes"`    // 0 if unknown
 }
 
-// Cluster is what the nodes said of themselves.
+// Cluster describes the cluster as its nodes reported it before the run.
 type Cluster struct {
-	Nodes      []Node `json:"nodes"` // those that requests went to
+	Nodes      []Node `json:"nodes"` // the nodes that received requests
 	Members    int    `json:"members"`
-	N          int    `json:"n"` // the cluster's default
+	N          int    `json:"n"` // the cluster's default n_val
 	Partitions int    `json:"partitions"`
-	// Durability is "fsync" or "os", or both separated by a comma if nodes differ.
+	// Durability is "fsync" or "os". If the nodes differ, it is a comma-separated list, in which
+	// "unknown" stands for members that did not report a setting. It is empty if no member did.
 	Durability string `json:"durability"`
 	// Problem is the worst problem that the cluster reported before the run, such as a node that is down.
 	Problem string `json:"problem,omitempty"`
-	// Local says that the benchmark started the cluster itself, on the machine of the load generator.
+	// Local indicates that the benchmark started the cluster itself, on the machine of the load
+	// generator.
 	Local bool `json:"local,omitempty"`
-	// Latency names the latency preset, and Links are the simulated delays. Both are known only if the run had access to
-	// the chaos control.
+	// Latency names the latency preset, and Links are the simulated delays. Both are known only if
+	// the run had access to the chaos controller.
 	Latency string `json:"latency,omitempty"`
 	Links   []Link `json:"links,omitempty"`
 }
@@ -96,75 +100,77 @@ type Link struct {
 	RoundTrip float64 `json:"round_trip_us"`
 }
 
-// Node is one node that requests went to.
+// Node describes one node of the cluster.
 type Node struct {
 	Name       string `json:"name"`
 	URL        string `json:"url"`
 	Version    string `json:"version"`
 	Durability string `json:"durability"`
-	Cores      int    `json:"cores"` // processors that its process may use; 0: not known
+	Cores      int    `json:"cores"` // CPUs available to the process; 0 if unknown
 	Zone       string `json:"zone,omitempty"`
 }
 
-// Load is what was sent in every cell.
+// Load describes the load, which is the same for every configuration.
 type Load struct {
 	Workload     string             `json:"workload"`
-	Mix          map[string]float64 `json:"mix"` // share of each kind of operation; they sum to 1
+	Mix          map[string]float64 `json:"mix"` // share of each kind of operation; the sum is 1
 	Bucket       string             `json:"bucket"`
-	Properties   map[string]any     `json:"properties,omitempty"` // of the bucket, as far as the run set them
+	Properties   map[string]any     `json:"properties,omitempty"` // the bucket properties that the run set
 	Keys         int                `json:"keys"`
-	Distribution string             `json:"distribution"` // uniform, zipfian, latest
+	Distribution string             `json:"distribution"` // uniform, zipfian or latest
 	ValueMin     int                `json:"value_bytes_min"`
 	ValueMax     int                `json:"value_bytes_max"`
-	Clients      int                `json:"clients"` // connections
-	Rate         float64            `json:"rate"`    // operations per second of the open loop; 0: closed loop
+	Clients      int                `json:"clients"` // number of connections
+	Rate         float64            `json:"rate"`    // operations per second in an open loop, or 0 for a closed loop
 	WarmUp       float64            `json:"warm_up_seconds"`
-	For          float64            `json:"for_seconds"` // each cell
+	For          float64            `json:"for_seconds"` // measured time of each configuration
 	Seed         uint64             `json:"seed"`
 }
 
-// Cell is the load under one choice of levels.
+// Cell holds the results of one configuration, which is one combination of N, R and W.
 type Cell struct {
-	Name   string `json:"name"` // as "N=3 R=2 W=2"
+	Name   string `json:"name"` // such as "N=3 R=2 W=2"
 	Levels Levels `json:"levels"`
 	// EffectiveR and EffectiveW are the numbers of replicas that a read and a write wait for, with the bucket's defaults,
 	// pr, pw and dw taken into account. Overlap says whether their sum is greater than N.
 	EffectiveR int     `json:"effective_r"`
 	EffectiveW int     `json:"effective_w"`
 	Overlap    bool    `json:"r_plus_w_greater_than_n"`
-	Seconds    float64 `json:"seconds"` // measured, without the warm-up
-	// Ops has one entry for each kind of operation that occurred, in a fixed order, and
-	// before them one named "all".
+	Seconds    float64 `json:"seconds"` // measured time, without the warm-up
+	// Ops starts with the total, named "all", followed by one entry for each kind of operation that
+	// occurred, in a fixed order.
 	Ops       []Op       `json:"ops"`
 	Timeline  []Point    `json:"timeline"`
 	Events    []Event    `json:"events,omitempty"`
-	Nodes     []Use      `json:"nodes"`
-	Generator Use        `json:"generator"`
+	Nodes     []Usage    `json:"nodes"`
+	Generator Usage      `json:"generator"`
 	Staleness *Staleness `json:"staleness,omitempty"`
-	// StaleReads counts reads that were sent right after a write was acknowledged, while no fault was in force.
+	// StaleReads counts the reads that were sent right after a write was acknowledged, while no
+	// fault was active.
 	StaleReads *StaleReads `json:"stale_reads,omitempty"`
-	// BeforeFaults is the part of Ops that ended before the first fault. Only a run with faults has it.
+	// BeforeFaults is like Ops, for the operations that finished before the first fault. It is
+	// empty in a run without faults.
 	BeforeFaults []Op `json:"ops_before_faults,omitempty"`
 }
 
-// MinSamples is the least number of requests from which a share is reported. If none of 100 reads was stale, the true
-// share is below 3% with 95% confidence.
+// MinSamples is the minimum number of requests for which a share is reported. If none of 100 reads
+// was stale, the true share is below 3% with 95% confidence.
 const MinSamples = 100
 
 // StaleReads counts the reads that did not return a write which had been acknowledged before they were sent.
 type StaleReads struct {
 	Stale  int64 `json:"stale"`
 	Reads  int64 `json:"reads"`
-	Enough bool  `json:"enough_samples"` // Reads is at least MinSamples
+	Enough bool  `json:"enough_samples"` // Reads >= MinSamples
 }
 
-// CountStale returns the count of stale reads among reads.
-func CountStale(stale, reads int64) StaleReads {
+// NewStaleReads returns the given counts, with Enough set if there are at least MinSamples reads.
+func NewStaleReads(stale, reads int64) StaleReads {
 	return StaleReads{Stale: stale, Reads: reads, Enough: reads >= MinSamples}
 }
 
-// Levels are the consistency parameters of a cell. An empty string was not sent: the bucket's
-// own applies.
+// Levels holds the replication factor and the consistency levels of a configuration. An empty
+// quorum is not sent with the requests, so the bucket's default applies.
 type Levels struct {
 	N      int    `json:"n"`
 	R      string `json:"r,omitempty"`
@@ -175,17 +181,17 @@ type Levels struct {
 	Sloppy bool   `json:"sloppy"`
 }
 
-// Op is what became of the operations of one kind.
+// Op summarizes the operations of one kind.
 type Op struct {
-	Kind     string           `json:"kind"` // all, get, put, update (read, then write), insert
+	Kind     string           `json:"kind"` // all, get, put, update (read, then write) or insert
 	Count    int64            `json:"count"`
-	Rate     float64          `json:"rate"` // successful ones per second
+	Rate     float64          `json:"rate"` // successful operations per second
 	NotFound int64            `json:"not_found"`
 	Errors   map[string]int64 `json:"errors,omitempty"` // by status ("503") or kind ("timeout", "connection")
-	Latency  Latency          `json:"latency"`          // of the successful ones
+	Latency  Latency          `json:"latency"`          // of successful operations only
 }
 
-// Failed is the number of errors of all kinds.
+// Failed returns the number of errors of all kinds.
 func (o Op) Failed() (sum int64) {
 	for _, n := range o.Errors {
 		sum += n
@@ -193,8 +199,9 @@ func (o Op) Failed() (sum int64) {
 	return sum
 }
 
-// Causes lists the kinds of errors with their numbers, the most frequent first: "503 (12 times)".
-func Causes(errs map[string]int64) (texts []string) {
+// DescribeErrors returns a text such as "503 (12 times)" for each kind of error, the most frequent
+// kind first.
+func DescribeErrors(errs map[string]int64) (texts []string) {
 	for _, kind := range slices.SortedFunc(maps.Keys(errs), func(a, b string) int {
 		return cmp.Or(cmp.Compare(errs[b], errs[a]), cmp.Compare(a, b))
 	}) {
@@ -207,8 +214,8 @@ func Causes(errs map[string]int64) (texts []string) {
 	return texts
 }
 
-// Latency is a distribution of times. In an open loop they are counted from the moment at which
-// the schedule wanted the request sent.
+// Latency is a latency distribution. In an open loop, latency counts from the time at which the
+// request was scheduled to be sent.
 type Latency struct {
 	Mean float64 `json:"mean_us"`
 	Min  float64 `json:"min_us"`
@@ -217,34 +224,34 @@ type Latency struct {
 	P99  float64 `json:"p99_us"`
 	P999 float64 `json:"p999_us"`
 	Max  float64 `json:"max_us"`
-	// Curve is the distribution for a chart, quantiles rising; may be empty.
+	// Curve holds quantiles in ascending order, for charts. It may be empty.
 	Curve []Quantile `json:"curve,omitempty"`
 }
 
-// Quantile says that a share Q of all, 0 to 1, took at most Micros.
+// Quantile states that the fraction Q (0 to 1) of the operations took at most Micros microseconds.
 type Quantile struct {
 	Q      float64 `json:"q"`
 	Micros float64 `json:"us"`
 }
 
-// Point is one interval of a time line.
+// Point summarizes the operations that finished in one interval of a timeline.
 type Point struct {
-	At      float64 `json:"at_seconds"` // begin of the interval, from the beginning of the cell
-	Seconds float64 `json:"seconds"`    // its length
-	Count   int64   `json:"count"`      // successful ones
+	At      float64 `json:"at_seconds"` // start of the interval, from the end of the warm-up
+	Seconds float64 `json:"seconds"`    // length of the interval
+	Count   int64   `json:"count"`      // successful operations
 	Errors  int64   `json:"errors"`
 	P50     float64 `json:"p50_us"`
 	P99     float64 `json:"p99_us"`
 	Max     float64 `json:"max_us"`
 }
 
-// Event is a fault on a time line.
+// Event is an injected fault. Begin and End are times on the configuration's timeline.
 type Event struct {
 	Name  string   `json:"name"`
 	Nodes []string `json:"nodes"`
 	Begin float64  `json:"begin_seconds"`
 	End   float64  `json:"end_seconds"`
-	// Availability is what probes saw while the fault was in force.
+	// Availability holds the results of the probes that ran during the fault.
 	Availability *Availability `json:"availability,omitempty"`
 }
 
@@ -253,50 +260,51 @@ type Availability struct {
 	Deadline   float64    `json:"deadline_us"` // a request that takes longer counts as a timeout
 	Reads      Attempts   `json:"reads"`
 	Writes     Attempts   `json:"writes"`
-	StaleReads StaleReads `json:"stale_reads"` // of the successful reads that followed an acknowledged write
+	StaleReads StaleReads `json:"stale_reads"` // among successful reads after an acknowledged write
 }
 
-// Attempts counts requests of one kind.
+// Attempts counts the probe requests of one kind, either reads or writes.
 type Attempts struct {
 	Sent      int64            `json:"sent"`
 	Succeeded int64            `json:"succeeded"`
-	Errors    map[string]int64 `json:"errors,omitempty"` // as in Op
+	Errors    map[string]int64 `json:"errors,omitempty"` // keyed like Op.Errors
 }
 
-// Use is what a process used during a cell.
-type Use struct {
+// Usage is the CPU time and memory that one process used during the measurement of a configuration.
+type Usage struct {
 	Name       string  `json:"name"`
-	CPUSeconds float64 `json:"cpu_seconds"` // user and system; 0: not known
-	RSSBytes   int64   `json:"rss_bytes"`   // at the end; 0: not known
+	CPUSeconds float64 `json:"cpu_seconds"` // user and system time; 0 if unknown
+	RSSBytes   int64   `json:"rss_bytes"`   // resident memory at the end; 0 if unknown
 }
 
-// Staleness is how old the answers were that reads gave after acknowledged writes, and how old
-// the model of PBS (Bailis et al. 2012) expects them to be.
+// Staleness describes how stale the reads after acknowledged writes were, together with the
+// predictions of the PBS model (Bailis et al., 2012).
 type Staleness struct {
-	Writes  int64 `json:"writes"`  // acknowledged writes that were probed
-	Samples int   `json:"samples"` // measured replica latencies that the prediction draws from
-	// Errors are requests of probes without an answer, by status ("503") or kind; they count as
-	// neither fresh nor stale.
+	Writes  int64 `json:"writes"`  // acknowledged writes of the probes
+	Samples int   `json:"samples"` // replica latency samples behind the prediction
+	// Errors counts the failed probe requests by status ("503") or kind. They count as neither
+	// fresh nor stale.
 	Errors map[string]int64 `json:"errors,omitempty"`
-	// Times is the probability of a fresh answer by the time since the acknowledgement.
+	// Times gives the share of fresh reads by the time since the acknowledgement (t-visibility).
 	Times []Freshness `json:"times"`
-	// Versions is the probability of an answer that is at most K versions old, K rising from 0.
-	Versions []Age `json:"versions"`
+	// Versions gives the share of reads that missed at most K versions (k-staleness), with K
+	// ascending from 0.
+	Versions []VersionLag `json:"versions"`
 }
 
-// Freshness is the share of fresh answers to reads that began some time after the
-// acknowledgement of the write.
+// Freshness counts the fresh reads among those that started about Delay after the write was
+// acknowledged.
 type Freshness struct {
 	Delay     float64 `json:"delay_us"`
 	Reads     int64   `json:"reads"`
 	Fresh     int64   `json:"fresh"`
-	Predicted float64 `json:"predicted"` // probability, 0 to 1; below 0: no prediction
+	Predicted float64 `json:"predicted"` // probability from 0 to 1; negative if there is no prediction
 }
 
-// Age is the share of answers that missed at most K acknowledged versions.
-type Age struct {
+// VersionLag counts, in Fresh, the reads that missed at most K acknowledged versions.
+type VersionLag struct {
 	K         int     `json:"k"`
 	Reads     int64   `json:"reads"`
 	Fresh     int64   `json:"fresh"`
-	Predicted float64 `json:"predicted"` // as above
+	Predicted float64 `json:"predicted"` // probability from 0 to 1; negative if there is no prediction
 }

@@ -1,60 +1,71 @@
-// Package staleness measures how old the answers are that readers of a cluster get after
-// acknowledged writes, and puts beside it what the model of package pbs expects from replica
-// latencies measured in the same run.
+// Package staleness measures how stale a cluster's reads are after acknowledged writes. It compares
+// the measurement with the prediction that package pbs makes from replica latencies of the same
+// run. Package bench calls [Run] once for each configuration.
 //
-// # Model
+// # Method
 //
-// A measurement ([Run]) has two parts, both with the same levels (the queries of reads and writes).
+// A measurement has two phases, which use the same quorums.
 //
-// In the first, each of 16 probes (up to 96 on a slow network) has keys of its own, writes through one node, and reads
-// through another: half of the time at once, and otherwise after up to 100 ms. The read is fresh if it holds the version just acknowledged, or a later one. One write has one read, as
-// a read may repair what it finds stale. Counted is the time that really passed from the answer to the write until the
-// read was sent, and its mean is what a result names.
+// The first phase measures staleness in time (t-visibility). Each of 16 probers (up to 96 on a slow
+// network) has its own keys. A prober writes a key through one node and reads it through another
+// node, half of the time immediately and otherwise after up to 100 ms. The read is fresh if it
+// returns the acknowledged version or a later one. Each write is read only once, because a read may
+// trigger read repair. The results report the mean of the actual delays between acknowledgement and
+// read, not the intended delays.
 //
-// In the second, 8 pairs have a key each: a writer that writes it without pause
-// through one node, and a reader that reads it through another. Counted is how many versions,
-// acknowledged before the read began, the answer misses (k-staleness).
+// The second phase measures staleness in versions (k-staleness). Each of 8 keys has a writer, which
+// writes continuously through one node, and a reader, which reads through another node. The reader
+// counts how many versions each response misses, among those that were acknowledged before the read
+// started.
 //
-// Values carry their sequence number. A missing key is stale. A
-// request that fails says nothing of staleness: it is counted as an error under its status
-// ("503"), or as "timeout", "connection" or "malformed", and its probe is void.
+// Each value contains its version number. A missing key is stale. A failed request counts as
+// neither fresh nor stale. It is counted as an error under its status ("503"), or as "timeout",
+// "connection" or "malformed".
 //
 // # Prediction
 //
-// Nodes keep samples of how long replicas took to answer (GET /cluster/latencies); those taken
-// during a part feed the model of that part. They are times of a whole round trip. The way of an
-// answer is not measured by itself, so it is taken to be half of what a remote read takes:
+// Nodes keep samples of the replicas' response times (GET /cluster/latencies). The model of each
+// phase uses the samples that were taken during that phase. The samples are round-trip times, so
+// the one-way latencies of the model are estimated as follows:
 //
-//   - R and S are half of a remote read each;
-//   - A is as long as S, and W is what remains of a remote write's time, at least 0;
-//   - a coordinator's own replica has the write after the whole of a local write, and looks
-//     after half of a local read;
-//   - what a client's read takes beyond the model's, at the median, is the client's way to the
-//     node and back; half of it each.
+//   - R and S are each half of a remote read.
+//   - A is distributed like S, and W is the rest of a remote write, but at least 0.
+//   - A coordinator's local replica stores a write after the full time of a local write, and reads
+//     its value after half the time of a local read.
+//   - The difference between the median read latency at the clients and in the model is the round
+//     trip between client and node. Each direction takes half of it.
 //
-// Where nodes say which samples are of one write, as Cartwheel's do, and there are 50 writes with
-// samples of all copies, whole writes are drawn: what slows all copies alike stays together.
+// Cartwheel's nodes report which samples belong to the same write. If 50 writes have samples from
+// all replicas, the model draws complete writes, which preserves delays that affect all replicas
+// together.
 //
-// What this misses: each version of a key is drawn apart from the one before, though a stall of
-// a replica delays all versions behind it, so more versions may be missing than predicted; the
-// ways of one message are drawn apart, and a read apart from the write before it, though a
-// stall of the machine hits both; a replica has a write somewhat before it acknowledges it; reads
-// that are slow ask further replicas. So the prediction of times is good to some percentage points,
-// that of versions to some tens of them on a machine with more work than processors.
+// The prediction has these limitations:
 //
-// With R=1 nodes may never ask each other for a read. So that there are samples of remote reads
-// at all, one further client reads with r=all, some 200 times per second. Its keys are its own.
+//   - Successive versions are drawn independently, although a stalled replica delays all later
+//     versions too. Reads may therefore miss more versions than predicted.
+//   - The legs of a request are drawn independently, and so are a read and the preceding write,
+//     although a stall of the machine affects them all.
+//   - A replica has a write somewhat before it acknowledges the write.
+//   - Slow reads contact further replicas.
 //
-// There is no prediction (-1) with too few samples. With R+W>N it is 1.
+// On a machine with more work than CPUs, the prediction of t-visibility is accurate to a few
+// percentage points, and that of k-staleness to tens of percentage points.
 //
-// # Bounds
+// With R=1, the nodes may never read from each other. To obtain samples of remote reads, an extra
+// client reads a key of its own with r=all, about 200 times per second.
 //
-// A run takes [Config].For and some tens of milliseconds; at its end requests under way are cut.
-// Looking at the nodes' samples may take the timeout of a request more for each node that is silent. A run
-// holds at most two connections per probe, and one per target besides. Of measured times each probe keeps
-// the first 4,096 per delay and kind. After an error it waits 20 ms: a dead node is asked some 50 times per second.
+// The prediction is 1 if R+W>N. Otherwise it is -1 (unknown) if there are too few samples.
+//
+// # Limits
+//
+// A run takes [Config].For plus tens of milliseconds, and aborts the requests that are in flight at
+// the end. Fetching the samples may add one request timeout for each unresponsive node. A run holds
+// at most two connections per prober and two more per target. Each prober keeps the first 4,096
+// measured times of each delay and kind. A prober waits 20 ms after an error, so it sends a dead
+// node about 50 requests per second.
 //
 // # Concurrency
 //
-// Run blocks until all of its goroutines have ended. Several runs may go on at once; their keys differ.
+// Run blocks until all of its goroutines have exited. Several runs may be active at once, because
+// they use different keys.
 package staleness

@@ -17,17 +17,17 @@ func TestNearestAgainstNaive(t *testing.T) {
 		for range rng.IntN(6) {
 			delays = append(delays, delays[len(delays)-1]+1+time.Duration(rng.IntN(10)))
 		}
-		passed := time.Duration(rng.IntN(60))
-		want := slices.MinFunc(delays, func(a, b time.Duration) int { return int((passed - a).Abs() - (passed - b).Abs()) })
-		if got := delays[nearest(delays, passed)]; (got - passed).Abs() != (want - passed).Abs() {
-			t.Fatalf("%d of %v: %d, want %d", passed, delays, got, want)
+		elapsed := time.Duration(rng.IntN(60))
+		want := slices.MinFunc(delays, func(a, b time.Duration) int { return int((elapsed - a).Abs() - (elapsed - b).Abs()) })
+		if got := delays[nearestDelay(delays, elapsed)]; (got - elapsed).Abs() != (want - elapsed).Abs() {
+			t.Fatalf("%d of %v: %d, want %d", elapsed, delays, got, want)
 		}
 	}
 }
 
 func TestSlowClustersGetMoreProbes(t *testing.T) {
 	for cycle, want := range map[time.Duration]int{0: 16, 10 * ms: 16, 40 * ms: 64, time.Minute: 96} {
-		if got := probes(cycle); got != want {
+		if got := proberCount(cycle); got != want {
 			t.Errorf("a cycle of %v gets %d probes, want %d", cycle, got, want)
 		}
 	}
@@ -44,7 +44,7 @@ func TestImmediateCountsOnlyReadsWithoutDelay(t *testing.T) {
 		{[]result.Freshness{later}, result.StaleReads{}},
 		{nil, result.StaleReads{}},
 	} {
-		if got := Immediate(&result.Staleness{Times: tc.times}); got != tc.want {
+		if got := ImmediateStaleReads(&result.Staleness{Times: tc.times}); got != tc.want {
 			t.Errorf("%+v: got %+v, want %+v", tc.times, got, tc.want)
 		}
 	}
@@ -52,11 +52,11 @@ func TestImmediateCountsOnlyReadsWithoutDelay(t *testing.T) {
 
 func TestVersionOf(t *testing.T) {
 	for _, v := range []int64{1, 12, 1 << 62} {
-		if got := versionOf(value(v)); got != v || len(value(v)) != valueBytes {
-			t.Errorf("version %d in %d bytes: %d", v, len(value(v)), got)
+		if got := decodeVersion(encodeVersion(v)); got != v || len(encodeVersion(v)) != valueBytes {
+			t.Errorf("version %d in %d bytes: %d", v, len(encodeVersion(v)), got)
 		}
 	}
-	if got := versionOf([]byte("not found\n")); got != 0 {
+	if got := decodeVersion([]byte("not found\n")); got != 0 {
 		t.Errorf("version %d of something else", got)
 	}
 }
@@ -69,7 +69,7 @@ func TestLater(t *testing.T) {
 	}{
 		{0, 4, all}, {10, 12, all[2:]}, {10, 10, nil}, {10, 5000, all}, {10, 2, all[2:]}, {0, 0, nil},
 	} {
-		if got := later(all, c.before, c.now); !slices.Equal(got, c.want) {
+		if got := samplesSince(all, c.before, c.now); !slices.Equal(got, c.want) {
 			t.Errorf("from %d to %d: %v, want %v", c.before, c.now, got, c.want)
 		}
 	}
@@ -77,9 +77,9 @@ func TestLater(t *testing.T) {
 
 // Version 1 is acknowledged, 2 to 4 failed, 5 is acknowledged: a reader that sees 1 misses one.
 func TestFailedWritesAreNoVersions(t *testing.T) {
-	w := written{failed: []int64{2, 3, 4}}
+	w := writeLog{failed: []int64{2, 3, 4}}
 	for seen, want := range map[int64]int64{0: 2, 1: 1, 4: 1, 5: 0, 6: 0} {
-		if got := w.between(seen, 5); got != want {
+		if got := w.countMissed(seen, 5); got != want {
 			t.Errorf("who sees %d misses %d, want %d", seen, got, want)
 		}
 	}
@@ -93,23 +93,23 @@ func TestForecastOfWholeWrites(t *testing.T) {
 		us := float64(1 + i%2*999) // 1 or 1000
 		s.writes, s.localWrites = append(s.writes, us, us), append(s.localWrites, us)
 	}
-	apart := r.forecast(newTally(1), s)
+	apart := r.newPredictor(newTally(1), s)
 	for i := range s.localWrites {
-		s.whole = append(s.whole, []float64{s.localWrites[i], s.writes[2*i], s.writes[2*i+1]})
+		s.completeWrites = append(s.completeWrites, []float64{s.localWrites[i], s.writes[2*i], s.writes[2*i+1]})
 	}
-	together := r.forecast(newTally(1), s)
-	if a, b := apart.fresh([]float64{0}), together.fresh([]float64{0}); a > 0.7 || b != 1 {
+	together := r.newPredictor(newTally(1), s)
+	if a, b := apart.freshProbability([]float64{0}), together.freshProbability([]float64{0}); a > 0.7 || b != 1 {
 		t.Errorf("fresh at once: apart %v, together %v, want about 0.6 and 1", a, b)
 	}
 }
 
 // Copies come in any order; a write without all of its copies, or with too many, is left out.
 func TestWhole(t *testing.T) {
-	got := whole(3, []uint32{7, 8, 9, 5}, []float64{1, 2, 3, 4}, []uint32{9, 7, 5, 9, 7, 6, 6, 5, 5}, []float64{30, 10, 40, 31, 11, 60, 61, 41, 42})
+	got := groupByWrite(3, []uint32{7, 8, 9, 5}, []float64{1, 2, 3, 4}, []uint32{9, 7, 5, 9, 7, 6, 6, 5, 5}, []float64{30, 10, 40, 31, 11, 60, 61, 41, 42})
 	if len(got) != 2 || !slices.Equal(got[0], []float64{1, 10, 11}) || !slices.Equal(got[1], []float64{3, 30, 31}) {
 		t.Errorf("%v", got)
 	}
-	if got = whole(2, []uint32{1, 1}, []float64{5, 6}, nil, nil); len(got) != 1 {
+	if got = groupByWrite(2, []uint32{1, 1}, []float64{5, 6}, nil, nil); len(got) != 1 {
 		t.Errorf("one number twice: %v", got)
 	}
 }

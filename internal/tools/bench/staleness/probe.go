@@ -14,32 +14,35 @@ import (
 )
 
 const (
-	// keysPerProbe are written in turn, so that a version has time to spread before its key is
-	// written again.
-	keysPerProbe = 8
-	// afterError is how long a probe waits after a request without an answer.
-	afterError = 20 * time.Millisecond
+	// keysPerProber is the number of keys that a prober writes in rotation, so that a version has
+	// time to reach all replicas before its key is written again.
+	keysPerProber = 8
+	// errorPause is how long a prober waits after a failed request.
+	errorPause = 20 * time.Millisecond
 )
 
-// prober is one of the clients of a part. It has a connection to each of two nodes.
+// prober is one of the concurrent clients of a phase. It writes through one node and reads through
+// another node.
 type prober struct {
 	*run
 	writer, reader *load.Client
 	rng            *rand.Rand
-	wait           func(time.Duration) bool // false: the part is over
+	wait           func(time.Duration) bool // returns false once the phase is over
 	*tally
 }
 
-// together runs count clients and the companion for d, and merges their tallies. Each group of share clients uses one pair of nodes.
-func (r *run) together(ctx context.Context, d time.Duration, count, share int, client func(ctx context.Context, i int, p *prober)) *tally {
+// runProbers runs client in count concurrent probers for the duration d, and returns their merged
+// tallies. Each group of groupSize consecutive probers uses the same pair of nodes.
+// generateRemoteReads runs in the background meanwhile.
+func (r *run) runProbers(ctx context.Context, d time.Duration, count, groupSize int, client func(ctx context.Context, i int, p *prober)) *tally {
 	ctx, cancel := context.WithTimeout(ctx, d)
 	defer cancel()
 	var wg sync.WaitGroup
-	wg.Go(func() { r.companion(ctx) })
+	wg.Go(func() { r.generateRemoteReads(ctx) })
 	probers := make([]*prober, count)
 	for i := range probers {
-		writer, reader := load.Pair(i/share, len(r.Targets))
-		wait, free := r.Waiter(ctx, true)
+		writer, reader := load.NodePair(i/groupSize, len(r.Targets))
+		wait, release := r.Waiter(ctx, true)
 		p := &prober{run: r, writer: r.Client(writer), reader: r.Client(reader), wait: wait, tally: newTally(len(r.delays))}
 		p.rng = rand.New(rand.NewPCG(r.Seed, uint64(i)))
 		probers[i] = p
@@ -47,7 +50,7 @@ func (r *run) together(ctx context.Context, d time.Duration, count, share int, c
 			client(ctx, i, p)
 			p.writer.Close()
 			p.reader.Close()
-			free()
+			release()
 		})
 	}
 	wg.Wait()
@@ -58,63 +61,67 @@ func (r *run) together(ctx context.Context, d time.Duration, count, share int, c
 	return sum
 }
 
-// failed notes an error, if there is one, and waits a little.
-func (p *prober) failed(ctx context.Context, err error) {
+// recordError counts err and pauses for errorPause. It does nothing if err is nil or the phase is
+// over.
+func (p *prober) recordError(ctx context.Context, err error) {
 	if err != nil && ctx.Err() == nil {
-		p.errors[load.Kind(err)]++
-		p.wait(afterError)
+		p.errors[load.ErrorKind(err)]++
+		p.wait(errorPause)
 	}
 }
 
-// times is the first part: many probes, each alone with its keys.
-func (r *run) times(ctx context.Context, d time.Duration) *tally {
-	return r.together(ctx, d, probes(r.Cycle), 1, func(ctx context.Context, i int, p *prober) {
-		var keys [keysPerProbe]probed
+// measureTimes runs the first phase (t-visibility) for the duration d. Each prober repeatedly
+// writes one of its own keys and reads it after a random delay.
+func (r *run) measureTimes(ctx context.Context, d time.Duration) *tally {
+	return r.runProbers(ctx, d, proberCount(r.Cycle), 1, func(ctx context.Context, i int, p *prober) {
+		var keys [keysPerProber]probedKey
 		for n := 0; ctx.Err() == nil; n++ {
-			k := &keys[n%keysPerProbe]
-			k.key = fmt.Sprintf("%s-t%d-%d", r.id, i, n%keysPerProbe)
-			p.failed(ctx, p.probe(ctx, k))
+			k := &keys[n%keysPerProber]
+			k.key = fmt.Sprintf("%s-t%d-%d", r.keyPrefix, i, n%keysPerProber)
+			p.recordError(ctx, p.writeAndRead(ctx, k))
 		}
 	})
 }
 
-// probed is a key and what its probe knows of it.
-type probed struct {
+// probedKey is a prober's state for one of its keys.
+type probedKey struct {
 	key     string
-	seq     int64 // of the last write, acknowledged or not
+	seq     int64 // version of the last write, acknowledged or not
 	context []byte
 }
 
-// probe writes a key once and reads it once.
-func (p *prober) probe(ctx context.Context, k *probed) error {
-	// Both connections first: the wait must not hold the dialing.
+// writeAndRead writes the next version of a key, waits for a random delay, reads the key through
+// the other node, and records whether the read was fresh.
+func (p *prober) writeAndRead(ctx context.Context, k *probedKey) error {
+	// Open both connections first, so that dialing does not add to the delay between the write and
+	// the read.
 	if err := errors.Join(p.writer.Connect(ctx), p.reader.Connect(ctx)); err != nil {
 		return err
 	}
 	k.seq++
-	begin := time.Now()
-	err := p.writer.Put(ctx, k.key, value(k.seq), k.context)
+	start := time.Now()
+	err := p.writer.Put(ctx, k.key, encodeVersion(k.seq), k.context)
 	acknowledged := time.Now()
 	if err != nil {
 		return err
 	}
 	p.writes++
-	keep(&p.puts, micros(acknowledged.Sub(begin)))
+	appendBounded(&p.puts, toMicros(acknowledged.Sub(start)))
 	if delay := p.nextDelay(); delay > 0 && !p.wait(delay-time.Since(acknowledged)) {
 		return ctx.Err()
 	}
-	begin = time.Now()
-	seen, err := p.read(ctx, k.key, &k.context)
+	start = time.Now()
+	seen, err := p.readVersion(ctx, k.key, &k.context)
 	if err != nil {
 		return err
 	}
-	passed := begin.Sub(acknowledged)
-	p.bins[nearest(p.delays, passed)].add(passed, seen >= k.seq)
+	elapsed := start.Sub(acknowledged)
+	p.bins[nearestDelay(p.delays, elapsed)].add(elapsed, seen >= k.seq)
 	return nil
 }
 
-// nextDelay chooses the wait between a write and its read. Half of the reads do not wait, because the table's count of
-// stale reads comes from those.
+// nextDelay chooses the delay between a write and its read. Half of the reads have no delay,
+// because the report's count of stale reads is based on those reads.
 func (p *prober) nextDelay() time.Duration {
 	if p.rng.IntN(2) == 0 {
 		return 0
@@ -122,46 +129,50 @@ func (p *prober) nextDelay() time.Duration {
 	return p.delays[p.rng.IntN(len(p.delays))]
 }
 
-// read returns the version that an answer has, 0 for none, and its context, if that is wanted.
-func (p *prober) read(ctx context.Context, key string, vclock *[]byte) (int64, error) {
-	begin := time.Now()
+// readVersion reads a key and returns the version of its value, or 0 if the key was not found. If
+// vclock is not nil, readVersion stores the response's context there.
+func (p *prober) readVersion(ctx context.Context, key string, vclock *[]byte) (int64, error) {
+	start := time.Now()
 	body, context, err := p.reader.Get(ctx, key)
 	if err != nil && !errors.Is(err, load.ErrNotFound) {
 		return 0, err
 	}
-	keep(&p.gets, micros(time.Since(begin)))
+	appendBounded(&p.gets, toMicros(time.Since(start)))
 	if vclock != nil {
 		*vclock = append((*vclock)[:0], context...)
 	}
-	return versionOf(body), nil
+	return decodeVersion(body), nil
 }
 
-// versions is the second part: pairs of a writer that never pauses and a reader.
-func (r *run) versions(ctx context.Context, d time.Duration) *tally {
-	var shared [clients / 2]written
-	return r.together(ctx, d, clients, 2, func(ctx context.Context, i int, p *prober) {
-		key, s := fmt.Sprintf("%s-v%d", r.id, i/2), &shared[i/2]
-		step := p.write
+// measureVersions runs the second phase (k-staleness) for the duration d. The probers form pairs,
+// in which one prober writes a key continuously and the other reads it.
+func (r *run) measureVersions(ctx context.Context, d time.Duration) *tally {
+	var shared [baseProbers / 2]writeLog
+	return r.runProbers(ctx, d, baseProbers, 2, func(ctx context.Context, i int, p *prober) {
+		key, s := fmt.Sprintf("%s-v%d", r.keyPrefix, i/2), &shared[i/2]
+		step := p.writeNextVersion
 		if i%2 == 1 {
-			step = p.follow
+			step = p.readAndCountMissed
 		}
 		for ctx.Err() == nil {
-			p.failed(ctx, step(ctx, key, s))
+			p.recordError(ctx, step(ctx, key, s))
 		}
 	})
 }
 
-// written is what the two clients of a key tell each other.
-type written struct {
-	sent         int64 // the writer's own
+// writeLog records the writes of one key, so that the key's reader can determine how many versions
+// it missed.
+type writeLog struct {
+	sent         int64 // last version sent; used only by the writer
 	acknowledged atomic.Int64
 
 	mu     sync.Mutex
-	failed []int64 // versions that were not acknowledged, rising; a few per second at most
+	failed []int64 // unacknowledged versions, ascending; errorPause limits the growth
 }
 
-// between returns how many versions above seen, up to last, were acknowledged.
-func (w *written) between(seen, last int64) int64 {
+// countMissed returns the number of acknowledged versions that are greater than seen and at most
+// last.
+func (w *writeLog) countMissed(seen, last int64) int64 {
 	if seen >= last {
 		return 0
 	}
@@ -172,12 +183,13 @@ func (w *written) between(seen, last int64) int64 {
 	return last - seen - int64(to-from)
 }
 
-// write writes the next version.
-func (p *prober) write(ctx context.Context, key string, s *written) error {
+// writeNextVersion writes the next version of key, and records in s whether the write was
+// acknowledged.
+func (p *prober) writeNextVersion(ctx context.Context, key string, s *writeLog) error {
 	s.sent++
-	begin := time.Now()
-	if err := p.writer.Put(ctx, key, value(s.sent), nil); err != nil {
-		// Its number is not used again: the write may yet appear.
+	start := time.Now()
+	if err := p.writer.Put(ctx, key, encodeVersion(s.sent), nil); err != nil {
+		// The version number is not reused, because the failed write may still become visible.
 		s.mu.Lock()
 		s.failed = append(s.failed, s.sent)
 		s.mu.Unlock()
@@ -185,45 +197,47 @@ func (p *prober) write(ctx context.Context, key string, s *written) error {
 	}
 	s.acknowledged.Store(s.sent)
 	p.writes++
-	keep(&p.puts, micros(time.Since(begin)))
+	appendBounded(&p.puts, toMicros(time.Since(start)))
 	return nil
 }
 
-// follow reads once and counts what is missing.
-func (p *prober) follow(ctx context.Context, key string, s *written) error {
+// readAndCountMissed reads key once, and records how many of the previously acknowledged versions
+// the response misses. Until the first write is acknowledged, it only pauses briefly.
+func (p *prober) readAndCountMissed(ctx context.Context, key string, s *writeLog) error {
 	acknowledged := s.acknowledged.Load()
 	if acknowledged == 0 {
 		p.wait(time.Millisecond)
 		return nil
 	}
-	seen, err := p.read(ctx, key, nil)
+	seen, err := p.readVersion(ctx, key, nil)
 	if err == nil {
-		p.missed[min(s.between(seen, acknowledged), versions+1)]++
+		p.missed[min(s.countMissed(seen, acknowledged), maxK+1)]++
 	}
 	return err
 }
 
-// companion reads with r=all until ctx ends, so that nodes have samples of remote reads.
-func (r *run) companion(ctx context.Context) {
+// generateRemoteReads reads a key with r=all through each node in turn until ctx is canceled. The
+// nodes then have latency samples of remote reads even if the measured reads use R=1.
+func (r *run) generateRemoteReads(ctx context.Context) {
 	access := r.Access
 	access.GetQuery = "r=all"
-	wait, free := access.Waiter(ctx, false)
-	defer free()
+	wait, release := access.Waiter(ctx, false)
+	defer release()
 	var all []*load.Client
 	for i := range r.Targets {
 		all = append(all, access.Client(i))
 		defer all[i].Close()
 	}
-	key, made := r.id+"-all", false
+	key, created := r.keyPrefix+"-all", false
 	pause := 5 * time.Millisecond
 	for n := 0; wait(pause); n++ {
 		c := all[n%len(all)]
-		if !made {
-			made = c.Put(ctx, key, value(1), nil) == nil
+		if !created {
+			created = c.Put(ctx, key, encodeVersion(1), nil) == nil
 			continue
 		}
 		if _, _, err := c.Get(ctx, key); err != nil {
-			wait(afterError)
+			wait(errorPause)
 		}
 	}
 }

@@ -33,7 +33,7 @@ type cluster struct {
 	spread   func(*rand.Rand) time.Duration // from the answer to the write until the others have it
 	putTakes time.Duration
 	status   func(node int, r *http.Request) int // other than 0: the answer
-	pages    page                                // of /cluster/latencies, grown at every look
+	pages    latencyReport                       // of /cluster/latencies, grown at every look
 
 	mu     sync.Mutex
 	rng    *rand.Rand
@@ -121,13 +121,13 @@ func (c *cluster) measure(t *testing.T, length time.Duration, change func(*run),
 		}
 		r := newRun(Config{Access: load.Access{Targets: []string{"0", "1", "2"}, Bucket: "b", Timeout: 2 * time.Second, Dial: c.dial}, N: 3, R: 1, W: 1, Members: 3, For: length, Seed: 1})
 		change(r)
-		look(r.measure(t.Context()))
+		look(r.runPhases(t.Context()))
 		c.wg.Wait()
 	})
 }
 
 // samplesOf returns a page with these times, in milliseconds, a hundred of each; of writes ten times as many.
-func samplesOf(read, localRead, localWrite float64, write func() float64) (p page) {
+func samplesOf(read, localRead, localWrite float64, write func() float64) (p latencyReport) {
 	for range 100 {
 		p.Reads, p.LocalReads, p.LocalWrites = append(p.Reads, 1000*read), append(p.LocalReads, 1000*localRead), append(p.LocalWrites, 1000*localWrite)
 		for range 10 {
@@ -210,7 +210,7 @@ func TestMissedVersions(t *testing.T) {
 //
 //test:heavy
 func TestWithoutSamples(t *testing.T) {
-	for want, r := range map[float64]int{1: 3, unknown: 1} {
+	for want, r := range map[float64]int{1: 3, noPrediction: 1} {
 		c := &cluster{status: func(_ int, r *http.Request) int {
 			return map[bool]int{true: http.StatusNotFound}[strings.HasSuffix(r.URL.Path, "latencies")]
 		}}
@@ -264,7 +264,7 @@ func TestErrors(t *testing.T) {
 	}
 	c.measure(t, 500*ms, same, func(s *result.Staleness, err error) {
 		// Clients that wait after an error make at most 50 requests each per second.
-		if err == nil || !strings.Contains(err.Error(), "500") || asked > (clients+1)*30 {
+		if err == nil || !strings.Contains(err.Error(), "500") || asked > (baseProbers+1)*30 {
 			t.Errorf("%+v, %v after %d requests", s, err, asked)
 		}
 	})

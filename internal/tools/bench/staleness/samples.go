@@ -7,14 +7,15 @@ import (
 	"net/http"
 )
 
-// page is what a node answers to GET /cluster/latencies: samples in microseconds, oldest first, and
-// how many there were since it began.
-type page struct {
+// latencyReport is a node's response to GET /cluster/latencies. It has the most recent samples in
+// microseconds, oldest first, and the total numbers of samples since the node started.
+type latencyReport struct {
 	Reads       []float64 `json:"reads_us"`
 	Writes      []float64 `json:"writes_us"`
 	LocalReads  []float64 `json:"local_reads_us"`
 	LocalWrites []float64 `json:"local_writes_us"`
-	// Which write each of the two lists' times is of. Older nodes do not say.
+	// WritesOf and LocalWritesOf identify the write to which each element of Writes and LocalWrites
+	// belongs. Older nodes omit them.
 	WritesOf      []uint32 `json:"writes_of"`
 	LocalWritesOf []uint32 `json:"local_writes_of"`
 
@@ -26,92 +27,98 @@ type page struct {
 	} `json:"taken"`
 }
 
-// maxPage bounds the answer: four times 1,024 numbers are some 30 KB.
-const maxPage = 4 << 20
+// maxReportBytes limits the size of a latencyReport. Four lists of 1,024 samples take about 30 KB.
+const maxReportBytes = 4 << 20
 
-// fetchSamples asks all targets. Of one that does not answer, or knows of no samples, there is an
-// empty page: a prediction then rests on the others.
-func (r *run) fetchSamples(ctx context.Context) []page {
-	pages := make([]page, len(r.Targets))
+// fetchSamples returns the latency report of each target. If a target does not respond or provides
+// no samples, its report is empty, and the prediction relies on the other targets.
+func (r *run) fetchSamples(ctx context.Context) []latencyReport {
+	reports := make([]latencyReport, len(r.Targets))
 	for i, target := range r.Targets {
 		request, err := http.NewRequestWithContext(ctx, http.MethodGet, r.URL(target)+"/cluster/latencies", nil)
 		if err != nil {
 			continue
 		}
-		answer, err := r.pages.Do(request)
+		response, err := r.httpClient.Do(request)
 		if err != nil {
 			continue
 		}
-		if answer.StatusCode != http.StatusOK || json.NewDecoder(io.LimitReader(answer.Body, maxPage)).Decode(&pages[i]) != nil {
-			pages[i] = page{}
+		if response.StatusCode != http.StatusOK || json.NewDecoder(io.LimitReader(response.Body, maxReportBytes)).Decode(&reports[i]) != nil {
+			reports[i] = latencyReport{}
 		}
-		answer.Body.Close()
+		response.Body.Close()
 	}
-	return pages
+	return reports
 }
 
-// samples are the replica answer times of all targets in one part of a run.
+// samples holds the replica response times, in microseconds, that all targets recorded during one
+// phase.
 type samples struct {
 	reads, writes, localReads, localWrites []float64
 
-	// whole are those writes of which all copies were sampled: the coordinator's own first.
-	whole [][]float64
+	// completeWrites holds the writes that have samples from all replicas. Each element starts with
+	// the time of the coordinator's local replica.
+	completeWrites [][]float64
 }
 
-// between returns the samples taken between two looks at the same targets; whole writes are
-// those of n copies.
-func between(before, after []page, n int) (s samples) {
+// samplesBetween returns the samples that were taken between two calls of fetchSamples. A write is
+// complete if it has samples from n replicas.
+func samplesBetween(before, after []latencyReport, n int) (s samples) {
 	for i, a := range after {
 		b, t := before[i].Taken, a.Taken
-		writes, local := later(a.Writes, b.Writes, t.Writes), later(a.LocalWrites, b.LocalWrites, t.LocalWrites)
-		s.reads = append(s.reads, later(a.Reads, b.Reads, t.Reads)...)
+		writes, local := samplesSince(a.Writes, b.Writes, t.Writes), samplesSince(a.LocalWrites, b.LocalWrites, t.LocalWrites)
+		s.reads = append(s.reads, samplesSince(a.Reads, b.Reads, t.Reads)...)
 		s.writes = append(s.writes, writes...)
-		s.localReads = append(s.localReads, later(a.LocalReads, b.LocalReads, t.LocalReads)...)
+		s.localReads = append(s.localReads, samplesSince(a.LocalReads, b.LocalReads, t.LocalReads)...)
 		s.localWrites = append(s.localWrites, local...)
 		if len(a.WritesOf) == len(a.Writes) && len(a.LocalWritesOf) == len(a.LocalWrites) {
-			localOf, writesOf := later(a.LocalWritesOf, b.LocalWrites, t.LocalWrites), later(a.WritesOf, b.Writes, t.Writes)
-			s.whole = append(s.whole, whole(n, localOf, local, writesOf, writes)...)
+			localOf, writesOf := samplesSince(a.LocalWritesOf, b.LocalWrites, t.LocalWrites), samplesSince(a.WritesOf, b.Writes, t.Writes)
+			s.completeWrites = append(s.completeWrites, groupByWrite(n, localOf, local, writesOf, writes)...)
 		}
 	}
 	return s
 }
 
-// later returns those of the times, newest last, that were taken since there were before. A node
-// that counts less than before was started anew.
-func later[T any](times []T, before, now uint64) []T {
+// samplesSince returns the suffix of times that a node added while its total number of samples grew
+// from before to now. If the total has decreased, the node has restarted, and all its samples are
+// new.
+func samplesSince[T any](times []T, before, now uint64) []T {
 	if now < before {
 		before = 0
 	}
 	return times[len(times)-int(min(now-before, uint64(len(times)))):]
 }
 
-func (s *samples) count() int {
+func (s *samples) totalCount() int {
 	return len(s.reads) + len(s.writes) + len(s.localReads) + len(s.localWrites)
 }
 
-// enough reports whether there is something to predict from: less than that makes no tail.
-func (s *samples) enough() bool {
-	const least = 16
-	return min(len(s.reads), len(s.writes), len(s.localReads), len(s.localWrites)) >= least
+// hasEnough reports whether there are enough samples of every kind for a prediction. Fewer samples
+// would not represent the tail of the distribution.
+func (s *samples) hasEnough() bool {
+	const minSamples = 16
+	return min(len(s.reads), len(s.writes), len(s.localReads), len(s.localWrites)) >= minSamples
 }
 
-// whole puts the copies of each write together: the local one, then the others, and leaves out
-// writes that have not all of n.
-func whole(n int, localOf []uint32, local []float64, remoteOf []uint32, remote []float64) (all [][]float64) {
+// groupByWrite groups latency samples by the write to which they belong. localIDs and remoteIDs
+// identify the write of each sample in local and remote. Each group starts with the local sample.
+// Writes that do not have exactly n samples are omitted.
+func groupByWrite(n int, localIDs []uint32, local []float64, remoteIDs []uint32, remote []float64) (all [][]float64) {
 	byWrite := make(map[uint32][]float64, len(local))
-	for i, of := range localOf {
-		byWrite[of] = append(byWrite[of], local[i])
+	for i, id := range localIDs {
+		byWrite[id] = append(byWrite[id], local[i])
 	}
-	for i, of := range remoteOf {
-		if copies := byWrite[of]; len(copies) > 0 {
-			byWrite[of] = append(copies, remote[i])
+	for i, id := range remoteIDs {
+		if times := byWrite[id]; len(times) > 0 {
+			byWrite[id] = append(times, remote[i])
 		}
 	}
-	for _, of := range localOf { // in order: one seed, one prediction
-		if copies := byWrite[of]; len(copies) == n {
-			all = append(all, copies)
+	// Iterate in a fixed order, so that the same seed gives the same prediction.
+	for _, id := range localIDs {
+		if times := byWrite[id]; len(times) == n {
+			all = append(all, times)
 		}
-		delete(byWrite, of)
+		delete(byWrite, id)
 	}
 	return all
 }

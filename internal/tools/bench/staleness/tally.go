@@ -8,52 +8,55 @@ import (
 	"time"
 )
 
-// keptTimes of each delay and kind are remembered, by each client.
-const keptTimes = 4096
+// maxKeptTimes is the number of measured times that each prober keeps for each delay and kind of
+// request.
+const maxKeptTimes = 4096
 
-func keep(times *[]float64, us float64) {
-	if len(*times) < keptTimes {
+// appendBounded appends a time in microseconds to times, unless times already has maxKeptTimes
+// elements.
+func appendBounded(times *[]float64, us float64) {
+	if len(*times) < maxKeptTimes {
 		*times = append(*times, us)
 	}
 }
 
-func micros(d time.Duration) float64 { return float64(d) / float64(time.Microsecond) }
+func toMicros(d time.Duration) float64 { return float64(d) / float64(time.Microsecond) }
 
-// tally is what one client saw. It is not safe for concurrent use; tallies of several clients
-// are merged when these have ended.
+// tally holds the observations of one prober. It is not safe for concurrent use, so the tallies are
+// merged after the probers have stopped.
 type tally struct {
 	writes     int64
-	bins       []bin               // by delay
-	missed     [versions + 2]int64 // reads by how many versions they missed; the last element: more
+	bins       []delayBin      // indexed like run.delays
+	missed     [maxK + 2]int64 // read counts by missed versions; the last is for more than maxK
 	errors     map[string]int64
-	gets, puts []float64 // how long requests took, in microseconds
+	gets, puts []float64 // request latencies in microseconds
 }
 
-// bin is what became of the reads after about one delay.
-type bin struct {
+// delayBin counts the reads whose actual delay was nearest to one of the intended delays.
+type delayBin struct {
 	reads, fresh int64
-	waited       time.Duration // sum
-	delays       []float64     // those that really passed
+	totalDelay   time.Duration
+	delays       []float64 // the actual delays in microseconds
 }
 
 func newTally(delays int) *tally {
-	return &tally{bins: make([]bin, delays), errors: map[string]int64{}}
+	return &tally{bins: make([]delayBin, delays), errors: map[string]int64{}}
 }
 
-func (b *bin) add(passed time.Duration, fresh bool) {
+func (b *delayBin) add(elapsed time.Duration, fresh bool) {
 	b.reads++
 	if fresh {
 		b.fresh++
 	}
-	b.waited += passed
-	keep(&b.delays, micros(passed))
+	b.totalDelay += elapsed
+	appendBounded(&b.delays, toMicros(elapsed))
 }
 
 func (t *tally) merge(o *tally) {
 	t.writes += o.writes
 	for i := range t.bins {
 		b, c := &t.bins[i], &o.bins[i]
-		b.reads, b.fresh, b.waited = b.reads+c.reads, b.fresh+c.fresh, b.waited+c.waited
+		b.reads, b.fresh, b.totalDelay = b.reads+c.reads, b.fresh+c.fresh, b.totalDelay+c.totalDelay
 		b.delays = append(b.delays, c.delays...)
 	}
 	for i, n := range o.missed {
@@ -65,23 +68,25 @@ func (t *tally) merge(o *tally) {
 	t.gets, t.puts = append(t.gets, o.gets...), append(t.puts, o.puts...)
 }
 
-// nearest returns the bin for a wait that was meant to be one of the delays and became passed.
-func nearest(delays []time.Duration, passed time.Duration) int {
-	i := sort.Search(len(delays), func(i int) bool { return delays[i] >= passed })
-	if i == len(delays) || i > 0 && passed-delays[i-1] < delays[i]-passed {
+// nearestDelay returns the index of the element of delays that is closest to elapsed. The delays
+// must be in ascending order.
+func nearestDelay(delays []time.Duration, elapsed time.Duration) int {
+	i := sort.Search(len(delays), func(i int) bool { return delays[i] >= elapsed })
+	if i == len(delays) || i > 0 && elapsed-delays[i-1] < delays[i]-elapsed {
 		i--
 	}
 	return i
 }
 
-// value returns a value that says which version it is. Keys are a run's own, so a number is enough.
-func value(version int64) []byte {
+// encodeVersion returns a value of valueBytes bytes that starts with the version number. The number
+// alone identifies the write, because each run has its own keys.
+func encodeVersion(version int64) []byte {
 	v := fmt.Appendf(make([]byte, 0, valueBytes), "%d;", version)
 	return append(v, bytes.Repeat([]byte{'.'}, valueBytes-len(v))...)
 }
 
-// versionOf returns that of a value; 0 if it has none.
-func versionOf(value []byte) int64 {
+// decodeVersion returns the version number in a value from encodeVersion, or 0 for any other value.
+func decodeVersion(value []byte) int64 {
 	number, _, _ := bytes.Cut(value, []byte(";"))
 	v, err := strconv.ParseInt(string(number), 10, 64)
 	if err != nil {

@@ -1,29 +1,30 @@
-// Package workload says what a load consists of: which operations, on which keys, with values of
-// which size. It decides and sends nothing.
+// Package workload generates the operations of a benchmark: their kinds, their keys and their
+// values. It does no I/O, and package load sends the operations. Start reading at [Stream].
 //
 // # Model
 //
-// A [Workload] is a mix of the four kinds of operation, with the names and shares of the YCSB
-// core workloads (Cooper et al., SoCC 2010) or a ratio of one's own. [Keys] is a number of keys
-// and how they are chosen: uniform, zipfian (exponent 0.99), or latest, where the popular ones
-// are those inserted last. [Sizes] is the range of the values' lengths.
+// A [Workload] is a mix of the four kinds of operation. It is either one of the YCSB core workloads
+// (Cooper et al., SoCC 2010) or a custom ratio of reads and writes. [Keys] is a number of keys with
+// a distribution: uniform, zipfian (exponent 0.99), or latest, which favours the most recently
+// inserted keys. [Sizes] is the range of value sizes.
 //
-// A [Stream] is what one client does, one operation after the other. All clients of a run share its [Space] of keys, which
-// inserts make larger.
+// A [Stream] is the sequence of operations of one client. All clients of a run share one key
+// [Space], which grows with inserts.
 //
-// # Promises
+// # Guarantees
 //
-//   - The same seed and the same client's number give the same stream. Only inserted keys depend
-//     on what other clients did meanwhile: numbers are given out in the order of asking, and
-//     latest chooses among those whose insertion has ended.
-//   - The zipfian law is exact for every rank and needs no sum over all keys, so ten million keys
-//     cost no more than ten. Popular keys are spread over the key space by a permutation: no two
-//     ranks share a key, as they do where ranks are hashed.
-//   - A draw allocates nothing and takes well below a microsecond.
-//   - Values cannot be compressed on their own: each is a piece of one block of random bytes. Two
-//     values may overlap in it, so a compressor that sees a megabyte at a time finds repetition.
+//   - The same seed and client number give the same stream. Only the keys of workloads with inserts
+//     depend on other clients: new keys are numbered in the order of the requests, and latest
+//     chooses among the keys whose insert has finished.
+//   - The zipfian distribution is exact for every rank and needs no sum over all keys, so ten
+//     million keys cost no more than ten. A permutation spreads the popular keys over the key space,
+//     so two ranks never share a key, as they can when ranks are hashed.
+//   - Generating an operation allocates nothing and takes well under a microsecond.
+//   - A single value is incompressible, because it is a slice of a block of random bytes. Two values
+//     may overlap in that block, so a compressor with a window of a megabyte finds repetitions.
 //
 // # Concurrency
 //
-// Workload, Keys and Sizes are values. A Space and [Values] may be used by any number of goroutines, a Stream by one.
+// Workload, Keys and Sizes are plain values. A Space and [Values] are safe for concurrent use, and
+// a Stream is not.
 package workload

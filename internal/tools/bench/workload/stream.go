@@ -9,26 +9,28 @@ import (
 	"sync/atomic"
 )
 
-// The ways of choosing keys.
+// These are the key distributions.
 const (
-	Uniform = "uniform" // every key alike
-	Zipfian = "zipfian" // the i-th most popular in proportion to 1/i^0.99, scattered over all keys
-	Latest  = "latest"  // the same law, the most popular being the one inserted last
+	Uniform = "uniform" // all keys are equally likely
+	Zipfian = "zipfian" // rank i has the weight 1/i^0.99; ranks are scattered over the keys
+	Latest  = "latest"  // like Zipfian, but the newest key is the most popular
 )
 
-// Distributions returns the ways of choosing keys.
+// Distributions returns the names of all key distributions.
 func Distributions() []string { return []string{Uniform, Zipfian, Latest} }
 
-// MaxKeys bounds a key space: the names of keys have ten digits, and inserts need some.
+// MaxKeys limits the initial size of a key space. Key names have ten digits, and inserts need spare
+// numbers.
 const MaxKeys = 1_000_000_000
 
-// Keys is a number of keys and how they are chosen. [ParseKeys] makes one.
+// Keys is a number of keys together with their distribution. Create it with [ParseKeys].
 type Keys struct {
 	distribution string
 	n            int64
 }
 
-// ParseKeys returns n keys, 1 to [MaxKeys], numbered from 0, chosen by one of [Distributions].
+// ParseKeys returns n keys, numbered from 0, with the named distribution. It fails unless n is from
+// 1 to [MaxKeys] and the name is one of [Distributions].
 func ParseKeys(distribution string, n int64) (Keys, error) {
 	if n < 1 || n > MaxKeys {
 		return Keys{}, fmt.Errorf("%d keys: choose from 1 to %d", n, int64(MaxKeys))
@@ -42,75 +44,80 @@ func ParseKeys(distribution string, n int64) (Keys, error) {
 // String returns the name of the distribution.
 func (k Keys) String() string { return k.distribution }
 
-// Len returns how many keys there are before any insert.
+// Len returns the number of keys before any insert.
 func (k Keys) Len() int64 { return k.n }
 
-// Space is the keys of a run, which inserts make larger. It is safe for concurrent use.
+// Space is the key space of a run, which grows with inserts. It is safe for concurrent use.
 type Space struct {
 	Keys
-	limit atomic.Int64 // all keys below it are there
+	limit atomic.Int64 // no key below limit has an unfinished insert
 
-	mu   sync.Mutex
-	next int64
-	open []int64 // begun and not ended, rising; at most one for each client
+	mu       sync.Mutex
+	next     int64
+	inFlight []int64 // keys of unfinished inserts, ascending; at most one per client
 }
 
-// Open returns the key space of one run.
-func (k Keys) Open() *Space {
+// NewSpace returns a new key space for one run.
+func (k Keys) NewSpace() *Space {
 	s := &Space{Keys: k, next: k.n}
 	s.limit.Store(k.n)
 	return s
 }
 
-func (s *Space) insert() int64 {
+// startInsert allocates the next unused key. The caller must pass the key to finishInsert
+// afterwards.
+func (s *Space) startInsert() int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.next++
-	s.open = append(s.open, s.next-1)
+	s.inFlight = append(s.inFlight, s.next-1)
 	return s.next - 1
 }
 
-// inserted says that the insertion of a key has ended, well or not. Reads of latest may choose
-// it once all those before it have ended too; one that failed is then not found.
-func (s *Space) inserted(key int64) {
+// finishInsert records that the insert of key has finished, whether or not it succeeded. The Latest
+// distribution may choose the key once all earlier inserts have finished too. If the insert failed,
+// reads of the key find nothing.
+func (s *Space) finishInsert(key int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.open = slices.DeleteFunc(s.open, func(open int64) bool { return open == key })
-	s.limit.Store(append(s.open, s.next)[0])
+	s.inFlight = slices.DeleteFunc(s.inFlight, func(k int64) bool { return k == key })
+	s.limit.Store(append(s.inFlight, s.next)[0])
 }
 
 // Op is one operation of a client.
 type Op struct {
 	Kind Kind
 	Key  int64
-	// Value is what Put, Update and Insert write, nil for Get. It must not be changed.
+	// Value is the value that Put, Update and Insert write, and is nil for Get. It must not be
+	// modified.
 	Value []byte
 }
 
-// Stream is the operations of one client. One goroutine uses it.
+// Stream generates the operations of one client. It is not safe for concurrent use.
 type Stream struct {
 	mix    Workload
 	space  *Space
 	values *Values
 	rand   *rand.Rand
-	law    zipf
-	step   int64 // of the scattering
+	ranks  zipf
+	step   int64 // multiplier for scatterRank
 }
 
-// NewStream returns the stream of a client, numbered from 0.
+// NewStream returns the stream of the given client. Clients are numbered from 0.
 func NewStream(w Workload, space *Space, values *Values, seed uint64, client int) *Stream {
 	s := &Stream{mix: w, space: space, values: values, rand: Rand(seed, client), step: scatterStep(space.n)}
-	s.law.resize(space.n)
+	s.ranks.resize(space.n)
 	return s
 }
 
-// Next returns the next operation. Done must follow before the next one.
+// Next returns the next operation. The caller must pass the operation to Done before it calls Next
+// again.
 func (s *Stream) Next() Op {
-	op := Op{Kind: s.mix.pick(s.rand)}
+	op := Op{Kind: s.mix.drawKind(s.rand)}
 	if op.Kind == Insert {
-		op.Key = s.space.insert()
+		op.Key = s.space.startInsert()
 	} else {
-		op.Key = s.key()
+		op.Key = s.chooseKey()
 	}
 	if op.Kind != Get {
 		op.Value = s.values.Next(s.rand)
@@ -118,24 +125,25 @@ func (s *Stream) Next() Op {
 	return op
 }
 
-// Done says that an operation has ended, well or not.
+// Done reports that op has finished, whether or not it succeeded.
 func (s *Stream) Done(op Op) {
 	if op.Kind == Insert {
-		s.space.inserted(op.Key)
+		s.space.finishInsert(op.Key)
 	}
 }
 
-// key chooses one, never one whose insertion has not ended.
-func (s *Stream) key() int64 {
+// chooseKey draws a key from the distribution. It never returns a key whose insert is still in
+// flight.
+func (s *Stream) chooseKey() int64 {
 	switch s.space.distribution {
 	case Zipfian:
-		return scatter(s.law.draw(s.rand), s.step, s.space.n)
+		return scatterRank(s.ranks.drawRank(s.rand), s.step, s.space.n)
 	case Latest:
 		limit := s.space.limit.Load()
-		if limit != s.law.n {
-			s.law.resize(limit)
+		if limit != s.ranks.n {
+			s.ranks.resize(limit)
 		}
-		return limit - 1 - s.law.draw(s.rand)
+		return limit - 1 - s.ranks.drawRank(s.rand)
 	}
 	return s.rand.Int64N(s.space.n)
 }

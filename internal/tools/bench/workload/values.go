@@ -9,19 +9,18 @@ import (
 )
 
 const (
-	// MaxValueBytes bounds a value: nodes take no larger ones.
+	// MaxValueBytes is the size of the largest value that nodes accept.
 	MaxValueBytes = 1 << 20
-	// blockBytes is what values are cut from, besides the longest one. It fits into the
-	// second-level cache of common processors, so that cutting costs one copy and no misses.
+	// blockBytes is the range of offsets at which values start in the random block. The block fits
+	// into the L2 cache of common CPUs, so copying a value causes no cache misses.
 	blockBytes = 1 << 20
 )
 
-// Sizes is the range of the lengths of values, in bytes, both ends included: 0 <= Min <= Max <=
-// [MaxValueBytes].
+// Sizes is an inclusive range of value sizes in bytes, with 0 <= Min <= Max <= [MaxValueBytes].
 type Sizes struct{ Min, Max int }
 
-// ParseSizes returns the sizes of a text: "1024" for one length, "100-4096" for a range in which
-// every length is equally likely.
+// ParseSizes parses a fixed size such as "1024", or a range such as "100-4096" in which every size
+// is equally likely.
 func ParseSizes(text string) (Sizes, error) {
 	low, high, isRange := strings.Cut(text, "-")
 	if !isRange {
@@ -36,7 +35,8 @@ func ParseSizes(text string) (Sizes, error) {
 	return s, nil
 }
 
-// Values makes the values of the sizes. It takes some milliseconds and a megabyte.
+// Values returns a generator of values with these sizes. Creating it takes a few milliseconds, and
+// one megabyte plus s.Max bytes of memory.
 func (s Sizes) Values(seed uint64) *Values {
 	r := Rand(seed, -1)
 	block := make([]byte, (blockBytes+s.Max+7)/8*8)
@@ -46,13 +46,14 @@ func (s Sizes) Values(seed uint64) *Values {
 	return &Values{s, block}
 }
 
-// Values cuts values from a block of random bytes. It is safe for concurrent use.
+// Values generates values as slices of one block of random bytes. It is safe for concurrent use.
 type Values struct {
 	sizes Sizes
 	block []byte
 }
 
-// Next returns a value. It belongs to all: the caller must not change it.
+// Next returns a value of random size. The value shares memory with other values, so the caller
+// must not modify it.
 func (v *Values) Next(r *rand.Rand) []byte {
 	size := v.sizes.Min
 	if v.sizes.Max > size {

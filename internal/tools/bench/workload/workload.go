@@ -12,54 +12,56 @@ import (
 type Kind uint8
 
 const (
-	Get    Kind = iota // read a key
-	Put                // write a key without having read it
-	Update             // read a key, then write it with the context of the read
-	Insert             // write a key that was not there before
-	Kinds              // how many kinds there are
+	Get      Kind = iota // read a key
+	Put                  // write a key without reading it first
+	Update               // read a key, then write it with the context of the read
+	Insert               // write a new key
+	NumKinds             // the number of kinds
 )
 
-var kindNames = [Kinds]string{"get", "put", "update", "insert"}
+var kindNames = [NumKinds]string{"get", "put", "update", "insert"}
 
 // String returns the name that reports use: get, put, update, insert.
 func (k Kind) String() string { return kindNames[k] }
 
-// Workload is a mix of operations. The zero value is not valid; [Parse] makes one.
+// Workload is a mix of operations. Create it with [Parse], because the zero value is not valid.
 type Workload struct {
 	name         string
-	shares       [Kinds]float64 // sum to 1
+	shares       [NumKinds]float64 // the sum is 1
 	distribution string
 }
 
-// known are the workloads without a parameter. Those of YCSB follow the table of its paper; its
-// workload e needs range scans, which a hashed store has not. YCSB's update is a write without a
-// read, which is Put here; its read-modify-write is Update.
-var known = []Workload{
-	{"put", [Kinds]float64{Put: 1}, Uniform},
-	{"get", [Kinds]float64{Get: 1}, Uniform},
-	{"ycsb-a", [Kinds]float64{Get: .5, Put: .5}, Zipfian},
-	{"ycsb-b", [Kinds]float64{Get: .95, Put: .05}, Zipfian},
-	{"ycsb-c", [Kinds]float64{Get: 1}, Zipfian},
-	{"ycsb-d", [Kinds]float64{Get: .95, Insert: .05}, Latest},
-	{"ycsb-f", [Kinds]float64{Get: .5, Update: .5}, Zipfian},
+// predefined lists the workloads that take no parameter. The YCSB workloads follow the table in the
+// YCSB paper. Workload E is missing because it needs range scans, which a store with hashed keys
+// does not support. YCSB's "update" is a write without a read, which is Put here. YCSB's
+// "read-modify-write" is Update.
+var predefined = []Workload{
+	{"put", [NumKinds]float64{Put: 1}, Uniform},
+	{"get", [NumKinds]float64{Get: 1}, Uniform},
+	{"ycsb-a", [NumKinds]float64{Get: .5, Put: .5}, Zipfian},
+	{"ycsb-b", [NumKinds]float64{Get: .95, Put: .05}, Zipfian},
+	{"ycsb-c", [NumKinds]float64{Get: 1}, Zipfian},
+	{"ycsb-d", [NumKinds]float64{Get: .95, Insert: .05}, Latest},
+	{"ycsb-f", [NumKinds]float64{Get: .5, Update: .5}, Zipfian},
 }
 
-// mixedPrefix begins a mix by ratio: the share of reads follows.
+// mixedPrefix starts the name of a custom mix, and is followed by the share of reads.
 const mixedPrefix = "mixed:"
 
-// Names returns what [Parse] takes, for a help text.
+// Names returns the workload names that [Parse] accepts, for help texts. It represents the custom
+// mixes by one example.
 func Names() []string {
 	var names []string
-	for _, w := range known {
+	for _, w := range predefined {
 		names = append(names, w.name)
 	}
 	return slices.Insert(names, 2, mixedPrefix+"0.8")
 }
 
-// Parse returns the workload of a name: "put", "get", "mixed:R" with the share R of reads from 0
-// to 1 (the rest are puts), or "ycsb-a" to "ycsb-f" without "ycsb-e".
+// Parse returns the workload with the given name: "put", "get", "ycsb-a" to "ycsb-f" except
+// "ycsb-e", or "mixed:R". R is the share of reads, from 0 to 1, and the other operations are puts.
 func Parse(name string) (Workload, error) {
-	for _, w := range known {
+	for _, w := range predefined {
 		if w.name == name {
 			return w, nil
 		}
@@ -69,7 +71,7 @@ func Parse(name string) (Workload, error) {
 		if err != nil || !(reads >= 0 && reads <= 1) {
 			return Workload{}, fmt.Errorf("workload %q: the share of reads is a number from 0 to 1, as in %s0.8", name, mixedPrefix)
 		}
-		return Workload{name, [Kinds]float64{Get: reads, Put: 1 - reads}, Uniform}, nil
+		return Workload{name, [NumKinds]float64{Get: reads, Put: 1 - reads}, Uniform}, nil
 	}
 	if name == "ycsb-e" {
 		return Workload{}, fmt.Errorf("workload %q: this workload needs range scans, which Cartwheel does not support; choose another workload", name)
@@ -77,12 +79,13 @@ func Parse(name string) (Workload, error) {
 	return Workload{}, fmt.Errorf("unknown workload %q; the workloads are %s", name, strings.Join(Names(), ", "))
 }
 
-// String returns the name that Parse took.
+// String returns the name that was passed to Parse.
 func (w Workload) String() string { return w.name }
 
-// Mix returns the shares of the kinds that occur, by name. They sum to 1. The map is the caller's.
+// Mix returns the share of each kind of operation that occurs, by name. The shares sum to 1. The
+// caller owns the map.
 func (w Workload) Mix() map[string]float64 {
-	mix := make(map[string]float64, Kinds)
+	mix := make(map[string]float64, NumKinds)
 	for k, share := range w.shares {
 		if share > 0 {
 			mix[Kind(k).String()] = share
@@ -91,12 +94,12 @@ func (w Workload) Mix() map[string]float64 {
 	return mix
 }
 
-// Distribution returns how the workload's definition chooses keys: a name for [ParseKeys]. Another
-// one may be taken.
+// Distribution returns the name of the workload's default key distribution, for [ParseKeys]. The
+// caller may choose another distribution.
 func (w Workload) Distribution() string { return w.distribution }
 
-// pick draws a kind.
-func (w *Workload) pick(r *rand.Rand) Kind {
+// drawKind chooses a random kind of operation according to the workload's shares.
+func (w *Workload) drawKind(r *rand.Rand) Kind {
 	u := r.Float64()
 	last := Get
 	for k, share := range w.shares {
@@ -107,12 +110,14 @@ func (w *Workload) pick(r *rand.Rand) Kind {
 			return Kind(k)
 		}
 		u -= share
-		last = Kind(k) // what rounding leaves over belongs to a kind that occurs
+		// If rounding leaves a remainder, return a kind that occurs in the mix.
+		last = Kind(k)
 	}
 	return last
 }
 
-// Rand returns the random numbers of one client: the same for the same seed and number.
+// Rand returns the random number generator of one client. The same seed and client number give the
+// same sequence.
 func Rand(seed uint64, client int) *rand.Rand {
 	return rand.New(rand.NewPCG(seed, uint64(client)*0x9e3779b97f4a7c15+1))
 }

@@ -38,7 +38,7 @@ func stream(tb testing.TB, name, distribution string, n int64, seed uint64, clie
 	if err != nil {
 		tb.Fatal(err)
 	}
-	return NewStream(w, keys.Open(), Sizes{100, 400}.Values(seed), seed, client)
+	return NewStream(w, keys.NewSpace(), Sizes{100, 400}.Values(seed), seed, client)
 }
 
 // Keys follow the exact law of their distribution, zipfian over scattered ones.
@@ -56,7 +56,7 @@ func TestDistributions(t *testing.T) {
 			law func(rank int) float64
 		}{
 			Uniform: {func(rank int) int { return rank }, func(int) float64 { return 1 / float64(n) }},
-			Zipfian: {func(rank int) int { return int(scatter(int64(rank), step, n)) }, law},
+			Zipfian: {func(rank int) int { return int(scatterRank(int64(rank), step, n)) }, law},
 			Latest:  {func(rank int) int { return int(n) - 1 - rank }, law},
 		} {
 			byKey, byRank := make([]int, n), make([]int, n)
@@ -79,7 +79,7 @@ func TestScatterIsAPermutation(t *testing.T) {
 	for _, n := range []int64{1, 2, 3, 4, 5, 6, 60, 97, 65_536, 100_003} {
 		seen, step := make([]bool, n), scatterStep(n)
 		for rank := range n {
-			key := scatter(rank, step, n)
+			key := scatterRank(rank, step, n)
 			if key < 0 || key >= n || seen[key] {
 				t.Fatalf("n=%d: rank %d has key %d, outside or taken", n, rank, key)
 			}
@@ -87,7 +87,7 @@ func TestScatterIsAPermutation(t *testing.T) {
 		}
 	}
 	// The largest space does not overflow.
-	if key := scatter(MaxKeys-1, scatterStep(MaxKeys), MaxKeys); key < 0 || key >= MaxKeys {
+	if key := scatterRank(MaxKeys-1, scatterStep(MaxKeys), MaxKeys); key < 0 || key >= MaxKeys {
 		t.Errorf("key %d", key)
 	}
 }
@@ -124,7 +124,7 @@ func TestLatestFollowsInserts(t *testing.T) {
 		t.Errorf("limit %d, want %d", limit, len(there))
 	}
 	for range 1000 {
-		if first.key() >= limit-10 {
+		if first.chooseKey() >= limit-10 {
 			newest++
 		}
 	}

@@ -6,25 +6,32 @@ import (
 	"math/rand/v2"
 )
 
-// theta is the exponent of the law, that of YCSB and of Gray et al. (SIGMOD 1994).
+// theta is the exponent of the zipfian distribution. YCSB and Gray et al. (SIGMOD 1994) use the
+// same value.
 const theta = 0.99
 
-// zipf draws ranks 0..n-1 with probabilities in proportion to 1/(rank+1)^theta, by inversion of
-// the integral and rejection (Hörmann and Derflinger 1996). The inversion of Gray et al., which
-// YCSB uses, needs the sum over all n and is off by some percent after the second rank; this
-// needs no sum, is exact, and follows a growing n for the cost of two powers.
+// zipf draws ranks from 0 to n-1 with probabilities proportional to 1/(rank+1)^theta. It uses
+// rejection-inversion sampling (Hörmann and Derflinger, 1996).
+//
+// YCSB uses the method of Gray et al., which needs a sum over all n ranks and is off by several
+// percent after the second rank. Rejection-inversion is exact and needs no sum, so adapting to a
+// growing n costs only a few calls of math.Pow.
 type zipf struct {
-	n         int64
-	low, high float64 // of the range that is inverted: area(1/2) extended so that rank 0 is exact, area(n+1/2)
-	squeeze   float64 // points this close to their integer are accepted without a look at the law
+	n int64
+	// low and high bound the range of zipfIntegral that is sampled. high is zipfIntegral(n+1/2).
+	// low is near zipfIntegral(1/2), adjusted so that rank 0 has its exact probability.
+	low, high float64
+	// A point that is at most squeeze below its nearest integer is accepted without the full test.
+	squeeze float64
 }
 
-// area is the integral of 1/x^theta from 1 to x; negative below 1.
-func area(x float64) float64 { return (math.Pow(x, 1-theta) - 1) / (1 - theta) }
+// zipfIntegral returns the integral of zipfDensity from 1 to x. It is negative for x below 1.
+func zipfIntegral(x float64) float64 { return (math.Pow(x, 1-theta) - 1) / (1 - theta) }
 
-// inverse is the inverse of area: 1+a*(1-theta) to the power 1/(1-theta), which is 100. As products
-// that is much cheaper than [math.Pow], which would be most of a draw.
-func inverse(a float64) float64 {
+// inverseZipfIntegral is the inverse function of zipfIntegral. It raises 1+a*(1-theta) to the power
+// 1/(1-theta), which is 100. It uses repeated squaring, because [math.Pow] would dominate the cost
+// of a draw.
+func inverseZipfIntegral(a float64) float64 {
 	x := 1 + a*(1-theta)
 	x *= x
 	x *= x
@@ -36,30 +43,33 @@ func inverse(a float64) float64 {
 	return x * x * x32 * x4
 }
 
-func density(x float64) float64 { return math.Pow(x, -theta) }
+// zipfDensity returns 1/x^theta, the unnormalized weight of the x-th most popular key.
+func zipfDensity(x float64) float64 { return math.Pow(x, -theta) }
 
+// resize sets the number of ranks to n, and recomputes the sampling bounds.
 func (z *zipf) resize(n int64) {
 	z.n = n
-	z.low = area(1.5) - 1
-	z.high = area(float64(n) + 0.5)
-	z.squeeze = 2 - inverse(area(2.5)-density(2))
+	z.low = zipfIntegral(1.5) - 1
+	z.high = zipfIntegral(float64(n) + 0.5)
+	z.squeeze = 2 - inverseZipfIntegral(zipfIntegral(2.5)-zipfDensity(2))
 }
 
-// draw returns a rank. Each round accepts with a probability above nine tenths.
-func (z *zipf) draw(r *rand.Rand) int64 {
+// drawRank returns a random rank from 0 to n-1. Each iteration accepts its candidate with a
+// probability above 0.9.
+func (z *zipf) drawRank(r *rand.Rand) int64 {
 	for {
 		u := z.high + r.Float64()*(z.low-z.high)
-		x := inverse(u)
+		x := inverseZipfIntegral(u)
 		k := math.Floor(x + 0.5)
-		k = min(max(k, 1), float64(z.n)) // rounding at the ends
-		if k-x <= z.squeeze || u >= area(k+0.5)-density(k) {
+		k = min(max(k, 1), float64(z.n)) // Rounding may push k out of range.
+		if k-x <= z.squeeze || u >= zipfIntegral(k+0.5)-zipfDensity(k) {
 			return int64(k) - 1
 		}
 	}
 }
 
-// scatterStep returns a number that is coprime to n and near n divided by the golden ratio:
-// multiples of it modulo n visit every number once and lie far apart.
+// scatterStep returns a number that is coprime to n and close to n divided by the golden ratio. Its
+// multiples modulo n visit every key once, and consecutive multiples lie far apart.
 func scatterStep(n int64) int64 {
 	step := max(int64(float64(n)/math.Phi), 1)
 	for gcd(step, n) != 1 {
@@ -68,8 +78,9 @@ func scatterStep(n int64) int64 {
 	return step
 }
 
-// scatter maps ranks 0..n-1 one to one to keys 0..n-1.
-func scatter(rank, step, n int64) int64 {
+// scatterRank maps the ranks 0 to n-1 one-to-one to the keys 0 to n-1, so that popular keys are not
+// adjacent. The step must come from scatterStep(n).
+func scatterRank(rank, step, n int64) int64 {
 	high, low := bits.Mul64(uint64(rank+1), uint64(step))
 	return int64(bits.Rem64(high, low, uint64(n)))
 }

@@ -1,0 +1,260 @@
+package load
+
+import (
+	"math"
+	"sync"
+	"time"
+
+	"github.com/HdrHistogram/hdrhistogram-go"
+
+	"cartwheel/internal/tools/bench/result"
+	"cartwheel/internal/tools/bench/workload"
+)
+
+// record is one finished operation. Its times are relative to the start of the run.
+type record struct {
+	kind       workload.Kind
+	start, end time.Duration
+	status     string // "" or notFound for a success, otherwise the kind of error
+}
+
+// notFound is the status of a record whose read found no value. It counts as a success.
+const notFound = "not found"
+
+// A client passes its records to the recorder in batches, which avoids contention on the recorder's
+// lock. The client flushes a batch when it has batchSize records or is older than batchTime.
+const (
+	batchSize = 128
+	batchTime = 50 * time.Millisecond
+)
+
+// maxMicros is the upper bound of the latency histograms. Longer latencies are recorded as this
+// value.
+const maxMicros = int64(time.Hour / time.Microsecond)
+
+// clampedMicros rounds d to microseconds and clamps it to the range of the histograms, 1 to
+// maxMicros.
+func clampedMicros(d time.Duration) int64 {
+	return min(max(int64((d+time.Microsecond/2)/time.Microsecond), 1), maxMicros)
+}
+
+// recorder aggregates the operations of all clients. It is safe for concurrent use.
+type recorder struct {
+	warmUp, length, interval time.Duration
+	baselineLength           time.Duration
+
+	mu        sync.Mutex
+	measured  talliesByKind  // operations that started in the measured time
+	baseline  talliesByKind  // those that also finished within the first baselineLength
+	intervals map[int]*tally // by intervalIndex of the time at which an operation finished
+	unsent    int64
+}
+
+// tally holds the counts and the latency histogram of a set of operations.
+type tally struct {
+	succeeded, notFound int64
+	inTime              int64 // successful operations that finished in the measured time
+	errors              map[string]int64
+	latency             *hdrhistogram.Histogram // microseconds, of successful operations only
+}
+
+// newTally returns an empty tally whose histogram keeps the given number of significant digits.
+func newTally(digits int) *tally {
+	return &tally{errors: map[string]int64{}, latency: hdrhistogram.New(1, maxMicros, digits)}
+}
+
+func newRecorder(c Config) *recorder {
+	l := &recorder{warmUp: c.WarmUp, length: c.For, interval: c.Interval, baselineLength: c.Baseline, intervals: map[int]*tally{}}
+	l.measured = newTalliesByKind()
+	if c.Baseline > 0 {
+		l.baseline = newTalliesByKind()
+	}
+	return l
+}
+
+// talliesByKind has a tally for each kind of operation.
+type talliesByKind [workload.NumKinds]*tally
+
+func newTalliesByKind() (b talliesByKind) {
+	for k := range b {
+		b[k] = newTally(3)
+	}
+	return b
+}
+
+// summarize returns the results for a measurement of the given length: first the total of all
+// kinds, and then each kind that occurred.
+func (b talliesByKind) summarize(length time.Duration) []result.Op {
+	all := newTally(3)
+	var kinds []result.Op
+	for k, t := range b {
+		if t.succeeded+t.errorCount() == 0 {
+			continue
+		}
+		kinds = append(kinds, t.summarize(workload.Kind(k).String(), length))
+		all.succeeded, all.notFound, all.inTime = all.succeeded+t.succeeded, all.notFound+t.notFound, all.inTime+t.inTime
+		for name, n := range t.errors {
+			all.errors[name] += n
+		}
+		all.latency.Merge(t.latency)
+	}
+	return append([]result.Op{all.summarize("all", length)}, kinds...)
+}
+
+// add counts one operation. If the operation succeeded, inTime says whether it counts toward the
+// rate.
+func (t *tally) add(r record, inTime bool) {
+	if r.status != "" && r.status != notFound {
+		t.errors[r.status]++
+		return
+	}
+	_ = t.latency.RecordValue(clampedMicros(r.end - r.start)) // The value is within the histogram's range.
+	t.succeeded++
+	if r.status == notFound {
+		t.notFound++
+	}
+	if inTime {
+		t.inTime++
+	}
+}
+
+func (t *tally) errorCount() int64 { return result.Op{Errors: t.errors}.Failed() }
+
+// intervalIndex returns the index of the timeline interval that contains a time since the start of
+// the run. Interval 0 starts with the measurement, and the intervals of the warm-up have negative
+// indices.
+func (l *recorder) intervalIndex(at time.Duration) int {
+	return int(math.Floor(float64(at-l.warmUp) / float64(l.interval)))
+}
+
+// addBatch records finished operations. The totals include only operations that started after the
+// warm-up, whereas the timeline counts every operation in the interval in which it finished.
+func (l *recorder) addBatch(batch []record) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	end := l.warmUp + l.length
+	for _, r := range batch {
+		if r.end <= end {
+			slot := l.intervalIndex(min(r.end, end-1))
+			if l.intervals[slot] == nil {
+				l.intervals[slot] = newTally(2)
+			}
+			l.intervals[slot].add(r, true)
+		}
+		if r.start >= l.warmUp {
+			l.measured[r.kind].add(r, r.end <= end)
+			if r.end < l.warmUp+l.baselineLength {
+				l.baseline[r.kind].add(r, true)
+			}
+		}
+	}
+}
+
+// addUnsent records the number of scheduled operations that a client had no time to send.
+func (l *recorder) addUnsent(unsent int64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.unsent += max(unsent, 0)
+}
+
+// Outcome holds the results of a run.
+type Outcome struct {
+	// Ops starts with the total, named "all", followed by each kind that occurred, in the order
+	// get, put, update, insert. Count includes failed operations. Rate counts the successful
+	// operations that finished in the measured time. Unsent operations appear only among the errors
+	// of "all", and not in Count, because their kind was never chosen.
+	Ops      []result.Op
+	Baseline []result.Op // like Ops, for the first Config.Baseline of the measurement
+	Timeline []result.Point
+}
+
+func (l *recorder) buildOutcome() *Outcome {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	out := &Outcome{Ops: l.measured.summarize(l.length), Timeline: l.buildTimeline()}
+	if l.unsent > 0 {
+		out.Ops[0].Errors["unsent"] = l.unsent
+	}
+	if l.baselineLength > 0 {
+		out.Baseline = l.baseline.summarize(l.baselineLength)
+	}
+	return out
+}
+
+// summarize converts the tally to a result with the given name, for a measurement of the given
+// length.
+func (t *tally) summarize(kind string, length time.Duration) result.Op {
+	op := result.Op{Kind: kind, Count: t.succeeded + t.errorCount(), NotFound: t.notFound, Errors: t.errors}
+	op.Rate = float64(t.inTime) / length.Seconds()
+	h := t.latency
+	if h.TotalCount() == 0 {
+		return op
+	}
+	op.Latency = result.Latency{Mean: h.Mean(), Min: float64(h.Min()), P50: t.percentile(50), P90: t.percentile(90), P99: t.percentile(99),
+		P999: t.percentile(99.9), Max: t.percentile(100)}
+	// Take ten points for each halving of the distance to 100%, so that the curve resolves the tail
+	// as well as the middle.
+	for _, b := range h.CumulativeDistributionWithTicks(10) {
+		op.Latency.Curve = append(op.Latency.Curve, result.Quantile{Q: b.Quantile / 100, Micros: float64(b.ValueAt)})
+	}
+	return op
+}
+
+// buildTimeline returns one point for each interval of the measured time. The last interval may be
+// shorter. The caller must hold l.mu.
+func (l *recorder) buildTimeline() (points []result.Point) {
+	for start := time.Duration(0); start < l.length; start += l.interval {
+		p := result.Point{At: start.Seconds(), Seconds: min(l.length-start, l.interval).Seconds()}
+		if t := l.intervals[int(start/l.interval)]; t != nil {
+			p.Count, p.Errors = t.succeeded, t.errorCount()
+			p.P50, p.P99, p.Max = t.percentile(50), t.percentile(99), t.percentile(100)
+		}
+		points = append(points, p)
+	}
+	return points
+}
+
+// percentile returns a latency percentile (0 to 100) in microseconds, or 0 if no operation
+// succeeded.
+func (t *tally) percentile(percent float64) float64 {
+	return float64(t.latency.ValueAtPercentile(percent))
+}
+
+// Snapshot is the current state of a run, for the progress display.
+type Snapshot struct {
+	Phase       string
+	Ops, Errors int64 // totals of the current phase (warm-up or measurement)
+	// Rate, P50 and P99 describe the last complete interval. Until the current phase has completed
+	// an interval, they describe the phase so far.
+	Rate     float64 // successful operations per second
+	P50, P99 float64 // microseconds
+}
+
+// Snapshot returns the current state of the run. Any goroutine may call it at any time.
+func (r *Run) Snapshot() Snapshot {
+	if r.start.Load() == nil {
+		return Snapshot{Phase: "connecting"}
+	}
+	l, now := r.recorder, min(r.elapsed(), r.WarmUp+r.For-1)
+	s := Snapshot{Phase: "measuring"}
+	first, phaseStart := 0, r.WarmUp
+	if now < r.WarmUp {
+		s.Phase, first, phaseStart = "warm-up", l.intervalIndex(0), 0
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for i, t := range l.intervals {
+		if (i < 0) == (now < r.WarmUp) {
+			s.Ops, s.Errors = s.Ops+t.succeeded, s.Errors+t.errorCount()
+		}
+	}
+	last, seconds := l.intervalIndex(now)-1, r.Interval.Seconds()
+	if last < first {
+		last, seconds = first, max(now-phaseStart, 1).Seconds()
+	}
+	if t := l.intervals[last]; t != nil {
+		s.Rate = float64(t.succeeded) / seconds
+		s.P50, s.P99 = t.percentile(50), t.percentile(99)
+	}
+	return s
+}

@@ -1,0 +1,164 @@
+package bench
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"cartwheel/client"
+	"cartwheel/internal/base/timeutil"
+	"cartwheel/internal/tools/bench/load"
+	"cartwheel/internal/tools/bench/result"
+)
+
+// timelineInterval returns the shortest round interval that divides a measurement of the given
+// length into at most 60 points.
+func timelineInterval(length time.Duration) time.Duration {
+	const points = 60
+	for _, d := range []time.Duration{
+		100 * time.Millisecond, 200 * time.Millisecond, 500 * time.Millisecond,
+		time.Second, 2 * time.Second, 5 * time.Second, 10 * time.Second, 30 * time.Second, time.Minute, 5 * time.Minute,
+	} {
+		if length <= points*d {
+			return d
+		}
+	}
+	return 30 * time.Minute
+}
+
+// measureConfiguration runs the load with one combination of N, R and W, and then measures stale
+// reads if Config.Staleness is set.
+func (r *Run) measureConfiguration(ctx context.Context, bucket string, members int, levels result.Levels) (cell result.Cell, err error) {
+	cell = result.Cell{Name: ConfigurationName(levels), Levels: levels, Overlap: quorumsOverlap(levels), Seconds: r.cfg.For.Seconds()}
+	cell.EffectiveR, cell.EffectiveW = effectiveQuorums(levels)
+	access := r.cfg.bucketAccess(r.plan.addresses, bucket)
+	access.GetQuery, access.PutQuery = QueryStrings(levels)
+	if err := r.runLoad(ctx, access, &cell); err != nil {
+		return cell, err
+	}
+	if len(r.cfg.During) > 0 {
+		r.awaitRecovery(ctx)
+	}
+	if r.cfg.Staleness {
+		r.setPhase("measuring stale reads")
+		if err := r.measureStaleness(ctx, access, members, &cell); err != nil {
+			return cell, err
+		}
+	}
+	return cell, ctx.Err()
+}
+
+// loadConfig returns the parameters of the load, which are the same for every configuration except
+// for access.
+func (r *Run) loadConfig(access load.Access) load.Config {
+	return load.Config{
+		Access: access, Workload: r.plan.workload, Keys: r.plan.keys, Sizes: r.plan.sizes,
+		Clients: r.cfg.Clients, Rate: r.cfg.Rate, WarmUp: r.cfg.WarmUp, For: r.cfg.For, Interval: timelineInterval(r.cfg.For), Seed: r.cfg.Seed,
+	}
+}
+
+// runLoad runs the load of one configuration and injects the planned faults. It stores the
+// latencies, the fault events and the resource usage in cell.
+func (r *Run) runLoad(ctx context.Context, access load.Access, cell *result.Cell) error {
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	var wg sync.WaitGroup
+	measuring := make(chan struct{})
+	afterWarmUp := func(do func()) {
+		wg.Go(func() {
+			select {
+			case <-measuring:
+				do()
+			case <-ctx.Done():
+			}
+		})
+	}
+	var before usageSample
+	afterWarmUp(func() { before = r.meter.takeSample(ctx) })
+	var faultErr error
+	c := r.loadConfig(access)
+	if len(r.cfg.During) > 0 {
+		c.Baseline = faultLength(r.cfg.For, len(r.cfg.During))
+		afterWarmUp(func() {
+			show := func(description string) { r.withLock(func() { r.progress.Fault = description }) }
+			observe := func(i int) *result.Availability {
+				probed := access
+				probed.Targets = r.faults.planned[i].reachableAddresses()
+				return r.probes[i].Run(ctx, probed)
+			}
+			if cell.Events, faultErr = r.faults.injectAll(ctx, r.cfg.For, show, observe); faultErr != nil {
+				// Abort the load, because results without the requested faults would be misleading.
+				stop()
+			}
+		})
+	}
+	c.Begun = func() { close(measuring) }
+	l := load.New(c)
+	r.withLock(func() { r.currentLoad = l })
+	out, err := l.Do(ctx)
+	r.withLock(func() { r.currentLoad = nil })
+	after := r.meter.takeSample(ctx)
+	if err != nil {
+		stop()
+	}
+	wg.Wait() // Restarting a node may take longer than the load.
+	if faultErr != nil {
+		// This error takes precedence over a cancellation, because the user must learn of a fault
+		// that could not be undone.
+		return faultErr
+	}
+	if err != nil {
+		return err
+	}
+	cell.Ops, cell.BeforeFaults, cell.Timeline = out.Ops, out.Baseline, out.Timeline
+	cell.Nodes, cell.Generator = r.meter.usageBetween(before, after)
+	return nil
+}
+
+// recoveryTimeout limits each wait for the cluster to recover from faults.
+const recoveryTimeout = time.Minute
+
+// awaitRecovery waits until all nodes serve requests and have delivered their hints, so that stale
+// reads are measured on a healthy cluster.
+func (r *Run) awaitRecovery(ctx context.Context) {
+	r.setPhase("waiting for the cluster to recover")
+	r.awaitNodes(ctx, hasRecovered)
+}
+
+// awaitRepair waits until anti-entropy has repaired the writes that a node has missed. Otherwise the next configuration's
+// reads would find differing replicas, and need a second round trip.
+func (r *Run) awaitRepair(ctx context.Context) {
+	r.setPhase("waiting for the repair of missed writes")
+	r.awaitNodes(ctx, func(v *client.Cluster) bool { return len(v.Repair.Dirty) == 0 })
+}
+
+// awaitNodes polls the status of each node until the condition holds for it. After recoveryTimeout,
+// or when ctx is canceled, awaitNodes returns without reporting an error.
+func (r *Run) awaitNodes(ctx context.Context, condition func(*client.Cluster) bool) {
+	ctx, cancel := context.WithTimeout(ctx, recoveryTimeout)
+	defer cancel()
+	for _, n := range r.meter.nodes {
+		for {
+			if v, err := r.cfg.fetchStatus(ctx, n.URL); err == nil && condition(v) {
+				break
+			}
+			if timeutil.Sleep(ctx, pollInterval) != nil {
+				return
+			}
+		}
+	}
+}
+
+// hasRecovered reports whether a node is ready, sees all members as up, and has no hints left to
+// deliver.
+func hasRecovered(v *client.Cluster) bool { return isServing(v) && v.Repair.HintsPending == 0 }
+
+// isServing reports whether a node is ready and sees all members as up.
+func isServing(v *client.Cluster) bool {
+	for _, m := range v.Members {
+		if !m.Alive {
+			return false
+		}
+	}
+	return v.Ready
+}

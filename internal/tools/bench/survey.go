@@ -1,0 +1,198 @@
+package bench
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"runtime"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"cartwheel/client"
+	"cartwheel/internal/base/timeutil"
+	"cartwheel/internal/tools/bench/result"
+)
+
+// statusTimeout limits a request for a node's status, properties or metrics. A member that is not a
+// target of the load may be unreachable from this machine.
+const statusTimeout = 5 * time.Second
+
+// fetchStatus returns the cluster status as the node at url sees it.
+func (c Config) fetchStatus(ctx context.Context, url string) (*client.Cluster, error) {
+	node, err := c.newNodeClient(url)
+	if err != nil {
+		return nil, err
+	}
+	defer node.Close()
+	return node.Cluster(ctx)
+}
+
+// survey is the description of the cluster that its nodes gave before the run.
+type survey struct {
+	cluster   result.Cluster
+	monitored []result.Node // all reachable members: first the targets, then the others
+}
+
+// fetchStatuses reads the cluster status from several nodes concurrently. Both results are indexed
+// like urls.
+func (c Config) fetchStatuses(ctx context.Context, urls []string) (views []*client.Cluster, errs []error) {
+	views, errs = make([]*client.Cluster, len(urls)), make([]error, len(urls))
+	var wg sync.WaitGroup
+	for i, url := range urls {
+		wg.Go(func() { views[i], errs[i] = c.fetchStatus(ctx, url) })
+	}
+	wg.Wait()
+	return views, errs
+}
+
+// startupTimeout limits the wait for a newly started local cluster to become healthy.
+const startupTimeout = 10 * time.Second
+
+// surveyAfterStartup surveys the cluster. If the cluster is local and reports a problem, the survey
+// is repeated for up to startupTimeout, because new nodes become ready shortly before gossip has
+// introduced them to each other.
+func (c Config) surveyAfterStartup(ctx context.Context) (*survey, error) {
+	for deadline := time.Now().Add(startupTimeout); ; {
+		s, err := c.surveyCluster(ctx)
+		if err != nil || !c.Local || s.cluster.Problem == "" || time.Now().After(deadline) {
+			return s, err
+		}
+		if err := timeutil.Sleep(ctx, pollInterval); err != nil {
+			return nil, err
+		}
+	}
+}
+
+// surveyCluster reads the status of every target, and fails unless all targets are ready and belong
+// to the same cluster. It then tries to reach the other members at their advertised HTTP addresses,
+// so that their resource usage can be measured too.
+func (c Config) surveyCluster(ctx context.Context) (*survey, error) {
+	targets := c.Targets
+	views, errs := c.fetchStatuses(ctx, targets)
+	first := views[0]
+	for i, v := range views {
+		switch {
+		case errs[i] != nil:
+			errs[i] = fmt.Errorf("bench: read the cluster status from %s: %w", targets[i], errs[i])
+		case !v.Ready:
+			errs[i] = fmt.Errorf("bench: %s is not ready yet (%s); wait for it, or leave it out of the targets", targets[i], v.NotReady)
+		case first != nil && v.ID != first.ID:
+			errs[i] = fmt.Errorf("bench: %s and %s belong to different clusters", targets[0], targets[i])
+		}
+	}
+	if err := errors.Join(errs...); err != nil {
+		return nil, err
+	}
+	s := &survey{cluster: result.Cluster{Members: len(first.Members), N: first.N, Partitions: first.Partitions}}
+	for i, v := range views {
+		s.addNode(targets[i], v)
+		s.cluster.Problem = cmp.Or(s.cluster.Problem, clusterProblem(v))
+	}
+	s.cluster.Nodes = slices.Clone(s.monitored)
+	var urls, names []string // the members that are not targets
+	for _, m := range first.Members {
+		if !s.hasNode(m.Name) && m.HTTP != "" {
+			urls, names = append(urls, c.bucketAccess(nil, "").URL(m.HTTP)), append(names, m.Name)
+		}
+	}
+	others, _ := c.fetchStatuses(ctx, urls)
+	for i, v := range others {
+		// From this machine, an advertised address may lead to a different server, so check the
+		// identity of the node that responded.
+		if v != nil && v.Node == names[i] && v.ID == first.ID {
+			s.addNode(urls[i], v)
+		}
+	}
+	s.cluster.Durability = durabilityModes(s.monitored, s.cluster.Members)
+	return s, nil
+}
+
+// clusterProblem returns the reason why a node considers its cluster degraded, or "" if the node
+// sees no problem.
+func clusterProblem(v *client.Cluster) string {
+	if v.Verdict != nil && v.Verdict.State == "trouble" {
+		return v.Verdict.Text
+	}
+	for _, m := range v.Members {
+		if !m.Alive {
+			return m.Name + " is down"
+		}
+	}
+	return ""
+}
+
+// addNode adds the node with the status v to the monitored nodes, unless it is already among them.
+func (s *survey) addNode(url string, v *client.Cluster) {
+	if s.hasNode(v.Node) {
+		return
+	}
+	n := result.Node{Name: v.Node, URL: url, Version: v.Version, Durability: v.Durability, Cores: v.Cores}
+	for _, m := range v.Members {
+		if m.Name == v.Node {
+			n.Zone = m.Zone
+		}
+	}
+	s.monitored = append(s.monitored, n)
+}
+
+func (s *survey) hasNode(name string) bool {
+	return slices.ContainsFunc(s.monitored, func(n result.Node) bool { return n.Name == name })
+}
+
+// durabilityModes returns the distinct durability settings of the nodes, sorted and separated by
+// commas. The list includes "unknown" if some member did not report its setting or was unreachable.
+// It is empty if no member reported a setting.
+func durabilityModes(nodes []result.Node, members int) string {
+	var modes []string
+	incomplete := len(nodes) < members
+	for _, n := range nodes {
+		if n.Durability == "" {
+			incomplete = true
+			continue
+		}
+		modes = append(modes, n.Durability)
+	}
+	if incomplete && len(modes) > 0 {
+		modes = append(modes, "unknown")
+	}
+	slices.Sort(modes)
+	return strings.Join(slices.Compact(modes), ",")
+}
+
+// Machine returns the CPU and memory of this machine. The CPU model and the memory are known only
+// on systems with /proc.
+func Machine() result.Machine {
+	return result.Machine{
+		CPU:   procField("/proc/cpuinfo", "model name"),
+		Cores: runtime.NumCPU(), Procs: runtime.GOMAXPROCS(0),
+		MemoryBytes: parseKilobytes(procField("/proc/meminfo", "MemTotal")),
+	}
+}
+
+// procField returns the value of the first line "name: value" in a file such as /proc/meminfo. It
+// returns "" if the file or the line does not exist.
+func procField(path, name string) string {
+	f, err := os.Open(path)
+	if err != nil {
+		return "" // not Linux
+	}
+	defer f.Close()
+	lines := bufio.NewScanner(f)
+	for lines.Scan() {
+		if key, value, ok := strings.Cut(lines.Text(), ":"); ok && strings.TrimSpace(key) == name {
+			return strings.TrimSpace(value)
+		}
+	}
+	return ""
+}
+
+// parseKilobytes converts text such as "16384 kB" to bytes. It returns 0 for any other text.
+func parseKilobytes(text string) (n int64) {
+	_, _ = fmt.Sscanf(text, "%d kB", &n)
+	return max(n, 0) << 10
+}
