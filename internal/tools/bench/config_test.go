@@ -11,7 +11,7 @@ func TestConfigErrors(t *testing.T) {
 	for _, tc := range []struct {
 		name   string
 		change func(*Config)
-		want   string // "" for none
+		want   string // part of the error, or "" for no error
 	}{
 		{"defaults", func(*Config) {}, ""},
 		{"no target", func(c *Config) { c.Targets = []string{} }, "0 targets"},
@@ -35,18 +35,18 @@ func TestConfigErrors(t *testing.T) {
 		{"prefix", func(c *Config) { c.Prefix = "a b" }, "must not be empty or contain spaces"},
 		{"matrix", func(c *Config) { c.Matrix = "r=0" }, "r=0: use a number"},
 		{"n", func(c *Config) { c.N = []int{3, 3} }, "n=3: use distinct numbers"},
-		{"great n", func(c *Config) { c.N = []int{17} }, "n=17: use distinct numbers from 1 to 16"},
-		{"level above n", func(c *Config) { c.N, c.Matrix = []int{3, 5}, "r=4" }, "R=4 is above N=3"},
-		{"level of its n", func(c *Config) { c.N, c.Matrix = []int{3, 5}, "default r=4,n=5" }, ""},
-		{"n without a cell", func(c *Config) { c.N, c.Matrix = []int{3, 5}, "r=4,n=5" }, "--matrix has no configuration for N=3"},
-		{"n of no bucket", func(c *Config) { c.N, c.Matrix = []int{3}, "default default,n=5" }, "not of the form"},
-		{"n of no run", func(c *Config) { c.N, c.Matrix = []int{3}, "r=1 r=1,n=5" }, "is for N=5; add 5 to --n"},
+		{"n too large", func(c *Config) { c.N = []int{17} }, "n=17: use distinct numbers from 1 to 16"},
+		{"quorum above n", func(c *Config) { c.N, c.Matrix = []int{3, 5}, "r=4" }, "R=4 is above N=3"},
+		{"quorum within the n of its entry", func(c *Config) { c.N, c.Matrix = []int{3, 5}, "default r=4,n=5" }, ""},
+		{"n without a configuration", func(c *Config) { c.N, c.Matrix = []int{3, 5}, "r=4,n=5" }, "--matrix has no configuration for N=3"},
+		{"n after a keyword", func(c *Config) { c.N, c.Matrix = []int{3}, "default default,n=5" }, "not of the form"},
+		{"n missing from --n", func(c *Config) { c.N, c.Matrix = []int{3}, "r=1 r=1,n=5" }, "is for N=5; add 5 to --n"},
 		{"staleness", func(c *Config) { c.Staleness = true }, "use at least two nodes"},
-		{"staleness of two", func(c *Config) { c.Staleness, c.Targets = true, two }, ""},
+		{"staleness with two targets", func(c *Config) { c.Staleness, c.Targets = true, two }, ""},
 		{"staleness-for", func(c *Config) { c.StalenessFor = 1 }, "--staleness-for 1ns: choose from 100ms to 24h"},
-		{"faults without a control", func(c *Config) { c.During = []string{"kill"} }, "--local NODES, or --chaos with the URL"},
-		{"control without faults", func(c *Config) { c.Chaos = "http://h:1" }, ""},
-		{"control", func(c *Config) { c.Chaos, c.During = "h:1", []string{"kill"} }, "use http://HOST:PORT"},
+		{"faults without a controller", func(c *Config) { c.During = []string{"kill"} }, "--local NODES, or --chaos with the URL"},
+		{"controller without faults", func(c *Config) { c.Chaos = "http://h:1" }, ""},
+		{"controller URL", func(c *Config) { c.Chaos, c.During = "h:1", []string{"kill"} }, "use http://HOST:PORT"},
 		{"fault", func(c *Config) { c.Chaos, c.During = "http://h:1", []string{"burn"} }, `unknown fault "burn"; the faults are kill, pause, cut, partition`},
 		{"short faults", func(c *Config) { c.Chaos, c.During, c.For = "http://h:1", Faults(), 3*time.Second }, "--for 3s leaves 333ms for each fault, and the minimum is 500ms; choose 4.5s or more"},
 		{"faults", func(c *Config) { c.Chaos, c.During = "http://h:1", Faults() }, ""},
@@ -58,7 +58,7 @@ func TestConfigErrors(t *testing.T) {
 			t.Errorf("%s: %v, want %q", tc.name, err, tc.want)
 		}
 	}
-	// All at once, each named.
+	// One error reports all invalid settings together.
 	err := Config{Workload: "x", Value: "x", Matrix: "x", Prefix: "/"}.Validate()
 	for _, want := range []string{"0 targets", `unknown workload "x"`, `value size "x"`, "0 clients", `--matrix "x"`, `--bucket-prefix "/"`} {
 		if err == nil || !strings.Contains(err.Error(), want) {

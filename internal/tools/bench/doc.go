@@ -40,7 +40,7 @@
 //
 //	run, err := bench.New(bench.Config{Targets: urls, Workload: "mixed:0.8", R: []string{"1", "2"}})
 //	if err != nil {
-//	\treturn err
+//		return err
 //	}
 //	results, err := run.Do(ctx)
 package bench

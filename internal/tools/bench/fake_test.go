@@ -16,36 +16,36 @@ import (
 	"cartwheel/internal/tools/chaos/control"
 )
 
-// fakeCluster is some nodes in memory that share their objects. What is not under a lock is set before
-// the nodes are asked.
+// fakeCluster is a set of fake nodes that share their objects in memory. Tests set the fields that
+// mu does not guard before they send any request.
 type fakeCluster struct {
 	nodes []*fakeNode
 
 	mu      sync.Mutex
 	objects map[string][]byte // by path
-	props   map[string]string // bodies by path
-	queries map[string]int    // requests for objects, by method and query
+	props   map[string]string // request bodies by path
+	queries map[string]int    // number of object requests by method and query
 	refuse  func(method, query string) int
 }
 
 type fakeNode struct {
 	cluster  *fakeCluster
 	url      string
-	said     map[string]any // of /cluster, beside the members
-	metrics  string         // instead of its own
-	cpu      atomic.Int64   // seconds
-	requests atomic.Int64   // for objects
+	status   map[string]any // the fields of /cluster other than the members
+	metrics  string         // if set, replaces the generated metrics
+	cpu      atomic.Int64   // CPU seconds; each metrics request adds 1
+	requests atomic.Int64   // number of object requests
 }
 
 func (n *fakeNode) address() string { return strings.TrimPrefix(n.url, "http://") }
 
-// startCluster starts nodes n1, n2, ... with N=3.
+// startCluster starts count fake nodes, named n1, n2 and so on, with N=3.
 func startCluster(t *testing.T, count int) *fakeCluster {
 	t.Helper()
 	c := &fakeCluster{objects: map[string][]byte{}, props: map[string]string{}, queries: map[string]int{}}
 	for i := range count {
 		n := &fakeNode{cluster: c}
-		n.said = map[string]any{
+		n.status = map[string]any{
 			"cluster": "c", "node": fmt.Sprintf("n%d", i+1), "ready": true, "partitions": 64, "n": 3,
 			"version": "v1", "durability": "fsync", "cores": 2,
 		}
@@ -68,7 +68,7 @@ func (n *fakeNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	body, _ := io.ReadAll(r.Body)
 	switch path := r.URL.Path; {
 	case path == "/cluster":
-		n.view(w)
+		n.serveStatus(w)
 	case path == "/metrics":
 		text := n.metrics
 		if text == "" {
@@ -76,28 +76,28 @@ func (n *fakeNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		}
 		_, _ = io.WriteString(w, text)
 	case strings.HasSuffix(path, "/props"):
-		n.cluster.properties(w, r, body)
+		n.cluster.serveProperties(w, r, body)
 	case strings.HasPrefix(path, "/buckets/"):
 		n.requests.Add(1)
-		n.cluster.object(w, r, body)
+		n.cluster.serveObject(w, r, body)
 	default:
 		http.NotFound(w, r)
 	}
 }
 
-func (n *fakeNode) view(w http.ResponseWriter) {
+func (n *fakeNode) serveStatus(w http.ResponseWriter) {
 	members := []map[string]any{}
 	for _, m := range n.cluster.nodes {
-		members = append(members, map[string]any{"name": m.said["node"], "alive": true, "zone": "z-" + m.said["node"].(string), "http": m.address()})
+		members = append(members, map[string]any{"name": m.status["node"], "alive": true, "zone": "z-" + m.status["node"].(string), "http": m.address()})
 	}
 	v := map[string]any{"members": members}
-	for name, value := range n.said {
+	for name, value := range n.status {
 		v[name] = value
 	}
 	_ = json.NewEncoder(w).Encode(v)
 }
 
-func (c *fakeCluster) properties(w http.ResponseWriter, r *http.Request, body []byte) {
+func (c *fakeCluster) serveProperties(w http.ResponseWriter, r *http.Request, body []byte) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if r.Method == http.MethodPut {
@@ -108,7 +108,7 @@ func (c *fakeCluster) properties(w http.ResponseWriter, r *http.Request, body []
 	_, _ = io.WriteString(w, c.props[r.URL.Path])
 }
 
-func (c *fakeCluster) object(w http.ResponseWriter, r *http.Request, body []byte) {
+func (c *fakeCluster) serveObject(w http.ResponseWriter, r *http.Request, body []byte) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.queries[r.Method+" "+r.URL.RawQuery]++
@@ -134,17 +134,18 @@ func (c *fakeCluster) object(w http.ResponseWriter, r *http.Request, body []byte
 	_, _ = w.Write(value)
 }
 
-// fakeControl is a "cartwheel dev --chaos" that only keeps account.
+// fakeControl imitates the chaos controller of "cartwheel dev --chaos". It records operations and
+// their effect on its state, but injects no faults.
 type fakeControl struct {
 	url string
 
-	mu       sync.Mutex
-	state    map[string]string // by node
-	address  map[string]string // by node
-	cuts     []control.Cut
-	requests []string
-	broken   string             // the operation that fails
-	done     func(requests int) // is told, unless it is nil, of an operation that is carried out and not yet answered
+	mu               sync.Mutex
+	state            map[string]string // by node
+	address          map[string]string // by node
+	cuts             []control.Cut
+	requests         []string
+	failingOperation string
+	onApplied        func(requests int) // if set, called after each operation and before its response
 }
 
 func startControl(t *testing.T) *fakeControl {
@@ -156,7 +157,8 @@ func startControl(t *testing.T) *fakeControl {
 	return c
 }
 
-// startClusterWithControl starts three nodes and a control that knows their addresses.
+// startClusterWithControl starts three fake nodes and a fake chaos controller that knows their
+// addresses.
 func startClusterWithControl(t *testing.T) (*fakeCluster, *fakeControl) {
 	t.Helper()
 	c, chaos := startCluster(t, 3), startControl(t)
@@ -175,7 +177,7 @@ func (c *fakeControl) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			q.Node = "cuts"
 		}
 		c.requests = append(c.requests, strings.TrimSpace(fmt.Sprintf("%s %s%s %s", operation, q.Node, q.From, q.To)))
-		if operation == c.broken {
+		if operation == c.failingOperation {
 			w.WriteHeader(http.StatusInternalServerError)
 			return
 		}
@@ -191,8 +193,8 @@ func (c *fakeControl) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		case "heal":
 			c.cuts = nil
 		}
-		if c.done != nil {
-			c.done(len(c.requests))
+		if c.onApplied != nil {
+			c.onApplied(len(c.requests))
 		}
 	}
 	s := control.State{Cuts: c.cuts}
@@ -202,8 +204,8 @@ func (c *fakeControl) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	_ = json.NewEncoder(w).Encode(s)
 }
 
-// whole fails the test if anything is left broken.
-func (c *fakeControl) whole(t *testing.T) {
+// checkRestored fails the test if any node is still killed or paused, or any link is still blocked.
+func (c *fakeControl) checkRestored(t *testing.T) {
 	t.Helper()
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -213,11 +215,11 @@ func (c *fakeControl) whole(t *testing.T) {
 		}
 	}
 	if len(c.cuts) > 0 {
-		t.Errorf("cuts are left: %v", c.cuts)
+		t.Errorf("links are still blocked: %v", c.cuts)
 	}
 }
 
-func (c *fakeControl) asked() []string {
+func (c *fakeControl) receivedRequests() []string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return slices.Clone(c.requests)

@@ -41,7 +41,7 @@ func TestPlanFault(t *testing.T) {
 	}
 }
 
-func TestFaultsAreMadeAndUndone(t *testing.T) {
+func TestFaultsAreInjectedAndUndone(t *testing.T) {
 	c := startControl(t)
 	f, err := newFaultInjector(t.Context(), c.url, []string{"kill", "pause", "cut"})
 	if err != nil {
@@ -51,20 +51,22 @@ func TestFaultsAreMadeAndUndone(t *testing.T) {
 	const length = 700 * time.Millisecond
 	var shown []string
 	events, err := f.injectAll(t.Context(), length, func(words string) { shown = append(shown, words) }, func(i int) *result.Availability {
-		return &result.Availability{Deadline: float64(len(c.asked()))} // shows that the fault is in force meanwhile
+		// Store the number of requests so far, which shows that observe ran during the fault.
+		return &result.Availability{Deadline: float64(len(c.receivedRequests()))}
 	})
 	if err != nil || len(events) != 3 {
 		t.Fatalf("%v, %v", events, err)
 	}
 	want := []string{"kill n3", "start n3", "pause n3", "resume n3", "cut n3 n1", "cut n3 n2", "heal cuts"}
-	if got := c.asked(); !slices.Equal(got, want) {
-		t.Errorf("asked %q, want %q", got, want)
+	if got := c.receivedRequests(); !slices.Equal(got, want) {
+		t.Errorf("requests %q, want %q", got, want)
 	}
 	if want := []string{"kill n3", "", "pause n3", "", "cut n3", "", ""}; !slices.Equal(shown, want) {
 		t.Errorf("shown %q", shown)
 	}
-	c.whole(t)
-	// Calm and fault have equal lengths, in turn, and calm comes first and last.
+	c.checkRestored(t)
+	// Periods without and with a fault alternate and have equal lengths. The first and the last
+	// period have no fault.
 	for i, e := range events {
 		begin := 0.1 * float64(2*i+1)
 		if e.Name != f.planned[i].kind || e.Availability.Deadline != []float64{1, 3, 6}[i] || !slices.Equal(e.Nodes, []string{"n3"}) || e.Begin < begin || e.End < begin+0.1 {
@@ -73,7 +75,8 @@ func TestFaultsAreMadeAndUndone(t *testing.T) {
 	}
 }
 
-// Starting a node returns before the node is ready, and a node that is cut off while it starts never becomes ready.
+// Starting a node returns before the node is ready, and a node that is partitioned while it starts
+// never becomes ready.
 func TestFaultWaitsForRecoveryFromThePreviousOne(t *testing.T) {
 	c := startControl(t)
 	f, err := newFaultInjector(t.Context(), c.url, []string{"kill", "pause"})
@@ -82,7 +85,7 @@ func TestFaultWaitsForRecoveryFromThePreviousOne(t *testing.T) {
 	}
 	defer f.close()
 	var waitedAfter []string
-	f.awaitRecovery = func(context.Context) { waitedAfter = slices.Clone(c.asked()) }
+	f.awaitRecovery = func(context.Context) { waitedAfter = slices.Clone(c.receivedRequests()) }
 	if _, err := f.injectAll(t.Context(), time.Millisecond, func(string) {}, observeNothing); err != nil {
 		t.Fatal(err)
 	}
@@ -91,8 +94,9 @@ func TestFaultWaitsForRecoveryFromThePreviousOne(t *testing.T) {
 	}
 }
 
-// However a cell ends, nothing stays broken.
-func TestFaultsLeaveNothingBehind(t *testing.T) {
+// The cluster is restored after a cancellation or a failed injection. If that is impossible, the
+// error says so.
+func TestFaultsAreUndoneAfterInterruption(t *testing.T) {
 	for _, kind := range Faults() {
 		t.Run(kind, func(t *testing.T) {
 			c := startControl(t)
@@ -103,7 +107,7 @@ func TestFaultsLeaveNothingBehind(t *testing.T) {
 			defer f.close()
 			ctx, cancel := context.WithCancel(t.Context())
 			begin := f.planned[0].injectSteps
-			c.done = func(requests int) {
+			c.onApplied = func(requests int) {
 				if requests == len(begin) {
 					cancel()
 				}
@@ -112,12 +116,12 @@ func TestFaultsLeaveNothingBehind(t *testing.T) {
 			if err != nil || len(events) != 1 || events[0].End == 0 {
 				t.Errorf("%v, %v", events, err)
 			}
-			c.whole(t)
+			c.checkRestored(t)
 		})
 	}
-	t.Run("half made", func(t *testing.T) {
+	t.Run("injection fails", func(t *testing.T) {
 		c := startControl(t)
-		c.broken = "kill"
+		c.failingOperation = "kill"
 		f, err := newFaultInjector(t.Context(), c.url, []string{"pause", "kill"})
 		if err != nil {
 			t.Fatal(err)
@@ -127,14 +131,14 @@ func TestFaultsLeaveNothingBehind(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(), "inject a fault: kill: ") {
 			t.Errorf("got %v", err)
 		}
-		if got := c.asked(); got[len(got)-1] != "heal cuts" {
+		if got := c.receivedRequests(); got[len(got)-1] != "heal cuts" {
 			t.Errorf("not undone: %q", got)
 		}
-		c.whole(t)
+		c.checkRestored(t)
 	})
 	t.Run("cannot be undone", func(t *testing.T) {
 		c := startControl(t)
-		c.broken = "resume"
+		c.failingOperation = "resume"
 		f, err := newFaultInjector(t.Context(), c.url, []string{"pause"})
 		if err != nil {
 			t.Fatal(err)
@@ -144,7 +148,7 @@ func TestFaultsLeaveNothingBehind(t *testing.T) {
 			t.Errorf("got %v", err)
 		}
 	})
-	t.Run("before the first", func(t *testing.T) {
+	t.Run("canceled before the first fault", func(t *testing.T) {
 		c := startControl(t)
 		f, err := newFaultInjector(t.Context(), c.url, Faults())
 		if err != nil {
@@ -153,14 +157,13 @@ func TestFaultsLeaveNothingBehind(t *testing.T) {
 		defer f.close()
 		ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 		defer cancel()
-		if events, err := f.injectAll(ctx, 10*time.Minute, func(string) {}, observeNothing); err != nil || len(events) > 0 || len(c.asked()) > 0 {
-			t.Errorf("%v, %v, %q", events, err, c.asked())
+		if events, err := f.injectAll(ctx, 10*time.Minute, func(string) {}, observeNothing); err != nil || len(events) > 0 || len(c.receivedRequests()) > 0 {
+			t.Errorf("%v, %v, %q", events, err, c.receivedRequests())
 		}
 	})
 }
 
-// A cluster that is broken already is not measured.
-func TestFaultsNeedAWholeCluster(t *testing.T) {
+func TestFaultInjectorRejectsClusterWithActiveFaults(t *testing.T) {
 	for want, breakIt := range map[string]func(*fakeControl){
 		"n2 is dead":       func(c *fakeControl) { c.state["n2"] = "dead" },
 		"blocked links: 1": func(c *fakeControl) { c.cuts = append(c.cuts, control.Cut{From: "n1", To: "n2"}) },

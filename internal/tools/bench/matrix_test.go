@@ -8,8 +8,8 @@ import (
 	"cartwheel/internal/tools/bench/result"
 )
 
-// shape is the cells in few words: names, and what is sent.
-func shape(cells []result.Levels) string {
+// describeConfigurations returns the name and the query strings of each configuration.
+func describeConfigurations(cells []result.Levels) string {
 	var out []string
 	for _, l := range cells {
 		get, put := QueryStrings(l)
@@ -53,8 +53,8 @@ func TestMatrix(t *testing.T) {
 			t.Errorf("%q: %v", tc.text, err)
 			continue
 		}
-		if cells, err := m.Configurations(tc.n); err != nil || shape(cells) != tc.want {
-			t.Errorf("%q for n=%d:\n got %s, %v\nwant %s", tc.text, tc.n, shape(cells), err, tc.want)
+		if cells, err := m.Configurations(tc.n); err != nil || describeConfigurations(cells) != tc.want {
+			t.Errorf("%q for n=%d:\n got %s, %v\nwant %s", tc.text, tc.n, describeConfigurations(cells), err, tc.want)
 		}
 	}
 }
@@ -78,7 +78,7 @@ func TestMatrixErrors(t *testing.T) {
 		"sloppy=no":                 "sloppy=no: use true or false",
 		"n=0":                       "n=0: use a number from 1 to 16",
 		"n=99999999999999999999":    "use a number from 1 to 16",
-		"r=4 w=9":                   "", // see below
+		"r=4 w=9":                   "", // parses, but Configurations rejects it below
 		strings.Repeat("r=1 ", 300): "has 300 configurations; the limit is 256",
 		"r=1,x=2 y=3":               `--matrix "y=3"`,
 	} {
@@ -102,7 +102,7 @@ func TestMatrixErrors(t *testing.T) {
 			continue
 		}
 		if cells, err := m.Configurations(3); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%q: %s, %v, want %s", text, shape(cells), err, want)
+			t.Errorf("%q: %s, %v, want %s", text, describeConfigurations(cells), err, want)
 		}
 	}
 }
@@ -145,8 +145,8 @@ func TestListsAndKindsOfQuorum(t *testing.T) {
 	}
 }
 
-// Whatever is parsed has cells that can be sent: every level a number from 0 to n, names that tell
-// cells apart, and a text that means the same again.
+// Every matrix that parses must give valid configurations: each quorum is a number from 0 to n, the
+// names are unique, and formatting and parsing the configurations again gives the same result.
 func FuzzMatrix(f *testing.F) {
 	for _, seed := range []string{"all", "default", "r=1,w=1 r=2,w=2", "r=quorum,w=all,pr=1,pw=0,dw=1,sloppy=false,n=5", "r=01,w=1", "r=,=", "all n=2"} {
 		f.Add(seed, 3)
@@ -165,7 +165,7 @@ func FuzzMatrix(f *testing.F) {
 		var again []string
 		for _, l := range cells {
 			if names[ConfigurationName(l)] {
-				t.Errorf("%q: two cells %s", text, ConfigurationName(l))
+				t.Errorf("%q: two configurations are named %s", text, ConfigurationName(l))
 			}
 			names[ConfigurationName(l)] = true
 			word := []string{"sloppy=" + strconv.FormatBool(l.Sloppy)}
@@ -187,8 +187,8 @@ func FuzzMatrix(f *testing.F) {
 		if err != nil && len(again) <= MaxConfigurations {
 			t.Fatalf("%q became %q: %v", text, again, err)
 		}
-		if same, err := second.Configurations(n); len(again) <= MaxConfigurations && (err != nil || shape(same) != shape(cells)) {
-			t.Errorf("%q: %s, then %s, %v", text, shape(cells), shape(same), err)
+		if same, err := second.Configurations(n); len(again) <= MaxConfigurations && (err != nil || describeConfigurations(same) != describeConfigurations(cells)) {
+			t.Errorf("%q: %s, then %s, %v", text, describeConfigurations(cells), describeConfigurations(same), err)
 		}
 	})
 }

@@ -16,31 +16,33 @@ import (
 	"cartwheel/internal/tools/bench/result"
 )
 
-// short is a run that takes little time.
-func short(c *fakeCluster) Config {
+// shortConfig returns the settings for a short run against c.
+func shortConfig(c *fakeCluster) Config {
 	return Config{
 		Targets: c.urls(), Workload: "mixed:0.5", Keys: 50, Value: "10-20", Clients: 4,
 		WarmUp: 20 * time.Millisecond, For: 200 * time.Millisecond, Seed: 7, Command: "the command", Version: "v9",
 	}
 }
 
-func do(t *testing.T, cfg Config) (*result.Run, error) {
+func runBenchmark(t *testing.T, cfg Config) (*result.Run, error) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
 	return newRun(t, cfg).Do(ctx)
 }
 
-// doEnough makes a short run on a new cluster, and doubles its cells until each has so many operations, all finished: a
-// busy machine may make none in a short one. After the longest it leaves the verdict to the test.
-func doEnough(t *testing.T, nodes int, ops int64, change func(*Config, *fakeCluster)) (*fakeCluster, *result.Run, time.Duration) {
+// runUntilEnoughOps runs a short benchmark on a new cluster. It repeats the run with twice the
+// duration until every configuration has at least ops operations and none is unfinished, because a
+// busy machine may complete no operation in a short run. Once the duration exceeds 10 s, it returns
+// the result regardless.
+func runUntilEnoughOps(t *testing.T, nodes int, ops int64, change func(*Config, *fakeCluster)) (*fakeCluster, *result.Run, time.Duration) {
 	t.Helper()
 	for factor := 1; ; factor *= 2 {
 		c := startCluster(t, nodes)
-		cfg := short(c)
+		cfg := shortConfig(c)
 		cfg.For *= time.Duration(factor)
 		change(&cfg, c)
-		run, err := do(t, cfg)
+		run, err := runBenchmark(t, cfg)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -51,7 +53,7 @@ func doEnough(t *testing.T, nodes int, ops int64, change func(*Config, *fakeClus
 	}
 }
 
-// newRun may have cells that are too short for faults, as far as users go.
+// newRun is like New, but allows faults that are shorter than minFaultLength.
 func newRun(t *testing.T, cfg Config) *Run {
 	t.Helper()
 	length := cfg.For
@@ -66,8 +68,8 @@ func newRun(t *testing.T, cfg Config) *Run {
 	return r
 }
 
-func TestRun(t *testing.T) {
-	c, run, length := doEnough(t, 3, 30, func(cfg *Config, _ *fakeCluster) {
+func TestRunMeasuresEveryConfiguration(t *testing.T) {
+	c, run, length := runUntilEnoughOps(t, 3, 30, func(cfg *Config, _ *fakeCluster) {
 		cfg.N = []int{2, 3}
 		cfg.Matrix = "r=1,w=1 r=2,w=2,sloppy=false r=3,n=3"
 	})
@@ -81,7 +83,7 @@ func TestRun(t *testing.T) {
 	}
 	want := []string{"N=2 R=1 W=1", "N=2 R=2 W=2 strict", "N=3 R=1 W=1", "N=3 R=2 W=2 strict", "N=3 R=3"}
 	if !slices.Equal(cells, want) {
-		t.Errorf("cells %q, want %q", cells, want)
+		t.Errorf("configurations %q, want %q", cells, want)
 	}
 	if err := Barren(run); err != nil {
 		t.Error(err)
@@ -152,9 +154,10 @@ func checkDescription(t *testing.T, run *result.Run, length time.Duration) {
 	}
 }
 
-// A single load that only writes needs no keys before; without --n the bucket keeps the cluster's n.
-func TestRunPut(t *testing.T) {
-	c, run, length := doEnough(t, 2, 1, func(cfg *Config, _ *fakeCluster) { cfg.Workload, cfg.Rate = "put", 100 })
+// A single write-only load needs no preloaded keys. Without --n, the bucket keeps the cluster's
+// n_val.
+func TestWriteOnlyRunSkipsPreloading(t *testing.T) {
+	c, run, length := runUntilEnoughOps(t, 2, 1, func(cfg *Config, _ *fakeCluster) { cfg.Workload, cfg.Rate = "put", 100 })
 	most := int(100*length.Seconds()) + 20
 	if cell := run.Cells[0]; cell.Name != "N=2 default" || cell.Levels != (result.Levels{N: 2, Sloppy: true}) || cell.Ops[0].Count > int64(most) {
 		t.Errorf("%+v", cell)
@@ -173,15 +176,15 @@ func TestRunPut(t *testing.T) {
 
 func TestRunWithFaults(t *testing.T) {
 	c, chaos := startClusterWithControl(t)
-	cfg := short(c)
+	cfg := shortConfig(c)
 	cfg.Matrix, cfg.Chaos, cfg.During, cfg.For = "r=1,w=1 r=2,w=2", chaos.url, []string{"pause"}, 600*time.Millisecond
-	run, err := do(t, cfg)
+	run, err := runBenchmark(t, cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
-	chaos.whole(t)
-	if got := chaos.asked(); !slices.Equal(got, []string{"pause n3", "resume n3", "pause n3", "resume n3"}) {
-		t.Errorf("asked %q", got)
+	chaos.checkRestored(t)
+	if got := chaos.receivedRequests(); !slices.Equal(got, []string{"pause n3", "resume n3", "pause n3", "resume n3"}) {
+		t.Errorf("requests %q", got)
 	}
 	for _, cell := range run.Cells {
 		if len(cell.Events) != 1 || cell.Events[0].Name != "pause" || cell.Events[0].Begin < .2 || cell.Events[0].End < .4 {
@@ -196,11 +199,11 @@ func TestRunWithFaults(t *testing.T) {
 	}
 }
 
-// The next configuration waits while a node lacks writes.
+// The next configuration does not start while a replica needs repair.
 func TestRunWaitsForRepairBetweenConfigurations(t *testing.T) {
 	c, chaos := startClusterWithControl(t)
-	c.nodes[0].said["repair"] = map[string]any{"dirty": []any{map[string]any{"owner": "n3"}}}
-	cfg := short(c)
+	c.nodes[0].status["repair"] = map[string]any{"dirty": []any{map[string]any{"owner": "n3"}}}
+	cfg := shortConfig(c)
 	cfg.Matrix, cfg.Chaos, cfg.During = "r=1 r=2", chaos.url, []string{"pause"}
 	r := newRun(t, cfg)
 	ctx, cancel := context.WithCancel(t.Context())
@@ -221,11 +224,12 @@ func TestRunWaitsForRepairBetweenConfigurations(t *testing.T) {
 	}
 }
 
-// A fault that cannot be made ends the run: without it the figures would say something else.
-func TestRunEndsWithoutItsFaults(t *testing.T) {
+// A fault that cannot be injected aborts the run, because results without the fault would be
+// misleading.
+func TestRunFailsIfFaultCannotBeInjected(t *testing.T) {
 	c, chaos := startClusterWithControl(t)
-	chaos.broken = "kill"
-	cfg := short(c)
+	chaos.failingOperation = "kill"
+	cfg := shortConfig(c)
 	cfg.Chaos, cfg.During, cfg.For = chaos.url, []string{"kill"}, 300*time.Millisecond
 	r := newRun(t, cfg)
 	start := time.Now()
@@ -237,16 +241,17 @@ func TestRunEndsWithoutItsFaults(t *testing.T) {
 	}
 }
 
-// A run that is broken off returns what was complete, undoes the faults, and says that it was.
-func TestRunBrokenOff(t *testing.T) {
+// A canceled run returns the completed configurations, undoes the faults, and reports the
+// cancellation.
+func TestCanceledRunReturnsCompletedConfigurations(t *testing.T) {
 	c, chaos := startClusterWithControl(t)
-	cfg := short(c)
+	cfg := shortConfig(c)
 	cfg.Matrix, cfg.Chaos, cfg.During, cfg.For = "r=1 r=2 r=3", chaos.url, []string{"kill"}, 600*time.Millisecond
 	r := newRun(t, cfg)
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	chaos.done = func(requests int) {
-		if requests == 3 && r.Progress().Fault == "kill n3" { // the second cell's
+	chaos.onApplied = func(requests int) {
+		if requests == 3 && r.Progress().Fault == "kill n3" { // the fault of the second configuration
 			cancel()
 		}
 	}
@@ -254,16 +259,17 @@ func TestRunBrokenOff(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(), "canceled") || run == nil || len(run.Cells) != 1 || run.Seconds == 0 {
 		t.Errorf("%+v, %v", run, err)
 	}
-	if got := chaos.asked(); len(got) < 4 || got[2] != "kill n3" {
-		t.Errorf("asked %q", got)
+	if got := chaos.receivedRequests(); len(got) < 4 || got[2] != "kill n3" {
+		t.Errorf("requests %q", got)
 	}
-	chaos.whole(t)
+	chaos.checkRestored(t)
 }
 
-// The progress moves forward, and names what is under way.
+// The progress never moves backwards, and it names the current phase and configuration.
 func TestProgress(t *testing.T) {
 	var phases map[string]bool
-	for factor := time.Duration(1); factor <= 64 && !phases["measuring"]; factor *= 4 { // a busy machine may miss short cells
+	// On a busy machine, the watcher may miss a short measurement.
+	for factor := time.Duration(1); factor <= 64 && !phases["measuring"]; factor *= 4 {
 		phases = watchProgress(t, factor)
 	}
 	if !phases["measuring"] || !phases["reading the cluster status"] {
@@ -271,17 +277,18 @@ func TestProgress(t *testing.T) {
 	}
 }
 
-// watchProgress checks the progress of a run whose cells are longer by a factor, and returns the phases that it has seen.
+// watchProgress checks the progress of a run that is longer than shortConfig by factor, and returns
+// the phases that it observed.
 func watchProgress(t *testing.T, factor time.Duration) map[string]bool {
 	c := startCluster(t, 3)
-	cfg := short(c)
+	cfg := shortConfig(c)
 	cfg.For *= factor
 	cfg.Matrix = "r=1,w=1 r=2,w=2"
 	r, err := New(cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
-	last := r.Progress() // before the run, whose first phase may be short
+	last := r.Progress() // Read before the run starts, because its first phase may be short.
 	phases := map[string]bool{last.Phase: true}
 	done := make(chan error, 1)
 	go func() {
@@ -309,9 +316,9 @@ func watchProgress(t *testing.T, factor time.Duration) map[string]bool {
 	}
 }
 
-// Figures of a cell in which nothing succeeded are none.
-func TestBarren(t *testing.T) {
-	_, run, _ := doEnough(t, 3, 1, func(cfg *Config, c *fakeCluster) {
+// A configuration in which no operation succeeded is reported as an error.
+func TestConfigurationWithoutSuccessesIsAnError(t *testing.T) {
+	_, run, _ := runUntilEnoughOps(t, 3, 1, func(cfg *Config, c *fakeCluster) {
 		c.refuse = func(method, query string) int {
 			if query == "r=3" {
 				return http.StatusServiceUnavailable
@@ -321,7 +328,7 @@ func TestBarren(t *testing.T) {
 		cfg.Workload, cfg.Matrix = "get", "r=1 r=3"
 	})
 	if all := run.Cells[0].Ops[0]; all.NotFound > 0 || all.Count == 0 {
-		t.Errorf("reads of keys that nobody has written: %+v", all)
+		t.Errorf("the keys were not preloaded: %+v", all)
 	}
 	err := Barren(run)
 	if err == nil || !strings.HasPrefix(err.Error(), "no operation succeeded for N=3 R=3; errors: 503 ") {
@@ -352,53 +359,57 @@ func TestRunErrors(t *testing.T) {
 		"write the keys": func(_ *Config, c *fakeCluster) { c.refuse = func(string, string) int { return http.StatusBadRequest } },
 	} {
 		c := startCluster(t, 3)
-		cfg := short(c)
+		cfg := shortConfig(c)
 		change(&cfg, c)
-		if run, err := do(t, cfg); err == nil || !strings.Contains(err.Error(), want) {
+		if run, err := runBenchmark(t, cfg); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, %v", want, run, err)
 		}
 	}
 	if _, err := New(Config{Workload: "x"}); err == nil {
-		t.Error("a wrong configuration is taken")
+		t.Error("New accepted an invalid workload")
 	}
 }
 
-// Figures of a degraded cluster must not pass for those of a healthy one.
+// The result or the error mentions that the cluster was degraded, so that the figures are not
+// mistaken for those of a healthy cluster.
 func TestRunOnADegradedCluster(t *testing.T) {
 	const problem = "n1 cannot reach n2"
-	degrade := func(c *fakeCluster) { c.nodes[1].said["verdict"] = map[string]any{"state": "trouble", "text": problem} }
-	if _, run, _ := doEnough(t, 3, 1, func(_ *Config, c *fakeCluster) { degrade(c) }); run.Cluster.Problem != problem {
+	degrade := func(c *fakeCluster) {
+		c.nodes[1].status["verdict"] = map[string]any{"state": "trouble", "text": problem}
+	}
+	if _, run, _ := runUntilEnoughOps(t, 3, 1, func(_ *Config, c *fakeCluster) { degrade(c) }); run.Cluster.Problem != problem {
 		t.Errorf("the result has the problem %q", run.Cluster.Problem)
 	}
 	c := startCluster(t, 3)
 	degrade(c)
 	c.refuse = func(string, string) int { return http.StatusBadRequest }
-	if _, err := do(t, short(c)); err == nil || !strings.Contains(err.Error(), problem) {
+	if _, err := runBenchmark(t, shortConfig(c)); err == nil || !strings.Contains(err.Error(), problem) {
 		t.Errorf("the error is %v", err)
 	}
 }
 
-// clearingVerdict is a verdict that reports a problem only the first time.
-type clearingVerdict struct{ asked atomic.Int64 }
+// transientProblem is a health summary that reports a problem only the first time that it is
+// encoded.
+type transientProblem struct{ calls atomic.Int64 }
 
-func (v *clearingVerdict) MarshalJSON() ([]byte, error) {
-	if v.asked.Add(1) == 1 {
+func (v *transientProblem) MarshalJSON() ([]byte, error) {
+	if v.calls.Add(1) == 1 {
 		return []byte(`{"state":"trouble","text":"n2 is down"}`), nil
 	}
 	return []byte(`{"state":"well"}`), nil
 }
 
-func TestALocalClusterGetsTimeToSettle(t *testing.T) {
+func TestSurveyWaitsForLocalClusterToBecomeHealthy(t *testing.T) {
 	c := startCluster(t, 3)
-	c.nodes[0].said["verdict"] = &clearingVerdict{}
-	cfg := short(c)
+	c.nodes[0].status["verdict"] = &transientProblem{}
+	cfg := shortConfig(c)
 	cfg.Local = true
 	if s, err := cfg.surveyAfterStartup(t.Context()); err != nil || s.cluster.Problem != "" {
 		t.Errorf("got %+v, %v", s, err)
 	}
 }
 
-func TestInterval(t *testing.T) {
+func TestTimelineInterval(t *testing.T) {
 	for length, want := range map[time.Duration]time.Duration{
 		10 * time.Millisecond: 100 * time.Millisecond, time.Second: 100 * time.Millisecond, 10 * time.Second: 200 * time.Millisecond,
 		time.Minute: time.Second, time.Hour: time.Minute, maxDuration: 30 * time.Minute,
@@ -409,7 +420,7 @@ func TestInterval(t *testing.T) {
 	}
 }
 
-func TestEffective(t *testing.T) {
+func TestEffectiveQuorums(t *testing.T) {
 	for text, want := range map[string][2]int{
 		"default": {2, 2}, "r=1,w=1": {1, 1}, "r=1": {1, 2}, "w=1": {2, 1}, "r=1,pr=2,w=1,pw=3": {2, 3}, "w=1,dw=2": {2, 2}, "w=3,dw=1": {2, 3},
 		"dw=1": {2, 2}, "dw=3": {2, 3}, "r=all,w=one": {3, 1},
@@ -429,7 +440,7 @@ func TestEffective(t *testing.T) {
 }
 
 // Without --n, an entry of the matrix that names its own N gets a bucket with that N instead of being skipped.
-func TestSeriesFollowsTheMatrix(t *testing.T) {
+func TestMatrixEntryWithItsOwnNGetsABucket(t *testing.T) {
 	m, err := ParseMatrix("r=1 N=5,R=2,W=2 r=2,n=3")
 	if err != nil {
 		t.Fatal(err)
@@ -437,7 +448,7 @@ func TestSeriesFollowsTheMatrix(t *testing.T) {
 	all, err := Config{}.groupByBucket(m, "b", result.Cluster{Members: 5, N: 3})
 	var got []string
 	for _, s := range all {
-		got = append(got, fmt.Sprint(s.bucket, " ", s.props["n_val"], ": ", shape(s.configurations)))
+		got = append(got, fmt.Sprint(s.bucket, " ", s.props["n_val"], ": ", describeConfigurations(s.configurations)))
 	}
 	want := []string{"b-n3 <nil>: N=3 R=1 [r=1|]; N=3 R=2 [r=2|]", "b-n5 5: N=5 R=2 W=2 [r=2|w=2]"}
 	if err != nil || !slices.Equal(got, want) {

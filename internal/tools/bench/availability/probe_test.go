@@ -21,13 +21,15 @@ import (
 	"cartwheel/internal/tools/bench/result"
 )
 
-// hang is a status that stands for no response until the client gives up.
+// hang is a pseudo status that makes a node send no response until the client closes the
+// connection.
 const hang = -1
 
-// cluster is three nodes a, b and c in memory. A write reaches all nodes on the same side of a partition.
-type cluster struct {
-	isolated string                                 // the node that is cut off, if any
-	status   func(node string, r *http.Request) int // if it is not 0, the response
+// fakeCluster simulates three nodes a, b and c in memory. A write reaches all nodes on the same
+// side of a network partition.
+type fakeCluster struct {
+	isolated string                                 // the node that is partitioned away, if any
+	status   func(node string, r *http.Request) int // a non-zero result replaces the normal response
 
 	mu      sync.Mutex
 	values  map[string]string // by node and key
@@ -37,7 +39,7 @@ type cluster struct {
 
 var nodes = []string{"a", "b", "c"}
 
-func (c *cluster) dial(_ context.Context, _, node string) (net.Conn, error) {
+func (c *fakeCluster) dial(_ context.Context, _, node string) (net.Conn, error) {
 	near, far := net.Pipe()
 	c.wg.Go(func() {
 		defer far.Close()
@@ -61,7 +63,7 @@ func (c *cluster) dial(_ context.Context, _, node string) (net.Conn, error) {
 	return near, nil
 }
 
-func (c *cluster) serve(w http.ResponseWriter, r *http.Request, node string) (responds bool) {
+func (c *fakeCluster) serve(w http.ResponseWriter, r *http.Request, node string) (responds bool) {
 	body, _ := io.ReadAll(r.Body)
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -87,21 +89,23 @@ func (c *cluster) serve(w http.ResponseWriter, r *http.Request, node string) (re
 	return true
 }
 
-func (c *cluster) access() load.Access {
+func (c *fakeCluster) access() load.Access {
 	return load.Access{Targets: nodes, Bucket: "b", GetQuery: "r=2", PutQuery: "w=2", Timeout: 10 * time.Second, Dial: c.dial}
 }
 
-func newCluster() *cluster { return &cluster{values: map[string]string{}, queries: map[string]bool{}} }
+func newFakeCluster() *fakeCluster {
+	return &fakeCluster{values: map[string]string{}, queries: map[string]bool{}}
+}
 
-func attempts(succeeded int64, errs map[string]int64) result.Attempts {
+func attemptsOf600(succeeded int64, errs map[string]int64) result.Attempts {
 	return result.Attempts{Sent: 600, Succeeded: succeeded, Errors: errs}
 }
 
-func equal(a, b result.Attempts) bool {
+func attemptsEqual(a, b result.Attempts) bool {
 	return a.Sent == b.Sent && a.Succeeded == b.Succeeded && maps.Equal(a.Errors, b.Errors)
 }
 
-func TestProbe(t *testing.T) {
+func TestProbeCountsServedAndStaleRequests(t *testing.T) {
 	on := func(node, method string, status int) func(string, *http.Request) int {
 		return func(n string, r *http.Request) int {
 			if n == node && (method == "" || r.Method == method) {
@@ -110,7 +114,7 @@ func TestProbe(t *testing.T) {
 			return 0
 		}
 	}
-	allServed := attempts(600, nil)
+	allServed := attemptsOf600(600, nil)
 	for name, tc := range map[string]struct {
 		isolated       string
 		status         func(string, *http.Request) int
@@ -120,31 +124,32 @@ func TestProbe(t *testing.T) {
 		"healthy": {reads: allServed, writes: allServed, checked: 600},
 		// Four of the six pairs of nodes cross the partition.
 		"both sides serve": {isolated: "c", reads: allServed, writes: allServed, stale: 400, checked: 600},
-		// A read after a failed write is not stale, although it returns the old value.
+		// A read after a failed write does not count as stale, although it returns the old value.
 		"the minority refuses": {isolated: "c", status: on("c", "", http.StatusServiceUnavailable),
-			reads: attempts(400, map[string]int64{"503": 200}), writes: attempts(400, map[string]int64{"503": 200}), checked: 200},
-		// A node that hangs gets its full share of requests, and they do not move to another node.
+			reads: attemptsOf600(400, map[string]int64{"503": 200}), writes: attemptsOf600(400, map[string]int64{"503": 200}), checked: 200},
+		// A hung node still receives its full share of requests, which do not fail over to another
+		// node.
 		"the minority hangs": {isolated: "c", status: on("c", "", hang),
-			reads: attempts(400, map[string]int64{"timeout": 200}), writes: attempts(400, map[string]int64{"timeout": 200}), checked: 200},
+			reads: attemptsOf600(400, map[string]int64{"timeout": 200}), writes: attemptsOf600(400, map[string]int64{"timeout": 200}), checked: 200},
 		"a missing key is stale": {status: on("c", http.MethodGet, http.StatusNotFound), reads: allServed, writes: allServed, stale: 200, checked: 600},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				const length = 3 * time.Second
-				c, p := newCluster(), New("k", length)
+				c, p := newFakeCluster(), New("k", length)
 				defer c.wg.Wait()
 				if err := p.Prepare(t.Context(), c.access()); err != nil || len(c.values) != 3*600 {
-					t.Fatalf("%d copies were written: %v", len(c.values), err)
+					t.Fatalf("%d replicas were written: %v", len(c.values), err)
 				}
 				// The values that an earlier configuration has left on all nodes must not count as fresh.
 				p.Run(t.Context(), c.access())
 				c.isolated, c.status = tc.isolated, tc.status
-				began := time.Now()
+				start := time.Now()
 				got := p.Run(t.Context(), c.access())
-				if took := time.Since(began); took > length {
+				if took := time.Since(start); took > length {
 					t.Errorf("the probes took %v, longer than the fault", took)
 				}
-				if !equal(got.Reads, tc.reads) || !equal(got.Writes, tc.writes) || got.StaleReads != result.NewStaleReads(tc.stale, tc.checked) || got.Deadline != 750_000 {
+				if !attemptsEqual(got.Reads, tc.reads) || !attemptsEqual(got.Writes, tc.writes) || got.StaleReads != result.NewStaleReads(tc.stale, tc.checked) || got.Deadline != 750_000 {
 					t.Errorf("got %+v", got)
 				}
 				if want := map[string]bool{"PUT w=all": true, "PUT w=2": true, "GET r=2": true}; !maps.Equal(c.queries, want) {
@@ -157,7 +162,7 @@ func TestProbe(t *testing.T) {
 
 func TestPrepareReportsAFailedWrite(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := newCluster()
+		c := newFakeCluster()
 		defer c.wg.Wait()
 		c.status = func(string, *http.Request) int { return http.StatusInsufficientStorage }
 		if err := New("k", time.Second).Prepare(t.Context(), c.access()); err == nil || !strings.Contains(err.Error(), "507") {
@@ -166,22 +171,22 @@ func TestPrepareReportsAFailedWrite(t *testing.T) {
 	})
 }
 
-func TestRunStopsWithItsContext(t *testing.T) {
+func TestRunStopsOnCancellation(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := newCluster()
+		c := newFakeCluster()
 		defer c.wg.Wait()
 		c.status = func(string, *http.Request) int { return hang }
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 		defer cancel()
-		began := time.Now()
+		start := time.Now()
 		New("k", time.Hour).Run(ctx, c.access())
-		if took := time.Since(began); took != 10*time.Second {
+		if took := time.Since(start); took != 10*time.Second {
 			t.Errorf("the run took %v", took)
 		}
 	})
 }
 
-func TestOwnShortageOfDescriptorsIsNoSample(t *testing.T) {
+func TestLocalDescriptorExhaustionIsNotCounted(t *testing.T) {
 	var c counts
 	c.add(outcome{readErr: &net.OpError{Op: "dial", Err: os.NewSyscallError("socket", syscall.EMFILE)}})
 	if c.reads.Sent+c.writes.Sent > 0 {

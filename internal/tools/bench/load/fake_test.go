@@ -14,12 +14,14 @@ import (
 	"cartwheel/internal/tools/bench/workload"
 )
 
-// reply is what a fake node does with a request.
+// reply describes how a fake node responds to a request.
 type reply struct {
-	raw   string        // the answer; empty: that of a node in good health; drop: the connection is closed
-	after time.Duration // before that
-	hang  bool          // no answer, ever
-	last  bool          // the connection is closed after the answer
+	// raw is the complete response. If it is empty, the node responds with success. If it is drop,
+	// the node closes the connection.
+	raw       string
+	delay     time.Duration // delay before the response
+	hang      bool          // never respond
+	thenClose bool          // close the connection after the response
 }
 
 const (
@@ -28,37 +30,36 @@ const (
 	drop  = "drop"
 )
 
-func status(code int) string {
+func statusResponse(code int) string {
 	return fmt.Sprintf("HTTP/1.1 %d Text\r\nX-Cartwheel-Receipt: n=3\r\nContent-Length: 4\r\n\r\ntext", code)
 }
 
 // request is what a fake node has received.
 type request struct {
 	*http.Request
-	body  string
-	begun time.Time
+	body       string
+	receivedAt time.Time
 }
 
-// fakes are nodes on in-memory connections. All of it works in a bubble.
-type fakes struct {
-	answer func(seq int, r request) reply
+// fakeNodes simulates nodes with in-memory connections, so that it works in a synctest bubble.
+type fakeNodes struct {
+	respond func(seq int, r request) reply
 
 	mu    sync.Mutex
-	seq   int               // requests, counted from 1
-	down  map[string]bool   // refuse connections
-	dials map[string]int    // attempts
-	conns map[net.Conn]bool // the nodes' ends
+	seq   int               // number of requests so far
+	down  map[string]bool   // addresses that refuse connections
+	dials map[string]int    // connection attempts by address
+	conns map[net.Conn]bool // the server side of each connection
 	wg    sync.WaitGroup
 }
 
-func newFakes(answer func(seq int, r request) reply) *fakes {
-	return &fakes{answer: answer, down: map[string]bool{}, dials: map[string]int{}, conns: map[net.Conn]bool{}}
+func newFakeNodes(respond func(seq int, r request) reply) *fakeNodes {
+	return &fakeNodes{respond: respond, down: map[string]bool{}, dials: map[string]int{}, conns: map[net.Conn]bool{}}
 }
 
-// slow answers after 10 ms.
-func slow(int, request) reply { return reply{after: 10 * time.Millisecond} }
+func respondAfter10ms(int, request) reply { return reply{delay: 10 * time.Millisecond} }
 
-func (f *fakes) dial(ctx context.Context, _, addr string) (net.Conn, error) {
+func (f *fakeNodes) dial(ctx context.Context, _, addr string) (net.Conn, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.dials[addr]++
@@ -71,14 +72,14 @@ func (f *fakes) dial(ctx context.Context, _, addr string) (net.Conn, error) {
 	return near, nil
 }
 
-func (f *fakes) serve(c net.Conn) {
+func (f *fakeNodes) serve(c net.Conn) {
 	defer c.Close()
 	for in := bufio.NewReader(c); ; {
 		hr, err := http.ReadRequest(in)
 		if err != nil {
 			return
 		}
-		begun := time.Now()
+		receivedAt := time.Now()
 		body, err := io.ReadAll(hr.Body)
 		if err != nil {
 			return
@@ -87,13 +88,13 @@ func (f *fakes) serve(c net.Conn) {
 		f.seq++
 		seq := f.seq
 		f.mu.Unlock()
-		p := f.answer(seq, request{hr, string(body), begun})
+		p := f.respond(seq, request{hr, string(body), receivedAt})
 		if p.hang {
-			io.Copy(io.Discard, in) // until the client has gone
+			io.Copy(io.Discard, in) // Block until the client disconnects.
 			return
 		}
-		time.Sleep(p.after) // sleep-ok: in the bubble of the test that made the fakes
-		if p == (reply{after: p.after}) {
+		time.Sleep(p.delay) // sleep-ok: in the bubble of the test that made the fakes
+		if p == (reply{delay: p.delay}) {
 			if p.raw = okPut; hr.Method == http.MethodGet {
 				p.raw = okGet
 			}
@@ -101,14 +102,15 @@ func (f *fakes) serve(c net.Conn) {
 		if p.raw == drop {
 			return
 		}
-		if _, err := io.WriteString(c, p.raw); err != nil || p.last {
+		if _, err := io.WriteString(c, p.raw); err != nil || p.thenClose {
 			return
 		}
 	}
 }
 
-// kill makes a node refuse connections, and ends all there are.
-func (f *fakes) kill(addr string) {
+// kill makes the node at addr refuse new connections, and closes the existing connections of all
+// nodes.
+func (f *fakeNodes) kill(addr string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.down[addr] = true
@@ -117,8 +119,8 @@ func (f *fakes) kill(addr string) {
 	}
 }
 
-// load returns a load of a workload on the nodes a and b, with values of 1 KiB.
-func (f *fakes) load(tb testing.TB, name string, clients int, length time.Duration) Config {
+// loadConfig returns a load of the named workload on the nodes a and b, with values of 1 KiB.
+func (f *fakeNodes) loadConfig(tb testing.TB, name string, clients int, length time.Duration) Config {
 	tb.Helper()
 	w, err := workload.Parse(name)
 	if err != nil {
@@ -132,8 +134,8 @@ func (f *fakes) load(tb testing.TB, name string, clients int, length time.Durati
 		Workload: w, Keys: keys, Sizes: workload.Sizes{Min: 1024, Max: 1024}, Clients: clients, For: length, Interval: time.Second}
 }
 
-// run makes a run on the fakes and waits until these have ended too.
-func (f *fakes) run(t *testing.T, c Config) *Outcome {
+// run executes a load against the fake nodes, and waits until their goroutines have exited.
+func (f *fakeNodes) run(t *testing.T, c Config) *Outcome {
 	t.Helper()
 	o, err := New(c).Do(t.Context())
 	if err != nil {

@@ -3,7 +3,7 @@ package load
 import "testing"
 
 // A probe never reads through the node that it wrote through, and all ordered pairs are used equally often.
-func TestPairs(t *testing.T) {
+func TestNodePairCoversAllOrderedPairs(t *testing.T) {
 	for n := 2; n <= 7; n++ {
 		seen := map[[2]int]int{}
 		for i := range 3 * n * (n - 1) {

@@ -15,17 +15,18 @@ import (
 	"cartwheel/internal/tools/bench/workload"
 )
 
-// A closed loop makes one operation after the other, and counts those of the measured time.
+// In a closed loop, each client executes one operation after the other. Only the operations of the
+// measured time are counted.
 func TestClosedLoop(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := newFakes(slow)
-		c := f.load(t, "ycsb-a", 6, 3500*time.Millisecond)
+		f := newFakeNodes(respondAfter10ms)
+		c := f.loadConfig(t, "ycsb-a", 6, 3500*time.Millisecond)
 		c.WarmUp = 1200 * time.Millisecond
-		began, begun := time.Now(), time.Duration(0)
-		c.Begun = func() { begun = time.Since(began) }
+		start, measuredFrom := time.Now(), time.Duration(0)
+		c.Begun = func() { measuredFrom = time.Since(start) }
 		o := f.run(t, c)
-		if took := time.Since(began); took != c.WarmUp+c.For || begun != c.WarmUp {
-			t.Errorf("took %v, begun after %v", took, begun)
+		if took := time.Since(start); took != c.WarmUp+c.For || measuredFrom != c.WarmUp {
+			t.Errorf("took %v, measuring after %v", took, measuredFrom)
 		}
 		all := o.Ops[0]
 		if all.Kind != "all" || math.Abs(float64(all.Count)-6*350) > 6 || math.Abs(all.Rate-600) > 2 || len(all.Errors) > 0 || all.NotFound != 0 {
@@ -38,7 +39,7 @@ func TestClosedLoop(t *testing.T) {
 			t.Errorf("kinds %+v", o.Ops[1:])
 		}
 		if len(o.Timeline) != 4 || o.Timeline[3].Seconds != 0.5 {
-			t.Fatalf("time line %+v", o.Timeline)
+			t.Fatalf("timeline %+v", o.Timeline)
 		}
 		sum := int64(0)
 		for i, p := range o.Timeline {
@@ -47,8 +48,9 @@ func TestClosedLoop(t *testing.T) {
 				t.Errorf("point %+v", p)
 			}
 		}
-		if math.Abs(float64(sum-all.Count)) > 6 { // those that end on the borders
-			t.Errorf("%d on the time line, %d in all", sum, all.Count)
+		// Allow for the operations that span the start or the end.
+		if math.Abs(float64(sum-all.Count)) > 6 {
+			t.Errorf("%d on the timeline, %d in all", sum, all.Count)
 		}
 		if f.dials["a:1"] != 3 || f.dials["b:1"] != 3 {
 			t.Errorf("connections %v", f.dials)
@@ -56,17 +58,18 @@ func TestClosedLoop(t *testing.T) {
 	})
 }
 
-// The baseline has only the operations that ended in the first part, so a later fault does not change its figures.
+// The baseline contains only the operations that finished in the first part, so a later fault does
+// not affect it.
 func TestBaseline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		faultBegins := time.Now().Add(1495 * time.Millisecond)
-		f := newFakes(func(int, request) reply {
+		f := newFakeNodes(func(int, request) reply {
 			if time.Now().Before(faultBegins.Add(-10 * time.Millisecond)) {
-				return reply{after: 10 * time.Millisecond}
+				return reply{delay: 10 * time.Millisecond}
 			}
-			return reply{raw: status(503), after: 200 * time.Millisecond}
+			return reply{raw: statusResponse(503), delay: 200 * time.Millisecond}
 		})
-		c := f.load(t, "put", 1, 3*time.Second)
+		c := f.loadConfig(t, "put", 1, 3*time.Second)
 		c.WarmUp, c.Baseline = 500*time.Millisecond, time.Second
 		o := f.run(t, c)
 		if b := o.Baseline[0]; b.Count != 99 || b.Rate != 99 || b.Failed() > 0 || o.Baseline[1].Kind != "put" || o.Ops[0].Failed() == 0 {
@@ -75,51 +78,54 @@ func TestBaseline(t *testing.T) {
 	})
 }
 
-// A stall of 200 ms shows in the latency of every operation that was due in it: the schedule
-// goes on while nothing is sent.
+// A stall of 200 ms appears in the latency of every operation that was due during the stall,
+// because the schedule continues while nothing is sent.
 func TestOpenLoopCountsFromTheIntendedStart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := newFakes(func(seq int, _ request) reply {
+		f := newFakeNodes(func(seq int, _ request) reply {
 			if seq == 301 { // due 300 ms after the start
-				return reply{after: 200 * time.Millisecond}
+				return reply{delay: 200 * time.Millisecond}
 			}
 			return reply{}
 		})
-		c := f.load(t, "put", 1, time.Second)
+		c := f.loadConfig(t, "put", 1, time.Second)
 		c.Rate, c.Interval = 1000, 100*time.Millisecond
 		o := f.run(t, c)
 		all := o.Ops[0]
 		if all.Count != 1000 || all.Rate != 1000 || len(all.Errors) > 0 || all.Latency.P50 > 10 {
 			t.Errorf("%+v", all)
 		}
-		// The operation itself waited 200 ms, the next ones 199, 198 and so on to 1.
+		// The stalled operation took 200 ms, and the following operations took 199 ms, 198 ms, and
+		// so on down to 1 ms.
 		for got, want := range map[float64]float64{all.Latency.P999: 199_000, all.Latency.P99: 190_000, all.Latency.P90: 100_000} {
 			if math.Abs(got-want) > 1100 {
 				t.Errorf("a percentile is %v us, want %v", got, want)
 			}
 		}
-		// Nothing ended in the interval within the stall; all of it ended with it.
+		// No operation finished in the interval within the stall, and the whole backlog finished
+		// when the stall ended.
 		if p := o.Timeline; p[4].Count != 0 || p[5].Count != 300 || math.Abs(p[5].Max-200_000) > 2000 {
-			t.Errorf("time line %+v", p)
+			t.Errorf("timeline %+v", p)
 		}
 	})
 }
 
-// The clients' schedules interleave: all operations together are evenly spaced.
+// The clients' schedules interleave, so that the operations of all clients together are evenly
+// spaced.
 func TestOpenLoopIsStaggered(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var mu sync.Mutex
 		var last time.Time
-		f := newFakes(func(seq int, r request) reply {
+		f := newFakeNodes(func(seq int, r request) reply {
 			mu.Lock()
 			defer mu.Unlock()
-			if gap := r.begun.Sub(last); seq > 1 && (gap < 999*time.Microsecond || gap > 1001*time.Microsecond) {
+			if gap := r.receivedAt.Sub(last); seq > 1 && (gap < 999*time.Microsecond || gap > 1001*time.Microsecond) {
 				t.Errorf("request %d came %v after the one before", seq, gap)
 			}
-			last = r.begun
+			last = r.receivedAt
 			return reply{}
 		})
-		c := f.load(t, "put", 10, time.Second)
+		c := f.loadConfig(t, "put", 10, time.Second)
 		c.Rate, c.WarmUp = 1000, 505*time.Millisecond
 		if o := f.run(t, c); f.seq != 1505 || o.Ops[0].Count != 1000 {
 			t.Errorf("%d requests, %d recorded", f.seq, o.Ops[0].Count)
@@ -127,19 +133,20 @@ func TestOpenLoopIsStaggered(t *testing.T) {
 	})
 }
 
-// A backlog that never clears does not make the run longer, and nothing is dropped silently.
-func TestOpenLoopCountsWhatItCouldNotSend(t *testing.T) {
+// A backlog that never clears does not extend the run, and its operations are counted as unsent.
+func TestOpenLoopCountsUnsentOperations(t *testing.T) {
 	for _, warm := range []time.Duration{0, time.Second} {
 		synctest.Test(t, func(t *testing.T) {
-			f := newFakes(slow)
-			c := f.load(t, "put", 2, 2*time.Second)
-			c.Rate, c.WarmUp = 1000, warm // and 200 per second is what there is
-			began := time.Now()
+			f := newFakeNodes(respondAfter10ms)
+			c := f.loadConfig(t, "put", 2, 2*time.Second)
+			c.Rate, c.WarmUp = 1000, warm // The two clients manage only 200 per second.
+			start := time.Now()
 			o := f.run(t, c)
-			if took := time.Since(began); took > c.WarmUp+c.For+10*time.Millisecond {
+			if took := time.Since(start); took > c.WarmUp+c.For+10*time.Millisecond {
 				t.Errorf("took %v", took)
 			}
-			// The backlog of the warm-up ends with it: what follows is the same with one and without.
+			// The backlog of the warm-up is discarded, so the results are the same with and without
+			// a warm-up.
 			all := o.Ops[0]
 			if all.Count+all.Errors["unsent"] != 2000 || math.Abs(float64(all.Count)-400) > 2 || math.Abs(all.Rate-200) > 2 {
 				t.Errorf("%d operations and %d unsent, want 400 and the rest of 2000", all.Count, all.Errors["unsent"])
@@ -151,88 +158,93 @@ func TestOpenLoopCountsWhatItCouldNotSend(t *testing.T) {
 	}
 }
 
-// A node that stops answering does not hold the run for longer than a second, and what ends late has a latency
-// and does not make the rate higher.
-func TestEndsInTime(t *testing.T) {
+// An unresponsive node delays the end of a run by at most drainTime. An operation that finishes
+// after the end is counted, but does not raise the rate.
+func TestRequestsInFlightGetLimitedTimeAtTheEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		start := time.Now()
-		f := newFakes(func(int, request) reply {
-			return reply{hang: time.Since(start) > 500*time.Millisecond, after: 300 * time.Millisecond}
+		f := newFakeNodes(func(int, request) reply {
+			return reply{hang: time.Since(start) > 500*time.Millisecond, delay: 300 * time.Millisecond}
 		})
-		o := f.run(t, f.load(t, "put", 4, 500*time.Millisecond))
+		o := f.run(t, f.loadConfig(t, "put", 4, 500*time.Millisecond))
 		if all := o.Ops[0]; all.Count != 8 || all.Rate != 8 || time.Since(start) != 600*time.Millisecond {
-			t.Errorf("late ones: %+v after %v", all, time.Since(start))
+			t.Errorf("late operations: %+v after %v", all, time.Since(start))
 		}
-		o = f.run(t, f.load(t, "put", 4, time.Second))
+		o = f.run(t, f.loadConfig(t, "put", 4, time.Second))
 		if took := time.Since(start) - 600*time.Millisecond; took != time.Second+drainTime || o.Ops[0].Errors["unfinished"] != 4 {
 			t.Errorf("took %v, errors %v", took, o.Ops[0].Errors)
 		}
 	})
 }
 
-// The end of the context ends the run, whatever a client waits for.
-func TestContextEndsTheRun(t *testing.T) {
+// Cancellation stops the run, whether a client is waiting for a response or for its next scheduled
+// operation.
+func TestCancellationStopsTheRun(t *testing.T) {
 	for _, rate := range []float64{0, 0.1} {
 		synctest.Test(t, func(t *testing.T) {
-			f := newFakes(func(seq int, _ request) reply { return reply{hang: seq == 77, after: 10 * time.Millisecond} })
-			c := f.load(t, "put", 3, time.Hour)
+			f := newFakeNodes(func(seq int, _ request) reply { return reply{hang: seq == 77, delay: 10 * time.Millisecond} })
+			c := f.loadConfig(t, "put", 3, time.Hour)
 			c.Rate = rate
 			ctx, cancel := context.WithTimeout(t.Context(), 2345*time.Millisecond)
 			defer cancel()
-			began := time.Now()
-			if _, err := New(c).Do(ctx); !errors.Is(err, context.DeadlineExceeded) || time.Since(began) != 2345*time.Millisecond {
-				t.Errorf("%v after %v", err, time.Since(began))
+			start := time.Now()
+			if _, err := New(c).Do(ctx); !errors.Is(err, context.DeadlineExceeded) || time.Since(start) != 2345*time.Millisecond {
+				t.Errorf("%v after %v", err, time.Since(start))
 			}
 			f.wg.Wait()
 		})
 	}
 }
 
-func TestNobodyThere(t *testing.T) {
-	f := newFakes(slow)
+func TestRunFailsIfNoTargetIsReachable(t *testing.T) {
+	f := newFakeNodes(respondAfter10ms)
 	f.down["a:1"], f.down["b:1"] = true, true
-	if o, err := New(f.load(t, "put", 2, time.Second)).Do(t.Context()); err == nil || !strings.Contains(err.Error(), "refused") {
+	if o, err := New(f.loadConfig(t, "put", 2, time.Second)).Do(t.Context()); err == nil || !strings.Contains(err.Error(), "refused") {
 		t.Errorf("Do = %v, %v", o, err)
 	}
 }
 
-// Clients of a node that dies go on at another one; while no node is there, attempts become rare.
+// The clients of a dead node fail over to another node. While all nodes are down, the clients back
+// off.
 func TestReconnects(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := newFakes(slow)
+		f := newFakeNodes(respondAfter10ms)
 		time.AfterFunc(505*time.Millisecond, func() { f.kill("a:1") })
-		all := f.run(t, f.load(t, "put", 4, 2*time.Second)).Ops[0]
-		// All four lose their connection; those of the dead node are refused once more.
+		all := f.run(t, f.loadConfig(t, "put", 4, 2*time.Second)).Ops[0]
+		// All four clients lose their connection. The two clients of the dead node also fail to
+		// reconnect once.
 		if errs := all.Errors["connection"]; errs != 6 || len(all.Errors) > 1 || all.Count < 4*195 {
-			t.Errorf("%d operations, errors %v, want 6 of connections", all.Count, all.Errors)
+			t.Errorf("%d operations, errors %v, want 6 connection errors", all.Count, all.Errors)
 		}
-		f = newFakes(slow)
+		f = newFakeNodes(respondAfter10ms)
 		time.AfterFunc(time.Second, func() { f.kill("a:1"); f.kill("b:1") })
-		// At half a second each, 40 for each client, and some short pauses before.
-		if n := f.run(t, f.load(t, "get", 2, 20*time.Second)).Ops[0].Errors["connection"]; n < 60 || n > 140 {
-			t.Errorf("%d errors of connections", n)
+		// With a backoff of half a second, each client makes about 40 attempts, plus a few with
+		// shorter pauses.
+		if n := f.run(t, f.loadConfig(t, "get", 2, 20*time.Second)).Ops[0].Errors["connection"]; n < 60 || n > 140 {
+			t.Errorf("%d connection errors", n)
 		}
 	})
 }
 
-// An update writes with the context that it has just read, and without one if it found nothing.
+// An update writes with the context that it has just read, or without a context if the key was not
+// found.
 func TestUpdateSendsTheContext(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		last := ""
-		f := newFakes(func(seq int, r request) reply {
+		f := newFakeNodes(func(seq int, r request) reply {
 			if r.Method == "GET" {
 				if last = fmt.Sprintf("context-%d", seq); seq%4 == 1 {
 					last = ""
-					return reply{raw: status(404), after: time.Millisecond}
+					return reply{raw: statusResponse(404), delay: time.Millisecond}
 				}
-				return reply{raw: strings.Replace(okGet, "abc=", last, 1), after: time.Millisecond}
+				return reply{raw: strings.Replace(okGet, "abc=", last, 1), delay: time.Millisecond}
 			}
 			if got := r.Header.Get("X-Riak-Vclock"); got != last || len(r.body) != 1024 {
 				t.Errorf("the write after %q has %q and %d bytes", last, got, len(r.body))
 			}
-			return reply{after: 2 * time.Millisecond}
+			return reply{delay: 2 * time.Millisecond}
 		})
-		o := f.run(t, f.load(t, "ycsb-f", 1, time.Second))
+		o := f.run(t, f.loadConfig(t, "ycsb-f", 1, time.Second))
 		for _, op := range o.Ops {
 			if op.Kind == "update" && (op.Latency.Min < 2990 || op.Latency.Max > 3010 || op.NotFound == 0) {
 				t.Errorf("%+v, want updates of 3 ms", op)
@@ -243,13 +255,13 @@ func TestUpdateSendsTheContext(t *testing.T) {
 
 func TestSnapshot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := newFakes(func(seq int, _ request) reply {
+		f := newFakeNodes(func(seq int, _ request) reply {
 			if seq%10 == 0 {
-				return reply{raw: status(503), after: 10 * time.Millisecond}
+				return reply{raw: statusResponse(503), delay: 10 * time.Millisecond}
 			}
-			return reply{after: 10 * time.Millisecond}
+			return reply{delay: 10 * time.Millisecond}
 		})
-		c := f.load(t, "put", 1, 4*time.Second)
+		c := f.loadConfig(t, "put", 1, 4*time.Second)
 		c.WarmUp = 2 * time.Second
 		r := New(c)
 		if s := r.Snapshot(); s.Phase != "connecting" {
@@ -273,20 +285,21 @@ func TestSnapshot(t *testing.T) {
 	})
 }
 
-// Each key is written, whatever goes wrong now and then.
+// Fill writes every key despite intermittent errors, dropped connections and timeouts.
 func TestFill(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var mu sync.Mutex
 		var hung sync.Map
 		stored := map[string]int{}
-		f := newFakes(func(seq int, r request) reply {
+		f := newFakeNodes(func(seq int, r request) reply {
 			switch {
 			case seq%11 == 3, seq%11 == 4:
-				return reply{raw: status(503)}
+				return reply{raw: statusResponse(503)}
 			case seq%11 == 7:
 				return reply{raw: drop}
 			case seq%110 == 9:
-				if _, again := hung.LoadOrStore(r.URL.Path, true); again { // three hangs would use up the key's time
+				// Three timeouts of one key would exhaust fillRetryTimeout.
+				if _, again := hung.LoadOrStore(r.URL.Path, true); again {
 					return reply{raw: drop}
 				}
 				return reply{hang: true}
@@ -294,9 +307,9 @@ func TestFill(t *testing.T) {
 			mu.Lock()
 			defer mu.Unlock()
 			stored[strings.TrimPrefix(r.URL.Path, "/buckets/b/keys/")] = len(r.body)
-			return reply{after: time.Millisecond}
+			return reply{delay: time.Millisecond}
 		})
-		c := f.load(t, "put", 8, 0)
+		c := f.loadConfig(t, "put", 8, 0)
 		var done atomic.Int64
 		if err := Fill(t.Context(), c, &done); err != nil || done.Load() != 10_000 {
 			t.Fatalf("%v after %d", err, done.Load())
@@ -311,14 +324,14 @@ func TestFill(t *testing.T) {
 }
 
 func TestFillGivesUp(t *testing.T) {
-	for want, answer := range map[string]reply{"status 400": {raw: status(400)}, "gave up after 30s: status 503": {raw: status(503)}, "no response within the timeout": {hang: true}} {
+	for want, response := range map[string]reply{"status 400": {raw: statusResponse(400)}, "gave up after 30s: status 503": {raw: statusResponse(503)}, "no response within the timeout": {hang: true}} {
 		synctest.Test(t, func(t *testing.T) {
-			f := newFakes(func(int, request) reply { return answer })
-			began := time.Now()
-			err := Fill(t.Context(), f.load(t, "put", 8, 0), new(atomic.Int64))
-			took := time.Since(began)
+			f := newFakeNodes(func(int, request) reply { return response })
+			start := time.Now()
+			err := Fill(t.Context(), f.loadConfig(t, "put", 8, 0), new(atomic.Int64))
+			took := time.Since(start)
 			f.wg.Wait()
-			// 30 s at half a second each, for 8 clients.
+			// Eight clients retry for 30 s, at most twice per second after the first attempts.
 			if err == nil || !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), "user00000000") || took > 45*time.Second || f.seq > 8*100 {
 				t.Errorf("%v after %v and %d requests, want %s", err, took, f.seq, want)
 			}
@@ -326,10 +339,10 @@ func TestFillGivesUp(t *testing.T) {
 	}
 }
 
-// Another store gets the same load.
-func TestConnect(t *testing.T) {
+// Config.Connect directs the same load to another store.
+func TestConnectReplacesTheHTTPClient(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := newFakes(nil).load(t, "put", 3, time.Second)
+		c := newFakeNodes(nil).loadConfig(t, "put", 3, time.Second)
 		odd := errors.New("odd")
 		c.Connect = func(_ context.Context, i int) (Operate, error) {
 			return func(_ context.Context, op workload.Op) error {
@@ -351,7 +364,7 @@ func TestConnect(t *testing.T) {
 	})
 }
 
-// The number of operations before a moment is that of counting them.
+// countDueBefore agrees with counting the due operations one by one.
 func TestSchedule(t *testing.T) {
 	r := workload.Rand(3, 4)
 	for range 3000 {
@@ -359,7 +372,7 @@ func TestSchedule(t *testing.T) {
 		s := schedule{r.IntN(clients), clients, math.Exp(r.Float64() * 12)}
 		at := time.Duration(r.Int64N(int64(2 * time.Second)))
 		if r.IntN(2) == 0 {
-			at = min(s.dueTime(r.Int64N(1000)), 10*time.Second) // the borders
+			at = min(s.dueTime(r.Int64N(1000)), 10*time.Second) // exactly at a due time
 		}
 		want := int64(0)
 		for s.dueTime(want) < at {

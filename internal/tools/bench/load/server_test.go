@@ -16,8 +16,8 @@ import (
 	"time"
 )
 
-// serverEnv makes the test binary a web server, so that its processor time does not count as the
-// generator's.
+// serverEnv makes the test binary run as an HTTP server. In a separate process, the server's CPU
+// time does not count as the generator's.
 const serverEnv = "CARTWHEEL_TEST_SERVER"
 
 func TestMain(m *testing.M) {
@@ -31,7 +31,7 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// serve answers as a node would that stores nothing, until its input ends.
+// serve responds like a node but stores nothing. It runs until its standard input is closed.
 func serve() error {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -61,7 +61,7 @@ func bareHandler() http.Handler {
 	})
 }
 
-// startServer starts serve in a process of its own and returns its address.
+// startServer runs serve in a child process and returns its address.
 func startServer(tb testing.TB) string {
 	tb.Helper()
 	exe, err := os.Executable()
@@ -95,8 +95,8 @@ func startServer(tb testing.TB) string {
 	return strings.TrimSpace(addr)
 }
 
-// processorTime returns the user and system time of this process.
-func processorTime(tb testing.TB) time.Duration {
+// processCPUTime returns the user and system CPU time of this process.
+func processCPUTime(tb testing.TB) time.Duration {
 	var u syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {
 		tb.Fatal(err)

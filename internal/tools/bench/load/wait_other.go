@@ -7,4 +7,4 @@ import (
 	"time"
 )
 
-func kernelWaiter(context.Context) (wait func(time.Duration) bool, free func()) { return nil, nil }
+func kernelWaiter(context.Context) (wait func(time.Duration) bool, release func()) { return nil, nil }

@@ -9,15 +9,15 @@ import (
 
 const manyRounds = 10_000
 
-// near says whether a share of manyRounds rounds can be the probability p: within five
-// standard deviations and the next whole number of rounds.
-func near(got, p float64) bool {
+// withinNoise reports whether a share that was observed in manyRounds rounds is consistent with the
+// probability p. It allows five standard deviations plus one round.
+func withinNoise(got, p float64) bool {
 	return math.Abs(got-p) <= 5*math.Sqrt(p*(1-p)/manyRounds)+1./manyRounds
 }
 
-// With acknowledgements and requests that take no time, and W exponential of rate 1, what is
-// between the first write to arrive and the others is known: the j-th of n is Exp(n-j+1) after
-// the one before.
+// If acknowledgements and read requests take no time, and W is exponential with rate 1, the
+// probabilities have closed forms. The write reaches the j-th of n replicas a time Exp(n-j+1) after
+// it reached the previous replica.
 func TestAgainstClosedForms(t *testing.T) {
 	legs := Legs{W: exponential(1), A: Constant(0), R: Constant(0), S: exponential(3)}
 	for _, c := range []struct {
@@ -27,18 +27,19 @@ func TestAgainstClosedForms(t *testing.T) {
 		{1, 1, 1, func(float64) float64 { return 1 }},
 		{2, 1, 1, func(t float64) float64 { return 1 - math.Exp(-t)/2 }},
 		{2, 1, 2, func(float64) float64 { return 1 }},
-		// The replica read is the first, the second or the last of three to have the write.
+		// The replica that is read is the first, the second or the last of the three to store the
+		// write.
 		{3, 1, 1, func(t float64) float64 {
 			return 1 - (math.Exp(-2*t)+1-(1-math.Exp(-t))*(1-math.Exp(-t)))/3
 		}},
-		{3, 2, 1, func(t float64) float64 { return 1 - math.Exp(-2*t)/3 }}, // stale: the second and the last are read
-		{3, 1, 2, func(t float64) float64 { return 1 - math.Exp(-t)/3 }},   // stale: the last is read
+		{3, 2, 1, func(t float64) float64 { return 1 - math.Exp(-2*t)/3 }}, // stale if the second and the last are read
+		{3, 1, 2, func(t float64) float64 { return 1 - math.Exp(-t)/3 }},   // stale if the last is read
 		{3, 2, 2, func(float64) float64 { return 1 }},
 	} {
 		for _, all := range []bool{false, true} {
 			p := predict(Model{N: c.n, R: c.r, W: c.w, ReadAll: all, Legs: legs}, manyRounds)
 			for _, at := range []float64{0, 0.1, 0.5, 1, 3} {
-				if got, want := p.Fresh(at), c.fresh(at); !near(got, want) {
+				if got, want := p.Fresh(at), c.fresh(at); !withinNoise(got, want) {
 					t.Errorf("N=%d R=%d W=%d all=%v: fresh at %v with %.4f, want %.4f", c.n, c.r, c.w, all, at, got, want)
 				}
 			}
@@ -46,7 +47,8 @@ func TestAgainstClosedForms(t *testing.T) {
 	}
 }
 
-// Latencies of constants and exponentials have known distributions: of n the k-th smallest.
+// With constant and exponential legs, a request's latency is an order statistic with a known
+// distribution.
 func TestLatencyQuantiles(t *testing.T) {
 	legs := Legs{W: exponential(1), A: Constant(2), R: exponential(1), S: Constant(1)}
 	for _, q := range []float64{0.1, 0.5, 0.99} {
@@ -62,35 +64,36 @@ func TestLatencyQuantiles(t *testing.T) {
 			{"3 3", Model{N: 3, R: 3, W: 3, Legs: legs}, 1 + last, 2 + last},
 		} {
 			p := predict(c.m, manyRounds)
-			if got := fractionAtMost(p.reads, c.read); !near(got, q) {
+			if got := fractionAtMost(p.reads, c.read); !withinNoise(got, q) {
 				t.Errorf("%s: %.4f of the reads took %v, want %v", c.name, got, c.read, q)
 			}
-			if got := fractionAtMost(p.writes, c.sent); !near(got, q) {
+			if got := fractionAtMost(p.writes, c.sent); !withinNoise(got, q) {
 				t.Errorf("%s: %.4f of the writes took %v, want %v", c.name, got, c.sent, q)
 			}
 		}
 	}
 }
 
-// Every model: more time, more replicas read or more written never make a read less likely
-// to be fresh, and overlapping quorums always are. This holds round by round, so exactly.
-func TestLaws(t *testing.T) {
-	heavy := mix(0.9, pareto(1, 1.5), exponential(0.01))
+// In every model, a longer delay, a larger R or a larger W never makes a read less likely to be
+// fresh, and reads with overlapping quorums are always fresh. This holds for each round, so the
+// test needs no tolerance.
+func TestFreshnessIsMonotonic(t *testing.T) {
+	heavy := mixture(0.9, pareto(1, 1.5), exponential(0.01))
 	base := Model{Legs: Legs{heavy, exponential(1), exponential(2), heavy}}
 	local := base
 	local.Local = &Legs{exponential(0.5), Constant(0), Constant(0.1), Constant(0.1)}
 	crowd := local
 	crowd.Members, crowd.Client = 9, exponential(4)
-	for name, m := range map[string]Model{"plain": base, "local": local, "crowd": crowd} {
+	for name, m := range map[string]Model{"plain": base, "local": local, "more members": crowd} {
 		for _, m.ReadAll = range []bool{false, true} {
 			for m.N = 1; m.N <= 4; m.N++ {
-				checkLaws(t, fmt.Sprint(name, " all=", m.ReadAll, " N=", m.N), m)
+				checkMonotonic(t, fmt.Sprint(name, " all=", m.ReadAll, " N=", m.N), m)
 			}
 		}
 	}
 }
 
-func checkLaws(t *testing.T, name string, m Model) {
+func checkMonotonic(t *testing.T, name string, m Model) {
 	const rounds = 500
 	made := map[[2]int]*Prediction{}
 	got := func(r, w int, at float64) float64 {
@@ -108,58 +111,63 @@ func checkLaws(t *testing.T, name string, m Model) {
 				case r > 1 && p < got(r-1, w, at), w > 1 && p < got(r, w-1, at):
 					t.Errorf("%s R=%d W=%d: a smaller quorum is fresher than %v", name, r, w, p)
 				case i > 0 && p < got(r, w, at/20):
-					t.Errorf("%s R=%d W=%d: falls before %v", name, r, w, at)
+					t.Errorf("%s R=%d W=%d: freshness decreases before %v", name, r, w, at)
 				}
 			}
 		}
 	}
 }
 
-// The coordinator's own replica: a store that takes long beside a fast network is the one that
-// a read through another node need not wait for, and a slow network makes that node's own
-// replica stale.
-func TestLocal(t *testing.T) {
+// Coordinators access their local replica without the network. With a slow network, a read of only
+// the reader's local replica is fast but stale.
+func TestLocalReplicaBypassesTheNetwork(t *testing.T) {
 	legs := Legs{W: Constant(10), A: Constant(10), R: Constant(10), S: Constant(10)}
 	own := &Legs{W: Constant(1), A: Constant(0), R: Constant(0), S: Constant(0)}
 	m := Model{N: 3, R: 1, W: 1, Legs: legs, Local: own}
 	p := predict(m, 1000)
 	if last(p.writes) != 1 || last(p.reads) != 0 || p.Fresh(8.99) != 0 || p.Fresh(9) != 1 {
-		t.Errorf("own replicas: write %v, read %v, fresh at 8.99 %v and at 9 %v", last(p.writes), last(p.reads), p.Fresh(8.99), p.Fresh(9))
+		t.Errorf("local replicas: write %v, read %v, fresh at 8.99 %v and at 9 %v", last(p.writes), last(p.reads), p.Fresh(8.99), p.Fresh(9))
 	}
 	m.W = 2
 	if p = predict(m, 1000); p.writes[0] != 20 || p.Fresh(0) != 1 {
 		t.Errorf("W=2: write %v, fresh %v", p.writes[0], p.Fresh(0))
 	}
-	m.W, m.R, m.Legs.R = 1, 2, Constant(1) // besides the own copy, the writer's or the third one is read
-	if p = predict(m, manyRounds); !near(p.Fresh(0), 0.5) || p.Fresh(8) != 1 {
+	// The second replica of the read is either the writer's or the third replica.
+	m.W, m.R, m.Legs.R = 1, 2, Constant(1)
+	if p = predict(m, manyRounds); !withinNoise(p.Fresh(0), 0.5) || p.Fresh(8) != 1 {
 		t.Errorf("R=2: fresh at once with %v, at 8 with %v", p.Fresh(0), p.Fresh(8))
 	}
-	// What takes the client 3 to learn, and a request 3 to arrive, is 6 later at the node.
+	// The acknowledgement takes 3 to reach the client and the read takes 3 to reach its node, which
+	// adds 6 to the delay.
 	m.R, m.Client = 1, Constant(3)
 	if p = predict(m, 1000); p.Fresh(2.99) != 0 || p.Fresh(3) != 1 {
 		t.Errorf("with clients: fresh at 2.99 with %v, at 3 with %v", p.Fresh(2.99), p.Fresh(3))
 	}
 }
 
-// Measured writes are drawn as a whole: where all copies of one are slow together, fewer reads
-// are stale than from the same times drawn apart.
-func TestWritesTogether(t *testing.T) {
+// If all replicas of a measured write are slow together, fewer reads are stale than if the same
+// times are drawn independently.
+func TestMeasuredWritesKeepTheirCorrelation(t *testing.T) {
 	none := Constant(0)
 	m := Model{N: 3, R: 1, W: 1, Legs: Legs{W: Empirical([]float64{1, 9}), A: none, R: none, S: none}, Writes: [][]float64{{1, 1, 1}, {9, 9, 9}}}
-	if p := predict(m, manyRounds); p.Fresh(0) != 1 || !near(fractionAtMost(p.writes, 1), 0.5) || last(p.writes) != 9 {
-		t.Errorf("together: fresh with %v", p.Fresh(0))
+	if p := predict(m, manyRounds); p.Fresh(0) != 1 || !withinNoise(fractionAtMost(p.writes, 1), 0.5) || last(p.writes) != 9 {
+		t.Errorf("correlated: fresh with %v", p.Fresh(0))
 	}
 	m.Writes = nil
-	if p := predict(m, manyRounds); !near(p.Fresh(0), 1-6./8/2) { // of eight cases six are mixed, with half of the replicas slow on average
-		t.Errorf("apart: fresh with %v", p.Fresh(0))
+	// Six of the eight cases have both fast and slow replicas, and on average half of those reads
+	// are stale.
+	if p := predict(m, manyRounds); !withinNoise(p.Fresh(0), 1-6./8/2) {
+		t.Errorf("independent: fresh with %v", p.Fresh(0))
 	}
-	// The first is the coordinator's own; the reader has one of the two others, either of them.
+	// The first time is that of the writer's local replica. The reader has either of the other two
+	// replicas.
 	m.Local = &Legs{none, none, none, none}
 	m.Legs.A = Constant(2)
 	m.Writes = [][]float64{{1, 5, 8}}
 	p := predict(m, manyRounds)
-	for _, c := range []struct{ at, want float64 }{{1.99, 0}, {2, 0.5}, {4.99, 0.5}, {5, 1}} { // 5-2-1 and 8-2-1
-		if got := p.Fresh(c.at); !near(got, c.want) {
+	// The thresholds are 5-2-1 and 8-2-1.
+	for _, c := range []struct{ at, want float64 }{{1.99, 0}, {2, 0.5}, {4.99, 0.5}, {5, 1}} {
+		if got := p.Fresh(c.at); !withinNoise(got, c.want) {
 			t.Errorf("fresh at %v with %v, want %v", c.at, got, c.want)
 		}
 	}
@@ -168,19 +176,20 @@ func TestWritesTogether(t *testing.T) {
 	}
 }
 
-// Of more members than replicas, some coordinate without one.
-func TestMembers(t *testing.T) {
+// With more members than replicas, some coordinators have no local replica.
+func TestCoordinatorsWithoutAReplica(t *testing.T) {
 	legs := Legs{W: Constant(10), A: Constant(5), R: Constant(2), S: Constant(2)}
 	own := &Legs{W: Constant(1), A: Constant(0), R: Constant(0), S: Constant(0)}
 	p := predict(Model{N: 3, R: 1, W: 1, Legs: legs, Local: own, Members: 9}, manyRounds)
 	// The reader owns a replica in three of nine cases.
-	if got := fractionAtMost(p.reads, 0); !near(got, 1./3) {
+	if got := fractionAtMost(p.reads, 0); !withinNoise(got, 1./3) {
 		t.Errorf("%v of the reads are local, want a third", got)
 	}
-	// Fresh at once: if the replica of the writer is read. It is the reader's own in one of nine
-	// cases: the write was forwarded (6/9) and the reader is that owner (1/8). Else the reader must
-	// own none, and ask that one of three: of 2/3, a third.
-	if got, want := p.Fresh(0), 6./9/8+2./9; !near(got, want) {
+	// An immediate read is fresh only if it reads the replica of the write's coordinator. That is
+	// the reader's local replica if the write was forwarded (6/9) and the reader is that owner
+	// (1/8). Otherwise the reader must have no replica (2/3) and choose that replica out of three
+	// (1/3).
+	if got, want := p.Fresh(0), 6./9/8+2./9; !withinNoise(got, want) {
 		t.Errorf("fresh at once with %v, want %v", got, want)
 	}
 }
@@ -189,10 +198,10 @@ func TestSameSeedSameResult(t *testing.T) {
 	m := Model{N: 3, R: 1, W: 1, Legs: yammer}
 	a, b := predict(m, 500), predict(m, 500)
 	if !slices.Equal(a.fresh, b.fresh) || !slices.Equal(a.reads, b.reads) {
-		t.Error("one seed, two results")
+		t.Error("the same seed gave different results")
 	}
 	if c := Predict(m, 500, 2); slices.Equal(a.fresh, c.fresh) {
-		t.Error("two seeds, one result")
+		t.Error("different seeds gave the same result")
 	}
 }
 

@@ -6,30 +6,32 @@ import (
 	"testing"
 )
 
-// The fits that the paper gives for its three systems, in milliseconds.
+// These are the latency distributions that the paper fits to its three systems, in milliseconds.
 var (
-	ssdLeg = mix(0.9122, pareto(0.235, 10), exponential(1.66))
+	ssdLeg = mixture(0.9122, pareto(0.235, 10), exponential(1.66))
 	ssd    = Legs{ssdLeg, ssdLeg, ssdLeg, ssdLeg}
-	disk   = Legs{mix(0.38, pareto(1.05, 1.51), exponential(0.183)), ssdLeg, ssdLeg, ssdLeg}
-	ymmr   = mix(0.982, pareto(1.5, 3.8), exponential(0.0217))
-	yammer = Legs{mix(0.939, pareto(3, 3.35), exponential(0.0028)), ymmr, ymmr, ymmr}
+	disk   = Legs{mixture(0.38, pareto(1.05, 1.51), exponential(0.183)), ssdLeg, ssdLeg, ssdLeg}
+	ymmr   = mixture(0.982, pareto(1.5, 3.8), exponential(0.0217))
+	yammer = Legs{mixture(0.939, pareto(3, 3.35), exponential(0.0028)), ymmr, ymmr, ymmr}
 )
 
-// TestPublishedTable holds the model against the paper's systems at N=3, as computed with
-// 60,000 rounds by another program. Both probabilities are of that many draws, so the
-// difference of two correct ones has the standard deviation
-// sqrt(p*(1-p)*2/60,000); four of these are allowed, and half a unit of the last
-// digit printed. A quantile is compared by the probability that we give the time printed: so
-// the tolerance needs no density of the tail, and is the same binomial one.
+// TestPublishedTable compares the model with reference values for the paper's systems at N=3, which
+// another program computed with 60,000 rounds. Both estimates come from that many rounds, so their
+// difference has the standard deviation sqrt(p*(1-p)*2/60,000). The test allows four standard
+// deviations, plus half a unit of the last printed digit.
+//
+// A quantile is compared through the probability that the model assigns to the reference time. The
+// same binomial tolerance then applies, and the density of the tail is not needed.
 func TestPublishedTable(t *testing.T) {
 	const published, rounds = 60_000, 60_000
 	noise := func(p float64) float64 { return 4 * math.Sqrt(p*(1-p)*(1./published+1./rounds)) }
-	type printed struct{ value, half float64 } // half a unit of the last digit; 0, 0: at once
+	// half is half a unit of the last digit. The zero value means "immediately".
+	type printed struct{ value, half float64 }
 	for _, row := range []struct {
 		name                     string
 		legs                     Legs
 		r, w                     int
-		fresh, within, get, sent printed // P(t=0); t for 99.9 %; p99.9 of reads and of writes
+		fresh, within, get, sent printed // P(t=0); t for 99.9% fresh; p99.9 of reads; p99.9 of writes
 	}{
 		{"ssd", ssd, 1, 1, printed{.974, .0005}, printed{2.1, .05}, printed{.64, .005}, printed{.65, .005}},
 		{"ssd", ssd, 2, 1, printed{.9994, .00005}, printed{}, printed{1.58, .005}, printed{.64, .005}},
@@ -54,7 +56,8 @@ func TestPublishedTable(t *testing.T) {
 		} {
 			low, high := q.share(q.want.value-q.want.half), q.share(q.want.value+q.want.half)
 			if q.want.value == 0 {
-				low = 0 // fresh at once means at least 99.9 %
+				// "Immediately" means at least 99.9% at t=0.
+				low = 0
 			}
 			if low > .999+noise(.999) || high < .999-noise(.999) {
 				t.Errorf("%s R=%d W=%d: a share of %.5f to %.5f has %s within %v, want .999 +- %.5f",
@@ -68,7 +71,7 @@ func predict(m Model, rounds int) *Prediction { return Predict(m, rounds, 1) }
 
 func last(sorted []float64) float64 { return sorted[len(sorted)-1] }
 
-// pareto: P(X > x) is (least/x)^alpha for x above least.
+// pareto returns a Pareto distribution: P(X > x) is (least/x)^alpha for x above least.
 func pareto(least, alpha float64) Sampler {
 	return func(r *rand.Rand) float64 { return least * math.Pow(1-r.Float64(), -1/alpha) }
 }
@@ -77,8 +80,8 @@ func exponential(rate float64) Sampler {
 	return func(r *rand.Rand) float64 { return r.ExpFloat64() / rate }
 }
 
-// mix draws from body with probability share, else from tail.
-func mix(share float64, body, tail Sampler) Sampler {
+// mixture draws from body with the probability share, and otherwise from tail.
+func mixture(share float64, body, tail Sampler) Sampler {
 	return func(r *rand.Rand) float64 {
 		if r.Float64() < share {
 			return body(r)

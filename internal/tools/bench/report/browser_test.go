@@ -12,21 +12,22 @@ import (
 	"cartwheel/internal/tools/bench/result"
 )
 
-// reportBrowser is a page in a real browser that shows one report.
+// reportBrowser displays reports in a real browser.
 type reportBrowser struct{ *browser.Browser }
 
-// show opens a report and fails if the browser asked for anything but the page.
-func (b *reportBrowser) show(t *testing.T, run *result.Run) {
+// openReport opens a report, and fails the test if the browser requests anything other than the
+// page or reports a problem.
+func (b *reportBrowser) openReport(t *testing.T, run *result.Run) {
 	t.Helper()
 	var page bytes.Buffer
 	if err := HTML(&page, run); err != nil {
 		t.Fatal(err)
 	}
 	var mu sync.Mutex
-	var asked []string
+	var paths []string
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		mu.Lock()
-		asked = append(asked, r.URL.Path)
+		paths = append(paths, r.URL.Path)
 		mu.Unlock()
 		w.Header().Set("Content-Type", "text/html; charset=utf-8")
 		if _, err := w.Write(page.Bytes()); err != nil {
@@ -39,29 +40,30 @@ func (b *reportBrowser) show(t *testing.T, run *result.Run) {
 	problems, requests := b.Told()
 	mu.Lock()
 	defer mu.Unlock()
-	if len(asked) != 1 || len(requests) != 1 {
-		t.Errorf("the server saw requests for %q, the browser made %q; want only the page", asked, requests)
+	if len(paths) != 1 || len(requests) != 1 {
+		t.Errorf("the server saw requests for %q, the browser made %q; want only the page", paths, requests)
 	}
 	if len(problems) > 0 {
 		t.Errorf("the browser complains: %q", problems)
 	}
 }
 
-// look is what the page looks like at one width and in one scheme.
-type look struct {
+// pageLayout holds measurements of the page at one window width and in one colour scheme.
+type pageLayout struct {
 	Background, Ink, Cell string // computed colours
 	Overflow              float64
 	Charts                []struct {
-		ID                        string
-		Left, Right, Width, Hight float64
-		Shapes                    int
-		Name, Overlap             string
-		Small                     float64 // the smallest text, in pixels
+		ID                         string
+		Left, Right, Width, Height float64
+		Shapes                     int
+		Name, Overlap              string
+		Small                      float64 // the smallest font size, in pixels
 	}
 }
 
-// lookScript measures every drawing that is shown, and finds texts in it that cover each other.
-const lookScript = `(() => {
+// layoutScript measures every visible chart, and finds texts that overlap or extend beyond their
+// chart.
+const layoutScript = `(() => {
   const charts = [...document.querySelectorAll('figure svg')].filter(s => getComputedStyle(s).display !== 'none').map(s => {
     const box = s.getBoundingClientRect();
     const texts = [...s.querySelectorAll('text')].filter(t => t.textContent.trim());
@@ -71,7 +73,7 @@ const lookScript = `(() => {
       if (a.l < box.left - 2 || a.r > box.right + 2 || a.d > box.bottom + 2) overlap = a.t + ' leaves the chart';
       for (const b of boxes.slice(0, i)) if (a.l < b.r - 0.5 && b.l < a.r - 0.5 && a.u < b.d && b.u < a.d) overlap = a.t + ' covers ' + b.t;
     });
-    return {ID: s.parentElement.id, Left: box.left, Right: box.right, Width: box.width, Hight: box.height,
+    return {ID: s.parentElement.id, Left: box.left, Right: box.right, Width: box.width, Height: box.height,
       Shapes: s.querySelectorAll('path').length, Name: s.getAttribute('aria-label'), Overlap: overlap,
       Small: Math.min(...texts.map(t => parseFloat(getComputedStyle(t).fontSize) * box.width / s.viewBox.baseVal.width))};
   });
@@ -80,14 +82,14 @@ const lookScript = `(() => {
     Cell: style(document.querySelector('figure svg path[fill]')).fill, Overflow: document.documentElement.scrollWidth - window.innerWidth, Charts: charts};
 })()`
 
-// look measures the page.
-func (b *reportBrowser) look(width int64, scheme string) look {
+// measureLayout sets the window width and the colour scheme, and measures the page.
+func (b *reportBrowser) measureLayout(width int64, scheme string) pageLayout {
 	b.View(width, 900, scheme)
-	return browser.Eval[look](b.Browser, lookScript)
+	return browser.Eval[pageLayout](b.Browser, layoutScript)
 }
 
 // checkFirstScreen checks that the conclusion and its chart need no scrolling on a laptop.
-func (b *reportBrowser) checkFirstScreen(t *testing.T, l look) {
+func (b *reportBrowser) checkFirstScreen(t *testing.T, l pageLayout) {
 	t.Helper()
 	bottom := browser.Eval[float64](b.Browser, `document.querySelector('#conclusion').getBoundingClientRect().bottom + scrollY`)
 	if bottom > 680 || l.Charts[0].ID != "chart-latency-staleness" {
@@ -95,20 +97,21 @@ func (b *reportBrowser) checkFirstScreen(t *testing.T, l look) {
 	}
 }
 
-// TestBrowser opens reports in a real browser: on wide and narrow screens, light and dark, every
-// chart is there, inside of the screen, with a name, readable, and no text covers another.
+// TestBrowser opens reports in a real browser, on wide and narrow screens and in both colour
+// schemes. Every chart must be visible, fit the screen, and have an accessible name. Its texts must
+// be readable and must not overlap.
 func TestBrowser(t *testing.T) {
 	b := reportBrowser{browser.Open(t)}
 	for _, c := range []struct {
 		name string
 		run  *result.Run
 	}{{"sample", sampleRun()}, {"faults", faultRun()}, {"large", largeRun()}, {"classic", classicRun()}} {
-		b.show(t, c.run)
+		b.openReport(t, c.run)
 		charts := len(allCharts(c.run))
 		for _, width := range []int64{1280, 400} {
-			looks := map[string]look{}
+			looks := map[string]pageLayout{}
 			for _, scheme := range []string{"light", "dark"} {
-				l := b.look(width, scheme)
+				l := b.measureLayout(width, scheme)
 				looks[scheme] = l
 				if len(l.Charts) != charts {
 					t.Errorf("%s, %d px, %s: %d charts are shown, want %d", c.name, width, scheme, len(l.Charts), charts)
@@ -117,7 +120,7 @@ func TestBrowser(t *testing.T) {
 					t.Errorf("%s, %d px, %s: the page is %v px wider than the screen", c.name, width, scheme, l.Overflow)
 				}
 				for _, chart := range l.Charts {
-					if chart.Left < 0 || chart.Right > float64(width) || chart.Width < 250 || chart.Hight < 80 || chart.Shapes < 1 ||
+					if chart.Left < 0 || chart.Right > float64(width) || chart.Width < 250 || chart.Height < 80 || chart.Shapes < 1 ||
 						chart.Name == "" || chart.Overlap != "" || chart.Small < 8.5 {
 						t.Errorf("%s, %d px, %s: chart is not as it should be: %+v", c.name, width, scheme, chart)
 					}

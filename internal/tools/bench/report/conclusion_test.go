@@ -8,9 +8,9 @@ import (
 	"cartwheel/internal/tools/bench/result"
 )
 
-// measured returns a configuration with N=3 whose reads and writes took so many milliseconds, and of whose 1,000 probe
-// reads so many were stale.
-func measured(r, w int, readMS, writeMS float64, stale int64, changes ...func(*result.Cell)) result.Cell {
+// cellWith returns a configuration with N=3 and the given read and write latencies in milliseconds.
+// Of its 1,000 probe reads, stale were stale.
+func cellWith(r, w int, readMS, writeMS float64, stale int64, changes ...func(*result.Cell)) result.Cell {
 	latency := func(ms float64) result.Latency {
 		return result.Latency{Mean: ms * 1000, P50: ms * 1000, P99: ms * 2000}
 	}
@@ -28,10 +28,11 @@ func measured(r, w int, readMS, writeMS float64, stale int64, changes ...func(*r
 	return c
 }
 
-func strict(c *result.Cell) { c.Name, c.Levels.Sloppy = c.Name+" strict", false }
+func withStrictQuorums(c *result.Cell) { c.Name, c.Levels.Sloppy = c.Name+" strict", false }
 
-// during adds a fault in which so many of 600 reads and writes succeeded, and so many reads were stale.
-func during(kind string, reads, writes, stale int64) func(*result.Cell) {
+// withFault returns an option that adds a fault, with the given numbers of successful reads and
+// writes (out of 600 each) and of stale reads.
+func withFault(kind string, reads, writes, stale int64) func(*result.Cell) {
 	return func(c *result.Cell) {
 		nodes := map[string][]string{"kill": {"n3"}, "partition": {"n4", "n5"}}[kind]
 		c.BeforeFaults = c.Ops
@@ -49,11 +50,12 @@ func runOf(cells ...result.Cell) *result.Run {
 	}
 }
 
-// classicRun has the four classic configurations in three regions, while a node is killed.
+// classicRun returns a run of the four classic configurations across three regions, with a fault
+// that kills one node.
 func classicRun() *result.Run {
 	run := runOf(
-		measured(1, 1, 0.5, 1.5, 980, during("kill", 600, 600, 590)), measured(2, 2, 20, 22, 0, during("kill", 600, 600, 0)),
-		measured(1, 3, 0.5, 61, 0, during("kill", 600, 0, 0)), measured(3, 1, 60, 1, 0, during("kill", 0, 600, 0)),
+		cellWith(1, 1, 0.5, 1.5, 980, withFault("kill", 600, 600, 590)), cellWith(2, 2, 20, 22, 0, withFault("kill", 600, 600, 0)),
+		cellWith(1, 3, 0.5, 61, 0, withFault("kill", 600, 0, 0)), cellWith(3, 1, 60, 1, 0, withFault("kill", 0, 600, 0)),
 	)
 	run.Cluster.Links = []result.Link{{From: "n1", To: "n2", RoundTrip: 20e3}, {From: "n1", To: "n3", RoundTrip: 60e3}}
 	return run
@@ -66,9 +68,9 @@ func TestConclusion(t *testing.T) {
 	staleLater := func(c *result.Cell) {
 		c.Staleness = &result.Staleness{Times: []result.Freshness{{Reads: 1000, Fresh: 1000}}, Versions: []result.VersionLag{{Reads: 50, Fresh: 47}}}
 	}
-	degraded := runOf(measured(2, 2, 2, 2, 0))
+	degraded := runOf(cellWith(2, 2, 2, 2, 0))
 	degraded.Cluster.Problem = "n3 is down"
-	slowDuringFault := func(c *result.Cell) { c.Ops = measured(2, 2, 900, 900, 0).Ops }
+	slowDuringFault := func(c *result.Cell) { c.Ops = cellWith(2, 2, 900, 900, 0).Ops }
 	for name, tc := range map[string]struct {
 		run            *result.Run
 		fastest, fresh string
@@ -78,53 +80,53 @@ func TestConclusion(t *testing.T) {
 			"is 21 times as fast on average, but 980 of 1,000 reads", "For faster reads: N=3 R=1 W=3", "For faster writes: N=3 R=3 W=1",
 			"While n3 was down:", "N=3 R=1 W=3 served all reads and no writes.", "can return stale reads even with R+W>N", "on one disk only",
 		}, []string{"no faults", "About as fast", "It failed"}},
-		"a lucky run without R+W>N": {runOf(measured(1, 2, 1, 2, 0), measured(2, 2, 2, 2, 0)), "N=3 R=1 W=2", "N=3 R=1 W=2", []string{
+		"a lucky run without R+W>N": {runOf(cellWith(1, 2, 1, 2, 0), cellWith(2, 2, 2, 2, 0)), "N=3 R=1 W=2", "N=3 R=1 W=2", []string{
 			"stale reads remain possible. The fastest with R+W>N is N=3 R=2 W=2", "no configuration had any", "Add --during kill to see",
 		}, nil},
-		"too few samples are no evidence": {runOf(measured(1, 1, 1, 1, 0, fewSamples), measured(2, 2, 2, 2, 0)), "N=3 R=1 W=1", "N=3 R=2 W=2",
+		"too few samples are no evidence": {runOf(cellWith(1, 1, 1, 1, 0, fewSamples), cellWith(2, 2, 2, 2, 0)), "N=3 R=1 W=1", "N=3 R=2 W=2",
 			[]string{"Too few reads were sampled with N=3 R=1 W=1."}, nil},
-		"later probes count too": {runOf(measured(1, 2, 1, 1, 0, staleLater), measured(2, 2, 2, 2, 0)), "N=3 R=1 W=2", "N=3 R=2 W=2",
+		"later probes count too": {runOf(cellWith(1, 2, 1, 1, 0, staleLater), cellWith(2, 2, 2, 2, 0)), "N=3 R=1 W=2", "N=3 R=2 W=2",
 			[]string{"2.0 times as fast on average, but further staleness probes saw 3 stale reads."}, nil},
-		"no gain": {runOf(measured(1, 1, 2, 2, 5), measured(2, 2, 2.1, 2.1, 0), measured(2, 3, 2.2, 2.2, 0)), "N=3 R=1 W=1", "N=3 R=2 W=2",
+		"no gain": {runOf(cellWith(1, 1, 2, 2, 5), cellWith(2, 2, 2.1, 2.1, 0), cellWith(2, 3, 2.2, 2.2, 0)), "N=3 R=1 W=1", "N=3 R=2 W=2",
 			[]string{"was not clearly faster", "About as fast (within 20%): N=3 R=2 W=3."}, []string{"times as fast"}},
-		"only safe configurations": {runOf(measured(2, 2, 2, 2, 0, strict)), "N=3 R=2 W=2 strict", "N=3 R=2 W=2 strict",
+		"only safe configurations": {runOf(cellWith(2, 2, 2, 2, 0, withStrictQuorums)), "N=3 R=2 W=2 strict", "N=3 R=2 W=2 strict",
 			[]string{"also measure R=1 W=1"}, []string{"sloppy"}},
-		"only stale configurations": {runOf(measured(1, 1, 1, 1, 9), measured(1, 2, 1, 2, 1)), "N=3 R=1 W=1", "",
+		"only stale configurations": {runOf(cellWith(1, 1, 1, 1, 9), cellWith(1, 2, 1, 2, 1)), "N=3 R=1 W=1", "",
 			[]string{"However, 9 of 1,000 reads", "Every configuration had stale reads."}, []string{"without stale reads"}},
-		"staleness was not measured": {runOf(measured(1, 1, 1, 1, 0, unmeasured), measured(2, 2, 2, 2, 0, unmeasured)), "N=3 R=1 W=1", "",
+		"staleness was not measured": {runOf(cellWith(1, 1, 1, 1, 0, unmeasured), cellWith(2, 2, 2, 2, 0, unmeasured)), "N=3 R=1 W=1", "",
 			[]string{"Fastest with R+W>N: N=3 R=2 W=2", "Stale reads were not measured."}, []string{"without stale reads"}},
-		"failures do not look fast": {runOf(measured(3, 3, 1, 1, 0, failing), measured(2, 2, 2, 2, 0)), "N=3 R=2 W=2", "N=3 R=2 W=2",
+		"failures do not look fast": {runOf(cellWith(3, 3, 1, 1, 0, failing), cellWith(2, 2, 2, 2, 0)), "N=3 R=2 W=2", "N=3 R=2 W=2",
 			[]string{"Not ranked, because more than 1% of the operations failed: N=3 R=3 W=3."}, nil},
-		"a very short run": {runOf(measured(3, 1, 1, 1, 0, func(c *result.Cell) { c.Ops[0].Count = 5 })), "", "",
+		"a very short run": {runOf(cellWith(3, 1, 1, 1, 0, func(c *result.Cell) { c.Ops[0].Count = 5 })), "", "",
 			[]string{"Too few operations finished to rank N=3 R=3 W=1. Increase --for."}, []string{"Fastest", "failed"}},
-		"the fastest does not tolerate a failure": {runOf(measured(1, 3, 1, 9, 0, during("kill", 600, 0, 0)),
-			measured(2, 3, 6, 9, 0, during("kill", 600, 0, 0)), measured(2, 2, 9, 9, 0, during("kill", 599, 600, 0))), "N=3 R=1 W=3", "N=3 R=1 W=3",
+		"the fastest does not tolerate a failure": {runOf(cellWith(1, 3, 1, 9, 0, withFault("kill", 600, 0, 0)),
+			cellWith(2, 3, 6, 9, 0, withFault("kill", 600, 0, 0)), cellWith(2, 2, 9, 9, 0, withFault("kill", 599, 600, 0))), "N=3 R=1 W=3", "N=3 R=1 W=3",
 			[]string{"It failed requests during the kill. The fastest configuration that kept serving requests is N=3 R=2 W=2"}, []string{"one disk"}},
 		"a degraded cluster": {degraded, "N=3 R=2 W=2", "N=3 R=2 W=2", []string{"degraded before the run, so these figures may mislead: n3 is down."}, nil},
-		"the time during faults is not ranked": {runOf(measured(2, 2, 2, 2, 0, during("kill", 600, 600, 0), slowDuringFault),
-			measured(2, 3, 3, 3, 0, during("kill", 600, 0, 0))), "N=3 R=2 W=2", "N=3 R=2 W=2", nil, nil},
+		"the time during faults is not ranked": {runOf(cellWith(2, 2, 2, 2, 0, withFault("kill", 600, 600, 0), slowDuringFault),
+			cellWith(2, 3, 3, 3, 0, withFault("kill", 600, 0, 0))), "N=3 R=2 W=2", "N=3 R=2 W=2", nil, nil},
 		"sloppy and strict in a partition": {runOf(
-			measured(2, 2, 2, 2, 0, during("partition", 600, 540, 300)), measured(2, 2, 2.5, 2.5, 0, strict, during("partition", 300, 300, 0)),
-			measured(3, 2, 3, 3, 0, strict, during("partition", 240, 300, 0)),
+			cellWith(2, 2, 2, 2, 0, withFault("partition", 600, 540, 300)), cellWith(2, 2, 2.5, 2.5, 0, withStrictQuorums, withFault("partition", 300, 300, 0)),
+			cellWith(3, 2, 3, 3, 0, withStrictQuorums, withFault("partition", 240, 300, 0)),
 		), "N=3 R=2 W=2", "N=3 R=2 W=2 strict", []string{
 			"300 of 540 reads were stale during the partition", "While n4 and n5 were cut off from the other nodes:",
 			"N=3 R=2 W=2 served all reads and 90% of the writes, with stale reads.",
 			"N=3 R=2 W=2 strict and N=3 R=3 W=2 strict served 40% to 50% of the reads and 50% of the writes, without stale reads.",
 			"R+W>N did not prevent stale reads with sloppy quorums", "could not reach enough owners failed instead.",
 		}, nil},
-		"sloppy alone in a partition": {runOf(measured(2, 2, 2, 2, 0, during("partition", 600, 600, 300))), "N=3 R=2 W=2", "",
+		"sloppy alone in a partition": {runOf(cellWith(2, 2, 2, 2, 0, withFault("partition", 600, 600, 300))), "N=3 R=2 W=2", "",
 			[]string{"Add --quorum sloppy,strict"}, []string{"failed instead"}},
-		"strict quorums that failed nothing": {runOf(measured(2, 2, 2, 2, 0, during("partition", 600, 600, 9)),
-			measured(2, 2, 2, 2, 0, strict, during("partition", 600, 600, 0))), "N=3 R=2 W=2", "N=3 R=2 W=2 strict",
+		"strict quorums that failed nothing": {runOf(cellWith(2, 2, 2, 2, 0, withFault("partition", 600, 600, 9)),
+			cellWith(2, 2, 2, 2, 0, withStrictQuorums, withFault("partition", 600, 600, 0))), "N=3 R=2 W=2", "N=3 R=2 W=2 strict",
 			[]string{"R+W>N did not prevent stale reads"}, []string{"failed instead"}},
-		"a stale configuration that is not ranked": {runOf(measured(1, 1, 1, 1, 9, failing), measured(2, 2, 2, 2, 0)), "N=3 R=2 W=2", "N=3 R=2 W=2",
+		"a stale configuration that is not ranked": {runOf(cellWith(1, 1, 1, 1, 9, failing), cellWith(2, 2, 2, 2, 0)), "N=3 R=2 W=2", "N=3 R=2 W=2",
 			[]string{"none of the configurations that had stale reads could be ranked"}, []string{"also measure R=1 W=1", "no configuration had any"}},
-		"a fresh configuration that is not ranked": {runOf(measured(1, 1, 1, 1, 9), measured(2, 2, 2, 2, 0, strict, failing)), "N=3 R=1 W=1", "",
+		"a fresh configuration that is not ranked": {runOf(cellWith(1, 1, 1, 1, 9), cellWith(2, 2, 2, 2, 0, withStrictQuorums, failing)), "N=3 R=1 W=1", "",
 			nil, []string{"Every configuration had stale reads", "Compare several"}},
-		"stale reads were measured only during a fault": {runOf(measured(1, 1, 1, 1, 0, unmeasured, during("kill", 600, 600, 9))), "N=3 R=1 W=1", "",
+		"stale reads were measured only during a fault": {runOf(cellWith(1, 1, 1, 1, 0, unmeasured, withFault("kill", 600, 600, 9))), "N=3 R=1 W=1", "",
 			[]string{"were stale during the kill", "measured only during the faults"}, []string{"were not measured"}},
-		"stale strict reads are not hidden": {runOf(measured(2, 2, 2, 2, 0, during("partition", 600, 600, 9)),
-			measured(2, 2, 2, 2, 0, strict, during("partition", 600, 600, 1))), "N=3 R=2 W=2", "",
+		"stale strict reads are not hidden": {runOf(cellWith(2, 2, 2, 2, 0, withFault("partition", 600, 600, 9)),
+			cellWith(2, 2, 2, 2, 0, withStrictQuorums, withFault("partition", 600, 600, 1))), "N=3 R=2 W=2", "",
 			[]string{"Strict quorums also had stale reads"}, []string{"failed instead"}},
 	} {
 		c := Conclude(tc.run)

@@ -15,7 +15,7 @@ import (
 	"golang.org/x/net/html"
 )
 
-func pageOf(t testing.TB, run *result.Run) string {
+func renderPage(t testing.TB, run *result.Run) string {
 	t.Helper()
 	var b bytes.Buffer
 	if err := HTML(&b, run); err != nil {
@@ -24,9 +24,9 @@ func pageOf(t testing.TB, run *result.Run) string {
 	return b.String()
 }
 
-// flaws returns what is wrong with a page's markup: elements that are closed in another order than opened, elements
-// that the report never makes, attributes that load or run something, and ids that are there twice.
-func flaws(page string) (problems []string) {
+// markupProblems returns the problems in a page's markup: badly nested elements, elements that the
+// report never generates, attributes that load or run something, and duplicate ids.
+func markupProblems(page string) (problems []string) {
 	void := []string{"meta", "link", "br"}
 	ours := append(void, strings.Fields(`html head title style body header main section footer h1 h2 p pre dl div dt dd details summary figure svg
 		ul li code path text table caption thead tbody tr th td`)...)
@@ -81,16 +81,16 @@ func TestPage(t *testing.T) {
 		"sample": {sampleRun(), []string{"cartwheel bench --target 10.0.0.1:8098", "2026-03-14 09:26 UTC", "v0.4.0", "Xeon E-2388G", "8 cores", "32 GiB",
 			"fsync: acknowledged writes are on disk", "1,024 bytes", "zipfian", "closed loop: 64 clients", "get 50%, put 50%",
 			`<th scope="col" class="num">R&#43;W&gt;N</th>`, "214 of 2,000", "can return stale reads even with"}},
-		"faults":  {faultRun(), []string{"1: kill n2, 12 to 24 s", "the CPU time of n2 is unknown"}},
-		"classic": {classicRun(), []string{"<p>Fastest without stale reads: N=3 R=2 W=2", "writes served", "<code>--local 5</code> <code>--r 2</code>", "n1-n2 20 ms"}},
-		"large":   {largeRun(), []string{"12 timelines are drawn", "the JSON has the other 15", "The charts leave out 17 configurations"}},
-		"open":    {open, []string{"open loop: 5,000 operations/s"}},
-		"few":     {few, []string{"for a prediction with N=3 R=1 W=1 and N=3 R=1 W=2.", "With N=3 R=1 W=2: timeout (3 times)."}},
-		"empty":   {&result.Run{}, []string{"No configuration was measured."}},
-		"barren":  {&result.Run{Cells: make([]result.Cell, 4)}, nil},
+		"faults":        {faultRun(), []string{"1: kill n2, 12 to 24 s", "the CPU time of n2 is unknown"}},
+		"classic":       {classicRun(), []string{"<p>Fastest without stale reads: N=3 R=2 W=2", "writes served", "<code>--local 5</code> <code>--r 2</code>", "n1-n2 20 ms"}},
+		"large":         {largeRun(), []string{"12 timelines are drawn", "the JSON has the other 15", "The charts leave out 17 configurations"}},
+		"open":          {open, []string{"open loop: 5,000 operations/s"}},
+		"few":           {few, []string{"for a prediction with N=3 R=1 W=1 and N=3 R=1 W=2.", "With N=3 R=1 W=2: timeout (3 times)."}},
+		"empty":         {&result.Run{}, []string{"No configuration was measured."}},
+		"no operations": {&result.Run{Cells: make([]result.Cell, 4)}, nil},
 	} {
-		page := pageOf(t, c.run)
-		if problems := flaws(page); len(problems) > 0 {
+		page := renderPage(t, c.run)
+		if problems := markupProblems(page); len(problems) > 0 {
 			t.Errorf("%s: %q", name, problems)
 		}
 		for _, want := range c.says {
@@ -106,8 +106,8 @@ func TestPage(t *testing.T) {
 	}
 }
 
-// Names come from other people: whatever they are, they are text.
-func TestNamesCannotBreakOut(t *testing.T) {
+// Names in a run are untrusted, so every output must treat them as plain text.
+func TestUntrustedNamesAreEscaped(t *testing.T) {
 	for _, name := range []string{`</title></svg></style><img src=x onerror=alert(1)>`, `" onload="alert(1)`, `'><a href="http://example.com">`,
 		`{{.Command}}`, "../../etc/passwd", "a\x00b\x1b[31m\n\r\u202e", "\xff\xfe", strings.Repeat("long ", 400), ""} {
 		run := faultRun()
@@ -120,7 +120,7 @@ func TestNamesCannotBreakOut(t *testing.T) {
 		run.Load.Mix, run.Load.Properties = map[string]float64{name: 1}, map[string]any{name: name}
 		c := &run.Cells[0]
 		c.Name, c.Ops[0].Errors, c.Ops[1].Kind, c.Nodes[0].Name, c.Events[0].Name = name, map[string]int64{name: 3}, name, name, name
-		if problems := flaws(pageOf(t, run)); len(problems) > 0 {
+		if problems := markupProblems(renderPage(t, run)); len(problems) > 0 {
 			t.Errorf("%q: %q", name, problems)
 		}
 		for _, chart := range allCharts(run) {
@@ -135,8 +135,8 @@ func TestNamesCannotBreakOut(t *testing.T) {
 	}
 }
 
-// TestPictures decodes every picture and looks whether something is drawn in it.
-func TestPictures(t *testing.T) {
+// Every chart gives a PNG file that can be decoded and is not blank.
+func TestPNGWritesEveryChart(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "new", "pictures")
 	run := sampleRun()
 	run.Cells = append(run.Cells[:2], faultRun().Cells...)
@@ -193,18 +193,18 @@ func TestTable(t *testing.T) {
 			t.Errorf("%s: got\n%swant\n%s", name, &plain, want)
 		}
 	}
-	// The notes are limited however many configurations have errors.
+	// The number of notes is limited, however many configurations have errors.
 	for range 30 {
 		few.Cells = append(few.Cells, few.Cells[1])
 	}
 	if list := summaryNotes(few); len(list) != 2+maxCellNotes+1 || list[len(list)-1] != "See the JSON for 21 more notes." {
 		t.Errorf("%d notes, the last: %s", len(list), list[len(list)-1])
 	}
-	if err := errors.Join(Table(broken{}, few, false), HTML(broken{}, few)); !errors.Is(err, os.ErrClosed) {
+	if err := errors.Join(Table(failingWriter{}, few, false), HTML(failingWriter{}, few)); !errors.Is(err, os.ErrClosed) {
 		t.Errorf("to a closed file: %v", err)
 	}
 }
 
-type broken struct{}
+type failingWriter struct{}
 
-func (broken) Write([]byte) (int, error) { return 0, os.ErrClosed }
+func (failingWriter) Write([]byte) (int, error) { return 0, os.ErrClosed }

@@ -9,7 +9,8 @@ import (
 	"cartwheel/internal/tools/bench/result"
 )
 
-// sampleRun returns a run as it could be: the full matrix of N=3 with staleness. It is the same at every call.
+// sampleRun returns a realistic, deterministic run: the full matrix for N=3, with staleness
+// results.
 func sampleRun() *result.Run {
 	run := &result.Run{
 		Schema: result.Schema, Began: time.Date(2026, 3, 14, 9, 26, 53, 0, time.UTC), Seconds: 171.5,
@@ -32,7 +33,7 @@ func sampleRun() *result.Run {
 	return run
 }
 
-// faultRun returns a run with faults in its only cell.
+// faultRun returns a run with one configuration and two faults.
 func faultRun() *result.Run {
 	run, c := sampleRun(), sampleCell(3, 2, 2)
 	c.Staleness, c.StaleReads, c.Seconds = nil, nil, 60
@@ -70,7 +71,7 @@ func sampleCell(n, r, w int) result.Cell {
 	return c
 }
 
-// sampleLatency is a log-normal distribution with a heavier tail.
+// sampleLatency returns a log-normal distribution with a heavier tail.
 func sampleLatency(median, sigma float64) result.Latency {
 	at := func(q float64) float64 {
 		z := math.Sqrt2 * math.Erfinv(2*q-1)
@@ -128,7 +129,8 @@ func sampleStaleness(n, r, w int) *result.Staleness {
 	return s
 }
 
-// largeRun has the full matrix of N=5, two cells that form none, many nodes, and long names.
+// largeRun returns a run with the full matrix for N=5, and two further configurations that have
+// many nodes and long names.
 func largeRun() *result.Run {
 	run := sampleRun()
 	run.Cells = nil

@@ -13,9 +13,9 @@ import (
 
 const golden = "testdata/run.json"
 
-// TestSchema decodes a run as it was written when its fields were defined, and encodes it again:
-// who reads these files must find the same. A field that was renamed, removed or given another
-// type fails it. The file is only ever added to; another layout is another [Schema] and file.
+// TestSchema decodes the golden file and encodes it again, and checks that consumers of the JSON
+// would see the same data. It fails if a field was renamed, removed or given another type. Only add
+// to the golden file: an incompatible format needs a new [Schema] and a new file.
 func TestSchema(t *testing.T) {
 	file, err := os.ReadFile(golden)
 	if err != nil {
@@ -34,14 +34,14 @@ func TestSchema(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, p := range missing("", parse(t, file), parse(t, again)) {
+	for _, p := range missingFrom("", parseJSON(t, file), parseJSON(t, again)) {
 		t.Error(p)
 	}
 }
 
-// TestSchemaIsWhole fails if a field stands nowhere in the golden file: there it is only protected
-// once it is added.
-func TestSchemaIsWhole(t *testing.T) {
+// The golden file protects only the fields that it contains, so every field must have a value
+// there.
+func TestGoldenFileCoversEveryField(t *testing.T) {
 	file, err := os.ReadFile(golden)
 	if err != nil {
 		t.Fatal(err)
@@ -51,8 +51,8 @@ func TestSchemaIsWhole(t *testing.T) {
 		t.Fatal(err)
 	}
 	all, filled := map[string]bool{}, map[string]bool{}
-	fields(reflect.TypeFor[Run](), all)
-	values(reflect.ValueOf(run), filled)
+	collectFields(reflect.TypeFor[Run](), all)
+	collectNonZeroFields(reflect.ValueOf(run), filled)
 	for name := range all {
 		if !filled[name] {
 			t.Errorf("the field %s has no value in %s: add one by hand", name, golden)
@@ -63,7 +63,7 @@ func TestSchemaIsWhole(t *testing.T) {
 	}
 }
 
-func parse(t *testing.T, file []byte) any {
+func parseJSON(t *testing.T, file []byte) any {
 	t.Helper()
 	var v any
 	if err := json.Unmarshal(file, &v); err != nil {
@@ -72,9 +72,9 @@ func parse(t *testing.T, file []byte) any {
 	return v
 }
 
-// missing returns what of want is not in got, or is there with another value. What is only in got
-// is an addition.
-func missing(path string, want, got any) []string {
+// missingFrom describes the parts of want that are absent from got or have another value there. It
+// ignores additions in got.
+func missingFrom(path string, want, got any) []string {
 	switch want := want.(type) {
 	case map[string]any:
 		got, ok := got.(map[string]any)
@@ -88,7 +88,7 @@ func missing(path string, want, got any) []string {
 				problems = append(problems, path+"."+name+" is gone")
 				continue
 			}
-			problems = append(problems, missing(path+"."+name, v, other)...)
+			problems = append(problems, missingFrom(path+"."+name, v, other)...)
 		}
 		slices.Sort(problems)
 		return problems
@@ -99,7 +99,7 @@ func missing(path string, want, got any) []string {
 		}
 		var problems []string
 		for i := range want {
-			problems = append(problems, missing(fmt.Sprintf("%s[%d]", path, i), want[i], got[i])...)
+			problems = append(problems, missingFrom(fmt.Sprintf("%s[%d]", path, i), want[i], got[i])...)
 		}
 		return problems
 	}
@@ -109,44 +109,46 @@ func missing(path string, want, got any) []string {
 	return nil
 }
 
-// ours reports whether a type is a structure of this package, below slices and pointers.
-func ours(t reflect.Type) (reflect.Type, bool) {
+// resultStruct removes the slices and pointers around t, and reports whether the remaining type is
+// a struct of this package.
+func resultStruct(t reflect.Type) (reflect.Type, bool) {
 	for t.Kind() == reflect.Slice || t.Kind() == reflect.Pointer {
 		t = t.Elem()
 	}
 	return t, t.Kind() == reflect.Struct && t != reflect.TypeFor[time.Time]()
 }
 
-// fields gathers all fields of a type and of those inside of it.
-func fields(t reflect.Type, found map[string]bool) {
+// collectFields adds the names of all fields of t and of its nested structs to found.
+func collectFields(t reflect.Type, found map[string]bool) {
 	for f := range t.Fields() {
 		found[t.Name()+"."+f.Name] = true
-		if inner, ok := ours(f.Type); ok {
-			fields(inner, found)
+		if inner, ok := resultStruct(f.Type); ok {
+			collectFields(inner, found)
 		}
 	}
 }
 
-// values gathers the fields that have a value.
-func values(v reflect.Value, found map[string]bool) {
+// collectNonZeroFields adds the names of all non-zero fields in v, including nested fields, to
+// found.
+func collectNonZeroFields(v reflect.Value, found map[string]bool) {
 	switch v.Kind() {
 	case reflect.Pointer:
 		if !v.IsNil() {
-			values(v.Elem(), found)
+			collectNonZeroFields(v.Elem(), found)
 		}
 	case reflect.Slice:
 		for i := range v.Len() {
-			values(v.Index(i), found)
+			collectNonZeroFields(v.Index(i), found)
 		}
 	case reflect.Struct:
-		if _, ok := ours(v.Type()); !ok {
+		if _, ok := resultStruct(v.Type()); !ok {
 			return
 		}
 		for i := range v.NumField() {
 			if f := v.Type().Field(i); !v.Field(i).IsZero() {
 				found[v.Type().Name()+"."+f.Name] = true
 			}
-			values(v.Field(i), found)
+			collectNonZeroFields(v.Field(i), found)
 		}
 	}
 }

@@ -10,7 +10,7 @@ import (
 	"cartwheel/internal/tools/bench/result"
 )
 
-func TestNearestAgainstNaive(t *testing.T) {
+func TestNearestDelayAgainstNaive(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 1))
 	for range 2000 {
 		delays := []time.Duration{0}
@@ -25,10 +25,10 @@ func TestNearestAgainstNaive(t *testing.T) {
 	}
 }
 
-func TestSlowClustersGetMoreProbes(t *testing.T) {
+func TestSlowClustersGetMoreProbers(t *testing.T) {
 	for cycle, want := range map[time.Duration]int{0: 16, 10 * ms: 16, 40 * ms: 64, time.Minute: 96} {
 		if got := proberCount(cycle); got != want {
-			t.Errorf("a cycle of %v gets %d probes, want %d", cycle, got, want)
+			t.Errorf("a cycle of %v gets %d probers, want %d", cycle, got, want)
 		}
 	}
 }
@@ -50,7 +50,7 @@ func TestImmediateCountsOnlyReadsWithoutDelay(t *testing.T) {
 	}
 }
 
-func TestVersionOf(t *testing.T) {
+func TestVersionEncoding(t *testing.T) {
 	for _, v := range []int64{1, 12, 1 << 62} {
 		if got := decodeVersion(encodeVersion(v)); got != v || len(encodeVersion(v)) != valueBytes {
 			t.Errorf("version %d in %d bytes: %d", v, len(encodeVersion(v)), got)
@@ -61,7 +61,7 @@ func TestVersionOf(t *testing.T) {
 	}
 }
 
-func TestLater(t *testing.T) {
+func TestSamplesSince(t *testing.T) {
 	all := []float64{1, 2, 3, 4}
 	for _, c := range []struct {
 		before, now uint64
@@ -75,18 +75,20 @@ func TestLater(t *testing.T) {
 	}
 }
 
-// Version 1 is acknowledged, 2 to 4 failed, 5 is acknowledged: a reader that sees 1 misses one.
-func TestFailedWritesAreNoVersions(t *testing.T) {
+// Versions 1 and 5 were acknowledged and versions 2 to 4 failed, so a reader that sees version 1
+// misses only one version.
+func TestFailedWritesDoNotCountAsMissed(t *testing.T) {
 	w := writeLog{failed: []int64{2, 3, 4}}
 	for seen, want := range map[int64]int64{0: 2, 1: 1, 4: 1, 5: 0, 6: 0} {
 		if got := w.countMissed(seen, 5); got != want {
-			t.Errorf("who sees %d misses %d, want %d", seen, got, want)
+			t.Errorf("a reader that sees version %d misses %d, want %d", seen, got, want)
 		}
 	}
 }
 
-// Where whole writes are known they are drawn: here, slow ones are slow everywhere.
-func TestForecastOfWholeWrites(t *testing.T) {
+// The model draws complete writes if it has enough of them. Here a slow write is slow on all
+// replicas, so no read is stale.
+func TestPredictorDrawsCompleteWrites(t *testing.T) {
 	r := newRun(Config{Access: load.Access{Targets: []string{"a", "b", "c"}}, N: 3, R: 1, W: 1, Members: 3})
 	s := samples{reads: make([]float64, 100), localReads: make([]float64, 100)}
 	for i := range 100 {
@@ -99,17 +101,17 @@ func TestForecastOfWholeWrites(t *testing.T) {
 	}
 	together := r.newPredictor(newTally(1), s)
 	if a, b := apart.freshProbability([]float64{0}), together.freshProbability([]float64{0}); a > 0.7 || b != 1 {
-		t.Errorf("fresh at once: apart %v, together %v, want about 0.6 and 1", a, b)
+		t.Errorf("fresh at once: independent %v, correlated %v, want about 0.6 and 1", a, b)
 	}
 }
 
-// Copies come in any order; a write without all of its copies, or with too many, is left out.
-func TestWhole(t *testing.T) {
+// Samples may arrive in any order. A write with too few or too many samples is omitted.
+func TestGroupByWrite(t *testing.T) {
 	got := groupByWrite(3, []uint32{7, 8, 9, 5}, []float64{1, 2, 3, 4}, []uint32{9, 7, 5, 9, 7, 6, 6, 5, 5}, []float64{30, 10, 40, 31, 11, 60, 61, 41, 42})
 	if len(got) != 2 || !slices.Equal(got[0], []float64{1, 10, 11}) || !slices.Equal(got[1], []float64{3, 30, 31}) {
 		t.Errorf("%v", got)
 	}
 	if got = groupByWrite(2, []uint32{1, 1}, []float64{5, 6}, nil, nil); len(got) != 1 {
-		t.Errorf("one number twice: %v", got)
+		t.Errorf("duplicate write id: %v", got)
 	}
 }

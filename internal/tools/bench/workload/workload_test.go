@@ -10,8 +10,9 @@ import (
 	"testing"
 )
 
-// chiSquare compares counts with probabilities, those of small expectation put together. It
-// returns how many standard deviations the statistic is above its mean.
+// chiSquare compares observed counts with expected probabilities, merging adjacent bins with small
+// expectations. It returns the number of standard deviations by which the chi-square statistic
+// exceeds its mean.
 func chiSquare(counts []int, probability func(i int) float64, draws int) float64 {
 	var statistic, restSeen, restWant float64
 	bins := 0
@@ -26,9 +27,9 @@ func chiSquare(counts []int, probability func(i int) float64, draws int) float64
 	return (statistic - free) / math.Sqrt(2*free)
 }
 
-const tooFar = 5 // standard deviations; the seeds are fixed, so a test that passes stays so
+const maxDeviations = 5 // The seeds are fixed, so the tests are not flaky.
 
-func stream(tb testing.TB, name, distribution string, n int64, seed uint64, client int) *Stream {
+func newTestStream(tb testing.TB, name, distribution string, n int64, seed uint64, client int) *Stream {
 	tb.Helper()
 	w, err := Parse(name)
 	if err != nil {
@@ -41,12 +42,13 @@ func stream(tb testing.TB, name, distribution string, n int64, seed uint64, clie
 	return NewStream(w, keys.NewSpace(), Sizes{100, 400}.Values(seed), seed, client)
 }
 
-// Keys follow the exact law of their distribution, zipfian over scattered ones.
+// The frequencies of the keys match their distribution exactly. For Zipfian, scatterRank maps the
+// ranks to keys.
 func TestDistributions(t *testing.T) {
 	const draws = 200_000
 	for _, n := range []int64{2, 3, 1000, 100_003} {
 		zeta := 0.0
-		for i := n; i >= 1; i-- { // small ones first
+		for i := n; i >= 1; i-- { // Add the small terms first, for precision.
 			zeta += math.Pow(float64(i), -theta)
 		}
 		law := func(rank int) float64 { return math.Pow(float64(rank+1), -theta) / zeta }
@@ -60,21 +62,21 @@ func TestDistributions(t *testing.T) {
 			Latest:  {func(rank int) int { return int(n) - 1 - rank }, law},
 		} {
 			byKey, byRank := make([]int, n), make([]int, n)
-			s := stream(t, "get", distribution, n, 11, 0)
+			s := newTestStream(t, "get", distribution, n, 11, 0)
 			for range draws {
 				byKey[s.Next().Key]++
 			}
 			for rank := range byRank {
 				byRank[rank] = byKey[c.key(rank)]
 			}
-			if z := chiSquare(byRank, c.law, draws); math.Abs(z) > tooFar {
-				t.Errorf("%s n=%d: %.1f standard deviations from the law", distribution, n, z)
+			if z := chiSquare(byRank, c.law, draws); math.Abs(z) > maxDeviations {
+				t.Errorf("%s n=%d: %.1f standard deviations from the expected frequencies", distribution, n, z)
 			}
 		}
 	}
 }
 
-// Every rank has a key of its own.
+// Every rank maps to a different key.
 func TestScatterIsAPermutation(t *testing.T) {
 	for _, n := range []int64{1, 2, 3, 4, 5, 6, 60, 97, 65_536, 100_003} {
 		seen, step := make([]bool, n), scatterStep(n)
@@ -86,20 +88,20 @@ func TestScatterIsAPermutation(t *testing.T) {
 			seen[key] = true
 		}
 	}
-	// The largest space does not overflow.
+	// The largest key space causes no overflow.
 	if key := scatterRank(MaxKeys-1, scatterStep(MaxKeys), MaxKeys); key < 0 || key >= MaxKeys {
 		t.Errorf("key %d", key)
 	}
 }
 
-// While clients insert, latest reads only what is there, and mostly what is new.
+// While clients insert keys, Latest chooses only keys that exist, and prefers the newest keys.
 func TestLatestFollowsInserts(t *testing.T) {
 	const clients, each, n = 8, 2000, 100
-	first := stream(t, "ycsb-d", Latest, n, 3, clients)
+	first := newTestStream(t, "ycsb-d", Latest, n, 3, clients)
 	var mu sync.Mutex
-	there := map[int64]bool{}
+	exists := map[int64]bool{}
 	for i := range int64(n) {
-		there[i] = true
+		exists[i] = true
 	}
 	var wg sync.WaitGroup
 	for client := range clients {
@@ -109,8 +111,8 @@ func TestLatestFollowsInserts(t *testing.T) {
 				op := s.Next()
 				mu.Lock()
 				if op.Kind == Insert {
-					there[op.Key] = true
-				} else if !there[op.Key] {
+					exists[op.Key] = true
+				} else if !exists[op.Key] {
 					t.Errorf("read of key %d, which is not there", op.Key)
 				}
 				mu.Unlock()
@@ -120,15 +122,16 @@ func TestLatestFollowsInserts(t *testing.T) {
 	}
 	wg.Wait()
 	limit, newest := first.space.limit.Load(), 0
-	if limit != int64(len(there)) || limit == n {
-		t.Errorf("limit %d, want %d", limit, len(there))
+	if limit != int64(len(exists)) || limit == n {
+		t.Errorf("limit %d, want %d", limit, len(exists))
 	}
 	for range 1000 {
 		if first.chooseKey() >= limit-10 {
 			newest++
 		}
 	}
-	if newest < 250 || newest > 550 { // about 2.9 of the law's 7.4
+	// The first ten ranks have a weight of about 2.9, out of a total of 7.4.
+	if newest < 250 || newest > 550 {
 		t.Errorf("%d of 1000 reads are of the ten newest keys", newest)
 	}
 }
@@ -142,7 +145,7 @@ func TestParse(t *testing.T) {
 		"get":        {map[string]float64{"get": 1}, Uniform},
 		"mixed:0.75": {map[string]float64{"get": .75, "put": .25}, Uniform},
 		"mixed:0":    {map[string]float64{"put": 1}, Uniform},
-		// The table of the YCSB paper.
+		// These mixes come from the table in the YCSB paper.
 		"ycsb-a": {map[string]float64{"get": .5, "put": .5}, Zipfian},
 		"ycsb-b": {map[string]float64{"get": .95, "put": .05}, Zipfian},
 		"ycsb-c": {map[string]float64{"get": 1}, Zipfian},
@@ -187,11 +190,11 @@ func TestParseSizes(t *testing.T) {
 	}
 }
 
-// The kinds occur as often as the mix says.
+// Each kind of operation occurs with the share that the mix specifies.
 func TestStreamKeepsTheMix(t *testing.T) {
 	const draws = 100_000
 	for _, name := range append(Names(), "mixed:0.01") {
-		s := stream(t, name, Uniform, 1000, 7, 0)
+		s := newTestStream(t, name, Uniform, 1000, 7, 0)
 		seen := map[string]float64{}
 		for range draws {
 			op := s.Next()
@@ -203,7 +206,7 @@ func TestStreamKeepsTheMix(t *testing.T) {
 		}
 		for kind, n := range seen {
 			p := s.mix.Mix()[kind]
-			if off := math.Abs(n - p*draws); off > tooFar*math.Sqrt(p*(1-p)*draws) {
+			if off := math.Abs(n - p*draws); off > maxDeviations*math.Sqrt(p*(1-p)*draws) {
 				t.Errorf("%s: %v of %d are %s, want a share of %v", name, n, draws, kind, p)
 			}
 		}
@@ -211,29 +214,29 @@ func TestStreamKeepsTheMix(t *testing.T) {
 }
 
 func TestStreamIsDeterministic(t *testing.T) {
-	run := func(seed uint64, client int) (said string) {
-		s := stream(t, "ycsb-f", Zipfian, 10_000, seed, client)
+	run := func(seed uint64, client int) (trace string) {
+		s := newTestStream(t, "ycsb-f", Zipfian, 10_000, seed, client)
 		for range 200 {
 			op := s.Next()
-			said += op.Kind.String() + string(rune(op.Key)) + string(op.Value)
+			trace += op.Kind.String() + string(rune(op.Key)) + string(op.Value)
 			s.Done(op)
 		}
-		return said
+		return trace
 	}
 	if one, again := run(1, 3), run(1, 3); one != again || one == run(1, 4) || one == run(2, 3) {
-		t.Error("one seed and client give one stream, others another")
+		t.Error("the stream must depend on exactly the seed and the client")
 	}
 }
 
-// Values have the lengths asked for, each equally often, and cannot be compressed.
+// Value sizes are uniformly distributed in the requested range, and values are incompressible.
 func TestValues(t *testing.T) {
 	r, v := Rand(1, 0), Sizes{10, 29}.Values(1)
 	counts := make([]int, 20)
 	const draws = 50_000
 	for range draws {
-		counts[len(v.Next(r))-10]++ // panics if it is outside
+		counts[len(v.Next(r))-10]++ // Panics if the size is out of range.
 	}
-	if z := chiSquare(counts, func(int) float64 { return 1.0 / 20 }, draws); z > tooFar {
+	if z := chiSquare(counts, func(int) float64 { return 1.0 / 20 }, draws); z > maxDeviations {
 		t.Errorf("%.1f standard deviations from uniform: %v", z, counts)
 	}
 	for _, size := range []int{0, 1024, MaxValueBytes} {
@@ -252,7 +255,7 @@ func TestValues(t *testing.T) {
 func BenchmarkStream(b *testing.B) {
 	for name, distribution := range map[string]string{"put": Uniform, "ycsb-a": Zipfian, "ycsb-d": Latest} {
 		b.Run(name, func(b *testing.B) {
-			s := stream(b, name, distribution, 10_000_000, 1, 0)
+			s := newTestStream(b, name, distribution, 10_000_000, 1, 0)
 			b.ReportAllocs()
 			for b.Loop() {
 				s.Done(s.Next())

@@ -11,7 +11,7 @@ import (
 	"cartwheel/internal/tools/bench/result"
 )
 
-func names(nodes []result.Node) string {
+func nodeNames(nodes []result.Node) string {
 	var out []string
 	for _, n := range nodes {
 		out = append(out, n.Name)
@@ -19,17 +19,18 @@ func names(nodes []result.Node) string {
 	return strings.Join(out, " ")
 }
 
-func TestLook(t *testing.T) {
+func TestSurveyDescribesTargetsAndOtherMembers(t *testing.T) {
 	c := startCluster(t, 4)
-	c.nodes[1].said["durability"] = "os"
-	c.nodes[2].said["version"], c.nodes[2].said["cores"] = "", 0
-	c.nodes[3].said["cluster"] = "another" // something else listens at n4's address
+	c.nodes[1].status["durability"] = "os"
+	c.nodes[2].status["version"], c.nodes[2].status["cores"] = "", 0
+	// A node of another cluster listens at n4's address.
+	c.nodes[3].status["cluster"] = "another"
 	s, err := Config{Targets: []string{c.nodes[1].url, c.nodes[0].url, c.nodes[0].url}}.surveyCluster(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
-	if names(s.cluster.Nodes) != "n2 n1" || names(s.monitored) != "n2 n1 n3" || s.cluster.Members != 4 || s.cluster.N != 3 || s.cluster.Partitions != 64 {
-		t.Errorf("targets %s, watched %s, %+v", names(s.cluster.Nodes), names(s.monitored), s.cluster)
+	if nodeNames(s.cluster.Nodes) != "n2 n1" || nodeNames(s.monitored) != "n2 n1 n3" || s.cluster.Members != 4 || s.cluster.N != 3 || s.cluster.Partitions != 64 {
+		t.Errorf("targets %s, monitored %s, %+v", nodeNames(s.cluster.Nodes), nodeNames(s.monitored), s.cluster)
 	}
 	if s.cluster.Durability != "fsync,os,unknown" {
 		t.Errorf("durability %q", s.cluster.Durability)
@@ -39,10 +40,10 @@ func TestLook(t *testing.T) {
 	}
 }
 
-func TestLookErrors(t *testing.T) {
+func TestSurveyRejectsUnusableTargets(t *testing.T) {
 	c := startCluster(t, 3)
-	c.nodes[1].said["cluster"] = "another"
-	c.nodes[2].said["ready"], c.nodes[2].said["not_ready"] = false, "it waits for 2 more nodes"
+	c.nodes[1].status["cluster"] = "another"
+	c.nodes[2].status["ready"], c.nodes[2].status["not_ready"] = false, "it waits for 2 more nodes"
 	_, err := Config{Targets: append(c.urls(), "http://127.0.0.1:1")}.surveyCluster(t.Context())
 	if err == nil {
 		t.Fatal("no error")
@@ -56,9 +57,9 @@ func TestLookErrors(t *testing.T) {
 	}
 }
 
-func TestDurability(t *testing.T) {
+func TestDurabilityModes(t *testing.T) {
 	for _, tc := range []struct {
-		nodes   string // durability of each
+		nodes   string // durability of each node, or "-" if it reports none
 		members int
 		want    string
 	}{
@@ -67,7 +68,7 @@ func TestDurability(t *testing.T) {
 		{"os fsync os", 3, "fsync,os"},
 		{"fsync fsync", 3, "fsync,unknown"},
 		{"fsync -", 2, "fsync,unknown"},
-		{"- -", 2, ""}, // never assumed
+		{"- -", 2, ""}, // no default is assumed
 	} {
 		var nodes []result.Node
 		for word := range strings.FieldsSeq(tc.nodes) {
@@ -92,7 +93,7 @@ func TestMachine(t *testing.T) {
 		t.Errorf("model %q", got)
 	}
 	if got := procField(path, "none") + procField(path+"x", "model name"); got != "" {
-		t.Errorf("from nowhere: %q", got)
+		t.Errorf("missing field or file gives %q", got)
 	}
 	for text, want := range map[string]int64{"16 kB": 16384, "-1 kB": 0, "x kB": 0, "": 0} {
 		if got := parseKilobytes(text); got != want {
@@ -101,7 +102,7 @@ func TestMachine(t *testing.T) {
 	}
 }
 
-func TestReadMetrics(t *testing.T) {
+func TestParseMetrics(t *testing.T) {
 	const page = `# HELP process_cpu_seconds_total x
 # TYPE process_cpu_seconds_total counter
 process_cpu_seconds_total 12.5
@@ -123,8 +124,8 @@ process_start_time_seconds{label="x"} 7
 	}
 }
 
-// What is not known of a node is 0, and never a figure that is not its own.
-func TestMeter(t *testing.T) {
+// If a node's usage cannot be determined, the meter reports 0 instead of a wrong value.
+func TestUsageMeterReportsZeroForUnknownUsage(t *testing.T) {
 	c := startCluster(t, 5)
 	c.nodes[1].metrics = "nothing 1\n"
 	c.nodes[2].metrics = metricCPU + " x\n"
@@ -137,9 +138,9 @@ func TestMeter(t *testing.T) {
 	defer m.close()
 	before := m.takeSample(t.Context())
 	c.nodes[0].cpu.Add(40)
-	c.nodes[4].metrics = metricCPU + " 1000\n" + metricStart + " 6\n" // another process
+	c.nodes[4].metrics = metricCPU + " 1000\n" + metricStart + " 6\n" // The node has restarted.
 	busy := time.Now().Add(20 * time.Millisecond)
-	for time.Now().Before(busy) { // processor time of our own
+	for time.Now().Before(busy) { // Use some CPU time in this process.
 	}
 	nodes, own := m.usageBetween(before, m.takeSample(t.Context()))
 	want := []result.Usage{{Name: "n1", CPUSeconds: 41, RSSBytes: 1 << 20}, {Name: "n2"}, {Name: "n3"}, {Name: "n4"}, {Name: "n5"}}
@@ -153,7 +154,7 @@ func TestMeter(t *testing.T) {
 	}
 }
 
-func TestSpent(t *testing.T) {
+func TestCPUSecondsBetween(t *testing.T) {
 	at := func(cpu, start float64) map[string]float64 {
 		return map[string]float64{metricCPU: cpu, metricStart: start}
 	}

@@ -32,21 +32,21 @@ func TestFormats(t *testing.T) {
 	}
 }
 
-// TestMatrices takes a full matrix apart in every way that makes it none.
-func TestMatrices(t *testing.T) {
-	whole := func() []result.Cell { return slices.Clone(sampleRun().Cells) }
-	other := whole()
+// Only a complete grid of R and W, with all other settings equal, counts as a matrix.
+func TestFindMatrices(t *testing.T) {
+	complete := func() []result.Cell { return slices.Clone(sampleRun().Cells) }
+	other := complete()
 	other[4].Levels.PR = "1"
 	for _, c := range []struct {
 		name        string
 		cells       []result.Cell
 		full, other int
 	}{
-		{"full", whole(), 1, 0},
-		{"one is missing", whole()[:8], 0, 8},
+		{"full", complete(), 1, 0},
+		{"one is missing", complete()[:8], 0, 8},
 		{"one with another PR", other, 0, 9},
-		{"two of different N", append(whole(), largeRun().Cells[:25]...), 2, 0},
-		{"a row", whole()[:3], 0, 3},
+		{"two of different N", append(complete(), largeRun().Cells[:25]...), 2, 0},
+		{"a row", complete()[:3], 0, 3},
 		{"none", nil, 0, 0},
 	} {
 		full, others := findMatrices(c.cells)
@@ -56,8 +56,8 @@ func TestMatrices(t *testing.T) {
 	}
 }
 
-// TestBorders compares the lines with the cells beside them: each divides two of which one has R + W > N.
-func TestBorders(t *testing.T) {
+// Each border separates a configuration with R+W>N from a configuration with R+W<=N.
+func TestOverlapBorders(t *testing.T) {
 	for n := 2; n <= 7; n++ {
 		var m matrix
 		for i := range n * n {
@@ -68,10 +68,10 @@ func TestBorders(t *testing.T) {
 		}
 		lines := m.overlapBorders()
 		for _, l := range lines {
-			r, w := l[0].x+1, l[0].y+1 // of the cell above and to the right of where it begins
-			before := r + w - 1        // of the one on its other side
+			r, w := l[0].x+1, l[0].y+1 // the configuration above and to the right of the line's start
+			before := r + w - 1        // R+W on the other side of the line
 			if r+w <= float64(n) || before > float64(n) {
-				t.Errorf("N=%d: a line beside R=%v W=%v", n, r, w)
+				t.Errorf("N=%d: a wrong border next to R=%v W=%v", n, r, w)
 			}
 		}
 		if len(lines) != 2*(n-1) {
@@ -80,9 +80,8 @@ func TestBorders(t *testing.T) {
 	}
 }
 
-// TestWilson holds the interval to its meaning: of many draws of a known share, about 95 % have
-// it inside of their interval.
-func TestWilson(t *testing.T) {
+// About 95% of the intervals from repeated samples must contain the true probability.
+func TestWilsonIntervalCoverage(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	for _, p := range []float64{0.5, 0.9, 0.99} {
 		inside, draws := 0, 2000
@@ -106,7 +105,7 @@ func TestWilson(t *testing.T) {
 	}
 }
 
-// TestAxes asks for axes of any range: the data is on them, and there are some ticks, not many.
+// For any range of data, an axis includes the data and has a moderate number of ticks.
 func TestAxes(t *testing.T) {
 	rng := rand.New(rand.NewPCG(3, 4))
 	for range 2000 {
