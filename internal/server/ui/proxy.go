@@ -68,7 +68,7 @@ type targetKey struct{}
 // ServeHTTP serves a file of the console, or forwards the request to a node. The caller must check
 // the request's origin.
 func (f *Proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	if r.URL.Path == "/ui/features.json" { // tells the console that fault injection is available
+	if r.URL.Path == "/ui/front.json" { // tells the console that fault injection is available
 		w.Header().Set("Content-Type", contentTypes[".json"])
 		_, _ = io.WriteString(w, `{"chaos": true}`) // an error means that the browser has disconnected
 		return

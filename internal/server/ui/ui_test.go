@@ -138,7 +138,7 @@ func TestProxy(t *testing.T) {
 	f.checkedAt = f.checkedAt.Add(-readyValidFor)
 	expectResponse("/x", "", "no node of the local cluster is ready to serve requests")
 	for what, h := range map[string]http.Handler{"true": f, "false": consoleHandler} {
-		body, err := io.ReadAll(get(t, h, "GET", "/ui/features.json").Body)
+		body, err := io.ReadAll(get(t, h, "GET", "/ui/front.json").Body)
 		if err != nil || !strings.Contains(string(body), `"chaos": `+what) {
 			t.Errorf("chaos is not %s: %s, %v", what, body, err)
 		}

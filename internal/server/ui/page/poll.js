@@ -15,7 +15,7 @@ export async function poll() {
   clearTimeout(pollTimer);
   if (session.signInRequired) return scheduleRender(); // every rejected request would be written to the audit log
   // Ask first whether /chaos exists, because browsers log every 404 as an error.
-  state.chaos ??= (await getJSON("features.json"))?.chaos === false ? false : null;
+  state.chaos ??= (await getJSON("front.json"))?.chaos === false ? false : null;
   const chaosBefore = state.chaos;
   const [response, nodes, history, change, chaos] = await Promise.all([
     sendRequest("GET", "/cluster", { timeout: 5000 }), getJSON("/cluster/nodes"), getJSON(`/cluster/history?since=${newestRowTime}`),
