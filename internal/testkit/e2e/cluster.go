@@ -13,28 +13,30 @@ import (
 	"cartwheel/client"
 )
 
-// Node is one node and the process that runs it, if one does.
+// Node is the configuration of one node, together with the process that was most recently started
+// for it. Process is nil until the first Start.
 type Node struct {
 	*Process
 	Name, Dir  string
 	HTTP, Peer string   // host:port
 	Lab        *Lab     // the lab whose binary the next Start runs
-	Args       []string // the command line
-	Cgroup     string   // the directory of the cgroup to run in; "" for the test's own
+	Args       []string // the arguments of the binary
+	Cgroup     string   // the directory of the cgroup to run in, or "" for the test's cgroup
 
-	namespace string // the network namespace to run in; "" for the test's own
+	namespace string // the network namespace to run in, or "" for the lab's namespace
 	env       []string
 }
 
-// Cluster starts n nodes, named n1, n2, ..., that form a ring, and waits until all serve. The
-// flags are added to those of each node.
-func (l *Lab) Cluster(tb testing.TB, n int, flags ...string) []*Node {
+// StartCluster starts a new cluster of n nodes, named n1, n2 and so on. It waits until every node
+// is ready and sees all members as up. The flags are passed to every node.
+func (l *Lab) StartCluster(tb testing.TB, n int, flags ...string) []*Node {
 	tb.Helper()
-	return l.ClusterOf(tb, l, n, flags...)
+	return l.StartClusterWithBinary(tb, l, n, flags...)
 }
 
-// ClusterOf is Cluster with the program of another lab.
-func (l *Lab) ClusterOf(tb testing.TB, program *Lab, n int, flags ...string) []*Node {
+// StartClusterWithBinary is like StartCluster, but the nodes run the binary of another lab, such as
+// an earlier release.
+func (l *Lab) StartClusterWithBinary(tb testing.TB, binaryLab *Lab, n int, flags ...string) []*Node {
 	tb.Helper()
 	dir := tb.TempDir()
 	nodes := make([]*Node, n)
@@ -44,9 +46,9 @@ func (l *Lab) ClusterOf(tb testing.TB, program *Lab, n int, flags ...string) []*
 			args = append(args, "--join", nodes[0].Peer)
 		}
 		name := "n" + strconv.Itoa(i+1)
-		nodes[i] = l.Node(tb, name, filepath.Join(dir, name), args...)
-		nodes[i].Lab = program
-		if program == l { // a released program may not know the setting
+		nodes[i] = l.NewNode(tb, name, filepath.Join(dir, name), args...)
+		nodes[i].Lab = binaryLab
+		if binaryLab == l { // An earlier release may not know this setting.
 			nodes[i].env = []string{fmt.Sprintf("CARTWHEEL_MEMORY=%.1f%%", 50/float64(n))}
 		}
 		nodes[i].Start(tb)
@@ -60,17 +62,17 @@ func (l *Lab) ClusterOf(tb testing.TB, program *Lab, n int, flags ...string) []*
 	return nodes
 }
 
-// Node returns a node with ports of its own that is not started yet.
-func (l *Lab) Node(tb testing.TB, name, dir string, flags ...string) *Node {
+// NewNode allocates ports for a node and returns the node without starting it.
+func (l *Lab) NewNode(tb testing.TB, name, dir string, flags ...string) *Node {
 	tb.Helper()
-	port := l.Port(tb, 0, 1)
+	port := l.AllocatePorts(tb, 0, 1)
 	n := &Node{Name: name, Dir: dir, HTTP: Addr(port), Peer: Addr(port + 1), Lab: l}
 	n.Args = append([]string{"serve", "--name", name, "--data", dir, "--http", n.HTTP, "--peer", n.Peer}, flags...)
 	return n
 }
 
-// Start starts the node's process, again if an earlier one has ended. The flags are for this
-// process alone.
+// Start starts a process for the node, and does not wait until it is ready. Start may be called
+// again after the process has exited. The flags apply only to this start.
 func (n *Node) Start(tb testing.TB, flags ...string) {
 	tb.Helper()
 	n.Process = n.Lab.Start(tb, Command{
@@ -78,25 +80,26 @@ func (n *Node) Start(tb testing.TB, flags ...string) {
 	})
 }
 
-// AwaitReady waits until the node serves.
+// AwaitReady waits until the node is ready to serve requests. The test fails if the node exits
+// first.
 func (n *Node) AwaitReady(tb testing.TB) {
 	tb.Helper()
-	Until(tb, ShortTimeout, n.Name+" is ready", func() error {
+	Eventually(tb, ShortTimeout, n.Name+" is ready", func() error {
 		if !n.Running() {
 			tb.Fatalf("%s has ended:\n%s", n.Name, n.Stderr.String())
 		}
-		return n.Ready()
+		return n.CheckReady()
 	})
 }
 
-// Ready returns nil if the node serves.
-func (n *Node) Ready() error {
+// CheckReady returns an error unless the node's /readyz reports that it is ready.
+func (n *Node) CheckReady() error {
 	_, err := n.Lab.Get("http://" + n.HTTP + "/readyz")
 	return err
 }
 
-// Alive counts the members that are alive.
-func Alive(members []client.Member) (alive int) {
+// CountAlive returns the number of members that are up.
+func CountAlive(members []client.Member) (alive int) {
 	for _, m := range members {
 		if m.Alive {
 			alive++
@@ -105,26 +108,27 @@ func Alive(members []client.Member) (alive int) {
 	return alive
 }
 
-// View asks the node for its view of the cluster.
-func (n *Node) View(tb testing.TB) (v client.Cluster) {
+// ClusterView returns the node's view of the cluster, from GET /cluster.
+func (n *Node) ClusterView(tb testing.TB) (v client.Cluster) {
 	tb.Helper()
-	n.JSON(tb, "/cluster", &v)
+	n.GetJSON(tb, "/cluster", &v)
 	return v
 }
 
-// AwaitAlive waits until the node sees that many members alive.
+// AwaitAlive waits until the node sees exactly count members as up, including itself.
 func (n *Node) AwaitAlive(tb testing.TB, count int) {
 	tb.Helper()
-	Until(tb, ShortTimeout, fmt.Sprintf("%s sees %d members", n.Name, count), func() error {
-		if v := n.View(tb); Alive(v.Members) != count {
+	Eventually(tb, ShortTimeout, fmt.Sprintf("%s sees %d members", n.Name, count), func() error {
+		if v := n.ClusterView(tb); CountAlive(v.Members) != count {
 			return fmt.Errorf("it sees %+v", v)
 		}
 		return nil
 	})
 }
 
-// JSON reads a resource of the node into v.
-func (n *Node) JSON(tb testing.TB, path string, v any) {
+// GetJSON sends a GET request for the path to the node and decodes the response into v. The test
+// fails on any error.
+func (n *Node) GetJSON(tb testing.TB, path string, v any) {
 	tb.Helper()
 	body, err := n.Lab.Get("http://" + n.HTTP + path)
 	if err == nil {
@@ -135,7 +139,8 @@ func (n *Node) JSON(tb testing.TB, path string, v any) {
 	}
 }
 
-// Metric returns a sample of the node's metrics by its name, labels included.
+// Metric returns the current value of one of the node's metrics. The name includes the labels,
+// exactly as /metrics prints them. The test fails if the metric does not exist.
 func (n *Node) Metric(tb testing.TB, name string) float64 {
 	tb.Helper()
 	body, err := n.Lab.Get("http://" + n.HTTP + "/metrics")
@@ -173,7 +178,7 @@ func (n *Node) MustPut(tb testing.TB, path string) {
 	}
 }
 
-// Get returns the body of an answer with status 200; anything else is an error.
+// Get sends a GET request and returns the response body. Any status other than 200 is an error.
 func (l *Lab) Get(url string) ([]byte, error) {
 	resp, err := l.HTTP.Get(url)
 	if err != nil {

@@ -19,9 +19,10 @@ func (l *Lab) ReadFile(tb testing.TB, name string) string {
 	return string(text)
 }
 
-// Section returns the text of a page of the manual from the given heading up to the next heading of any level. The text
-// before the heading is replaced by empty lines, so that line numbers in test failures match the page.
-func (l *Lab) Section(tb testing.TB, page, heading string) string {
+// ReadSection returns the text of a page of the manual, from the given heading up to the next
+// heading of level 2 or deeper. The text before the heading is replaced by empty lines, so that
+// line numbers in test failures match the page.
+func (l *Lab) ReadSection(tb testing.TB, page, heading string) string {
 	tb.Helper()
 	text := l.ReadFile(tb, page)
 	at := regexp.MustCompile(`(?m)^#+ ` + regexp.QuoteMeta(heading) + `$`).FindStringIndex(text)
@@ -62,9 +63,9 @@ func CopyPrograms(tb testing.TB, from, to string) {
 	}
 }
 
-// Submatches returns the first group of each match in the text.
-func Submatches(find *regexp.Regexp, text string) (found []string) {
-	for _, match := range find.FindAllStringSubmatch(text, -1) {
+// Submatches returns the first capturing group of each match of the pattern in the text.
+func Submatches(pattern *regexp.Regexp, text string) (found []string) {
+	for _, match := range pattern.FindAllStringSubmatch(text, -1) {
 		found = append(found, match[1])
 	}
 	return found

@@ -18,31 +18,34 @@ import (
 	"cartwheel/internal/base/timeutil"
 )
 
-// Lab has the binary under test and what all tests share. Make it with NewLab; Close it.
+// Lab is the test environment that all tests of a package share: the binary under test, a temporary
+// directory and a port allocator. Create it with [NewLab], and call Close after the last test.
 type Lab struct {
-	Root   string       // of the repository
-	Binary string       // the built command
-	HTTP   *http.Client // for single requests, never over a proxy
+	Root   string       // the root directory of the repository
+	Binary string       // the path of the binary under test
+	HTTP   *http.Client // the client for single requests; it never uses a proxy
 
 	// Dial connects from the lab's network namespace. It is nil if that is the test's own namespace.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 
-	dir       string   // everything that the lab and its processes make
-	sweeper   *sweeper // nil for labs that share another one's directory
-	namespace string   // the network namespace in which commands run; "" for the test's own
+	dir       string   // holds all files that the lab and its processes create
+	sweeper   *sweeper // nil if the lab shares the directory of another lab
+	namespace string   // the network namespace in which commands run, or "" for the test's namespace
 	ports     *portAllocator
 }
 
-// The timeouts only stop a test that hangs. They are many times what a slow and busy machine needs, because tests do not
-// judge speed.
+// The timeouts exist only to stop a test that hangs. They are many times longer than a slow and
+// busy machine needs, because the tests make no assertions about speed.
 const (
-	// ShortTimeout is for a response, a start, an exit or background work. It exceeds every request timeout of a node.
+	// ShortTimeout limits the wait for a response, a start, an exit or background work. It exceeds
+	// every request timeout of a node.
 	ShortTimeout = 2 * time.Minute
-	// LongTimeout is for a build, a bulk load, a benchmark or a shell session.
+	// LongTimeout limits a build, a bulk load, a benchmark or a shell session.
 	LongTimeout = 10 * time.Minute
 )
 
-// NewLab builds the binary of the repository at root, statically as "make build" does.
+// NewLab builds the binary from the repository at root into a new temporary directory. The binary
+// is statically linked, as with "make build".
 func NewLab(root string) (*Lab, error) {
 	root, err := filepath.Abs(root)
 	if err != nil {
@@ -56,19 +59,20 @@ func NewLab(root string) (*Lab, error) {
 		Root: root, Binary: filepath.Join(dir, "bin", "cartwheel"), dir: dir, ports: new(portAllocator),
 		HTTP: &http.Client{Timeout: ShortTimeout, Transport: &http.Transport{DisableCompression: true}},
 	}
-	if err := os.Mkdir(l.Temp(), 0o755); err != nil {
+	if err := os.Mkdir(l.TempDir(), 0o755); err != nil {
 		return nil, errors.Join(fmt.Errorf("make the lab's directory: %w", err), os.RemoveAll(dir))
 	}
 	if l.sweeper, err = startSweeper(dir); err != nil {
 		return nil, errors.Join(err, os.RemoveAll(dir))
 	}
-	if err := l.build(); err != nil {
-		return nil, errors.Join(err, l.sweeper.sweep())
+	if err := l.buildBinary(); err != nil {
+		return nil, errors.Join(err, l.sweeper.cleanUp())
 	}
 	return l, nil
 }
 
-// WithBinary returns a lab that starts another program. It shares the directory and the ports of l, so close only l.
+// WithBinary returns a lab that starts a different program. The new lab shares the directory and
+// the ports of l, so close only l.
 func (l *Lab) WithBinary(binary string) *Lab {
 	return &Lab{Root: l.Root, Binary: binary, HTTP: l.HTTP, dir: l.dir, ports: l.ports}
 }
@@ -87,12 +91,12 @@ func (l *Lab) BuildCommit(commit string) (*Lab, error) {
 			return nil, fmt.Errorf("%v: %w\n%s", args, err, out)
 		}
 	}
-	return old, old.build("-overlay=", "-modfile=", "-mod=readonly")
+	return old, old.buildBinary("-overlay=", "-modfile=", "-mod=readonly")
 }
 
-// build makes the binary, with further flags of "go build". Like the released one it has no tables for debuggers, which
-// would take a third of the linker's time.
-func (l *Lab) build(flags ...string) error {
+// buildBinary compiles l.Binary, passing the flags to "go build". Like a release, the binary has no
+// debug information, which would take a third of the linker's time.
+func (l *Lab) buildBinary(flags ...string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), LongTimeout)
 	defer cancel()
 	args := append([]string{
@@ -107,25 +111,26 @@ func (l *Lab) build(flags ...string) error {
 	return nil
 }
 
-// Close removes what the lab made. It returns an error that names the processes of its binaries
-// that are still running, which it has killed.
+// Close removes the lab's files and releases its ports. If processes of the lab's binaries are
+// still running, Close kills them and returns an error that names them.
 func (l *Lab) Close() error {
 	var errs []error
-	for _, pid := range running(l.dir) {
-		command, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid)) // only for the text
+	for _, pid := range findProcesses(l.dir) {
+		command, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid)) // used only in the error message
 		errs = append(errs, fmt.Errorf("process %d was left running: %s", pid, strings.ReplaceAll(string(command), "\x00", " ")),
 			syscall.Kill(pid, syscall.SIGKILL))
 	}
 	l.HTTP.CloseIdleConnections()
-	return errors.Join(append(errs, l.sweeper.sweep(), l.ports.release())...)
+	return errors.Join(append(errs, l.sweeper.cleanUp(), l.ports.releaseBlocks())...)
 }
 
-// Running returns the process ids of the lab's binaries that are running, whichever test started them.
-func (l *Lab) Running() []int { return running(l.dir) }
+// RunningPIDs returns the ids of all running processes of the lab's binaries, including those of
+// other tests.
+func (l *Lab) RunningPIDs() []int { return findProcesses(l.dir) }
 
-// running returns the processes that run a program from below a directory, found by their executable.
-// On systems without /proc it finds none.
-func running(dir string) []int {
+// findProcesses returns the ids of the processes whose executable is below dir. It finds none on
+// systems without /proc.
+func findProcesses(dir string) []int {
 	entries, _ := os.ReadDir("/proc")
 	var pids []int
 	for _, e := range entries {
@@ -141,14 +146,14 @@ func running(dir string) []int {
 	return pids
 }
 
-// Temp is the directory in which processes of the lab make their temporary files.
-func (l *Lab) Temp() string { return filepath.Join(l.dir, "tmp") }
+// TempDir returns the directory in which the lab's processes create their temporary files.
+func (l *Lab) TempDir() string { return filepath.Join(l.dir, "tmp") }
 
-// Until waits until check returns nil, and ends the test with its last error if that does not
-// happen within the limit.
-func Until(tb testing.TB, limit time.Duration, what string, check func() error) {
+// Eventually calls check repeatedly until it returns nil. If the timeout expires first, the test
+// fails with the description of the awaited condition and the last error.
+func Eventually(tb testing.TB, timeout time.Duration, condition string, check func() error) {
 	tb.Helper()
-	began, deadline := time.Now(), time.After(limit)
+	start, deadline := time.Now(), time.After(timeout)
 	for {
 		err := check()
 		if err == nil {
@@ -156,9 +161,10 @@ func Until(tb testing.TB, limit time.Duration, what string, check func() error) 
 		}
 		select {
 		case <-deadline:
-			tb.Fatalf("%s: not within %v: %v", what, limit, err)
-		// Some checks start a process, or let a node ask all others. A long wait must leave the cores to what it waits for.
-		case <-time.After(min(20*time.Millisecond+time.Since(began)/10, time.Second/2)):
+			tb.Fatalf("%s: not within %v: %v", condition, timeout, err)
+		// Poll less often as time passes. Some checks start a process or make a node query all
+		// members, and would otherwise take CPU time from the awaited work.
+		case <-time.After(min(20*time.Millisecond+time.Since(start)/10, time.Second/2)):
 		}
 	}
 }

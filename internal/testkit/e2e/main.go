@@ -10,10 +10,10 @@ import (
 	"testing"
 )
 
-// Main is the TestMain of every package of end-to-end tests. It builds the binary once, stores the lab in *lab, runs the
-// tests and cleans up after them. With -short it runs nothing.
+// Main implements TestMain for every package of end-to-end tests. It builds the binary once, stores
+// the lab in *lab, runs the tests and cleans up after them. With -short it runs nothing.
 func Main(m *testing.M, lab **Lab) {
-	Sweep()
+	RunIfSweeper()
 	flag.Parse()
 	if testing.Short() {
 		fmt.Println("end-to-end tests are left out with -short: they start real processes")
@@ -37,7 +37,7 @@ func runTests(m *testing.M, lab **Lab) (code int, err error) {
 		return 0, err
 	}
 	// The tests' temporary directories are inside the lab's, so that the sweeper removes them even if the tests are killed.
-	if err := os.Setenv("TMPDIR", l.Temp()); err != nil {
+	if err := os.Setenv("TMPDIR", l.TempDir()); err != nil {
 		return 0, errors.Join(err, l.Close())
 	}
 	*lab = l

@@ -19,35 +19,38 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Network is a cluster's network of its own: one network namespace per node, each linked to a
-// router, which is a namespace too. Nothing of it is visible outside. The router can drop what
-// one node sends to another, silently, as a broken link does; clients live on the router and
-// always reach every node.
+// Network is an isolated network for one cluster. Each node runs in its own network namespace,
+// which is linked to a router in a further namespace. Nothing is visible from outside these
+// namespaces.
+//
+// The router can silently drop the packets from one node to another, as a broken link does. Clients
+// run in the router's namespace, so they always reach every node.
 type Network struct {
-	Inside *Lab // the lab as seen from the router
+	RouterLab *Lab // runs commands and sends requests from the router's namespace
 
 	router string
-	cuts   []string
+	// the routing rules that Heal must delete
+	dropRules []string
 }
 
 const (
-	// namespacePrefix is followed by the id of the test process, so that the next run finds
-	// what a killed one has left.
+	// namespacePrefix is followed by the id of the test process, so that a later run can find the
+	// namespaces that a killed run has left behind.
 	namespacePrefix = "cartwheel-e2e-"
 
 	// NamespacePeerPort is the peer port of every node, since each node has its own address.
 	NamespacePeerPort = "8099"
-	namespaceHTTP     = "8098"
+	namespaceHTTPPort = "8098"
 )
 
-// NodeAddr is the address of a node, by its index, in its own namespace. The router is the
-// other host of the same network of four addresses.
+// NodeAddr returns the IP address of node i in its namespace. The router is the only other host in
+// the node's /30 subnet.
 func NodeAddr(i int) string { return fmt.Sprintf("10.77.%d.2", i+1) }
 
 func routerAddr(i int) string { return fmt.Sprintf("10.77.%d.1", i+1) }
 
-// NewNetwork makes the namespaces for the given number of nodes, or skips the test with the
-// reason why that cannot be done here. They are removed at the end of the test.
+// NewNetwork creates the namespaces for the given number of nodes, and removes them at the end of
+// the test. It skips the test if namespaces cannot be created, for example without root privileges.
 func NewNetwork(tb testing.TB, l *Lab, nodes int) *Network {
 	tb.Helper()
 	if os.Getuid() != 0 {
@@ -56,7 +59,7 @@ func NewNetwork(tb testing.TB, l *Lab, nodes int) *Network {
 	if _, err := exec.LookPath("ip"); err != nil {
 		tb.Skipf("network namespaces are made with ip, of the package iproute2: %v", err)
 	}
-	if err := sweepNamespaces(); err != nil {
+	if err := removeStaleNamespaces(); err != nil {
 		tb.Fatal(err)
 	}
 	name := fmt.Sprintf("%s%d-%04x", namespacePrefix, os.Getpid(), rand.IntN(1<<16))
@@ -66,7 +69,7 @@ func NewNetwork(tb testing.TB, l *Lab, nodes int) *Network {
 			tb.Error(err)
 		}
 	})
-	if err := ip("", "netns add "+w.router); err != nil {
+	if err := runIP("", "netns add "+w.router); err != nil {
 		tb.Skipf("no network namespace can be made here: %v", err)
 	}
 	forward := exec.Command("ip", "netns", "exec", w.router, "sh", "-c", "echo 1 > /proc/sys/net/ipv4/ip_forward")
@@ -74,42 +77,42 @@ func NewNetwork(tb testing.TB, l *Lab, nodes int) *Network {
 		tb.Fatalf("let the router forward: %v: %s", err, out)
 	}
 	for i := range nodes {
-		if err := w.attach(i); err != nil {
+		if err := w.addNodeNamespace(i); err != nil {
 			tb.Fatal(err)
 		}
 	}
-	w.Inside = &Lab{Root: l.Root, Binary: l.Binary, dir: l.dir, ports: l.ports, HTTP: w.Client(), Dial: w.dial, namespace: w.router}
-	tb.Cleanup(w.Inside.HTTP.CloseIdleConnections)
+	w.RouterLab = &Lab{Root: l.Root, Binary: l.Binary, dir: l.dir, ports: l.ports, HTTP: w.NewClient(), Dial: w.dial, namespace: w.router}
+	tb.Cleanup(w.RouterLab.HTTP.CloseIdleConnections)
 	return w
 }
 
-// Namespace returns the name of the network namespace of the node with that index.
+// Namespace returns the name of the network namespace of node i.
 func (w *Network) Namespace(i int) string {
 	return strings.TrimSuffix(w.router, "router") + "n" + strconv.Itoa(i+1)
 }
 
-// attach makes a node's namespace and links it to the router.
-func (w *Network) attach(i int) error {
+// addNodeNamespace creates the namespace of node i and links it to the router.
+func (w *Network) addNodeNamespace(i int) error {
 	node, link := w.Namespace(i), fmt.Sprintf("v%d", i+1)
-	if err := ip("", "netns add "+node); err != nil {
+	if err := runIP("", "netns add "+node); err != nil {
 		return err
 	}
-	err := ip(w.router,
+	err := runIP(w.router,
 		fmt.Sprintf("link add %s type veth peer name eth0 netns %s", link, node),
 		fmt.Sprintf("addr add %s/30 dev %s", routerAddr(i), link),
 		fmt.Sprintf("link set %s up", link))
 	if err != nil {
 		return err
 	}
-	return ip(node, "link set lo up",
+	return runIP(node, "link set lo up",
 		fmt.Sprintf("addr add %s/30 dev eth0", NodeAddr(i)),
 		"link set eth0 up",
 		"route add default via "+routerAddr(i))
 }
 
-// ip runs commands of ip in a namespace, "" for the test's own, and stops at the first that
-// fails.
-func ip(namespace string, commands ...string) error {
+// runIP runs commands of ip(8) in a network namespace, and stops at the first failure. An empty
+// name selects the test's namespace.
+func runIP(namespace string, commands ...string) error {
 	args := []string{"-batch", "-"}
 	if namespace != "" {
 		args = append([]string{"-netns", namespace}, args...)
@@ -122,13 +125,14 @@ func ip(namespace string, commands ...string) error {
 	return nil
 }
 
-// Cluster starts one node in each namespace and waits until all serve.
-func (w *Network) Cluster(tb testing.TB, n int) []*Node {
+// StartCluster starts a new cluster in the first n namespaces. It waits until every node is ready
+// and sees all members as up.
+func (w *Network) StartCluster(tb testing.TB, n int) []*Node {
 	tb.Helper()
 	dir := tb.TempDir()
 	nodes := make([]*Node, n)
 	for i := range nodes {
-		node := w.Node(i, dir, "--expect", strconv.Itoa(n), "--join", net.JoinHostPort(NodeAddr(0), NamespacePeerPort))
+		node := w.NewNode(i, dir, "--expect", strconv.Itoa(n), "--join", net.JoinHostPort(NodeAddr(0), NamespacePeerPort))
 		nodes[i] = node
 		node.Start(tb)
 	}
@@ -141,26 +145,29 @@ func (w *Network) Cluster(tb testing.TB, n int) []*Node {
 	return nodes
 }
 
-// Node returns the node of a namespace, with its data below dir, that is not started yet.
-func (w *Network) Node(i int, dir string, flags ...string) *Node {
-	n := &Node{Name: "n" + strconv.Itoa(i+1), Lab: w.Inside, namespace: w.Namespace(i)}
+// NewNode returns a node that will run in namespace i and store its data below dir. It does not
+// start the node.
+func (w *Network) NewNode(i int, dir string, flags ...string) *Node {
+	n := &Node{Name: "n" + strconv.Itoa(i+1), Lab: w.RouterLab, namespace: w.Namespace(i)}
 	n.Dir = filepath.Join(dir, n.Name)
-	n.HTTP, n.Peer = net.JoinHostPort(NodeAddr(i), namespaceHTTP), net.JoinHostPort(NodeAddr(i), NamespacePeerPort)
+	n.HTTP, n.Peer = net.JoinHostPort(NodeAddr(i), namespaceHTTPPort), net.JoinHostPort(NodeAddr(i), NamespacePeerPort)
 	n.Args = append([]string{"serve", "--insecure", "--name", n.Name, "--data", n.Dir, "--http", n.HTTP, "--peer", n.Peer}, flags...)
 	return n
 }
 
-// Client returns a client on the router, with connections of its own.
-func (w *Network) Client() *http.Client {
+// NewClient returns an HTTP client that connects from the router's namespace and has its own
+// connection pool.
+func (w *Network) NewClient() *http.Client {
 	return &http.Client{Timeout: ShortTimeout, Transport: &http.Transport{DisableCompression: true, DialContext: w.dial}}
 }
 
-// dial connects from the router. A connection stays in the namespace in which it was made.
+// dial connects from the router's namespace. A socket stays in the namespace in which it was
+// created, so any thread can use the connection afterwards.
 func (w *Network) dial(ctx context.Context, network, addr string) (conn net.Conn, err error) {
 	done := make(chan struct{})
-	go onThreadOfItsOwn(func() { // ends with the dial, which ctx bounds
+	go runOnDisposableThread(func() { // The goroutine exits after the dial, which ctx bounds.
 		defer close(done)
-		if err = enter(w.router); err == nil {
+		if err = enterNamespace(w.router); err == nil {
 			var d net.Dialer
 			conn, err = d.DialContext(ctx, network, addr)
 		}
@@ -169,26 +176,26 @@ func (w *Network) dial(ctx context.Context, network, addr string) (conn net.Conn
 	return conn, err
 }
 
-// onThreadOfItsOwn runs f on a thread that ends with the calling goroutine, so that f may leave
-// it in another namespace. It is never the process's first thread, which cannot end, and by which
-// the system tells in which namespace the process is.
-func onThreadOfItsOwn(f func()) {
+// runOnDisposableThread runs f on an OS thread that exits together with its goroutine, so f may
+// leave the thread in another namespace. It never uses the main thread, because that thread cannot
+// exit, and because its namespace is reported as the namespace of the whole process.
+func runOnDisposableThread(f func()) {
 	runtime.LockOSThread()
 	if unix.Gettid() != os.Getpid() {
 		f()
-		return // still locked
+		return // The thread stays locked, so the runtime discards it.
 	}
 	done := make(chan struct{})
-	go func() { // elsewhere, as this goroutine holds the first thread meanwhile
+	go func() { // This goroutine gets another thread, because the main thread is locked.
 		defer close(done)
-		onThreadOfItsOwn(f)
+		runOnDisposableThread(f)
 	}()
 	<-done
 	runtime.UnlockOSThread()
 }
 
-// enter moves the calling thread into a namespace.
-func enter(namespace string) error {
+// enterNamespace moves the calling thread into a network namespace.
+func enterNamespace(namespace string) error {
 	f, err := os.Open(filepath.Join("/run/netns", namespace))
 	if err != nil {
 		return fmt.Errorf("open the namespace: %w", err)
@@ -200,30 +207,33 @@ func enter(namespace string) error {
 	return nil
 }
 
-// Cut drops whatever the nodes from, by index, send to the nodes to from now on. Connections
-// stay open, as on a broken link; nobody is told.
-func (w *Network) Cut(from, to []int) error {
+// DropTraffic drops all packets that the nodes in from send to the nodes in to, until Heal is
+// called. Nodes are given by index. As on a broken link, connections stay open and neither side is
+// notified.
+func (w *Network) DropTraffic(from, to []int) error {
 	var rules []string
 	for _, a := range from {
 		for _, b := range to {
 			rules = append(rules, fmt.Sprintf("from %s to %s blackhole", NodeAddr(a), NodeAddr(b)))
 		}
 	}
-	return w.change("add", rules)
+	return w.changeRules("add", rules)
 }
 
-// Split cuts the links between two sides in both directions.
-func (w *Network) Split(one, other []int) error {
-	if err := w.Cut(one, other); err != nil {
+// Partition drops the traffic between two groups of nodes in both directions.
+func (w *Network) Partition(one, other []int) error {
+	if err := w.DropTraffic(one, other); err != nil {
 		return err
 	}
-	return w.Cut(other, one)
+	return w.DropTraffic(other, one)
 }
 
-// Heal ends all cuts.
-func (w *Network) Heal() error { return w.change("del", slices.Clone(w.cuts)) }
+// Heal restores all traffic between the nodes.
+func (w *Network) Heal() error { return w.changeRules("del", slices.Clone(w.dropRules)) }
 
-func (w *Network) change(verb string, rules []string) error {
+// changeRules adds or deletes routing rules on the router, and updates dropRules. The verb is "add"
+// or "del", and a deletion must cover all rules.
+func (w *Network) changeRules(verb string, rules []string) error {
 	if len(rules) == 0 {
 		return nil
 	}
@@ -231,19 +241,19 @@ func (w *Network) change(verb string, rules []string) error {
 	for i, r := range rules {
 		commands[i] = "rule " + verb + " " + r
 	}
-	if err := ip(w.router, commands...); err != nil {
+	if err := runIP(w.router, commands...); err != nil {
 		return err
 	}
 	if verb == "add" {
-		w.cuts = append(w.cuts, rules...)
+		w.dropRules = append(w.dropRules, rules...)
 	} else {
-		w.cuts = nil
+		w.dropRules = nil
 	}
 	return nil
 }
 
-// sweepNamespaces removes the namespaces of test processes that have ended.
-func sweepNamespaces() error {
+// removeStaleNamespaces removes the namespaces of test processes that no longer exist.
+func removeStaleNamespaces() error {
 	return removeNamespaces(func(name string) bool {
 		owner, _, _ := strings.Cut(strings.TrimPrefix(name, namespacePrefix), "-")
 		pid, err := strconv.Atoi(owner)
@@ -251,12 +261,12 @@ func sweepNamespaces() error {
 	})
 }
 
-// removeNamespaces removes the namespaces of ours that match, and kills what still runs inside:
-// only this test's nodes ever do.
+// removeNamespaces removes the namespaces that have namespacePrefix and satisfy match. It first
+// kills the processes inside them, which only a test can have started.
 func removeNamespaces(match func(name string) bool) error {
 	entries, err := os.ReadDir("/run/netns")
 	if os.IsNotExist(err) {
-		return nil // ip makes the directory with the first namespace
+		return nil // The directory does not exist until the first namespace is created.
 	}
 	if err != nil {
 		return fmt.Errorf("list the network namespaces: %w", err)
@@ -271,10 +281,10 @@ func removeNamespaces(match func(name string) bool) error {
 		}
 		for field := range strings.FieldsSeq(string(out)) {
 			if pid, err := strconv.Atoi(field); err == nil {
-				_ = syscall.Kill(pid, syscall.SIGKILL) // it may have ended just now
+				_ = syscall.Kill(pid, syscall.SIGKILL) // The process may already have exited.
 			}
 		}
-		if err := ip("", "netns del "+e.Name()); err != nil {
+		if err := runIP("", "netns del "+e.Name()); err != nil {
 			return err
 		}
 	}

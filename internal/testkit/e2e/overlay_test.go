@@ -5,16 +5,16 @@ import (
 	"testing"
 )
 
-// TestPlantedFits refuses edits that do not fit the sources: a bug that is planted nowhere would
-// be one that is never found, or worse, a test that says nothing.
-func TestPlantedFits(t *testing.T) {
+// An edit that does not match the source must be an error. Otherwise a test would run against a
+// binary without the bug, and would prove nothing.
+func TestBuildWithBugRejectsMismatchedEdits(t *testing.T) {
 	t.Parallel()
 	for _, e := range []Edit{
 		{File: "vclock/record.go", Old: "text that does not stand there"},
-		{File: "vclock/record.go", Old: "func "}, // more than once
+		{File: "vclock/record.go", Old: "func "}, // occurs more than once
 		{File: "vclock/nowhere.go", Old: "func "},
 	} {
-		if _, err := lab.Planted("misfit", e); err == nil || !strings.Contains(err.Error(), e.File) {
+		if _, err := lab.BuildWithBug("misfit", e); err == nil || !strings.Contains(err.Error(), e.File) {
 			t.Errorf("%+v: %v", e, err)
 		}
 	}

@@ -13,40 +13,43 @@ import (
 	"time"
 )
 
-// Pipeline sends many requests to one node over a few connections, several ahead of their
-// answers on each. It costs the test a small part of what the node's side costs, which counts
-// where both share two cores and the test runs under the race detector.
+// Pipeline sends many requests to one node, using HTTP pipelining on a few connections. It needs
+// much less CPU time than the node does, which matters when the test and the nodes share two cores.
 type Pipeline struct {
-	Addr  string // host:port
-	Lanes int    // connections
-	Depth int    // requests ahead on each
-	Limit time.Duration
+	Addr        string // host:port
+	Connections int    // the number of parallel connections
+	Depth       int    // the number of requests in flight on each connection
+	// Timeout limits a whole call of Run.
+	Timeout time.Duration
 
-	// Dial makes a connection; nil: [net.Dial].
+	// Dial opens a connection. If it is nil, a [net.Dialer] is used.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 }
 
-// Answer is one answer. Body is valid until the next one of its lane.
-type Answer struct {
+// PipelineResponse is a response that a [Pipeline] has received. Body is valid only until the next
+// response on the same connection is read.
+type PipelineResponse struct {
 	Status int
 	Body   []byte
 }
 
-// Each sends requests 0 to n-1 and gives every answer to take, from several goroutines at once,
-// one per lane. request appends the whole request, head and body. It returns the first error of
-// each lane.
-func (p Pipeline) Each(n int, request func(dst []byte, i int) []byte, take func(i int, a Answer) error) error {
-	errs := make([]error, p.Lanes)
+// Run sends the requests 0 to n-1 and passes each response to handle. The function request must
+// append the complete request i, with its header and body, to dst. Both functions are called
+// concurrently, from one goroutine per connection. Each connection stops at its first error, and
+// Run returns all of these errors.
+func (p Pipeline) Run(n int, request func(dst []byte, i int) []byte, handle func(i int, a PipelineResponse) error) error {
+	errs := make([]error, p.Connections)
 	var wg sync.WaitGroup
-	for lane := range p.Lanes {
-		wg.Go(func() { errs[lane] = p.lane(lane, n, request, take) })
+	for connIndex := range p.Connections {
+		wg.Go(func() { errs[connIndex] = p.runConnection(connIndex, n, request, handle) })
 	}
 	wg.Wait()
 	return errors.Join(errs...)
 }
 
-// lane sends every p.Lanes-th request.
-func (p Pipeline) lane(lane, n int, request func([]byte, int) []byte, take func(int, Answer) error) error {
+// runConnection opens one connection and sends its share of the requests: request connIndex, and
+// every p.Connections-th request after it.
+func (p Pipeline) runConnection(connIndex, n int, request func([]byte, int) []byte, handle func(int, PipelineResponse) error) error {
 	dial := p.Dial
 	if dial == nil {
 		dial = new(net.Dialer).DialContext
@@ -56,80 +59,81 @@ func (p Pipeline) lane(lane, n int, request func([]byte, int) []byte, take func(
 		return err
 	}
 	defer conn.Close()
-	if err := conn.SetDeadline(time.Now().Add(p.Limit)); err != nil {
+	if err := conn.SetDeadline(time.Now().Add(p.Timeout)); err != nil {
 		return fmt.Errorf("limit the time: %w", err)
 	}
 	r := bufio.NewReaderSize(conn, 64<<10)
 	var out, body []byte
-	for first := lane; first < n; first += p.Lanes * p.Depth {
+	for first := connIndex; first < n; first += p.Connections * p.Depth {
 		out = out[:0]
-		end := min(n, first+p.Lanes*p.Depth)
-		for i := first; i < end; i += p.Lanes {
+		end := min(n, first+p.Connections*p.Depth)
+		for i := first; i < end; i += p.Connections {
 			out = request(out, i)
 		}
 		if _, err := conn.Write(out); err != nil {
 			return err
 		}
-		for i := first; i < end; i += p.Lanes {
-			a, err := readAnswer(r, body[:0])
+		for i := first; i < end; i += p.Connections {
+			resp, err := readResponse(r, body[:0])
 			if err == nil {
-				err = take(i, a)
+				err = handle(i, resp)
 			}
 			if err != nil {
 				return fmt.Errorf("request %d to %s: %w", i, p.Addr, err)
 			}
-			body = a.Body
+			body = resp.Body
 		}
 	}
 	return nil
 }
 
-// readAnswer reads one answer of known length.
-func readAnswer(r *bufio.Reader, body []byte) (a Answer, err error) {
+// readResponse reads one HTTP/1.1 response and appends its body to the given buffer. It does not
+// support chunked encoding.
+func readResponse(r *bufio.Reader, body []byte) (resp PipelineResponse, err error) {
 	line, err := r.ReadSlice('\n')
 	if err != nil {
-		return a, err
+		return resp, err
 	}
 	if len(line) < len("HTTP/1.1 200") || !bytes.HasPrefix(line, []byte("HTTP/1.1 ")) {
-		return a, fmt.Errorf("not an HTTP response: %q", line)
+		return resp, fmt.Errorf("not an HTTP response: %q", line)
 	}
-	if a.Status, err = strconv.Atoi(string(line[9:12])); err != nil {
-		return a, fmt.Errorf("not an HTTP response: %q", line)
+	if resp.Status, err = strconv.Atoi(string(line[9:12])); err != nil {
+		return resp, fmt.Errorf("not an HTTP response: %q", line)
 	}
 	length := -1
 	for {
 		if line, err = r.ReadSlice('\n'); err != nil {
-			return a, err
+			return resp, err
 		}
 		if line = bytes.TrimRight(line, "\r\n"); len(line) == 0 {
 			break
 		}
 		if value, ok := bytes.CutPrefix(line, []byte("Content-Length: ")); ok {
 			if length, err = strconv.Atoi(string(value)); err != nil || length < 0 {
-				return a, fmt.Errorf("length %q", value)
+				return resp, fmt.Errorf("length %q", value)
 			}
 		}
 	}
 	switch {
-	case a.Status == 204 || a.Status == 304:
+	case resp.Status == 204 || resp.Status == 304:
 		length = 0
 	case length < 0:
-		return a, errors.New("the response has no Content-Length")
+		return resp, errors.New("the response has no Content-Length")
 	}
-	a.Body = append(body, make([]byte, length)...)
-	if _, err := io.ReadFull(r, a.Body); err != nil {
-		return a, err
+	resp.Body = append(body, make([]byte, length)...)
+	if _, err := io.ReadFull(r, resp.Body); err != nil {
+		return resp, err
 	}
-	return a, nil
+	return resp, nil
 }
 
-// AppendGet appends a GET request without a body.
+// AppendGet appends a raw GET request to dst.
 func AppendGet(dst []byte, path string) []byte {
 	dst = append(append(dst, "GET "...), path...)
 	return append(dst, " HTTP/1.1\r\nHost: node\r\n\r\n"...)
 }
 
-// AppendPut appends a PUT request.
+// AppendPut appends a raw PUT request with the content type text/plain to dst.
 func AppendPut(dst []byte, path string, body []byte) []byte {
 	dst = append(append(dst, "PUT "...), path...)
 	dst = append(dst, " HTTP/1.1\r\nHost: node\r\nContent-Type: text/plain\r\nContent-Length: "...)

@@ -32,9 +32,10 @@ type portAllocator struct {
 	next, end int // the unused part of the newest block; end is excluded
 }
 
-// Port returns a port p such that p+offset is free on 127.0.0.1, for TCP and UDP, for each offset. No other test gets a
-// port between p and p plus the largest offset, not even a test of another package that runs at the same time.
-func (l *Lab) Port(tb testing.TB, offsets ...int) int {
+// AllocatePorts returns a port p such that p+offset is free on 127.0.0.1, for TCP and UDP, for each
+// offset. No other test gets a port between p and p plus the largest offset, not even a test of
+// another package that runs at the same time.
+func (l *Lab) AllocatePorts(tb testing.TB, offsets ...int) int {
 	tb.Helper()
 	port, err := l.ports.allocate(offsets)
 	if err != nil {
@@ -43,6 +44,8 @@ func (l *Lab) Port(tb testing.TB, offsets ...int) int {
 	return port
 }
 
+// allocate implements [Lab.AllocatePorts]. It claims a new block when the current block has too few
+// free ports.
 func (a *portAllocator) allocate(offsets []int) (int, error) {
 	if len(offsets) == 0 || slices.Min(offsets) < 0 || slices.Max(offsets) >= portBlockSize-1 {
 		return 0, fmt.Errorf("port offsets %v: want at least one, each from 0 to %d", offsets, portBlockSize-2)
@@ -53,7 +56,7 @@ func (a *portAllocator) allocate(offsets []int) (int, error) {
 	for {
 		for ; a.next+span <= a.end; a.next++ {
 			base := a.next
-			if !slices.ContainsFunc(offsets, func(o int) bool { return !free(base + o) }) {
+			if !slices.ContainsFunc(offsets, func(o int) bool { return !isPortFree(base + o) }) {
 				a.next += span
 				return base, nil
 			}
@@ -79,8 +82,8 @@ func (a *portAllocator) claimBlock() error {
 	return fmt.Errorf("no block of ports between %d and %d is available: %w", firstPort, lastPort, err)
 }
 
-// release gives all blocks back.
-func (a *portAllocator) release() (err error) {
+// releaseBlocks releases all claimed blocks, so that other allocators can use them.
+func (a *portAllocator) releaseBlocks() (err error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for _, claim := range a.claims {
@@ -90,10 +93,11 @@ func (a *portAllocator) release() (err error) {
 	return err
 }
 
-// Addr returns the loopback address with the port.
+// Addr returns the address 127.0.0.1:port.
 func Addr(port int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(port)) }
 
-func free(port int) bool {
+// isPortFree reports whether the port can be bound on 127.0.0.1 for both TCP and UDP.
+func isPortFree(port int) bool {
 	// A child process that another test forks now would inherit the socket and hold the port until it calls exec. On other
 	// systems, package net takes this lock itself.
 	if runtime.GOOS == "linux" {

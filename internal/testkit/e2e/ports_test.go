@@ -8,7 +8,7 @@ import (
 func newAllocator(t *testing.T) *portAllocator {
 	a := new(portAllocator)
 	t.Cleanup(func() {
-		if err := a.release(); err != nil {
+		if err := a.releaseBlocks(); err != nil {
 			t.Error(err)
 		}
 	})
@@ -28,7 +28,7 @@ func mustAllocate(t *testing.T, a *portAllocator, offsets ...int) int {
 // the claims can keep the allocators apart.
 func TestPortsAreExclusive(t *testing.T) {
 	t.Parallel()
-	const last = 60 // three allocations fill a block
+	const last = 60 // Three allocations fill a block.
 	allocated := map[int]bool{}
 	for _, a := range []*portAllocator{newAllocator(t), newAllocator(t)} {
 		for range 4 {
@@ -42,7 +42,7 @@ func TestPortsAreExclusive(t *testing.T) {
 				}
 				allocated[port] = true
 			}
-			if claim := base + last - (base+last-firstPort)%portBlockSize; claim >= base || free(claim) {
+			if claim := base + last - (base+last-firstPort)%portBlockSize; claim >= base || isPortFree(claim) {
 				t.Errorf("ports %d to %d are not inside a claimed block", base, base+last)
 			}
 		}
@@ -64,7 +64,7 @@ func TestPortInUseIsSkipped(t *testing.T) {
 	}
 }
 
-func TestPortOffsetsRefused(t *testing.T) {
+func TestInvalidPortOffsetsAreRejected(t *testing.T) {
 	t.Parallel()
 	for _, offsets := range [][]int{nil, {-1}, {0, portBlockSize - 1}} {
 		if port, err := newAllocator(t).allocate(offsets); err == nil {

@@ -15,20 +15,20 @@ import (
 	"cartwheel/internal/tools/devcluster"
 )
 
-// Command is a command line of the binary.
+// Command describes one invocation of the binary.
 type Command struct {
 	Args []string
-	Env  []string // NAME=value, in addition to an environment without settings of ours
-	Dir  string   // working directory; the test's own
+	Env  []string // NAME=value pairs that are added to [Lab.Environment]
+	Dir  string   // the working directory, or "" for the test's directory
 
 	Stdin io.Reader // nil for an empty standard input
 
-	Namespace string // network namespace to run in, by its name; the lab's
-	Cgroup    string // directory of the cgroup to run in; the test's own
+	Namespace string // the network namespace to run in, or "" for the lab's namespace
+	Cgroup    string // the directory of the cgroup to run in, or "" for the test's cgroup
 }
 
-// Process is a running or ended process of the binary. Its methods may be called from several
-// goroutines.
+// Process is a running or exited process of the binary, with its captured output. It is safe for
+// concurrent use.
 type Process struct {
 	*devcluster.Process
 	Stdout, Stderr Output
@@ -36,18 +36,21 @@ type Process struct {
 	args []string
 }
 
-// OutputWaitDelay bounds the wait for output that a child of an ended process holds open.
+// OutputWaitDelay limits how long to wait for more output after a process has exited, in case one
+// of its children keeps the pipes open.
 const OutputWaitDelay = 5 * time.Second
 
-// Start starts a process, which is killed at the end of the test if it still runs.
+// Start starts the binary. At the end of the test, the process is killed if it is still running,
+// and its output is logged if the test has failed.
 func (l *Lab) Start(tb testing.TB, c Command) *Process {
 	tb.Helper()
 	p := &Process{args: c.Args}
 	cmd := exec.Command(l.Binary, c.Args...)
-	if namespace := cmp.Or(c.Namespace, l.namespace); namespace != "" { // ip becomes the binary, under the same process id
+	// ip execs the binary, so the process id stays the same.
+	if namespace := cmp.Or(c.Namespace, l.namespace); namespace != "" {
 		cmd = exec.Command("ip", append([]string{"netns", "exec", namespace, l.Binary}, c.Args...)...)
 	}
-	if c.Cgroup != "" { // so does the shell
+	if c.Cgroup != "" { // The shell also execs the binary.
 		cmd = exec.Command("sh", append([]string{"-c", `echo $$ > "$0/cgroup.procs" && exec "$@"`, c.Cgroup}, cmd.Args...)...)
 	}
 	cmd.Env = append(l.Environment(), c.Env...)
@@ -67,10 +70,11 @@ func (l *Lab) Start(tb testing.TB, c Command) *Process {
 	return p
 }
 
-// Environment is the test's own without settings of the command and without proxies. What is built
-// in it is built as the binary is, so that packages are compiled once.
+// Environment returns the environment for child processes: the test's environment without
+// CARTWHEEL_ variables and with proxies disabled. It also selects the build flags of the binary, so
+// that Go programs that are built in it can reuse the build cache.
 func (l *Lab) Environment() []string {
-	env := []string{"NO_PROXY=*", "no_proxy=*", "TMPDIR=" + l.Temp()}
+	env := []string{"NO_PROXY=*", "no_proxy=*", "TMPDIR=" + l.TempDir()}
 	for _, v := range os.Environ() {
 		name, _, _ := strings.Cut(v, "=")
 		if !strings.HasPrefix(name, "CARTWHEEL_") && !strings.EqualFold(name, "no_proxy") && name != "TMPDIR" {
@@ -80,19 +84,20 @@ func (l *Lab) Environment() []string {
 	return append(env, "CGO_ENABLED=0", "GOFLAGS=-trimpath -tags=nethttpomithttp2")
 }
 
-// Run runs a command to its end, which must come within the limit, and returns the process with
-// its exit code.
-func (l *Lab) Run(tb testing.TB, limit time.Duration, c Command) (*Process, int) {
+// Run runs a command and returns the process and its exit code. The test fails if the command does
+// not exit within the timeout.
+func (l *Lab) Run(tb testing.TB, timeout time.Duration, c Command) (*Process, int) {
 	tb.Helper()
 	p := l.Start(tb, c)
-	return p, p.Wait(tb, limit)
+	return p, p.Wait(tb, timeout)
 }
 
-// ExpectRefusal runs a command that must exit with the code and print a plain error message that contains all the words.
-func (l *Lab) ExpectRefusal(tb testing.TB, c Command, code int, words ...string) {
+// ExpectError runs a command that must exit with the given code, and print an error message that
+// contains all the given words.
+func (l *Lab) ExpectError(tb testing.TB, c Command, code int, words ...string) {
 	tb.Helper()
 	p, got := l.Run(tb, ShortTimeout, c)
-	message := p.Sentence(tb)
+	message := p.ErrorMessage(tb)
 	if got != code {
 		tb.Errorf("%v: exit code %d, want %d: %s", c.Args, got, code, message)
 	}
@@ -103,29 +108,30 @@ func (l *Lab) ExpectRefusal(tb testing.TB, c Command, code int, words ...string)
 	}
 }
 
-// Signal sends a signal; that the process may have ended is not an error.
+// Signal sends a signal to the process. It ignores errors, because the process may already have
+// exited.
 func (p *Process) Signal(s os.Signal) { _ = p.Process.Signal(s) }
 
-// Wait waits for the end and returns the exit code, -1 if a signal ended it.
-func (p *Process) Wait(tb testing.TB, limit time.Duration) int {
+// Wait waits until the process exits and returns its exit code, or -1 if a signal terminated it.
+// The test fails if the timeout expires first.
+func (p *Process) Wait(tb testing.TB, timeout time.Duration) int {
 	tb.Helper()
-	if !p.EndsWithin(limit) {
-		tb.Fatalf("%v has not ended within %v", p.args, limit)
+	if !p.EndsWithin(timeout) {
+		tb.Fatalf("%v has not ended within %v", p.args, timeout)
 	}
 	return p.ExitCode()
 }
 
-// Stop asks the process to end in order, and returns its exit code.
+// Stop sends a signal to the process, waits until the process exits, and returns its exit code.
 func (p *Process) Stop(tb testing.TB, s os.Signal) int {
 	tb.Helper()
 	p.Signal(s)
 	return p.Wait(tb, ShortTimeout)
 }
 
-// Sentence returns what a command says to the person who called it: the last line of its
-// standard error. It ends the test unless that line is plain: begun with the command's name,
-// without the traces of a crash.
-func (p *Process) Sentence(tb testing.TB) string {
+// ErrorMessage returns the last line of the standard error. The test fails if that line does not
+// start with "cartwheel: ", or if the output contains a panic or a stack trace.
+func (p *Process) ErrorMessage(tb testing.TB) string {
 	tb.Helper()
 	text := strings.TrimSpace(p.Stderr.String())
 	last := text[strings.LastIndexByte(text, '\n')+1:]
@@ -135,38 +141,40 @@ func (p *Process) Sentence(tb testing.TB) string {
 	return last
 }
 
-// maxOutput bounds what is kept of one stream. Further output is dropped, and counted.
-const maxOutput = 4 << 20
+// maxOutputBytes limits how much of one output stream is stored. Further output is counted and
+// dropped.
+const maxOutputBytes = 4 << 20
 
-// Output collects what a process writes. It is safe for concurrent use.
+// Output captures one output stream of a process. It is safe for concurrent use.
 type Output struct {
 	mu      sync.Mutex
-	kept    bytes.Buffer
+	buf     bytes.Buffer
 	dropped int
 }
 
-// Write keeps b.
+// Write implements [io.Writer]. It never fails.
 func (o *Output) Write(b []byte) (int, error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	room := min(len(b), maxOutput-o.kept.Len())
-	o.kept.Write(b[:room])
-	o.dropped += len(b) - room
+	fits := min(len(b), maxOutputBytes-o.buf.Len())
+	o.buf.Write(b[:fits])
+	o.dropped += len(b) - fits
 	return len(b), nil
 }
 
-// String returns what was written so far.
+// String returns the output so far, followed by a note if some of it was dropped.
 func (o *Output) String() string {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.dropped > 0 {
-		return fmt.Sprintf("%s\n... and %d bytes more\n", o.kept.String(), o.dropped)
+		return fmt.Sprintf("%s\n... and %d bytes more\n", o.buf.String(), o.dropped)
 	}
-	return o.kept.String()
+	return o.buf.String()
 }
 
-// Has returns nil if the output has the text, as checks of [Until] do.
-func (o *Output) Has(text string) error {
+// CheckContains returns an error unless the output contains the text. It is meant as a condition
+// for [Eventually].
+func (o *Output) CheckContains(text string) error {
 	if s := o.String(); !strings.Contains(s, text) {
 		return fmt.Errorf("the output has no %q:\n%s", text, s)
 	}

@@ -7,8 +7,8 @@ import (
 	"math/rand/v2"
 )
 
-// Records are generated values of one kilobyte. A value follows from the record's number and
-// the version, so that nothing has to be remembered to check it.
+// Records generates test data for a bucket. Each value is derived from the record's number and from
+// Version, so a test can verify a value without storing it.
 type Records struct {
 	Bucket  string
 	Version uint64
@@ -20,13 +20,14 @@ const ValueBytes = 1024
 // Key returns the key of record i.
 func (r Records) Key(i int) string { return fmt.Sprintf("record-%06d", i) }
 
-// Path returns the object's path.
+// Path returns the URL path of record i.
 func (r Records) Path(i int) string { return "/buckets/" + r.Bucket + "/keys/" + r.Key(i) }
 
-// Value appends the value of record i to dst: letters, digits, '-' and '_', which look random.
+// Value appends the value of record i to dst. The value is a pseudorandom string of letters,
+// digits, '-' and '_'.
 func (r Records) Value(dst []byte, i int) []byte {
 	const alphabet = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_"
-	const perWord = 10 // characters from one random word of 64 bits, 6 bits each
+	const perWord = 10 // Each character uses 6 bits of a random 64-bit word.
 	source := rand.NewPCG(uint64(i), r.Version)
 	for left := ValueBytes; left > 0; {
 		word := source.Uint64()
@@ -39,7 +40,8 @@ func (r Records) Value(dst []byte, i int) []byte {
 	return dst
 }
 
-// WriteLines writes the records from first to before end as "cartwheel load" reads them.
+// WriteLines writes the records first to end-1 in the JSON Lines format that "cartwheel load"
+// reads.
 func (r Records) WriteLines(w io.Writer, first, end int) error {
 	b := bufio.NewWriter(w)
 	var value []byte

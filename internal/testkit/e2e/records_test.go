@@ -7,9 +7,9 @@ import (
 	"testing"
 )
 
-// TestRecords holds the generator to what the tests rely on: lines that load reads, values
-// that differ from record to record and from version to version.
-func TestRecords(t *testing.T) {
+// Other tests rely on two properties of Records: "cartwheel load" can parse its lines, and its
+// values differ between records and between versions.
+func TestRecordsAreDistinctAndLoadable(t *testing.T) {
 	t.Parallel()
 	var b bytes.Buffer
 	r := Records{"b", 1}

@@ -7,26 +7,28 @@ import (
 	"strings"
 )
 
-// Session is the part of a Markdown document that readers paste into a shell: all fenced blocks
-// marked "sh session", in order. In a block, lines that begin with "# => " say what the output
-// of the commands before them contains.
+// Session is a sequence of shell commands from a Markdown document, together with the output that
+// the document shows for them. [ParseSession] and [ParseConsole] read the two supported formats.
 type Session []Step
 
-// Step is some lines of a session and what they print.
+// Step is one or more commands of a session, with their expected output.
 type Step struct {
-	Line     int      // of its first command in the document, from 1
-	Commands string   // whole lines
-	Expect   []string // each is somewhere in the output
-	Shows    []string // lines of the output in this order, others may be between; "..." is any text
+	Line      int      // the line number of the first command in the document, starting at 1
+	Commands  string   // shell code that consists of complete lines
+	WantTexts []string // texts that must each occur somewhere in the output
+	// WantLines must occur in the output in this order, but other lines may come between them.
+	// "..." matches any text.
+	WantLines []string
 }
 
-// SessionFence opens a block that belongs to the session of a document.
+// SessionFence opens a code block that [ParseSession] reads.
 const SessionFence = "```sh session"
 
-const expectation = "# =>"
+const expectationPrefix = "# =>"
 
-// ParseSession finds the session of a document. A document without one is an error, and so is
-// an expectation that nothing could fail.
+// ParseSession reads all code blocks that are marked "sh session", in order. A line that starts
+// with "# =>" gives a text that the output of the preceding commands must contain. It is an error
+// if the document has no such block, or if an expectation is empty or has no command.
 func ParseSession(markdown string) (Session, error) {
 	var s Session
 	inside, number := false, 0
@@ -41,16 +43,16 @@ func ParseSession(markdown string) (Session, error) {
 			}
 		case text == "```":
 			inside = false
-		case strings.HasPrefix(text, expectation):
+		case strings.HasPrefix(text, expectationPrefix):
 			last := &s[len(s)-1]
-			want := strings.TrimSpace(strings.TrimPrefix(text, expectation))
+			want := strings.TrimSpace(strings.TrimPrefix(text, expectationPrefix))
 			if want == "" || last.Commands == "" {
 				return nil, fmt.Errorf("line %d: an expectation needs a command before it, and a text", number)
 			}
-			last.Expect = append(last.Expect, want)
+			last.WantTexts = append(last.WantTexts, want)
 		case text != "":
 			last := &s[len(s)-1]
-			if len(last.Expect) > 0 {
+			if len(last.WantTexts) > 0 {
 				s = append(s, Step{})
 				last = &s[len(s)-1]
 			}
@@ -74,9 +76,9 @@ const (
 	prompt       = "$ "
 )
 
-// ParseConsole finds the commands of a document that shows what they print: all blocks marked
-// "console", in order. A line that begins with a prompt is a command, the lines up to the next one
-// are its output. A document without any is an error, and so is output of no command.
+// ParseConsole reads all code blocks that are marked "console", in order. A line that starts with
+// "$ " is a command, and the lines up to the next command are its expected output. It is an error
+// if the document has no command, or has output before its first command.
 func ParseConsole(markdown string) (Session, error) {
 	var s Session
 	inside, number := false, 0
@@ -92,10 +94,10 @@ func ParseConsole(markdown string) (Session, error) {
 			s = append(s, Step{Line: number, Commands: strings.TrimPrefix(line, prompt) + "\n"})
 		case len(s) == 0:
 			return nil, fmt.Errorf("line %d: output without a command", number)
-		case strings.HasSuffix(s[len(s)-1].Commands, "\\\n") && s[len(s)-1].Shows == nil:
+		case strings.HasSuffix(s[len(s)-1].Commands, "\\\n") && s[len(s)-1].WantLines == nil:
 			s[len(s)-1].Commands += line + "\n"
 		case line != "":
-			s[len(s)-1].Shows = append(s[len(s)-1].Shows, line)
+			s[len(s)-1].WantLines = append(s[len(s)-1].WantLines, line)
 		}
 	}
 	if inside {
@@ -107,17 +109,19 @@ func ParseConsole(markdown string) (Session, error) {
 	return s, nil
 }
 
-// The ports of "cartwheel dev" as documents name them, after a colon.
-var devPort = regexp.MustCompile(`:8(09|1[0-4])[89]\b`)
+// devPortPattern matches a colon followed by one of the default ports of "cartwheel dev", which the
+// documents use.
+var devPortPattern = regexp.MustCompile(`:8(09|1[0-4])[89]\b`)
 
-// AtPort returns the session for a cluster whose first node is at another port than 8098.
-func (s Session) AtPort(port int) Session {
+// WithBasePort returns a copy of the session in which the default ports of "cartwheel dev" are
+// shifted, so that 8098 becomes port.
+func (s Session) WithBasePort(port int) Session {
 	const documented = 8098
 	move := func(text string) string {
-		return devPort.ReplaceAllStringFunc(text, func(found string) string {
+		return devPortPattern.ReplaceAllStringFunc(text, func(found string) string {
 			var p int
 			if _, err := fmt.Sscanf(found, ":%d", &p); err != nil {
-				return found // not reached: the expression matches digits only
+				return found // This is unreachable, because the pattern matches only digits.
 			}
 			return fmt.Sprintf(":%d", p-documented+port)
 		})
@@ -125,42 +129,44 @@ func (s Session) AtPort(port int) Session {
 	moved := make(Session, len(s))
 	for i, step := range s {
 		step.Commands = move(step.Commands)
-		step.Shows = slices.Clone(step.Shows)
-		for j, line := range step.Shows {
-			step.Shows[j] = move(line)
+		step.WantLines = slices.Clone(step.WantLines)
+		for j, line := range step.WantLines {
+			step.WantLines[j] = move(line)
 		}
 		moved[i] = step
 	}
 	return moved
 }
 
-// marker ends the output of each step. No command of a document prints it by chance.
-const marker = "=== e2e: this was step "
+// stepMarker is printed after each step, followed by the step's index, so that Check can split the
+// output. No command in a document prints this text.
+const stepMarker = "=== e2e: this was step "
 
-// Script returns the session for "bash -e", with a prelude before it.
+// Script returns a script for "bash -e" that runs the prelude and then the session. Pass the
+// script's output to Check.
 func (s Session) Script(prelude string) string {
 	var b strings.Builder
 	b.WriteString("exec 2>&1\n" + prelude)
 	for i, step := range s {
-		fmt.Fprintf(&b, "%sprintf '\\n%s%d\\n'\n", step.Commands, marker, i)
+		fmt.Fprintf(&b, "%sprintf '\\n%s%d\\n'\n", step.Commands, stepMarker, i)
 	}
 	return b.String()
 }
 
-// Check compares what the script has printed with what the document says, and returns one line
-// for each difference.
+// Check compares the output of the session's script with the expected output, and returns one
+// message for each difference. It stops at the first step that did not complete.
 func (s Session) Check(output string) (problems []string) {
 	for i, step := range s {
-		printed, rest, ended := strings.Cut(output, fmt.Sprintf("\n%s%d\n", marker, i))
-		if !ended {
+		printed, rest, completed := strings.Cut(output, fmt.Sprintf("\n%s%d\n", stepMarker, i))
+		if !completed {
 			return append(problems, fmt.Sprintf("line %d: it failed:\n%s%s", step.Line, step.Commands, printed))
 		}
-		for _, want := range step.Expect {
+		for _, want := range step.WantTexts {
 			if !strings.Contains(printed, want) {
 				problems = append(problems, fmt.Sprintf("line %d: the output has no %q:\n%s%s", step.Line, want, step.Commands, printed))
 			}
 		}
-		if line, ok := MissingLine(printed, step.Shows); ok {
+		if line, ok := FirstMissingLine(printed, step.WantLines); ok {
 			problems = append(problems, fmt.Sprintf("line %d: the output has no line %q (or not in this order):\n%s%s",
 				step.Line, line, step.Commands, printed))
 		}
@@ -169,8 +175,10 @@ func (s Session) Check(output string) (problems []string) {
 	return problems
 }
 
-// MissingLine returns the first of the lines that does not stand in the text after the ones before it.
-func MissingLine(text string, lines []string) (string, bool) {
+// FirstMissingLine checks that the text contains the lines in the given order, where "..." in a
+// line matches any text. It returns the first missing line and true, or false if all lines were
+// found.
+func FirstMissingLine(text string, lines []string) (string, bool) {
 	printed := strings.Split(strings.ReplaceAll(text, "\r\n", "\n"), "\n")
 	for _, line := range lines {
 		parts := strings.Split(line, "...")

@@ -9,8 +9,9 @@ import (
 	"testing"
 )
 
-// ownKill replaces pkill within a session, so that a document's commands can signal only the nodes of the session's cluster.
-const ownKill = `pkill() {
+// scopedPkill is shell code that redefines pkill, so that a document's commands can signal only the
+// nodes of the session's cluster.
+const scopedPkill = `pkill() {
 	local signal=$1 pid found=1
 	shift
 	for pid in $(pgrep "$@"); do
@@ -20,8 +21,8 @@ const ownKill = `pkill() {
 }
 `
 
-// NeedTools skips the test if one of the programs is not installed.
-func NeedTools(tb testing.TB, tools ...string) {
+// RequireTools skips the test if one of the programs is not installed.
+func RequireTools(tb testing.TB, tools ...string) {
 	tb.Helper()
 	for _, tool := range tools {
 		if _, err := exec.LookPath(tool); err != nil {
@@ -36,11 +37,12 @@ func (l *Lab) RunSession(tb testing.TB, s Session) []string {
 	return l.SessionRunner(tb)(s)
 }
 
-// SessionRunner starts "cartwheel dev" and returns a function that runs sessions against it. The sessions share a working
+// SessionRunner starts "cartwheel dev" and returns a function that runs a session against that
+// cluster and returns the differences from the expected output. The sessions share a working
 // directory that contains only the binary and the examples.
 func (l *Lab) SessionRunner(tb testing.TB) func(Session) []string {
 	tb.Helper()
-	NeedTools(tb, "bash", "curl", "pgrep")
+	RequireTools(tb, "bash", "curl", "pgrep")
 	d := l.StartDev(tb)
 	d.AwaitReady(tb)
 	dir := tb.TempDir()
@@ -51,25 +53,27 @@ func (l *Lab) SessionRunner(tb testing.TB) func(Session) []string {
 	}
 	return func(s Session) []string {
 		tb.Helper()
-		return d.RunSession(tb, s, dir, "http://"+d.HTTP(0))
+		return d.RunSession(tb, s, dir, "http://"+d.HTTPAddr(0))
 	}
 }
 
-// RunSession runs a session in a directory, with the endpoints in CARTWHEEL_ENDPOINT. It returns the differences from the
-// expected output.
+// RunSession runs a session against this cluster, in the directory dir and with CARTWHEEL_ENDPOINT
+// set to endpoints. It returns the differences from the expected output.
 func (d *Dev) RunSession(tb testing.TB, s Session, dir, endpoints string) []string {
 	tb.Helper()
-	return d.RunSessionAfter(tb, ownKill, s, dir, endpoints)
+	return d.RunSessionWithPrelude(tb, scopedPkill, s, dir, endpoints)
 }
 
-// RunSessionAfter is RunSession with the caller's prelude: shell code that confines the session to its own cluster.
-func (d *Dev) RunSessionAfter(tb testing.TB, prelude string, s Session, dir, endpoints string) []string {
+// RunSessionWithPrelude is like RunSession, but runs the caller's shell code first instead of
+// scopedPkill. If the session kills processes, the prelude must confine it to its own cluster.
+func (d *Dev) RunSessionWithPrelude(tb testing.TB, prelude string, s Session, dir, endpoints string) []string {
 	tb.Helper()
-	return d.lab.RunScript(tb, prelude, s.AtPort(d.Port), dir, "CARTWHEEL_ENDPOINT="+endpoints, "SESSION_PIDS="+strings.Join(d.PIDs(), " "))
+	return d.lab.RunScript(tb, prelude, s.WithBasePort(d.Port), dir, "CARTWHEEL_ENDPOINT="+endpoints, "SESSION_PIDS="+strings.Join(d.PIDs(), " "))
 }
 
-// RunScript runs a session in a directory, with the binary in the PATH and with further environment variables. It returns
-// the differences from the expected output.
+// RunScript runs the prelude and the session in the directory dir, with the binary in the PATH and
+// with the additional environment variables. It does not start a cluster. It returns the
+// differences from the expected output.
 func (l *Lab) RunScript(tb testing.TB, prelude string, s Session, dir string, env ...string) []string {
 	tb.Helper()
 	script := filepath.Join(tb.TempDir(), "session.sh")

@@ -10,27 +10,29 @@ import (
 	"time"
 )
 
-// sweepVariable names the directory of a lab to the process that sweeps it.
-const sweepVariable = "CARTWHEEL_E2E_SWEEP"
+// sweepDirEnv is the environment variable that makes the test binary act as a sweeper. Its value is
+// the lab's directory.
+const sweepDirEnv = "CARTWHEEL_E2E_SWEEP"
 
-// sweeper is a process that outlives the tests, whatever ends them: a time limit, a signal, a
-// crash. It waits until they are gone, which closes a pipe, then kills what they have left running
-// and removes what they have left on disk.
+// sweeper is a helper process that cleans up even if the test process is killed or crashes. It
+// waits on a pipe that closes when the test process exits. It then kills the lab's remaining
+// processes and removes the lab's directory.
 type sweeper struct {
-	cmd   *exec.Cmd
-	tests io.Closer // the pipe's end that the tests hold
+	cmd  *exec.Cmd
+	pipe io.Closer // the write end, which the test process holds
 }
 
-// startSweeper starts this program once more, which must begin with [Sweep].
+// startSweeper starts the test binary again as the sweeper for dir. The binary must call
+// [RunIfSweeper] before it does anything else.
 func startSweeper(dir string) (*sweeper, error) {
 	self, err := os.Executable()
 	if err != nil {
 		return nil, fmt.Errorf("find the program of the tests: %w", err)
 	}
 	s := &sweeper{cmd: exec.Command(self)}
-	s.cmd.Env = append(os.Environ(), sweepVariable+"="+dir)
-	s.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // Ctrl-C is for the tests
-	if s.tests, err = s.cmd.StdinPipe(); err != nil {
+	s.cmd.Env = append(os.Environ(), sweepDirEnv+"="+dir)
+	s.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // Ctrl-C must not reach the sweeper.
+	if s.pipe, err = s.cmd.StdinPipe(); err != nil {
 		return nil, fmt.Errorf("start the sweeper: %w", err)
 	}
 	if err := s.cmd.Start(); err != nil {
@@ -39,33 +41,33 @@ func startSweeper(dir string) (*sweeper, error) {
 	return s, nil
 }
 
-// sweep has the sweeper do its work now, and returns when it has.
-func (s *sweeper) sweep() error {
-	if err := errors.Join(s.tests.Close(), s.cmd.Wait()); err != nil {
+// cleanUp makes the sweeper clean up now, and waits until it has exited.
+func (s *sweeper) cleanUp() error {
+	if err := errors.Join(s.pipe.Close(), s.cmd.Wait()); err != nil {
 		return fmt.Errorf("sweep: %w", err)
 	}
 	return nil
 }
 
-// Sweep does nothing in the process of the tests. In that of their sweeper it waits for their end,
-// cleans up after them and ends the process.
-func Sweep() {
-	dir := os.Getenv(sweepVariable)
+// RunIfSweeper returns immediately in a normal test process. In a sweeper process, it waits until
+// the test process exits or closes the pipe, cleans up, and exits.
+func RunIfSweeper() {
+	dir := os.Getenv(sweepDirEnv)
 	if dir == "" {
 		return
 	}
-	_, _ = io.Copy(io.Discard, os.Stdin) // end or error: the tests have gone
-	for end := time.Now().Add(ShortTimeout); time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
-		pids := running(dir)
+	_, _ = io.Copy(io.Discard, os.Stdin) // Both EOF and an error mean that the tests are over.
+	for deadline := time.Now().Add(ShortTimeout); time.Now().Before(deadline); time.Sleep(20 * time.Millisecond) {
+		pids := findProcesses(dir)
 		if len(pids) == 0 {
 			break
 		}
 		for _, pid := range pids {
-			_ = syscall.Kill(pid, syscall.SIGKILL) // it may have ended just now
+			_ = syscall.Kill(pid, syscall.SIGKILL) // The process may already have exited.
 		}
 	}
 	if err := os.RemoveAll(dir); err != nil {
-		os.Exit(1) // nobody is left who could be told more
+		os.Exit(1) // The sweeper has no output to which it could report the error.
 	}
 	os.Exit(0)
 }

@@ -24,7 +24,7 @@ const goroutineSlack = 12
 // began.
 func TestClientGone(t *testing.T) {
 	t.Parallel()
-	nodes := lab.Cluster(t, 3)
+	nodes := lab.StartCluster(t, 3)
 	n := nodes[0]
 	for i := range 50 { // whatever is started at the first use
 		n.MustPut(t, fmt.Sprintf("/buckets/warm/keys/%d", i))
@@ -68,7 +68,7 @@ func TestClientGone(t *testing.T) {
 				send()
 			}
 			if c.name == "half a body" { // the kernel takes it before the node has accepted the connection
-				e2e.Until(t, e2e.ShortTimeout, "open requests show as goroutines, or this test would see no leak", func() error {
+				e2e.Eventually(t, e2e.ShortTimeout, "open requests show as goroutines, or this test would see no leak", func() error {
 					if now := n.Metric(t, "go_goroutines"); now < before+vanished/2 {
 						return fmt.Errorf("%.0f with %d requests, %.0f before", now, vanished, before)
 					}
@@ -76,7 +76,7 @@ func TestClientGone(t *testing.T) {
 				})
 			}
 			hangUp(conns)
-			e2e.Until(t, e2e.ShortTimeout, "the goroutines end", func() error {
+			e2e.Eventually(t, e2e.ShortTimeout, "the goroutines end", func() error {
 				if now := n.Metric(t, "go_goroutines"); now > before+goroutineSlack {
 					return fmt.Errorf("%.0f, before %.0f", now, before)
 				}
@@ -88,7 +88,7 @@ func TestClientGone(t *testing.T) {
 	if status := get(t, n, "/buckets/gone/keys/k"); status != http.StatusNotFound {
 		t.Errorf("half a body was stored: %d", status)
 	}
-	e2e.Until(t, e2e.ShortTimeout, "no request is under way", func() error {
+	e2e.Eventually(t, e2e.ShortTimeout, "no request is under way", func() error {
 		if inFlight := n.Metric(t, "cartwheel_requests_in_flight"); inFlight != 0 {
 			return fmt.Errorf("%.0f are", inFlight)
 		}
@@ -107,7 +107,7 @@ func hangUp(conns []net.Conn) {
 func sendToPaused(t *testing.T, n, paused *e2e.Node, send func()) {
 	t.Helper()
 	var sent time.Time
-	e2e.Until(t, e2e.ShortTimeout, "the requests wait", func() error {
+	e2e.Eventually(t, e2e.ShortTimeout, "the requests wait", func() error {
 		if time.Since(sent) > 3*time.Second {
 			paused.Signal(syscall.SIGCONT)
 			if status := get(t, n, "/buckets/warm/keys/1?r=3"); status != http.StatusOK {
@@ -128,7 +128,7 @@ func sendToPaused(t *testing.T, n, paused *e2e.Node, send func()) {
 func settledGoroutines(t *testing.T, n *e2e.Node) float64 {
 	t.Helper()
 	last, same := -1.0, 0
-	e2e.Until(t, e2e.ShortTimeout, "the goroutines settle", func() error {
+	e2e.Eventually(t, e2e.ShortTimeout, "the goroutines settle", func() error {
 		now := n.Metric(t, "go_goroutines")
 		if same++; now > last+1 || now < last-1 {
 			last, same = now, 0

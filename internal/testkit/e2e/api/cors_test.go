@@ -24,7 +24,7 @@ const corsScript = `(async (url) => {
 })(%q), true`
 
 func TestCORSInABrowser(t *testing.T) {
-	if !e2e.Long() {
+	if !e2e.IsLong() {
 		t.Skip("only make test-long tries CORS in a browser")
 	}
 	t.Parallel()
@@ -36,7 +36,7 @@ func TestCORSInABrowser(t *testing.T) {
 	listed, other := site(), site()
 	b := browser.Open(t)
 	for _, fastPath := range []string{"--lean-http=true", "--lean-http=false"} {
-		node := lab.Cluster(t, 1, "--cors-origin", listed, fastPath)[0]
+		node := lab.StartCluster(t, 1, "--cors-origin", listed, fastPath)[0]
 		for origin, want := range map[string]string{listed: "204 ann true 204 blocked 204 404", other: "blocked blocked"} {
 			b.Go(origin, "p")
 			browser.Eval[bool](b, fmt.Sprintf(corsScript, "http://"+node.HTTP+"/buckets/b/keys/k"))

@@ -14,7 +14,7 @@ import (
 // tutorial comes last, because it kills a node.
 func TestReadme(t *testing.T) {
 	t.Parallel()
-	e2e.NeedTools(t, "jq")
+	e2e.RequireTools(t, "jq")
 	run, steps := lab.SessionRunner(t), 0
 	for _, document := range []string{
 		"README.md", "docs/concepts/consistency.md", "docs/concepts/vector-clocks.md", "docs/develop/data-modelling.md",
@@ -24,7 +24,7 @@ func TestReadme(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%s: %v", document, err)
 		}
-		if !slices.ContainsFunc(s, func(step e2e.Step) bool { return len(step.Expect) > 0 }) {
+		if !slices.ContainsFunc(s, func(step e2e.Step) bool { return len(step.WantTexts) > 0 }) {
 			t.Fatalf("%s says nowhere what its session prints", document)
 		}
 		for _, problem := range run(s) {
@@ -67,7 +67,7 @@ func examplesOf(t *testing.T, page string) e2e.Session {
 // those that a node serves.
 func TestAPIDocument(t *testing.T) {
 	t.Parallel()
-	e2e.NeedTools(t, "bash", "curl", "jq", "pgrep")
+	e2e.RequireTools(t, "bash", "curl", "jq", "pgrep")
 	d := lab.StartDev(t)
 	d.AwaitReady(t)
 	steps := 0
@@ -78,7 +78,7 @@ func TestAPIDocument(t *testing.T) {
 		}
 		steps += len(s)
 	}
-	metrics, err := lab.Get("http://" + d.HTTP(0) + "/metrics")
+	metrics, err := lab.Get("http://" + d.HTTPAddr(0) + "/metrics")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -154,8 +154,8 @@ func TestAPIDocumentCompleteNotices(t *testing.T) {
 	operations := operationsOf("paths:\n  /b/{b}:\n    parameters:\n    get:\n    put:\n    head:\n  /b/{b}/p:\n    get:\n    delete:\n  /types/{t}/buckets/{b}:\n    get:\n")
 	shown := []string{"HTTP/1.1 200 OK"}
 	s := e2e.Session{
-		{Commands: "curl -sI 'http://127.0.0.1:8098/b/x?y=z'\n", Shows: shown},
-		{Commands: "curl -s http://127.0.0.1:8108/b/x/p -X DELETE\n", Shows: shown},
+		{Commands: "curl -sI 'http://127.0.0.1:8098/b/x?y=z'\n", WantLines: shown},
+		{Commands: "curl -s http://127.0.0.1:8108/b/x/p -X DELETE\n", WantLines: shown},
 		{Commands: "curl -s http://127.0.0.1:8108/b/x -X PUT\n"}, // whatever that answers
 	}
 	if got, want := without(operations, s), []string{"PUT /b/{b}", "GET /b/{b}/p"}; !slices.Equal(got, want) {
@@ -192,7 +192,7 @@ func without(operations []string, s e2e.Session) (missing []string) {
 	var seen []string
 	for _, step := range s {
 		target := curlTarget.FindStringSubmatch(step.Commands)
-		if target == nil || len(step.Shows) == 0 {
+		if target == nil || len(step.WantLines) == 0 {
 			continue
 		}
 		method := "GET"

@@ -81,10 +81,10 @@ func ruin(addr string, rng *rand.Rand) (int, error) {
 func TestGarbageBesideClients(t *testing.T) {
 	t.Parallel()
 	length := 3 * time.Second
-	if e2e.Long() {
+	if e2e.IsLong() {
 		length = 10 * time.Second
 	}
-	n := lab.Cluster(t, 3)[0]
+	n := lab.StartCluster(t, 3)[0]
 	// median writes and reads one after the other for a while; each must succeed.
 	median := func(d time.Duration) time.Duration {
 		var took []time.Duration
@@ -129,11 +129,11 @@ func TestGarbageBesideClients(t *testing.T) {
 	if counts[500] > 0 || counts[400] == 0 || counts[200]+counts[204] == 0 {
 		t.Errorf("answers by status: %v", counts)
 	}
-	if err := n.Stderr.Has("panic"); err == nil {
+	if err := n.Stderr.CheckContains("panic"); err == nil {
 		t.Error("something panicked")
 	}
 	lab.HTTP.CloseIdleConnections()
-	e2e.Until(t, e2e.ShortTimeout, "nothing is left of the garbage", func() error {
+	e2e.Eventually(t, e2e.ShortTimeout, "nothing is left of the garbage", func() error {
 		// What comes and goes by itself: exchanges between nodes, waiting readers of the store.
 		if now := n.Metric(t, goroutines); now > before+25 {
 			return fmt.Errorf("%.0f goroutines, %.0f before", now, before)

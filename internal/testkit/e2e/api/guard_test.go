@@ -48,11 +48,11 @@ func TestAllowHost(t *testing.T) {
 		{Args: []string{"--config", file}},
 	} {
 		t.Run(strings.Join(append(way.Args, way.Env...), " "), func(t *testing.T) {
-			n := lab.Node(t, "n1", filepath.Join(t.TempDir(), "n1"), way.Args...)
+			n := lab.NewNode(t, "n1", filepath.Join(t.TempDir(), "n1"), way.Args...)
 			n.Process = lab.Start(t, e2e.Command{Args: n.Args, Env: way.Env})
 			n.AwaitReady(t)
 			n.Signal(syscall.SIGHUP)
-			e2e.Until(t, e2e.ShortTimeout, "the node speaks of SIGHUP", func() error { return n.Stderr.Has("received SIGHUP") })
+			e2e.Eventually(t, e2e.ShortTimeout, "the node speaks of SIGHUP", func() error { return n.Stderr.CheckContains("received SIGHUP") })
 			for _, c := range []struct {
 				host, origin string
 				status       int

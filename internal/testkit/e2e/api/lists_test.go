@@ -22,7 +22,7 @@ import (
 // without a word.
 func TestListsOutliveAKill(t *testing.T) {
 	t.Parallel()
-	nodes := lab.Cluster(t, 3)
+	nodes := lab.StartCluster(t, 3)
 	setProps(t, nodes[0].HTTP, "/buckets/lone/props", `{"props":{"n_val":1}}`)
 	// The part that n2 alone has must not fit into the sockets either, or the list may have it before the kill.
 	want, alone := fillLong(t, nodes[0], "whole", longKeys), fillLong(t, nodes[0], "lone", 4*longKeys)
@@ -92,7 +92,7 @@ func fillLong(t *testing.T, n *e2e.Node, bucket string, keys int) (names []strin
 			t.Fatalf("%d of %d were stored, %v: %.300s", stored, len(lines), err, answer)
 		}
 	}
-	e2e.Until(t, e2e.LongTimeout, "everything is where it belongs", func() error {
+	e2e.Eventually(t, e2e.LongTimeout, "everything is where it belongs", func() error {
 		body, err := lab.Get("http://" + n.HTTP + "/buckets/" + bucket + "/keys?keys=count")
 		if err != nil || string(bytes.TrimSpace(body)) != fmt.Sprintf(`{"count":%d}`, keys) {
 			return fmt.Errorf("%s: %s, %v", bucket, body, err)

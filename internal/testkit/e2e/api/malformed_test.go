@@ -15,7 +15,7 @@ import (
 // is stored, and the node goes on.
 func TestMalformedRequests(t *testing.T) {
 	t.Parallel()
-	n := lab.Cluster(t, 1)[0]
+	n := lab.StartCluster(t, 1)[0]
 	n.MustPut(t, "/buckets/good/keys/k")
 	resp, err := lab.HTTP.Get("http://" + n.HTTP + "/buckets/good/keys/k")
 	if err != nil {
@@ -131,7 +131,7 @@ func TestMalformedRequests(t *testing.T) {
 			}
 		})
 	}
-	if err := n.Ready(); err != nil {
+	if err := n.CheckReady(); err != nil {
 		t.Errorf("afterwards: %v", err)
 	}
 	for _, path := range []string{object, "/buckets/bad/keys/k%25", "/buckets/bad/keys/k%2", "/buckets/bad/keys/%25zz"} {
@@ -139,7 +139,7 @@ func TestMalformedRequests(t *testing.T) {
 			t.Errorf("GET %s: %d: something was stored", path, status)
 		}
 	}
-	if err := n.Stderr.Has("panic"); err == nil {
+	if err := n.Stderr.CheckContains("panic"); err == nil {
 		t.Error("something panicked")
 	}
 }

@@ -77,7 +77,7 @@ func TestPage(t *testing.T) {
 	if os.Getenv(browser.ShotsEnv) != "" {
 		p.pose(d)
 	}
-	p.shows(row("n2"), d.HTTP(1))
+	p.shows(row("n2"), d.HTTPAddr(1))
 	p.shows(row("n2")+" .badge.good", "up")
 	p.inspect("cluster")
 	p.quiet()
@@ -95,9 +95,9 @@ func TestPage(t *testing.T) {
 	p.quiet(notRead)
 
 	client := e2e.Object{Bucket: "carts", Key: "anna", Client: lab.HTTP}
-	node := &e2e.Node{HTTP: d.HTTP(0)}
+	node := &e2e.Node{HTTP: d.HTTPAddr(0)}
 	for _, value := range []string{"milk\n<script>bread</script>", "milk\neggs"} {
-		if r, err := client.Ask(node, "PUT", "", "", value); err != nil || r.Status != 204 {
+		if r, err := client.Do(node, "PUT", "", "", value); err != nil || r.Status != 204 {
 			t.Fatalf("%+v, %v", r, err)
 		}
 	}
@@ -107,7 +107,7 @@ func TestPage(t *testing.T) {
 	p.inspect("siblings")
 	p.press("Resolve siblings")
 	p.says("This key has one value.")
-	if r, err := client.Ask(node, "GET", "?r=all", "", ""); err != nil || r.Status != 200 || r.Body != "milk\n<script>bread</script>\neggs" {
+	if r, err := client.Do(node, "GET", "?r=all", "", ""); err != nil || r.Status != 200 || r.Body != "milk\n<script>bread</script>\neggs" {
 		t.Errorf("after the merge: %+v, %v", r, err)
 	}
 	p.quiet(notRead)
@@ -129,7 +129,7 @@ func TestPage(t *testing.T) {
 func (p *page) checkOutage(d *e2e.Dev) {
 	p.t.Helper()
 	for i := range 40 {
-		p.put(d.HTTP(1), fmt.Sprint("/buckets/outage/keys/k", i), "value")
+		p.put(d.HTTPAddr(1), fmt.Sprint("/buckets/outage/keys/k", i), "value")
 	}
 	p.shows(row("n1"), "down")
 	p.shows(".ring-diagram", "4/5", "n1 is down")
@@ -240,9 +240,9 @@ func (p *page) pose(d *e2e.Dev) {
 	value := strings.Repeat("milk, eggs, bread\n", 40)
 	for i, start := 0, time.Now(); time.Since(start) < time.Minute; i++ {
 		path := fmt.Sprint("/buckets/carts/keys/user-", i)
-		p.put(d.HTTP(i%5), path, value)
+		p.put(d.HTTPAddr(i%5), path, value)
 		for range 3 {
-			p.send(http.MethodGet, d.HTTP(i%5), path, "")
+			p.send(http.MethodGet, d.HTTPAddr(i%5), path, "")
 		}
 	}
 }

@@ -15,7 +15,7 @@ import (
 func openConsole(t *testing.T) (*page, *e2e.Node) {
 	t.Helper()
 	b := browser.Open(t)
-	node := lab.Cluster(t, 3)[0]
+	node := lab.StartCluster(t, 3)[0]
 	p := &page{Browser: b, t: t, base: "http://" + node.HTTP}
 	b.View(1280, 800, "light")
 	b.Go(p.base+"/ui/", "header nav")
@@ -105,9 +105,9 @@ func (p *page) changeProperties(node *e2e.Node) {
 	p.t.Helper()
 	awaitProperty := func(name string, want any) {
 		p.t.Helper()
-		e2e.Until(p.t, e2e.ShortTimeout, "the property is changed", func() error {
+		e2e.Eventually(p.t, e2e.ShortTimeout, "the property is changed", func() error {
 			var bucket struct{ Props map[string]any }
-			if node.JSON(p.t, "/buckets/carts/props", &bucket); bucket.Props[name] != want {
+			if node.GetJSON(p.t, "/buckets/carts/props", &bucket); bucket.Props[name] != want {
 				return fmt.Errorf("%s is %v, want %v", name, bucket.Props[name], want)
 			}
 			return nil

@@ -30,7 +30,7 @@ func TestPageJoin(t *testing.T) {
 	p.press("Cluster")
 	p.shows(".throttle", "Throttle: automatic", "objects/s per node")
 
-	joiner := lab.Node(t, "n4", t.TempDir(), "--join", first.Peer, "--staged", "--zone", "west")
+	joiner := lab.NewNode(t, "n4", t.TempDir(), "--join", first.Peer, "--staged", "--zone", "west")
 	joiner.Start(t)
 	p.shows(row("n4"), joiner.HTTP, "waiting to join")
 	p.inspect("staged")

@@ -56,9 +56,9 @@ func frame(id uint64, kind, flags byte, payload []byte) string {
 // closed, the log says why, and the node goes on without having taken memory for it.
 func TestPeerPortGarbage(t *testing.T) {
 	t.Parallel()
-	nodes := lab.Cluster(t, 2)
+	nodes := lab.StartCluster(t, 2)
 	n := nodes[0]
-	cluster := n.View(t).ID
+	cluster := n.ClusterView(t).ID
 	const stranger = "00000000-0000-4000-8000-000000000000"
 	random := make([]byte, 4096)
 	source := rand.NewPCG(1, 2)
@@ -103,13 +103,13 @@ func TestPeerPortGarbage(t *testing.T) {
 			if _, err := io.Copy(io.Discard, conn); err != nil && !closed(err) {
 				t.Fatalf("the connection is not closed: %v", err)
 			}
-			e2e.Until(t, e2e.ShortTimeout, "the log speaks of it", func() error {
+			e2e.Eventually(t, e2e.ShortTimeout, "the log speaks of it", func() error {
 				if strings.Count(n.Stderr.String(), "\n") == lines {
 					return errors.New("no line came")
 				}
 				return nil
 			})
-			if err := n.Ready(); err != nil {
+			if err := n.CheckReady(); err != nil {
 				t.Fatal(err)
 			}
 		})
@@ -165,11 +165,11 @@ func TestPeerPortGarbage(t *testing.T) {
 			t.Fatalf("%s has ended:\n%s", node.Name, node.Stderr.String())
 		}
 		node.AwaitAlive(t, 2)
-		if v := node.View(t); len(v.Members) != 2 || v.ID != cluster {
+		if v := node.ClusterView(t); len(v.Members) != 2 || v.ID != cluster {
 			t.Errorf("%s: %+v", node.Name, v)
 		}
 		node.MustPut(t, "/buckets/b/keys/after")
-		if err := node.Stderr.Has("panic"); err == nil {
+		if err := node.Stderr.CheckContains("panic"); err == nil {
 			t.Errorf("%s: something panicked", node.Name)
 		}
 	}
@@ -189,7 +189,7 @@ func closed(err error) bool {
 
 func uuidOf(t *testing.T, n *e2e.Node) string {
 	t.Helper()
-	for _, m := range n.View(t).Members {
+	for _, m := range n.ClusterView(t).Members {
 		if m.Name == n.Name {
 			return m.UUID
 		}

@@ -19,7 +19,7 @@ import (
 // else the connection has to end with the first. What was not received whole is not stored.
 func TestFraming(t *testing.T) {
 	t.Parallel()
-	n := lab.Cluster(t, 1)[0]
+	n := lab.StartCluster(t, 1)[0]
 	const text, chunks = "Content-Type: text/plain\r\n", "Transfer-Encoding: chunked\r\n"
 	length := func(n int) string { return fmt.Sprintf("Content-Length: %d\r\n", n) }
 	const kept = " 200" // the request that follows is answered
@@ -88,7 +88,7 @@ func TestFraming(t *testing.T) {
 			}
 		})
 	}
-	if err := n.Stderr.Has("panic"); err == nil {
+	if err := n.Stderr.CheckContains("panic"); err == nil {
 		t.Error("something panicked")
 	}
 }

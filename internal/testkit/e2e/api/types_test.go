@@ -45,7 +45,7 @@ func shows(n *e2e.Node, path string, want ...string) error {
 // and who took the change is killed right after its answer: the first node learns it from the third.
 func TestTypesSurviveKills(t *testing.T) {
 	t.Parallel()
-	nodes := lab.Cluster(t, 3)
+	nodes := lab.StartCluster(t, 3)
 	const typ, bucket = "/types/kept/props", "/types/kept/buckets/b/props"
 	changeProps(t, nodes[0], typ, `{"pw":1,"resolve":"union"}`, http.StatusNoContent)
 	changeProps(t, nodes[1], bucket, `{"r":1}`, http.StatusNoContent)
@@ -70,6 +70,6 @@ func TestTypesSurviveKills(t *testing.T) {
 	nodes[0].Kill()
 	nodes[2].Start(t)
 	nodes[2].AwaitReady(t)
-	e2e.Until(t, e2e.ShortTimeout, "the node that was away has the change", func() error { return shows(nodes[2], bucket, `"pw":2`, `"r":1`) })
-	e2e.Until(t, e2e.ShortTimeout, "it has the new type", func() error { return shows(nodes[2], "/types/late/buckets/b/props", `"active":true`) })
+	e2e.Eventually(t, e2e.ShortTimeout, "the node that was away has the change", func() error { return shows(nodes[2], bucket, `"pw":2`, `"r":1`) })
+	e2e.Eventually(t, e2e.ShortTimeout, "it has the new type", func() error { return shows(nodes[2], "/types/late/buckets/b/props", `"active":true`) })
 }

@@ -30,15 +30,15 @@ func TestClientPrograms(t *testing.T) {
 		{"go", "main.go", "go"}, {"python", "cart.py", "python3"}, {"js", "cart.mjs", "node"},
 	} {
 		t.Run(c.language, func(t *testing.T) {
-			e2e.NeedTools(t, c.tool)
+			e2e.RequireTools(t, c.tool)
 			program := strings.ReplaceAll(codeBlock(t, clientsPage, c.language), "erin", c.language)
 			var puts atomic.Int32
 			for i, port := range []string{"8098", "8108", "8118"} {
-				program = strings.ReplaceAll(program, "http://127.0.0.1:"+port, faultyProxy(t, d.HTTP(i), &puts))
+				program = strings.ReplaceAll(program, "http://127.0.0.1:"+port, faultyProxy(t, d.HTTPAddr(i), &puts))
 			}
 			file := filepath.Join(t.TempDir(), c.file)
 			e2e.WriteFile(t, file, program)
-			key := "http://" + d.HTTP(0) + "/buckets/carts/keys/" + c.language
+			key := "http://" + d.HTTPAddr(0) + "/buckets/carts/keys/" + c.language
 			putSibling(t, key, "bread milk")
 			putSibling(t, key, "eggs milk")
 

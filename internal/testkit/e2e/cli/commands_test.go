@@ -17,7 +17,7 @@ import (
 // their examples first, then what they print and how they end, and at last without one node.
 func TestCommands(t *testing.T) {
 	t.Parallel()
-	nodes := lab.Cluster(t, 3)
+	nodes := lab.StartCluster(t, 3)
 	var endpoints []string
 	for _, n := range nodes {
 		endpoints = append(endpoints, n.HTTP)
@@ -67,7 +67,7 @@ var withExamples = []string{
 // examples runs what the help of each command shows.
 func (c commands) examples(t *testing.T) {
 	t.Helper()
-	e2e.NeedTools(t, "bash")
+	e2e.RequireTools(t, "bash")
 	for _, name := range withExamples {
 		help, _, code := c.run(t, append(strings.Fields(name), "--help")...)
 		_, rest, found := strings.Cut(help, "\nExamples:\n")

@@ -25,7 +25,7 @@ func TestSettingsPrecedence(t *testing.T) {
 		{"file by environment", nil, []string{"CARTWHEEL_CONFIG=" + file}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			n := lab.Node(t, "from-flag", filepath.Join(t.TempDir(), "n"), c.flags...)
+			n := lab.NewNode(t, "from-flag", filepath.Join(t.TempDir(), "n"), c.flags...)
 			env := append(c.env, "CARTWHEEL_NAME=from-environment", "CARTWHEEL_ZONE=from-environment", "CARTWHEEL_ENDPOINT=not-a-setting")
 			n.Process = lab.Start(t, e2e.Command{Args: n.Args, Env: env})
 			n.AwaitReady(t)
@@ -37,7 +37,7 @@ func TestSettingsPrecedence(t *testing.T) {
 					Weight int
 				}
 			}
-			n.JSON(t, "/cluster", &v)
+			n.GetJSON(t, "/cluster", &v)
 			if v.Node != "from-flag" || len(v.Members) != 1 || v.Members[0].Zone != "from-environment" ||
 				v.Members[0].Weight != 7 || v.Partitions != 8 {
 				t.Errorf("the flag must beat the environment, and that the file: %+v", v)
@@ -47,7 +47,7 @@ func TestSettingsPrecedence(t *testing.T) {
 					AllowMult bool `json:"allow_mult"`
 				}
 			}
-			n.JSON(t, "/buckets/b/props", &p)
+			n.GetJSON(t, "/buckets/b/props", &p)
 			if p.Props.AllowMult {
 				t.Error("default-allow-mult: false of the file is not followed")
 			}
@@ -63,7 +63,7 @@ func TestSettingsPrecedence(t *testing.T) {
 func TestSettingsRefused(t *testing.T) {
 	t.Parallel()
 	const loopback = "loopback"
-	port := lab.Port(t, 0, 1)
+	port := lab.AllocatePorts(t, 0, 1)
 	for _, c := range []struct {
 		name  string
 		args  []string // after name, data and addresses
@@ -121,8 +121,8 @@ func TestSettingsRefused(t *testing.T) {
 				command.Env = []string{c.env}
 			}
 			p := lab.Start(t, command)
-			e2e.Until(t, e2e.ShortTimeout, "the node refuses to start", func() error {
-				if p.Running() && p.Stderr.Has("node is starting") == nil {
+			e2e.Eventually(t, e2e.ShortTimeout, "the node refuses to start", func() error {
+				if p.Running() && p.Stderr.CheckContains("node is starting") == nil {
 					t.Fatalf("%v %s %q: the node starts", c.args, c.env, c.yaml)
 				}
 				if p.Running() {
@@ -130,7 +130,7 @@ func TestSettingsRefused(t *testing.T) {
 				}
 				return nil
 			})
-			sentence := p.Sentence(t)
+			sentence := p.ErrorMessage(t)
 			if code := p.Wait(t, e2e.ShortTimeout); code != 2 {
 				t.Errorf("exit code %d, want 2: %s", code, sentence)
 			}
@@ -160,6 +160,6 @@ func TestCommandsRefused(t *testing.T) {
 		{[]string{"dev", "--nodes", "0"}, "--nodes 0"},
 		{[]string{"dev", "--port", "65530"}, "--port 65530"},
 	} {
-		lab.ExpectRefusal(t, e2e.Command{Args: c.args}, 2, c.words)
+		lab.ExpectError(t, e2e.Command{Args: c.args}, 2, c.words)
 	}
 }

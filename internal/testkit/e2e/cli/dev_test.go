@@ -20,11 +20,11 @@ import (
 func TestDev(t *testing.T) {
 	t.Parallel()
 	data := filepath.Join(t.TempDir(), "data")
-	port := lab.DevPorts(t, 3)
+	port := lab.AllocateDevPorts(t, 3)
 	d := lab.StartDevAt(t, port, "--data", data)
 	t.Attr("dev_ready_after", d.AwaitReady(t).Round(10*time.Millisecond).String())
 	e2e.CheckIdleMemory(t, d.PIDs())
-	endpoint := "http://" + d.HTTP(1)
+	endpoint := "http://" + d.HTTPAddr(1)
 	if p, code := lab.Run(t, e2e.ShortTimeout, e2e.Command{Args: []string{"put", "b", "k", "kept", "--endpoint", endpoint}}); code != 0 {
 		t.Fatalf("put: %d: %s", code, p.Stderr.String())
 	}
@@ -38,7 +38,7 @@ func TestDev(t *testing.T) {
 
 	d = lab.StartDevAt(t, port, "--data", data)
 	d.AwaitReady(t)
-	p, code := lab.Run(t, e2e.ShortTimeout, e2e.Command{Args: []string{"get", "b", "k", "--endpoint", "http://" + d.HTTP(2)}})
+	p, code := lab.Run(t, e2e.ShortTimeout, e2e.Command{Args: []string{"get", "b", "k", "--endpoint", "http://" + d.HTTPAddr(2)}})
 	if code != 0 || !strings.Contains(p.Stdout.String(), "kept") {
 		t.Errorf("after the second start: get: %d: %s%s", code, p.Stdout.String(), p.Stderr.String())
 	}
@@ -49,17 +49,17 @@ func TestDev(t *testing.T) {
 
 func TestDevRefused(t *testing.T) {
 	t.Parallel()
-	for _, offset := range e2e.DevOffsets(3) {
-		port := lab.DevPorts(t, 3)
+	for _, offset := range e2e.DevPortOffsets(3) {
+		port := lab.AllocateDevPorts(t, 3)
 		l, err := net.Listen("tcp", e2e.Addr(port+offset))
 		if err != nil {
 			t.Fatal(err)
 		}
-		lab.ExpectRefusal(t, e2e.Command{Args: []string{"dev", "--port", strconv.Itoa(port)}}, 1, strconv.Itoa(port+offset))
+		lab.ExpectError(t, e2e.Command{Args: []string{"dev", "--port", strconv.Itoa(port)}}, 1, strconv.Itoa(port+offset))
 		l.Close()
-		for _, pid := range lab.Running() {
+		for _, pid := range lab.RunningPIDs() {
 			line, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid)) // of other tests, too, which may end meanwhile
-			if slices.ContainsFunc(e2e.DevOffsets(3), func(o int) bool { return strings.Contains(string(line), e2e.Addr(port+o)) }) {
+			if slices.ContainsFunc(e2e.DevPortOffsets(3), func(o int) bool { return strings.Contains(string(line), e2e.Addr(port+o)) }) {
 				t.Errorf("process %d is left: %q", pid, line)
 			}
 		}
@@ -72,7 +72,7 @@ func TestDevNodeDies(t *testing.T) {
 	t.Parallel()
 	d := lab.StartDev(t)
 	d.AwaitReady(t)
-	if made := e2e.ReadDir(t, d.Temp); len(made) != 1 {
+	if made := e2e.ReadDir(t, d.TempDir); len(made) != 1 {
 		t.Errorf("want one temporary data directory, found %v", made)
 	}
 	killed := d.PIDs()[1]
@@ -83,9 +83,9 @@ func TestDevNodeDies(t *testing.T) {
 	if err := syscall.Kill(pid, syscall.SIGKILL); err != nil {
 		t.Fatal(err)
 	}
-	e2e.Until(t, e2e.ShortTimeout, "dev speaks of the death", func() error { return d.Stdout.Has("n2 pid=" + killed + " died") })
+	e2e.Eventually(t, e2e.ShortTimeout, "dev speaks of the death", func() error { return d.Stdout.CheckContains("n2 pid=" + killed + " died") })
 	for _, i := range []int{0, 2} {
-		args := []string{"put", "b", "k" + strconv.Itoa(i), "v", "--endpoint", "http://" + d.HTTP(i)}
+		args := []string{"put", "b", "k" + strconv.Itoa(i), "v", "--endpoint", "http://" + d.HTTPAddr(i)}
 		if p, code := lab.Run(t, e2e.ShortTimeout, e2e.Command{Args: args}); code != 0 {
 			t.Errorf("put at n%d: %d: %s", i+1, code, p.Stderr.String())
 		}
@@ -96,7 +96,7 @@ func TestDevNodeDies(t *testing.T) {
 	if code := d.Stop(t, os.Interrupt); code != 0 {
 		t.Errorf("exit code %d:\n%s", code, d.Stderr.String())
 	}
-	if left := e2e.ReadDir(t, d.Temp); len(left) != 0 {
+	if left := e2e.ReadDir(t, d.TempDir); len(left) != 0 {
 		t.Errorf("the temporary data directory stays: %v", left)
 	}
 }
@@ -107,7 +107,7 @@ func TestDevKilled(t *testing.T) {
 	d := lab.StartDev(t)
 	d.AwaitReady(t)
 	for _, text := range d.PIDs() {
-		if pid, err := strconv.Atoi(text); err != nil || !e2e.ProcessRuns(pid) {
+		if pid, err := strconv.Atoi(text); err != nil || !e2e.IsProcessRunning(pid) {
 			t.Fatalf("node %s does not run: %v", text, err)
 		}
 	}

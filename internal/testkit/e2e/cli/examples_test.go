@@ -19,11 +19,11 @@ var exampleDirs = []string{"cart", "counter", "sessions"}
 // one cluster. Each must clean up: at the end no bucket has a key.
 func TestExamples(t *testing.T) {
 	t.Parallel()
-	e2e.NeedTools(t, "bash", "curl", "pgrep", "awk", "go")
+	e2e.RequireTools(t, "bash", "curl", "pgrep", "awk", "go")
 	checkExampleDirs(t)
 	d := lab.StartDev(t)
 	d.AwaitReady(t)
-	endpoints := "http://" + strings.Join([]string{d.HTTP(0), d.HTTP(1), d.HTTP(2)}, ",http://")
+	endpoints := "http://" + strings.Join([]string{d.HTTPAddr(0), d.HTTPAddr(1), d.HTTPAddr(2)}, ",http://")
 	for _, name := range exampleDirs {
 		t.Run(name, func(t *testing.T) {
 			document := "examples/" + name + "/README.md"
@@ -35,7 +35,7 @@ func TestExamples(t *testing.T) {
 			if err != nil {
 				t.Fatalf("%s: %v", document, err)
 			}
-			if slices.ContainsFunc(s, func(step e2e.Step) bool { return len(step.Expect) == 0 }) {
+			if slices.ContainsFunc(s, func(step e2e.Step) bool { return len(step.WantTexts) == 0 }) {
 				t.Errorf("%s does not say what its commands print", document)
 			}
 			for _, problem := range d.RunSession(t, s, lab.Root, endpoints) {
@@ -43,8 +43,8 @@ func TestExamples(t *testing.T) {
 			}
 		})
 	}
-	e2e.Until(t, e2e.ShortTimeout, "the examples have cleaned up", func() error { // the last replica may hear of it late
-		body, err := lab.Get("http://" + d.HTTP(0) + "/buckets?buckets=true")
+	e2e.Eventually(t, e2e.ShortTimeout, "the examples have cleaned up", func() error { // the last replica may hear of it late
+		body, err := lab.Get("http://" + d.HTTPAddr(0) + "/buckets?buckets=true")
 		if err == nil && strings.TrimSpace(string(body)) != `{"buckets":[]}` {
 			err = fmt.Errorf("they leave %s", body)
 		}
@@ -54,7 +54,7 @@ func TestExamples(t *testing.T) {
 
 // TestPackages loads a small package index and takes the tour.
 func TestPackages(t *testing.T) {
-	e2e.NeedTools(t, "bash", "curl", "pgrep", "awk", "python3")
+	e2e.RequireTools(t, "bash", "curl", "pgrep", "awk", "python3")
 	t.Parallel()
 	d := lab.StartDev(t)
 	d.AwaitReady(t)
@@ -62,12 +62,12 @@ func TestPackages(t *testing.T) {
 	e2e.CopyPrograms(t, filepath.Join(lab.Root, "examples"), dir)
 	e2e.WriteFile(t, filepath.Join(dir, "index"), "Package: bash\nVersion: 5.2\nDescription: a shell\n\nPackage: g++\nVersion: 1\n\nPackage: g++\nVersion: 2\n")
 	s := e2e.Session{
-		{Commands: "packages/load.sh index\n", Expect: []string{"loading 3 records"}},
-		{Commands: "packages/tour.sh\n", Expect: []string{"Note: from Anna", "bash has one value again"}},
-		{Commands: "packages/tour.sh g++_2\n", Expect: []string{"Package: g++", "g++_2 has one value again"}},
-		{Commands: "! packages/tour.sh none\n", Expect: []string{"tour.sh: ", "returned 404, expected 200"}},
+		{Commands: "packages/load.sh index\n", WantTexts: []string{"loading 3 records"}},
+		{Commands: "packages/tour.sh\n", WantTexts: []string{"Note: from Anna", "bash has one value again"}},
+		{Commands: "packages/tour.sh g++_2\n", WantTexts: []string{"Package: g++", "g++_2 has one value again"}},
+		{Commands: "! packages/tour.sh none\n", WantTexts: []string{"tour.sh: ", "returned 404, expected 200"}},
 	}
-	for _, problem := range d.RunSession(t, s, dir, "http://"+d.HTTP(1)+",http://"+d.HTTP(0)) {
+	for _, problem := range d.RunSession(t, s, dir, "http://"+d.HTTPAddr(1)+",http://"+d.HTTPAddr(0)) {
 		t.Error(problem)
 	}
 }
@@ -91,12 +91,12 @@ func checkExampleDirs(t *testing.T) {
 
 // TestExamplesNotice gives the examples a cluster that loses updates, and none at all.
 func TestExamplesNotice(t *testing.T) {
-	e2e.NeedTools(t, "bash", "curl", "pgrep", "awk", "go")
+	e2e.RequireTools(t, "bash", "curl", "pgrep", "awk", "go")
 	t.Parallel()
 	d := lab.StartDev(t, "--default-allow-mult=false")
 	d.AwaitReady(t)
-	there := "http://" + d.HTTP(0)
-	nowhere := "http://" + e2e.Addr(lab.Port(t, 0))
+	there := "http://" + d.HTTPAddr(0)
+	nowhere := "http://" + e2e.Addr(lab.AllocatePorts(t, 0))
 	for _, c := range []struct{ command, endpoint, says string }{
 		{"examples/cart/cart.sh", there, "the read returned 200"},
 		{"examples/sessions/sessions.sh", there, `expected {"page":7,"theme":"dark","user":"anna"}`},

@@ -19,7 +19,7 @@ import (
 // there: the objects are equal. Loaded where it came from, the file replaces what was exported and nothing newer.
 func TestExportAndLoad(t *testing.T) {
 	t.Parallel()
-	from, to := lab.Cluster(t, 1)[0], lab.Cluster(t, 1)[0]
+	from, to := lab.StartCluster(t, 1)[0], lab.StartCluster(t, 1)[0]
 	c, err := client.New(client.Config{Endpoints: []string{from.HTTP}})
 	if err != nil {
 		t.Fatal(err)

@@ -18,15 +18,15 @@ const quorumExamples = "quorum"
 // faults, and checks that the cluster is healed.
 func TestQuorumExamples(t *testing.T) {
 	t.Parallel()
-	e2e.NeedTools(t, "bash", "curl", "jq", "awk")
+	e2e.RequireTools(t, "bash", "curl", "jq", "awk")
 	document := "examples/" + quorumExamples + "/README.md"
 	session, err := e2e.ParseSession(lab.ReadFile(t, document))
 	if err != nil {
 		t.Fatalf("%s: %v", document, err)
 	}
 	session = append(session, e2e.Step{
-		Commands: `bash -euc 'source examples/quorum/common.sh; pause_anti_entropy; cut_links $a $b; kill_node $c; kill -TERM $$' || echo "exit status $?"` + "\n",
-		Expect:   []string{"cartwheel chaos kill", "exit status 143"},
+		Commands:  `bash -euc 'source examples/quorum/common.sh; pause_anti_entropy; cut_links $a $b; kill_node $c; kill -TERM $$' || echo "exit status $?"` + "\n",
+		WantTexts: []string{"cartwheel chaos kill", "exit status 143"},
 	})
 	d := lab.StartChaosDev(t, 4)
 	control := "http://" + e2e.Addr(d.Port+e2e.ChaosOffset)
@@ -39,7 +39,7 @@ func TestQuorumExamples(t *testing.T) {
 		Cuts   []any
 		Paused bool
 	}
-	for _, url := range []string{control + "/chaos", "http://" + d.HTTP(0) + "/cluster/change"} {
+	for _, url := range []string{control + "/chaos", "http://" + d.HTTPAddr(0) + "/cluster/change"} {
 		body, err := lab.Get(url)
 		if err == nil {
 			err = json.Unmarshal(body, &state)
@@ -61,7 +61,7 @@ func TestQuorumExamples(t *testing.T) {
 func TestQuorumExamplesExplainWhatIsMissing(t *testing.T) {
 	t.Parallel()
 	tools := []string{"bash", "curl", "dirname", "mktemp", "rm"}
-	e2e.NeedTools(t, append(tools, "jq")...)
+	e2e.RequireTools(t, append(tools, "jq")...)
 	withoutJQ := t.TempDir()
 	for _, tool := range tools {
 		path, err := exec.LookPath(tool)
@@ -72,7 +72,7 @@ func TestQuorumExamplesExplainWhatIsMissing(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	unused := "CARTWHEEL_CHAOS=http://" + e2e.Addr(lab.Port(t, 0))
+	unused := "CARTWHEEL_CHAOS=http://" + e2e.Addr(lab.AllocatePorts(t, 0))
 	for prefix, want := range map[string]string{"": "cartwheel dev --chaos --nodes 4", "PATH='" + withoutJQ + "' ": "jq is not in the PATH"} {
 		session := e2e.Session{{Line: 1, Commands: prefix + "examples/quorum/1-write.sh\n"}}
 		problems := lab.RunScript(t, "", session, lab.Root, unused)

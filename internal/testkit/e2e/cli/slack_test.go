@@ -29,7 +29,7 @@ func TestServeRelaxesItsTimers(t *testing.T) {
 	if _, err := os.ReadFile("/proc/self/timerslack_ns"); errors.Is(err, fs.ErrNotExist) {
 		t.Skip("this kernel does not show timer slack: ", err)
 	}
-	n := lab.Node(t, "n1", filepath.Join(t.TempDir(), "n1"))
+	n := lab.NewNode(t, "n1", filepath.Join(t.TempDir(), "n1"))
 	n.Start(t)
 	n.AwaitReady(t)
 	// Work on several connections, so that there are threads that were made late.

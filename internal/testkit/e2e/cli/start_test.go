@@ -20,7 +20,7 @@ var errStillRunning = errors.New("it is still running")
 // refusesToStart runs a node that must fail at its start.
 func refusesToStart(t *testing.T, n *e2e.Node, words ...string) {
 	t.Helper()
-	lab.ExpectRefusal(t, e2e.Command{Args: n.Args}, 1, words...)
+	lab.ExpectError(t, e2e.Command{Args: n.Args}, 1, words...)
 }
 
 func TestPortTaken(t *testing.T) {
@@ -29,7 +29,7 @@ func TestPortTaken(t *testing.T) {
 		{"http", "tcp", "http"}, {"peer", "tcp", "peer"}, {"peer packets", "udp", "peer"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			n := lab.Node(t, "n1", filepath.Join(t.TempDir(), "n1"))
+			n := lab.NewNode(t, "n1", filepath.Join(t.TempDir(), "n1"))
 			addr := map[string]string{"http": n.HTTP, "peer": n.Peer}[c.port]
 			if c.network == "tcp" {
 				l, err := net.Listen("tcp", addr)
@@ -52,11 +52,11 @@ func TestPortTaken(t *testing.T) {
 func TestDataDirectoryInUse(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "n1")
-	first := lab.Node(t, "n1", dir)
+	first := lab.NewNode(t, "n1", dir)
 	first.Start(t)
 	first.AwaitReady(t)
-	refusesToStart(t, lab.Node(t, "n2", dir), dir, "in use")
-	if err := first.Ready(); err != nil {
+	refusesToStart(t, lab.NewNode(t, "n2", dir), dir, "in use")
+	if err := first.CheckReady(); err != nil {
 		t.Errorf("the node that has the directory: %v", err)
 	}
 	// Once the first has gone, however it went, the directory is free.
@@ -68,7 +68,7 @@ func TestDataDirectoryInUse(t *testing.T) {
 // used returns a data directory that a node has used.
 func used(t *testing.T) (*e2e.Node, string) {
 	t.Helper()
-	n := lab.Node(t, "n1", filepath.Join(t.TempDir(), "n1"))
+	n := lab.NewNode(t, "n1", filepath.Join(t.TempDir(), "n1"))
 	n.Start(t)
 	n.AwaitReady(t)
 	if code := n.Stop(t, syscall.SIGTERM); code != 0 {
@@ -132,12 +132,12 @@ func TestDataDirectoryNotWritable(t *testing.T) {
 		{"a file", file, "not a directory"},
 		{"below a file", filepath.Join(file, "n1"), "not a directory"},
 	} {
-		t.Run(c.name, func(t *testing.T) { refusesToStart(t, lab.Node(t, "n1", c.dir), c.dir, c.words) })
+		t.Run(c.name, func(t *testing.T) { refusesToStart(t, lab.NewNode(t, "n1", c.dir), c.dir, c.words) })
 	}
 	t.Run("read only", func(t *testing.T) {
 		dir := readOnly(t)
-		refusesToStart(t, lab.Node(t, "n1", dir), dir, "not writable")
-		refusesToStart(t, lab.Node(t, "n1", filepath.Join(dir, "n1")), dir, "cannot be created")
+		refusesToStart(t, lab.NewNode(t, "n1", dir), dir, "not writable")
+		refusesToStart(t, lab.NewNode(t, "n1", filepath.Join(dir, "n1")), dir, "cannot be created")
 	})
 }
 
@@ -170,16 +170,16 @@ func readOnly(t *testing.T) string {
 // must not mix, and the operator is told.
 func TestOtherCluster(t *testing.T) {
 	t.Parallel()
-	ours := lab.Cluster(t, 2)
-	theirs := lab.Cluster(t, 1)
-	before := ours[0].View(t)
-	foreign := theirs[0].View(t).ID
+	ours := lab.StartCluster(t, 2)
+	theirs := lab.StartCluster(t, 1)
+	before := ours[0].ClusterView(t)
+	foreign := theirs[0].ClusterView(t).ID
 	if before.ID == foreign {
 		t.Fatal("one cluster, not two")
 	}
 
 	t.Run("new node that forms a cluster", func(t *testing.T) {
-		n := lab.Node(t, "n9", filepath.Join(t.TempDir(), "n9"), "--expect", "3", "--join", ours[0].Peer)
+		n := lab.NewNode(t, "n9", filepath.Join(t.TempDir(), "n9"), "--expect", "3", "--join", ours[0].Peer)
 		refusesToStart(t, n, "already bootstrapped", "without --expect to join")
 	})
 
@@ -196,7 +196,7 @@ func TestOtherCluster(t *testing.T) {
 		t.Fatalf("exit code %d", code)
 	}
 	t.Run("directory of another cluster", func(t *testing.T) {
-		n := lab.Node(t, "n2", filepath.Join(t.TempDir(), "n2"))
+		n := lab.NewNode(t, "n2", filepath.Join(t.TempDir(), "n2"))
 		n.Args, n.HTTP, n.Peer = ours[1].Args, ours[1].HTTP, ours[1].Peer
 		if err := os.CopyFS(n.Dir, os.DirFS(stranger.Dir)); err != nil {
 			t.Fatal(err)
@@ -207,7 +207,7 @@ func TestOtherCluster(t *testing.T) {
 	ours[1].Start(t)
 	ours[1].AwaitReady(t)
 	ours[0].AwaitAlive(t, 2)
-	if after := ours[0].View(t); after.ID != before.ID || len(after.Members) != 2 {
+	if after := ours[0].ClusterView(t); after.ID != before.ID || len(after.Members) != 2 {
 		t.Errorf("the cluster is %+v, was %+v", after, before)
 	}
 }
@@ -217,12 +217,12 @@ func TestOtherCluster(t *testing.T) {
 func staysApart(t *testing.T, n *e2e.Node, flags []string, foreign string) {
 	t.Helper()
 	n.Start(t, flags...)
-	e2e.Until(t, e2e.ShortTimeout, "the node ends, as its directory is of another cluster than the addresses to join", func() error {
+	e2e.Eventually(t, e2e.ShortTimeout, "the node ends, as its directory is of another cluster than the addresses to join", func() error {
 		if !n.Running() {
 			return nil
 		}
-		if n.Ready() == nil {
-			if v := n.View(t); v.ID != foreign || len(v.Members) != 1 {
+		if n.CheckReady() == nil {
+			if v := n.ClusterView(t); v.ID != foreign || len(v.Members) != 1 {
 				t.Fatalf("the clusters were mixed: %+v", v)
 			}
 		}
@@ -231,7 +231,7 @@ func staysApart(t *testing.T, n *e2e.Node, flags []string, foreign string) {
 	if code := n.Wait(t, e2e.ShortTimeout); code != 1 {
 		t.Errorf("exit code %d, want 1", code)
 	}
-	if s := n.Sentence(t); !strings.Contains(s, "cluster") {
+	if s := n.ErrorMessage(t); !strings.Contains(s, "cluster") {
 		t.Errorf("the sentence does not speak of clusters: %s", s)
 	}
 }
@@ -246,10 +246,10 @@ func TestClonedDataDirectory(t *testing.T) {
 	}
 	n.Start(t)
 	n.AwaitReady(t)
-	refusesToStart(t, lab.Node(t, "n1", clone, "--join", n.Peer), "uuid", n.Peer)
-	refusesToStart(t, lab.Node(t, "n1", clone), "uuid", n.Peer) // the ring document leads there
-	if err := n.Ready(); err != nil {
+	refusesToStart(t, lab.NewNode(t, "n1", clone, "--join", n.Peer), "uuid", n.Peer)
+	refusesToStart(t, lab.NewNode(t, "n1", clone), "uuid", n.Peer) // the ring document leads there
+	if err := n.CheckReady(); err != nil {
 		t.Errorf("the original: %v", err)
 	}
-	e2e.Until(t, e2e.ShortTimeout, "the original speaks of the copy", func() error { return n.Stderr.Has("another process is using this node's uuid") })
+	e2e.Eventually(t, e2e.ShortTimeout, "the original speaks of the copy", func() error { return n.Stderr.CheckContains("another process is using this node's uuid") })
 }

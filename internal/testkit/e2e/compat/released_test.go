@@ -71,7 +71,7 @@ func verifyAndStop(t *testing.T, d *e2e.Dev, dir string, flags ...string) {
 	t.Helper()
 	args := append([]string{filepath.Join(dir, "verify.py")}, flags...)
 	for i := range 3 {
-		args = append(args, "http://"+d.HTTP(i))
+		args = append(args, "http://"+d.HTTPAddr(i))
 	}
 	t.Attr("checks_passed", runChecks(t, nil, args...))
 	if code := d.Stop(t, syscall.SIGTERM); code != 0 {
@@ -84,7 +84,7 @@ func verifyAndStop(t *testing.T, d *e2e.Dev, dir string, flags ...string) {
 // that contexts and request ids that clients may have kept are still valid.
 func TestReleasedData(t *testing.T) {
 	t.Parallel()
-	e2e.NeedTools(t, "python3", "tar", "xz")
+	e2e.RequireTools(t, "python3", "tar", "xz")
 	for _, release := range releases(t) {
 		archives, err := filepath.Glob(filepath.Join(releasedDir, release, "*.tar.xz"))
 		if err != nil || len(archives) == 0 {
@@ -106,7 +106,7 @@ func TestReleasedData(t *testing.T) {
 // release has one backup in the directory format and one in the stream format.
 func TestReleasedBackups(t *testing.T) {
 	t.Parallel()
-	e2e.NeedTools(t, "python3", "tar", "xz")
+	e2e.RequireTools(t, "python3", "tar", "xz")
 	for _, release := range releases(t) {
 		if release == releaseWithoutBackups {
 			continue
@@ -134,7 +134,7 @@ func restoreAndVerify(t *testing.T, dir string, restore e2e.Command) {
 	t.Helper()
 	d := lab.StartDev(t)
 	d.AwaitReady(t)
-	restore.Args = append(restore.Args, "--endpoint", "http://"+d.HTTP(0))
+	restore.Args = append(restore.Args, "--endpoint", "http://"+d.HTTPAddr(0))
 	if _, code := lab.Run(t, e2e.LongTimeout, restore); code != 0 {
 		t.Fatalf("restore: exit code %d", code)
 	}

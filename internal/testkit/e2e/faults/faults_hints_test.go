@@ -36,14 +36,14 @@ func startForeground(t *testing.T, nodes []*e2e.Node) *foreground {
 				if i%2 == 1 {
 					method, want = http.MethodGet, http.StatusOK
 				}
-				reply, err := o.Ask(nodes[i/2%len(nodes)], method, "", "", string(r.Value(nil, i/2)))
+				reply, err := o.Do(nodes[i/2%len(nodes)], method, "", "", string(r.Value(nil, i/2)))
 				if err != nil || reply.Status != want {
 					f.failed.Add(1)
 					e2e.Sleep(ctx, 5*time.Millisecond)
 					continue
 				}
 				f.done.Add(1)
-				if !e2e.Long() { // only the long form measures
+				if !e2e.IsLong() { // only the long form measures
 					e2e.Sleep(ctx, 10*time.Millisecond)
 				}
 			}
@@ -65,14 +65,14 @@ func (f *foreground) rate(t *testing.T, d time.Duration) float64 {
 // the clients is answered well. How soon and at what cost for the clients, the figures say.
 func TestHintsDrain(t *testing.T) {
 	hints := int64(3_000)
-	if e2e.Long() {
+	if e2e.IsLong() {
 		hints = 60_000
 	}
-	nodes := lab.Cluster(t, 5)
+	nodes := lab.StartCluster(t, 5)
 	away, rest := nodes[4], nodes[:4]
 	f := startForeground(t, rest)
 	healthy := f.rate(t, time.Second) // connections, caches
-	if e2e.Long() {
+	if e2e.IsLong() {
 		healthy = f.rate(t, 3*time.Second)
 	}
 
@@ -91,7 +91,7 @@ func TestHintsDrain(t *testing.T) {
 	away.Start(t)
 	away.AwaitReady(t)
 	before, began := f.done.Load(), time.Now()
-	e2e.Until(t, e2e.LongTimeout, "all hints are delivered", func() error {
+	e2e.Eventually(t, e2e.LongTimeout, "all hints are delivered", func() error {
 		if left := e2e.HintsPending(t, rest); left > 0 {
 			return fmt.Errorf("%d are left", left)
 		}
@@ -102,23 +102,23 @@ func TestHintsDrain(t *testing.T) {
 	f.stop()
 	f.wg.Wait()
 	figures := fmt.Sprintf("%d hints of 1 KiB in %v", kept, drain.Round(100*time.Millisecond))
-	if e2e.Long() {
+	if e2e.IsLong() {
 		figures += fmt.Sprintf(", foreground at %.0f %% of %.0f requests/s", 100*ratio, healthy)
 	}
 	t.Attr("hints_drain", figures)
 	if failed := f.failed.Load(); failed > 0 {
 		t.Errorf("%d requests of the foreground failed", failed)
 	}
-	e2e.Until(t, e2e.LongTimeout, "everything is where it belongs", func() error { return e2e.Settled(t, nodes) })
-	e2e.CheckReplicasEqual(t, nodes[0], "hinted", written, e2e.Records{}.Key)
+	e2e.Eventually(t, e2e.LongTimeout, "everything is where it belongs", func() error { return e2e.CheckRepaired(t, nodes) })
+	e2e.ExpectReplicasInSync(t, nodes[0], "hinted", written, e2e.Records{}.Key)
 }
 
 // writeRecords writes records from first to before end through one node; every write must be
 // acknowledged.
 func writeRecords(t *testing.T, n *e2e.Node, r e2e.Records, first, end int) {
 	t.Helper()
-	p := e2e.Pipeline{Addr: n.HTTP, Lanes: 8, Depth: 8, Limit: e2e.LongTimeout}
-	err := p.Each(end-first,
+	p := e2e.Pipeline{Addr: n.HTTP, Connections: 8, Depth: 8, Timeout: e2e.LongTimeout}
+	err := p.Run(end-first,
 		func(dst []byte, i int) []byte { return e2e.AppendPut(dst, r.Path(first+i), r.Value(nil, first+i)) },
 		expectStored)
 	if err != nil {
@@ -127,7 +127,7 @@ func writeRecords(t *testing.T, n *e2e.Node, r e2e.Records, first, end int) {
 }
 
 // expectStored returns an error unless the response acknowledges a write.
-func expectStored(_ int, a e2e.Answer) error {
+func expectStored(_ int, a e2e.PipelineResponse) error {
 	if a.Status != http.StatusNoContent {
 		return fmt.Errorf("status %d: %.200s", a.Status, a.Body)
 	}

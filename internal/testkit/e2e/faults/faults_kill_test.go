@@ -12,7 +12,7 @@ import (
 // been away for a while, so that the others keep hints for it. Once all are back, nothing that
 // was acknowledged is lost and no hint is left.
 func TestKillAllWithHints(t *testing.T) {
-	nodes := lab.Cluster(t, 5)
+	nodes := lab.StartCluster(t, 5)
 	w := startWriters(t, nodes)
 	w.await(t, 500)
 	nodes[4].Kill()
@@ -30,7 +30,7 @@ func TestKillAllWithHints(t *testing.T) {
 	e2e.Restart(t, nodes, nodes...)
 	w.await(t, 500)
 	w.stop()
-	e2e.Until(t, e2e.LongTimeout, "everything is where it belongs", func() error { return e2e.Settled(t, nodes) })
+	e2e.Eventually(t, e2e.LongTimeout, "everything is where it belongs", func() error { return e2e.CheckRepaired(t, nodes) })
 	w.finish(t)
 	t.Attr("killed_all_with_hints", fmt.Sprintf("%d writes acknowledged, %d hints kept at the kill", w.count.Load(), kept))
 }

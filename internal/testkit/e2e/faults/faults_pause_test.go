@@ -63,7 +63,7 @@ func steadyRequest(client *http.Client, n *e2e.Node, bucket string, i int) error
 		o.Bucket, o.Key = bucket+"-new", strconv.Itoa(i)
 		method, query, want = http.MethodPut, "?w=2", http.StatusNoContent
 	}
-	reply, err := o.Ask(n, method, query, "", "v")
+	reply, err := o.Do(n, method, query, "", "v")
 	if err != nil {
 		return err
 	}
@@ -78,7 +78,7 @@ func steadyRequest(client *http.Client, n *e2e.Node, bucket string, i int) error
 // by asking another one. How soon, the figures say.
 func TestPausedReplica(t *testing.T) {
 	const hedges = "cartwheel_read_hedges_total"
-	nodes := lab.Cluster(t, 3)
+	nodes := lab.StartCluster(t, 3)
 	asked := nodes[:2]
 	client := &http.Client{Timeout: e2e.ShortTimeout, Transport: &http.Transport{DisableCompression: true, MaxIdleConnsPerHost: steadyWorkers}}
 	defer client.CloseIdleConnections()

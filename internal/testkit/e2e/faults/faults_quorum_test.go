@@ -25,15 +25,15 @@ var (
 func unsatisfied(text string) wanted { return wanted{http.StatusServiceUnavailable, text} }
 
 // check holds a request at a node to its answer, and returns it.
-func check(t *testing.T, o e2e.Object, n *e2e.Node, method, query, context string, w wanted) e2e.Reply {
+func check(t *testing.T, o e2e.Object, n *e2e.Node, method, query, context string, w wanted) e2e.Response {
 	t.Helper()
-	r, err := o.Ask(n, method, query, context, "value of "+o.Key)
+	r, err := o.Do(n, method, query, context, "value of "+o.Key)
 	if err != nil {
 		t.Errorf("%s %s%s at %s: %v", method, o.Key, query, n.Name, err)
 		return r
 	}
-	if r.Status != w.status || w.text != "" && (r.Line() != w.text || !strings.HasSuffix(r.Body, "\n")) {
-		t.Errorf("%s %s%s at %s: %d %q after %v, want %d %q", method, o.Key, query, n.Name, r.Status, r.Body, r.Took.Round(time.Millisecond), w.status, w.text)
+	if r.Status != w.status || w.text != "" && (r.FirstLine() != w.text || !strings.HasSuffix(r.Body, "\n")) {
+		t.Errorf("%s %s%s at %s: %d %q after %v, want %d %q", method, o.Key, query, n.Name, r.Status, r.Body, r.Latency.Round(time.Millisecond), w.status, w.text)
 	}
 	return r
 }
@@ -47,7 +47,7 @@ func object(t *testing.T, n *e2e.Node, key string) e2e.Object {
 }
 
 // again writes an object as a client does that has read it before.
-func again(t *testing.T, o e2e.Object, n *e2e.Node, query string, w wanted) e2e.Reply {
+func again(t *testing.T, o e2e.Object, n *e2e.Node, query string, w wanted) e2e.Response {
 	t.Helper()
 	read := check(t, o, n, http.MethodGet, "", "", found)
 	return check(t, o, n, http.MethodPut, query, read.Context(), w)
@@ -58,7 +58,7 @@ func again(t *testing.T, o e2e.Object, n *e2e.Node, query string, w wanted) e2e.
 func sizes(t *testing.T, test func(t *testing.T, nodes []*e2e.Node)) {
 	t.Helper()
 	for _, n := range []int{3, 5} {
-		t.Run(fmt.Sprintf("%d nodes", n), func(t *testing.T) { test(t, lab.Cluster(t, n)) })
+		t.Run(fmt.Sprintf("%d nodes", n), func(t *testing.T) { test(t, lab.StartCluster(t, n)) })
 	}
 }
 
@@ -71,7 +71,7 @@ func TestOneOwnerDown(t *testing.T) {
 
 func oneOwnerDown(t *testing.T, nodes []*e2e.Node) {
 	o := object(t, nodes[0], "k")
-	owners, fallbacks := nodes[0].Explain(t, o.Bucket, o.Key).Holders(nodes)
+	owners, fallbacks := nodes[0].Explain(t, o.Bucket, o.Key).OwnersAndFallbacks(nodes)
 	owners[0].Kill()
 	live := append(fallbacks, owners[1:]...)
 	for _, n := range live {
@@ -96,9 +96,9 @@ func oneOwnerDown(t *testing.T, nodes []*e2e.Node) {
 // what they missed.
 func TestTwoOwnersDown(t *testing.T) {
 	t.Parallel()
-	nodes := lab.Cluster(t, 5)
+	nodes := lab.StartCluster(t, 5)
 	o := object(t, nodes[0], "k")
-	owners, fallbacks := nodes[0].Explain(t, o.Bucket, o.Key).Holders(nodes)
+	owners, fallbacks := nodes[0].Explain(t, o.Bucket, o.Key).OwnersAndFallbacks(nodes)
 	for _, n := range owners[:2] {
 		n.Kill()
 	}
@@ -110,7 +110,7 @@ func TestTwoOwnersDown(t *testing.T) {
 		again(t, o, n, "?pw=quorum", unsatisfied("PW-value unsatisfied: 1/2"))
 	}
 	e2e.Restart(t, nodes, owners[:2]...)
-	e2e.Until(t, e2e.ShortTimeout, "the copies are equal", func() error { return nodes[0].Explain(t, o.Bucket, o.Key).Equal() })
+	e2e.Eventually(t, e2e.ShortTimeout, "the copies are equal", func() error { return nodes[0].Explain(t, o.Bucket, o.Key).CheckInSync() })
 }
 
 // TestSilentNodes pauses nodes, so that nobody knows that they do not answer, and asks for more
@@ -123,7 +123,7 @@ func TestSilentNodes(t *testing.T) {
 func silentNodes(t *testing.T, nodes []*e2e.Node) {
 	const ownTimeout = time.Minute // what a node gives a request that does not say
 	o := object(t, nodes[0], "k")
-	owners, live := nodes[0].Explain(t, o.Bucket, o.Key).Holders(nodes)
+	owners, live := nodes[0].Explain(t, o.Bucket, o.Key).OwnersAndFallbacks(nodes)
 	silent := owners // of five nodes two are left
 	if len(live) == 0 {
 		silent, live = owners[2:], owners[:2]
@@ -137,11 +137,11 @@ func silentNodes(t *testing.T, nodes []*e2e.Node) {
 			wg.Go(func() {
 				// Within a second or two the silence is noticed, and the answer says so instead.
 				r := check(t, o, n, method, query, "", wanted{status: http.StatusServiceUnavailable})
-				if line := r.Line(); line != "request timed out" && !strings.Contains(line, "-value unsatisfied: ") {
+				if line := r.FirstLine(); line != "request timed out" && !strings.Contains(line, "-value unsatisfied: ") {
 					t.Errorf("%s at %s: %q", method, n.Name, line)
 				}
-				if r.Took > ownTimeout/2 {
-					t.Errorf("%s at %s took %v: as if it had no limit of its own", method, n.Name, r.Took)
+				if r.Latency > ownTimeout/2 {
+					t.Errorf("%s at %s took %v: as if it had no limit of its own", method, n.Name, r.Latency)
 				}
 			})
 		}
@@ -152,21 +152,21 @@ func silentNodes(t *testing.T, nodes []*e2e.Node) {
 // TestMissedWrite: after a read of all replicas each has what one of them missed.
 func TestMissedWrite(t *testing.T) {
 	t.Parallel()
-	nodes := lab.Cluster(t, 3)
+	nodes := lab.StartCluster(t, 3)
 	nodes[2].Kill()
 	o := e2e.Object{Bucket: "missed", Key: "k", Client: lab.HTTP}
 	check(t, o, nodes[0], http.MethodPut, "?w=1", "", stored)
 	e2e.Restart(t, nodes, nodes[2])
 	check(t, o, nodes[1], http.MethodGet, "?r=all", "", found)
-	e2e.Until(t, e2e.ShortTimeout, "every replica has the value", func() error {
-		return nodes[1].Explain(t, o.Bucket, o.Key).Equal()
+	e2e.Eventually(t, e2e.ShortTimeout, "every replica has the value", func() error {
+		return nodes[1].Explain(t, o.Bucket, o.Key).CheckInSync()
 	})
 }
 
 // TestOneNodeLeft: one node cannot be two.
 func TestOneNodeLeft(t *testing.T) {
 	t.Parallel()
-	nodes := lab.Cluster(t, 3)
+	nodes := lab.StartCluster(t, 3)
 	o := object(t, nodes[0], "k")
 	for _, n := range nodes[1:] {
 		n.Kill()

@@ -76,7 +76,7 @@ func (r *readers) run(ctx context.Context, n *e2e.Node, source *rand.Rand) {
 	for ctx.Err() == nil {
 		i := source.IntN(r.keys)
 		o := e2e.Object{Bucket: smallBucket, Key: strconv.Itoa(i), Client: web}
-		reply, err := o.Ask(n, http.MethodGet, r.queries[source.IntN(len(r.queries))], "", "")
+		reply, err := o.Do(n, http.MethodGet, r.queries[source.IntN(len(r.queries))], "", "")
 		value = smallValue(value[:0], i)
 		switch {
 		case err != nil || reply.Status == http.StatusServiceUnavailable:
@@ -99,10 +99,10 @@ func (r *readers) run(ctx context.Context, n *e2e.Node, source *rand.Rand) {
 // conclude from that that there is nothing, and in the end all replicas are equal.
 func TestWipedNode(t *testing.T) {
 	keys := 10_000
-	if e2e.Long() {
+	if e2e.IsLong() {
 		keys = 1_000_000
 	}
-	nodes := lab.Cluster(t, 3)
+	nodes := lab.StartCluster(t, 3)
 	wiped, stale := nodes[1], nodes[2]
 	writeSmall(t, nodes, 0, keys/2)
 	stale.Kill()
@@ -121,19 +121,19 @@ func TestWipedNode(t *testing.T) {
 	awaitWhole(t, nodes, keys)
 	whole := time.Since(began)
 	t.Attr("wiped_node", fmt.Sprintf("%d keys of 100 bytes, whole after %v; %s", keys, whole.Round(100*time.Millisecond), r.finish(t)))
-	e2e.CheckReplicasEqual(t, nodes[0], smallBucket, keys, strconv.Itoa)
+	e2e.ExpectReplicasInSync(t, nodes[0], smallBucket, keys, strconv.Itoa)
 }
 
 // awaitWhole waits until the nodes have nothing left to repair and a sample of the keys is equal
 // everywhere.
 func awaitWhole(t *testing.T, nodes []*e2e.Node, keys int) {
 	t.Helper()
-	e2e.Until(t, e2e.LongTimeout, "the nodes are whole again", func() error {
-		if err := e2e.Settled(t, nodes); err != nil {
+	e2e.Eventually(t, e2e.LongTimeout, "the nodes are whole again", func() error {
+		if err := e2e.CheckRepaired(t, nodes); err != nil {
 			return err
 		}
 		for k := range sampled {
-			if err := nodes[0].Explain(t, smallBucket, strconv.Itoa(k*keys/sampled)).Equal(); err != nil {
+			if err := nodes[0].Explain(t, smallBucket, strconv.Itoa(k*keys/sampled)).CheckInSync(); err != nil {
 				return err
 			}
 		}
@@ -145,7 +145,7 @@ func awaitWhole(t *testing.T, nodes []*e2e.Node, keys int) {
 // while they get it back; what nobody ever had is not found as soon as one has looked.
 func TestFreshDisks(t *testing.T) {
 	const keys = 5_000
-	nodes := lab.Cluster(t, 3)
+	nodes := lab.StartCluster(t, 3)
 	nowhere := e2e.Object{Bucket: "b", Key: "nowhere", Client: lab.HTTP}
 	for _, n := range nodes {
 		check(t, nowhere, n, http.MethodGet, "?basic_quorum=true&notfound_ok=false&r=1", "", wanted{http.StatusNotFound, "not found"})
@@ -161,7 +161,7 @@ func TestFreshDisks(t *testing.T) {
 	e2e.Restart(t, nodes, nodes[:2]...)
 	awaitWhole(t, nodes, keys)
 	t.Log(r.finish(t))
-	e2e.CheckReplicasEqual(t, nodes[0], smallBucket, keys, strconv.Itoa)
+	e2e.ExpectReplicasInSync(t, nodes[0], smallBucket, keys, strconv.Itoa)
 }
 
 // writeSmall writes keys from first to before end, a part through each node.
@@ -172,8 +172,8 @@ func writeSmall(t *testing.T, nodes []*e2e.Node, first, end int) {
 	for k, n := range nodes {
 		from, to := first+k*(end-first)/len(nodes), first+(k+1)*(end-first)/len(nodes)
 		wg.Go(func() {
-			p := e2e.Pipeline{Addr: n.HTTP, Lanes: 8, Depth: 16, Limit: 3 * e2e.LongTimeout, Dial: n.Lab.Dial}
-			errs[k] = p.Each(to-from,
+			p := e2e.Pipeline{Addr: n.HTTP, Connections: 8, Depth: 16, Timeout: 3 * e2e.LongTimeout, Dial: n.Lab.Dial}
+			errs[k] = p.Run(to-from,
 				func(dst []byte, i int) []byte {
 					var room [128]byte
 					return e2e.AppendPut(dst, smallPath(from+i), smallValue(room[:0], from+i))

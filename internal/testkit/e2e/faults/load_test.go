@@ -27,7 +27,7 @@ const (
 // missed.
 func TestLoadWhileNodeIsKilled(t *testing.T) {
 	total := loadRecords
-	if e2e.Long() {
+	if e2e.IsLong() {
 		total = loadRecordsLong
 	}
 	if v := os.Getenv("CARTWHEEL_E2E_RECORDS"); v != "" {
@@ -39,7 +39,7 @@ func TestLoadWhileNodeIsKilled(t *testing.T) {
 	}
 	changed := total / 20 // records that the third node has in an old version when it comes back
 	old, present := e2e.Records{Bucket: "load", Version: 1}, e2e.Records{Bucket: "load", Version: 2}
-	nodes := lab.Cluster(t, 3)
+	nodes := lab.StartCluster(t, 3)
 	third := nodes[2]
 
 	load(t, nodes, lines(t, old, 0, changed), changed)
@@ -122,7 +122,7 @@ func finishLoad(t *testing.T, p *e2e.Process, want int) {
 	if code != 0 {
 		t.Fatalf("load: exit code %d:\n%s%s", code, p.Stdout.String(), p.Stderr.String())
 	}
-	if err := p.Stdout.Has(fmt.Sprintf("stored %d, failed 0 ", want)); err != nil {
+	if err := p.Stdout.CheckContains(fmt.Sprintf("stored %d, failed 0 ", want)); err != nil {
 		t.Fatal(err)
 	}
 	t.Log(strings.TrimSpace(p.Stdout.String()))
@@ -136,13 +136,13 @@ func load(t *testing.T, nodes []*e2e.Node, file string, want int, flags ...strin
 // awaitPuts waits until the nodes together have coordinated that many writes.
 func awaitPuts(t *testing.T, nodes []*e2e.Node, want int) {
 	t.Helper()
-	e2e.Until(t, e2e.LongTimeout, fmt.Sprintf("%d writes", want), func() error {
+	e2e.Eventually(t, e2e.LongTimeout, fmt.Sprintf("%d writes", want), func() error {
 		puts := 0
 		for _, n := range nodes {
 			var s struct {
 				Puts int `json:"node_puts_total"`
 			}
-			n.JSON(t, "/stats", &s)
+			n.GetJSON(t, "/stats", &s)
 			puts += s.Puts
 		}
 		if puts < want {
@@ -164,7 +164,7 @@ func staleCopies(t *testing.T, n *e2e.Node, name string, r e2e.Records, total in
 		var e struct {
 			Owners []struct{ Name, Digest, Error string }
 		}
-		n.JSON(t, "/cluster/explain?bucket="+url.QueryEscape(r.Bucket)+"&key="+url.QueryEscape(r.Key(i)), &e)
+		n.GetJSON(t, "/cluster/explain?bucket="+url.QueryEscape(r.Bucket)+"&key="+url.QueryEscape(r.Key(i)), &e)
 		digests := map[string]string{}
 		for _, o := range e.Owners {
 			if o.Error != "" {
@@ -195,7 +195,7 @@ func readAll(t *testing.T, n *e2e.Node, r e2e.Records, total int, query string) 
 func awaitRepairs(t *testing.T, nodes []*e2e.Node) {
 	t.Helper()
 	last, quiet := -1.0, 0
-	e2e.Until(t, e2e.LongTimeout, "the repairs end", func() error {
+	e2e.Eventually(t, e2e.LongTimeout, "the repairs end", func() error {
 		sum := 0.0
 		for _, n := range nodes {
 			sum += n.Metric(t, "cartwheel_read_repairs_total") + n.Metric(t, "cartwheel_requests_in_flight")

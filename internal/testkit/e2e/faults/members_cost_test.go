@@ -22,14 +22,14 @@ import (
 // Five processes on one machine serve less than three, whatever they copy. So the figures have two more rows to compare
 // with: the change while copying is paused, and the five nodes afterwards.
 func TestGrowUnderLoad(t *testing.T) {
-	if !e2e.Long() {
+	if !e2e.IsLong() {
 		t.Skip("it measures, and needs the machine to itself; make test-long runs it")
 	}
-	nodes, dir := lab.Cluster(t, 3), t.TempDir()
+	nodes, dir := lab.StartCluster(t, 3), t.TempDir()
 	operator := func(args ...string) string { return turnover{lab: lab}.command(t, nodes[0], args...) }
 	clients := newSteadyLoad(t, nodes, 500_000)
 	for _, name := range []string{"n4", "n5"} {
-		n := lab.Node(t, name, filepath.Join(dir, name), "--join", nodes[0].Peer, "--staged")
+		n := lab.NewNode(t, name, filepath.Join(dir, name), "--join", nodes[0].Peer, "--staged")
 		n.Start(t)
 		nodes = append(nodes, n)
 	}
@@ -45,7 +45,7 @@ func TestGrowUnderLoad(t *testing.T) {
 	operator("cluster", "commit", "--yes")
 	stage := func() string {
 		var c client.Change
-		nodes[0].JSON(t, "/cluster/change", &c)
+		nodes[0].GetJSON(t, "/cluster/change", &c)
 		return c.Stage
 	}
 	clients.during(t, func() bool { return stage() != "copying" })
@@ -53,7 +53,7 @@ func TestGrowUnderLoad(t *testing.T) {
 	operator("cluster", "resume")
 	copying := clients.during(t, func() bool { return stage() == "copying" })
 	dropping := clients.during(t, func() bool {
-		return slices.ContainsFunc(nodes, func(n *e2e.Node) bool { return !n.View(t).Settled || n.Metric(t, "cartwheel_strays") > 0 })
+		return slices.ContainsFunc(nodes, func(n *e2e.Node) bool { return !n.ClusterView(t).Settled || n.Metric(t, "cartwheel_strays") > 0 })
 	})
 	moved := movedBytes(t, nodes) - before
 	after := clients.during(t, times(2))

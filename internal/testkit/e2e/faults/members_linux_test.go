@@ -12,14 +12,14 @@ import (
 // TestMembersChangeBehindCuts is the long form of TestMembersChange: with more nodes and keys, and each change begins while
 // links are cut.
 func TestMembersChangeBehindCuts(t *testing.T) {
-	if !e2e.Long() {
+	if !e2e.IsLong() {
 		t.Skip("make test-long runs it; TestMembersChange is the short form")
 	}
 	t.Parallel() // it mostly waits
 	w := e2e.NewNetwork(t, lab, 7)
-	nodes, dir := w.Cluster(t, 5), t.TempDir()
+	nodes, dir := w.StartCluster(t, 5), t.TempDir()
 	for _, i := range []int{5, 6} {
-		nodes = append(nodes, w.Node(i, dir, "--join", net.JoinHostPort(e2e.NodeAddr(0), e2e.NamespacePeerPort)))
+		nodes = append(nodes, w.NewNode(i, dir, "--join", net.JoinHostPort(e2e.NodeAddr(0), e2e.NamespacePeerPort)))
 	}
 	cut := func() {
 		ctx, stop := context.WithTimeout(t.Context(), 20*time.Second)
@@ -29,5 +29,5 @@ func TestMembersChangeBehindCuts(t *testing.T) {
 			t.Errorf("%d cuts: %v", cuts, err)
 		}
 	}
-	turnover{lab: w.Inside, nodes: nodes, keys: 10_000, load: 3 * time.Minute, cut: cut}.run(t)
+	turnover{lab: w.RouterLab, nodes: nodes, keys: 10_000, load: 3 * time.Minute, cut: cut}.run(t)
 }

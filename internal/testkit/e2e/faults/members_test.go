@@ -18,10 +18,10 @@ import (
 // TestMembersChange: see turnover.
 func TestMembersChange(t *testing.T) {
 	t.Parallel() // it mostly waits
-	nodes := lab.Cluster(t, 3)
+	nodes := lab.StartCluster(t, 3)
 	dir := t.TempDir()
 	for _, name := range []string{"n4", "n5"} {
-		nodes = append(nodes, lab.Node(t, name, filepath.Join(dir, name), "--join", nodes[0].Peer))
+		nodes = append(nodes, lab.NewNode(t, name, filepath.Join(dir, name), "--join", nodes[0].Peer))
 	}
 	turnover{lab: lab, nodes: nodes, keys: 3000, load: 20 * time.Second, giveUp: true}.run(t)
 }
@@ -50,9 +50,9 @@ func (c turnover) run(t *testing.T) {
 	load := c.lab.Start(t, e2e.Command{Args: []string{"check", "--keep", "--for", c.load.String(), "--clients", "8", "--rate", "20",
 		"--keys", strconv.Itoa((hotKeys + c.keys) / workloads), "--hot-keys", strconv.Itoa(hotKeys / workloads),
 		"--endpoint", "http://" + first[0].HTTP + ",http://" + lost.HTTP, "--history", history}})
-	e2e.Until(t, e2e.ShortTimeout, "the load begins", func() error { _, err := os.Stat(history); return err })
+	e2e.Eventually(t, e2e.ShortTimeout, "the load begins", func() error { _, err := os.Stat(history); return err })
 	rest := 5 * time.Millisecond
-	if e2e.Long() {
+	if e2e.IsLong() {
 		rest = time.Millisecond
 	}
 	r := startReaders(t, []*e2e.Node{first[0], joining[1]}, c.keys, rest, "?r=2", "?r=quorum")
@@ -95,7 +95,7 @@ func (c turnover) run(t *testing.T) {
 			check(t, o, n, http.MethodGet, "?r=2", "", wanted{status: http.StatusNotFound})
 		}
 	}
-	e2e.CheckReplicasEqual(t, first[0], smallBucket, c.keys, strconv.Itoa)
+	e2e.ExpectReplicasInSync(t, first[0], smallBucket, c.keys, strconv.Itoa)
 }
 
 // write writes some keys that are to be deleted.
@@ -119,8 +119,8 @@ func (c turnover) settles(t *testing.T, members []*e2e.Node) {
 		n.AwaitReady(t)
 	}
 	for _, n := range members {
-		e2e.Until(t, e2e.LongTimeout, fmt.Sprintf("%s knows a settled ring of %d", n.Name, len(members)), func() error {
-			v := n.View(t)
+		e2e.Eventually(t, e2e.LongTimeout, fmt.Sprintf("%s knows a settled ring of %d", n.Name, len(members)), func() error {
+			v := n.ClusterView(t)
 			if len(v.Members) != len(members) || !v.Settled {
 				return errors.New(c.command(t, members[0], "cluster", "status"))
 			}

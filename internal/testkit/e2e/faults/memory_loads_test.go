@@ -102,7 +102,7 @@ func (c crowd) fill(t *testing.T) {
 
 // must repeats a request until it gets the status.
 func (c crowd) must(t *testing.T, r rawParts, want int) {
-	e2e.Until(t, e2e.ShortTimeout, r.head, func() error {
+	e2e.Eventually(t, e2e.ShortTimeout, r.head, func() error {
 		if !c.node.Running() {
 			t.Fatalf("%s has died", c.node.Name)
 		}

@@ -24,7 +24,7 @@ const containerBytes = 512 << 20
 // A node in a container of 512 MiB, told nothing of it, survives clients at every limit. Its two peers have plenty, and send it
 // all they can. Everything goes over TLS.
 func TestSmallContainer(t *testing.T) {
-	if !e2e.Long() {
+	if !e2e.IsLong() {
 		t.Skip("takes two minutes: set CARTWHEEL_E2E_LONG")
 	}
 	group := newCgroup(t)
@@ -63,7 +63,7 @@ func newCgroup(t *testing.T) string {
 		t.Skipf("needs the right to make a cgroup: %v", err)
 	}
 	t.Cleanup(func() {
-		e2e.Until(t, e2e.ShortTimeout, "the cgroup is removed", func() error { return os.Remove(dir) })
+		e2e.Eventually(t, e2e.ShortTimeout, "the cgroup is removed", func() error { return os.Remove(dir) })
 	})
 	set := func(name string, value int) bool {
 		if _, err := os.Stat(filepath.Join(dir, name)); errors.Is(err, fs.ErrNotExist) {
@@ -115,7 +115,7 @@ func besideContainer(t *testing.T, group string) (nodes []*e2e.Node, trust *tls.
 	dir, plan := t.TempDir(), certs.Plan{}
 	for _, name := range []string{"n1", "n2", "n3"} {
 		plan.Nodes = append(plan.Nodes, certs.Node{Name: name, Hosts: []string{"127.0.0.1"}})
-		nodes = append(nodes, lab.Node(t, name, t.TempDir(), "--expect", "3", "--auth", "off", "--certs", filepath.Join(dir, name)))
+		nodes = append(nodes, lab.NewNode(t, name, t.TempDir(), "--expect", "3", "--auth", "off", "--certs", filepath.Join(dir, name)))
 	}
 	if _, err := certs.Init(dir, plan); err != nil {
 		t.Fatal(err)
@@ -129,18 +129,18 @@ func besideContainer(t *testing.T, group string) (nodes []*e2e.Node, trust *tls.
 	for _, n := range nodes[1:] {
 		n.Start(t, "--join", nodes[0].Peer, "--memory", "4GiB")
 	}
-	e2e.Until(t, e2e.ShortTimeout, "the node has found its limit", func() error { return nodes[0].Stderr.Has(`memory="460 MiB"`) })
+	e2e.Eventually(t, e2e.ShortTimeout, "the node has found its limit", func() error { return nodes[0].Stderr.CheckContains(`memory="460 MiB"`) })
 	return nodes, &tls.Config{RootCAs: bundle.Pool(), ServerName: "127.0.0.1", CurvePreferences: []tls.CurveID{tls.X25519}}
 }
 
 func TestMemoryIsShown(t *testing.T) {
-	n := lab.Cluster(t, 1, "--memory", "0.5 GiB")[0]
+	n := lab.StartCluster(t, 1, "--memory", "0.5 GiB")[0]
 	var view client.Cluster
-	if n.JSON(t, "/cluster", &view); view.MemoryLimit != 512<<20 || n.Metric(t, "cartwheel_memory_limit_bytes") != 512<<20 {
+	if n.GetJSON(t, "/cluster", &view); view.MemoryLimit != 512<<20 || n.Metric(t, "cartwheel_memory_limit_bytes") != 512<<20 {
 		t.Errorf("/cluster has %d bytes, or the metric differs", view.MemoryLimit)
 	}
 	status, _ := lab.Run(t, e2e.ShortTimeout, e2e.Command{Args: []string{"status", "--endpoint", n.HTTP}})
-	if err := errors.Join(status.Stdout.Has("memory limit of n1: 512 MiB"), n.Stderr.Has(`memory="512 MiB"`)); err != nil {
+	if err := errors.Join(status.Stdout.CheckContains("memory limit of n1: 512 MiB"), n.Stderr.CheckContains(`memory="512 MiB"`)); err != nil {
 		t.Error(err)
 	}
 }

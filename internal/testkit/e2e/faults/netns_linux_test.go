@@ -16,7 +16,7 @@ import (
 func TestNamespaces(t *testing.T) {
 	t.Parallel() // it mostly waits
 	network := e2e.NewNetwork(t, lab, 5)
-	nodes := network.Cluster(t, 5)
+	nodes := network.StartCluster(t, 5)
 	t.Run("set adds", func(t *testing.T) { setAdds(t, network, nodes) })
 	t.Run("one context on both sides", func(t *testing.T) { bothSides(t, network, nodes) })
 }
@@ -44,14 +44,14 @@ func partition(ctx context.Context, w *e2e.Network) (cuts int, err error) {
 		length := shortCut
 		switch cuts % 5 {
 		case 1:
-			err = w.Cut(two, three)
+			err = w.DropTraffic(two, three)
 		case 3:
-			err = w.Cut(three, two)
+			err = w.DropTraffic(three, two)
 		case 2:
 			length = longCut
 			fallthrough
 		default:
-			err = w.Split(two, three)
+			err = w.Partition(two, three)
 		}
 		if err != nil {
 			return cuts, err
@@ -77,17 +77,17 @@ func setAdds(t *testing.T, w *e2e.Network, nodes []*e2e.Node) {
 		n.AwaitAlive(t, len(nodes))
 	}
 	healed := time.Now()
-	missing := siblings.missing(w.Inside.HTTP, nodes)
+	missing := siblings.missing(w.RouterLab.HTTP, nodes)
 	for missing != nil && time.Since(healed) < e2e.ShortTimeout {
 		e2e.Sleep(t.Context(), 50*time.Millisecond)
-		missing = siblings.missing(w.Inside.HTTP, nodes)
+		missing = siblings.missing(w.RouterLab.HTTP, nodes)
 	}
 	settled := time.Since(healed)
-	lost, err := siblings.lost(w.Inside.HTTP, nodes[0])
+	lost, err := siblings.lost(w.RouterLab.HTTP, nodes[0])
 	if err != nil {
 		t.Error(err)
 	}
-	forgotten, err := last.lost(w.Inside.HTTP, nodes[0])
+	forgotten, err := last.lost(w.RouterLab.HTTP, nodes[0])
 	if err != nil {
 		t.Error(err)
 	}
@@ -100,9 +100,9 @@ func setAdds(t *testing.T, w *e2e.Network, nodes []*e2e.Node) {
 	if cuts < 3 || siblings.count() < setElements/2 || len(forgotten) == 0 {
 		t.Error("too few cuts or acknowledged adds, or nothing lost by the last write: the test proves little")
 	}
-	e2e.Until(t, e2e.ShortTimeout, "the copies are equal", func() error {
+	e2e.Eventually(t, e2e.ShortTimeout, "the copies are equal", func() error {
 		for k := range setKeys {
-			if err := nodes[0].Explain(t, siblings.bucket, setKey(k)).Equal(); err != nil {
+			if err := nodes[0].Explain(t, siblings.bucket, setKey(k)).CheckInSync(); err != nil {
 				return fmt.Errorf("%s: %w", setKey(k), err)
 			}
 		}
@@ -121,7 +121,7 @@ func addUnderPartitions(t *testing.T, w *e2e.Network, nodes []*e2e.Node, runs ..
 	began := time.Now()
 	for _, run := range runs {
 		for c, n := range nodes {
-			clients.Go(func() { run.client(w.Client(), n, c) })
+			clients.Go(func() { run.client(w.NewClient(), n, c) })
 		}
 	}
 	clients.Wait()
@@ -143,7 +143,7 @@ func keepLast(t *testing.T, w *e2e.Network, n *e2e.Node, bucket string) {
 		t.Fatal(err)
 	}
 	req.Header.Set("Content-Type", "application/json")
-	resp, err := w.Inside.HTTP.Do(req)
+	resp, err := w.RouterLab.HTTP.Do(req)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -162,13 +162,13 @@ func bothSides(t *testing.T, w *e2e.Network, nodes []*e2e.Node) {
 	contexts := map[string]string{}
 	for i := range keys {
 		for _, list := range []*[]e2e.Object{&both, &deleted} {
-			o := e2e.Object{Bucket: "sides", Key: fmt.Sprintf("k%d-%d", i, len(contexts)), Client: w.Inside.HTTP}
+			o := e2e.Object{Bucket: "sides", Key: fmt.Sprintf("k%d-%d", i, len(contexts)), Client: w.RouterLab.HTTP}
 			check(t, o, left, http.MethodPut, "?w=all", "", stored)
 			contexts[o.Key] = check(t, o, left, http.MethodGet, "", "", found).Context()
 			*list = append(*list, o)
 		}
 	}
-	if err := w.Split([]int{0, 1}, []int{2, 3, 4}); err != nil {
+	if err := w.Partition([]int{0, 1}, []int{2, 3, 4}); err != nil {
 		t.Fatal(err)
 	}
 	for i, n := range nodes { // until they know, a write may be refused that waits for the other side
@@ -176,7 +176,7 @@ func bothSides(t *testing.T, w *e2e.Network, nodes []*e2e.Node) {
 	}
 	write := func(o e2e.Object, n *e2e.Node, method, value string) {
 		t.Helper()
-		r, err := o.Ask(n, method, "", contexts[o.Key], value)
+		r, err := o.Do(n, method, "", contexts[o.Key], value)
 		if err != nil || r.Status != http.StatusNoContent {
 			t.Errorf("%s %s at %s while cut: %d %q, %v", method, o.Key, n.Name, r.Status, r.Body, err)
 		}
@@ -194,7 +194,7 @@ func bothSides(t *testing.T, w *e2e.Network, nodes []*e2e.Node) {
 		n.AwaitAlive(t, len(nodes))
 	}
 	shows := func(o e2e.Object, n *e2e.Node, status int, values ...string) error {
-		r, err := o.Ask(n, http.MethodGet, "", "", "")
+		r, err := o.Do(n, http.MethodGet, "", "", "")
 		if err != nil {
 			return err
 		}
@@ -205,7 +205,7 @@ func bothSides(t *testing.T, w *e2e.Network, nodes []*e2e.Node) {
 		}
 		return nil
 	}
-	e2e.Until(t, e2e.ShortTimeout, "both sides' values are there", func() error {
+	e2e.Eventually(t, e2e.ShortTimeout, "both sides' values are there", func() error {
 		for _, n := range nodes {
 			for i := range keys {
 				if err := shows(both[i], n, http.StatusMultipleChoices, "left", "right"); err != nil {

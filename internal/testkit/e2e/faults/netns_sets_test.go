@@ -58,8 +58,8 @@ func (r *setRun) client(web *http.Client, n *e2e.Node, c int) {
 		set, ctx, err := readSet(o, n, "?"+setTimeout)
 		if err == nil {
 			set[e] = true
-			var reply e2e.Reply
-			reply, err = o.Ask(n, http.MethodPut, "?"+setTimeout, ctx, set.text())
+			var reply e2e.Response
+			reply, err = o.Do(n, http.MethodPut, "?"+setTimeout, ctx, set.text())
 			if err == nil && reply.Status == http.StatusNoContent {
 				r.acked[c] = append(r.acked[c], e)
 			}
@@ -136,7 +136,7 @@ func (s *elements) join(text string) error {
 // readSet reads the union of a key's siblings, and the context to write with.
 func readSet(o e2e.Object, n *e2e.Node, query string) (set *elements, ctx string, err error) {
 	set = new(elements)
-	reply, err := o.Ask(n, http.MethodGet, query, "", "")
+	reply, err := o.Do(n, http.MethodGet, query, "", "")
 	if err != nil {
 		return nil, "", err
 	}
@@ -152,7 +152,7 @@ func readSet(o e2e.Object, n *e2e.Node, query string) (set *elements, ctx string
 	return set, reply.Context(), err
 }
 
-func (s *elements) joinParts(reply e2e.Reply) error {
+func (s *elements) joinParts(reply e2e.Response) error {
 	_, params, err := mime.ParseMediaType(reply.Header.Get("Content-Type"))
 	if err != nil {
 		return fmt.Errorf("read the siblings: %w", err)

@@ -23,7 +23,7 @@ import (
 // TestDeathUnderLoadOverTLS loads three nodes fully for CARTWHEEL_E2E_TLS_FOR (10m), in which none may seem dead. Then it pauses
 // one. The goal is that the others notice within 10 s; the figure says how soon they did.
 func TestDeathUnderLoadOverTLS(t *testing.T) {
-	if !e2e.Long() {
+	if !e2e.IsLong() {
 		t.Skip("takes 10 minutes: set CARTWHEEL_E2E_LONG")
 	}
 	length, err := time.ParseDuration(cmp.Or(os.Getenv("CARTWHEEL_E2E_TLS_FOR"), "10m"))
@@ -40,7 +40,7 @@ func TestDeathUnderLoadOverTLS(t *testing.T) {
 		}
 		return nil
 	}
-	e2e.Until(t, e2e.ShortTimeout, "the nodes see each other", func() error { return see(3, nodes) })
+	e2e.Eventually(t, e2e.ShortTimeout, "the nodes see each other", func() error { return see(3, nodes) })
 	puts := saturate(t, client, nodes[:2])
 	for end := time.Now().Add(length); time.Now().Before(end); e2e.Sleep(t.Context(), 200*time.Millisecond) {
 		if err := see(3, nodes); err != nil {
@@ -50,7 +50,7 @@ func TestDeathUnderLoadOverTLS(t *testing.T) {
 	stored, paused := puts.Load(), time.Now()
 	nodes[2].Pause(t)
 	defer nodes[2].Signal(syscall.SIGCONT)
-	e2e.Until(t, e2e.ShortTimeout, "both others notice the pause", func() error { return see(2, nodes[:2]) })
+	e2e.Eventually(t, e2e.ShortTimeout, "both others notice the pause", func() error { return see(2, nodes[:2]) })
 	t.Attr("death_over_tls", fmt.Sprintf("noticed after %.1f s; none false in %v with %d puts", time.Since(paused).Seconds(), length, stored))
 	if stored == 0 {
 		t.Error("there was no load")
@@ -62,7 +62,7 @@ func peersOverTLS(t *testing.T) (nodes []*e2e.Node, client *http.Client) {
 	dir, plan := t.TempDir(), certs.Plan{}
 	for _, name := range []string{"n1", "n2", "n3"} {
 		plan.Nodes = append(plan.Nodes, certs.Node{Name: name, Hosts: []string{"127.0.0.1"}})
-		nodes = append(nodes, lab.Node(t, name, t.TempDir(), "--expect", "3", "--certs", filepath.Join(dir, name)))
+		nodes = append(nodes, lab.NewNode(t, name, t.TempDir(), "--expect", "3", "--certs", filepath.Join(dir, name)))
 	}
 	if _, err := certs.Init(dir, plan); err != nil {
 		t.Fatal(err)

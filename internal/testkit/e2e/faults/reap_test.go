@@ -15,7 +15,7 @@ import (
 
 // TestPlantedBugsOfDeletes leaves out one rule at a time, and wants the test of that rule to fail.
 func TestPlantedBugsOfDeletes(t *testing.T) {
-	if !e2e.Long() {
+	if !e2e.IsLong() {
 		t.Skip("it builds the tests anew for each bug; make test-long runs it")
 	}
 	const round, serve = "internal/repair/reap/round.go", "internal/repair/reap/serve.go"
@@ -36,7 +36,7 @@ func TestPlantedBugsOfDeletes(t *testing.T) {
 		{"expiry judged by the leader only", "TestReapingWaitsForTheSlowestClock", []e2e.Edit{{File: round, Old: "x.readClocks(x.roll)", New: "x.readClocks(x.roll[v.Self:][:1])"}}},
 	} {
 		t.Run(bug.name, func(t *testing.T) {
-			overlay, err := lab.Overlay(bug.test, bug.edits...)
+			overlay, err := lab.WriteOverlay(bug.test, bug.edits...)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -56,11 +56,11 @@ func TestPlantedBugsOfDeletes(t *testing.T) {
 // TestReapUnderLoad drops a bucket of a million keys while 32 clients read and write another one. No request may fail, and
 // all tombstones have to go. How long that takes and what it costs the clients, the figures say.
 func TestReapUnderLoad(t *testing.T) {
-	if !e2e.Long() {
+	if !e2e.IsLong() {
 		t.Skip("it measures, and needs the machine to itself; make test-long runs it")
 	}
 	const keys = 1_000_000
-	nodes, file := lab.Cluster(t, 3), filepath.Join(t.TempDir(), "doomed.csv")
+	nodes, file := lab.StartCluster(t, 3), filepath.Join(t.TempDir(), "doomed.csv")
 	rows := []byte("id,value\n")
 	for i := range keys {
 		rows = fmt.Appendf(rows, "k%d,%080d\n", i, i)

@@ -12,7 +12,7 @@ import (
 // TestSimulationFindsPlantedRecoveryBugs reintroduces bugs that once lost data during a recovery, and
 // expects the simulated operator to find each of them.
 func TestSimulationFindsPlantedRecoveryBugs(t *testing.T) {
-	if !e2e.Long() {
+	if !e2e.IsLong() {
 		t.Skip("it rebuilds the simulation for each bug; make test-long runs it")
 	}
 	for _, bug := range []struct {
@@ -37,7 +37,7 @@ func TestSimulationFindsPlantedRecoveryBugs(t *testing.T) {
 		}},
 	} {
 		t.Run(bug.name, func(t *testing.T) {
-			overlay, err := lab.Overlay("recovery", bug.edits...)
+			overlay, err := lab.WriteOverlay("recovery", bug.edits...)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -69,14 +69,14 @@ func (w *writers) run(ctx context.Context, writer int) {
 		record := writer*perWriter + k
 		o := e2e.Object{Bucket: records.Bucket, Key: records.Key(record), Client: web}
 		// The request does not use ctx, so that the outcome of the last write is known.
-		reply, err := o.Ask(w.nodes[(writer/2+k)%len(w.nodes)], http.MethodPut, w.query(writer), "", string(records.Value(nil, record)))
+		reply, err := o.Do(w.nodes[(writer/2+k)%len(w.nodes)], http.MethodPut, w.query(writer), "", string(records.Value(nil, record)))
 		if err != nil || reply.Status != http.StatusNoContent {
 			w.refused.Add(1)
 			e2e.Sleep(ctx, 5*time.Millisecond) // a dead node refuses at once: leave the cores to the others
 			continue
 		}
 		w.acked[writer] = append(w.acked[writer], record)
-		if w.count.Add(1) > w.wanted.Load()+writersLead && !e2e.Long() {
+		if w.count.Add(1) > w.wanted.Load()+writersLead && !e2e.IsLong() {
 			e2e.Sleep(ctx, 50*time.Millisecond)
 		}
 	}
@@ -87,7 +87,7 @@ func (w *writers) await(t *testing.T, more int64) {
 	t.Helper()
 	want := w.count.Load() + more
 	w.wanted.Store(want)
-	e2e.Until(t, e2e.LongTimeout, fmt.Sprintf("%d acknowledged writes more", more), func() error {
+	e2e.Eventually(t, e2e.LongTimeout, fmt.Sprintf("%d acknowledged writes more", more), func() error {
 		if n := w.count.Load(); n < want {
 			return fmt.Errorf("%d to go", want-n)
 		}
@@ -128,10 +128,10 @@ func (w *writers) finish(t *testing.T) {
 func readRecords(t *testing.T, n *e2e.Node, r e2e.Records, list []int, query string) int64 {
 	t.Helper()
 	var wrong atomic.Int64
-	p := e2e.Pipeline{Addr: n.HTTP, Lanes: 8, Depth: 16, Limit: e2e.LongTimeout}
-	err := p.Each(len(list),
+	p := e2e.Pipeline{Addr: n.HTTP, Connections: 8, Depth: 16, Timeout: e2e.LongTimeout}
+	err := p.Run(len(list),
 		func(dst []byte, k int) []byte { return e2e.AppendGet(dst, r.Path(list[k])+query) },
-		func(k int, a e2e.Answer) error {
+		func(k int, a e2e.PipelineResponse) error {
 			var room [e2e.ValueBytes]byte
 			if a.Status == http.StatusOK && bytes.Equal(a.Body, r.Value(room[:0], list[k])) {
 				return nil
@@ -150,7 +150,7 @@ func readRecords(t *testing.T, n *e2e.Node, r e2e.Records, list []int, query str
 // TestTermUnderLoad stops one of three nodes in order while clients write to all of them, and
 // starts it again: it has kept what it had, and no acknowledged write is lost.
 func TestTermUnderLoad(t *testing.T) {
-	nodes := lab.Cluster(t, 3)
+	nodes := lab.StartCluster(t, 3)
 	everywhere := e2e.Records{Bucket: "load", Version: 3}
 	load(t, nodes, lines(t, everywhere, 0, 1000), 1000, "--w", "3")
 	w := startWriters(t, nodes)
@@ -173,7 +173,7 @@ func TestTermUnderLoad(t *testing.T) {
 
 // TestKillAllUnderLoad kills all nodes at once while clients write to them.
 func TestKillAllUnderLoad(t *testing.T) {
-	nodes := lab.Cluster(t, 3)
+	nodes := lab.StartCluster(t, 3)
 	w := startWriters(t, nodes)
 	for range 2 {
 		w.await(t, 500)

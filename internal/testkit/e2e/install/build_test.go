@@ -37,7 +37,7 @@ func TestInstallFromClone(t *testing.T) {
 			bashIn(t, dir, `"$1" version --json | grep '"badger_patches": true'`, binary)
 			expectLicenses(t, binary, bashIn(t, dir, "cat prefix/share/doc/cartwheel/THIRD-PARTY-LICENSES.txt"))
 
-			nodes := lab.WithBinary(binary).Cluster(t, 3)
+			nodes := lab.WithBinary(binary).StartCluster(t, 3)
 			value := bashIn(t, dir, `"$1" put carts anna milk --w 3 --endpoint "$2" >&2; "$1" get carts anna --r 3 --endpoint "$3"`,
 				binary, nodes[0].HTTP, nodes[2].HTTP)
 			if value != "milk" || nodes[0].Metric(t, "cartwheel_storage_unpatched") != 0 {
@@ -67,7 +67,7 @@ func TestInstallPlainBuildRunsAndWarns(t *testing.T) {
 	const warning = "a crash can bring back deleted keys even on a healthy disk"
 	binary := filepath.Join(t.TempDir(), "cartwheel")
 	bashIn(t, lab.Root, `GOFLAGS= CGO_ENABLED=0 go build -trimpath -tags nethttpomithttp2 -buildvcs=false -o "$1" ./cmd/cartwheel`, binary)
-	n := lab.WithBinary(binary).Cluster(t, 1)[0]
+	n := lab.WithBinary(binary).StartCluster(t, 1)[0]
 	for _, command := range []string{"version", `status --endpoint "$2"`, `doctor --endpoint "$2" || true`} {
 		if out := bashIn(t, "", `"$1" `+command, binary, n.HTTP); !strings.Contains(out, warning) {
 			t.Errorf("%s does not warn:\n%s", command, out)

@@ -94,15 +94,15 @@ func (u unpackedImage) run(t *testing.T, namespace, dir string, c container) *e2
 func runContainers(t *testing.T, dir, host string, containers []container, probes ...string) {
 	t.Helper()
 	needPrivateRoot(t)
-	e2e.NeedTools(t, "chroot", "curl")
+	e2e.RequireTools(t, "chroot", "curl")
 	network, image := e2e.NewNetwork(t, lab, len(containers)), unpackImage(t)
 	answers := func(want string, args ...string) {
 		t.Helper()
-		e2e.Until(t, e2e.ShortTimeout, "curl "+args[0], func() error {
+		e2e.Eventually(t, e2e.ShortTimeout, "curl "+args[0], func() error {
 			p := startBash(t, e2e.Command{Dir: filepath.Join(dir, "secrets"), Namespace: network.Namespace(0)},
 				`curl -sS -w ' [%{http_code}]' --cacert ca/ca.crt --connect-to "::`+e2e.NodeAddr(0)+`:" "$@" 2>&1`, args...)
 			p.Wait(t, e2e.ShortTimeout)
-			return p.Stdout.Has(want)
+			return p.Stdout.CheckContains(want)
 		})
 	}
 	running := image.start(t, network, dir, containers)

@@ -42,11 +42,11 @@ func liveAsService(t *testing.T, work, way string, last ...e2e.Step) {
 	_, settings, _ := strings.Cut(section, "```yaml\n")
 	settings, _, _ = strings.Cut(settings, "```")
 	s := slices.Concat(e2e.Session{{Commands: install + "\n"}}, byHand, e2e.Session{
-		{Commands: "systemctl is-active cartwheel || true\n", Shows: []string{"inactive"}},
-		{Commands: "systemctl start cartwheel || systemctl show cartwheel\n", Expect: []string{"ExecMainStatus=2", "SubState=failed"}},
+		{Commands: "systemctl is-active cartwheel || true\n", WantLines: []string{"inactive"}},
+		{Commands: "systemctl start cartwheel || systemctl show cartwheel\n", WantTexts: []string{"ExecMainStatus=2", "SubState=failed"}},
 		// Only the empty settings are filled in, so the others are the packaged ones.
 		{Commands: `while read -r key value; do sed -i "s|^$key$|& $value|" /etc/cartwheel/cartwheel.yaml; done <<<'` + settings + "'\n" +
-			"cat /etc/cartwheel/cartwheel.yaml\n", Shows: strings.Split(strings.TrimSpace(settings), "\n")},
+			"cat /etc/cartwheel/cartwheel.yaml\n", WantLines: strings.Split(strings.TrimSpace(settings), "\n")},
 	}, start, e2e.Session{{Commands: lab.ReadFile(t, "internal/testkit/e2e/testdata/install/service.sh")}}, last)
 	prelude := fmt.Sprintf("upgrade() { %s; }\nremove() { %s; }\n", strings.Replace(install, "dist/", "next/", 1), remove)
 	output := runOnMachine(t, work, prelude, s)
@@ -72,12 +72,12 @@ func TestInstallPackages(t *testing.T) {
 	bashIn(t, second, "echo 99.0.0 >cmd/cartwheel/version.txt; make package")
 	for way, tool := range map[string]string{"deb": "dpkg", "rpm": "rpm", "archive": "tar"} {
 		t.Run(way, func(t *testing.T) {
-			e2e.NeedTools(t, tool)
+			e2e.RequireTools(t, tool)
 			list := map[string]string{"deb": "dpkg -c dist/*.deb", "rpm": "rpm -qlp dist/*.rpm", "archive": "tar -tf dist/*.tar.gz"}[way]
 			bashIn(t, first, list+" | grep share/doc/cartwheel/THIRD-PARTY-LICENSES.txt")
 			work := builtTree(t)
 			bashIn(t, work, `cp -R "$1/dist" dist; cp -R "$2/dist" next`, first, second)
-			last := e2e.Session{{Commands: "cartwheel version\n", Shows: []string{"cartwheel 99.0.0..."}}}
+			last := e2e.Session{{Commands: "cartwheel version\n", WantLines: []string{"cartwheel 99.0.0..."}}}
 			if way == "deb" {
 				last = append(last, e2e.Step{Commands: "dpkg --purge cartwheel; ls /var/lib/cartwheel/objects /etc/cartwheel/certs/node.key\n"})
 			}

@@ -15,7 +15,7 @@ import (
 // repository in $REPO.
 func bashIn(t *testing.T, dir, script string, args ...string) string {
 	t.Helper()
-	e2e.NeedTools(t, "bash")
+	e2e.RequireTools(t, "bash")
 	ctx, cancel := context.WithTimeout(context.Background(), 3*e2e.LongTimeout) // some build all anew
 	defer cancel()
 	var stderr e2e.Output
@@ -32,7 +32,7 @@ func bashIn(t *testing.T, dir, script string, args ...string) string {
 // shownUnder returns the text between a heading and the next one, and its commands.
 func shownUnder(t *testing.T, document, heading string) (string, e2e.Session) {
 	t.Helper()
-	section := lab.Section(t, document, heading)
+	section := lab.ReadSection(t, document, heading)
 	s, err := e2e.ParseConsole(section)
 	if err != nil {
 		t.Fatalf("%s, %s: %v", document, heading, err)
@@ -43,7 +43,7 @@ func shownUnder(t *testing.T, document, heading string) (string, e2e.Session) {
 // builtTree returns a directory that is like a clone after "make build", with only the files that "make install" needs.
 func builtTree(t *testing.T) string {
 	t.Helper()
-	e2e.NeedTools(t, "make")
+	e2e.RequireTools(t, "make")
 	dir := t.TempDir()
 	bashIn(t, dir, `cp -R "$REPO"/{Makefile,.ci,deploy,docs,examples,*.md,LICENSE} .; rm -rf deploy{,/kubernetes}/secrets
 		tar -cf - -C "$REPO" httpapi/openapi.yaml internal/data/backup/archive/doc.go | tar -xof -
@@ -54,7 +54,7 @@ func builtTree(t *testing.T) string {
 // committedTree returns a new git repository with these paths of the work tree. Equal files give the same commit.
 func committedTree(t *testing.T, paths ...string) string {
 	t.Helper()
-	e2e.NeedTools(t, "git", "tar")
+	e2e.RequireTools(t, "git", "tar")
 	dir := t.TempDir()
 	bashIn(t, dir, `tar -cf - -C "$REPO" --exclude .git --exclude ./bin --exclude ./dist --exclude ./.patched --exclude ./vendor --exclude secrets "$@" | tar -xf - --no-same-owner
 		export GIT_CONFIG_GLOBAL=/dev/null GIT_{AUTHOR,COMMITTER}_{NAME=test,EMAIL=test@example.com,DATE=2026-01-02T03:04:05Z}

@@ -87,7 +87,7 @@ type kubernetes struct {
 func newKubernetes(t *testing.T) *kubernetes {
 	t.Helper()
 	needPrivateRoot(t)
-	e2e.NeedTools(t, "chroot", "curl")
+	e2e.RequireTools(t, "chroot", "curl")
 	k := &kubernetes{t: t, checkout: t.TempDir()}
 	k.dir = filepath.Join(k.checkout, "deploy/kubernetes")
 	bashIn(t, k.checkout, `mkdir -p "$1"; cp "$REPO"/deploy/kubernetes/*.yaml "$1"`, k.dir)
@@ -235,7 +235,7 @@ func (k *kubernetes) follow(s e2e.Session) {
 			step.Commands = "timeout 20 " + step.Commands
 		}
 		one := e2e.Session{step}
-		e2e.Until(k.t, e2e.LongTimeout, step.Commands, func() error {
+		e2e.Eventually(k.t, e2e.LongTimeout, step.Commands, func() error {
 			p := startBash(k.t, e2e.Command{Dir: k.checkout, Namespace: k.network.Namespace(0)}, one.Script(k.kubectl()+k.shell))
 			p.Wait(k.t, e2e.ShortTimeout)
 			k.reconcile()
@@ -263,5 +263,5 @@ func (k *kubernetes) recipe(heading string, without ...string) e2e.Session {
 // run runs a command that must succeed, and that must print the given lines.
 func (k *kubernetes) run(command string, shows ...string) {
 	k.t.Helper()
-	k.follow(e2e.Session{{Commands: command + "\n", Shows: shows}})
+	k.follow(e2e.Session{{Commands: command + "\n", WantLines: shows}})
 }

@@ -23,7 +23,7 @@ func startBash(t *testing.T, c e2e.Command, script string, args ...string) *e2e.
 // needPrivateRoot skips the test unless it can mount what nobody else sees.
 func needPrivateRoot(t *testing.T) {
 	t.Helper()
-	e2e.NeedTools(t, "bash", "unshare")
+	e2e.RequireTools(t, "bash", "unshare")
 	if out, err := exec.Command("unshare", "--mount", "--pid", "--net", "--fork", "--mount-proc", "true").CombinedOutput(); err != nil {
 		t.Skipf("a private root needs root and namespaces: %v: %s", err, out)
 	}
@@ -38,7 +38,7 @@ func controlGroup(t *testing.T) string {
 		t.Skipf("systemd needs a control group: %v", err)
 	}
 	t.Cleanup(func() {
-		e2e.Until(t, e2e.ShortTimeout, "remove the control group", func() error {
+		e2e.Eventually(t, e2e.ShortTimeout, "remove the control group", func() error {
 			var dirs []string
 			err := filepath.WalkDir(group, func(path string, entry fs.DirEntry, err error) error {
 				if err == nil && entry.IsDir() {
@@ -59,7 +59,7 @@ func controlGroup(t *testing.T) string {
 func runOnMachine(t *testing.T, work, prelude string, s e2e.Session) string {
 	t.Helper()
 	needPrivateRoot(t)
-	e2e.NeedTools(t, "/lib/systemd/systemd", "systemd-analyze", "findmnt", "setpriv", "pivot_root", "ip", "curl")
+	e2e.RequireTools(t, "/lib/systemd/systemd", "systemd-analyze", "findmnt", "setpriv", "pivot_root", "ip", "curl")
 	bashIn(t, work, `printf %s "$1" >script; touch output journal`, s.Script("sudo() { \"$@\"; }\n"+prelude))
 	// The timeout ends a machine whose test was killed.
 	p := startBash(t, e2e.Command{}, `echo $$ >"$1/cgroup.procs"; shift
@@ -70,7 +70,7 @@ func runOnMachine(t *testing.T, work, prelude string, s e2e.Session) string {
 			t.Log(bashIn(t, work, "tail -n 40 output journal"))
 		}
 	})
-	e2e.Until(t, e2e.LongTimeout, "the end of the session", func() error {
+	e2e.Eventually(t, e2e.LongTimeout, "the end of the session", func() error {
 		if p.EndsWithin(0) {
 			if p.ExitCode() == 77 {
 				t.Skipf("no private root can be mounted here: %s", strings.TrimSpace(p.Stderr.String()))

@@ -53,7 +53,7 @@ func TestInstallComposeByDocker(t *testing.T) {
 	if err := exec.Command("sh", "-c", "docker compose version && docker info").Run(); err != nil {
 		t.Skipf("the image and the compose file need a Docker engine with compose: %v", err)
 	}
-	dir, port := committedTree(t, "."), lab.Port(t, 0, 10, 20)
+	dir, port := committedTree(t, "."), lab.AllocatePorts(t, 0, 10, 20)
 	own := fmt.Sprintf("port=%d; export {COMPOSE_PROJECT_NAME,IMAGE}=cartwheel-e2e-$port\n", port)
 	t.Cleanup(func() { bashIn(t, dir, own+"cd deploy; docker compose down --volumes --rmi all") })
 	_, s := shownUnder(t, containersPage, "Docker Compose")

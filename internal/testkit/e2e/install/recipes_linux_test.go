@@ -47,7 +47,7 @@ func TestInstallKubernetesWithCertManager(t *testing.T) {
 	serial := issueCertificates(t, k.dir)
 	k.reconcile()
 	for _, p := range k.pods[:3] {
-		e2e.Until(t, e2e.ShortTimeout, "the renewed certificate is loaded", func() error { return p.Stderr.Has(fmt.Sprintf("%X", serial.Bytes())) })
+		e2e.Eventually(t, e2e.ShortTimeout, "the renewed certificate is loaded", func() error { return p.Stderr.CheckContains(fmt.Sprintf("%X", serial.Bytes())) })
 	}
 	k.operate("cartwheel certs", " secret ")
 }
@@ -66,13 +66,13 @@ func (k *kubernetes) operate(without ...string) {
 	// The node that has left is restarted on its old volume until the operator scales down.
 	down := k.recipe("Scale down", without...)
 	k.follow(down[:2])
-	e2e.Until(t, e2e.ShortTimeout, "the pod that has left exits twice", func() error {
+	e2e.Eventually(t, e2e.ShortTimeout, "the pod that has left exits twice", func() error {
 		if k.reconcile(); len(k.exited) < 2 {
 			return fmt.Errorf("it has exited %d times", len(k.exited))
 		}
 		return nil
 	})
-	if err := k.exited[1].Stderr.Has("this node was removed from the cluster"); err != nil || k.exited[0].ExitCode() != 0 {
+	if err := k.exited[1].Stderr.CheckContains("this node was removed from the cluster"); err != nil || k.exited[0].ExitCode() != 0 {
 		t.Errorf("the pod first exited with code %d, and then: %v", k.exited[0].ExitCode(), err)
 	}
 	k.follow(slices.Concat(down[2:], k.recipe("Scale up again", without...)))
@@ -90,7 +90,7 @@ func (k *kubernetes) operate(without ...string) {
 	k.run("cartwheel get carts anna", "milk")
 	if k.pods[0] != first {
 		t.Error("the first pod was restarted")
-	} else if err := first.Stderr.Has("/cluster/change/replace?member=cartwheel-2"); err != nil {
+	} else if err := first.Stderr.CheckContains("/cluster/change/replace?member=cartwheel-2"); err != nil {
 		t.Errorf("the audit log lacks the replacement: %v", err)
 	}
 }

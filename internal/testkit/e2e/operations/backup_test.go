@@ -18,7 +18,7 @@ import (
 // TestBackupDocument runs the examples of docs/operate/backup.md, and the command of its cron line.
 func TestBackupDocument(t *testing.T) {
 	t.Parallel()
-	e2e.NeedTools(t, "bash", "pgrep")
+	e2e.RequireTools(t, "bash", "pgrep")
 	const page = "docs/operate/backup.md"
 	text := lab.ReadFile(t, page)
 	s, err := e2e.ParseConsole(text)
@@ -28,11 +28,11 @@ func TestBackupDocument(t *testing.T) {
 	}
 	cron, _, _ = strings.Cut(cron, "\n")
 	cron = strings.NewReplacer(`\%`, "%", "/backups", ".").Replace(cron)
-	s = append(s, e2e.Step{Commands: cron + "\ncartwheel restore latest --dry-run\n", Expect: []string{"2 unchanged"}})
+	s = append(s, e2e.Step{Commands: cron + "\ncartwheel restore latest --dry-run\n", WantTexts: []string{"2 unchanged"}})
 	d := lab.StartDev(t, "--partitions", "8")
-	spare := lab.Cluster(t, 1)[0]
+	spare := lab.StartCluster(t, 1)[0]
 	d.AwaitReady(t)
-	for _, problem := range d.RunSessionAfter(t, "SPARE="+spare.HTTP+"\n", s, t.TempDir(), "http://"+d.HTTP(0)) {
+	for _, problem := range d.RunSessionWithPrelude(t, "SPARE="+spare.HTTP+"\n", s, t.TempDir(), "http://"+d.HTTPAddr(0)) {
 		t.Errorf("%s, %s", page, problem)
 	}
 }
@@ -40,7 +40,7 @@ func TestBackupDocument(t *testing.T) {
 // TestBackupFigures saves three nodes and restores them into three others, and tells how fast that is.
 func TestBackupFigures(t *testing.T) {
 	keys, partitions := 2000, 8
-	if e2e.Long() {
+	if e2e.IsLong() {
 		keys, partitions = 1_000_000, 256
 	} else {
 		t.Parallel()
@@ -50,7 +50,7 @@ func TestBackupFigures(t *testing.T) {
 	// Each cluster ends with its subtest, and leaves processors and disk to the next.
 	inCluster := func(name string, do func(*testing.T, *e2e.Node)) {
 		t.Run(name, func(t *testing.T) {
-			nodes := lab.Cluster(t, 3, "--partitions", fmt.Sprint(partitions))
+			nodes := lab.StartCluster(t, 3, "--partitions", fmt.Sprint(partitions))
 			nodes[0].AwaitAlive(t, 3)
 			do(t, nodes[0])
 			for i := 0; i < keys; i += keys / 50 {
@@ -119,10 +119,10 @@ func measureBackupCommand(t *testing.T, n *e2e.Node, name string, keys int, args
 			}
 		}
 	}
-	if code := p.Wait(t, e2e.ShortTimeout); code != 0 || p.Stderr.Has(fmt.Sprintf("%d objects", keys)) != nil {
+	if code := p.Wait(t, e2e.ShortTimeout); code != 0 || p.Stderr.CheckContains(fmt.Sprintf("%d objects", keys)) != nil {
 		t.Fatalf("%s: exit code %d: %s", name, code, p.Stderr.String())
 	}
-	if e2e.Long() {
+	if e2e.IsLong() {
 		t.Attr(name+"_objects_per_second", fmt.Sprintf("%.0f", float64(keys)/time.Since(began).Seconds()))
 		t.Attr(name+"_peak_mib", fmt.Sprint(peakKiB>>10))
 	}

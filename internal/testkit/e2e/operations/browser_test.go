@@ -35,7 +35,7 @@ func browse(t *testing.T, url string) string {
 // TestBrowser tries the three ways from a web page into a node of the same machine.
 func TestBrowser(t *testing.T) {
 	t.Parallel()
-	n := lab.Cluster(t, 1)[0]
+	n := lab.StartCluster(t, 1)[0]
 	const script = `<p>shown</p><script>document.body.append("script " + "ran")</script>`
 	if a := through(t, "PUT", n.HTTP, "/buckets/b/keys/page", script, "Host", n.HTTP, "Content-Type", "text/html"); a.status != 204 {
 		t.Fatalf("%d %s", a.status, a.body)

@@ -95,7 +95,7 @@ func (w *counting) await(t *testing.T) {
 	t.Helper()
 	for i := range w.steps {
 		want := w.steps[i].Load() + 25
-		e2e.Until(t, e2e.ShortTimeout, "the clients go on", func() error {
+		e2e.Eventually(t, e2e.ShortTimeout, "the clients go on", func() error {
 			if w.failed.Load() > 0 {
 				t.FailNow()
 			}

@@ -15,9 +15,9 @@ import (
 // TestDataLossDocument corrupts the tables of a single node, and runs the commands of docs/operate/data-loss.md.
 func TestDataLossDocument(t *testing.T) {
 	t.Parallel()
-	e2e.NeedTools(t, "bash")
+	e2e.RequireTools(t, "bash")
 	const document, documentedID = "docs/operate/data-loss.md", "3f2a9c01b7de"
-	dir, n := t.TempDir(), lab.Node(t, "n1", filepath.Join(t.TempDir(), "n1"), "--partitions", "16")
+	dir, n := t.TempDir(), lab.NewNode(t, "n1", filepath.Join(t.TempDir(), "n1"), "--partitions", "16")
 	wantCode := func(want int, args ...string) {
 		t.Helper()
 		if p, code := lab.Run(t, e2e.LongTimeout, e2e.Command{Args: append(args, "--endpoint", n.HTTP)}); code != want {
@@ -35,8 +35,8 @@ func TestDataLossDocument(t *testing.T) {
 	n.Start(t)
 	n.AwaitReady(t)
 	var loss client.DataLoss
-	e2e.Until(t, e2e.ShortTimeout, "the report", func() error {
-		if n.JSON(t, "/cluster/data-loss", &loss); len(loss.Reports) != 1 {
+	e2e.Eventually(t, e2e.ShortTimeout, "the report", func() error {
+		if n.GetJSON(t, "/cluster/data-loss", &loss); len(loss.Reports) != 1 {
 			return fmt.Errorf("the reports are %v", loss.Reports)
 		}
 		return nil

@@ -16,14 +16,14 @@ type loneNode struct {
 func startLone(t *testing.T) loneNode {
 	t.Helper()
 	d := lab.StartDev(t, "--nodes", "1", "--partitions", "16", "--durability", "os")
-	e2e.Until(t, e2e.ShortTimeout, "dev is ready", func() error { return d.Stdout.Has("\nready") })
+	e2e.Eventually(t, e2e.ShortTimeout, "dev is ready", func() error { return d.Stdout.CheckContains("\nready") })
 	return loneNode{t, d}
 }
 
 // says runs a command that must end with the code and print all the texts. It returns the standard output.
 func (n loneNode) says(command string, code int, texts ...string) string {
 	n.t.Helper()
-	p, got := lab.Run(n.t, e2e.LongTimeout, e2e.Command{Args: append(strings.Fields(command), "--endpoint", "http://"+n.HTTP(0))})
+	p, got := lab.Run(n.t, e2e.LongTimeout, e2e.Command{Args: append(strings.Fields(command), "--endpoint", "http://"+n.HTTPAddr(0))})
 	out := p.Stdout.String() + p.Stderr.String()
 	if got != code {
 		n.t.Errorf("%s: exit code %d, want %d:\n%s", command, got, code, out)

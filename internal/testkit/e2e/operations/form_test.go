@@ -13,7 +13,7 @@ import (
 func TestFormDocument(t *testing.T) {
 	t.Parallel()
 	const page = "docs/operate/deploy.md"
-	section := strings.ReplaceAll(lab.Section(t, page, "Start nodes without systemd"), "\\\n", "")
+	section := strings.ReplaceAll(lab.ReadSection(t, page, "Start nodes without systemd"), "\\\n", "")
 	commands := regexp.MustCompile(`(?m)^(\w)\$ cartwheel (.*)$`).FindAllStringSubmatch(section, -1)
 	if len(commands) != 3 {
 		t.Fatalf("%s shows %d nodes", page, len(commands))
@@ -21,7 +21,7 @@ func TestFormDocument(t *testing.T) {
 	var nodes []*e2e.Node
 	var places []string
 	for i, command := range commands {
-		n := lab.Node(t, command[1], t.TempDir())
+		n := lab.NewNode(t, command[1], t.TempDir())
 		nodes = append(nodes, n)
 		places = append(places, fmt.Sprintf("10.0.0.%d:8098", i+1), n.HTTP, fmt.Sprintf("10.0.0.%d:8099", i+1), n.Peer)
 	}
@@ -33,8 +33,8 @@ func TestFormDocument(t *testing.T) {
 		n.Args = strings.Fields(line)
 		n.Start(t)
 		if i == 0 {
-			e2e.Until(t, e2e.ShortTimeout, "the first node says what it waits for", func() error { return n.Stderr.Has("found 1 of 3 expected nodes") })
-			if n.Ready() == nil {
+			e2e.Eventually(t, e2e.ShortTimeout, "the first node says what it waits for", func() error { return n.Stderr.CheckContains("found 1 of 3 expected nodes") })
+			if n.CheckReady() == nil {
 				t.Error("the first node serves alone")
 			}
 		}

@@ -35,7 +35,7 @@ func importAsDocumented(n loneNode, riak *riakStandIn, _ string) {
 func importObjects(n loneNode, riak *riakStandIn, command string) {
 	t, bucket := n.t, client.Bucket{Type: "shop", Name: "a+b/%41"}
 	command += " --type shop"
-	c, err := client.New(client.Config{Endpoints: []string{n.HTTP(0)}})
+	c, err := client.New(client.Config{Endpoints: []string{n.HTTPAddr(0)}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -121,9 +121,9 @@ func importFailures(n loneNode, riak *riakStandIn, command string) {
 	riak.locked(func() { riak.shortLists = 1 })
 	n.says(command+" --bucket used --retry-for 0s", 1, `read from Riak: the list is incomplete: "timeout"`)
 	n.says("import", 2, "--from-riak")
-	n.says("import --from-riak http://"+n.HTTP(0), 2, "both the source and the target")
+	n.says("import --from-riak http://"+n.HTTPAddr(0), 2, "both the source and the target")
 	// With the two addresses mixed up, nothing is written to Riak.
-	if p, code := lab.Run(n.t, e2e.LongTimeout, e2e.Command{Args: []string{"import", "--from-riak", n.HTTP(0), "--endpoint", riak.url}}); code != 1 {
+	if p, code := lab.Run(n.t, e2e.LongTimeout, e2e.Command{Args: []string{"import", "--from-riak", n.HTTPAddr(0), "--endpoint", riak.url}}); code != 1 {
 		n.t.Errorf("into Riak: exit code %d: %s", code, p.Stderr.String())
 	}
 }

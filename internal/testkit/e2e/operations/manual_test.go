@@ -16,7 +16,7 @@ func follows(t *testing.T, d *e2e.Dev, page, heading, prelude string) {
 
 func runSteps(t *testing.T, d *e2e.Dev, page, prelude string, s e2e.Session) {
 	t.Helper()
-	for _, problem := range d.RunSessionAfter(t, prelude, s, t.TempDir(), "http://"+d.HTTP(0)) {
+	for _, problem := range d.RunSessionWithPrelude(t, prelude, s, t.TempDir(), "http://"+d.HTTPAddr(0)) {
 		t.Errorf("%s, %s", page, problem)
 	}
 }
@@ -28,8 +28,8 @@ func followsAndLooks(t *testing.T, d *e2e.Dev, page, heading string) {
 	s, dir := manualSteps(t, page, heading), t.TempDir()
 	last := len(s) - 1
 	runSteps(t, d, page, "", s[:last])
-	e2e.Until(t, e2e.ShortTimeout, page, func() error {
-		if problems := d.RunSessionAfter(t, "", s[last:], dir, "http://"+d.HTTP(0)); len(problems) > 0 {
+	e2e.Eventually(t, e2e.ShortTimeout, page, func() error {
+		if problems := d.RunSessionWithPrelude(t, "", s[last:], dir, "http://"+d.HTTPAddr(0)); len(problems) > 0 {
 			return errors.New(strings.Join(problems, "\n"))
 		}
 		return nil
@@ -39,8 +39,8 @@ func followsAndLooks(t *testing.T, d *e2e.Dev, page, heading string) {
 // manualSteps returns the commands that a page of the manual shows under a heading.
 func manualSteps(t *testing.T, page, heading string) e2e.Session {
 	t.Helper()
-	e2e.NeedTools(t, "bash")
-	s, err := e2e.ParseConsole(lab.Section(t, page, heading))
+	e2e.RequireTools(t, "bash")
+	s, err := e2e.ParseConsole(lab.ReadSection(t, page, heading))
 	if err != nil || len(s) == 0 {
 		t.Fatalf("%s has no commands under %q: %v", page, heading, err)
 	}

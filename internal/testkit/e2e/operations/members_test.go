@@ -10,11 +10,11 @@ import (
 // TestMembersDocument runs the membership changes that the manual shows on a local cluster.
 func TestMembersDocument(t *testing.T) {
 	t.Parallel()
-	e2e.NeedTools(t, "pkill")
+	e2e.RequireTools(t, "pkill")
 	const page = "docs/operate/membership.md"
 	s := manualSteps(t, page, "Practise on a local cluster")
-	d := lab.StartDevAt(t, lab.DevPorts(t, 6), "--nodes", "1")
-	e2e.Until(t, e2e.ShortTimeout, "dev is ready", func() error { return d.Stdout.Has("\nready") })
+	d := lab.StartDevAt(t, lab.AllocateDevPorts(t, 6), "--nodes", "1")
+	e2e.Eventually(t, e2e.ShortTimeout, "dev is ready", func() error { return d.Stdout.CheckContains("\nready") })
 	// Only processes of this cluster can be killed, and what the session leaves in the background ends with it.
 	prelude := fmt.Sprintf(`pkill() { command pkill -P %d "$@"; }
 cartwheel() {

@@ -13,16 +13,16 @@ import (
 // TestSecureBehindProxy makes the documented replacements in each proxy's configuration, and runs it before a secure node.
 func TestSecureBehindProxy(t *testing.T) {
 	t.Parallel()
-	e2e.NeedTools(t, "bash")
+	e2e.RequireTools(t, "bash")
 	for name, p := range proxies {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			s := &site{t: t, dir: t.TempDir(), env: map[string]string{"CARTWHEEL_CA": "own/ca/ca.crt"}}
 			s.take(e2e.Step{Commands: `cartwheel certs init a=10.0.0.1; cp ca/ca.crt .
 				cartwheel certs init --dir own proxy=carts.example; cat own/proxy/node.{crt,key} >carts.pem`})
-			n := lab.Node(t, "a", t.TempDir(), "--certs", filepath.Join(s.dir, "a"), "--partitions=16")
+			n := lab.NewNode(t, "a", t.TempDir(), "--certs", filepath.Join(s.dir, "a"), "--partitions=16")
 			n.Start(t)
-			e2e.Until(t, e2e.ShortTimeout, "the node serves", func() error { return n.Stderr.Has("the node serves clients") })
+			e2e.Eventually(t, e2e.ShortTimeout, "the node serves", func() error { return n.Stderr.CheckContains("the node serves clients") })
 			p.ready = func(addr string) error {
 				// Under one name, so that an attempt whose answer was lost leaves no sibling.
 				const put = "cartwheel put carts anna milk --request-id $(printf %032d 1) --token-file admin.token --endpoint "
@@ -41,8 +41,8 @@ func TestSecureBehindProxy(t *testing.T) {
 				}
 				return strings.ReplaceAll(config, "/etc/proxy", s.dir)
 			})
-			s.take(e2e.Step{Commands: "cartwheel get carts anna --token-file admin.token", Shows: []string{"milk"}})
-			s.take(e2e.Step{Commands: "cartwheel get carts anna", Shows: []string{"... requires a token..."}})
+			s.take(e2e.Step{Commands: "cartwheel get carts anna --token-file admin.token", WantLines: []string{"milk"}})
+			s.take(e2e.Step{Commands: "cartwheel get carts anna", WantLines: []string{"... requires a token..."}})
 		})
 	}
 }

@@ -64,7 +64,7 @@ func (p proxy) startBefore(t *testing.T, nodes [3]*e2e.Node, change func(string)
 	}
 	_, config, found := strings.Cut(lab.ReadFile(t, proxyPage), "\n```"+p.program+"\n")
 	config, _, closed := strings.Cut(config, "```\n")
-	addr := e2e.Addr(lab.Port(t, 0))
+	addr := e2e.Addr(lab.AllocatePorts(t, 0))
 	config = change(config)
 	config, listens := replaceAll(config, regexp.MustCompile(regexp.QuoteMeta(p.listen)+`:?(80|443)\b`), p.listen+addr)
 	servers := 0
@@ -99,7 +99,7 @@ func (p proxy) startBefore(t *testing.T, nodes [3]*e2e.Node, change func(string)
 	if ready == nil {
 		ready = plainReady
 	}
-	e2e.Until(t, e2e.ShortTimeout, p.program+" passes requests on", func() error {
+	e2e.Eventually(t, e2e.ShortTimeout, p.program+" passes requests on", func() error {
 		if err := ready(addr); err != nil {
 			return fmt.Errorf("%w\n%s", err, out.String())
 		}
@@ -159,7 +159,7 @@ func TestBehindProxy(t *testing.T) {
 	for name, p := range proxies {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			n := lab.Cluster(t, 1, "--allow-host", "carts.example")[0]
+			n := lab.StartCluster(t, 1, "--allow-host", "carts.example")[0]
 			addr := p.start(t, n, func(s string) string { return s })
 			const key = "/buckets/b/keys/"
 			want := func(what string, a answer, status int) {
@@ -210,7 +210,7 @@ func TestBehindProxy(t *testing.T) {
 // end of the connection is the end of the answer: only its text says that it is not whole.
 func TestListBreaksBehindProxy(t *testing.T) {
 	t.Parallel()
-	n := lab.Cluster(t, 1, "--allow-host", "carts.example")[0]
+	n := lab.StartCluster(t, 1, "--allow-host", "carts.example")[0]
 	addr := proxies["nginx"].start(t, n, func(s string) string { return strings.Replace(s, "proxy_http_version 1.1;", "", 1) })
 	// More names than all buffers on the way hold.
 	for i := range 8 {

@@ -69,7 +69,7 @@ func (a *application) follow(heading string) {
 
 func (a *application) takeUnderLoad(step e2e.Step) {
 	retries := 0 // the client's default
-	if e2e.Long() && !strings.Contains(step.Commands, "restart") {
+	if e2e.IsLong() && !strings.Contains(step.Commands, "restart") {
 		retries = -1 // a reload must not even cost an attempt
 	}
 	c := a.client(retries)
@@ -87,7 +87,7 @@ func (a *application) takeUnderLoad(step e2e.Step) {
 			}
 		}
 	})
-	if e2e.Long() {
+	if e2e.IsLong() {
 		defer a.startCheck()()
 	}
 	a.awaitWrites()
@@ -97,7 +97,7 @@ func (a *application) takeUnderLoad(step e2e.Step) {
 
 func (a *application) awaitWrites() {
 	goal := a.written.Load() + 10
-	e2e.Until(a.t, e2e.ShortTimeout, "the application writes", func() error {
+	e2e.Eventually(a.t, e2e.ShortTimeout, "the application writes", func() error {
 		if n := a.written.Load(); n < goal {
 			return fmt.Errorf("%d of %d", n, goal)
 		}
@@ -111,7 +111,7 @@ func (a *application) startCheck() (await func()) {
 	p := lab.Start(a.t, e2e.Command{Env: a.environment(), Args: []string{
 		"check", "--for=15s", "--clients=4", "--rate=20", "--keep", "--history", history, "--endpoint", strings.Join(a.endpoints(), ","),
 	}})
-	e2e.Until(a.t, e2e.ShortTimeout, "check loads", func() error {
+	e2e.Eventually(a.t, e2e.ShortTimeout, "check loads", func() error {
 		if info, err := os.Stat(history); err != nil || info.Size() < 2<<10 {
 			return errors.Join(errors.New("its history is short"), err)
 		}
@@ -138,8 +138,8 @@ func (a *application) finish() {
 	}
 	a.t.Attr("writes", fmt.Sprintf("%d, %d failed, %d lost", a.written.Load(), a.failed.Load(), lost))
 	for _, n := range a.nodes {
-		a.take(e2e.Step{Commands: "cartwheel get counted 1 --endpoint http://" + n.HTTP, Shows: []string{"... requires TLS; ..."}})
-		a.take(e2e.Step{Commands: "CARTWHEEL_TOKEN_FILE= cartwheel get counted 1 --endpoint " + n.HTTP, Shows: []string{"... requires a token..."}})
+		a.take(e2e.Step{Commands: "cartwheel get counted 1 --endpoint http://" + n.HTTP, WantLines: []string{"... requires TLS; ..."}})
+		a.take(e2e.Step{Commands: "CARTWHEEL_TOKEN_FILE= cartwheel get counted 1 --endpoint " + n.HTTP, WantLines: []string{"... requires a token..."}})
 		awaitNoUDP(a.t, n.Peer)
 	}
 	for _, p := range a.lives {
@@ -164,7 +164,7 @@ func (s *site) expectPresentCertificates() {
 
 func TestSecureRunningCluster(t *testing.T) {
 	t.Parallel()
-	e2e.NeedTools(t, "jq")
+	e2e.RequireTools(t, "jq")
 	a := &application{site: newSite(t, "insecure: true")}
 	for _, n := range a.nodes {
 		a.systemctl("start", n.Name)
@@ -195,7 +195,7 @@ func TestSecureNewClusterAndReplacements(t *testing.T) {
 		}
 		a.expectPresentCertificates()
 	}
-	a.take(e2e.Step{Commands: "cartwheel status --ca first.crt", Shows: []string{"... is signed by an unknown CA ..."}})
+	a.take(e2e.Step{Commands: "cartwheel status --ca first.crt", WantLines: []string{"... is signed by an unknown CA ..."}})
 	a.follow("Rotate a token")
 	a.finish()
 }

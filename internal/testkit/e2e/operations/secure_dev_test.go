@@ -23,7 +23,7 @@ func noUDP(addr string) error {
 
 func awaitNoUDP(t *testing.T, addr string) {
 	t.Helper()
-	e2e.Until(t, e2e.ShortTimeout, "no UDP socket", func() error { return noUDP(addr) })
+	e2e.Eventually(t, e2e.ShortTimeout, "no UDP socket", func() error { return noUDP(addr) })
 }
 
 func expectNoToken(t *testing.T, where, text, token string) {
@@ -39,11 +39,11 @@ var secureReady = regexp.MustCompile(`(?m)^(export .*\n)ready.* ca=\S+ admin=(\S
 // runSecure waits for dev, and runs the console blocks of a text after dev's export line. It returns the admin's token.
 func runSecure(t *testing.T, d *e2e.Dev, dir, variables, text string) (token string) {
 	t.Helper()
-	e2e.Until(t, e2e.ShortTimeout, "dev is ready", func() error {
+	e2e.Eventually(t, e2e.ShortTimeout, "dev is ready", func() error {
 		if !d.Running() {
 			t.Fatal("dev has ended")
 		}
-		return d.Stdout.Has("admin.token\nready")
+		return d.Stdout.CheckContains("admin.token\nready")
 	})
 	said := secureReady.FindStringSubmatch(d.Stdout.String())
 	s, err := e2e.ParseConsole(text)
@@ -51,7 +51,7 @@ func runSecure(t *testing.T, d *e2e.Dev, dir, variables, text string) (token str
 		t.Fatalf("dev said %q; %v", said, err)
 	}
 	prelude := fmt.Sprintf("%sPORT=%d %s\nexport CARTWHEEL_CHAOS=http://%s\n", said[1], d.Port, variables, e2e.Addr(d.Port+e2e.ChaosOffset))
-	for _, problem := range d.RunSessionAfter(t, prelude, s, dir, "https://"+d.HTTP(0)) {
+	for _, problem := range d.RunSessionWithPrelude(t, prelude, s, dir, "https://"+d.HTTPAddr(0)) {
 		t.Error(problem)
 	}
 	return contentOf(t, said[2])
@@ -59,12 +59,12 @@ func runSecure(t *testing.T, d *e2e.Dev, dir, variables, text string) (token str
 
 func TestSecureDev(t *testing.T) {
 	t.Parallel()
-	e2e.NeedTools(t, "bash", "curl")
-	port, dir, riak := lab.Port(t, 0, 1, e2e.ChaosOffset, 10, 11, 20, 21, 30, 31), t.TempDir(), startRiak(t)
+	e2e.RequireTools(t, "bash", "curl")
+	port, dir, riak := lab.AllocatePorts(t, 0, 1, e2e.ChaosOffset, 10, 11, 20, 21, 30, 31), t.TempDir(), startRiak(t)
 	riak.set("", "moved", "k", riakText("from riak"))
 	flags := []string{"--secure", "--partitions=16", "--data", dir}
 	d := lab.StartDevAt(t, port, append(flags, "--chaos")...)
-	token := runSecure(t, d, dir, "", lab.Section(t, tokensPage, "Authenticate from the command line"))
+	token := runSecure(t, d, dir, "", lab.ReadSection(t, tokensPage, "Authenticate from the command line"))
 	for i, pid := range d.PIDs() {
 		awaitNoUDP(t, e2e.Addr(port+10*i+1))
 		if line, err := os.ReadFile("/proc/" + pid + "/cmdline"); err == nil { // on Linux

@@ -32,7 +32,7 @@ systemctl() { echo "$1 $machine" >&3; read -r <&4; }
 `
 
 func newSite(t *testing.T, settings string) *site {
-	e2e.NeedTools(t, "bash", "sed")
+	e2e.RequireTools(t, "bash", "sed")
 	s := &site{t: t, dir: t.TempDir()}
 	for _, name := range []string{"a", "b", "c"} {
 		etc := filepath.Join(s.dir, "etc", name)
@@ -44,7 +44,7 @@ func newSite(t *testing.T, settings string) *site {
 		if name != "a" {
 			flags = append(flags, "--join", s.nodes[0].Peer)
 		}
-		s.nodes = append(s.nodes, lab.Node(t, name, filepath.Join(t.TempDir(), name), flags...))
+		s.nodes = append(s.nodes, lab.NewNode(t, name, filepath.Join(t.TempDir(), name), flags...))
 	}
 	s.env = map[string]string{"CARTWHEEL_ENDPOINT": "http://" + s.nodes[0].HTTP}
 	return s
@@ -77,7 +77,7 @@ func (s *site) systemctl(verb, name string) {
 		for range 2 { // a node logs the second signal when it has dealt with the first
 			signals := strings.Count(n.Stderr.String(), "SIGHUP:")
 			n.Signal(syscall.SIGHUP)
-			e2e.Until(s.t, e2e.ShortTimeout, name+" reloads", func() error {
+			e2e.Eventually(s.t, e2e.ShortTimeout, name+" reloads", func() error {
 				if strings.Count(n.Stderr.String(), "SIGHUP:") == signals {
 					return fmt.Errorf("it has logged %d signals", signals)
 				}
@@ -93,7 +93,7 @@ func (s *site) systemctl(verb, name string) {
 		e2e.WriteFile(s.t, filepath.Join(etc, "cartwheel.yaml"), strings.ReplaceAll(s.read("etc", name, "cartwheel.yaml"), "/etc/cartwheel", etc))
 		n.Start(s.t)
 		s.lives = append(s.lives, n.Process)
-		e2e.Until(s.t, e2e.ShortTimeout, name+" listens", func() error { return n.Stderr.Has("node is starting") })
+		e2e.Eventually(s.t, e2e.ShortTimeout, name+" listens", func() error { return n.Stderr.CheckContains("node is starting") })
 	default:
 		s.t.Fatalf("the test has no systemctl %s", verb)
 	}
@@ -130,7 +130,7 @@ func (s *site) shell(commands string) (string, error) {
 // steps returns the commands below a heading of the page "Secure a cluster".
 func (s *site) steps(heading string) e2e.Session {
 	const page = "docs/operate/secure-cluster.md"
-	section := strings.ReplaceAll(lab.Section(s.t, page, heading), "10.0.0.1:8098", s.nodes[0].HTTP)
+	section := strings.ReplaceAll(lab.ReadSection(s.t, page, heading), "10.0.0.1:8098", s.nodes[0].HTTP)
 	steps, err := e2e.ParseConsole(section)
 	if err != nil || strings.Contains(section, "//10.") {
 		s.t.Fatalf("%s, %s: no commands, or some for another machine: %v", page, heading, err)
@@ -147,12 +147,12 @@ func (s *site) take(step e2e.Step) {
 		}
 		return
 	}
-	e2e.Until(s.t, e2e.ShortTimeout, step.Commands, func() error {
+	e2e.Eventually(s.t, e2e.ShortTimeout, step.Commands, func() error {
 		out, err := s.shell(step.Commands)
-		if err != nil && step.Shows == nil {
+		if err != nil && step.WantLines == nil {
 			s.t.Fatalf("%s%v\n%s", step.Commands, err, out)
 		}
-		if line, lacks := e2e.MissingLine(out, step.Shows); lacks {
+		if line, lacks := e2e.FirstMissingLine(out, step.WantLines); lacks {
 			return fmt.Errorf("no line %q in:\n%s", line, out)
 		}
 		return nil

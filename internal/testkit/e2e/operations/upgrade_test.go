@@ -23,10 +23,10 @@ var buildFirst = sync.OnceValues(func() (*e2e.Lab, error) { return lab.BuildComm
 // firstLab returns a lab that starts the first version.
 func firstLab(t *testing.T) *e2e.Lab {
 	t.Helper()
-	if !e2e.Long() {
+	if !e2e.IsLong() {
 		t.Skip("building " + firstVersion + " takes a minute: make test-long does")
 	}
-	e2e.NeedTools(t, "git", "tar")
+	e2e.RequireTools(t, "git", "tar")
 	if err := exec.Command("git", "-C", lab.Root, "cat-file", "-e", firstVersion).Run(); err != nil {
 		t.Skipf("this copy of the repository lacks the commit %s: %v", firstVersion, err)
 	}
@@ -50,7 +50,7 @@ func restartAs(t *testing.T, n *e2e.Node, l *e2e.Lab, flags ...string) {
 // tells waits until a command that asks the node ends with 0, and has printed the text.
 func tells(t *testing.T, n *e2e.Node, text string, args ...string) {
 	t.Helper()
-	e2e.Until(t, e2e.ShortTimeout, fmt.Sprintf("%v at %s", args, n.Name), func() error {
+	e2e.Eventually(t, e2e.ShortTimeout, fmt.Sprintf("%v at %s", args, n.Name), func() error {
 		cmd := exec.CommandContext(t.Context(), lab.Binary, append(args, "--endpoint", "http://"+n.HTTP)...)
 		cmd.Env = lab.Environment()
 		if out, err := cmd.CombinedOutput(); err != nil || !strings.Contains(string(out), text) {
@@ -64,7 +64,7 @@ func tells(t *testing.T, n *e2e.Node, text string, args ...string) {
 func TestRollingUpgrade(t *testing.T) {
 	t.Parallel()
 	first := firstLab(t)
-	nodes := lab.ClusterOf(t, first, 3)
+	nodes := lab.StartClusterWithBinary(t, first, 3)
 	endpoints := client.Config{Endpoints: []string{nodes[0].HTTP, nodes[1].HTTP, nodes[2].HTTP}, Cooldown: 100 * time.Millisecond}
 	w := startCounting(t, endpoints)
 	for i, says := range []string{
@@ -111,7 +111,7 @@ func heldContext(t *testing.T, c *client.Client) func() error {
 		}
 		return err
 	}
-	e2e.Until(t, e2e.ShortTimeout, "a context of the present form", func() error {
+	e2e.Eventually(t, e2e.ShortTimeout, "a context of the present form", func() error {
 		if err := put(); err != nil || strings.ContainsAny(opts.Context, "+/=") {
 			return err
 		}
@@ -123,17 +123,17 @@ func heldContext(t *testing.T, c *client.Client) func() error {
 // TestRollingRestartBehindProxy restarts each node behind HAProxy. Neither the proxy nor the client tries anything twice.
 func TestRollingRestartBehindProxy(t *testing.T) {
 	t.Parallel()
-	if !e2e.Long() {
+	if !e2e.IsLong() {
 		t.Skip("three nodes drain for 5 s each: make test-long waits for them")
 	}
-	nodes := lab.Cluster(t, 3)
+	nodes := lab.StartCluster(t, 3)
 	addr := proxies["haproxy"].startBefore(t, [3]*e2e.Node(nodes), strings.NewReplacer("option redispatch", "retries 0").Replace)
 	w := startCounting(t, client.Config{Endpoints: []string{addr}, Retries: -1})
 	for _, n := range nodes {
 		w.await(t)
 		restartAs(t, n, lab)
 		tells(t, n, "healthy: all 3 members are up", "status", "--check")
-		e2e.Until(t, e2e.ShortTimeout, "the proxy uses "+n.Name+" again", func() error {
+		e2e.Eventually(t, e2e.ShortTimeout, "the proxy uses "+n.Name+" again", func() error {
 			if n.Metric(t, `cartwheel_request_seconds_count{op="put"}`) == 0 && !t.Failed() {
 				return errors.New("it has had no write")
 			}
@@ -147,7 +147,7 @@ func TestRollingRestartBehindProxy(t *testing.T) {
 func TestDowngradeLimited(t *testing.T) {
 	t.Parallel()
 	first := firstLab(t)
-	n := lab.Cluster(t, 1)[0]
+	n := lab.StartCluster(t, 1)[0]
 	restartAs(t, n, lab, "--reap-after", "1s")
 	tells(t, n, "downgrade to 0.1.0: possible\n", "status")
 	tells(t, n, "", "put", "b", "deleted", "v")
@@ -180,9 +180,9 @@ func TestDowngradeLimited(t *testing.T) {
 func TestDowngradeClosed(t *testing.T) {
 	t.Parallel()
 	first := firstLab(t)
-	n := lab.Cluster(t, 2)[0]
+	n := lab.StartCluster(t, 2)[0]
 	tells(t, n, "", "put", "b", "k", "kept")
-	joined := lab.Node(t, "n3", t.TempDir(), "--join", n.Peer)
+	joined := lab.NewNode(t, "n3", t.TempDir(), "--join", n.Peer)
 	joined.Start(t)
 	tells(t, n, "on n1, n2, n3\ndowngrade to 0.1.0: possible\n", "status")
 	restartAs(t, n, first)
@@ -190,10 +190,10 @@ func TestDowngradeClosed(t *testing.T) {
 	restartAs(t, n, lab)
 
 	joined.Kill()
-	lab.Node(t, "n4", t.TempDir(), "--join", n.Peer, "--replace", "n3").Start(t)
+	lab.NewNode(t, "n4", t.TempDir(), "--join", n.Peer, "--replace", "n3").Start(t)
 	tells(t, n, "not possible\n  Version 0.1.0 cannot read this ring (format 2)", "status")
 	restartAs(t, n, first)
-	if code, err := n.Wait(t, e2e.ShortTimeout), n.Stderr.Has("format 2, this program knows format 1"); code != 1 || err != nil {
+	if code, err := n.Wait(t, e2e.ShortTimeout), n.Stderr.CheckContains("format 2, this program knows format 1"); code != 1 || err != nil {
 		t.Errorf("the first version ended with %d: %v", code, err)
 	}
 	n.Lab = lab // the attempt has done no harm

@@ -73,7 +73,7 @@ func liveScrape(t *testing.T) string {
 	if p, code := lab.Run(t, e2e.ShortTimeout, e2e.Command{Args: []string{"certs", "init", "n1=127.0.0.1", "--dir", dir}}); code != 0 {
 		t.Fatal(p.Stderr.String())
 	}
-	n := lab.Cluster(t, 1, "--certs", filepath.Join(dir, "n1"), "--tls", "prefer", "--auth", "observe", "--durability", "os")[0]
+	n := lab.StartCluster(t, 1, "--certs", filepath.Join(dir, "n1"), "--tls", "prefer", "--auth", "observe", "--durability", "os")[0]
 	for _, request := range [][3]string{
 		{"PUT", "/buckets/b/keys/k", "v"}, {"GET", "/buckets/b/keys/k"}, {"DELETE", "/buckets/b/keys/k"},
 		{"GET", "/buckets/b/keys?keys=true"}, {"POST", "/mapred"},
@@ -104,7 +104,7 @@ func TestAlertsAndDashboard(t *testing.T) {
 	t.Attr("watched", fmt.Sprintf("%d alerts, %d expressions of the dashboard", len(alerts), len(panels)))
 
 	t.Run("promtool", func(t *testing.T) {
-		e2e.NeedTools(t, "promtool")
+		e2e.RequireTools(t, "promtool")
 		promtool(t, scrape, "check", "metrics")
 		promtool(t, "", "test", "rules", alertsTests)
 
@@ -131,7 +131,7 @@ func TestWatchAndUpgradeDocument(t *testing.T) {
 	t.Parallel()
 	d := lab.StartDev(t)
 	d.AwaitReady(t)
-	n := &e2e.Node{Name: "n1", HTTP: d.HTTP(0)}
+	n := &e2e.Node{Name: "n1", HTTP: d.HTTPAddr(0)}
 	tells(t, n, "downgrade to 0.1.0: possible", "status") // all have counted their records
 	followsAndLooks(t, d, "docs/operate/upgrades.md", "Upgrade a cluster")
 	follows(t, d, "docs/operate/upgrades.md", "Downgrade", "")

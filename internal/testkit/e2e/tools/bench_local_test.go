@@ -78,7 +78,7 @@ func TestReadmeBenchmark(t *testing.T) {
 	var output string
 	for _, seconds := range []int{1, 4, 16} {
 		args := strings.Fields(command[1])
-		if !e2e.Long() {
+		if !e2e.IsLong() {
 			args = append(args, "--matrix", "R=1,W=1 R=1,W=3", "--keys", "50", "--warm-up", "0s",
 				"--for", fmt.Sprint(3*seconds, "s"), "--staleness-for", fmt.Sprint(seconds, "s"))
 		}

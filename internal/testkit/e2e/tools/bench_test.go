@@ -106,7 +106,7 @@ func bench(t *testing.T, endpoints []string, flags ...string) (benchRun, string)
 // TestBench measures two cells of a matrix on a real cluster: plausible figures, nothing assumed.
 func TestBench(t *testing.T) {
 	var endpoints []string
-	for _, n := range lab.Cluster(t, 3) {
+	for _, n := range lab.StartCluster(t, 3) {
 		endpoints = append(endpoints, "http://"+n.HTTP)
 	}
 	page := filepath.Join(t.TempDir(), "report.html")
@@ -208,7 +208,7 @@ func TestBenchDuringKill(t *testing.T) {
 	d := startChaos(t)
 	var endpoints []string
 	for i := range 3 {
-		endpoints = append(endpoints, "http://"+d.HTTP(i))
+		endpoints = append(endpoints, "http://"+d.HTTPAddr(i))
 	}
 	run, table := bench(t, endpoints, "--workload", "mixed:0.5", "--keys", "200", "--clients", "12", "--warm-up", "0s", "--for", "3s",
 		"--chaos", d.control(), "--during", "kill")

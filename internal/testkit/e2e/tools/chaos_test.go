@@ -23,9 +23,9 @@ type chaosDev struct{ *e2e.Dev }
 
 func startChaos(t *testing.T) chaosDev {
 	t.Helper()
-	d := chaosDev{lab.StartDevAt(t, lab.DevPorts(t, 3), "--chaos")}
+	d := chaosDev{lab.StartDevAt(t, lab.AllocateDevPorts(t, 3), "--chaos")}
 	d.AwaitReady(t)
-	if err := d.Stdout.Has("\nchaos  " + d.control() + "\n"); err != nil {
+	if err := d.Stdout.CheckContains("\nchaos  " + d.control() + "\n"); err != nil {
 		t.Fatal(err)
 	}
 	return d
@@ -64,8 +64,8 @@ func (d chaosDev) nodes(t *testing.T) []chaosNode {
 // awaitAlive waits until the i-th node sees exactly these members alive.
 func (d chaosDev) awaitAlive(t *testing.T, i int, want ...string) {
 	t.Helper()
-	e2e.Until(t, e2e.ShortTimeout, fmt.Sprintf("n%d sees %v", i+1, want), func() error {
-		body, err := lab.Get("http://" + d.HTTP(i) + "/cluster")
+	e2e.Eventually(t, e2e.ShortTimeout, fmt.Sprintf("n%d sees %v", i+1, want), func() error {
+		body, err := lab.Get("http://" + d.HTTPAddr(i) + "/cluster")
 		if err != nil {
 			return err
 		}
@@ -93,7 +93,7 @@ func (d chaosDev) awaitAlive(t *testing.T, i int, want ...string) {
 
 // put writes a key at the i-th node; an error is a status other than success.
 func (d chaosDev) put(i int, key, query string) error {
-	req, err := http.NewRequest(http.MethodPut, "http://"+d.HTTP(i)+"/buckets/b/keys/"+key+"?"+query, strings.NewReader(key))
+	req, err := http.NewRequest(http.MethodPut, "http://"+d.HTTPAddr(i)+"/buckets/b/keys/"+key+"?"+query, strings.NewReader(key))
 	if err != nil {
 		return err
 	}
@@ -112,7 +112,7 @@ func (d chaosDev) put(i int, key, query string) error {
 // has returns nil if the i-th node finds the key in one replica, which is its own where it
 // reaches no other.
 func (d chaosDev) has(i int, key string) error {
-	_, err := lab.Get("http://" + d.HTTP(i) + "/buckets/b/keys/" + key + "?r=1")
+	_, err := lab.Get("http://" + d.HTTPAddr(i) + "/buckets/b/keys/" + key + "?r=1")
 	return err
 }
 
@@ -127,7 +127,7 @@ func (d chaosDev) putFails(t *testing.T, i int, key string) {
 // putWorks writes to all replicas, which succeeds once the nodes have found each other.
 func (d chaosDev) putWorks(t *testing.T, i int, key string) {
 	t.Helper()
-	e2e.Until(t, e2e.ShortTimeout, fmt.Sprintf("w=all at n%d", i+1), func() error { return d.put(i, key, "w=all&timeout=1000") })
+	e2e.Eventually(t, e2e.ShortTimeout, fmt.Sprintf("w=all at n%d", i+1), func() error { return d.put(i, key, "w=all&timeout=1000") })
 }
 
 // TestChaosNodes kills, restarts, pauses and resumes nodes and looks at them from outside.
@@ -138,7 +138,7 @@ func TestChaosNodes(t *testing.T) {
 	d.putWorks(t, 0, "k")
 
 	d.do(t, "kill n2")
-	if e2e.ProcessRuns(before[1].PID) {
+	if e2e.IsProcessRunning(before[1].PID) {
 		t.Error("n2 runs after it was killed")
 	}
 	d.do(t, "pause n3")
@@ -148,7 +148,7 @@ func TestChaosNodes(t *testing.T) {
 	if now[1] != (chaosNode{Name: "n2", State: "dead"}) || now[2] != (chaosNode{"n3", "paused", before[2].PID}) {
 		t.Errorf("the control says %+v", now)
 	}
-	if err := d.Stdout.Has("n2 pid="); err == nil {
+	if err := d.Stdout.CheckContains("n2 pid="); err == nil {
 		t.Error("a wanted death is reported as one")
 	}
 
@@ -165,7 +165,7 @@ func TestChaosNodes(t *testing.T) {
 
 	d.do(t, "restart n1")
 	after := d.nodes(t)
-	if after[0].PID == before[0].PID || after[1].PID == before[1].PID || e2e.ProcessRuns(before[0].PID) {
+	if after[0].PID == before[0].PID || after[1].PID == before[1].PID || e2e.IsProcessRunning(before[0].PID) {
 		t.Errorf("before %+v, after %+v", before, after)
 	}
 	d.do(t, "pause n2") // the end has to stop it all the same
@@ -173,7 +173,7 @@ func TestChaosNodes(t *testing.T) {
 		t.Errorf("exit code %d:\n%s", code, d.Stderr.String())
 	}
 	for _, n := range after {
-		if e2e.ProcessRuns(n.PID) {
+		if e2e.IsProcessRunning(n.PID) {
 			t.Errorf("%+v is left", n)
 		}
 	}
@@ -196,13 +196,13 @@ func checkStopped(t *testing.T, pid int, want bool) {
 
 func TestChaosPortTaken(t *testing.T) {
 	t.Parallel()
-	port := lab.DevPorts(t, 3)
+	port := lab.AllocateDevPorts(t, 3)
 	l, err := net.Listen("tcp", e2e.Addr(port+e2e.ChaosOffset))
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer l.Close()
-	lab.ExpectRefusal(t, e2e.Command{Args: []string{"dev", "--chaos", "--port", strconv.Itoa(port)}}, 1, strconv.Itoa(port+e2e.ChaosOffset))
+	lab.ExpectError(t, e2e.Command{Args: []string{"dev", "--chaos", "--port", strconv.Itoa(port)}}, 1, strconv.Itoa(port+e2e.ChaosOffset))
 }
 
 // oneWay leaves only the direction from n3 to n1, so that answers have no way back, and writes at n3
@@ -258,7 +258,7 @@ func TestChaosLinks(t *testing.T) {
 		t.Errorf("what n1 has sent is at n3: %v", err)
 	}
 	d.do(t, "restart n2") // comes back behind its cuts
-	e2e.Until(t, e2e.ShortTimeout, "n2 answers", func() error { _, err := lab.Get("http://" + d.HTTP(1) + "/ping"); return err })
+	e2e.Eventually(t, e2e.ShortTimeout, "n2 answers", func() error { _, err := lab.Get("http://" + d.HTTPAddr(1) + "/ping"); return err })
 	d.putFails(t, 0, "b")
 	d.awaitAlive(t, 0, "n1")
 	d.do(t, "heal")

@@ -21,14 +21,14 @@ var checkLoss = regexp.MustCompile(`lww: last-write-wins lost [1-9]\d* of [1-9]\
 // that can be judged again.
 func TestCheckFindsNothing(t *testing.T) {
 	length := "5s"
-	if e2e.Long() {
+	if e2e.IsLong() {
 		length = "10s"
 	}
 	d := lab.StartDev(t)
 	d.AwaitReady(t)
 	var endpoints []string
 	for i := range 3 {
-		endpoints = append(endpoints, "http://"+d.HTTP(i))
+		endpoints = append(endpoints, "http://"+d.HTTPAddr(i))
 	}
 	file := filepath.Join(t.TempDir(), "history.ndjson")
 	p, code := lab.Run(t, e2e.LongTimeout, e2e.Command{Args: []string{

@@ -52,7 +52,7 @@ func TestQuorumsWaitForTheNetwork(t *testing.T) {
 	takesAtLeast := func(method, query string, least time.Duration) {
 		t.Helper()
 		var took time.Duration
-		e2e.Until(t, e2e.ShortTimeout, method+" "+query+" succeeds", func() error {
+		e2e.Eventually(t, e2e.ShortTimeout, method+" "+query+" succeeds", func() error {
 			req, err := http.NewRequest(method, state.Nodes[0].URL()+"/buckets/b/keys/k?"+query, nil)
 			if err != nil {
 				return err

@@ -57,7 +57,7 @@ func TestCheckFindsPlantedBugs(t *testing.T) {
 
 // isFound plants the bug and lets the checker look for it.
 func (p plant) isFound(t *testing.T) {
-	planted, err := lab.Planted(p.name, p.edits...)
+	planted, err := lab.BuildWithBug(p.name, p.edits...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -123,7 +123,7 @@ func (p plant) run(t *testing.T, of *e2e.Lab, seed int) (v verdict) {
 		"--for", p.load, "--clients", "8", "--settle", settle.String(),
 	}
 	check := lab.Start(t, e2e.Command{Args: append(args, p.flags...)})
-	e2e.Until(t, e2e.ShortTimeout, "the load begins", func() error {
+	e2e.Eventually(t, e2e.ShortTimeout, "the load begins", func() error {
 		if !check.Running() {
 			t.Fatalf("check has ended:\n%s", check.Stderr.String())
 		}
@@ -156,7 +156,7 @@ func (p plant) run(t *testing.T, of *e2e.Lab, seed int) (v verdict) {
 func endpointURLs(d *e2e.Dev, nodes []int) string {
 	var urls []string
 	for _, n := range nodes {
-		urls = append(urls, "http://"+d.HTTP(n-1))
+		urls = append(urls, "http://"+d.HTTPAddr(n-1))
 	}
 	return strings.Join(urls, ",")
 }

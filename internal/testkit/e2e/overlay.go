@@ -8,29 +8,30 @@ import (
 	"strings"
 )
 
-// Edit replaces a text of a source file by another one.
+// Edit is a text replacement in a source file. Tests use edits to plant a deliberate bug.
 type Edit struct {
-	File     string // below the root, with slashes
-	Old, New string // Old stands there exactly once
+	File     string // a slash-separated path, relative to the root of the repository
+	Old, New string // Old must occur exactly once in the file.
 }
 
-// Planted builds the binary from sources with a bug planted in them; the repository is not
-// touched. It returns a lab for that binary, as [Lab.WithBinary] does.
-// An edit that does not fit the source any more is an error.
-func (l *Lab) Planted(name string, edits ...Edit) (*Lab, error) {
-	overlay, err := l.Overlay(name, edits...)
+// BuildWithBug builds the binary with the edits applied, without modifying the repository. It
+// returns a lab for that binary, as [Lab.WithBinary] does. It fails if an edit no longer matches
+// the source.
+func (l *Lab) BuildWithBug(name string, edits ...Edit) (*Lab, error) {
+	overlay, err := l.WriteOverlay(name, edits...)
 	if err != nil {
 		return nil, err
 	}
 	p := l.WithBinary(l.Binary + "-" + name)
-	if err := p.build("-overlay", overlay); err != nil {
+	if err := p.buildBinary("-overlay", overlay); err != nil {
 		return nil, fmt.Errorf("plant %s: %w", name, err)
 	}
 	return p, nil
 }
 
-// Overlay returns a file for the flag -overlay of the go command, with which that sees the edited sources.
-func (l *Lab) Overlay(name string, edits ...Edit) (string, error) {
+// WriteOverlay writes edited copies of the source files. It returns the path of a file for the go
+// command's -overlay flag, which makes a build use these copies. Each file may have only one edit.
+func (l *Lab) WriteOverlay(name string, edits ...Edit) (string, error) {
 	dir := filepath.Join(l.dir, "planted", name)
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return "", fmt.Errorf("make the directory of planted sources: %w", err)

@@ -16,8 +16,8 @@ func HasProc() bool {
 	return err == nil
 }
 
-// ProcessRuns reports whether a process exists and is not a zombie.
-func ProcessRuns(pid int) bool {
+// IsProcessRunning reports whether a process exists and is not a zombie.
+func IsProcessRunning(pid int) bool {
 	if syscall.Kill(pid, 0) != nil {
 		return false
 	}
@@ -32,7 +32,8 @@ func ProcessRuns(pid int) bool {
 // maxIdleBytes limits the resident memory of an idle node.
 const maxIdleBytes = 150 << 20
 
-// CheckIdleMemory checks the resident memory of idle nodes.
+// CheckIdleMemory fails the test if one of the processes has more than maxIdleBytes of resident
+// memory. It works only on Linux.
 func CheckIdleMemory(tb testing.TB, pids []string) {
 	tb.Helper()
 	if runtime.GOOS != "linux" {
@@ -41,7 +42,7 @@ func CheckIdleMemory(tb testing.TB, pids []string) {
 	}
 	largest := int64(0)
 	for _, pid := range pids {
-		size, err := resident(pid)
+		size, err := residentBytes(pid)
 		if err != nil {
 			tb.Fatal(err)
 		}
@@ -52,8 +53,8 @@ func CheckIdleMemory(tb testing.TB, pids []string) {
 	tb.Attr("idle_node_resident_mib", strconv.FormatInt(largest>>20, 10))
 }
 
-// resident returns the resident memory of a process in bytes.
-func resident(pid string) (int64, error) {
+// residentBytes returns the resident set size of a process.
+func residentBytes(pid string) (int64, error) {
 	status, err := os.ReadFile("/proc/" + pid + "/status")
 	if err != nil {
 		return 0, err
