@@ -14,7 +14,7 @@ import (
 
 // Patched reports whether this program was built with the Badger patches (internal/devtools/badgerpatch).
 func Patched() bool {
-	_, ok := any((*badger.DB)(nil)).(interface{ Mended() })
+	_, ok := any((*badger.DB)(nil)).(interface{ Patched() })
 	return ok
 }
 
@@ -142,15 +142,15 @@ func partitionsBetween(from, to []byte) (partitions []uint16, known bool) {
 	return partitions, true
 }
 
-// badgerEvents receives what Badger reports. Only the patched Badger calls DamagedBlock, StartCompaction and
+// badgerEvents receives what Badger reports. Only the patched Badger calls CorruptBlock, StartCompaction and
 // DiskFull.
 type badgerEvents struct {
 	badgerLogger
 	s *Store
 }
 
-func (b badgerEvents) DamagedBlock(table uint64, block int, from, to []byte, why error) {
-	b.s.reportCorruptBlock(blockID{table, block}, from, to, why)
+func (b badgerEvents) CorruptBlock(table uint64, block int, from, to []byte, cause error) {
+	b.s.reportCorruptBlock(blockID{table, block}, from, to, cause)
 }
 
 func (b badgerEvents) StartCompaction(input int64) (wrote func(int64), done func(), ok bool) {

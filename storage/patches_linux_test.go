@@ -63,7 +63,7 @@ func TestTablesAreWrittenThroughADescriptor(t *testing.T) {
 // A table counts how many more blocks it will fetch with system calls. Each block that was not in memory resets the count.
 func TestTableFetchesBlocksWhileTheyAreCold(t *testing.T) {
 	cold := createTable(t, 1000)
-	field := reflect.ValueOf(cold).Elem().FieldByName("cold")
+	field := reflect.ValueOf(cold).Elem().FieldByName("prefetchBudget")
 	if !field.IsValid() {
 		t.Fatal("tables do not fetch their blocks")
 	}

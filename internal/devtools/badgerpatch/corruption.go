@@ -8,12 +8,12 @@ var corruptionPatches = []patch{
 			"later records.",
 		tests: []string{"TestCorruptBlockDoesNotAffectOthers", "TestUnreadableTableDoesNotAffectOthers", "TestUnreadableSector", "TestFlakyBlockIsReportedAgain"},
 		edits: []edit{
-			{"db.go", "// Open returns a new DB object.\n", `// damaged returns who wants to know of damaged blocks, or nil.
-func (db *DB) damaged() func(id uint64, block int, from, to []byte, why error) {
+			{"db.go", "// Open returns a new DB object.\n", `// corruptBlockHandler returns the logger's CorruptBlock method, or nil if the logger has none.
+func (db *DB) corruptBlockHandler() func(id uint64, block int, from, to []byte, cause error) {
 	if l, ok := db.opt.Logger.(interface {
-		DamagedBlock(id uint64, block int, from, to []byte, why error)
+		CorruptBlock(id uint64, block int, from, to []byte, cause error)
 	}); ok {
-		return l.DamagedBlock
+		return l.CorruptBlock
 	}
 	return nil
 }
@@ -24,40 +24,42 @@ func (db *DB) damaged() func(id uint64, block int, from, to []byte, why error) {
 				`	// ZSTDCompressionLevel is the ZSTD compression level used for compressing blocks.
 	ZSTDCompressionLevel int
 
-	// Damaged, if not nil, is told of a block whose checksum is wrong, by the number of the table and that
-	// of the block. Its keys were at least from and below to, which is nil if that is not known.
-	// From then on it is also told of that table's sound blocks, with a nil why.
-	Damaged func(id uint64, block int, from, to []byte, why error)
+	// OnCorruptBlock, if not nil, is called with the table's id and the block's index when a block is corrupt
+	// or unreadable. The block's keys were in the range [from, to), where an unknown bound is nil.
+	// Once a table has had a corrupt block, each read of an intact block is reported too, with a nil cause.
+	OnCorruptBlock func(id uint64, block int, from, to []byte, cause error)
 `},
-			{"options.go", "\t\tDataKey:              dk,\n", "\t\tDataKey:              dk,\n\t\tDamaged:              db.damaged(),\n"},
+			{"options.go", "\t\tDataKey:              dk,\n", "\t\tDataKey:              dk,\n\t\tOnCorruptBlock:       db.corruptBlockHandler(),\n"},
 			{"table/table.go", "func (t *Table) block(idx int, useCache bool) (*Block, error) {\n",
 				`func (t *Table) block(idx int, useCache bool) (*Block, error) {
 	b, intact, err := t.parseBlock(idx, useCache)
-	if intact && !t.hurt.Load() {
+	if intact && !t.hadCorruption.Load() {
 		return b, nil
 	}
-	// Damage may come and go. A block that is intact again must not reach beyond the biggest key that was
-	// found without it, and is told of as sound, so that its next damage is new.
-	t.hurt.Store(true)
+	// Corruption can be intermittent. A block that is intact again must not extend past the table's biggest
+	// key, which may have been determined without that block. The block is also reported as intact, so that
+	// the store treats its next corruption as new.
+	t.hadCorruption.Store(true)
 	var from, to []byte
-	if idx >= t.offsetsLength() || t.inPlace(idx) { // or else its keys in the index are as wrong as its place
+	// If the index has a wrong offset for the block, its keys for the block cannot be trusted either.
+	if idx >= t.offsetsLength() || t.hasValidOffset(idx) {
 		from, to = t.blockRange(idx)
 	}
 	if err == nil {
-		least, below := from, to
-		if intact { // the index may be what is damaged
-			least, below = t.smallest, nil
+		lower, upper := from, to
+		if intact { // The corruption may be in the index, so its bounds are not used.
+			lower, upper = t.smallest, nil
 		}
-		if err = t.inOrder(b, least, below); err != nil {
+		if err = t.validateEntries(b, lower, upper); err != nil {
 			b.decrRef()
 		}
 	}
-	if t.opt.Damaged != nil {
-		why := err
-		if why == nil && !intact {
-			why = errors.New("the checksum is wrong, and the entries are in order")
+	if t.opt.OnCorruptBlock != nil {
+		cause := err
+		if cause == nil && !intact {
+			cause = errors.New("the checksum is wrong, and the entries are in order")
 		}
-		t.opt.Damaged(t.id, idx, from, to, why)
+		t.opt.OnCorruptBlock(t.id, idx, from, to, cause)
 	}
 	if err != nil {
 		return nil, err
@@ -65,15 +67,17 @@ func (db *DB) damaged() func(id uint64, block int, from, to []byte, why error) {
 	return b, nil
 }
 
-// intact reports whether the checksum of a block is right. It is compared as it is encoded.
-func (b *Block) intact() bool {
+// hasValidChecksum reports whether the block matches its checksum. It first compares the checksum in its
+// protobuf encoding, which avoids decoding it.
+func (b *Block) hasValidChecksum() bool {
 	var sum [1 + binary.MaxVarintLen64]byte
 	sum[0] = 2 << 3
 	n := binary.PutUvarint(sum[1:], uint64(crc32.Checksum(b.data, y.CastagnoliCrcTable)))
 	return bytes.Equal(b.checksum, sum[:1+n]) || b.verifyCheckSum() == nil
 }
 
-// blockRange returns the first key of a block and that of the next one, or nil.
+// blockRange returns the first keys of block idx and of the next block, according to the index.
+// For the last block, to is nil.
 func (t *Table) blockRange(idx int) (from, to []byte) {
 	var ko fb.BlockOffset
 	if t.offsets(&ko, idx) {
@@ -85,8 +89,9 @@ func (t *Table) blockRange(idx int) (from, to []byte) {
 	return from, to
 }
 
-// inOrder returns nil if the entries of a damaged block can be read without harm to others.
-func (t *Table) inOrder(b *Block, from, to []byte) (err error) {
+// validateEntries returns nil if the entries of a possibly corrupt block can be decoded, are sorted, and lie
+// within [from, to) and the table's bounds. Reading such a block cannot hide the records of other blocks.
+func (t *Table) validateEntries(b *Block, from, to []byte) (err error) {
 	defer func() {
 		if r := recover(); r != nil {
 			err = errors.New("its entries cannot be told apart")
@@ -111,8 +116,9 @@ func (t *Table) inOrder(b *Block, from, to []byte) (err error) {
 	return nil
 }
 
-// parseBlock reads a block, which may be damaged. Tables are mapped: where the disk cannot read, there is a fault,
-// which ends the process unless it is a panic.
+// parseBlock reads a block that may be corrupt, and reports whether its checksum is valid. Tables are
+// memory-mapped, so an unreadable sector causes a fault. The fault would crash the process, so parseBlock
+// turns it into a panic and returns an error.
 func (t *Table) parseBlock(idx int, useCache bool) (b *Block, intact bool, err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
@@ -124,21 +130,23 @@ func (t *Table) parseBlock(idx int, useCache bool) (b *Block, intact bool, err e
 			b, intact, err = nil, false, errors.New("its parts cannot be told apart")
 		}
 	}()
-	if idx < t.offsetsLength() && !t.inPlace(idx) {
+	if idx < t.offsetsLength() && !t.hasValidOffset(idx) {
 		return nil, false, errors.New("the index does not say where it is")
 	}
 	b, err = t.readBlock(idx, useCache)
-	return b, err == nil && b.intact(), err
+	return b, err == nil && b.hasValidChecksum(), err
 }
 
 func (t *Table) readBlock(idx int, useCache bool) (*Block, error) {
 `},
 			{"table/table.go", "\t\"fmt\"\n", "\t\"fmt\"\n\t\"hash/crc32\"\n"},
 			{"table/table.go", "\t\"path/filepath\"\n", "\t\"path/filepath\"\n\t\"runtime/debug\"\n"},
-			{"table/table.go", "type Table struct {\n", "type Table struct {\n\thurt atomic.Bool // a block was damaged\n\n"},
+			{"table/table.go", "type Table struct {\n", "type Table struct {\n\thadCorruption atomic.Bool // set by the first corrupt block\n\n"},
 			// A block also counts as corrupt if its position in the index is wrong.
-			{"table/table.go", "// block function return ", `// inPlace reports whether a block touches its end of the table, or else one of its neighbours. The other one may be damaged.
-func (t *Table) inPlace(idx int) bool {
+			{"table/table.go", "// block function return ", `// hasValidOffset reports whether the index has a plausible position for block idx. The first
+// block must start the table, and the last block must end where the index starts. Any other block must be
+// adjacent to one of its neighbours. One is enough, because the other neighbour's entry may be corrupt.
+func (t *Table) hasValidOffset(idx int) bool {
 	var b, other fb.BlockOffset
 	switch t.offsets(&b, idx); idx {
 	case 0:
@@ -159,11 +167,11 @@ func (t *Table) inPlace(idx int) bool {
 	} else {
 		itr.prev()
 	}
-	itr.pass()
+	itr.skipUnreadableBlocks()
 }
 
-// pass goes on after blocks that cannot be read.
-func (itr *Iterator) pass() {
+// skipUnreadableBlocks advances the iterator, in its direction, past blocks that cannot be read.
+func (itr *Iterator) skipUnreadableBlocks() {
 	for itr.err != nil && itr.err != io.EOF {
 		itr.bi.data = nil
 		if itr.opt&REVERSED == 0 {
@@ -176,12 +184,13 @@ func (itr *Iterator) pass() {
 	}
 }
 `},
-			{"table/iterator.go", "\t} else {\n\t\titr.seekToLast()\n\t}\n", "\t} else {\n\t\titr.seekToLast()\n\t}\n\titr.pass()\n"},
-			{"table/iterator.go", "\t} else {\n\t\titr.seekForPrev(key)\n\t}\n", "\t} else {\n\t\titr.seekForPrev(key)\n\t}\n\titr.pass()\n"},
+			{"table/iterator.go", "\t} else {\n\t\titr.seekToLast()\n\t}\n", "\t} else {\n\t\titr.seekToLast()\n\t}\n\titr.skipUnreadableBlocks()\n"},
+			{"table/iterator.go", "\t} else {\n\t\titr.seekForPrev(key)\n\t}\n", "\t} else {\n\t\titr.seekForPrev(key)\n\t}\n\titr.skipUnreadableBlocks()\n"},
 			// A level continues after a table whose remaining blocks are unreadable.
-			{"table/iterator.go", "\t}\n\ts.cur.Rewind()\n", "\t}\n\ts.cur.Rewind()\n\ts.pass()\n"},
-			{"table/iterator.go", "\ts.cur.Seek(key)\n", "\ts.cur.Seek(key)\n\ts.pass()\n"},
-			{"table/iterator.go", "\ts.cur.Next()\n", "\ts.cur.Next()\n\ts.pass()\n}\n\nfunc (s *ConcatIterator) pass() {\n"},
+			{"table/iterator.go", "\t}\n\ts.cur.Rewind()\n", "\t}\n\ts.cur.Rewind()\n\ts.skipExhaustedTables()\n"},
+			{"table/iterator.go", "\ts.cur.Seek(key)\n", "\ts.cur.Seek(key)\n\ts.skipExhaustedTables()\n"},
+			{"table/iterator.go", "\ts.cur.Next()\n",
+				"\ts.cur.Next()\n\ts.skipExhaustedTables()\n}\n\nfunc (s *ConcatIterator) skipExhaustedTables() {\n"},
 		},
 	},
 	{
@@ -192,7 +201,8 @@ func (itr *Iterator) pass() {
 		edits: []edit{
 			{"util.go", "\t\tif y.CompareKeys(s.tables[j-1].Biggest(), ",
 				"\t\ts.tables[j-1].EndBefore(s.tables[j].Smallest())\n\t\tif y.CompareKeys(s.tables[j-1].Biggest(), "},
-			{"table/table.go", "// Biggest is its ", `// EndBefore gives up the last block if it is damaged and reaches key. Nobody may use the table yet.
+			{"table/table.go", "// Biggest is its ", `// EndBefore lowers the table's biggest key to the first key of its last block, if that block is
+// corrupt and the biggest key is not below key. It must be called before the table is in use.
 func (t *Table) EndBefore(key []byte) {
 	if y.CompareKeys(t.biggest, key) < 0 {
 		return
@@ -221,39 +231,41 @@ func (t *Table) EndBefore(key []byte) {
 	return true
 `},
 			// The checksums of a bloom filter take 1/32 of its size on the heap.
-			{"table/table.go", "\thasBloomFilter bool\n", "\thasBloomFilter bool\n\tbloom checkedFilter\n"},
-			{"table/table.go", "\tt.hasBloomFilter = ", "\tt.bloom = checkFilter(index.BloomFilterBytes())\n\tt.hasBloomFilter = "},
+			{"table/table.go", "\thasBloomFilter bool\n", "\thasBloomFilter bool\n\tbloom checksummedFilter\n"},
+			{"table/table.go", "\tt.hasBloomFilter = ", "\tt.bloom = newChecksummedFilter(index.BloomFilterBytes())\n\tt.hasBloomFilter = "},
 			{"table/table.go", "\tindex := t.fetchIndex()\n\tbf := index.BloomFilterBytes()\n\tmayContain := y.Filter(bf).MayContain(hash)\n",
 				"\tmayContain := t.bloom.mayContain(hash)\n"},
-			{"table/table.go", "// readTableIndex reads ", `const filterPiece = 64
+			{"table/table.go", "// readTableIndex reads ", `// filterChunkSize is the number of bytes of a bloom filter that one checksum covers.
+const filterChunkSize = 64
 
-// checkedFilter is a y.Filter with a checksum for each piece.
-type checkedFilter struct {
+// checksummedFilter is a y.Filter with an in-memory checksum for each chunk.
+type checksummedFilter struct {
 	bits   []byte
 	sums   []uint16
 	probes uint8
 }
 
-func checkFilter(filter []byte) (f checkedFilter) {
+func newChecksummedFilter(filter []byte) (f checksummedFilter) {
 	if last := len(filter) - 1; last > 0 && filter[last] <= 30 {
-		f = checkedFilter{filter[:last], make([]uint16, (last+filterPiece-1)/filterPiece), filter[last]}
+		f = checksummedFilter{filter[:last], make([]uint16, (last+filterChunkSize-1)/filterChunkSize), filter[last]}
 	}
 	for i := range f.sums {
-		f.sums[i] = f.sum(i)
+		f.sums[i] = f.checksum(i)
 	}
 	return f
 }
 
-func (f *checkedFilter) sum(piece int) uint16 {
-	return uint16(crc32.Checksum(f.bits[piece*filterPiece:min((piece+1)*filterPiece, len(f.bits))], y.CastagnoliCrcTable))
+func (f *checksummedFilter) checksum(chunk int) uint16 {
+	return uint16(crc32.Checksum(f.bits[chunk*filterChunkSize:min((chunk+1)*filterChunkSize, len(f.bits))], y.CastagnoliCrcTable))
 }
 
-// mayContain looks at the bits that y.Filter looks at.
-func (f *checkedFilter) mayContain(hash uint32) bool {
+// mayContain probes the same bits as y.Filter. A zero bit rules out the key only if its chunk still
+// matches its checksum, so that a flipped bit cannot hide a key.
+func (f *checksummedFilter) mayContain(hash uint32) bool {
 	step := hash>>17 | hash<<15
 	for i := range uint32(f.probes) {
 		bit := (hash + i*step) % uint32(8*len(f.bits))
-		if piece := int(bit / 8 / filterPiece); f.bits[bit/8]>>(bit%8)&1 == 0 && f.sum(piece) == f.sums[piece] {
+		if chunk := int(bit / 8 / filterChunkSize); f.bits[bit/8]>>(bit%8)&1 == 0 && f.checksum(chunk) == f.sums[chunk] {
 			return false
 		}
 	}

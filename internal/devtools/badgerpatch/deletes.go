@@ -51,27 +51,29 @@ var deletePatches = []patch{
 		edits: []edit{
 			{"db.go", "\tif !db.mt.isFull", "\tif !db.flushSoon.Swap(false) && !db.mt.isFull"},
 			{"db.go", "type DB struct {\n", "type DB struct {\n\tflushSoon atomic.Bool\n\tcompactSoon atomic.Pointer[compactionPriority]\n\n"},
-			{"db.go", "func arenaSize(", `// FlushSoon lets the next commit begin a new memtable.
+			{"db.go", "func arenaSize(", `// FlushSoon makes the next commit start a new memtable, so that the current one is flushed.
 func (db *DB) FlushSoon() { db.flushSoon.Store(true) }
 
-// Flushing reports whether a memtable is on its way to level 0.
+// Flushing reports whether any memtable is being flushed to level 0, or is waiting to be flushed.
 func (db *DB) Flushing() bool {
 	db.lock.RLock()
 	defer db.lock.RUnlock()
 	return len(db.imm) > 0
 }
 
-// CompactSoon asks for one compaction of a level that reads at most room bytes. It replaces a wish that still waits.
-// Below level 0 a table other than 0 is rewritten in its place. pace gets the size of each entry that is read.
-func (db *DB) CompactSoon(level int, table uint64, room int64, pace func(int)) <-chan bool {
+// CompactSoon requests one compaction of a level, which is skipped if its input exceeds maxInput bytes.
+// The request replaces any pending one. Below level 0, a non-zero table is the id of a single table to
+// rewrite within its level. The compaction calls throttle with the size of each entry that it reads.
+// The returned channel receives whether the compaction succeeded.
+func (db *DB) CompactSoon(level int, table uint64, maxInput int64, throttle func(int)) <-chan bool {
 	done := make(chan bool, 1)
-	db.compactSoon.Store(&compactionPriority{level: level, table: table, room: room, pace: pace, done: done})
+	db.compactSoon.Store(&compactionPriority{level: level, table: table, maxInput: maxInput, throttle: throttle, done: done})
 	return done
 }
 
 func arenaSize(`},
 			{"levels.go", "type compactionPriority struct {\n",
-				"type compactionPriority struct {\n\ttable uint64\n\troom int64\n\tpace func(int)\n\tdone chan<- bool\n"},
+				"type compactionPriority struct {\n\ttable uint64\n\tmaxInput int64\n\tthrottle func(int)\n\tdone chan<- bool\n"},
 			// The second compactor serves the requests when it has no other work.
 			{"levels.go", "\t\t\t} else {\n\t\t\t\trunOnce()\n", `			} else if !runOnce() && id == 1 {
 				if p := s.kv.compactSoon.Swap(nil); p != nil {
@@ -81,7 +83,7 @@ func arenaSize(`},
 			{"levels.go", "// Remove the ranges from compaction status.\n", `// Remove the ranges from compaction status.
 	if p.done != nil {
 		for _, t := range cd.allTables() {
-			if p.room -= t.Size(); p.room < 0 {
+			if p.maxInput -= t.Size(); p.maxInput < 0 {
 				return errFillTables
 			}
 		}
@@ -103,10 +105,10 @@ func arenaSize(`},
 	}
 `},
 			// A requested compaction uses one goroutine, which the store throttles.
-			{"levels.go", "\tif thisLevel.level == nextLevel.level {\n", "\tif thisLevel.level == nextLevel.level || cd.p.pace != nil {\n"},
+			{"levels.go", "\tif thisLevel.level == nextLevel.level {\n", "\tif thisLevel.level == nextLevel.level || cd.p.throttle != nil {\n"},
 			{"levels.go", "\t\tfor ; it.Valid(); it.Next() {\n", `		for ; it.Valid(); it.Next() {
-			if cd.p.pace != nil {
-				cd.p.pace(len(it.Key()) + len(it.Value().Value))
+			if cd.p.throttle != nil {
+				cd.p.throttle(len(it.Key()) + len(it.Value().Value))
 			}
 `},
 		},
@@ -117,8 +119,8 @@ func arenaSize(`},
 			"its space.",
 		tests: []string{"TestVersionKeptForAReaderCountsAsStale"},
 		edits: []edit{
-			{"levels.go", "\t\t\tif !y.SameKey(it.Key(), lastKey) {\n", "\t\t\tolder := y.SameKey(it.Key(), lastKey)\n\t\t\tif !older {\n"},
-			{"levels.go", "\t\t\tcase isExpired:\n", "\t\t\tcase isExpired, older:\n"},
+			{"levels.go", "\t\t\tif !y.SameKey(it.Key(), lastKey) {\n", "\t\t\tisOlderVersion := y.SameKey(it.Key(), lastKey)\n\t\t\tif !isOlderVersion {\n"},
+			{"levels.go", "\t\t\tcase isExpired:\n", "\t\t\tcase isExpired, isOlderVersion:\n"},
 		},
 	},
 	{
@@ -128,7 +130,7 @@ func arenaSize(`},
 		tests: []string{"TestScatteredDeletesAreCompactedInParts"},
 		needs: "compaction-on-request",
 		edits: []edit{
-			{"levels.go", "if rangeCheck%5000 == 0 {", "if rangeCheck%5000 == 0 || it.Value().Meta&bitDelete != 0 || cd.p.pace != nil {"},
+			{"levels.go", "if rangeCheck%5000 == 0 {", "if rangeCheck%5000 == 0 || it.Value().Meta&bitDelete != 0 || cd.p.throttle != nil {"},
 		},
 	},
 }

@@ -22,22 +22,22 @@ var failurePatches = []patch{
 			{"levels.go", "\t\t\tdefer inflightBuilders.Done(err)\n", "\t\t\tdefer func() { inflightBuilders.Done(err) }()\n"},
 			{"y/y.go", "\t\tt.errCh <- err\n", `		select {
 		case t.errCh <- err:
-		default: // there are others
+		default: // The channel already holds other errors.
 		}
 `},
 			{"y/y.go", "\t\tcase err := <-t.errCh:\n\t\t\tif err != nil {\n", `		case err := <-t.errCh:
 			if err != nil {
 				select {
-				case t.errCh <- err: // for Finish
+				case t.errCh <- err: // Put the error back, so that Finish returns it too.
 				default:
 				}
 `},
 			// A compaction that fails while it starts its goroutines waits for those that are running. Their tables must be
 			// collected from the start, or the goroutines would block each other.
 			{"levels.go", collectTables, ""},
-			{"levels.go", "\tres := make(chan *table.Table, 3)\n", "\tres := make(chan *table.Table, 3)\n\tvar unstarted error\n" + collectTables},
-			{"levels.go", "subcompaction: %+v\", err)\n\t\t\treturn nil, nil, err\n", "subcompaction: %+v\", err)\n\t\t\tunstarted = err\n\t\t\tbreak\n"},
-			{"levels.go", "\terr := inflightBuilders.Finish()\n", "\terr := errors.Join(unstarted, inflightBuilders.Finish())\n"},
+			{"levels.go", "\tres := make(chan *table.Table, 3)\n", "\tres := make(chan *table.Table, 3)\n\tvar startErr error\n" + collectTables},
+			{"levels.go", "subcompaction: %+v\", err)\n\t\t\treturn nil, nil, err\n", "subcompaction: %+v\", err)\n\t\t\tstartErr = err\n\t\t\tbreak\n"},
+			{"levels.go", "\terr := inflightBuilders.Finish()\n", "\terr := errors.Join(startErr, inflightBuilders.Finish())\n"},
 		},
 	},
 	{
@@ -51,7 +51,7 @@ var failurePatches = []patch{
 	y.AssertTrue(written == len(mf.Data))
 	if err := z.Msync(mf.Data); err != nil {
 		return nil, y.Wrapf(err, "while calling msync on %s", fname)
-`, `	out := bufio.NewWriterSize(mf.Fd, 256<<10) // it keeps its first error for Flush
+`, `	out := bufio.NewWriterSize(mf.Fd, 256<<10) // Flush returns the first write error.
 	for _, b := range bd.blockList {
 		out.Write(b.data[:b.end])
 	}
@@ -77,12 +77,13 @@ var failurePatches = []patch{
 			// delays it until there is enough free space.
 			{"levels.go", "\tnewTables, decr, err := s.compactBuildTables(l, cd)\n\tif err != nil {\n",
 				"\tnewTables, decr, err := s.compactBuildTables(l, cd)\n\tif err != nil {\n" +
-					"\t\tif guard, ok := s.kv.opt.Logger.(interface{ DiskFull(error) bool }); !ok || !guard.DiskFull(err) {\n\t\t\ts.rest(err)\n\t\t}\n"},
-			{"levels.go", "func tablesToString(", `// rest reports that a compaction has failed and waits until the database is closed.
-func (s *levelsController) rest(err error) {
+					"\t\tif guard, ok := s.kv.opt.Logger.(interface{ DiskFull(error) bool }); !ok || !guard.DiskFull(err) {\n\t\t\ts.haltCompactor(err)\n\t\t}\n"},
+			{"levels.go", "func tablesToString(", `// haltCompactor logs a failed compaction, wakes any flush that waits for level 0 to
+// shrink, and blocks the calling compactor until the database is closed.
+func (s *levelsController) haltCompactor(err error) {
 	s.kv.opt.Errorf("a compaction failed, and its tables stay as they were: %v", err)
 	s.levels[0].Lock()
-	s.resting = true
+	s.compactorHalted = true
 	s.levels[0].Unlock()
 	s.levels[0].signalL0Drained()
 	<-s.kv.closers.compactors.HasBeenClosed()
@@ -90,8 +91,8 @@ func (s *levelsController) rest(err error) {
 
 func tablesToString(`},
 			// Level 0 no longer shrinks after the failure, so a flush that waited for it would block Close.
-			{"levels.go", "type levelsController struct {\n", "type levelsController struct {\n\tresting bool // under the lock of level 0\n\n"},
-			{"levels.go", "\t\tif s.kv.IsClosed() || s.kv.flushStopped() {\n", "\t\tif s.resting || s.kv.IsClosed() || s.kv.flushStopped() {\n"},
+			{"levels.go", "type levelsController struct {\n", "type levelsController struct {\n\tcompactorHalted bool // guarded by the lock of level 0\n\n"},
+			{"levels.go", "\t\tif s.kv.IsClosed() || s.kv.flushStopped() {\n", "\t\tif s.compactorHalted || s.kv.IsClosed() || s.kv.flushStopped() {\n"},
 		},
 	},
 	{
@@ -103,34 +104,35 @@ func tablesToString(`},
 		edits: []edit{
 			{"levels.go", "\tif err := s.kv.manifest.addChanges(changeSet.Changes, s.kv.opt); err != nil {\n\t\treturn err\n",
 				"\tif err := s.kv.manifest.addChanges(changeSet.Changes, s.kv.opt); err != nil {\n" +
-					"\t\tdecr = func() error { return nil }\n\t\ts.rest(err)\n\t\treturn err\n"},
-			{"manifest.go", "type manifestFile struct {\n", "type manifestFile struct {\n\tfailed error // under appendLock\n\n"},
+					"\t\tdecr = func() error { return nil }\n\t\ts.haltCompactor(err)\n\t\treturn err\n"},
+			{"manifest.go", "type manifestFile struct {\n",
+				"type manifestFile struct {\n\tchangeErr error // the first failed change; guarded by appendLock\n\n"},
 			{"manifest.go", "func (mf *manifestFile) addChanges(changesParam []*pb.ManifestChange, opt Options) error {\n",
-				`func (mf *manifestFile) failure() error {
+				`func (mf *manifestFile) changeError() error {
 	mf.appendLock.Lock()
 	defer mf.appendLock.Unlock()
-	return mf.failed
+	return mf.changeErr
 }
 
 func (mf *manifestFile) addChanges(changesParam []*pb.ManifestChange, opt Options) (err error) {
 `},
-			{"manifest.go", "\tif err := applyChangeSet(&mf.manifest, &changes, opt); err != nil {\n", `	if mf.failed != nil {
-		return mf.failed
+			{"manifest.go", "\tif err := applyChangeSet(&mf.manifest, &changes, opt); err != nil {\n", `	if mf.changeErr != nil {
+		return mf.changeErr
 	}
-	defer func() { mf.failed = err }()
+	defer func() { mf.changeErr = err }()
 	if err := applyChangeSet(&mf.manifest, &changes, opt); err != nil {
 `},
 			{"levels.go", "\t\t}, s.kv.opt)\n\t\tif err != nil {\n", "\t\t}, s.kv.opt)\n\t\tif err != nil {\n\t\t\tt.IncrRef()\n"},
 			{"db.go", "func (db *DB) handleMemTableFlush(mt *memTable, dropPrefixes [][]byte) error {\n",
 				`func (db *DB) handleMemTableFlush(mt *memTable, dropPrefixes [][]byte) error {
-	if err := db.manifest.failure(); err != nil {
-		return err // each try would leave a table
+	if err := db.manifest.changeError(); err != nil {
+		return err // Each attempt would leave another table on the disk.
 	}
 `},
 			{"levels.go", "func (s *levelsController) doCompact(id int, p compactionPriority) error {\n",
 				`func (s *levelsController) doCompact(id int, p compactionPriority) error {
-	if s.kv.manifest.failure() != nil {
-		return errFillTables // each try would leave its tables
+	if s.kv.manifest.changeError() != nil {
+		return errFillTables // Each attempt would leave its new tables on the disk.
 	}
 `},
 		},

@@ -140,7 +140,7 @@ func TestReplacementHasAFixedRelativePath(t *testing.T) {
 	if path != "./.patched/badger" {
 		t.Errorf("Badger is replaced by %s", path)
 	}
-	if !strings.Contains(readFile(t, filepath.Join(dir, "db.go")), "Mended()") || readFile(t, filepath.Join(dir, "LICENSE")) == "" {
+	if !strings.Contains(readFile(t, filepath.Join(dir, "db.go")), "Patched()") || readFile(t, filepath.Join(dir, "LICENSE")) == "" {
 		t.Errorf("%s is not patched, or has no licence", dir)
 	}
 }
@@ -159,7 +159,7 @@ func TestVendoredBadgerIsPatchedOffline(t *testing.T) {
 	if imports := listBadger(t, "-e", "-f", "{{.Imports}}", badger+"/table"); !strings.Contains(imports, "runtime/debug") {
 		t.Errorf("package table lacks an import that a patch adds: %s", imports)
 	}
-	if strings.Contains(readFile(t, filepath.Join(root, "vendor", badger, "db.go")), "Mended()") {
+	if strings.Contains(readFile(t, filepath.Join(root, "vendor", badger, "db.go")), "Patched()") {
 		t.Error("the vendored source was changed")
 	}
 }

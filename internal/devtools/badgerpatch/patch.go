@@ -25,7 +25,7 @@ type edit struct {
 var patches = slices.Concat(failurePatches, corruptionPatches, deletePatches, resourcePatches, speedups)
 
 // marker adds the method by which storage.Patched recognizes the patched copy.
-var marker = patch{name: "marker", edits: []edit{{"db.go", "func (db *DB) IsClosed() bool {\n", `func (db *DB) Mended() {}
+var marker = patch{name: "marker", edits: []edit{{"db.go", "func (db *DB) IsClosed() bool {\n", `func (db *DB) Patched() {}
 
 func (db *DB) IsClosed() bool {
 `}}}

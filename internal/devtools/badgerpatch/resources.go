@@ -10,9 +10,9 @@ var resourcePatches = []patch{
 		edits: []edit{
 			{"db.go", "// Size returns the size of lsm and value log files in bytes.", `// spaceGuard is an optional interface of the logger.
 type spaceGuard interface {
-	// StartCompaction reports whether a compaction that reads so many bytes may start. If so, wrote is
-	// called with the size of each new table, and done is called once at the end.
-	StartCompaction(input int64) (wrote func(int64), done func(), ok bool)
+	// StartCompaction reports whether a compaction that reads input bytes may start. If so, the compaction
+	// calls onTableWritten with the size of each new table, and calls done once when it finishes.
+	StartCompaction(input int64) (onTableWritten func(int64), done func(), ok bool)
 }
 
 // MemTableBytes returns the size of the data that is not in tables yet.
@@ -29,21 +29,21 @@ func (db *DB) MemTableBytes() (n int64) {
 }
 
 // Size returns the size of lsm and value log files in bytes.`},
-			{"levels.go", "type compactDef struct {\n", "type compactDef struct {\n\twrote func(int64)\n\n"},
+			{"levels.go", "type compactDef struct {\n", "type compactDef struct {\n\tonTableWritten func(int64)\n\n"},
 			{"levels.go", "\tspan.SetAttributes(attribute.String(\"Compaction\", ", `	if guard, guarded := s.kv.opt.Logger.(spaceGuard); guarded {
 		var input int64
 		for _, t := range cd.allTables() {
 			input += t.Size()
 		}
-		wrote, done, ok := guard.StartCompaction(input)
+		onTableWritten, done, ok := guard.StartCompaction(input)
 		if !ok {
 			return errFillTables
 		}
 		defer done()
-		cd.wrote = wrote
+		cd.onTableWritten = onTableWritten
 	}
 	span.SetAttributes(attribute.String("Compaction", `},
-			{"levels.go", "\t\t\tres <- tbl\n", "\t\t\tif cd.wrote != nil {\n\t\t\t\tcd.wrote(tbl.Size())\n\t\t\t}\n\t\t\tres <- tbl\n"},
+			{"levels.go", "\t\t\tres <- tbl\n", "\t\t\tif cd.onTableWritten != nil {\n\t\t\t\tcd.onTableWritten(tbl.Size())\n\t\t\t}\n\t\t\tres <- tbl\n"},
 		},
 	},
 	{

@@ -1,7 +1,7 @@
 package main
 
-// takeFromArena is code that occurs three times in Badger.
-const takeFromArena = `	n := s.n.Add(l)
+// arenaAllocation is code that occurs three times in Badger.
+const arenaAllocation = `	n := s.n.Add(l)
 	y.AssertTruef(int(n) <= len(s.buf),
 		"Arena too small, toWrite:%d newTotal:%d limit:%d",
 		l, n, len(s.buf))
@@ -15,8 +15,8 @@ var speedups = []patch{
 		tests:  []string{"TestGetSkipsOlderTables"},
 		edits: []edit{
 			{"levels.go", "h.get(key) // Calls", "h.get(key, maxVs.Version) // Calls"},
-			{"level_handler.go", "levelHandler) get(key []byte) (", "levelHandler) get(key []byte, found uint64) ("},
-			{"level_handler.go", "\t\tif th.DoesNotHave(hash) {\n", "\t\tif th.MaxVersion() <= max(found, maxVs.Version) || th.DoesNotHave(hash) {\n"},
+			{"level_handler.go", "levelHandler) get(key []byte) (", "levelHandler) get(key []byte, foundVersion uint64) ("},
+			{"level_handler.go", "\t\tif th.DoesNotHave(hash) {\n", "\t\tif th.MaxVersion() <= max(foundVersion, maxVs.Version) || th.DoesNotHave(hash) {\n"},
 		},
 	},
 	{
@@ -43,9 +43,11 @@ var speedups = []patch{
 		db.opt.Errorf("writeRequests: %v", err)
 	}
 `},
-			{"db.go", "(entries []*Entry) (*request, error) {\n", "(entries []*Entry) (*request, error) {\n\tdb.writing.Lock()\n\tdefer db.writing.Unlock()\n"},
-			{"db.go", "\twriteCh   chan *request\n", "\twriteCh chan *request\n\twriting sync.Mutex\n"},
-			{"db.go", "\tclosedCase:\n", "\tclosedCase:\n\t\tdb.writing.Lock() // Close waits for a commit, as it did\n\t\tdefer db.writing.Unlock()\n"},
+			{"db.go", "(entries []*Entry) (*request, error) {\n",
+				"(entries []*Entry) (*request, error) {\n\tdb.commitLock.Lock()\n\tdefer db.commitLock.Unlock()\n"},
+			{"db.go", "\twriteCh   chan *request\n", "\twriteCh chan *request\n\tcommitLock sync.Mutex\n"},
+			{"db.go", "\tclosedCase:\n",
+				"\tclosedCase:\n\t\tdb.commitLock.Lock() // Close must wait for a commit in flight.\n\t\tdefer db.commitLock.Unlock()\n"},
 		},
 	},
 	{
@@ -72,8 +74,9 @@ var speedups = []patch{
 			{"skl/arena.go", "\treturn int64(s.n.Load())\n}\n", `	return int64(s.n.Load()) + int64(s.values.Load())
 }
 
-// take adds l bytes to one end of the arena, and returns how many that has now.
-func (s *Arena) take(end *atomic.Uint32, l uint32) uint32 {
+// allocate reserves l bytes at one end of the arena, and returns the total that is reserved at that end.
+// Nodes and keys grow from the front (s.n), and values grow from the back (s.values).
+func (s *Arena) allocate(end *atomic.Uint32, l uint32) uint32 {
 	n := end.Add(l)
 	if s.size() > int64(len(s.buf)) {
 		y.AssertTruef(false, "Arena too small, toWrite:%d newTotal:%d limit:%d", l, s.size(), len(s.buf))
@@ -81,9 +84,9 @@ func (s *Arena) take(end *atomic.Uint32, l uint32) uint32 {
 	return n
 }
 `},
-			{"skl/arena.go", "nodeAlign)\n" + takeFromArena, "nodeAlign)\n\tn := s.take(&s.n, l)\n"},
-			{"skl/arena.go", "len(key))\n" + takeFromArena, "len(key))\n\tn := s.take(&s.n, l)\n"},
-			{"skl/arena.go", "EncodedSize()\n" + takeFromArena + "\tm := n - l\n", "EncodedSize()\n\tm := uint32(len(s.buf)) - s.take(&s.values, l)\n"},
+			{"skl/arena.go", "nodeAlign)\n" + arenaAllocation, "nodeAlign)\n\tn := s.allocate(&s.n, l)\n"},
+			{"skl/arena.go", "len(key))\n" + arenaAllocation, "len(key))\n\tn := s.allocate(&s.n, l)\n"},
+			{"skl/arena.go", "EncodedSize()\n" + arenaAllocation + "\tm := n - l\n", "EncodedSize()\n\tm := uint32(len(s.buf)) - s.allocate(&s.values, l)\n"},
 		},
 	},
 	{
@@ -92,11 +95,11 @@ func (s *Arena) take(end *atomic.Uint32, l uint32) uint32 {
 		tests:  []string{"TestFlushLeavesOldVersionsOut"},
 		edits: []edit{
 			{"db.go", "buildL0Table(itr, nil, bopts)", "buildL0Table(itr, nil, bopts, db.orc.discardAtOrBelow())"},
-			{"db.go", "bopts table.Options) *table.Builder {\n", "bopts table.Options, discard uint64) *table.Builder {\n\tvar newer []byte\n"},
-			{"db.go", "\t\tvs := iter.Value()\n\t\tvar vp valuePointer\n", `		if y.SameKey(newer, iter.Key()) && y.ParseTs(newer) <= discard {
+			{"db.go", "bopts table.Options) *table.Builder {\n", "bopts table.Options, discardTs uint64) *table.Builder {\n\tvar prevKey []byte\n"},
+			{"db.go", "\t\tvs := iter.Value()\n\t\tvar vp valuePointer\n", `		if y.SameKey(prevKey, iter.Key()) && y.ParseTs(prevKey) <= discardTs {
 			continue
 		}
-		newer = iter.Key()
+		prevKey = iter.Key()
 		vs := iter.Value()
 		var vp valuePointer
 `},
@@ -108,17 +111,18 @@ func (s *Arena) take(end *atomic.Uint32, l uint32) uint32 {
 		tests:  []string{"TestScansReadAhead"},
 		edits: []edit{
 			{"table/iterator.go", "\t\"sort\"\n", "\t\"sort\"\n\n\t\"golang.org/x/sys/unix\"\n"},
-			{"table/iterator.go", "func (itr *Iterator) next() {\n", `// readAhead asks for the pieces of the table that follow those which a block begins.
+			{"table/iterator.go", "func (itr *Iterator) next() {\n", `// readAhead asks the kernel to prefetch a chunk of the table for each
+// chunk boundary that block idx crosses, so that the prefetching stays one chunk ahead of a scan.
 func (t *Table) readAhead(idx int) {
-	const piece = 128 << 10 // Linux may cut a longer wish short
-	defer func() { _ = recover() }() // a damaged index is reported when the block is read
+	const chunk = 128 << 10 // Linux may truncate a larger request.
+	defer func() { _ = recover() }() // A corrupt index is reported when the block is read.
 	var b fb.BlockOffset
 	if idx >= t.offsetsLength() || !t.offsets(&b, idx) {
 		return
 	}
 	from, to := int(b.Offset()), int(b.Offset()+b.Len())
-	for at := (from/piece + 2) * piece; at <= to+piece && at < len(t.Data); at += piece {
-		_ = unix.Madvise(t.Data[at:min(at+piece, len(t.Data))], unix.MADV_WILLNEED) // without it the pages come one by one
+	for at := (from/chunk + 2) * chunk; at <= to+chunk && at < len(t.Data); at += chunk {
+		_ = unix.Madvise(t.Data[at:min(at+chunk, len(t.Data))], unix.MADV_WILLNEED) // After an error, the pages are faulted in one by one.
 	}
 }
 
@@ -137,38 +141,42 @@ func (itr *Iterator) next() {
 			{"table/iterator.go", "\t\"io\"\n", "\t\"io\"\n\t\"os\"\n\t\"runtime\"\n\t\"time\"\n\t\"unsafe\"\n"},
 			// The system calls would slow down reads from memory. A table therefore makes them only after a slow read, and only
 			// while it keeps missing blocks.
-			{"table/table.go", "\tsmallest, biggest []byte", "\tcold atomic.Int32 // how many more blocks are fetched\n\tsmallest, biggest []byte"},
+			{"table/table.go", "\tsmallest, biggest []byte",
+				"\tprefetchBudget atomic.Int32 // number of seeks that will still prefetch their block\n\tsmallest, biggest []byte"},
 			{"table/iterator.go", "itr.t.block(blockIdx, itr.useCache())", "itr.t.seekBlock(blockIdx, itr.useCache())"},
-			{"table/iterator.go", "func (itr *Iterator) seekHelper(", `// seekBlock returns a block that was not read ahead.
+			{"table/iterator.go", "func (itr *Iterator) seekHelper(", `// seekBlock returns the block for a seek, which read-ahead does not
+// cover. After a slow read, the next seek prefetches its block.
+// Each block that was not in memory extends the prefetching.
 func (t *Table) seekBlock(idx int, useCache bool) (*Block, error) {
-	const slow, afterSlow, afterMiss = 40 * time.Microsecond, 1, 16
-	if t.cold.Load() > 0 {
-		if t.cold.Add(-1); t.fetch(idx) {
-			t.cold.Store(afterMiss)
+	const slowRead, budgetAfterSlowRead, budgetAfterMiss = 40 * time.Microsecond, 1, 16
+	if t.prefetchBudget.Load() > 0 {
+		if t.prefetchBudget.Add(-1); t.prefetchBlock(idx) {
+			t.prefetchBudget.Store(budgetAfterMiss)
 		}
 	}
-	began := time.Now()
+	start := time.Now()
 	block, err := t.block(idx, useCache)
-	if runtime.GOOS == "linux" && time.Since(began) > slow && t.cold.Load() <= 0 {
-		t.cold.Store(afterSlow)
+	if runtime.GOOS == "linux" && time.Since(start) > slowRead && t.prefetchBudget.Load() <= 0 {
+		t.prefetchBudget.Store(budgetAfterSlowRead)
 	}
 	return block, err
 }
 
-// fetch reads a block from the disk if it is not in memory, and reports that. After an error the pages come as faults.
-func (t *Table) fetch(idx int) bool {
+// prefetchBlock reads block idx from the disk if any of its pages is not in memory, and reports whether that
+// was the case. It ignores errors, because the pages are then faulted in when the block is read.
+func (t *Table) prefetchBlock(idx int) bool {
 	const populateRead = 22 // MADV_POPULATE_READ of Linux 5.14
-	defer func() { _ = recover() }() // a damaged index is reported when the block is read
+	defer func() { _ = recover() }() // A corrupt index is reported when the block is read.
 	var b fb.BlockOffset
 	if idx >= t.offsetsLength() || !t.offsets(&b, idx) {
 		return false
 	}
 	to := min(int(b.Offset())+int(b.Len()), len(t.Data))
 	pages := t.Data[min(int(b.Offset()), to)&^(os.Getpagesize()-1) : to]
-	there := make([]byte, (len(pages)+os.Getpagesize()-1)/os.Getpagesize())
+	resident := make([]byte, (len(pages)+os.Getpagesize()-1)/os.Getpagesize())
 	_, _, errno := unix.Syscall(unix.SYS_MINCORE,
-		uintptr(unsafe.Pointer(unsafe.SliceData(pages))), uintptr(len(pages)), uintptr(unsafe.Pointer(unsafe.SliceData(there))))
-	if errno != 0 || bytes.IndexByte(there, 0) < 0 {
+		uintptr(unsafe.Pointer(unsafe.SliceData(pages))), uintptr(len(pages)), uintptr(unsafe.Pointer(unsafe.SliceData(resident))))
+	if errno != 0 || bytes.IndexByte(resident, 0) < 0 {
 		return false
 	}
 	_, _ = unix.Madvise(pages, unix.MADV_WILLNEED), unix.Madvise(pages, populateRead)
