@@ -67,8 +67,8 @@ type Endpoint[Req, Resp any] struct {
 	// waiting, or after MaxServeTime if that is sooner. Otherwise that context never expires.
 	MaxServeTime time.Duration
 
-	// HoldGrace makes the server hold the grace period while a blocking handler serves another node.
-	// Reaping and revalidation then wait for the handler. ServesObjects implies a hold.
+	// HoldGrace makes the server hold the grace period while a blocking handler runs. Reaping and
+	// revalidation then wait for the handler. ServesObjects implies a hold.
 	HoldGrace bool
 }
 

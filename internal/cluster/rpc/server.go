@@ -181,17 +181,13 @@ func (s *Server) dispatch(from transport.Peer, req transport.Request, reply func
 	}
 }
 
-// runRemote runs a blocking handler for another node, with the deadline and the grace period hold
-// that its endpoint declares.
+// runRemote runs a blocking handler for another node, with the deadline that its endpoint declares.
 func (s *Server) runRemote(r *route, from string, req transport.Request) ([]byte, error) {
 	ctx := context.Background()
 	if r.maxServeTime > 0 {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, min(req.Budget, r.maxServeTime))
 		defer cancel()
-	}
-	if r.holdGrace {
-		defer s.cfg.Grace.Hold().Release()
 	}
 	return s.runGuarded(ctx, r, from, req.Payload)
 }
@@ -200,8 +196,12 @@ func unknownKindError(kind cluster.Kind) error {
 	return fmt.Errorf("%w %d: this node may be running an older version", cluster.ErrUnknownKind, kind)
 }
 
-// runGuarded runs a blocking handler, under the stale-store guard if its endpoint serves objects.
+// runGuarded runs a blocking handler for a local or remote caller, with the grace period hold and
+// the stale-store guard that its endpoint declares.
 func (s *Server) runGuarded(ctx context.Context, r *route, from string, request []byte) (response []byte, err error) {
+	if r.holdGrace {
+		defer s.cfg.Grace.Hold().Release()
+	}
 	if r.data != ServesObjects {
 		return r.blocking(ctx, from, request)
 	}

@@ -176,8 +176,9 @@ func (s *Server) refusedPartitions(r *ring.Ring, self int, req *request) (list [
 	return list
 }
 
-// PageEndpoint requests one page of a member's names. [Server.Serve] is its handler.
+// PageEndpoint requests one page of a member's names. [Server.Serve] is its handler. It holds the
+// grace period, so that revalidation cannot finish between the walk and the handler's final check.
 var PageEndpoint = rpc.RawEndpoint{
-	Kind: cluster.KindPage, Data: rpc.ServesPartitions, MaxServeTime: time.Minute,
+	Kind: cluster.KindPage, Data: rpc.ServesPartitions, MaxServeTime: time.Minute, HoldGrace: true,
 	Request: rpc.Bytes(), Response: rpc.Bytes(),
 }

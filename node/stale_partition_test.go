@@ -1,0 +1,195 @@
+package node
+
+import (
+	"bytes"
+	"context"
+	"encoding/binary"
+	"encoding/json"
+	"testing"
+	"time"
+
+	"cartwheel/internal/base/wire"
+	"cartwheel/internal/cluster"
+	"cartwheel/internal/cluster/rpc"
+	"cartwheel/internal/data/backup"
+	"cartwheel/internal/data/listing"
+	"cartwheel/quorum"
+	"cartwheel/ring"
+	"cartwheel/vclock"
+)
+
+// probeText is the key and the value of the only object in the clusters of this file.
+const probeText = "probe-object"
+
+var probeKey = ring.Key{Type: ring.DefaultType, Bucket: "b", Key: probeText}
+
+// startReapedCluster starts three nodes with a single partition, which contains probeKey. The
+// cluster has reaped a tombstone, because a store cannot become stale before that.
+func (env *testEnv) startReapedCluster() []*testNode {
+	nodes := env.startCluster(3, func(c *Config) { c.Partitions, c.ReapAfter = 1, time.Second })
+	nodes[0].put(probeText, probeText)
+	nodes[0].put("deleted", "v")
+	nodes[0].delete("deleted")
+	for _, m := range nodes {
+		env.await("the tombstone to be reaped", func() bool { return m.Reaping().Reaped > 0 })
+	}
+	env.awaitInSync(nodes)
+	return nodes
+}
+
+// encodePageRequest returns a request for the keys of bucket b in partition 0.
+func encodePageRequest(v *quorum.View) []byte {
+	const formatVersion, modeKeys, firstPage, nVal, pageBytes, maxNames = 1, 0, 1, 3, 4096, 100
+	b := wire.AppendUint([]byte{formatVersion, modeKeys, firstPage}, v.Ring.Version())
+	b = wire.AppendUint(wire.AppendUint(wire.AppendUint(b, nVal), pageBytes), maxNames)
+	for _, s := range []string{probeKey.Type, probeKey.Bucket, "", "", ""} {
+		b = wire.AppendBytes(b, s)
+	}
+	return append(b, 1, 0) // the list of partitions
+}
+
+// encodeBackupRequest returns a backup's request for partition 0, which names probeKey.
+func encodeBackupRequest(v *quorum.View) []byte {
+	b := binary.BigEndian.AppendUint64(wire.AppendUint(nil, v.Ring.Version()), v.Placement)
+	b = append(b, 0, 0, 0, 1) // partition 0, no bucket, no start key, one object
+	return binary.BigEndian.AppendUint64(wire.AppendBytes(b, probeKey.Name()), 0)
+}
+
+// A partitionProbe sends a request for partition 0, and reports whether the caller could rely on
+// the other node's replica afterwards.
+type partitionProbe func(from, to *testNode) (served bool)
+
+// probeResponse returns a probe that sends a request of the given kind and examines the response.
+func probeResponse(kind cluster.Kind, request []byte, isServed func(response []byte) bool) partitionProbe {
+	return func(from, to *testNode) bool {
+		response, err := from.peers.Call(context.Background(), to.self.UUID, kind, request)
+		return err == nil && isServed(response)
+	}
+}
+
+func hasProbeText(response []byte) bool { return bytes.Contains(response, []byte(probeText)) }
+
+// partitionProbes returns a probe for each kind that declares rpc.ServesPartitions. The probe is nil
+// if the handler needs no check, and the declaration of the endpoint then gives the reason.
+func partitionProbes(v *quorum.View) map[cluster.Kind]partitionProbe {
+	backupRequest := encodeBackupRequest(v)
+	clocksRequest := append(wire.AppendUint(wire.AppendUint(nil, v.Ring.Version()), v.Placement), 0, 0, 0) // partition, epoch, count
+	return map[cluster.Kind]partitionProbe{
+		cluster.KindRead: func(from, to *testNode) bool {
+			done := make(chan error, 1)
+			from.View().Replicas[from.ringIndexOf(to)].Read(quorum.Read{
+				Target: quorum.Target{Name: probeKey.Name(), N: 3, Ring: v.Ring.Version()}, Budget: time.Second,
+				Done: func(r quorum.ReadReply) { done <- r.Err },
+			})
+			return <-done == nil
+		},
+		cluster.KindForward: func(from, to *testNode) bool {
+			done := make(chan error, 1)
+			from.View().Replicas[from.ringIndexOf(to)].Forward(quorum.Forward{
+				Request: quorum.PutRequest{Key: ring.Key{Type: ring.DefaultType, Bucket: "forwarded", Key: "k"}, Value: []byte("v")},
+				Ring:    v.Ring.Version(), Budget: time.Second, Done: func(_ quorum.PutResult, err error) { done <- err },
+			})
+			return <-done == nil
+		},
+		cluster.KindPage: probeResponse(cluster.KindPage, encodePageRequest(v), hasProbeText),
+		cluster.KindBehind: probeResponse(cluster.KindBehind, []byte(`{"levels":[3]}`), func(response []byte) bool {
+			var state struct{ Sums map[int][]byte }
+			return json.Unmarshal(response, &state) == nil && listing.RootHash(binary.BigEndian.Uint64(state.Sums[3])) != listing.HashRecovering
+		}),
+		cluster.KindBackupStanding: probeResponse(cluster.KindBackupStanding, backupRequest, func(response []byte) bool {
+			return !bytes.Contains(response, []byte(`"unfit"`))
+		}),
+		cluster.KindBackupScan:   probeResponse(cluster.KindBackupScan, backupRequest, hasProbeText),
+		cluster.KindBackupCopies: probeResponse(cluster.KindBackupCopies, backupRequest, hasProbeText),
+		cluster.KindReapWitness:  probeResponse(cluster.KindReapWitness, clocksRequest, func(response []byte) bool { return response[0] == 1 }),
+		// The leader of a round relies on a verification only if the member agrees to the next step.
+		cluster.KindReapVouch: probeResponse(cluster.KindReapStep, []byte(`{"step":"look"}`), func(response []byte) bool {
+			return !bytes.Contains(response, []byte(`"objection"`))
+		}),
+		cluster.KindBucketEmpty: nil,
+	}
+}
+
+// The rpc server cannot enforce rpc.ServesPartitions, so each such kind has to prove its own check.
+func TestEveryPartitionEndpointRefusesAStalePartition(t *testing.T) {
+	kinds := declaredKinds(t)
+	withTestEnv(t, func(t *testing.T, env *testEnv) {
+		nodes := env.startReapedCluster()
+		from, to := nodes[0], nodes[1]
+		probes := partitionProbes(from.View())
+		for name, kind := range kinds {
+			_, data, _ := to.endpoints.Lookup(kind)
+			switch probe, listed := probes[kind]; {
+			case data == rpc.ServesPartitions && !listed:
+				t.Errorf("%s declares rpc.ServesPartitions: make its handler call recovery.Guard.IsUnavailable after it reads, "+
+					"and add a probe to partitionProbes", name)
+			case data != rpc.ServesPartitions && listed:
+				t.Errorf("%s has a probe, but does not declare rpc.ServesPartitions", name)
+			case probe != nil && !probe(from, to):
+				t.Errorf("%s: a healthy partition was not served, so the probe proves nothing", name)
+			}
+		}
+
+		defer to.repair.grace.Hold().Release() // The hold keeps revalidation from finishing.
+		to.repair.recovery.MarkReverted([]uint16{0}, false)
+		for name, kind := range kinds {
+			if probe := probes[kind]; probe != nil && probe(from, to) {
+				t.Errorf("%s: a stale partition was served", name)
+			}
+		}
+	})
+}
+
+// interruptedStore calls interrupt at the start of each read.
+type interruptedStore struct {
+	*replicaStore
+	names     nameStore
+	interrupt func()
+}
+
+func (s interruptedStore) Scan(partition uint16, after string, onStart func(), visit func(string, vclock.Object, error) bool) error {
+	s.interrupt()
+	return s.replicaStore.Scan(partition, after, onStart, visit)
+}
+
+func (s interruptedStore) Names(settled bool, read func(listing.Walker) error) error {
+	s.interrupt()
+	return s.names.Names(settled, read)
+}
+
+// A handler checks its partition again after the read. If revalidation could finish before that
+// check, the handler would return records that it read while they were stale.
+func TestSlowLocalReadIsRefusedIfThePartitionBecameStale(t *testing.T) {
+	for name, read := range map[string]func(*testNode, *rpc.Server, interruptedStore) ([]byte, error){
+		"backup": func(m *testNode, server *rpc.Server, store interruptedStore) ([]byte, error) {
+			cfg := m.backupConfig()
+			cfg.Store = store
+			backup.New(cfg).Register(server)
+			return server.CallLocal(context.Background(), m.self.UUID, cluster.KindBackupScan, encodeBackupRequest(m.View()))
+		},
+		"listing": func(m *testNode, server *rpc.Server, store interruptedStore) ([]byte, error) {
+			pages := listing.NewServer(listing.ServerConfig{View: m.clusterView, Unsure: m.repair.recovery.IsUnavailable, Store: store})
+			(&listService{pages: pages}).Register(server)
+			return server.CallLocal(context.Background(), m.self.UUID, cluster.KindPage, encodePageRequest(m.View()))
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withTestEnv(t, func(t *testing.T, env *testEnv) {
+				m, interrupted := env.startReapedCluster()[0], false
+				server := rpc.NewServer(rpc.ServerConfig{View: m.clusterView, Guard: m.repair.recovery, Grace: &m.repair.grace})
+				response, err := read(m, server, interruptedStore{m.replicaStore, nameStore{m.store, m.props.Set}, func() {
+					interrupted = true
+					m.repair.recovery.MarkReverted([]uint16{0}, false)
+					time.Sleep(10 * time.Second) // This is long enough for revalidation.
+				}})
+				if !interrupted {
+					t.Fatalf("the store was not read: %q, %v", response, err)
+				}
+				if err == nil && hasProbeText(response) {
+					t.Error("the response contains a record that was read from a stale partition")
+				}
+				env.await("revalidation to finish after the read", func() bool { return m.repair.recovery.CheckStore() == nil })
+			})
+		})
+	}
+}
