@@ -86,6 +86,12 @@ func (m reapRepairState) Elsewhere() (reason string, drops uint64) {
 	return reason, m.n.repair.drops.Load()
 }
 
+func (m reapRepairState) CheckStore() error { return m.n.repair.recovery.CheckStore() }
+
+func (m reapRepairState) CheckPartition(partition uint16) error {
+	return m.n.repair.recovery.CheckPartition(partition)
+}
+
 func (m reapRepairState) Unsure(partition uint16) bool {
 	return m.n.repair.recovery.IsRecovering(partition)
 }

@@ -46,7 +46,9 @@ const (
 	ServesObjects
 	// ServesPartitions means that the response depends on the objects of particular partitions. The
 	// handler must check those partitions with package recovery, and reports an unusable partition
-	// in its own response format. The other partitions remain available.
+	// in its own response format. The other partitions remain available. A handler that reads from
+	// the disk checks after the read, and should set HoldGrace. The server cannot enforce the check,
+	// so a test in package node fails until the kind has an entry in partitionProbes.
 	ServesPartitions
 )
 

@@ -12,8 +12,9 @@ import (
 var endpoints = []rpc.RawEndpoint{
 	rpc.Raw(cluster.KindReapStep, rpc.NoObjects),
 	rpc.Raw(cluster.KindReapBarrier, rpc.NoObjects),
-	// The handler needs no check of its own, because a node with a stale store or a recovering
-	// partition objects to every step of the round.
+	// The handler needs no check of its own. It returns no objects, and the leader drops records only
+	// after all members have agreed to the later steps of the round. A member with a stale store or a
+	// recovering partition objects to each of those steps.
 	rpc.Raw(cluster.KindReapVouch, rpc.ServesPartitions),
 	rpc.Raw(cluster.KindReapDrop, rpc.NoObjects),
 	rpc.Raw(cluster.KindReapNumbers, rpc.NoObjects),

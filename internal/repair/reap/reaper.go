@@ -50,6 +50,11 @@ type LocalState interface {
 	// none. handedOff counts the hints and misplaced records whose deletion the node has started,
 	// and must be read after that check.
 	Elsewhere() (reason string, handedOff uint64)
+	// CheckStore returns an error if any part of the store must not be served because it is stale.
+	// Handlers use it instead of the reap epochs, so that they apply the same rule as all other readers.
+	CheckStore() error
+	// CheckPartition is like CheckStore for the records of one partition.
+	CheckPartition(partition uint16) error
 	// IsRecovering reports whether the node may lack acknowledged writes of a partition.
 	Unsure(partition uint16) bool
 	// MarkRecovering durably marks a partition as recovering.

@@ -134,7 +134,7 @@ func (r *Reaper) ifStillCurrent(view *cluster.View, store func() error) error {
 	if r.cfg.View().Ring.Version() != view.Ring.Version() {
 		return errors.New("the ring changed while tombstones were being reaped; will retry")
 	}
-	if err := r.cfg.Ledger.Outdated(); err != nil {
+	if err := r.cfg.Copies.CheckStore(); err != nil {
 		return err
 	}
 	return store()
@@ -182,7 +182,7 @@ func (r *Reaper) currentVote(byKey bool) vote {
 		v.Objection = "was started with --reap-after never"
 	case r.cfg.Store.Failed() != nil:
 		v.Objection = "is read-only"
-	case r.cfg.Ledger.Outdated() != nil:
+	case r.cfg.Copies.CheckStore() != nil:
 		v.Objection = "is checking its stale data directory for values that have been deleted"
 	case state.Reaped.maxEpoch() < r.cfg.Ledger.Latest():
 		v.Objection = "is still finding out which tombstone reaping it has missed"
@@ -227,7 +227,7 @@ func (r *Reaper) serveClocks(ctx context.Context, p pageRequest) ([]byte, error)
 	if err := r.raiseStoreEpoch(0); err != nil && !errors.Is(err, storage.ErrFenced) {
 		return nil, err
 	}
-	current, inSync := r.cfg.Ledger.OutdatedIn(p.partition) == nil, !r.cfg.Copies.Unsure(p.partition)
+	current, inSync := r.cfg.Copies.CheckPartition(p.partition) == nil, !r.cfg.Copies.Unsure(p.partition)
 	state, _ := r.cfg.Ledger.snapshot()
 	var clocks []byte
 	for _, rec := range p.records {
@@ -238,7 +238,7 @@ func (r *Reaper) serveClocks(ctx context.Context, p pageRequest) ([]byte, error)
 		clocks = wire.AppendBytes(clocks, vclock.Object{Clock: o.Clock}.Append(nil))
 	}
 	// Check again, because the reads may have found corruption.
-	current, inSync = current && r.cfg.Ledger.OutdatedIn(p.partition) == nil, inSync && !r.cfg.Copies.Unsure(p.partition)
+	current, inSync = current && r.cfg.Copies.CheckPartition(p.partition) == nil, inSync && !r.cfg.Copies.Unsure(p.partition)
 	if !current || state.Reaped[p.partition] <= p.since || state.Adopted && !inSync {
 		return []byte{0, 0}, nil
 	}

@@ -12,6 +12,11 @@ import (
 
 // emptyEndpoint asks a member whether it stores no object with a given name prefix (see
 // namePrefix).
+//
+// The handler needs no check for stale or recovering partitions, because it returns no objects and
+// [Service.BucketEmpty] requires the agreement of all members that have data. A stale record can only
+// make the bucket look used, which is the cautious result. A record that a recovering member could
+// still get back is stored on another member, and that member reports it.
 var emptyEndpoint = rpc.Endpoint[string, bool]{
 	Kind: cluster.KindBucketEmpty, Data: rpc.ServesPartitions,
 	Request: rpc.String(), Response: rpc.Codec[bool]{Encode: encodeBool, Decode: decodeBool},
