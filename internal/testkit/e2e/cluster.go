@@ -86,7 +86,7 @@ func (n *Node) AwaitReady(tb testing.TB) {
 	tb.Helper()
 	Eventually(tb, ShortTimeout, n.Name+" is ready", func() error {
 		if !n.Running() {
-			tb.Fatalf("%s has ended:\n%s", n.Name, n.Stderr.String())
+			tb.Fatalf("%s has exited:\n%s", n.Name, n.Stderr.String())
 		}
 		return n.CheckReady()
 	})
@@ -120,7 +120,7 @@ func (n *Node) AwaitAlive(tb testing.TB, count int) {
 	tb.Helper()
 	Eventually(tb, ShortTimeout, fmt.Sprintf("%s sees %d members", n.Name, count), func() error {
 		if v := n.ClusterView(tb); CountAlive(v.Members) != count {
-			return fmt.Errorf("it sees %+v", v)
+			return fmt.Errorf("its view is %+v", v)
 		}
 		return nil
 	})
@@ -190,7 +190,7 @@ func (l *Lab) Get(url string) ([]byte, error) {
 		return nil, fmt.Errorf("read %s: %w", url, err)
 	}
 	if resp.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("%s answered %d: %s", url, resp.StatusCode, body)
+		return nil, fmt.Errorf("%s returned status %d: %s", url, resp.StatusCode, body)
 	}
 	return body, nil
 }

@@ -161,7 +161,7 @@ func Eventually(tb testing.TB, timeout time.Duration, condition string, check fu
 		}
 		select {
 		case <-deadline:
-			tb.Fatalf("%s: not within %v: %v", condition, timeout, err)
+			tb.Fatalf("timed out after %v waiting for %q: %v", timeout, condition, err)
 		// Poll less often as time passes. Some checks start a process or make a node query all
 		// members, and would otherwise take CPU time from the awaited work.
 		case <-time.After(min(20*time.Millisecond+time.Since(start)/10, time.Second/2)):

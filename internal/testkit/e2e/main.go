@@ -16,7 +16,7 @@ func Main(m *testing.M, lab **Lab) {
 	RunIfSweeper()
 	flag.Parse()
 	if testing.Short() {
-		fmt.Println("end-to-end tests are left out with -short: they start real processes")
+		fmt.Println("-short skips the end-to-end tests, because they start real processes")
 		return
 	}
 	code, err := runTests(m, lab)

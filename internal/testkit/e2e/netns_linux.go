@@ -54,10 +54,10 @@ func routerAddr(i int) string { return fmt.Sprintf("10.77.%d.1", i+1) }
 func NewNetwork(tb testing.TB, l *Lab, nodes int) *Network {
 	tb.Helper()
 	if os.Getuid() != 0 {
-		tb.Skip("network namespaces can be made by root only")
+		tb.Skip("only root can create network namespaces")
 	}
 	if _, err := exec.LookPath("ip"); err != nil {
-		tb.Skipf("network namespaces are made with ip, of the package iproute2: %v", err)
+		tb.Skipf("this test needs ip from the package iproute2: %v", err)
 	}
 	if err := removeStaleNamespaces(); err != nil {
 		tb.Fatal(err)
@@ -70,11 +70,11 @@ func NewNetwork(tb testing.TB, l *Lab, nodes int) *Network {
 		}
 	})
 	if err := runIP("", "netns add "+w.router); err != nil {
-		tb.Skipf("no network namespace can be made here: %v", err)
+		tb.Skipf("cannot create a network namespace: %v", err)
 	}
 	forward := exec.Command("ip", "netns", "exec", w.router, "sh", "-c", "echo 1 > /proc/sys/net/ipv4/ip_forward")
 	if out, err := forward.CombinedOutput(); err != nil {
-		tb.Fatalf("let the router forward: %v: %s", err, out)
+		tb.Fatalf("enable forwarding on the router: %v: %s", err, out)
 	}
 	for i := range nodes {
 		if err := w.addNodeNamespace(i); err != nil {

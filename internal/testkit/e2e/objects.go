@@ -54,7 +54,7 @@ func (o Object) Do(n *Node, method, query, context, body string) (Response, erro
 	}
 	req, err := http.NewRequest(method, target, content)
 	if err != nil {
-		return Response{}, fmt.Errorf("make the request: %w", err)
+		return Response{}, fmt.Errorf("create the request: %w", err)
 	}
 	if method == http.MethodPut {
 		req.Header.Set("Content-Type", "text/plain")
@@ -101,11 +101,11 @@ func explainPath(bucket, key string) string {
 // CheckInSync returns an error unless every owner has responded and stores an identical replica.
 func (e Explanation) CheckInSync() error {
 	if len(e.Owners) == 0 {
-		return errors.New("no owner is named")
+		return errors.New("the explanation lists no owner")
 	}
 	for _, o := range e.Owners {
 		if o.Error != "" || o.Missing || o.Digest != e.Owners[0].Digest {
-			return fmt.Errorf("the copies differ: %+v", e.Owners)
+			return fmt.Errorf("the replicas differ: %+v", e.Owners)
 		}
 	}
 	return nil
@@ -125,7 +125,7 @@ func ExpectReplicasInSync(tb testing.TB, n *Node, bucket string, keys int, key f
 		func(i int, a PipelineResponse) error {
 			var e Explanation
 			if err := json.Unmarshal(a.Body, &e); err != nil {
-				return fmt.Errorf("explain answered %d: %w", a.Status, err)
+				return fmt.Errorf("explain returned status %d: %w", a.Status, err)
 			}
 			if err := e.CheckInSync(); err != nil && mismatches.Add(1) <= 5 {
 				tb.Errorf("key %s: %v", key(i*step), err)
@@ -136,7 +136,7 @@ func ExpectReplicasInSync(tb testing.TB, n *Node, bucket string, keys int, key f
 		tb.Error(err)
 	}
 	if d := mismatches.Load(); d > 0 {
-		tb.Errorf("of %d keys, %d have unequal copies", keys/step, d)
+		tb.Errorf("of %d keys, %d have differing replicas", keys/step, d)
 	}
 }
 
@@ -184,7 +184,7 @@ func (n *Node) Wipe(tb testing.TB) {
 	tb.Helper()
 	objects := filepath.Join(n.Dir, "objects")
 	if _, err := os.Stat(objects); err != nil {
-		tb.Fatalf("%s has no objects to lose: %v", n.Name, err)
+		tb.Fatalf("%s has no objects to wipe: %v", n.Name, err)
 	}
 	if err := devcluster.Wipe(n.Dir); err != nil {
 		tb.Fatal(err)

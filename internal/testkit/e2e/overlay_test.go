@@ -10,7 +10,7 @@ import (
 func TestBuildWithBugRejectsMismatchedEdits(t *testing.T) {
 	t.Parallel()
 	for _, e := range []Edit{
-		{File: "vclock/record.go", Old: "text that does not stand there"},
+		{File: "vclock/record.go", Old: "text that is not in the file"},
 		{File: "vclock/record.go", Old: "func "}, // occurs more than once
 		{File: "vclock/nowhere.go", Old: "func "},
 	} {

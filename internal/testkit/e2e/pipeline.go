@@ -60,7 +60,7 @@ func (p Pipeline) runConnection(connIndex, n int, request func([]byte, int) []by
 	}
 	defer conn.Close()
 	if err := conn.SetDeadline(time.Now().Add(p.Timeout)); err != nil {
-		return fmt.Errorf("limit the time: %w", err)
+		return fmt.Errorf("set the deadline: %w", err)
 	}
 	r := bufio.NewReaderSize(conn, 64<<10)
 	var out, body []byte
@@ -110,7 +110,7 @@ func readResponse(r *bufio.Reader, body []byte) (resp PipelineResponse, err erro
 		}
 		if value, ok := bytes.CutPrefix(line, []byte("Content-Length: ")); ok {
 			if length, err = strconv.Atoi(string(value)); err != nil || length < 0 {
-				return resp, fmt.Errorf("length %q", value)
+				return resp, fmt.Errorf("invalid Content-Length %q", value)
 			}
 		}
 	}

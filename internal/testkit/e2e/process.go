@@ -117,7 +117,7 @@ func (p *Process) Signal(s os.Signal) { _ = p.Process.Signal(s) }
 func (p *Process) Wait(tb testing.TB, timeout time.Duration) int {
 	tb.Helper()
 	if !p.EndsWithin(timeout) {
-		tb.Fatalf("%v has not ended within %v", p.args, timeout)
+		tb.Fatalf("%v did not exit within %v", p.args, timeout)
 	}
 	return p.ExitCode()
 }
@@ -136,7 +136,7 @@ func (p *Process) ErrorMessage(tb testing.TB) string {
 	text := strings.TrimSpace(p.Stderr.String())
 	last := text[strings.LastIndexByte(text, '\n')+1:]
 	if !strings.HasPrefix(last, "cartwheel: ") || strings.Contains(text, "goroutine ") || strings.Contains(text, "panic") {
-		tb.Fatalf("%v said no plain sentence:\n%s", p.args, text)
+		tb.Fatalf("%v crashed or printed no error message:\n%s", p.args, text)
 	}
 	return last
 }

@@ -63,7 +63,7 @@ func ParseSession(markdown string) (Session, error) {
 		}
 	}
 	if inside {
-		return nil, fmt.Errorf("the last %q has no end", SessionFence)
+		return nil, fmt.Errorf("the last %q block is not closed", SessionFence)
 	}
 	if len(s) == 0 {
 		return nil, fmt.Errorf("no block is marked %q", SessionFence)
@@ -101,7 +101,7 @@ func ParseConsole(markdown string) (Session, error) {
 		}
 	}
 	if inside {
-		return nil, fmt.Errorf("the last %q has no end", consoleFence)
+		return nil, fmt.Errorf("the last %q block is not closed", consoleFence)
 	}
 	if len(s) == 0 {
 		return nil, fmt.Errorf("no block is marked %q", consoleFence)
@@ -159,7 +159,7 @@ func (s Session) Check(output string) (problems []string) {
 	for i, step := range s {
 		printed, rest, completed := strings.Cut(output, fmt.Sprintf("\n%s%d\n", stepMarker, i))
 		if !completed {
-			return append(problems, fmt.Sprintf("line %d: it failed:\n%s%s", step.Line, step.Commands, printed))
+			return append(problems, fmt.Sprintf("line %d: the command failed:\n%s%s", step.Line, step.Commands, printed))
 		}
 		for _, want := range step.WantTexts {
 			if !strings.Contains(printed, want) {

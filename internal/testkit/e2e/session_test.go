@@ -40,7 +40,7 @@ cartwheel get b missing
 	}
 	problems := lab.RunSession(t, s)
 	if len(problems) != 2 || !strings.Contains(problems[0], `line 6: the output has no "not that"`) ||
-		!strings.Contains(problems[1], "line 17: it failed") || !strings.Contains(problems[1], "not found") {
+		!strings.Contains(problems[1], "line 17: the command failed") || !strings.Contains(problems[1], "not found") {
 		t.Errorf("problems: %q", problems)
 	}
 }

@@ -27,7 +27,7 @@ type sweeper struct {
 func startSweeper(dir string) (*sweeper, error) {
 	self, err := os.Executable()
 	if err != nil {
-		return nil, fmt.Errorf("find the program of the tests: %w", err)
+		return nil, fmt.Errorf("find the test binary: %w", err)
 	}
 	s := &sweeper{cmd: exec.Command(self)}
 	s.cmd.Env = append(os.Environ(), sweepDirEnv+"="+dir)

@@ -30,7 +30,7 @@ func TestSweeperKillsProcessesAndRemovesFiles(t *testing.T) {
 	Eventually(t, ShortTimeout, "dev is ready", func() error { return dev.Stdout.CheckContains("\nready") })
 	dev.Signal(syscall.SIGSTOP)
 	if n := len(findProcesses(dir)); n != 4 {
-		t.Errorf("%d processes run, want dev and three nodes", n)
+		t.Errorf("%d processes are running, want dev and three nodes", n)
 	}
 	if err := s.cleanUp(); err != nil {
 		t.Error(err)

@@ -28,12 +28,12 @@ func TestCORSInABrowser(t *testing.T) {
 		t.Skip("only make test-long tries CORS in a browser")
 	}
 	t.Parallel()
-	site := func() string {
+	startSite := func() string {
 		s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "<p>shop</p>") }))
 		t.Cleanup(s.Close)
 		return s.URL
 	}
-	listed, other := site(), site()
+	listed, other := startSite(), startSite()
 	b := browser.Open(t)
 	for _, fastPath := range []string{"--lean-http=true", "--lean-http=false"} {
 		node := lab.StartCluster(t, 1, "--cors-origin", listed, fastPath)[0]

@@ -25,7 +25,7 @@ func TestReadme(t *testing.T) {
 			t.Fatalf("%s: %v", document, err)
 		}
 		if !slices.ContainsFunc(s, func(step e2e.Step) bool { return len(step.WantTexts) > 0 }) {
-			t.Fatalf("%s says nowhere what its session prints", document)
+			t.Fatalf("%s shows no expected output for its session", document)
 		}
 		for _, problem := range run(s) {
 			t.Errorf("%s, %s", document, problem)
@@ -52,8 +52,8 @@ var apiPages = []string{
 	"docs/reference/errors-and-limits.md",
 }
 
-// examplesOf returns the commands of a page together with the output that the page shows.
-func examplesOf(t *testing.T, page string) e2e.Session {
+// parseExamples returns the commands of a page together with the output that the page shows.
+func parseExamples(t *testing.T, page string) e2e.Session {
 	t.Helper()
 	s, err := e2e.ParseConsole(lab.ReadFile(t, page))
 	if err != nil {
@@ -72,7 +72,7 @@ func TestAPIDocument(t *testing.T) {
 	d.AwaitReady(t)
 	steps := 0
 	for _, page := range apiPages {
-		s := examplesOf(t, page)
+		s := parseExamples(t, page)
 		for _, problem := range d.RunSession(t, s, t.TempDir(), "") {
 			t.Errorf("%s, %s", page, problem)
 		}
@@ -97,7 +97,7 @@ func TestAPIDocumentPagesAreIndependent(t *testing.T) {
 	t.Parallel()
 	usedBy := map[string]string{}
 	for _, page := range apiPages {
-		for _, bucket := range e2e.Submatches(bucketInURL, examplesOf(t, page).Script("")) {
+		for _, bucket := range e2e.Submatches(bucketInURL, parseExamples(t, page).Script("")) {
 			if other, used := usedBy[bucket]; used && other != page {
 				t.Errorf("the examples of both %s and %s use the bucket %s", other, page, bucket)
 			}
@@ -115,8 +115,8 @@ var (
 	bucketInURL      = regexp.MustCompile(`(?:/buckets/|/riak/|bucket=)([\w-]+)`)
 )
 
-// TestRiakUser runs the script of somebody who knows Riak.
-func TestRiakUser(t *testing.T) {
+// TestRiakHTTPCompatibility runs a script of the curl commands that a Riak user would try.
+func TestRiakHTTPCompatibility(t *testing.T) {
 	t.Parallel()
 	const script = "internal/testkit/e2e/testdata/riakuser.sh"
 	s, err := e2e.ParseSession(e2e.SessionFence + "\n" + lab.ReadFile(t, script) + "```\n")
@@ -124,7 +124,7 @@ func TestRiakUser(t *testing.T) {
 		t.Fatalf("%s: %v", script, err)
 	}
 	for i := range s {
-		s[i].Line-- // the fence
+		s[i].Line-- // Do not count the fence that was added above.
 	}
 	for _, problem := range lab.RunSession(t, s) {
 		t.Errorf("%s, %s", script, problem)
@@ -132,40 +132,41 @@ func TestRiakUser(t *testing.T) {
 	t.Attr("riak_user_steps", fmt.Sprint(len(s)))
 }
 
-// TestAPIDocumentComplete finds a curl line for each method of each path that openapi.yaml has, and what
-// that line prints. TestAPIDocument runs them.
-func TestAPIDocumentComplete(t *testing.T) {
+// TestAPIDocumentCoversAllOperations checks that the manual shows a curl command and its output for
+// every operation in openapi.yaml. TestAPIDocument runs these commands.
+func TestAPIDocumentCoversAllOperations(t *testing.T) {
 	t.Parallel()
-	operations := operationsOf(lab.ReadFile(t, "httpapi/openapi.yaml"))
+	operations := parseOperations(lab.ReadFile(t, "httpapi/openapi.yaml"))
 	if len(operations) < 25 {
 		t.Fatalf("openapi.yaml has only the operations %v", operations)
 	}
 	var examples e2e.Session
 	for _, page := range apiPages {
-		examples = append(examples, examplesOf(t, page)...)
+		examples = append(examples, parseExamples(t, page)...)
 	}
-	for _, missing := range without(operations, examples) {
+	for _, missing := range undocumentedOperations(operations, examples) {
 		t.Errorf("no API page shows a curl command and its output for %s", missing)
 	}
 }
 
-func TestAPIDocumentCompleteNotices(t *testing.T) {
+func TestUndocumentedOperationsAreFound(t *testing.T) {
 	t.Parallel()
-	operations := operationsOf("paths:\n  /b/{b}:\n    parameters:\n    get:\n    put:\n    head:\n  /b/{b}/p:\n    get:\n    delete:\n  /types/{t}/buckets/{b}:\n    get:\n")
+	operations := parseOperations("paths:\n  /b/{b}:\n    parameters:\n    get:\n    put:\n    head:\n  /b/{b}/p:\n    get:\n    delete:\n  /types/{t}/buckets/{b}:\n    get:\n")
 	shown := []string{"HTTP/1.1 200 OK"}
 	s := e2e.Session{
 		{Commands: "curl -sI 'http://127.0.0.1:8098/b/x?y=z'\n", WantLines: shown},
 		{Commands: "curl -s http://127.0.0.1:8108/b/x/p -X DELETE\n", WantLines: shown},
-		{Commands: "curl -s http://127.0.0.1:8108/b/x -X PUT\n"}, // whatever that answers
+		{Commands: "curl -s http://127.0.0.1:8108/b/x -X PUT\n"}, // does not count, because it shows no output
 	}
-	if got, want := without(operations, s), []string{"PUT /b/{b}", "GET /b/{b}/p"}; !slices.Equal(got, want) {
+	if got, want := undocumentedOperations(operations, s), []string{"PUT /b/{b}", "GET /b/{b}/p"}; !slices.Equal(got, want) {
 		t.Errorf("missing %q, want %q", got, want)
 	}
 }
 
-// operationsOf returns "METHOD path" for each operation, HEAD excepted, which is wherever GET is.
-// What is below a type is the same as without.
-func operationsOf(openapi string) (operations []string) {
+// parseOperations returns "METHOD path" for each operation of an OpenAPI document. It omits HEAD,
+// which every GET route supports, and the bucket routes below /types, which duplicate the routes
+// without a bucket type.
+func parseOperations(openapi string) (operations []string) {
 	path := ""
 	for line := range strings.Lines(openapi) {
 		name, _, _ := strings.Cut(strings.TrimRight(line, "\n"), ":")
@@ -181,14 +182,14 @@ func operationsOf(openapi string) (operations []string) {
 }
 
 var (
-	curlTarget = regexp.MustCompile(`curl [^\n]*?http://127\.0\.0\.1:\d+(/[^'"?\s)]*)`)
-	curlMethod = regexp.MustCompile(` -X ([A-Z]+)`)
-	variable   = regexp.MustCompile(`\\\{[a-z]+\\\}`)
+	curlTarget    = regexp.MustCompile(`curl [^\n]*?http://127\.0\.0\.1:\d+(/[^'"?\s)]*)`)
+	curlMethod    = regexp.MustCompile(` -X ([A-Z]+)`)
+	pathParameter = regexp.MustCompile(`\\\{[a-z]+\\\}`)
 )
 
-// without returns the operations that no curl line of the session has together with what it prints. A
-// curl line without a method reads, unless it sends a body.
-func without(operations []string, s e2e.Session) (missing []string) {
+// undocumentedOperations returns the operations for which the session has no curl command with
+// expected output. Without -X, a command counts as POST if it sends a body, and as GET otherwise.
+func undocumentedOperations(operations []string, s e2e.Session) (missing []string) {
 	var seen []string
 	for _, step := range s {
 		target := curlTarget.FindStringSubmatch(step.Commands)
@@ -204,8 +205,8 @@ func without(operations []string, s e2e.Session) (missing []string) {
 		seen = append(seen, method+" "+target[1])
 	}
 	for _, operation := range operations {
-		fits := regexp.MustCompile("^" + variable.ReplaceAllString(regexp.QuoteMeta(operation), `[^/]+`) + "$")
-		if !slices.ContainsFunc(seen, fits.MatchString) {
+		pattern := regexp.MustCompile("^" + pathParameter.ReplaceAllString(regexp.QuoteMeta(operation), `[^/]+`) + "$")
+		if !slices.ContainsFunc(seen, pattern.MatchString) {
 			missing = append(missing, operation)
 		}
 	}

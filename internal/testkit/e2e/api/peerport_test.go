@@ -19,76 +19,77 @@ import (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// sealed puts length, as many bytes as given, and checksum before a body, as the first message
-// of a connection between nodes has them.
-func sealed(body []byte) string {
+// wrapHello prefixes the body with the magic bytes, the length and the checksum of a hello, which
+// is the first message on a connection between nodes.
+func wrapHello(body []byte) string {
 	b := binary.BigEndian.AppendUint16([]byte("CWR1"), uint16(len(body)))
 	b = binary.BigEndian.AppendUint32(b, crc32.Checksum(body, castagnoli))
 	return string(append(b, body...))
 }
 
-// helloOf is the first message of a node: versions, run, sizes, names.
-func helloOf(versions uint16, node, cluster string) string {
-	b := binary.BigEndian.AppendUint16(nil, versions)
-	b = binary.BigEndian.AppendUint16(b, versions)
+// encodeHello returns a hello with the given protocol version, node UUID and cluster id, and with
+// fixed values in the other fields.
+func encodeHello(version uint16, node, cluster string) string {
+	b := binary.BigEndian.AppendUint16(nil, version)
+	b = binary.BigEndian.AppendUint16(b, version)
 	b = binary.BigEndian.AppendUint64(b, 42)
 	b = binary.BigEndian.AppendUint32(b, 256<<10)
 	b = binary.BigEndian.AppendUint32(b, 128<<20)
 	for _, s := range []string{node, cluster, "127.0.0.1:9"} {
 		b = append(append(b, byte(len(s))), s...)
 	}
-	return sealed(b)
+	return wrapHello(b)
 }
 
-// frame is a request of one frame.
-func frame(id uint64, kind, flags byte, payload []byte) string {
+// encodeFrame returns a message of the peer protocol that consists of a single frame.
+func encodeFrame(id uint64, kind, flags byte, payload []byte) string {
 	body := binary.BigEndian.AppendUint64(nil, id)
 	body = append(body, kind, flags)
 	body = binary.BigEndian.AppendUint64(body, 1)    // ring version
-	body = binary.BigEndian.AppendUint32(body, 1000) // ms
+	body = binary.BigEndian.AppendUint32(body, 1000) // timeout in milliseconds
 	body = append(body, payload...)
 	b := binary.BigEndian.AppendUint32(nil, uint32(len(body)+4))
 	b = binary.BigEndian.AppendUint32(b, crc32.Checksum(body, castagnoli))
 	return string(append(b, body...))
 }
 
-// TestPeerPortGarbage sends to the port between nodes what no node sends. Each connection is
-// closed, the log says why, and the node goes on without having taken memory for it.
+// TestPeerPortGarbage sends invalid data to the peer port. The node must close each such connection
+// and log the reason. It must keep serving, and must not allocate much memory for the data.
 func TestPeerPortGarbage(t *testing.T) {
 	t.Parallel()
 	nodes := lab.StartCluster(t, 2)
 	n := nodes[0]
 	cluster := n.ClusterView(t).ID
-	const stranger = "00000000-0000-4000-8000-000000000000"
+	const unknownUUID = "00000000-0000-4000-8000-000000000000"
 	random := make([]byte, 4096)
 	source := rand.NewPCG(1, 2)
 	for i := range random {
 		random[i] = byte(source.Uint64())
 	}
-	damaged := []byte(helloOf(1, stranger, cluster))
-	damaged[len(damaged)-1] ^= 1
-	bad := []byte(frame(1, 16, 0, random))
-	bad[len(bad)-1] ^= 1
+	corruptHello := []byte(encodeHello(1, unknownUUID, cluster))
+	corruptHello[len(corruptHello)-1] ^= 1
+	corruptFrame := []byte(encodeFrame(1, 16, 0, random))
+	corruptFrame[len(corruptFrame)-1] ^= 1
 
 	for i, c := range []struct{ name, sent string }{
 		{"HTTP", "GET / HTTP/1.1\r\nHost: n\r\n\r\n"},
 		{"random bytes", string(random)},
 		{"zeros", strings.Repeat("\x00", 4096)},
-		{"hello with a wrong checksum", string(damaged)},
+		{"hello with a wrong checksum", string(corruptHello)},
 		{"hello of 65535 bytes", "CWR1\xff\xff\x00\x00\x00\x00" + strings.Repeat("x", 1000)},
-		{"hello without content", sealed(nil)},
-		{"hello with random content", sealed(random[:300])},
-		{"hello of a later version", helloOf(9, stranger, cluster)},
-		{"hello under this node's uuid", helloOf(1, uuidOf(t, n), cluster)},
-		{"frame that announces 4 GiB", helloOf(1, stranger, cluster) + "\xff\xff\xff\xff" + string(random)},
-		{"frame of no length", helloOf(1, stranger, cluster) + strings.Repeat("\x00", 64)},
-		{"frame with a wrong checksum", helloOf(1, stranger, cluster) + string(bad)},
-		{"frame with unknown flags", helloOf(1, stranger, cluster) + frame(1, 16, 0x80, random)},
-		{"frame without id", helloOf(1, stranger, cluster) + frame(0, 16, 0, random)},
-		{"answer to nothing", helloOf(1, stranger, cluster) + frame(1, 0, 1, random)},
+		{"hello without content", wrapHello(nil)},
+		{"hello with random content", wrapHello(random[:300])},
+		{"hello of a later version", encodeHello(9, unknownUUID, cluster)},
+		{"hello under this node's uuid", encodeHello(1, nodeUUID(t, n), cluster)},
+		{"frame that announces 4 GiB", encodeHello(1, unknownUUID, cluster) + "\xff\xff\xff\xff" + string(random)},
+		{"frame of no length", encodeHello(1, unknownUUID, cluster) + strings.Repeat("\x00", 64)},
+		{"frame with a wrong checksum", encodeHello(1, unknownUUID, cluster) + string(corruptFrame)},
+		{"frame with unknown flags", encodeHello(1, unknownUUID, cluster) + encodeFrame(1, 16, 0x80, random)},
+		{"frame without id", encodeHello(1, unknownUUID, cluster) + encodeFrame(0, 16, 0, random)},
+		{"response without a request", encodeHello(1, unknownUUID, cluster) + encodeFrame(1, 0, 1, random)},
 		{"gossip stream of garbage", "CWG1" + string(random)},
 	} {
-		if i%5 == 4 { // a process logs five such lines in a minute
+		if i%5 == 4 { // Restart the node, because a process logs only five such errors per minute.
 			n.Stop(t, os.Kill)
 			n.Start(t)
 			n.AwaitReady(t)
@@ -97,15 +98,15 @@ func TestPeerPortGarbage(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			lines := strings.Count(n.Stderr.String(), "\n")
 			conn := dial(t, n.Peer)
-			if _, err := io.WriteString(conn, c.sent); err != nil && !closed(err) {
+			if _, err := io.WriteString(conn, c.sent); err != nil && !isClosedByPeer(err) {
 				t.Fatal(err)
 			}
-			if _, err := io.Copy(io.Discard, conn); err != nil && !closed(err) {
+			if _, err := io.Copy(io.Discard, conn); err != nil && !isClosedByPeer(err) {
 				t.Fatalf("the connection is not closed: %v", err)
 			}
-			e2e.Eventually(t, e2e.ShortTimeout, "the log speaks of it", func() error {
+			e2e.Eventually(t, e2e.ShortTimeout, "the node logs the error", func() error {
 				if strings.Count(n.Stderr.String(), "\n") == lines {
-					return errors.New("no line came")
+					return errors.New("the log has no new line")
 				}
 				return nil
 			})
@@ -117,7 +118,7 @@ func TestPeerPortGarbage(t *testing.T) {
 
 	t.Run("every kind of request with random content", func(t *testing.T) {
 		conn := dial(t, n.Peer)
-		if _, err := io.WriteString(conn, helloOf(1, stranger, cluster)); err != nil {
+		if _, err := io.WriteString(conn, encodeHello(1, unknownUUID, cluster)); err != nil {
 			t.Fatal(err)
 		}
 		r := bufio.NewReader(conn)
@@ -126,22 +127,22 @@ func TestPeerPortGarbage(t *testing.T) {
 		var sent strings.Builder
 		for i := range uint64(kinds * perKind) {
 			size := source.Uint64() % 200
-			sent.WriteString(frame(i+1, byte(i/perKind), 0, random[size:2*size]))
+			sent.WriteString(encodeFrame(i+1, byte(i/perKind), 0, random[size:2*size]))
 		}
 		if _, err := io.WriteString(conn, sent.String()); err != nil {
 			t.Fatal(err)
 		}
-		for answers := 0; answers < kinds*perKind; {
+		for responses := 0; responses < kinds*perKind; {
 			length, err := r.Peek(4)
 			if err != nil {
-				t.Fatalf("after %d answers: %v\n%s", answers, err, n.Stderr.String())
+				t.Fatalf("after %d responses: %v\n%s", responses, err, n.Stderr.String())
 			}
 			message := make([]byte, 4+binary.BigEndian.Uint32(length))
 			if _, err := io.ReadFull(r, message); err != nil {
 				t.Fatal(err)
 			}
-			if id := binary.BigEndian.Uint64(message[8:]); id != 0 { // not a heartbeat
-				answers++
+			if id := binary.BigEndian.Uint64(message[8:]); id != 0 { // Heartbeats have the id 0.
+				responses++
 			}
 		}
 	})
@@ -156,13 +157,13 @@ func TestPeerPortGarbage(t *testing.T) {
 			if _, err := conn.Write(random[:1+i]); err != nil {
 				t.Fatal(err)
 			}
-			random[0]++ // another kind of message each time
+			random[0]++ // The first byte is the message type.
 		}
 	})
 
 	for _, node := range nodes {
 		if !node.Running() {
-			t.Fatalf("%s has ended:\n%s", node.Name, node.Stderr.String())
+			t.Fatalf("%s has exited:\n%s", node.Name, node.Stderr.String())
 		}
 		node.AwaitAlive(t, 2)
 		if v := node.ClusterView(t); len(v.Members) != 2 || v.ID != cluster {
@@ -170,24 +171,24 @@ func TestPeerPortGarbage(t *testing.T) {
 		}
 		node.MustPut(t, "/buckets/b/keys/after")
 		if err := node.Stderr.CheckContains("panic"); err == nil {
-			t.Errorf("%s: something panicked", node.Name)
+			t.Errorf("%s panicked", node.Name)
 		}
 	}
 	if _, err := os.Stat("/proc"); err == nil {
 		e2e.CheckIdleMemory(t, []string{fmt.Sprint(n.Pid())})
 	}
-	if status := get(t, n, "/buckets/b/keys/after"); status != http.StatusOK && status != http.StatusMultipleChoices {
+	if status := getStatus(t, n, "/buckets/b/keys/after"); status != http.StatusOK && status != http.StatusMultipleChoices {
 		t.Errorf("status %d", status)
 	}
 }
 
-// closed reports whether an error says that the other side has closed the connection, in order
-// or with bytes unread, rather than that time ran out.
-func closed(err error) bool {
+// isClosedByPeer reports whether a connection error is anything but a timeout. It then means that
+// the other side has closed or reset the connection.
+func isClosedByPeer(err error) bool {
 	return !errors.Is(err, os.ErrDeadlineExceeded)
 }
 
-func uuidOf(t *testing.T, n *e2e.Node) string {
+func nodeUUID(t *testing.T, n *e2e.Node) string {
 	t.Helper()
 	for _, m := range n.ClusterView(t).Members {
 		if m.Name == n.Name {
@@ -198,7 +199,7 @@ func uuidOf(t *testing.T, n *e2e.Node) string {
 	return ""
 }
 
-// skipHello reads the other side's first message.
+// skipHello reads and discards the node's hello.
 func skipHello(t *testing.T, r *bufio.Reader) {
 	t.Helper()
 	var fixed [10]byte

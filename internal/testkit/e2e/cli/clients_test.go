@@ -63,8 +63,8 @@ func TestClientPrograms(t *testing.T) {
 
 func TestReadmeQuotesTheGoProgram(t *testing.T) {
 	t.Parallel()
-	withoutLayout := func(code string) string { return strings.Join(strings.Fields(code), " ") }
-	if excerpt := codeBlock(t, "README.md", "go"); !strings.Contains(withoutLayout(codeBlock(t, clientsPage, "go")), withoutLayout(excerpt)) {
+	normalizeSpace := func(code string) string { return strings.Join(strings.Fields(code), " ") }
+	if excerpt := codeBlock(t, "README.md", "go"); !strings.Contains(normalizeSpace(codeBlock(t, clientsPage, "go")), normalizeSpace(excerpt)) {
 		t.Errorf("these lines of the README are not part of the tested program in %s:\n%s", clientsPage, excerpt)
 	}
 }

@@ -13,40 +13,41 @@ import (
 	"cartwheel/internal/testkit/e2e"
 )
 
-// TestCommands runs the commands for objects, lists and types against a cluster as people do:
-// their examples first, then what they print and how they end, and at last without one node.
-func TestCommands(t *testing.T) {
+// TestClientCommands tests the commands for objects, lists and bucket types against a cluster. It
+// runs the examples from their help texts, then checks their output and exit codes, and finally
+// runs them while one node is down.
+func TestClientCommands(t *testing.T) {
 	t.Parallel()
 	nodes := lab.StartCluster(t, 3)
 	var endpoints []string
 	for _, n := range nodes {
 		endpoints = append(endpoints, n.HTTP)
 	}
-	c := commands{endpoint: "CARTWHEEL_ENDPOINT=" + strings.Join(endpoints, ",")}
-	c.examples(t)
+	c := commandRunner{endpoint: "CARTWHEEL_ENDPOINT=" + strings.Join(endpoints, ",")}
+	c.checkHelpExamples(t)
 	if t.Failed() {
 		return
 	}
-	c.types(t)
-	c.lists(t)
-	c.refusals(t)
+	c.checkBucketTypes(t)
+	c.checkLists(t)
+	c.checkErrors(t)
 	nodes[2].Kill()
-	c.withoutANode(t)
+	c.checkWithNodeDown(t)
 }
 
-// commands runs commands against one cluster.
-type commands struct{ endpoint string }
+// commandRunner runs commands against one cluster. The field endpoint is the NAME=value pair that
+// selects the cluster.
+type commandRunner struct{ endpoint string }
 
-// run runs a command line.
-func (c commands) run(t *testing.T, args ...string) (stdout, stderr string, code int) {
+func (c commandRunner) run(t *testing.T, args ...string) (stdout, stderr string, code int) {
 	t.Helper()
 	p, code := lab.Run(t, e2e.ShortTimeout, e2e.Command{Args: args, Env: []string{c.endpoint}})
 	return p.Stdout.String(), p.Stderr.String(), code
 }
 
-// expect fails unless a command line ends with the code, the output, and every one of the words
-// on the standard error (none: nothing there).
-func (c commands) expect(t *testing.T, args []string, code int, stdout string, words ...string) {
+// expect runs a command and checks its exit code and its exact standard output. The standard error
+// must contain all the words, or be empty if no words are given.
+func (c commandRunner) expect(t *testing.T, args []string, code int, stdout string, words ...string) {
 	t.Helper()
 	out, errs, got := c.run(t, args...)
 	if got != code || out != stdout || len(words) == 0 && errs != "" {
@@ -59,16 +60,17 @@ func (c commands) expect(t *testing.T, args []string, code int, stdout string, w
 	}
 }
 
-// withExamples are the commands whose examples work one after the other.
-var withExamples = []string{
+// commandsWithExamples lists the commands whose help examples are run. The order matters, because
+// later examples use the data of earlier ones.
+var commandsWithExamples = []string{
 	"put", "get", "explain", "delete", "type create", "type update", "type list", "type show", "keys", "buckets", "count", "props", "status",
 }
 
-// examples runs what the help of each command shows.
-func (c commands) examples(t *testing.T) {
+// checkHelpExamples runs the examples in the help text of each command.
+func (c commandRunner) checkHelpExamples(t *testing.T) {
 	t.Helper()
 	e2e.RequireTools(t, "bash")
-	for _, name := range withExamples {
+	for _, name := range commandsWithExamples {
 		help, _, code := c.run(t, append(strings.Fields(name), "--help")...)
 		_, rest, found := strings.Cut(help, "\nExamples:\n")
 		block, _, ends := strings.Cut(rest, "\n\n")
@@ -78,7 +80,7 @@ func (c commands) examples(t *testing.T) {
 		}
 		for line := range strings.Lines(block) {
 			if !strings.Contains(line, "cartwheel "+name) {
-				t.Errorf("%s --help: the example %q is of another command", name, line)
+				t.Errorf("%s --help: the example %q is for another command", name, line)
 			}
 			ctx, cancel := context.WithTimeout(t.Context(), e2e.ShortTimeout)
 			bash := exec.CommandContext(ctx, "bash", "-e", "-o", "pipefail", "-c", line)
@@ -92,7 +94,7 @@ func (c commands) examples(t *testing.T) {
 	}
 }
 
-func (c commands) types(t *testing.T) {
+func (c commandRunner) checkBucketTypes(t *testing.T) {
 	t.Helper()
 	c.expect(t, []string{"type", "create", "solo", `{"props":{"n_val":1}}`}, 0, "")
 	c.expect(t, []string{"type", "create", "solo"}, 1, "", "exists", "type update")
@@ -124,18 +126,18 @@ func (c commands) types(t *testing.T) {
 	}
 }
 
-// oddKeys are the keys of a bucket, sorted.
-var oddKeys = []string{"%41", "a b", "a/1", "grün", "line\nbreak", "\xff"}
+// unusualKeys are keys that need escaping in URLs or JSON, in sorted order.
+var unusualKeys = []string{"%41", "a b", "a/1", "grün", "line\nbreak", "\xff"}
 
-func (c commands) lists(t *testing.T) {
+func (c commandRunner) checkLists(t *testing.T) {
 	t.Helper()
 	c.expect(t, []string{"count", "odd", "--type", "solo"}, 0, "0\n")
 	c.expect(t, []string{"keys", "odd", "--type", "solo", "--json"}, 0, "{\"keys\": []}\n")
-	for _, k := range oddKeys {
+	for _, k := range unusualKeys {
 		c.expect(t, []string{"put", "odd", k, "v", "--type", "solo"}, 0, "")
 		c.expect(t, []string{"put", "wide", k, "v"}, 0, "")
 	}
-	all := strings.Join(oddKeys, "\n") + "\n"
+	all := strings.Join(unusualKeys, "\n") + "\n"
 	for _, in := range [][]string{{"odd", "--type", "solo"}, {"wide"}} {
 		keys := append([]string{"keys"}, in...)
 		c.expect(t, append(keys, "--sort"), 0, all)
@@ -151,8 +153,9 @@ func (c commands) lists(t *testing.T) {
 	c.expect(t, []string{"buckets", "--type", "votes"}, 0, "")
 }
 
-// refusals are answered with the node's own words.
-func (c commands) refusals(t *testing.T) {
+// checkErrors checks the messages and exit codes of failed commands. If a node rejects a request,
+// the command must pass on the node's message.
+func (c commandRunner) checkErrors(t *testing.T) {
 	t.Helper()
 	const unknown = "the node rejected the request: Unknown bucket type: nope"
 	for _, args := range []string{
@@ -169,10 +172,11 @@ func (c commands) refusals(t *testing.T) {
 	c.expect(t, []string{"keys", "b", "--limit=-1"}, 2, "", "negative")
 }
 
-// withoutANode, what it alone had is missing: then a list is an error, and never short.
-func (c commands) withoutANode(t *testing.T) {
+// checkWithNodeDown checks the commands while one of three nodes is down. A list of a bucket with
+// n_val=1 must fail instead of silently omitting that node's keys.
+func (c commandRunner) checkWithNodeDown(t *testing.T) {
 	t.Helper()
-	c.expect(t, []string{"keys", "wide", "--sort"}, 0, strings.Join(oddKeys, "\n")+"\n")
+	c.expect(t, []string{"keys", "wide", "--sort"}, 0, strings.Join(unusualKeys, "\n")+"\n")
 	c.expect(t, []string{"count", "wide"}, 0, "6\n")
 	c.expect(t, []string{"count", "odd", "--type", "solo"}, 5, "", "partition", "cartwheel status")
 	for _, args := range []string{"keys odd --type solo", "keys odd --type solo --sort", "keys odd --type solo --json", "buckets --type solo"} {
@@ -184,6 +188,6 @@ func (c commands) withoutANode(t *testing.T) {
 	c.expect(t, []string{"type", "list"}, 0, "baskets\ndefault\nsolo\nvotes\n")
 	out, errs, code := c.run(t, "get", "wide", "grün", "--context-only", "--pr", "3", "--timeout", "2s")
 	if code != 5 || out != "" || !strings.Contains(errs, "PR-value unsatisfied: 2/3") {
-		t.Errorf("a read that cannot be: exit code %d, output %q, errors %q", code, out, errs)
+		t.Errorf("a read with an unsatisfiable quorum: exit code %d, output %q, errors %q", code, out, errs)
 	}
 }

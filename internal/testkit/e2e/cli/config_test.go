@@ -10,7 +10,8 @@ import (
 	"cartwheel/internal/testkit/e2e"
 )
 
-// TestSettingsPrecedence gives settings in the file, the environment and as flags.
+// TestSettingsPrecedence checks that flags override environment variables, and that both override
+// the configuration file.
 func TestSettingsPrecedence(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -40,7 +41,7 @@ func TestSettingsPrecedence(t *testing.T) {
 			n.GetJSON(t, "/cluster", &v)
 			if v.Node != "from-flag" || len(v.Members) != 1 || v.Members[0].Zone != "from-environment" ||
 				v.Members[0].Weight != 7 || v.Partitions != 8 {
-				t.Errorf("the flag must beat the environment, and that the file: %+v", v)
+				t.Errorf("flags must override the environment, which must override the file: %+v", v)
 			}
 			var p struct {
 				Props struct {
@@ -49,7 +50,7 @@ func TestSettingsPrecedence(t *testing.T) {
 			}
 			n.GetJSON(t, "/buckets/b/props", &p)
 			if p.Props.AllowMult {
-				t.Error("default-allow-mult: false of the file is not followed")
+				t.Error("default-allow-mult: false in the file was ignored")
 			}
 			if code := n.Stop(t, syscall.SIGINT); code != 0 {
 				t.Errorf("exit code %d", code)
@@ -58,15 +59,15 @@ func TestSettingsPrecedence(t *testing.T) {
 	}
 }
 
-// TestSettingsRefused is about command lines, environments and files that make no sense: code 2,
-// a sentence that names the setting, and no trace of a data directory.
-func TestSettingsRefused(t *testing.T) {
+// Invalid flags, environment variables and configuration files must cause exit code 2 and a message
+// that names the setting. The node must not create a data directory.
+func TestInvalidSettingsAreRejected(t *testing.T) {
 	t.Parallel()
 	const loopback = "loopback"
 	port := lab.AllocatePorts(t, 0, 1)
 	for _, c := range []struct {
 		name  string
-		args  []string // after name, data and addresses
+		args  []string // appended after the name, the data directory and the addresses
 		env   string
 		yaml  string
 		words []string
@@ -96,14 +97,14 @@ func TestSettingsRefused(t *testing.T) {
 		{name: "two mistakes", args: []string{"--partitions", "3", "--zone", "a b"}, words: []string{"partitions", "zone"}},
 
 		{name: "environment: number", env: "CARTWHEEL_WEIGHT=x", words: []string{"weight", "x"}},
-		{name: "environment: truth", env: "CARTWHEEL_INSECURE=perhaps", words: []string{"insecure", "perhaps"}},
+		{name: "environment: boolean", env: "CARTWHEEL_INSECURE=perhaps", words: []string{"insecure", "perhaps"}},
 		{name: "environment: durability", env: "CARTWHEEL_DURABILITY=x", words: []string{"durability"}},
 
 		{name: "file: unknown key", yaml: "nmae: x\n", words: []string{"nmae", "settings.yaml"}},
 		{name: "file: not YAML", yaml: "name: [x\n", words: []string{"settings.yaml", "line"}},
-		{name: "file: twice", yaml: "zone: a\nzone: b\n", words: []string{"settings.yaml", "zone"}},
+		{name: "file: duplicate key", yaml: "zone: a\nzone: b\n", words: []string{"settings.yaml", "zone"}},
 		{name: "file: number", yaml: "weight: many\n", words: []string{"weight", "many"}},
-		{name: "file: truth", yaml: "insecure: perhaps\n", words: []string{"insecure", "perhaps"}},
+		{name: "file: boolean", yaml: "insecure: perhaps\n", words: []string{"insecure", "perhaps"}},
 		{name: "file: a list for a number", yaml: "weight: [1, 2]\n", words: []string{"weight"}},
 		{name: "file: a map for a text", yaml: "zone: {a: b}\n", words: []string{"zone"}},
 	} {
@@ -130,23 +131,23 @@ func TestSettingsRefused(t *testing.T) {
 				}
 				return nil
 			})
-			sentence := p.ErrorMessage(t)
+			message := p.ErrorMessage(t)
 			if code := p.Wait(t, e2e.ShortTimeout); code != 2 {
-				t.Errorf("exit code %d, want 2: %s", code, sentence)
+				t.Errorf("exit code %d, want 2: %s", code, message)
 			}
 			for _, w := range c.words {
-				if !strings.Contains(sentence, w) {
-					t.Errorf("the sentence has no %q: %s", w, sentence)
+				if !strings.Contains(message, w) {
+					t.Errorf("the message does not contain %q: %s", w, message)
 				}
 			}
 			if slices.ContainsFunc(e2e.ReadDir(t, dir), func(name string) bool { return name == "data" }) {
-				t.Error("a data directory was made")
+				t.Error("a data directory was created")
 			}
 		})
 	}
 }
 
-func TestCommandsRefused(t *testing.T) {
+func TestUsageErrorsExitWithCode2(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		args  []string

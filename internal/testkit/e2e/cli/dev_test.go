@@ -16,8 +16,9 @@ import (
 	"cartwheel/internal/testkit/e2e"
 )
 
-// TestDev starts a cluster on this machine, stops it, and starts it again on the same data.
-func TestDev(t *testing.T) {
+// TestDevKeepsDataAcrossRestarts starts a local cluster, stops it, and starts it again on the same
+// data.
+func TestDevKeepsDataAcrossRestarts(t *testing.T) {
 	t.Parallel()
 	data := filepath.Join(t.TempDir(), "data")
 	port := lab.AllocateDevPorts(t, 3)
@@ -47,7 +48,7 @@ func TestDev(t *testing.T) {
 	}
 }
 
-func TestDevRefused(t *testing.T) {
+func TestDevFailsCleanlyIfPortIsTaken(t *testing.T) {
 	t.Parallel()
 	for _, offset := range e2e.DevPortOffsets(3) {
 		port := lab.AllocateDevPorts(t, 3)
@@ -58,7 +59,8 @@ func TestDevRefused(t *testing.T) {
 		lab.ExpectError(t, e2e.Command{Args: []string{"dev", "--port", strconv.Itoa(port)}}, 1, strconv.Itoa(port+offset))
 		l.Close()
 		for _, pid := range lab.RunningPIDs() {
-			line, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid)) // of other tests, too, which may end meanwhile
+			// The process may belong to another test, and may have exited.
+			line, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid))
 			if slices.ContainsFunc(e2e.DevPortOffsets(3), func(o int) bool { return strings.Contains(string(line), e2e.Addr(port+o)) }) {
 				t.Errorf("process %d is left: %q", pid, line)
 			}
@@ -66,9 +68,9 @@ func TestDevRefused(t *testing.T) {
 	}
 }
 
-// TestDevNodeDies kills one node: dev says so, and the others go on. It has no data directory, and
-// leaves none.
-func TestDevNodeDies(t *testing.T) {
+// When one node is killed, dev must report it, and the other nodes must keep serving. Because
+// --data is not given, dev must remove its data directory when it exits.
+func TestDevSurvivesKilledNode(t *testing.T) {
 	t.Parallel()
 	d := lab.StartDev(t)
 	d.AwaitReady(t)
@@ -83,7 +85,7 @@ func TestDevNodeDies(t *testing.T) {
 	if err := syscall.Kill(pid, syscall.SIGKILL); err != nil {
 		t.Fatal(err)
 	}
-	e2e.Eventually(t, e2e.ShortTimeout, "dev speaks of the death", func() error { return d.Stdout.CheckContains("n2 pid=" + killed + " died") })
+	e2e.Eventually(t, e2e.ShortTimeout, "dev reports the killed node", func() error { return d.Stdout.CheckContains("n2 pid=" + killed + " died") })
 	for _, i := range []int{0, 2} {
 		args := []string{"put", "b", "k" + strconv.Itoa(i), "v", "--endpoint", "http://" + d.HTTPAddr(i)}
 		if p, code := lab.Run(t, e2e.ShortTimeout, e2e.Command{Args: args}); code != 0 {
@@ -91,32 +93,31 @@ func TestDevNodeDies(t *testing.T) {
 		}
 	}
 	if !d.Running() {
-		t.Error("dev has ended")
+		t.Error("dev has exited")
 	}
 	if code := d.Stop(t, os.Interrupt); code != 0 {
 		t.Errorf("exit code %d:\n%s", code, d.Stderr.String())
 	}
 	if left := e2e.ReadDir(t, d.TempDir); len(left) != 0 {
-		t.Errorf("the temporary data directory stays: %v", left)
+		t.Errorf("the temporary data directory was not removed: %v", left)
 	}
 }
 
-// TestDevKilled kills dev itself: its nodes must not stay.
-func TestDevKilled(t *testing.T) {
+func TestKillingDevStopsItsNodes(t *testing.T) {
 	t.Parallel()
 	d := lab.StartDev(t)
 	d.AwaitReady(t)
 	for _, text := range d.PIDs() {
 		if pid, err := strconv.Atoi(text); err != nil || !e2e.IsProcessRunning(pid) {
-			t.Fatalf("node %s does not run: %v", text, err)
+			t.Fatalf("node %s is not running: %v", text, err)
 		}
 	}
 	d.Kill()
 	d.AwaitExit(t)
 }
 
-// TestVersion and the build flags: the binary tells the version it was built with.
-func TestVersion(t *testing.T) {
+// The binary must report the version that it was built with, and must be built without cgo.
+func TestVersionAndBuildFlags(t *testing.T) {
 	t.Parallel()
 	p, code := lab.Run(t, e2e.ShortTimeout, e2e.Command{Args: []string{"version"}})
 	if code != 0 || !strings.Contains(p.Stdout.String(), "e2e") {

@@ -11,12 +11,12 @@ import (
 	"cartwheel/internal/testkit/e2e"
 )
 
-// exampleDirs are the examples whose README.md has a session. The data set of packages comes
-// from the machine that it is loaded on, so that one has none: see TestPackages.
+// exampleDirs lists the examples whose README.md has a session. The example "packages" has none,
+// because its data comes from the machine that runs it. TestPackagesExample covers that example.
 var exampleDirs = []string{"cart", "counter", "sessions"}
 
-// TestExamples runs what the examples tell their readers to paste, one after the other against
-// one cluster. Each must clean up: at the end no bucket has a key.
+// TestExamples runs the commands in the examples' READMEs, one example after another on the same
+// cluster. Each example must delete its keys afterwards.
 func TestExamples(t *testing.T) {
 	t.Parallel()
 	e2e.RequireTools(t, "bash", "curl", "pgrep", "awk", "go")
@@ -36,29 +36,30 @@ func TestExamples(t *testing.T) {
 				t.Fatalf("%s: %v", document, err)
 			}
 			if slices.ContainsFunc(s, func(step e2e.Step) bool { return len(step.WantTexts) == 0 }) {
-				t.Errorf("%s does not say what its commands print", document)
+				t.Errorf("%s has a command without expected output", document)
 			}
 			for _, problem := range d.RunSession(t, s, lab.Root, endpoints) {
 				t.Errorf("%s, %s", document, problem)
 			}
 		})
 	}
-	e2e.Eventually(t, e2e.ShortTimeout, "the examples have cleaned up", func() error { // the last replica may hear of it late
+	// A delete may reach the last replica late.
+	e2e.Eventually(t, e2e.ShortTimeout, "the examples have cleaned up", func() error {
 		body, err := lab.Get("http://" + d.HTTPAddr(0) + "/buckets?buckets=true")
 		if err == nil && strings.TrimSpace(string(body)) != `{"buckets":[]}` {
-			err = fmt.Errorf("they leave %s", body)
+			err = fmt.Errorf("buckets remain: %s", body)
 		}
 		return err
 	})
 }
 
-// TestPackages loads a small package index and takes the tour.
-func TestPackages(t *testing.T) {
+// TestPackagesExample loads a small package index and runs the example's tour.
+func TestPackagesExample(t *testing.T) {
 	e2e.RequireTools(t, "bash", "curl", "pgrep", "awk", "python3")
 	t.Parallel()
 	d := lab.StartDev(t)
 	d.AwaitReady(t)
-	dir := filepath.Join(t.TempDir(), "examples") // load.sh leaves its records beside itself
+	dir := filepath.Join(t.TempDir(), "examples") // Use a copy, because load.sh writes a file into its own directory.
 	e2e.CopyPrograms(t, filepath.Join(lab.Root, "examples"), dir)
 	e2e.WriteFile(t, filepath.Join(dir, "index"), "Package: bash\nVersion: 5.2\nDescription: a shell\n\nPackage: g++\nVersion: 1\n\nPackage: g++\nVersion: 2\n")
 	s := e2e.Session{
@@ -72,12 +73,12 @@ func TestPackages(t *testing.T) {
 	}
 }
 
-// checkExampleDirs fails if an example with a session is not run.
+// checkExampleDirs fails the test if an example has a session that no test runs.
 func checkExampleDirs(t *testing.T) {
 	t.Helper()
 	for _, name := range e2e.ReadDir(t, filepath.Join(lab.Root, "examples")) {
 		if name == "http.sh" {
-			continue // what the scripts share
+			continue // This file holds the functions that the scripts share.
 		}
 		text, err := os.ReadFile(filepath.Join(lab.Root, "examples", name, "README.md"))
 		if err != nil {
@@ -89,27 +90,28 @@ func checkExampleDirs(t *testing.T) {
 	}
 }
 
-// TestExamplesNotice gives the examples a cluster that loses updates, and none at all.
-func TestExamplesNotice(t *testing.T) {
+// The examples must fail with a helpful message if the cluster loses concurrent updates, or if no
+// cluster is running.
+func TestExamplesReportFailures(t *testing.T) {
 	e2e.RequireTools(t, "bash", "curl", "pgrep", "awk", "go")
 	t.Parallel()
 	d := lab.StartDev(t, "--default-allow-mult=false")
 	d.AwaitReady(t)
-	there := "http://" + d.HTTPAddr(0)
-	nowhere := "http://" + e2e.Addr(lab.AllocatePorts(t, 0))
-	for _, c := range []struct{ command, endpoint, says string }{
-		{"examples/cart/cart.sh", there, "the read returned 200"},
-		{"examples/sessions/sessions.sh", there, `expected {"page":7,"theme":"dark","user":"anna"}`},
-		{"go run ./examples/counter", there, "counter: siblings, no context: the values are [11]"},
-		{"examples/cart/cart.sh", nowhere, "is a cluster running there"},
-		{"examples/sessions/sessions.sh", nowhere, "is a cluster running there"},
-		{"go run ./examples/cart", nowhere, "no endpoint answered"},
-		{"go run ./examples/counter", nowhere, "no endpoint answered"},
+	lastWriteWins := "http://" + d.HTTPAddr(0)
+	unreachable := "http://" + e2e.Addr(lab.AllocatePorts(t, 0))
+	for _, c := range []struct{ command, endpoint, want string }{
+		{"examples/cart/cart.sh", lastWriteWins, "the read returned 200"},
+		{"examples/sessions/sessions.sh", lastWriteWins, `expected {"page":7,"theme":"dark","user":"anna"}`},
+		{"go run ./examples/counter", lastWriteWins, "counter: siblings, no context: the values are [11]"},
+		{"examples/cart/cart.sh", unreachable, "is a cluster running there"},
+		{"examples/sessions/sessions.sh", unreachable, "is a cluster running there"},
+		{"go run ./examples/cart", unreachable, "no endpoint answered"},
+		{"go run ./examples/counter", unreachable, "no endpoint answered"},
 	} {
 		s := e2e.Session{{Line: 1, Commands: c.command + "\n"}}
 		problems := d.RunSession(t, s, lab.Root, c.endpoint)
-		if len(problems) != 1 || !strings.Contains(problems[0], "it failed") || !strings.Contains(problems[0], c.says) {
-			t.Errorf("%s at %s does not say %q: %q", c.command, c.endpoint, c.says, problems)
+		if len(problems) != 1 || !strings.Contains(problems[0], "the command failed") || !strings.Contains(problems[0], c.want) {
+			t.Errorf("%s at %s does not print %q: %q", c.command, c.endpoint, c.want, problems)
 		}
 	}
 }

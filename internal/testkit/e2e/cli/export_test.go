@@ -15,8 +15,9 @@ import (
 	"cartwheel/internal/testkit/e2e"
 )
 
-// TestExportAndLoad exports a bucket with one object of each kind, loads it into an empty cluster and exports it
-// there: the objects are equal. Loaded where it came from, the file replaces what was exported and nothing newer.
+// TestExportAndLoad exports a bucket with every kind of object, loads the file into an empty
+// cluster, and checks that an export of that cluster is equal. When the file is loaded into its
+// source cluster, it must replace the exported values but keep newer values.
 func TestExportAndLoad(t *testing.T) {
 	t.Parallel()
 	from, to := lab.StartCluster(t, 1)[0], lab.StartCluster(t, 1)[0]
@@ -52,18 +53,18 @@ func TestExportAndLoad(t *testing.T) {
 		put(fmt.Sprintf("many-%03d", i), client.Value{ContentType: "text/plain", Body: fmt.Append(nil, i)})
 	}
 
-	file, objects := export(t, from)
-	if ending := strings.Count(fmt.Sprint(objects), "expires:"); len(objects) != 509 || ending != 1 {
-		t.Fatalf("%d keys were exported, %d with an end", len(objects), ending)
+	file, objects := exportBucket(t, from)
+	if expiring := strings.Count(fmt.Sprint(objects), "expires:"); len(objects) != 509 || expiring != 1 {
+		t.Fatalf("%d keys were exported, %d with an expiry time", len(objects), expiring)
 	}
 	loadFile(t, to, file)
-	if _, loaded := export(t, to); !reflect.DeepEqual(loaded, objects) {
+	if _, loaded := exportBucket(t, to); !reflect.DeepEqual(loaded, objects) {
 		t.Errorf("what was loaded is not what was exported:\n%.2000v\n%.2000v", loaded, objects)
 	}
 
 	put("text", client.Value{ContentType: "text/plain", Body: []byte("newer")})
 	loadFile(t, from, file)
-	_, again := export(t, from)
+	_, again := exportBucket(t, from)
 	if len(again["text"]) != 2 {
 		t.Errorf("the newer value and the loaded one should be siblings: %v", again["text"])
 	}
@@ -73,22 +74,24 @@ func TestExportAndLoad(t *testing.T) {
 	}
 }
 
-const filesDocument = "docs/develop/import-export.md"
+const importExportPage = "docs/develop/import-export.md"
 
-// TestFilesDocument runs every command of the document about files, and compares what it prints.
-func TestFilesDocument(t *testing.T) {
+// TestImportExportDocument runs every command of the page on import and export, and compares its
+// output with the page.
+func TestImportExportDocument(t *testing.T) {
 	t.Parallel()
-	s, err := e2e.ParseConsole(lab.ReadFile(t, filesDocument))
+	s, err := e2e.ParseConsole(lab.ReadFile(t, importExportPage))
 	if err != nil {
-		t.Fatalf("%s: %v", filesDocument, err)
+		t.Fatalf("%s: %v", importExportPage, err)
 	}
 	for _, problem := range lab.RunSession(t, s) {
-		t.Errorf("%s, %s", filesDocument, problem)
+		t.Errorf("%s, %s", importExportPage, problem)
 	}
 }
 
-// export returns a file with the bucket and, by key, the values in it without their order.
-func export(t *testing.T, n *e2e.Node) (file string, objects map[string][]string) {
+// exportBucket exports the bucket "b" to a file. It returns the file's path, and the sorted values
+// of each key without their context.
+func exportBucket(t *testing.T, n *e2e.Node) (file string, objects map[string][]string) {
 	t.Helper()
 	p, code := lab.Run(t, e2e.LongTimeout, e2e.Command{Args: []string{"export", "b", "--endpoint", "http://" + n.HTTP}})
 	if code != 0 {

@@ -17,13 +17,14 @@ import (
 // errStillRunning is the result of a check while a process that should exit has not done so.
 var errStillRunning = errors.New("it is still running")
 
-// refusesToStart runs a node that must fail at its start.
-func refusesToStart(t *testing.T, n *e2e.Node, words ...string) {
+// expectStartFailure starts a node that must exit with code 1 and an error message that contains
+// all the words.
+func expectStartFailure(t *testing.T, n *e2e.Node, words ...string) {
 	t.Helper()
 	lab.ExpectError(t, e2e.Command{Args: n.Args}, 1, words...)
 }
 
-func TestPortTaken(t *testing.T) {
+func TestStartFailsIfPortIsTaken(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ name, network, port string }{
 		{"http", "tcp", "http"}, {"peer", "tcp", "peer"}, {"peer packets", "udp", "peer"},
@@ -44,7 +45,7 @@ func TestPortTaken(t *testing.T) {
 				}
 				defer l.Close()
 			}
-			refusesToStart(t, n, addr, "address already in use")
+			expectStartFailure(t, n, addr, "address already in use")
 		})
 	}
 }
@@ -55,18 +56,19 @@ func TestDataDirectoryInUse(t *testing.T) {
 	first := lab.NewNode(t, "n1", dir)
 	first.Start(t)
 	first.AwaitReady(t)
-	refusesToStart(t, lab.NewNode(t, "n2", dir), dir, "in use")
+	expectStartFailure(t, lab.NewNode(t, "n2", dir), dir, "in use")
 	if err := first.CheckReady(); err != nil {
-		t.Errorf("the node that has the directory: %v", err)
+		t.Errorf("the node that owns the directory: %v", err)
 	}
-	// Once the first has gone, however it went, the directory is free.
+	// The directory's lock is released even if the first node is killed.
 	first.Kill()
 	first.Start(t)
 	first.AwaitReady(t)
 }
 
-// used returns a data directory that a node has used.
-func used(t *testing.T) (*e2e.Node, string) {
+// newStoppedNode starts and cleanly stops a node. It returns the node and its initialized data
+// directory.
+func newStoppedNode(t *testing.T) (*e2e.Node, string) {
 	t.Helper()
 	n := lab.NewNode(t, "n1", filepath.Join(t.TempDir(), "n1"))
 	n.Start(t)
@@ -79,7 +81,7 @@ func used(t *testing.T) (*e2e.Node, string) {
 
 func TestDataDirectoryUnusable(t *testing.T) {
 	t.Parallel()
-	n, dir := used(t)
+	n, dir := newStoppedNode(t)
 	identity := filepath.Join(dir, "cartwheel.json")
 	good, err := os.ReadFile(identity)
 	if err != nil {
@@ -88,16 +90,16 @@ func TestDataDirectoryUnusable(t *testing.T) {
 	for _, c := range []struct{ name, identity, words string }{
 		{"newer format", strings.Replace(string(good), `"format":1`, `"format":2`, 1), "newer"},
 		{"much newer format", `{"format":2000000000,"layout":{"of":"the future"}}`, "newer"},
-		{"damaged identity", "{", "corrupt"},
+		{"corrupt identity", "{", "corrupt"},
 		{"empty identity", "", "corrupt"},
 		{"no uuid", `{"format":1,"node":"me"}`, "corrupt"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			if c.identity == string(good) {
-				t.Fatal("the identity is as it was: the test proves nothing")
+				t.Fatal("the identity file is unchanged, so the test proves nothing")
 			}
 			e2e.WriteFile(t, identity, c.identity)
-			refusesToStart(t, n, dir, c.words)
+			expectStartFailure(t, n, dir, c.words)
 			if after, err := os.ReadFile(identity); err != nil || string(after) != c.identity {
 				t.Errorf("the refused directory was changed: %q, %v", after, err)
 			}
@@ -107,21 +109,21 @@ func TestDataDirectoryUnusable(t *testing.T) {
 		if err := os.Remove(identity); err != nil {
 			t.Fatal(err)
 		}
-		refusesToStart(t, n, dir, "no cartwheel.json")
+		expectStartFailure(t, n, dir, "no cartwheel.json")
 	})
 	e2e.WriteFile(t, identity, string(good))
-	t.Run("damaged ring", func(t *testing.T) {
+	t.Run("corrupt ring", func(t *testing.T) {
 		path := filepath.Join(dir, "ring.json")
 		ring, err := os.ReadFile(path)
 		if err != nil {
 			t.Fatal(err)
 		}
 		e2e.WriteFile(t, path, "junk")
-		refusesToStart(t, n, "ring document")
+		expectStartFailure(t, n, "ring document")
 		e2e.WriteFile(t, path, string(ring))
 	})
 	n.Start(t)
-	n.AwaitReady(t) // put back, it works
+	n.AwaitReady(t) // The node starts once its files are restored.
 }
 
 func TestDataDirectoryNotWritable(t *testing.T) {
@@ -132,18 +134,18 @@ func TestDataDirectoryNotWritable(t *testing.T) {
 		{"a file", file, "not a directory"},
 		{"below a file", filepath.Join(file, "n1"), "not a directory"},
 	} {
-		t.Run(c.name, func(t *testing.T) { refusesToStart(t, lab.NewNode(t, "n1", c.dir), c.dir, c.words) })
+		t.Run(c.name, func(t *testing.T) { expectStartFailure(t, lab.NewNode(t, "n1", c.dir), c.dir, c.words) })
 	}
 	t.Run("read only", func(t *testing.T) {
-		dir := readOnly(t)
-		refusesToStart(t, lab.NewNode(t, "n1", dir), dir, "not writable")
-		refusesToStart(t, lab.NewNode(t, "n1", filepath.Join(dir, "n1")), dir, "cannot be created")
+		dir := readOnlyDir(t)
+		expectStartFailure(t, lab.NewNode(t, "n1", dir), dir, "not writable")
+		expectStartFailure(t, lab.NewNode(t, "n1", filepath.Join(dir, "n1")), dir, "cannot be created")
 	})
 }
 
-// readOnly returns a directory in which this user cannot make files. Root can in every
-// directory whose file system allows it.
-func readOnly(t *testing.T) string {
+// readOnlyDir returns a directory in which the current user cannot create files. Permissions do not
+// restrict root, so for root it mounts a read-only file system.
+func readOnlyDir(t *testing.T) string {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "readonly")
 	if err := os.Mkdir(dir, 0o555); err != nil {
@@ -166,31 +168,31 @@ func readOnly(t *testing.T) string {
 	return dir
 }
 
-// TestOtherCluster starts members of one cluster at the addresses of another. The clusters
-// must not mix, and the operator is told.
-func TestOtherCluster(t *testing.T) {
+// The test points nodes of one cluster at the addresses of another cluster. The clusters must not
+// merge, and each misconfigured node must exit with an explanation.
+func TestClustersNeverMerge(t *testing.T) {
 	t.Parallel()
 	ours := lab.StartCluster(t, 2)
 	theirs := lab.StartCluster(t, 1)
 	before := ours[0].ClusterView(t)
-	foreign := theirs[0].ClusterView(t).ID
-	if before.ID == foreign {
-		t.Fatal("one cluster, not two")
+	foreignID := theirs[0].ClusterView(t).ID
+	if before.ID == foreignID {
+		t.Fatal("both clusters have the same id")
 	}
 
-	t.Run("new node that forms a cluster", func(t *testing.T) {
+	t.Run("new node that tries to bootstrap", func(t *testing.T) {
 		n := lab.NewNode(t, "n9", filepath.Join(t.TempDir(), "n9"), "--expect", "3", "--join", ours[0].Peer)
-		refusesToStart(t, n, "already bootstrapped", "without --expect to join")
+		expectStartFailure(t, n, "already bootstrapped", "without --expect to join")
 	})
 
-	// The member that comes back is told to join the other cluster; then the directory of the
-	// other cluster's member takes the place of one of ours.
-	stranger := theirs[0]
-	if code := stranger.Stop(t, syscall.SIGTERM); code != 0 {
+	// First, the foreign member restarts with one of our members as its seed. Then a copy of its
+	// data directory replaces the directory of one of our members.
+	foreignNode := theirs[0]
+	if code := foreignNode.Stop(t, syscall.SIGTERM); code != 0 {
 		t.Fatalf("exit code %d", code)
 	}
 	t.Run("join of another cluster", func(t *testing.T) {
-		staysApart(t, stranger, []string{"--join", ours[0].Peer}, foreign)
+		expectClusterMismatch(t, foreignNode, []string{"--join", ours[0].Peer}, foreignID)
 	})
 	if code := ours[1].Stop(t, syscall.SIGTERM); code != 0 {
 		t.Fatalf("exit code %d", code)
@@ -198,10 +200,10 @@ func TestOtherCluster(t *testing.T) {
 	t.Run("directory of another cluster", func(t *testing.T) {
 		n := lab.NewNode(t, "n2", filepath.Join(t.TempDir(), "n2"))
 		n.Args, n.HTTP, n.Peer = ours[1].Args, ours[1].HTTP, ours[1].Peer
-		if err := os.CopyFS(n.Dir, os.DirFS(stranger.Dir)); err != nil {
+		if err := os.CopyFS(n.Dir, os.DirFS(foreignNode.Dir)); err != nil {
 			t.Fatal(err)
 		}
-		staysApart(t, n, []string{"--data", n.Dir}, foreign)
+		expectClusterMismatch(t, n, []string{"--data", n.Dir}, foreignID)
 	})
 
 	ours[1].Start(t)
@@ -212,18 +214,19 @@ func TestOtherCluster(t *testing.T) {
 	}
 }
 
-// staysApart starts a node whose directory is of the foreign cluster while its seeds are of
-// another. It must end with a sentence.
-func staysApart(t *testing.T, n *e2e.Node, flags []string, foreign string) {
+// expectClusterMismatch starts a node whose data directory belongs to the cluster foreignID, while
+// its seeds belong to another cluster. The node must exit with an error message, and must never
+// join the other cluster.
+func expectClusterMismatch(t *testing.T, n *e2e.Node, flags []string, foreignID string) {
 	t.Helper()
 	n.Start(t, flags...)
-	e2e.Eventually(t, e2e.ShortTimeout, "the node ends, as its directory is of another cluster than the addresses to join", func() error {
+	e2e.Eventually(t, e2e.ShortTimeout, "the node exits, because its data directory and its seeds belong to different clusters", func() error {
 		if !n.Running() {
 			return nil
 		}
 		if n.CheckReady() == nil {
-			if v := n.ClusterView(t); v.ID != foreign || len(v.Members) != 1 {
-				t.Fatalf("the clusters were mixed: %+v", v)
+			if v := n.ClusterView(t); v.ID != foreignID || len(v.Members) != 1 {
+				t.Fatalf("the clusters have merged: %+v", v)
 			}
 		}
 		return errStillRunning
@@ -232,24 +235,26 @@ func staysApart(t *testing.T, n *e2e.Node, flags []string, foreign string) {
 		t.Errorf("exit code %d, want 1", code)
 	}
 	if s := n.ErrorMessage(t); !strings.Contains(s, "cluster") {
-		t.Errorf("the sentence does not speak of clusters: %s", s)
+		t.Errorf("the message does not mention the cluster: %s", s)
 	}
 }
 
-// TestClonedDataDirectory starts a copy of a running node's directory.
+// A node that starts on a copy of a running node's data directory must exit, and the original must
+// keep serving and log the conflict.
 func TestClonedDataDirectory(t *testing.T) {
 	t.Parallel()
-	n, dir := used(t)
+	n, dir := newStoppedNode(t)
 	clone := filepath.Join(t.TempDir(), "clone")
 	if err := os.CopyFS(clone, os.DirFS(dir)); err != nil {
 		t.Fatal(err)
 	}
 	n.Start(t)
 	n.AwaitReady(t)
-	refusesToStart(t, lab.NewNode(t, "n1", clone, "--join", n.Peer), "uuid", n.Peer)
-	refusesToStart(t, lab.NewNode(t, "n1", clone), "uuid", n.Peer) // the ring document leads there
+	expectStartFailure(t, lab.NewNode(t, "n1", clone, "--join", n.Peer), "uuid", n.Peer)
+	// Without --join, the clone finds the original through the address in its ring.
+	expectStartFailure(t, lab.NewNode(t, "n1", clone), "uuid", n.Peer)
 	if err := n.CheckReady(); err != nil {
 		t.Errorf("the original: %v", err)
 	}
-	e2e.Eventually(t, e2e.ShortTimeout, "the original speaks of the copy", func() error { return n.Stderr.CheckContains("another process is using this node's uuid") })
+	e2e.Eventually(t, e2e.ShortTimeout, "the original logs the conflict with its clone", func() error { return n.Stderr.CheckContains("another process is using this node's uuid") })
 }

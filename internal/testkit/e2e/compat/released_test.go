@@ -92,7 +92,7 @@ func TestReleasedData(t *testing.T) {
 		}
 		for _, archive := range archives {
 			t.Run(release+" "+strings.TrimSuffix(filepath.Base(archive), ".tar.xz"), func(t *testing.T) {
-				t.Parallel() // it mostly waits for anti-entropy
+				t.Parallel() // The test mostly waits for anti-entropy.
 				dir := unpack(t, archive)
 				d := lab.StartDev(t, "--data", filepath.Join(dir, "data"))
 				d.AwaitReady(t)

@@ -6,7 +6,8 @@ import (
 	"cartwheel/internal/testkit/e2e"
 )
 
-// TestRiakClient uses a cluster as Riak's Python client does.
+// TestRiakClient sends the requests that Riak's Python client would send, and parses the responses
+// in the same way.
 func TestRiakClient(t *testing.T) {
 	t.Parallel()
 	e2e.RequireTools(t, "python3")

@@ -13,7 +13,7 @@ func TestReleasedSurface(t *testing.T) {
 	t.Parallel()
 	e2e.RequireTools(t, "python3")
 	for _, release := range releases(t) {
-		// The script would silently leave out a release without a list.
+		// The script would silently skip a release whose surface.txt is empty or missing.
 		if lab.ReadFile(t, filepath.Join("internal/testkit/e2e/testdata/released", release, "surface.txt")) == "" {
 			t.Errorf("the surface.txt of release %s is empty", release)
 		}

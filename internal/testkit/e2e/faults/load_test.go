@@ -15,16 +15,16 @@ import (
 	"cartwheel/internal/testkit/e2e"
 )
 
-// How many records TestLoadWhileNodeIsKilled loads unless CARTWHEEL_E2E_RECORDS says otherwise.
+// These are the default numbers of records for TestLoadWhileNodeIsKilled. CARTWHEEL_E2E_RECORDS
+// overrides them.
 const (
 	loadRecords     = 10_000
 	loadRecordsLong = 60_000
 )
 
-// TestLoadWhileNodeIsKilled loads records with "cartwheel load" while one of three nodes is
-// killed and comes back later. Every record is then read from every node at r=2, and in the end
-// from the node that was away while the others are stopped: reads have brought it all that it
-// missed.
+// TestLoadWhileNodeIsKilled runs "cartwheel load" while one of three nodes is killed and restarted.
+// It then reads every record from every node with R=2. Finally it stops the other two nodes and
+// reads from the restarted node alone, to show that read repair has delivered all missed writes.
 func TestLoadWhileNodeIsKilled(t *testing.T) {
 	total := loadRecords
 	if e2e.IsLong() {
@@ -37,61 +37,62 @@ func TestLoadWhileNodeIsKilled(t *testing.T) {
 		}
 		total = n
 	}
-	changed := total / 20 // records that the third node has in an old version when it comes back
-	old, present := e2e.Records{Bucket: "load", Version: 1}, e2e.Records{Bucket: "load", Version: 2}
+	changed := total / 20 // records that are overwritten while the third node is down
+	old, current := e2e.Records{Bucket: "load", Version: 1}, e2e.Records{Bucket: "load", Version: 2}
 	nodes := lab.StartCluster(t, 3)
 	third := nodes[2]
 
-	load(t, nodes, lines(t, old, 0, changed), changed)
-	whole := loadInBackground(t, nodes, lines(t, present, changed, total))
+	runLoadCommand(t, nodes, writeRecordFile(t, old, 0, changed), changed)
+	mainLoad := startLoadCommand(t, nodes, writeRecordFile(t, current, changed, total))
 	awaitPuts(t, nodes, changed+(total-changed)/4)
 	third.Kill()
-	if !whole.Running() {
+	if !mainLoad.Running() {
 		t.Fatal("the load ended before the node was killed: the test proves nothing, load more records")
 	}
-	load(t, nodes, lines(t, present, 0, changed), changed, "--replace")
+	runLoadCommand(t, nodes, writeRecordFile(t, current, 0, changed), changed, "--replace")
 	awaitPuts(t, nodes[:2], (total-changed)/2)
 	third.Start(t)
 	third.AwaitReady(t)
-	finishLoad(t, whole, total-changed)
+	awaitLoadCommand(t, mainLoad, total-changed)
 	for _, n := range nodes {
 		n.AwaitAlive(t, len(nodes))
 	}
 
-	stale := staleCopies(t, nodes[0], third.Name, present, total)
+	stale := countStaleReplicas(t, nodes[0], third.Name, current, total)
 	if stale == 0 {
-		t.Fatal("the node that was away lacks nothing: the test proves nothing")
+		t.Fatal("the restarted node has no stale replica, so the test proves nothing")
 	}
-	began := time.Now()
+	start := time.Now()
 	var wg sync.WaitGroup
 	for _, n := range nodes {
-		wg.Go(func() { readAll(t, n, present, total, "?r=2") })
+		wg.Go(func() { expectAllRecords(t, n, current, total, "?r=2") })
 	}
 	wg.Wait()
-	t.Logf("%d reads at r=2: %v", len(nodes)*total, time.Since(began).Round(time.Millisecond))
+	t.Logf("%d reads at r=2: %v", len(nodes)*total, time.Since(start).Round(time.Millisecond))
 	if t.Failed() {
 		return
 	}
-	awaitRepairs(t, nodes)
-	left := staleCopies(t, nodes[0], third.Name, present, total)
-	t.Logf("of %d copies looked at on the node that was away, %d were stale, and %d after all were read", sampled, stale, left)
+	awaitReadRepairs(t, nodes)
+	left := countStaleReplicas(t, nodes[0], third.Name, current, total)
+	t.Logf("of %d sampled replicas on the restarted node, %d were stale before the reads and %d after them", sampleSize, stale, left)
 	if left > stale/2 {
-		t.Error("reads have repaired too little")
+		t.Error("read repair fixed fewer than half of the stale replicas")
 	}
-	// Repairs that follow an answer are bounded, so a flood of reads may leave some out. Those
-	// that a read waits for are not.
-	readAll(t, third, present, total, "?r=2&read_repair=before")
+	// The number of background read repairs is bounded, so a flood of reads may skip some. With
+	// read_repair=before, no repair is skipped.
+	expectAllRecords(t, third, current, total, "?r=2&read_repair=before")
 	for _, n := range nodes[:2] {
 		if code := n.Stop(t, syscall.SIGTERM); code != 0 {
 			t.Errorf("%s stopped with exit code %d:\n%s", n.Name, code, n.Stderr.String())
 		}
 	}
-	readAll(t, third, present, total, "?r=1")
+	expectAllRecords(t, third, current, total, "?r=1")
 	t.Attr("records_read_from_every_node", strconv.Itoa(total))
 }
 
-// lines writes records to a file as load reads them.
-func lines(t *testing.T, r e2e.Records, first, end int) string {
+// writeRecordFile writes the records first to end-1 to an input file for "cartwheel load", and
+// returns its path.
+func writeRecordFile(t *testing.T, r e2e.Records, first, end int) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "records.ndjson")
 	f, err := os.Create(path)
@@ -105,7 +106,7 @@ func lines(t *testing.T, r e2e.Records, first, end int) string {
 	return path
 }
 
-func loadInBackground(t *testing.T, nodes []*e2e.Node, file string, flags ...string) *e2e.Process {
+func startLoadCommand(t *testing.T, nodes []*e2e.Node, file string, flags ...string) *e2e.Process {
 	t.Helper()
 	var endpoints []string
 	for _, n := range nodes {
@@ -115,8 +116,9 @@ func loadInBackground(t *testing.T, nodes []*e2e.Node, file string, flags ...str
 	return lab.Start(t, e2e.Command{Args: args})
 }
 
-// finishLoad waits for a load and checks that it has stored every line.
-func finishLoad(t *testing.T, p *e2e.Process, want int) {
+// awaitLoadCommand waits until "cartwheel load" exits, and checks that it has stored the wanted
+// number of records without a failure.
+func awaitLoadCommand(t *testing.T, p *e2e.Process, want int) {
 	t.Helper()
 	code := p.Wait(t, e2e.LongTimeout)
 	if code != 0 {
@@ -128,12 +130,12 @@ func finishLoad(t *testing.T, p *e2e.Process, want int) {
 	t.Log(strings.TrimSpace(p.Stdout.String()))
 }
 
-func load(t *testing.T, nodes []*e2e.Node, file string, want int, flags ...string) {
+func runLoadCommand(t *testing.T, nodes []*e2e.Node, file string, want int, flags ...string) {
 	t.Helper()
-	finishLoad(t, loadInBackground(t, nodes, file, flags...), want)
+	awaitLoadCommand(t, startLoadCommand(t, nodes, file, flags...), want)
 }
 
-// awaitPuts waits until the nodes together have coordinated that many writes.
+// awaitPuts waits until the nodes together have coordinated at least the given number of writes.
 func awaitPuts(t *testing.T, nodes []*e2e.Node, want int) {
 	t.Helper()
 	e2e.Eventually(t, e2e.LongTimeout, fmt.Sprintf("%d writes", want), func() error {
@@ -152,15 +154,15 @@ func awaitPuts(t *testing.T, nodes []*e2e.Node, want int) {
 	})
 }
 
-// sampled is how many records staleCopies looks at.
-const sampled = 200
+// sampleSize is the number of keys whose replicas countStaleReplicas and awaitInSync compare.
+const sampleSize = 200
 
-// staleCopies returns how many of the sampled records the named node has in another form than
-// the node that is asked, or not at all.
-func staleCopies(t *testing.T, n *e2e.Node, name string, r e2e.Records, total int) (stale int) {
+// countStaleReplicas compares a sample of the records on node n and on the named node. It returns
+// how many of them differ or are missing on the named node.
+func countStaleReplicas(t *testing.T, n *e2e.Node, name string, r e2e.Records, total int) (stale int) {
 	t.Helper()
-	for k := range sampled {
-		i := k * total / sampled
+	for k := range sampleSize {
+		i := k * total / sampleSize
 		var e struct {
 			Owners []struct{ Name, Digest, Error string }
 		}
@@ -179,39 +181,41 @@ func staleCopies(t *testing.T, n *e2e.Node, name string, r e2e.Records, total in
 	return stale
 }
 
-// readAll reads every record from a node and checks that it is there, once, with its value.
-func readAll(t *testing.T, n *e2e.Node, r e2e.Records, total int, query string) {
+// expectAllRecords reads the records 0 to total-1 from a node, and fails the test unless each has
+// the right value and no siblings.
+func expectAllRecords(t *testing.T, n *e2e.Node, r e2e.Records, total int, query string) {
 	t.Helper()
 	all := make([]int, total)
 	for i := range all {
 		all[i] = i
 	}
-	if wrong := readRecords(t, n, r, all, query); wrong > 0 {
+	if wrong := countBadRecords(t, n, r, all, query); wrong > 0 {
 		t.Errorf("%d of %d records are missing or wrong at %s with %s", wrong, total, n.Name, query)
 	}
 }
 
-// awaitRepairs waits until the nodes repair nothing any more.
-func awaitRepairs(t *testing.T, nodes []*e2e.Node) {
+// awaitReadRepairs waits until the nodes' read repair counters stop changing. The test fails if
+// there was no read repair.
+func awaitReadRepairs(t *testing.T, nodes []*e2e.Node) {
 	t.Helper()
-	last, quiet := -1.0, 0
-	e2e.Eventually(t, e2e.LongTimeout, "the repairs end", func() error {
+	last, unchanged := -1.0, 0
+	e2e.Eventually(t, e2e.LongTimeout, "read repair finishes", func() error {
 		sum := 0.0
 		for _, n := range nodes {
 			sum += n.Metric(t, "cartwheel_read_repairs_total") + n.Metric(t, "cartwheel_requests_in_flight")
 		}
 		if sum == last {
-			quiet++
+			unchanged++
 		} else {
-			last, quiet = sum, 0
+			last, unchanged = sum, 0
 		}
-		if quiet < 10 {
+		if unchanged < 10 {
 			return fmt.Errorf("%.0f repairs", sum)
 		}
 		return nil
 	})
 	t.Logf("%.0f repairs", last)
 	if last == 0 {
-		t.Error("reads have repaired nothing")
+		t.Error("there was no read repair")
 	}
 }

@@ -21,38 +21,40 @@ import (
 
 const containerBytes = 512 << 20
 
-// A node in a container of 512 MiB, told nothing of it, survives clients at every limit. Its two peers have plenty, and send it
-// all they can. Everything goes over TLS.
+// A node in a cgroup of 512 MiB must detect that limit by itself, and must survive clients that
+// exhaust each of its limits. Its two peers have plenty of memory and replicate to it as fast as
+// they can. All connections use TLS.
 func TestSmallContainer(t *testing.T) {
 	if !e2e.IsLong() {
 		t.Skip("takes two minutes: set CARTWHEEL_E2E_LONG")
 	}
 	group := newCgroup(t)
-	nodes, trust := besideContainer(t, group)
-	small, large := crowd{nodes[0], trust}, crowd{nodes[1], trust}
-	large.fill(t)
-	for _, l := range limitLoads() {
+	nodes, tlsConfig := startClusterWithCgroup(t, group)
+	small, large := stressClient{nodes[0], tlsConfig}, stressClient{nodes[1], tlsConfig}
+	large.writeInitialData(t)
+	for _, l := range stressLoads() {
 		t.Run(l.name, func(t *testing.T) {
-			at := small
+			target := small
 			if l.viaPeer {
-				at = large
+				target = large
 			}
 			var statuses map[int]int
-			own, sockets := peaks(group, func() { statuses = at.press(t.Context(), l) })
-			t.Attr("peak", fmt.Sprintf("%d MiB, sockets %d MiB; answers %v", own>>20, sockets>>20, statuses))
-			if !nodes[0].Running() || own == 0 || len(statuses) == 0 {
+			processes, sockets := measurePeakMemory(group, func() { statuses = target.runLoad(t.Context(), l) })
+			t.Attr("peak", fmt.Sprintf("%d MiB, sockets %d MiB; responses %v", processes>>20, sockets>>20, statuses))
+			if !nodes[0].Running() || processes == 0 || len(statuses) == 0 {
 				t.Fatal("the node has died, or there was no load")
 			}
-			small.must(t, rawPut("after", "", "v"), http.StatusNoContent)
+			small.awaitStatus(t, rawPut("after", "", "v"), http.StatusNoContent)
 		})
 		if t.Failed() {
 			return
 		}
 	}
-	small.must(t, rawGet("/buckets/b/keys/huge", allSiblings), http.StatusMultipleChoices)
+	small.awaitStatus(t, rawGet("/buckets/b/keys/huge", acceptSiblings), http.StatusMultipleChoices)
 }
 
-// newCgroup makes a memory cgroup below the test's own, without swap.
+// newCgroup creates a cgroup below the test's cgroup, with a memory limit of containerBytes and no
+// swap. It skips the test if that is not possible.
 func newCgroup(t *testing.T) string {
 	own := memlimit.Cgroups(os.DirFS("/"))
 	if len(own) == 0 {
@@ -60,7 +62,7 @@ func newCgroup(t *testing.T) string {
 	}
 	dir, err := os.MkdirTemp(own[0], "cartwheel-")
 	if err != nil {
-		t.Skipf("needs the right to make a cgroup: %v", err)
+		t.Skipf("needs permission to create a cgroup: %v", err)
 	}
 	t.Cleanup(func() {
 		e2e.Eventually(t, e2e.ShortTimeout, "the cgroup is removed", func() error { return os.Remove(dir) })
@@ -70,7 +72,7 @@ func newCgroup(t *testing.T) string {
 			return false
 		}
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(strconv.Itoa(value)), 0); err != nil {
-			t.Skipf("needs the right to limit a cgroup: %v", err)
+			t.Skipf("needs permission to limit a cgroup: %v", err)
 		}
 		return true
 	}
@@ -79,39 +81,41 @@ func newCgroup(t *testing.T) string {
 	}
 	set("memory.swap.max", 0)
 	set("memory.swappiness", 0)
-	set("memory.kmem.tcp.limit_in_bytes", containerBytes) // v1 counts sockets apart, and only with a limit
+	// cgroup v1 accounts for sockets separately, and only if they have a limit.
+	set("memory.kmem.tcp.limit_in_bytes", containerBytes)
 	return dir
 }
 
-// peaks returns the most memory that a cgroup had during work, without the page cache: of its processes, and of their sockets.
-func peaks(group string, work func()) (own, sockets int64) {
+// measurePeakMemory runs work, and returns the peak memory in bytes that the cgroup's processes and
+// their sockets used in the meantime. The page cache is not included.
+func measurePeakMemory(group string, work func()) (processes, sockets int64) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
 		work()
 	}()
 	for {
-		stat, _ := os.ReadFile(group + "/memory.stat")                   // without it the peak is 0, which fails
-		tcp, _ := os.ReadFile(group + "/memory.kmem.tcp.usage_in_bytes") // only v1 has it
+		stat, _ := os.ReadFile(group + "/memory.stat")                   // If this fails, the peak is 0 and the test fails.
+		tcp, _ := os.ReadFile(group + "/memory.kmem.tcp.usage_in_bytes") // Only cgroup v1 has this file.
 		for line := range strings.Lines(string(stat) + "sock " + string(tcp)) {
 			name, value, _ := strings.Cut(strings.TrimSpace(line), " ")
 			switch n, _ := strconv.ParseInt(value, 10, 64); name {
 			case "rss", "anon":
-				own = max(own, n)
+				processes = max(processes, n)
 			case "sock":
 				sockets = max(sockets, n)
 			}
 		}
 		select {
 		case <-done:
-			return own, sockets
+			return processes, sockets
 		case <-time.After(20 * time.Millisecond):
 		}
 	}
 }
 
-// besideContainer starts three nodes with TLS, the first one in the cgroup.
-func besideContainer(t *testing.T, group string) (nodes []*e2e.Node, trust *tls.Config) {
+// startClusterWithCgroup starts three nodes with TLS, and runs the first node in the cgroup.
+func startClusterWithCgroup(t *testing.T, group string) (nodes []*e2e.Node, tlsConfig *tls.Config) {
 	dir, plan := t.TempDir(), certs.Plan{}
 	for _, name := range []string{"n1", "n2", "n3"} {
 		plan.Nodes = append(plan.Nodes, certs.Node{Name: name, Hosts: []string{"127.0.0.1"}})
@@ -133,7 +137,7 @@ func besideContainer(t *testing.T, group string) (nodes []*e2e.Node, trust *tls.
 	return nodes, &tls.Config{RootCAs: bundle.Pool(), ServerName: "127.0.0.1", CurvePreferences: []tls.CurveID{tls.X25519}}
 }
 
-func TestMemoryIsShown(t *testing.T) {
+func TestMemoryLimitIsReported(t *testing.T) {
 	n := lab.StartCluster(t, 1, "--memory", "0.5 GiB")[0]
 	var view client.Cluster
 	if n.GetJSON(t, "/cluster", &view); view.MemoryLimit != 512<<20 || n.Metric(t, "cartwheel_memory_limit_bytes") != 512<<20 {

@@ -4,4 +4,4 @@ package faults
 
 import "testing"
 
-func TestNamespaces(t *testing.T) { t.Skip("network namespaces exist on Linux only") }
+func TestNetworkPartitions(t *testing.T) { t.Skip("network namespaces exist on Linux only") }

@@ -13,27 +13,28 @@ import (
 	"cartwheel/internal/testkit/e2e"
 )
 
-// TestPlantedBugsOfDeletes leaves out one rule at a time, and wants the test of that rule to fail.
-func TestPlantedBugsOfDeletes(t *testing.T) {
+// TestPlantedReapingBugsAreFound removes one safety rule of tombstone reaping at a time, and checks
+// that the test for that rule in package node then fails.
+func TestPlantedReapingBugsAreFound(t *testing.T) {
 	if !e2e.IsLong() {
-		t.Skip("it builds the tests anew for each bug; make test-long runs it")
+		t.Skip("this test rebuilds package node for each bug; make test-long runs it")
 	}
 	const round, serve = "internal/repair/reap/round.go", "internal/repair/reap/serve.go"
 	for _, bug := range []struct {
 		name, test string
 		edits      []e2e.Edit
 	}{
-		{"hints looked for once", "TestReapingChecksForHintsTwice", []e2e.Edit{{File: round, Old: "after[i].Passed != before[i].Passed", New: "false"}}},
+		{"hints checked only once", "TestReapingChecksForHintsTwice", []e2e.Edit{{File: round, Old: "after[i].Passed != before[i].Passed", New: "false"}}},
 		{"no grace period", "TestReapingWaitsForStalledRequest", []e2e.Edit{{File: serve, Old: "r.cfg.Grace.Wait(ctx)", New: "ctx.Err()"}}},
-		{"without the word of one member", "TestReapingWaitsForAHintHolder", []e2e.Edit{{File: round, Old: "		w := &words[i]\n", New: `		w := &words[i]
+		{"one member is not consulted", "TestReapingWaitsForAHintHolder", []e2e.Edit{{File: round, Old: "		w := &words[i]\n", New: `		w := &words[i]
 			if k := "\x07default\x01bk"; !x.view.Ring.Owns(i, x.view.Ring.Partition(k), 0) {
 				w.Cutoff = x.cutoff()
 				return nil
 			}
 `}}},
-		{"reap number ignored", "TestRollbackDoesNotResurrectReapedKeys", []e2e.Edit{{File: "internal/repair/reap/ledger.go", Old: "if l.outdated.Load() {", New: "if false {"}}},
+		{"reap epoch ignored", "TestRollbackDoesNotResurrectReapedKeys", []e2e.Edit{{File: "internal/repair/reap/ledger.go", Old: "if l.outdated.Load() {", New: "if false {"}}},
 		{"tombstone dropped on restore", "TestBackupsOfFirstFormatRestore", []e2e.Edit{{File: "internal/data/backup/decide.go", Old: "case !lived && reaped:", New: "case !lived:"}}},
-		{"expiry judged by the leader only", "TestReapingWaitsForTheSlowestClock", []e2e.Edit{{File: round, Old: "x.readClocks(x.roll)", New: "x.readClocks(x.roll[v.Self:][:1])"}}},
+		{"expiry decided by the leader's clock only", "TestReapingWaitsForTheSlowestClock", []e2e.Edit{{File: round, Old: "x.readClocks(x.roll)", New: "x.readClocks(x.roll[v.Self:][:1])"}}},
 	} {
 		t.Run(bug.name, func(t *testing.T) {
 			overlay, err := lab.WriteOverlay(bug.test, bug.edits...)
@@ -46,18 +47,19 @@ func TestPlantedBugsOfDeletes(t *testing.T) {
 			out, err := test.CombinedOutput()
 			_, failure, failed := strings.Cut(string(out), "--- FAIL: "+bug.test)
 			if !failed {
-				t.Fatalf("%s does not find it: %v\n%s", bug.test, err, out)
+				t.Fatalf("%s does not find the bug: %v\n%s", bug.test, err, out)
 			}
 			t.Logf("%.300s", failure)
 		})
 	}
 }
 
-// TestReapUnderLoad drops a bucket of a million keys while 32 clients read and write another one. No request may fail, and
-// all tombstones have to go. How long that takes and what it costs the clients, the figures say.
+// TestReapUnderLoad drops a bucket of a million keys while 32 clients read and write another
+// bucket. No request may fail, and all tombstones must be reaped. The test reports how long that
+// takes and how much it slows the clients.
 func TestReapUnderLoad(t *testing.T) {
 	if !e2e.IsLong() {
-		t.Skip("it measures, and needs the machine to itself; make test-long runs it")
+		t.Skip("this test measures throughput and needs an idle machine; make test-long runs it")
 	}
 	const keys = 1_000_000
 	nodes, file := lab.StartCluster(t, 3), filepath.Join(t.TempDir(), "doomed.csv")
@@ -68,46 +70,48 @@ func TestReapUnderLoad(t *testing.T) {
 	if err := os.WriteFile(file, rows, 0o644); err != nil {
 		t.Fatal(err)
 	}
-	start := func(args ...string) *e2e.Process {
+	startCommand := func(args ...string) *e2e.Process {
 		return lab.Start(t, e2e.Command{Args: append(args, "--endpoint", "http://"+nodes[0].HTTP)})
 	}
-	finish := func(p *e2e.Process) {
+	awaitSuccess := func(p *e2e.Process) {
 		if code := p.Wait(t, 3*e2e.LongTimeout); code != 0 {
 			t.Fatalf("exit code %d: %s", code, p.Stderr.String())
 		}
 	}
-	finish(start("load", "doomed", file, "--key", "id"))
-	clients := newSteadyLoad(t, nodes, 50_000)
-	clients.during(t, times(2)) // the stores compact what has filled them
-	calm := clients.during(t, times(4))
+	awaitSuccess(startCommand("load", "doomed", file, "--key", "id"))
+	clients := newBenchLoad(t, nodes, 50_000)
+	clients.measureWhile(t, forIntervals(2)) // Let the stores compact the initial data.
+	baseline := clients.measureWhile(t, forIntervals(4))
 
-	began, drop := time.Now(), start("bucket", "drop", "doomed", "--yes")
-	deleting := clients.during(t, times(5)) // then the clients pause: the faster the keys go, the more are due at once
-	finish(drop)
+	start, drop := time.Now(), startCommand("bucket", "drop", "doomed", "--yes")
+	// The clients pause after these intervals. The drop then finishes sooner, so more tombstones
+	// become due at the same time.
+	deleting := clients.measureWhile(t, forIntervals(5))
+	awaitSuccess(drop)
 	deleted := time.Now()
-	anywhere := func(metric string) bool {
+	anyNodeReports := func(metric string) bool {
 		return slices.ContainsFunc(nodes, func(n *e2e.Node) bool { return n.Metric(t, metric) > 0 })
 	}
-	var waiting, reclaiming turns
-	for !anywhere("cartwheel_tombstones_reaped_total") {
-		kind, was := &waiting, anywhere("cartwheel_storage_reclaiming")
-		turn := clients.during(t, times(1))
-		if was || anywhere("cartwheel_storage_reclaiming") {
-			kind = &reclaiming
+	var waiting, reclaiming measurements
+	for !anyNodeReports("cartwheel_tombstones_reaped_total") {
+		phase, wasReclaiming := &waiting, anyNodeReports("cartwheel_storage_reclaiming")
+		interval := clients.measureWhile(t, forIntervals(1))
+		if wasReclaiming || anyNodeReports("cartwheel_storage_reclaiming") {
+			phase = &reclaiming
 		}
-		kind.rates, kind.p99s = append(kind.rates, turn.rates...), append(kind.p99s, turn.p99s...)
+		phase.rates, phase.p99s = append(phase.rates, interval.rates...), append(phase.p99s, interval.p99s...)
 		if time.Since(deleted) > e2e.LongTimeout {
 			t.Fatal("nothing is reaped")
 		}
 	}
-	reaping := clients.during(t, func() bool { return anywhere("cartwheel_tombstones") })
-	t.Attr("reaped", fmt.Sprint(time.Since(deleted).Round(time.Second), " after the last delete, ", time.Since(began).Round(time.Second), " after the first"))
-	t.Attr("calm", calm.beside(calm))
-	t.Attr("deleting", deleting.beside(calm))
-	t.Attr("reclaiming", reclaiming.beside(calm))
-	t.Attr("waiting", waiting.beside(calm))
-	t.Attr("reaping", reaping.beside(calm))
-	t.Attr("afterwards", clients.during(t, times(3)).beside(calm))
+	reaping := clients.measureWhile(t, func() bool { return anyNodeReports("cartwheel_tombstones") })
+	t.Attr("reaped", fmt.Sprint(time.Since(deleted).Round(time.Second), " after the last delete, ", time.Since(start).Round(time.Second), " after the first"))
+	t.Attr("baseline", baseline.compareTo(baseline))
+	t.Attr("deleting", deleting.compareTo(baseline))
+	t.Attr("reclaiming", reclaiming.compareTo(baseline))
+	t.Attr("waiting", waiting.compareTo(baseline))
+	t.Attr("reaping", reaping.compareTo(baseline))
+	t.Attr("afterwards", clients.measureWhile(t, forIntervals(3)).compareTo(baseline))
 	for _, n := range nodes {
 		if got := n.Metric(t, "cartwheel_tombstones_reaped_total"); got < keys {
 			t.Errorf("%s has reaped %.0f records", n.Name, got)

@@ -13,13 +13,13 @@ import (
 // expects the simulated operator to find each of them.
 func TestSimulationFindsPlantedRecoveryBugs(t *testing.T) {
 	if !e2e.IsLong() {
-		t.Skip("it rebuilds the simulation for each bug; make test-long runs it")
+		t.Skip("this test rebuilds the simulation for each bug; make test-long runs it")
 	}
 	for _, bug := range []struct {
 		name, violation string
 		edits           []e2e.Edit
 	}{
-		{"the reap number of an old copy counts", `acknowledged value .* is lost|replaced value .* was resurrected`, []e2e.Edit{
+		{"a stale store's reap epoch is trusted", `acknowledged value .* is lost|replaced value .* was resurrected`, []e2e.Edit{
 			{File: "internal/cluster/view.go", Old: "return old != 0 && old+1 < current", New: "return false"},
 			// Without this, the cluster would at least report the loss.
 			{File: "node/reap.go", Old: "m.n.rolledBack()", New: "m.n.repair.damagedAll()"},
@@ -27,11 +27,11 @@ func TestSimulationFindsPlantedRecoveryBugs(t *testing.T) {
 		{"a restore keeps an older value after reaping", `the restore kept the old values`, []e2e.Edit{
 			{File: "internal/data/backup/decide.go", Old: "return saved.Clock.Covers(s.Dot) }", New: "return false }"},
 		}},
-		{"the guard ignores fallbacks", `acknowledged value .* is lost`, []e2e.Edit{
+		{"the data loss check ignores fallbacks", `acknowledged value .* is lost`, []e2e.Edit{
 			{File: "internal/repair/dataloss/assess.go", Old: "hasFallbacks := q.owners < q.copies && (a.size > q.nVal || a.hasLeft)",
 				New: "hasFallbacks := false"},
 		}},
-		{"the guard ignores a smaller n_val", `data loss is reported without a cause`, []e2e.Edit{
+		{"the data loss check ignores a smaller n_val", `data loss is reported without a cause`, []e2e.Edit{
 			{File: "internal/repair/dataloss/tracker.go", Old: "return Assess(r, t.cfg.Buckets(), earlier, lost)",
 				New: "return Assess(r, slices.DeleteFunc(t.cfg.Buckets(), func(b props.Properties) bool { return b.NVal < r.N() }), earlier, lost)"},
 		}},
@@ -48,7 +48,7 @@ func TestSimulationFindsPlantedRecoveryBugs(t *testing.T) {
 			out, err := test.CombinedOutput()
 			found := regexp.MustCompile(`(?m)^.*(` + bug.violation + `).*$`).Find(out)
 			if found == nil {
-				t.Fatalf("the simulation does not find it: %v\n%.3000s", err, out)
+				t.Fatalf("the simulation does not find the bug: %v\n%.3000s", err, out)
 			}
 			t.Logf("%s", found)
 		})

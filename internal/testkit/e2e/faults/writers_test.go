@@ -15,45 +15,46 @@ import (
 	"cartwheel/internal/testkit/e2e"
 )
 
-// writers write records, one key each time, until they are stopped, and remember which writes
-// were acknowledged. Half of them ask for w=1, so that an acknowledgement may stand for a single
-// copy, the others for the default.
-type writers struct {
+// writeLoad writes a new key with every request until it is stopped, and records which writes were
+// acknowledged. Half of its writers use w=1, so that an acknowledged write may have only one
+// replica. The other half use the default quorum.
+type writeLoad struct {
 	nodes []*e2e.Node
 	stop  context.CancelFunc
 	wg    sync.WaitGroup
 
-	count, refused atomic.Int64
-	wanted         atomic.Int64       // the count that was awaited last
-	acked          [writerCount][]int // records; each writer's own until wg is done
+	ackedCount, refused atomic.Int64
+	awaitedCount        atomic.Int64       // the target of the latest awaitWrites
+	acked               [writerCount][]int // record numbers; each writer owns its entry until wg is done
 }
 
 const (
-	writerCount = 8
-	perWriter   = 1_000_000 // numbers of records that one writer has
+	writerCount      = 8
+	recordsPerWriter = 1_000_000 // the size of each writer's range of record numbers
 
-	// So many writes beyond those that were awaited go at full speed, for the fault that follows. Then the short form slows
-	// down: each write is read from every node in the end.
-	writersLead = 500
+	// fullSpeedWrites is the number of writes after awaitedCount that are still sent at full speed,
+	// so that the next fault hits a busy cluster. After that, the short form slows down, because
+	// every write is read from every node at the end.
+	fullSpeedWrites = 500
 )
 
-func (w *writers) records(writer int) e2e.Records {
+func (w *writeLoad) recordsFor(writer int) e2e.Records {
 	if writer%2 == 0 {
 		return e2e.Records{Bucket: "single"}
 	}
 	return e2e.Records{Bucket: "quorum"}
 }
 
-func (w *writers) query(writer int) string {
+func (w *writeLoad) queryFor(writer int) string {
 	if writer%2 == 0 {
 		return "?w=1"
 	}
 	return ""
 }
 
-func startWriters(t *testing.T, nodes []*e2e.Node) *writers {
+func startWriteLoad(t *testing.T, nodes []*e2e.Node) *writeLoad {
 	ctx, stop := context.WithCancel(t.Context())
-	w := &writers{nodes: nodes, stop: stop}
+	w := &writeLoad{nodes: nodes, stop: stop}
 	for i := range writerCount {
 		w.wg.Go(func() { w.run(ctx, i) })
 	}
@@ -61,47 +62,47 @@ func startWriters(t *testing.T, nodes []*e2e.Node) *writers {
 	return w
 }
 
-func (w *writers) run(ctx context.Context, writer int) {
-	web := &http.Client{Timeout: e2e.ShortTimeout, Transport: &http.Transport{}}
-	defer web.CloseIdleConnections()
-	records := w.records(writer)
+func (w *writeLoad) run(ctx context.Context, writer int) {
+	httpClient := &http.Client{Timeout: e2e.ShortTimeout, Transport: &http.Transport{}}
+	defer httpClient.CloseIdleConnections()
+	records := w.recordsFor(writer)
 	for k := 0; ctx.Err() == nil; k++ {
-		record := writer*perWriter + k
-		o := e2e.Object{Bucket: records.Bucket, Key: records.Key(record), Client: web}
+		record := writer*recordsPerWriter + k
+		o := e2e.Object{Bucket: records.Bucket, Key: records.Key(record), Client: httpClient}
 		// The request does not use ctx, so that the outcome of the last write is known.
-		reply, err := o.Do(w.nodes[(writer/2+k)%len(w.nodes)], http.MethodPut, w.query(writer), "", string(records.Value(nil, record)))
-		if err != nil || reply.Status != http.StatusNoContent {
+		resp, err := o.Do(w.nodes[(writer/2+k)%len(w.nodes)], http.MethodPut, w.queryFor(writer), "", string(records.Value(nil, record)))
+		if err != nil || resp.Status != http.StatusNoContent {
 			w.refused.Add(1)
-			e2e.Sleep(ctx, 5*time.Millisecond) // a dead node refuses at once: leave the cores to the others
+			e2e.Sleep(ctx, 5*time.Millisecond) // A dead node refuses connections immediately, so avoid a busy loop.
 			continue
 		}
 		w.acked[writer] = append(w.acked[writer], record)
-		if w.count.Add(1) > w.wanted.Load()+writersLead && !e2e.IsLong() {
+		if w.ackedCount.Add(1) > w.awaitedCount.Load()+fullSpeedWrites && !e2e.IsLong() {
 			e2e.Sleep(ctx, 50*time.Millisecond)
 		}
 	}
 }
 
-// await waits until that many writes more have been acknowledged.
-func (w *writers) await(t *testing.T, more int64) {
+// awaitWrites waits until the given number of additional writes has been acknowledged.
+func (w *writeLoad) awaitWrites(t *testing.T, more int64) {
 	t.Helper()
-	want := w.count.Load() + more
-	w.wanted.Store(want)
-	e2e.Eventually(t, e2e.LongTimeout, fmt.Sprintf("%d acknowledged writes more", more), func() error {
-		if n := w.count.Load(); n < want {
+	want := w.ackedCount.Load() + more
+	w.awaitedCount.Store(want)
+	e2e.Eventually(t, e2e.LongTimeout, fmt.Sprintf("%d more writes are acknowledged", more), func() error {
+		if n := w.ackedCount.Load(); n < want {
 			return fmt.Errorf("%d to go", want-n)
 		}
 		return nil
 	})
 }
 
-// finish stops the writers and reads every acknowledged record from every node: what a quorum
-// acknowledged at r=2, what a single node acknowledged at r=3.
-func (w *writers) finish(t *testing.T) {
+// stopAndVerify stops the writers and reads every acknowledged record from every node. It uses R=2
+// for writes with the default quorum, and R=3 for writes with W=1.
+func (w *writeLoad) stopAndVerify(t *testing.T) {
 	t.Helper()
 	w.stop()
 	w.wg.Wait()
-	t.Logf("%d writes acknowledged, %d not", w.count.Load(), w.refused.Load())
+	t.Logf("%d writes acknowledged, %d not", w.ackedCount.Load(), w.refused.Load())
 	for _, n := range w.nodes {
 		n.AwaitAlive(t, len(w.nodes))
 	}
@@ -111,29 +112,29 @@ func (w *writers) finish(t *testing.T) {
 			all = slices.Concat(all, w.acked[i])
 		}
 		if len(all) == 0 {
-			t.Fatalf("no write with %q was acknowledged: the test proves nothing", w.query(writer))
+			t.Fatalf("no write with %q was acknowledged: the test proves nothing", w.queryFor(writer))
 		}
-		records := w.records(writer)
+		records := w.recordsFor(writer)
 		for _, n := range w.nodes {
-			lost := readRecords(t, n, records, all, query)
+			lost := countBadRecords(t, n, records, all, query)
 			if lost > 0 {
-				t.Errorf("%d of %d acknowledged writes (%q) are lost, read from %s with %s", lost, len(all), w.query(writer), n.Name, query)
+				t.Errorf("%d of %d acknowledged writes (%q) are lost, read from %s with %s", lost, len(all), w.queryFor(writer), n.Name, query)
 			}
 		}
 	}
 }
 
-// readRecords reads the listed records from a node, names the first that are missing or wrong,
-// and returns how many are.
-func readRecords(t *testing.T, n *e2e.Node, r e2e.Records, list []int, query string) int64 {
+// countBadRecords reads the listed records from a node, and returns how many are missing or wrong.
+// It reports the first five of them as test failures.
+func countBadRecords(t *testing.T, n *e2e.Node, r e2e.Records, list []int, query string) int64 {
 	t.Helper()
 	var wrong atomic.Int64
 	p := e2e.Pipeline{Addr: n.HTTP, Connections: 8, Depth: 16, Timeout: e2e.LongTimeout}
 	err := p.Run(len(list),
 		func(dst []byte, k int) []byte { return e2e.AppendGet(dst, r.Path(list[k])+query) },
 		func(k int, a e2e.PipelineResponse) error {
-			var room [e2e.ValueBytes]byte
-			if a.Status == http.StatusOK && bytes.Equal(a.Body, r.Value(room[:0], list[k])) {
+			var buf [e2e.ValueBytes]byte
+			if a.Status == http.StatusOK && bytes.Equal(a.Body, r.Value(buf[:0], list[k])) {
 				return nil
 			}
 			if wrong.Add(1) <= 5 {
@@ -147,38 +148,39 @@ func readRecords(t *testing.T, n *e2e.Node, r e2e.Records, list []int, query str
 	return wrong.Load()
 }
 
-// TestTermUnderLoad stops one of three nodes in order while clients write to all of them, and
-// starts it again: it has kept what it had, and no acknowledged write is lost.
-func TestTermUnderLoad(t *testing.T) {
+// TestGracefulRestartUnderLoad stops one of three nodes with SIGTERM while clients write to all
+// nodes, and starts it again. The node must keep its data, and no acknowledged write may be lost.
+func TestGracefulRestartUnderLoad(t *testing.T) {
 	nodes := lab.StartCluster(t, 3)
 	everywhere := e2e.Records{Bucket: "load", Version: 3}
-	load(t, nodes, lines(t, everywhere, 0, 1000), 1000, "--w", "3")
-	w := startWriters(t, nodes)
-	w.await(t, 500)
+	runLoadCommand(t, nodes, writeRecordFile(t, everywhere, 0, 1000), 1000, "--w", "3")
+	w := startWriteLoad(t, nodes)
+	w.awaitWrites(t, 500)
 	if code := nodes[1].Stop(t, syscall.SIGTERM); code != 0 {
 		t.Errorf("exit code %d:\n%s", code, nodes[1].Stderr.String())
 	}
-	w.await(t, 500) // with one node away
+	w.awaitWrites(t, 500) // These writes happen while the node is down.
 	nodes[1].Start(t)
 	nodes[1].AwaitReady(t)
-	// What all three have acknowledged the one that was stopped has itself, before any read
-	// could bring it back.
+	// The restarted node must still have the records that were written with W=3. Check this before
+	// any read could repair them.
 	nodes[0].AwaitAlive(t, len(nodes))
-	if stale := staleCopies(t, nodes[0], nodes[1].Name, everywhere, 1000); stale > 0 {
-		t.Errorf("of %d copies looked at, the node that was stopped has lost %d", sampled, stale)
+	if stale := countStaleReplicas(t, nodes[0], nodes[1].Name, everywhere, 1000); stale > 0 {
+		t.Errorf("of %d sampled replicas, the restarted node has lost %d", sampleSize, stale)
 	}
-	w.await(t, 500)
-	w.finish(t)
+	w.awaitWrites(t, 500)
+	w.stopAndVerify(t)
 }
 
-// TestKillAllUnderLoad kills all nodes at once while clients write to them.
+// TestKillAllUnderLoad kills all nodes at once while clients write to them. No acknowledged write
+// may be lost.
 func TestKillAllUnderLoad(t *testing.T) {
 	nodes := lab.StartCluster(t, 3)
-	w := startWriters(t, nodes)
+	w := startWriteLoad(t, nodes)
 	for range 2 {
-		w.await(t, 500)
+		w.awaitWrites(t, 500)
 		for _, n := range nodes {
-			n.Signal(syscall.SIGKILL) // all before any is waited for
+			n.Signal(syscall.SIGKILL) // Signal all nodes before waiting for any of them.
 		}
 		for _, n := range nodes {
 			n.Kill()
@@ -188,6 +190,6 @@ func TestKillAllUnderLoad(t *testing.T) {
 			n.AwaitReady(t)
 		}
 	}
-	w.await(t, 500)
-	w.finish(t)
+	w.awaitWrites(t, 500)
+	w.stopAndVerify(t)
 }

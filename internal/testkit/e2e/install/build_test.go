@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// onlyInTestInstall skips a test that compiles much.
-func onlyInTestInstall(t *testing.T) {
+// skipUnlessTestInstall skips a test that compiles for minutes, unless "make test-install" runs it.
+func skipUnlessTestInstall(t *testing.T) {
 	t.Helper()
 	if os.Getenv("CARTWHEEL_E2E_PACKAGES") == "" {
 		t.Skip("this test takes minutes to compile its programs: make test-install runs it")
@@ -18,27 +18,27 @@ func onlyInTestInstall(t *testing.T) {
 
 // TestInstallFromClone builds and installs a clone, deletes the clone, and runs a cluster with the installed binary.
 func TestInstallFromClone(t *testing.T) {
-	onlyInTestInstall(t)
+	skipUnlessTestInstall(t)
 	t.Parallel()
-	origin := committedTree(t, ".")
+	origin := newGitRepo(t, ".")
 	for name, prepare := range map[string]string{
 		"module cache":    "",
 		"vendor, offline": `go mod vendor; export GOPROXY=off GOMODCACHE="$PWD/../empty"`,
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
-			bashIn(t, dir, `unset GOFLAGS; git clone -q "file://$1" clone; cd clone
+			runBash(t, dir, `unset GOFLAGS; git clone -q "file://$1" clone; cd clone
 				`+prepare+`
 				make build; make install PREFIX="$2/prefix"
 				git status --porcelain -- . ':!vendor' | { ! grep . >&2; }
 				cd ..; rm -rf clone`, origin, dir)
 			binary := filepath.Join(dir, "prefix/bin/cartwheel")
-			bashIn(t, dir, `! grep -aoF -e "$2" -e "$(go env GOCACHE)" -e "$(go env GOMODCACHE)" "$1" >&2`, binary, dir)
-			bashIn(t, dir, `"$1" version --json | grep '"badger_patches": true'`, binary)
-			expectLicenses(t, binary, bashIn(t, dir, "cat prefix/share/doc/cartwheel/THIRD-PARTY-LICENSES.txt"))
+			runBash(t, dir, `! grep -aoF -e "$2" -e "$(go env GOCACHE)" -e "$(go env GOMODCACHE)" "$1" >&2`, binary, dir)
+			runBash(t, dir, `"$1" version --json | grep '"badger_patches": true'`, binary)
+			expectLicenses(t, binary, runBash(t, dir, "cat prefix/share/doc/cartwheel/THIRD-PARTY-LICENSES.txt"))
 
 			nodes := lab.WithBinary(binary).StartCluster(t, 3)
-			value := bashIn(t, dir, `"$1" put carts anna milk --w 3 --endpoint "$2" >&2; "$1" get carts anna --r 3 --endpoint "$3"`,
+			value := runBash(t, dir, `"$1" put carts anna milk --w 3 --endpoint "$2" >&2; "$1" get carts anna --r 3 --endpoint "$3"`,
 				binary, nodes[0].HTTP, nodes[2].HTTP)
 			if value != "milk" || nodes[0].Metric(t, "cartwheel_storage_unpatched") != 0 {
 				t.Errorf("the cluster returned %q, or reports that it lacks the Badger patches", value)
@@ -62,14 +62,14 @@ func expectLicenses(t *testing.T, binary, text string) {
 }
 
 func TestInstallPlainBuildRunsAndWarns(t *testing.T) {
-	onlyInTestInstall(t)
+	skipUnlessTestInstall(t)
 	t.Parallel()
 	const warning = "a crash can bring back deleted keys even on a healthy disk"
 	binary := filepath.Join(t.TempDir(), "cartwheel")
-	bashIn(t, lab.Root, `GOFLAGS= CGO_ENABLED=0 go build -trimpath -tags nethttpomithttp2 -buildvcs=false -o "$1" ./cmd/cartwheel`, binary)
+	runBash(t, lab.Root, `GOFLAGS= CGO_ENABLED=0 go build -trimpath -tags nethttpomithttp2 -buildvcs=false -o "$1" ./cmd/cartwheel`, binary)
 	n := lab.WithBinary(binary).StartCluster(t, 1)[0]
 	for _, command := range []string{"version", `status --endpoint "$2"`, `doctor --endpoint "$2" || true`} {
-		if out := bashIn(t, "", `"$1" `+command, binary, n.HTTP); !strings.Contains(out, warning) {
+		if out := runBash(t, "", `"$1" `+command, binary, n.HTTP); !strings.Contains(out, warning) {
 			t.Errorf("%s does not warn:\n%s", command, out)
 		}
 	}

@@ -11,19 +11,22 @@ import (
 	"cartwheel/internal/testkit/e2e"
 )
 
-// container is what a manifest says of one node.
+// container is a manifest's description of one node.
 type container struct {
-	host      string // its names in the network, separated by spaces
+	host      string // the container's host names, separated by spaces
 	args, env []string
-	mounts    []string // FROM:TO[:ro]; a FROM that does not exist is a new volume
+	mounts    []string // FROM:TO[:ro], where a FROM that does not exist becomes a new volume
 }
 
-// unpackedImage is what deploy/Dockerfile describes, in a directory.
+// unpackedImage is the image that deploy/Dockerfile describes, as a directory tree. It lets the
+// tests run containers without a container engine.
 type unpackedImage struct {
 	root, user string
 	entrypoint []string
 }
 
+// unpackImage builds the image by interpreting deploy/Dockerfile. The test fails on an unsupported
+// instruction.
 func unpackImage(t *testing.T) unpackedImage {
 	t.Helper()
 	image := unpackedImage{root: t.TempDir()}
@@ -36,7 +39,7 @@ func unpackImage(t *testing.T) unpackedImage {
 				rest = "0:0 " + rest
 			}
 			f := strings.Fields(rest)
-			bashIn(t, image.root, `mkdir -p ".${3%/*}"; cp -R "$2" ".$3"; chown "$1" ".$3"; chmod -R 755 .`, f[0], sources[f[1]], f[2])
+			runBash(t, image.root, `mkdir -p ".${3%/*}"; cp -R "$2" ".$3"; chown "$1" ".$3"; chmod -R 755 .`, f[0], sources[f[1]], f[2])
 		case "USER":
 			image.user = rest
 		case "ENTRYPOINT":
@@ -51,8 +54,9 @@ func unpackImage(t *testing.T) unpackedImage {
 	return image
 }
 
-// enterImage does what an engine does: it mounts the volumes into a read-only root, and becomes the image's user.
-const enterImage = `root=$1 user=$2 mounts=$3; shift 3
+// enterImageScript imitates a container engine. It mounts the volumes into a read-only root, and
+// runs the command there as the image's user.
+const enterImageScript = `root=$1 user=$2 mounts=$3; shift 3
 mount --bind "$root" "$root"
 while IFS=: read -r from to options; do
 	mkdir -p "$root$to"
@@ -63,40 +67,43 @@ mount -t proc proc "$root/proc"
 mount -o remount,bind,ro "$root"
 exec chroot --userspec "$user" --groups '' "$root" "$@"`
 
-// start runs each container in the network namespace of its index.
-func (u unpackedImage) start(t *testing.T, network *e2e.Network, dir string, containers []container) (running []*e2e.Process) {
+// startContainers starts container i in the network namespace of node i.
+func (u unpackedImage) startContainers(t *testing.T, network *e2e.Network, dir string, containers []container) (running []*e2e.Process) {
 	t.Helper()
 	u.writeHosts(t, containers)
 	for i, c := range containers {
-		running = append(running, u.run(t, network.Namespace(i), dir, c))
+		running = append(running, u.startContainer(t, network.Namespace(i), dir, c))
 	}
 	return running
 }
 
-// writeHosts maps the names of each container to the address of its index.
+// writeHosts writes the image's /etc/hosts, which maps the names of container i to the address of
+// node i.
 func (u unpackedImage) writeHosts(t *testing.T, containers []container) {
 	t.Helper()
 	hosts := ""
 	for i, c := range containers {
 		hosts += e2e.NodeAddr(i) + " " + c.host + "\n"
 	}
-	bashIn(t, u.root, `umask 022; mkdir -p etc proc; echo "$1" >etc/hosts`, hosts)
+	runBash(t, u.root, `umask 022; mkdir -p etc proc; echo "$1" >etc/hosts`, hosts)
 }
 
-func (u unpackedImage) run(t *testing.T, namespace, dir string, c container) *e2e.Process {
+func (u unpackedImage) startContainer(t *testing.T, namespace, dir string, c container) *e2e.Process {
 	t.Helper()
-	args := slices.Concat([]string{enterImage, "bash", u.root, u.user, strings.Join(c.mounts, "\n")}, u.entrypoint, c.args)
+	args := slices.Concat([]string{enterImageScript, "bash", u.root, u.user, strings.Join(c.mounts, "\n")}, u.entrypoint, c.args)
 	return startBash(t, e2e.Command{Dir: dir, Env: c.env, Namespace: namespace}, `exec unshare --mount bash -ec "$@"`, args...)
 }
 
-// runContainers writes to the containers by the name host. Then it reads from new ones on the same volumes, each at
-// another one's address. dir has the volumes and the directory secrets; probes are URLs.
-func runContainers(t *testing.T, dir, host string, containers []container, probes ...string) {
+// checkContainerCluster starts the containers and writes a key through the given host name. It then
+// replaces them with new containers that have the same volumes but different addresses, and reads
+// the key back. The directory dir holds the volumes and the subdirectory "secrets". The probes are
+// URLs that must respond without a token.
+func checkContainerCluster(t *testing.T, dir, host string, containers []container, probes ...string) {
 	t.Helper()
-	needPrivateRoot(t)
+	requireNamespaces(t)
 	e2e.RequireTools(t, "chroot", "curl")
 	network, image := e2e.NewNetwork(t, lab, len(containers)), unpackImage(t)
-	answers := func(want string, args ...string) {
+	awaitCurl := func(want string, args ...string) {
 		t.Helper()
 		e2e.Eventually(t, e2e.ShortTimeout, "curl "+args[0], func() error {
 			p := startBash(t, e2e.Command{Dir: filepath.Join(dir, "secrets"), Namespace: network.Namespace(0)},
@@ -105,19 +112,19 @@ func runContainers(t *testing.T, dir, host string, containers []container, probe
 			return p.Stdout.CheckContains(want)
 		})
 	}
-	running := image.start(t, network, dir, containers)
-	key, token := fmt.Sprintf("https://%s:8098/buckets/carts/keys/anna", host), bashIn(t, dir, "cat secrets/admin.token")
-	answers("[204]", key+"?w=3", "--oauth2-bearer", token, "-XPUT", "-HContent-Type: text/plain", "-HIdempotency-Key: first", "-dmilk")
-	answers("[401]", key)
+	running := image.startContainers(t, network, dir, containers)
+	key, token := fmt.Sprintf("https://%s:8098/buckets/carts/keys/anna", host), runBash(t, dir, "cat secrets/admin.token")
+	awaitCurl("[204]", key+"?w=3", "--oauth2-bearer", token, "-XPUT", "-HContent-Type: text/plain", "-HIdempotency-Key: first", "-dmilk")
+	awaitCurl("[401]", key)
 	for _, probe := range probes {
-		answers("[200]", probe, "--insecure") // as the kubelet asks
+		awaitCurl("[200]", probe, "--insecure") // The kubelet does not verify certificates either.
 	}
-	if owners := bashIn(t, dir, `find . -name objects -printf '%U '`); owners != "65532 65532 65532" {
+	if owners := runBash(t, dir, `find . -name objects -printf '%U '`); owners != "65532 65532 65532" {
 		t.Errorf("the data belongs to %q", owners)
 	}
 	for _, p := range running {
 		p.Kill()
 	}
-	image.start(t, network, dir, slices.Concat(containers[1:], containers[:1]))
-	answers("milk [200]", key+"?r=3", "--oauth2-bearer", token)
+	image.startContainers(t, network, dir, slices.Concat(containers[1:], containers[:1]))
+	awaitCurl("milk [200]", key+"?r=3", "--oauth2-bearer", token)
 }

@@ -69,47 +69,49 @@ type podSpec struct {
 // maxPods is the number of network namespaces for pods.
 const maxPods = 4
 
-// kubernetes imitates the StatefulSet controller and the kubelet, for the resources that testdata/install/kubectl.sh creates.
-type kubernetes struct {
+// fakeKubernetes imitates the StatefulSet controller and the kubelet, for the resources that
+// testdata/install/kubectl.sh creates.
+type fakeKubernetes struct {
 	t        *testing.T
 	checkout string // contains a copy of deploy/kubernetes
 	dir      string // that copy, which also holds the resources and the volumes
 	set      statefulSet
 
-	// These fields are set by boot.
-	network *e2e.Network
-	image   unpackedImage
-	pods    [maxPods]*e2e.Process
-	exited  []*e2e.Process // the containers that have exited by themselves, oldest first
-	shell   string         // the commands whose effect lasts for the whole session
+	// These fields are set by prepareHosts.
+	network      *e2e.Network
+	image        unpackedImage
+	pods         [maxPods]*e2e.Process
+	exited       []*e2e.Process // the containers that have exited by themselves, oldest first
+	shellPrelude string         // the cd and export commands so far, which run again before each step
 }
 
-func newKubernetes(t *testing.T) *kubernetes {
+func newFakeKubernetes(t *testing.T) *fakeKubernetes {
 	t.Helper()
-	needPrivateRoot(t)
+	requireNamespaces(t)
 	e2e.RequireTools(t, "chroot", "curl")
-	k := &kubernetes{t: t, checkout: t.TempDir()}
+	k := &fakeKubernetes{t: t, checkout: t.TempDir()}
 	k.dir = filepath.Join(k.checkout, "deploy/kubernetes")
-	bashIn(t, k.checkout, `mkdir -p "$1"; cp "$REPO"/deploy/kubernetes/*.yaml "$1"`, k.dir)
+	runBash(t, k.checkout, `mkdir -p "$1"; cp "$REPO"/deploy/kubernetes/*.yaml "$1"`, k.dir)
 	return k
 }
 
-// kubectl returns the shell code that defines kubectl.
-func (k *kubernetes) kubectl() string {
+// kubectlPrelude returns the shell code that defines kubectl.
+func (k *fakeKubernetes) kubectlPrelude() string {
 	return fmt.Sprintf("STATE=%q PATH=%q:$PATH\n", k.dir, filepath.Dir(lab.Binary)) + lab.ReadFile(k.t, "internal/testkit/e2e/testdata/install/kubectl.sh")
 }
 
-// file returns the content of a file in the directory of the resources, or "" if the file does not exist.
-func (k *kubernetes) file(name ...string) string {
+// readState returns the content of a file in the directory of the resources, or "" if the file does
+// not exist.
+func (k *fakeKubernetes) readState(name ...string) string {
 	data, _ := os.ReadFile(filepath.Join(k.dir, filepath.Join(name...)))
 	return strings.TrimSpace(string(data))
 }
 
 // readManifests reads the StatefulSet, and applies the cert-manager component if the kustomization lists it.
-func (k *kubernetes) readManifests() {
+func (k *fakeKubernetes) readManifests() {
 	k.set = statefulSet{}
 	readManifest(k.t, "kubernetes/statefulset.yaml", &k.set)
-	if !strings.Contains(k.file("kustomization.yaml"), "\ncomponents: [cert-manager]") {
+	if !strings.Contains(k.readState("kustomization.yaml"), "\ncomponents: [cert-manager]") {
 		return
 	}
 	var patch statefulSet
@@ -120,13 +122,13 @@ func (k *kubernetes) readManifests() {
 	for _, v := range patch.Spec.Template.Spec.Containers[0].Env {
 		*env = append(slices.DeleteFunc(*env, func(old podVariable) bool { return old.Name == v.Name }), v)
 	}
-	if k.file("secret-cartwheel-tls", "tls.crt") == "" {
+	if k.readState("secret-cartwheel-tls", "tls.crt") == "" {
 		issueCertificates(k.t, k.dir)
 	}
 }
 
 // projectSecrets updates the pods' volume of secrets. Like the kubelet, it switches all files at once through the link ..data.
-func (k *kubernetes) projectSecrets() {
+func (k *fakeKubernetes) projectSecrets() {
 	spec := k.set.Spec.Template.Spec
 	volume, script := spec.Volumes[0], ""
 	for _, source := range volume.Projected.Sources {
@@ -141,16 +143,17 @@ func (k *kubernetes) projectSecrets() {
 			script += fmt.Sprintf("put %s/%s $new/%s\n", secret, item.Key, item.Path)
 		}
 	}
-	bashIn(k.t, k.dir, `volume=$1 mode=$2 group=$3; umask 022; mkdir -p $volume; new=$(mktemp -d $volume/..XXXXXX); chmod 755 $new
+	runBash(k.t, k.dir, `volume=$1 mode=$2 group=$3; umask 022; mkdir -p $volume; new=$(mktemp -d $volume/..XXXXXX); chmod 755 $new
 		put() { install -D -m $mode -g $group "$@"; }
 		`+script+`cd $volume; ln -s ${new##*/} ..next; mv -T ..next ..data
 		for file in ..data/*; do [[ -L ${file##*/} ]] || ln -s $file .; done`, volume.Name, volume.Projected.Mode, spec.Security.Group)
 }
 
-func (k *kubernetes) podName(i int) string { return fmt.Sprintf("%s-%d", k.set.Metadata.Name, i) }
+func (k *fakeKubernetes) podName(i int) string { return fmt.Sprintf("%s-%d", k.set.Metadata.Name, i) }
 
-// container returns the container of a pod, with the environment that it would get if it started now.
-func (k *kubernetes) container(i int) container {
+// podContainer returns the container of pod i, with the environment that it would get if it started
+// now.
+func (k *fakeKubernetes) podContainer(i int) container {
 	spec, pod := k.set.Spec.Template.Spec, k.podName(i)
 	c := container{host: pod + "." + k.set.Spec.Service + " " + k.set.Spec.Service}
 	var references []string
@@ -160,7 +163,7 @@ func (k *kubernetes) container(i int) container {
 			value = pod
 		}
 		if from := v.From.ConfigMap; from.Name != "" {
-			if value = k.file("configmap-"+from.Name, from.Key); value == "" && from.Optional {
+			if value = k.readState("configmap-"+from.Name, from.Key); value == "" && from.Optional {
 				continue
 			}
 		}
@@ -175,21 +178,21 @@ func (k *kubernetes) container(i int) container {
 	for _, mount := range spec.Containers[0].Mounts {
 		from := mount["name"]
 		if from != spec.Volumes[0].Name {
-			from += "-" + pod // a claim
+			from += "-" + pod // Each pod has its own persistent volume claim.
 		}
 		c.mounts = append(c.mounts, from+":"+mount["mountPath"])
 	}
 	return c
 }
 
-// boot prepares the network and the image for follow.
-func (k *kubernetes) boot() {
+// prepareHosts creates the network and the image that runSession needs to start pods.
+func (k *fakeKubernetes) prepareHosts() {
 	k.network, k.image = e2e.NewNetwork(k.t, lab, maxPods), unpackImage(k.t)
 }
 
 // reconcile stops the pods that were deleted, removes their deleted claims, and starts or restarts all other pods.
-func (k *kubernetes) reconcile() {
-	replicas, _ := strconv.Atoi(k.file("replicas"))
+func (k *fakeKubernetes) reconcile() {
+	replicas, _ := strconv.Atoi(k.readState("replicas"))
 	if replicas == 0 {
 		return
 	}
@@ -197,7 +200,7 @@ func (k *kubernetes) reconcile() {
 	k.projectSecrets()
 	containers := make([]container, replicas)
 	for i := range containers {
-		containers[i] = k.container(i)
+		containers[i] = k.podContainer(i)
 	}
 	k.image.writeHosts(k.t, containers)
 	for i, p := range k.pods {
@@ -206,37 +209,38 @@ func (k *kubernetes) reconcile() {
 		case p == nil:
 		case p.EndsWithin(0):
 			k.exited, k.pods[i] = append(k.exited, p), nil
-		case i >= replicas || k.file("pod-"+pod) == "":
+		case i >= replicas || k.readState("pod-"+pod) == "":
 			p.Stop(k.t, syscall.SIGTERM)
 			k.pods[i] = nil
 		}
 		if k.pods[i] != nil {
 			continue
 		}
-		bashIn(k.t, k.dir, `[[ ! -e $1.deleted ]] || rm -r "$1" "$1.deleted"`, "data-"+pod)
+		runBash(k.t, k.dir, `[[ ! -e $1.deleted ]] || rm -r "$1" "$1.deleted"`, "data-"+pod)
 		if i < replicas {
 			e2e.WriteFile(k.t, filepath.Join(k.dir, "pod-"+pod), e2e.NodeAddr(i))
-			k.pods[i] = k.image.run(k.t, k.network.Namespace(i), k.dir, containers[i])
+			k.pods[i] = k.image.startContainer(k.t, k.network.Namespace(i), k.dir, containers[i])
 		}
 	}
 }
 
-// follow runs the commands of a session one at a time, in the network namespace of the first pod. Like an operator, it
-// repeats a command that only observes the cluster until the command shows the documented output.
-func (k *kubernetes) follow(s e2e.Session) {
+// runSession runs the commands of a session one at a time, in the network namespace of the first
+// pod. Like an operator, it repeats a command that only observes the cluster until the command
+// shows the documented output.
+func (k *fakeKubernetes) runSession(s e2e.Session) {
 	k.t.Helper()
 	for _, step := range s {
 		if strings.HasPrefix(step.Commands, "cd ") || strings.HasPrefix(step.Commands, "export ") {
-			k.shell += step.Commands
+			k.shellPrelude += step.Commands
 			continue
 		}
-		// A watch would block the restarts of pods, so let it end after a while and repeat it.
+		// A watch would block the restarts of pods, so give it a timeout and repeat it.
 		if strings.Contains(step.Commands, "--watch") {
 			step.Commands = "timeout 20 " + step.Commands
 		}
 		one := e2e.Session{step}
 		e2e.Eventually(k.t, e2e.LongTimeout, step.Commands, func() error {
-			p := startBash(k.t, e2e.Command{Dir: k.checkout, Namespace: k.network.Namespace(0)}, one.Script(k.kubectl()+k.shell))
+			p := startBash(k.t, e2e.Command{Dir: k.checkout, Namespace: k.network.Namespace(0)}, one.Script(k.kubectlPrelude()+k.shellPrelude))
 			p.Wait(k.t, e2e.ShortTimeout)
 			k.reconcile()
 			problems := one.Check("\n" + p.Stdout.String())
@@ -251,17 +255,18 @@ func (k *kubernetes) follow(s e2e.Session) {
 	}
 }
 
-// recipe returns the commands under a heading of the manual, except for those that contain one of the given texts.
-func (k *kubernetes) recipe(heading string, without ...string) e2e.Session {
+// manualSteps returns the commands under a heading of the manual, except for those that contain one
+// of the given texts.
+func (k *fakeKubernetes) manualSteps(heading string, without ...string) e2e.Session {
 	k.t.Helper()
-	_, s := shownUnder(k.t, containersPage, heading)
+	_, s := parseSection(k.t, containersPage, heading)
 	return slices.DeleteFunc(s, func(step e2e.Step) bool {
 		return slices.ContainsFunc(without, func(text string) bool { return strings.Contains(step.Commands, text) })
 	})
 }
 
-// run runs a command that must succeed, and that must print the given lines.
-func (k *kubernetes) run(command string, shows ...string) {
+// runCommand runs a command that must succeed, and that must print the given lines.
+func (k *fakeKubernetes) runCommand(command string, wantLines ...string) {
 	k.t.Helper()
-	k.follow(e2e.Session{{Commands: command + "\n", WantLines: shows}})
+	k.runSession(e2e.Session{{Commands: command + "\n", WantLines: wantLines}})
 }

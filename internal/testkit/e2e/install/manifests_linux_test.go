@@ -20,7 +20,8 @@ func readManifest(t *testing.T, name string, into any) {
 	}
 }
 
-// TestInstallComposeWithoutEngine runs the manual's commands but for those of Docker, and then what the compose file says.
+// TestInstallComposeWithoutEngine runs the manual's commands except for the Docker commands, and
+// then starts the containers of the compose file without Docker.
 func TestInstallComposeWithoutEngine(t *testing.T) {
 	t.Parallel()
 	var compose struct {
@@ -33,7 +34,7 @@ func TestInstallComposeWithoutEngine(t *testing.T) {
 	var containers []container
 	for name, service := range compose.Services {
 		if strings.Index(service.Volumes[0], ":") == 1 {
-			t.Errorf("compose takes %s for a path of Windows", service.Volumes[0])
+			t.Errorf("compose would mistake %s for a Windows path", service.Volumes[0])
 		}
 		c := container{host: name, args: service.Command, mounts: service.Volumes}
 		for variable, value := range service.Environment {
@@ -42,22 +43,23 @@ func TestInstallComposeWithoutEngine(t *testing.T) {
 		containers = append(containers, c)
 	}
 	dir := t.TempDir()
-	_, s := shownUnder(t, containersPage, "Docker Compose")
-	bashIn(t, dir, s.Script("mkdir deploy; make() { :; }; docker() { :; }\n"))
-	runContainers(t, filepath.Join(dir, "deploy"), "127.0.0.1", containers)
+	_, s := parseSection(t, containersPage, "Docker Compose")
+	runBash(t, dir, s.Script("mkdir deploy; make() { :; }; docker() { :; }\n"))
+	checkContainerCluster(t, filepath.Join(dir, "deploy"), "127.0.0.1", containers)
 }
 
-// TestInstallComposeByDocker has a project, an image and ports of its own, so that it leaves the user's alone.
-func TestInstallComposeByDocker(t *testing.T) {
+// TestInstallComposeWithDocker uses its own project name, image and ports, so that it does not
+// disturb the user's containers.
+func TestInstallComposeWithDocker(t *testing.T) {
 	t.Parallel()
 	if err := exec.Command("sh", "-c", "docker compose version && docker info").Run(); err != nil {
 		t.Skipf("the image and the compose file need a Docker engine with compose: %v", err)
 	}
-	dir, port := committedTree(t, "."), lab.AllocatePorts(t, 0, 10, 20)
-	own := fmt.Sprintf("port=%d; export {COMPOSE_PROJECT_NAME,IMAGE}=cartwheel-e2e-$port\n", port)
-	t.Cleanup(func() { bashIn(t, dir, own+"cd deploy; docker compose down --volumes --rmi all") })
-	_, s := shownUnder(t, containersPage, "Docker Compose")
-	bashIn(t, dir, s.Script(own+`sed -i "s/cartwheel:local/$IMAGE/" deploy/compose.yaml
+	dir, port := newGitRepo(t, "."), lab.AllocatePorts(t, 0, 10, 20)
+	prelude := fmt.Sprintf("port=%d; export {COMPOSE_PROJECT_NAME,IMAGE}=cartwheel-e2e-$port\n", port)
+	t.Cleanup(func() { runBash(t, dir, prelude+"cd deploy; docker compose down --volumes --rmi all") })
+	_, s := parseSection(t, containersPage, "Docker Compose")
+	runBash(t, dir, s.Script(prelude+`sed -i "s/cartwheel:local/$IMAGE/" deploy/compose.yaml
 		for i in 0 10 20; do sed -i "s/:$((8098 + i)):/:$((port + i)):/" deploy/compose.yaml; done
 	`)+`export CARTWHEEL_ENDPOINT=https://127.0.0.1:$port CARTWHEEL_CA=secrets/ca/ca.crt CARTWHEEL_TOKEN_FILE=secrets/admin.token
 		retry() { for _ in {1..120}; do "$@" && return; sleep 1; done; docker compose logs; false; }
@@ -91,20 +93,20 @@ func TestInstallMemoryLimits(t *testing.T) {
 // TestInstallPodsWithoutKubernetes creates the manual's secrets and ConfigMap, and runs the pods of the StatefulSet.
 func TestInstallPodsWithoutKubernetes(t *testing.T) {
 	t.Parallel()
-	k := newKubernetes(t)
-	_, secrets := shownUnder(t, containersPage, "Kubernetes")
-	_, start := shownUnder(t, containersPage, "Start the cluster")
-	bashIn(t, k.checkout, slices.Concat(secrets, start[:2]).Script(k.kubectl()))
+	k := newFakeKubernetes(t)
+	_, secrets := parseSection(t, containersPage, "Kubernetes")
+	_, start := parseSection(t, containersPage, "Start the cluster")
+	runBash(t, k.checkout, slices.Concat(secrets, start[:2]).Script(k.kubectlPrelude()))
 	k.readManifests()
 	k.projectSecrets()
 	containers := make([]container, k.set.Spec.Replicas)
 	for i := range containers {
-		containers[i] = k.container(i)
+		containers[i] = k.podContainer(i)
 	}
 	var probes []string
 	node := k.set.Spec.Template.Spec.Containers[0]
 	for _, probe := range []podProbe{node.Startup, node.Readiness, node.Liveness} {
 		probes = append(probes, probe.Get.Scheme+"://"+e2e.NodeAddr(0)+":8098"+probe.Get.Path)
 	}
-	runContainers(t, k.dir, "cartwheel", containers, probes...)
+	checkContainerCluster(t, k.dir, "cartwheel", containers, probes...)
 }

@@ -19,19 +19,19 @@ var (
 // TestInstalledManual checks that the installed manual has no dead links, no stale pages and no private files.
 func TestInstalledManual(t *testing.T) {
 	t.Parallel()
-	tree, root := builtTree(t), t.TempDir()
+	tree, root := newBuiltTree(t), t.TempDir()
 	manual := filepath.Join(root, "usr/local/share/doc/cartwheel")
-	bashIn(t, tree, `mkdir -p deploy/secrets "$2/docs"
+	runBash(t, tree, `mkdir -p deploy/secrets "$2/docs"
 		touch deploy/secrets/unwanted.key examples/packages/unwanted.ndjson "$2/docs/unwanted.md"
 		make install DESTDIR="$1"`, root, manual)
-	if unwanted := bashIn(t, manual, "find . -name 'unwanted.*'"); unwanted != "" {
+	if unwanted := runBash(t, manual, "find . -name 'unwanted.*'"); unwanted != "" {
 		t.Errorf("the installed manual contains stale or private files:\n%s", unwanted)
 	}
-	bashIn(t, tree, `diff -r docs "$1/docs" >&2`, manual)
+	runBash(t, tree, `diff -r docs "$1/docs" >&2`, manual)
 
 	links := 0
-	for page := range strings.SplitSeq(bashIn(t, manual, "find . -name '*.md'"), "\n") {
-		for _, target := range e2e.Submatches(relativeLink, bashIn(t, manual, `cat "$1"`, page)) {
+	for page := range strings.SplitSeq(runBash(t, manual, "find . -name '*.md'"), "\n") {
+		for _, target := range e2e.Submatches(relativeLink, runBash(t, manual, `cat "$1"`, page)) {
 			links++
 			if _, err := os.Stat(filepath.Join(manual, filepath.Dir(page), target)); err != nil {
 				t.Errorf("%s links to %s, which is not installed; add it to MANUAL in deploy/install.mk or remove the link", page, target)
@@ -42,7 +42,7 @@ func TestInstalledManual(t *testing.T) {
 		t.Error("found no links in the installed manual")
 	}
 
-	pages := e2e.Submatches(unitDocumentation, bashIn(t, root, "cat usr/local/lib/systemd/system/cartwheel.service"))
+	pages := e2e.Submatches(unitDocumentation, runBash(t, root, "cat usr/local/lib/systemd/system/cartwheel.service"))
 	if len(pages) != 1 {
 		t.Fatalf("the systemd unit refers to the pages %q, want one", pages)
 	}

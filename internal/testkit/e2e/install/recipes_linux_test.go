@@ -22,50 +22,53 @@ import (
 	"cartwheel/internal/testkit/e2e"
 )
 
-func bootKubernetes(t *testing.T) *kubernetes {
+// setUpRecipeTest marks the test as parallel and returns a fakeKubernetes that can run pods. It
+// skips the test unless "make test-install" runs it.
+func setUpRecipeTest(t *testing.T) *fakeKubernetes {
 	t.Helper()
 	if os.Getenv("CARTWHEEL_E2E_PACKAGES") == "" {
 		t.Skip("the Kubernetes recipes take minutes: make test-install runs them")
 	}
 	t.Parallel()
-	k := newKubernetes(t)
-	k.boot()
+	k := newFakeKubernetes(t)
+	k.prepareHosts()
 	return k
 }
 
 func TestInstallKubernetesRecipes(t *testing.T) {
-	k := bootKubernetes(t)
-	k.follow(slices.Concat(k.recipe("Kubernetes"), k.recipe("Start the cluster")))
-	k.operate()
+	k := setUpRecipeTest(t)
+	k.runSession(slices.Concat(k.manualSteps("Kubernetes"), k.manualSteps("Start the cluster")))
+	k.checkOperations()
 }
 
 func TestInstallKubernetesWithCertManager(t *testing.T) {
-	k := bootKubernetes(t)
-	setup := k.recipe("Use cert-manager")
-	last := len(setup) - 1 // fetches the CA certificate
-	k.follow(slices.Concat(setup[:last], k.recipe("Start the cluster"), setup[last:]))
+	k := setUpRecipeTest(t)
+	setup := k.manualSteps("Use cert-manager")
+	last := len(setup) - 1 // The last step fetches the CA certificate.
+	k.runSession(slices.Concat(setup[:last], k.manualSteps("Start the cluster"), setup[last:]))
 	serial := issueCertificates(t, k.dir)
 	k.reconcile()
 	for _, p := range k.pods[:3] {
 		e2e.Eventually(t, e2e.ShortTimeout, "the renewed certificate is loaded", func() error { return p.Stderr.CheckContains(fmt.Sprintf("%X", serial.Bytes())) })
 	}
-	k.operate("cartwheel certs", " secret ")
+	k.checkOperations("cartwheel certs", " secret ")
 }
 
-// operate follows the recipes for a running cluster, except for the commands that contain one of the given texts.
-func (k *kubernetes) operate(without ...string) {
+// checkOperations follows the manual's recipes for a running cluster, except for the commands that
+// contain one of the given texts.
+func (k *fakeKubernetes) checkOperations(without ...string) {
 	t := k.t
-	k.follow(k.recipe("Connect to the cluster"))
-	k.run("cartwheel put carts anna milk")
+	k.runSession(k.manualSteps("Connect to the cluster"))
+	k.runCommand("cartwheel put carts anna milk")
 	first := k.pods[0]
-	k.follow(slices.Concat(k.recipe("Replace a lost volume"), k.recipe("Scale up", without...)))
+	k.runSession(slices.Concat(k.manualSteps("Replace a lost volume"), k.manualSteps("Scale up", without...)))
 	if len(k.exited) > 0 {
 		t.Fatalf("a container has exited:\n%s", k.exited[0].Stderr.String())
 	}
 
-	// The node that has left is restarted on its old volume until the operator scales down.
-	down := k.recipe("Scale down", without...)
-	k.follow(down[:2])
+	// Kubernetes restarts the node that has left on its old volume, until the operator scales down.
+	down := k.manualSteps("Scale down", without...)
+	k.runSession(down[:2])
 	e2e.Eventually(t, e2e.ShortTimeout, "the pod that has left exits twice", func() error {
 		if k.reconcile(); len(k.exited) < 2 {
 			return fmt.Errorf("it has exited %d times", len(k.exited))
@@ -75,19 +78,19 @@ func (k *kubernetes) operate(without ...string) {
 	if err := k.exited[1].Stderr.CheckContains("this node was removed from the cluster"); err != nil || k.exited[0].ExitCode() != 0 {
 		t.Errorf("the pod first exited with code %d, and then: %v", k.exited[0].ExitCode(), err)
 	}
-	k.follow(slices.Concat(down[2:], k.recipe("Scale up again", without...)))
+	k.runSession(slices.Concat(down[2:], k.manualSteps("Scale up again", without...)))
 
 	// With two lost volumes, the replacements wait until the operator accepts the risk.
-	k.run("for pod in cartwheel-{2,3}; do kubectl delete pvc data-$pod; kubectl delete pod $pod; done")
+	k.runCommand("for pod in cartwheel-{2,3}; do kubectl delete pvc data-$pod; kubectl delete pod $pod; done")
 	for _, pod := range []string{"cartwheel-2", "cartwheel-3"} {
-		k.run("cartwheel cluster status", "a new node named "+pod+" is waiting...")
-		k.run("cartwheel cluster replace " + pod + " --yes")
+		k.runCommand("cartwheel cluster status", "a new node named "+pod+" is waiting...")
+		k.runCommand("cartwheel cluster replace " + pod + " --yes")
 	}
-	k.run("cartwheel cluster status", "waiting: ...")
-	k.run("cartwheel cluster remove cartwheel-2 cartwheel-3 --force --yes")
-	k.run("kubectl rollout status statefulset/cartwheel")
-	k.run("cartwheel status --check --watch", "...  healthy: all 4 members are up and nothing needs repair")
-	k.run("cartwheel get carts anna", "milk")
+	k.runCommand("cartwheel cluster status", "waiting: ...")
+	k.runCommand("cartwheel cluster remove cartwheel-2 cartwheel-3 --force --yes")
+	k.runCommand("kubectl rollout status statefulset/cartwheel")
+	k.runCommand("cartwheel status --check --watch", "...  healthy: all 4 members are up and nothing needs repair")
+	k.runCommand("cartwheel get carts anna", "milk")
 	if k.pods[0] != first {
 		t.Error("the first pod was restarted")
 	} else if err := first.Stderr.CheckContains("/cluster/change/replace?member=cartwheel-2"); err != nil {

@@ -37,8 +37,9 @@ func TestBackupDocument(t *testing.T) {
 	}
 }
 
-// TestBackupFigures saves three nodes and restores them into three others, and tells how fast that is.
-func TestBackupFigures(t *testing.T) {
+// TestBackupAndRestoreThroughput backs up a cluster of three nodes and restores the backup into a
+// new cluster. In its long form, it reports the throughput and the memory use.
+func TestBackupAndRestoreThroughput(t *testing.T) {
 	keys, partitions := 2000, 8
 	if e2e.IsLong() {
 		keys, partitions = 1_000_000, 256
@@ -47,7 +48,8 @@ func TestBackupFigures(t *testing.T) {
 	}
 	dir, records := t.TempDir(), e2e.Records{Bucket: "b"}
 	fill, saved := filepath.Join(dir, "fill.cwb"), filepath.Join(dir, "saved")
-	// Each cluster ends with its subtest, and leaves processors and disk to the next.
+	// Each cluster stops at the end of its subtest, so that the next cluster has the CPU and the
+	// disk to itself.
 	inCluster := func(name string, do func(*testing.T, *e2e.Node)) {
 		t.Run(name, func(t *testing.T) {
 			nodes := lab.StartCluster(t, 3, "--partitions", fmt.Sprint(partitions))
@@ -69,12 +71,13 @@ func TestBackupFigures(t *testing.T) {
 		measureBackupCommand(t, n, "backup", keys, "backup", saved)
 		measureBackupCommand(t, n, "backup_incremental", keys, "backup", saved+"2", "--since", saved)
 	})
-	inCluster("paced", func(t *testing.T, n *e2e.Node) {
-		measureBackupCommand(t, n, "restore_paced", keys, "restore", saved+"2")
+	inCluster("throttled", func(t *testing.T, n *e2e.Node) {
+		measureBackupCommand(t, n, "restore_throttled", keys, "restore", saved+"2")
 	})
 }
 
-// writeArchive writes records by partition, as a backup has them. To restore that is the quickest way to fill a cluster.
+// writeArchive writes the records to a backup archive, ordered by partition like a real backup.
+// Restoring this archive is the fastest way to fill a cluster.
 func writeArchive(t *testing.T, path string, records e2e.Records, keys, partitions int) {
 	check := func(err error) {
 		if err != nil {
@@ -106,13 +109,14 @@ func writeArchive(t *testing.T, path string, records e2e.Records, keys, partitio
 	check(w.Close())
 }
 
-// measureBackupCommand runs a command that must handle all keys. Its peak memory is known only where there is /proc.
+// measureBackupCommand runs a backup or restore command that must process all keys, and limits its
+// peak memory to 150 MiB. The memory is measured only on systems with /proc.
 func measureBackupCommand(t *testing.T, n *e2e.Node, name string, keys int, args ...string) {
 	t.Helper()
-	began, peakKiB := time.Now(), 0
+	start, peakKiB := time.Now(), 0
 	p := lab.Start(t, e2e.Command{Args: append(args, "--endpoint", n.HTTP)})
-	for !p.EndsWithin(20*time.Millisecond) && time.Since(began) < 3*e2e.LongTimeout {
-		status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.Pid())) // it may have ended just now
+	for !p.EndsWithin(20*time.Millisecond) && time.Since(start) < 3*e2e.LongTimeout {
+		status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.Pid())) // The process may already have exited.
 		if _, rest, ok := strings.Cut(string(status), "VmHWM:"); ok {
 			if _, err := fmt.Sscan(rest, &peakKiB); err != nil {
 				t.Fatal(err)
@@ -123,7 +127,7 @@ func measureBackupCommand(t *testing.T, n *e2e.Node, name string, keys int, args
 		t.Fatalf("%s: exit code %d: %s", name, code, p.Stderr.String())
 	}
 	if e2e.IsLong() {
-		t.Attr(name+"_objects_per_second", fmt.Sprintf("%.0f", float64(keys)/time.Since(began).Seconds()))
+		t.Attr(name+"_objects_per_second", fmt.Sprintf("%.0f", float64(keys)/time.Since(start).Seconds()))
 		t.Attr(name+"_peak_mib", fmt.Sprint(peakKiB>>10))
 	}
 	if peakKiB > 150<<10 {

@@ -12,13 +12,13 @@ import (
 	"cartwheel/internal/testkit/e2e"
 )
 
-// browse opens an address in a real browser and returns the page as it is once its scripts have run. Of all names the
-// browser finds only rebind.example, which is this machine.
-func browse(t *testing.T, url string) string {
+// loadInBrowser opens a URL in Chromium and returns the DOM after the page's scripts have run. The
+// only host name that the browser can resolve is rebind.example, which maps to 127.0.0.1.
+func loadInBrowser(t *testing.T, url string) string {
 	t.Helper()
 	path, err := exec.LookPath("chromium")
 	if err != nil {
-		t.Skip("nodes are not tried with a real browser: chromium is not installed")
+		t.Skip("this test needs chromium")
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), e2e.ShortTimeout)
 	defer cancel()
@@ -32,20 +32,21 @@ func browse(t *testing.T, url string) string {
 	return string(page)
 }
 
-// TestBrowser tries the three ways from a web page into a node of the same machine.
-func TestBrowser(t *testing.T) {
+// A web page must not be able to reach a node on the same machine through a script in a stored
+// value, through DNS rebinding, or through a cross-origin write.
+func TestWebPagesCannotAccessNode(t *testing.T) {
 	t.Parallel()
 	n := lab.StartCluster(t, 1)[0]
 	const script = `<p>shown</p><script>document.body.append("script " + "ran")</script>`
-	if a := through(t, "PUT", n.HTTP, "/buckets/b/keys/page", script, "Host", n.HTTP, "Content-Type", "text/html"); a.status != 204 {
+	if a := sendRequest(t, "PUT", n.HTTP, "/buckets/b/keys/page", script, "Host", n.HTTP, "Content-Type", "text/html"); a.status != 204 {
 		t.Fatalf("%d %s", a.status, a.body)
 	}
-	if page := browse(t, "http://"+n.HTTP+"/buckets/b/keys/page"); !strings.Contains(page, "shown") || strings.Contains(page, "script ran") {
-		t.Errorf("a value is a page of the node: %s", page)
+	if page := loadInBrowser(t, "http://"+n.HTTP+"/buckets/b/keys/page"); !strings.Contains(page, "shown") || strings.Contains(page, "script ran") {
+		t.Errorf("a stored value is not shown, or its script ran: %s", page)
 	}
 	rebound := strings.Replace(n.HTTP, "127.0.0.1", "rebind.example", 1)
-	if page := browse(t, "http://"+rebound+"/buckets/b/keys/page"); !strings.Contains(page, "protection against DNS rebinding") {
-		t.Errorf("a rebound name is answered: %s", page)
+	if page := loadInBrowser(t, "http://"+rebound+"/buckets/b/keys/page"); !strings.Contains(page, "protection against DNS rebinding") {
+		t.Errorf("the node served a request for a rebound host name: %s", page)
 	}
 	foreign := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "text/html")
@@ -53,10 +54,10 @@ func TestBrowser(t *testing.T) {
 			.then(() => document.body.append("has " + "sent"), e => document.body.append("failed: " + e))</script>`, n.HTTP)
 	}))
 	t.Cleanup(foreign.Close)
-	if page := browse(t, foreign.URL); !strings.Contains(page, "has sent") {
-		t.Errorf("the foreign page could not even send, so this test shows nothing: %s", page)
+	if page := loadInBrowser(t, foreign.URL); !strings.Contains(page, "has sent") {
+		t.Errorf("the foreign page could not send its request, so the test proves nothing: %s", page)
 	}
-	if a := through(t, "GET", n.HTTP, "/buckets/b/keys/foreign", "", "Host", n.HTTP); a.status != 404 {
-		t.Errorf("a foreign page has written: %d %s", a.status, a.body)
+	if a := sendRequest(t, "GET", n.HTTP, "/buckets/b/keys/foreign", "", "Host", n.HTTP); a.status != 404 {
+		t.Errorf("a cross-origin write succeeded: %d %s", a.status, a.body)
 	}
 }

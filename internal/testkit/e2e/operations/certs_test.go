@@ -6,7 +6,8 @@ import (
 	"cartwheel/internal/testkit/e2e"
 )
 
-// TestCertificatesDocument runs the commands of the page on TLS, and compares what they print.
+// TestCertificatesDocument runs the commands of the page on TLS, and compares their output with the
+// page.
 func TestCertificatesDocument(t *testing.T) {
 	t.Parallel()
 	const page = "docs/operate/tls.md"

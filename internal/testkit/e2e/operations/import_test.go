@@ -13,26 +13,26 @@ import (
 
 func TestImportFromRiak(t *testing.T) {
 	t.Parallel()
-	node := startLone(t)
-	for name, test := range map[string]func(loneNode, *riakStandIn, string){
-		"document": importAsDocumented, "objects": importObjects, "failures": importFailures, "checkpoint": importGoesOn,
+	node := startSingleNode(t)
+	for name, test := range map[string]func(singleNode, *fakeRiak, string){
+		"document": testImportAsDocumented, "objects": testImportObjects, "failures": testImportFailures, "checkpoint": testImportResumesFromCheckpoint,
 	} {
 		t.Run(name, func(t *testing.T) {
-			riak := startRiak(t)
-			test(loneNode{t, node.Dev}, riak, "import --from-riak "+riak.url)
+			riak := startFakeRiak(t)
+			test(singleNode{t, node.Dev}, riak, "import --from-riak "+riak.url)
 		})
 	}
 }
 
-func importAsDocumented(n loneNode, riak *riakStandIn, _ string) {
+func testImportAsDocumented(n singleNode, riak *fakeRiak, _ string) {
 	riak.set("", "users", "ann", riakText("Ann"))
 	riak.set("", "users", "bert", riakText("Bert"))
 	riak.set("", "users", "carl", riakTombstone)
 	riak.set("shop", "carts", "ann", riakText("milk"), riakText("eggs"))
-	follows(n.t, n.Dev, "docs/operate/migrate-from-riak.md", "Import the data", "RIAK="+riak.url+"\n")
+	runSection(n.t, n.Dev, "docs/operate/migrate-from-riak.md", "Import the data", "RIAK="+riak.url+"\n")
 }
 
-func importObjects(n loneNode, riak *riakStandIn, command string) {
+func testImportObjects(n singleNode, riak *fakeRiak, command string) {
 	t, bucket := n.t, client.Bucket{Type: "shop", Name: "a+b/%41"}
 	command += " --type shop"
 	c, err := client.New(client.Config{Endpoints: []string{n.HTTPAddr(0)}})
@@ -41,7 +41,7 @@ func importObjects(n loneNode, riak *riakStandIn, command string) {
 	}
 	defer c.Close()
 	set := func(key string, values ...riakValue) { riak.set(bucket.Type, bucket.Name, key, values...) }
-	has := func(key string, want ...string) *client.Object {
+	expectValues := func(key string, want ...string) *client.Object {
 		t.Helper()
 		o, err := c.Get(t.Context(), bucket.Key(key), client.GetOptions{})
 		if err != nil {
@@ -68,42 +68,42 @@ func importObjects(n loneNode, riak *riakStandIn, command string) {
 	set("resolved", riakText("a"), riakText("b"))
 	set("tombstones", riakTombstone, riakTombstone)
 	set("reaped")
-	riak.locked(func() { riak.shortLists = 1 })
-	n.says(command, 0, "11 keys in Riak, 11 in Cartwheel; 11 copied, 2 with siblings, 2 deleted in Riak\n", "pw is 2 in Riak but 0 in Cartwheel", "precommit is set")
-	n.says(command, 0, "0 copied, 11 already present")
+	riak.withLock(func() { riak.failingLists = 1 })
+	n.expectCommand(command, 0, "11 keys in Riak, 11 in Cartwheel; 11 copied, 2 with siblings, 2 deleted in Riak\n", "pw is 2 in Riak but 0 in Cartwheel", "precommit is set")
+	n.expectCommand(command, 0, "0 copied, 11 already present")
 	for _, key := range names {
-		has(key, key)
+		expectValues(key, key)
 	}
-	has("siblings", "", rich.body, "twin", "twin")
-	v := has("rich", rich.body).Values[0]
+	expectValues("siblings", "", rich.body, "twin", "twin")
+	v := expectValues("rich", rich.body).Values[0]
 	const want = `text/html; charset=utf-8 gzip map[colour:red, blue] map[Link:[</buckets/b/keys/x%2Cy>; riaktag="t"] X-Riak-Index-Age_int:[7, 8]]`
 	if got := fmt.Sprintf("%s %s %v %v", v.ContentType, v.ContentEncoding, v.Meta, v.Extra); got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}
 
-	// Both sides change.
+	// Change keys in both Riak and Cartwheel, and import again.
 	chosen := client.Value{ContentType: "text/plain", Body: []byte("a")}
-	if _, err := c.Put(t.Context(), bucket.Key("resolved"), chosen, client.PutOptions{Context: has("resolved", "a", "b").Context}); err != nil {
+	if _, err := c.Put(t.Context(), bucket.Key("resolved"), chosen, client.PutOptions{Context: expectValues("resolved", "a", "b").Context}); err != nil {
 		t.Fatal(err)
 	}
-	n.says("delete --type shop "+bucket.Name+" rich", 0)
+	n.expectCommand("delete --type shop "+bucket.Name+" rich", 0)
 	set("a b", riakText("changed"))
 	set("survivor", riakText("alive"), riakText("beside"))
 	set("..", riakTombstone)
-	n.says(command, 1, "1 copied", "3 different and left unchanged", "1 only in Cartwheel", "rich: the key was deleted in Cartwheel",
+	n.expectCommand(command, 1, "1 copied", "3 different and left unchanged", "1 only in Cartwheel", "rich: the key was deleted in Cartwheel",
 		"resolved: the key has different values in Cartwheel")
-	has("resolved", "a")
-	has("a b", "a b")
-	has("survivor", "alive", "beside")
-	n.says(command+" --replace", 0, "3 copied")
-	has("resolved", "a", "b")
-	has("a b", "changed")
-	n.says("bucket drop --yes --type shop "+bucket.Name, 0)
-	n.says(command+" --replace", 0, "10 keys in Riak, 10 in Cartwheel; 10 copied")
-	has("siblings", "", rich.body, "twin", "twin")
+	expectValues("resolved", "a")
+	expectValues("a b", "a b")
+	expectValues("survivor", "alive", "beside")
+	n.expectCommand(command+" --replace", 0, "3 copied")
+	expectValues("resolved", "a", "b")
+	expectValues("a b", "changed")
+	n.expectCommand("bucket drop --yes --type shop "+bucket.Name, 0)
+	n.expectCommand(command+" --replace", 0, "10 keys in Riak, 10 in Cartwheel; 10 copied")
+	expectValues("siblings", "", rich.body, "twin", "twin")
 }
 
-func importFailures(n loneNode, riak *riakStandIn, command string) {
+func testImportFailures(n singleNode, riak *fakeRiak, command string) {
 	riak.set("", "odd", "good", riakText("v"))
 	riak.set("", "odd", "large", riakText(strings.Repeat("x", 1<<20+1)))
 	riak.set("", "odd", "\xff", riakText("v"))
@@ -111,36 +111,37 @@ func importFailures(n loneNode, riak *riakStandIn, command string) {
 	riak.set("", "odd", "two", riakText("a"), riakText("b"))
 	riak.set("", "used", "k", riakText("v"))
 	riak.set("maps", "m", "k", riakText("v"))
-	n.says("put used mine v", 0)
-	n.says(command, 1, "5 keys in Riak, 1 in Cartwheel; 1 copied, 4 failed", "odd/large: ", "not valid UTF-8",
+	n.expectCommand("put used mine v", 0)
+	n.expectCommand(command, 1, "5 keys in Riak, 1 in Cartwheel; 1 copied, 4 failed", "odd/large: ", "not valid UTF-8",
 		"is a Riak counter", "keeps only one value per key",
 		"used: allow_mult is false in Riak but true in Cartwheel", "the data does not match Riak in 1 of 2 buckets")
-	n.says(command+" --type maps", 1, "not imported: the bucket holds the Riak data type map")
-	n.says(command+" --bucket mistyped", 0, "Riak lists no keys in this bucket")
-	n.says(command+" --type none", 1, `has no bucket type "none"`)
-	riak.locked(func() { riak.shortLists = 1 })
-	n.says(command+" --bucket used --retry-for 0s", 1, `read from Riak: the list is incomplete: "timeout"`)
-	n.says("import", 2, "--from-riak")
-	n.says("import --from-riak http://"+n.HTTPAddr(0), 2, "both the source and the target")
-	// With the two addresses mixed up, nothing is written to Riak.
+	n.expectCommand(command+" --type maps", 1, "not imported: the bucket holds the Riak data type map")
+	n.expectCommand(command+" --bucket mistyped", 0, "Riak lists no keys in this bucket")
+	n.expectCommand(command+" --type none", 1, `has no bucket type "none"`)
+	riak.withLock(func() { riak.failingLists = 1 })
+	n.expectCommand(command+" --bucket used --retry-for 0s", 1, `read from Riak: the list is incomplete: "timeout"`)
+	n.expectCommand("import", 2, "--from-riak")
+	n.expectCommand("import --from-riak http://"+n.HTTPAddr(0), 2, "both the source and the target")
+	// If the two addresses are swapped, nothing must be written to Riak.
 	if p, code := lab.Run(n.t, e2e.LongTimeout, e2e.Command{Args: []string{"import", "--from-riak", n.HTTPAddr(0), "--endpoint", riak.url}}); code != 1 {
 		n.t.Errorf("into Riak: exit code %d: %s", code, p.Stderr.String())
 	}
 }
 
-func importGoesOn(n loneNode, riak *riakStandIn, command string) {
+func testImportResumesFromCheckpoint(n singleNode, riak *fakeRiak, command string) {
 	for i := range 1100 {
 		riak.set("", "many", fmt.Sprint(i), riakText("v"))
 	}
 	dir := n.t.TempDir()
 	command += " --retry-for 0s --checkpoint " + filepath.Join(dir, "state")
-	riak.locked(func() { riak.failsAfter = 1050 })
-	n.says(command, 1, "the import stopped after", "read from Riak: ")
-	// The first thousand keys are not read again. The margin is for requests of the first run that arrive late.
-	riak.locked(func() { riak.failsAfter, riak.reads = 500, 0 })
-	n.says(command+" --replace", 1, "belongs to a different import")
-	n.says(command, 0, "1100 keys in Riak, 1100 in Cartwheel")
+	riak.withLock(func() { riak.failsAfter = 1050 })
+	n.expectCommand(command, 1, "the import stopped after", "read from Riak: ")
+	// The resumed import must not read the first 1,000 keys again. The margin allows for late
+	// requests of the first run.
+	riak.withLock(func() { riak.failsAfter, riak.reads = 500, 0 })
+	n.expectCommand(command+" --replace", 1, "belongs to a different import")
+	n.expectCommand(command, 0, "1100 keys in Riak, 1100 in Cartwheel")
 	if left := e2e.ReadDir(n.t, dir); len(left) > 0 {
-		n.t.Errorf("%v is left", left)
+		n.t.Errorf("the checkpoint was not removed: %v", left)
 	}
 }

@@ -8,8 +8,9 @@ import (
 	"cartwheel/internal/testkit/e2e"
 )
 
-// follows runs the commands that a page of the manual shows under a heading, and compares their output with the page.
-func follows(t *testing.T, d *e2e.Dev, page, heading, prelude string) {
+// runSection runs the commands that a page of the manual shows under a heading, and compares their
+// output with the page.
+func runSection(t *testing.T, d *e2e.Dev, page, heading, prelude string) {
 	t.Helper()
 	runSteps(t, d, page, prelude, manualSteps(t, page, heading))
 }
@@ -21,9 +22,10 @@ func runSteps(t *testing.T, d *e2e.Dev, page, prelude string, s e2e.Session) {
 	}
 }
 
-// followsAndLooks is like follows, for a section whose last command queries all members and changes nothing. That command
-// is repeated until its output matches, because it omits a member that responds slowly.
-func followsAndLooks(t *testing.T, d *e2e.Dev, page, heading string) {
+// runSectionRetryingLast is like runSection, for a section whose last command queries all members
+// and changes nothing. That command is repeated until its output matches, because it omits a member
+// that responds slowly.
+func runSectionRetryingLast(t *testing.T, d *e2e.Dev, page, heading string) {
 	t.Helper()
 	s, dir := manualSteps(t, page, heading), t.TempDir()
 	last := len(s) - 1

@@ -15,7 +15,8 @@ func TestMembersDocument(t *testing.T) {
 	s := manualSteps(t, page, "Practise on a local cluster")
 	d := lab.StartDevAt(t, lab.AllocateDevPorts(t, 6), "--nodes", "1")
 	e2e.Eventually(t, e2e.ShortTimeout, "dev is ready", func() error { return d.Stdout.CheckContains("\nready") })
-	// Only processes of this cluster can be killed, and what the session leaves in the background ends with it.
+	// The prelude lets the session kill only the processes of this cluster, and stops the session's
+	// background jobs when the session exits.
 	prelude := fmt.Sprintf(`pkill() { command pkill -P %d "$@"; }
 cartwheel() {
 	case $1 in

@@ -9,8 +9,8 @@ import (
 	"cartwheel/internal/testkit/e2e"
 )
 
-// scraped has the values of each label of each metric.
-type scraped map[string]map[string][]string
+// scrapedMetrics maps each metric name and label name to the label's values.
+type scrapedMetrics map[string]map[string][]string
 
 var (
 	promSelector = regexp.MustCompile(`\b([a-z][a-z0-9_]*)(\{[^}]*\}|\()?`)
@@ -20,8 +20,8 @@ var (
 	promArgument = regexp.MustCompile(`, "[^"]*"`)
 )
 
-func parseScrape(text string) scraped {
-	s := scraped{"up": {}} // Prometheus adds it
+func parseScrape(text string) scrapedMetrics {
+	s := scrapedMetrics{"up": {}} // Prometheus adds this metric itself.
 	for line := range strings.Lines(text) {
 		m := promSelector.FindStringSubmatch(line)
 		if m == nil || line[0] == '#' {
@@ -37,14 +37,16 @@ func parseScrape(text string) scraped {
 	return s
 }
 
-// promQuery is an expression, and the text that is shown with its result.
+// promQuery is a PromQL expression, together with the legend or alert text that is shown with its
+// result.
 type promQuery struct {
 	Expr string
 	Text string `json:"legendFormat"`
 }
 
-// lacks returns the metrics, labels and values of labels that q names and the scrape does not have.
-func (s scraped) lacks(q promQuery) (missing []string) {
+// missingNames returns the metrics, labels and label values that q uses but the scrape does not
+// contain.
+func (s scrapedMetrics) missingNames(q promQuery) (missing []string) {
 	labels := map[string]bool{"job": true, "instance": true}
 	bare := promArgument.ReplaceAllString(promGrouping.ReplaceAllString(q.Expr, ""), "")
 	for _, m := range promSelector.FindAllStringSubmatch(bare, -1) {
@@ -57,7 +59,7 @@ func (s scraped) lacks(q promQuery) (missing []string) {
 		for label := range s[m[1]] {
 			labels[label] = true
 		}
-		missing = append(missing, unmatched(s[m[1]], m[2])...)
+		missing = append(missing, unmatchedLabels(s[m[1]], m[2])...)
 	}
 	for _, list := range append(e2e.Submatches(promGrouping, q.Expr), e2e.Submatches(promTemplate, q.Text)...) {
 		for label := range strings.SplitSeq(list, ", ") {
@@ -69,8 +71,9 @@ func (s scraped) lacks(q promQuery) (missing []string) {
 	return missing
 }
 
-// unmatched returns each alternative of the matchers that fits no value.
-func unmatched(values map[string][]string, matchers string) (missing []string) {
+// unmatchedLabels returns "label=value" for each alternative in the label matchers that matches
+// none of the scraped values.
+func unmatchedLabels(values map[string][]string, matchers string) (missing []string) {
 	for _, m := range promLabel.FindAllStringSubmatch(matchers, -1) {
 		for want := range strings.SplitSeq(m[3], "|") {
 			if m[1] != "job" && m[1] != "instance" && !slices.ContainsFunc(values[m[1]], regexp.MustCompile("^"+want+"$").MatchString) {
@@ -81,9 +84,9 @@ func unmatched(values map[string][]string, matchers string) (missing []string) {
 	return missing
 }
 
-func TestScrapeLacks(t *testing.T) {
+func TestMissingMetricNamesAreFound(t *testing.T) {
 	t.Parallel()
-	got := parseScrape("# HELP gone x\nhere{op=\"get\"} 1\n").lacks(promQuery{
+	got := parseScrape("# HELP gone x\nhere{op=\"get\"} 1\n").missingNames(promQuery{
 		`sum by (op, zone) (rate(here{job="x",op=~"get|got",po="get"}[5m])) or gone`, "{{op}} {{ $labels.kind }}"})
 	if want := []string{"op=got", "po=get", "gone", "zone", "kind"}; !slices.Equal(got, want) {
 		t.Errorf("%q, want %q", got, want)

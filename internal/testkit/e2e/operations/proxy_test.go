@@ -19,19 +19,20 @@ import (
 
 const proxyPage = "docs/operate/load-balancers.md"
 
-// proxy is one kind of proxy, configured as in proxyPage.
+// proxy describes how to run one reverse proxy with the configuration from proxyPage.
 type proxy struct {
-	program string
-	listen  string                              // in the configuration, before the port
-	whole   func(documented, dir string) string // a configuration that runs in a directory
-	args    func(file, dir string) []string
-	ready   func(addr string) error // nil: plainReady
+	program         string
+	listenDirective string // the text that precedes the port in the configuration
+	// fullConfig extends the documented configuration to a complete one that runs in dir.
+	fullConfig func(documented, dir string) string
+	args       func(file, dir string) []string
+	checkReady func(addr string) error // If it is nil, checkReadyOverHTTP is used.
 }
 
 var proxies = map[string]proxy{
 	"nginx": {
-		program: "nginx", listen: "listen ",
-		whole: func(documented, dir string) string {
+		program: "nginx", listenDirective: "listen ",
+		fullConfig: func(documented, dir string) string {
 			var paths strings.Builder
 			for _, kind := range []string{"client_body", "proxy", "fastcgi", "uwsgi", "scgi"} {
 				fmt.Fprintf(&paths, "%s_temp_path %s/%s;\n", kind, dir, kind)
@@ -42,21 +43,24 @@ var proxies = map[string]proxy{
 		args: func(file, dir string) []string { return []string{"-e", "stderr", "-p", dir, "-c", file} },
 	},
 	"haproxy": {
-		program: "haproxy", listen: "bind ",
-		whole: func(documented, _ string) string {
+		program: "haproxy", listenDirective: "bind ",
+		fullConfig: func(documented, _ string) string {
 			return strings.Replace(documented, "mode http\n", "mode http\n    compression algo gzip\n    compression type text/plain\n", 1)
 		},
 		args: func(file, _ string) []string { return []string{"-db", "-f", file} },
 	},
 }
 
-// start runs the proxy before a node, with the documented configuration after some change, and returns its address.
-func (p proxy) start(t *testing.T, n *e2e.Node, change func(string) string) string {
+// startForNode starts the proxy with one node as all three backends, and returns the proxy's
+// address. The function change may modify the documented configuration.
+func (p proxy) startForNode(t *testing.T, n *e2e.Node, change func(string) string) string {
 	t.Helper()
-	return p.startBefore(t, [3]*e2e.Node{n, n, n}, change)
+	return p.startForNodes(t, [3]*e2e.Node{n, n, n}, change)
 }
 
-func (p proxy) startBefore(t *testing.T, nodes [3]*e2e.Node, change func(string) string) string {
+// startForNodes starts the proxy in front of three nodes, waits until it forwards requests, and
+// returns its address. It skips the test if the proxy is not installed.
+func (p proxy) startForNodes(t *testing.T, nodes [3]*e2e.Node, change func(string) string) string {
 	t.Helper()
 	path, err := exec.LookPath(p.program)
 	if err != nil {
@@ -66,7 +70,7 @@ func (p proxy) startBefore(t *testing.T, nodes [3]*e2e.Node, change func(string)
 	config, _, closed := strings.Cut(config, "```\n")
 	addr := e2e.Addr(lab.AllocatePorts(t, 0))
 	config = change(config)
-	config, listens := replaceAll(config, regexp.MustCompile(regexp.QuoteMeta(p.listen)+`:?(80|443)\b`), p.listen+addr)
+	config, listens := replaceAndCount(config, regexp.MustCompile(regexp.QuoteMeta(p.listenDirective)+`:?(80|443)\b`), p.listenDirective+addr)
 	servers := 0
 	for i, n := range nodes {
 		documented := fmt.Sprintf("10.0.0.%d:8098", i+1)
@@ -78,8 +82,9 @@ func (p proxy) startBefore(t *testing.T, nodes [3]*e2e.Node, change func(string)
 	}
 	dir := t.TempDir()
 	file := filepath.Join(dir, p.program+".conf")
-	e2e.WriteFile(t, file, p.whole(config, dir))
-	// A program of the lab, so that it ends with it.
+	e2e.WriteFile(t, file, p.fullConfig(config, dir))
+	// Run a copy of the program from the lab's directory, so that the sweeper kills the proxy if
+	// the test process dies.
 	program := filepath.Join(filepath.Dir(lab.Binary), p.program+strconv.Itoa(len(config))+filepath.Base(filepath.Dir(dir)))
 	e2e.CopyPrograms(t, path, program)
 	run := exec.Command(program, p.args(file, dir)...)
@@ -90,16 +95,16 @@ func (p proxy) startBefore(t *testing.T, nodes [3]*e2e.Node, change func(string)
 	}
 	t.Cleanup(func() {
 		_ = run.Process.Kill()
-		_ = run.Wait() // killed
+		_ = run.Wait() // The error only reports the kill.
 		if t.Failed() {
 			t.Log(out.String())
 		}
 	})
-	ready := p.ready
+	ready := p.checkReady
 	if ready == nil {
-		ready = plainReady
+		ready = checkReadyOverHTTP
 	}
-	e2e.Eventually(t, e2e.ShortTimeout, p.program+" passes requests on", func() error {
+	e2e.Eventually(t, e2e.ShortTimeout, p.program+" forwards requests", func() error {
 		if err := ready(addr); err != nil {
 			return fmt.Errorf("%w\n%s", err, out.String())
 		}
@@ -108,24 +113,25 @@ func (p proxy) startBefore(t *testing.T, nodes [3]*e2e.Node, change func(string)
 	return addr
 }
 
-func plainReady(addr string) error {
+func checkReadyOverHTTP(addr string) error {
 	_, err := lab.Get("http://" + addr + "/readyz")
 	return err
 }
 
-func replaceAll(s string, what *regexp.Regexp, by string) (string, int) {
-	return what.ReplaceAllLiteralString(s, by), len(what.FindAllString(s, -1))
+func replaceAndCount(s string, pattern *regexp.Regexp, replacement string) (string, int) {
+	return pattern.ReplaceAllLiteralString(s, replacement), len(pattern.FindAllString(s, -1))
 }
 
-// answer is one that a test has read to its end.
-type answer struct {
+// response is an HTTP response whose body has been read completely.
+type response struct {
 	status int
 	header http.Header
 	body   string
 }
 
-// through sends a request to an address, as a client that knows it by the proxy's name.
-func through(t *testing.T, method, addr, path, body string, headers ...string) answer {
+// sendRequest sends a request to addr and returns the response. The headers are alternating names
+// and values. The Host header defaults to carts.example, which is the proxy's name.
+func sendRequest(t *testing.T, method, addr, path, body string, headers ...string) response {
 	t.Helper()
 	r, err := http.NewRequestWithContext(t.Context(), method, "http://"+addr+path, strings.NewReader(body))
 	if err != nil {
@@ -150,75 +156,78 @@ func through(t *testing.T, method, addr, path, body string, headers ...string) a
 	if err != nil {
 		t.Fatalf("%s %s: %v", method, path, err)
 	}
-	return answer{got.StatusCode, got.Header, string(read)}
+	return response{got.StatusCode, got.Header, string(read)}
 }
 
-// TestBehindProxy runs the documented configurations of real proxies, and does through them what proxies are known to spoil.
+// TestBehindProxy runs real proxies with the documented configurations, and checks the features
+// that proxies tend to break: escaped keys, large headers, ETags, Location headers and the checks
+// of Host and Origin.
 func TestBehindProxy(t *testing.T) {
 	t.Parallel()
 	for name, p := range proxies {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			n := lab.StartCluster(t, 1, "--allow-host", "carts.example")[0]
-			addr := p.start(t, n, func(s string) string { return s })
+			addr := p.startForNode(t, n, func(s string) string { return s })
 			const key = "/buckets/b/keys/"
-			want := func(what string, a answer, status int) {
+			expectStatus := func(what string, a response, status int) {
 				t.Helper()
 				if a.status != status {
 					t.Errorf("%s: %d %.300s, want %d", what, a.status, a.body, status)
 				}
 			}
 
-			want("a key with a slash and a plus", through(t, "PUT", addr, key+"a%2Fb%2Bc", "1"), 204)
-			want("the same at the node", through(t, "GET", n.HTTP, key+"a%2Fb%2Bc", ""), 200)
+			expectStatus("a key with a slash and a plus", sendRequest(t, "PUT", addr, key+"a%2Fb%2Bc", "1"), 204)
+			expectStatus("read that key directly from the node", sendRequest(t, "GET", n.HTTP, key+"a%2Fb%2Bc", ""), 200)
 
 			links := strings.Repeat(`</buckets/b/keys/other>; riaktag="friend", `, 400) + `</buckets/b/keys/last>; riaktag="x"`
 			large := strings.Repeat("x", 40_000)
-			want("headers of 57 KB", through(t, "PUT", addr, key+"large", "1", "Link", links, "X-Riak-Meta-Large", large), 204)
-			got := through(t, "GET", addr, key+"large", "")
-			want("the same read", got, 200)
+			expectStatus("headers of 57 KB", sendRequest(t, "PUT", addr, key+"large", "1", "Link", links, "X-Riak-Meta-Large", large), 204)
+			got := sendRequest(t, "GET", addr, key+"large", "")
+			expectStatus("read the large headers", got, 200)
 			if !strings.Contains(got.header.Get("Link"), links) || got.header.Get("X-Riak-Meta-Large") != large {
-				t.Error("the headers have changed on the way")
+				t.Error("the proxy has changed the headers")
 			}
 
-			want("a value", through(t, "PUT", addr, key+"tagged", strings.Repeat("v", 500)), 204)
-			tag := through(t, "GET", addr, key+"tagged", "", "Accept-Encoding", "gzip").header.Get("ETag")
+			expectStatus("a value", sendRequest(t, "PUT", addr, key+"tagged", strings.Repeat("v", 500)), 204)
+			tag := sendRequest(t, "GET", addr, key+"tagged", "", "Accept-Encoding", "gzip").header.Get("ETag")
 			if !strings.HasPrefix(tag, `W/"`) {
-				t.Errorf("the proxy compresses and leaves the tag as it is: %s", tag)
+				t.Errorf("the proxy did not weaken the ETag of a compressed response: %s", tag)
 			}
-			want("read unless it is the same", through(t, "GET", addr, key+"tagged", "", "If-None-Match", tag), 304)
-			want("put unless it is there", through(t, "PUT", addr, key+"tagged", "w", "If-None-Match", tag), 412)
-			want("put in its place, which a weak tag does not name", through(t, "PUT", addr, key+"tagged", "w", "If-Match", tag), 412)
+			expectStatus("GET with If-None-Match", sendRequest(t, "GET", addr, key+"tagged", "", "If-None-Match", tag), 304)
+			expectStatus("PUT with If-None-Match", sendRequest(t, "PUT", addr, key+"tagged", "w", "If-None-Match", tag), 412)
+			expectStatus("PUT with a weak ETag in If-Match", sendRequest(t, "PUT", addr, key+"tagged", "w", "If-Match", tag), 412)
 			strong := strings.TrimPrefix(tag, "W/")
-			want("put in its place", through(t, "PUT", addr, key+"tagged", "w", "If-Match", strong), 204)
+			expectStatus("PUT with a strong ETag in If-Match", sendRequest(t, "PUT", addr, key+"tagged", "w", "If-Match", strong), 204)
 
-			made := through(t, "POST", addr, "/buckets/b/keys", "v")
-			want("a key of the node's choice", made, 201)
-			want("where it is", through(t, "GET", addr, made.header.Get("Location"), ""), 200)
-			want("a batch", through(t, "POST", addr, "/buckets/b/batch", `{"op":"get","key":"large"}`, "Content-Type", "application/x-ndjson"), 200)
-			want("a named write", through(t, "PUT", addr, key+"named", "v", "Idempotency-Key", "1"), 204)
+			created := sendRequest(t, "POST", addr, "/buckets/b/keys", "v")
+			expectStatus("POST with a generated key", created, 201)
+			expectStatus("GET of the Location", sendRequest(t, "GET", addr, created.header.Get("Location"), ""), 200)
+			expectStatus("a batch", sendRequest(t, "POST", addr, "/buckets/b/batch", `{"op":"get","key":"large"}`, "Content-Type", "application/x-ndjson"), 200)
+			expectStatus("a write with an idempotency key", sendRequest(t, "PUT", addr, key+"named", "v", "Idempotency-Key", "1"), 204)
 
 			page := "http://carts.example:8080"
-			want("the proxy's own page", through(t, "POST", addr, key+"page", "v", "Host", "carts.example:8080", "Origin", page), 204)
-			want("a foreign page", through(t, "POST", addr, key+"page", "v", "Origin", "http://foreign.example"), 403)
-			want("a rebound name", through(t, "GET", addr, key+"page", "", "Host", "rebind.example"), 421)
+			expectStatus("a same-origin write", sendRequest(t, "POST", addr, key+"page", "v", "Host", "carts.example:8080", "Origin", page), 204)
+			expectStatus("a cross-origin write", sendRequest(t, "POST", addr, key+"page", "v", "Origin", "http://foreign.example"), 403)
+			expectStatus("a rebound host name", sendRequest(t, "GET", addr, key+"page", "", "Host", "rebind.example"), 421)
 		})
 	}
 }
 
-// TestListBreaksBehindProxy kills a node that streams a list. Over HTTP/1.0, which nginx speaks unless told otherwise, the
-// end of the connection is the end of the answer: only its text says that it is not whole.
-func TestListBreaksBehindProxy(t *testing.T) {
+// The test kills a node while it streams a list. By default nginx uses HTTP/1.0 to its backends,
+// where a closed connection is a normal end of the response. The client must therefore be able to
+// see from the body alone that the list is incomplete.
+func TestTruncatedListIsDetectableBehindProxy(t *testing.T) {
 	t.Parallel()
 	n := lab.StartCluster(t, 1, "--allow-host", "carts.example")[0]
-	addr := proxies["nginx"].start(t, n, func(s string) string { return strings.Replace(s, "proxy_http_version 1.1;", "", 1) })
-	// More names than all buffers on the way hold.
+	addr := proxies["nginx"].startForNode(t, n, func(s string) string { return strings.Replace(s, "proxy_http_version 1.1;", "", 1) })
+	// Write more key bytes than all buffers between the node and the client can hold.
 	for i := range 8 {
 		var lines strings.Builder
 		for j := range 1000 {
 			fmt.Fprintf(&lines, `{"op":"put","key":"%d-%d-%s","value":""}`+"\n", i, j, strings.Repeat("k", 4000))
 		}
-		if a := through(t, "POST", addr, "/buckets/b/batch", lines.String(), "Content-Type", "application/x-ndjson"); a.status != 200 || strings.Count(a.body, `"status":204`) != 1000 {
+		if a := sendRequest(t, "POST", addr, "/buckets/b/batch", lines.String(), "Content-Type", "application/x-ndjson"); a.status != 200 || strings.Count(a.body, `"status":204`) != 1000 {
 			t.Fatalf("a batch: %d %.300s", a.status, a.body)
 		}
 	}
@@ -243,15 +252,16 @@ func TestListBreaksBehindProxy(t *testing.T) {
 		t.Fatal(err)
 	}
 	if !strings.HasSuffix(string(rest), "\r\n0\r\n\r\n") {
-		t.Error("nginx tells that the answer is not whole, so this test shows nothing")
+		t.Error("nginx itself signals the truncation, so the test proves nothing")
 	}
 	if strings.Contains(string(rest), `{"keys":[]}`) || len(rest) > 8*1000*4000 {
 		t.Errorf("a broken list of %d bytes looks complete: %.200s", len(rest), rest[max(0, len(rest)-200):])
 	}
 }
 
-// TestProxyRepeatsUnderOneName has nginx send a PUT twice, as the first node that gets it goes away.
-func TestProxyRepeatsUnderOneName(t *testing.T) {
+// The backend drops the first PUT, so nginx sends it again. Both attempts must have the same
+// request id.
+func TestProxyRetryKeepsRequestID(t *testing.T) {
 	t.Parallel()
 	ids := make(chan string, 10)
 	node := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
@@ -264,11 +274,11 @@ func TestProxyRepeatsUnderOneName(t *testing.T) {
 		}
 	}))
 	t.Cleanup(node.Close)
-	addr := proxies["nginx"].start(t, &e2e.Node{HTTP: node.Listener.Addr().String()}, func(s string) string { return s })
-	if a := through(t, "PUT", addr, "/buckets/b/keys/k", "v"); a.status != 200 {
+	addr := proxies["nginx"].startForNode(t, &e2e.Node{HTTP: node.Listener.Addr().String()}, func(s string) string { return s })
+	if a := sendRequest(t, "PUT", addr, "/buckets/b/keys/k", "v"); a.status != 200 {
 		t.Fatalf("%d %s", a.status, a.body)
 	}
 	if first, second := <-ids, <-ids; first != second || len(first) != 32 {
-		t.Errorf("the same write came under the names %q and %q", first, second)
+		t.Errorf("the attempts have the request ids %q and %q, want one id of 32 characters", first, second)
 	}
 }

@@ -2,11 +2,11 @@ package operations
 
 import "testing"
 
-// TestUpkeepDocument runs the manual's examples of the scrub and of tombstones.
-func TestUpkeepDocument(t *testing.T) {
+// TestScrubAndTombstonesDocument runs the manual's examples of the scrub and of tombstone reaping.
+func TestScrubAndTombstonesDocument(t *testing.T) {
 	t.Parallel()
 	d := lab.StartDev(t)
 	d.AwaitReady(t)
-	follows(t, d, "docs/operate/disk-failures.md", "Scrub", "")
-	followsAndLooks(t, d, "docs/operate/tombstones.md", "Check tombstone reaping")
+	runSection(t, d, "docs/operate/disk-failures.md", "Scrub", "")
+	runSectionRetryingLast(t, d, "docs/operate/tombstones.md", "Check tombstone reaping")
 }

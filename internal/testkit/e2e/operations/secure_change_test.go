@@ -21,7 +21,7 @@ import (
 	"cartwheel/internal/testkit/e2e"
 )
 
-func contentOf(t *testing.T, path string) string {
+func readFile(t *testing.T, path string) string {
 	t.Helper()
 	text, err := os.ReadFile(path)
 	if err != nil {
@@ -30,24 +30,25 @@ func contentOf(t *testing.T, path string) string {
 	return string(text)
 }
 
-func trusting(authorities string) *tls.Config {
+func tlsConfigForCAs(caPEM string) *tls.Config {
 	pool := x509.NewCertPool()
-	pool.AppendCertsFromPEM([]byte(authorities))
+	pool.AppendCertsFromPEM([]byte(caPEM))
 	return &tls.Config{RootCAs: pool}
 }
 
-// application writes numbered keys to a site while its operator works. It gets in the way the operator does.
+// application writes numbered keys to a deployment while the operator changes it. It connects with
+// the CA and the token that the operator currently uses.
 type application struct {
-	*site
+	*deployment
 	written, failed atomic.Int64
 }
 
 var applicationBucket = client.Bucket{Name: "counted"}
 
-func (a *application) client(retries int) *client.Client {
+func (a *application) newClient(retries int) *client.Client {
 	cfg := client.Config{Endpoints: a.endpoints(), Retries: retries, Timeout: e2e.ShortTimeout}
 	if ca := a.env["CARTWHEEL_CA"]; ca != "" {
-		cfg.TLS, cfg.Token = trusting(contentOf(a.t, ca)), strings.TrimSpace(contentOf(a.t, a.env["CARTWHEEL_TOKEN_FILE"]))
+		cfg.TLS, cfg.Token = tlsConfigForCAs(readFile(a.t, ca)), strings.TrimSpace(readFile(a.t, a.env["CARTWHEEL_TOKEN_FILE"]))
 	}
 	c, err := client.New(cfg)
 	if err != nil {
@@ -56,23 +57,23 @@ func (a *application) client(retries int) *client.Client {
 	return c
 }
 
-// follow takes the steps below a heading. Those that touch the nodes run under load.
-func (a *application) follow(heading string) {
-	for _, step := range a.steps(heading) {
+// runSection runs the steps under a heading. Steps that call systemctl run under write load.
+func (a *application) runSection(heading string) {
+	for _, step := range a.sectionSteps(heading) {
 		if strings.Contains(step.Commands, "systemctl") {
-			a.takeUnderLoad(step)
+			a.runStepUnderLoad(step)
 		} else {
-			a.take(step)
+			a.runStep(step)
 		}
 	}
 }
 
-func (a *application) takeUnderLoad(step e2e.Step) {
-	retries := 0 // the client's default
+func (a *application) runStepUnderLoad(step e2e.Step) {
+	retries := 0 // 0 selects the client's default.
 	if e2e.IsLong() && !strings.Contains(step.Commands, "restart") {
-		retries = -1 // a reload must not even cost an attempt
+		retries = -1 // Disable retries, because a reload must not fail even one attempt.
 	}
-	c := a.client(retries)
+	c := a.newClient(retries)
 	defer c.Close()
 	var writing sync.WaitGroup
 	defer writing.Wait()
@@ -91,7 +92,7 @@ func (a *application) takeUnderLoad(step e2e.Step) {
 		defer a.startCheck()()
 	}
 	a.awaitWrites()
-	a.take(step)
+	a.runStep(step)
 	a.awaitWrites()
 }
 
@@ -105,13 +106,15 @@ func (a *application) awaitWrites() {
 	})
 }
 
-// startCheck returns when "cartwheel check" loads the cluster. It outlasts the connections that a reload retires.
+// startCheck starts "cartwheel check" and waits until it sends requests. The check runs long enough
+// to outlast the connections that a reload retires. The returned function waits for the check,
+// which must pass.
 func (a *application) startCheck() (await func()) {
 	history := filepath.Join(a.t.TempDir(), "history")
 	p := lab.Start(a.t, e2e.Command{Env: a.environment(), Args: []string{
 		"check", "--for=15s", "--clients=4", "--rate=20", "--keep", "--history", history, "--endpoint", strings.Join(a.endpoints(), ","),
 	}})
-	e2e.Eventually(a.t, e2e.ShortTimeout, "check loads", func() error {
+	e2e.Eventually(a.t, e2e.ShortTimeout, "check sends requests", func() error {
 		if info, err := os.Stat(history); err != nil || info.Size() < 2<<10 {
 			return errors.Join(errors.New("its history is short"), err)
 		}
@@ -119,14 +122,15 @@ func (a *application) startCheck() (await func()) {
 	})
 	return func() {
 		if code := p.Wait(a.t, e2e.LongTimeout); code != 0 {
-			a.t.Errorf("check ended with %d", code)
+			a.t.Errorf("check exited with code %d", code)
 		}
 	}
 }
 
-// finish reads all that was written, and sees that the site is closed to others.
-func (a *application) finish() {
-	c, lost := a.client(0), 0
+// verifyDataAndSecurity reads back every written key. It also checks that the nodes reject plain
+// HTTP and requests without a token, have no UDP socket, and have not logged the token.
+func (a *application) verifyDataAndSecurity() {
+	c, lost := a.newClient(0), 0
 	defer c.Close()
 	for i := range a.written.Load() {
 		key := strconv.FormatInt(i+1, 10)
@@ -138,25 +142,26 @@ func (a *application) finish() {
 	}
 	a.t.Attr("writes", fmt.Sprintf("%d, %d failed, %d lost", a.written.Load(), a.failed.Load(), lost))
 	for _, n := range a.nodes {
-		a.take(e2e.Step{Commands: "cartwheel get counted 1 --endpoint http://" + n.HTTP, WantLines: []string{"... requires TLS; ..."}})
-		a.take(e2e.Step{Commands: "CARTWHEEL_TOKEN_FILE= cartwheel get counted 1 --endpoint " + n.HTTP, WantLines: []string{"... requires a token..."}})
-		awaitNoUDP(a.t, n.Peer)
+		a.runStep(e2e.Step{Commands: "cartwheel get counted 1 --endpoint http://" + n.HTTP, WantLines: []string{"... requires TLS; ..."}})
+		a.runStep(e2e.Step{Commands: "CARTWHEEL_TOKEN_FILE= cartwheel get counted 1 --endpoint " + n.HTTP, WantLines: []string{"... requires a token..."}})
+		awaitNoUDPSocket(a.t, n.Peer)
 	}
-	for _, p := range a.lives {
-		expectNoToken(a.t, "a log", p.Stderr.String(), a.read("admin.token"))
+	for _, p := range a.processes {
+		expectNoToken(a.t, "a log", p.Stderr.String(), a.readFile("admin.token"))
 	}
 }
 
-// expectPresentCertificates compares what the nodes show with what the operator has made last.
-func (s *site) expectPresentCertificates() {
+// expectCurrentCertificates checks that each node presents the certificate that the operator
+// created most recently.
+func (s *deployment) expectCurrentCertificates() {
 	for _, n := range s.nodes {
-		conn, err := tls.Dial("tcp", n.HTTP, trusting(s.read("ca", "ca.crt")))
+		conn, err := tls.Dial("tcp", n.HTTP, tlsConfigForCAs(s.readFile("ca", "ca.crt")))
 		if err != nil {
 			s.t.Fatal(err)
 		}
-		made, _ := pem.Decode([]byte(s.read(n.Name, "node.crt")))
-		if shown := conn.ConnectionState().PeerCertificates[0]; !slices.Equal(shown.Raw, made.Bytes) {
-			s.t.Errorf("%s still shows the certificate %X", n.Name, shown.SerialNumber)
+		created, _ := pem.Decode([]byte(s.readFile(n.Name, "node.crt")))
+		if presented := conn.ConnectionState().PeerCertificates[0]; !slices.Equal(presented.Raw, created.Bytes) {
+			s.t.Errorf("%s still presents the certificate %X", n.Name, presented.SerialNumber)
 		}
 		conn.Close()
 	}
@@ -165,37 +170,37 @@ func (s *site) expectPresentCertificates() {
 func TestSecureRunningCluster(t *testing.T) {
 	t.Parallel()
 	e2e.RequireTools(t, "jq")
-	a := &application{site: newSite(t, "insecure: true")}
+	a := &application{deployment: newDeployment(t, "insecure: true")}
 	for _, n := range a.nodes {
 		a.systemctl("start", n.Name)
 	}
 	for _, n := range a.nodes {
 		n.AwaitReady(t)
 		n.AwaitAlive(t, len(a.nodes))
-		if noUDP(n.Peer) == nil {
+		if checkNoUDPSocket(n.Peer) == nil {
 			t.Errorf("the test does not see the UDP socket of %s", n.Name)
 		}
 	}
-	a.follow("Secure a running cluster")
-	a.finish()
+	a.runSection("Secure a running cluster")
+	a.verifyDataAndSecurity()
 }
 
-func TestSecureNewClusterAndReplacements(t *testing.T) {
+func TestSecureNewClusterAndRotation(t *testing.T) {
 	t.Parallel()
-	a := &application{site: newSite(t, "certs: /etc/cartwheel/certs")}
-	for _, step := range a.steps("Secure a new cluster") {
-		a.take(step)
+	a := &application{deployment: newDeployment(t, "certs: /etc/cartwheel/certs")}
+	for _, step := range a.sectionSteps("Secure a new cluster") {
+		a.runStep(step)
 	}
-	a.take(e2e.Step{Commands: "cartwheel status --check --watch && cp ca/ca.crt first.crt"})
+	a.runStep(e2e.Step{Commands: "cartwheel status --check --watch && cp ca/ca.crt first.crt"})
 	for _, heading := range []string{"Renew a certificate", "Rotate the CA"} {
-		before := a.read("a", "node.crt")
-		a.follow(heading)
-		if a.read("a", "node.crt") == before {
-			t.Errorf("%q has made no certificate", heading)
+		before := a.readFile("a", "node.crt")
+		a.runSection(heading)
+		if a.readFile("a", "node.crt") == before {
+			t.Errorf("%q did not create a new certificate", heading)
 		}
-		a.expectPresentCertificates()
+		a.expectCurrentCertificates()
 	}
-	a.take(e2e.Step{Commands: "cartwheel status --ca first.crt", WantLines: []string{"... is signed by an unknown CA ..."}})
-	a.follow("Rotate a token")
-	a.finish()
+	a.runStep(e2e.Step{Commands: "cartwheel status --ca first.crt", WantLines: []string{"... is signed by an unknown CA ..."}})
+	a.runSection("Rotate a token")
+	a.verifyDataAndSecurity()
 }

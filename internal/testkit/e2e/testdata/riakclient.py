@@ -1,10 +1,16 @@
-"""Uses a cluster as Riak's official Python client does, with nothing but the standard library.
+"""Imitates Riak's official Python client against a cluster, using only the standard library.
 
     python3 riakclient.py HOST:PORT
 
-What matters is how it reads answers: it keeps the bytes of a context, not the text; sends a request to its end
-before it looks for an answer; finds siblings with the parser for mail; cuts lists at their braces; and uses one
-connection for everything, errors included. It prints "N passed, N failed".
+The script reproduces these habits of the client:
+
+- It stores a context as decoded bytes, and encodes it again for the next write.
+- It sends a whole request before it reads the response.
+- It parses siblings with the email parser.
+- It splits streamed lists at their closing braces.
+- It uses one connection for all requests, even after an error.
+
+The last line of the output is "N passed, N failed".
 """
 import base64
 import email
@@ -40,20 +46,20 @@ class Riak:
     def request(self, method, path, body=None, **headers):
         headers = {'Accept': ACCEPT, 'X-Riak-ClientId': 'cHlfYWJj', **{k.replace('_', '-'): v for k, v in headers.items()}}
         self.connection.request(method, path, body, headers)
-        answer = self.connection.getresponse()
-        if 'X-Cartwheel-Warning' in answer.headers:
-            check('warning about %s %s' % (method, path), answer.headers['X-Cartwheel-Warning'], None)
-        return answer.status, answer.headers, answer.read()
+        response = self.connection.getresponse()
+        if 'X-Cartwheel-Warning' in response.headers:
+            check('warning about %s %s' % (method, path), response.headers['X-Cartwheel-Warning'], None)
+        return response.status, response.headers, response.read()
 
 
 class Object:
-    """A key with its values, and the context in bytes."""
+    """A key with its values and its decoded context."""
 
     def __init__(self, riak, bucket, key):
         self.riak, self.path = riak, '/buckets/%s/keys/%s' % (quote_plus(bucket), quote_plus(key))
         self.context, self.values = None, []
 
-    def understand(self, status, headers, body):
+    def load_response(self, status, headers, body):
         if 'X-Riak-Vclock' in headers:
             self.context = base64.b64decode(headers['X-Riak-Vclock'])
         self.values = []
@@ -66,20 +72,20 @@ class Object:
         return status
 
     def get(self):
-        return self.understand(*self.riak.request('GET', self.path + '?r=quorum'))
+        return self.load_response(*self.riak.request('GET', self.path + '?r=quorum'))
 
-    def sent(self):
+    def context_header(self):
         return {'X_Riak_Vclock': base64.b64encode(self.context).decode()} if self.context else {}
 
     def put(self, value, **headers):
-        return self.understand(*self.riak.request('PUT', self.path + '?returnbody=true', value.encode(),
-                                                  Content_Type='text/plain; charset="utf-8"', **self.sent(), **headers))
+        return self.load_response(*self.riak.request('PUT', self.path + '?returnbody=true', value.encode(),
+                                                     Content_Type='text/plain; charset="utf-8"', **self.context_header(), **headers))
 
     def delete(self):
-        return self.riak.request('DELETE', self.path, **self.sent())[0]
+        return self.riak.request('DELETE', self.path, **self.context_header())[0]
 
 
-def listed(body, noun):
+def parse_stream(body, noun):
     names = []
     for piece in body.decode().split('}')[:-1]:
         names += json.loads(piece + '}')[noun]
@@ -91,27 +97,27 @@ def main(address):
     check('ping', riak.request('GET', '/ping')[2], b'OK')
 
     keys = ['key %d/%s' % (n, 'x' * (n % 7)) for n in range(50)]
-    for key in keys:  # contexts of many lengths
+    for key in keys:  # The keys give contexts of many different lengths.
         o = Object(riak, 'carts', key)
         check('write ' + key, (o.put('1'), o.values), (200, ['1']))
         check('write again ' + key, (o.put('2'), o.values), (200, ['2']))
         check('read ' + key, (o.get(), o.values), (200, ['2']))
     check('keys', sorted(json.loads(riak.request('GET', '/buckets/carts/keys?keys=true&props=false')[2])['keys']), sorted(keys))
-    check('stream of keys', listed(riak.request('GET', '/buckets/carts/keys?keys=stream&props=false')[2], 'keys'), sorted(keys))
-    check('buckets', listed(riak.request('GET', '/buckets?buckets=stream')[2], 'buckets'), ['carts'])
+    check('stream of keys', parse_stream(riak.request('GET', '/buckets/carts/keys?keys=stream&props=false')[2], 'keys'), sorted(keys))
+    check('buckets', parse_stream(riak.request('GET', '/buckets?buckets=stream')[2], 'buckets'), ['carts'])
 
     one, other = Object(riak, 'carts', 'anna'), Object(riak, 'carts', 'anna')
     check('a first value', one.put('milk'), 200)
     check('a sibling', (other.put('bread'), other.values), (300, ['bread', 'milk']))
     check('siblings', (one.get(), one.values), (300, ['bread', 'milk']))
-    check('one value of them', (one.put('bread and milk'), one.values), (200, ['bread and milk']))
-    check('no second creation', one.put('x', If_None_Match='*'), 412)
+    check('resolve the siblings', (one.put('bread and milk'), one.values), (200, ['bread and milk']))
+    check('create an existing key', one.put('x', If_None_Match='*'), 412)
     check('delete', one.delete(), 204)
     check('deleted', (one.get(), one.values, one.context is not None), (404, [], True))
-    check('a value after it', (one.put('eggs'), one.values), (200, ['eggs']))
+    check('write after the delete', (one.put('eggs'), one.values), (200, ['eggs']))
 
     check('too long', riak.request('PUT', one.path, b'x' * (16 << 20), Content_Type='a/b')[0], 413)
-    check('as it was', (one.get(), one.values), (200, ['eggs']))
+    check('unchanged by the rejected write', (one.get(), one.values), (200, ['eggs']))
 
     path = '/buckets/carts/props'
     props = json.loads(riak.request('GET', path)[2])['props']
@@ -119,7 +125,7 @@ def main(address):
     props['r'] = 1
     check('properties sent back', riak.request('PUT', path, json.dumps({'props': props}), Content_Type='application/json')[0], 204)
     check('changed', json.loads(riak.request('GET', path)[2])['props'], props)
-    check('put back', riak.request('DELETE', path, Content_Type='application/json')[0], 204)
+    check('reset the properties', riak.request('DELETE', path, Content_Type='application/json')[0], 204)
 
     check('index query', riak.request('GET', '/buckets/carts/index/age_int/3')[0], 501)
     check('one connection for everything', riak.connection.sock is riak.socket, True)

@@ -1,10 +1,10 @@
-# A script as somebody has it who has used Riak over HTTP for years, in the order in which the habits come: the old
-# paths, the new ones, siblings, links, indexes, lists, properties, conditions, and what this store leaves out.
-# TestRiakUser runs it. A line "# =>" says what the commands before it print, among other things.
+# The curl commands that an experienced user of Riak's HTTP API would try: the legacy paths, the current paths, links,
+# indexes, siblings, conditional requests, lists, properties, and the Riak features that Cartwheel does not support.
+# TestRiakHTTPCompatibility runs this script. A line "# =>" gives a text that the preceding commands must print.
 R=http://127.0.0.1:8098
 vclock() { curl -sI "$1" | tr -d '\r' | sed -n 's/^X-Riak-Vclock: //p'; }
 
-# Is it there, and what can it do? Clients look for the paths in the Link header or in the JSON form.
+# Health and discovery. Clients find the resource paths in the Link header or in the JSON response.
 curl -s $R/ping
 # => OK
 curl -s $R/stats
@@ -18,7 +18,7 @@ curl -s -H 'Accept: application/json' $R/
 # => "riak_kv_wm_buckets":"/buckets"
 # => "riak_kv_wm_bucket_type":"/types"
 
-# The fast track of old: a JSON document under /riak.
+# The legacy paths: a JSON document under /riak.
 curl -si -X PUT $R/riak/test/doc -H 'Content-Type: application/json' -d '{"bar":"baz"}'
 # => HTTP/1.1 204 No Content
 curl -si $R/riak/test/doc
@@ -47,7 +47,7 @@ curl -si $R/riak/test/doc2
 # => X-Riak-Deleted: true
 # => not found
 
-# A picture, byte for byte.
+# Binary values are returned unchanged.
 printf 'GIF89a\000\377\r\n' > picture
 curl -si -X PUT $R/riak/images/1.gif?w=3 -H 'Content-Type: image/gif' --data-binary @picture
 # => HTTP/1.1 204 No Content
@@ -61,7 +61,7 @@ curl -s -T - $R/riak/images/3.gif -H 'Content-Type: image/gif' < picture && curl
 head -c 1100000 /dev/zero | curl -si -X PUT $R/riak/images/big -H 'Content-Type: image/gif' --data-binary @- | grep '^HTTP' | tail -1
 # => HTTP/1.1 413 Request Entity Too Large
 
-# Both kinds of path are the same object. Keys may have slashes and spaces.
+# The legacy and the current path refer to the same object. Keys may contain slashes and spaces.
 curl -s $R/buckets/test/keys/doc
 # => {"bar":"foo"}
 curl -si -X PUT $R/buckets/test/keys/a%2Fb%20c -H 'Content-Type: text/plain' -d slash
@@ -77,7 +77,7 @@ curl -s "$R$LOCATION"
 curl -s "$R/types/default/buckets/test/keys/doc"
 # => {"bar":"foo"}
 
-# Metadata, links and indexes travel along. A write replaces all of them.
+# Metadata, links and index entries are stored with the value. A write replaces all of them.
 curl -si -X PUT $R/buckets/people/keys/anna?w=3 -H 'Content-Type: text/plain' -H 'X-Riak-Meta-Color: blue' \
 	-H 'x-riak-index-email_bin: anna@example.org, a@example.org' -H 'x-riak-index-age_int: 41' \
 	-H 'Link: </buckets/people/keys/bert>; riaktag="friend", </riak/people/carl>; riaktag="brother"' -d anna
@@ -98,7 +98,7 @@ curl -si -X PUT $R/buckets/people/keys/bad -H 'Content-Type: text/plain' -H 'X-R
 curl -so /dev/null -w '%{http_code}\n' $R/buckets/people/keys/bad
 # => 404
 
-# Siblings: two writers who have not read. The plain answer lists vtags, multipart has the values.
+# Two writes without a context create siblings. A plain response lists their vtags, and a multipart response has the values.
 for value in one two; do curl -s -X PUT $R/buckets/sib/keys/k -H 'Content-Type: text/plain' -d $value; done
 curl -si $R/buckets/sib/keys/k
 # => HTTP/1.1 300 Multiple Choices
@@ -128,7 +128,7 @@ curl -si -X PUT $R/buckets/sib/keys/k -H 'X-Riak-Vclock: a85hYGBgzGDKBVIszMk55zK
 # => HTTP/1.1 400 Bad Request
 # => X-Riak-Vclock is corrupt
 
-# Deletes, with and without what the reader saw.
+# Deletes with and without a context.
 OLD=$(vclock $R/buckets/sib/keys/k)
 curl -s -X PUT $R/buckets/sib/keys/k -H "X-Riak-Vclock: $OLD" -H 'Content-Type: text/plain' -d newer
 curl -si -X DELETE $R/buckets/sib/keys/k -H "X-Riak-Vclock: $OLD"
@@ -140,7 +140,7 @@ curl -si -X DELETE "$R/buckets/sib/keys/k?rw=all"
 curl -si -X DELETE $R/buckets/sib/keys/k
 # => HTTP/1.1 404 Not Found
 
-# Quorums by number and by word, and what is refused.
+# Numeric and symbolic quorums, and invalid requests.
 curl -si "$R/buckets/test/keys/doc?r=1&pr=1&basic_quorum=true&notfound_ok=false&timeout=5000"
 # => HTTP/1.1 200 OK
 curl -si -X PUT "$R/buckets/test/keys/q?w=3&dw=quorum&pw=one&sync_on_write=all" -H 'Content-Type: text/plain' -d x
@@ -157,7 +157,7 @@ curl -si -X PUT $R/buckets/test/keys/doc -H 'Content-Type:' -d x
 curl -si -X PUT $R/buckets/test/keys/doc -H 'Content-Type: text' -d x
 # => HTTP/1.1 415 Unsupported Media Type
 
-# Conditions.
+# Conditional requests.
 ETAG=$(curl -sI $R/buckets/test/keys/doc | tr -d '\r' | sed -n 's/^ETag: //p')
 curl -si $R/buckets/test/keys/doc -H "If-None-Match: $ETAG"
 # => HTTP/1.1 304 Not Modified
@@ -172,7 +172,7 @@ curl -si -X PUT $R/buckets/test/keys/doc -H 'X-Riak-If-Not-Modified: bm9uc2Vuc2U
 curl -si $R/buckets/test/keys/doc -H "If-Modified-Since: $(curl -sI $R/buckets/test/keys/doc | tr -d '\r' | sed -n 's/^Last-Modified: //p')"
 # => HTTP/1.1 304 Not Modified
 
-# Lists, whole and streamed. What was deleted is not there.
+# Buffered and streamed lists. They omit deleted keys.
 curl -s "$R/buckets/people/keys?keys=true"
 # => {"keys":["anna"]}
 curl -s "$R/buckets/people/keys/?keys=true"
@@ -195,7 +195,7 @@ curl -s "$R/buckets?buckets=stream"
 curl -s "$R/riak?buckets=true"
 # => "people"
 
-# Properties, by both paths.
+# Bucket properties, through the legacy and the current path.
 curl -si -X PUT $R/riak/conf -H 'Content-Type: application/json' -d '{"props":{"n_val":2,"allow_mult":false}}'
 # => HTTP/1.1 204 No Content
 curl -s $R/riak/conf
@@ -226,7 +226,7 @@ curl -si $R/types/maps/buckets/b/keys/k
 # => HTTP/1.1 404 Not Found
 # => Unknown bucket type: maps
 
-# What Riak has and this store does not: a clear 501, never something that looks like an empty result.
+# Unsupported Riak features return 501, so that a client cannot mistake the response for an empty result.
 for path in buckets/people/index/email_bin/a 'buckets/people/index/$key/a/z' buckets/people/counters/c solr/people/select \
 	types/default/buckets/people/datatypes/d riak/people/anna/_,_,1 buckets/people/keys/anna/people,_,1 luwak/x; do
 	curl -so /dev/null -w '%{http_code} ' "$R/$path"

@@ -13,16 +13,16 @@ import (
 	"cartwheel/internal/testkit/e2e"
 )
 
-// localRun is the part of the benchmark's JSON, as documented, that compares configurations.
+// localRun is the part of the benchmark's documented JSON output that compares configurations.
 type localRun struct {
 	Cluster struct {
 		Local   bool
 		Latency string
 	}
-	Cells []localCell
+	Cells []localConfigResult
 }
 
-type localCell struct {
+type localConfigResult struct {
 	Name         string
 	Overlap      bool       `json:"r_plus_w_greater_than_n"`
 	StaleReads   staleReads `json:"stale_reads"`
@@ -37,8 +37,9 @@ type localCell struct {
 
 type staleReads struct{ Stale, Reads int64 }
 
-// benchLocal runs a benchmark with its own cluster, and checks that it leaves no data behind.
-func benchLocal(t *testing.T, args ...string) (run localRun, output string) {
+// runLocalBench runs a benchmark that starts its own cluster, and checks that it leaves no data
+// behind.
+func runLocalBench(t *testing.T, args ...string) (run localRun, output string) {
 	t.Helper()
 	file, temporary := filepath.Join(t.TempDir(), "run.json"), t.TempDir()
 	// The endpoint of another cluster in the environment must not matter.
@@ -65,8 +66,9 @@ func benchLocal(t *testing.T, args ...string) (run localRun, output string) {
 // readmeBenchmark finds the benchmark command of the README.
 var readmeBenchmark = regexp.MustCompile(`(?m)^\$ bin/cartwheel (bench .*)$`)
 
-// TestReadmeBenchmark runs the README's benchmark. Except in the long form, it measures two of the four configurations,
-// briefly, and longer only if the machine is too busy to give samples.
+// TestReadmeBenchmark runs the README's benchmark. Unless the long form is enabled, it measures
+// only two of the four configurations, for a short time. It repeats them with a longer time if the
+// machine was too busy to collect enough samples.
 func TestReadmeBenchmark(t *testing.T) {
 	t.Parallel()
 	readme := lab.ReadFile(t, "README.md")
@@ -82,8 +84,8 @@ func TestReadmeBenchmark(t *testing.T) {
 			args = append(args, "--matrix", "R=1,W=1 R=1,W=3", "--keys", "50", "--warm-up", "0s",
 				"--for", fmt.Sprint(3*seconds, "s"), "--staleness-for", fmt.Sprint(seconds, "s"))
 		}
-		run, output = benchLocal(t, args...)
-		if !slices.ContainsFunc(run.Cells, func(c localCell) bool {
+		run, output = runLocalBench(t, args...)
+		if !slices.ContainsFunc(run.Cells, func(c localConfigResult) bool {
 			return c.StaleReads.Reads < 10 || len(c.BeforeFaults) < 3 || c.Events[0].Availability.Reads.Sent == 0
 		}) {
 			break
@@ -97,7 +99,8 @@ func TestReadmeBenchmark(t *testing.T) {
 		if c.Overlap != (c.Name != "N=3 R=1 W=1") || c.Overlap != (c.StaleReads.Stale+during.StaleReads.Stale == 0) {
 			t.Errorf("%s: R+W>N is %v, with the stale reads %+v and during the fault %+v", c.Name, c.Overlap, c.StaleReads, during.StaleReads)
 		}
-		// No write reaches all three regions in less than 60 ms, and none succeeds without the third node.
+		// With W=3, a write needs at least 60 ms to reach all three regions, and cannot succeed
+		// while the third node is down.
 		if write := c.BeforeFaults[2].Latency.Min; strings.HasSuffix(c.Name, "W=3") && (write < 59_000 || during.Writes.Succeeded > 0) {
 			t.Errorf("%s: the fastest write took %v µs, and %d succeeded during the fault", c.Name, write, during.Writes.Succeeded)
 		}
@@ -112,13 +115,14 @@ func TestReadmeBenchmark(t *testing.T) {
 	}
 }
 
-// TestBenchShowsSloppyQuorumsInAPartition checks the trade-off that docs/benchmarking.md shows: with R+W>N, sloppy quorums
-// return stale reads during a partition, and strict quorums fail requests instead.
+// TestBenchShowsSloppyQuorumsInAPartition checks the trade-off that docs/measure/benchmark.md
+// shows: with R+W>N, sloppy quorums return stale reads during a partition, and strict quorums fail
+// requests instead.
 func TestBenchShowsSloppyQuorumsInAPartition(t *testing.T) {
 	t.Parallel()
 	var run localRun
-	for _, length := range []string{"6s", "12s", "30s"} { // on a busy machine, all short probes may time out
-		run, _ = benchLocal(t, "bench", "--local", "5", "--r", "2", "--w", "2", "--during", "partition",
+	for _, length := range []string{"6s", "12s", "30s"} { // On a busy machine, all probes of a short run may time out.
+		run, _ = runLocalBench(t, "bench", "--local", "5", "--r", "2", "--w", "2", "--during", "partition",
 			"--for", length, "--rate", "20", "--clients", "5", "--keys", "50", "--warm-up", "0s", "--staleness=false")
 		if len(run.Cells) != 2 || run.Cells[1].Name != "N=3 R=2 W=2 strict" || !run.Cells[0].Overlap {
 			t.Fatalf("got %+v", run.Cells)

@@ -11,7 +11,7 @@ import (
 	"cartwheel/internal/testkit/e2e"
 )
 
-// benchRun is the part of a result, as documented, that is looked at here.
+// benchRun is the part of the benchmark's documented JSON output that these tests check.
 type benchRun struct {
 	Schema  string
 	Seconds float64
@@ -30,10 +30,11 @@ type benchRun struct {
 		Keys, Clients                  int
 		Seed                           uint64
 	}
-	Cells []benchCell
+	Cells []benchConfigResult
 }
 
-type benchCell struct {
+// benchConfigResult is the result for one configuration of N, R and W, which the JSON calls a cell.
+type benchConfigResult struct {
 	Name     string
 	Levels   struct{ R, W string }
 	Seconds  float64
@@ -48,8 +49,8 @@ type benchCell struct {
 		Begin float64 `json:"begin_seconds"`
 		End   float64 `json:"end_seconds"`
 	}
-	Nodes     []benchUse
-	Generator benchUse
+	Nodes     []resourceUsage
+	Generator resourceUsage
 	Staleness *struct {
 		Writes          int64
 		Times, Versions []struct {
@@ -74,14 +75,15 @@ type benchOp struct {
 	}
 }
 
-type benchUse struct {
+type resourceUsage struct {
 	Name string
 	CPU  float64 `json:"cpu_seconds"`
 	RSS  int64   `json:"rss_bytes"`
 }
 
-// bench runs the benchmark with further flags and returns its result and what it printed.
-func bench(t *testing.T, endpoints []string, flags ...string) (benchRun, string) {
+// runBench runs "cartwheel bench" against the endpoints with additional flags, and returns its JSON
+// result and its standard output.
+func runBench(t *testing.T, endpoints []string, flags ...string) (benchRun, string) {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "run.json")
 	args := append([]string{"bench", "--keep", "--endpoint", strings.Join(endpoints, ","), "--seed", "11", "--json", file}, flags...)
@@ -103,8 +105,9 @@ func bench(t *testing.T, endpoints []string, flags ...string) (benchRun, string)
 	return run, p.Stdout.String()
 }
 
-// TestBench measures two cells of a matrix on a real cluster: plausible figures, nothing assumed.
-func TestBench(t *testing.T) {
+// TestBenchReportsPlausibleResults measures two configurations on a real cluster. It checks that
+// the results are consistent, but assumes no particular speed.
+func TestBenchReportsPlausibleResults(t *testing.T) {
 	var endpoints []string
 	for _, n := range lab.StartCluster(t, 3) {
 		endpoints = append(endpoints, "http://"+n.HTTP)
@@ -112,10 +115,10 @@ func TestBench(t *testing.T) {
 	page := filepath.Join(t.TempDir(), "report.html")
 	var run benchRun
 	var table string
-	for _, length := range []string{"1s", "4s", "16s"} { // a busy machine may stand still for the whole of a short cell
-		run, table = bench(t, endpoints, "--matrix", "r=1,w=1 r=2,w=2", "--workload", "mixed:0.5", "--keys", "500", "--clients", "16",
+	for _, length := range []string{"1s", "4s", "16s"} { // A busy machine may stall for the whole of a short run.
+		run, table = runBench(t, endpoints, "--matrix", "r=1,w=1 r=2,w=2", "--workload", "mixed:0.5", "--keys", "500", "--clients", "16",
 			"--for", length, "--warm-up", "200ms", "--staleness", "--staleness-for", length, "--report", page)
-		if !slices.ContainsFunc(run.Cells, benchCell.tooShort) {
+		if !slices.ContainsFunc(run.Cells, benchConfigResult.isTooShort) {
 			break
 		}
 	}
@@ -138,7 +141,7 @@ func TestBench(t *testing.T) {
 		t.Fatalf("cells: %+v", run.Cells)
 	}
 	for _, cell := range run.Cells {
-		cell.check(t)
+		cell.checkInvariants(t)
 		for _, o := range cell.Ops {
 			if len(o.Errors) > 0 || o.NotFound > 0 {
 				t.Errorf("%s: %s: %v, %d not found", cell.Name, o.Kind, o.Errors, o.NotFound)
@@ -154,14 +157,15 @@ func TestBench(t *testing.T) {
 	t.Log("\n" + strings.TrimSpace(table))
 }
 
-// tooShort reports whether the cell ended before a kind of its operations had done so.
-func (c benchCell) tooShort() bool {
+// isTooShort reports whether the run ended before every kind of operation had completed.
+func (c benchConfigResult) isTooShort() bool {
 	return c.Staleness == nil || c.Staleness.Writes == 0 ||
 		slices.ContainsFunc(c.Ops, func(o benchOp) bool { return o.Count == 0 || o.Errors["unfinished"] > 0 })
 }
 
-// check checks what is true of every cell in which anything succeeded.
-func (c benchCell) check(t *testing.T) {
+// checkInvariants checks the counts and latencies for properties that hold in every run with
+// successful operations.
+func (c benchConfigResult) checkInvariants(t *testing.T) {
 	t.Helper()
 	var sum, points int64
 	for i, o := range c.Ops {
@@ -180,12 +184,13 @@ func (c benchCell) check(t *testing.T) {
 		points += p.Count + p.Errors
 	}
 	if len(c.Ops) != 3 || c.Ops[0].Count != sum || points == 0 || points > sum || c.Seconds < .9 {
-		t.Errorf("%s: %v s, %d operations, %d in the time line, %+v", c.Name, c.Seconds, sum, points, c.Ops)
+		t.Errorf("%s: %v s, %d operations, %d in the timeline, %+v", c.Name, c.Seconds, sum, points, c.Ops)
 	}
 }
 
-// checkStaleness checks the probabilities: they are some, and sure where quorums overlap.
-func (c benchCell) checkStaleness(t *testing.T, sure bool) {
+// checkStaleness checks that the staleness results are valid probabilities. If the quorums overlap,
+// the prediction must be 1, and at least 99% of the reads must be fresh.
+func (c benchConfigResult) checkStaleness(t *testing.T, quorumsOverlap bool) {
 	t.Helper()
 	s := c.Staleness
 	if s == nil || s.Writes == 0 || len(s.Times) == 0 || len(s.Versions) == 0 {
@@ -196,27 +201,28 @@ func (c benchCell) checkStaleness(t *testing.T, sure bool) {
 		if p.Reads < p.Fresh || p.Fresh < 0 || p.Predicted > 1 || p.Predicted < 0 && p.Predicted != -1 {
 			t.Errorf("%s: %+v", c.Name, p)
 		}
-		// No node fails here, so that every quorum is one of owners, unless one is slow enough to be taken for dead.
-		if sure && (p.Fresh < p.Reads*99/100 || p.Predicted != 1) {
+		// No node fails here, so every quorum consists of owners. The 1% margin allows for a slow
+		// node that is wrongly marked as down.
+		if quorumsOverlap && (p.Fresh < p.Reads*99/100 || p.Predicted != 1) {
 			t.Errorf("%s: quorums overlap, and %d of %d reads are fresh, predicted %v", c.Name, p.Fresh, p.Reads, p.Predicted)
 		}
 	}
 }
 
-// TestBenchDuringKill measures while a node is killed and started again.
+// TestBenchDuringKill runs the benchmark while a node is killed and restarted.
 func TestBenchDuringKill(t *testing.T) {
 	d := startChaos(t)
 	var endpoints []string
 	for i := range 3 {
 		endpoints = append(endpoints, "http://"+d.HTTPAddr(i))
 	}
-	run, table := bench(t, endpoints, "--workload", "mixed:0.5", "--keys", "200", "--clients", "12", "--warm-up", "0s", "--for", "3s",
-		"--chaos", d.control(), "--during", "kill")
+	run, table := runBench(t, endpoints, "--workload", "mixed:0.5", "--keys", "200", "--clients", "12", "--warm-up", "0s", "--for", "3s",
+		"--chaos", d.controlURL(), "--during", "kill")
 	if len(run.Cells) != 1 {
 		t.Fatalf("cells: %+v", run.Cells)
 	}
 	cell := run.Cells[0]
-	cell.check(t)
+	cell.checkInvariants(t)
 	if len(cell.Events) != 1 {
 		t.Fatalf("events: %+v", cell.Events)
 	}
@@ -225,11 +231,11 @@ func TestBenchDuringKill(t *testing.T) {
 		t.Errorf("the fault %+v", e)
 	}
 	if e2e.HasProc() && (cell.Nodes[2].Name != "n3" || cell.Nodes[2].CPU != 0 || cell.Nodes[0].CPU <= 0) {
-		t.Errorf("n3's processor time is not known, as its process ended: %+v", cell.Nodes)
+		t.Errorf("want CPU time for n1, and none for n3, whose process exited: %+v", cell.Nodes)
 	}
-	for _, n := range d.nodes(t) {
+	for _, n := range d.nodeStates(t) {
 		if n.State != "running" {
-			t.Errorf("%s is left %s", n.Name, n.State)
+			t.Errorf("%s is still %s", n.Name, n.State)
 		}
 	}
 	t.Log("\n" + strings.TrimSpace(table))

@@ -18,40 +18,41 @@ import (
 	"cartwheel/internal/testkit/e2e"
 )
 
-// chaosDev is a running "cartwheel dev --chaos" of three nodes.
+// chaosDev is a running "cartwheel dev --chaos" with three nodes.
 type chaosDev struct{ *e2e.Dev }
 
 func startChaos(t *testing.T) chaosDev {
 	t.Helper()
 	d := chaosDev{lab.StartDevAt(t, lab.AllocateDevPorts(t, 3), "--chaos")}
 	d.AwaitReady(t)
-	if err := d.Stdout.CheckContains("\nchaos  " + d.control() + "\n"); err != nil {
+	if err := d.Stdout.CheckContains("\nchaos  " + d.controlURL() + "\n"); err != nil {
 		t.Fatal(err)
 	}
 	return d
 }
 
-func (d chaosDev) control() string { return "http://" + e2e.Addr(d.Port+e2e.ChaosOffset) }
+func (d chaosDev) controlURL() string { return "http://" + e2e.Addr(d.Port+e2e.ChaosOffset) }
 
-// do runs "cartwheel chaos" with the words, which must succeed.
-func (d chaosDev) do(t *testing.T, words string) {
+// runChaos runs "cartwheel chaos" with the space-separated arguments. The command must succeed and
+// print nothing.
+func (d chaosDev) runChaos(t *testing.T, command string) {
 	t.Helper()
-	args := append([]string{"chaos", "--chaos-url", d.control()}, strings.Fields(words)...)
+	args := append([]string{"chaos", "--chaos-url", d.controlURL()}, strings.Fields(command)...)
 	if p, code := lab.Run(t, e2e.ShortTimeout, e2e.Command{Args: args}); code != 0 || p.Stdout.String() != "" {
-		t.Fatalf("chaos %s: exit code %d: %s%s", words, code, p.Stdout.String(), p.Stderr.String())
+		t.Fatalf("chaos %s: exit code %d: %s%s", command, code, p.Stdout.String(), p.Stderr.String())
 	}
 }
 
-// chaosNode is what the control says of a node.
+// chaosNode is the state of a node as the fault injection API reports it.
 type chaosNode struct {
 	Name, State string
 	PID         int
 }
 
-func (d chaosDev) nodes(t *testing.T) []chaosNode {
+func (d chaosDev) nodeStates(t *testing.T) []chaosNode {
 	t.Helper()
 	var s struct{ Nodes []chaosNode }
-	body, err := lab.Get(d.control() + "/chaos")
+	body, err := lab.Get(d.controlURL() + "/chaos")
 	if err == nil {
 		err = json.Unmarshal(body, &s)
 	}
@@ -61,7 +62,7 @@ func (d chaosDev) nodes(t *testing.T) []chaosNode {
 	return s.Nodes
 }
 
-// awaitAlive waits until the i-th node sees exactly these members alive.
+// awaitAlive waits until node i sees exactly the named members as up.
 func (d chaosDev) awaitAlive(t *testing.T, i int, want ...string) {
 	t.Helper()
 	e2e.Eventually(t, e2e.ShortTimeout, fmt.Sprintf("n%d sees %v", i+1, want), func() error {
@@ -91,7 +92,7 @@ func (d chaosDev) awaitAlive(t *testing.T, i int, want ...string) {
 	})
 }
 
-// put writes a key at the i-th node; an error is a status other than success.
+// put writes a key through node i, and returns an error unless the write succeeds.
 func (d chaosDev) put(i int, key, query string) error {
 	req, err := http.NewRequest(http.MethodPut, "http://"+d.HTTPAddr(i)+"/buckets/b/keys/"+key+"?"+query, strings.NewReader(key))
 	if err != nil {
@@ -109,78 +110,81 @@ func (d chaosDev) put(i int, key, query string) error {
 	return nil
 }
 
-// has returns nil if the i-th node finds the key in one replica, which is its own where it
-// reaches no other.
-func (d chaosDev) has(i int, key string) error {
+// checkHasKey returns an error unless a read with R=1 through node i finds the key. If the node is
+// isolated, this checks its local replica.
+func (d chaosDev) checkHasKey(i int, key string) error {
 	_, err := lab.Get("http://" + d.HTTPAddr(i) + "/buckets/b/keys/" + key + "?r=1")
 	return err
 }
 
-// putFails writes to all replicas and wants that to fail.
-func (d chaosDev) putFails(t *testing.T, i int, key string) {
+// expectPutAllFails checks that a write with w=all through node i fails.
+func (d chaosDev) expectPutAllFails(t *testing.T, i int, key string) {
 	t.Helper()
 	if err := d.put(i, key, "w=all&timeout=1000"); err == nil || !strings.Contains(err.Error(), "status 50") {
-		t.Errorf("w=all at n%d across a cut: %v", i+1, err)
+		t.Errorf("w=all at n%d across a cut link: %v", i+1, err)
 	}
 }
 
-// putWorks writes to all replicas, which succeeds once the nodes have found each other.
-func (d chaosDev) putWorks(t *testing.T, i int, key string) {
+// awaitPutAll repeats a write with w=all through node i until it succeeds, which requires that the
+// node reaches all other nodes.
+func (d chaosDev) awaitPutAll(t *testing.T, i int, key string) {
 	t.Helper()
 	e2e.Eventually(t, e2e.ShortTimeout, fmt.Sprintf("w=all at n%d", i+1), func() error { return d.put(i, key, "w=all&timeout=1000") })
 }
 
-// TestChaosNodes kills, restarts, pauses and resumes nodes and looks at them from outside.
+// TestChaosNodes kills, restarts, pauses and resumes nodes, and checks the state of their
+// processes.
 func TestChaosNodes(t *testing.T) {
 	t.Parallel()
 	d := startChaos(t)
-	before := d.nodes(t)
-	d.putWorks(t, 0, "k")
+	before := d.nodeStates(t)
+	d.awaitPutAll(t, 0, "k")
 
-	d.do(t, "kill n2")
+	d.runChaos(t, "kill n2")
 	if e2e.IsProcessRunning(before[1].PID) {
-		t.Error("n2 runs after it was killed")
+		t.Error("n2 is still running after it was killed")
 	}
-	d.do(t, "pause n3")
-	checkStopped(t, before[2].PID, true)
+	d.runChaos(t, "pause n3")
+	expectPaused(t, before[2].PID, true)
 	d.awaitAlive(t, 0, "n1")
-	now := d.nodes(t)
+	now := d.nodeStates(t)
 	if now[1] != (chaosNode{Name: "n2", State: "dead"}) || now[2] != (chaosNode{"n3", "paused", before[2].PID}) {
-		t.Errorf("the control says %+v", now)
+		t.Errorf("the fault injection API reports %+v", now)
 	}
 	if err := d.Stdout.CheckContains("n2 pid="); err == nil {
-		t.Error("a wanted death is reported as one")
+		t.Error("an injected kill is reported as an unexpected exit")
 	}
 
-	d.do(t, "start n2")
-	d.do(t, "resume n3")
-	checkStopped(t, before[2].PID, false)
+	d.runChaos(t, "start n2")
+	d.runChaos(t, "resume n3")
+	expectPaused(t, before[2].PID, false)
 	for i := range 3 {
 		d.awaitAlive(t, i, "n1", "n2", "n3")
 	}
-	d.putWorks(t, 1, "k2")
-	if err := d.has(1, "k"); err != nil {
+	d.awaitPutAll(t, 1, "k2")
+	if err := d.checkHasKey(1, "k"); err != nil {
 		t.Errorf("n2 has lost its data: %v", err)
 	}
 
-	d.do(t, "restart n1")
-	after := d.nodes(t)
+	d.runChaos(t, "restart n1")
+	after := d.nodeStates(t)
 	if after[0].PID == before[0].PID || after[1].PID == before[1].PID || e2e.IsProcessRunning(before[0].PID) {
 		t.Errorf("before %+v, after %+v", before, after)
 	}
-	d.do(t, "pause n2") // the end has to stop it all the same
+	d.runChaos(t, "pause n2") // The shutdown must also stop a paused node.
 	if code := d.Stop(t, os.Interrupt); code != 0 {
 		t.Errorf("exit code %d:\n%s", code, d.Stderr.String())
 	}
 	for _, n := range after {
 		if e2e.IsProcessRunning(n.PID) {
-			t.Errorf("%+v is left", n)
+			t.Errorf("%+v is still running", n)
 		}
 	}
 }
 
-// checkStopped looks at the process itself, where the system shows it.
-func checkStopped(t *testing.T, pid int, want bool) {
+// expectPaused checks in /proc whether the process is stopped by a signal. It does nothing on
+// systems without /proc.
+func expectPaused(t *testing.T, pid int, want bool) {
 	t.Helper()
 	if !e2e.HasProc() {
 		return
@@ -205,66 +209,67 @@ func TestChaosPortTaken(t *testing.T) {
 	lab.ExpectError(t, e2e.Command{Args: []string{"dev", "--chaos", "--port", strconv.Itoa(port)}}, 1, strconv.Itoa(port+e2e.ChaosOffset))
 }
 
-// oneWay leaves only the direction from n3 to n1, so that answers have no way back, and writes at n3
-// what must come to n1. n3 gives the connection up when it hears nothing for 2 s: where the machine
-// is too busy for a write in that time, there is another try.
-func (d chaosDev) oneWay(t *testing.T) {
+// checkOneWayLink cuts all links except for the direction from n3 to n1, and checks that a write at
+// n3 still reaches n1. Because no responses come back, n3 closes its connection after 2 s. If the
+// machine is too busy to send the write in that time, the attempt is repeated.
+func (d chaosDev) checkOneWayLink(t *testing.T) {
 	t.Helper()
 	var err error
 	for try := range 10 {
-		d.do(t, "heal")
-		d.putWorks(t, 0, "a")
-		d.putWorks(t, 2, "a")
-		d.do(t, "cut n1 n2")
-		d.do(t, "cut n2 n3")
-		d.do(t, "cut n1 n3 --one-way")
+		d.runChaos(t, "heal")
+		d.awaitPutAll(t, 0, "a")
+		d.awaitPutAll(t, 2, "a")
+		d.runChaos(t, "cut n1 n2")
+		d.runChaos(t, "cut n2 n3")
+		d.runChaos(t, "cut n1 n3 --one-way")
 		key := fmt.Sprintf("from-n3-%d", try)
 		if err := d.put(2, key, "w=1"); err != nil {
 			t.Errorf("w=1 at n3: %v", err)
 		}
-		for range 50 { // one second
-			if err = d.has(0, key); err == nil {
+		for range 50 { // Poll for one second.
+			if err = d.checkHasKey(0, key); err == nil {
 				return
 			}
 			e2e.Sleep(t.Context(), 20*time.Millisecond)
 		}
 	}
-	t.Fatalf("what n3 has sent is not at n1: %v", err)
+	t.Fatalf("the write at n3 did not reach n1: %v", err)
 }
 
-// TestChaosLinks cuts links and looks at what still gets through.
+// TestChaosLinks cuts links between nodes, and checks which requests still succeed.
 func TestChaosLinks(t *testing.T) {
 	t.Parallel()
 	d := startChaos(t)
-	d.putWorks(t, 0, "k")
+	d.awaitPutAll(t, 0, "k")
 
-	// One link in both directions: who is on neither end reaches all.
-	d.do(t, "cut n1 n3")
-	d.putFails(t, 0, "a")
-	d.putFails(t, 2, "a")
-	d.putWorks(t, 1, "a")
-	d.oneWay(t)
+	// With one link cut in both directions, only the node that is on neither end reaches all
+	// replicas.
+	d.runChaos(t, "cut n1 n3")
+	d.expectPutAllFails(t, 0, "a")
+	d.expectPutAllFails(t, 2, "a")
+	d.awaitPutAll(t, 1, "a")
+	d.checkOneWayLink(t)
 	if err := d.put(0, "from-n1", "w=1"); err != nil {
 		t.Errorf("w=1 at n1: %v", err)
 	}
-	d.putFails(t, 0, "b")
-	d.putFails(t, 2, "b")
+	d.expectPutAllFails(t, 0, "b")
+	d.expectPutAllFails(t, 2, "b")
 
-	// No packet gets through either, so each is alone.
+	// Gossip packets are dropped too, so each node sees only itself as up.
 	for i, self := range []string{"n1", "n2", "n3"} {
 		d.awaitAlive(t, i, self)
 	}
-	if err := d.has(2, "from-n1"); err == nil || !strings.Contains(err.Error(), "404") {
-		t.Errorf("what n1 has sent is at n3: %v", err)
+	if err := d.checkHasKey(2, "from-n1"); err == nil || !strings.Contains(err.Error(), "404") {
+		t.Errorf("the write at n1 reached n3 through a cut link: %v", err)
 	}
-	d.do(t, "restart n2") // comes back behind its cuts
-	e2e.Eventually(t, e2e.ShortTimeout, "n2 answers", func() error { _, err := lab.Get("http://" + d.HTTPAddr(1) + "/ping"); return err })
-	d.putFails(t, 0, "b")
+	d.runChaos(t, "restart n2") // The links stay cut across a restart.
+	e2e.Eventually(t, e2e.ShortTimeout, "n2 responds", func() error { _, err := lab.Get("http://" + d.HTTPAddr(1) + "/ping"); return err })
+	d.expectPutAllFails(t, 0, "b")
 	d.awaitAlive(t, 0, "n1")
-	d.do(t, "heal")
+	d.runChaos(t, "heal")
 	for i := range 3 {
 		d.awaitAlive(t, i, "n1", "n2", "n3")
-		d.putWorks(t, i, "b")
+		d.awaitPutAll(t, i, "b")
 	}
 	if code := d.Stop(t, syscall.SIGTERM); code != 0 {
 		t.Errorf("exit code %d:\n%s", code, d.Stderr.String())

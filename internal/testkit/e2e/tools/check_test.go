@@ -13,13 +13,14 @@ import (
 	"cartwheel/internal/testkit/e2e"
 )
 
-// checkLoss is what the checker says of the bucket where the last write wins.
-var checkLoss = regexp.MustCompile(`lww: last-write-wins lost [1-9]\d* of [1-9]\d* acknowledged adds \(\d+\.\d%\)`)
+// lwwLossLine matches the line in which the checker reports lost writes in the last-write-wins
+// bucket.
+var lwwLossLine = regexp.MustCompile(`lww: last-write-wins lost [1-9]\d* of [1-9]\d* acknowledged adds \(\d+\.\d%\)`)
 
-// TestCheckFindsNothing runs the checker on a healthy cluster: no violation, the loss of the
-// last-write-wins bucket shown, a history in which every line is what the documents say, and
-// that can be judged again.
-func TestCheckFindsNothing(t *testing.T) {
+// The checker must find no violation on a healthy cluster, but must report the lost writes of the
+// last-write-wins bucket. Every line of its history must have the documented format, and --judge
+// must reproduce the result from that history.
+func TestCheckPassesOnHealthyCluster(t *testing.T) {
 	length := "5s"
 	if e2e.IsLong() {
 		length = "10s"
@@ -38,8 +39,8 @@ func TestCheckFindsNothing(t *testing.T) {
 	if code != 0 || !strings.Contains(out, "\nclean: no violations in ") {
 		t.Fatalf("exit code %d:\n%s%s", code, out, p.Stderr.String())
 	}
-	if !checkLoss.MatchString(out) {
-		t.Errorf("no loss where the last write wins:\n%s", out)
+	if !lwwLossLine.MatchString(out) {
+		t.Errorf("no loss was reported for the last-write-wins bucket:\n%s", out)
 	}
 	t.Log(strings.TrimSpace(out))
 	seen := readCheckHistory(t, file, endpoints)
@@ -50,14 +51,14 @@ func TestCheckFindsNothing(t *testing.T) {
 			}
 		}
 	}
-	again, code := lab.Run(t, e2e.LongTimeout, e2e.Command{Args: []string{"check", "--judge", file}})
-	if code != 0 || again.Stdout.String() != out {
-		t.Errorf("judged again: exit code %d:\n%s", code, again.Stdout.String())
+	replay, code := lab.Run(t, e2e.LongTimeout, e2e.Command{Args: []string{"check", "--judge", file}})
+	if code != 0 || replay.Stdout.String() != out {
+		t.Errorf("check --judge: exit code %d:\n%s", code, replay.Stdout.String())
 	}
 }
 
-// checkLine is a line of a history, as documented.
-type checkLine struct {
+// historyLine is one line of the checker's history file, in its documented format.
+type historyLine struct {
 	Type, Workload, Key, ID, Outcome, Endpoint, Receipt, Level, Digest string
 	Client, Seq, Status                                                int
 	Start, End                                                         int64
@@ -65,7 +66,8 @@ type checkLine struct {
 	Run                                                                *struct{ Seed uint64 }
 }
 
-// readCheckHistory checks every line of a history and counts the operations by workload and type.
+// readCheckHistory validates every line of a history, and counts the operations by workload and
+// type.
 func readCheckHistory(t *testing.T, path string, endpoints []string) map[string]int {
 	t.Helper()
 	f, err := os.Open(path)
@@ -75,22 +77,22 @@ func readCheckHistory(t *testing.T, path string, endpoints []string) map[string]
 	defer f.Close()
 	seen := map[string]int{}
 	seq := map[int]int{}
-	types := ""
+	lastType := ""
 	lines := bufio.NewScanner(f)
 	lines.Buffer(nil, 1<<20)
 	for n := 1; lines.Scan(); n++ {
-		var l checkLine
+		var l historyLine
 		if err := json.Unmarshal(lines.Bytes(), &l); err != nil {
 			t.Fatalf("line %d: %v", n, err)
 		}
-		if n == 1 && (l.Type != "run" || l.Run == nil || l.Run.Seed != 11) || strings.HasSuffix(types, "end") {
+		if n == 1 && (l.Type != "run" || l.Run == nil || l.Run.Seed != 11) || strings.HasSuffix(lastType, "end") {
 			t.Fatalf("line %d is out of place: %s", n, lines.Text())
 		}
-		types = l.Type
+		lastType = l.Type
 		if l.Type != "read" && l.Type != "write" {
 			continue
 		}
-		if err := l.check(endpoints, seq[l.Client]); err != nil {
+		if err := l.validate(endpoints, seq[l.Client]); err != nil {
 			t.Fatalf("line %d: %v: %s", n, err, lines.Text())
 		}
 		seq[l.Client] = l.Seq
@@ -100,23 +102,24 @@ func readCheckHistory(t *testing.T, path string, endpoints []string) map[string]
 		}
 		seen[l.Workload+" "+kind]++
 	}
-	if err := lines.Err(); err != nil || types != "end" {
-		t.Fatalf("the history ends with %q, %v", types, err)
+	if err := lines.Err(); err != nil || lastType != "end" {
+		t.Fatalf("the history ends with %q, %v", lastType, err)
 	}
 	return seen
 }
 
-// check returns what is wrong with a line that follows the client's operation last.
-func (l checkLine) check(endpoints []string, last int) error {
+// validate returns an error if the line of a read or write is malformed. lastSeq is the sequence
+// number of the same client's previous operation.
+func (l historyLine) validate(endpoints []string, lastSeq int) error {
 	switch {
-	case l.Seq <= last:
-		return fmt.Errorf("it follows operation %d of the client", last)
+	case l.Seq <= lastSeq:
+		return fmt.Errorf("it follows operation %d of the client", lastSeq)
 	case l.Start <= 0 || l.End < l.Start || l.Key == "" || l.Level == "":
 		return fmt.Errorf("a field is missing or impossible")
 	case !strings.Contains(strings.Join(endpoints, ","), l.Endpoint) || l.Endpoint == "":
 		return fmt.Errorf("the endpoint is not one of %v", endpoints)
 	case l.Outcome == "ok" && (l.Status == 0 || !strings.HasPrefix(l.Receipt, "replicas=")):
-		return fmt.Errorf("an answer without status or receipt")
+		return fmt.Errorf("a successful operation lacks its status or receipt")
 	case l.Outcome != "ok" && l.Outcome != "fail" && l.Outcome != "unknown":
 		return fmt.Errorf("the outcome is %q", l.Outcome)
 	case l.Type == "write" && (l.ID != fmt.Sprintf("%d.%d", l.Client, l.Seq) || l.Digest == ""):

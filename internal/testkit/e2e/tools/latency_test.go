@@ -14,11 +14,12 @@ import (
 	"cartwheel/internal/tools/devcluster"
 )
 
-// runLocal runs a cluster in this process until the test ends, and returns what Config.Ready was called with.
-func runLocal(t *testing.T, cfg devcluster.Config) (controlURL string, state control.State) {
+// startDevCluster runs the supervisor of a local cluster in the test process until the test ends.
+// It returns the arguments of the Config.Ready callback.
+func startDevCluster(t *testing.T, cfg devcluster.Config) (controlURL string, state control.State) {
 	t.Helper()
 	ctx, stop := context.WithCancel(context.Background())
-	ready, ended := make(chan struct{}), make(chan struct{})
+	ready, exited := make(chan struct{}), make(chan struct{})
 	cfg.Program, cfg.Data, cfg.Out, cfg.Logs = lab.Binary, t.TempDir(), io.Discard, t.Output()
 	cfg.Flags = []string{"--partitions", "8", "--durability", "os", "--log-level", "warn", "--drain", "0"}
 	cfg.Ready = func(url string, s control.State) {
@@ -26,18 +27,18 @@ func runLocal(t *testing.T, cfg devcluster.Config) (controlURL string, state con
 		close(ready)
 	}
 	go func() {
-		defer close(ended)
+		defer close(exited)
 		if err := devcluster.Run(ctx, cfg); err != nil {
 			t.Error(err)
 		}
 	}()
 	t.Cleanup(func() {
 		stop()
-		<-ended
+		<-exited
 	})
 	select {
 	case <-ready:
-	case <-ended:
+	case <-exited:
 		t.Fatal("Run returned before the cluster was ready")
 	}
 	return controlURL, state
@@ -45,7 +46,7 @@ func runLocal(t *testing.T, cfg devcluster.Config) (controlURL string, state con
 
 // A busy machine only makes requests slower, so this test checks lower bounds.
 func TestQuorumsWaitForTheNetwork(t *testing.T) {
-	controlURL, state := runLocal(t, devcluster.Config{Nodes: 3, Latency: "Regions", Chaos: true})
+	controlURL, state := startDevCluster(t, devcluster.Config{Nodes: 3, Latency: "Regions", Chaos: true})
 	if state.Latency != "regions" || len(state.Nodes) != 3 || len(state.Links) != 3 {
 		t.Fatalf("Ready was called with %+v", state)
 	}

@@ -2,15 +2,17 @@ package tools
 
 import "cartwheel/internal/testkit/e2e"
 
-// plants are bugs that lose, forget or resurrect data: each is one of those that stores of this
-// kind have had.
-var plants = []plant{
+// plantedBugs are bugs that lose or resurrect data. Each is a kind of bug that Dynamo-style stores
+// have had.
+var plantedBugs = []plantedBug{
 	{
-		// A node whose objects were lost counts its dots from the beginning again, under the name
-		// of its former life. The others take a new write for one that they have seen replaced. It
-		// takes a blind write to a key that neither a read nor an exchange has brought back yet, so
-		// all go to that node, and it has three lives.
-		name: "dots",
+		// A node that has lost its objects restarts its dot counters under the actor id of its
+		// previous incarnation. The other nodes then mistake a new write for one that was already
+		// replaced.
+		//
+		// The bug needs a blind write to a key that neither read repair nor anti-entropy has
+		// restored yet. All requests therefore go to that node, and it is wiped three times.
+		name: "reused-dots",
 		edits: []e2e.Edit{
 			{File: "node/node.go", Old: `	rand.Read(life[:]) // never fails
 `, New: `	rand.Read(life[:])
@@ -21,13 +23,13 @@ var plants = []plant{
 		}
 `, New: `		actor = Actor{Run: ids.last.Run, Epoch: 1}
 `},
-			// A process that was set back would notice it by the same signs.
+			// Also disable the detection of rollbacks, which would notice the reused dots.
 			{File: "storage/apply.go", Old: `r.SetBack(o, s.actors)
 `, New: `false, false
 `},
 		},
-		kinds: []string{"lost", "stale", "session", "tag", "vanished"},
-		nodes: 3, endpoints: []int{2}, load: "20s", flags: []string{"--workload", "sets,register,session", "--rate", "30"},
+		violationKinds: []string{"lost", "stale", "session", "tag", "vanished"},
+		nodes:          3, endpoints: []int{2}, duration: "20s", flags: []string{"--workload", "sets,register,session", "--rate", "30"},
 		faults: `3 kill n2
 			3 wipe n2
 			3 start n2
@@ -39,10 +41,12 @@ var plants = []plant{
 			13 start n2`,
 	},
 	{
-		// A hint is deleted when it is sent, not when its owner has it. Deliveries have to fail:
-		// gossip takes 8 s to notice a pause, and few requests at another node than the holder of
-		// the hints leave the holder's breaker closed meanwhile. The third owner then loses its copies.
-		name: "hints",
+		// A hint is deleted when it is sent, instead of when its owner acknowledges it.
+		//
+		// The bug needs deliveries that fail. Gossip takes 8 s to detect a pause. The load is light
+		// and goes to a node other than the one with the hints, so that the latter's circuit
+		// breaker stays closed during that time. The third owner is then wiped.
+		name: "hint-deleted-early",
 		edits: []e2e.Edit{{File: "hintedhandoff/delivery.go", Old: `	c := p.address(view, page)
 	taken := 0
 `, New: `	c := p.address(view, page)
@@ -54,8 +58,8 @@ var plants = []plant{
 	p.deleteAcknowledged(ctx, view, c)
 	taken := 0
 `}},
-		kinds: []string{"lost"},
-		nodes: 4, endpoints: []int{3}, load: "22s", flags: []string{"--workload", "sets,register,counter", "--rate", "1.5"},
+		violationKinds: []string{"lost"},
+		nodes:          4, endpoints: []int{3}, duration: "22s", flags: []string{"--workload", "sets,register,counter", "--rate", "1.5"},
 		faults: `1 pause n1
 			1 pause n2
 			8 kill n3
@@ -72,21 +76,22 @@ var plants = []plant{
 			19 start n3`,
 	},
 	{
-		// The other owners get the whole clock and the last sibling only: they drop the others,
-		// which the clock covers.
-		name: "siblings",
+		// The coordinator replicates the full vector clock but only the last sibling. The other
+		// owners then drop the remaining siblings, because the clock covers them.
+		name: "dropped-siblings",
 		edits: []e2e.Edit{{File: "quorum/put.go", Old: `		p.encoded = o.Append(make([]byte, 0, o.Size()))
 `, New: `		last := o
 		last.Siblings = o.Siblings[len(o.Siblings)-1:]
 		p.encoded = last.Append(make([]byte, 0, o.Size()))
 `}},
-		kinds: []string{"lost", "stale", "session", "vanished"},
-		nodes: 3, endpoints: []int{1, 2, 3}, load: "5s", flags: []string{"--rate", "30"},
+		violationKinds: []string{"lost", "stale", "session", "vanished"},
+		nodes:          3, endpoints: []int{1, 2, 3}, duration: "5s", flags: []string{"--rate", "30"},
 	},
 	{
-		// A replica that has lost its objects answers "not found", and another that was away
-		// agrees. Who has the writes is silent, for a shorter time than makes it count as dead.
-		name: "unsure",
+		// A recovering replica responds with "not found", and so does a second replica that missed
+		// the writes while it was down. The only node that has the writes is paused, but too
+		// briefly to be marked as down.
+		name: "read-while-recovering",
 		edits: []e2e.Edit{{File: "internal/data/replica/local.go", Old: `		if l.unsure(q.Partition) {
 			return vclock.Object{}, false, errUnsure
 		}
@@ -99,8 +104,8 @@ var plants = []plant{
 `, New: `		k := storeKey(q.Target)
 		o, err = l.store.Get(k)
 `}},
-		kinds: []string{"stale", "session"},
-		nodes: 3, endpoints: []int{2, 3}, load: "12s", flags: []string{"--rate", "30"},
+		violationKinds: []string{"stale", "session"},
+		nodes:          3, endpoints: []int{2, 3}, duration: "12s", flags: []string{"--rate", "30"},
 		faults: `0.5 kill n3
 			5 kill n2
 			5 wipe n2

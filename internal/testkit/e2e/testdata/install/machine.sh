@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
-# machine.sh ROOT WORK: boots systemd in a root of its own, where it runs WORK/script into WORK/output and then makes
-# WORK/done. It must be the first process of new namespaces. The root shows this machine's programs, and what is written
-# to it stays in memory. Exit code 77: this machine cannot do that.
+# machine.sh ROOT WORK: boots systemd in a private root file system. It runs WORK/script there, writes the output to
+# WORK/output, and then creates WORK/done. This script must be the first process of new namespaces. The private root is an
+# in-memory overlay on the host's directories, so changes to it do not persist. Exit code 77 means that the mounts failed.
 set -euo pipefail
 root=$1 work=$2
 (($$ == 1))
@@ -18,10 +18,10 @@ for dir in usr etc var bin sbin lib lib64; do
 	fi
 done
 mount --bind "$work" work
-mount --bind dev dev # or systemd would mount the real devices there
+mount --bind dev dev # Otherwise systemd would mount the host's devices there.
 cp -a /dev/{null,zero,full,random,urandom,tty} dev
 ln -s pts/ptmx dev/ptmx
-# systemd tunes the kernel where it can write.
+# Mount /proc/sys and /sys read-only, because systemd would otherwise change the host's kernel settings.
 mount -t proc proc proc
 mount --bind -o ro proc/sys proc/sys
 mount -t sysfs -o ro sysfs sys
@@ -30,7 +30,7 @@ pivot_root . .old
 cd /
 umount -l /.old
 
-# None of the machine's services starts, and a node that is installed there is out of sight.
+# Remove the host's services so that they do not start, and hide any Cartwheel that is installed on the host.
 cp /lib/systemd/system/systemd-journald.socket /tmp
 rm -rf /{etc,lib,usr/lib,usr/local/lib}/systemd/system{,-generators} /{etc,var/lib,usr/bin,usr/local/bin}/cartwheel /var/log/journal
 mkdir -p /{etc,usr/lib}/systemd/system

@@ -1,4 +1,5 @@
-# The life of a node that was started as the manual says. The test defines upgrade and remove.
+# Tests the lifecycle of a systemd service that was set up as in the manual. The Go test defines the functions upgrade and
+# remove. The lines that start with a colon are headings, which appear in the trace.
 set -x
 show() { systemctl show --value -p "$1" cartwheel; }
 await() { SECONDS=0; until eval "$1"; do ((SECONDS < 120)); sleep 0.3; done; }
@@ -9,7 +10,7 @@ systemd-analyze verify cartwheel.service 2>&1 | tee complaints
 systemd-analyze security --offline=yes --threshold=20 "$(show FragmentPath)" >rating
 tail -n 1 rating
 
-: it serves with two others, as its own user
+: the service runs as its own user and forms a cluster with two other nodes
 for node in b:2 c:3; do
 	name=${node%:*} host=10.0.0.${node#*:}
 	cartwheel serve --name $name --data $name.data --certs $name --http $host:8098 --peer $host:8099 \
@@ -24,7 +25,7 @@ pid=$(show MainPID)
 [[ $(stat -c '%U %G %a' /etc/cartwheel/certs/node.key) == 'root cartwheel 640' ]]
 [[ $(curl -so /dev/null -w '%{http_code}' --cacert ca/ca.crt $CARTWHEEL_ENDPOINT/buckets/carts/keys/anna) == 401 ]]
 
-: a reload takes a file that root has put there, and refuses a mistake
+: a reload reads a token file that root has installed, and rejects an invalid setting
 cartwheel token add shop --role read --tokens a/tokens.yaml >shop.token
 install -m 600 a/tokens.yaml /etc/cartwheel/certs
 systemctl reload cartwheel
@@ -44,7 +45,7 @@ await 'cartwheel get carts anna --r 3'
 pid=$(show MainPID)
 [[ " $(show SystemCallFilter) " == *' mincore '* ]]
 
-: an upgrade changes the program and nothing else
+: an upgrade replaces the binary, but keeps the running process and the settings
 upgrade
 [[ $(show MainPID) == "$pid" && $(readlink /proc/$pid/exe) == *'(deleted)' && $(show UnitFileState) == enabled ]]
 cmp settings /etc/cartwheel/cartwheel.yaml

@@ -13,15 +13,15 @@ import (
 	"cartwheel/internal/testkit/e2e"
 )
 
-// startBash starts a script as the lab starts the binary.
+// startBash starts a bash script with [e2e.Lab.Start], so that it is killed at the end of the test.
 func startBash(t *testing.T, c e2e.Command, script string, args ...string) *e2e.Process {
 	t.Helper()
 	c.Args = append([]string{"-ec", script, "bash"}, args...)
 	return lab.WithBinary("bash").Start(t, c)
 }
 
-// needPrivateRoot skips the test unless it can mount what nobody else sees.
-func needPrivateRoot(t *testing.T) {
+// requireNamespaces skips the test unless it can create private mount, PID and network namespaces.
+func requireNamespaces(t *testing.T) {
 	t.Helper()
 	e2e.RequireTools(t, "bash", "unshare")
 	if out, err := exec.Command("unshare", "--mount", "--pid", "--net", "--fork", "--mount-proc", "true").CombinedOutput(); err != nil {
@@ -29,10 +29,11 @@ func needPrivateRoot(t *testing.T) {
 	}
 }
 
-// controlGroup makes a control group below the test's own, for systemd to rule.
-func controlGroup(t *testing.T) string {
+// newSystemdCgroup creates a cgroup below the test's cgroup for systemd to manage, and removes it
+// at the end of the test.
+func newSystemdCgroup(t *testing.T) string {
 	t.Helper()
-	own := bashIn(t, "", `echo "$(findmnt -fnt cgroup2 -o TARGET || echo /no/cgroup2)$(sed -n 's/^0:://p' /proc/self/cgroup)"`)
+	own := runBash(t, "", `echo "$(findmnt -fnt cgroup2 -o TARGET || echo /no/cgroup2)$(sed -n 's/^0:://p' /proc/self/cgroup)"`)
 	group, err := os.MkdirTemp(own, "cartwheel-e2e-")
 	if err != nil {
 		t.Skipf("systemd needs a control group: %v", err)
@@ -55,19 +56,20 @@ func controlGroup(t *testing.T) string {
 	return group
 }
 
-// runOnMachine runs a session in work, as root of a private machine with systemd, and returns what it printed.
-func runOnMachine(t *testing.T, work, prelude string, s e2e.Session) string {
+// runUnderSystemd boots systemd in private namespaces and runs a session there as root, in the
+// directory work. It checks and returns the session's output.
+func runUnderSystemd(t *testing.T, work, prelude string, s e2e.Session) string {
 	t.Helper()
-	needPrivateRoot(t)
+	requireNamespaces(t)
 	e2e.RequireTools(t, "/lib/systemd/systemd", "systemd-analyze", "findmnt", "setpriv", "pivot_root", "ip", "curl")
-	bashIn(t, work, `printf %s "$1" >script; touch output journal`, s.Script("sudo() { \"$@\"; }\n"+prelude))
-	// The timeout ends a machine whose test was killed.
+	runBash(t, work, `printf %s "$1" >script; touch output journal`, s.Script("sudo() { \"$@\"; }\n"+prelude))
+	// The timeout stops systemd if the test process is killed.
 	p := startBash(t, e2e.Command{}, `echo $$ >"$1/cgroup.procs"; shift
 		exec timeout -s KILL 15m setpriv --pdeathsig KILL unshare --mount --pid --net --uts --ipc --cgroup --kill-child bash "$@"`,
-		controlGroup(t), filepath.Join(lab.Root, "internal/testkit/e2e/testdata/install/machine.sh"), t.TempDir(), work)
+		newSystemdCgroup(t), filepath.Join(lab.Root, "internal/testkit/e2e/testdata/install/machine.sh"), t.TempDir(), work)
 	t.Cleanup(func() {
 		if t.Failed() {
-			t.Log(bashIn(t, work, "tail -n 40 output journal"))
+			t.Log(runBash(t, work, "tail -n 40 output journal"))
 		}
 	})
 	e2e.Eventually(t, e2e.LongTimeout, "the end of the session", func() error {
@@ -75,12 +77,12 @@ func runOnMachine(t *testing.T, work, prelude string, s e2e.Session) string {
 			if p.ExitCode() == 77 {
 				t.Skipf("no private root can be mounted here: %s", strings.TrimSpace(p.Stderr.String()))
 			}
-			t.Fatalf("the machine ended with code %d", p.ExitCode())
+			t.Fatalf("systemd exited with code %d", p.ExitCode())
 		}
 		_, err := os.Stat(filepath.Join(work, "done"))
 		return err
 	})
-	output := bashIn(t, work, "cat output") + "\n"
+	output := runBash(t, work, "cat output") + "\n"
 	for _, problem := range s.Check("\n" + output) {
 		t.Errorf("%s or %s, %s", installPage, deployPage, problem)
 	}

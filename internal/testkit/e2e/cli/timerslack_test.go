@@ -15,16 +15,16 @@ import (
 	"cartwheel/internal/testkit/e2e"
 )
 
-// relaxedSlack is the timer slack of a node's threads in nanoseconds, as the kernel prints it.
-const relaxedSlack = "1000000"
+// wantTimerSlack is the timer slack of a node's threads in nanoseconds, as the kernel prints it.
+const wantTimerSlack = "1000000"
 
-// TestServeRelaxesItsTimers: every thread of a serving node has the slack, also those that the
-// program had before it could ask for it, and the process is the one that was started: whoever
-// supervises a node knows it by its id.
-func TestServeRelaxesItsTimers(t *testing.T) {
+// Every thread of a node must have the larger timer slack, including the threads that the runtime
+// creates before main runs. The node must also keep its process id, because a supervisor tracks the
+// node by that id.
+func TestServeSetsTimerSlackOnAllThreads(t *testing.T) {
 	t.Parallel()
 	if runtime.GOOS != "linux" {
-		t.Skip("timer slack is of Linux only")
+		t.Skip("timer slack exists only on Linux")
 	}
 	if _, err := os.ReadFile("/proc/self/timerslack_ns"); errors.Is(err, fs.ErrNotExist) {
 		t.Skip("this kernel does not show timer slack: ", err)
@@ -32,7 +32,8 @@ func TestServeRelaxesItsTimers(t *testing.T) {
 	n := lab.NewNode(t, "n1", filepath.Join(t.TempDir(), "n1"))
 	n.Start(t)
 	n.AwaitReady(t)
-	// Work on several connections, so that there are threads that were made late.
+	// Send concurrent requests, so that the node also has threads that were created after its
+	// start.
 	done := make(chan error)
 	const clients = 8
 	for i := range clients {
@@ -43,7 +44,7 @@ func TestServeRelaxesItsTimers(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	threads, err := slackOf(n.Pid())
+	threads, err := readTimerSlack(n.Pid())
 	if errors.Is(err, fs.ErrPermission) {
 		t.Skip("timer slack of another process may not be read here: ", err)
 	}
@@ -54,18 +55,18 @@ func TestServeRelaxesItsTimers(t *testing.T) {
 		t.Errorf("process %d has the threads %v, want several: is it the node?", n.Pid(), threads)
 	}
 	for tid, slack := range threads {
-		if slack != relaxedSlack {
-			t.Errorf("thread %s has a timer slack of %s ns, want %s", tid, slack, relaxedSlack)
+		if slack != wantTimerSlack {
+			t.Errorf("thread %s has a timer slack of %s ns, want %s", tid, slack, wantTimerSlack)
 		}
 	}
 	if _, ok := threads[strconv.Itoa(n.Pid())]; !ok {
-		t.Errorf("process %d has no thread of its own id: %v", n.Pid(), threads)
+		t.Errorf("process %d has no main thread: %v", n.Pid(), threads)
 	}
 }
 
-// slackOf returns the timer slack of each thread of a process, by the thread's id. A thread may end
-// meanwhile; it is left out.
-func slackOf(pid int) (map[string]string, error) {
+// readTimerSlack returns the timer slack of each thread of a process, by thread id. It omits
+// threads that exit during the call.
+func readTimerSlack(pid int) (map[string]string, error) {
 	tasks, err := os.ReadDir(fmt.Sprintf("/proc/%d/task", pid))
 	if err != nil {
 		return nil, err

@@ -15,25 +15,27 @@ import (
 	"cartwheel/internal/testkit/e2e"
 )
 
-// site stands for the machines a, b and c of "Secure a cluster", and for the shell of their operator.
-type site struct {
-	t     *testing.T
-	dir   string // of the operator; etc/NAME below it is /etc/cartwheel of a machine
-	nodes []*e2e.Node
-	lives []*e2e.Process    // all that the nodes have had
-	env   map[string]string // what the operator has exported
+// deployment simulates the machines a, b and c of the page "Secure a cluster", and the shell of
+// their operator.
+type deployment struct {
+	t         *testing.T
+	dir       string // the operator's directory, in which etc/NAME is a machine's /etc/cartwheel
+	nodes     []*e2e.Node
+	processes []*e2e.Process    // every process that was started for the nodes
+	env       map[string]string // the variables that the operator has exported
 }
 
-// siteTools keep the document's commands on this machine. systemctl asks the test, which owns the processes.
-const siteTools = `
+// fakeRemoteTools redefines ssh, scp and systemctl, so that the document's commands stay on this
+// machine. systemctl passes its request to the test, which owns the processes.
+const fakeRemoteTools = `
 ssh() { local machine=$1 line="${*:2}"; eval "${line//\/etc\/cartwheel/etc/$machine}"; }
 scp() { local to=${!#}; cp "${@:1:$#-1}" "etc/${to/:\/etc\/cartwheel/}"; }
 systemctl() { echo "$1 $machine" >&3; read -r <&4; }
 `
 
-func newSite(t *testing.T, settings string) *site {
+func newDeployment(t *testing.T, settings string) *deployment {
 	e2e.RequireTools(t, "bash", "sed")
-	s := &site{t: t, dir: t.TempDir()}
+	s := &deployment{t: t, dir: t.TempDir()}
 	for _, name := range []string{"a", "b", "c"} {
 		etc := filepath.Join(s.dir, "etc", name)
 		if err := os.MkdirAll(etc, 0o755); err != nil {
@@ -50,19 +52,19 @@ func newSite(t *testing.T, settings string) *site {
 	return s
 }
 
-func (s *site) read(path ...string) string {
-	return contentOf(s.t, filepath.Join(s.dir, filepath.Join(path...)))
+func (s *deployment) readFile(path ...string) string {
+	return readFile(s.t, filepath.Join(s.dir, filepath.Join(path...)))
 }
 
-func (s *site) environment() (env []string) {
+func (s *deployment) environment() (env []string) {
 	for name, value := range s.env {
 		env = append(env, name+"="+value)
 	}
 	return env
 }
 
-// endpoints are those of all nodes, with the scheme that the operator uses.
-func (s *site) endpoints() (urls []string) {
+// endpoints returns the URLs of all nodes, with the scheme that the operator currently uses.
+func (s *deployment) endpoints() (urls []string) {
 	scheme, _, _ := strings.Cut(s.env["CARTWHEEL_ENDPOINT"], ":")
 	for _, n := range s.nodes {
 		urls = append(urls, scheme+"://"+n.HTTP)
@@ -70,11 +72,14 @@ func (s *site) endpoints() (urls []string) {
 	return urls
 }
 
-func (s *site) systemctl(verb, name string) {
+// systemctl starts, restarts or reloads the named node, as systemd would.
+func (s *deployment) systemctl(verb, name string) {
 	n, etc := s.nodes[name[0]-'a'], filepath.Join(s.dir, "etc", name)
 	switch verb {
 	case "reload":
-		for range 2 { // a node logs the second signal when it has dealt with the first
+		// Send two signals, because a node logs the second signal only after it has finished the
+		// first reload.
+		for range 2 {
 			signals := strings.Count(n.Stderr.String(), "SIGHUP:")
 			n.Signal(syscall.SIGHUP)
 			e2e.Eventually(s.t, e2e.ShortTimeout, name+" reloads", func() error {
@@ -86,25 +91,26 @@ func (s *site) systemctl(verb, name string) {
 		}
 	case "restart":
 		if code := n.Stop(s.t, syscall.SIGTERM); code != 0 {
-			s.t.Fatalf("%s stopped with %d", name, code)
+			s.t.Fatalf("%s exited with code %d", name, code)
 		}
 		fallthrough
 	case "start":
-		e2e.WriteFile(s.t, filepath.Join(etc, "cartwheel.yaml"), strings.ReplaceAll(s.read("etc", name, "cartwheel.yaml"), "/etc/cartwheel", etc))
+		e2e.WriteFile(s.t, filepath.Join(etc, "cartwheel.yaml"), strings.ReplaceAll(s.readFile("etc", name, "cartwheel.yaml"), "/etc/cartwheel", etc))
 		n.Start(s.t)
-		s.lives = append(s.lives, n.Process)
+		s.processes = append(s.processes, n.Process)
 		e2e.Eventually(s.t, e2e.ShortTimeout, name+" listens", func() error { return n.Stderr.CheckContains("node is starting") })
 	default:
 		s.t.Fatalf("the test has no systemctl %s", verb)
 	}
 }
 
-// shell runs commands as the operator, and serves their calls of systemctl.
-func (s *site) shell(commands string) (string, error) {
+// runShell runs commands as the operator, handles their calls of systemctl, and returns their
+// output.
+func (s *deployment) runShell(commands string) (string, error) {
 	ctx, cancel := context.WithTimeout(s.t.Context(), e2e.LongTimeout)
 	defer cancel()
 	var out e2e.Output
-	bash := exec.CommandContext(ctx, "bash", "-ec", "exec 3>&1 4<&0 1>&2 </dev/null"+siteTools+commands)
+	bash := exec.CommandContext(ctx, "bash", "-ec", "exec 3>&1 4<&0 1>&2 </dev/null"+fakeRemoteTools+commands)
 	bash.Dir, bash.Stderr, bash.WaitDelay = s.dir, &out, e2e.OutputWaitDelay
 	bash.Env = append(append(lab.Environment(), s.environment()...), "PATH="+filepath.Dir(lab.Binary)+":"+os.Getenv("PATH"))
 	done, err := bash.StdinPipe()
@@ -121,25 +127,26 @@ func (s *site) shell(commands string) (string, error) {
 	for lines := bufio.NewScanner(calls); lines.Scan(); {
 		verb, name, _ := strings.Cut(lines.Text(), " ")
 		s.systemctl(verb, name)
-		_, _ = io.WriteString(done, "\n") // Wait tells of a shell that has gone
+		_, _ = io.WriteString(done, "\n") // If the shell has exited, Wait reports that.
 	}
 	err = bash.Wait()
 	return out.String(), err
 }
 
-// steps returns the commands below a heading of the page "Secure a cluster".
-func (s *site) steps(heading string) e2e.Session {
+// sectionSteps returns the commands under a heading of the page "Secure a cluster".
+func (s *deployment) sectionSteps(heading string) e2e.Session {
 	const page = "docs/operate/secure-cluster.md"
 	section := strings.ReplaceAll(lab.ReadSection(s.t, page, heading), "10.0.0.1:8098", s.nodes[0].HTTP)
 	steps, err := e2e.ParseConsole(section)
 	if err != nil || strings.Contains(section, "//10.") {
-		s.t.Fatalf("%s, %s: no commands, or some for another machine: %v", page, heading, err)
+		s.t.Fatalf("%s, %s: the section has no commands, or uses an unexpected address: %v", page, heading, err)
 	}
 	return steps
 }
 
-// take takes a step. Like an operator, it repeats one that only looks until it shows what it should.
-func (s *site) take(step e2e.Step) {
+// runStep runs one step of a session. Like an operator, it repeats a step that has expected output
+// until the output matches. An export command only updates s.env.
+func (s *deployment) runStep(step e2e.Step) {
 	if variables, ok := strings.CutPrefix(step.Commands, "export "); ok {
 		for variable := range strings.FieldsSeq(variables) {
 			name, value, _ := strings.Cut(variable, "=")
@@ -148,7 +155,7 @@ func (s *site) take(step e2e.Step) {
 		return
 	}
 	e2e.Eventually(s.t, e2e.ShortTimeout, step.Commands, func() error {
-		out, err := s.shell(step.Commands)
+		out, err := s.runShell(step.Commands)
 		if err != nil && step.WantLines == nil {
 			s.t.Fatalf("%s%v\n%s", step.Commands, err, out)
 		}

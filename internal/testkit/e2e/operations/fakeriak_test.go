@@ -14,44 +14,45 @@ import (
 	"cartwheel/client"
 )
 
-// riakStandIn answers reads as Riak KV 3.2 does. It has the types default, shop and maps.
-type riakStandIn struct {
+// fakeRiak is an HTTP server that responds to reads like Riak KV 3.2. It has the bucket types
+// default, shop and maps.
+type fakeRiak struct {
 	t   *testing.T
 	url string
 
-	mu         sync.Mutex
-	objects    map[client.Key][]riakValue
-	shortLists int // so many lists end with an error
-	reads      int // of objects
-	failsAfter int // reads; 0: never
+	mu           sync.Mutex
+	objects      map[client.Key][]riakValue
+	failingLists int // the number of upcoming lists that end with an error
+	reads        int // the number of object reads so far
+	failsAfter   int // the number of reads after which all reads fail, or 0 for no limit
 }
 
-// riakValue is a sibling. Each line of its header ends with a line feed.
+// riakValue is one sibling of a Riak object. Each line of its header ends with a line feed.
 type riakValue struct{ header, body string }
 
 func riakText(body string) riakValue { return riakValue{"Content-Type: text/plain\n", body} }
 
 var riakTombstone = riakValue{header: "Content-Type: application/octet-stream\nX-Riak-Deleted: true\n"}
 
-func startRiak(t *testing.T) *riakStandIn {
-	s := &riakStandIn{t: t, objects: map[client.Key][]riakValue{}}
+func startFakeRiak(t *testing.T) *fakeRiak {
+	s := &fakeRiak{t: t, objects: map[client.Key][]riakValue{}}
 	srv := httptest.NewServer(s)
 	t.Cleanup(srv.Close)
 	s.url = srv.URL
 	return s
 }
 
-func (s *riakStandIn) locked(do func()) {
+func (s *fakeRiak) withLock(do func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	do()
 }
 
-func (s *riakStandIn) set(typ, bucket, key string, values ...riakValue) {
-	s.locked(func() { s.objects[client.Key{Type: typ, Bucket: bucket, Key: key}] = values })
+func (s *fakeRiak) set(typ, bucket, key string, values ...riakValue) {
+	s.withLock(func() { s.objects[client.Key{Type: typ, Bucket: bucket, Key: key}] = values })
 }
 
-func (s *riakStandIn) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (s *fakeRiak) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if r.Header.Get("Authorization") != "" {
@@ -60,7 +61,7 @@ func (s *riakStandIn) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Server", "MochiWeb/1.1 WebMachine/1.10.9 (cafe not found)")
 	var path []string
 	for segment := range strings.SplitSeq(r.URL.EscapedPath()[1:], "/") {
-		name, err := url.QueryUnescape(segment) // a plus is a space
+		name, err := url.QueryUnescape(segment) // Riak decodes a plus as a space.
 		if err != nil || r.Method != http.MethodGet {
 			s.t.Errorf("Riak got %s %s", r.Method, r.URL)
 		}
@@ -75,38 +76,39 @@ func (s *riakStandIn) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}[typ]
 	switch {
 	case known && len(path) == 4:
-		s.object(w, r, client.Key{Type: typ, Bucket: path[1], Key: path[3]})
+		s.serveObject(w, r, client.Key{Type: typ, Bucket: path[1], Key: path[3]})
 	case known && path[len(path)-1] == "props":
 		fmt.Fprintf(w, `{"props":{%s,"last_write_wins":false,"n_val":3,"r":"quorum","postcommit":[]}}`, props)
 	case known && r.FormValue("buckets") == "stream":
-		s.list(w, "buckets", func(k client.Key) (string, bool) { return k.Bucket, k.Type == typ })
+		s.serveList(w, "buckets", func(k client.Key) (string, bool) { return k.Bucket, k.Type == typ })
 	case known && r.FormValue("keys") == "stream":
-		s.list(w, "keys", func(k client.Key) (string, bool) { return k.Key, k.Type == typ && k.Bucket == path[1] })
+		s.serveList(w, "keys", func(k client.Key) (string, bool) { return k.Key, k.Type == typ && k.Bucket == path[1] })
 	default:
 		w.WriteHeader(http.StatusNotFound)
 		fmt.Fprint(w, "<html>Not Found</html>")
 	}
 }
 
-// list sends each name twice, in any order, with empty objects between them.
-func (s *riakStandIn) list(w http.ResponseWriter, noun string, pick func(client.Key) (string, bool)) {
+// serveList streams the names that pick selects. It sends each name twice and in random order, with
+// empty chunks in between.
+func (s *fakeRiak) serveList(w http.ResponseWriter, noun string, pick func(client.Key) (string, bool)) {
 	fmt.Fprintf(w, `{%q:[]}`, noun)
-	if s.shortLists > 0 {
-		s.shortLists--
+	if s.failingLists > 0 {
+		s.failingLists--
 		fmt.Fprint(w, `{"error":"timeout"}`)
 		return
 	}
 	for range 2 {
 		for key := range s.objects {
 			if name, ok := pick(key); ok {
-				text, _ := json.Marshal(name) // a string never fails
+				text, _ := json.Marshal(name) // Encoding a string cannot fail.
 				fmt.Fprintf(w, `{%q:[%s]}{%[1]q:[]}`, noun, text)
 			}
 		}
 	}
 }
 
-func (s *riakStandIn) object(w http.ResponseWriter, r *http.Request, key client.Key) {
+func (s *fakeRiak) serveObject(w http.ResponseWriter, r *http.Request, key client.Key) {
 	values, h := s.objects[key], w.Header()
 	up := "</buckets/" + url.QueryEscape(key.Bucket) + `>; rel="up"`
 	if len(values) > 0 {

@@ -11,8 +11,9 @@ import (
 	"cartwheel/internal/testkit/e2e"
 )
 
-// asked sends a request to a node by another name, and returns status and body.
-func asked(t *testing.T, n *e2e.Node, method, host, origin string) (int, string) {
+// requestWithHost sends a request with the given Host and Origin headers, and returns the status
+// code and the body.
+func requestWithHost(t *testing.T, n *e2e.Node, method, host, origin string) (int, string) {
 	t.Helper()
 	r, err := http.NewRequestWithContext(t.Context(), method, "http://"+n.HTTP+"/buckets/b/keys/k", strings.NewReader("v"))
 	if err != nil {
@@ -23,36 +24,37 @@ func asked(t *testing.T, n *e2e.Node, method, host, origin string) (int, string)
 	if origin != "" {
 		r.Header.Set("Origin", origin)
 	}
-	answer, err := lab.HTTP.Do(r)
+	resp, err := lab.HTTP.Do(r)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer answer.Body.Close()
-	body, err := io.ReadAll(answer.Body)
+	defer resp.Body.Close()
+	body, err := io.ReadAll(resp.Body)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return answer.StatusCode, string(body)
+	return resp.StatusCode, string(body)
 }
 
-// TestAllowHost gives names in each way that settings have, to a node that web pages could reach by any name. SIGHUP,
-// which a closed terminal and "systemctl reload" send, changes nothing.
+// TestAllowHost checks that a node accepts only the allowed host names, whether they come from
+// flags, the environment or a file. SIGHUP, which a closed terminal and "systemctl reload" send,
+// must not change the names.
 func TestAllowHost(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "node.yaml")
 	e2e.WriteFile(t, file, "allow-host: [shop.example, carts.example]\n")
-	for _, way := range []e2e.Command{
+	for _, source := range []e2e.Command{
 		{Args: []string{"--allow-host", "shop.example", "--allow-host", "carts.example"}},
 		{Args: []string{"--allow-host", "shop.example,carts.example"}},
 		{Env: []string{"CARTWHEEL_ALLOW_HOST=shop.example,carts.example"}},
 		{Args: []string{"--config", file}},
 	} {
-		t.Run(strings.Join(append(way.Args, way.Env...), " "), func(t *testing.T) {
-			n := lab.NewNode(t, "n1", filepath.Join(t.TempDir(), "n1"), way.Args...)
-			n.Process = lab.Start(t, e2e.Command{Args: n.Args, Env: way.Env})
+		t.Run(strings.Join(append(source.Args, source.Env...), " "), func(t *testing.T) {
+			n := lab.NewNode(t, "n1", filepath.Join(t.TempDir(), "n1"), source.Args...)
+			n.Process = lab.Start(t, e2e.Command{Args: n.Args, Env: source.Env})
 			n.AwaitReady(t)
 			n.Signal(syscall.SIGHUP)
-			e2e.Eventually(t, e2e.ShortTimeout, "the node speaks of SIGHUP", func() error { return n.Stderr.CheckContains("received SIGHUP") })
+			e2e.Eventually(t, e2e.ShortTimeout, "the node logs the SIGHUP", func() error { return n.Stderr.CheckContains("received SIGHUP") })
 			for _, c := range []struct {
 				host, origin string
 				status       int
@@ -65,7 +67,7 @@ func TestAllowHost(t *testing.T) {
 				{"rebind.example", "", 421, "--allow-host rebind.example"},
 				{"", "http://foreign.example", 403, "--allow-host foreign.example"},
 			} {
-				if status, body := asked(t, n, "PUT", c.host, c.origin); status != c.status || !strings.Contains(body, c.words) {
+				if status, body := requestWithHost(t, n, "PUT", c.host, c.origin); status != c.status || !strings.Contains(body, c.words) {
 					t.Errorf("host %q, origin %q: %d %s, want %d", c.host, c.origin, status, body, c.status)
 				}
 			}

@@ -13,39 +13,43 @@ import (
 	"cartwheel/internal/testkit/e2e"
 )
 
-// page is the page of "dev --chaos" in a real browser.
-type page struct {
+// console drives the web console in a real browser.
+type console struct {
 	*browser.Browser
-	t    *testing.T
-	base string
+	t       *testing.T
+	baseURL string
 }
 
-func openPage(t *testing.T) (*page, *e2e.Dev) {
+// openChaosConsole starts "cartwheel dev --chaos" with five nodes, and opens the web console that
+// its fault injection API serves.
+func openChaosConsole(t *testing.T) (*console, *e2e.Dev) {
 	t.Helper()
-	b := browser.Open(t) // first: without one no cluster is needed
+	// Open the browser first, so that no cluster is started if the test is skipped.
+	b := browser.Open(t)
 	d := lab.StartChaosDev(t, 5)
-	p := &page{Browser: b, t: t, base: "http://" + e2e.Addr(d.Port+e2e.ChaosOffset)}
+	p := &console{Browser: b, t: t, baseURL: "http://" + e2e.Addr(d.Port+e2e.ChaosOffset)}
 	b.View(1280, 900, "light")
-	b.Go(p.base+"/", "header nav")
+	b.Go(p.baseURL+"/", "header nav")
 	return p, d
 }
 
-// press clicks the button, link or tab that says this.
-func (p *page) press(words string) {
+// click waits for an enabled button or link with exactly this label, and clicks it.
+func (p *console) click(label string) {
 	p.t.Helper()
-	find := fmt.Sprintf(`[...document.querySelectorAll("button, a")].find((e) => e.textContent.trim() === %q && !e.disabled)`, words)
-	p.Until("a button "+words, find, e2e.ShortTimeout)
+	find := fmt.Sprintf(`[...document.querySelectorAll("button, a")].find((e) => e.textContent.trim() === %q && !e.disabled)`, label)
+	p.Until("a button "+label, find, e2e.ShortTimeout)
 	browser.Eval[bool](p.Browser, "("+find+").click() || true")
 }
 
-// says waits until the page has these words.
-func (p *page) says(words string) {
+// awaitText waits until the page contains the text.
+func (p *console) awaitText(text string) {
 	p.t.Helper()
-	p.Until("the words "+words, fmt.Sprintf("document.body.innerText.includes(%q)", words), e2e.ShortTimeout)
+	p.Until("the text "+text, fmt.Sprintf("document.body.innerText.includes(%q)", text), e2e.ShortTimeout)
 }
 
-// quiet fails if the browser has complained, or asked another host.
-func (p *page) quiet(except ...string) {
+// expectNoBrowserErrors fails the test if the browser has reported an error that contains none of
+// the given texts, or if the page has sent a request to another host.
+func (p *console) expectNoBrowserErrors(except ...string) {
 	p.t.Helper()
 	problems, requests := p.Told()
 	for _, problem := range problems {
@@ -54,45 +58,46 @@ func (p *page) quiet(except ...string) {
 			expected = expected || strings.Contains(problem, e)
 		}
 		if !expected {
-			p.t.Errorf("the browser complains: %s", problem)
+			p.t.Errorf("the browser reported an error: %s", problem)
 		}
 	}
 	for _, r := range requests {
-		if !strings.HasPrefix(r, p.base+"/") {
-			p.t.Errorf("the page asked for %s", r)
+		if !strings.HasPrefix(r, p.baseURL+"/") {
+			p.t.Errorf("the page sent a request to another host: %s", r)
 		}
 	}
 }
 
-// notRead is what a browser notes of answers that are no success: a key that is not there yet, a level out of reach.
-const notRead = "Failed to load resource"
+// failedRequestMessage is what the browser logs for an error status. The tests cause such responses
+// on purpose, with a missing key or a quorum that cannot be met.
+const failedRequestMessage = "Failed to load resource"
 
-// TestPage uses the page as people do: it looks, follows the story to its end, merges siblings, and is told within
-// seconds of a node that was killed.
-func TestPage(t *testing.T) {
+// TestConsoleTour uses the web console as a person would. It views the cluster, completes the
+// guided steps of the Lab tab, resolves siblings, and sees that a killed node is reported.
+func TestConsoleTour(t *testing.T) {
 	t.Parallel()
-	p, d := openPage(t)
-	p.says("The cluster is healthy")
-	p.says("All 5 nodes are up")
+	p, d := openChaosConsole(t)
+	p.awaitText("The cluster is healthy")
+	p.awaitText("All 5 nodes are up")
 	if os.Getenv(browser.ShotsEnv) != "" {
-		p.pose(d)
+		p.generateTraffic(d)
 	}
-	p.shows(row("n2"), d.HTTPAddr(1))
-	p.shows(row("n2")+" .badge.good", "up")
-	p.inspect("cluster")
-	p.quiet()
+	p.awaitTextIn(rowSelector("n2"), d.HTTPAddr(1))
+	p.awaitTextIn(rowSelector("n2")+" .badge.good", "up")
+	p.checkAppearance("cluster")
+	p.expectNoBrowserErrors()
 
-	p.press("Lab")
-	p.says("Quorums, step by step")
+	p.click("Lab")
+	p.awaitText("Quorums, step by step")
 	for _, step := range []string{"Write “green”", "Read with R = 2", "Kill", "Write “black”", "Read with R = 2, then R = 3", "Start", "Write both", "Write “mint and chai”"} {
 		find := fmt.Sprintf(`[...document.querySelectorAll(".tutorial li.present button.main")].find((e) => e.textContent.startsWith(%q) && !e.disabled)`, step)
 		p.Until("the step "+step, find, e2e.ShortTimeout)
 		browser.Eval[bool](p.Browser, "("+find+").click() || true")
 	}
-	p.says("You have completed all steps.")
-	p.inspect("lab")
-	p.tryLatency()
-	p.quiet(notRead)
+	p.awaitText("You have completed all steps.")
+	p.checkAppearance("lab")
+	p.checkLatencyControls()
+	p.expectNoBrowserErrors(failedRequestMessage)
 
 	client := e2e.Object{Bucket: "carts", Key: "anna", Client: lab.HTTP}
 	node := &e2e.Node{HTTP: d.HTTPAddr(0)}
@@ -101,66 +106,66 @@ func TestPage(t *testing.T) {
 			t.Fatalf("%+v, %v", r, err)
 		}
 	}
-	p.Go(p.base+"/ui/?again#/data/carts/anna", "header nav")
-	p.says("This key has 2 siblings.")
-	p.says("<script>bread</script>")
-	p.inspect("siblings")
-	p.press("Resolve siblings")
-	p.says("This key has one value.")
+	p.Go(p.baseURL+"/ui/?again#/data/carts/anna", "header nav")
+	p.awaitText("This key has 2 siblings.")
+	p.awaitText("<script>bread</script>")
+	p.checkAppearance("siblings")
+	p.click("Resolve siblings")
+	p.awaitText("This key has one value.")
 	if r, err := client.Do(node, "GET", "?r=all", "", ""); err != nil || r.Status != 200 || r.Body != "milk\n<script>bread</script>\neggs" {
 		t.Errorf("after the merge: %+v, %v", r, err)
 	}
-	p.quiet(notRead)
+	p.expectNoBrowserErrors(failedRequestMessage)
 
-	p.press("Cluster")
-	p.says("The cluster is healthy")
-	if err := d.Chaos("kill", "n1"); err != nil { // which has answered for the page so far
+	p.click("Cluster")
+	p.awaitText("The cluster is healthy")
+	if err := d.Chaos("kill", "n1"); err != nil { // The console has used this node so far.
 		t.Fatal(err)
 	}
 	start := time.Now()
 	p.Until("the node to be named", `document.querySelector(".health h1").textContent.startsWith("Degraded: n1 ")`, e2e.ShortTimeout)
 	t.Logf("the page named the dead node after %v", time.Since(start))
-	p.says("Degraded: n1 is down")
+	p.awaitText("Degraded: n1 is down")
 	p.checkOutage(d)
-	p.quiet(notRead)
+	p.expectNoBrowserErrors(failedRequestMessage)
 }
 
 // checkOutage checks how the console shows that n1 is down, and the hints that other nodes store for it.
-func (p *page) checkOutage(d *e2e.Dev) {
+func (p *console) checkOutage(d *e2e.Dev) {
 	p.t.Helper()
 	for i := range 40 {
-		p.put(d.HTTPAddr(1), fmt.Sprint("/buckets/outage/keys/k", i), "value")
+		p.mustPut(d.HTTPAddr(1), fmt.Sprint("/buckets/outage/keys/k", i), "value")
 	}
-	p.shows(row("n1"), "down")
-	p.shows(".ring-diagram", "4/5", "n1 is down")
+	p.awaitTextIn(rowSelector("n1"), "down")
+	p.awaitTextIn(".ring-diagram", "4/5", "n1 is down")
 	p.Until("a cross on the marker of n1 only", `[...document.querySelectorAll(".marker:has(.cross) > text")].map((e) => e.textContent).join() === "n1"`, e2e.ShortTimeout)
-	p.shows(".members", "for n1")
-	p.shows(".tasks", "Storing hints for n1")
-	p.inspect("down")
-	p.press("n1")
-	p.shows(".heading", "n1 has been down")
-	p.shows(".figures", "to receive")
-	p.inspect("node-down")
-	p.press("Nodes")
-	p.shows(".members", "for n1")
+	p.awaitTextIn(".members", "for n1")
+	p.awaitTextIn(".tasks", "Storing hints for n1")
+	p.checkAppearance("down")
+	p.click("n1")
+	p.awaitTextIn(".heading", "n1 has been down")
+	p.awaitTextIn(".figures", "to receive")
+	p.checkAppearance("node-down")
+	p.click("Nodes")
+	p.awaitTextIn(".members", "for n1")
 	browser.Eval[bool](p.Browser, `[...document.querySelectorAll(".members tr")].find((e) => e.textContent.includes("for n1")).querySelector("a").click() || true`)
-	p.shows("table.hints", "n1")
-	p.inspect("node")
+	p.awaitTextIn("table.hints", "n1")
+	p.checkAppearance("node")
 }
 
-// row returns the selector of the table row for a node, a bucket or a key.
-func row(name string) string { return fmt.Sprintf("tr[data-key='%s']", name) }
+// rowSelector returns the CSS selector of the table row for a node, a bucket or a key.
+func rowSelector(name string) string { return fmt.Sprintf("tr[data-key='%s']", name) }
 
-// shows waits until the element contains all the texts.
-func (p *page) shows(selector string, texts ...string) {
+// awaitTextIn waits until the selected element contains all the texts.
+func (p *console) awaitTextIn(selector string, texts ...string) {
 	p.t.Helper()
 	for _, text := range texts {
 		p.Until(text+" in "+selector, fmt.Sprintf("document.querySelector(%q).textContent.includes(%q)", selector, text), e2e.ShortTimeout)
 	}
 }
 
-// enter changes a form field as a user would.
-func (p *page) enter(selector, value string) {
+// setField changes a form field as a user would.
+func (p *console) setField(selector, value string) {
 	p.t.Helper()
 	p.Until(selector, fmt.Sprintf(`(() => {
 	  const field = document.querySelector(%q);
@@ -169,8 +174,9 @@ func (p *page) enter(selector, value string) {
 	})()`, selector, value), e2e.ShortTimeout)
 }
 
-// send sends a request that must succeed, and returns the headers of the response. The header arguments are names and values in turn.
-func (p *page) send(method, address, path, body string, header ...string) http.Header {
+// mustSend sends a request that must succeed, and returns the headers of the response. The header
+// arguments are alternating names and values.
+func (p *console) mustSend(method, address, path, body string, header ...string) http.Header {
 	p.t.Helper()
 	request, err := http.NewRequestWithContext(p.t.Context(), method, "http://"+address+path, strings.NewReader(body))
 	if err != nil {
@@ -191,72 +197,74 @@ func (p *page) send(method, address, path, body string, header ...string) http.H
 	return response.Header
 }
 
-func (p *page) put(address, path, body string, header ...string) {
+func (p *console) mustPut(address, path, body string, header ...string) {
 	p.t.Helper()
-	p.send(http.MethodPut, address, path, body, header...)
+	p.mustSend(http.MethodPut, address, path, body, header...)
 }
 
-// inspect checks that the current view is readable in both themes and on a phone, and saves screenshots if they are requested.
-func (p *page) inspect(name string) {
+// checkAppearance checks that the current view is readable in both themes and on a phone, and saves
+// screenshots if they are requested.
+func (p *console) checkAppearance(name string) {
 	p.t.Helper()
 	for _, screen := range []struct {
 		suffix, scheme string
 		width, height  int64
 	}{{"-dark", "dark", 1280, 800}, {"-phone", "dark", 390, 844}, {"", "light", 1280, 800}} {
 		p.View(screen.width, screen.height, screen.scheme)
-		p.readable()
+		p.checkAccessibility()
 		p.Shoot(name + screen.suffix)
 	}
 }
 
-// tryLatency uses the Lab's latency controls, and leaves the network without delays.
-func (p *page) tryLatency() {
+// checkLatencyControls uses the Lab's latency controls, and leaves the network without delays.
+func (p *console) checkLatencyControls() {
 	p.t.Helper()
-	shows := func(link, roundTrip string) {
+	awaitRoundTrip := func(link, roundTrip string) {
 		p.t.Helper()
 		p.Until(link+" with "+roundTrip, fmt.Sprintf(`document.querySelector("[aria-label='Cut the link between %s (round trip %s)']")`,
 			link, roundTrip), e2e.ShortTimeout)
 	}
-	p.press("regions")
-	shows("n1 and n3", "60 ms")
-	p.press("Set delay") // 50 ms on all links of n1
-	shows("n1 and n3", "110 ms")
-	p.enter(".latency [name=to]", "n2")
-	p.enter(".latency [name=jitter]", "5")
-	p.press("Set delay")
-	shows("n1 and n2", "120 ± 5 ms")
-	p.inspect("latency")
-	p.press("Remove") // the first entry is the delay between n1 and n2
-	shows("n1 and n2", "70 ms")
-	p.press("Heal all")
-	shows("n1 and n2", "20 ms")
-	p.press("none")
+	p.click("regions")
+	awaitRoundTrip("n1 and n3", "60 ms")
+	p.click("Set delay") // This adds 50 ms to all links of n1.
+	awaitRoundTrip("n1 and n3", "110 ms")
+	p.setField(".latency [name=to]", "n2")
+	p.setField(".latency [name=jitter]", "5")
+	p.click("Set delay")
+	awaitRoundTrip("n1 and n2", "120 ± 5 ms")
+	p.checkAppearance("latency")
+	p.click("Remove") // The first entry is the delay between n1 and n2.
+	awaitRoundTrip("n1 and n2", "70 ms")
+	p.click("Heal all")
+	awaitRoundTrip("n1 and n2", "20 ms")
+	p.click("none")
 	p.Until("no delays", `!document.querySelector(".round-trip")`, e2e.ShortTimeout)
 }
 
-// pose sends requests for a minute, so that the table and the charts have something to show in the screenshots.
-func (p *page) pose(d *e2e.Dev) {
-	p.press("1 min")
+// generateTraffic sends requests for a minute, so that the table and the charts have data to show
+// in the screenshots.
+func (p *console) generateTraffic(d *e2e.Dev) {
+	p.click("1 min")
 	value := strings.Repeat("milk, eggs, bread\n", 40)
 	for i, start := 0, time.Now(); time.Since(start) < time.Minute; i++ {
 		path := fmt.Sprint("/buckets/carts/keys/user-", i)
-		p.put(d.HTTPAddr(i%5), path, value)
+		p.mustPut(d.HTTPAddr(i%5), path, value)
 		for range 3 {
-			p.send(http.MethodGet, d.HTTPAddr(i%5), path, "")
+			p.mustSend(http.MethodGet, d.HTTPAddr(i%5), path, "")
 		}
 	}
 }
 
-// readable checks what can be measured: nothing is wider than the screen, every text has enough contrast, and
-// everything that can be used has a name.
-func (p *page) readable() {
+// checkAccessibility checks that the page is not wider than the screen, that all text has enough
+// contrast, and that every control has an accessible name.
+func (p *console) checkAccessibility() {
 	p.t.Helper()
-	for _, fault := range browser.Eval[[]string](p.Browser, readableScript) {
-		p.t.Error(fault)
+	for _, problem := range browser.Eval[[]string](p.Browser, accessibilityScript) {
+		p.t.Error(problem)
 	}
 }
 
-const readableScript = `(() => {
+const accessibilityScript = `(() => {
   const faults = [], over = document.documentElement.scrollWidth - innerWidth;
   if (over > 0) faults.push("the page is " + over + " px wider than the screen");
   const canvas = document.createElement("canvas").getContext("2d", {willReadFrequently: true});

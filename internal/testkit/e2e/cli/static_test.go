@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// TestStatic: the binary needs no loader and no library of the system.
-func TestStatic(t *testing.T) {
+// The binary must need neither a dynamic loader nor a shared library.
+func TestBinaryIsStaticallyLinked(t *testing.T) {
 	t.Parallel()
 	if runtime.GOOS != "linux" {
 		t.Skip("binaries of other systems than Linux always load the system's library")

@@ -21,7 +21,8 @@ const (
 
 var alertRule = regexp.MustCompile(`(?s)- alert: (\w+)\n.*?expr: (.*?)\n +(?:for|labels):.*?summary: (.*?description: [^\n]+)`)
 
-// alertQueries returns those of the rules. Each rule must have a unit test.
+// alertQueries returns the queries of the alerting rules, and checks that each rule has a unit
+// test.
 func alertQueries(t *testing.T) (queries []promQuery) {
 	t.Helper()
 	rules, tests := lab.ReadFile(t, alertsFile), lab.ReadFile(t, alertsTests)
@@ -37,7 +38,8 @@ func alertQueries(t *testing.T) (queries []promQuery) {
 	return queries
 }
 
-// dashboardQueries returns those of the panels, with Grafana's interval filled in.
+// dashboardQueries returns the queries of the dashboard's panels, with Grafana's interval variable
+// replaced.
 func dashboardQueries(t *testing.T) (queries []promQuery) {
 	t.Helper()
 	text := strings.ReplaceAll(lab.ReadFile(t, dashboardFile), "$__rate_interval", "1m")
@@ -56,7 +58,7 @@ func dashboardQueries(t *testing.T) (queries []promQuery) {
 	return queries
 }
 
-func promtool(t *testing.T, input string, args ...string) {
+func runPromtool(t *testing.T, input string, args ...string) {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), "promtool", args...)
 	cmd.Dir, cmd.Stdin = lab.Root, strings.NewReader(input)
@@ -65,9 +67,9 @@ func promtool(t *testing.T, input string, args ...string) {
 	}
 }
 
-// liveScrape returns the metrics of a node with certificates and tokens. The node has answered each kind of request, since
-// a status is counted only from its first use.
-func liveScrape(t *testing.T) string {
+// scrapeLiveNode returns the metrics of a node that uses certificates and tokens. It first sends
+// each kind of request, because the series for a status code appears only after its first use.
+func scrapeLiveNode(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
 	if p, code := lab.Run(t, e2e.ShortTimeout, e2e.Command{Args: []string{"certs", "init", "n1=127.0.0.1", "--dir", dir}}); code != 0 {
@@ -78,13 +80,14 @@ func liveScrape(t *testing.T) string {
 		{"PUT", "/buckets/b/keys/k", "v"}, {"GET", "/buckets/b/keys/k"}, {"DELETE", "/buckets/b/keys/k"},
 		{"GET", "/buckets/b/keys?keys=true"}, {"POST", "/mapred"},
 	} {
-		through(t, request[0], n.HTTP, request[1], request[2], "Host", n.HTTP)
+		sendRequest(t, request[0], n.HTTP, request[1], request[2], "Host", n.HTTP)
 	}
 	if n.Metric(t, `cartwheel_build_info{version="e2e"}`) != 1 || n.Metric(t, "cartwheel_storage_commit_seconds_total") <= 0 {
-		t.Error("the node tells no version, or no time of its commits")
+		t.Error("the metrics lack the version or the commit time")
 	}
-	tells(t, n, "not possible\n  Version 0.1.0 cannot read this ring (format 2)", "status") // as it was formed with certificates
-	tells(t, n, `"kind": "durability"`, "status", "--json")
+	// A cluster that was bootstrapped with certificates has a ring of format 2.
+	awaitCommandOutput(t, n, "not possible\n  Version 0.1.0 cannot read this ring (format 2)", "status")
+	awaitCommandOutput(t, n, `"kind": "durability"`, "status", "--json")
 	scrape, err := lab.Get("http://" + n.HTTP + "/metrics")
 	if err != nil {
 		t.Fatal(err)
@@ -94,19 +97,19 @@ func liveScrape(t *testing.T) string {
 
 func TestAlertsAndDashboard(t *testing.T) {
 	t.Parallel()
-	scrape, alerts, panels := liveScrape(t), alertQueries(t), dashboardQueries(t)
+	scrape, alerts, panels := scrapeLiveNode(t), alertQueries(t), dashboardQueries(t)
 	served := parseScrape(scrape)
 	for _, q := range append(alerts, panels...) {
-		if missing := served.lacks(q); len(missing) > 0 {
+		if missing := served.missingNames(q); len(missing) > 0 {
 			t.Errorf("a node serves no %q for %s", missing, q.Expr)
 		}
 	}
-	t.Attr("watched", fmt.Sprintf("%d alerts, %d expressions of the dashboard", len(alerts), len(panels)))
+	t.Attr("queries_checked", fmt.Sprintf("%d alerts, %d expressions of the dashboard", len(alerts), len(panels)))
 
 	t.Run("promtool", func(t *testing.T) {
 		e2e.RequireTools(t, "promtool")
-		promtool(t, scrape, "check", "metrics")
-		promtool(t, "", "test", "rules", alertsTests)
+		runPromtool(t, scrape, "check", "metrics")
+		runPromtool(t, "", "test", "rules", alertsTests)
 
 		dir, rules := t.TempDir(), "groups:\n- name: dashboard\n  rules:\n"
 		for i, q := range panels {
@@ -121,24 +124,26 @@ func TestAlertsAndDashboard(t *testing.T) {
 		} {
 			e2e.WriteFile(t, filepath.Join(dir, name), text)
 		}
-		promtool(t, "", "check", "rules", alertsFile, filepath.Join(dir, "dashboard.yml"))
-		promtool(t, "", "check", "config", filepath.Join(dir, "prometheus.yml"))
+		runPromtool(t, "", "check", "rules", alertsFile, filepath.Join(dir, "dashboard.yml"))
+		runPromtool(t, "", "check", "config", filepath.Join(dir, "prometheus.yml"))
 	})
 }
 
-// TestWatchAndUpgradeDocument runs the commands of these sections of the manual.
-func TestWatchAndUpgradeDocument(t *testing.T) {
+// TestMonitoringAndUpgradeDocuments runs the commands of the manual's sections on upgrades,
+// downgrades and "cartwheel doctor".
+func TestMonitoringAndUpgradeDocuments(t *testing.T) {
 	t.Parallel()
 	d := lab.StartDev(t)
 	d.AwaitReady(t)
 	n := &e2e.Node{Name: "n1", HTTP: d.HTTPAddr(0)}
-	tells(t, n, "downgrade to 0.1.0: possible", "status") // all have counted their records
-	followsAndLooks(t, d, "docs/operate/upgrades.md", "Upgrade a cluster")
-	follows(t, d, "docs/operate/upgrades.md", "Downgrade", "")
+	// This waits until all nodes have counted their records.
+	awaitCommandOutput(t, n, "downgrade to 0.1.0: possible", "status")
+	runSectionRetryingLast(t, d, "docs/operate/upgrades.md", "Upgrade a cluster")
+	runSection(t, d, "docs/operate/upgrades.md", "Downgrade", "")
 	t.Run("doctor", func(t *testing.T) {
 		if cluster, err := lab.Get("http://" + n.HTTP + "/cluster"); err == nil && strings.Contains(string(cluster), `"uncorrected"`) {
 			t.Skip("the binary was built without the Badger patches, which doctor reports first; build it with make")
 		}
-		followsAndLooks(t, d, monitoringPage, "Find risks with doctor")
+		runSectionRetryingLast(t, d, monitoringPage, "Find risks with doctor")
 	})
 }

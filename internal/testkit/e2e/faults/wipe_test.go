@@ -1,0 +1,191 @@
+package faults
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net/http"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"cartwheel/internal/testkit/e2e"
+)
+
+// smallBucket holds keys with values of 100 bytes. Each value is derived from the number of its
+// key.
+const smallBucket = "small"
+
+func smallPath(i int) string { return fmt.Sprintf("/buckets/%s/keys/%d", smallBucket, i) }
+
+func smallValue(dst []byte, i int) []byte {
+	const valueBytes = 100
+	at := len(dst)
+	dst = strconv.AppendInt(dst, int64(i), 10)
+	for len(dst)-at < valueBytes {
+		dst = append(dst, '.')
+	}
+	return dst
+}
+
+// readLoad reads random keys of smallBucket from several nodes until it is stopped, and counts the
+// outcomes. All keys were acknowledged before the load starts, and the queries need more than one
+// replica, so a read may fail but must never return 404.
+type readLoad struct {
+	keys     int
+	queries  []string
+	interval time.Duration // the pause between two reads of one reader
+
+	found, refused, missing, wrong atomic.Int64
+
+	stop context.CancelFunc
+	wg   sync.WaitGroup
+}
+
+func startReadLoad(t *testing.T, nodes []*e2e.Node, keys int, interval time.Duration, queries ...string) *readLoad {
+	ctx, stop := context.WithCancel(t.Context())
+	r := &readLoad{keys: keys, queries: queries, interval: interval, stop: stop}
+	for i, n := range nodes {
+		r.wg.Go(func() { r.run(ctx, n, rand.New(rand.NewPCG(uint64(i), 0))) })
+	}
+	t.Cleanup(func() { stop(); r.wg.Wait() })
+	return r
+}
+
+// stopAndVerify stops the readers, fails the test if a key was missing or had a wrong value, and
+// returns a summary of the outcomes.
+func (r *readLoad) stopAndVerify(t *testing.T) string {
+	t.Helper()
+	r.stop()
+	r.wg.Wait()
+	if r.missing.Load() > 0 || r.wrong.Load() > 0 {
+		t.Error("reads of acknowledged keys returned 404 or a wrong value")
+	}
+	if r.found.Load() == 0 {
+		t.Error("no read succeeded, so the test proves nothing")
+	}
+	return fmt.Sprintf("concurrent reads: %d found, %d refused, %d missing, %d wrong", r.found.Load(), r.refused.Load(), r.missing.Load(), r.wrong.Load())
+}
+
+func (r *readLoad) run(ctx context.Context, n *e2e.Node, source *rand.Rand) {
+	httpClient := &http.Client{Timeout: e2e.ShortTimeout, Transport: &http.Transport{DialContext: n.Lab.Dial}}
+	defer httpClient.CloseIdleConnections()
+	var value []byte
+	for ctx.Err() == nil {
+		i := source.IntN(r.keys)
+		o := e2e.Object{Bucket: smallBucket, Key: strconv.Itoa(i), Client: httpClient}
+		resp, err := o.Do(n, http.MethodGet, r.queries[source.IntN(len(r.queries))], "", "")
+		value = smallValue(value[:0], i)
+		switch {
+		case err != nil || resp.Status == http.StatusServiceUnavailable:
+			r.refused.Add(1) // The node is starting, or too many replicas are recovering.
+			e2e.Sleep(ctx, 5*time.Millisecond)
+		case resp.Status == http.StatusNotFound:
+			r.missing.Add(1)
+		case resp.Status != http.StatusOK || resp.Body != string(value):
+			r.wrong.Add(1)
+		default:
+			r.found.Add(1)
+		}
+		e2e.Sleep(ctx, r.interval) // Leave the CPU to the repair.
+	}
+}
+
+// TestWipedNode deletes the objects of one of three nodes and restarts it. A second node missed
+// half of the keys and restarts at the same time, so two of the three replicas lack those keys.
+// Reads must nevertheless not return 404, and all replicas must end up in sync.
+func TestWipedNode(t *testing.T) {
+	keys := 10_000
+	if e2e.IsLong() {
+		keys = 1_000_000
+	}
+	nodes := lab.StartCluster(t, 3)
+	wiped, stale := nodes[1], nodes[2]
+	writeSmallKeys(t, nodes, 0, keys/2)
+	stale.Kill()
+	writeSmallKeys(t, nodes[:2], keys/2, keys)
+	if code := wiped.Stop(t, syscall.SIGTERM); code != 0 {
+		t.Errorf("exit code %d", code)
+	}
+	wiped.Wipe(t)
+
+	start := time.Now()
+	wiped.Start(t)
+	stale.Start(t)
+	r := startReadLoad(t, nodes, keys, time.Millisecond, "?r=2")
+	wiped.AwaitReady(t)
+	stale.AwaitReady(t)
+	awaitInSync(t, nodes, keys)
+	elapsed := time.Since(start)
+	t.Attr("wiped_node", fmt.Sprintf("%d keys of 100 bytes, in sync after %v; %s", keys, elapsed.Round(100*time.Millisecond), r.stopAndVerify(t)))
+	e2e.ExpectReplicasInSync(t, nodes[0], smallBucket, keys, strconv.Itoa)
+}
+
+// awaitInSync waits until the nodes have nothing left to repair, and a sample of the keys in
+// smallBucket has identical replicas.
+func awaitInSync(t *testing.T, nodes []*e2e.Node, keys int) {
+	t.Helper()
+	e2e.Eventually(t, e2e.LongTimeout, "the nodes are in sync", func() error {
+		if err := e2e.CheckRepaired(t, nodes); err != nil {
+			return err
+		}
+		for k := range sampleSize {
+			if err := nodes[0].Explain(t, smallBucket, strconv.Itoa(k*keys/sampleSize)).CheckInSync(); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// Two of three replicas lose all their data. While they recover, a key that the third replica has
+// must never be reported as not found. The test first checks that a key that was never written does
+// return 404.
+func TestTwoWipedNodes(t *testing.T) {
+	const keys = 5_000
+	nodes := lab.StartCluster(t, 3)
+	neverWritten := e2e.Object{Bucket: "b", Key: "nowhere", Client: lab.HTTP}
+	for _, n := range nodes {
+		expectResponse(t, neverWritten, n, http.MethodGet, "?basic_quorum=true&notfound_ok=false&r=1", "", expectedResponse{http.StatusNotFound, "not found"})
+	}
+	writeSmallKeys(t, nodes, 0, keys)
+	for _, n := range nodes[:2] {
+		if code := n.Stop(t, syscall.SIGTERM); code != 0 {
+			t.Errorf("%s stopped with exit code %d", n.Name, code)
+		}
+		n.Wipe(t)
+	}
+	r := startReadLoad(t, nodes, keys, time.Millisecond, "?notfound_ok=false&r=quorum", "?r=quorum")
+	e2e.Restart(t, nodes, nodes[:2]...)
+	awaitInSync(t, nodes, keys)
+	t.Log(r.stopAndVerify(t))
+	e2e.ExpectReplicasInSync(t, nodes[0], smallBucket, keys, strconv.Itoa)
+}
+
+// writeSmallKeys writes the keys first to end-1 of smallBucket, with an equal share through each
+// node.
+func writeSmallKeys(t *testing.T, nodes []*e2e.Node, first, end int) {
+	t.Helper()
+	errs := make([]error, len(nodes))
+	var wg sync.WaitGroup
+	for k, n := range nodes {
+		from, to := first+k*(end-first)/len(nodes), first+(k+1)*(end-first)/len(nodes)
+		wg.Go(func() {
+			p := e2e.Pipeline{Addr: n.HTTP, Connections: 8, Depth: 16, Timeout: 3 * e2e.LongTimeout, Dial: n.Lab.Dial}
+			errs[k] = p.Run(to-from,
+				func(dst []byte, i int) []byte {
+					var buf [128]byte
+					return e2e.AppendPut(dst, smallPath(from+i), smallValue(buf[:0], from+i))
+				},
+				expectStored)
+		})
+	}
+	wg.Wait()
+	if err := errors.Join(errs...); err != nil {
+		t.Fatal(err)
+	}
+}
