@@ -35,7 +35,7 @@ func TestWithoutARing(t *testing.T) {
 	if err := mgr.Exchange(t.Context(), "node-1"); err == nil {
 		t.Error("a session without a ring")
 	}
-	if response, err := mgr.Serve("node-1", cluster.KindEnd, newRequest(1)); err != nil || outcome(response[0]) != outcomeRefused {
+	if response, err := mgr.Serve("node-1", cluster.KindEndSession, newRequest(1)); err != nil || outcome(response[0]) != outcomeRefused {
 		t.Errorf("served without a ring: %v, %v", response, err)
 	}
 	if s := mgr.Status(); len(s.Verified) != 0 {

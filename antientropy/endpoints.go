@@ -17,7 +17,7 @@ var endpoints = []rpc.RawEndpoint{
 	rpc.Raw(cluster.KindFetch, rpc.ServesObjects),
 	rpc.Raw(cluster.KindRescan, rpc.NoObjects),
 	rpc.Raw(cluster.KindDirty, rpc.NoObjects),
-	rpc.Raw(cluster.KindEnd, rpc.NoObjects),
+	rpc.Raw(cluster.KindEndSession, rpc.NoObjects),
 }
 
 // Register registers [Manager.Serve] for the requests of anti-entropy sessions.

@@ -233,7 +233,7 @@ func TestSoleOwnerRecoversImmediately(t *testing.T) {
 // set.
 func TestRecoveringMarkDuringSession(t *testing.T) {
 	for _, kind := range []cluster.Kind{cluster.KindRoots, cluster.KindLeaves, cluster.KindKeys, cluster.KindFetch,
-		cluster.KindEnd} {
+		cluster.KindEndSession} {
 		synctest.Test(t, func(t *testing.T) {
 			c := newCluster(t, 2, 1)
 			c.putDivergentKeys(rand.New(rand.NewPCG(2, 2)), 200, 50)
@@ -269,7 +269,7 @@ func TestTreesInvalidatedDuringSession(t *testing.T) {
 		c.buildTrees()
 		mgr := c.nodes[0].manager()
 		c.fail = func(_, _ string, kind cluster.Kind) error {
-			if kind == cluster.KindEnd {
+			if kind == cluster.KindEndSession {
 				mgr.MarkRecovering(2)
 				if err := mgr.scanPartition(t.Context(), 2); err != nil { // The trees are valid again, but of a new generation.
 					t.Error(err)
@@ -551,7 +551,7 @@ func TestDirtyMarkDuringSession(t *testing.T) {
 		c.buildTrees()
 		mgr := c.nodes[0].manager()
 		c.fail = func(_, _ string, kind cluster.Kind) error {
-			if kind == cluster.KindEnd {
+			if kind == cluster.KindEndSession {
 				mgr.MarkDirty("node-1", 0)
 			}
 			return nil

@@ -110,9 +110,9 @@ func (m *Manager) admitRequest(from string, kind cluster.Kind) (done func(), err
 		return nil, errClosed
 	}
 	// These requests are cheap, so they need no session slot.
-	if kind == cluster.KindRescan || kind == cluster.KindDirty || kind == cluster.KindEnd {
+	if kind == cluster.KindRescan || kind == cluster.KindDirty || kind == cluster.KindEndSession {
 		// Free the slot for another member immediately.
-		if kind == cluster.KindEnd {
+		if kind == cluster.KindEndSession {
 			delete(m.mu.inbound, from)
 		}
 		m.serving.Add(1)
@@ -198,7 +198,7 @@ func (m *Manager) dispatchRequest(from string, kind cluster.Kind, payload []byte
 		return rs.serveRescan(r)
 	case cluster.KindDirty:
 		return rs.serveDirtyMarks(r)
-	case cluster.KindEnd:
+	case cluster.KindEndSession:
 		return []byte{byte(outcomeOK)}, r.End()
 	}
 	return nil, fmt.Errorf("antientropy: unknown kind %d", kind)

@@ -257,7 +257,7 @@ func (s *session) sendEnd(ctx context.Context) {
 			s.manager.log.Debug("could not request a partition rescan from the peer", "peer", s.peer, "err", err)
 		}
 	}
-	if _, err := s.callPeer(ctx, cluster.KindEnd, newRequest(s.ringVersion)); err != nil {
+	if _, err := s.callPeer(ctx, cluster.KindEndSession, newRequest(s.ringVersion)); err != nil {
 		s.manager.log.Debug("could not notify the peer that the anti-entropy session has finished", "peer", s.peer, "err", err)
 	}
 }

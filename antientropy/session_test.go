@@ -258,7 +258,7 @@ func TestFailuresAtEveryStep(t *testing.T) {
 			c.buildTrees()
 			calls := 0
 			c.fail = func(from, to string, kind cluster.Kind) error {
-				if calls++; calls == step && kind != cluster.KindEnd {
+				if calls++; calls == step && kind != cluster.KindEndSession {
 					reached = true
 					return errInjected
 				}
@@ -523,7 +523,7 @@ func TestServeRefuses(t *testing.T) {
 		t.Errorf("a malformed message: %v", err)
 	}
 	n.manager().Close()
-	if _, err := n.manager().Serve("node-1", cluster.KindEnd, newRequest(1)); !errors.Is(err, errClosed) {
+	if _, err := n.manager().Serve("node-1", cluster.KindEndSession, newRequest(1)); !errors.Is(err, errClosed) {
 		t.Errorf("after Close: %v", err)
 	}
 }
@@ -543,7 +543,7 @@ func TestInboundSessionsAreLimited(t *testing.T) {
 		if a, b, d := begin(1), begin(2), begin(3); a != outcomeOK || b != outcomeOK || d != outcomeBusy {
 			t.Errorf("three sessions: %d %d %d, want the third busy", a, b, d)
 		}
-		if _, err := c.nodes[0].manager().Serve("node-1", cluster.KindEnd, newRequest(1)); err != nil {
+		if _, err := c.nodes[0].manager().Serve("node-1", cluster.KindEndSession, newRequest(1)); err != nil {
 			t.Fatal(err)
 		}
 		if begin(3) != outcomeOK {

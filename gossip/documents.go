@@ -181,7 +181,7 @@ func (g *Gossip) Serve(kind cluster.Kind, payload []byte) ([]byte, error) {
 			return nil, fmt.Errorf("gossip: unknown metadata document %.64q", payload)
 		}
 		return d.Encode()
-	case cluster.KindPush:
+	case cluster.KindDocumentPush:
 		if len(payload) > maxRequestBytes {
 			return nil, fmt.Errorf("gossip: the metadata change has %d bytes, but the limit is %d", len(payload), maxRequestBytes)
 		}

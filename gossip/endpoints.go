@@ -14,7 +14,7 @@ var (
 		Kind: cluster.KindDocument, Access: rpc.SameCluster, Data: rpc.NoObjects,
 		Request: rpc.String(), Response: rpc.Bytes(),
 	}
-	pushEndpoint = rpc.Raw(cluster.KindPush, rpc.NoObjects)
+	pushEndpoint = rpc.Raw(cluster.KindDocumentPush, rpc.NoObjects)
 )
 
 // Register registers the endpoints that spread documents. A node starts gossip only when it has a
@@ -29,7 +29,7 @@ func Register(s *rpc.Server, current func() *Gossip, beforeStart func(name strin
 	})
 	pushEndpoint.Handle(s, func(_ context.Context, _ string, payload []byte) ([]byte, error) {
 		if g := current(); g != nil {
-			return g.Serve(cluster.KindPush, payload)
+			return g.Serve(cluster.KindDocumentPush, payload)
 		}
 		return nil, rpc.ErrNoRing
 	})

@@ -221,7 +221,7 @@ func (m *testNode) callAddr(ctx context.Context, addr string, kind cluster.Kind,
 		err  error
 	}
 	done := make(chan result, 1)
-	m.wire.Call(addr, transport.Request{Kind: transport.Kind(kind), Budget: time.Until(deadline), Payload: payload},
+	m.wire.Call(addr, transport.Request{Kind: transport.Kind(kind), Timeout: time.Until(deadline), Payload: payload},
 		func(resp transport.Response, err error) { done <- result{resp, err} })
 	r := <-done
 	switch {
@@ -843,11 +843,11 @@ func TestGossipServe(t *testing.T) {
 	}{
 		{cluster.KindDocument, "words", "a"},
 		{cluster.KindDocument, "nothing", `error: unknown metadata document "nothing"`},
-		{cluster.KindPush, `{"Document":"words","Delta":"Yg=="}`, ""},
+		{cluster.KindDocumentPush, `{"Document":"words","Delta":"Yg=="}`, ""},
 		{cluster.KindDocument, "words", "a b"},
-		{cluster.KindPush, `{"Document":"nothing"}`, `error: unknown metadata document "nothing"`},
-		{cluster.KindPush, `?`, "error: malformed metadata change"},
-		{cluster.KindPush, strings.Repeat(" ", maxRequestBytes+1), "error: but the limit is"},
+		{cluster.KindDocumentPush, `{"Document":"nothing"}`, `error: unknown metadata document "nothing"`},
+		{cluster.KindDocumentPush, `?`, "error: malformed metadata change"},
+		{cluster.KindDocumentPush, strings.Repeat(" ", maxRequestBytes+1), "error: but the limit is"},
 		{cluster.KindHello, "{}", "error: unknown request kind"},
 	} {
 		got, err := g.Serve(c.kind, []byte(c.payload))
@@ -908,8 +908,8 @@ func TestGossipSockets(t *testing.T) {
 
 func FuzzGossipServe(f *testing.F) {
 	f.Add(uint8(cluster.KindDocument), []byte("words"))
-	f.Add(uint8(cluster.KindPush), []byte(`{"Document":"words","Delta":"YXBwbGU="}`))
-	f.Add(uint8(cluster.KindPush), []byte(`{"Document":1}`))
+	f.Add(uint8(cluster.KindDocumentPush), []byte(`{"Document":"words","Delta":"YXBwbGU="}`))
+	f.Add(uint8(cluster.KindDocumentPush), []byte(`{"Document":1}`))
 	f.Fuzz(func(t *testing.T, kind uint8, payload []byte) {
 		words := &setDocument{}
 		g := &Gossip{cfg: Config{Documents: map[string]Document{"words": words}}.WithDefaults(), wakePeers: make(chan struct{}, 1)}

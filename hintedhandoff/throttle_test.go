@@ -93,7 +93,7 @@ func TestHandoffProceedsAtMinimumRate(t *testing.T) {
 		floor := throttle.Config{Floor: 1500, Ceiling: 1500}
 		owner := &countingStore{}
 		receiver := transfer.NewReceiver(transfer.ReceiverConfig{
-			View: func() *cluster.View { return &cluster.View{Ring: r} }, Store: owner, Pause: throttle.New(floor).Pause,
+			View: func() *cluster.View { return &cluster.View{Ring: r} }, Store: owner, Pause: throttle.New(floor).ChargeReceived,
 		})
 		call := func(_ context.Context, _ string, _ cluster.Kind, payload []byte) ([]byte, error) {
 			type answer struct {

@@ -28,7 +28,7 @@ type (
 	// Progress is one node's view of the current membership change.
 	Progress = status.Progress
 	// Pace is the throttle that an operator has set for rebalancing and repair.
-	Pace = membership.Pace
+	Pace = membership.Throttle
 	// DataAtRiskError rejects a membership change that could lose acknowledged writes.
 	DataAtRiskError = admin.DataAtRiskError
 	// ReplaceRefusedError explains why a waiting node cannot replace a member.

@@ -276,7 +276,7 @@ func TestPlanUsesDiskUsage(t *testing.T) {
 		}}
 	}
 	c.c.repair.Rate = 1000
-	var f plan.Forecast
+	var f plan.Plan
 	if err := json.Unmarshal([]byte(readText(t, do(a, "POST", "/cluster/change", `{"join":["n5"],"plan":true}`))), &f); err != nil {
 		t.Fatal(err)
 	}

@@ -52,14 +52,14 @@ func TestNodesAndHistoryIncludePeers(t *testing.T) {
 		other.status.Runs = []string{"000000000000002a"}
 		b := other.newAPI(t)
 		a := c.newAPI(t)
-		start := time.Now().Add(-time.Minute).Truncate(timeseries.Every)
+		start := time.Now().Add(-time.Minute).Truncate(timeseries.Interval)
 		for i := range 10 {
 			for range 4 {
 				do(b, "PUT", "/buckets/b/keys/k", "x")
 				do(a, "GET", "/buckets/b/keys/none", "")
 			}
-			b.Sample(start.Add(time.Duration(i) * timeseries.Every))
-			a.Sample(start.Add(time.Duration(i) * timeseries.Every))
+			b.Sample(start.Add(time.Duration(i) * timeseries.Interval))
+			a.Sample(start.Add(time.Duration(i) * timeseries.Interval))
 		}
 		b.Note(timeseries.Event{Time: start.UnixMilli(), Node: "n3", Kind: "away", Text: "stopped answering"})
 		a.Note(timeseries.Event{Time: start.UnixMilli() + 50, Node: "n3", Kind: "away", Text: "stopped answering"})

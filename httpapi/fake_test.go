@@ -223,8 +223,8 @@ func (c *fakeCluster) Status() Status { return c.status }
 
 func (c *fakeCluster) Repair() Repair { return c.repair }
 
-func (c *fakeCluster) Verdict(context.Context) health.Verdict {
-	return health.Verdict{State: health.Well, Text: "all is well", Findings: []health.Finding{}}
+func (c *fakeCluster) Verdict(context.Context) health.Summary {
+	return health.Summary{State: health.Healthy, Text: "all is well", Findings: []health.Finding{}}
 }
 
 func (c *fakeCluster) Outlook(ring.Key, quorum.Options, quorum.Options, []quorum.OwnerReplica) (r, w quorum.DryRun, err error) {

@@ -59,7 +59,7 @@ func TestHalfClosed(t *testing.T) {
 				}))
 				near, far := net.Pipe()
 				defer near.Close()
-				l.Give(halfClosedConn{far, strings.NewReader(test.request)})
+				l.Inject(halfClosedConn{far, strings.NewReader(test.request)})
 				response, err := io.ReadAll(near)
 				if err != nil {
 					t.Fatal(err)

@@ -34,7 +34,7 @@ func TestListBucketsWhileMembersAreDown(t *testing.T) {
 	c.list = func(ctx context.Context, q listing.Query, visit func([]string) error) error {
 		asked = append(asked, q.N)
 		if q.N < atLeast {
-			return &listing.IncompleteError{Partitions: []uint16{1}, Of: 16}
+			return &listing.IncompleteError{Partitions: []uint16{1}, Total: 16}
 		}
 		names := c.names(q)
 		if q.Limit > 0 {

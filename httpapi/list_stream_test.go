@@ -87,7 +87,7 @@ func slowLister(err error, pauses ...time.Duration) func(context.Context, listin
 // and sends keep-alives while it is idle.
 func TestStreamTiming(t *testing.T) {
 	const ms = time.Millisecond
-	incomplete := &listing.IncompleteError{Partitions: []uint16{7}, Of: 16}
+	incomplete := &listing.IncompleteError{Partitions: []uint16{7}, Total: 16}
 	for name, test := range map[string]struct {
 		path string
 		list func(context.Context, listing.Query, func([]string) error) error
@@ -278,7 +278,7 @@ func TestFailedLongListIsTruncated(t *testing.T) {
 					return err
 				}
 			}
-			return &listing.IncompleteError{Partitions: []uint16{7}, Of: 16}
+			return &listing.IncompleteError{Partitions: []uint16{7}, Total: 16}
 		}
 		conn := serve(t, c.newAPI(t)).Dial()
 		defer conn.Close()

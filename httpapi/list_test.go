@@ -212,7 +212,7 @@ func TestListFailures(t *testing.T) {
 		text   string
 		retry  bool
 	}{
-		{&listing.IncompleteError{Partitions: []uint16{3, 4, 9}, Of: 16, Why: []string{"n2 is away"}}, 503,
+		{&listing.IncompleteError{Partitions: []uint16{3, 4, 9}, Total: 16, Reasons: []string{"n2 is away"}}, 503,
 			"partitions 3-4, 9 (of 16) cannot be listed completely at the moment: n2 is away", true},
 		{fmt.Errorf("list: %w", context.DeadlineExceeded), 503, "timeout", false},
 		{context.Canceled, 499, "the client closed the connection", false},

@@ -37,7 +37,7 @@ func TestIdleConnectionsAreBounded(t *testing.T) {
 			third := l.Dial()
 			in := bufio.NewReader(third)
 			r, body := exchangeRaw(t, third, in, "GET "+path+" HTTP/1.1\r\nHost: x\r\n\r\n")
-			if r.StatusCode != status || status == 503 && (r.Header.Get("Retry-After") != "1" || !strings.Contains(body, strings.TrimSpace(httpserver.Crowded))) {
+			if r.StatusCode != status || status == 503 && (r.Header.Get("Retry-After") != "1" || !strings.Contains(body, strings.TrimSpace(httpserver.TooManyConnsMessage))) {
 				t.Errorf("%s on a third connection: %d %q", path, r.StatusCode, body)
 			}
 			if _, err := in.ReadByte(); !r.Close || err != io.EOF {
@@ -52,18 +52,18 @@ func TestIdleConnectionsAreBounded(t *testing.T) {
 		for range 3 {
 			further := l.Dial()
 			response, err := io.ReadAll(further)
-			if err != nil || !strings.HasPrefix(string(response), "HTTP/1.1 503 ") || !strings.HasSuffix(string(response), "\r\n\r\n"+httpserver.Crowded) {
+			if err != nil || !strings.HasPrefix(string(response), "HTTP/1.1 503 ") || !strings.HasSuffix(string(response), "\r\n\r\n"+httpserver.TooManyConnsMessage) {
 				t.Errorf("got %q, %v", response, err)
 			}
 		}
 		mute := l.Dial() // This client never reads.
 		defer mute.Close()
 		synctest.Wait()
-		if open, refused := front.Open(), front.Refused(); open != 2+spareConns || refused != 4 {
+		if open, refused := front.OpenConns(), front.RefusedConns(); open != 2+spareConns || refused != 4 {
 			t.Errorf("%d open, %d refused", open, refused)
 		}
 		time.Sleep(spareTime + 2*time.Second)
-		if open := front.Open(); open != 2 {
+		if open := front.OpenConns(); open != 2 {
 			t.Errorf("%d open once the silent ones are gone", open)
 		}
 		if a, b := ping(first), ping(second); a != 200 || b != 200 {
@@ -78,7 +78,7 @@ func TestIdleConnectionsAreBounded(t *testing.T) {
 		}
 		s.Close()
 		synctest.Wait()
-		if open := front.Open(); open != 0 {
+		if open := front.OpenConns(); open != 0 {
 			t.Errorf("%d open after the server was closed", open)
 		}
 	})

@@ -105,8 +105,8 @@ func TestTextsThatClientsMatch(t *testing.T) {
 		c.list = func(context.Context, listing.Query, func([]string) error) error { return err }
 		wantMatch(t, do(a, "GET", "/buckets/b/keys?keys=true", ""), 503, pattern)
 	}
-	if !strings.Contains(httpserver.OnlyTLS, "an HTTPS server") {
-		t.Errorf("the response to plain HTTP on a TLS port is %q", httpserver.OnlyTLS)
+	if !strings.Contains(httpserver.TLSRequiredMessage, "an HTTPS server") {
+		t.Errorf("the response to plain HTTP on a TLS port is %q", httpserver.TLSRequiredMessage)
 	}
 }
 

@@ -137,7 +137,7 @@ func TestWarningAndJSONOnBothHTTPPaths(t *testing.T) {
 			a, l := newFakeCluster(t).newAPI(t), rawhttp.Listen()
 			value := strings.Repeat("x", 3*streamedValueBytes)
 			put(t, a, keyPath, value)
-			rawhttp.Serve(t, httpserver.New(a, httpserver.Config{NoLeanRoad: standard}), httpserver.NewListener(l, 0))
+			rawhttp.Serve(t, httpserver.New(a, httpserver.Config{DisableFastPath: standard}), httpserver.NewListener(l, 0))
 			conn := l.Dial()
 			defer conn.Close()
 			in := bufio.NewReader(conn)

@@ -20,12 +20,12 @@ func (n *Node) openAPI() (err error) {
 		Version: n.cfg.Version, Durability: n.cfg.Durability.String(), PlainContexts: n.needsPlainContexts,
 		Reaper: n.repair.reaper, Backups: n.backups, Scrub: n.repair.scrubber.CollectReports, DataLoss: n.losses, Tracer: n.tracer,
 		Groups: n.features.routes, Access: n.authGate, ClientName: n.certs.ClientName, Collector: n.monitor.Collector(),
-		Memory: n.cfg.Memory, MaxBodies: b.Bodies, MaxAnswers: b.Answers, MaxBatches: int64(b.Batches),
+		Memory: n.cfg.Memory, MaxBodies: b.Bodies, MaxAnswers: b.Responses, MaxBatches: int64(b.Batches),
 	})
 	if err != nil {
 		return err
 	}
-	n.http = httpserver.New(n.drainer.Wrap(n.api), httpserver.Config{NoLeanRoad: n.cfg.NoLeanHTTP, HeaderMemory: b.Headers, Logger: n.log})
+	n.http = httpserver.New(n.drainer.Wrap(n.api), httpserver.Config{DisableFastPath: n.cfg.NoLeanHTTP, HeaderMemory: b.Headers, Logger: n.log})
 	return nil
 }
 
@@ -55,7 +55,7 @@ func (s *apiNode) Status() status.Snapshot { return s.monitor.Status() }
 
 func (s *apiNode) Repair() status.Repair { return s.monitor.Repair() }
 
-func (s *apiNode) Verdict(ctx context.Context) health.Verdict { return s.monitor.Health(ctx) }
+func (s *apiNode) Verdict(ctx context.Context) health.Summary { return s.monitor.Health(ctx) }
 
 // Ask is deprecated in httpapi.Node, and is never called because the API has the monitor's collector.
 func (s *apiNode) Ask(context.Context, map[string][]byte) map[string][]byte { return nil }

@@ -34,9 +34,9 @@ func (n *Node) backupConfig() backup.Config {
 		View: n.clusterView, Call: n.peers.Call, Store: n.replicaStore, Properties: propsync.BackupProperties{Service: n.propSync},
 		RootHash: antiEntropy.Sum, IsRecovering: n.repair.recovery.IsUnavailable, HintOwners: n.hintOwners, ScanHints: n.scanHints,
 		Missed: antiEntropy.MarkDirty, Wait: n.repair.throttle.Move,
-		Throttled: n.newRestoreSender(cluster.KindItems), Unthrottled: n.newRestoreSender(cluster.KindBackupItems),
+		Throttled: n.newRestoreSender(cluster.KindTransfer), Unthrottled: n.newRestoreSender(cluster.KindRestoreTransfer),
 		DataLoss: n.describeOldestLoss, ErrCorrupt: storage.ErrCorrupt,
-		ReapEpoch: n.repair.reapEpochs.Number, HoldReaping: func() func() { return n.repair.grace.Hold().Release },
+		ReapEpoch: n.repair.reapEpochs.ForPartition, HoldReaping: func() func() { return n.repair.grace.Hold().Release },
 	}
 }
 

@@ -38,7 +38,7 @@ func TestPartialBackup(t *testing.T) {
 		var notes []string
 		newJob := func(partial bool) *backupjob.Job {
 			j := m.backupJob()
-			notes, j.Partial, j.Note = nil, partial, func(text string) { notes = append(notes, text) }
+			notes, j.Partial, j.Notify = nil, partial, func(text string) { notes = append(notes, text) }
 			return j
 		}
 		wantNamed := func(what string) {

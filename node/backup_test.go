@@ -27,7 +27,7 @@ import (
 func (m *testNode) backupJob() *backupjob.Job {
 	return &backupjob.Job{
 		HTTP: m.env.http, Endpoints: []string{m.Self().HTTP}, RetryFor: 10 * time.Second,
-		Note: func(text string) { m.env.t.Log(text) }, Listed: func(backup.Outcome, string) error { return nil },
+		Notify: func(text string) { m.env.t.Log(text) }, OnKey: func(backup.Outcome, string) error { return nil },
 	}
 }
 
@@ -280,7 +280,7 @@ func TestRestoreAfterReaping(t *testing.T) {
 			if advanceOnKind.CompareAndSwap(int64(kind), 0) {
 				epoch.Add(1)
 			}
-			if kind == cluster.KindBackupCopies && held.Load() == 0 {
+			if kind == cluster.KindBackupFetch && held.Load() == 0 {
 				t.Error("replicas were read without blocking reaping")
 			}
 			return m.peers.Call(ctx, member, kind, payload)
@@ -308,7 +308,7 @@ func TestRestoreAfterReaping(t *testing.T) {
 			}
 		}
 		m.restoreFrom(early, backup.Options{}, "deleted:1 reaped:1")
-		advanceOnKind.Store(int64(cluster.KindBackupCopies))
+		advanceOnKind.Store(int64(cluster.KindBackupFetch))
 		m.restoreFrom(late, backup.Options{}, "deleted:1 reaped:1")
 		m.restoreFrom(late+".cwb", backup.Options{DryRun: true}, "reaped:1")
 		m.restoreFrom(late+".cwb", backup.Options{Revive: true}, "revived:1")
@@ -356,7 +356,7 @@ func TestRestoreReportsSkippedProperties(t *testing.T) {
 		m.delete("k")
 		m.put("k", "later")
 		j, notes := m.backupJob(), ""
-		j.Revive, j.Note = true, func(text string) { notes += text + "\n" }
+		j.Revive, j.Notify = true, func(text string) { notes += text + "\n" }
 		must(t, j.Restore(t.Context(), saved))
 		if b := m.props.Set().Bucket("", "b"); b.Lossy() || b.TTL != 0 || b.R != 1 || j.Progress().Counts[backup.Rewritten] != 1 ||
 			!strings.Contains(notes, "except allow_mult false, ttl 60") || !strings.Contains(notes, "the backup has ttl 60") {

@@ -128,7 +128,7 @@ func TestClusterIsNotHealthyUntilMisplacedRecordsAreCounted(t *testing.T) {
 		env.await("the owner to have the key", func() bool {
 			v := nodes[1].monitor.Health(context.Background())
 			lacks := env.countMissing(nodes[0], []string{"k"}) > 0
-			if lacks && v.State == health.Well {
+			if lacks && v.State == health.Healthy {
 				t.Fatalf("the owner lacks the key, and %s", v.Text)
 			}
 			return !lacks

@@ -115,7 +115,7 @@ func (n *Node) onRollback() {
 // an old copy from before a membership change. It runs before the document is saved, because
 // otherwise a crash could erase the evidence of the rollback.
 func (n *Node) onMissedRings(current ring.Document) error {
-	if membership.Removed(&current, n.dir.Node()) {
+	if membership.IsRemoved(&current, n.dir.Node()) {
 		return nil // The node is about to exit.
 	}
 	if err := n.repair.reapEpochs.Rewind(current.Version); err != nil {

@@ -24,7 +24,7 @@ func (m *testNode) wantLoss(text string) {
 	t := m.env.t
 	t.Helper()
 	v := m.monitor.Health(t.Context())
-	if !slices.ContainsFunc(v.Findings, func(f health.Finding) bool { return f.Kind == health.DataLoss }) || v.State != health.Trouble {
+	if !slices.ContainsFunc(v.Findings, func(f health.Finding) bool { return f.Kind == health.KindDataLoss }) || v.State != health.Degraded {
 		t.Errorf("the health of %s is %q: %s", m.cfg.Name, v.State, v.Text)
 	}
 	wantContains(t, m.want(http.StatusOK, "GET", "/cluster/data-loss", ""), text)

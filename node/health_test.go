@@ -16,9 +16,9 @@ import (
 // sleep-ok: withTestEnv simulates time.
 
 // fetchHealth returns the health summary from the node's /cluster route.
-func (m *testNode) fetchHealth() (v health.Verdict) {
+func (m *testNode) fetchHealth() (v health.Summary) {
 	m.env.t.Helper()
-	var page struct{ Verdict *health.Verdict }
+	var page struct{ Verdict *health.Summary }
 	if err := json.Unmarshal([]byte(m.want(http.StatusOK, "GET", "/cluster", "").body), &page); err != nil || page.Verdict == nil {
 		m.env.t.Fatalf("%s: /cluster has no health summary: %v", m.cfg.Name, err)
 	}
@@ -26,7 +26,7 @@ func (m *testNode) fetchHealth() (v health.Verdict) {
 }
 
 // findingKinds lists the kind and the member of each finding.
-func findingKinds(v health.Verdict) string {
+func findingKinds(v health.Summary) string {
 	var all []string
 	for _, f := range v.Findings {
 		all = append(all, strings.TrimSpace(f.Kind+" "+f.Member))
@@ -48,7 +48,7 @@ func TestHealthReportsProblemsOfOtherMembers(t *testing.T) {
 		})
 		allHealthy := func() bool {
 			for _, n := range nodes {
-				if n.fetchHealth().State != health.Well {
+				if n.fetchHealth().State != health.Healthy {
 					return false
 				}
 			}
@@ -100,7 +100,7 @@ func TestHealthReportsProblemsOfOtherMembers(t *testing.T) {
 func TestHealthIsDegradedWhenAnotherNodeHasMemberAddress(t *testing.T) {
 	withTestEnv(t, func(t *testing.T, env *testEnv) {
 		nodes := env.startCluster(3)
-		env.await("all nodes to be healthy", func() bool { return nodes[0].fetchHealth().State == health.Well })
+		env.await("all nodes to be healthy", func() bool { return nodes[0].fetchHealth().State == health.Healthy })
 		env.net.Pause("10.0.0.3") // The other members must not receive its leave message.
 		nodes[2].transport.Close()
 		env.net.Resume("10.0.0.3")
@@ -108,7 +108,7 @@ func TestHealthIsDegradedWhenAnotherNodeHasMemberAddress(t *testing.T) {
 		env.startJoiner("n4", 3, func(c *Config) { c.Replace = "n3" })
 		for range 5 {
 			time.Sleep(status.CacheTTL)
-			if v := nodes[0].fetchHealth(); v.State != health.Trouble {
+			if v := nodes[0].fetchHealth(); v.State != health.Degraded {
 				t.Fatalf("the health summary is %q", v.Text)
 			}
 		}
@@ -142,11 +142,11 @@ func TestHealthExplainsRejectedCertificate(t *testing.T) {
 		installCert(nodes[1], old, 90*24*time.Hour)
 		installCert(nodes[2], next, 90*24*time.Hour) // n1 does not trust this CA yet.
 		time.Sleep(30 * time.Second)                 // sleep-ok: simulated time
-		wantFinding(nodes[1], health.Link, "n1 rejects the connection with n3: ", "not in ca.crt")
+		wantFinding(nodes[1], health.KindLink, "n1 rejects the connection with n3: ", "not in ca.crt")
 
 		installCert(nodes[2], old, 5*time.Second)
 		time.Sleep(45 * time.Second) // sleep-ok: simulated time
-		wantFinding(nodes[0], health.Away, "n3 has been down", "rejects the connection with n3: ", "expired on 2000-01-01")
-		wantFinding(nodes[2], health.Away, "rejects the connection with n3: ", "expired on 2000-01-01")
+		wantFinding(nodes[0], health.KindDown, "n3 has been down", "rejects the connection with n3: ", "expired on 2000-01-01")
+		wantFinding(nodes[2], health.KindDown, "rejects the connection with n3: ", "expired on 2000-01-01")
 	})
 }

@@ -19,8 +19,8 @@ import (
 // openBootstrapper creates the component that loads, bootstraps or joins the ring. The components
 // that need a ring are created later, by joinCluster.
 func (n *Node) openBootstrapper() (err error) {
-	n.bootstrapper, err = membership.NewFormer(membership.FormConfig{
-		Self: n.self, Life: n.incarnation, Seeds: n.cfg.Join, Moved: gossip.LastAddresses(n.dir), Expect: n.cfg.Expect,
+	n.bootstrapper, err = membership.NewBootstrapper(membership.BootstrapConfig{
+		Self: n.self, Incarnation: n.incarnation, Seeds: n.cfg.Join, LastAddresses: gossip.LastAddresses(n.dir), Expect: n.cfg.Expect,
 		Replace: n.cfg.Replace, Staged: n.cfg.Staged, Disk: func() plan.Disk { return rebalance.DiskUsage(n.store) }, Partitions: n.cfg.Partitions, N: n.cfg.N, Tokens: ring.DefaultTokens,
 		Cluster: n.certs.Identity().Cluster, Store: n.inventory, Call: n.peers.CallAddr, Lookup: n.cfg.Lookup, Logger: n.log,
 		Loopback: n.loopbackPeerAddr(), CheckDir: n.dir.CheckPath,
@@ -129,7 +129,7 @@ func (n *Node) checkSettingsAgainstRing(doc ring.Document) error {
 // determine the number of replicas of each key. The result reports whether another member
 // responded.
 func (n *Node) fetchBeforeServing(ctx context.Context, doc ring.Document) (reachedMember bool, err error) {
-	joining, timeout := isJoining(n.ringState.Load().current, n.self.UUID), catchup.FetchWithin
+	joining, timeout := isJoining(n.ringState.Load().current, n.self.UUID), catchup.FetchTimeout
 	// A joining member already has the properties if an earlier start got past this point.
 	mustFetch := joining && (doc.Invites() || n.inventory.Previous() == nil || len(n.inventory.Previous().Ring) == 0)
 	for {
@@ -173,7 +173,7 @@ func (n *Node) lastKnownAddresses(doc ring.Document) []string {
 func awaitGossip(ctx context.Context, g *gossip.Gossip) {
 	select {
 	case <-g.Introduced():
-	case <-time.After(catchup.FetchWithin):
+	case <-time.After(catchup.FetchTimeout):
 	case <-ctx.Done():
 	}
 }

@@ -187,7 +187,7 @@ func (n *Node) closeComponents() error {
 		errs = append(errs, n.closeStore())
 	}
 	if n.props != nil && !mountedOver {
-		if err := n.props.Table().Fold(); err != nil {
+		if err := n.props.Table().Checkpoint(); err != nil {
 			n.log.Warn("could not merge the bucket properties log into the properties file; no changes are lost", "err", err)
 		}
 	}

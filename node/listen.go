@@ -18,8 +18,8 @@ import (
 func (n *Node) openPorts() (err error) {
 	c := transport.Config{
 		Network: n.cfg.Network, Listen: n.cfg.Peer, Advertise: advertisedAddr(n.cfg.Advertise, n.cfg.Peer), Node: n.dir.Node(),
-		Position: n.handshakePosition, Heard: n.onHandshake, Trust: n.newPeerTrust(), Logger: n.log,
-		MaxAnswerBytes: n.cfg.memoryBudgets().PeerAnswers,
+		Position: n.handshakePosition, OnPosition: n.onHandshake, Trust: n.newPeerTrust(), Logger: n.log,
+		MaxResponseBytes: n.cfg.memoryBudgets().PeerResponses,
 	}
 	n.endpoints.Configure(&c)
 	if n.transport, err = transport.New(c); err != nil {

@@ -21,7 +21,7 @@ func (n *Node) newListService() *listService {
 	return &listService{
 		Coordinator: listing.New(n.listingConfig()),
 		pages: listing.NewServer(listing.ServerConfig{
-			View: n.clusterView, Unsure: n.repair.recovery.IsUnavailable, Store: nameStore{n.store, n.props.Set}, Hints: n.hintNames,
+			View: n.clusterView, IsRecovering: n.repair.recovery.IsUnavailable, Store: nameStore{n.store, n.props.Set}, Hints: n.hintNames,
 		}),
 	}
 }
@@ -29,11 +29,11 @@ func (n *Node) newListService() *listService {
 func (n *Node) listingConfig() listing.Config {
 	return listing.Config{
 		BufferBytes: n.cfg.memoryBudgets().List,
-		View:        n.clusterView, Ask: n.fetchPage, Standings: n.replicaStates.Collect,
-		Live: func(typ, bucket string, versions []string) (bool, error) {
+		View:        n.clusterView, FetchPage: n.fetchPage, ReplicaStates: n.replicaStates.Collect,
+		IsLive: func(typ, bucket string, versions []string) (bool, error) {
 			return listing.IsLive(versions, n.props.Set().Bucket(typ, bucket).Lossy())
 		},
-		N: func(typ, bucket string) int { return n.props.Set().Bucket(typ, bucket).NVal },
+		NVal: func(typ, bucket string) int { return n.props.Set().Bucket(typ, bucket).NVal },
 	}
 }
 

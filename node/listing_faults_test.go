@@ -151,7 +151,7 @@ func TestListsStopWhenClientDisconnects(t *testing.T) {
 			return n
 		}
 		for _, m := range nodes {
-			m.lists.pages = listing.NewServer(listing.ServerConfig{View: m.clusterView, Unsure: m.repair.antiEntropy.IsRecovering, Store: nameStore{m.Node.store, m.props.Set}, PageRecords: 1})
+			m.lists.pages = listing.NewServer(listing.ServerConfig{View: m.clusterView, IsRecovering: m.repair.antiEntropy.IsRecovering, Store: nameStore{m.Node.store, m.props.Set}, PageRecords: 1})
 			for _, to := range nodes {
 				env.net.SetLink(hostOfNode(m), hostOfNode(to), memnet.Link{Delay: 5 * time.Millisecond})
 			}

@@ -26,7 +26,7 @@ import (
 // pauseRepair pauses or resumes hinted handoff and anti-entropy.
 func pauseRepair(nodes []*testNode, paused bool) {
 	for _, m := range nodes {
-		m.repair.throttle.Hold(paused, 0)
+		m.repair.throttle.SetOperatorLimit(paused, 0)
 	}
 }
 
@@ -236,11 +236,11 @@ func TestUnreadableHintsAreNotIgnored(t *testing.T) {
 		nodes[3].storeHint(nodes[1], k, o)
 		defer nodes[3].repair.grace.Hold().Release() // Revalidation cannot finish, so the store stays stale.
 		for _, m := range nodes {
-			m.repair.reapEpochs.Promised(1)
+			m.repair.reapEpochs.RecordStoreEpoch(1)
 		}
-		nodes[3].repair.reapEpochs.Hear(1)
+		nodes[3].repair.reapEpochs.Observe(1)
 		nodes[3].repair.recovery.MarkReverted(nil, false)
-		if nodes[3].repair.reapEpochs.Outdated() == nil {
+		if nodes[3].repair.reapEpochs.CheckStore() == nil {
 			t.Fatal("the store is not stale, so the test proves nothing")
 		}
 		env.wantListedAndSaved([]string{"k"}, nodes[2])

@@ -95,7 +95,7 @@ func TestLists(t *testing.T) {
 		q := listing.Query{Bucket: "narrow", N: 1}
 		_, err := nodes[0].listNames(q, nil)
 		var lack *listing.IncompleteError
-		if !errors.As(err, &lack) || len(lack.Partitions) == 0 || len(lack.Partitions) >= 16 || lack.Of != 16 {
+		if !errors.As(err, &lack) || len(lack.Partitions) == 0 || len(lack.Partitions) >= 16 || lack.Total != 16 {
 			t.Errorf("%+v: %v", q, err)
 		}
 		for _, partition := range lack.Partitions {

@@ -13,12 +13,12 @@ import (
 )
 
 // newReconfigurer creates the component that agrees with the other members on the next ring.
-func (n *Node) newReconfigurer() (*membership.Changer, error) {
-	return membership.NewChanger(membership.ChangerConfig{
-		Self: n.self.UUID, Chain: n.bootstrapper.Chain(), Store: n.dir, Call: n.peers.Call, Alive: n.isAlive, State: n.rebalanceProgress.Report, Logger: n.log,
+func (n *Node) newReconfigurer() (*membership.Reconfigurer, error) {
+	return membership.NewReconfigurer(membership.ReconfigConfig{
+		Self: n.self.UUID, Chain: n.bootstrapper.Chain(), Store: n.dir, Call: n.peers.Call, Alive: n.isAlive, Progress: n.rebalanceProgress.Report, Logger: n.log,
 		RemovalRisk: n.removalRisk, CallAddr: n.peers.CallAddr,
-		Paced: func(p membership.Pace) { n.repair.throttle.Hold(p.Paused, p.Rate) },
-		Taken: func(doc ring.Document) {
+		OnThrottle: func(p membership.Throttle) { n.repair.throttle.SetOperatorLimit(p.Paused, p.Rate) },
+		OnRing: func(doc ring.Document) {
 			if err := n.installRing(doc); err != nil {
 				n.log.Error("could not apply a new ring version", "err", err)
 			}
@@ -135,7 +135,7 @@ func (c *membershipAPI) Steer(ctx context.Context, change func(*httpapi.Pace)) e
 	if reconfigurer == nil {
 		return rpc.ErrNoRing
 	}
-	reconfigurer.Steer(ctx, change)
+	reconfigurer.UpdateThrottle(ctx, change)
 	return nil
 }
 
@@ -147,7 +147,7 @@ func (c *membershipAPI) Progress() httpapi.Progress {
 	}
 	s := reconfigurer.Status()
 	return httpapi.Progress{
-		Waits: s.Waits, Waiting: s.Joining, Room: s.Room, Pace: s.Pace, Since: rings.installedAt,
+		Waits: s.WaitReason, Waiting: s.Joining, Room: s.AvailableBytes, Pace: s.Throttle, Since: rings.installedAt,
 		Left: c.repair.antiEntropy.Copying().Partitions, Staged: s.Staged, NameTaken: s.NameTaken, CanReplace: true,
 	}
 }
@@ -161,9 +161,9 @@ func (c *membershipAPI) Sizes() (object, partition float64) {
 // returns other errors unchanged.
 func toAPIError(err error) error {
 	switch {
-	case errors.Is(err, membership.ErrChangeOpen):
+	case errors.Is(err, membership.ErrChangeInProgress):
 		return httpapi.ErrChangeOpen
-	case errors.Is(err, membership.ErrTooLate):
+	case errors.Is(err, membership.ErrNotCancellable):
 		return httpapi.ErrTooLate
 	case errors.Is(err, membership.ErrDataAtRisk):
 		return httpapi.DataAtRiskError(err.Error())

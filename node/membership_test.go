@@ -159,7 +159,7 @@ func TestMinorityContinuesAfterForceRemovingMajority(t *testing.T) {
 			lost = append(lost, m.self.UUID)
 		}
 		time.Sleep(20 * time.Second) // sleep-ok: simulated time
-		if err := nodes[1].reconfigurer.Load().GoOnWithout(context.Background(), lost); err != nil {
+		if err := nodes[1].reconfigurer.Load().ForceRemoveWithoutMajority(context.Background(), lost); err != nil {
 			t.Fatal(err)
 		}
 		env.awaitSettled(nodes[:2]...)
@@ -188,7 +188,7 @@ func TestPlanEstimatesTransferSize(t *testing.T) {
 			}
 		}
 		nodes = append(nodes, env.startJoiner("n2", 2, func(c *Config) { c.Staged = true }))
-		var plan plan.Forecast
+		var plan plan.Plan
 		env.await("the change", func() bool {
 			resp, err := nodes[0].request("POST", "/cluster/change", `{"join":["n2"]}`, "Content-Type", "application/json")
 			return err == nil && resp.status == 202 && json.Unmarshal([]byte(resp.body), &plan) == nil

@@ -29,7 +29,7 @@ func (n *Node) handshakePosition() transport.Position {
 	// Read the ring version first. A rolled-back node discards its reap epoch before it installs a
 	// newer ring, so this order never pairs the old epoch with the new ring.
 	pos := transport.Position{RingVersion: n.ringVersion(), Properties: n.props.Digest()}
-	pos.ReapNumber = n.repair.reapEpochs.Announced()
+	pos.ReapEpoch = n.repair.reapEpochs.Announced()
 	return pos
 }
 
@@ -41,13 +41,13 @@ func (n *Node) onHandshake(member transport.Peer, pos transport.Position) {
 		newest = n.newestRingVersion.Load()
 	}
 	switch version := n.ringVersion(); {
-	case cluster.FromOldCopy(pos.RingVersion, version):
+	case cluster.IsRolledBack(pos.RingVersion, version):
 		return // Ignore the reap epoch of a rolled-back member, which may have reaped on its own.
-	case cluster.FromOldCopy(version, pos.RingVersion):
+	case cluster.IsRolledBack(version, pos.RingVersion):
 		n.catchUpGate.Hold(member.Node, member.Addr) // This node is rolled back. It fetches the reap epochs after the ring.
 		return
 	}
-	n.repair.reapEpochs.Hear(pos.ReapNumber)
+	n.repair.reapEpochs.Observe(pos.ReapEpoch)
 	// Also wait if the data-loss reports have not been fetched yet. A node that was partitioned
 	// when it started may be rolled back, and only those reports would reveal it.
 	if pos.Properties != 0 && pos.Properties != n.props.Digest() || !n.fetchedLosses.Load() {

@@ -54,20 +54,20 @@ func (n *Node) readyForClients() error {
 func (n *Node) describeSetup(r *health.Report, view *quorum.View) {
 	isExposed := func(addr string) bool { return hostOf(addr) != "localhost" && !net.ParseIP(hostOf(addr)).IsLoopback() }
 	reaping := n.repair.reaper.Status()
-	r.Build = &health.Build{Version: n.cfg.Version, Formats: Formats(), Corrected: Patched()}
+	r.Build = &health.Build{Version: n.cfg.Version, Formats: Formats(), Patched: Patched()}
 	r.Setup = health.Setup{
 		Exposed: isExposed(n.cfg.HTTP) || isExposed(n.cfg.Peer), Unsynced: n.cfg.Durability == storage.OS,
-		Connections: int(n.listener.Open()), MaxConnections: n.cfg.maxConns(), ByMemory: n.cfg.maxConns() < connLimitFromRlimit(),
-		Damaged:  n.repair.scrubber.Status().Found > 0 || n.store.Stats().Corrupt > 0,
-		Expiring: reaping.Expiring > 0, Uncounted: !reaping.Counted,
+		Connections: int(n.listener.OpenConns()), MaxConnections: n.cfg.maxConns(), LimitedByMemory: n.cfg.maxConns() < connLimitFromRlimit(),
+		Corrupt:  n.repair.scrubber.Status().Found > 0 || n.store.Stats().Corrupt > 0,
+		Expiring: reaping.Expiring > 0, ExpiringUnknown: !reaping.Counted,
 	}
 	r.Peers, r.Auth, r.TLS = n.peerTLSReport(view), n.authReport(), n.tls.Report()
 	r.SettingsError = n.reload.settingsErr.String()
 }
 
 // featuresInUse returns the features that the cluster uses and that version 0.1.0 lacks.
-func (n *Node) featuresInUse(r *ring.Ring) health.Uses {
-	return health.Uses{RingFormat: r.Format(), TTL: n.props.Set().HasTTL(), Reaped: n.repair.reapEpochs.Latest() > 0}
+func (n *Node) featuresInUse(r *ring.Ring) health.FeatureUse {
+	return health.FeatureUse{RingFormat: r.Format(), TTL: n.props.Set().HasTTL(), Reaped: n.repair.reapEpochs.Latest() > 0}
 }
 
 // dataUsage returns how much data this node stores. Keys is -1 until the keys have been counted.

@@ -65,8 +65,8 @@ type Node struct {
 	peers     rpc.Client  // sends requests to other nodes
 
 	// Membership and the ring (join.go, membership.go, ring.go).
-	bootstrapper      *membership.Former
-	reconfigurer      atomic.Pointer[membership.Changer]
+	bootstrapper      *membership.Bootstrapper
+	reconfigurer      atomic.Pointer[membership.Reconfigurer]
 	rebalanceProgress *rebalance.Reporter
 	gossip            atomic.Pointer[gossip.Gossip]
 	ringState         atomic.Pointer[ringState] // written under viewMu
@@ -171,7 +171,7 @@ func (n *Node) View() *quorum.View { return n.view.Load() }
 // with a full disk is ready, because it serves reads and deletes, and forwards other writes.
 func (n *Node) Ready() error {
 	if n.view.Load() == nil {
-		return fmt.Errorf("the node has not joined a cluster yet: %s%s", n.bootstrapper.Waiting(), n.lastRefusalSuffix())
+		return fmt.Errorf("the node has not joined a cluster yet: %s%s", n.bootstrapper.WaitReason(), n.lastRefusalSuffix())
 	}
 	return n.store.Failed()
 }

@@ -21,8 +21,8 @@ func (n *Node) openReapState() error {
 	if err != nil {
 		return fmt.Errorf("read the tombstone reaping history: %w", err)
 	}
-	n.repair.reapEpochs = reap.NewLedger(data, func(data []byte) error { return n.dir.Save(reapEpochsFile, data) })
-	n.repair.reapCounts = reap.NewCensus(n.reapRules)
+	n.repair.reapEpochs = reap.NewEpochs(data, func(data []byte) error { return n.dir.Save(reapEpochsFile, data) })
+	n.repair.reapCounts = reap.NewCounts(n.reapRules)
 	return nil
 }
 
@@ -30,8 +30,8 @@ func (n *Node) openReapState() error {
 func (n *Node) reapRules(name string) (b reap.Bucket) {
 	if key, err := ring.ParseName(name); err == nil {
 		bucket := n.props.Set().Bucket(key.Type, key.Bucket)
-		if b.LastWins = bucket.Lossy(); bucket.TTLEver {
-			b.Bound = bucket.TTL
+		if b.LastWriteWins = bucket.Lossy(); bucket.TTLEver {
+			b.MaxTTL = bucket.TTL
 		}
 	}
 	return b
@@ -64,8 +64,8 @@ func (n *Node) saveReapCounts() error {
 func (n *Node) newReaper() *reap.Reaper {
 	r := &n.repair
 	return reap.New(reap.Config{
-		View: n.clusterView, Call: n.peers.Call, Store: n.store, Census: r.reapCounts, Ledger: r.reapEpochs, Grace: &r.grace,
-		Copies: reapRepairState{n}, Wait: r.throttle.Wait, SetAside: recovery.NewQuarantine(n.dir.Path(), n.clusterView, n.log).Add,
+		View: n.clusterView, Call: n.peers.Call, Store: n.store, Counts: r.reapCounts, Epochs: r.reapEpochs, Grace: &r.grace,
+		Local: reapRepairState{n}, Wait: r.throttle.Wait, Quarantine: recovery.NewQuarantine(n.dir.Path(), n.clusterView, n.log).Add,
 		After: n.cfg.ReapAfter, Now: n.cfg.Storage.Now, Logger: n.log,
 	})
 }
@@ -74,9 +74,9 @@ func (n *Node) newReaper() *reap.Reaper {
 // recovery.
 type reapRepairState struct{ n *Node }
 
-// Elsewhere returns why this node may have misplaced records, or "" if it has none, and the current
+// CheckMisplaced returns why this node may have misplaced records, or "" if it has none, and the current
 // value of repair.drops.
-func (m reapRepairState) Elsewhere() (reason string, drops uint64) {
+func (m reapRepairState) CheckMisplaced() (reason string, drops uint64) {
 	switch partitions, counted := m.n.repair.antiEntropy.MisplacedRecords(); {
 	case len(partitions) > 0:
 		reason = "has misplaced records to transfer to their owners"
@@ -92,17 +92,19 @@ func (m reapRepairState) CheckPartition(partition uint16) error {
 	return m.n.repair.recovery.CheckPartition(partition)
 }
 
-func (m reapRepairState) Unsure(partition uint16) bool {
+func (m reapRepairState) IsRecovering(partition uint16) bool {
 	return m.n.repair.recovery.IsRecovering(partition)
 }
 
-func (m reapRepairState) Recover(partition uint16) { m.n.repair.recovery.MarkRecovering(partition) }
+func (m reapRepairState) MarkRecovering(partition uint16) {
+	m.n.repair.recovery.MarkRecovering(partition)
+}
 
-// RolledBack handles a store that has missed reap rounds. It exempts a joining member, which is
+// ReportRollback handles a store that has missed reap rounds. It exempts a joining member, which is
 // safe because the reaper calls it only after other members have confirmed the ring. The other
 // rollback checks cannot make that exception, because an old copy may date from the time when the
 // node was joining.
-func (m reapRepairState) RolledBack() {
+func (m reapRepairState) ReportRollback() {
 	if isJoining(m.n.ringState.Load().current, m.n.dir.Node()) {
 		m.n.repair.recovery.MarkAllRecovering() // An empty store looks old, but a new member has lost nothing.
 		return
@@ -110,9 +112,9 @@ func (m reapRepairState) RolledBack() {
 	m.n.onRollback()
 }
 
-// LoseHints reports data loss for the hints from before the given reap epoch, which are about to be
+// ReportLostHints reports data loss for the hints from before the given reap epoch, which are about to be
 // quarantined.
-func (m reapRepairState) LoseHints(epoch uint64) {
+func (m reapRepairState) ReportLostHints(epoch uint64) {
 	m.n.losses.ReportCorruption(fmt.Sprint("hints before round ", epoch), dataloss.Scope{Hints: true})
 }
 

@@ -99,7 +99,7 @@ func TestRevalidationUsesPeerWithCorruptionInOtherPartition(t *testing.T) {
 		request := nodes[1].repair.grace.Hold()
 		nodes[1].repair.recovery.MarkReverted([]uint16{nodes[1].storageKey("k").Partition ^ 1}, false)
 		nodes[0].revertTo(value)
-		env.await("revalidation", func() bool { return nodes[0].repair.reapEpochs.Outdated() == nil })
+		env.await("revalidation", func() bool { return nodes[0].repair.reapEpochs.CheckStore() == nil })
 		request.Release()
 		env.awaitInSync(nodes)
 		time.Sleep(time.Second)
@@ -121,7 +121,7 @@ func TestResurrectedHintIsNotMergedLocally(t *testing.T) {
 		nodes[0].mergeLocally("k", nodes[3].self.UUID, value)
 		time.Sleep(reapWait)
 		hold.Release()
-		env.await("revalidation", func() bool { return nodes[0].repair.reapEpochs.Outdated() == nil })
+		env.await("revalidation", func() bool { return nodes[0].repair.reapEpochs.CheckStore() == nil })
 		time.Sleep(time.Minute) // until anti-entropy has finished the recovery
 		nodes[1].want(http.StatusNotFound, "GET", "/buckets/b/keys/k?r=all", "")
 	})

@@ -113,7 +113,7 @@ func TestTombstonesAreCountedAndReaped(t *testing.T) {
 func TestReapingWaitsForAHintHolder(t *testing.T) {
 	withTestEnv(t, func(t *testing.T, env *testEnv) {
 		nodes, value := env.startWithOneKey()
-		nodes[3].repair.throttle.Hold(true, 0)
+		nodes[3].repair.throttle.SetOperatorLimit(true, 0)
 		nodes[3].mergeLocally("k", nodes[1].self.UUID, value)
 		nodes[0].delete("k")
 		time.Sleep(reapWait)
@@ -342,7 +342,7 @@ func TestNewMemberLearnsReapEpochs(t *testing.T) {
 		env.awaitReplicasEqual(nodes, keys[11:])
 		env.awaitReaped(nodes, "k10")
 		at := nodes[0].storageKey("k0").Partition
-		if got, want := nodes[3].repair.reapEpochs.Number(at), nodes[0].repair.reapEpochs.Number(at); got != want || want == 0 {
+		if got, want := nodes[3].repair.reapEpochs.ForPartition(at), nodes[0].repair.reapEpochs.ForPartition(at); got != want || want == 0 {
 			t.Errorf("the new member has reap epoch %d, and another member %d", got, want)
 		}
 	})
@@ -366,12 +366,12 @@ func TestRevalidationFinishesWhileTransfersArePaused(t *testing.T) {
 		nodes, value := env.startWithOneKey()
 		nodes[0].delete("k")
 		env.awaitReaped(nodes, "k")
-		nodes[3].repair.throttle.Hold(true, 0)
+		nodes[3].repair.throttle.SetOperatorLimit(true, 0)
 		nodes[3].mergeLocally("k", nodes[1].self.UUID, value)
 		time.Sleep(reapWait) // A paused delivery now holds the hint.
 		nodes[3].repair.recovery.MarkReverted(nil, false)
-		env.await("revalidation", func() bool { return nodes[3].repair.reapEpochs.Outdated() == nil })
-		nodes[3].repair.throttle.Hold(false, 0)
+		env.await("revalidation", func() bool { return nodes[3].repair.reapEpochs.CheckStore() == nil })
+		nodes[3].repair.throttle.SetOperatorLimit(false, 0)
 		time.Sleep(reapWait)
 		env.awaitReaped(nodes, "k")
 	})

@@ -116,7 +116,7 @@ func TestRollbackToAnOldNVal(t *testing.T) {
 		must(t, os.WriteFile(filepath.Join(nodes[2].cfg.DataDir, reapEpochsFile), numbers, 0o600))
 		env.restart(nodes, 2)
 		time.Sleep(reapWait)
-		if nodes[2].repair.reapEpochs.Latest() != all.Latest() || nodes[2].repair.reapEpochs.Outdated() == nil {
+		if nodes[2].repair.reapEpochs.Latest() != all.Latest() || nodes[2].repair.reapEpochs.CheckStore() == nil {
 			t.Error("the old copy has finished revalidating without asking any member")
 		}
 		env.net.HealAll()
@@ -137,7 +137,7 @@ func TestRollbackIsDetectedByForgottenStart(t *testing.T) {
 		nodes[0].put("k", "v")
 		nodes[2].stop()
 		rollBack(".")
-		nodes[0].repair.throttle.Hold(true, 0)
+		nodes[0].repair.throttle.SetOperatorLimit(true, 0)
 		env.restart(nodes, 2)
 		env.await("the node to start", func() bool { return nodes[2].Ready() == nil })
 		nodes[0].stop()
@@ -362,7 +362,7 @@ func TestIncrementalBackupWarnsOfBaseFromOtherCluster(t *testing.T) {
 		env.restart(nodes, 0)
 		env.awaitSettled(nodes...)
 		j, notes := nodes[0].backupJob(), ""
-		j.Note = func(text string) { notes += text }
+		j.Notify = func(text string) { notes += text }
 		must(t, j.Backup(t.Context(), filepath.Join(env.dir, "later"), earlier))
 		if !strings.Contains(notes, "is a backup of another cluster") {
 			t.Errorf("the backup notes %q", notes)

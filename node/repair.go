@@ -28,13 +28,13 @@ type repair struct {
 	antiEntropy  *antientropy.Manager
 	scrubber     *antientropy.ScrubService
 	handoff      *hintedhandoff.Handoff
-	cleanup      *cleanup.Handover
+	cleanup      *cleanup.Cleaner
 	cleanupPeers *cleanup.PeerService
 	recovery     *recovery.Guard
 
 	reaper     *reap.Reaper
-	reapCounts *reap.Census
-	reapEpochs *reap.Ledger
+	reapCounts *reap.Counts
+	reapEpochs *reap.Epochs
 	// grace tracks all operations that hold objects in memory, so that reaping and revalidation can
 	// wait for them.
 	grace cluster.Grace
@@ -49,7 +49,7 @@ func (n *Node) openAntiEntropy() (err error) {
 	r := &n.repair
 	r.throttle = throttle.New(n.cfg.Pace)
 	// Revalidation waits for all objects in flight, so a throttled transfer would block it.
-	r.throttle.AbandonIf(r.recovery.CheckStore)
+	r.throttle.SetAbortCheck(r.recovery.CheckStore)
 	r.sender = transfer.NewSender(transfer.SenderConfig{Call: n.peers.Call, Version: n.ringVersion, Wait: r.throttle.Move})
 	n.replicaStore = &replicaStore{repair: r}
 	c := n.cfg.AntiEntropy
@@ -71,7 +71,7 @@ func (r *repair) storeObservers() []storage.Observer {
 	}}
 	reaping := storage.Observer{
 		Committed: func(c storage.Change, before, after vclock.Object) {
-			r.reapCounts.Change(c.Key.Partition, c.Key.Name, before, after)
+			r.reapCounts.ObserveCommit(c.Key.Partition, c.Key.Name, before, after)
 		},
 		Reverted: r.recovery.MarkReverted,
 	}
@@ -84,7 +84,7 @@ func (r *repair) storeObservers() []storage.Observer {
 func (n *Node) openRepair() error {
 	r := &n.repair
 	r.receiver = transfer.NewReceiver(transfer.ReceiverConfig{
-		View: n.clusterView, Store: n.replicaStore, Pause: r.throttle.Pause, MaxBytes: n.cfg.memoryBudgets().Transfers,
+		View: n.clusterView, Store: n.replicaStore, Pause: r.throttle.ChargeReceived, MaxBytes: n.cfg.memoryBudgets().Transfers,
 	})
 	c := n.cfg.Handoff
 	c.View, c.N, c.Store, c.Sender, c.Merge = n.clusterView, n.props.NVal, hintStore{n.store, &r.drops}, r.sender, r.recovery.WrapHintMerge(n.replicaStore.Merge)
@@ -105,9 +105,9 @@ func (n *Node) openCleanup() {
 		View: n.clusterView, Call: n.peers.Call, Replicas: n.replicaStore, NValsHash: n.nValsHash, Recovering: n.unavailablePartitions,
 	}
 	n.repair.cleanup = cleanup.New(cleanup.Config{
-		View: n.clusterView, Found: n.misplacedPartitions, Store: cleanupStore{n.store, &n.repair.drops}, Grace: &n.repair.grace,
-		Agree: n.repair.cleanupPeers.ConfirmOwners, Has: cleanup.Ask(n.peers.Call), Sender: n.repair.sender, Logger: n.log,
-		Read: func(ctx context.Context, records int) error {
+		View: n.clusterView, Misplaced: n.misplacedPartitions, Store: cleanupStore{n.store, &n.repair.drops}, Grace: &n.repair.grace,
+		ConfirmOwners: n.repair.cleanupPeers.ConfirmOwners, HasVersions: cleanup.NewHasVersions(n.peers.Call), Sender: n.repair.sender, Logger: n.log,
+		WaitToRead: func(ctx context.Context, records int) error {
 			return n.repair.throttle.Wait(ctx, (records+readsPerMove-1)/readsPerMove)
 		},
 	})
@@ -115,10 +115,10 @@ func (n *Node) openCleanup() {
 
 // misplacedPartitions returns the partitions that have misplaced records according to the Merkle
 // trees.
-func (n *Node) misplacedPartitions() (found []cleanup.Found) {
+func (n *Node) misplacedPartitions() (found []cleanup.Misplaced) {
 	list, _ := n.repair.antiEntropy.MisplacedRecords()
 	for _, s := range list {
-		found = append(found, cleanup.Found{Partition: s.Partition, Records: s.Keys, Sum: s.Sum})
+		found = append(found, cleanup.Misplaced{Partition: s.Partition, Records: s.Keys, Sum: s.Sum})
 	}
 	return found
 }
@@ -129,7 +129,7 @@ func (n *Node) Repair() httpapi.Repair {
 	st := n.repair.antiEntropy.Status()
 	r := httpapi.Repair{
 		Rebuilding: st.Rebuilding, Exchanges: len(st.Active),
-		Rate: n.repair.throttle.Rate(), Yielding: n.repair.throttle.Yielding(),
+		Rate: n.repair.throttle.Rate(), Yielding: n.repair.throttle.IsBackingOff(),
 	}
 	r.Unsure = n.unavailablePartitions()
 	stats := n.repair.antiEntropy.Stats()

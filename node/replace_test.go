@@ -74,7 +74,7 @@ func TestReplaceOnRequest(t *testing.T) {
 			t.Fatalf("the ring has changed to version %d without an operator", version)
 		}
 		const command = `cartwheel cluster replace n3`
-		if got := nodes[0].findingText(health.Away); !strings.Contains(got, command) || !strings.Contains(env.logs.String(), command) {
+		if got := nodes[0].findingText(health.KindDown); !strings.Contains(got, command) || !strings.Contains(env.logs.String(), command) {
 			t.Errorf("the log or the status does not name the command: %s", got)
 		}
 		wantContains(t, nodes[0].want(http.StatusOK, "GET", "/cluster/change", ""), `"needs":"replace"`)
@@ -88,7 +88,7 @@ func TestReplaceOnRequest(t *testing.T) {
 		env.await("the new node to join", func() bool { return nodes[2].Ready() == nil })
 		time.Sleep(10 * time.Second)
 		nodes[1].replaceMember(http.StatusAccepted, "member=n3")
-		if got := nodes[0].findingText(health.Changing); !strings.Contains(got, "in progress: n3 is replacing the old n3;") {
+		if got := nodes[0].findingText(health.KindMembershipChange); !strings.Contains(got, "in progress: n3 is replacing the old n3;") {
 			t.Errorf("the status during the replacement is %q", got)
 		}
 		wantContains(t, nodes[0].want(http.StatusOK, "GET", "/cluster", ""), `"replaced_by":"n3"`)
@@ -143,7 +143,7 @@ func TestReplaceOnRequestThatRisksDataNeedsForce(t *testing.T) {
 			t.Fatalf("the ring has changed to version %d without --force", version)
 		}
 		wantContains(t, nodes[1].want(http.StatusOK, "GET", "/cluster/change", ""), "cartwheel cluster remove "+dead+" --force")
-		if got := nodes[1].findingText(health.Away); !strings.Contains(got, "n4 is waiting to replace it") {
+		if got := nodes[1].findingText(health.KindDown); !strings.Contains(got, "n4 is waiting to replace it") {
 			t.Errorf("the status is %q", got)
 		}
 		nodes[0].postChange(http.StatusAccepted, `{"remove":["`+dead+`"],"force":true}`)

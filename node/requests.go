@@ -43,4 +43,4 @@ func (t timedCoordinator) Delete(ctx context.Context, r quorum.DeleteRequest) (q
 	return t.Coordinator.Delete(ctx, r)
 }
 
-func (t timedCoordinator) recordLatency(start time.Time) { t.throttle.Foreground(time.Since(start)) }
+func (t timedCoordinator) recordLatency(start time.Time) { t.throttle.RecordLatency(time.Since(start)) }

@@ -69,7 +69,7 @@ func (d ringDocument) Merge(data []byte) error {
 	if current := d.n.ringState.Load().current; doc.Cluster == current.Cluster() && doc.Version < current.Version() {
 		return nil
 	}
-	return d.n.reconfigurer.Load().Take(doc)
+	return d.n.reconfigurer.Load().Adopt(doc)
 }
 
 // ringFetchTimeout is how long a peer's request that uses a newer ring waits for this node to fetch

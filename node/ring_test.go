@@ -44,7 +44,7 @@ func TestOlderRingDoesNotReplaceNewerRing(t *testing.T) {
 		old := nodes[0].View().Ring.Document()
 		alone := old
 		alone.Version, alone.Parent, alone.Label = 2, old.Hash(), "alone"
-		if err := errors.Join(nodes[0].reconfigurer.Load().Take(alone), nodes[1].reconfigurer.Load().Take(alone), nodes[0].installRing(old)); err != nil {
+		if err := errors.Join(nodes[0].reconfigurer.Load().Adopt(alone), nodes[1].reconfigurer.Load().Adopt(alone), nodes[0].installRing(old)); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(10 * time.Second)
@@ -61,7 +61,7 @@ func TestExitStatusOfLeavingMember(t *testing.T) {
 			nodes[0].stop() // The test creates the ring versions itself.
 			m := nodes[1]
 			adopt := func(doc ring.Document, err error) ring.Document {
-				if err := errors.Join(err, m.reconfigurer.Load().Take(doc)); err != nil {
+				if err := errors.Join(err, m.reconfigurer.Load().Adopt(doc)); err != nil {
 					t.Fatal(err)
 				}
 				return doc
@@ -123,7 +123,7 @@ func TestFetchRingInstallsSavedRing(t *testing.T) {
 	withTestEnv(t, func(t *testing.T, env *testEnv) {
 		n := env.startCluster(1)[0]
 		next := nextRingWithJoiner(n.View().Ring.Document())
-		if _, err := n.bootstrapper.Chain().Take(next); err != nil {
+		if _, err := n.bootstrapper.Chain().Adopt(next); err != nil {
 			t.Fatal(err)
 		}
 		if err := n.fetchRing(transport.Peer{Node: "n2", Addr: "10.0.0.2:7000"}, next.Version); err != nil {

@@ -21,11 +21,11 @@ func (n *Node) openRPC() error {
 // components register their endpoints through installFeatures.
 func (n *Node) registerEndpoints() error {
 	s, r := n.endpoints, &n.repair
-	membership.RegisterChanger(s, n.reconfigurer.Load)
+	membership.RegisterReconfigurer(s, n.reconfigurer.Load)
 	gossip.Register(s, n.gossip.Load, n.documentBeforeGossip)
-	n.replicaServer.Register(s, n.tracer, &r.grace, r.throttle.Foreground)
-	r.receiver.Register(s, cluster.KindItems)
-	n.backups.unthrottledReceiver.Register(s, cluster.KindBackupItems)
+	n.replicaServer.Register(s, n.tracer, &r.grace, r.throttle.RecordLatency)
+	r.receiver.Register(s, cluster.KindTransfer)
+	n.backups.unthrottledReceiver.Register(s, cluster.KindRestoreTransfer)
 	return nil
 }
 

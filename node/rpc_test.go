@@ -54,7 +54,7 @@ func declaredKinds(t *testing.T) map[string]cluster.Kind {
 
 func TestEveryKindHasAnEndpoint(t *testing.T) {
 	kinds := declaredKinds(t)
-	openKinds := []cluster.Kind{cluster.KindHello, cluster.KindForm, cluster.KindJoin, cluster.KindReplace}
+	openKinds := []cluster.Kind{cluster.KindHello, cluster.KindBootstrap, cluster.KindJoin, cluster.KindReplace}
 	withTestEnv(t, func(t *testing.T, env *testEnv) {
 		n, err := New(env.config("n1", 1, 1))
 		must(t, err)
@@ -79,14 +79,14 @@ func TestEveryKindHasAnEndpoint(t *testing.T) {
 func TestStaleStorePassesOnNoObjects(t *testing.T) {
 	kinds := declaredKinds(t)
 	// These kinds are checked whatever they declare, so that a changed declaration fails the test.
-	serving := []cluster.Kind{cluster.KindKeys, cluster.KindFetch, cluster.KindHas}
-	sending := []cluster.Kind{cluster.KindItems, cluster.KindBackupItems, cluster.KindMerge}
+	serving := []cluster.Kind{cluster.KindKeys, cluster.KindFetch, cluster.KindHasVersions}
+	sending := []cluster.Kind{cluster.KindTransfer, cluster.KindRestoreTransfer, cluster.KindMerge}
 	withTestEnv(t, func(t *testing.T, env *testEnv) {
 		nodes := env.startCluster(3, func(c *Config) { c.Partitions = 1 })
 		nodes[0].put("k", "v")
 		for _, m := range nodes {
-			m.repair.reapEpochs.Promised(1)
-			m.repair.reapEpochs.Hear(1)
+			m.repair.reapEpochs.RecordStoreEpoch(1)
+			m.repair.reapEpochs.Observe(1)
 		}
 		makeStale := func(m *testNode) (release func()) {
 			hold := m.repair.grace.Hold() // keeps revalidation from finishing
@@ -108,7 +108,7 @@ func TestStaleStorePassesOnNoObjects(t *testing.T) {
 			default:
 				continue
 			}
-			if err == nil || !strings.Contains(err.Error(), reap.ErrOutdated.Error()) {
+			if err == nil || !strings.Contains(err.Error(), reap.ErrStale.Error()) {
 				t.Errorf("%s: got %v, want a refusal because the store is stale", name, err)
 			}
 		}
@@ -172,7 +172,7 @@ func TestPeerCalls(t *testing.T) {
 			}
 		}
 
-		if _, err := a.peers.Call(ctx, b.self.UUID, cluster.KindTell, []byte("{")); err == nil || rpc.IsUnresponsive(err) {
+		if _, err := a.peers.Call(ctx, b.self.UUID, cluster.KindConsoleStatus, []byte("{")); err == nil || rpc.IsUnresponsive(err) {
 			t.Errorf("a member that rejects a request, as an older version does, must count as responsive: %v", err)
 		}
 
@@ -204,7 +204,7 @@ func TestPeerCalls(t *testing.T) {
 func TestServeWithoutRing(t *testing.T) {
 	withTestEnv(t, func(t *testing.T, env *testEnv) {
 		n := env.start(env.config("n1", 1, 3))
-		for _, kind := range []transport.Kind{0, transport.Kind(cluster.KindDocument), transport.Kind(cluster.KindPush), 16, 17, 18, 99} {
+		for _, kind := range []transport.Kind{0, transport.Kind(cluster.KindDocument), transport.Kind(cluster.KindDocumentPush), 16, 17, 18, 99} {
 			responses := make(chan transport.Response, 2)
 			n.endpoints.Serve(transport.Peer{}, transport.Request{Kind: kind, Payload: []byte("?")}, func(r transport.Response) { responses <- r })
 			time.Sleep(time.Second)

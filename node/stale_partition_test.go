@@ -91,19 +91,19 @@ func partitionProbes(v *quorum.View) map[cluster.Kind]partitionProbe {
 			})
 			return <-done == nil
 		},
-		cluster.KindPage: probeResponse(cluster.KindPage, encodePageRequest(v), hasProbeText),
-		cluster.KindBehind: probeResponse(cluster.KindBehind, []byte(`{"levels":[3]}`), func(response []byte) bool {
+		cluster.KindListPage: probeResponse(cluster.KindListPage, encodePageRequest(v), hasProbeText),
+		cluster.KindReplicaState: probeResponse(cluster.KindReplicaState, []byte(`{"levels":[3]}`), func(response []byte) bool {
 			var state struct{ Sums map[int][]byte }
 			return json.Unmarshal(response, &state) == nil && listing.RootHash(binary.BigEndian.Uint64(state.Sums[3])) != listing.HashRecovering
 		}),
-		cluster.KindBackupStanding: probeResponse(cluster.KindBackupStanding, backupRequest, func(response []byte) bool {
+		cluster.KindBackupState: probeResponse(cluster.KindBackupState, backupRequest, func(response []byte) bool {
 			return !bytes.Contains(response, []byte(`"unfit"`))
 		}),
-		cluster.KindBackupScan:   probeResponse(cluster.KindBackupScan, backupRequest, hasProbeText),
-		cluster.KindBackupCopies: probeResponse(cluster.KindBackupCopies, backupRequest, hasProbeText),
-		cluster.KindReapWitness:  probeResponse(cluster.KindReapWitness, clocksRequest, func(response []byte) bool { return response[0] == 1 }),
+		cluster.KindBackupScan:  probeResponse(cluster.KindBackupScan, backupRequest, hasProbeText),
+		cluster.KindBackupFetch: probeResponse(cluster.KindBackupFetch, backupRequest, hasProbeText),
+		cluster.KindReapClocks:  probeResponse(cluster.KindReapClocks, clocksRequest, func(response []byte) bool { return response[0] == 1 }),
 		// The leader of a round relies on a verification only if the member agrees to the next step.
-		cluster.KindReapVouch: probeResponse(cluster.KindReapStep, []byte(`{"step":"look"}`), func(response []byte) bool {
+		cluster.KindReapVerify: probeResponse(cluster.KindReapStep, []byte(`{"step":"look"}`), func(response []byte) bool {
 			return !bytes.Contains(response, []byte(`"objection"`))
 		}),
 		cluster.KindBucketEmpty: nil,
@@ -168,9 +168,9 @@ func TestSlowLocalReadIsRefusedIfThePartitionBecameStale(t *testing.T) {
 			return server.CallLocal(context.Background(), m.self.UUID, cluster.KindBackupScan, encodeBackupRequest(m.View()))
 		},
 		"listing": func(m *testNode, server *rpc.Server, store interruptedStore) ([]byte, error) {
-			pages := listing.NewServer(listing.ServerConfig{View: m.clusterView, Unsure: m.repair.recovery.IsUnavailable, Store: store})
+			pages := listing.NewServer(listing.ServerConfig{View: m.clusterView, IsRecovering: m.repair.recovery.IsUnavailable, Store: store})
 			(&listService{pages: pages}).Register(server)
-			return server.CallLocal(context.Background(), m.self.UUID, cluster.KindPage, encodePageRequest(m.View()))
+			return server.CallLocal(context.Background(), m.self.UUID, cluster.KindListPage, encodePageRequest(m.View()))
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

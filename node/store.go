@@ -106,7 +106,7 @@ func (n *Node) openAndCheckStore(cfg storage.Config) (err error) {
 	if cause != "" {
 		n.losses.ReportStore(cause, n.storeIncidentName())
 	}
-	if err := n.repair.reapEpochs.Opened(n.store.ReapNumber()); err != nil {
+	if err := n.repair.reapEpochs.InitFromStore(n.store.ReapNumber()); err != nil {
 		return fmt.Errorf("save the tombstone reaping history: %w", err)
 	}
 	n.losses.Started()

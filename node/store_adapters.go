@@ -30,7 +30,7 @@ func (c *replicaStore) Get(partition uint16, name string) (vclock.Object, error)
 // with durability=os. The sender of a hint or a misplaced record deletes its record after the
 // response, so a power failure must not lose this one.
 func (c *replicaStore) Merge(partition uint16, name string, o vclock.Object, done func(error)) {
-	if c.repair.reaper.Lapsed(name, o) {
+	if c.repair.reaper.CanDropByTTL(name, o) {
 		o = vclock.Object{} // The reaper would drop this object again, so only sync.
 	}
 	c.store.Merge(storage.Merge{
@@ -47,13 +47,13 @@ func (c *replicaStore) Scan(partition uint16, after string, onStart func(), visi
 		return c.scanRecords(partition, after, onStart, visit)
 	}
 	counts, complete := c.repair.reapCounts, true
-	err := c.scanRecords(partition, "", func() { onStart(); counts.BeginCount(partition) }, func(name string, o vclock.Object, err error) bool {
-		counts.Count(partition, name, o)
+	err := c.scanRecords(partition, "", func() { onStart(); counts.StartScan(partition) }, func(name string, o vclock.Object, err error) bool {
+		counts.AddScanned(partition, name, o)
 		complete = visit(name, o, err)
 		return complete
 	})
 	if err == nil && complete {
-		counts.EndCount(partition)
+		counts.FinishScan(partition)
 	}
 	return err
 }

@@ -223,7 +223,7 @@ func (env *testEnv) awaitSettled(nodes ...*testNode) {
 			for _, m := range nodes {
 				if v := m.View(); v != nil {
 					env.t.Logf("%s: version %d, stage %q, %d members, in sync: %v, waiting for %q", m.cfg.Name, v.Ring.Version(),
-						v.Ring.Stage(), len(v.Ring.Members()), m.Whole(), m.reconfigurer.Load().Status().Waits)
+						v.Ring.Stage(), len(v.Ring.Members()), m.Whole(), m.reconfigurer.Load().Status().WaitReason)
 				}
 			}
 		}

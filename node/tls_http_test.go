@@ -69,7 +69,7 @@ func TestHTTPSFollowsReloads(t *testing.T) {
 		must(t, first.Write(cfg.Certs, certs.RoleNode))
 		tree, err := certs.OpenTree(dir)
 		must(t, err)
-		next, err := tree.Issue(certs.Order{Role: certs.RoleNode, Name: "n1", Days: 99, Renew: true, Hosts: []string{"10.0.0.1", "db.example"}})
+		next, err := tree.Issue(certs.IssueRequest{Role: certs.RoleNode, Name: "n1", Days: 99, Renew: true, Hosts: []string{"10.0.0.1", "db.example"}})
 		must(t, err)
 		time.Sleep(filePollInterval) // sleep-ok: simulated time
 		wantText("https", "/cluster", "served by "+certs.Serial(next), `"state":"well"`)
@@ -165,7 +165,7 @@ func TestPeerNamesWithDotsAndCapitals(t *testing.T) {
 		if r := nodes[0].trust.Check(impostor, nodes[1].self.UUID); r == nil || r.Reason != membership.ReasonWrongName {
 			t.Errorf("the certificate of N1.eu was accepted for N2.eu: %v", r)
 		}
-		own, _ := nodes[1].certs.Own()
+		own, _ := nodes[1].certs.NodeCertificate()
 		if r := nodes[0].trust.Check([]*x509.Certificate{own}, nodes[1].self.UUID); r != nil {
 			t.Errorf("the certificate of N2.eu was rejected: %v", r)
 		}

@@ -206,7 +206,7 @@ func TestPeerTLSRolloutWithoutDowntime(t *testing.T) {
 				change(&cfg)
 				must(t, m.Reload(cfg))
 				for i := range 60 {
-					_, err := nodes[i%3].peers.Call(t.Context(), nodes[(i+1+i%2)%3].self.UUID, cluster.KindReport, nil)
+					_, err := nodes[i%3].peers.Call(t.Context(), nodes[(i+1+i%2)%3].self.UUID, cluster.KindHealthReport, nil)
 					must(t, err)
 					time.Sleep(50 * time.Millisecond) // sleep-ok: simulated time
 				}

@@ -96,7 +96,7 @@ type Coordinator struct {
 	samples samples
 
 	waiting       atomic.Int64     // number of requests that have not responded yet
-	open          cluster.UnderWay // requests that have not responded or have calls in flight
+	open          cluster.InFlight // requests that have not responded or have calls in flight
 	followUpBytes atomic.Int64     // bytes that count towards MaxFollowUpBytes
 	followUps     atomic.Int64     // calls that count towards MaxFollowUps
 
@@ -124,7 +124,7 @@ func New(cfg Config, view func() *View) *Coordinator {
 func (c *Coordinator) Close() {
 	c.closed.Store(true)
 	// If no request is open, finishRequest will not be called again, so close idle here.
-	if c.open.None() {
+	if c.open.IsIdle() {
 		c.idleOnce.Do(func() { close(c.idle) })
 	}
 	limit := time.NewTimer(c.cfg.DrainTimeout)
@@ -176,7 +176,7 @@ func (c *Coordinator) markResponded() { c.waiting.Add(-1) }
 // releases the request's grace hold, and wakes Close if this was the last open request.
 func (c *Coordinator) finishRequest(rt *route) {
 	rt.hold.Release()
-	if c.open.End(rt.target.Ring); c.closed.Load() && c.open.None() {
+	if c.open.End(rt.target.Ring); c.closed.Load() && c.open.IsIdle() {
 		c.idleOnce.Do(func() { close(c.idle) })
 	}
 }

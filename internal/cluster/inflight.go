@@ -9,23 +9,23 @@ import "sync/atomic"
 // To start an operation, read the current ring, call Begin, and read the ring again. If the ring
 // has changed, call End and retry. Without the second read, a goroutine that pauses just before
 // Begin could start an operation under an old ring after Drained has returned true.
-type UnderWay struct{ counts [2]atomic.Int64 }
+type InFlight struct{ counts [2]atomic.Int64 }
 
-func (u *UnderWay) counterFor(version uint64) *atomic.Int64 { return &u.counts[version%2] }
+func (u *InFlight) counterFor(version uint64) *atomic.Int64 { return &u.counts[version%2] }
 
 // Begin counts an operation that starts under the given ring version.
-func (u *UnderWay) Begin(version uint64) { u.counterFor(version).Add(1) }
+func (u *InFlight) Begin(version uint64) { u.counterFor(version).Add(1) }
 
 // End removes an operation that Begin has counted under the same ring version.
-func (u *UnderWay) End(version uint64) { u.counterFor(version).Add(-1) }
+func (u *InFlight) End(version uint64) { u.counterFor(version).Add(-1) }
 
 // Count returns the number of operations in flight under all ring versions.
-func (u *UnderWay) Count() int { return int(u.counts[0].Load() + u.counts[1].Load()) }
+func (u *InFlight) Count() int { return int(u.counts[0].Load() + u.counts[1].Load()) }
 
 // IsIdle reports whether no operation is in flight. A call that follows the last End always returns
 // true.
-func (u *UnderWay) None() bool { return u.counts[0].Load() == 0 && u.counts[1].Load() == 0 }
+func (u *InFlight) IsIdle() bool { return u.counts[0].Load() == 0 && u.counts[1].Load() == 0 }
 
 // Drained reports whether all operations that started under an older ring have finished. version
 // must be the current ring version.
-func (u *UnderWay) Drained(version uint64) bool { return u.counterFor(version-1).Load() == 0 }
+func (u *InFlight) Drained(version uint64) bool { return u.counterFor(version-1).Load() == 0 }

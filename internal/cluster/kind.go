@@ -16,14 +16,14 @@ type Kind uint8
 // Membership requests, served by package membership, and metadata documents, served by package
 // gossip.
 const (
-	KindHello    Kind = 1 // exchanges identities, known nodes and rings
-	KindForm     Kind = 2 // requests a promise to adopt the proposed initial ring
-	KindDocument Kind = 3 // fetches a whole document, such as the ring or the bucket properties
-	KindPush     Kind = 4 // delivers a change to a document
-	KindJoin     Kind = 5 // asks for admission to the cluster
-	KindBallot   Kind = 6 // runs one Paxos phase of the decision on the next ring
-	KindDone     Kind = 7 // polls a member's progress in a membership change
-	KindReplace  Kind = 8 // instructs a waiting node to replace a member
+	KindHello          Kind = 1 // exchanges identities, known nodes and rings
+	KindBootstrap      Kind = 2 // requests a promise to adopt the proposed initial ring
+	KindDocument       Kind = 3 // fetches a whole document, such as the ring or the bucket properties
+	KindDocumentPush   Kind = 4 // delivers a change to a document
+	KindJoin           Kind = 5 // asks for admission to the cluster
+	KindBallot         Kind = 6 // runs one Paxos phase of the decision on the next ring
+	KindChangeProgress Kind = 7 // polls a member's progress in a membership change
+	KindReplace        Kind = 8 // instructs a waiting node to replace a member
 )
 
 // Requests on behalf of clients, served by package replica.
@@ -35,49 +35,49 @@ const (
 
 // Queries about the state of a member.
 const (
-	KindBucketEmpty Kind = 32 // asks whether a bucket has no objects, for package propsync
-	KindBehind      Kind = 33 // fetches replica checksums and pending hints, for package listing
-	KindOwners      Kind = 34 // fetches hashes of the ring and the n_vals, for package cleanup
-	KindReport      Kind = 35 // fetches a health report, for package status
-	KindTell        Kind = 36 // fetches recent metrics and events for the web console
+	KindBucketEmpty   Kind = 32 // asks whether a bucket has no objects, for package propsync
+	KindReplicaState  Kind = 33 // fetches replica checksums and pending hints, for package listing
+	KindOwnership     Kind = 34 // fetches hashes of the ring and the n_vals, for package cleanup
+	KindHealthReport  Kind = 35 // fetches a health report, for package status
+	KindConsoleStatus Kind = 36 // fetches recent metrics and events for the web console
 )
 
 // Requests of an anti-entropy session between two owners, served by package antientropy.
 const (
-	KindRoots    Kind = 40 // compares the roots of Merkle trees, which starts a session
-	KindBranches Kind = 41 // fetches the hashes of all branches of some trees
-	KindLeaves   Kind = 42 // fetches the leaf hashes of some branches
-	KindKeys     Kind = 43 // fetches a page of keys with their digests or objects
-	KindFetch    Kind = 44 // fetches objects by name
-	KindRescan   Kind = 45 // requests a rescan of trees that differ although all keys match
-	KindDirty    Kind = 46 // reports replicas that need repair to an owner
-	KindEnd      Kind = 47 // closes the session
+	KindRoots      Kind = 40 // compares the roots of Merkle trees, which starts a session
+	KindBranches   Kind = 41 // fetches the hashes of all branches of some trees
+	KindLeaves     Kind = 42 // fetches the leaf hashes of some branches
+	KindKeys       Kind = 43 // fetches a page of keys with their digests or objects
+	KindFetch      Kind = 44 // fetches objects by name
+	KindRescan     Kind = 45 // requests a rescan of trees that differ although all keys match
+	KindDirty      Kind = 46 // reports replicas that need repair to an owner
+	KindEndSession Kind = 47 // closes the session
 )
 
 // Requests that move, check and list objects in bulk.
 const (
-	KindItems Kind = 48 // delivers a batch of objects; served by package transfer
-	KindHas   Kind = 49 // asks an owner which of some versions it has; served by package cleanup
-	KindPage  Kind = 56 // fetches a page of a key or bucket list; served by package listing
+	KindTransfer    Kind = 48 // delivers a batch of objects; served by package transfer
+	KindHasVersions Kind = 49 // asks an owner which of some versions it has; served by package cleanup
+	KindListPage    Kind = 56 // fetches a page of a key or bucket list; served by package listing
 )
 
 // Requests for tombstone reaping and revalidation, served by package reap.
 const (
 	KindReapStep    Kind = 57 // runs one step of a reaping round on a member
 	KindReapBarrier Kind = 58 // ensures that no abandoned request of the sender arrives later
-	KindReapVouch   Kind = 59 // asks whether an owner has identical records that are due for reaping
+	KindReapVerify  Kind = 59 // asks whether an owner has identical records that are due for reaping
 	KindReapDrop    Kind = 60 // instructs an owner to drop records
-	KindReapNumbers Kind = 61 // fetches the reap epochs of all partitions
-	KindReapWitness Kind = 62 // fetches an owner's vector clocks to revalidate a stale store
+	KindReapEpochs  Kind = 61 // fetches the reap epochs of all partitions
+	KindReapClocks  Kind = 62 // fetches an owner's vector clocks to revalidate a stale store
 	KindTombstones  Kind = 63 // fetches a member's tombstone counts
 )
 
 // Requests for backups and restores, served by packages backup and transfer.
 const (
-	KindBackupStanding Kind = 64 // fetches a partition's checksums and pending hints
-	KindBackupScan     Kind = 65 // fetches the next objects of a partition
-	KindBackupCopies   Kind = 66 // fetches objects by name
-	KindBackupItems    Kind = 67 // delivers a batch like KindTransfer, but without throttling
+	KindBackupState     Kind = 64 // fetches a partition's checksums and pending hints
+	KindBackupScan      Kind = 65 // fetches the next objects of a partition
+	KindBackupFetch     Kind = 66 // fetches objects by name
+	KindRestoreTransfer Kind = 67 // delivers a batch like KindTransfer, but without throttling
 )
 
 // Scrub requests, served by package antientropy. Both return the progress of the member's scrub.

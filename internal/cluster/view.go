@@ -78,4 +78,4 @@ func (v *View) SelfIn(r *ring.Ring) int {
 // data directory, given that version current exists. A new version is decided only when every
 // member has the version before it, so a member with its latest directory is at most one version
 // behind. Version 0 means that the version is unknown.
-func FromOldCopy(old, current uint64) bool { return old != 0 && old+1 < current }
+func IsRolledBack(old, current uint64) bool { return old != 0 && old+1 < current }

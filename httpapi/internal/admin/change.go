@@ -199,13 +199,13 @@ func (g *Group) postChange(c *web.Context, r *http.Request) *web.Error {
 			return web.BadRequest(web.BadBody, "node "+m.Name+` has the name of a member, so it can only join with "cartwheel cluster replace `+m.Name+`"`)
 		}
 	}
-	var preview plan.Forecast
+	var preview plan.Plan
 	if !isChangeInProgress(current) {
-		preview, err = plan.Of(doc, change, g.planInputs(r.Context(), current, progress))
+		preview, err = plan.Compute(doc, change, g.planInputs(r.Context(), current, progress))
 	} else if len(change.Join)+len(change.Leave)+len(change.Place) == 0 {
 		// A force-removal is allowed during another change, which may be waiting for the dead
 		// members.
-		preview, err = plan.OfGivingUp(doc, change.Dead)
+		preview, err = plan.ComputeForceRemoval(doc, change.Dead)
 	} else {
 		return web.NewError(http.StatusConflict, web.Unavailable, ErrChangeOpen.Error())
 	}
@@ -214,15 +214,15 @@ func (g *Group) postChange(c *web.Context, r *http.Request) *web.Error {
 		return web.BadRequest(web.BadBody, strings.TrimPrefix(err.Error(), "ring: "))
 	}
 	if risk := g.cfg.Changes.RemovalRisk(current, change.Dead); risk != "" {
-		preview.Refused = append([]string{"data may be lost: " + risk}, preview.Refused...)
+		preview.Blockers = append([]string{"data may be lost: " + risk}, preview.Blockers...)
 	}
 	preview.Risks = append(preview.Risks, g.changeWarnings(r.Context(), current, change, progress.Pace)...)
 	if req.Plan {
 		c.JSON(http.StatusOK, preview)
 		return nil
 	}
-	if len(preview.Refused) > 0 && !req.Force {
-		return web.NewError(http.StatusConflict, web.Unavailable, strings.Join(preview.Refused, "; ")+`; set "force": true to start the change anyway`)
+	if len(preview.Blockers) > 0 && !req.Force {
+		return web.NewError(http.StatusConflict, web.Unavailable, strings.Join(preview.Blockers, "; ")+`; set "force": true to start the change anyway`)
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), consensusTimeout)
 	defer cancel()
@@ -264,18 +264,18 @@ func changeError(err error) *web.Error {
 
 // planInputs gathers the disk usage and the transfer rate from which a plan estimates its size and
 // duration. It requests the members' status. The waiting nodes have reported their free space in p.
-func (g *Group) planInputs(ctx context.Context, current *ring.Ring, p status.Progress) plan.Known {
-	known := plan.Known{Disks: map[string]plan.Disk{}}
+func (g *Group) planInputs(ctx context.Context, current *ring.Ring, p status.Progress) plan.Measurements {
+	known := plan.Measurements{Disks: map[string]plan.Disk{}}
 	for uuid, available := range p.Room {
-		known.Disks[uuid] = plan.Disk{Room: available}
+		known.Disks[uuid] = plan.Disk{Available: available}
 	}
 	for i, m := range g.cfg.Collector.Nodes(ctx, current).Nodes {
 		if m.DiskUsed == nil {
 			continue
 		}
-		d := plan.Disk{Used: int64(*m.DiskUsed), Room: -1}
+		d := plan.Disk{Used: int64(*m.DiskUsed), Available: -1}
 		if free, diskReserve := m.DiskFree, m.DiskReserve; free != nil && diskReserve != nil {
-			d.Room = int64(max(0, *free-*diskReserve))
+			d.Available = int64(max(0, *free-*diskReserve))
 		}
 		if reserve := m.DiskRecoveryReserve; reserve != nil {
 			d.Reserve = int64(*reserve)

@@ -67,7 +67,7 @@ func newRing(t *testing.T) *ring.Ring {
 
 func TestPausedChangeHasNoEstimate(t *testing.T) {
 	var v ChangeResponse
-	v.setProgress(10, status.Progress{Left: 5, Since: time.Unix(1, 0), Pace: membership.Pace{Paused: true}}, time.Unix(9, 0))
+	v.setProgress(10, status.Progress{Left: 5, Since: time.Unix(1, 0), Pace: membership.Throttle{Paused: true}}, time.Unix(9, 0))
 	if v.Left == nil || v.Seconds != nil {
 		t.Errorf("paused: %+v", v)
 	}
@@ -75,7 +75,7 @@ func TestPausedChangeHasNoEstimate(t *testing.T) {
 
 func TestPlanUsesTheLowerOfRepairRateAndThrottle(t *testing.T) {
 	for limit, want := range map[float64]float64{0: 1000, 50: 50, 5000: 1000} {
-		if got := applyThrottle(membership.Pace{Rate: limit}, 1000); got != want {
+		if got := applyThrottle(membership.Throttle{Rate: limit}, 1000); got != want {
 			t.Errorf("limit %v: %v objects per second, want %v", limit, got, want)
 		}
 	}

@@ -12,7 +12,7 @@ import (
 // changeWarnings returns warnings about a planned change that depend on the live state of the
 // cluster: members that are down, members that would be force-removed although they are up, and
 // paused rebalancing.
-func (g *Group) changeWarnings(ctx context.Context, current *ring.Ring, c ring.Change, pace membership.Pace) (list []string) {
+func (g *Group) changeWarnings(ctx context.Context, current *ring.Ring, c ring.Change, pace membership.Throttle) (list []string) {
 	nodes := g.cfg.Collector.Nodes(ctx, current).Nodes
 	for i, m := range current.Members() {
 		switch forceRemoved := slices.Contains(c.Dead, m.UUID); {

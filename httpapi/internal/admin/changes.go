@@ -38,7 +38,7 @@ type Changes interface {
 	Replace(ctx context.Context, node ring.Member, member string) error
 	// Steer applies a function to the cluster's rebalancing throttle. When Steer returns, all
 	// reachable members use the new setting. The other members adopt it when they come back.
-	Steer(context.Context, func(*membership.Pace)) error
+	Steer(context.Context, func(*membership.Throttle)) error
 }
 
 // These errors are returned by [Changes]. Match them with errors.Is.

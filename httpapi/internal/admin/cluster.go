@@ -66,7 +66,7 @@ type ClusterResponse struct {
 	Versions *health.Versions `json:"versions,omitempty"`
 	Risks    []health.Finding `json:"risks,omitzero"`
 
-	Verdict health.Verdict `json:"verdict"`
+	Verdict health.Summary `json:"verdict"`
 }
 
 // getCluster serves the ring, the members and the cluster's health, as this node sees them.

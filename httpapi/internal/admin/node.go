@@ -23,7 +23,7 @@ type Node interface {
 	Repair() status.Repair
 	// `Verdict` evaluates the health of the whole cluster. It requests the status of all members, and
 	// waits about one second for an unresponsive member.
-	Verdict(context.Context) health.Verdict
+	Verdict(context.Context) health.Summary
 	// Ask sends status requests to members, keyed by UUID, and returns the responses that arrive before
 	// ctx is done. A member of an older version has a nil response.
 	//

@@ -49,7 +49,7 @@ var advertisedResources = [...]struct{ name, path string }{
 // getRoot lists the resources as JSON or HTML. It always includes them in a Link header too, where
 // the Ruby client looks for them. Browsers are redirected to the web console.
 func (g *Group) getRoot(c *web.Context, r *http.Request) *web.Error {
-	if ui.Wanted(r) {
+	if ui.IsBrowserNavigation(r) {
 		c.Header()["Location"] = []string{"ui/"}
 		c.Header()["Vary"] = []string{"Accept, Sec-Fetch-Dest"}
 		c.Send(http.StatusSeeOther)

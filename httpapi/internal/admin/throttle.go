@@ -10,7 +10,7 @@ import (
 )
 
 // applyThrottle returns rate, or the operator's limit if that is lower. Both are in objects per second.
-func applyThrottle(p membership.Pace, rate float64) float64 {
+func applyThrottle(p membership.Throttle, rate float64) float64 {
 	if p.Rate > 0 {
 		return min(rate, p.Rate)
 	}
@@ -21,7 +21,7 @@ func applyThrottle(p membership.Pace, rate float64) float64 {
 func (g *Group) addThrottleRoutes(rt *web.Router) {
 	pause := func(paused bool) func(*web.Context, *http.Request) *web.Error {
 		return func(c *web.Context, r *http.Request) *web.Error {
-			return g.updateThrottle(r.Context(), c, func(p *membership.Pace) { p.Paused = paused })
+			return g.updateThrottle(r.Context(), c, func(p *membership.Throttle) { p.Paused = paused })
 		}
 	}
 	rt.Add(web.Route{Method: http.MethodPost, Path: "/cluster/change/pause", Handler: pause(true),
@@ -47,11 +47,11 @@ func (g *Group) postThrottle(c *web.Context, r *http.Request) *web.Error {
 	if err := json.Unmarshal(body, &req); err != nil || req.Rate == nil || *req.Rate != 0 && !(*req.Rate >= 1 && *req.Rate <= maxThrottleRate) {
 		return web.BadRequest(web.BadBody, `the body must be a rate limit such as {"objects_per_second": 500}; use 1 to 1e9, or 0 for no limit`)
 	}
-	return g.updateThrottle(r.Context(), c, func(p *membership.Pace) { p.Rate = *req.Rate })
+	return g.updateThrottle(r.Context(), c, func(p *membership.Throttle) { p.Rate = *req.Rate })
 }
 
 // updateThrottle applies change to the cluster's throttle setting, and responds with 204.
-func (g *Group) updateThrottle(ctx context.Context, c *web.Context, change func(*membership.Pace)) *web.Error {
+func (g *Group) updateThrottle(ctx context.Context, c *web.Context, change func(*membership.Throttle)) *web.Error {
 	if _, e := g.ringForChange(); e != nil {
 		return e
 	}

@@ -11,7 +11,7 @@ import (
 )
 
 // resolveRule maps a value of the property resolve to the corresponding rule of package resolve.
-func resolveRule(mode props.Resolve) resolve.How {
+func resolveRule(mode props.Resolve) resolve.Strategy {
 	switch mode {
 	case props.ResolveLWW:
 		return resolve.LWW

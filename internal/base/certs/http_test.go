@@ -102,7 +102,7 @@ func TestKubernetesSecret(t *testing.T) {
 	second := publish("..2")
 	check(os.RemoveAll(filepath.Join(dir, "..1")))
 	must(s.Reload())
-	if own, _ := s.Own(); !own.Equal(second) {
+	if own, _ := s.NodeCertificate(); !own.Equal(second) {
 		t.Error("the renewed certificate was not loaded")
 	}
 	if found := must(Inspect(dir, first.NotBefore)); !found[0].Paired || filepath.Base(found[0].Path) != "tls.crt" {

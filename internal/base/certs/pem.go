@@ -58,7 +58,7 @@ func Tidy(data []byte) []byte {
 // CheckPEM returns an error if the content of a PEM file has a truncated or corrupt block, or an
 // oversized key. encoding/pem silently skips a corrupt block, so without this check a partial list
 // of CAs would look complete. The path is used only in the error.
-func CheckWhole(path string, data []byte) error {
+func CheckPEM(path string, data []byte) error {
 	blockCount := 0
 	block, rest := pem.Decode(data)
 	for ; block != nil; block, rest = pem.Decode(rest) {
@@ -95,7 +95,7 @@ func readBlocks(path, kind string) ([]*pem.Block, error) {
 		return nil, err
 	}
 	data = Tidy(data)
-	if err := CheckWhole(path, data); err != nil {
+	if err := CheckPEM(path, data); err != nil {
 		return nil, err
 	}
 	var wanted []*pem.Block

@@ -164,7 +164,7 @@ func (s *Store) Generation() uint64 { return s.current.Load().generation }
 
 // NodeCertificate returns the node's certificate, and the validity period of the CA certificate
 // that it depends on.
-func (s *Store) Own() (c *x509.Certificate, authority Validity) {
+func (s *Store) NodeCertificate() (c *x509.Certificate, authority Validity) {
 	st := s.current.Load()
 	return st.Chain[0], st.caValidity
 }

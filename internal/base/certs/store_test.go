@@ -79,7 +79,7 @@ func TestReloadOfInvalidFilesKeepsTheOldState(t *testing.T) {
 			corrupt()
 			_, err := s.Reload()
 			wantError(t, err, wantText)
-			if own, _ := s.Own(); !own.Equal(good.Chain[0]) || s.Generation() != 1 {
+			if own, _ := s.NodeCertificate(); !own.Equal(good.Chain[0]) || s.Generation() != 1 {
 				t.Fatalf("%s: the store has changed", wantText)
 			}
 		}

@@ -43,7 +43,7 @@ func OpenTree(dir string) (*Tree, error) {
 func (t *Tree) caPath(file string) string { return filepath.Join(t.dir, AuthorityDir, file) }
 
 // IssueRequest describes the certificate that [Tree.Issue] creates or renews.
-type Order struct {
+type IssueRequest struct {
 	Role  Role
 	Name  string
 	Hosts []string // a node's hosts; if empty, a renewal keeps the existing hosts
@@ -56,7 +56,7 @@ type Order struct {
 
 // Issue creates or renews the certificate directory of a node or client, and returns the new
 // certificate.
-func (t *Tree) Issue(o Order) (*x509.Certificate, error) {
+func (t *Tree) Issue(o IssueRequest) (*x509.Certificate, error) {
 	v := Days(o.Days)
 	if v.From.After(t.signer.Certificate.NotAfter) {
 		return nil, fmt.Errorf(`the CA expired on %s; see "cartwheel certs authority --help"`, Date(t.signer.Certificate.NotAfter))
@@ -88,7 +88,7 @@ func (t *Tree) Issue(o Order) (*x509.Certificate, error) {
 // loadExisting returns the bundle that a renewal replaces, after checking that it belongs to the
 // requested holder. For a new certificate it returns an empty bundle, after checking that nothing
 // would be overwritten.
-func (t *Tree) loadExisting(dir string, o Order) (b Bundle, err error) {
+func (t *Tree) loadExisting(dir string, o IssueRequest) (b Bundle, err error) {
 	certificate, _ := keyPairPaths(dir, o.Role)
 	switch {
 	case !o.Renew && pathExists(certificate):

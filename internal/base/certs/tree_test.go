@@ -33,7 +33,7 @@ func TestKeysAreReplacedOnlyOnRequest(t *testing.T) {
 	first, tree := must(ReadBundle(filepath.Join(dir, "a"), RoleNode)), must(OpenTree(dir))
 	_, err := Init(dir, plan)
 	wantError(t, err, "will not be overwritten")
-	for wantText, o := range map[string]Order{
+	for wantText, o := range map[string]IssueRequest{
 		"use --renew to replace it":          {Role: RoleNode, Name: "a"},
 		"not a client certificate directory": {Role: RoleClient, Name: "a"},
 		"cannot renew":                       {Role: RoleNode, Name: "b", Renew: true},
@@ -42,13 +42,13 @@ func TestKeysAreReplacedOnlyOnRequest(t *testing.T) {
 		wantError(t, err, wantText)
 	}
 	for _, newKey := range []bool{false, true} {
-		c := must(tree.Issue(Order{Role: RoleNode, Name: "a", Days: 1, Renew: true, NewKey: newKey}))
+		c := must(tree.Issue(IssueRequest{Role: RoleNode, Name: "a", Days: 1, Renew: true, NewKey: newKey}))
 		id, _ := IdentityOf(c)
 		if keyMatchesCertificate(first.Key, c) == newKey || id.Cluster != ourCluster || strings.Join(Hosts(c), " ") != "a.example localhost 10.0.0.1 ::1 127.0.0.1" {
 			t.Errorf("new key %t: the old key matches: %t; %v for %v", newKey, keyMatchesCertificate(first.Key, c), id, Hosts(c))
 		}
 	}
-	must(tree.Issue(Order{Role: RoleNode, Name: "b", Days: 1}))
+	must(tree.Issue(IssueRequest{Role: RoleNode, Name: "b", Days: 1}))
 	must(tree.ShareTokens("b"))
 	for _, file := range []string{"ca/ca.key", "a/node.key", "b/tokens.yaml", AdminTokenFile} {
 		if mode := must(os.Stat(filepath.Join(dir, file))).Mode(); mode != 0o600 {
@@ -80,9 +80,9 @@ func TestCARotation(t *testing.T) {
 	wantError(t, tree().RetireAuthority(), "no old CA")
 	step(nil, tree().AddAuthority())
 	wantError(t, tree().AddAuthority(), "already in progress")
-	step(tree().Issue(Order{Role: RoleNode, Name: "a", Days: 1, Renew: true}))
+	step(tree().Issue(IssueRequest{Role: RoleNode, Name: "a", Days: 1, Renew: true}))
 	wantError(t, tree().RetireAuthority(), "the certificates of b are still signed by the old CA")
-	step(tree().Issue(Order{Role: RoleNode, Name: "b", Days: 1, Renew: true}))
+	step(tree().Issue(IssueRequest{Role: RoleNode, Name: "b", Days: 1, Renew: true}))
 	step(nil, tree().RetireAuthority())
 	_, err := a.VerifyPeer(old)
 	wantError(t, err, "not in ca.crt")

@@ -5,10 +5,10 @@ const (
 	gib = 1 << 30
 
 	// MinTotal is the smallest memory limit that an operator may set.
-	Least = 128 * mib
+	MinTotal = 128 * mib
 	// SafeTotal is the memory that a node needs with the smallest budgets. The budgets cannot
 	// shrink further, because they must admit one object of 16 MiB.
-	Safe = 448 * mib
+	SafeTotal = 448 * mib
 
 	// The request budgets grow linearly as the total goes from smallTotal to largeTotal.
 	smallTotal = 512 * mib
@@ -24,14 +24,14 @@ type Budgets struct {
 	Queue                    int64 // operations that wait for the storage committer
 	LargeReads               int   // concurrent reads of chunked objects
 
-	Connections, Batches     int
-	SocketBuffer             int // buffer size of a client socket; the kernel doubles it
-	Headers, Bodies, Answers int64
-	List                     int // pages of one sorted list
+	Connections, Batches       int
+	SocketBuffer               int // buffer size of a client socket; the kernel doubles it
+	Headers, Bodies, Responses int64
+	List                       int // pages of one sorted list
 
-	PeerCalls, PeerAnswers int64 // requests and responses that are queued for one peer
-	Repairs                int64 // objects that reads retain for read repair after they have responded
-	Transfers              int64 // objects that peers have sent for repair
+	PeerCalls, PeerResponses int64 // requests and responses that are queued for one peer
+	Repairs                  int64 // objects that reads retain for read repair after they have responded
+	Transfers                int64 // objects that peers have sent for repair
 }
 
 // Divide splits a node's memory limit of total bytes into budgets. All budgets are zero if total is
@@ -49,7 +49,7 @@ func Divide(total int64) Budgets {
 		return least + (most-least)*min(spare, largeTotal-smallTotal)/(largeTotal-smallTotal)
 	}
 	b := Budgets{
-		Heap: max(total, Safe/2) / 4 * 3,
+		Heap: max(total, SafeTotal/2) / 4 * 3,
 		// The cache stays below a third of the total, because the garbage collector lets the heap
 		// grow to twice the live data.
 		Cache:      16*mib + spare/8 + max(0, total-largeTotal)/6,
@@ -61,13 +61,13 @@ func Divide(total int64) Budgets {
 		Batches:     int(scale(4, 32)),
 		Headers:     scale(8, 256) * mib,
 		Bodies:      scale(24, 512) * mib,
-		Answers:     scale(32, 256) * mib,
+		Responses:   scale(32, 256) * mib,
 		List:        int(scale(2, 8)) * mib,
 
-		PeerCalls:   scale(16, 64) * mib,
-		PeerAnswers: scale(8, 256) * mib,
-		Repairs:     scale(4, 256) * mib,
-		Transfers:   scale(8, 64) * mib,
+		PeerCalls:     scale(16, 64) * mib,
+		PeerResponses: scale(8, 256) * mib,
+		Repairs:       scale(4, 256) * mib,
+		Transfers:     scale(8, 64) * mib,
 	}
 	// Memtables never grow beyond their default size, because the free-space reserve grows with
 	// them.

@@ -14,7 +14,7 @@ type Machine struct{ Physical, Cgroup int64 }
 
 // Available returns the lower of the physical memory and the cgroup limit, or 0 if neither is
 // known.
-func (m Machine) Whole() int64 { return minLimit(m.Physical, m.Cgroup) }
+func (m Machine) Available() int64 { return minLimit(m.Physical, m.Cgroup) }
 
 // Default returns the memory limit of a node without a --memory setting: half of the physical
 // memory or 90% of the cgroup limit, whichever is lower. A cgroup is usually dedicated to the node,

@@ -14,7 +14,7 @@ import (
 func TestParse(t *testing.T) {
 	for text, want := range map[string]int64{
 		"512MiB": 512 * mib, "512Mi": 512 * mib, " 512m\r": 512 * mib, "2G": 2 * gib, "1.5 GB": 1.5e9, ".5\u00a0gib": gib / 2,
-		"1073741824": gib, "25%": 2 * gib, "12.5 %": gib, "0.1%": Least,
+		"1073741824": gib, "25%": 2 * gib, "12.5 %": gib, "0.1%": MinTotal,
 		"": 0, "512": 0, "0": 0, "-1G": 0, "1,5G": 0, "0%": 0, "101%": 0, "2 gigs": 0, "NaN": 0, "99999999999999999999T": 0,
 	} {
 		if got, err := Parse(text, 8*gib); got != want || (err != nil) != (want == 0) {
@@ -30,16 +30,16 @@ func TestDivide(t *testing.T) {
 	if b := Divide(0); b != (Budgets{}) {
 		t.Errorf("without an amount: %+v", b)
 	}
-	for total := int64(Safe); total < 1<<50; total += total / 10 {
+	for total := int64(SafeTotal); total < 1<<50; total += total / 10 {
 		b := Divide(total)
-		held := b.Cache + b.Digests + b.Queue + b.Headers + b.Bodies + b.Answers + 8*int64(b.List) + b.Repairs + b.Transfers +
-			b.PeerCalls + b.PeerAnswers + int64(b.Connections)*(64<<10)
-		if held > b.Heap || b.Heap >= total || min(b.Bodies, b.Answers) <= 17*mib {
+		held := b.Cache + b.Digests + b.Queue + b.Headers + b.Bodies + b.Responses + 8*int64(b.List) + b.Repairs + b.Transfers +
+			b.PeerCalls + b.PeerResponses + int64(b.Connections)*(64<<10)
+		if held > b.Heap || b.Heap >= total || min(b.Bodies, b.Responses) <= 17*mib {
 			t.Errorf("%s: %s are held by %+v", humanize.Bytes(total), humanize.Bytes(held), b)
 		}
 		released := b
 		released.MemTable, released.SocketBuffer, released.Queue, released.LargeReads = 0, 0, 32*mib, 8
-		released.Connections, released.Batches, released.Bodies, released.Answers = 10_000, 32, 512*mib, 256*mib
+		released.Connections, released.Batches, released.Bodies, released.Responses = 10_000, 32, 512*mib, 256*mib
 		released.List, released.PeerCalls, released.Transfers = 8*mib, 64*mib, 64*mib
 		if total >= largeTotal && (b != released || b.Cache < total/10) {
 			t.Errorf("%s: %+v", humanize.Bytes(total), b)

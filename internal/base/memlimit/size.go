@@ -30,14 +30,14 @@ func Parse(text string, available int64) (int64, error) {
 	case isPercent:
 		// Raise a small result instead of failing, so that one configuration file suits machines of
 		// any size.
-		return max(Least, int64(float64(available)*n/100)), nil
+		return max(MinTotal, int64(float64(available)*n/100)), nil
 	case parts[3] == "b":
 		n *= math.Pow(1000, float64(strings.Index(" kmgt", prefix)))
 	default:
 		n *= math.Pow(1024, float64(strings.Index(" kmgt", prefix)))
 	}
-	if err != nil || n < Least || n > 1<<50 {
-		return 0, fmt.Errorf("use an amount between %s and 1024 TiB, including the unit", humanize.Bytes(Least))
+	if err != nil || n < MinTotal || n > 1<<50 {
+		return 0, fmt.Errorf("use an amount between %s and 1024 TiB, including the unit", humanize.Bytes(MinTotal))
 	}
 	return int64(n), nil
 }

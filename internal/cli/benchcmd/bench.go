@@ -143,7 +143,7 @@ func runBench(cmd *cobra.Command, remote *connect.Remote, o benchOptions) error 
 		}
 		output.Warn(stderr, "%s", errmsg.Full(writeErr))
 	}
-	switch noSuccess := bench.Barren(result); {
+	switch noSuccess := bench.CheckSuccesses(result); {
 	case err != nil:
 		return err
 	case noSuccess != nil && o.cfg.Local:

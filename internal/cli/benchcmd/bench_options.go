@@ -47,7 +47,7 @@ func addBenchFlags(f *pflag.FlagSet, o *benchOptions) {
 	f.IntSliceVarP(&o.cfg.N, "n", "n", nil, "replica `counts` (N) to measure, such as 3,5 (default: the cluster's N)")
 	f.StringSliceVarP(&o.cfg.R, "r", "r", nil, "read `quorums` to measure, such as 1,2,3 or one,quorum,all (default: quorum)")
 	f.StringSliceVarP(&o.cfg.W, "w", "w", nil, "write `quorums` to measure, each in combination with every read quorum")
-	f.StringArrayVar(&o.matrix, "matrix", []string{bench.DefaultCell},
+	f.StringArrayVar(&o.matrix, "matrix", []string{bench.MatrixDefault},
 		"`configurations` to measure instead of --r and --w, such as \"r=1,w=1 r=2,w=2\", classic or all")
 	f.StringSliceVar(&o.cfg.Quorums, "quorum", nil, "`kinds` of quorum to measure: sloppy, strict, or sloppy,strict (default: sloppy)")
 
@@ -155,7 +155,7 @@ func (o *benchOptions) useComparisonDefaults(f *pflag.FlagSet) {
 	}
 	unless("matrix", func() {
 		if len(c.R)+len(c.W) == 0 {
-			c.Matrix = bench.ClassicCells
+			c.Matrix = bench.MatrixClassic
 		}
 		c.AddStrict = !f.Changed("quorum") && slices.ContainsFunc(c.During, bench.SplitsNetwork)
 	})

@@ -91,7 +91,7 @@ func formatBenchProgress(p bench.Progress, withPercent bool) string {
 	}
 	if p.Ops+p.Errors > 0 {
 		words[0] += fmt.Sprintf(": %.0f/s", p.Rate)
-		words = append(words, "p50 "+reports.Time(p.P50), "p99 "+reports.Time(p.P99), output.Plural(p.Errors, "error"))
+		words = append(words, "p50 "+reports.FormatDuration(p.P50), "p99 "+reports.FormatDuration(p.P99), output.Plural(p.Errors, "error"))
 	}
 	if withPercent {
 		words = append(words, fmt.Sprintf("%.0f%%", 100*p.Share))

@@ -118,7 +118,7 @@ func checkSavedHistory(cmd *cobra.Command, o checkOptions) error {
 	if conflicts != nil {
 		return exit.UsageError(conflicts)
 	}
-	report, err := check.Judge(check.ReadHistory(o.judge))
+	report, err := check.Verify(check.ReadHistory(o.judge))
 	if err != nil {
 		return err
 	}
@@ -137,7 +137,7 @@ func runCheck(cmd *cobra.Command, remote *connect.Remote, o checkOptions) error 
 		output.Warn(stderr, "seed %d", o.cfg.Seed)
 	}
 	stop := showCheckProgress(stderr, run.Progress)
-	report, path, err := run.Do(cmd.Context())
+	report, path, err := run.Execute(cmd.Context())
 	stop()
 	if err != nil {
 		if path != "" && !errors.Is(err, context.Canceled) {

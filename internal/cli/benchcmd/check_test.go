@@ -184,7 +184,7 @@ func TestCheckFindsLoss(t *testing.T) {
 		Clean      bool `json:"clean"`
 		Violations []check.Violation
 		Kinds      map[string]int `json:"violation_kinds"`
-		Workloads  []check.Workload
+		Workloads  []check.WorkloadReport
 		History    string
 	}
 	if err := json.Unmarshal([]byte(got.Stdout), &result); err != nil {

@@ -35,7 +35,7 @@ func renderCheck(p output.Palette, r *check.Report, path string) string {
 	}
 	output.AppendTable(&b, rows)
 	for _, w := range r.Workloads {
-		if w.Lossy && w.Acknowledged > 0 {
+		if w.LastWriteWins && w.Acknowledged > 0 {
 			b.WriteString(p.Warn.Sprintf("%s: last-write-wins lost %d of %d acknowledged adds (%.1f%%), which is not a violation",
 				w.Name, w.Lost, w.Acknowledged, 100*float64(w.Lost)/float64(w.Acknowledged)) + "\n")
 		}
@@ -110,21 +110,21 @@ func newCheckBar(w io.Writer) (show func(check.Progress), finish func()) {
 // checkFractionDone returns the completed fraction of the current phase, from 0 to 1.
 func checkFractionDone(p check.Progress) float64 {
 	if p.Keys > 0 {
-		return float64(p.Final) / float64(p.Keys)
+		return float64(p.KeysDone) / float64(p.Keys)
 	}
 	if p.For <= 0 {
 		return 0
 	}
-	return min(1, float64(p.Took)/float64(p.For))
+	return min(1, float64(p.Elapsed)/float64(p.For))
 }
 
 // formatCheckProgress describes the progress in one line.
 func formatCheckProgress(p check.Progress) string {
 	line := fmt.Sprintf("%s: %d ok, %d unknown, %d failed", p.Phase, p.OK, p.Unknown, p.Failed)
 	if p.Keys > 0 {
-		line += fmt.Sprintf(", %d of %d keys", p.Final, p.Keys)
-	} else if p.Took > 0 {
-		line += fmt.Sprintf(", %v of %v", p.Took.Round(time.Second), p.For)
+		line += fmt.Sprintf(", %d of %d keys", p.KeysDone, p.Keys)
+	} else if p.Elapsed > 0 {
+		line += fmt.Sprintf(", %v of %v", p.Elapsed.Round(time.Second), p.For)
 	}
 	if p.Fault != "" {
 		line += ", fault: " + p.Fault

@@ -30,12 +30,12 @@ func TestCheckPrintsEveryKind(t *testing.T) {
 }
 
 func TestCheckProgressLine(t *testing.T) {
-	p := check.Progress{Phase: "load", Took: 5400 * time.Millisecond, For: time.Minute, Fault: "kill n2"}
+	p := check.Progress{Phase: "load", Elapsed: 5400 * time.Millisecond, For: time.Minute, Fault: "kill n2"}
 	p.OK, p.Unknown = 12, 3
 	if got, want := formatCheckProgress(p), "load: 12 ok, 3 unknown, 0 failed, 5s of 1m0s, fault: kill n2"; got != want || checkFractionDone(p) != 0.09 {
 		t.Errorf("got %q, %v; want %q", got, checkFractionDone(p), want)
 	}
-	p.Keys, p.Final, p.Fault = 40, 10, ""
+	p.Keys, p.KeysDone, p.Fault = 40, 10, ""
 	if got, want := formatCheckProgress(p), "load: 12 ok, 3 unknown, 0 failed, 10 of 40 keys"; got != want || checkFractionDone(p) != 0.25 {
 		t.Errorf("got %q, %v; want %q", got, checkFractionDone(p), want)
 	}

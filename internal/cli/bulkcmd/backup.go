@@ -93,7 +93,7 @@ See docs/operate/backup.md.`,
 		Args: cmdutil.RangeArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			out := bufio.NewWriter(cmd.OutOrStdout())
-			j.Listed = func(outcome backup.Outcome, path string) error {
+			j.OnKey = func(outcome backup.Outcome, path string) error {
 				_, err := fmt.Fprintln(out, output.Printable(string(outcome)+" "+path))
 				return err
 			}
@@ -165,8 +165,8 @@ func runBackupJob(cmd *cobra.Command, remote *connect.Remote, j *backupjob.Job, 
 	if j.Token != "" {
 		j.HTTP.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	}
-	j.Note = func(text string) { output.Warn(stderr, "%s", output.Printable(text)) }
-	retrySuffix := func(p backupjob.Progress) string { return loadProgress{Waiting: p.Waiting}.retrySuffix() }
+	j.Notify = func(text string) { output.Warn(stderr, "%s", output.Printable(text)) }
+	retrySuffix := func(p backupjob.Progress) string { return loadProgress{Retrying: p.Retrying}.retrySuffix() }
 	printLine := func(p backupjob.Progress) { output.Warn(stderr, "%s%s", format(p), retrySuffix(p)) }
 	stop := output.ShowProgress(stderr, printLine, func() (func(backupjob.Progress), func()) {
 		bar := progressbar.NewOptions(100, progressbar.OptionSetWriter(stderr), progressbar.OptionSetWidth(20), progressbar.OptionClearOnFinish())

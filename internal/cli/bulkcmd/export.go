@@ -71,11 +71,11 @@ func runExport(cmd *cobra.Command, e *bulk.Exporter) error {
 	stop := func() {}
 	// On a terminal, the progress display would be mixed with the exported lines.
 	if !output.IsTerminal(cmd.OutOrStdout()) {
-		printLine := func(p bulk.Exported) { output.Warn(stderr, "%s", formatExportProgress(p)) }
-		stop = output.ShowProgress(stderr, printLine, func() (func(bulk.Exported), func()) {
+		printLine := func(p bulk.ExportProgress) { output.Warn(stderr, "%s", formatExportProgress(p)) }
+		stop = output.ShowProgress(stderr, printLine, func() (func(bulk.ExportProgress), func()) {
 			bar := progressbar.NewOptions64(-1, progressbar.OptionSetWriter(stderr), progressbar.OptionClearOnFinish(),
 				progressbar.OptionSetSpinnerChangeInterval(0)) // otherwise the bar starts its own goroutine
-			return func(p bulk.Exported) { bar.Describe(formatExportProgress(p)); _ = bar.Set64(p.Keys) }, func() { _ = bar.Clear() }
+			return func(p bulk.ExportProgress) { bar.Describe(formatExportProgress(p)); _ = bar.Set64(p.Keys) }, func() { _ = bar.Clear() }
 		}, e.Progress)
 	}
 	err := e.Run(cmd.Context())
@@ -96,7 +96,7 @@ func runExport(cmd *cobra.Command, e *bulk.Exporter) error {
 }
 
 // formatExportProgress describes how many keys have been exported.
-func formatExportProgress(p bulk.Exported) string {
+func formatExportProgress(p bulk.ExportProgress) string {
 	s := "exported " + output.Plural(p.Keys, "key")
 	if p.Siblings > 0 {
 		s += fmt.Sprintf(", %d with siblings", p.Siblings)

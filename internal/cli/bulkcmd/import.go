@@ -113,12 +113,12 @@ func (o *importOptions) importBuckets(cmd *cobra.Command) (flawed int, err error
 	if !output.IsTerminal(stderr) {
 		stderr, clearLine = &syncio.Writer{W: stderr}, ""
 	}
-	o.Problem = func(key client.Key, cause error) {
+	o.OnKeyError = func(key client.Key, cause error) {
 		_, _ = fmt.Fprintf(stderr, "%s%s: %s\n", clearLine, output.Printable(key.String()), output.Printable(errmsg.Plain(cause)))
 	}
 	if len(o.buckets) == 0 {
 		stop := output.ShowTextProgress(stderr, func() string {
-			return "listing Riak's buckets" + loadProgress{Waiting: o.Progress().Waiting}.retrySuffix()
+			return "listing Riak's buckets" + loadProgress{Retrying: o.Progress().Retrying}.retrySuffix()
 		})
 		o.buckets, err = o.Buckets(cmd.Context())
 		stop()
@@ -133,7 +133,7 @@ func (o *importOptions) importBuckets(cmd *cobra.Command) (flawed int, err error
 		stop := output.ShowTextProgress(stderr, func() string {
 			p := o.Progress()
 			return fmt.Sprintf("%s: %d of %d listed keys%.*s", name, p.InRiak()+p.Deleted, p.Listed,
-				len(retryPrefix)+maxRetryErrorLen, loadProgress{Waiting: p.Waiting}.retrySuffix())
+				len(retryPrefix)+maxRetryErrorLen, loadProgress{Retrying: p.Retrying}.retrySuffix())
 		})
 		p, err := o.Run(cmd.Context(), bucket)
 		stop()
@@ -155,17 +155,17 @@ func (o *importOptions) importBuckets(cmd *cobra.Command) (flawed int, err error
 }
 
 // formatImportResult summarizes the import of one bucket.
-func formatImportResult(p bulk.Imported) string {
+func formatImportResult(p bulk.ImportProgress) string {
 	if p.Refused != nil {
 		return "not imported: " + output.Printable(p.Refused.Error())
 	}
-	text := fmt.Sprintf("%s in Riak, %d in Cartwheel; %d copied", output.Plural(p.InRiak(), "key"), p.Here, p.Copied)
+	text := fmt.Sprintf("%s in Riak, %d in Cartwheel; %d copied", output.Plural(p.InRiak(), "key"), p.InCartwheel, p.Copied)
 	for _, part := range []struct {
 		n    int64
 		what string
 	}{
 		{p.Same, "already present"}, {p.Siblings, "with siblings"}, {p.Deleted, "deleted in Riak"}, {p.Failed, "failed"},
-		{p.Differ + p.Gone, "different and left unchanged (--replace overwrites them)"}, {p.Here - p.InRiak() + p.Gone, "only in Cartwheel"},
+		{p.Differ + p.Gone, "different and left unchanged (--replace overwrites them)"}, {p.InCartwheel - p.InRiak() + p.Gone, "only in Cartwheel"},
 	} {
 		if part.n > 0 {
 			text += fmt.Sprintf(", %d %s", part.n, part.what)

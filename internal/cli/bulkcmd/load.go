@@ -105,8 +105,8 @@ See docs/develop/import-export.md.`,
 			if err != nil {
 				return fmt.Errorf("%s: %w", inputName(args[1]), err)
 			}
-			if !in.Plain() {
-				output.Warn(cmd.ErrOrStderr(), "reading %s as %s", inputName(args[1]), in.Form())
+			if !in.IsPlainJSONLines() {
+				output.Warn(cmd.ErrOrStderr(), "reading %s as %s", inputName(args[1]), in.Format())
 			}
 			return runLoad(cmd, &l, in, inputName(args[1]), size)
 		},
@@ -191,7 +191,7 @@ func runLoad(cmd *cobra.Command, l *bulk.Loader, in *recordfile.Reader, name str
 	switch {
 	case cmd.Context().Err() != nil:
 		return fmt.Errorf("interrupted after %v", s.Last)
-	case err != nil && s.Last == recordfile.Place{}:
+	case err != nil && s.Last == recordfile.Position{}:
 		return fmt.Errorf("%s: %w", name, err)
 	case err != nil:
 		return fmt.Errorf("%s, after %v: %w%s", name, s.Last, err, s.reloadAdvice())

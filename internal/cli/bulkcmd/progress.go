@@ -13,7 +13,7 @@ import (
 )
 
 // loadProgress adds formatting methods to the counters of a load.
-type loadProgress bulk.Loaded
+type loadProgress bulk.LoadProgress
 
 // maxRetryErrorLen limits the characters of an error next to the progress bar, which must fit on
 // one line.
@@ -52,15 +52,15 @@ func newLoadBar(w io.Writer, size int64) (show func(loadProgress), finish func()
 }
 
 func (c loadProgress) linesPerSecond() float64 {
-	if c.Took <= 0 {
+	if c.Elapsed <= 0 {
 		return 0
 	}
-	return float64(c.Stored) / c.Took.Seconds()
+	return float64(c.Stored) / c.Elapsed.Seconds()
 }
 
 // formatSpeed returns the elapsed time and the rate.
 func (c loadProgress) formatSpeed() string {
-	return fmt.Sprintf("%v, %.0f lines/s", c.Took.Round(10*time.Millisecond), c.linesPerSecond())
+	return fmt.Sprintf("%v, %.0f lines/s", c.Elapsed.Round(10*time.Millisecond), c.linesPerSecond())
 }
 
 // summary returns the numbers of stored and failed records, and the rate once a record has been
@@ -78,10 +78,10 @@ const retryPrefix = ", retrying: "
 // retrySuffix returns the end of a progress line that names the error being retried, or "" if there
 // is none.
 func (c loadProgress) retrySuffix() string {
-	if c.Waiting == nil {
+	if c.Retrying == nil {
 		return ""
 	}
-	return retryPrefix + errmsg.Brief(c.Waiting)
+	return retryPrefix + errmsg.Brief(c.Retrying)
 }
 
 // formatLine describes the progress in one line. It estimates the remaining time if the input's
@@ -90,6 +90,6 @@ func (c loadProgress) formatLine(size int64) string {
 	if size <= 0 || c.Bytes <= 0 || c.Stored == 0 {
 		return c.summary() + c.retrySuffix()
 	}
-	left := time.Duration(float64(c.Took) * float64(size-c.Bytes) / float64(c.Bytes))
+	left := time.Duration(float64(c.Elapsed) * float64(size-c.Bytes) / float64(c.Bytes))
 	return fmt.Sprintf("%s, %d%%, about %v left%s", c.summary(), 100*c.Bytes/size, left.Round(time.Second), c.retrySuffix())
 }

@@ -14,7 +14,7 @@ import (
 )
 
 func TestProgressLines(t *testing.T) {
-	c := loadProgress{Stored: 900, Failed: 100, Bytes: 2500, Took: 10 * time.Second}
+	c := loadProgress{Stored: 900, Failed: 100, Bytes: 2500, Elapsed: 10 * time.Second}
 	for size, want := range map[int64]string{
 		-1:    "900 stored, 100 failed, 90 lines/s",
 		10000: "900 stored, 100 failed, 90 lines/s, 25%, about 30s left",
@@ -26,15 +26,15 @@ func TestProgressLines(t *testing.T) {
 	}
 	for want, c := range map[string]loadProgress{
 		"0 stored, 0 failed":                                               {},
-		"0 stored, 7 failed, retrying: why":                                {Failed: 7, Bytes: 50, Took: time.Second, Waiting: errors.New("why")},
-		"2 stored, 0 failed, 2 lines/s, 50%, about 1s left, retrying: why": {Stored: 2, Bytes: 50, Took: time.Second, Waiting: errors.New("why")},
-		"0 stored, 0 failed, retrying: no node responded (nobody home)":    {Waiting: fmt.Errorf("%w: nobody home", client.ErrUnreachable)},
+		"0 stored, 7 failed, retrying: why":                                {Failed: 7, Bytes: 50, Elapsed: time.Second, Retrying: errors.New("why")},
+		"2 stored, 0 failed, 2 lines/s, 50%, about 1s left, retrying: why": {Stored: 2, Bytes: 50, Elapsed: time.Second, Retrying: errors.New("why")},
+		"0 stored, 0 failed, retrying: no node responded (nobody home)":    {Retrying: fmt.Errorf("%w: nobody home", client.ErrUnreachable)},
 	} {
 		if got := c.formatLine(100); got != want {
 			t.Errorf("%+v: %q, want %q", c, got, want)
 		}
 	}
-	if got := (loadProgress{Stored: 10, Failed: 90, Took: time.Second}).formatSpeed(); got != "1s, 10 lines/s" {
+	if got := (loadProgress{Stored: 10, Failed: 90, Elapsed: time.Second}).formatSpeed(); got != "1s, 10 lines/s" {
 		t.Errorf("pace: %q", got)
 	}
 	synctest.Test(t, func(t *testing.T) {
@@ -54,7 +54,7 @@ func TestProgressLines(t *testing.T) {
 		}
 		b.Reset()
 		show, finish = newLoadBar(&b, 10000)
-		show(loadProgress{Bytes: 2500, Took: time.Second, Waiting: errors.New(strings.Repeat("x", 2*maxRetryErrorLen))})
+		show(loadProgress{Bytes: 2500, Elapsed: time.Second, Retrying: errors.New(strings.Repeat("x", 2*maxRetryErrorLen))})
 		finish()
 		if s := b.String(); !strings.Contains(s, "0 failed, retrying: "+strings.Repeat("x", maxRetryErrorLen)+" ") || strings.Contains(s, "25%") {
 			t.Errorf("bar that waits: %q", s)

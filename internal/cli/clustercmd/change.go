@@ -62,7 +62,7 @@ func newLeaveCmd(remote *connect.Remote) *cobra.Command {
 		Long: `Decommission members that are still running. A leaving member serves requests until it has handed
 off all its data. Keep its process running until "cluster status" shows that no membership change is
 in progress.`,
-		Args: cmdutil.RangeArgs(1, plan.MostNodes),
+		Args: cmdutil.RangeArgs(1, plan.MaxNodes),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			m.change.Leave = args
 			return m.run(cmd)
@@ -90,7 +90,7 @@ list all the lost members in one command. Make sure that they are really down an
 partitioned, or the cluster will split in two and can never be merged.
 
 See docs/operate/membership.md.`,
-		Args: cmdutil.RangeArgs(1, plan.MostNodes),
+		Args: cmdutil.RangeArgs(1, plan.MaxNodes),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			m.change.Remove = args
 			return m.run(cmd)
@@ -175,15 +175,15 @@ func (m *changeOptions) run(cmd *cobra.Command) error {
 		if err != nil {
 			return ChangeError(cmd, err)
 		}
-		var plan plan.Forecast
+		var plan plan.Plan
 		if err := json.Unmarshal(raw, &plan); err != nil {
 			return fmt.Errorf("parse the plan: %w", err)
 		}
 		if err := cmdutil.PrintResult(cmd, m.asJSON, raw, renderPlan(plan, output.NewPalette(cmd.OutOrStdout()))); err != nil || m.planOnly {
 			return err
 		}
-		if len(plan.Refused) > 0 && !m.change.Force {
-			return fmt.Errorf("nothing was changed: %s; add --force to accept the risk", output.Printable(strings.Join(plan.Refused, "; ")))
+		if len(plan.Blockers) > 0 && !m.change.Force {
+			return fmt.Errorf("nothing was changed: %s; add --force to accept the risk", output.Printable(strings.Join(plan.Blockers, "; ")))
 		}
 		if !m.yes && !cmdutil.Confirm(cmd, "Start this membership change?") {
 			return errors.New("nothing was changed")
@@ -194,7 +194,7 @@ func (m *changeOptions) run(cmd *cobra.Command) error {
 		if m.asJSON {
 			return nil
 		}
-		if len(plan.Refused) > 0 && len(m.change.Remove) > 0 {
+		if len(plan.Blockers) > 0 && len(m.change.Remove) > 0 {
 			output.Warn(cmd.ErrOrStderr(), "\nKeep your existing backups. If keys turn out to be missing, restore the last one.")
 		}
 		return cmdutil.PrintResult(cmd, false, nil, "\nthe membership change has started; run \"cartwheel cluster status\" to see its progress\n")

@@ -12,7 +12,7 @@ import (
 
 // renderPlan formats the plan of a membership change: a table of members, the balance, the data to
 // transfer, and the risks.
-func renderPlan(f plan.Forecast, p output.Palette) string {
+func renderPlan(f plan.Plan, p output.Palette) string {
 	head := []string{"NAME", "ZONE", "WEIGHT", "PARTITIONS", "AFTER", "RECEIVES", "DROPS"}
 	if hasVisibleSizes(f) {
 		head = append(head, "RECEIVES MIB", "DROPS MIB", "PEAK MIB")
@@ -56,7 +56,7 @@ func renderPlan(f plan.Forecast, p output.Palette) string {
 			fmt.Fprintf(&b, "%s with replicas in %d %s\n", output.Partitions(n), i+1, zones)
 		}
 	}
-	for _, risk := range f.Refused {
+	for _, risk := range f.Blockers {
 		fmt.Fprintf(&b, "%s: %s (requires --force)\n", p.Bad.Sprint("risk"), output.Printable(risk))
 	}
 	for _, risk := range f.Risks {
@@ -71,11 +71,11 @@ const maxListedMembers = 30
 
 // formatBalance describes how far the members deviate from the ideal shares for their weights after
 // the change.
-func formatBalance(f plan.Forecast) string {
+func formatBalance(f plan.Plan) string {
 	least, most := 0.0, 0.0
 	for _, m := range f.Members {
-		if m.Weight > 0 && m.Fair > 0 {
-			off := 100 * (float64(m.After)/m.Fair - 1)
+		if m.Weight > 0 && m.FairShare > 0 {
+			off := 100 * (float64(m.After)/m.FairShare - 1)
 			least, most = min(least, off), max(most, off)
 		}
 	}
@@ -86,8 +86,8 @@ func formatBalance(f plan.Forecast) string {
 }
 
 // formatTransfer describes how much data the change transfers, and how long that takes at least.
-func formatTransfer(f plan.Forecast) string {
-	if f.Copies == 0 {
+func formatTransfer(f plan.Plan) string {
+	if f.Transfers == 0 {
 		return "no data needs to be transferred\n"
 	}
 	all := 0
@@ -95,7 +95,7 @@ func formatTransfer(f plan.Forecast) string {
 		all += m.After
 	}
 	text := fmt.Sprintf("transfer: %d of %d partition replicas (%.1f%%, minimum possible: %d)",
-		f.Copies, all, 100*float64(f.Copies)/float64(all), f.Least)
+		f.Transfers, all, 100*float64(f.Transfers)/float64(all), f.MinTransfers)
 	if hasVisibleSizes(f) {
 		text += fmt.Sprintf(", %d MiB", f.Bytes>>20)
 	}
@@ -107,4 +107,4 @@ func formatTransfer(f plan.Forecast) string {
 
 // hasVisibleSizes reports whether a plan transfers at least 1 MiB. Below that, every size would be
 // printed as 0.
-func hasVisibleSizes(f plan.Forecast) bool { return f.Bytes >= 1<<20 }
+func hasVisibleSizes(f plan.Plan) bool { return f.Bytes >= 1<<20 }

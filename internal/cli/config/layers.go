@@ -28,7 +28,7 @@ const (
 
 // clientVariables lists the variables that a node ignores without a warning.
 var clientVariables = []string{
-	EndpointVariable, ChaosVariable, chaos.Variable, CAVariable, TokenVariable, TokenFileVariable, CertVariable, CertKeyVariable,
+	EndpointVariable, ChaosVariable, chaos.PipesEnvVar, CAVariable, TokenVariable, TokenFileVariable, CertVariable, CertKeyVariable,
 }
 
 // setting is the value that the environment or the file gives to a flag.

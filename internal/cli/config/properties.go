@@ -59,7 +59,7 @@ func UnknownProperties(props, known map[string]any) []string {
 // SuggestProperty returns advice for an unknown property name: a similar known property, or how to
 // list the properties.
 func SuggestProperty(name string, known map[string]any) string {
-	near := properties.Meant(name)
+	near := properties.SuggestProperty(name)
 	if _, exists := known[near]; !exists { // an older node may lack the property
 		near = closestName(slices.Sorted(maps.Keys(known)), strings.ReplaceAll(name, "-", "_"))
 	}

@@ -139,7 +139,7 @@ func nodeConfig(k flagValues, logs io.Writer) (node.Config, error) {
 		errs = append(errs, err)
 	}
 	if text := strings.TrimSpace(k.String("memory")); text != "" {
-		if cfg.Memory, err = memlimit.Parse(text, memlimit.Detect().Whole()); err != nil {
+		if cfg.Memory, err = memlimit.Parse(text, memlimit.Detect().Available()); err != nil {
 			errs = append(errs, fmt.Errorf("memory %q: %w", text, err))
 		}
 	}

@@ -151,7 +151,7 @@ func readPEM(what, file string) ([]byte, error) {
 		return nil, err
 	}
 	text = certs.Tidy(text)
-	return text, certs.CheckWhole(file, text)
+	return text, certs.CheckPEM(file, text)
 }
 
 // maxCredentialBytes limits the size of a credential file. It is several times the size of a

@@ -115,7 +115,7 @@ func newChaosStatusCmd(to *chaosController) *cobra.Command {
 				return err
 			}
 			defer c.Close()
-			raw, err := c.Raw(cmd.Context())
+			raw, err := c.RawState(cmd.Context())
 			if err != nil {
 				return chaosError(err)
 			}
@@ -220,10 +220,10 @@ func chaosError(err error) error {
 		return &rejectedError{refused.Status, refused.Text}
 	}
 	switch {
-	case errors.Is(err, control.ErrNoAnswer):
+	case errors.Is(err, control.ErrNoResponse):
 		return fmt.Errorf("no response from the chaos controller (%s); "+
 			`start a cluster with "cartwheel dev --chaos", or pass the controller URL that dev printed %s`, errmsg.Cause(err), howToSet)
-	case errors.Is(err, control.ErrOther):
+	case errors.Is(err, control.ErrNotController):
 		return fmt.Errorf(`%w; pass the controller URL that dev printed %s`, err, howToSet)
 	}
 	return err

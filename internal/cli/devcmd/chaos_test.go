@@ -26,7 +26,7 @@ func startFakeController(t *testing.T, status int, response string) (last *strin
 		if r.Method != http.MethodGet || !strings.HasPrefix(*last, "POST") { // "chaos start" polls the state afterwards
 			*last = strings.TrimSpace(r.Method + " " + r.URL.Path + " " + string(body))
 		}
-		w.Header().Set("Server", control.Server)
+		w.Header().Set("Server", control.ServerHeader)
 		w.WriteHeader(status)
 		_, _ = io.WriteString(w, response)
 	}))
@@ -118,7 +118,7 @@ func TestChaosStartWaitsForTheNode(t *testing.T) {
 		if r.Method == http.MethodGet && polls.Add(1) > refusedPolls {
 			address = node.Listener.Addr().String()
 		}
-		w.Header().Set("Server", control.Server)
+		w.Header().Set("Server", control.ServerHeader)
 		fmt.Fprintf(w, `{"nodes":[{"name":"n1","state":"running","http":%q},{"name":"n2","state":"dead"}]}`, address)
 	}))
 	t.Cleanup(srv.Close)

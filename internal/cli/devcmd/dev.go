@@ -147,5 +147,5 @@ func memoryFlags(m memlimit.Machine, nodes int) []string {
 	if m.Default() == 0 || os.Getenv(config.Prefix+"MEMORY") != "" {
 		return nil
 	}
-	return []string{"--memory", strconv.FormatInt(max(memlimit.Least, m.Default()/int64(nodes))>>20, 10) + "MiB"}
+	return []string{"--memory", strconv.FormatInt(max(memlimit.MinTotal, m.Default()/int64(nodes))>>20, 10) + "MiB"}
 }

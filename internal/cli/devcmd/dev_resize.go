@@ -102,7 +102,7 @@ func withDevController(cmd *cobra.Command, port int, do func(*control.Client) er
 	if refused, ok := errors.AsType[*control.Error](err); ok {
 		return errors.New(refused.Text)
 	}
-	if errors.Is(err, control.ErrNoAnswer) || errors.Is(err, control.ErrOther) {
+	if errors.Is(err, control.ErrNoResponse) || errors.Is(err, control.ErrNotController) {
 		return fmt.Errorf(`"cartwheel dev" is not responding at %s (its --port plus %d); start it, or pass the --port that it was started with`,
 			at, devcluster.ControlOffset)
 	}

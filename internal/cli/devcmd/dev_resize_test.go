@@ -23,7 +23,7 @@ func TestDevResize(t *testing.T) {
 	var requests []string
 	srv := httptest.NewServer(rawhttp.AsNode(func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
-		w.Header().Set("Server", control.Server)
+		w.Header().Set("Server", control.ServerHeader)
 		if r.Method == http.MethodPost {
 			requests = append(requests, r.URL.Path+string(body))
 		}

@@ -43,9 +43,9 @@ func (e Code) Error() string { return fmt.Sprintf("exit code %d", int(e)) }
 // Failed otherwise.
 func ForHealth(state health.State) error {
 	switch state {
-	case health.Well:
+	case health.Healthy:
 		return nil
-	case health.Mending:
+	case health.Repairing:
 		return Code(Repairing)
 	}
 	return Code(Failed)

@@ -20,9 +20,9 @@ func TestReleasedExitCodes(t *testing.T) {
 		want int
 	}{
 		{"success", nil, 0},
-		{"healthy", ForHealth(health.Well), 0},
+		{"healthy", ForHealth(health.Healthy), 0},
 		{"failure", errors.New("failed"), 1},
-		{"degraded", ForHealth(health.Trouble), 1},
+		{"degraded", ForHealth(health.Degraded), 1},
 		{"unreachable", client.ErrUnreachable, 1},
 		{"node not ready", &client.QuorumError{Message: "this node is not ready: starting"}, 1},
 		{"node not ready for a list", &client.ListError{Message: "this node is not ready: starting"}, 1},
@@ -33,7 +33,7 @@ func TestReleasedExitCodes(t *testing.T) {
 		{"siblings", Code(Siblings), 4},
 		{"quorum", &client.QuorumError{Message: "R-value unsatisfied: 1/2"}, 5},
 		{"incomplete list", &client.ListError{Message: "too few nodes"}, 5},
-		{"repairing", ForHealth(health.Mending), 6},
+		{"repairing", ForHealth(health.Repairing), 6},
 		{"partial backup", Code(Partial), 7},
 	} {
 		if got := Report(io.Discard, tc.err); got != tc.want {

@@ -14,7 +14,7 @@ import (
 // determined, and logs a warning for an unknown, capped or low limit.
 func effectiveMemoryLimit(requested int64, m memlimit.Machine, log *slog.Logger) int64 {
 	total := cmp.Or(requested, m.Default())
-	if available := m.Whole(); available > 0 && total > available {
+	if available := m.Available(); available > 0 && total > available {
 		log.Warn("--memory exceeds the memory of this machine or container; using the available memory as the limit",
 			"given", humanize.Bytes(total), "available", humanize.Bytes(available))
 		total = available
@@ -22,9 +22,9 @@ func effectiveMemoryLimit(requested int64, m memlimit.Machine, log *slog.Logger)
 	switch {
 	case total == 0:
 		log.Warn("cannot detect how much memory this machine has; set --memory")
-	case total < memlimit.Safe:
+	case total < memlimit.SafeTotal:
 		log.Warn("the memory limit is low, so the node may exceed it under heavy load",
-			"memory", humanize.Bytes(total), "safe", humanize.Bytes(memlimit.Safe))
+			"memory", humanize.Bytes(total), "safe", humanize.Bytes(memlimit.SafeTotal))
 	}
 	return total
 }

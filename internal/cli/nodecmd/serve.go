@@ -54,7 +54,7 @@ See docs/operate/deploy.md and docs/reference/configuration.md.`,
 				stop()
 			}()
 		}
-		if fds, given := os.LookupEnv(chaos.Variable); given { // only "dev --chaos" sets this variable
+		if fds, given := os.LookupEnv(chaos.PipesEnvVar); given { // only "dev --chaos" sets this variable
 			switches, err := chaos.Inherit(fds, cfg.Peer)
 			if err != nil {
 				return exit.UsageError(err)

@@ -39,7 +39,7 @@ the token with the same name.`,
 // configureIssueCmd adds the flags and the action that create or renew a certificate with the given
 // role, and returns cmd.
 func configureIssueCmd(role certs.Role, cmd *cobra.Command) *cobra.Command {
-	o, dir := certs.Order{Role: role}, addDirFlag(cmd)
+	o, dir := certs.IssueRequest{Role: role}, addDirFlag(cmd)
 	addDaysFlag(cmd, &o.Days)
 	cmd.Flags().BoolVar(&o.Renew, "renew", false, "renew an existing certificate")
 	cmd.Flags().BoolVar(&o.NewKey, "new-key", false, "with --renew, also generate a new private key")
@@ -57,7 +57,7 @@ func configureIssueCmd(role certs.Role, cmd *cobra.Command) *cobra.Command {
 
 // issueCertificate creates or renews a certificate with the CA in dir, and prints which files to
 // copy. For a new node, it also copies the tokens file into the node's directory.
-func issueCertificate(out io.Writer, dir string, o certs.Order) error {
+func issueCertificate(out io.Writer, dir string, o certs.IssueRequest) error {
 	tree, err := certs.OpenTree(dir)
 	if err != nil {
 		return err

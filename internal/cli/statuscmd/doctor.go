@@ -66,7 +66,7 @@ type diagnosis struct {
 // severe of them is. It returns an error if the node is too old to report risks.
 func diagnose(view *client.Cluster) (diagnosis, error) {
 	var response struct {
-		Verdict health.Verdict   `json:"verdict"`
+		Verdict health.Summary   `json:"verdict"`
 		Risks   []health.Finding `json:"risks"`
 	}
 	if err := json.Unmarshal(view.Raw, &response); err != nil {
@@ -76,9 +76,9 @@ func diagnose(view *client.Cluster) (diagnosis, error) {
 		return diagnosis{}, fmt.Errorf("%s runs an older version that does not report risks; use --endpoint to connect to an upgraded node",
 			output.Printable(view.Node))
 	}
-	d := diagnosis{response.Verdict.State, health.Ranked(response.Verdict.Findings, response.Risks)}
-	if len(d.Risks) > 0 && d.Risks[0].State == health.Trouble {
-		d.State = health.Trouble
+	d := diagnosis{response.Verdict.State, health.MergeBySeverity(response.Verdict.Findings, response.Risks)}
+	if len(d.Risks) > 0 && d.Risks[0].State == health.Degraded {
+		d.State = health.Degraded
 	}
 	return d, nil
 }
@@ -93,7 +93,7 @@ func (d diagnosis) render(p output.Palette) string {
 	var b strings.Builder
 	for i, r := range d.Risks {
 		paint := p.Warn
-		if r.State == health.Trouble {
+		if r.State == health.Degraded {
 			paint = p.Bad
 		}
 		state := paint.Sprint(healthName(r.State))

@@ -142,16 +142,16 @@ func (e explanation) render(p output.Palette) string {
 	return b.String()
 }
 
-func (r replicaState) tableRow(p output.Palette, state health.CopyState) []output.Cell {
+func (r replicaState) tableRow(p output.Palette, state health.ReplicaState) []output.Cell {
 	row := output.Cells(r.Name, output.ShortID(r.UUID), stateUp, string(state), output.OrDash(r.clockText()))
 	row[2].Colour = p.Good
 	if !r.Alive {
 		row[2] = output.Cell{Text: stateDown, Colour: p.Bad}
 	}
 	switch state {
-	case health.CopyDiffers, health.CopyBehind, health.CopyMissing:
+	case health.ReplicaDiffers, health.ReplicaBehind, health.ReplicaMissing:
 		row[3].Colour = p.Bad
-	case health.CopyUnknown:
+	case health.ReplicaUnknown:
 		row[3].Colour = p.Warn
 	}
 	return row
@@ -185,31 +185,31 @@ func (s siblingState) tableRow() []output.Cell {
 
 // compareReplicas returns the state of each replica relative to the others, in the same order as
 // replicas.
-func compareReplicas(replicas []replicaState) []health.CopyState {
-	copies := make([]health.Copy, len(replicas))
+func compareReplicas(replicas []replicaState) []health.ReplicaState {
+	copies := make([]health.Replica, len(replicas))
 	for i, r := range replicas {
 		clock := make(map[string]uint64, len(r.Clock))
 		for _, c := range r.Clock {
 			clock[c.actor.String()] = c.Counter
 		}
-		copies[i] = health.Copy{Unresponsive: r.Error != "", Missing: r.Missing, Digest: r.Digest, Clock: clock}
+		copies[i] = health.Replica{Unresponsive: r.Error != "", Missing: r.Missing, Digest: r.Digest, Clock: clock}
 	}
-	return health.CompareCopies(copies)
+	return health.CompareReplicas(copies)
 }
 
 // summarizeReplicas returns one line that states whether the replicas are in sync, and which owners
 // did not respond.
-func summarizeReplicas(p output.Palette, replicas []replicaState, states []health.CopyState) string {
+func summarizeReplicas(p output.Palette, replicas []replicaState, states []health.ReplicaState) string {
 	var outOfSync, unresponsive []string
 	found := false
 	for i, v := range states {
 		switch v {
-		case health.CopySame:
+		case health.ReplicaSame:
 			found = true
-		case health.CopyBehind, health.CopyDiffers, health.CopyMissing:
+		case health.ReplicaBehind, health.ReplicaDiffers, health.ReplicaMissing:
 			found = true
 			outOfSync = append(outOfSync, output.Printable(replicas[i].Name))
-		case health.CopyUnknown:
+		case health.ReplicaUnknown:
 			unresponsive = append(unresponsive, output.Printable(replicas[i].Name))
 		}
 	}

@@ -36,7 +36,7 @@ func (s clusterStatus) renderHealth(p output.Palette) string {
 			break
 		}
 		paint := p.Warn
-		if f.State == string(health.Trouble) {
+		if f.State == string(health.Degraded) {
 			paint = p.Bad
 		}
 		fmt.Fprintf(&b, "%s: %s\n", paint.Sprint(healthName(health.State(f.State))), output.Printable(f.What+"; "+f.Do))
@@ -117,11 +117,11 @@ func renderRepair(b *strings.Builder, r client.Repair, node string, p output.Pal
 // healthName returns the word that people see for a health state. JSON output keeps the released values.
 func healthName(state health.State) string {
 	switch state {
-	case health.Well:
+	case health.Healthy:
 		return "healthy"
-	case health.Mending:
+	case health.Repairing:
 		return "repairing"
-	case health.Trouble:
+	case health.Degraded:
 		return "degraded"
 	}
 	return output.Printable(string(state))
@@ -145,9 +145,9 @@ func (s clusterStatus) memberState(m client.Member) string {
 		for _, f := range s.Verdict.Findings {
 			switch {
 			case f.Member != m.Name:
-			case f.Kind == health.Away:
+			case f.Kind == health.KindDown:
 				return stateDown
-			case f.Kind == health.Silent:
+			case f.Kind == health.KindUnresponsive:
 				return stateUnresponsive
 			}
 		}

@@ -19,13 +19,13 @@ const lookupInterval = time.Second
 
 // Address returns this node's resolved advertised address. It is valid only after Run has returned,
 // and is zero if the address is unusable.
-func (f *Former) Address() netip.AddrPort { return f.address }
+func (f *Bootstrapper) Address() netip.AddrPort { return f.address }
 
 // awaitAddress retries the lookup of this node's advertised address until DNS resolves it or ctx is
 // done. DNS records are often created after their nodes, and a name server may be down. Other
 // errors are permanent, so awaitAddress leaves the address zero, and gossip reports the problem
 // when it starts.
-func (f *Former) awaitAddress(ctx context.Context) error {
+func (f *Bootstrapper) awaitAddress(ctx context.Context) error {
 	for {
 		own, shared, err := f.findAddress(ctx)
 		if _, missing := errors.AsType[*net.DNSError](err); !missing {
@@ -47,7 +47,7 @@ func (f *Former) awaitAddress(ctx context.Context) error {
 // findAddress resolves this node's advertised address. If there are several addresses, own is the
 // best one at which this node itself responds, and shared is an address at which a different node
 // responds, if there is any.
-func (f *Former) findAddress(ctx context.Context) (own netip.AddrPort, shared string, err error) {
+func (f *Bootstrapper) findAddress(ctx context.Context) (own netip.AddrPort, shared string, err error) {
 	addrs, err := f.cfg.Lookup.Advertisable(ctx, f.cfg.Self.Peer)
 	if err != nil {
 		return netip.AddrPort{}, "", err
@@ -73,14 +73,14 @@ func (f *Former) findAddress(ctx context.Context) (own netip.AddrPort, shared st
 }
 
 // describeSharedName returns the message for an advertised name that also resolves to another node.
-func (f *Former) describeSharedName(other string) string {
+func (f *Bootstrapper) describeSharedName(other string) string {
 	return fmt.Sprintf("this node's advertised address %s also leads to another node, at %s; "+
 		"set --advertise to a name or IP address that belongs only to this node", f.cfg.Self.Peer, other)
 }
 
 // checkReachable returns why other nodes could not reach this node at its advertised address, or "" if no reason is known.
 // Such a node must stay out of the ring, where it would be a member that is always down.
-func (f *Former) checkReachable(ctx context.Context) string {
+func (f *Bootstrapper) checkReachable(ctx context.Context) string {
 	if f.cfg.Loopback != "" {
 		for _, seed := range f.state.seeds {
 			if slices.ContainsFunc(f.state.addressesOf(seed), hostaddr.IsRemote) {

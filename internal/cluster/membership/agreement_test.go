@@ -14,10 +14,10 @@ import (
 
 // newIsolatedBootstrapper returns the Bootstrapper of node i, which expects three nodes but cannot
 // reach any.
-func newIsolatedBootstrapper(t testing.TB, i int, store Store) *Former {
+func newIsolatedBootstrapper(t testing.TB, i int, store Store) *Bootstrapper {
 	t.Helper()
-	f, err := NewFormer(FormConfig{
-		Self: nodeIdentity(i), Life: uint64(i), Expect: 3, Partitions: 16, N: 3, Tokens: 8, Store: store, Lookup: lookupNothing,
+	f, err := NewBootstrapper(BootstrapConfig{
+		Self: nodeIdentity(i), Incarnation: uint64(i), Expect: 3, Partitions: 16, N: 3, Tokens: 8, Store: store, Lookup: lookupNothing,
 		Call: func(context.Context, string, cluster.Kind, []byte) ([]byte, error) {
 			return nil, errors.New("unreachable")
 		},
@@ -71,7 +71,7 @@ func TestServeProposal(t *testing.T) {
 				c.prior(agreed)
 			}
 			if agreed.document != nil {
-				if _, err := f.chain.Take(*agreed.document); err != nil {
+				if _, err := f.chain.Adopt(*agreed.document); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -135,7 +135,7 @@ func TestPromiseRelease(t *testing.T) {
 			agreed := &f.state.agreement
 			agreed.recordPromise(other)
 			agreed.recordPromise(p)
-			h := hello{From: nodeInfo{Self: nodeIdentity(c.from), Life: 1, Expect: 3}, Proposal: c.proposal, Document: c.document}
+			h := hello{From: nodeInfo{Self: nodeIdentity(c.from), Incarnation: 1, Expect: 3}, Proposal: c.proposal, Document: c.document}
 			got := "held"
 			_, err := f.handleHelloResult("", "", callResult{data: mustMarshal(h)}, c.asked)
 			switch {

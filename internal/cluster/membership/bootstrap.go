@@ -38,12 +38,12 @@ const (
 
 // BootstrapConfig configures a [Bootstrapper]. Self, Incarnation, Expect, Partitions, N, Tokens,
 // Store and Call are required.
-type FormConfig struct {
-	Self   cluster.Node
-	Life   uint64            // a random number that distinguishes processes with the same UUID
-	Seeds  []string          // the peer addresses from --join
-	Moved  map[string]string // the last known peer addresses of the members, by UUID
-	Expect int               // number of members of the initial ring; with 1, the node may join an existing cluster
+type BootstrapConfig struct {
+	Self          cluster.Node
+	Incarnation   uint64            // a random number that distinguishes processes with the same UUID
+	Seeds         []string          // the peer addresses from --join
+	LastAddresses map[string]string // the last known peer addresses of the members, by UUID
+	Expect        int               // number of members of the initial ring; with 1, the node may join an existing cluster
 
 	Replace string           // name of the dead member that this node replaces
 	Staged  bool             // the node joins only when an operator commits the change
@@ -67,8 +67,8 @@ type FormConfig struct {
 // Bootstrapper obtains the ring when a node starts. It loads the saved ring, joins an existing
 // cluster, or bootstraps a new cluster with other nodes. Call Run once. Serve may be called
 // concurrently at any time.
-type Former struct {
-	cfg   FormConfig
+type Bootstrapper struct {
+	cfg   BootstrapConfig
 	chain *Chain
 
 	mu    sync.Mutex
@@ -85,14 +85,14 @@ type Former struct {
 
 // NewBootstrapper loads the saved ring and promise, if there are any. It fails if the configuration
 // is invalid or a file cannot be read.
-func NewFormer(cfg FormConfig) (*Former, error) {
+func NewBootstrapper(cfg BootstrapConfig) (*Bootstrapper, error) {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
 	if cfg.Interval == 0 {
 		cfg.Interval = 250 * time.Millisecond
 	}
-	f := &Former{cfg: cfg, state: newBootstrapState(nodeInfo{cfg.Self, cfg.Life, cfg.Expect}, cfg.Seeds, cfg.Moved)}
+	f := &Bootstrapper{cfg: cfg, state: newBootstrapState(nodeInfo{cfg.Self, cfg.Incarnation, cfg.Expect}, cfg.Seeds, cfg.LastAddresses)}
 	if cfg.Expect < 1 || cfg.Expect > maxCandidates {
 		return nil, fmt.Errorf("cannot bootstrap a cluster with %d members; the number must be 1 to %d", cfg.Expect, maxCandidates)
 	}
@@ -112,11 +112,11 @@ func NewFormer(cfg FormConfig) (*Former, error) {
 }
 
 // Chain returns the chain that holds this node's ring.
-func (f *Former) Chain() *Chain { return f.chain }
+func (f *Bootstrapper) Chain() *Chain { return f.chain }
 
 // lockState locks f.mu and copies the chain's current ring into the state, because the Reconfigurer
 // changes the ring once the node is running. The caller unlocks f.mu.
-func (f *Former) lockState() {
+func (f *Bootstrapper) lockState() {
 	f.mu.Lock()
 	f.state.agreement.document = f.chain.Document()
 }
@@ -140,7 +140,7 @@ func loadFile[T any](s Store, name, description string, decode func([]byte) (T, 
 }
 
 // newRing returns the initial ring of a new cluster, without members.
-func (f *Former) newRing() ring.Document {
+func (f *Bootstrapper) newRing() ring.Document {
 	doc := ring.Document{Cluster: uuid.NewString(), Version: 1, Partitions: f.cfg.Partitions, N: f.cfg.N, Tokens: f.cfg.Tokens}
 	if f.cfg.Cluster != "" {
 		// Nodes with the same certificates can bootstrap two clusters, for example if one node
@@ -157,7 +157,7 @@ func (f *Former) newRing() ring.Document {
 // If this node cannot become a member, the error is [ErrNotMember], [ErrNameTaken], [ErrRemoved],
 // [ErrJoinRefused], [ErrOtherCluster] or [cluster.ErrDuplicate]. After an error, the process must
 // be restarted to try again.
-func (f *Former) Run(ctx context.Context) (ring.Document, error) {
+func (f *Bootstrapper) Run(ctx context.Context) (ring.Document, error) {
 	for {
 		// A disk that is mounted late hides the empty directory. The node exits, so that its next start finds the data.
 		if f.cfg.CheckDir != nil {
@@ -215,7 +215,7 @@ func (f *Former) Run(ctx context.Context) (ring.Document, error) {
 }
 
 // checkMember returns an error unless this node is a member of doc.
-func (f *Former) checkMember(doc *ring.Document) error {
+func (f *Bootstrapper) checkMember(doc *ring.Document) error {
 	f.lockState()
 	defer f.mu.Unlock()
 	return f.state.checkMembership(doc)
@@ -228,7 +228,7 @@ func sleepWithJitter(ctx context.Context, d time.Duration) error {
 }
 
 // WaitReason tells the operator what Run is waiting for.
-func (f *Former) Waiting() string {
+func (f *Bootstrapper) WaitReason() string {
 	if reason := f.waitReason.Load(); reason != nil {
 		return *reason
 	}
@@ -237,15 +237,15 @@ func (f *Former) Waiting() string {
 
 // setWaitReason records what Run is waiting for. It reports whether the reason has changed, so that
 // the caller logs each reason only once.
-func (f *Former) setWaitReason(reason string) (changed bool) {
-	changed = reason != f.Waiting()
+func (f *Bootstrapper) setWaitReason(reason string) (changed bool) {
+	changed = reason != f.WaitReason()
 	f.waitReason.Store(&reason)
 	return changed
 }
 
 // adoptRing saves doc as this node's ring. Only Run's goroutine calls it.
-func (f *Former) adoptRing(doc ring.Document) error {
-	if _, err := f.chain.Take(doc); err != nil {
+func (f *Bootstrapper) adoptRing(doc ring.Document) error {
+	if _, err := f.chain.Adopt(doc); err != nil {
 		return err
 	}
 	f.lockState()
@@ -255,7 +255,7 @@ func (f *Former) adoptRing(doc ring.Document) error {
 }
 
 // Serve handles a hello, bootstrap or replace request from another node. It may wait for the disk.
-func (f *Former) Serve(kind cluster.Kind, payload []byte) ([]byte, error) {
+func (f *Bootstrapper) Serve(kind cluster.Kind, payload []byte) ([]byte, error) {
 	switch kind {
 	case cluster.KindHello:
 		h, err := decodeHello(payload)
@@ -266,7 +266,7 @@ func (f *Former) Serve(kind cluster.Kind, payload []byte) ([]byte, error) {
 		defer f.mu.Unlock()
 		f.state.handleHelloRequest(h, time.Now())
 		return json.Marshal(f.state.buildHello(time.Now()))
-	case cluster.KindForm:
+	case cluster.KindBootstrap:
 		p, err := decodeProposal(payload)
 		if err != nil {
 			return nil, err
@@ -280,7 +280,7 @@ func (f *Former) Serve(kind cluster.Kind, payload []byte) ([]byte, error) {
 
 // addPromiseSteps durably promises to accept the proposed initial ring, unless this node is committed
 // to another ring or cluster.
-func (f *Former) serveProposal(p proposal) promiseResponse {
+func (f *Bootstrapper) serveProposal(p proposal) promiseResponse {
 	// The lock is held during the save, so that the file has the latest promise and nothing is
 	// proposed, promised or released in the meantime.
 	f.lockState()

@@ -93,7 +93,7 @@ func (m *modelState) countHellos() (n int) {
 	return n
 }
 
-func nodeInfoOf(i int) nodeInfo { return nodeInfo{Self: nodeIdentity(i), Life: 1, Expect: 2} }
+func nodeInfoOf(i int) nodeInfo { return nodeInfo{Self: nodeIdentity(i), Incarnation: 1, Expect: 2} }
 
 // bootstrapStateOf returns the real bootstrapState of node i after contact with the given nodes.
 func (m *modelState) bootstrapStateOf(i int, heard ...int) *bootstrapState {

@@ -131,7 +131,7 @@ func (f *bootstrapState) handleHelloRequest(h hello, now time.Time) {
 func (f *bootstrapState) handleHelloResponse(expectedUUID string, h hello, promiseCount int, now time.Time) (found *ring.Document, err error) {
 	if h.From.Self.UUID == f.self.Self.UUID {
 		// Another process has this node's UUID, so the data directory was copied.
-		if h.From.Life != f.self.Life {
+		if h.From.Incarnation != f.self.Incarnation {
 			return nil, fmt.Errorf("%w (the other process listens at %.255s)", cluster.ErrDuplicate, h.From.Self.Peer)
 		}
 		return nil, nil
@@ -141,9 +141,9 @@ func (f *bootstrapState) handleHelloResponse(expectedUUID string, h hello, promi
 			switch self, from := f.self.Self.UUID, h.From.Self.UUID; {
 			case doc.Version > own.Version && !isOtherPart(*own, doc, self):
 				return &doc, nil // The ring changed while this node was down.
-			case Removed(own, from):
+			case IsRemoved(own, from):
 				return nil, nil // A removed member's ring says nothing about this node's directory.
-			case isMember(own, from) && isSplit(*own, doc) && Removed(&doc, self):
+			case isMember(own, from) && isSplit(*own, doc) && IsRemoved(&doc, self):
 				f.removedBySplit = true
 				return nil, nil
 			}

@@ -367,7 +367,7 @@ func TestSeedBelongsToAnotherCluster(t *testing.T) {
 				cfg := w.config(n, 2, c.members)
 				cfg.Seeds = nil
 				if c.moved {
-					cfg.Moved = map[string]string{nodeIdentity(1).UUID: "10.0.0.77:7000"}
+					cfg.LastAddresses = map[string]string{nodeIdentity(1).UUID: "10.0.0.77:7000"}
 				}
 				for _, i := range c.seeds {
 					cfg.Seeds = append(cfg.Seeds, nodeIdentity(i).Peer)
@@ -382,8 +382,8 @@ func TestSeedBelongsToAnotherCluster(t *testing.T) {
 					}
 					return
 				case !c.up:
-					if doc.Cluster != "" || err != nil || !strings.Contains(n.bootstrapper.Waiting(), "a different cluster") {
-						t.Errorf("alone it has the ring %q, %v, and says %q", doc.Cluster, err, n.bootstrapper.Waiting())
+					if doc.Cluster != "" || err != nil || !strings.Contains(n.bootstrapper.WaitReason(), "a different cluster") {
+						t.Errorf("alone it has the ring %q, %v, and says %q", doc.Cluster, err, n.bootstrapper.WaitReason())
 					}
 					w.start(3, 3)
 					time.Sleep(10 * time.Second)
@@ -420,8 +420,8 @@ func TestStartWaitsForOwnNameToResolve(t *testing.T) {
 			}
 			w.run(n, cfg)
 			time.Sleep(time.Minute)
-			if doc, err := w.outcome(n); doc.Cluster != "" || err != nil || !strings.Contains(n.bootstrapper.Waiting(), "cannot be resolved") {
-				t.Errorf("%s start: without an address it ends with %q, %v, and says %q", life, doc.Cluster, err, n.bootstrapper.Waiting())
+			if doc, err := w.outcome(n); doc.Cluster != "" || err != nil || !strings.Contains(n.bootstrapper.WaitReason(), "cannot be resolved") {
+				t.Errorf("%s start: without an address it ends with %q, %v, and says %q", life, doc.Cluster, err, n.bootstrapper.WaitReason())
 			}
 			known.Store(true)
 			time.Sleep(5 * time.Second)
@@ -439,19 +439,19 @@ func TestStartWaitsForOwnNameToResolve(t *testing.T) {
 func TestInvalidBootstrapConfig(t *testing.T) {
 	for _, c := range []struct {
 		name   string
-		change func(*FormConfig)
+		change func(*BootstrapConfig)
 		want   string
 	}{
-		{"expect", func(c *FormConfig) { c.Expect = 0 }, "cluster with 0 members"},
-		{"partitions", func(c *FormConfig) { c.Partitions = 3 }, "power of two"},
-		{"weight", func(c *FormConfig) { c.Self.Weight = 0 }, "weight"},
-		{"stored ring", func(c *FormConfig) { c.Store.Save(RingFile, []byte("?")) }, "read the ring document"},
-		{"stored promise", func(c *FormConfig) { c.Store.Save(promiseFile, []byte("?")) }, "read the accepted bootstrap proposal"},
+		{"expect", func(c *BootstrapConfig) { c.Expect = 0 }, "cluster with 0 members"},
+		{"partitions", func(c *BootstrapConfig) { c.Partitions = 3 }, "power of two"},
+		{"weight", func(c *BootstrapConfig) { c.Self.Weight = 0 }, "weight"},
+		{"stored ring", func(c *BootstrapConfig) { c.Store.Save(RingFile, []byte("?")) }, "read the ring document"},
+		{"stored promise", func(c *BootstrapConfig) { c.Store.Save(promiseFile, []byte("?")) }, "read the accepted bootstrap proposal"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			cfg := newIsolatedBootstrapper(t, 1, newStore()).cfg
 			c.change(&cfg)
-			if _, err := NewFormer(cfg); err == nil || !strings.Contains(err.Error(), c.want) {
+			if _, err := NewBootstrapper(cfg); err == nil || !strings.Contains(err.Error(), c.want) {
 				t.Errorf("NewFormer: %v, want %q", err, c.want)
 			}
 		})
@@ -463,18 +463,18 @@ func FuzzBootstrapperServe(f *testing.F) {
 	if err != nil {
 		f.Fatal(err)
 	}
-	h, err := json.Marshal(hello{From: nodeInfo{Self: nodeIdentity(1), Life: 1, Expect: 3}, Known: []nodeInfo{{Self: nodeIdentity(3)}}})
+	h, err := json.Marshal(hello{From: nodeInfo{Self: nodeIdentity(1), Incarnation: 1, Expect: 3}, Known: []nodeInfo{{Self: nodeIdentity(3)}}})
 	if err != nil {
 		f.Fatal(err)
 	}
 	f.Add(uint8(cluster.KindHello), h)
-	f.Add(uint8(cluster.KindForm), p)
-	f.Add(uint8(cluster.KindForm), []byte(`{"Lead":"uuid-01","Document":{"members":null}}`))
+	f.Add(uint8(cluster.KindBootstrap), p)
+	f.Add(uint8(cluster.KindBootstrap), []byte(`{"Lead":"uuid-01","Document":{"members":null}}`))
 	f.Add(uint8(cluster.KindHello), []byte(`{"Known":[{"Self":{"UUID":"x"}}],"Document":{}}`))
 	f.Add(uint8(cluster.KindDocument), []byte{})
 	f.Fuzz(func(t *testing.T, kind uint8, payload []byte) {
 		node := newIsolatedBootstrapper(t, 2, newStore())
-		if _, err := node.Serve(cluster.Kind(kind), payload); err == nil && cluster.Kind(kind) != cluster.KindHello && cluster.Kind(kind) != cluster.KindForm {
+		if _, err := node.Serve(cluster.Kind(kind), payload); err == nil && cluster.Kind(kind) != cluster.KindHello && cluster.Kind(kind) != cluster.KindBootstrap {
 			t.Errorf("kind %d was answered", kind)
 		}
 		if n := len(node.state.candidates.others); n > maxCandidates {

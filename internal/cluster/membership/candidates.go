@@ -41,7 +41,7 @@ func (c *candidates) recordHello(h hello, now time.Time) {
 			// This is either a previous incarnation of this node or a duplicate, and a hello to
 			// that address will show which. If the duplicate itself sent h, it detects the conflict
 			// in the response and exits.
-			if g.Life != c.self.Life && h.From.Self.UUID != c.self.Self.UUID {
+			if g.Incarnation != c.self.Incarnation && h.From.Self.UUID != c.self.Self.UUID {
 				c.duplicateAddr = g.Self.Peer
 			}
 			continue

@@ -12,7 +12,7 @@ import (
 
 func TestCandidatesBounds(t *testing.T) {
 	c, now := candidates{self: nodeInfo{Self: nodeIdentity(2)}, others: map[string]candidate{}}, time.Unix(1, 0)
-	h := hello{From: nodeInfo{Self: nodeIdentity(1), Life: 1, Expect: 3}}
+	h := hello{From: nodeInfo{Self: nodeIdentity(1), Incarnation: 1, Expect: 3}}
 	for i := range 3 * maxCandidates {
 		h.Known = append(h.Known, nodeInfo{Self: cluster.Node{UUID: fmt.Sprint("stranger-", i), Peer: "h:1"}, Expect: 3})
 	}
@@ -34,7 +34,9 @@ func TestCandidatesBounds(t *testing.T) {
 // try.
 func TestCandidatesNeedDirectContact(t *testing.T) {
 	now := time.Unix(1000, 0)
-	g := func(i int, life uint64) nodeInfo { return nodeInfo{Self: nodeIdentity(i), Life: life, Expect: 3} }
+	g := func(i int, life uint64) nodeInfo {
+		return nodeInfo{Self: nodeIdentity(i), Incarnation: life, Expect: 3}
+	}
 	for _, c := range []struct {
 		name  string
 		notes []hello // received one second apart
@@ -57,7 +59,7 @@ func TestCandidatesNeedDirectContact(t *testing.T) {
 			}
 			var heard []string
 			for uuid, g := range k.recentContacts(at) {
-				heard = append(heard, fmt.Sprintf("%s/%d", uuid, g.Life))
+				heard = append(heard, fmt.Sprintf("%s/%d", uuid, g.Incarnation))
 			}
 			slices.Sort(heard)
 			if got := strings.Join(heard, " "); got != c.heard || k.duplicateAddr != c.twin {

@@ -46,14 +46,14 @@ func (c *Chain) Document() *ring.Document { return c.current.Load() }
 // Adopt saves doc and makes it the current ring, and reports whether the ring has changed. It
 // rejects an older ring and the ring of another cluster, and returns [ErrFork] if doc contradicts
 // the current ring.
-func (c *Chain) Take(doc ring.Document) (changed bool, err error) {
+func (c *Chain) Adopt(doc ring.Document) (changed bool, err error) {
 	c.adoptMu.Lock()
 	defer c.adoptMu.Unlock()
 	if current := c.Document(); current != nil {
 		if later, err := checkNewer(*current, doc); !later {
 			return false, err
 		}
-		if c.BeforeSkip != nil && cluster.FromOldCopy(current.Version, doc.Version) {
+		if c.BeforeSkip != nil && cluster.IsRolledBack(current.Version, doc.Version) {
 			if err := c.BeforeSkip(doc); err != nil {
 				return false, err
 			}

@@ -50,14 +50,14 @@ func TestChain(t *testing.T) {
 		{"an older one", first, false, true, false},
 		{"the one after the next", fourth, true, false, false},
 	} {
-		changed, err := c.Take(step.doc)
+		changed, err := c.Adopt(step.doc)
 		if changed != step.news || (err != nil) != step.fail || errors.Is(err, ErrFork) != step.fork {
 			t.Errorf("%s: %v, %v", step.name, changed, err)
 		}
 	}
 	store.saveErr = errors.New("no room")
 	fifth, _ := fourth.Begin(ring.Change{})
-	if changed, err := c.Take(fifth); changed || err == nil || c.Document().Version != 4 {
+	if changed, err := c.Adopt(fifth); changed || err == nil || c.Document().Version != 4 {
 		t.Errorf("a ring that could not be saved is adopted: %v", err)
 	}
 	if again, err := NewChain(store); err != nil || again.Document().Hash() != fourth.Hash() {

@@ -17,8 +17,8 @@ const decisionTimeout = 10 * time.Second
 
 // Errors of [Reconfigurer.Change] and [Reconfigurer.Cancel].
 var (
-	ErrChangeOpen = errors.New("another membership change is in progress")
-	ErrTooLate    = errors.New("there is no membership change that can be cancelled; " +
+	ErrChangeInProgress = errors.New("another membership change is in progress")
+	ErrNotCancellable   = errors.New("there is no membership change that can be cancelled; " +
 		"a change can only be cancelled while the new owners are copying data")
 )
 
@@ -32,15 +32,15 @@ var (
 //
 // The error wraps [ErrDataAtRisk] if acknowledged writes could be lost. Other errors say why the
 // change cannot start now.
-func (c *Changer) Change(ctx context.Context, change ring.Change) error {
+func (c *Reconfigurer) Change(ctx context.Context, change ring.Change) error {
 	return c.startChange(ctx, change, false)
 }
 
 // ForceChange is like Change, but skips the data-loss check. It can also force-remove members when
 // no majority is left.
-func (c *Changer) ForceChange(ctx context.Context, change ring.Change) error {
+func (c *Reconfigurer) ForceChange(ctx context.Context, change ring.Change) error {
 	if len(change.Dead) > 0 {
-		if err := c.GoOnWithout(ctx, change.Dead); err != nil {
+		if err := c.ForceRemoveWithoutMajority(ctx, change.Dead); err != nil {
 			return err
 		}
 	}
@@ -49,11 +49,11 @@ func (c *Changer) ForceChange(ctx context.Context, change ring.Change) error {
 
 // startChange implements Change and ForceChange. It decides the force-removals first, and then the
 // rest of the change.
-func (c *Changer) startChange(ctx context.Context, change ring.Change, force bool) error {
+func (c *Reconfigurer) startChange(ctx context.Context, change ring.Change, force bool) error {
 	movesData := len(change.Join)+len(change.Leave)+len(change.Place) > 0
 	err := c.decideRing(ctx, force, func(p *pollResult) (next *ring.Document, waitReason string, err error) {
 		if p.isChanging() && movesData {
-			return nil, "", ErrChangeOpen
+			return nil, "", ErrChangeInProgress
 		}
 		return planForceRemoval(p.doc, change.Dead, p.reports)
 	})
@@ -62,7 +62,7 @@ func (c *Changer) startChange(ctx context.Context, change ring.Change, force boo
 	}
 	return c.decideRing(ctx, force, func(p *pollResult) (next *ring.Document, waitReason string, err error) {
 		if p.isChanging() {
-			return nil, "", ErrChangeOpen
+			return nil, "", ErrChangeInProgress
 		}
 		return firstRingOfChange(p.doc, change, p.reports)
 	})
@@ -78,11 +78,11 @@ func (p *pollResult) isChanging() bool {
 // Cancel cancels the change in progress, and returns nil when the cancellation is decided. It
 // returns [ErrNotCancellable] if there is no change or it is too far advanced. Other errors say why
 // the change cannot be cancelled now.
-func (c *Changer) Cancel(ctx context.Context) error {
+func (c *Reconfigurer) Cancel(ctx context.Context) error {
 	return c.decideRing(ctx, false, func(p *pollResult) (next *ring.Document, waitReason string, err error) {
 		before, possible := p.doc.Cancel()
 		if !possible {
-			return nil, "", ErrTooLate
+			return nil, "", ErrNotCancellable
 		}
 		// Do not wait for the joining members. They are being removed, and their failure may be the
 		// reason for the cancellation.
@@ -95,7 +95,7 @@ func (c *Changer) Cancel(ctx context.Context) error {
 // decideRing repeatedly polls the members and proposes the ring that rule returns, until that ring
 // is decided or decisionTimeout expires. A wait reason from rule causes a retry. If rule returns
 // neither a ring nor a wait reason, there is nothing to do. force skips the data-loss check.
-func (c *Changer) decideRing(ctx context.Context, force bool, rule func(*pollResult) (next *ring.Document, waitReason string, err error)) error {
+func (c *Reconfigurer) decideRing(ctx context.Context, force bool, rule func(*pollResult) (next *ring.Document, waitReason string, err error)) error {
 	ctx, cancel := context.WithTimeout(ctx, decisionTimeout)
 	defer cancel()
 	var proposed []string // hashes of the proposed rings, which another leader may decide

@@ -25,7 +25,7 @@ type callResult struct {
 
 // callAll sends a request to the given addresses in parallel, and returns the results in the same
 // order.
-func (f *Former) callAll(ctx context.Context, addrs []string, endpoint rpc.RawEndpoint, request any) []callResult {
+func (f *Bootstrapper) callAll(ctx context.Context, addrs []string, endpoint rpc.RawEndpoint, request any) []callResult {
 	results := make([]callResult, len(addrs))
 	for i, r := range endpoint.Broadcast(ctx, f.cfg.Call, addrs, callTimeout, mustMarshal(request)) {
 		results[i] = callResult{r.Response, r.Err}
@@ -39,7 +39,7 @@ func (f *Former) callAll(ctx context.Context, addrs []string, endpoint rpc.RawEn
 // mustWait means that this node has a ring but must not serve yet, because it has reached only
 // another cluster or another part of its own. contacts lists members of existing clusters that this
 // node may ask to join.
-func (f *Former) discoverNodes(ctx context.Context) (mustWait bool, contacts []contact, err error) {
+func (f *Bootstrapper) discoverNodes(ctx context.Context) (mustWait bool, contacts []contact, err error) {
 	f.lockState()
 	now := time.Now()
 	// Read promiseCount before sending, so that a response cannot release a promise that is made in
@@ -95,7 +95,7 @@ func (f *Former) discoverNodes(ctx context.Context) (mustWait bool, contacts []c
 // handleHelloResult processes the result of a hello to addr, and adopts the ring in the response if
 // this node needs it. See [bootstrapState.handleHelloResponse] for the parameters. ownMember
 // reports that another member of this node's ring has responded.
-func (f *Former) handleHelloResult(addr, expectedUUID string, a callResult, promiseCount int) (ownMember bool, err error) {
+func (f *Bootstrapper) handleHelloResult(addr, expectedUUID string, a callResult, promiseCount int) (ownMember bool, err error) {
 	var h hello
 	if a.err == nil {
 		h, a.err = decodeHello(a.data)
@@ -121,7 +121,7 @@ func (f *Former) handleHelloResult(addr, expectedUUID string, a callResult, prom
 
 // warnOfOtherCluster logs that the seed at addr belongs to another cluster, unless that was already
 // the latest wait reason.
-func (f *Former) warnOfOtherCluster(addr string, mustWait bool) {
+func (f *Bootstrapper) warnOfOtherCluster(addr string, mustWait bool) {
 	reason := "a --join address is out of date and now belongs to a different cluster"
 	if mustWait {
 		reason = "no member of this node's cluster responds, and the node at a --join address belongs to a different cluster"
@@ -133,7 +133,7 @@ func (f *Former) warnOfOtherCluster(addr string, mustWait bool) {
 
 // tryBootstrap makes one attempt to decide the initial ring, if this node is the proposer.
 // Otherwise, or if a promise is missing, it records the wait reason and returns nil.
-func (f *Former) tryBootstrap(ctx context.Context) error {
+func (f *Bootstrapper) tryBootstrap(ctx context.Context) error {
 	f.lockState()
 	p, reason := f.state.nextProposal(f.newRing(), time.Now())
 	f.mu.Unlock()
@@ -157,7 +157,7 @@ func (f *Former) tryBootstrap(ctx context.Context) error {
 
 // collectPromises asks all other members of the proposal for a promise. It returns "" if all of
 // them have promised, and otherwise the reason for the first failure.
-func (f *Former) collectPromises(ctx context.Context, p *proposal) (reason string) {
+func (f *Bootstrapper) collectPromises(ctx context.Context, p *proposal) (reason string) {
 	var names, addrs []string
 	for _, m := range p.Document.Members {
 		if m.UUID != p.Proposer {

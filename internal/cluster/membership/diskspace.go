@@ -14,15 +14,15 @@ func (p *pollResult) checkDiskSpace(c ring.Change) string {
 	if len(c.Join) == 0 {
 		return "" // An operator has started this change, and has seen its plan.
 	}
-	measured := plan.Known{Disks: map[string]plan.Disk{}}
+	measured := plan.Measurements{Disks: map[string]plan.Disk{}}
 	for uuid, r := range p.reports {
 		if r.Disk != nil {
 			measured.Disks[uuid] = *r.Disk
 		}
 	}
 	for _, j := range p.joiners {
-		if j.Room != nil {
-			measured.Disks[j.Node.UUID] = plan.Disk{Room: *j.Room}
+		if j.AvailableBytes != nil {
+			measured.Disks[j.Node.UUID] = plan.Disk{Available: *j.AvailableBytes}
 		}
 	}
 	full, err := plan.CheckDiskSpace(p.doc, c, measured)

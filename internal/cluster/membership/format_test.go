@@ -23,14 +23,14 @@ var jsonFormats = []formattest.Case{
 					UUID: "uuid", Name: "name", HTTP: "http", Peer: "peer", Zone: "zone",
 					Weight: 1,
 				},
-				Life: 2, Expect: 3,
+				Incarnation: 2, Expect: 3,
 			},
 			Known: []nodeInfo{{
 				Self: cluster.Node{
 					UUID: "uuid", Name: "name", HTTP: "http", Peer: "peer", Zone: "zone",
 					Weight: 4,
 				},
-				Life: 5, Expect: 6,
+				Incarnation: 5, Expect: 6,
 			}},
 			Document: json.RawMessage(`{}`), Proposal: "proposal",
 		},
@@ -95,7 +95,7 @@ var jsonFormats = []formattest.Case{
 				UUID: "uuid", Name: "name", HTTP: "http", Peer: "peer", Zone: "zone",
 				Weight: 1,
 			},
-			Replace: "replace", Staged: true, Waited: 2, Room: new(int64(3)),
+			Replace: "replace", Staged: true, Waited: 2, AvailableBytes: new(int64(3)),
 		},
 		JSON: `{
 				"Node": {
@@ -107,7 +107,7 @@ var jsonFormats = []formattest.Case{
 	},
 	{
 		Name:  "join response",
-		Value: joinResponse{Refusal: "refused", Waits: "waits", MemberUp: true},
+		Value: joinResponse{Refusal: "refused", WaitReason: "waits", MemberUp: true},
 		JSON:  `{"Refused": "refused", "Waits": "waits", "MemberUp": true}`,
 	},
 	{
@@ -169,8 +169,8 @@ var jsonFormats = []formattest.Case{
 		Name: "progress request",
 		Value: progressRequest{
 			Version: 1, Drained: true, Document: []byte("document"), FromLeader: true,
-			Waits: "waits",
-			Pace:  versionedThrottle{Pace: Pace{Paused: true, Rate: 2}, Version: 3, By: "by"},
+			WaitReason: "waits",
+			Throttle:   versionedThrottle{Throttle: Throttle{Paused: true, Rate: 2}, Version: 3, By: "by"},
 		},
 		JSON: `{
 				"Version": 1, "Drained": true, "Document": "ZG9jdW1lbnQ=", "Looks": true,
@@ -182,19 +182,19 @@ var jsonFormats = []formattest.Case{
 		Name: "progress response",
 		Value: progressResponse{
 			Report: Report{
-				Version: 1, Drained: true, Copied: true, Clean: true, NVals: 2, Lacks: 3,
-				Waits: "waits", Incidents: 4, JoinerHints: 5,
-				Disk: &plan.Disk{Used: 6, Room: 7, Reserve: 8},
+				Version: 1, Drained: true, Copied: true, Clean: true, NVals: 2, RemainingKeys: 3,
+				WaitReason: "waits", Incidents: 4, JoinerHints: 5,
+				Disk: &plan.Disk{Used: 6, Available: 7, Reserve: 8},
 			},
 			Joiners: []joiner{{
 				Node: cluster.Node{
 					UUID: "uuid", Name: "name", HTTP: "http", Peer: "peer", Zone: "zone",
 					Weight: 9,
 				},
-				Replace: "replace", Staged: true, Waited: 10, Room: new(int64(11)),
+				Replace: "replace", Staged: true, Waited: 10, AvailableBytes: new(int64(11)),
 			}},
 			Accepted: []byte("accepted"),
-			Pace:     versionedThrottle{Pace: Pace{Paused: true, Rate: 12}, Version: 13, By: "by"},
+			Throttle: versionedThrottle{Throttle: Throttle{Paused: true, Rate: 12}, Version: 13, By: "by"},
 		},
 		JSON: `{
 				"Report": {

@@ -23,7 +23,7 @@ type RemovalRisk func(doc ring.Document, uuids []string) (string, error)
 func droppedMembers(doc, next ring.Document) (members []ring.Member) {
 	for _, m := range doc.Members {
 		handedOver := m.Status == ring.StatusLeft && !isMember(&next, m.UUID)
-		if !m.Dead && Removed(&next, m.UUID) && !handedOver && m.Status != ring.StatusJoining {
+		if !m.Dead && IsRemoved(&next, m.UUID) && !handedOver && m.Status != ring.StatusJoining {
 			members = append(members, m)
 		}
 	}

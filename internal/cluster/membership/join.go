@@ -16,7 +16,7 @@ type contact struct{ addr, uuid, cluster string }
 // requestJoin sends one join request to each of the given members, and records why this node still
 // has to wait. It returns an error if the cluster will never admit this node. The node learns of
 // its admission from a later hello response.
-func (f *Former) requestJoin(ctx context.Context, members []contact) error {
+func (f *Bootstrapper) requestJoin(ctx context.Context, members []contact) error {
 	f.lockState()
 	f.state.foundCluster = true
 	f.mu.Unlock()
@@ -58,8 +58,8 @@ func (f *Former) requestJoin(ctx context.Context, members []contact) error {
 			unsupported++
 		case resp.Refusal != "":
 			return fmt.Errorf("%w: %.1000s", ErrJoinRefused, resp.Refusal)
-		case resp.Waits != "":
-			reason = fmt.Sprintf("the cluster has not admitted this node yet: %.1000s", resp.Waits)
+		case resp.WaitReason != "":
+			reason = fmt.Sprintf("the cluster has not admitted this node yet: %.1000s", resp.WaitReason)
 		}
 	}
 	if awaitsReplaceOrder {
@@ -81,13 +81,13 @@ func (f *Former) requestJoin(ctx context.Context, members []contact) error {
 }
 
 // joinRequest returns the description of this node that it sends when it asks to join.
-func (f *Former) joinRequest() joiner {
+func (f *Bootstrapper) joinRequest() joiner {
 	f.lockState()
 	j := joiner{Node: f.cfg.Self, Replace: f.state.replace, Staged: f.cfg.Staged && f.state.replaceOrderedAt.IsZero()}
 	f.mu.Unlock()
 	if f.cfg.Disk != nil {
-		if available := f.cfg.Disk().Room; available >= 0 {
-			j.Room = &available
+		if available := f.cfg.Disk().Available; available >= 0 {
+			j.AvailableBytes = &available
 		}
 	}
 	return j

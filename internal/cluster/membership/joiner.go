@@ -30,17 +30,17 @@ const (
 
 // joiner describes a node that wants to become a member. It is the request of cluster.KindJoin.
 type joiner struct {
-	Node    cluster.Node  `json:"Node"`
-	Replace string        `json:"Replace,omitempty"` // name of the dead member that it replaces
-	Staged  bool          `json:"Staged,omitempty"`  // it waits for an operator's approval
-	Waited  time.Duration `json:"Waited,omitempty"`  // time since its first request
-	Room    *int64        `json:"Room,omitempty"`    // disk space for data, or nil if unknown
+	Node           cluster.Node  `json:"Node"`
+	Replace        string        `json:"Replace,omitempty"` // name of the dead member that it replaces
+	Staged         bool          `json:"Staged,omitempty"`  // it waits for an operator's approval
+	Waited         time.Duration `json:"Waited,omitempty"`  // time since its first request
+	AvailableBytes *int64        `json:"Room,omitempty"`    // disk space for data, or nil if unknown
 }
 
 // joinResponse is the response to cluster.KindJoin.
 type joinResponse struct {
-	Refusal string `json:"Refused,omitempty"` // why the node will never be admitted
-	Waits   string `json:"Waits,omitempty"`   // why the node has not been admitted yet
+	Refusal    string `json:"Refused,omitempty"` // why the node will never be admitted
+	WaitReason string `json:"Waits,omitempty"`   // why the node has not been admitted yet
 
 	MemberUp bool `json:"MemberUp,omitempty"` // the member that it asks to replace is up
 }
@@ -85,7 +85,7 @@ func (j joiner) replacedMember(doc *ring.Document) *ring.Member {
 // otherwise the reason.
 func (j joiner) checkAdmission(doc *ring.Document) error {
 	switch old := j.replacedMember(doc); {
-	case Removed(doc, j.Node.UUID):
+	case IsRemoved(doc, j.Node.UUID):
 		return ErrRemoved
 	case isMember(doc, j.Node.UUID):
 		return nil
@@ -109,7 +109,7 @@ func (j joiner) awaitsReplaceOrder(doc *ring.Document) bool {
 
 // IsRemoved reports whether a node has been removed from the cluster, either gracefully or by
 // force.
-func Removed(doc *ring.Document, uuid string) bool {
+func IsRemoved(doc *ring.Document, uuid string) bool {
 	return slices.Contains(doc.Removed, uuid) ||
 		slices.ContainsFunc(doc.Members, func(m ring.Member) bool { return m.UUID == uuid && m.Dead })
 }

@@ -70,7 +70,7 @@ type Credential struct {
 // distinguishes a removed node from a node with another member's certificate. Admit records the key
 // in memory, and does not wait for the disk.
 func (k *Keys) Admit(doc *ring.Document, c Credential) (isRemoved bool, err error) {
-	if Removed(doc, c.UUID) {
+	if IsRemoved(doc, c.UUID) {
 		return true, fmt.Errorf("the cluster has removed node %s; to join again, that node needs an empty data directory and a new private key", c.Name)
 	}
 	for _, m := range doc.Members {
@@ -97,7 +97,7 @@ func (k *Keys) isRevoked(doc *ring.Document, key string) (revoked bool) {
 	for pair := range k.pairs {
 		switch pairKey, uuid, _ := strings.Cut(pair, " "); {
 		case pairKey != key:
-		case Removed(doc, uuid):
+		case IsRemoved(doc, uuid):
 			revoked = true
 		case isMember(doc, uuid):
 			return false

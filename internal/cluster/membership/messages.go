@@ -18,9 +18,9 @@ const (
 
 // nodeInfo describes a node in a hello.
 type nodeInfo struct {
-	Self   cluster.Node `json:"Self"`
-	Life   uint64       `json:"Life"`   // a random number that distinguishes processes with the same UUID
-	Expect int          `json:"Expect"` // number of members of the initial ring
+	Self        cluster.Node `json:"Self"`
+	Incarnation uint64       `json:"Life"`   // a random number that distinguishes processes with the same UUID
+	Expect      int          `json:"Expect"` // number of members of the initial ring
 }
 
 // isValid reports whether the required fields are set and no string is too long.

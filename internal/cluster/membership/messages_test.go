@@ -10,7 +10,7 @@ import (
 // Other versions must be able to read these messages and the saved promise.
 func TestMessagesAreAsReleased(t *testing.T) {
 	const self = `{"UUID":"uuid-01","Name":"n1","HTTP":"10.0.0.1:8080","Peer":"10.0.0.1:7000","Zone":"","Weight":1}`
-	from := nodeInfo{Self: nodeIdentity(1), Life: 7, Expect: 3}
+	from := nodeInfo{Self: nodeIdentity(1), Incarnation: 7, Expect: 3}
 	p := proposal{Proposer: "uuid-01", Document: ring.Document{Cluster: "c", Version: 1, Partitions: 16, N: 3, Tokens: 8}}
 	for _, c := range []struct {
 		message any

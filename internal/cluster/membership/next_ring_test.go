@@ -64,7 +64,7 @@ func TestNextRing(t *testing.T) {
 		{"the chain has forked", changing, func(p *pollResult) { p.forkErr = ErrFork }, "two different rings"},
 		{"this node is in the minority", changing, func(p *pollResult) { unreachable(p); delete(p.reports, nodeIdentity(2).UUID) }, "majority of the 3 voting members, but n2, n3"},
 		{"a member runs version 0.1.0", first, func(p *pollResult) {
-			p.reports[nodeIdentity(2).UUID] = Report{Version: 1, Waits: "upgrade it"}
+			p.reports[nodeIdentity(2).UUID] = Report{Version: 1, WaitReason: "upgrade it"}
 			p.joiners = []joiner{newcomer}
 		}, "member n2: upgrade it"},
 	} {
@@ -141,7 +141,7 @@ func TestReplacementKeepsZoneAndWeight(t *testing.T) {
 
 func TestWaitReasonNamesMemberWithMostToCopy(t *testing.T) {
 	doc := ring.Document{Stage: ring.StageCopying, Members: []ring.Member{{UUID: "1", Name: "old"}, {UUID: "2", Name: "new"}}}
-	reports := map[string]Report{"1": {Drained: true, Waits: "it compares"}, "2": {Drained: true, Lacks: 900, Waits: "it copies"}}
+	reports := map[string]Report{"1": {Drained: true, WaitReason: "it compares"}, "2": {Drained: true, RemainingKeys: 900, WaitReason: "it copies"}}
 	if got := checkReady(doc, reports); got != "member new: it copies" {
 		t.Errorf("the change waits for %q", got)
 	}

@@ -20,8 +20,8 @@ type progressRequest struct {
 	Drained    bool              `json:"Drained"`            // all members have drained that version
 	Document   []byte            `json:"Document,omitempty"` // the encoded ring, for a receiver with an older version
 	FromLeader bool              `json:"Looks"`              // the sender is acting as the leader
-	Waits      string            `json:"Waits,omitempty"`    // why the next ring is delayed, or ""
-	Pace       versionedThrottle `json:"Pace,omitzero"`
+	WaitReason string            `json:"Waits,omitempty"`    // why the next ring is delayed, or ""
+	Throttle   versionedThrottle `json:"Pace,omitzero"`
 }
 
 // progressResponse is the response to a progressRequest.
@@ -29,18 +29,18 @@ type progressResponse struct {
 	Report   Report            `json:"Report"`
 	Joiners  []joiner          `json:"Joiners,omitempty"`  // nodes that have asked this member to join
 	Accepted []byte            `json:"Accepted,omitempty"` // the next ring that this member has accepted, if any
-	Pace     versionedThrottle `json:"Pace,omitzero"`
+	Throttle versionedThrottle `json:"Pace,omitzero"`
 }
 
 // pollMembers collects the progress of all members, including this node. It also sends the current
 // ring to members with an older version, and fetches a newer ring if a member has one. asLeader
 // tells the members that a leader is active.
-func (c *Changer) pollMembers(ctx context.Context, asLeader bool) pollResult {
+func (c *Reconfigurer) pollMembers(ctx context.Context, asLeader bool) pollResult {
 	p := pollResult{doc: *c.cfg.Chain.Document(), reports: map[string]Report{}, unreachableFor: map[string]time.Duration{}, risk: c.cfg.RemovalRisk}
 	c.mu.Lock()
 	q := progressRequest{
 		Version: p.doc.Version, Drained: c.history.drained && c.history.version == p.doc.Version,
-		FromLeader: asLeader, Waits: c.waitReason, Pace: c.throttle,
+		FromLeader: asLeader, WaitReason: c.waitReason, Throttle: c.throttle,
 	}
 	c.mu.Unlock()
 
@@ -55,7 +55,7 @@ func (c *Changer) pollMembers(ctx context.Context, asLeader bool) pollResult {
 		a, err = callMember[progressResponse](ctx, c, uuid, progressEndpoint, request)
 		switch {
 		case cluster.IsUnknownKind(err):
-			return progressResponse{Report: Report{Version: p.doc.Version, Waits: "it runs an older version that does " +
+			return progressResponse{Report: Report{Version: p.doc.Version, WaitReason: "it runs an older version that does " +
 				"not support membership changes; upgrade it"}}, nil
 		case err != nil:
 			c.fetchRing(ctx, uuid) // A member that has removed this node serves it only hellos.
@@ -71,7 +71,7 @@ func (c *Changer) pollMembers(ctx context.Context, asLeader bool) pollResult {
 			break // If this fetch fails, the next poll tries again.
 		}
 	}
-	responses[c.cfg.Self] = progressResponse{Report: c.cfg.State(q.Version, q.Drained), Accepted: c.acceptedRing(&p.doc), Joiners: c.waitingJoiners()}
+	responses[c.cfg.Self] = progressResponse{Report: c.cfg.Progress(q.Version, q.Drained), Accepted: c.acceptedRing(&p.doc), Joiners: c.waitingJoiners()}
 	for _, uuid := range slices.Sorted(maps.Keys(responses)) {
 		a := responses[uuid]
 		p.reports[uuid] = a.Report
@@ -79,7 +79,7 @@ func (c *Changer) pollMembers(ctx context.Context, asLeader bool) pollResult {
 		if doc, err := ring.DecodeDocument(a.Accepted); err == nil && doc.Parent == p.doc.Hash() {
 			p.accepted = &doc
 		}
-		c.mergeThrottle(a.Pace)
+		c.mergeThrottle(a.Throttle)
 	}
 	p.joiners = sortAndDedupJoiners(p.joiners)
 	c.mu.Lock()
@@ -90,14 +90,14 @@ func (c *Changer) pollMembers(ctx context.Context, asLeader bool) pollResult {
 }
 
 // waitingJoiners returns the nodes that have recently asked this node to join.
-func (c *Changer) waitingJoiners() []joiner {
+func (c *Reconfigurer) waitingJoiners() []joiner {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.joiners.listRecent(time.Now())
 }
 
 // fetchRing requests a member's ring with a hello, and adopts the ring if it is newer.
-func (c *Changer) fetchRing(ctx context.Context, uuid string) {
+func (c *Reconfigurer) fetchRing(ctx context.Context, uuid string) {
 	if h, err := callMember[hello](ctx, c, uuid, helloEndpoint, mustMarshal(hello{})); err == nil {
 		c.adoptEncodedRing(h.Document)
 	}
@@ -105,13 +105,13 @@ func (c *Changer) fetchRing(ctx context.Context, uuid string) {
 
 // adoptEncodedRing adopts a ring from another node's message, if data is not empty and the ring is
 // newer. It logs any error.
-func (c *Changer) adoptEncodedRing(data []byte) {
+func (c *Reconfigurer) adoptEncodedRing(data []byte) {
 	if len(data) == 0 {
 		return
 	}
 	doc, err := ring.DecodeDocument(data)
 	if err == nil && doc.Cluster == c.cfg.Chain.Document().Cluster && doc.Version >= c.cfg.Chain.Document().Version {
-		err = c.Take(doc)
+		err = c.Adopt(doc)
 	}
 	if err != nil {
 		c.cfg.Logger.Warn("could not apply a ring received from another node", "err", err)
@@ -130,7 +130,7 @@ func otherMembers(doc ring.Document, self string) (uuids []string) {
 
 // callMembers runs call for the given members in parallel, and returns the successful responses by
 // UUID.
-func callMembers[A any](ctx context.Context, c *Changer, uuids []string, call func(ctx context.Context, uuid string) (A, error)) map[string]A {
+func callMembers[A any](ctx context.Context, c *Reconfigurer, uuids []string, call func(ctx context.Context, uuid string) (A, error)) map[string]A {
 	var mu sync.Mutex
 	var wg sync.WaitGroup
 	responses := map[string]A{}
@@ -152,7 +152,7 @@ func callMembers[A any](ctx context.Context, c *Changer, uuids []string, call fu
 
 // callMember sends a request to one member and decodes the JSON response. The timeout is short if
 // gossip reports the member as down.
-func callMember[A any](ctx context.Context, c *Changer, uuid string, endpoint rpc.RawEndpoint, request []byte) (a A, err error) {
+func callMember[A any](ctx context.Context, c *Reconfigurer, uuid string, endpoint rpc.RawEndpoint, request []byte) (a A, err error) {
 	timeout := callTimeout
 	if !c.cfg.Alive(uuid) {
 		timeout = downMemberTimeout

@@ -24,9 +24,9 @@ type Report struct {
 	Clean bool `json:"Clean"`
 	// NVals is a hash of the n_vals that the member knows, which determine the data that it must
 	// copy.
-	NVals uint64 `json:"NVals"`
-	Lacks int64  `json:"Lacks"` // an estimate of the keys that it still has to copy
-	Waits string `json:"Waits"` // tells the operator what the member is waiting for, or ""
+	NVals         uint64 `json:"NVals"`
+	RemainingKeys int64  `json:"Lacks"` // an estimate of the keys that it still has to copy
+	WaitReason    string `json:"Waits"` // tells the operator what the member is waiting for, or ""
 
 	// Incidents is a digest of the open data-loss incidents that the member knows (see package
 	// dataloss). Older versions send 0.
@@ -136,7 +136,9 @@ func checkReady(doc ring.Document, reports map[string]Report) string {
 		}
 	}
 	// Name the member with the most data to copy, because it determines the duration.
-	mostRemainingFirst := func(a, b ring.Member) int { return cmp.Compare(reports[b.UUID].Lacks, reports[a.UUID].Lacks) }
+	mostRemainingFirst := func(a, b ring.Member) int {
+		return cmp.Compare(reports[b.UUID].RemainingKeys, reports[a.UUID].RemainingKeys)
+	}
 	for _, m := range slices.SortedStableFunc(slices.Values(doc.Members), mostRemainingFirst) {
 		r, responded := reports[m.UUID]
 		switch {
@@ -146,7 +148,7 @@ func checkReady(doc ring.Document, reports map[string]Report) string {
 		case r.Version != doc.Version:
 			return fmt.Sprintf("member %s still has ring version %d instead of %d", m.Name, r.Version, doc.Version)
 		case !r.Drained, doc.Stage == ring.StageCopying && !r.Copied, doc.Stage == ring.StageNone && !r.Clean:
-			return fmt.Sprintf("member %s: %s", m.Name, r.Waits)
+			return fmt.Sprintf("member %s: %s", m.Name, r.WaitReason)
 		case doc.Stage == ring.StageNone && !r.Copied:
 			// A member that was clean before all members had drained may have received data since,
 			// such as a late hint.

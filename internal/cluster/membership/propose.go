@@ -13,7 +13,7 @@ import (
 // proposeRing runs both Paxos phases for next as the successor of doc, and then adopts and
 // distributes the result. It returns the decided ring, which may be another proposer's, or nil and
 // the reason for the failure.
-func (c *Changer) proposeRing(ctx context.Context, doc, next ring.Document) (decided *ring.Document, reason string) {
+func (c *Reconfigurer) proposeRing(ctx context.Context, doc, next ring.Document) (decided *ring.Document, reason string) {
 	if err := next.Validate(); err != nil {
 		return nil, err.Error()
 	}
@@ -40,8 +40,8 @@ func (c *Changer) proposeRing(ctx context.Context, doc, next ring.Document) (dec
 	// Some members must receive the ring before this node adopts it. Afterwards, this node no
 	// longer knows the removed members, and the other survivors of a split would treat it as
 	// belonging to another part.
-	c.sendRing(ctx, chosen, func(uuid string) bool { return !isMember(&chosen, uuid) || req.Split && !Removed(&chosen, uuid) }, doc)
-	if err := c.Take(chosen); err != nil && c.cfg.Chain.Document().Version < chosen.Version {
+	c.sendRing(ctx, chosen, func(uuid string) bool { return !isMember(&chosen, uuid) || req.Split && !IsRemoved(&chosen, uuid) }, doc)
+	if err := c.Adopt(chosen); err != nil && c.cfg.Chain.Document().Version < chosen.Version {
 		return nil, err.Error()
 	}
 	c.sendRing(ctx, chosen, func(string) bool { return true }, chosen)
@@ -50,7 +50,7 @@ func (c *Changer) proposeRing(ctx context.Context, doc, next ring.Document) (dec
 
 // sendRing sends a decided ring to those members of the ring recipients for which include returns
 // true. It ignores failures, because a member also receives the ring with the next poll.
-func (c *Changer) sendRing(ctx context.Context, decided ring.Document, include func(uuid string) bool, recipients ring.Document) {
+func (c *Reconfigurer) sendRing(ctx context.Context, decided ring.Document, include func(uuid string) bool, recipients ring.Document) {
 	uuids := slices.DeleteFunc(otherMembers(recipients, c.cfg.Self), func(uuid string) bool { return !include(uuid) })
 	request := mustMarshal(progressRequest{Version: decided.Version, Document: encodeRing(decided)})
 	callMembers(ctx, c, uuids, func(ctx context.Context, uuid string) (progressResponse, error) {
@@ -60,7 +60,7 @@ func (c *Changer) sendRing(ctx context.Context, decided ring.Document, include f
 
 // runPaxosPhase sends a prepare or accept request to all voters. It returns the states of the
 // acceptors that granted the request, or a reason if there are fewer than need.
-func (c *Changer) runPaxosPhase(ctx context.Context, all []string, need int, req ballotRequest) (granted []paxos.Acceptor, reason string) {
+func (c *Reconfigurer) runPaxosPhase(ctx context.Context, all []string, need int, req ballotRequest) (granted []paxos.Acceptor, reason string) {
 	request := mustMarshal(req)
 	responses := callMembers(ctx, c, all, func(ctx context.Context, uuid string) (ballotResponse, error) {
 		if uuid == c.cfg.Self {

@@ -27,7 +27,7 @@ const (
 )
 
 // ReconfigConfig configures a [Reconfigurer]. All fields except OnThrottle and Logger are required.
-type ChangerConfig struct {
+type ReconfigConfig struct {
 	Self  string // this node's UUID
 	Chain *Chain // the Bootstrapper's chain, which must have a ring
 	Store Store  // stores the Paxos state
@@ -42,22 +42,22 @@ type ChangerConfig struct {
 	// Progress returns this node's progress towards the next ring. The Version of the report is the
 	// ring version that new requests use. allDrained says that all members have drained the given
 	// version. Until then, no partition counts as copied.
-	State func(version uint64, allDrained bool) Report
+	Progress func(version uint64, allDrained bool) Report
 	// RemovalRisk is called before a member is dropped without --force.
 	RemovalRisk RemovalRisk
 	// OnRing is called after this node has adopted a new ring. Calls may arrive out of order.
-	Taken func(ring.Document)
+	OnRing func(ring.Document)
 	// OnThrottle, if set, is called when an operator's throttle changes. It must not block or call
 	// the Reconfigurer.
-	Paced func(Pace)
+	OnThrottle func(Throttle)
 
 	Logger *slog.Logger // nil discards the log
 }
 
 // Reconfigurer carries out membership changes, by agreeing with the other members on each next
 // ring. Call Run once. All other methods are safe for concurrent use.
-type Changer struct {
-	cfg ChangerConfig
+type Reconfigurer struct {
+	cfg ReconfigConfig
 
 	acceptorMu sync.Mutex // held while the state is saved, so that the file has the latest state
 	acceptor   acceptorState
@@ -74,19 +74,19 @@ type Changer struct {
 
 // Status is one node's view of the current membership change.
 type Status struct {
-	Waits string // why the next ring is delayed, or ""
+	WaitReason string // why the next ring is delayed, or ""
 	// Joining lists the nodes that have asked this node to join. For a replacement, Tokens
 	// identifies the member that is replaced.
-	Joining []ring.Member
-	Pace    Pace
-	Room    map[string]int64 // disk space of the joining nodes by UUID, if known
+	Joining        []ring.Member
+	Throttle       Throttle
+	AvailableBytes map[string]int64 // disk space of the joining nodes by UUID, if known
 
 	Staged    []string // UUIDs of the joining nodes that wait for an operator to commit a change
 	NameTaken []string // UUIDs of the joining nodes that have a member's name, and wait for [Reconfigurer.Replace]
 }
 
 // NewReconfigurer loads the saved Paxos state and returns a Reconfigurer. It starts no goroutines.
-func NewChanger(cfg ChangerConfig) (*Changer, error) {
+func NewReconfigurer(cfg ReconfigConfig) (*Reconfigurer, error) {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
@@ -95,7 +95,7 @@ func NewChanger(cfg ChangerConfig) (*Changer, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &Changer{cfg: cfg, joiners: joiners{}, lastLeaderPoll: time.Now()}
+	c := &Reconfigurer{cfg: cfg, joiners: joiners{}, lastLeaderPoll: time.Now()}
 	if v != nil {
 		c.acceptor, c.highest = *v, v.Acceptor.Promised
 	}
@@ -104,9 +104,9 @@ func NewChanger(cfg ChangerConfig) (*Changer, error) {
 
 // Run advances membership changes whenever this node is the leader. It returns when ctx is done, or
 // with [ErrRemoved] when this node has been removed from the cluster.
-func (c *Changer) Run(ctx context.Context) error {
+func (c *Reconfigurer) Run(ctx context.Context) error {
 	for {
-		if Removed(c.cfg.Chain.Document(), c.cfg.Self) {
+		if IsRemoved(c.cfg.Chain.Document(), c.cfg.Self) {
 			return ErrRemoved
 		}
 		if c.shouldLead(time.Now()) {
@@ -121,7 +121,7 @@ func (c *Changer) Run(ctx context.Context) error {
 // shouldLead reports whether this node should act as the leader now. The live owner with the lowest
 // UUID always does, and another member does if no leader has polled it for a while. Several leaders
 // at once are safe.
-func (c *Changer) shouldLead(now time.Time) bool {
+func (c *Reconfigurer) shouldLead(now time.Time) bool {
 	owners, rank := activeOwners(*c.cfg.Chain.Document()), 0
 	for _, uuid := range owners {
 		if c.cfg.Alive(uuid) && (uuid < c.cfg.Self || !slices.Contains(owners, c.cfg.Self)) {
@@ -135,7 +135,7 @@ func (c *Changer) shouldLead(now time.Time) bool {
 
 // runLeaderRound polls the members, proposes the next ring if it is due, and records any reason for
 // a delay.
-func (c *Changer) runLeaderRound(ctx context.Context) {
+func (c *Reconfigurer) runLeaderRound(ctx context.Context) {
 	p := c.pollMembers(ctx, true)
 	next, waitReason := p.nextRing()
 	if next != nil {
@@ -151,11 +151,11 @@ func (c *Changer) runLeaderRound(ctx context.Context) {
 
 // Adopt makes doc this node's ring if it is newer, and then calls OnRing. It ignores a ring of
 // another part of the cluster. After [ErrFork], this node proposes no more changes.
-func (c *Changer) Take(doc ring.Document) error {
+func (c *Reconfigurer) Adopt(doc ring.Document) error {
 	if isOtherPart(*c.cfg.Chain.Document(), doc, c.cfg.Self) {
 		return nil
 	}
-	changed, err := c.cfg.Chain.Take(doc)
+	changed, err := c.cfg.Chain.Adopt(doc)
 	if errors.Is(err, ErrFork) {
 		c.cfg.Logger.Error("another node has a different ring with the same version", "err", err)
 		c.mu.Lock()
@@ -163,19 +163,19 @@ func (c *Changer) Take(doc ring.Document) error {
 		c.mu.Unlock()
 	}
 	if changed {
-		c.cfg.Taken(doc)
+		c.cfg.OnRing(doc)
 	}
 	return err
 }
 
 // Status returns this node's view of the current change, without contacting other members.
-func (c *Changer) Status() (s Status) {
+func (c *Reconfigurer) Status() (s Status) {
 	doc := c.cfg.Chain.Document()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	s.Room, s.Pace = map[string]int64{}, c.throttle.Pace
-	if s.Waits = c.waitReason; c.forkErr != nil {
-		s.Waits = c.forkErr.Error()
+	s.AvailableBytes, s.Throttle = map[string]int64{}, c.throttle.Throttle
+	if s.WaitReason = c.waitReason; c.forkErr != nil {
+		s.WaitReason = c.forkErr.Error()
 	}
 	for _, j := range c.joiners.listRecent(time.Now()) {
 		if !isMember(doc, j.Node.UUID) {
@@ -185,8 +185,8 @@ func (c *Changer) Status() (s Status) {
 			} else if j.Staged {
 				s.Staged = append(s.Staged, j.Node.UUID)
 			}
-			if j.Room != nil {
-				s.Room[j.Node.UUID] = *j.Room
+			if j.AvailableBytes != nil {
+				s.AvailableBytes[j.Node.UUID] = *j.AvailableBytes
 			}
 		}
 	}
@@ -194,7 +194,7 @@ func (c *Changer) Status() (s Status) {
 }
 
 // Serve handles a join, ballot or progress request from another node. It may wait for the disk.
-func (c *Changer) Serve(_ string, kind cluster.Kind, payload []byte) ([]byte, error) {
+func (c *Reconfigurer) Serve(_ string, kind cluster.Kind, payload []byte) ([]byte, error) {
 	if len(payload) > maxRequestBytes {
 		return nil, fmt.Errorf("the request has %d bytes, but the limit is %d", len(payload), maxRequestBytes)
 	}
@@ -203,7 +203,7 @@ func (c *Changer) Serve(_ string, kind cluster.Kind, payload []byte) ([]byte, er
 		return serveJSON(payload, c.serveJoin)
 	case cluster.KindBallot:
 		return serveJSON(payload, c.serveBallot)
-	case cluster.KindDone:
+	case cluster.KindChangeProgress:
 		return serveJSON(payload, c.serveProgress)
 	}
 	return nil, fmt.Errorf("membership: %w %d", cluster.ErrUnknownKind, kind)
@@ -220,7 +220,7 @@ func serveJSON[Q, A any](payload []byte, handle func(Q) A) ([]byte, error) {
 
 // serveJoin records a node's request to join, so that the leader finds it in the next poll. The
 // response either rejects the node permanently or says why it has to wait.
-func (c *Changer) serveJoin(j joiner) joinResponse {
+func (c *Reconfigurer) serveJoin(j joiner) joinResponse {
 	doc := c.cfg.Chain.Document()
 	if err := j.checkAdmission(doc); err != nil && !j.awaitsReplaceOrder(doc) {
 		return joinResponse{Refusal: err.Error()}
@@ -233,17 +233,17 @@ func (c *Changer) serveJoin(j joiner) joinResponse {
 	defer c.mu.Unlock()
 	switch err := c.joiners.recordRequest(j, time.Now()); {
 	case err != nil:
-		return joinResponse{Waits: err.Error()}
+		return joinResponse{WaitReason: err.Error()}
 	case j.Staged:
-		return joinResponse{Waits: `an operator must approve this node with "cartwheel cluster commit"`}
+		return joinResponse{WaitReason: `an operator must approve this node with "cartwheel cluster commit"`}
 	case c.waitReason != "":
-		return joinResponse{Waits: c.waitReason, MemberUp: up}
+		return joinResponse{WaitReason: c.waitReason, MemberUp: up}
 	}
-	return joinResponse{Waits: "the members are voting on the next ring version", MemberUp: up}
+	return joinResponse{WaitReason: "the members are voting on the next ring version", MemberUp: up}
 }
 
 // serveBallot acts as the Paxos acceptor. It saves the new state before it grants a request.
-func (c *Changer) serveBallot(s ballotRequest) ballotResponse {
+func (c *Reconfigurer) serveBallot(s ballotRequest) ballotResponse {
 	c.acceptorMu.Lock()
 	defer c.acceptorMu.Unlock()
 	after, a := c.acceptor.applyBallot(*c.cfg.Chain.Document(), s)
@@ -264,25 +264,25 @@ func (c *Changer) serveBallot(s ballotRequest) ballotResponse {
 
 // serveProgress responds to a poll with this node's progress, its waiting joiners and any accepted
 // ring. It first adopts the sender's ring and throttle if they are newer.
-func (c *Changer) serveProgress(q progressRequest) (a progressResponse) {
+func (c *Reconfigurer) serveProgress(q progressRequest) (a progressResponse) {
 	c.adoptEncodedRing(q.Document)
 	doc := c.cfg.Chain.Document()
-	c.mergeThrottle(q.Pace)
+	c.mergeThrottle(q.Throttle)
 	a.Accepted = c.acceptedRing(doc)
-	a.Report = c.cfg.State(q.Version, q.Drained)
+	a.Report = c.cfg.Progress(q.Version, q.Drained)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	a.Pace = c.throttle
+	a.Throttle = c.throttle
 	a.Joiners = c.joiners.listRecent(time.Now())
 	if q.FromLeader && q.Version >= doc.Version {
-		c.waitReason, c.lastLeaderPoll = q.Waits, time.Now()
+		c.waitReason, c.lastLeaderPoll = q.WaitReason, time.Now()
 	}
 	return a
 }
 
 // acceptedRing returns the encoded successor of doc that this node has accepted, or nil. That ring
 // is not necessarily decided.
-func (c *Changer) acceptedRing(doc *ring.Document) []byte {
+func (c *Reconfigurer) acceptedRing(doc *ring.Document) []byte {
 	c.acceptorMu.Lock()
 	defer c.acceptorMu.Unlock()
 	if c.acceptor.Parent != doc.Hash() {

@@ -46,7 +46,7 @@ func TestLeave(t *testing.T) {
 		if err := gone.reconfigurer.Change(t.Context(), ring.Change{Leave: []string{gone.uuid}}); err != nil {
 			t.Fatal(err)
 		}
-		if err := w.node(2).reconfigurer.Change(t.Context(), ring.Change{Leave: []string{nodeIdentity(3).UUID}}); !errors.Is(err, ErrChangeOpen) {
+		if err := w.node(2).reconfigurer.Change(t.Context(), ring.Change{Leave: []string{nodeIdentity(3).UUID}}); !errors.Is(err, ErrChangeInProgress) {
 			t.Errorf("a second change: %v", err)
 		}
 		w.waitForMembers(3, time.Minute)
@@ -68,7 +68,7 @@ func TestCancel(t *testing.T) {
 	runWithCluster(t, func(t *testing.T, w *testCluster) {
 		w.maxStepTime = 20 * time.Second
 		c := w.node(2).reconfigurer
-		if err := c.Cancel(t.Context()); !errors.Is(err, ErrTooLate) {
+		if err := c.Cancel(t.Context()); !errors.Is(err, ErrNotCancellable) {
 			t.Errorf("without a change: %v", err)
 		}
 		place := map[string]ring.Place{w.node(3).uuid: {Weight: 2}}
@@ -76,7 +76,7 @@ func TestCancel(t *testing.T) {
 			time.Sleep(time.Second)
 		}
 		for err := errors.New("not yet"); err != nil; err = c.Cancel(t.Context()) {
-			if errors.Is(err, ErrTooLate) {
+			if errors.Is(err, ErrNotCancellable) {
 				t.Fatal(err)
 			}
 		}
@@ -135,14 +135,14 @@ func TestForceRemove(t *testing.T) {
 func TestReplace(t *testing.T) {
 	runWithCluster(t, func(t *testing.T, w *testCluster) {
 		w.crash(w.node(3))
-		again := func(cfg *FormConfig) { cfg.Self.Name = "n3" }
+		again := func(cfg *BootstrapConfig) { cfg.Self.Name = "n3" }
 		fresh := w.startNode(4, 3, again)
 		time.Sleep(5 * time.Second)
-		if reason := fresh.bootstrapper.Waiting(); reason != nameTakenAdvice("n3") {
+		if reason := fresh.bootstrapper.WaitReason(); reason != nameTakenAdvice("n3") {
 			t.Errorf("without --replace, the node waits for: %s", reason)
 		}
 		w.crash(fresh)
-		w.startNode(4, 3, again, func(cfg *FormConfig) { cfg.Replace = "n3" })
+		w.startNode(4, 3, again, func(cfg *BootstrapConfig) { cfg.Replace = "n3" })
 		doc := w.waitForMembers(3, time.Minute)
 		if m := doc.Members[2]; m.UUID != fresh.uuid || m.Name != "n3" || m.Tokens != nodeIdentity(3).UUID {
 			t.Errorf("in its place there is %+v", m)
@@ -160,7 +160,7 @@ func TestReplaceDuringChange(t *testing.T) {
 			time.Sleep(100 * time.Millisecond)
 		}
 		w.crash(w.node(3))
-		fresh := w.startNode(5, 3, func(cfg *FormConfig) { cfg.Self.Name, cfg.Replace = "n3", "n3" })
+		fresh := w.startNode(5, 3, func(cfg *BootstrapConfig) { cfg.Self.Name, cfg.Replace = "n3", "n3" })
 		doc := w.waitForMembers(4, 5*time.Minute)
 		if m := memberNamed(&doc, "n3"); m == nil || m.UUID != fresh.uuid || m.Tokens != nodeIdentity(3).UUID {
 			t.Errorf("in its place there is %+v", m)
@@ -172,14 +172,14 @@ func TestReplaceDuringChange(t *testing.T) {
 // becomes free for the other node.
 func TestJoinersWithSameName(t *testing.T) {
 	runWithCluster(t, func(t *testing.T, w *testCluster) {
-		named := func(cfg *FormConfig) { cfg.Self.Name = "n4" }
+		named := func(cfg *BootstrapConfig) { cfg.Self.Name = "n4" }
 		lost, second := w.startNode(4, 3, named), w.startNode(5, 3, named)
 		for !w.node(1).bootstrapper.chain.Document().Invites() {
 			time.Sleep(100 * time.Millisecond)
 		}
 		w.crash(lost)
 		time.Sleep(time.Second)
-		if reason := second.bootstrapper.Waiting(); reason != nameTakenAdvice("n4") {
+		if reason := second.bootstrapper.WaitReason(); reason != nameTakenAdvice("n4") {
 			t.Errorf("the second node waits for: %s", reason)
 		}
 		time.Sleep(joinerTimeout + replaceAfter)
@@ -191,9 +191,9 @@ func TestJoinersWithSameName(t *testing.T) {
 
 func TestStagedNodeWaitsForOperator(t *testing.T) {
 	runWithCluster(t, func(t *testing.T, w *testCluster) {
-		n := w.startNode(4, 3, func(cfg *FormConfig) { cfg.Staged = true })
+		n := w.startNode(4, 3, func(cfg *BootstrapConfig) { cfg.Staged = true })
 		time.Sleep(20 * time.Second)
-		if reason := n.bootstrapper.Waiting(); !strings.Contains(reason, "operator") {
+		if reason := n.bootstrapper.WaitReason(); !strings.Contains(reason, "operator") {
 			t.Errorf("it waits: %s", reason)
 		}
 		c := w.node(2).reconfigurer
@@ -283,16 +283,16 @@ func TestPollSharesEncodedRequests(t *testing.T) {
 		}
 		chain, err := NewChain(newStore())
 		if err == nil {
-			_, err = chain.Take(doc)
+			_, err = chain.Adopt(doc)
 		}
 		if err != nil {
 			t.Fatal(err)
 		}
 		var mu sync.Mutex
 		payloads, newer := map[*byte]int{}, uint64(0)
-		c, err := NewChanger(ChangerConfig{
-			Self: "u0000", Chain: chain, Store: newStore(), RemovalRisk: noRisk, Alive: func(string) bool { return true }, Taken: func(ring.Document) {},
-			State: func(uint64, bool) Report { return Report{Version: chain.Document().Version, Drained: true} },
+		c, err := NewReconfigurer(ReconfigConfig{
+			Self: "u0000", Chain: chain, Store: newStore(), RemovalRisk: noRisk, Alive: func(string) bool { return true }, OnRing: func(ring.Document) {},
+			Progress: func(uint64, bool) Report { return Report{Version: chain.Document().Version, Drained: true} },
 			Call: func(_ context.Context, uuid string, kind cluster.Kind, payload []byte) ([]byte, error) {
 				mu.Lock()
 				defer mu.Unlock()
@@ -323,13 +323,13 @@ func TestPollSharesEncodedRequests(t *testing.T) {
 // and must not bootstrap an empty cluster.
 func TestJoinerDoesNotBootstrap(t *testing.T) {
 	runWithCluster(t, func(t *testing.T, w *testCluster) {
-		for i, flag := range []func(*FormConfig){
-			func(cfg *FormConfig) { cfg.Replace = "n1" },
-			func(cfg *FormConfig) { cfg.Staged = true },
+		for i, flag := range []func(*BootstrapConfig){
+			func(cfg *BootstrapConfig) { cfg.Replace = "n1" },
+			func(cfg *BootstrapConfig) { cfg.Staged = true },
 		} {
-			n := w.startNode(4+i, 3, flag, func(cfg *FormConfig) { cfg.Seeds = []string{cfg.Self.Peer} })
+			n := w.startNode(4+i, 3, flag, func(cfg *BootstrapConfig) { cfg.Seeds = []string{cfg.Self.Peer} })
 			time.Sleep(10 * time.Second)
-			if doc, reason := n.bootstrapper.chain.Document(), n.bootstrapper.Waiting(); doc != nil || !strings.Contains(reason, "--join") {
+			if doc, reason := n.bootstrapper.chain.Document(), n.bootstrapper.WaitReason(); doc != nil || !strings.Contains(reason, "--join") {
 				t.Errorf("%s has the ring %v, and waits: %s", n.uuid, doc, reason)
 			}
 		}
@@ -340,7 +340,7 @@ func TestJoinerDoesNotBootstrap(t *testing.T) {
 // n3 still leaves.
 func TestLeaveWaitsForLostJoiner(t *testing.T) {
 	runWithCluster(t, func(t *testing.T, w *testCluster) {
-		n := w.startNode(4, 3, func(cfg *FormConfig) { cfg.Staged = true })
+		n := w.startNode(4, 3, func(cfg *BootstrapConfig) { cfg.Staged = true })
 		time.Sleep(5 * time.Second)
 		w.crash(n)
 		c := w.node(1).reconfigurer
@@ -348,7 +348,7 @@ func TestLeaveWaitsForLostJoiner(t *testing.T) {
 			t.Fatal(err)
 		}
 		time.Sleep(3 * joinerTimeout)
-		if waitReason := c.Status().Waits; !strings.Contains(waitReason, "n4 does not answer") {
+		if waitReason := c.Status().WaitReason; !strings.Contains(waitReason, "n4 does not answer") {
 			t.Fatalf("the ring has %d members, and waits for %q", len(c.cfg.Chain.Document().Members), waitReason)
 		}
 		if err := c.Cancel(t.Context()); err != nil {
@@ -361,14 +361,14 @@ func TestLeaveWaitsForLostJoiner(t *testing.T) {
 // The change continues with a node that takes the place of the lost joiner.
 func TestLostJoinerIsSubstituted(t *testing.T) {
 	runWithCluster(t, func(t *testing.T, w *testCluster) {
-		n := w.startNode(4, 3, func(cfg *FormConfig) { cfg.Staged = true })
+		n := w.startNode(4, 3, func(cfg *BootstrapConfig) { cfg.Staged = true })
 		time.Sleep(5 * time.Second)
 		w.crash(n)
 		c := w.node(1).reconfigurer
 		if err := c.Change(t.Context(), ring.Change{Join: c.Status().Joining, Leave: []string{w.node(3).uuid}}); err != nil {
 			t.Fatal(err)
 		}
-		successor := w.startNode(5, 3, func(cfg *FormConfig) { cfg.Replace, cfg.Staged = "n4", true })
+		successor := w.startNode(5, 3, func(cfg *BootstrapConfig) { cfg.Replace, cfg.Staged = "n4", true })
 		if doc := w.waitForMembers(3, 2*time.Minute); !isMember(&doc, successor.uuid) || isMember(&doc, w.node(3).uuid) {
 			t.Errorf("the ring is %+v", doc)
 		}
@@ -397,7 +397,7 @@ func TestOnlyTheJoinerSurvives(t *testing.T) {
 			w.crash(w.node(i))
 			lost = append(lost, w.node(i).uuid)
 		}
-		if err := n.reconfigurer.GoOnWithout(t.Context(), lost); err != nil {
+		if err := n.reconfigurer.ForceRemoveWithoutMajority(t.Context(), lost); err != nil {
 			t.Fatal(err)
 		}
 		w.waitForMembers(1, time.Minute)

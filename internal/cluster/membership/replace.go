@@ -27,7 +27,7 @@ func (e ReplaceRefusedError) Error() string { return string(e) }
 
 // Replace tells a node that is waiting to join to replace the named member, and returns when the node has accepted the
 // order. It returns a [ReplaceRefusedError] if the member is up or the node does not fit its place.
-func (c *Changer) Replace(ctx context.Context, node ring.Member, name string) error {
+func (c *Reconfigurer) Replace(ctx context.Context, node ring.Member, name string) error {
 	doc := c.cfg.Chain.Document()
 	j := joiner{Node: cluster.Node{UUID: node.UUID, Name: node.Name, HTTP: node.HTTP, Peer: node.Peer, Weight: node.Weight}, Replace: name}
 	if err := j.checkAdmission(doc); errors.Is(err, ErrNameTaken) {
@@ -52,7 +52,7 @@ func (c *Changer) Replace(ctx context.Context, node ring.Member, name string) er
 }
 
 // liveReplacedMember returns the member that j asks to replace if gossip reports that member as up, and otherwise nil.
-func (c *Changer) liveReplacedMember(j joiner, doc *ring.Document) *ring.Member {
+func (c *Reconfigurer) liveReplacedMember(j joiner, doc *ring.Document) *ring.Member {
 	if old := j.replacedMember(doc); old != nil && !old.Dead && c.cfg.Alive(old.UUID) {
 		return old
 	}
@@ -60,7 +60,7 @@ func (c *Changer) liveReplacedMember(j joiner, doc *ring.Document) *ring.Member 
 }
 
 // serveReplace accepts an operator's order to replace a member.
-func (f *Former) serveReplace(payload []byte) error {
+func (f *Bootstrapper) serveReplace(payload []byte) error {
 	var order replaceOrder
 	if err := json.Unmarshal(payload, &order); err != nil {
 		return fmt.Errorf("malformed replacement request: %w", err)
@@ -83,7 +83,7 @@ func (f *Former) serveReplace(payload []byte) error {
 // cancelReplaceOrder drops the operator's order, because the member to replace is up again.
 // Otherwise the node would take the member's place at the member's next restart. A recent order
 // stays, because gossip may not have spread the failure yet.
-func (f *Former) cancelReplaceOrder() {
+func (f *Bootstrapper) cancelReplaceOrder() {
 	f.lockState()
 	defer f.mu.Unlock()
 	if f.state.replaceOrderedAt.IsZero() || time.Since(f.state.replaceOrderedAt) < replaceAfter {

@@ -15,7 +15,7 @@ import (
 // Older members refuse a node that has a member's name. The node must then exit with the advice that works for them.
 func TestNameTakenInOlderCluster(t *testing.T) {
 	runWithCluster(t, func(t *testing.T, w *testCluster) {
-		n := w.startNode(4, 3, func(cfg *FormConfig) {
+		n := w.startNode(4, 3, func(cfg *BootstrapConfig) {
 			cfg.Self.Name = "n3"
 			call := cfg.Call
 			cfg.Call = func(ctx context.Context, addr string, kind cluster.Kind, payload []byte) ([]byte, error) {
@@ -37,7 +37,7 @@ func TestWaitingNodesDoNotBootstrap(t *testing.T) {
 	runWithCluster(t, func(t *testing.T, w *testCluster) {
 		var waiting []*testNode
 		for i, name := range []string{"n2", "n3"} {
-			waiting = append(waiting, w.startNode(4+i, 3, func(cfg *FormConfig) {
+			waiting = append(waiting, w.startNode(4+i, 3, func(cfg *BootstrapConfig) {
 				cfg.Self.Name, cfg.Expect, cfg.Seeds = name, 2, []string{nodeIdentity(1).Peer, nodeIdentity(4).Peer, nodeIdentity(5).Peer}
 			}))
 		}

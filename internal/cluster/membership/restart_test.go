@@ -30,7 +30,7 @@ func TestAllNodesCrashAtEachVersion(t *testing.T) {
 }
 
 func crashAllAtVersion(t *testing.T, w *testCluster, version uint64, order []int) {
-	staged := func(cfg *FormConfig) { cfg.Staged = cfg.Expect == 1 }
+	staged := func(cfg *BootstrapConfig) { cfg.Staged = cfg.Expect == 1 }
 	w.startNode(4, 3, staged)
 	time.Sleep(5 * time.Second)
 	w.mu.Lock()
@@ -97,7 +97,7 @@ func runWithOneOldMember(t *testing.T, last int) {
 				return w.runMember(ctx, n, chain)
 			}
 			w.mu.Lock()
-			n.reconfigurer = &Changer{cfg: ChangerConfig{Chain: chain}} // never runs
+			n.reconfigurer = &Reconfigurer{cfg: ReconfigConfig{Chain: chain}} // never runs
 			w.mu.Unlock()
 			<-ctx.Done()
 			return nil
@@ -114,7 +114,7 @@ func runWithOneOldMember(t *testing.T, last int) {
 		w.waitForMembers(3, time.Minute)
 		n := w.startNode(4, 3)
 		time.Sleep(time.Minute)
-		version, reason := w.node(last%3+1).bootstrapper.chain.Document().Version, n.bootstrapper.Waiting()
+		version, reason := w.node(last%3+1).bootstrapper.chain.Document().Version, n.bootstrapper.WaitReason()
 		if version != 1 || !strings.Contains(reason, nodeIdentity(last).Name+": it runs an older version") {
 			t.Errorf("version %d, and n4 waits: %s", version, reason)
 		}

@@ -21,7 +21,7 @@ type resolution struct {
 
 // refreshNames resolves the seeds and checks this node's own address, unless it has done so recently. Only Run's goroutine
 // calls it. That goroutine is the only one to change the results, so it may read them without the lock.
-func (f *Former) refreshNames(ctx context.Context) {
+func (f *Bootstrapper) refreshNames(ctx context.Context) {
 	if time.Since(f.refreshed) < lookupInterval {
 		return
 	}

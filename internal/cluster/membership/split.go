@@ -15,7 +15,7 @@ import (
 // for a normal decision. The result is a split, as the package documentation describes. The method
 // returns nil when all survivors have agreed, and does nothing if a majority of the voters is
 // reachable.
-func (c *Changer) GoOnWithout(ctx context.Context, lost []string) error {
+func (c *Reconfigurer) ForceRemoveWithoutMajority(ctx context.Context, lost []string) error {
 	label := uuid.NewString()
 	return c.decideRing(ctx, true, func(p *pollResult) (next *ring.Document, waitReason string, err error) {
 		if checkMajority(p.doc, p.reports) == "" {
@@ -61,5 +61,5 @@ func sameSurvivors(accepted []byte, next ring.Document) bool {
 // self, which has the ring own, must ignore it. A survivor accepts the split that directly follows
 // its ring. The force-removed members do not, because they may still be running as a majority.
 func isOtherPart(own, doc ring.Document, self string) bool {
-	return isSplit(own, doc) && (doc.Parent != own.Hash() || Removed(&doc, self))
+	return isSplit(own, doc) && (doc.Parent != own.Hash() || IsRemoved(&doc, self))
 }

@@ -38,13 +38,13 @@ func TestSplitAfterLosingMajority(t *testing.T) {
 		if err := c.Change(t.Context(), ring.Change{Dead: lost}); err == nil || !strings.Contains(err.Error(), `"cartwheel cluster remove n3 n4 n5 --force"`) {
 			t.Errorf("without force: %v", err)
 		}
-		if err := c.GoOnWithout(t.Context(), lost[:2]); err == nil || !strings.Contains(err.Error(), "member n5 does not answer") {
+		if err := c.ForceRemoveWithoutMajority(t.Context(), lost[:2]); err == nil || !strings.Contains(err.Error(), "member n5 does not answer") {
 			t.Errorf("a lost member is not named: %v", err)
 		}
-		if err := c.GoOnWithout(t.Context(), append(lost, w.node(1).uuid)); err == nil || !strings.Contains(err.Error(), "member n1 is still responding") {
+		if err := c.ForceRemoveWithoutMajority(t.Context(), append(lost, w.node(1).uuid)); err == nil || !strings.Contains(err.Error(), "member n1 is still responding") {
 			t.Errorf("a named member is up: %v", err)
 		}
-		if err := c.GoOnWithout(t.Context(), lost); err != nil {
+		if err := c.ForceRemoveWithoutMajority(t.Context(), lost); err != nil {
 			t.Fatal(err)
 		}
 		if doc := w.waitForMembers(2, time.Minute); doc.Label == "" || w.node(1).bootstrapper.chain.Document().Label != doc.Label {
@@ -52,8 +52,8 @@ func TestSplitAfterLosingMajority(t *testing.T) {
 		}
 		back := w.startNode(3, 3)
 		time.Sleep(20 * time.Second)
-		if doc, err := w.outcome(back); doc.Version != 0 || err != nil || !strings.Contains(back.bootstrapper.Waiting(), "a separate cluster") {
-			t.Errorf("the returning member: version %d, %v, waits: %s", doc.Version, err, back.bootstrapper.Waiting())
+		if doc, err := w.outcome(back); doc.Version != 0 || err != nil || !strings.Contains(back.bootstrapper.WaitReason(), "a separate cluster") {
+			t.Errorf("the returning member: version %d, %v, waits: %s", doc.Version, err, back.bootstrapper.WaitReason())
 		}
 	})
 }
@@ -79,7 +79,7 @@ func splitDuringPartition(t *testing.T, w *testCluster, duration time.Duration) 
 	}
 	cut(true)
 	w.isSplit = true
-	if err := w.node(1).reconfigurer.GoOnWithout(t.Context(), lost); err != nil {
+	if err := w.node(1).reconfigurer.ForceRemoveWithoutMajority(t.Context(), lost); err != nil {
 		t.Fatal(err)
 	}
 	time.Sleep(duration)
@@ -152,7 +152,7 @@ func TestUnfinishedSplitHasNoEffect(t *testing.T) {
 				stop()
 			}
 		}
-		if err := w.node(1).reconfigurer.GoOnWithout(ctx, lost); err == nil {
+		if err := w.node(1).reconfigurer.ForceRemoveWithoutMajority(ctx, lost); err == nil {
 			t.Fatal("it was finished")
 		}
 		w.startNode(3, 3)
@@ -180,7 +180,7 @@ func TestInterruptedCommandRemovesNoMember(t *testing.T) {
 			t.Errorf("without force: %v", err)
 		}
 		time.Sleep(5 * time.Second)
-		if err := c.GoOnWithout(ctx, others); err == nil || c.cfg.Chain.Document().Version != 1 {
+		if err := c.ForceRemoveWithoutMajority(ctx, others); err == nil || c.cfg.Chain.Document().Version != 1 {
 			t.Errorf("n1 force-removes members that respond: %v", err)
 		}
 	})
@@ -223,16 +223,16 @@ func TestSecondSplitWithOtherSurvivors(t *testing.T) {
 			}
 		}
 		c := w.node(1).reconfigurer
-		if err := c.GoOnWithout(t.Context(), lost); err == nil {
+		if err := c.ForceRemoveWithoutMajority(t.Context(), lost); err == nil {
 			t.Fatal("it was finished")
 		}
 		back := w.startNode(3, 3)
 		time.Sleep(10 * time.Second)
 		lost[0] = w.node(2).uuid
-		if err := c.GoOnWithout(t.Context(), lost); err != nil {
+		if err := c.ForceRemoveWithoutMajority(t.Context(), lost); err != nil {
 			t.Error(err)
 		}
-		if Removed(c.cfg.Chain.Document(), back.uuid) {
+		if IsRemoved(c.cfg.Chain.Document(), back.uuid) {
 			t.Fatal("n3 is up and was not named, but is force-removed")
 		}
 		w.waitForMembers(2, time.Minute)
@@ -246,7 +246,7 @@ func TestLostMemberReturnsAfterSplit(t *testing.T) {
 		runWithCluster(t, func(t *testing.T, w *testCluster) {
 			w.crash(w.node(2))
 			w.crash(w.node(3))
-			if err := w.node(1).reconfigurer.GoOnWithout(t.Context(), []string{w.node(2).uuid, w.node(3).uuid}); err != nil {
+			if err := w.node(1).reconfigurer.ForceRemoveWithoutMajority(t.Context(), []string{w.node(2).uuid, w.node(3).uuid}); err != nil {
 				t.Fatal(err)
 			}
 			w.waitForMembers(1, time.Minute)
@@ -256,7 +256,7 @@ func TestLostMemberReturnsAfterSplit(t *testing.T) {
 				defer w.mu.Unlock()
 				return n.reconfigurer != nil
 			}
-			back := w.startNode(3, 3, func(cfg *FormConfig) { cfg.Seeds = seeds })
+			back := w.startNode(3, 3, func(cfg *BootstrapConfig) { cfg.Seeds = seeds })
 			if serves(back) {
 				t.Errorf("--join %v: n3 serves", seeds)
 			}

@@ -254,7 +254,7 @@ func (s *stageSearch) updateReports(m *stageState) {
 
 // hasOldRequests reports whether node i has work in flight that started under an older ring.
 func (s *stageSearch) hasOldRequests(m *stageState, i int) bool {
-	var open cluster.UnderWay
+	var open cluster.InFlight
 	if i == s.writer && (m.write.state == inFlight || m.write.state == acknowledged) {
 		open.Begin(s.versions[m.write.ring].doc.Version)
 	}

@@ -155,7 +155,7 @@ func (r *ringSequence) buildReports(s reportedProgress) map[string]Report {
 			version--
 		}
 		reports[uuidOf(name)] = Report{
-			Version: version, Drained: s.drained.has(i), Copied: s.copied.has(i), Clean: s.clean.has(i), Waits: "it has things to do",
+			Version: version, Drained: s.drained.has(i), Copied: s.copied.has(i), Clean: s.clean.has(i), WaitReason: "it has things to do",
 		}
 	}
 	return reports

@@ -41,7 +41,7 @@ func newTestCluster(t *testing.T, seed uint64) *testCluster {
 }
 
 // startNode starts node i. Nodes up to expect bootstrap the cluster, and later nodes join it.
-func (w *testCluster) startNode(i, expect int, change ...func(*FormConfig)) *testNode {
+func (w *testCluster) startNode(i, expect int, change ...func(*BootstrapConfig)) *testNode {
 	self := nodeIdentity(i)
 	w.mu.Lock()
 	n := w.nodes[self.Peer]
@@ -91,8 +91,8 @@ func (w *testCluster) checkSavedRing(n *testNode, name string) {
 
 // runMember runs the Reconfigurer of a node that has a ring.
 func (w *testCluster) runMember(ctx context.Context, n *testNode, chain *Chain) error {
-	c, err := NewChanger(ChangerConfig{
-		Self: n.uuid, Chain: chain, Store: n.store, RemovalRisk: noRisk, Taken: func(ring.Document) {},
+	c, err := NewReconfigurer(ReconfigConfig{
+		Self: n.uuid, Chain: chain, Store: n.store, RemovalRisk: noRisk, OnRing: func(ring.Document) {},
 		Call: func(ctx context.Context, uuid string, kind cluster.Kind, payload []byte) ([]byte, error) {
 			if kind == cluster.KindBallot && w.beforeBallot != nil {
 				// The hook may cancel the command, in which case the ballot must not be sent.
@@ -112,7 +112,7 @@ func (w *testCluster) runMember(ctx context.Context, n *testNode, chain *Chain) 
 			}
 			return false
 		},
-		State: func(version uint64, all bool) Report {
+		Progress: func(version uint64, all bool) Report {
 			return w.reportProgress(n.uuid, chain.Document().Version, version, all)
 		},
 	})
@@ -147,7 +147,7 @@ func (w *testCluster) reportProgress(uuid string, have, version uint64, all bool
 	if s.version != have {
 		s = simulatedProgress{version: have, drained: now.Add(w.randomStepTime())}
 	}
-	r := Report{Version: have, Drained: !now.Before(s.drained), Waits: "it is busy"}
+	r := Report{Version: have, Drained: !now.Before(s.drained), WaitReason: "it is busy"}
 	if all && have == version && s.copied.IsZero() {
 		if !r.Drained {
 			w.t.Errorf("%s is told that all have drained version %d", uuid, version)
@@ -172,7 +172,7 @@ func (w *testCluster) checkAccess(from *testNode, by *Chain, kind cluster.Kind) 
 	if kind != cluster.KindJoin && (f == nil || f.chain.Document() == nil || isSplit(*by.Document(), *f.chain.Document())) {
 		return errors.New("not in the same part of the cluster")
 	}
-	if doc := by.Document(); kind != cluster.KindJoin && (!isMember(doc, from.uuid) || Removed(doc, from.uuid)) {
+	if doc := by.Document(); kind != cluster.KindJoin && (!isMember(doc, from.uuid) || IsRemoved(doc, from.uuid)) {
 		return errors.New("no member")
 	}
 	return nil
@@ -203,13 +203,13 @@ func (w *testCluster) commonRing(members int) (doc ring.Document, reason string)
 			continue
 		}
 		if n.reconfigurer == nil {
-			return doc, fmt.Sprintf("%s waits: %s", n.uuid, n.bootstrapper.Waiting())
+			return doc, fmt.Sprintf("%s waits: %s", n.uuid, n.bootstrapper.WaitReason())
 		}
 		own := n.bootstrapper.chain.Document()
 		_, open := own.Advance()
 		switch {
 		case open || own.Invites():
-			return doc, fmt.Sprintf("%s has an open change, version %d, and waits: %s", n.uuid, own.Version, n.reconfigurer.Status().Waits)
+			return doc, fmt.Sprintf("%s has an open change, version %d, and waits: %s", n.uuid, own.Version, n.reconfigurer.Status().WaitReason)
 		case doc.Version != 0 && doc.Hash() != own.Hash():
 			return doc, fmt.Sprintf("versions %d and %d", doc.Version, own.Version)
 		}

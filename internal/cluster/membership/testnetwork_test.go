@@ -77,8 +77,8 @@ type testNetwork struct {
 type testNode struct {
 	uuid, addr   string
 	store        *mapStore
-	bootstrapper *Former // nil while the node is down
-	reconfigurer *Changer
+	bootstrapper *Bootstrapper // nil while the node is down
+	reconfigurer *Reconfigurer
 	incarnation  uint64
 	stop         context.CancelFunc
 	done         chan struct{}
@@ -99,15 +99,15 @@ func nodeIdentity(i int) cluster.Node {
 
 // config returns the configuration of node i. If expect is greater than 1, the seeds are the first
 // three nodes.
-func (w *testNetwork) config(n *testNode, i, expect int) FormConfig {
+func (w *testNetwork) config(n *testNode, i, expect int) BootstrapConfig {
 	var seeds []string
 	if expect > 1 {
 		for j := 1; j <= 3; j++ {
 			seeds = append(seeds, nodeIdentity(j).Peer)
 		}
 	}
-	return FormConfig{
-		Self: nodeIdentity(i), Life: n.incarnation, Seeds: seeds, Expect: expect, Partitions: 16, N: 3, Tokens: 8, Store: n.store,
+	return BootstrapConfig{
+		Self: nodeIdentity(i), Incarnation: n.incarnation, Seeds: seeds, Expect: expect, Partitions: 16, N: 3, Tokens: 8, Store: n.store,
 		Call: func(ctx context.Context, addr string, kind cluster.Kind, payload []byte) ([]byte, error) {
 			return w.call(ctx, n, addr, kind, payload)
 		},
@@ -139,8 +139,8 @@ func (w *testNetwork) start(i, expect int) *testNode {
 	return w.run(n, w.config(n, i, expect))
 }
 
-func (w *testNetwork) run(n *testNode, cfg FormConfig) *testNode {
-	f, err := NewFormer(cfg)
+func (w *testNetwork) run(n *testNode, cfg BootstrapConfig) *testNode {
+	f, err := NewBootstrapper(cfg)
 	if err != nil {
 		w.t.Fatal(err)
 	}
@@ -205,7 +205,7 @@ func (w *testNetwork) call(ctx context.Context, from *testNode, addr string, kin
 		time.Sleep(after)
 		w.mu.Lock()
 		to := w.nodes[addr]
-		var f *Former
+		var f *Bootstrapper
 		if to != nil {
 			f = to.bootstrapper
 		}
@@ -239,12 +239,12 @@ func (w *testNetwork) call(ctx context.Context, from *testNode, addr string, kin
 }
 
 // serve routes a request as a real node does.
-func (w *testNetwork) serve(from, to *testNode, f *Former, kind cluster.Kind, payload []byte) ([]byte, error) {
+func (w *testNetwork) serve(from, to *testNode, f *Bootstrapper, kind cluster.Kind, payload []byte) ([]byte, error) {
 	w.mu.Lock()
 	c := to.reconfigurer
 	w.mu.Unlock()
 	switch {
-	case w.afterBootstrap == nil || kind == cluster.KindHello || kind == cluster.KindForm:
+	case w.afterBootstrap == nil || kind == cluster.KindHello || kind == cluster.KindBootstrap:
 		return f.Serve(kind, payload)
 	case c == nil:
 		return nil, errors.New("no ring yet")
@@ -320,7 +320,7 @@ func (w *testNetwork) checkBootstrapped(expect int) {
 	}
 	if len(rings) != 1 {
 		for _, n := range w.nodes {
-			w.t.Logf("%s: ring %.8s err %v, waits for: %s", n.uuid, n.doc.Cluster, n.err, n.bootstrapper.Waiting())
+			w.t.Logf("%s: ring %.8s err %v, waits for: %s", n.uuid, n.doc.Cluster, n.err, n.bootstrapper.WaitReason())
 		}
 		w.t.Fatalf("%d rings came out, want 1", len(rings))
 	}

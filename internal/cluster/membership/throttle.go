@@ -6,7 +6,7 @@ import (
 )
 
 // Throttle is the operator's cluster-wide limit on data transfers for rebalancing and repair.
-type Pace struct {
+type Throttle struct {
 	Paused bool    `json:"Paused"` // all transfers are paused
 	Rate   float64 `json:"Rate"`   // objects per second for each member, or 0 for no limit
 }
@@ -15,7 +15,7 @@ type Pace struct {
 // so a member that was down or has restarted catches up. It is kept only in memory, and is lost if
 // all members restart at once.
 type versionedThrottle struct {
-	Pace
+	Throttle
 	Version uint64 `json:"Turn"` // higher than any version that the setting node knew
 	By      string `json:"By"`   // UUID of the setting node, which breaks ties
 }
@@ -26,28 +26,28 @@ func (o versionedThrottle) isNewerThan(other versionedThrottle) bool {
 
 // UpdateThrottle applies change to the cluster's throttle. When it returns, all reachable members
 // use the new throttle.
-func (c *Changer) Steer(ctx context.Context, change func(*Pace)) {
+func (c *Reconfigurer) UpdateThrottle(ctx context.Context, change func(*Throttle)) {
 	ctx, cancel := context.WithTimeout(ctx, decisionTimeout)
 	defer cancel()
 	c.pollMembers(ctx, false) // Another member may know a newer throttle.
 	c.mu.Lock()
 	o := c.throttle
 	c.mu.Unlock()
-	change(&o.Pace)
+	change(&o.Throttle)
 	o.Version, o.By = o.Version+1, c.cfg.Self
 	c.mergeThrottle(o)
 	c.pollMembers(ctx, false)
 }
 
 // mergeThrottle adopts o and calls OnThrottle, if o is newer than this node's throttle.
-func (c *Changer) mergeThrottle(o versionedThrottle) {
+func (c *Reconfigurer) mergeThrottle(o versionedThrottle) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !o.isNewerThan(c.throttle) {
 		return
 	}
 	c.throttle = o
-	if c.cfg.Paced != nil {
-		c.cfg.Paced(o.Pace)
+	if c.cfg.OnThrottle != nil {
+		c.cfg.OnThrottle(o.Throttle)
 	}
 }

@@ -12,13 +12,13 @@ func TestJSONFormats(t *testing.T) { formattest.Check(t, jsonFormats) }
 var jsonFormats = []formattest.Case{
 	{
 		Name: "plan",
-		Value: Forecast{
+		Value: Plan{
 			Members: []Member{{
 				Name: "name", UUID: "uuid", Zone: "zone", Weight: 1, Before: 2, After: 3,
-				Fair: 4, In: 5, Out: 6, BytesIn: 7, BytesOut: 8, Peak: 9,
+				FairShare: 4, In: 5, Out: 6, BytesIn: 7, BytesOut: 8, Peak: 9,
 			}},
-			Copies: 10, Least: 11, Bytes: 12, Seconds: 13, Zones: []int{14},
-			Risks: []string{"risks"}, Refused: []string{"refused"},
+			Transfers: 10, MinTransfers: 11, Bytes: 12, Seconds: 13, Zones: []int{14},
+			Risks: []string{"risks"}, Blockers: []string{"refused"},
 		},
 		JSON: `{
 				"members": [{

@@ -10,8 +10,8 @@ import (
 
 // Disk describes the disk usage of a member, in bytes.
 type Disk struct {
-	Used int64 `json:"Used"` // space that the member's data occupies
-	Room int64 `json:"Room"` // space for more data, or negative if unknown
+	Used      int64 `json:"Used"` // space that the member's data occupies
+	Available int64 `json:"Room"` // space for more data, or negative if unknown
 	// Reserve is the part of the free-space reserve that the member can use for new partitions, in
 	// addition to Available.
 	Reserve int64 `json:"Reserve,omitempty"`
@@ -19,40 +19,40 @@ type Disk struct {
 
 // Measurements holds the sizes and rates of a running cluster. Without them, a plan has only
 // partition counts.
-type Known struct {
+type Measurements struct {
 	Disks          map[string]Disk // by member UUID
 	PartitionBytes float64         // mean size of the objects of one partition, or 0 if unknown
 	Rate           float64         // transfer rate of one member in bytes per second, or 0 if unknown
 }
 
 // Plan is the predicted effect of a membership change.
-type Forecast struct {
-	Members []Member `json:"members"` // sorted by name, including leaving members
-	Copies  int      `json:"copies"`  // partition replicas that must be copied to a new owner
-	Least   int      `json:"least"`   // the fewest transfers with which any assignment reaches the same shares
-	Bytes   int64    `json:"bytes"`   // total size of the transfers, or 0 if unknown
-	Seconds float64  `json:"seconds"` // duration at the current rate, or 0 if unknown
-	Zones   []int    `json:"zones"`   // Zones[i] partitions will have replicas in i+1 zones
-	Risks   []string `json:"risks"`   // warnings for the operator
-	Refused []string `json:"refused"` // reasons why the change starts only if it is forced
+type Plan struct {
+	Members      []Member `json:"members"` // sorted by name, including leaving members
+	Transfers    int      `json:"copies"`  // partition replicas that must be copied to a new owner
+	MinTransfers int      `json:"least"`   // the fewest transfers with which any assignment reaches the same shares
+	Bytes        int64    `json:"bytes"`   // total size of the transfers, or 0 if unknown
+	Seconds      float64  `json:"seconds"` // duration at the current rate, or 0 if unknown
+	Zones        []int    `json:"zones"`   // Zones[i] partitions will have replicas in i+1 zones
+	Risks        []string `json:"risks"`   // warnings for the operator
+	Blockers     []string `json:"refused"` // reasons why the change starts only if it is forced
 }
 
 // Member is the effect of a change on one member. Before and After count the partition replicas
 // that the member owns, and In and Out count those that it receives and releases. Sizes are 0 if
 // they are unknown.
 type Member struct {
-	Name     string  `json:"name"`
-	UUID     string  `json:"uuid"`
-	Zone     string  `json:"zone"`   // after the change
-	Weight   int     `json:"weight"` // after the change; 0 if the member leaves
-	Before   int     `json:"before"`
-	After    int     `json:"after"`
-	Fair     float64 `json:"fair"` // partitions by weight alone, ignoring zones
-	In       int     `json:"in"`
-	Out      int     `json:"out"`
-	BytesIn  int64   `json:"bytes_in"`
-	BytesOut int64   `json:"bytes_out"`
-	Peak     int64   `json:"peak_bytes"` // disk usage before the old partitions are deleted
+	Name      string  `json:"name"`
+	UUID      string  `json:"uuid"`
+	Zone      string  `json:"zone"`   // after the change
+	Weight    int     `json:"weight"` // after the change; 0 if the member leaves
+	Before    int     `json:"before"`
+	After     int     `json:"after"`
+	FairShare float64 `json:"fair"` // partitions by weight alone, ignoring zones
+	In        int     `json:"in"`
+	Out       int     `json:"out"`
+	BytesIn   int64   `json:"bytes_in"`
+	BytesOut  int64   `json:"bytes_out"`
+	Peak      int64   `json:"peak_bytes"` // disk usage before the old partitions are deleted
 
 	available int64 // as in Disk.Available
 	required  int64 // space for the new partitions and the larger reserve that they need
@@ -60,21 +60,21 @@ type Member struct {
 
 // Compute returns the plan for applying a change to the current ring. It fails if
 // [ring.Document.Begin] rejects the change.
-func Of(current ring.Document, c ring.Change, measured Known) (Forecast, error) {
+func Compute(current ring.Document, c ring.Change, measured Measurements) (Plan, error) {
 	first, err := current.Begin(c)
 	if err != nil {
-		return Forecast{}, err
+		return Plan{}, err
 	}
 	r, err := ring.New(first)
 	if err != nil {
-		return Forecast{}, err
+		return Plan{}, err
 	}
-	f := Forecast{Members: listMembers(r), Risks: []string{}, Refused: []string{}}
+	f := Plan{Members: listMembers(r), Risks: []string{}, Blockers: []string{}}
 	countTransfers(r, f.Members)
 	estimateBytes(f.Members, measured)
 	for _, m := range f.Members {
-		f.Copies += m.In
-		f.Least += max(0, m.After-m.Before)
+		f.Transfers += m.In
+		f.MinTransfers += max(0, m.After-m.Before)
 		f.Bytes += m.BytesIn
 		if measured.Rate > 0 {
 			f.Seconds = max(f.Seconds, float64(m.BytesIn)/measured.Rate)
@@ -82,7 +82,7 @@ func Of(current ring.Document, c ring.Change, measured Known) (Forecast, error) 
 	}
 	next := computeZoneSpread(r, f.Members)
 	f.Zones = next.zones
-	f.Refused = append(f.Refused, describeFullDisks(f.Members)...)
+	f.Blockers = append(f.Blockers, describeFullDisks(f.Members)...)
 	f.Risks = append(append(f.Risks, describeSingleReplicas(r)...), describeRisks(r, f.Members, next)...)
 	slices.SortFunc(f.Members, func(a, b Member) int { return strings.Compare(a.Name, b.Name) })
 	return f, nil
@@ -90,24 +90,24 @@ func Of(current ring.Document, c ring.Change, measured Known) (Forecast, error) 
 
 // CheckDiskSpace returns one message for each member that lacks the disk space for the change. It
 // fails if [Compute] fails.
-func CheckDiskSpace(current ring.Document, c ring.Change, measured Known) ([]string, error) {
-	f, err := Of(current, c, measured)
+func CheckDiskSpace(current ring.Document, c ring.Change, measured Measurements) ([]string, error) {
+	f, err := Compute(current, c, measured)
 	return describeFullDisks(f.Members), err
 }
 
 // ComputeForceRemoval returns the plan for force-removing members while another change is in
 // progress. The plan lists only risks, because the change continues without those members and no
 // additional data moves. It fails if [ring.Document.GiveUp] fails.
-func OfGivingUp(current ring.Document, uuids []string) (Forecast, error) {
+func ComputeForceRemoval(current ring.Document, uuids []string) (Plan, error) {
 	next, err := current.GiveUp(uuids...)
 	if err != nil {
-		return Forecast{}, err
+		return Plan{}, err
 	}
 	r, err := ring.New(next)
 	if err != nil {
-		return Forecast{}, err
+		return Plan{}, err
 	}
-	return Forecast{Members: []Member{}, Zones: []int{}, Risks: append([]string{}, describeSingleReplicas(r)...), Refused: []string{}}, nil
+	return Plan{Members: []Member{}, Zones: []int{}, Risks: append([]string{}, describeSingleReplicas(r)...), Blockers: []string{}}, nil
 }
 
 // listMembers returns an entry with the partition counts of each member, in ring order. A change
@@ -126,7 +126,7 @@ func listMembers(r *ring.Ring) []Member {
 		weights += list[i].Weight
 	}
 	for i := range list {
-		list[i].Fair = float64(r.Partitions()*r.Also().EffectiveN(0)*list[i].Weight) / float64(weights)
+		list[i].FairShare = float64(r.Partitions()*r.Also().EffectiveN(0)*list[i].Weight) / float64(weights)
 	}
 	return list
 }
@@ -163,7 +163,7 @@ func allPartitions(partitions int) func(func(uint16) bool) {
 // estimateBytes converts each member's partition counts to transfer sizes and disk space. A
 // partition is larger on disk than on the network, because tables have indexes and keep overwritten
 // objects for a while. If only one of the two sizes is known, it is used for both.
-func estimateBytes(members []Member, measured Known) {
+func estimateBytes(members []Member, measured Measurements) {
 	var bytes, partitions float64
 	for _, m := range members {
 		if d, ok := measured.Disks[m.UUID]; ok {
@@ -177,9 +177,9 @@ func estimateBytes(members []Member, measured Known) {
 		m := &members[i]
 		d, ok := measured.Disks[m.UUID]
 		if !ok {
-			d.Room = -1
+			d.Available = -1
 		}
-		m.BytesIn, m.BytesOut, m.available = int64(wireBytesEach*float64(m.In)), int64(wireBytesEach*float64(m.Out)), d.Room
+		m.BytesIn, m.BytesOut, m.available = int64(wireBytesEach*float64(m.In)), int64(wireBytesEach*float64(m.Out)), d.Available
 		growth := int64(diskBytesEach * float64(m.In))
 		used := max(d.Used, int64(measured.PartitionBytes*float64(m.Before)))
 		m.Peak = used + growth

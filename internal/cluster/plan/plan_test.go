@@ -35,7 +35,7 @@ func TestSimulations(t *testing.T) {
 				if m.Before+m.In-m.Out != m.After {
 					t.Errorf("%+v does not add up", m)
 				}
-				if m.Weight > 0 && math.Abs(float64(m.After)-m.Fair) > m.Fair/8 {
+				if m.Weight > 0 && math.Abs(float64(m.After)-m.FairShare) > m.FairShare/8 {
 					t.Errorf("%+v is not fair", m)
 				}
 			}
@@ -45,8 +45,8 @@ func TestSimulations(t *testing.T) {
 					t.Errorf("%d partitions in %d zones", n, i+1)
 				}
 			}
-			if in != f.Copies || f.Copies < tc.copies || float64(f.Copies) > tc.most*float64(f.Least) || placed != tc.Partitions {
-				t.Errorf("%d copies, %d at least, %d partitions with zones", f.Copies, f.Least, placed)
+			if in != f.Transfers || f.Transfers < tc.copies || float64(f.Transfers) > tc.most*float64(f.MinTransfers) || placed != tc.Partitions {
+				t.Errorf("%d copies, %d at least, %d partitions with zones", f.Transfers, f.MinTransfers, placed)
 			}
 		})
 	}
@@ -91,14 +91,14 @@ func TestRisks(t *testing.T) {
 		"another was dead":      {aIsDead, ring.Change{Dead: []string{"b"}}, nil, nil, []string{"16 partitions will have only one replica", "1 replica instead of 3"}},
 		"already force-removed": {aIsDead, ring.Change{Dead: []string{"a"}}, nil, nil, []string{"2 replicas instead of 3", `zone "x"`, `zone "y"`}},
 		"no disk space": {three, ring.Change{Leave: []string{"a", "b"}, Join: []ring.Member{member("d", "x"), member("e", "z")}},
-			map[string]Disk{"a": {Used: 160 << 20, Room: 0}, "d": {Room: 159 << 20}, "e": {Room: -1}}, []string{"d would receive 160 MiB but has only 159 MiB available"}, nil},
+			map[string]Disk{"a": {Used: 160 << 20, Available: 0}, "d": {Available: 159 << 20}, "e": {Available: -1}}, []string{"d would receive 160 MiB but has only 159 MiB available"}, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
-			f, err := Of(tc.present, tc.change, Known{Disks: tc.disks})
+			f, err := Compute(tc.present, tc.change, Measurements{Disks: tc.disks})
 			if err != nil {
 				t.Fatal(err)
 			}
-			for _, check := range []struct{ got, want []string }{{f.Refused, tc.refused}, {f.Risks, tc.risks}} {
+			for _, check := range []struct{ got, want []string }{{f.Blockers, tc.refused}, {f.Risks, tc.risks}} {
 				if !slices.EqualFunc(check.got, check.want, strings.Contains) {
 					t.Errorf("%q, want %q", check.got, check.want)
 				}
@@ -109,7 +109,7 @@ func TestRisks(t *testing.T) {
 
 func TestBytesAndTime(t *testing.T) {
 	d := ring.Document{Cluster: "c", Version: 1, Partitions: 16, N: 1, Tokens: 16, Members: []ring.Member{{UUID: "a", Name: "a", Weight: 1, Status: ring.StatusMember}}}
-	f, err := Of(d, ring.Change{Join: []ring.Member{{UUID: "b", Name: "b", Weight: 1}}}, Known{Disks: map[string]Disk{"a": {Used: 1600, Room: 1}}, Rate: 100})
+	f, err := Compute(d, ring.Change{Join: []ring.Member{{UUID: "b", Name: "b", Weight: 1}}}, Measurements{Disks: map[string]Disk{"a": {Used: 1600, Available: 1}}, Rate: 100})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -127,15 +127,15 @@ func TestForceRemovalDuringChange(t *testing.T) {
 	}
 	next, err := d.Begin(ring.Change{Leave: []string{"c"}})
 	for open := true; open && err == nil; next, open = next.Advance() {
-		var f Forecast
-		if f, err = OfGivingUp(next, []string{"a"}); len(f.Risks) != 1 || !strings.Contains(f.Risks[0], "only one replica") {
+		var f Plan
+		if f, err = ComputeForceRemoval(next, []string{"a"}); len(f.Risks) != 1 || !strings.Contains(f.Risks[0], "only one replica") {
 			t.Errorf("stage %q: %+v", next.Stage, f)
 		}
 	}
 	if err != nil {
 		t.Error(err)
 	}
-	if _, err := OfGivingUp(d, []string{"x"}); err == nil {
+	if _, err := ComputeForceRemoval(d, []string{"x"}); err == nil {
 		t.Error("an unknown member can be force-removed")
 	}
 }
@@ -149,7 +149,7 @@ func TestDiskNeedsSpaceForCompaction(t *testing.T) {
 		gets, room int64
 		refused    int
 	}{{100 << 20, 150 << 20, 1}, {100 << 20, 200 << 20, 0}, {100 << 30, 101 << 30, 1}, {100 << 30, 110 << 30, 0}} {
-		full, err := CheckDiskSpace(d, join, Known{Disks: map[string]Disk{"a": {Used: tc.gets}, "b": {Room: tc.room}}})
+		full, err := CheckDiskSpace(d, join, Measurements{Disks: map[string]Disk{"a": {Used: tc.gets}, "b": {Available: tc.room}}})
 		if err != nil || len(full) != tc.refused {
 			t.Errorf("%+v: %q, %v", tc, full, err)
 		}
@@ -167,7 +167,7 @@ func TestFullMembersMayShrink(t *testing.T) {
 	}{{3, 0, false}, {6, 0, true}, {6, 100 << 20, false}} {
 		d := ring.Document{Cluster: "c", Version: 1, Partitions: 16, N: 3, Tokens: ring.DefaultTokens}
 		// The tables lack the latest objects, so the partitions are larger than Used says.
-		measured := Known{Disks: map[string]Disk{}, PartitionBytes: 11 << 20}
+		measured := Measurements{Disks: map[string]Disk{}, PartitionBytes: 11 << 20}
 		var join ring.Change
 		for i := range tc.members {
 			d.Members, join.Join = append(d.Members, s.newMember(i)), append(join.Join, s.newMember(tc.members+i))

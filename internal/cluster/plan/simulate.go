@@ -16,16 +16,16 @@ type Simulation struct {
 }
 
 // MaxNodes limits the size of a simulated cluster, including its new members.
-const MostNodes = 1000
+const MaxNodes = 1000
 
 // Run builds the simulated ring and returns the plan for the change.
-func (s Simulation) Run() (Forecast, error) {
-	if all := s.Nodes + s.Add; s.Nodes < 1 || s.Add < 0 || s.Remove < 0 || all > MostNodes {
-		return Forecast{}, fmt.Errorf("cannot plan for %d nodes with %d added and %d removed; the total must be 1 to %d nodes",
-			s.Nodes, s.Add, s.Remove, MostNodes)
+func (s Simulation) Run() (Plan, error) {
+	if all := s.Nodes + s.Add; s.Nodes < 1 || s.Add < 0 || s.Remove < 0 || all > MaxNodes {
+		return Plan{}, fmt.Errorf("cannot plan for %d nodes with %d added and %d removed; the total must be 1 to %d nodes",
+			s.Nodes, s.Add, s.Remove, MaxNodes)
 	}
 	if s.Zones < 1 {
-		return Forecast{}, fmt.Errorf("cannot plan for %d zones; use at least 1", s.Zones)
+		return Plan{}, fmt.Errorf("cannot plan for %d zones; use at least 1", s.Zones)
 	}
 	d := ring.Document{Cluster: "simulated", Version: 1, Partitions: s.Partitions, N: s.N, Tokens: ring.DefaultTokens}
 	for i := range s.Nodes {
@@ -44,7 +44,7 @@ func (s Simulation) Run() (Forecast, error) {
 		substitute.UUID, substitute.Name, substitute.Tokens = "new-"+dead.UUID, dead.Name+"-new", dead.UUID
 		c.Dead, c.Join = append(c.Dead, dead.UUID), append(c.Join, substitute)
 	}
-	return Of(d, c, Known{})
+	return Compute(d, c, Measurements{})
 }
 
 // newMember returns the simulated member with index i. Names are padded with zeros, so that they

@@ -8,7 +8,7 @@ import (
 
 // SVG draws a bar chart with one bar per member. Each bar shows the partitions that the member
 // keeps, with the received partitions on top. A line marks the count before the change.
-func (f Forecast) SVG() []byte {
+func (f Plan) SVG() []byte {
 	const height, foot, widest = 300.0, 40.0, 40.0
 	bar := min(widest, 1200/float64(max(1, len(f.Members))))
 	highest := 1

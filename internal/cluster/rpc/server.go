@@ -40,7 +40,7 @@ type ServerConfig struct {
 type Server struct {
 	cfg      ServerConfig
 	routes   [math.MaxUint8 + 1]*route // by kind; read-only once requests arrive
-	admitted cluster.UnderWay          // requests being dispatched, by the ring version that admitted them
+	admitted cluster.InFlight          // requests being dispatched, by the ring version that admitted them
 	handlers sync.WaitGroup            // goroutines that run handlers
 }
 
@@ -85,9 +85,9 @@ func (s *Server) Lookup(kind cluster.Kind) (access Access, data DataUse, ok bool
 // Configure makes a transport deliver its requests to s, and apply the rules of s's endpoints. The
 // endpoints may be registered later, until the transport starts or sends its first request.
 func (s *Server) Configure(cfg *transport.Config) {
-	cfg.Handler, cfg.Open, cfg.Withhold = s.Serve, s.isOpen, s.checkOutgoing
+	cfg.Handler, cfg.Open, cfg.BeforeSend = s.Serve, s.isOpen, s.checkOutgoing
 	cfg.Barrier = transport.Kind(cluster.KindReapBarrier)
-	cfg.Farewell = transport.Kind(cluster.KindHello) // the response tells a removed node about its removal
+	cfg.RemovedPeerKind = transport.Kind(cluster.KindHello) // the response tells a removed node about its removal
 }
 
 // isOpen reports whether nodes without a common cluster may send each other requests of this kind.
@@ -143,7 +143,7 @@ func (s *Server) serveMember(from transport.Peer, req transport.Request, reply f
 		Reply(reply, nil, fmt.Errorf("node %s is not a member in ring version %d", from.Node, r.Version()))
 		return
 	}
-	if access, _, _ := s.Lookup(cluster.Kind(req.Kind)); access != MembersAnyRing && cluster.FromOldCopy(req.Ring, r.Version()) {
+	if access, _, _ := s.Lookup(cluster.Kind(req.Kind)); access != MembersAnyRing && cluster.IsRolledBack(req.Ring, r.Version()) {
 		Reply(reply, nil, fmt.Errorf("the request was sent with ring version %d, and this node has version %d", req.Ring, r.Version()))
 		return
 	}
@@ -154,7 +154,7 @@ func (s *Server) serveMember(from transport.Peer, req transport.Request, reply f
 func (s *Server) admitUnderCurrentRing() *ring.Ring {
 	for {
 		r := s.cfg.View().Ring
-		if s.admitted.Begin(r.Version()); s.cfg.View().Ring == r { // see [cluster.UnderWay]
+		if s.admitted.Begin(r.Version()); s.cfg.View().Ring == r { // see [cluster.InFlight]
 			return r
 		}
 		s.admitted.End(r.Version())
@@ -186,7 +186,7 @@ func (s *Server) runRemote(r *route, from string, req transport.Request) ([]byte
 	ctx := context.Background()
 	if r.maxServeTime > 0 {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, min(req.Budget, r.maxServeTime))
+		ctx, cancel = context.WithTimeout(ctx, min(req.Timeout, r.maxServeTime))
 		defer cancel()
 	}
 	return s.runGuarded(ctx, r, from, req.Payload)

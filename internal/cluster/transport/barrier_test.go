@@ -39,12 +39,12 @@ func TestNoRequestComesAfterABarrier(t *testing.T) {
 func TestPositionArrivesBeforeAnyRequest(t *testing.T) {
 	runWithNetwork(t, memnet.Config{}, func(w testEnv) {
 		var received atomic.Value
-		position := Position{ReapNumber: 7, RingVersion: 8, Properties: 9}
+		position := Position{ReapEpoch: 7, RingVersion: 8, Properties: 9}
 		behind := errors.New("behind")
 		w.startNode("b", func(c *Config) { c.Position = func() Position { return position } })
 		a := w.startNode("a", func(c *Config) {
-			c.Heard = func(_ Peer, at Position) { received.Store(at) }
-			c.Withhold = func(req Request) error {
+			c.OnPosition = func(_ Peer, at Position) { received.Store(at) }
+			c.BeforeSend = func(req Request) error {
 				if req.Kind == ignoredKind && received.Load() == position {
 					return behind
 				}

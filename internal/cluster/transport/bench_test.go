@@ -46,7 +46,7 @@ func benchmarkCall(b *testing.B, inline bool, callers int, trust Trust) {
 	addr := server.Addr().String()
 	payload := make([]byte, 1100)
 	call := func(done chan error) error {
-		client.Call(addr, Request{Kind: 1, Budget: 5 * time.Second, Payload: payload},
+		client.Call(addr, Request{Kind: 1, Timeout: 5 * time.Second, Payload: payload},
 			func(_ Response, err error) { done <- err })
 		return <-done
 	}

@@ -30,7 +30,7 @@ func TestCallCarriesAllFields(t *testing.T) {
 			}
 		})
 		n1 := w.startNode("n1")
-		c := callAsync(n1, "n2:8099", Request{Kind: 250, Ring: 1<<63 + 1, Budget: 1500 * time.Microsecond * 1000,
+		c := callAsync(n1, "n2:8099", Request{Kind: 250, Ring: 1<<63 + 1, Timeout: 1500 * time.Microsecond * 1000,
 			Payload: []byte("question")})
 		res := <-c
 		if res.err != nil || res.Status != StatusHandler+3 || res.Ring != 1<<60 || string(res.Payload) != "answer" {
@@ -41,10 +41,10 @@ func TestCallCarriesAllFields(t *testing.T) {
 		}
 		// Connecting took four one-way trips of 1 ms, and the handler receives the remaining
 		// timeout.
-		if got.Budget < 1494*time.Millisecond || got.Budget > 1497*time.Millisecond {
-			t.Errorf("timeout %v", got.Budget)
+		if got.Timeout < 1494*time.Millisecond || got.Timeout > 1497*time.Millisecond {
+			t.Errorf("timeout %v", got.Timeout)
 		}
-		got.Budget = 0
+		got.Timeout = 0
 		if want := (Request{Kind: 250, Ring: 1<<63 + 1, Payload: []byte("question")}); !reflect.DeepEqual(got, want) {
 			t.Errorf("request %+v, want %+v", got, want)
 		}
@@ -178,7 +178,7 @@ func TestTimeout(t *testing.T) {
 		var wg sync.WaitGroup
 		for _, ms := range []int{1000, 7, 3, 250, 251, 252, 253, 999, 1} {
 			timeout := time.Duration(ms) * time.Millisecond
-			c := callAsync(n1, "n2:8099", Request{Kind: ignoredKind, Budget: timeout})
+			c := callAsync(n1, "n2:8099", Request{Kind: ignoredKind, Timeout: timeout})
 			wg.Go(func() {
 				res := <-c
 				if !errors.Is(res.err, ErrTimeout) || res.took < timeout || res.took > timeout+minSweepInterval {
@@ -187,7 +187,7 @@ func TestTimeout(t *testing.T) {
 			})
 		}
 		// A late response is ignored.
-		late := callAsync(n1, "n2:8099", Request{Kind: delayedKind, Budget: time.Millisecond, Payload: []byte("100ms")})
+		late := callAsync(n1, "n2:8099", Request{Kind: delayedKind, Timeout: time.Millisecond, Payload: []byte("100ms")})
 		if res := <-late; !errors.Is(res.err, ErrTimeout) {
 			t.Errorf("late response: %v", res.err)
 		}
@@ -205,7 +205,7 @@ func TestTimeout(t *testing.T) {
 		}
 		for _, timeout := range []time.Duration{-1, 0} {
 			var got error
-			n1.Call("n2:8099", Request{Kind: echoKind, Budget: timeout}, func(_ Response, err error) { got = err })
+			n1.Call("n2:8099", Request{Kind: echoKind, Timeout: timeout}, func(_ Response, err error) { got = err })
 			if !errors.Is(got, ErrTimeout) {
 				t.Errorf("timeout %v: %v", timeout, got)
 			}
@@ -220,7 +220,7 @@ func TestTimeoutAbortsLargeRequest(t *testing.T) {
 		n1 := w.startNode("n1")
 		w.mustEcho(n1, "n2:8099")
 		before := n1.Stats().BytesOut
-		res := callSync(n1, "n2:8099", Request{Kind: echoKind, Budget: 100 * time.Millisecond,
+		res := callSync(n1, "n2:8099", Request{Kind: echoKind, Timeout: 100 * time.Millisecond,
 			Payload: make([]byte, 64<<20)})
 		if !errors.Is(res.err, ErrTimeout) {
 			t.Error(res.err)
@@ -282,7 +282,7 @@ func TestBusyQueue(t *testing.T) {
 		w.net.Pause("n2")
 		try := func(size int) (taken int) {
 			for {
-				c := callAsync(n1, "n2:8099", Request{Kind: echoKind, Budget: time.Second, Payload: make([]byte, size)})
+				c := callAsync(n1, "n2:8099", Request{Kind: echoKind, Timeout: time.Second, Payload: make([]byte, size)})
 				synctest.Wait()
 				if len(c) == 1 {
 					if res := <-c; !errors.Is(res.err, ErrBusy) {
@@ -477,7 +477,7 @@ func callOnce(
 	t *testing.T, from *Transport, to string, timeout time.Duration, payload []byte, ended func(error),
 ) {
 	begin, once := time.Now(), new(atomic.Int32)
-	from.Call(to+":8099", Request{Kind: echoKind, Budget: timeout, Payload: payload}, func(res Response, err error) {
+	from.Call(to+":8099", Request{Kind: echoKind, Timeout: timeout, Payload: payload}, func(res Response, err error) {
 		if once.Add(1) != 1 {
 			t.Error("two outcomes")
 		}
@@ -549,10 +549,10 @@ func TestBusyNodeSignalsActivity(t *testing.T) {
 		n1, _ := w.startNode("n1"), w.startNode("n2")
 		w.mustEcho(n1, "n2:8099")
 		time.Sleep(10 * time.Second)
-		result := callAsync(n1, "n2:8099", Request{Kind: ignoredKind, Budget: 5 * time.Second})
+		result := callAsync(n1, "n2:8099", Request{Kind: ignoredKind, Timeout: 5 * time.Second})
 		time.Sleep(200 * time.Millisecond)
 		for len(result) == 0 {
-			if quiet := n1.Quiet("n2:8099"); quiet > 150*time.Millisecond {
+			if quiet := n1.SinceLastActivity("n2:8099"); quiet > 150*time.Millisecond {
 				t.Fatalf("no activity for %v from a healthy node", quiet)
 			}
 			time.Sleep(7 * time.Millisecond)
@@ -567,9 +567,9 @@ func TestIdleHeartbeatsAreNotActivity(t *testing.T) {
 		n1, _ := w.startNode("n1"), w.startNode("n2")
 		w.mustEcho(n1, "n2:8099")
 		for range 500 {
-			before := n1.Quiet("n2:8099")
+			before := n1.SinceLastActivity("n2:8099")
 			time.Sleep(10 * time.Millisecond)
-			if now := n1.Quiet("n2:8099"); now < before {
+			if now := n1.SinceLastActivity("n2:8099"); now < before {
 				t.Fatalf("the time since the last activity fell from %v to %v without any request", before, now)
 			}
 		}

@@ -22,17 +22,17 @@ type Config struct {
 
 	// OnDuplicate, if set, is called with the address of another live process that has this node's
 	// UUID. It runs on a connection's goroutine and must not block.
-	Duplicate func(addr string)
+	OnDuplicate func(addr string)
 
 	// Position is sent to the peer in each handshake. OnPosition receives a member's position
 	// before any request is sent to that member or accepted from it. Neither may block, and both
 	// may be nil.
-	Position func() Position
-	Heard    func(member Peer, at Position)
+	Position   func() Position
+	OnPosition func(member Peer, at Position)
 	// BeforeSend, if set, is called just before a request is queued on its connection. If it
 	// returns an error, nothing is sent, and the call fails with that error and ErrBusy. It must
 	// not block.
-	Withhold func(Request) error
+	BeforeSend func(Request) error
 	// Barrier, if not 0, is the kind of request after which no abandoned request of the same sender
 	// can reach the handler. See barrier.go.
 	Barrier Kind
@@ -41,7 +41,7 @@ type Config struct {
 	Trust Trust
 	// RemovedPeerKind is the only kind that is still served to a peer that Trust reports as
 	// removed, so that the peer can learn of its removal.
-	Farewell Kind
+	RemovedPeerKind Kind
 
 	// MaxFrameBytes limits the payload of one frame. The default is 256 KiB, and the minimum is 4
 	// KiB.
@@ -57,7 +57,7 @@ type Config struct {
 	// MaxResponseBytes limits the queued responses of one connection, including those for requests
 	// that were already read. At the limit, an optional response is replaced by StatusBusy. By
 	// default there is no limit.
-	MaxAnswerBytes int64
+	MaxResponseBytes int64
 	// MaxInFlight limits the pending calls to one address. The default is 4096.
 	MaxInFlight int
 	// MaxInbound limits the requests of one connection to which the handler has not yet responded.
@@ -95,14 +95,14 @@ func (c Config) WithDefaults() Config {
 	if c.Position == nil {
 		c.Position = func() Position { return Position{} }
 	}
-	if c.Heard == nil {
-		c.Heard = func(Peer, Position) {}
+	if c.OnPosition == nil {
+		c.OnPosition = func(Peer, Position) {}
 	}
 	if c.Open == nil {
 		c.Open = func(Kind) bool { return false }
 	}
-	if c.Withhold == nil {
-		c.Withhold = func(Request) error { return nil }
+	if c.BeforeSend == nil {
+		c.BeforeSend = func(Request) error { return nil }
 	}
 	if c.Network == nil {
 		c.Network = TCP()

@@ -162,7 +162,7 @@ func TestIdlePeerIsRemoved(t *testing.T) {
 		n1 := w.startNode("n1", func(c *Config) { c.IdleTimeout = time.Minute })
 		w.mustEcho(n1, "n2:8099")
 		callSync(n1, "n3:8099", Request{Kind: echoKind}) // unreachable
-		late := callAsync(n1, "n2:8099", Request{Kind: delayedKind, Budget: time.Hour, Payload: []byte("3m")})
+		late := callAsync(n1, "n2:8099", Request{Kind: delayedKind, Timeout: time.Hour, Payload: []byte("3m")})
 		time.Sleep(2 * time.Minute)
 		if res := <-late; res.err != nil {
 			t.Errorf("a call that takes longer: %v", res.err)
@@ -336,7 +336,7 @@ func TestSelfAndDuplicate(t *testing.T) {
 		reported := make(chan string, 10)
 		clone := func(c *Config) {
 			c.Node = "same"
-			c.Duplicate = func(addr string) { reported <- c.Network.(*memnet.Host).Name() + " hears of " + addr }
+			c.OnDuplicate = func(addr string) { reported <- c.Network.(*memnet.Host).Name() + " hears of " + addr }
 		}
 		n1 := w.startNode("n1", clone)
 		if res := callSync(n1, "n1:8099", Request{Kind: echoKind}); !errors.Is(res.err, ErrSelf) {
@@ -460,7 +460,7 @@ func TestMalformedFromServer(t *testing.T) {
 					}
 				}()
 				n1 := w.startNode("n1")
-				res := callSync(n1, "raw:1", Request{Kind: echoKind, Budget: 3 * time.Second})
+				res := callSync(n1, "raw:1", Request{Kind: echoKind, Timeout: 3 * time.Second})
 				if !errors.Is(res.err, ErrUnreachable) || res.took > 2*time.Second {
 					t.Errorf("%v after %v", res.err, res.took)
 				}

@@ -48,14 +48,14 @@ type hello struct {
 // Position tells a peer how current a node's data and metadata are. The transport only carries it.
 // A field is 0 if the node runs a version that does not send it.
 type Position struct {
-	ReapNumber  uint64
+	ReapEpoch   uint64
 	RingVersion uint64
 	Properties  uint64 // a digest of the bucket properties
 }
 
 // wireFields returns pointers to the fields in the order of the wire format.
 func (p *Position) wireFields() []*uint64 {
-	return []*uint64{&p.ReapNumber, &p.RingVersion, &p.Properties}
+	return []*uint64{&p.ReapEpoch, &p.RingVersion, &p.Properties}
 }
 
 // appendTo appends the encoded hello, including the magic, to dst.

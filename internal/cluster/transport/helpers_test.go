@@ -78,8 +78,8 @@ type callResult struct {
 
 // callAsync starts a call, and returns a channel that receives its result.
 func callAsync(t *Transport, addr string, req Request) <-chan callResult {
-	if req.Budget == 0 {
-		req.Budget = 10 * time.Second
+	if req.Timeout == 0 {
+		req.Timeout = 10 * time.Second
 	}
 	begin := time.Now()
 	c := make(chan callResult, 2) // so that a second result would be visible

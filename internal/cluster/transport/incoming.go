@@ -63,7 +63,7 @@ func (t *Transport) serveCalls(nc net.Conn, s *session) {
 		return
 	}
 	if remote.Member && !s.isRefused() {
-		t.cfg.Heard(remote, other.position)
+		t.cfg.OnPosition(remote, other.position)
 	}
 	c := &incoming{link: t.newLink()}
 	c.setConn(handshake{conn: nc, own: own, other: other, peer: remote, session: s})
@@ -186,7 +186,7 @@ func (c *incoming) dispatchRequest(h header, payload []byte) {
 	c.t.cfg.Handler(c.peer, Request{
 		Kind:    Kind(h.kind),
 		Ring:    h.ring,
-		Budget:  time.Duration(h.timeoutMillis) * time.Millisecond,
+		Timeout: time.Duration(h.timeoutMillis) * time.Millisecond,
 		Payload: payload,
 	}, r.reply)
 }
@@ -246,7 +246,7 @@ func (c *incoming) sendResponse(id uint64, res Response) {
 		return
 	default:
 	}
-	if limit := c.t.cfg.MaxAnswerBytes; res.Optional && limit > 0 && c.queue.exceedsLimits(limit, limit) {
+	if limit := c.t.cfg.MaxResponseBytes; res.Optional && limit > 0 && c.queue.exceedsLimits(limit, limit) {
 		c.t.count.busyResponses.Add(1)
 		res = Response{Status: StatusBusy, Ring: res.Ring}
 	}

@@ -33,7 +33,7 @@ type Request struct {
 	// Timeout is the time that is left for the request. The peer receives it rounded up to
 	// milliseconds and limited to 49 days. If it is not positive, the call fails with ErrTimeout
 	// and sends nothing.
-	Budget time.Duration
+	Timeout time.Duration
 	// Node, if not empty, is the UUID of the intended recipient. If another node listens at the
 	// address, the call fails with ErrWrongNode and sends nothing. This prevents one node from
 	// counting as two replicas after an address was reassigned. The field is not transmitted, so a

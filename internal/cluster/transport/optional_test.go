@@ -10,7 +10,7 @@ import (
 func TestOptionalResponsesAreBounded(t *testing.T) {
 	runWithNetwork(t, memnet.Config{}, func(w testEnv) {
 		const size = 1 << 20
-		c := &incoming{link: w.startNode("a", func(c *Config) { c.MaxAnswerBytes = size }).newLink()}
+		c := &incoming{link: w.startNode("a", func(c *Config) { c.MaxResponseBytes = size }).newLink()}
 		c.maxFrame, c.maxMessage = minFrameBytes, size
 		for id, optional := range []bool{true, true, true, true, false} {
 			c.sendResponse(uint64(id), Response{Payload: make([]byte, size), Optional: optional})

@@ -81,7 +81,7 @@ func (c *outgoing) startCall(req Request, now time.Time, done func(Response, err
 	}
 	// Ids start at 1, because heartbeats use 0.
 	c.mu.lastID++
-	k := &pendingCall{id: c.mu.lastID, req: req, deadline: now.Add(req.Budget), done: done}
+	k := &pendingCall{id: c.mu.lastID, req: req, deadline: now.Add(req.Timeout), done: done}
 	if c.mu.state == stateConnecting {
 		size := int64(len(req.Payload))
 		if c.mu.waitSize+size > c.t.cfg.MaxMessageBytes {
@@ -89,14 +89,14 @@ func (c *outgoing) startCall(req Request, now time.Time, done func(Response, err
 		}
 		c.mu.waiting = append(c.mu.waiting, k)
 		c.mu.waitSize += size
-	} else if err := c.sendLocked(k, req.Budget); err != nil {
+	} else if err := c.sendLocked(k, req.Timeout); err != nil {
 		return err
 	}
 	c.mu.calls[k.id] = k
 	// The connection has one timer, which is set for the earliest deadline.
 	if c.mu.sweepAt.IsZero() || k.deadline.Before(c.mu.sweepAt) {
 		c.mu.sweepAt = k.deadline
-		c.sweep.Reset(req.Budget)
+		c.sweep.Reset(req.Timeout)
 	}
 	return nil
 }
@@ -113,7 +113,7 @@ func (c *outgoing) sendLocked(k *pendingCall, timeout time.Duration) error {
 	case int64(len(req.Payload)) > c.maxMessage:
 		return fmt.Errorf("%w: the message has %d bytes, but %s accepts at most %d", ErrTooLarge, len(req.Payload), c.addr, c.maxMessage)
 	}
-	if err := c.t.cfg.Withhold(req); err != nil {
+	if err := c.t.cfg.BeforeSend(req); err != nil {
 		return fmt.Errorf("%w: %w", ErrBusy, err)
 	}
 	h := header{id: k.id, kind: uint8(req.Kind), ring: req.Ring, timeoutMillis: timeoutToMillis(timeout)}

@@ -203,7 +203,7 @@ func (p *peer) dialAndHandshake() (handshake, error) {
 		return handshake{}, err
 	}
 	if remote.Member {
-		t.cfg.Heard(remote, other.position)
+		t.cfg.OnPosition(remote, other.position)
 	}
 	return handshake{conn: nc, own: own, other: other, peer: remote, session: s}, nil
 }

@@ -83,7 +83,7 @@ func BenchmarkPeer(b *testing.B) {
 
 func benchmarkPeer(b *testing.B, client *Transport, addr string, payload []byte, callers int) {
 	call := func(kind Kind, done chan callResult) callResult {
-		client.Call(addr, Request{Kind: kind, Budget: 5 * time.Second, Payload: payload},
+		client.Call(addr, Request{Kind: kind, Timeout: 5 * time.Second, Payload: payload},
 			func(res Response, err error) { done <- callResult{Response: res, err: err} })
 		return <-done
 	}

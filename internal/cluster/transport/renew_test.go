@@ -15,7 +15,7 @@ func TestActivityOnReplacedConnectionCounts(t *testing.T) {
 		time.Sleep(100 * time.Millisecond) // sleep-ok: in a bubble
 		trust.set(Require)
 		time.Sleep(2 * time.Second) // sleep-ok: in a bubble
-		if quiet, dials := a.Quiet("b:8099"), a.Stats().Dials; quiet > 200*time.Millisecond || dials != 2 {
+		if quiet, dials := a.SinceLastActivity("b:8099"), a.Stats().Dials; quiet > 200*time.Millisecond || dials != 2 {
 			w.Errorf("the peer works on a call and shows no activity for %v; %d connections", quiet, dials)
 		}
 		w.must((<-call).err)

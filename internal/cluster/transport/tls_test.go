@@ -43,7 +43,7 @@ func newTrust(tb testing.TB, m Mode) *testTrust {
 	return t
 }
 
-func (t *testTrust) use(c *Config)                              { c.Trust, c.Farewell = t, openKind }
+func (t *testTrust) use(c *Config)                              { c.Trust, c.RemovedPeerKind = t, openKind }
 func (t *testTrust) set(m Mode)                                 { t.mode.Store(m); t.own.Add(1) }
 func (t *testTrust) refuse(r *Refusal)                          { t.refusal.Store(r); t.rules.Add(1) }
 func (t *testTrust) Mode() Mode                                 { return t.mode.Load().(Mode) }
@@ -150,7 +150,7 @@ func TestModeChangeFailsNoCall(t *testing.T) {
 					calls = append(calls, callAsync(a, "b:8099", Request{Kind: delayedKind, Payload: []byte("700ms")}))
 					callAsync(a, "b:8099", Request{Kind: openKind})
 					time.Sleep(7 * time.Millisecond) // sleep-ok: in a bubble
-					if quiet := a.Quiet("b:8099"); quiet > 200*time.Millisecond {
+					if quiet := a.SinceLastActivity("b:8099"); quiet > 200*time.Millisecond {
 						w.Fatalf("%s: the peer shows no activity for %v", mode, quiet)
 					}
 				}

@@ -190,7 +190,7 @@ func (t *Transport) Call(addr string, req Request, done func(Response, error)) {
 //
 // Without a connection, the result is the age of the Transport. Time during which this process was
 // paused does not count.
-func (t *Transport) Quiet(addr string) time.Duration {
+func (t *Transport) SinceLastActivity(addr string) time.Duration {
 	now := t.clock.now()
 	t.mu.RLock()
 	p := t.mu.peers[addr]
@@ -222,12 +222,12 @@ func (t *Transport) Wake(addr string) {
 // done.
 func (t *Transport) startCall(addr string, req Request, done func(Response, error)) error {
 	switch size := int64(len(req.Payload)); {
-	case req.Budget <= 0:
+	case req.Timeout <= 0:
 		return fmt.Errorf("%w: the deadline passed before the request to %s was sent", ErrTimeout, addr)
 	case size > t.cfg.MaxMessageBytes:
 		return fmt.Errorf("%w: the message has %d bytes, but the limit is %d", ErrTooLarge, size, t.cfg.MaxMessageBytes)
 	}
-	req.Budget = min(req.Budget, maxTimeout)
+	req.Timeout = min(req.Timeout, maxTimeout)
 	for {
 		p, err := t.getOrCreatePeer(addr)
 		if err != nil {
@@ -310,7 +310,7 @@ func (t *Transport) reportDuplicate(err error, addr string) {
 	}
 	t.count.duplicates.Add(1)
 	t.log.Error("another process is using this node's uuid; check whether the data directory was copied", "node", t.cfg.Node, "peer", addr)
-	if t.cfg.Duplicate != nil {
-		t.cfg.Duplicate(addr)
+	if t.cfg.OnDuplicate != nil {
+		t.cfg.OnDuplicate(addr)
 	}
 }

@@ -110,7 +110,7 @@ func (s *session) isRefused() bool { return s.refusal.Load() != nil }
 // peer is blocked immediately. Any other distrusted peer may have a new certificate, and gets a few
 // seconds to reconnect.
 func (s *session) checkKind(k Kind) *Refusal {
-	if r := s.refusal.Load(); r != nil && r.Reason == ReasonRemoved && k != s.t.cfg.Farewell {
+	if r := s.refusal.Load(); r != nil && r.Reason == ReasonRemoved && k != s.t.cfg.RemovedPeerKind {
 		return r
 	}
 	return nil

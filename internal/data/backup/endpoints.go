@@ -8,9 +8,9 @@ import (
 )
 
 var (
-	stateEndpoint = readEndpoint(cluster.KindBackupStanding)
+	stateEndpoint = readEndpoint(cluster.KindBackupState)
 	scanEndpoint  = readEndpoint(cluster.KindBackupScan)
-	fetchEndpoint = readEndpoint(cluster.KindBackupCopies)
+	fetchEndpoint = readEndpoint(cluster.KindBackupFetch)
 )
 
 // readEndpoint declares a request that reads one partition. It holds the grace period. Otherwise

@@ -70,7 +70,7 @@ func (s *Service) Serve(kind cluster.Kind, payload []byte) (response []byte, err
 		return nil, err
 	}
 	v := s.cfg.View()
-	if kind == cluster.KindBackupStanding {
+	if kind == cluster.KindBackupState {
 		return s.serveState(v, &q)
 	}
 	if kind == cluster.KindBackupScan && q.hints {

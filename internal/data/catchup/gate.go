@@ -24,7 +24,7 @@ const (
 	// shorter than the time for which a property change waits for an unresponsive member.
 	pauseThreshold = 2 * time.Second
 	// FetchTimeout bounds one fetch.
-	FetchWithin = time.Second
+	FetchTimeout = time.Second
 )
 
 // Fetch fetches the metadata of the given members and merges it into the local metadata. members
@@ -66,7 +66,7 @@ func (g *Gate) Wait() {
 	g.wakeRun()
 	select {
 	case <-done:
-	case <-time.After(2 * FetchWithin): // The merge may be blocked on the disk.
+	case <-time.After(2 * FetchTimeout): // The merge may be blocked on the disk.
 	}
 }
 
@@ -107,7 +107,7 @@ func (g *Gate) Run(ctx context.Context, fetch Fetch) {
 			if paused {
 				members = nil
 			}
-			fetchCtx, cancel := context.WithTimeout(ctx, FetchWithin)
+			fetchCtx, cancel := context.WithTimeout(ctx, FetchTimeout)
 			fetch(fetchCtx, members)
 			cancel()
 		}

@@ -44,7 +44,7 @@ func TestGateWaitsForTheFetch(t *testing.T) {
 			t.Errorf("a request waits for %v, and the fetch takes 30ms", d)
 		}
 		g.Hold("down", "10.0.0.2:7000")
-		if d := waitTime(g); d != FetchWithin {
+		if d := waitTime(g); d != FetchTimeout {
 			t.Errorf("a request waits for %v for a member that does not respond", d)
 		}
 		if d := waitTime(g); d != 0 {

@@ -46,7 +46,7 @@ func newChangingCluster(t *testing.T) *changingCluster {
 	for _, m := range c.rings[1].Members() {
 		c.ringIndex[m.UUID] = 0
 		c.servers[m.UUID] = NewServer(ServerConfig{
-			View: func() *cluster.View { return c.view(m.UUID) }, Unsure: func(uint16) bool { return false },
+			View: func() *cluster.View { return c.view(m.UUID) }, IsRecovering: func(uint16) bool { return false },
 			Store: changingStore{c, m.UUID}, PageRecords: 5,
 			Hints: func(_ string, read func(Walker) error) error { return c.hints.Names(false, read) },
 		})
@@ -209,8 +209,8 @@ func TestListingContinuesDuringMembershipChange(t *testing.T) {
 		uuids := []string{"uuid-00", "uuid-00-next", "uuid-01", "uuid-02", "uuid-03"}
 		co := New(Config{
 			View: func() *cluster.View { return c.view("uuid-00") }, PageBytes: minPageBytes, BufferBytes: 1 << (seed % 12),
-			Standings: c.replicaStates, Live: newestIsLive,
-			Ask: func(ctx context.Context, uuid string, payload []byte) ([]byte, error) {
+			ReplicaStates: c.replicaStates, IsLive: newestIsLive,
+			FetchPage: func(ctx context.Context, uuid string, payload []byte) ([]byte, error) {
 				q, err := decodeRequest(payload)
 				if err != nil {
 					return nil, err

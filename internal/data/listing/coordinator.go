@@ -16,21 +16,21 @@ type Config struct {
 	View func() *cluster.View // returns nil before the ring is known
 	// FetchPage sends an encoded page request to the member with the given UUID, which may be this
 	// node. It blocks until the response arrives or ctx is done.
-	Ask func(ctx context.Context, member string, payload []byte) ([]byte, error)
+	FetchPage func(ctx context.Context, member string, payload []byte) ([]byte, error)
 	// ReplicaStates collects the state of each member's replicas, indexed like the ring's members,
 	// with root hashes for the given n_vals. Each state must have been read after the call started.
 	//
 	// A listing calls ReplicaStates once without n_vals to find the hints, and then up to three
 	// times for the hashes. If it is nil, the listing assumes that every owner is complete, and
 	// reads no hints.
-	Standings func(ctx context.Context, v *cluster.View, nVals []int) []ReplicaState
+	ReplicaStates func(ctx context.Context, v *cluster.View, nVals []int) []ReplicaState
 	// IsLive reports whether a read would return a value for a key of the bucket, given the
 	// versions that its replicas store (see [Walker.Versions]). It is required if ReplicaStates is
 	// set.
-	Live func(typ, bucket string, versions []string) (bool, error)
+	IsLive func(typ, bucket string, versions []string) (bool, error)
 	// NVal returns the current n_val of a bucket. The node may learn of a new n_val only while it
 	// collects the replica states. If NVal is nil, Query.N is used.
-	N func(typ, bucket string) int
+	NVal func(typ, bucket string) int
 
 	// PageTimeout is how long a listing waits for a page before it tries another owner. The default
 	// is 5 s.

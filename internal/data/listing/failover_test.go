@@ -124,7 +124,7 @@ func TestCorruptRecordIsNeverSkipped(t *testing.T) {
 			}
 			_, err := list(co, q)
 			var incompleteErr *IncompleteError
-			if !errors.As(err, &incompleteErr) || !slices.ContainsFunc(incompleteErr.Why,
+			if !errors.As(err, &incompleteErr) || !slices.ContainsFunc(incompleteErr.Reasons,
 				func(w string) bool { return strings.Contains(w, "corrupt") }) {
 				t.Errorf("%s: %v", name, err)
 			}

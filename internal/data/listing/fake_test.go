@@ -203,7 +203,7 @@ func (c *fakeCluster) newCoordinator() *Coordinator {
 	for _, m := range c.members {
 		sc := c.server
 		sc.View = func() *cluster.View { return &cluster.View{Ring: c.ring, Self: m.index} }
-		sc.Unsure, sc.Store = m.isRecovering, m.store
+		sc.IsRecovering, sc.Store = m.isRecovering, m.store
 		sc.Hints = func(owner string, read func(Walker) error) error {
 			if m.old {
 				return ErrMalformed
@@ -214,9 +214,9 @@ func (c *fakeCluster) newCoordinator() *Coordinator {
 	}
 	cfg := c.config
 	cfg.View = c.view
-	cfg.Ask = c.call
+	cfg.FetchPage = c.call
 	if c.useStates {
-		cfg.Standings, cfg.Live = c.replicaStates, newestIsLive
+		cfg.ReplicaStates, cfg.IsLive = c.replicaStates, newestIsLive
 	}
 	return New(cfg)
 }

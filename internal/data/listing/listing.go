@@ -48,18 +48,18 @@ var (
 // IncompleteError reports the partitions that could not be listed completely.
 type IncompleteError struct {
 	Partitions []uint16 // ascending, never empty
-	Of         int      // number of partitions in the ring
+	Total      int      // number of partitions in the ring
 	// Reasons explains, for the user, why members failed or were skipped.
-	Why []string
+	Reasons []string
 }
 
 func (e *IncompleteError) Error() string {
-	text := fmt.Sprintf("partitions %s (of %d) cannot be listed completely at the moment", formatRanges(e.Partitions), e.Of)
+	text := fmt.Sprintf("partitions %s (of %d) cannot be listed completely at the moment", formatRanges(e.Partitions), e.Total)
 	if len(e.Partitions) == 1 {
-		text = fmt.Sprintf("partition %d (of %d) cannot be listed completely at the moment", e.Partitions[0], e.Of)
+		text = fmt.Sprintf("partition %d (of %d) cannot be listed completely at the moment", e.Partitions[0], e.Total)
 	}
-	if len(e.Why) > 0 {
-		text += ": " + strings.Join(e.Why, "; ")
+	if len(e.Reasons) > 0 {
+		text += ": " + strings.Join(e.Reasons, "; ")
 	}
 	return text
 }
@@ -97,7 +97,7 @@ func newIncompleteError(partitions []uint16, total int, reasons []string) *Incom
 			distinct = append(distinct, w)
 		}
 	}
-	return &IncompleteError{Partitions: slices.Compact(partitions), Of: total, Why: distinct}
+	return &IncompleteError{Partitions: slices.Compact(partitions), Total: total, Reasons: distinct}
 }
 
 // maxReasons limits the number of reasons in an IncompleteError.

@@ -202,7 +202,7 @@ func (m *merger) popName(name string) (live bool, err error) {
 	if live {
 		return true, nil
 	}
-	if live, err = m.r.coordinator.cfg.Live(m.r.query.Type, m.r.query.Bucket, m.versions); err != nil {
+	if live, err = m.r.coordinator.cfg.IsLive(m.r.query.Type, m.r.query.Bucket, m.versions); err != nil {
 		return false, fmt.Errorf("listing: merge the replicas of %.64q: %w", name, err)
 	}
 	return live, nil

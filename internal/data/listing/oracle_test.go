@@ -72,7 +72,7 @@ func TestListUnderFaults(t *testing.T) {
 					t.Errorf("seed %d: %+v: partition %d has a healthy owner: %v", seed, q, p, err)
 				}
 			}
-			if len(incompleteErr.Why) == 0 {
+			if len(incompleteErr.Reasons) == 0 {
 				t.Errorf("seed %d: no reason: %v", seed, err)
 			}
 		case err != nil:

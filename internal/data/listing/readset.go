@@ -100,7 +100,7 @@ const maxHashRounds = 3
 func (r *run) chooseReadSets(v *cluster.View) {
 	r.readSets = make([][]readSet, v.Ring.Partitions())
 	r.states = make([]ReplicaState, len(v.Ring.Members()))
-	if r.coordinator.cfg.Standings == nil {
+	if r.coordinator.cfg.ReplicaStates == nil {
 		for p := range r.readSets {
 			for _, n := range r.nVals {
 				down := func(m int) bool { return !v.Usable(m) }
@@ -140,7 +140,7 @@ func (r *run) chooseReadSets(v *cluster.View) {
 func (r *run) refreshStates(v *cluster.View, nVals []int) {
 	remaining := *v
 	remaining.Answers = func(m int) bool { return !r.states[m].Down && !r.states[m].Unresponsive && v.Usable(m) }
-	for m, state := range r.coordinator.cfg.Standings(r.ctx, &remaining, nVals) {
+	for m, state := range r.coordinator.cfg.ReplicaStates(r.ctx, &remaining, nVals) {
 		if s := &r.states[m]; !s.Down && !s.Unresponsive {
 			state.Down, state.hintsErr = state.Down || !v.Usable(m), s.hintsErr
 			*s = state

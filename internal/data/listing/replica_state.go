@@ -32,7 +32,7 @@ type stateResponse struct {
 }
 
 var stateEndpoint = rpc.Endpoint[stateRequest, stateResponse]{
-	Kind: cluster.KindBehind, Data: rpc.ServesPartitions,
+	Kind: cluster.KindReplicaState, Data: rpc.ServesPartitions,
 	Request:  rpc.Codec[stateRequest]{Encode: rpc.JSON[stateRequest]().Encode, Decode: decodeStateRequest},
 	Response: rpc.Codec[stateResponse]{Encode: rpc.JSON[stateResponse]().Encode, Decode: decodeStateResponse},
 }

@@ -122,8 +122,8 @@ func (c *Coordinator) runWithView(
 // other owners. If so, it also returns the query's new N.
 func (c *Coordinator) changedNVal(q Query, before, current *cluster.View) (n int, changed bool) {
 	switch {
-	case q.Bucket != "" && c.cfg.N != nil:
-		n = c.cfg.N(q.Type, q.Bucket)
+	case q.Bucket != "" && c.cfg.NVal != nil:
+		n = c.cfg.NVal(q.Type, q.Bucket)
 		return n, n != q.N
 	case q.Bucket == "" && current.Placement != before.Placement:
 		return current.Levels[0], current.Levels[0] < q.N || !slices.Equal(current.Levels, before.Levels)
@@ -376,7 +376,7 @@ func (s *stream) nextPage(partitions []uint16) (resp response, err error) {
 func (s *stream) sendRequest(payload []byte, req *request) (response, error) {
 	ctx, cancel := context.WithTimeout(s.run.ctx, s.run.coordinator.cfg.PageTimeout)
 	defer cancel()
-	b, err := s.run.coordinator.cfg.Ask(ctx, s.uuid, payload)
+	b, err := s.run.coordinator.cfg.FetchPage(ctx, s.uuid, payload)
 	switch {
 	case ctx.Err() != nil && s.run.ctx.Err() == nil:
 		return response{}, fmt.Errorf("no response within %v", s.run.coordinator.cfg.PageTimeout)

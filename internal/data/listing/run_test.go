@@ -174,7 +174,7 @@ func TestIncompleteError(t *testing.T) {
 	for name, q := range queries {
 		got, err := list(c.newCoordinator(), q)
 		var incompleteErr *IncompleteError
-		if !errors.As(err, &incompleteErr) || !slices.Equal(incompleteErr.Partitions, lost) || incompleteErr.Of != 16 || len(got) > 0 {
+		if !errors.As(err, &incompleteErr) || !slices.Equal(incompleteErr.Partitions, lost) || incompleteErr.Total != 16 || len(got) > 0 {
 			t.Errorf("%s: %v, %d names; want partitions %v", name, err, len(got), lost)
 			continue
 		}

@@ -24,9 +24,9 @@ type Store interface {
 
 // ServerConfig configures a Server. Zero limits select the defaults.
 type ServerConfig struct {
-	View   func() *cluster.View // returns nil before the ring is known
-	Unsure func(uint16) bool    // whether the local replica of a partition may lack acknowledged writes
-	Store  Store
+	View         func() *cluster.View // returns nil before the ring is known
+	IsRecovering func(uint16) bool    // whether the local replica of a partition may lack acknowledged writes
+	Store        Store
 	// Hints is like Store.Names for the hints that this node stores for an owner. It returns an error
 	// if the hints must not be served.
 	Hints func(owner string, read func(Walker) error) error
@@ -169,7 +169,7 @@ func (s *Server) refusedPartitions(r *ring.Ring, self int, req *request) (list [
 		switch {
 		case !slices.Contains(readOwners(r, req.nVal, p), self):
 			list = append(list, refusal{i, "the node does not own the partition"})
-		case s.cfg.Unsure(p):
+		case s.cfg.IsRecovering(p):
 			list = append(list, refusal{i, "the node is recovering, and may lack acknowledged writes until anti-entropy has finished"})
 		}
 	}
@@ -179,6 +179,6 @@ func (s *Server) refusedPartitions(r *ring.Ring, self int, req *request) (list [
 // PageEndpoint requests one page of a member's names. [Server.Serve] is its handler. It holds the
 // grace period, so that revalidation cannot finish between the walk and the handler's final check.
 var PageEndpoint = rpc.RawEndpoint{
-	Kind: cluster.KindPage, Data: rpc.ServesPartitions, MaxServeTime: time.Minute, HoldGrace: true,
+	Kind: cluster.KindListPage, Data: rpc.ServesPartitions, MaxServeTime: time.Minute, HoldGrace: true,
 	Request: rpc.Bytes(), Response: rpc.Bytes(),
 }

@@ -64,7 +64,7 @@ func TestSavedStateMatchesVisibleSet(t *testing.T) {
 		case 0:
 			table = d.open(t)
 		case 1:
-			if err := table.Fold(); err != nil || len(d.log) > 0 {
+			if err := table.Checkpoint(); err != nil || len(d.log) > 0 {
 				t.Fatalf("folded: %v, and %d bytes of the log are left", err, len(d.log))
 			}
 		case 2:

@@ -158,7 +158,7 @@ func (t *Table) Merge(document []byte) (merged bool, err error) {
 // Checkpoint saves the whole document and empties the log, if the log has any changes. A node calls
 // it during a clean shutdown, so that versions that do not know the log find everything in the
 // document.
-func (t *Table) Fold() error {
+func (t *Table) Checkpoint() error {
 	t.writeMu.Lock()
 	defer t.writeMu.Unlock()
 	if !t.logDirty {

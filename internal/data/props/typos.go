@@ -36,7 +36,7 @@ func suggestForUnknown(name string) string {
 	if _, known := schema[name]; known {
 		return ""
 	}
-	return Meant(name)
+	return SuggestProperty(name)
 }
 
 // synonyms maps names that users know from the Dynamo paper and from other stores to the property with that meaning.
@@ -59,7 +59,7 @@ func Synonym(name string) string { return synonyms[typo.Normalize(name)].propert
 
 // SuggestProperty returns the property of which name is most likely a misspelling or synonym, or ""
 // if no property is similar.
-func Meant(name string) string {
+func SuggestProperty(name string) string {
 	if s := synonyms[typo.Normalize(name)]; s.warn {
 		return s.property
 	}

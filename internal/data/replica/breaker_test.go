@@ -24,7 +24,7 @@ type fakeCaller struct {
 	waiting             []func(transport.Response, error)
 }
 
-func (c *fakeCaller) Quiet(string) time.Duration {
+func (c *fakeCaller) SinceLastActivity(string) time.Duration {
 	if c.alive {
 		return 0
 	}
@@ -359,7 +359,7 @@ func (y instantCaller) Call(_ string, _ transport.Request, done func(transport.R
 	done(transport.Response{Payload: y}, nil)
 }
 
-func (y instantCaller) Quiet(string) time.Duration { return 0 }
+func (y instantCaller) SinceLastActivity(string) time.Duration { return 0 }
 
 // BenchmarkRemote measures the cost of a call without the transport and the peer.
 func BenchmarkRemote(b *testing.B) {

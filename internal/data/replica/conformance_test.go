@@ -386,7 +386,7 @@ func TestTransportErrorsHaveReasons(t *testing.T) {
 	}
 }
 
-func (callerFunc) Quiet(string) time.Duration { return 0 }
+func (callerFunc) SinceLastActivity(string) time.Duration { return 0 }
 
 type callerFunc func(done func(transport.Response, error))
 

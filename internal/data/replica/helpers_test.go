@@ -216,7 +216,7 @@ func (p *nodePair) forward(r quorum.Replica, version uint64, req quorum.PutReque
 func (p *nodePair) sendRaw(kind transport.Kind, version uint64, payload []byte) transport.Response {
 	p.t.Helper()
 	done, wait := expectOneCall[transport.Response](p.t)
-	p.from.Call(toAddr, transport.Request{Kind: kind, Ring: version, Budget: budget, Payload: payload},
+	p.from.Call(toAddr, transport.Request{Kind: kind, Ring: version, Timeout: budget, Payload: payload},
 		func(resp transport.Response, err error) {
 			if err != nil {
 				p.t.Error(err)

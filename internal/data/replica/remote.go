@@ -13,7 +13,7 @@ import (
 // Caller sends requests to peers. [transport.Transport] implements it.
 type Caller interface {
 	Call(addr string, req transport.Request, done func(transport.Response, error))
-	Quiet(addr string) time.Duration
+	SinceLastActivity(addr string) time.Duration
 }
 
 // Remote is the replica on one peer. It is safe for concurrent use and has no goroutine.
@@ -48,8 +48,8 @@ func (p *Remote) Usable() bool { return p.breaker.allowsCalls() }
 // to be unresponsive.
 func (p *Remote) Answering() bool { return p.breaker.closed.Load() }
 
-// Quiet returns the time since anything arrived from the peer. See [transport.Transport.Quiet].
-func (p *Remote) Quiet() time.Duration { return p.caller.Quiet(p.addr) }
+// Quiet returns the time since anything arrived from the peer. See [transport.Transport.SinceLastActivity].
+func (p *Remote) Quiet() time.Duration { return p.caller.SinceLastActivity(p.addr) }
 
 // Behind reports whether the peer is overloaded: it shows signs of life, but has so many calls in
 // flight that clients should back off.
@@ -73,7 +73,7 @@ func (p *Remote) Read(q quorum.Read) {
 		return
 	}
 	req := transport.Request{
-		Kind: transport.Kind(cluster.KindRead), Ring: q.Ring, Budget: q.Budget, Node: p.node, Payload: encodeRead(q),
+		Kind: transport.Kind(cluster.KindRead), Ring: q.Ring, Timeout: q.Budget, Node: p.node, Payload: encodeRead(q),
 	}
 	done, digest, withApplied := q.Done, q.Digest, asksIfApplied(q)
 	p.caller.Call(p.addr, req, func(resp transport.Response, err error) {
@@ -98,7 +98,7 @@ func (p *Remote) Merge(m quorum.Merge) {
 		return
 	}
 	req := transport.Request{
-		Kind: transport.Kind(cluster.KindMerge), Ring: m.Ring, Budget: m.Budget, Node: p.node,
+		Kind: transport.Kind(cluster.KindMerge), Ring: m.Ring, Timeout: m.Budget, Node: p.node,
 		Payload: encodeMerge(m),
 	}
 	// The callback captures only done. Capturing m would keep the object in memory until the
@@ -127,7 +127,7 @@ func (p *Remote) Forward(q quorum.Forward) {
 		return
 	}
 	req := transport.Request{
-		Kind: transport.Kind(cluster.KindForward), Ring: q.Ring, Budget: q.Budget, Node: p.node,
+		Kind: transport.Kind(cluster.KindForward), Ring: q.Ring, Timeout: q.Budget, Node: p.node,
 		Payload: encodeForward(&q.Request, q.StandIn),
 	}
 	done := q.Done

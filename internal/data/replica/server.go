@@ -127,7 +127,7 @@ func PartitionOf(merge transport.Request) (uint16, error) {
 // result. If it returns an error, it has started nothing and does not call reply. The coordinator
 // checks whether this node may coordinate the key.
 func (s *Server) serveForward(ctx context.Context, view *quorum.View, req transport.Request, reply func(transport.Response)) error {
-	p, asFallback, err := decodeForward(req.Payload, req.Budget)
+	p, asFallback, err := decodeForward(req.Payload, req.Timeout)
 	if err == nil {
 		_, err = ringAtVersion(view, req.Ring)
 	}

@@ -175,7 +175,7 @@ func FuzzServe(f *testing.F) {
 			return quorum.PutResult{Object: newObject("a")}, nil
 		}), func() *quorum.View { return view })
 		replies := make(chan transport.Response, 4)
-		server.Serve(context.Background(), transport.Request{Kind: transport.Kind(kind), Ring: version, Budget: time.Second,
+		server.Serve(context.Background(), transport.Request{Kind: transport.Kind(kind), Ring: version, Timeout: time.Second,
 			Payload: payload},
 			func(resp transport.Response) { replies <- resp })
 		server.Close()
@@ -212,7 +212,7 @@ func BenchmarkServe(b *testing.B) {
 		"merge": {Kind: transport.Kind(cluster.KindMerge),
 			Payload: encodeMerge(quorum.Merge{Target: target, Encoded: o.Append(nil)})},
 	} {
-		req.Ring, req.Budget = r.Version(), time.Second
+		req.Ring, req.Timeout = r.Version(), time.Second
 		b.Run(name, func(b *testing.B) {
 			b.ReportAllocs()
 			replies := make(chan transport.Status, 1)

@@ -114,7 +114,7 @@ func (a spanAnnouncer) Call(addr string, req transport.Request, done func(transp
 	if payload, release := a.span.Announce(req.Node, req.Payload); payload != nil {
 		// The announcement has no ring version, so the peer handles it without delay. An older peer
 		// rejects it, which loses only that peer's span.
-		announcement := transport.Request{Kind: transport.Kind(cluster.KindTrace), Budget: req.Budget, Node: req.Node, Payload: payload}
+		announcement := transport.Request{Kind: transport.Kind(cluster.KindTrace), Timeout: req.Timeout, Node: req.Node, Payload: payload}
 		a.Caller.Call(addr, announcement, func(transport.Response, error) { release() })
 	}
 	a.Caller.Call(addr, req, done)

@@ -64,7 +64,7 @@ func randomObject(r *rand.Rand, b *strings.Builder, depth int) {
 
 // randomSiblings returns siblings whose values suit the strategy. Their dots are distinct, and
 // their times are sometimes equal.
-func randomSiblings(r *rand.Rand, strategy How) []vclock.Sibling {
+func randomSiblings(r *rand.Rand, strategy Strategy) []vclock.Sibling {
 	s := make([]vclock.Sibling, 1+r.IntN(5))
 	for i := range s {
 		var b strings.Builder
@@ -124,7 +124,7 @@ func withExactNumbers(v any) any {
 func canonical(v any) string { return fmt.Sprintf("%#v", v) }
 
 // resolveNaively is a reference implementation that uses the standard library.
-func resolveNaively(t testing.TB, strategy How, s []vclock.Sibling) any {
+func resolveNaively(t testing.TB, strategy Strategy, s []vclock.Sibling) any {
 	t.Helper()
 	s = slices.Clone(s)
 	slices.SortFunc(s, func(a, b vclock.Sibling) int {
@@ -175,7 +175,7 @@ func mergeMaps(to, from map[string]any) {
 }
 
 // checkLaws checks the algebraic laws on one set of siblings that the strategy can resolve.
-func checkLaws(t testing.TB, r *rand.Rand, strategy How, s []vclock.Sibling) {
+func checkLaws(t testing.TB, r *rand.Rand, strategy Strategy, s []vclock.Sibling) {
 	t.Helper()
 	one, ok := Siblings(strategy, s)
 	if !ok {
@@ -237,7 +237,7 @@ func formatSiblings(s []vclock.Sibling) string {
 func TestLaws(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	for range 700 {
-		for _, strategy := range []How{LWW, Union, Max, JSONMerge} {
+		for _, strategy := range []Strategy{LWW, Union, Max, JSONMerge} {
 			checkLaws(t, r, strategy, randomSiblings(r, strategy))
 		}
 	}
@@ -248,7 +248,7 @@ func FuzzLaws(f *testing.F) {
 	f.Add(uint64(1), uint64(2))
 	f.Fuzz(func(t *testing.T, a, b uint64) {
 		r := rand.New(rand.NewPCG(a, b))
-		strategy := LWW + How(r.IntN(4))
+		strategy := LWW + Strategy(r.IntN(4))
 		checkLaws(t, r, strategy, randomSiblings(r, strategy))
 	})
 }
@@ -322,7 +322,7 @@ func BenchmarkSiblings(b *testing.B) {
 		fields = append(fields, fmt.Sprintf(`"field%d":{"n":%d}`, i, i))
 	}
 	list, set := "["+strings.Join(items, ",")+"]", "{"+strings.Join(fields, ",")+"}"
-	for strategy, s := range map[How][]vclock.Sibling{
+	for strategy, s := range map[Strategy][]vclock.Sibling{
 		LWW: jsonSiblings(list, list), Union: jsonSiblings(list, list), Max: jsonSiblings("17", "23"), JSONMerge: jsonSiblings(set, set),
 	} {
 		b.Run(fmt.Sprintf("%s/bytes=%d", strategy, len(s[0].Value)+len(s[1].Value)), func(b *testing.B) {

@@ -10,11 +10,11 @@ import (
 
 // Strategy is the rule that merges siblings into one value. The zero value, ShowAll, does not merge
 // them.
-type How uint8
+type Strategy uint8
 
 // The package comment describes the strategies.
 const (
-	ShowAll How = iota
+	ShowAll Strategy = iota
 	LWW
 	Union
 	Max
@@ -37,7 +37,7 @@ const (
 // otherwise from the latest sibling, so the dot does not identify the result. The caller must check
 // Content-Encoding in the metadata first, because a compressed value does not parse. The result may
 // alias s, which is not modified.
-func Siblings(strategy How, s []vclock.Sibling) (resolved vclock.Sibling, ok bool) {
+func Siblings(strategy Strategy, s []vclock.Sibling) (resolved vclock.Sibling, ok bool) {
 	live := sortedLiveSiblings(s)
 	switch {
 	case strategy == ShowAll || strategy > JSONMerge || len(live) == 0:

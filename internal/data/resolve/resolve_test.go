@@ -11,8 +11,8 @@ import (
 )
 
 // String makes failures readable.
-func (h How) String() string {
-	return map[How]string{ShowAll: "none", LWW: "lww", Union: "union", Max: "max", JSONMerge: "json_merge"}[h]
+func (h Strategy) String() string {
+	return map[Strategy]string{ShowAll: "none", LWW: "lww", Union: "union", Max: "max", JSONMerge: "json_merge"}[h]
 }
 
 // sibling returns a sibling whose dot and time both increase with n.
@@ -39,14 +39,14 @@ func jsonSiblings(values ...string) []vclock.Sibling {
 func TestStrategies(t *testing.T) {
 	const refused = "refused"
 	for _, c := range []struct {
-		how    How
+		how    Strategy
 		values string // separated by " | ", the latest last
 		want   string
 	}{
 		{LWW, `old | new`, `new`},
 		{LWW, `[1] | not json`, `not json`},
 		{ShowAll, `[1] | [2]`, refused},
-		{How(99), `[1] | [2]`, refused},
+		{Strategy(99), `[1] | [2]`, refused},
 
 		{Union, `[1,2] | [2,3]`, `[1,2,3]`},
 		{Union, `["milk"] | ["bread","milk"]`, `["bread","milk"]`},

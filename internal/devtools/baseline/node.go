@@ -160,7 +160,7 @@ func (n *node) replicate(payload []byte, done chan error) error {
 
 // callPeer sends a request without blocking, and delivers its outcome on done.
 func (n *node) callPeer(peer string, kind transport.Kind, payload []byte, done chan<- error) {
-	n.transport.Call(peer, transport.Request{Kind: kind, Budget: time.Minute, Payload: payload}, func(res transport.Response, err error) {
+	n.transport.Call(peer, transport.Request{Kind: kind, Timeout: time.Minute, Payload: payload}, func(res transport.Response, err error) {
 		if err == nil && res.Status != transport.StatusOK {
 			err = fmt.Errorf("%s: status %d: %s", peer, res.Status, res.Payload)
 		}

@@ -127,7 +127,7 @@ func (p *plan) measureTrial(ctx context.Context, c *cluster, s trial, openLoopRa
 	type used struct{ servers, generator float64 }
 	now := func() used { return used{c.serverCPUSeconds(), cpuSeconds(os.Getpid())} }
 	atStart := make(chan used, 1)
-	l.Begun = func() { atStart <- now() }
+	l.OnMeasurementStart = func() { atStart <- now() }
 	out, err := load.New(l).Do(ctx)
 	if err != nil {
 		return Sample{}, err

@@ -170,8 +170,8 @@ func TestServerProcesses(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if p.stop(50 * time.Millisecond); p.Ended() != "signal: killed" {
-		t.Errorf("the server exited with %s", p.Ended())
+	if p.stop(50 * time.Millisecond); p.ExitStatus() != "signal: killed" {
+		t.Errorf("the server exited with %s", p.ExitStatus())
 	}
 }
 

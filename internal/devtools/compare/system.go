@@ -146,7 +146,7 @@ func (c *cluster) checkServersRunning() error {
 	for _, p := range c.servers {
 		if !p.Running() {
 			text, _ := os.ReadFile(p.log) // the exit is reported even if the log cannot be read
-			return fmt.Errorf("%s exited: %s; the end of its output:\n%s", p.log, p.Ended(), bytes.TrimSpace(text[max(0, len(text)-1500):]))
+			return fmt.Errorf("%s exited: %s; the end of its output:\n%s", p.log, p.ExitStatus(), bytes.TrimSpace(text[max(0, len(text)-1500):]))
 		}
 	}
 	return nil
@@ -198,7 +198,7 @@ func (c *cluster) startServer(name string, args ...string) error {
 // stop asks the process to shut down, kills it if it is still running after the timeout, and
 // returns once it has exited.
 func (s *server) stop(timeout time.Duration) {
-	if s.AskToStop(); !s.EndsWithin(timeout) {
+	if s.RequestStop(); !s.ExitsWithin(timeout) {
 		s.Kill()
 	}
 }

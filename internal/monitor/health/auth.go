@@ -54,12 +54,12 @@ func (e *evaluator) checkTokens() {
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		a := all[name]
 		if a.Error != "" {
-			e.add(Finding{State: Trouble, Kind: KindTokens, Member: name,
+			e.add(Finding{State: Degraded, Kind: KindTokens, Member: name,
 				What: name + " could not reload its tokens file and still uses its previous access rules: " + a.Error,
 				Do:   "fix the file, and the node will reload it automatically"})
 		}
 		if a.AuditError != "" {
-			e.add(Finding{State: Trouble, Kind: KindAuditLog, Member: name, What: name + " has a problem with its audit log: " + a.AuditError,
+			e.add(Finding{State: Degraded, Kind: KindAuditLog, Member: name, What: name + " has a problem with its audit log: " + a.AuditError,
 				Do: "fix the cause, then rotate the audit log"})
 		}
 		if a.Digest != "" {
@@ -74,6 +74,6 @@ func (e *evaluator) checkTokens() {
 		groups = append(groups, strings.Join(names, ", ")+" ("+digest+")")
 	}
 	slices.Sort(groups)
-	e.add(Finding{State: Trouble, Kind: KindTokens, What: "the tokens files differ between " + strings.Join(groups, " and "),
+	e.add(Finding{State: Degraded, Kind: KindTokens, What: "the tokens files differ between " + strings.Join(groups, " and "),
 		Do: "copy the same tokens file to all members; a revoked token still works on any member that has the old file"})
 }

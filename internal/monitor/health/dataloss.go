@@ -10,7 +10,7 @@ import (
 // the wait.
 func (e *evaluator) checkDataLoss() {
 	if len(e.findings) == 0 && len(e.DataLoss) == 0 && len(e.Unrepaired) > 0 {
-		e.add(Finding{State: Mending, Kind: KindUnverified, Since: e.Unrepaired[0].Time, Do: "no action is needed; this takes a few seconds",
+		e.add(Finding{State: Repairing, Kind: KindUnverified, Since: e.Unrepaired[0].Time, Do: "no action is needed; this takes a few seconds",
 			What: "the members are confirming that all replicas are in sync, because " + e.Unrepaired[0].Description})
 	}
 	for i, first := range e.DataLoss {
@@ -22,7 +22,7 @@ func (e *evaluator) checkDataLoss() {
 		if more := len(slices.DeleteFunc(slices.Clone(e.DataLoss), func(o Incident) bool { return !sameMember(o) })) - 1; more > 0 {
 			what += fmt.Sprintf(" (and %s about this member)", pluralize(more, "more report"))
 		}
-		e.add(Finding{State: Trouble, Kind: DataLoss, Member: first.Member, Since: first.Time, What: what,
+		e.add(Finding{State: Degraded, Kind: KindDataLoss, Member: first.Member, Since: first.Time, What: what,
 			Do: `keep your backups, and run "cartwheel data-loss" for the next steps`})
 	}
 }

@@ -15,7 +15,7 @@ const (
 )
 
 // FeatureUse records the cluster-wide use of features that version 0.1.0 lacks.
-type Uses struct {
+type FeatureUse struct {
 	RingFormat int  // the format of the current ring document
 	TTL        bool // a bucket or bucket type has a TTL
 	Reaped     bool // tombstones have been reaped
@@ -56,7 +56,7 @@ func downgradeLimits(c Cluster) []string {
 		"Tombstones have been reaped. Keep the current data directories, because an older snapshot would resurrect deleted keys.")
 	var unknown []string
 	for _, m := range c.membersByName() {
-		if r := m.currentReport(); r == nil && !(m.Alive && m.PredatesReports) || r != nil && r.Setup.Uncounted {
+		if r := m.currentReport(); r == nil && !(m.Alive && m.PredatesReports) || r != nil && r.Setup.ExpiringUnknown {
 			unknown = append(unknown, m.Name)
 		}
 	}

@@ -11,14 +11,14 @@ import (
 
 // Evaluate checks c for problems and returns the findings, most severe first. It ignores
 // force-removed members, except to describe a membership change.
-func Evaluate(c Cluster) Verdict {
+func Evaluate(c Cluster) Summary {
 	e := evaluator{Cluster: c, down: map[string]bool{}, forceRemoved: map[string]bool{}, blockedUntil: map[string]string{}, findings: []Finding{}}
 	for _, m := range c.Members {
 		e.down[m.Name], e.forceRemoved[m.Name] = !m.Alive || m.ForceRemoved, m.ForceRemoved
 	}
 	e.Members = slices.DeleteFunc(slices.Clone(c.Members), func(m Member) bool { return m.ForceRemoved })
 	if c.NotReady != "" {
-		e.add(Finding{State: Trouble, Kind: KindNotReady, Member: c.Node, What: c.Node + " is not ready: " + c.NotReady,
+		e.add(Finding{State: Degraded, Kind: KindNotReady, Member: c.Node, What: c.Node + " is not ready: " + c.NotReady,
 			Do: "this is normal while the node starts or stops; if it lasts, check the node's log"})
 	}
 	for _, m := range e.Members {
@@ -32,7 +32,7 @@ func Evaluate(c Cluster) Verdict {
 	e.checkMissedWrites()
 	e.checkUnverifiedPartitions()
 	if c.Paused {
-		e.add(Finding{State: Trouble, Kind: KindPaused, What: "rebalancing and repair are paused",
+		e.add(Finding{State: Degraded, Kind: KindPaused, What: "rebalancing and repair are paused",
 			Do: `run "cartwheel cluster resume" to continue them`})
 	}
 	if c.Changing {
@@ -42,7 +42,7 @@ func Evaluate(c Cluster) Verdict {
 	slices.SortStableFunc(e.findings, func(a, b Finding) int {
 		return cmp.Or(cmp.Compare(severityRank(b.State), severityRank(a.State)), cmp.Compare(kindOrder(a.Kind), kindOrder(b.Kind)))
 	})
-	v := Verdict{State: Well, Text: "healthy: " + describeMembersUp(len(e.Members)) + " and nothing needs repair", Findings: e.findings}
+	v := Summary{State: Healthy, Text: "healthy: " + describeMembersUp(len(e.Members)) + " and nothing needs repair", Findings: e.findings}
 	if len(e.findings) > 0 {
 		v.State, v.Text = e.findings[0].State, e.findings[0].String()
 	}
@@ -63,13 +63,13 @@ func describeMembersUp(members int) string {
 }
 
 // severityRank orders the states of findings, with a higher number for a more severe state.
-func severityRank(s State) int { return slices.Index([]State{Well, Mending, Trouble}, s) }
+func severityRank(s State) int { return slices.Index([]State{Healthy, Repairing, Degraded}, s) }
 
 // kindOrder returns the position of a kind among findings of the same severity. Lower numbers are
 // listed first.
 func kindOrder(kind string) int {
-	return slices.Index([]string{DataLoss, KindNotReady, Away, Silent, Link, KindReadOnly, KindLowDiskSpace, KindCertificate, KindSettings,
-		KindClockSkew, KindDefaultsDiffer, KindTokens, KindAuditLog, KindPaused, Changing, KindRecovering, KindMissedWrites, KindMisplacedRecords,
+	return slices.Index([]string{KindDataLoss, KindNotReady, KindDown, KindUnresponsive, KindLink, KindReadOnly, KindLowDiskSpace, KindCertificate, KindSettings,
+		KindClockSkew, KindDefaultsDiffer, KindTokens, KindAuditLog, KindPaused, KindMembershipChange, KindRecovering, KindMissedWrites, KindMisplacedRecords,
 		KindUnverified}, kind)
 }
 
@@ -89,10 +89,10 @@ func (e *evaluator) add(f Finding) { e.findings = append(e.findings, f) }
 // checkMember adds the findings about a single member. It ignores the report of a member that is
 // down or unresponsive, because that report is out of date.
 func (e *evaluator) checkMember(m Member) {
-	f := Finding{State: Trouble, Member: m.Name, Since: m.Since}
+	f := Finding{State: Degraded, Member: m.Name, Since: m.Since}
 	switch {
 	case !m.Alive:
-		f.Kind, f.What = Away, e.describeState(m, "down")
+		f.Kind, f.What = KindDown, e.describeState(m, "down")
 		f.Do = `start the node, and it will catch up automatically; if it is lost, replace it with "cartwheel serve --replace"`
 		if node, nameTaken := e.findReplacement(m.Name); node != "" {
 			f.Do = node + ` is waiting to replace it; run "cartwheel cluster status" to follow the progress`
@@ -106,7 +106,7 @@ func (e *evaluator) checkMember(m Member) {
 	case m.Unresponsive && e.isUnreachableLocally(m.Name) && e.isReachableByAny(m.Name):
 		return // Other members can reach m, so checkLinks reports the link instead.
 	case m.Unresponsive:
-		f.Kind, f.What = Silent, e.describeState(m, "unresponsive")
+		f.Kind, f.What = KindUnresponsive, e.describeState(m, "unresponsive")
 		// A process that has just died is unresponsive at first, and is marked as down a few
 		// seconds later.
 		f.Do = "check whether its process has exited, is hung or is paused, and whether the network is dropping its traffic"
@@ -131,7 +131,7 @@ func (e *evaluator) checkMember(m Member) {
 		e.blockedUntil[m.Name] = "when it accepts writes again"
 		e.add(f)
 	} else if IsLowOnSpace(r.FreeBytes, r.ReserveBytes) {
-		e.add(Finding{State: Trouble, Kind: KindLowDiskSpace, Member: m.Name,
+		e.add(Finding{State: Degraded, Kind: KindLowDiskSpace, Member: m.Name,
 			What: fmt.Sprintf("%s has only %s of free disk space and becomes read-only below %s", m.Name, formatBytes(r.FreeBytes), formatBytes(r.ReserveBytes)),
 			Do:   "enlarge its disk or free up space until more than " + formatBytes(2*r.ReserveBytes+diskHeadroom) + " is available"})
 	}
@@ -140,7 +140,7 @@ func (e *evaluator) checkMember(m Member) {
 		if downNames := e.downMemberNames(); downNames != "" {
 			advice = "start " + downNames + ", because recovery needs every replica of a partition"
 		}
-		e.add(Finding{State: Mending, Kind: KindRecovering, Member: m.Name, Do: advice,
+		e.add(Finding{State: Repairing, Kind: KindRecovering, Member: m.Name, Do: advice,
 			What: fmt.Sprintf("%s is recovering %s and does not serve reads for that data yet", m.Name, formatPartitions(r.Recovering))})
 	}
 	if r.Misplaced > 0 {
@@ -148,7 +148,7 @@ func (e *evaluator) checkMember(m Member) {
 		if r.MisplacedDelay != "" {
 			advice = "the transfer to the owners is delayed: " + r.MisplacedDelay
 		}
-		e.add(Finding{State: Mending, Kind: KindMisplacedRecords, Member: m.Name, Do: advice,
+		e.add(Finding{State: Repairing, Kind: KindMisplacedRecords, Member: m.Name, Do: advice,
 			What: fmt.Sprintf("%s has %s to hand off, from partitions that it does not own", m.Name, pluralize(r.Misplaced, "misplaced record"))})
 	}
 }
@@ -157,7 +157,7 @@ func (e *evaluator) checkMember(m Member) {
 // with fallback nodes.
 func (e *evaluator) noteLostQuorum() {
 	up := len(slices.DeleteFunc(slices.Clone(e.Members), func(m Member) bool { return !m.Alive }))
-	first := slices.IndexFunc(e.findings, func(f Finding) bool { return f.Kind == Away })
+	first := slices.IndexFunc(e.findings, func(f Finding) bool { return f.Kind == KindDown })
 	if first >= 0 && up <= min(e.N, len(e.Members))/2 {
 		e.findings[first].What += fmt.Sprintf(", and requests with the default quorums fail with only %d of %d members up", up, len(e.Members))
 	}
@@ -186,7 +186,7 @@ func (e *evaluator) findReplacement(member string) (node string, nameTaken bool)
 // reportMembershipChange adds a finding that names the members that are joining, leaving or being
 // replaced, and any down members that block the change. all must include the force-removed members.
 func (e *evaluator) reportMembershipChange(all []Member) {
-	f := Finding{State: Mending, Kind: Changing, What: "a membership change is in progress",
+	f := Finding{State: Repairing, Kind: KindMembershipChange, What: "a membership change is in progress",
 		Do: `run "cartwheel cluster status" to follow its progress`}
 	var moves []string
 	for _, m := range all {
@@ -239,7 +239,7 @@ func (e *evaluator) checkClockSkew() {
 		}
 	}
 	if fastest != nil && fastest.ClockOffset-slowest.ClockOffset >= maxClockSkew {
-		e.add(Finding{State: Trouble, Kind: KindClockSkew,
+		e.add(Finding{State: Degraded, Kind: KindClockSkew,
 			Do: "synchronise both clocks with NTP, because last-write-wins buckets resolve concurrent writes by timestamp",
 			What: fmt.Sprintf("the clock of %s is %s ahead of the clock of %s", fastest.Name,
 				formatDuration((fastest.ClockOffset - slowest.ClockOffset).Round(time.Second)), slowest.Name)})
@@ -263,7 +263,7 @@ func (e *evaluator) checkDefaultAllowMult() {
 	slices.Sort(keep) // The members are ordered by UUID.
 	slices.Sort(drop)
 	if len(keep) > 0 && len(drop) > 0 {
-		e.add(Finding{State: Trouble, Kind: KindDefaultsDiffer, Do: "restart the members with the same --default-allow-mult",
+		e.add(Finding{State: Degraded, Kind: KindDefaultsDiffer, Do: "restart the members with the same --default-allow-mult",
 			What: fmt.Sprintf("--default-allow-mult is true on %s but false on %s, so buckets that do not set allow_mult lose siblings",
 				strings.Join(keep, ", "), strings.Join(drop, ", "))})
 	}
@@ -302,7 +302,7 @@ func (e *evaluator) checkLinks() {
 				continue
 			}
 			reported[pair] = true
-			e.add(e.withRefusal(Finding{State: Trouble, Kind: Link, Member: pair[0],
+			e.add(e.withRefusal(Finding{State: Degraded, Kind: KindLink, Member: pair[0],
 				What: pair[0] + " and " + pair[1] + " cannot reach each other, although other members can reach both",
 				Do:   "check the network between these two nodes"}, m.Name, other))
 		}
@@ -366,7 +366,7 @@ func (e *evaluator) checkMissedWrites() {
 		} else if deliveryErrors[owner] != "" {
 			advice = "hinted handoff failed and will be retried: " + deliveryErrors[owner]
 		}
-		e.add(Finding{State: Mending, Kind: KindMissedWrites, Member: owner, What: owner + " is missing " + strings.Join(lacks, " and "), Do: advice})
+		e.add(Finding{State: Repairing, Kind: KindMissedWrites, Member: owner, What: owner + " is missing " + strings.Join(lacks, " and "), Do: advice})
 	}
 }
 
@@ -384,7 +384,7 @@ func (e *evaluator) checkUnverifiedPartitions() {
 		}
 	}
 	if unverified > 0 {
-		e.add(Finding{State: Mending, Kind: KindUnverified,
+		e.add(Finding{State: Repairing, Kind: KindUnverified,
 			Do:   e.unlessPaused("no action is needed; verification takes seconds, or minutes for a large data set"),
 			What: "anti-entropy has not verified " + formatPartitions(unverified) + " since a node went down or came up, so some replicas may be out of date"})
 	}

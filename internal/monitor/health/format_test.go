@@ -17,12 +17,12 @@ var jsonFormats = []formattest.Case{
 			Clock: time.Date(2026, 1, 2, 0, 0, 0, 0, time.UTC),
 			Build: &Build{
 				Version: "version", Formats: Formats{Protocol: 2, Disk: 3, Ring: 4},
-				Corrected: true,
+				Patched: true,
 			},
 			Setup: Setup{
 				Exposed: true, Unsynced: true, Connections: 5, MaxConnections: 6,
-				ByMemory: true, MeanCommitTime: 7, Unresolved: []string{"unresolved"},
-				Damaged: true, Expiring: true, Uncounted: true,
+				LimitedByMemory: true, MeanCommitTime: 7, Unresolved: []string{"unresolved"},
+				Corrupt: true, Expiring: true, ExpiringUnknown: true,
 			},
 			TLS: &TLS{
 				Mode: "mode", Serial: "serial",

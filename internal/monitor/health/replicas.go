@@ -1,7 +1,7 @@
 package health
 
 // Replica describes what one owner stores for a key.
-type Copy struct {
+type Replica struct {
 	Unresponsive bool // the owner did not respond
 	Missing      bool // the owner does not have the key
 	Digest       string
@@ -9,21 +9,21 @@ type Copy struct {
 }
 
 // ReplicaState is the result of comparing one owner's replica with those of the other owners.
-type CopyState string
+type ReplicaState string
 
 // The states of a replica.
 const (
-	CopySame    CopyState = "same"    // the replica has every write that any owner has
-	CopyBehind  CopyState = "behind"  // the replica lacks writes that another owner has
-	CopyDiffers CopyState = "differs" // the replica lacks no write, but its digest differs
-	CopyMissing CopyState = "missing" // this owner does not have the key, but another owner does
-	ReplicaNone CopyState = "none"    // none of the responding owners has the key
-	CopyUnknown CopyState = "unknown" // the owner did not respond
+	ReplicaSame    ReplicaState = "same"    // the replica has every write that any owner has
+	ReplicaBehind  ReplicaState = "behind"  // the replica lacks writes that another owner has
+	ReplicaDiffers ReplicaState = "differs" // the replica lacks no write, but its digest differs
+	ReplicaMissing ReplicaState = "missing" // this owner does not have the key, but another owner does
+	ReplicaNone    ReplicaState = "none"    // none of the responding owners has the key
+	ReplicaUnknown ReplicaState = "unknown" // the owner did not respond
 )
 
 // CompareReplicas returns the state of each replica, in the same order. It compares each replica
 // with the join of all their vector clocks, which is the state to which repair will bring them.
-func CompareCopies(replicas []Copy) []CopyState {
+func CompareReplicas(replicas []Replica) []ReplicaState {
 	join, anyHasObject := map[string]uint64{}, false
 	for _, c := range replicas {
 		anyHasObject = anyHasObject || c.hasObject()
@@ -32,31 +32,31 @@ func CompareCopies(replicas []Copy) []CopyState {
 		}
 	}
 	common := mostCommonDigest(replicas, join)
-	states := make([]CopyState, len(replicas))
+	states := make([]ReplicaState, len(replicas))
 	for i, c := range replicas {
 		switch {
 		case c.Unresponsive:
-			states[i] = CopyUnknown
+			states[i] = ReplicaUnknown
 		case c.Missing && anyHasObject:
-			states[i] = CopyMissing
+			states[i] = ReplicaMissing
 		case c.Missing:
 			states[i] = ReplicaNone
 		case !c.coversClock(join):
-			states[i] = CopyBehind
+			states[i] = ReplicaBehind
 		case c.Digest != common:
-			states[i] = CopyDiffers
+			states[i] = ReplicaDiffers
 		default:
-			states[i] = CopySame
+			states[i] = ReplicaSame
 		}
 	}
 	return states
 }
 
 // hasObject reports whether the owner responded and stores the key.
-func (c Copy) hasObject() bool { return !c.Unresponsive && !c.Missing }
+func (c Replica) hasObject() bool { return !c.Unresponsive && !c.Missing }
 
 // coversClock reports whether the replica includes every write in the given vector clock.
-func (c Copy) coversClock(join map[string]uint64) bool {
+func (c Replica) coversClock(join map[string]uint64) bool {
 	for actor, counter := range join {
 		if c.Clock[actor] < counter {
 			return false
@@ -67,7 +67,7 @@ func (c Copy) coversClock(join map[string]uint64) bool {
 
 // mostCommonDigest returns the most frequent digest among the replicas that cover join. In a tie,
 // the first replica wins.
-func mostCommonDigest(replicas []Copy, join map[string]uint64) (common string) {
+func mostCommonDigest(replicas []Replica, join map[string]uint64) (common string) {
 	votes := map[string]int{}
 	for _, c := range replicas {
 		if c.hasObject() && c.coversClock(join) {

@@ -8,9 +8,9 @@ import (
 
 // parseReplicas parses a list such as "x:a1b1 - ?". That example has a replica with digest x and
 // counter 1 for the actors a and b, an owner without the key, and an owner that did not respond.
-func parseReplicas(text string) (list []Copy) {
+func parseReplicas(text string) (list []Replica) {
 	for field := range strings.FieldsSeq(text) {
-		c := Copy{Unresponsive: field == "?", Missing: field == "-"}
+		c := Replica{Unresponsive: field == "?", Missing: field == "-"}
 		if digest, clock, ok := strings.Cut(field, ":"); ok {
 			c.Digest, c.Clock = digest, map[string]uint64{}
 			for ; clock != ""; clock = clock[2:] {
@@ -36,7 +36,7 @@ func TestCompareReplicas(t *testing.T) {
 		{"unresponsive, and no other owner has the key", "? -", "unknown none"},
 		{"no owners", "", ""},
 	} {
-		if got := strings.Trim(fmt.Sprint(CompareCopies(parseReplicas(tc.replicas))), "[]"); got != tc.want {
+		if got := strings.Trim(fmt.Sprint(CompareReplicas(parseReplicas(tc.replicas))), "[]"); got != tc.want {
 			t.Errorf("%s: %s: got %s, want %s", tc.name, tc.replicas, got, tc.want)
 		}
 	}

@@ -19,14 +19,14 @@ type Setup struct {
 	Connections    int  `json:"connections,omitempty"`
 	MaxConnections int  `json:"max_connections,omitempty"` // the limit for client connections
 	// the limit derives from --memory, not from the open file limit
-	ByMemory bool `json:"by_memory,omitempty"`
+	LimitedByMemory bool `json:"by_memory,omitempty"`
 	// the recent mean commit time, including the sync; 0 if unknown
 	MeanCommitTime time.Duration `json:"commit,omitempty"`
 	Unresolved     []string      `json:"unresolved,omitempty"` // peer addresses whose host names do not resolve
-	Damaged        bool          `json:"damaged,omitempty"`    // corruption was found since the process started
+	Corrupt        bool          `json:"damaged,omitempty"`    // corruption was found since the process started
 	Expiring       bool          `json:"expiring,omitempty"`   // the member stores values with an expiry time
 	// the member does not know yet whether it stores such values
-	Uncounted bool `json:"uncounted,omitempty"`
+	ExpiringUnknown bool `json:"uncounted,omitempty"`
 }
 
 const (
@@ -46,7 +46,7 @@ const (
 )
 
 // EvaluateWithRisks returns the result of [Evaluate], with the risks and the versions of c added.
-func EvaluateWithRisks(c Cluster) Verdict {
+func EvaluateWithRisks(c Cluster) Summary {
 	v := Evaluate(c)
 	if v.Risks = Risks(c); len(c.Members) > 0 {
 		v.Versions = new(SummarizeVersions(c))
@@ -66,13 +66,13 @@ func Risks(c Cluster) []Finding {
 	if v := SummarizeVersions(c); v.Mixed {
 		rc.add(Warning, "versions", "the members run different versions: "+v.Text, "finish the rolling upgrade, one member at a time")
 	}
-	return Ranked(nil, rc.risks)
+	return MergeBySeverity(nil, rc.risks)
 }
 
 // MergeBySeverity returns the findings and the risks in one new list: degraded first, then
 // warnings, then problems that the cluster repairs by itself.
-func Ranked(findings, risks []Finding) []Finding {
-	order := []State{Trouble, Warning, Mending}
+func MergeBySeverity(findings, risks []Finding) []Finding {
+	order := []State{Degraded, Warning, Repairing}
 	all := append(append([]Finding{}, findings...), risks...)
 	slices.SortStableFunc(all, func(a, b Finding) int { return cmp.Compare(slices.Index(order, a.State), slices.Index(order, b.State)) })
 	return all
@@ -99,10 +99,10 @@ func (rc *riskChecker) addIfAny(matches func(*Report) bool, state State, kind, d
 // checkDataSafety adds the risks to data on a member's disk: corruption, a binary without the
 // Badger patches, and writes that are not synced.
 func (rc *riskChecker) checkDataSafety() {
-	rc.addIfAny(func(r *Report) bool { return r.Setup.Damaged }, Trouble, "damage",
+	rc.addIfAny(func(r *Report) bool { return r.Setup.Corrupt }, Degraded, "damage",
 		"corrupt data was found on the disk of %s",
 		"check the node's log and replace the disk; data that has no other replica can only be restored from a backup")
-	rc.addIfAny(func(r *Report) bool { return r.Build != nil && !r.Build.Corrected }, Trouble, UnpatchedKind,
+	rc.addIfAny(func(r *Report) bool { return r.Build != nil && !r.Build.Patched }, Degraded, UnpatchedKind,
 		"the binary on %s "+UnpatchedRisk, UnpatchedAdvice)
 	rc.addIfAny(func(r *Report) bool { return r.Setup.Unsynced }, Warning, "durability",
 		"writes are not synced to disk on %s, so a power failure can lose recently acknowledged writes",
@@ -154,7 +154,7 @@ func findColocatedPair(members []Member) (a, b Member, found bool) {
 // checkHostResources adds the risks that come from a member's host: the connection limit, failing
 // DNS lookups, a slow disk, and a low open file limit.
 func (rc *riskChecker) checkHostResources() {
-	rc.addIfAny(func(r *Report) bool { return 10*r.Setup.Connections > 9*r.Setup.MaxConnections }, Trouble, "connections",
+	rc.addIfAny(func(r *Report) bool { return 10*r.Setup.Connections > 9*r.Setup.MaxConnections }, Degraded, "connections",
 		"more than 90%% of the client connection limit is in use on %s, and connections beyond the limit are rejected",
 		"close idle connections, or raise the open file limit and --memory")
 	var unresolved []string
@@ -171,7 +171,7 @@ func (rc *riskChecker) checkHostResources() {
 		"commits take more than "+slowCommit.String()+" on %s, which slows down writes",
 		"move the data directory to a faster or dedicated disk")
 	rc.addIfAny(func(r *Report) bool {
-		return r.Setup.MaxConnections > 0 && r.Setup.MaxConnections <= fewConnections && !r.Setup.ByMemory
+		return r.Setup.MaxConnections > 0 && r.Setup.MaxConnections <= fewConnections && !r.Setup.LimitedByMemory
 	}, Warning, "open_files",
 		"the open file limit is 4096 or less on %s, and only half of it is available for client connections",
 		"raise the limit to 65536 with LimitNOFILE (systemd) or ulimit -n")

@@ -8,10 +8,10 @@ import (
 
 // riskFreeCluster returns a cluster without any risk. Its members are c, b and a, in that order.
 func riskFreeCluster() Cluster {
-	c := Cluster{N: 3, Features: Uses{RingFormat: 1}}
+	c := Cluster{N: 3, Features: FeatureUse{RingFormat: 1}}
 	for _, name := range []string{"c", "b", "a"} {
 		c.Members = append(c.Members, Member{Name: name, Host: name + ".example", Alive: true, Report: &Report{
-			FreeBytes: -1, Build: &Build{Version: "v2", Corrected: true},
+			FreeBytes: -1, Build: &Build{Version: "v2", Patched: true},
 			Setup: Setup{Connections: 9000, MaxConnections: 10_000, MeanCommitTime: slowCommit},
 		}})
 	}
@@ -40,8 +40,8 @@ func TestRisks(t *testing.T) {
 		"TLS and tokens are required": {func(_ *Cluster, r *Report) {
 			r.Setup.Exposed, r.TLS, r.Auth = true, &TLS{Mode: "require"}, &Auth{Mode: "require"}
 		}, "", ""},
-		"corruption":    {func(_ *Cluster, r *Report) { r.Setup.Damaged = true }, "damage", "disk of c"},
-		"unpatched":     {func(_ *Cluster, r *Report) { r.Build.Corrected = false }, "uncorrected", "on c "},
+		"corruption":    {func(_ *Cluster, r *Report) { r.Setup.Corrupt = true }, "damage", "disk of c"},
+		"unpatched":     {func(_ *Cluster, r *Report) { r.Build.Patched = false }, "uncorrected", "on c "},
 		"slow":          {func(_ *Cluster, r *Report) { r.Setup.MeanCommitTime += time.Millisecond }, "slow_disk", "50ms on c"},
 		"few files":     {func(_ *Cluster, r *Report) { r.Setup = Setup{MaxConnections: 512} }, "open_files", "on c"},
 		"names":         {func(_ *Cluster, r *Report) { r.Setup.Unresolved = []string{"x:1"} }, "names", "c cannot resolve x:1"},
@@ -74,7 +74,7 @@ func TestMixedVersionsAreHealthy(t *testing.T) {
 	c := riskFreeCluster()
 	c.Members[0].Report, c.Members[0].PredatesReports = nil, true
 	c.Members[1].Report = nil // This member has just come up and has not been asked yet.
-	if v := EvaluateWithRisks(c); v.State != Well || !v.Versions.Mixed || v.Versions.Text != "0.1.0 on c; v2 on a" {
+	if v := EvaluateWithRisks(c); v.State != Healthy || !v.Versions.Mixed || v.Versions.Text != "0.1.0 on c; v2 on a" {
 		t.Errorf("%+v, %+v", v, v.Versions)
 	}
 }
@@ -87,13 +87,13 @@ func TestDowngrade(t *testing.T) {
 		"nothing new":           {func(*Cluster) {}, DowngradeOpen, ""},
 		"partly downgraded":     {func(c *Cluster) { c.Members[0].Report, c.Members[0].PredatesReports = nil, true }, DowngradeOpen, ""},
 		"changing":              {func(c *Cluster) { c.Changing = true }, DowngradeClosed, "Check again"},
-		"replaced":              {func(c *Cluster) { c.Features = Uses{RingFormat: 2, TTL: true} }, DowngradeClosed, "format 2"},
+		"replaced":              {func(c *Cluster) { c.Features = FeatureUse{RingFormat: 2, TTL: true} }, DowngradeClosed, "format 2"},
 		"ttl":                   {func(c *Cluster) { c.Features.TTL = true }, DowngradeLimited, "expire"},
 		"expiring":              {func(c *Cluster) { c.Members[1].Report.Setup.Expiring = true }, DowngradeLimited, "expire"},
 		"TLS":                   {func(c *Cluster) { c.Members[1].Report.TLS = &TLS{Mode: "require"} }, DowngradeLimited, "TLS"},
 		"reaped":                {func(c *Cluster) { c.Features.Reaped = true }, DowngradeLimited, "reaped"},
 		"a member is down":      {func(c *Cluster) { c.Members[1].Alive = false }, DowngradeLimited, "in use on b"},
-		"expiry use is unknown": {func(c *Cluster) { c.Members[1].Report.Setup.Uncounted = true }, DowngradeLimited, "in use on b"},
+		"expiry use is unknown": {func(c *Cluster) { c.Members[1].Report.Setup.ExpiringUnknown = true }, DowngradeLimited, "in use on b"},
 	} {
 		c := riskFreeCluster()
 		tc.change(&c)

@@ -50,7 +50,7 @@ func (t *TLS) Expiry(member string, now time.Time) (found []Finding) {
 		if left < 0 {
 			verb = "expired"
 		}
-		found = append(found, Finding{State: Trouble, Kind: KindCertificate, Member: member, Do: advice,
+		found = append(found, Finding{State: Degraded, Kind: KindCertificate, Member: member, Do: advice,
 			What: fmt.Sprintf("the %s of %s %s on %s", what, member, verb, end.UTC().Format("2006-01-02 15:04 UTC"))})
 	}
 	check("certificate", t.ValidFrom, t.Expires, `renew it, for example with "cartwheel certs node `+member+` --renew", and copy it to the node`)
@@ -66,14 +66,14 @@ func (t *TLS) Expiry(member string, now time.Time) (found []Finding) {
 // certificates, or if its certificates are about to expire.
 func (e *evaluator) checkSettingsAndCertificates(member string, r *Report) {
 	if r.SettingsError != "" {
-		e.add(Finding{State: Trouble, Kind: KindSettings, Member: member, Do: "fix the settings and send SIGHUP again",
+		e.add(Finding{State: Degraded, Kind: KindSettings, Member: member, Do: "fix the settings and send SIGHUP again",
 			What: member + " rejected the new settings and still uses the previous ones: " + r.SettingsError})
 	}
 	if r.TLS == nil {
 		return
 	}
 	if r.TLS.ReloadError != "" {
-		e.add(Finding{State: Trouble, Kind: KindCertificate, Member: member, Do: "fix the certificate files, or the node's next start will fail",
+		e.add(Finding{State: Degraded, Kind: KindCertificate, Member: member, Do: "fix the certificate files, or the node's next start will fail",
 			What: member + " rejected the new certificates and still uses the previous ones: " + r.TLS.ReloadError})
 	}
 	e.findings = append(e.findings, r.TLS.Expiry(member, e.Now)...)

@@ -7,13 +7,13 @@ type State string
 
 // The states, from best to worst.
 const (
-	Well    State = "well"    // nothing is wrong
-	Mending State = "mending" // the cluster recovers by itself
-	Trouble State = "trouble" // an operator has to act
+	Healthy   State = "well"    // nothing is wrong
+	Repairing State = "mending" // the cluster recovers by itself
+	Degraded  State = "trouble" // an operator has to act
 )
 
 // Summary is the health of a cluster, as [Evaluate] determines it.
-type Verdict struct {
+type Summary struct {
 	State    State     `json:"state"`    // the state of the most severe finding
 	Text     string    `json:"text"`     // the most severe finding, or a sentence that all is healthy
 	Findings []Finding `json:"findings"` // most severe first; never nil
@@ -40,11 +40,11 @@ type Finding struct {
 
 // The kinds of findings. Findings of the same severity are listed in this order.
 const (
-	DataLoss             = "data_loss" // acknowledged writes have been lost, or may have been
+	KindDataLoss         = "data_loss" // acknowledged writes have been lost, or may have been
 	KindNotReady         = "not_ready" // the evaluating node does not serve clients
-	Away                 = "away"      // gossip reports a member as down
-	Silent               = "silent"    // a member is up but does not respond
-	Link                 = "link"      // two members cannot reach each other
+	KindDown             = "away"      // gossip reports a member as down
+	KindUnresponsive     = "silent"    // a member is up but does not respond
+	KindLink             = "link"      // two members cannot reach each other
 	KindReadOnly         = "fenced"    // a member's store is read-only
 	KindLowDiskSpace     = "disk"      // a member's disk is nearly full
 	KindClockSkew        = "clock"     // the clocks of members differ
@@ -52,7 +52,7 @@ const (
 	KindTokens           = "tokens"    // a member's tokens file is invalid or differs from the others
 	KindAuditLog         = "audit"     // a member cannot write its audit log
 	KindPaused           = "paused"    // an operator has paused rebalancing and repair
-	Changing             = "changing"  // a membership change is in progress, which explains most kinds below
+	KindMembershipChange = "changing"  // a membership change is in progress, which explains most kinds below
 	KindRecovering       = "unsure"    // a member may lack acknowledged writes, and serves no reads for them
 	KindMissedWrites     = "behind"    // a member lacks writes that other members have
 	KindMisplacedRecords = "strays"    // a member stores records that belong to other members
@@ -67,7 +67,7 @@ type Cluster struct {
 	Changing bool   // a membership change is in progress
 	Paused   bool   // an operator has paused rebalancing and repair
 	N        int    // the default n_val
-	Features Uses
+	Features FeatureUse
 	Members  []Member
 
 	DataLoss   []Incident // incidents that no operator has acknowledged, oldest first

@@ -28,9 +28,9 @@ func VersionNumber(reported string) string {
 
 // Build describes the binary that a member runs.
 type Build struct {
-	Version   string  `json:"version"`
-	Formats   Formats `json:"formats"`
-	Corrected bool    `json:"corrected"` // the binary has the Badger patches
+	Version string  `json:"version"`
+	Formats Formats `json:"formats"`
+	Patched bool    `json:"corrected"` // the binary has the Badger patches
 }
 
 // Formats lists the newest format versions that a binary supports.

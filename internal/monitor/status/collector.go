@@ -96,7 +96,7 @@ func (c *Collector) RecordSample(now time.Time, totals timeseries.Totals) {
 }
 
 // RecordEvent adds an event to the local time series.
-func (c *Collector) RecordEvent(e timeseries.Event) { c.series.Note(e) }
+func (c *Collector) RecordEvent(e timeseries.Event) { c.series.AddEvent(e) }
 
 // localStatus builds this node's response to a status request.
 func (c *Collector) localStatus(req statusRequest) statusResponse {

@@ -16,7 +16,7 @@ import (
 
 // Health evaluates the health of the whole cluster. It requests a report from each member, and waits
 // up to a second for a member that hangs.
-func (m *Monitor) Health(ctx context.Context) health.Verdict {
+func (m *Monitor) Health(ctx context.Context) health.Summary {
 	local, now := m.Status(), time.Now()
 	c := health.Cluster{Now: now, Node: local.Name}
 	if local.Fenced == "" { // A read-only store gets its own finding from the local report.
@@ -27,7 +27,7 @@ func (m *Monitor) Health(ctx context.Context) health.Verdict {
 		return health.EvaluateWithRisks(c)
 	}
 	c.Changing, c.N, c.Features = !local.Settled, r.N(), m.cfg.Features(r)
-	c.Paused = m.cfg.Membership().Pace.Paused
+	c.Paused = m.cfg.Membership().Throttle.Paused
 	reports := m.collector.collectReports(ctx, local)
 	for _, i := range m.cfg.DataLoss.Unacknowledged() {
 		c.DataLoss = append(c.DataLoss, health.Incident{Member: i.Name, Time: i.Time, Description: i.String()})

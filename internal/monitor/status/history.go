@@ -36,7 +36,7 @@ type HistoryEvent struct {
 func (c *Collector) History(ctx context.Context, r *ring.Ring, since float64) History {
 	now := time.Now()
 	h := History{
-		Now: millisToSeconds(now.UnixMilli()), Every: timeseries.Every.Seconds(),
+		Now: millisToSeconds(now.UnixMilli()), Every: timeseries.Interval.Seconds(),
 		Columns: []string{"t", "reads", "writes", "failed", "p50", "p99", "misses", "hints", "repaired"},
 		Series:  map[string][]HistoryRow{}, Events: []HistoryEvent{},
 	}
@@ -48,7 +48,7 @@ func (c *Collector) History(ctx context.Context, r *ring.Ring, since float64) Hi
 			h.Series[m.name] = toHistoryRows(m.Rows, since, now)
 		}
 		h.Series["all"] = toHistoryRows(timeseries.Merge(rows), since, now)
-		for _, e := range timeseries.Once(events) {
+		for _, e := range timeseries.DeduplicateEvents(events) {
 			if t := millisToSeconds(e.Time); t > since {
 				h.Events = append(h.Events, HistoryEvent{Time: t, Node: e.Node, Kind: e.Kind, Text: e.Text})
 			}
@@ -67,7 +67,7 @@ func toHistoryRows(rows []timeseries.Row, since float64, now time.Time) []Histor
 		if end <= since || r.End > now.UnixMilli() {
 			continue
 		}
-		rate := func(n int64) *float64 { return roundToThousandths(r.PerPeriod(n) / timeseries.Every.Seconds()) }
+		rate := func(n int64) *float64 { return roundToThousandths(r.PerInterval(n) / timeseries.Interval.Seconds()) }
 		var p50, p99 *float64
 		if slices.ContainsFunc(r.Latency, func(n int64) bool { return n > 0 }) {
 			p50, p99 = roundToThousandths(r.Latency.Quantile(0.5)), roundToThousandths(r.Latency.Quantile(0.99))

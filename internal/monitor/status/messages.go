@@ -11,7 +11,7 @@ import (
 
 // statusEndpoint returns a member's description of itself and its recent time series.
 var statusEndpoint = rpc.Endpoint[statusRequest, statusResponse]{
-	Kind: cluster.KindTell, Data: rpc.NoObjects,
+	Kind: cluster.KindConsoleStatus, Data: rpc.NoObjects,
 	Request:  rpc.Codec[statusRequest]{Encode: rpc.JSON[statusRequest]().Encode, Decode: decodeStatusRequest},
 	Response: rpc.JSON[statusResponse](),
 }

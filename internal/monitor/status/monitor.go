@@ -64,7 +64,7 @@ type Config struct {
 	// Repair returns the node's pending repair work.
 	Repair func() Repair
 	// Features returns the features in use that limit a downgrade.
-	Features func(*ring.Ring) health.Uses
+	Features func(*ring.Ring) health.FeatureUse
 	// DescribeSetup fills in the fields of a report that describe the node's binary and settings:
 	// Build, Setup, TLS, Auth, Peers and SettingsError.
 	DescribeSetup func(*health.Report, *quorum.View)
@@ -130,7 +130,7 @@ func (m *Monitor) watchMembers(ctx context.Context) error {
 		now := time.Now()
 		m.prober.probeIdleMembers(ctx, m.cfg.View())
 		m.recordMemberStates(now)
-		if now.Sub(lastSample) >= timeseries.Every-100*time.Millisecond { // A tick may come a little early.
+		if now.Sub(lastSample) >= timeseries.Interval-100*time.Millisecond { // A tick may come a little early.
 			lastSample = now
 			m.collector.RecordSample(now, m.cfg.RequestTotals())
 		}

@@ -23,9 +23,9 @@ type Progress struct {
 	// is set will replace the member with that UUID.
 	Waiting []ring.Member `json:"waiting"`
 	// Room holds the bytes that the waiting nodes have available for data, by UUID, where known.
-	Room  map[string]int64 `json:"room,omitempty"`
-	Pace  membership.Pace  `json:"-"` // the throttle that an operator has set
-	Since time.Time        `json:"-"` // when this node received the current ring; zero if unknown
+	Room  map[string]int64    `json:"room,omitempty"`
+	Pace  membership.Throttle `json:"-"` // the throttle that an operator has set
+	Since time.Time           `json:"-"` // when this node received the current ring; zero if unknown
 
 	Staged     []string `json:"staged,omitempty"`      // UUIDs of the waiting nodes that an operator must add with a change
 	NameTaken  []string `json:"name_taken,omitempty"`  // UUIDs of the waiting nodes that have a member's name, and can only replace it

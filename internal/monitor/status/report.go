@@ -16,7 +16,7 @@ const reportTimeout = time.Second
 
 // reportEndpoint returns a member's health report.
 var reportEndpoint = rpc.Endpoint[rpc.None, health.Report]{
-	Kind: cluster.KindReport, Data: rpc.NoObjects, Request: rpc.Empty(), Response: rpc.JSON[health.Report](),
+	Kind: cluster.KindHealthReport, Data: rpc.NoObjects, Request: rpc.Empty(), Response: rpc.JSON[health.Report](),
 }
 
 // reportCache holds the latest health reports of the other members.

@@ -16,7 +16,7 @@ const (
 	statusTimeout = 800 * time.Millisecond
 	// maxCachedEntries limits the rows, and separately the events, that are kept for one member,
 	// however many the member sends. The newest entries are kept.
-	maxCachedEntries = 2 * int(timeseries.Span/timeseries.Every)
+	maxCachedEntries = 2 * int(timeseries.Retention/timeseries.Interval)
 )
 
 // statusCache holds the status responses of the ring's members, including the local node.
@@ -110,7 +110,7 @@ func (s *cachedStatus) nextRequest() (req statusRequest) {
 // is corrected.
 func (s *cachedStatus) addResponse(resp statusResponse) {
 	s.responsive, s.receivedAt, s.Info, s.Change = true, time.Now(), resp.Info, resp.Change
-	oldest, newest := s.receivedAt.Add(-timeseries.Span).UnixMilli(), s.receivedAt.UnixMilli()
+	oldest, newest := s.receivedAt.Add(-timeseries.Retention).UnixMilli(), s.receivedAt.UnixMilli()
 	s.Rows = slices.DeleteFunc(append(s.Rows, resp.Rows...), func(r timeseries.Row) bool { return r.End < oldest || r.End > newest })
 	s.Rows = newestEntries(s.Rows)
 	for _, e := range newestEntries(resp.Events) {

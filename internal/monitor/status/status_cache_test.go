@@ -21,7 +21,7 @@ func TestRowsAreCachedAgainOnceMemberClockIsCorrected(t *testing.T) {
 	var cached cachedStatus
 	start := time.Now().Add(-time.Minute)
 	for i := range 20 {
-		at := start.Add(time.Duration(i) * timeseries.Every)
+		at := start.Add(time.Duration(i) * timeseries.Interval)
 		if i < 10 {
 			at = at.Add(time.Hour)
 		}

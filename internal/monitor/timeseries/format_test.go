@@ -14,7 +14,7 @@ var jsonFormats = []formattest.Case{
 		Name: "sample",
 		Value: Row{
 			End: 1, Duration: 2, Reads: 3, Writes: 4, Failed: 5, Missed: 6, Repaired: 7,
-			Hints: 8, Latency: Latency{9},
+			Hints: 8, Latency: Histogram{9},
 		},
 		JSON: `{
 				"end": 1, "took": 2, "reads": 3, "writes": 4, "failed": 5, "missed": 6,

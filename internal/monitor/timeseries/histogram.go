@@ -5,10 +5,10 @@ import "math"
 // Histogram counts requests by latency. Element i counts the requests that took at most
 // [UpperBound](i) and are not in an earlier element. Element [NumBounds] counts all slower
 // requests. Trailing zeros may be omitted.
-type Latency []int64
+type Histogram []int64
 
 // NumBounds is the number of histogram buckets that have an upper bound.
-const Bounds = 20
+const NumBounds = 20
 
 // UpperBound returns the upper bound of bucket i in milliseconds. The first bound is 0.1 ms, and
 // each further bound is twice the previous one.
@@ -16,8 +16,8 @@ func UpperBound(i int) float64 { return 0.1 * math.Pow(2, float64(i)) }
 
 // subtract returns the counts that l has gained since the earlier histogram before, without
 // trailing zeros.
-func (l Latency) subtract(before Latency) Latency {
-	var d Latency
+func (l Histogram) subtract(before Histogram) Histogram {
+	var d Histogram
 	for i, n := range l {
 		if i < len(before) {
 			n -= before[i]
@@ -33,8 +33,8 @@ func (l Latency) subtract(before Latency) Latency {
 }
 
 // Plus returns a new histogram with the sum of both.
-func (l Latency) Plus(o Latency) Latency {
-	sum := make(Latency, max(len(l), len(o)))
+func (l Histogram) Plus(o Histogram) Histogram {
+	sum := make(Histogram, max(len(l), len(o)))
 	copy(sum, l)
 	for i, n := range o {
 		sum[i] += n
@@ -45,7 +45,7 @@ func (l Latency) Plus(o Latency) Latency {
 // Quantile estimates, in milliseconds, the latency that the given fraction of the requests did not
 // exceed. It interpolates linearly within a bucket, and treats latencies beyond the last bound as
 // equal to that bound. It returns 0 for an empty histogram.
-func (l Latency) Quantile(fraction float64) float64 {
+func (l Histogram) Quantile(fraction float64) float64 {
 	all := int64(0)
 	for _, n := range l {
 		all += n
@@ -53,13 +53,13 @@ func (l Latency) Quantile(fraction float64) float64 {
 	want, below, from := fraction*float64(all), 0.0, 0.0
 	for i, n := range l {
 		if n > 0 && below+float64(n) >= want {
-			if i >= Bounds {
+			if i >= NumBounds {
 				return from
 			}
 			return from + (UpperBound(i)-from)*(want-below)/float64(n)
 		}
 		below += float64(n)
-		from = UpperBound(min(i, Bounds-1))
+		from = UpperBound(min(i, NumBounds-1))
 	}
 	return 0
 }

@@ -8,11 +8,11 @@ import (
 
 const (
 	// Interval is the time between two rows.
-	Every = 2 * time.Second
+	Interval = 2 * time.Second
 	// Retention is the time for which rows are kept.
-	Span = 15 * time.Minute
+	Retention = 15 * time.Minute
 
-	maxRows   = int(Span / Every)
+	maxRows   = int(Retention / Interval)
 	maxEvents = 200
 )
 
@@ -23,20 +23,20 @@ type Totals struct {
 	Missed        int64 // requests that failed to reach their quorum or timed out
 	Repaired      int64 // replicas updated by read repair, hinted handoff or anti-entropy
 	Hints         int64 // the number of hints stored now, which is not cumulative
-	Latency       Latency
+	Latency       Histogram
 }
 
 // Row holds a node's activity between two calls of [Log.Add]. [Totals] explains the counters.
 type Row struct {
-	End      int64   `json:"end"`  // Unix milliseconds
-	Duration int64   `json:"took"` // the length of the period in milliseconds
-	Reads    int64   `json:"reads,omitempty"`
-	Writes   int64   `json:"writes,omitempty"`
-	Failed   int64   `json:"failed,omitempty"`
-	Missed   int64   `json:"missed,omitempty"`
-	Repaired int64   `json:"repaired,omitempty"`
-	Hints    int64   `json:"hints,omitempty"`
-	Latency  Latency `json:"latency,omitempty"`
+	End      int64     `json:"end"`  // Unix milliseconds
+	Duration int64     `json:"took"` // the length of the period in milliseconds
+	Reads    int64     `json:"reads,omitempty"`
+	Writes   int64     `json:"writes,omitempty"`
+	Failed   int64     `json:"failed,omitempty"`
+	Missed   int64     `json:"missed,omitempty"`
+	Repaired int64     `json:"repaired,omitempty"`
+	Hints    int64     `json:"hints,omitempty"`
+	Latency  Histogram `json:"latency,omitempty"`
 }
 
 // Event is a change in a member's state that the web console shows to operators.
@@ -75,7 +75,7 @@ func (l *Log) Add(now time.Time, t Totals) {
 }
 
 // AddEvent appends an event, and drops the oldest event if the log is full.
-func (l *Log) Note(e Event) {
+func (l *Log) AddEvent(e Event) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.events = appendBounded(l.events, maxEvents, e)

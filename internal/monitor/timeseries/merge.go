@@ -10,8 +10,8 @@ import (
 
 // PerInterval scales the count n from the row's actual duration to one [Interval]. Rows can be
 // longer than that on a busy machine.
-func (r Row) PerPeriod(n int64) float64 {
-	return float64(n) * float64(Every.Milliseconds()) / float64(max(r.Duration, 1))
+func (r Row) PerInterval(n int64) float64 {
+	return float64(n) * float64(Interval.Milliseconds()) / float64(max(r.Duration, 1))
 }
 
 // Merge combines the rows of several nodes into cluster-wide rows, one per [Interval]. Nodes close
@@ -21,19 +21,19 @@ func Merge(nodes [][]Row) []Row {
 	periods := map[int64]Row{}
 	for _, rows := range nodes {
 		for i, r := range rows {
-			p := r.End / Every.Milliseconds()
-			if i > 0 && p == rows[i-1].End/Every.Milliseconds() {
+			p := r.End / Interval.Milliseconds()
+			if i > 0 && p == rows[i-1].End/Interval.Milliseconds() {
 				continue // This row came early, and counting both would double the node's load.
 			}
 			sum, known := periods[p]
 			if !known {
-				sum = Row{End: (p + 1) * Every.Milliseconds(), Duration: Every.Milliseconds()}
+				sum = Row{End: (p + 1) * Interval.Milliseconds(), Duration: Interval.Milliseconds()}
 			}
-			sum.Reads += int64(math.Round(r.PerPeriod(r.Reads)))
-			sum.Writes += int64(math.Round(r.PerPeriod(r.Writes)))
-			sum.Failed += int64(math.Round(r.PerPeriod(r.Failed)))
-			sum.Missed += int64(math.Round(r.PerPeriod(r.Missed)))
-			sum.Repaired += int64(math.Round(r.PerPeriod(r.Repaired)))
+			sum.Reads += int64(math.Round(r.PerInterval(r.Reads)))
+			sum.Writes += int64(math.Round(r.PerInterval(r.Writes)))
+			sum.Failed += int64(math.Round(r.PerInterval(r.Failed)))
+			sum.Missed += int64(math.Round(r.PerInterval(r.Missed)))
+			sum.Repaired += int64(math.Round(r.PerInterval(r.Repaired)))
 			sum.Hints += r.Hints
 			sum.Latency = sum.Latency.Plus(r.Latency)
 			periods[p] = sum
@@ -52,7 +52,7 @@ const duplicateWindow = 10 * time.Second
 // DeduplicateEvents sorts the events of several nodes by time, and keeps only the first report of
 // an event that several nodes noticed. It does not compare the text, because different releases
 // describe the same kind of event in different words.
-func Once(events []Event) []Event {
+func DeduplicateEvents(events []Event) []Event {
 	events = slices.Clone(events)
 	slices.SortStableFunc(events, func(a, b Event) int { return cmp.Compare(a.Time, b.Time) })
 	var unique []Event

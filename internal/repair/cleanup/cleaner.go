@@ -24,7 +24,7 @@ const (
 
 // Cleaner transfers the misplaced records of one node to their owners. Create it with [New], and
 // call Run once.
-type Handover struct {
+type Cleaner struct {
 	cfg         Config
 	started     atomic.Bool
 	transferred atomic.Uint64
@@ -41,20 +41,20 @@ type retryState struct {
 }
 
 // New returns a Cleaner, which does no work until Run is called.
-func New(cfg Config) *Handover {
+func New(cfg Config) *Cleaner {
 	if cfg.Interval <= 0 {
 		cfg.Interval = 3 * time.Second
 	}
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
-	return &Handover{cfg: cfg}
+	return &Cleaner{cfg: cfg}
 }
 
 // Status returns the current state.
-func (c *Handover) Status() Status {
+func (c *Cleaner) Status() Status {
 	s := Status{Transferred: c.transferred.Load()}
-	for _, f := range c.cfg.Found() {
+	for _, f := range c.cfg.Misplaced() {
 		s.Records += f.Records
 	}
 	if s.Records > 0 {
@@ -67,7 +67,7 @@ func (c *Handover) Status() Status {
 
 // Run transfers misplaced records until ctx is done, and then returns nil. It returns an error if
 // it has been called before.
-func (c *Handover) Run(ctx context.Context) error {
+func (c *Cleaner) Run(ctx context.Context) error {
 	if c.started.Swap(true) {
 		return errors.New("Handover.Run was already called")
 	}
@@ -78,7 +78,7 @@ func (c *Handover) Run(ctx context.Context) error {
 		if timeutil.Sleep(ctx, timeutil.Jitter(c.cfg.Interval, c.cfg.Interval/3)) != nil {
 			return nil
 		}
-		misplaced, view := c.cfg.Found(), c.cfg.View()
+		misplaced, view := c.cfg.Misplaced(), c.cfg.View()
 		if len(misplaced) == 0 || view == nil {
 			clear(retries)
 			continue
@@ -93,7 +93,7 @@ func (c *Handover) Run(ctx context.Context) error {
 }
 
 // runPass transfers the misplaced records of each partition whose backoff has expired.
-func (c *Handover) runPass(ctx context.Context, p *pass, misplaced []Found, retries map[uint16]*retryState) {
+func (c *Cleaner) runPass(ctx context.Context, p *pass, misplaced []Misplaced, retries map[uint16]*retryState) {
 	now := time.Now()
 	tried := false
 	for _, f := range misplaced {
@@ -128,7 +128,7 @@ func (c *Handover) runPass(ctx context.Context, p *pass, misplaced []Found, retr
 
 // reportPass logs the outcome of a pass, and saves for Status why records were left. A reason is
 // logged only when it changes.
-func (c *Handover) reportPass(p *pass) {
+func (c *Cleaner) reportPass(p *pass) {
 	reason := ""
 	if p.err != nil {
 		reason = p.err.Error()

@@ -23,7 +23,7 @@ type fakeCluster struct {
 	t       *testing.T
 	ring    *ring.Ring
 	self    int
-	cleaner *Handover
+	cleaner *Cleaner
 
 	mu           sync.Mutex // guards the following fields
 	records      map[string]vclock.Record
@@ -67,8 +67,8 @@ func newCluster(t *testing.T, misplaced ...string) *fakeCluster {
 	for _, name := range append(misplaced, owned) {
 		c.put(name, "v")
 	}
-	c.cleaner = New(Config{View: c.view, Found: c.misplaced, Store: c, Agree: c.confirmOwners, Sender: c, Has: c.hasVersions,
-		Read: func(ctx context.Context, n int) error { return ctx.Err() }})
+	c.cleaner = New(Config{View: c.view, Misplaced: c.misplaced, Store: c, ConfirmOwners: c.confirmOwners, Sender: c, HasVersions: c.hasVersions,
+		WaitToRead: func(ctx context.Context, n int) error { return ctx.Err() }})
 	return c
 }
 
@@ -114,10 +114,10 @@ func (c *fakeCluster) view() *cluster.View {
 		}}
 }
 
-func (c *fakeCluster) misplaced() []Found {
+func (c *fakeCluster) misplaced() []Misplaced {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	f := Found{Partition: partition}
+	f := Misplaced{Partition: partition}
 	for name, r := range c.records {
 		if !c.ring.Owns(c.self, partition, c.nOf(name)) {
 			f.Records++
@@ -127,7 +127,7 @@ func (c *fakeCluster) misplaced() []Found {
 	if f.Records == 0 {
 		return nil
 	}
-	return []Found{f}
+	return []Misplaced{f}
 }
 
 func (c *fakeCluster) confirmOwners(context.Context, *cluster.View) (func(int, uint16) bool, error) {

@@ -28,11 +28,11 @@ var errMalformed = errors.New("malformed message about misplaced records")
 
 // hasEndpoint asks an owner which versions it has. The caller deletes its misplaced records on the
 // strength of the response, so a stale store must not respond.
-var hasEndpoint = rpc.Raw(cluster.KindHas, rpc.ServesObjects)
+var hasEndpoint = rpc.Raw(cluster.KindHasVersions, rpc.ServesObjects)
 
 // NewHasVersions returns a function for [Config.HasVersions] that sends its requests through call.
 // [ServeHasVersions] handles them on the owner.
-func Ask(call cluster.Call) func(ctx context.Context, owner string, items []cluster.Item) ([]bool, error) {
+func NewHasVersions(call cluster.Call) func(ctx context.Context, owner string, items []cluster.Item) ([]bool, error) {
 	return func(ctx context.Context, owner string, items []cluster.Item) ([]bool, error) {
 		response, err := hasEndpoint.Call(ctx, call, owner, encodeHasRequest(items))
 		if err != nil {

@@ -42,7 +42,7 @@ func TestServeHasVersions(t *testing.T) {
 		"the same, but misplaced": {fixedReplicas: fixedReplicas{object: misplaced.Object}, place: 3},
 	} {
 		view := &cluster.View{Ring: r, Self: r.Preference(r.Partition(name))[c.place], N: func(string) int { return 3 }}
-		ask := Ask(func(_ context.Context, _ string, _ cluster.Kind, request []byte) ([]byte, error) {
+		ask := NewHasVersions(func(_ context.Context, _ string, _ cluster.Kind, request []byte) ([]byte, error) {
 			return ServeHasVersions(view, c.fixedReplicas, request)
 		})
 		has, err := ask(t.Context(), "owner", []cluster.Item{{Name: name, Object: misplaced.Object}})

@@ -10,7 +10,7 @@ import (
 )
 
 // Misplaced describes the records of one partition that this node stores but does not own.
-type Found struct {
+type Misplaced struct {
 	Partition uint16
 	Records   int64
 	Sum       uint64 // a hash of their names and digests, which changes when any record does
@@ -36,20 +36,20 @@ type Store interface {
 
 // Config connects a [Cleaner] to the node. Grace, Interval and Logger are optional.
 type Config struct {
-	View  func() *cluster.View // returns nil before there is a ring, and while this node is not a member
-	Found func() []Found       // returns the partitions with misplaced records; must be cheap
-	Store Store
-	Grace *cluster.Grace // held while records are in memory
+	View      func() *cluster.View // returns nil before there is a ring, and while this node is not a member
+	Misplaced func() []Misplaced   // returns the partitions with misplaced records; must be cheap
+	Store     Store
+	Grace     *cluster.Grace // held while records are in memory
 	// ConfirmOwners queries all members. It returns an error if a member does not respond, or if
 	// its ring or n_vals differ from those of v. isRecovering reports whether a member's replica of
 	// a partition may lack acknowledged writes.
-	Agree func(ctx context.Context, v *cluster.View) (isRecovering func(member int, partition uint16) bool, err error)
+	ConfirmOwners func(ctx context.Context, v *cluster.View) (isRecovering func(member int, partition uint16) bool, err error)
 	// HasVersions reports, for each item, whether the owner with the given UUID has durably stored
 	// that version or a newer one. See [NewHasVersions].
-	Has    func(ctx context.Context, owner string, items []cluster.Item) ([]bool, error)
-	Sender cluster.Sender
+	HasVersions func(ctx context.Context, owner string, items []cluster.Item) ([]bool, error)
+	Sender      cluster.Sender
 	// WaitToRead blocks until the throttle allows n more records to be read.
-	Read func(ctx context.Context, n int) error
+	WaitToRead func(ctx context.Context, n int) error
 
 	Interval time.Duration // time between checks, with a jitter of one third; default 3 s
 	Logger   *slog.Logger  // nil discards the log

@@ -26,7 +26,7 @@ const (
 
 // pass is one iteration over the partitions that have misplaced records.
 type pass struct {
-	cleaner      *Handover
+	cleaner      *Cleaner
 	view         *cluster.View
 	usable       []bool        // which members were reachable when the pass started
 	err          error         // the first reason why a record was left
@@ -60,7 +60,7 @@ func (p *pass) checkCanDelete(ctx context.Context, partition uint16) error {
 		}
 	}
 	if p.confirmedAt.IsZero() || p.confirmErr == nil && time.Since(p.confirmedAt) > confirmationTTL {
-		p.isRecovering, p.confirmErr = p.cleaner.cfg.Agree(ctx, p.view)
+		p.isRecovering, p.confirmErr = p.cleaner.cfg.ConfirmOwners(ctx, p.view)
 		p.confirmedAt = time.Now()
 	}
 	if p.confirmErr != nil {
@@ -96,7 +96,7 @@ func (p *pass) transferPartition(ctx context.Context, partition uint16) (all boo
 			p.recordReason(fmt.Errorf("read partition %d: %w", partition, err))
 			return false
 		}
-		if p.cleaner.cfg.Read(ctx, len(d.records)*readsPerRecord) != nil {
+		if p.cleaner.cfg.WaitToRead(ctx, len(d.records)*readsPerRecord) != nil {
 			return false // ctx is done.
 		}
 		p.deliverPage(ctx, partition, d)
@@ -124,7 +124,7 @@ func (p *pass) readPage(
 	count, size := 0, 0
 	err = p.cleaner.cfg.Store.Scan(partition, after, func(r Record) bool {
 		if count++; count%readStep == 0 {
-			if waitErr = p.cleaner.cfg.Read(ctx, readStep); waitErr != nil {
+			if waitErr = p.cleaner.cfg.WaitToRead(ctx, readStep); waitErr != nil {
 				return false
 			}
 		}
@@ -189,7 +189,7 @@ func (p *pass) deliverPage(ctx context.Context, partition uint16, d *delivery) {
 // queryOwner returns, for each item, whether the owner already has it.
 func (p *pass) queryOwner(ctx context.Context, member int, items []cluster.Item) []bool {
 	if len(items) > 0 && p.usable[member] && p.unresponsive[member] == nil {
-		if has, err := p.cleaner.cfg.Has(ctx, p.view.UUID(member), items); err == nil {
+		if has, err := p.cleaner.cfg.HasVersions(ctx, p.view.UUID(member), items); err == nil {
 			return has
 		}
 	}

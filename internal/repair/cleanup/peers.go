@@ -24,7 +24,7 @@ func newOwnership(r *ring.Ring, nValsHash uint64) ownership {
 // ownershipEndpoint returns a member's view of the owners. A member that lacks this endpoint cannot
 // confirm the owners, so no node deletes a misplaced record until all members have been upgraded.
 var ownershipEndpoint = rpc.Endpoint[rpc.None, ownership]{
-	Kind: cluster.KindOwners, Data: rpc.NoObjects, Request: rpc.Empty(), Response: rpc.JSON[ownership](),
+	Kind: cluster.KindOwnership, Data: rpc.NoObjects, Request: rpc.Empty(), Response: rpc.JSON[ownership](),
 }
 
 // PeerService implements the checks between nodes that precede the deletion of a misplaced record.

@@ -6,11 +6,11 @@ import (
 )
 
 // Worker returns the background job that transfers misplaced records to their owners.
-func (c *Handover) Worker() worker.Worker {
+func (c *Cleaner) Worker() worker.Worker {
 	return worker.Worker{Name: "cleanup", Run: c.Run, Metrics: c.collectMetrics}
 }
 
-func (c *Handover) collectMetrics() []metric.Sample {
+func (c *Cleaner) collectMetrics() []metric.Sample {
 	status := c.Status()
 	return []metric.Sample{
 		metric.Gauge("strays", "Misplaced records: records on this node that are waiting to be transferred to their owners.", float64(status.Records)),

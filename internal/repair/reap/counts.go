@@ -63,7 +63,7 @@ type partitionCounts struct {
 // Counts tracks the tombstones and expiring records of each partition, so that the reaper scans
 // only partitions that have something to reap. It observes the store's commits, and the scans that
 // build the Merkle trees. It is safe for concurrent use.
-type Census struct {
+type Counts struct {
 	bucketOf func(name string) Bucket
 
 	mu         sync.Mutex
@@ -72,12 +72,12 @@ type Census struct {
 
 // NewCounts returns a Counts in which no partition has been counted yet. bucket returns the
 // properties for a key's name, and must not block.
-func NewCensus(bucket func(name string) Bucket) *Census {
-	return &Census{bucketOf: bucket, partitions: map[uint16]*partitionCounts{}}
+func NewCounts(bucket func(name string) Bucket) *Counts {
+	return &Counts{bucketOf: bucket, partitions: map[uint16]*partitionCounts{}}
 }
 
 // updatePartition calls f with the counts of a partition, while holding the lock.
-func (c *Census) updatePartition(partition uint16, f func(*partitionCounts)) {
+func (c *Counts) updatePartition(partition uint16, f func(*partitionCounts)) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.partitions[partition] == nil {
@@ -87,14 +87,14 @@ func (c *Census) updatePartition(partition uint16, f func(*partitionCounts)) {
 }
 
 // forPartition returns a copy of the counts of a partition.
-func (c *Census) forPartition(partition uint16) (t partitionCounts) {
+func (c *Counts) forPartition(partition uint16) (t partitionCounts) {
 	c.updatePartition(partition, func(now *partitionCounts) { t = *now })
 	return t
 }
 
 // ObserveCommit updates the counts for a commit that changed a record from before to after. It must
 // not be called for hints. It does not block.
-func (c *Census) Change(partition uint16, name string, before, after vclock.Object) {
+func (c *Counts) ObserveCommit(partition uint16, name string, before, after vclock.Object) {
 	if !mayBecomeReapable(before) && !mayBecomeReapable(after) {
 		return
 	}
@@ -109,7 +109,7 @@ func (c *Census) Change(partition uint16, name string, before, after vclock.Obje
 }
 
 // addLocked adds an object to the scan counts and the earliest times of its partition.
-func (c *Census) addLocked(t *partitionCounts, name string, o vclock.Object) {
+func (c *Counts) addLocked(t *partitionCounts, name string, o vclock.Object) {
 	if mayBecomeReapable(o) {
 		e := c.bucketOf(name).reapTimesOf(o, false)
 		t.scanCounts.addObject(o, 1)
@@ -121,24 +121,24 @@ func (c *Census) addLocked(t *partitionCounts, name string, o vclock.Object) {
 // StartScan starts to recount a partition. Call it between two commits, when a scan of the whole
 // partition takes its snapshot. Then call AddScanned with each record, and FinishScan if the scan
 // was complete. Only one such scan may run per partition.
-func (c *Census) BeginCount(partition uint16) {
+func (c *Counts) StartScan(partition uint16) {
 	c.updatePartition(partition, func(t *partitionCounts) { t.scanCounts = recordCounts{} })
 }
 
 // AddScanned counts a record of the running scan.
-func (c *Census) Count(partition uint16, name string, o vclock.Object) {
+func (c *Counts) AddScanned(partition uint16, name string, o vclock.Object) {
 	if mayBecomeReapable(o) {
 		c.updatePartition(partition, func(t *partitionCounts) { c.addLocked(t, name, o) })
 	}
 }
 
 // FinishScan replaces the counts of a partition with those of the completed scan.
-func (c *Census) EndCount(partition uint16) {
+func (c *Counts) FinishScan(partition uint16) {
 	c.updatePartition(partition, func(t *partitionCounts) { t.Counted, t.Counts = true, t.scanCounts })
 }
 
 // canDropByTTL reports whether an owner may drop the object without a round at the given time.
-func (c *Census) canDropByTTL(name string, o vclock.Object, now int64) bool {
+func (c *Counts) canDropByTTL(name string, o vclock.Object, now int64) bool {
 	return mayBecomeReapable(o) && c.bucketOf(name).ttlDropTime(o) <= now
 }
 
@@ -150,7 +150,7 @@ type savedCounts struct {
 
 // Save encodes the counts for [Counts.Load] after a restart. The store must be closed, and run is
 // its run ID.
-func (c *Census) Save(run uint64) ([]byte, error) {
+func (c *Counts) Save(run uint64) ([]byte, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	saved := savedCounts{run, make(map[uint16]partitionCounts, len(c.partitions))}
@@ -163,7 +163,7 @@ func (c *Census) Save(run uint64) ([]byte, error) {
 // Load restores the counts that Save returned, and must be called before the first commit. It
 // returns false if the data is corrupt, or was not saved by formerRun, the run that last used the
 // store.
-func (c *Census) Load(data []byte, formerRun uint64) bool {
+func (c *Counts) Load(data []byte, formerRun uint64) bool {
 	var saved savedCounts
 	if json.Unmarshal(data, &saved) != nil || saved.Run != formerRun {
 		return false

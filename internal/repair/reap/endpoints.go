@@ -15,10 +15,10 @@ var endpoints = []rpc.RawEndpoint{
 	// The handler needs no check of its own. It returns no objects, and the leader drops records only
 	// after all members have agreed to the later steps of the round. A member with a stale store or a
 	// recovering partition objects to each of those steps.
-	rpc.Raw(cluster.KindReapVouch, rpc.ServesPartitions),
+	rpc.Raw(cluster.KindReapVerify, rpc.ServesPartitions),
 	rpc.Raw(cluster.KindReapDrop, rpc.NoObjects),
-	rpc.Raw(cluster.KindReapNumbers, rpc.NoObjects),
-	rpc.Raw(cluster.KindReapWitness, rpc.ServesPartitions),
+	rpc.Raw(cluster.KindReapEpochs, rpc.NoObjects),
+	rpc.Raw(cluster.KindReapClocks, rpc.ServesPartitions),
 	rpc.Raw(cluster.KindTombstones, rpc.NoObjects),
 }
 

@@ -9,7 +9,7 @@ import (
 )
 
 // ErrStale is the reason why a node with a stale store passes on no objects.
-var ErrOutdated = errors.New("this node has a stale data directory that may contain deleted values, and serves " +
+var ErrStale = errors.New("this node has a stale data directory that may contain deleted values, and serves " +
 	"no records until it has compared them with the other replicas")
 
 // epochMap maps each partition to the epoch of the last round that reaped it. Epochs increase from
@@ -44,7 +44,7 @@ type epochState struct {
 
 // Epochs keeps the reap epochs in a file outside the store, and decides whether the store is stale
 // by comparing them with the store's own epoch. It is safe for concurrent use.
-type Ledger struct {
+type Epochs struct {
 	save   func([]byte) error
 	stale  atomic.Bool
 	latest atomic.Uint64 // the highest epoch that this node or any peer has
@@ -59,8 +59,8 @@ type Ledger struct {
 // NewEpochs returns an Epochs with the saved state in document. A missing or corrupt document
 // counts as empty, because the other members have the epochs too. save must write a document
 // durably.
-func NewLedger(document []byte, save func([]byte) error) *Ledger {
-	ep := &Ledger{save: save, wake: make(chan struct{}, 1)}
+func NewEpochs(document []byte, save func([]byte) error) *Epochs {
+	ep := &Epochs{save: save, wake: make(chan struct{}, 1)}
 	if json.Unmarshal(document, &ep.state) != nil {
 		ep.state = epochState{}
 	}
@@ -70,31 +70,31 @@ func NewLedger(document []byte, save func([]byte) error) *Ledger {
 
 // CheckStore returns ErrStale while the store may contain values that were deleted and reaped. It
 // costs one atomic load.
-func (ep *Ledger) Outdated() error {
+func (ep *Epochs) CheckStore() error {
 	if ep.stale.Load() {
-		return ErrOutdated
+		return ErrStale
 	}
 	return nil
 }
 
 // CheckPartition is like CheckStore for the records of one partition. Corruption in hints or in
 // other partitions does not affect them.
-func (ep *Ledger) OutdatedIn(partition uint16) error {
-	if ep.Outdated() == nil {
+func (ep *Epochs) CheckPartition(partition uint16) error {
+	if ep.CheckStore() == nil {
 		return nil
 	}
 	if state, storeEpoch := ep.snapshot(); ep.Latest() > storeEpoch || state.CorruptPartitions[partition] || state.Rewound > 0 {
-		return ErrOutdated
+		return ErrStale
 	}
 	return nil
 }
 
 // Latest returns the highest reap epoch that this node knows of.
-func (ep *Ledger) Latest() uint64 { return ep.latest.Load() }
+func (ep *Epochs) Latest() uint64 { return ep.latest.Load() }
 
 // Announced returns the epoch to send to other members. That is Latest, or 0 while this node's
 // epochs are invalid.
-func (ep *Ledger) Announced() uint64 {
+func (ep *Epochs) Announced() uint64 {
 	ep.mu.Lock()
 	defer ep.mu.Unlock()
 	if ep.state.Rewound > 0 {
@@ -105,7 +105,7 @@ func (ep *Ledger) Announced() uint64 {
 
 // ForPartition returns the reap epoch of a partition. The epoch rises on all members before any
 // record of the partition is dropped.
-func (ep *Ledger) Number(partition uint16) uint64 {
+func (ep *Epochs) ForPartition(partition uint16) uint64 {
 	state, _ := ep.snapshot()
 	if latest := ep.Latest(); latest > state.Reaped.maxEpoch() {
 		// It is not known yet which partitions the latest round has reaped.
@@ -116,7 +116,7 @@ func (ep *Ledger) Number(partition uint16) uint64 {
 
 // Observe records the epoch that another member has announced. It must be called before any request
 // is sent to that member.
-func (ep *Ledger) Hear(latest uint64) {
+func (ep *Epochs) Observe(latest uint64) {
 	if latest <= ep.Latest() {
 		return
 	}
@@ -134,8 +134,8 @@ func (ep *Ledger) Hear(latest uint64) {
 // InitFromStore records the epoch of a store that was just opened. If the saved state does not know
 // that epoch, it is persisted as unaccounted, so that a missing or older file is not taken as proof
 // that nothing was reaped.
-func (ep *Ledger) Opened(epoch uint64) error {
-	ep.Promised(epoch)
+func (ep *Epochs) InitFromStore(epoch uint64) error {
+	ep.RecordStoreEpoch(epoch)
 	if state, _ := ep.snapshot(); epoch <= max(state.Reaped.maxEpoch(), state.Unaccounted) {
 		return nil
 	}
@@ -148,13 +148,13 @@ func (ep *Ledger) Opened(epoch uint64) error {
 // An old copy that was the only member of its ring may have reaped on its own. The epochs of those
 // rounds can be the highest in the cluster, although the store has missed the cluster's real
 // rounds.
-func (ep *Ledger) Rewind(currentRing uint64) error {
+func (ep *Epochs) Rewind(currentRing uint64) error {
 	return ep.updateState(func(state *epochState) { state.Rewound = currentRing })
 }
 
 // replaceEpochs completes a rewind by replacing all state with the epochs of the other members. The
 // store's epoch must have been reset to 0.
-func (ep *Ledger) replaceEpochs(fetched epochMap) error {
+func (ep *Epochs) replaceEpochs(fetched epochMap) error {
 	return ep.updateState(func(state *epochState) {
 		*state = epochState{Reaped: fetched}
 		ep.storeEpoch = 0
@@ -163,7 +163,7 @@ func (ep *Ledger) replaceEpochs(fetched epochMap) error {
 }
 
 // RecordStoreEpoch records that the store's epoch has been raised.
-func (ep *Ledger) Promised(epoch uint64) {
+func (ep *Epochs) RecordStoreEpoch(epoch uint64) {
 	ep.mu.Lock()
 	defer ep.mu.Unlock()
 	ep.storeEpoch = max(ep.storeEpoch, epoch)
@@ -173,7 +173,7 @@ func (ep *Ledger) Promised(epoch uint64) {
 // MarkReverted durably records that the hints, and the records of the given partitions or of all
 // partitions, may have reverted to older versions. If saving fails, the mark still holds until the
 // process exits.
-func (ep *Ledger) Reverted(partitions []uint16, all bool) error {
+func (ep *Epochs) MarkReverted(partitions []uint16, all bool) error {
 	if ep.Latest() == 0 {
 		return nil // Nothing has ever been reaped, so no deleted value can reappear.
 	}
@@ -191,14 +191,14 @@ func (ep *Ledger) Reverted(partitions []uint16, all bool) error {
 }
 
 // snapshot returns the current state and the store's epoch. The caller must not modify the maps.
-func (ep *Ledger) snapshot() (state epochState, storeEpoch uint64) {
+func (ep *Epochs) snapshot() (state epochState, storeEpoch uint64) {
 	ep.mu.Lock()
 	defer ep.mu.Unlock()
 	return ep.state, ep.storeEpoch
 }
 
 // mergeEpochs durably raises the epoch of each partition to at least its value in n.
-func (ep *Ledger) mergeEpochs(n epochMap) error {
+func (ep *Epochs) mergeEpochs(n epochMap) error {
 	return ep.updateState(func(state *epochState) {
 		for p, epoch := range n {
 			state.Reaped[p] = max(state.Reaped[p], epoch)
@@ -211,7 +211,7 @@ func (ep *Ledger) mergeEpochs(n epochMap) error {
 
 // updateState calls f with a copy of the state while holding mu, and then installs and saves the
 // result. The change takes effect in memory even if saving fails.
-func (ep *Ledger) updateState(f func(*epochState)) error {
+func (ep *Epochs) updateState(f func(*epochState)) error {
 	ep.saveMu.Lock()
 	defer ep.saveMu.Unlock()
 	ep.mu.Lock()
@@ -233,7 +233,7 @@ func (ep *Ledger) updateState(f func(*epochState)) error {
 // updateStaleLocked recomputes whether the store is stale, and wakes the revalidation if necessary.
 // Every member stores an epoch in the promise step before any member saves it in the note step. A
 // store with a lower epoch is therefore from before that round.
-func (ep *Ledger) updateStaleLocked() {
+func (ep *Epochs) updateStaleLocked() {
 	latest := max(ep.Latest(), ep.state.Reaped.maxEpoch())
 	stale := latest > ep.storeEpoch || ep.state.Corruptions > 0 || ep.state.Rewound > 0
 	wasStale := ep.stale.Swap(stale)

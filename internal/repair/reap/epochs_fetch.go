@@ -11,7 +11,7 @@ import (
 // fetchEpochs fetches the reap epochs of the other members if this node has missed a round, or if
 // its own epochs are invalid.
 func (r *Reaper) fetchEpochs(ctx context.Context) error {
-	epochs, v := r.cfg.Ledger, r.cfg.View()
+	epochs, v := r.cfg.Epochs, r.cfg.View()
 	state, _ := epochs.snapshot()
 	if state.Rewound > 0 {
 		return r.finishRewind(ctx, v, state.Rewound)
@@ -49,7 +49,7 @@ func (r *Reaper) finishRewind(ctx context.Context, v *cluster.View, currentRing 
 	if err := r.cfg.Store.ResetReapNumber(); err != nil {
 		return fmt.Errorf("reset the store's record of the last tombstone reaping: %w", err)
 	}
-	return r.cfg.Ledger.replaceEpochs(fetched)
+	return r.cfg.Epochs.replaceEpochs(fetched)
 }
 
 // collectEpochs announces an epoch to all members, and returns the highest epoch of each partition
@@ -62,7 +62,7 @@ func (r *Reaper) collectEpochs(ctx context.Context, v *cluster.View, announced u
 		if v.Ring.Members()[i].Dead {
 			return nil
 		}
-		return r.callJSON(ctx, v, i, cluster.KindReapNumbers, announced, &responses[i])
+		return r.callJSON(ctx, v, i, cluster.KindReapEpochs, announced, &responses[i])
 	})...)
 	fetched := epochMap{}
 	for _, response := range responses {

@@ -75,12 +75,12 @@ func (r *Reaper) scanThrottled(ctx context.Context, s storage.Scan, visit func(s
 // size from *budget, and selects no more records once the budget is used up.
 func (r *Reaper) searchPartition(ctx context.Context, partition uint16, budget *int, wanted func(reapTimes) bool) (*searchResult, error) {
 	f := &searchResult{partition: partition, remaining: noRecords}
-	r.cfg.Census.updatePartition(partition, func(t *partitionCounts) { t.sinceSearch = noRecords })
+	r.cfg.Counts.updatePartition(partition, func(t *partitionCounts) { t.sinceSearch = noRecords })
 	err := r.scanThrottled(ctx, storage.Scan{Partition: partition}, func(i storage.Item) bool {
 		if f.scanned++; !mayBecomeReapable(i.Object) {
 			return true
 		}
-		e := r.cfg.Census.bucketOf(i.Key.Name).reapTimesOf(i.Object, r.cfg.Store.Remembers(i.Key))
+		e := r.cfg.Counts.bucketOf(i.Key.Name).reapTimesOf(i.Object, r.cfg.Store.Remembers(i.Key))
 		if *budget > 0 && wanted(e) {
 			*budget -= recordOverhead + len(i.Key.Name)
 			f.records = append(f.records, record{i.Key.Name, i.Object.Digest(), e})
@@ -98,7 +98,7 @@ func (r *Reaper) searchPartition(ctx context.Context, partition uint16, budget *
 // updateEarliestTimes recomputes the earliest reap times of a partition after the records of a
 // search have been dropped.
 func (r *Reaper) updateEarliestTimes(f *searchResult) {
-	r.cfg.Census.updatePartition(f.partition, func(t *partitionCounts) {
+	r.cfg.Counts.updatePartition(f.partition, func(t *partitionCounts) {
 		t.Earliest = f.remaining
 		t.Earliest.keepEarliest(t.sinceSearch)
 	})
@@ -116,7 +116,7 @@ func cooldownAfter(f *searchResult, partitions int) cooldown {
 func (r *Reaper) duePartitions(v *cluster.View, cutoff int64) (due []uint16) {
 	for i := range v.Ring.Partitions() {
 		p := uint16((r.nextPartition + i) % v.Ring.Partitions())
-		if t := r.cfg.Census.forPartition(p); t.Earliest.Due <= cutoff && isLeader(v, p) {
+		if t := r.cfg.Counts.forPartition(p); t.Earliest.Due <= cutoff && isLeader(v, p) {
 			if pause := r.cooldowns[p]; !time.Now().Before(pause.until) || t.Counts.Tombstones*scansPerMove >= pause.scanned {
 				due = append(due, p)
 			}
@@ -147,7 +147,7 @@ func (r *Reaper) findDue(ctx context.Context, v *cluster.View, cutoff int64) (re
 func (r *Reaper) dropExpiredByTTL(ctx context.Context, v *cluster.View) error {
 	now := r.nowMillis()
 	for p := range v.Ring.Partitions() {
-		if r.cfg.Census.forPartition(uint16(p)).Earliest.TTLDrop > now {
+		if r.cfg.Counts.forPartition(uint16(p)).Earliest.TTLDrop > now {
 			continue
 		}
 		budget := roundBytes

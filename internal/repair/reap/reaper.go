@@ -23,16 +23,16 @@ type Config struct {
 	View   func() *cluster.View // returns nil before there is a ring
 	Call   cluster.Call         // sends a request to another member's Serve
 	Store  *storage.Store
-	Census *Census
-	Ledger *Ledger
+	Counts *Counts
+	Epochs *Epochs
 	Grace  *cluster.Grace
-	Copies LocalState
+	Local  LocalState
 	// Wait blocks until the throttle allows background work that costs as much as transferring the
 	// given number of objects.
 	Wait func(ctx context.Context, objects int) error
 	// Quarantine durably saves values of one partition outside the store, where an operator can
 	// inspect them.
-	SetAside func([]cluster.Item) error
+	Quarantine func([]cluster.Item) error
 
 	// After is how long a record is kept after its deletion or expiry. The default is DefaultAfter,
 	// and a negative value disables reaping.
@@ -49,21 +49,21 @@ type LocalState interface {
 	// CheckMisplaced returns the reason why the node may have misplaced records, or "" if it has
 	// none. handedOff counts the hints and misplaced records whose deletion the node has started,
 	// and must be read after that check.
-	Elsewhere() (reason string, handedOff uint64)
+	CheckMisplaced() (reason string, handedOff uint64)
 	// CheckStore returns an error if any part of the store must not be served because it is stale.
 	// Handlers use it instead of the reap epochs, so that they apply the same rule as all other readers.
 	CheckStore() error
 	// CheckPartition is like CheckStore for the records of one partition.
 	CheckPartition(partition uint16) error
 	// IsRecovering reports whether the node may lack acknowledged writes of a partition.
-	Unsure(partition uint16) bool
+	IsRecovering(partition uint16) bool
 	// MarkRecovering durably marks a partition as recovering.
-	Recover(partition uint16)
+	MarkRecovering(partition uint16)
 	// ReportRollback reports that the store is an old copy, so that any partition may lack writes.
-	RolledBack()
+	ReportRollback()
 	// ReportLostHints reports that hints are about to be quarantined after corruption. A hint that
 	// no owner knows may have been reaped, or may hold a write that has not been delivered yet.
-	LoseHints(epoch uint64)
+	ReportLostHints(epoch uint64)
 }
 
 // Reaper reaps the partitions that its node leads, takes part in the rounds of other members, and
@@ -114,7 +114,7 @@ func (r *Reaper) Run(ctx context.Context) error {
 	wg.Go(func() { r.revalidateLoop(ctx) })
 	for more := false; r.cfg.After > 0 && (more || sleepOrWake(ctx, r.cfg.Interval, nil)); {
 		more = false
-		if v := r.cfg.View(); v.Self >= 0 && r.cfg.Ledger.Outdated() == nil {
+		if v := r.cfg.View(); v.Self >= 0 && r.cfg.Epochs.CheckStore() == nil {
 			err := r.dropExpiredByTTL(ctx, v)
 			if err == nil {
 				more, err = r.leadRound(ctx, v)
@@ -150,8 +150,8 @@ func sleepOrWake(ctx context.Context, d time.Duration, wake <-chan struct{}) boo
 
 // CanDropByTTL reports whether this node would drop the object without a round. Repair need not
 // store such an object. Otherwise owners whose clocks differ would keep sending it back and forth.
-func (r *Reaper) Lapsed(name string, o vclock.Object) bool {
-	return r.cfg.After > 0 && r.cfg.Census.canDropByTTL(name, o, r.nowMillis())
+func (r *Reaper) CanDropByTTL(name string, o vclock.Object) bool {
+	return r.cfg.After > 0 && r.cfg.Counts.canDropByTTL(name, o, r.nowMillis())
 }
 
 func (r *Reaper) nowMillis() int64 { return r.cfg.Now().UnixMilli() }

@@ -30,14 +30,14 @@ const (
 // is done.
 func (r *Reaper) revalidateLoop(ctx context.Context) {
 	var s *revalidation
-	for wait := time.Duration(0); sleepOrWake(ctx, wait, r.cfg.Ledger.wake); {
+	for wait := time.Duration(0); sleepOrWake(ctx, wait, r.cfg.Epochs.wake); {
 		wait = r.cfg.Interval
-		stale := r.cfg.Ledger.Outdated() != nil
+		stale := r.cfg.Epochs.CheckStore() != nil
 		err := r.fetchEpochs(ctx)
 		if !stale {
 			continue // If the fetch failed, the next iteration repeats it.
 		}
-		state, storeEpoch := r.cfg.Ledger.snapshot()
+		state, storeEpoch := r.cfg.Epochs.snapshot()
 		owners := ownersVersionOf(r.cfg.View())
 		if s == nil || s.state.Corruptions != state.Corruptions || s.state.Reaped.maxEpoch() != state.Reaped.maxEpoch() ||
 			s.storeEpoch != storeEpoch || s.owners != owners {
@@ -70,7 +70,7 @@ type revalidation struct {
 // run revalidates the hints and then the affected partitions. If it succeeds, it marks the store as
 // current, unless new corruption was found in the meantime.
 func (s *revalidation) run(ctx context.Context) error {
-	if s.state.Rewound > 0 || s.cfg.Ledger.Outdated() == nil {
+	if s.state.Rewound > 0 || s.cfg.Epochs.CheckStore() == nil {
 		return nil // The epochs have to be fetched first, or the store is not stale.
 	}
 	if !s.hintsDone {
@@ -90,14 +90,14 @@ func (s *revalidation) run(ctx context.Context) error {
 	if err := s.waitForInFlight(ctx); err != nil {
 		return err
 	}
-	err := s.cfg.Ledger.updateState(func(state *epochState) { state.Adopted = true })
+	err := s.cfg.Epochs.updateState(func(state *epochState) { state.Adopted = true })
 	if err == nil {
 		err = s.raiseStoreEpoch(s.state.Reaped.maxEpoch())
 	}
 	if err != nil || s.state.Corruptions == 0 {
 		return err
 	}
-	return s.cfg.Ledger.updateState(func(state *epochState) {
+	return s.cfg.Epochs.updateState(func(state *epochState) {
 		if state.Corruptions == s.state.Corruptions {
 			state.Corruptions, state.CorruptPartitions = 0, nil
 		}
@@ -120,7 +120,7 @@ func (s *revalidation) revalidateHints(ctx context.Context) error {
 		}
 	}
 	if s.storeEpoch < s.state.Reaped.maxEpoch() {
-		s.cfg.Copies.RolledBack()
+		s.cfg.Local.ReportRollback()
 	}
 	return s.flushInFlight(ctx)
 }
@@ -144,7 +144,7 @@ func (s *revalidation) confirmOwners(ctx context.Context) error {
 		if i == v.Self || v.Ring.Members()[i].Dead {
 			return nil
 		}
-		response, err := s.callMember(ctx, v, i, cluster.KindReapWitness, empty.encode())
+		response, err := s.callMember(ctx, v, i, cluster.KindReapClocks, empty.encode())
 		if r := wire.Read(response, errMalformed); err == nil && r.Bool() {
 			confirmed.Store(true)
 			cancel() // Do not wait for members that are down.
@@ -236,7 +236,7 @@ func (s *revalidation) fetchPeerClocks(ctx context.Context, v *cluster.View, ite
 		if m == v.Self || v.Ring.Members()[m].Dead {
 			continue
 		}
-		response, err := s.callMember(ctx, v, m, cluster.KindReapWitness, p.encode())
+		response, err := s.callMember(ctx, v, m, cluster.KindReapClocks, p.encode())
 		if err != nil {
 			peers.callErr = err
 			continue
@@ -287,15 +287,15 @@ func (s *revalidation) revalidatePage(ctx context.Context, v *cluster.View, item
 		return nil
 	}
 	if items[0].Key.Hint != "" && s.state.Corruptions > 0 {
-		s.cfg.Copies.LoseHints(s.state.Reaped.maxEpoch())
+		s.cfg.Local.ReportLostHints(s.state.Reaped.maxEpoch())
 	}
-	if err := s.cfg.SetAside(toQuarantine); err != nil {
+	if err := s.cfg.Quarantine(toQuarantine); err != nil {
 		return fmt.Errorf("quarantine values: %w", err)
 	}
 	// Mark the partition before the removal in case of a crash. Mark it again afterwards, because a
 	// session that finished in between must not count.
-	s.cfg.Copies.Recover(toQuarantine[0].Partition)
-	defer s.cfg.Copies.Recover(toQuarantine[0].Partition)
+	s.cfg.Local.MarkRecovering(toQuarantine[0].Partition)
+	defer s.cfg.Local.MarkRecovering(toQuarantine[0].Partition)
 	return cmp.Or(runParallel(len(removals), func(i int) error { return s.applyRemoval(removals[i]) })...)
 }
 

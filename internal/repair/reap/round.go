@@ -175,7 +175,7 @@ func (rnd *round) runStep(ctx context.Context, s stepRequest) ([]vote, error) {
 func (rnd *round) excludeUnverified(ctx context.Context, f *searchResult, cutoff int64) error {
 	var kept []record
 	for records := range rnd.splitIntoPages(f.records) {
-		responses, err := rnd.callOwners(ctx, cluster.KindReapVouch, pageRequest{ownersVersionOf(rnd.view), f.partition, uint64(cutoff), records})
+		responses, err := rnd.callOwners(ctx, cluster.KindReapVerify, pageRequest{ownersVersionOf(rnd.view), f.partition, uint64(cutoff), records})
 		if err != nil {
 			return err
 		}
@@ -225,7 +225,7 @@ func (rnd *round) splitIntoPages(records []record) func(yield func([]record) boo
 // callOwners sends a page to its owners concurrently, and returns their responses.
 func (rnd *round) callOwners(ctx context.Context, kind cluster.Kind, p pageRequest) ([][]byte, error) {
 	owners, request := rnd.view.Ring.Owners(p.partition, rnd.view.N(p.records[0].name)), p.encode()
-	if kind == cluster.KindReapVouch {
+	if kind == cluster.KindReapVerify {
 		// The leader has just read its own records.
 		owners = slices.DeleteFunc(slices.Clone(owners), func(m int) bool { return m == rnd.view.Self })
 	}

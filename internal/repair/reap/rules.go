@@ -17,8 +17,8 @@ const (
 
 // Bucket holds the properties of a bucket that affect reaping.
 type Bucket struct {
-	LastWins bool          // reads return only the newest sibling
-	Bound    time.Duration // the longest lifetime that any value of the bucket has had, or 0 if unknown
+	LastWriteWins bool          // reads return only the newest sibling
+	MaxTTL        time.Duration // the longest lifetime that any value of the bucket has had, or 0 if unknown
 }
 
 // writeTime returns when a sibling was written, in Unix milliseconds.
@@ -52,7 +52,7 @@ func isTombstone(o vclock.Object) bool {
 
 // deadFrom returns the time from which reads return no value of o, or never.
 func (b Bucket) deadFrom(o vclock.Object) (at int64) {
-	if last, ok := o.Winner(); ok && b.LastWins {
+	if last, ok := o.Winner(); ok && b.LastWriteWins {
 		return invisibleFrom(&last)
 	}
 	for i := range o.Siblings {
@@ -77,8 +77,8 @@ func (b Bucket) dueTime(o vclock.Object, hasIdempotencyKey bool) int64 {
 // every value that o has replaced has expired, even by a clock that is a day behind. The time is
 // rounded up to a full hour, so that all owners drop the same records at the same time.
 func (b Bucket) ttlDropTime(o vclock.Object) int64 {
-	at := max(Bucket{}.deadFrom(o), o.LatestTime().Wall().Add(b.Bound).UnixMilli())
-	if b.Bound == 0 || at > never-2*day {
+	at := max(Bucket{}.deadFrom(o), o.LatestTime().Wall().Add(b.MaxTTL).UnixMilli())
+	if b.MaxTTL == 0 || at > never-2*day {
 		return never
 	}
 	return (at + day + hour - 1) / hour * hour

@@ -28,9 +28,9 @@ func randomObject(rng *rand.Rand) vclock.Object {
 func TestRecordsAreReapableOnlyWhenInvisible(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 1))
 	for range 5000 {
-		o, b := randomObject(rng), Bucket{LastWins: rng.IntN(2) == 0, Bound: time.Hour}
+		o, b := randomObject(rng), Bucket{LastWriteWins: rng.IntN(2) == 0, MaxTTL: time.Hour}
 		end, lapse := b.deadFrom(o), b.ttlDropTime(o)
-		if lives := o.Lives(time.UnixMilli(min(end, 9*day)), b.LastWins); lives != (end == never) || !lives && !o.Missing() && !mayBecomeReapable(o) {
+		if lives := o.Lives(time.UnixMilli(min(end, 9*day)), b.LastWriteWins); lives != (end == never) || !lives && !o.Missing() && !mayBecomeReapable(o) {
 			t.Fatalf("%+v ends at %d in %+v, and lives then: %t", o, end, b, lives)
 		}
 		if lapse != never && (o.Lives(time.UnixMilli(lapse-day), false) || lapse < o.LatestTime().Wall().UnixMilli()+hour+day || lapse%hour != 0) {
@@ -42,23 +42,23 @@ func TestRecordsAreReapableOnlyWhenInvisible(t *testing.T) {
 // The counts stay exact although records change during a scan.
 func TestCountsMatchTheStore(t *testing.T) {
 	rng := rand.New(rand.NewPCG(2, 2))
-	c := NewCensus(func(string) Bucket { return Bucket{} })
+	c := NewCounts(func(string) Bucket { return Bucket{} })
 	var store [50]vclock.Object
 	for i := range store {
 		store[i] = randomObject(rng)
 	}
 	change := func() {
 		i, next := rng.IntN(len(store)), randomObject(rng)
-		c.Change(7, "k", store[i], next)
+		c.ObserveCommit(7, "k", store[i], next)
 		store[i] = next
 	}
 	for range 20 {
-		c.BeginCount(7)
+		c.StartScan(7)
 		for _, o := range store { // The loop ranges over a copy of the array, like a snapshot.
-			c.Count(7, "k", o)
+			c.AddScanned(7, "k", o)
 			change()
 		}
-		c.EndCount(7)
+		c.FinishScan(7)
 		change()
 		var want recordCounts
 		for _, o := range store {
@@ -74,25 +74,25 @@ func TestCountsMatchTheStore(t *testing.T) {
 
 func TestEpochsDetectStaleStore(t *testing.T) {
 	var saved []byte
-	open := func(promised uint64) *Ledger {
-		l := NewLedger(saved, func(b []byte) error { saved = b; return nil })
-		l.Promised(promised)
+	open := func(promised uint64) *Epochs {
+		l := NewEpochs(saved, func(b []byte) error { saved = b; return nil })
+		l.RecordStoreEpoch(promised)
 		return l
 	}
-	want := func(when string, l *Ledger, stale bool, err error) {
+	want := func(when string, l *Epochs, stale bool, err error) {
 		t.Helper()
-		if err != nil || (l.Outdated() != nil) != stale {
-			t.Errorf("%s: %v, %v", when, l.Outdated(), err)
+		if err != nil || (l.CheckStore() != nil) != stale {
+			t.Errorf("%s: %v, %v", when, l.CheckStore(), err)
 		}
 	}
 	l := open(5)
-	want("corruption before any reap", l, false, l.Reverted(nil, true))
+	want("corruption before any reap", l, false, l.MarkReverted(nil, true))
 	want("its own round", l, false, l.mergeEpochs(epochMap{3: 5}))
-	l.Hear(6)
+	l.Observe(6)
 	want("a round that it has missed", l, true, nil)
 	want("older objects", open(4), true, nil)
 	want("the same objects", open(5), false, nil)
-	err := open(5).Reverted([]uint16{3}, false)
+	err := open(5).MarkReverted([]uint16{3}, false)
 	want("a restart after corruption", open(5), true, err)
 }
 

@@ -29,13 +29,13 @@ func (r *Reaper) Serve(ctx context.Context, kind cluster.Kind, request []byte) (
 		return r.serveStep(ctx, view, request)
 	case cluster.KindReapBarrier:
 		return nil, nil // The transport has already enforced the barrier.
-	case cluster.KindReapNumbers:
+	case cluster.KindReapEpochs:
 		var latest uint64
 		if err := json.Unmarshal(request, &latest); err != nil {
 			return nil, fmt.Errorf("%w: %w", errMalformed, err)
 		}
-		r.cfg.Ledger.Hear(latest)
-		if state, _ := r.cfg.Ledger.snapshot(); state.Rewound == 0 {
+		r.cfg.Epochs.Observe(latest)
+		if state, _ := r.cfg.Epochs.snapshot(); state.Rewound == 0 {
 			return json.Marshal(state.Reaped)
 		}
 		return json.Marshal(epochMap{})
@@ -48,11 +48,11 @@ func (r *Reaper) Serve(ctx context.Context, kind cluster.Kind, request []byte) (
 		return nil, err
 	case p.owners != ownersVersionOf(view):
 		return nil, errors.New("the two nodes have different ring versions or different n_val settings")
-	case kind == cluster.KindReapVouch:
+	case kind == cluster.KindReapVerify:
 		return r.serveVerify(ctx, p)
 	case kind == cluster.KindReapDrop:
 		return nil, r.dropRecords(ctx, p.partition, p.records, p.since)
-	case kind == cluster.KindReapWitness:
+	case kind == cluster.KindReapClocks:
 		return r.serveClocks(ctx, p)
 	}
 	return nil, fmt.Errorf("reap: unknown kind %d", kind)
@@ -114,7 +114,7 @@ func (r *Reaper) takeStep(ctx context.Context, view *cluster.View, s stepRequest
 		return r.ifStillCurrent(view, func() error { return r.raiseStoreEpoch(s.Epoch) })
 	case stepNote:
 		return r.ifStillCurrent(view, func() error {
-			return r.cfg.Ledger.updateState(func(state *epochState) {
+			return r.cfg.Epochs.updateState(func(state *epochState) {
 				state.Adopted = false // No partition is recovering, or this node would have objected.
 				for _, p := range s.Partitions {
 					state.Reaped[p] = max(state.Reaped[p], s.Epoch)
@@ -134,7 +134,7 @@ func (r *Reaper) ifStillCurrent(view *cluster.View, store func() error) error {
 	if r.cfg.View().Ring.Version() != view.Ring.Version() {
 		return errors.New("the ring changed while tombstones were being reaped; will retry")
 	}
-	if err := r.cfg.Copies.CheckStore(); err != nil {
+	if err := r.cfg.Local.CheckStore(); err != nil {
 		return err
 	}
 	return store()
@@ -155,7 +155,7 @@ func (r *Reaper) raiseStoreEpoch(epoch uint64) error {
 	if err := r.cfg.Store.RaiseReapNumber(epoch); err != nil {
 		return fmt.Errorf("record the tombstone reaping in the store: %w", err)
 	}
-	r.cfg.Ledger.Promised(epoch)
+	r.cfg.Epochs.RecordStoreEpoch(epoch)
 	return nil
 }
 
@@ -168,23 +168,23 @@ func (r *Reaper) currentVote(byKey bool) vote {
 		Now: r.nowMillis(), Cutoff: r.dueCutoff(),
 	}
 	v.Hints = r.hintCount() // This must be read before HandedOff.
-	if v.Objection, v.HandedOff = r.cfg.Copies.Elsewhere(); v.Hints > 0 && !byKey {
+	if v.Objection, v.HandedOff = r.cfg.Local.CheckMisplaced(); v.Hints > 0 && !byKey {
 		v.Objection = fmt.Sprintf("has undelivered hints (%d)", v.Hints)
 	}
 	recovering := 0
 	for p := range view.Ring.Partitions() {
-		if r.cfg.Copies.Unsure(uint16(p)) {
+		if r.cfg.Local.IsRecovering(uint16(p)) {
 			recovering++
 		}
 	}
-	switch state, _ := r.cfg.Ledger.snapshot(); {
+	switch state, _ := r.cfg.Epochs.snapshot(); {
 	case r.cfg.After < 0:
 		v.Objection = "was started with --reap-after never"
 	case r.cfg.Store.Failed() != nil:
 		v.Objection = "is read-only"
-	case r.cfg.Copies.CheckStore() != nil:
+	case r.cfg.Local.CheckStore() != nil:
 		v.Objection = "is checking its stale data directory for values that have been deleted"
-	case state.Reaped.maxEpoch() < r.cfg.Ledger.Latest():
+	case state.Reaped.maxEpoch() < r.cfg.Epochs.Latest():
 		v.Objection = "is still finding out which tombstone reaping it has missed"
 	case recovering > 0:
 		v.Objection = fmt.Sprintf("is recovering %d of %d partitions", recovering, view.Ring.Partitions())
@@ -204,7 +204,7 @@ func (r *Reaper) serveVerify(ctx context.Context, p pageRequest) (response []byt
 		if err != nil {
 			return nil, err
 		}
-		due := r.cfg.Census.bucketOf(rec.name).dueTime(o, r.cfg.Store.Remembers(key))
+		due := r.cfg.Counts.bucketOf(rec.name).dueTime(o, r.cfg.Store.Remembers(key))
 		response = wire.AppendBool(response, o.Digest() == rec.digest && due <= int64(p.since))
 	}
 	return response, nil
@@ -227,8 +227,8 @@ func (r *Reaper) serveClocks(ctx context.Context, p pageRequest) ([]byte, error)
 	if err := r.raiseStoreEpoch(0); err != nil && !errors.Is(err, storage.ErrFenced) {
 		return nil, err
 	}
-	current, inSync := r.cfg.Copies.CheckPartition(p.partition) == nil, !r.cfg.Copies.Unsure(p.partition)
-	state, _ := r.cfg.Ledger.snapshot()
+	current, inSync := r.cfg.Local.CheckPartition(p.partition) == nil, !r.cfg.Local.IsRecovering(p.partition)
+	state, _ := r.cfg.Epochs.snapshot()
 	var clocks []byte
 	for _, rec := range p.records {
 		o, err := r.cfg.Store.Get(storage.Key{Partition: p.partition, Name: rec.name})
@@ -238,7 +238,7 @@ func (r *Reaper) serveClocks(ctx context.Context, p pageRequest) ([]byte, error)
 		clocks = wire.AppendBytes(clocks, vclock.Object{Clock: o.Clock}.Append(nil))
 	}
 	// Check again, because the reads may have found corruption.
-	current, inSync = current && r.cfg.Copies.CheckPartition(p.partition) == nil, inSync && !r.cfg.Copies.Unsure(p.partition)
+	current, inSync = current && r.cfg.Local.CheckPartition(p.partition) == nil, inSync && !r.cfg.Local.IsRecovering(p.partition)
 	if !current || state.Reaped[p.partition] <= p.since || state.Adopted && !inSync {
 		return []byte{0, 0}, nil
 	}

@@ -59,7 +59,7 @@ func (r *Reaper) Status() Status {
 		s.Objection = fmt.Sprintf("has undelivered hints (%d), which delay tombstone reaping for their keys", w.Hints)
 	}
 	for p := range v.Ring.Partitions() {
-		t := r.cfg.Census.forPartition(uint16(p))
+		t := r.cfg.Counts.forPartition(uint16(p))
 		if !t.Counted {
 			s.Counted = false
 			continue

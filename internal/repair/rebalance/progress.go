@@ -48,16 +48,16 @@ func NewReporter(cfg Config) *Reporter { return &Reporter{cfg: cfg} }
 func (r *Reporter) Report(version uint64, allDrained bool) membership.Report {
 	v := r.cfg.View()
 	if v == nil {
-		return membership.Report{Waits: "it has no ring yet"}
+		return membership.Report{WaitReason: "it has no ring yet"}
 	}
 	disk := DiskUsage(r.cfg.Store)
 	report := membership.Report{Version: v.Ring.Version(), Disk: &disk, NVals: v.Placement, Incidents: r.cfg.OpenIncidents()}
 	if report.Version != version {
-		report.Waits = fmt.Sprintf("it still has ring version %d", report.Version)
+		report.WaitReason = fmt.Sprintf("it still has ring version %d", report.Version)
 		return report
 	}
 	if err := r.flushIfDrained(version); err != nil {
-		report.Waits = err.Error()
+		report.WaitReason = err.Error()
 		return report
 	}
 	report.Drained, report.JoinerHints = true, r.countHintsForJoiners(v.Ring)
@@ -74,17 +74,17 @@ func (r *Reporter) Report(version uint64, allDrained bool) membership.Report {
 	report.Clean = allDrained && pendingHandoff == ""
 	switch {
 	case partitionsLeft > 0:
-		report.Waits, report.Lacks = r.describePendingCopy(v)
+		report.WaitReason, report.RemainingKeys = r.describePendingCopy(v)
 	case !allDrained:
-		report.Waits = "other members still have requests in flight that started before the change"
+		report.WaitReason = "other members still have requests in flight that started before the change"
 	default:
-		report.Waits = pendingHandoff
+		report.WaitReason = pendingHandoff
 	}
 	if partitionsLeft > 0 || pendingHandoff != "" {
 		if err := r.cfg.Store.Failed(); err != nil {
-			report.Waits += "; its store has failed: " + err.Error()
+			report.WaitReason += "; its store has failed: " + err.Error()
 		} else if err := r.cfg.Store.LowOnSpace(); err != nil {
-			report.Waits += "; it is in read-only mode: " + err.Error()
+			report.WaitReason += "; it is in read-only mode: " + err.Error()
 		}
 	}
 	return report

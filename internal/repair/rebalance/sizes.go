@@ -41,9 +41,9 @@ func (r *Reporter) EstimateSizes() (object, partition float64) {
 // free-space reserve.
 func DiskUsage(store *storage.Store) plan.Disk {
 	stats := store.Stats()
-	disk := plan.Disk{Used: stats.TableBytes, Room: -1}
+	disk := plan.Disk{Used: stats.TableBytes, Available: -1}
 	if stats.FreeBytes >= 0 {
-		disk.Room, disk.Reserve = max(0, stats.FreeBytes-stats.FloorBytes), stats.RecoveryBytes
+		disk.Available, disk.Reserve = max(0, stats.FreeBytes-stats.FloorBytes), stats.RecoveryBytes
 	}
 	return disk
 }

@@ -9,13 +9,13 @@ import (
 
 // Epochs knows whether the store has missed a round of tombstone reaping. Package reap implements it.
 type Epochs interface {
-	// Outdated returns an error while any record or hint in the store is stale.
-	Outdated() error
-	// OutdatedIn returns an error while the records of one partition are stale.
-	OutdatedIn(partition uint16) error
-	// Reverted durably records that the hints, and the records of the given partitions or of all
+	// CheckStore returns an error while any record or hint in the store is stale.
+	CheckStore() error
+	// CheckPartition returns an error while the records of one partition are stale.
+	CheckPartition(partition uint16) error
+	// MarkReverted durably records that the hints, and the records of the given partitions or of all
 	// partitions, may have gone back to older versions.
-	Reverted(partitions []uint16, all bool) error
+	MarkReverted(partitions []uint16, all bool) error
 }
 
 // Tracker keeps the set of recovering partitions in memory, and removes a partition from the set
@@ -72,10 +72,10 @@ func (g *Guard) Attach(t Tracker) {
 }
 
 // CheckStore returns an error if any part of the store is stale. It does not block.
-func (g *Guard) CheckStore() error { return g.epochs.Outdated() }
+func (g *Guard) CheckStore() error { return g.epochs.CheckStore() }
 
 // CheckPartition returns an error if the records of a partition are stale. It does not block.
-func (g *Guard) CheckPartition(partition uint16) error { return g.epochs.OutdatedIn(partition) }
+func (g *Guard) CheckPartition(partition uint16) error { return g.epochs.CheckPartition(partition) }
 
 // IsRecovering reports whether a partition may lack acknowledged writes. Readers need
 // [Guard.IsUnavailable] instead, which also covers a stale store.
@@ -84,7 +84,7 @@ func (g *Guard) IsRecovering(partition uint16) bool { return g.tracker.IsRecover
 // IsUnavailable reports whether the local records of a partition must not be used for reads, lists
 // or backups, because the partition is stale or recovering.
 func (g *Guard) IsUnavailable(partition uint16) bool {
-	return g.epochs.OutdatedIn(partition) != nil || g.tracker.IsRecovering(partition)
+	return g.epochs.CheckPartition(partition) != nil || g.tracker.IsRecovering(partition)
 }
 
 // UnavailablePartitions returns the unavailable partitions in ascending order, for a ring that has
@@ -143,7 +143,7 @@ func (g *Guard) MarkCorrupt(partition uint16, name string) {
 // in the given partitions or in all partitions. Those versions can include values whose tombstones
 // have been reaped, so the store becomes stale if the cluster has ever reaped tombstones.
 func (g *Guard) MarkReverted(partitions []uint16, all bool) {
-	if err := g.epochs.Reverted(partitions, all); err != nil {
+	if err := g.epochs.MarkReverted(partitions, all); err != nil {
 		g.log.Error("could not record on disk that the store may contain deleted values; after a restart the node could serve those values",
 			"err", err)
 	}

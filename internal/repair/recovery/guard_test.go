@@ -12,21 +12,21 @@ var errStale = errors.New("stale")
 // fakeEpochs is a store in which corruption has made only the hints and partition 1 stale.
 type fakeEpochs struct{ stale bool }
 
-func (e *fakeEpochs) Outdated() error {
+func (e *fakeEpochs) CheckStore() error {
 	if e.stale {
 		return errStale
 	}
 	return nil
 }
 
-func (e *fakeEpochs) OutdatedIn(partition uint16) error {
+func (e *fakeEpochs) CheckPartition(partition uint16) error {
 	if partition != 1 {
 		return nil
 	}
-	return e.Outdated()
+	return e.CheckStore()
 }
 
-func (e *fakeEpochs) Reverted([]uint16, bool) error {
+func (e *fakeEpochs) MarkReverted([]uint16, bool) error {
 	e.stale = true
 	return nil
 }

@@ -10,11 +10,11 @@ import (
 
 func Example() {
 	t := throttle.New(throttle.Config{Floor: 1000})
-	t.Foreground(2 * time.Millisecond)                        // after each client operation
+	t.RecordLatency(2 * time.Millisecond)                     // after each client operation
 	if err := t.Wait(context.Background(), 256); err != nil { // before sending a batch
 		fmt.Println(err)
 	}
-	fmt.Println("a sender waits", t.Pause(256).Round(time.Second)) // after receiving a batch
+	fmt.Println("a sender waits", t.ChargeReceived(256).Round(time.Second)) // after receiving a batch
 	fmt.Println("objects per second:", t.Rate())
 	// Output:
 	// a sender waits 0s

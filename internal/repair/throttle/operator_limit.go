@@ -19,7 +19,7 @@ type operatorLimit struct {
 // no objects may be moved. Otherwise maxRate is the limit in objects per second, and 0 means that
 // only the adaptive rate applies. The new limit also applies to callers that are already waiting.
 // [Throttle.Wait] is not affected.
-func (t *Throttle) Hold(paused bool, maxRate float64) {
+func (t *Throttle) SetOperatorLimit(paused bool, maxRate float64) {
 	next := &operatorLimit{paused: paused, replaced: make(chan struct{})}
 	if maxRate > 0 {
 		next.limiter = rate.NewLimiter(rate.Limit(maxRate), burst)
@@ -31,7 +31,7 @@ func (t *Throttle) Hold(paused bool, maxRate float64) {
 
 // SetAbortCheck sets a function that Move calls every second while it waits for the operator's
 // limit. If f returns an error, Move returns that error. Call SetAbortCheck before the first Move.
-func (t *Throttle) AbandonIf(f func() error) { t.checkAbort = f }
+func (t *Throttle) SetAbortCheck(f func() error) { t.checkAbort = f }
 
 // Move is like [Throttle.Wait] for objects that are copied between nodes. It also obeys
 // [Throttle.SetOperatorLimit].

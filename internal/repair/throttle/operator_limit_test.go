@@ -37,14 +37,14 @@ func TestOperatorLimit(t *testing.T) {
 			{false, 1e6, 199_000, 201_000},
 			{false, 0, 199_000, 201_000},
 		} {
-			th.Hold(step.paused, step.maxRate)
+			th.SetOperatorLimit(step.paused, step.maxRate)
 			before := moved.Load()
 			time.Sleep(100 * time.Second)
 			if n := moved.Load() - before; n < step.wantMin || n > step.wantMax {
 				t.Errorf("%+v: %d objects", step, n)
 			}
 		}
-		th.Hold(true, 0)
+		th.SetOperatorLimit(true, 0)
 		if err := th.Wait(ctx, 1); err != nil {
 			t.Errorf("reading while paused: %v", err)
 		}

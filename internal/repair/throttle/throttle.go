@@ -96,7 +96,7 @@ func New(cfg Config) *Throttle {
 
 // RecordLatency records how long a client operation took. It costs some tens of nanoseconds, and
 // never blocks.
-func (t *Throttle) Foreground(took time.Duration) {
+func (t *Throttle) RecordLatency(took time.Duration) {
 	us := uint64(min(max(took, 0), maxLatency)/time.Microsecond) + 1
 	t.latencies.Add(us<<countBits | 1)
 	t.closeWindow()
@@ -155,7 +155,7 @@ func (t *Throttle) Wait(ctx context.Context, n int) error {
 // it sends more, which is at most four seconds. It never blocks. Once the pause has reached four
 // seconds, nothing more is counted, and the caller should refuse batches. ChargeReceived(0) only
 // returns the current pause.
-func (t *Throttle) Pause(n int) time.Duration {
+func (t *Throttle) ChargeReceived(n int) time.Duration {
 	t.closeWindow()
 	now := time.Now()
 	delay := t.received.ReserveN(now, 0).DelayFrom(now)
@@ -178,7 +178,7 @@ func (t *Throttle) Rate() float64 {
 
 // IsBackingOff reports whether client operations were slower than their baseline in the last
 // window, which lowers the rate.
-func (t *Throttle) Yielding() bool {
+func (t *Throttle) IsBackingOff() bool {
 	t.closeWindow()
 	t.mu.Lock()
 	defer t.mu.Unlock()

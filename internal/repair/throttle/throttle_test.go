@@ -17,7 +17,7 @@ import (
 func simulateClients(t *Throttle, per int, duration time.Duration, latency func() time.Duration) {
 	for end := time.Now().Add(duration); time.Now().Before(end); {
 		for range per {
-			t.Foreground(latency())
+			t.RecordLatency(latency())
 		}
 		time.Sleep(time.Millisecond)
 	}
@@ -57,8 +57,8 @@ func TestMaximumRateWithoutClients(t *testing.T) {
 			t.Errorf("a new throttle is at %v objects/s, want the minimum", r)
 		}
 		time.Sleep(1100 * time.Millisecond)
-		if r := th.Rate(); r != 20000 || th.Yielding() {
-			t.Errorf("a second without clients: %v objects/s, backing off %v", r, th.Yielding())
+		if r := th.Rate(); r != 20000 || th.IsBackingOff() {
+			t.Errorf("a second without clients: %v objects/s, backing off %v", r, th.IsBackingOff())
 		}
 		passed.Store(0)
 		time.Sleep(10 * time.Second)
@@ -75,7 +75,7 @@ func TestRateWithNormalLatency(t *testing.T) {
 		12 * time.Millisecond: 20000} {
 		withBackgroundLoad(t, func(t *testing.T, th *Throttle, passed *atomic.Int64) {
 			for end := time.Now().Add(10 * time.Second); time.Now().Before(end); time.Sleep(every) {
-				th.Foreground(2 * time.Millisecond)
+				th.RecordLatency(2 * time.Millisecond)
 			}
 			if r := th.Rate(); r != want {
 				t.Errorf("10 s of steady clients, one operation each %v: %v objects/s, want %v", every, r, want)
@@ -125,8 +125,8 @@ func TestFallsWithinASecond(t *testing.T) {
 	withBackgroundLoad(t, func(t *testing.T, th *Throttle, passed *atomic.Int64) {
 		simulateClients(th, 1, 9*time.Second, constantLatency(2*time.Millisecond))
 		simulateClients(th, 1, time.Second, constantLatency(30*time.Millisecond))
-		if r := th.Rate(); r < 1500 || r > 1600 || !th.Yielding() {
-			t.Errorf("a second of slow clients: %v objects/s, backing off %v", r, th.Yielding())
+		if r := th.Rate(); r < 1500 || r > 1600 || !th.IsBackingOff() {
+			t.Errorf("a second of slow clients: %v objects/s, backing off %v", r, th.IsBackingOff())
 		}
 		simulateClients(th, 1, 7*time.Second, constantLatency(2*time.Millisecond))
 		if r := th.Rate(); r != 6000 {
@@ -144,7 +144,7 @@ func TestBaselineFollowsLastingChange(t *testing.T) {
 		withBackgroundLoad(t, func(t *testing.T, th *Throttle, passed *atomic.Int64) {
 			simulateClients(th, 1, 15*time.Second, constantLatency(2*time.Millisecond))
 			simulateClients(th, 1, 15*time.Second, constantLatency(baseline))
-			if r := th.Rate(); r < 6000 || th.Yielding() {
+			if r := th.Rate(); r < 6000 || th.IsBackingOff() {
 				t.Errorf("15 s after the latency went from 2 ms to %v: %v objects/s, baseline %v", baseline, r, th.mu.baseline)
 			}
 			simulateClients(th, 1, 3*time.Minute, constantLatency(baseline))
@@ -153,7 +153,7 @@ func TestBaselineFollowsLastingChange(t *testing.T) {
 			}
 			// The new baseline is in effect, so twice that latency counts as slow.
 			simulateClients(th, 1, time.Second, constantLatency(2*baseline+time.Millisecond))
-			if !th.Yielding() && th.mu.calibrationLeft == 0 && 2*baseline < maxLatency {
+			if !th.IsBackingOff() && th.mu.calibrationLeft == 0 && 2*baseline < maxLatency {
 				t.Errorf("twice the baseline of %v is not slow", baseline)
 			}
 		})
@@ -177,9 +177,9 @@ func TestNoiseIsNotSlowness(t *testing.T) {
 func TestWindowIsExtendedForFewOperations(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		th := New(Config{})
-		th.Foreground(time.Millisecond)
+		th.RecordLatency(time.Millisecond)
 		time.Sleep(window)
-		th.Foreground(time.Millisecond)
+		th.RecordLatency(time.Millisecond)
 		if th.Rate(); th.mu.samples != 0 {
 			t.Error("the window was closed after two operations in 100 ms")
 		}
@@ -225,7 +225,7 @@ func TestPauseIsForAllSenders(t *testing.T) {
 				wg.Go(func() {
 					for time.Since(start) < 60*time.Second {
 						received.Add(256)
-						time.Sleep(th.Pause(256) + time.Millisecond)
+						time.Sleep(th.ChargeReceived(256) + time.Millisecond)
 					}
 				})
 			}
@@ -241,20 +241,20 @@ func TestPauseIsForAllSenders(t *testing.T) {
 func TestPauseIsBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		th := New(Config{Floor: 1000, Ceiling: 1000})
-		if p := th.Pause(burst); p != 0 {
+		if p := th.ChargeReceived(burst); p != 0 {
 			t.Errorf("the first batch: %v", p)
 		}
-		if p := th.Pause(1000); p != time.Second {
+		if p := th.ChargeReceived(1000); p != time.Second {
 			t.Errorf("1000 more objects at 1000/s: %v", p)
 		}
 		for range 100 {
-			if p := th.Pause(1 << 40); p > maxPause {
+			if p := th.ChargeReceived(1 << 40); p > maxPause {
 				t.Fatalf("a pause of %v", p)
 			}
 		}
 		// Objects beyond the limit were not counted, so the pause ends on time.
 		time.Sleep(maxPause + 300*time.Millisecond)
-		if p := th.Pause(0); p != 0 {
+		if p := th.ChargeReceived(0); p != 0 {
 			t.Errorf("a pause of %v remains after the longest pause", p)
 		}
 	})
@@ -263,7 +263,7 @@ func TestPauseIsBounded(t *testing.T) {
 func TestSendingDoesNotHoldUpReceiving(t *testing.T) {
 	withBackgroundLoad(t, func(t *testing.T, th *Throttle, passed *atomic.Int64) {
 		time.Sleep(5 * time.Second)
-		if delay, p := th.Pause(0), th.Pause(1); delay != 0 || p != 0 {
+		if delay, p := th.ChargeReceived(0), th.ChargeReceived(1); delay != 0 || p != 0 {
 			t.Errorf("sent objects cause pauses of %v and %v for the first received object", delay, p)
 		}
 	})
@@ -290,10 +290,10 @@ func TestConcurrentUse(t *testing.T) {
 	for range 4 {
 		wg.Go(func() {
 			for range 2000 {
-				th.Foreground(time.Millisecond)
-				th.Pause(3)
+				th.RecordLatency(time.Millisecond)
+				th.ChargeReceived(3)
 				th.Rate()
-				th.Yielding()
+				th.IsBackingOff()
 				if err := th.Wait(t.Context(), 300); err != nil {
 					t.Error(err)
 				}
@@ -315,13 +315,13 @@ func BenchmarkRecordLatency(b *testing.B) {
 			if parallel {
 				b.RunParallel(func(pb *testing.PB) {
 					for pb.Next() {
-						th.Foreground(time.Millisecond)
+						th.RecordLatency(time.Millisecond)
 					}
 				})
 				return
 			}
 			for b.Loop() {
-				th.Foreground(time.Millisecond)
+				th.RecordLatency(time.Millisecond)
 			}
 		})
 	}

@@ -128,7 +128,7 @@ func serveAndWait(ctx context.Context, r *Receiver, payload []byte) ([]byte, err
 func senderTo(r *Receiver) *Sender {
 	return NewSender(SenderConfig{
 		Call: func(ctx context.Context, _ string, kind cluster.Kind, payload []byte) ([]byte, error) {
-			if kind != cluster.KindItems {
+			if kind != cluster.KindTransfer {
 				return nil, errors.New("wrong kind")
 			}
 			return serveAndWait(ctx, r, payload)

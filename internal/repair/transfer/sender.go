@@ -47,7 +47,7 @@ type Sender struct {
 	cfg   SenderConfig
 	stats struct{ batches, acked, bytes, busy, failed atomic.Uint64 }
 
-	inFlight cluster.UnderWay // batches in flight, by ring version
+	inFlight cluster.InFlight // batches in flight, by ring version
 
 	mu          sync.Mutex
 	pausedUntil map[string]time.Time // when each paused member may receive the next batch
@@ -180,7 +180,7 @@ func (s *Sender) Drained(version uint64) bool { return s.inFlight.Drained(versio
 func (s *Sender) callMember(ctx context.Context, member string, payload []byte, items int) (response, error) {
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.Timeout+time.Duration(len(payload)>>20)*time.Second)
 	defer cancel()
-	b, err := s.cfg.Call(ctx, member, cluster.KindItems, payload)
+	b, err := s.cfg.Call(ctx, member, cluster.KindTransfer, payload)
 	if err != nil {
 		return response{}, err
 	}

@@ -32,7 +32,7 @@ func acceptPipe(t *testing.T) (c, far net.Conn) {
 	t.Helper()
 	l := rawhttp.Listen()
 	near, far := net.Pipe()
-	go l.Give(near)
+	go l.Inject(near)
 	c, err := NewListener(l, 0).Accept()
 	if err != nil {
 		t.Fatal(err)
@@ -170,7 +170,7 @@ func TestFastRequestsAvoidWatchAndDeadlines(t *testing.T) {
 		l := serve(t, slow, Config{})
 		near, far := net.Pipe()
 		defer near.Close()
-		l.Give(countingConn{far, &bytes, &deadlines})
+		l.Inject(countingConn{far, &bytes, &deadlines})
 		in := bufio.NewReader(near)
 		for range 100 {
 			rawhttp.Exchange(t, near, in, "GET / HTTP/1.1\r\nHost: x\r\n\r\n")

@@ -87,7 +87,7 @@ func runTranscript(t *testing.T, cfg Config, input string) (transcript string, f
 				fast++
 			}
 			runScript(w, r, &seen)
-		}), cfg).Give(c)
+		}), cfg).Inject(c)
 		_, _ = io.Copy(io.Discard, far) // Wait until the server closes the connection.
 	})
 	// Parse the responses, because the two servers may split a body into different chunks.
@@ -108,7 +108,7 @@ func runTranscript(t *testing.T, cfg Config, input string) (transcript string, f
 // returns the number of requests that took the fast path.
 func compareWithNetHTTP(t *testing.T, input string) (fast int) {
 	got, fast := runTranscript(t, Config{}, input)
-	if want, switchedOff := runTranscript(t, Config{NoLeanRoad: true}, input); got != want || switchedOff > 0 {
+	if want, switchedOff := runTranscript(t, Config{DisableFastPath: true}, input); got != want || switchedOff > 0 {
 		t.Fatalf("%q\nthe fast path:\n%s\nnet/http:\n%s", input, got, want)
 	}
 	return fast
@@ -156,7 +156,7 @@ func FuzzFastPath(f *testing.F) {
 }
 
 func TestShutdownCompletesRequestsInFlight(t *testing.T) {
-	for _, cfg := range []Config{{}, {NoLeanRoad: true}} {
+	for _, cfg := range []Config{{}, {DisableFastPath: true}} {
 		synctest.Test(t, func(t *testing.T) {
 			s, l := New(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { time.Sleep(time.Minute) }), cfg), rawhttp.Listen()
 			rawhttp.Serve(t, s, NewListener(l, 0))
@@ -186,7 +186,7 @@ func TestShutdownCompletesRequestsInFlight(t *testing.T) {
 
 // Clients of a key stream expect each chunk to be one JSON object.
 func TestFlushedWriteIsOneChunk(t *testing.T) {
-	for _, cfg := range []Config{{}, {NoLeanRoad: true}} {
+	for _, cfg := range []Config{{}, {DisableFastPath: true}} {
 		synctest.Test(t, func(t *testing.T) {
 			c := serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { runScript(w, r, io.Discard) }), cfg).Dial()
 			fmt.Fprint(c, "GET /?c&w4096&f&w4096&f HTTP/1.1\r\nHost: a\r\n\r\n")
@@ -207,10 +207,10 @@ func TestEarlyHalfCloseDoesNotCancelRequest(t *testing.T) {
 			serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 				time.Sleep(watchInterval / 2)
 				fmt.Fprint(w, "quick: ", r.Context().Err())
-				Finish(r, true)
+				FinishAfterHalfClose(r, true)
 				time.Sleep(time.Second)
 				fmt.Fprint(w, ", slow: ", r.Context().Err())
-			}), Config{}).Give(c)
+			}), Config{}).Inject(c)
 			_, _ = io.Copy(io.Discard, far) // Wait until the server closes the connection.
 			if got := c.out.String(); !strings.HasSuffix(got, "quick: <nil>, slow: <nil>") {
 				t.Errorf("%q", got)
@@ -234,7 +234,7 @@ func TestCloseSendsNoResponse(t *testing.T) {
 		s, l := New(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }), Config{}), rawhttp.Listen()
 		rawhttp.Serve(t, s, NewListener(l, 0))
 		near, far := net.Pipe()
-		l.Give(slowToClose{far})
+		l.Inject(slowToClose{far})
 		fmt.Fprint(near, commonRequests[0])
 		synctest.Wait()
 		if err := s.Close(); err != nil {
@@ -272,8 +272,8 @@ func TestFastPathConnectionCount(t *testing.T) {
 		in := bufio.NewReader(c)
 		for i, request := range []string{commonRequests[0], "OPTIONS / HTTP/1.1\r\nHost: a\r\n\r\n"} {
 			rawhttp.Exchange(t, c, in, request)
-			if synctest.Wait(); s.Lean() != 1-i {
-				t.Errorf("%d after %q", s.Lean(), request)
+			if synctest.Wait(); s.FastPathConns() != 1-i {
+				t.Errorf("%d after %q", s.FastPathConns(), request)
 			}
 		}
 	})

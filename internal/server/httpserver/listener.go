@@ -43,10 +43,10 @@ func NewListener(l net.Listener, maxConns int) *Listener {
 }
 
 // OpenConns returns the number of open connections.
-func (l *Listener) Open() int64 { return l.open.Load() }
+func (l *Listener) OpenConns() int64 { return l.open.Load() }
 
 // RefusedConns returns the total number of connections that were refused because of the limit.
-func (l *Listener) Refused() int64 { return l.refused.Load() }
+func (l *Listener) RefusedConns() int64 { return l.refused.Load() }
 
 // FailedHandshakes returns the total number of failed TLS handshakes.
 func (l *Listener) FailedHandshakes() int64 { return l.failed.Load() }
@@ -140,7 +140,7 @@ func connContext(ctx context.Context, nc net.Conn) context.Context {
 // IsSpare reports whether a request arrived on a spare connection, beyond the connection limit. The
 // handler must serve such a request only if it concerns the node itself, and must close the
 // connection.
-func Spare(r *http.Request) bool {
+func IsSpare(r *http.Request) bool {
 	c, ok := r.Context().Value(connKey{}).(*conn)
 	return ok && !c.spareUntil.IsZero()
 }
@@ -148,7 +148,7 @@ func Spare(r *http.Request) bool {
 // FinishAfterHalfClose sets whether a request continues for a while after its client has closed its
 // sending side. The server cannot tell whether such a client is gone or is waiting for the
 // response.
-func Finish(r *http.Request, enable bool) {
+func FinishAfterHalfClose(r *http.Request, enable bool) {
 	if c, ok := r.Context().Value(connKey{}).(*conn); ok {
 		c.finishAfterEOF.Store(enable)
 	}
@@ -156,9 +156,9 @@ func Finish(r *http.Request, enable bool) {
 
 // TooManyConnsMessage is the body of the 503 response to a request that is rejected because of the
 // connection limit.
-const Crowded = "this node has too many open connections; close idle connections, and try again later\n"
+const TooManyConnsMessage = "this node has too many open connections; close idle connections, and try again later\n"
 
-var tooManyConnsResponse = unavailableResponse(Crowded)
+var tooManyConnsResponse = unavailableResponse(TooManyConnsMessage)
 
 // refuseConn sends tooManyConnsResponse and closes the connection, without waiting for a request. A
 // client that has already sent a request may see only the closed connection.

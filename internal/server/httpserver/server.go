@@ -15,18 +15,18 @@ import (
 
 // DefaultWriteTimeout is the default time limit for a response. It covers the longest request
 // timeout, plus a slow upload of the body and a slow download of the response.
-const AnswerTime = 7 * time.Minute
+const DefaultWriteTimeout = 7 * time.Minute
 
 // Config limits the time and memory of connections. Zero fields select the defaults.
 type Config struct {
-	HeaderTimeout  time.Duration // for reading the request header; default 10 s
-	ReadTimeout    time.Duration // for reading the header and the body; default 60 s
-	WriteTimeout   time.Duration // from the header to the end of the response; default DefaultWriteTimeout
-	IdleTimeout    time.Duration // between two requests on a connection; default 2 min
-	MaxHeaderBytes int           // including the request line; default 256 KiB; larger headers get 431
-	HeaderMemory   int64         // total for all large headers in flight; default unlimited; excess gets 503
-	NoLeanRoad     bool          // serve all requests with net/http
-	Logger         *slog.Logger
+	HeaderTimeout   time.Duration // for reading the request header; default 10 s
+	ReadTimeout     time.Duration // for reading the header and the body; default 60 s
+	WriteTimeout    time.Duration // from the header to the end of the response; default DefaultWriteTimeout
+	IdleTimeout     time.Duration // between two requests on a connection; default 2 min
+	MaxHeaderBytes  int           // including the request line; default 256 KiB; larger headers get 431
+	HeaderMemory    int64         // total for all large headers in flight; default unlimited; excess gets 503
+	DisableFastPath bool          // serve all requests with net/http
+	Logger          *slog.Logger
 }
 
 // Server serves simple requests on the fast path (see package fastpath), and all other requests
@@ -44,13 +44,13 @@ type Server struct {
 // New returns a server for handler, whose timeouts keep slow or idle clients from holding
 // connections. Call Serve with a [Listener] to start it, and Shutdown or Close to stop it.
 func New(handler http.Handler, cfg Config) *Server {
-	s := &Server{useFastPath: !cfg.NoLeanRoad, headerBudget: headerBudget{limit: cfg.HeaderMemory}}
+	s := &Server{useFastPath: !cfg.DisableFastPath, headerBudget: headerBudget{limit: cfg.HeaderMemory}}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.http = &http.Server{
 		Handler:           markHeaderDone(checkTLS(handler)),
 		ReadHeaderTimeout: cmp.Or(cfg.HeaderTimeout, 10*time.Second),
 		ReadTimeout:       cmp.Or(cfg.ReadTimeout, time.Minute),
-		WriteTimeout:      cmp.Or(cfg.WriteTimeout, AnswerTime),
+		WriteTimeout:      cmp.Or(cfg.WriteTimeout, DefaultWriteTimeout),
 		IdleTimeout:       cmp.Or(cfg.IdleTimeout, 2*time.Minute),
 		// The default fits 64 KiB of metadata, a percent-encoded key of 4 KiB, and a context with
 		// several thousand entries.
@@ -96,7 +96,7 @@ func (s *Server) Serve(l net.Listener) error {
 }
 
 // FastPathConns returns the number of connections on the fast path. It returns 0 for a nil Server.
-func (s *Server) Lean() int {
+func (s *Server) FastPathConns() int {
 	if s == nil {
 		return 0
 	}
@@ -107,7 +107,7 @@ func (s *Server) Lean() int {
 // done.
 func (s *Server) Shutdown(ctx context.Context) error {
 	err := s.http.Shutdown(ctx)
-	for err == nil && s.Lean() > 0 {
+	for err == nil && s.FastPathConns() > 0 {
 		select {
 		case <-ctx.Done():
 			err = ctx.Err()

@@ -147,7 +147,7 @@ func (w *rawConn) Read(p []byte) (int, error) {
 func (w *rawConn) Close() error { return w.Conn.Close() }
 
 // TLSRequiredMessage is the body of the 400 response to a plaintext request when TLS is required.
-const OnlyTLS = "this is an HTTPS server, but the request was sent without TLS; use https:// instead of http://"
+const TLSRequiredMessage = "this is an HTTPS server, but the request was sent without TLS; use https:// instead of http://"
 
 // checkTLS returns a handler that rejects plaintext requests if TLS is required. For other
 // plaintext requests it clears r.TLS, which the server has set to the empty state of their
@@ -157,7 +157,7 @@ func checkTLS(next http.Handler) http.Handler {
 		if r.TLS != nil && !r.TLS.HandshakeComplete {
 			if _, required := r.Context().Value(listenerKey{}).(*Listener).TLS(); required {
 				w.Header().Set("Connection", "close")
-				http.Error(w, OnlyTLS, http.StatusBadRequest)
+				http.Error(w, TLSRequiredMessage, http.StatusBadRequest)
 				return
 			}
 			r.TLS = nil

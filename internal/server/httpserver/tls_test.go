@@ -47,9 +47,9 @@ func withTLS(t *testing.T, conns int, test func(*testing.T, *tlsPort)) {
 // describeRequest waits for half a second, and then reports how the request arrived and whether it
 // was cancelled.
 func describeRequest(w http.ResponseWriter, r *http.Request) {
-	Finish(r, r.URL.Path == "/finish")
+	FinishAfterHalfClose(r, r.URL.Path == "/finish")
 	time.Sleep(time.Second / 2)
-	fmt.Fprintf(w, "tls=%t spare=%t ended=%t", r.TLS != nil, Spare(r), r.Context().Err() != nil)
+	fmt.Fprintf(w, "tls=%t spare=%t ended=%t", r.TLS != nil, IsSpare(r), r.Context().Err() != nil)
 	fmt.Fprintf(w, " fast=%t", r.Context().Value(http.ServerContextKey) == nil)
 }
 
@@ -83,7 +83,7 @@ const getRoot = "GET / HTTP/1.1\r\nHost: a\r\n\r\n"
 func TestTLSSurvivesOutdatedDeadlines(t *testing.T) {
 	withTLS(t, 0, func(t *testing.T, p *tlsPort) {
 		secure, plain := p.dialTLS(), p.dial(1)
-		for range 2 * AnswerTime / time.Minute {
+		for range 2 * DefaultWriteTimeout / time.Minute {
 			p.expectResponse(secure, getRoot, "tls=true spare=false ended=false fast=true")
 			p.expectResponse(plain, getRoot, "tls=false spare=false ended=false fast=true")
 			time.Sleep(time.Minute)
@@ -97,7 +97,7 @@ func TestTLSSlowClients(t *testing.T) {
 		_, err := half.Write([]byte{tlsHandshakeByte, 3})
 		p.must(err)
 		p.must(greeted.Handshake())
-		if p.Open() != 3 {
+		if p.OpenConns() != 3 {
 			t.Error("the handshake has waited for the clients before it")
 		}
 		p.expectResponse(p.dialTLS(), "GET / HTTP/1.1\r\n", "timed out waiting for the request headers")
@@ -106,8 +106,8 @@ func TestTLSSlowClients(t *testing.T) {
 				t.Errorf("client %d got %q, %v", i, got, err)
 			}
 		}
-		if synctest.Wait(); p.Open() != 0 || p.FailedHandshakes() != 1 {
-			t.Errorf("%d connections are open, %d handshakes have failed", p.Open(), p.FailedHandshakes())
+		if synctest.Wait(); p.OpenConns() != 0 || p.FailedHandshakes() != 1 {
+			t.Errorf("%d connections are open, %d handshakes have failed", p.OpenConns(), p.FailedHandshakes())
 		}
 	})
 }
@@ -133,8 +133,8 @@ func TestTLSAtConnectionLimit(t *testing.T) {
 		for range spareConns {
 			p.dial(1)
 		}
-		if got, _ := io.ReadAll(p.dial(1)); len(got) > 0 || p.Refused() == 0 {
-			t.Errorf("%d connections are refused, the last with %q", p.Refused(), got)
+		if got, _ := io.ReadAll(p.dial(1)); len(got) > 0 || p.RefusedConns() == 0 {
+			t.Errorf("%d connections are refused, the last with %q", p.RefusedConns(), got)
 		}
 	})
 }

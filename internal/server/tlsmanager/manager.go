@@ -113,13 +113,13 @@ func (m *Manager) HasCertificateFor(host string) bool {
 	if m.store == nil {
 		return false
 	}
-	nodeCert, _ := m.store.Own()
+	nodeCert, _ := m.store.NodeCertificate()
 	httpCert := m.store.HTTPCertificate()
 	return nodeCert.VerifyHostname(host) == nil || httpCert != nil && httpCert.VerifyHostname(host) == nil
 }
 
 func (m *Manager) logCertificates() {
-	nodeCert, _ := m.store.Own()
+	nodeCert, _ := m.store.NodeCertificate()
 	m.log.Info("certificates loaded", "tls", m.store.Mode(), "serial", certs.Serial(nodeCert), "expires", certs.Date(nodeCert.NotAfter),
 		"authorities", len(m.store.Authorities()))
 	if c := m.store.HTTPCertificate(); c != nil {
@@ -138,7 +138,7 @@ func (m *Manager) logFailedHandshake(client net.Addr, err error) {
 	}
 	// The client's alert does not name the problem, so log everything that the client may have checked.
 	if alert, ok := errors.AsType[*net.OpError](err); ok && alert.Op == "remote error" && strings.Contains(alert.Err.Error(), "certificate") {
-		nodeCert, _ := m.store.Own()
+		nodeCert, _ := m.store.NodeCertificate()
 		reason := "the client rejected this node's certificate " + describeCertificate(nodeCert)
 		if c := m.store.HTTPCertificate(); c != nil {
 			reason += " or its HTTP certificate " + describeCertificate(c)

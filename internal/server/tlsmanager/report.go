@@ -16,7 +16,7 @@ func (m *Manager) Report() *health.TLS {
 	if m.store == nil {
 		return nil
 	}
-	nodeCert, authority := m.store.Own()
+	nodeCert, authority := m.store.NodeCertificate()
 	t := &health.TLS{
 		Mode: string(m.store.Mode()), Serial: certs.Serial(nodeCert), Expires: nodeCert.NotAfter, Issuer: nodeCert.Issuer.CommonName,
 		ValidFrom: nodeCert.NotBefore, AuthorityValidFrom: authority.From, AuthorityExpires: authority.Until, ReloadError: m.reloadErr.String(),

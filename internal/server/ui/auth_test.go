@@ -45,29 +45,29 @@ func TestSignInAndOut(t *testing.T) {
 	defer s.Close()
 	b := browser.Open(t)
 	expectOnPage := func(words string) {
-		b.Until(words, fmt.Sprintf("document.body.innerText.includes(%q)", words), waitTimeout)
+		b.WaitUntil(words, fmt.Sprintf("document.body.innerText.includes(%q)", words), waitTimeout)
 	}
 	signIn := func(token string) {
 		browser.Eval[string](b, fmt.Sprintf(`document.querySelector(".sign-in input").value = %q`, token))
 		press(t, b, "Sign in")
 	}
-	b.Go(s.URL+"/ui/#/data/b/k", ".sign-in")
+	b.Navigate(s.URL+"/ui/#/data/b/k", ".sign-in")
 	signIn("two wörds")
 	expectOnPage("This is not a valid token")
 	signIn("wrong")
 	expectOnPage("rejected this token")
-	b.Shoot("sign-in")
+	b.Screenshot("sign-in")
 	signIn(" reader ")
 	expectOnPage("private")
-	b.Until("the token in sessionStorage alone",
+	b.WaitUntil("the token in sessionStorage alone",
 		`sessionStorage.length === 1 && !localStorage.length && !document.cookie && !document.body.innerHTML.includes("reader")`, waitTimeout)
 	press(t, b, "Write")
 	expectOnPage("Permission denied: reader may only read b")
 
-	b.Go(s.URL+"/ui/?again#/data/b/picture", "header nav a")
-	b.Until("a picture, without signing in again", `document.querySelector(".value img")?.naturalWidth === 7`, waitTimeout)
+	b.Navigate(s.URL+"/ui/?again#/data/b/picture", "header nav a")
+	b.WaitUntil("a picture, without signing in again", `document.querySelector(".value img")?.naturalWidth === 7`, waitTimeout)
 	browser.Eval[string](b, `location.hash = "#/data/other/k"`)
-	b.Until("the rejection, and no editor",
+	b.WaitUntil("the rejection, and no editor",
 		`document.querySelector(".error")?.textContent.startsWith("Permission denied") && !document.querySelector("textarea")`, waitTimeout)
 
 	<-refused // the 401 for the wrong token
@@ -77,5 +77,5 @@ func TestSignInAndOut(t *testing.T) {
 	case <-time.After(waitTimeout):
 		t.Fatal("the console sent no request after signing out")
 	}
-	b.Until("the form", `document.querySelector(".sign-in") && !sessionStorage.length`, waitTimeout)
+	b.WaitUntil("the form", `document.querySelector(".sign-in") && !sessionStorage.length`, waitTimeout)
 }

@@ -125,7 +125,7 @@ const waitTimeout = time.Minute
 func press(t *testing.T, b *browser.Browser, label string) {
 	t.Helper()
 	find := fmt.Sprintf(`[...document.querySelectorAll("button, a")].find((e) => e.textContent === %q && !e.disabled)`, label)
-	b.Until(label, find, waitTimeout)
+	b.WaitUntil(label, find, waitTimeout)
 	browser.Eval[bool](b, find+".click() || true")
 }
 
@@ -137,9 +137,9 @@ func TestUnsavedTextIsKept(t *testing.T) {
 	s := httptest.NewServer(n)
 	defer s.Close()
 	b := browser.Open(t)
-	b.Go(s.URL+"/ui/#/data/b/k", "header nav")
-	b.Until("the value", `document.querySelector("textarea")?.value === "one\ntwo\n"`, waitTimeout)
-	if problems, _ := b.Told(); len(problems) > 0 {
+	b.Navigate(s.URL+"/ui/#/data/b/k", "header nav")
+	b.WaitUntil("the value", `document.querySelector("textarea")?.value === "one\ntwo\n"`, waitTimeout)
+	if problems, _ := b.DrainEvents(); len(problems) > 0 {
 		t.Errorf("the browser reports: %q", problems)
 	}
 	browser.Eval[bool](b, `(() => { const e = document.querySelector("textarea"); e.focus(); e.setRangeText("typed\n", 0, 4); return e.dispatchEvent(new Event("input")); })()`)
@@ -148,27 +148,27 @@ func TestUnsavedTextIsKept(t *testing.T) {
 	n.withLock(func() {
 		n.values[path] = &storedValue{body: "of another page", header: http.Header{"X-Riak-Meta-Owner": {"bert"}}, version: 7}
 	})
-	b.Until("the notice of the concurrent write", `document.querySelector(".notice")`, waitTimeout)
+	b.WaitUntil("the notice of the concurrent write", `document.querySelector(".notice")`, waitTimeout)
 	press(t, b, "Refresh")
-	b.Until("the new value and the typed text", hasTypedText+` && document.querySelector(".value pre").textContent === "of another page"`, waitTimeout)
+	b.WaitUntil("the new value and the typed text", hasTypedText+` && document.querySelector(".value pre").textContent === "of another page"`, waitTimeout)
 
 	press(t, b, "Skip to content")
-	b.Until("an unchanged URL", `document.activeElement.id === "main" && location.hash === "#/data/b/k"`, waitTimeout)
+	b.WaitUntil("an unchanged URL", `document.activeElement.id === "main" && location.hash === "#/data/b/k"`, waitTimeout)
 	press(t, b, "Cluster")
-	b.Until("the cluster", `document.querySelector(".members")`, waitTimeout)
+	b.WaitUntil("the cluster", `document.querySelector(".members")`, waitTimeout)
 	press(t, b, "Data")
-	b.Until("the typed text after navigation", hasTypedText, waitTimeout)
+	b.WaitUntil("the typed text after navigation", hasTypedText, waitTimeout)
 
 	n.withLock(func() { n.dead = true })
 	press(t, b, "Refresh")
-	b.Until("the typed text while the node is down", hasTypedText+` && document.querySelector(".object .error")`, waitTimeout)
+	b.WaitUntil("the typed text while the node is down", hasTypedText+` && document.querySelector(".object .error")`, waitTimeout)
 	press(t, b, "Write")
-	b.Until("the error of the write", `document.querySelector(".editor .error")?.textContent.startsWith("The node did not respond")`, waitTimeout)
+	b.WaitUntil("the error of the write", `document.querySelector(".editor .error")?.textContent.startsWith("The node did not respond")`, waitTimeout)
 	n.withLock(func() { n.dead = false })
 	press(t, b, "Write")
-	b.Until("the write", `document.querySelector(".editor .done")`, waitTimeout)
+	b.WaitUntil("the write", `document.querySelector(".editor .done")`, waitTimeout)
 	browser.Eval[bool](b, `(window.second = [...document.querySelectorAll("button")].find((e) => e.textContent === "Delete…")).click() || true`)
-	b.Until("the confirmation button", `document.querySelector(".danger") && second.isConnected && second !== document.querySelector(".danger")`, waitTimeout)
+	b.WaitUntil("the confirmation button", `document.querySelector(".danger") && second.isConnected && second !== document.querySelector(".danger")`, waitTimeout)
 	n.withLock(func() {
 		v := n.values[path]
 		if v.body != "typed\r\ntwo\r\n" || v.header.Get("X-Riak-Vclock") != "c7" || v.header.Get("X-Riak-Meta-Owner") != "bert" {
@@ -184,8 +184,8 @@ func TestPropertiesShowCurrentValues(t *testing.T) {
 	s := httptest.NewServer(n)
 	defer s.Close()
 	b := browser.Open(t)
-	b.Go(s.URL+"/ui/#/data/b", "header nav")
-	b.Until("the properties", `document.querySelector(".settings input")?.value === "3"`, waitTimeout)
+	b.Navigate(s.URL+"/ui/#/data/b", "header nav")
+	b.WaitUntil("the properties", `document.querySelector(".settings input")?.value === "3"`, waitTimeout)
 	for _, control := range []string{"select", "input"} {
 		browser.Eval[bool](b, fmt.Sprintf(`(() => {
 		  const e = document.querySelector(".settings %s");
@@ -193,11 +193,11 @@ func TestPropertiesShowCurrentValues(t *testing.T) {
 		  if (e.options) e.selectedIndex = 1; else e.value = 2;
 		  return e.dispatchEvent(new Event("change"));
 		})()`, control))
-		b.Until("the rejection", fmt.Sprintf(`document.querySelector(".props .error")?.textContent === "The request failed with status 409: not now" &&
+		b.WaitUntil("the rejection", fmt.Sprintf(`document.querySelector(".props .error")?.textContent === "The request failed with status 409: not now" &&
 		  document.activeElement.matches(".settings %s") && document.querySelector(".settings select").selectedIndex === 0 && document.querySelector(".settings input").value === "3"`, control), waitTimeout)
 	}
 	n.withLock(func() { n.nVal = 5 })
-	b.Until("another client's change", `document.querySelector(".settings input").value === "5"`, waitTimeout)
+	b.WaitUntil("another client's change", `document.querySelector(".settings input").value === "5"`, waitTimeout)
 }
 
 // Every pointer move over the ring causes a render, which must recreate only the elements that
@@ -206,8 +206,8 @@ func TestHoverOverRingCreatesFewElements(t *testing.T) {
 	s := httptest.NewServer(&fakeNode{})
 	defer s.Close()
 	b := browser.Open(t)
-	b.Go(s.URL+"/ui/", "header nav")
-	b.Until("the ring", `document.querySelector(".ring-diagram")`, waitTimeout)
+	b.Navigate(s.URL+"/ui/", "header nav")
+	b.WaitUntil("the ring", `document.querySelector(".ring-diagram")`, waitTimeout)
 	browser.Eval[bool](b, `(() => {
 	  let made = 0;
 	  for (const name of ["createElement", "createElementNS"]) { const make = document[name]; document[name] = function (...a) { made++; return make.apply(this, a); }; }
@@ -221,7 +221,7 @@ func TestHoverOverRingCreatesFewElements(t *testing.T) {
 	  move();
 	  return true;
 	})()`)
-	b.Until("the moves", "moves.length === 9", waitTimeout)
+	b.WaitUntil("the moves", "moves.length === 9", waitTimeout)
 	moves := browser.Eval[[]int](b, "moves")
 	// the minimum, because a poll response redraws everything during some moves
 	if least := slices.Min(moves); least < 10 || least > 60 {
@@ -234,8 +234,8 @@ func TestMembershipChangeIsShown(t *testing.T) {
 	s := httptest.NewServer(&fakeNode{leaving: true})
 	defer s.Close()
 	b := browser.Open(t)
-	b.Go(s.URL+"/ui/", "header nav")
-	b.Until("the member's state", `document.querySelector("[data-name=State]")?.textContent === "leaving"`, waitTimeout)
+	b.Navigate(s.URL+"/ui/", "header nav")
+	b.WaitUntil("the member's state", `document.querySelector("[data-name=State]")?.textContent === "leaving"`, waitTimeout)
 	expectText(b, ".rebalancing", "n1 is leaving", "5 of 9 partition replicas transferred or verified, about 30 s left")
 	expectText(b, ".marker.busy", "leaving")
 }

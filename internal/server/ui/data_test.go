@@ -91,7 +91,7 @@ func (l *largeBucket) list(w http.ResponseWriter, r *http.Request) {
 
 // enter changes a form field as a user would.
 func enter(b *browser.Browser, selector, value string) {
-	b.Until(selector, fmt.Sprintf(`(() => {
+	b.WaitUntil(selector, fmt.Sprintf(`(() => {
 	  const field = document.querySelector(%q);
 	  field.value = %q;
 	  return field.dispatchEvent(new Event("input")) && field.dispatchEvent(new Event("change"));
@@ -105,8 +105,8 @@ func TestKeyTableIsBounded(t *testing.T) {
 	defer s.Close()
 	defer s.CloseClientConnections()
 	b := browser.Open(t)
-	b.Go(s.URL+"/ui/#/data/b", "header nav")
-	b.Until("all rows", `!document.querySelector(".keys").textContent.includes("Loading")`, waitTimeout)
+	b.Navigate(s.URL+"/ui/#/data/b", "header nav")
+	b.WaitUntil("all rows", `!document.querySelector(".keys").textContent.includes("Loading")`, waitTimeout)
 	expectText(b, row("k024"), "5 B", "value of k024")
 	expectText(b, row(hugeKey), "1.0 MiB", "Too large to preview")
 	expectText(b, row(endlessKey), "value of "+endlessKey, "xxx…")
@@ -119,13 +119,13 @@ func TestKeyTableIsBounded(t *testing.T) {
 
 	press(t, b, "Next")
 	expectText(b, row("k049"), "value of k049")
-	b.Until("one page of rows", `document.querySelectorAll(".keys tbody tr").length === 25`, waitTimeout)
+	b.WaitUntil("one page of rows", `document.querySelectorAll(".keys tbody tr").length === 25`, waitTimeout)
 	press(t, b, "Previous")
 	expectText(b, row("k000"), "value of k000")
 	enter(b, ".toolbar input", "k")
 	press(t, b, "Filter")
 	expectText(b, ".pager .error", "The keys could not be listed: too few owners are up")
-	b.Until("no outdated rows", `!document.querySelector(".keys")`, waitTimeout)
+	b.WaitUntil("no outdated rows", `!document.querySelector(".keys")`, waitTimeout)
 }
 
 // A write keeps the expiry time of the value that it replaces, unless the user clears that option or enters a TTL.
@@ -135,7 +135,7 @@ func TestWriteOptions(t *testing.T) {
 	s := httptest.NewServer(n)
 	defer s.Close()
 	b := browser.Open(t)
-	b.Go(s.URL+"/ui/#/data/b/k", "header nav")
+	b.Navigate(s.URL+"/ui/#/data/b/k", "header nav")
 	writes := 0
 	expectWrite := func(wantQuery, wantExpires string) {
 		t.Helper()
@@ -153,7 +153,7 @@ func TestWriteOptions(t *testing.T) {
 	expectWrite("", "")
 
 	enter(b, ".editor [name=ttl]", "a while")
-	b.Until("a disabled button", `document.querySelector(".editor .error") && document.querySelector(".editor .main").disabled`, waitTimeout)
+	b.WaitUntil("a disabled button", `document.querySelector(".editor .error") && document.querySelector(".editor .main").disabled`, waitTimeout)
 	enter(b, ".editor [name=ttl]", "1h30m")
 	enter(b, ".editor [name=w]", "1")
 	enter(b, ".editor [name=dw]", "all")

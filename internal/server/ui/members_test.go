@@ -13,7 +13,7 @@ import (
 // expectText waits until the element contains all the texts.
 func expectText(b *browser.Browser, selector string, texts ...string) {
 	for _, text := range texts {
-		b.Until(text+" in "+selector, fmt.Sprintf("document.querySelector(%q).textContent.includes(%q)", selector, text), waitTimeout)
+		b.WaitUntil(text+" in "+selector, fmt.Sprintf("document.querySelector(%q).textContent.includes(%q)", selector, text), waitTimeout)
 	}
 }
 
@@ -53,7 +53,7 @@ func TestMembersOfSeveralReleases(t *testing.T) {
 	}))
 	defer s.Close()
 	b := browser.Open(t)
-	b.Go(s.URL+"/ui/", "header nav")
+	b.Navigate(s.URL+"/ui/", "header nav")
 	expectText(b, row("n1"), "db1:8098", "1,234", "3.0 MiB", "7for n4", "0.3.0")
 	expectText(b, row("n2"), "2.0 MiB", "0.2.0")
 	expectText(b, row("n2")+" [data-name=Keys]", "–")
@@ -74,7 +74,7 @@ func TestMembersOfSeveralReleases(t *testing.T) {
 	expectText(b, ".heading", "n4 is down. Start the node.", "last report, 30 s ago")
 	browser.Eval[string](b, `location.hash = "#/node/n9"`)
 	expectText(b, "main", "no member named “n9”")
-	if problems, _ := b.Told(); len(problems) > 0 {
+	if problems, _ := b.DrainEvents(); len(problems) > 0 {
 		t.Errorf("the browser reports: %q", problems)
 	}
 }

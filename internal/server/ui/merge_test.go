@@ -48,7 +48,7 @@ func TestConsoleShowsOnlyWhatTheNodeSent(t *testing.T) {
 	defer s.Close()
 	b := browser.Open(t)
 	open := func(place string) { browser.Eval[string](b, fmt.Sprintf("location.hash = %q", "#/data/"+place)) }
-	b.Go(s.URL+"/ui/#/data/b/ids", "header nav")
+	b.Navigate(s.URL+"/ui/#/data/b/ids", "header nav")
 	expectText(b, "textarea", "[1234567890123456789,1234567890123456790]")
 	const indented = "[\n  1234567890123456789,\n  1.0e400,\n  {\n    \"a, [\\\"\": {}\n  }\n]"
 	if got := browser.Eval[string](b, `document.querySelector(".value pre").textContent`); got != indented {

@@ -36,7 +36,7 @@ type Proxy struct {
 // NewProxy returns a Proxy for the given nodes. addresses maps each node's name to its host:port,
 // and names is the order in which the nodes are tried. If tlsConfig is not nil, the proxy connects
 // with https. The proxy has no token of its own, and forwards the browser's Authorization header.
-func NewFront(names []string, addresses map[string]string, tlsConfig *tls.Config) *Proxy {
+func NewProxy(names []string, addresses map[string]string, tlsConfig *tls.Config) *Proxy {
 	f := &Proxy{names: names, nodes: map[string]*url.URL{}}
 	scheme, transport := "http", http.DefaultTransport
 	if tlsConfig != nil {

@@ -62,7 +62,7 @@ func Serve(w http.ResponseWriter, r *http.Request) bool {
 
 // IsBrowserNavigation reports whether r comes from a user who opens the URL in a browser. For "/",
 // such a user is redirected to the console, whereas programs get a list of resources.
-func Wanted(r *http.Request) bool {
+func IsBrowserNavigation(r *http.Request) bool {
 	if dest := r.Header.Get("Sec-Fetch-Dest"); dest != "" {
 		return dest == "document"
 	}

@@ -96,7 +96,7 @@ func TestIsBrowserNavigation(t *testing.T) {
 		for i := 0; i < len(tc.header); i += 2 {
 			r.Header.Set(tc.header[i], tc.header[i+1])
 		}
-		if got := Wanted(r); got != tc.want {
+		if got := IsBrowserNavigation(r); got != tc.want {
 			t.Errorf("%s: %v", tc.name, got)
 		}
 	}
@@ -117,7 +117,7 @@ func TestProxy(t *testing.T) {
 		defer s.Close()
 		nodes[name], addresses[name] = s, s.Listener.Addr().String()
 	}
-	f := NewFront([]string{"n1", "n2"}, addresses, nil)
+	f := NewProxy([]string{"n1", "n2"}, addresses, nil)
 	expectResponse := func(path, node, want string) {
 		t.Helper()
 		r := httptest.NewRequest("PUT", path, strings.NewReader("body"))

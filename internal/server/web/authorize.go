@@ -20,7 +20,7 @@ func (c *Context) admitRequest(perm Permission, r *http.Request) *Error {
 		return c.denyRequest(notLocal, r)
 	}
 	// A browser that requests "/" is only redirected to the web console, which asks for the token.
-	if c.caller.policy == nil || perm == Public || r.URL.Path == "/" && ui.Wanted(r) {
+	if c.caller.policy == nil || perm == Public || r.URL.Path == "/" && ui.IsBrowserNavigation(r) {
 		return nil
 	}
 	if e := c.Authorize(perm, r); e != nil || !perm.isBucketScoped() {

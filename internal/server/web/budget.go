@@ -56,7 +56,7 @@ func (b *Budget) Give(n int64) { b.used.Add(-n) }
 
 // TimeToRead returns how long a client may take to read a response of n bytes.
 func TimeToRead(n int64) time.Duration {
-	return min(baseReadTime+time.Duration(n)*(time.Second/minReadBytesPerSecond), httpserver.AnswerTime)
+	return min(baseReadTime+time.Duration(n)*(time.Second/minReadBytesPerSecond), httpserver.DefaultWriteTimeout)
 }
 
 // SetWriteTimeout sets the connection's write deadline to d from now.

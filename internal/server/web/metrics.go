@@ -110,8 +110,8 @@ func readMetric(v any) *dto.Metric {
 }
 
 // latencyOf converts the cumulative buckets of a Prometheus histogram into one count per bucket.
-func latencyOf(h *dto.Histogram) timeseries.Latency {
-	l := make(timeseries.Latency, 0, timeseries.Bounds+1)
+func latencyOf(h *dto.Histogram) timeseries.Histogram {
+	l := make(timeseries.Histogram, 0, timeseries.NumBounds+1)
 	below := uint64(0)
 	for _, b := range h.GetBucket() {
 		l = append(l, int64(b.GetCumulativeCount()-below))

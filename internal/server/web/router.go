@@ -119,7 +119,7 @@ func (s *resource) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if c.exceedsConnLimit(r) {
-		c.SendError(TryLater(Overloaded, httpserver.Crowded))
+		c.SendError(TryLater(Overloaded, httpserver.TooManyConnsMessage))
 		return
 	}
 	asText := route.Op.TextErrors
@@ -136,7 +136,7 @@ func (s *resource) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		c.sendErrorAs(asText, BadRequest(BadHeader, "partial writes are not supported; send the whole value without a Content-Range header"))
 		return
 	}
-	httpserver.Finish(r, route.Op.Writes)
+	httpserver.FinishAfterHalfClose(r, route.Op.Writes)
 	if e := route.Handler(c, r); e != nil {
 		c.sendErrorAs(asText, e)
 	}
@@ -194,7 +194,7 @@ func (rt *Router) checkOrigin(r *http.Request) *Error {
 // connection, beyond the connection limit. Operational requests are still served there. In both
 // cases it marks the spare connection for closing.
 func (c *Context) exceedsConnLimit(r *http.Request) bool {
-	if !httpserver.Spare(r) {
+	if !httpserver.IsSpare(r) {
 		return false
 	}
 	c.Header()["Connection"] = []string{"close"}

@@ -27,7 +27,7 @@ import (
 
 // ScreenshotDirEnv is the environment variable that names the directory in which Screenshot saves
 // its files.
-const ShotsEnv = "CARTWHEEL_SHOTS"
+const ScreenshotDirEnv = "CARTWHEEL_SHOTS"
 
 // Browser is one tab of a Chromium process that belongs to one test.
 type Browser struct {
@@ -92,7 +92,7 @@ func (b *Browser) recordEvent(event any) {
 
 // DrainEvents returns the events since the last call. problems lists the console messages, uncaught
 // exceptions and browser log entries, and requests lists the requested URLs.
-func (b *Browser) Told() (problems, requests []string) {
+func (b *Browser) DrainEvents() (problems, requests []string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	problems, requests = b.problems, b.requests
@@ -101,7 +101,7 @@ func (b *Browser) Told() (problems, requests []string) {
 }
 
 // Navigate opens url and waits until an element matches the CSS selector.
-func (b *Browser) Go(url, selector string) {
+func (b *Browser) Navigate(url, selector string) {
 	b.t.Helper()
 	if err := chromedp.Do(b.ctx, chromedp.Navigate(url), chromedp.WaitReady(chromedp.CSS(selector))); err != nil {
 		b.t.Fatalf("open %s: %v", url, err)
@@ -110,7 +110,7 @@ func (b *Browser) Go(url, selector string) {
 
 // SetViewport sets the size of the window and the preferred colour scheme, which is "light" or
 // "dark".
-func (b *Browser) View(width, height int64, scheme string) {
+func (b *Browser) SetViewport(width, height int64, scheme string) {
 	b.t.Helper()
 	if err := chromedp.Do(b.ctx, chromedp.EmulateViewport(width, height)); err != nil {
 		b.t.Fatal(err)
@@ -134,7 +134,7 @@ func Eval[T any](b *Browser, script string) T {
 // WaitUntil polls a JavaScript expression until it is true, and fails the test after the timeout.
 // An exception counts as false, because the elements that the script needs may not exist yet. what
 // describes the condition in the failure message.
-func (b *Browser) Until(what, script string, timeout time.Duration) {
+func (b *Browser) WaitUntil(what, script string, timeout time.Duration) {
 	b.t.Helper()
 	tick := time.NewTicker(100 * time.Millisecond)
 	defer tick.Stop()
@@ -148,9 +148,9 @@ func (b *Browser) Until(what, script string, timeout time.Duration) {
 
 // Screenshot saves an image of the whole page as name.png in the directory that [ScreenshotDirEnv]
 // names. It does nothing if that variable is not set.
-func (b *Browser) Shoot(name string) {
+func (b *Browser) Screenshot(name string) {
 	b.t.Helper()
-	dir := os.Getenv(ShotsEnv)
+	dir := os.Getenv(ScreenshotDirEnv)
 	if dir == "" {
 		return
 	}

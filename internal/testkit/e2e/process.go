@@ -116,7 +116,7 @@ func (p *Process) Signal(s os.Signal) { _ = p.Process.Signal(s) }
 // The test fails if the timeout expires first.
 func (p *Process) Wait(tb testing.TB, timeout time.Duration) int {
 	tb.Helper()
-	if !p.EndsWithin(timeout) {
+	if !p.ExitsWithin(timeout) {
 		tb.Fatalf("%v did not exit within %v", p.args, timeout)
 	}
 	return p.ExitCode()

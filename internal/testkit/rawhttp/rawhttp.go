@@ -47,13 +47,13 @@ func (l *Listener) Addr() net.Addr { return &net.TCPAddr{IP: net.IPv4(127, 0, 0,
 // Dial opens a connection, waits until the server has accepted it, and returns the client's end.
 func (l *Listener) Dial() net.Conn {
 	client, server := net.Pipe()
-	l.Give(server)
+	l.Inject(server)
 	return client
 }
 
 // Inject passes a connection that the test has created to the server, and waits until the server
 // has accepted it.
-func (l *Listener) Give(c net.Conn) { l.conns <- c }
+func (l *Listener) Inject(c net.Conn) { l.conns <- c }
 
 // Server is the part of http.Server that Serve needs.
 type Server interface {

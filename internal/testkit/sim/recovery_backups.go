@@ -25,7 +25,7 @@ type snapshot struct {
 
 // newBackupJob returns a job that backs up or restores through a random running member.
 func (r *recovery) newBackupJob() *backupjob.Job {
-	j := &backupjob.Job{HTTP: r.c.http, RetryFor: 30 * time.Second, Note: func(string) {}, Listed: func(backup.Outcome, string) error { return nil }}
+	j := &backupjob.Job{HTTP: r.c.http, RetryFor: 30 * time.Second, Notify: func(string) {}, OnKey: func(backup.Outcome, string) error { return nil }}
 	j.Endpoints = []string{r.c.machines[r.runningMember()].host + ":80"}
 	return j
 }

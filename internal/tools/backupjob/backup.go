@@ -185,13 +185,13 @@ func (j *Job) Backup(ctx context.Context, dir, since string) error {
 	}
 	if since != "" {
 		if earlier, err := verifyArchive(filepath.Join(since, manifestFile)); err != nil {
-			j.Note(fmt.Sprintf("cannot use the earlier backup, so all partitions will be downloaded: %v", err))
+			j.Notify(fmt.Sprintf("cannot use the earlier backup, so all partitions will be downloaded: %v", err))
 			since = ""
 		} else if earlier.Cluster != h.Cluster {
-			j.Note("warning: " + since + " is a backup of another cluster. " +
+			j.Notify("warning: " + since + " is a backup of another cluster. " +
 				"If this cluster replaces a cluster that lost its data directories, keep that backup and restore it")
 		} else if len(earlier.Gaps) > 0 {
-			j.Note(since + " is a partial backup, so the following partitions will be downloaded again:")
+			j.Notify(since + " is a partial backup, so the following partitions will be downloaded again:")
 			j.reportGaps(earlier.Gaps)
 		}
 	}
@@ -265,7 +265,7 @@ func (j *Job) prepareDir(d *os.File, h *archive.Header) error {
 		return fmt.Errorf("%s contains an unfinished backup of another cluster or of different buckets", d.Name())
 	}
 	h.Time = unfinished.Time
-	j.Note("resuming the backup that was started at " + h.Time.Format(time.RFC3339))
+	j.Notify("resuming the backup that was started at " + h.Time.Format(time.RFC3339))
 	return nil
 }
 
@@ -326,6 +326,6 @@ func (j *Job) tryReuse(path string) (checksum uint32, ok bool) {
 // error and a missing file.
 func (j *Job) reportUnusableFile(err error) {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		j.Note(fmt.Sprintf("%v; downloading the partition again", err))
+		j.Notify(fmt.Sprintf("%v; downloading the partition again", err))
 	}
 }

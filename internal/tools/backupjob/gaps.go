@@ -59,7 +59,7 @@ func (j *Job) reportGaps(gaps []archive.Gap) {
 		if len(partitions[reason]) > 1 {
 			noun = "partitions"
 		}
-		j.Note(fmt.Sprintf("gap in %s %s: %s", noun, formatRanges(partitions[reason]), reason))
+		j.Notify(fmt.Sprintf("gap in %s %s: %s", noun, formatRanges(partitions[reason]), reason))
 	}
 }
 

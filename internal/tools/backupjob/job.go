@@ -30,7 +30,7 @@ type Job struct {
 	Token        string            // sent as a bearer token, if not empty
 	RetryFor     time.Duration     // how long to retry a request after transient errors
 	Type, Bucket string            // limit the job to one bucket; an empty Bucket means all
-	Note         func(text string) // receives messages for the operator
+	Notify       func(text string) // receives messages for the operator
 
 	// Partial lets a backup save the readable data of partitions that have too few available
 	// owners. If that happens, the backup is finished and the error is a *PartialError.
@@ -39,7 +39,7 @@ type Job struct {
 	// Revive, DryRun and Fast configure a restore; see [backup.Options]. OnKey receives each key
 	// that the nodes list in their restore reports. Its calls are serialized.
 	Revive, DryRun, Fast bool
-	Listed               func(outcome backup.Outcome, path string) error
+	OnKey                func(outcome backup.Outcome, path string) error
 	SkipDamaged          bool // see [Job.Restore]
 
 	lastEndpoint atomic.Int64 // index of the endpoint that last responded
@@ -57,8 +57,8 @@ type Progress struct {
 	Objects, Bytes int64 // objects and compressed bytes so far
 	Reused         int   // partitions whose existing files were reused
 	// Counts holds the number of objects of a restore, by outcome.
-	Counts  map[backup.Outcome]int64
-	Waiting error // the error of the last attempt, or nil if it succeeded
+	Counts   map[backup.Outcome]int64
+	Retrying error // the error of the last attempt, or nil if it succeeded
 }
 
 // Progress returns the job's current progress.
@@ -115,7 +115,7 @@ func (j *Job) sendWithRetries(ctx context.Context, r request) error {
 		for i := range j.Endpoints {
 			at := (first + i) % len(j.Endpoints)
 			err = j.sendWithWatchdog(ctx, j.Endpoints[at], r)
-			j.updateProgress(func(p *Progress) { p.Waiting = err })
+			j.updateProgress(func(p *Progress) { p.Retrying = err })
 			if _, permanent := errors.AsType[permanentError](err); err == nil || permanent {
 				j.lastEndpoint.Store(int64(at))
 				return err

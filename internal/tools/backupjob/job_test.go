@@ -48,7 +48,7 @@ func (n *fakeNode) RoundTrip(r *http.Request) (*http.Response, error) {
 func newJob(to http.RoundTripper) *Job {
 	return &Job{
 		HTTP: &http.Client{Transport: to}, Endpoints: []string{"a"},
-		Note: func(string) {}, Listed: func(backup.Outcome, string) error { return nil },
+		Notify: func(string) {}, OnKey: func(backup.Outcome, string) error { return nil },
 	}
 }
 
@@ -96,7 +96,7 @@ func TestSkipDamagedRestoresTheOtherFiles(t *testing.T) {
 	restore := func(skip bool, stored string, wantTexts ...string) {
 		t.Helper()
 		j, notes := newJob(node), ""
-		j.SkipDamaged, j.Note, node.restored = skip, func(text string) { notes += text }, nil
+		j.SkipDamaged, j.Notify, node.restored = skip, func(text string) { notes += text }, nil
 		err := j.Restore(t.Context(), dir)
 		if got := strings.Join(node.restored, ""); got != stored || err == nil {
 			t.Errorf("skip %t: partitions %q are restored, %v; want %q and an error", skip, got, err, stored)

@@ -44,7 +44,7 @@ func (j *Job) Restore(ctx context.Context, path string) error {
 		return fmt.Errorf("nothing was restored: %w", err)
 	}
 	for _, err := range corrupt {
-		j.Note(fmt.Sprintf("skipped: %v", err))
+		j.Notify(fmt.Sprintf("skipped: %v", err))
 	}
 	err = j.restoreBlocks(ctx, h, func(submit func(archive.Block) error) error {
 		for _, file := range files {
@@ -129,14 +129,14 @@ func (j *Job) restoreBlocks(ctx context.Context, h archive.Header, blocks func(s
 		return err
 	}
 	if !h.Time.IsZero() {
-		j.Note("the backup was taken at " + h.Time.Format(time.RFC3339))
+		j.Notify("the backup was taken at " + h.Time.Format(time.RFC3339))
 	}
 	if first.Foreign {
-		j.Note("the backup comes from another cluster, so every key that this cluster does not have is restored; " +
+		j.Notify("the backup comes from another cluster, so every key that this cluster does not have is restored; " +
 			"a key that was deleted here comes back if its tombstone has been reaped")
 	}
 	for _, text := range first.Properties {
-		j.Note(text)
+		j.Notify(text)
 	}
 	j.updateProgress(func(p *Progress) { p.Counts = map[backup.Outcome]int64{} })
 	workers := 4
@@ -185,7 +185,7 @@ func (j *Job) recordReport(b archive.Block, report backup.Report) error {
 		j.progress.Objects += n
 		j.progress.Counts[outcome] += n
 		for _, path := range report.Keys[outcome] {
-			if err := j.Listed(outcome, path); err != nil {
+			if err := j.OnKey(outcome, path); err != nil {
 				return err
 			}
 		}

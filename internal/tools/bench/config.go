@@ -78,7 +78,7 @@ func (c Config) WithDefaults() Config {
 	}
 	c.Workload, c.Value = cmp.Or(c.Workload, "put"), cmp.Or(c.Value, "1024")
 	if len(c.R)+len(c.W) == 0 {
-		c.Matrix = cmp.Or(c.Matrix, DefaultCell)
+		c.Matrix = cmp.Or(c.Matrix, MatrixDefault)
 	}
 	c.Prefix = cmp.Or(c.Prefix, "bench")
 	c.Keys, c.Clients, c.Timeout = cmp.Or(c.Keys, 10_000), cmp.Or(c.Clients, 64), cmp.Or(c.Timeout, 10*time.Second)

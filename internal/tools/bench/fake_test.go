@@ -169,7 +169,7 @@ func startClusterWithControl(t *testing.T) (*fakeCluster, *fakeControl) {
 func (c *fakeControl) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	w.Header().Set("Server", control.Server)
+	w.Header().Set("Server", control.ServerHeader)
 	if operation, ok := strings.CutPrefix(r.URL.Path, "/chaos/"); ok {
 		var q control.Request
 		_ = json.NewDecoder(r.Body).Decode(&q)

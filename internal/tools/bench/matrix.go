@@ -15,9 +15,9 @@ const (
 	// MatrixAll stands for every combination of R and W from 1 to N.
 	MatrixAll = "all"
 	// MatrixClassic stands for R=1 W=1, majority quorums, R=1 W=N, and R=N W=1.
-	ClassicCells = "classic"
+	MatrixClassic = "classic"
 	// MatrixDefault sends no quorum parameters, so the bucket's properties apply.
-	DefaultCell = "default"
+	MatrixDefault = "default"
 )
 
 // These are the kinds of quorum.
@@ -78,8 +78,8 @@ func ParseMatrix(text string) (m Matrix, err error) {
 	var errs []error
 	joined := strings.ReplaceAll(strings.Join(strings.Fields(strings.ToLower(text)), " "), ", ", ",")
 	for word := range strings.FieldsSeq(joined) {
-		s := matrixEntry{text: word, Levels: result.Levels{Sloppy: true}, mayRepeat: word == ClassicCells}
-		if word != MatrixAll && word != ClassicCells && word != DefaultCell {
+		s := matrixEntry{text: word, Levels: result.Levels{Sloppy: true}, mayRepeat: word == MatrixClassic}
+		if word != MatrixAll && word != MatrixClassic && word != MatrixDefault {
 			if err := s.parseFields(); err != nil {
 				errs = append(errs, fmt.Errorf("bench: --matrix %.60q: %w", word, err))
 			}
@@ -252,7 +252,7 @@ func (s matrixEntry) expand(n int) (configurations []result.Levels) {
 		for i := range n * n {
 			add(i/n+1, i%n+1)
 		}
-	case ClassicCells:
+	case MatrixClassic:
 		add(1, 1)
 		add(majority(n), majority(n))
 		add(1, n)

@@ -92,7 +92,7 @@ func (r *Run) runLoad(ctx context.Context, access load.Access, cell *result.Cell
 			}
 		})
 	}
-	c.Begun = func() { close(measuring) }
+	c.OnMeasurementStart = func() { close(measuring) }
 	l := load.New(c)
 	r.withLock(func() { r.currentLoad = l })
 	out, err := l.Do(ctx)

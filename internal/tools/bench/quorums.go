@@ -17,7 +17,7 @@ func ConfigurationName(l result.Levels) string {
 		}
 	}
 	if len(words) == 1 {
-		words = append(words, DefaultCell)
+		words = append(words, MatrixDefault)
 	}
 	if !l.Sloppy {
 		words = append(words, Strict)

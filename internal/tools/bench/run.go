@@ -210,7 +210,7 @@ func (r *Run) measureAll(ctx context.Context, groups []bucketGroup, out *result.
 
 // CheckSuccesses returns an error that names each configuration in which no operation succeeded,
 // together with its errors. It returns nil if every configuration had at least one success.
-func Barren(run *result.Run) error {
+func CheckSuccesses(run *result.Run) error {
 	var errs []error
 	for _, c := range run.Cells {
 		if len(c.Ops) == 0 || c.Ops[0].Count == 0 {

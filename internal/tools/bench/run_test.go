@@ -85,7 +85,7 @@ func TestRunMeasuresEveryConfiguration(t *testing.T) {
 	if !slices.Equal(cells, want) {
 		t.Errorf("configurations %q, want %q", cells, want)
 	}
-	if err := Barren(run); err != nil {
+	if err := CheckSuccesses(run); err != nil {
 		t.Error(err)
 	}
 	checkDescription(t, run, length)
@@ -330,7 +330,7 @@ func TestConfigurationWithoutSuccessesIsAnError(t *testing.T) {
 	if all := run.Cells[0].Ops[0]; all.NotFound > 0 || all.Count == 0 {
 		t.Errorf("the keys were not preloaded: %+v", all)
 	}
-	err := Barren(run)
+	err := CheckSuccesses(run)
 	if err == nil || !strings.HasPrefix(err.Error(), "no operation succeeded for N=3 R=3; errors: 503 ") {
 		t.Errorf("got %v", err)
 	}
@@ -342,7 +342,7 @@ func TestConfigurationWithoutSuccessesIsAnError(t *testing.T) {
 		"no operation was sent for c": {Cells: []result.Cell{{Name: "c"}}},
 		"c; errors: timeout (2 times), 503 (once), connection (once)": ops(4, map[string]int64{"connection": 1, "503": 1, "timeout": 2}),
 	} {
-		if err := Barren(run); (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
+		if err := CheckSuccesses(run); (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want %q", err, want)
 		}
 	}

@@ -14,7 +14,7 @@ import (
 // compared again.
 type Checkpoint struct {
 	file  *os.File
-	saved map[string]Imported // progress of earlier runs, by bucket
+	saved map[string]ImportProgress // progress of earlier runs, by bucket
 }
 
 // OpenCheckpoint opens or creates the checkpoint file of the import that name identifies. It
@@ -24,7 +24,7 @@ func OpenCheckpoint(path, name string) (*Checkpoint, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open the checkpoint: %w", err)
 	}
-	c := &Checkpoint{file: f, saved: map[string]Imported{}}
+	c := &Checkpoint{file: f, saved: map[string]ImportProgress{}}
 	if err := c.loadOrInit(name); err != nil {
 		return nil, errors.Join(fmt.Errorf("use the checkpoint %s: %w", path, err), f.Close())
 	}
@@ -47,7 +47,7 @@ func (c *Checkpoint) loadOrInit(name string) error {
 		return fmt.Errorf("the file belongs to a different import (its first line is %.200q); use another checkpoint file", lines.Text())
 	}
 	for lines.Scan() {
-		var p Imported
+		var p ImportProgress
 		if json.Unmarshal(lines.Bytes(), &p) == nil {
 			c.saved[p.Bucket] = p
 		}
@@ -56,7 +56,7 @@ func (c *Checkpoint) loadOrInit(name string) error {
 }
 
 // savedProgress returns the progress that earlier runs made with a bucket. c may be nil.
-func (c *Checkpoint) savedProgress(bucket string) (p Imported) {
+func (c *Checkpoint) savedProgress(bucket string) (p ImportProgress) {
 	if c != nil {
 		p = c.saved[bucket]
 	}
@@ -65,7 +65,7 @@ func (c *Checkpoint) savedProgress(bucket string) (p Imported) {
 }
 
 // saveProgress appends p to the file. It does nothing if c is nil.
-func (c *Checkpoint) saveProgress(p Imported) error {
+func (c *Checkpoint) saveProgress(p ImportProgress) error {
 	if c == nil {
 		return nil
 	}

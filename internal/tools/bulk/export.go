@@ -48,11 +48,11 @@ type Exporter struct {
 	skipped      int          // number of objects that the file format cannot represent
 	firstSkipErr error        // why the first of those objects was skipped
 	mu           sync.Mutex
-	progress     Exported
+	progress     ExportProgress
 }
 
 // ExportProgress is the progress of an export.
-type Exported struct {
+type ExportProgress struct {
 	Keys, Siblings int64  // keys written, and how many of them have siblings
 	Last           string // the last key written
 	Complete       bool   // all keys were processed, although some may have been skipped
@@ -297,7 +297,7 @@ func (e *Exporter) countWritten(r recordfile.Record) {
 }
 
 // Progress returns the current progress of the export.
-func (e *Exporter) Progress() Exported {
+func (e *Exporter) Progress() ExportProgress {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	return e.progress

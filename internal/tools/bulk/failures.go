@@ -20,12 +20,12 @@ type failureGroups []failureGroup
 
 type failureGroup struct {
 	reason    string
-	key       string             // key of the first record, if it has one
-	positions []recordfile.Place // the first positions, in file order
+	key       string                // key of the first record, if it has one
+	positions []recordfile.Position // the first positions, in file order
 	count     int64
 }
 
-func (f *failureGroups) add(at recordfile.Place, key, reason string) {
+func (f *failureGroups) add(at recordfile.Position, key, reason string) {
 	if len(key) > maxKeyBytes {
 		key = key[:maxKeyBytes] + "..."
 	}
@@ -36,7 +36,7 @@ func (f *failureGroups) add(at recordfile.Place, key, reason string) {
 	}
 	g := &(*f)[i]
 	g.count++
-	n, _ := slices.BinarySearchFunc(g.positions, at, func(p, q recordfile.Place) int {
+	n, _ := slices.BinarySearchFunc(g.positions, at, func(p, q recordfile.Position) int {
 		if p.Before(q) {
 			return -1
 		}

@@ -12,7 +12,7 @@ func TestJSONFormats(t *testing.T) { formattest.Check(t, jsonFormats) }
 var jsonFormats = []formattest.Case{
 	{
 		Name: "checkpoint line",
-		Value: Imported{
+		Value: ImportProgress{
 			Bucket: "bucket", Next: 1, Copied: 2, Same: 3, Differ: 4, Gone: 5,
 			Failed: 6, Deleted: 7, Siblings: 8,
 		},

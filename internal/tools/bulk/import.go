@@ -38,15 +38,15 @@ type Importer struct {
 	Checkpoint *Checkpoint   // may be nil
 	// OnKeyError is called for each key that differs, was deleted in Cartwheel, or has failed. The
 	// calls are serialized.
-	Problem func(key client.Key, why error)
+	OnKeyError func(key client.Key, why error)
 
 	mu       sync.Mutex
-	progress Imported
+	progress ImportProgress
 }
 
 // ImportProgress is the progress or the result of importing one bucket. Each key that Riak lists is
 // counted in exactly one of Copied, Same, Differ, Gone, Failed and Deleted.
-type Imported struct {
+type ImportProgress struct {
 	Bucket   string `json:"Bucket"`
 	Next     uint64 `json:"Next"` // all keys with a lower rank are done; see keySpool
 	Copied   int64  `json:"Copied"`
@@ -57,31 +57,31 @@ type Imported struct {
 	Deleted  int64  `json:"Deleted"`  // are deleted in Riak
 	Siblings int64  `json:"Siblings"` // keys in Copied and Same that have siblings
 
-	Listed  int64    `json:"-"` // entries in Riak's key list, including duplicates
-	Here    int64    `json:"-"` // keys that Cartwheel counts after the import
-	Notes   []string `json:"-"` // messages for the user, mostly about properties
-	Refused error    `json:"-"` // why the bucket cannot be imported at all, or nil
-	Waiting error    `json:"-"` // the transient error that is being retried, or nil
+	Listed      int64    `json:"-"` // entries in Riak's key list, including duplicates
+	InCartwheel int64    `json:"-"` // keys that Cartwheel counts after the import
+	Notes       []string `json:"-"` // messages for the user, mostly about properties
+	Refused     error    `json:"-"` // why the bucket cannot be imported at all, or nil
+	Retrying    error    `json:"-"` // the transient error that is being retried, or nil
 }
 
 // InRiak returns the number of processed keys that have a value in Riak, or may have one because
 // they failed.
-func (p Imported) InRiak() int64 { return p.Copied + p.Same + p.Differ + p.Gone + p.Failed }
+func (p ImportProgress) InRiak() int64 { return p.Copied + p.Same + p.Differ + p.Gone + p.Failed }
 
 // Verified reports whether every key has the same values in both clusters, and Cartwheel counts at
 // least as many keys as Riak.
-func (p Imported) Verified() bool {
-	return p.Refused == nil && p.Copied+p.Same == p.InRiak() && p.Here >= p.InRiak()
+func (p ImportProgress) Verified() bool {
+	return p.Refused == nil && p.Copied+p.Same == p.InRiak() && p.InCartwheel >= p.InRiak()
 }
 
 // Progress returns the progress of the current bucket.
-func (m *Importer) Progress() Imported {
+func (m *Importer) Progress() ImportProgress {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.progress
 }
 
-func (m *Importer) updateProgress(change func(*Imported)) {
+func (m *Importer) updateProgress(change func(*ImportProgress)) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	change(&m.progress)
@@ -108,9 +108,9 @@ func (m *Importer) Buckets(ctx context.Context) ([]string, error) {
 
 // Run imports one bucket, and then counts its keys in Cartwheel. An error means that the import was
 // aborted. Problems with single keys or with the bucket itself are reported in the result.
-func (m *Importer) Run(ctx context.Context, name string) (Imported, error) {
+func (m *Importer) Run(ctx context.Context, name string) (ImportProgress, error) {
 	bucket := client.Bucket{Type: m.Type, Name: name}
-	m.updateProgress(func(p *Imported) { *p = m.Checkpoint.savedProgress(name) })
+	m.updateProgress(func(p *ImportProgress) { *p = m.Checkpoint.savedProgress(name) })
 	err := m.prepareBucket(ctx, bucket)
 	if p := m.Progress(); err != nil || p.Refused != nil {
 		return p, cmp.Or(ctx.Err(), err)
@@ -127,7 +127,7 @@ func (m *Importer) Run(ctx context.Context, name string) (Imported, error) {
 		p.Notes = append(p.Notes, "Riak lists no keys in this bucket; check the bucket name and the bucket type")
 	}
 	err = m.retryTransient(ctx, func() (err error) {
-		p.Here, err = m.Client.Count(ctx, bucket, client.ListOptions{Timeout: listTimeout})
+		p.InCartwheel, err = m.Client.Count(ctx, bucket, client.ListOptions{Timeout: listTimeout})
 		return err
 	})
 	return p, err
@@ -171,7 +171,7 @@ func (m *Importer) spoolKeys(ctx context.Context, bucket client.Bucket) (*keySpo
 		return nil, err
 	}
 	err = m.From.listNames(ctx, bucket, func(key string) error {
-		m.updateProgress(func(p *Imported) { p.Listed = s.keys + 1 })
+		m.updateProgress(func(p *ImportProgress) { p.Listed = s.keys + 1 })
 		return s.add(key)
 	})
 	if err != nil {
@@ -182,7 +182,7 @@ func (m *Importer) spoolKeys(ctx context.Context, bucket client.Bucket) (*keySpo
 
 // advanceCheckpoint records that all keys below rank are done.
 func (m *Importer) advanceCheckpoint(rank uint64) error {
-	m.updateProgress(func(p *Imported) { p.Next = rank })
+	m.updateProgress(func(p *ImportProgress) { p.Next = rank })
 	return m.Checkpoint.saveProgress(m.Progress())
 }
 
@@ -213,7 +213,7 @@ func (m *Importer) copyKeys(ctx context.Context, to *storer, keys []rankedKey) e
 
 // countOutcome adds the outcome of one key to the progress, and passes any error to OnKeyError.
 func (m *Importer) countOutcome(c *keyCopy, err error) {
-	m.updateProgress(func(p *Imported) {
+	m.updateProgress(func(p *ImportProgress) {
 		switch {
 		case errors.Is(err, errDiffers):
 			p.Differ++
@@ -229,7 +229,7 @@ func (m *Importer) countOutcome(c *keyCopy, err error) {
 			p.Same++
 		}
 		if err != nil {
-			m.Problem(c.key, err)
+			m.OnKeyError(c.key, err)
 		} else if len(c.values) > 1 {
 			p.Siblings++
 		}
@@ -241,12 +241,12 @@ func (m *Importer) countOutcome(c *keyCopy, err error) {
 func (m *Importer) retryTransient(ctx context.Context, do func() error) error {
 	delays := backoff.NewExponentialBackOff()
 	delays.InitialInterval, delays.MaxInterval, delays.Multiplier = initialBackoff, maxBackoff, backoffMultiplier
-	defer m.updateProgress(func(p *Imported) { p.Waiting = nil })
+	defer m.updateProgress(func(p *ImportProgress) { p.Retrying = nil })
 	err := do()
 	// RetryFor counts from the first failure, because a list may have run for an hour before it
 	// failed.
 	for until := time.Now().Add(m.RetryFor); isTransientImportError(err) && time.Now().Before(until); err = do() {
-		m.updateProgress(func(p *Imported) { p.Waiting = err })
+		m.updateProgress(func(p *ImportProgress) { p.Retrying = err })
 		if err := timeutil.Sleep(ctx, delays.NextBackOff()); err != nil {
 			return err
 		}

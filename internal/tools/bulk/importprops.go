@@ -20,7 +20,7 @@ func (m *Importer) prepareBucket(ctx context.Context, bucket client.Bucket) erro
 		return err
 	}
 	if kind := riakProps["datatype"]; kind != nil {
-		m.updateProgress(func(p *Imported) {
+		m.updateProgress(func(p *ImportProgress) {
 			p.Refused = fmt.Errorf("the bucket holds the Riak data type %v, which Cartwheel does not support", kind)
 		})
 		return nil
@@ -48,7 +48,7 @@ func (m *Importer) prepareBucket(ctx context.Context, bucket client.Bucket) erro
 			return err
 		}
 	}
-	m.updateProgress(func(p *Imported) { p.Notes = append(notes, describeDifferences(riakProps, localProps)...) })
+	m.updateProgress(func(p *ImportProgress) { p.Notes = append(notes, describeDifferences(riakProps, localProps)...) })
 	return nil
 }
 

@@ -28,7 +28,7 @@ const maxSiblingChecks = 1000
 
 // loadItem is a record together with the state of its attempts.
 type loadItem struct {
-	position        recordfile.Place
+	position        recordfile.Position
 	key             string
 	context         string // context that the writes send, if any
 	values          []itemValue
@@ -108,7 +108,7 @@ type Loader struct {
 	mu         sync.Mutex
 	started    time.Time
 	lastStored time.Time // zero until a record is stored
-	progress   Loaded
+	progress   LoadProgress
 	retrying   int           // number of chunks that are being retried
 	lastError  error         // the last transient error; valid while retrying > 0
 	failures   failureGroups // read without the lock after Run
@@ -120,12 +120,12 @@ type Loader struct {
 }
 
 // LoadProgress is the progress of a load.
-type Loaded struct {
+type LoadProgress struct {
 	Stored, Failed int64
-	Last           recordfile.Place // position of the last record read
-	Bytes          int64            // bytes read from the file
-	Took           time.Duration    // time since the start
-	Waiting        error            // the last error of a record that is being retried, or nil
+	Last           recordfile.Position // position of the last record read
+	Bytes          int64               // bytes read from the file
+	Elapsed        time.Duration       // time since the start
+	Retrying       error               // the last error of a record that is being retried, or nil
 }
 
 // Run stores every record of in, and returns after its workers have exited. An error means that the
@@ -355,7 +355,7 @@ func isTransient(err error) bool {
 
 // recordFailure counts a record that could not be stored. It stops the load if access was denied or
 // StopOnError is set.
-func (l *Loader) recordFailure(at recordfile.Place, key string, err error) {
+func (l *Loader) recordFailure(at recordfile.Position, key string, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.progress.Failed++
@@ -395,22 +395,22 @@ func (l *Loader) stopLocked(format string, args ...any) {
 	}
 }
 
-func (l *Loader) updateReadPosition(in Source, at recordfile.Place) {
+func (l *Loader) updateReadPosition(in Source, at recordfile.Position) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.progress.Last, l.progress.Bytes = at, in.Bytes()
 }
 
 // Progress returns the current progress of the load.
-func (l *Loader) Progress() Loaded {
+func (l *Loader) Progress() LoadProgress {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	p := l.progress
 	if !l.started.IsZero() {
-		p.Took = time.Since(l.started)
+		p.Elapsed = time.Since(l.started)
 	}
 	if l.retrying > 0 {
-		p.Waiting = l.lastError
+		p.Retrying = l.lastError
 	}
 	return p
 }

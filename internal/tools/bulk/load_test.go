@@ -18,7 +18,7 @@ import (
 
 // runLoader loads the given number of identical lines. Call it inside a synctest bubble, where
 // backoff takes no real time.
-func runLoader(t *testing.T, ctx context.Context, l *Loader, lines int) (Loaded, error) {
+func runLoader(t *testing.T, ctx context.Context, l *Loader, lines int) (LoadProgress, error) {
 	t.Helper()
 	err := l.Run(ctx, newTestReader(t, strings.NewReader(strings.Repeat(`{"key":"k","value":"v"}`+"\n", lines))))
 	return l.Progress(), err
@@ -51,7 +51,7 @@ func TestLoaderStopsWhenClusterIsDown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := &Loader{Explain: error.Error, Clients: 4, RetryFor: time.Minute, store: fakeStore(func(string) error { return errClusterDown })}
 		c, err := runLoader(t, t.Context(), l, 1000)
-		if err == nil || !strings.Contains(err.Error(), "no record could be stored") || c.Stored != 0 || c.Failed > 2*4 || c.Took > 2*time.Minute || c.Took < 30*time.Second {
+		if err == nil || !strings.Contains(err.Error(), "no record could be stored") || c.Stored != 0 || c.Failed > 2*4 || c.Elapsed > 2*time.Minute || c.Elapsed < 30*time.Second {
 			t.Errorf("%+v, %v", c, err)
 		}
 	})
@@ -62,7 +62,7 @@ func TestLargeRecordsAreStoredOneAtATime(t *testing.T) {
 		l := &Loader{Explain: error.Error, Clients: 8, Batch: 100, store: func(context.Context, []*loadItem) { time.Sleep(time.Second) }}
 		line := `{"key":"` + strings.Repeat("k", 2*chunkBytes) + `","value":"v"}` + "\n"
 		err := l.Run(t.Context(), newTestReader(t, strings.NewReader(strings.Repeat(line, 3))))
-		if p := l.Progress(); err != nil || p.Stored != 3 || p.Took != 3*time.Second {
+		if p := l.Progress(); err != nil || p.Stored != 3 || p.Elapsed != 3*time.Second {
 			t.Errorf("%+v, %v", p, err)
 		}
 	})
@@ -84,11 +84,11 @@ func TestLoaderReportsRetriedError(t *testing.T) {
 			_, _ = runLoader(t, t.Context(), l, 1)
 		}()
 		time.Sleep(5 * time.Second)
-		if c := l.Progress(); !errors.Is(c.Waiting, errClusterDown) {
+		if c := l.Progress(); !errors.Is(c.Retrying, errClusterDown) {
 			t.Errorf("meanwhile: %+v", c)
 		}
 		<-done
-		if c := l.Progress(); c.Waiting != nil || c.Stored != 1 {
+		if c := l.Progress(); c.Retrying != nil || c.Stored != 1 {
 			t.Errorf("at the end: %+v", c)
 		}
 	})
@@ -127,7 +127,7 @@ func TestLoaderHonorsRetryAfter(t *testing.T) {
 			}
 			return nil
 		})}
-		if c, err := runLoader(t, t.Context(), l, 1); err != nil || c.Stored != 1 || c.Took < 12*time.Second || c.Took > 14*time.Second {
+		if c, err := runLoader(t, t.Context(), l, 1); err != nil || c.Stored != 1 || c.Elapsed < 12*time.Second || c.Elapsed > 14*time.Second {
 			t.Errorf("%+v, %v", c, err)
 		}
 	})
@@ -137,7 +137,7 @@ func TestLoaderWithoutRetries(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		tries := 0
 		l := &Loader{Explain: error.Error, Clients: 1, store: fakeStore(func(string) error { tries++; return errClusterDown })}
-		if c, err := runLoader(t, t.Context(), l, 5); err != nil || c.Failed != 5 || tries != 5 || c.Took != 0 {
+		if c, err := runLoader(t, t.Context(), l, 5); err != nil || c.Failed != 5 || tries != 5 || c.Elapsed != 0 {
 			t.Errorf("%d tries, %+v, %v", tries, c, err)
 		}
 	})
@@ -151,7 +151,7 @@ func TestLoaderInterrupted(t *testing.T) {
 		defer cancel()
 		l := &Loader{Explain: error.Error, Clients: 4, RetryFor: time.Hour, store: fakeStore(func(string) error { return errClusterDown })}
 		c, err := runLoader(t, ctx, l, 1000)
-		if !errors.Is(err, context.DeadlineExceeded) || c.Took != 3*time.Second {
+		if !errors.Is(err, context.DeadlineExceeded) || c.Elapsed != 3*time.Second {
 			t.Errorf("%+v, %v", c, err)
 		}
 	})

@@ -14,7 +14,7 @@ import (
 
 // PipesEnvVar is the environment variable that gives a child process the descriptors of its two
 // control pipes, one for updates and one for acknowledgements, such as "3,4".
-const Variable = "CARTWHEEL_CHAOS_FD"
+const PipesEnvVar = "CARTWHEEL_CHAOS_FD"
 
 // Links describes the faults on a node's outgoing links. Peers are identified by their addresses.
 type Links struct {
@@ -66,7 +66,7 @@ func Attach(cmd *exec.Cmd) (*Controller, error) {
 	const firstExtra = 3 // after standard input, output and error
 	fd := firstExtra + len(cmd.ExtraFiles)
 	cmd.ExtraFiles = append(cmd.ExtraFiles, c.childEnds...)
-	cmd.Env = append(cmd.Environ(), fmt.Sprintf("%s=%d,%d", Variable, fd, fd+1))
+	cmd.Env = append(cmd.Environ(), fmt.Sprintf("%s=%d,%d", PipesEnvVar, fd, fd+1))
 	return c, nil
 }
 

@@ -27,7 +27,7 @@ func TestMain(m *testing.M) {
 
 // runChild prints the peers that are currently cut, once for each line on its standard input.
 func runChild() int {
-	in, err := Inherit(os.Getenv(Variable), "127.0.0.1:1")
+	in, err := Inherit(os.Getenv(PipesEnvVar), "127.0.0.1:1")
 	if err != nil {
 		fmt.Println(err)
 		return 1
@@ -113,7 +113,7 @@ func newTestController(t *testing.T) (c *Controller, updates *bufio.Reader, acks
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { c.Close() })
-	want := Variable + "=3,4"
+	want := PipesEnvVar + "=3,4"
 	if len(cmd.ExtraFiles) != 2 || !slices.Contains(cmd.Env, want) {
 		t.Fatalf("%d files, environment without %s", len(cmd.ExtraFiles), want)
 	}
@@ -197,7 +197,7 @@ func TestInheritRejectsBadDescriptors(t *testing.T) {
 			t.Errorf("Inherit(%q) succeeds", fds)
 			continue
 		}
-		for _, want := range []string{Variable + "=" + fds, "must be unset", reason} {
+		for _, want := range []string{PipesEnvVar + "=" + fds, "must be unset", reason} {
 			if !strings.Contains(err.Error(), want) {
 				t.Errorf("Inherit(%q) = %v: it lacks %q", fds, err, want)
 			}

@@ -61,7 +61,7 @@ func Inherit(fds, self string) (*Inherited, error) {
 
 // badEnvError wraps an error from using the pipes with the advice to unset PipesEnvVar.
 func badEnvError(fds string, err error) error {
-	return fmt.Errorf(`%s=%s was not set by "cartwheel dev --chaos" and must be unset: %w`, Variable, fds, err)
+	return fmt.Errorf(`%s=%s was not set by "cartwheel dev --chaos" and must be unset: %w`, PipesEnvVar, fds, err)
 }
 
 // Network returns the network that the parent controls.

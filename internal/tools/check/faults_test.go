@@ -34,7 +34,7 @@ type fakeControl struct {
 func (c *fakeControl) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	w.Header().Set("Server", control.Server)
+	w.Header().Set("Server", control.ServerHeader)
 	if r.Method == http.MethodGet && r.URL.Path == "/chaos" {
 		state := func(n string) string {
 			return map[bool]string{true: "dead"}[c.down[n]] + map[bool]string{true: "paused"}[c.paused[n]]
@@ -232,7 +232,7 @@ func TestScheduleIsSeeded(t *testing.T) {
 func TestFaultInjectionNeedsTwoNodes(t *testing.T) {
 	for _, response := range []string{`{"nodes":[{"name":"n1"}]}`, `{}`, `no`} {
 		srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-			w.Header().Set("Server", control.Server)
+			w.Header().Set("Server", control.ServerHeader)
 			_, _ = io.WriteString(w, response)
 		}))
 		if c, err := newFaultInjector(t.Context(), &Run{cfg: Config{Chaos: srv.URL}}); err == nil {

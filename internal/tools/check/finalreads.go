@@ -83,7 +83,7 @@ func (s *finalReader) readRound(ctx context.Context, round int, keys []*keyHisto
 		wg.Go(func() {
 			for i := range next {
 				if pending[i] = !s.readKey(ctx, round, keys[i]); !pending[i] {
-					s.run.updateProgress(func(p *Progress) { p.Final++ })
+					s.run.updateProgress(func(p *Progress) { p.KeysDone++ })
 				}
 			}
 		})

@@ -4,9 +4,9 @@ import "slices"
 
 // Report is the result of verifying a history.
 type Report struct {
-	Info      Info        `json:"run"`
-	Clean     bool        `json:"clean"`
-	Workloads []*Workload `json:"workloads"`
+	Info      Info              `json:"run"`
+	Clean     bool              `json:"clean"`
+	Workloads []*WorkloadReport `json:"workloads"`
 	// Violations lists the first 10,000 violations, and Count is their total number.
 	Violations []Violation    `json:"violations"`
 	Count      int            `json:"violation_count"`
@@ -15,12 +15,12 @@ type Report struct {
 }
 
 // WorkloadReport is the part of a report that covers one workload.
-type Workload struct {
+type WorkloadReport struct {
 	Name string `json:"name"`
 	Counts
-	Keys       int  `json:"keys"`
-	Violations int  `json:"violations"`
-	Lossy      bool `json:"last_write_wins,omitempty"`
+	Keys          int  `json:"keys"`
+	Violations    int  `json:"violations"`
+	LastWriteWins bool `json:"last_write_wins,omitempty"`
 	// Lost is the number of acknowledged writes that are missing from a last-write-wins bucket. In
 	// other workloads, each lost write is a violation instead.
 	Lost int `json:"lost,omitempty"`
@@ -84,13 +84,13 @@ func (v Violation) String() string {
 func newReport() *Report { return &Report{Violations: []Violation{}, Kinds: map[string]int{}} }
 
 // workloadReport returns the report of the named workload, and creates it if necessary.
-func (r *Report) workloadReport(name string) *Workload {
+func (r *Report) workloadReport(name string) *WorkloadReport {
 	for _, w := range r.Workloads {
 		if w.Name == name {
 			return w
 		}
 	}
-	w := &Workload{Name: name, Lossy: findWorkload(name).lastWriteWins}
+	w := &WorkloadReport{Name: name, LastWriteWins: findWorkload(name).lastWriteWins}
 	r.Workloads = append(r.Workloads, w)
 	return w
 }
@@ -115,6 +115,6 @@ func (r *Report) finalize() {
 			r.add(Violation{Kind: "unverified", Workload: w.Name, Client: -1, Text: "no write was acknowledged, so nothing was checked"})
 		}
 	}
-	slices.SortFunc(r.Workloads, func(a, b *Workload) int { return workloadIndex(a.Name) - workloadIndex(b.Name) })
+	slices.SortFunc(r.Workloads, func(a, b *WorkloadReport) int { return workloadIndex(a.Name) - workloadIndex(b.Name) })
 	r.Clean = r.Count == 0
 }

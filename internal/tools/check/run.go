@@ -129,11 +129,11 @@ type Run struct {
 type Progress struct {
 	Phase string // human-readable name of the current phase
 	Counts
-	Took, For time.Duration
+	Elapsed, For time.Duration
 	// KeysDone is the number of keys whose final reads are complete, out of Keys. Both are 0 until
 	// the final reads start.
-	Final, Keys int
-	Fault       string // the active fault, if any
+	KeysDone, Keys int
+	Fault          string // the active fault, if any
 }
 
 // New validates cfg and returns a run. It sends no requests.
@@ -189,7 +189,7 @@ func (r *Run) Progress() Progress {
 	r.mu.Lock()
 	p, history := r.progress, r.history
 	if history != nil {
-		p.Took = time.Since(r.startedAt)
+		p.Elapsed = time.Since(r.startedAt)
 	}
 	r.mu.Unlock()
 	if history != nil {
@@ -207,7 +207,7 @@ func (r *Run) updateProgress(change func(*Progress)) {
 // Execute creates the buckets, runs the load and the final reads, and verifies the history. It
 // returns the report and the path of the history file, which is empty if the file was removed.
 // Violations are part of the report, and an error means that the run could not be completed.
-func (r *Run) Do(ctx context.Context) (report *Report, path string, err error) {
+func (r *Run) Execute(ctx context.Context) (report *Report, path string, err error) {
 	defer r.closeClients()
 	if err := r.createBuckets(ctx); err != nil {
 		return nil, "", err
@@ -231,7 +231,7 @@ func (r *Run) recordAndVerify(ctx context.Context) (report *Report, path string,
 	if err == nil {
 		history.index = nil // free the memory, because Verify builds its own index
 		r.updateProgress(func(p *Progress) { p.Phase = "checking the history" })
-		report, err = Judge(ReadHistory(path))
+		report, err = Verify(ReadHistory(path))
 	}
 	if r.cfg.History == "" && err == nil && report.Clean {
 		return report, "", os.Remove(path)

@@ -47,7 +47,7 @@ func TestCorrectStoreHasNoViolations(t *testing.T) {
 				t.Errorf("seed %d: %s", seed, v)
 			}
 			for _, w := range report.Workloads {
-				if w.Acknowledged == 0 || w.Keys == 0 || w.Lossy != (w.Lost > 0) || (w.Sum > 0) != (w.Name == "counter") {
+				if w.Acknowledged == 0 || w.Keys == 0 || w.LastWriteWins != (w.Lost > 0) || (w.Sum > 0) != (w.Name == "counter") {
 					t.Errorf("seed %d: %+v", seed, w)
 				}
 				if s.failureRate > 0 != (w.Unknown > 0) {
@@ -139,7 +139,7 @@ func TestVerifySavedHistory(t *testing.T) {
 		if path != cfg.History {
 			t.Errorf("the history is in %q, want %q", path, cfg.History)
 		}
-		again, err := Judge(ReadHistory(path))
+		again, err := Verify(ReadHistory(path))
 		if err != nil || !reflect.DeepEqual(again.Violations, report.Violations) || again.Count != report.Count || report.Count == 0 {
 			t.Errorf("again: %v, %+v", err, again)
 		}
@@ -156,7 +156,7 @@ func TestVerifySavedHistory(t *testing.T) {
 			"out of order":            lines[0] + lines[3] + lines[3] + lines[len(lines)-2],
 			"without its end":         strings.Join(lines[:len(lines)-2], ""),
 		} {
-			if r, err := Judge(decodeHistory(strings.NewReader(text))); err == nil {
+			if r, err := Verify(decodeHistory(strings.NewReader(text))); err == nil {
 				t.Errorf("%s: got a report instead of an error: %+v", what, r)
 			}
 		}

@@ -14,7 +14,7 @@ const maxViolations = 10_000
 // Verify checks a history and returns its report. It iterates over the history twice, and both
 // passes must yield the same operations. It returns an error if the history is unreadable,
 // malformed or incomplete.
-func Judge(history iter.Seq2[Op, error]) (*Report, error) {
+func Verify(history iter.Seq2[Op, error]) (*Report, error) {
 	vf := &verifier{
 		report: newReport(), index: newWriteIndex(), lastSeq: map[int]int{},
 		sessions: map[sessionKey]*session{}, finalReads: map[keyName][]Op{},

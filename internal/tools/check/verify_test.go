@@ -352,7 +352,7 @@ func TestVerify(t *testing.T) {
 			w 1.1 0-5
 			r -1.1 9-10 final=1 9.9 e=9.9`, "unwritten -1.1, unwritten -1.1"},
 	} {
-		report, err := Judge(parseHistory(t, c.load, c.history))
+		report, err := Verify(parseHistory(t, c.load, c.history))
 		if err != nil {
 			t.Errorf("%s: %v", c.name, err)
 			continue
@@ -372,7 +372,7 @@ func TestVerify(t *testing.T) {
 }
 
 func TestReportCounts(t *testing.T) {
-	report, err := Judge(parseHistory(t, "lww", `
+	report, err := Verify(parseHistory(t, "lww", `
 		w 1.1 0-5
 		w 2.1 6-7
 		w 2.2 6-7 ?
@@ -383,8 +383,8 @@ func TestReportCounts(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := Workload{
-		Name: "lww", Counts: Counts{Operations: 6, OK: 3, Unknown: 2, Failed: 1, Writes: 4, Acknowledged: 2}, Keys: 1, Lossy: true, Lost: 1,
+	want := WorkloadReport{
+		Name: "lww", Counts: Counts{Operations: 6, OK: 3, Unknown: 2, Failed: 1, Writes: 4, Acknowledged: 2}, Keys: 1, LastWriteWins: true, Lost: 1,
 	}
 	if len(report.Workloads) != 1 || *report.Workloads[0] != want {
 		t.Errorf("got %+v, want %+v", report.Workloads[0], want)
@@ -456,7 +456,7 @@ func FuzzVerify(f *testing.F) {
 			}
 			ops = append(ops, op)
 		}
-		report, err := Judge(func(yield func(Op, error) bool) {
+		report, err := Verify(func(yield func(Op, error) bool) {
 			for _, op := range ops {
 				if !yield(op, nil) {
 					return

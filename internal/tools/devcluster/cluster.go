@@ -110,7 +110,7 @@ func (c *cluster) watchExit(m member, l *nodeProcess) {
 				"again with: %s\n",
 				m.name, l.Pid(), c.restartHint(m, l))
 		default:
-			fmt.Fprintf(c.out, "%s pid=%d died: %s; the others go on\n  to start it again: %s\n", m.name, l.Pid(), l.Ended(), c.restartHint(m, l))
+			fmt.Fprintf(c.out, "%s pid=%d died: %s; the others go on\n  to start it again: %s\n", m.name, l.Pid(), l.ExitStatus(), c.restartHint(m, l))
 		}
 	})
 }
@@ -123,11 +123,11 @@ func (c *cluster) close() {
 	processes := slices.Clone(c.processes)
 	c.mu.Unlock()
 	for _, l := range processes {
-		l.AskToStop()
+		l.RequestStop()
 	}
 	deadline := time.Now().Add(stopTimeout)
 	for _, l := range processes {
-		if !l.EndsWithin(time.Until(deadline)) {
+		if !l.ExitsWithin(time.Until(deadline)) {
 			l.Kill()
 		}
 	}
@@ -227,7 +227,7 @@ func (c *cluster) terminateProcess(name string, l *nodeProcess, signal os.Signal
 	if err := l.Signal(signal); err != nil && !errors.Is(err, os.ErrProcessDone) {
 		return fmt.Errorf("send %v to %s: %w", signal, name, err)
 	}
-	if !l.EndsWithin(stopTimeout) {
+	if !l.ExitsWithin(stopTimeout) {
 		return fmt.Errorf(`%s did not exit within %v; use "cartwheel chaos kill"`, name, stopTimeout)
 	}
 	return nil
@@ -264,8 +264,8 @@ func (c *cluster) syncLinks(name string) error {
 		return nil
 	}
 	// The pipe closes shortly before the process exits, so wait a moment for the exit.
-	if !errors.Is(err, os.ErrDeadlineExceeded) && l.EndsWithin(time.Second) {
-		return fmt.Errorf("%s has exited (%s); see its log messages for the reason", name, l.Ended())
+	if !errors.Is(err, os.ErrDeadlineExceeded) && l.ExitsWithin(time.Second) {
+		return fmt.Errorf("%s has exited (%s); see its log messages for the reason", name, l.ExitStatus())
 	}
 	return fmt.Errorf("apply the network faults to %s: %w", name, err)
 }

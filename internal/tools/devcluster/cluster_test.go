@@ -137,8 +137,8 @@ func (l *testCluster) closeAndCheck(t *testing.T) {
 		if one.Running() {
 			t.Errorf("process %d is left", one.Pid())
 			one.Kill()
-		} else if !one.exitRequested && one.Ended() != "signal: terminated" {
-			t.Errorf("process %d was not stopped gracefully: %s", one.Pid(), one.Ended())
+		} else if !one.exitRequested && one.ExitStatus() != "signal: terminated" {
+			t.Errorf("process %d was not stopped gracefully: %s", one.Pid(), one.ExitStatus())
 		}
 	}
 }
@@ -320,7 +320,7 @@ type fatalLinkController struct {
 
 func (f fatalLinkController) Set(chaos.Links, time.Duration) error {
 	err := f.process.Signal(syscall.SIGTERM)
-	f.process.EndsWithin(time.Minute)
+	f.process.ExitsWithin(time.Minute)
 	return errors.Join(err, errors.New("broken pipe"))
 }
 

@@ -68,7 +68,7 @@ func (p *Process) Running() bool {
 
 // ExitStatus waits for the process to exit, and describes how it did, such as "exit status 0" or
 // "signal: killed".
-func (p *Process) Ended() string {
+func (p *Process) ExitStatus() string {
 	<-p.done
 	if p.err == nil {
 		return "exit status 0"
@@ -87,7 +87,7 @@ func (p *Process) ExitCode() int {
 func (p *Process) Signal(s os.Signal) error { return p.cmd.Process.Signal(s) }
 
 // ExitsWithin waits up to limit for the process to exit, and reports whether it did.
-func (p *Process) EndsWithin(limit time.Duration) bool {
+func (p *Process) ExitsWithin(limit time.Duration) bool {
 	timer := time.NewTimer(limit)
 	defer timer.Stop()
 	select {
@@ -105,7 +105,7 @@ func (p *Process) Kill() {
 }
 
 // RequestStop asks the process to shut down gracefully, even if it is paused. It does not wait.
-func (p *Process) AskToStop() {
+func (p *Process) RequestStop() {
 	_ = p.Signal(syscall.SIGTERM) // the process may have exited already
 	_ = p.Signal(syscall.SIGCONT) // a paused process handles SIGTERM only after it resumes
 }

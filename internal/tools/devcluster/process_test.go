@@ -26,11 +26,11 @@ func TestProcess(t *testing.T) {
 	if err := p.Pause(); err != nil || !p.Running() {
 		t.Errorf("pause: %v", err)
 	}
-	if p.EndsWithin(time.Millisecond) {
+	if p.ExitsWithin(time.Millisecond) {
 		t.Error("the paused process has exited")
 	}
-	p.AskToStop() // must also stop a paused process
-	if got := p.Ended(); got != "signal: terminated" || p.ExitCode() != -1 || p.Running() || closed != 1 {
+	p.RequestStop() // must also stop a paused process
+	if got := p.ExitStatus(); got != "signal: terminated" || p.ExitCode() != -1 || p.Running() || closed != 1 {
 		t.Errorf("ended by %s with code %d, closed %d times", got, p.ExitCode(), closed)
 	}
 	if err := p.Pause(); !errors.Is(err, os.ErrProcessDone) {
@@ -40,7 +40,7 @@ func TestProcess(t *testing.T) {
 	if _, err := Start(exec.Command("/no/such/program"), &closed); err == nil || closed != 2 {
 		t.Errorf("no program: %v, closed %d times", err, closed)
 	}
-	if p, err = Start(exec.Command("true")); err != nil || p.Ended() != "exit status 0" || p.ExitCode() != 0 {
+	if p, err = Start(exec.Command("true")); err != nil || p.ExitStatus() != "exit status 0" || p.ExitCode() != 0 {
 		t.Errorf("true: %v", err)
 	}
 }

@@ -320,7 +320,7 @@ func (c *cluster) awaitAllReady(ctx context.Context) error {
 				if len(c.members[i].joinAddrs) > 0 && l.ExitCode() == 0 {
 					break waiting // the node was leaving when the cluster last stopped, and has now left
 				}
-				return fmt.Errorf("node %s exited before it was ready (%s)", c.members[i].name, l.Ended())
+				return fmt.Errorf("node %s exited before it was ready (%s)", c.members[i].name, l.ExitStatus())
 			case <-time.After(50 * time.Millisecond):
 			}
 		}

@@ -64,7 +64,7 @@ func (cfg Config) ensureNodeCert(m member) error {
 	if err != nil {
 		return err
 	}
-	_, err = tree.Issue(certs.Order{Role: certs.RoleNode, Name: m.name, Days: certs.HolderDays})
+	_, err = tree.Issue(certs.IssueRequest{Role: certs.RoleNode, Name: m.name, Days: certs.HolderDays})
 	return err
 }
 

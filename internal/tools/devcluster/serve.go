@@ -58,14 +58,14 @@ func (c *cluster) controlHandler(addr string) http.Handler {
 	for _, m := range c.members {
 		addresses[m.name] = m.http
 	}
-	front := ui.NewFront(nodeNames(c.state()), addresses, c.tlsConfig)
+	front := ui.NewProxy(nodeNames(c.state()), addresses, c.tlsConfig)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		originErr := checkSameOrigin(r, hosts)
 		isControlPath := r.URL.Path == "/" || r.URL.Path == "/chaos" || strings.HasPrefix(r.URL.Path, "/chaos/")
 		switch {
 		case originErr != nil:
 			writeResponse(w, nil, originErr)
-		case r.URL.Path == "/" && ui.Wanted(r):
+		case r.URL.Path == "/" && ui.IsBrowserNavigation(r):
 			http.Redirect(w, r, "ui/", http.StatusSeeOther)
 		case !isControlPath:
 			front.ServeHTTP(w, r)
@@ -88,7 +88,7 @@ func writeResponse(w http.ResponseWriter, state any, err error) {
 	}
 	w.Header().Set("Content-Type", "application/json")
 	w.Header().Set("Cache-Control", "no-store")
-	w.Header().Set("Server", control.Server)
+	w.Header().Set("Server", control.ServerHeader)
 	w.WriteHeader(status)
 	_ = json.NewEncoder(w).Encode(state) // the client may have disconnected
 }

@@ -25,14 +25,14 @@ func TestTempDirIsRemovedAfterAllProcessesExit(t *testing.T) {
 		t.Fatal(err)
 	}
 	d.inUse.Close() // as the kernel does when this program is killed
-	if d.cleaner.EndsWithin(50 * time.Millisecond) {
+	if d.cleaner.ExitsWithin(50 * time.Millisecond) {
 		t.Error("the directory was removed while a node was running")
 	}
 	stdin.Close()
 	if err := node.Wait(); err != nil {
 		t.Errorf("the node could not write: %v", err)
 	}
-	d.cleaner.EndsWithin(time.Minute)
+	d.cleaner.ExitsWithin(time.Minute)
 	if _, err := os.Stat(d.path); !os.IsNotExist(err) {
 		t.Errorf("the directory was not removed: %v", err)
 	}

@@ -17,7 +17,7 @@ type jsonLinesParser struct {
 func (j *jsonLinesParser) nextRecord() (Record, error) {
 	for {
 		line, err := j.lineReader.readLine()
-		at := Place{Line: j.number}
+		at := Position{Line: j.number}
 		switch {
 		case errors.Is(err, errTooLong) || errors.Is(err, errNUL):
 			return Record{}, newError(at, "", err)
@@ -32,7 +32,7 @@ func (j *jsonLinesParser) nextRecord() (Record, error) {
 
 // parseRecord checks the encoding of a JSON object's text and parses it into a record at the given
 // position. Any error is an [*Error].
-func (o *Options) parseRecord(text []byte, at Place, transcoded bool) (Record, error) {
+func (o *Options) parseRecord(text []byte, at Position, transcoded bool) (Record, error) {
 	err := checkText(text, transcoded)
 	var rec Record
 	if err == nil {
@@ -61,7 +61,7 @@ func (j *jsonStreamParser) nextRecord() (Record, error) {
 		return Record{}, err
 	}
 	j.count++
-	at := Place{Line: j.line, Object: j.count}
+	at := Position{Line: j.line, Object: j.count}
 	tooLong, err := j.readObject()
 	switch {
 	case errors.Is(err, io.EOF):

@@ -165,13 +165,13 @@ func (r *Reader) Bytes() int64 { return r.source.bytes }
 
 // IsPlainJSONLines reports whether the file has the format that Writer produces: uncompressed JSON
 // lines in UTF-8.
-func (r *Reader) Plain() bool {
+func (r *Reader) IsPlainJSONLines() bool {
 	_, ok := r.parser.(*jsonLinesParser)
 	return ok && r.text.encoding == "" && r.text.compression == ""
 }
 
 // Format describes the detected format for a message, such as "CSV with semicolons, UTF-16, gzip".
-func (r *Reader) Form() string {
+func (r *Reader) Format() string {
 	parts := []string{r.formatName}
 	if r.text.encoding != "" {
 		parts = append(parts, r.text.encoding)

@@ -30,14 +30,14 @@ func readAll(in io.Reader, opts recordfile.Options) (found []recordfile.Record, 
 	for {
 		rec, err := r.Next()
 		if errors.Is(err, io.EOF) {
-			return found, recordErrs, r.Form(), nil
+			return found, recordErrs, r.Format(), nil
 		}
 		if recordErr, ok := errors.AsType[*recordfile.Error](err); ok {
 			recordErrs = append(recordErrs, recordErr.Error())
 			continue
 		}
 		if err != nil {
-			return found, recordErrs, r.Form(), err
+			return found, recordErrs, r.Format(), err
 		}
 		found = append(found, rec)
 	}

@@ -21,20 +21,20 @@ const MaxRecordBytes = 24 << 20
 
 // Record is the entry of a file for one key. The caller owns its memory.
 type Record struct {
-	Position Place
+	Position Position
 	Key      string
 	Context  string         // context of the read that returned the values, if any
 	Values   []client.Value // one value, or the siblings
 }
 
 // Position is the location of a record in a file.
-type Place struct {
+type Position struct {
 	Line     int // first line, from 1
 	LastLine int // last line of a multi-line table row, otherwise 0
 	Object   int // number of the object in a JSON array or stream, otherwise 0
 }
 
-func (p Place) String() string {
+func (p Position) String() string {
 	switch {
 	case p.Object > 0:
 		return fmt.Sprintf("object %d (line %d)", p.Object, p.Line)
@@ -45,14 +45,14 @@ func (p Place) String() string {
 }
 
 // Before reports whether p comes before q in the same file.
-func (p Place) Before(q Place) bool {
+func (p Position) Before(q Position) bool {
 	return p.Line < q.Line || p.Line == q.Line && p.Object < q.Object
 }
 
 // Error describes a problem with one record. Records with the same problem have the same Reason, so
 // that callers can group them.
 type Error struct {
-	Position Place
+	Position Position
 	Key      string // empty if the key is missing or unreadable
 	Reason   string // one sentence with the field, the problem and the remedy
 
@@ -60,12 +60,12 @@ type Error struct {
 }
 
 // newError returns an Error for the record at the given position.
-func newError(at Place, key string, cause error) *Error {
+func newError(at Position, key string, cause error) *Error {
 	return &Error{Position: at, Key: key, Reason: cause.Error(), cause: cause}
 }
 
 func (e *Error) Error() string {
-	if e.Position == (Place{}) { // the error comes from a Writer
+	if e.Position == (Position{}) { // the error comes from a Writer
 		return fmt.Sprintf("key %q: %s", e.Key, e.Reason)
 	}
 	return e.Position.String() + ": " + e.Reason

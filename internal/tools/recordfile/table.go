@@ -71,7 +71,7 @@ func (t *tableParser) nextRecord() (Record, error) {
 // readRow reads the next row into t.row and t.ends. recordErr means that only this row is invalid,
 // and err is fatal. Even an invalid row is read to its end, because a quoted field may continue
 // over lines that look like rows.
-func (t *tableParser) readRow() (at Place, recordErr, err error) {
+func (t *tableParser) readRow() (at Position, recordErr, err error) {
 	line, err := t.lines.readLine()
 	at.Line = t.lines.number
 	if errors.Is(err, errTooLong) || errors.Is(err, errNUL) {
@@ -145,7 +145,7 @@ func (t *tableParser) readUnquotedCell(line []byte) (rest []byte, recordErr erro
 // readQuotedCell appends a quoted cell to t.row, and reads further lines if the cell spans them.
 // line starts after the opening quote. It returns the rest of the line after the separator, or nil
 // after the last cell.
-func (t *tableParser) readQuotedCell(line []byte, at Place) (rest []byte, recordErr, err error) {
+func (t *tableParser) readQuotedCell(line []byte, at Position) (rest []byte, recordErr, err error) {
 	for {
 		i := bytes.IndexByte(line, '"')
 		switch {

@@ -58,8 +58,8 @@ func FuzzWriter(f *testing.F) {
 		}
 		first, second := client.Value{ContentType: contentType, Body: one}, client.Value{ContentType: recordfile.JSONType, Body: two}
 		want := []recordfile.Record{
-			{Position: recordfile.Place{Line: 1}, Key: key, Values: []client.Value{first}},
-			{Position: recordfile.Place{Line: 2}, Key: key, Context: "c", Values: []client.Value{first, second}},
+			{Position: recordfile.Position{Line: 1}, Key: key, Values: []client.Value{first}},
+			{Position: recordfile.Position{Line: 2}, Key: key, Context: "c", Values: []client.Value{first, second}},
 		}
 		var b bytes.Buffer
 		w := recordfile.NewWriter(&b)

@@ -17,8 +17,8 @@ func openConsole(t *testing.T) (*console, *e2e.Node) {
 	b := browser.Open(t)
 	node := lab.StartCluster(t, 3)[0]
 	p := &console{Browser: b, t: t, baseURL: "http://" + node.HTTP}
-	b.View(1280, 800, "light")
-	b.Go(p.baseURL+"/ui/", "header nav")
+	b.SetViewport(1280, 800, "light")
+	b.Navigate(p.baseURL+"/ui/", "header nav")
 	return p, node
 }
 
@@ -98,7 +98,7 @@ func (p *console) checkKeyTable() {
 	p.awaitTextIn(cellSelector("notes", "Preview"), "ééé…")
 	p.awaitTextIn(rowSelector("a%2Fb%20%26%2B"), "a/b &+", "escaped key")
 	p.awaitTextIn(".pager", "Keys 1 to 25")
-	p.Until("all previews, as text", `!document.querySelector(".keys").textContent.includes("Loading") && !document.querySelector(".keys img")`, e2e.ShortTimeout)
+	p.WaitUntil("all previews, as text", `!document.querySelector(".keys").textContent.includes("Loading") && !document.querySelector(".keys img")`, e2e.ShortTimeout)
 	p.checkAppearance("keys")
 }
 
@@ -121,7 +121,7 @@ func (p *console) changeProperties(node *e2e.Node) {
 	awaitProperty("dw_follows_w", true)
 	p.setField(".settings [data-key=ttl]", "7d")
 	awaitProperty("ttl", "7d")
-	p.Until("the new TTL", `document.querySelector(".settings [data-key=ttl]").getAttribute("value") === "7d"`, e2e.ShortTimeout)
+	p.WaitUntil("the new TTL", `document.querySelector(".settings [data-key=ttl]").getAttribute("value") === "7d"`, e2e.ShortTimeout)
 	p.setField(".settings [data-key=ttl]", "soon")
 	p.awaitTextIn(".props .error", "The TTL was not changed.")
 }
@@ -134,13 +134,13 @@ func (p *console) checkSingleReplica(address string) {
 		p.mustPut(address, "/types/single/buckets/scores/keys/top", number, "Content-Type", "application/json")
 	}
 	p.click("Buckets")
-	p.Until("the new type", `document.querySelector("option[value=single]")`, e2e.ShortTimeout)
+	p.WaitUntil("the new type", `document.querySelector("option[value=single]")`, e2e.ShortTimeout)
 	p.setField(".listing select", "single")
 	p.click("scores")
 	p.click("top")
 	p.awaitText("merged with the rule “max”")
 	p.awaitTextIn(".replicas", "Read with R = 1")
-	p.Until("no notice of a change", `!document.querySelector(".notice")`, e2e.ShortTimeout)
+	p.WaitUntil("no notice of a change", `!document.querySelector(".notice")`, e2e.ShortTimeout)
 }
 
 func (p *console) expectExpiry(address, path string, ttl time.Duration) {

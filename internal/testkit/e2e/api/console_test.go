@@ -28,8 +28,8 @@ func openChaosConsole(t *testing.T) (*console, *e2e.Dev) {
 	b := browser.Open(t)
 	d := lab.StartChaosDev(t, 5)
 	p := &console{Browser: b, t: t, baseURL: "http://" + e2e.Addr(d.Port+e2e.ChaosOffset)}
-	b.View(1280, 900, "light")
-	b.Go(p.baseURL+"/", "header nav")
+	b.SetViewport(1280, 900, "light")
+	b.Navigate(p.baseURL+"/", "header nav")
 	return p, d
 }
 
@@ -37,21 +37,21 @@ func openChaosConsole(t *testing.T) (*console, *e2e.Dev) {
 func (p *console) click(label string) {
 	p.t.Helper()
 	find := fmt.Sprintf(`[...document.querySelectorAll("button, a")].find((e) => e.textContent.trim() === %q && !e.disabled)`, label)
-	p.Until("a button "+label, find, e2e.ShortTimeout)
+	p.WaitUntil("a button "+label, find, e2e.ShortTimeout)
 	browser.Eval[bool](p.Browser, "("+find+").click() || true")
 }
 
 // awaitText waits until the page contains the text.
 func (p *console) awaitText(text string) {
 	p.t.Helper()
-	p.Until("the text "+text, fmt.Sprintf("document.body.innerText.includes(%q)", text), e2e.ShortTimeout)
+	p.WaitUntil("the text "+text, fmt.Sprintf("document.body.innerText.includes(%q)", text), e2e.ShortTimeout)
 }
 
 // expectNoBrowserErrors fails the test if the browser has reported an error that contains none of
 // the given texts, or if the page has sent a request to another host.
 func (p *console) expectNoBrowserErrors(except ...string) {
 	p.t.Helper()
-	problems, requests := p.Told()
+	problems, requests := p.DrainEvents()
 	for _, problem := range problems {
 		expected := false
 		for _, e := range except {
@@ -79,7 +79,7 @@ func TestConsoleTour(t *testing.T) {
 	p, d := openChaosConsole(t)
 	p.awaitText("The cluster is healthy")
 	p.awaitText("All 5 nodes are up")
-	if os.Getenv(browser.ShotsEnv) != "" {
+	if os.Getenv(browser.ScreenshotDirEnv) != "" {
 		p.generateTraffic(d)
 	}
 	p.awaitTextIn(rowSelector("n2"), d.HTTPAddr(1))
@@ -91,7 +91,7 @@ func TestConsoleTour(t *testing.T) {
 	p.awaitText("Quorums, step by step")
 	for _, step := range []string{"Write “green”", "Read with R = 2", "Kill", "Write “black”", "Read with R = 2, then R = 3", "Start", "Write both", "Write “mint and chai”"} {
 		find := fmt.Sprintf(`[...document.querySelectorAll(".tutorial li.present button.main")].find((e) => e.textContent.startsWith(%q) && !e.disabled)`, step)
-		p.Until("the step "+step, find, e2e.ShortTimeout)
+		p.WaitUntil("the step "+step, find, e2e.ShortTimeout)
 		browser.Eval[bool](p.Browser, "("+find+").click() || true")
 	}
 	p.awaitText("You have completed all steps.")
@@ -106,7 +106,7 @@ func TestConsoleTour(t *testing.T) {
 			t.Fatalf("%+v, %v", r, err)
 		}
 	}
-	p.Go(p.baseURL+"/ui/?again#/data/carts/anna", "header nav")
+	p.Navigate(p.baseURL+"/ui/?again#/data/carts/anna", "header nav")
 	p.awaitText("This key has 2 siblings.")
 	p.awaitText("<script>bread</script>")
 	p.checkAppearance("siblings")
@@ -123,7 +123,7 @@ func TestConsoleTour(t *testing.T) {
 		t.Fatal(err)
 	}
 	start := time.Now()
-	p.Until("the node to be named", `document.querySelector(".health h1").textContent.startsWith("Degraded: n1 ")`, e2e.ShortTimeout)
+	p.WaitUntil("the node to be named", `document.querySelector(".health h1").textContent.startsWith("Degraded: n1 ")`, e2e.ShortTimeout)
 	t.Logf("the page named the dead node after %v", time.Since(start))
 	p.awaitText("Degraded: n1 is down")
 	p.checkOutage(d)
@@ -138,7 +138,7 @@ func (p *console) checkOutage(d *e2e.Dev) {
 	}
 	p.awaitTextIn(rowSelector("n1"), "down")
 	p.awaitTextIn(".ring-diagram", "4/5", "n1 is down")
-	p.Until("a cross on the marker of n1 only", `[...document.querySelectorAll(".marker:has(.cross) > text")].map((e) => e.textContent).join() === "n1"`, e2e.ShortTimeout)
+	p.WaitUntil("a cross on the marker of n1 only", `[...document.querySelectorAll(".marker:has(.cross) > text")].map((e) => e.textContent).join() === "n1"`, e2e.ShortTimeout)
 	p.awaitTextIn(".members", "for n1")
 	p.awaitTextIn(".tasks", "Storing hints for n1")
 	p.checkAppearance("down")
@@ -160,14 +160,14 @@ func rowSelector(name string) string { return fmt.Sprintf("tr[data-key='%s']", n
 func (p *console) awaitTextIn(selector string, texts ...string) {
 	p.t.Helper()
 	for _, text := range texts {
-		p.Until(text+" in "+selector, fmt.Sprintf("document.querySelector(%q).textContent.includes(%q)", selector, text), e2e.ShortTimeout)
+		p.WaitUntil(text+" in "+selector, fmt.Sprintf("document.querySelector(%q).textContent.includes(%q)", selector, text), e2e.ShortTimeout)
 	}
 }
 
 // setField changes a form field as a user would.
 func (p *console) setField(selector, value string) {
 	p.t.Helper()
-	p.Until(selector, fmt.Sprintf(`(() => {
+	p.WaitUntil(selector, fmt.Sprintf(`(() => {
 	  const field = document.querySelector(%q);
 	  field.value = %q;
 	  return field.dispatchEvent(new Event("input")) && field.dispatchEvent(new Event("change"));
@@ -210,9 +210,9 @@ func (p *console) checkAppearance(name string) {
 		suffix, scheme string
 		width, height  int64
 	}{{"-dark", "dark", 1280, 800}, {"-phone", "dark", 390, 844}, {"", "light", 1280, 800}} {
-		p.View(screen.width, screen.height, screen.scheme)
+		p.SetViewport(screen.width, screen.height, screen.scheme)
 		p.checkAccessibility()
-		p.Shoot(name + screen.suffix)
+		p.Screenshot(name + screen.suffix)
 	}
 }
 
@@ -221,7 +221,7 @@ func (p *console) checkLatencyControls() {
 	p.t.Helper()
 	awaitRoundTrip := func(link, roundTrip string) {
 		p.t.Helper()
-		p.Until(link+" with "+roundTrip, fmt.Sprintf(`document.querySelector("[aria-label='Cut the link between %s (round trip %s)']")`,
+		p.WaitUntil(link+" with "+roundTrip, fmt.Sprintf(`document.querySelector("[aria-label='Cut the link between %s (round trip %s)']")`,
 			link, roundTrip), e2e.ShortTimeout)
 	}
 	p.click("regions")
@@ -238,7 +238,7 @@ func (p *console) checkLatencyControls() {
 	p.click("Heal all")
 	awaitRoundTrip("n1 and n2", "20 ms")
 	p.click("none")
-	p.Until("no delays", `!document.querySelector(".round-trip")`, e2e.ShortTimeout)
+	p.WaitUntil("no delays", `!document.querySelector(".round-trip")`, e2e.ShortTimeout)
 }
 
 // generateTraffic sends requests for a minute, so that the table and the charts have data to show

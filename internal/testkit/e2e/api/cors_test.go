@@ -38,9 +38,9 @@ func TestCORSInABrowser(t *testing.T) {
 	for _, fastPath := range []string{"--lean-http=true", "--lean-http=false"} {
 		node := lab.StartCluster(t, 1, "--cors-origin", listed, fastPath)[0]
 		for origin, want := range map[string]string{listed: "204 ann true 204 blocked 204 404", other: "blocked blocked"} {
-			b.Go(origin, "p")
+			b.Navigate(origin, "p")
 			browser.Eval[bool](b, fmt.Sprintf(corsScript, "http://"+node.HTTP+"/buckets/b/keys/k"))
-			b.Until("the requests", "window.result", e2e.ShortTimeout)
+			b.WaitUntil("the requests", "window.result", e2e.ShortTimeout)
 			if got := browser.Eval[string](b, "window.result"); got != want {
 				t.Errorf("%s: got %q, want %q", fastPath, got, want)
 			}

@@ -207,7 +207,7 @@ func (k *fakeKubernetes) reconcile() {
 		pod := k.podName(i)
 		switch {
 		case p == nil:
-		case p.EndsWithin(0):
+		case p.ExitsWithin(0):
 			k.exited, k.pods[i] = append(k.exited, p), nil
 		case i >= replicas || k.readState("pod-"+pod) == "":
 			p.Stop(k.t, syscall.SIGTERM)

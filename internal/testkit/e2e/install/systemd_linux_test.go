@@ -73,7 +73,7 @@ func runUnderSystemd(t *testing.T, work, prelude string, s e2e.Session) string {
 		}
 	})
 	e2e.Eventually(t, e2e.LongTimeout, "the end of the session", func() error {
-		if p.EndsWithin(0) {
+		if p.ExitsWithin(0) {
 			if p.ExitCode() == 77 {
 				t.Skipf("no private root can be mounted here: %s", strings.TrimSpace(p.Stderr.String()))
 			}

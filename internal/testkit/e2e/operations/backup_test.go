@@ -115,7 +115,7 @@ func measureBackupCommand(t *testing.T, n *e2e.Node, name string, keys int, args
 	t.Helper()
 	start, peakKiB := time.Now(), 0
 	p := lab.Start(t, e2e.Command{Args: append(args, "--endpoint", n.HTTP)})
-	for !p.EndsWithin(20*time.Millisecond) && time.Since(start) < 3*e2e.LongTimeout {
+	for !p.ExitsWithin(20*time.Millisecond) && time.Since(start) < 3*e2e.LongTimeout {
 		status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.Pid())) // The process may already have exited.
 		if _, rest, ok := strings.Cut(string(status), "VmHWM:"); ok {
 			if _, err := fmt.Sscan(rest, &peakKiB); err != nil {

@@ -41,7 +41,7 @@ type Config struct {
 	Baseline time.Duration
 	// OnMeasurementStart is called once, when the warm-up ends. It must not block, and it may be
 	// nil.
-	Begun func()
+	OnMeasurementStart func()
 }
 
 // Run is one execution of a load. Create it with [New], and call Do once.
@@ -65,13 +65,13 @@ func (r *Run) Do(ctx context.Context) (*Outcome, error) {
 	}
 	start := time.Now()
 	r.start.Store(&start)
-	if r.Begun != nil {
-		timer := time.AfterFunc(r.WarmUp, r.Begun)
+	if r.OnMeasurementStart != nil {
+		timer := time.AfterFunc(r.WarmUp, r.OnMeasurementStart)
 		defer func() {
 			// The timer has not fired, because the machine is very busy or the run was canceled
 			// during the warm-up.
 			if timer.Stop() {
-				r.Begun()
+				r.OnMeasurementStart()
 			}
 		}()
 	}

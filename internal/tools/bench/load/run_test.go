@@ -23,7 +23,7 @@ func TestClosedLoop(t *testing.T) {
 		c := f.loadConfig(t, "ycsb-a", 6, 3500*time.Millisecond)
 		c.WarmUp = 1200 * time.Millisecond
 		start, measuredFrom := time.Now(), time.Duration(0)
-		c.Begun = func() { measuredFrom = time.Since(start) }
+		c.OnMeasurementStart = func() { measuredFrom = time.Since(start) }
 		o := f.run(t, c)
 		if took := time.Since(start); took != c.WarmUp+c.For || measuredFrom != c.WarmUp {
 			t.Errorf("took %v, measuring after %v", took, measuredFrom)

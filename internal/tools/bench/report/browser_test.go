@@ -35,9 +35,9 @@ func (b *reportBrowser) openReport(t *testing.T, run *result.Run) {
 		}
 	}))
 	t.Cleanup(server.Close)
-	b.Told()
-	b.Go(server.URL+"/report", "footer")
-	problems, requests := b.Told()
+	b.DrainEvents()
+	b.Navigate(server.URL+"/report", "footer")
+	problems, requests := b.DrainEvents()
 	mu.Lock()
 	defer mu.Unlock()
 	if len(paths) != 1 || len(requests) != 1 {
@@ -84,7 +84,7 @@ const layoutScript = `(() => {
 
 // measureLayout sets the window width and the colour scheme, and measures the page.
 func (b *reportBrowser) measureLayout(width int64, scheme string) pageLayout {
-	b.View(width, 900, scheme)
+	b.SetViewport(width, 900, scheme)
 	return browser.Eval[pageLayout](b.Browser, layoutScript)
 }
 
@@ -128,7 +128,7 @@ func TestBrowser(t *testing.T) {
 				if c.name == "classic" && width == 1280 {
 					b.checkFirstScreen(t, l)
 				}
-				b.Shoot(fmt.Sprintf("%s-%d-%s", c.name, width, scheme))
+				b.Screenshot(fmt.Sprintf("%s-%d-%s", c.name, width, scheme))
 			}
 			if l, d := looks["light"], looks["dark"]; l.Background == d.Background || l.Ink == d.Ink || l.Cell == d.Cell {
 				t.Errorf("%s, %d px: light %s %s %s and dark %s %s %s do not differ", c.name, width, l.Background, l.Ink, l.Cell, d.Background, d.Ink, d.Cell)

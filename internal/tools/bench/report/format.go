@@ -65,7 +65,7 @@ func formatMicros(v float64) string { return formatWithUnit(v, timeUnits(), thre
 
 // FormatDuration formats d as the tables do, with three digits and a suitable unit. It returns a
 // dash unless d is positive.
-func Time(d time.Duration) string {
+func FormatDuration(d time.Duration) string {
 	if d <= 0 {
 		return dash
 	}

@@ -23,7 +23,7 @@ func TestFormats(t *testing.T) {
 		{formatRatio(1953, 2000), "97.65%"}, {formatRatio(99_999, 100_000), ">99.99%"}, {formatRatio(0, 0), dash}, {formatRatio(3, 2), dash}, {formatShare(math.NaN(), 5), dash},
 		{twoDigits(1.26), "1.3"}, {twoDigits(9.96), "10"}, {countText(0, 4812), "0 of 4,812"}, {countText(0, 99), "0 of 99 (too few)"},
 		{countText(0, 0), "no samples"}, {joinNames([]string{"a", "b", "c"}), "a, b and c"}, {joinNames(strings.Split("abcdefgh", "")), "a, b, c, d, e, f and 2 more"},
-		{Time(1260 * time.Microsecond), "1.26 ms"}, {Time(0), dash}, {Time(999), "0.999 µs"},
+		{FormatDuration(1260 * time.Microsecond), "1.26 ms"}, {FormatDuration(0), dash}, {FormatDuration(999), "0.999 µs"},
 		{formatRate(12.345), "12.3"}, {formatRate(49_460.4), "49,460"}, {truncate("abcdef", 4), "abc…"}, {truncate("ä\nö", 9), `ä\nö`},
 	} {
 		if c.got != c.want {

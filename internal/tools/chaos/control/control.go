@@ -40,7 +40,7 @@ import (
 )
 
 // ServerHeader is the value of the Server header in the controller's responses.
-const Server = "cartwheel-chaos"
+const ServerHeader = "cartwheel-chaos"
 
 // These are the values of Node.State.
 const (
@@ -119,9 +119,9 @@ type Request struct {
 var (
 	// ErrNoResponse means that the controller could not be reached, or that its response was cut
 	// short.
-	ErrNoAnswer = errors.New("no response from the chaos controller")
+	ErrNoResponse = errors.New("no response from the chaos controller")
 	// ErrNotController means that the response came from another kind of server.
-	ErrOther = errors.New(`not the chaos controller of "cartwheel dev --chaos"`)
+	ErrNotController = errors.New(`not the chaos controller of "cartwheel dev --chaos"`)
 )
 
 // Error is the controller's response to an operation that it rejected or that failed.
@@ -157,7 +157,7 @@ func (c *Client) Close() { c.http.CloseIdleConnections() }
 
 // State returns the state of the cluster.
 func (c *Client) State(ctx context.Context) (s State, err error) {
-	raw, err := c.Raw(ctx)
+	raw, err := c.RawState(ctx)
 	if err != nil {
 		return s, err
 	}
@@ -168,7 +168,7 @@ func (c *Client) State(ctx context.Context) (s State, err error) {
 }
 
 // RawState returns the state as JSON, including any fields that this version does not know.
-func (c *Client) Raw(ctx context.Context) ([]byte, error) {
+func (c *Client) RawState(ctx context.Context) ([]byte, error) {
 	return c.sendRequest(ctx, http.MethodGet, c.base.JoinPath("chaos"), nil)
 }
 
@@ -222,10 +222,10 @@ func (c *Client) sendRequest(ctx context.Context, method string, target *url.URL
 		responseBody, err = io.ReadAll(io.LimitReader(resp.Body, maxResponseBytes))
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrNoAnswer, err)
+		return nil, fmt.Errorf("%w: %w", ErrNoResponse, err)
 	}
-	if resp.Header.Get("Server") != Server {
-		return nil, fmt.Errorf("%s responded with status %d, but is %w", c.base, resp.StatusCode, ErrOther)
+	if resp.Header.Get("Server") != ServerHeader {
+		return nil, fmt.Errorf("%s responded with status %d, but is %w", c.base, resp.StatusCode, ErrNotController)
 	}
 	if resp.StatusCode == http.StatusOK {
 		return responseBody, nil

@@ -24,7 +24,7 @@ type fakeController struct {
 func (f *fakeController) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	w.Header().Set("Server", Server)
+	w.Header().Set("Server", ServerHeader)
 	if r.Method == http.MethodGet && r.URL.Path == "/chaos" {
 		_ = json.NewEncoder(w).Encode(f.state) // the client may have disconnected
 		return
@@ -105,10 +105,10 @@ func TestErrors(t *testing.T) {
 	}
 	for body, h := range map[string]http.Handler{
 		"is not the chaos controller of \"cartwheel dev": respondWith(404, "other", ""),
-		"responded with status 500: no JSON":             respondWith(500, Server, " no JSON\n"),
-		"responded with status 500: words":               respondWith(500, Server, `{"error":"words"}`),
-		"parse the response from":                        respondWith(200, Server, "no JSON"),
-		"unexpected end of JSON":                         respondWith(200, Server, `{"nodes":[`+strings.Repeat(" ", maxResponseBytes)+`]}`),
+		"responded with status 500: no JSON":             respondWith(500, ServerHeader, " no JSON\n"),
+		"responded with status 500: words":               respondWith(500, ServerHeader, `{"error":"words"}`),
+		"parse the response from":                        respondWith(200, ServerHeader, "no JSON"),
+		"unexpected end of JSON":                         respondWith(200, ServerHeader, `{"nodes":[`+strings.Repeat(" ", maxResponseBytes)+`]}`),
 	} {
 		if _, err := startTestServer(t, h).State(t.Context()); err == nil || !strings.Contains(strings.Replace(err.Error(), "but is not", "is not", 1), body) {
 			t.Errorf("%v, want %s", err, body)
@@ -116,7 +116,7 @@ func TestErrors(t *testing.T) {
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if err := startTestServer(t, &fakeController{}).Do(ctx, "heal", Request{}); !errors.Is(err, ErrNoAnswer) || !errors.Is(err, context.Canceled) {
+	if err := startTestServer(t, &fakeController{}).Do(ctx, "heal", Request{}); !errors.Is(err, ErrNoResponse) || !errors.Is(err, context.Canceled) {
 		t.Errorf("with a canceled context: %v", err)
 	}
 }

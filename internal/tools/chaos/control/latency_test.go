@@ -82,7 +82,7 @@ func TestRestoreWorksWithAnEarlierRelease(t *testing.T) {
 	earlier := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, err := io.ReadAll(r.Body)
 		if err != nil || strings.Contains(string(body), "keep_delays") {
-			w.Header().Set("Server", Server)
+			w.Header().Set("Server", ServerHeader)
 			http.Error(w, `{"error":"json: unknown field \"keep_delays\""}`, http.StatusBadRequest)
 			return
 		}
