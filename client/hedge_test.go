@@ -92,7 +92,7 @@ func TestHedgedReads(t *testing.T) {
 				value = string(obj.Values[0].Body)
 			}
 			took := time.Since(start)
-			time.Sleep(time.Millisecond) // sleep-ok: in the bubble of cluster
+			time.Sleep(time.Millisecond)
 			seen, _ := l.drain()
 			if seen != tc.seen || value != tc.value || took != tc.took {
 				t.Errorf("%s: seen by %q, got %q after %v (%v)", tc.name, seen, value, took, err)
@@ -216,7 +216,7 @@ func TestOneCallTestsEndpointAfterCooldown(t *testing.T) {
 		if h := c.Health(); h[0].Failures != 1 || h[0].URL != "http://a:1" || time.Until(h[0].RestsUntil) != 10*time.Second || h[1].Failures != 0 {
 			t.Errorf("health %+v", h)
 		}
-		time.Sleep(11 * time.Second) // sleep-ok: in the bubble of cluster
+		time.Sleep(11 * time.Second)
 		l.drain()
 		var wg sync.WaitGroup
 		for range 10 {

@@ -142,7 +142,7 @@ func TestRejectedRetryIsIndeterminate(t *testing.T) {
 				} {
 					err := write()
 					if h := c.Health()[0]; !h.RestsUntil.IsZero() {
-						time.Sleep(time.Until(h.RestsUntil)) // sleep-ok: in the bubble of cluster; the next one begins there again
+						time.Sleep(time.Until(h.RestsUntil)) // so that the next request starts at the same endpoint
 					}
 					_, indeterminate := errors.AsType[*client.IndeterminateError](err)
 					if _, refused := errors.AsType[*client.StatusError](err); indeterminate != tc.doubt || !refused {

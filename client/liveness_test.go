@@ -95,7 +95,7 @@ func TestUnresponsiveNodeDelaysOnlyFirstCall(t *testing.T) {
 				if took := time.Since(start); err != nil || took != want {
 					t.Errorf("%s %d: %v after %v, want %v", name, i, err, took, want)
 				}
-				time.Sleep(time.Second) // sleep-ok: in the bubble of cluster
+				time.Sleep(time.Second)
 			}
 			if seen, _ := l.drain(); strings.Count(seen, "a") != 1 {
 				t.Errorf("%s: seen by %s", name, seen)
@@ -131,7 +131,7 @@ func TestUnresponsiveNodeFailsOneCallWithShortDeadline(t *testing.T) {
 					failed++
 				}
 				cancel()
-				time.Sleep(100 * time.Millisecond) // sleep-ok: in the bubble of cluster
+				time.Sleep(100 * time.Millisecond)
 			}
 			if h := c.Health()[0]; failed != 1 || h.Failures == 0 || h.RestsUntil.IsZero() {
 				t.Errorf("%s: %d calls failed; health %+v", name, failed, h)
@@ -151,7 +151,7 @@ func TestHangingNodeEntersCooldownAfterMissedDeadlines(t *testing.T) {
 				failed++
 			}
 			cancel()
-			time.Sleep(10 * time.Millisecond) // sleep-ok: in the bubble of cluster
+			time.Sleep(10 * time.Millisecond)
 		}
 		if failed != 3 {
 			t.Errorf("%d calls failed", failed)
@@ -184,7 +184,7 @@ func TestConcurrentWritersAvoidUnresponsiveNode(t *testing.T) {
 						waited.Add(1)
 					}
 					perSecond[second].Add(1)
-					time.Sleep(50 * time.Millisecond) // sleep-ok: in the bubble of cluster
+					time.Sleep(50 * time.Millisecond)
 				}
 			})
 		}
@@ -288,7 +288,7 @@ func TestUnresponsiveNodeRecovers(t *testing.T) {
 			if _, err := c.Put(t.Context(), key, client.Value{}, client.PutOptions{}); err != nil || time.Since(start) > 2*time.Second {
 				t.Errorf("%v after %v", err, time.Since(start))
 			}
-			time.Sleep(time.Second) // sleep-ok: in the bubble of cluster
+			time.Sleep(time.Second)
 		}
 		for range 30 {
 			put()
@@ -344,7 +344,7 @@ func TestAbortedDialIsNotIndeterminate(t *testing.T) {
 		if indeterminate || !errors.Is(err, client.ErrUnreachable) || errors.Is(err, context.Canceled) || time.Since(start) != 5*time.Second {
 			t.Errorf("%v after %v", err, time.Since(start))
 		}
-		time.Sleep(3 * time.Second) // sleep-ok: in the bubble of cluster; the transport goes on dialing
+		time.Sleep(3 * time.Second) // the transport is still dialing
 	})
 }
 
@@ -384,7 +384,7 @@ func TestAbandonedCallsLeakNothing(t *testing.T) {
 		if took := time.Since(start); took != 0 {
 			t.Errorf("Close took %v", took)
 		}
-		time.Sleep(100 * time.Millisecond) // sleep-ok: in the bubble of cluster
+		time.Sleep(100 * time.Millisecond)
 		if n := inFlight.Load(); n != 0 {
 			t.Errorf("%d requests are still in flight", n)
 		}
@@ -406,7 +406,7 @@ func TestProbeBypassesConnectionLimit(t *testing.T) {
 				if r.URL.Path != "/ping" {
 					l.add(node, r)
 					_, _ = io.Copy(io.Discard, r.Body)
-					time.Sleep(5 * time.Second) // sleep-ok: in a bubble
+					time.Sleep(5 * time.Second)
 				}
 				w.WriteHeader(http.StatusNoContent)
 			})()

@@ -55,7 +55,7 @@ type distantNetwork struct {
 
 func (n distantNetwork) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	if host, _, _ := net.SplitHostPort(addr); host != n.host {
-		time.Sleep(100 * time.Millisecond) // sleep-ok: the test runs in a synctest bubble
+		time.Sleep(100 * time.Millisecond)
 	}
 	return n.Network.Dial(ctx, addr)
 }

@@ -1,7 +1,5 @@
 package hintedhandoff
 
-// sleep-ok: every test here runs under synctest, through withFakeCluster.
-
 import (
 	"context"
 	"errors"

@@ -28,7 +28,7 @@ func TestTokensReloadWithoutRestart(t *testing.T) {
 		}
 		wantStatusText := func(words string) {
 			t.Helper()
-			time.Sleep(2*filePollInterval + time.Second) // sleep-ok: simulated time
+			time.Sleep(2*filePollInterval + time.Second)
 			got := a.want(200, "GET", "/cluster", "", shop...)
 			if doc.check("GET", "/cluster", got); !strings.Contains(got.body, words) {
 				t.Errorf("/cluster lacks %s: %s", words, got.body)

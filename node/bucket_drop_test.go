@@ -15,8 +15,6 @@ import (
 	"cartwheel/vclock"
 )
 
-// sleep-ok: withTestEnv simulates time.
-
 // checkBucketDrops covers the routes that drop a bucket.
 func (d *apiDriver) checkBucketDrops() {
 	for _, root := range []string{"/buckets/gone", "/types/T/buckets/gone"} {
@@ -131,7 +129,7 @@ func TestDropWithABrokenLink(t *testing.T) {
 			for i, key := range numberedKeys(m.cfg.Name, 40) {
 				nodes[i%2].put(key, "v")
 			}
-			time.Sleep(time.Millisecond) // sleep-ok: simulated time
+			time.Sleep(time.Millisecond)
 			wantContains(t, m.want(http.StatusOK, "DELETE", "/buckets/b?confirm=b", ""), `"dropped":40,"kept":0,"done":true`)
 			nodes[4].wantList(keyQueries[0], nil)
 		}

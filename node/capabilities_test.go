@@ -9,8 +9,6 @@ import (
 	"cartwheel/internal/cluster"
 )
 
-// sleep-ok: withTestEnv simulates time.
-
 // Writes add request markers to vector clocks, unless a member that is up runs version 0.1.0, which
 // would never remove them.
 func TestRequestMarkersRequireSupportOnAllLiveMembers(t *testing.T) {

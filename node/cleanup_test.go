@@ -14,8 +14,6 @@ import (
 	"cartwheel/ring"
 )
 
-// sleep-ok: withTestEnv simulates time.
-
 // setNValDuringPartition sets the n_val of an empty bucket to 1 on one node. That node is
 // partitioned after all members have confirmed that the bucket is empty, but before they learn of
 // the change.

@@ -16,8 +16,6 @@ import (
 	"cartwheel/internal/repair/dataloss"
 )
 
-// sleep-ok: withTestEnv simulates time.
-
 // wantLoss checks that the health summary, the metrics, the scrub and backups all show data loss,
 // and that the report contains text.
 func (m *testNode) wantLoss(text string) {

@@ -62,7 +62,7 @@ func (n namedNetwork) Listen(addr string) (net.Listener, error) {
 // wantWaiting checks that the node is still not ready after some seconds, and that it gives this reason.
 func (m *testNode) wantWaiting(reason string) {
 	m.env.t.Helper()
-	time.Sleep(8 * time.Second) // sleep-ok: simulated time
+	time.Sleep(8 * time.Second)
 	if err := m.Ready(); err == nil || !strings.Contains(err.Error(), reason) {
 		m.env.t.Fatalf("%s: Ready() = %v, want %q", m.cfg.Name, err, reason)
 	}

@@ -15,8 +15,6 @@ import (
 	"cartwheel/internal/server/httpserver"
 )
 
-// sleep-ok: withTestEnv simulates time.
-
 // balancer is a round-robin load balancer. It uses the nodes whose last /readyz probe succeeded,
 // and never retries a request.
 type balancer struct {

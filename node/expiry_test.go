@@ -7,8 +7,6 @@ import (
 	"time"
 )
 
-// sleep-ok: withTestEnv simulates time.
-
 // putExpiring writes a JSON value without a context. expires is the value of X-Cartwheel-Expires,
 // and may be empty.
 func (m *testNode) putExpiring(status int, key, value, expires string, headers ...string) response {

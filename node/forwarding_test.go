@@ -10,8 +10,6 @@ import (
 	"cartwheel/storage"
 )
 
-// sleep-ok: withTestEnv simulates time.
-
 // One request gets two dots, because the first owner is unresponsive and the write is forwarded to
 // a second owner. The first owner comes back after the client has replaced or deleted the value.
 // The old value must not reappear.

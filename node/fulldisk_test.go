@@ -20,8 +20,6 @@ import (
 	"cartwheel/vclock"
 )
 
-// sleep-ok: withTestEnv simulates time.
-
 // smallDisk holds about 5 MiB of data in addition to the free-space reserve of a store with
 // memtables of 1 MiB.
 const smallDisk = 20 << 20

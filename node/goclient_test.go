@@ -359,7 +359,7 @@ func checkClusterStatus(t *testing.T, c *client.Client) {
 		if !slices.ContainsFunc(v.Members, dead) {
 			break
 		}
-		time.Sleep(100 * time.Millisecond) // sleep-ok: simulated time
+		time.Sleep(100 * time.Millisecond)
 	}
 	if !v.Ready || v.ID == "" || v.RingVersion == 0 || v.Partitions != 16 || v.N != 3 || v.Durability != "fsync" || v.Cores == 0 || v.Verdict == nil || v.Verdict.Text == "" || len(v.Members) != 3 {
 		t.Fatalf("%s", v.Raw)

@@ -13,8 +13,6 @@ import (
 	"cartwheel/internal/monitor/status"
 )
 
-// sleep-ok: withTestEnv simulates time.
-
 // fetchHealth returns the health summary from the node's /cluster route.
 func (m *testNode) fetchHealth() (v health.Summary) {
 	m.env.t.Helper()
@@ -141,11 +139,11 @@ func TestHealthExplainsRejectedCertificate(t *testing.T) {
 
 		installCert(nodes[1], old, 90*24*time.Hour)
 		installCert(nodes[2], next, 90*24*time.Hour) // n1 does not trust this CA yet.
-		time.Sleep(30 * time.Second)                 // sleep-ok: simulated time
+		time.Sleep(30 * time.Second)
 		wantFinding(nodes[1], health.KindLink, "n1 rejects the connection with n3: ", "not in ca.crt")
 
 		installCert(nodes[2], old, 5*time.Second)
-		time.Sleep(45 * time.Second) // sleep-ok: simulated time
+		time.Sleep(45 * time.Second)
 		wantFinding(nodes[0], health.KindDown, "n3 has been down", "rejects the connection with n3: ", "expired on 2000-01-01")
 		wantFinding(nodes[2], health.KindDown, "rejects the connection with n3: ", "expired on 2000-01-01")
 	})

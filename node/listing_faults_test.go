@@ -117,7 +117,7 @@ func TestListsSkipHangingLocalDisk(t *testing.T) {
 				resp.Body.Close()
 			}
 		}()
-		time.Sleep(100 * time.Millisecond) // sleep-ok: simulated time
+		time.Sleep(100 * time.Millisecond)
 		start := time.Now()
 		nodes[0].wantList(listing.Query{Bucket: "b"}, keys)
 		if took := time.Since(start); took > 8*time.Second {

@@ -21,8 +21,6 @@ import (
 	"cartwheel/vclock"
 )
 
-// sleep-ok: withTestEnv simulates time.
-
 // pauseRepair pauses or resumes hinted handoff and anti-entropy.
 func pauseRepair(nodes []*testNode, paused bool) {
 	for _, m := range nodes {

@@ -99,7 +99,7 @@ func TestListsWhileCoordinatorOfMissedWritesIsUnresponsive(t *testing.T) {
 		env.await("the node to reconnect", func() bool { return nodes[2].Ready() == nil && nodes[1].View().Alive[nodes[1].ringIndexOf(nodes[2])] })
 		for range 8 {
 			env.wantListed(keys, nodes[1])
-			time.Sleep(time.Second) // sleep-ok: simulated time
+			time.Sleep(time.Second)
 		}
 		env.net.Pause(hostOfNode(nodes[1]))
 		for _, q := range append(keyQueries, listing.Query{}) {

@@ -13,8 +13,6 @@ import (
 	"cartwheel/ring"
 )
 
-// sleep-ok: withTestEnv simulates time.
-
 // In each stage of a membership change, all nodes stop and come back in a different order at new
 // addresses. The change must still complete.
 //

@@ -10,8 +10,6 @@ import (
 	"cartwheel/ring"
 )
 
-// sleep-ok: withTestEnv simulates time.
-
 func TestJoinerThatDiesIsRemovedInEveryStage(t *testing.T) {
 	for _, stage := range []ring.Stage{ring.StageNone, ring.StageCopying, ring.StageSwitching} {
 		t.Run(fmt.Sprintf("stage %q", stage), func(t *testing.T) {

@@ -51,7 +51,7 @@ func (env *testEnv) startWriter(nodes func() []*testNode) *backgroundWriter {
 				return
 			}
 			w.last[key] = value
-			time.Sleep(pause) // sleep-ok: simulated time
+			time.Sleep(pause)
 		}
 	})
 	return w
@@ -158,7 +158,7 @@ func TestMinorityContinuesAfterForceRemovingMajority(t *testing.T) {
 			m.stop()
 			lost = append(lost, m.self.UUID)
 		}
-		time.Sleep(20 * time.Second) // sleep-ok: simulated time
+		time.Sleep(20 * time.Second)
 		if err := nodes[1].reconfigurer.Load().ForceRemoveWithoutMajority(context.Background(), lost); err != nil {
 			t.Fatal(err)
 		}

@@ -15,8 +15,6 @@ import (
 	"cartwheel/internal/cluster/membership"
 )
 
-// sleep-ok: withTestEnv simulates time.
-
 func TestOneNode(t *testing.T) {
 	withTestEnv(t, func(t *testing.T, env *testEnv) {
 		n := env.startCluster(1)[0]

@@ -67,7 +67,7 @@ func TestReadOnlyNodeStartsNoAntiEntropySessions(t *testing.T) {
 			nodes[0].put(k, "v")
 		}
 		env.await("the node to become read-only", func() bool { return nodes[2].Ready() != nil })
-		time.Sleep(time.Minute) // sleep-ok: simulated time
+		time.Sleep(time.Minute)
 		before, logged := nodes[2].repair.antiEntropy.Stats(), strings.Count(env.logs.String(), "\n")
 		time.Sleep(10 * time.Minute)
 		if now := nodes[2].repair.antiEntropy.Stats(); now.Exchanges+now.Failed > before.Exchanges+before.Failed {

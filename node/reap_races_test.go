@@ -13,8 +13,6 @@ import (
 	"cartwheel/vclock"
 )
 
-// sleep-ok: withTestEnv simulates time.
-
 // During a membership change, a read with read_repair=before starts a second request while a call
 // of the first one may still be in flight. Both must release their holds on the grace period.
 func TestReadWithWriteBackReleasesGracePeriod(t *testing.T) {

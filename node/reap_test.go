@@ -17,8 +17,6 @@ import (
 	"cartwheel/vclock"
 )
 
-// sleep-ok: withTestEnv simulates time.
-
 // fastReaping is a configuration option that reaps tombstones after one second.
 func fastReaping(cfg *Config) { cfg.ReapAfter = time.Second }
 

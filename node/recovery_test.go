@@ -16,8 +16,6 @@ import (
 	"cartwheel/internal/data/props"
 )
 
-// sleep-ok: withTestEnv simulates time.
-
 // wantNoLoss fails if one of the nodes reports data loss.
 func wantNoLoss(t *testing.T, nodes ...*testNode) {
 	t.Helper()

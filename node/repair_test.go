@@ -62,7 +62,7 @@ func TestWipedNodeRecovers(t *testing.T) {
 		env.await("the node without objects", func() bool { return nodes[1].Ready() == nil })
 		nodes[1].want(http.StatusServiceUnavailable, "GET", "/buckets/b/keys/k1?r=2", "")
 		nodes[1].want(http.StatusServiceUnavailable, "GET", "/buckets/b/keys/none?r=2", "")
-		time.Sleep(time.Second) // sleep-ok: simulated time
+		time.Sleep(time.Second)
 		// The node is still recovering after a restart.
 		nodes[1].stop()
 		env.restart(nodes, 1)

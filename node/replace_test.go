@@ -14,8 +14,6 @@ import (
 	"cartwheel/internal/monitor/health"
 )
 
-// sleep-ok: withTestEnv simulates time.
-
 // loseVolume restarts a member with the same settings and an empty data directory, and waits until the new node has asked
 // to join. The old directory is kept with the suffix "-lost".
 func (env *testEnv) loseVolume(m *testNode) *testNode {

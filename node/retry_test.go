@@ -9,8 +9,6 @@ import (
 	"time"
 )
 
-// sleep-ok: withTestEnv simulates time.
-
 // A fallback node that cannot ask any owner whether a write is a retry must not store the write.
 // Its hint could resurrect a value that has been replaced.
 func TestFallbackDoesNotCoordinateRetry(t *testing.T) {

@@ -12,8 +12,6 @@ import (
 	"cartwheel/ring"
 )
 
-// sleep-ok: withTestEnv simulates time.
-
 // Two of three members are leaving when the third is lost. The two have the only replicas, so they
 // must stay.
 func TestAllNextOwnersAreLost(t *testing.T) {

@@ -13,8 +13,6 @@ import (
 	"cartwheel/storage"
 )
 
-// sleep-ok: withTestEnv simulates time.
-
 // A snapshot of a running node first looks like an unclean shutdown, which by itself is not data
 // loss.
 func TestRollbackIsReportedAfterAnUncleanStop(t *testing.T) {

@@ -8,8 +8,6 @@ import (
 	"time"
 )
 
-// sleep-ok: withTestEnv simulates time.
-
 // A member with a different --default-allow-mult is named in every node's log, and in /cluster.
 func TestDifferentDefaultAllowMultIsReported(t *testing.T) {
 	withTestEnv(t, func(t *testing.T, env *testEnv) {

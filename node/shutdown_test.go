@@ -20,8 +20,6 @@ import (
 	"cartwheel/quorum"
 )
 
-// sleep-ok: withTestEnv simulates time.
-
 // hangingReplica is a replica that never responds, like one whose disk hangs.
 type hangingReplica struct{}
 

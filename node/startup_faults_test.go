@@ -11,8 +11,6 @@ import (
 	"cartwheel/internal/data/props"
 )
 
-// sleep-ok: withTestEnv simulates time.
-
 // snapshotRunning copies the data directory of a running node, as a crash or a volume snapshot
 // would leave it. The returned function stops the node, and replaces its directory with the copy.
 func (m *testNode) snapshotRunning() (rollBack func()) {

@@ -207,7 +207,7 @@ func TestNewDiskWhileOtherReplicaIsDown(t *testing.T) {
 		env.restart(nodes, 2)
 		env.await("both to serve", func() bool { return nodes[0].Ready() == nil && nodes[2].Ready() == nil })
 		for range 30 {
-			time.Sleep(10 * time.Second) // sleep-ok: simulated time
+			time.Sleep(10 * time.Second)
 			for _, m := range []*testNode{nodes[0], nodes[2]} {
 				m.want(http.StatusServiceUnavailable, "GET", "/buckets/b/keys/k?pr=2", "")
 			}
@@ -235,14 +235,14 @@ func TestRecoveryWaitsUntilADeadOwnerIsRemoved(t *testing.T) {
 		}
 		env.restart(nodes, 0)
 		env.await("the node to fetch the key from the remaining owner", func() bool { return nodes[0].Ready() == nil && env.countMissing(nodes[0], []string{"k"}) == 0 })
-		time.Sleep(time.Minute) // sleep-ok: simulated time
+		time.Sleep(time.Minute)
 		nodes[2].want(http.StatusServiceUnavailable, "GET", "/buckets/b/keys/k", "")
 		nodes[0].stop()
 		if err := os.Remove(filepath.Join(nodes[0].cfg.DataDir, recovery.StateFile)); err != nil {
 			t.Fatal(err)
 		}
 		env.restart(nodes, 0)
-		time.Sleep(time.Minute) // sleep-ok: simulated time
+		time.Sleep(time.Minute)
 		nodes[2].want(http.StatusServiceUnavailable, "GET", "/buckets/b/keys/k", "")
 		wantContains(t, nodes[2].postChange(http.StatusConflict, `{"remove":["n2"]}`), "may exist only on n1, n2")
 		nodes[2].postChange(http.StatusAccepted, `{"remove":["n2"],"force":true}`)

@@ -28,7 +28,7 @@ func TestHTTPSFollowsReloads(t *testing.T) {
 		dir := filepath.Join(env.dir, "certs")
 		_, err := certs.Init(dir, certs.Plan{Days: 29, Nodes: []certs.Node{{Name: "n1", Hosts: []string{"10.0.0.1"}}}})
 		must(t, err)
-		time.Sleep(27 * 24 * time.Hour) // sleep-ok: simulated time
+		time.Sleep(27 * 24 * time.Hour)
 		m := env.startCluster(1, func(c *Config) { c.Certs, c.TLS = filepath.Join(dir, "n1"), certs.Plain })[0]
 		first, err := certs.ReadBundle(m.cfg.Certs, certs.RoleNode)
 		must(t, err)
@@ -61,7 +61,7 @@ func TestHTTPSFollowsReloads(t *testing.T) {
 		wantText("http", "/ping", "400 ", "use https://")
 
 		must(t, os.Truncate(filepath.Join(cfg.Certs, certs.NodeFile), 200))
-		time.Sleep(3 * filePollInterval) // sleep-ok: simulated time
+		time.Sleep(3 * filePollInterval)
 		wantText("https", "/cluster", "served by "+certs.Serial(first.Chain[0]), "n1 rejected the new certificates", "node.crt is truncated")
 		wantText("https", "/metrics", "certificate_reload_failing 1\n", "plain_connections_total 2\n", "http_handshakes_failed_total 1\n",
 			fmt.Sprintf(`{kind="node"} %g`, float64(first.Chain[0].NotAfter.Unix())))
@@ -71,7 +71,7 @@ func TestHTTPSFollowsReloads(t *testing.T) {
 		must(t, err)
 		next, err := tree.Issue(certs.IssueRequest{Role: certs.RoleNode, Name: "n1", Days: 99, Renew: true, Hosts: []string{"10.0.0.1", "db.example"}})
 		must(t, err)
-		time.Sleep(filePollInterval) // sleep-ok: simulated time
+		time.Sleep(filePollInterval)
 		wantText("https", "/cluster", "served by "+certs.Serial(next), `"state":"well"`)
 		g := m.browserGuard()
 		g.Loopback = true
@@ -83,7 +83,7 @@ func TestHTTPSFollowsReloads(t *testing.T) {
 		c, err := env.net.Host("10.0.9.9").Dial(t.Context(), "10.0.0.1:80")
 		must(t, err)
 		_ = tls.Client(c, &tls.Config{RootCAs: first.Pool(), ServerName: "other.example"}).Handshake()
-		time.Sleep(time.Second) // sleep-ok: simulated time
+		time.Sleep(time.Second)
 		c.Close()
 		for _, want := range []string{"rejected this node's certificate", "db.example, localhost", next.Issuer.CommonName, "until 2000-05-06"} {
 			if !strings.Contains(env.logs.String(), want) {
@@ -197,9 +197,9 @@ func TestShortLivedHTTPCertificate(t *testing.T) {
 		const warning = "the HTTP certificate of n1 expires on"
 		wantText("/metrics", `certificate_lifetime_seconds{kind="http"} 300`)
 		for range 2 {
-			time.Sleep(2 * filePollInterval) // sleep-ok: simulated time
+			time.Sleep(2 * filePollInterval)
 			wantText("/cluster", `"state":"well"`)
-			time.Sleep(265 * time.Second) // sleep-ok: simulated time
+			time.Sleep(265 * time.Second)
 			wantText("/cluster", warning)
 			renew()
 		}

@@ -105,7 +105,7 @@ func TestPeersWithInvalidCertificatesAreRejected(t *testing.T) {
 		} {
 			host := fmt.Sprint("10.0.8.", i+1)
 			errText := n1.tryPeerRequest(host, uuid, tc.trust)
-			time.Sleep(15 * time.Second) // sleep-ok: simulated time; the log takes five lines of one message in a minute
+			time.Sleep(15 * time.Second) // the log keeps only five lines per message and minute
 			last := nodes[1].monitor.Health(t.Context()).Peers["n1"].Refusals[0]
 			if last.Peer != host || last.Reason != tc.reason {
 				t.Errorf("%s: the status has %+v", tc.reason, last)
@@ -137,9 +137,9 @@ func TestRemovedPeerCertificateIsRejected(t *testing.T) {
 		gone := nodes[2]
 		old, err := certs.ReadBundle(gone.cfg.Certs, certs.RoleNode)
 		must(t, err)
-		time.Sleep(2 * time.Second) // sleep-ok: simulated time
+		time.Sleep(2 * time.Second)
 		env.net.Partition([]string{"10.0.0.3"}, []string{"10.0.0.1", "10.0.0.2"})
-		time.Sleep(30 * time.Second) // sleep-ok: simulated time
+		time.Sleep(30 * time.Second)
 		must(t, nodes[0].reconfigurer.Load().Change(t.Context(), ring.Change{Dead: []string{gone.self.UUID}}))
 		env.awaitSettled(nodes[:2]...)
 		env.net.HealAll()
@@ -161,13 +161,13 @@ func TestRemovedPeerCertificateIsRejected(t *testing.T) {
 		nodes[1].stop()
 		nodes[0], nodes[1] = env.start(nodes[0].cfg), env.start(nodes[1].cfg)
 		fresh := env.startJoiner("n3", 3, func(c *Config) { c.DataDir, c.Certs = c.DataDir+"-fresh", gone.cfg.Certs })
-		time.Sleep(20 * time.Second) // sleep-ok: simulated time
+		time.Sleep(20 * time.Second)
 		if err := fresh.Ready(); err == nil || !strings.Contains(err.Error(), "key of a removed node") {
 			t.Fatalf("with a new directory and the old certificate: %v", err)
 		}
 		ca.certify(&Config{Name: "n3"})
 		env.awaitSettled(nodes[0], nodes[1], fresh)
-		time.Sleep(15 * time.Second) // sleep-ok: simulated time
+		time.Sleep(15 * time.Second)
 		// This includes the new member, which has never been connected to the removed one.
 		for m, uuid := range map[*testNode]string{nodes[0]: fresh.self.UUID, nodes[1]: gone.self.UUID, fresh: "new"} {
 			if why := m.tryPeerRequest("10.0.8.1", uuid, fakeTrust(old)); !strings.Contains(why, "removed node") {
@@ -208,7 +208,7 @@ func TestPeerTLSRolloutWithoutDowntime(t *testing.T) {
 				for i := range 60 {
 					_, err := nodes[i%3].peers.Call(t.Context(), nodes[(i+1+i%2)%3].self.UUID, cluster.KindHealthReport, nil)
 					must(t, err)
-					time.Sleep(50 * time.Millisecond) // sleep-ok: simulated time
+					time.Sleep(50 * time.Millisecond)
 				}
 			}
 		}

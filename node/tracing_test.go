@@ -106,7 +106,7 @@ func startTraced(env *testEnv) *tracedCluster {
 		c.Traces.URL = "http://10.0.8.8:4318"
 		c.Traces.Dial = func(ctx context.Context, _, addr string) (net.Conn, error) { return host.Dial(ctx, addr) }
 	})
-	time.Sleep(30 * time.Second) // sleep-ok: simulated time, until no replica is recovering
+	time.Sleep(30 * time.Second)
 	var by []*testNode
 	var roles []string
 	r := nodes[0].View().Ring
@@ -127,7 +127,7 @@ func (c *tracedCluster) send(to *testNode, status int, method, path, body string
 
 // lastTrace returns the formatted tree of the last trace.
 func (c *tracedCluster) lastTrace() string {
-	time.Sleep(3 * time.Second) // sleep-ok: simulated time
+	time.Sleep(3 * time.Second)
 	c.collector.mu.Lock()
 	defer c.collector.mu.Unlock()
 	return c.collector.formatTree(fmt.Sprintf("%032x", c.traces), clientSpan, "", c.roles)
@@ -182,9 +182,9 @@ func TestTraceWithOneOwnerDownAndOneWithoutTracing(t *testing.T) {
 		cfg.Traces.URL = ""
 		c.b = env.start(cfg)
 		env.await("B to be back", func() bool { return allConnected([]*testNode{c.a, c.b, c.c, c.d}) })
-		time.Sleep(30 * time.Second) // sleep-ok: simulated time
+		time.Sleep(30 * time.Second)
 		c.c.stop()
-		time.Sleep(30 * time.Second) // sleep-ok: simulated time
+		time.Sleep(30 * time.Second)
 		c.send(c.d, 503, "PUT", secretPath+"?pw=3", "secret")
 		got := c.lastTrace()
 		c.send(c.a, 204, "PUT", secretPath+"?w=3", "secret")

@@ -10,8 +10,6 @@ import (
 	"cartwheel/vclock"
 )
 
-// sleep-ok: every test here runs in a bubble, by this package's own helper.
-
 func TestDelete(t *testing.T) {
 	runCluster(t, 3, 3, func(t *testing.T, c *testCluster) {
 		n := c.nodes[0].coordinator

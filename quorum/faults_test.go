@@ -8,8 +8,6 @@ import (
 	"time"
 )
 
-// sleep-ok: every test here runs in a bubble, by this package's own helper.
-
 // runFaultCase runs a test in a cluster of three, which has no fallback nodes, and in a cluster of
 // five. The tests TestFault72 to TestFault78 cover failure cases that Riak's clients know.
 func runFaultCase(t *testing.T, test func(t *testing.T, c *testCluster, owners []*testNode)) {

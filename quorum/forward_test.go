@@ -12,8 +12,6 @@ import (
 	"cartwheel/vclock"
 )
 
-// sleep-ok: every test here runs in a bubble, by this package's own helper.
-
 // nonOwnerAndOwners returns a node that does not own the test key, and the owners of the key.
 func (c *testCluster) nonOwnerAndOwners() (*testNode, []*testNode) {
 	owners := c.preferenceList(testKey)

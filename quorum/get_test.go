@@ -13,8 +13,6 @@ import (
 	"cartwheel/vclock"
 )
 
-// sleep-ok: every test here runs in a bubble, by this package's own helper.
-
 // seedAll stores objects[i] on node i, and skips zero objects.
 func (c *testCluster) seedAll(objects ...vclock.Object) {
 	for i, o := range objects {

@@ -8,8 +8,6 @@ import (
 	"time"
 )
 
-// sleep-ok: every test here runs in a bubble, by this package's own helper.
-
 // Under random failures, delays and overload, an acknowledged write is in as many stores as its
 // receipt says. In addition, if any node has stored a write, then each owner has the write, has a
 // hint on a fallback node, or was reported to Config.Missed.

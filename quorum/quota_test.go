@@ -13,8 +13,6 @@ import (
 	"weak"
 )
 
-// sleep-ok: every test here runs in a bubble, by this package's own helper.
-
 // strictQuota is a Quota that fails the test if more memory is released than was reserved.
 type strictQuota struct {
 	mu         sync.Mutex

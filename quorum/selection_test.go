@@ -11,8 +11,6 @@ import (
 	"cartwheel/vclock"
 )
 
-// sleep-ok: bubble runs these tests in one of synctest.
-
 // A node that is not an owner reads from the fastest owner.
 func TestGetPrefersFast(t *testing.T) {
 	runCluster(t, 4, 3, func(t *testing.T, c *testCluster) {

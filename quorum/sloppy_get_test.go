@@ -10,8 +10,6 @@ import (
 	"cartwheel/vclock"
 )
 
-// sleep-ok: every test here runs in a bubble, by this package's own helper.
-
 // While owners are unavailable, a read on any node finds the new writes on the fallback nodes.
 func TestPaperSloppyGet(t *testing.T) {
 	for how, f := range failureModes {

@@ -12,8 +12,6 @@ import (
 	"cartwheel/vclock"
 )
 
-// sleep-ok: every test here runs in a bubble, by this package's own helper.
-
 func sloppyOptions(n int) Options {
 	o := strictOptions(n)
 	o.Sloppy = true

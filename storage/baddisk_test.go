@@ -64,7 +64,7 @@ func TestReadersWaitForCorruptBlockReport(t *testing.T) {
 	var reported atomic.Bool
 	cfg := smallConfig(t.TempDir())
 	observerOf(&cfg).Reverted = func([]uint16, bool) {
-		time.Sleep(50 * time.Millisecond) // sleep-ok: a bubble does not see who waits for a mutex
+		time.Sleep(50 * time.Millisecond) // real time, because synctest does not treat waiting for a mutex as blocked
 		reported.Store(true)
 	}
 	s := mustOpen(t, cfg)

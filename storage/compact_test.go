@@ -154,7 +154,7 @@ func TestLatencyWhileReclaiming(t *testing.T) {
 		t.Logf("%-10s %4.1f s  get p50 %8v p99 %8v  put p50 %8v p99 %8v  tables %s", what, time.Since(began).Seconds(),
 			gets[len(gets)/2], gets[len(gets)*99/100], puts[len(puts)/2], puts[len(puts)*99/100], megabytes(s.tableBytes.Load()))
 	}
-	calm := func() { time.Sleep(8 * time.Second) } // sleep-ok: a measurement
+	calm := func() { time.Sleep(8 * time.Second) } // real time, because this is a measurement
 	measure("calm", calm)
 	measure("reclaiming", func() { s.reclaimSpace(any(s.db).(patchedDB)) })
 	measure("calm again", calm)

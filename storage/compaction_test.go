@@ -50,7 +50,7 @@ func await(t *testing.T, what string, happened func() bool) {
 		if time.Since(start) > 3*time.Minute {
 			t.Fatalf("timed out waiting for %s", what)
 		}
-		time.Sleep(10 * time.Millisecond) // sleep-ok: Badger does not tell when it is done
+		time.Sleep(10 * time.Millisecond) // Badger does not report when it has finished
 	}
 }
 

@@ -54,7 +54,7 @@ func (c recordSet) forEach(do func(i int, done func(error))) {
 			open.Done()
 		})
 		if i%100 == 99 {
-			time.Sleep(100 * time.Millisecond) // sleep-ok: in a bubble; the compactors have to keep up
+			time.Sleep(100 * time.Millisecond) // the compactors have to keep up
 		}
 	}
 	open.Wait()
@@ -66,7 +66,7 @@ func (c recordSet) fill(s *Store) int64 {
 	c.forEach(func(i int, done func(error)) {
 		s.Put(Put{Key: c.key(i), Write: w, Done: func(_ vclock.Object, err error) { done(err) }})
 	})
-	time.Sleep(5 * time.Second) // sleep-ok: in a bubble
+	time.Sleep(5 * time.Second)
 	return onDisk(c.t, s.cfg.Dir)
 }
 
@@ -86,7 +86,7 @@ func (c recordSet) remove(s *Store, tombstones bool) {
 // checkShrinks checks that the directory shrinks while the store is idle, and that the right values
 // remain.
 func (c recordSet) checkShrinks(s *Store, full int64) {
-	time.Sleep(time.Minute) // sleep-ok: in a bubble
+	time.Sleep(time.Minute)
 	now, live := onDisk(c.t, s.cfg.Dir), int64(c.records*c.size)*3/5
 	c.t.Logf("%s before, %s after, %s of values", megabytes(full), megabytes(now), megabytes(live))
 	if now > live*13/10 || s.deletedBytes.Load() != 0 {

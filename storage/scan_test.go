@@ -296,7 +296,7 @@ func TestBeganIsOrderedWithWrites(t *testing.T) {
 			}
 		}()
 		for now := before; now == before; now, _ = s.queue.size() {
-			time.Sleep(time.Millisecond) // sleep-ok: the scan's place in the queue is the point, and nothing tells of it
+			time.Sleep(time.Millisecond) // let the scan enter the queue; there is no event to wait for
 		}
 	}
 	scan(0)

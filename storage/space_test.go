@@ -1,7 +1,5 @@
 package storage
 
-// sleep-ok: every test that sleeps runs in a bubble.
-
 import (
 	"errors"
 	"fmt"

@@ -2,7 +2,8 @@
 // subpackages whose names end in "cmd". A command reads flags and environment variables, calls other packages to do
 // the work, and prints the result.
 //
-// To add a command, write its constructor in a new file of its group, and add one line to the group's commands.go.
+// To add a command, write its constructor in a new file of its group, and add one line to the group's list, such as
+// datacmd/commands.go.
 // Then regenerate docs/reference/commands.md with "go test ./internal/cli -run TestCommandReference -update".
 //
 // The groups share the packages cmdutil (common flags, argument checks and prompts), connect (the connection to a

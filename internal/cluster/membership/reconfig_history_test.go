@@ -1,7 +1,5 @@
 package membership
 
-// sleep-ok: all histories run in bubbles.
-
 import (
 	"context"
 	"errors"

@@ -1,7 +1,5 @@
 package membership
 
-// sleep-ok: all tests run in bubbles.
-
 import (
 	"context"
 	"errors"

@@ -1,7 +1,5 @@
 package membership
 
-// sleep-ok: a testCluster always runs inside a bubble.
-
 import (
 	"context"
 	"errors"

@@ -1,7 +1,5 @@
 package membership
 
-// sleep-ok: a testNetwork always runs inside a bubble.
-
 import (
 	"context"
 	"errors"

@@ -16,8 +16,6 @@ import (
 	"cartwheel/internal/testkit/memnet"
 )
 
-// sleep-ok: every test here runs in a bubble, by this package's own helper.
-
 func TestCallCarriesAllFields(t *testing.T) {
 	runWithNetwork(t, memnet.Config{Link: memnet.Link{Delay: time.Millisecond}}, func(w testEnv) {
 		var from Peer

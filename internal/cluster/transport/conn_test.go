@@ -15,8 +15,6 @@ import (
 	"cartwheel/internal/testkit/memnet"
 )
 
-// sleep-ok: every test here runs in a bubble, by this package's own helper.
-
 func TestUnreachableAndBack(t *testing.T) {
 	runWithNetwork(t, memnet.Config{Link: memnet.Link{Delay: time.Millisecond}}, func(w testEnv) {
 		n1 := w.startNode("n1")

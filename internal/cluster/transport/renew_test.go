@@ -12,9 +12,9 @@ func TestActivityOnReplacedConnectionCounts(t *testing.T) {
 		a, trust := w.startTLSNode("a", Require)
 		w.startTLSNode("b", Require)
 		call := callAsync(a, "b:8099", Request{Kind: delayedKind, Payload: []byte("3s")})
-		time.Sleep(100 * time.Millisecond) // sleep-ok: in a bubble
+		time.Sleep(100 * time.Millisecond)
 		trust.set(Require)
-		time.Sleep(2 * time.Second) // sleep-ok: in a bubble
+		time.Sleep(2 * time.Second)
 		if quiet, dials := a.SinceLastActivity("b:8099"), a.Stats().Dials; quiet > 200*time.Millisecond || dials != 2 {
 			w.Errorf("the peer works on a call and shows no activity for %v; %d connections", quiet, dials)
 		}
@@ -32,10 +32,10 @@ func TestRemovedPeerStaysBlockedAfterAnotherRefusal(t *testing.T) {
 		_, err := exchangeHellos(w.Context(), c, rawHello())
 		w.must(err)
 		trust.refuse(&Refusal{"date", "expired"})
-		time.Sleep(time.Second) // sleep-ok: in a bubble
+		time.Sleep(time.Second)
 		_, err = c.Write(encodeFrame(header{id: 1, kind: uint8(echoKind), timeoutMillis: 1000}, nil))
 		w.must(err)
-		time.Sleep(time.Second) // sleep-ok: in a bubble
+		time.Sleep(time.Second)
 		if s := b.Stats(); s.FramesIn != 1 || s.Requests != 0 {
 			w.Errorf("%d requests came, and %d were served", s.FramesIn, s.Requests)
 		}

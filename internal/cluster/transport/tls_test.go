@@ -149,7 +149,7 @@ func TestModeChangeFailsNoCall(t *testing.T) {
 				for range 300 {
 					calls = append(calls, callAsync(a, "b:8099", Request{Kind: delayedKind, Payload: []byte("700ms")}))
 					callAsync(a, "b:8099", Request{Kind: openKind})
-					time.Sleep(7 * time.Millisecond) // sleep-ok: in a bubble
+					time.Sleep(7 * time.Millisecond)
 					if quiet := a.SinceLastActivity("b:8099"); quiet > 200*time.Millisecond {
 						w.Fatalf("%s: the peer shows no activity for %v", mode, quiet)
 					}
@@ -199,7 +199,7 @@ func TestRefusalClosesOpenConnections(t *testing.T) {
 				}
 			}
 			trust.refuse(nil)
-			time.Sleep(6 * time.Second) // sleep-ok: in a bubble
+			time.Sleep(6 * time.Second)
 			w.mustEcho(a, "b:8099")
 			if _, latest := a.Refusals(); slices.ContainsFunc(latest, func(r RefusalRecord) bool { return r.Peer == "b:8099" }) {
 				w.Errorf("%d: a refusal is still reported after the peer has been reached again: %v", i, latest)
@@ -217,7 +217,7 @@ func TestPlainCallerIsDisconnected(t *testing.T) {
 		trust.set(Require)
 		for range 11 {
 			_, _ = c.Write(encodeFrame(header{flags: flagHeartbeat}, nil)) // The last write may fail.
-			time.Sleep(time.Second)                                        // sleep-ok: in a bubble
+			time.Sleep(time.Second)
 		}
 		if s := b.Stats(); s.Incoming != 0 || s.HeartbeatTimeouts != 0 {
 			w.Errorf("%+v", s)
@@ -291,7 +291,7 @@ func TestPacketsOvertakeCallsAndSurviveReconnects(t *testing.T) {
 		if b, _ = w.startTLSNode("b", Require); !w.packetArrives(a, b) {
 			w.Error("the first packet after a restart is lost")
 		}
-		time.Sleep(6 * time.Minute) // sleep-ok: in a bubble
+		time.Sleep(6 * time.Minute)
 		if !w.packetArrives(a, b) {
 			w.Error("the first packet after a long pause is lost")
 		}

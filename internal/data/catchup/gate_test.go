@@ -1,7 +1,5 @@
 package catchup
 
-// sleep-ok: every test runs in a bubble.
-
 import (
 	"context"
 	"sync"

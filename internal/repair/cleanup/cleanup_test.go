@@ -432,7 +432,7 @@ func TestRecordsAreKeptWhileDeletionIsUnsafe(t *testing.T) {
 				ctx, cancel := context.WithCancel(context.Background())
 				ended := make(chan error)
 				go func() { ended <- c.cleaner.Run(ctx) }()
-				time.Sleep(10 * time.Minute) // sleep-ok: in a bubble
+				time.Sleep(10 * time.Minute)
 				if !test.sentAgain {
 					c.checkRecords(names, names...)
 					c.wantSent(2 * len(names))
@@ -444,7 +444,7 @@ func TestRecordsAreKeptWhileDeletionIsUnsafe(t *testing.T) {
 				c.mu.Lock()
 				test.end(c)
 				c.mu.Unlock()
-				time.Sleep(time.Minute) // sleep-ok: in a bubble
+				time.Sleep(time.Minute)
 				c.checkRecords(nil, names...)
 				if s := c.cleaner.Status(); s != (Status{Transferred: 3}) {
 					t.Errorf("status %+v", s)

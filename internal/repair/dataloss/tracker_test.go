@@ -267,7 +267,7 @@ func TestKnownCorruptionIsNotReportedAgain(t *testing.T) {
 				m := newMember(t, "n1", ringOf(t, documentOf(1)))
 				// The second scrub reports the records that the first one could not list one by one.
 				for range 3 {
-					time.Sleep(time.Second) // sleep-ok: in a bubble; incidents are ordered by time
+					time.Sleep(time.Second) // incidents are ordered by time
 					m.finishRepair()
 					m.acknowledgeAll()
 					c.between(m)

@@ -253,7 +253,7 @@ func TestUnexpectedExitIsReported(t *testing.T) {
 	l.mustRunChaos(t, "start n2")
 	death := fmt.Sprintf("n2 pid=%d died: signal: terminated; the others go on\n  to start it again: wake n2\n", n2.Pid())
 	for end := time.Now().Add(2 * time.Minute); !strings.Contains(l.printed(), death) && time.Now().Before(end); {
-		time.Sleep(time.Millisecond) // sleep-ok: another goroutine prints, and nothing tells when
+		time.Sleep(time.Millisecond) // another goroutine prints, and there is no event to wait for
 	}
 	want := fmt.Sprintf("chaos: kill n1\nn2  http://none  pid=%d\nchaos: start n2\n", l.processes[1].Pid())
 	if got := strings.Replace(l.printed(), death, "", 1); got != want || got == l.printed() {

@@ -93,7 +93,7 @@ func (f *fakeNodes) serve(c net.Conn) {
 			io.Copy(io.Discard, in) // Block until the client disconnects.
 			return
 		}
-		time.Sleep(p.delay) // sleep-ok: in the bubble of the test that made the fakes
+		time.Sleep(p.delay)
 		if p == (reply{delay: p.delay}) {
 			if p.raw = okPut; hr.Method == http.MethodGet {
 				p.raw = okGet
