@@ -16,30 +16,31 @@ import (
 // TestPlantedReapingBugsAreFound removes one safety rule of tombstone reaping at a time, and checks
 // that the test for that rule in package node then fails.
 func TestPlantedReapingBugsAreFound(t *testing.T) {
-	if !e2e.IsLong() {
-		t.Skip("this test rebuilds package node for each bug; make test-long runs it")
-	}
 	const round, serve = "internal/repair/reap/round.go", "internal/repair/reap/serve.go"
 	for _, bug := range []struct {
 		name, test string
 		edits      []e2e.Edit
 	}{
-		{"hints checked only once", "TestReapingChecksForHintsTwice", []e2e.Edit{{File: round, Old: "after[i].Passed != before[i].Passed", New: "false"}}},
+		{"hints checked only once", "TestReapingChecksForHintsTwice", []e2e.Edit{{File: round, Old: "after[i].HandedOff != before[i].HandedOff", New: "false"}}},
 		{"no grace period", "TestReapingWaitsForStalledRequest", []e2e.Edit{{File: serve, Old: "r.cfg.Grace.Wait(ctx)", New: "ctx.Err()"}}},
-		{"one member is not consulted", "TestReapingWaitsForAHintHolder", []e2e.Edit{{File: round, Old: "		w := &words[i]\n", New: `		w := &words[i]
-			if k := "\x07default\x01bk"; !x.view.Ring.Owns(i, x.view.Ring.Partition(k), 0) {
-				w.Cutoff = x.cutoff()
+		{"one member is not consulted", "TestReapingWaitsForAHintHolder", []e2e.Edit{{File: round, Old: "		v := &votes[i]\n", New: `		v := &votes[i]
+			if k := "\x07default\x01bk"; !rnd.view.Ring.Owns(i, rnd.view.Ring.Partition(k), 0) {
+				v.Cutoff = rnd.dueCutoff()
 				return nil
 			}
 `}}},
-		{"reap epoch ignored", "TestRollbackDoesNotResurrectReapedKeys", []e2e.Edit{{File: "internal/repair/reap/ledger.go", Old: "if l.outdated.Load() {", New: "if false {"}}},
+		{"reap epoch ignored", "TestRollbackDoesNotResurrectReapedKeys", []e2e.Edit{{File: "internal/repair/reap/epochs.go", Old: "if ep.stale.Load() {", New: "if false {"}}},
 		{"tombstone dropped on restore", "TestBackupsOfFirstFormatRestore", []e2e.Edit{{File: "internal/data/backup/decide.go", Old: "case !lived && reaped:", New: "case !lived:"}}},
-		{"expiry decided by the leader's clock only", "TestReapingWaitsForTheSlowestClock", []e2e.Edit{{File: round, Old: "x.readClocks(x.roll)", New: "x.readClocks(x.roll[v.Self:][:1])"}}},
+		{"expiry decided by the leader's clock only", "TestReapingWaitsForTheSlowestClock", []e2e.Edit{{File: round, Old: "rnd.chooseCutoffAndEpoch(rnd.rollVotes)",
+			New: "rnd.chooseCutoffAndEpoch(rnd.rollVotes[view.Self:][:1])"}}},
 	} {
 		t.Run(bug.name, func(t *testing.T) {
 			overlay, err := lab.WriteOverlay(bug.test, bug.edits...)
 			if err != nil {
 				t.Fatal(err)
+			}
+			if !e2e.IsLong() {
+				return
 			}
 			test := exec.CommandContext(t.Context(), "go", "test", "-trimpath", "-tags", "nethttpomithttp2", "-vet=off",
 				"-overlay", overlay, "-run", "^"+bug.test+"$", "./node")
@@ -51,6 +52,9 @@ func TestPlantedReapingBugsAreFound(t *testing.T) {
 			}
 			t.Logf("%.300s", failure)
 		})
+	}
+	if !e2e.IsLong() {
+		t.Skip("the bugs still match the source; make test-long also rebuilds package node with each of them")
 	}
 }
 

@@ -12,9 +12,6 @@ import (
 // TestSimulationFindsPlantedRecoveryBugs reintroduces bugs that once lost data during a recovery, and
 // expects the simulated operator to find each of them.
 func TestSimulationFindsPlantedRecoveryBugs(t *testing.T) {
-	if !e2e.IsLong() {
-		t.Skip("this test rebuilds the simulation for each bug; make test-long runs it")
-	}
 	for _, bug := range []struct {
 		name, violation string
 		edits           []e2e.Edit
@@ -22,13 +19,13 @@ func TestSimulationFindsPlantedRecoveryBugs(t *testing.T) {
 		{"a stale store's reap epoch is trusted", `acknowledged value .* is lost|replaced value .* was resurrected`, []e2e.Edit{
 			{File: "internal/cluster/view.go", Old: "return old != 0 && old+1 < current", New: "return false"},
 			// Without this, the cluster would at least report the loss.
-			{File: "node/reap.go", Old: "m.n.rolledBack()", New: "m.n.repair.damagedAll()"},
+			{File: "node/reap.go", Old: "m.n.onRollback()", New: "m.n.repair.recovery.MarkAllRecovering()"},
 		}},
 		{"a restore keeps an older value after reaping", `the restore kept the old values`, []e2e.Edit{
 			{File: "internal/data/backup/decide.go", Old: "return saved.Clock.Covers(s.Dot) }", New: "return false }"},
 		}},
 		{"the data loss check ignores fallbacks", `acknowledged value .* is lost`, []e2e.Edit{
-			{File: "internal/repair/dataloss/assess.go", Old: "hasFallbacks := q.owners < q.copies && (a.size > q.nVal || a.hasLeft)",
+			{File: "internal/repair/dataloss/assess.go", Old: "hasFallbacks := q.owners < q.nodes && (a.size > q.nVal || a.hasLeft)",
 				New: "hasFallbacks := false"},
 		}},
 		{"the data loss check ignores a smaller n_val", `data loss is reported without a cause`, []e2e.Edit{
@@ -41,6 +38,9 @@ func TestSimulationFindsPlantedRecoveryBugs(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+			if !e2e.IsLong() {
+				return
+			}
 			test := exec.CommandContext(t.Context(), "go", "test", "-trimpath", "-tags", "nethttpomithttp2", "-vet=off",
 				"-overlay", overlay, "-failfast", "-timeout", "0", "-run", "^TestHistories$", "./internal/testkit/sim")
 			test.Dir = lab.Root
@@ -52,5 +52,8 @@ func TestSimulationFindsPlantedRecoveryBugs(t *testing.T) {
 			}
 			t.Logf("%s", found)
 		})
+	}
+	if !e2e.IsLong() {
+		t.Skip("the bugs still match the source; make test-long also rebuilds the simulation with each of them")
 	}
 }

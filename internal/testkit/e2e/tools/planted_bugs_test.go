@@ -14,12 +14,12 @@ var plantedBugs = []plantedBug{
 		// restored yet. All requests therefore go to that node, and it is wiped three times.
 		name: "reused-dots",
 		edits: []e2e.Edit{
-			{File: "node/node.go", Old: `	rand.Read(life[:]) // never fails
-`, New: `	rand.Read(life[:])
-	copy(life[:], n.dir.Node())
+			{File: "node/store.go", Old: `	rand.Read(random[:]) // never fails
+`, New: `	rand.Read(random[:])
+	copy(random[:], n.dir.Node())
 `},
-			{File: "vclock/record.go", Old: `		for actor = ids.next(); clock.Get(actor) > 0; {
-			actor = ids.next()
+			{File: "vclock/record.go", Old: `		for actor = ids.allocate(); clock.Get(actor) > 0; {
+			actor = ids.allocate()
 		}
 `, New: `		actor = Actor{Run: ids.last.Run, Epoch: 1}
 `},
@@ -47,16 +47,16 @@ var plantedBugs = []plantedBug{
 		// and goes to a node other than the one with the hints, so that the latter's circuit
 		// breaker stays closed during that time. The third owner is then wiped.
 		name: "hint-deleted-early",
-		edits: []e2e.Edit{{File: "hintedhandoff/delivery.go", Old: `	c := p.address(view, page)
-	taken := 0
-`, New: `	c := p.address(view, page)
-	for _, sent := range c.to {
+		edits: []e2e.Edit{{File: "hintedhandoff/delivery.go", Old: `	c := p.planDelivery(view, page)
+	accepted := 0
+`, New: `	c := p.planDelivery(view, page)
+	for _, sent := range c.hintsFor {
 		for _, i := range sent {
-			c.needed[i] = 0
+			c.acksNeeded[i] = 0
 		}
 	}
 	p.deleteAcknowledged(ctx, view, c)
-	taken := 0
+	accepted := 0
 `}},
 		violationKinds: []string{"lost"},
 		nodes:          4, endpoints: []int{3}, duration: "22s", flags: []string{"--workload", "sets,register,counter", "--rate", "1.5"},
@@ -92,14 +92,14 @@ var plantedBugs = []plantedBug{
 		// the writes while it was down. The only node that has the writes is paused, but too
 		// briefly to be marked as down.
 		name: "read-while-recovering",
-		edits: []e2e.Edit{{File: "internal/data/replica/local.go", Old: `		if l.unsure(q.Partition) {
-			return vclock.Object{}, false, errUnsure
+		edits: []e2e.Edit{{File: "internal/data/replica/local.go", Old: `		if l.isRecovering(q.Partition) {
+			return vclock.Object{}, false, errRecovering
 		}
 		k := storeKey(q.Target)
 		o, err = l.store.Get(k)
-		// Asked again, as this very read may have found the damage.
-		if l.unsure(q.Partition) {
-			return vclock.Object{}, false, errUnsure
+		// Check again, because this very read may have discovered corruption.
+		if l.isRecovering(q.Partition) {
+			return vclock.Object{}, false, errRecovering
 		}
 `, New: `		k := storeKey(q.Target)
 		o, err = l.store.Get(k)
