@@ -24,7 +24,7 @@ func (m *Manager) collectMetrics() []metric.Sample {
 		metric.Counter("antientropy_scans_total", "Partition scans to build a Merkle tree.", float64(stats.Rebuilds)),
 		metric.Counter("antientropy_drift_total", "Merkle trees that did not match the stored records.", float64(stats.Drift)),
 		metric.Gauge("antientropy_last_verified_seconds",
-			"Longest time since anti-entropy last verified a partition, or -1 if some partition has not been verified yet.",
+			"Time since anti-entropy checked the least recently verified partition, or -1 if some partition has not been verified yet.",
 			status.secondsSinceVerified()),
 		metric.Gauge("partitions_dirty", "Partition replicas on other nodes that are known to be missing writes and need repair.", float64(len(status.Dirty))),
 		metric.Gauge("partitions_uncompared",

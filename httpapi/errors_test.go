@@ -35,7 +35,7 @@ func TestCoordinatorErrors(t *testing.T) {
 		{&quorum.LevelError{Level: "PW", Value: 4, N: 3}, 400, "Specified w/dw/pw/node_confirms values invalid for bucket n value of 3\n" +
 			"The quorum pw=4 is larger than the bucket's number of replicas (n_val=3).\n", "Specified w/dw/pw/node_confirms values invalid for bucket n value of 3\n" +
 			"The quorum pw=4 is larger than the bucket's number of replicas (n_val=3).\n" +
-			"The request does not set this quorum, so it is a property of the bucket or its type; correct that property.\n", false, ""},
+			"This quorum comes from a property of the bucket or its type, not from the request; correct that property.\n", false, ""},
 		{quorum.ErrOverloaded, 503, "too many requests are in flight on this node; try again later\n", "", true, ""},
 		{quorum.ErrNotReady, 503, "this node is not ready: it has not joined a cluster yet; wait until /readyz returns 200\n", "", true, ""},
 		{quorum.ErrClosed, 503, "the node is shutting down\n", "", true, ""},

@@ -17,7 +17,7 @@ func TestReplaceMember(t *testing.T) {
 	}{
 		"accepted":          {"member=n2&with=n4", nil, 202, `{"node":"n4","replaces":"n2"}`},
 		"a second member":   {"member=n3&with=five", nil, 202, `"risk":"two members are a write quorum"`},
-		"no member":         {"with=n4", nil, 400, "the parameter member"},
+		"no member":         {"with=n4", nil, 400, "the member query parameter"},
 		"an unknown member": {"member=n9", nil, 400, "there is no member"},
 		"older members":     {"member=n2&with=n4", func(c *fakeChanges) { c.progress.CanReplace = false }, 409, "run an older version"},
 		"refused":           {"member=n2&with=n4", func(c *fakeChanges) { c.err = ReplaceRefusedError("n2 is up") }, 409, "n2 is up"},

@@ -200,7 +200,7 @@ func (c Config) Validate() error {
 	check(namePattern.MatchString(c.Name), "name %q: use 1 to 64 letters, digits, dots, dashes or underscores", c.Name)
 	check(c.Zone == "" || namePattern.MatchString(c.Zone), "zone %q: use up to 64 letters, digits, dots, dashes or underscores", c.Zone)
 	check(c.Replace == "" || namePattern.MatchString(c.Replace), "replace %q: use the name of the lost member that this node replaces", c.Replace)
-	check(c.Replace == "" && !c.Staged || len(c.Join) > 0, "join: --replace and --staged need the address of an existing member in --join")
+	check(c.Replace == "" && !c.Staged || len(c.Join) > 0, "join: --replace and --staged require --join with the address of an existing member")
 	check(c.Memory >= 0, "memory %d: use a number of bytes", c.Memory)
 	check(c.DataDir != "", "data: a data directory is required")
 	check(c.Expect >= 1 && c.Expect <= 1024, "expect %d: use 1 to 1024 nodes", c.Expect)

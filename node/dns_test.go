@@ -143,7 +143,7 @@ func TestAdvertisedNameWithSeveralAddresses(t *testing.T) {
 			cfg.Advertise = name
 			nodes = append(nodes, env.start(cfg))
 		}
-		nodes[1].wantWaiting("db2:7000 also leads to another node, at 10.0.0.1:7000")
+		nodes[1].wantWaiting("db2:7000 also resolves to another node, at 10.0.0.1:7000")
 		d.set("db2", "10.0.0.2")
 		env.await("the bootstrap", func() bool { return allConnected(nodes) })
 		if got := nodes[0].bootstrapper.Address().String(); got != "10.0.0.1:7000" {
@@ -195,7 +195,7 @@ func TestJoinAddressIsAnHTTPPort(t *testing.T) {
 	withTestEnv(t, func(t *testing.T, env *testEnv) {
 		cfg := env.config("n2", 2, 1)
 		cfg.Join = []string{env.startCluster(1)[0].Self().HTTP}
-		env.start(cfg).wantWaiting("10.0.0.1:80 accepts connections but does not respond as a peer, so --join may have a node's --http address")
+		env.start(cfg).wantWaiting("10.0.0.1:80 accepts connections but does not respond as a peer, so check whether --join lists a node's --http address")
 		if log := env.logs.String(); !strings.Contains(log, "waiting to join the cluster") || strings.Contains(log, "waiting to bootstrap") {
 			t.Error("the node does not say that it is waiting to join")
 		}

@@ -139,7 +139,7 @@ func TestValidate(t *testing.T) {
 		{"removed member", func(d *Document) { d.Removed = []string{d.Members[0].UUID} }, []string{"can never rejoin"}},
 		{"removed twice", func(d *Document) { d.Removed = []string{"x", "x"} }, []string{"listed twice"}},
 		{"removed bad", func(d *Document) { d.Removed = []string{""} }, []string{`removed 0 is ""`}},
-		{"too many tokens", func(d *Document) { d.Tokens = 4096; setMembers(d, 11, 100) }, []string{"all weights times 4096 tokens is 4505600"}},
+		{"too many tokens", func(d *Document) { d.Tokens = 4096; setMembers(d, 11, 100) }, []string{"4096 tokens per unit of weight, the ring has 4505600 tokens"}},
 		{"too many pairs", func(d *Document) { d.Partitions = 65536; setMembers(d, 65, 1) }, []string{"65 members are too many for 65536 partitions; the limit is 64"}},
 		{"all at once", func(d *Document) { *d = Document{} }, []string{"cluster", "version", "partitions", "n is", "tokens", "members"}},
 	} {

@@ -172,7 +172,7 @@ func (d Document) validateSize(p *problems) {
 		}
 	}
 	if total > maxAllTokens {
-		p.addf("the sum of all weights times %d tokens is %d, but the limit is %d; lower the weights proportionally", d.Tokens, total, maxAllTokens)
+		p.addf("with %d tokens per unit of weight, the ring has %d tokens, but the limit is %d; lower the weights proportionally", d.Tokens, total, maxAllTokens)
 	}
 }
 
@@ -187,7 +187,7 @@ func (d Document) validateRemoved(p *problems) {
 			p.addf("removed %d: uuid %.80q is listed twice", i, uuid)
 		}
 		if members[uuid] {
-			p.addf("removed %d: uuid %.80q is also a member, but a removed uuid can never rejoin", i, uuid)
+			p.addf("removed %d: uuid %.80q is listed both as removed and as a member, but a removed node can never rejoin", i, uuid)
 		}
 		seen[uuid] = true
 	}

@@ -214,8 +214,8 @@ func (s *Store) detectRollback(r vclock.Record, o vclock.Object) bool {
 	back, known := r.SetBack(o, s.actors)
 	if back && !known {
 		s.actors.Renew(randomRunID())
-		s.log.Error("other nodes have writes that this process made but has no record of, probably because a virtual machine snapshot " +
-			"was restored; continuing with a new id in vector clocks")
+		s.log.Error("this node has lost track of its own writes that other nodes still have, probably because a virtual machine snapshot " +
+			"was restored; the node now uses a new id in vector clocks")
 		s.reportStoreCorrupt("")
 	}
 	return back

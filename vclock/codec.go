@@ -263,7 +263,7 @@ func (d *decoder) readSibling(c Clock) Sibling {
 	}
 	// The offset must be below the entry's counter, because the dot's counter is at least 1.
 	if index >= uint64(len(c)) || offset >= c[index].Counter {
-		d.Fail("dot is not covered by the clock")
+		d.Fail("a sibling's version (dot) is not part of the object's vector clock")
 		return Sibling{}
 	}
 	s := Sibling{Dot: Dot{Actor: c[index].Actor, Counter: c[index].Counter - offset}}

@@ -196,7 +196,7 @@ func (g *Group) postChange(c *web.Context, r *http.Request) *web.Error {
 	}
 	for _, m := range change.Join {
 		if slices.Contains(progress.NameTaken, m.UUID) {
-			return web.BadRequest(web.BadBody, "node "+m.Name+` has the name of a member, so it can only join with "cartwheel cluster replace `+m.Name+`"`)
+			return web.BadRequest(web.BadBody, "node "+m.Name+` has the same name as an existing member, so it can only join with "cartwheel cluster replace `+m.Name+`"`)
 		}
 	}
 	var preview plan.Plan

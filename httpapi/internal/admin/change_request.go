@@ -124,7 +124,7 @@ func (w changeRequest) newPlacements(find func([]ring.Member, string, string) (r
 		place := ring.Place{Weight: m.Weight, Zone: m.Zone}
 		if weight, ok := w.Weight[name]; ok {
 			if weight == 0 { // In a ring document, a weight of 0 would mean no change.
-				return nil, fmt.Errorf("the weight of %s must be 1 to 100, not 0; to move all data off a node, let it leave the cluster", m.Name)
+				return nil, fmt.Errorf("the weight of %s must be 1 to 100, not 0; to move all data off a node, use \"cartwheel cluster leave\"", m.Name)
 			}
 			place.Weight = weight
 		}

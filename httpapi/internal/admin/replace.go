@@ -28,7 +28,7 @@ func (g *Group) postReplace(c *web.Context, r *http.Request) *web.Error {
 	query := r.URL.Query()
 	name := query.Get("member")
 	if name == "" {
-		return web.BadRequest(web.BadParameter, "the parameter member must be the name of the dead member")
+		return web.BadRequest(web.BadParameter, "the member query parameter must be the name of the dead member to replace")
 	}
 	current, e := g.ringForChange()
 	if e != nil {

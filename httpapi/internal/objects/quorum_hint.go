@@ -17,7 +17,7 @@ func (g *Group) withWriteHint(err error, op *web.Op, o *objectRequest, options q
 		return web.WithHint(err, "For a delete, rw sets both r and w.\n")
 	}
 	if invalid, ok := errors.AsType[*quorum.LevelError](err); ok && isBucketQuorum(o, invalid.Level) {
-		return web.WithHint(err, "The request does not set this quorum, so it is a property of the bucket or its type; correct that property.\n")
+		return web.WithHint(err, "This quorum comes from a property of the bucket or its type, not from the request; correct that property.\n")
 	}
 	missed, ok := errors.AsType[*quorum.UnsatisfiedError](err)
 	if ok && usesRW && missed.R1Suffices {

@@ -108,7 +108,7 @@ func nodeIdentity(c *x509.Certificate, cluster, peerNames string) (Identity, err
 	}
 	switch {
 	case !ok && peerNames == "":
-		return Identity{}, newRefusal(ReasonRole, "the certificate of %s has no cartwheel:// name, and --peer-names is not set", Holder(c))
+		return Identity{}, newRefusal(ReasonRole, "the certificate of %s has no cartwheel:// URI that identifies a node, and --peer-names is not set", Holder(c))
 	case !ok:
 		return Identity{}, newRefusal(ReasonRole, "the certificate of %s has no host name that matches --peer-names %s", Holder(c), peerNames)
 	case id.Role != RoleNode:

@@ -74,7 +74,7 @@ func (f *Bootstrapper) findAddress(ctx context.Context) (own netip.AddrPort, sha
 
 // describeSharedName returns the message for an advertised name that also resolves to another node.
 func (f *Bootstrapper) describeSharedName(other string) string {
-	return fmt.Sprintf("this node's advertised address %s also leads to another node, at %s; "+
+	return fmt.Sprintf("this node's advertised address %s also resolves to another node, at %s; "+
 		"set --advertise to a name or IP address that belongs only to this node", f.cfg.Self.Peer, other)
 }
 

@@ -86,7 +86,7 @@ func (f *bootstrapState) withSeedProblem(reason string) string {
 	for _, seed := range f.seeds {
 		if slices.ContainsFunc(f.addressesOf(seed), func(addr string) bool { return errors.Is(f.helloErrs[addr], cluster.ErrNotPeer) }) {
 			return fmt.Sprintf("%s; %s accepts connections but does not respond as a peer, "+
-				"so --join may have a node's --http address instead of its --peer address", reason, seed)
+				"so check whether --join lists a node's --http address instead of its --peer address", reason, seed)
 		}
 	}
 	if f.self.Expect > 1 {

@@ -148,9 +148,9 @@ func (c Config) Validate() error {
 	check(c.MaxFrameBytes >= minFrameBytes && c.MaxFrameBytes <= maxMessageBytes/2,
 		"invalid frame size of %d bytes", c.MaxFrameBytes)
 	check(c.MaxMessageBytes >= c.MaxFrameBytes && c.MaxMessageBytes <= maxMessageBytes,
-		"invalid message size of %d bytes for frames of %d", c.MaxMessageBytes, c.MaxFrameBytes)
+		"invalid message size of %d bytes for a frame size of %d bytes", c.MaxMessageBytes, c.MaxFrameBytes)
 	check(c.MaxQueuedBytes >= 2*c.MaxFrameBytes,
-		"invalid queue size of %d bytes for frames of %d", c.MaxQueuedBytes, c.MaxFrameBytes)
+		"invalid queue size of %d bytes for a frame size of %d bytes", c.MaxQueuedBytes, c.MaxFrameBytes)
 	check(c.MaxInFlight > 0, "invalid limit of %d calls in flight", c.MaxInFlight)
 	check(c.MaxInbound > 0, "invalid limit of %d requests in flight", c.MaxInbound)
 	check(c.MaxConns > 0, "invalid limit of %d connections", c.MaxConns)

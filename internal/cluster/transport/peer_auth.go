@@ -93,7 +93,7 @@ func (s *session) acceptTLS(nc net.Conn, read []byte) (net.Conn, error) {
 	// authMessage.
 	readErr := s.other.readFrom(c)
 	if readErr == nil && s.other.Refusal != nil {
-		readErr = malformedError("the peer's introduction begins with a refusal")
+		readErr = malformedError("the peer's first authentication message must not contain a refusal")
 	}
 	own := s.t.newAuthMessage()
 	var refused error

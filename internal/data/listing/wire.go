@@ -102,7 +102,7 @@ func decodeRequest(b []byte) (req request, err error) {
 	}
 	if d.Len() > 0 {
 		if req.hintsFor = d.readString(maxNameBytes); req.hintsFor == "" {
-			d.Fail("the owner of the hints is empty")
+			d.Fail("the request asks for hints, but does not name their owner")
 		}
 	}
 	if err := d.End(); err != nil {

@@ -97,7 +97,7 @@ func (e *evaluator) checkMember(m Member) {
 		if node, nameTaken := e.findReplacement(m.Name); node != "" {
 			f.Do = node + ` is waiting to replace it; run "cartwheel cluster status" to follow the progress`
 		} else if nameTaken {
-			f.Do = "a new node with this name is waiting; restart that node with the member's data directory, " +
+			f.Do = "a new node with this member's name is waiting to join; restart that node with the member's data directory, " +
 				`or if the directory is lost, run "cartwheel cluster replace ` + m.Name + `"`
 		}
 		e.blockedUntil[m.Name] = "when it is up again"
@@ -123,7 +123,7 @@ func (e *evaluator) checkMember(m Member) {
 		}
 		f.Do = "fix the cause and restart the node; until then, other nodes accept writes on its behalf"
 		if r.LowOnSpace {
-			f.Do = "free space on its disk, delete data or add nodes; the node then accepts writes again without a restart"
+			f.Do = "free up space on its disk, delete data or add nodes; the node then accepts writes again without a restart"
 			if r.TooFull || strings.Contains(r.ReadOnlyReason, "too full even for deletes") { // Older members send only the text.
 				f.Do = "enlarge its disk, or remove files that do not belong to Cartwheel; the node then accepts writes again without a restart"
 			}
@@ -166,7 +166,7 @@ func (e *evaluator) noteLostQuorum() {
 // unlessPaused returns the advice for a repair that needs no action, unless an operator has paused all repair.
 func (e *evaluator) unlessPaused(advice string) string {
 	if e.Paused {
-		return "this continues when repair is resumed"
+		return `repair is paused; run "cartwheel cluster resume" to continue it`
 	}
 	return advice
 }

@@ -40,7 +40,7 @@ func TestEvaluate(t *testing.T) {
 			c.N, n2.Alive, n2.Since, n3.Alive, n3.Since = 3, false, time.Time{}, false, time.Time{}
 		}, Degraded, []string{"away: n2 is down, and requests with the default quorums fail with only 1 of 3 members up; start", "away: n3 is down; start"}},
 		{"paused repair needs an operator", func(c *Cluster, _, n2, _ *Member) { c.Paused, n2.Report.Recovering = true, 1 }, Degraded,
-			[]string{"paused: rebalancing and repair are paused", "unsure: n2 is recovering 1 partition and does not serve reads for that data yet; this continues when"}},
+			[]string{"paused: rebalancing and repair are paused", "unsure: n2 is recovering 1 partition and does not serve reads for that data yet; repair is paused; run"}},
 		{"down since before the evaluating node started", func(_ *Cluster, _, _, n3 *Member) { n3.Alive, n3.NeverUp, n3.Since = false, true, ago(50*time.Hour) }, Degraded,
 			[]string{"away: n3 has been down for at least 2 days (since"}},
 		{"down for less than a second", func(_ *Cluster, _, _, n3 *Member) {
@@ -91,7 +91,7 @@ func TestEvaluate(t *testing.T) {
 		{"a full disk", func(_ *Cluster, _, n2, _ *Member) {
 			n2.Since, n2.Report.ReadOnlyReason, n2.Report.LowOnSpace = now, "full", true
 		}, Degraded,
-			[]string{"fenced: n2 is read-only: full; free space on its disk, delete data"}},
+			[]string{"fenced: n2 is read-only: full; free up space on its disk, delete data"}},
 		{"a disk that is too full for deletes", func(_ *Cluster, _, n2, _ *Member) {
 			n2.Since, n2.Report.ReadOnlyReason, n2.Report.LowOnSpace, n2.Report.TooFull = now, "full", true, true
 		}, Degraded, []string{"fenced: n2 is read-only: full; enlarge its disk"}},

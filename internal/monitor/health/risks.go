@@ -122,7 +122,7 @@ func (rc *riskChecker) checkReplicaPlacement() {
 		rc.add(Warning, "members", fmt.Sprintf("the cluster has only %s, too few for %d replicas of each key", pluralize(len(staying), "member"), rc.N),
 			"start more nodes with --join")
 	case rc.N == 1 || rc.N == 2:
-		rc.add(Warning, "replicas", fmt.Sprintf("N is %d, so a key loses the majority of its replicas when a single owner is down", rc.N),
+		rc.add(Warning, "replicas", fmt.Sprintf("the replication factor N is %d, so a key loses the majority of its replicas when a single owner is down", rc.N),
 			"run at least three members, and set n_val to 3 on each bucket while the bucket is still empty")
 	}
 	if replicas := min(rc.N, len(staying)); len(zones) < replicas {

@@ -57,7 +57,7 @@ func (t *TLS) Expiry(member string, now time.Time) (found []Finding) {
 	check("CA certificate", t.AuthorityValidFrom, t.AuthorityExpires,
 		`replace the certificate authority as described in "cartwheel certs authority --help"`)
 	if !t.HTTPExpires.IsZero() {
-		check("HTTP certificate", t.HTTPValidFrom, t.HTTPExpires, "renew it, and replace the files that --http-cert and --http-key name")
+		check("HTTP certificate", t.HTTPValidFrom, t.HTTPExpires, "renew it, and replace the files specified by --http-cert and --http-key")
 	}
 	return found
 }

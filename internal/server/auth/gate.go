@@ -99,7 +99,7 @@ func (g *Gate) loadPolicy(s Settings) (err error) {
 	g.log.Info("access control configured", "auth", s.Mode, "tokens", len(f.tokens), "digest", p.digest, "client-rate", s.Rate)
 	if s.Mode == Observe {
 		g.log.Warn("auth is set to observe, so requests without a valid token are still served; " +
-			`set it to require once "cartwheel status" lists no such clients`)
+			`set it to require once "cartwheel status" lists no clients without a valid token`)
 	}
 	return nil
 }

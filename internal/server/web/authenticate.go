@@ -45,7 +45,7 @@ var (
 	wrongUser = &denial{http.StatusUnauthorized, Unauthenticated, "wrong user",
 		"with Basic authentication, the user name must be the name of the token\n"}
 	malformedToken = &denial{http.StatusUnauthorized, Unauthenticated, "malformed Authorization",
-		"malformed Authorization header: send exactly one, either Bearer TOKEN or Basic with the token's name and the token\n"}
+		"malformed Authorization header: send the header only once, as Bearer TOKEN or as Basic authentication with the token's name as the user and the token as the password\n"}
 	unknownCertificate = &denial{http.StatusUnauthorized, Unauthenticated, "certificate without a token",
 		"the client certificate has no permissions, because this node has no token with the same name; create that token with \"cartwheel token add\"\n"}
 	plainToken = &denial{http.StatusUpgradeRequired, Unauthenticated, "token without TLS",

@@ -163,7 +163,7 @@ func (c *Codec) Unpack(b Block) ([]Entry, error) {
 		plain, err = c.decoder.DecodeAll(b.Packed, make([]byte, 0, size+slack))
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%w: unpack a block within its limit of %d bytes: %w", ErrCorrupt, size, err)
+		return nil, fmt.Errorf("%w: could not unpack a block within its limit of %d bytes: %w", ErrCorrupt, size, err)
 	}
 	entries, err := decodeEntries(plain, maxElements)
 	if err == nil && len(entries) != b.Count {

@@ -124,7 +124,7 @@ func (l *partitionList[T]) UnmarshalJSON(text []byte) error {
 	_, err := d.Token()
 	for *l = nil; err == nil && d.More(); {
 		if len(*l) == maxPartitions {
-			return fmt.Errorf("a list has more than %d partitions, which is the limit", maxPartitions)
+			return fmt.Errorf("a list in the backup has more than %d partitions, which is the limit", maxPartitions)
 		}
 		var element T
 		err = d.Decode(&element)

@@ -64,7 +64,7 @@ func (p BackupProperties) Restore(ctx context.Context, document []byte, o backup
 				return nil, err
 			}
 			if !empty {
-				c, text = harmless, fmt.Sprintf("%s, except %s, because it is not empty", text, strings.Join(skipped, ", "))
+				c, text = harmless, fmt.Sprintf("%s, except %s, because the bucket or type is not empty", text, strings.Join(skipped, ", "))
 			}
 		}
 		if messages = append(messages, text); o.DryRun {
