@@ -48,7 +48,7 @@ var parameters = [...]parameter{
 	{"sync_on_write", func(_ *params, n, v string) string { return checkSync(n, v) }},
 	{"read_repair", func(p *params, n, v string) string { return setRepair(&p.repairBefore, n, v) }},
 	{"returnbody", func(p *params, _, v string) string { p.returnBody = web.IsTrue(v); return "" }},
-	{"vtag", func(p *params, _, v string) string { p.vtag = web.Optional[string]{v, true}; return "" }},
+	{"vtag", func(p *params, _, v string) string { p.vtag = web.Optional[string]{Value: v, Set: true}; return "" }},
 	{"consistency", func(p *params, n, v string) string { return setConsistency(&p.consistency, n, v) }},
 	{"resolve", func(p *params, n, v string) string { return setResolve(&p.resolve, n, v) }},
 }
@@ -133,7 +133,7 @@ func setLevel(o *web.Optional[quorum.Level], name, value string) string {
 	if !ok {
 		return name + " query parameter must be an integer or one of the following words: 'one', 'quorum' or 'all'"
 	}
-	*o = web.Optional[quorum.Level]{toLevel(q), true}
+	*o = web.Optional[quorum.Level]{Value: toLevel(q), Set: true}
 	return ""
 }
 
@@ -142,7 +142,7 @@ func setLevel(o *web.Optional[quorum.Level], name, value string) string {
 func setRepair(o *web.Optional[bool], name, value string) string {
 	switch value {
 	case "before", "after":
-		*o = web.Optional[bool]{value == "before", true}
+		*o = web.Optional[bool]{Value: value == "before", Set: true}
 	case "default":
 	default:
 		return name + " query parameter must be 'before' or 'after'"

@@ -18,8 +18,8 @@ const timeoutHint = "The timeout must be a whole number of milliseconds, such as
 const unit = "\n" + timeoutHint + "."
 
 func TestParseParams(t *testing.T) {
-	lvl := func(l quorum.Level) web.Optional[quorum.Level] { return web.Optional[quorum.Level]{l, true} }
-	yes, no := web.Optional[bool]{true, true}, web.Optional[bool]{false, true}
+	lvl := func(l quorum.Level) web.Optional[quorum.Level] { return web.Optional[quorum.Level]{Value: l, Set: true} }
+	yes, no := web.Optional[bool]{Value: true, Set: true}, web.Optional[bool]{Value: false, Set: true}
 	for _, test := range []struct {
 		query    string
 		want     params
@@ -34,11 +34,11 @@ func TestParseParams(t *testing.T) {
 		{"returnbody=true", params{returnBody: true}, nil},
 		{"returnbody=TRUE", params{returnBody: true}, nil},
 		{"returnbody", params{}, nil},
-		{"timeout=1500", params{timeout: web.Optional[time.Duration]{1500 * time.Millisecond, true}}, nil},
-		{"timeout=0", params{timeout: web.Optional[time.Duration]{0, true}}, nil},
-		{"timeout=-5", params{timeout: web.Optional[time.Duration]{-5 * time.Millisecond, true}}, nil},
-		{"vtag=a%2Bb", params{vtag: web.Optional[string]{"a+b", true}}, nil},
-		{"vtag=", params{vtag: web.Optional[string]{"", true}}, nil},
+		{"timeout=1500", params{timeout: web.Optional[time.Duration]{Value: 1500 * time.Millisecond, Set: true}}, nil},
+		{"timeout=0", params{timeout: web.Optional[time.Duration]{Value: 0, Set: true}}, nil},
+		{"timeout=-5", params{timeout: web.Optional[time.Duration]{Value: -5 * time.Millisecond, Set: true}}, nil},
+		{"vtag=a%2Bb", params{vtag: web.Optional[string]{Value: "a+b", Set: true}}, nil},
+		{"vtag=", params{vtag: web.Optional[string]{Value: "", Set: true}}, nil},
 		{"read_repair=before&sloppy_quorum=true&sync_on_write=Backend", params{repairBefore: yes, sloppy: yes}, nil},
 		{"read_repair=after&sloppy_quorum=false", params{repairBefore: no, sloppy: no}, nil},
 		{"r=1&r=foo", params{r: lvl(1)}, nil},

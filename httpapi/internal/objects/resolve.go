@@ -89,6 +89,6 @@ func setResolve(o *web.Optional[props.Resolve], name, value string) string {
 	if !ok {
 		return name + " query parameter must be one of the following words: 'siblings', 'lww', 'union', 'max' or 'json_merge'"
 	}
-	*o = web.Optional[props.Resolve]{how, true}
+	*o = web.Optional[props.Resolve]{Value: how, Set: true}
 	return ""
 }

@@ -41,7 +41,7 @@ func QueryValues(raw string, names []string, values []Optional[string]) (ok bool
 			return false
 		}
 		if i := slices.Index(names, name); i >= 0 && !values[i].Set {
-			values[i] = Optional[string]{value, true}
+			values[i] = Optional[string]{Value: value, Set: true}
 		}
 	}
 	return true
@@ -62,9 +62,9 @@ func JoinProblems(problems []string) string {
 func SetBool(o *Optional[bool], name, value string) string {
 	switch {
 	case strings.EqualFold(value, "true"):
-		*o = Optional[bool]{true, true}
+		*o = Optional[bool]{Value: true, Set: true}
 	case strings.EqualFold(value, "false"):
-		*o = Optional[bool]{false, true}
+		*o = Optional[bool]{Value: false, Set: true}
 	case strings.EqualFold(value, "default"):
 	default:
 		return name + " query parameter must be true or false"
@@ -90,6 +90,6 @@ func SetTimeout(o *Optional[time.Duration], value string) string {
 		}
 		return problem + "\nThe timeout must be a whole number of milliseconds, such as timeout=5000."
 	}
-	*o = Optional[time.Duration]{time.Duration(ms) * time.Millisecond, true}
+	*o = Optional[time.Duration]{Value: time.Duration(ms) * time.Millisecond, Set: true}
 	return ""
 }
