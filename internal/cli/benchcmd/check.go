@@ -75,7 +75,7 @@ See docs/measure/fault-injection.md.`,
 	f.BoolVar(&o.cfg.Weak, "weak", false, "send some writes with w=1; such a write can be lost if a single disk is lost")
 	f.StringVar(&o.cfg.Chaos, "chaos", "", "`URL` of the chaos controller of \"cartwheel dev --chaos\", to kill, pause and partition nodes "+
 		"during the run")
-	f.BoolVar(&o.cfg.Wipe, "wipe", false, "with --chaos, also wipe the objects of one node at a time")
+	f.BoolVar(&o.cfg.Wipe, "wipe", false, "with --chaos, also simulate lost disks by deleting all objects on one node at a time")
 	f.StringVar(&o.judge, "judge", "", "check a saved history `file` instead of running against a cluster")
 	f.BoolVar(&o.keep, "keep", false, "keep the test buckets even if there are no violations")
 	cmdutil.AddJSONFlag(cmd, &o.asJSON)

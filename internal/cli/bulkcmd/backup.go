@@ -64,8 +64,8 @@ See docs/operate/backup.md.`,
 	}
 	cmd.Flags().StringVar(&since, "since", "",
 		"`directory` of an earlier backup; unchanged partitions are linked or copied from it instead of being downloaded")
-	cmd.Flags().BoolVar(&j.Partial, "partial", false, "save the readable data if too few owners are up, and exit with code 7 if the backup "+
-		"has gaps")
+	cmd.Flags().BoolVar(&j.Partial, "partial", false, "if too few owners of a partition are up, save the data that can be read; "+
+		"exit with code 7 if the backup is incomplete")
 	addBackupFlags(cmd, &j)
 	return cmd
 }
@@ -114,7 +114,7 @@ See docs/operate/backup.md.`,
 	f := cmd.Flags()
 	f.BoolVar(&j.Revive, "revive", false, "also restore keys that were deleted after the backup")
 	f.BoolVar(&j.DryRun, "dry-run", false, "verify the backup and report what would be restored, without writing anything")
-	f.BoolVar(&j.Fast, "fast", false, "restore without throttling, which may slow down clients")
+	f.BoolVar(&j.Fast, "fast", false, "do not throttle the restore, even if it slows down clients")
 	f.BoolVar(&j.SkipDamaged, "skip-damaged", false, "restore the intact files even if others are corrupt or missing; the command still fails")
 	addBackupFlags(cmd, &j)
 	return cmd

@@ -77,7 +77,7 @@ func TestExportWaitsForAListedKey(t *testing.T) {
 		return ""
 	})
 	got := clitest.Run(t, "", "export", "b", "--retry-for", "0")
-	if got.Code != exit.Quorum || !strings.Contains(got.Stderr, `the key "k0003" is listed`) {
+	if got.Code != exit.Quorum || !strings.Contains(got.Stderr, `the key "k0003" is in the bucket's key list`) {
 		t.Errorf("without retries: %+v", got)
 	}
 	if got := clitest.Run(t, "", "export", "b"); got.Code != 0 || strings.Count(got.Stdout, "\n") != 10 {

@@ -222,5 +222,5 @@ func (c loadProgress) reloadAdvice() string {
 	if c.Stored == 0 {
 		return ""
 	}
-	return fmt.Sprintf("; the load stored %s, so use --replace when you load the file again", output.Plural(c.Stored, "record"))
+	return fmt.Sprintf("; the load stored %s, so use --replace when you load the file again, to avoid siblings", output.Plural(c.Stored, "record"))
 }

@@ -105,8 +105,8 @@ func newCancelCmd(remote *connect.Remote) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "cancel",
 		Short: "Cancel the membership change in progress",
-		Long: `Cancel the membership change in progress. This is only possible until the members have finished
-copying data. Nodes that were joining must be restarted with an empty data directory. A failed
+		Long: `Cancel the membership change in progress. A change cannot be cancelled once its data has been
+copied. Nodes that were joining must be restarted with an empty data directory. A failed
 member that the change removes or replaces stays removed.`,
 		Args: cmdutil.RangeArgs(0, 0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -195,7 +195,7 @@ func (m *changeOptions) run(cmd *cobra.Command) error {
 			return nil
 		}
 		if len(plan.Blockers) > 0 && len(m.change.Remove) > 0 {
-			output.Warn(cmd.ErrOrStderr(), "\nKeep your existing backups. If keys turn out to be missing, restore the last one.")
+			output.Warn(cmd.ErrOrStderr(), "\nKeep your existing backups. If keys turn out to be missing, restore the latest backup.")
 		}
 		return cmdutil.PrintResult(cmd, false, nil, "\nthe membership change has started; run \"cartwheel cluster status\" to see its progress\n")
 	})
@@ -240,7 +240,7 @@ func ChangeError(cmd *cobra.Command, err error) error {
 	if e, ok := errors.AsType[*client.QuorumError](err); ok && !errors.Is(e, client.ErrNotReady) {
 		advice := "try again later"
 		if errmsg.IsMemberDown(e) {
-			advice = `start that member and try again, or force-remove all permanently failed members in one "cartwheel cluster remove"`
+			advice = `start that member and try again, or force-remove all permanently failed members with a single "cartwheel cluster remove" command`
 		}
 		output.Warn(cmd.ErrOrStderr(), "cartwheel: %s; %s", output.Printable(errmsg.Plain(errors.New(e.Message))), advice)
 		return exit.Code(exit.Quorum)

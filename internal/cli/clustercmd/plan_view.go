@@ -45,7 +45,7 @@ func renderPlan(f plan.Plan, p output.Palette) string {
 	if len(f.Members) > 0 {
 		b.WriteString("\n" + formatBalance(f) + formatTransfer(f))
 	} else {
-		b.WriteString("the membership change in progress will continue without these members\n")
+		b.WriteString("the membership change in progress will continue without the force-removed members\n")
 	}
 	for i, n := range f.Zones {
 		if len(f.Zones) > 1 && n > 0 {

@@ -57,7 +57,7 @@ and how much data a membership change would move. No running node is needed.`,
 		},
 	}
 	f := cmd.Flags()
-	f.IntVar(&s.Nodes, "nodes", 3, "number of members before the change")
+	f.IntVar(&s.Nodes, "nodes", 3, "number of members before the simulated membership change")
 	f.IntVar(&s.Zones, "zones", 1, "number of zones, to which the members are assigned round-robin")
 	f.IntVar(&s.Partitions, "partitions", 256, "number of partitions, a power of two")
 	f.IntVar(&s.N, "n", 3, "number of replicas of each key")

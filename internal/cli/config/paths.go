@@ -70,7 +70,7 @@ func checkPaths(k flagValues, log *slog.Logger) (errs []error) {
 			continue
 		}
 		absolute, _ := filepath.Abs(path) // fails only without a working directory
-		advice := "to use another path, move the files there before you correct the setting"
+		advice := "if you meant another path, move the files to that path before you correct the setting"
 		if name == "data" {
 			advice = "to keep the data, stop the node, move this directory's contents to the intended directory, and only then correct the setting"
 		}

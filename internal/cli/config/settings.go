@@ -45,17 +45,17 @@ func AddFlags(f *pflag.FlagSet) {
 	f.String("certs", "", `directory that contains ca.crt, node.crt and node.key, as created by "cartwheel certs init"`)
 	f.String("tls", "", "TLS mode for both ports: plain, prefer (accepts both, for migrating to TLS) or require (default: "+
 		"require with --certs, otherwise plain)")
-	f.String("peer-names", "", "with your own CA, the pattern that host names in node certificates must match, such as db-*.shop.example")
+	f.String("peer-names", "", "pattern that the host name in a peer's certificate must match if you use your own CA, such as db-*.shop.example")
 	f.String("http-cert", "", "file with a separate certificate for the HTTP port, such as one from a public CA (default: the node's certificate)")
 	f.String("http-key", "", "file with the private key for --http-cert")
 	f.Bool("insecure", false, "allow listening on non-loopback addresses even if --tls and --auth are not both set to require")
 	f.String("tokens", "", "file with the access tokens for clients (default: tokens.yaml in the --certs directory, if it exists)")
 	f.String("auth", "", "authentication mode: off, observe (serve all clients, but report those without a valid token) "+
 		"or require (default: require if there is a tokens file, otherwise off)")
-	f.String("audit-log", "", "file that records admin actions and rejected requests (default: the node's log, unless --auth is off)")
+	f.String("audit-log", "", "file that records admin actions and rejected requests (default: the node's log, or none if --auth is off)")
 	f.Int("client-rate", 0, "maximum requests per second on this node for each token, or for each address that sends no token; 0 means no limit")
 	f.Bool("accept-empty-store", false, "start with an empty store, even though no other node has this node's data")
-	f.Bool("lean-http", true, "serve simple requests on the HTTP fast path instead of Go's HTTP server; the responses are the same")
+	f.Bool("lean-http", true, "serve simple requests with Cartwheel's faster HTTP implementation instead of Go's; the responses are the same")
 	f.String("drain", "", "time between a shutdown signal and the shutdown, such as 10s, in which the node serves requests but /readyz fails (default: "+
 		"5s if /readyz is being polled, otherwise 0)")
 	f.String("reap-after", "5m", "minimum time to keep the tombstone of a deleted or expired key, such as 24h, or never")

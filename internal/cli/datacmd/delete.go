@@ -53,7 +53,7 @@ See docs/develop/expiry-and-deletes.md.`,
 					return reportNothingToDelete(cmd, missing)
 				}
 				if short, ok := errors.AsType[*client.QuorumError](err); ok && short.Requirement == "R" && opts.Context == "" {
-					err = errmsg.WithAdvice(err, "use --rw 1 to delete with a single replica (without --request-id, which requires a majority)")
+					err = errmsg.WithAdvice(err, "use --rw 1 to delete with a single replica (omit --request-id, because that flag requires a majority)")
 				}
 				if err != nil {
 					return errmsg.WithRequestID(err, opts.RequestID)

@@ -103,7 +103,7 @@ func withDevController(cmd *cobra.Command, port int, do func(*control.Client) er
 		return errors.New(refused.Text)
 	}
 	if errors.Is(err, control.ErrNoResponse) || errors.Is(err, control.ErrNotController) {
-		return fmt.Errorf(`"cartwheel dev" is not responding at %s (its --port plus %d); start it, or pass the --port that it was started with`,
+		return fmt.Errorf(`"cartwheel dev" is not responding at %s (the value of --port plus %d); start dev, or pass the --port that dev was started with`,
 			at, devcluster.ControlOffset)
 	}
 	return err

@@ -65,7 +65,7 @@ See docs/operate/disk-failures.md.`,
 			})
 		},
 	}
-	cmd.Flags().BoolVar(&now, "now", false, "start a full scrub on all members now, throttled only by client load")
+	cmd.Flags().BoolVar(&now, "now", false, "start a full scrub on all members now; it slows down only to make room for client requests")
 	cmd.Flags().BoolVar(&wait, "wait", false, "wait until scrubs started with --now, and their repairs, have finished")
 	cmdutil.AddJSONFlag(cmd, &asJSON)
 	return cmd

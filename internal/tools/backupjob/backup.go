@@ -189,7 +189,7 @@ func (j *Job) Backup(ctx context.Context, dir, since string) error {
 			since = ""
 		} else if earlier.Cluster != h.Cluster {
 			j.Notify("warning: " + since + " is a backup of another cluster. " +
-				"If this cluster replaces a cluster that lost its data directories, keep that backup and restore it")
+				"If the current cluster was created because the other one lost its data directories, keep that backup and restore it")
 		} else if len(earlier.Gaps) > 0 {
 			j.Notify(since + " is a partial backup, so the following partitions will be downloaded again:")
 			j.reportGaps(earlier.Gaps)

@@ -147,7 +147,7 @@ func (c Config) parsePlan() (p plan, err error) {
 	p.sizes, err = workload.ParseSizes(c.Value)
 	addError(err)
 	failIf(c.Clients < 1 || c.Clients > 20_000, "%d clients: choose from 1 to 20000", c.Clients)
-	failIf(!(c.Rate >= 0 && c.Rate <= 1e7), "a rate of %v per second: choose up to 10 million, or 0 for a closed loop", c.Rate)
+	failIf(!(c.Rate >= 0 && c.Rate <= 1e7), "a rate of %v per second: choose up to 10 million, or 0 to send requests as fast as possible", c.Rate)
 	failIf(c.WarmUp < 0 || c.WarmUp > maxDuration, "--warm-up %v: choose from 0 to %s", c.WarmUp, maxDurationText)
 	failIf(c.For < 10*time.Millisecond || c.For > maxDuration, "--for %v: choose from 10ms to %s for each configuration", c.For, maxDurationText)
 	failIf(c.Timeout < time.Millisecond || c.Timeout > time.Hour, "--timeout %v: choose from 1ms to 1h", c.Timeout)
@@ -224,7 +224,7 @@ func (c Config) checkFaults() (errs []error) {
 		}
 	}
 	if part := faultLength(c.For, len(c.During)); len(c.During) > 0 && part < minFaultLength {
-		errs = append(errs, fmt.Errorf("bench: --for %v leaves %v for each fault, and the minimum is %v; choose %v or more",
+		errs = append(errs, fmt.Errorf("bench: --for %v leaves only %v for each fault, but a fault needs at least %v; set --for to %v or more",
 			c.For, part.Round(time.Millisecond), minFaultLength, minFaultLength*time.Duration(2*len(c.During)+1)))
 	}
 	return errs

@@ -48,7 +48,7 @@ func TestConfigErrors(t *testing.T) {
 		{"controller without faults", func(c *Config) { c.Chaos = "http://h:1" }, ""},
 		{"controller URL", func(c *Config) { c.Chaos, c.During = "h:1", []string{"kill"} }, "use http://HOST:PORT"},
 		{"fault", func(c *Config) { c.Chaos, c.During = "http://h:1", []string{"burn"} }, `unknown fault "burn"; the faults are kill, pause, cut, partition`},
-		{"short faults", func(c *Config) { c.Chaos, c.During, c.For = "http://h:1", Faults(), 3*time.Second }, "--for 3s leaves 333ms for each fault, and the minimum is 500ms; choose 4.5s or more"},
+		{"short faults", func(c *Config) { c.Chaos, c.During, c.For = "http://h:1", Faults(), 3*time.Second }, "--for 3s leaves only 333ms for each fault, but a fault needs at least 500ms; set --for to 4.5s or more"},
 		{"faults", func(c *Config) { c.Chaos, c.During = "http://h:1", Faults() }, ""},
 	} {
 		c := Config{}.WithDefaults()

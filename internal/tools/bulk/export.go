@@ -216,7 +216,7 @@ func (e *Exporter) confirmDeleted(ctx context.Context, key string) error {
 	case err != nil:
 		return &client.QuorumError{Message: fmt.Sprintf("the key %q was not found, and its deletion could not be confirmed: %v", key, err)}
 	case slices.Contains(page.Names, key):
-		return &client.QuorumError{Message: fmt.Sprintf("the key %q is listed, but its latest write has not reached enough owners yet", key)}
+		return &client.QuorumError{Message: fmt.Sprintf("the key %q is in the bucket's key list, but its latest write has not reached enough owners yet", key)}
 	}
 	return nil
 }

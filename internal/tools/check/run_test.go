@@ -97,7 +97,7 @@ func TestPlantedFaultsAreFound(t *testing.T) {
 		"skips the repair before responding":    {{"session", "never acknowledged"}},
 		"uses a dot twice":                      {{"tag", "two writes were given the same version"}, {"lost", "client"}},
 		"sends a clock without its siblings":    {{"lost", "client"}},
-		"resurrects a value":                    {{"resurrected", "had been read and then replaced by"}},
+		"resurrects a value":                    {{"resurrected", "had already been read and then replaced by"}},
 		"stores a retry twice":                  {{"resurrected", "sent 2 times"}},
 		"alters a value":                        {{"altered", "different content"}},
 		"returns an unwritten value":            {{"unwritten", "no client wrote"}},

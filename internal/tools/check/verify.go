@@ -237,7 +237,7 @@ func (vf *verifier) checkValues(op *Op, k *keyHistory) {
 // findResurrected for mustBeVisible.
 func (vf *verifier) checkResurrection(op *Op, k *keyHistory, mustBeVisible func(*write) bool) {
 	if old, by := k.findResurrected(op, mustBeVisible); old != nil {
-		vf.addViolation(op, "resurrected", "%s returned %s, although it had been read and then replaced by %s", describeRead(op),
+		vf.addViolation(op, "resurrected", "%s returned %s, although that value had already been read and then replaced by %s", describeRead(op),
 			old.describe(k), by.describe(k))
 	}
 }
@@ -253,7 +253,7 @@ func (vf *verifier) checkValue(op *Op, k *keyHistory, v ObservedValue) {
 	w := &k.writes[i]
 	switch {
 	case w.start > op.End:
-		vf.addViolation(op, "unwritten", "%s returned %s, which had not started yet", describeRead(op), w.describe(k))
+		vf.addViolation(op, "unwritten", "%s returned %s, although that write had not started yet", describeRead(op), w.describe(k))
 	case w.digest != v.Digest:
 		vf.addViolation(op, "altered", "%s returned %s with different content: the digest is %s, but %s was written", describeRead(op), w.describe(k), v.Digest, w.digest)
 	case w.isRejected():

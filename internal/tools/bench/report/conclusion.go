@@ -213,7 +213,7 @@ func speedupFromStaleReads(ranked, failing []*result.Cell, best *result.Cell) re
 				"because none of the configurations that had stale reads could be ranked.")
 		}
 		if measured := slices.Concat(ranked, failing); len(filterCells(measured, quorumsOverlap)) == len(measured) {
-			return newFinding("To see what accepting stale reads would gain, also measure R=1 W=1.")
+			return newFinding("To see how much speed you would gain by accepting stale reads, also measure R=1 W=1.")
 		}
 		return newFinding("This run cannot show the gain from accepting stale reads, because no configuration had any.")
 	}

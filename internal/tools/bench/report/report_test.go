@@ -83,7 +83,7 @@ func TestPage(t *testing.T) {
 			`<th scope="col" class="num">R&#43;W&gt;N</th>`, "214 of 2,000", "can return stale reads even with"}},
 		"faults":        {faultRun(), []string{"1: kill n2, 12 to 24 s", "the CPU time of n2 is unknown"}},
 		"classic":       {classicRun(), []string{"<p>Fastest without stale reads: N=3 R=2 W=2", "writes served", "<code>--local 5</code> <code>--r 2</code>", "n1-n2 20 ms"}},
-		"large":         {largeRun(), []string{"12 timelines are drawn", "the JSON has the other 15", "The charts leave out 17 configurations"}},
+		"large":         {largeRun(), []string{"12 timelines are drawn", "The JSON result has the other 15", "The charts leave out 17 configurations"}},
 		"open":          {open, []string{"open loop: 5,000 operations/s"}},
 		"few":           {few, []string{"for a prediction with N=3 R=1 W=1 and N=3 R=1 W=2.", "With N=3 R=1 W=2: timeout (3 times)."}},
 		"empty":         {&result.Run{}, []string{"No configuration was measured."}},

@@ -54,7 +54,7 @@ func stalenessSection(run *result.Run) section {
 		"bounded staleness (PBS) predicts from replica latencies of the same run. The model assumes that all links are alike.")
 	s.Notes = append(s.Notes, probeErrorNotes(run.Cells)...)
 	if fresh > 0 {
-		s.Notes = append(s.Notes, "The charts leave out "+pluralize(fresh, "configuration")+" in which none of these reads was stale.")
+		s.Notes = append(s.Notes, "The charts leave out "+pluralize(fresh, "configuration")+" in which no read after a write was stale.")
 	}
 	if omitted := len(cells) - maxStalenessCharts; omitted > 0 {
 		s.Notes = append(s.Notes, fmt.Sprintf("The %d configurations with the most stale reads are drawn; the tables have the other %d.", maxStalenessCharts, omitted))

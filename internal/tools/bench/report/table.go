@@ -122,7 +122,7 @@ func summaryNotes(run *result.Run) (list []string) {
 		list = append(list, "These figures were measured while no fault was in force.")
 	}
 	if hasStalenessResults(run.Cells) {
-		list = append(list, "Stale reads are the worst case: each read directly follows a write of its key through another node.")
+		list = append(list, "Stale reads are a worst case: each key is written on one node and read at once on another.")
 	}
 	if nodes := nodesWithoutCPU(run.Cells); len(nodes) > 0 && showsCPU(run) {
 		list = append(list, "CPU/op is missing because the CPU time of "+joinNames(nodes)+" is unknown or too short to measure.")

@@ -33,8 +33,8 @@ func timelineSection(run *result.Run) section {
 	}
 	slices.SortStableFunc(cells, func(a, b *result.Cell) int { return cmp.Compare(rank(a), rank(b)) })
 	if omitted := len(cells) - maxTimelines; omitted > 0 {
-		s.Notes = append(s.Notes, fmt.Sprintf("%d timelines are drawn, those with faults or errors first; "+
-			"the JSON has the other %d.", maxTimelines, omitted))
+		s.Notes = append(s.Notes, fmt.Sprintf("Only %d timelines are drawn, starting with those that have faults or errors. "+
+			"The JSON result has the other %d.", maxTimelines, omitted))
 		cells = cells[:maxTimelines]
 	}
 	for _, c := range cells {
