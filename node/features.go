@@ -2,6 +2,7 @@ package node
 
 import (
 	"fmt"
+	"reflect"
 	"slices"
 	"time"
 
@@ -14,7 +15,7 @@ import (
 
 // installFeatures connects the components to the node. A new feature needs one line here, such as
 //
-//	n.install(counter.New(counter.Config{View: n.cluster, Call: n.peers.Call, Store: n.store}))
+//	n.install(counter.New(counter.Config{View: n.clusterView, Call: n.peers.Call, Store: n.store}))
 //
 // The store, the ports and the coordinator are open at this point, but the ring is not known yet.
 // Workers start in this order once the node has joined the ring.
@@ -65,9 +66,12 @@ type features struct {
 }
 
 // install registers everything that a component provides. The component may also be a plain
-// worker.Worker. A component that provides nothing is a programming error, such as a method with the
-// wrong signature, so install panics.
+// worker.Worker. install panics if the component provides nothing, or if one of its methods has the
+// wrong signature, because both are programming errors.
 func (n *Node) install(component any) {
+	if err := checkSignatures(component); err != nil {
+		panic(fmt.Sprintf("node: %v", err))
+	}
 	f, installed := &n.features, false
 	if c, ok := component.(routeProvider); ok {
 		f.routes, installed = append(f.routes, c), true
@@ -80,13 +84,14 @@ func (n *Node) install(component any) {
 		f.metrics, installed = append(f.metrics, c), true
 	}
 	var workers []worker.Worker
-	switch c := component.(type) {
-	case worker.Worker:
+	if c, ok := component.(worker.Worker); ok {
 		workers = append(workers, c)
-	case workerProvider:
+	}
+	if c, ok := component.(workerProvider); ok {
 		workers = append(workers, c.Worker())
-	case workersProvider:
-		workers = c.Workers()
+	}
+	if c, ok := component.(workersProvider); ok {
+		workers = append(workers, c.Workers()...)
 	}
 	for _, w := range workers {
 		f.workers.Add(w)
@@ -94,6 +99,38 @@ func (n *Node) install(component any) {
 	if !installed && len(workers) == 0 {
 		panic(fmt.Sprintf("node: %T provides nothing to install", component))
 	}
+}
+
+// checkSignatures returns an error if a component has a method with the name that a provider
+// interface requires, but does not implement that interface. install would skip such a method.
+func checkSignatures(component any) error {
+	t := reflect.TypeOf(component)
+	if t.Kind() != reflect.Pointer {
+		t = reflect.PointerTo(t) // also finds the methods that have a pointer receiver
+	}
+	found := func(_ reflect.Method, ok bool) bool { return ok }
+	// The names must be constants, or the linker keeps every exported method in the binary.
+	var want string
+	switch {
+	case found(t.MethodByName("RegisterRoutes")) && !implements[routeProvider](component):
+		want = "RegisterRoutes(*web.Router)"
+	case found(t.MethodByName("Register")) && !implements[endpointProvider](component):
+		want = "Register(*rpc.Server)"
+	case found(t.MethodByName("Worker")) && !implements[workerProvider](component):
+		want = "Worker() worker.Worker"
+	case found(t.MethodByName("Workers")) && !implements[workersProvider](component):
+		want = "Workers() []worker.Worker"
+	case found(t.MethodByName("Metrics")) && !implements[metricsProvider](component):
+		want = "Metrics() []metric.Sample"
+	default:
+		return nil
+	}
+	return fmt.Errorf("cannot install %T: declare its method as %s, and pass a pointer if the method has a pointer receiver", component, want)
+}
+
+func implements[Provider any](component any) bool {
+	_, ok := component.(Provider)
+	return ok
 }
 
 // componentSamples returns the metrics of the installed components, and of rejected peer connections.
