@@ -9,7 +9,8 @@ import (
 	"github.com/getkin/kin-openapi/openapi3"
 )
 
-// describedAPI returns the validated OpenAPI document that the API serves.
+// describedAPI returns the validated OpenAPI document that the API serves, without the paths that
+// are marked with x-feature. Package node installs the routes of those paths, and its tests check them.
 func describedAPI(t *testing.T, a *API) *openapi3.T {
 	t.Helper()
 	r := do(a, "GET", "/openapi.yaml", "")
@@ -20,6 +21,11 @@ func describedAPI(t *testing.T, a *API) *openapi3.T {
 	}
 	if err := doc.Validate(t.Context()); err != nil {
 		t.Fatalf("the document is not valid OpenAPI: %v", err)
+	}
+	for path, item := range doc.Paths.Map() {
+		if item.Extensions["x-feature"] == true {
+			doc.Paths.Delete(path)
+		}
 	}
 	return doc
 }
@@ -57,7 +63,7 @@ func TestOpenAPIHasEveryPathAndMethod(t *testing.T) {
 		delete(described, path)
 	}
 	if len(described) > 0 {
-		t.Errorf("the API does not have %v", described)
+		t.Errorf(`the API does not have %v; mark the path of a feature with "x-feature: true"`, described)
 	}
 }
 

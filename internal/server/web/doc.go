@@ -18,7 +18,8 @@
 //	}
 //
 // A [Handler] either responds through its [Context], or returns an [Error] that the router sends.
-// Describe each new route in httpapi/openapi.yaml.
+// Describe each new route in httpapi/openapi.yaml. If a feature outside package httpapi serves the
+// path, mark the path with "x-feature: true", so that the tests look for its routes in package node.
 //
 // # Paths
 //
