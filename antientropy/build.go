@@ -25,8 +25,8 @@ func (m *Manager) buildTrees(ctx context.Context) {
 	// reads compete with clients.
 	cursor := 0 // the partition at which nextScan resumes its search
 	for ctx.Err() == nil {
-		p, corruptNames := m.nextScan(&cursor)
-		if corruptNames {
+		p, found := m.nextScan(&cursor)
+		if found {
 			if err := m.scanPartition(ctx, p); err != nil && ctx.Err() == nil {
 				m.log.Warn("could not build the Merkle tree of a partition; will retry",
 					"partition", p, "err", err)
@@ -46,8 +46,8 @@ func (m *Manager) buildTrees(ctx context.Context) {
 }
 
 // nextScan returns a partition that needs a scan, preferring partitions without trees. It searches
-// round-robin from *cursor, and advances the cursor.
-func (m *Manager) nextScan(cursor *int) (partition uint16, corruptNames bool) {
+// round-robin from *cursor, and advances the cursor. found is false if no partition needs a scan.
+func (m *Manager) nextScan(cursor *int) (partition uint16, found bool) {
 	states := m.partitions.Load()
 	if states == nil {
 		return 0, false
@@ -85,6 +85,7 @@ func (m *Manager) waitToRead(ctx context.Context, n int) error {
 }
 
 // scanPartition builds new trees for a partition from a snapshot of the store, and installs them.
+// If it finds new corrupt records, it marks the partition as recovering.
 //
 // Commits after the snapshot are applied to the new trees as they happen (see
 // partitionState.applyCommit). It does not matter whether the scan has reached the key yet, because

@@ -10,7 +10,8 @@ import (
 
 // compareRoots compares root hashes with the peer, and returns the comparisons whose roots differ.
 // Most sessions need only this step, which costs about 10 bytes per tree, or 3 KB for 256 shared
-// partitions.
+// partitions. compareRoots sets the result of every other comparison: equal, or skipped if either
+// node has no valid tree.
 func (s *session) compareRoots(ctx context.Context, remaining []*comparison) (differ []*comparison, err error) {
 	for chunk := range slices.Chunk(remaining, maxTreesPerRequest) {
 		// The peer refuses the request if it knows different n_vals, because its trees would then
@@ -66,8 +67,10 @@ func (c *comparison) readTree(f func(*tree)) bool {
 	return false
 }
 
-// compareLeaves returns the comparisons with leaves that differ both before and after Config.Pause.
-// Every other leaf was equal at one of the two moments, which is all that a session has to prove.
+// compareLeaves compares the branches and then the leaves with the peer, sleeps for Config.Pause,
+// and compares the differing leaves again. It returns the comparisons that still have differing
+// leaves, and sets the result of the others to equal or skipped. A leaf that was equal at one of
+// the two moments needs no repair.
 func (s *session) compareLeaves(ctx context.Context, remaining []*comparison) ([]*comparison, error) {
 	remaining, err := s.compareBranches(ctx, remaining)
 	if err != nil || len(remaining) == 0 {
@@ -83,7 +86,8 @@ func (s *session) compareLeaves(ctx context.Context, remaining []*comparison) ([
 }
 
 // compareBranches returns the comparisons whose branch hashes differ from the peer's, and marks all
-// leaves of those branches as possibly different.
+// leaves of those branches as possibly different. It drops every other comparison and sets its
+// result: equal, or skipped if either node has no valid tree.
 func (s *session) compareBranches(ctx context.Context, remaining []*comparison) (differ []*comparison, err error) {
 	for chunk := range slices.Chunk(remaining, maxHashGroups) {
 		// The response has one group of 32 hashes per tree.
@@ -133,7 +137,8 @@ func (c *comparison) appendIfDifferent(differ []*comparison) []*comparison {
 }
 
 // compareMarkedLeaves fetches the peer's hashes of the marked leaves, and unmarks the leaves that
-// are now equal. It returns the comparisons that still have marked leaves.
+// are now equal. It returns the comparisons that still have marked leaves. compareMarkedLeaves sets
+// the result of the others: equal, or skipped if either node has no valid tree.
 //
 // It runs three times for a tree that differs: after the branches are compared, after a pause, and
 // when the repair starts. A leaf that was equal once is not marked again.

@@ -86,7 +86,7 @@ const maxMarksPerRequest = 1024
 
 // marksToForward returns dirty marks of partitions that this node does not own, and a usable member
 // that owns all those partitions and can repair them. It also deletes the marks that the current
-// ring has made obsolete.
+// ring has made obsolete. marks is nil if there is nothing to forward.
 //
 // For example, n4 coordinates a write to a key that n1, n2 and n3 own, and n2 misses the write. n4
 // has no replica to compare with, so it forwards the mark to n1 or n3.

@@ -108,7 +108,8 @@ func (m *Manager) Close() error {
 
 // Update applies a committed change of a local record to the Merkle trees. before and after are the
 // digests of the object, or 0 if it is missing. wasCorrupt means that the previous record was
-// corrupt, so that before is unknown.
+// corrupt, so that before is unknown. If the change shows that the trees are wrong, Update discards
+// them and schedules a scan.
 //
 // The store must call Update for every changed record, in commit order. Update does not block, and
 // allocates only for the first key of a branch.
@@ -186,7 +187,9 @@ func (p *placement) ownedPartitions() []uint16 {
 }
 
 // syncWithRing adapts the Manager's state to the current ring if that has changed, and returns the
-// current placement, which may be nil.
+// current placement, which may be nil. For a new ring, it requests scans of the partitions without
+// trees, forgets replicas that are no longer shared, and starts copying the partitions that this
+// node gains.
 //
 // A partition keeps its trees even when this node no longer owns it, because the trees count its
 // misplaced records.
@@ -209,10 +212,10 @@ func (m *Manager) syncWithRing() *placement {
 	m.mu.applied = p
 	// Load may have created the partitions before the ring was known.
 	states := m.partitions.Load()
-	if id := p.view.Ring.Partitions(); states == nil || len(*states) != id {
+	if count := p.view.Ring.Partitions(); states == nil || len(*states) != count {
 		// A ring never changes its number of partitions, so any loaded trees belong to another
 		// cluster.
-		fresh := make([]partitionState, id)
+		fresh := make([]partitionState, count)
 		states = &fresh
 		m.partitions.Store(states)
 	}

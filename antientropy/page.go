@@ -28,7 +28,8 @@ type pageQuery struct {
 }
 
 // readPage reads one page from the local store. The page reports the range of names that it covers.
-// If ctx is done before the first record has been read, readPage returns an error.
+// If ctx is done before the first record has been read, readPage returns an error. readPage waits
+// for the throttle, and reports unreadable records with MarkCorrupt.
 //
 //	reason for the end of the page      upto                 done
 //	it is full, or hit a scan limit     the last name read   false
@@ -75,7 +76,9 @@ type pageReader struct {
 	waitErr        error  // the error of the last wait for the throttle
 }
 
-// visitRecord handles one record of the scan, and returns false when the page is complete.
+// visitRecord adds one scanned record to the page if the query selects it, and returns false when
+// the page is complete. err is the record's read error, which it reports with MarkCorrupt. It may
+// wait for the throttle.
 func (r *pageReader) visitRecord(ctx context.Context, name string, o vclock.Object, err error) (more bool) {
 	partition := r.query.id.partition
 	if err != nil {
@@ -147,7 +150,8 @@ func (r *pageReader) addRecord(name string, o vclock.Object, err error) bool {
 }
 
 // makeEntry converts a scanned record to a page entry. wanted is false if the record is not in the
-// query's tree and leaves, or has no object.
+// query's tree and leaves, or has no object. If the read error err is set, the entry gets
+// corruptDigest.
 func (m *Manager) makeEntry(query pageQuery, name string, o vclock.Object, err error) (e entry, wanted bool) {
 	if m.cfg.N(name) != query.id.n || !query.leaves.has(leafOfName(name)) {
 		return entry{}, false

@@ -53,7 +53,7 @@ type commit struct {
 
 // applyCommit updates the trees for one commit. It returns true if the partition must be scanned
 // again, because the previous digest is unknown or the trees are inconsistent. It runs on the
-// store's batch writer.
+// store's batch writer. In that case it has discarded the trees and requested the scan.
 func (p *partitionState) applyCommit(c commit) (rescan bool) {
 	hash := hashName(c.name)
 	p.mu.Lock()
@@ -149,7 +149,7 @@ func (p *partitionState) requestFirstScan() {
 }
 
 // startScan starts a new set of trees. The store calls it between two commits, when it takes the
-// scan's snapshot.
+// scan's snapshot. startScan clears any pending request for a scan.
 func (p *partitionState) startScan() {
 	p.mu.Lock()
 	defer p.mu.Unlock()

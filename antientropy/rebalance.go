@@ -65,8 +65,9 @@ func (m *Manager) Copying() Copying {
 	return m.copyProgressLocked(p)
 }
 
-// startCopyLocked starts copying the partitions that a new ring assigns to this node.
-// PartitionsToCopy restarts the count later, but most objects have arrived by then.
+// startCopyLocked resets the copy progress for the partitions that a new ring assigns to this node,
+// and marks those that are new here as recovering. Sessions do the copying. PartitionsToCopy
+// restarts the count later, but most objects have arrived by then.
 func (m *Manager) startCopyLocked(p *placement) {
 	m.mu.seq++
 	m.mu.copyState = copyState{moving: p.moving, skippable: p.skippable, startSeq: m.mu.seq, expectedKeys: map[replicaID]int64{}}

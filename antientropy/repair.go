@@ -69,7 +69,8 @@ func groupByPartition(list []*comparison) func(func([]*comparison) bool) {
 }
 
 // repairPartition repairs all trees of one partition, unless another session is already repairing
-// it.
+// it. It sets the result of each comparison, and holds Config.Grace meanwhile. If another session
+// has the partition or the peer is busy, the result is skipped and the error is nil.
 func (s *session) repairPartition(ctx context.Context, group []*comparison) error {
 	p := group[0].local
 	if !p.claimRepair(s.peer) {
@@ -97,7 +98,8 @@ func (s *session) repairPartition(ctx context.Context, group []*comparison) erro
 	return nil
 }
 
-// repairTree compares the keys in the marked leaves page by page, and repairs both nodes.
+// repairTree compares the keys in the marked leaves page by page, and repairs both nodes. It first
+// calls recheckTree, and returns early if no repair is needed.
 //
 // The peer's pages and the local pages end at different names, so they have to be aligned:
 //
@@ -145,7 +147,8 @@ func (s *session) repairTree(ctx context.Context, c *comparison) (treeResult, er
 
 // recheckTree compares a tree again just before its repair, and reports whether the repair can be
 // omitted. The last comparison may be old, so slow writes may have arrived, or another session may
-// have transferred the objects. An unnecessary repair would scan the whole partition.
+// have transferred the objects. An unnecessary repair would scan the whole partition. recheckTree
+// updates the marked leaves of c, and sets c.result if the repair is omitted.
 func (s *session) recheckTree(ctx context.Context, c *comparison) (bool, error) {
 	remaining := []*comparison{c}
 	if c.fullSync {

@@ -26,7 +26,8 @@ type treeRepair struct {
 }
 
 // repairKeys repairs the differing keys of one page. It returns an error if a call fails, the local
-// store refuses a whole batch, or ctx is done.
+// store refuses a whole batch, or ctx is done. A key whose bucket has a different n_val on this
+// node is skipped, and sets r.failed.
 func (r *treeRepair) repairKeys(ctx context.Context, list []difference) error {
 	if len(list) == 0 {
 		return nil
@@ -83,7 +84,8 @@ func (r *treeRepair) mergeBothWays(ctx context.Context, list []difference) error
 
 // fetchObjects fills in the peer's objects for differences that have only its digests. To limit
 // memory, it fetches only what fits into one response, but at least one object. It returns n such
-// that list[:n] is ready to be merged.
+// that list[:n] is ready to be merged. fetchObjects sets r.failed if the peer has lost one of the
+// objects.
 func (r *treeRepair) fetchObjects(ctx context.Context, list []difference) (n int, err error) {
 	var names []string
 	var wanted []int
@@ -129,7 +131,8 @@ const maxQueuedMerges = 512
 
 // mergeLocally merges objects into the local store, and waits until they are durable. It returns an
 // error if the store refuses a whole batch, because the store would refuse the next objects too. A
-// store that is low on space is exempt from that rule.
+// store that is low on space is exempt from that rule. Any other refusal only sets r.failed. It
+// waits for the throttle before each batch.
 func (r *treeRepair) mergeLocally(ctx context.Context, items []cluster.Item) error {
 	m := r.session.manager
 	for chunk := range slices.Chunk(items, maxQueuedMerges) {
@@ -175,7 +178,8 @@ func (m *Manager) logMergeFailure(err error) {
 }
 
 // sendToPeer sends objects to the peer in batches of up to maxPageBytes. It sets peerRefused if the
-// peer does not store all of them.
+// peer does not store all of them. A refusal is also returned as an error, unless this node needs
+// the peer's objects or is low on space. In that case the session sends no further objects.
 func (r *treeRepair) sendToPeer(ctx context.Context, items []cluster.Item) error {
 	m := r.session.manager
 	for len(items) > 0 {
@@ -236,7 +240,8 @@ type falseMismatch struct {
 	n int
 }
 
-// finishRepair returns the result for the tree after all of its pages have been repaired.
+// finishRepair returns the result for the tree after all of its pages have been repaired. The
+// result is resultFailed if r.failed is set.
 //
 // A leaf that differs although all its keys match is a false mismatch, which is usually caused by a
 // write in flight. If that happens to the same leaf in two consecutive sessions, a tree may be

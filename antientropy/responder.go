@@ -35,7 +35,7 @@ func (rs *responder) readTree(id treeID, f func(*tree)) bool {
 }
 
 // serveRoots compares the root hashes in the request with the local ones, and responds with the
-// result for each tree.
+// result for each tree. It refuses the request if the two nodes know different n_vals.
 func (rs *responder) serveRoots(r *reader) ([]byte, error) {
 	req, err := r.readRootsRequest()
 	if err != nil {
@@ -153,7 +153,8 @@ func (rs *responder) shouldRefuseRepair(partition uint16) bool {
 	return claimedBy != "" && (claimedBy != rs.from || rs.placement.self < rs.from)
 }
 
-// serveKeys responds with a page of keys, each with its digest or its object.
+// serveKeys responds with a page of keys, each with its digest or its object. It returns errClaimed
+// if shouldRefuseRepair is true, and errBusy if the throttle allows no read within serveTimeout.
 func (rs *responder) serveKeys(r *reader) ([]byte, error) {
 	req, err := r.readKeysRequest()
 	if err != nil {
@@ -186,6 +187,8 @@ func (rs *responder) serveKeys(r *reader) ([]byte, error) {
 }
 
 // serveFetch responds with the objects of the requested keys, as many as fit into one response.
+// Missing and unreadable objects are flagged in the response. It returns errBusy if the throttle
+// does not allow the reads within serveTimeout.
 func (rs *responder) serveFetch(r *reader) ([]byte, error) {
 	id, names, err := r.readFetchRequest()
 	if err != nil {
@@ -250,7 +253,8 @@ func (rs *responder) serveRescan(r *reader) ([]byte, error) {
 	return []byte{byte(outcomeOK)}, nil
 }
 
-// serveDirtyMarks takes over dirty marks from a peer that does not own their partitions.
+// serveDirtyMarks takes over dirty marks from a peer that does not own their partitions. It refuses
+// all marks unless this node owns all their partitions.
 func (rs *responder) serveDirtyMarks(r *reader) ([]byte, error) {
 	list, err := r.readDirtyRequest()
 	if err != nil {

@@ -81,7 +81,7 @@ func (m *Manager) Run(ctx context.Context) error {
 }
 
 // Wake resets all backoffs and makes Run check for work immediately. Call it when a member has come
-// back.
+// back. Wake also calls recordLiveness, which may invalidate earlier verifications.
 func (m *Manager) Wake() {
 	if p := m.currentPlacement(); p != nil {
 		m.recordLiveness(p)
@@ -105,7 +105,8 @@ func (m *Manager) peerStateLocked(member string) *peerState {
 }
 
 // runJob runs a job and marks its member as inactive. If the job fails, it sets a backoff for the
-// member.
+// member. While the store is low on space and no membership change is copying, a session covers all
+// partitions instead of those of the job.
 func (m *Manager) runJob(ctx context.Context, p *placement, j job) {
 	start, lowOnSpace := time.Now(), m.cfg.LowOnSpace()
 	if lowOnSpace && !p.isCopying() {

@@ -124,7 +124,8 @@ func (s *Scrubber) Run(ctx context.Context) {
 }
 
 // stepIfDue scrubs the next partition if its turn has come, and returns how long to wait before the
-// next call.
+// next call. It records the progress and any error, and starts a new round after the last
+// partition.
 func (s *Scrubber) stepIfDue(ctx context.Context) time.Duration {
 	p := s.manager.syncWithRing()
 	if p == nil {
@@ -178,7 +179,9 @@ func (s *Scrubber) updateState(old *ScrubState, next ScrubState, saveNow bool) {
 }
 
 // scrubPartition runs the next step of a round, which verifies a share of the tables, and the hints
-// and records of one partition. It adds its findings to r.
+// and records of one partition. It adds its findings to r. scrubPartition also rewrites corrupt
+// tables, rebuilds the partition's trees, and marks the owner of a corrupt hint as dirty. It fails
+// if the store is read-only. steps is the number of steps in a round.
 func (s *Scrubber) scrubPartition(ctx context.Context, r *Round, steps int) error {
 	if err := s.manager.cfg.Fenced(); err != nil {
 		return err

@@ -115,6 +115,8 @@ func (d storeScrubDisk) Save(state ScrubState) error {
 	return datadir.SaveJSON(d.files, ScrubFile, state)
 }
 
+// Tables implements [ScrubDisk]. If there are no other replicas, it keeps a copy of each corrupt
+// table before the table is rewritten.
 func (d storeScrubDisk) Tables(ctx context.Context, part, parts int, wait func(int) error) (damaged, left int, err error) {
 	// Without other replicas, a corrupt table is kept, because its records exist nowhere else.
 	v := d.view()

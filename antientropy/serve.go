@@ -102,7 +102,8 @@ func encodeRefusal(err error) ([]byte, error) {
 
 // admitRequest registers a request as in flight. It fails if the Manager is closed, or if a limit
 // on sessions or requests has been reached. The caller must call done after it has built the
-// response.
+// response. admitRequest opens the sender's inbound session if the request needs one, and closes
+// that session for [cluster.KindEndSession].
 func (m *Manager) admitRequest(from string, kind cluster.Kind) (done func(), err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

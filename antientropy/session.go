@@ -186,7 +186,7 @@ func (m *Manager) recordResults(s *session) (unverified int) {
 }
 
 // run compares the trees level by level, and repairs those that differ. An error aborts the
-// session.
+// session. If the peer has accepted the session, run finally calls sendEnd.
 func (s *session) run(ctx context.Context) error {
 	var remaining []*comparison
 	for _, c := range s.comparisons {
@@ -224,9 +224,10 @@ func (s *session) run(ctx context.Context) error {
 	return s.repairAll(ctx, append(lacking, similar...))
 }
 
-// splitBySize separates the trees in which one node has less than a quarter of the other node's
-// keys, and marks all their leaves. Nearly all of those leaves differ, so comparing them would be
-// wasted.
+// splitBySize returns in lacking the trees in which one node has less than a quarter of the other
+// node's keys, and in similar the rest. It sets fullSync on the former, and pull if this node is
+// the one with fewer keys. It also marks all their leaves, because nearly all of those differ and
+// comparing them would be wasted.
 //
 // For example, a node with an empty disk has 0 of 10,000 keys. It pulls pages that contain the
 // objects, instead of listing the keys and then fetching the objects.

@@ -242,7 +242,8 @@ func appendPage(b []byte, p page, objects bool) []byte {
 }
 
 // decodePage decodes the response to a keys request. It rejects a page whose keys are out of order,
-// and a page that does not advance beyond after, because the session would never finish.
+// and a page that does not advance beyond after, because the session would never finish. objects
+// says whether the entries hold objects instead of digests.
 func decodePage(b []byte, objects bool, after string) (p page, err error) {
 	r := newReader(b)
 	p.done, p.upto = r.Bool(), r.Text()

@@ -29,6 +29,7 @@ var _ memberlist.NodeAwareTransport = (*adapter)(nil)
 // dropped, as they would be by a full socket buffer.
 const maxQueuedPackets = 256
 
+// newAdapter returns an adapter, and starts its packet reader, which runs until Shutdown.
 func newAdapter(w Wire, self netip.AddrPort, route func(memberlist.Address) string) *adapter {
 	a := &adapter{wire: w, self: self, route: route, packets: make(chan *memberlist.Packet, maxQueuedPackets), closed: make(chan struct{})}
 	_ = w.Packets().SetReadDeadline(time.Time{}) // The first read reports any error.

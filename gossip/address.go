@@ -71,7 +71,9 @@ func (g *Gossip) routeLoop() {
 	}
 }
 
-// updateRoute resolves the name of a member. If the lookup fails, the previous address stays in use.
+// updateRoute resolves name, the advertised address of the member with the given UUID, and stores
+// the result for routeTo. It deletes the route if the name resolves to a loopback address here too.
+// If the lookup fails, the previous address stays in use.
 func (g *Gossip) updateRoute(uuid, name string) {
 	ctx, cancel := context.WithTimeout(g.ctx, ioTimeout)
 	defer cancel()

@@ -85,7 +85,7 @@ func (g *Gossip) maxMetadataSize() int {
 type delegate Gossip
 
 // NodeMeta implements memberlist.Delegate. It ignores the size limit, because New has checked that
-// the metadata always fits.
+// the metadata always fits. NodeMeta records the announced state of the store for PublishStorage.
 func (d *delegate) NodeMeta(int) []byte {
 	m := (*Gossip)(d).localMetadata()
 	d.announcedStorageDown.Store(m.StorageDown)
@@ -99,7 +99,8 @@ func (d *delegate) NodeMeta(int) []byte {
 const maxNonMembers = 64
 
 // recordState stores a node's liveness and metadata as memberlist reports them, and wakes
-// peersLoop. If the metadata cannot be decoded, the previous metadata stays.
+// peersLoop. If the metadata cannot be decoded, the previous metadata stays. recordState forgets a
+// non-member that is down, and ignores new nodes beyond maxNonMembers.
 func (d *delegate) recordState(n *memberlist.Node, alive bool) {
 	g := (*Gossip)(d)
 	meta, err := decodeMetadata(n.Meta)
@@ -138,7 +139,8 @@ const maxConflicts = 16
 
 // NotifyConflict implements memberlist.ConflictDelegate. memberlist calls it when a node that is
 // not yet considered dead is announced at a second address. Usually the node has just moved. Only
-// the node that owns the UUID checks whether there really are two processes.
+// the node that owns the UUID checks whether there really are two processes. NotifyConflict only
+// records the address for rejoinLoop.
 func (d *delegate) NotifyConflict(existing, other *memberlist.Node) {
 	g := (*Gossip)(d)
 	g.mu.Lock()

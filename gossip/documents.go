@@ -76,7 +76,7 @@ func (h *digestHistory) hasRecentPush() bool {
 }
 
 // pullDocuments fetches and merges each document for which a live peer announces a digest that is
-// not in the history.
+// not in the history. If a merge changes a document, it publishes the new digest.
 //
 // While changes are being pushed, an unknown digest usually belongs to a push that is still in
 // flight. The fetch is then postponed for up to PullEvery, and pullDocuments returns true.
@@ -172,7 +172,7 @@ func (g *Gossip) Broadcast(ctx context.Context, document string, delta []byte) (
 }
 
 // Serve handles a member's request to fetch a document or to push a change. It may wait for the
-// disk.
+// disk. If a push changes the document, Serve publishes the new digest.
 func (g *Gossip) Serve(kind cluster.Kind, payload []byte) ([]byte, error) {
 	switch kind {
 	case cluster.KindDocument:

@@ -184,8 +184,9 @@ type Gossip struct {
 	}
 }
 
-// New creates a Gossip, but does not contact other nodes. It fails if the node's addresses are too
-// long for memberlist's metadata.
+// New creates a Gossip and loads the saved member addresses, but does not contact other nodes. If
+// the node's metadata is too long for memberlist, New omits optional fields, including the
+// capabilities. It fails if the metadata is still too long.
 func New(cfg Config) (*Gossip, error) {
 	cfg = cfg.WithDefaults()
 	g := &Gossip{

@@ -13,7 +13,8 @@ import (
 )
 
 // peersLoop rebuilds Peers and calls Config.Changed whenever a node's state changes. It does no
-// I/O, so a failure becomes visible immediately even while the other loops are blocked.
+// I/O, so a failure becomes visible immediately even while the other loops are blocked. After each
+// rebuild it wakes syncLoop. It closes the channel of Introduced once firstJoin is closed.
 func (g *Gossip) peersLoop(firstJoin <-chan struct{}) {
 	for {
 		introduced := false
@@ -66,7 +67,7 @@ func (g *Gossip) syncLoop(list *memberlist.Memberlist) {
 // rejoinLoop periodically dials every member that is down, until the Gossip stops. memberlist
 // forgets dead nodes after a while, and would never recover from a longer network partition by
 // itself. The loop calls joined when it has received the member list from another node, or has
-// tried all addresses without success.
+// tried all addresses without success. Each round also runs checkConflicts.
 func (g *Gossip) rejoinLoop(list *memberlist.Memberlist, joined func()) {
 	wait := time.NewTimer(0)
 	defer wait.Stop()

@@ -26,7 +26,8 @@ type delivery struct {
 }
 
 // deliverPage sends a page of hints to their recipients, and deletes each hint that all of its
-// recipients have acknowledged.
+// recipients have acknowledged. It counts a page of which no hint was accepted towards
+// maxRejectedPages.
 func (p *pass) deliverPage(ctx context.Context, view *cluster.View, page []Hint) {
 	c := p.planDelivery(view, page)
 	accepted := 0
@@ -49,7 +50,8 @@ func (p *pass) deliverPage(ctx context.Context, view *cluster.View, page []Hint)
 }
 
 // planDelivery decides which members receive each hint of a page, and which hints must be kept
-// regardless of the outcome.
+// regardless of the outcome. It passes unreadable hints to handleUnreadable, and records in p the
+// undeliverable hints and the recipients that are down.
 func (p *pass) planDelivery(view *cluster.View, page []Hint) *delivery {
 	c := &delivery{
 		hints: page, items: make([]cluster.Item, len(page)),
@@ -111,7 +113,8 @@ func (p *pass) countUndeliverable() {
 // handleUnreadable reports the recipients of an unreadable hint to Config.Missed, so that
 // anti-entropy delivers the write instead. It returns true if the hint may be deleted. The hint
 // must stay until all recipients are up, because after a restart of this node it is the only
-// evidence that they are missing a write.
+// evidence that they are missing a write. handleUnreadable logs the hint, and counts it as
+// undeliverable if it must stay.
 func (p *pass) handleUnreadable(view *cluster.View, hint Hint, targets []int) (expendable bool) {
 	expendable = len(targets) > 0
 	for _, member := range targets {
@@ -136,7 +139,9 @@ func (p *pass) handleUnreadable(view *cluster.View, hint Hint, targets []int) (e
 }
 
 // sendTo sends a member its share of the page, and returns the number of hints that the member
-// acknowledged.
+// acknowledged. It decrements c.acksNeeded for those hints, and records any error in p. If the
+// member is this node, the hints are merged locally. A member that does not respond is skipped for
+// the rest of the pass.
 func (p *pass) sendTo(ctx context.Context, view *cluster.View, member int, c *delivery) (accepted int) {
 	uuid := view.UUID(member)
 	p.mu.Lock()
@@ -211,6 +216,7 @@ func (p *pass) mergeLocally(ctx context.Context, items []cluster.Item) ([]bool, 
 
 // deleteAcknowledged deletes the hints that all recipients have acknowledged, and waits for the
 // store. The store compares digests, so it keeps a hint that has changed since it was read.
+// deleteAcknowledged deletes nothing if the ring has changed since view.
 func (p *pass) deleteAcknowledged(ctx context.Context, view *cluster.View, c *delivery) {
 	// Keep all hints if the ring has changed since planDelivery. A recipient may have been removed
 	// together with its data, and the new owners may need the hints.
@@ -248,7 +254,8 @@ func (p *pass) deleteAcknowledged(ctx context.Context, view *cluster.View, c *de
 	}
 }
 
-// countDeleted updates the statistics with the outcome of deleting one hint.
+// countDeleted updates the statistics with the outcome of deleting one hint. dropped is false if
+// the store kept the hint. An error marks the pass as failed.
 func (p *pass) countDeleted(view *cluster.View, hint Hint, dropped bool, err error) {
 	switch {
 	case err != nil:

@@ -116,6 +116,7 @@ func (h *Handoff) Run(ctx context.Context) error {
 
 // choosePasses returns the owners for which a pass should start now, and marks them as running. The
 // owners that have waited longest come first. It also returns the delay until the next check.
+// choosePasses also creates and discards the states of owners as their hints appear and disappear.
 func (h *Handoff) choosePasses(view *cluster.View, now time.Time) (due []*ownerState, next time.Duration) {
 	// Query the store before taking the lock, because the store has its own lock.
 	counts := h.cfg.Store.Hints()

@@ -89,7 +89,7 @@ func (h *Handoff) runPass(ctx context.Context, o *ownerState) {
 }
 
 // logOutcome logs the result of the pass. Only the first of several consecutive failures is logged
-// as a warning.
+// as a warning. complete says whether the pass covered all hints.
 func (p *pass) logOutcome(complete bool) {
 	log := p.h.cfg.Logger.With("owner", p.o.uuid, "delivered", p.delivered)
 	switch {
@@ -104,6 +104,8 @@ func (p *pass) logOutcome(complete bool) {
 
 // deliverPages sends pages of hints, up to Config.Pipeline at a time, and waits for all of them. It
 // returns the position at which the next pass starts, and whether this pass reached the last hint.
+// deliverPages stops early after a read error, a ring change, maxRejectedPages or maxPassTime. It
+// holds Config.Grace meanwhile.
 func (p *pass) deliverPages(ctx context.Context) (next position, atEnd bool) {
 	defer p.h.cfg.Grace.Hold().Release()
 	var pages sync.WaitGroup
@@ -150,7 +152,8 @@ func (p *pass) deliverPages(ctx context.Context) (next position, atEnd bool) {
 
 // readPage reads one page of an owner's hints after the given position. The page has at least one
 // hint if any is left, however large that hint is. The scan is closed before the page is sent,
-// because an open scan keeps the store from reclaiming the space of deleted hints.
+// because an open scan keeps the store from reclaiming the space of deleted hints. more reports
+// whether further hints follow.
 func (h *Handoff) readPage(uuid string, from position) (page []Hint, more bool, err error) {
 	size := 0
 	err = h.cfg.Store.Scan(uuid, from.partition, from.name, func(hint Hint) bool {

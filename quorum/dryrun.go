@@ -128,6 +128,7 @@ func missableSiblings(replicas []OwnerReplica, up []bool, queried int) (dots []v
 
 // Outlook predicts the outcome of a read and of a write of a key, without contacting any replica.
 // replicas must be the result of Explain for the key. The error is a *LevelError or ErrNotReady.
+// read and write are the options of the two requests.
 func (c *Coordinator) Outlook(key ring.Key, read, write Options, replicas []OwnerReplica) (r, w DryRun, err error) {
 	rt, err := c.routeFor(key, read.N)
 	if err != nil {

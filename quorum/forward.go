@@ -31,6 +31,7 @@ type forwardOp struct {
 
 // newForwardOp takes over a put that this node cannot coordinate, and gives it a request id if it
 // has none. cause is the error of the local replica, or nil if the local replica was not tried.
+// newForwardOp also chooses the nodes to try. Nothing is sent until start is called.
 func newForwardOp(p *putOp, cause error) *forwardOp {
 	if p.request.RequestID == (vclock.RequestID{}) {
 		// The put may be sent to several nodes, which must recognize it as one write.
@@ -47,7 +48,8 @@ func newForwardOp(p *putOp, cause error) *forwardOp {
 	return f
 }
 
-// start sends the put to the first candidate and sets the timer.
+// start sends the put to the first candidate and sets the timer. If there is no candidate, it fails
+// the put instead.
 func (f *forwardOp) start() {
 	now := f.c.peers.now()
 	f.mu.Lock()
@@ -59,7 +61,8 @@ func (f *forwardOp) start() {
 	f.applyStep(s, PutResult{})
 }
 
-// onResult handles the result from one candidate, which may be this node acting as a fallback.
+// onResult handles the result from one candidate, which may be this node acting as a fallback. It
+// responds to the client if the result is final, and otherwise tries the next candidate.
 func (f *forwardOp) onResult(result PutResult, err error) {
 	now := f.c.peers.now()
 	f.mu.Lock()

@@ -84,7 +84,8 @@ func (f *forwardCore) addOwners(up bool) {
 }
 
 // tryNextCandidate returns the step that forwards the put to the next candidate. If all candidates
-// have failed, the step responds with an UnsatisfiedError.
+// have failed, the step responds with an UnsatisfiedError. If no candidate is left but some may
+// still reply, the step does nothing.
 func (f *forwardCore) tryNextCandidate(now time.Duration) forwardStep {
 	if f.next == len(f.candidates) {
 		// All candidates have been tried, but some may still reply. The timer is already set to the
@@ -107,7 +108,8 @@ func (f *forwardCore) tryNextCandidate(now time.Duration) forwardStep {
 }
 
 // onReply handles the reply of a candidate. err is nil if the candidate has coordinated the put
-// successfully.
+// successfully. The step responds to the client after a success or a final error, and otherwise
+// tries the next candidate.
 func (f *forwardCore) onReply(err error, now time.Duration) forwardStep {
 	f.pending--
 	switch {
@@ -129,7 +131,9 @@ func (f *forwardCore) onReply(err error, now time.Duration) forwardStep {
 	return f.tryNextCandidate(now)
 }
 
-// onTimer handles the expiry of the latest attempt's timeout or of the request's deadline.
+// onTimer handles the expiry of the latest attempt's timeout or of the request's deadline. The step
+// fails the put with ErrTimeout at the deadline. Before that it tries the next candidate, unless
+// the latest one still shows signs of life.
 func (f *forwardCore) onTimer(now time.Duration) forwardStep {
 	switch {
 	case f.responded:

@@ -27,8 +27,9 @@ func (c *Coordinator) Get(ctx context.Context, r GetRequest) (GetResult, error) 
 	return c.runGet(ctx, &r)
 }
 
-// runGet runs a read and waits for its result. Unlike Get, it does not count the read in the
-// statistics, so deletes and write prechecks use it too.
+// runGet runs a read and waits for its result. During a membership change, a read with RepairBefore
+// also waits for writeBack. Unlike Get, runGet does not count towards Stats.Gets, so deletes and
+// write prechecks use it too.
 func (c *Coordinator) runGet(ctx context.Context, r *GetRequest) (GetResult, error) {
 	g := &getOp{requestID: r.RequestID, done: make(chan struct{})}
 	g.c = c
@@ -73,7 +74,8 @@ type getOp struct {
 }
 
 // prepare computes the read's route, quorums and deadline, and admits the read. If it returns
-// errRingChanged, the caller must call it again.
+// errRingChanged, the caller must call it again. prepare also fails if a level is invalid, if the
+// key has too few owners for a quorum, or if the timeout is not positive.
 func (g *getOp) prepare(r *GetRequest) (err error) {
 	core := &g.core
 	core.options, core.quota, core.votesOnly, core.followUps = r.Options, r.Room, r.votesOnly, g.c
@@ -116,7 +118,8 @@ func (g *getOp) start() {
 }
 
 // onReadReply handles a replica's object, digest or error, which may arrive before or after the
-// response to the client.
+// response to the client. It records the latency, passes the reply to the core, and applies the
+// resulting step.
 func (g *getOp) onReadReply(c getCall, r ReadReply) {
 	now := g.c.peers.now()
 	g.recordLatency(c, r.Err, now)
@@ -149,7 +152,8 @@ func (g *getOp) recordLatency(c getCall, err error, now time.Duration) {
 	}
 }
 
-// onRepairReply handles a replica's reply to a read repair.
+// onRepairReply handles a replica's reply to a read repair. It passes the reply to the core, and
+// applies the resulting step.
 func (g *getOp) onRepairReply(c getCall, w WriteReply) {
 	now := g.c.peers.now()
 	g.finishFollowUp(c)
@@ -171,7 +175,9 @@ func (g *getOp) finishFollowUp(c getCall) {
 	}
 }
 
-// onTimer passes the expiry of the timer to the core, and applies the resulting step.
+// onTimer passes the expiry of the timer to the core, and applies the resulting step. If the step
+// sends a hedged read, the time that the pending reads have taken so far is recorded as their
+// peers' latency.
 func (g *getOp) onTimer() {
 	now := g.c.peers.now()
 	var buf [4]getCall
@@ -192,7 +198,8 @@ func (g *getOp) onTimer() {
 }
 
 // applyStep performs the actions that the core has decided on: it responds to the client, sends
-// replica calls, and finishes the request. It must be called without g.mu.
+// replica calls, and finishes the request. It must be called without g.mu. applyStep releases the
+// read's quota with the response, and its share of MaxFollowUpBytes when the read finishes.
 func (g *getOp) applyStep(calls []getCall, s getStep) {
 	if s.responded {
 		if s.mismatch {

@@ -148,7 +148,8 @@ func (g *getCore) advance(buf []getCall) ([]getCall, getStep) {
 }
 
 // finishStep completes a step. It fills in the result if the step responds, appends the follow-ups
-// once the read has responded, and counts all calls as pending.
+// once the read has responded, and counts all calls as pending. After the response it may also drop
+// the object (see retainForRepair).
 func (g *getCore) finishStep(calls []getCall, s getStep) ([]getCall, getStep) {
 	if s.responded {
 		g.responded, s.wakeAt = true, stopTimer
@@ -215,7 +216,9 @@ func (g *getCore) tryRemainingOwners(calls []getCall) (_ []getCall, decided bool
 }
 
 // onReadReply handles a replica's object, digest or error, which may arrive before or after the
-// response to the client.
+// response to the client. It merges an object into g.object, and returns the next calls and step.
+// Before the response, it fails the read with ErrQuotaExceeded if the object does not fit into the
+// quota.
 func (g *getCore) onReadReply(buf []getCall, c getCall, r ReadReply, now time.Duration) ([]getCall, getStep) {
 	g.now = now
 	g.pending--
@@ -246,7 +249,9 @@ func (g *getCore) onReadReply(buf []getCall, c getCall, r ReadReply, now time.Du
 	return calls, s
 }
 
-// onRepairReply handles a replica's reply to a read repair.
+// onRepairReply handles a replica's reply to a read repair. Before the response, a successful
+// repair gives the replica its vote, and a failure marks it as failed. It returns the next calls
+// and step.
 func (g *getCore) onRepairReply(buf []getCall, c getCall, w WriteReply, now time.Duration) ([]getCall, getStep) {
 	g.now = now
 	g.pending--

@@ -177,6 +177,8 @@ func (g *getCore) startBlockingRepairs(calls []getCall) ([]getCall, outcome) {
 
 // startFollowUps appends the calls that run after the response. These are the repairs of stale
 // replicas, and full reads of replicas whose late digests are not included in g.object.
+// startFollowUps appends nothing if the object was dropped, and gives up on a replica if
+// MaxFollowUps is reached.
 func (g *getCore) startFollowUps(calls []getCall) []getCall {
 	if g.objectDropped {
 		return calls

@@ -8,7 +8,8 @@ import (
 
 // writeBack completes a read with RepairBefore during a membership change. The read has already
 // stored its result on a quorum of the owners that serve reads now. Later reads may use the other
-// placement, so writeBack stores the result on a quorum of those owners too.
+// placement, so writeBack stores the result on a quorum of those owners too. If the ring has
+// changed since the read, writeBack repeats the read instead.
 //
 // For example, only n3 has "milk", and n4 is replacing n3. The read has repaired n2. Without the
 // write-back, a read of n1 and n4 under the next ring version would miss "milk".

@@ -15,7 +15,8 @@ type writeQuorums struct{ w, pw, dw, nodeConfirms int }
 
 // resolve converts a level into a number of replicas. LevelQuorum and LevelAll refer to members,
 // which is the effective N. A numeric level is returned unchanged, and is a *LevelError if it
-// exceeds the bucket's n_val n.
+// exceeds the bucket's n_val n. A negative number is an error too. name is the level's name in the
+// error.
 //
 // For example, with n_val 3 in a cluster of two nodes:
 //

@@ -45,7 +45,8 @@ func (c *Coordinator) Coordinate(ctx context.Context, r PutRequest, asFallback b
 }
 
 // runPut validates, admits and starts p, and waits for its result. It computes a new route if the
-// ring changes before p is admitted.
+// ring changes before p is admitted. Before admitting p, it runs a precheck if p needs one, which
+// can fail the put.
 func (c *Coordinator) runPut(ctx context.Context, p *putOp) (PutResult, error) {
 	p.c = c
 	p.client = putClient{c: c, done: make(chan struct{})}
@@ -273,7 +274,8 @@ func (p *putOp) onDotAssigned(o vclock.Object) {
 }
 
 // onLocalResult handles the local store's final result for the write, which is either its commit or
-// an error.
+// an error. An error before the dot was assigned goes to onLocalRefusal, which may forward the put.
+// Any other result counts as the local replica's vote.
 func (p *putOp) onLocalResult(_ vclock.Object, w WriteReply) {
 	core := &p.core
 	p.mu.Lock()
@@ -294,6 +296,7 @@ func (p *putOp) onLocalResult(_ vclock.Object, w WriteReply) {
 
 // onLocalRefusal handles a write that the local store refused before assigning a dot. It forwards
 // the put, unless the refusal is permanent or the put has already responded, which late indicates.
+// A permanent refusal fails the put. If late is set, it only finishes the request.
 func (p *putOp) onLocalRefusal(err error, late bool) {
 	switch {
 	case late:
@@ -335,7 +338,8 @@ func (p *putOp) failUnsent(err error) {
 }
 
 // onWriteReply handles the reply of an owner or a fallback node, which may arrive before or after
-// the response to the client.
+// the response to the client. It records the latency, passes the reply to the core, and applies the
+// resulting step.
 func (p *putOp) onWriteReply(call putCall, w WriteReply) {
 	now := p.c.peers.now()
 	// Update the peer's statistics first, because the core's timeouts depend on them.
@@ -349,7 +353,7 @@ func (p *putOp) onWriteReply(call putCall, w WriteReply) {
 }
 
 // recordLatency updates the latency samples, the hint counters and the peer's write statistics for
-// one reply.
+// one reply. For a call to another node, it also decrements the peer's pendingWrites.
 func (p *putOp) recordLatency(call putCall, w WriteReply, now time.Duration) {
 	isLocal := call.member == p.core.route.view.Self
 	p.c.samples.recordWrite(w, call.hint, isLocal, call.at, now)
@@ -403,7 +407,8 @@ func (p *putOp) applyStep(calls []putCall, s putStep, err error) {
 }
 
 // sendCalls sends the object to the owners and fallback nodes that the core has chosen, and reports
-// the owners that have missed the write to Config.Missed.
+// the owners that have missed the write to Config.Missed. It counts each call to another node in
+// the peer's pendingWrites.
 func (p *putOp) sendCalls(calls []putCall) {
 	if len(calls) == 0 {
 		return

@@ -113,7 +113,8 @@ func (p *putCore) onLocalRefusal() (late bool) {
 }
 
 // onWriteReply handles the reply of an owner or a fallback node, which may arrive before or after
-// the response to the client.
+// the response to the client. It records the vote, and returns the calls that replace a failed
+// replica. The step responds if the votes are decisive.
 func (p *putCore) onWriteReply(buf []putCall, call putCall, w WriteReply, now time.Duration) ([]putCall, putStep) {
 	// A late reply still updates its slot, because it determines whether the owner needs a hint.
 	s := putStep{}
@@ -193,7 +194,7 @@ func (p *putCore) finishStep(s putStep, hasCalls bool, now time.Duration, fromTi
 
 // evaluateQuorum reports whether the put can respond, and with which error. err is meaningful only
 // if decided is true. When a quorum goes out of reach, evaluateQuorum starts failureGracePeriod by
-// moving respondBy.
+// moving respondBy. timedOut says that respondBy has passed, in which case the put always responds.
 func (p *putCore) evaluateQuorum(now time.Duration, timedOut bool) (decided bool, err error) {
 	t, result := p.countVotes(p.slots)
 	switch result {

@@ -56,7 +56,8 @@ type samples struct {
 	reads, writes, localReads, localWrites sampleRing
 }
 
-// recordRead records the latency of a successful read, if the sampler selects it.
+// recordRead records the latency of a successful read, if the sampler selects it. local says
+// whether this node's replica served the read.
 func (s *samples) recordRead(err error, local bool, startedAt, now time.Duration) {
 	switch {
 	case err != nil || !s.readSampler.shouldSample(startedAt):
@@ -69,7 +70,8 @@ func (s *samples) recordRead(err error, local bool, startedAt, now time.Duration
 	s.readSampler.countSample(now)
 }
 
-// recordWrite records the latency of a successful write to an owner, if the sampler selects it.
+// recordWrite records the latency of a successful write to an owner, if the sampler selects it. It
+// ignores the write if hint is set. local says whether the owner is this node.
 func (s *samples) recordWrite(w WriteReply, hint, local bool, startedAt, now time.Duration) {
 	if w.Err != nil || hint || !s.writeSampler.shouldSample(startedAt) {
 		return

@@ -17,7 +17,7 @@ type Change struct {
 
 // Begin returns the next version of d, which starts the membership change c. It fails if d has a
 // stage or a member with StatusLeft. Members that were force-removed earlier also leave with this
-// change.
+// change. Begin also fails if c names an unknown member, or if the result would be invalid.
 //
 // A change in which n4 joins and n1 leaves goes through these documents:
 //
@@ -62,7 +62,7 @@ func (d Document) Begin(c Change) (Document, error) {
 }
 
 // addJoining adds m as a joining member. If m.Tokens is the UUID of a member, m inherits that
-// member's tokens.
+// member's tokens. If that member is force-removed and has m's name, it is renamed to its UUID.
 func (d *Document) addJoining(m Member) {
 	m.Status, m.Next, m.Dead = StatusJoining, Place{}, false
 	if old := d.findMember(m.Tokens); old != nil {
@@ -108,7 +108,8 @@ func (d Document) Invites() bool {
 }
 
 // Advance returns the next document of the membership change in progress, or false if there is no
-// such change. See [Document.Begin] for the sequence.
+// such change. See [Document.Begin] for the sequence. If all next owners were force-removed, the
+// next document rolls the change back.
 func (d Document) Advance() (next Document, open bool) {
 	switch {
 	case d.Stage != StageNone && !d.hasLiveMember(Member.isNextOwner):
@@ -134,7 +135,8 @@ func (d Document) Advance() (next Document, open bool) {
 }
 
 // GiveUp returns the next version of d, in which the given members are force-removed (Dead). It is
-// allowed in any stage, because it does not send reads to different owners.
+// allowed in any stage, because it does not send reads to different owners. GiveUp fails if a UUID
+// is unknown, or if no owner would be left.
 //
 // A force-removed member leaves with the next change, and until then another node can replace it. A
 // joining member is removed immediately in StageCopying, because no read relies on its replicas

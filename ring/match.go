@@ -95,6 +95,8 @@ func chooseOwners(d Document, zones []int, pairs []pair) [][]uint16 {
 	return m.owners
 }
 
+// newMatch returns a match without owners, in which each member's capacity is its weighted share of
+// the replicas plus slackPercent.
 func newMatch(d Document, zones []int) *match {
 	m := &match{
 		members:       d.Members,

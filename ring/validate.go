@@ -112,6 +112,8 @@ func isHash(s string) bool {
 	return len(s) == hashBytes
 }
 
+// validateMembers checks each member's fields, that UUIDs and names are unique, and that some
+// member owns the data, both now and after a change in progress.
 func (d Document) validateMembers(p *problems) {
 	uuids, names := make(map[string]bool), make(map[string]bool)
 	owners, next := 0, 0
@@ -157,6 +159,7 @@ func (d Document) validateMembers(p *problems) {
 	}
 }
 
+// validateSize checks the limits on the members, the (partition, member) pairs and the tokens.
 func (d Document) validateSize(p *problems) {
 	p.checkRange("number of members", len(d.Members), 1, maxMembers)
 	if d.Partitions > 0 && len(d.Members) > maxPairs/d.Partitions {

@@ -66,7 +66,8 @@ func (s *Store) loadRecord(b *batch, k Key) *batchRecord {
 }
 
 // readBatchRecord reads the committed record of k from the cache or the database, and returns it as
-// an unmodified batchRecord.
+// an unmodified batchRecord. Once any corrupt block has been found, it clears the record's actor,
+// so that a put uses a fresh one.
 func (s *Store) readBatchRecord(k Key) *batchRecord {
 	r := &batchRecord{key: k, before: s.readCached(k)}
 	// A size of 0 means that the cache has no valid copy of the record.
@@ -95,7 +96,8 @@ func (s *Store) readBatchRecord(k Key) *batchRecord {
 
 // applyPut assigns a dot to a client write, applies the write to r, and calls Put.Minted. The
 // coordinator then sends the object to the other replicas while this replica is still waiting for
-// its disk.
+// its disk. A known retry gets no new dot. If the put exceeds a size limit, the disk space or the
+// hint space, applyPut only sets o.err. It also checks the context with detectRollback.
 //
 // The order of the steps matters:
 //   - isRetry comes before checkPutLimits. If a write has filled its object up to a limit, its retry
@@ -162,7 +164,8 @@ func (s *Store) rememberReplacedWrites(k Key, siblings []vclock.Sibling, now vcl
 }
 
 // applyMerge merges the replicated object of o into r. It assigns a new dot only to preserve a
-// value that the merge would otherwise lose.
+// value that the merge would otherwise lose. If the merge exceeds the disk space or the hint space,
+// it sets o.err and leaves r unchanged. It also checks the object with detectRollback.
 func (s *Store) applyMerge(b *batch, r *batchRecord, o *op) {
 	s.stats.merges.Add(1)
 	record, changed := r.record, true
@@ -223,7 +226,8 @@ func (s *Store) detectRollback(r vclock.Record, o vclock.Object) bool {
 
 // applyDrop deletes the record if its digest equals the drop's digest. The actor is deleted with
 // the record, so a later put uses a fresh actor. An actor that outlived its clock would assign its
-// first dot again.
+// first dot again. applyDrop stores the outcome in o.dropped and o.err, and can fail for lack of
+// disk space.
 //
 //	record    digest of the drop   outcome
 //	corrupt   0                    deleted, and its bytes are quarantined
@@ -259,7 +263,8 @@ func batchBytes(k Key, o vclock.Object) int64 {
 }
 
 // setRecord makes record the current state of r, and marks r to be written with the batch. A zero
-// record deletes the key.
+// record deletes the key. setRecord also updates the batch's byte counts, and remembers the
+// replaced writes for the detection of retries.
 func (s *Store) setRecord(b *batch, r *batchRecord, record vclock.Record) {
 	s.rememberReplacedWrites(r.key, r.record.Object.Siblings, record.Object)
 	var size, charge int64

@@ -164,6 +164,8 @@ type badgerLogger struct {
 	failed func(error)
 }
 
+// Errorf logs an error from Badger and passes it to failed, unless it concerns only one unreadable
+// value.
 func (b badgerLogger) Errorf(format string, args ...any) {
 	text := strings.TrimSpace(fmt.Sprintf(format, args...))
 	b.logger.Error("Badger reported an error", "text", text)

@@ -60,18 +60,19 @@ const (
 )
 
 // delayNextBatch sleeps until the next batch may start. The last batch had n operations and was
-// started at start.
-func (s *Store) delayNextBatch(began time.Time, n int) {
+// started at start. There is no delay after a single operation, or with Durability OS.
+func (s *Store) delayNextBatch(start time.Time, n int) {
 	if s.cfg.Durability == OS || n == 1 {
 		// A single client sends its next write only after this one is acknowledged, so a delay
 		// would slow it down without making the batch larger.
 		return // With Durability OS, a commit is cheap because it has no sync.
 	}
-	time.Sleep(min(time.Duration(n)*batchDelayPerOp, maxBatchDelay) - time.Since(began))
+	time.Sleep(min(time.Duration(n)*batchDelayPerOp, maxBatchDelay) - time.Since(start))
 }
 
 // writeBatch makes b durable and reports its changes to the observers. After an error, the outcome
-// of every operation in b is unknown.
+// of every operation in b is unknown. writeBatch also stores the batch's reap epoch, and updates
+// the counters that trigger reclaiming.
 func (s *Store) writeBatch(b *batch) error {
 	if err := s.queue.failureErr(); err != nil {
 		return err

@@ -21,9 +21,11 @@ type compactionSpace struct {
 	vetoed   atomic.Bool  // whether a compaction was rejected for lack of space since this flag was cleared
 }
 
-// startCompaction admits a compaction if the disk has room for a copy of its input. Badger calls wrote with the
-// size of each new table, possibly from several goroutines, and then calls done once. It offers a vetoed
-// compaction again 20 times a second.
+// startCompaction admits a compaction if the disk has room for a copy of its input bytes, and
+// reserves that space. Badger calls wrote with the size of each new table, possibly from several
+// goroutines, and then calls done once, which releases the space. If ok is false, the compaction is
+// vetoed, and Badger offers it again 20 times a second. If the free space cannot be measured, the
+// store fails.
 func (s *Store) startCompaction(input int64) (wrote func(int64), done func(), ok bool) {
 	c := &s.compactions
 	c.admitMu.Lock()

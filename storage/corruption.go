@@ -67,22 +67,22 @@ func (d *corruptBlockSet) add(id blockID, cause error) bool {
 // observers of the affected partitions and hints. Records with database keys in [from, to) may now
 // be missing or may have reverted to an older version. A block is reported only once per error, and
 // a nil cause means that the block is valid again. Badger may hold locks while it calls this
-// function.
-func (s *Store) reportCorruptBlock(id blockID, from, to []byte, why error) {
+// function. A new report also clears the cache.
+func (s *Store) reportCorruptBlock(id blockID, from, to []byte, cause error) {
 	// A second reader of the block must wait until the observers have been notified.
 	s.corruptBlocks.mu.Lock()
 	defer s.corruptBlocks.mu.Unlock()
-	if why == nil { // The block is currently valid.
+	if cause == nil { // The block is currently valid.
 		delete(s.corruptBlocks.errors, id)
 		return
 	}
-	if !s.corruptBlocks.add(id, why) {
+	if !s.corruptBlocks.add(id, cause) {
 		return
 	}
 	s.stats.corrupt.Add(1)
 	s.log.Error("a table block is corrupt; its records will be fetched from other replicas, or must be restored "+
 		"from a backup if there are none",
-		"table", id.table, "block", id.block, "err", why)
+		"table", id.table, "block", id.block, "err", cause)
 	// The cache would hide that the disk has lost these records (see reportIfCorrupt).
 	s.cache.clear()
 	// The name distinguishes this corruption from others.

@@ -84,6 +84,8 @@ func (s *Store) watchCommits() {
 
 // watchSpace is a monitor goroutine. Every monitorInterval it measures the database, tracks the
 // progress of compactions, and enters or leaves read-only mode according to the free space.
+// watchSpace also disables read-ahead for new tables, and fails the store if the free space cannot
+// be measured.
 func (s *Store) watchSpace() {
 	tick := time.NewTicker(monitorInterval)
 	defer tick.Stop()
@@ -128,7 +130,8 @@ func (s *Store) Close() error {
 }
 
 // shutdown implements Close. It stops the committer, then the monitors, then the readers, and
-// finally closes the database.
+// finally closes the database. shutdown returns an error without closing the database if the
+// committer hangs or checkSpaceToClose fails.
 func (s *Store) shutdown() error {
 	s.queue.close()
 	// Keep the watchdog running, because the last batch can hang too.

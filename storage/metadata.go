@@ -39,7 +39,7 @@ func (s *Store) initMetadata() error {
 
 // registerOwner stores Config.Owner through w if the database has no readable owner yet. It returns
 // ErrOwner if the database has a different owner, and ErrEmptied if MustExist is set and the
-// database is new.
+// database is new. registerOwner does nothing if Config.Owner is empty.
 func (s *Store) registerOwner(txn *badger.Txn, w *writer) error {
 	if s.cfg.Owner == "" {
 		return nil

@@ -70,7 +70,8 @@ func isDisposableFile(name string) bool {
 
 // initialize prepares the newly opened database for the committer. It checks and updates the
 // store's metadata, deletes chunks that a crash left behind, counts the hints, and measures the
-// free space.
+// free space. initialize also sets up the snapshots and the syncing of logs, enters read-only mode
+// if necessary, and creates openMarkerFile.
 func (s *Store) initialize() (err error) {
 	s.lastCommitTS = s.db.MaxVersion()
 	s.snapshots = newSnapshots(s.lastCommitTS)

@@ -239,8 +239,9 @@ type writerEvents struct {
 }
 
 // waitForWork blocks until there are operations or writer events, and returns them. It moves up to
-// n operations to inflight. open is false once the queue is closed and empty, and idle is true.
-// Only the committer calls it.
+// n operations to inflight. idle says that the committer has no unfinished operations. If idle is
+// set and the queue is closed and empty, waitForWork returns with open set to false. Only the
+// committer calls it.
 func (q *queue) waitForWork(n int, idle bool) (ops []*op, events writerEvents, open bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()

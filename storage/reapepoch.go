@@ -33,7 +33,8 @@ const resetReapEpoch = math.MaxUint64
 func (s *Store) ResetReapNumber() error { return s.RaiseReapNumber(resetReapEpoch) }
 
 // applyReapEpoch adds the reap epoch of o to the batch. An epoch that the store has already reached
-// needs no space, so a caller can use such an epoch to wait for the queue even on a full disk.
+// needs no space, so a caller can use such an epoch to wait for the queue even on a full disk. For
+// a higher epoch it sets o.err if the disk has no space.
 func (s *Store) applyReapEpoch(b *batch, o *op) {
 	if o.reapEpoch > s.ReapNumber() && (b.readOnly || b.bytes+o.size > b.valueBudget) {
 		if o.err = s.admitLowOnSpace(b, classDrop, o.size); o.err != nil {

@@ -149,12 +149,14 @@ func (s *Store) sleepAndRelieveDisk(db patchedDB) bool {
 // obsolete and before are the obsolete bytes now and one second ago. Even a small amount is worth a
 // round once it has nearly stopped growing. It also stops growing when deletes have used up their
 // part of the reserve.
-func needsUrgentReclaim(stale, before int64) bool {
-	return stale >= obsoleteStep && stale-before <= stale/growthDivisor
+func needsUrgentReclaim(obsolete, before int64) bool {
+	return obsolete >= obsoleteStep && obsolete-before <= obsolete/growthDivisor
 }
 
 // reclaimSpace runs one reclaim round, which compacts all existing entries down to the last level.
 // It lowers the counters only at the end, so an interrupted round is repeated after a restart.
+// reclaimSpace blocks, and also flushes the memtable and rewrites the tables that retain many old
+// versions.
 func (s *Store) reclaimSpace(db patchedDB) {
 	s.reclaiming.Store(true)
 	defer s.reclaiming.Store(false)
@@ -178,7 +180,8 @@ func (s *Store) reclaimSpace(db patchedDB) {
 
 // compactToLastLevel flushes the memtable and compacts all entries that exist now down to the last
 // level. It returns false if the store closes or fails first, or if the disk has no space for the
-// flush.
+// flush. compactToLastLevel first waits for the current readers, and splits wide tables if a
+// compaction is vetoed.
 func (s *Store) compactToLastLevel(db patchedDB) bool {
 	// Wait for older readers, because a compaction retains the versions that they can see.
 	_, now := s.snapshots.timestampRange()
@@ -237,7 +240,7 @@ func (s *Store) rewriteRetainedVersions(db patchedDB) bool {
 
 // commitBetweenBatches makes the batch writer call add and commit the added entries between two
 // batches. It waits, and reports whether the commit succeeded. If the disk has too little space, it
-// returns false immediately.
+// returns false immediately. An error from add or from the commit fails the store.
 func (s *Store) commitBetweenBatches(add func(*writer) error) bool {
 	if !s.canFlush() {
 		return false

@@ -72,7 +72,8 @@ func largestMismatchedLog(dir string, usual int64) (int64, error) {
 	return largest, nil
 }
 
-// openBadger opens the database with memtables of the given size.
+// openBadger opens the database with memtables of the given size. If tables overlap within a level,
+// it moves all tables to level 0, which reports possible data loss, and tries again.
 func (s *Store) openBadger(memTable int64) (*badger.DB, error) {
 	// Use managed mode, in which the store assigns the timestamps. With Badger's own timestamps,
 	// every read waits for the commit in flight.

@@ -157,7 +157,8 @@ func (s *Store) newSalvager() salvager {
 }
 
 // salvageFiles repairs the write-ahead logs, and then the tables and the MANIFEST, before Badger
-// opens them. It reports any data loss to the observers.
+// opens them. It reports any data loss to the observers. A log that is missing after a crash counts
+// as a loss. Finally it removes openMarkerFile.
 func (s *Store) salvageFiles() error {
 	v := s.newSalvager()
 	entries, err := os.ReadDir(s.cfg.Dir)
@@ -185,7 +186,8 @@ func (s *Store) salvageFiles() error {
 }
 
 // repairLog truncates a corrupt write-ahead log to its valid transactions, resets a corrupt
-// encryption key id, and quarantines the original file. It does not change a valid log.
+// encryption key id, and quarantines the original file. It does not change a valid log. repairLog
+// reports a truncation as data loss, and removes a log that has no valid transaction.
 func (v salvager) repairLog(name string) error {
 	data, err := os.ReadFile(filepath.Join(v.dir, name))
 	if err != nil && !errors.Is(err, syscall.EIO) {
@@ -216,7 +218,7 @@ func (v salvager) repairLog(name string) error {
 
 // repairTables quarantines corrupt tables, and rewrites the MANIFEST if it does not list exactly
 // the tables that chooseTables selects. Badger would delete any table that the MANIFEST does not
-// list.
+// list. repairTables reports corrupt tables and an untrusted MANIFEST as data loss.
 func (v salvager) repairTables() error {
 	data, err := os.ReadFile(filepath.Join(v.dir, badger.ManifestFilename))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -271,6 +273,7 @@ func (v salvager) moveAllToLevel0() error {
 // chooseTables returns the ids and levels of the tables that the MANIFEST must list, and
 // quarantines corrupt tables. listed holds the tables that the MANIFEST lists now, intact says
 // whether the whole MANIFEST was readable, and found holds the tables in the directory.
+// chooseTables reports corrupt tables and an untrusted MANIFEST as data loss.
 //
 // If the MANIFEST cannot be trusted, valid tables that it does not list are added to level 0, where
 // tables may overlap.
@@ -349,7 +352,8 @@ func hasDatabaseFiles(dir string) (bool, error) {
 }
 
 // readManifest parses the valid prefix of the MANIFEST in data, and returns the level of each
-// listed table. intact reports whether all of data was valid.
+// listed table. intact reports whether all of data was valid. readManifest uses a temporary file in
+// the database directory.
 func (v salvager) readManifest(data []byte) (levels map[uint64]uint8, intact bool, err error) {
 	levels = map[uint64]uint8{}
 	end := validManifestLength(data)

@@ -168,6 +168,7 @@ func (s *Store) canFlush() bool {
 
 // checkSpaceToStart returns an error if the disk has too little space to open the database, even
 // after Config.ReleaseSpace. flush is the space that is needed to replay the logs.
+// checkSpaceToStart also initializes s.tableBytes from the table files.
 func (s *Store) checkSpaceToStart(flush int64) error {
 	tables, err := tableFilesSize(s.cfg.Dir)
 	if err != nil {

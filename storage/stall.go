@@ -32,7 +32,8 @@ func (s *Store) checkLevel0() int {
 
 // trackCompactionProgress samples the tables, and restarts s.sinceCompactionProgress if level 0 is
 // stalled and the tables have changed. While compactions make progress, a blocked commit does not
-// indicate a hung disk. last is the result of the previous call.
+// indicate a hung disk. last is the result of the previous call. trackCompactionProgress also calls
+// checkLevel0, which may make the queue reject or accept writes.
 func (s *Store) trackCompactionProgress(last tableState) tableState {
 	now := tableState{level0: s.checkLevel0()}
 	if max(now.level0, last.level0) < level0Stall {

@@ -51,8 +51,8 @@ type counters struct {
 }
 
 // recordLookup counts a database read that began at start, and returns its duration.
-func (c *counters) recordLookup(began time.Time) time.Duration {
-	elapsed := time.Since(began)
+func (c *counters) recordLookup(start time.Time) time.Duration {
+	elapsed := time.Since(start)
 	c.lookups.Add(1)
 	c.lookupTime.Add(int64(elapsed))
 	return elapsed

@@ -102,7 +102,9 @@ func defaultHooks() hooks {
 // it blocks while the write-ahead logs are replayed. It returns an error if cfg is invalid, if
 // another process uses the directory, if the disk has no space to replay the logs (ErrNoSpace), or
 // if cfg.Run is the directory's previous run id. If the free space is below the reserve, the store
-// starts in read-only mode.
+// starts in read-only mode. Open repairs or quarantines corrupt files, and reports any resulting
+// data loss to the observers. It returns ErrOwner or ErrEmptied if the checks of cfg.Owner or
+// cfg.MustExist fail.
 func Open(cfg Config) (*Store, error) {
 	h := defaultHooks()
 	// Simulations wrap the commit in a simulated disk, which may be slow or fail.
@@ -165,7 +167,9 @@ func newStore(cfg Config, h hooks) *Store {
 	}
 }
 
-// repairFiles brings the directory into a state in which Badger can open it.
+// repairFiles brings the directory into a state in which Badger can open it. It creates the
+// directory if necessary. It fails if Config.MustExist is set and there is no database, or if the
+// disk has too little space.
 //
 // The order matters. Logs are synced before anything reads them, the free space is checked before
 // any data is written, and corrupt files are quarantined before Badger reads them.
@@ -235,7 +239,8 @@ func randomRunID() (run uint64) {
 
 // Get returns the object of k as of the last committed batch, or the zero Object if there is none.
 // The object may be shared with other readers and must not be modified. Get blocks only for disk
-// reads, and does not wait for a hung commit. The error is ErrClosed or wraps ErrCorrupt.
+// reads, and does not wait for a hung commit. The error is ErrClosed or wraps ErrCorrupt. A corrupt
+// record is also reported to the observers.
 func (s *Store) Get(k Key) (vclock.Object, error) {
 	if o, ok := s.GetCached(k); ok {
 		return o, nil

@@ -124,6 +124,7 @@ func (s *Store) findCorruptNeighbors(t badger.TableInfo, wait func(int) error) (
 
 // quarantineTables copies corrupt tables to quarantineDir, and reports whether that has succeeded.
 // A hard link would not work, because Badger truncates a table before it deletes the file.
+// quarantineTables fails while the store is low on space.
 func (s *Store) quarantineTables(ids []uint64) bool {
 	for _, id := range ids {
 		path := table.NewFilename(id, s.cfg.Dir)

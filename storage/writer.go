@@ -75,6 +75,9 @@ func (w *writer) add(entries ...entry) error {
 //	cache.applyCommit   readers see the commit
 //
 // In any other order, a reader could see a value that a power failure then loses.
+//
+// commit does nothing if no entry was added. It first waits for disk space (see
+// awaitSpaceToCommit).
 func (w *writer) commit() error {
 	if w.txn == nil {
 		return nil
@@ -116,7 +119,8 @@ func (w *writer) discard() {
 }
 
 // writeRecord adds the entries that replace or delete the stored record r.before. Unless the record
-// is deleted, it also sets r.after and r.digest.
+// is deleted, it also sets r.after and r.digest. writeRecord adds the old record to the counter of
+// obsolete bytes.
 func (w *writer) writeRecord(r *batchRecord) error {
 	// Write the counter first, so that a crash between two transactions cannot leave it too low.
 	if err := w.addObsoleteBytes(bytesMadeObsolete(r)); err != nil {
@@ -133,7 +137,7 @@ func (w *writer) writeRecord(r *batchRecord) error {
 // retireRecord returns the cleanup entries that must be in the same transaction as the replacement
 // or deletion of the record old. Corrupt bytes are quarantined, so that a write never destroys the
 // only copy. The chunks of a large record are marked as garbage, and are deleted after the batch or
-// at the next Open.
+// at the next Open. retireRecord appends those chunks to Store.pendingGarbage.
 func (w *writer) retireRecord(k Key, old storedRecord) []entry {
 	var changes []entry
 	if old.err != nil && old.raw != nil {

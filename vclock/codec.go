@@ -188,7 +188,7 @@ type decoder struct {
 func newDecoder(b []byte) decoder { return decoder{Reader: wire.Read(b, ErrDecode)} }
 
 // readCount reads the length of a list whose elements take at least size bytes each, and charges
-// the length to the budget.
+// the length to the budget. If the budget is exceeded, it fails the decoder and returns 0.
 func (d *decoder) readCount(size int) int {
 	n := d.Count(size)
 	if d.budget != nil {

@@ -50,7 +50,7 @@ func (o Object) isExpired(s *Sibling, now int64) bool {
 }
 
 // Lives reports whether a read at the given time finds a value that is neither deleted nor expired.
-// If lwwHistory is set, only the last-write-wins value counts.
+// If lastWins is set, only the last-write-wins value counts.
 func (o Object) Lives(now time.Time, lastWins bool) bool {
 	o = o.At(now)
 	if lastWins {

@@ -7,7 +7,8 @@ import (
 
 // RecordLives is like [Object.Lives] for an encoded record. For most records it reads only up to
 // the first value, and does not allocate. b may be a prefix of the encoding, as for [RecordLive].
-// lwwHistory is called only if the record has several siblings.
+// lastWins reports whether the bucket is last-write-wins, and is called only if the record has
+// several siblings.
 func RecordLives(b []byte, now time.Time, lastWins func() bool) (bool, error) {
 	d := newDecoder(b)
 	flags, live, alone := d.seekFirstValue()

@@ -67,6 +67,7 @@ func Unsynced(src string) (int64, error) {
 
 // copyConsistently calls copy, and clears dst and retries until the files of src have not changed
 // during the copy. Badger creates and deletes tables, and updates its manifest, at any time.
+// copyConsistently creates dst if necessary, and fails after maxCopyAttempts.
 func copyConsistently(src, dst string, copy func() error) error {
 	if err := os.MkdirAll(dst, 0o755); err != nil {
 		return err
