@@ -36,7 +36,9 @@ func (c *Client) runAttempt(ctx context.Context, cl call, i int, tried []bool) a
 	return c.tryHedged(ctx, cl, i, tried)
 }
 
-// tryEndpoint sends a call to endpoint i without hedging.
+// tryEndpoint sends a call to endpoint i without hedging. tried marks the endpoints that the call
+// has used. If none is left, the request keeps waiting for an unresponsive endpoint, unless
+// Config.GiveUpSilent is set.
 func (c *Client) tryEndpoint(ctx context.Context, cl call, i int, tried []bool) attemptResult {
 	sentAt := time.Now()
 	cl.noFailover = cl.noFailover || !slices.Contains(tried, false)
@@ -45,8 +47,11 @@ func (c *Client) tryEndpoint(ctx context.Context, cl call, i int, tried []bool) 
 }
 
 // tryHedged sends a call to endpoint i, and after Config.HedgeAfter also to a second healthy
-// endpoint. It returns the first final result, or the more useful result if neither is final. It
-// cancels the other request, and waits for that request to return.
+// endpoint, which it marks in tried. It returns the first final result, or the more useful result
+// if neither is final. It cancels the other request, and waits for that request to return.
+//
+// An endpoint that failed or was overtaken is recorded in the pool, but the caller must record the
+// returned result.
 func (c *Client) tryHedged(ctx context.Context, cl call, i int, tried []bool) attemptResult {
 	hedgeCtx, cancel := context.WithCancel(ctx)
 	var wg sync.WaitGroup

@@ -53,7 +53,8 @@ func isHandshakeRejected(err error) bool {
 	return false
 }
 
-// waitRetryAfter waits for the delay that a 429 response asks for, but at least one second. It
+// waitRetryAfter waits for the delay that a 429 response asks for, but at least one second, plus
+// jitter. It returns true if the caller should retry, even if ctx was canceled meanwhile. It
 // returns false immediately if the delay would exceed the deadline of ctx or Config.Timeout.
 func (c *Client) waitRetryAfter(ctx context.Context, resp *response) bool {
 	d := max(parseRetryAfter(resp.header.Get("Retry-After")), time.Second)

@@ -151,9 +151,10 @@ func (b *batch) requestEnd(i int) int {
 	return end
 }
 
-// sendWithRetries executes the operations in [from, end). If the response is interrupted, it
-// resends the operations that have no result. Only attempts that make no progress count towards
-// Config.Retries.
+// sendWithRetries executes the operations in [from, end) and stores their results. If the response
+// is interrupted, it puts the endpoint into a cooldown, and resends the operations that have no
+// result. Only attempts that make no progress count towards Config.Retries. The error is an
+// IndeterminateError if a write was sent but has no result.
 func (b *batch) sendWithRetries(ctx context.Context, from, end int) error {
 	for failures := 0; ; failures++ {
 		isRetry := failures > 0
@@ -208,7 +209,8 @@ func (b *batch) hasWrites(from, end int) bool {
 }
 
 // sendOnce sends the operations in [from, end) and stores their results. It returns the index of
-// the first operation without a result. isRetry means that the operations were sent before.
+// the first operation without a result, and an *interruptedBatchError if the response ended early.
+// isRetry means that the operations were sent before.
 func (b *batch) sendOnce(ctx context.Context, from, end int, isRetry bool) (next int, err error) {
 	query := b.opts.queryParams()
 	if b.opts.ReturnBody {

@@ -13,7 +13,7 @@ import (
 )
 
 // decodeObject converts the response to a read, or to a write with ReturnBody, into an object or an
-// error.
+// error. method is the request's HTTP method: after a HEAD, an object with siblings has no values.
 func (r *response) decodeObject(method string, key Key) (*Object, error) {
 	obj := &Object{Context: r.header.Get(headerContext), ETag: unquoteETag(r.header.Get("Etag")), Receipt: r.receipt()}
 	switch {

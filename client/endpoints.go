@@ -68,8 +68,8 @@ func (c *Client) Health() []EndpointHealth {
 }
 
 // pick returns an endpoint that the call has not tried, or false if there is none. It prefers the
-// next healthy endpoint in round-robin order, and otherwise takes the best of the unhealthy
-// endpoints.
+// result of pickHealthy, with the same side effects, and otherwise takes the best of the unhealthy
+// endpoints. The caller marks the endpoint in tried.
 func (e *endpointPool) pick(now time.Time, tried []bool) (int, bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -96,7 +96,11 @@ func (s endpointState) isBetterThan(other endpointState) bool {
 }
 
 // pickHealthy returns the next healthy endpoint in round-robin order that the call has not tried,
-// or false if there is none.
+// or false if there is none. It skips endpoints with many more outstanding requests than the
+// others.
+//
+// If it picks an endpoint whose cooldown has just ended, it extends the cooldown, so that only this
+// call tests the endpoint. It may also start probes of unresponsive endpoints.
 func (e *endpointPool) pickHealthy(now time.Time, tried []bool) (int, bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()

@@ -60,9 +60,9 @@ func (c Conditions) setHeader(h http.Header) error {
 // be set.
 type writeID struct{ requestID, idempotencyKey string }
 
-// setHeader validates the id and adds it to h. It generates an id if none is set. A conditional
-// write always sends its id as an idempotency key, because a retry could otherwise fail its
-// condition on the value that the first attempt stored.
+// setHeader validates the id and adds it to h. If no id is set, it generates one and marks the
+// request as a first attempt. A conditional write always sends its id as an idempotency key,
+// because a retry could otherwise fail its condition on the value that the first attempt stored.
 func (id writeID) setHeader(h http.Header, conditions Conditions) error {
 	const maxKeyBytes = 255
 	key := id.idempotencyKey
@@ -94,7 +94,8 @@ func isRequestID(s string) bool {
 	return len(s) == 32 && strings.Trim(s, "0123456789abcdefABCDEF") == ""
 }
 
-// setWriteHeaders adds the context, the id and the conditions of a write to h.
+// setWriteHeaders validates the context, the id and the conditions of a write, and adds them to h.
+// It generates an id if none is set.
 func setWriteHeaders(h http.Header, context string, id writeID, conditions Conditions) error {
 	if context != "" {
 		if err := checkHeaderValue("context", context); err != nil {
@@ -108,8 +109,8 @@ func setWriteHeaders(h http.Header, context string, id writeID, conditions Condi
 	return conditions.setHeader(h)
 }
 
-// requestHeader returns the request headers for the value's metadata. It rejects metadata that HTTP
-// cannot carry unchanged.
+// requestHeader returns the request headers for the value's content type, metadata and expiry time.
+// It rejects a negative TTL, and metadata that HTTP cannot carry unchanged.
 func (v Value) requestHeader() (http.Header, error) {
 	h := http.Header{}
 	for name, values := range v.Extra {

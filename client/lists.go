@@ -148,7 +148,8 @@ func (c *Client) Count(ctx context.Context, bucket Bucket, opts ListOptions) (in
 	return *body.Count, nil
 }
 
-// fetchPage requests one page of a list. noun is "keys" or "buckets".
+// fetchPage requests one page of a list, with defaultPageSize names unless opts sets a limit. noun
+// is "keys" or "buckets".
 func (c *Client) fetchPage(ctx context.Context, path, noun string, opts ListOptions) (Page, error) {
 	if opts.Limit == 0 {
 		opts.Limit = defaultPageSize

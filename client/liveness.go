@@ -65,10 +65,12 @@ type requestWatch struct {
 	aborted  bool
 }
 
-// watchRequest starts to watch a request to endpoint i whose body has bodyBytes bytes. The caller
-// must stop the watch when the request ends. The watch does nothing if the client has a single
-// endpoint and Config.GiveUpSilent is not set, because the request could neither fail over nor fail
-// early.
+// watchRequest starts to watch a request to endpoint i whose body has bodyBytes bytes. If the
+// request is slow, the endpoint is probed, and abort is called if it proves unresponsive. abort may
+// be nil. The caller must stop the watch when the request ends.
+//
+// The watch does nothing if the client has a single endpoint and Config.GiveUpSilent is not set,
+// because the request could neither fail over nor fail early.
 func (e *endpointPool) watchRequest(i, bodyBytes int, abort context.CancelFunc) *requestWatch {
 	w := &requestWatch{pool: e, endpoint: i, abort: abort, since: time.Now()}
 	if e.watchRequests {
@@ -144,8 +146,7 @@ func (e *endpointPool) startProbeLocked(i int) bool {
 }
 
 // isUnresponsive probes an endpoint with GET /ping, and reports whether the probe timed out. Any
-// response proves that the endpoint is responsive. So does a refused connection, because it does
-// not delay callers.
+// response counts as responsive. So does a refused connection, because it does not delay callers.
 func (c *Client) isUnresponsive(ctx context.Context, base string) bool {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
@@ -163,9 +164,10 @@ func (c *Client) isUnresponsive(ctx context.Context, base string) bool {
 	return false
 }
 
-// finishProbe applies the result of a probe. If the endpoint is unresponsive, it enters a cooldown,
-// and the waiting requests that can fail over are aborted. New calls then avoid the endpoint until
-// it responds to a probe.
+// finishProbe applies the result of a probe. If the probe timed out and no call got a response
+// meanwhile, endpoint i enters a cooldown, and the waiting requests that can fail over are aborted.
+// Otherwise the requests keep waiting, and an endpoint that was marked unresponsive becomes healthy
+// again.
 func (e *endpointPool) finishProbe(i int, unresponsive bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()

@@ -198,7 +198,8 @@ func (c *Client) Delete(ctx context.Context, key Key, opts DeleteOptions) (Recei
 	return resp.receipt(), resp.statusError()
 }
 
-// readContext reads the current context of a key for a Delete.
+// readContext reads the current context of a key for a Delete. It sends a HEAD, and repeats a
+// failed HEAD as a GET to obtain the server's error message.
 func (c *Client) readContext(ctx context.Context, key Key, q Quorum) (string, error) {
 	if q.R == "" && q.W == "" {
 		q.R = q.RW // the server applies RW to the read of a DELETE in the same way

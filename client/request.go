@@ -175,7 +175,9 @@ func (c *Client) do(ctx context.Context, cl call) (*response, error) {
 }
 
 // finalError returns the error for a call that got no usable response. err is the error of the last
-// attempt.
+// attempt. The result matches the error of ctx if ctx is done, and otherwise ErrUnreachable unless
+// err is permanent. If maybeExecuted is set, a write may have reached a node, and the result is an
+// *IndeterminateError.
 func finalError(ctx context.Context, cl call, err error, maybeExecuted bool) error {
 	if cause := ctx.Err(); cause != nil {
 		err = fmt.Errorf("client: %s %s: %w", cl.method, cl.path, cause)
@@ -215,8 +217,9 @@ func sleepBackoff(ctx context.Context, n int) error {
 var errResponseTooLarge = fmt.Errorf("the response is larger than %d MiB", maxResponseBytes>>20)
 
 // sendWatched sends one request to endpoint i, and applies the attempt's timeout. It aborts the
-// request with ErrSilent if the endpoint proves unresponsive, or if a stream is idle for too long.
-// The caller must close the response's stream, if there is one.
+// request with ErrSilent if a stream is idle for too long, or if the endpoint proves unresponsive
+// and the call can fail over or Config.GiveUpSilent is set. The caller must close the response's
+// stream, if there is one.
 func (c *Client) sendWatched(ctx context.Context, i int, cl call) (*response, error) {
 	base, timeout := c.endpoints.baseURLs[i], cl.timeout
 	if timeout == 0 {
@@ -270,7 +273,8 @@ func (c *Client) sendWatched(ctx context.Context, i int, cl call) (*response, er
 	return resp, nil
 }
 
-// roundTrip sends one HTTP request, and reads the response unless it is a successful stream. It
+// roundTrip sends one HTTP request to the endpoint base, and reads the response unless it is a
+// successful stream. timeout is only passed to the server, so ctx must enforce it. roundTrip
 // returns an error if the response does not come from a node, which includes a proxy's 502 or 504.
 func (c *Client) roundTrip(ctx context.Context, base string, cl call, timeout time.Duration) (*response, error) {
 	req, err := cl.newHTTPRequest(ctx, base, timeout)
@@ -329,7 +333,8 @@ func readBody(httpResp *http.Response) ([]byte, error) {
 	return body, err
 }
 
-// newHTTPRequest builds the HTTP request for one attempt.
+// newHTTPRequest builds the HTTP request for one attempt at the endpoint base. It passes timeout to
+// the server as a query parameter.
 func (cl call) newHTTPRequest(ctx context.Context, base string, timeout time.Duration) (*http.Request, error) {
 	query := url.Values{"timeout": {formatMillis(timeout)}}
 	for name, values := range cl.query {

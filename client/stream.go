@@ -45,8 +45,9 @@ func (c *Client) streamNames(ctx context.Context, path, noun string, opts ListOp
 	}
 }
 
-// run yields all names. If the response is interrupted, it resumes the list after the last name.
-// Only attempts that make no progress count towards Config.Retries.
+// run yields all names. If the response is interrupted and canResume allows it, run resumes the
+// list after the last name. Only attempts that make no progress count towards Config.Retries. It
+// returns errIterationStopped if yield returns false.
 func (l *listStream) run(ctx context.Context, yield func(string, error) bool) error {
 	deadline := time.Now().Add(l.opts.effectiveTimeout(l.noun))
 	for failures := 0; ; failures++ {
@@ -86,7 +87,9 @@ func (l *listStream) skipYielded(n int64) (done bool) {
 	return l.opts.Limit <= 0
 }
 
-// requestOnce sends one list request, and yields the names in its response.
+// requestOnce sends one list request, and yields the names in its response. If the response breaks
+// off, it puts the endpoint into a cooldown and returns a *ListError. It returns
+// errIterationStopped if yield returns false.
 func (l *listStream) requestOnce(ctx context.Context, yield func(string, error) bool) error {
 	cl, err := l.opts.newCall(l.path, l.noun, "stream")
 	if err != nil {
@@ -119,8 +122,9 @@ func (l *listStream) requestOnce(ctx context.Context, yield func(string, error) 
 	return err
 }
 
-// yieldNames decodes a response chunk by chunk, and yields the names. A complete response ends with
-// a chunk that has an empty list or a continuation. Any other ending results in a *ListError.
+// yieldNames decodes a response chunk by chunk, and yields the names up to the list's limit. It
+// returns errIterationStopped if yield returns false. A complete response ends with a chunk that
+// has an empty list or a continuation. Any other ending results in a *ListError.
 func (l *listStream) yieldNames(resp *response, yield func(string, error) bool) error {
 	body := &boundedReader{r: resp.stream}
 	dec := json.NewDecoder(body)

@@ -107,7 +107,8 @@ func toleratesStaleReads(props map[string]any) bool {
 }
 
 // readForUpdate reads a key and merges its siblings. It returns the value, or nil if there is none,
-// and the options for the write that replaces the value.
+// and the options for the write that replaces the value. If the read misses the default quorum and
+// the bucket tolerates stale reads, it reads again with r=1, and the write is then unconditional.
 func (c *Client) readForUpdate(ctx context.Context, key Key, opts UpdateOptions) (*Value, PutOptions, error) {
 	put := PutOptions{Quorum: opts.Quorum, ReturnBody: true}
 	obj, err := c.Get(ctx, key, GetOptions{Quorum: opts.Quorum})

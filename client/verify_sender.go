@@ -26,9 +26,10 @@ func hasNodeHeaders(h http.Header) bool {
 		slices.Contains(h["Content-Security-Policy"], nodeCSP) || strings.Contains(h.Get("Server"), "WebMachine")
 }
 
-// checkSender returns an error that matches ErrNotNode if a response does not come from a node, and
-// reports a success, a missing key or a redirect. Other failures pass, because the sender does not
-// change their meaning. body is nil for a stream.
+// checkSender guards against responses from a proxy or another server. It returns an error that
+// matches ErrNotNode for a redirect, and for a success or a 404 that does not come from a node. If
+// the headers do not identify the sender, it may ping the endpoint. Other failures pass, because
+// the sender does not change their meaning. body is nil for a stream.
 func (c *Client) checkSender(ctx context.Context, base string, cl call, httpResp *http.Response, body []byte) error {
 	status := httpResp.StatusCode
 	switch {

@@ -74,7 +74,8 @@ func setEntry(ctx context.Context, c *client.Client, key client.Key, writer stri
 }
 
 // incrementTwiceWithEntries is like incrementTwice, but keeps one entry per writer, so the two
-// resulting siblings can be merged into the correct total.
+// resulting siblings can be merged into the correct total. It prints and verifies that total, and
+// deletes the key.
 func incrementTwiceWithEntries(ctx context.Context, c *client.Client, key client.Key) error {
 	if err := setEntry(ctx, c, key, "start", 10); err != nil {
 		return err
@@ -122,7 +123,8 @@ const (
 	incrementsPerWorker = 25
 )
 
-// countConcurrently runs all workers concurrently, and verifies that no increment was lost.
+// countConcurrently runs all workers concurrently, and verifies that no increment was lost. It then
+// prints the sum and deletes the key.
 func countConcurrently(ctx context.Context, endpoints []string, key client.Key) error {
 	var wg sync.WaitGroup
 	errs := make([]error, workers)

@@ -71,7 +71,8 @@ func run() error {
 }
 
 // incrementTwice writes 10, and then lets two writers read the key before either of them writes the
-// incremented value. It returns the resulting values in sorted order, and deletes the key.
+// incremented value. If useContext is set, each writer sends the context of its read.
+// incrementTwice returns the resulting values in sorted order, and deletes the key.
 func incrementTwice(ctx context.Context, c *client.Client, key client.Key, useContext bool) ([]int, error) {
 	if _, err := c.Put(ctx, key, intValue(10), client.PutOptions{}); err != nil {
 		return nil, err

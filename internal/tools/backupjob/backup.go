@@ -46,7 +46,7 @@ func (j *Job) requestPage(ctx context.Context, cluster string, query url.Values)
 }
 
 // fetchHeader fetches the header of a new backup, which gives the cluster's id and its number of
-// partitions.
+// partitions. It sets Progress.Total to that number.
 func (j *Job) fetchHeader(ctx context.Context) (archive.Header, error) {
 	p, err := j.requestPage(ctx, "", url.Values{})
 	if err == nil && (p.Partitions < 1 || p.Partitions > 1<<16) {
@@ -56,9 +56,11 @@ func (j *Job) fetchHeader(ctx context.Context) (archive.Header, error) {
 	return p.Header, err
 }
 
-// getPage fetches the page of a partition that follows the position after. If the partition's
-// digest equals unless, the page has no blocks. A partial backup accepts gaps only after one page
-// has failed for RetryFor, so that a short outage still results in a complete backup.
+// getPage fetches the page of a partition that follows the position after, from the cluster with
+// the given id. If the partition's digest equals unless, the page has no blocks.
+//
+// If j.Partial is set and a page fails for RetryFor or reports data loss, this and all later pages
+// are requested with gaps allowed. A short outage therefore still results in a complete backup.
 func (j *Job) getPage(ctx context.Context, cluster string, partition int, after []byte, unless string) (page, error) {
 	query := url.Values{"partition": {strconv.Itoa(partition)}, "after": {string(after)}, "unless": {unless}}
 	if !j.degraded.Load() {
@@ -80,7 +82,8 @@ func (j *Job) getPage(ctx context.Context, cluster string, partition int, after 
 }
 
 // copyPages writes the blocks of p, which is the first page of a partition, and then fetches and
-// writes the remaining pages. If any page has a gap, it records and returns the first gap.
+// writes the remaining pages. It adds the blocks to the progress. If any page has a gap (data that
+// could not be read), it records and returns the first gap.
 func (j *Job) copyPages(ctx context.Context, partition int, p page, write func(...archive.Block) error) (gaps []archive.Gap, err error) {
 	for err == nil {
 		if len(gaps) == 0 && len(p.Gaps) > 0 {
@@ -98,9 +101,9 @@ func (j *Job) copyPages(ctx context.Context, partition int, p page, write func(.
 	return gaps, err
 }
 
-// eachPartition calls do concurrently for the partitions from 0 to count-1, and returns the first
-// error. If the backup is limited to a bucket that turns out to be empty, it returns
-// errEmptyBucket.
+// eachPartition calls do concurrently for the partitions from 0 to count-1, and counts each success
+// in the progress. The first error cancels the remaining calls and is returned. If the backup is
+// limited to a bucket that turns out to be empty, the error is errEmptyBucket.
 func (j *Job) eachPartition(ctx context.Context, count int, do func(context.Context, int) error) error {
 	err := inParallel(ctx, fetchConcurrency, func(submit func(int) error) (err error) {
 		for p := 0; p < count && err == nil; p++ {
@@ -123,7 +126,8 @@ func (j *Job) eachPartition(ctx context.Context, count int, do func(context.Cont
 }
 
 // BackupStream writes a backup to out as a single archive. After a failure the archive lacks its
-// end marker, so it cannot be mistaken for a complete backup.
+// end marker, so it cannot be mistaken for a complete backup. After a [*PartialError], the archive
+// is finished but has gaps.
 func (j *Job) BackupStream(ctx context.Context, out io.Writer) error {
 	h, err := j.fetchHeader(ctx)
 	if err != nil {
@@ -157,9 +161,12 @@ func (j *Job) BackupStream(ctx context.Context, out io.Writer) error {
 	return errorForGaps(gaps)
 }
 
-// Backup writes a backup into dir, or resumes the unfinished backup that dir contains. If since
-// names an earlier backup, the files of unchanged partitions are linked or copied from there. A
-// file with a gap is never reused.
+// Backup writes a backup into dir, or resumes the unfinished backup that dir contains. It creates
+// dir but not its parents, and locks dir against other backups. It fails if dir contains a finished
+// backup or unrelated files. After a [*PartialError], the backup is finished but has gaps.
+//
+// If since names the directory of an earlier backup, the files of unchanged partitions are linked
+// or copied from there. A file with a gap is never reused.
 func (j *Job) Backup(ctx context.Context, dir, since string) error {
 	h, err := j.fetchHeader(ctx)
 	if err != nil {

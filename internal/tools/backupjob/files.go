@@ -89,8 +89,8 @@ func writeHeaderFile(path string, h archive.Header) error {
 	})
 }
 
-// removeUnfinishedBackup deletes the files of an unfinished backup, which must include those of all
-// partitions.
+// removeUnfinishedBackup deletes the partition files and the marker of an unfinished backup. It
+// fails if the file of any partition is missing.
 func removeUnfinishedBackup(dir string, partitions int) error {
 	for p := range partitions {
 		if err := os.Remove(partitionFile(dir, p)); err != nil {

@@ -103,6 +103,7 @@ func (u unavailableError) Unwrap() error { return u.error }
 
 // sendWithRetries sends r to the endpoints in turn, until it succeeds, fails permanently, or has
 // failed for RetryFor. If no node has responded to this job yet, it tries each endpoint only once.
+// It adds the job's bucket, if any, to r.query, and reports failed attempts in Progress.Retrying.
 func (j *Job) sendWithRetries(ctx context.Context, r request) error {
 	if j.Bucket != "" {
 		r.query.Set("type", j.Type)
@@ -188,7 +189,8 @@ func (j *Job) isUnresponsive(ctx context.Context, endpoint string) bool {
 	return err != nil && ctx.Err() != nil
 }
 
-// sendOnce sends r to one endpoint, and passes the body of a successful response to r.read.
+// sendOnce sends r to one endpoint, and passes the body of a successful response to r.read. It
+// returns a permanentError if a retry cannot help. It sets j.anyResponse if a node has responded.
 func (j *Job) sendOnce(ctx context.Context, endpoint string, r request) error {
 	ctx, cancel := context.WithTimeout(ctx, r.timeout)
 	defer cancel()

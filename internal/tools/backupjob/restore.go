@@ -70,7 +70,9 @@ func joinFirstErrors(corrupt []error) error {
 }
 
 // verifyAll verifies the archive at path and, if it is a manifest, the partition files that it
-// lists. It returns the paths of the intact files, and an error for each corrupt or missing file.
+// lists. It returns the archive's header, the paths of the intact files, and an error for each
+// corrupt or missing partition file. err is set if the archive at path is itself unusable.
+// verifyAll also sets Progress.Total to the number of objects in the intact files.
 func (j *Job) verifyAll(ctx context.Context, path string) (h archive.Header, files []string, corrupt []error, err error) {
 	first, err := verifyArchive(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -100,7 +102,8 @@ func (j *Job) verifyAll(ctx context.Context, path string) (h archive.Header, fil
 }
 
 // RestoreStream restores an archive while reading it. If the archive is corrupt, the complete
-// blocks before the corruption are restored.
+// blocks before the corruption are restored. A partial backup is restored too, and the error is
+// then a [*PartialError].
 func (j *Job) RestoreStream(ctx context.Context, in io.Reader) error {
 	r, err := archive.NewReader(in)
 	if err != nil {
@@ -109,7 +112,8 @@ func (j *Job) RestoreStream(ctx context.Context, in io.Reader) error {
 	return j.restoreUnverified(ctx, r)
 }
 
-// restoreUnverified restores a single archive in one pass, without verifying it first.
+// restoreUnverified restores a single archive in one pass, without verifying it first. It rejects a
+// manifest. If the archive has gaps, it reports them and returns a *PartialError.
 func (j *Job) restoreUnverified(ctx context.Context, r *archive.Reader) error {
 	if len(r.Header.Files) > 0 {
 		return errors.New("this file is only the manifest of a backup; pass the backup directory instead")
@@ -120,7 +124,8 @@ func (j *Job) restoreUnverified(ctx context.Context, r *archive.Reader) error {
 }
 
 // restoreBlocks restores the bucket properties in h, and then concurrently the blocks that the
-// function blocks submits.
+// function blocks submits. It tells the operator about the backup's origin and the properties. It
+// fails if the job is limited to a bucket of which the backup has no objects.
 func (j *Job) restoreBlocks(ctx context.Context, h archive.Header, blocks func(submit func(archive.Block) error) error) error {
 	h.Gaps = nil // With gaps the request would be in format 2, which nodes of an earlier version reject.
 	// Restore the properties first, because n_val can be set only while a bucket is empty.

@@ -19,7 +19,8 @@ type bucketGroup struct {
 
 // groupByBucket expands the matrix and assigns its configurations to buckets, one for each N. The
 // bucket names start with prefix. If c.N is empty, each entry of the matrix is measured with its
-// own N, or else with the cluster's default.
+// own N, or else with the cluster's default. It fails if an N exceeds the number of members, if a
+// configuration is invalid, or if there are more than MaxConfigurations.
 func (c Config) groupByBucket(m Matrix, prefix string, cluster result.Cluster) ([]bucketGroup, error) {
 	ns, defaultN := c.N, min(cluster.N, cluster.Members)
 	if len(ns) == 0 {

@@ -25,9 +25,9 @@ type fault struct {
 	reachable              []control.Node // the nodes that still accept client requests
 }
 
-// planFault chooses the nodes that a fault affects: the last node, or for "partition" the largest
-// possible minority. The choice is the same for every configuration, so that the results are
-// comparable.
+// planFault returns the steps that inject and undo a kind of fault. The fault affects the last
+// node, or for "partition" the largest possible minority. The choice is the same for every
+// configuration, so that the results are comparable.
 func planFault(kind string, cluster control.State) fault {
 	all := cluster.Nodes
 	affected := 1
@@ -102,9 +102,9 @@ func faultLength(measured time.Duration, faults int) time.Duration {
 }
 
 // injectAll injects the planned faults one after the other, spread over a measurement of the given
-// length that starts now. It calls show with a description of the active fault, or with "" when no
-// fault is active. During the i-th fault it calls observe(i), and the fault lasts at least until
-// observe returns.
+// length that starts now, and returns an event for each. It calls show with a description of the
+// active fault, or with "" when no fault is active. During the i-th fault it calls observe(i), and
+// the fault lasts at least until observe returns. Between faults it calls f.awaitRecovery.
 //
 // injectAll undoes all faults before it returns, even if ctx is canceled. Cancellation is not an
 // error.

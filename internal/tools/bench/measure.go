@@ -26,8 +26,9 @@ func timelineInterval(length time.Duration) time.Duration {
 	return 30 * time.Minute
 }
 
-// measureConfiguration runs the load with one combination of N, R and W, and then measures stale
-// reads if Config.Staleness is set.
+// measureConfiguration runs the load with one combination of N, R and W. If the run injects faults,
+// it then waits for the cluster to recover. Finally it measures stale reads if Config.Staleness is
+// set. members is the number of nodes in the cluster.
 func (r *Run) measureConfiguration(ctx context.Context, bucket string, members int, levels result.Levels) (cell result.Cell, err error) {
 	cell = result.Cell{Name: ConfigurationName(levels), Levels: levels, Overlap: quorumsOverlap(levels), Seconds: r.cfg.For.Seconds()}
 	cell.EffectiveR, cell.EffectiveW = effectiveQuorums(levels)
@@ -58,7 +59,8 @@ func (r *Run) loadConfig(access load.Access) load.Config {
 }
 
 // runLoad runs the load of one configuration and injects the planned faults. It stores the
-// latencies, the fault events and the resource usage in cell.
+// latencies, the fault events and the resource usage in cell. If a fault cannot be injected or
+// undone, it aborts the load and returns that error.
 func (r *Run) runLoad(ctx context.Context, access load.Access, cell *result.Cell) error {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
@@ -119,14 +121,15 @@ func (r *Run) runLoad(ctx context.Context, access load.Access, cell *result.Cell
 const recoveryTimeout = time.Minute
 
 // awaitRecovery waits until all nodes serve requests and have delivered their hints, so that stale
-// reads are measured on a healthy cluster.
+// reads are measured on a healthy cluster. It gives up silently after recoveryTimeout.
 func (r *Run) awaitRecovery(ctx context.Context) {
 	r.setPhase("waiting for the cluster to recover")
 	r.awaitNodes(ctx, hasRecovered)
 }
 
-// awaitRepair waits until anti-entropy has repaired the writes that a node has missed. Otherwise the next configuration's
-// reads would find differing replicas, and need a second round trip.
+// awaitRepair waits until anti-entropy has repaired the writes that a node has missed. Otherwise
+// the next configuration's reads would find differing replicas, and need a second round trip. It
+// gives up silently after recoveryTimeout.
 func (r *Run) awaitRepair(ctx context.Context) {
 	r.setPhase("waiting for the repair of missed writes")
 	r.awaitNodes(ctx, func(v *client.Cluster) bool { return len(v.Repair.Dirty) == 0 })

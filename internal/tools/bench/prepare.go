@@ -22,8 +22,9 @@ const (
 // preloading over a slow network would take minutes.
 const minPreloadClients = 64
 
-// prepareBucket creates the bucket of s, waits until every target has its properties, and preloads
-// the keys of the availability probes and of the load.
+// prepareBucket creates the bucket of s, adds it to r.createdBuckets, and waits until every target
+// has its properties. It then writes the keys of the availability probes, and preloads the keys of
+// the load unless the bucket has a single, write-only configuration.
 func (r *Run) prepareBucket(ctx context.Context, s bucketGroup) error {
 	r.setPhase("creating the bucket " + s.bucket)
 	api, err := client.New(client.Config{Endpoints: r.cfg.Targets, TLS: r.cfg.TLS, Token: r.cfg.Token})
@@ -59,7 +60,8 @@ func (r *Run) prepareBucket(ctx context.Context, s bucketGroup) error {
 	return nil
 }
 
-// prepareProbes creates an availability probe for each fault, and writes the keys of the probes.
+// prepareProbes replaces r.probes with a new availability probe for each fault, and writes the keys
+// of the probes into bucket.
 func (r *Run) prepareProbes(ctx context.Context, bucket string) error {
 	r.probes = nil
 	for i := range r.cfg.During {

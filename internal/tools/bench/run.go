@@ -110,8 +110,9 @@ func (r *Run) withLock(change func()) {
 
 func (r *Run) setPhase(phase string) { r.withLock(func() { r.progress.Phase = phase }) }
 
-// Do runs the benchmark and blocks until it has finished. After an error or a cancellation, the
-// result contains the configurations that were completed. The result is nil if none was completed.
+// Do runs the benchmark and blocks until it has finished. It creates buckets in the cluster and
+// leaves them there; see [Run.Buckets]. After an error or a cancellation, the result contains the
+// configurations that were completed. The result is nil if none was completed.
 func (r *Run) Do(ctx context.Context) (*result.Run, error) {
 	start := time.Now()
 	surveyed, err := r.cfg.surveyAfterStartup(ctx)
@@ -184,7 +185,8 @@ func (r *Run) newResult(surveyed *survey, groups []bucketGroup) *result.Run {
 }
 
 // measureAll prepares each bucket, measures its configurations, and appends their results to out.
-// It stops at the first error.
+// If the run injects faults, it waits for repairs between the configurations of a bucket. It stops
+// at the first error.
 func (r *Run) measureAll(ctx context.Context, groups []bucketGroup, out *result.Run) error {
 	for _, s := range groups {
 		if err := r.prepareBucket(ctx, s); err != nil {

@@ -76,8 +76,8 @@ func (c *Checkpoint) saveProgress(p ImportProgress) error {
 	return err
 }
 
-// Close closes the file. If the import is finished, Close also removes the file, so that the next
-// import compares all keys again.
+// Close closes the file. If finished is set, Close also removes the file, so that the next import
+// compares all keys again.
 func (c *Checkpoint) Close(finished bool) error {
 	if err := c.file.Close(); err != nil || !finished {
 		return err

@@ -151,7 +151,8 @@ func (e *Exporter) eachPage(ctx context.Context, do func(keys []string) bool) er
 	}
 }
 
-// fetchPage reads the objects of a page into p.objects and p.errs, and retries transient errors.
+// fetchPage reads the objects of a page into p.objects and p.errs, and retries transient errors for
+// up to RetryFor. It then adjusts the size of later pages.
 func (e *Exporter) fetchPage(ctx context.Context, p *page) {
 	p.objects, p.errs = make([]*client.Object, len(p.keys)), make([]error, len(p.keys))
 	pending := make([]int, len(p.keys))
@@ -175,7 +176,9 @@ func (e *Exporter) fetchPage(ctx context.Context, p *page) {
 	e.adjustPageSize(p)
 }
 
-// fetchOnce makes one attempt to read the keys of a page that have the given indices.
+// fetchOnce makes one attempt to read the keys of a page that have the given indices, into
+// p.objects and p.errs. It uses a batch where it can. A key that confirmDeleted finds deleted gets
+// neither an object nor an error.
 func (e *Exporter) fetchOnce(ctx context.Context, p *page, indices []int) {
 	var ops []client.BatchOp
 	var batched []int
@@ -257,8 +260,9 @@ func (e *Exporter) adjustPageSize(p *page) {
 	e.pageSize.Store(int64(max(1, min(fits, maxPageKeys, len(p.keys)+len(p.keys)/2+1))))
 }
 
-// writePage writes the objects of a page, and stops with an error at the first key that could not
-// be read. It skips and counts objects that the file format cannot represent.
+// writePage writes the objects of a page without their tombstones, and stops with an error at the
+// first key that could not be read. It omits deleted keys, and skips and counts objects that the
+// file format cannot represent.
 func (e *Exporter) writePage(p *page) error {
 	for i, key := range p.keys {
 		if err := p.errs[i]; err != nil {

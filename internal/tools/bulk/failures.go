@@ -25,6 +25,8 @@ type failureGroup struct {
 	count     int64
 }
 
+// add counts a failed record in the group for its reason. If there are then more than
+// maxFailureGroups groups, it drops the group that starts last in the file.
 func (f *failureGroups) add(at recordfile.Position, key, reason string) {
 	if len(key) > maxKeyBytes {
 		key = key[:maxKeyBytes] + "..."

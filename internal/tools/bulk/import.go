@@ -106,8 +106,10 @@ func (m *Importer) Buckets(ctx context.Context) ([]string, error) {
 	return slices.Sorted(maps.Keys(names)), err
 }
 
-// Run imports one bucket, and then counts its keys in Cartwheel. An error means that the import was
-// aborted. Problems with single keys or with the bucket itself are reported in the result.
+// Run imports one bucket, and then counts its keys in Cartwheel. It resumes from the checkpoint, if
+// there is one. It creates the bucket type if necessary, and may copy Riak's sibling properties to
+// an empty bucket. An error means that the import was aborted. Problems with single keys or with
+// the bucket itself are reported in the result.
 func (m *Importer) Run(ctx context.Context, name string) (ImportProgress, error) {
 	bucket := client.Bucket{Type: m.Type, Name: name}
 	m.updateProgress(func(p *ImportProgress) { *p = m.Checkpoint.savedProgress(name) })
@@ -133,7 +135,9 @@ func (m *Importer) Run(ctx context.Context, name string) (ImportProgress, error)
 	return p, err
 }
 
-// copyBucket copies the keys of a bucket, except those that the checkpoint records as done.
+// copyBucket copies the keys of a bucket, except those that the checkpoint records as done. It
+// saves Riak's key list in a temporary file first, and advances the checkpoint after every
+// keysPerCheckpoint keys.
 func (m *Importer) copyBucket(ctx context.Context, bucket client.Bucket) error {
 	from := m.Progress().Next
 	if from >= endRank {
@@ -237,7 +241,7 @@ func (m *Importer) countOutcome(c *keyCopy, err error) {
 }
 
 // retryTransient calls do, and retries it with exponential backoff for up to RetryFor while it
-// fails with a transient error.
+// fails with a transient error. ImportProgress.Retrying shows that error meanwhile.
 func (m *Importer) retryTransient(ctx context.Context, do func() error) error {
 	delays := backoff.NewExponentialBackOff()
 	delays.InitialInterval, delays.MaxInterval, delays.Multiplier = initialBackoff, maxBackoff, backoffMultiplier

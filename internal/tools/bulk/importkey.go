@@ -37,8 +37,9 @@ type keyCopy struct {
 // see every write.
 func strictQuorum() client.Quorum { return client.Quorum{Consistency: client.ConsistencyStrict} }
 
-// copyOnce makes one attempt to give the key the values that it has in Riak. Unless c.replace is
-// set, it returns errDiffers or errGone instead of overwriting a change made in Cartwheel.
+// copyOnce makes one attempt to give the key the values that it has in Riak. It writes nothing if
+// the values are already equal, or if the key has no value in Riak. Unless c.replace is set, it
+// returns errDiffers or errGone instead of overwriting a change made in Cartwheel.
 func (c *keyCopy) copyOnce(ctx context.Context) (err error) {
 	if c.values == nil {
 		if c.values, err = c.from.getValues(ctx, c.key); err != nil || len(c.values) == 0 {
@@ -84,9 +85,10 @@ func (c *keyCopy) readTarget(ctx context.Context) (have []string, readContext st
 	return fingerprints(o.Values), o.Context, nil
 }
 
-// writeMissing stores those of Riak's values whose fingerprints are not in have. All writes use the
-// same context, so they become siblings. Each request id is derived from the content, so that two
-// concurrent imports store a value only once.
+// writeMissing stores those of Riak's values whose fingerprints are not in have, and sets c.wrote.
+// want holds the fingerprints of c.values. All writes use readContext, so they become siblings, and
+// writeMissing fails if the bucket would not keep them. Each request id is derived from the
+// content, so that two concurrent imports store a value only once.
 func (c *keyCopy) writeMissing(ctx context.Context, want, have []string, readContext string) error {
 	if len(want) > 1 {
 		if err := c.to.checkAllowsSiblings(ctx); err != nil {

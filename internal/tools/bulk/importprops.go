@@ -52,6 +52,8 @@ func (m *Importer) prepareBucket(ctx context.Context, bucket client.Bucket) erro
 	return nil
 }
 
+// riakProperties reads the properties of a bucket from Riak. Its error is a riakError that suggests
+// the likely cause.
 func (m *Importer) riakProperties(ctx context.Context, bucket client.Bucket) (map[string]any, error) {
 	props, err := m.From.objects.Properties(ctx, bucket)
 	e, responded := errors.AsType[*client.StatusError](err)

@@ -166,7 +166,7 @@ func (l *Loader) Run(ctx context.Context, in Source) error {
 }
 
 // dispatchChunks reads chunks and sends them to the workers, until the input ends or the load
-// stops.
+// stops. Before it sends a large chunk, it acquires the semaphore large, which the worker releases.
 func (l *Loader) dispatchChunks(ctx context.Context, in Source, chunks chan<- []*loadItem, large chan<- struct{}) error {
 	for {
 		chunk, err := l.nextChunk(ctx, in)
@@ -200,9 +200,12 @@ func isLarge(chunk []*loadItem) bool {
 	return len(chunk) > 0 && chunk[len(chunk)-1].size() > 2*chunkBytes
 }
 
-// nextChunk reads the records for one request. The chunk is smaller than Batch if it reaches
-// chunkBytes, or if reading more would block. The caller must store the chunk even if there is an
-// error. The error is io.EOF at the end of the input, or if the load has stopped.
+// nextChunk reads the records for one request. It counts invalid records as failed and skips them.
+// With Replace, it gives each record a ticket in l.keyQueue.
+//
+// The chunk is smaller than Batch if it reaches chunkBytes, or if reading more would block. The
+// caller must store the chunk even if there is an error. The error is io.EOF at the end of the
+// input, or if the load has stopped.
 func (l *Loader) nextChunk(ctx context.Context, in Source) (chunk []*loadItem, err error) {
 	for size := 0; len(chunk) < max(l.Batch, 1) && size < chunkBytes && (len(chunk) == 0 || in.Ready()); {
 		select { // otherwise an endless stream of invalid records would never stop
@@ -232,8 +235,9 @@ func (l *Loader) nextChunk(ctx context.Context, in Source) (chunk []*loadItem, e
 	return chunk, nil
 }
 
-// storeChunk stores items with retries, and counts those that exhaust their retries as failed. With
-// Replace, it first waits for the earlier records of the same key.
+// storeChunk stores items with retries, and counts those that exhaust their retries as failed. It
+// then stops the load if no record at all was stored meanwhile. With Replace, it first waits for
+// the earlier records of the same key.
 func (l *Loader) storeChunk(ctx context.Context, items []*loadItem) {
 	if l.keyQueue != nil {
 		for _, i := range items {
@@ -250,8 +254,9 @@ func (l *Loader) storeChunk(ctx context.Context, items []*loadItem) {
 	}
 }
 
-// storeWithRetries stores items, and retries transient errors for up to RetryFor. It returns the
-// items that still have a transient error at the end.
+// storeWithRetries stores items, and retries transient errors for up to RetryFor. It counts the
+// items that are stored or fail permanently, and returns those that still have a transient error at
+// the end.
 func (l *Loader) storeWithRetries(ctx context.Context, items []*loadItem) (pending []*loadItem) {
 	delays := backoff.NewExponentialBackOff()
 	delays.InitialInterval, delays.MaxInterval, delays.Multiplier = initialBackoff, maxBackoff, backoffMultiplier
@@ -288,7 +293,8 @@ func (l *Loader) storeWithRetries(ctx context.Context, items []*loadItem) (pendi
 }
 
 // countAttempt counts the items that an attempt has stored or that have failed permanently, and
-// returns the items with a transient error.
+// returns the items with a transient error. A failure may stop the load; see recordFailure. Keys
+// that may have siblings are remembered for [Loader.Siblings].
 func (l *Loader) countAttempt(items []*loadItem) (pending []*loadItem) {
 	stored, candidates := 0, []string(nil)
 	for _, i := range items {

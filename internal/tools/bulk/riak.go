@@ -145,7 +145,8 @@ func readList(body io.Reader, visit func(string) error) error {
 }
 
 // getValues returns the values of a key in Riak, without tombstones. It returns no values and no
-// error if the key does not exist.
+// error if the key does not exist. It fails for a Riak counter, and for a missing key whose name
+// Riak's list has garbled.
 func (r *Riak) getValues(ctx context.Context, key client.Key) ([]client.Value, error) {
 	quorum := client.Quorum{R: "quorum", NotFoundOK: "false", BasicQuorum: "false"}
 	o, err := r.objects.Get(ctx, key, client.GetOptions{Quorum: quorum})

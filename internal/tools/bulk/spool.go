@@ -59,8 +59,8 @@ func (s *keySpool) add(key string) error {
 	return err
 }
 
-// readRange returns about maxBytes of keys with ranks starting at from, sorted, and the rank at
-// which the next range starts. Each call scans the whole file.
+// readRange returns about maxBytes of keys with ranks starting at from, sorted and without
+// duplicates, and the rank at which the next range starts. Each call scans the whole file.
 func (s *keySpool) readRange(from, maxBytes uint64) (keys []rankedKey, end uint64, err error) {
 	if err := s.out.Flush(); err != nil {
 		return nil, 0, err

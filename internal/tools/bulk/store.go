@@ -35,9 +35,10 @@ const maxRejectedContexts = 100
 var errSiblingsNotAllowed = errors.New("the key has siblings, but this bucket keeps only one value per key; " +
 	"set allow_mult to true and last_write_wins to false, or merge the siblings in the source")
 
-// storeItems makes one attempt to store items in a batch. Each value is sent with its context from
-// the file, so it replaces the exported version but no newer version. If the cluster rejects a
-// context, as it does for an export of another cluster, the value is sent again without a context.
+// storeItems makes one attempt to store items in a batch, and sets the err field of each. Each
+// value is sent with its context from the file, so it replaces the exported version but no newer
+// version. If the cluster rejects a context, as it does for an export of another cluster, the value
+// is sent again without a context. Once contextsAreForeign is true, no contexts are sent.
 func (s *storer) storeItems(ctx context.Context, items []*loadItem) {
 	items = s.filterStorable(ctx, items)
 	if s.contextsAreForeign() {
@@ -108,8 +109,9 @@ func (s *storer) countKeysWithSiblings(ctx context.Context, keys []string) int {
 	return int(have.Load())
 }
 
-// sendBatch sends the values that are not stored yet in one batch, and sets the err field of each
-// item.
+// sendBatch sends the values that are not stored yet in one batch, marks those that succeed as
+// stored, and sets the err and mayHaveSiblings fields of each item. If the batch is invalid, it
+// sends the values one by one.
 func (s *storer) sendBatch(ctx context.Context, items []*loadItem) {
 	var ops []client.BatchOp
 	for _, i := range items {

@@ -190,9 +190,10 @@ func (c *conn) closeWriteNow() error {
 	return half.CloseWrite()
 }
 
-// deferCloseLocked hands the end of the stream to the delay line or to a cut, and reports whether
-// it did. If it did not, the caller closes the underlying connection itself. The caller must call
-// releaseClose on evicted after unlocking c.mu.
+// deferCloseLocked postpones a Close or CloseWrite until the delay line has delivered it or a cut
+// is healed, and reports whether it did. If it did not, the caller closes the underlying connection
+// itself. evicted is another stream whose close the cut no longer holds back, or nil. The caller
+// must call releaseClose on evicted after unlocking c.mu.
 func (c *conn) deferCloseLocked(end segmentKind) (held bool, evicted *conn) {
 	if c.delayEndLocked(end) {
 		return true, nil
@@ -225,8 +226,9 @@ func (c *conn) SetDeadline(t time.Time) error      { return c.setDeadline(t, tru
 func (c *conn) SetReadDeadline(t time.Time) error  { return c.setDeadline(t, true, false) }
 func (c *conn) SetWriteDeadline(t time.Time) error { return c.setDeadline(t, false, true) }
 
-// setDeadline sets the read deadline, the write deadline or both. It holds c.mu while it changes
-// the underlying connection, because it could otherwise overwrite the deadlines that Close has set.
+// setDeadline sets the read deadline if read is set, and the write deadline if write is set. It
+// holds c.mu while it changes the underlying connection, because it could otherwise overwrite the
+// deadlines that Close has set.
 func (c *conn) setDeadline(t time.Time, read, write bool) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()

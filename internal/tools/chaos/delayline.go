@@ -45,7 +45,8 @@ type delayLine struct {
 
 func (l *delayLine) isFull() bool { return l != nil && l.bytes >= maxDelayedBytes }
 
-// writeDelayed copies a chunk of a write into the delay line.
+// writeDelayed copies a chunk of a write into the delay line, for delivery in the background after
+// the given delay. It fails if the stream or the network is closed.
 func (c *conn) writeDelayed(chunk []byte, delay Delay) (int, error) {
 	s := segment{data: bytes.Clone(chunk), due: delay.deliveryTime()}
 	c.mu.Lock()
@@ -64,8 +65,9 @@ func (c *conn) writeDelayed(chunk []byte, delay Delay) (int, error) {
 	return len(chunk), nil
 }
 
-// delayEndLocked puts the end of the stream into the delay line, and reports whether it did. If the link is cut and no
-// data is waiting, the network holds the end instead, because the network bounds the number of such streams.
+// delayEndLocked puts a Close or CloseWrite into the delay line, and reports whether it did. If no
+// data is waiting, it does so only on a link that is delayed and not cut. On a cut link,
+// Network.holdClose holds the close instead, because it bounds the number of such streams.
 func (c *conn) delayEndLocked(kind segmentKind) bool {
 	healed, delay := c.network.linkState(c.peer)
 	if c.line == nil && (delay == Delay{} || healed != nil || c.held) {
@@ -87,7 +89,9 @@ func (c *conn) enqueueLocked(s segment) bool {
 	return true
 }
 
-// runPump delivers the segments of the delay line until the line is empty.
+// runPump delivers each segment of the delay line when it is due and the link is not cut, until the
+// line is empty. If the network is closed first, it closes the underlying connection and discards
+// the remaining segments.
 func (c *conn) runPump(t timer) {
 	// Closing the socket interrupts a blocked write. The stream has lost data at that point, so it cannot be used again.
 	stop := context.AfterFunc(c.network.pumps.ctx, func() { _ = c.Conn.Close() })

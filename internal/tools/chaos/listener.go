@@ -93,7 +93,8 @@ func (l *listener) acceptLoop() {
 	}
 }
 
-// handleConn performs the handshake on a new connection, and then passes the connection to Accept.
+// handleConn performs the handshake on a new connection, and then blocks until Accept takes the
+// connection. It closes the connection if the handshake fails or the listener is closed.
 func (l *listener) handleConn(inner net.Conn) {
 	stop := context.AfterFunc(l.ctx, func() { _ = inner.SetDeadline(expiredDeadline) }) // fails only if the stream is closed
 	c, err := l.acceptHandshake(inner)

@@ -106,9 +106,9 @@ func (n *Network) linkState(peer string) (healed <-chan struct{}, delay Delay) {
 	return healed, n.delays[peer]
 }
 
-// holdClose registers c so that its close is released when the link to its peer is healed. It
-// returns false if the link is not cut. If that exceeds maxHeldCloses, it also returns the oldest
-// stream, which the caller must release.
+// holdClose registers c so that its close is released when the link to its peer is healed. held is
+// false if the link is not cut. If the cut already holds maxHeldCloses streams, holdClose removes
+// and returns the oldest, whose close the caller must release.
 func (n *Network) holdClose(c *conn) (held bool, evicted *conn) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

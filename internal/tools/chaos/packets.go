@@ -60,7 +60,8 @@ func (p *packetConn) WriteTo(b []byte, to net.Addr) (int, error) {
 	return len(b), nil
 }
 
-// runPump sends the delayed packets for one peer, in order, until none is left.
+// runPump sends the delayed packets for one peer, in order, until none is left. It drops the
+// packets that become due while the link is cut.
 func (p *packetConn) runPump(t timer, to net.Addr) {
 	peer := to.String()
 	p.mu.Lock()

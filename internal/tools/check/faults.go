@@ -82,7 +82,8 @@ func nodesFault(name, inject, undo string, nodes []string) fault {
 	return f
 }
 
-// linkFault returns a fault that cuts the link between two random nodes.
+// linkFault returns a fault that cuts the link between two random nodes, in only one direction if
+// oneway is set.
 func linkFault(name string, rng *rand.Rand, nodes []string, oneway bool) fault {
 	order := rng.Perm(len(nodes))
 	from, to := nodes[order[0]], nodes[order[1]]
@@ -149,7 +150,8 @@ const chaosClient = -2
 // client, which is the client's number.
 const chaosStream = 1 << 32
 
-// newFaultInjector connects to the chaos controller and fetches the names of the nodes.
+// newFaultInjector connects to the chaos controller and fetches the names of the nodes. It fails if
+// there are fewer than two nodes.
 func newFaultInjector(ctx context.Context, r *Run) (*faultInjector, error) {
 	controller, err := control.New(r.cfg.Chaos)
 	if err != nil {
@@ -172,8 +174,9 @@ func newFaultInjector(ctx context.Context, r *Run) (*faultInjector, error) {
 	return c, nil
 }
 
-// injectUntil injects one fault after another until the deadline. Before it returns, it undoes all
-// faults, even if ctx is canceled.
+// injectUntil injects one random fault after another until the deadline. After a fault that
+// destroys a replica, it waits for the repair. Before it returns, it undoes all faults, even if ctx
+// is canceled, and closes the controller's client.
 func (c *faultInjector) injectUntil(ctx context.Context, until time.Time) (err error) {
 	defer c.control.Close()
 	defer func() { err = errors.Join(err, c.undoAll(ctx)) }()
@@ -196,7 +199,9 @@ func (c *faultInjector) injectUntil(ctx context.Context, until time.Time) (err e
 	}
 }
 
-// injectFault injects f, waits for its duration, undoes it, and records it in the history.
+// injectFault injects f, waits for its duration, undoes it, and records it in the history. After an
+// error or a cancellation, the fault may still be active, and the caller must undo it. Cancellation
+// is not an error.
 func (c *faultInjector) injectFault(ctx context.Context, f fault) error {
 	c.seq++
 	op := &Op{Type: typeFault, Client: chaosClient, Seq: c.seq, Fault: f.name, Nodes: f.nodes, Start: c.run.elapsedMicros()}

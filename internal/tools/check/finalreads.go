@@ -73,8 +73,8 @@ type finalReader struct {
 	seq int
 }
 
-// readRound reads the keys from every endpoint, and returns the keys that have not converged, in
-// their original order.
+// readRound reads the keys from every endpoint, records the reads in the history, and returns the
+// keys that have not converged, in their original order.
 func (s *finalReader) readRound(ctx context.Context, round int, keys []*keyHistory) []*keyHistory {
 	pending := make([]bool, len(keys))
 	next := make(chan int)

@@ -51,7 +51,7 @@ type Op struct {
 	ID       string          `json:"id,omitempty"`       // CLIENT.SEQ, which is also the element added to a set
 	Digest   string          `json:"digest,omitempty"`   // hash of the body
 	Context  string          `json:"context,omitempty"`  // CLIENT.SEQ of the read that supplied the context; empty for a blind write
-	Saw      []ObservedValue `json:"saw,omitempty"`      // the values that this read returned
+	Saw      []ObservedValue `json:"saw,omitempty"`      // the values that the read named in Context returned
 	Count    int             `json:"count,omitempty"`    // the writer's new count, for a counter
 	Attempts int             `json:"attempts,omitempty"` // attempts with the same request id
 	Values   []ObservedValue `json:"values,omitempty"`   // the value or the siblings that a read returned

@@ -41,7 +41,8 @@ func newRecorder(path string) (*recorder, error) {
 	return &recorder{path: f.Name(), file: f, out: bufio.NewWriterSize(f, 256<<10), index: newWriteIndex(), failed: make(chan struct{})}, nil
 }
 
-// add appends op to the history. After an error it does nothing, and close returns the error.
+// add appends op to the history, and adds it to the index and the counts. After an error it does
+// nothing, and close returns the error.
 func (r *recorder) add(op *Op) {
 	line, err := json.Marshal(op)
 	r.mu.Lock()

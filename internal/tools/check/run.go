@@ -205,8 +205,9 @@ func (r *Run) updateProgress(change func(*Progress)) {
 }
 
 // Execute creates the buckets, runs the load and the final reads, and verifies the history. It
-// returns the report and the path of the history file, which is empty if the file was removed.
-// Violations are part of the report, and an error means that the run could not be completed.
+// returns the report and the path of the history file. The path is empty if the file was temporary
+// and has been removed after a clean run. Violations are part of the report, and an error means
+// that the run could not be completed. The buckets remain in the cluster; see [Run.Buckets].
 func (r *Run) Execute(ctx context.Context) (report *Report, path string, err error) {
 	defer r.closeClients()
 	if err := r.createBuckets(ctx); err != nil {
@@ -253,8 +254,10 @@ func (r *Run) recordHistory(ctx context.Context) error {
 	return nil
 }
 
-// runLoad runs the clients and the fault injector for the configured duration. All faults are
-// undone when it returns, even after an error.
+// runLoad runs the clients, and the fault injector if Config.Chaos is set, for the configured
+// duration. It stops early if a fault cannot be injected. It also stops if the history cannot be
+// written, but leaves that error to history.close. All faults are undone when it returns, even
+// after an error.
 func (r *Run) runLoad(ctx context.Context) error {
 	r.updateProgress(func(p *Progress) { p.Phase = "running" })
 	ctx, cancel := context.WithCancel(ctx)
@@ -302,7 +305,8 @@ const (
 	propertiesTimeout = 15 * time.Second
 )
 
-// createBuckets sets the properties of the run's buckets, and waits until every endpoint has them.
+// createBuckets sets the properties of the run's buckets, and waits up to propertiesTimeout until
+// every endpoint has them.
 func (r *Run) createBuckets(ctx context.Context) error {
 	r.updateProgress(func(p *Progress) { p.Phase = "creating buckets" })
 	all, err := client.New(client.Config{Endpoints: r.cfg.Endpoints, TLS: r.cfg.TLS, Token: r.cfg.Token})

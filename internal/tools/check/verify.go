@@ -67,8 +67,8 @@ type sessionKey struct {
 // write to the client's first operation that observed the write.
 type session struct{ observed map[int32]observation }
 
-// indexOp is the first pass over the history. It indexes the writes, counts the operations, and
-// checks that each client's operations are in order.
+// indexOp handles one operation in the first pass over the history. It indexes a write, counts the
+// operation in the report, and returns an error if a client's operations are out of order.
 func (vf *verifier) indexOp(op *Op) error {
 	switch op.Type {
 	case typeRun:
@@ -91,8 +91,9 @@ func (vf *verifier) indexOp(op *Op) error {
 	return nil
 }
 
-// checkOp is the second pass over the history. It checks the reads, now that all writes are
-// indexed.
+// checkOp handles one operation in the second pass over the history, when all writes are indexed.
+// It checks a successful read, saves a final read for checkFinalState, and adds an acknowledged
+// write of the session workload to its client's session.
 func (vf *verifier) checkOp(op *Op) {
 	switch {
 	case op.Type == typeWrite && op.Workload == sessionWorkload && op.Outcome == outcomeOK:
@@ -119,8 +120,10 @@ func (vf *verifier) recordFinalRead(op *Op) {
 	vf.finalReads[name] = append(vf.finalReads[name], *op)
 }
 
-// checkRead checks a successful read from the load phase. For a strict read with repair, it also
-// records which writes the read observed, because the final state must include them.
+// checkRead checks the values of a successful read from the load phase. Unless the workload is
+// last-write-wins, it also checks a strict read for staleness and session guarantees. For a strict
+// read with repair, it records which writes the read observed, because the final state must include
+// them.
 func (vf *verifier) checkRead(op *Op, k *keyHistory) {
 	vf.checkValues(op, k)
 	if !op.isStrict() || k.load.lastWriteWins {
@@ -242,8 +245,9 @@ func (vf *verifier) checkResurrection(op *Op, k *keyHistory, mustBeVisible func(
 	}
 }
 
-// checkValue checks that one returned value matches a write that had started and was not rejected,
-// and that no other write has the same vtag.
+// checkValue adds a violation unless one returned value matches a write that had started and was
+// not rejected. It remembers the value's vtag, and also adds a violation if another write had the
+// same vtag.
 func (vf *verifier) checkValue(op *Op, k *keyHistory, v ObservedValue) {
 	i, ok := k.byID[v.ID]
 	if !ok {
@@ -297,7 +301,9 @@ func (vf *verifier) finish() {
 }
 
 // checkFinalState checks that the final reads of a key agree, and that they include every write
-// that was acknowledged or observed by a strict read with repair.
+// that was acknowledged or observed by a strict read with repair. In a last-write-wins workload, a
+// missing write is only counted, but a superseded value is a violation. checkFinalState also adds
+// the key to the workload's totals.
 func (vf *verifier) checkFinalState(k *keyHistory) {
 	wl := vf.report.workloadReport(k.workload)
 	if len(k.writes) == 0 {

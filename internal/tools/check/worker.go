@@ -112,7 +112,8 @@ func (w *worker) waitForNextOp(ctx context.Context, until time.Time) bool {
 	return true
 }
 
-// runRandomOp performs a read, a write, or a read-modify-write in a random workload. A
+// runRandomOp performs a read, a write, or a read-modify-write in a random workload, and records it
+// in the history. A write may have no context, or the context of a cached earlier read. A
 // read-modify-write counts as two operations for the rate limit.
 func (w *worker) runRandomOp(ctx context.Context) {
 	l := w.run.loads[w.rng.IntN(len(w.run.loads))]

@@ -168,8 +168,9 @@ func newKeyPool(cfg Config, limit int) *keyPool {
 	return &keyPool{limit: limit, slots: make([]keySlot, cfg.Keys), hot: min(cfg.HotKeys, cfg.Keys)}
 }
 
-// pickKey returns a random key and its slot. For a read it sometimes returns a retired key, with
-// slot -1. A write counts towards the key's limit.
+// pickKey returns a random key and its slot. If write is false, it sometimes returns a retired key,
+// with slot -1. If write is true, it counts a write, and retires the key when the key reaches its
+// limit.
 func (k *keyPool) pickKey(r *rand.Rand, write bool) (key string, slot int) {
 	slot = r.IntN(len(k.slots))
 	if r.IntN(2) == 0 {

@@ -181,9 +181,9 @@ func (k *keyHistory) hasConverged(op *Op) bool {
 
 func anyWrite(*write) bool { return true }
 
-// findResurrected returns the first value of the read op that is superseded by a write that the
-// read should reflect, and the write that superseded it. Both are nil if there is no such value.
-// Values are compared by write id, because a request that was stored twice has two vtags.
+// findResurrected looks for a value that the read op returned although a write that the read should
+// reflect had superseded it. It returns the write of that value and the superseding write, or nil
+// and nil. Values are compared by write id, because a request that was stored twice has two vtags.
 //
 // A read should reflect the writes that it returned. In a last-write-wins workload, it should also
 // reflect the acknowledged writes that mustBeVisible selects, because no other check covers those

@@ -154,7 +154,8 @@ func (c *cluster) state() control.State {
 	return c.latency.annotateState(s)
 }
 
-// applyOperation plans and executes a fault operation, and prints it. The caller must hold opSem.
+// applyOperation plans and executes a fault operation, sends the affected nodes their new cuts and
+// delays, and prints the operation. The caller must hold opSem.
 func (c *cluster) applyOperation(operation string, r control.Request) error {
 	p, err := planOperation(c.state(), operation, r)
 	if err != nil {
@@ -219,7 +220,8 @@ func (c *cluster) runStep(s step, name string) error {
 	return nil
 }
 
-// terminateProcess sends a signal to a process, and waits up to stopTimeout for it to exit.
+// terminateProcess sends a signal to the process of the named node, and fails unless the process
+// exits within stopTimeout. It marks the exit as requested, so that watchExit does not report it.
 func (c *cluster) terminateProcess(name string, l *nodeProcess, signal os.Signal) error {
 	c.mu.Lock()
 	l.exitRequested = true
@@ -233,8 +235,9 @@ func (c *cluster) terminateProcess(name string, l *nodeProcess, signal os.Signal
 	return nil
 }
 
-// startMember starts a process for a new or dead member. It does not wait until the node is ready,
-// because a partitioned node may never become ready.
+// startMember starts a process for a new or dead member, records it in the cluster, and watches for
+// its exit. It does not wait until the node is ready, because a partitioned node may never become
+// ready.
 func (c *cluster) startMember(m member) error {
 	l, err := c.launchAndAnnounce(m)
 	if err != nil {
@@ -251,8 +254,9 @@ func (c *cluster) startMember(m member) error {
 	return nil
 }
 
-// syncLinks sends a running node its current cuts and delays. It skips a paused or dead node, which
-// sends nothing and gets them when it is resumed or started.
+// syncLinks sends a running node its current cuts and delays, and waits up to setLinksTimeout for
+// the node to apply them. It skips a paused or dead node, which sends nothing and gets them when it
+// is resumed or started.
 func (c *cluster) syncLinks(name string) error {
 	current := c.state()
 	if n, err := findNode(current, name); err != nil || n.State != control.Running {

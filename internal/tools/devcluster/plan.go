@@ -78,6 +78,8 @@ func planOperation(current control.State, operation string, r control.Request) (
 	return plan{}, rejectf(http.StatusNotFound, "unknown operation %q", operation)
 }
 
+// planNodeOperation plans an operation such as "kill" or "pause" on the named node. A node that the
+// operation starts or resumes is also sent the current cuts and delays.
 func planNodeOperation(current control.State, operation, name string) (plan, error) {
 	n, err := findNode(current, name)
 	if err != nil {

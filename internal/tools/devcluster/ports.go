@@ -55,7 +55,8 @@ type reservation struct {
 	listeners []net.Listener
 }
 
-// reservePorts reserves one slot per node, consecutively, among the autoPorts ports from start.
+// reservePorts reserves one slot per node, consecutively, at a random position among the autoPorts
+// ports from start. The caller must release the reservation.
 func reservePorts(start, nodes int) (*reservation, error) {
 	err := errors.New("the range is too small")
 	for _, slot := range rand.Perm(max(autoPorts/slotPorts-nodes+1, 0)) {
@@ -68,7 +69,8 @@ func reservePorts(start, nodes int) (*reservation, error) {
 	return nil, fmt.Errorf("find free ports for %d nodes between %d and %d: %w", nodes, start, start+autoPorts-1, err)
 }
 
-// extend reserves further slots until there is one for each of the given number of nodes.
+// extend reserves further slots until there is one for each of the given number of nodes. It fails
+// if a port of a new slot is in use.
 func (r *reservation) extend(nodes int) error {
 	for len(r.listeners) < nodes {
 		first := r.port + len(r.listeners)*slotPorts

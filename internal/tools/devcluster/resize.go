@@ -12,9 +12,10 @@ import (
 // maxNodes is the number of port slots, which limits the number of nodes including removed ones.
 const maxNodes = 99
 
-// addOrRemoveNode executes the operations "add" and "remove". It only starts a new process or marks
-// a process as leaving, because the nodes themselves change the membership. The caller must hold
-// opSem.
+// addOrRemoveNode executes the operations "add" and "remove". For "add", it starts a node in the
+// next port slot that joins the running nodes, and applies the network's delays to it. For
+// "remove", it only marks a process as leaving. The nodes themselves change the membership. The
+// caller must hold opSem.
 func (c *cluster) addOrRemoveNode(operation string, r control.Request) error {
 	if operation == "remove" {
 		return c.markLeaving(r)

@@ -63,9 +63,10 @@ const (
 	untilStdinCloses = "--until-stdin-closes"
 )
 
-// Run starts the cluster, and prints a "ready" line to cfg.Out. It runs until ctx is done, a node
-// fails to start, or all nodes have died and the controller cannot restart them. It returns after
-// all nodes have exited.
+// Run starts the cluster, prints a "ready" line to cfg.Out, and serves the controller's API. It
+// runs until ctx is done, a node fails to start, or all nodes have died and the controller cannot
+// restart them. It then stops all nodes, waits for them to exit, and removes the data directory if
+// it was temporary.
 func Run(ctx context.Context, cfg Config) error {
 	var err error
 	if cfg.Latency, err = control.ParsePreset(cfg.Latency); err != nil {
@@ -136,9 +137,10 @@ func Run(ctx context.Context, cfg Config) error {
 	return errors.Join(err, <-served)
 }
 
-// openControlListener checks that the ports of the members are free, and returns the controller's
-// listener. If the controller's port is taken and only "dev add" and "dev remove" would need it,
-// the listener is nil.
+// openControlListener returns the controller's listener. If the ports are reserved, that is the
+// reservation's first listener. Otherwise it first checks that the ports of the members are free.
+// If the controller's port is taken and only "dev add" and "dev remove" would need it, the listener
+// is nil.
 func (cfg Config) openControlListener(members []member, reserved *reservation) (net.Listener, error) {
 	if reserved != nil {
 		return reserved.listeners[0], nil
@@ -250,8 +252,13 @@ func (cfg Config) commandLine(m member) []string {
 	return args
 }
 
-// launchNode starts a process for a member. If the network is emulated, it attaches a link
-// controller.
+// launchNode starts a "cartwheel serve" process for a member, and does not wait until the node is
+// ready. In a secure cluster, it first issues the node's certificate if that is missing. If links
+// can be cut or delayed (see isEmulated), it attaches a link controller, and the node waits for the
+// first syncLinks.
+//
+// The node logs to cfg.Logs, runs in its own process group, and stops when this process exits. A
+// temporary data directory is kept until the node has exited.
 func (cfg Config) launchNode(m member) (*nodeProcess, error) {
 	failed := func(err error) (*nodeProcess, error) { return nil, fmt.Errorf("start node %s: %w", m.name, err) }
 	if err := cfg.ensureNodeCert(m); err != nil {
@@ -285,7 +292,9 @@ func (cfg Config) launchNode(m member) (*nodeProcess, error) {
 	return l, nil
 }
 
-// startAll starts every member, and waits until all are ready.
+// startAll starts every member, sends each its initial cuts and delays if the network is emulated,
+// and waits until all are ready. After an error, the caller must call close to stop the nodes that
+// were started.
 func (c *cluster) startAll(ctx context.Context) error {
 	for _, m := range c.members {
 		l, err := c.launchAndAnnounce(m)
@@ -304,7 +313,8 @@ func (c *cluster) startAll(ctx context.Context) error {
 	return c.awaitAllReady(ctx)
 }
 
-// awaitAllReady waits up to readyTimeout until every node is ready. It fails if a node exits first.
+// awaitAllReady waits up to readyTimeout until every node is ready. It fails if a node exits first,
+// unless the node has finished leaving the cluster and exits cleanly.
 func (c *cluster) awaitAllReady(ctx context.Context) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, readyTimeout, fmt.Errorf("the nodes were not ready within %v", readyTimeout))
 	defer cancel()

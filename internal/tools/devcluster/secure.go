@@ -20,8 +20,9 @@ func (cfg Config) certsPath(names ...string) string {
 
 func (cfg Config) caFile() string { return cfg.certsPath(certs.AuthorityDir, certs.AuthorityFile) }
 
-// ensureCredentials creates the CA and the admin token, unless an earlier run has. It returns a TLS
-// configuration that trusts the nodes, or nil if cfg.Secure is not set.
+// ensureCredentials creates the CA and the admin token, unless an earlier run has, and returns a
+// TLS configuration that trusts the nodes. If cfg.Secure is not set, it does nothing and returns
+// nil.
 func (cfg Config) ensureCredentials(members []member) (*tls.Config, error) {
 	if !cfg.Secure {
 		return nil, nil

@@ -48,9 +48,10 @@ func (c *cluster) serveControl(ctx context.Context, l net.Listener) error {
 	}
 }
 
-// controlHandler returns the handler for the controller, whose listener is at addr. It also serves
-// the web console under /ui/, so that the console survives the nodes that it kills. Other requests
-// are proxied to the nodes.
+// controlHandler returns the handler for the controller, whose listener is at addr. It rejects
+// requests from other origins. It also serves the web console under /ui/, so that the console
+// survives the nodes that it kills. Other requests are proxied to the nodes that exist when
+// controlHandler is called.
 func (c *cluster) controlHandler(addr string) http.Handler {
 	_, port, _ := net.SplitHostPort(addr) // a listener's address is always valid
 	hosts := []string{addr, net.JoinHostPort("localhost", port)}
@@ -94,7 +95,8 @@ func writeResponse(w http.ResponseWriter, state any, err error) {
 }
 
 // handleControlRequest executes a request to /chaos or /chaos/OPERATION, and returns the resulting
-// state.
+// state for the caller to write. An operation waits for earlier operations, and is rejected with
+// status 403 if allowsOperation forbids it.
 func (c *cluster) handleControlRequest(w http.ResponseWriter, r *http.Request) (control.State, error) {
 	operation, isOperation := strings.CutPrefix(r.URL.Path, "/chaos/")
 	method := http.MethodPost

@@ -18,6 +18,8 @@ type tempDir struct {
 	cleaner *Process
 }
 
+// newTempDir creates a temporary directory, and starts the shell that removes it after this program
+// and all nodes have exited. It also succeeds if the shell cannot be started.
 func newTempDir() (*tempDir, error) {
 	path, err := os.MkdirTemp("", "cartwheel-dev-")
 	if err != nil {

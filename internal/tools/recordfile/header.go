@@ -70,7 +70,8 @@ func firstError(earlier, err error) error {
 
 // parseHeader parses line as a header with each of the separators, and returns the parser for the
 // first separator that works. If none works, it returns the closest match together with its error:
-// a header with a key column is preferred, and then the header with the most columns.
+// a header with a key column is preferred, and then the header with the most columns. The caller
+// must point the parser's lines at the rest of the file.
 func parseHeader(line []byte, seps []byte, opts *Options) (best *tableParser, err error) {
 	for _, sep := range seps {
 		t := &tableParser{lines: newLineReader(bytes.NewReader(line)), sep: sep, opts: opts}

@@ -51,7 +51,9 @@ type textReader struct {
 }
 
 // newTextReader detects the compression and the encoding from the start of the input. It returns a
-// reader of UTF-8 text without a byte-order mark. encodingName is Options.Encoding.
+// reader of UTF-8 text without a byte-order mark, in which bare CR line endings become LF. It
+// rejects binary data and known formats without records, such as spreadsheets. encodingName is
+// Options.Encoding.
 func newTextReader(in *sourceReader, encodingName string) (*textReader, error) {
 	raw := bufio.NewReaderSize(in, bufferBytes)
 	head, err := peekHead(raw, 4)
@@ -121,8 +123,9 @@ func (t *textReader) bufferedBytes() []byte {
 	return buffered
 }
 
-// detectEncoding adds a decoder that converts the text to UTF-8, if necessary. It detects UTF-8 and
-// UTF-16 from head. Any other encoding must be named, and a byte-order mark overrides the name.
+// detectEncoding adds a decoder that converts the text to UTF-8, if necessary, and skips a
+// byte-order mark. It detects UTF-8 and UTF-16 from head. Any other encoding must be named in
+// encodingName, and is an error otherwise. A byte-order mark or detected UTF-16 overrides the name.
 func (t *textReader) detectEncoding(head []byte, encodingName string) error {
 	var from, named encoding.Encoding
 	if encodingName != "" {

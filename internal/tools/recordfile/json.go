@@ -31,7 +31,7 @@ func (j *jsonLinesParser) nextRecord() (Record, error) {
 }
 
 // parseRecord checks the encoding of a JSON object's text and parses it into a record at the given
-// position. Any error is an [*Error].
+// position. transcoded is as in checkText. Any error is an [*Error].
 func (o *Options) parseRecord(text []byte, at Position, transcoded bool) (Record, error) {
 	err := checkText(text, transcoded)
 	var rec Record
@@ -103,8 +103,9 @@ func (j *jsonStreamParser) skipToObject() error {
 	}
 }
 
-// readObject reads the next object into j.buf. It skips an object that exceeds MaxRecordBytes
-// without buffering all of it.
+// readObject reads the next object into j.buf. If the object exceeds MaxRecordBytes, it skips the
+// object and sets tooLong. The error is errEndless if the object does not end within
+// maxSkippedBytes.
 func (j *jsonStreamParser) readObject() (tooLong bool, err error) {
 	if cap(j.buf) > maxReusedBytes {
 		j.buf = nil

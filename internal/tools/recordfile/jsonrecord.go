@@ -160,6 +160,8 @@ func (o *Options) parseRecordField(rec *Record, d *valueBuilder, count *fieldCou
 	return o.parseValueField(d, count, name, raw)
 }
 
+// parseSiblings parses the JSON array raw, from the field with the given name, into rec.Values. It
+// ignores null, and rejects an empty array or more than maxSiblings elements.
 func (o *Options) parseSiblings(rec *Record, count *fieldCount, name string, raw []byte) error {
 	if raw[0] != '[' {
 		return decodeField(name, raw, new([]struct{})) // accepts only null
@@ -199,7 +201,7 @@ func (o *Options) parseSibling(count *fieldCount, text []byte) (client.Value, er
 }
 
 // parseValueField parses one field that describes a value, such as its body, content type or
-// metadata, into d.
+// metadata, into d. An unknown field is an error, unless Options.Value is set.
 func (o *Options) parseValueField(d *valueBuilder, count *fieldCount, name string, raw []byte) error {
 	if matchesField(name, o.Value, "value") {
 		if raw[0] != '"' {
@@ -294,8 +296,8 @@ func decodeField(name string, raw []byte, to any) error {
 	return err
 }
 
-// decodeMapField is decodeField for metadata and headers. It first counts the entries towards
-// maxFields, because they take many times more memory than their text.
+// decodeMapField is decodeField for metadata and headers. It first adds the entries to count, and
+// fails above maxFields, because they take many times more memory than their text.
 func decodeMapField(count *fieldCount, name string, raw []byte, to any) error {
 	var s scanner
 	s.scan(raw)
@@ -333,7 +335,8 @@ type nameSet struct {
 	rest  map[string]bool
 }
 
-// add reports whether the name is new. Names that differ only in case are the same name.
+// add inserts a name, and reports whether it was new. Names that differ only in case are the same
+// name.
 func (s *nameSet) add(name string) bool {
 	name = foldCase(name)
 	switch {

@@ -44,8 +44,8 @@ type parser interface {
 
 func (t *tableParser) hasBufferedRecord() bool { return t.lines.hasBufferedRecord() }
 
-// NewReader detects the compression, encoding and format of in. It returns an error if the input as
-// a whole is unusable.
+// NewReader detects the compression, encoding and format of in, so it blocks until the start of the
+// input has arrived. It returns an error if the input as a whole is unusable.
 func NewReader(in io.Reader, opts Options) (*Reader, error) {
 	r := &Reader{source: &sourceReader{r: in}}
 	var err error
@@ -92,7 +92,8 @@ func NewReader(in io.Reader, opts Options) (*Reader, error) {
 
 // firstObjectIsWrapper reads ahead to find out whether the first object, which contains an array of
 // objects, is a wrapper around the records and not a record itself. It is a wrapper if it is too
-// long for a record, or if it has no key and is the only object of the input.
+// long for a record, or if it has no key and is the only object of the input. Next still returns
+// the records that were read ahead.
 func (r *Reader) firstObjectIsWrapper() bool {
 	readAhead := func() error {
 		record, err := r.parser.nextRecord()

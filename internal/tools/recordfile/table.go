@@ -201,8 +201,9 @@ func (t *tableParser) isBlankRow() bool {
 	return len(t.row) == 0 || len(t.ends) == 1 && len(bytes.Trim(t.row, whitespace)) == 0
 }
 
-// fillRecord sets the key and the value of rec from the current row. The body may share memory with
-// t.row, which is allocated again for each row.
+// fillRecord sets the key and the value of rec from the current row. It fails if the row does not
+// match the header's columns, if the key is empty, or if a cell is invalid. The body may share
+// memory with t.row, which is allocated again for each row.
 func (t *tableParser) fillRecord(rec *Record) error {
 	for i := len(t.kinds); i < len(t.ends); i++ {
 		if len(t.cell(i)) > 0 {

@@ -54,7 +54,9 @@ func readOutline(t *textReader, opts *Options) (o outline) {
 	return o
 }
 
-// readObject reads the fields of an object, and its closing brace.
+// readObject reads the rest of an object whose opening brace has been read, and records its longest
+// array of objects in o. path is the object's jq path, and depth is its nesting level. At depth 1,
+// it also passes each field to inspectField.
 func (o *outline) readObject(d *json.Decoder, opts *Options, path string, depth int) error {
 	for {
 		token, err := d.Token()

@@ -82,7 +82,8 @@ func (p *Probe) Prepare(ctx context.Context, access load.Access) error {
 }
 
 // Run probes the targets of access with its query parameters, and blocks for at most the length of
-// the fault. If ctx is canceled earlier, the counts are incomplete.
+// the fault. It returns how many reads and writes succeeded, and how many reads were stale. If ctx
+// is canceled earlier, the counts are incomplete.
 func (p *Probe) Run(ctx context.Context, access load.Access) *result.Availability {
 	p.version++
 	access.Timeout = p.schedule.deadline
@@ -140,7 +141,8 @@ type counts struct {
 }
 
 // add counts the write and the read of one probe. The read is checked for staleness only if both
-// requests succeeded.
+// requests succeeded. A probe that failed because this process ran out of file descriptors is
+// ignored.
 func (c *counts) add(o outcome) {
 	if errors.Is(o.writeErr, syscall.EMFILE) || errors.Is(o.readErr, syscall.EMFILE) {
 		// This process has run out of file descriptors, which is no failure of the cluster.

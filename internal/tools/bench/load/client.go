@@ -96,8 +96,8 @@ func (a Access) Client(i int) *Client {
 	return &Client{access: a, path: path, target: i % len(a.Targets), in: bufio.NewReaderSize(nil, readBufferBytes)}
 }
 
-// Connect makes one attempt to connect, unless the client is already connected. The connection is
-// closed when ctx is canceled.
+// Connect makes one attempt to connect, unless the client is already connected. After a failure,
+// the client moves on to the next target. The connection is closed when ctx is canceled.
 func (c *Client) Connect(ctx context.Context) error {
 	if c.conn != nil {
 		return nil
@@ -171,7 +171,8 @@ func (c *Client) startRequest(method, key, query string) {
 }
 
 // roundTrip sends the request in c.out, reads the response, and converts an unsuccessful status to
-// an error.
+// an error. A success or a 404 that does not come from a node is ErrMalformed. roundTrip closes the
+// connection after a network or protocol error, and moves on to the next target after a timeout.
 func (c *Client) roundTrip() error {
 	// Set the deadline 5% later than needed, and reuse it for every request to which it still gives
 	// the full timeout. Most requests then avoid the cost of SetDeadline.
@@ -208,8 +209,8 @@ func (c *Client) roundTrip() error {
 	return nil
 }
 
-// readResponse reads one response into the client's buffers and returns its status code. The body
-// may have a Content-Length or be chunked.
+// readResponse reads one response into the client's buffers, sets c.fromStore and c.closing from
+// its headers, and returns its status code. The body may have a Content-Length or be chunked.
 func (c *Client) readResponse() (status int, err error) {
 	c.body, c.vclock, c.fromStore, c.closing = c.body[:0], c.vclock[:0], false, false
 	line, err := c.readLine()

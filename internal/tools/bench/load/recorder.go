@@ -101,8 +101,8 @@ func (b talliesByKind) summarize(length time.Duration) []result.Op {
 	return append([]result.Op{all.summarize("all", length)}, kinds...)
 }
 
-// add counts one operation. If the operation succeeded, inTime says whether it counts toward the
-// rate.
+// add counts one operation, and records its latency if it succeeded. inTime says whether a
+// successful operation counts toward the rate.
 func (t *tally) add(r record, inTime bool) {
 	if r.status != "" && r.status != notFound {
 		t.errors[r.status]++
@@ -127,8 +127,9 @@ func (l *recorder) intervalIndex(at time.Duration) int {
 	return int(math.Floor(float64(at-l.warmUp) / float64(l.interval)))
 }
 
-// addBatch records finished operations. The totals include only operations that started after the
-// warm-up, whereas the timeline counts every operation in the interval in which it finished.
+// addBatch records finished operations. The totals and the baseline include only operations that
+// started after the warm-up, whereas the timeline counts every operation in the interval in which
+// it finished.
 func (l *recorder) addBatch(batch []record) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

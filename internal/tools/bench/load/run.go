@@ -190,8 +190,9 @@ type worker struct {
 // elapsed returns the time since all clients were connected.
 func (r *Run) elapsed() time.Duration { return time.Since(*r.start.Load()) }
 
-// runOperations executes and records operations until the run ends. In an open loop, it finally
-// records how many scheduled operations were not sent.
+// runOperations executes and records operations until the run ends, and backs off while the store
+// does not respond. In an open loop, it finally records how many scheduled operations were not
+// sent.
 func (c *worker) runOperations(ctx context.Context) {
 	r := c.run
 	var release func()
@@ -221,8 +222,9 @@ func (c *worker) runOperations(ctx context.Context) {
 	}
 }
 
-// awaitNextOp blocks until the worker's next operation is due, and returns the time from which its
-// latency counts. It returns false at the end of the run.
+// awaitNextOp blocks until the worker's next operation is due, advances the schedule, and returns
+// the time from which the operation's latency counts. Once the warm-up has ended, it skips the
+// operations that were due during the warm-up. It returns false at the end of the run.
 func (c *worker) awaitNextOp() (start time.Duration, ok bool) {
 	r := c.run
 	now, end := r.elapsed(), r.WarmUp+r.For

@@ -166,7 +166,7 @@ func (d *round) readLatency() (took float64) {
 }
 
 // earliestFreshRead returns the earliest time at which the coordinator can send the drawn read and
-// still see a write. The write becomes visible on the replicas at the given times. All times count
+// still see a write. visible holds the time at which each replica stores the write. All times count
 // from the sending of the write.
 func (d *round) earliestFreshRead(visible []float64) float64 {
 	from := visible[d.order[0]] - d.readAt[d.order[0]]

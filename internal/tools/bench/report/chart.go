@@ -108,7 +108,8 @@ func (s lineStyle) dashPattern() []float64 {
 	return all[int(s)%len(all)]
 }
 
-// legendSymbol returns a legend symbol that shows the style's line, its marker, or both.
+// legendSymbol returns a legend symbol that shows the style's line if line is set, and its marker
+// if mark is set.
 func (s lineStyle) legendSymbol(line, mark bool) func(*drawing, point) {
 	return func(d *drawing, at point) {
 		if line {

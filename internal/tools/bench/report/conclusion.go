@@ -204,7 +204,9 @@ func durabilityWarning(cells []result.Cell) []result.Finding {
 }
 
 // speedupFromStaleReads returns a finding on how much speed is gained by accepting stale reads. It
-// compares the fastest configuration that had stale reads with best, which had none.
+// compares the fastest ranked configuration that had stale reads with best, which had none. If
+// there is no such configuration, the finding says why. ranked and failing are the results of
+// rankByLatency.
 func speedupFromStaleReads(ranked, failing []*result.Cell, best *result.Cell) result.Finding {
 	stale := filterCells(ranked, hadStaleReads)
 	if len(stale) == 0 {
@@ -240,7 +242,9 @@ func describeStaleReads(c *result.Cell) string {
 }
 
 // withoutRecommendation returns the main finding of a run in which no ranked configuration is known
-// to be free of stale reads. ranked must not be empty.
+// to be free of stale reads. The finding names the fastest configuration, and says how to measure
+// or avoid stale reads. ranked and failing are the results of rankByLatency, and ranked must not be
+// empty.
 func withoutRecommendation(ranked, failing []*result.Cell) result.Finding {
 	measured := slices.Concat(ranked, failing)
 	f := newFinding("Fastest: %s.", nameWithLatencies(ranked[0]))

@@ -187,8 +187,9 @@ func (b behaviour) describeGroup(group []observation) string {
 	return text
 }
 
-// servedShare returns a phrase such as "all reads", "no writes" or "40% to 60% of the reads".
-// attempts selects the reads or the writes of an observation.
+// servedShare returns a phrase such as "all reads", "no writes" or "40% to 60% of the reads" for
+// the requests that succeeded in a group of observations. attempts selects the reads or the writes
+// of an observation, and noun names them.
 func servedShare(e failureExtent, noun string, group []observation, attempts func(observation) result.Attempts) string {
 	if e != someFailed {
 		return map[failureExtent]string{noneFailed: "all ", allFailed: "no "}[e] + noun
@@ -205,8 +206,9 @@ func servedShare(e failureExtent, noun string, group []observation, attempts fun
 	return text + " of the " + noun
 }
 
-// sloppyAdvice explains that R+W>N does not prevent stale reads with sloppy quorums, and cites the
-// run's results if they show it. It returns "" if the run has no sloppy configuration with R+W>N.
+// sloppyAdvice explains that R+W>N does not prevent stale reads with sloppy quorums. If the run's
+// faults showed that, it also describes how strict quorums behaved. It returns "" if the run has no
+// sloppy configuration with R+W>N.
 func sloppyAdvice(run *result.Run, faults []fault) string {
 	sloppyOverlap := func(c result.Cell) bool { return c.Overlap && c.Levels.Sloppy }
 	if !slices.ContainsFunc(run.Cells, sloppyOverlap) {

@@ -108,8 +108,9 @@ func latencySection(run *result.Run) section {
 	return s
 }
 
-// buildChart returns the chart of the group's latency distributions for one kind of operation. ok
-// is false if no configuration has such a distribution.
+// buildChart returns the chart of the group's latency distributions for one kind of operation.
+// shares is the x axis (percentiles), and times is the y axis (latency). ok is false if no
+// configuration has such a distribution.
 func (d latencyGroup) buildChart(kind string, shares, times axis) (c chart, ok bool) {
 	var lines [][]point
 	var legend []legendEntry

@@ -43,6 +43,8 @@ type terminal struct {
 	color bool
 }
 
+// writeReport writes the setup, the summary table, the fault table if there were faults, and the
+// conclusion. The run must have at least one configuration.
 func (t *terminal) writeReport(run *result.Run) {
 	t.writeParagraph(describeSetup(run), "", "")
 	t.writeLine("", "")

@@ -137,8 +137,9 @@ func timelineChart(c *result.Cell) chart {
 		draw: func(d *drawing, top float64) float64 { return drawRows(d, top, rows, c.Events, seconds) }}
 }
 
-// drawRows draws the rows as stacked panels with a shared time axis, and shades the periods of the
-// faults. It returns the y coordinate of the bottom.
+// drawRows draws the rows as stacked panels from the y coordinate top downwards, with a shared time
+// axis from 0 to seconds. It shades the periods of the faults, and returns the y coordinate of the
+// bottom.
 func drawRows(d *drawing, top float64, rows []timelineRow, events []result.Event, seconds float64) float64 {
 	left := 0.0
 	for _, r := range rows {

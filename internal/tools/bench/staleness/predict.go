@@ -27,7 +27,8 @@ type predictor struct {
 }
 
 // newPredictor builds the model of one phase from the client latencies in t and the replica
-// latencies in s. The package comment explains how the one-way latencies are derived.
+// latencies in s, and simulates it. It builds no model if R+W>N or if there are too few samples.
+// The package comment explains how the one-way latencies are derived.
 func (r *run) newPredictor(t *tally, s samples) (f predictor) {
 	if f.alwaysFresh = r.R+r.W > r.N; f.alwaysFresh || !s.hasEnough() {
 		return f

@@ -31,8 +31,8 @@ type prober struct {
 	*tally
 }
 
-// runProbers runs client in count concurrent probers for the duration d, and returns their merged
-// tallies. Each group of groupSize consecutive probers uses the same pair of nodes.
+// runProbers runs the function client in count concurrent probers for the duration d, and returns
+// their merged tallies. Each group of groupSize consecutive probers uses the same pair of nodes.
 // generateRemoteReads runs in the background meanwhile.
 func (r *run) runProbers(ctx context.Context, d time.Duration, count, groupSize int, client func(ctx context.Context, i int, p *prober)) *tally {
 	ctx, cancel := context.WithTimeout(ctx, d)
@@ -129,8 +129,8 @@ func (p *prober) nextDelay() time.Duration {
 	return p.delays[p.rng.IntN(len(p.delays))]
 }
 
-// readVersion reads a key and returns the version of its value, or 0 if the key was not found. If
-// vclock is not nil, readVersion stores the response's context there.
+// readVersion reads a key, records the read's latency, and returns the version of the value, or 0
+// if the key was not found. If vclock is not nil, readVersion stores the response's context there.
 func (p *prober) readVersion(ctx context.Context, key string, vclock *[]byte) (int64, error) {
 	start := time.Now()
 	body, context, err := p.reader.Get(ctx, key)
@@ -216,8 +216,9 @@ func (p *prober) readAndCountMissed(ctx context.Context, key string, s *writeLog
 	return err
 }
 
-// generateRemoteReads reads a key with r=all through each node in turn until ctx is canceled. The
-// nodes then have latency samples of remote reads even if the measured reads use R=1.
+// generateRemoteReads creates a key of its own, and reads it with r=all through each node in turn
+// until ctx is canceled. The nodes then have latency samples of remote reads even if the measured
+// reads use R=1.
 func (r *run) generateRemoteReads(ctx context.Context) {
 	access := r.Access
 	access.GetQuery = "r=all"

@@ -57,8 +57,9 @@ func newRun(c Config) *run {
 	return &run{Config: c, delays: defaultDelays(), keyPrefix: "staleness-" + strconv.FormatInt(time.Now().UnixNano(), 36), httpClient: c.HTTPClient()}
 }
 
-// Run measures stale reads on a cluster. It blocks for Config.For, or until ctx is canceled. It
-// fails if no probe of the first phase succeeded.
+// Run measures stale reads on a cluster, with keys that it writes into the bucket and does not
+// delete. It blocks for Config.For, or until ctx is canceled. It fails if no probe of the first
+// phase succeeded.
 func Run(ctx context.Context, c Config) (*result.Staleness, error) { return newRun(c).runPhases(ctx) }
 
 // proberCount returns the number of concurrent probers in the first phase. The number grows in
@@ -79,8 +80,9 @@ func ImmediateStaleReads(s *result.Staleness) result.StaleReads {
 	return result.NewStaleReads(s.Times[0].Reads-s.Times[0].Fresh, s.Times[0].Reads)
 }
 
-// runPhases runs both phases, and fetches the nodes' latency samples before and after each phase
-// for the predictions.
+// runPhases measures staleness first in time and then in versions, and fetches the nodes' latency
+// samples before and after each phase for the predictions. It fails if no probe of the first phase
+// succeeded.
 func (r *run) runPhases(ctx context.Context) (*result.Staleness, error) {
 	defer r.httpClient.CloseIdleConnections()
 	first := r.fetchSamples(ctx)
