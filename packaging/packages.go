@@ -16,6 +16,8 @@ import (
 func (r release) writeDeb(w io.Writer) (string, error) { return r.writePackage(w, deb.Default) }
 func (r release) writeRPM(w io.Writer) (string, error) { return r.writePackage(w, rpm.DefaultRPM) }
 
+// writePackage writes the .deb or .rpm package, depending on format, and returns its conventional
+// file name. It reads the installation scripts from the working directory.
 func (r release) writePackage(w io.Writer, format nfpm.Packager) (name string, err error) {
 	info := nfpm.WithDefaults(&nfpm.Info{
 		Name: "cartwheel", Arch: r.arch, Version: r.version, VersionSchema: "none", MTime: r.time,

@@ -30,7 +30,9 @@ func init() {
 // pseudoVersion matches the end of the module version that the go command derives from an untagged commit.
 var pseudoVersion = regexp.MustCompile(`\d{14}-([0-9a-f]{7})[0-9a-f]{5}(?:\+(dirty))?$`)
 
-// versionFromBuildInfo returns the version of a binary that was built without the Makefile, in the form that the Makefile uses.
+// versionFromBuildInfo returns the version of a binary that was built without the Makefile, in the
+// form that the Makefile uses. That is number, followed by "+" and the commit if the module's
+// version names one.
 func versionFromBuildInfo(number string, module debug.Module) string {
 	if module.Replace != nil {
 		module = *module.Replace

@@ -58,7 +58,8 @@ func registerCompletions(cmd *cobra.Command, remote *connect.Remote) {
 
 var argumentPattern = regexp.MustCompile(`[A-Z]+(=VALUE|\|-)?`)
 
-// argumentNames returns the names of the arguments in a command's usage line.
+// argumentNames returns the names of the arguments in a command's usage line. For the subcommands
+// of "type", the first name is always "TYPE".
 func argumentNames(cmd *cobra.Command) []string {
 	_, rest, _ := strings.Cut(cmd.Use, " ")
 	rest, _, _ = strings.Cut(rest, "'") // drop an example value
@@ -73,17 +74,18 @@ func argumentNames(cmd *cobra.Command) []string {
 }
 
 // completeFromCluster returns the cluster's names of the given kind, such as "BUCKET", that start
-// with prefix. It ignores errors and timeouts, and then returns only the names received so far.
-func completeFromCluster(cmd *cobra.Command, remote *connect.Remote, what string, args []string, begun string) (names []cobra.Completion) {
+// with prefix. args holds the arguments typed so far; for keys and properties, the first one must
+// be the bucket. It ignores errors and timeouts, and then returns only the names received so far.
+func completeFromCluster(cmd *cobra.Command, remote *connect.Remote, kind string, args []string, prefix string) (names []cobra.Completion) {
 	ctx, cancel := context.WithTimeout(cmd.Context(), completionTimeout)
 	defer cancel()
 	typ := ""
 	if f := cmd.Flags().Lookup("type"); f != nil {
 		typ = f.Value.String()
 	}
-	opts := client.ListOptions{Prefix: begun, Limit: maxCompletions, Timeout: completionTimeout}
+	opts := client.ListOptions{Prefix: prefix, Limit: maxCompletions, Timeout: completionTimeout}
 	add := func(name string) {
-		if strings.HasPrefix(name, begun) && output.Printable(name) == name {
+		if strings.HasPrefix(name, prefix) && output.Printable(name) == name {
 			names = append(names, name)
 		}
 	}
@@ -96,7 +98,7 @@ func completeFromCluster(cmd *cobra.Command, remote *connect.Remote, what string
 		}
 	}
 	_ = remote.WithClient(func(c *client.Client) error { // a completion has no way to report an error
-		switch what {
+		switch kind {
 		case "BUCKET":
 			all(c.Buckets(ctx, typ, opts))
 		case "KEY":

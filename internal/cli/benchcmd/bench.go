@@ -25,6 +25,8 @@ import (
 // stdoutPath is the file name that stands for standard output.
 const stdoutPath = "-"
 
+// newBenchCmd returns "bench", which measures configurations of N, R and W on a running cluster or
+// on a temporary local one.
 func newBenchCmd(remote *connect.Remote, version string) *cobra.Command {
 	o := benchOptions{cfg: bench.Config{Version: version}}
 	cmd := &cobra.Command{
@@ -106,8 +108,10 @@ func commandLine(cmd *cobra.Command, seed uint64) string {
 }
 
 // runBench runs the benchmark with a progress display and writes the results, which are partial if
-// the run was interrupted. It uses remote to drop the test buckets afterwards; remote may be nil
-// for a local cluster.
+// the run was interrupted. It also returns an error if a configuration had no successful operation.
+//
+// Unless --keep or --local is set, it then uses remote to drop the test buckets, even after a
+// failure. remote may be nil with --local.
 func runBench(cmd *cobra.Command, remote *connect.Remote, o benchOptions) error {
 	run, err := bench.New(o.cfg)
 	if err != nil {
@@ -189,6 +193,8 @@ func writeResults(cmd *cobra.Command, o benchOptions, result *results.Run) error
 	return errors.Join(errs...)
 }
 
+// writeCharts creates dir if necessary, writes the report's charts there as PNG files, and returns
+// their names.
 func writeCharts(dir string, result *results.Run) ([]string, error) {
 	if err := os.MkdirAll(dir, 0o777); err != nil {
 		return nil, fmt.Errorf("create the directory for --png: %w", err)

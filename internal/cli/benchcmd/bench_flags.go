@@ -12,8 +12,8 @@ import (
 	"cartwheel/internal/cli/exit"
 )
 
-// checkOutputFile returns an error if the flag was given and its path is not a file name in an
-// existing directory.
+// checkOutputFile validates path, the value of the named flag, if that flag was given. It returns
+// an error if path is empty, is "-" or a directory, or lies in a directory that does not exist.
 func checkOutputFile(f *pflag.FlagSet, flag, path string) error {
 	if !f.Changed(flag) {
 		return nil
@@ -27,8 +27,9 @@ func checkOutputFile(f *pflag.FlagSet, flag, path string) error {
 	return nil
 }
 
-// checkOutputDirectory returns an error if the flag was given and its path cannot be a directory,
-// because the path or its closest existing parent is a file.
+// checkOutputDirectory validates path, the value of the named flag, if that flag was given. The
+// directory does not have to exist yet, and is not created. It returns an error if path is empty,
+// or if path or one of its parents exists and is not a directory.
 func checkOutputDirectory(f *pflag.FlagSet, flag, path string) error {
 	if !f.Changed(flag) {
 		return nil

@@ -26,8 +26,8 @@ const (
 	localReplicas = 3
 )
 
-// prepareLocal validates the flags of a run with --local. It sets placeholder targets, so that the
-// remaining flags can be validated before any process is started.
+// prepareLocal validates the flags of a run with --local, and sets o.cfg.Local. It also sets
+// placeholder targets, so that the remaining flags can be validated before any process is started.
 func (o *benchOptions) prepareLocal(f *pflag.FlagSet) (err error) {
 	if o.local < 1 || o.local > maxLocalNodes {
 		return exit.Usagef("--local %d: choose from 1 to %d nodes", o.local, maxLocalNodes)
@@ -51,7 +51,7 @@ func (o *benchOptions) prepareLocal(f *pflag.FlagSet) (err error) {
 }
 
 // runLocalBench starts a temporary local cluster, runs the benchmark against it, and removes the
-// cluster.
+// cluster. If the start or the benchmark fails, it prints the nodes' last log lines.
 func runLocalBench(cmd *cobra.Command, o benchOptions) error {
 	program, err := os.Executable()
 	if err != nil {

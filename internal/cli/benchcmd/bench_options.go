@@ -133,8 +133,9 @@ const (
 	comparisonStalenessFor   = 2 * time.Second
 )
 
-// useComparisonDefaults applies the defaults for comparing quorums to every flag that was not
-// given.
+// useComparisonDefaults replaces the defaults of the flags that were not given with values that
+// suit a comparison of quorums: a short mixed workload with few clients, a count of stale reads,
+// and the classic matrix.
 func (o *benchOptions) useComparisonDefaults(f *pflag.FlagSet) {
 	c := &o.cfg
 	unless := func(flag string, set func()) {

@@ -30,6 +30,8 @@ type checkOptions struct {
 // allWorkloads is the value of --workload that selects every workload.
 const allWorkloads = "all"
 
+// newCheckCmd returns "check", which runs workloads against a cluster, or reads a saved history,
+// and exits with code 1 if it finds a consistency violation.
 func newCheckCmd(remote *connect.Remote) *cobra.Command {
 	var o checkOptions
 	cmd := &cobra.Command{
@@ -107,7 +109,9 @@ See docs/measure/fault-injection.md.`,
 	return cmd
 }
 
-// checkSavedHistory checks the history file given with --judge, and prints the report.
+// checkSavedHistory checks the history file given with --judge, and prints the report. It returns
+// the exit code Failed as an error if there are violations, and a usage error if a flag for a live
+// run, such as --for, was given.
 func checkSavedHistory(cmd *cobra.Command, o checkOptions) error {
 	var conflicts error
 	for _, name := range []string{"for", "settle", "seed", "workload", "history", "chaos"} {
@@ -125,8 +129,9 @@ func checkSavedHistory(cmd *cobra.Command, o checkOptions) error {
 	return printReport(cmd, o, report, o.judge)
 }
 
-// runCheck runs the workloads with a progress display, and prints the report. It drops the test
-// buckets after a clean run, unless --keep is set.
+// runCheck runs the workloads with a progress display, and prints the report. It returns the exit
+// code Failed as an error if there are violations. It drops the test buckets only after a clean run
+// without --keep.
 func runCheck(cmd *cobra.Command, remote *connect.Remote, o checkOptions) error {
 	run, err := check.New(o.cfg)
 	if err != nil {

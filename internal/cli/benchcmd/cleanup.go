@@ -16,8 +16,9 @@ import (
 	"cartwheel/internal/cli/output"
 )
 
-// dropTestBuckets drops the temporary buckets of a run. If that fails, it only prints a warning
-// with the remaining buckets, so that the exit code stays that of the run.
+// dropTestBuckets drops the temporary buckets of a run and resets their properties. It stops at the
+// first failure, and then only prints a warning with the remaining buckets, so that the exit code
+// stays that of the run.
 func dropTestBuckets(cmd *cobra.Command, remote *connect.Remote, buckets []string) {
 	err := remote.WithClient(func(c *client.Client) error {
 		for ; len(buckets) > 0; buckets = buckets[1:] {

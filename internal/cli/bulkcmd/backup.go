@@ -21,6 +21,8 @@ import (
 	"cartwheel/internal/tools/backupjob"
 )
 
+// newBackupCmd returns "backup", which saves a running cluster to a directory or to standard
+// output, and exits with code 7 if the backup has gaps.
 func newBackupCmd(remote *connect.Remote) *cobra.Command {
 	var (
 		j     backupjob.Job
@@ -70,6 +72,8 @@ See docs/operate/backup.md.`,
 	return cmd
 }
 
+// newRestoreCmd returns "restore", which merges a backup into a running cluster, lists the keys
+// that it did not restore, and exits with code 7 if the backup has gaps.
 func newRestoreCmd(remote *connect.Remote) *cobra.Command {
 	var j backupjob.Job
 	cmd := &cobra.Command{
@@ -129,6 +133,7 @@ func firstFailure(jobErr, outputErr error) error {
 	return cmp.Or(jobErr, outputErr)
 }
 
+// addBackupFlags adds the flags that "backup" and "restore" have in common.
 func addBackupFlags(cmd *cobra.Command, j *backupjob.Job) {
 	f := cmd.Flags()
 	f.StringVar(&j.Bucket, "bucket", "", "include only this bucket")
@@ -202,14 +207,16 @@ func formatBackupProgress(p backupjob.Progress) string {
 	return s
 }
 
-func formatRestoreProgress(p backupjob.Progress, dry bool) string {
+// formatRestoreProgress counts the objects of a restore by outcome. If dryRun is set, the text says
+// that it describes a dry run.
+func formatRestoreProgress(p backupjob.Progress, dryRun bool) string {
 	s := fmt.Sprintf("%s: %d restored", output.Plural(p.Objects, "object"), p.Counts[backup.Restored])
 	for _, o := range []backup.Outcome{backup.Revived, backup.Unchanged, backup.Deleted, backup.Reaped, backup.Rewritten} {
 		if p.Counts[o] > 0 {
 			s += fmt.Sprintf(", %d %s", p.Counts[o], o)
 		}
 	}
-	if dry {
+	if dryRun {
 		return "dry run of " + s
 	}
 	return s

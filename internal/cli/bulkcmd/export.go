@@ -17,6 +17,8 @@ import (
 	"cartwheel/internal/tools/recordfile"
 )
 
+// newExportCmd returns "export", which writes the objects of a bucket to standard output as JSON
+// lines.
 func newExportCmd(remote *connect.Remote) *cobra.Command {
 	var (
 		key   client.Key
@@ -62,8 +64,8 @@ See docs/develop/import-export.md.`,
 	return cmd
 }
 
-// runExport runs the export with a progress display, and prints a summary. After a failure, the
-// summary says how to resume.
+// runExport writes the export to standard output, and prints the progress and a summary to standard
+// error. After a failure, the summary says how to resume, if the last key is printable.
 func runExport(cmd *cobra.Command, e *bulk.Exporter) error {
 	stderr := cmd.ErrOrStderr()
 	out := bufio.NewWriterSize(output.Unescaped(cmd.OutOrStdout()), 64<<10)

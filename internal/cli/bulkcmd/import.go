@@ -29,6 +29,8 @@ type importOptions struct {
 	buckets             []string
 }
 
+// newImportCmd returns "import", which copies buckets from a running Riak cluster, and fails unless
+// all keys match Riak afterwards.
 func newImportCmd(remote *connect.Remote) *cobra.Command {
 	var o importOptions
 	cmd := &cobra.Command{
@@ -81,8 +83,9 @@ See docs/operate/migrate-from-riak.md.`,
 	return cmd
 }
 
-// run imports the selected buckets, using the checkpoint file if there is one. It returns an error
-// if any bucket does not match Riak afterwards.
+// run verifies that the target is a Cartwheel cluster, and imports the selected buckets. With
+// --checkpoint, it resumes from that file and records its progress there. It returns an error if
+// any bucket does not match Riak afterwards.
 func (o *importOptions) run(cmd *cobra.Command) error {
 	// Verify that the target is Cartwheel. Riak has the same default port and accepts the same
 	// writes, but has no /cluster.
@@ -106,9 +109,10 @@ func (o *importOptions) run(cmd *cobra.Command) error {
 	return err
 }
 
-// importBuckets imports the buckets one at a time, or all buckets of the type if none were named.
-// It returns the number of buckets that could not be verified to match Riak.
-func (o *importOptions) importBuckets(cmd *cobra.Command) (flawed int, err error) {
+// importBuckets imports the buckets one at a time, and prints a summary of each. If none were
+// named, it first sets o.buckets to all of Riak's buckets of the type. It stops at the first error,
+// and returns the number of buckets that could not be verified to match Riak.
+func (o *importOptions) importBuckets(cmd *cobra.Command) (mismatched int, err error) {
 	stderr, clearLine := cmd.ErrOrStderr(), "\r\x1b[K" // erases the progress bar from the line
 	if !output.IsTerminal(stderr) {
 		stderr, clearLine = &syncio.Writer{W: stderr}, ""
@@ -142,16 +146,16 @@ func (o *importOptions) importBuckets(cmd *cobra.Command) (flawed int, err error
 		}
 		if err != nil {
 			output.Warn(stderr, "%s: the import stopped after %s; run the same command again to resume", name, output.Plural(p.InRiak(), "key"))
-			return flawed, cmp.Or(cmd.Context().Err(), err)
+			return mismatched, cmp.Or(cmd.Context().Err(), err)
 		}
 		if !p.Verified() {
-			flawed++
+			mismatched++
 		}
 		if _, err := fmt.Fprintf(cmd.OutOrStdout(), "%s: %s\n", name, formatImportResult(p)); err != nil {
-			return flawed, err
+			return mismatched, err
 		}
 	}
-	return flawed, nil
+	return mismatched, nil
 }
 
 // formatImportResult summarizes the import of one bucket.

@@ -33,6 +33,8 @@ const (
 	siblingCountTimeout = 5 * time.Second // limits the search for siblings after a load
 )
 
+// newLoadCmd returns "load", which writes the records of a JSON, CSV or TSV file to a bucket, and
+// fails if any record could not be stored.
 func newLoadCmd(remote *connect.Remote) *cobra.Command {
 	var (
 		target client.Key
@@ -167,8 +169,9 @@ func inputName(file string) string {
 	return file
 }
 
-// runLoad runs the load with a progress display, and prints the totals and the failed records. name
-// and size describe the input; size is -1 if it is unknown.
+// runLoad runs the load with a progress display, prints the totals and the failed records, and
+// warns if the load has created siblings. It returns an error if the load stopped early or any
+// record failed. name and size describe the input; size is in bytes, or -1 if it is unknown.
 func runLoad(cmd *cobra.Command, l *bulk.Loader, in *recordfile.Reader, name string, size int64) error {
 	stderr := cmd.ErrOrStderr()
 	stop := showLoadProgress(stderr, size, func() loadProgress { return loadProgress(l.Progress()) })
@@ -201,8 +204,8 @@ func runLoad(cmd *cobra.Command, l *bulk.Loader, in *recordfile.Reader, name str
 	return nil
 }
 
-// formatSiblingCount returns the number of loaded keys that now have siblings, such as "3" or "at
-// least 3". It returns "" if there are none.
+// formatSiblingCount asks the cluster, for at most siblingCountTimeout, how many loaded keys now
+// have siblings. It returns a text such as "3" or "at least 3", or "" if it finds none.
 func formatSiblingCount(ctx context.Context, l *bulk.Loader) string {
 	ctx, cancel := context.WithTimeout(ctx, siblingCountTimeout)
 	defer cancel()

@@ -19,6 +19,8 @@ import (
 	"cartwheel/internal/cluster/plan"
 )
 
+// newPlanCmd returns "cluster plan", which shows what a membership change would do, without
+// starting it.
 func newPlanCmd(remote *connect.Remote) *cobra.Command {
 	m := &changeOptions{remote: remote, planOnly: true}
 	cmd := &cobra.Command{
@@ -37,6 +39,8 @@ flags, the plan adds all nodes that are waiting to join.`,
 	return cmd
 }
 
+// newCommitCmd returns "cluster commit", which shows the plan of a membership change and starts the
+// change after confirmation.
 func newCommitCmd(remote *connect.Remote) *cobra.Command {
 	m := &changeOptions{remote: remote}
 	cmd := &cobra.Command{
@@ -54,6 +58,8 @@ Without flags, all nodes that are waiting to join are added.`,
 	return cmd
 }
 
+// newLeaveCmd returns "cluster leave", which starts to decommission running members after
+// confirmation.
 func newLeaveCmd(remote *connect.Remote) *cobra.Command {
 	m := &changeOptions{remote: remote}
 	cmd := &cobra.Command{
@@ -72,6 +78,8 @@ in progress.`,
 	return cmd
 }
 
+// newRemoveCmd returns "cluster remove", which force-removes permanently failed members after
+// confirmation.
 func newRemoveCmd(remote *connect.Remote) *cobra.Command {
 	m := &changeOptions{remote: remote}
 	cmd := &cobra.Command{
@@ -100,6 +108,7 @@ See docs/operate/membership.md.`,
 	return cmd
 }
 
+// newCancelCmd returns "cluster cancel", which cancels the membership change in progress.
 func newCancelCmd(remote *connect.Remote) *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
@@ -150,8 +159,10 @@ func (m *changeOptions) addCommitFlags(cmd *cobra.Command) {
 	cmdutil.AddJSONFlag(cmd, &m.asJSON)
 }
 
-// run prints the plan of the change. Unless planOnly is set, it then asks for confirmation and
-// starts the change.
+// run prints the plan of the change, which by default adds all waiting nodes. Unless planOnly is
+// set, it then asks for confirmation (except with --yes) and starts the change, without waiting for
+// it to finish. It refuses a plan with blockers unless --force is set, and returns a usage error if
+// it needs a confirmation but cannot ask.
 func (m *changeOptions) run(cmd *cobra.Command) error {
 	if !m.planOnly && !m.yes && (m.asJSON || !output.IsTerminal(cmd.InOrStdin())) {
 		return exit.Usagef(`cannot ask for confirmation %s; review the change with "cartwheel cluster plan", then add --yes`,
@@ -201,8 +212,9 @@ func (m *changeOptions) run(cmd *cobra.Command) error {
 	})
 }
 
-// defaultToWaitingNodes fills an empty change with all nodes that are waiting to join, except those
-// that need "cluster replace". It returns an error if there are none.
+// defaultToWaitingNodes does nothing if the flags already describe a change. Otherwise it makes the
+// change add all nodes that are waiting to join, except those that need "cluster replace", and
+// returns an error if there are none.
 func (m *changeOptions) defaultToWaitingNodes(cmd *cobra.Command, c *client.Client) error {
 	if n := m.change; len(n.Join)+len(n.Leave)+len(n.Remove)+len(n.Weight)+len(n.Zone) > 0 {
 		return nil

@@ -15,6 +15,8 @@ import (
 	"cartwheel/internal/cli/statuscmd"
 )
 
+// newClusterCmd returns "cluster", which groups the commands for membership changes and
+// rebalancing.
 func newClusterCmd(remote *connect.Remote) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "cluster",
@@ -42,6 +44,7 @@ See docs/operate/membership.md.`,
 	return cmd
 }
 
+// newMembersCmd returns "cluster members", which lists the members and their states.
 func newMembersCmd(remote *connect.Remote) *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{

@@ -15,6 +15,8 @@ import (
 	"cartwheel/internal/cli/output"
 )
 
+// newReplaceCmd returns "cluster replace", which after confirmation tells a waiting node to take
+// the place of a dead member.
 func newReplaceCmd(remote *connect.Remote) *cobra.Command {
 	var with string
 	var asJSON, yes bool
@@ -73,7 +75,8 @@ func renderReplacement(r *client.Replacement) string {
 	return fmt.Sprintf("%s is replacing %s; run \"cartwheel cluster status\" to see its progress\n", node, old)
 }
 
-// oldName returns the name of a replaced member in a form that differs from the name of the node that replaces it.
+// oldName returns how messages refer to the member named replaced, whose place node takes: "the old
+// NAME" if both have the same name, and otherwise just the name.
 func oldName(node, replaced string) string {
 	if node == replaced {
 		return "the old " + replaced

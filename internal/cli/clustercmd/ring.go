@@ -13,6 +13,8 @@ import (
 	"cartwheel/internal/cluster/plan"
 )
 
+// newRingCmd returns "ring", which groups the commands that calculate partition ownership without a
+// cluster.
 func newRingCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "ring",
@@ -24,6 +26,8 @@ func newRingCmd() *cobra.Command {
 	return cmd
 }
 
+// newSimulateCmd returns "ring simulate", which prints the plan of a membership change for a
+// simulated ring, and with --svg also writes a chart.
 func newSimulateCmd() *cobra.Command {
 	var (
 		s      plan.Simulation

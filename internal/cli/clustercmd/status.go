@@ -14,6 +14,8 @@ import (
 	"cartwheel/internal/cli/output"
 )
 
+// newStatusCmd returns "cluster status", which shows the progress of a membership change and the
+// nodes that are waiting to join.
 func newStatusCmd(remote *connect.Remote) *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{

@@ -46,6 +46,8 @@ func newActionCmd(remote *connect.Remote, do func(*client.Client, context.Contex
 	return cmd
 }
 
+// newThrottleCmd returns "cluster throttle", which sets or removes the rate limit for rebalancing
+// and repair on all members.
 func newThrottleCmd(remote *connect.Remote) *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{

@@ -27,7 +27,8 @@ func RangeArgs(low, high int) cobra.PositionalArgs {
 	}
 }
 
-// NoUnknownCommand validates the arguments of a command that only groups subcommands.
+// NoUnknownCommand validates the arguments of a command that only groups subcommands. It reports
+// any argument as an unknown command.
 func NoUnknownCommand(cmd *cobra.Command, args []string) error {
 	if len(args) > 0 {
 		return UnknownCommand(cmd, args[0])

@@ -17,8 +17,9 @@ import (
 // only keeps an endless input from exhausting memory.
 const maxInputBytes = 64 << 20
 
-// ReadInput reads all of standard input, up to maxInputBytes. It returns early if the command is
-// interrupted.
+// ReadInput reads all of standard input, and returns a usage error if that exceeds maxInputBytes.
+// On a terminal, it first prints how to end the input. It returns early with an error if the
+// command is interrupted.
 func ReadInput(cmd *cobra.Command) ([]byte, error) {
 	in := cmd.InOrStdin()
 	if output.IsTerminal(in) {

@@ -38,7 +38,8 @@ func Check(path string, data []byte) (missing, ignored []string, err error) {
 }
 
 // missingSecurityFlag returns the flag that a node needs before it may listen on a non-loopback
-// address. That is --tokens if the configuration is otherwise secure, and --insecure if it is not.
+// address. That is --tokens, with an explanation, if the configuration is otherwise secure, and
+// --insecure if it is not.
 func missingSecurityFlag(given node.Config) string {
 	if given.Certs != "" && given.Auth == "" && (given.TLS == "" || given.TLS == certs.Require) {
 		return "--tokens (there is no tokens.yaml in " + given.Certs + ")"

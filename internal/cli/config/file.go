@@ -54,8 +54,8 @@ func ReadFile(path string) ([]byte, error) {
 // are kept exactly as written, because YAML would turn the zone 1.10 into 1.1. ignored lists the
 // settings that have no effect. The error has one line for each problem, and the valid settings are
 // returned even with an error.
-func parseFile(path string, data []byte) (given layer, idle []string, err error) {
-	given, idle, mistakes := parseSettings(data)
+func parseFile(path string, data []byte) (given layer, ignored []string, err error) {
+	given, ignored, mistakes := parseSettings(data)
 	origin := func(line int) string {
 		if line == 0 {
 			return "configuration file " + path
@@ -66,19 +66,20 @@ func parseFile(path string, data []byte) (given layer, idle []string, err error)
 		s.origin = origin(s.line)
 		given[name] = s
 	}
-	for i := range idle {
-		idle[i] = "configuration file " + path + ": " + idle[i]
+	for i := range ignored {
+		ignored[i] = "configuration file " + path + ": " + ignored[i]
 	}
 	var errs []error
 	for _, m := range mistakes {
 		errs = append(errs, fmt.Errorf("%s: %s", origin(m.line), m.text))
 	}
-	return given, idle, errors.Join(errs...)
+	return given, ignored, errors.Join(errs...)
 }
 
 // parseSettings parses a flat YAML mapping in UTF-8, or in UTF-16 with a byte order mark. It
-// continues after an invalid setting, so that all errors are reported.
-func parseSettings(data []byte) (given layer, idle []string, mistakes []fileError) {
+// returns the valid settings, the parts of the file that have no effect, and the errors. It
+// continues after an invalid setting, up to maxFileErrors errors.
+func parseSettings(data []byte) (given layer, ignored []string, mistakes []fileError) {
 	text, m := decodeText(data)
 	if m != nil {
 		return nil, nil, []fileError{*m}
@@ -93,7 +94,7 @@ func parseSettings(data []byte) (given layer, idle []string, mistakes []fileErro
 		return nil, nil, []fileError{locateSyntaxError(text, err)}
 	}
 	if err := decoder.Decode(new(yaml.Node)); !errors.Is(err, io.EOF) {
-		idle = append(idle, `everything after the second "---"`)
+		ignored = append(ignored, `everything after the second "---"`)
 	}
 	known, seen := newFlags(), map[string]int{} // seen maps each name to its line
 	given = layer{}
@@ -113,7 +114,7 @@ func parseSettings(data []byte) (given layer, idle []string, mistakes []fileErro
 		case twice:
 			reject("%.100s is already set on line %d; remove one of the two lines", name, earlier)
 		case slices.Contains(ignoredInFile, name):
-			idle = append(idle, name)
+			ignored = append(ignored, name)
 		case flag == nil:
 			reject("unknown setting %.100q; %s", name, suggestSetting(known, name[:min(len(name), 100)]))
 		default:
@@ -124,7 +125,7 @@ func parseSettings(data []byte) (given layer, idle []string, mistakes []fileErro
 			}
 		}
 	}
-	return given, idle, mistakes
+	return given, ignored, mistakes
 }
 
 // flagValueFromYAML converts a YAML value to the text that would set the flag on the command line.

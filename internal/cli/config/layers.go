@@ -46,8 +46,8 @@ type origins map[string]string
 
 // readLayers sets the flags that the command line did not set, first from the environment and then
 // from the configuration file. ignored lists the variables and settings that have no effect.
-func readLayers(f *pflag.FlagSet, environment []string) (from origins, idle []string, err error) {
-	inEnvironment, idle, err := readEnvironment(environment)
+func readLayers(f *pflag.FlagSet, environment []string) (from origins, ignored []string, err error) {
+	inEnvironment, ignored, err := readEnvironment(environment)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -57,7 +57,7 @@ func readLayers(f *pflag.FlagSet, environment []string) (from origins, idle []st
 	}
 	path := flagValues{f}.String("config")
 	if path == "" {
-		return from, idle, nil
+		return from, ignored, nil
 	}
 	if err := CheckPath("config", path); err != nil {
 		return nil, nil, from.annotate(err)
@@ -67,7 +67,7 @@ func readLayers(f *pflag.FlagSet, environment []string) (from origins, idle []st
 		return nil, nil, err
 	}
 	inFile, more, err := parseFile(path, data)
-	return from, append(idle, more...), errors.Join(err, inFile.applyTo(f, from))
+	return from, append(ignored, more...), errors.Join(err, inFile.applyTo(f, from))
 }
 
 // applyTo sets each of the layer's flags that is not set yet, and records its origin in from.
@@ -110,7 +110,7 @@ func valueAdvice(flag *pflag.Flag) string {
 // ready when three nodes were intended. Other unknown variables with the prefix are only listed in
 // ignored, because the operator may not control them: Kubernetes sets CARTWHEEL_PORT=tcp://... in
 // pods if a service is named cartwheel.
-func readEnvironment(environment []string) (given layer, idle []string, err error) {
+func readEnvironment(environment []string) (given layer, ignored []string, err error) {
 	known, given := newFlags(), layer{}
 	var errs []error
 	for _, variable := range environment {
@@ -126,10 +126,10 @@ func readEnvironment(environment []string) (given layer, idle []string, err erro
 			errs = append(errs, fmt.Errorf("%s is not a known setting; "+
 				"did you mean %s? Correct the variable, or unset it", name, variableName(near)))
 		} else {
-			idle = append(idle, name)
+			ignored = append(ignored, name)
 		}
 	}
-	return given, idle, errors.Join(errs...)
+	return given, ignored, errors.Join(errs...)
 }
 
 // variableName returns the name of the environment variable for a flag.

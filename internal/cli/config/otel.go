@@ -32,7 +32,9 @@ type otelEnv struct {
 	log       *slog.Logger
 }
 
-// withOTel completes the tracing settings from the environment. The node's own settings take precedence.
+// withOTel completes the tracing settings from the OTEL_* variables in environment, which can also
+// enable tracing. The node's own settings take precedence; shareIsSet says whether they include the
+// sampling rate. It logs a warning for each variable that it cannot use.
 func withOTel(c tracing.Config, shareIsSet bool, environment []string, log *slog.Logger) tracing.Config {
 	o := otelEnv{map[string]string{}, log}
 	for _, variable := range environment {
@@ -76,7 +78,8 @@ var unsupportedOTel = regexp.MustCompile(`^OTEL_(BSP_|SPAN_|ATTRIBUTE_|PROPAGATO
 
 func (o otelEnv) warnIgnored(name, reason string) { o.log.Warn("ignoring " + name + ": " + reason) }
 
-// exporterOption returns an option of the exporter, preferring the variable for traces to the one for all signals.
+// exporterOption returns the name and value of the variable OTEL_EXPORTER_OTLP_TRACES_suffix or, if
+// that is not set, of OTEL_EXPORTER_OTLP_suffix.
 func (o otelEnv) exporterOption(suffix string) (name, value string) {
 	if name = "OTEL_EXPORTER_OTLP_TRACES_" + suffix; o.variables[name] == "" {
 		name = "OTEL_EXPORTER_OTLP_" + suffix
@@ -84,7 +87,9 @@ func (o otelEnv) exporterOption(suffix string) (name, value string) {
 	return name, o.variables[name]
 }
 
-// collectorURL returns the collector's URL. The variable for all signals is a base URL, and the one for traces is complete.
+// collectorURL returns the name of the variable that sets the collector, and the URL to which
+// traces are sent, which is "" if no variable is set. It appends v1/traces to the base URL in
+// OTEL_EXPORTER_OTLP_ENDPOINT.
 func (o otelEnv) collectorURL() (name, endpoint string) {
 	name, endpoint = o.exporterOption("ENDPOINT")
 	if u, err := url.Parse(endpoint); err == nil && u.Host != "" && name == "OTEL_EXPORTER_OTLP_ENDPOINT" {
@@ -101,7 +106,8 @@ func hostOf(endpoint string) string {
 	return strings.ToLower(u.Hostname())
 }
 
-// isEnabled reports whether the variables ask for traces in a form that the node can send.
+// isEnabled reports whether the variables ask for traces in a form that the node can send. It logs
+// a warning if they ask for another form. name and endpoint are the results of collectorURL.
 func (o otelEnv) isEnabled(name, endpoint string) bool {
 	word := func(name string) string { return strings.ToLower(o.variables[name]) }
 	exporters := strings.Split(strings.ReplaceAll(cmp.Or(word("OTEL_TRACES_EXPORTER"), "otlp"), " ", ""), ",")
@@ -123,7 +129,8 @@ func (o otelEnv) isEnabled(name, endpoint string) bool {
 
 var headerName = regexp.MustCompile("^[A-Za-z0-9!#$%&'*+.^_`|~-]+$")
 
-// readExporter reads the options for the connection to the collector.
+// readExporter sets the headers, timeout, compression and TLS configuration of c from the
+// variables. It skips an invalid value with a warning.
 func (o otelEnv) readExporter(c *tracing.Config) {
 	name, _ := o.exporterOption("HEADERS")
 	c.Header = http.Header{}
@@ -155,6 +162,8 @@ func (o otelEnv) readExporter(c *tracing.Config) {
 	c.TLS = o.tlsConfig()
 }
 
+// tlsConfig loads the CA and the client certificate that the variables name for the connection to
+// the collector. It skips an unusable file with a warning.
 func (o otelEnv) tlsConfig() *tls.Config {
 	config := &tls.Config{}
 	if name, file := o.exporterOption("CERTIFICATE"); file != "" {
@@ -203,8 +212,8 @@ func (o otelEnv) samplingRate(defaultRate float64) float64 {
 
 const pairsAdvice = "use key=value pairs separated by commas, with percent-encoded values"
 
-// parsePairs reads a list of the form key=value,key=value with percent-encoded values. It skips malformed entries, and reports
-// whether all entries were valid.
+// parsePairs parses the named variable as a list of the form key=value,key=value with
+// percent-encoded values. It skips malformed entries, and reports whether all entries were valid.
 func (o otelEnv) parsePairs(name string) (pairs map[string]string, valid bool) {
 	pairs, valid = map[string]string{}, true
 	for entry := range strings.SplitSeq(o.variables[name], ",") {

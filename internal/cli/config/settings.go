@@ -77,19 +77,20 @@ func newFlags() *pflag.FlagSet {
 }
 
 // Read combines the flags, the environment and the configuration file into a node's configuration.
-// f must have the flags of [AddFlags], parsed from the command line, and environment has the format
-// of os.Environ. The returned configuration logs to logs, where Read also warns of settings without
-// effect. The error has one line for each problem, with its origin.
+// f must have the flags of [AddFlags], parsed from the command line, and Read sets its remaining
+// flags from the other two sources. environment has the format of os.Environ. The returned
+// configuration logs to logs, where Read also warns of settings without effect. The error has one
+// line for each problem, with its origin.
 func Read(f *pflag.FlagSet, environment []string, logs io.Writer) (node.Config, error) {
-	from, idle, err := readLayers(f, environment)
+	from, ignored, err := readLayers(f, environment)
 	if err != nil {
 		return node.Config{}, err
 	}
 	cfg, err := nodeConfig(flagValues{f}, logs)
-	if cfg.Logger != nil && len(idle) > 0 {
+	if cfg.Logger != nil && len(ignored) > 0 {
 		// Log this even if there is an error, because one of these names may have been intended for
 		// a missing setting.
-		cfg.Logger.Warn("ignoring unknown or unused settings", "names", strings.Join(idle, ", "))
+		cfg.Logger.Warn("ignoring unknown or unused settings", "names", strings.Join(ignored, ", "))
 	}
 	if err != nil {
 		return node.Config{}, from.annotate(err)

@@ -87,6 +87,7 @@ func (c credentials) warnOfClientCertificate(warn func(text string)) {
 	}
 }
 
+// readToken returns the token in a file, which must contain exactly one.
 func readToken(file string) (string, error) {
 	text, err := readCredential("token", file)
 	if err != nil {
@@ -99,8 +100,9 @@ func readToken(file string) (string, error) {
 	return words[0], nil
 }
 
-// readTLS builds a TLS configuration from the named PEM files, each of which may be empty. It
-// returns nil if all three are empty.
+// readTLS builds a TLS configuration from the PEM files with the CA certificate, the client
+// certificate and its private key. Each name may be empty, but cert and key must be given together.
+// It returns nil if all three are empty.
 func readTLS(ca, cert, key string) (*tls.Config, error) {
 	if ca == "" && cert == "" && key == "" {
 		return nil, nil
@@ -159,7 +161,8 @@ func readPEM(what, file string) ([]byte, error) {
 const maxCredentialBytes = 4 << 20
 
 // readCredential reads a file and keeps only its ASCII characters other than NUL. Tokens and PEM
-// are ASCII, so this decodes UTF-16 and removes byte order marks. what names the content in error
+// are ASCII, so this decodes UTF-16 and removes byte order marks. It rejects a path that fails
+// [config.CheckPath], and a file above maxCredentialBytes. what names the content in error
 // messages.
 func readCredential(what, file string) (text []byte, err error) {
 	if err := config.CheckPath(what+" file", file); err != nil {
@@ -183,13 +186,13 @@ func readCredential(what, file string) (text []byte, err error) {
 
 // clientCertificateFault explains why the node that sent request will reject the client
 // certificate. It returns "" if it finds no reason.
-func clientCertificateFault(pair *tls.Certificate, asked *tls.CertificateRequestInfo, now time.Time) string {
+func clientCertificateFault(pair *tls.Certificate, request *tls.CertificateRequestInfo, now time.Time) string {
 	switch c := pair.Leaf; {
 	case c == nil: // a GODEBUG setting can leave Leaf unset
 	case now.Before(c.NotBefore) || now.After(c.NotAfter):
 		fault, advice := errmsg.CertificateFault(x509.CertificateInvalidError{Cert: c, Reason: x509.Expired}, now)
 		return fault + "; " + advice
-	case asked.SupportsCertificate(pair) != nil:
+	case request.SupportsCertificate(pair) != nil:
 		return fmt.Sprintf("is signed by the CA %q, which is not in the node's ca.crt", c.Issuer.CommonName)
 	}
 	return ""

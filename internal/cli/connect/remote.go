@@ -60,8 +60,9 @@ func (r *Remote) WithEndpoints(endpoints []string) *Remote {
 	return &Remote{Endpoints: endpoints, credentials: r.credentials, warn: r.warn}
 }
 
-// ClientConfig returns the endpoints and credentials as a client configuration. An endpoint without
-// a scheme uses https if a CA or a client certificate was given, and http otherwise.
+// ClientConfig returns the endpoints and credentials as a client configuration, or a usage error if
+// the credentials cannot be read. An endpoint without a scheme uses https if a CA or a client
+// certificate was given, and http otherwise.
 func (r *Remote) ClientConfig() (client.Config, error) {
 	creds, err := r.credentials()
 	if err != nil {
@@ -95,7 +96,8 @@ func (r *Remote) WithClient(do func(*client.Client) error) error {
 // node. Users notice a longer delay, and an occasional duplicate read is cheap.
 const hedgeAfter = 300 * time.Millisecond
 
-// NewClient returns a client for the cluster. The caller must close it.
+// NewClient returns a client for the cluster, which also tries another node when one is slow or
+// unresponsive. The caller must close it.
 func (r *Remote) NewClient() (*client.Client, error) {
 	cfg, err := r.ClientConfig()
 	if err != nil {

@@ -10,6 +10,8 @@ import (
 	"cartwheel/internal/cli/connect"
 )
 
+// newBucketsCmd returns "buckets", which lists the buckets of one type that contain at least one
+// key.
 func newBucketsCmd(remote *connect.Remote) *cobra.Command {
 	var (
 		typ    string

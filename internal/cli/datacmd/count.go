@@ -19,6 +19,7 @@ type countJSON struct {
 	Count  int64  `json:"count"`
 }
 
+// newCountCmd returns "count", which prints the number of keys in a bucket.
 func newCountCmd(remote *connect.Remote) *cobra.Command {
 	var (
 		bucket client.Bucket

@@ -16,6 +16,8 @@ import (
 	"cartwheel/internal/cli/output"
 )
 
+// newDeleteCmd returns "delete", which deletes a key, and exits with code 3 if there was nothing to
+// delete.
 func newDeleteCmd(remote *connect.Remote) *cobra.Command {
 	var (
 		key     client.Key
@@ -73,9 +75,12 @@ See docs/develop/expiry-and-deletes.md.`,
 	return cmd
 }
 
-// deleteAtOneReplica completes a new delete with R=1 that has failed because it could not read from a majority. A node
-// needs that read to recognize a repeated delete without a context. A delete with a context is safe to repeat anyway, so
-// this function reads the context itself. For any other delete it returns the original error.
+// deleteAtOneReplica retries a delete that has failed with the error original, because the node
+// could not read from a majority. If the delete has R=1 and no context, this function reads the
+// context from one replica and deletes with that context. Otherwise it returns original.
+//
+// A node needs the majority only to recognize a repeated delete without a context. A delete with a
+// context is safe to repeat anyway.
 func deleteAtOneReplica(ctx context.Context, c *client.Client, key client.Key, opts client.DeleteOptions, original error) (client.Receipt, error) {
 	if opts.Context != "" || !readsOneReplica(ctx, c, key, opts.Quorum) {
 		return client.Receipt{}, original

@@ -18,6 +18,7 @@ import (
 	"cartwheel/internal/cli/output"
 )
 
+// newBucketCmd returns "bucket", which groups the commands that act on a whole bucket.
 func newBucketCmd(remote *connect.Remote) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "bucket",
@@ -29,6 +30,7 @@ func newBucketCmd(remote *connect.Remote) *cobra.Command {
 	return cmd
 }
 
+// newDropCmd returns "bucket drop", which deletes all keys in a bucket after confirmation.
 func newDropCmd(remote *connect.Remote) *cobra.Command {
 	var (
 		bucket      client.Bucket
@@ -102,8 +104,8 @@ func confirmDrop(cmd *cobra.Command, c *client.Client, bucket client.Bucket) err
 	}
 }
 
-// runDrop drops the keys that were written before the given time, and prints the result. After a
-// failure, it prints how to resume.
+// runDrop drops the keys that were written before the given time, where a zero time means now, and
+// prints the result. If the drop fails after it has started, runDrop prints how to resume.
 func runDrop(cmd *cobra.Command, c *client.Client, bucket client.Bucket, before time.Time, asJSON bool) error {
 	done, err := DropWithProgress(cmd, c, bucket, before)
 	switch {

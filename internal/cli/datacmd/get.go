@@ -21,6 +21,8 @@ import (
 	"cartwheel/internal/cli/output"
 )
 
+// newGetCmd returns "get", which prints the value of a key, and exits with code 3 for a missing key
+// and with code 4 for siblings.
 func newGetCmd(remote *connect.Remote) *cobra.Command {
 	var (
 		key  client.Key
@@ -181,6 +183,8 @@ type valueJSON struct {
 	ValueBase64     *string           `json:"value_base64,omitempty"`
 }
 
+// printObjectJSON prints obj as an objectJSON. deleted says that the key has no values because it
+// was deleted.
 func printObjectJSON(w io.Writer, key client.Key, obj *client.Object, deleted bool) error {
 	out := objectJSON{
 		Type: key.Type, Bucket: key.Bucket, Key: key.Key, Context: obj.Context, Deleted: deleted,

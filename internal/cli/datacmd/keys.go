@@ -20,6 +20,7 @@ import (
 	"cartwheel/internal/cli/output"
 )
 
+// newKeysCmd returns "keys", which lists the keys in a bucket.
 func newKeysCmd(remote *connect.Remote) *cobra.Command {
 	var (
 		bucket client.Bucket
@@ -68,7 +69,8 @@ func addCountFlags(f *pflag.FlagSet, typ *string, opts *client.ListOptions) {
 }
 
 // printList prints the names that list yields, as they arrive. With asJSON, it prints a JSON object
-// whose field noun holds the names.
+// whose field noun holds the names, and leaves that object unterminated if the list fails. It
+// returns a usage error if opts.Limit is negative.
 func printList(cmd *cobra.Command, remote *connect.Remote, opts client.ListOptions, asJSON bool, noun string,
 	list func(*client.Client) iter.Seq2[string, error]) error {
 	if opts.Limit < 0 {
@@ -104,6 +106,8 @@ type namePrinter struct {
 // flushInterval is how long names are buffered while more names keep arriving.
 const flushInterval = 100 * time.Millisecond
 
+// newNamePrinter returns a namePrinter that escapes the names only if w is a terminal. With asJSON,
+// it prints a JSON object whose field noun holds the names.
 func newNamePrinter(w io.Writer, noun string, asJSON bool) *namePrinter {
 	if !output.IsTerminal(w) { // A program needs the exact names.
 		w = output.Unescaped(w)

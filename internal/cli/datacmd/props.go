@@ -18,6 +18,8 @@ import (
 	"cartwheel/internal/data/props"
 )
 
+// newPropsCmd returns "props", which shows, sets or resets the properties of a bucket, and rejects
+// unknown property names.
 func newPropsCmd(remote *connect.Remote) *cobra.Command {
 	var (
 		bucket        client.Bucket

@@ -25,6 +25,8 @@ const (
 	binaryType = "application/octet-stream"
 )
 
+// newPutCmd returns "put", which writes a value from an argument or from standard input, and warns
+// if the key then has siblings.
 func newPutCmd(remote *connect.Remote) *cobra.Command {
 	var (
 		key     client.Key
@@ -124,7 +126,8 @@ func hasSiblings(ctx context.Context, c *client.Client, key client.Key) bool {
 	return false
 }
 
-// warnOfSiblings warns if the key has siblings after a successful write.
+// warnOfSiblings reads the key after a successful write, and warns if it has siblings. It prints
+// nothing if the read fails.
 func warnOfSiblings(cmd *cobra.Command, c *client.Client, key client.Key) {
 	if hasSiblings(cmd.Context(), c, key) {
 		output.Warn(cmd.ErrOrStderr(), "cartwheel: %s now has siblings, because this write's context was missing or out of date; "+

@@ -20,6 +20,7 @@ import (
 	"cartwheel/internal/cli/output"
 )
 
+// newTypeCmd returns "type", which groups the commands for bucket types.
 func newTypeCmd(remote *connect.Remote) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "type",
@@ -42,6 +43,8 @@ See docs/reference/bucket-properties.md.`,
 
 const propsForm = "'" + config.PropertiesForm + "'"
 
+// newTypeCreateCmd returns "type create", which creates a bucket type, and fails if the type
+// already exists.
 func newTypeCreateCmd(remote *connect.Remote) *cobra.Command {
 	return &cobra.Command{
 		Use:   "create NAME [" + propsForm + "]",
@@ -69,6 +72,8 @@ type sets allow_mult to false, regardless of the cluster's default.`,
 	}
 }
 
+// newTypeUpdateCmd returns "type update", which sets properties of a bucket type, and exits with
+// code 3 if the type does not exist.
 func newTypeUpdateCmd(remote *connect.Remote) *cobra.Command {
 	return &cobra.Command{
 		Use:   "update NAME " + propsForm,
@@ -92,6 +97,7 @@ these properties itself keeps its own value.`,
 	}
 }
 
+// newTypeListCmd returns "type list", which prints the names of all bucket types.
 func newTypeListCmd(remote *connect.Remote) *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
@@ -123,6 +129,8 @@ func newTypeListCmd(remote *connect.Remote) *cobra.Command {
 	return cmd
 }
 
+// newTypeShowCmd returns "type show", which prints the properties of a bucket type, and exits with
+// code 3 if the type does not exist.
 func newTypeShowCmd(remote *connect.Remote) *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
@@ -171,8 +179,9 @@ func printProps(w io.Writer, props map[string]any) error {
 	return err
 }
 
-// setType sets properties of a bucket type. It first calls precondition with whether the type
-// exists, and changes nothing if that returns an error.
+// setType sets properties of a bucket type, which creates the type if necessary, and warns of
+// unknown properties. It first calls precondition with whether the type exists, and changes nothing
+// if that returns an error.
 func setType(cmd *cobra.Command, remote *connect.Remote, name string, props map[string]any, precondition func(exists bool) error) error {
 	return remote.WithClient(func(c *client.Client) error {
 		types, err := c.Types(cmd.Context())

@@ -38,6 +38,8 @@ var chaosSynonyms = map[string][]string{
 	"resume": {"unpause", "unfreeze"},
 }
 
+// newChaosCmd returns "chaos", whose subcommands inject faults into a cluster that runs under "dev
+// --chaos".
 func newChaosCmd() *cobra.Command {
 	controller := &chaosController{}
 	cmd := &cobra.Command{
@@ -79,6 +81,8 @@ See docs/measure/fault-injection.md.`,
 	return cmd
 }
 
+// newHealCmd returns "chaos heal", which removes all network partitions and, without --keep-delays,
+// all added delays.
 func newHealCmd(to *chaosController) *cobra.Command {
 	var keepDelays bool
 	cmd := &cobra.Command{
@@ -92,6 +96,8 @@ func newHealCmd(to *chaosController) *cobra.Command {
 	return cmd
 }
 
+// newCutCmd returns "chaos cut", which blocks the traffic between two nodes in one or both
+// directions.
 func newCutCmd(to *chaosController) *cobra.Command {
 	var oneWay bool
 	cmd := &cobra.Command{
@@ -105,6 +111,8 @@ func newCutCmd(to *chaosController) *cobra.Command {
 	return cmd
 }
 
+// newChaosStatusCmd returns "chaos status", which shows the state of each node, and the network
+// partitions and delays.
 func newChaosStatusCmd(to *chaosController) *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
@@ -187,8 +195,9 @@ const (
 	listenPollInterval = 20 * time.Millisecond
 )
 
-// waitUntilListening waits until a node that was just started accepts connections on its HTTP port. It does not wait for the
-// node to be ready, which a network partition could prevent.
+// waitUntilListening waits until a node that was just started accepts connections on its HTTP port.
+// It returns an error if the node exits, or after listenTimeout. It does not wait for the node to
+// be ready, which a network partition could prevent.
 func (c *chaosController) waitUntilListening(ctx context.Context, name string) error {
 	controller, err := c.newClient()
 	if err != nil {

@@ -25,6 +25,7 @@ to site 2; n3, n6, ... to site 3) and adds these round-trip times between them:
   regions  20 ms between sites 1 and 2, 60 ms between 1 and 3, 70 ms between 2 and 3,
            1 ms within a site`
 
+// newDelayCmd returns "chaos delay", which adds latency to the link between two nodes.
 func newDelayCmd(to *chaosController) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "delay NODE NODE DURATION", Short: "Add latency to the link between two nodes", Args: cmdutil.RangeArgs(3, 3),
@@ -39,6 +40,7 @@ The limit is ` + control.MaxDelay.String() + ".",
 	return withDelayArgument(cmd, to, func(args []string) control.Request { return control.Request{From: args[0], To: args[1]} })
 }
 
+// newSlowCmd returns "chaos slow", which adds latency to all links of one node.
 func newSlowCmd(to *chaosController) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "slow NODE DURATION", Short: "Add latency to all links of a node", Args: cmdutil.RangeArgs(2, 2),
@@ -53,7 +55,9 @@ The limit is ` + control.MaxDelay.String() + ".",
 	return withDelayArgument(cmd, to, func(args []string) control.Request { return control.Request{Node: args[0]} })
 }
 
-// withDelayArgument completes a command whose last argument is a delay. nodes builds a request from the other arguments.
+// withDelayArgument adds --jitter and an action to a command whose last argument is a delay, and
+// returns cmd. The action validates the delay, and sends it to the controller as the operation with
+// the command's name. nodes builds the request from the other arguments.
 func withDelayArgument(cmd *cobra.Command, to *chaosController, nodes func(args []string) control.Request) *cobra.Command {
 	jitter := cmd.Flags().String("jitter", "", "vary each round trip by up to this `duration` in either direction (at most DURATION)")
 	cmd.SetFlagErrorFunc(negativeDelayError)
@@ -80,6 +84,7 @@ func negativeDelayError(cmd *cobra.Command, err error) error {
 	return cmdutil.FlagError(cmd, err)
 }
 
+// newLatencyCmd returns "chaos latency", which changes the cluster's latency preset.
 func newLatencyCmd(to *chaosController) *cobra.Command {
 	choices := append([]string{control.NoPreset}, control.Presets()...)
 	return &cobra.Command{

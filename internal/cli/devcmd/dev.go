@@ -27,6 +27,8 @@ type devOptions struct {
 	allowMult     bool
 }
 
+// newDevCmd returns "dev", which runs a local cluster with one process per node until it is
+// interrupted.
 func newDevCmd(remote *connect.Remote) *cobra.Command {
 	var o devOptions
 	cmd := &cobra.Command{
@@ -82,7 +84,7 @@ With --latency, dev simulates network latency between the nodes.
 }
 
 // exportLine returns the shell command that sets the environment variables for connecting to a
-// secure cluster.
+// secure cluster. ca and token are the paths of the files with the CA certificate and the token.
 func exportLine(url, ca, token string) string {
 	return fmt.Sprintf("export %s=%s %s=%s %s=%s",
 		config.EndpointVariable, url, config.CAVariable, output.ShellQuote(ca), config.TokenFileVariable, output.ShellQuote(token))
@@ -118,7 +120,8 @@ func (o devOptions) serveFlags() []string {
 }
 
 // restartAdvice returns the command with which the user can restart the named node after it has
-// exited. command is the node's original command line.
+// exited. That is "cartwheel chaos start" with --chaos or --latency, and otherwise command, the
+// node's original command line, followed by a note.
 func (o devOptions) restartAdvice(name string, command []string) string {
 	if o.Chaos {
 		return "cartwheel chaos start " + name

@@ -23,6 +23,7 @@ import (
 	"cartwheel/internal/tools/devcluster"
 )
 
+// newDevAddCmd returns "dev add", which starts one more node in a running dev cluster.
 func newDevAddCmd() *cobra.Command {
 	var port, weight int
 	cmd := &cobra.Command{
@@ -55,6 +56,8 @@ when dev exits. Run "cartwheel cluster status" to see the progress of the rebala
 	return cmd
 }
 
+// newDevRemoveCmd returns "dev remove", which decommissions a node of a running dev cluster, or
+// force-removes the node if it is dead.
 func newDevRemoveCmd(remote *connect.Remote) *cobra.Command {
 	var port int
 	var force bool
@@ -110,7 +113,9 @@ func withDevController(cmd *cobra.Command, port int, do func(*control.Client) er
 }
 
 // removeFromDev asks the other running nodes to decommission the named node, or to force-remove it
-// if it is dead. It then notifies the controller, which supervises the node's process.
+// if it is dead. It then notifies the controller, which supervises the node's process, and does not
+// wait for the handoff. With force, the change proceeds even if a disk may fill up or acknowledged
+// writes may be lost.
 func removeFromDev(cmd *cobra.Command, remote *connect.Remote, c *control.Client, name string, force bool) error {
 	s, err := c.State(cmd.Context())
 	if err != nil {

@@ -132,7 +132,8 @@ func DescribeNotNode(err error) Message {
 	return m
 }
 
-// describeUnreachable completes advice with the ways to choose an endpoint.
+// describeUnreachable returns the message that no node responded. Its advice is the given text,
+// followed by "with --endpoint or CARTWHEEL_ENDPOINT".
 func describeUnreachable(err error, advice string) Message {
 	return Message{
 		Problem: fmt.Sprintf("no node responded (%s)", withoutSentinel(Cause(err), client.ErrUnreachable)),
@@ -183,6 +184,8 @@ func describeList(e *client.ListError) Message {
 	return Message{Problem: fmt.Sprintf("the list is incomplete after %s: %s", output.Plural(e.Names, "name"), reason), Advice: advice}
 }
 
+// describeStatus describes an error response as a denial of access, a failure of the node, a
+// rejected request, or a sign that the server is not a node.
 func describeStatus(e *client.StatusError) Message {
 	text := statusMessage(e)
 	if m, ok := describeDenied(e, text); ok {

@@ -24,8 +24,9 @@ func IsUnknownRoute(e *client.StatusError) bool {
 // IsMemberDown reports whether a membership change was refused because a member is down. The phrase is a released text.
 func IsMemberDown(e *client.QuorumError) bool { return strings.Contains(e.Message, "does not answer") }
 
-// statusMessage returns a node's error message on one line. It removes the heading that Riak's format requires, and the
-// advice in a 401 or 429, because the command line gives its own. All three are released texts.
+// statusMessage returns a node's error message on one line, with rejected bucket properties
+// converted from JSON to text. It removes the headings that Riak's format requires, and the advice
+// in a 401 or 429, because the command line gives its own. The removed parts are released texts.
 func statusMessage(e *client.StatusError) string {
 	message := strings.TrimRight(strings.TrimPrefix(e.Message, "Error:\n"), "\n")
 	switch e.Status {

@@ -46,7 +46,9 @@ func isNonHTTPResponse(err error) bool {
 	return errors.Is(err, syscall.ECONNRESET) || isMalformedHTTP(err)
 }
 
-// CertificateFault says whether the CA, the host names or the dates of a certificate are wrong, and what to do.
+// CertificateFault explains the verification error err: whether the CA, the host names or the dates
+// of a certificate are wrong, and what to do. fault continues a sentence that starts with "the
+// certificate".
 func CertificateFault(err error, now time.Time) (fault, advice string) {
 	if e, ok := errors.AsType[x509.UnknownAuthorityError](err); ok && e.Cert != nil {
 		return fmt.Sprintf("is signed by an unknown CA (%s)", e.Cert.Issuer), "pass this cluster's ca.crt with --ca or " + config.CAVariable
@@ -79,7 +81,8 @@ func requestHost(err error) string {
 	return "the node"
 }
 
-// describeDenied says why a node denied access, and what to do. It returns false for other responses.
+// describeDenied says why a node denied access or rate-limited the client, and what to do. text is
+// the node's message. It returns false for other responses.
 func describeDenied(e *client.StatusError, text string) (m Message, ok bool) {
 	switch {
 	case errors.Is(e, client.ErrUnauthenticated):

@@ -13,6 +13,7 @@ import (
 	"cartwheel/internal/cli/output"
 )
 
+// newConfigCmd returns "config", which groups the commands for a node's configuration file.
 func newConfigCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "config",
@@ -28,6 +29,8 @@ See docs/reference/configuration.md.`,
 	return cmd
 }
 
+// newConfigCheckCmd returns "config check", which validates a configuration file, and exits with
+// code 1 if the file has errors and with code 2 if it cannot be read.
 func newConfigCheckCmd() *cobra.Command {
 	return &cobra.Command{
 		Use:   "check FILE",
@@ -62,6 +65,8 @@ The exit code is 0 if the file is valid, 1 if it has errors, and 2 if it cannot 
 	}
 }
 
+// newConfigExampleCmd returns "config example", which prints a configuration file that describes
+// every setting.
 func newConfigExampleCmd() *cobra.Command {
 	return &cobra.Command{
 		Use:   "example",

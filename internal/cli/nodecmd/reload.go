@@ -10,9 +10,10 @@ import (
 	"cartwheel/node"
 )
 
-// handleHangups calls reload for each SIGHUP until stop is called, and ignores SIGPIPE. By default,
-// these signals would terminate the node without a graceful shutdown when its terminal closes, a
-// service manager reloads it, or the reader of its log exits.
+// handleHangups calls reload for each SIGHUP until the returned function is called, and ignores
+// SIGPIPE for the rest of the process. By default, these signals would terminate the node without a
+// graceful shutdown when its terminal closes, a service manager reloads it, or the reader of its
+// log exits.
 func handleHangups(log *slog.Logger, reload func()) (end func()) {
 	signal.Ignore(syscall.SIGPIPE) // the write returns an error instead
 	hangups := make(chan os.Signal, 1)
@@ -33,7 +34,7 @@ func handleHangups(log *slog.Logger, reload func()) (end func()) {
 
 // reloadNode reads the settings again with reread, and applies them to n. If the configuration file
 // is not a regular file, such as a pipe that can be read only once, it applies the original cfg
-// instead.
+// instead. Errors are left to the node to report.
 func reloadNode(n *node.Node, cfg node.Config, file string, reread func() (node.Config, error)) {
 	if info, err := os.Stat(file); err != nil || info.Mode().IsRegular() {
 		if cfg, err = reread(); err != nil {

@@ -18,6 +18,8 @@ import (
 	"cartwheel/node"
 )
 
+// newServeCmd returns "serve", which runs a node until it is interrupted. The command also limits
+// the process's heap, reloads settings on SIGHUP, and reports the node's status to systemd.
 func newServeCmd(version string) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "serve --name NAME --data DIR --http HOST:PORT --peer HOST:PORT",

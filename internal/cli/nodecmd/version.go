@@ -20,6 +20,8 @@ func unpatchedWarning() string {
 	return "warning: this binary " + health.UnpatchedRisk + "; " + health.UnpatchedAdvice + "\n"
 }
 
+// newVersionCmd returns "version", which prints the versions of the binary and its data formats,
+// and warns if the binary lacks the Badger patches.
 func newVersionCmd(version string) *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{

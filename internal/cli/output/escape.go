@@ -10,9 +10,10 @@ import (
 	"unicode/utf8"
 )
 
-// Text from files, keys and servers can contain control characters, which a terminal would obey. Two places escape them
-// for all commands: warn for messages, and escapingWriter for standard output. Where a name must also stay on one line,
-// as in a table, the command additionally calls printable.
+// Text from files, keys and servers can contain control characters, which a terminal would obey.
+// Two places escape them for all commands: Warn for messages, and EscapingWriter for standard
+// output. Where a name must also stay on one line, as in a table, the command additionally calls
+// Printable.
 
 // EscapeControls replaces control characters other than newline and tab, the characters that reorder text, and bytes that
 // are not UTF-8. Inside a JSON string, the escapes have the same meaning as the characters that they replace.
@@ -40,8 +41,8 @@ func isControl(r rune) bool {
 	return unicode.IsControl(r) && r != '\n' && r != '\t' || r >= '\u202a' && r <= '\u202e' || r >= '\u2066' && r <= '\u2069'
 }
 
-// EscapingWriter is the standard output of every command. It applies escapeControls to all that it writes, except for the
-// colours of the palette. It is safe for concurrent use.
+// EscapingWriter is the standard output of every command. It applies EscapeControls to all that it
+// writes, except for the colours of the palette. It is safe for concurrent use.
 type EscapingWriter struct {
 	raw     io.Writer
 	colours bool // let the colours of the palette through

@@ -14,11 +14,13 @@ const (
 	logBufferSize = 1 << 20                // bytes; further lines are dropped and counted
 )
 
-// LogWriter keeps a node running while its log output is blocked, for example by a stalled log collector or a paused
-// terminal. Components log while they hold locks, so a blocked write would stop failure detection and shutdown.
+// LogWriter keeps a node running while its log output is blocked, for example by a stalled log
+// collector or a paused terminal. Components log while they hold locks, so a blocked write would
+// stop failure detection and shutdown.
 //
-// Write normally returns after the line has been written, so that a crash loses no lines. Once a write takes longer than
-// logWriteWait, lines are buffered until the output has caught up. A logWriter is safe for concurrent use.
+// Write normally returns after the line has been written, so that a crash loses no lines. Once a
+// write takes longer than logWriteWait, lines are buffered until the output has caught up. A
+// LogWriter is safe for concurrent use.
 type LogWriter struct {
 	out io.Writer
 
@@ -34,7 +36,9 @@ func NewLogWriter(out io.Writer) *LogWriter { return &LogWriter{out: out} }
 // Flush waits up to logFlushWait for the buffered lines to be written. Call it before the process exits.
 func (w *LogWriter) Flush() { w.wait(logFlushWait) }
 
-// Write never fails, because there is no other place to report the error.
+// Write queues one line, and waits up to logWriteWait for it to be written, unless earlier lines
+// are still pending. It drops the line if the buffer is full. It never fails, because there is no
+// other place to report the error.
 func (w *LogWriter) Write(line []byte) (int, error) {
 	w.mu.Lock()
 	busy := w.drained != nil
@@ -69,7 +73,8 @@ func (w *LogWriter) wait(limit time.Duration) {
 	}
 }
 
-// drain writes the buffer to the output until the buffer is empty.
+// drain writes the buffer to the output, followed by a warning if lines were dropped. Once the
+// buffer is empty, it closes w.drained and returns.
 func (w *LogWriter) drain() {
 	for {
 		w.mu.Lock()

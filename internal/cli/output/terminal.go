@@ -36,7 +36,8 @@ func UseColour(w io.Writer) bool {
 	return IsTerminal(w) && os.Getenv("NO_COLOR") == "" && os.Getenv("TERM") != "dumb"
 }
 
-// Warn writes a line to the command's error output, with control characters escaped. A failure to write is ignored.
+// Warn writes a formatted line to w, which is normally standard error, with control characters
+// escaped. Commands also use it for progress and summaries. A failure to write is ignored.
 func Warn(w io.Writer, format string, args ...any) {
 	_, _ = fmt.Fprintln(w, EscapeControls(fmt.Sprintf(format, args...)))
 }

@@ -16,6 +16,7 @@ import (
 	"cartwheel/internal/server/auth"
 )
 
+// newCertsCmd returns "certs", which groups the commands for TLS certificates.
 func newCertsCmd() *cobra.Command {
 	cmd := newParentCmd("certs", "Create, renew and inspect TLS certificates",
 		`Manage a cluster's certificates in a local directory, without contacting any node. The subdirectory
@@ -51,6 +52,8 @@ func addDaysFlag(cmd *cobra.Command, days *int) {
 	}
 }
 
+// newCertsInitCmd returns "certs init", which creates the files for a cluster's CA, its node
+// certificates and an admin token.
 func newCertsInitCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "init NAME=ADDR[,ADDR]...",
@@ -95,7 +98,9 @@ func parseCertsNode(first string, more ...string) certs.Node {
 	return certs.Node{Name: strings.TrimSpace(name), Hosts: strings.Fields(strings.ReplaceAll(hosts, ",", " "))}
 }
 
-// initWithAdminToken calls certs.Init with a new token named admin, and returns the cluster's UUID.
+// initWithAdminToken creates the CA and the node certificates of plan in dir, together with a new
+// token named admin that has full access. It creates dir if necessary, and returns the cluster's
+// UUID.
 func initWithAdminToken(dir string, plan certs.Plan) (cluster string, err error) {
 	token, secret, err := auth.NewToken("admin", auth.Admin)
 	if err != nil {

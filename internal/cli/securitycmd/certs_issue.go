@@ -13,6 +13,7 @@ import (
 	"cartwheel/internal/cli/exit"
 )
 
+// newCertsNodeCmd returns "certs node", which creates or renews the certificate of a node.
 func newCertsNodeCmd() *cobra.Command {
 	return configureIssueCmd(certs.RoleNode, &cobra.Command{
 		Use:   "node NAME [ADDR...]",
@@ -25,6 +26,7 @@ old ones, so repeat any that you want to keep.`,
 	})
 }
 
+// newCertsClientCmd returns "certs client", which creates or renews the certificate of a client.
 func newCertsClientCmd() *cobra.Command {
 	return configureIssueCmd(certs.RoleClient, &cobra.Command{
 		Use:   "client NAME",
@@ -91,6 +93,8 @@ func issueCertificate(out io.Writer, dir string, o certs.IssueRequest) error {
 	return err
 }
 
+// newCertsAuthorityCmd returns "certs authority", whose subcommands "new" and "retire" rotate the
+// CA.
 func newCertsAuthorityCmd() *cobra.Command {
 	cmd := newParentCmd("authority", "Rotate the certificate authority (CA) without downtime",
 		`Rotate the certificate authority (CA) in three steps. After each step, wait until "cartwheel status"

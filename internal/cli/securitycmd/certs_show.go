@@ -14,6 +14,8 @@ import (
 	"cartwheel/internal/cli/output"
 )
 
+// newCertsShowCmd returns "certs show", which prints and verifies the certificates in a file or
+// directory, and exits with code 1 if one of them is invalid.
 func newCertsShowCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "show [PATH]",

@@ -16,6 +16,7 @@ import (
 	"cartwheel/internal/server/auth"
 )
 
+// newTokenCmd returns "token", which groups the commands that edit a local tokens file.
 func newTokenCmd() *cobra.Command {
 	var file tokensFile
 	cmd := &cobra.Command{
@@ -55,6 +56,8 @@ func (f *tokensFile) validate(*cobra.Command, []string) error {
 	return nil
 }
 
+// newTokenAddCmd returns "token add", which adds a new token to the tokens file and prints its
+// secret once.
 func newTokenAddCmd(file *tokensFile) *cobra.Command {
 	var roleName string
 	var buckets []string
@@ -93,6 +96,7 @@ func newTokenAddCmd(file *tokensFile) *cobra.Command {
 	return cmd
 }
 
+// newTokenRemoveCmd returns "token remove", which deletes a token from the tokens file.
 func newTokenRemoveCmd(file *tokensFile) *cobra.Command {
 	return &cobra.Command{
 		Use:     "remove NAME",
@@ -109,6 +113,8 @@ func newTokenRemoveCmd(file *tokensFile) *cobra.Command {
 	}
 }
 
+// newTokenListCmd returns "token list", which validates the tokens file and prints the name, role
+// and buckets of each token.
 func newTokenListCmd(file *tokensFile) *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{

@@ -26,6 +26,8 @@ Next steps:
   4. Acknowledge the loss: "cartwheel data-loss acknowledge". Later backups lack what you have not restored.
 `
 
+// newDataLossCmd returns "data-loss", which lists the cluster's data loss reports, and exits with
+// code 1 if any is unacknowledged.
 func newDataLossCmd(remote *connect.Remote) *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
@@ -63,6 +65,8 @@ See docs/operate/data-loss.md.`,
 	return cmd
 }
 
+// newAcknowledgeCmd returns "data-loss acknowledge", which acknowledges the given reports or, after
+// confirmation, all of them.
 func newAcknowledgeCmd(remote *connect.Remote) *cobra.Command {
 	var asJSON, yes bool
 	cmd := &cobra.Command{
@@ -100,6 +104,8 @@ the lost data. Without IDs, the command shows all unacknowledged reports and ask
 	return cmd
 }
 
+// acknowledgeLoss acknowledges the reports with the given ids, of which there may be none, and
+// prints the result.
 func acknowledgeLoss(cmd *cobra.Command, c *client.Client, ids []string, asJSON bool) error {
 	text := "there is nothing to acknowledge\n"
 	if len(ids) > 0 {

@@ -16,6 +16,8 @@ import (
 	"cartwheel/internal/monitor/health"
 )
 
+// newDoctorCmd returns "doctor", which lists the cluster's problems and risks by severity, and
+// exits with code 1 if the cluster is degraded and with code 6 if it is repairing.
 func newDoctorCmd(remote *connect.Remote) *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{

@@ -67,6 +67,8 @@ type siblingState struct {
 	Bytes       int64      `json:"bytes"`
 }
 
+// newExplainCmd returns "explain", which shows the preference list of a key and what each of its
+// replicas stores.
 func newExplainCmd(remote *connect.Remote) *cobra.Command {
 	var (
 		key    client.Key

@@ -20,6 +20,9 @@ import (
 // scrubPollInterval is how often --wait requests the progress.
 const scrubPollInterval = time.Second
 
+// newScrubCmd returns "scrub", which shows, starts or waits for the members' scans for disk
+// corruption. The command fails if a member has failed or has unrepaired corruption, or if the
+// cluster has lost data.
 func newScrubCmd(remote *connect.Remote) *cobra.Command {
 	var now, wait, asJSON bool
 	cmd := &cobra.Command{
@@ -71,7 +74,8 @@ See docs/operate/disk-failures.md.`,
 	return cmd
 }
 
-// findFailedMember returns the first member that did not respond or cannot continue its scrub.
+// findFailedMember reports whether a member did not respond or cannot continue its scrub, and
+// returns the name of the first such member.
 func findFailedMember(s *client.Scrub) (failed bool, name string) {
 	if i := slices.IndexFunc(s.Members, func(m client.MemberScrub) bool { return m.Error != "" }); i >= 0 {
 		return true, output.Printable(s.Members[i].Name)
@@ -93,8 +97,9 @@ func scrubError(s *client.Scrub) error {
 	return nil
 }
 
-// waitForScrub polls until the scrubs started with --now, and their repairs, have finished. It
-// prints the progress whenever that changes, and returns the last status.
+// waitForScrub polls until the scrubs started with --now, and their repairs, have finished. It does
+// not wait for a member that has failed, or for any repairs while a member has failed. It prints
+// the progress whenever that changes, and returns the last status.
 func waitForScrub(cmd *cobra.Command, c *client.Client, s *client.Scrub) (_ *client.Scrub, err error) {
 	for lastLine := ""; err == nil; s, err = c.Scrub(cmd.Context()) {
 		failed, _ := findFailedMember(s)

@@ -20,6 +20,8 @@ import (
 	"cartwheel/internal/monitor/health"
 )
 
+// newStatusCmd returns "status", which shows the health and the members of the cluster once or
+// repeatedly. With --check, the exit code reflects the health.
 func newStatusCmd(remote *connect.Remote) *cobra.Command {
 	var show statusOutput
 	cmd := &cobra.Command{
@@ -69,8 +71,9 @@ See docs/operate/monitoring.md.`,
 // statusOutput holds the flags of "status".
 type statusOutput struct{ json, check, watch bool }
 
-// fetchStatus requests the cluster's status from a node. It returns an error if the status lacks
-// what the flags need. The status is usable even with an error, but may be empty.
+// fetchStatus requests the cluster's status from a node. It also returns an error if the node has
+// no ring yet (except with --json), or if --check is set and the node is too old to report the
+// health. The status is usable even with an error, but may be empty.
 func (o statusOutput) fetchStatus(ctx context.Context, c *client.Client) (clusterStatus, error) {
 	view, err := c.Cluster(ctx)
 	if err != nil {
@@ -88,6 +91,8 @@ func (o statusOutput) fetchStatus(ctx context.Context, c *client.Client) (cluste
 	return s, nil
 }
 
+// print writes the status as JSON with --json, only the health with --check, and otherwise the full
+// text.
 func (o statusOutput) print(w io.Writer, p output.Palette, s clusterStatus) error {
 	if o.json {
 		return output.PrintRawJSON(w, s.Raw)

@@ -44,6 +44,8 @@ func (s clusterStatus) renderHealth(p output.Palette) string {
 	return b.String()
 }
 
+// render returns the full text of "status": the health, security, members, versions and pending
+// repairs. It sorts s.Members by name.
 func (s clusterStatus) render(p output.Palette) string {
 	var b strings.Builder
 	b.WriteString(s.renderHealth(p))
@@ -188,7 +190,9 @@ func displayName(m client.Member) string {
 	return m.Name
 }
 
-// repairsWithoutReplaced returns the node's repairs without those for members that are being replaced, which will never take place.
+// repairsWithoutReplaced returns a copy of the node's repair status without the repairs and
+// anti-entropy progress of members that are being replaced, because those repairs will never take
+// place. It keeps all hints, and labels them with their owners' display names.
 func (s clusterStatus) repairsWithoutReplaced() client.Repair {
 	replaced := func(name string) bool {
 		return slices.ContainsFunc(s.Members, func(m client.Member) bool { return m.Name == name && m.ReplacedBy != "" })

@@ -15,6 +15,8 @@ import (
 	"cartwheel/internal/cli/output"
 )
 
+// newTombstonesCmd returns "tombstones", which counts the tombstones and shows what prevents them
+// from being reaped.
 func newTombstonesCmd(remote *connect.Remote) *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{

@@ -21,6 +21,8 @@ import (
 	"cartwheel/internal/monitor/status"
 )
 
+// newTopCmd returns "top", which shows each node's request rates and latencies, and refreshes them
+// until it is interrupted, unless --once is set.
 func newTopCmd(remote *connect.Remote) *cobra.Command {
 	once := false
 	cmd := &cobra.Command{

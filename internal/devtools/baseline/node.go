@@ -98,6 +98,8 @@ func (n *node) servePut(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
+// servePeer responds to a peer's read with the object's digest. For a write, it merges the object
+// into the local record and responds once that is synced.
 func (n *node) servePeer(_ transport.Peer, req transport.Request, reply func(transport.Response)) {
 	if req.Kind == kindRead {
 		reply(transport.Response{Payload: binary.BigEndian.AppendUint64(nil, n.lookupRecord(string(req.Payload)).digest)})

@@ -22,6 +22,8 @@ func baselineSystem() *system {
 	}
 }
 
+// startBaseline launches three baseline servers, waits until they accept connections, and sets
+// c.configureLoad.
 func startBaseline(ctx context.Context, c *cluster) error {
 	ports, err := freePorts(6)
 	if err != nil {

@@ -15,8 +15,9 @@ import (
 	"cartwheel/internal/tools/bench/workload"
 )
 
-// runSessions runs all sessions of the plan and records their results in report. If ctx is
-// canceled, it returns the cause, and the report holds the results so far.
+// runSessions runs all sessions of the plan and records their results in report. A system that
+// fails is noted in report.Missing, and causes no error. If ctx is canceled, it returns the cause,
+// and the report holds the results so far.
 func (p *plan) runSessions(ctx context.Context, report *Report) error {
 	for _, s := range p.systems {
 		report.Systems = append(report.Systems, SystemReport{Name: s.name, Version: s.version, Setting: s.setting})
@@ -74,8 +75,9 @@ func (p *plan) runSession(ctx context.Context, v session, report *Report) {
 	}
 }
 
-// runTrial loads any additional keys that the trial needs, and then measures the trial. It returns
-// an error if a server has exited.
+// runTrial loads any additional keys that the trial needs, and then measures the trial. It records
+// closed-loop rates in c.rates, and runs a tail trial at half of their median. It also returns an
+// error if a server has exited.
 func (p *plan) runTrial(ctx context.Context, c *cluster, s trial) (Sample, error) {
 	if s.keys > c.storedKeys {
 		fmt.Fprintf(p.log, "  grows to %d keys\n", s.keys)
@@ -109,8 +111,9 @@ func (p *plan) loadConfig(c *cluster, op string, keys int) (l load.Config, err e
 	return l, err
 }
 
-// measureTrial runs the load of one trial, and returns its throughput, latency and CPU time. Only
-// trials of the tail phase use openLoopRate, which is in operations per second.
+// measureTrial runs the load of one trial, and returns its throughput, latency and CPU time. Except
+// in the phase with more keys, it then waits until the servers are idle, and counts that CPU time
+// too. Only trials of the tail phase use openLoopRate, which is in operations per second.
 func (p *plan) measureTrial(ctx context.Context, c *cluster, s trial, openLoopRate float64) (Sample, error) {
 	l, err := p.loadConfig(c, s.name, s.keys)
 	if err != nil {

@@ -38,6 +38,8 @@ func dialEtcd(ctx context.Context, address string) (net.Conn, error) {
 	return socket.Dial(ctx, "tcp", address)
 }
 
+// startEtcd launches three etcd members, waits until each serves reads, and sets c.configureLoad
+// and c.putMany. If shared is set, all clients of a member use one connection.
 func startEtcd(ctx context.Context, c *cluster, shared bool) error {
 	ports, err := freePorts(6)
 	if err != nil {

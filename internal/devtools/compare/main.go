@@ -149,8 +149,9 @@ func (o *options) writeReport(report *Report, stdout io.Writer) error {
 	return err
 }
 
-// selectSystems sets o.systems to the requested systems that can run on this machine. It returns a
-// message for each system that cannot.
+// selectSystems sets o.systems to the requested systems that can run on this machine, and builds
+// their binaries if necessary. It returns a message for each system that cannot run, and an error
+// for an unknown or repeated name.
 func (o *options) selectSystems(ctx context.Context) (missing []string, err error) {
 	known := allSystems()
 	wanted := strings.Split(o.systemNames, ",")

@@ -33,6 +33,8 @@ func redisSystem() *system {
 	}
 }
 
+// startRedis launches a Redis primary with two replicas, sets c.configureLoad, and waits until both
+// replicas acknowledge writes.
 func startRedis(ctx context.Context, c *cluster) error {
 	addrs, err := freePorts(3)
 	if err != nil {

@@ -170,8 +170,9 @@ type server struct {
 	log string // the path of the file with the server's output
 }
 
-// startServer starts a server in its own process group, so that Ctrl-C reaches only this program,
-// which then stops the servers gracefully.
+// startServer starts c.program with args, sends its output to name.log in c.dir, and adds the
+// process to c.servers. It does not wait until the server is ready. The server has its own process
+// group, so that Ctrl-C reaches only this program, which then stops the servers gracefully.
 func (c *cluster) startServer(name string, args ...string) error {
 	log := filepath.Join(c.dir, name+".log")
 	out, err := os.Create(log)

@@ -50,8 +50,9 @@ func CheckImports(t *Tree, rules []Rule, libraries []Library) []string {
 	return problems
 }
 
-// moduleViolation returns the reason why a file in dir must not import this module's package importedDir, or "" if the import
-// is allowed.
+// moduleViolation returns the reason why a file in dir must not import this module's package
+// importedDir, or "" if the import is allowed. Test files (isTestFile) and packages of test helpers
+// may also use r.TestImports.
 func (r Rule) moduleViolation(dir, importedDir string, isTestFile bool) string {
 	isTestCode := isTestFile || isTestHelper(dir)
 	isDevelopmentCode := isWithin(dir, "internal/testkit") || isWithin(dir, "internal/devtools")

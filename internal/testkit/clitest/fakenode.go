@@ -138,6 +138,8 @@ func (f *FakeNode) serveObject(w http.ResponseWriter, r *http.Request, body []by
 	}
 }
 
+// put adds body as a sibling, or replaces all values if the request has the current context. It
+// ignores a repeated request id.
 func (o *FakeObject) put(r *http.Request, body []byte) {
 	id := r.Header.Get("X-Cartwheel-Request-Id")
 	for _, v := range o.values {

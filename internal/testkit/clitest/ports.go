@@ -9,9 +9,9 @@ import (
 	"cartwheel/internal/cli/config"
 )
 
-// Main runs the tests of a package; call it from TestMain. It points every default address to a
-// reserved port. Otherwise a test could connect to a real cluster on this machine, or take that
-// cluster's ports.
+// Main runs the tests of a package and exits; call it from TestMain. It points every default
+// address to a reserved port, and removes client credentials from the environment. Otherwise a test
+// could connect to a real cluster on this machine, or take that cluster's ports.
 func Main(m *testing.M) {
 	for name, scheme := range map[string]string{config.EndpointVariable: "http://", config.ChaosVariable: "http://", "CARTWHEEL_HTTP": "", "CARTWHEEL_PEER": ""} {
 		addr, _, err := holdPort()

@@ -20,9 +20,9 @@ type Result struct {
 	Stdout, Stderr string
 }
 
-// Expect fails the test unless the command exited with code, printed exactly stdout, and printed
-// all of words to standard error. If no words are given, standard error must be empty. what names
-// the case in failure messages.
+// Expect fails the test unless the command exited with code, printed exactly stdout, printed all of
+// words to standard error, and used no colours. If no words are given, standard error must be
+// empty. what names the case in failure messages.
 func (r Result) Expect(t *testing.T, what string, code int, stdout string, words ...string) {
 	t.Helper()
 	if r.Code != code || r.Stdout != stdout {

@@ -51,15 +51,15 @@ const SamplePlan = `{"members":[{"name":"n1","weight":1,"before":16,"after":8,"f
 	"copies":8,"least":8,"zones":[16],"risks":["n4 is \u001b[31mnew"]}`
 
 // ServeChanges is ServeChangesWithPlan with SamplePlan.
-func ServeChanges(t *testing.T, status int, answer, change string) *[]string {
+func ServeChanges(t *testing.T, status int, response, change string) *[]string {
 	t.Helper()
-	return ServeChangesWithPlan(t, SamplePlan, status, answer, change)
+	return ServeChangesWithPlan(t, SamplePlan, status, response, change)
 }
 
 // ServeChangesWithPlan starts a node and makes it the endpoint. The node responds to a GET with
 // change, to a request for a plan with plan, and to any other request with status and response. The
 // result records those other requests.
-func ServeChangesWithPlan(t *testing.T, plan string, status int, answer, change string) *[]string {
+func ServeChangesWithPlan(t *testing.T, plan string, status int, response, change string) *[]string {
 	t.Helper()
 	requests := &[]string{}
 	srv := httptest.NewServer(rawhttp.AsNode(func(w http.ResponseWriter, r *http.Request) {
@@ -73,7 +73,7 @@ func ServeChangesWithPlan(t *testing.T, plan string, status int, answer, change 
 		default:
 			*requests = append(*requests, strings.TrimPrefix(r.URL.Path, "/cluster/change")+string(body))
 			w.WriteHeader(status)
-			_, _ = io.WriteString(w, answer)
+			_, _ = io.WriteString(w, response)
 		}
 	}))
 	t.Cleanup(srv.Close)
@@ -84,7 +84,7 @@ func ServeChangesWithPlan(t *testing.T, plan string, status int, answer, change 
 // ServeBucket starts a node that serves the keys for an export, and makes it the endpoint. props is
 // the bucket's resolve property. The value of each key is the key itself, unless response returns a
 // batch line for that key.
-func ServeBucket(t *testing.T, keys []string, props string, answer func(key string) string) {
+func ServeBucket(t *testing.T, keys []string, props string, response func(key string) string) {
 	t.Helper()
 	var mu sync.Mutex
 	srv := httptest.NewServer(rawhttp.AsNode(func(w http.ResponseWriter, r *http.Request) {
@@ -99,7 +99,7 @@ func ServeBucket(t *testing.T, keys []string, props string, answer func(key stri
 			_, _ = fmt.Fprintf(w, `{"props":{"resolve":%q}}`, props)
 		case strings.HasSuffix(r.URL.Path, "/keys"):
 			if key := r.URL.Query().Get("prefix"); key != "" { // The export checks whether a key was deleted.
-				if strings.Contains(answer(key), `"deleted":true`) {
+				if strings.Contains(response(key), `"deleted":true`) {
 					_, _ = io.WriteString(w, `{"keys":[]}`)
 				} else {
 					_, _ = fmt.Fprintf(w, `{"keys":[%q]}`, key)
@@ -123,7 +123,7 @@ func ServeBucket(t *testing.T, keys []string, props string, answer func(key stri
 				if err := json.Unmarshal(line, &op); err != nil {
 					panic(err)
 				}
-				if line := answer(op.Key); line != "" {
+				if line := response(op.Key); line != "" {
 					_, _ = fmt.Fprintln(w, line)
 					continue
 				}

@@ -18,14 +18,14 @@ import (
 // if one of its nodes outlives it.
 type Dev struct {
 	*Process
-	Port    int    // the HTTPAddr port of the first node
+	Port    int    // the HTTP port of the first node
 	TempDir string // the directory in which the command creates its temporary data directory
 
 	lab       *Lab
 	startedAt time.Time
 }
 
-// ChaosOffset is the port of the fault injection API, relative to the first node's HTTPAddr port.
+// ChaosOffset is the port of the fault injection API, relative to the first node's HTTP port.
 const ChaosOffset = 9
 
 // DevPortOffsets returns the HTTP and peer ports that "cartwheel dev" uses for the given number of

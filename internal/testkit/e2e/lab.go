@@ -45,7 +45,8 @@ const (
 )
 
 // NewLab builds the binary from the repository at root into a new temporary directory. The binary
-// is statically linked, as with "make build".
+// is statically linked, as with "make build". NewLab also starts the test binary again as a sweeper
+// process, so TestMain must call [RunIfSweeper] first.
 func NewLab(root string) (*Lab, error) {
 	root, err := filepath.Abs(root)
 	if err != nil {

@@ -27,6 +27,8 @@ func Main(m *testing.M, lab **Lab) {
 	os.Exit(code)
 }
 
+// runTests builds a lab, stores it in *lab, points TMPDIR into it, runs the tests and closes the
+// lab. It returns the tests' exit code.
 func runTests(m *testing.M, lab **Lab) (code int, err error) {
 	root, err := findRoot()
 	if err != nil {

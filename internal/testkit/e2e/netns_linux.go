@@ -50,7 +50,8 @@ func NodeAddr(i int) string { return fmt.Sprintf("10.77.%d.2", i+1) }
 func routerAddr(i int) string { return fmt.Sprintf("10.77.%d.1", i+1) }
 
 // NewNetwork creates the namespaces for the given number of nodes, and removes them at the end of
-// the test. It skips the test if namespaces cannot be created, for example without root privileges.
+// the test. It first removes the namespaces and processes that killed test runs have left behind.
+// It skips the test if namespaces cannot be created, for example without root privileges.
 func NewNetwork(tb testing.TB, l *Lab, nodes int) *Network {
 	tb.Helper()
 	if os.Getuid() != 0 {
@@ -232,7 +233,7 @@ func (w *Network) Partition(one, other []int) error {
 func (w *Network) Heal() error { return w.changeRules("del", slices.Clone(w.dropRules)) }
 
 // changeRules adds or deletes routing rules on the router, and updates dropRules. The verb is "add"
-// or "del", and a deletion must cover all rules.
+// or "del". With "del", rules must be all of dropRules.
 func (w *Network) changeRules(verb string, rules []string) error {
 	if len(rules) == 0 {
 		return nil

@@ -33,7 +33,8 @@ func IsProcessRunning(pid int) bool {
 const maxIdleBytes = 150 << 20
 
 // CheckIdleMemory fails the test if one of the processes has more than maxIdleBytes of resident
-// memory. It works only on Linux.
+// memory, and records the largest size as a test attribute. It checks nothing on systems other than
+// Linux.
 func CheckIdleMemory(tb testing.TB, pids []string) {
 	tb.Helper()
 	if runtime.GOOS != "linux" {

@@ -57,6 +57,7 @@ func (c *conn) Read(b []byte) (int, error) {
 	return k, c.opError("read", err)
 }
 
+// readLocked implements Read. It releases Net.mu while it waits for data.
 func (c *conn) readLocked(b []byte) (int, error) {
 	for {
 		now := time.Now()
@@ -162,6 +163,8 @@ func (c *conn) Write(b []byte) (int, error) {
 	return k, c.opError("write", err)
 }
 
+// writeLocked implements Write, and resets the stream once resetAfter bytes have been sent. It
+// releases Net.mu while the peer's buffer is full.
 func (c *conn) writeLocked(b []byte) (int, error) {
 	written := 0
 	for {
@@ -248,6 +251,8 @@ func (c *conn) SetDeadline(t time.Time) error      { return c.setDeadlines(&t, &
 func (c *conn) SetReadDeadline(t time.Time) error  { return c.setDeadlines(&t, nil) }
 func (c *conn) SetWriteDeadline(t time.Time) error { return c.setDeadlines(nil, &t) }
 
+// setDeadlines sets the read deadline to *rd and the write deadline to *wd. A nil pointer leaves
+// that deadline unchanged.
 func (c *conn) setDeadlines(rd, wd *time.Time) error {
 	c.n.mu.Lock()
 	defer c.n.mu.Unlock()

@@ -20,8 +20,8 @@ func (n *Net) Cut(from, to string) {
 	n.wakeLocked(l.from)
 }
 
-// Heal restores a link that was cut. Each stream with held bytes either continues or is reset (see
-// Link.ResetOnHeal).
+// Heal restores the direction from one host to another if it was cut. Each stream with held bytes
+// either continues or is reset (see Link.ResetOnHeal).
 func (n *Net) Heal(from, to string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -39,6 +39,8 @@ func (n *Net) HealAll() {
 	n.topologyChanged.broadcast()
 }
 
+// healLocked restores l if it is cut. A stream with held bytes fails if its stall timeout has
+// expired, is reset with the probability l.ResetOnHeal, and otherwise continues.
 func (n *Net) healLocked(l *link) {
 	if !l.cut {
 		return
@@ -90,6 +92,8 @@ func (n *Net) Resume(name string) {
 	n.topologyChanged.broadcast()
 }
 
+// resumeLocked ends the pause of h and sends the traffic that was held. Held packets for a cut link
+// are lost.
 func (n *Net) resumeLocked(h *host) {
 	if !h.paused {
 		return

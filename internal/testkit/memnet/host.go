@@ -131,7 +131,8 @@ func (h *Host) dial(ctx context.Context, addr string) (*conn, error) {
 }
 
 // traverseLinkLocked simulates one handshake message on l. It waits until the link is usable, and
-// then for the link's delay, whose jitter roll determines. It releases Net.mu while it waits.
+// then for the link's delay, where the random number roll determines the jitter. It releases Net.mu
+// while it waits, and returns an error if ctx is done or the host crashes.
 func (h *Host) traverseLinkLocked(ctx context.Context, l *link, roll uint64) error {
 	n := h.n
 	var at time.Time
@@ -161,7 +162,8 @@ func (h *Host) traverseLinkLocked(ctx context.Context, l *link, roll uint64) err
 }
 
 // openLocked creates both ends of a stream, queues the server's end on the listener, and returns
-// the client's end.
+// the client's end. The listener's backlog must have room. ordinal is the stream's sequence number
+// on outbound, and seeds its random decisions.
 func (h *Host) openLocked(outbound, inbound *link, l *listener, ordinal uint64) (*conn, error) {
 	n := h.n
 	port, err := h.h.freePort(func(int) bool { return false })

@@ -143,6 +143,8 @@ func (p *packetConn) SetDeadline(t time.Time) error      { return p.setDeadlines
 func (p *packetConn) SetReadDeadline(t time.Time) error  { return p.setDeadlines(&t, nil) }
 func (p *packetConn) SetWriteDeadline(t time.Time) error { return p.setDeadlines(nil, &t) }
 
+// setDeadlines sets the read deadline to *rd and the write deadline to *wd. A nil pointer leaves
+// that deadline unchanged.
 func (p *packetConn) setDeadlines(rd, wd *time.Time) error {
 	p.n.mu.Lock()
 	defer p.n.mu.Unlock()

@@ -70,7 +70,8 @@ func (c *conn) resetLocked() {
 	c.peer.breakLocked(syscall.ECONNRESET)
 }
 
-// breakLocked fails this end with err, and sends a reset to the peer.
+// breakLocked fails this end with err, discards the segments that the link still holds for the
+// peer, and sends a reset to the peer. It does nothing if this end is already closed or has failed.
 func (c *conn) breakLocked(err error) {
 	if c.closed || c.err != nil {
 		return

@@ -103,8 +103,9 @@ func (s *kvClient) readVia(via int, key ring.Key, o quorum.Options) {
 	s.lastReads[key] = newReadResult(key, got.Object)
 }
 
-// recordResponse records that a response contained the object o. r describes the request, and
-// recordResponse fills in its end time and result.
+// recordResponse records that a response contained the object o, and checks the object's dots. r
+// describes the request, and recordResponse fills in its end time and result. It ignores an empty
+// object that no owner has confirmed.
 func (s *kvClient) recordResponse(o vclock.Object, r read) {
 	if o.Missing() && r.receipt.Primaries == 0 {
 		return // the response to a forwarded write has no object
@@ -210,9 +211,9 @@ func (s *kvClient) deleteWithoutContext(key ring.Key, id vclock.RequestID, o quo
 	})
 }
 
-// sendWithRetries calls put with a random machine up to three times, until the write is
-// acknowledged. All attempts share one request id and count as one write, although several nodes
-// may store it. Reaping histories never retry.
+// sendWithRetries calls put with a random machine until put reports an acknowledgement, up to a
+// random limit of one to three attempts, which it records in w. All attempts share one request id
+// and count as one write, although several nodes may store it. Reaping histories never retry.
 func (s *kvClient) sendWithRetries(w *write, put func(via int) bool) {
 	for range 1 + s.rng.IntN(3) {
 		via := s.rng.IntN(len(s.c.machines))

@@ -37,8 +37,8 @@ func staticKey(name string) ring.Key {
 	return ring.Key{Type: "default", Bucket: staticBucket, Key: name}
 }
 
-// writeStaticKeys writes each static key durably to all its owners. It returns false if it has
-// failed the test.
+// writeStaticKeys writes each static key durably to all its owners, and records the writes and a
+// convergence in h. It returns false if it has failed the test.
 func (c *Cluster) writeStaticKeys(h *History) bool {
 	for i, name := range staticKeyNames() {
 		req := quorum.PutRequest{
@@ -116,8 +116,9 @@ func (l *listClient) recordOutcome(via int, q listing.Query, err error) bool {
 	return false
 }
 
-// listSorted runs a listing and returns the names in sorted order. For the static bucket, it
-// sometimes checks a count instead, and then returns the expected names.
+// listSorted runs a listing and returns the names in sorted order. It returns an error if q.Sorted
+// is set and the node's order was wrong. For the static bucket, it sometimes checks a count
+// instead, and then returns the expected names.
 func (l *listClient) listSorted(from listing.Lister, q listing.Query) (names []string, err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 	defer cancel()

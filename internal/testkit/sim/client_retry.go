@@ -92,7 +92,8 @@ func (s *retryClient) run(until time.Time) {
 	}
 }
 
-// readKey reads a key through a random node, and keeps the context for the client's next write.
+// readKey reads a key through a random node, checks the object's dots, and keeps the context for
+// the client's next write. It does not record the read in the history.
 func (s *retryClient) readKey(key ring.Key) {
 	n, _ := s.c.runningNode(s.rng.IntN(len(s.c.machines)))
 	if n == nil {
@@ -108,7 +109,8 @@ func (s *retryClient) readKey(key ring.Key) {
 }
 
 // writeKey writes a new value with a new idempotency key, usually with the context of the client's
-// last read.
+// last read, and records the write in the history. It makes up to three attempts, and keeps an
+// acknowledged write for later resends.
 func (s *retryClient) writeKey(key ring.Key) {
 	w := &idempotentWrite{idempotencyKey: fmt.Sprintf(idempotencyKeyPrefix+"%d", s.ops)}
 	replaces := map[vclock.RequestID]bool{}
@@ -138,8 +140,9 @@ func (s *retryClient) resend(w *idempotentWrite) {
 	}
 }
 
-// sendPut sends the write to a random node with random quorums. ok reports whether the write was
-// acknowledged.
+// sendPut sends the write to a random node with random quorums, and records the attempt unless the
+// write was already acknowledged. ok reports whether this attempt was acknowledged. Any status
+// other than 204 or 503 fails the test.
 func (s *retryClient) sendPut(w *idempotentWrite) (receipt quorum.Receipt, ok bool) {
 	via := s.rng.IntN(len(s.c.machines))
 	m := s.c.machines[via]

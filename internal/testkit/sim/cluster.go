@@ -157,9 +157,10 @@ func (c *Cluster) runningNode(i int) (*node.Node, int) {
 	return m.node, m.incarnation
 }
 
-// detachNode marks the node of machine i as down, so that clients ignore its remaining responses.
-// The caller must call stop and wait for done. stop is nil if no node was running. readOnly reports
-// that the node had a ring but was not ready, as in read-only mode.
+// detachNode marks the node of machine i as down, so that clients ignore its remaining responses,
+// and adds its statistics to c.stoppedStats. The caller must call stop and wait for done. stop is
+// nil if no node was running. readOnly reports that the node had a ring but was not ready, as in
+// read-only mode.
 func (c *Cluster) detachNode(i int) (stop context.CancelFunc, done chan error, readOnly bool) {
 	m := c.machines[i]
 	m.mu.Lock()
@@ -176,8 +177,8 @@ func (c *Cluster) detachNode(i int) (stop context.CancelFunc, done chan error, r
 	return m.stop, m.done, readOnly
 }
 
-// stopNode shuts the node of machine i down gracefully and waits for it to exit. It does nothing if
-// the node is down.
+// stopNode shuts the node of machine i down gracefully and waits for it to exit. An unexpected
+// error from the node fails the test. It does nothing if the node is down.
 func (c *Cluster) stopNode(i int) {
 	m := c.machines[i]
 	if stop, done, readOnly := c.detachNode(i); stop != nil {
@@ -189,9 +190,10 @@ func (c *Cluster) stopNode(i int) {
 	}
 }
 
-// crashNode simulates a power cut of machine i. Its connections are dropped immediately, and its
-// disk keeps only synced data. With durability=os, crashNode records this as a data loss in h; see
-// loss.othersUp for the meaning of othersUp.
+// crashNode simulates a power cut of machine i, unless its node is down. Its connections are
+// dropped immediately, and its data directory is replaced by a copy, at a new path, that has only
+// synced data. With durability=os, crashNode records this as a data loss in h; see loss.othersUp
+// for the meaning of othersUp.
 func (c *Cluster) crashNode(h *History, i int, othersUp bool, rng *rand.Rand) {
 	m := c.machines[i]
 	stop, done, _ := c.detachNode(i)

@@ -61,10 +61,10 @@ func withHistoryIDs(key ring.Key, o vclock.Object) vclock.Object {
 // stableFor is the time for which a converged cluster must stay converged.
 const stableFor = 5 * time.Second
 
-// waitForConvergence waits until no repairs are pending and all owners of every key have the same
-// object, and checks that this state lasts. It sends no client reads, so read repair cannot help.
-// It returns the object of each key. If the cluster never converges, it fails the test and
-// returns nil.
+// waitForConvergence waits until readIfConverged succeeds, which also checks the replicas' dots in
+// h, and returns the object of each key. It sends no client reads, so read repair cannot help. If
+// the cluster never converges, it fails the test and returns nil. It also fails the test if the
+// cluster does not stay converged for stableFor.
 func (c *Cluster) waitForConvergence(h *History) map[ring.Key]vclock.Object {
 	var final map[ring.Key]vclock.Object
 	reason := ""
@@ -84,9 +84,12 @@ func (c *Cluster) waitForConvergence(h *History) map[ring.Key]vclock.Object {
 	return final
 }
 
-// readIfConverged returns the object of each key if the cluster has converged: no repairs are
-// pending, the ring is settled, all owners agree, and nothing is left to reap. Otherwise it returns
-// the reason why not.
+// readIfConverged returns the object of each key if the cluster has converged: all nodes are up, no
+// repairs are pending, the ring is settled, all owners agree, and nothing is left to reap.
+// Otherwise it returns nil and the reason why not.
+//
+// It reads the replicas without triggering read repair. It also passes each replica to h.checkDots,
+// which records a violation in h for a reused dot or a value that no client wrote.
 func (c *Cluster) readIfConverged(h *History) (_ map[ring.Key]vclock.Object, reason string) {
 	var unrepaired []string
 	for _, i := range c.activeMachines() {

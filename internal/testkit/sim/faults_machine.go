@@ -24,7 +24,8 @@ func (x *nemesis) crashAllNodes() bool { return x.bounceAll(true) }
 // restartAllNodes stops all nodes gracefully, and restarts them later.
 func (x *nemesis) restartAllNodes() bool { return x.bounceAll(false) }
 
-// bounceAll calls bounceNode for every machine, and reports whether any call succeeded.
+// bounceAll takes all nodes down and restarts them later, by calling bounceNode for every machine.
+// It reports whether any node was taken down.
 func (x *nemesis) bounceAll(powerLoss bool) (bounced bool) {
 	for i := range x.c.machines {
 		bounced = x.bounceNode(i, powerLoss) || bounced
@@ -32,15 +33,15 @@ func (x *nemesis) bounceAll(powerLoss bool) (bounced bool) {
 	return bounced
 }
 
-// bounceNode takes the node of machine i down in the background, by a power cut or gracefully, and
-// restarts it within eight seconds. It returns false if the node is already down or claimed by
-// another fault.
+// bounceNode takes the node of machine i down in the background, by a power cut if powerLoss is set
+// and otherwise gracefully, and restarts it within eight seconds. It returns false if the node is
+// already down or claimed by another fault.
 func (x *nemesis) bounceNode(i int, powerLoss bool) bool {
 	return x.claimRunning(i) && x.bounceClaimed(i, powerLoss, x.randomDuration(8))
 }
 
 // bounceClaimed is like bounceNode, for a machine that the caller has claimed and with a given
-// downtime. It releases the claim after the restart.
+// downtime. It releases the claim after the restart, and always returns true.
 func (x *nemesis) bounceClaimed(i int, powerLoss bool, downtime time.Duration) bool {
 	rng := x.forkRNG()
 	x.log("%s goes down for %v (power cut: %v)", x.c.machines[i].host, downtime, powerLoss)
@@ -160,8 +161,10 @@ func (x *nemesis) restartAfterDiskFault(i int, rng *rand.Rand) {
 	x.c.startNode(i)
 }
 
-// loseData destroys durable data on a random node, either the whole store or one record. It runs at
-// most once per round, because two losses before convergence could destroy all replicas of a write.
+// loseData destroys durable data on a random node, either the whole store or one record, and
+// restarts the node. It returns false if the plan allows no data loss or the chosen node is not
+// available. It is attempted at most once per round, because two losses before convergence could
+// destroy all replicas of a write.
 //
 // Sometimes all other nodes stay up until the node has recovered, and then quorum reads must remain
 // correct throughout. Otherwise, the checker excuses stale reads and requires only a correct final
@@ -191,10 +194,11 @@ func (x *nemesis) loseData() bool {
 	return true
 }
 
-// loseDataWithOthersUp tests that a recovering node does not serve reads. It isolates one node so
-// that it misses writes, makes a second node lose data, and then brings both back at once. A quorum
-// of these two nodes would miss acknowledged writes, so it reads through both until no node is
-// recovering.
+// loseDataWithOthersUp tests that a recovering node does not serve reads. It heals all faults,
+// isolates one node so that it misses writes, makes a second node lose data, and then brings both
+// back at once. A quorum of these two nodes would miss acknowledged writes, so it reads through
+// both until no node is recovering. It returns false if it could not inject the fault, or if a wait
+// timed out and failed the test.
 func (x *nemesis) loseDataWithOthersUp() bool {
 	p := x.rng.Perm(len(x.c.machines))
 	i, stale := p[0], p[1]
@@ -236,7 +240,8 @@ func (x *nemesis) readAllKeysVia(machineIndices ...int) {
 }
 
 // destroyData deletes the whole store of the stopped node i if all is set, and otherwise corrupts
-// one record. It records the loss in the history.
+// one record. It records the loss in the history, where othersUp says that all other nodes stay up
+// until this node has recovered.
 func (x *nemesis) destroyData(i int, all, othersUp bool, rng *rand.Rand) {
 	m := x.c.machines[i]
 	x.h.recordLoss(loss{othersUp: othersUp})

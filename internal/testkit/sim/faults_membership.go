@@ -54,8 +54,9 @@ func (x *nemesis) joinNodes(count int) bool {
 
 // rebalanceWhilePartitioned starts a membership change, and then cuts all links except those of the
 // change leader. The leader can still track the progress of the change, but the new owners cannot
-// fetch their data. Meanwhile, it reads the static keys, to detect a new owner that serves reads
-// before it has the data.
+// fetch their data. For 8 to 16 seconds, the function reads the static keys, to detect a new owner
+// that serves reads before it has the data. It then heals the links. It returns false if it could
+// not start a change.
 func (x *nemesis) rebalanceWhilePartitioned() bool {
 	leader, ok := x.changeLeader()
 	if !ok || x.hasLongPartition() {
@@ -92,8 +93,9 @@ func (x *nemesis) pollStaticKeys(until time.Time) {
 	}
 }
 
-// readStaticKeys reads each static key with R=1 through the given machine. All owners have these
-// keys, so every successful read must find them.
+// readStaticKeys reads each static key with R=1 through the given machine, and records the reads in
+// the history. All owners have these keys, so History.Check later requires every successful read to
+// find them.
 func (x *nemesis) readStaticKeys(via int) {
 	reader := &kvClient{c: x.c, h: x.h, name: "the static key reader", lastReads: map[ring.Key]readResult{}}
 	for _, name := range staticKeyNames() {
@@ -102,7 +104,9 @@ func (x *nemesis) readStaticKeys(via int) {
 	}
 }
 
-// requestLeave asks the cluster, through a random member, to let a random member leave.
+// requestLeave asks the cluster in the background, through a random member, to let a random member
+// leave, and updates that machine's intent with the outcome. It returns false if no more than
+// minMembers stable members remain.
 func (x *nemesis) requestLeave() bool {
 	all := x.c.stableMembers()
 	if len(all) <= minMembers {
@@ -176,8 +180,10 @@ func (x *nemesis) markLeavesUncertain() {
 	}
 }
 
-// claimVictim claims a random member for this round's only data loss. It fails unless enough other
-// members remain to form a majority and to hold the other replicas.
+// claimVictim claims a random member for this round's only data loss, and sets x.dataLost. The
+// caller must release the machine. ok is false if no further data loss is allowed, if the member is
+// already claimed, or if too few other members would remain to form a majority and to hold the
+// other replicas.
 func (x *nemesis) claimVictim() (i int, ok bool) {
 	all := x.c.stableMembers()
 	if !x.plan.allowDataLoss || x.dataLost || len(all) <= minMembers {
@@ -188,8 +194,9 @@ func (x *nemesis) claimVictim() (i int, ok bool) {
 	return i, x.dataLost
 }
 
-// killPermanently crashes a random member and discards its disk. Either a new node with the same
-// name replaces the member, or an operator force-removes it at the end of the round.
+// killPermanently crashes a random member in the background, discards its disk, and records the
+// data loss. Either a new node with the same name replaces the member, or an operator force-removes
+// it at the end of the round. It returns false if claimVictim finds no member.
 func (x *nemesis) killPermanently() bool {
 	i, ok := x.claimVictim()
 	if !ok {
@@ -219,8 +226,9 @@ func (x *nemesis) killPermanently() bool {
 	return true
 }
 
-// forceRemoveLiveMember force-removes a member that is still running, usually after it has isolated
-// that member.
+// forceRemoveLiveMember requests in the background that a member that is still running be
+// force-removed, usually after it has isolated that member. It records an ongoing data loss, and
+// returns false if claimVictim finds no member.
 func (x *nemesis) forceRemoveLiveMember() bool {
 	i, ok := x.claimVictim()
 	if !ok {
@@ -267,7 +275,7 @@ func (x *nemesis) disruptLeader() bool {
 }
 
 // changeLeader returns the machine of the member that drives membership changes, which is the
-// member with the lowest UUID.
+// stable member with the lowest UUID. ok is false if there is no stable member.
 func (x *nemesis) changeLeader() (i int, ok bool) {
 	all := x.c.stableMembers()
 	if len(all) == 0 {

@@ -151,8 +151,9 @@ func (x *nemesis) hasLongPartition() bool {
 	return x.left != nil
 }
 
-// startLongPartition partitions the cluster into two random sides for the given time, which is long
-// enough for each side to declare the other dead. Other faults do not heal this partition.
+// startLongPartition heals all links, and then partitions the cluster into two random sides for the
+// given time, which is long enough for each side to declare the other dead. It does not wait for
+// the end, at which all links are healed again. Other faults do not heal this partition.
 func (x *nemesis) startLongPartition(duration time.Duration) {
 	hosts := x.hostsOf(x.rng.Perm(len(x.c.machines)))
 	at := 1 + x.rng.IntN(len(hosts)-1)

@@ -74,9 +74,9 @@ func (x *nemesis) restoreOldSnapshot() bool {
 	return true
 }
 
-// runClone runs a second instance of node i on another host, from the snapshot in dir. The clone
-// runs until it detects that it is a duplicate, or for five seconds. Writes that other nodes send
-// to the clone are lost.
+// runClone runs a second instance of node i on another host, from the snapshot in dir. It blocks
+// until the clone detects that it is a duplicate, or for five seconds. Writes that other nodes send
+// to the clone are lost, so it records an ongoing data loss.
 func (x *nemesis) runClone(i int, dir string, rng *rand.Rand) {
 	x.log("%s and a clone of it run at the same time", x.c.machines[i].host)
 	x.countFault("clone")

@@ -90,9 +90,9 @@ func (c *Cluster) queueForceRemoval(n *node.Node) {
 	c.toForceRemove = append(c.toForceRemove, n.Self().UUID)
 }
 
-// handleExit is called when a node's Run returns. If the node exited because it was removed or
-// refused, handleExit marks the machine as down. It fails the test if no operator had requested the
-// removal.
+// handleExit is called when a node's Run returns. If the node exited by itself because it has left,
+// was removed or was refused, handleExit marks the machine as down and the node as retired. It
+// fails the test if the node was a full member and no operator had requested its removal.
 func (c *Cluster) handleExit(m *machine, n *node.Node, err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -115,7 +115,9 @@ func (c *Cluster) handleExit(m *machine, n *node.Node, err error) {
 }
 
 // finishMembershipChanges acts as the operator until all nodes have the same settled ring with
-// exactly the intended members. It returns false if the test has failed.
+// exactly the intended members. It fails the test after a timeout, or if a member remains whose
+// removal was accepted. It then marks all active machines as full members. It returns false if the
+// test has failed.
 func (c *Cluster) finishMembershipChanges() bool {
 	reason := ""
 	if !c.waitForWithin(5*waitTimeout, "the ring to settle", func() bool {

@@ -70,8 +70,8 @@ var baseFaults = []fault{
 	{"old snapshot", 5, (*nemesis).restoreOldSnapshot, scopeDisk},
 }
 
-// run injects faults until the deadline, and then heals all of them. If longPartition is positive,
-// it starts with a network partition of that duration.
+// run injects faults until the deadline, and then heals all of them except clock skew. If
+// longPartition is positive, it starts with a network partition of that duration.
 func (x *nemesis) run(until time.Time, longPartition time.Duration) {
 	if longPartition > 0 {
 		x.startLongPartition(longPartition)

@@ -51,9 +51,10 @@ var reapingFaults = []fault{
 	{"hint holder down", 4, (*nemesis).stopHintHolder, scopeDisk},
 }
 
-// stopHintHolder isolates a machine until a node stores hints, and then takes that node down. The
-// node stays down while the clients delete the hinted keys, and for many rounds of reaping after
-// that, so its hints could resurrect those keys.
+// stopHintHolder isolates a machine until a node stores hints, and then takes that node down and
+// heals the links. The node stays down while the clients delete the hinted keys, and for many
+// rounds of reaping after that, so its hints could resurrect those keys. It returns false if it
+// took no node down.
 func (x *nemesis) stopHintHolder() bool {
 	if len(x.c.activeMachines()) <= x.plan.nval { // there are no fallback nodes
 		return false
@@ -71,9 +72,9 @@ func (x *nemesis) stopHintHolder() bool {
 	return false
 }
 
-// allowReaping runs after each fault of a reaping history. Usually it heals the links and resets
-// the clocks for a while, because otherwise no round of reaping would complete. It then injects one
-// of reapingFaults.
+// allowReaping runs after each fault of a reaping history, and does nothing in one of three calls.
+// Otherwise it heals the links and resets the clocks, without which no round of reaping would
+// complete. It then injects one of reapingFaults. It sleeps for a few seconds around each step.
 func (x *nemesis) allowReaping() {
 	if x.rng.IntN(3) == 0 {
 		return

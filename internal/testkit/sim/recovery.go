@@ -98,8 +98,9 @@ func (r *recovery) runRandomScenario() {
 // verifyScenario waits for convergence and checks the invariant of recovery histories: unless the
 // operator has used --force, either every acknowledged write is readable or the cluster reports
 // data loss. A report without a cause is also a violation, because it would make the invariant
-// meaningless. After a loss, verifyScenario follows the recovery procedure. It returns false if the
-// test has failed.
+// meaningless. After a loss, verifyScenario calls recoverFromLoss. Finally, it makes the cluster's
+// contents the model's new starting point, and resets r.forced and r.mayReportLoss. It returns
+// false if the test has failed.
 func (r *recovery) verifyScenario() bool {
 	current, ok := r.waitForConvergence()
 	if !ok {
@@ -130,7 +131,8 @@ func (r *recovery) verifyScenario() bool {
 }
 
 // waitForConvergence heals the network, finishes any membership change, waits until nothing needs
-// repair, and returns the contents on which all owners agree.
+// repair, and returns the contents on which all owners agree. After a timeout, it fails the test
+// and returns false.
 func (r *recovery) waitForConvergence() (current contents, ok bool) {
 	r.c.net.HealAll()
 	if !r.c.finishMembershipChanges() {
@@ -149,8 +151,9 @@ func (r *recovery) waitForConvergence() (current contents, ok bool) {
 	return current, true
 }
 
-// readIfConverged returns the values of all keys if the cluster has converged. Otherwise it returns
-// the reason why not.
+// readIfConverged returns the values of all live keys if the cluster has converged: all nodes are
+// ready, no repairs are pending, and all owners of each key have the same values. Otherwise it
+// returns nil and the reason why not. It does not trigger read repair.
 func (r *recovery) readIfConverged() (_ contents, reason string) {
 	for _, i := range r.c.activeMachines() {
 		if n, _ := r.c.runningNode(i); n == nil || n.Ready() != nil {
@@ -262,8 +265,9 @@ func (r *recovery) runClientsDuring(operator func()) {
 	}
 }
 
-// readAndWrite reads a random key and then replaces or deletes it, with the default quorums. If the
-// read fails, it writes the value without a context. It reports whether the write was acknowledged.
+// readAndWrite reads a random key and then replaces or deletes it, with the default quorums, and
+// records the write in the model. If the read fails, it writes the value without a context. It
+// reports whether the write was acknowledged.
 func (r *recovery) readAndWrite(rng *rand.Rand, value string) bool {
 	keys, members := recoveryKeyList(), r.c.activeMachines()
 	key, via := keys[rng.IntN(len(keys))], members[rng.IntN(len(members))]
@@ -295,8 +299,8 @@ func (r *recovery) readAndWrite(rng *rand.Rand, value string) bool {
 	return ok
 }
 
-// setProps sets bucket properties through random members, and retries until that succeeds or times
-// out.
+// setProps sets bucket properties through random members, and retries until that succeeds. After a
+// timeout, it fails the test and returns false.
 func (r *recovery) setProps(bucket string, values map[string]any) bool {
 	return r.c.waitFor("a member to accept the properties of "+bucket, func() bool { return r.c.setProps(r.runningMember(), bucket, values) == nil })
 }

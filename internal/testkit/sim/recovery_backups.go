@@ -46,8 +46,8 @@ func (r *recovery) mustBackUp() {
 	r.backups = append(r.backups, dir)
 }
 
-// restoreBackup restores the backup in dir, with the given setting for backupjob.Job.Revive. It
-// fails the test if the restore fails.
+// restoreBackup restores the backup in dir without throttling. With revive, it also brings back
+// keys that were deleted after the backup. It fails the test if the restore fails.
 func (r *recovery) restoreBackup(dir string, revive bool) {
 	j := r.newBackupJob()
 	j.Revive, j.Fast = revive, true
@@ -97,9 +97,11 @@ func (r *recovery) dropSomeBucket() {
 	}
 }
 
-// recoverFromLoss follows the manual's procedure after data loss: it restores the last backup and
-// acknowledges the reports. It then discards all backups and snapshots, because they could undo the
-// model's new starting point. It returns the converged contents.
+// recoverFromLoss follows the manual's procedure after data loss: it restores the last backup, if
+// any, and acknowledges the reports. It fails the test if a backup succeeds before the
+// acknowledgement, or if a report remains after it. It also discards all backups and snapshots,
+// because they could undo the model's new starting point. It returns the result of
+// waitForConvergence.
 func (r *recovery) recoverFromLoss(reports []dataloss.Incident) (current contents, ok bool) {
 	if len(reports) > 0 {
 		if _, err := r.backUp(); !errors.Is(err, backup.ErrDataLoss) {

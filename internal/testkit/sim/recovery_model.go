@@ -51,7 +51,8 @@ func (l *model) recordWrite(key ring.Key, value string, replaces []string) *mode
 	return e
 }
 
-// recordAck marks a write as acknowledged. See modelWrite.revocable for the second argument.
+// recordAck marks a write as acknowledged. If revocable is set, the values that the write replaced
+// may still reappear; see modelWrite.revocable.
 func (l *model) recordAck(e *modelWrite, revocable bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -79,7 +80,8 @@ func (l *model) descendsFrom(newer, older []string) bool {
 }
 
 // checkContents compares the cluster's current contents with the model. It returns a message for
-// each acknowledged value that is missing, and for each replaced value that has reappeared. A write
+// each acknowledged value that is missing, and for each replaced value that has reappeared. It also
+// adds the values that acknowledged writes have replaced to l.replaced, for later checks. A write
 // whose outcome is unknown may or may not have replaced the values that its client had read.
 func (l *model) checkContents(current contents) (problems []string) {
 	l.mu.Lock()
@@ -116,9 +118,9 @@ func (l *model) checkContents(current contents) (problems []string) {
 	return problems
 }
 
-// rebase makes the converged contents of the cluster the model's new starting point. After a data
-// loss, the write that replaced a value may be gone, so the model forgets which values were
-// replaced.
+// rebase makes the converged contents of the cluster the model's new starting point, and forgets
+// the recorded writes. If afterLoss is set, the model also forgets which values were replaced,
+// because the write that replaced a value may have been lost.
 func (l *model) rebase(current contents, afterLoss bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -192,8 +192,9 @@ func (c *Cluster) restartWithDir(i int, dir string) {
 	c.startNode(i)
 }
 
-// loseReplacement crashes the replacement node on machine i while it is receiving data, and starts
-// another replacement with an empty directory. It watches the progress in the ring of survivor.
+// loseReplacement waits until the ring of survivor shows that the replacement on machine i has
+// started. If that node is still receiving data, loseReplacement crashes it and starts another
+// replacement with an empty directory.
 func (r *recovery) loseReplacement(i, survivor int) {
 	n, _ := r.c.runningNode(survivor)
 	started := func() bool { now := n.View().Ring; return now.Stage() != ring.StageNone || now.Settled() }

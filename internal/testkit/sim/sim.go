@@ -202,9 +202,9 @@ func (r *runner) runRound(i int, rng *rand.Rand) bool {
 	return !c.t.Failed()
 }
 
-// checkRetriedWrites sends one write per node twice with the same request id. All faults must be
-// healed, so that each attempt is soon acknowledged. The two attempts must result in only one
-// value.
+// checkRetriedWrites sends one write per node twice with the same request id, and records the
+// writes in h. It fails the test if the two attempts result in more than one value. All faults must
+// be healed, so that each attempt is soon acknowledged.
 func (c *Cluster) checkRetriedWrites(h *History) {
 	for _, i := range c.activeMachines() {
 		n, _ := c.runningNode(i)
