@@ -29,7 +29,8 @@ type API struct {
 	collector *status.Collector // only for the methods in deprecated.go
 }
 
-// New returns an API with the built-in routes and those of cfg.Groups.
+// New returns an API with the built-in routes and those of cfg.Groups. It fails if cfg is invalid
+// (see [Config.Validate]).
 func New(cfg Config) (*API, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err

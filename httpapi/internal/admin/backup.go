@@ -31,7 +31,8 @@ func (g *Group) addBackupRoutes(rt *web.Router) {
 
 // parseBackupQuery parses the query of a backup or restore, which may contain type, bucket and the
 // given names. It rejects other parameters, because a misspelled dry_run would otherwise run a real
-// restore. bucket is the encoded bucket name, or "" for all buckets.
+// restore. bucket is the encoded bucket name, or "" for all buckets. It fails with 501 if the node
+// does not support backups.
 func (g *Group) parseBackupQuery(r *http.Request, names ...string) (q url.Values, bucket string, e *web.Error) {
 	if g.cfg.Backups == nil {
 		return nil, "", web.NewError(http.StatusNotImplemented, 0, "this node does not support backups")
@@ -72,8 +73,8 @@ func backupError(err error) *web.Error {
 	return web.TryLater(web.Unavailable, err.Error())
 }
 
-// getBackup serves the first page of a backup, or one page of a partition if the query names a
-// partition.
+// getBackup serves the header of a new backup, or one page of a partition's objects if the query
+// names a partition.
 func (g *Group) getBackup(c *web.Context, r *http.Request) *web.Error {
 	q, bucket, e := g.parseBackupQuery(r, "partition", "after", "unless", "partial")
 	if e != nil {

@@ -15,6 +15,7 @@ import (
 	"cartwheel/ring"
 )
 
+// addChangeRoutes adds the routes below /cluster/change, including those of the throttle.
 func (g *Group) addChangeRoutes(rt *web.Router) {
 	rt.Add(web.Route{Method: http.MethodGet, Path: "/cluster/change", Handler: g.getChange,
 		Op: web.OpCluster, Permission: web.AnyToken})
@@ -46,7 +47,8 @@ func isChangeInProgress(r *ring.Ring) bool {
 	return r.Stage() != ring.StageNone || slices.ContainsFunc(r.Members(), func(m ring.Member) bool { return m.Status != ring.StatusMember })
 }
 
-// stageOf returns the stage of the current membership change, as /cluster/change names it.
+// stageOf returns the stage of the current membership change, as /cluster/change names it, or
+// "none" if there is no change.
 func stageOf(r *ring.Ring) string {
 	left := func(m ring.Member) bool { return m.Status == ring.StatusLeft }
 	switch {
@@ -178,7 +180,8 @@ func countTransfers(r *ring.Ring) (n int) {
 const consensusTimeout = 20 * time.Second
 
 // postChange starts a membership change and responds with its plan. If the request sets "plan", it
-// only returns the plan.
+// only returns the plan. It responds with 409 if the plan has blockers and "force" is not set, or
+// if another change is in progress and the request is not just a force-removal.
 func (g *Group) postChange(c *web.Context, r *http.Request) *web.Error {
 	req, e := readChangeRequest(c, r)
 	if e != nil {
@@ -263,7 +266,8 @@ func changeError(err error) *web.Error {
 }
 
 // planInputs gathers the disk usage and the transfer rate from which a plan estimates its size and
-// duration. It requests the members' status. The waiting nodes have reported their free space in p.
+// duration. It requests the members' status and samples the local store, so it may block for about
+// two seconds. The waiting nodes have reported their free space in p.
 func (g *Group) planInputs(ctx context.Context, current *ring.Ring, p status.Progress) plan.Measurements {
 	known := plan.Measurements{Disks: map[string]plan.Disk{}}
 	for uuid, available := range p.Room {

@@ -59,8 +59,9 @@ func readChangeRequest(c *web.Context, r *http.Request) (w changeRequest, e *web
 	return w, nil
 }
 
-// toChange resolves the names in the request against the members of doc and the waiting nodes. It
-// fails if a name is unknown or repeated, or if the change is empty.
+// toChange resolves the names in the request against the members of doc and the waiting nodes. If a
+// joining node replaces a member, the change also force-removes that member. toChange fails if a
+// name is unknown or repeated, or if the change is empty.
 func (w changeRequest) toChange(doc ring.Document, waiting []ring.Member) (c ring.Change, err error) {
 	seen := map[string]bool{}
 	// find looks up a node by name or UUID. Each node may occur only once in a change.
@@ -111,7 +112,7 @@ func (w changeRequest) toChange(doc ring.Document, waiting []ring.Member) (c rin
 }
 
 // newPlacements returns the new weight and zone of each member for which the request sets either,
-// by UUID.
+// by UUID. It fails if find rejects a name, or if a weight is 0.
 func (w changeRequest) newPlacements(find func([]ring.Member, string, string) (ring.Member, error), members []ring.Member) (map[string]ring.Place, error) {
 	places := map[string]ring.Place{}
 	names := slices.Concat(slices.Collect(maps.Keys(w.Weight)), slices.Collect(maps.Keys(w.Zone)))

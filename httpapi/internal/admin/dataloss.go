@@ -38,7 +38,8 @@ func (g *Group) addDataLossRoutes(rt *web.Router) {
 		Op: web.OpCluster, Permission: web.AdminCluster})
 }
 
-// dataLossReady fails until the node has joined the ring, because only then has it assessed its incidents.
+// dataLossReady fails with 501 if the node keeps no data loss reports. It fails with 503 until the
+// node has joined the ring, because only then has the node assessed its incidents.
 func (g *Group) dataLossReady() *web.Error {
 	if g.cfg.DataLoss == nil {
 		return &web.Error{Status: http.StatusNotImplemented, Text: "this node does not keep data loss reports\n"}
@@ -64,8 +65,9 @@ func (g *Group) getDataLoss(c *web.Context, _ *http.Request) *web.Error {
 	return nil
 }
 
-// acknowledgeDataLoss takes explicit IDs, so that an operator never acknowledges a loss that was found
-// after the list was read.
+// acknowledgeDataLoss marks the data loss reports that the request body names as acknowledged. It
+// requires explicit IDs, so that an operator never acknowledges a loss that was found after the
+// list was read.
 func (g *Group) acknowledgeDataLoss(c *web.Context, r *http.Request) *web.Error {
 	body, e := readAdminBody(c, r)
 	if e != nil {

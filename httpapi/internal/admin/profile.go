@@ -30,6 +30,8 @@ func getProfiles(c *web.Context, _ *http.Request) *web.Error {
 	return nil
 }
 
+// getProfile serves the Go runtime profile that the path names. A CPU profile or a trace blocks for
+// the number of seconds in the query, which is at most maxProfileSeconds.
 func getProfile(c *web.Context, r *http.Request) *web.Error {
 	name := c.PathVar("profile")
 	if !slices.Contains(profiles, name) {

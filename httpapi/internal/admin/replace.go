@@ -22,8 +22,11 @@ type replacement struct {
 	Risk         string `json:"risk,omitempty"` // the possible data loss for which the members will delay the replacement
 }
 
-// postReplace tells a waiting node to replace a dead member. The names are query parameters, so that they appear in the
-// audit log.
+// postReplace tells a waiting node to replace a dead member, and responds with 202 and any risk of
+// data loss. The query parameter "member" names the dead member, and "with" names the waiting node,
+// which by default has the same name. The names are in the query so that they appear in the audit
+// log. It responds with 409 if a member's version is too old for the request, or unless exactly one
+// waiting node matches. Repeating the request succeeds while the replacement is in progress.
 func (g *Group) postReplace(c *web.Context, r *http.Request) *web.Error {
 	query := r.URL.Query()
 	name := query.Get("member")

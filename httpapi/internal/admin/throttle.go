@@ -36,6 +36,8 @@ func (g *Group) addThrottleRoutes(rt *web.Router) {
 // any disk.
 const maxThrottleRate = 1e9
 
+// postThrottle sets the cluster-wide rate limit for rebalancing and repair, in objects per second.
+// A rate of 0 removes the limit.
 func (g *Group) postThrottle(c *web.Context, r *http.Request) *web.Error {
 	body, e := readAdminBody(c, r)
 	if e != nil {

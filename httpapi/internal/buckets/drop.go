@@ -78,8 +78,9 @@ type dropProgress struct {
 	Error   string    `json:"error,omitempty"`
 }
 
-// dropBucket serves DELETE of a bucket, and streams the progress. The drop stops if the client
-// disconnects.
+// dropBucket serves DELETE of a bucket: it deletes the bucket's keys, and streams the progress. The
+// bucket's properties remain. The drop stops if the client disconnects, and is rejected with 503 if
+// maxLists lists and drops are already in flight.
 func (g *Group) dropBucket(c *web.Context, r *http.Request) *web.Error {
 	d, e := g.newDrop(c, r)
 	if e != nil {
@@ -111,7 +112,9 @@ func (g *Group) dropBucket(c *web.Context, r *http.Request) *web.Error {
 	return nil
 }
 
-// newDrop validates a drop request and returns the job, without starting it.
+// newDrop validates a drop request and returns the job, without starting it. The parameter
+// "confirm" must repeat the bucket's name, and "before" is the cutoff, which defaults to now. It
+// fails with 503 if the node is not ready.
 func (g *Group) newDrop(c *web.Context, r *http.Request) (*drop, *web.Error) {
 	bucket, e := web.PathKey(c)
 	if e != nil {
@@ -199,8 +202,8 @@ func (d *drop) runWithProgress(ctx context.Context, c *web.Context) error {
 	}
 }
 
-// run deletes the keys that the bucket's list contains. It passes errors to stop, which must cancel
-// ctx.
+// run deletes the keys that the bucket's list contains, except those written after the cutoff, and
+// updates the drop's counters. It passes errors to stop, which must cancel ctx.
 //
 // A list also sees writes that exist only as hints, but a read does not. A second pass therefore
 // rechecks the keys that are still listed after the first.
@@ -229,8 +232,8 @@ func (d *drop) listQuery() listing.Query {
 	return listing.Query{Type: d.bucket.Type, Bucket: d.bucket.Bucket}
 }
 
-// forEachKey calls do for every key of the bucket, on dropWorkers goroutines, and waits for them.
-// It passes errors to stop.
+// forEachKey calls do for every key of the bucket, on dropWorkers goroutines and at the rate of the
+// repair throttle, and waits for the calls. It passes errors to stop.
 func (d *drop) forEachKey(ctx context.Context, stop func(error), do func(ctx context.Context, key string) error) {
 	keys := make(chan string)
 	var workers sync.WaitGroup
@@ -307,8 +310,9 @@ func (d *drop) produceKeys(ctx context.Context, keys chan<- string) error {
 	})
 }
 
-// deleteWithRetries deletes a key, and retries after errors. kept is true if the key was written
-// after the cutoff and was therefore not deleted.
+// deleteWithRetries deletes a key, and gives up after dropAttempts failures. An exhausted memory
+// budget does not count as a failure, nor does a busy owner within dropBusyTimeout. kept is true if
+// the key was written after the cutoff and was therefore not deleted.
 func (d *drop) deleteWithRetries(ctx context.Context, name string) (kept bool, err error) {
 	key := d.bucket
 	key.Key = name
@@ -341,9 +345,9 @@ func ownerIsBusy(err error) bool {
 	})
 }
 
-// deleteIfOld reads a key and replaces its values by a tombstone, unless one of them was written
-// after the cutoff. If isRetry is true, it also rewrites an existing tombstone, which the earlier
-// attempt may have left on too few owners.
+// deleteIfOld reads a key, replaces its values by a tombstone and counts the key as dropped. If a
+// value was written after the cutoff, it deletes nothing and returns true. If isRetry is true, it
+// also rewrites an existing tombstone, which the earlier attempt may have left on too few owners.
 func (d *drop) deleteIfOld(ctx context.Context, key ring.Key, isRetry bool) (kept bool, err error) {
 	c := d.group.cfg.Background.Coordinator
 	got, err := c.Get(ctx, quorum.GetRequest{Key: key, Room: &d.group.router.ResponseBudget, Options: d.options})

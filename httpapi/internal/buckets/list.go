@@ -176,7 +176,8 @@ func (l *listRequest) setContinuation(v web.Optional[string]) string {
 	return ""
 }
 
-// getKeys serves the list of a bucket's keys.
+// getKeys serves the list of a bucket's keys. Unless the parameter "keys" asks for a list, it
+// responds with an empty object.
 func (g *Group) getKeys(c *web.Context, r *http.Request) *web.Error {
 	l, e := g.parseListRequest(c, r)
 	if e != nil {
@@ -190,7 +191,8 @@ func (g *Group) getKeys(c *web.Context, r *http.Request) *web.Error {
 	return g.serveList(c, r, l)
 }
 
-// getBuckets serves the list of a type's buckets.
+// getBuckets serves the list of a type's buckets that the caller may read. Unless the parameter
+// "buckets" asks for a list, it responds with an empty list.
 func (g *Group) getBuckets(c *web.Context, r *http.Request) *web.Error {
 	l, e := g.parseListRequest(c, r)
 	if e != nil {
@@ -280,7 +282,8 @@ func earlyListError(c *web.Context, err error) *web.Error {
 	return listError(err)
 }
 
-// warnNoList warns that a request lists nothing because it lacks keys=true or buckets=true.
+// warnNoList adds a warning header that the request lists nothing because it lacks keys=true or
+// buckets=true. It does nothing if the client has explicitly sent false.
 func warnNoList(c *web.Context, l *listRequest) {
 	if !l.declined {
 		c.Warn("No " + l.noun + " were listed; add " + l.noun + "=true to the query to list them.")

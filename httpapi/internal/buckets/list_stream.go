@@ -109,7 +109,8 @@ func (w *stream) resetTimer(d time.Duration) {
 	w.timer.Reset(d)
 }
 
-// flush sends the buffered names, or a keep-alive if there are none. The caller must hold w.lock.
+// flush sends the buffered names, or a keep-alive if there are none, and schedules the next
+// keep-alive. The caller must hold w.lock.
 func (w *stream) flush() {
 	if w.hasNames {
 		w.sendObject(append(w.names, "]}"...))
@@ -163,8 +164,9 @@ func (w *stream) stop() {
 	w.timer.Stop()
 }
 
-// finishList sends the remaining names and the final object, given the lister's result err. If the
-// list failed before anything was sent, it returns the error instead.
+// finishList stops the timer, and sends the remaining names and the final object, given the
+// lister's result err. If the list has failed, the final object is the error. If it failed before
+// anything was sent, finishList returns the error instead.
 func (w *stream) finishList(err error) *web.Error {
 	w.stop()
 	failed := err != nil && !errors.Is(err, errPageFull)

@@ -96,7 +96,8 @@ func (g *Group) deleteProps(c *web.Context, r *http.Request) *web.Error {
 }
 
 // changeProps applies a property change and responds with 204, adding a warning for each suspected
-// typo.
+// typo. It rejects a change that requires an empty bucket unless the bucket is empty (see
+// checkEmptyIfRequired).
 func (g *Group) changeProps(c *web.Context, r *http.Request, key ring.Key, change props.Change) *web.Error {
 	if e := g.checkEmptyIfRequired(r, key, change); e != nil {
 		return e
@@ -112,7 +113,8 @@ func (g *Group) changeProps(c *web.Context, r *http.Request, key ring.Key, chang
 }
 
 // handlePropsError converts an error of package props into a response error. Invalid properties and
-// malformed bodies have their own response formats, so it sends those itself and returns nil.
+// malformed bodies have their own response formats, so it sends those itself and returns nil. Any
+// unexpected error is logged and becomes a 503.
 func (g *Group) handlePropsError(c *web.Context, key ring.Key, err error) *web.Error {
 	if invalid, ok := errors.AsType[*props.InvalidError](err); ok {
 		c.RecordError(&web.Error{Reason: web.BadProperties})

@@ -58,7 +58,9 @@ type batch struct {
 
 // postBatch serves a batch. Each line of the body is an independent operation, and the response has
 // one result line for each, in the same order. Lines for the same key run in sequence, and all
-// other lines run concurrently. A failed line does not affect the other lines.
+// other lines run concurrently. A failed line does not affect the other lines. Each line counts
+// against the caller's rate limit. The batch is rejected with 503 if MaxBatches are already in
+// flight.
 func (g *Group) postBatch(c *web.Context, r *http.Request) *web.Error {
 	defer g.batches.Add(-1)
 	if g.batches.Add(1) > g.cfg.MaxBatches {
@@ -73,8 +75,8 @@ func (g *Group) postBatch(c *web.Context, r *http.Request) *web.Error {
 	return nil
 }
 
-// newBatch validates the headers and query of a batch and reads its body. It does not parse the
-// lines.
+// newBatch validates the headers and query of a batch, reads its body, and starts its timeout. It
+// does not parse the lines.
 func (g *Group) newBatch(c *web.Context, r *http.Request) (*batch, *web.Error) {
 	media, _, _ := strings.Cut(web.HeaderValue(r.Header, "Content-Type"), ";")
 	if !strings.EqualFold(strings.TrimSpace(media), "application/x-ndjson") {
@@ -112,7 +114,8 @@ func (g *Group) newBatch(c *web.Context, r *http.Request) (*batch, *web.Error) {
 	return b, nil
 }
 
-// readBatchLines reads the body of a batch and returns its non-blank lines.
+// readBatchLines reads the body of a batch and returns its non-blank lines. It fails with 413 if
+// the body exceeds maxBatchBytes or maxBatchLines.
 func readBatchLines(c *web.Context, r *http.Request) (lines [][]byte, e *web.Error) {
 	body, err := web.ReadBody(c, r, maxBatchBytes)
 	if _, ok := errors.AsType[*http.MaxBytesError](err); ok {
@@ -277,7 +280,8 @@ func (b *batch) startNextLine(ctx context.Context) {
 	})
 }
 
-// parseLine parses line i, and checks its size limits and the caller's write permission. It must be
+// parseLine parses line i, and checks its size limits and the caller's write permission. In a batch
+// with an Idempotency-Key, it also rejects a second write to the same key. It must therefore be
 // called once for each line, in order.
 func (b *batch) parseLine(i int) (batchLine, *web.Error) {
 	g, raw := b.group, b.lines[i]

@@ -63,8 +63,10 @@ func (b *batch) doGet(ctx context.Context, o *objectRequest, _ *batchLine) Resul
 	return b.valueResult(o, &v)
 }
 
-// valueResult returns the result of a get, or of a put with returnbody. For a large object it
-// reserves memory from the response budget, and returns a 503 result if the budget is exhausted.
+// valueResult returns the result of a get, or of a put with returnbody, after merging the siblings
+// of v as o.resolve specifies. For a large object it reserves memory from the response budget,
+// which the caller must release (see Result.reserved). It returns a 503 result if the budget is
+// exhausted.
 func (b *batch) valueResult(o *objectRequest, v *view) Result {
 	notes, reserved := b.notes+v.expiredNote()+v.mergeSiblings(o.resolve), v.valueBytes()
 	if reserved <= web.UncountedBytes {
@@ -77,6 +79,8 @@ func (b *batch) valueResult(o *objectRequest, v *view) Result {
 	return result
 }
 
+// doPut runs a put line, with the same checks for retries and require_context as a single put. Any
+// failure is reported in the result.
 func (b *batch) doPut(ctx context.Context, o *objectRequest, l *batchLine) Result {
 	put := quorum.PutRequest{Key: o.key, Attempt: b.attempt, ContentType: l.contentType, Value: l.value,
 		ReturnBody: o.params.returnBody, Options: b.withRemainingTimeout(b.putOptions)}
@@ -157,7 +161,8 @@ func (b *batch) precheckLine(ctx context.Context, o *objectRequest, op *web.Op, 
 	return writeAllowed, rejection, got
 }
 
-// putResult returns the result of an acknowledged put.
+// putResult returns the result of an acknowledged put: the resulting object if returnbody is set
+// and a live value remains, and otherwise 204.
 func (b *batch) putResult(o *objectRequest, put *quorum.PutRequest, done quorum.PutResult) Result {
 	if put.ReturnBody {
 		v := newView(o.key, done.Object, put.Lossy, o.bind, done.Receipt)
@@ -176,6 +181,8 @@ func (b *batch) putResult(o *objectRequest, put *quorum.PutRequest, done quorum.
 	return answer
 }
 
+// doDelete runs a delete line, with the same check for retries as a single delete. The result is
+// 204, an error, or 404 if the delete has found no live value.
 func (b *batch) doDelete(ctx context.Context, o *objectRequest, l *batchLine) Result {
 	del, n, e := b.group.parseDelete(o, l.header, b.withRemainingTimeout(b.deleteOptions))
 	if e != nil {

@@ -8,7 +8,8 @@ import (
 	"cartwheel/quorum"
 )
 
-// deleteObject serves DELETE of an object.
+// deleteObject serves DELETE of an object. It reads the object first if the delete is conditional
+// or may be a retry. It responds with 204, or with 404 if the delete has found no live value.
 func (g *Group) deleteObject(c *web.Context, r *http.Request) *web.Error {
 	o, e := g.parseObjectRequest(c, r)
 	if e != nil {
@@ -55,7 +56,8 @@ func (g *Group) deleteObject(c *web.Context, r *http.Request) *web.Error {
 }
 
 // viewIfNothingDeleted returns the view for a 404 response, and true, if the delete found no live
-// value. prechecked means that got holds the values that the delete replaced.
+// value. lastWriteWins is the bucket's setting, and prechecked means that got holds the values that
+// the delete replaced.
 //
 // An idempotent delete has written a tombstone even then. Without the tombstone the replicas would
 // not remember the request id, and a retry could delete a newer value.

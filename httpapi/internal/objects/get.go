@@ -20,7 +20,8 @@ const (
 	conditionFailed = "precondition failed: the stored object does not satisfy the request's conditional headers\n"
 )
 
-// getObject serves GET and HEAD of an object. If the request has several problems, the first
+// getObject serves GET and HEAD of an object. It hides expired values, and merges siblings if the
+// parameter or property resolve asks for that. If the request has several problems, the first
 // failing step determines the error.
 func (g *Group) getObject(c *web.Context, r *http.Request) *web.Error {
 	o, e := g.parseObjectRequest(c, r)

@@ -42,7 +42,8 @@ func readAsJSON(c *web.Context, r *http.Request, v *view, vtag web.Optional[stri
 	return nil
 }
 
-// storedAsJSON responds to an acknowledged write with returnbody=true and format=json.
+// storedAsJSON responds to an acknowledged write with returnbody=true and format=json. The status
+// is 201 if created is true, which means that the node has generated the key, and otherwise 200.
 func storedAsJSON(c *web.Context, v *view, created bool) *web.Error {
 	status := http.StatusOK
 	if created {

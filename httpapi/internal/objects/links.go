@@ -26,24 +26,24 @@ func bucketLink(bucket string) string {
 
 // linkHeader returns the Link header of a value: the link to its bucket, followed by its stored
 // links. All paths get the legacy form if legacy is true, and otherwise the current form.
-func linkHeader(bucket string, s *vclock.Sibling, old bool) string {
+func linkHeader(bucket string, s *vclock.Sibling, legacy bool) string {
 	stored := metaValue(s, metaLink)
 	first, other := bucketLink(bucket), "</riak/"
-	if old {
+	if legacy {
 		first, other = "</riak/"+web.EncodeSegment(bucket)+`>; rel="up"`, "</buckets/"
 	}
 	switch {
 	case stored == "":
 		return first
 	case strings.Contains(stored, other):
-		stored = convertLinks(stored, old)
+		stored = convertLinks(stored, legacy)
 	}
 	return first + ", " + stored
 }
 
-// convertLinks rewrites the targets of links that addLinks has stored into the legacy or the
-// current path form.
-func convertLinks(stored string, old bool) string {
+// convertLinks rewrites the targets of links that addLinks has stored: into the legacy path form if
+// legacy is true, and otherwise into the current form.
+func convertLinks(stored string, legacy bool) string {
 	var converted []string
 	for rest := stored; rest != ""; rest = strings.TrimPrefix(rest, ", ") {
 		var l link
@@ -51,19 +51,19 @@ func convertLinks(stored string, old bool) string {
 		if l, rest, ok = cutLink(rest); !ok {
 			return stored // addLinks did not write this text, so leave it unchanged.
 		}
-		converted = append(converted, "<"+convertTarget(l.target, old)+`>; riaktag="`+l.tag+`"`)
+		converted = append(converted, "<"+convertTarget(l.target, legacy)+`>; riaktag="`+l.tag+`"`)
 	}
 	return strings.Join(converted, ", ")
 }
 
-// convertTarget rewrites one object path into the legacy or the current form, without re-encoding
-// its segments.
-func convertTarget(target string, old bool) string {
+// convertTarget rewrites one object path into the legacy form if legacy is true, and otherwise into
+// the current form. It does not re-encode the segments.
+func convertTarget(target string, legacy bool) string {
 	s := strings.Split(target, "/")
 	switch {
-	case old && len(s) == 5 && s[1] == "buckets" && s[3] == "keys":
+	case legacy && len(s) == 5 && s[1] == "buckets" && s[3] == "keys":
 		return "/riak/" + s[2] + "/" + s[4]
-	case !old && len(s) == 4 && s[1] == "riak":
+	case !legacy && len(s) == 4 && s[1] == "riak":
 		return "/buckets/" + s[2] + "/keys/" + s[3]
 	}
 	return target

@@ -10,7 +10,8 @@ import (
 const writeWasStored = "The write was stored."
 
 // reserveResponseMemory reserves the size of a large object from the response budget until the
-// request finishes. It returns a 503 error if the budget is exhausted.
+// request finishes, and limits the time that the client has to read the response. It returns a 503
+// error if the budget is exhausted.
 func reserveResponseMemory(c *web.Context, v *view) *web.Error {
 	n := v.valueBytes()
 	if n <= web.UncountedBytes || c.Head {

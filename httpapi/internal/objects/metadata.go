@@ -27,7 +27,8 @@ const maxMetaLines = 80
 
 // parseMetadata collects the headers that are stored with a value: user metadata, index entries,
 // links and Content-Encoding. The pairs are sorted by name, and pairs with the same name keep the
-// order of the request. limit is the maximum size of all names and values in bytes.
+// order of the request. It fails with 400 for an invalid index or link, and with 431 if the names
+// and values exceed limit bytes or need more than maxMetaLines header lines.
 func parseMetadata(h http.Header, limit int64) ([]vclock.Pair, *web.Error) {
 	var pairs []vclock.Pair
 	for name, lines := range h {

@@ -56,7 +56,8 @@ const retryCheckTime = time.Second
 
 // readBeforeWrite reads the object and determines whether the write is a retry. It takes no lock,
 // so two concurrent writers can both pass. It subtracts its duration from the write's timeout, and
-// returns an error only if the write cannot proceed without the read.
+// returns an error only if the write cannot proceed without the read. If a failed read served only
+// to detect a retry, it instead raises the write's PW to at least 1 and allows the write.
 //
 // The conditions of a repeated write must be skipped, because they referred to the object before
 // the first attempt. The write should still be sent. The replica that has it assigns no new dot,

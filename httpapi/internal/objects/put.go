@@ -85,8 +85,8 @@ func (g *Group) supersededPutResult(ctx context.Context, put *quorum.PutRequest,
 	return quorum.PutResult{Object: got.Object, Receipt: got.Receipt}, err
 }
 
-// preparePut builds the coordinator's request from the path, query and headers of a put. It does
-// not read the body.
+// preparePut builds the coordinator's request from the path, query and headers of a put, and
+// generates a key if the path has none. It does not read the body.
 func (g *Group) preparePut(c *web.Context, r *http.Request) (o objectRequest, put quorum.PutRequest, e *web.Error) {
 	given := web.HeaderValue(r.Header, "Content-Type")
 	if given == "" {
@@ -131,7 +131,8 @@ func (g *Group) preparePut(c *web.Context, r *http.Request) (o objectRequest, pu
 }
 
 // sendPutResponse responds to an acknowledged put, and includes the resulting object if returnbody
-// is set.
+// is set. For a generated key it adds a Location header. It returns an error only if the response
+// budget has no room for the object.
 func (g *Group) sendPutResponse(c *web.Context, r *http.Request, o *objectRequest, put *quorum.PutRequest, done quorum.PutResult) *web.Error {
 	if o.keyGenerated {
 		c.Header()["Location"] = []string{locationHeader(c, o.key)}

@@ -130,8 +130,9 @@ func sendNotFound(c *web.Context, v *view) {
 	c.Text(http.StatusNotFound, "not found\n")
 }
 
-// sendValue responds with the sibling s of v, its metadata and the given ETag. It returns an error
-// only if the response budget is exhausted.
+// sendValue responds with the sibling s of v, its metadata and the given ETag. If mode leads to a
+// compressed response, the ETag gets the gzip suffix. It returns an error only if the response
+// budget is exhausted.
 func (g *Group) sendValue(c *web.Context, status int, v *view, s *vclock.Sibling, etag string, mode gzipMode) *web.Error {
 	if status != http.StatusNoContent {
 		if e := reserveResponseMemory(c, v); e != nil {

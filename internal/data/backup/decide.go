@@ -34,9 +34,11 @@ type restorePolicy struct {
 	randomID                  func() uint64 // source of new actor IDs
 }
 
-// decide compares an object from the backup with the cluster's current object, and returns the
-// object that the key's owners must merge. That object is either empty, in which case nothing is
-// written, or includes all writes of the current object.
+// decide compares saved, an object from the backup, with the cluster's current object. It returns
+// the object that the key's owners must merge, and the outcome to report. That object is either
+// empty, in which case nothing is written, or includes all writes of the current object. A key that
+// was deleted since the backup stays deleted unless p.revive is set. lastWriteWins is the bucket's
+// setting.
 func (p *restorePolicy) decide(saved, current vclock.Object, lastWriteWins bool) (vclock.Object, Outcome) {
 	joined, changed := vclock.MergeOrLater(current, saved)
 	lived, reaped := saved.Lives(p.now, lastWriteWins), p.mayHaveReaped(saved, current)

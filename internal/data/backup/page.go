@@ -41,7 +41,9 @@ func (s *Service) Begin(bucket string) ([]byte, error) {
 }
 
 // Page returns an archive with the next objects of a partition, merged from its owners and hints.
-// If Header.Next is not empty, more pages follow.
+// If Header.Next is not empty, more pages follow. Unless q.Partial is set, Page fails if too few
+// owners can be read or the cluster has unacknowledged data loss ([ErrDataLoss]). It waits while
+// maxConcurrentPages calls are in flight.
 func (s *Service) Page(ctx context.Context, q Query) ([]byte, error) {
 	if err := s.pageSem.acquire(ctx); err != nil {
 		return nil, err

@@ -66,7 +66,9 @@ type pageRestore struct {
 }
 
 // Restore restores an archive with at most one block: first its bucket properties, and then its
-// objects. After an error, some objects may already be stored, and the call can safely be retried.
+// objects. Unless o.Fast or o.DryRun is set, it waits for the repair throttle, so it blocks while
+// repair is paused. After an error, some objects may already be stored, and the call can safely be
+// retried.
 func (s *Service) Restore(ctx context.Context, page []byte, o Options) (Report, error) {
 	v := s.cfg.View()
 	if v == nil {
@@ -140,7 +142,8 @@ func (s *Service) admitBlock(ctx context.Context, b archive.Block) (release func
 }
 
 // restoreStep restores some leading entries that have the same partition and n_val. It reads their
-// replicas, decides each key's outcome, and sends the results to the owners. done is the number of
+// replicas, adds each key's outcome to the report, and sends the results to the owners unless this
+// is a dry run. It holds back the reaping of new tombstones meanwhile. done is the number of
 // entries that it has handled, at least one. cost is the amount of data sent, in the units of the
 // repair throttle.
 func (r *pageRestore) restoreStep(ctx context.Context, entries []archive.Entry, backupEpoch uint64) (done, cost int, err error) {
@@ -197,9 +200,10 @@ func (r *pageRestore) restoreStep(ctx context.Context, entries []archive.Entry, 
 	return done, cost, err
 }
 
-// fetchReplicas fetches the entries' current objects from all readable owners. replicas is indexed
-// by member, and is nil for members that were not read. Responses are limited in size, so only the
-// first count entries have been fetched from every owner.
+// fetchReplicas fetches the entries' current objects from all readable owners. It excludes owners
+// that fail from sv, and returns an error if too few remain. replicas is indexed by member, and is
+// nil for members that were not read. Responses are limited in size, so only the first count
+// entries have been fetched from every owner.
 func (r *pageRestore) fetchReplicas(
 	ctx context.Context, sv *survey, n int, entries []archive.Entry,
 ) (replicas [][]vclock.Object, count int, err error) {
@@ -225,8 +229,10 @@ func (r *pageRestore) fetchReplicas(
 	}
 }
 
-// sendToOwners sends each member its items. It fails unless a majority of the owners has stored
-// them. During a membership change, it requires a majority of both the old and the new owners.
+// sendToOwners sends each member its items, and marks each member that misses them for repair by
+// anti-entropy. It fails unless a majority of the owners has stored them. During a membership
+// change, it requires a majority of both the old and the new owners. It also fails if the ring or
+// an n_val has changed meanwhile.
 func (r *pageRestore) sendToOwners(ctx context.Context, sv *survey, n int, items [][]cluster.Item) error {
 	v, p, sender := sv.view, sv.partition, r.cfg.Throttled
 	if r.Fast {

@@ -32,7 +32,7 @@ type survey struct {
 var errHintsPending = errors.New("hinted handoff has not finished")
 
 // surveyPartition collects the state of a partition from all members that are up, because any
-// member may store hints.
+// member may store hints. The survey excludes the members that are down, fail or refuse.
 func (s *Service) surveyPartition(ctx context.Context, v *cluster.View, partition uint16) *survey {
 	size := len(v.Alive)
 	sv := &survey{v, partition, make([]replicaState, size), make([]error, size), make([]error, size)}
@@ -67,7 +67,8 @@ func (s *Service) fetchStates(ctx context.Context, sv *survey, members []int) []
 	return list
 }
 
-// readHints returns the next page of hints from each member that has any in the range of q.
+// readHints returns the next page of hints from each member that has any in the range of q. It
+// records in sv.unreadHints which members could not be read.
 //
 // Call it before the owners are read. A fallback deletes a hint only after the owner has stored it,
 // so a write that has left the hints is found at the owner afterwards.
@@ -88,9 +89,9 @@ func (s *Service) readHints(ctx context.Context, sv *survey, q peerRequest) (pag
 	return pages
 }
 
-// refreshRootHashes requests the owners' root hashes again. A hint may have been delivered after
-// its owner reported a hash and before its fallback reported its hints, so that the survey shows
-// neither.
+// refreshRootHashes requests the owners' root hashes again and stores them in sv, excluding any
+// owner that fails. This is needed because a hint may have been delivered after its owner reported
+// a hash and before its fallback reported its hints, so that the survey shows neither.
 func (s *Service) refreshRootHashes(ctx context.Context, sv *survey, n int) {
 	isExcluded := func(m int) bool { return sv.excluded[m] != nil }
 	owners := slices.DeleteFunc(slices.Clone(readOwners(sv.view.Ring, sv.partition, n)), isExcluded)

@@ -53,7 +53,7 @@ func New() *Gate {
 func (g *Gate) elapsedNanos() int64 { return int64(time.Since(g.created)) }
 
 // Wait returns immediately if the gate is open. Otherwise it blocks until the node has caught up or
-// the fetch has timed out.
+// the fetch has timed out, and for at most twice FetchTimeout.
 //
 // Wait reads the clock itself, because a request may run before any timer has fired after a pause.
 func (g *Gate) Wait() {
@@ -73,7 +73,9 @@ func (g *Gate) Wait() {
 // HoldUntilRun closes a gate that is not running yet. Run opens it again.
 func (g *Gate) HoldUntilRun() { g.openUntil.Store(0) }
 
-// Hold closes the gate until the metadata of the given member has been fetched. It does not block.
+// Hold closes the gate until Run has tried to fetch the metadata of the member with the given UUID
+// and address. It does not block, and does not close a gate that is open because Run is not
+// running.
 func (g *Gate) Hold(member, address string) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -91,8 +93,8 @@ func (g *Gate) wakeRun() {
 	}
 }
 
-// Run calls fetch after each process pause and each Hold, until ctx is done. It must be called only
-// once.
+// Run calls fetch after each process pause and each Hold, and opens the gate when fetch returns.
+// Once ctx is done, it leaves the gate open and returns. It must be called only once.
 func (g *Gate) Run(ctx context.Context, fetch Fetch) {
 	tick := time.NewTicker(pauseThreshold / 4)
 	defer tick.Stop()

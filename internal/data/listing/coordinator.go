@@ -217,7 +217,8 @@ const maxBatchNames = 1024
 // batch holds the slice of names that is passed to a visitor. The slice is reused for each call.
 type batch struct{ names []string }
 
-// visitPage decodes the names of a page and passes them to visit in batches.
+// visitPage decodes the names of a page and passes them to visit in batches. It stops at the first
+// error of visit.
 func (b *batch) visitPage(page string, visit func([]string) error) error {
 	for page != "" {
 		b.names = b.names[:0]

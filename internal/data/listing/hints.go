@@ -41,8 +41,9 @@ func (w *hintWindow) mergeSources() (list []*source) {
 	return list
 }
 
-// readHints fills the hint window from all members that store hints. If the hints for an owner
-// cannot be read, it records the error in that owner's ReplicaState.
+// readHints fills the hint window from all members that store hints, and ends the window at the
+// name up to which it has read all of them. If the hints for an owner cannot be read, it records
+// the error in that owner's ReplicaState.
 func (r *run) readHints(v *cluster.View) {
 	r.hints = hintWindow{mode: keysWithVersions, partitions: map[uint16]bool{}}
 	if r.mode == bucketNames {
@@ -122,8 +123,9 @@ func (r *run) hintStreams(v *cluster.View) (streams []*stream) {
 	return streams
 }
 
-// addHints adds a validated page of hints to the window. It omits keys that the listing has already
-// passed, because the partitions can be at different positions after a ring change.
+// addHints adds a validated page of hints to the window, and records the partitions of its keys. It
+// omits keys beyond the end of the window. It also omits keys that the listing has already passed,
+// because the partitions can be at different positions after a ring change.
 func (r *run) addHints(placement *ring.Ring, page string) {
 	if r.hints.mode == keysWithVersions {
 		var kept []byte

@@ -84,8 +84,8 @@ func formatRanges(list []uint16) string {
 	return b.String()
 }
 
-// newIncompleteError returns an IncompleteError. It sorts the partitions, and removes duplicate
-// partitions and reasons.
+// newIncompleteError returns an IncompleteError. It sorts the partitions, removes duplicate
+// partitions and reasons, and keeps at most maxReasons reasons.
 func newIncompleteError(partitions []uint16, total int, reasons []string) *IncompleteError {
 	partitions = slices.Clone(partitions)
 	slices.Sort(partitions)

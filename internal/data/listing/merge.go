@@ -156,7 +156,9 @@ func (m *merger) nextEvent(src *source) (event, error) {
 	}
 }
 
-// mergeNextName removes the smallest name from the sources, and adds it to the batch if it is live.
+// mergeNextName removes the smallest name from the sources, and adds it to the batch if it is live
+// and not a duplicate. An added name counts against the query's limit, and a full batch is passed
+// to the visitor.
 func (m *merger) mergeNextName() error {
 	name := m.heads[0].head
 	live, err := m.popName(name)

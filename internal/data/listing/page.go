@@ -66,8 +66,10 @@ type scratch struct {
 	refs  []entryRef // locations of the entries in found
 }
 
-// buildPage builds the response to a page request. The caller must have checked that this node may
-// serve all requested partitions. The response's names alias mem.
+// buildPage builds the response to a page request. If a partition cannot be read, for example
+// because of a corrupt record, the response refuses that partition and has no names. The caller
+// must have checked that this node may serve all requested partitions. The response's names alias
+// mem.
 func buildPage(req *request, w Walker, cost budget, mem *scratch) (response, error) {
 	p := &pageBuilder{
 		req: req, nameRange: newNameRange(req.mode, req.typ, req.bucket, req.prefix, req.start), walker: w,

@@ -157,8 +157,9 @@ func (m *pageMerger) visitRecord(index int) (bound string, end bool, err error) 
 	return m.nameRange.boundAfter(e), false, nil
 }
 
-// readVersions reports whether the current record is listed. In mode keysWithVersions every key is
-// listed, and readVersions also returns its versions.
+// readVersions reports whether the current record belongs on the page, which normally means that it
+// is live. In mode keysWithVersions every key belongs there, and readVersions also returns its
+// versions. It returns a refusalError for a corrupt record.
 func (m *pageMerger) readVersions(index int) (versions []byte, live bool, err error) {
 	if m.req.mode != keysWithVersions {
 		live, err = m.isLive(index)

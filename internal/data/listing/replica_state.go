@@ -123,7 +123,9 @@ func (s *StateService) encodeRootHashes(partitions, nVal int) []byte {
 }
 
 // Collect asks all reachable members for the state of their replicas, and returns one entry for
-// each member of the ring. It implements [Config.ReplicaStates].
+// each member of the ring. If a member has different n_vals, Collect also merges that member's
+// bucket properties into the local ones. A member that fails or exceeds stateTimeout is marked as
+// unresponsive. Collect implements [Config.ReplicaStates].
 func (s *StateService) Collect(ctx context.Context, v *cluster.View, nVals []int) []ReplicaState {
 	members := v.Ring.Members()
 	states := make([]ReplicaState, len(members))

@@ -118,8 +118,8 @@ func (c *Coordinator) runWithView(
 	return fetch(r)
 }
 
-// changedNVal reports whether the n_vals have changed between two views so that the query must read
-// other owners. If so, it also returns the query's new N.
+// changedNVal reports whether the n_vals have changed between the views before and current, so that
+// the query must read other owners. If so, it also returns the query's new N.
 func (c *Coordinator) changedNVal(q Query, before, current *cluster.View) (n int, changed bool) {
 	switch {
 	case q.Bucket != "" && c.cfg.NVal != nil:
@@ -212,8 +212,9 @@ func (r *run) pageLimit(streams int) int {
 // to the limit.
 const firstPageBytes = 16 << 10
 
-// readSequential reads each partition from one replica, and calls handlePage for each page, in any
-// order. If a member fails to list a partition, another owner continues it.
+// readSequential reads each partition from one replica, calls handlePage for each page in any
+// order, and records the listing's progress. If a member fails to list a partition, another owner
+// continues it.
 func (r *run) readSequential(partitions []uint16, handlePage func(*response) error) error {
 	list, err := r.newStreams(partitions, "")
 	if err != nil {
@@ -268,8 +269,9 @@ func (r *run) recordFailure(e event) {
 	}
 }
 
-// fetchPages fetches the stream's pages and sends them to s.out, followed by an empty event. It
-// returns early if the run is cancelled.
+// fetchPages fetches the stream's pages and sends them to s.out, followed by an empty event.
+// Partitions that the member refuses or fails to list are reported there too. It returns early if
+// the run is cancelled.
 func (s *stream) fetchPages() {
 	for len(s.partitions) > 0 {
 		requested := s.partitions[:min(len(s.partitions), maxPagePartitions)]

@@ -85,8 +85,9 @@ func NewServer(cfg ServerConfig) *Server {
 }
 
 // Serve handles one encoded page request. It waits for a free slot, and then works for at most
-// PageTime plus the time to read one record. It returns an error if the request is malformed, ctx
-// is done or the store is closed. A refusal is not an error, but part of the response.
+// PageTime plus the time to read one record. If MaxWaiting requests are already waiting, it
+// responds that the node is busy. It returns an error if the request is malformed, ctx is done or
+// the store is closed. A refusal is not an error, but part of the response.
 func (s *Server) Serve(ctx context.Context, payload []byte) ([]byte, error) {
 	req, err := decodeRequest(payload)
 	if err != nil {

@@ -88,8 +88,9 @@ func ParseTypeChange(typ string, body []byte) (Change, error) {
 	return c, nil
 }
 
-// parseChange validates body as a change of the bucket or type key. form is the error to wrap if
-// the body is malformed.
+// parseChange validates body as a change of the bucket or type key. It ignores derived and hidden
+// properties, and copies a new ttl to the hidden property that takes effect. form is the error to
+// wrap if the body is malformed.
 func parseChange(key bucketKey, body []byte, form error) (Change, error) {
 	if len(body) > maxBucketBytes {
 		return Change{}, fmt.Errorf("%w: %d bytes, but the limit is %d", ErrTooLarge, len(body), maxBucketBytes)

@@ -47,9 +47,10 @@ func (c *Change) applyDWFollowsW(raw json.RawMessage) (problem string) {
 	return ""
 }
 
-// keepingExplicitDW returns c without the effect of a dw_follows_w that may be outdated. An older node stores that property
-// when a client sends it back, and keeps showing it after dw has been set. So if the bucket or its type has a stored
-// dw_follows_w, the property cannot unset an explicit dw; dw=default still can.
+// keepingExplicitDW returns c, modified so that sending back dw=quorum with dw_follows_w=true does
+// not unset an explicit dw if the bucket or its type has a stored dw_follows_w. An older node
+// stores that property when a client sends it back, and keeps showing it after dw has been set, so
+// the client may have read an outdated value. dw=default still unsets dw.
 func (c Change) keepingExplicitDW(s *Set) Change {
 	isStored := func(k bucketKey) bool { return s.buckets[k] != nil && s.buckets[k].props[dwFollowsWName].value != nil }
 	e := s.buckets[c.key]

@@ -44,10 +44,11 @@ func checkSavedSize(document []byte) error {
 	return nil
 }
 
-// Lacking returns the changes that restore the properties in a backup's document, for
-// those buckets and types that have no properties in s. A bucket whose properties were reset is
-// restored only if reset is true. The change of a type comes before those of its buckets. If bucket
-// is not empty, only that bucket and its type typ are considered.
+// Lacking returns the changes that restore the properties in a backup's document, for those buckets
+// and types that have no properties in s. A bucket whose properties were reset is restored only if
+// reset is true. The change of a type comes before those of its buckets. If bucket is not empty,
+// only that bucket and its type typ are considered. Lacking fails if the document is corrupt, too
+// large or has an invalid value.
 //
 // kept has a message for each bucket or type that keeps current properties that differ from the
 // backup's.

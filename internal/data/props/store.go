@@ -102,7 +102,8 @@ func (s *Store) Digest() uint64 { return s.Set().Digest() }
 // Encode returns the whole document, in the format that Merge accepts.
 func (s *Store) Encode() ([]byte, error) { return s.Set().Encode(), nil }
 
-// Merge durably merges a document or a delta from another node.
+// Merge durably merges a document or a delta from another node, and calls OnChange if it contained
+// anything new.
 func (s *Store) Merge(data []byte) error {
 	changed, err := s.Table().Merge(data)
 	if changed {
@@ -111,8 +112,8 @@ func (s *Store) Merge(data []byte) error {
 	return err
 }
 
-// Apply durably applies changes, as [Table.Apply] does. It returns the delta to send to the other
-// nodes, or nil if nothing has changed.
+// Apply durably applies changes, as [Table.Apply] does, and calls OnChange. It returns the delta to
+// send to the other nodes, or nil without calling OnChange if nothing has changed.
 func (s *Store) Apply(changes ...Change) (delta []byte, err error) {
 	delta, err = s.Table().Apply(changes...)
 	if err == nil && delta != nil {

@@ -42,10 +42,11 @@ func (c Change) withoutRepeatedTTL(s *Set) Change {
 	return c
 }
 
-// TTLEver returns the delta that sets [Properties].TTLEver for c's bucket, or nil unless c has set
-// the ttl that the bucket has in s. The caller merges the delta once all members have that ttl,
-// provided that the bucket is still empty. The delta carries the ttl's stamp, so any later change
-// of the ttl invalidates it.
+// TTLEver returns the delta that records that every value in c's bucket expires (see
+// [Properties].TTLEver). It returns nil if the bucket has that mark already, if c changes a type,
+// or if c has not set the ttl that the bucket has in s. The caller merges the delta once all
+// members have that ttl, provided that the bucket is still empty. The delta carries the ttl's
+// stamp, so any later change of the ttl invalidates it.
 func (c Change) TTLEver(s *Set) (delta []byte) { return TTLEver(s, []Change{c}) }
 
 // TTLEver is [Change.TTLEver] for several changes, with one delta for all of them.

@@ -57,8 +57,10 @@ var synonyms = map[string]struct {
 // Synonym returns the property for which name is a common synonym, or "" if there is none.
 func Synonym(name string) string { return synonyms[typo.Normalize(name)].property }
 
-// SuggestProperty returns the property of which name is most likely a misspelling or synonym, or ""
-// if no property is similar.
+// SuggestProperty returns the settable property that a user probably meant by name, for a "did you
+// mean" message, or "" if there is none. It recognizes misspellings, and returns a correct name
+// unchanged. It also recognizes unambiguous synonyms, such as "lww" for last_write_wins, whereas
+// [Synonym] knows all synonyms.
 func SuggestProperty(name string) string {
 	if s := synonyms[typo.Normalize(name)]; s.warn {
 		return s.property

@@ -204,9 +204,9 @@ var (
 )
 
 // registerCall admits a call whose request has size bytes. It returns errFull or errOpen if the
-// call must not be sent. Otherwise the caller must call trackedCall.finish exactly once. Set
-// forwarded if the peer waits for other nodes before it responds, because a delay then says nothing
-// about the peer's health.
+// call must not be sent. Otherwise the caller must call trackedCall.finish exactly once. A call
+// that is admitted to an open lane becomes that lane's probe. Set forwarded if the peer waits for
+// other nodes before it responds, because a delay then says nothing about the peer's health.
 func (b *Breaker) registerCall(laneIndex, size int, forwarded bool) (trackedCall, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -303,7 +303,7 @@ func (b *Breaker) openLocked(l *lane) {
 }
 
 // finish records the outcome of the call in its breaker. err is the transport's error, so it is nil
-// for any response, including a refusal.
+// for any response, including a refusal. A response closes the call's lane if the lane is open.
 func (f trackedCall) finish(err error) {
 	b := f.breaker
 	b.mu.Lock()

@@ -9,12 +9,13 @@ import (
 	"cartwheel/internal/cluster/transport"
 )
 
-// Register registers the three replica messages and the trace announcement that may precede them.
-// tracer may be nil. recordLatency receives the duration of each read and merge, so that repair slows
+// Register registers the handlers for reads, merges and forwarded puts, and for the trace
+// announcement that may precede them. tracer may be nil. Each forwarded put holds grace until it
+// has responded. recordLatency receives the duration of each read and merge, so that repair slows
 // down when the clients of other nodes wait for this replica.
 //
-// These messages are on the request path, so they use callbacks instead of goroutines. [Local] checks
-// the partition of each read and put.
+// These messages are on the request path, so they use callbacks instead of goroutines. [Local]
+// checks the partition of each read and put.
 func (s *Server) Register(server *rpc.Server, tracer *tracing.Tracer, grace *cluster.Grace, recordLatency func(time.Duration)) {
 	serveTimed := func(from transport.Peer, req transport.Request, reply func(transport.Response)) {
 		start := time.Now()

@@ -163,7 +163,8 @@ func newReadReply(q quorum.Read, o vclock.Object, applied bool) quorum.ReadReply
 
 // loadObject reads the node's own object for q, or returns errRecovering. If the node acts as a
 // fallback, loadObject instead merges the hints for all owners of the key. Several owners may be
-// down, so the latest write may be in the hint for any of them.
+// down, so the latest write may be in the hint for any of them. applied reports whether the write
+// with the request id q.Did has been applied.
 func (l *Local) loadObject(q quorum.Read) (o vclock.Object, applied bool, err error) {
 	if q.For == "" {
 		if l.isRecovering(q.Partition) {

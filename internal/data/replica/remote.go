@@ -27,7 +27,8 @@ type Remote struct {
 var _ quorum.Replica = (*Remote)(nil)
 
 // NewRemote returns the replica on the node with the given UUID and address. Calls fail if a
-// different node is listening at addr. breaker must be the breaker of that node.
+// different node is listening at addr. breaker must be the breaker of that node, and from now on
+// watches the traffic from addr.
 func NewRemote(caller Caller, node, addr string, breaker *Breaker) *Remote {
 	p := &Remote{caller: caller, node: node, addr: addr, breaker: breaker}
 	breaker.setIdleTimeFunc(p.Quiet)

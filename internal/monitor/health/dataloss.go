@@ -5,9 +5,9 @@ import (
 	"slices"
 )
 
-// checkDataLoss adds one finding for each member with unacknowledged data loss. It must run after
-// all other checks, because it mentions an unrepaired incident only if no other finding explains
-// the wait.
+// checkDataLoss adds one finding for each member with unacknowledged data loss. If there is no
+// finding at all, it instead reports an incident after which the members have not been in sync yet.
+// It must therefore run after all other checks.
 func (e *evaluator) checkDataLoss() {
 	if len(e.findings) == 0 && len(e.DataLoss) == 0 && len(e.Unrepaired) > 0 {
 		e.add(Finding{State: Repairing, Kind: KindUnverified, Since: e.Unrepaired[0].Time, Do: "no action is needed; this takes a few seconds",

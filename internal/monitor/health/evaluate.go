@@ -86,8 +86,10 @@ type evaluator struct {
 
 func (e *evaluator) add(f Finding) { e.findings = append(e.findings, f) }
 
-// checkMember adds the findings about a single member. It ignores the report of a member that is
-// down or unresponsive, because that report is out of date.
+// checkMember adds the findings about a single member: its availability, settings, certificates,
+// disk, recovery and misplaced records. If the member cannot receive repairs now, it also records
+// that in e.blockedUntil, which later checks read. It ignores the report of a member that is down
+// or unresponsive, because that report is out of date.
 func (e *evaluator) checkMember(m Member) {
 	f := Finding{State: Degraded, Member: m.Name, Since: m.Since}
 	switch {
@@ -153,8 +155,8 @@ func (e *evaluator) checkMember(m Member) {
 	}
 }
 
-// noteLostQuorum extends the first finding about a member that is down if the other members cannot form a quorum, even
-// with fallback nodes.
+// noteLostQuorum checks whether too few members are up to form a quorum, even with fallback nodes.
+// If so, it adds that fact to the first finding about a member that is down.
 func (e *evaluator) noteLostQuorum() {
 	up := len(slices.DeleteFunc(slices.Clone(e.Members), func(m Member) bool { return !m.Alive }))
 	first := slices.IndexFunc(e.findings, func(f Finding) bool { return f.Kind == KindDown })
@@ -163,7 +165,8 @@ func (e *evaluator) noteLostQuorum() {
 	}
 }
 
-// unlessPaused returns the advice for a repair that needs no action, unless an operator has paused all repair.
+// unlessPaused returns advice, which is for a repair that needs no action. If an operator has
+// paused all repair, it instead returns a phrase that says so.
 func (e *evaluator) unlessPaused(advice string) string {
 	if e.Paused {
 		return `repair is paused; run "cartwheel cluster resume" to continue it`

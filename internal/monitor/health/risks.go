@@ -109,8 +109,9 @@ func (rc *riskChecker) checkDataSafety() {
 		"restart with --durability fsync")
 }
 
-// checkReplicaPlacement adds a risk if the failure of one member, zone or machine would take out
-// several replicas of a key, or a quorum.
+// checkReplicaPlacement adds a risk if the cluster has fewer members than N, or if the failure of
+// one member, zone or machine would take out several replicas of a key, or a quorum. Leaving
+// members do not count.
 func (rc *riskChecker) checkReplicaPlacement() {
 	staying := slices.DeleteFunc(rc.membersByName(), func(m Member) bool { return m.Leaving })
 	zones := map[string]bool{}

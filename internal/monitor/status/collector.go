@@ -85,8 +85,9 @@ func (c *Collector) ServeStatus(payload []byte) ([]byte, error) {
 	return statusEndpoint.Response.Encode(c.localStatus(req))
 }
 
-// RecordSample closes a row of the local time series. totals holds the counters of the HTTP requests,
-// to which RecordSample adds those of the coordinator and of repair.
+// RecordSample appends a row with the activity since the previous call to the local time series.
+// totals holds the counters of the HTTP requests, to which RecordSample adds those of the
+// coordinator and of repair.
 func (c *Collector) RecordSample(now time.Time, totals timeseries.Totals) {
 	stats, repair := c.cfg.Node.Status().Quorum, c.cfg.Node.Repair()
 	totals.Missed = int64(stats.Unsatisfied + stats.Timeouts)
@@ -98,7 +99,7 @@ func (c *Collector) RecordSample(now time.Time, totals timeseries.Totals) {
 // RecordEvent adds an event to the local time series.
 func (c *Collector) RecordEvent(e timeseries.Event) { c.series.AddEvent(e) }
 
-// localStatus builds this node's response to a status request.
+// localStatus builds this node's response to a status request. It blocks if the disk hangs.
 func (c *Collector) localStatus(req statusRequest) statusResponse {
 	resp := statusResponse{Info: c.localInfo()}
 	if c.cfg.Progress != nil {

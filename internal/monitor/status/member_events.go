@@ -121,7 +121,8 @@ func (t *memberTracker) get(name string) trackedMember {
 }
 
 // recordMemberStates updates the tracker with the current state of all members that have not been
-// force-removed.
+// force-removed, and makes it forget all other nodes. The tracker reports changes to the log and
+// the web console.
 func (m *Monitor) recordMemberStates(now time.Time) {
 	members, remaining := m.Status().Members, map[string]bool{}
 	for _, member := range m.Ring().Members() {

@@ -122,7 +122,7 @@ func (m *Monitor) Workers() []worker.Worker {
 }
 
 // watchMembers probes idle members and records the state of all members once a second, until ctx is
-// canceled. It also closes the rows of the time series.
+// canceled. It also appends a row to the time series at every [timeseries.Interval].
 func (m *Monitor) watchMembers(ctx context.Context) error {
 	defer m.prober.running.Wait()
 	var lastSample time.Time

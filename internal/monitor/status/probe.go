@@ -41,8 +41,10 @@ type probeFailure struct {
 	logged bool
 }
 
-// probeIdleMembers starts a probe of each member that is up but has sent nothing for probeAfter. It
-// does not block, so the caller must wait for p.running after the last call.
+// probeIdleMembers starts a probe of each member that is up but has sent nothing for probeAfter. A
+// probe logs a warning once the member's probes have failed for warnAfter. probeIdleMembers also
+// forgets obsolete failures. It does not block, so the caller must wait for p.running after the
+// last call.
 func (p *prober) probeIdleMembers(ctx context.Context, view *quorum.View) {
 	for i, m := range view.Ring.Members() {
 		peer, isRemote := view.Replicas[i].(*replica.Remote)

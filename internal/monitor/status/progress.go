@@ -33,7 +33,8 @@ type Progress struct {
 }
 
 // ClusterProgress combines the progress that the members of r report. Left is -1 if any member that
-// was not force-removed fails to report. It requires [CollectorConfig.Progress].
+// was not force-removed fails to report. It blocks for up to a second if a member hangs, and
+// requires [CollectorConfig.Progress].
 func (c *Collector) ClusterProgress(ctx context.Context, r *ring.Ring) Progress {
 	local := c.cfg.Progress()
 	total := Progress{Room: map[string]int64{}, Pace: local.Pace, Since: local.Since, CanReplace: true}

@@ -35,7 +35,8 @@ type reportResult struct {
 }
 
 // collectReports returns, by UUID, the health reports of the other members that are up and
-// responsive according to local. The caller must not modify the result.
+// responsive according to local. It reuses results for CacheTTL, and otherwise blocks for up to
+// reportTimeout, even if ctx is canceled. The caller must not modify the result.
 func (c *Collector) collectReports(ctx context.Context, local Snapshot) map[string]reportResult {
 	cache := &c.reports
 	cache.mu.Lock()

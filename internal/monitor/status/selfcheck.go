@@ -75,8 +75,8 @@ type diskSpace struct {
 	reserve int64 // the free-space reserve, below which the store becomes read-only
 }
 
-// watchDisk measures the free space once a second, until ctx is canceled. It logs a warning each time
-// the disk becomes nearly full.
+// watchDisk measures the free space once a second and passes the statistics to OnDiskMeasured,
+// until ctx is canceled. It logs a warning each time the disk becomes nearly full.
 func (m *Monitor) watchDisk(ctx context.Context) error {
 	wasLow := false
 	return worker.Every(time.Second, func(context.Context) {

@@ -54,8 +54,9 @@ func (c *Collector) withStatuses(ctx context.Context, r *ring.Ring, read func([]
 	read(members)
 }
 
-// refreshStatuses requests the status of all members of r that are up, and drops the entries of nodes
-// that are no longer members. The caller must hold c.statuses.mu.
+// refreshStatuses requests the status of all members of r that are up, marks the others as
+// unresponsive, and drops the entries of nodes that are no longer members. It blocks for up to
+// statusTimeout, even if ctx is canceled. The caller must hold c.statuses.mu.
 func (c *Collector) refreshStatuses(ctx context.Context, r *ring.Ring) {
 	self := c.cfg.Node.Status().UUID
 	members := make(map[string]*cachedStatus, len(r.Members()))

@@ -57,8 +57,8 @@ type Log struct {
 	events []Event
 }
 
-// Add appends a row with the difference between t and the totals of the previous call. The first
-// call only records the starting totals.
+// Add appends a row with the difference between t and the totals of the previous call, and drops
+// the oldest row if the log is full. The first call only records the starting totals.
 func (l *Log) Add(now time.Time, t Totals) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -14,9 +14,10 @@ func (r Row) PerInterval(n int64) float64 {
 	return float64(n) * float64(Interval.Milliseconds()) / float64(max(r.Duration, 1))
 }
 
-// Merge combines the rows of several nodes into cluster-wide rows, one per [Interval]. Nodes close
-// their rows at different times and their clocks differ, so each row is added to the interval in
-// which it ended.
+// Merge combines the rows of several nodes into cluster-wide rows, one per [Interval]. Nodes record
+// their rows at different times and their clocks differ, so each row is scaled to one Interval and
+// added to the interval in which it ended. If several rows of one node end in the same interval,
+// only the first counts.
 func Merge(nodes [][]Row) []Row {
 	periods := map[int64]Row{}
 	for _, rows := range nodes {

@@ -32,7 +32,7 @@ type auditLog struct {
 	path              string
 	log               *slog.Logger
 	openErr, writeErr lastError
-	fileInfo          os.FileInfo // identifies the open file; used only by reopen
+	fileInfo          os.FileInfo // identifies the open file; used only by reopenFile
 
 	fileMu sync.Mutex // guards file
 	file   *os.File
@@ -48,17 +48,17 @@ type refusalCount struct {
 	last        Event
 }
 
-// Acted records an admin request in the audit log. It blocks on the write, but does not sync
-// the file.
+// Acted records an admin request in the audit log, unless authentication is off and there is no
+// audit file. It blocks on the write, but does not sync the file.
 func (g *Gate) Acted(e Event) {
 	if g.isAuditEnabled() {
 		g.audit.writeEvent(e.truncateFields(), 1)
 	}
 }
 
-// Refused records a refused request in the audit log. It writes a client's first refusal
-// immediately. Further refusals are summarized in one line at each Reload, so that a client cannot
-// fill the disk.
+// Refused records a refused request in the audit log, unless authentication is off and there is no
+// audit file. It writes a client's first refusal immediately. Further refusals are summarized in
+// one line at each Reload, so that a client cannot fill the disk.
 func (g *Gate) Refused(e Event) {
 	if e = e.truncateFields(); g.isAuditEnabled() && g.audit.countRefusal(e) {
 		g.audit.writeEvent(e, 1)
@@ -132,8 +132,9 @@ func (a *auditLog) writeEvent(e Event, count int) {
 	_ = a.log.Handler().Handle(context.Background(), line) // This bypasses the log level. An error cannot be reported anywhere.
 }
 
-// reopenFile opens the audit file by its path again, to follow log rotation. If that fails, the
-// previous file stays in use.
+// reopenFile opens the audit file by its path again, creating it if necessary, to follow log
+// rotation. If that fails, the previous file stays in use. It does nothing if no path is
+// configured.
 func (a *auditLog) reopenFile() error {
 	if a.path == "" {
 		return nil

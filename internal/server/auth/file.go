@@ -32,7 +32,8 @@ func List(path string) ([]Token, error) {
 	return f.tokens, nil
 }
 
-// Add adds a token to a file, and creates the file if necessary.
+// Add adds a token to a file, and creates the file if necessary. It fails if the file already has a
+// token with that name.
 func Add(path string, t Token) error {
 	return wrapFileError(path, editTokensFile(path, func(f *tokensFile) error {
 		if f.indexOf(t.Name) >= 0 {
@@ -51,7 +52,7 @@ func Add(path string, t Token) error {
 	}))
 }
 
-// Remove removes the token with the given name from a file.
+// Remove removes the token with the given name from a file. It fails if there is no such token.
 func Remove(path, name string) error {
 	if _, err := List(path); err != nil {
 		return err
@@ -98,7 +99,8 @@ func loadTokensFile(path string) (*tokensFile, error) {
 }
 
 // editTokensFile applies change to a tokens file atomically, and creates the file if necessary. It
-// locks the directory, so that concurrent edits do not overwrite each other.
+// locks the directory, so that concurrent edits do not overwrite each other. It fails without
+// writing if the result would be invalid or too large.
 func editTokensFile(path string, change func(*tokensFile) error) error {
 	if target, err := filepath.EvalSymlinks(path); err == nil {
 		path = target

@@ -32,7 +32,8 @@ type Gate struct {
 	audit    auditLog
 }
 
-// Open reads the tokens and opens the audit log. If it fails, the node must not start.
+// Open reads the tokens file unless the mode is Off, and opens or creates the audit file if one is
+// configured. If Open fails, the node must not start.
 func Open(cfg Config) (*Gate, error) {
 	g := &Gate{log: cfg.Logger}
 	g.limits.clients, g.observed.clients, g.audit.refused = map[Client]*clientLimiter{}, map[Client]*ObservedClient{}, map[Client]*refusalCount{}
@@ -56,9 +57,10 @@ func (g *Gate) Policy() *Policy {
 	return nil
 }
 
-// Reload applies the settings, reads the tokens file again, reopens the audit log, and prunes the
-// per-client tables. The node calls it every few seconds. If the tokens file is invalid, the
-// previous policy stays in effect, and the error is logged once and reported by Status.
+// Reload applies the settings, reads the tokens file again, writes the pending refusal counts to
+// the audit log, reopens that log, and prunes the per-client tables. The node calls it every few
+// seconds. If the tokens file is invalid, the previous tokens and settings stay in effect, and the
+// error is logged once and reported by Status. Reload does nothing after Close.
 func (g *Gate) Reload(s Settings) error {
 	g.reloadMu.Lock()
 	defer g.reloadMu.Unlock()

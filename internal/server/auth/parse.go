@@ -25,8 +25,9 @@ func (f *tokensFile) listNode() *yaml.Node { return f.document.Content[0] }
 // all clients.
 var errEmpty = errors.New(`the file is empty; create a token with "cartwheel token add"`)
 
-// parseTokensFile parses the contents of a tokens file. It rejects unknown fields, because a
-// misspelled field could be the one that restricts a token.
+// parseTokensFile parses the contents of a tokens file. It rejects an empty or oversized file, and
+// tokens with the same name or hash. It also rejects unknown fields, because a misspelled field
+// could be the one that restricts a token.
 func parseTokensFile(data []byte) (*tokensFile, error) {
 	if err := cmp.Or(checkSeparators(data), CheckDirectives(data)); err != nil {
 		return nil, err

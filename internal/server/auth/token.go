@@ -56,8 +56,9 @@ func Redact(text string) string {
 	return secretPattern.ReplaceAllLiteralString(text, secretPrefix+"...")
 }
 
-// NewToken creates a token and its secret. The secret has 256 random bits, so a fast hash is
-// sufficient to store it.
+// NewToken creates a token and its secret, without storing either. buckets are patterns (see
+// [ParsePattern]), and none means all buckets. It fails if the name or a pattern is invalid. The
+// secret has 256 random bits, so a fast hash is sufficient to store it.
 func NewToken(name string, role Role, buckets ...string) (t Token, secret string, err error) {
 	if err := checkName(name); err != nil {
 		return Token{}, "", err

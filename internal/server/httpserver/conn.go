@@ -63,6 +63,9 @@ func (c *conn) readVia(p []byte, read func([]byte) (int, error)) (n int, err err
 }
 
 // readSocket reads from the socket, and retries a read that an outdated deadline has interrupted.
+// It calls onUnexpectedTLS if the connection's first byte starts a TLS handshake. It also records
+// whether a request has started and whether the read has timed out, from which Close decides
+// whether to send a 408.
 func (c *conn) readSocket(p []byte) (n int, err error) {
 	if err := c.startIO(&c.readDeadline); err != nil {
 		return 0, err
@@ -114,7 +117,8 @@ func (c *conn) shouldRetry(d *lazyDeadline, err error) bool {
 	return d.renewIfOutdated(err)
 }
 
-// SetReadDeadline implements net.Conn.
+// SetReadDeadline implements net.Conn. On a spare connection, the deadline is never later than
+// spareUntil.
 func (c *conn) SetReadDeadline(t time.Time) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -147,7 +151,7 @@ const headerTimeoutResponse = "HTTP/1.1 408 Request Timeout\r\nConnection: close
 func (c *conn) Close() error { return c.closeVia(c.Conn) }
 
 // closeVia implements Close on top of via, the connection that carries the plaintext HTTP stream.
-// If via is nil, it closes the socket without sending anything.
+// If via is nil, it closes the socket without sending anything. The first call also calls onClose.
 func (c *conn) closeVia(via net.Conn) error {
 	first, sendTimeout := c.markClosed()
 	if via == nil {

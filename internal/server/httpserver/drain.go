@@ -45,7 +45,9 @@ func NewDrainer(period time.Duration, ready func() error, log *slog.Logger) *Dra
 	return &Drainer{period: period, ready: ready, log: log}
 }
 
-// drainPeriod returns how long to drain, given the configured period and the readiness probes so far.
+// drainPeriod returns how long to drain. That is the configured period if it is positive, and 0 if
+// it is negative. Otherwise it is DefaultDrain if the readiness probes so far indicate a load
+// balancer, and 0 if they do not.
 func drainPeriod(configured time.Duration, probes int, lastProbe, now time.Time) time.Duration {
 	switch {
 	case configured != 0:
@@ -85,7 +87,8 @@ func (d *Drainer) recordProbe(now time.Time) {
 }
 
 // Drain starts draining before a shutdown. It blocks until the drain period has passed or ctx is
-// canceled.
+// canceled. It returns at once, without draining, if the node is not ready or the period is zero
+// (see [NewDrainer]).
 func (d *Drainer) Drain(ctx context.Context) {
 	d.mu.Lock()
 	period := drainPeriod(d.period, d.probes, d.lastProbe, time.Now())

@@ -27,8 +27,9 @@ type acceptResult struct {
 	err  error
 }
 
-// acceptLoop accepts connections until the listener is closed. It passes spare connections and
-// errors on to net/http, which responds to an error by backing off or by closing the listener.
+// acceptLoop accepts connections until the listener is closed, and starts serving each on the fast
+// path. It passes spare connections and errors on to net/http, which responds to an error by
+// backing off or by closing the listener.
 func (r *fastPathListener) acceptLoop() {
 	for {
 		nc, err := r.Listener.Accept()

@@ -31,8 +31,9 @@ type Guard struct {
 	Certified func(host string) bool
 }
 
-// Check returns the HTTP status and the reason with which a request must be rejected. The status is
-// 0 if the request is allowed.
+// Check returns the HTTP status and the reason with which a request must be rejected: 421 for a
+// host name that a loopback node does not accept, or 403 for a cross-origin write. The status is 0
+// if the request is allowed.
 func (g *Guard) Check(r *http.Request) (status int, reason string) {
 	if g.Loopback && !g.acceptsHost(r) {
 		host := hostName(r.Host)
@@ -51,8 +52,8 @@ func (g *Guard) Check(r *http.Request) (status int, reason string) {
 	return http.StatusForbidden, "cross-origin write rejected: the request comes from a web page on " + from + "; " + remedy + "\n"
 }
 
-// Embedded reports whether a foreign page is loading the response as a subresource, such as a
-// script. It returns false if the user follows a link.
+// Embedded reports whether a page of another site is loading the response as a subresource, such as
+// a script. It returns false if the user follows a link, or if the page's host is in g.Allowed.
 func (g *Guard) Embedded(r *http.Request) bool {
 	site := r.Header["Sec-Fetch-Site"]
 	if len(site) > 0 && (site[0] == "same-origin" || site[0] == "none") {

@@ -38,8 +38,10 @@ type headerCharge struct {
 	cost    int64
 }
 
-// onConnState releases a connection's charge when net/http reports that the connection is new, idle
-// or closed, and starts counting its next header.
+// onConnState resets a connection's header accounting when net/http reports any state except
+// active. It returns the memory that the previous request's header has charged to the budget, and
+// makes the following reads count as the next request's header. It does nothing if the budget is
+// unlimited or the connection does not come from a Listener.
 func (b *headerBudget) onConnState(nc net.Conn, state http.ConnState) {
 	c := unwrapConn(nc)
 	if c == nil || b.limit == 0 || state == http.StateActive {

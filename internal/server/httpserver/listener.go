@@ -55,6 +55,8 @@ func (l *Listener) FailedHandshakes() int64 { return l.failed.Load() }
 // cannot flood the log.
 const handshakeReportInterval = 10 * time.Second
 
+// recordFailedHandshake counts a failed handshake, and calls HandshakeFailed at most once per
+// handshakeReportInterval. It ignores failures that are caused by a shutdown.
 func (l *Listener) recordFailedHandshake(c net.Conn, err error) {
 	if errors.Is(err, net.ErrClosed) {
 		return // The server is shutting down.
@@ -125,8 +127,8 @@ func unwrapConn(nc net.Conn) *conn {
 	return c
 }
 
-// connContext implements http.Server.ConnContext. It stores the connection and its listener in the
-// context.
+// connContext implements http.Server.ConnContext. It stores the connection in the context, and also
+// its listener if the listener supports TLS.
 func connContext(ctx context.Context, nc net.Conn) context.Context {
 	if c, ok := nc.(*sniffingConn); ok {
 		ctx = context.WithValue(ctx, listenerKey{}, c.listener)

@@ -62,9 +62,13 @@ func New(handler http.Handler, cfg Config) *Server {
 	return s
 }
 
-// onConnState implements http.Server.ConnState. It updates the header budget, starts the half-close
-// grace period, and counts net/http's connections for Wait. net/http reports every new connection
-// before Serve returns.
+// onConnState is the callback that net/http calls when a connection changes its state. It does
+// three things:
+//   - It counts the open connections, so that Wait can block until all are closed. net/http reports
+//     every new connection before Serve returns.
+//   - When a request starts, it protects the request for halfCloseGrace from being canceled because
+//     the client has closed its sending side.
+//   - Between requests, it returns the memory of the last header to the header budget.
 func (s *Server) onConnState(nc net.Conn, state http.ConnState) {
 	s.headerBudget.onConnState(nc, state)
 	switch state {

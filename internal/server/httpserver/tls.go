@@ -32,8 +32,10 @@ type sniffingConn struct {
 	isPlaintext atomic.Bool              // set for a plaintext connection; all I/O fails until this or tls is set
 }
 
-// ConnectionState detects the protocol and performs the TLS handshake on its first call. Both
-// net/http and the fast path call it on the connection's goroutine before the first read.
+// ConnectionState detects the protocol and performs the TLS handshake on its first call, which
+// blocks for up to handshakeTimeout. It reports plaintext connections and failed handshakes to the
+// listener, and returns the zero state for both. Both net/http and the fast path call it on the
+// connection's goroutine before the first read.
 func (c *sniffingConn) ConnectionState() tls.ConnectionState {
 	if tc := c.tls.Load(); tc != nil {
 		return tc.ConnectionState()

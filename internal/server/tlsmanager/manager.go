@@ -48,8 +48,8 @@ func Open(cfg certs.Config, log *slog.Logger) (*Manager, error) {
 // Store returns the certificates, or nil if the node has none.
 func (m *Manager) Store() *certs.Store { return m.store }
 
-// Attach makes the client port use the current certificates and TLS mode. It must be called once,
-// before the listener accepts connections.
+// Attach makes the client port use the current certificates and TLS mode, and log failed
+// handshakes. It must be called once, before the listener accepts connections.
 func (m *Manager) Attach(listener *httpserver.Listener) {
 	m.listener = listener
 	listener.HandshakeFailed = m.logFailedHandshake
@@ -65,8 +65,11 @@ func (m *Manager) Attach(listener *httpserver.Listener) {
 	}
 }
 
-// Reload switches to the given mode and reads the certificate files again. If the files are invalid,
-// the previous certificates stay in use, and Reload logs and returns the error.
+// Reload switches to the given mode and reads the certificate files again. If the files are
+// invalid, the previous certificates stay in use, and Reload logs and returns the error. If the
+// mode or the certificates have changed and TLS is required, Reload closes all plaintext client
+// connections. It also warns of certificates that expire soon. It does nothing on a node without
+// certificates.
 func (m *Manager) Reload(mode certs.Mode) error {
 	if m.store == nil {
 		return nil
@@ -118,6 +121,7 @@ func (m *Manager) HasCertificateFor(host string) bool {
 	return nodeCert.VerifyHostname(host) == nil || httpCert != nil && httpCert.VerifyHostname(host) == nil
 }
 
+// logCertificates logs the certificates in use, and a warning if the TLS mode is prefer.
 func (m *Manager) logCertificates() {
 	nodeCert, _ := m.store.NodeCertificate()
 	m.log.Info("certificates loaded", "tls", m.store.Mode(), "serial", certs.Serial(nodeCert), "expires", certs.Date(nodeCert.NotAfter),

@@ -100,6 +100,8 @@ func (f *Proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 // findReadyNode returns the URL of a node that is ready to serve requests, or nil if there is none.
+// It reuses a result for readyValidFor, and otherwise checks the nodes in turn, starting with the
+// previous one.
 func (f *Proxy) findReadyNode(ctx context.Context) *url.URL {
 	f.mu.Lock()
 	defer f.mu.Unlock()

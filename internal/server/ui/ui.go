@@ -36,8 +36,8 @@ var contentTypes = map[string]string{
 	".json": "application/json",
 }
 
-// Serve responds to a GET or HEAD request for a file of the console, whose path is below /ui/. If
-// there is no such file, it writes nothing and returns false.
+// Serve responds with the console's file that the request's path names below /ui/, and returns
+// true. If there is no such file, it writes nothing and returns false.
 func Serve(w http.ResponseWriter, r *http.Request) bool {
 	name, ok := strings.CutPrefix(r.URL.Path, "/ui/")
 	if name == "" {

@@ -56,9 +56,9 @@ var (
 		"this node does not require tokens, so it serves Go profiles (pprof) only to clients on the same machine\n"}
 )
 
-// identifyCaller authenticates the sender of a request under the current policy. It rejects
-// nothing: a failure is recorded in the result, and admitRequest decides whether the failure
-// matters.
+// identifyCaller authenticates the sender of a request under the current policy. A token that was
+// sent over an insecure channel counts as invalid. identifyCaller rejects nothing: a failure is
+// recorded in the result, and admitRequest decides whether the failure matters.
 func (rt *Router) identifyCaller(r *http.Request) caller {
 	p := rt.cfg.Access.Policy()
 	if p == nil {
@@ -81,7 +81,8 @@ func (rt *Router) identifyCaller(r *http.Request) caller {
 
 // findToken returns the token that a request presents, or why it presents no valid one. The
 // Authorization header takes precedence over a client certificate, because the certificate may
-// belong to a proxy.
+// belong to a proxy. A request that a page of another site has made can authenticate only with a
+// bearer token.
 func (rt *Router) findToken(p *auth.Policy, r *http.Request) (*auth.Token, *denial) {
 	values := r.Header["Authorization"]
 	switch {

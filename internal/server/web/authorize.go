@@ -12,7 +12,8 @@ import (
 	"cartwheel/internal/server/ui"
 )
 
-// admitRequest checks the caller's permission and, for requests about buckets, the rate limit. The
+// admitRequest checks the caller's permission and, for requests about buckets, the rate limit. If
+// tokens are not required, it grants AdminProcess only to a direct client on this machine. The
 // router calls it before every handler, so a rejection does not reveal whether a bucket or key
 // exists.
 func (c *Context) admitRequest(perm Permission, r *http.Request) *Error {
@@ -29,9 +30,10 @@ func (c *Context) admitRequest(perm Permission, r *http.Request) *Error {
 	return c.checkRateLimit(r)
 }
 
-// Authorize returns an error if the caller lacks the permission for the request's bucket. In
-// observe mode it logs the violation and returns nil. The router has already checked the route's
-// own permission, so a handler calls Authorize only if it needs a further one.
+// Authorize returns an error, and records the refusal in the audit log, if the caller lacks the
+// permission for the request's bucket. In observe mode it logs the violation and returns nil. The
+// router has already checked the route's own permission, so a handler calls Authorize only if it
+// needs a further one.
 func (c *Context) Authorize(need Permission, r *http.Request) *Error {
 	cl := &c.caller
 	d := cl.denial
@@ -52,8 +54,8 @@ func (c *Context) Authorize(need Permission, r *http.Request) *Error {
 	return nil
 }
 
-// checkRateLimit counts the request against the caller's rate limit, and returns a 429 error if the
-// limit is exceeded.
+// checkRateLimit counts the request against the caller's rate limit. If the limit is exceeded, it
+// sets Retry-After, records the refusal in the audit log, and returns a 429 error.
 func (c *Context) checkRateLimit(r *http.Request) *Error {
 	wait := c.router.cfg.Access.Admit(c.caller.Client, c.start)
 	if wait == 0 {

@@ -211,7 +211,7 @@ func (c *Context) sendJSONError(e *Error) {
 	c.jsonError(e.Status, strings.TrimSuffix(e.Text, "\n"))
 }
 
-// sendErrorAs counts e and sends it as plain text or as JSON.
+// sendErrorAs counts e and sends it as plain text if asText is true, and otherwise as JSON.
 func (c *Context) sendErrorAs(asText bool, e *Error) {
 	if asText {
 		c.SendError(e)

@@ -101,7 +101,8 @@ func (c *queryCheck) addWarning(sentence string) {
 	}
 }
 
-// checkFormat reports whether the format is JSON. Another format is no error, because earlier releases ignored it.
+// checkFormat reports whether value is "json". Any other format adds a warning instead of causing
+// an error, because earlier releases ignored it.
 func (c *queryCheck) checkFormat(value string) bool {
 	if value != "json" {
 		c.addWarning("The format " + quoteInput(value) + " is unknown and was ignored; did you mean format=json?")
@@ -109,7 +110,8 @@ func (c *queryCheck) checkFormat(value string) bool {
 	return value == "json"
 }
 
-// checkReturnBody reports whether the value asks for the body.
+// checkReturnBody reports whether the value of returnbody means true. It adds a warning if the
+// value means neither true nor false.
 func (c *queryCheck) checkReturnBody(value string) bool {
 	if !IsTrue(value) && !isFalse(value) {
 		c.addWarning("The returnbody value " + quoteInput(value) + " is treated as false; did you mean returnbody=true?")

@@ -22,7 +22,8 @@ func (c *Context) CoordinatorError(err error, receipt quorum.Receipt, written bo
 
 // CoordinatorError converts an error of the coordinator into a response error, and logs it if it is
 // an internal error. It also returns the receipt that err carries, or else the given one. written
-// must be true if the write may have been sent to replicas.
+// must be true if the write may have been sent to replicas, in which case the text of a timeout
+// warns that the write may still become visible.
 func (rt *Router) CoordinatorError(op *Op, err error, receipt quorum.Receipt, written bool) (*Error, quorum.Receipt) {
 	e, own := ClassifyError(err)
 	if written && errors.Is(err, quorum.ErrTimeout) {

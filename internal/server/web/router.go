@@ -65,7 +65,9 @@ func NewRouter(cfg Config) *Router {
 	return rt
 }
 
-// ServeHTTP serves one request and records it in the metrics.
+// ServeHTTP identifies the caller, passes the request to the handler of its route, and records it
+// in the metrics. It responds itself to CORS preflight requests and to unknown paths, and recovers
+// from a handler's panic.
 func (rt *Router) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	c := rt.contexts.Get().(*Context)
 	c.ResponseWriter, c.start, c.Head, c.Op = w, time.Now(), r.Method == http.MethodHead, opOther
@@ -100,8 +102,9 @@ type resource struct {
 	allow  string            // the value of the Allow header
 }
 
-// ServeHTTP runs the checks that all routes share, and then the route's handler. w must be the
-// request's *Context.
+// ServeHTTP runs the checks that all routes share (query, origin, method, connection limit,
+// permission and rate limit), and then the route's handler. It sends any error that the handler
+// returns, and writes admin requests to the audit log. w must be the request's *Context.
 func (s *resource) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	c := w.(*Context)
 	route := s.routes[r.Method]
@@ -142,7 +145,9 @@ func (s *resource) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// rejectMethod responds to a method for which the resource has no route.
+// rejectMethod responds to a method for which the resource has no route. The status is normally
+// 405, but 501 for a non-standard method. Below a bucket type, a missing permission or an unknown
+// type takes precedence over the 405.
 func (s *resource) rejectMethod(c *Context, r *http.Request) {
 	if !isStandardMethod(r.Method) {
 		c.sendErrorAs(c.hasKey(), &Error{Status: http.StatusNotImplemented, Text: fmt.Sprintf("the HTTP method "+

@@ -35,7 +35,8 @@ func quoteInput(text string) string {
 	return fmt.Sprintf("%+q", text)
 }
 
-// warnWeakIfMatch explains a 412 that would otherwise look like a conflict, and that no retry can resolve.
+// warnWeakIfMatch adds a warning header if If-Match starts with a weak ETag, which never matches.
+// The resulting 412 would otherwise look like a conflict, although no retry can resolve it.
 func (c *Context) warnWeakIfMatch(h http.Header) {
 	if strings.HasPrefix(HeaderValue(h, "If-Match"), "W/") {
 		c.Warn("A weak ETag never matches If-Match; use the ETag of a read without format=json, or the etag field of the JSON response.")

@@ -135,7 +135,7 @@ func (c *Codec) initOnce() error {
 	return c.err
 }
 
-// Pack compresses a non-empty batch into a block.
+// Pack compresses a non-empty batch into a block. It fails if the batch is larger than MaxBytes.
 func (c *Codec) Pack(b *Batch, reapEpoch uint64) (Block, error) {
 	if err := c.initOnce(); err != nil {
 		return Block{}, err
@@ -146,7 +146,8 @@ func (c *Codec) Pack(b *Batch, reapEpoch uint64) (Block, error) {
 	return Block{ReapEpoch: reapEpoch, Count: len(b.Entries), Packed: c.encoder.EncodeAll(b.Append(nil), make([]byte, 0, b.bytes))}, nil
 }
 
-// Unpack decompresses and decodes a block.
+// Unpack decompresses and decodes a block. It fails if the block is corrupt or exceeds a size
+// limit.
 func (c *Codec) Unpack(b Block) ([]Entry, error) {
 	if err := c.initOnce(); err != nil {
 		return nil, err

@@ -76,8 +76,8 @@ func NewWriter(to io.Writer, h Header) (*Writer, error) {
 	return w, w.writeFrame(kindHeader, header, nil)
 }
 
-// Add adds an object to the current block, whose reap epoch is 0. The caller must not modify the
-// object before Close.
+// Add validates an object and adds it to the current block, whose reap epoch is 0. It writes the
+// block once the block is full. The caller must not modify the object before Close.
 func (w *Writer) Add(name string, o vclock.Object) error {
 	e := Entry{name, o}
 	if err := e.validate(); err != nil {
@@ -112,8 +112,8 @@ func (w *Writer) AddBlocks(blocks ...Block) error {
 	return nil
 }
 
-// Close writes the end frame, without which readers treat the archive as truncated. It does not
-// sync or close the underlying file.
+// Close writes any pending entries and then the end frame, without which readers treat the archive
+// as truncated. It does not sync or close the underlying file.
 func (w *Writer) Close() error { return w.CloseWithGaps(nil) }
 
 // CloseWithGaps is like Close, but marks the archive as partial if there are gaps.

@@ -31,9 +31,10 @@ func (p BackupProperties) Lossy(name string) bool {
 	return err == nil && p.Set().Bucket(key.Type, key.Bucket).Lossy()
 }
 
-// Restore applies the properties in a backup's document that the cluster lacks, and returns messages
-// for the operator. For a bucket that is not empty, it skips the properties that may change only while
-// the bucket is empty.
+// Restore applies the properties in a backup's document that the cluster lacks, and returns
+// messages for the operator. With o.DryRun it only returns the messages. For a bucket that is not
+// empty, it skips the properties that would move, hide or expire existing objects, such as n_val,
+// allow_mult and ttl.
 func (p BackupProperties) Restore(ctx context.Context, document []byte, o backup.Options) (messages []string, err error) {
 	var only ring.Key // zero for all buckets
 	if o.Bucket != "" {

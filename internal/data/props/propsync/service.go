@@ -46,8 +46,10 @@ func (s *Service) Set() *props.Set {
 	return s.Props.Set()
 }
 
-// Apply saves a change and pushes it to the live members. It fails before the ring is known, because
-// the node reopens its properties at that point and would lose the change.
+// Apply saves a change and pushes it to the live members, waiting for them for a few seconds at
+// most. If the change sets a ttl on an empty bucket and has reached all members, Apply also records
+// that every value in the bucket expires. It fails before the ring is known, because the node
+// reopens its properties at that point and would lose the change.
 func (s *Service) Apply(ctx context.Context, c props.Change) error {
 	return s.ApplyAll(ctx, []props.Change{c})
 }
@@ -74,8 +76,10 @@ func (s *Service) ApplyAll(ctx context.Context, changes []props.Change) error {
 	return s.markAlwaysExpiring(ctx, g, set, changes)
 }
 
-// markAlwaysExpiring records which of the changes have set a ttl on an empty bucket or type. Every
-// value in such a bucket expires (see [props.TTLEver]). All members must already have the changes.
+// markAlwaysExpiring finds the empty buckets on which the changes have set a ttl, and records that
+// every value in them expires (see [props.TTLEver]). It saves that record and pushes it to the live
+// members. It stops at the first bucket that cannot be checked, without an error. All members must
+// already have the changes.
 func (s *Service) markAlwaysExpiring(ctx context.Context, g *gossip.Gossip, set *props.Set, changes []props.Change) error {
 	var onEmptyBuckets []props.Change
 	for _, c := range changes {

@@ -9,6 +9,8 @@ type requestBody struct {
 	err       error // set if the rest of the body cannot be read
 }
 
+// Read implements io.Reader. At the end of the body it starts watching for a disconnect, and a read
+// error cancels the request's context.
 func (b *requestBody) Read(p []byte) (n int, err error) {
 	switch {
 	case b.remaining == 0:

@@ -119,8 +119,9 @@ func (c *Conn) serveRequest() bool {
 	return c.body.discardRest() == nil && more
 }
 
-// recoverPanic recovers from a panic in the handler. serveRequest then returns false and the
-// connection is closed, so that the client cannot mistake a partial response for a complete one.
+// recoverPanic recovers from a panic in the handler, and logs it unless it is http.ErrAbortHandler.
+// serveRequest then returns false and the connection is closed, so that the client cannot mistake a
+// partial response for a complete one.
 func (c *Conn) recoverPanic() {
 	v := recover()
 	if v != nil && v != http.ErrAbortHandler {

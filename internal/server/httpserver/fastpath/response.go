@@ -101,8 +101,9 @@ func (w *responseWriter) Write(p []byte) (int, error) {
 }
 
 // finishHeader writes the remaining header fields and the buffered body, unless it has already done
-// so. first is the start of the body, from which the content type is detected. complete means that
-// the handler has returned, so the length is known.
+// so. It also discards the unread request body, and marks the connection for closing if that fails
+// or the server is stopping. first is the start of the body, from which the content type is
+// detected. complete means that the handler has returned, so the length is known.
 func (w *responseWriter) finishHeader(first []byte, complete bool) {
 	if w.WriteHeader(http.StatusOK); w.headerDone {
 		return
