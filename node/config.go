@@ -133,7 +133,8 @@ type Config struct {
 	Breaker     replica.BreakerConfig
 }
 
-// WithDefaults returns c with its zero fields set to their defaults.
+// WithDefaults returns c with its zero fields set to their defaults. With Replace or Staged, it
+// also sets Expect to 1.
 func (c Config) WithDefaults() Config {
 	setDefault(&c.Expect, 1)
 	if c.Replace != "" || c.Staged {

@@ -23,8 +23,9 @@ const (
 	lossPushTimeout = 3 * time.Second
 )
 
-// openDataLoss loads the data-loss reports. It must run before the store opens, because the store
-// may report corruption while it opens.
+// openDataLoss loads the data-loss reports. If their file is corrupt, it marks the file as lost and
+// starts without reports. It must run before the store opens, because the store may report
+// corruption while it opens.
 func (n *Node) openDataLoss() error {
 	saved, err := n.dir.LoadIfIntact(lossFile)
 	if err != nil {
@@ -64,8 +65,9 @@ func (n *Node) describeOldestLoss() string {
 	return ""
 }
 
-// isClusterInSync reports whether no member has anything left to repair. It queries the other
-// members only if this node is in sync itself.
+// isClusterInSync reports whether no member has anything left to repair. It returns false before
+// the node has joined, and during a membership change. It queries the other members only if this
+// node is in sync itself.
 func (n *Node) isClusterInSync(ctx context.Context) bool {
 	v := n.view.Load()
 	if v == nil || !v.Ring.Settled() || !n.isLocallyInSync() {
@@ -111,9 +113,10 @@ func (n *Node) onRollback() {
 	n.recoverAllPartitions(dataloss.RolledBack, n.storeIncidentName())
 }
 
-// onMissedRings is called with a ring document that is so far ahead that the data directory must be
-// an old copy from before a membership change. It runs before the document is saved, because
-// otherwise a crash could erase the evidence of the rollback.
+// onMissedRings handles a ring document that is so far ahead that the data directory must be an old
+// copy from before a membership change. Unless that ring has removed this node, it invalidates the
+// reap epochs, which makes the store stale, and calls onRollback. It runs before the document is
+// saved, because otherwise a crash could erase the evidence of the rollback.
 func (n *Node) onMissedRings(current ring.Document) error {
 	if membership.IsRemoved(&current, n.dir.Node()) {
 		return nil // The node is about to exit.

@@ -31,8 +31,9 @@ func (n *Node) openBootstrapper() (err error) {
 	return err
 }
 
-// joinCluster installs doc as the initial ring of this process, fetches the current metadata from the
-// other members, and starts gossip. The node has a view when joinCluster returns nil.
+// joinCluster installs doc as the initial ring of this process, creates the reconfigurer, fetches
+// the current metadata from the other members, and starts gossip. It fails if the node's
+// certificate or name does not match doc. The node has a view when joinCluster returns nil.
 func (n *Node) joinCluster(ctx context.Context, doc ring.Document) error {
 	if err := n.checkCertCluster(); err != nil {
 		return err
@@ -126,8 +127,10 @@ func (n *Node) checkSettingsAgainstRing(doc ring.Document) error {
 // fetchBeforeServing fetches the bucket properties and data-loss reports, which may have changed
 // while this node was down. A restarted member tries only once, because it must serve even during a
 // network partition. A new member retries until it has the bucket properties, because they
-// determine the number of replicas of each key. The result reports whether another member
-// responded.
+// determine the number of replicas of each key.
+//
+// If a document was lost at startup and no member supplies it, fetchBeforeServing reports data
+// loss. reachedMember is true if another member has supplied any document.
 func (n *Node) fetchBeforeServing(ctx context.Context, doc ring.Document) (reachedMember bool, err error) {
 	joining, timeout := isJoining(n.ringState.Load().current, n.self.UUID), catchup.FetchTimeout
 	// A joining member already has the properties if an earlier start got past this point.

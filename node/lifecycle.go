@@ -96,9 +96,9 @@ func (n *Node) runHousekeeping(context.Context) {
 	n.gossip.Load().PublishStorage()
 }
 
-// stopServing stops accepting clients, and notifies the other members of the shutdown. Client
-// requests get shutdownTimeout to finish. Those that are still waiting for replicas then fail with
-// an error that says that the node is stopping.
+// stopServing stops accepting clients, notifies the other members of the shutdown, and stops the
+// coordinator and the listings. Client requests get shutdownTimeout to finish. Those that are still
+// waiting for replicas then fail with an error that says that the node is stopping.
 func (n *Node) stopServing() error {
 	err := n.shutdownHTTP(shutdownTimeout)
 	if g := n.gossip.Load(); g != nil {
@@ -135,8 +135,10 @@ func (n *Node) Close() error {
 	return n.closeErr
 }
 
-// closeComponents closes each component before the components that it uses. It skips those that are
-// nil because New failed before creating them.
+// closeComponents closes each component before the components that it uses, and saves the state
+// that the next start expects after a clean shutdown. It skips the components that are nil because
+// New failed before creating them. It neither closes nor saves the store if a disk was mounted over
+// the data directory before the node had a ring.
 func (n *Node) closeComponents() error {
 	var errs []error
 	if n.http != nil {

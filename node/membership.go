@@ -26,7 +26,9 @@ func (n *Node) newReconfigurer() (*membership.Reconfigurer, error) {
 	})
 }
 
-// newProgressReporter returns the source of this node's progress reports during a membership change.
+// newProgressReporter returns the source of this node's progress reports during a membership
+// change. Once this node has left and handed off its data, the reporter also drains the clients and
+// closes the coordinator.
 func (n *Node) newProgressReporter() *rebalance.Reporter {
 	return rebalance.NewReporter(rebalance.Config{
 		View: n.clusterView, Store: n.store, AntiEntropy: n.repair.antiEntropy, OpenIncidents: n.losses.OpenDigest,

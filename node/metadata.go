@@ -33,9 +33,11 @@ func (n *Node) handshakePosition() transport.Position {
 	return pos
 }
 
-// onHandshake compares the position that a member has announced with this node's own. If the member
-// may have newer metadata, it holds back client requests until that metadata has been fetched. The
-// transport calls onHandshake before it exchanges any request with the member.
+// onHandshake compares the position that a member has announced with this node's own. It records
+// the member's ring version and, unless one of the two nodes is rolled back, its reap epoch, which
+// may make the store stale. If the member may have newer metadata, it holds back client requests
+// until that metadata has been fetched. The transport calls onHandshake before it exchanges any
+// request with the member.
 func (n *Node) onHandshake(member transport.Peer, pos transport.Position) {
 	for newest := n.newestRingVersion.Load(); pos.RingVersion > newest && !n.newestRingVersion.CompareAndSwap(newest, pos.RingVersion); {
 		newest = n.newestRingVersion.Load()
@@ -55,8 +57,9 @@ func (n *Node) onHandshake(member transport.Peer, pos transport.Position) {
 	}
 }
 
-// fetchMetadata fetches the ring, the bucket properties and the data-loss reports from members,
-// which maps UUIDs to addresses. A nil map means all other members. It implements catchup.Fetch.
+// fetchMetadata fetches and merges the ring, the bucket properties and the data-loss reports from
+// members, which maps UUIDs to addresses. A nil map means all other members. If the properties have
+// changed, it announces that through gossip. It implements catchup.Fetch.
 func (n *Node) fetchMetadata(ctx context.Context, members map[string]string) {
 	var addrs []string
 	for _, p := range n.gossip.Load().Peers() {
@@ -122,7 +125,8 @@ func (n *Node) isDocumentLost(name string) bool {
 }
 
 // reportLostMetadata reports data loss for each document that was lost at startup and is not among
-// those fetched from other members.
+// those fetched from other members. It then clears the list of lost files, so that the next start
+// does not report them again.
 func (n *Node) reportLostMetadata(fetched []string) {
 	if n.isDocumentLost("props") && !slices.Contains(fetched, "props") {
 		n.losses.ReportMetadata(dataloss.PropertiesLost)
@@ -133,9 +137,9 @@ func (n *Node) reportLostMetadata(fetched []string) {
 	n.inventory.ResolveLost()
 }
 
-// documentBeforeGossip serves a document to another member before this node has started gossip. A
-// node that has lost a document does not serve it until it has fetched the document or reported the
-// loss.
+// documentBeforeGossip serves a document to another member before this node has started gossip. It
+// returns rpc.ErrNoRing if no ring is installed yet, if the name is unknown, or if this node has
+// lost the document.
 func (n *Node) documentBeforeGossip(name string) ([]byte, error) {
 	if d := n.gossipDocuments()[name]; d != nil && n.ringState.Load() != nil && !n.isDocumentLost(name) {
 		return d.Encode()

@@ -100,10 +100,11 @@ func (m reapRepairState) MarkRecovering(partition uint16) {
 	m.n.repair.recovery.MarkRecovering(partition)
 }
 
-// ReportRollback handles a store that has missed reap rounds. It exempts a joining member, which is
-// safe because the reaper calls it only after other members have confirmed the ring. The other
-// rollback checks cannot make that exception, because an old copy may date from the time when the
-// node was joining.
+// ReportRollback handles a store that has missed reap rounds. It marks all partitions as
+// recovering, and reports data loss unless this node is a joining member. That exception is safe
+// because the reaper calls ReportRollback only after other members have confirmed the ring. The
+// other rollback checks cannot make it, because an old copy may date from the time when the node
+// was joining.
 func (m reapRepairState) ReportRollback() {
 	if isJoining(m.n.ringState.Load().current, m.n.dir.Node()) {
 		m.n.repair.recovery.MarkAllRecovering() // An empty store looks old, but a new member has lost nothing.

@@ -43,8 +43,9 @@ type repair struct {
 	drops atomic.Uint64
 }
 
-// openAntiEntropy creates anti-entropy, with the throttle and the sender that all repair shares. It
-// must run before the store opens, because the Merkle trees have to observe every commit.
+// openAntiEntropy creates anti-entropy, with the throttle and the sender that all repair shares,
+// and resumes the recovery of the partitions that were recovering at the last shutdown. It must run
+// before the store opens, because the Merkle trees have to observe every commit.
 func (n *Node) openAntiEntropy() (err error) {
 	r := &n.repair
 	r.throttle = throttle.New(n.cfg.Pace)

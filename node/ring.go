@@ -19,8 +19,10 @@ type ringState struct {
 	installedAt       time.Time
 }
 
-// installRing makes doc the ring that this node uses for requests. doc must already be saved on
-// disk. A document that is not newer than the installed ring does not replace it.
+// installRing makes doc the ring that this node uses for requests, and sets the transport's cluster
+// from it. Once gossip exists, it also passes the ring to the data-loss tracker, rebuilds the view,
+// and announces the ring. doc must already be saved on disk. A document that is not newer than the
+// installed ring does not replace it.
 func (n *Node) installRing(doc ring.Document) error {
 	r, err := ring.New(doc)
 	if err != nil {

@@ -16,8 +16,8 @@ import (
 	"cartwheel/storage"
 )
 
-// openDataDir opens the data directory, which holds the node's identity, and loads the bucket
-// properties. It also chooses the incarnation of this process.
+// openDataDir opens the data directory, which holds the node's identity, checks it for lost
+// metadata files, and loads the bucket properties. It also chooses the incarnation of this process.
 func (n *Node) openDataDir() (err error) {
 	if n.dir, err = datadir.Open(n.cfg.DataDir); err != nil {
 		return err
@@ -54,7 +54,8 @@ func (n *Node) openRecovery() (err error) {
 	return err
 }
 
-// openStore opens the object store with its observers, and creates the reaper.
+// openStore opens and checks the object store with its observers (see openAndCheckStore), creates
+// the reaper, and loads the tombstone counts.
 func (n *Node) openStore() error {
 	c := n.cfg.Storage
 	c.Dir, c.Durability, c.Run, c.Logger = filepath.Join(n.dir.Path(), "objects"), n.cfg.Durability, n.incarnation, n.log
@@ -72,8 +73,11 @@ func (n *Node) openStore() error {
 // treesFile holds the Merkle trees that were saved at the last clean shutdown.
 const treesFile = "trees"
 
-// openAndCheckStore opens the store, and starts the recovery of all partitions if the store may
-// lack acknowledged writes. It refuses the store of another node. It also refuses a store that has
+// openAndCheckStore opens the store, loads the saved Merkle trees, and records the start of this
+// process. If the store may lack acknowledged writes, it starts the recovery of all partitions and
+// reports any data loss.
+//
+// It refuses the store of another node. Without AcceptEmptyStore, it also refuses a store that has
 // become empty if no other member has replicas, because the disk may just not be mounted.
 func (n *Node) openAndCheckStore(cfg storage.Config) (err error) {
 	previous := n.inventory.Previous()

@@ -28,7 +28,8 @@ func (c *replicaStore) Get(partition uint16, name string) (vclock.Object, error)
 
 // Merge merges o into the local replica, and calls done once the result is synced to disk, even
 // with durability=os. The sender of a hint or a misplaced record deletes its record after the
-// response, so a power failure must not lose this one.
+// response, so a power failure must not lose this one. If o has expired so long ago that the reaper
+// would drop it, Merge only syncs.
 func (c *replicaStore) Merge(partition uint16, name string, o vclock.Object, done func(error)) {
 	if c.repair.reaper.CanDropByTTL(name, o) {
 		o = vclock.Object{} // The reaper would drop this object again, so only sync.

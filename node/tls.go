@@ -34,7 +34,8 @@ func (n *Node) newPeerTrust() transport.Trust {
 }
 
 // openTrust loads the known keys of peers, and gives them and the ring to the check of peers'
-// certificates.
+// certificates. It fails if the node's certificate and its ring belong to different clusters, and
+// does nothing without certificates.
 func (n *Node) openTrust() (err error) {
 	if n.certs == nil {
 		return nil
@@ -46,8 +47,9 @@ func (n *Node) openTrust() (err error) {
 	return n.checkCertCluster()
 }
 
-// checkCertCluster returns an error if the node's certificate and its ring belong to different
-// clusters. It does nothing unless the node has both.
+// checkCertCluster gives the ring's cluster UUID to the certificate store, which then rejects the
+// certificates of other clusters. It fails if the node's own certificate belongs to another
+// cluster. It does nothing unless the node has both a ring and certificates.
 func (n *Node) checkCertCluster() error {
 	if doc := n.bootstrapper.Chain().Document(); doc != nil && n.certs != nil {
 		if err := n.certs.SetCluster(doc.Cluster); err != nil {

@@ -17,8 +17,9 @@ func (n *Node) clusterView() *cluster.View {
 	return nil
 }
 
-// onMembersChanged updates the view after gossip has reported a change of a member. Calls never
-// overlap, because gossip makes them from one goroutine.
+// onMembersChanged updates the view after gossip has reported a change of a member. It also has the
+// monitor compare the members' settings, and makes the transport reconnect at once to the members
+// that are up. Calls never overlap, because gossip makes them from one goroutine.
 func (n *Node) onMembersChanged() {
 	peers := n.gossip.Load().Peers()
 	n.monitor.CheckSettings(peers)
@@ -45,9 +46,9 @@ func (n *Node) onPropsChanged() {
 	}
 }
 
-// updateView builds a new view from the current ring, gossip state and bucket properties. It then
-// wakes anti-entropy and hinted handoff, and rebuilds the Merkle trees if an n_val change has
-// invalidated them.
+// updateView builds a new view from the current ring, gossip state and bucket properties, and gives
+// gossip the members of a new ring. It then wakes anti-entropy and hinted handoff, and rebuilds the
+// Merkle trees if an n_val change has invalidated them.
 func (n *Node) updateView() {
 	// The inputs can change concurrently. Reading them under the lock ensures that the last view
 	// includes all changes.

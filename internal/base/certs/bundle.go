@@ -48,8 +48,8 @@ func keyPairPaths(dir string, role Role) (certificate, key string) {
 	return base + ".crt", base + ".key"
 }
 
-// ReadKeyPair reads a certificate chain and its private key, and checks that they match. The
-// returned bundle has no CAs.
+// ReadKeyPair reads a certificate chain and its private key from the given files. It fails if they
+// do not match, or if TLS cannot use the key. The returned bundle has no CAs.
 func ReadKeyPair(certificate, key string) (b Bundle, err error) {
 	if b.Chain, err = ReadCertificates(certificate); err != nil {
 		return Bundle{}, err
@@ -66,8 +66,8 @@ func ReadKeyPair(certificate, key string) (b Bundle, err error) {
 	return b, nil
 }
 
-// ReadBundle reads the certificate directory of a node or a client, and checks that the key matches
-// the certificate. It does not verify the chain.
+// ReadBundle reads the certificate directory of a node or a client. It checks the key as
+// [ReadKeyPair] does, and fails if ca.crt contains no CA. It does not verify the chain.
 func ReadBundle(dir string, role Role) (b Bundle, err error) {
 	if b, err = ReadKeyPair(keyPairPaths(dir, role)); err != nil {
 		return Bundle{}, err
@@ -99,8 +99,8 @@ func isUsableForTLS(key crypto.Signer) bool {
 	return true
 }
 
-// Write saves the bundle in the certificate directory of a node or a client, replacing any existing
-// files.
+// Write saves the bundle in the certificate directory of a node or a client. It creates the
+// directory if necessary, and replaces any existing files one at a time.
 func (b Bundle) Write(dir string, role Role) error {
 	certificate, key := keyPairPaths(dir, role)
 	if err := writeFileAtomic(filepath.Join(dir, AuthorityFile), PEM(b.Authorities...), publicFileMode); err != nil {

@@ -10,7 +10,8 @@ import (
 )
 
 // loadHTTPCertificate loads the separate certificate of the HTTP port into st, if one is
-// configured. After an error, st is unchanged. The issuer is not verified, because only the clients
+// configured. It rejects a certificate that is outside its validity period or cannot be used by a
+// server. After an error, st is unchanged. The issuer is not verified, because only the clients
 // know which CAs they trust.
 func (st *state) loadHTTPCertificate(cfg Config, now time.Time) (changed bool, err error) {
 	if cfg.HTTPCert == "" {

@@ -36,9 +36,9 @@ type Node struct {
 
 var uuidRegexp = regexp.MustCompile(`^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$`)
 
-// Init creates a CA in dir/ca and a certificate directory dir/NAME for each node, and returns the
-// cluster's UUID. It never overwrites a file, and after an error it removes the entries that it has
-// created.
+// Init creates a CA in dir/ca, a certificate directory dir/NAME for each node, and the plan's token
+// files. It returns the cluster's UUID. It never overwrites a file, and after an error it removes
+// the entries that it has created.
 func Init(dir string, p Plan) (cluster string, err error) {
 	cluster = cmp.Or(strings.ToLower(strings.TrimSpace(p.Cluster)), newUUID())
 	if !uuidRegexp.MatchString(cluster) {
@@ -86,6 +86,8 @@ func (p Plan) checkEntries(dir string) ([]string, error) {
 	return entries, nil
 }
 
+// writeFiles creates a new CA, issues the nodes' certificates, and writes all of the plan's files
+// into dir.
 func (p Plan) writeFiles(dir, cluster string) error {
 	a, err := NewAuthority(cluster, Days(AuthorityDays))
 	if err != nil {

@@ -26,6 +26,8 @@ const (
 // maxTokensFileBytes equals the limit that package auth sets for a tokens file.
 const maxTokensFileBytes = 4 << 20
 
+// readFile returns the content of a regular file. It rejects any other kind of file, and a file of
+// more than limit bytes.
 func readFile(path string, limit int64) ([]byte, error) {
 	// Opening a named pipe would block.
 	if info, err := os.Stat(path); err == nil && (!info.Mode().IsRegular() || info.Size() > limit) {
@@ -39,8 +41,9 @@ func readFile(path string, limit int64) ([]byte, error) {
 	return io.ReadAll(io.LimitReader(f, limit))
 }
 
-// Tidy repairs the changes that editors make to a PEM file: indentation, byte order marks, UTF-16
-// and CR line endings. PEM is ASCII, so Tidy can drop all NUL and non-ASCII bytes.
+// Tidy returns a copy of a PEM file's content without the artifacts that text editors add. It
+// removes the indentation of each line, and all NUL and non-ASCII bytes, which drops byte order
+// marks and turns UTF-16 into ASCII. If the content has no LF, Tidy also replaces each CR with LF.
 func Tidy(data []byte) []byte {
 	if !bytes.Contains(data, []byte("\n")) {
 		data = bytes.ReplaceAll(data, []byte("\r"), []byte("\n"))
@@ -73,6 +76,8 @@ func CheckPEM(path string, data []byte) error {
 	return nil
 }
 
+// checkKeySize rejects a PEM block with an oversized private key, or with a certificate whose RSA
+// key is oversized. The path is used only in the error.
 func checkKeySize(path string, block *pem.Block) error {
 	if strings.HasSuffix(block.Type, "PRIVATE KEY") && len(block.Bytes) > maxKeyBytes {
 		return fmt.Errorf("%s contains a private key larger than %d KiB; use ECDSA P-256, or RSA with 2048 to 8192 bits", path, maxKeyBytes>>10)
@@ -88,7 +93,8 @@ func checkKeySize(path string, block *pem.Block) error {
 	return nil
 }
 
-// readBlocks returns the blocks of a PEM file whose type ends in kind. It fails if there are none.
+// readBlocks reads a PEM file and returns the blocks whose type ends in kind. It fails if there are
+// no such blocks, or if [CheckPEM] rejects the file.
 func readBlocks(path, kind string) ([]*pem.Block, error) {
 	data, err := readFile(path, maxPEMFileBytes)
 	if err != nil {

@@ -11,7 +11,7 @@ import (
 
 // AddAuthority starts a CA rotation. It creates a new CA, which signs all further certificates, and
 // adds that CA to every ca.crt in the tree. The old CA stays trusted, and its key is kept in a
-// separate file.
+// separate file. AddAuthority fails if a rotation is already in progress.
 func (t *Tree) AddAuthority() error {
 	if slices.ContainsFunc(t.trusted, t.isOldAuthority) {
 		return errors.New(`a CA rotation is already in progress; finish it with "cartwheel certs authority retire"`)

@@ -71,8 +71,8 @@ func (s *Store) Reload() (changed bool, err error) {
 	return changed, err
 }
 
-// loadNodeCertificate loads the node's certificate directory into st. After an error, st is
-// unchanged.
+// loadNodeCertificate reads the node's certificate directory. If the content has changed, it
+// verifies the content and stores it in st. After an error, st is unchanged.
 func (st *state) loadNodeCertificate(cfg Config, now time.Time) (changed bool, err error) {
 	b, err := ReadBundle(cfg.Dir, RoleNode)
 	if err != nil || b.equal(st.Bundle) {

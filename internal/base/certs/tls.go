@@ -39,17 +39,21 @@ func (s *Store) PeerTLS() *tls.Config {
 // not modify it.
 func (s *Store) HTTPTLS() *tls.Config { return s.current.Load().httpConfig }
 
-// newHTTPConfig builds the TLS configuration of the HTTP port. It offers no ALPN protocols, so all
-// clients use HTTP/1. With HTTP/2, multiplexed requests would bypass the connection limit.
-func newHTTPConfig(b, forHTTP Bundle) *tls.Config {
+// newHTTPConfig builds the TLS configuration of the HTTP port. The port presents the certificate of
+// nodeBundle, or that of httpBundle if httpBundle is not empty (see chooseCertificate). A client
+// certificate is optional, but is verified against the CAs of nodeBundle if the client sends one.
+//
+// The configuration offers no ALPN protocols, so all clients use HTTP/1. With HTTP/2, multiplexed
+// requests would bypass the connection limit.
+func newHTTPConfig(nodeBundle, httpBundle Bundle) *tls.Config {
 	config := &tls.Config{
 		MinVersion:   tls.VersionTLS12, // older Riak clients lack TLS 1.3
-		Certificates: []tls.Certificate{b.Certificate()},
-		ClientAuth:   tls.VerifyClientCertIfGiven, ClientCAs: b.Pool(),
+		Certificates: []tls.Certificate{nodeBundle.Certificate()},
+		ClientAuth:   tls.VerifyClientCertIfGiven, ClientCAs: nodeBundle.Pool(),
 		DynamicRecordSizingDisabled: true, // small records cost a system call each
 	}
-	if len(forHTTP.Chain) > 0 {
-		config.Certificates, config.GetCertificate = nil, chooseCertificate(forHTTP.Certificate(), b.Certificate())
+	if len(httpBundle.Chain) > 0 {
+		config.Certificates, config.GetCertificate = nil, chooseCertificate(httpBundle.Certificate(), nodeBundle.Certificate())
 	}
 	return config
 }

@@ -54,8 +54,9 @@ type IssueRequest struct {
 	NewKey bool // with Renew, replace the key as well
 }
 
-// Issue creates or renews the certificate directory of a node or client, and returns the new
-// certificate.
+// Issue signs a new certificate for a node or client, writes its certificate directory, and returns
+// the certificate. It fails if the CA has expired, if the directory exists without o.Renew, or if
+// o.Renew is set and there is no certificate to renew.
 func (t *Tree) Issue(o IssueRequest) (*x509.Certificate, error) {
 	v := Days(o.Days)
 	if v.From.After(t.signer.Certificate.NotAfter) {
@@ -120,6 +121,8 @@ type holder struct {
 	certificate *x509.Certificate
 }
 
+// listHolders returns the node and client directories in the tree, except for those with a
+// certificate of another cluster.
 func (t *Tree) listHolders() (found []holder, err error) {
 	entries, err := os.ReadDir(t.dir)
 	for _, e := range entries {

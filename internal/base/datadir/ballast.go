@@ -47,7 +47,7 @@ func (d *Dir) FillBallast(size int64) (err error) {
 }
 
 // growWithoutHoles grows a file to size bytes, and makes sure that disk blocks are allocated for
-// all of it.
+// all of it. before is the file's current state. The existing content may be overwritten.
 func growWithoutHoles(f *os.File, before fs.FileInfo, size int64) error {
 	from := before.Size()
 	if hasHoles(before) { // as in a sparse copy of the data directory

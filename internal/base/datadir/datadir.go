@@ -54,7 +54,8 @@ type Dir struct {
 }
 
 // Open locks the data directory at path for this process. It creates the directory and the node's
-// identity if they do not exist. The text of an error is suitable for the operator.
+// identity if they do not exist. It rejects a directory that is in use, is not writable, has a
+// newer format, or has files but no identity. The text of an error is suitable for the operator.
 func Open(path string) (*Dir, error) {
 	given := path
 	path, err := filepath.Abs(given)
@@ -139,7 +140,8 @@ func lockDir(path string) (*os.File, error) {
 }
 
 // loadOrCreateIdentity reads the node's identity, or creates it if the directory is empty. It first
-// removes the temporary files that a crash may have left behind.
+// removes the temporary files that a crash may have left behind. It fails if the directory is not
+// writable, or has files but no identity.
 func (d *Dir) loadOrCreateIdentity() error {
 	entries, err := os.ReadDir(d.path)
 	if err != nil {
@@ -198,7 +200,7 @@ func (d *Dir) createIdentity() error {
 
 // parseIdentity validates the content of cartwheel.json and sets d.node from it. intact says
 // whether the content matched its checksum.
-func (d *Dir) parseIdentity(data []byte, sound bool) error {
+func (d *Dir) parseIdentity(data []byte, intact bool) error {
 	var id identity
 	if err := json.Unmarshal(data, &id); err != nil || id.Format < 1 {
 		return fmt.Errorf("data directory %s: %s is corrupt; restore it from a backup", d.path, identityFile)
@@ -208,7 +210,7 @@ func (d *Dir) parseIdentity(data []byte, sound bool) error {
 			d.path, id.Format, Format)
 	}
 	node, err := uuid.Parse(id.Node)
-	if err != nil || !sound {
+	if err != nil || !intact {
 		return fmt.Errorf("data directory %s: %s is corrupt; restore it from a backup", d.path, identityFile)
 	}
 	d.node = node.String()

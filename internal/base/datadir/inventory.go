@@ -38,10 +38,12 @@ type Inventory struct {
 	writable bool // false in a new data directory, until the store exists
 }
 
-// OpenInventory checks the metadata files, and restores the ring document from its copy if necessary.
+// OpenInventory finds the tracked files that are missing or outdated (see [Inventory.WasLost]), and
+// restores the ring document from its copy if necessary.
 //
-// It saves the result at once, because a start changes tracked files and may then fail or crash. The
-// next start must neither mistake those changes for a loss, nor forget a real loss.
+// Unless the data directory is new, it saves the result at once, because a start changes tracked
+// files and may then fail or crash. The next start must neither mistake those changes for a loss,
+// nor forget a real loss.
 func OpenInventory(dir *Dir, cfg InventoryConfig) (*Inventory, error) {
 	previous, err := loadStoreInfo(dir)
 	if err != nil {
@@ -98,7 +100,7 @@ func (inv *Inventory) ResolveLost() {
 	}
 }
 
-// updateInfo changes the StoreInfo and saves it.
+// updateInfo changes the StoreInfo, and saves it with saveOrWarnLocked.
 func (inv *Inventory) updateInfo(change func(*StoreInfo)) {
 	inv.mu.Lock()
 	defer inv.mu.Unlock()
@@ -106,6 +108,8 @@ func (inv *Inventory) updateInfo(change func(*StoreInfo)) {
 	inv.saveOrWarnLocked()
 }
 
+// saveOrWarnLocked saves the StoreInfo, and only logs a failure. It saves nothing in a new data
+// directory until RecordStart has been called.
 func (inv *Inventory) saveOrWarnLocked() {
 	if !inv.writable {
 		return
@@ -125,8 +129,9 @@ func (inv *Inventory) fileChecksum(name string) (sum uint32, exists bool) {
 	return crc32.ChecksumIEEE(data) | 1, true // The component that reads the file reports other errors.
 }
 
-// restoreRingIfStale restores a ring document that is missing or older than its copy. Without the
-// document, a node that has no --join address would bootstrap a new cluster on top of its old data.
+// restoreRingIfStale restores a ring document that is missing or older than its copy, and otherwise
+// updates the copy in memory. Without the document, a node that has no --join address would
+// bootstrap a new cluster on top of its old data.
 func (inv *Inventory) restoreRingIfStale() error {
 	data, err := inv.dir.Load(inv.cfg.RingFile)
 	missing := errors.Is(err, fs.ErrNotExist)
@@ -158,7 +163,8 @@ func (inv *Inventory) restoreRingIfStale() error {
 // Load is [Dir.Load].
 func (inv *Inventory) Load(name string) ([]byte, error) { return inv.dir.Load(name) }
 
-// Save is like [Dir.Save], and also records the write.
+// Save is like [Dir.Save], and also updates the [StoreInfo] for a tracked file or the ring
+// document.
 func (inv *Inventory) Save(name string, data []byte) error {
 	if len(data) == 0 {
 		inv.recordWrite(name, data) // This comes first, or a crash could leave a listed file empty.
@@ -170,7 +176,7 @@ func (inv *Inventory) Save(name string, data []byte) error {
 	return nil
 }
 
-// Append is like [Dir.Append], and also records the write.
+// Append is like [Dir.Append], and also updates the [StoreInfo] for a tracked file.
 func (inv *Inventory) Append(name string, data []byte) error {
 	if err := inv.dir.Append(name, data); err != nil {
 		return err
@@ -197,9 +203,10 @@ func (inv *Inventory) recordWrite(name string, data []byte) {
 	inv.saveOrWarnLocked()
 }
 
-// RecordSuccessor records that run is about to replace lastRun in the store, if that store is the
-// current one. Otherwise an interrupted start would leave a store that the next start mistakes for
-// a replaced one.
+// RecordSuccessor durably records that the process with the ID run is about to take over the store,
+// which was last used by lastRun. Otherwise an interrupted start would leave a store that the next
+// start mistakes for a replaced one. RecordSuccessor does nothing if lastRun shows that the store
+// has really been replaced.
 func (inv *Inventory) RecordSuccessor(lastRun, run uint64) error {
 	if !inv.previous.IsCurrentStore(lastRun) {
 		return nil
@@ -210,7 +217,8 @@ func (inv *Inventory) RecordSuccessor(lastRun, run uint64) error {
 	return SaveJSON(inv.dir, StoreInfoFile, inv.current)
 }
 
-// RecordStart records that this process has opened the store.
+// RecordStart durably records that this process, whose ID is run, has opened the store with the
+// given durability setting.
 func (inv *Inventory) RecordStart(run uint64, durability string) error {
 	inv.mu.Lock()
 	defer inv.mu.Unlock()

@@ -32,7 +32,7 @@ func checksum(data []byte) []byte {
 
 // readAndVerify returns the content of a file and whether it matches its checksum. A file without a
 // checksum counts as intact.
-func readAndVerify(path string) (data []byte, sound bool, err error) {
+func readAndVerify(path string) (data []byte, intact bool, err error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, false, err
@@ -108,11 +108,11 @@ func (d *Dir) Load(name string) ([]byte, error) {
 	if err := d.checkAccess(name); err != nil {
 		return nil, err
 	}
-	data, sound, err := readAndVerify(filepath.Join(d.path, name))
+	data, intact, err := readAndVerify(filepath.Join(d.path, name))
 	if err != nil {
 		return nil, fmt.Errorf("load metadata file: %w", err)
 	}
-	if !sound {
+	if !intact {
 		return nil, fmt.Errorf("%w: %s does not match its checksum; check the disk, then move the file out of the data directory "+
 			"(docs/reference/data-directory.md describes the effect for each file)", ErrDamaged, filepath.Join(d.path, name))
 	}

@@ -20,6 +20,8 @@ func ExplainOwnership(path string, err error) error {
 	})
 }
 
+// explainOwnership implements ExplainOwnership for a process that runs as user uid. denied reports
+// whether that process lacks read or write access to a file.
 func explainOwnership(path string, err error, uid int, denied func(file string) bool) error {
 	root, rootErr := filepath.Abs(path)
 	if rootErr == nil {

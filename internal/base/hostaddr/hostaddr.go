@@ -176,8 +176,8 @@ func (l Lookup) Advertisable(ctx context.Context, addr string) ([]netip.AddrPort
 	return addrs, nil
 }
 
-// Listen is net.Listen for TCP. If the address that net.Listen picks for a name is not on this machine, Listen tries the
-// name's other addresses.
+// Listen opens a TCP listener on addr by calling listen, which is normally net.Listen. If listen
+// picks an address of a name that is not on this machine, Listen tries the name's other addresses.
 func (l Lookup) Listen(addr string, listen func(network, addr string) (net.Listener, error)) (net.Listener, error) {
 	ln, err := listen("tcp", addr)
 	if !errors.Is(err, syscall.EADDRNOTAVAIL) || !IsName(addr) {

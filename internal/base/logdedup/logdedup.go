@@ -65,7 +65,9 @@ func (h *Handler) Enabled(ctx context.Context, level slog.Level) bool {
 	return h.next.Enabled(ctx, level)
 }
 
-// Handle logs the record, unless an identical line was logged in the current window.
+// Handle logs the record, unless the current window already has an identical line, or five lines
+// with the same message. It first logs the counts of any expired windows. Debug records are always
+// passed on.
 func (h *Handler) Handle(ctx context.Context, r slog.Record) error {
 	if r.Level < slog.LevelInfo {
 		return h.next.Handle(ctx, r)

@@ -108,8 +108,8 @@ func (t *Tracer) Hear(member string, b []byte) error {
 	return nil
 }
 
-// Serve starts the server span for a request from a member. It returns nil if the request was not
-// announced, or if t is nil.
+// Serve starts the server span for a request from a member, and consumes the request's
+// announcement. It returns nil if the request was not announced, or if t is nil.
 func (t *Tracer) Serve(member string, request []byte) *Span {
 	if t == nil {
 		return nil

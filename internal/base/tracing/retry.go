@@ -48,22 +48,23 @@ func classifyConnection(err error) error {
 	return err
 }
 
-// postWithRetries sends a batch like post, and retries transient failures. It does not retry once the tracer is stopping.
-func (t *Tracer) postWithRetries(ctx context.Context, batch []*Span) (taken int, err error) {
+// postWithRetries sends a batch like postBatch, and retries transient failures with a backoff,
+// within maxAttempts and retryTimeout. It does not retry once the tracer is stopping.
+func (t *Tracer) postWithRetries(ctx context.Context, batch []*Span) (accepted int, err error) {
 	ctx, cancel := context.WithTimeout(ctx, retryTimeout)
 	defer cancel()
 	for attempt, pause := 1, initialBackoff; ; attempt, pause = attempt+1, 2*pause {
-		taken, err = t.postBatch(ctx, batch)
+		accepted, err = t.postBatch(ctx, batch)
 		r, again := errors.AsType[retryableError](err)
 		if !again || attempt == maxAttempts {
-			return taken, err
+			return accepted, err
 		}
 		select {
 		case <-time.After(max(r.after, pause/2+rand.N(pause/2))):
 		case <-ctx.Done():
-			return taken, err
+			return accepted, err
 		case <-t.stopping:
-			return taken, err
+			return accepted, err
 		}
 	}
 }

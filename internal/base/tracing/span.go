@@ -95,7 +95,8 @@ func (s *Span) SetInt(key string, n int) {
 	s.attributes = append(s.attributes, attribute{key, value{Int: strconv.Itoa(n)}})
 }
 
-// End names the span and queues it for export. It must be called only once, and does not block.
+// End ends the span, gives it a name, and queues it for export. failed sets the span's status to
+// error. End must be called only once, and does not block.
 func (s *Span) End(name string, failed bool) {
 	// Use the monotonic clock, so that a span never ends before its start.
 	s.name, s.failed, s.end = name, failed, s.start.Add(time.Since(s.start))

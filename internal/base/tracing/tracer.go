@@ -82,6 +82,7 @@ func (t *Tracer) Close() {
 	})
 }
 
+// enqueue queues a span for export, or drops and counts the span if the queue is full.
 func (t *Tracer) enqueue(s *Span) {
 	select {
 	case t.queue <- s:
@@ -119,11 +120,13 @@ func (t *Tracer) nextBatch() (batch []*Span, last bool) {
 	return batch, false
 }
 
-// exportBatch sends a batch to the collector, and counts and logs the spans that are lost.
+// exportBatch sends a batch to the collector, and counts the accepted and the lost spans. It logs a
+// loss, including an overflow of the queue, only if no span was lost during the preceding
+// warnQuietPeriod.
 func (t *Tracer) exportBatch(ctx context.Context, batch []*Span) {
-	taken, err := t.postWithRetries(ctx, batch)
-	t.sent.Add(uint64(taken))
-	t.dropped.Add(uint64(len(batch) - taken))
+	accepted, err := t.postWithRetries(ctx, batch)
+	t.sent.Add(uint64(accepted))
+	t.dropped.Add(uint64(len(batch) - accepted))
 	if t.overflowed.Swap(false) && err == nil {
 		err = errQueueOverflow
 	}

@@ -21,10 +21,10 @@ const lookupInterval = time.Second
 // and is zero if the address is unusable.
 func (f *Bootstrapper) Address() netip.AddrPort { return f.address }
 
-// awaitAddress retries the lookup of this node's advertised address until DNS resolves it or ctx is
-// done. DNS records are often created after their nodes, and a name server may be down. Other
-// errors are permanent, so awaitAddress leaves the address zero, and gossip reports the problem
-// when it starts.
+// awaitAddress resolves this node's advertised address and stores it for [Bootstrapper.Address]. It
+// retries until DNS resolves the name or ctx is done, because DNS records are often created after
+// their nodes, and a name server may be down. Other errors are permanent, so awaitAddress returns
+// nil and leaves the address zero, and gossip reports the problem when it starts.
 func (f *Bootstrapper) awaitAddress(ctx context.Context) error {
 	for {
 		own, shared, err := f.findAddress(ctx)

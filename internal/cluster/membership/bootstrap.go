@@ -151,8 +151,9 @@ func (f *Bootstrapper) newRing() ring.Document {
 	return doc
 }
 
-// Run blocks until this node is a member of a saved ring and its advertised address resolves, and
-// then returns the ring. It also returns when ctx is done.
+// Run loads, joins or bootstraps the ring. It blocks until this node is a member of a saved ring
+// and its advertised address resolves, and then returns the ring. It also returns when ctx is done,
+// and when CheckDir or a save fails.
 //
 // If this node cannot become a member, the error is [ErrNotMember], [ErrNameTaken], [ErrRemoved],
 // [ErrJoinRefused], [ErrOtherCluster] or [cluster.ErrDuplicate]. After an error, the process must
@@ -278,7 +279,7 @@ func (f *Bootstrapper) Serve(kind cluster.Kind, payload []byte) ([]byte, error) 
 	return nil, fmt.Errorf("gossip: %w %d", cluster.ErrUnknownKind, kind)
 }
 
-// addPromiseSteps durably promises to accept the proposed initial ring, unless this node is committed
+// serveProposal durably promises to accept the proposed initial ring, unless this node is committed
 // to another ring or cluster.
 func (f *Bootstrapper) serveProposal(p proposal) promiseResponse {
 	// The lock is held during the save, so that the file has the latest promise and nothing is

@@ -51,7 +51,9 @@ func newBootstrapState(self nodeInfo, seeds []string, lastAddresses map[string]s
 }
 
 // helloTargets returns the addresses for the next discovery round, each with the UUID of the node
-// that is expected there. The UUID is "" for a seed, where any node may respond.
+// that is expected there. The UUID is "" for a seed, where any node may respond. helloTargets also
+// drops the expired candidates, and clears the address of a suspected duplicate once it has
+// returned that address.
 func (f *bootstrapState) helloTargets(now time.Time) map[string]string {
 	f.candidates.dropExpired(now)
 	targets := map[string]string{}
@@ -112,8 +114,8 @@ func (f *bootstrapState) buildHello(now time.Time) hello {
 	return h
 }
 
-// handleHelloRequest records the sender of a hello and its candidates, unless this node already has
-// a ring.
+// handleHelloRequest records the sender of a hello and its candidates. It ignores the hello if this
+// node already has a ring, or if the sender has a ring without this node.
 func (f *bootstrapState) handleHelloRequest(h hello, now time.Time) {
 	if f.agreement.document != nil {
 		return
@@ -126,8 +128,13 @@ func (f *bootstrapState) handleHelloRequest(h hello, now time.Time) {
 }
 
 // handleHelloResponse processes the response to a hello, and returns a ring if this node should
-// adopt it. expectedUUID identifies the node that was expected to respond, and is "" for a seed.
-// promiseCount is the number of promises that this node had made when it sent the hello.
+// adopt it. A node without a ring also records the sender's candidates, and releases its promise if
+// the proposer has abandoned the proposal. A node with a ring notes whether a split has removed it.
+// An error means that the sender has this node's UUID, belongs to another cluster, or has a ring
+// that is invalid or lacks this node.
+//
+// expectedUUID identifies the node that was expected to respond, and is "" for a seed. promiseCount
+// is the number of promises that this node had made when it sent the hello.
 func (f *bootstrapState) handleHelloResponse(expectedUUID string, h hello, promiseCount int, now time.Time) (found *ring.Document, err error) {
 	if h.From.Self.UUID == f.self.Self.UUID {
 		// Another process has this node's UUID, so the data directory was copied.
@@ -229,13 +236,14 @@ func clusterOf(h hello) string {
 }
 
 // handleOtherClusterSeed decides what a member does when one of its seeds belongs to another
-// cluster.
+// cluster. members is the size of its ring, and ownMember says whether another member of that ring
+// has responded.
 //
-//   - If a member of its own cluster has responded, the seed is merely out of date, because
-//     addresses are reused. The node starts.
+//   - If such a member has responded, the seed is merely out of date, because addresses are reused.
+//     The node starts.
 //   - If the node is the only member of its ring, it probably bootstrapped a cluster by mistake, and
-//     there is no member to wait for. The node exits with the error.
-//   - Otherwise the node may have the wrong data directory, so it waits without serving.
+//     there is no member to wait for. The node exits with otherClusterErr.
+//   - Otherwise the node may have the wrong data directory, so it must wait without serving.
 func handleOtherClusterSeed(members int, ownMember bool, otherClusterErr error) (mustWait bool, err error) {
 	switch {
 	case ownMember:
@@ -246,7 +254,8 @@ func handleOtherClusterSeed(members int, ownMember bool, otherClusterErr error) 
 	return true, nil
 }
 
-// nextProposal returns the initial ring that this node should propose now, or nil and the reason.
+// nextProposal sets and returns the initial ring that this node should propose now. If the node
+// should not propose, nextProposal abandons any earlier proposal, and returns nil and the reason.
 // blank is a new ring without members.
 func (f *bootstrapState) nextProposal(blank ring.Document, now time.Time) (p *proposal, reason string) {
 	members, reason := chooseInitialMembers(f.self.Self.UUID, f.candidates.recentContacts(now))

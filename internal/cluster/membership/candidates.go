@@ -29,7 +29,9 @@ type candidate struct {
 	lastMention time.Time // when it or any other node last reported it
 }
 
-// recordHello records the sender of h and the candidates that the sender knows.
+// recordHello records the sender of h and the candidates that the sender knows, up to
+// maxCandidates. If h mentions another process with this node's UUID, recordHello stores its
+// address in duplicateAddr.
 func (c *candidates) recordHello(h hello, now time.Time) {
 	// The sender comes last, so that its own description takes precedence.
 	for _, g := range append(h.Known, h.From) {

@@ -45,7 +45,7 @@ func (c *Chain) Document() *ring.Document { return c.current.Load() }
 
 // Adopt saves doc and makes it the current ring, and reports whether the ring has changed. It
 // rejects an older ring and the ring of another cluster, and returns [ErrFork] if doc contradicts
-// the current ring.
+// the current ring. If doc skips a version, Adopt first calls BeforeSkip.
 func (c *Chain) Adopt(doc ring.Document) (changed bool, err error) {
 	c.adoptMu.Lock()
 	defer c.adoptMu.Unlock()

@@ -34,11 +34,12 @@ func (f *Bootstrapper) callAll(ctx context.Context, addrs []string, endpoint rpc
 }
 
 // discoverNodes runs one discovery round. It sends a hello to the seeds and all known nodes in
-// parallel, and processes the responses. Nodes that do not respond are retried in the next round.
+// parallel, and adopts a ring from the responses if this node needs one. Nodes that do not respond
+// are retried in the next round.
 //
 // mustWait means that this node has a ring but must not serve yet, because it has reached only
 // another cluster or another part of its own. contacts lists members of existing clusters that this
-// node may ask to join.
+// node may ask to join. An error means that the node must exit.
 func (f *Bootstrapper) discoverNodes(ctx context.Context) (mustWait bool, contacts []contact, err error) {
 	f.lockState()
 	now := time.Now()
@@ -119,8 +120,9 @@ func (f *Bootstrapper) handleHelloResult(addr, expectedUUID string, a callResult
 	return ownMember, err
 }
 
-// warnOfOtherCluster logs that the seed at addr belongs to another cluster, unless that was already
-// the latest wait reason.
+// warnOfOtherCluster records as the wait reason that the seed at addr belongs to another cluster,
+// and logs the reason if it has changed. mustWait says that no member of this node's own cluster
+// has responded.
 func (f *Bootstrapper) warnOfOtherCluster(addr string, mustWait bool) {
 	reason := "a --join address is out of date and now belongs to a different cluster"
 	if mustWait {
@@ -131,8 +133,9 @@ func (f *Bootstrapper) warnOfOtherCluster(addr string, mustWait bool) {
 	}
 }
 
-// tryBootstrap makes one attempt to decide the initial ring, if this node is the proposer.
-// Otherwise, or if a promise is missing, it records the wait reason and returns nil.
+// tryBootstrap makes one attempt to decide the initial ring, if this node is the proposer. It saves
+// the ring when all members have promised to accept it. If this node is not the proposer or a
+// promise is missing, it records the wait reason and returns nil.
 func (f *Bootstrapper) tryBootstrap(ctx context.Context) error {
 	f.lockState()
 	p, reason := f.state.nextProposal(f.newRing(), time.Now())

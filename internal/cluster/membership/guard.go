@@ -53,8 +53,9 @@ func (p *pollResult) checkDataLoss(next ring.Document) (waitReason string, err e
 		ErrDataAtRisk, risk, strings.Join(names, ", "), strings.Join(names, " "))
 }
 
-// agreeOnRisk reports whether all remaining members know the same n_vals and open incidents. Otherwise
-// this node could overlook a bucket with few replicas, or an owner that has just lost its data.
+// agreeOnRisk reports whether all members that have responded, apart from the UUIDs in except, know
+// the same n_vals and open data-loss incidents. Otherwise this node could overlook a bucket with
+// few replicas, or an owner that has just lost its data.
 func (p *pollResult) agreeOnRisk(except []string) bool {
 	nVals, incidents := map[uint64]bool{}, map[uint64]bool{}
 	for uuid, r := range p.reports {

@@ -14,8 +14,12 @@ import (
 type contact struct{ addr, uuid, cluster string }
 
 // requestJoin sends one join request to each of the given members, and records why this node still
-// has to wait. It returns an error if the cluster will never admit this node. The node learns of
-// its admission from a later hello response.
+// has to wait. It sends nothing if the members belong to different clusters. It returns an error if
+// the cluster will never admit this node. The node learns of its admission from a later hello
+// response.
+//
+// After this call, the node no longer bootstraps a new cluster. An operator's order to replace a
+// member may be cancelled if that member is up again.
 func (f *Bootstrapper) requestJoin(ctx context.Context, members []contact) error {
 	f.lockState()
 	f.state.foundCluster = true

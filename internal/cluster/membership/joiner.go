@@ -143,8 +143,8 @@ func (unknownMemberError) Is(target error) bool { return target == ErrJoinRefuse
 
 var errTooManyJoiners = errors.New("too many nodes are joining at once; this node must wait until some of them have joined")
 
-// recordRequest adds or refreshes a join request. It fails if maxJoiners other nodes are already
-// waiting.
+// recordRequest deletes the expired requests, and then adds or refreshes j's request. It fails if
+// maxJoiners other nodes are already waiting.
 func (js joiners) recordRequest(j joiner, now time.Time) error {
 	js.listRecent(now)
 	known, ok := js[j.Node.UUID]
@@ -183,9 +183,9 @@ func sortAndDedupJoiners(all []joiner) []joiner {
 	return all[:min(len(all), maxJoiners)]
 }
 
-// planJoins returns the change that adds as many of the waiting nodes as possible. unreachableFor
-// says how long each member has been unreachable, by UUID. If a node has to wait, waitReason says
-// why.
+// planJoins returns the change that adds as many of the waiting nodes as possible, and that
+// force-removes the members which those nodes replace. unreachableFor says how long each member has
+// been unreachable, by UUID. If a node has to wait, waitReason says why.
 func planJoins(doc ring.Document, waiting []joiner, unreachableFor map[string]time.Duration) (c ring.Change, waitReason string) {
 	for _, j := range waiting {
 		if j.checkAdmission(&doc) != nil || isMember(&doc, j.Node.UUID) {

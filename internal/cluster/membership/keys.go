@@ -67,8 +67,9 @@ type Credential struct {
 }
 
 // Admit returns an error if the holder of c must not communicate with the members of doc. isRemoved
-// distinguishes a removed node from a node with another member's certificate. Admit records the key
-// in memory, and does not wait for the disk.
+// is true if the node or its key belongs to a removed member, and false if the node presents
+// another member's certificate. If c is accepted and has a member's name, Admit records the key in
+// memory, without waiting for the disk.
 func (k *Keys) Admit(doc *ring.Document, c Credential) (isRemoved bool, err error) {
 	if IsRemoved(doc, c.UUID) {
 		return true, fmt.Errorf("the cluster has removed node %s; to join again, that node needs an empty data directory and a new private key", c.Name)
@@ -107,6 +108,7 @@ func (k *Keys) isRevoked(doc *ring.Document, key string) (revoked bool) {
 }
 
 // add merges pairs into the set and updates the digest. For a known pair it keeps the later expiry.
+// At maxKeys, it deletes the expired pairs, and ignores new pairs that still do not fit.
 func (k *Keys) add(pairs keyPairs) {
 	k.mu.Lock()
 	defer k.mu.Unlock()

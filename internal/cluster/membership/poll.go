@@ -32,9 +32,10 @@ type progressResponse struct {
 	Throttle versionedThrottle `json:"Pace,omitzero"`
 }
 
-// pollMembers collects the progress of all members, including this node. It also sends the current
-// ring to members with an older version, and fetches a newer ring if a member has one. asLeader
-// tells the members that a leader is active.
+// pollMembers collects the progress of all members, including this node, and adds the poll to the
+// history. It also sends the current ring to members with an older version, adopts a newer ring if
+// a member has one, and exchanges the operator's throttle. asLeader tells the members that a leader
+// is active.
 func (c *Reconfigurer) pollMembers(ctx context.Context, asLeader bool) pollResult {
 	p := pollResult{doc: *c.cfg.Chain.Document(), reports: map[string]Report{}, unreachableFor: map[string]time.Duration{}, risk: c.cfg.RemovalRisk}
 	c.mu.Lock()

@@ -74,7 +74,8 @@ func checkJoinerHints(doc ring.Document, reports map[string]Report) string {
 }
 
 // firstRingOfChange returns the ring version that starts the change c, or the reason why the change
-// cannot start yet. It returns an error if the change is invalid.
+// cannot start yet. If c adds members, that version only invites them. It returns an error if the
+// change is invalid.
 func firstRingOfChange(doc ring.Document, c ring.Change, reports map[string]Report) (next *ring.Document, waitReason string, err error) {
 	if _, open := doc.Advance(); open {
 		return nil, "another membership change is in progress", nil

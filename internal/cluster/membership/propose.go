@@ -58,8 +58,9 @@ func (c *Reconfigurer) sendRing(ctx context.Context, decided ring.Document, incl
 	})
 }
 
-// runPaxosPhase sends a prepare or accept request to all voters. It returns the states of the
-// acceptors that granted the request, or a reason if there are fewer than need.
+// runPaxosPhase sends a prepare or accept request to the voters whose UUIDs are in all. It returns
+// the states of the acceptors that granted the request, or a reason if there are fewer than need.
+// It also adopts any higher ballot or newer ring from the responses.
 func (c *Reconfigurer) runPaxosPhase(ctx context.Context, all []string, need int, req ballotRequest) (granted []paxos.Acceptor, reason string) {
 	request := mustMarshal(req)
 	responses := callMembers(ctx, c, all, func(ctx context.Context, uuid string) (ballotResponse, error) {

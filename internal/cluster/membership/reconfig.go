@@ -263,7 +263,9 @@ func (c *Reconfigurer) serveBallot(s ballotRequest) ballotResponse {
 }
 
 // serveProgress responds to a poll with this node's progress, its waiting joiners and any accepted
-// ring. It first adopts the sender's ring and throttle if they are newer.
+// ring. It first adopts the sender's ring and throttle if they are newer. A poll from an up-to-date
+// leader also sets this node's wait reason, and restarts the timeout after which this node would
+// take over as the leader.
 func (c *Reconfigurer) serveProgress(q progressRequest) (a progressResponse) {
 	c.adoptEncodedRing(q.Document)
 	doc := c.cfg.Chain.Document()

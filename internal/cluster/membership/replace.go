@@ -59,7 +59,9 @@ func (c *Reconfigurer) liveReplacedMember(j joiner, doc *ring.Document) *ring.Me
 	return nil
 }
 
-// serveReplace accepts an operator's order to replace a member.
+// serveReplace accepts an operator's order to replace a member, which this node then asks for in
+// its join requests. It fails if the order is meant for another node, or if this node is not
+// waiting to join.
 func (f *Bootstrapper) serveReplace(payload []byte) error {
 	var order replaceOrder
 	if err := json.Unmarshal(payload, &order); err != nil {

@@ -19,8 +19,10 @@ type resolution struct {
 	err   error
 }
 
-// refreshNames resolves the seeds and checks this node's own address, unless it has done so recently. Only Run's goroutine
-// calls it. That goroutine is the only one to change the results, so it may read them without the lock.
+// refreshNames resolves the seeds, unless it has done so recently. Without a ring, it also checks
+// whether other nodes can reach this node, and stores any problem in f.unreachable. Only Run's
+// goroutine calls it. That goroutine is the only one to change the results, so it may read them
+// without the lock.
 func (f *Bootstrapper) refreshNames(ctx context.Context) {
 	if time.Since(f.refreshed) < lookupInterval {
 		return

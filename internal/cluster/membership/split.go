@@ -11,9 +11,10 @@ import (
 	"cartwheel/ring"
 )
 
-// ForceRemoveWithoutMajority force-removes permanently lost members when too few voters are left
-// for a normal decision. The result is a split, as the package documentation describes. The method
-// returns nil when all survivors have agreed, and does nothing if a majority of the voters is
+// ForceRemoveWithoutMajority force-removes the permanently lost members with the given UUIDs when
+// too few voters are left for a normal decision. The survivors continue as a separate cluster,
+// which the package documentation calls a split. The method returns nil when all survivors have
+// agreed, and fails if a lost member still responds. It does nothing if a majority of the voters is
 // reachable.
 func (c *Reconfigurer) ForceRemoveWithoutMajority(ctx context.Context, lost []string) error {
 	label := uuid.NewString()
@@ -33,8 +34,8 @@ func (c *Reconfigurer) ForceRemoveWithoutMajority(ctx context.Context, lost []st
 	})
 }
 
-// isSplit reports whether next belongs to another part of the cluster than doc. That is the case
-// when survivors have continued without a majority, under a new label.
+// isSplit reports whether the rings doc and next have different labels. That is the case when
+// survivors have continued as a separate cluster after losing the majority.
 func isSplit(doc, next ring.Document) bool { return next.Part() != doc.Part() }
 
 // requiredVoters returns the UUIDs of the members that vote on whether next follows doc, and the

@@ -51,7 +51,8 @@ func (t *Trust) Generations() (certificates, rules uint64) {
 }
 
 // Check returns the reason to reject a peer that presents a certificate chain and claims a uuid, or
-// nil to accept the peer. Without a ring or a uuid, it checks only the certificates.
+// nil to accept the peer. It records the public key of an accepted member in t.Keys. Without a ring
+// or a uuid, it checks only the certificates.
 func (t *Trust) Check(chain []*x509.Certificate, uuid string) *transport.Refusal {
 	id, err := t.Certs.VerifyPeer(chain)
 	if err != nil {

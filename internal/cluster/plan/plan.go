@@ -160,9 +160,10 @@ func allPartitions(partitions int) func(func(uint16) bool) {
 	}
 }
 
-// estimateBytes converts each member's partition counts to transfer sizes and disk space. A
-// partition is larger on disk than on the network, because tables have indexes and keep overwritten
-// objects for a while. If only one of the two sizes is known, it is used for both.
+// estimateBytes sets each member's transfer sizes, and its peak, required and available disk space,
+// from its partition counts. A partition is larger on disk than on the network, because tables have
+// indexes and keep overwritten objects for a while. If only one of the two sizes is known, it is
+// used for both.
 func estimateBytes(members []Member, measured Measurements) {
 	var bytes, partitions float64
 	for _, m := range members {

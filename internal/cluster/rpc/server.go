@@ -112,7 +112,10 @@ func (s *Server) checkOutgoing(req transport.Request) error {
 }
 
 // Serve is the node's [transport.Handler]. It enforces the endpoint's [Access] and dispatches the
-// request. It runs on the connection's reader and does not block. The transport's limit on inbound
+// request. If a request for members uses a newer ring, Serve first fetches that ring on another
+// goroutine.
+//
+// Serve runs on the connection's reader and does not block. The transport's limit on inbound
 // requests bounds the number of goroutines that it starts.
 func (s *Server) Serve(from transport.Peer, req transport.Request, reply func(transport.Response)) {
 	access, _, _ := s.Lookup(cluster.Kind(req.Kind))
@@ -134,8 +137,10 @@ func (s *Server) Serve(from transport.Peer, req transport.Request, reply func(tr
 	}
 }
 
-// serveMember dispatches a request if its sender is a member of the current ring. A removed member
-// may still be running, and no membership change or reaping round waits for its requests.
+// serveMember dispatches a request if its sender is a member of the current ring, and otherwise
+// replies with an error. A removed member may still be running, and no membership change or reaping
+// round waits for its requests. Unless the endpoint has the access MembersAnyRing, serveMember also
+// rejects a sender that is two or more ring versions behind.
 func (s *Server) serveMember(from transport.Peer, req transport.Request, reply func(transport.Response)) {
 	r := s.admitUnderCurrentRing()
 	defer s.admitted.End(r.Version())
@@ -150,7 +155,8 @@ func (s *Server) serveMember(from transport.Peer, req transport.Request, reply f
 	s.dispatch(from, req, reply)
 }
 
-// admitUnderCurrentRing counts a request in s.admitted, and returns the ring that it is counted under.
+// admitUnderCurrentRing counts a request in s.admitted, and returns the ring that it is counted
+// under. The caller must call s.admitted.End with that ring's version.
 func (s *Server) admitUnderCurrentRing() *ring.Ring {
 	for {
 		r := s.cfg.View().Ring
@@ -166,7 +172,8 @@ func (s *Server) admitUnderCurrentRing() *ring.Ring {
 // queue. version must be the current ring version.
 func (s *Server) Drained(version uint64) bool { return s.admitted.Drained(version) }
 
-// dispatch passes a request to its handler without blocking.
+// dispatch passes a request to its handler without blocking, or replies with an error if the kind
+// has no handler.
 func (s *Server) dispatch(from transport.Peer, req transport.Request, reply func(transport.Response)) {
 	switch r := s.routes[req.Kind]; {
 	case r == nil:

@@ -12,6 +12,7 @@ import (
 )
 
 // acceptLoop accepts connections until the Transport closes, and serves each on its own goroutine.
+// It closes the connections that exceed Config.MaxConns.
 func (t *Transport) acceptLoop() {
 	const minPause, maxPause = 5 * time.Millisecond, time.Second
 	pause := minPause
@@ -60,7 +61,8 @@ func (t *Transport) serveConn(nc net.Conn) {
 }
 
 // routeByMagic reads the first bytes of a connection and passes the connection to the matching
-// protocol. For TLS it is called again, with the decrypted stream.
+// protocol. It rejects an unknown protocol, and gossip from a peer that is refused or lacks the
+// required TLS. For TLS it is called again, with the decrypted stream.
 func (t *Transport) routeByMagic(nc net.Conn, s *session) {
 	// Nothing is sent before the magic has arrived, so a client that connects by mistake gets no
 	// response.
@@ -174,8 +176,8 @@ func (t *Transport) closeConn(nc net.Conn) {
 	nc.Close()
 }
 
-// registerIncoming adds c to the connections that SetCluster retires. It returns false if the
-// cluster has changed since c's handshake.
+// registerIncoming adds c to the connections that SetCluster retires. It adds nothing and returns
+// false if the cluster has changed since c's handshake.
 func (t *Transport) registerIncoming(c *incoming) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()

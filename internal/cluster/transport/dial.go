@@ -123,8 +123,9 @@ func (s *session) queryMode(ctx context.Context) (Mode, error) {
 }
 
 // respondWithMode sends this node's TLS mode in response to an unencrypted hello, which is either a
-// mode query or comes from a peer that lacks the required TLS. It returns a refusal if the modes
-// are incompatible.
+// mode query or comes from a peer that lacks the required TLS. In the second case, it blocks until
+// the peer disconnects or the handshake's deadline passes. It returns a refusal if the modes are
+// incompatible.
 func (s *session) respondWithMode(nc net.Conn, other hello) error {
 	_, err := nc.Write(s.modeHello().appendTo(nil))
 	switch mode, asked := other.tlsMode(); {
@@ -139,8 +140,8 @@ func (s *session) respondWithMode(nc net.Conn, other hello) error {
 	return err
 }
 
-// startGossip sends the magic on a new gossip connection and clears the deadline. After an error,
-// it closes nc.
+// startGossip sends the magic on a new gossip connection and clears the deadline. It fails if the
+// peer has refused this node. After an error, it closes nc.
 func (s *session) startGossip(nc net.Conn, magic string) (err error) {
 	if r := s.other.Refusal; r != nil {
 		err = &Refusal{ReasonByPeer, sanitizeText(r.Text)}

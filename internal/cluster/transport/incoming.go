@@ -28,7 +28,9 @@ type incoming struct {
 const activityInterval = 50 * time.Millisecond
 
 // serveCalls completes the handshake of an accepted connection, and serves its requests until it
-// closes.
+// closes. It reports a member's position to Config.OnPosition, and interrupts any backoff of this
+// node's own connection to the peer. To a query for the TLS mode, or a peer that lacks the required
+// TLS, it only sends the mode.
 func (t *Transport) serveCalls(nc net.Conn, s *session) {
 	other, err := readHello(nc)
 	if err == nil {
@@ -84,8 +86,12 @@ func (t *Transport) serveCalls(nc net.Conn, s *session) {
 	wg.Wait()
 }
 
-// monitorLoop sends heartbeats and detects an unresponsive peer. It closes the connection when the
-// link is dead.
+// monitorLoop supervises the connection until it is dead, and then closes the socket. At each
+// heartbeat interval, it sends a heartbeat if the connection is idle, and asks the caller to
+// reconnect if the TLS settings have changed.
+//
+// It kills the connection when the peer is unresponsive or the Transport closes. It also does so
+// retiredHeartbeats intervals after the connection was retired or the peer lost this node's trust.
 func (c *incoming) monitorLoop() {
 	tick := time.NewTicker(c.t.cfg.Heartbeat)
 	defer tick.Stop()
@@ -106,7 +112,10 @@ func (c *incoming) monitorLoop() {
 	}
 }
 
-// handleFrame handles a frame from the peer. It runs on the reader's goroutine.
+// handleFrame reassembles requests from the peer's frames, and dispatches each complete request. It
+// refuses the kinds that a removed peer or a peer outside the cluster may not send. It runs on the
+// reader's goroutine, and blocks while too many responses are queued. An error kills the
+// connection.
 func (c *incoming) handleFrame(h header, payload []byte) error {
 	if h.hasFlag(flagResponse) {
 		return malformedError("received a response on a connection for requests")
@@ -158,8 +167,9 @@ func (c *incoming) waitForQueueSpace() bool {
 	return true
 }
 
-// dispatchRequest passes a complete request to the handler, or responds with StatusBusy if
-// Config.MaxInbound is reached.
+// dispatchRequest passes a complete request to the handler and starts the activity heartbeats, or
+// responds with StatusBusy if Config.MaxInbound is reached. Before it passes on a barrier, it
+// closes the peer's earlier connections and waits for their readers.
 func (c *incoming) dispatchRequest(h header, payload []byte) {
 	c.t.count.requests.Add(1)
 	c.mu.Lock()
@@ -220,7 +230,8 @@ type replier struct {
 	used atomic.Bool
 }
 
-// reply sends the response. Any later call does nothing.
+// reply sends the response, and starts closing a retired connection if this was its last request.
+// Any later call does nothing.
 func (r *replier) reply(res Response) {
 	if !r.used.CompareAndSwap(false, true) {
 		return
@@ -238,8 +249,9 @@ func (r *replier) reply(res Response) {
 	}
 }
 
-// sendResponse queues a response. If the queue is full, only an optional response is replaced by
-// StatusBusy. Other responses are always queued, and are bounded by the limits on requests instead.
+// sendResponse queues a response, unless the connection is dead. An oversized response is replaced
+// by StatusTooLarge. If the queue is full, only an optional response is replaced by StatusBusy.
+// Other responses are always queued, and are bounded by the limits on requests instead.
 func (c *incoming) sendResponse(id uint64, res Response) {
 	select {
 	case <-c.dead:
@@ -260,8 +272,8 @@ func (c *incoming) sendResponse(id uint64, res Response) {
 	c.enqueueMessage(header{id: id, kind: uint8(res.Status), flags: flagResponse, ring: res.Ring}, res.Payload, 0, 0, nil)
 }
 
-// retireIfOtherCluster closes c after its last request, if c's handshake used another cluster than
-// the given one.
+// retireIfOtherCluster asks the caller to reconnect and closes c after its last request, if c's
+// handshake used another cluster than the given one.
 func (c *incoming) retireIfOtherCluster(cluster string) {
 	if c.own.cluster == cluster {
 		return

@@ -147,8 +147,8 @@ func (l *link) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// readLoop passes each frame except heartbeats to handle. When a read or handle fails, it kills the
-// connection and returns.
+// readLoop passes each frame except heartbeats to handle, and updates lastActivity. When a read or
+// handle fails, it kills the connection and returns.
 func (l *link) readLoop(handle func(h header, payload []byte) error) {
 	r := bufio.NewReaderSize(l, readBufferBytes)
 	lastHeartbeat := -l.t.cfg.Heartbeat
@@ -180,9 +180,9 @@ func (l *link) readLoop(handle func(h header, payload []byte) error) {
 	}
 }
 
-// checkHeartbeat runs once per Config.Heartbeat. It kills the connection if the peer is
-// unresponsive or the connection has been retired for too long. It also sends a heartbeat if
-// nothing was written since the last tick.
+// checkHeartbeat runs once per Config.Heartbeat. It sends a heartbeat if nothing was written since
+// the last tick, and kills the connection if the peer is unresponsive. retired says that the
+// connection should be closing; after retiredHeartbeats such ticks, checkHeartbeat kills it too.
 func (l *link) checkHeartbeat(retired bool) {
 	reads, writes := l.reads.Load(), l.writes.Load()
 	b := &l.heartbeat

@@ -66,8 +66,9 @@ func (p *peer) newOutgoing() *outgoing {
 	return c
 }
 
-// startCall sends the request, or queues it until the connection is up. If it returns an error,
-// done is not called.
+// startCall sends the request, or queues it until the connection is up, and schedules its timeout.
+// It fails if the connection is retired or closed, a limit is reached, or sendLocked rejects the
+// request. If it returns an error, done is not called.
 func (c *outgoing) startCall(req Request, now time.Time, done func(Response, error)) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -101,7 +102,9 @@ func (c *outgoing) startCall(req Request, now time.Time, done func(Response, err
 	return nil
 }
 
-// sendLocked checks and queues the request of k, with the remaining timeout. The caller holds c.mu.
+// sendLocked queues the request of k with the remaining timeout, and clears k.req. It fails if the
+// peer is the wrong node or in the wrong cluster, the request is too large, Config.BeforeSend
+// objects, or the queue is full. The caller holds c.mu.
 func (c *outgoing) sendLocked(k *pendingCall, timeout time.Duration) error {
 	req := k.req
 	k.req = Request{} // Release the payload early.
@@ -167,8 +170,10 @@ func (c *outgoing) completeCall(k *pendingCall, res Response, err error) func() 
 	return func() { c.t.finishCall(k.done, res, err) }
 }
 
-// monitorLoop sends heartbeats, detects an unresponsive peer, and expires calls. It runs from the
-// attempt to connect until the connection is dead, and then fails the remaining calls.
+// monitorLoop sends heartbeats, detects an unresponsive peer, expires calls, and replaces the
+// connection if the TLS settings have changed. It runs from the attempt to connect until the
+// connection is dead or the Transport closes, and then closes the socket and fails the remaining
+// calls.
 func (c *outgoing) monitorLoop() {
 	tick := time.NewTicker(c.t.cfg.Heartbeat)
 	defer tick.Stop()
@@ -199,6 +204,7 @@ func (c *outgoing) monitorLoop() {
 }
 
 // expireCalls fails the calls whose deadline has passed, and sets the timer for the next deadline.
+// It kills a retired connection that has no calls left.
 func (c *outgoing) expireCalls(now time.Time) {
 	var expired []func()
 	c.mu.Lock()
@@ -226,7 +232,9 @@ func (c *outgoing) expireCalls(now time.Time) {
 	}
 }
 
-// handleFrame handles a frame from the peer. It runs on the reader's goroutine.
+// handleFrame reassembles responses from the peer's frames, and runs the callback of each completed
+// call. It also replaces the connection at the peer's request, and kills a retired connection after
+// its last call. It runs on the reader's goroutine. An error kills the connection.
 func (c *outgoing) handleFrame(h header, payload []byte) error {
 	if !h.hasFlag(flagResponse) {
 		return malformedError("received a request on a connection for responses")

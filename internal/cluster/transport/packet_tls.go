@@ -172,8 +172,8 @@ func (c *packetSender) closeConn() {
 	}
 }
 
-// receivePackets delivers the packets from another node's packetSender, until the connection fails
-// or is outdated.
+// receivePackets delivers and acknowledges the packets from another node's packetSender. It closes
+// the connection when the connection fails, is idle for too long, or needs renewal.
 func (p *packetPort) receivePackets(nc net.Conn, s *session) {
 	defer p.t.closeConn(nc)
 	for nc.SetDeadline(time.Now().Add(2*p.t.cfg.IdleTimeout)) == nil {

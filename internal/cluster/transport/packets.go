@@ -133,6 +133,8 @@ func (p *packetPort) WriteTo(b []byte, to net.Addr) (int, error) {
 	return len(b), p.enqueuePacket(bytes.Clone(b), to.String())
 }
 
+// writeUDP sends a packet over UDP, and opens the socket if necessary. It silently drops the packet
+// if TLS is required or the port is closed.
 func (p *packetPort) writeUDP(b []byte, to net.Addr) error {
 	udp, err := p.syncUDPSocket()
 	if udp != nil {

@@ -47,8 +47,9 @@ var (
 	errReplaced = errors.New("connection was replaced")
 )
 
-// startCall sends the request, or queues it until the connection is up. If it returns an error,
-// done is not called.
+// startCall passes the request to the current connection, and marks the peer as in use. It fails if
+// the peer is unreachable or stopped. It also rejects a barrier while a replaced connection has
+// calls in flight. If it returns an error, done is not called.
 func (p *peer) startCall(req Request, done func(Response, error)) error {
 	now := time.Now()
 	p.mu.Lock()
@@ -131,7 +132,8 @@ func (p *peer) nextConn(failures int) *outgoing {
 	return c
 }
 
-// connect dials the peer, performs the handshake, and starts c's reader and writer.
+// connect dials the peer and performs the handshake. It then makes c the current connection, sends
+// the waiting calls, and starts c's reader and writer. If the attempt fails, connect kills c.
 func (p *peer) connect(c *outgoing) error {
 	for {
 		p.t.count.dials.Add(1)
@@ -172,7 +174,9 @@ func (p *peer) connect(c *outgoing) error {
 	}
 }
 
-// dialAndHandshake connects to the peer and swaps hellos with it, within the dial timeout.
+// dialAndHandshake connects to the peer and exchanges hellos with it, within the dial timeout. It
+// reports a member's position to Config.OnPosition, and another process with this node's UUID to
+// Config.OnDuplicate.
 func (p *peer) dialAndHandshake() (handshake, error) {
 	t := p.t
 	ctx, cancel := context.WithTimeout(t.ctx, t.cfg.DialTimeout)
@@ -208,8 +212,9 @@ func (p *peer) dialAndHandshake() (handshake, error) {
 	return handshake{conn: nc, own: own, other: other, peer: remote, session: s}, nil
 }
 
-// setUnreachable makes new calls fail immediately until a connection succeeds. If err is nil, c was
-// connected, and its own error is used.
+// setUnreachable makes new calls fail immediately with err until a connection succeeds. If err is
+// nil, c was connected, and its own error is used. failures counts the consecutive failures, of
+// which only the first is logged.
 func (p *peer) setUnreachable(c *outgoing, err error, failures int) {
 	if err == nil {
 		err = wrapUnreachable(p.addr, c.err)

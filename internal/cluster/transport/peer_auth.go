@@ -60,7 +60,8 @@ func (in *authMessage) readFrom(r io.Reader) error {
 func (r *Refusal) isFatal() bool { return r != nil && r.Reason != ReasonRemoved }
 
 // authenticateAsClient runs the caller's side of the protocol that authMessage describes. It
-// returns an error if this node refuses the peer, or if the peer's refusal is fatal.
+// returns an error if this node refuses the peer, or if the peer's refusal is fatal. It records any
+// refusal, and clears the address's earlier refusals if there is none.
 func (s *session) authenticateAsClient(c *tlsConn) error {
 	own := s.t.newAuthMessage()
 	if err := own.writeTo(c); err != nil {
@@ -83,7 +84,8 @@ func (s *session) authenticateAsClient(c *tlsConn) error {
 }
 
 // acceptTLS runs the TLS handshake and the accepting side of the protocol that authMessage
-// describes. read holds the bytes that were already read from nc.
+// describes, and returns the decrypted connection. It fails if either node refuses the other,
+// except that a removed peer stays connected. read holds the bytes that were already read from nc.
 func (s *session) acceptTLS(nc net.Conn, read []byte) (net.Conn, error) {
 	c := s.t.newTLSConn(tls.Server, nc, read)
 	if err := c.Handshake(); err != nil {

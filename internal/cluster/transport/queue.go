@@ -191,8 +191,9 @@ func (q *queue) addParts(b *batch) {
 	q.mu.Unlock()
 }
 
-// appendPart appends the next part of m, of at most frame bytes, and reports
-// whether it was the last. It always appends something.
+// appendPart appends a frame with the next part of m, of at most frame bytes, and reports whether
+// it was the last. If the call has finished since the first part, it appends an abort frame
+// instead.
 func (m *largeMessage) appendPart(dst []byte, frame int) ([]byte, bool) {
 	h := m.head
 	if m.off > 0 {

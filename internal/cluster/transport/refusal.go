@@ -106,7 +106,8 @@ func (t *Transport) Refusals() (counts map[string]uint64, latest []RefusalRecord
 	return maps.Clone(rs.counts), slices.SortedFunc(slices.Values(rs.latest), func(a, b RefusalRecord) int { return b.Last.Compare(a.Last) })
 }
 
-// reportRefusal counts and logs a refusal, and returns it as an error.
+// reportRefusal records a refusal for [Transport.Refusals], and returns it as an error with its
+// text sanitized. It logs the refusal at most once a minute for each peer and reason.
 func (s *session) reportRefusal(r *Refusal) error {
 	r = &Refusal{r.Reason, sanitizeText(r.Text)}
 	switch shouldLog := s.t.refusals.recordRefusal(s.remoteAddr, *r, time.Now()); {

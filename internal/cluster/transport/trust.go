@@ -82,8 +82,9 @@ func (s *session) checkPeer() *Refusal {
 	return nil
 }
 
-// needsRenewal checks the peer again if necessary, and reports whether the connection should be
-// replaced. If the peer is no longer trusted, the handshake of the new connection reports the
+// needsRenewal reports whether the connection should be replaced, because this node's TLS settings
+// have changed or the peer has gained or lost this node's trust. It checks the peer again if
+// necessary, and stores a refusal in the session. The handshake of the new connection reports that
 // refusal to both sides.
 func (s *session) needsRenewal() (outdated bool) {
 	if s.t.cfg.Trust == nil {

@@ -92,7 +92,9 @@ func (c *Cleaner) Run(ctx context.Context) error {
 	}
 }
 
-// runPass transfers the misplaced records of each partition whose backoff has expired.
+// runPass transfers the misplaced records of each partition whose backoff has expired, and deletes
+// them where that is safe. It doubles the backoff of those partitions in retries, and reports the
+// outcome with reportPass.
 func (c *Cleaner) runPass(ctx context.Context, p *pass, misplaced []Misplaced, retries map[uint16]*retryState) {
 	now := time.Now()
 	tried := false

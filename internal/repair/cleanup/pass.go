@@ -48,8 +48,9 @@ func (p *pass) recordReason(err error) error {
 	return err
 }
 
-// checkCanDelete returns nil if the misplaced records of a partition may be deleted now, and
-// otherwise the reason why not. It may block to query all members.
+// checkCanDelete returns nil if the misplaced records of a partition may be deleted now. Otherwise
+// it records and returns the reason: a membership change is in progress, or a member is down,
+// disagrees on the owners, or is recovering the partition. It may block to query all members.
 func (p *pass) checkCanDelete(ctx context.Context, partition uint16) error {
 	if p.view.Ring.Also() != nil {
 		return p.recordReason(errors.New("a membership change is in progress"))
@@ -113,9 +114,9 @@ func (p *pass) transferPartition(ctx context.Context, partition uint16) (all boo
 	return all
 }
 
-// readPage reads the next page of misplaced records, starting after the given name. last is the
-// name after which the following page starts. The scan is closed before anything is sent, so that
-// the store can reclaim the space of deleted records.
+// readPage reads the next page of misplaced records, starting after the given name, at the rate
+// that the throttle allows. If more is true, another page starts after the name last. The scan is
+// closed before anything is sent, so that the store can reclaim the space of deleted records.
 func (p *pass) readPage(
 	ctx context.Context, partition uint16, after string,
 ) (d *delivery, last string, more bool, err error) {
@@ -186,7 +187,8 @@ func (p *pass) deliverPage(ctx context.Context, partition uint16, d *delivery) {
 	}
 }
 
-// queryOwner returns, for each item, whether the owner already has it.
+// queryOwner returns, for each item, whether the owner already has it. All results are false if the
+// owner is down or the request fails.
 func (p *pass) queryOwner(ctx context.Context, member int, items []cluster.Item) []bool {
 	if len(items) > 0 && p.usable[member] && p.unresponsive[member] == nil {
 		if has, err := p.cleaner.cfg.HasVersions(ctx, p.view.UUID(member), items); err == nil {
@@ -199,7 +201,8 @@ func (p *pass) queryOwner(ctx context.Context, member int, items []cluster.Item)
 }
 
 // sendTo sends items to an owner, and returns which of them the owner has acknowledged as durable.
-// The result may be shorter than items.
+// The result may be shorter than items. After any failure other than a refusal of items, the rest
+// of the pass sends nothing to that owner.
 func (p *pass) sendTo(ctx context.Context, member int, items []cluster.Item) []bool {
 	if !p.usable[member] {
 		p.recordReason(fmt.Errorf("member %s is down", p.memberName(member)))
@@ -218,7 +221,8 @@ func (p *pass) sendTo(ctx context.Context, member int, items []cluster.Item) []b
 	return acked[:min(len(acked), len(items))]
 }
 
-// deleteAcknowledged deletes the records that all owners have, and waits for the store. The store
+// deleteAcknowledged deletes the records that all owners have, as well as unreadable records, and
+// waits for the store. It deletes nothing if the owners have changed during the pass. The store
 // compares digests, so it keeps a record that has changed since it was read.
 func (p *pass) deleteAcknowledged(ctx context.Context, partition uint16, d *delivery) {
 	// Keep all records if the owners have changed during the pass.

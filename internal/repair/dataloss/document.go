@@ -130,7 +130,8 @@ func (d document) encode() []byte {
 	return append(data, '\n')
 }
 
-// merge returns a new document with the contents of both. It is commutative and idempotent.
+// merge returns a new document with the contents of both, without the oldest entries that exceed
+// maxFinished and maxStarts. It is commutative and idempotent.
 func (d document) merge(o document) document {
 	m := document{Incidents: map[string]Incident{}, Starts: map[string][]processStart{}}
 	for _, from := range []document{d, o} {

@@ -124,6 +124,8 @@ func (t *Tracker) ReportCorruption(name string, scope Scope) {
 }
 
 // addIncident adds an incident of this node to d, or extends the incident that has the same name.
+// newFiles sets Incident.NewFiles. Once the node has maxUnfinished unfinished incidents, all
+// further reports go into one incident that covers all of its data.
 func (t *Tracker) addIncident(d document, cause Cause, name string, scope Scope, newFiles bool) {
 	if own := d.filterIncidents(func(i Incident) bool { return i.Member == t.cfg.Self && !i.isFinished() }); len(own) >= maxUnfinished {
 		name, scope = "overflow after "+own[0].ID, Scope{All: true}
@@ -143,7 +145,8 @@ func (t *Tracker) addIncident(d document, cause Cause, name string, scope Scope,
 	d.Incidents[i.ID] = i
 }
 
-// ReportMetadata records that this node has lost metadata, and that no member could supply it.
+// ReportMetadata reports possible data loss, because this node has lost metadata that no member
+// could supply.
 func (t *Tracker) ReportMetadata(cause Cause) {
 	t.updateAndPublish(func(d document) {
 		i := newIncident(Copies{Member: t.cfg.Self, Name: t.cfg.Name}, cause, fmt.Sprint(cause, t.cfg.Run))
@@ -159,8 +162,9 @@ func newIncident(c Copies, cause Cause, name string) Incident {
 	return Incident{ID: id, Copies: c, Cause: cause, Time: time.Now().UTC().Truncate(time.Millisecond), Pending: true}
 }
 
-// SetRing installs a ring, and records an incident for each member that the ring marks as
-// force-removed. Every member derives the same incident, so none is missed if a member crashes.
+// SetRing installs a ring, unless a newer one is known, and assesses the pending incidents. It
+// records an incident for each member that the ring marks as force-removed. Every member derives
+// the same incident, so none is missed if a member crashes.
 func (t *Tracker) SetRing(r *ring.Ring) {
 	t.updateAndPublish(func(d document) {
 		if r.Version() < t.version {
@@ -277,8 +281,9 @@ func (t *Tracker) Digest() uint64 { return t.state.Load().digest }
 // Encode returns the encoded document. It implements gossip.Document.
 func (t *Tracker) Encode() ([]byte, error) { return bytes.Clone(t.state.Load().encoded), nil }
 
-// Merge merges the encoded document of another member into the local one. It implements
-// gossip.Document.
+// Merge merges the encoded document of another member into the local one, assesses the pending
+// incidents, and saves the result. If that document lists a start of this node that the local one
+// lacks, Merge first calls Config.RolledBack. It implements gossip.Document.
 func (t *Tracker) Merge(data []byte) error {
 	other, err := decodeDocument(data)
 	if err != nil {
@@ -330,7 +335,8 @@ func (t *Tracker) Run(ctx context.Context) {
 }
 
 // closeRepaired closes the open incidents if all members are in sync. It closes only incidents that
-// were known before it queried the members.
+// have been assessed, and that were known before it queried the members. If there is nothing to
+// close, it retries a failed save.
 func (t *Tracker) closeRepaired(ctx context.Context) {
 	open := t.Open()
 	if len(open) == 0 || !t.cfg.InSync(ctx) {
@@ -369,8 +375,9 @@ func (t *Tracker) updateAndPublish(change func(document)) {
 	}
 }
 
-// updateDocument calls change with a copy of the document, assesses the pending incidents, and
-// installs and saves the result if it differs.
+// updateDocument calls change with a copy of the document, and assesses the pending incidents if
+// the ring is known. If the result differs, updateDocument installs and saves it, and logs any new
+// data loss. The change takes effect in memory even if saving fails.
 func (t *Tracker) updateDocument(change func(document)) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()

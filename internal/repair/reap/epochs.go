@@ -114,8 +114,8 @@ func (ep *Epochs) ForPartition(partition uint16) uint64 {
 	return max(state.Reaped[partition], state.Unaccounted)
 }
 
-// Observe records the epoch that another member has announced. It must be called before any request
-// is sent to that member.
+// Observe records the epoch that another member has announced, and marks the store as stale if the
+// store's own epoch is lower. It must be called before any request is sent to that member.
 func (ep *Epochs) Observe(latest uint64) {
 	if latest <= ep.Latest() {
 		return
@@ -162,7 +162,8 @@ func (ep *Epochs) replaceEpochs(fetched epochMap) error {
 	})
 }
 
-// RecordStoreEpoch records that the store's epoch has been raised.
+// RecordStoreEpoch records in memory that the store's epoch has been raised, after which the store
+// may no longer be stale.
 func (ep *Epochs) RecordStoreEpoch(epoch uint64) {
 	ep.mu.Lock()
 	defer ep.mu.Unlock()
@@ -170,9 +171,9 @@ func (ep *Epochs) RecordStoreEpoch(epoch uint64) {
 	ep.updateStaleLocked()
 }
 
-// MarkReverted durably records that the hints, and the records of the given partitions or of all
-// partitions, may have reverted to older versions. If saving fails, the mark still holds until the
-// process exits.
+// MarkReverted makes the store stale, by durably recording that the hints, and the records of the
+// given partitions or of all partitions, may have reverted to older versions. It does nothing if
+// the cluster has never reaped. If saving fails, the mark still holds until the process exits.
 func (ep *Epochs) MarkReverted(partitions []uint16, all bool) error {
 	if ep.Latest() == 0 {
 		return nil // Nothing has ever been reaped, so no deleted value can reappear.
@@ -197,7 +198,8 @@ func (ep *Epochs) snapshot() (state epochState, storeEpoch uint64) {
 	return ep.state, ep.storeEpoch
 }
 
-// mergeEpochs durably raises the epoch of each partition to at least its value in n.
+// mergeEpochs durably raises the epoch of each partition to at least its value in n. It clears the
+// unaccounted epoch if n has reached that epoch.
 func (ep *Epochs) mergeEpochs(n epochMap) error {
 	return ep.updateState(func(state *epochState) {
 		for p, epoch := range n {
@@ -209,8 +211,9 @@ func (ep *Epochs) mergeEpochs(n epochMap) error {
 	})
 }
 
-// updateState calls f with a copy of the state while holding mu, and then installs and saves the
-// result. The change takes effect in memory even if saving fails.
+// updateState calls f with a copy of the state while holding mu. It then installs the result,
+// recomputes whether the store is stale, and saves the result. The change takes effect in memory
+// even if saving fails.
 func (ep *Epochs) updateState(f func(*epochState)) error {
 	ep.saveMu.Lock()
 	defer ep.saveMu.Unlock()

@@ -8,8 +8,9 @@ import (
 	"cartwheel/internal/cluster"
 )
 
-// fetchEpochs fetches the reap epochs of the other members if this node has missed a round, or if
-// its own epochs are invalid.
+// fetchEpochs fetches and saves the reap epochs of the other members if this node has missed a
+// round, or if its own epochs are invalid (see finishRewind). If all members respond but none knows
+// the missed round, it assumes that the round has reaped every partition.
 func (r *Reaper) fetchEpochs(ctx context.Context) error {
 	epochs, v := r.cfg.Epochs, r.cfg.View()
 	state, _ := epochs.snapshot()

@@ -71,8 +71,9 @@ func (r *Reaper) scanThrottled(ctx context.Context, s storage.Scan, visit func(s
 	return errors.Join(err, waitErr, ctx.Err())
 }
 
-// searchPartition scans a partition for records whose reap times satisfy wanted. It subtracts their
-// size from *budget, and selects no more records once the budget is used up.
+// searchPartition scans a partition for records whose reap times satisfy wanted, at the rate that
+// the throttle allows. It subtracts their size from *budget, and selects no more records once the
+// budget is used up. It also starts tracking the commits that updateEarliestTimes needs.
 func (r *Reaper) searchPartition(ctx context.Context, partition uint16, budget *int, wanted func(reapTimes) bool) (*searchResult, error) {
 	f := &searchResult{partition: partition, remaining: noRecords}
 	r.cfg.Counts.updatePartition(partition, func(t *partitionCounts) { t.sinceSearch = noRecords })
@@ -125,8 +126,9 @@ func (r *Reaper) duePartitions(v *cluster.View, cutoff int64) (due []uint16) {
 	return due
 }
 
-// findDue searches the due partitions for the records of one round. more is true if the memory
-// budget ran out.
+// findDue searches the partitions that this node leads for records that are due by cutoff. more is
+// true if the round's memory budget ran out. The next call continues after the last partition that
+// was searched.
 func (r *Reaper) findDue(ctx context.Context, v *cluster.View, cutoff int64) (results []*searchResult, more bool, err error) {
 	budget := roundBytes
 	for _, p := range r.duePartitions(v, cutoff) {
@@ -169,9 +171,9 @@ func (r *Reaper) dropExpiredByTTL(ctx context.Context, v *cluster.View) error {
 // dropping a page of records. Both operations look up each record by name.
 func throttleCost(page []record) int { return len(page) - len(page)/5 }
 
-// dropRecords deletes the local records that still have the given digests, and waits for the store.
-// epoch is that of the round, or never for records that need no round. It fails if serveClocks has
-// cancelled the round.
+// dropRecords waits for the throttle, deletes the local records that still have the given digests,
+// and waits for the store. epoch is that of the round, or the constant never for records that need
+// no round. It fails if serveClocks has cancelled the round.
 func (r *Reaper) dropRecords(ctx context.Context, partition uint16, page []record, epoch uint64) (err error) {
 	if err := r.cfg.Wait(ctx, throttleCost(page)); err != nil {
 		return err

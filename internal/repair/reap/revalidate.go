@@ -223,8 +223,9 @@ type peerClocks struct {
 	callErr  error          // the error of an owner that did not respond
 }
 
-// fetchPeerClocks requests the clocks of the items from their other owners. It tolerates an owner
-// that does not respond only if some witness is in sync.
+// fetchPeerClocks requests the clocks of the items from their other owners. The items must have the
+// same partition and n_val. An owner that does not respond causes an error, unless another owner
+// has a current store and is not recovering the partition.
 func (s *revalidation) fetchPeerClocks(ctx context.Context, v *cluster.View, items []storage.Item) (peers peerClocks, err error) {
 	first := items[0].Key
 	p := pageRequest{owners: ownersVersionOf(v), partition: first.Partition, since: s.validThrough(first)}
@@ -259,9 +260,10 @@ func (s *revalidation) fetchPeerClocks(ctx context.Context, v *cluster.View, ite
 	return peers, nil
 }
 
-// revalidatePage quarantines the old values that no witness knows, and removes them from the store.
-// Without a witness, it keeps all values, because this node is the only owner, or all owners were
-// restored from old copies.
+// revalidatePage quarantines the old values that no witness (see peerClocks) knows, removes them
+// from the store, and marks their partition as recovering. If the values are hints that corruption
+// may have reverted, it also reports data loss. Without a witness, it keeps all values, because
+// this node is the only owner, or all owners were restored from old copies.
 func (s *revalidation) revalidatePage(ctx context.Context, v *cluster.View, items []storage.Item) error {
 	peers, err := s.fetchPeerClocks(ctx, v, items)
 	if err != nil || peers.clocks == nil {
@@ -299,9 +301,9 @@ func (s *revalidation) revalidatePage(ctx context.Context, v *cluster.View, item
 	return cmp.Or(runParallel(len(removals), func(i int) error { return s.applyRemoval(removals[i]) })...)
 }
 
-// splitUnknown separates the old values of a record that the witnesses' clock does not cover from
-// the rest of the object. rest is missing if the whole record may be dropped, because the witnesses
-// have everything else in it.
+// splitUnknown separates the values of a record that may have been reaped, and that the other
+// owners' clock known does not cover, from the rest of the object. rest is missing if the whole
+// record may be dropped, because those owners have everything else in it.
 func (s *revalidation) splitUnknown(i storage.Item, known vclock.Clock) (unknown []vclock.Sibling, rest vclock.Object) {
 	for _, v := range i.Object.Siblings {
 		switch {

@@ -25,7 +25,9 @@ type round struct {
 	epoch     uint64 // final from the promise step on
 }
 
-// leadRound runs one round if any records are due. more is true if further records are due, so that
+// leadRound runs one reaping round if any records are due in the partitions that this node leads.
+// It proves that no older copies of those records exist, and then has all owners drop the records.
+// An error means that the round was aborted. more is true if further records are due, so that
 // another round should follow immediately.
 func (r *Reaper) leadRound(ctx context.Context, view *cluster.View) (more bool, err error) {
 	if len(r.duePartitions(view, r.dueCutoff())) == 0 {
@@ -82,9 +84,10 @@ func checkClusterReady(view *cluster.View) error {
 	return nil
 }
 
-// proveNoOlderCopies runs the steps from look to confirm. If it returns nil, no copy that is older
-// than the verified records exists anywhere in the cluster. It removes the records that have hints
-// from the search results.
+// proveNoOlderCopies runs the steps from look to confirm (see the package comment), in which all
+// members durably store the round's epoch for the given partitions. If it returns nil, no copy that
+// is older than the verified records exists anywhere in the cluster. It removes the records that
+// have hints from the search results.
 func (rnd *round) proveNoOlderCopies(ctx context.Context, results []*searchResult, partitions []uint16) error {
 	before, err := rnd.runStep(ctx, stepRequest{Step: stepLook})
 	if err != nil {
@@ -192,7 +195,9 @@ func (rnd *round) excludeUnverified(ctx context.Context, f *searchResult, cutoff
 }
 
 // dropOnAllOwners has the owners drop the records of f, page by page. All owners drop a page at the
-// same time, because anti-entropy would otherwise copy the records back.
+// same time, because anti-entropy would otherwise copy the records back. It then updates the
+// partition's earliest reap times, and starts its cooldown unless the memory budget has left due
+// records for the next round.
 func (rnd *round) dropOnAllOwners(ctx context.Context, f *searchResult) error {
 	for records := range rnd.splitIntoPages(f.records) {
 		if _, err := rnd.callOwners(ctx, cluster.KindReapDrop, pageRequest{ownersVersionOf(rnd.view), f.partition, rnd.epoch, records}); err != nil {
@@ -222,7 +227,8 @@ func (rnd *round) splitIntoPages(records []record) func(yield func([]record) boo
 	}
 }
 
-// callOwners sends a page to its owners concurrently, and returns their responses.
+// callOwners sends a page to its owners concurrently, and returns their responses. It leaves out
+// this node for KindReapVerify, and fails if any call fails.
 func (rnd *round) callOwners(ctx context.Context, kind cluster.Kind, p pageRequest) ([][]byte, error) {
 	owners, request := rnd.view.Ring.Owners(p.partition, rnd.view.N(p.records[0].name)), p.encode()
 	if kind == cluster.KindReapVerify {

@@ -58,8 +58,8 @@ func (r *Reaper) Serve(ctx context.Context, kind cluster.Kind, request []byte) (
 	return nil, fmt.Errorf("reap: unknown kind %d", kind)
 }
 
-// serveStep takes one step of another member's round, unless this node objects, and responds with
-// its vote.
+// serveStep takes one step of a round, unless this node objects, and responds with its vote. In
+// addition to the objections of currentVote, a node objects if it has started recently.
 func (r *Reaper) serveStep(ctx context.Context, view *cluster.View, request []byte) ([]byte, error) {
 	var s stepRequest
 	if err := json.Unmarshal(request, &s); err != nil {
@@ -90,7 +90,10 @@ func (r *Reaper) serveStep(ctx context.Context, view *cluster.View, request []by
 	return json.Marshal(v)
 }
 
-// takeStep performs this node's part of any step except stepHints.
+// takeStep performs this node's part of any step except stepHints. In stepDrain, it waits for the
+// operations in flight and sends a barrier to every member. In stepPromise, it waits again and
+// raises the store's epoch. In stepNote, it saves the epoch of the reaped partitions. The other
+// steps need no action.
 func (r *Reaper) takeStep(ctx context.Context, view *cluster.View, s stepRequest) error {
 	switch s.Step {
 	case stepRoll, stepLook, stepConfirm:
@@ -211,9 +214,11 @@ func (r *Reaper) serveVerify(ctx context.Context, p pageRequest) (response []byt
 }
 
 // serveClocks responds to a node that is revalidating a stale store with the vector clocks of the
-// requested keys. This node acts as a witness only if its records are from after a round that the
-// other node has missed. A node that has only adopted the epochs of others and is still recovering
-// cannot know what was reaped.
+// requested keys. It first cancels the local drops of all rounds so far.
+//
+// The response has no clocks unless this node is a witness, which means that its records are from
+// after a round that the other node has missed. A node that has only adopted the epochs of others
+// and is still recovering cannot know what was reaped.
 func (r *Reaper) serveClocks(ctx context.Context, p pageRequest) ([]byte, error) {
 	if err := r.cfg.Wait(ctx, len(p.records)/readsPerMove); err != nil {
 		return nil, err

@@ -114,7 +114,8 @@ func (g *Guard) IfCurrent(read func() error) error {
 	return g.CheckStore()
 }
 
-// MarkRecovering starts the recovery of a partition, and records that on disk before it returns.
+// MarkRecovering starts the recovery of a partition, and records that on disk before it returns. A
+// failure to save is only logged.
 func (g *Guard) MarkRecovering(partition uint16) {
 	g.tracker.MarkRecovering(partition)
 	g.file.addPartition(partition)
@@ -130,8 +131,9 @@ func (g *Guard) MarkAllRecovering() {
 	}
 }
 
-// MarkCorrupt starts the recovery of the partition in which a corrupt record was found. The store
-// must call it before it completes the request that found the record.
+// MarkCorrupt starts the recovery of the partition in which a corrupt record was found, unless that
+// record is already known to be corrupt. It records the recovery on disk. The store must call it
+// before it completes the request that found the record.
 func (g *Guard) MarkCorrupt(partition uint16, name string) {
 	g.tracker.MarkCorrupt(partition, name)
 	if g.tracker.IsRecovering(partition) {

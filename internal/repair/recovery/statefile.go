@@ -15,8 +15,8 @@ import (
 // end their recovery.
 const StateFile = "unsure.json"
 
-// maxPartitions is the number of possible partition IDs. [Tracker.MarkAllUnsure] marks all of them,
-// whatever the size of the ring.
+// maxPartitions is the number of possible partition IDs. [Tracker.MarkAllRecovering] marks all of
+// them, whatever the size of the ring.
 const maxPartitions = 1 << 16
 
 // savedState is the content of StateFile.

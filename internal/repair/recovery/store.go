@@ -54,9 +54,10 @@ func (s Store) Put(p storage.Put) {
 // MergeFunc merges an object into a local record, and calls done with the result.
 type MergeFunc = func(partition uint16, name string, o vclock.Object, done func(error))
 
-// WrapHintMerge guards the function that delivers this node's hints to its own records. Corruption
-// makes all hints stale, but only some partitions. A stale hint that was merged into one of the
-// other partitions would be served and never revalidated.
+// WrapHintMerge wraps the function that delivers this node's hints to its own records, so that the
+// function fails while any part of the store is stale. Corruption makes all hints stale, but only
+// some partitions. A stale hint that was merged into one of the other partitions would be served
+// and never revalidated.
 func (g *Guard) WrapHintMerge(merge MergeFunc) MergeFunc {
 	return func(partition uint16, name string, o vclock.Object, done func(error)) {
 		if err := g.CheckStore(); err != nil {

@@ -69,7 +69,9 @@ func (c *controller) effectiveRate() float64 {
 	return c.rate
 }
 
-// adjustRate adapts the rate to the window that has just ended.
+// adjustRate adapts the rate to the window that has just ended. It lowers the rate if clients were
+// slower than the baseline, raises it otherwise, and sets it to the maximum if there were no
+// clients. It also updates the baseline and the calibration.
 func (c *controller) adjustRate(w sample) {
 	if w.operations == 0 { // There are no clients to protect.
 		c.rate, c.sinceCalibration, c.calibrationLeft, c.slow = c.maxRate, 0, 0, false

@@ -51,8 +51,9 @@ func (t *Throttle) Move(ctx context.Context, n int) error {
 	return t.Wait(ctx, n)
 }
 
-// waitToMove blocks until the limit allows n objects to be moved. retry is true if the limit was
-// replaced in the meantime, so that the caller must wait for the new one.
+// waitToMove blocks until the limit allows n objects to be moved. It calls checkAbort every second,
+// and fails if that call fails or ctx is done. retry is true if the limit was replaced in the
+// meantime, so that the caller must wait for the new one.
 func (limit *operatorLimit) waitToMove(ctx context.Context, n int, checkAbort func() error) (retry bool, err error) {
 	var due <-chan time.Time // stays nil while paused
 	if !limit.paused {

@@ -94,8 +94,8 @@ func New(cfg Config) *Throttle {
 	return t
 }
 
-// RecordLatency records how long a client operation took. It costs some tens of nanoseconds, and
-// never blocks.
+// RecordLatency records how long a client operation took, and adjusts the rate if the current
+// window has ended. It costs some tens of nanoseconds, and never blocks.
 func (t *Throttle) RecordLatency(took time.Duration) {
 	us := uint64(min(max(took, 0), maxLatency)/time.Microsecond) + 1
 	t.latencies.Add(us<<countBits | 1)

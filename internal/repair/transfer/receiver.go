@@ -67,8 +67,10 @@ const (
 	minBusyPause = 100 * time.Millisecond
 )
 
-// Serve handles one batch. It calls reply exactly once, possibly before it returns, with the
-// response or with an error that wraps [ErrMalformed]. The payload must not be modified until then.
+// Serve merges the items of one batch that this node owns into the store, and charges the batch to
+// the throttle. It rejects the whole batch if the receiver is overloaded or does not have the
+// batch's ring version. It calls reply exactly once, possibly before it returns, with the response
+// or with an error that wraps [ErrMalformed]. The payload must not be modified until then.
 //
 // Serve does not block, so it may run on the goroutine that reads a connection. Decoding a batch
 // takes 0.2 ms.
@@ -160,7 +162,8 @@ type batch struct {
 	response
 }
 
-// finishItem records the outcome of item i, and sends the response if it was the last one.
+// finishItem records the outcome of item i. After the last item, it releases the batch's capacity,
+// updates the counters and sends the response.
 func (b *batch) finishItem(i int, o outcome, err error) {
 	b.items[i] = o
 	if err != nil {

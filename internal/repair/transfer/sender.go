@@ -121,8 +121,9 @@ func (resp response) recordAcks(acked []bool, member string, partial *cluster.Re
 	return partial
 }
 
-// sendBatch waits for the throttle and sends one batch. It retries while the member is busy, up to
-// maxBusyAttempts.
+// sendBatch waits for the throttle and for the member's pause, and sends one batch, whose encoded
+// size is at most size. It records the next pause that the member requests, and retries while the
+// member is busy, up to maxBusyAttempts.
 func (s *Sender) sendBatch(ctx context.Context, member string, items []cluster.Item, size int) (response, error) {
 	if err := s.cfg.Wait(ctx, throttleCost(len(items), size)); err != nil {
 		return response{}, err
@@ -160,7 +161,7 @@ func (s *Sender) sendBatch(ctx context.Context, member string, items []cluster.I
 }
 
 // startBatch registers a batch as in flight, and returns the ring version under which it must be
-// sent.
+// sent. The caller must call s.inFlight.End with that version.
 func (s *Sender) startBatch() uint64 {
 	for {
 		version := s.cfg.Version()
