@@ -139,31 +139,36 @@ func lockDir(path string) (*os.File, error) {
 	return f, nil
 }
 
-// loadOrCreateIdentity reads the node's identity, or creates it if the directory is empty. It first
-// removes the temporary files that a crash may have left behind. It fails if the directory is not
-// writable, or has files but no identity.
+// loadOrCreateIdentity reads the node's identity, or creates it if the directory is empty. It fails
+// if the directory is not writable, or has files but no identity. Unless the directory is foreign
+// in that way, it removes the temporary files that a crash may have left behind.
 func (d *Dir) loadOrCreateIdentity() error {
 	entries, err := os.ReadDir(d.path)
 	if err != nil {
 		return fmt.Errorf("read data directory %s: %w", d.path, err)
 	}
 	foreign := ""
+	var leftovers []string
 	for _, e := range entries {
 		switch name := e.Name(); {
 		case strings.HasPrefix(name, tempPrefix):
-			if err := os.Remove(filepath.Join(d.path, name)); err != nil {
-				return notWritableError(d.path, err)
-			}
+			leftovers = append(leftovers, name)
 		case name != lockFile && !isSystemFile(name):
 			foreign = name
 		}
 	}
 	data, intact, err := readAndVerify(filepath.Join(d.path, identityFile))
-	if errors.Is(err, fs.ErrNotExist) {
-		if foreign != "" {
-			return fmt.Errorf("data directory %s contains files (such as %s) but no %s; use an empty directory, or restore that file",
-				d.path, foreign, identityFile)
+	isNew := errors.Is(err, fs.ErrNotExist)
+	if isNew && foreign != "" {
+		return fmt.Errorf("data directory %s contains files (such as %s) but no %s; use an empty directory, or restore that file",
+			d.path, foreign, identityFile)
+	}
+	for _, name := range leftovers {
+		if err := os.Remove(filepath.Join(d.path, name)); err != nil {
+			return notWritableError(d.path, err)
 		}
+	}
+	if isNew {
 		return d.createIdentity()
 	}
 	if err != nil {

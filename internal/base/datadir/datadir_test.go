@@ -370,3 +370,20 @@ func TestOpenNamesARelativePath(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+// A mistyped --data must not cost another program its temporary files.
+func TestOpenLeavesFilesOfAForeignDirectory(t *testing.T) {
+	path := t.TempDir()
+	for _, name := range []string{tempPrefix + "upload", "notes.txt"} {
+		if err := os.WriteFile(filepath.Join(path, name), []byte("x"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if d, err := Open(path); err == nil {
+		d.Close()
+		t.Fatal("Open accepted a directory with foreign files")
+	}
+	if _, err := os.Stat(filepath.Join(path, tempPrefix+"upload")); err != nil {
+		t.Errorf("Open removed a file from the directory that it refused: %v", err)
+	}
+}
