@@ -43,17 +43,24 @@ type dryRunView struct {
 }
 
 func newDryRunView(o quorum.DryRun, members []ring.Member) dryRunView {
-	v := dryRunView{OK: o.OK, Perhaps: o.Perhaps, Asked: []string{}, StandIns: []string{}, Level: o.Level, Got: o.Got, Want: o.Want}
-	for _, m := range o.Asked {
-		v.Asked = append(v.Asked, members[m].Name)
-	}
-	for _, m := range o.StandIns {
-		v.StandIns = append(v.StandIns, members[m].Name)
-	}
+	v := dryRunView{OK: o.OK, Perhaps: o.Perhaps, Level: o.Level, Got: o.Got, Want: o.Want}
+	v.Asked, v.StandIns = namesOfMembers(members, o.Asked), namesOfMembers(members, o.StandIns)
 	for _, d := range o.Misses {
 		v.MayMiss = append(v.MayMiss, d.Tag())
 	}
 	return v
+}
+
+// namesOfMembers returns the names of the members with the given indices. It omits an index that is
+// out of range, because the index may come from a newer ring than members.
+func namesOfMembers(members []ring.Member, indices []int) []string {
+	names := []string{}
+	for _, i := range indices {
+		if i >= 0 && i < len(members) {
+			names = append(names, members[i].Name)
+		}
+	}
+	return names
 }
 
 // ownerView is one owner's replica of the key.
