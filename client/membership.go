@@ -176,7 +176,7 @@ const changePath = "/cluster/change"
 func (c *Client) postJSON(ctx context.Context, path string, body any, write bool) (*response, error) {
 	data, err := json.Marshal(body)
 	if err != nil {
-		return nil, fmt.Errorf("client: encode the membership change: %w", err)
+		return nil, fmt.Errorf("client: encode the request for %s: %w", path, err)
 	}
 	header := http.Header{"Content-Type": {"application/json"}}
 	resp, err := c.do(ctx, call{method: http.MethodPost, path: path, header: header, accept: "application/json", body: data, write: write})

@@ -452,7 +452,7 @@ func TestInvalidBootstrapConfig(t *testing.T) {
 			cfg := newIsolatedBootstrapper(t, 1, newStore()).cfg
 			c.change(&cfg)
 			if _, err := NewBootstrapper(cfg); err == nil || !strings.Contains(err.Error(), c.want) {
-				t.Errorf("NewFormer: %v, want %q", err, c.want)
+				t.Errorf("NewBootstrapper: %v, want %q", err, c.want)
 			}
 		})
 	}

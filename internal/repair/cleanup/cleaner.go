@@ -69,7 +69,7 @@ func (c *Cleaner) Status() Status {
 // it has been called before.
 func (c *Cleaner) Run(ctx context.Context) error {
 	if c.started.Swap(true) {
-		return errors.New("Handover.Run was already called")
+		return errors.New("cleanup: Run was already called")
 	}
 	var last *cluster.View // the view of the last pass
 	var usable []bool      // which members were reachable in the last pass
