@@ -57,7 +57,7 @@ The exit code is 0 if the file is valid, 1 if it has errors, and 2 if it cannot 
 			}
 			summary := args[0] + " is valid"
 			if len(missing) > 0 {
-				summary += "; these settings must come from flags or the environment: " + strings.Join(missing, ", ")
+				summary += "; a node also needs these settings, which the file does not set: " + strings.Join(missing, ", ")
 			}
 			_, err = fmt.Fprintln(cmd.OutOrStdout(), summary)
 			return err

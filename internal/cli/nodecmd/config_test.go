@@ -32,9 +32,9 @@ func TestConfigCheckRejectsInvalidFile(t *testing.T) {
 func TestConfigCheckAccepts(t *testing.T) {
 	for _, c := range []struct{ yaml, verdict, warning string }{
 		{"name: a\ndata: d\n", "", ""},
-		{"# nothing yet\n", "; these settings must come from flags or the environment: --name, --data", ""},
-		{"---\n", "; these settings must come from flags or the environment: --name, --data", ""},
-		{"name: a\ndata: d\nhttp: 0.0.0.0:8098\n", "; these settings must come from flags or the environment: --insecure", ""},
+		{"# nothing yet\n", "; a node also needs these settings, which the file does not set: --name, --data", ""},
+		{"---\n", "; a node also needs these settings, which the file does not set: --name, --data", ""},
+		{"name: a\ndata: d\nhttp: 0.0.0.0:8098\n", "; a node also needs these settings, which the file does not set: --insecure", ""},
 		{"name: a\ndata: d\nconfig: other.yaml\n---\nzone: b\n", "", "second \"---\" has no effect\nconfig has no effect\n"},
 	} {
 		path := configFile(t, c.yaml)

@@ -130,7 +130,7 @@ func (t semaphore) acquire(ctx context.Context) error {
 	case t <- struct{}{}:
 		return nil
 	case <-ctx.Done():
-		return fmt.Errorf("wait for other backups or restores to finish: %w", ctx.Err())
+		return fmt.Errorf("stopped waiting for other backups or restores to finish: %w", ctx.Err())
 	}
 }
 

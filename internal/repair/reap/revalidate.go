@@ -332,7 +332,7 @@ func (s *revalidation) applyRemoval(r removal) error {
 	if r.rest.Missing() {
 		s.cfg.Store.Drop(storage.Drop{Key: r.Key, Digest: r.Object.Digest(), Done: func(dropped bool, err error) {
 			if err == nil && !dropped {
-				err = errors.New("a record was updated while the node was checking it for deleted values; the check will be repeated")
+				err = errors.New("a record was updated while the node was checking whether other nodes had deleted its values; the check will be repeated")
 			}
 			done <- err
 		}})

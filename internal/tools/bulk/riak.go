@@ -126,7 +126,7 @@ func readList(body io.Reader, visit func(string) error) error {
 		bounded.N = maxListChunkBytes
 		switch err := dec.Decode(&o); {
 		case err != nil && bounded.N == 0:
-			return riakError{fmt.Errorf("a chunk of the list is larger than %d bytes", maxListChunkBytes)}
+			return riakError{fmt.Errorf("a chunk of the list of keys or buckets is larger than %d bytes", maxListChunkBytes)}
 		case errors.Is(err, io.EOF) && ended:
 			return nil
 		case err != nil:
