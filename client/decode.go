@@ -122,6 +122,7 @@ func newValue(h http.Header, body []byte) Value {
 
 func unquoteETag(etag string) string { return strings.Trim(etag, `"`) }
 
+// addExtra appends values to the named header in v.Extra. It does nothing if values is empty.
 func (v *Value) addExtra(name string, values []string) {
 	if len(values) == 0 {
 		return

@@ -90,6 +90,7 @@ func (id writeID) setHeader(h http.Header, conditions Conditions) error {
 	return nil
 }
 
+// isRequestID reports whether s consists of exactly 32 hexadecimal digits.
 func isRequestID(s string) bool {
 	return len(s) == 32 && strings.Trim(s, "0123456789abcdefABCDEF") == ""
 }

@@ -116,6 +116,7 @@ func (w *requestWatch) onTimer() {
 	}
 }
 
+// resetTimerLocked restarts the request's waiting time, so that onTimer runs probeAfter from now.
 func (w *requestWatch) resetTimerLocked() {
 	w.since = time.Now()
 	w.timer.Reset(probeAfter)

@@ -214,6 +214,8 @@ type boundedReader struct {
 	remaining int64
 }
 
+// Read reads from the underlying reader, and fails with errResponseTooLarge once b.remaining bytes
+// have been read. The last successful read may exceed that limit.
 func (b *boundedReader) Read(p []byte) (int, error) {
 	if b.remaining <= 0 {
 		return 0, errResponseTooLarge

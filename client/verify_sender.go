@@ -70,10 +70,13 @@ func (c *Client) checkSender(ctx context.Context, base string, cl call, httpResp
 // connection would suggest that the request itself was never sent.
 type pingError struct{ error }
 
+// notNodeError returns an error that matches ErrNotNode for the endpoint base. got describes the
+// unexpected response.
 func notNodeError(base, got string) error {
 	return fmt.Errorf("%w: %s returned %s", ErrNotNode, base, got)
 }
 
+// isOKBody reports whether body is the text "OK", ignoring surrounding whitespace.
 func isOKBody(body []byte) bool { return string(bytes.TrimSpace(body)) == "OK" }
 
 // pingsLikeNode reports whether an endpoint responds to GET /ping as nodes and Riak do. It caches a

@@ -32,6 +32,8 @@ func main() {
 	}
 }
 
+// run lets several devices add items to one cart concurrently, verifies that no item was lost, and
+// deletes the cart.
 func run() error {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
@@ -161,6 +163,7 @@ func union(a, b []string) []string {
 	return slices.Sorted(maps.Keys(set))
 }
 
+// decode returns the cart's items from a value that encode has built.
 func decode(v client.Value) (items []string, err error) {
 	if err := json.Unmarshal(v.Body, &items); err != nil {
 		return nil, fmt.Errorf("read the cart: %w", err)
@@ -168,6 +171,7 @@ func decode(v client.Value) (items []string, err error) {
 	return items, nil
 }
 
+// encode returns a value that holds the cart's items as a JSON array.
 func encode(items []string) (client.Value, error) {
 	body, err := json.Marshal(items)
 	return client.Value{ContentType: "application/json", Body: body}, err

@@ -24,6 +24,9 @@ func main() {
 	}
 }
 
+// run shows three ways in which concurrent increments of a plain number go wrong, and then a
+// counter with one entry per writer, which loses no increment. It sets last_write_wins on the
+// bucket "counters-single".
 func run() error {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()

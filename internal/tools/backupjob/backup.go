@@ -101,9 +101,10 @@ func (j *Job) copyPages(ctx context.Context, partition int, p page, write func(.
 	return gaps, err
 }
 
-// eachPartition calls do concurrently for the partitions from 0 to count-1, and counts each success
-// in the progress. The first error cancels the remaining calls and is returned. If the backup is
-// limited to a bucket that turns out to be empty, the error is errEmptyBucket.
+// eachPartition calls do for the partitions from 0 to count-1, up to fetchConcurrency at a time,
+// and increments Progress.Done for each success. The first error cancels the remaining calls and is
+// returned. If all calls succeed, but a backup of a single bucket has found no objects and has no
+// gaps, the error wraps errEmptyBucket.
 func (j *Job) eachPartition(ctx context.Context, count int, do func(context.Context, int) error) error {
 	err := inParallel(ctx, fetchConcurrency, func(submit func(int) error) (err error) {
 		for p := 0; p < count && err == nil; p++ {

@@ -123,10 +123,11 @@ func (j *Job) restoreUnverified(ctx context.Context, r *archive.Reader) error {
 	return cmp.Or(err, errorForGaps(r.Header.Gaps))
 }
 
-// restoreBlocks restores the bucket properties in h, and then concurrently the blocks that the
-// function blocks submits. It tells the operator about the backup's origin and the properties. It
-// fails if the job is limited to a bucket of which the backup has no objects.
-func (j *Job) restoreBlocks(ctx context.Context, h archive.Header, blocks func(submit func(archive.Block) error) error) error {
+// restoreBlocks first restores the bucket properties in h, and tells the operator about them and
+// about the backup's origin. It then calls feed, and concurrently restores the blocks that feed
+// submits. It fails if the job is limited to one bucket and the backup has no objects from that
+// bucket.
+func (j *Job) restoreBlocks(ctx context.Context, h archive.Header, feed func(submit func(archive.Block) error) error) error {
 	h.Gaps = nil // With gaps the request would be in format 2, which nodes of an earlier version reject.
 	// Restore the properties first, because n_val can be set only while a bucket is empty.
 	first, err := j.postRestore(ctx, h)
@@ -148,7 +149,7 @@ func (j *Job) restoreBlocks(ctx context.Context, h archive.Header, blocks func(s
 	if j.Fast {
 		workers = 8
 	}
-	err = inParallel(ctx, workers, blocks, func(ctx context.Context, b archive.Block) error {
+	err = inParallel(ctx, workers, feed, func(ctx context.Context, b archive.Block) error {
 		report, err := j.postRestore(ctx, archive.Header{Cluster: h.Cluster}, b)
 		if err != nil {
 			return err

@@ -290,6 +290,7 @@ func (e *Exporter) writePage(p *page) error {
 	return nil
 }
 
+// countWritten adds an exported record to the progress.
 func (e *Exporter) countWritten(r recordfile.Record) {
 	e.mu.Lock()
 	defer e.mu.Unlock()

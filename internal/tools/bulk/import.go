@@ -184,7 +184,8 @@ func (m *Importer) spoolKeys(ctx context.Context, bucket client.Bucket) (*keySpo
 	return s, nil
 }
 
-// advanceCheckpoint records that all keys below rank are done.
+// advanceCheckpoint records in the progress and in the checkpoint file that all keys with a lower
+// rank are done. A key's rank is a hash of its name, and determines the order of the import.
 func (m *Importer) advanceCheckpoint(rank uint64) error {
 	m.updateProgress(func(p *ImportProgress) { p.Next = rank })
 	return m.Checkpoint.saveProgress(m.Progress())

@@ -14,8 +14,9 @@ type ticket struct{ previous, done chan struct{} }
 
 func newKeyQueue() *keyQueue { return &keyQueue{last: map[string]chan struct{}{}} }
 
-// enqueue returns the next ticket for a key. The caller must wait for the ticket, and then release
-// it.
+// enqueue adds a record to the queue of its key, so that records with the same key are stored in
+// file order. The caller must call wait on the returned ticket before it stores the record, and
+// release afterwards.
 func (t *keyQueue) enqueue(key string) ticket {
 	t.mu.Lock()
 	defer t.mu.Unlock()

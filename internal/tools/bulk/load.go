@@ -45,6 +45,8 @@ type itemValue struct {
 	stored    bool
 }
 
+// newLoadItem converts a record to an item, and gives each value a new request id, which its
+// retries reuse.
 func newLoadItem(r recordfile.Record) *loadItem {
 	i := &loadItem{position: r.Position, key: r.Key, context: r.Context, values: make([]itemValue, len(r.Values))}
 	for n, v := range r.Values {
@@ -401,6 +403,8 @@ func (l *Loader) stopLocked(format string, args ...any) {
 	}
 }
 
+// updateReadPosition stores the position of the last record read, and the number of bytes read from
+// in, in the progress.
 func (l *Loader) updateReadPosition(in Source, at recordfile.Position) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

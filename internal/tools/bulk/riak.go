@@ -58,6 +58,8 @@ func NewRiak(address string) (*Riak, error) {
 // find nothing.
 type urlEncodingTransport struct{ *http.Transport }
 
+// RoundTrip sends a copy of req with the header "X-Riak-URL-Encoding: on", which makes Riak decode
+// the bucket and key in the URL.
 func (t urlEncodingTransport) RoundTrip(req *http.Request) (*http.Response, error) {
 	req = req.Clone(req.Context())
 	req.Header.Set("X-Riak-URL-Encoding", "on")

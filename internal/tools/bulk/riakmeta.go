@@ -30,6 +30,10 @@ type metaPrefixTransport struct {
 	proxyHeaders sync.Map
 }
 
+// RoundTrip sends a request to Riak. If the response holds an object or siblings, RoundTrip adds
+// the metadata prefix to the names of their custom headers. It remembers the header names of any
+// 200 response without a vector clock, and does not prefix those names later, because a proxy may
+// have added them.
 func (t *metaPrefixTransport) RoundTrip(req *http.Request) (*http.Response, error) {
 	res, err := t.next.RoundTrip(req)
 	switch {
@@ -66,6 +70,8 @@ func addMetaPrefix(h http.Header, isProxyHeader func(name string) bool) http.Hea
 	return out
 }
 
+// isRiakHeader reports whether name starts with "X-Riak-", or is a standard HTTP header that Riak
+// sets itself. name must be in canonical form.
 func isRiakHeader(name string) bool {
 	switch name {
 	case "Connection", "Content-Encoding", "Content-Length", "Content-Type", "Date", "Etag", "Keep-Alive", "Last-Modified",

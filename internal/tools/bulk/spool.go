@@ -51,6 +51,8 @@ func newKeySpool() (*keySpool, error) {
 	return &keySpool{file: f, out: bufio.NewWriter(f)}, nil
 }
 
+// add appends a key and its rank (the first 8 bytes of its SHA-256 hash) to the spool's file, and
+// updates the spool's totals.
 func (s *keySpool) add(key string) error {
 	sum := sha256.Sum256([]byte(key))
 	s.keys++

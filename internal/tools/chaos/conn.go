@@ -49,7 +49,8 @@ func (c *conn) opError(op string, err error) error {
 	return &net.OpError{Op: op, Net: "tcp", Source: c.LocalAddr(), Addr: c.RemoteAddr(), Err: err}
 }
 
-// Write blocks while the link is cut or its delay line is full. It does not wait for the delay itself.
+// Write sends b to the peer. On a link with a delay, it queues the data for later delivery and
+// returns without waiting for the delay. It blocks while the link is cut or the queue is full.
 func (c *conn) Write(b []byte) (int, error) {
 	c.writeMu.Lock()
 	defer c.writeMu.Unlock()
@@ -182,6 +183,8 @@ func (c *conn) CloseWrite() error {
 	return c.closeWriteNow()
 }
 
+// closeWriteNow shuts down the writing side of the underlying connection immediately, regardless of
+// cuts and delays.
 func (c *conn) closeWriteNow() error {
 	half, ok := c.Conn.(interface{ CloseWrite() error })
 	if !ok {
@@ -195,7 +198,7 @@ func (c *conn) closeWriteNow() error {
 // itself. evicted is another stream whose close the cut no longer holds back, or nil. The caller
 // must call releaseClose on evicted after unlocking c.mu.
 func (c *conn) deferCloseLocked(end segmentKind) (held bool, evicted *conn) {
-	if c.delayEndLocked(end) {
+	if c.enqueueCloseLocked(end) {
 		return true, nil
 	}
 	if !c.held {

@@ -44,7 +44,8 @@ func newPumpGroup(newTimer func(context.Context) timer) *pumpGroup {
 	return p
 }
 
-// start runs pump in a new goroutine. After close it does nothing and returns false.
+// start runs pump, a function that delivers delayed data, in a new goroutine, and lends it a timer.
+// After close, start does nothing and returns false.
 func (p *pumpGroup) start(pump func(timer)) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -66,7 +67,9 @@ func (p *pumpGroup) start(pump func(timer)) bool {
 	return true
 }
 
-// close gives the pumps drainTimeout to finish, cancels the remaining ones and waits for them. It may be called again.
+// close shuts down the goroutines that deliver delayed data. It prevents new goroutines from
+// starting, and waits for the running ones. After drainTimeout it cancels them, which discards
+// their data. Finally it closes their timers. It may be called more than once.
 func (p *pumpGroup) close() {
 	p.mu.Lock()
 	p.closed = true

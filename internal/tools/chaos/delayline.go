@@ -65,10 +65,10 @@ func (c *conn) writeDelayed(chunk []byte, delay Delay) (int, error) {
 	return len(chunk), nil
 }
 
-// delayEndLocked puts a Close or CloseWrite into the delay line, and reports whether it did. If no
+// enqueueCloseLocked puts a Close or CloseWrite into the delay line, and reports whether it did. If no
 // data is waiting, it does so only on a link that is delayed and not cut. On a cut link,
 // Network.holdClose holds the close instead, because it bounds the number of such streams.
-func (c *conn) delayEndLocked(kind segmentKind) bool {
+func (c *conn) enqueueCloseLocked(kind segmentKind) bool {
 	healed, delay := c.network.linkState(c.peer)
 	if c.line == nil && (delay == Delay{} || healed != nil || c.held) {
 		return false
@@ -76,7 +76,9 @@ func (c *conn) delayEndLocked(kind segmentKind) bool {
 	return c.enqueueLocked(segment{kind: kind, due: delay.deliveryTime()})
 }
 
-// enqueueLocked appends a segment and starts a pump if none runs. It returns false if the network is closed.
+// enqueueLocked appends a segment to the delay line, which is the connection's queue of delayed
+// data. If the queue was empty, it starts the goroutine that delivers the segments, and returns
+// false if it cannot because the network is closed.
 func (c *conn) enqueueLocked(s segment) bool {
 	if c.line == nil {
 		if !c.network.pumps.start(c.runPump) {

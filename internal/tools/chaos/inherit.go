@@ -76,6 +76,8 @@ func (in *Inherited) Close() error {
 	return err
 }
 
+// applyFirstUpdate waits up to firstUpdateTimeout for the parent process to send the initial cuts
+// and delays, and then applies and acknowledges them.
 func (in *Inherited) applyFirstUpdate() error {
 	if err := in.updates.SetReadDeadline(time.Now().Add(firstUpdateTimeout)); err != nil {
 		return fmt.Errorf("wait for the initial network faults: %w", err)

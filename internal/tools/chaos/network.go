@@ -93,7 +93,8 @@ func (n *Network) healSignal(peer string) <-chan struct{} {
 	return healed
 }
 
-// linkState returns the result of healSignal together with the delay of the link.
+// linkState returns the state of the link to a peer. healed is nil if the link is not cut, and is
+// otherwise a channel that is closed when the cut is healed.
 func (n *Network) linkState(peer string) (healed <-chan struct{}, delay Delay) {
 	if !n.impaired.Load() {
 		return nil, Delay{}

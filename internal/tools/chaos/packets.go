@@ -38,7 +38,9 @@ type packet struct {
 	due  time.Time
 }
 
-// WriteTo never blocks for a delay. Like a real network, it reports a dropped packet as sent.
+// WriteTo sends a packet. On a link with a delay, it queues the packet for later delivery and does
+// not block. It drops the packet if the link is cut or the queue is full, and then reports success,
+// like a real network.
 func (p *packetConn) WriteTo(b []byte, to net.Addr) (int, error) {
 	peer := to.String()
 	healed, delay := p.network.linkState(peer)

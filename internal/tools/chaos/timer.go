@@ -20,6 +20,7 @@ type runtimeTimer struct{ ctx context.Context }
 
 func newRuntimeTimer(ctx context.Context) timer { return runtimeTimer{ctx} }
 
+// sleepUntil sleeps until due. It returns false if the timer's context is canceled.
 func (t runtimeTimer) sleepUntil(due time.Time) bool {
 	if wait := time.Until(due); wait > 0 {
 		_ = timeutil.Sleep(t.ctx, wait)

@@ -28,6 +28,8 @@ func newPreciseTimer(ctx context.Context) timer {
 	return t
 }
 
+// sleepUntil sleeps until due, using the timerfd. It returns false if cancellation of the timer's
+// context ends or prevents the sleep.
 func (t *kernelTimer) sleepUntil(due time.Time) bool {
 	if wait := time.Until(due); wait > 0 {
 		spec := unix.ItimerSpec{Value: unix.NsecToTimespec(int64(wait))}

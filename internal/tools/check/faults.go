@@ -68,6 +68,8 @@ func enabledFaultKinds(wipe bool) []faultKind {
 
 func randomNode(rng *rand.Rand, nodes []string) string { return nodes[rng.IntN(len(nodes))] }
 
+// nodeFault returns a fault that applies the operation inject, such as "kill", to one node, and
+// later the operation undo.
 func nodeFault(name, inject, undo, node string) fault {
 	return nodesFault(name, inject, undo, []string{node})
 }

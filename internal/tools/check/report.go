@@ -95,6 +95,8 @@ func (r *Report) workloadReport(name string) *WorkloadReport {
 	return w
 }
 
+// add counts a violation in total, by kind and by workload. Only the first maxViolations violations
+// are kept in r.Violations.
 func (r *Report) add(v Violation) {
 	r.Count++
 	r.Kinds[v.Kind]++

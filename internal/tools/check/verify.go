@@ -430,6 +430,7 @@ func describeRead(op *Op) string {
 
 func formatMicros(micros int64) string { return (time.Duration(micros) * time.Microsecond).String() }
 
+// andMore returns the suffix ", and N more" for a message, or "" if n is 0.
 func andMore(n int) string {
 	if n == 0 {
 		return ""

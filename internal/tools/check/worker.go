@@ -146,6 +146,8 @@ func (w *worker) runRandomOp(ctx context.Context) {
 // active keys, their reads evict each other.
 const readCacheSize = 16
 
+// cacheRead saves v as the client's last read of a key slot, so that a later write can use its
+// context. It may evict the read of another slot.
 func (w *worker) cacheRead(l *loadState, slot int, v *readResult) {
 	views := w.recentReads[l]
 	views[slot%readCacheSize] = v

@@ -96,6 +96,7 @@ var (
 	onlyStrict  = levelMix{strict: 100}
 )
 
+// pickLevel returns a random consistency level, chosen according to the percentages in m.
 func (m levelMix) pickLevel(r *rand.Rand) string {
 	switch n := r.IntN(100); {
 	case n < m.weak:
@@ -164,13 +165,16 @@ type keyPool struct {
 // keySlot holds one active key. Its generation increases when the key is retired.
 type keySlot struct{ generation, writes int }
 
+// newKeyPool returns a pool of cfg.Keys keys, each of which is replaced by a new key after limit
+// writes.
 func newKeyPool(cfg Config, limit int) *keyPool {
 	return &keyPool{limit: limit, slots: make([]keySlot, cfg.Keys), hot: min(cfg.HotKeys, cfg.Keys)}
 }
 
-// pickKey returns a random key and its slot. If write is false, it sometimes returns a retired key,
-// with slot -1. If write is true, it counts a write, and retires the key when the key reaches its
-// limit.
+// pickKey returns a random key and the index of its slot in the pool. About half of the choices are
+// limited to the hot keys. If write is true, it counts a write, and after k.limit writes it retires
+// the key: the slot gets a new key, and the old key is only read. If write is false, it sometimes
+// returns a retired key, with slot -1.
 func (k *keyPool) pickKey(r *rand.Rand, write bool) (key string, slot int) {
 	slot = r.IntN(len(k.slots))
 	if r.IntN(2) == 0 {
@@ -195,4 +199,6 @@ func (k *keyPool) pickKey(r *rand.Rand, write bool) (key string, slot int) {
 	return key, slot
 }
 
+// formatKey returns a key name such as "k07-2". generation is the number of keys that the slot has
+// already retired.
 func formatKey(slot, generation int) string { return fmt.Sprintf("k%02d-%d", slot, generation) }

@@ -99,8 +99,13 @@ func (l *writeIndex) linkWrites() {
 
 func (w *write) id() string           { return strconv.Itoa(int(w.client)) + "." + strconv.Itoa(int(w.seq)) }
 func (w *write) isAcknowledged() bool { return w.outcome == outcomeOK[0] }
-func (w *write) isRejected() bool     { return w.outcome == outcomeFail[0] }
-func (w *write) wasObserved() bool    { return w.firstObserved.at != 0 }
+
+// isRejected reports whether the write failed and certainly had no effect.
+func (w *write) isRejected() bool { return w.outcome == outcomeFail[0] }
+
+// wasObserved reports whether a strict read with repair has included the write, in which case the
+// final state must include the write too.
+func (w *write) wasObserved() bool { return w.firstObserved.at != 0 }
 
 // includedWrites reports for each write in k.writes whether the read op includes it, as defined in
 // the package comment. The result reuses buffer if it is large enough.
@@ -169,8 +174,9 @@ func (k *keyHistory) missingWrites(op *Op) []*write {
 	return out
 }
 
-// hasConverged reports whether the final read op reflects every write that it must, so that the key
-// need not be read again.
+// hasConverged reports whether the final read op includes all acknowledged or observed writes, so
+// that the key need not be read again. In a last-write-wins workload, it only requires that op
+// returned no superseded value.
 func (k *keyHistory) hasConverged(op *Op) bool {
 	if k.load.lastWriteWins {
 		old, _ := k.findResurrected(op, anyWrite)
@@ -179,6 +185,7 @@ func (k *keyHistory) hasConverged(op *Op) bool {
 	return len(k.missingWrites(op)) == 0
 }
 
+// anyWrite is a filter that selects every write.
 func anyWrite(*write) bool { return true }
 
 // findResurrected looks for a value that the read op returned although a write that the read should

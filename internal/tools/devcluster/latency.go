@@ -19,6 +19,8 @@ type latency struct {
 	slow   []control.SlowNode // set by the slow operation, sorted by node number
 }
 
+// latencyOf returns the latency settings in s: the preset, the delays of single links, and the slow
+// nodes.
 func latencyOf(s control.State) latency { return latency{s.Latency, s.Delays, s.Slow} }
 
 // nodeNumber returns 4 for "n4". This package assigns the names, so they always have that form.

@@ -17,6 +17,8 @@ type prefixWriter struct {
 	partial []byte // the incomplete last line
 }
 
+// Write prints each complete line of b with the node's name as a prefix. It buffers an incomplete
+// line until the line ends or reaches maxLineBytes. It never fails.
 func (l *prefixWriter) Write(b []byte) (int, error) {
 	l.partial = append(l.partial, b...)
 	for {

@@ -39,6 +39,7 @@ type requestError struct {
 
 func (r *requestError) Error() string { return r.text }
 
+// rejectf returns a *requestError with the given HTTP status and a formatted message.
 func rejectf(status int, format string, args ...any) error {
 	return &requestError{status, fmt.Sprintf(format, args...)}
 }

@@ -55,8 +55,9 @@ type reservation struct {
 	listeners []net.Listener
 }
 
-// reservePorts reserves one slot per node, consecutively, at a random position among the autoPorts
-// ports from start. The caller must release the reservation.
+// reservePorts reserves a block of slotPorts ports (a slot) for each node. The slots are
+// consecutive, and lie at a random position among the autoPorts ports from start. The caller must
+// release the reservation.
 func reservePorts(start, nodes int) (*reservation, error) {
 	err := errors.New("the range is too small")
 	for _, slot := range rand.Perm(max(autoPorts/slotPorts-nodes+1, 0)) {
@@ -112,4 +113,5 @@ func (r *reservation) release() {
 	r.listeners = nil
 }
 
+// loopback returns the address "127.0.0.1:port".
 func loopback(port int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(port)) }

@@ -18,8 +18,9 @@ type tempDir struct {
 	cleaner *Process
 }
 
-// newTempDir creates a temporary directory, and starts the shell that removes it after this program
-// and all nodes have exited. It also succeeds if the shell cannot be started.
+// newTempDir creates a temporary directory, and starts a /bin/sh cleanup process that removes the
+// directory after this program and all nodes have exited. It also succeeds if that process cannot
+// be started.
 func newTempDir() (*tempDir, error) {
 	path, err := os.MkdirTemp("", "cartwheel-dev-")
 	if err != nil {
@@ -50,7 +51,7 @@ func (d *tempDir) keepFor(cmd *exec.Cmd) {
 	}
 }
 
-// remove deletes the directory and stops the shell.
+// remove deletes the directory, and kills the cleanup process that newTempDir started.
 func (d *tempDir) remove() {
 	_ = os.RemoveAll(d.path) // the caller is exiting, and could do nothing about an error
 	if d.inUse != nil {

@@ -107,6 +107,7 @@ func (t *textReader) convertCRLineEndings() error {
 // crReader turns each CR into LF.
 type crReader struct{ r io.Reader }
 
+// Read reads from the underlying reader, and replaces each CR with LF.
 func (c crReader) Read(p []byte) (int, error) {
 	n, err := c.r.Read(p)
 	for i, b := range p[:n] {
@@ -219,6 +220,7 @@ type sourceReader struct {
 	err   error // the last error other than io.EOF
 }
 
+// Read reads from the raw input, counts the bytes, and saves any error other than io.EOF in s.err.
 func (s *sourceReader) Read(p []byte) (int, error) {
 	n, err := s.r.Read(p)
 	s.bytes += int64(n)
@@ -240,6 +242,9 @@ func (u decompressor) Read(p []byte) (int, error) {
 	return n, u.explainError(err)
 }
 
+// explainError replaces a gzip or zstd error with a message that tells the user what to do. It
+// returns nil and io.EOF unchanged. If reading the compressed input has failed, it returns that
+// read error instead.
 func (u decompressor) explainError(err error) error {
 	switch {
 	case err == nil, errors.Is(err, io.EOF):

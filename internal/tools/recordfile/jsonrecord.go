@@ -373,11 +373,13 @@ func (o *objectBuilder) addJSON(name string, raw []byte) error {
 	return nil
 }
 
+// addText appends a field whose value is text, encoded as a JSON string.
 func (o *objectBuilder) addText(name string, text []byte) {
 	o.appendName(name)
 	o.text = appendJSONString(o.text, string(text))
 }
 
+// appendName starts a field: it appends the opening brace or a comma, the quoted name, and a colon.
 func (o *objectBuilder) appendName(name string) {
 	before := byte(',')
 	if len(o.text) == 0 {
@@ -386,6 +388,7 @@ func (o *objectBuilder) appendName(name string) {
 	o.text = append(appendJSONString(append(o.text, before), name), ':')
 }
 
+// build closes the JSON object, and returns it as a value with the JSON content type.
 func (o *objectBuilder) build() client.Value {
 	if len(o.text) == 0 {
 		o.text = []byte{'{'}

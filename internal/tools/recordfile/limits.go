@@ -37,6 +37,7 @@ var (
 // fieldCount counts the fields of one JSON record.
 type fieldCount int
 
+// add adds n to the count, and returns errTooManyFields if the count then exceeds maxFields.
 func (c *fieldCount) add(n int) error {
 	if *c += fieldCount(n); *c > maxFields {
 		return errTooManyFields

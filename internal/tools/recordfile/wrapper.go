@@ -29,6 +29,8 @@ type peekReader struct {
 	offset int
 }
 
+// Read copies the next bytes of the underlying reader into b without consuming them there, so it
+// cannot read further ahead than that reader's buffer size.
 func (p *peekReader) Read(b []byte) (int, error) {
 	ahead, err := p.r.Peek(max(p.offset+1, p.r.Buffered()))
 	if len(ahead) <= p.offset {

@@ -169,6 +169,9 @@ type Outcome struct {
 	Timeline []result.Point
 }
 
+// buildOutcome returns the results of the run: the statistics for each kind of operation, the
+// timeline, and the baseline if one was measured. Scheduled operations that were never sent count
+// as errors of the kind "unsent".
 func (l *recorder) buildOutcome() *Outcome {
 	l.mu.Lock()
 	defer l.mu.Unlock()

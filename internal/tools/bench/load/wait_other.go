@@ -7,4 +7,6 @@ import (
 	"time"
 )
 
+// kernelWaiter returns nil functions, because only Linux has timerfd. Waiter then uses the
+// runtime's timers.
 func kernelWaiter(context.Context) (wait func(time.Duration) bool, release func()) { return nil, nil }

@@ -94,8 +94,10 @@ func (d *round) drawWrite() {
 	}
 }
 
-// useMeasuredWrite sets d.acked to the times of a measured write, and derives d.visible from them.
-// The order of the remote replicas does not matter, because the read chooses among them at random.
+// useMeasuredWrite takes the replicas' acknowledgement times (d.acked) from a measured write. It
+// estimates when each replica stored the write (d.visible) by subtracting a random latency for the
+// acknowledgement. The order of the remote replicas does not matter, because the read chooses among
+// them at random.
 func (d *round) useMeasuredWrite(times []float64) {
 	copy(d.acked[:], times)
 	for i := range times {

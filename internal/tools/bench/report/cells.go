@@ -25,8 +25,9 @@ func (m *matrix) cellAt(r, w string) *result.Cell {
 	return m.cells[i]
 }
 
-// findMatrices returns the full matrices of at least 2 by 2 configurations, in order of appearance,
-// and the configurations that belong to none of them.
+// findMatrices groups configurations that differ only in R and W into matrices. It returns the full
+// matrices, which have every combination of at least two values of R and two values of W, in order
+// of appearance. others holds the remaining configurations.
 func findMatrices(cells []result.Cell) (full []*matrix, others []*result.Cell) {
 	var all []*matrix
 	for i := range cells {

@@ -190,6 +190,8 @@ func failedDuringNodeFault(e result.Event) bool {
 	return failed(e.Availability.Reads) || failed(e.Availability.Writes)
 }
 
+// toleratesNodeFaults reports whether a configuration kept its share of failed requests within
+// maxFailedShare whenever a node was killed or paused. It returns true if there was no such fault.
 func toleratesNodeFaults(c *result.Cell) bool {
 	return !slices.ContainsFunc(c.Events, failedDuringNodeFault)
 }

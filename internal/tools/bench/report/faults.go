@@ -113,6 +113,7 @@ const (
 	allFailed
 )
 
+// failureExtentOf returns whether none, some or all of the requests failed.
 func failureExtentOf(a result.Attempts) failureExtent {
 	switch a.Succeeded {
 	case a.Sent:
@@ -134,6 +135,9 @@ type behaviour struct {
 	reads, writes failureExtent
 }
 
+// classify summarizes how a configuration behaved during a fault: whether any read was stale, and
+// whether none, some or all of the reads and of the writes failed. With fewer than
+// result.MinSamples writes, the result has only tooFew set.
 func (o observation) classify() behaviour {
 	if o.Writes.Sent < result.MinSamples {
 		return behaviour{tooFew: true}

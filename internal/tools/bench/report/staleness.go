@@ -109,8 +109,9 @@ type share struct {
 	reads, hits int64
 }
 
-// newShare returns the point for hits out of reads, with its confidence interval. Invalid counts or
-// an invalid prediction give NaN.
+// newShare returns a point of a staleness chart. value is its x coordinate (a delay or a number of
+// versions). The point has the observed fraction hits/reads with its confidence interval, and the
+// predicted fraction. A fraction is NaN if its inputs are invalid.
 func newShare(value float64, reads, hits int64, predicted float64) share {
 	s := share{value: value, reads: reads, hits: hits, predicted: predicted, observed: math.NaN()}
 	if reads > 0 && hits >= 0 && hits <= reads {

@@ -47,6 +47,7 @@ func timelineSection(run *result.Run) section {
 	return s
 }
 
+// hasErrors reports whether an operation failed in any interval of a configuration's timeline.
 func hasErrors(c *result.Cell) bool {
 	return slices.ContainsFunc(c.Timeline, func(p result.Point) bool { return p.Errors > 0 })
 }

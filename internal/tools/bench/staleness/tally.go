@@ -39,10 +39,14 @@ type delayBin struct {
 	delays       []float64 // the actual delays in microseconds
 }
 
+// newTally returns an empty tally with the given number of bins, one for each tested delay between
+// a write and its read.
 func newTally(delays int) *tally {
 	return &tally{bins: make([]delayBin, delays), errors: map[string]int64{}}
 }
 
+// add counts a read that was sent the time elapsed after its write was acknowledged, and records
+// that delay. fresh says whether the read returned the write.
 func (b *delayBin) add(elapsed time.Duration, fresh bool) {
 	b.reads++
 	if fresh {

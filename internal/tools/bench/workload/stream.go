@@ -57,7 +57,8 @@ type Space struct {
 	inFlight []int64 // keys of unfinished inserts, ascending; at most one per client
 }
 
-// NewSpace returns a new key space for one run.
+// NewSpace returns the key space that the streams of one run share. It starts with the keys of k,
+// and grows with each insert.
 func (k Keys) NewSpace() *Space {
 	s := &Space{Keys: k, next: k.n}
 	s.limit.Store(k.n)
@@ -125,7 +126,8 @@ func (s *Stream) Next() Op {
 	return op
 }
 
-// Done reports that op has finished, whether or not it succeeded.
+// Done tells the stream that op has finished, whether or not it succeeded. If op is an insert,
+// later operations may choose its key once all earlier inserts have finished too.
 func (s *Stream) Done(op Op) {
 	if op.Kind == Insert {
 		s.space.finishInsert(op.Key)

@@ -101,6 +101,8 @@ func ParseDelay(delayText, jitterText string) (delay, jitter time.Duration, err 
 	return delay, jitter, nil
 }
 
+// parseDuration parses a duration from 0 to MaxDelay. what names the value in errors, such as
+// "delay" or "jitter".
 func parseDuration(what, text string) (time.Duration, error) {
 	d, err := time.ParseDuration(text)
 	switch {
