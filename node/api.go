@@ -55,7 +55,9 @@ func (s *apiNode) Status() status.Snapshot { return s.monitor.Status() }
 
 func (s *apiNode) Repair() status.Repair { return s.monitor.Repair() }
 
+// Verdict returns the monitor's summary of the cluster's health.
 func (s *apiNode) Verdict(ctx context.Context) health.Summary { return s.monitor.Health(ctx) }
 
-// Ask is deprecated in httpapi.Node, and is never called because the API has the monitor's collector.
+// Ask returns nil. It exists only to satisfy httpapi.Node, where it is deprecated, and is never
+// called.
 func (s *apiNode) Ask(context.Context, map[string][]byte) map[string][]byte { return nil }

@@ -93,9 +93,9 @@ func (n *Node) recoverAllPartitions(cause dataloss.Cause, name string) {
 // lost data. Several checks can detect the same loss, and the shared name makes it one incident.
 func (n *Node) storeIncidentName() string { return fmt.Sprint("store of run ", n.incarnation) }
 
-// onForgottenStart is called when another member knows of a start of this node that is missing from
-// the local data-loss reports. That normally proves a rollback. If only the file with the reports
-// was lost, it proves nothing, so the node recovers its partitions without reporting a rollback.
+// onForgottenStart marks all partitions as recovering, because another member knows of a start of
+// this node that the local data-loss reports lack. That proves a rollback, which onForgottenStart
+// reports as data loss, unless the file with the reports was itself lost.
 func (n *Node) onForgottenStart() {
 	if n.isDocumentLost(lossDocument) {
 		n.repair.recovery.MarkAllRecovering()

@@ -43,12 +43,15 @@ type nameStore struct {
 	props func() *props.Set
 }
 
-func (s nameStore) Names(settled bool, read func(listing.Walker) error) error {
-	return s.store.Names(settled, withProps(s.props(), read))
+// Names calls read with an iterator over a snapshot of the store's keys. If waitForWrites is true,
+// the snapshot includes all writes that were submitted before the call.
+func (s nameStore) Names(waitForWrites bool, read func(listing.Walker) error) error {
+	return s.store.Names(waitForWrites, withProps(s.props(), read))
 }
 
-// hintNames gives package listing the names of the hints that this node stores for an owner. A stale
-// store serves no hints, because they could contain values whose tombstones have been reaped.
+// hintNames calls read with an iterator over the names of the hints that this node stores for an
+// owner. It fails if the store is stale, because the hints could contain values whose tombstones
+// have been reaped.
 func (n *Node) hintNames(owner string, read func(listing.Walker) error) error {
 	return n.repair.recovery.IfCurrent(func() error { return n.store.HintNames(owner, withProps(n.props.Set(), read)) })
 }
@@ -70,8 +73,10 @@ type nameWalker struct {
 	lossy func(name []byte) bool
 }
 
+// Live reports whether a read of the current record would return a value.
 func (w nameWalker) Live() (bool, error) { return w.Names.Live(w.lossy) }
 
+// Versions returns the encoding of the current object without its values.
 func (w nameWalker) Versions() ([]byte, error) {
 	o, err := w.Object()
 	if err != nil {

@@ -74,8 +74,8 @@ func (n *Node) newReaper() *reap.Reaper {
 // recovery.
 type reapRepairState struct{ n *Node }
 
-// CheckMisplaced returns why this node may have misplaced records, or "" if it has none, and the current
-// value of repair.drops.
+// CheckMisplaced returns why this node may have misplaced records, or "" if it has none. drops is
+// the number of deletions of hints and misplaced records that this process has started.
 func (m reapRepairState) CheckMisplaced() (reason string, drops uint64) {
 	switch partitions, counted := m.n.repair.antiEntropy.MisplacedRecords(); {
 	case len(partitions) > 0:
@@ -86,8 +86,10 @@ func (m reapRepairState) CheckMisplaced() (reason string, drops uint64) {
 	return reason, m.n.repair.drops.Load()
 }
 
+// CheckStore returns an error if any part of the store is stale.
 func (m reapRepairState) CheckStore() error { return m.n.repair.recovery.CheckStore() }
 
+// CheckPartition returns an error if the records of a partition are stale.
 func (m reapRepairState) CheckPartition(partition uint16) error {
 	return m.n.repair.recovery.CheckPartition(partition)
 }

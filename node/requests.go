@@ -43,4 +43,5 @@ func (t timedCoordinator) Delete(ctx context.Context, r quorum.DeleteRequest) (q
 	return t.Coordinator.Delete(ctx, r)
 }
 
+// recordLatency reports the duration of a client operation to the repair throttle.
 func (t timedCoordinator) recordLatency(start time.Time) { t.throttle.RecordLatency(time.Since(start)) }

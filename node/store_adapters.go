@@ -59,6 +59,8 @@ func (c *replicaStore) Scan(partition uint16, after string, onStart func(), visi
 	return err
 }
 
+// scanRecords visits the records of a partition that follow the name after, until visit returns
+// false. onStart, if not nil, is called when the scan takes its snapshot.
 func (c *replicaStore) scanRecords(partition uint16, after string, onStart func(), visit func(string, vclock.Object, error) bool) error {
 	s := storage.Scan{Partition: partition, Began: onStart, Visit: func(i storage.Item) bool {
 		return visit(i.Key.Name, i.Object, i.Err)
@@ -75,6 +77,7 @@ type hintStore struct {
 	drops *atomic.Uint64 // see repair.drops
 }
 
+// Hints returns the number and size of the stored hints for each owner.
 func (h hintStore) Hints() []hintedhandoff.Count {
 	var counts []hintedhandoff.Count
 	for _, c := range h.store.Hints() {
@@ -83,6 +86,8 @@ func (h hintStore) Hints() []hintedhandoff.Count {
 	return counts
 }
 
+// Scan visits an owner's hints in all partitions, until visit returns false. It starts after the
+// given partition and name, or at the first hint if name is empty.
 func (h hintStore) Scan(owner string, partition uint16, name string, visit func(hintedhandoff.Hint) bool) error {
 	s := storage.Scan{Hint: owner, AllPartitions: true, Visit: func(i storage.Item) bool {
 		return visit(hintedhandoff.Hint{Partition: i.Key.Partition, Name: i.Key.Name, Object: i.Object, Err: i.Err})
@@ -93,6 +98,8 @@ func (h hintStore) Scan(owner string, partition uint16, name string, visit func(
 	return h.store.Scan(s)
 }
 
+// Drop queues the deletion of a hint, and counts the attempt for the reaper. The store deletes the
+// hint only if it still has the given digest, and tells done whether it did.
 func (h hintStore) Drop(owner string, partition uint16, name string, digest uint64, done func(bool, error)) {
 	h.drops.Add(1)
 	h.store.Drop(storage.Drop{Key: storage.Key{Hint: owner, Partition: partition, Name: name}, Digest: digest, Done: done})
@@ -104,6 +111,7 @@ type cleanupStore struct {
 	drops *atomic.Uint64 // see repair.drops
 }
 
+// Scan visits the records of a partition that follow the name after, until visit returns false.
 func (s cleanupStore) Scan(partition uint16, after string, visit func(cleanup.Record) bool) error {
 	r := storage.Scan{Partition: partition, Visit: func(i storage.Item) bool {
 		return visit(cleanup.Record{Name: i.Key.Name, Object: i.Object, Err: i.Err})
@@ -114,6 +122,8 @@ func (s cleanupStore) Scan(partition uint16, after string, visit func(cleanup.Re
 	return s.store.Scan(r)
 }
 
+// Drop queues the deletion of a misplaced record, and counts the attempt for the reaper. The store
+// deletes the record only if it still has the given digest, and tells done whether it did.
 func (s cleanupStore) Drop(partition uint16, name string, digest uint64, done func(bool, error)) {
 	s.drops.Add(1)
 	s.store.Drop(storage.Drop{Key: storage.Key{Partition: partition, Name: name}, Digest: digest, Done: done})

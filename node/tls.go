@@ -33,9 +33,9 @@ func (n *Node) newPeerTrust() transport.Trust {
 	return n.trust
 }
 
-// openTrust loads the known keys of peers, and gives them and the ring to the check of peers'
-// certificates. It fails if the node's certificate and its ring belong to different clusters, and
-// does nothing without certificates.
+// openTrust loads the known public keys of peers, and connects n.trust, which checks peers'
+// certificates, to those keys and to the ring. It fails if the node's certificate and its ring
+// belong to different clusters, and does nothing without certificates.
 func (n *Node) openTrust() (err error) {
 	if n.certs == nil {
 		return nil

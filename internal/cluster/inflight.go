@@ -11,6 +11,8 @@ import "sync/atomic"
 // Begin could start an operation under an old ring after Drained has returned true.
 type InFlight struct{ counts [2]atomic.Int64 }
 
+// counterFor returns the counter of the operations under a ring version. Even and odd versions have
+// one counter each.
 func (u *InFlight) counterFor(version uint64) *atomic.Int64 { return &u.counts[version%2] }
 
 // Begin counts an operation that starts under the given ring version.

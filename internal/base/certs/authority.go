@@ -117,6 +117,8 @@ func newTemplate(id Identity, v Validity) *x509.Certificate {
 	}
 }
 
+// sign returns a certificate for the public half of key, built from the template t and signed by
+// the CA.
 func (a *Authority) sign(t *x509.Certificate, key crypto.Signer) (*x509.Certificate, error) {
 	der, err := x509.CreateCertificate(rand.Reader, t, a.Certificate, key.Public(), a.key)
 	if err != nil {
@@ -125,4 +127,5 @@ func (a *Authority) sign(t *x509.Certificate, key crypto.Signer) (*x509.Certific
 	return x509.ParseCertificate(der)
 }
 
+// newKey generates an ECDSA P-256 private key.
 func newKey() (crypto.Signer, error) { return ecdsa.GenerateKey(elliptic.P256(), rand.Reader) }

@@ -36,6 +36,7 @@ func (id Identity) String() string {
 	return fmt.Sprintf("%s %s of cluster %s", id.Role, id.Name, id.Cluster)
 }
 
+// uri returns the identity as cartwheel://CLUSTER/ROLE/NAME.
 func (id Identity) uri() *url.URL {
 	return &url.URL{Scheme: scheme, Host: id.Cluster, Path: "/" + string(id.Role) + "/" + id.Name}
 }
@@ -99,6 +100,7 @@ func (s *Store) Identifies(c *x509.Certificate, name string) bool {
 	return identifiesNode(c, name, s.cfg.PeerNames)
 }
 
+// identifiesNode implements [Store.Identifies] for the --peer-names pattern peerNames.
 func identifiesNode(c *x509.Certificate, name, peerNames string) bool {
 	if id, ok := IdentityOf(c); ok {
 		return id.Role == RoleNode && id.Name == name

@@ -174,6 +174,7 @@ func PEM(list ...*x509.Certificate) []byte {
 	return data
 }
 
+// writeKey atomically saves a private key as a PKCS #8 PEM file with the mode secretFileMode.
 func writeKey(path string, key crypto.Signer) error {
 	der, err := x509.MarshalPKCS8PrivateKey(key)
 	if err != nil {

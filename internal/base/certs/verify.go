@@ -41,6 +41,7 @@ func newRefusal(reason, format string, args ...any) error {
 // Date formats a certificate's start or expiry time for messages.
 func Date(t time.Time) string { return t.UTC().Format("2006-01-02 15:04 UTC") }
 
+// checkDates returns a [*Refusal] if c has expired or is not valid yet.
 func checkDates(c *x509.Certificate, now time.Time) error {
 	switch {
 	case now.After(c.NotAfter):

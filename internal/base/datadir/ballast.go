@@ -63,6 +63,7 @@ func growWithoutHoles(f *os.File, before fs.FileInfo, size int64) error {
 	return writeRandom(f, from, size) // ZFS accepts fallocate without allocating anything
 }
 
+// hasHoles reports whether a file has fewer bytes allocated on disk than its size.
 func hasHoles(info fs.FileInfo) bool { return info.Sys().(*syscall.Stat_t).Blocks*512 < info.Size() }
 
 // ReleaseBallast shrinks the ballast file by at least n bytes, or empties it if it is smaller. A

@@ -26,6 +26,7 @@ const maxNameBytes = 64
 // Files that they wrote or copied have no checksum, and neither have logs.
 const checksumAttribute = "user.cartwheel.crc32c"
 
+// checksum returns the CRC-32C of data as four big-endian bytes.
 func checksum(data []byte) []byte {
 	return binary.BigEndian.AppendUint32(nil, crc32.Checksum(data, crc32.MakeTable(crc32.Castagnoli)))
 }

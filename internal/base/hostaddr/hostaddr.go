@@ -28,7 +28,8 @@ const MaxAddresses = 32
 // Lookup returns the IP addresses of a host name. A nil Lookup uses the system's resolver.
 type Lookup func(ctx context.Context, host string) ([]netip.Addr, error)
 
-// IsName reports whether the host of addr is a name that can stand for any machine. An IP address and localhost are not.
+// IsName reports whether the host of addr is a host name other than localhost. It returns false for
+// an IP address and for a malformed addr.
 func IsName(addr string) bool {
 	host, _, err := net.SplitHostPort(addr)
 	if err != nil || host == "" || IsLoopback(addr) {

@@ -80,6 +80,8 @@ func parseMemoryCgroup(list string) (name, fsType string) {
 	return name, fsType
 }
 
+// hasMemoryController reports whether a comma-separated list of cgroup controllers includes
+// "memory".
 func hasMemoryController(list string) bool {
 	return slices.Contains(strings.Split(list, ","), "memory")
 }

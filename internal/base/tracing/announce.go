@@ -86,8 +86,9 @@ type receivedAnnouncement struct {
 	fingerprint uint32
 }
 
-// Hear stores a member's announcement until the request arrives. A nil Tracer
-// ignores it.
+// Hear stores b, a member's message from [Span.Announce], so that [Tracer.Serve] can link the
+// member's request to its trace. It fails if b is too short, and evicts the oldest announcement if
+// maxPending are waiting. A nil Tracer ignores the call.
 func (t *Tracer) Hear(member string, b []byte) error {
 	if t == nil {
 		return nil

@@ -67,6 +67,7 @@ func (t *Tracer) startSpan(kind trace.SpanKind, id trace.TraceID, parent trace.S
 	return &Span{tracer: t, trace: id, id: newID(), parent: parent, kind: kind, start: time.Now()}
 }
 
+// newID returns a random span ID that is not zero.
 func newID() (id trace.SpanID) {
 	binary.BigEndian.PutUint64(id[:], max(1, rand.Uint64())) // 0 is not a valid id
 	return id

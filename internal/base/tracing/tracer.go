@@ -92,6 +92,7 @@ func (t *Tracer) enqueue(s *Span) {
 	}
 }
 
+// run exports the queued spans in batches, until the tracer is stopping and the queue is empty.
 func (t *Tracer) run(ctx context.Context) {
 	for last := false; !last; {
 		var batch []*Span

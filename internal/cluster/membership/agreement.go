@@ -109,6 +109,8 @@ func withMembers(blank ring.Document, members []cluster.Node) ring.Document {
 	return blank
 }
 
+// sameMembers reports whether d has exactly the given members, in the same order and with the same
+// names, addresses, zones and weights.
 func sameMembers(d ring.Document, members []cluster.Node) bool {
 	return slices.EqualFunc(d.Members, members, func(a ring.Member, b cluster.Node) bool {
 		return b == cluster.Node{UUID: a.UUID, Name: a.Name, HTTP: a.HTTP, Peer: a.Peer, Zone: a.Zone, Weight: a.Weight}

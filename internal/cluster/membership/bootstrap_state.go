@@ -82,7 +82,8 @@ func (f *bootstrapState) helloTargets(now time.Time) map[string]string {
 	return targets
 }
 
-// ringMembers returns the members of the decided ring and of the promised ring.
+// ringMembers returns the members of the decided ring, and of the initial ring that this node has
+// promised to accept.
 func (f *bootstrapState) ringMembers() (all []ring.Member) {
 	if f.agreement.document != nil {
 		all = append(all, f.agreement.document.Members...)

@@ -177,7 +177,8 @@ func (f *Bootstrapper) collectPromises(ctx context.Context, p *proposal) (reason
 	return ""
 }
 
-// checkPromise returns nil if the response grants a promise, and otherwise the reason as an error.
+// checkPromise returns nil if the responding node has promised to accept the proposed initial ring.
+// Otherwise it returns the call's error or the node's reason for refusing.
 func (a callResult) checkPromise() error {
 	if a.err != nil {
 		return a.err

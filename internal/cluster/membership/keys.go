@@ -129,7 +129,7 @@ func (k *Keys) add(pairs keyPairs) {
 	}
 }
 
-// Digest is equal on two nodes that know the same keys.
+// Digest returns a hash that is equal on two nodes that know the same keys.
 func (k *Keys) Digest() uint64 { return k.digest.Load() }
 
 // Encode returns all keys in the format that Merge accepts.

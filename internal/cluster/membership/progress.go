@@ -105,8 +105,9 @@ func planForceRemoval(doc ring.Document, dead []string, reports map[string]Repor
 	return &after, checkDrained(doc, reports), nil
 }
 
-// checkDrained returns a wait reason if a member has not drained the version of doc, and otherwise
-// "". No ring may follow until then, because requests would use versions that are not consecutive.
+// checkDrained returns a wait reason unless every member that is not force-removed has the version
+// of doc and has finished its requests under older versions. It returns "" once they all have. No
+// ring may follow until then, because requests would use versions that are not consecutive.
 func checkDrained(doc ring.Document, reports map[string]Report) string {
 	doc.Stage = ring.StageSwitching // In this stage, checkReady requires only draining.
 	return checkReady(doc, reports)

@@ -34,8 +34,9 @@ func (c *Reconfigurer) ForceRemoveWithoutMajority(ctx context.Context, lost []st
 	})
 }
 
-// isSplit reports whether the rings doc and next have different labels. That is the case when
-// survivors have continued as a separate cluster after losing the majority.
+// isSplit reports whether the rings doc and next belong to different parts of a split cluster (see
+// [ring.Document.Part]). A cluster splits when survivors continue on their own after losing the
+// majority.
 func isSplit(doc, next ring.Document) bool { return next.Part() != doc.Part() }
 
 // requiredVoters returns the UUIDs of the members that vote on whether next follows doc, and the

@@ -39,7 +39,8 @@ func (c *Client) Call(ctx context.Context, member string, kind cluster.Kind, pay
 	return c.CallNodeAt(ctx, member, addr, kind, payload)
 }
 
-// CallAddr implements [cluster.CallAddr].
+// CallAddr sends a request to whichever node is at addr, and waits for the response until ctx is
+// done. It implements [cluster.CallAddr].
 func (c *Client) CallAddr(ctx context.Context, addr string, kind cluster.Kind, payload []byte) ([]byte, error) {
 	return c.CallNodeAt(ctx, "", addr, kind, payload)
 }
@@ -105,6 +106,8 @@ func AllMembers(v *cluster.View) []string { return membersExcept(v, -1) }
 // OtherMembers is like AllMembers, but leaves out this node.
 func OtherMembers(v *cluster.View) []string { return membersExcept(v, v.Self) }
 
+// membersExcept returns the UUIDs of all members except the force-removed ones and the member with
+// the index skip.
 func membersExcept(v *cluster.View, skip int) (uuids []string) {
 	for i, m := range v.Ring.Members() {
 		if i != skip && !m.Dead {

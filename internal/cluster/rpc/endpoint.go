@@ -101,6 +101,7 @@ func (e Endpoint[Req, Resp]) Call(ctx context.Context, call Caller, node string,
 	return e.callEncoded(ctx, call, node, payload)
 }
 
+// callEncoded is like Call for a request that is already encoded.
 func (e Endpoint[Req, Resp]) callEncoded(ctx context.Context, call Caller, node string, payload []byte) (resp Resp, err error) {
 	if payload, err = call(ctx, node, e.Kind, payload); err != nil {
 		return resp, err
@@ -203,6 +204,7 @@ func (e Endpoint[Req, Resp]) HandleAsync(s *Server, handler transport.Handler) {
 	s.addRoute(r)
 }
 
+// newRoute returns the server's dispatch entry for the endpoint, without a handler.
 func (e Endpoint[Req, Resp]) newRoute() *route {
 	return &route{
 		kind: e.Kind, access: e.Access, data: e.Data, partition: e.Partition,

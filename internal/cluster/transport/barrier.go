@@ -22,8 +22,9 @@ type callerConn struct {
 	done chan struct{} // closed when the connection can deliver no more requests
 }
 
-// addCaller registers an incoming connection for barriers. The caller must call the returned
-// function when the connection has stopped delivering requests.
+// addCaller registers an incoming connection from a node, so that a barrier request on a later
+// connection from that node can close it and wait for it. Call end when the connection has stopped
+// delivering requests.
 func (t *Transport) addCaller(node string, conn net.Conn) (end func()) {
 	c := &callerConn{node, conn, make(chan struct{})}
 	t.mu.Lock()

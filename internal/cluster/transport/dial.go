@@ -98,7 +98,8 @@ func (s *session) modeHello() hello {
 	return hello{versions: s.t.cfg.Versions, maxFrame: minFrameBytes, maxMessage: minFrameBytes, node: name, cluster: name}
 }
 
-// tlsMode returns the mode in a mode hello. For an ordinary hello, it returns Plain and false.
+// tlsMode returns the TLS mode that h announces, if [session.modeHello] built h. For an ordinary
+// hello, it returns Plain and false.
 func (h hello) tlsMode() (m Mode, ok bool) {
 	if word, ok := strings.CutPrefix(h.node, modePrefix); ok {
 		return Mode(word), true
@@ -140,8 +141,8 @@ func (s *session) respondWithMode(nc net.Conn, other hello) error {
 	return err
 }
 
-// startGossip sends the magic on a new gossip connection and clears the deadline. It fails if the
-// peer has refused this node. After an error, it closes nc.
+// startGossip sends magic, the prefix that identifies the protocol, on a new gossip connection and
+// clears the deadline. It fails if the peer has refused this node. After an error, it closes nc.
 func (s *session) startGossip(nc net.Conn, magic string) (err error) {
 	if r := s.other.Refusal; r != nil {
 		err = &Refusal{ReasonByPeer, sanitizeText(r.Text)}

@@ -18,7 +18,8 @@ type Gossip struct {
 	packets net.PacketConn
 }
 
-// Gossip returns the gossip side of the peer port. Each call returns the same value.
+// Gossip returns the packet socket and the streams that gossip uses on the peer port. Each call
+// returns the same value.
 func (t *Transport) Gossip() *Gossip { return t.gossip }
 
 // Streams delivers accepted gossip streams, which are positioned after the magic and have no

@@ -151,7 +151,9 @@ func (p *packetPort) SetReadDeadline(at time.Time) error {
 	return nil
 }
 
-func (p *packetPort) SetDeadline(at time.Time) error   { return p.SetReadDeadline(at) }
+func (p *packetPort) SetDeadline(at time.Time) error { return p.SetReadDeadline(at) }
+
+// SetWriteDeadline does nothing, because WriteTo does not block.
 func (p *packetPort) SetWriteDeadline(time.Time) error { return nil }
 func (p *packetPort) LocalAddr() net.Addr              { return Addr(p.t.Addr().String()) }
 

@@ -28,6 +28,7 @@ type authMessage struct {
 	Refusal *Refusal  `json:"refusal,omitempty"`
 }
 
+// newAuthMessage returns an authMessage with this node's UUID, advertised address and current time.
 func (t *Transport) newAuthMessage() authMessage {
 	return authMessage{Node: t.cfg.Node, Addr: t.cfg.Advertise, Clock: time.Now()}
 }

@@ -32,10 +32,13 @@ func (r *Refusal) Error() string {
 	return "this node rejected the peer: " + r.Text
 }
 
+// plainRefusal returns the refusal for a peer that does not use TLS when this node requires it.
 func plainRefusal() *Refusal {
 	return &Refusal{ReasonPlain, "the peer does not use TLS, but this node requires TLS"}
 }
 
+// tlsRequiredByPeer returns the refusal for a peer that requires TLS when this node does not use
+// it.
 func tlsRequiredByPeer() *Refusal {
 	return &Refusal{ReasonByPeer, "the peer requires TLS; start this node with --certs and with --tls prefer or require"}
 }

@@ -62,6 +62,8 @@ type bufferedConn struct {
 
 func (b *bufferedConn) Read(p []byte) (int, error) { return b.r.Read(p) }
 
+// Write collects p for flush if startBuffering was called, and otherwise writes p to the
+// connection.
 func (b *bufferedConn) Write(p []byte) (int, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -79,6 +81,7 @@ func (b *bufferedConn) startBuffering() {
 	b.buffering = true
 }
 
+// flush sends the collected data in one write, and stops buffering.
 func (b *bufferedConn) flush() error {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -288,7 +288,8 @@ func (t *Transport) finishCall(done func(Response, error), res Response, err err
 	done(res, err)
 }
 
-// newHello returns a hello with this node's current cluster and position.
+// newHello returns this node's handshake message, with its identity, its limits, and its current
+// cluster and [Position].
 func (t *Transport) newHello() hello {
 	return hello{
 		versions:    t.cfg.Versions,

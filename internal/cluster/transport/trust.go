@@ -105,6 +105,7 @@ func (s *session) needsRenewal() (outdated bool) {
 	return s.outdated
 }
 
+// isRefused reports whether this node has rejected the session's peer.
 func (s *session) isRefused() bool { return s.refusal.Load() != nil }
 
 // checkKind returns a refusal if the peer must not send a request of the given kind. Only a removed

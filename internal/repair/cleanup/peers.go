@@ -17,6 +17,8 @@ type ownership struct {
 	Recovering []uint16 `json:"unsure,omitempty"`
 }
 
+// newOwnership returns the hashes of the ring and the n_vals, which members compare to confirm that
+// they agree on the owners of every key.
 func newOwnership(r *ring.Ring, nValsHash uint64) ownership {
 	return ownership{RingHash: fmt.Sprintf("%x", r.Document().Hash()), NValsHash: fmt.Sprintf("%x", nValsHash)}
 }

@@ -94,6 +94,7 @@ type processStart struct {
 	Run   uint64 `json:"run"`   // the random run ID of the process
 }
 
+// compare orders starts by their sequence number, and then by run ID.
 func (s processStart) compare(o processStart) int {
 	return cmp.Or(cmp.Compare(s.Count, o.Count), cmp.Compare(s.Run, o.Run))
 }
@@ -177,9 +178,9 @@ func (d document) openLosses(except string) (all []Copies) {
 	return all
 }
 
-// lacksStart reports whether other records a start of the member that d should have too, which
-// proves that d is an old copy. Starts from before the oldest one in d prove nothing if d may have
-// dropped them.
+// lacksStart reports whether the document other lists a process start of the member that is missing
+// from d, which proves that d is an old copy. If d's list is full, starts before its oldest entry
+// do not count, because d may have dropped them.
 func (d document) lacksStart(other document, member string) bool {
 	own := d.Starts[member]
 	return slices.ContainsFunc(other.Starts[member], func(s processStart) bool {

@@ -65,6 +65,7 @@ type snapshot struct {
 	unacknowledged []Incident
 }
 
+// newSnapshot returns d together with its encoding, its digest and its unacknowledged incidents.
 func newSnapshot(d document) *snapshot {
 	s := &snapshot{document: d, encoded: d.encode(), unacknowledged: d.filterIncidents(Incident.Unacknowledged)}
 	s.digest = hash64(s.encoded)
@@ -89,7 +90,9 @@ func New(cfg Config, saved []byte) (t *Tracker, err error) {
 	return t, err
 }
 
-// Started records the start of this process.
+// Started adds this process to the document's list of this node's starts, saves the document, and
+// has Run publish it. If the data directory is later replaced by an older copy, the other members
+// know a start that the copy lacks, which reveals the rollback.
 func (t *Tracker) Started() {
 	t.updateAndPublish(func(d document) {
 		next := processStart{Count: 1, Run: t.cfg.Run}
@@ -234,7 +237,8 @@ func (t *Tracker) Losses() []Incident {
 	return t.state.Load().filterIncidents(func(i Incident) bool { return i.Risk.Severity > None })
 }
 
-// Open returns the incidents after which the members have not been in sync yet, oldest first.
+// Open returns the incidents that are not repaired yet, oldest first. An incident is repaired once
+// all members have been in sync after it.
 func (t *Tracker) Open() []Incident { return t.state.Load().openIncidents() }
 
 // OpenDigest returns a hash of the IDs of the open incidents, so that members can compare them. It

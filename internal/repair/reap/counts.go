@@ -13,7 +13,7 @@ type recordCounts struct {
 	Expiring   int64 `json:"Expiring"` // records with a value that has an expiry time, past or future
 }
 
-// addObject adds n to the count that o belongs to, if any.
+// addObject adds n to the count of tombstones or of expiring records, if o is one of those.
 func (c *recordCounts) addObject(o vclock.Object, n int64) {
 	switch {
 	case isTombstone(o):

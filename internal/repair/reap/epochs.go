@@ -131,9 +131,9 @@ func (ep *Epochs) Observe(latest uint64) {
 	ep.updateStaleLocked()
 }
 
-// InitFromStore records the epoch of a store that was just opened. If the saved state does not know
-// that epoch, it is persisted as unaccounted, so that a missing or older file is not taken as proof
-// that nothing was reaped.
+// InitFromStore records the epoch of a store that was just opened. If that epoch is higher than all
+// saved ones, InitFromStore saves it as a round that may have reaped any partition. A missing or
+// older file is then not taken as proof that nothing was reaped.
 func (ep *Epochs) InitFromStore(epoch uint64) error {
 	ep.RecordStoreEpoch(epoch)
 	if state, _ := ep.snapshot(); epoch <= max(state.Reaped.maxEpoch(), state.Unaccounted) {
@@ -152,8 +152,8 @@ func (ep *Epochs) Rewind(currentRing uint64) error {
 	return ep.updateState(func(state *epochState) { state.Rewound = currentRing })
 }
 
-// replaceEpochs completes a rewind by replacing all state with the epochs of the other members. The
-// store's epoch must have been reset to 0.
+// replaceEpochs completes [Epochs.Rewind] by durably replacing all state with the epochs of the
+// other members. The store's epoch must have been reset to 0.
 func (ep *Epochs) replaceEpochs(fetched epochMap) error {
 	return ep.updateState(func(state *epochState) {
 		*state = epochState{Reaped: fetched}
@@ -198,8 +198,8 @@ func (ep *Epochs) snapshot() (state epochState, storeEpoch uint64) {
 	return ep.state, ep.storeEpoch
 }
 
-// mergeEpochs durably raises the epoch of each partition to at least its value in n. It clears the
-// unaccounted epoch if n has reached that epoch.
+// mergeEpochs durably raises the epoch of each partition to at least its value in n. It clears
+// epochState.Unaccounted if n has reached that epoch.
 func (ep *Epochs) mergeEpochs(n epochMap) error {
 	return ep.updateState(func(state *epochState) {
 		for p, epoch := range n {

@@ -34,9 +34,10 @@ func (r *Reaper) fetchEpochs(ctx context.Context) error {
 	return epochs.mergeEpochs(fetched)
 }
 
-// finishRewind replaces the epochs of an old copy of the data directory with those of the current
-// members. The store then counts as having missed every round. All members have to respond, because
-// some of them may be old copies too.
+// finishRewind completes [Epochs.Rewind]. It replaces this node's reap epochs, which come from an
+// old copy of the data directory, with those of the current members. It also resets the store's
+// epoch, so that the store counts as having missed every round. It fails until this node has the
+// ring version currentRing and all members respond, because some of them may be old copies too.
 func (r *Reaper) finishRewind(ctx context.Context, v *cluster.View, currentRing uint64) error {
 	if v.Ring.Version() < currentRing {
 		return fmt.Errorf("the data directory is an old copy, and this node does not have ring version %d yet", currentRing)

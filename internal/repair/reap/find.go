@@ -105,8 +105,8 @@ func (r *Reaper) updateEarliestTimes(f *searchResult) {
 	})
 }
 
-// cooldownAfter returns the cooldown of a partition after a search. It grows with the number of
-// records that were scanned without being reaped.
+// cooldownAfter returns how long a partition must not be searched again after the search f. The
+// pause grows with the number of records that were scanned without being reaped.
 func cooldownAfter(f *searchResult, partitions int) cooldown {
 	wasted := max(0, f.scanned-scansPerMove*int64(len(f.records))) * int64(partitions)
 	return cooldown{time.Now().Add(time.Duration(wasted) * (time.Second / wastedScansPerSecond)), f.scanned}

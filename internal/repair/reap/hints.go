@@ -71,8 +71,10 @@ func (rnd *round) excludeHinted(ctx context.Context, results []*searchResult, pr
 	return nil
 }
 
-// excludeHintedOn asks one member for its hints, and removes the hinted records from one search
-// result. It fails if the member objects, or has restarted or dropped a hint since its promise.
+// excludeHintedOn asks one member which records of f it has hints for, at the rate that the
+// throttle allows. It removes those records from f.records, and keeps their reap times in
+// f.remaining for a later round. It fails if the member refuses to reap, or has restarted or
+// dropped a hint or misplaced record since promised, its vote in stepPromise.
 func (rnd *round) excludeHintedOn(ctx context.Context, f *searchResult, member int, promised vote) error {
 	var kept []record
 	for records := range slices.Chunk(f.records, pageRecords) {

@@ -301,9 +301,10 @@ func (s *revalidation) revalidatePage(ctx context.Context, v *cluster.View, item
 	return cmp.Or(runParallel(len(removals), func(i int) error { return s.applyRemoval(removals[i]) })...)
 }
 
-// splitUnknown separates the values of a record that may have been reaped, and that the other
-// owners' clock known does not cover, from the rest of the object. rest is missing if the whole
-// record may be dropped, because those owners have everything else in it.
+// splitUnknown splits a record's siblings. unknown holds the values that may have been deleted and
+// reaped: they are old enough for that, and known, the other owners' clock, does not cover them.
+// rest holds the other siblings. Its clock is empty if the whole record may be dropped, because the
+// other owners have everything in rest that matters.
 func (s *revalidation) splitUnknown(i storage.Item, known vclock.Clock) (unknown []vclock.Sibling, rest vclock.Object) {
 	for _, v := range i.Object.Siblings {
 		switch {

@@ -84,10 +84,10 @@ func checkClusterReady(view *cluster.View) error {
 	return nil
 }
 
-// proveNoOlderCopies runs the steps from look to confirm (see the package comment), in which all
-// members durably store the round's epoch for the given partitions. If it returns nil, no copy that
-// is older than the verified records exists anywhere in the cluster. It removes the records that
-// have hints from the search results.
+// proveNoOlderCopies runs the round's steps from stepLook to stepConfirm (see the package comment),
+// in which all members durably store the round's epoch for the given partitions. If it returns nil,
+// no copy that is older than the verified records exists anywhere in the cluster. It removes the
+// records that have hints from the search results.
 func (rnd *round) proveNoOlderCopies(ctx context.Context, results []*searchResult, partitions []uint16) error {
 	before, err := rnd.runStep(ctx, stepRequest{Step: stepLook})
 	if err != nil {
@@ -150,9 +150,9 @@ func (rnd *round) chooseCutoffAndEpoch(votes []vote) (cutoff int64, err error) {
 	return cutoff, nil
 }
 
-// runStep has all members take a step concurrently, and returns their votes by member index. It
-// fails if a member does not respond, objects, sees different owners, or has restarted since the
-// roll step.
+// runStep has all members perform one step of the round concurrently, and returns their votes by
+// member index. It fails if a member does not respond, refuses to reap, sees different owners, or
+// has restarted since the round's first step.
 func (rnd *round) runStep(ctx context.Context, s stepRequest) ([]vote, error) {
 	members := rnd.view.Ring.Members()
 	votes := make([]vote, len(members))

@@ -50,7 +50,8 @@ func isTombstone(o vclock.Object) bool {
 	return !o.Missing() && !slices.ContainsFunc(o.Siblings, func(s vclock.Sibling) bool { return !s.Deleted })
 }
 
-// deadFrom returns the time from which reads return no value of o, or never.
+// deadFrom returns the time, in Unix milliseconds, from which reads return no value of o. It
+// returns the constant never if a visible value has no expiry.
 func (b Bucket) deadFrom(o vclock.Object) (at int64) {
 	if last, ok := o.Winner(); ok && b.LastWriteWins {
 		return invisibleFrom(&last)

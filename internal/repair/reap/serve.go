@@ -58,8 +58,9 @@ func (r *Reaper) Serve(ctx context.Context, kind cluster.Kind, request []byte) (
 	return nil, fmt.Errorf("reap: unknown kind %d", kind)
 }
 
-// serveStep takes one step of a round, unless this node objects, and responds with its vote. In
-// addition to the objections of currentVote, a node objects if it has started recently.
+// serveStep performs this node's part of one step of a reaping round, and responds with its vote.
+// It skips the step, and gives the reason in the vote, if currentVote finds a reason not to reap or
+// this node has started recently.
 func (r *Reaper) serveStep(ctx context.Context, view *cluster.View, request []byte) ([]byte, error) {
 	var s stepRequest
 	if err := json.Unmarshal(request, &s); err != nil {
@@ -128,9 +129,9 @@ func (r *Reaper) takeStep(ctx context.Context, view *cluster.View, s stepRequest
 	return fmt.Errorf("reap: unknown step %.32q", s.Step)
 }
 
-// ifStillCurrent calls store, which stores the epoch of a round, unless the ring has changed or the
-// store has become stale since the step started. Otherwise the epoch of an old copy could survive a
-// rewind.
+// ifStillCurrent calls store, which saves the epoch of a round. It returns an error instead if the
+// ring has changed since view was taken or the local data is stale. Otherwise the epoch of an old
+// copy of the data directory could survive [Epochs.Rewind].
 func (r *Reaper) ifStillCurrent(view *cluster.View, store func() error) error {
 	r.epochSem <- struct{}{}
 	defer func() { <-r.epochSem }()
@@ -162,8 +163,9 @@ func (r *Reaper) raiseStoreEpoch(epoch uint64) error {
 	return nil
 }
 
-// currentVote describes this node's current state, including any reason why it objects to reaping.
-// Hints are an objection unless byKey is true.
+// currentVote returns this node's state for the leader of a round, including any reason why reaping
+// must not proceed. Undelivered hints are such a reason unless byKey is true, which means that the
+// leader checks the hints of each key.
 func (r *Reaper) currentVote(byKey bool) vote {
 	view := r.cfg.View()
 	v := vote{

@@ -50,6 +50,8 @@ type ownersVersion struct {
 	NVals uint64 `json:"n_vals"`
 }
 
+// ownersVersionOf returns the ring version and the hash of the n_vals in v, which together
+// determine the owners of every key.
 func ownersVersionOf(v *cluster.View) ownersVersion {
 	return ownersVersion{v.Ring.Version(), v.Placement}
 }

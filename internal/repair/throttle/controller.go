@@ -105,9 +105,10 @@ func (c *controller) updateBaseline(m time.Duration) {
 	c.baseline += time.Duration(float64(m-c.baseline) / float64(c.samples))
 }
 
-// updateCalibration counts down a running calibration. It starts a new one after calibrateAfter of
-// background work, or immediately if no baseline is known yet. quiet means that the window had
-// little or no background work.
+// updateCalibration advances the calibration timers by one window of the given duration. A
+// calibration is a period at the minimum rate, in which the baseline latency is measured. A new one
+// starts after calibrateAfter of background work, or immediately if no baseline is known yet. quiet
+// means that the window had little or no background work.
 func (c *controller) updateCalibration(quiet bool, duration time.Duration) {
 	switch {
 	case c.calibrationLeft > 0:

@@ -102,8 +102,9 @@ func (t *Throttle) RecordLatency(took time.Duration) {
 	t.closeWindow()
 }
 
-// closeWindow ends the current window if it has lasted long enough, and adjusts the rate. It never
-// blocks, and returns immediately if another goroutine holds the lock.
+// closeWindow ends the current window of latency measurements if it has lasted long enough, and
+// adjusts the rate to its mean latency. It never blocks, and returns immediately if another
+// goroutine holds the lock.
 func (t *Throttle) closeWindow() {
 	now := time.Since(t.started)
 	if int64(now) < t.windowEnd.Load() || !t.mu.TryLock() {
