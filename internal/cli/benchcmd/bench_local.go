@@ -88,6 +88,7 @@ type logTail struct {
 
 const keptLogLines = 20
 
+// Write stores one log line, and keeps only the last keptLogLines lines. It never fails.
 func (l *logTail) Write(line []byte) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -135,7 +135,7 @@ const (
 
 // useComparisonDefaults replaces the defaults of the flags that were not given with values that
 // suit a comparison of quorums: a short mixed workload with few clients, a count of stale reads,
-// and the classic matrix.
+// and the combinations of R and W in [bench.MatrixClassic].
 func (o *benchOptions) useComparisonDefaults(f *pflag.FlagSet) {
 	c := &o.cfg
 	unless := func(flag string, set func()) {

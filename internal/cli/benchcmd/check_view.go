@@ -80,6 +80,7 @@ func checkSummary(p output.Palette, r *check.Report, operations int) string {
 	return p.Bad.Sprintf("not clean: %s", strings.Join(kinds, ", ")) + what
 }
 
+// number formats n in decimal.
 func number(n int) string { return strconv.Itoa(n) }
 
 // showCheckProgress displays the progress of a check on w until stop is called.

@@ -25,6 +25,8 @@ func showLoadProgress(w io.Writer, size int64, progress func() loadProgress) (st
 	return output.ShowProgress(w, loadLinePrinter(w, size), func() (func(loadProgress), func()) { return newLoadBar(w, size) }, progress)
 }
 
+// loadLinePrinter returns a function that prints the progress of a load to w as one line. size is
+// the size of the input in bytes, or -1 if it is unknown.
 func loadLinePrinter(w io.Writer, size int64) func(loadProgress) {
 	return func(c loadProgress) { output.Warn(w, "%s", c.formatLine(size)) }
 }

@@ -66,6 +66,8 @@ See docs/operate/membership.md.`,
 	return cmd
 }
 
+// renderReplacement returns a line that says whether the node is replacing the old member, or is
+// waiting because the replacement could lose data.
 func renderReplacement(r *client.Replacement) string {
 	node, old := output.Printable(r.Node), output.Printable(oldName(r.Node, r.Replaces))
 	if r.Risk != "" {

@@ -106,6 +106,8 @@ func describeWaitingNode(w client.Waiter) string {
 	return output.Printable(text)
 }
 
+// describeStage returns the description of a stage of a membership change, or the stage's name if
+// this binary does not know it.
 func describeStage(stage string) string {
 	if text, ok := stageDescriptions[stage]; ok {
 		return text

@@ -79,6 +79,8 @@ automatically when client latency rises.`,
 	return cmd
 }
 
+// describeThrottle returns the line that reports a rate limit, which is in objects per second and
+// member.
 func describeThrottle(rate float64) string {
 	objects := strconv.FormatFloat(rate, 'f', -1, 64) + " objects"
 	if rate == 1 {

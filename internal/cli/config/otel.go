@@ -98,6 +98,7 @@ func (o otelEnv) collectorURL() (name, endpoint string) {
 	return name, endpoint
 }
 
+// hostOf returns the lower-case host name of a URL or of a host:port address, without the port.
 func hostOf(endpoint string) string {
 	u, err := url.Parse(endpoint)
 	if err != nil || u.Host == "" {

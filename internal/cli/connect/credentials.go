@@ -129,6 +129,8 @@ func readTLS(ca, cert, key string) (*tls.Config, error) {
 	return config, nil
 }
 
+// readKeyPair loads a client certificate and its private key from the PEM files at the paths cert
+// and key. Both paths are required.
 func readKeyPair(cert, key string) (tls.Certificate, error) {
 	if cert == "" || key == "" {
 		return tls.Certificate{}, errors.New("a client certificate needs both --cert and --cert-key")

@@ -115,6 +115,8 @@ func newNamePrinter(w io.Writer, noun string, asJSON bool) *namePrinter {
 	return &namePrinter{out: bufio.NewWriterSize(w, 64<<10), json: asJSON, terminal: output.IsTerminal(w), noun: noun}
 }
 
+// print writes one name as a JSON element or as a line, which is escaped on a terminal. It counts
+// the name, and flushes the output at most once per flushInterval.
 func (p *namePrinter) print(name string) error {
 	var err error
 	switch {

@@ -142,6 +142,8 @@ func newChaosStatusCmd(to *chaosController) *cobra.Command {
 	return cmd
 }
 
+// renderChaos returns the text of "chaos status": a table of the nodes, the blocked links, and the
+// latency settings.
 func renderChaos(p output.Palette, s control.State) string {
 	rows := [][]output.Cell{output.HeaderCells(p, "NAME", "STATE", "PID", "HTTP", "PEER")}
 	for _, n := range s.Nodes {
@@ -171,6 +173,7 @@ func renderChaos(p output.Palette, s control.State) string {
 // chaosController is the address of the chaos controller of a running "dev --chaos".
 type chaosController struct{ url string }
 
+// newClient returns a client for the controller, or a usage error if --chaos-url is malformed.
 func (c *chaosController) newClient() (*control.Client, error) {
 	conn, err := control.New(c.url)
 	if err != nil {

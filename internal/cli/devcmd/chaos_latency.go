@@ -94,7 +94,7 @@ cluster's base network: "chaos delay" and "chaos slow" add to it, and "chaos hea
 
 ` + presetHelp,
 		Example: `  cartwheel chaos latency regions`,
-		Args:    presetArgument, ValidArgs: choices,
+		Args:    validateLatencyArgs, ValidArgs: choices,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if _, err := control.ParsePreset(args[0]); err != nil {
 				return exit.UsageError(err)
@@ -104,8 +104,9 @@ cluster's base network: "chaos delay" and "chaos slow" add to it, and "chaos hea
 	}
 }
 
-// presetArgument validates the arguments of "chaos latency", and points to the commands that accept a duration.
-func presetArgument(cmd *cobra.Command, args []string) error {
+// validateLatencyArgs returns a usage error unless "chaos latency" has exactly one argument. It
+// also rejects a duration in place of a preset, and then suggests "chaos delay" and "chaos slow".
+func validateLatencyArgs(cmd *cobra.Command, args []string) error {
 	for _, arg := range args {
 		if d, err := time.ParseDuration(arg); err == nil && d > 0 {
 			return exit.Usagef(`"chaos latency" accepts a preset (%s), not a duration; use "cartwheel chaos delay NODE NODE %s" for one link, `+

@@ -15,18 +15,20 @@ import (
 // texts: released commands and clients match them too, so nodes must keep sending them. All other code uses errors.Is and
 // errors.As.
 
-// IsUnknownRoute reports whether a node is too old to have the requested route, as opposed to a 404 for an unknown bucket
-// type. The prefix is a released text.
+// IsUnknownRoute reports whether a node is too old to have the requested route, as opposed to a 404
+// for an unknown bucket type. It matches a prefix that released nodes send, which must not change.
 func IsUnknownRoute(e *client.StatusError) bool {
 	return strings.HasPrefix(e.Message, "there is no such resource")
 }
 
-// IsMemberDown reports whether a membership change was refused because a member is down. The phrase is a released text.
+// IsMemberDown reports whether a membership change was refused because a member is down. It matches
+// a phrase that released nodes send, which must not change.
 func IsMemberDown(e *client.QuorumError) bool { return strings.Contains(e.Message, "does not answer") }
 
 // statusMessage returns a node's error message on one line, with rejected bucket properties
 // converted from JSON to text. It removes the headings that Riak's format requires, and the advice
-// in a 401 or 429, because the command line gives its own. The removed parts are released texts.
+// in a 401 or 429, because the command line gives its own. The texts that it matches come from
+// released nodes, and must not change.
 func statusMessage(e *client.StatusError) string {
 	message := strings.TrimRight(strings.TrimPrefix(e.Message, "Error:\n"), "\n")
 	switch e.Status {

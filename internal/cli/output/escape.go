@@ -18,16 +18,16 @@ import (
 // EscapeControls replaces control characters other than newline and tab, the characters that reorder text, and bytes that
 // are not UTF-8. Inside a JSON string, the escapes have the same meaning as the characters that they replace.
 func EscapeControls(s string) string {
-	if utf8.ValidString(s) && !strings.ContainsFunc(s, isControl) {
+	if utf8.ValidString(s) && !strings.ContainsFunc(s, needsEscaping) {
 		return s
 	}
 	var b strings.Builder
 	for len(s) > 0 {
 		r, size := utf8.DecodeRuneInString(s)
 		switch {
-		case r == utf8.RuneError && size == 1, r < ' ' && isControl(r):
+		case r == utf8.RuneError && size == 1, r < ' ' && needsEscaping(r):
 			fmt.Fprintf(&b, `\x%02x`, s[0])
-		case isControl(r):
+		case needsEscaping(r):
 			fmt.Fprintf(&b, `\u%04x`, r)
 		default:
 			b.WriteString(s[:size])
@@ -37,7 +37,9 @@ func EscapeControls(s string) string {
 	return b.String()
 }
 
-func isControl(r rune) bool {
+// needsEscaping reports whether r could manipulate a terminal: r is a control character other than
+// newline and tab, or a Unicode character that embeds, overrides or isolates the text direction.
+func needsEscaping(r rune) bool {
 	return unicode.IsControl(r) && r != '\n' && r != '\t' || r >= '\u202a' && r <= '\u202e' || r >= '\u2066' && r <= '\u2069'
 }
 
@@ -60,6 +62,8 @@ func NewEscapingWriter(raw io.Writer) *EscapingWriter {
 	return &EscapingWriter{raw: raw, colours: UseColour(raw)}
 }
 
+// Write escapes p with [EscapeControls] and writes the result. It keeps colour codes if colours are
+// enabled, and holds back an incomplete UTF-8 sequence at the end of p until the next call.
 func (w *EscapingWriter) Write(p []byte) (int, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -86,8 +90,8 @@ func (w *EscapingWriter) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// Unescaped returns the output behind w, for data that must be written byte for byte and for the command's own control
-// sequences.
+// Unescaped returns the underlying writer if w is an [EscapingWriter], and otherwise w. Use it for
+// data that must be written byte for byte, and for the command's own control sequences.
 func Unescaped(w io.Writer) io.Writer {
 	if e, ok := w.(*EscapingWriter); ok {
 		return e.raw

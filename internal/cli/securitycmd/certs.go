@@ -37,6 +37,8 @@ func newParentCmd(name, short, long string) *cobra.Command {
 	}
 }
 
+// addDirFlag adds --dir, the directory with the CA and the certificates, and returns a pointer to
+// its value.
 func addDirFlag(cmd *cobra.Command) *string {
 	return cmd.Flags().String("dir", ".", "`directory` that contains ca/ and the subdirectories of the nodes and clients")
 }

@@ -42,6 +42,8 @@ See docs/operate/tokens.md.`,
 // tokensFile is the path of the tokens file, which comes from --tokens or from CARTWHEEL_TOKENS.
 type tokensFile struct{ flag string }
 
+// path returns the path of the tokens file from the flag or else from CARTWHEEL_TOKENS, or "" if
+// neither is set.
 func (f *tokensFile) path() string { return cmp.Or(f.flag, os.Getenv("CARTWHEEL_TOKENS")) }
 
 // validate returns a usage error if the path is missing or malformed. It has the signature of a

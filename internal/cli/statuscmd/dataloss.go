@@ -122,6 +122,8 @@ func acknowledgeLoss(cmd *cobra.Command, c *client.Client, ids []string, asJSON 
 	return cmdutil.PrintResult(cmd, asJSON, raw, text)
 }
 
+// fetchDataLoss requests the cluster's data loss reports. If the node is too old to record data
+// loss, the error says so.
 func fetchDataLoss(cmd *cobra.Command, c *client.Client) (*client.DataLoss, error) {
 	loss, err := c.DataLoss(cmd.Context())
 	if e, ok := errors.AsType[*client.StatusError](err); ok && e.Status == http.StatusNotFound {

@@ -64,8 +64,9 @@ type diagnosis struct {
 	Risks []health.Finding `json:"risks"` // sorted by severity, the most severe first
 }
 
-// diagnose ranks the cluster's findings and risks together. The result is degraded if the most
-// severe of them is. It returns an error if the node is too old to report risks.
+// diagnose merges the cluster's health findings and risks into one list, ordered by severity. The
+// diagnosis has the cluster's health state, or is degraded if any entry is degraded. It returns an
+// error if the node is too old to report risks.
 func diagnose(view *client.Cluster) (diagnosis, error) {
 	var response struct {
 		Verdict health.Summary   `json:"verdict"`

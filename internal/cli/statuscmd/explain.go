@@ -159,6 +159,7 @@ func (r replicaState) tableRow(p output.Palette, state health.ReplicaState) []ou
 	return row
 }
 
+// clockText returns the entries of the replica's vector clock, separated by spaces.
 func (r replicaState) clockText() string {
 	var entries []string
 	for _, c := range r.Clock {

@@ -49,8 +49,9 @@ func (s clusterStatus) renderPeerTLS(p output.Palette) string {
 	return text
 }
 
-// notRespondingSuffix returns a remark for a count of members with a security setting, if some members are not up. Without the
-// remark, those members would seem to be insecure.
+// notRespondingSuffix returns a text such as " (2 not responding)", or "" if all members are up. It
+// follows a count of secure members, in which the missing members would otherwise seem to be
+// insecure.
 func (s clusterStatus) notRespondingSuffix() string {
 	unknown := 0
 	for _, m := range s.Members {

@@ -142,6 +142,8 @@ func renderScrub(s *client.Scrub, p output.Palette) string {
 	return b.String()
 }
 
+// formatCorruption returns the numbers of corrupt tables and records that a scrub has found, or
+// "none".
 func formatCorruption(r client.ScrubRound) string {
 	if r.DamagedTables+r.DamagedRecords == 0 {
 		return "none"

@@ -136,9 +136,10 @@ const (
 	stateUnresponsive = "unresponsive" // gossip reports it as up, but requests to it fail
 )
 
-// memberState returns the state of a member. Gossip and the circuit breaker need a few seconds to notice a crash, whereas
-// the health findings are based on requests that have just failed. The state uses all three, so that the member count,
-// the table and the findings agree.
+// memberState returns stateUp, stateUnresponsive or stateDown for a member. It combines gossip, the
+// circuit breaker and the health findings, so that the member count, the table and the findings
+// agree. The first two need a few seconds to notice a crash, whereas the findings are based on
+// requests that have just failed.
 func (s clusterStatus) memberState(m client.Member) string {
 	if !m.Alive {
 		return stateDown

@@ -140,6 +140,8 @@ func fetchAndRenderTop(ctx context.Context, c *client.Client, p output.Palette) 
 	return renderTop(s, nodes, history, p), nil
 }
 
+// renderTop returns one screen of "top": the cluster's health, and a table with a row for each node
+// and a row of totals. It sorts nodes.Nodes by name.
 func renderTop(s clusterStatus, nodes status.NodeList, history topHistory, p output.Palette) string {
 	var b strings.Builder
 	b.WriteString(s.renderHealth(p))

@@ -90,11 +90,13 @@ type tree struct {
 	packages map[string]*types.Package
 }
 
+// newTree returns an importer for the version of the module whose files are in source.
 func (c *Checker) newTree(source fs.FS) *tree {
 	return &tree{checker: c, source: source, packages: map[string]*types.Package{}}
 }
 
-// Import implements types.Importer.
+// Import implements types.Importer. It type-checks a package of the module from t.source, without
+// function bodies, and caches the result. It passes other packages to importExternal.
 func (t *tree) Import(name string) (*types.Package, error) {
 	dir, inModule := strings.CutPrefix(name, modulePrefix)
 	if !inModule {

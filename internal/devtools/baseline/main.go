@@ -31,7 +31,8 @@ func main() {
 	os.Exit(1)
 }
 
-// run serves until a signal kills the process. It closes nothing, because the data directory is never read again.
+// run starts a baseline server with the data directory and the addresses in args, and serves until
+// a signal kills the process. It closes nothing, because the data directory is never read again.
 func run(args []string) (err error) {
 	if len(args) != 5 {
 		return errors.New("usage: baseline DIR HTTP-ADDRESS PEER-ADDRESS OTHER-PEER OTHER-PEER")

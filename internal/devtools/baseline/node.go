@@ -49,6 +49,8 @@ var (
 	policy   = []string{"default-src 'none'; style-src 'unsafe-inline'; sandbox"}
 )
 
+// ServeHTTP handles a PUT as a write and any other request as a read. It responds with 503 if the
+// request fails.
 func (n *node) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h := w.Header()
 	h["Content-Type"], h["Vary"], h["X-Content-Type-Options"], h["X-Cartwheel-Receipt"] = octets, vary, nosniff, receipt
@@ -61,6 +63,8 @@ func (n *node) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
+// serveGet responds with the local value, or with 404. To cost as much as a quorum read, it first
+// waits for a read from one peer, whose result it ignores.
 func (n *node) serveGet(w http.ResponseWriter, r *http.Request) error {
 	done := make(chan error, 1)
 	n.callPeer(n.peers[0], kindRead, []byte(r.URL.Path), done)
@@ -80,6 +84,8 @@ func (n *node) serveGet(w http.ResponseWriter, r *http.Request) error {
 	return err
 }
 
+// servePut stores the request body locally, sends the object to both peers, and responds with 204
+// once two replicas have synced it.
 func (n *node) servePut(w http.ResponseWriter, r *http.Request) error {
 	value := make([]byte, r.ContentLength)
 	if _, err := io.ReadFull(r.Body, value); err != nil {
@@ -118,6 +124,7 @@ func (n *node) servePeer(_ transport.Peer, req transport.Request, reply func(tra
 	}, func(err error) { reply(writeResponse(err)) })
 }
 
+// lookupRecord returns the in-memory record for a URL path, or the zero record if there is none.
 func (n *node) lookupRecord(path string) cachedRecord {
 	n.mu.Lock()
 	defer n.mu.Unlock()

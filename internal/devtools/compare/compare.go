@@ -75,9 +75,9 @@ func (p *plan) runSession(ctx context.Context, v session, report *Report) {
 	}
 }
 
-// runTrial loads any additional keys that the trial needs, and then measures the trial. It records
-// closed-loop rates in c.rates, and runs a tail trial at half of their median. It also returns an
-// error if a server has exited.
+// runTrial loads any additional keys that the trial needs, and then measures the trial. It adds the
+// throughput of a closed-loop trial to c.rates. A trial that measures tail latency runs at half the
+// median of those rates. It also returns an error if a server has exited.
 func (p *plan) runTrial(ctx context.Context, c *cluster, s trial) (Sample, error) {
 	if s.keys > c.storedKeys {
 		fmt.Fprintf(p.log, "  grows to %d keys\n", s.keys)
@@ -167,4 +167,5 @@ func (s Sample) logLine() string {
 	return text
 }
 
+// formatMillis formats a number of microseconds as milliseconds, such as "1.25 ms".
 func formatMillis(us float64) string { return fmt.Sprintf("%.2f ms", us/1000) }

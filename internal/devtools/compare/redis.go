@@ -20,6 +20,7 @@ import (
 // single fsync has taken more than 100 ms.
 const replicaAckTimeout = time.Second
 
+// redisSystem describes how to start and measure a Redis primary with two replicas.
 func redisSystem() *system {
 	return &system{
 		name: "redis", program: "redis-server", debianPackage: "redis-server", measureTail: true,

@@ -190,9 +190,11 @@ func computeRows(samples []Sample, order []Row) (all []Row) {
 	return all
 }
 
-func sampleRate(s Sample) float64      { return s.Rate }
-func sampleP99(s Sample) float64       { return s.P99 }
-func sampleP999(s Sample) float64      { return s.P999 }
+func sampleRate(s Sample) float64 { return s.Rate }
+func sampleP99(s Sample) float64  { return s.P99 }
+func sampleP999(s Sample) float64 { return s.P999 }
+
+// sampleServerCPU returns the servers' CPU time per operation, in microseconds.
 func sampleServerCPU(s Sample) float64 { return s.ServerCPU }
 
 // trialRatios divides the value of each sample by that of the reference sample from the same round

@@ -49,6 +49,8 @@ type system struct {
 	start func(ctx context.Context, c *cluster) error
 }
 
+// allSystems returns every configuration of Cartwheel, etcd, Redis and the baseline server that can
+// be measured.
 func allSystems() []*system {
 	return []*system{
 		cartwheelSystem("cartwheel", cartwheelConfig{durability: "fsync", memory: sharedMemory}),

@@ -60,6 +60,8 @@ type checker struct {
 	parsed map[string]func() (*ast.File, error) // guarded by mu, by path
 }
 
+// parseFile parses a Go file once, and returns the cached result afterwards. It is safe for
+// concurrent use.
 func (s *checker) parseFile(path string) (*ast.File, error) {
 	s.mu.Lock()
 	once := s.parsed[path]

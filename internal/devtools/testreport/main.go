@@ -205,6 +205,8 @@ func (r *packageRun) skipReason(test string) string {
 	return strings.Join(messages, " ")
 }
 
+// isPackageLine reports whether s is the line in which "go test" says that a package has passed or
+// has no test files.
 func isPackageLine(s string) bool {
 	return strings.HasPrefix(s, "ok  \t") || strings.HasPrefix(s, "?   \t")
 }

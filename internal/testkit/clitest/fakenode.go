@@ -50,7 +50,7 @@ type fakeValue struct {
 // FakeReceipt is the receipt in every response of a FakeNode.
 const FakeReceipt = "replicas=2 primaries=2 fallbacks=0 durable=2 n=3 ring=17"
 
-// StartFakeNode starts a FakeNode, and makes it the endpoint until the test finishes.
+// StartFakeNode starts a FakeNode, and points CARTWHEEL_ENDPOINT to it until the test finishes.
 func StartFakeNode(t *testing.T) *FakeNode {
 	t.Helper()
 	f := &FakeNode{Objects: map[string]*FakeObject{}}
@@ -60,6 +60,8 @@ func StartFakeNode(t *testing.T) *FakeNode {
 	return f
 }
 
+// ServeHTTP handles /ping, batches, and requests for single objects. It records the size of each
+// batch in f.Batches.
 func (f *FakeNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	body, _ := io.ReadAll(r.Body)
 	f.Mu.Lock()
@@ -160,6 +162,8 @@ func (o *FakeObject) put(r *http.Request, body []byte) {
 	o.Context += "c"
 }
 
+// notFound responds with 404. If the object has a causal context, it adds the headers of a
+// tombstone.
 func (o *FakeObject) notFound(w http.ResponseWriter) {
 	if o.Context != "" {
 		w.Header().Set("X-Riak-Vclock", o.Context)
@@ -169,6 +173,8 @@ func (o *FakeObject) notFound(w http.ResponseWriter) {
 	_, _ = io.WriteString(w, "not found\n")
 }
 
+// get responds with the object's only value, with 300 and a multipart body for siblings, or with
+// 404. The vtag parameter selects one sibling.
 func (o *FakeObject) get(w http.ResponseWriter, r *http.Request) {
 	values := o.values
 	if tag := r.URL.Query().Get("vtag"); tag != "" {

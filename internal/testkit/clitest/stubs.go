@@ -15,8 +15,8 @@ import (
 	"cartwheel/internal/testkit/rawhttp"
 )
 
-// ServeJSON starts a node that responds to path with body and to all other paths with 404, and
-// makes it the endpoint.
+// ServeJSON starts a stub node that responds to path with body and to all other paths with 404, and
+// points CARTWHEEL_ENDPOINT to it.
 func ServeJSON(t *testing.T, path, body string) {
 	t.Helper()
 	srv := httptest.NewServer(rawhttp.AsNode(func(w http.ResponseWriter, r *http.Request) {
@@ -56,9 +56,9 @@ func ServeChanges(t *testing.T, status int, response, change string) *[]string {
 	return ServeChangesWithPlan(t, SamplePlan, status, response, change)
 }
 
-// ServeChangesWithPlan starts a node and makes it the endpoint. The node responds to a GET with
-// change, to a request for a plan with plan, and to any other request with status and response. The
-// result records those other requests.
+// ServeChangesWithPlan starts a stub node for membership changes, and points CARTWHEEL_ENDPOINT to
+// it. The stub responds to a GET with change, to a request for a plan with plan, and to any other
+// request with status and response. The result records those other requests.
 func ServeChangesWithPlan(t *testing.T, plan string, status int, response, change string) *[]string {
 	t.Helper()
 	requests := &[]string{}
@@ -81,9 +81,9 @@ func ServeChangesWithPlan(t *testing.T, plan string, status int, response, chang
 	return requests
 }
 
-// ServeBucket starts a node that serves the keys for an export, and makes it the endpoint. props is
-// the bucket's resolve property. The value of each key is the key itself, unless response returns a
-// batch line for that key.
+// ServeBucket starts a stub node that serves the keys for an export, and points CARTWHEEL_ENDPOINT
+// to it. props is the bucket's resolve property. The value of each key is the key itself, unless
+// response returns a batch line for that key.
 func ServeBucket(t *testing.T, keys []string, props string, response func(key string) string) {
 	t.Helper()
 	var mu sync.Mutex
@@ -143,8 +143,9 @@ func ServeBucket(t *testing.T, keys []string, props string, response func(key st
 	t.Setenv(config.EndpointVariable, srv.URL)
 }
 
-// ServeProperties starts a node that serves the properties of any bucket or type, and a few lists,
-// and makes it the endpoint. last records the most recent write.
+// ServeProperties starts a stub node and points CARTWHEEL_ENDPOINT to it. The stub serves fixed
+// properties for any bucket or type, fixed lists of types, buckets and keys, and a healthy status.
+// last records the method, path and body of the most recent write.
 func ServeProperties(t *testing.T) (last *string) {
 	last = new(string)
 	srv := httptest.NewServer(rawhttp.AsNode(func(w http.ResponseWriter, r *http.Request) {

@@ -79,6 +79,8 @@ func (l *Lab) StartChaosDev(tb testing.TB, nodes int) *Dev {
 // the URL and the process id.
 var devNodeLine = regexp.MustCompile(`(?m)^(n\d)\s+(https?://127\.0\.0\.1:\d+)\s+pid=(\d+)$`)
 
+// awaitReadyLine waits until "cartwheel dev" prints its "ready" line. The test fails if the command
+// exits first, or after ShortTimeout.
 func (d *Dev) awaitReadyLine(tb testing.TB) {
 	tb.Helper()
 	Eventually(tb, ShortTimeout, "dev is ready", func() error {

@@ -47,6 +47,7 @@ const (
 // the node's /30 subnet.
 func NodeAddr(i int) string { return fmt.Sprintf("10.77.%d.2", i+1) }
 
+// routerAddr returns the router's IP address in the subnet of node i.
 func routerAddr(i int) string { return fmt.Sprintf("10.77.%d.1", i+1) }
 
 // NewNetwork creates the namespaces for the given number of nodes, and removes them at the end of

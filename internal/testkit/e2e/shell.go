@@ -31,7 +31,8 @@ func RequireTools(tb testing.TB, tools ...string) {
 	}
 }
 
-// RunSession runs a session against a new cluster, and returns the differences from the expected output.
+// RunSession runs the shell commands of s against a new dev cluster, and returns the differences
+// from their expected output.
 func (l *Lab) RunSession(tb testing.TB, s Session) []string {
 	tb.Helper()
 	return l.SessionRunner(tb)(s)
@@ -57,23 +58,24 @@ func (l *Lab) SessionRunner(tb testing.TB) func(Session) []string {
 	}
 }
 
-// RunSession runs a session against this cluster, in the directory dir and with CARTWHEEL_ENDPOINT
-// set to endpoints. It returns the differences from the expected output.
+// RunSession runs the shell commands of s against this cluster, in the directory dir and with
+// CARTWHEEL_ENDPOINT set to endpoints. It returns the differences from their expected output.
 func (d *Dev) RunSession(tb testing.TB, s Session, dir, endpoints string) []string {
 	tb.Helper()
 	return d.RunSessionWithPrelude(tb, scopedPkill, s, dir, endpoints)
 }
 
-// RunSessionWithPrelude is like RunSession, but runs the caller's shell code first instead of
-// scopedPkill. If the session kills processes, the prelude must confine it to its own cluster.
+// RunSessionWithPrelude is like RunSession, but first runs the shell code in prelude. That code
+// replaces scopedPkill, so if the session kills processes, the prelude must restrict the signals to
+// this cluster's nodes.
 func (d *Dev) RunSessionWithPrelude(tb testing.TB, prelude string, s Session, dir, endpoints string) []string {
 	tb.Helper()
 	return d.lab.RunScript(tb, prelude, s.WithBasePort(d.Port), dir, "CARTWHEEL_ENDPOINT="+endpoints, "SESSION_PIDS="+strings.Join(d.PIDs(), " "))
 }
 
-// RunScript runs the prelude and the session in the directory dir, with the binary in the PATH and
-// with the additional environment variables. It does not start a cluster. It returns the
-// differences from the expected output.
+// RunScript runs the shell code in prelude and then the commands of s with bash, in the directory
+// dir, with the binary in the PATH and with the additional environment variables. It does not start
+// a cluster. It returns the differences from the expected output.
 func (l *Lab) RunScript(tb testing.TB, prelude string, s Session, dir string, env ...string) []string {
 	tb.Helper()
 	script := filepath.Join(tb.TempDir(), "session.sh")

@@ -22,8 +22,9 @@ type sweeper struct {
 	pipe io.Closer // the write end, which the test process holds
 }
 
-// startSweeper starts the test binary again as the sweeper for dir. The binary must call
-// [RunIfSweeper] before it does anything else.
+// startSweeper starts the test binary again as a sweeper: a process that kills the programs below
+// dir and removes dir when the test process exits. The binary must call [RunIfSweeper] before it
+// does anything else.
 func startSweeper(dir string) (*sweeper, error) {
 	self, err := os.Executable()
 	if err != nil {
@@ -41,7 +42,8 @@ func startSweeper(dir string) (*sweeper, error) {
 	return s, nil
 }
 
-// cleanUp makes the sweeper clean up now, and waits until it has exited.
+// cleanUp makes the sweeper process kill the lab's remaining processes and remove the lab's
+// directory now, and waits until the sweeper has exited.
 func (s *sweeper) cleanUp() error {
 	if err := errors.Join(s.pipe.Close(), s.cmd.Wait()); err != nil {
 		return fmt.Errorf("sweep: %w", err)
@@ -49,8 +51,9 @@ func (s *sweeper) cleanUp() error {
 	return nil
 }
 
-// RunIfSweeper returns immediately in a normal test process. In a sweeper process, it waits until
-// the test process exits or closes the pipe, cleans up, and exits.
+// RunIfSweeper returns immediately in a normal test process. In the cleanup process that [NewLab]
+// starts, it waits until the test process exits or closes the pipe. It then kills the lab's
+// remaining processes, removes the lab's directory, and exits.
 func RunIfSweeper() {
 	dir := os.Getenv(sweepDirEnv)
 	if dir == "" {

@@ -41,6 +41,8 @@ func Check(t *testing.T, cases []Case) {
 	}
 }
 
+// roundTrip returns an error unless c.Value encodes to c.JSON, apart from white space, and c.JSON
+// decodes to c.Value.
 func (c Case) roundTrip() error {
 	var want bytes.Buffer
 	if err := json.Compact(&want, []byte(c.JSON)); err != nil {
@@ -118,6 +120,8 @@ func (c coverage) visit(v reflect.Value) {
 	}
 }
 
+// isPopulated reports whether v is not its type's zero value. A slice or map must have at least one
+// element.
 func isPopulated(v reflect.Value) bool {
 	if v.Kind() == reflect.Slice || v.Kind() == reflect.Map {
 		return v.Len() > 0

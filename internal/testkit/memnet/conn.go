@@ -217,6 +217,9 @@ func (c *conn) Close() error {
 	return nil
 }
 
+// closeLocked closes this end, discards its unread bytes, and wakes the waiters of both ends.
+// Unless this end has failed, it also sends a FIN to the peer. It does nothing if this end is
+// already closed.
 func (c *conn) closeLocked() {
 	if c.closed {
 		return

@@ -96,6 +96,7 @@ func (n *Net) Host(name string) *Host {
 	return &Host{n: n, h: h, incarnation: h.incarnation}
 }
 
+// hostLocked returns the named host, and creates it if necessary.
 func (n *Net) hostLocked(name string) *host {
 	h := n.hosts[name]
 	if h == nil {
@@ -111,6 +112,8 @@ func (n *Net) hostLocked(name string) *host {
 	return h
 }
 
+// linkLocked returns the one-way link between two hosts, and creates the link and the hosts if
+// necessary.
 func (n *Net) linkLocked(from, to string) *link {
 	l := n.links[[2]string{from, to}]
 	if l == nil {

@@ -133,6 +133,8 @@ func (p *packetConn) Close() error {
 	return nil
 }
 
+// closeLocked closes the socket, discards its queued packets, frees its port, and wakes blocked
+// readers.
 func (p *packetConn) closeLocked() {
 	p.closed, p.queue = true, nil
 	delete(p.host.packets, p.port)

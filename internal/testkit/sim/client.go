@@ -82,7 +82,8 @@ func (s *kvClient) randomOptions() quorum.Options {
 	return o
 }
 
-// readKey reads a key through a random node.
+// readKey reads a key through a random node with random quorums. If the read succeeds, it records
+// the result in the history and keeps the context for the client's next write.
 func (s *kvClient) readKey(key ring.Key) {
 	s.readVia(s.rng.IntN(len(s.c.machines)), key, s.randomOptions())
 }

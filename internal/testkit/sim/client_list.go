@@ -33,6 +33,8 @@ func staticKeyNames() (names []string) {
 	return names
 }
 
+// staticKey returns the full key for a name in staticBucket. Static keys are written once before
+// the first fault, and never change.
 func staticKey(name string) ring.Key {
 	return ring.Key{Type: "default", Bucket: staticBucket, Key: name}
 }

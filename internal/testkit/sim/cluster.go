@@ -149,7 +149,9 @@ func (c *Cluster) lastStart() time.Time {
 	return c.lastStartedAt
 }
 
-// runningNode returns the node of machine i, or nil if it is down, and the machine's incarnation.
+// runningNode returns the node of machine i, or nil if the node is down. It also returns the
+// machine's incarnation, a counter with which callers detect that the node has stopped in the
+// meantime.
 func (c *Cluster) runningNode(i int) (*node.Node, int) {
 	m := c.machines[i]
 	m.mu.Lock()

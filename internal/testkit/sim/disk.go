@@ -72,7 +72,8 @@ func (d *disk) commit(store func() error) error {
 	return nil
 }
 
-// freeBytes is the store's hook for the free disk space.
+// freeBytes returns the free space that the store sees: the value given to limitSpace, or otherwise
+// 1 TiB.
 func (d *disk) freeBytes() int64 {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -107,6 +108,7 @@ func (d *disk) failNext(how commitFailure) {
 // concurrent use.
 type clock struct{ offset atomic.Int64 }
 
+// now returns the machine's wall-clock time, including its injected skew.
 func (c *clock) now() time.Time { return time.Now().Add(time.Duration(c.offset.Load())) }
 
 // hangFor makes the next commit take the given time.

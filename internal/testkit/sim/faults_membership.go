@@ -30,7 +30,11 @@ var membershipFaults = []fault{
 // still be on two disks.
 const minMembers = 2
 
+// joinOne starts one new node that joins the cluster. It returns false if no machine is unused.
 func (x *nemesis) joinOne() bool { return x.joinNodes(1) }
+
+// joinTwo starts two new nodes that join the cluster. It returns false if fewer than two machines
+// are unused.
 func (x *nemesis) joinTwo() bool { return x.joinNodes(2) }
 
 // joinNodes starts count new nodes on unused machines. It starts none and returns false if there

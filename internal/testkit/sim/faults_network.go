@@ -109,7 +109,8 @@ func (x *nemesis) flapLink() bool {
 	return true
 }
 
-// healNetwork is the entry of the fault table that calls healLinks.
+// healNetwork restores all cut links, except those of the long network partition. It logs this, and
+// always returns true, for use in a fault table.
 func (x *nemesis) healNetwork() bool {
 	x.log("heal the links")
 	x.healLinks()

@@ -131,6 +131,8 @@ type readResult struct {
 	context vclock.Clock
 }
 
+// newReadResult returns the causal context of an object that was read, and the ids under which the
+// history knows its siblings.
 func newReadResult(key ring.Key, o vclock.Object) readResult {
 	return readResult{requestIDs(withHistoryIDs(key, o)), o.Context()}
 }
@@ -191,8 +193,9 @@ func (h *History) recordRead(r read) {
 	h.reads = append(h.reads, r)
 }
 
-// recordLoss records that a node loses data now. A loss of unsynced data is not limited by the last
-// convergence, because unsynced writes may be older than that.
+// recordLoss records that a node loses data now. It also stores the time of the last convergence,
+// because writes from before that time are safe on other owners. It omits that time for a loss of
+// unsynced data, because older writes may still be unsynced.
 func (h *History) recordLoss(l loss) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

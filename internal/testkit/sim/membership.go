@@ -163,9 +163,9 @@ func (c *Cluster) retryOperatorTasks() {
 	}
 }
 
-// removeDeadMember removes a member whose disk is gone. No other member has lost data in this
-// round, so the data-loss guard may refuse only if some bucket has an n_val of 1. In that case, the
-// operator uses --force.
+// removeDeadMember requests the force-removal of a member whose disk is gone. If the cluster
+// refuses and some bucket may have an n_val of 1, it repeats the request with --force. Otherwise
+// the data-loss guard has no reason to refuse, because no other member has lost data in this round.
 func (c *Cluster) removeDeadMember(uuid string) {
 	if c.requestChange(c.activeMachines()[0], "/cluster/change", `{"remove":["`+uuid+`"]}`) == changeRefused && c.plan.newBuckets {
 		c.requestChange(c.activeMachines()[0], "/cluster/change", `{"remove":["`+uuid+`"],"force":true}`)

@@ -133,6 +133,7 @@ func (x *nemesis) injectFrom(table []fault) {
 	}
 }
 
+// countFault adds one to the number of times that the named fault was injected.
 func (x *nemesis) countFault(name string) {
 	x.mu.Lock()
 	defer x.mu.Unlock()

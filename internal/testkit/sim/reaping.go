@@ -72,9 +72,9 @@ func (x *nemesis) stopHintHolder() bool {
 	return false
 }
 
-// allowReaping runs after each fault of a reaping history, and does nothing in one of three calls.
-// Otherwise it heals the links and resets the clocks, without which no round of reaping would
-// complete. It then injects one of reapingFaults. It sleeps for a few seconds around each step.
+// allowReaping gives the cluster a chance to reap tombstones between two faults. In two of three
+// calls, it heals the links and resets the clocks, without which no round of reaping would
+// complete, and then injects one of reapingFaults. It sleeps for a few seconds around each step.
 func (x *nemesis) allowReaping() {
 	if x.rng.IntN(3) == 0 {
 		return

@@ -49,7 +49,9 @@ type recovery struct {
 	mayReportLoss bool // the lost replicas could have been the only ones
 }
 
-// runRecovery runs a recovery history. The caller must be in a synctest bubble.
+// runRecovery runs the recovery history for a seed: it starts a cluster, runs scenariosPerRun
+// random failure scenarios that an operator handles, and checks the data after each. Violations
+// fail the test. The caller must be in a synctest bubble.
 func runRecovery(t *testing.T, seed uint64) Outcome {
 	rng, start := rand.New(rand.NewPCG(seed, 0x7ec0)), time.Now()
 	var trace logBuffer

@@ -295,6 +295,8 @@ type stringAddr string
 func (stringAddr) Network() string  { return "text" }
 func (a stringAddr) String() string { return string(a) }
 
+// packetPair opens two packet sockets on addr, which must have port 0. They are closed when the
+// test ends.
 func packetPair(t *testing.T, n Network, addr string) (p, q net.PacketConn) {
 	t.Helper()
 	for _, c := range []*net.PacketConn{&p, &q} {
