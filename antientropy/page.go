@@ -102,8 +102,9 @@ func (r *pageReader) visitRecord(ctx context.Context, name string, o vclock.Obje
 	return true
 }
 
-// waitForNextRecord reports whether the page may cover another record. It waits for the throttle
-// after every scanStep records.
+// waitForNextRecord waits for the throttle after every scanStep records, and reports whether
+// another record may be read. It returns false at the page's record or size limit, or if a wait
+// fails or ends after the page's deadline. It stores the error of the wait in r.waitErr.
 func (r *pageReader) waitForNextRecord(ctx context.Context) bool {
 	if r.scanned == maxPageRecords || r.size >= maxPageBytes {
 		return false

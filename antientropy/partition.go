@@ -51,9 +51,9 @@ type commit struct {
 	wasCorrupt    bool   // the previous record was corrupt, so before is unknown
 }
 
-// applyCommit updates the trees for one commit. It returns true if the partition must be scanned
-// again, because the previous digest is unknown or the trees are inconsistent. It runs on the
-// store's batch writer. In that case it has discarded the trees and requested the scan.
+// applyCommit updates the trees, including those of a running scan, for one committed change of a
+// record. If the previous digest is unknown or the trees turn out to be inconsistent, it discards
+// the trees, requests a scan and returns true. It runs on the store's batch writer.
 func (p *partitionState) applyCommit(c commit) (rescan bool) {
 	hash := hashName(c.name)
 	p.mu.Lock()
@@ -158,7 +158,8 @@ func (p *partitionState) startScan() {
 	p.scanWanted, p.scanInvalid = false, false
 }
 
-// addScanned adds a record of the scan's snapshot to the new trees.
+// addScanned adds one scanned record to the tree for n_val n that the running scan is building.
+// hash is the hash of the record's name, and digest is the digest of its object.
 func (p *partitionState) addScanned(n int, hash, digest uint64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -222,7 +223,8 @@ func (p *partitionState) finishScan(corruptNames map[string]bool) (result scanRe
 	return result
 }
 
-// treeStatus returns the generation of the trees, and whether they are valid.
+// treeStatus returns the generation of the trees, which increases whenever they are discarded, and
+// whether the trees are valid.
 func (p *partitionState) treeStatus() (generation uint64, ready bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -90,8 +90,8 @@ func (m *Manager) needsCopyFromLocked(key replicaID) bool {
 	return !containsSorted(c.skippable, key.partition) || !m.cfg.LowOnSpace()
 }
 
-// copyProgressLocked summarizes the replicas that this node must still copy from in a membership
-// change.
+// copyProgressLocked returns how many partitions this node must still copy in a membership change,
+// an estimate of their missing keys, and the members from which it must copy them.
 func (m *Manager) copyProgressLocked(p *placement) (c Copying) {
 	from := map[string]bool{}
 	for _, partition := range m.mu.copyState.moving {

@@ -81,7 +81,8 @@ func (m *Manager) setRecoveringLocked(partition uint16) {
 	m.mu.recoveringChanged = true
 }
 
-// recoveringSeqLocked returns the seq at which a recovering partition was last marked.
+// recoveringSeqLocked returns the sequence number (see m.mu.seq) at which the partition was last
+// marked as recovering, either alone or by MarkAllRecovering.
 func (m *Manager) recoveringSeqLocked(partition uint16) uint64 {
 	return max(m.mu.recoveringSeq[partition], m.mu.allRecoveringSeq)
 }
@@ -124,8 +125,9 @@ func (m *Manager) recordLiveness(p *placement) {
 	}
 }
 
-// isVerifiedLocked reports whether a replica was found or made equal by a session that started
-// after the last liveness change.
+// isVerifiedLocked reports whether a session has found or made a peer's replica equal to the local
+// replica. The session must have started after the last time that a member went down, came up or
+// restarted.
 func (m *Manager) isVerifiedLocked(key replicaID) bool {
 	return m.mu.verified[key].equalSeq > m.mu.livenessSeq
 }
@@ -168,8 +170,9 @@ func (m *Manager) clearRecovered(p *placement) {
 	}
 }
 
-// receivedSeqsLocked returns, for each other owner, the startSeq of the last session that received
-// all of its objects.
+// receivedSeqsLocked returns one sequence number (see m.mu.seq) for each other owner of the
+// partition. The number marks the start of the last session that received all of that owner's
+// objects, and is 0 if there was no such session.
 func (m *Manager) receivedSeqsLocked(p *placement, partition uint16) (receivedSeqs []uint64) {
 	for _, uuid := range p.otherOwners(partition) {
 		receivedSeqs = append(receivedSeqs, m.mu.verified[replicaID{uuid, partition}].receivedSeq)

@@ -68,9 +68,9 @@ func groupByPartition(list []*comparison) func(func([]*comparison) bool) {
 	}
 }
 
-// repairPartition repairs all trees of one partition, unless another session is already repairing
-// it. It sets the result of each comparison, and holds Config.Grace meanwhile. If another session
-// has the partition or the peer is busy, the result is skipped and the error is nil.
+// repairPartition repairs all trees of one partition, and sets the result of each comparison. It
+// holds Config.Grace meanwhile, so that no tombstones are reaped. If another session is repairing
+// the partition or the peer is busy, it sets resultSkipped and returns nil.
 func (s *session) repairPartition(ctx context.Context, group []*comparison) error {
 	p := group[0].local
 	if !p.claimRepair(s.peer) {

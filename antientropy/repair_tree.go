@@ -82,10 +82,13 @@ func (r *treeRepair) mergeBothWays(ctx context.Context, list []difference) error
 	return r.sendToPeer(ctx, sends)
 }
 
-// fetchObjects fills in the peer's objects for differences that have only its digests. To limit
-// memory, it fetches only what fits into one response, but at least one object. It returns n such
-// that list[:n] is ready to be merged. fetchObjects sets r.failed if the peer has lost one of the
-// objects.
+// fetchObjects requests from the peer the objects of the leading differences in list, and stores
+// each object and its current digest in the difference's remote entry. It skips keys that the peer
+// lacks or cannot read. To limit memory, it makes at most one request, whose response holds at
+// least one object.
+//
+// It returns n such that list[:n] is ready to be merged. It sets r.failed if the peer has lost an
+// object since it listed the key.
 func (r *treeRepair) fetchObjects(ctx context.Context, list []difference) (n int, err error) {
 	var names []string
 	var wanted []int

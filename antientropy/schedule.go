@@ -140,7 +140,8 @@ func (m *Manager) runJob(ctx context.Context, p *placement, j job) {
 	}
 }
 
-// nextJob chooses a job and marks its member as active. It returns false if there is no work.
+// nextJob returns the most urgent job (see chooseJob, which may advance *nextRoutine). It marks the
+// job's peer as active, so that the peer gets no second job. It returns false if there is no work.
 func (m *Manager) nextJob(p *placement, now time.Time, nextRoutine *time.Time) (job, bool) {
 	j, ok := m.chooseJob(p, now, nextRoutine)
 	if ok {

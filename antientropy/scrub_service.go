@@ -115,8 +115,10 @@ func (d storeScrubDisk) Save(state ScrubState) error {
 	return datadir.SaveJSON(d.files, ScrubFile, state)
 }
 
-// Tables implements [ScrubDisk]. If there are no other replicas, it keeps a copy of each corrupt
-// table before the table is rewritten.
+// Tables implements [ScrubDisk]. It divides the store's tables into parts shares, verifies the
+// share with the index part, and rewrites the corrupt tables. It returns how many were corrupt, and
+// how many of those could not be rewritten. If there are no other replicas, it first quarantines a
+// copy of each corrupt table.
 func (d storeScrubDisk) Tables(ctx context.Context, part, parts int, wait func(int) error) (damaged, left int, err error) {
 	// Without other replicas, a corrupt table is kept, because its records exist nowhere else.
 	v := d.view()
@@ -124,6 +126,9 @@ func (d storeScrubDisk) Tables(ctx context.Context, part, parts int, wait func(i
 	return d.store.Verify(ctx, storage.Verify{Part: part, Parts: parts, Keep: !replicated, Wait: wait})
 }
 
+// Hints implements [ScrubDisk]. It calls visit for each stored hint of the partition, with the UUID
+// of the hint's owner, its object and any read error. It stops at the first error from visit or
+// from the scan.
 func (d storeScrubDisk) Hints(partition uint16, visit func(string, vclock.Object, error) error) error {
 	for _, h := range d.store.Hints() {
 		var visitErr error

@@ -40,7 +40,7 @@ func (m *Manager) Status() Status {
 	s := Status{Unsure: m.countRecovering(p), Rebuilding: m.countRebuilding(p)}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.addVerifiedLocked(&s, p)
+	m.fillVerifiedLocked(&s, p)
 	for key, mark := range m.mu.dirty {
 		s.Dirty = append(s.Dirty, Pair{key.partition, key.member, mark.since})
 	}
@@ -88,8 +88,10 @@ func (m *Manager) countRebuilding(p *placement) (n int) {
 	return n
 }
 
-// addVerifiedLocked fills in s.Verified, s.Never and s.Oldest.
-func (m *Manager) addVerifiedLocked(s *Status, p *placement) {
+// fillVerifiedLocked lists in s.Verified when each owned partition was last verified with each
+// other owner. It counts the unverified pairs in s.Never, and sets s.Oldest to the earliest time,
+// which is zero if any pair is unverified.
+func (m *Manager) fillVerifiedLocked(s *Status, p *placement) {
 	for _, partition := range p.ownedPartitions() {
 		for _, member := range p.otherOwners(partition) {
 			v := Pair{Partition: partition, Member: member}

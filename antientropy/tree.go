@@ -57,7 +57,8 @@ type summary struct {
 	count int64
 }
 
-// hash returns the value that replicas compare, which is 0 for the empty set.
+// hash combines the XOR and the count of a set of keys into the hash that replicas compare. The
+// hash of the empty set is 0.
 func (c summary) hash() uint64 {
 	if c == (summary{}) {
 		return 0

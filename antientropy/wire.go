@@ -80,8 +80,10 @@ func encodeRoots(version uint64, q rootsRequest) []byte {
 	return b
 }
 
-// readRootsRequest decodes what encodeRoots wrote after the header. In all these decoders, the
-// argument of Count is the minimum size of an item in bytes.
+// readRootsRequest decodes the body of a request from encodeRoots, which holds the sender's n_vals
+// and the root hash of each tree to compare.
+//
+// In all request decoders, the argument of r.Count is the minimum size of a list item in bytes.
 func (r *reader) readRootsRequest() (q rootsRequest, err error) {
 	for range r.Count(1) {
 		q.nVals = append(q.nVals, int(r.Uint(maxNVal)))
@@ -122,6 +124,8 @@ func decodeRootReplies(b []byte, n int) ([]rootReply, error) {
 	return replies, r.End()
 }
 
+// encodeBranches encodes a request for the branch hashes of the given trees. version is the ring
+// version.
 func encodeBranches(version uint64, ids []treeID) []byte {
 	b := wire.AppendUint(newRequest(version), len(ids))
 	for _, id := range ids {
@@ -143,6 +147,7 @@ type leavesRequest struct {
 	branches uint32
 }
 
+// encodeLeaves encodes a request for the leaf hashes of the listed branches.
 func encodeLeaves(version uint64, list []leavesRequest) []byte {
 	b := wire.AppendUint(newRequest(version), len(list))
 	for _, q := range list {
@@ -186,6 +191,7 @@ type keysRequest struct {
 	after       string
 }
 
+// encodeKeys encodes a request for one page of the keys in the selected leaves of a tree.
 func encodeKeys(version uint64, q keysRequest) []byte {
 	b := wire.AppendBool(appendTreeID(newRequest(version), q.id), q.withObjects)
 	// The leaves always take 128 bytes, with one bit per leaf.
@@ -274,6 +280,7 @@ func decodePage(b []byte, objects bool, after string) (p page, err error) {
 	return p, r.End()
 }
 
+// encodeFetch encodes a request for the objects of the named keys.
 func encodeFetch(version uint64, id treeID, names []string) []byte {
 	b := wire.AppendUint(appendTreeID(newRequest(version), id), len(names))
 	for _, name := range names {
@@ -327,6 +334,7 @@ func decodeFetchResults(b []byte, requested int) ([]fetchResult, error) {
 	return list, r.End()
 }
 
+// encodeRescan encodes a request that makes the peer rebuild its trees for the partitions.
 func encodeRescan(version uint64, partitions []uint16) []byte {
 	b := wire.AppendUint(newRequest(version), len(partitions))
 	for _, p := range partitions {
@@ -342,6 +350,8 @@ func (r *reader) readRescanRequest() (partitions []uint16, err error) {
 	return partitions, r.End()
 }
 
+// encodeDirty encodes a request that hands dirty marks, each naming a replica that needs repair, to
+// an owner of their partitions.
 func encodeDirty(version uint64, list []wireMark) []byte {
 	b := wire.AppendUint(newRequest(version), len(list))
 	for _, m := range list {
@@ -350,6 +360,8 @@ func encodeDirty(version uint64, list []wireMark) []byte {
 	return b
 }
 
+// readDirtyRequest decodes the body of a request from encodeDirty, and returns the replicas that
+// need repair.
 func (r *reader) readDirtyRequest() (list []wireMark, err error) {
 	for range r.Count(2) {
 		list = append(list, wireMark{r.Text(), r.readPartition()})

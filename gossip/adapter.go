@@ -37,7 +37,9 @@ func newAdapter(w Wire, self netip.AddrPort, route func(memberlist.Address) stri
 	return a
 }
 
-// readPackets passes received packets to memberlist until Shutdown is called.
+// readPackets reads packets from the transport and queues them for memberlist, until Shutdown is
+// called. It drops a packet if the queue is full. After a read error it pauses for 50 ms and
+// continues.
 func (a *adapter) readPackets() {
 	buf := make([]byte, 64<<10)
 	for {
@@ -66,6 +68,8 @@ func (a *adapter) readPackets() {
 	}
 }
 
+// FinalAdvertiseAddr implements memberlist.Transport. It ignores its arguments, and returns the IP
+// address and port that this node advertises.
 func (a *adapter) FinalAdvertiseAddr(string, int) (net.IP, int, error) {
 	return a.self.Addr().AsSlice(), int(a.self.Port()), nil
 }
@@ -112,8 +116,13 @@ func (a *adapter) Shutdown() error {
 // lowers each by one level, except for debug lines.
 type levelHandler struct{ slog.Handler }
 
+// Enabled always returns true, because the level of a memberlist message is known only after Handle
+// has parsed its text.
 func (h levelHandler) Enabled(context.Context, slog.Level) bool { return true }
 
+// Handle removes the level prefix, such as "[WARN] ", from a memberlist log message, and logs the
+// message at a lower level: errors as warnings, warnings as info, and the rest as debug. A message
+// about refuting a suspicion is always logged as debug.
 func (h levelHandler) Handle(ctx context.Context, r slog.Record) error {
 	level, text := slog.LevelDebug, r.Message
 	for mark, l := range map[string]slog.Level{"[WARN] ": slog.LevelInfo, "[ERR] ": slog.LevelWarn, "[ERROR] ": slog.LevelWarn, "[INFO] ": slog.LevelDebug, "[DEBUG] ": slog.LevelDebug} {

@@ -18,6 +18,7 @@ func Resolve(ctx context.Context, addr string) (netip.AddrPort, error) {
 	return resolveWith(ctx, nil, addr)
 }
 
+// resolveWith is like Resolve, but uses the given lookup.
 func resolveWith(ctx context.Context, lookup hostaddr.Lookup, addr string) (netip.AddrPort, error) {
 	addrs, err := lookup.Advertisable(ctx, addr)
 	if err != nil {
@@ -44,8 +45,10 @@ func (g *Gossip) routeTo(to memberlist.Address) string {
 	return to.Addr
 }
 
-// routeLoop resolves the names that routeTo needs, so that sending a packet never waits for a name
-// server.
+// routeLoop resolves the host names of the members that announce a loopback address, and stores the
+// results for routeTo, so that sending a packet never waits for a name server. It also deletes the
+// routes that are no longer needed. It runs every RejoinEvery and when woken, until the Gossip
+// stops.
 func (g *Gossip) routeLoop() {
 	tick := time.NewTicker(g.cfg.RejoinEvery)
 	defer tick.Stop()

@@ -128,9 +128,13 @@ func (d *delegate) recordState(n *memberlist.Node, alive bool) {
 	wake(g.wakePeers)
 }
 
-// NotifyJoin, NotifyLeave and NotifyUpdate implement memberlist.EventDelegate.
-func (d *delegate) NotifyJoin(n *memberlist.Node)   { d.recordState(n, true) }
-func (d *delegate) NotifyLeave(n *memberlist.Node)  { d.recordState(n, false) }
+// NotifyJoin implements memberlist.EventDelegate. It records that n is up, along with its metadata.
+func (d *delegate) NotifyJoin(n *memberlist.Node) { d.recordState(n, true) }
+
+// NotifyLeave records that n is down, whether it has failed or shut down.
+func (d *delegate) NotifyLeave(n *memberlist.Node) { d.recordState(n, false) }
+
+// NotifyUpdate records the new metadata of n, and that n is up.
 func (d *delegate) NotifyUpdate(n *memberlist.Node) { d.recordState(n, true) }
 
 // maxConflicts limits the addresses that wait for checkConflicts. Further addresses are dropped,
@@ -154,9 +158,9 @@ func (d *delegate) NotifyConflict(existing, other *memberlist.Node) {
 	}
 }
 
-// These callbacks are unused, because documents travel in separate peer requests. memberlist's user
-// messages can starve behind its system messages, and its push/pull would send each document in
-// full every time.
+// NotifyMsg does nothing, like GetBroadcasts, LocalState and MergeRemoteState, because documents
+// travel in separate peer requests. memberlist's user messages can starve behind its system
+// messages, and its push/pull would send each document in full every time.
 func (d *delegate) NotifyMsg([]byte)                           {}
 func (d *delegate) GetBroadcasts(overhead, limit int) [][]byte { return nil }
 func (d *delegate) LocalState(join bool) []byte                { return nil }

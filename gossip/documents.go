@@ -42,6 +42,8 @@ type digestHistory struct {
 	lastPush time.Time // when a change was last broadcast or received
 }
 
+// add remembers the document state s, unless it is already known. If the history is full, s
+// replaces the oldest state.
 func (h *digestHistory) add(s docState) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -61,7 +63,8 @@ func (h *digestHistory) contains(s docState) bool {
 	return slices.Contains(h.states, s)
 }
 
-// recordPush records the state after a change that this node broadcast or received.
+// recordPush adds s, the state of a document after this node has broadcast or received a change, to
+// the history. It also records the time for hasRecentPush.
 func (h *digestHistory) recordPush(s docState) {
 	h.add(s)
 	h.mu.Lock()
@@ -69,6 +72,8 @@ func (h *digestHistory) recordPush(s docState) {
 	h.lastPush = time.Now()
 }
 
+// hasRecentPush reports whether this node has broadcast or received a change of a document within
+// the last pushGracePeriod.
 func (h *digestHistory) hasRecentPush() bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()

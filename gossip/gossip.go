@@ -316,8 +316,8 @@ func (g *Gossip) SetRoster(members []ring.Member) {
 	g.rebuildPeers()
 }
 
-// setRoster replaces the roster without rebuilding Peers. It forgets the state of former members
-// that are down.
+// setRoster replaces the list of ring members without rebuilding Peers. It forgets the state of
+// former members that are down.
 func (g *Gossip) setRoster(members []ring.Member) {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -64,10 +64,13 @@ func (g *Gossip) syncLoop(list *memberlist.Memberlist) {
 	}
 }
 
-// rejoinLoop periodically dials every member that is down, until the Gossip stops. memberlist
-// forgets dead nodes after a while, and would never recover from a longer network partition by
-// itself. The loop calls joined when it has received the member list from another node, or has
-// tried all addresses without success. Each round also runs checkConflicts.
+// rejoinLoop runs checkConflicts and then tries to join the members that are down (see
+// rejoinAddresses). It does so immediately and then about every RejoinEvery, until the Gossip
+// stops. memberlist forgets dead nodes after a while, and would never recover from a longer network
+// partition by itself.
+//
+// The loop calls joined after each exchange of member lists with another node, and again at the end
+// of every round, whether or not any node was reached.
 func (g *Gossip) rejoinLoop(list *memberlist.Memberlist, joined func()) {
 	wait := time.NewTimer(0)
 	defer wait.Stop()
@@ -110,8 +113,9 @@ func (g *Gossip) rejoinAddresses() (addrs []string) {
 	return slices.DeleteFunc(addrs, func(a string) bool { return a == "" || a == g.cfg.Self.Peer })
 }
 
-// joinAll swaps member lists with the node at each address, and calls joined after each success
-// with another member. The attempts run in parallel, so that dead addresses do not delay live ones.
+// joinAll exchanges member lists with the node at each address, and waits for all attempts. After
+// each successful exchange it calls joined, unless memberlist still knows only this node. The
+// attempts run in parallel, so that dead addresses do not delay live ones.
 func (g *Gossip) joinAll(list *memberlist.Memberlist, addrs []string, joined func()) {
 	slots := make(chan struct{}, maxJoins)
 	g.cfg.Lookup.Each(g.ctx, addrs, func(addr string, err error) {

@@ -138,10 +138,10 @@ func (p *pass) handleUnreadable(view *cluster.View, hint Hint, targets []int) (e
 	return expendable
 }
 
-// sendTo sends a member its share of the page, and returns the number of hints that the member
-// acknowledged. It decrements c.acksNeeded for those hints, and records any error in p. If the
-// member is this node, the hints are merged locally. A member that does not respond is skipped for
-// the rest of the pass.
+// sendTo sends a member the hints of c for which it is a recipient, and returns the number of hints
+// that the member acknowledged. It decrements c.acksNeeded for those hints, and records any error
+// in p. If the member is this node, the hints are merged locally. A member that does not respond is
+// skipped for the rest of the pass.
 func (p *pass) sendTo(ctx context.Context, view *cluster.View, member int, c *delivery) (accepted int) {
 	uuid := view.UUID(member)
 	p.mu.Lock()

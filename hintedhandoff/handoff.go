@@ -185,6 +185,8 @@ func (h *Handoff) forgetOwners(counts []Count) {
 	}
 }
 
+// newBackoff returns the backoff for an owner's failed passes, which doubles from backoffMin to
+// backoffMax with 50% jitter.
 func newBackoff() *backoff.ExponentialBackOff {
 	return &backoff.ExponentialBackOff{
 		InitialInterval: backoffMin, RandomizationFactor: 0.5, Multiplier: 2, MaxInterval: backoffMax,

@@ -173,7 +173,8 @@ func (c *Coordinator) startRequest(rt *route) error {
 func (c *Coordinator) markResponded() { c.waiting.Add(-1) }
 
 // finishRequest records that a request has responded and has no replica calls in flight. It
-// releases the request's grace hold, and wakes Close if this was the last open request.
+// releases the request's hold on Config.Grace, which delays the reaping of tombstones, and wakes
+// Close if this was the last open request.
 func (c *Coordinator) finishRequest(rt *route) {
 	rt.hold.Release()
 	if c.open.End(rt.target.Ring); c.closed.Load() && c.open.IsIdle() {

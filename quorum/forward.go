@@ -75,7 +75,9 @@ func (f *forwardOp) onResult(result PutResult, err error) {
 	f.applyStep(s, result)
 }
 
-// onTimer passes the expiry of the timer to the core, and applies the resulting step.
+// onTimer runs when the forwarded put's timer fires. It tries the next candidate, keeps waiting or
+// fails the put with ErrTimeout, as forwardCore.onTimer decides, and sets the timer again if
+// necessary.
 func (f *forwardOp) onTimer() {
 	now := f.c.peers.now()
 	f.mu.Lock()

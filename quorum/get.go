@@ -168,7 +168,8 @@ func (g *getOp) onRepairReply(c getCall, w WriteReply) {
 	g.applyStep(calls, s)
 }
 
-// finishFollowUp releases the call's share of MaxFollowUps, if the call was a follow-up.
+// finishFollowUp decrements the count that MaxFollowUps limits, if c was a background call that
+// started after the response to the client.
 func (g *getOp) finishFollowUp(c getCall) {
 	if c.followUp {
 		g.c.followUps.Add(-1)

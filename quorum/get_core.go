@@ -117,8 +117,9 @@ type getStep struct {
 	hedged   bool // the step queries another replica because one is slow
 }
 
-// start initializes the state of the owners and returns the first reads. Like the other event
-// handlers, it appends its calls to buf, which the shell allocates on the stack.
+// start initializes the state of the owners, and returns the first reads to send and the first
+// step. Like the other event handlers, it appends its calls to buf, so that the caller can keep
+// them on its stack.
 func (g *getCore) start(buf []getCall) ([]getCall, getStep) {
 	g.replicas = g.replicasBuf[:0]
 	for _, i := range g.route.owners {
@@ -132,7 +133,9 @@ func (g *getCore) start(buf []getCall) ([]getCall, getStep) {
 	return g.advance(buf)
 }
 
-// advance derives the next calls and the next step from the current state of the replicas.
+// advance evaluates the quorums unless the read has already responded. It returns the replica calls
+// to send next, appended to buf, and a step that says whether to respond to the client, move the
+// timer or finish the read.
 func (g *getCore) advance(buf []getCall) ([]getCall, getStep) {
 	calls, s := buf, getStep{}
 	if !g.responded {
@@ -147,9 +150,9 @@ func (g *getCore) advance(buf []getCall) ([]getCall, getStep) {
 	return g.finishStep(calls, s)
 }
 
-// finishStep completes a step. It fills in the result if the step responds, appends the follow-ups
-// once the read has responded, and counts all calls as pending. After the response it may also drop
-// the object (see retainForRepair).
+// finishStep fills in the remaining fields of s: the result if s responds to the client, and
+// whether the read has finished. Once the read has responded, it appends the background repairs and
+// reads to calls, and may drop the object (see retainForRepair). It counts all calls as pending.
 func (g *getCore) finishStep(calls []getCall, s getStep) ([]getCall, getStep) {
 	if s.responded {
 		g.responded, s.wakeAt = true, stopTimer

@@ -157,8 +157,8 @@ func (g *getCore) startRead(i int, kind callKind) getCall {
 	return g.newCall(i, kind)
 }
 
-// newCall returns a call to replica i. The call includes the member, because the shell sends it
-// without the lock while the replicas slice may be reallocated.
+// newCall returns a call to replica i. The call includes the member's index, because getOp sends
+// the call without the lock, while the replicas slice may be reallocated.
 func (g *getCore) newCall(i int, kind callKind) getCall {
 	c := &g.replicas[i]
 	owner := int32(noMember)

@@ -150,6 +150,8 @@ func (p *peer) unresponsiveAt(sentAt, minWait, lastHeard, now time.Duration) tim
 	return min(max(lastProgress, lastHeard)+max(minWait, min(timeout, maxHedgeDelay)), lastProgress+hangTimeout)
 }
 
+// latencyRank returns a coarse measure of the peer's average read latency, in which lower is faster
+// (see latencyEstimator.rank).
 func (p *peer) latencyRank(now time.Duration) int {
 	p.mu.Lock()
 	defer p.mu.Unlock()

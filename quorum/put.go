@@ -372,7 +372,8 @@ func (p *putOp) recordLatency(call putCall, w WriteReply, now time.Duration) {
 	}
 }
 
-// onTimer passes the expiry of the timer to the core, and applies the resulting step.
+// onTimer runs when the put's timer fires. It sends hints for unresponsive owners or fails the put,
+// as putCore.onTimer decides, and sets the timer again if necessary.
 func (p *putOp) onTimer() {
 	now := p.c.peers.now()
 	var buf [3]putCall

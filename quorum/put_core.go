@@ -86,9 +86,10 @@ func (p *putCore) coordinatesAsFallback() bool {
 	return p.slots[p.localSlot].owner != p.route.view.Self
 }
 
-// onDotAssigned returns the calls that send the new object to the other owners, or to their
-// fallback nodes. wakeAt is 0 unless the timer must be set again. Like the other event handlers, it
-// appends its calls to buf, which the shell allocates on the stack.
+// onDotAssigned starts replication after the local store has assigned the write's dot. It sets the
+// deadline for replication, appends to buf the calls that send the new object to the other owners
+// or to their fallback nodes, and counts those calls as pending. wakeAt is the new time for the
+// timer if the timer fired before the dot was assigned, and otherwise 0.
 func (p *putCore) onDotAssigned(buf []putCall, now time.Duration) (calls []putCall, wakeAt time.Duration) {
 	p.dotAssigned = true
 	// Replication continues for followUpTimeout even if the request has a shorter timeout.
@@ -154,8 +155,9 @@ func (p *putCore) onTimer(buf []putCall, now time.Duration) ([]putCall, putStep)
 	return calls, p.finishStep(putStep{}, len(calls) > 0, now, true)
 }
 
-// replaceFailedReplicas runs sendToFallbacks and counts its calls as pending. It does nothing until
-// the dot is assigned.
+// replaceFailedReplicas appends to buf the calls that substitute for failed or unresponsive
+// replicas (see sendToFallbacks), and counts them as pending. It does nothing until the dot is
+// assigned.
 func (p *putCore) replaceFailedReplicas(buf []putCall, now time.Duration) []putCall {
 	// There is no object to send yet.
 	if !p.dotAssigned {
@@ -166,9 +168,10 @@ func (p *putCore) replaceFailedReplicas(buf []putCall, now time.Duration) []putC
 	return calls
 }
 
-// finishStep completes a step. It responds if the votes are decisive or the time is up, and decides
-// whether the timer must be set. hasCalls reports whether the step makes new calls, and fromTimer
-// whether the timer caused the step.
+// finishStep fills in the remaining fields of s: whether to respond to the client because the votes
+// are decisive or the time is up, whether the put has finished, and when the timer must fire next.
+// hasCalls says whether the step makes new replica calls, and fromTimer whether the timer caused
+// the step.
 func (p *putCore) finishStep(s putStep, hasCalls bool, now time.Duration, fromTimer bool) putStep {
 	if !p.responded {
 		// evaluateQuorum moves respondBy when a quorum goes out of reach or comes back into reach.
@@ -264,8 +267,11 @@ func (p *putCore) nextWakeTime(now time.Duration) (at time.Duration) {
 }
 
 // unresponsiveAt returns the time at which the member that was last contacted for the slot counts
-// as unresponsive. The local store never does while replication continues, because it reports its
-// own failures and a hint would only add load.
+// as unresponsive. For another node, that is the result of peer.unresponsiveAt, but no later than
+// half of the put's timeout (or hintAfter, if that is longer) after the call was sent.
+//
+// For this node it returns followUpDeadline, when replication ends, because the local store reports
+// its own failures and a hint would only add load.
 func (p *putCore) unresponsiveAt(s *writeSlot, now time.Duration) time.Duration {
 	if s.lastMember == p.route.view.Self {
 		return p.followUpDeadline

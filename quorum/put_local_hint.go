@@ -21,8 +21,9 @@ func (p *putCore) mayHintLocally() bool {
 	return p.route.other != nil && p.route.other.isNext && p.sloppy && !p.responded
 }
 
-// hintLocally appends a local hint for as many stalled next owners as the quorums of the next
-// placement need.
+// hintLocally appends calls that store hints on this node for next owners that have failed, are
+// down or are unresponsive, and marks those hints as pending. It appends only as many as the write
+// needs to reach its quorums among the next owners, and none unless mayHintLocally is true.
 func (p *putCore) hintLocally(calls []putCall, now time.Duration) []putCall {
 	if !p.mayHintLocally() {
 		return calls

@@ -22,9 +22,10 @@ const maxPrecheckTime = time.Second
 // A put runs the precheck if it is a retry, or if it has a request id and this node appears to be
 // partitioned.
 
-// needsPrecheck reports whether the put must run a precheck. A forwarded put never does, because
-// its sender has already made that decision. Neither does a put without a request id, because it
-// cannot be retried.
+// needsPrecheck reports whether the put must check with a read that enough replicas are reachable
+// before it writes. That is the case for a retry, and if too few nodes appear to be responsive. A
+// forwarded put needs no precheck, because its sender has already made that decision. Neither does
+// a put without a request id, because it cannot be retried.
 func (p *putOp) needsPrecheck() bool {
 	if !p.mayForward || p.request.RequestID == (vclock.RequestID{}) {
 		return false

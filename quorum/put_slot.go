@@ -277,8 +277,8 @@ func (p *putCore) hasSkippedOwners() bool {
 	return slices.ContainsFunc(p.slots, func(s writeSlot) bool { return s.skipped })
 }
 
-// countReplicaCalls returns the number of entries that are real calls and not reports to
-// Config.Missed.
+// countReplicaCalls returns how many of calls go to a replica. The other entries only report an
+// owner to Config.Missed.
 func countReplicaCalls(calls []putCall) (n int) {
 	for _, call := range calls {
 		if call.member != noMember {

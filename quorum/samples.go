@@ -118,8 +118,9 @@ func (s *sampler) countSample(now time.Duration) {
 	s.shift.Store(nextShift(s.shift.Load(), perWindow))
 }
 
-// nextShift returns the shift for the next window, given the number of samples in the last one. The
-// shift stays the same while that number is between half and twice samplesPerWindow.
+// nextShift returns the sampling shift for the next time window, given the number of samples taken
+// in the last window. One in 2^shift operations is sampled. The shift stays the same while taken is
+// between half and twice samplesPerWindow.
 //
 // For example, four times too many samples increase the shift by two, which divides the sampling
 // rate by four.
@@ -140,7 +141,9 @@ type sampleRing struct {
 	times [maxSamples]atomic.Uint64
 }
 
-// add stores both halves of a sample in one atomic write, so that no reader sees a partial sample.
+// add stores a latency sample, overwriting the oldest one if the buffer is full. It packs the low
+// 32 bits of startedAt and the clamped elapsed time into one atomic write, so that no reader sees a
+// partial sample.
 func (r *sampleRing) add(startedAt, elapsed time.Duration) {
 	const longest = 1<<32 - 1
 	r.times[(r.next.Add(1)-1)%maxSamples].Store(uint64(startedAt)<<32 | uint64(min(max(elapsed, 1), longest)))

@@ -31,7 +31,8 @@ type shell struct {
 	timer *time.Timer
 }
 
-// setTimerLocked applies the wakeAt of a step to the timer. The caller must hold s.mu, so that
+// setTimerLocked sets the request's timer to fire at wakeAt, or stops it if wakeAt is stopTimer. It
+// does nothing if wakeAt is 0 or the timer does not exist yet. The caller must hold s.mu, so that
 // concurrent steps set the timer in the order in which the core produced them.
 func (s *shell) setTimerLocked(wakeAt, now time.Duration) {
 	switch {

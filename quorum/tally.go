@@ -146,6 +146,7 @@ type writeTally struct {
 	awaitedOwners    int // acks by a fallback node whose owner may still acknowledge
 }
 
+// openSlots returns the number of slots that have neither acknowledged the write nor failed.
 func (t *writeTally) openSlots() int { return t.slots - t.acks - t.failed }
 
 // primaryAcks returns the number of owners that have acknowledged the write.

@@ -105,8 +105,9 @@ type Document struct {
 	Label string `json:"label,omitempty"`
 }
 
-// Part returns Label, or Cluster if there is no label. Nodes whose rings have different parts treat
-// each other as members of different clusters.
+// Part returns the id of the group of nodes that uses this ring: Label if the group has
+// bootstrapped separately or split off from the cluster, and otherwise Cluster. Nodes whose rings
+// have different parts treat each other as members of different clusters.
 func (d Document) Part() string { return cmp.Or(d.Label, d.Cluster) }
 
 // minFormat returns the lowest format that can represent d.

@@ -92,6 +92,8 @@ func (d Document) Validate() error {
 	return errors.Join(p...)
 }
 
+// validateParent checks that the version is at least 1, and that Parent is empty in version 1 and a
+// well-formed hash in later versions.
 func (d Document) validateParent(p *problems) {
 	switch {
 	case d.Version == 0:
@@ -103,6 +105,8 @@ func (d Document) validateParent(p *problems) {
 	}
 }
 
+// isHash reports whether s has the form of a result of [Document.Hash], which is 64 lower-case hex
+// digits.
 func isHash(s string) bool {
 	for _, c := range []byte(s) {
 		if !(c >= '0' && c <= '9' || c >= 'a' && c <= 'f') {
@@ -179,6 +183,8 @@ func (d Document) validateSize(p *problems) {
 	}
 }
 
+// validateRemoved checks that each UUID in d.Removed is well-formed, is listed only once, and does
+// not belong to a member.
 func (d Document) validateRemoved(p *problems) {
 	members, seen := make(map[string]bool), make(map[string]bool)
 	for _, m := range d.Members {

@@ -156,8 +156,8 @@ func (s *Store) isRetry(object vclock.Object, o *op) bool {
 	return s.Applied(o.key, o.write.RequestID, object) || s.recentWrites.wasReplaced(o.key, &o.write, object)
 }
 
-// rememberReplacedWrites records the request ids of those siblings that are absent from the current
-// object now, so that retries of those writes can be recognized.
+// rememberReplacedWrites records the request ids of the siblings that are no longer in now, the
+// current object of k, so that retries of those writes can be recognized.
 func (s *Store) rememberReplacedWrites(k Key, siblings []vclock.Sibling, now vclock.Object) {
 	s.idempotencyKeys.recordReplaced(k, siblings, now)
 	s.recentWrites.recordReplaced(k, siblings, now)

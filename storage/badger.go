@@ -72,7 +72,8 @@ type limits struct {
 	inline     int // maximum size of one entry's value
 }
 
-// newLimits returns limits that are 20% below Badger's own, so that Badger never rejects a
+// newLimits returns the size limits of a transaction and of an unchunked value for the given
+// memtable size. The transaction limits are 20% below Badger's own, so that Badger never rejects a
 // transaction as too large.
 func newLimits(memTableBytes int64) limits {
 	badgerLimit := memTableBytes * badgerTxnPercent / 100
@@ -182,6 +183,7 @@ func (b badgerLogger) Warningf(format string, args ...any) {
 	b.logger.Warn("Badger reported a warning", "text", strings.TrimSpace(fmt.Sprintf(format, args...)))
 }
 
+// Infof logs an informational message from Badger at the debug level.
 func (b badgerLogger) Infof(format string, args ...any) {
 	b.logger.Debug("badger", "text", strings.TrimSpace(fmt.Sprintf(format, args...)))
 }

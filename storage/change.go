@@ -58,7 +58,8 @@ func (s *Store) countWrittenHints(b *batch) {
 	}
 }
 
-// countWrittenHint updates its owner's hint count and bytes for the written hint r.
+// countWrittenHint updates the number and size of the hints for one owner in s.hints, after a batch
+// has created, replaced or dropped the hint r.
 func (s *Store) countWrittenHint(r *batchRecord) {
 	// A new hint counts as 1 and a dropped hint as -1. A hint that was replaced, or created and
 	// dropped in one batch, counts as 0.

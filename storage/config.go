@@ -163,7 +163,8 @@ func (c Config) WithDefaults() Config {
 	return c
 }
 
-// BallastBytes returns how much space ReleaseSpace should have to offer. It is enough to finish the commits in
+// BallastBytes returns how many bytes of disk space the caller should set aside, so that
+// Config.ReleaseSpace can free them when the disk is full. That is enough to finish the commits in
 // flight, and then to start after a crash.
 func (c Config) BallastBytes() int64 { return 3 * c.WithDefaults().MemTableBytes }
 

@@ -149,14 +149,20 @@ type badgerEvents struct {
 	s *Store
 }
 
+// CorruptBlock logs a corrupt table block that Badger has found, and notifies the observers (see
+// Store.reportCorruptBlock).
 func (b badgerEvents) CorruptBlock(table uint64, block int, from, to []byte, cause error) {
 	b.s.reportCorruptBlock(blockID{table, block}, from, to, cause)
 }
 
+// StartCompaction reserves disk space for a compaction of input bytes, or vetoes the compaction
+// (see Store.startCompaction).
 func (b badgerEvents) StartCompaction(input int64) (wrote func(int64), done func(), ok bool) {
 	return b.s.startCompaction(input)
 }
 
+// DiskFull reports whether Badger's error err only means that the disk is full, so that Badger may
+// retry (see Store.isDiskFullError).
 func (b badgerEvents) DiskFull(err error) bool { return b.s.isDiskFullError(err) }
 
 // Errorf logs an error from Badger and fails the store, unless Badger has only run out of disk

@@ -37,6 +37,8 @@ type idempotencyEntry struct {
 	key uint64
 }
 
+// newIdempotencyKeys returns an empty set of replaced writes, which holds two generations of up to
+// limit writes each.
 func newIdempotencyKeys(limit int) *idempotencyKeys {
 	return &idempotencyKeys{seed: maphash.MakeSeed(), limit: limit, younger: map[idempotencyEntry]vclock.Dot{}, youngerKeys: map[uint64]bool{}}
 }
@@ -51,8 +53,8 @@ func (r *idempotencyKeys) entryFor(k Key, id vclock.RequestID) idempotencyEntry 
 	return idempotencyEntry{id: id, key: h}
 }
 
-// recordReplaced remembers those siblings that have an idempotency key and are absent from the
-// current object now.
+// recordReplaced remembers the siblings that have an idempotency key and are no longer in now, the
+// current object of k. It does nothing if the record was dropped.
 func (r *idempotencyKeys) recordReplaced(k Key, siblings []vclock.Sibling, now vclock.Object) {
 	if now.Missing() {
 		return // A dropped record still exists on its owners, which remember its writes.

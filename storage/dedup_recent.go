@@ -27,12 +27,15 @@ type recentWrites struct {
 	younger, older map[uint64]vclock.Dot // the dot of each write
 }
 
+// newRecentWrites returns an empty set of recently replaced writes, which holds two generations of
+// up to limit writes each.
 func newRecentWrites(limit int) *recentWrites {
 	return &recentWrites{seed: maphash.MakeSeed(), limit: limit, younger: map[uint64]vclock.Dot{}}
 }
 
-// recordReplaced remembers those siblings that are absent from the current object now, have a
-// request id, and are within retryWindow of the object's latest write.
+// recordReplaced remembers the siblings that are no longer in now, the current object of k. It
+// skips a sibling that has no request id, or is more than retryWindow older than the object's
+// latest write. It does nothing if the record was dropped.
 func (r *recentWrites) recordReplaced(k Key, siblings []vclock.Sibling, now vclock.Object) {
 	for i := range siblings {
 		s := &siblings[i]

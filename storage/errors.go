@@ -51,6 +51,7 @@ type noSpaceError struct {
 
 func (e *noSpaceError) Error() string { return e.text }
 
+// Unwrap returns ErrNoSpace, together with ErrBusy if e.busy is set and ErrFenced otherwise.
 func (e *noSpaceError) Unwrap() []error {
 	if e.busy {
 		return []error{ErrNoSpace, ErrBusy}

@@ -64,6 +64,8 @@ func (list observers) notifyRecordCorrupt(k Key) {
 	}
 }
 
+// notifyHintCorrupt calls each observer's HintCorrupt callback. name identifies the corrupt hint or
+// table block.
 func (list observers) notifyHintCorrupt(name string) {
 	for _, o := range list {
 		if o.HintCorrupt != nil {
@@ -72,6 +74,8 @@ func (list observers) notifyHintCorrupt(name string) {
 	}
 }
 
+// notifyStoreCorrupt calls each observer's StoreCorrupt callback, to report that any partition may
+// have lost writes. name is empty, or identifies corruption that may be reported again.
 func (list observers) notifyStoreCorrupt(name string) {
 	for _, o := range list {
 		if o.StoreCorrupt != nil {
@@ -80,6 +84,8 @@ func (list observers) notifyStoreCorrupt(name string) {
 	}
 }
 
+// notifyReverted calls each observer's Reverted callback, to warn that overwritten or dropped
+// records may reappear in the given partitions, or in every partition if all is set.
 func (list observers) notifyReverted(partitions []uint16, all bool) {
 	for _, o := range list {
 		if o.Reverted != nil {

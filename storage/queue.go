@@ -95,6 +95,8 @@ type op struct {
 	err        error
 }
 
+// notifyMinted passes the put's new object to its Put.Minted callback, if there is one, to announce
+// that the dot has been assigned.
 func (o *op) notifyMinted() {
 	if o.minted != nil {
 		o.minted(o.result)
@@ -279,7 +281,8 @@ func (q *queue) takeLocked(n int) []*op {
 	return ops
 }
 
-// notify records the batch writer's events and wakes the committer.
+// notify tells the committer that the batch writer has finished a batch or is ready for the next
+// one, as n specifies, and wakes the committer.
 func (q *queue) notify(n writerEvents) {
 	q.mu.Lock()
 	defer q.mu.Unlock()

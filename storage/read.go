@@ -66,7 +66,8 @@ type semaphore chan struct{}
 // does not apply to the committer or to scans.
 const defaultLargeReads = 8
 
-// readChunks calls the function readChunks while holding the semaphore.
+// readChunks reads and concatenates the chunks that h describes while holding the semaphore t,
+// which limits how many large records are assembled at once. A nil t sets no limit.
 func (t semaphore) readChunks(txn *badger.Txn, k Key, h chunkHeader) ([]byte, error) {
 	if t != nil {
 		t <- struct{}{}

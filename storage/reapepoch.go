@@ -32,9 +32,10 @@ const resetReapEpoch = math.MaxUint64
 // ResetReapNumber durably sets the reap epoch to 0. It returns the errors of RaiseReapNumber.
 func (s *Store) ResetReapNumber() error { return s.RaiseReapNumber(resetReapEpoch) }
 
-// applyReapEpoch adds the reap epoch of o to the batch. An epoch that the store has already reached
-// needs no space, so a caller can use such an epoch to wait for the queue even on a full disk. For
-// a higher epoch it sets o.err if the disk has no space.
+// applyReapEpoch raises the reap epoch that the batch will store to o.reapEpoch. If that epoch is
+// higher than the store's and the disk has no space, it sets o.err instead. An epoch that the store
+// has already reached needs no space, so a caller can use such an epoch to wait for the queue even
+// on a full disk.
 func (s *Store) applyReapEpoch(b *batch, o *op) {
 	if o.reapEpoch > s.ReapNumber() && (b.readOnly || b.bytes+o.size > b.valueBudget) {
 		if o.err = s.admitLowOnSpace(b, classDrop, o.size); o.err != nil {

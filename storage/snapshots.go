@@ -30,6 +30,8 @@ type readers struct {
 	n  int
 }
 
+// newSnapshots returns a registry without readers, in which visible is the timestamp of the newest
+// visible commit.
 func newSnapshots(visible uint64) *snapshots {
 	s := &snapshots{visible: visible}
 	s.idle.L = &s.mu

@@ -72,6 +72,8 @@ type stopwatch struct {
 	since atomic.Int64 // start time in nanoseconds after Store.openedAt, plus 1; 0 while stopped
 }
 
+// start starts or restarts the stopwatch at the current time. zero is the fixed reference time,
+// which elapsed must also receive.
 func (w *stopwatch) start(zero time.Time) { w.since.Store(int64(time.Since(zero)) + 1) }
 
 func (w *stopwatch) stop() { w.since.Store(0) }

@@ -89,6 +89,8 @@ type hooks struct {
 	options func(*badger.Options)
 }
 
+// defaultHooks returns the hooks for production, which inject no faults: they commit to Badger and
+// measure the real free space.
 func defaultHooks() hooks {
 	return hooks{
 		commit: func(txn *badger.Txn, at uint64) error { return txn.CommitAt(at, nil) },

@@ -78,7 +78,8 @@ func (d *decoder) seekFirstValue() (flags byte, found, alone bool) {
 	return 0, false, false
 }
 
-// readExpiry continues a sibling after its flags, and returns its expiry time, or 0 if it has none.
+// readExpiry returns the expiry time of a sibling whose flags have just been read, or 0 if it has
+// none. It skips the request id and the write time, which precede the expiry time.
 func (d *decoder) readExpiry(flags byte) int64 {
 	if flags&flagRequest != 0 {
 		d.Take(len(RequestID{}))

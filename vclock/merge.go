@@ -1,7 +1,8 @@
 package vclock
 
-// hasSeen reports whether o has seen and replaced a sibling that it does not contain, either under
-// the same dot or as the same request under another dot.
+// hasSeen reports whether o has already replaced s, which must not be one of o's siblings. That is
+// the case if o's clock covers the dot of s, or shows that the same request was replaced under
+// another dot.
 func (o Object) hasSeen(s *Sibling) bool { return o.Clock.Covers(s.Dot) || o.Replaced(s.RequestID) }
 
 // Merge combines two replicas of one key. A sibling survives if both replicas have its dot, or if

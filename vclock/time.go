@@ -28,9 +28,9 @@ type HybridClock struct {
 	last atomic.Uint64
 }
 
-// Now returns a time that is later than atLeast, and later than every earlier result that atLeast
-// did not raise. An atLeast that is ahead of the clock raises only this result and not the clock,
-// so a node whose wall clock runs fast cannot drag the other nodes' clocks along.
+// Now advances the clock to the wall time, or by one tick if the wall time is not ahead of the
+// clock. It returns the clock's new time or atLeast+1, whichever is later. atLeast never advances
+// the clock itself, so a node whose wall clock runs fast cannot drag the other nodes' clocks along.
 func (h *HybridClock) Now(atLeast Time) Time {
 	now := time.Now
 	if h.Wall != nil {

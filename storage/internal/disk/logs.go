@@ -107,7 +107,8 @@ func (w *LogWatch) SyncAll() error {
 // Switches returns how many times Sync has found that Badger switched to a new log.
 func (w *LogWatch) Switches() int { return w.switches }
 
-// expectNext advances next and nextPath by one log.
+// expectNext increments w.next, the number of the write-ahead log that Badger will create next, and
+// updates w.nextPath to match.
 func (w *LogWatch) expectNext() {
 	w.next++
 	w.nextPath = w.logPath(w.next)

@@ -10,4 +10,5 @@ const OwnSync = false
 
 func syncData(f *os.File) error { return f.Sync() }
 
+// NoReadAhead does nothing on systems other than Linux.
 func NoReadAhead(string, string) error { return nil }
