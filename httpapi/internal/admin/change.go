@@ -108,6 +108,7 @@ type waitingNode struct {
 	Needs    string `json:"needs,omitempty"`    // see status.Progress.RequiredAction
 }
 
+// getChange serves the stage and the cluster-wide progress of the current membership change.
 func (g *Group) getChange(c *web.Context, r *http.Request) *web.Error {
 	current, e := g.ringForChange()
 	if e != nil {

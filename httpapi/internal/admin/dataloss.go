@@ -50,6 +50,7 @@ func (g *Group) dataLossReady() *web.Error {
 	return nil
 }
 
+// getDataLoss serves the data loss reports, including those that have been acknowledged.
 func (g *Group) getDataLoss(c *web.Context, _ *http.Request) *web.Error {
 	if e := g.dataLossReady(); e != nil {
 		return e

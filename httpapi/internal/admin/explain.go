@@ -42,6 +42,8 @@ type dryRunView struct {
 	MayMiss  []string `json:"may_miss,omitempty"` // the vtags of values that a read may miss, because too few owners have them
 }
 
+// newDryRunView converts the predicted outcome of a read or write into its JSON form, which
+// identifies members by name.
 func newDryRunView(o quorum.DryRun, members []ring.Member) dryRunView {
 	v := dryRunView{OK: o.OK, Perhaps: o.Perhaps, Level: o.Level, Got: o.Got, Want: o.Want}
 	v.Asked, v.StandIns = namesOfMembers(members, o.Asked), namesOfMembers(members, o.StandIns)
@@ -139,6 +141,8 @@ func (g *Group) getExplain(c *web.Context, r *http.Request) *web.Error {
 	return nil
 }
 
+// newOwnerView describes an owner's replica of a key for the response of getExplain: its digest,
+// vector clock and siblings, or else that it is missing or could not be read.
 func newOwnerView(m ring.Member, alive bool, c quorum.OwnerReplica) ownerView {
 	v := ownerView{Name: m.Name, UUID: m.UUID, Alive: alive}
 	if c.Err != nil {

@@ -19,6 +19,8 @@ type RingResponse struct {
 	Owners  [][]int  `json:"owners"` // by partition: indexes into Members, in preference order
 }
 
+// getRing serves the ring's version, its members, and the owners of each partition for the default
+// n_val.
 func (g *Group) getRing(c *web.Context, _ *http.Request) *web.Error {
 	r := g.cfg.Node.Ring()
 	if r == nil {

@@ -33,6 +33,7 @@ type sampleCounts struct {
 	LocalWrites uint64 `json:"local_writes"`
 }
 
+// getLatencies serves this node's recent latency samples of reads and writes, in microseconds.
 func (g *Group) getLatencies(c *web.Context, _ *http.Request) *web.Error {
 	l := g.cfg.Coordinator.Latencies()
 	c.JSON(http.StatusOK, latenciesView{

@@ -6,6 +6,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 )
 
+// registerCollectors registers the metrics of the build, the node, the Go runtime and the process.
+// It also sets g.exposition to a handler that serves the registry.
 func (g *Group) registerCollectors(registry *prometheus.Registry) {
 	build := prometheus.NewGauge(prometheus.GaugeOpts{
 		Name: "cartwheel_build_info", Help: "Always 1. The version label is the version of the binary.",
@@ -40,6 +42,7 @@ func (c nodeCollector) Describe(ch chan<- *prometheus.Desc) {
 	}
 }
 
+// describeSample returns the Prometheus descriptor of s, whose name gets the prefix "cartwheel_".
 func describeSample(s Sample) *prometheus.Desc {
 	return prometheus.NewDesc("cartwheel_"+s.Name, s.Help, nil, s.Labels)
 }

@@ -25,6 +25,7 @@ func (g *Group) addProfileRoutes(rt *web.Router) {
 		Op: web.OpService, Permission: web.AdminProcess})
 }
 
+// getProfiles serves the names of the available Go runtime profiles, one per line.
 func getProfiles(c *web.Context, _ *http.Request) *web.Error {
 	c.Text(http.StatusOK, strings.Join(profiles, "\n")+"\n")
 	return nil

@@ -163,6 +163,8 @@ func (g *Group) getStats(c *web.Context, r *http.Request) *web.Error {
 	return nil
 }
 
+// formatStat formats a value of /stats for the plain-text response. It panics if v has an
+// unsupported type.
 func formatStat(v any) string {
 	switch v := v.(type) {
 	case string:

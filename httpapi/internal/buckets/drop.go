@@ -170,6 +170,7 @@ func (d *drop) currentProgress() dropProgress {
 	return dropProgress{Before: d.before, Total: d.total.Load(), Dropped: d.dropped.Load(), Kept: d.kept.Load()}
 }
 
+// send sends the progress to the client as one line of JSON, and flushes it.
 func (l dropProgress) send(c *web.Context) error {
 	text, err := json.Marshal(l)
 	if err != nil {
@@ -228,6 +229,7 @@ func (d *drop) run(ctx context.Context, stop func(error)) {
 	}
 }
 
+// listQuery returns the query that lists all keys of the bucket that is being dropped.
 func (d *drop) listQuery() listing.Query {
 	return listing.Query{Type: d.bucket.Type, Bucket: d.bucket.Bucket}
 }

@@ -247,6 +247,8 @@ func (g *Group) serveList(c *web.Context, r *http.Request, l listRequest) *web.E
 	return g.sendWholeList(ctx, c, l)
 }
 
+// sendCount responds with {"count": n}, the number of keys or buckets that l selects and the caller
+// may see.
 func (g *Group) sendCount(ctx context.Context, c *web.Context, l listRequest) *web.Error {
 	n, err := g.visibleCount(c, ctx, l.query)
 	if err != nil {

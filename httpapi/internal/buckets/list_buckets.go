@@ -77,8 +77,9 @@ type bucketMerger struct {
 	visited bool
 }
 
-// listMerged runs the lister, and visits its names and the assumed buckets in order and without
-// duplicates.
+// listMerged runs the lister, and visits its names merged with m.assumed, in order and without
+// duplicates. m.assumed holds the buckets that are assumed to exist, because their n_val is too
+// small for the lister to find them reliably.
 func (m *bucketMerger) listMerged(ctx context.Context, l listing.Lister) error {
 	if len(m.assumed) == 0 {
 		return l.List(ctx, m.q, m.visitBatch)
@@ -114,7 +115,7 @@ func (m *bucketMerger) compare(a, b string) int {
 	return cmp.Or(cmp.Compare(len(a), len(b)), strings.Compare(a, b))
 }
 
-// popBefore removes and returns the assumed buckets that sort before name.
+// popBefore removes the bucket names that sort before name from m.assumed, and returns them.
 func (m *bucketMerger) popBefore(name string) []string {
 	n, _ := slices.BinarySearchFunc(m.assumed, name, m.compare)
 	taken := m.assumed[:n]

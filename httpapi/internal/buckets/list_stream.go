@@ -66,7 +66,8 @@ func (w *stream) startTimer() {
 	w.timer = time.AfterFunc(firstByteTimeout, w.onTimer)
 }
 
-// onTimer flushes the stream if the flush is still due.
+// onTimer sends the buffered names or a keep-alive when the timer fires, unless the stream has been
+// closed or flushed meanwhile.
 func (w *stream) onTimer() {
 	w.lock <- struct{}{}
 	defer func() { <-w.lock }()

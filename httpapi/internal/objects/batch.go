@@ -219,6 +219,7 @@ func (r *batchReply) send(c *web.Context, out *bufio.Writer) error {
 	return errors.Join(r.write(out), out.Flush())
 }
 
+// write writes the result of one batch line to out as a line of JSON, and streams any large values.
 func (r *batchReply) write(out *bufio.Writer) error {
 	if r.large != nil {
 		return r.large.writeStreamed(out)

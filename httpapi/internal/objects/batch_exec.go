@@ -50,6 +50,8 @@ func (b *batch) withRemainingTimeout(options quorum.Options) quorum.Options {
 	return options
 }
 
+// doGet runs a get line as a quorum read, and records the number of siblings in the metrics. The
+// result has the value or the siblings, a 404, or an error.
 func (b *batch) doGet(ctx context.Context, o *objectRequest, _ *batchLine) Result {
 	options := b.withRemainingTimeout(b.putOptions)
 	got, err := b.group.cfg.Coordinator.Get(ctx, quorum.GetRequest{Key: o.key, Room: &b.group.router.ResponseBudget, Options: options})

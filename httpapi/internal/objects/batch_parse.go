@@ -43,6 +43,8 @@ type batchFields struct {
 // case and rejects duplicates. JSON null leaves the map nil.
 type headerMap[T any] map[string]T
 
+// UnmarshalJSON decodes a JSON object into m, with the names in lower case. It rejects null values,
+// and names that are equal except for case.
 func (m *headerMap[T]) UnmarshalJSON(b []byte) error {
 	if string(b) == "null" {
 		return nil

@@ -60,6 +60,8 @@ func storedAsJSON(c *web.Context, v *view, created bool) *web.Error {
 	return nil
 }
 
+// sendObjectJSON responds with the object in v as a JSON document, for format=json. It returns an
+// error only if the response budget is exhausted.
 func sendObjectJSON(c *web.Context, status int, v *view) *web.Error {
 	if v.exists() {
 		if e := reserveResponseMemory(c, v); e != nil {
@@ -72,7 +74,8 @@ func sendObjectJSON(c *web.Context, status int, v *view) *web.Error {
 	return nil
 }
 
-// setObjectJSONHeaders sets the headers that describe the document. Those of the value are fields of the document.
+// setObjectJSONHeaders sets the receipt, Cache-Control, X-Riak-Vclock and a weak ETag for a
+// format=json response. The value's own content type and metadata go into the JSON body instead.
 func setObjectJSONHeaders(c *web.Context, v *view) {
 	h := web.NewHeaders(c)
 	h.SetReceipt(v.receipt)
@@ -86,7 +89,8 @@ func setObjectJSONHeaders(c *web.Context, v *view) {
 	}
 }
 
-// sendJSONLine sends a document. Large values are streamed, so that they are never in memory in their escaped form.
+// sendJSONLine responds with doc as one line of JSON. Large values are streamed, so that they are
+// never in memory in their escaped form.
 func sendJSONLine(c *web.Context, status int, doc *Result) {
 	c.Header()["Content-Type"] = []string{"application/json"}
 	if doc.streamed == nil {

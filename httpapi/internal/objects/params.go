@@ -67,7 +67,8 @@ type queryCache struct {
 	params params
 }
 
-// queryCacheOf returns the parsed query that the pooled Context has kept from its previous request.
+// queryCacheOf returns the cache of the last parsed query, which a pooled Context keeps between
+// requests. It creates the cache if c has none.
 func queryCacheOf(c *web.Context) *queryCache {
 	q, ok := c.Cache.(*queryCache)
 	if !ok {
@@ -175,8 +176,9 @@ func checkSync(name, value string) string {
 	return name + " query parameter must be one of the following words: [default,backend,one,all]"
 }
 
-// warnUnusedByWrite warns about parameters that only some writes use. readsFirst says whether this write reads the
-// object before storing it.
+// warnUnusedByWrite adds a warning header for each parameter that has no effect on this write. That
+// applies to resolve without returnbody, and to read parameters such as r unless readsFirst says
+// that the write reads the object first.
 func warnUnusedByWrite(c *web.Context, p *params, readsFirst bool) {
 	if p.resolve.Set && !p.returnBody {
 		c.Warn(`"resolve" has no effect on a write without returnbody=true.`)

@@ -74,7 +74,9 @@ func replicasFor(l quorum.Level, n int) int {
 	return int(l)
 }
 
-// dwSource names what sets the dw of a write explicitly. It returns "" if dw follows w.
+// dwSource returns a phrase for an error message that says where the dw of a write was set: in the
+// request, by a consistency preset, or in the bucket's properties. It returns "" if dw is unset and
+// therefore follows w.
 func (g *Group) dwSource(o *objectRequest) string {
 	switch named := o.params.consistency; {
 	case o.params.dw.Set:

@@ -66,6 +66,7 @@ func (v *view) etag() string {
 // expires, although the stored object does not.
 func (v *view) siblingsDigest() uint64 { return v.object.Digest() + uint64(v.expired) }
 
+// quotedTag returns the sibling's ETag, which is its vtag in quotes.
 func quotedTag(s *vclock.Sibling) string { return `"` + s.Dot.Tag() + `"` }
 
 // lastModified returns when a value was last written or expired, truncated to seconds as in an HTTP

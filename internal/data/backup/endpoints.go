@@ -13,9 +13,9 @@ var (
 	fetchEndpoint = readEndpoint(cluster.KindBackupFetch)
 )
 
-// readEndpoint declares a request that reads one partition. It holds the grace period. Otherwise
-// revalidation could finish after the handler has read a stale record, and the handler's final check
-// would find the partition healthy.
+// readEndpoint declares an RPC endpoint that reads one partition. Its handler counts as work in
+// flight for [cluster.Grace.Wait]. Otherwise the partition's recovery could finish after the
+// handler has read a stale record, and the handler's final check would find the partition healthy.
 func readEndpoint(kind cluster.Kind) rpc.RawEndpoint {
 	e := rpc.Raw(kind, rpc.ServesPartitions)
 	e.HoldGrace = true

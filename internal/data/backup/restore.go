@@ -35,6 +35,8 @@ type Report struct {
 	Properties []string             `json:"properties,omitempty"`
 }
 
+// addOutcome counts the outcome of restoring one key. Unless the outcome is Restored or Unchanged,
+// it also lists the key's path in r.Keys.
 func (r *Report) addOutcome(name string, o Outcome) {
 	if r.Counts[o]++; o == Restored || o == Unchanged {
 		return

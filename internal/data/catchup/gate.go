@@ -50,6 +50,8 @@ func New() *Gate {
 	return g
 }
 
+// elapsedNanos returns the nanoseconds since the gate was created, which is the clock that
+// openUntil uses.
 func (g *Gate) elapsedNanos() int64 { return int64(time.Since(g.created)) }
 
 // Wait returns immediately if the gate is open. Otherwise it blocks until the node has caught up or
@@ -70,7 +72,8 @@ func (g *Gate) Wait() {
 	}
 }
 
-// HoldUntilRun closes a gate that is not running yet. Run opens it again.
+// HoldUntilRun closes the gate, so that Wait blocks requests until Run has started and opened the
+// gate. Call it only before Run.
 func (g *Gate) HoldUntilRun() { g.openUntil.Store(0) }
 
 // Hold closes the gate until Run has tried to fetch the metadata of the member with the given UUID
@@ -86,6 +89,7 @@ func (g *Gate) Hold(member, address string) {
 	g.wakeRun()
 }
 
+// wakeRun makes the loop in Run start its next cycle immediately. It does not block.
 func (g *Gate) wakeRun() {
 	select {
 	case g.wake <- struct{}{}:

@@ -70,8 +70,9 @@ func (r *run) mergePartitions(partitions []uint16, visit func([]string) error) e
 	return err
 }
 
-// mergeWindow merges the owners' names and the hints until it reaches the query's limit or the end
-// of the hint window.
+// mergeWindow starts streams of the partitions' names from their owners, merges them with the hints
+// that are in memory, and passes the live names to the visitor in order. It stops at the query's
+// limit, or at the name up to which the hints have been read.
 func (m *merger) mergeWindow(partitions []uint16) error {
 	positions, partitionsAt := m.r.groupByPosition(partitions)
 	for _, from := range positions {
@@ -284,10 +285,13 @@ type smallestNames struct {
 // nameOverhead is the memory that a retained name uses in addition to its bytes.
 const nameOverhead = 24
 
+// isOverLimit reports whether k retains too many names or too many bytes. A single name is never
+// over the limit.
 func (k *smallestNames) isOverLimit() bool {
 	return k.limit > 0 && len(k.names) > k.limit || k.used > k.bytes && len(k.names) > 1
 }
 
+// add retains a copy of name, and then discards the largest names until k is within its limits.
 func (k *smallestNames) add(name string) {
 	if k.dropped && name > k.names[0] {
 		return

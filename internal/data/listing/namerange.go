@@ -41,6 +41,9 @@ type nameRange struct {
 	low     string // the lowest key or bucket that satisfies both prefix and start
 }
 
+// newNameRange returns the range of record names for a listing of a bucket's keys, or of a type's
+// buckets in mode bucketNames. It selects the keys or buckets that have the prefix and do not sort
+// before start.
 func newNameRange(m mode, typ, bucket, prefix, start string) nameRange {
 	s := nameRange{buckets: m == bucketNames, prefix: prefix, low: max(prefix, start)}
 	s.base = ring.Key{Type: typ, Bucket: bucket}.Name()
@@ -50,7 +53,8 @@ func newNameRange(m mode, typ, bucket, prefix, start string) nameRange {
 	return s
 }
 
-// firstBound returns the bound at which a walk starts.
+// firstBound returns the position, relative to s.base, at which the scan of a partition starts.
+// That is the lowest key that can match, or "" in a listing of buckets.
 func (s *nameRange) firstBound() string {
 	if s.buckets {
 		return ""
@@ -97,7 +101,8 @@ func (s *nameRange) matchRecord(suffix []byte) (act action, entry []byte, next s
 	return actionSkip, nil, string(suffix[:n]) + s.low, nil
 }
 
-// boundAfter returns the lowest bound above all records of an entry.
+// boundAfter returns the scan position directly after entry. If entry is a length-prefixed bucket
+// name instead of a key, the position is after all keys of that bucket.
 func (s *nameRange) boundAfter(entry string) string {
 	if s.buckets {
 		return prefixEnd(entry)
@@ -105,8 +110,8 @@ func (s *nameRange) boundAfter(entry string) string {
 	return entry + "\x00"
 }
 
-// entryAt returns the entry of the bucket that contains a bound, or "" if the bound is in no
-// bucket.
+// entryAt returns the length-prefixed bucket name at the start of bound, which is a scan position.
+// It returns "" if bound does not start with a complete bucket name.
 func (s *nameRange) entryAt(bound string) string {
 	length, n := binary.Uvarint([]byte(bound[:min(len(bound), binary.MaxVarintLen64)]))
 	if n <= 0 || length > uint64(len(bound)-n) {

@@ -101,7 +101,8 @@ func (p *pageBuilder) next() bool {
 	return p.walker.Next() && hasPrefix(p.walker.Name(), p.nameRange.base)
 }
 
-// nameSuffix returns the name of the current record without the name range's base.
+// nameSuffix returns the name of the current record without the prefix that all listed records
+// share. In a listing of keys, the result is the key.
 func (p *pageBuilder) nameSuffix() []byte { return p.walker.Name()[len(p.nameRange.base):] }
 
 // isLive reports whether the current record has a live object. If the record is corrupt, isLive

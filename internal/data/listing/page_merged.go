@@ -75,8 +75,9 @@ func (p *pageBuilder) buildMerged() (response, error) {
 	}
 }
 
-// furthestBehind returns the index of the cursor with the lowest bound, or -1 if all partitions are
-// finished. It first moves each cursor past a bucket that has already been found.
+// furthestBehind returns the index in m.cursors of the partition with the lowest scan position, or
+// -1 if all partitions are finished. In a listing of buckets, it first moves each cursor past its
+// current bucket if that bucket has already been found.
 func (m *pageMerger) furthestBehind() int {
 	lowest := -1
 	for i := range m.cursors {

@@ -22,6 +22,8 @@ type position struct {
 	done bool
 }
 
+// newProgress returns the progress of a listing that has not started. limit is the maximum number
+// of names, and 0 means no limit.
 func newProgress(partitions, limit int) *progress {
 	if limit == 0 {
 		limit = -1

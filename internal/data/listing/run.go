@@ -61,9 +61,10 @@ type event struct {
 	reason       string
 }
 
-// runListing plans a run and calls fetch to read its names. It repeats this for the rest of the
-// listing whenever fetch reaches the end of a hint window, or a member fails after the ring has
-// changed. Members still serve a run's ring version while they have the next one.
+// runListing performs a whole listing as a series of runs, each of which uses one ring version and
+// the hints that fit into memory. For each run it chooses the owners to read, and calls fetch to
+// read the names. If fetch returns errMoreHints or errRingChanged, a new run continues from the
+// same position. Members still serve a run's ring version while they have the next one.
 func (c *Coordinator) runListing(ctx context.Context, q Query, m mode, fetch func(*run) error) error {
 	var prog *progress
 	for {
@@ -150,7 +151,9 @@ func (r *run) splitPartitions() (single, merged []uint16) {
 	return single, merged
 }
 
-// pageMode returns the mode in which the pages of an assignment are requested.
+// pageMode returns what to request from the member that g assigns partitions to. That is the
+// listing's own mode, unless the keys of several replicas are merged. A merge needs
+// keysWithVersions, or keysSorted from a member that is too old to send versions.
 func (r *run) pageMode(g assignment) mode {
 	switch {
 	case !g.merge || r.mode == bucketNames:

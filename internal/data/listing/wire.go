@@ -279,6 +279,8 @@ func newDecoder(b []byte) *decoder {
 	return d
 }
 
+// readString reads a length-prefixed string, and records a decoding error if the string is longer
+// than limit bytes.
 func (d *decoder) readString(limit int) string {
 	s := d.Bytes()
 	if len(s) > limit {

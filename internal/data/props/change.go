@@ -102,7 +102,7 @@ func parseChange(key bucketKey, body []byte, form error) (Change, error) {
 	c := Change{key: key, values: make(map[string]json.RawMessage, len(given))}
 	invalid := make(map[string]string)
 	for name, raw := range given {
-		if !schema[name].flags.isSettable() || isHidden(name) {
+		if !schema[name].flags.isSettable() || isHiddenTTLProperty(name) {
 			continue
 		}
 		normalize := normalizerFor(name)

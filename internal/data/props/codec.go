@@ -144,4 +144,5 @@ func decodeBucket(raw []byte) (k bucketKey, s state, err error) {
 	return newKey(typ, bucket), s, nil
 }
 
+// isValid reports whether s names a node and has a time from 1 to maxTime.
 func (s stamp) isValid() bool { return s.time > 0 && s.time <= maxTime && s.node != "" }

@@ -47,10 +47,13 @@ func (c *Change) applyDWFollowsW(raw json.RawMessage) (problem string) {
 	return ""
 }
 
-// keepingExplicitDW returns c, modified so that sending back dw=quorum with dw_follows_w=true does
-// not unset an explicit dw if the bucket or its type has a stored dw_follows_w. An older node
-// stores that property when a client sends it back, and keeps showing it after dw has been set, so
-// the client may have read an outdated value. dw=default still unsets dw.
+// keepingExplicitDW returns c, modified so that a client that sends back outdated properties does
+// not unset an explicit dw.
+//
+// Sending dw=quorum with dw_follows_w=true normally unsets dw. However, an older node stores
+// dw_follows_w when a client sends it back, and keeps showing it after dw has been set. If the
+// bucket or its type has such a stored value, the result therefore sets dw=quorum instead.
+// dw=default still unsets dw.
 func (c Change) keepingExplicitDW(s *Set) Change {
 	isStored := func(k bucketKey) bool { return s.buckets[k] != nil && s.buckets[k].props[dwFollowsWName].value != nil }
 	e := s.buckets[c.key]
@@ -61,7 +64,8 @@ func (c Change) keepingExplicitDW(s *Set) Change {
 	return c
 }
 
-// showDWFollowsW adds the derived property to the shown properties.
+// showDWFollowsW adds dw_follows_w, which is true if dw is unset, to the properties that a client
+// is shown.
 func (p Properties) showDWFollowsW(shown map[string]json.RawMessage) {
 	shown[dwFollowsWName] = json.RawMessage(strconv.FormatBool(p.DWFollowsW))
 }

@@ -112,8 +112,11 @@ func oneOf(problem string, choices ...string) parser[string] {
 	}, decodeText}
 }
 
+// decodeText is the decoder of string properties. It returns text unchanged and never fails.
 func decodeText(text string) (string, bool) { return text, true }
 
+// decodeBool is the decoder of Boolean properties. It treats any text except "true" as false, and
+// never fails.
 func decodeBool(text string) (value, ok bool) { return text == "true", true }
 
 // maxDepth limits the nesting of a free property's value. JSON decoders have their own limits, which

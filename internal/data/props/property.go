@@ -43,7 +43,10 @@ type Property[T comparable] struct {
 	field        func(*Properties) *T // nil if the value is kept in Properties.extra
 }
 
-// define adds a property to the schema. The table in schema.go explains the parameters.
+// define adds a bucket property to the schema, and returns a handle for reading its typed value.
+// parse validates and decodes values, and defaultJSON is the default, or "" for none. field, which
+// may be nil, selects the field of Properties that holds the value. define panics if the name is
+// already defined.
 func define[T comparable](name string, parse parser[T], defaultJSON string, f flags, field func(*Properties) *T) *Property[T] {
 	if _, exists := schema[name]; exists {
 		panic("props: the property " + name + " is defined twice")
@@ -100,8 +103,9 @@ type extraValue struct {
 	next  any // an extraValue, or nil at the end
 }
 
-// withExtraValue returns a copy of list in which the named property has the given value. A nil value
-// removes the property.
+// withExtraValue returns a copy of list in which the named property has the given value. A nil
+// value removes the property. list is nil or an extraValue, the head of an immutable linked list
+// that is sorted by name.
 func withExtraValue(list any, name string, value any) any {
 	first, ok := list.(extraValue)
 	if ok && first.name < name {
@@ -117,15 +121,16 @@ func withExtraValue(list any, name string, value any) any {
 	return extraValue{name, value, list}
 }
 
-// setValue decodes the stored JSON value of the named property into p. It does nothing for a free
-// property, a property without effect, or a value that cannot be decoded.
+// setValue decodes the stored JSON value of the named property into p. It does nothing if the
+// property is not in the schema or has no effect, or if the value cannot be decoded.
 func (p *Properties) setValue(name string, stored json.RawMessage) {
 	if set := schema[name].set; set != nil {
 		set(p, stored)
 	}
 }
 
-// normalizerFor returns the normalizer of the named property, which may be a free property.
+// normalizerFor returns the function that validates a value of the named property and converts it
+// to its stored form. For a name that is not in the schema, it returns normalizeAny.
 func normalizerFor(name string) normalizer {
 	if def, known := schema[name]; known {
 		return def.normalize
@@ -144,6 +149,8 @@ func propertyNames(match func(flags) bool) (names []string) {
 	return names
 }
 
+// isSettable reports whether clients can set the property, because it is not derived from other
+// properties.
 func (f flags) isSettable() bool { return f&derived == 0 }
 
 func (f flags) needsEmptyBucket() bool { return f&onlyWhileEmpty != 0 }

@@ -20,6 +20,8 @@ const (
 // entrySizeChecker is a JSON unmarshaler that only checks the size of an entry. It takes no memory.
 type entrySizeChecker struct{}
 
+// UnmarshalJSON decodes nothing. It only returns errEntryTooLarge if text is longer than
+// maxSavedEntryBytes.
 func (*entrySizeChecker) UnmarshalJSON(text []byte) error {
 	if len(text) > maxSavedEntryBytes {
 		return errEntryTooLarge
@@ -122,7 +124,7 @@ func (s *Set) listDifferences(k bucketKey, saved state) (list []string) {
 	for name, value := range saved.effectiveValues {
 		// An unset dw is shown as "quorum", but differs from an explicit one.
 		unsetDW := name == dwName && string(now[dwFollowsWName]) == "true"
-		if !isHidden(name) && (unsetDW || !bytes.Equal(value, now[name])) {
+		if !isHiddenTTLProperty(name) && (unsetDW || !bytes.Equal(value, now[name])) {
 			list = append(list, fmt.Sprintf("%s %.40s", name, value))
 		}
 	}

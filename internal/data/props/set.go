@@ -183,7 +183,8 @@ func (s *Set) Encode() []byte {
 	return encodeDocument(encoded)
 }
 
-// Stats returns the size of the document.
+// Stats returns the numbers of customized buckets, types and stored entries, and their encoded size
+// in bytes.
 func (s *Set) Stats() Stats {
 	return Stats{Buckets: s.customBuckets, Types: s.types, Entries: len(s.buckets), Bytes: s.bytes}
 }
@@ -195,7 +196,7 @@ func (s state) effectiveValues(yield func(string, json.RawMessage) bool) {
 	for name, r := range s.props {
 		// An older node changes only the visible ttl. The hidden properties then have a different
 		// stamp, and no ttl is in effect.
-		if r.value == nil || isHidden(name) && r.stamp != s.props[ttlName].stamp {
+		if r.value == nil || isHiddenTTLProperty(name) && r.stamp != s.props[ttlName].stamp {
 			continue
 		}
 		// An older node stores this derived property like any unknown one when a client sends it back.
@@ -238,6 +239,8 @@ func (s *Set) merge(states map[bucketKey]state) (m *Set, changed []bucketKey) {
 	return m, changed
 }
 
+// newEntry returns an entry for the bucket or type k with the state st, and computes its encoding,
+// hash and effective properties. It does not add the entry to s.
 func (s *Set) newEntry(k bucketKey, st state) *entry {
 	e := &entry{state: st, encoded: encodeBucket(k, st)}
 	s.computeDerivedFields(k, e)

@@ -125,7 +125,8 @@ func (s *Store) Apply(changes ...Change) (delta []byte, err error) {
 // NVal returns the current n_val for an object's name. It is called for each commit.
 func (s *Store) NVal(name string) int { return s.NValIn(s.Set(), name) }
 
-// NValIn returns the n_val that set gives to an object's name.
+// NValIn returns the n_val in set of the bucket that contains the object with the given encoded
+// name. It returns the default n_val if the name is malformed.
 func (s *Store) NValIn(set *Set, name string) int {
 	key, err := ring.ParseName(name)
 	if err != nil {

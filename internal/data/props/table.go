@@ -200,7 +200,8 @@ func (t *Table) appendLocked(line []byte) error {
 	return nil
 }
 
-// saveLocked saves the whole document, which empties the log.
+// saveLocked saves a snapshot of all properties in s through cfg.Save, which also empties the
+// change log. It then resets the space that the log may use before the next snapshot.
 func (t *Table) saveLocked(s *Set) error {
 	t.logSpace = 0
 	if err := t.cfg.Save(s.Encode()); err != nil {

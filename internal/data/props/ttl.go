@@ -21,13 +21,15 @@ const (
 	ttlEver = "cartwheel:ttl-ever"
 )
 
-// isHidden reports whether name is one of the hidden companions of ttlName. Clients can neither see
-// nor set them, and they are valid only while they have the same stamp as ttlName.
-func isHidden(name string) bool { return name == ttlInForce || name == ttlEver }
+// isHiddenTTLProperty reports whether name is one of the two internal properties that are stored
+// alongside "ttl". Clients can neither see nor set them, and they are valid only while they have
+// the same timestamp and node as "ttl".
+func isHiddenTTLProperty(name string) bool { return name == ttlInForce || name == ttlEver }
 
-// withoutRepeatedTTL returns c without its ttl if that ttl only repeats the value shown in s, and
-// applying it would activate an older version's ttl or invalidate ttlEver. This matters because
-// programs send back the properties that they have read, or set them at every start.
+// withoutRepeatedTTL returns c without its ttl if that ttl equals the one that clients see in s,
+// and setting it again would have a side effect. It could activate a ttl that an older version
+// stored without effect, or clear the mark that every value in the bucket expires. This matters
+// because programs send back the properties that they have read, or set them at every start.
 func (c Change) withoutRepeatedTTL(s *Set) Change {
 	ttl := c.values[ttlName]
 	if ttl == nil || !bytes.Equal(ttl, s.JSON(c.key.typ, c.key.bucket)[ttlName]) {
@@ -49,7 +51,9 @@ func (c Change) withoutRepeatedTTL(s *Set) Change {
 // stamp, so any later change of the ttl invalidates it.
 func (c Change) TTLEver(s *Set) (delta []byte) { return TTLEver(s, []Change{c}) }
 
-// TTLEver is [Change.TTLEver] for several changes, with one delta for all of them.
+// TTLEver returns one delta that marks the buckets on which the changes have set a ttl as buckets
+// in which every value expires. It returns nil if no bucket qualifies. [Change.TTLEver] gives the
+// conditions, and says when the delta may be merged.
 func TTLEver(s *Set, changes []Change) (delta []byte) {
 	var encoded [][]byte
 	for _, c := range slices.SortedFunc(slices.Values(changes), Change.compare) {
@@ -63,8 +67,8 @@ func TTLEver(s *Set, changes []Change) (delta []byte) {
 	return encodeDocument(encoded)
 }
 
-// encodeTTLEver returns the encoded entry for c's bucket in the delta of TTLEver, or nil if the
-// bucket needs none.
+// encodeTTLEver returns an encoded state that marks c's bucket as one in which every value expires.
+// It returns nil if the bucket needs no such mark or does not qualify (see [Change.TTLEver]).
 func (c Change) encodeTTLEver(s *Set) []byte {
 	e := s.buckets[c.key]
 	if c.key.bucket == "" || c.mayOutliveTTL || e == nil || e.parsed.TTLEver || e.parsed.TTL == 0 || c.values[ttlName] == nil {

@@ -22,7 +22,7 @@ func TypoWarnings(names []string) (warnings []string) {
 	return warnings
 }
 
-// `Doubts` returns warnings for the property names in c that look misspelled.
+// Doubts returns warnings for the property names in c that look misspelled.
 func (c Change) Doubts() []string {
 	names := make([]string, 0, len(c.values))
 	for name := range c.values {

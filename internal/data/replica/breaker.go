@@ -251,11 +251,13 @@ func (b *Breaker) addInFlightLocked(calls int, bytes int64) {
 	}
 }
 
-// allowsCall reports whether the lane is closed, or is ready for the next probe.
+// allowsCall reports whether a call may be sent: either the breaker has not tripped for this lane
+// (reads or writes), or the next probe is due and no probe is in flight.
 func (l *lane) allowsCall() bool { return !l.open || !l.probing && !time.Now().Before(l.nextProbeAt) }
 
-// checkPeer opens each lane whose calls have had no response for too long. A timer calls it
-// periodically while calls are in flight.
+// checkPeer trips the breaker for reads, writes or both if those calls have had no response for too
+// long, and logs any change of state. It runs on a timer, which it restarts while calls are in
+// flight.
 func (b *Breaker) checkPeer() {
 	interval := b.cfg.Patience / checksPerTimeout
 	b.mu.Lock()
@@ -293,7 +295,8 @@ func (b *Breaker) checkPeer() {
 	b.logChange()
 }
 
-// openLocked opens a lane, or keeps it open for another pause after a failed probe.
+// openLocked trips the breaker for l, which covers either reads or writes. Such calls then fail
+// fast for cfg.Pause, after which one call may probe the peer. The caller must hold b.mu.
 func (b *Breaker) openLocked(l *lane) {
 	if !l.open {
 		b.opened.Add(1)

@@ -60,6 +60,7 @@ func (t tracedReplica) startSpan(fallbackFor string) (*tracing.Span, quorum.Repl
 	return span, t.remote.Via(spanAnnouncer{t.caller, span})
 }
 
+// Read reads from the member's replica, and records a span for the call.
 func (t tracedReplica) Read(q quorum.Read) {
 	span, target := t.startSpan(q.For)
 	name, done := "read", q.Done
@@ -73,6 +74,7 @@ func (t tracedReplica) Read(q quorum.Read) {
 	target.Read(q)
 }
 
+// Merge merges an object into the member's replica, and records a span for the call.
 func (t tracedReplica) Merge(m quorum.Merge) {
 	span, target := t.startSpan(m.For)
 	done := m.Done
@@ -83,6 +85,7 @@ func (t tracedReplica) Merge(m quorum.Merge) {
 	target.Merge(m)
 }
 
+// Forward forwards a put to the member, and records a span for the call.
 func (t tracedReplica) Forward(f quorum.Forward) {
 	span, target := t.startSpan("")
 	done := f.Done
@@ -93,6 +96,8 @@ func (t tracedReplica) Forward(f quorum.Forward) {
 	target.Forward(f)
 }
 
+// Mint calls Mint on the local replica, which assigns a dot to a write and stores it, and records a
+// span for the call.
 func (t tracedReplica) Mint(m quorum.Mint) {
 	span, _ := t.startSpan(m.For)
 	done := m.Done
@@ -110,6 +115,8 @@ type spanAnnouncer struct {
 	span *tracing.Span
 }
 
+// Call sends the trace context to the peer in a separate message if the span provides one, and then
+// sends req.
 func (a spanAnnouncer) Call(addr string, req transport.Request, done func(transport.Response, error)) {
 	if payload, release := a.span.Announce(req.Node, req.Payload); payload != nil {
 		// The announcement has no ring version, so the peer handles it without delay. An older peer

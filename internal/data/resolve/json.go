@@ -77,11 +77,15 @@ func (p *parser) parseValue(depth int) (v value, ok bool) {
 	return v, ok
 }
 
+// parseLiteral consumes literal (true, false or null) without checking it, and returns a value of
+// kind k.
 func (p *parser) parseLiteral(k kind, literal string) value {
 	p.rest = p.rest[len(literal):]
 	return value{kind: k}
 }
 
+// parseArray consumes a JSON array. ok is false if parseValue rejects an element, which may nest at
+// most depth levels.
 func (p *parser) parseArray(depth int) (v value, ok bool) {
 	v.kind = kindArray
 	p.rest = p.rest[1:]
@@ -97,6 +101,8 @@ func (p *parser) parseArray(depth int) (v value, ok bool) {
 	return v, true
 }
 
+// parseObject consumes a JSON object and sorts its fields by name. ok is false if a name occurs
+// twice, a string is invalid, or a field's value nests more than depth levels.
 func (p *parser) parseObject(depth int) (v value, ok bool) {
 	v.kind = kindObject
 	p.rest = p.rest[1:]
@@ -131,6 +137,8 @@ func (p *parser) skipComma() {
 	}
 }
 
+// parseString consumes a JSON string and returns its unescaped contents. ok is false if it contains
+// an unpaired surrogate.
 func (p *parser) parseString() (s string, ok bool) {
 	n, escaped := 1, false
 	for p.rest[n] != '"' {

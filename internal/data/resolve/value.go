@@ -65,6 +65,8 @@ func compareSpelling(a, b *value) int {
 	return 0
 }
 
+// compareItems orders two arrays lexicographically, and compares their elements with the function
+// each.
 func compareItems(a, b []value, each func(a, b *value) int) int {
 	for i := range min(len(a), len(b)) {
 		if c := each(&a[i], &b[i]); c != 0 {
@@ -74,6 +76,8 @@ func compareItems(a, b []value, each func(a, b *value) int) int {
 	return cmp.Compare(len(a), len(b))
 }
 
+// compareFields orders the sorted fields of two objects lexicographically. It compares fields by
+// name, and then by value with the function each.
 func compareFields(a, b []field, each func(a, b *value) int) int {
 	for i := range min(len(a), len(b)) {
 		if c := strings.Compare(a[i].name, b[i].name); c != 0 {

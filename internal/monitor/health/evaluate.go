@@ -165,8 +165,8 @@ func (e *evaluator) noteLostQuorum() {
 	}
 }
 
-// unlessPaused returns advice, which is for a repair that needs no action. If an operator has
-// paused all repair, it instead returns a phrase that says so.
+// unlessPaused returns advice unchanged, unless an operator has paused repair. In that case it
+// returns a phrase that says how to resume repair.
 func (e *evaluator) unlessPaused(advice string) string {
 	if e.Paused {
 		return `repair is paused; run "cartwheel cluster resume" to continue it`
@@ -440,6 +440,7 @@ func formatBytes(bytes int64) string {
 	return fmt.Sprintf("%d GiB", bytes>>30)
 }
 
+// formatPartitions returns a count such as "1 partition" or "3 partitions".
 func formatPartitions(n int) string { return pluralize(n, "partition") }
 
 // pluralize returns n followed by the noun, with an "s" unless n is 1.

@@ -36,10 +36,10 @@ func peersByMember(members []Member) map[string]Peers {
 	return all
 }
 
-// withRefusal adds the cause to a finding about an unreachable member, and replaces its advice, if
-// a connection from the member caller to the member called was recently rejected. An empty caller
-// matches any member. Rejected incoming connections are ignored, because they identify only a host,
-// which other programs may share.
+// withRefusal returns f, a finding about an unreachable member, with the cause added and the advice
+// replaced if a connection to that member was recently rejected. called is the name of that member.
+// caller is the name of the member that tried to connect, or "" for any member. Rejected incoming
+// connections are ignored, because they identify only a host, which other programs may share.
 func (e *evaluator) withRefusal(f Finding, caller, called string) Finding {
 	i := slices.IndexFunc(e.Members, func(m Member) bool { return m.Name == called })
 	for _, m := range e.Members {

@@ -2,7 +2,10 @@ package health
 
 import "cmp"
 
-func (r *Report) tlsMode() string  { return cmp.Or(r.TLS, &TLS{Mode: "plain"}).Mode }
+// tlsMode returns the member's TLS mode, or "plain" if it has reported none.
+func (r *Report) tlsMode() string { return cmp.Or(r.TLS, &TLS{Mode: "plain"}).Mode }
+
+// authMode returns the member's authentication mode, or "off" if it has reported none.
 func (r *Report) authMode() string { return cmp.Or(r.Auth, &Auth{Mode: "off"}).Mode }
 
 // checkAccessControl adds a risk for members that listen beyond loopback without requiring TLS or

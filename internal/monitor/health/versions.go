@@ -14,8 +14,9 @@ const FirstVersion = "eaa17db"
 // UnreportedVersion is the version shown for a member that is too old to report its version.
 const UnreportedVersion = "older"
 
-// VersionNumber returns a version as people should read it. Releases before 0.3.0 identify themselves by their commit or
-// not at all, and JSON keeps those released values. Any other version is returned unchanged.
+// VersionNumber converts the version that a member reports into a release number for display.
+// Releases 0.1.0 and 0.2.0 report a commit hash or nothing, and JSON output keeps those values. Any
+// other version is returned unchanged.
 func VersionNumber(reported string) string {
 	switch reported {
 	case FirstVersion, UnreportedVersion:

@@ -98,7 +98,9 @@ func memberName(r *ring.Ring, uuid string) string {
 	return uuid
 }
 
-// GroupVerified summarizes the verification times of [antientropy.Status] by peer.
+// GroupVerified summarizes by peer when anti-entropy last verified the replicas. For each peer, it
+// returns the number of partitions, how many of them were never verified, and the age of the oldest
+// verification.
 func GroupVerified(replicas []antientropy.Pair, now time.Time) (peers []VerifiedReplicas) {
 	index := map[string]int{}
 	for _, replica := range replicas {

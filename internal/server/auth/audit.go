@@ -65,6 +65,7 @@ func (g *Gate) Refused(e Event) {
 	}
 }
 
+// isAuditEnabled reports whether an audit file is configured or authentication is not off.
 func (g *Gate) isAuditEnabled() bool { return g.audit.path != "" || g.policy.Load().Mode != Off }
 
 // truncateFields returns e with its client-supplied fields limited to maxFieldBytes.

@@ -82,6 +82,8 @@ func wrapFileError(path string, err error) error {
 	return fmt.Errorf("tokens file %s: %w", Redact(path), err)
 }
 
+// readTokensFile returns the unparsed contents of a tokens file. It fails if the file is larger
+// than maxFileBytes.
 func readTokensFile(path string) ([]byte, error) {
 	data, err := smallfile.Read(path, maxFileBytes)
 	if len(data) > maxFileBytes {
@@ -90,6 +92,7 @@ func readTokensFile(path string) ([]byte, error) {
 	return data, err
 }
 
+// loadTokensFile reads and parses a tokens file.
 func loadTokensFile(path string) (*tokensFile, error) {
 	data, err := readTokensFile(path)
 	if err != nil {

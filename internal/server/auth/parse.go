@@ -19,6 +19,7 @@ type tokensFile struct {
 	tokens   []Token
 }
 
+// listNode returns the YAML node that holds the list of tokens.
 func (f *tokensFile) listNode() *yaml.Node { return f.document.Content[0] }
 
 // errEmpty rejects an empty file. Otherwise a reload during a rewrite of the file would lock out
@@ -96,10 +97,12 @@ func resolveAlias(n *yaml.Node) *yaml.Node {
 	return n
 }
 
+// setField validates one field of a token's YAML entry (name, role, buckets or sha256), and stores
+// it in t. It rejects any other field.
 func (t *Token) setField(field string, value *yaml.Node) (err error) {
 	switch field {
 	case "name":
-		t.Name, err = value.Value, checkName(value.Value)
+		t.Name, err = value.Value, checkTokenName(value.Value)
 	case "role":
 		t.Role, err = ParseRole(value.Value)
 	case "buckets":

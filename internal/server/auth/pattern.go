@@ -42,6 +42,8 @@ func (p Pattern) matchesType(name string) bool {
 	return matchWildcard(p.bucketType, cmp.Or(name, defaultType))
 }
 
+// matchWildcard reports whether name matches pattern. A trailing "*" matches any suffix, and all
+// other characters are literal.
 func matchWildcard(pattern, name string) bool {
 	if prefix, hasWildcard := strings.CutSuffix(pattern, "*"); hasWildcard {
 		return strings.HasPrefix(name, prefix)

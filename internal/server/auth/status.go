@@ -62,6 +62,8 @@ type observedClients struct {
 	clients map[Client]*ObservedClient
 }
 
+// sortedClients returns the clients that were served only because the mode is Observe, most
+// recently seen first.
 func (o *observedClients) sortedClients() (list []ObservedClient) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -74,6 +76,7 @@ func (o *observedClients) sortedClients() (list []ObservedClient) {
 	return list
 }
 
+// pruneExpired removes the clients that have not been seen for observedRetention.
 func (o *observedClients) pruneExpired(now time.Time) {
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -60,7 +60,7 @@ func Redact(text string) string {
 // [ParsePattern]), and none means all buckets. It fails if the name or a pattern is invalid. The
 // secret has 256 random bits, so a fast hash is sufficient to store it.
 func NewToken(name string, role Role, buckets ...string) (t Token, secret string, err error) {
-	if err := checkName(name); err != nil {
+	if err := checkTokenName(name); err != nil {
 		return Token{}, "", err
 	}
 	t = Token{Name: name, Role: role}
@@ -83,7 +83,9 @@ func hashSecret(secret string) [sha256.Size]byte {
 	return sha256.Sum256(append(buf[:0], secret...))
 }
 
-func checkName(name string) error {
+// checkTokenName returns an error unless name has 1 to 64 letters, digits or characters of "._@-",
+// and starts with a letter or digit. It also rejects a name that looks like a token's secret.
+func checkTokenName(name string) error {
 	if !validName.MatchString(name) || secretPattern.MatchString(name) {
 		return fmt.Errorf("%.80q is not a valid token name: use up to 64 letters, digits and . _ @ -", Redact(name))
 	}

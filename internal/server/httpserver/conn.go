@@ -105,12 +105,16 @@ func (c *conn) Write(p []byte) (n int, err error) {
 	return n, err
 }
 
+// startIO locks c, applies the deadline d to the socket if necessary, and counts a read or write as
+// in flight (see lazyDeadline.startIO).
 func (c *conn) startIO(d *lazyDeadline) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return d.startIO()
 }
 
+// shouldRetry reports whether a read or write failed with err only because the socket had an
+// outdated deadline. If so, it sets the deadline that d wants on the socket.
 func (c *conn) shouldRetry(d *lazyDeadline, err error) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

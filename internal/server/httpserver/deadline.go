@@ -36,8 +36,9 @@ func (d *lazyDeadline) update(t time.Time) error {
 	return d.applyIfEarlier()
 }
 
-// startIO must be called before each read or write. If it succeeds, the caller must decrement
-// inFlight afterwards.
+// startIO counts a read or write as in flight, after making sure that the socket's deadline is not
+// later than the wanted one. If it succeeds, the caller must decrement inFlight after the read or
+// write.
 func (d *lazyDeadline) startIO() error {
 	if err := d.applyIfEarlier(); err != nil {
 		return err
@@ -55,6 +56,7 @@ func (d *lazyDeadline) applyIfEarlier() error {
 	return d.applyToSocket()
 }
 
+// applyToSocket sets the wanted deadline on the socket.
 func (d *lazyDeadline) applyToSocket() error {
 	d.socket = d.want
 	return d.setSocket(d.want)

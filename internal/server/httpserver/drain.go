@@ -79,6 +79,8 @@ func (d *Drainer) IsDraining() bool {
 	return d.draining
 }
 
+// recordProbe counts a successful readiness probe and stores its time. The probes reveal whether a
+// load balancer is in use.
 func (d *Drainer) recordProbe(now time.Time) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

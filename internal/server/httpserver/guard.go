@@ -64,7 +64,7 @@ func (g *Guard) Embedded(r *http.Request) bool {
 		return false
 	}
 	host := originHost(requestOrigin(r))
-	return host == "" || !hasName(g.Allowed, hostName(host))
+	return host == "" || !containsHost(g.Allowed, hostName(host))
 }
 
 // allowHostAdvice returns the part of an error message that explains how to allow a host. It
@@ -82,7 +82,7 @@ func allowHostAdvice(host string) string {
 func (g *Guard) acceptsHost(r *http.Request) bool {
 	host := hostName(r.Host)
 	switch {
-	case isIPAddress(host), host == "localhost", strings.HasSuffix(host, ".localhost"), hasName(g.Names, host), hasName(g.Allowed, host):
+	case isIPAddress(host), host == "localhost", strings.HasSuffix(host, ".localhost"), containsHost(g.Names, host), containsHost(g.Allowed, host):
 		return true
 	case !r.ProtoAtLeast(1, 1), g.Certified != nil && g.Certified(host):
 		return true
@@ -108,7 +108,7 @@ func (g *Guard) isWriteOriginAllowed(r *http.Request) bool {
 	// A page cannot forge this header across origins. The browser would send a preflight request
 	// first, and no preflight response allows the header.
 	forwarded, _, _ := strings.Cut(r.Header.Get("X-Forwarded-Host"), ",")
-	return host != "" && (host == forwarded || hasName(g.Allowed, hostName(host)))
+	return host != "" && (host == forwarded || containsHost(g.Allowed, hostName(host)))
 }
 
 // requestOrigin returns the request's Origin header. It joins multiple headers, which results in an
@@ -139,6 +139,7 @@ func isIPAddress(host string) bool {
 	return host == "" || host[0] == '[' || last != "" && strings.Trim(last, "0123456789") == ""
 }
 
-func hasName(names []string, host string) bool {
+// containsHost reports whether host is one of names, ignoring case and a trailing dot in the names.
+func containsHost(names []string, host string) bool {
 	return slices.ContainsFunc(names, func(name string) bool { return strings.EqualFold(strings.TrimSuffix(name, "."), host) })
 }

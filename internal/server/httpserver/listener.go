@@ -74,8 +74,9 @@ type bufferSetter interface {
 	SetWriteBuffer(bytes int) error
 }
 
-// Accept returns the next connection that is within the limit or can be a spare connection. It
-// refuses all others.
+// Accept returns the next connection. Beyond the connection limit, it still accepts up to
+// spareConns short-lived connections for supervisors and operators (see [IsSpare]). It responds to
+// all further connections with 503 and closes them.
 func (l *Listener) Accept() (net.Conn, error) {
 	for {
 		nc, err := l.Listener.Accept()

@@ -41,6 +41,8 @@ func (p *plaintextTracker) add(c *sniffingConn, tlsOffered bool) {
 	p.open[c] = true
 }
 
+// remove unregisters a plaintext connection, and records that its host was seen now. It does
+// nothing if c is not registered.
 func (p *plaintextTracker) remove(c *sniffingConn) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -135,6 +135,8 @@ type rawConn struct {
 	peeked []byte // bytes read to detect the protocol, which Read returns first
 }
 
+// Read first returns the bytes that were read to detect the protocol, and then reads from the
+// socket.
 func (w *rawConn) Read(p []byte) (int, error) {
 	if len(w.peeked) == 0 {
 		return w.readSocket(p)
@@ -146,6 +148,8 @@ func (w *rawConn) Read(p []byte) (int, error) {
 	return n, nil
 }
 
+// Close closes only the socket. Unlike conn.Close, it sends no final response and does not call
+// onClose.
 func (w *rawConn) Close() error { return w.Conn.Close() }
 
 // TLSRequiredMessage is the body of the 400 response to a plaintext request when TLS is required.

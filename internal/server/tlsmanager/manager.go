@@ -152,6 +152,7 @@ func (m *Manager) logFailedHandshake(client net.Addr, err error) {
 	m.log.Warn("TLS handshake with a client failed", args...)
 }
 
+// describeCertificate formats the issuer, hosts and validity period of c for a log message.
 func describeCertificate(c *x509.Certificate) string {
 	return fmt.Sprintf("(signed by %s, issued for [%s], valid from %s until %s)",
 		c.Issuer.CommonName, strings.Join(certs.Hosts(c), ", "), certs.Date(c.NotBefore), certs.Date(c.NotAfter))

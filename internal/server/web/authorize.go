@@ -106,6 +106,7 @@ func (c *Context) auditAdminRequest(r *http.Request) {
 	c.router.cfg.Access.Acted(c.auditEvent(r, "allowed", "", cmp.Or(c.status, http.StatusInternalServerError)))
 }
 
+// auditEvent builds the audit log entry for the request, without writing it.
 func (c *Context) auditEvent(r *http.Request, outcome, reason string, status int) auth.Event {
 	return auth.Event{Client: c.caller.Client, Time: c.start, Method: r.Method, Target: r.URL.RequestURI(),
 		RequestID: cmp.Or(HeaderValue(r.Header, "X-Cartwheel-Request-Id"), HeaderValue(r.Header, "X-Request-Id")),

@@ -110,6 +110,8 @@ type chunkedBody struct {
 	ctx *Context
 }
 
+// Read reads from the body, and reserves the bytes that it has read from the body budget. It fails
+// if that budget is exhausted.
 func (b chunkedBody) Read(p []byte) (int, error) {
 	n, err := b.Reader.Read(p)
 	if full := b.ctx.ReserveBody(n); full != nil {

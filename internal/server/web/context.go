@@ -169,8 +169,8 @@ func (c *Context) Send(status int, body ...[]byte) {
 	}
 }
 
-// Text responds with plain text, which should end in a newline. For format=json, the text is an error, and is sent
-// in a JSON document.
+// Text responds with plain text, which should end in a newline. If the request has format=json,
+// Text instead sends the text as the message of a JSON error.
 func (c *Context) Text(status int, text string) {
 	if c.FormatJSON {
 		c.sendErrorDocument(status, text)

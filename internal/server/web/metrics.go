@@ -50,6 +50,7 @@ func newMetrics() *Metrics {
 	return m
 }
 
+// addOp creates the metrics for a kind of operation, unless its label already has them.
 func (m *Metrics) addOp(op *Op) {
 	if m.ops[op.Label] == nil {
 		m.ops[op.Label] = &opMetrics{seconds: m.seconds.WithLabelValues(op.Label)}

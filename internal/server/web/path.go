@@ -97,6 +97,8 @@ func EncodeSegment(s string) string {
 	return string(b)
 }
 
+// isUnreserved reports whether c needs no percent-encoding in a URL, because it is a letter, a
+// digit or one of "-_.~".
 func isUnreserved(c byte) bool {
 	return 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || '0' <= c && c <= '9' || c == '-' || c == '_' || c == '.' || c == '~'
 }

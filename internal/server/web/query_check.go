@@ -26,8 +26,9 @@ type cachedQueryCheck struct {
 	check  queryCheck
 }
 
-// checkQuery warns about parameters that the request does not use, and finds out whether the response is the document
-// of format=json. It runs before the handler, so that both also apply to requests that are rejected early.
+// checkQuery adds a warning header for query parameters that the request does not use, and sets
+// c.FormatJSON if the query has format=json. It runs before the handler, so that both also apply to
+// requests that are rejected early.
 func (c *Context) checkQuery(rules *QueryRules, raw string) {
 	if rules == nil || raw == "" {
 		return
@@ -93,8 +94,10 @@ func unescapeOrKeep(s string) string {
 	return s
 }
 
+// canAddWarning reports whether c has fewer than maxQueryWarnings warnings.
 func (c *queryCheck) canAddWarning() bool { return len(c.warnings) < maxQueryWarnings }
 
+// addWarning adds a warning, unless c already has the same one or has maxQueryWarnings.
 func (c *queryCheck) addWarning(sentence string) {
 	if c.canAddWarning() && !slices.Contains(c.warnings, sentence) {
 		c.warnings = append(c.warnings, sentence)

@@ -28,7 +28,8 @@ type QueryRules struct {
 // knownParams is the set of query parameters that at least one route declares.
 type knownParams map[string]bool
 
-// add records the parameters of a route's rules, which may be nil. It panics if there are too many.
+// add adds the names of a route's query parameters to k, unless rules is nil or private. It panics
+// if the route has more than 64 parameters.
 func (k knownParams) add(rules *QueryRules) {
 	if rules == nil {
 		return

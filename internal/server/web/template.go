@@ -11,6 +11,7 @@ import (
 // braces is a variable, which matches any non-empty segment.
 type template []string
 
+// newTemplate splits a route's path, which must start with a slash, into its segments.
 func newTemplate(path string) template { return strings.Split(path[1:], "/") }
 
 // matchRequest is a mux.MatcherFunc that matches the path of r and stores its variables in m. It

@@ -38,6 +38,8 @@ type Entry struct {
 	Object vclock.Object
 }
 
+// validate returns an error if the entry's name is malformed or too long, or if its object has no
+// vector clock.
 func (e Entry) validate() error {
 	if _, err := ring.ParseName(e.Name); err != nil || len(e.Name) > maxNameBytes {
 		return fmt.Errorf("%.80q is not a valid key name", e.Name)
@@ -122,6 +124,8 @@ type Codec struct {
 	err     error
 }
 
+// initOnce creates the zstd encoder and decoder at its first call. Every call returns the error of
+// that attempt.
 func (c *Codec) initOnce() error {
 	c.once.Do(func() {
 		const concurrency = 2 // More would take CPU time from client requests.

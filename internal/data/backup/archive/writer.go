@@ -42,7 +42,8 @@ type Header struct {
 	Gaps       []Gap           `json:"gaps,omitempty"`       // set in a partial backup; see also [Reader.Blocks]
 }
 
-// firstLine returns the magic line for an archive with this header.
+// firstLine returns the line that identifies a file as an archive. An archive whose header lists
+// gaps has a different line, which marks it as partial.
 func (h *Header) firstLine() string {
 	if len(h.Gaps) > 0 {
 		return magicPartial

@@ -29,6 +29,7 @@ func (b *requestBody) Read(p []byte) (n int, err error) {
 	return n, b.err
 }
 
+// Close discards the unread part of the body. The connection stays open.
 func (b *requestBody) Close() error { return b.discardRest() }
 
 // isTruncated reports whether a read has reached the connection's EOF before the end of the body.

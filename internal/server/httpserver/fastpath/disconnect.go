@@ -41,7 +41,8 @@ func (w *disconnectWatcher) Read(p []byte) (int, error) {
 	return w.socket.Read(p)
 }
 
-// startWatching starts to watch the connection. The request must not read the socket afterwards.
+// startWatching arms the timer that cancels a long-running request if its client disconnects. The
+// request must not read the socket afterwards.
 func (w *disconnectWatcher) startWatching() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -69,8 +70,10 @@ func (w *disconnectWatcher) onTick() {
 	}
 }
 
-// startReadIfDue advances the timer's state. If onTick must read now, it returns the channel to
-// close after the read, and otherwise nil.
+// startReadIfDue decides whether onTick must now read the socket to detect a disconnect. At the
+// first tick of a request, it only restarts the timer and returns nil. At the second, it clears the
+// read deadline and returns a channel that onTick must close after the read. If no request is
+// running, it lets the timer stop.
 func (w *disconnectWatcher) startReadIfDue() chan struct{} {
 	w.mu.Lock()
 	defer w.mu.Unlock()

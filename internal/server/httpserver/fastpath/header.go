@@ -17,6 +17,8 @@ const maxCachedNames = 24
 // the next response usually has the same ones.
 type headerWriter struct{ names []string }
 
+// write writes the fields of h to out, sorted by name. It reuses the order of the previous response
+// if the names are the same. Write errors are left for the next flush to report.
 func (f *headerWriter) write(out *bufio.Writer, h http.Header) {
 	b, ok := f.appendCached(out.AvailableBuffer(), h)
 	if !ok && f.cacheNames(h) {

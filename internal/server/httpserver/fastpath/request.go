@@ -49,6 +49,8 @@ func (p *parser) parseRequest(data []byte, r *http.Request) int {
 	return end + 4
 }
 
+// parseRequestLine sets the method, URL and protocol of r from the first line of a request. It
+// returns false if the line is malformed or the fast path does not support it.
 func (p *parser) parseRequestLine(line string, r *http.Request) bool {
 	r.Method, line, _ = strings.Cut(line, " ")
 	r.RequestURI, r.Proto, _ = strings.Cut(line, " ")
@@ -77,7 +79,7 @@ func (p *parser) parseTarget(target string) (*url.URL, error) {
 // line.
 func (p *parser) parseField(line string, r *http.Request) bool {
 	name, value, ok := strings.Cut(line, ":")
-	if !ok || !isAlnumOr(name, "-_.") || hasControl(value) {
+	if !ok || !isAlnumOr(name, "-_.") || hasControlChar(value) {
 		return false
 	}
 	name, value = http.CanonicalHeaderKey(name), strings.Trim(value, " ")
@@ -115,7 +117,8 @@ func isAlnumOr(s, extra string) bool {
 	return s != ""
 }
 
-func hasControl(s string) bool {
+// hasControlChar reports whether s contains an ASCII control character, which includes tab and DEL.
+func hasControlChar(s string) bool {
 	for _, c := range []byte(s) {
 		if c < ' ' || c == 0x7f {
 			return true

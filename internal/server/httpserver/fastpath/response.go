@@ -29,6 +29,7 @@ type responseWriter struct {
 	chunked    bool
 }
 
+// reset clears w for the next response, and keeps its buffers. headOnly is true for a HEAD request.
 func (w *responseWriter) reset(headOnly bool) {
 	clear(w.header)
 	*w = responseWriter{c: w.c, header: w.header, buffered: w.buffered[:0], contentLength: -1, headOnly: headOnly}
@@ -39,6 +40,7 @@ func (w *responseWriter) Header() http.Header { return w.header }
 // SetWriteDeadline supports http.ResponseController.
 func (w *responseWriter) SetWriteDeadline(t time.Time) error { return w.c.socket.SetWriteDeadline(t) }
 
+// mayHaveBody reports whether the status allows a body, which is true except for 204 and 304.
 func (w *responseWriter) mayHaveBody() bool {
 	return w.status != http.StatusNoContent && w.status != http.StatusNotModified
 }
@@ -100,10 +102,14 @@ func (w *responseWriter) Write(p []byte) (int, error) {
 	return n + more, err
 }
 
-// finishHeader writes the remaining header fields and the buffered body, unless it has already done
-// so. It also discards the unread request body, and marks the connection for closing if that fails
-// or the server is stopping. first is the start of the body, from which the content type is
-// detected. complete means that the handler has returned, so the length is known.
+// finishHeader ends the response header and writes the buffered body, unless it has already done
+// so. The status defaults to 200. It adds Date and Content-Type if needed, and detects the type
+// from first, the start of the body. If the handler has set no length, finishHeader adds
+// Content-Length if complete is true, which means that the handler has returned, and otherwise
+// selects chunked encoding.
+//
+// It also discards the unread request body. If that fails or the server is stopping, it adds
+// "Connection: close" and marks the connection for closing.
 func (w *responseWriter) finishHeader(first []byte, complete bool) {
 	if w.WriteHeader(http.StatusOK); w.headerDone {
 		return
@@ -147,7 +153,8 @@ func (w *responseWriter) writeBody(p []byte) (n int, err error) {
 	return n, w.c.cancelOnError(err)
 }
 
-// FlushError supports http.ResponseController.
+// FlushError sends the header and the body so far to the client, for http.ResponseController. A
+// write error cancels the request's context.
 func (w *responseWriter) FlushError() error {
 	w.finishHeader(w.buffered, false)
 	return w.c.cancelOnError(w.c.out.Flush())
