@@ -18,7 +18,9 @@ const timeoutHint = "The timeout must be a whole number of milliseconds, such as
 const unit = "\n" + timeoutHint + "."
 
 func TestParseParams(t *testing.T) {
-	lvl := func(l quorum.Level) web.Optional[quorum.Level] { return web.Optional[quorum.Level]{Value: l, Set: true} }
+	lvl := func(l quorum.Level) web.Optional[quorum.Level] {
+		return web.Optional[quorum.Level]{Value: l, Set: true}
+	}
 	yes, no := web.Optional[bool]{Value: true, Set: true}, web.Optional[bool]{Value: false, Set: true}
 	for _, test := range []struct {
 		query    string
