@@ -159,8 +159,11 @@ func (m *Manager) nextJob(p *placement, now time.Time, nextRoutine *time.Time) (
 //  3. A session for partitions that have not been verified since a member went down or came up.
 //  4. The routine session, if it is due. chooseJob then advances *nextRoutine.
 //
-// Only Run calls chooseJob, so an inactive member stays inactive. A concurrent call of Exchange is
-// the exception, and only causes duplicate work.
+// A node whose store has failed starts no sessions. A node that is low on space during a membership
+// change starts only the sessions that the change is waiting for.
+//
+// Only Run calls chooseJob, so no other job can start for the chosen member in the meantime. A
+// concurrent call of Exchange is the exception, and only causes duplicate work.
 func (m *Manager) chooseJob(p *placement, now time.Time, nextRoutine *time.Time) (job, bool) {
 	m.mu.Lock()
 	usable := func(member string) bool {

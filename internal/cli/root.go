@@ -32,7 +32,8 @@ import (
 	"cartwheel/internal/cli/statuscmd"
 )
 
-// Run executes one command line and returns the exit code.
+// Run executes one command line and returns the exit code. Control characters in messages to stdout
+// are escaped.
 func Run(ctx context.Context, version string, args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	root := newRootCmd(version)
 	root.SetArgs(args)

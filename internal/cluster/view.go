@@ -27,8 +27,9 @@ type View struct {
 	Placement uint64                // a hash of all n_vals; nodes with the same hash and ring agree on all owners
 }
 
-// Supports reports whether every member that is up has the capability. Members that are down are not
-// considered, so a feature must also cope with an old node that returns later.
+// Supports reports whether every member that is up has the capability. Members that are down are
+// not considered, so a feature must also cope with an old node that returns later. Setting the
+// deprecated field Unmarked turns off all capabilities.
 func (v *View) Supports(c Capability) bool { return !v.Unsupported.Has(c) && !v.Unmarked }
 
 // UUID returns the UUID of the member with the given index.

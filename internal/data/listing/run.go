@@ -85,8 +85,8 @@ func (c *Coordinator) runListing(ctx context.Context, q Query, m mode, fetch fun
 	}
 }
 
-// runWithView plans one run under the view v, calls fetch, and waits for the run's streams. It
-// plans again if the n_vals have changed during planning.
+// runWithView plans one run under the view v and calls fetch. When fetch returns, it cancels the
+// run's streams and waits for them. It plans again if the n_vals have changed during planning.
 func (c *Coordinator) runWithView(
 	ctx context.Context, v *cluster.View, q Query, m mode, prog *progress, fetch func(*run) error,
 ) error {

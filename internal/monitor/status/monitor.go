@@ -111,8 +111,8 @@ func New(cfg Config) *Monitor {
 // Collector returns the component that exchanges status messages with the other members.
 func (m *Monitor) Collector() *Collector { return m.collector }
 
-// Workers returns the monitor's background jobs. The disk has a worker of its own, so that a disk
-// that hangs does not stop the watch over the members.
+// Workers returns the jobs that measure the disk space, run the self-checks and monitor the
+// members. They are separate, so that a disk that hangs does not stop the monitoring of members.
 func (m *Monitor) Workers() []worker.Worker {
 	return []worker.Worker{
 		{Name: "disk-space", Run: m.watchDisk},

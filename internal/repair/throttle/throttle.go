@@ -103,8 +103,8 @@ func (t *Throttle) RecordLatency(took time.Duration) {
 }
 
 // closeWindow ends the current window of latency measurements if it has lasted long enough, and
-// adjusts the rate to its mean latency. It never blocks, and returns immediately if another
-// goroutine holds the lock.
+// adjusts the rate to its mean latency. A window with too few operations stays open for up to
+// maxWindow. closeWindow never blocks, and returns immediately if another goroutine holds the lock.
 func (t *Throttle) closeWindow() {
 	now := time.Since(t.started)
 	if int64(now) < t.windowEnd.Load() || !t.mu.TryLock() {

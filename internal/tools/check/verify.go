@@ -245,9 +245,9 @@ func (vf *verifier) checkResurrection(op *Op, k *keyHistory, mustBeVisible func(
 	}
 }
 
-// checkValue adds a violation unless one returned value matches a write that had started and was
-// not rejected. It remembers the value's vtag, and also adds a violation if another write had the
-// same vtag.
+// checkValue adds a violation unless v, a value that op returned, matches a write that had started
+// and was not rejected. It remembers the value's vtag, and also adds a violation if another write
+// had the same vtag.
 func (vf *verifier) checkValue(op *Op, k *keyHistory, v ObservedValue) {
 	i, ok := k.byID[v.ID]
 	if !ok {

@@ -22,7 +22,8 @@ import (
 // MiB up to level 19.
 const maxZstdWindow = 32 << 20
 
-// refuseOtherFormat returns an error that names the format of the input, if that is a known format without records.
+// refuseOtherFormat returns an error that names the format of the input, if that is a known format
+// that this package cannot read, such as a spreadsheet.
 func refuseOtherFormat(head []byte) error {
 	kind := filekind.Detect(head)
 	advice := "convert it to CSV or JSON"
