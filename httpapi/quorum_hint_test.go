@@ -12,7 +12,7 @@ import (
 
 const timeoutHint = "The timeout must be a whole number of milliseconds, such as timeout=5000"
 
-const sloppyHint = " Both r=quorum and w=quorum are sloppy quorums; the equivalent of Cassandra's QUORUM is consistency=strict."
+const sloppyHint = " Both r=quorum and w=quorum are sloppy quorums, which count fallback nodes; the equivalent of Cassandra's QUORUM is consistency=strict."
 
 // reachOnly makes the writes of c fail as the coordinator's do if only so many of three owners are up.
 func reachOnly(c *fakeCluster, owners int) {

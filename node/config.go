@@ -258,7 +258,7 @@ func (c Config) validateListenAddr(flag, addr string) error {
 		return fmt.Errorf("%s %q is not a loopback address and no tokens file was found; "+
 			"put the node's certificates and tokens.yaml directly into %s", flag, addr, c.Certs)
 	case c.Certs != "" || c.Tokens != "":
-		problem, remedy = fmt.Sprintf("tls %s with auth %s allows unauthenticated access", c.TLS, c.authSettings().Mode), "set both to require"
+		problem, remedy = fmt.Sprintf("the combination of --tls %s and --auth %s allows unauthenticated access", c.TLS, c.authSettings().Mode), "set both to require"
 	}
 	return fmt.Errorf("%s %q is not a loopback address and %s; listen on 127.0.0.1, %s, or pass --insecure if the network is trusted",
 		flag, addr, problem, remedy)

@@ -88,7 +88,7 @@ func (n *Node) openAndCheckStore(cfg storage.Config) (err error) {
 	if emptied {
 		if !n.cfg.AcceptEmptyStore && !n.hasOtherReplicas() {
 			return fmt.Errorf("%w; mount or restore the store, or if it is lost, start with "+
-				"--accept-empty-store (no other member has a replica of this data)", err)
+				"--accept-empty-store to continue without its data, of which no other member has a replica", err)
 		}
 		cfg.MustExist = false
 		n.store, err = storage.Open(cfg)

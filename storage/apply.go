@@ -217,7 +217,7 @@ func (s *Store) detectRollback(r vclock.Record, o vclock.Object) bool {
 	back, known := r.SetBack(o, s.actors)
 	if back && !known {
 		s.actors.Renew(randomRunID())
-		s.log.Error("this node has lost track of its own writes that other nodes still have, probably because a virtual machine snapshot " +
+		s.log.Error("other nodes have writes that this node made but no longer remembers, probably because a virtual machine snapshot " +
 			"was restored; the node now uses a new id in vector clocks")
 		s.reportStoreCorrupt("")
 	}

@@ -269,7 +269,7 @@ func (s *Store) findGarbageUnder(txn *badger.Txn, prefix []byte) (found []garbag
 	// chunks are never deleted.
 	defer func() {
 		if p := recover(); p != nil {
-			s.log.Error("could not find all the pieces of large objects that a crash left behind; their disk space is not reclaimed",
+			s.log.Error("could not finish deleting the unused chunks of large objects that a crash left behind; the remaining chunks still take up disk space",
 				"err", fmt.Sprint(p))
 		}
 	}()

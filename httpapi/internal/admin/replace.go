@@ -44,7 +44,7 @@ func (g *Group) postReplace(c *web.Context, r *http.Request) *web.Error {
 	}
 	old := members[i]
 	if older := g.membersWithoutReplace(r.Context(), current); len(older) > 0 {
-		return web.NewError(http.StatusConflict, web.Unavailable, fmt.Sprintf("these members run an older version that does not support this request: %s; "+
+		return web.NewError(http.StatusConflict, web.Unavailable, fmt.Sprintf("the following members run an older version that does not support this request: %s; "+
 			"upgrade them, or start the new node with --replace %s", strings.Join(older, ", "), old.Name))
 	}
 	progress, with := g.cfg.Collector.ClusterProgress(r.Context(), current), cmp.Or(query.Get("with"), old.Name)

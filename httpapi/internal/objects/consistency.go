@@ -64,7 +64,7 @@ func setConsistency(c *consistency, name, value string) string {
 	if _, ok := props.ParseQuorum(word); ok {
 		problem += "\nTo set the quorum directly, use r=" + word + " for a read and w=" + word + " for a write."
 		if word == "quorum" {
-			problem += " Both r=quorum and w=quorum are sloppy quorums; the equivalent of Cassandra's QUORUM is consistency=strict."
+			problem += " Both r=quorum and w=quorum are sloppy quorums, which count fallback nodes; the equivalent of Cassandra's QUORUM is consistency=strict."
 		}
 	}
 	return problem

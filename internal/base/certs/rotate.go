@@ -50,7 +50,7 @@ func (t *Tree) RetireAuthority() error {
 	}
 	if len(notRenewed) > 0 {
 		return fmt.Errorf("the certificates of %s are still signed by the old CA; "+
-			"renew each certificate, or revoke it by deleting the certificate's directory", strings.Join(notRenewed, ", "))
+			"renew each certificate, or delete its directory so that retiring the old CA revokes it", strings.Join(notRenewed, ", "))
 	}
 	return t.writeTrustedCAs(slices.DeleteFunc(slices.Clone(t.trusted), t.isOldAuthority))
 }

@@ -60,7 +60,7 @@ func pollRead(fd, limit int, awaitWriter bool) (data []byte, err error) {
 			return nil, fmt.Errorf("no process opened this named pipe for writing within %v; use a regular file", writerTimeout)
 		}
 		if time.Since(start) > readTimeout {
-			return nil, fmt.Errorf("this pipe or device did not end within %.0fs; use a regular file", readTimeout.Seconds())
+			return nil, fmt.Errorf("reading from this pipe or device did not finish within %.0fs; use a regular file", readTimeout.Seconds())
 		}
 		time.Sleep(pollInterval)
 	}

@@ -23,7 +23,7 @@ func TestNamedPipe(t *testing.T) {
 	}{
 		{time.Second, 5 * time.Second, "content"},
 		{time.Hour, 0, "for writing within 3s"},
-		{time.Second, time.Hour, "did not end within 60s"},
+		{time.Second, time.Hour, "did not finish within 60s"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			path, done := filepath.Join(t.TempDir(), "pipe"), make(chan struct{})

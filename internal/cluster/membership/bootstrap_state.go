@@ -15,7 +15,7 @@ import (
 var (
 	ErrNotMember = errors.New("the cluster at the --join address is already bootstrapped, and this node is not a member")
 	ErrNameTaken = errors.New("the cluster already has a member with this name, but that member uses a different data directory; " +
-		"mount or restore that directory, or if it is lost, replace the member by adding --replace with this node's name")
+		"mount or restore that directory, or if it is lost, replace the member by starting this node with --replace and the member's name")
 	ErrOtherCluster = errors.New("the node at the --join address belongs to a different cluster than this data directory; " +
 		"correct --join, or use the data directory that belongs to that cluster; " +
 		"to serve this directory's data as a separate cluster, start the node without --join")

@@ -227,7 +227,7 @@ func readyJoiners(all []joiner) (ready []joiner, waitReason string) {
 		}
 	}
 	if len(ready) > 0 && newest < joinBatchDelay && longest < joinerTTL {
-		return nil, "the cluster waits a few seconds for more joining nodes, so that it rebalances only once"
+		return nil, "the cluster is waiting a few seconds for more joining nodes, so that it rebalances only once"
 	}
 	return ready, ""
 }

@@ -50,7 +50,7 @@ func TestNextRing(t *testing.T) {
 			delete(p.reports, nodeIdentity(4).UUID)
 			p.unreachableFor[nodeIdentity(4).UUID] = time.Minute
 		}, " 4"},
-		{"a node has just asked", first, func(p *pollResult) { p.joiners = []joiner{{Node: nodeIdentity(4)}} }, "waits a few seconds for more joining nodes"},
+		{"a node has just asked", first, func(p *pollResult) { p.joiners = []joiner{{Node: nodeIdentity(4)}} }, "is waiting a few seconds for more joining nodes"},
 		{"a node waits for an operator", first, func(p *pollResult) { p.joiners = []joiner{{Node: nodeIdentity(4), Staged: true}} }, ""},
 		{"a node asks to join, and a member is unreachable", first, func(p *pollResult) { unreachable(p); p.joiners = []joiner{newcomer} }, "member n3 does not answer"},
 		{"a node replaces an unreachable member", first, func(p *pollResult) { unreachable(p); p.joiners = []joiner{replacement} }, " 3"},

@@ -67,7 +67,7 @@ func advanceChange(doc ring.Document, reports map[string]Report) (next *ring.Doc
 func checkJoinerHints(doc ring.Document, reports map[string]Report) string {
 	for _, m := range doc.Members {
 		if hints := reports[m.UUID].JoinerHints; hints > 0 && !m.Dead && doc.Stage == ring.StageSwitching {
-			return fmt.Sprintf("member %s still has hints to deliver to joining members (%d)", m.Name, hints)
+			return fmt.Sprintf("member %s still has hints to deliver to joining members (%d left)", m.Name, hints)
 		}
 	}
 	return ""

@@ -98,6 +98,6 @@ func (f *Bootstrapper) cancelReplaceOrder() {
 // nameTakenAdvice tells the operator what to do about a node that waits because a member has its name.
 func nameTakenAdvice(name string) string {
 	return "the cluster already has a member with this name, but that member uses a different data directory; " +
-		"stop this node and mount or restore that directory, or if the directory is lost, " +
+		"stop this node and mount or restore that directory, or if the directory is lost, leave this node running and " +
 		`run "cartwheel cluster replace ` + name + `" against another member`
 }

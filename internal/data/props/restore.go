@@ -29,7 +29,7 @@ func (*entrySizeChecker) UnmarshalJSON(text []byte) error {
 	return nil
 }
 
-var errEntryTooLarge = errors.New("the backup has more than 1 MiB of properties for one bucket or type, which is the limit")
+var errEntryTooLarge = errors.New("the properties of a bucket or type in the backup are too large (more than 1 MiB)")
 
 // checkSavedSize returns an error if a backup's document would take too much memory to decode. It
 // leaves all other errors to decodeDocument.

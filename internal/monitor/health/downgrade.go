@@ -53,7 +53,7 @@ func downgradeLimits(c Cluster) []string {
 	add(c.Features.TTL || c.namesMatching(func(r *Report) bool { return r.Setup.Expiring }) != "",
 		"This cluster uses expiry. Version 0.1.0 would return expired values, and would store new values without an expiry time.")
 	add(c.Features.Reaped,
-		"Tombstones have been reaped. Keep the current data directories, because an older snapshot would resurrect deleted keys.")
+		"Tombstones have been reaped. Downgrade only with the current data directories, because version 0.1.0 would resurrect deleted keys from an older snapshot.")
 	var unknown []string
 	for _, m := range c.membersByName() {
 		if r := m.currentReport(); r == nil && !(m.Alive && m.PredatesReports) || r != nil && r.Setup.ExpiringUnknown {

@@ -9,7 +9,7 @@ import (
 )
 
 // ErrStale is the reason why a node with a stale store passes on no objects.
-var ErrStale = errors.New("this node has a stale data directory that may contain deleted values, and serves " +
+var ErrStale = errors.New("this node has a stale data directory that may contain values that the cluster has since deleted, and serves " +
 	"no records until it has compared its data with the other replicas")
 
 // epochMap maps each partition to the epoch of the last round that reaped it. Epochs increase from

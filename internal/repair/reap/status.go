@@ -152,8 +152,8 @@ func (s *Survey) summarize(now time.Time) {
 	case now.Sub(s.Oldest) < after:
 		s.Waits = []string{fmt.Sprintf("the tombstones are younger than %v (--reap-after)", after)}
 	default:
-		s.Waits = []string{"reaping has not reached these tombstones yet, or they are being kept for a day to recognise retries; a tombstone is kept that long " +
-			"after a write with an Idempotency-Key, and after a delete with a request id (as sent by cartwheel delete and the Go client)"}
+		s.Waits = []string{"reaping has not reached these tombstones yet, or they are being kept for a day to recognise retries; the one-day delay applies " +
+			"if the key was written with an Idempotency-Key or deleted with a request id (cartwheel delete and the Go client send one)"}
 	}
 	slices.Sort(s.Waits)
 	s.Waits = slices.Compact(s.Waits)

@@ -146,7 +146,7 @@ func (g *Guard) MarkCorrupt(partition uint16, name string) {
 // have been reaped, so the store becomes stale if the cluster has ever reaped tombstones.
 func (g *Guard) MarkReverted(partitions []uint16, all bool) {
 	if err := g.epochs.MarkReverted(partitions, all); err != nil {
-		g.log.Error("could not record on disk that the store may contain deleted values; after a restart the node could serve those values",
+		g.log.Error("could not record on disk that the store may contain values that the cluster has deleted; after a restart the node could serve those values",
 			"err", err)
 	}
 }

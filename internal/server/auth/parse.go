@@ -41,7 +41,7 @@ func parseTokensFile(data []byte) (*tokensFile, error) {
 		return nil, errors.New(Redact(strings.TrimPrefix(err.Error(), "yaml: ")))
 	}
 	if !errors.Is(decoder.Decode(new(yaml.Node)), io.EOF) {
-		return nil, errors.New(`unexpected content after the list of tokens; remove the "---" or "[]"`)
+		return nil, errors.New(`unexpected content after the list of tokens; remove any "---" or "[]" that ends the list too early`)
 	}
 	if f.listNode().Kind != yaml.SequenceNode {
 		return nil, errorAtLine(f.listNode(), errors.New(`expected a list of tokens, each starting with "- name:"`))

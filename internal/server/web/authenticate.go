@@ -47,7 +47,7 @@ var (
 	malformedToken = &denial{http.StatusUnauthorized, Unauthenticated, "malformed Authorization",
 		"malformed Authorization header: send the header only once, as Bearer TOKEN or as Basic authentication with the token's name as the user and the token as the password\n"}
 	unknownCertificate = &denial{http.StatusUnauthorized, Unauthenticated, "certificate without a token",
-		"the client certificate has no permissions, because this node has no token with the same name; create that token with \"cartwheel token add\"\n"}
+		"the client certificate has no permissions, because this node has no token with the same name as the certificate; create that token with \"cartwheel token add\"\n"}
 	plainToken = &denial{http.StatusUpgradeRequired, Unauthenticated, "token without TLS",
 		"the credentials were sent over the network without TLS; use https, and replace the token if it could have been intercepted\n"}
 	foreignPage = &denial{http.StatusForbidden, ForeignOrigin, "foreign web page",

@@ -65,7 +65,7 @@ func (p BackupProperties) Restore(ctx context.Context, document []byte, o backup
 				return nil, err
 			}
 			if !empty {
-				c, text = harmless, fmt.Sprintf("%s, except %s, because the bucket or type is not empty", text, strings.Join(skipped, ", "))
+				c, text = harmless, fmt.Sprintf("%s, except %s, which can be changed only while the bucket or type is empty", text, strings.Join(skipped, ", "))
 			}
 		}
 		if messages = append(messages, text); o.DryRun {
