@@ -31,7 +31,7 @@ func newBenchCmd(remote *connect.Remote, version string) *cobra.Command {
 	o := benchOptions{cfg: bench.Config{Version: version}}
 	cmd := &cobra.Command{
 		Use:   "bench",
-		Short: "Compare the latency, stale reads and availability of N, R and W",
+		Short: "Measure how N, R and W affect latency, stale reads and availability",
 		Long: `Run the same workload once for each configuration of N, R and W. The command prints throughput,
 latency, errors and stale reads, and recommends a configuration.
 

@@ -85,7 +85,7 @@ func (o *benchOptions) complete(f *pflag.FlagSet, remote *connect.Remote) (err e
 	case f.Changed("local"):
 		err = o.prepareLocal(f)
 	case f.Changed("latency"):
-		err = exit.Usagef("--latency needs --local; to add latency to a running cluster, use \"cartwheel dev --latency\"")
+		err = exit.Usagef("--latency needs --local; alternatively, start a cluster with \"cartwheel dev --latency\" and measure that cluster")
 	default:
 		err = o.prepareRemote(remote)
 		if !f.Changed("chaos") && len(o.cfg.During) > 0 {

@@ -141,7 +141,7 @@ func TestBenchUsage(t *testing.T) {
 		{"--for x", `--for "x": use a duration such as 500ms, 10s or 2m; see`},
 		{"--nope", "unknown flag: --nope"},
 		{"--value 1k", `value size "1k": write bytes as 1024`},
-		{"--for 0", "--for 0s: choose from 10ms to 24h for each configuration"},
+		{"--for 0", "--for 0s: use a duration from 10ms to 24h"},
 		{"--clients 0", "0 clients: choose from 1"},
 		{"--keys 0", "0"},
 		{"--target https://h:1,http://h:2", "either all targets must use https, or none"},

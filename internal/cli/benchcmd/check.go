@@ -67,7 +67,7 @@ See docs/measure/fault-injection.md.`,
 	f.IntVar(&o.cfg.Clients, "clients", normal.Clients, "number of concurrent clients")
 	f.Float64Var(&o.cfg.Rate, "rate", normal.Rate, "operations per second for each client")
 	f.IntVar(&o.cfg.Keys, "keys", normal.Keys, "number of keys that each workload uses at a time")
-	f.IntVar(&o.cfg.HotKeys, "hot-keys", normal.HotKeys, "number of keys that receive half of all operations")
+	f.IntVar(&o.cfg.HotKeys, "hot-keys", normal.HotKeys, "number of hot keys, which together receive half of all operations")
 	f.Uint64Var(&o.cfg.Seed, "seed", 0, "random `seed` for the clients and the faults (default: a random number, which is printed)")
 	f.StringSliceVar(&o.cfg.Workloads, "workload", []string{allWorkloads}, "comma-separated `workloads` to run: sets, register, counter, "+
 		"session, lww or all")

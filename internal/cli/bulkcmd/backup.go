@@ -138,7 +138,7 @@ func addBackupFlags(cmd *cobra.Command, j *backupjob.Job) {
 	f := cmd.Flags()
 	f.StringVar(&j.Bucket, "bucket", "", "include only this bucket")
 	f.StringVar(&j.Type, "type", "", `bucket type of --bucket (default: the type "default")`)
-	f.DurationVar(&j.RetryFor, "retry-for", time.Minute, "how long to retry after a temporary failure")
+	f.DurationVar(&j.RetryFor, "retry-for", time.Minute, "how long to keep retrying temporary failures before giving up")
 }
 
 // runBackupJob validates the flags, configures j's connection to the cluster, and calls run with a

@@ -79,7 +79,7 @@ See docs/operate/migrate-from-riak.md.`,
 	f.BoolVar(&o.KeepProps, "keep-props", false, "do not copy bucket properties from Riak")
 	f.StringVar(&o.checkpoint, "checkpoint", "", "`file` in which to record progress, so that an interrupted import can resume")
 	f.IntVar(&o.Workers, "clients", 32, "number of keys to import concurrently")
-	f.DurationVar(&o.RetryFor, "retry-for", time.Minute, "how long to retry after a temporary failure")
+	f.DurationVar(&o.RetryFor, "retry-for", time.Minute, "how long to keep retrying temporary failures before giving up")
 	return cmd
 }
 
@@ -129,7 +129,7 @@ func (o *importOptions) importBuckets(cmd *cobra.Command) (mismatched int, err e
 		if err != nil {
 			return 0, err
 		}
-		output.Warn(stderr, "Riak has %s of type %s; use --type to import other bucket types",
+		output.Warn(stderr, "Riak has %s in the bucket type %s; use --type to import other bucket types",
 			output.Plural(len(o.buckets), "bucket"), cmp.Or(o.Type, "default"))
 	}
 	for _, bucket := range o.buckets {

@@ -122,7 +122,7 @@ See docs/develop/import-export.md.`,
 	f.StringVar(&format.Encoding, "encoding", "", "character encoding of a file that is not UTF-8 or UTF-16, such as windows-1252")
 	f.BoolVar(&l.Replace, "replace", false, "replace existing values instead of adding siblings; needs two requests per record")
 	f.BoolVar(&l.StopOnError, "stop-on-error", false, "stop at the first record that cannot be stored, after finishing the requests in flight")
-	f.DurationVar(&l.RetryFor, "retry-for", time.Minute, "how long to retry after a temporary failure")
+	f.DurationVar(&l.RetryFor, "retry-for", time.Minute, "how long to keep retrying temporary failures before giving up")
 	cmdutil.AddRequestFlags(f, &target, &l.Put.Quorum)
 	cmdutil.AddWriteFlags(f, &l.Put.Quorum)
 	return cmd

@@ -115,7 +115,7 @@ func newCancelCmd(remote *connect.Remote) *cobra.Command {
 		Use:   "cancel",
 		Short: "Cancel the membership change in progress",
 		Long: `Cancel the membership change in progress. A change cannot be cancelled once its data has been
-copied. Nodes that were joining must be restarted with an empty data directory. A failed
+copied. To add a node whose join was cancelled, restart it with an empty data directory. A failed
 member that the change removes or replaces stays removed.`,
 		Args: cmdutil.RangeArgs(0, 0),
 		RunE: func(cmd *cobra.Command, _ []string) error {

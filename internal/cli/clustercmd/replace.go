@@ -71,7 +71,8 @@ See docs/operate/membership.md.`,
 func renderReplacement(r *client.Replacement) string {
 	node, old := output.Printable(r.Node), output.Printable(oldName(r.Node, r.Replaces))
 	if r.Risk != "" {
-		return fmt.Sprintf("%s is waiting to replace %s, because this could lose data: %s; run \"cartwheel cluster status\" to see how to proceed\n",
+		return fmt.Sprintf("%s is waiting to replace %s, because replacing it now could lose data: %s; "+
+			"run \"cartwheel cluster status\" to see how to proceed\n",
 			node, old, output.Printable(r.Risk))
 	}
 	return fmt.Sprintf("%s is replacing %s; run \"cartwheel cluster status\" to see its progress\n", node, old)

@@ -48,7 +48,7 @@ func AddFlags(f *pflag.FlagSet) {
 	f.String("peer-names", "", "pattern that the host name in a peer's certificate must match if you use your own CA, such as db-*.shop.example")
 	f.String("http-cert", "", "file with a separate certificate for the HTTP port, such as one from a public CA (default: the node's certificate)")
 	f.String("http-key", "", "file with the private key for --http-cert")
-	f.Bool("insecure", false, "allow listening on non-loopback addresses even if --tls and --auth are not both set to require")
+	f.Bool("insecure", false, "allow listening on non-loopback addresses without --tls require and --auth require")
 	f.String("tokens", "", "file with the access tokens for clients (default: tokens.yaml in the --certs directory, if it exists)")
 	f.String("auth", "", "authentication mode: off, observe (serve all clients, but report those without a valid token) "+
 		"or require (default: require if there is a tokens file, otherwise off)")

@@ -55,7 +55,7 @@ See docs/develop/expiry-and-deletes.md.`,
 					return reportNothingToDelete(cmd, missing)
 				}
 				if short, ok := errors.AsType[*client.QuorumError](err); ok && short.Requirement == "R" && opts.Context == "" {
-					err = errmsg.WithAdvice(err, "use --rw 1 to delete with a single replica (omit --request-id, because that flag requires a majority)")
+					err = errmsg.WithAdvice(err, "use --rw 1 to delete when only one replica is up (omit --request-id, which needs a majority)")
 				}
 				if err != nil {
 					return errmsg.WithRequestID(err, opts.RequestID)

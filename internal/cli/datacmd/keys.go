@@ -56,7 +56,7 @@ See docs/develop/lists-and-batches.md.`,
 // addListFlags adds the flags that "keys" and "buckets" have in common.
 func addListFlags(f *pflag.FlagSet, typ *string, opts *client.ListOptions) {
 	addCountFlags(f, typ, opts)
-	f.IntVar(&opts.Limit, "limit", 0, "sort the names and stop after this many (default: all)")
+	f.IntVar(&opts.Limit, "limit", 0, "sort the names and print at most this many (default: all)")
 	f.BoolVar(&opts.Sorted, "sort", false, "sort the names in byte order")
 }
 

@@ -55,7 +55,7 @@ func CertificateFault(err error, now time.Time) (fault, advice string) {
 	}
 	if e, ok := errors.AsType[x509.HostnameError](err); ok {
 		return fmt.Sprintf("is valid for [%s], but not for %s", strings.Join(certs.Hosts(e.Certificate), ", "), e.Host),
-			`connect to one of those addresses, or reissue the certificate for all addresses with "cartwheel certs node --renew"`
+			`connect to one of those addresses, or run "cartwheel certs node NAME ADDR... --renew" with both the old and the new addresses`
 	}
 	if e, ok := errors.AsType[x509.CertificateInvalidError](err); ok && e.Reason == x509.Expired {
 		date := certs.Date

@@ -197,7 +197,7 @@ func (j *Job) Backup(ctx context.Context, dir, since string) error {
 			since = ""
 		} else if earlier.Cluster != h.Cluster {
 			j.Notify("warning: " + since + " is a backup of another cluster. " +
-				"If the current cluster was created because the other one lost its data directories, keep that backup and restore it")
+				"If this cluster replaces one that lost its data directories, keep that backup and restore it into this cluster")
 		} else if len(earlier.Gaps) > 0 {
 			j.Notify(since + " is a partial backup, so the following partitions will be downloaded again:")
 			j.reportGaps(earlier.Gaps)

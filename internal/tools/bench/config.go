@@ -149,7 +149,7 @@ func (c Config) parsePlan() (p plan, err error) {
 	failIf(c.Clients < 1 || c.Clients > 20_000, "%d clients: choose from 1 to 20000", c.Clients)
 	failIf(!(c.Rate >= 0 && c.Rate <= 1e7), "a rate of %v per second: choose up to 10 million, or 0 to send requests as fast as possible", c.Rate)
 	failIf(c.WarmUp < 0 || c.WarmUp > maxDuration, "--warm-up %v: choose from 0 to %s", c.WarmUp, maxDurationText)
-	failIf(c.For < 10*time.Millisecond || c.For > maxDuration, "--for %v: choose from 10ms to %s for each configuration", c.For, maxDurationText)
+	failIf(c.For < 10*time.Millisecond || c.For > maxDuration, "--for %v: use a duration from 10ms to %s", c.For, maxDurationText)
 	failIf(c.Timeout < time.Millisecond || c.Timeout > time.Hour, "--timeout %v: choose from 1ms to 1h", c.Timeout)
 	failIf(c.StalenessFor < 100*time.Millisecond || c.StalenessFor > maxDuration,
 		"--staleness-for %v: choose from 100ms to %s", c.StalenessFor, maxDurationText)

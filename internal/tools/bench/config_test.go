@@ -30,7 +30,7 @@ func TestConfigErrors(t *testing.T) {
 		{"clients", func(c *Config) { c.Clients = -1 }, "-1 clients"},
 		{"rate", func(c *Config) { c.Rate = -1 }, "a rate of -1"},
 		{"warm-up", func(c *Config) { c.WarmUp = -1 }, "--warm-up -1ns: choose from 0 to 24h"},
-		{"for", func(c *Config) { c.For = time.Millisecond }, "--for 1ms: choose from 10ms to 24h for each configuration"},
+		{"for", func(c *Config) { c.For = time.Millisecond }, "--for 1ms: use a duration from 10ms to 24h"},
 		{"timeout", func(c *Config) { c.Timeout = 2 * time.Hour }, "--timeout 2h0m0s"},
 		{"prefix", func(c *Config) { c.Prefix = "a b" }, "must not be empty or contain spaces"},
 		{"matrix", func(c *Config) { c.Matrix = "r=0" }, "r=0: use a number"},

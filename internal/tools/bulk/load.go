@@ -383,7 +383,7 @@ func (l *Loader) stopIfStalled(start time.Time, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.RetryFor > 0 && l.lastStored.Before(start) {
-		l.stopLocked("stopped, because no record could be stored for %v: %s", l.RetryFor, firstLine(l.Explain(err)))
+		l.stopLocked("stopped, because no record could be stored in the last %v: %s", l.RetryFor, firstLine(l.Explain(err)))
 	}
 }
 

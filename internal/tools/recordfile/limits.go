@@ -27,7 +27,7 @@ var (
 	errTooLong = errors.New("the record is longer than 24 MiB, which is the limit for one record")
 	// errEndless is fatal, because the start of the next record cannot be found.
 	errEndless = errors.New("the record is longer than 24 MiB, which is the limit for one record, " +
-		"and does not end within 96 MiB; check the file's format and line breaks")
+		"and cannot be skipped because it does not end within 96 MiB; check the file's format and line breaks")
 	errTooManyFields   = errors.New("the record has more than 100,000 fields, which is the limit for one record")
 	errTooManySiblings = errors.New("the record has more than 1,000 siblings, which is the limit for one record")
 	errHeaderTooLong   = errors.New("the line is longer than 4 MiB, which is the limit for the header row of a CSV or TSV file")
