@@ -81,7 +81,7 @@ func (n *Node) buildView(installed *ringState, gossipPeers []gossip.Peer, set *p
 	v := &quorum.View{Local: n.localReplica}
 	v.Ring, v.Before, v.Self = installed.current, installed.previous, -1
 	v.Unsupported = unsupportedCapabilities(gossipPeers, n.self.UUID)
-	//lint:ignore SA1019 Programs outside this module may still read the field.
+	// Programs outside this module may still read the deprecated field.
 	v.Unmarked = v.Unsupported.Has(cluster.CapRequestMarkers)
 	v.Levels, v.Placement = set.Levels(), set.Placement()
 	v.N = func(name string) int { return n.props.NValIn(set, name) }

@@ -8,7 +8,6 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
-	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -153,7 +152,9 @@ func TestGzipWhenAllWritersAreBusy(t *testing.T) {
 		taken = append(taken, <-g.gzipPool.free)
 	}
 	w := get(1, "gzip")
-	if w.Body.String() != valueOf(1) || !slices.Equal(w.Header()["ETag"], get(1, "").Header()["ETag"]) || w.Header().Get("Content-Encoding") != "" {
+	//lint:ignore SA1008 The API sends this header in Riak's spelling, which is not Go's canonical one.
+	etag, want := w.Header()["ETag"], get(1, "").Header()["ETag"]
+	if w.Body.String() != valueOf(1) || etag[0] != want[0] || w.Header().Get("Content-Encoding") != "" {
 		t.Errorf("status %d, headers %v", w.Code, w.Header())
 	}
 	response := make(chan *httptest.ResponseRecorder)

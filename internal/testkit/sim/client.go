@@ -64,7 +64,7 @@ func (s *kvClient) randomOptions() quorum.Options {
 		N: s.c.plan.nval, Lossy: s.c.plan.lastWriteWins, R: quorum.LevelQuorum, W: quorum.LevelQuorum, DW: quorum.LevelQuorum, NotFoundOK: true,
 		Timeout: time.Duration(500+s.rng.IntN(4000)) * time.Millisecond,
 	}
-	setSloppy(&o, s.style != strictQuorums)
+	setSloppy(&o, s.style == sloppyQuorums || s.style == ownerMajorities)
 	if s.style == ownerMajorities {
 		o.PR, o.PW, o.RepairBefore = quorum.LevelQuorum, quorum.LevelQuorum, true
 		return o
