@@ -152,7 +152,7 @@ func TestBenchUsage(t *testing.T) {
 		{"--duration 5s", "unknown flag: --duration; did you mean --for?"},
 		{"--local 3 --latency 20ms", "cartwheel chaos delay"},
 		{"-w 9 -n 3", "--w: W=9 is above N=3"},
-		{"--during kill --chaos http://127.0.0.1:1 --for 1s", "choose 1.5s or more"},
+		{"--during kill --chaos http://127.0.0.1:1 --for 1s", "set --for to 1.5s or more"},
 		{"--json " + missing, "the directory " + filepath.Dir(missing) + " does not exist; create it first"},
 		{"--report -", `--report "-": specify a file name`},
 		{"--json=", `--json "": specify a file name`},
