@@ -31,6 +31,7 @@ const (
 	KindRead    Kind = 16 // reads an object or its digest from a replica
 	KindMerge   Kind = 17 // merges an object into a replica
 	KindForward Kind = 18 // forwards a put for the receiver to coordinate
+	KindUpdate  Kind = 19 // forwards an operation on a data type for the receiver to coordinate
 )
 
 // Queries about the state of a member.

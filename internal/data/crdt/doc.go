@@ -1,0 +1,2 @@
+// Package crdt implements convergent data types.
+package crdt
