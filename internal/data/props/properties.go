@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strconv"
 	"time"
+
+	"cartwheel/internal/data/crdt"
 )
 
 // Quorum is the number of replicas that an operation needs. It is either a non-negative count, or
@@ -83,6 +85,12 @@ type Properties struct {
 	DWFollowsW       bool          // neither the bucket nor its type sets dw; see EffectiveDW
 	PR, PW           Quorum        // required owners (primaries); 0 for no requirement
 	NodeConfirms     Quorum        // distinct nodes; 0 for no requirement
+
+	// DataType is the data type of every key, or crdt.None for plain values. A bucket always has the
+	// data type of its bucket type.
+	DataType crdt.Type
+	// HLLPrecision is the precision of the sketches if DataType is crdt.HLL, and 0 otherwise.
+	HLLPrecision int
 
 	// extra holds the values of the properties that have no field, as a list of extraValue. Read
 	// them with Property.Get.
