@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"context"
 	_ "embed"
 	"net/http"
 
@@ -10,6 +11,7 @@ import (
 	"cartwheel/internal/monitor/status"
 	"cartwheel/internal/monitor/timeseries"
 	"cartwheel/internal/server/web"
+	"cartwheel/ring"
 )
 
 // openAPI describes the API in OpenAPI 3.1. The tests of this package compare its paths, methods and
@@ -67,6 +69,12 @@ func newObjects(cfg Config) *objects.Group {
 		Coordinator: cfg.Coordinator, Properties: cfg.Properties, Node: cfg.Node, PlainContexts: cfg.PlainContexts, Logger: cfg.Logger,
 		MaxValueBytes: cfg.MaxValueBytes, MaxMetadataBytes: cfg.MaxMetadataBytes, MaxBatches: cfg.MaxBatches,
 		Timeout: cfg.Timeout, MaxTimeout: cfg.MaxTimeout,
+		CreateBuiltInType: func(ctx context.Context, name string) error {
+			if err := cfg.CreateBuiltInType(ctx, name); err != nil {
+				return buckets.ChangeError(cfg.Logger, ring.Key{Type: name}, err)
+			}
+			return nil
+		},
 	})
 }
 

@@ -75,6 +75,9 @@ type Config struct {
 	Guard       httpserver.Guard // rejects requests from untrusted web pages
 	Access      *auth.Gate       // tokens, rate limits and the audit log; nil allows every request
 	Logger      *slog.Logger
+	// CreateBuiltInType creates a built-in bucket type, such as "counters", unless a type with that name
+	// exists. If it is nil, the type is created with Properties.Apply.
+	CreateBuiltInType func(ctx context.Context, name string) error
 	// Scrub collects the scrub status of all members, until ctx is done. If now is true, each
 	// member first starts a round. If Scrub is nil, such requests fail with 501.
 	Scrub func(ctx context.Context, now bool) []MemberScrub
@@ -111,6 +114,15 @@ type Config struct {
 func (c Config) WithDefaults() Config {
 	if c.PlainContexts == nil {
 		c.PlainContexts = func() bool { return false }
+	}
+	if c.CreateBuiltInType == nil {
+		c.CreateBuiltInType = func(ctx context.Context, name string) error {
+			change, err := props.BuiltInTypeChange(name)
+			if err != nil || c.Properties.Set().HasType(name) {
+				return err
+			}
+			return c.Properties.Apply(ctx, change)
+		}
 	}
 	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
 	c.Version = cmp.Or(c.Version, "dev")

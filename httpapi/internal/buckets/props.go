@@ -1,8 +1,10 @@
 package buckets
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
+	"log/slog"
 	"net/http"
 	"strings"
 
@@ -99,6 +101,10 @@ func (g *Group) deleteProps(c *web.Context, r *http.Request) *web.Error {
 // typo. It rejects a change that requires an empty bucket unless the bucket is empty (see
 // checkEmptyIfRequired).
 func (g *Group) changeProps(c *web.Context, r *http.Request, key ring.Key, change props.Change) *web.Error {
+	// Apply repeats this check, but an invalid change must be reported before a bucket that is not empty.
+	if err := change.Check(g.cfg.Properties.Set()); err != nil {
+		return g.handlePropsError(c, key, err)
+	}
 	if e := g.checkEmptyIfRequired(r, key, change); e != nil {
 		return e
 	}
@@ -113,24 +119,32 @@ func (g *Group) changeProps(c *web.Context, r *http.Request, key ring.Key, chang
 }
 
 // handlePropsError converts an error of package props into a response error. Invalid properties and
-// malformed bodies have their own response formats, so it sends those itself and returns nil. Any
-// unexpected error is logged and becomes a 503.
+// malformed bodies have their own response formats, so it sends those itself and returns nil.
 func (g *Group) handlePropsError(c *web.Context, key ring.Key, err error) *web.Error {
 	if invalid, ok := errors.AsType[*props.InvalidError](err); ok {
 		c.RecordError(&web.Error{Reason: web.BadProperties})
 		c.JSON(http.StatusBadRequest, invalid.Messages)
 		return nil
 	}
-	switch {
-	case errors.Is(err, props.ErrForm), errors.Is(err, props.ErrTypeForm):
+	if errors.Is(err, props.ErrForm) || errors.Is(err, props.ErrTypeForm) {
 		c.SendError(web.BadRequest(web.BadProperties, err.Error()))
 		return nil
+	}
+	return ChangeError(g.cfg.Logger, key, err)
+}
+
+// ChangeError converts the error of a valid property change into a response error. Any unexpected
+// error is logged and becomes a 503.
+func ChangeError(log *slog.Logger, key ring.Key, err error) *web.Error {
+	switch {
+	case errors.Is(err, props.ErrCannotCreate), errors.Is(err, context.Canceled):
+		return web.TryLater(web.Unavailable, err.Error())
 	case errors.Is(err, props.ErrTooLarge):
 		return propsTooLarge(err)
 	case errors.Is(err, props.ErrFull):
 		return web.NewError(http.StatusInsufficientStorage, web.BadProperties, err.Error())
 	}
-	g.cfg.Logger.Error("bucket properties could not be changed", "type", key.Type, "bucket", key.Bucket, "err", err)
+	log.Error("bucket properties could not be changed", "type", key.Type, "bucket", key.Bucket, "err", err)
 	return web.TryLater(web.Unavailable, err.Error())
 }
 

@@ -32,6 +32,10 @@ type Config struct {
 	Node          interface{ Ring() *ring.Ring }
 	PlainContexts func() bool
 	Logger        *slog.Logger
+	// CreateBuiltInType creates a built-in bucket type, unless a type with that name exists. The caller
+	// checks the client's permission first, and reads the type's properties again afterwards, because an
+	// existing type may have another data type or none. Every error is a *web.Error.
+	CreateBuiltInType func(ctx context.Context, name string) error
 
 	MaxValueBytes    int64
 	MaxMetadataBytes int64

@@ -90,6 +90,7 @@ func (s *Set) TypeJSON(typ string) map[string]json.RawMessage {
 		maps.Insert(shown, e.effectiveValues)
 		delete(shown, ttlInForce)
 		e.parsed.showDWFollowsW(shown)
+		e.parsed.showDataType(shown)
 	}
 	return shown
 }
@@ -127,6 +128,10 @@ func (s *Set) computeDerivedFields(k bucketKey, e *entry) {
 			e.parsed.DWFollowsW = false
 		}
 	}
+	if !k.isType() {
+		e.parsed.DataType = s.inheritedProperties(k).DataType // A bucket has no data type of its own.
+	}
+	e.parsed.enforceDataType(e.props[precisionName].value)
 	e.nValHash = 0
 	if e.parsed.NVal != s.inheritedProperties(k).NVal {
 		h := fnv.New64a()

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strconv"
 	"time"
+
+	"cartwheel/internal/data/crdt"
 )
 
 // parser validates and decodes the values of one type of property.
@@ -34,6 +36,12 @@ const (
 	notAvailable = "not_supported"
 	notSettable  = "cannot_be_set"
 	nestedTooFar = "nested_too_deep"
+
+	notDataType     = "not_valid_datatype"
+	notChangeable   = "cannot_be_changed"
+	notWithDataType = "conflicts_with_datatype"
+	notPrecision    = "not_between_4_and_16"
+	notRaisable     = "cannot_be_raised"
 )
 
 var (
@@ -61,8 +69,8 @@ var (
 	// emptyList accepts only []. It is for commit hooks, which are not supported.
 	emptyList = parser[string]{normalizeEmptyList, decodeText}
 
-	// unsettable rejects every value.
-	unsettable = parser[string]{func(any) (json.RawMessage, string) { return nil, notSettable }, decodeText}
+	// dataType accepts the name of a data type. It rejects "default", because a data type cannot be removed.
+	dataType = parser[crdt.Type]{normalizeDataType, crdt.ParseType}
 
 	// erlangFunction is like anyJSON, but orders the fields of {"mod": ..., "fun": ...}.
 	erlangFunction = parser[string]{normalizeErlangFunction, decodeText}
@@ -160,6 +168,15 @@ func normalizeFalse(v any) (stored json.RawMessage, problem string) {
 		return nil, notAvailable
 	}
 	return stored, problem
+}
+
+// normalizeDataType accepts the name of a data type.
+func normalizeDataType(v any) (stored json.RawMessage, problem string) {
+	name, _ := v.(string)
+	if _, ok := crdt.ParseType(name); !ok {
+		return nil, notDataType
+	}
+	return mustMarshal(name), ""
 }
 
 // normalizeEmptyList accepts [] and rejects any other value as not supported.

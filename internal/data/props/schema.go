@@ -3,6 +3,8 @@ package props
 import (
 	"math"
 	"time"
+
+	"cartwheel/internal/data/crdt"
 )
 
 // This table defines every known bucket property. The columns are the name, the parser, the default
@@ -35,6 +37,10 @@ var (
 	_ = define("require_context", boolean, "false", 0, func(p *Properties) *bool { return &p.RequireContext })
 	_ = define("resolve", resolveMode, `"siblings"`, 0, func(p *Properties) *Resolve { return &p.Resolve })
 
+	// The rules for datatype are in datatype.go. So are those for hll_precision, which has no row,
+	// because it is a free property outside the types whose data type is hll.
+	_ = define(dataTypeName, dataType, "", 0, func(p *Properties) *crdt.Type { return &p.DataType })
+
 	// Older versions stored any value as ttl, so a stored ttl is not validated. parseChange validates
 	// a new ttl as a duration and copies it to the hidden property that takes effect (see ttl.go).
 	_ = define(ttlName, anyJSON, "0", noEffect, nil)
@@ -55,7 +61,6 @@ var (
 	_ = define("small_vclock", positiveInt(math.MaxInt32), "50", noEffect, nil)
 	_ = define("write_once", onlyFalse, "false", noEffect, nil)
 	_ = define("consistent", onlyFalse, "", noEffect, nil)
-	_ = define("datatype", unsettable, "", noEffect, nil)
 	_ = define("stat_tracked", boolean, "", noEffect, nil)
 	_ = define("chash_keyfun", erlangFunction, `{"mod":"riak_core_util","fun":"chash_std_keyfun"}`, noEffect, nil)
 	_ = define("linkfun", erlangFunction, `{"mod":"riak_kv_wm_link_walker","fun":"mapreduce_linkfun"}`, noEffect, nil)

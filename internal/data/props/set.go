@@ -163,6 +163,7 @@ func (s *Set) JSON(typ, bucket string) map[string]json.RawMessage {
 		delete(shown, ttlInForce)
 		delete(shown, ttlEver)
 		e.parsed.showDWFollowsW(shown)
+		e.parsed.showDataType(shown)
 	}
 	shown["name"] = mustMarshal(bucket)
 	return shown

@@ -3,6 +3,7 @@ package props
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -91,9 +92,12 @@ func NewTable(cfg Config, document []byte) (*Table, error) {
 func (t *Table) Set() *Set { return t.current.Load() }
 
 // Apply durably applies clients' changes on this node. It returns the delta to send to the other
-// nodes, which the caller owns, or nil if the changes were empty. The error wraps ErrTooLarge or
-// ErrFull if a limit is reached, or else the error of Save or Append. After an error, the current
-// Set is unchanged.
+// nodes, which the caller owns, or nil if the changes were empty. The error is that of
+// [Change.Check], or wraps ErrTooLarge or ErrFull if a limit is reached, or else the error of Save or
+// Append. After an error, the current Set is unchanged.
+//
+// Apply creates a type with a data type without asking other nodes. In a cluster, such a change must
+// go through package propsync.
 //
 // Each call copies the Set, so pass many changes in one call. They must be for different buckets,
 // and a type must not be changed in the same call as its buckets.
@@ -111,8 +115,14 @@ func (t *Table) Apply(changes ...Change) (delta []byte, err error) {
 	t.writeMu.Lock()
 	defer t.writeMu.Unlock()
 	set := t.Set()
-	states, encoded := make(map[bucketKey]state, len(effective)), make([][]byte, len(effective))
-	for i, c := range effective {
+	states, encoded := make(map[bucketKey]state, len(effective)), make([][]byte, 0, len(effective))
+	for _, c := range effective {
+		if err := c.Check(set); err != nil {
+			return nil, err
+		}
+		if c = c.withoutRepeatedDataType(set); !c.reset && len(c.values) == 0 {
+			continue
+		}
 		var latest vclock.Time
 		if old := set.buckets[c.key]; old != nil {
 			latest = old.latestTime()
@@ -120,12 +130,19 @@ func (t *Table) Apply(changes ...Change) (delta []byte, err error) {
 		if latest >= maxTime {
 			return nil, fmt.Errorf("props: the properties of %v have the highest possible timestamp and cannot be changed", c.key)
 		}
-		states[c.key] = c.toState(stamp{t.cfg.Clock.Now(latest), t.cfg.Node})
-		encoded[i] = encodeBucket(c.key, states[c.key])
+		st := c.toState(stamp{t.cfg.Clock.Now(latest), t.cfg.Node})
+		if precision := c.precisionToKeep(set); precision != nil && st.reset.time < maxTime {
+			st.props = map[string]register{precisionName: {stamp{t.cfg.Clock.Now(st.reset.time), t.cfg.Node}, precision}}
+		}
+		states[c.key] = set.withDataType(c.key, st)
+		encoded = append(encoded, encodeBucket(c.key, states[c.key]))
+	}
+	if len(states) == 0 {
+		return nil, nil
 	}
 	next, changed := set.merge(states)
-	for _, c := range effective {
-		if err := t.limits.checkChange(set, next, c.key); err != nil {
+	for _, k := range slices.SortedFunc(maps.Keys(states), bucketKey.compare) {
+		if err := t.limits.checkChange(set, next, k); err != nil {
 			return nil, err
 		}
 	}

@@ -10,6 +10,9 @@ type Error struct {
 	Retry  bool   // adds Retry-After, because the same request may succeed soon
 }
 
+// Error returns the message, so that a function can return an *Error as an error.
+func (e *Error) Error() string { return e.Text }
+
 // Reason says why a request was rejected. It labels the metric cartwheel_rejected_total.
 type Reason uint8
 
