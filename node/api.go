@@ -20,7 +20,8 @@ func (n *Node) openAPI() (err error) {
 		Version: n.cfg.Version, Durability: n.cfg.Durability.String(), PlainContexts: n.needsPlainContexts,
 		Reaper: n.repair.reaper, Backups: n.backups, Scrub: n.repair.scrubber.CollectReports, DataLoss: n.losses, Tracer: n.tracer,
 		Groups: n.features.routes, Access: n.authGate, ClientName: n.certs.ClientName, Collector: n.monitor.Collector(),
-		Memory: n.cfg.Memory, MaxBodies: b.Bodies, MaxAnswers: b.Responses, MaxBatches: int64(b.Batches),
+		CreateBuiltInType: n.propSync.CreateBuiltInType,
+		Memory:            n.cfg.Memory, MaxBodies: b.Bodies, MaxAnswers: b.Responses, MaxBatches: int64(b.Batches),
 	})
 	if err != nil {
 		return err

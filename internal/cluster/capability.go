@@ -11,6 +11,7 @@ const (
 	CapRequestMarkers Capability = iota // prunes old request markers from vector clocks instead of keeping them forever
 	CapBoundContexts                    // accepts client contexts that are bound to their key and cluster
 	CapExpiry                           // gives new values the expiry time that the bucket's TTL requires
+	CapDataTypes                        // serves counters, sets, maps and the other data types, and takes part in creating their bucket types
 
 	capabilityCount
 )

@@ -17,6 +17,8 @@ func TestKindNumbers(t *testing.T) {
 		KindRead:            16,
 		KindMerge:           17,
 		KindForward:         18,
+		KindCreateType:      20,
+		KindReserveType:     21,
 		KindBucketEmpty:     32,
 		KindReplicaState:    33,
 		KindOwnership:       34,

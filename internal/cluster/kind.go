@@ -34,6 +34,12 @@ const (
 	KindUpdate  Kind = 19 // forwards an operation on a data type for the receiver to coordinate
 )
 
+// Requests that create a bucket type with a data type, served by package propsync.
+const (
+	KindCreateType  Kind = 20 // asks the member with the lowest UUID to create the type
+	KindReserveType Kind = 21 // asks whether a member knows the type, and otherwise reserves its name
+)
+
 // Queries about the state of a member.
 const (
 	KindBucketEmpty   Kind = 32 // asks whether a bucket has no objects, for package propsync

@@ -15,6 +15,10 @@
 // (buckettypes.go). Bucket types are never removed, because a node that was down could bring a
 // removed type back.
 //
+// A bucket type can get a data type when it is created, and keeps it forever (datatype.go). Package
+// propsync makes sure that only one data type is ever stored for a name. The data type overrides the
+// stored properties that would discard siblings, because merges can still bring such values.
+//
 // To add a property, add a row to the table in schema.go, and describe the property in
 // httpapi/openapi.yaml.
 //
@@ -34,8 +38,8 @@
 //   - sloppy_quorum, read_repair, require_context and resolve are bucket properties.
 //   - An unset dw is at most w, and the derived property dw_follows_w shows whether dw is unset
 //     (dw.go).
-//   - Properties that need an unsupported feature (consistent, write_once, datatype, commit hooks)
-//     are rejected instead of ignored.
+//   - Properties that need an unsupported feature (consistent, write_once, commit hooks) are
+//     rejected instead of ignored.
 //
 // Any other property is stored and shown, but has no effect.
 //

@@ -8,6 +8,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"cartwheel/internal/data/crdt"
 )
 
 // These limits apply to the properties document in a backup. They are far above what a cluster
@@ -50,7 +52,7 @@ func checkSavedSize(document []byte) error {
 // and types that have no properties in s. A bucket whose properties were reset is restored only if
 // reset is true. The change of a type comes before those of its buckets. If bucket is not empty,
 // only that bucket and its type typ are considered. Lacking fails if the document is corrupt, too
-// large or has an invalid value.
+// large or has an invalid value, or if a type exists in s with a data type other than the backup's.
 //
 // kept has a message for each bucket or type that keeps current properties that differ from the
 // backup's.
@@ -66,6 +68,10 @@ func (s *Set) Lacking(document []byte, typ, bucket string, reset bool) (changes 
 		if saved[k].countExplicit() == 0 || bucket != "" && k != newKey(typ, bucket) && k != typeKey(typ) {
 			continue
 		}
+		dataType := saved[typeKey(k.typ)].savedDataType(k.typ)
+		if err := s.CheckSavedDataType(k.typ, dataType); err != nil {
+			return nil, nil, err
+		}
 		if e := s.buckets[k]; e != nil && (e.countExplicit() > 0 || !reset) {
 			if list := s.listDifferences(k, saved[k]); len(list) > 0 {
 				kept = append(kept, fmt.Sprintf("%v keeps its current properties; the backup has %s", k, strings.Join(list, ", ")))
@@ -76,6 +82,7 @@ func (s *Set) Lacking(document []byte, typ, bucket string, reset bool) (changes 
 		if values[ttlInForce] == nil {
 			delete(values, ttlName) // An older version stored this ttl without effect, so it must not expire values.
 		}
+		s.dropOverridden(k, dataType, saved[typeKey(k.typ)], values)
 		// Validate the values like a client's change.
 		body := mustMarshal(map[string]any{"props": values})
 		var c Change
@@ -93,6 +100,58 @@ func (s *Set) Lacking(document []byte, typ, bucket string, reset bool) (changes 
 	return changes, kept, nil
 }
 
+// savedDataType returns the data type in the state of the bucket type typ.
+func (s state) savedDataType(typ string) crdt.Type {
+	if typ == defaultType {
+		return crdt.None
+	}
+	t, _ := crdt.ParseType(unquote(s.props[dataTypeName].value))
+	return t
+}
+
+// CheckSavedDataType returns an error if a bucket type exists with a data type other than saved, which
+// is its data type in a backup. The type could not read the backup's objects.
+func (s *Set) CheckSavedDataType(typ string, saved crdt.Type) error {
+	now := s.Bucket(typ, "").DataType
+	if !s.HasType(typ) || now == saved {
+		return nil
+	}
+	describe := func(t crdt.Type) string {
+		if t == crdt.None {
+			return "no data type"
+		}
+		return "the data type " + t.String()
+	}
+	return fmt.Errorf("the %v has %s in this cluster, but %s in the backup; a data type cannot be changed, "+
+		"so restore this type into another cluster", typeKey(typ), describe(now), describe(saved))
+}
+
+// dropOverridden removes from the saved values of k those that would have no effect under the data
+// type, and that Check would therefore reject. Older nodes and concurrent changes can store such values.
+// savedType is the state of k's type in the backup.
+func (s *Set) dropOverridden(k bucketKey, dataType crdt.Type, savedType state, values map[string]json.RawMessage) {
+	if !k.isType() {
+		delete(values, dataTypeName)
+	}
+	if dataType == crdt.None {
+		return
+	}
+	for name := range fixedByDataType {
+		delete(values, name)
+	}
+	if dataType != crdt.HLL {
+		return
+	}
+	highest := s.Bucket(k.typ, k.bucket)
+	if !s.HasType(k.typ) {
+		highest = Properties{DataType: dataType}
+		highest.enforceDataType(savedType.props[precisionName].value)
+	}
+	if precision, ok := parsePrecision(values[precisionName]); !ok || precision > highest.HLLPrecision {
+		delete(values, precisionName)
+	}
+}
+
 // Target returns the bucket type and bucket that c changes, and a description of them for messages.
 // bucket is empty for a change of a type.
 func (c Change) Target() (typ, bucket, description string) {
@@ -105,7 +164,11 @@ func (c Change) Target() (typ, bucket, description string) {
 func (c Change) Harmless(s *Set) (_ Change, omitted []string) {
 	c.values = maps.Clone(c.values)
 	now := s.JSON(c.key.typ, c.key.bucket)
-	for _, name := range append(propertyNames(flags.needsEmptyBucket), "allow_mult", "last_write_wins", "resolve", ttlName) {
+	harmful := append(propertyNames(flags.needsEmptyBucket), "allow_mult", "last_write_wins", "resolve", ttlName)
+	if s.Bucket(c.key.typ, c.key.bucket).DataType == crdt.HLL {
+		harmful = append(harmful, precisionName) // A lower precision cannot be undone.
+	}
+	for _, name := range harmful {
 		if value := c.values[name]; value != nil && !bytes.Equal(value, now[name]) {
 			omitted = append(omitted, name+" "+string(value))
 			delete(c.values, name)

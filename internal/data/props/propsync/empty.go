@@ -36,15 +36,13 @@ func decodeBool(payload []byte) (bool, error) {
 	return payload[0] == 1, nil
 }
 
-// Register registers the endpoint that reports whether a bucket is empty on this node.
-func (s *Service) Register(server *rpc.Server) {
-	emptyEndpoint.Handle(server, func(_ context.Context, _, prefix string) (bool, error) {
-		if !isNamePrefix(prefix) {
-			return false, errors.New("malformed bucket")
-		}
-		found, err := s.Objects.HasPrefix(prefix)
-		return !found, err
-	})
+// serveEmpty reports whether this node stores no object with a name prefix.
+func (s *Service) serveEmpty(_ context.Context, _, prefix string) (bool, error) {
+	if !isNamePrefix(prefix) {
+		return false, errors.New("malformed bucket")
+	}
+	found, err := s.Objects.HasPrefix(prefix)
+	return !found, err
 }
 
 // BucketEmpty reports whether a bucket, or a whole type if bucket is "", is empty on all members. It

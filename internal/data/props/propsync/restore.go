@@ -34,7 +34,7 @@ func (p BackupProperties) Lossy(name string) bool {
 // Restore applies the properties in a backup's document that the cluster lacks, and returns
 // messages for the operator. With o.DryRun it only returns the messages. For a bucket that is not
 // empty, it skips the properties that would move, hide or expire existing objects, such as n_val,
-// allow_mult and ttl.
+// allow_mult and ttl. It fails if a type exists with a data type other than the backup's.
 func (p BackupProperties) Restore(ctx context.Context, document []byte, o backup.Options) (messages []string, err error) {
 	var only ring.Key // zero for all buckets
 	if o.Bucket != "" {
@@ -71,8 +71,15 @@ func (p BackupProperties) Restore(ctx context.Context, document []byte, o backup
 		if messages = append(messages, text); o.DryRun {
 			continue
 		}
-		// A type is applied at once, because the changes of its buckets are compared with its properties.
-		if batch = append(batch, c); bucket != "" && i < len(changes)-1 && len(batch) < restoreBatchSize && time.Since(batchStart) < restoreBatchTime {
+		if bucket == "" {
+			// A type is applied at once, because the changes of its buckets are compared with its properties.
+			if err := p.restoreType(ctx, batch, c); err != nil {
+				return nil, err
+			}
+			batch = nil
+			continue
+		}
+		if batch = append(batch, c); i < len(changes)-1 && len(batch) < restoreBatchSize && time.Since(batchStart) < restoreBatchTime {
 			continue
 		}
 		if err := p.ApplyAll(ctx, batch); err != nil {
@@ -81,4 +88,18 @@ func (p BackupProperties) Restore(ctx context.Context, document []byte, o backup
 		batch = nil
 	}
 	return messages, nil
+}
+
+// restoreType applies the pending changes of buckets, and then the change c of a type. It fails if
+// the type turns out to exist with a data type other than the backup's.
+func (p BackupProperties) restoreType(ctx context.Context, pending []props.Change, c props.Change) error {
+	if err := p.ApplyAll(ctx, pending); err != nil {
+		return err
+	}
+	err := p.Apply(ctx, c)
+	typ, _, _ := c.Target()
+	if conflict := p.Set().CheckSavedDataType(typ, c.DataType()); conflict != nil {
+		return fmt.Errorf("%w: %w", backup.ErrRequest, conflict)
+	}
+	return err
 }

@@ -1,17 +1,40 @@
 // Package propsync applies a client's change of bucket properties to the whole cluster. It saves the
 // change locally, pushes it to the other members, and checks whether a bucket is empty on all members,
 // because some properties, such as n_val, may change only then.
+//
+// # Creating a type with a data type
+//
+// Two nodes must never give one name different data types, so such a type is not created locally:
+//
+//  1. The node sends the request to the deciding member, which is the member with the lowest UUID
+//     (create.go). That member handles one creation at a time (decide.go).
+//  2. The deciding member asks all members whether they know the name. A member that knows it responds
+//     with the existing type. Any other member reserves the name for a few seconds, and delays the
+//     creation of a plain type with that name (reserve.go).
+//  3. If all members have reserved the name and the members are still the same, the deciding member
+//     saves the type, pushes it to all members, and returns it to the first node.
+//
+// If the deciding member crashes after it has saved the type, no other creation can succeed until that
+// member returns with the type, or is force-removed. In the second case, the next deciding member
+// finds the type on any member that has received it. When a membership change brings a new deciding
+// member, its request in step 2 also reaches the old one, which then either has the type or gives up.
+//
+// A plain type can be created during a network partition. If a member misses the push and creates a
+// plain type after its reservation has ended, the two types merge into one with the data type.
 package propsync
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"sync"
 	"time"
 
 	"cartwheel/gossip"
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/cluster/rpc"
 	"cartwheel/internal/data/catchup"
+	"cartwheel/internal/data/crdt"
 	"cartwheel/internal/data/props"
 )
 
@@ -29,7 +52,7 @@ type ObjectStore interface {
 }
 
 // Service gives clients access to the bucket properties. It implements httpapi.Properties, and is
-// safe for concurrent use. All fields are required.
+// safe for concurrent use. All exported fields are required.
 type Service struct {
 	Props   *props.Store
 	Gate    *catchup.Gate
@@ -37,6 +60,24 @@ type Service struct {
 	View    func() *cluster.View  // returns nil before the ring is known
 	Gossip  func() *gossip.Gossip // returns nil before the ring is known
 	Call    cluster.Call
+
+	names    reservations
+	builtIn  builtInCreations
+	turn     chan struct{} // see decideTurn
+	makeTurn sync.Once
+}
+
+// decideTurn returns the semaphore that serializes the creations that this node decides.
+func (s *Service) decideTurn() chan struct{} {
+	s.makeTurn.Do(func() { s.turn = make(chan struct{}, 1) })
+	return s.turn
+}
+
+// Register registers the endpoints that check whether a bucket is empty and that create bucket types.
+func (s *Service) Register(server *rpc.Server) {
+	emptyEndpoint.Handle(server, s.serveEmpty)
+	createEndpoint.Handle(server, s.serveCreate)
+	reserveEndpoint.Handle(server, s.serveReserve)
 }
 
 // Set returns the current properties. If this node may have missed a change, Set first waits briefly
@@ -50,17 +91,34 @@ func (s *Service) Set() *props.Set {
 // most. If the change sets a ttl on an empty bucket and has reached all members, Apply also records
 // that every value in the bucket expires. It fails before the ring is known, because the node
 // reopens its properties at that point and would lose the change.
+//
+// The creation of a type with a data type needs all members, and the error otherwise wraps
+// [props.ErrCannotCreate]. If the type turns out to exist, c is treated as a change of that type.
 func (s *Service) Apply(ctx context.Context, c props.Change) error {
 	return s.ApplyAll(ctx, []props.Change{c})
 }
 
-// ApplyAll is like Apply for several changes that [props.Table.Apply] accepts together.
+// ApplyAll is like Apply for several changes that [props.Table.Apply] accepts together. A change
+// that creates a type must be the only change.
 func (s *Service) ApplyAll(ctx context.Context, changes []props.Change) error {
 	g := s.Gossip()
 	if g == nil {
 		return rpc.ErrNoRing
 	}
-	delta, err := s.Props.Apply(changes...)
+	for _, c := range changes {
+		if !c.CreatesType(s.Props.Set()) {
+			continue
+		}
+		if len(changes) > 1 {
+			return errors.New("propsync: a bucket type cannot be created together with other changes")
+		}
+		if c.DataType() != crdt.None {
+			if isNew, err := s.createWithDataType(ctx, c); isNew || err != nil {
+				return err
+			}
+		}
+	}
+	delta, err := s.applyLocally(ctx, changes)
 	if err != nil || delta == nil {
 		return err
 	}
