@@ -1,0 +1,183 @@
+package crdt
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/binary"
+	"slices"
+	"time"
+
+	"cartwheel/vclock"
+)
+
+// Replica is what [Apply] needs from the replica that applies an update.
+type Replica struct {
+	Actors   *vclock.Actors
+	History  KeyHistory  // the zero value remembers nothing
+	Time     vclock.Time // the time of the write, which must be later than those of the record's siblings
+	Now      time.Time   // decides which siblings have expired
+	MaxBytes int64       // the limit for the encoded state
+}
+
+// ShouldReadFirst reports whether the replica with the object o should catch up with the other replicas before it
+// applies the update. Apart from [Update.RequiresRead], there are two reasons:
+//
+//   - The context is ahead of the replica. The removal would be deferred, and a deleted key would remain in lists.
+//   - A sibling has expired. Another replica may have extended the life of the value, which the update would reset.
+func (u *Update) ShouldReadFirst(o vclock.Object, now time.Time) bool {
+	return u.RequiresRead() || len(u.removals) > 0 && !o.Clock.Descends(u.Context) ||
+		slices.ContainsFunc(o.Siblings, func(s vclock.Sibling) bool { return hasExpired(&s, now.UnixMilli()) })
+}
+
+// Apply returns the record after the update, which has a single sibling. If the request has been applied before, Apply
+// returns the unchanged record and false. After the caller has stored the result, it must call [KeyHistory.Observe].
+func Apply(record vclock.Record, u *Update, r Replica) (after vclock.Record, applied bool, err error) {
+	before := record.Object
+	if u.IsDelete() {
+		before = withoutCoveredForeign(before, u)
+	}
+	v, err := readValue(u.typ, before, r.Now, allSections)
+	if err != nil {
+		return record, false, err
+	}
+	if known, err := v.state.isRetry(u, before.Clock, r.History); known || err != nil {
+		return record, false, err
+	}
+	after = record.Put(vclock.Write{TakeLocal: true, Unmarked: true, Time: r.Time}, r.Actors)
+	s, sibling := v.state, &after.Object.Siblings[0]
+	if s.clock.Covers(sibling.Dot) {
+		return record, false, wrongTypeError(u.typ, "a state that names operations which have not happened")
+	}
+	// The object's clock also covers the siblings that have expired or were replaced by plain writes. Their entries count
+	// as removed from now on.
+	s.clock = s.clock.Join(before.Clock.Unmarked())
+	sizeBefore := s.entryBytes()
+	if err := s.apply(u, sibling.Dot, r.Time); err != nil {
+		return record, false, err
+	}
+	encoded := s.encode()
+	// Concurrent operations can take a state beyond the limit. An operation that makes it smaller must still succeed.
+	if size := int64(len(encoded)); size > r.MaxBytes && s.entryBytes() > sizeBefore {
+		return record, false, newError(ErrTooLarge, "the %s would take %d bytes, which exceeds the limit of %d; nothing was changed", u.typ, size, r.MaxBytes)
+	}
+	storeState(sibling, u.typ, encoded, len(s.entries) == 0)
+	switch {
+	case sibling.Deleted:
+	case u.IsDelete():
+		sibling.Expiry = v.Expiry // Concurrent operations have survived the delete.
+	default:
+		sibling.Expiry = u.Expiry
+	}
+	return after, true, nil
+}
+
+// withoutCoveredForeign returns o without the siblings that are not states of the update's type, as far as the delete u
+// covers them. A delete is thus the way to clear a key that has a plain value.
+func withoutCoveredForeign(o vclock.Object, u *Update) vclock.Object {
+	o.Siblings = slices.DeleteFunc(slices.Clone(o.Siblings), func(s vclock.Sibling) bool {
+		if u.HasContext && !u.Context.Covers(s.Dot) {
+			return false
+		}
+		_, err := decodeSibling(&s, u.typ, allSections)
+		return err != nil
+	})
+	return o
+}
+
+// isRetry reports whether the update's request has been applied to the object with this state and clock. It fails if
+// the request id belongs to another operation.
+func (s *state) isRetry(u *Update, clock vclock.Clock, history KeyHistory) (bool, error) {
+	request := hashRequest(u.RequestID)
+	if request == 0 {
+		return false, nil
+	}
+	found, same := s.findRequest(request, u.checksum)
+	if seen, ok := history.recall(request, clock); ok {
+		found, same = true, same || seen.checksum == u.checksum
+	}
+	if found && !same {
+		return false, newError(ErrReused, "the request id was already used for a different operation on this key")
+	}
+	return found, nil
+}
+
+// apply changes the state by the update, which has the given dot and time. After an error, the state is unusable.
+func (s *state) apply(u *Update, dot vclock.Dot, t vclock.Time) error {
+	now := t.Wall().UnixMilli()
+	if err := s.applyRemovals(u, now); err != nil {
+		return err
+	}
+	increments, err := s.applyWrites(u, dot, t)
+	if err != nil {
+		return err
+	}
+	s.clock = s.clock.Join(vclock.Clock{dot})
+	s.addToLedger(ledgerEntry{
+		time: now, dot: dot, request: hashRequest(u.RequestID), checksum: u.checksum,
+		retry: u.Retry, lasting: u.RequestID.IsLasting(), increments: increments,
+	})
+	s.pruneCancellations(dot.Actor)
+	return nil
+}
+
+// applyWrites merges the update's writes into the entries in one pass. It returns the encoded increments for the ledger.
+func (s *state) applyWrites(u *Update, dot vclock.Dot, t vclock.Time) (increments []byte, err error) {
+	rest, entries := s.entries, make([]entry, 0, len(s.entries)+len(u.writes))
+	for i := range u.writes {
+		w := &u.writes[i]
+		if w.retracted && !u.HasContext {
+			continue
+		}
+		start, _ := slices.BinarySearchFunc(rest, w.path, func(e entry, p path) int { return bytes.Compare(e.path, p) })
+		end := start
+		for end < len(rest) && bytes.Equal(rest[end].path, w.path) {
+			end++
+		}
+		old := rest[start:end]
+		entries, rest = append(entries, rest[:start]...), rest[end:]
+		written := len(entries)
+		switch w.path.kindIn(s.typ) {
+		case kindCounter:
+			var n increment
+			if entries, n, err = s.incrementShares(entries, old, w.path, dot, w.amount); err != nil {
+				return nil, err
+			}
+			increments = n.appendTo(increments, dot)
+		case kindFlag:
+			entries = appendFlag(entries, old, w, dot)
+		case kindRegister:
+			entries = append(entries, entry{w.path, dot, append(binary.BigEndian.AppendUint64(nil, uint64(t)), w.text...)})
+		case kindSketch:
+			entries = append(entries, entry{w.path, dot, addToSketch(old, w, cmp.Or(u.Precision, DefaultPrecision))})
+		default:
+			entries = append(entries, entry{path: w.path, dot: dot})
+		}
+		sortBy(entries[written:], compareEntries)
+	}
+	s.entries = append(entries, rest...)
+	return increments, nil
+}
+
+// appendFlag appends the entries of a flag after the write w. A disable is also a removal, which has already run. The
+// enables that it did not cover stay, so an enable wins over a concurrent disable.
+func appendFlag(dst, old []entry, w *write, dot vclock.Dot) []entry {
+	if w.enable {
+		return append(dst, entry{w.path, dot, []byte{1}})
+	}
+	for _, e := range old {
+		if isEnabled(e) {
+			dst = append(dst, e)
+		}
+	}
+	return append(dst, entry{w.path, dot, []byte{0}})
+}
+
+func isEnabled(flag entry) bool { return flag.payload[0] == 1 }
+
+// entryBytes returns the approximate encoded size of the entries.
+func (s *state) entryBytes() (n int) {
+	for i := range s.entries {
+		n += len(s.entries[i].path) + len(s.entries[i].payload) + 4
+	}
+	return n
+}

@@ -1,0 +1,42 @@
+package crdt
+
+import (
+	"errors"
+	"fmt"
+	"strconv"
+)
+
+// An operation that fails changes nothing. Its error wraps one of these errors, and its text is meant for the client.
+var (
+	ErrInvalid    = errors.New("crdt: the operation is malformed, or would overflow a counter")
+	ErrWrongType  = errors.New("crdt: the key has a value that is not of this data type")
+	ErrNotPresent = errors.New("crdt: the element or field to remove does not exist")
+	ErrTooLarge   = errors.New("crdt: the value would exceed the size limit")
+	ErrReused     = errors.New("crdt: the request id was already used for a different operation")
+	ErrBehind     = errors.New("crdt: too many removals wait for operations that this replica has not received")
+)
+
+// clientError has a text for the client, and wraps one of the exported errors without repeating its text.
+type clientError struct {
+	cause error
+	text  string
+}
+
+func (e *clientError) Error() string { return e.text }
+
+func (e *clientError) Unwrap() error { return e.cause }
+
+func newError(cause error, format string, args ...any) error {
+	return &clientError{cause, fmt.Sprintf(format, args...)}
+}
+
+// quote returns a client's text in single quotes, shortened and without control characters.
+func quote[T ~string | ~[]byte](text T) string {
+	const limit = 200
+	quoted := strconv.Quote(string(text[:min(len(text), limit)]))
+	quoted = quoted[1 : len(quoted)-1]
+	if len(text) > limit {
+		quoted += "..."
+	}
+	return "'" + quoted + "'"
+}

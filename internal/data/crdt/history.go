@@ -1,0 +1,160 @@
+package crdt
+
+import (
+	"slices"
+
+	"cartwheel/vclock"
+)
+
+// History remembers the requests that a replica has seen recently, for all of its keys. A busy key fills its ledger
+// within milliseconds, whereas a retry may arrive after seconds, and the other attempt of a request only after a network
+// partition has healed.
+//
+// There are two generations. When the younger generation is full, it replaces the older one. A History is not safe for
+// concurrent use.
+type History struct {
+	limit          int
+	younger, older map[uint64]seenRequest
+}
+
+// seenRequest is the attempt of a request that has the lowest dot among those that the replica has seen.
+type seenRequest struct {
+	dot      vclock.Dot
+	checksum uint32
+}
+
+// NewHistory returns a History that remembers between limit and twice as many requests, in about 48 bytes each.
+func NewHistory(limit int) *History {
+	return &History{limit: limit, younger: map[uint64]seenRequest{}, older: map[uint64]seenRequest{}}
+}
+
+// KeyHistory is the part of a [History] that concerns one key.
+type KeyHistory struct {
+	history *History
+	key     uint64
+}
+
+// ForKey returns the history of the key with the given hash.
+func (h *History) ForKey(hash uint64) KeyHistory { return KeyHistory{h, hash} }
+
+// recall returns a remembered request if it is a part of the object with the given clock. The object lacks a remembered
+// request if the record has since been lost or reaped.
+func (k KeyHistory) recall(request uint64, clock vclock.Clock) (seenRequest, bool) {
+	if k.history == nil {
+		return seenRequest{}, false
+	}
+	seen, ok := k.history.younger[k.key^request]
+	if !ok {
+		seen, ok = k.history.older[k.key^request]
+	}
+	return seen, ok && clock.Covers(seen.dot)
+}
+
+func (k KeyHistory) remember(e *ledgerEntry) {
+	h := k.history
+	if len(h.younger) >= h.limit {
+		clear(h.older)
+		h.younger, h.older = h.older, h.younger
+	}
+	h.younger[k.key^e.request] = seenRequest{e.dot, e.checksum}
+}
+
+// Observe examines the operations that a record has gained since its clock was before, and remembers their requests if
+// remember is set. If another attempt of such a request is known and both still count, Observe returns a write that
+// cancels the duplicates. The replica must add that write to the record. Waiting for the next operation would be too
+// late, because by then the other attempt may have left the ledger.
+//
+// The write is a tombstone whose state has only cancellations. It replaces no sibling and keeps no value alive, so even a
+// stale replica may add it.
+func (k KeyHistory) Observe(before vclock.Clock, o vclock.Object, remember bool) (correction vclock.Write, needed bool) {
+	t := TypeOf(o)
+	if t == None {
+		return correction, false
+	}
+	var states []*state // decoded only if there are concurrent siblings, or if a duplicate is found
+	if len(o.Siblings) > 1 {
+		states = decodeLedgers(o)
+	}
+	var duplicates []cancellation
+	for i := range o.Siblings {
+		if s := &o.Siblings[i]; s.ContentType == t.ContentType() && !before.Covers(s.Dot) {
+			visitNewRequests(encodedState(s), t, before, func(e *ledgerEntry) {
+				seen, known := k.recall(e.request, o.Clock)
+				if known && seen.dot != e.dot && seen.checksum == e.checksum {
+					duplicates = e.appendCancellations(duplicates, higherDot(e.dot, seen.dot))
+				}
+				if remember && (!known || seen.checksum == e.checksum && e.dot.Compare(seen.dot) < 0) {
+					k.remember(e)
+				}
+				duplicates = appendLedgerDuplicates(duplicates, e, states)
+			})
+		}
+	}
+	if len(duplicates) > 0 && states == nil {
+		states = decodeLedgers(o)
+	}
+	for _, s := range states {
+		duplicates = slices.DeleteFunc(duplicates, s.hasCancelled)
+	}
+	if len(duplicates) == 0 {
+		return correction, false
+	}
+	return newCorrection(t, duplicates, o), true
+}
+
+// visitNewRequests calls visit for the operations with a request id in the ledger of an encoded state that the clock
+// before does not cover. It stops silently at malformed input, which a client has stored as a plain value.
+func visitNewRequests(encoded []byte, t Type, before vclock.Clock, visit func(*ledgerEntry)) {
+	parts, err := splitState(encoded, t)
+	if err != nil {
+		return
+	}
+	// The newest operations come first, so the loop usually ends after one entry.
+	r, unseen := &parts.ledger, uint64(0)
+	for _, d := range r.actors {
+		unseen = min(unseen+d.Counter-min(d.Counter, before.Get(d.Actor)), maxCounter)
+	}
+	var e ledgerEntry
+	var previous *ledgerEntry
+	for n := r.Count(minLedgerEntryBytes); n > 0 && unseen > 0; n-- {
+		if r.readLedgerEntry(&e, previous); r.Err() != nil {
+			return
+		}
+		if previous = &e; before.Covers(e.dot) {
+			continue
+		}
+		if unseen--; e.request != 0 {
+			visit(&e)
+		}
+	}
+}
+
+// appendLedgerDuplicates appends the cancellations for the other attempts of e's request in the ledgers of the states.
+func appendLedgerDuplicates(list []cancellation, e *ledgerEntry, states []*state) []cancellation {
+	for _, s := range states {
+		for i := range s.ledger {
+			if other := &s.ledger[i]; other.request == e.request && other.checksum == e.checksum && other.dot != e.dot {
+				list = e.appendCancellations(list, higherDot(e.dot, other.dot))
+			}
+		}
+	}
+	return list
+}
+
+// hasCancelled reports whether one of the state's cancellations includes c.
+func (s *state) hasCancelled(c cancellation) bool {
+	list := s.cancellationsOf(&entry{path: c.path, dot: vclock.Dot{Actor: c.actor}})
+	return slices.ContainsFunc(list, func(known cancellation) bool { return known.includes(&c) })
+}
+
+// newCorrection returns the write that adds the cancellations to the object o.
+func newCorrection(t Type, duplicates []cancellation, o vclock.Object) vclock.Write {
+	s := state{typ: t}
+	s.addCancellations(duplicates)
+	var sibling vclock.Sibling
+	storeState(&sibling, t, s.encode(), true)
+	// The tombstone must not be the latest sibling. It would hide the value if the bucket were changed to last-write-wins.
+	return vclock.Write{
+		Unmarked: true, Time: max(o.LatestTime(), 1) - 1, Deleted: true, ContentType: sibling.ContentType, Meta: sibling.Meta,
+	}
+}

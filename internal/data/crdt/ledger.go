@@ -1,0 +1,184 @@
+package crdt
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/binary"
+	"iter"
+	"slices"
+	"time"
+
+	"github.com/cespare/xxhash/v2"
+
+	"cartwheel/internal/base/wire"
+	"cartwheel/vclock"
+)
+
+// The ledger keeps the latest operations within these limits. First attempts and possible retries each have
+// the full limits, so that ordinary traffic does not displace the retries.
+const (
+	ledgerOperations     = 256
+	ledgerIncrementBytes = 16 << 10
+	ledgerAge            = 24 * time.Hour
+)
+
+// ledgerEntry describes a recent operation. The ledger serves to recognize retries, to cancel duplicates, and to
+// find the total that a share had when a removal's context was read.
+type ledgerEntry struct {
+	time       int64 // Unix milliseconds
+	dot        vclock.Dot
+	request    uint64 // the hash of the request id, or 0 for none
+	checksum   uint32 // of the operation
+	retry      bool   // the operation was not known to be a first attempt
+	lasting    bool   // the request id is an idempotency key
+	increments []byte // a sequence of encoded increments
+}
+
+// compareLedgerEntries puts the newest operation first.
+func compareLedgerEntries(a, b *ledgerEntry) int {
+	if a.time != b.time {
+		return cmp.Compare(b.time, a.time)
+	}
+	if c := b.dot.Compare(a.dot); c != 0 {
+		return c
+	}
+	return cmp.Or(cmp.Compare(a.request, b.request), cmp.Compare(a.checksum, b.checksum), compareBools(a.retry, b.retry),
+		compareBools(a.lasting, b.lasting), bytes.Compare(a.increments, b.increments))
+}
+
+// hashRequest returns the form in which the ledger stores a request id. Only the zero id has the hash 0.
+func hashRequest(id vclock.RequestID) uint64 {
+	if id == (vclock.RequestID{}) {
+		return 0
+	}
+	return max(1, xxhash.Sum64(id[:]))
+}
+
+// increment is the change that an operation has made to one counter.
+type increment struct {
+	path     path
+	amount   int64
+	previous uint64 // the last operation of the share before this one, or 0 if this operation started the share
+}
+
+// appendTo encodes an increment of the operation with the given dot.
+func (n increment) appendTo(b []byte, dot vclock.Dot) []byte {
+	return binary.AppendUvarint(binary.AppendVarint(wire.AppendBytes(b, n.path), n.amount), dot.Counter-n.previous-1)
+}
+
+func (r *decoder) readIncrement(dot vclock.Dot) increment {
+	return increment{path: r.Bytes(), amount: r.readInt(), previous: dot.Counter - 1 - r.Uint(dot.Counter-1)}
+}
+
+// allIncrements returns the increments of an entry, which has been validated by the decoder.
+func (e *ledgerEntry) allIncrements() iter.Seq[increment] {
+	return func(yield func(increment) bool) {
+		for r := newDecoder(e.increments); r.Len() > 0 && yield(r.readIncrement(e.dot)); {
+		}
+	}
+}
+
+// appendCancellations appends the cancellations for a duplicate of e's request that has the given dot. The
+// duplicate may be e itself or the other attempt, because both have the same increments.
+func (e *ledgerEntry) appendCancellations(list []cancellation, duplicate vclock.Dot) []cancellation {
+	for n := range e.allIncrements() {
+		list = append(list, cancellation{n.path, duplicate.Actor, duplicate.Counter, duplicate.Counter, n.amount, true})
+	}
+	return list
+}
+
+// higherDot returns which of two attempts of a request is the duplicate. Every replica makes the same choice,
+// and the attempt with the lowest dot is never cancelled.
+func higherDot(a, b vclock.Dot) vclock.Dot {
+	if a.Compare(b) > 0 {
+		return a
+	}
+	return b
+}
+
+// cancelDuplicates cancels the increments of all but one attempt of each request in the ledger.
+func (s *state) cancelDuplicates() {
+	type request struct {
+		hash     uint64
+		checksum uint32
+	}
+	lowest := make(map[request]vclock.Dot, len(s.ledger))
+	var duplicates []cancellation
+	for i := range s.ledger {
+		e := &s.ledger[i]
+		if e.request == 0 || len(e.increments) == 0 {
+			continue
+		}
+		key := request{e.request, e.checksum}
+		other, seen := lowest[key]
+		if seen && other != e.dot {
+			duplicates = e.appendCancellations(duplicates, higherDot(e.dot, other))
+		}
+		if !seen || e.dot.Compare(other) < 0 {
+			lowest[key] = e.dot
+		}
+	}
+	s.addCancellations(duplicates)
+}
+
+// findRequest reports whether the ledger has the request, and whether it has it with this checksum.
+func (s *state) findRequest(request uint64, checksum uint32) (found, same bool) {
+	for i := range s.ledger {
+		if e := &s.ledger[i]; e.request == request {
+			found, same = true, same || e.checksum == checksum
+		}
+	}
+	return found, same
+}
+
+// addToLedger adds the entry of a new operation, and drops the entries that exceed the limits.
+func (s *state) addToLedger(added ledgerEntry) {
+	at, _ := slices.BinarySearchFunc(s.ledger, &added, func(e ledgerEntry, added *ledgerEntry) int { return compareLedgerEntries(&e, added) })
+	s.ledger = slices.Insert(s.ledger, at, added)
+	var firstAttempts, retries struct{ operations, bytes int }
+	kept := s.ledger[:0]
+	for i := range s.ledger {
+		e, used := &s.ledger[i], &firstAttempts
+		if e.retry {
+			used = &retries
+		}
+		used.operations++
+		used.bytes += len(e.increments)
+		if i == at || used.operations <= ledgerOperations && used.bytes <= ledgerIncrementBytes && added.time-e.time <= ledgerAge.Milliseconds() {
+			kept = append(kept, *e)
+		}
+	}
+	s.ledger = kept
+}
+
+// incrementIndex finds the increments in a ledger by operation and counter.
+type incrementIndex map[incrementKey]increment
+
+type incrementKey struct {
+	dot  vclock.Dot
+	path string
+}
+
+func indexIncrements(ledger []ledgerEntry) incrementIndex {
+	index := incrementIndex{}
+	for i := range ledger {
+		for n := range ledger[i].allIncrements() {
+			index[incrementKey{ledger[i].dot, string(n.path)}] = n
+		}
+	}
+	return index
+}
+
+// rewind returns the share in e as it was after its actor's operation number through. ok is false if the ledger
+// no longer has all the later increments.
+func (x incrementIndex) rewind(e *entry, through uint64) (h share, ok bool) {
+	h, _ = decodeShare(e)
+	for h.last > through {
+		n, found := x[incrementKey{vclock.Dot{Actor: e.dot.Actor, Counter: h.last}, string(e.path)}]
+		if !found || n.previous < h.first {
+			return h, false
+		}
+		h.last, h.total = n.previous, h.total-n.amount
+	}
+	return h, true
+}

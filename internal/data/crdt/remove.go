@@ -1,0 +1,150 @@
+package crdt
+
+import (
+	"bytes"
+	"cmp"
+	"slices"
+	"time"
+
+	"cartwheel/vclock"
+)
+
+// A state keeps at most maxDeferred deferred removals, each for at most deferredAge. The operations that a removal
+// waits for may never arrive, for example if its context is from before the key was deleted and reaped.
+const (
+	maxDeferred = 1000
+	deferredAge = 30 * 24 * time.Hour
+)
+
+// deferredRemoval is the part of a removal that concerns operations of one actor which the replica had not received.
+// It removes what that actor wrote inside path, up to the operation through.
+type deferredRemoval struct {
+	path    path
+	through vclock.Dot
+	time    int64 // Unix milliseconds
+}
+
+// compareDeferred puts the removal that covers the most first, among those for one path and actor.
+func compareDeferred(a, b *deferredRemoval) int {
+	return cmp.Or(bytes.Compare(a.path, b.path), a.through.Actor.Compare(b.through.Actor),
+		cmp.Compare(b.through.Counter, a.through.Counter), cmp.Compare(b.time, a.time))
+}
+
+// withoutSubsumed keeps only the first removal for each path and actor in a sorted list.
+func withoutSubsumed(list []deferredRemoval) []deferredRemoval {
+	return slices.CompactFunc(list, func(a, b deferredRemoval) bool {
+		return a.through.Actor == b.through.Actor && bytes.Equal(a.path, b.path)
+	})
+}
+
+// remover applies a series of removals to a state. It only marks the removed entries until finish is called, so that
+// many removals from a large set take linear time.
+type remover struct {
+	*state
+	increments    incrementIndex // built on first use
+	cancellations []cancellation
+}
+
+// isRemoved reports whether a remover has marked the entry.
+func isRemoved(e entry) bool { return e.dot.Counter == 0 }
+
+// removeCovered removes the entries inside p that the context covers, and reports whether p had any entry.
+func (r *remover) removeCovered(p path, context vclock.Clock) (existed bool) {
+	entries := r.entriesIn(p)
+	for i := range entries {
+		e := &entries[i]
+		if isRemoved(*e) {
+			continue
+		}
+		existed = true
+		if e.path.kindIn(r.typ) == kindCounter {
+			r.cancelShare(e, context.Get(e.dot.Actor))
+		}
+		if context.Covers(e.dot) {
+			e.dot.Counter = 0
+		}
+	}
+	return existed
+}
+
+// cancelShare cancels the part of the share in e that ends with its actor's operation number through. If the share has
+// grown since then by more operations than the ledger holds, that part is unknown, and the whole share stays.
+func (r *remover) cancelShare(e *entry, through uint64) {
+	h, _ := decodeShare(e)
+	if through < h.first {
+		return
+	}
+	if through < h.last {
+		if r.increments == nil {
+			r.increments = indexIncrements(r.ledger)
+		}
+		var known bool
+		if h, known = r.increments.rewind(e, through); !known {
+			return
+		}
+	}
+	r.cancellations = append(r.cancellations, cancellation{e.path, e.dot.Actor, h.first, h.last, h.total, false})
+}
+
+// finish deletes the marked entries from the state, and adds the cancellations to it.
+func (r *remover) finish() {
+	r.entries = slices.DeleteFunc(r.entries, isRemoved)
+	r.addCancellations(r.cancellations)
+}
+
+// applyDeferred applies the deferred removals, and drops those whose operations have all arrived.
+func (s *state) applyDeferred() {
+	if len(s.deferred) == 0 {
+		return
+	}
+	r := remover{state: s}
+	for _, d := range s.deferred {
+		r.removeCovered(d.path, vclock.Clock{d.through})
+	}
+	r.finish()
+	s.deferred = slices.DeleteFunc(s.deferred, func(d deferredRemoval) bool { return s.clock.Covers(d.through) })
+}
+
+// applyRemovals applies the removals of an update at the given time in Unix milliseconds. Without a context, they
+// remove everything that the state has, and the item of a removal must exist.
+func (s *state) applyRemovals(u *Update, now int64) error {
+	s.deferred = slices.DeleteFunc(s.deferred, func(d deferredRemoval) bool {
+		return s.clock.Covers(d.through) || now-d.time > deferredAge.Milliseconds()
+	})
+	if len(u.removals) == 0 {
+		return nil
+	}
+	context := s.clock
+	if u.HasContext {
+		context = u.Context.Unmarked()
+	}
+	r := remover{state: s}
+	for _, removal := range u.removals {
+		if existed := r.removeCovered(removal.path, context); !existed && removal.mustExist && !u.HasContext {
+			return newError(ErrNotPresent, "not_present: the %s does not exist, so nothing was changed; "+
+				"a remove with the context of a read succeeds in that case", removal.path.describe())
+		}
+	}
+	r.finish()
+	return s.deferRemovals(u.removals, context, now)
+}
+
+// deferRemovals keeps the parts of the removals that concern operations which the state has not seen.
+func (s *state) deferRemovals(removals []removal, context vclock.Clock, now int64) error {
+	var added []deferredRemoval
+	for _, dot := range context {
+		// Stop early, because the product of the two lists can be very large.
+		for i := 0; i < len(removals) && !s.clock.Covers(dot) && len(added) <= maxDeferred; i++ {
+			added = append(added, deferredRemoval{removals[i].path, dot, now})
+		}
+	}
+	if len(added) == 0 {
+		return nil
+	}
+	sortBy(added, compareDeferred)
+	if s.deferred = withoutSubsumed(union(s.deferred, added, compareDeferred)); len(s.deferred) > maxDeferred {
+		return newError(ErrBehind, "the context includes operations that the reachable replicas do not have, and more than %d removals "+
+			"would have to wait for them; read the key again and use the new context, or retry later", maxDeferred)
+	}
+	return nil
+}

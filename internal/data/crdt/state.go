@@ -1,0 +1,122 @@
+package crdt
+
+import (
+	"bytes"
+	"cmp"
+	"slices"
+
+	"cartwheel/vclock"
+)
+
+// state is the decoded content of one sibling, or the join of several siblings. Each list is sorted by the
+// compare function of its items. A state owns its lists, but the paths and payloads in them are shared.
+type state struct {
+	typ       Type
+	clock     vclock.Clock
+	entries   []entry
+	cancelled []cancellation
+	deferred  []deferredRemoval
+	ledger    []ledgerEntry
+}
+
+// entry is what the operation with the given dot wrote at a path. A path has several entries if
+// concurrent operations wrote to it. The payload depends on the kind of the path:
+//
+//	element, set, map   none; the entry of a set or map keeps it visible while it is empty
+//	flag                one byte, 1 for enabled
+//	register            the time of the write in 8 bytes, and the text
+//	counter             a share (counter.go)
+//	sketch              the registers (hll.go)
+type entry struct {
+	path    path
+	dot     vclock.Dot
+	payload []byte
+}
+
+func compareEntries(a, b *entry) int {
+	if c := bytes.Compare(a.path, b.path); c != 0 {
+		return c
+	}
+	// Two payloads can have the same dot only if a node was resumed from a snapshot of its memory.
+	return cmp.Or(a.dot.Compare(b.dot), bytes.Compare(a.payload, b.payload))
+}
+
+// join returns the least state that includes a and b. It is commutative, associative and idempotent.
+// Call settle on the final result before using it.
+func join(a, b *state) *state {
+	return &state{
+		typ:       a.typ,
+		clock:     a.clock.Join(b.clock),
+		entries:   joinEntries(a, b),
+		cancelled: withoutNested(union(a.cancelled, b.cancelled, compareCancellations)),
+		deferred:  withoutSubsumed(union(a.deferred, b.deferred, compareDeferred)),
+		ledger:    union(a.ledger, b.ledger, compareLedgerEntries),
+	}
+}
+
+// joinEntries keeps each entry that both states have, or that the other state has not seen. If a state has
+// seen an entry's dot but lacks the entry, that state has replaced or removed it.
+func joinEntries(a, b *state) []entry {
+	joined := make([]entry, 0, max(len(a.entries), len(b.entries)))
+	mergeSorted(a.entries, b.entries, compareEntries, func(e *entry, inA, inB bool) {
+		if inA && inB || inA && !b.clock.Covers(e.dot) || inB && !a.clock.Covers(e.dot) {
+			joined = append(joined, *e)
+		}
+	})
+	return joined
+}
+
+// settle draws the conclusions from a join: it cancels the increments of requests that two replicas have
+// applied, and applies the deferred removals to the entries that have arrived.
+func (s *state) settle() {
+	s.cancelDuplicates()
+	s.applyDeferred()
+}
+
+// entriesIn returns the entries of the item at p and of the items inside it, as a part of s.entries.
+func (s *state) entriesIn(p path) []entry {
+	start, _ := slices.BinarySearchFunc(s.entries, p, func(e entry, p path) int { return bytes.Compare(e.path, p) })
+	return leadingEntriesIn(s.entries[start:], p)
+}
+
+// leadingEntriesIn returns the entries at the start of the list that p contains.
+func leadingEntriesIn(entries []entry, p path) []entry {
+	n := 0
+	for n < len(entries) && p.contains(entries[n].path) {
+		n++
+	}
+	return entries[:n]
+}
+
+// mergeSorted visits the items of two sorted lists in order, and visits an item that both lists have only once.
+func mergeSorted[T any](a, b []T, compare func(a, b *T) int, visit func(item *T, inA, inB bool)) {
+	for len(a) > 0 || len(b) > 0 {
+		order := cmp.Compare(len(b), len(a))
+		if len(a) > 0 && len(b) > 0 {
+			order = compare(&a[0], &b[0])
+		}
+		switch {
+		case order < 0:
+			visit(&a[0], true, false)
+			a = a[1:]
+		case order > 0:
+			visit(&b[0], false, true)
+			b = b[1:]
+		default:
+			visit(&a[0], true, true)
+			a, b = a[1:], b[1:]
+		}
+	}
+}
+
+// union returns a new sorted list with the items of two sorted lists.
+func union[T any](a, b []T, compare func(a, b *T) int) (all []T) {
+	all = slices.Grow(all, max(len(a), len(b)))
+	mergeSorted(a, b, compare, func(item *T, _, _ bool) { all = append(all, *item) })
+	return all
+}
+
+// sortBy sorts a list with a compare function that takes pointers.
+func sortBy[T any](list []T, compare func(a, b *T) int) {
+	slices.SortFunc(list, func(a, b T) int { return compare(&a, &b) })
+}
