@@ -12,6 +12,7 @@ import (
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/cluster/rpc"
 	"cartwheel/internal/data/backup"
+	"cartwheel/internal/data/crdt"
 	"cartwheel/internal/data/listing"
 	"cartwheel/quorum"
 	"cartwheel/ring"
@@ -88,6 +89,16 @@ func partitionProbes(v *quorum.View) map[cluster.Kind]partitionProbe {
 			from.View().Replicas[from.ringIndexOf(to)].Forward(quorum.Forward{
 				Request: quorum.PutRequest{Key: ring.Key{Type: ring.DefaultType, Bucket: "forwarded", Key: "k"}, Value: []byte("v")},
 				Ring:    v.Ring.Version(), Budget: time.Second, Done: func(_ quorum.PutResult, err error) { done <- err },
+			})
+			return <-done == nil
+		},
+		cluster.KindUpdate: func(from, to *testNode) bool {
+			done := make(chan error, 1)
+			from.View().Replicas[from.ringIndexOf(to)].Forward(quorum.Forward{
+				Request: quorum.PutRequest{
+					Key: ring.Key{Type: ring.DefaultType, Bucket: "forwarded", Key: "n"}, Update: &crdt.Update{Operation: crdt.Increment(1)},
+				},
+				Ring: v.Ring.Version(), Budget: time.Second, Done: func(_ quorum.PutResult, err error) { done <- err },
 			})
 			return <-done == nil
 		},

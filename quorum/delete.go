@@ -3,6 +3,8 @@ package quorum
 import (
 	"context"
 	"time"
+
+	"cartwheel/internal/data/crdt"
 )
 
 // Delete writes a tombstone. If the request has a context, the tombstone replaces the values that
@@ -17,18 +19,13 @@ func (c *Coordinator) Delete(ctx context.Context, r DeleteRequest) (DeleteResult
 		return DeleteResult{}, contextError(ctx)
 	}
 	c.stats.deletes.Add(1)
+	if r.DataType != crdt.None {
+		return c.deleteTyped(ctx, r)
+	}
 	deadline := time.Now().Add(r.Timeout)
 	w := PutRequest{Key: r.Key, Context: r.Context, RequestID: r.RequestID, Attempt: r.Attempt, Deleted: true, Options: r.Options}
 	if !r.HasContext {
-		// Validate the write quorums first, so that the error does not depend on what the read
-		// finds.
-		p := &putOp{request: w}
-		p.c = c
-		if err := p.resolveRoute(); err != nil {
-			c.stats.countResult(err)
-			return DeleteResult{}, err
-		}
-		read, err := c.runGet(ctx, &GetRequest{Key: r.Key, Room: r.Room, Options: r.Options})
+		read, err := c.readBeforeDelete(ctx, &r, w)
 		if err != nil {
 			return DeleteResult{Receipt: read.Receipt}, err
 		}
@@ -41,4 +38,16 @@ func (c *Coordinator) Delete(ctx context.Context, r DeleteRequest) (DeleteResult
 	}
 	written, err := c.runPut(ctx, &putOp{request: w, mayForward: true})
 	return DeleteResult{Receipt: written.Receipt}, err
+}
+
+// readBeforeDelete reads the object for a delete without a context. It first validates the quorums
+// of the write w, so that their error does not depend on what the read finds.
+func (c *Coordinator) readBeforeDelete(ctx context.Context, r *DeleteRequest, w PutRequest) (GetResult, error) {
+	p := &putOp{request: w}
+	p.c = c
+	if err := p.resolveRoute(); err != nil {
+		c.stats.countResult(err)
+		return GetResult{}, err
+	}
+	return c.runGet(ctx, &GetRequest{Key: r.Key, Room: r.Room, Options: r.Options})
 }

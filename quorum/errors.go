@@ -62,20 +62,24 @@ func (e *LevelError) Error() string {
 // Reason classifies why a replica operation failed.
 type Reason uint8
 
-// TooLarge, TooManySiblings and RequestIDReused require the client to change its request. The other
-// reasons are temporary.
+// TooLarge, TooManySiblings, RequestIDReused, InvalidOperation, WrongType and NotPresent require the
+// client to change its request. The other reasons are temporary.
 const (
-	Unreachable     Reason = iota + 1 // no connection, or no response in time
-	Busy                              // a queue is full
-	StorageDown                       // the replica's store has failed, or its disk is full
-	WrongRing                         // the replica has a different ring version, or does not own the key
-	Corrupt                           // the stored object is unreadable
-	TooLarge                          // the object would exceed the size limit
-	TooManySiblings                   // the object would exceed the sibling limit
-	Failed                            // any other failure; see RefusedError.Text
-	Recovering                        // the replica may have lost data, and anti-entropy has not repaired it yet
-	HintsFull                         // the space for hints is exhausted
-	RequestIDReused                   // the request id was already used for a different write to the key
+	Unreachable      Reason = iota + 1 // no connection, or no response in time
+	Busy                               // a queue is full
+	StorageDown                        // the replica's store has failed, or its disk is full
+	WrongRing                          // the replica has a different ring version, or does not own the key
+	Corrupt                            // the stored object is unreadable
+	TooLarge                           // the object would exceed the size limit
+	TooManySiblings                    // the object would exceed the sibling limit
+	Failed                             // any other failure; see RefusedError.Text
+	Recovering                         // the replica may have lost data, and anti-entropy has not repaired it yet
+	HintsFull                          // the space for hints is exhausted
+	RequestIDReused                    // the request id was already used for a different write to the key
+	InvalidOperation                   // an update would overflow a counter
+	WrongType                          // the key or its bucket does not have the data type of the write
+	NotPresent                         // an update without a context removes an element or field that does not exist
+	ReadFirst                          // the local replica needs Mint.Base for this update; the coordinator handles this reason
 )
 
 // RefusedError is the failure of a replica operation. All errors of Replica and Local have this

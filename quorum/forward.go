@@ -39,6 +39,7 @@ func newForwardOp(p *putOp, cause error) *forwardOp {
 	}
 	f := &forwardOp{put: p, core: forwardCore{
 		route: p.core.route, quorums: p.core.quorums, timeout: p.request.Timeout, deadline: p.core.deadline,
+		includeSelf: p.request.Update != nil && cause == nil,
 	}}
 	f.c = p.c
 	if cause != nil {
@@ -121,9 +122,11 @@ func (f *forwardOp) sendTo(member int, first bool) {
 	if !first {
 		r.Attempt = 2
 	}
-	// Put the request marker of a retry into the context, because Attempt is not sent and the
-	// receiver treats the put as a first attempt.
-	r.Context = r.toWrite().Context
+	// Put the request marker of a retry into the context, because Attempt is sent only with an update,
+	// and the receiver treats any other put as a first attempt.
+	if r.Update == nil {
+		r.Context = r.toWrite().Context
+	}
 	if !route.view.Supports(cluster.CapRequestMarkers) {
 		// The receiver may be an older node, which would keep the markers forever.
 		r.Context = r.Context.Unmarked()
@@ -133,9 +136,9 @@ func (f *forwardOp) sendTo(member int, first bool) {
 		// waiting a second time.
 		f.c.open.Begin(route.target.Ring)
 		route.hold.Again()
-		// This node acts as a fallback. It runs an ordinary put, whose result goes to this
-		// forwardOp instead of the client.
-		localPut := &putOp{request: r, asFallback: true, handler: f}
+		// This node acts as a fallback, or is a later owner for an update. It runs an ordinary put,
+		// whose result goes to this forwardOp instead of the client.
+		localPut := &putOp{request: r, base: p.base, asFallback: true, handler: f}
 		localPut.c, localPut.core.route, localPut.core.quorums, localPut.core.deadline = f.c, *route, f.core.quorums, f.core.deadline
 		localPut.start()
 		return

@@ -22,6 +22,7 @@ const (
 type forwardCore struct {
 	route          route
 	quorums        writeQuorums
+	includeSelf    bool          // this node is a candidate if it is an owner, because its store has not been tried
 	candidates     []int         // the members to try, in order
 	attemptTimeout time.Duration // how long to wait before also trying the next candidate
 	timeout        time.Duration
@@ -74,10 +75,10 @@ func (f *forwardCore) orderCandidates(allowFallbacks bool) {
 }
 
 // addOwners appends the owners that are up to the candidates, or the owners that are down if up is
-// false. It skips this node and force-removed members.
+// false. It skips force-removed members, and this node unless includeSelf is set.
 func (f *forwardCore) addOwners(up bool) {
 	for _, i := range f.route.owners {
-		if i != f.route.view.Self && !f.route.isForceRemoved(i) && f.route.isUp(i) == up {
+		if (i != f.route.view.Self || f.includeSelf) && !f.route.isForceRemoved(i) && f.route.isUp(i) == up {
 			f.candidates = append(f.candidates, i)
 		}
 	}
@@ -118,8 +119,10 @@ func (f *forwardCore) onReply(err error, now time.Duration) forwardStep {
 		s := forwardStep{sendTo: noMember}
 		s.late, s.finished = true, f.pending == 0
 		return s
+	case hasReason(err, ReadFirst):
+		return f.respondWith(f.readFirstError(err))
 	case err == nil || f.isFinal(err):
-		return f.respondWith(err)
+		return f.respondWith(f.withUnknownOutcome(err))
 	}
 	f.causes = append(f.causes, err)
 	if e, ok := errors.AsType[*RefusedError](err); ok && e.Reason == Unreachable || errors.Is(err, ErrClosed) {
@@ -186,6 +189,29 @@ func (f *forwardCore) isFinal(err error) bool {
 		return !f.mayBeWritten && f.pending == 0
 	}
 	return !mayTryNext(err)
+}
+
+// readFirstError returns the error with which runUpdate learns that this node's store has refused an
+// update with ReadFirst. If an earlier candidate may have applied the update, the refusal is the last
+// cause of an UnsatisfiedError.
+func (f *forwardCore) readFirstError(refusal error) error {
+	if !f.mayBeWritten && f.pending == 0 {
+		return refusal
+	}
+	f.causes, f.mayBeWritten = append(f.causes, refusal), true
+	return f.unsatisfiedError()
+}
+
+// withUnknownOutcome returns a candidate's final error. If that candidate has failed a quorum without
+// writing anything, but another candidate may have applied the write, the result says so.
+func (f *forwardCore) withUnknownOutcome(err error) error {
+	e, ok := errors.AsType[*UnsatisfiedError](err)
+	if !ok || e.Written || !f.mayBeWritten && f.pending == 0 {
+		return err
+	}
+	unknown := *e
+	unknown.Written = true
+	return &unknown
 }
 
 // mayTryNext reports whether a put that failed with err on one candidate may be sent to another. It

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"cartwheel/internal/cluster"
+	"cartwheel/internal/data/crdt"
 	"cartwheel/ring"
 	"cartwheel/vclock"
 )
@@ -27,6 +28,12 @@ func (c *Coordinator) Put(ctx context.Context, r PutRequest) (PutResult, error) 
 		return PutResult{}, contextError(ctx)
 	}
 	c.stats.puts.Add(1)
+	switch {
+	case r.Update != nil:
+		return c.runUpdate(ctx, r, true, false)
+	case r.DataType != crdt.None:
+		return PutResult{}, errPlainWrite(r.DataType)
+	}
 	return c.runPut(ctx, &putOp{request: r, mayForward: true})
 }
 
@@ -39,6 +46,9 @@ func (c *Coordinator) Put(ctx context.Context, r PutRequest) (PutResult, error) 
 // can coordinate it instead.
 func (c *Coordinator) Coordinate(ctx context.Context, r PutRequest, asFallback bool) (PutResult, error) {
 	c.stats.coordinated.Add(1)
+	if r.Update != nil {
+		return c.runUpdate(ctx, r, false, asFallback)
+	}
 	r.Attempt = 1 // the sender has marked a retry in the context
 	// Leave mayForward unset. A put makes at most one hop, so it cannot loop.
 	return c.runPut(ctx, &putOp{request: r, asFallback: asFallback})
@@ -46,7 +56,7 @@ func (c *Coordinator) Coordinate(ctx context.Context, r PutRequest, asFallback b
 
 // runPut validates, admits and starts p, and waits for its result. It computes a new route if the
 // ring changes before p is admitted. Before admitting p, it runs a precheck if p needs one, which
-// can fail the put.
+// can fail the put. The same holds for the read before an update.
 func (c *Coordinator) runPut(ctx context.Context, p *putOp) (PutResult, error) {
 	p.c = c
 	p.client = putClient{c: c, done: make(chan struct{})}
@@ -54,6 +64,9 @@ func (c *Coordinator) runPut(ctx context.Context, p *putOp) (PutResult, error) {
 	err := p.resolveRoute()
 	if err == nil && p.needsPrecheck() {
 		err = p.precheck(ctx)
+	}
+	if err == nil && p.needsBase() {
+		err = p.readBase(ctx)
 	}
 	if err == nil {
 		err = p.admit()
@@ -90,7 +103,9 @@ type putOp struct {
 	shell
 	request    PutRequest
 	mayForward bool
-	asFallback bool // this node may coordinate the put without owning the key
+	asFallback bool           // this node may coordinate the put without owning the key
+	mustRead   bool           // the local store has refused this update with ReadFirst
+	base       *vclock.Object // the result of readBase, or nil
 	client     putClient
 	handler    putResultHandler // receives the result: client, or the forwardOp that started this put
 	core       putCore
@@ -198,6 +213,9 @@ func (p *putOp) chooseLocalSlot() int {
 // buildWrite returns the write for the local replica. It disables request markers while some member
 // does not support them.
 func (p *putOp) buildWrite() vclock.Write {
+	if p.request.Update != nil {
+		return vclock.Write{}
+	}
 	w := p.request.toWrite()
 	w.Unmarked = !p.core.route.view.Supports(cluster.CapRequestMarkers)
 	return w
@@ -218,10 +236,10 @@ func (r *PutRequest) toWrite() vclock.Write {
 }
 
 // start sets the timer and submits the write to the local replica. It forwards the put instead if
-// this node may not coordinate it.
+// this node may not coordinate it, or if the put is an update for an earlier owner.
 func (p *putOp) start() {
 	core := &p.core
-	if core.localSlot = p.chooseLocalSlot(); core.localSlot < 0 {
+	if core.localSlot = p.chooseLocalSlot(); core.localSlot < 0 || p.prefersAnotherOwner() {
 		p.forward(nil)
 		return
 	}
@@ -242,6 +260,8 @@ func (p *putOp) start() {
 	core.route.view.Local.Mint(Mint{
 		Target: target,
 		Write:  p.buildWrite(),
+		Update: p.request.toUpdate(),
+		Base:   p.base,
 		Minted: p.onDotAssigned,
 		Done:   p.onLocalResult,
 	})
@@ -303,8 +323,8 @@ func (p *putOp) onLocalRefusal(err error, late bool) {
 		// The put has already timed out.
 		p.c.stats.countLateReply(err)
 		p.c.finishRequest(&p.core.route)
-	case isPermanentRefusal(err):
-		// Every other replica would refuse the write too, so return the error to the client.
+	case isPermanentRefusal(err), hasReason(err, ReadFirst):
+		// Every other replica would refuse the write too, or runUpdate has to read the key first.
 		p.failUnsent(err)
 	default:
 		p.forward(err)
@@ -315,7 +335,7 @@ func (p *putOp) onLocalRefusal(err error, late bool) {
 // refuse the write.
 func isPermanentRefusal(err error) bool {
 	e, ok := errors.AsType[*RefusedError](err)
-	return ok && (e.Reason == TooLarge || e.Reason == TooManySiblings || e.Reason == RequestIDReused)
+	return ok && slices.Contains([]Reason{TooLarge, TooManySiblings, RequestIDReused, InvalidOperation, WrongType, NotPresent}, e.Reason)
 }
 
 // forward hands the put to another node, or fails it if it has already been forwarded once. cause

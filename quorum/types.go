@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"cartwheel/internal/cluster"
+	"cartwheel/internal/data/crdt"
 	"cartwheel/ring"
 	"cartwheel/vclock"
 )
@@ -40,8 +41,11 @@ type Options struct {
 	Sloppy bool
 	// Lossy selects last write wins. The bucket shows only one value, and a put replaces all values
 	// that the coordinator's replica has.
-	Lossy   bool
-	Timeout time.Duration // for the whole request; 0 or less times out immediately
+	Lossy bool
+	// DataType is the data type of the bucket, if it has one. A put must then have an Update, and a
+	// delete is an update too. It is not sent with a forwarded put.
+	DataType crdt.Type
+	Timeout  time.Duration // for the whole request; 0 or less times out immediately
 }
 
 // GetRequest is the argument of [Coordinator.Get].
@@ -84,6 +88,9 @@ type PutRequest struct {
 	Value       []byte
 	Expiry      int64 // in Unix milliseconds, or 0 for no expiry
 	ReturnBody  bool  // return PutResult.Object even if the put is forwarded
+	// Update, if not nil, is an operation on a data type, which replaces Context, Deleted, ContentType,
+	// Meta and Value. The coordinator sets its RequestID, Retry and Expiry from the fields above.
+	Update *crdt.Update
 	Options
 }
 
@@ -249,6 +256,8 @@ type Local interface {
 type Mint struct {
 	Target
 	Write  vclock.Write
+	Update *crdt.Update   // an operation on a data type, which replaces Write
+	Base   *vclock.Object // the result of a read, which the replica merges before it applies Update
 	Minted func(vclock.Object)
 	Done   func(vclock.Object, WriteReply)
 }

@@ -35,7 +35,11 @@ func (s *Store) applyOp(b *batch, o *op) {
 	r.cold = o.cold
 	switch o.kind {
 	case opPut:
-		s.applyPut(b, r, o)
+		if o.update != nil {
+			s.applyUpdate(b, r, o)
+		} else {
+			s.applyPut(b, r, o)
+		}
 		b.putResultBytes += o.result.ValueBytes()
 	case opMerge:
 		s.applyMerge(b, r, o)
@@ -164,7 +168,8 @@ func (s *Store) rememberReplacedWrites(k Key, siblings []vclock.Sibling, now vcl
 }
 
 // applyMerge merges the replicated object of o into r. It assigns a new dot only to preserve a
-// value that the merge would otherwise lose. If the merge exceeds the disk space or the hint space,
+// value that the merge would otherwise lose, or to cancel a duplicate increment (see
+// cancelDuplicateUpdates). If the merge exceeds the disk space or the hint space,
 // it sets o.err and leaves r unchanged. It also checks the object with detectRollback.
 func (s *Store) applyMerge(b *batch, r *batchRecord, o *op) {
 	s.stats.merges.Add(1)
@@ -203,7 +208,7 @@ func (s *Store) applyMerge(b *batch, r *batchRecord, o *op) {
 		s.log.Error("two different values have the same version (dot); keeping both as siblings",
 			"partition", o.key.Partition, "key", o.key.Name, "count", n)
 	}
-	s.setRecord(b, r, record)
+	s.setRecord(b, r, s.cancelDuplicateUpdates(r, o, record))
 }
 
 // detectRollback reports whether o proves that this process was rolled back to an earlier state. On

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"sync"
 
+	"cartwheel/internal/data/crdt"
 	"cartwheel/vclock"
 )
 
@@ -13,6 +14,12 @@ type Put struct {
 	// Write is owned by the store after the call. Its slices become part of the object and must not
 	// be modified. The store sets its Time.
 	Write vclock.Write
+	// Update, if not nil, is an operation on a data type, which the store applies in place of Write.
+	// The put can then also fail with an error of package crdt, or with ErrReadFirst.
+	Update *crdt.Update
+	// Base, if not nil, is the result of a quorum read, which the store merges before it applies
+	// Update. It is the zero Object if that read has failed.
+	Base *vclock.Object
 	// Minted, if not nil, is called once with the resulting object, after the dot is assigned and
 	// before the object is durable. The coordinator sends the object to the other replicas at that
 	// point, so that all replicas write concurrently. It must not count the local write as stored
@@ -72,14 +79,16 @@ const (
 type op struct {
 	kind      opKind
 	key       Key
-	size      int64         // bytes that count toward the queue's limit
-	write     vclock.Write  // for opPut
-	object    vclock.Object // for opMerge
-	digest    uint64        // for opDrop
-	reapEpoch uint64        // for opReapEpoch
-	sync      bool          // for opMerge
-	cold      bool          // for opMerge
-	recovery  bool          // for opMerge
+	size      int64          // bytes that count toward the queue's limit
+	write     vclock.Write   // for opPut
+	update    *crdt.Update   // for opPut, in place of write
+	base      *vclock.Object // for opPut with an update
+	object    vclock.Object  // for opMerge
+	digest    uint64         // for opDrop
+	reapEpoch uint64         // for opReapEpoch
+	sync      bool           // for opMerge
+	cold      bool           // for opMerge
+	recovery  bool           // for opMerge
 
 	minted       func(vclock.Object)
 	donePut      func(vclock.Object, error)

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"cartwheel/internal/data/crdt"
 	"cartwheel/storage/internal/disk"
 	"cartwheel/vclock"
 
@@ -40,6 +41,7 @@ type Store struct {
 
 	idempotencyKeys *idempotencyKeys
 	recentWrites    *recentWrites
+	updateHistory   *crdt.History
 
 	// After Open, only the batch writer's goroutine uses these fields.
 	lastCommitTS   uint64
@@ -158,6 +160,7 @@ func newStore(cfg Config, h hooks) *Store {
 		clock:           vclock.HybridClock{Wall: cfg.Now},
 		idempotencyKeys: newIdempotencyKeys(idempotencyKeysPerGeneration),
 		recentWrites:    newRecentWrites(recentWritesPerGeneration),
+		updateHistory:   crdt.NewHistory(updatesPerGeneration),
 		cache:           newCache(cfg.CacheBytes, cfg.DigestBytes),
 		largeReadSem:    make(semaphore, cfg.LargeReads),
 		tasks:           make(chan func()),
@@ -299,10 +302,14 @@ func (s *Store) CachedDigest(k Key) (digest uint64, ok bool) {
 // *TooManySiblingsError, and errors that wrap ErrHintsFull, ErrNoSpace or ErrFenced. The callbacks
 // must not block or call Close.
 func (s *Store) Put(p Put) {
-	s.submit(&op{
-		kind: opPut, key: p.Key, write: p.Write, minted: p.Minted, donePut: p.Done,
-		size: writeSize(&p.Write) + int64(keyBytes(p.Key)),
-	})
+	size := writeSize(&p.Write) + int64(keyBytes(p.Key))
+	if p.Update != nil {
+		size += p.Update.Size()
+	}
+	if p.Base != nil {
+		size += int64(p.Base.Size())
+	}
+	s.submit(&op{kind: opPut, key: p.Key, write: p.Write, update: p.Update, base: p.Base, minted: p.Minted, donePut: p.Done, size: size})
 }
 
 // Merge queues the merge of a replicated object and returns immediately. Put describes when m.Done

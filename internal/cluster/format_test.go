@@ -17,6 +17,7 @@ func TestKindNumbers(t *testing.T) {
 		KindRead:            16,
 		KindMerge:           17,
 		KindForward:         18,
+		KindUpdate:          19,
 		KindCreateType:      20,
 		KindReserveType:     21,
 		KindBucketEmpty:     32,

@@ -8,7 +8,7 @@
 // version (dot) of a write. [Remote] is the replica on a peer. Both implement [quorum.Replica].
 // [Breaker] is the circuit breaker for a peer, and [Server] handles the requests that arrive from
 // peers. Start with local.go, and then read remote.go and server.go. The message formats are in
-// wire.go and wire_result.go.
+// wire.go, wire_update.go and wire_result.go.
 //
 // If [quorum.Target].For names an owner, the receiving node acts as a fallback for that owner. A
 // write then goes to the hint for that owner, and a read returns the merge of the hints for all

@@ -31,15 +31,16 @@ func (s *Server) Register(server *rpc.Server, tracer *tracing.Tracer, grace *clu
 	merge.HandleAsync(server, serveTimed)
 
 	// A forwarded put is not timed, because it waits for other nodes and its sender records that time.
-	forward := rpc.Raw(cluster.KindForward, rpc.ServesPartitions).WithAccess(rpc.MembersAnyRing)
-	forward.HandleAsync(server, func(from transport.Peer, req transport.Request, reply func(transport.Response)) {
+	serveForward := func(from transport.Peer, req transport.Request, reply func(transport.Response)) {
 		// The put takes its own hold only later, on another goroutine.
 		hold := grace.Hold()
 		s.ServeTraced(tracer, from, req, func(resp transport.Response) {
 			hold.Release()
 			reply(resp)
 		})
-	})
+	}
+	rpc.Raw(cluster.KindForward, rpc.ServesPartitions).WithAccess(rpc.MembersAnyRing).HandleAsync(server, serveForward)
+	rpc.Raw(cluster.KindUpdate, rpc.ServesPartitions).WithAccess(rpc.MembersAnyRing).HandleAsync(server, serveForward)
 
 	// This handler must have run before the connection delivers the request that it announces.
 	trace := rpc.Raw(cluster.KindTrace, rpc.NoObjects)

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"cartwheel/internal/data/crdt"
 	"cartwheel/quorum"
 	"cartwheel/storage"
 	"cartwheel/vclock"
@@ -235,7 +236,7 @@ func (l *Local) Merge(m quorum.Merge) {
 // sends "a" with id 7 and later "b" with id 7. Without this check, the second write would be
 // treated as a retry, so "b" would be acknowledged but never stored.
 func (l *Local) Mint(m quorum.Mint) {
-	l.store.Put(storage.Put{Key: storeKey(m.Target), Write: m.Write,
+	l.store.Put(storage.Put{Key: storeKey(m.Target), Write: m.Write, Update: m.Update, Base: m.Base,
 		Minted: func(o vclock.Object) {
 			if !o.Contradicts(&m.Write) {
 				m.Minted(o)
@@ -290,13 +291,23 @@ func toRefusedError(err error) error {
 	var large *storage.TooLargeError
 	var many *storage.TooManySiblingsError
 	switch {
-	case errors.As(err, &large):
+	case errors.As(err, &large), errors.Is(err, crdt.ErrTooLarge):
 		reason = quorum.TooLarge
+	case errors.Is(err, crdt.ErrInvalid):
+		reason = quorum.InvalidOperation
+	case errors.Is(err, crdt.ErrWrongType):
+		reason = quorum.WrongType
+	case errors.Is(err, crdt.ErrNotPresent):
+		reason = quorum.NotPresent
+	case errors.Is(err, crdt.ErrReused):
+		reason = quorum.RequestIDReused
+	case errors.Is(err, storage.ErrReadFirst):
+		reason = quorum.ReadFirst
 	case errors.As(err, &many):
 		reason = quorum.TooManySiblings
 	case errors.Is(err, storage.ErrFenced), errors.Is(err, storage.ErrClosed):
 		reason = quorum.StorageDown
-	case errors.Is(err, storage.ErrBusy):
+	case errors.Is(err, storage.ErrBusy), errors.Is(err, crdt.ErrBehind):
 		reason = quorum.Busy
 	case errors.Is(err, storage.ErrCorrupt):
 		reason = quorum.Corrupt

@@ -63,7 +63,7 @@ func (p *Remote) Behind() bool {
 const statusRefusedBase = transport.StatusHandler
 
 // lastReason is the highest [quorum.Reason].
-const lastReason = quorum.RequestIDReused
+const lastReason = quorum.ReadFirst
 
 // Read implements [quorum.Replica].
 func (p *Remote) Read(q quorum.Read) {
@@ -121,20 +121,27 @@ func (p *Remote) Merge(m quorum.Merge) {
 
 // Forward implements [quorum.Replica].
 func (p *Remote) Forward(q quorum.Forward) {
+	kind, encode, size := cluster.KindForward, encodeForward, len(q.Request.Value)
+	if u := q.Request.Update; u != nil {
+		kind, encode, size = cluster.KindUpdate, encodeUpdate, len(u.Source())
+	}
 	// Register the call as forwarded, because the peer responds only after the other owners have.
-	f, err := p.registerCall(writeLane, len(q.Request.Value), true)
+	f, err := p.registerCall(writeLane, size, true)
 	if err != nil {
 		q.Done(quorum.PutResult{}, err)
 		return
 	}
 	req := transport.Request{
-		Kind: transport.Kind(cluster.KindForward), Ring: q.Ring, Timeout: q.Budget, Node: p.node,
-		Payload: encodeForward(&q.Request, q.StandIn),
+		Kind: transport.Kind(kind), Ring: q.Ring, Timeout: q.Budget, Node: p.node,
+		Payload: encode(&q.Request, q.StandIn),
 	}
 	done := q.Done
 	p.caller.Call(p.addr, req, func(resp transport.Response, err error) {
 		f.finish(err)
 		if err := p.responseError(resp, err); err != nil {
+			if kind == cluster.KindUpdate && cluster.IsUnknownKind(err) {
+				err = &quorum.RefusedError{Reason: quorum.Failed, Text: fmt.Sprintf("replica %s: the node runs a release without data types", p.addr)}
+			}
 			done(quorum.PutResult{}, err)
 			return
 		}

@@ -53,7 +53,7 @@ func (s *Server) Serve(ctx context.Context, req transport.Request, reply func(tr
 		err = s.serveRead(view, req, reply)
 	case cluster.KindMerge:
 		err = s.serveMerge(view, req, reply)
-	case cluster.KindForward:
+	case cluster.KindForward, cluster.KindUpdate:
 		err = s.serveForward(ctx, view, req, reply)
 	default:
 		err = fmt.Errorf("replica: %w %d", cluster.ErrUnknownKind, req.Kind)
@@ -127,7 +127,11 @@ func PartitionOf(merge transport.Request) (uint16, error) {
 // result. If it returns an error, it has started nothing and does not call reply. The coordinator
 // checks whether this node may coordinate the key.
 func (s *Server) serveForward(ctx context.Context, view *quorum.View, req transport.Request, reply func(transport.Response)) error {
-	p, asFallback, err := decodeForward(req.Payload, req.Timeout)
+	decode := decodeForward
+	if cluster.Kind(req.Kind) == cluster.KindUpdate {
+		decode = decodeUpdate
+	}
+	p, asFallback, err := decode(req.Payload, req.Timeout)
 	if err == nil {
 		_, err = ringAtVersion(view, req.Ring)
 	}
@@ -205,7 +209,7 @@ func ErrorOf(kind cluster.Kind, resp transport.Response) error {
 	if resp.Status != transport.StatusOK {
 		return &quorum.RefusedError{Reason: quorum.Reason(resp.Status - statusRefusedBase), Text: string(resp.Payload)}
 	}
-	if kind != cluster.KindForward {
+	if kind != cluster.KindForward && kind != cluster.KindUpdate {
 		return nil
 	}
 	_, err, malformed := decodeResult(resp.Payload)

@@ -129,6 +129,7 @@ func (a spanAnnouncer) Call(addr string, req transport.Request, done func(transp
 
 var serverSpanNames = map[cluster.Kind]string{
 	cluster.KindRead: "serve read", cluster.KindMerge: "serve merge", cluster.KindForward: "serve forward",
+	cluster.KindUpdate: "serve update",
 }
 
 // ServeTraced is like [Server.Serve], and also records a span if the sender has announced one for

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"cartwheel/internal/data/crdt"
 	"cartwheel/vclock"
 )
 
@@ -68,6 +69,7 @@ func (b Bucket) deadFrom(o vclock.Object) (at int64) {
 // much later. A record with such a write is therefore kept for a day. hasIdempotencyKey means that
 // the store remembers such a write that is no longer a sibling of o.
 func (b Bucket) dueTime(o vclock.Object, hasIdempotencyKey bool) int64 {
+	hasIdempotencyKey = hasIdempotencyKey || crdt.HasIdempotencyKey(o)
 	if hasIdempotencyKey || slices.ContainsFunc(o.Siblings, func(s vclock.Sibling) bool { return s.RequestID.IsLasting() }) {
 		return max(b.deadFrom(o), o.LatestTime().Wall().UnixMilli()+day)
 	}

@@ -1,0 +1,113 @@
+package storage
+
+import (
+	"errors"
+	"fmt"
+	"hash/maphash"
+
+	"cartwheel/internal/data/crdt"
+	"cartwheel/vclock"
+)
+
+// updatesPerGeneration limits each of the two generations of Store.updateHistory to about 5 MiB. The
+// history takes no memory on a node that has no data types.
+const updatesPerGeneration = 112_000
+
+// ErrReadFirst rejects an update that needs Put.Base (see crdt.Update.ShouldReadFirst). Nothing was
+// written. The caller should read the key from a quorum, and submit the update again with the result.
+var ErrReadFirst = errors.New("storage: the key must be read from the other replicas before this operation")
+
+// maxActorsAfterCorruption limits how many actors a store that has found a corrupt block adds to one value of a
+// data type. Such a store needs a new actor for every write, and each actor makes the value larger for good.
+const maxActorsAfterCorruption = 64
+
+// applyUpdate is like applyPut, but for an operation on a data type. It first merges o.base into the
+// record. That merge stays even if the operation is then rejected.
+func (s *Store) applyUpdate(b *batch, r *batchRecord, o *op) {
+	s.stats.puts.Add(1)
+	now := s.cfg.Now()
+	if o.err = s.prepareUpdate(b, r, o); o.err != nil {
+		return
+	}
+	if o.base == nil && o.update.ShouldReadFirst(r.record.Object, now) {
+		o.err = ErrReadFirst
+		return
+	}
+	before, history := r.record.Object, s.updateHistoryOf(o.key)
+	record, applied, err := crdt.Apply(r.record, o.update, crdt.Replica{
+		Actors: s.actors, History: history, Time: s.clock.Now(before.LatestTime()), Now: now, MaxBytes: s.cfg.MaxValueBytes,
+	})
+	switch {
+	case err != nil:
+		s.stats.refused.Add(1)
+		o.err = err
+		return
+	case applied:
+		if o.err = s.admitUpdate(b, r, record); o.err != nil {
+			return
+		}
+		s.setRecord(b, r, record)
+		// The dot is remembered only now, because the next write gets the dot of a rejected write.
+		history.Observe(before.Clock, record.Object, true)
+	default:
+		s.stats.replays.Add(1)
+	}
+	o.result = r.record.Object
+	o.notifyMinted()
+}
+
+// prepareUpdate merges the base of the update o into r, and makes sure that the update gets an unused dot.
+func (s *Store) prepareUpdate(b *batch, r *batchRecord, o *op) error {
+	if o.base != nil && !o.base.Missing() {
+		merge := op{kind: opMerge, key: o.key, object: *o.base, size: o.size}
+		if s.applyMerge(b, r, &merge); merge.err != nil {
+			return merge.err
+		}
+	}
+	// If the context proves a rollback, the store switches to a new run, and the update gets a new actor.
+	s.detectRollback(r.record, vclock.Object{Clock: o.update.Context})
+	if !s.corruptBlocks.found.Load() {
+		return nil
+	}
+	ownActors, run := 0, s.Run()
+	for _, d := range r.record.Object.Clock {
+		if d.Actor.Run == run {
+			ownActors++
+		}
+	}
+	if ownActors >= maxActorsAfterCorruption {
+		return fmt.Errorf("%w: this node has found a corrupt block, and leaves the updates of this key to the other owners until it restarts", ErrCorrupt)
+	}
+	return nil
+}
+
+// admitUpdate returns an error if the disk or the hint space has no room for replacing r with record.
+func (s *Store) admitUpdate(b *batch, r *batchRecord, record vclock.Record) error {
+	if size := batchBytes(r.key, record.Object); b.readOnly || b.bytes-r.size+size > b.valueBudget {
+		if err := s.admitLowOnSpace(b, classifyWrite(r.record.Object, record.Object), size); err != nil {
+			return err
+		}
+	}
+	if r.key.Hint != "" {
+		return s.admitHint(b, r, recordSize(record))
+	}
+	return nil
+}
+
+// cancelDuplicateUpdates returns merged, the result of merging o into r. If the merge has brought two
+// attempts of one increment together, it adds a sibling that cancels the duplicate.
+func (s *Store) cancelDuplicateUpdates(r *batchRecord, o *op, merged vclock.Record) vclock.Record {
+	if crdt.TypeOf(o.object) == crdt.None {
+		return merged
+	}
+	// Background repair brings many old requests, which would displace the recent ones from the history.
+	correction, needed := s.updateHistoryOf(o.key).Observe(r.record.Object.Clock, merged.Object, !o.cold)
+	if !needed {
+		return merged
+	}
+	return merged.Put(correction, s.actors)
+}
+
+func (s *Store) updateHistoryOf(k Key) crdt.KeyHistory {
+	return s.updateHistory.ForKey(maphash.Comparable(s.recentWrites.seed, k))
+}
