@@ -166,7 +166,8 @@ func (g *Group) checkEmptyIfRequired(r *http.Request, key ring.Key, change props
 		return web.TryLater(web.Unavailable, property+" can be changed only while "+what+" is empty, "+
 			"and this cannot be checked at the moment: "+err.Error())
 	}
-	if !empty {
+	// An identical concurrent request may have made the change, and its client may already be writing.
+	if _, stillNeeded := change.NeedsEmptyBucket(g.cfg.Properties.Set()); stillNeeded && !empty {
 		return web.NewError(http.StatusConflict, web.BadProperties,
 			property+" can be changed only while "+what+" is empty, and deleted keys count until their tombstones are reaped (up to a "+
 				"day); copy the objects to a new bucket with the desired "+property+" instead")

@@ -61,6 +61,9 @@ See docs/reference/bucket-properties.md.`,
 				if err != nil {
 					return err
 				}
+				if _, given := change["datatype"]; given && current["datatype"] == nil {
+					return exit.Usagef(`a bucket has the data type of its bucket type; create a type with "cartwheel type create NAME --datatype TYPE"`)
+				}
 				// Reject an unknown property, because the node would store it without any effect.
 				if unknown := config.UnknownProperties(change, current); len(unknown) > 0 {
 					return exit.Usagef("unknown property %s; %s", output.Printable(unknown[0]), suggestProperty(unknown[0], current))

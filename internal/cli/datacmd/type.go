@@ -18,6 +18,7 @@ import (
 	"cartwheel/internal/cli/connect"
 	"cartwheel/internal/cli/exit"
 	"cartwheel/internal/cli/output"
+	"cartwheel/internal/data/crdt"
 )
 
 // newTypeCmd returns "type", which groups the commands for bucket types.
@@ -43,15 +44,23 @@ See docs/reference/bucket-properties.md.`,
 
 const propsForm = "'" + config.PropertiesForm + "'"
 
+const dataTypeNames = "counter, set, gset, map or hll"
+
 // newTypeCreateCmd returns "type create", which creates a bucket type, and fails if the type
 // already exists.
 func newTypeCreateCmd(remote *connect.Remote) *cobra.Command {
-	return &cobra.Command{
+	var dataType string
+	cmd := &cobra.Command{
 		Use:   "create NAME [" + propsForm + "]",
 		Short: "Create a bucket type",
 		Long: `Create a bucket type, optionally with properties. Buckets of the new type keep siblings unless the
-type sets allow_mult to false, regardless of the cluster's default.`,
+type sets allow_mult to false, regardless of the cluster's default.
+
+With --datatype, every key of the type holds a counter, a set, a grow-only set, a map or a
+HyperLogLog sketch. A data type can be given only when the type is created, and all members must be
+up at that time.`,
 		Example: `  cartwheel type create baskets
+  cartwheel type create likes --datatype counter
   cartwheel type create votes '{"props":{"resolve":"union","pw":1}}'`,
 		Args: cmdutil.RangeArgs(1, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -62,6 +71,15 @@ type sets allow_mult to false, regardless of the cluster's default.`,
 					return exit.UsageError(err)
 				}
 			}
+			if cmd.Flags().Changed("datatype") {
+				if _, ok := crdt.ParseType(dataType); !ok {
+					return exit.Usagef("--datatype must be %s, not %.60q", dataTypeNames, dataType)
+				}
+				if _, twice := props["datatype"]; twice {
+					return exit.Usagef("the data type is given both with --datatype and in the properties; remove one of them")
+				}
+				props["datatype"] = dataType
+			}
 			return setType(cmd, remote, args[0], props, func(exists bool) error {
 				if exists {
 					return fmt.Errorf(`the bucket type %s already exists; change it with "cartwheel type update"`, output.Printable(args[0]))
@@ -70,6 +88,8 @@ type sets allow_mult to false, regardless of the cluster's default.`,
 			})
 		},
 	}
+	cmd.Flags().StringVar(&dataType, "datatype", "", "data type of all keys: "+dataTypeNames+" (default: plain values)")
+	return cmd
 }
 
 // newTypeUpdateCmd returns "type update", which sets properties of a bucket type, and exits with
@@ -194,7 +214,7 @@ func setType(cmd *cobra.Command, remote *connect.Remote, name string, props map[
 		if err := c.SetTypeProperties(cmd.Context(), name, props); err != nil {
 			return err
 		}
-		warnOfUnknownProperties(cmd, c, props)
+		warnOfUnknownProperties(cmd, c, name, props)
 		return nil
 	})
 }
@@ -202,10 +222,16 @@ func setType(cmd *cobra.Command, remote *connect.Remote, name string, props map[
 // warnOfUnknownProperties prints a warning for each property that the node does not know. Nodes
 // store such properties, because clients may keep their own data in them, but the properties have
 // no effect.
-func warnOfUnknownProperties(cmd *cobra.Command, c *client.Client, props map[string]any) {
+func warnOfUnknownProperties(cmd *cobra.Command, c *client.Client, typ string, props map[string]any) {
 	known, err := c.TypeProperties(cmd.Context(), "default")
-	if err != nil {
+	if err != nil || known == nil {
 		return // the change has succeeded, and the warning is optional
+	}
+	known["datatype"] = nil // Only a type with a data type shows this property.
+	if _, given := props["hll_precision"]; given {
+		if own, err := c.TypeProperties(cmd.Context(), typ); err != nil || own["datatype"] == crdt.HLL.String() {
+			known["hll_precision"] = nil
+		}
 	}
 	for _, name := range config.UnknownProperties(props, known) {
 		output.Warn(cmd.ErrOrStderr(), "cartwheel: the unknown property %s was stored but has no effect; %s",

@@ -83,3 +83,16 @@ func TestTypeUsageErrors(t *testing.T) {
 		}
 	}
 }
+
+func TestTypeWithDataType(t *testing.T) {
+	types := map[string]string{"default": `{"props":{"n_val":3}}`}
+	serveTypes(clitest.StartFakeNode(t), types)
+	got := clitest.Run(t, "", "type", "create", "visitors", "--datatype", "hll", `{"props":{"hll_precision":12}}`)
+	if got.Expect(t, "create", 0, ""); got.Stderr != "" {
+		t.Errorf("the command warned: %s", got.Stderr)
+	}
+	clitest.Run(t, "", "type", "show", "visitors").Expect(t, "show", 0, "datatype       \"hll\"\nhll_precision  12\n")
+	clitest.Run(t, "", "type", "create", "a", `{"props":{"hll_precision":12}}`).Expect(t, "plain type", 0, "", "hll_precision was stored but has no effect")
+	clitest.Run(t, "", "type", "create", "b", "--datatype", "list").Expect(t, "unknown data type", 2, "", "counter, set, gset, map or hll")
+	clitest.Run(t, "", "type", "create", "b", "--datatype", "set", `{"props":{"datatype":"map"}}`).Expect(t, "twice", 2, "", "both")
+}

@@ -54,6 +54,8 @@ var validValues = map[string]string{
 	"not_valid_read_repair":   "before or after",
 	"not_valid_resolve":       "siblings, lww, union, max or json_merge",
 	"not_seconds_or_duration": "a number of seconds, or a duration such as 30m",
+	"not_valid_datatype":      "counter, set, gset, map or hll",
+	"not_between_4_and_16":    "a whole number from 4 to 16",
 }
 
 // describeProperties turns a node's JSON object of rejected properties into text. It returns "" for any other message.
