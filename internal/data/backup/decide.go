@@ -34,7 +34,7 @@ type restorePolicy struct {
 	randomID                  func() uint64 // source of new actor IDs
 }
 
-// decide compares saved, an object from the backup, with the cluster's current object. It returns
+// decide compares saved, a plain object from the backup, with the cluster's current object. It returns
 // the object that the key's owners must merge, and the outcome to report. That object is either
 // empty, in which case nothing is written, or includes all writes of the current object. A key that
 // was deleted since the backup stays deleted unless p.revive is set. lastWriteWins is the bucket's

@@ -14,6 +14,7 @@
 //     (survey.go). With [Query.Partial], it returns a page that reports the gap instead.
 //   - A restore overwrites nothing that was written since the backup. In the cluster that the backup
 //     came from, it resurrects no deleted value unless [Options.Revive] is set (decide.go).
+//   - A restore counts no increment twice, because it merges the states of data types (decide_typed.go).
 //   - After a page is restored, a majority of the owners has stored it durably. Anti-entropy copies
 //     it to the other owners.
 //

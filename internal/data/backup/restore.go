@@ -183,7 +183,7 @@ func (r *pageRestore) restoreStep(ctx context.Context, entries []archive.Entry, 
 				current, _ = vclock.MergeOrLater(current, list[i])
 			}
 		}
-		o, outcome := policy.decide(e.Object, current, r.cfg.Properties.Lossy(e.Name))
+		o, outcome := policy.decideInBucket(e.Object, current, r.cfg.Properties.DataType(e.Name), r.cfg.Properties.Lossy(e.Name))
 		if r.report.addOutcome(e.Name, outcome); o.Missing() || r.DryRun {
 			continue
 		}

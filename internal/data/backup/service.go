@@ -9,6 +9,7 @@ import (
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/cluster/rpc"
 	"cartwheel/internal/data/backup/archive"
+	"cartwheel/internal/data/crdt"
 	"cartwheel/ring"
 	"cartwheel/vclock"
 )
@@ -38,6 +39,9 @@ type Properties interface {
 	Encode() ([]byte, error)
 	// Lossy reports whether an object's name belongs to a last-write-wins bucket.
 	Lossy(name string) bool
+	// DataType returns the data type that an object with this name can have. That is the data type of
+	// its bucket, or crdt.Counter in an ordinary bucket that can hold the counters of Riak 1.4.
+	DataType(name string) crdt.Type
 	// Restore applies those properties in a document from Encode that the cluster lacks. It returns
 	// a message for each bucket or type that it changes.
 	Restore(ctx context.Context, document []byte, o Options) ([]string, error)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"cartwheel/internal/data/backup"
+	"cartwheel/internal/data/crdt"
 	"cartwheel/internal/data/props"
 	"cartwheel/ring"
 )
@@ -29,6 +30,19 @@ func (p BackupProperties) Encode() ([]byte, error) { return p.Props.Encode() }
 func (p BackupProperties) Lossy(name string) bool {
 	key, err := ring.ParseName(name)
 	return err == nil && p.Set().Bucket(key.Type, key.Bucket).Lossy()
+}
+
+// DataType returns the data type that an object with this name can have.
+func (p BackupProperties) DataType(name string) crdt.Type {
+	key, err := ring.ParseName(name)
+	if err != nil {
+		return crdt.None
+	}
+	b := p.Set().Bucket(key.Type, key.Bucket)
+	if key.Type == ring.DefaultType && !b.Lossy() {
+		return crdt.Counter
+	}
+	return b.DataType
 }
 
 // Restore applies the properties in a backup's document that the cluster lacks, and returns
