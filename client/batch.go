@@ -18,6 +18,8 @@ const (
 	// maxWritesPerKey limits the writes to one key in a request. A key remembers only its latest 16
 	// request ids, including those of other clients.
 	maxWritesPerKey = 8
+	// maxUpdatesPerKey is the same limit for updates, of which a key remembers the latest 256.
+	maxUpdatesPerKey = 64
 	// maxBatchDrainBytes limits how much is read after the last result, where only the end of the
 	// body is expected.
 	maxBatchDrainBytes = 1 << 10
@@ -31,6 +33,8 @@ const (
 	BatchGet    BatchKind = "get"
 	BatchPut    BatchKind = "put"
 	BatchDelete BatchKind = "delete"
+	// BatchUpdate applies an operation to a value of a data type, as [Client.Apply] does.
+	BatchUpdate BatchKind = "update"
 )
 
 // BatchOp is one operation for [Client.BatchDo].
@@ -38,38 +42,44 @@ type BatchOp struct {
 	Kind BatchKind
 	// Key must be valid UTF-8, because a batch is sent as JSON.
 	Key string
-	// Value is the value that a put stores.
+	// Value is the value that a put stores. An update uses only its TTL and ExpireAt.
 	Value Value
-	// Context is the context of the read that a put or delete follows, as in [PutOptions.Context].
+	// Context is the context of the read that a write follows, as in [PutOptions.Context].
 	// A delete without a context deletes the values that the server finds, and a retry of that
 	// delete has no effect as long as the key remembers its request id. A get must not have a
 	// context.
 	Context string
-	// RequestID identifies a put or delete, as in [PutOptions.RequestID]. If it is empty, the
-	// client generates one. A get must not have a request id.
+	// RequestID identifies a write, as in [PutOptions.RequestID]. If it is empty, the client
+	// generates one. A get must not have a request id.
 	RequestID string
+	// Update is the operation that an update applies. It must be nil for the other kinds.
+	Update Operation
 }
 
 // BatchResult is the result of one [BatchOp].
 type BatchResult struct {
 	Key Key
-	// RequestID is the request id of a put or delete. Pass it in [BatchOp.RequestID] to retry the
+	// RequestID is the request id of a write. Pass it in [BatchOp.RequestID] to retry the
 	// operation safely.
 	RequestID string
 	// Object is the object that a get has read, or nil if Err is set. For a write, it has the
 	// receipt. If a put left the key without siblings, Object also has the context for the next
 	// write.
 	Object *Object
-	// Err is an error that [Client.Get], [Client.Put] or [Client.Delete] could return, or the error
-	// of the whole batch if the operation has no result of its own.
+	// Err is an error that [Client.Get], [Client.Put], [Client.Delete] or [Client.Apply] could
+	// return, or the error of the whole batch if the operation has no result of its own.
 	Err error
+	// Typed is the result of a successful update, or of a successful get in a bucket that has a data
+	// type. Otherwise it is nil. If Typed has a value, Object has the same value as JSON.
+	Typed *TypedValue
 }
 
 // BatchOptions are the options of [Client.BatchDo], and apply to every operation. [Quorum.Timeout]
 // limits each request, which has up to 1,000 operations.
 type BatchOptions struct {
 	Quorum
-	// ReturnBody makes each put return the object, as in [PutOptions.ReturnBody].
+	// ReturnBody makes each put return the object, as in [PutOptions.ReturnBody], and each update
+	// return the new value.
 	ReturnBody bool
 }
 
@@ -142,7 +152,11 @@ func (b *batch) requestEnd(i int) int {
 			break
 		}
 		if op := &b.ops[end]; op.Kind != BatchGet {
-			if writes[op.Key]++; writes[op.Key] > maxWritesPerKey {
+			limit := maxWritesPerKey
+			if op.Kind == BatchUpdate {
+				limit = maxUpdatesPerKey
+			}
+			if writes[op.Key]++; writes[op.Key] > limit {
 				break
 			}
 		}
@@ -222,7 +236,7 @@ func (b *batch) sendOnce(ctx context.Context, from, end int, isRetry bool) (next
 	}
 	header := http.Header{"Content-Type": {ndjson}}
 	switch {
-	case isRetry:
+	case isRetry, slices.ContainsFunc(b.ops[from:end], func(op BatchOp) bool { return op.Kind == BatchUpdate && op.RequestID != "" }):
 		header.Set(headerAttempt, "2")
 	case !slices.ContainsFunc(b.ops[from:end], func(op BatchOp) bool { return op.RequestID != "" }):
 		header.Set(headerAttempt, "1")
@@ -255,7 +269,7 @@ func (b *batch) sendOnce(ctx context.Context, from, end int, isRetry bool) (next
 			return i, b.wrapIfIndeterminate(i, end, fmt.Errorf("client: %s returned a result for key %.100q, "+
 				"but the next key in the batch is %.100q", resp.endpoint, a.Key, b.ops[i].Key))
 		}
-		b.results[i].Object, b.results[i].Err = a.toObject(resp, b.results[i].Key, b.ops[i].Kind)
+		a.fillResult(&b.results[i], resp, b.ops[i].Kind)
 	}
 	// Read to the end of the body, so that the connection can be reused. All results have arrived,
 	// so an error does not matter.

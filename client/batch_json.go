@@ -26,6 +26,7 @@ type batchLine struct {
 	Link            string              `json:"link,omitempty"`
 	Meta            map[string]string   `json:"meta,omitempty"`
 	Indexes         map[string][]string `json:"indexes,omitempty"`
+	Update          json.RawMessage     `json:"update,omitempty"`
 }
 
 // batchResultLine is the JSON form of one result in a batch response.
@@ -38,6 +39,7 @@ type batchResultLine struct {
 	Deleted  bool         `json:"deleted"`
 	ETag     string       `json:"etag"`
 	Siblings []batchValue `json:"siblings"`
+	Type     DataType     `json:"type"` // set if Value is the JSON of a data type
 	batchValue
 }
 
@@ -52,8 +54,28 @@ type batchValue struct {
 	Link            string              `json:"link"`
 	Meta            map[string]string   `json:"meta"`
 	Indexes         map[string][]string `json:"indexes"`
-	Value           *string             `json:"value"`
+	Value           batchBody           `json:"value"`
 	Base64          []byte              `json:"base64"`
+}
+
+// batchBody is the member "value" of a result. It is a string for a plain value, and any other JSON
+// for a value of a data type.
+type batchBody []byte
+
+// UnmarshalJSON stores the content of a string, and keeps other JSON as it is.
+func (b *batchBody) UnmarshalJSON(data []byte) error {
+	switch data[0] {
+	case 'n': // null
+	case '"':
+		var text string
+		if err := json.Unmarshal(data, &text); err != nil {
+			return err
+		}
+		*b = []byte(text)
+	default:
+		*b = bytes.Clone(data)
+	}
+	return nil
 }
 
 // encodeLine validates the operation, and returns it as one line of JSON.
@@ -64,7 +86,7 @@ func (op *BatchOp) encodeLine(requestID string) ([]byte, error) {
 		if op.Context != "" || op.RequestID != "" {
 			return nil, fmt.Errorf("a get must not have a context or a request id: %w", ErrBadRequest)
 		}
-	case BatchPut, BatchDelete:
+	case BatchPut, BatchDelete, BatchUpdate:
 		if !isRequestID(requestID) {
 			return nil, fmt.Errorf("the request id %q must be 32 hexadecimal digits: %w", requestID, ErrBadRequest)
 		}
@@ -72,15 +94,22 @@ func (op *BatchOp) encodeLine(requestID string) ([]byte, error) {
 			return nil, err
 		}
 	default:
-		return nil, fmt.Errorf("unknown operation kind %q (use get, put or delete): %w", op.Kind, ErrBadRequest)
+		return nil, fmt.Errorf("unknown operation kind %q (use get, put, delete or update): %w", op.Kind, ErrBadRequest)
 	}
 	if op.Key == "" || !utf8.ValidString(op.Key) {
 		return nil, fmt.Errorf("the key %q cannot be sent in a batch, because it is empty or not valid UTF-8: %w", op.Key, ErrBadRequest)
 	}
-	if op.Kind == BatchPut {
-		if err := l.setValue(op.Value); err != nil {
-			return nil, err
-		}
+	var err error
+	switch {
+	case op.Kind == BatchUpdate:
+		err = l.setUpdate(op)
+	case op.Update != nil:
+		err = fmt.Errorf("a %s must not have an Update: %w", op.Kind, ErrBadRequest)
+	case op.Kind == BatchPut:
+		err = l.setValue(op.Value)
+	}
+	if err != nil {
+		return nil, err
 	}
 	var b bytes.Buffer
 	enc := json.NewEncoder(&b) // Encode appends the newline
@@ -89,6 +118,20 @@ func (op *BatchOp) encodeLine(requestID string) ([]byte, error) {
 		return nil, fmt.Errorf("encode the operation: %w: %w", ErrBadRequest, err)
 	}
 	return b.Bytes(), nil
+}
+
+// setUpdate copies the operation and the expiry time of an update into the line.
+func (l *batchLine) setUpdate(op *BatchOp) error {
+	if op.Value.Body != nil {
+		return fmt.Errorf("an update must have its operation in Update, and no Value.Body: %w", ErrBadRequest)
+	}
+	header, err := Value{TTL: op.Value.TTL, ExpireAt: op.Value.ExpireAt}.requestHeader()
+	if err != nil {
+		return err
+	}
+	l.Expires = header.Get(headerExpires)
+	l.Update, err = encodeOperation(op.Update, "")
+	return err
 }
 
 // setValue copies v into the line. It validates v as Put does, and also rejects metadata that JSON
@@ -149,6 +192,31 @@ func doublesWhenEscaped(text []byte) bool {
 	return growth > len(text)
 }
 
+// fillResult stores the outcome of an operation in r, which already has its key and request id.
+func (a *batchResultLine) fillResult(r *BatchResult, resp *response, kind BatchKind) {
+	if a.Type != "" {
+		a.ContentType = "application/json"
+	}
+	r.Object, r.Err = a.toObject(resp, r.Key, kind)
+	switch {
+	case r.Err != nil && kind == BatchUpdate && a.toResponse(resp).leavesUpdateUnknown():
+		r.Err = &IndeterminateError{RequestID: r.RequestID, Err: r.Err}
+	case r.Err == nil && (kind == BatchUpdate || a.Type != ""):
+		r.Typed = &TypedValue{
+			Type: a.Type, JSON: json.RawMessage(a.Value), Context: a.Context, Expires: a.Expires,
+			Receipt: r.Object.Receipt, RequestID: r.RequestID,
+		}
+	}
+}
+
+// toResponse returns a failure in the batch response resp as if it were a response of its own.
+func (a *batchResultLine) toResponse(resp *response) *response {
+	return &response{
+		endpoint: resp.endpoint, status: a.Status, body: []byte(a.Error),
+		header: http.Header{"X-Cartwheel-Receipt": {a.Receipt}}, maybeExecuted: resp.maybeExecuted,
+	}
+}
+
 // toObject returns the object or the error that Get, Put or Delete would have returned for this
 // operation.
 func (a *batchResultLine) toObject(resp *response, key Key, kind BatchKind) (*Object, error) {
@@ -165,11 +233,10 @@ func (a *batchResultLine) toObject(resp *response, key Key, kind BatchKind) (*Ob
 	case a.Status == http.StatusNotFound && kind == BatchDelete && a.Deleted && resp.maybeExecuted:
 		// This is a success, because an earlier attempt whose response was lost may have deleted
 		// the key.
-	case a.Status == http.StatusNotFound:
+	case a.Status == http.StatusNotFound && kind != BatchUpdate:
 		return nil, &NotFoundError{Key: key, Deleted: a.Deleted, Context: a.Context, Receipt: obj.Receipt}
 	default:
-		one := response{endpoint: resp.endpoint, status: a.Status, body: []byte(a.Error), header: http.Header{"X-Cartwheel-Receipt": {a.Receipt}}}
-		return nil, one.statusError()
+		return nil, a.toResponse(resp).statusError()
 	}
 	return obj, nil
 }
@@ -178,7 +245,7 @@ func (a *batchResultLine) toObject(resp *response, key Key, kind BatchKind) (*Ob
 func (b *batchValue) toValue() Value {
 	v := Value{ContentType: b.ContentType, ContentEncoding: b.ContentEncoding, Meta: b.Meta, VTag: b.VTag, Body: b.Base64, Expires: b.Expires}
 	if b.Value != nil {
-		v.Body = []byte(*b.Value)
+		v.Body = b.Value
 	} else if v.Body == nil {
 		v.Body = []byte{}
 	}

@@ -31,6 +31,16 @@
 //
 // Each of these operations accepts a [Quorum], which sets how many replicas must respond.
 //
+// # Data types
+//
+// The server merges concurrent changes to counters, sets, maps and HyperLogLog sketches, so these
+// values have no siblings. [Client.Increment] changes a counter, [Client.Apply] applies any
+// [Operation], and [Client.GetTyped] reads a value. [Client.Delete] deletes it. The bucket types
+// "counters", "sets", "gsets", "maps" and "hlls" need no setup:
+//
+//	key := client.Key{Type: "sets", Bucket: "carts", Key: "alice"}
+//	_, err := c.Apply(ctx, key, client.SetOp{Add: []string{"milk"}}, client.ApplyOptions{})
+//
 // # Lists and batches
 //
 // [Client.Keys] and [Client.Buckets] return iterators that stream a list of any length in bounded
@@ -87,6 +97,9 @@
 // the same response as the first attempt, even if the first attempt made the condition false, and
 // Create returns the same key. Set [PutOptions.IdempotencyKey] to use an identifier of your own,
 // such as an order number.
+//
+// The attempts of an Increment or Apply also share a request id. The page "Data types" of the manual
+// says for how long the cluster recognizes such a retry.
 //
 // If no attempt succeeded but one of them may have been executed, the error is an
 // [*IndeterminateError]. You can safely repeat the write with the identifier in that error.

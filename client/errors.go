@@ -32,6 +32,16 @@ var (
 	// context (428).
 	ErrContextRequired = errors.New("client: the context is missing")
 
+	// ErrWrongType means that the request does not suit the data type of the key (409). Examples are
+	// a Put in a bucket that has a data type, and an increment of a key that has a plain value.
+	ErrWrongType = errors.New("client: wrong data type")
+	// ErrNotPresent means that an operation without a context removes an element or field that does
+	// not exist (412). The error also matches ErrPrecondition.
+	ErrNotPresent = errors.New("client: the element or field is not present")
+	// ErrRequestIDReused means that the request id or idempotency key was already used for a
+	// different write (422).
+	ErrRequestIDReused = errors.New("client: the request id was used for a different write")
+
 	// ErrNotReady matches a [*QuorumError] or [*ListError] from a node that does not serve
 	// requests, because it is starting or has left its cluster. Such a node contacted no replica,
 	// so no quorum was missed.
@@ -98,6 +108,11 @@ const (
 	notReadyText     = "this node is not ready" // the start of a 503
 	badContextText   = "X-Riak-Vclock"          // part of a 400
 	tlsRequiredText  = "an HTTPS server"        // part of a 400, also from other servers written in Go
+
+	typedBucketText   = "this bucket has the data type" // part of a 409 for a plain write
+	wrongTypeText     = "the key is not a "             // part of a 409 for a key with another kind of value
+	notPresentText    = "not_present"                   // part of a 412
+	typedNotFoundText = "notfound"                      // the whole error of a 404 for a data type
 )
 
 // matchesUnavailable reports whether the message of a 503 response or of a failed list corresponds
@@ -162,7 +177,11 @@ func (e *StatusError) Is(target error) bool {
 	case http.StatusNotModified:
 		return target == ErrNotModified
 	case http.StatusPreconditionFailed:
-		return target == ErrPrecondition
+		return target == ErrPrecondition || target == ErrNotPresent && strings.Contains(e.Message, notPresentText)
+	case http.StatusConflict:
+		return target == ErrWrongType && (strings.Contains(e.Message, typedBucketText) || strings.Contains(e.Message, wrongTypeText))
+	case http.StatusUnprocessableEntity:
+		return target == ErrRequestIDReused
 	case http.StatusPreconditionRequired:
 		return target == ErrContextRequired
 	case http.StatusUnauthorized:
