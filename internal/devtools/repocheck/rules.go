@@ -84,8 +84,8 @@ func Libraries() []Library {
 			"only the store may depend on the storage engine"},
 		{"github.com/hashicorp/memberlist", []string{"gossip/..."},
 			"other packages learn about failures through the cluster view"},
-		{"github.com/cespare/xxhash", []string{"ring", "antientropy/..."},
-			"this hash defines key placement and the Merkle trees, and no other package may depend on its values"},
+		{"github.com/cespare/xxhash", []string{"ring", "antientropy/...", "internal/data/crdt"},
+			"this hash defines key placement, the Merkle trees and the stored form of data types, and no other package may depend on its values"},
 		{"github.com/gorilla/mux", []string{"httpapi/...", "internal/server/web/...", "node"},
 			"routing belongs to the HTTP layer; node uses the router only in a benchmark, as a baseline"},
 	}
