@@ -24,12 +24,13 @@ const (
 // in the lowest format that can represent it, so that older versions can read every document that
 // they understand.
 const (
-	basicFormat    = 1
-	extendedFormat = 2 // adds stages, replaced and force-removed members, Realm and Label
+	basicFormat      = 1
+	extendedFormat   = 2 // adds stages, replaced and force-removed members, Realm and Label
+	consistentFormat = 3 // adds ConsistentTypes
 )
 
 // NewestFormat is the highest document format that this package can read.
-const NewestFormat = extendedFormat
+const NewestFormat = consistentFormat
 
 // Status is the lifecycle state of a member.
 type Status string
@@ -103,6 +104,8 @@ type Document struct {
 	// Label distinguishes a part of the cluster that bootstrapped separately, or that continued
 	// without the other members, from the rest of the cluster. It defaults to Cluster.
 	Label string `json:"label,omitempty"`
+	// ConsistentTypes lists the bucket types whose keys are linearizable, sorted by name.
+	ConsistentTypes []ConsistentType `json:"consistent_types,omitempty"`
 }
 
 // Part returns the id of the group of nodes that uses this ring: Label if the group has
@@ -112,6 +115,9 @@ func (d Document) Part() string { return cmp.Or(d.Label, d.Cluster) }
 
 // minFormat returns the lowest format that can represent d.
 func (d Document) minFormat() int {
+	if len(d.ConsistentTypes) > 0 {
+		return consistentFormat
+	}
 	needsExtendedFormat := func(m Member) bool {
 		return m.Tokens != "" || m.Next != Place{} || m.Dead || m.Status == StatusLeft
 	}
@@ -128,6 +134,8 @@ func (d Document) canonicalCopy() Document {
 	slices.SortStableFunc(d.Members, func(a, b Member) int { return strings.Compare(a.UUID, b.UUID) })
 	d.Removed = slices.Clone(d.Removed)
 	slices.Sort(d.Removed)
+	d.ConsistentTypes = slices.Clone(d.ConsistentTypes)
+	slices.SortStableFunc(d.ConsistentTypes, func(a, b ConsistentType) int { return strings.Compare(a.Name, b.Name) })
 	return d
 }
 
@@ -174,9 +182,9 @@ func DecodeDocument(b []byte) (Document, error) {
 	if err := json.Unmarshal(b, &probe); err != nil {
 		return Document{}, fmt.Errorf("ring: decode document: %w", err)
 	}
-	if probe.Format < basicFormat || probe.Format > extendedFormat {
+	if probe.Format < basicFormat || probe.Format > NewestFormat {
 		return Document{}, fmt.Errorf("ring: decode document: format %d is not supported; this binary supports formats %d to %d",
-			probe.Format, basicFormat, extendedFormat)
+			probe.Format, basicFormat, NewestFormat)
 	}
 	var e encodedDocument
 	dec := json.NewDecoder(bytes.NewReader(b))

@@ -3,6 +3,7 @@ package storage
 import (
 	"time"
 
+	"cartwheel/internal/data/register"
 	"cartwheel/vclock"
 )
 
@@ -19,8 +20,12 @@ func (s *Store) applyOp(b *batch, o *op) {
 	if b.err != nil {
 		return
 	}
-	if o.kind == opReapEpoch {
+	switch o.kind {
+	case opReapEpoch:
 		s.applyReapEpoch(b, o)
+		return
+	case opFloor:
+		s.applyFloor(b, o)
 		return
 	}
 	r := b.records[o.key]
@@ -35,9 +40,12 @@ func (s *Store) applyOp(b *batch, o *op) {
 	r.cold = o.cold
 	switch o.kind {
 	case opPut:
-		if o.update != nil {
+		switch {
+		case register.Is(r.record.Object):
+			o.err = ErrWrongKind
+		case o.update != nil:
 			s.applyUpdate(b, r, o)
-		} else {
+		default:
 			s.applyPut(b, r, o)
 		}
 		b.putResultBytes += o.result.ValueBytes()
@@ -45,6 +53,8 @@ func (s *Store) applyOp(b *batch, o *op) {
 		s.applyMerge(b, r, o)
 	case opDrop:
 		s.applyDrop(b, r, o)
+	case opVote:
+		s.applyVote(b, r, o)
 	}
 }
 
@@ -93,7 +103,11 @@ func (s *Store) readBatchRecord(k Key) *batchRecord {
 	if s.corruptBlocks.found.Load() {
 		// When a block is corrupt, the database may return an older version of the record. That
 		// version's actor could assign the same dot twice, so the record gets a fresh actor.
-		r.record.Actor = vclock.Actor{}
+		if register.Is(r.record.Object) {
+			r.record = register.WithoutHolder(r.record)
+		} else {
+			r.record.Actor = vclock.Actor{}
+		}
 	}
 	return r
 }
@@ -173,6 +187,10 @@ func (s *Store) rememberReplacedWrites(k Key, siblings []vclock.Sibling, now vcl
 // it sets o.err and leaves r unchanged. It also checks the object with detectRollback.
 func (s *Store) applyMerge(b *batch, r *batchRecord, o *op) {
 	s.stats.merges.Add(1)
+	if register.Is(o.object) || register.Is(r.record.Object) {
+		s.mergeRegister(b, r, o)
+		return
+	}
 	record, changed := r.record, true
 	if s.detectRollback(record, o.object) {
 		record = record.MergeAfterSetBack(o.object, s.actors)
@@ -256,6 +274,7 @@ func (s *Store) applyDrop(b *batch, r *batchRecord, o *op) {
 		}
 		b.bytes += marker
 		o.dropped = true
+		s.keepPromiseOfDropped(b, r.record)
 		s.setRecord(b, r, vclock.Record{})
 	default:
 		o.dropped = r.record.Object.Missing()

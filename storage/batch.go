@@ -1,6 +1,9 @@
 package storage
 
-import "cartwheel/vclock"
+import (
+	"cartwheel/internal/data/register"
+	"cartwheel/vclock"
+)
 
 // batchRecord is a record that a batch has read or changed.
 //
@@ -48,6 +51,9 @@ type batch struct {
 	readOnly    bool      // whether the batch accepts only operations that may use the reserve
 
 	reapEpoch uint64 // written after the records, if it exceeds the stored epoch
+
+	acceptor          *register.Acceptor // written before the records, if the batch changes it
+	syncBeforeVisible bool               // the batch changes a linearizable key
 
 	previous          *batch // the previous batch, if it was not durable when this batch was opened
 	hintBytes         int64  // hint space that this batch adds

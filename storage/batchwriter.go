@@ -77,8 +77,13 @@ func (s *Store) writeBatch(b *batch) error {
 	if err := s.queue.failureErr(); err != nil {
 		return err
 	}
-	w := writer{s: s, cacheUpdates: make([]entry, 0, len(b.dirty))}
+	w := writer{s: s, cacheUpdates: make([]entry, 0, len(b.dirty)), syncBeforeVisible: b.syncBeforeVisible}
 	defer w.discard()
+	if b.acceptor != nil {
+		if err := writeAcceptor(&w, b.acceptor); err != nil {
+			return err
+		}
+	}
 	var deleted int64
 	// A batch with large objects needs several transactions. A crash between them leaves some
 	// records new and others old. That is safe, because no operation of the batch has been
@@ -96,6 +101,9 @@ func (s *Store) writeBatch(b *batch) error {
 	}
 	if err := w.commit(); err != nil {
 		return err
+	}
+	if b.acceptor != nil {
+		s.durableAcceptor.Store(b.acceptor)
 	}
 	if b.sync {
 		// With Durability OS, a commit is only in the page cache. An operation requires a sync when

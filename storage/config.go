@@ -136,6 +136,10 @@ type Config struct {
 	FreeBytes func() int64
 	Now       func() time.Time
 
+	// MayHaveLostData reports whether a partition may have lost writes or promises, in which case the store
+	// does not vote on its linearizable keys. It must not block. By default, no partition has lost data.
+	MayHaveLostData func(partition uint16) bool
+
 	// Logger receives state changes and reports of corruption. If it is nil, they are discarded.
 	Logger *slog.Logger
 }
@@ -156,6 +160,9 @@ func (c Config) WithDefaults() Config {
 	c.CommitTimeout = cmp.Or(c.CommitTimeout, 30*time.Second)
 	if c.Now == nil {
 		c.Now = time.Now
+	}
+	if c.MayHaveLostData == nil {
+		c.MayHaveLostData = func(uint16) bool { return false }
 	}
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)

@@ -26,6 +26,9 @@ func (s *Store) initMetadata() error {
 	if err := s.loadReapEpoch(txn); err != nil {
 		return err
 	}
+	if err := s.loadAcceptor(txn, &w); err != nil {
+		return err
+	}
 	if err := s.loadObsoleteBytes(txn, &w); err != nil {
 		return err
 	}

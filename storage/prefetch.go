@@ -43,7 +43,7 @@ func (s *Store) prefetch(ops []*op) {
 	var reading sync.WaitGroup
 	defer reading.Wait()
 	for _, o := range ops[:min(len(ops), prefetchOps)] {
-		if o.prefetched || o.kind == opSnapshot || o.kind == opReapEpoch {
+		if o.prefetched || o.kind == opSnapshot || o.kind == opReapEpoch || o.kind == opFloor {
 			continue
 		}
 		o.prefetched = true // Prefetch only once, even if reads stay slow for another reason.

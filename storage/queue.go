@@ -72,6 +72,8 @@ const (
 	opDrop
 	opSnapshot // takes a snapshot between two batches, for a Scan
 	opReapEpoch
+	opVote
+	opFloor
 )
 
 // op is an operation in the write queue. The fields after the callbacks belong to the committer's
@@ -86,6 +88,8 @@ type op struct {
 	object    vclock.Object  // for opMerge
 	digest    uint64         // for opDrop
 	reapEpoch uint64         // for opReapEpoch
+	vote      *voteOp        // for opVote
+	floor     uint64         // for opFloor
 	sync      bool           // for opMerge
 	cold      bool           // for opMerge
 	recovery  bool           // for opMerge
@@ -122,8 +126,10 @@ func (o *op) complete() {
 	switch o.kind {
 	case opPut:
 		o.donePut(o.result, nil)
-	case opMerge, opReapEpoch:
+	case opMerge, opReapEpoch, opFloor:
 		o.doneMerge(nil)
+	case opVote:
+		o.vote.Done(o.vote.result, nil)
 	case opDrop:
 		o.doneDrop(o.dropped, nil)
 	case opSnapshot:
@@ -136,8 +142,10 @@ func (o *op) fail(err error) {
 	switch o.kind {
 	case opPut:
 		o.donePut(vclock.Object{}, err)
-	case opMerge, opReapEpoch:
+	case opMerge, opReapEpoch, opFloor:
 		o.doneMerge(err)
+	case opVote:
+		o.vote.Done(VoteResult{}, err)
 	case opDrop:
 		o.doneDrop(false, err)
 	case opSnapshot:

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"cartwheel/internal/data/crdt"
+	"cartwheel/internal/data/register"
 	"cartwheel/storage/internal/disk"
 	"cartwheel/vclock"
 
@@ -30,11 +31,13 @@ type Store struct {
 
 	observers observers // Config.Observers, followed by the deprecated callbacks
 
-	previousRun uint64 // run id of the previous incarnation
-	reapEpoch   atomic.Uint64
+	previousRun     uint64 // run id of the previous incarnation
+	reapEpoch       atomic.Uint64
+	durableAcceptor atomic.Pointer[register.Acceptor] // the state of acceptor after the last durable batch
 
 	// After Open, only the committer's goroutine uses these fields.
 	actors    *vclock.Actors
+	acceptor  register.Acceptor
 	clock     vclock.HybridClock
 	slowReads slowReads
 	hints     hintSpace // written by the committer, read by any goroutine
@@ -250,9 +253,15 @@ func (s *Store) Get(k Key) (vclock.Object, error) {
 	if o, ok := s.GetCached(k); ok {
 		return o, nil
 	}
+	record, err := s.readUncached(k)
+	return record.Object, err
+}
+
+// readUncached reads the record of k from the database, and adds it to the cache.
+func (s *Store) readUncached(k Key) (vclock.Record, error) {
 	at, ok := s.snapshots.acquire()
 	if !ok {
-		return vclock.Object{}, ErrClosed
+		return vclock.Record{}, ErrClosed
 	}
 	defer s.snapshots.release(at)
 	txn := s.db.NewTransactionAt(at, false)
@@ -270,7 +279,7 @@ func (s *Store) Get(k Key) (vclock.Object, error) {
 			s.cache.remove(recordKey(k)) // The newly found corruption may affect this very record.
 		}
 	}
-	return st.record.Object, st.err
+	return st.record, st.err
 }
 
 // GetCached returns the object of k if it is in memory, and never blocks. If ok is false, the
@@ -348,7 +357,7 @@ func (s *Store) submit(o *op) {
 
 // validateOp returns an error if o would store a record that could not be read back.
 func validateOp(o *op) error {
-	if o.kind == opSnapshot || o.kind == opReapEpoch {
+	if o.kind == opSnapshot || o.kind == opReapEpoch || o.kind == opFloor {
 		return nil
 	}
 	if n := len(o.key.Name); n == 0 || n > maxNameBytes {

@@ -26,6 +26,8 @@ type writer struct {
 	size         int64
 	n            int
 	cacheUpdates []entry // the transaction's changes to local records
+	// syncBeforeVisible makes each commit sync before readers see it, even with Durability OS.
+	syncBeforeVisible bool
 }
 
 // add adds all of entries to the same transaction. If they do not fit in the current transaction,
@@ -98,6 +100,11 @@ func (w *writer) commit() error {
 	logs := w.s.wals.Switches()
 	if err := w.s.wals.Sync(); err != nil {
 		return err
+	}
+	if w.syncBeforeVisible {
+		if err := w.s.syncAll(); err != nil {
+			return err
+		}
 	}
 	w.s.stats.commitTime.Add(int64(time.Since(began)))
 	if w.s.wals.Switches() != logs { // A new log means that a memtable is being flushed to level 0.
