@@ -37,6 +37,7 @@ func (n *Node) installFeatures() error {
 	n.install(n.monitor.Collector())
 	n.install(n.bootstrapper)
 	n.install(n.propSync)
+	n.install(n.linearizable)
 	n.install(n.lists)
 	n.install(n.replicaStates)
 	n.install(n.backups)

@@ -109,6 +109,7 @@ func (n *Node) stopServing() error {
 	// Fail the requests that are still waiting for other nodes. The second shutdownHTTP waits until
 	// their error responses have been sent.
 	n.coordinator.Close()
+	n.linearizable.Stop()
 	// Stop does not wait for the listings. A listing may be blocked on a client that does not read,
 	// until the client's connection is closed.
 	n.lists.Stop()
@@ -151,6 +152,7 @@ func (n *Node) closeComponents() error {
 	}
 	if n.coordinator != nil {
 		n.coordinator.Close()
+		n.linearizable.Close()
 	}
 	if n.lists != nil {
 		n.lists.Close()

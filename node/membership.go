@@ -33,7 +33,8 @@ func (n *Node) newProgressReporter() *rebalance.Reporter {
 	return rebalance.NewReporter(rebalance.Config{
 		View: n.clusterView, Store: n.store, AntiEntropy: n.repair.antiEntropy, OpenIncidents: n.losses.OpenDigest,
 		Drained: func(version uint64) bool {
-			return n.coordinator.Drained(version) && n.repair.sender.Drained(version) && n.endpoints.Drained(version)
+			return n.coordinator.Drained(version) && n.linearizable.Drained(version) &&
+				n.repair.sender.Drained(version) && n.endpoints.Drained(version)
 		},
 		Retire: func() bool {
 			drained := n.drainer.Retire(time.Now())

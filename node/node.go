@@ -17,6 +17,7 @@ import (
 	"cartwheel/internal/cluster/membership"
 	"cartwheel/internal/cluster/rpc"
 	"cartwheel/internal/cluster/transport"
+	"cartwheel/internal/data/cas"
 	"cartwheel/internal/data/catchup"
 	"cartwheel/internal/data/listing"
 	"cartwheel/internal/data/props"
@@ -89,6 +90,7 @@ type Node struct {
 	drainer       *httpserver.Drainer
 	api           *httpapi.API
 	coordinator   *quorum.Coordinator
+	linearizable  *cas.Service
 	localReplica  *replica.Local
 	replicaServer *replica.Server // serves localReplica to other coordinators
 

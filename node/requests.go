@@ -4,20 +4,22 @@ import (
 	"context"
 	"time"
 
+	"cartwheel/internal/data/cas"
 	"cartwheel/internal/data/replica"
 	"cartwheel/internal/repair/throttle"
 	"cartwheel/quorum"
 	"cartwheel/storage"
 )
 
-// openRequestPath creates the coordinator, the local replica, and the server for the replica
-// requests of peers.
+// openRequestPath creates the coordinator, the local replica, the server for the replica
+// requests of peers, and the service for linearizable keys.
 func (n *Node) openRequestPath() error {
 	n.localReplica = replica.NewLocal(n.repair.recovery.WrapStore(n.store), n.cfg.Durability == storage.Fsync, n.repair.recovery.IsUnavailable)
 	c := n.cfg.Quorum
 	c.Missed, c.Grace, c.Trace = n.repair.antiEntropy.MarkDirty, &n.repair.grace, n.tracedView
 	n.coordinator = quorum.New(c, n.view.Load)
 	n.replicaServer = replica.NewServer(n.localReplica, n.coordinator, n.view.Load)
+	n.linearizable = cas.New(cas.Config{View: n.view.Load, Store: n.store, Call: n.peers.Call, Grace: &n.repair.grace, Now: n.cfg.Storage.Now})
 	return nil
 }
 

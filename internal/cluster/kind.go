@@ -40,6 +40,15 @@ const (
 	KindReserveType Kind = 21 // asks whether a member knows the type, and otherwise reserves its name
 )
 
+// Requests for linearizable keys, served by package cas.
+const (
+	KindPrepare Kind = 24 // asks an owner to promise a round
+	KindAccept  Kind = 25 // asks an owner to vote for a proposal
+	KindPeek    Kind = 26 // reads an owner's ballot, and its state if requested
+	KindSubmit  Kind = 27 // forwards a client's request for the receiver to propose
+	KindFloor   Kind = 28 // reads a member's highest promise, or raises its floor
+)
+
 // Queries about the state of a member.
 const (
 	KindBucketEmpty   Kind = 32 // asks whether a bucket has no objects, for package propsync

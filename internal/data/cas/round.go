@@ -1,0 +1,209 @@
+package cas
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+	"time"
+
+	"cartwheel/internal/cluster"
+	"cartwheel/internal/data/register"
+	"cartwheel/quorum"
+	"cartwheel/ring"
+	"cartwheel/storage"
+)
+
+// maxRoundTime limits one attempt of a batch, because a membership change waits for it.
+const maxRoundTime = 10 * time.Second
+
+// round proposes a batch of requests for one key.
+type round struct {
+	s       *Service
+	batch   []*pending // the requests that have no result yet
+	lastErr error      // why the previous attempt was refused, or nil in the first attempt
+
+	// run sets these fields for one attempt.
+	*route
+	deadline time.Time
+	timer    *time.Timer
+}
+
+// run makes one attempt to get a proposal chosen, and responds to the requests if it succeeds. After errRefused, another
+// attempt may succeed.
+func (r *round) run(key ring.Key) (err error) {
+	if r.route, err = r.s.begin(key); err != nil {
+		return err
+	}
+	defer r.s.end(r.route)
+	if !slices.Contains(r.owners, r.view.Self) {
+		return errors.New("this node no longer owns the key")
+	}
+	latest := slices.MaxFunc(r.batch, func(a, b *pending) int { return a.deadline.Compare(b.deadline) })
+	timeout := min(time.Until(latest.deadline), maxRoundTime)
+	r.deadline, r.timer = time.Now().Add(timeout), time.NewTimer(timeout)
+	defer r.timer.Stop()
+
+	local, err := r.s.cfg.Store.Peek(r.key)
+	if err != nil && !errors.Is(err, storage.ErrCorrupt) { // A prepare treats a corrupt record as missing.
+		return err
+	}
+	state, err := register.StateOf(local.Object)
+	if err != nil {
+		return err
+	}
+	if r.lastErr == nil {
+		if r.answerByRead(&state); len(r.batch) == 0 {
+			return nil
+		}
+	}
+	// Without a healthy majority, a prepare comes first. If it fails, the requests are known not to be applied.
+	if local.CanSkipPrepare && r.lastErr == nil && r.quorum.IsMet(func(m int) bool { return r.health(m) == healthy }) {
+		return r.propose(state, state.Ballot, state.Ballot)
+	}
+	number := max(local.Promise, r.s.seenRound.Load()) + 1
+	if state, err = r.prepare(number, state); err != nil {
+		return err
+	}
+	return r.propose(state, register.StartOfRound(number), 0)
+}
+
+// countRound counts a round trip between the owners for the receipts of the batch.
+func (r *round) countRound() {
+	for _, p := range r.batch {
+		p.rounds++
+	}
+}
+
+// prepare wins the round with the given number, and returns the highest state among local and the states of a majority.
+func (r *round) prepare(number uint64, local register.State) (register.State, error) {
+	r.s.stats.prepares.Add(1)
+	r.countRound()
+	p := newPoll(r.route)
+	r.s.cfg.Store.Vote(storage.Vote{Key: r.key, Kind: storage.Prepare, Round: number, Done: p.deliverLocal})
+	request := voteRequest{key: r.key, round: number, known: local.Ballot}
+	p.sendToOthers(cluster.KindPrepare, request.encode(), r.deadline)
+	promises, err := r.awaitQuorum(p)
+	if err != nil {
+		return local, err
+	}
+	highest := slices.MaxFunc(promises, func(a, b ownerReply) int { return cmp.Compare(a.Ballot, b.Ballot) })
+	if highest.Ballot <= local.Ballot {
+		return local, nil
+	}
+	if register.BallotOf(highest.Object) != highest.Ballot {
+		return local, r.describe(highest.member, errMalformed)
+	}
+	return register.StateOf(highest.Object)
+}
+
+// propose applies the batch to base, and responds to the requests once a majority has voted for the result. See
+// [register.State.Next] for after, and [register.Acceptor.Propose] for held.
+func (r *round) propose(base register.State, after, held register.Ballot) error {
+	// Nobody waits any more for a request that has expired during the prepare.
+	if r.failExpired(); len(r.batch) == 0 {
+		return nil
+	}
+	requests := make([]*register.Request, len(r.batch))
+	for i, p := range r.batch {
+		requests[i] = &p.Request
+	}
+	next, results := base.Next(after, requests, r.s.cfg.Now())
+	p, object := newPoll(r.route), next.Object()
+	sent, stored, err := r.sendProposal(p, storage.Vote{Key: r.key, Kind: storage.Propose, Object: object, Held: held})
+	if sent {
+		r.countRound()
+		for _, request := range requests {
+			request.Proposed = true
+		}
+	}
+	if err != nil {
+		return err
+	}
+	votes, err := r.awaitQuorum(p)
+	if err == nil {
+		for i, request := range r.batch {
+			request.done(Response{Result: results[i], Receipt: r.receipt(len(votes), true), Rounds: request.rounds}, nil)
+		}
+		r.batch = nil
+	}
+	// The next round starts from the durable local state, so it has to wait for this proposal.
+	r.timer.Reset(time.Until(r.deadline))
+	select {
+	case <-stored:
+	case <-r.timer.C:
+	case <-r.s.stop:
+	}
+	return err
+}
+
+// sendProposal passes a proposal to the local store, and sends it to the other owners as soon as the store has granted it.
+// sent says that some owner may have the proposal. stored is closed when the local store has finished.
+func (r *round) sendProposal(p *poll, vote storage.Vote) (sent bool, stored <-chan struct{}, err error) {
+	granted, finished := make(chan struct{}), make(chan struct{})
+	vote.Proposed = func() { close(granted) }
+	vote.Done = func(result storage.VoteResult, err error) {
+		p.deliverLocal(result, err)
+		close(finished)
+	}
+	r.s.cfg.Store.Vote(vote)
+	select {
+	case <-granted:
+	case <-finished:
+	case <-r.timer.C:
+		return true, finished, quorum.ErrTimeout // The store may still accept the proposal, and repair would spread it.
+	case <-r.s.stop:
+		return true, finished, quorum.ErrClosed
+	}
+	select {
+	case <-granted:
+		r.s.stats.proposals.Add(1)
+		request := voteRequest{key: r.key, object: vote.Object}
+		p.sendToOthers(cluster.KindAccept, request.encode(), r.deadline)
+		return true, finished, nil
+	default:
+	}
+	local := <-p.replies
+	if local.err == nil {
+		return false, finished, r.noteRefusal(local)
+	}
+	// A store that has failed may have been in the middle of applying the proposal.
+	return errors.Is(local.err, storage.ErrFenced) && !errors.Is(local.err, storage.ErrNoSpace), finished, local.err
+}
+
+// awaitQuorum returns the replies of a quorum that has granted the request. The first refusal ends the step, because
+// waiting for the remaining owners could take as long as the slowest of them.
+func (r *round) awaitQuorum(p *poll) (granted []ownerReply, err error) {
+	hasGranted := func(m int) bool {
+		return slices.ContainsFunc(granted, func(g ownerReply) bool { return g.member == m })
+	}
+	for !r.quorum.IsMet(hasGranted) {
+		if !p.isPossible() {
+			return nil, p.failure(errNoMajority)
+		}
+		select {
+		case reply := <-p.replies:
+			switch {
+			case reply.err != nil:
+				p.addFailure(reply)
+			case !reply.Granted:
+				return nil, r.noteRefusal(reply)
+			default:
+				granted = append(granted, reply)
+			}
+		case <-r.timer.C:
+			return nil, p.failure(quorum.ErrTimeout)
+		case <-r.s.stop:
+			return nil, p.failure(quorum.ErrClosed)
+		}
+	}
+	return granted, nil
+}
+
+// noteRefusal remembers the promise because of which an owner has refused, and returns errRefused.
+func (r *round) noteRefusal(reply ownerReply) error {
+	r.s.stats.refusedRounds.Add(1)
+	for seen := r.s.seenRound.Load(); seen < reply.Promise && !r.s.seenRound.CompareAndSwap(seen, reply.Promise); {
+		seen = r.s.seenRound.Load()
+	}
+	return errRefused
+}

@@ -1,0 +1,280 @@
+package cas
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"cartwheel/internal/base/metric"
+	"cartwheel/internal/cluster"
+	"cartwheel/internal/data/register"
+	"cartwheel/internal/data/replica"
+	"cartwheel/quorum"
+	"cartwheel/ring"
+	"cartwheel/storage"
+	"cartwheel/vclock"
+)
+
+// Store is the part of [storage.Store] that acts as the acceptor.
+type Store interface {
+	Vote(storage.Vote)
+	Peek(storage.Key) (storage.VoteResult, error)
+	PeekCached(storage.Key) (result storage.VoteResult, ok bool, err error)
+	Acceptor() register.Acceptor
+	RaiseFloor(round uint64) error
+}
+
+// Peer is another member. Every remote entry of [quorum.View].Replicas must implement it, as [replica.Remote] does.
+type Peer interface {
+	quorum.PeerHealth
+	Send(replica.Message)
+}
+
+// Config holds the dependencies of a [Service]. All fields are required, except for Now.
+type Config struct {
+	View  func() *quorum.View // returns nil before the ring is known
+	Store Store
+	Call  cluster.Call
+	Grace *cluster.Grace // held while a state is in memory or in a message
+	// Now returns the wall-clock time for expiry and for the stamps of requests. The default is time.Now.
+	Now func() time.Time
+}
+
+// Service serves the linearizable keys of a node. It is safe for concurrent use, and must be closed.
+type Service struct {
+	cfg       Config
+	open      cluster.InFlight // reads and rounds, by ring version
+	latencies latencies
+	stats     counters
+	// seenRound is the highest promise that has made an owner refuse this node. New rounds start above it, so that a high
+	// floor on another owner costs one refusal, and not one for each key.
+	seenRound atomic.Uint64
+
+	stop       chan struct{} // closed by Close
+	goroutines sync.WaitGroup
+	mu         struct {
+		sync.Mutex
+		closed       bool
+		queues       map[string]*queue // by key name; only the keys that have a request
+		pending      int               // requests in all queues
+		pendingBytes int
+		diskReads    int
+	}
+}
+
+type counters struct{ reads, writes, submittedReads, prepares, proposals, refusedRounds, unknown atomic.Uint64 }
+
+// New returns a Service.
+func New(cfg Config) *Service {
+	if cfg.Now == nil {
+		cfg.Now = time.Now
+	}
+	s := &Service{cfg: cfg, stop: make(chan struct{})}
+	s.mu.queues = map[string]*queue{}
+	return s
+}
+
+// Request is a client's request for one key.
+type Request struct {
+	Key        ring.Key
+	Kind       register.Kind
+	Value      register.Value       // for a put
+	Conditions []register.Condition // at most register.MaxConditions; only for writes
+	ID         vclock.RequestID     // zero if the client never retries
+	Attempt    int                  // 1 for the client's first attempt, and so on; 0 if unknown
+	Timeout    time.Duration
+}
+
+// Response is the result of a request that has reached a majority.
+type Response struct {
+	register.Result
+	Receipt quorum.Receipt
+	Rounds  int // the round trips between the owners that the request has taken
+}
+
+// ErrNotConsistent means that the ring does not list the key's bucket type as an open consistent type.
+var ErrNotConsistent = errors.New("cas: the bucket type is not consistent, or is still being created")
+
+// UnavailableError means that a request has no result, usually because no majority of the owners was reachable.
+type UnavailableError struct {
+	// MayBeApplied says that the write may have taken effect, or may do so later. Only a retry with the same request id
+	// can tell. If MayBeApplied is false, this attempt will never take effect.
+	MayBeApplied bool
+	Causes       []error // at least one
+}
+
+func (e *UnavailableError) Error() string {
+	return "cas: the key is unavailable: " + e.Causes[0].Error()
+}
+
+func (e *UnavailableError) Unwrap() []error { return e.Causes }
+
+// retryWindow is how long after its first attempt a client is assumed to retry a write. If a key has forgotten requests
+// that are more recent than that, it cannot rule out that the first attempt was one of them.
+const retryWindow = time.Minute
+
+// Do runs a request. Every error is an *UnavailableError.
+func (s *Service) Do(ctx context.Context, r Request) (Response, error) {
+	deadline, now := time.Now().Add(r.Timeout), s.cfg.Now()
+	request := register.Request{Kind: r.Kind, Value: r.Value, Conditions: r.Conditions, ID: r.ID, Stamp: now.UnixMilli()}
+	switch {
+	case r.Kind == register.Get:
+		s.stats.reads.Add(1)
+		response, ok, err := s.get(ctx, r.Key, deadline)
+		if ok || err != nil {
+			return response, err
+		}
+		s.stats.submittedReads.Add(1)
+		return s.submit(ctx, r.Key, request, deadline)
+	case r.ID == vclock.RequestID{}:
+		request.ID = vclock.NewRequestID()
+	case r.Attempt > 1:
+		request.MayBeRepeated, request.Since = true, max(1, now.Add(-retryWindow).UnixMilli())
+	default:
+		request.MayBeRepeated = r.Attempt != 1
+	}
+	s.stats.writes.Add(1)
+	response, err := s.submit(ctx, r.Key, request, deadline)
+	if e, failed := errors.AsType[*UnavailableError](err); failed && e.MayBeApplied || response.Outcome == register.Forgotten {
+		s.stats.unknown.Add(1)
+	}
+	return response, err
+}
+
+// route holds the owners of a key according to one view of the cluster.
+type route struct {
+	view   *quorum.View
+	key    storage.Key
+	owners []int // of both placements, in preference order; shared and read-only
+	quorum register.Quorum
+	hold   cluster.Hold // set by begin
+}
+
+// routeFor returns the route of a key under the current view.
+func (s *Service) routeFor(key ring.Key) (*route, error) {
+	v := s.cfg.View()
+	if v == nil {
+		return nil, quorum.ErrNotReady
+	}
+	t, listed := v.Ring.ConsistentType(key.Type)
+	if !listed || !t.Open {
+		return nil, ErrNotConsistent
+	}
+	name := key.Name()
+	p := v.Ring.Partition(name)
+	rt := &route{view: v, key: storage.Key{Partition: p, Name: name}, owners: v.Ring.Owners(p, t.N)}
+	rt.quorum.Current = v.Ring.Preference(p)[:v.Ring.EffectiveN(t.N)]
+	if other := v.Ring.Also(); other != nil {
+		rt.quorum.Other = other.Owners(p, t.N)
+	}
+	return rt, nil
+}
+
+// begin returns the route for a read or a round, which must call end when it has stopped counting votes. Until then, the
+// ring cannot change twice, and no tombstone that replaces what it reads can be reaped.
+func (s *Service) begin(key ring.Key) (*route, error) {
+	for {
+		rt, err := s.routeFor(key)
+		if err != nil {
+			return nil, err
+		}
+		rt.hold = s.cfg.Grace.Hold()
+		if s.open.Begin(rt.view.Ring.Version()); s.cfg.View().Ring == rt.view.Ring { // see cluster.InFlight
+			return rt, nil
+		}
+		s.end(rt)
+	}
+}
+
+func (s *Service) end(rt *route) {
+	s.open.End(rt.view.Ring.Version())
+	rt.hold.Release()
+}
+
+// Drained reports whether all reads and rounds that started under an older ring have finished. version must be the current
+// ring version.
+func (s *Service) Drained(version uint64) bool { return s.open.Drained(version) }
+
+func (rt *route) peer(member int) Peer { return rt.view.Replicas[member].(Peer) }
+
+func (rt *route) isForceRemoved(member int) bool { return rt.view.Ring.Members()[member].Dead }
+
+// These are the ranks of an owner's health, from best to worst. Gossip and the circuit breaker may both be wrong.
+const (
+	healthy = iota
+	unresponsive
+	down
+)
+
+func (rt *route) health(member int) int {
+	switch {
+	case member == rt.view.Self:
+		return healthy
+	case !rt.view.Alive[member]:
+		return down
+	case !rt.peer(member).Answering():
+		return unresponsive
+	}
+	return healthy
+}
+
+// ownersByHealth returns the owners that are not force-removed, with the healthy owners first. rank orders the owners of
+// equal health, and the preference list breaks the remaining ties.
+func (rt *route) ownersByHealth(rank func(member int) int) []int {
+	owners := slices.DeleteFunc(slices.Clone(rt.owners), rt.isForceRemoved)
+	slices.SortStableFunc(owners, func(a, b int) int {
+		return cmp.Or(cmp.Compare(rt.health(a), rt.health(b)), cmp.Compare(rank(a), rank(b)))
+	})
+	return owners
+}
+
+// receipt returns the receipt of a request for which the given number of owners have voted.
+func (rt *route) receipt(votes int, durable bool) quorum.Receipt {
+	r := quorum.Receipt{Replicas: votes, Primaries: votes, N: len(rt.quorum.Current), Ring: rt.view.Ring.Version()}
+	if durable {
+		r.Durable = votes
+	}
+	return r
+}
+
+// describe adds the name of a member to its error.
+func (rt *route) describe(member int, err error) error {
+	return fmt.Errorf("member %s: %w", rt.view.Ring.Members()[member].Name, err)
+}
+
+// Stop makes all waiting and future requests fail. It does not wait.
+func (s *Service) Stop() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.mu.closed {
+		s.mu.closed = true
+		close(s.stop)
+	}
+}
+
+// Close is like Stop, and also waits for the service's goroutines. It may be called more than once.
+func (s *Service) Close() {
+	s.Stop()
+	s.goroutines.Wait()
+}
+
+// Metrics returns the counters of the service.
+func (s *Service) Metrics() []metric.Sample {
+	counter := func(name, help string, n *atomic.Uint64) metric.Sample {
+		return metric.Counter("linearizable_"+name+"_total", help, float64(n.Load()))
+	}
+	return []metric.Sample{
+		counter("reads", "Reads of linearizable keys that this node received from clients.", &s.stats.reads),
+		counter("writes", "Writes of linearizable keys that this node received from clients.", &s.stats.writes),
+		counter("submitted_reads", "Reads that were submitted to a proposer, because the owners differed or the value had expired.", &s.stats.submittedReads),
+		counter("unknown_outcomes", "Writes of linearizable keys whose outcome this node reported as unknown.", &s.stats.unknown),
+		counter("prepares", "Paxos rounds that this node tried to win.", &s.stats.prepares),
+		counter("proposals", "Paxos proposals that this node sent. One proposal can serve many requests.", &s.stats.proposals),
+		counter("refusals", "Prepares and proposals of this node that an owner refused because of a later round.", &s.stats.refusedRounds),
+	}
+}

@@ -1,0 +1,178 @@
+package cas
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"cartwheel/internal/cluster"
+	"cartwheel/internal/data/register"
+	"cartwheel/internal/data/replica"
+	"cartwheel/quorum"
+	"cartwheel/ring"
+)
+
+const (
+	// A request also goes to the next owner if nothing has arrived from the current one for silenceTimeout, or if that owner
+	// shows signs of life but has not responded within a third of the timeout.
+	silenceTimeout = 250 * time.Millisecond
+	attemptShares  = 3
+	// A proposer gives up a little before the receiving node does, so that it can still report that it has proposed nothing.
+	maxReplySlack = 100 * time.Millisecond
+)
+
+// submission is a request on its way from the node that received it to a proposer.
+type submission struct {
+	*route
+	s        *Service
+	key      ring.Key
+	request  register.Request
+	deadline time.Time
+	// maxAttemptTime is how long to wait for an owner that shows signs of life, before the next owner is also tried.
+	maxAttemptTime time.Duration
+
+	candidates []int
+	replies    chan proposerReply
+	tried      int       // candidates[:tried] have been sent the request
+	waiting    int       // the attempts that have not replied
+	sentAt     time.Time // of the latest attempt
+	failure    UnavailableError
+}
+
+// proposerReply is the reply to the attempt that went to the candidate with the given index.
+type proposerReply struct {
+	attempt int
+	Response
+	err *UnavailableError
+}
+
+// submit has an owner propose the request.
+func (s *Service) submit(ctx context.Context, key ring.Key, r register.Request, deadline time.Time) (Response, error) {
+	u := submission{s: s, key: key, request: r, deadline: deadline, maxAttemptTime: time.Until(deadline) / attemptShares}
+	for {
+		var err error
+		if u.route, err = s.routeFor(key); err != nil {
+			return Response{}, u.fail(err)
+		}
+		response, err := u.tryCandidates(ctx)
+		switch {
+		case err == nil:
+			return response, nil
+		// All owners have failed. After a ring change, other nodes may own the key.
+		case !errors.Is(err, errNoMajority) || s.cfg.View().Ring == u.view.Ring:
+			return Response{}, u.fail(err)
+		}
+	}
+}
+
+// fail returns the error of the submission.
+func (u *submission) fail(reason error) error {
+	u.failure.MayBeApplied = u.request.Kind != register.Get && u.mayBeApplied()
+	u.failure.Causes = slices.Insert(u.failure.Causes, 0, reason)
+	return &u.failure
+}
+
+func (u *submission) mayBeApplied() bool { return u.failure.MayBeApplied || u.waiting > 0 }
+
+// tryCandidates sends the request to one owner after the other, until one has a result.
+func (u *submission) tryCandidates(ctx context.Context) (Response, error) {
+	// An owner that is down is tried only if all owners are. An attempt there would make the outcome unknown.
+	u.candidates = u.ownersByHealth(func(int) int { return 0 })
+	if up := slices.IndexFunc(u.candidates, func(m int) bool { return u.health(m) == down }); up > 0 {
+		u.candidates = u.candidates[:up]
+	}
+	switch {
+	case len(u.candidates) == 0:
+		return Response{}, errNoMajority
+	case !time.Now().Before(u.deadline):
+		return Response{}, quorum.ErrTimeout
+	case ctx.Err() != nil:
+		return Response{}, ctx.Err()
+	}
+	u.replies, u.tried = make(chan proposerReply, len(u.candidates)), 0
+	u.sendNext()
+	timer := time.NewTimer(time.Until(u.nextAttemptAt()))
+	defer timer.Stop()
+	for u.waiting > 0 {
+		select {
+		case reply := <-u.replies:
+			if u.addReply(reply) {
+				return reply.Response, nil
+			}
+		case now := <-timer.C:
+			if !now.Before(u.deadline) {
+				return Response{}, quorum.ErrTimeout
+			}
+			if !now.Before(u.nextAttemptAt()) {
+				u.sendNext()
+			}
+		case <-ctx.Done():
+			return Response{}, ctx.Err()
+		case <-u.s.stop:
+			return Response{}, quorum.ErrClosed
+		}
+		timer.Reset(time.Until(u.nextAttemptAt()))
+	}
+	return Response{}, errNoMajority
+}
+
+// addReply reports whether the reply is the result of the request. Otherwise it tries the next candidate if necessary.
+func (u *submission) addReply(reply proposerReply) (isFinal bool) {
+	u.waiting--
+	isLatest := reply.attempt == u.tried-1
+	if reply.err == nil {
+		u.failure.MayBeApplied = u.failure.MayBeApplied || reply.Outcome == register.Forgotten
+		// The refusal of an earlier attempt does not count, because a later attempt may be applied.
+		return isLatest || reply.Outcome == register.Applied || reply.Outcome == register.Read
+	}
+	u.failure.MayBeApplied = u.failure.MayBeApplied || reply.err.MayBeApplied
+	for _, cause := range reply.err.Causes {
+		u.failure.Causes = append(u.failure.Causes, u.describe(u.candidates[reply.attempt], cause))
+	}
+	if isLatest {
+		u.sendNext()
+	}
+	return false
+}
+
+// nextAttemptAt returns when the next candidate is tried unless a reply arrives, or the deadline if that is earlier.
+func (u *submission) nextAttemptAt() time.Time {
+	if u.tried == len(u.candidates) {
+		return u.deadline
+	}
+	wait := u.maxAttemptTime
+	if m := u.candidates[u.tried-1]; m != u.view.Self {
+		wait = min(wait, max(0, time.Since(u.sentAt)-u.peer(m).Quiet())+silenceTimeout)
+	}
+	return u.sentAt.Add(min(wait, u.deadline.Sub(u.sentAt)))
+}
+
+// sendNext sends the request to the next candidate, if there is one.
+func (u *submission) sendNext() {
+	if u.tried == len(u.candidates) {
+		return
+	}
+	if u.mayBeApplied() && u.request.Since == 0 {
+		u.request.MayBeRepeated, u.request.Since = true, u.request.Stamp
+	}
+	attempt, member, replies := u.tried, u.candidates[u.tried], u.replies
+	u.tried, u.waiting, u.sentAt = u.tried+1, u.waiting+1, time.Now()
+	remaining := u.deadline.Sub(u.sentAt)
+	timeout := remaining - min(maxReplySlack, remaining/10)
+	done := func(r Response, err *UnavailableError) { replies <- proposerReply{attempt, r, err} }
+	if member == u.view.Self {
+		u.s.enqueue(u.key, &pending{Request: u.request, deadline: u.sentAt.Add(timeout), done: done})
+		return
+	}
+	u.peer(member).Send(replica.Message{
+		Kind: cluster.KindSubmit, Ring: u.view.Ring.Version(), Budget: remaining, Payload: encodeSubmit(u.route.key.Name, &u.request, timeout),
+		Done: func(response []byte, err error) {
+			if err != nil {
+				done(Response{}, &UnavailableError{MayBeApplied: !errors.Is(err, replica.ErrNotSent), Causes: []error{err}})
+				return
+			}
+			done(decodeSubmitReply(response))
+		},
+	})
+}
