@@ -69,7 +69,7 @@ func newObjects(cfg Config) *objects.Group {
 		Coordinator: cfg.Coordinator, Properties: cfg.Properties, Node: cfg.Node, PlainContexts: cfg.PlainContexts, Logger: cfg.Logger,
 		MaxValueBytes: cfg.MaxValueBytes, MaxMetadataBytes: cfg.MaxMetadataBytes, MaxBatches: cfg.MaxBatches,
 		Timeout: cfg.Timeout, MaxTimeout: cfg.MaxTimeout,
-		CreateBuiltInType: func(ctx context.Context, name string) error {
+		CreateBuiltInType: func(ctx context.Context, name string) *web.Error {
 			if err := cfg.CreateBuiltInType(ctx, name); err != nil {
 				return buckets.ChangeError(cfg.Logger, ring.Key{Type: name}, err)
 			}

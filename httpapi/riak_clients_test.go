@@ -201,8 +201,6 @@ func TestUnsupportedRiakFeaturesReturn501(t *testing.T) {
 		"POST /mapred/?chunked=true":                       "MapReduce",
 		"GET /solr/b/select?q=x":                           "search",
 		"GET /search/index/b":                              "search",
-		"POST /buckets/b/counters/c":                       "counters",
-		"GET /types/sets/buckets/b/datatypes/k":            "data types",
 		"GET /buckets/b/keys/k/_,_,_":                      "link walking",
 		"GET /riak/b/k/people,friend,1/_,_,_":              "link walking",
 	} {

@@ -253,14 +253,14 @@ func TestConfig(t *testing.T) {
 func TestAdditionalGroupIsServed(t *testing.T) {
 	c := newFakeCluster(t)
 	a := c.newAPI(t)
-	counters := web.GroupFunc(func(rt *web.Router) {
-		rt.Add(web.Route{Method: "GET", Path: "/buckets/{bucket}/counters/{key}", Op: &web.Op{Label: "counter"}, Permission: web.ReadBucket,
+	gauges := web.GroupFunc(func(rt *web.Router) {
+		rt.Add(web.Route{Method: "GET", Path: "/buckets/{bucket}/gauges/{key}", Op: &web.Op{Label: "gauge"}, Permission: web.ReadBucket,
 			Handler: func(c *web.Context, _ *http.Request) *web.Error {
 				c.Text(200, c.PathVar("key"))
 				return nil
 			}})
 	})
-	c.reconfigure(t, a, func(cfg *Config) { cfg.Groups = []web.Group{counters} })
-	wantResponse(t, do(a, "GET", "/buckets/b/counters/visits", ""), 200, "visits")
-	wantMatch(t, do(a, "GET", "/metrics", ""), 200, `cartwheel_requests_total\{code="200",op="counter"\} 1\n`)
+	c.reconfigure(t, a, func(cfg *Config) { cfg.Groups = []web.Group{gauges} })
+	wantResponse(t, do(a, "GET", "/buckets/b/gauges/visits", ""), 200, "visits")
+	wantMatch(t, do(a, "GET", "/metrics", ""), 200, `cartwheel_requests_total\{code="200",op="gauge"\} 1\n`)
 }

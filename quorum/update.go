@@ -115,7 +115,7 @@ func errPlainWrite(t crdt.Type) error {
 func (c *Coordinator) deleteTyped(ctx context.Context, r DeleteRequest) (DeleteResult, error) {
 	w := PutRequest{
 		Key: r.Key, RequestID: r.RequestID, Attempt: r.Attempt, Options: r.Options,
-		Update: &crdt.Update{Operation: crdt.Delete(r.DataType), Context: r.Context, HasContext: r.HasContext},
+		Update: &crdt.Update{Operation: crdt.Delete(r.DataType), Context: r.Context.Unmarked(), HasContext: r.HasContext},
 	}
 	var result DeleteResult
 	if !r.HasContext {

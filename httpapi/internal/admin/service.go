@@ -38,6 +38,8 @@ const riakVersion = "2.2.0"
 var advertisedResources = [...]struct{ name, path string }{
 	{"riak_kv_wm_buckets", "/buckets"},
 	{"riak_kv_wm_bucket_type", "/types"},
+	{"riak_kv_wm_counter", "/buckets"},
+	{"riak_kv_wm_crdt", "/types"},
 	{"riak_kv_wm_keylist", "/buckets"},
 	{"riak_kv_wm_object", "/buckets"},
 	{"riak_kv_wm_ping", "/ping"},

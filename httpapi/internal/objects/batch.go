@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"cartwheel/internal/data/props"
 	"cartwheel/internal/server/web"
 	"cartwheel/quorum"
 	"cartwheel/ring"
@@ -76,7 +77,7 @@ func (g *Group) postBatch(c *web.Context, r *http.Request) *web.Error {
 }
 
 // newBatch validates the headers and query of a batch, reads its body, and starts its timeout. It
-// does not parse the lines.
+// parses the lines only if the batch may have to create a built-in bucket type.
 func (g *Group) newBatch(c *web.Context, r *http.Request) (*batch, *web.Error) {
 	media, _, _ := strings.Cut(web.HeaderValue(r.Header, "Content-Type"), ";")
 	if !strings.EqualFold(strings.TrimSpace(media), "application/x-ndjson") {
@@ -93,25 +94,38 @@ func (g *Group) newBatch(c *web.Context, r *http.Request) (*batch, *web.Error) {
 	if o.idempotencyKey, e = parseBatchHeaders(r.Header); e != nil {
 		return nil, e
 	}
-	if e := g.router.CheckType(o.key); e != nil {
-		return nil, e
+	unknownType := g.router.CheckType(o.key)
+	if _, builtIn := props.BuiltInDataType(o.key.Type); unknownType != nil && !builtIn {
+		return nil, unknownType
 	}
 	if e := g.bindContexts(&o); e != nil {
 		return nil, e
 	}
-	b := &batch{group: g, putOptions: g.quorumOptions(&o), deleteOptions: g.deleteOptions(&o), notes: c.ReceiptNotes,
+	b := &batch{group: g, template: o, notes: c.ReceiptNotes,
 		realm: g.cfg.Node.Ring().Realm(), attempt: parseAttempt(r.Header),
 		replies: make([]chan batchReply, batchWindow), lastDone: map[string]chan struct{}{}, written: map[string]bool{}}
-	b.allowBlind = !g.cfg.Properties.Set().Bucket(o.key.Type, o.key.Bucket).RequireContext
-	b.template = o
+	b.applyProperties()
 	b.mayWrite = func() *web.Error { return c.Authorize(web.WriteBucket, r) }
 	if b.lines, e = readBatchLines(c, r); e != nil {
 		return nil, e
+	}
+	if unknownType != nil {
+		if e := b.createTypeForUpdates(c, r, unknownType); e != nil {
+			return nil, e
+		}
+		b.applyProperties()
 	}
 	// The timeout starts only now, because the server separately limits the time for sending the
 	// body.
 	b.deadline = time.Now().Add(b.putOptions.Timeout)
 	return b, nil
+}
+
+// applyProperties sets the options of the lines from the bucket's current properties.
+func (b *batch) applyProperties() {
+	g, o := b.group, &b.template
+	b.putOptions, b.deleteOptions = g.quorumOptions(o), g.deleteOptions(o)
+	b.allowBlind = !g.cfg.Properties.Set().Bucket(o.key.Type, o.key.Bucket).RequireContext
 }
 
 // readBatchLines reads the body of a batch and returns its non-blank lines. It fails with 413 if
@@ -170,7 +184,7 @@ type parsedLine struct {
 
 // returnsValue reports whether the result of a line may contain a value.
 func (b *batch) returnsValue(l *parsedLine) bool {
-	return l.err == nil && (l.op == batchGet || l.op == batchPut && b.template.params.returnBody)
+	return l.err == nil && (l.op == batchGet || l.op != batchDelete && b.template.params.returnBody)
 }
 
 // run executes the lines and sends their results in order. If the client disconnects, it starts no

@@ -7,6 +7,7 @@ import (
 	"runtime/debug"
 	"time"
 
+	"cartwheel/internal/data/crdt"
 	"cartwheel/internal/server/web"
 	"cartwheel/quorum"
 	"cartwheel/ring"
@@ -22,6 +23,8 @@ func (b *batch) executeLine(ctx context.Context, l *batchLine, reply *batchReply
 		op, act = web.OpPut, b.doPut
 	case batchDelete:
 		op, act = web.OpDelete, b.doDelete
+	case batchUpdate:
+		op, act = web.OpUpdate, b.doUpdate
 	}
 	status := http.StatusInternalServerError
 	defer func() {
@@ -32,9 +35,7 @@ func (b *batch) executeLine(ctx context.Context, l *batchLine, reply *batchReply
 		}
 		b.group.router.Metrics.Count(op, status, time.Since(start))
 	}()
-	o := b.template
-	o.key = b.keyOf(l)
-	o.bind.keyHash = ring.Hash(b.realm, o.key.Name())
+	o := b.requestOf(l)
 	result := act(ctx, &o, l)
 	reply.reserved, status = result.reserved, result.Status
 	if result.streamed != nil {
@@ -42,6 +43,14 @@ func (b *batch) executeLine(ctx context.Context, l *batchLine, reply *batchReply
 	} else {
 		reply.text = result.encode()
 	}
+}
+
+// requestOf returns the batch's request with the key of a line.
+func (b *batch) requestOf(l *batchLine) objectRequest {
+	o := b.template
+	o.key = b.keyOf(l)
+	o.bind.keyHash = ring.Hash(b.realm, o.key.Name())
+	return o
 }
 
 // withRemainingTimeout returns the options with the time that is left until the batch's deadline.
@@ -58,7 +67,7 @@ func (b *batch) doGet(ctx context.Context, o *objectRequest, _ *batchLine) Resul
 	if err != nil {
 		return b.coordinatorErrorResult(o, web.OpGet, err, got.Receipt, false)
 	}
-	v := newView(o.key, got.Object, options.Lossy, o.bind, got.Receipt)
+	v := o.view(got.Object, options.Lossy, got.Receipt)
 	if v.exists() {
 		b.group.siblings.Observe(float64(len(v.visible)))
 	}
@@ -70,6 +79,7 @@ func (b *batch) doGet(ctx context.Context, o *objectRequest, _ *batchLine) Resul
 // which the caller must release (see Result.reserved). It returns a 503 result if the budget is
 // exhausted.
 func (b *batch) valueResult(o *objectRequest, v *view) Result {
+	v.encodeTyped(true, o.params.includeSketch)
 	notes, reserved := b.notes+v.expiredNote()+v.mergeSiblings(o.resolve), v.valueBytes()
 	if reserved <= web.UncountedBytes {
 		reserved = 0
@@ -84,6 +94,9 @@ func (b *batch) valueResult(o *objectRequest, v *view) Result {
 // doPut runs a put line, with the same checks for retries and require_context as a single put. Any
 // failure is reported in the result.
 func (b *batch) doPut(ctx context.Context, o *objectRequest, l *batchLine) Result {
+	if o.dataType != crdt.None {
+		return b.rejectLine(o.key.Key, plainWriteError(o.dataType))
+	}
 	put := quorum.PutRequest{Key: o.key, Attempt: b.attempt, ContentType: l.contentType, Value: l.value,
 		ReturnBody: o.params.returnBody, Options: b.withRemainingTimeout(b.putOptions)}
 	if e := b.group.applyLineHeaders(&put, l.header, o); e != nil {
@@ -151,7 +164,7 @@ func (b *batch) precheckLine(ctx context.Context, o *objectRequest, op *web.Op, 
 	if outcome != writeAllowed {
 		return outcome, rejection, got
 	}
-	v := newView(o.key, got.Object, w.options.Lossy, o.bind, got.Receipt)
+	v := o.view(got.Object, w.options.Lossy, got.Receipt)
 	switch w.rejectionStatus(&v) {
 	case http.StatusNotFound:
 		return writeRejected, b.valueResult(o, &v), got
@@ -167,7 +180,7 @@ func (b *batch) precheckLine(ctx context.Context, o *objectRequest, op *web.Op, 
 // and a live value remains, and otherwise 204.
 func (b *batch) putResult(o *objectRequest, put *quorum.PutRequest, done quorum.PutResult) Result {
 	if put.ReturnBody {
-		v := newView(o.key, done.Object, put.Lossy, o.bind, done.Receipt)
+		v := o.view(done.Object, put.Lossy, done.Receipt)
 		// Without a live value the put has still succeeded, although the value has expired or lost
 		// against a concurrent delete.
 		if v.exists() {

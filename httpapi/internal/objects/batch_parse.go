@@ -21,13 +21,14 @@ const (
 	batchGet    = "get"
 	batchPut    = "put"
 	batchDelete = "delete"
+	batchUpdate = "update"
 )
 
 // batchLine is one operation of a batch. Its context, request id and metadata are stored as the
 // headers of the equivalent single request, so that the same functions validate both.
 type batchLine struct {
 	op, key     string
-	value       []byte
+	value       []byte // the value of a put, or the JSON operation of an update
 	contentType string
 	header      http.Header
 }
@@ -37,6 +38,7 @@ type batchFields struct {
 	op, key, value, base64, contentType, context, requestID, link, coding, expires *string
 	meta                                                                           headerMap[string]
 	indexes                                                                        headerMap[indexValues]
+	update                                                                         json.RawMessage
 }
 
 // headerMap is a JSON object whose names become header names. Decoding converts the names to lower
@@ -103,7 +105,7 @@ func parseBatchLine(b []byte) (batchLine, error) {
 	}
 	switch {
 	case f.op == nil:
-		return l, errors.New(`the line has no "op": use get, put or delete`)
+		return l, errors.New(`the line has no "op": use get, put, delete or update`)
 	case l.key == "":
 		return l, errors.New(`the line has no "key"`)
 	}
@@ -113,8 +115,12 @@ func parseBatchLine(b []byte) (batchLine, error) {
 
 // fillLine checks that the fields are valid for the operation l.op, and copies them into l.
 func (f *batchFields) fillLine(l *batchLine) error {
-	plain := f.value == nil && f.base64 == nil && f.contentType == nil && f.link == nil && f.coding == nil &&
-		f.expires == nil && f.meta == nil && f.indexes == nil
+	hasValue := f.value != nil || f.base64 != nil || f.contentType != nil || f.link != nil || f.coding != nil ||
+		f.meta != nil || f.indexes != nil
+	plain := !hasValue && f.expires == nil
+	if f.update != nil && l.op != batchUpdate {
+		return errors.New(`only a line with the op "update" may have the field "update"`)
+	}
 	var err error
 	switch l.op {
 	case batchGet:
@@ -127,8 +133,12 @@ func (f *batchFields) fillLine(l *batchLine) error {
 		}
 	case batchPut:
 		err = f.fillValue(l)
+	case batchUpdate:
+		if l.value = f.update; hasValue || f.update == nil {
+			err = errors.New(`an update must have its operation in the field "update", and must not have a value or metadata`)
+		}
 	default:
-		err = fmt.Errorf("unknown op %s: use get, put or delete", strconv.Quote(l.op))
+		err = fmt.Errorf("unknown op %s: use get, put, delete or update", strconv.Quote(l.op))
 	}
 	if err != nil {
 		return err
@@ -276,6 +286,8 @@ func (f *batchFields) decodeField(d *json.Decoder, name string) error {
 		to = &f.coding
 	case "expires":
 		to = &f.expires
+	case "update":
+		kind, to = "an operation in JSON", &f.update
 	case "meta":
 		kind, to = "an object of strings", &f.meta
 	case "indexes":

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"net/http"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -27,6 +28,7 @@ type Result struct {
 	reserved   int64    // bytes reserved from the response budget
 	valueBytes int64    // the size of all values of the object
 	streamed   [][]byte // replaces Value and Base64 for a large object; see writeStreamed
+	typedJSON  []byte   // replaces Value for a data type; see appendTypedFields
 }
 
 // ResultValue is one value with its metadata. The value is in Value if it is valid UTF-8, and
@@ -46,7 +48,13 @@ type ResultValue struct {
 
 // encode returns the result as one line of JSON. A result with streamed values needs writeStreamed
 // instead.
-func (b *Result) encode() []byte { return jsonLine(b) }
+func (b *Result) encode() []byte {
+	line := jsonLine(b)
+	if b.typedJSON == nil {
+		return line
+	}
+	return slices.Concat(line[:len(line)-len("}\n")], []byte(","), b.typedJSON, []byte("}\n"))
+}
 
 // jsonLine encodes v as one line of JSON without HTML escaping. It panics if v cannot be encoded.
 func jsonLine(v any) []byte {
@@ -78,6 +86,9 @@ func resultFromView(v *view, notes string) Result {
 	switch {
 	case !v.exists():
 		b.Status, b.Error, b.Deleted = http.StatusNotFound, "not found", v.context != ""
+	case v.typedJSON != nil:
+		b.ETag, b.typedJSON = v.etag(), v.typedJSON
+		b.LastModified, b.Expires = httpDate(v.lastModified()), FormatExpiry(v.typed.Expiry)
 	case len(v.visible) == 1:
 		b.ETag, b.ResultValue = v.etag(), b.convertSibling(&v.visible[0])
 		if v.mergedETag != "" {

@@ -4,6 +4,7 @@ import (
 	"encoding/hex"
 	"net/http"
 
+	"cartwheel/internal/data/crdt"
 	"cartwheel/internal/server/web"
 	"cartwheel/quorum"
 )
@@ -64,9 +65,9 @@ func (g *Group) deleteObject(c *web.Context, r *http.Request) *web.Error {
 func viewIfNothingDeleted(o *objectRequest, lastWriteWins, prechecked bool, got quorum.GetResult, done quorum.DeleteResult) (view, bool) {
 	switch {
 	case done.NotFound:
-		return newView(o.key, done.Object, lastWriteWins, o.bind, done.Receipt), true
+		return o.view(done.Object, lastWriteWins, done.Receipt), true
 	case prechecked:
-		v := newView(o.key, got.Object, lastWriteWins, o.bind, got.Receipt)
+		v := o.view(got.Object, lastWriteWins, got.Receipt)
 		return v, !v.exists()
 	}
 	return view{}, false
@@ -98,6 +99,10 @@ func (g *Group) parseDelete(o *objectRequest, h http.Header, options quorum.Opti
 		del.RequestID = deriveRequestID(purposeDelete, o.key, name)
 	}
 	n.conditional = isConditional(http.MethodDelete, h)
+	if o.dataType != crdt.None && !n.conditional {
+		// The replicas recognize the retry of a typed delete. Only its conditions need to know about the first attempt.
+		n.idempotent = false
+	}
 	// Without any other reason for a precheck, the coordinator reads the current values itself.
 	n.deletesCurrent = !del.HasContext && n != precheckReasons{}
 	return del, n, nil

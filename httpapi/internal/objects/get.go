@@ -39,7 +39,7 @@ func (g *Group) getObject(c *web.Context, r *http.Request) *web.Error {
 	if err != nil {
 		return c.CoordinatorError(err, got.Receipt, false)
 	}
-	v := newView(o.key, got.Object, options.Lossy, o.bind, got.Receipt)
+	v := o.view(got.Object, options.Lossy, got.Receipt)
 	c.ReceiptNotes += v.expiredNote()
 	if v.exists() {
 		g.siblings.Observe(float64(len(v.visible)))
@@ -47,6 +47,7 @@ func (g *Group) getObject(c *web.Context, r *http.Request) *web.Error {
 			c.ReceiptNotes += v.mergeSiblings(o.resolve)
 		}
 	}
+	v.encodeTyped(c.FormatJSON, o.params.includeSketch)
 	switch {
 	case c.FormatJSON:
 		return readAsJSON(c, r, &v, o.params.vtag)

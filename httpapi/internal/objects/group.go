@@ -34,8 +34,8 @@ type Config struct {
 	Logger        *slog.Logger
 	// CreateBuiltInType creates a built-in bucket type, unless a type with that name exists. The caller
 	// checks the client's permission first, and reads the type's properties again afterwards, because an
-	// existing type may have another data type or none. Every error is a *web.Error.
-	CreateBuiltInType func(ctx context.Context, name string) error
+	// existing type may have another data type or none.
+	CreateBuiltInType func(ctx context.Context, name string) *web.Error
 
 	MaxValueBytes    int64
 	MaxMetadataBytes int64
@@ -44,7 +44,7 @@ type Config struct {
 	MaxTimeout       time.Duration
 }
 
-// Group serves objects and batches. It implements web.Group.
+// Group serves objects, data types and batches. It implements web.Group.
 type Group struct {
 	cfg      Config
 	router   *web.Router  // set by RegisterRoutes
@@ -70,20 +70,22 @@ var (
 	QuorumParams = slices.Concat(writeParams, quorumParams, readParams)
 
 	readRules = &web.QueryRules{Request: "a read", Counterparts: map[string]string{"w": "r", "dw": "r", "pw": "pr"},
-		Names: slices.Concat(readParams, quorumParams, []string{"vtag", "resolve", "format"})}
+		Names: slices.Concat(readParams, quorumParams, []string{"vtag", "resolve", "format", "include_sketch"})}
 	// Writes accept the read parameters, because some writes read the object first. For the other
 	// writes, warnUnusedByWrite reports these parameters.
 	writeRules = &web.QueryRules{Request: "a write", FormatNeedsReturnBody: true,
 		Names: slices.Concat(QuorumParams, []string{"returnbody", "resolve", "format"})}
 	deleteRules = &web.QueryRules{Request: "a delete", Names: slices.Concat(QuorumParams, []string{"rw"})}
-	batchRules  = &web.QueryRules{Request: "a batch", Names: slices.Concat(QuorumParams, []string{"rw", "returnbody", "resolve"})}
+	batchRules  = &web.QueryRules{Request: "a batch", Names: slices.Concat(QuorumParams, []string{"rw", "returnbody", "resolve", "include_sketch"})}
 )
 
-// RegisterRoutes adds the routes for objects and batches.
+// RegisterRoutes adds the routes for objects, data types and batches.
 func (g *Group) RegisterRoutes(rt *web.Router) {
 	g.router = rt
 	rt.Metrics.Registry.MustRegister(g.siblings)
 	g.addObjectRoutes(rt.AddTyped, "/buckets/{bucket}/keys")
+	g.addCounterRoutes(rt)
+	g.addDataTypeRoutes(rt)
 	// The handler checks WriteBucket for each line that writes.
 	rt.AddTyped(web.Route{Method: http.MethodPost, Path: "/buckets/{bucket}/batch", Handler: g.postBatch,
 		Op: web.OpBatch, Permission: web.ReadBucket, Query: batchRules})

@@ -35,6 +35,7 @@ func parseIdempotencyKey(h http.Header) (string, *web.Error) {
 const (
 	purposePut    = 'p'
 	purposeDelete = 'd'
+	purposeUpdate = 'u'
 	purposeKey    = 'k' // the generated key of an object
 )
 

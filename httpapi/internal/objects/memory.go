@@ -13,13 +13,17 @@ const writeWasStored = "The write was stored."
 // request finishes, and limits the time that the client has to read the response. It returns a 503
 // error if the budget is exhausted.
 func reserveResponseMemory(c *web.Context, v *view) *web.Error {
-	n := v.valueBytes()
+	return reserveResponseBytes(c, v.valueBytes())
+}
+
+// reserveResponseBytes is like reserveResponseMemory for a response that takes n bytes.
+func reserveResponseBytes(c *web.Context, n int64) *web.Error {
 	if n <= web.UncountedBytes || c.Head {
 		return nil
 	}
 	if !c.ReserveResponse(n) {
 		e := web.OutOfMemory()
-		if c.Op == web.OpPut {
+		if c.Op == web.OpPut || c.Op == web.OpUpdate {
 			e.Text += writeWasStored + "\n"
 		}
 		return e
@@ -28,8 +32,8 @@ func reserveResponseMemory(c *web.Context, v *view) *web.Error {
 }
 
 // valueBytes returns the size of all values of the object. Hidden values count too, because all
-// values share one buffer.
-func (v *view) valueBytes() int64 { return v.object.ValueBytes() }
+// values share one buffer. So does the JSON form of a data type.
+func (v *view) valueBytes() int64 { return v.object.ValueBytes() + int64(len(v.typedJSON)) }
 
 // precheckReservation returns how many bytes of the body budget a put reserves for the object that
 // its precheck has read. The result is capped, so that an oversized object leaves memory for the

@@ -50,6 +50,7 @@ func resolveOptions(p *params, b props.Properties, timeout, maxTimeout time.Dura
 		RepairBefore: p.repairBefore.Or(b.ReadRepairBefore),
 		Sloppy:       p.sloppy.Or(b.SloppyQuorum),
 		Lossy:        b.Lossy(),
+		DataType:     b.DataType,
 		Timeout:      min(p.timeout.Or(timeout), maxTimeout),
 	}
 }

@@ -17,7 +17,8 @@ type params struct {
 	repairBefore, sloppy               web.Optional[bool]
 	timeout                            web.Optional[time.Duration]
 	vtag                               web.Optional[string]
-	returnBody                         bool
+	returnBody, includeSketch          bool
+	omitContext                        bool // include_context=false
 	consistency                        consistency
 	resolve                            web.Optional[props.Resolve]
 }
@@ -48,6 +49,7 @@ var parameters = [...]parameter{
 	{"sync_on_write", func(_ *params, n, v string) string { return checkSync(n, v) }},
 	{"read_repair", func(p *params, n, v string) string { return setRepair(&p.repairBefore, n, v) }},
 	{"returnbody", func(p *params, _, v string) string { p.returnBody = web.IsTrue(v); return "" }},
+	{"include_sketch", func(p *params, _, v string) string { p.includeSketch = web.IsTrue(v); return "" }},
 	{"vtag", func(p *params, _, v string) string { p.vtag = web.Optional[string]{Value: v, Set: true}; return "" }},
 	{"consistency", func(p *params, n, v string) string { return setConsistency(&p.consistency, n, v) }},
 	{"resolve", func(p *params, n, v string) string { return setResolve(&p.resolve, n, v) }},

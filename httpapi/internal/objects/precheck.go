@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"time"
 
+	"cartwheel/internal/data/crdt"
 	"cartwheel/internal/server/web"
 	"cartwheel/quorum"
 	"cartwheel/vclock"
@@ -78,7 +79,7 @@ func (g *Group) readBeforeWrite(ctx context.Context, o *objectRequest, w pending
 		return writeAllowed, got, nil
 	case err != nil:
 		return writeRejected, got, err
-	case got.Object.HasRequest(w.id):
+	case got.Object.HasRequest(w.id), o.dataType != crdt.None && crdt.HasRequest(got.Object, w.id):
 		return writeRepeated, got, nil
 	case got.Did, o.keyGenerated && !got.Object.Missing():
 		return writeSuperseded, got, nil
@@ -100,7 +101,7 @@ func (g *Group) precheckWrite(c *web.Context, r *http.Request, o *objectRequest,
 	if outcome != writeAllowed {
 		return outcome, got, nil
 	}
-	v := newView(o.key, got.Object, w.options.Lossy, o.bind, got.Receipt)
+	v := o.view(got.Object, w.options.Lossy, got.Receipt)
 	if w.conditional {
 		switch status := checkWriteConditions(r, v.writeValidators()); status {
 		case 0:

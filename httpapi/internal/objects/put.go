@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"strconv"
 
+	"cartwheel/internal/data/crdt"
 	"cartwheel/internal/server/web"
 	"cartwheel/quorum"
 	"cartwheel/ring"
@@ -126,6 +127,9 @@ func (g *Group) preparePut(c *web.Context, r *http.Request) (o objectRequest, pu
 			strconv.Quote(given)+" is not a valid media type for the Content-type header.\n")
 	}
 	put.Key, put.ContentType, put.ReturnBody, put.Options = o.key, stored, o.params.returnBody, g.quorumOptions(&o)
+	if o.dataType != crdt.None {
+		return o, put, plainWriteError(o.dataType)
+	}
 	put.Expiry, e = computeExpiry(r.Header, o.ttl)
 	return o, put, e
 }
@@ -149,7 +153,7 @@ func (g *Group) sendPutResponse(c *web.Context, r *http.Request, o *objectReques
 		c.Send(status)
 		return nil
 	}
-	v := newView(o.key, done.Object, put.Lossy, o.bind, done.Receipt)
+	v := o.view(done.Object, put.Lossy, done.Receipt)
 	c.ReceiptNotes += v.mergeSiblings(o.resolve)
 	switch {
 	case c.FormatJSON:

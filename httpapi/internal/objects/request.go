@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"cartwheel/internal/data/crdt"
 	"cartwheel/internal/data/props"
 	"cartwheel/internal/server/web"
 	"cartwheel/quorum"
@@ -22,6 +23,8 @@ type objectRequest struct {
 	bind           contextBinding
 	resolve        props.Resolve // how siblings are merged for the response
 	ttl            time.Duration // the bucket's ttl property
+	dataType       crdt.Type     // the bucket's data type, or None
+	hllPrecision   int
 }
 
 // contextBinding ties encoded contexts to one cluster and key, so that a context of another key is
@@ -68,16 +71,17 @@ func (g *Group) bindContexts(o *objectRequest) *web.Error {
 }
 
 // quorumOptions returns the coordinator's options for a read or put, from the request's parameters
-// and the bucket's properties. It also sets o.resolve and o.ttl.
+// and the bucket's properties. It also copies the other properties that the request needs into o.
 func (g *Group) quorumOptions(o *objectRequest) quorum.Options {
 	p := g.cfg.Properties.Set().Bucket(o.key.Type, o.key.Bucket)
 	o.resolve, o.ttl = o.params.resolve.Or(p.Resolve), p.TTL
+	o.dataType, o.hllPrecision = p.DataType, p.HLLPrecision
 	return resolveOptions(&o.params, p, g.cfg.Timeout, g.cfg.MaxTimeout)
 }
 
 // deleteOptions is like quorumOptions, but for a delete, which has no ttl and uses the quorum rw.
 func (g *Group) deleteOptions(o *objectRequest) quorum.Options {
 	p := g.cfg.Properties.Set().Bucket(o.key.Type, o.key.Bucket)
-	o.resolve = o.params.resolve.Or(p.Resolve)
+	o.resolve, o.dataType = o.params.resolve.Or(p.Resolve), p.DataType
 	return resolveDeleteOptions(&o.params, p, g.cfg.Timeout, g.cfg.MaxTimeout)
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"cartwheel/internal/data/crdt"
 	"cartwheel/internal/server/web"
 	"cartwheel/quorum"
 	"cartwheel/ring"
@@ -26,6 +27,8 @@ type view struct {
 	receipt    quorum.Receipt
 	expired    int         // the number of values that are hidden because they have expired
 	expiredAt  vclock.Time // when the last of those values expired
+	typed      crdt.Value  // the joined value in a bucket with a data type; otherwise its type is None
+	typedJSON  []byte      // the JSON members that show typed; see encodeTyped
 }
 
 // newView selects the siblings of o that a response shows. It hides expired values, and keeps only

@@ -55,6 +55,26 @@ func TypeOf(o vclock.Object) Type {
 	return None
 }
 
+// HasSeveralStates reports whether an object in an ordinary bucket has several states of type t, and no other value.
+// A state that a client has stored as a plain value does not count, because its clock does not cover its sibling.
+func HasSeveralStates(t Type, o vclock.Object) bool {
+	if TypeOf(o) != t {
+		return false
+	}
+	states := 0
+	for i := range o.Siblings {
+		sibling := &o.Siblings[i]
+		s, err := decodeSibling(sibling, t, valueSections)
+		switch {
+		case err == nil && (sibling.Deleted || s.clock.Covers(sibling.Dot)):
+			states++
+		case !sibling.Deleted:
+			return false
+		}
+	}
+	return states > 1
+}
+
 // Value is the join of an object's siblings.
 type Value struct {
 	Type   Type

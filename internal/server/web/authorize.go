@@ -100,6 +100,10 @@ func authChallenge(r *http.Request) string {
 	return `Basic realm="Riak"`
 }
 
+// AuditAsAdmin has the request written to the audit log when it finishes. A handler calls it before an
+// administrative action, if the route's own permission is not audited.
+func (c *Context) AuditAsAdmin() { c.audited = true }
+
 // auditAdminRequest writes a completed admin request to the audit log. A request without a status
 // has panicked, and is logged as 500.
 func (c *Context) auditAdminRequest(r *http.Request) {

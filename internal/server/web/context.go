@@ -41,6 +41,7 @@ type Context struct {
 	caller        caller
 	cors          bool      // CORS is enabled
 	origin        string    // the origin of the requesting page, if CORS allows it
+	audited       bool      // the handler has called AuditAsAdmin
 	status        int       // 0 until the header is written
 	unread        io.Reader // the rest of the body, if it must be discarded before the response
 	bodyBytes     int64     // bytes reserved from Router.BodyBudget

@@ -7,13 +7,13 @@
 // A feature implements [Group], and the node passes the group to httpapi.Config.Groups. Each
 // [Route] declares its permission, query parameters and metric label, so no central table changes:
 //
-//	var opCounter = &web.Op{Label: "counter"}
+//	var opGauge = &web.Op{Label: "gauge"}
 //
 //	func (g *Group) RegisterRoutes(rt *web.Router) {
 //		rt.AddTyped(web.Route{
-//			Method: http.MethodGet, Path: "/buckets/{bucket}/counters/{key}", Handler: g.getCounter,
-//			Op: opCounter, Permission: web.ReadBucket,
-//			Query: &web.QueryRules{Request: "a counter", Names: []string{"r", "timeout"}},
+//			Method: http.MethodGet, Path: "/buckets/{bucket}/gauges/{key}", Handler: g.getGauge,
+//			Op: opGauge, Permission: web.ReadBucket,
+//			Query: &web.QueryRules{Request: "a gauge", Names: []string{"r", "timeout"}},
 //		})
 //	}
 //

@@ -35,6 +35,9 @@ const (
 	Unauthenticated
 	Forbidden
 	RateLimited
+	BadOperation
+	WrongDataType
+	NotPresent
 	numReasons
 )
 
@@ -44,6 +47,7 @@ var reasonNames = [numReasons]string{
 	MetadataTooLarge: "metadata_too_large", TooManySiblings: "too_many_siblings",
 	ContextRequired: "context_required", ForeignOrigin: "foreign", Overloaded: "overloaded",
 	Unavailable: "unavailable", Unauthenticated: "unauthenticated", Forbidden: "forbidden", RateLimited: "rate",
+	BadOperation: "operation", WrongDataType: "data_type", NotPresent: "not_present",
 }
 
 // StatusClientClosed is the status in the metrics for a request whose client disconnected before

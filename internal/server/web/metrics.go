@@ -43,7 +43,7 @@ func newMetrics() *Metrics {
 	for r := BadPath; r < numReasons; r++ {
 		m.rejected[r] = rejected.WithLabelValues(reasonNames[r])
 	}
-	for _, op := range []*Op{opOther, OpGet, OpPut, OpDelete, OpBatch, OpList, OpProps, OpCluster, OpService} {
+	for _, op := range []*Op{opOther, OpGet, OpPut, OpDelete, OpUpdate, OpBatch, OpList, OpProps, OpCluster, OpService} {
 		m.addOp(op)
 	}
 	m.Registry.MustRegister(m.requests, m.seconds, rejected)
@@ -87,7 +87,7 @@ func (m *Metrics) Totals() timeseries.Totals {
 			switch label {
 			case OpGet.Label:
 				t.Reads += n
-			case OpPut.Label, OpDelete.Label:
+			case OpPut.Label, OpDelete.Label, OpUpdate.Label:
 				t.Writes += n
 			}
 			if status >= 500 && label != OpService.Label {
@@ -95,7 +95,7 @@ func (m *Metrics) Totals() timeseries.Totals {
 			}
 		}
 	}
-	for _, op := range []*Op{OpGet, OpPut, OpDelete} {
+	for _, op := range []*Op{OpGet, OpPut, OpDelete, OpUpdate} {
 		t.Latency = t.Latency.Plus(latencyOf(readMetric(m.ops[op.Label].seconds).GetHistogram()))
 	}
 	return t

@@ -12,8 +12,7 @@ func (c *Context) serveNotFound(r *http.Request) {
 }
 
 // explainNotFound returns the status and message for a canonical path that matches no route. Riak
-// features that Cartwheel lacks get 501, because clients would interpret a 404 as an empty result
-// or as a counter of 0.
+// features that Cartwheel lacks get 501, because clients would interpret a 404 as an empty result.
 func explainNotFound(path string) (status int, text string) {
 	s := strings.Split(path[1:], "/")
 	if len(s) > 2 && s[0] == "types" {
@@ -29,8 +28,8 @@ func explainNotFound(path string) (status int, text string) {
 	case s[0] == "buckets" && s[2] == "index":
 		return http.StatusNotImplemented, "indexes_not_supported: index entries are stored with their object, but index queries are not supported"
 	case s[0] == "buckets" && (s[2] == "counters" || s[2] == "datatypes"):
-		return http.StatusNotImplemented, "Riak's counters and data types are not supported; " +
-			"to merge siblings automatically, set the bucket property resolve"
+		return http.StatusNotFound, "there is no such resource; data types are at /types/TYPE/buckets/BUCKET/datatypes/KEY, " +
+			"the counters of the default bucket type are at /buckets/BUCKET/counters/KEY, and a slash in a name must be encoded as %2F"
 	case strings.Count(s[len(s)-1], ",") == 2:
 		return http.StatusNotImplemented, "link walking is not supported; links are only stored and returned with their object"
 	}

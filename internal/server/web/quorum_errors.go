@@ -29,6 +29,10 @@ func (rt *Router) CoordinatorError(op *Op, err error, receipt quorum.Receipt, wr
 	if written && errors.Is(err, quorum.ErrTimeout) {
 		e.Text += "The write may still become visible.\n"
 	}
+	if op == OpUpdate && e.Status == http.StatusUnprocessableEntity {
+		e.Text = "this X-Cartwheel-Request-Id or Idempotency-Key was already used for a different operation on this key; " +
+			"use a new id for each operation\n"
+	}
 	if e.Status == http.StatusInternalServerError {
 		rt.cfg.Logger.Error("request failed", "op", op.Label, "err", err)
 	}
@@ -132,6 +136,12 @@ func replicaRefusalError(e *quorum.RefusedError) *Error {
 			"the object has too many siblings; read it, merge the values, and write the result with the X-Riak-Vclock of that read\n")
 	case quorum.RequestIDReused:
 		return NewError(http.StatusUnprocessableEntity, BadHeader, RequestIDReused)
+	case quorum.InvalidOperation:
+		return BadRequest(BadOperation, e.Text)
+	case quorum.WrongType:
+		return NewError(http.StatusConflict, WrongDataType, e.Text+"\n")
+	case quorum.NotPresent:
+		return NewError(http.StatusPreconditionFailed, NotPresent, e.Text+"\n")
 	case quorum.Busy:
 		return TryLater(Overloaded, "busy: "+e.Text+"\n")
 	default:

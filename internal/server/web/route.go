@@ -59,7 +59,8 @@ var (
 	OpGet     = &Op{Label: "get", TextErrors: true}
 	OpPut     = &Op{Label: "put", TextErrors: true, Writes: true}
 	OpDelete  = &Op{Label: "delete", TextErrors: true, Writes: true}
-	OpBatch   = &Op{Label: "batch", Writes: true} // each line also counts as a get, put or delete
+	OpUpdate  = &Op{Label: "update", TextErrors: true, Writes: true} // an operation on a counter or another data type
+	OpBatch   = &Op{Label: "batch", Writes: true}                    // each line also counts as a get, put, delete or update
 	OpList    = &Op{Label: "list"}
 	OpProps   = &Op{Label: "props"}
 	OpCluster = &Op{Label: "cluster", Operational: true}

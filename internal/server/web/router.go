@@ -143,6 +143,9 @@ func (s *resource) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if e := route.Handler(c, r); e != nil {
 		c.sendErrorAs(asText, e)
 	}
+	if c.audited && c.caller.policy != nil {
+		c.auditAdminRequest(r)
+	}
 }
 
 // rejectMethod responds to a method for which the resource has no route. The status is normally
