@@ -36,10 +36,10 @@ import (
 // are escaped.
 func Run(ctx context.Context, version string, args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	root := newRootCmd(version)
-	root.SetArgs(args)
 	root.SetIn(stdin)
 	root.SetOut(output.NewEscapingWriter(stdout))
 	root.SetErr(stderr)
+	root.SetArgs(cmdutil.ProtectNegativeNumbers(root, args))
 	return exit.Report(stderr, root.ExecuteContext(ctx))
 }
 

@@ -13,6 +13,8 @@ func Commands(env cmdutil.Env) []*cobra.Command {
 	return []*cobra.Command{
 		newGetCmd(env.Remote),
 		newPutCmd(env.Remote),
+		newIncrCmd(env.Remote),
+		newUpdateCmd(env.Remote),
 		newDeleteCmd(env.Remote),
 		newKeysCmd(env.Remote),
 		newBucketsCmd(env.Remote),

@@ -44,7 +44,9 @@ siblings, write one value with that context:
 --context-only also prints the context of a deleted key, with exit code 3. It prints nothing for a
 key that was never written, and put treats an empty context as no context.
 
-See docs/concepts/vector-clocks.md.`,
+The value of a counter, set, map or sketch is printed as one line of JSON, and never has siblings.
+
+See docs/concepts/vector-clocks.md and docs/develop/data-types.md.`,
 		Example: `  cartwheel get fruit apple
   cartwheel get fruit apple --r all --json
   cartwheel put fruit apple 'red' --context "$(cartwheel get fruit apple --context-only)"`,
@@ -59,6 +61,12 @@ See docs/concepts/vector-clocks.md.`,
 				// Use GET even for --context-only, because the response to a HEAD request cannot
 				// explain a failure.
 				obj, err := c.Get(cmd.Context(), key, opts)
+				if err == nil && !show.contextOnly && opts.VTag == "" {
+					var typed *client.TypedValue
+					if typed, err = readTyped(cmd.Context(), c, key, opts.Quorum, obj); typed != nil {
+						return show.printTyped(cmd.OutOrStdout(), cmd.ErrOrStderr(), key, typed)
+					}
+				}
 				return show.print(cmd.OutOrStdout(), cmd.ErrOrStderr(), key, obj, err)
 			})
 		},

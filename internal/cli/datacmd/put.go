@@ -74,6 +74,10 @@ See docs/concepts/vector-clocks.md.`,
 			opts.Context = strings.TrimSpace(opts.Context)
 			return remote.WithClient(func(c *client.Client) error {
 				obj, err := c.Put(cmd.Context(), key, value, opts)
+				if _, unknown := errors.AsType[*client.IndeterminateError](err); errors.Is(err, client.ErrWrongType) && !unknown {
+					return fmt.Errorf(`the bucket type %q has a data type, so it does not accept plain values; `+
+						`use "cartwheel incr" for a counter, or "cartwheel update" for a set, map or sketch`, key.Type)
+				}
 				if err != nil {
 					return errmsg.WithRequestID(err, opts.RequestID)
 				}
@@ -89,14 +93,7 @@ See docs/concepts/vector-clocks.md.`,
 	f.StringVar(&value.ContentType, "content-type", "",
 		"media type of the value (default: "+textType+" for a VALUE argument, "+binaryType+" for standard input)")
 	f.StringVar(&value.ContentEncoding, "content-encoding", "", "encoding of a value that is already compressed, such as gzip")
-	f.Func("ttl", "`time` until the value expires, in seconds or as 30m, 12h or 7d (default: the bucket's ttl, if it has one)",
-		func(text string) error {
-			var ok bool
-			if value.TTL, ok = props.ParseTTL(strings.TrimPrefix(text, "+")); !ok {
-				return errors.New("use a number of seconds, or a duration such as 30m, 12h or 7d, from 1ms to 36500d (100 years)")
-			}
-			return nil
-		})
+	addTTLFlag(f, &value.TTL)
 	f.StringVar(&opts.Context, "context", "", "context from an earlier get; the write replaces the values that the get returned")
 	f.StringArrayVar(&meta, "meta", nil, "user metadata as `name=value`; can be repeated")
 	f.BoolVarP(&verbose, "verbose", "v", false, "print the receipt, which shows how many replicas acknowledged the write")
@@ -142,6 +139,18 @@ func printReceipt(cmd *cobra.Command, verbose bool, r client.Receipt) error {
 	}
 	_, err := fmt.Fprintln(cmd.OutOrStdout(), r)
 	return err
+}
+
+// addTTLFlag adds --ttl, which makes the written value expire.
+func addTTLFlag(f *pflag.FlagSet, ttl *time.Duration) {
+	f.Func("ttl", "`time` until the value expires, in seconds or as 30m, 12h or 7d (default: the bucket's ttl, if it has one)",
+		func(text string) error {
+			var ok bool
+			if *ttl, ok = props.ParseTTL(strings.TrimPrefix(text, "+")); !ok {
+				return errors.New("use a number of seconds, or a duration such as 30m, 12h or 7d, from 1ms to 36500d (100 years)")
+			}
+			return nil
+		})
 }
 
 // addRequestIDFlag adds --request-id, with which a write can be retried safely.

@@ -24,13 +24,16 @@ func TestClientCommands(t *testing.T) {
 		endpoints = append(endpoints, n.HTTP)
 	}
 	c := commandRunner{endpoint: "CARTWHEEL_ENDPOINT=" + strings.Join(endpoints, ",")}
-	c.checkHelpExamples(t)
+	c.checkHelpExamples(t, commandsWithExamples...)
 	if t.Failed() {
 		return
 	}
 	c.checkBucketTypes(t)
 	c.checkLists(t)
 	c.checkErrors(t)
+	c.checkHelpExamples(t, "incr", "update")
+	c.checkDataTypes(t)
+	checkTypedClient(t, endpoints)
 	nodes[2].Kill()
 	c.checkWithNodeDown(t)
 }
@@ -67,10 +70,10 @@ var commandsWithExamples = []string{
 }
 
 // checkHelpExamples runs the examples in the help text of each command.
-func (c commandRunner) checkHelpExamples(t *testing.T) {
+func (c commandRunner) checkHelpExamples(t *testing.T, commands ...string) {
 	t.Helper()
 	e2e.RequireTools(t, "bash")
-	for _, name := range commandsWithExamples {
+	for _, name := range commands {
 		help, _, code := c.run(t, append(strings.Fields(name), "--help")...)
 		_, rest, found := strings.Cut(help, "\nExamples:\n")
 		block, _, ends := strings.Cut(rest, "\n\n")

@@ -1,0 +1,77 @@
+package datacmd
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"cartwheel/client"
+	"cartwheel/internal/cli/output"
+	"cartwheel/internal/data/crdt"
+)
+
+// holdsTypedState reports whether obj has values, and all of them have the content type of a data type.
+func holdsTypedState(obj *client.Object) (found bool) {
+	for _, v := range obj.Values {
+		if v.Deleted {
+			continue
+		}
+		if found = crdt.TypeOfContent(v.ContentType) != crdt.None; !found {
+			break
+		}
+	}
+	return found
+}
+
+// readTyped reads the value of a key whose plain read has returned obj. It returns nil if the key is a plain value after
+// all, which can have any content type.
+func readTyped(ctx context.Context, c *client.Client, key client.Key, q client.Quorum, obj *client.Object) (*client.TypedValue, error) {
+	if !holdsTypedState(obj) {
+		return nil, nil
+	}
+	value, err := c.GetTyped(ctx, key, client.TypedGetOptions{Quorum: q})
+	if rejected, ok := errors.AsType[*client.StatusError](err); ok && rejected.Status < 500 && !errors.Is(err, client.ErrRateLimited) {
+		return nil, nil // the value or the bucket has no data type, or the node is too old to know data types
+	}
+	if err != nil {
+		return nil, err
+	}
+	value.Context = cmp.Or(value.Context, obj.Context) // the types without removals need a context only for a delete
+	return value, nil
+}
+
+// typedJSON is the output of --json for a value of a data type.
+type typedJSON struct {
+	Type     string            `json:"type"` // the bucket type
+	Bucket   string            `json:"bucket"`
+	Key      string            `json:"key"`
+	DataType client.DataType   `json:"datatype"`
+	Value    json.RawMessage   `json:"value"`
+	Context  string            `json:"context,omitempty"`
+	Expires  time.Time         `json:"expires,omitzero"`
+	Receipt  map[string]string `json:"receipt"`
+}
+
+// printTyped prints the value of a data type, if v has one, as a line of JSON or as a typedJSON.
+func (g getOutput) printTyped(stdout, stderr io.Writer, key client.Key, v *client.TypedValue) (err error) {
+	switch {
+	case g.json:
+		err = output.PrintJSON(output.Unescaped(stdout), typedJSON{
+			Type: cmp.Or(key.Type, "default"), Bucket: key.Bucket, Key: key.Key,
+			DataType: v.Type, Value: v.JSON, Context: v.Context, Expires: v.Expires, Receipt: receiptFields(v.Receipt),
+		})
+	case len(v.JSON) > 0: // The node has escaped all control characters.
+		_, err = fmt.Fprintf(output.Unescaped(stdout), "%s\n", v.JSON)
+	}
+	if g.verbose {
+		if v.Context != "" {
+			output.Warn(stderr, "context: %s", v.Context)
+		}
+		output.Warn(stderr, "receipt: %s", v.Receipt)
+	}
+	return err
+}
