@@ -1,88 +1,48 @@
 #!/usr/bin/env bash
-# The shopping cart of the Dynamo paper, with curl: a phone and a laptop fill one cart at the same
-# time, neither knows of the other, and nothing that was put in may be lost. First this script
-# merges the siblings itself, then it lets the server do it. It says each step before it does it
-# and stops with status 1 at the first answer that is not the expected one.
+# A shopping cart as a set, with curl. A phone and a laptop change one cart without knowing of each
+# other, and the cluster merges their changes. The script prints each step, and exits with status 1
+# at the first unexpected response.
 #
 #   ./cart.sh
 #
-#   CARTWHEEL_ENDPOINT     a node of the cluster (http://127.0.0.1:8098); of a list the first
+#   CARTWHEEL_ENDPOINT     a node of the cluster (http://127.0.0.1:8098); the first one of a list
 set -euo pipefail
 
 source "$(dirname "${BASH_SOURCE[0]}")/../http.sh"
 
-# items FILE: a cart in one line.
-items() { paste -s -d ' ' "$1"; }
+bucket=$endpoint/types/sets/buckets/carts
+key=anna-$$-$RANDOM
 
-# expect TEXT ITEMS: the cart must hold exactly these.
+# update OPERATION applies an operation to the cart.
+update() { request 204 --header 'Content-Type: application/json' --data "$1" "$bucket/datatypes/$key"; }
+
+# expect ITEMS reads and prints the cart, which must be this JSON array. It stores the context of
+# the read in the variable seen.
 expect() {
-	printf '   %s: %s\n' "$1" "$(items "$work/cart")"
-	[[ $(items "$work/cart") == "$2" ]] || fail "the cart should hold: $2"
+	local items
+	request 200 "$bucket/datatypes/$key"
+	items=$(sed 's/.*"value":\(\[[^]]*\]\).*/\1/' "$work/body")
+	seen=$(sed 's/.*"context":"\([^"]*\)".*/\1/' "$work/body")
+	echo "   the cart contains $items"
+	[[ $items == "$1" ]] || fail "the cart should contain $1"
 }
 
-# read_cart: reads the cart into $work/cart, one item per line, and merges siblings: what any of
-# them holds is in the cart. The context of that read covers them all.
-read_cart() {
-	local vtag found all
-	request '200|300|404' "$cart"
-	found=$status all=$context
-	: >"$work/values"
-	case $found in
-	200) cp "$work/body" "$work/values" ;;
-	300)
-		tail -n +2 "$work/body" | grep . >"$work/vtags"
-		while read -r vtag; do
-			request 200 "$cart?vtag=$vtag"
-			cat "$work/body" >>"$work/values"
-		done <"$work/vtags"
-		;;
-	esac
-	sort -u "$work/values" >"$work/cart"
-	status=$found context=$all
-}
+echo '1. The phone adds milk, and the laptop adds bread. Neither device reads the cart first.'
+update '{"add":"milk"}'
+update '{"add":"bread"}'
+expect '["bread","milk"]'
 
-cart=$endpoint/buckets/carts/keys/anna-$$-$RANDOM
+echo '2. The laptop adds tea, while the phone removes the milk with the context of its last read.'
+update '{"add":"tea"}'
+update '{"remove":"milk","context":"'"$seen"'"}'
+expect '["bread","tea"]'
 
-echo '1. The phone adds milk to the cart.'
-write "$cart" text/plain $'milk\n'
+echo '3. The laptop adds bread again, while the phone removes the bread and the tea. The phone has'
+echo '   not seen the new addition, so the bread stays.'
+update '{"add":"bread"}'
+update '{"remove_all":["bread","tea"],"context":"'"$seen"'"}'
+expect '["bread"]'
 
-echo '2. Phone and laptop both read the cart. Each device then adds an item and writes its cart'
-echo '   with the context of its read. The two writes are concurrent.'
-read_cart
-seen=$context
-write "$cart" text/plain $'bread\nmilk\n' "$seen"
-write "$cart" text/plain $'eggs\nmilk\n' "$seen"
-
-echo '3. A read returns 300 with two siblings. The merged cart is the union of their items.'
-read_cart
-[[ $status == 300 ]] || fail "the read returned $status"
-expect 'merged' 'bread eggs milk'
-
-echo '4. Write the merged cart with the context of that read. The key has one value again.'
-write "$cart" text/plain "$(cat "$work/cart")"$'\n' "$context"
-read_cart
-[[ $status == 200 ]] || fail "the read returned $status"
-expect 'one value' 'bread eggs milk'
-
-echo '5. A union cannot represent removals. The phone removes the milk while the laptop adds'
-echo '   tea. The cart of the laptop still contains the milk, so the milk reappears.'
-seen=$context
-write "$cart" text/plain $'bread\neggs\n' "$seen"
-write "$cart" text/plain $'bread\neggs\nmilk\ntea\n' "$seen"
-read_cart
-expect 'merged' 'bread eggs milk tea'
-request 204 --request DELETE --header "X-Riak-Vclock: $context" "$cart"
-
-echo '6. The server can also merge siblings. In a bucket with resolve=union, a read returns their union.'
-bucket=$endpoint/buckets/carts-united
-request 204 --request PUT --header 'Content-Type: application/json' --data '{"props":{"resolve":"union"}}' "$bucket/props"
-cart=$bucket/keys/anna-$$-$RANDOM
-write "$cart" application/json '["bread","milk"]'
-write "$cart" application/json '["eggs","milk"]'
-request 200 "$cart"
-printf '   %s   (%s)\n' "$(cat "$work/body")" "$(header X-Cartwheel-Receipt)"
-[[ $(cat "$work/body") == '["bread","eggs","milk"]' ]] || fail 'the cart is not the union of both'
-request 204 --request DELETE --header "X-Riak-Vclock: $context" "$cart"
-request 404 "$cart"
-
-echo 'Both carts were emptied.'
+request 204 --request DELETE "$bucket/keys/$key"
+request 404 "$bucket/datatypes/$key"
+echo 'The cart was deleted.'

@@ -1,20 +1,25 @@
-// Command counter increments a number from several concurrent writers in four ways: in a
-// last-write-wins bucket, with siblings but without contexts, with contexts, and with one entry per
-// writer. Only the last way counts correctly. README.md explains each result.
+// Command counter shows that a plain value loses concurrent increments, and that a counter counts
+// each of them once, even if an increment is retried. README.md explains each result.
 //
 //	CARTWHEEL_ENDPOINT=http://127.0.0.1:8098 go run ./examples/counter
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
-	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"cartwheel/client"
+)
+
+const (
+	workers             = 4
+	incrementsPerWorker = 25
 )
 
 func main() {
@@ -24,104 +29,101 @@ func main() {
 	}
 }
 
-// run shows three ways in which concurrent increments of a plain number go wrong, and then a
-// counter with one entry per writer, which loses no increment. It sets last_write_wins on the
-// bucket "counters-single".
 func run() error {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
-	list := os.Getenv("CARTWHEEL_ENDPOINT")
-	if list == "" {
-		list = "http://127.0.0.1:8098"
-	}
-	endpoints := strings.Split(list, ",")
-	// Use a single node for the first steps, because the other nodes may receive the bucket's
-	// properties slightly later.
-	c, err := client.New(client.Config{Endpoints: endpoints[:1]})
+	// The client sends its requests to the endpoints in turn.
+	c, err := client.New(client.Config{Endpoints: strings.Split(cmp.Or(os.Getenv("CARTWHEEL_ENDPOINT"), client.DefaultEndpoint), ",")})
 	if err != nil {
 		return err
 	}
 	defer c.Close()
-	one, many := client.Bucket{Name: "counters-single"}, client.Bucket{Name: "counters"}
-	if err := c.SetProperties(ctx, one, map[string]any{"last_write_wins": true}); err != nil {
+	name := client.NewRequestID() // gives each run its own keys
+	if err := incrementPlainValue(ctx, c, client.Key{Bucket: "views", Key: name}); err != nil {
 		return err
 	}
-	name := client.NewRequestID() // gives each run its own keys
-	for _, step := range []struct {
-		title    string
-		key      client.Key
-		contexts bool
-		want     []int
-		lesson   string
-	}{
-		{"one value, no context", one.Key("a-" + name), false, []int{11}, "two writers each added 1 to 10, but the result is 11, so an update was lost"},
-		{"siblings, no context", many.Key("b-" + name), false, []int{10, 11, 11}, "the values are 10 11 11"},
-		{"siblings, with context", many.Key("c-" + name), true, []int{11, 11}, "the values are 11 11"},
-	} {
-		got, err := incrementTwice(ctx, c, step.key, step.contexts)
-		if err != nil {
+	counter := client.Key{Type: "counters", Bucket: "views", Key: name}
+	if err := incrementConcurrently(ctx, c, counter); err != nil {
+		return err
+	}
+	if err := incrementWithRetry(ctx, c, counter); err != nil {
+		return err
+	}
+	_, err = c.Delete(ctx, counter, client.DeleteOptions{})
+	return err
+}
+
+// incrementPlainValue writes 10, and lets two writers add 1 to the result of the same read. It
+// prints the values that remain, and deletes the key.
+func incrementPlainValue(ctx context.Context, c *client.Client, key client.Key) error {
+	read, err := c.Put(ctx, key, client.Value{Body: []byte("10")}, client.PutOptions{ReturnBody: true})
+	if err != nil {
+		return err
+	}
+	n, err := strconv.Atoi(string(read.Values[0].Body))
+	if err != nil {
+		return err
+	}
+	for range 2 {
+		if _, err := c.Put(ctx, key, client.Value{Body: []byte(strconv.Itoa(n + 1))}, client.PutOptions{Context: read.Context}); err != nil {
 			return err
 		}
-		if !slices.Equal(got, step.want) {
-			return fmt.Errorf("%s: the values are %v, not %v", step.title, got, step.want)
-		}
-		fmt.Printf("%s: %s\n", step.title, step.lesson)
 	}
-	if err := incrementTwiceWithEntries(ctx, c, many.Key("d-"+name)); err != nil {
+	if read, err = c.Get(ctx, key, client.GetOptions{}); err != nil {
 		return err
 	}
-	return countConcurrently(ctx, endpoints, many.Key("e-"+name))
-}
-
-// incrementTwice writes 10, and then lets two writers read the key before either of them writes the
-// incremented value. If useContext is set, each writer sends the context of its read.
-// incrementTwice returns the resulting values in sorted order, and deletes the key.
-func incrementTwice(ctx context.Context, c *client.Client, key client.Key, useContext bool) ([]int, error) {
-	if _, err := c.Put(ctx, key, intValue(10), client.PutOptions{}); err != nil {
-		return nil, err
+	var values []string
+	for _, v := range read.Values {
+		values = append(values, string(v.Body))
 	}
-	var reads [2]*client.Object
-	for i := range reads {
-		var err error
-		if reads[i], err = c.Get(ctx, key, client.GetOptions{}); err != nil {
-			return nil, err
-		}
-	}
-	for _, read := range reads {
-		n, err := strconv.Atoi(string(read.Values[0].Body))
-		if err != nil {
-			return nil, err
-		}
-		var opts client.PutOptions
-		if useContext {
-			opts.Context = read.Context
-		}
-		if _, err := c.Put(ctx, key, intValue(n+1), opts); err != nil {
-			return nil, err
-		}
-	}
-	last, err := c.Get(ctx, key, client.GetOptions{})
-	if err != nil {
-		return nil, err
-	}
-	var values []int
-	for _, v := range last.Values {
-		n, err := strconv.Atoi(string(v.Body))
-		if err != nil {
-			return nil, err
-		}
-		values = append(values, n)
-	}
-	slices.Sort(values)
-	return values, deleteKey(ctx, c, key, last.Context)
-}
-
-func intValue(n int) client.Value {
-	return client.Value{ContentType: "text/plain", Body: strconv.AppendInt(nil, int64(n), 10)}
-}
-
-// deleteKey deletes the values that readContext covers.
-func deleteKey(ctx context.Context, c *client.Client, key client.Key, readContext string) error {
-	_, err := c.Delete(ctx, key, client.DeleteOptions{Context: readContext})
+	fmt.Printf("a plain value: two writers each added 1 to 10, and the key has %s\n", strings.Join(values, " and "))
+	_, err = c.Delete(ctx, key, client.DeleteOptions{Context: read.Context})
 	return err
+}
+
+// incrementConcurrently lets all workers increment a new counter, and verifies the sum.
+func incrementConcurrently(ctx context.Context, c *client.Client, key client.Key) error {
+	var wg sync.WaitGroup
+	errs := make([]error, workers)
+	for i := range workers {
+		wg.Go(func() {
+			for n := 0; n < incrementsPerWorker && errs[i] == nil; n++ {
+				_, errs[i] = c.Increment(ctx, key, 1, client.ApplyOptions{})
+			}
+		})
+	}
+	wg.Wait()
+	if err := cmp.Or(errs...); err != nil {
+		return err
+	}
+	return printAndVerify(ctx, c, key, fmt.Sprintf("a counter: %d workers added %d each", workers, incrementsPerWorker), workers*incrementsPerWorker)
+}
+
+// incrementWithRetry sends one increment twice under the same request id, as a program would after
+// a client.IndeterminateError, and verifies that it counts once.
+func incrementWithRetry(ctx context.Context, c *client.Client, key client.Key) error {
+	opts := client.ApplyOptions{RequestID: client.NewRequestID()}
+	for range 2 {
+		if _, err := c.Increment(ctx, key, 5, opts); err != nil {
+			return err
+		}
+	}
+	return printAndVerify(ctx, c, key, "a retry: an increment of 5 was sent twice", workers*incrementsPerWorker+5)
+}
+
+// printAndVerify prints the value of the counter after the given step, and fails unless it is want.
+func printAndVerify(ctx context.Context, c *client.Client, key client.Key, step string, want int64) error {
+	read, err := c.GetTyped(ctx, key, client.TypedGetOptions{})
+	if err != nil {
+		return err
+	}
+	n, err := read.Counter()
+	if err != nil {
+		return err
+	}
+	fmt.Printf("%s, and the value is %d\n", step, n)
+	if n != want {
+		return fmt.Errorf("the value should be %d", want)
+	}
+	return nil
 }

@@ -100,9 +100,8 @@ func TestExamplesReportFailures(t *testing.T) {
 	lastWriteWins := "http://" + d.HTTPAddr(0)
 	unreachable := "http://" + e2e.Addr(lab.AllocatePorts(t, 0))
 	for _, c := range []struct{ command, endpoint, want string }{
-		{"examples/cart/cart.sh", lastWriteWins, "the read returned 200"},
+		{"examples/cart/siblings.sh", lastWriteWins, "the read returned 200"},
 		{"examples/sessions/sessions.sh", lastWriteWins, `expected {"page":7,"theme":"dark","user":"anna"}`},
-		{"go run ./examples/counter", lastWriteWins, "counter: siblings, no context: the values are [11]"},
 		{"examples/cart/cart.sh", unreachable, "is a cluster running there"},
 		{"examples/sessions/sessions.sh", unreachable, "is a cluster running there"},
 		{"go run ./examples/cart", unreachable, "no endpoint answered"},
