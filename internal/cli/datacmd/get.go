@@ -61,6 +61,7 @@ See docs/concepts/vector-clocks.md and docs/develop/data-types.md.`,
 				// Use GET even for --context-only, because the response to a HEAD request cannot
 				// explain a failure.
 				obj, err := c.Get(cmd.Context(), key, opts)
+				err = explainMissingType(cmd.Context(), c, key, opts.Quorum, err)
 				if err == nil && !show.contextOnly && opts.VTag == "" {
 					var typed *client.TypedValue
 					if typed, err = readTyped(cmd.Context(), c, key, opts.Quorum, obj); typed != nil {

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
 	"time"
 
 	"cartwheel/client"
@@ -42,6 +43,17 @@ func readTyped(ctx context.Context, c *client.Client, key client.Key, q client.Q
 	}
 	value.Context = cmp.Or(value.Context, obj.Context) // the types without removals need a context only for a delete
 	return value, nil
+}
+
+// explainMissingType returns err, the error of a plain read, unless the key is in a built-in bucket type that no update has
+// created yet. The plain read reports an unknown bucket type in that case, but the key is simply not found.
+func explainMissingType(ctx context.Context, c *client.Client, key client.Key, q client.Quorum, err error) error {
+	if rejected, ok := errors.AsType[*client.StatusError](err); ok && rejected.Status == http.StatusNotFound && key.Type != "" {
+		if _, typedErr := c.GetTyped(ctx, key, client.TypedGetOptions{Quorum: q}); errors.Is(typedErr, client.ErrNotFound) {
+			return typedErr
+		}
+	}
+	return err
 }
 
 // typedJSON is the output of --json for a value of a data type.

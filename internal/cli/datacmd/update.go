@@ -13,6 +13,7 @@ import (
 	"cartwheel/internal/cli/connect"
 	"cartwheel/internal/cli/errmsg"
 	"cartwheel/internal/cli/exit"
+	"cartwheel/internal/cli/output"
 )
 
 // newIncrCmd returns "incr", which adds an amount to a counter and prints the new value.
@@ -146,6 +147,9 @@ func (u *updateFlags) apply(cmd *cobra.Command, remote *connect.Remote, args []s
 		}
 		if err != nil {
 			return errmsg.WithRequestID(err, u.opts.RequestID)
+		}
+		if u.opts.ReturnValue && len(value.JSON) == 0 {
+			output.Warn(cmd.ErrOrStderr(), "cartwheel: the update succeeded, but the value has already expired, or was deleted or replaced")
 		}
 		return u.show.printTyped(cmd.OutOrStdout(), cmd.ErrOrStderr(), u.key, value)
 	})

@@ -22,7 +22,7 @@ func echoUpdates(f *clitest.FakeNode) {
 			http.Error(w, "W-value unsatisfied: 1/2", http.StatusServiceUnavailable)
 		case r.Method == http.MethodPut:
 			http.Error(w, "this bucket has the data type set, so it does not accept plain values", http.StatusConflict)
-		case query.Has("returnvalue"):
+		case query.Has("returnvalue") && !strings.HasSuffix(r.URL.Path, "/gone"):
 			_, _ = w.Write(body)
 		case query.Has("returnbody"):
 			fmt.Fprintf(w, `{"type":"set","value":%s}`, body)
@@ -55,6 +55,7 @@ func TestIncr(t *testing.T) {
 		{"incr b k -5 --type", 2, "", []string{"flag needs an argument: --type"}},
 		{"incr b k -x", 2, "", []string{"unknown shorthand flag"}},
 		{"incr b k -q --json", 2, "", []string{"--quiet cannot be combined"}},
+		{"incr b gone", 0, "", []string{"the update succeeded, but"}},
 		{"incr b down", 5, "", []string{"W-value unsatisfied", "retry safely with --request-id"}},
 		{"put b k v --type sets", 1, "", []string{"cartwheel incr", "cartwheel update"}},
 	} {
