@@ -48,7 +48,7 @@ func newAuthServer(t testing.TB, mode auth.Mode, rate int) *authServer {
 	add("write", auth.Write)
 	add("admin", auth.Admin)
 	add("other", auth.Admin, "*/c*")
-	add("owner", auth.Admin, "t/b", "b")
+	add("owner", auth.Admin, "t/b", "counters/b", "b")
 	gate, err := auth.Open(auth.Config{Settings: s, Logger: slog.New(slog.NewTextHandler(&g.log, nil))})
 	if err != nil {
 		t.Fatal(err)

@@ -8,6 +8,7 @@ import (
 	"net/http/httptest"
 	"runtime/debug"
 	"slices"
+	"strings"
 	"testing"
 
 	"cartwheel/quorum"
@@ -61,6 +62,9 @@ func BenchmarkRequest(b *testing.B) {
 	key := ring.Key{Bucket: "carts", Key: "user-17"}
 	c.storeDirectly(key, vclock.Write{ContentType: "application/json", Value: value})
 	coordinator := &constantCoordinator{c.records[key.Name()].Object, c.receipt(quorum.Options{N: 3}, 2)}
+	plain := coordinator.object
+	wantResponse(b, do(c.newAPI(b), "POST", "/buckets/carts/counters/n", "1"), 204, "")
+	counter := c.records[ring.Key{Type: ring.DefaultType, Bucket: "carts", Key: "n"}.Name()].Object
 	a, err := New(Config{Coordinator: coordinator, Properties: c, Node: c})
 	if err != nil {
 		b.Fatal(err)
@@ -81,15 +85,21 @@ func BenchmarkRequest(b *testing.B) {
 		{"put/context", "PUT", "/buckets/carts/keys/user-17", http.Header{"Content-Type": {"application/json"}, "X-Riak-Vclock": {context}}, 204, 7},
 		{"put/meta", "PUT", "/buckets/carts/keys/user-17", http.Header{"Content-Type": {"application/json"}, "X-Riak-Meta-Color": {"blue"}}, 204, 7},
 		{"put/retry", "PUT", "/buckets/carts/keys/user-17", http.Header{"Content-Type": {"application/json"}, "Idempotency-Key": {"order-17"}}, 204, 0},
+		{"counter/get", "GET", "/buckets/carts/counters/n", http.Header{"Accept": {"*/*"}}, 200, 14},
+		{"counter/post", "POST", "/buckets/carts/counters/n", http.Header{}, 204, 10},
 		{"ping", "GET", "/ping", http.Header{}, 200, 4},
 	} {
 		b.Run(bench.name, func(b *testing.B) {
+			value := value
+			if coordinator.object = plain; strings.HasPrefix(bench.name, "counter") {
+				value, coordinator.object = []byte("1"), counter
+			}
 			body := bytes.NewReader(value)
 			r := httptest.NewRequest(bench.method, bench.target, nil)
 			r.Header = bench.header
 			w := &nopWriter{header: http.Header{}}
 			once := func() {
-				if bench.method == "PUT" {
+				if bench.method != "GET" {
 					body.Reset(value)
 					r.Body, r.ContentLength = io.NopCloser(body), int64(len(value))
 				}

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"cartwheel/internal/data/crdt"
 	"cartwheel/internal/data/listing"
 	"cartwheel/internal/data/props"
 	"cartwheel/internal/monitor/health"
@@ -163,6 +164,9 @@ func (c *fakeCluster) Put(_ context.Context, r quorum.PutRequest) (quorum.PutRes
 	if err := checkOptions(r.Options, map[string]quorum.Level{"w": r.W, "pw": r.PW, "dw": r.DW, "node_confirms": r.NodeConfirms}); err != nil {
 		return quorum.PutResult{}, err
 	}
+	if r.Update != nil {
+		return c.applyUpdate(r)
+	}
 	record := c.records[r.Key.Name()]
 	if r.RequestID == (vclock.RequestID{}) || !slices.Contains(c.requestIDs[r.Key.Name()], r.RequestID) {
 		if r.RequestID != (vclock.RequestID{}) {
@@ -183,6 +187,9 @@ func (c *fakeCluster) Delete(ctx context.Context, r quorum.DeleteRequest) (quoru
 	c.deletes = append(c.deletes, r)
 	object := c.records[r.Key.Name()].Object
 	c.mu.Unlock()
+	if r.DataType != crdt.None {
+		return c.deleteTyped(ctx, r, object)
+	}
 	if !r.HasContext {
 		if shown := object.Shown(); len(shown) == 0 || shown[0].Deleted {
 			return quorum.DeleteResult{NotFound: true, Object: object, Receipt: c.receipt(r.Options, 0)}, nil

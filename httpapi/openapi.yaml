@@ -12,7 +12,7 @@ info:
 
     These errors can occur on any path. A method that is not listed for the path returns 405 with an `Allow` header, and
     an unknown method such as PATCH returns 501. An unknown path returns 404, or 501 if it belongs to a Riak feature
-    that Cartwheel lacks (index queries, counters, data types, MapReduce, link walking and search). A write from a web
+    that Cartwheel lacks (index queries, MapReduce, link walking and search). A write from a web
     page on another host returns 403, and a `Host` name that the node does not allow returns 421. Headers larger than
     256 KiB return 431. An internal error returns 500. A node that is overloaded, starting or shutting down returns 503
     with `Retry-After`. If a request has several problems, the response reports the first problem that the node finds.
@@ -22,7 +22,7 @@ info:
     empty `security` list need no token. A client that exceeds its rate limit receives 429 with `Retry-After`.
     docs/operate/tokens.md lists the role that each operation requires.
 
-    Any response about objects, batches, lists or properties can have the header `X-Cartwheel-Warning`. The header names
+    Any response about objects, data types, batches, lists or properties can have `X-Cartwheel-Warning`. This header names
     query parameters that are unknown or have no effect on the request. A warning never changes the status or the body.
 
     Object metadata is sent in headers whose names the client chooses: `X-Riak-Meta-NAME` (returned in lower case),
@@ -37,6 +37,7 @@ security:
   - certificate: []
 tags:
   - {name: objects, description: "Read, write and delete objects."}
+  - {name: data types, description: "Read and update counters, sets, maps and HyperLogLog sketches."}
   - {name: lists, description: List keys and buckets.}
   - {name: batches, description: Run many operations in one request.}
   - {name: properties, description: Read and change the properties of buckets and bucket types.}
@@ -65,6 +66,7 @@ paths:
         - {$ref: "#/components/parameters/timeout"}
         - {$ref: "#/components/parameters/vtag"}
         - {$ref: "#/components/parameters/format"}
+        - {$ref: "#/components/parameters/include_sketch"}
         - {$ref: "#/components/parameters/ifMatch"}
         - {$ref: "#/components/parameters/ifNoneMatch"}
         - {$ref: "#/components/parameters/ifModifiedSince"}
@@ -323,6 +325,7 @@ paths:
         "400": {$ref: "#/components/responses/Refused"}
         "404": {$ref: "#/components/responses/UnknownType"}
         "408": {$ref: "#/components/responses/Refused"}
+        "409": {$ref: "#/components/responses/WrongDataType"}
         "413": {$ref: "#/components/responses/Refused"}
         "414": {$ref: "#/components/responses/Refused"}
         "415": {$ref: "#/components/responses/Refused"}
@@ -405,13 +408,186 @@ paths:
       requestBody: {$ref: "#/components/requestBodies/Value"}
       responses: *storeAnswers
 
+  /types/{type}/buckets/{bucket}/datatypes/{key}:
+    parameters:
+      - {$ref: "#/components/parameters/type"}
+      - {$ref: "#/components/parameters/bucket"}
+      - {$ref: "#/components/parameters/key"}
+    get:
+      operationId: getDataType
+      tags: [data types]
+      summary: Read a counter, set, map or HyperLogLog estimate.
+      parameters: &dataTypeRead
+        - {$ref: "#/components/parameters/r"}
+        - {$ref: "#/components/parameters/pr"}
+        - {$ref: "#/components/parameters/node_confirms"}
+        - {$ref: "#/components/parameters/notfound_ok"}
+        - {$ref: "#/components/parameters/basic_quorum"}
+        - {$ref: "#/components/parameters/read_repair"}
+        - {$ref: "#/components/parameters/sloppy_quorum"}
+        - {$ref: "#/components/parameters/consistency"}
+        - {$ref: "#/components/parameters/typedTimeout"}
+        - {$ref: "#/components/parameters/include_context"}
+        - {$ref: "#/components/parameters/include_sketch"}
+      responses: &dataTypeReadResponses
+        "200": {$ref: "#/components/responses/TypedValue"}
+        "301": {$ref: "#/components/responses/CounterRedirect"}
+        "400": {$ref: "#/components/responses/Refused"}
+        "403": {$ref: "#/components/responses/WrongDataType"}
+        "404": {$ref: "#/components/responses/TypedNotFound"}
+        "409": {$ref: "#/components/responses/WrongDataType"}
+        "414": {$ref: "#/components/responses/Refused"}
+        "503": {$ref: "#/components/responses/Unsatisfied"}
+    head: {operationId: headDataType, tags: [data types], summary: Read the headers of a value of a data type., parameters: *dataTypeRead, responses: *dataTypeReadResponses}
+    post:
+      operationId: updateDataType
+      tags: [data types]
+      summary: Apply an operation to a counter, set, map or HyperLogLog sketch.
+      description: |
+        The operation is applied as a whole or not at all. The first valid request in one of the built-in bucket types
+        (`counters`, `sets`, `gsets`, `maps` and `hlls`) creates that type, if the caller may create bucket types.
+        Conditional headers return 400, and a `Content-Type` other than `application/json` returns 406.
+      parameters: &dataTypeUpdate
+        - {$ref: "#/components/parameters/w"}
+        - {$ref: "#/components/parameters/dw"}
+        - {$ref: "#/components/parameters/pw"}
+        - {$ref: "#/components/parameters/sync_on_write"}
+        - {$ref: "#/components/parameters/asis"}
+        - {$ref: "#/components/parameters/r"}
+        - {$ref: "#/components/parameters/pr"}
+        - {$ref: "#/components/parameters/node_confirms"}
+        - {$ref: "#/components/parameters/notfound_ok"}
+        - {$ref: "#/components/parameters/basic_quorum"}
+        - {$ref: "#/components/parameters/read_repair"}
+        - {$ref: "#/components/parameters/sloppy_quorum"}
+        - {$ref: "#/components/parameters/consistency"}
+        - {$ref: "#/components/parameters/typedTimeout"}
+        - {$ref: "#/components/parameters/typedReturnbody"}
+        - {$ref: "#/components/parameters/include_context"}
+        - {$ref: "#/components/parameters/include_sketch"}
+        - {$ref: "#/components/parameters/updateContext"}
+        - {$ref: "#/components/parameters/requestId"}
+        - {$ref: "#/components/parameters/attempt"}
+        - {$ref: "#/components/parameters/idempotencyKey"}
+        - {$ref: "#/components/parameters/expires"}
+        - {$ref: "#/components/parameters/contentMD5"}
+      requestBody: {$ref: "#/components/requestBodies/Operation"}
+      responses:
+        "200": {$ref: "#/components/responses/TypedValue"}
+        "204": {$ref: "#/components/responses/Updated"}
+        "301": {$ref: "#/components/responses/CounterRedirect"}
+        "400": {$ref: "#/components/responses/Refused"}
+        "403": {$ref: "#/components/responses/WrongDataType"}
+        "404": {$ref: "#/components/responses/UnknownType"}
+        "406": {$ref: "#/components/responses/Refused"}
+        "408": {$ref: "#/components/responses/Refused"}
+        "409": {$ref: "#/components/responses/WrongDataType"}
+        "412": {$ref: "#/components/responses/NotPresent"}
+        "413": {$ref: "#/components/responses/Refused"}
+        "414": {$ref: "#/components/responses/Refused"}
+        "415": {$ref: "#/components/responses/Refused"}
+        "422": {$ref: "#/components/responses/Refused"}
+        "503": {$ref: "#/components/responses/Unsatisfied"}
+
+  /types/{type}/buckets/{bucket}/datatypes:
+    parameters:
+      - {$ref: "#/components/parameters/type"}
+      - {$ref: "#/components/parameters/bucket"}
+    post:
+      operationId: createDataType
+      tags: [data types]
+      summary: Apply an operation to a new key that the node generates.
+      parameters: *dataTypeUpdate
+      requestBody: {$ref: "#/components/requestBodies/Operation"}
+      responses:
+        "201": {$ref: "#/components/responses/TypedCreated"}
+        "400": {$ref: "#/components/responses/Refused"}
+        "403": {$ref: "#/components/responses/WrongDataType"}
+        "404": {$ref: "#/components/responses/UnknownType"}
+        "406": {$ref: "#/components/responses/Refused"}
+        "408": {$ref: "#/components/responses/Refused"}
+        "412": {$ref: "#/components/responses/NotPresent"}
+        "413": {$ref: "#/components/responses/Refused"}
+        "414": {$ref: "#/components/responses/Refused"}
+        "415": {$ref: "#/components/responses/Refused"}
+        "422": {$ref: "#/components/responses/Refused"}
+        "503": {$ref: "#/components/responses/Unsatisfied"}
+
+  /buckets/{bucket}/counters/{key}:
+    parameters:
+      - {$ref: "#/components/parameters/bucket"}
+      - {$ref: "#/components/parameters/key"}
+    get:
+      operationId: getCounter
+      tags: [data types]
+      summary: Read a counter in a bucket of the default type.
+      parameters: &counterRead
+        - {$ref: "#/components/parameters/r"}
+        - {$ref: "#/components/parameters/pr"}
+        - {$ref: "#/components/parameters/node_confirms"}
+        - {$ref: "#/components/parameters/notfound_ok"}
+        - {$ref: "#/components/parameters/basic_quorum"}
+        - {$ref: "#/components/parameters/read_repair"}
+        - {$ref: "#/components/parameters/sloppy_quorum"}
+        - {$ref: "#/components/parameters/consistency"}
+        - {$ref: "#/components/parameters/typedTimeout"}
+      responses: &counterReadResponses
+        "200": {$ref: "#/components/responses/Counter"}
+        "400": {$ref: "#/components/responses/Refused"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        "409": {$ref: "#/components/responses/WrongDataType"}
+        "414": {$ref: "#/components/responses/Refused"}
+        "503": {$ref: "#/components/responses/Unsatisfied"}
+    head: {operationId: headCounter, tags: [data types], summary: Read the headers of a counter., parameters: *counterRead, responses: *counterReadResponses}
+    post:
+      operationId: incrementCounter
+      tags: [data types]
+      summary: Add an amount to a counter in a bucket of the default type.
+      description: The bucket must keep siblings. Conditional headers and `X-Riak-Vclock` return 400.
+      parameters:
+        - {$ref: "#/components/parameters/w"}
+        - {$ref: "#/components/parameters/dw"}
+        - {$ref: "#/components/parameters/pw"}
+        - {$ref: "#/components/parameters/sync_on_write"}
+        - {$ref: "#/components/parameters/asis"}
+        - {$ref: "#/components/parameters/r"}
+        - {$ref: "#/components/parameters/pr"}
+        - {$ref: "#/components/parameters/node_confirms"}
+        - {$ref: "#/components/parameters/notfound_ok"}
+        - {$ref: "#/components/parameters/basic_quorum"}
+        - {$ref: "#/components/parameters/read_repair"}
+        - {$ref: "#/components/parameters/sloppy_quorum"}
+        - {$ref: "#/components/parameters/consistency"}
+        - {$ref: "#/components/parameters/typedTimeout"}
+        - {$ref: "#/components/parameters/returnvalue"}
+        - {$ref: "#/components/parameters/requestId"}
+        - {$ref: "#/components/parameters/attempt"}
+        - {$ref: "#/components/parameters/idempotencyKey"}
+        - {$ref: "#/components/parameters/expires"}
+        - {$ref: "#/components/parameters/contentMD5"}
+      requestBody:
+        required: true
+        description: A signed 64-bit integer in decimal, with an optional final line break. Content-Type is ignored.
+        content: {"*/*": {}}
+      responses:
+        "200": {$ref: "#/components/responses/Counter"}
+        "204": {$ref: "#/components/responses/Updated"}
+        "400": {$ref: "#/components/responses/Refused"}
+        "408": {$ref: "#/components/responses/Refused"}
+        "409": {$ref: "#/components/responses/WrongDataType"}
+        "413": {$ref: "#/components/responses/Refused"}
+        "414": {$ref: "#/components/responses/Refused"}
+        "415": {$ref: "#/components/responses/Refused"}
+        "422": {$ref: "#/components/responses/Refused"}
+        "503": {$ref: "#/components/responses/Unsatisfied"}
+
   /buckets/{bucket}/batch:
     parameters:
       - {$ref: "#/components/parameters/bucket"}
     post:
       operationId: batch
       tags: [batches]
-      summary: Run up to 1,000 gets, puts and deletes on one bucket.
+      summary: Run up to 1,000 gets, puts, deletes and updates on one bucket.
       description: |
         Each line of the request body is one operation. The response has one result line for each operation, in the same
         order. A batch is not atomic: each operation succeeds or fails on its own, and concurrent readers may see only
@@ -423,6 +599,7 @@ paths:
         Conditional headers, `X-Riak-Vclock` and `X-Cartwheel-Request-Id` apply to a single object, so a batch with any
         of these headers returns 400.
       parameters: &batch
+        - {$ref: "#/components/parameters/include_sketch"}
         - {$ref: "#/components/parameters/r"}
         - {$ref: "#/components/parameters/pr"}
         - {$ref: "#/components/parameters/w"}
@@ -458,8 +635,9 @@ paths:
       - {$ref: "#/components/parameters/bucket"}
     post:
       operationId: batchTyped
+      description: A batch with a valid update line creates a built-in bucket type that does not exist yet.
       tags: [batches]
-      summary: Run up to 1,000 gets, puts and deletes on one typed bucket.
+      summary: Run up to 1,000 gets, puts, deletes and updates on one typed bucket.
       parameters: *batch
       requestBody: {$ref: "#/components/requestBodies/Batch"}
       responses:
@@ -862,6 +1040,12 @@ components:
     asis: {name: asis, in: query, description: "`true` is rejected, because every write must be assigned a new version.", schema: {type: string, enum: ["false", default]}}
     returnbody: {name: returnbody, in: query, description: "Return the stored object, as a read after the write would.", schema: {type: string, enum: ["true", "false"]}}
     timeout: {name: timeout, in: query, description: "The timeout for the whole request in milliseconds, up to 5 minutes. With 0 or less, the request times out immediately.", schema: {type: integer, default: 60000}}
+    typedTimeout: {name: timeout, in: query, description: "The timeout for the whole request in milliseconds, up to 5 minutes. 0 selects the default.", schema: {type: integer, minimum: 0, default: 60000}}
+    typedReturnbody: {name: returnbody, in: query, description: Return the value after the operation., schema: {$ref: "#/components/schemas/Switch"}}
+    returnvalue: {name: returnvalue, in: query, description: Return the value of the counter after the increment., schema: {type: string, enum: ["true", "false"]}}
+    include_context: {name: include_context, in: query, description: "With `false`, the response omits the context of a set or map.", schema: {$ref: "#/components/schemas/Switch"}}
+    include_sketch: {name: include_sketch, in: query, description: "With `true`, the JSON form of an hll includes its sketch.", schema: {$ref: "#/components/schemas/Switch"}}
+    updateContext: {name: X-Riak-Vclock, in: header, description: An alternative to the member `context` of an operation on a set or map., schema: {type: string}}
     vtag: {name: vtag, in: query, description: Return only the sibling with this vtag., schema: {type: string}}
     format:
       name: format
@@ -907,6 +1091,10 @@ components:
     Properties:
       required: true
       content: {application/json: {schema: {$ref: "#/components/schemas/Properties"}}}
+    Operation:
+      required: true
+      description: One operation of up to 1 MiB.
+      content: {application/json: {schema: {$ref: "#/components/schemas/Operation"}}}
     Batch:
       required: true
       description: One operation per line, up to 1,000 lines and 8 MiB. Blank lines are ignored.
@@ -1021,8 +1209,68 @@ components:
     Deleted:
       description: A tombstone was written.
       headers: {X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}, X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}}
+    TypedValue:
+      description: The value, which is the result of all operations that the replicas have seen.
+      headers:
+        X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}
+        X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}
+        X-Cartwheel-Expires: {$ref: "#/components/headers/Expires"}
+      content: {application/json: {schema: {$ref: "#/components/schemas/TypedValue"}}}
+    TypedCreated:
+      description: The operation was applied to the key in `Location`. The body is empty unless `returnbody` is set.
+      headers:
+        X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}
+        X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}
+        X-Cartwheel-Expires: {$ref: "#/components/headers/Expires"}
+        Location: {$ref: "#/components/headers/Location"}
+      content: {text/plain: {}, application/json: {schema: {$ref: "#/components/schemas/TypedValue"}}}
+    TypedNotFound:
+      description: The key has no value (JSON), or the bucket type does not exist and is not a built-in type (text).
+      headers:
+        X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}
+        X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}
+      content:
+        text/plain: {}
+        application/json:
+          schema:
+            type: object
+            required: [type, error]
+            additionalProperties: false
+            properties: {type: {$ref: "#/components/schemas/DataType"}, error: {type: string, const: notfound}}
+    Counter:
+      description: The value of the counter as a decimal number, without a line break.
+      headers:
+        X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}
+        X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}
+        X-Cartwheel-Expires: {$ref: "#/components/headers/Expires"}
+      content: {text/plain: {}}
+    Updated:
+      description: |
+        The operation was applied. If the request asked for the value, a warning says why there is none to return.
+      headers:
+        X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}
+        X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}
+    CounterRedirect:
+      description: The bucket type is `default`, which has only the counters at `Location`. Nothing was read or changed.
+      headers: {X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}, Location: {schema: {type: string}}}
+      content: {text/plain: {}}
+    WrongDataType:
+      description: |
+        With 403, the bucket type has no data type, or the caller may not create the built-in type. With 409, the key
+        has a value of another type, the bucket does not accept plain values, or the bucket of a counter does not keep
+        siblings. Nothing was changed.
+      headers:
+        X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}
+        X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}
+      content: {text/plain: {}, application/json: {schema: {$ref: "#/components/schemas/BatchAnswer"}}}
+    NotPresent:
+      description: The operation has no context and removes an element or field that does not exist. Nothing was changed.
+      headers:
+        X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}
+        X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}
+      content: {text/plain: {}}
     ConditionFailed:
-      description: The object does not satisfy the request's conditional headers, or it has too many siblings (409).
+      description: The object does not satisfy the request's conditional headers. The status 409 can also mean that the object has too many siblings, or that its bucket has a data type and accepts no plain values.
       headers: {X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}, X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}}
       content: {text/plain: {}, application/json: {schema: {$ref: "#/components/schemas/BatchAnswer"}}}
     ContextRequired:
@@ -1168,12 +1416,49 @@ components:
         count: {type: integer, minimum: 0}
         continuation: {type: string}
         error: {type: string}
+    DataType: {type: string, enum: [counter, set, gset, map, hll]}
+    Operation:
+      description: |
+        For a counter, an integer, `"increment"`, `"decrement"`, or an object with one of the members `increment` and
+        `decrement`. For the other types, an object with the members that the type supports.
+      anyOf:
+        - {type: integer}
+        - {type: string, enum: [increment, decrement]}
+        - type: object
+          additionalProperties: false
+          properties:
+            increment: {type: integer}
+            decrement: {type: integer}
+            add: {type: string, description: "An element to add to a set, gset or hll."}
+            add_all: {type: array, items: {type: string}}
+            remove: {description: "An element of a set, or one or several field names of a map.", anyOf: [{type: string}, {type: array, items: {type: string}}]}
+            remove_all: {type: array, items: {type: string}, description: The elements to remove from a set.}
+            merge: {type: string, contentEncoding: base64, description: The `sketch` of another hll.}
+            update:
+              type: object
+              additionalProperties: true
+              description: |
+                An operation for each field of a map. A field's name ends with `_counter`, `_set`, `_map`, `_register`
+                (whose operation is a string) or `_flag` (whose operation is `"enable"` or `"disable"`).
+            context: {type: string, description: "The context of a read of this set or map. The removals then affect only what that read has seen."}
+    TypedValue:
+      type: object
+      required: [type, value]
+      additionalProperties: false
+      properties:
+        type: {$ref: "#/components/schemas/DataType"}
+        value:
+          description: "An integer for a counter or hll, the elements in byte order for a set or gset, or the fields of a map."
+          anyOf: [{type: integer}, {type: array, items: {type: string}}, {type: object, additionalProperties: true}]
+        context: {type: string, description: Only sets and maps have a context. Send it with an operation that removes something.}
+        sketch: {type: string, contentEncoding: base64, description: "The sketch of an hll, with `include_sketch=true`."}
     BatchLine:
       type: object
       required: [op, key]
       additionalProperties: false
       properties:
-        op: {type: string, enum: [get, put, delete]}
+        op: {type: string, enum: [get, put, delete, update]}
+        update: {$ref: "#/components/schemas/Operation"}
         key: {type: string, minLength: 1}
         value: {type: string, description: The value of a put. A put must have either this field or `base64`.}
         base64: {type: string, contentEncoding: base64}
@@ -1185,8 +1470,8 @@ components:
         indexes:
           type: object
           additionalProperties: {anyOf: [{type: string}, {type: integer}, {type: array, items: {anyOf: [{type: string}, {type: integer}]}}]}
-        context: {type: string, description: The context for a put or delete.}
-        request_id: {type: string, description: The request id for a put or delete. A retry with the same id is not stored a second time., pattern: "^[0-9A-Fa-f]{32}$"}
+        context: {type: string, description: "The context for a put, delete or update."}
+        request_id: {type: string, description: "The request id for a put, delete or update. A retry with the same id is not stored a second time.", pattern: "^[0-9A-Fa-f]{32}$"}
     BatchAnswer:
       type: object
       required: [status]
@@ -1208,7 +1493,11 @@ components:
         link: {$ref: "#/components/schemas/BatchValue/properties/link"}
         meta: {$ref: "#/components/schemas/BatchValue/properties/meta"}
         indexes: {$ref: "#/components/schemas/BatchValue/properties/indexes"}
-        value: {$ref: "#/components/schemas/BatchValue/properties/value"}
+        type: {$ref: "#/components/schemas/DataType"}
+        sketch: {$ref: "#/components/schemas/TypedValue/properties/sketch"}
+        value:
+          description: A string for a plain value. If the result has the field `type`, the value of that data type as JSON.
+          anyOf: [{$ref: "#/components/schemas/BatchValue/properties/value"}, {$ref: "#/components/schemas/TypedValue/properties/value"}]
         base64: {$ref: "#/components/schemas/BatchValue/properties/base64"}
     BatchValue:
       type: object
@@ -1237,7 +1526,7 @@ components:
         ring_members: {type: array, items: {type: string}}
         ring_num_members: {type: integer}
         node_gets_total: {type: integer}
-        node_puts_total: {type: integer, description: "The number of writes, including deletes."}
+        node_puts_total: {type: integer, description: "The number of writes, including deletes and updates of data types."}
         read_repairs_total: {type: integer}
         storage_fenced: {type: boolean, description: True if this node's store is in read-only mode.}
     Cluster:

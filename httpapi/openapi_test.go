@@ -109,6 +109,17 @@ func TestOpenAPIHasEveryParameter(t *testing.T) {
 			t.Errorf("batches below %s: %v, the API has %v", root, got, want)
 		}
 	}
+	for path, methods := range map[string][]string{
+		"/buckets/{bucket}/counters/{key}":               {"GET", "POST"},
+		"/types/{type}/buckets/{bucket}/datatypes/{key}": {"GET", "POST"},
+		"/types/{type}/buckets/{bucket}/datatypes":       {"POST"},
+	} {
+		for _, m := range methods {
+			if got, want := named(path, m), declaredParams(a, path, m); !slices.Equal(got, want) {
+				t.Errorf("%s %s: %v, the API has %v", m, path, got, want)
+			}
+		}
+	}
 	for _, path := range []string{
 		"/buckets/{bucket}/keys", "/types/{type}/buckets/{bucket}/keys", "/riak/{bucket}", "/buckets", "/types/{type}/buckets", "/riak",
 	} {

@@ -29,10 +29,12 @@ var routePermissions = map[[len(callers)]int][]string{
 	{401, served, served, served, 403, served}: {
 		"GET /buckets/{bucket}/keys/{key}", "GET /buckets/{bucket}/keys", "GET /buckets/{bucket}/props", "POST /buckets/{bucket}/batch",
 		"GET /riak/{bucket}/{key}", "GET /riak/{bucket}", "GET /cluster/explain",
+		"GET /buckets/{bucket}/counters/{key}", "GET /buckets/{bucket}/datatypes/{key}",
 	},
 	{401, 403, served, served, 403, served}: {
 		"PUT /buckets/{bucket}/keys/{key}", "POST /buckets/{bucket}/keys/{key}", "DELETE /buckets/{bucket}/keys/{key}",
 		"POST /buckets/{bucket}/keys",
+		"POST /buckets/{bucket}/counters/{key}", "POST /buckets/{bucket}/datatypes/{key}", "POST /buckets/{bucket}/datatypes",
 		"PUT /riak/{bucket}/{key}", "POST /riak/{bucket}/{key}", "DELETE /riak/{bucket}/{key}", "POST /riak/{bucket}",
 	},
 	{401, 403, 403, served, 403, served}: {
@@ -67,8 +69,13 @@ func TestEveryRouteEnforcesItsPermission(t *testing.T) {
 			if public := op.Security != nil && len(*op.Security) == 0; public != (row[0] == served) {
 				t.Errorf("%s %s has another security in openapi.yaml", method, path)
 			}
+			target := filled.Replace(path)
+			if strings.Contains(path, "/datatypes") {
+				// In a type without a data type, these routes return 403 for every caller.
+				target = strings.Replace(target, "/types/t/", "/types/counters/", 1)
+			}
 			status := func(at *authServer, tokenName string) int {
-				return at.doAs(tokenName, method, filled.Replace(path), `{"props":{}}`, "Content-Type", "application/json").StatusCode
+				return at.doAs(tokenName, method, target, `{"props":{}}`, "Content-Type", "application/json").StatusCode
 			}
 			for i, wanted := range row {
 				if wanted == served {

@@ -51,6 +51,8 @@ func TestOpenAPIMatchesResponses(t *testing.T) {
 		d.checkGeneratedKeys("/buckets/b/keys", "")
 		d.checkGeneratedKeys("/types/T/buckets/b/keys", "/types/U/buckets/b/keys")
 		d.checkGeneratedKeys("/riak/b", "")
+		d.checkDataTypes()
+		d.checkCounters()
 		d.checkLists()
 		d.checkBatches()
 		d.checkBucketDrops()
@@ -67,6 +69,8 @@ func TestOpenAPIMatchesResponses(t *testing.T) {
 			"507": "takes 8 MiB of properties; the tests of httpapi have it",
 			"501": "every node can change its members",
 			"202": "a change of the members is tested by itself",
+			// The tests of httpapi store a plain value in a bucket with a data type, which the API does not allow.
+			"GET " + dataTypePath + " 409": "-", "HEAD " + dataTypePath + " 409": "-", "POST " + dataTypePath + " 409": "-",
 			// These need a membership change in progress.
 			"POST /cluster/change 409": "-", "POST /cluster/change/cancel 204": "-",
 			// These need a token, or a client on the node's machine.
@@ -478,6 +482,8 @@ func (d *apiDriver) checkBodyTimeouts() {
 			switch {
 			case strings.HasSuffix(path, "/batch"):
 				kind = asBatch[1]
+			case strings.Contains(path, "/datatypes"):
+				path, kind = strings.Replace(path, "/T/", "/sets/", 1), asProps[1]
 			case strings.HasSuffix(path, "/props"), m == "PUT" && template == "/riak/{bucket}":
 				kind = asProps[1]
 			}

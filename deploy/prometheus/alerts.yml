@@ -5,15 +5,15 @@ groups:
     rules:
       - alert: CartwheelRequestsFail
         expr: >-
-          sum by (job) (rate(cartwheel_requests_total{op=~"get|put|delete",code=~"5.."}[5m]))
-          > 0.01 * sum by (job) (rate(cartwheel_requests_total{op=~"get|put|delete"}[5m]))
+          sum by (job) (rate(cartwheel_requests_total{op=~"get|put|delete|update",code=~"5.."}[5m]))
+          > 0.01 * sum by (job) (rate(cartwheel_requests_total{op=~"get|put|delete|update"}[5m]))
         for: 2m
         labels: {severity: critical}
         annotations:
           summary: More than 1% of the requests to cluster {{ $labels.job }} are failing.
           description: Run "cartwheel status" to find nodes that are down or read-only. If the cluster is healthy, the nodes are overloaded.
       - alert: CartwheelRequestsSlow
-        expr: histogram_quantile(0.99, sum by (job, instance, le) (rate(cartwheel_request_seconds_bucket{op=~"get|put|delete"}[5m]))) > 1
+        expr: histogram_quantile(0.99, sum by (job, instance, le) (rate(cartwheel_request_seconds_bucket{op=~"get|put|delete|update"}[5m]))) > 1
         for: 10m
         labels: {severity: warning}
         annotations:

@@ -27,7 +27,7 @@ func (b *batch) doUpdate(ctx context.Context, o *objectRequest, l *batchLine) Re
 	}
 	if n := operationReservation(l.value); n > 0 {
 		if !b.group.router.BodyBudget.Take(n) {
-			return b.rejectLine(o.key.Key, web.OutOfMemory())
+			return b.rejectLine(o.key.Key, web.OutOfBodyMemory())
 		}
 		defer b.group.router.BodyBudget.Give(n)
 	}

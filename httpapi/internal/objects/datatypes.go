@@ -103,7 +103,7 @@ func (g *Group) postTyped(c *web.Context, r *http.Request) *web.Error {
 		return e
 	}
 	if n := operationReservation(body); n > 0 && c.ReserveBody(int(n)) != nil {
-		return web.OutOfMemory()
+		return web.OutOfBodyMemory()
 	}
 	update, e := parseUpdate(t, body, r.Header, o.bind)
 	if e != nil {

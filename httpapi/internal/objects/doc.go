@@ -1,4 +1,5 @@
-// Package objects serves the HTTP routes that read, write and delete objects, singly or in batches.
+// Package objects serves the HTTP routes that read, write and delete objects and update data types,
+// singly or in batches.
 //
 // # Steps of a request
 //
@@ -35,6 +36,16 @@
 //     store applies it only once.
 //   - A replica remembers the id of a value that has been replaced. The request succeeds without
 //     writing anything.
+//
+// # Data types
+//
+//	datatypes.go, counters.go   the routes .../datatypes and .../counters
+//	typed_params.go             their query parameters
+//	update.go                   the steps of an update, which batch_update.go uses too
+//	builtin_types.go            the data type of a bucket, and the creation of built-in types
+//	typed_view.go               how responses show a joined value
+//
+// An update has no precheck. A delete in a bucket with a data type has one only for its conditions.
 //
 // # Batches
 //

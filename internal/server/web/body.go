@@ -44,7 +44,7 @@ func (c *Context) BodyError(err error) *Error {
 	}
 	switch {
 	case errors.Is(err, errBodyBudgetExhausted):
-		return TryLater(Overloaded, "this node's memory budget for request bodies is used up by other requests; try again later\n")
+		return OutOfBodyMemory()
 	case errors.Is(err, context.Canceled):
 		return NewError(StatusClientClosed, BadBody, "the client closed the connection\n")
 	}

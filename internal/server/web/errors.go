@@ -76,3 +76,8 @@ func NotReady() *Error {
 func OutOfMemory() *Error {
 	return TryLater(Overloaded, "this node's memory budget for responses is used up by other requests; try again later\n")
 }
+
+// OutOfBodyMemory returns the error for a request whose body does not fit into the body budget.
+func OutOfBodyMemory() *Error {
+	return TryLater(Overloaded, "this node's memory budget for request bodies is used up by other requests; try again later\n")
+}

@@ -1,0 +1,37 @@
+package httpapi
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"cartwheel/internal/data/crdt"
+	"cartwheel/quorum"
+	"cartwheel/vclock"
+)
+
+// applyUpdate is Put for an operation on a data type. The caller holds c.mu.
+func (c *fakeCluster) applyUpdate(r quorum.PutRequest) (quorum.PutResult, error) {
+	u, record := *r.Update, c.records[r.Key.Name()]
+	u.RequestID, u.Retry, u.Expiry = r.RequestID, r.Attempt != 1, r.Expiry
+	record, _, err := crdt.Apply(record, &u, crdt.Replica{Actors: c.ids, Time: c.clock.Now(record.Object.LatestTime()), Now: time.Now(), MaxBytes: 1 << 20})
+	for cause, reason := range map[error]quorum.Reason{
+		crdt.ErrInvalid: quorum.InvalidOperation, crdt.ErrWrongType: quorum.WrongType, crdt.ErrNotPresent: quorum.NotPresent,
+		crdt.ErrTooLarge: quorum.TooLarge, crdt.ErrReused: quorum.RequestIDReused,
+	} {
+		if errors.Is(err, cause) {
+			return quorum.PutResult{}, &quorum.RefusedError{Reason: reason, Text: err.Error()}
+		}
+	}
+	c.records[r.Key.Name()] = record
+	return quorum.PutResult{Object: record.Object, Receipt: c.receipt(r.Options, 2)}, err
+}
+
+// deleteTyped is Delete for the current object of a key in a bucket with a data type.
+func (c *fakeCluster) deleteTyped(ctx context.Context, r quorum.DeleteRequest, current vclock.Object) (quorum.DeleteResult, error) {
+	value, err := crdt.Read(r.DataType, current, time.Now())
+	missing := !r.HasContext && err == nil && !value.Exists() && !crdt.HasRequest(current, r.RequestID)
+	done, err := c.Put(ctx, quorum.PutRequest{Key: r.Key, RequestID: r.RequestID, Options: r.Options,
+		Update: &crdt.Update{Operation: crdt.Delete(r.DataType), Context: r.Context, HasContext: r.HasContext}})
+	return quorum.DeleteResult{NotFound: missing, Object: current, Receipt: done.Receipt}, err
+}
