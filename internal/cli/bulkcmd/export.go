@@ -30,7 +30,8 @@ func newExportCmd(remote *connect.Remote) *cobra.Command {
 		Short: "Export a bucket as JSON lines",
 		Long: `Write the objects in a bucket to standard output, sorted by key, with one JSON object per line.
 "cartwheel load" reads this format. Each line has the value or siblings, the content type, the
-metadata and the context. Data that is not valid UTF-8 is encoded as base64.
+metadata and the context. Data that is not valid UTF-8 is encoded as base64. The line of a counter,
+set, map or sketch has the data type and the value as JSON.
 
 An export is not a snapshot, so it may or may not include keys that are written or deleted while it
 runs. Tombstones, bucket properties and write timestamps are not exported. If an export fails, it

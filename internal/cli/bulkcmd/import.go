@@ -38,7 +38,8 @@ func newImportCmd(remote *connect.Remote) *cobra.Command {
 		Short: "Import buckets from a running Riak cluster",
 		Long: `Copy buckets from Riak KV over HTTP, including values, siblings, content types and encodings,
 metadata, links and index entries. Nothing is written to Riak. Each run imports one bucket type. If
-the target bucket is empty, it also gets Riak's allow_mult and last_write_wins properties.
+the target bucket is empty, it also gets Riak's allow_mult and last_write_wins properties. Counters,
+sets and maps are copied too, but HyperLogLog sketches cannot be converted.
 
 An import is safe to repeat, because each key is compared before it is written. Keys that have a
 different value in Cartwheel, or were deleted there, are reported and left unchanged unless you pass
@@ -160,6 +161,9 @@ func (o *importOptions) importBuckets(cmd *cobra.Command) (mismatched int, err e
 
 // formatImportResult summarizes the import of one bucket.
 func formatImportResult(p bulk.ImportProgress) string {
+	if p.Refused != nil && p.Failed > 0 {
+		return output.Plural(p.Failed, "key") + " not imported: " + output.Printable(p.Refused.Error())
+	}
 	if p.Refused != nil {
 		return "not imported: " + output.Printable(p.Refused.Error())
 	}

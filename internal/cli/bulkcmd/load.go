@@ -52,6 +52,7 @@ can be compressed with gzip or zstd. Each JSON object or row is one record:
   {"key":"k2","value":"<p>","content_type":"text/html"}
   {"key":"k3","value":{"a":1},"meta":{"source":"import"}}   stored as application/json
   {"key":"k4","value_base64":"AAEC"}                        stored as application/octet-stream
+  {"key":"k5","datatype":"counter","value":7}               stored as a counter
 
   key,value                                                 a CSV header uses the same names
   k1,text
@@ -59,6 +60,9 @@ can be compressed with gzip or zstd. Each JSON object or row is one record:
 Records are written concurrently, in no particular order. If a key already has a value, the new
 value becomes a sibling unless you pass --replace. Records from "cartwheel export" carry a context,
 so they replace the exported value but not a newer one.
+
+A record with a data type is compared with the key, so loading it twice changes nothing. Sets are
+merged, and a counter that has another value is reported as a failure unless you pass --replace.
 
 Temporary failures are retried without creating duplicates. Records that cannot be stored are listed
 at the end, and the exit code is then 1. The load stops if no record could be stored for the
@@ -220,9 +224,9 @@ func formatSiblingCount(ctx context.Context, l *bulk.Loader) string {
 }
 
 // reloadAdvice returns the end of an error message that says how to load a partly stored file
-// again. It returns "" if nothing was stored.
+// again. It returns "" if no plain value was stored, because only plain values become siblings.
 func (c loadProgress) reloadAdvice() string {
-	if c.Stored == 0 {
+	if c.Stored == c.Typed {
 		return ""
 	}
 	return fmt.Sprintf("; the load stored %s, so use --replace when you load the file again, to avoid siblings", output.Plural(c.Stored, "record"))

@@ -17,6 +17,9 @@
 // only once. A value that has the context of an export replaces the exported version, but no newer
 // version. An export that stops early reports the last key that it wrote.
 //
+// A value of a data type is compared with the key's current value, and only the difference is written
+// (typedplan.go). A load or import that is repeated therefore counts nothing twice.
+//
 // An export is not a snapshot, because each object is read at a different time.
 //
 // # Limits

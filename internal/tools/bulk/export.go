@@ -43,10 +43,11 @@ type Exporter struct {
 	RetryFor time.Duration // how long to retry transient errors; 0 disables retries
 	Out      *recordfile.Writer
 
-	noBatches    bool         // read each object with its own request
-	pageSize     atomic.Int64 // number of keys in the next page
-	skipped      int          // number of objects that the file format cannot represent
-	firstSkipErr error        // why the first of those objects was skipped
+	dataType     client.DataType // of the bucket, or empty
+	noBatches    bool            // read each object with its own request
+	pageSize     atomic.Int64    // number of keys in the next page
+	skipped      int             // number of objects that the file format cannot represent
+	firstSkipErr error           // why the first of those objects was skipped
 	mu           sync.Mutex
 	progress     ExportProgress
 }
@@ -61,7 +62,8 @@ type ExportProgress struct {
 // page is a group of consecutive keys whose objects are fetched together.
 type page struct {
 	keys    []string
-	objects []*client.Object // nil for a key that was deleted after it was listed
+	objects []*client.Object     // nil for a key that was deleted after it was listed
+	typed   []*client.TypedValue // not nil for a key with a data type, whose object is then unused
 	errs    []error
 	ready   chan struct{} // closed when objects and errs are set
 }
@@ -76,6 +78,10 @@ func (e *Exporter) Run(ctx context.Context) error {
 	// A batch request cannot override the bucket's resolve rule, which would merge the siblings.
 	if rule, _ := props["resolve"].(string); rule != "" && rule != client.ResolveSiblings {
 		e.noBatches, e.Read.Resolve = true, client.ResolveSiblings
+	}
+	if name, _ := props["datatype"].(string); name != "" {
+		// The result of a batch has no sketch.
+		e.dataType, e.noBatches = client.DataType(name), name == string(client.TypeHLL)
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	pages := make(chan *page, readAheadPages)
@@ -155,6 +161,7 @@ func (e *Exporter) eachPage(ctx context.Context, do func(keys []string) bool) er
 // up to RetryFor. It then adjusts the size of later pages.
 func (e *Exporter) fetchPage(ctx context.Context, p *page) {
 	p.objects, p.errs = make([]*client.Object, len(p.keys)), make([]error, len(p.keys))
+	p.typed = make([]*client.TypedValue, len(p.keys))
 	pending := make([]int, len(p.keys))
 	for i := range pending {
 		pending[i] = i
@@ -184,7 +191,11 @@ func (e *Exporter) fetchOnce(ctx context.Context, p *page, indices []int) {
 	var batched []int
 	for _, i := range indices {
 		if e.noBatches || !utf8.ValidString(p.keys[i]) {
-			p.objects[i], p.errs[i] = e.Client.Get(ctx, e.Bucket.Key(p.keys[i]), e.Read)
+			if e.dataType != "" {
+				p.typed[i], p.errs[i] = e.getTyped(ctx, p.keys[i], e.Read.Quorum)
+			} else {
+				p.objects[i], p.errs[i] = e.Client.Get(ctx, e.Bucket.Key(p.keys[i]), e.Read)
+			}
 			continue
 		}
 		ops = append(ops, client.BatchOp{Kind: client.BatchGet, Key: p.keys[i]})
@@ -196,12 +207,15 @@ func (e *Exporter) fetchOnce(ctx context.Context, p *page, indices []int) {
 			p.errs[i] = err
 			continue
 		}
-		p.objects[i], p.errs[i] = results[n].Object, results[n].Err
+		p.objects[i], p.typed[i], p.errs[i] = results[n].Object, results[n].Typed, results[n].Err
 		if hasGarbledMetadata(p.objects[i]) {
 			p.objects[i], p.errs[i] = e.Client.Get(ctx, e.Bucket.Key(p.keys[i]), e.Read)
 		}
 	}
 	for _, i := range indices {
+		if p.errs[i] == nil && e.mayBeCounter(p.objects[i]) {
+			p.typed[i], p.errs[i] = e.getCounter(ctx, p.keys[i])
+		}
 		if errors.Is(p.errs[i], client.ErrNotFound) {
 			p.objects[i], p.errs[i] = nil, e.confirmDeleted(ctx, p.keys[i])
 		}
@@ -218,7 +232,7 @@ func (e *Exporter) confirmDeleted(ctx context.Context, key string) error {
 		return cmp.Or(ctx.Err(), err)
 	case err != nil:
 		return &client.QuorumError{Message: fmt.Sprintf("the key %q was not found, and its deletion could not be confirmed: %v", key, err)}
-	case slices.Contains(page.Names, key):
+	case slices.Contains(page.Names, key) && (e.dataType == "" || !e.isEmptyOnAllOwners(ctx, key)):
 		return &client.QuorumError{Message: fmt.Sprintf("the key %q is in the bucket's key list, but its latest write has not reached enough owners yet", key)}
 	}
 	return nil
@@ -249,8 +263,10 @@ func hasGarbledMetadata(o *client.Object) bool {
 // adjustPageSize sets the number of keys for the next pages from the size of the objects in p.
 func (e *Exporter) adjustPageSize(p *page) {
 	size := 1
-	for _, o := range p.objects {
-		if o != nil {
+	for i, o := range p.objects {
+		if v := p.typed[i]; v != nil {
+			size += len(v.JSON) + len(v.Sketch)
+		} else if o != nil {
 			for _, v := range o.Values {
 				size += len(v.Body)
 			}
@@ -268,12 +284,12 @@ func (e *Exporter) writePage(p *page) error {
 		if err := p.errs[i]; err != nil {
 			return err
 		}
-		r := recordfile.Record{Key: key}
-		if o := p.objects[i]; o != nil {
+		r := recordfile.Record{Key: key, Typed: p.typed[i]}
+		if o := p.objects[i]; o != nil && r.Typed == nil {
 			r.Context = o.Context
 			r.Values = slices.DeleteFunc(o.Values, func(v client.Value) bool { return v.Deleted })
 		}
-		if len(r.Values) == 0 {
+		if len(r.Values) == 0 && r.Typed == nil {
 			continue
 		}
 		err := e.Out.Write(r)

@@ -40,6 +40,8 @@ type Importer struct {
 	// calls are serialized.
 	OnKeyError func(key client.Key, why error)
 
+	dataType client.DataType // of the current bucket, or empty
+
 	mu       sync.Mutex
 	progress ImportProgress
 }
@@ -201,7 +203,7 @@ func (m *Importer) copyKeys(ctx context.Context, to *storer, keys []rankedKey) e
 	for range min(m.Workers, len(keys)) {
 		workers.Go(func() {
 			for i := next.Add(1); i <= int64(len(keys)) && ctx.Err() == nil; i = next.Add(1) {
-				c := keyCopy{from: m.From, to: to, key: to.bucket.Key(keys[i-1].key), replace: m.Replace}
+				c := keyCopy{from: m.From, to: to, key: to.bucket.Key(keys[i-1].key), replace: m.Replace, dataType: m.dataType}
 				err := m.retryTransient(ctx, func() error { return c.copyOnce(ctx) })
 				if client.Denied(err) || isTransientImportError(err) && exhausted.Add(1) > maxExhaustedKeys {
 					stop(err)
@@ -226,7 +228,7 @@ func (m *Importer) countOutcome(c *keyCopy, err error) {
 			p.Gone++
 		case err != nil:
 			p.Failed++
-		case len(c.values) == 0:
+		case len(c.values) == 0 && c.typed == nil:
 			p.Deleted++
 		case c.wrote:
 			p.Copied++

@@ -31,6 +31,10 @@ type keyCopy struct {
 	values []client.Value // Riak's values, read once so that all attempts write the same
 	salt   string         // makes the request ids of replacing writes without a context unique
 	wrote  bool
+
+	dataType   client.DataType    // of the bucket, or of a key that has turned out to be a counter
+	typed      *client.TypedValue // Riak's value if dataType is set, read once
+	typedWrite *typedWrite        // nil until typed has been compared with Cartwheel
 }
 
 // strictQuorum returns the options for a quorum of owners, so that later reads and the final count
@@ -41,10 +45,15 @@ func strictQuorum() client.Quorum { return client.Quorum{Consistency: client.Con
 // the values are already equal, or if the key has no value in Riak. Unless c.replace is set, it
 // returns errDiffers or errGone instead of overwriting a change made in Cartwheel.
 func (c *keyCopy) copyOnce(ctx context.Context) (err error) {
-	if c.values == nil {
-		if c.values, err = c.from.getValues(ctx, c.key); err != nil || len(c.values) == 0 {
+	if c.values == nil && c.dataType == "" {
+		if c.values, err = c.from.getValues(ctx, c.key); errors.Is(err, errRiakCounter) {
+			c.dataType = client.TypeCounter
+		} else if err != nil || len(c.values) == 0 {
 			return err
 		}
+	}
+	if c.dataType != "" {
+		return c.copyTypedOnce(ctx)
 	}
 	want := fingerprints(c.values)
 	have, readContext, err := c.readTarget(ctx)

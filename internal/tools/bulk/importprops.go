@@ -13,16 +13,17 @@ import (
 
 // prepareBucket creates the bucket type if necessary, and copies Riak's sibling properties if the
 // bucket is empty. It reports the remaining differences in ImportProgress.Notes, and sets
-// ImportProgress.Refused if the bucket holds a Riak data type.
+// ImportProgress.Refused if the bucket's values cannot be copied because of their data type.
 func (m *Importer) prepareBucket(ctx context.Context, bucket client.Bucket) error {
 	riakProps, err := m.riakProperties(ctx, bucket)
 	if err != nil {
 		return err
 	}
-	if kind := riakProps["datatype"]; kind != nil {
-		m.updateProgress(func(p *ImportProgress) {
-			p.Refused = fmt.Errorf("the bucket holds the Riak data type %v, which Cartwheel does not support", kind)
-		})
+	name, _ := riakProps["datatype"].(string)
+	switch m.dataType = client.DataType(name); m.dataType {
+	case "", client.TypeCounter, client.TypeSet, client.TypeGSet, client.TypeMap, client.TypeHLL:
+	default:
+		m.refuseBucket("the bucket holds the Riak data type %.40q, which Cartwheel does not support", name)
 		return nil
 	}
 	if err := m.ensureBucketType(ctx); err != nil {
@@ -31,6 +32,14 @@ func (m *Importer) prepareBucket(ctx context.Context, bucket client.Bucket) erro
 	localProps, err := m.Client.Properties(ctx, bucket)
 	if err != nil {
 		return err
+	}
+	if local, _ := localProps["datatype"].(string); local != name {
+		m.refuseBucket("the bucket type has %s in Riak but %s in Cartwheel, and a data type cannot be changed",
+			describeDataType(name), describeDataType(local))
+		return nil
+	}
+	if m.dataType == client.TypeHLL {
+		return m.refuseSketches(ctx, bucket)
 	}
 	var notes []string
 	if rule := m.siblingPropsToCopy(riakProps, localProps); len(rule) > 0 {
@@ -52,6 +61,10 @@ func (m *Importer) prepareBucket(ctx context.Context, bucket client.Bucket) erro
 	return nil
 }
 
+func (m *Importer) refuseBucket(format string, args ...any) {
+	m.updateProgress(func(p *ImportProgress) { p.Refused = fmt.Errorf(format, args...) })
+}
+
 // riakProperties reads the properties of a bucket from Riak. Its error is a riakError that suggests
 // the likely cause.
 func (m *Importer) riakProperties(ctx context.Context, bucket client.Bucket) (map[string]any, error) {
@@ -68,7 +81,8 @@ func (m *Importer) riakProperties(ctx context.Context, bucket client.Bucket) (ma
 	return nil, riakError{err}
 }
 
-// ensureBucketType creates the bucket type with Riak's sibling properties, unless the type exists.
+// ensureBucketType creates the bucket type with Riak's data type or sibling properties, unless the
+// type exists.
 func (m *Importer) ensureBucketType(ctx context.Context) error {
 	if !isCustomType(m.Type) {
 		return nil
@@ -81,16 +95,23 @@ func (m *Importer) ensureBucketType(ctx context.Context) error {
 	if err != nil {
 		return riakError{err}
 	}
-	return m.Client.SetTypeProperties(ctx, m.Type, m.siblingPropsToCopy(riakProps, nil))
+	props := m.siblingPropsToCopy(riakProps, nil)
+	if m.dataType != "" { // The values need the data type, so KeepProps does not apply to it.
+		props["datatype"] = m.dataType
+	}
+	if precision := riakProps["hll_precision"]; precision != nil && m.dataType == client.TypeHLL && !m.KeepProps {
+		props["hll_precision"] = precision
+	}
+	return m.Client.SetTypeProperties(ctx, m.Type, props)
 }
 
 // siblingPropsToCopy returns Riak's values of allow_mult and last_write_wins where they differ from
-// localProps, or nothing if KeepProps is set. Without them, an application that never saw siblings
-// in Riak would fail on siblings in Cartwheel.
+// localProps, or nothing if KeepProps is set or the bucket has a data type. Without them, an
+// application that never saw siblings in Riak would fail on siblings in Cartwheel.
 func (m *Importer) siblingPropsToCopy(riakProps, localProps map[string]any) map[string]any {
 	rule := map[string]any{}
 	for _, name := range []string{"allow_mult", "last_write_wins"} {
-		if value, ok := riakProps[name].(bool); ok && localProps[name] != value && !m.KeepProps {
+		if value, ok := riakProps[name].(bool); ok && localProps[name] != value && !m.KeepProps && m.dataType == "" {
 			rule[name] = value
 		}
 	}

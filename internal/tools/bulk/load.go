@@ -32,6 +32,8 @@ type loadItem struct {
 	key             string
 	context         string // context that the writes send, if any
 	values          []itemValue
+	typed           *client.TypedValue // the value of a data type, in place of values
+	typedWrite      *typedWrite        // nil until typed has been compared with the key
 	ticket          ticket
 	err             error // error of the last attempt
 	contextFetched  bool  // context comes from a read of the key and not from the file
@@ -48,7 +50,7 @@ type itemValue struct {
 // newLoadItem converts a record to an item, and gives each value a new request id, which its
 // retries reuse.
 func newLoadItem(r recordfile.Record) *loadItem {
-	i := &loadItem{position: r.Position, key: r.Key, context: r.Context, values: make([]itemValue, len(r.Values))}
+	i := &loadItem{position: r.Position, key: r.Key, context: r.Context, typed: r.Typed, values: make([]itemValue, len(r.Values))}
 	for n, v := range r.Values {
 		i.values[n] = itemValue{Value: v, requestID: client.NewRequestID()}
 	}
@@ -59,6 +61,9 @@ func newLoadItem(r recordfile.Record) *loadItem {
 func (i *loadItem) size() int {
 	const entryBytes = 64 // the overhead of an entry in a map
 	n := len(i.key) + len(i.context)
+	if i.typed != nil {
+		n += len(i.typed.JSON) + len(i.typed.Sketch)
+	}
 	for _, v := range i.values {
 		n += len(v.Body) + len(v.ContentType) + len(v.ContentEncoding)
 		for name, value := range v.Meta {
@@ -103,8 +108,8 @@ type Loader struct {
 
 	store  storeFunc
 	storer *storer // used to check for siblings; nil if a test has set store
-	// keyQueue orders the records of each key, which requires Batch to be 1. If it is nil, they are
-	// stored in any order.
+	// keyQueue orders the records of each key if Replace is set or if they have a data type. A chunk
+	// has at most one such record. Other records are stored in any order.
 	keyQueue *keyQueue
 
 	mu         sync.Mutex
@@ -124,6 +129,7 @@ type Loader struct {
 // LoadProgress is the progress of a load.
 type LoadProgress struct {
 	Stored, Failed int64
+	Typed          int64               // the stored records that have a data type
 	Last           recordfile.Position // position of the last record read
 	Bytes          int64               // bytes read from the file
 	Elapsed        time.Duration       // time since the start
@@ -135,11 +141,9 @@ type LoadProgress struct {
 func (l *Loader) Run(ctx context.Context, in Source) error {
 	if l.store == nil {
 		l.storer = &storer{client: l.Client, bucket: l.Bucket, opts: l.Put}
-		l.store = l.storer.storeItems
-		if l.Replace {
-			l.store, l.Batch, l.keyQueue = l.storer.replaceItems, 1, newKeyQueue()
-		}
+		l.store = func(ctx context.Context, items []*loadItem) { l.storer.storeAny(ctx, items, l.Replace) }
 	}
+	l.keyQueue = newKeyQueue()
 	l.mu.Lock()
 	l.started, l.stopped = time.Now(), make(chan struct{})
 	l.mu.Unlock()
@@ -203,7 +207,8 @@ func isLarge(chunk []*loadItem) bool {
 }
 
 // nextChunk reads the records for one request. It counts invalid records as failed and skips them.
-// With Replace, it gives each record a ticket in l.keyQueue.
+// A record that needs requests of its own gets a ticket in l.keyQueue, and ends the chunk. That applies
+// to all records with Replace, and to those with a data type.
 //
 // The chunk is smaller than Batch if it reaches chunkBytes, or if reading more would block. The
 // caller must store the chunk even if there is an error. The error is io.EOF at the end of the
@@ -228,21 +233,22 @@ func (l *Loader) nextChunk(ctx context.Context, in Source) (chunk []*loadItem, e
 		}
 		l.updateReadPosition(in, record.Position)
 		i := newLoadItem(record)
-		if l.keyQueue != nil {
-			i.ticket = l.keyQueue.enqueue(i.key)
-		}
 		chunk = append(chunk, i)
+		if l.Replace || i.typed != nil {
+			i.ticket = l.keyQueue.enqueue(i.key)
+			break
+		}
 		size += i.size()
 	}
 	return chunk, nil
 }
 
 // storeChunk stores items with retries, and counts those that exhaust their retries as failed. It
-// then stops the load if no record at all was stored meanwhile. With Replace, it first waits for
-// the earlier records of the same key.
+// then stops the load if no record at all was stored meanwhile. A record with a ticket first
+// waits for the earlier records of the same key.
 func (l *Loader) storeChunk(ctx context.Context, items []*loadItem) {
-	if l.keyQueue != nil {
-		for _, i := range items {
+	for _, i := range items {
+		if i.ticket != (ticket{}) {
 			i.ticket.wait()
 			defer l.keyQueue.release(i.key, i.ticket)
 		}
@@ -298,11 +304,13 @@ func (l *Loader) storeWithRetries(ctx context.Context, items []*loadItem) (pendi
 // returns the items with a transient error. A failure may stop the load; see recordFailure. Keys
 // that may have siblings are remembered for [Loader.Siblings].
 func (l *Loader) countAttempt(items []*loadItem) (pending []*loadItem) {
-	stored, candidates := 0, []string(nil)
+	stored, typed, candidates := 0, 0, []string(nil)
 	for _, i := range items {
 		switch {
 		case i.err == nil:
-			stored++
+			if stored++; i.typed != nil {
+				typed++
+			}
 			if i.mayHaveSiblings {
 				candidates = append(candidates, i.key)
 			}
@@ -316,6 +324,7 @@ func (l *Loader) countAttempt(items []*loadItem) (pending []*loadItem) {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		l.progress.Stored += int64(stored)
+		l.progress.Typed += int64(typed)
 		l.siblingCandidates = append(l.siblingCandidates, candidates[:min(len(candidates), maxSiblingChecks-len(l.siblingCandidates))]...)
 		l.lastStored = time.Now()
 	}

@@ -147,17 +147,33 @@ func readList(body io.Reader, visit func(string) error) error {
 }
 
 // getValues returns the values of a key in Riak, without tombstones. It returns no values and no
-// error if the key does not exist. It fails for a Riak counter, and for a missing key whose name
-// Riak's list has garbled.
+// error if the key does not exist, and errRiakCounter if the key is a counter of Riak 1.4.
 func (r *Riak) getValues(ctx context.Context, key client.Key) ([]client.Value, error) {
+	o, err := readFromRiak(key, func(q client.Quorum) (*client.Object, error) {
+		return r.objects.Get(ctx, key, client.GetOptions{Quorum: q})
+	})
+	if o == nil {
+		return nil, err
+	}
+	values := slices.DeleteFunc(o.Values, func(v client.Value) bool { return v.Deleted })
+	if err := checkForCounter(key, values); err != nil {
+		return nil, err
+	}
+	return values, nil
+}
+
+// readFromRiak calls read with the quorums that find a key even if only one replica has it. It returns
+// nil and no error if the key does not exist. It fails for a missing key whose name Riak's list has
+// garbled.
+func readFromRiak[T any](key client.Key, read func(client.Quorum) (*T, error)) (*T, error) {
 	quorum := client.Quorum{R: "quorum", NotFoundOK: "false", BasicQuorum: "false"}
-	o, err := r.objects.Get(ctx, key, client.GetOptions{Quorum: quorum})
-	if missing, ok := errors.AsType[*client.NotFoundError](err); ok && missing.Context == "" {
+	result, err := read(quorum)
+	if missing, ok := errors.AsType[*client.NotFoundError](err); ok && missing.Context == "" && !missing.Deleted {
 		// Riak returns 404 as soon as too many replicas lack the key, without waiting for the
-		// replica that listed it. With R=1 it waits for all of them. A 404 with a vector clock is a
-		// delete and is not retried, because a stale replica must not undo it.
+		// replica that listed it. With R=1 it waits for all of them. A 404 for a deleted key is not
+		// retried, because a stale replica must not undo the delete.
 		quorum.R, quorum.PR = "1", "0"
-		o, err = r.objects.Get(ctx, key, client.GetOptions{Quorum: quorum})
+		result, err = read(quorum)
 	}
 	if missing, ok := errors.AsType[*client.NotFoundError](err); ok {
 		if !missing.Deleted && isGarbled(key.Key) {
@@ -168,10 +184,7 @@ func (r *Riak) getValues(ctx context.Context, key client.Key) ([]client.Value, e
 	if err != nil {
 		return nil, riakError{err}
 	}
-	if slices.ContainsFunc(o.Values, func(v client.Value) bool { return v.ContentType == "application/riak_counter" }) {
-		return nil, errors.New("the value is a Riak counter, which Cartwheel does not support")
-	}
-	return slices.DeleteFunc(o.Values, func(v client.Value) bool { return v.Deleted }), nil
+	return result, nil
 }
 
 var errGarbled = errors.New("the key is not valid UTF-8, so Riak's key list does not return it intact")

@@ -17,10 +17,13 @@ type storer struct {
 	bucket client.Bucket
 	opts   client.PutOptions
 
+	ownerWasMissing atomic.Bool // a read of all owners has failed
+
 	mu               sync.Mutex
-	allowsSiblings   bool // true once the bucket is known to keep siblings
-	contextAccepted  bool // whether the cluster has accepted a context from the file
-	contextsRejected int  // number of contexts from the file that the cluster rejected
+	dataType         client.DataType // the data type that the bucket is known to hold, if any
+	allowsSiblings   bool            // true once the bucket is known to keep siblings
+	contextAccepted  bool            // whether the cluster has accepted a context from the file
+	contextsRejected int             // number of contexts from the file that the cluster rejected
 }
 
 // siblingReaders is the maximum number of keys that are checked for siblings concurrently.
@@ -35,7 +38,26 @@ const maxRejectedContexts = 100
 var errSiblingsNotAllowed = errors.New("the key has siblings, but this bucket keeps only one value per key; " +
 	"set allow_mult to true and last_write_wins to false, or merge the siblings in the source")
 
-// storeItems makes one attempt to store items in a batch, and sets the err field of each. Each
+// storeAny makes one attempt to store items of any kind, and sets the err field of each.
+func (s *storer) storeAny(ctx context.Context, items []*loadItem, replace bool) {
+	var plain []*loadItem
+	for _, i := range items {
+		if i.typed != nil {
+			i.err = s.storeTypedItem(ctx, i, replace)
+		} else {
+			plain = append(plain, i)
+		}
+	}
+	switch {
+	case len(plain) == 0:
+	case replace:
+		s.replaceItems(ctx, plain)
+	default:
+		s.storeItems(ctx, plain)
+	}
+}
+
+// storeItems makes one attempt to store plain items in a batch, and sets the err field of each. Each
 // value is sent with its context from the file, so it replaces the exported version but no newer
 // version. If the cluster rejects a context, as it does for an export of another cluster, the value
 // is sent again without a context. Once contextsAreForeign is true, no contexts are sent.

@@ -35,5 +35,6 @@
 // # Writing
 //
 // A [Writer] writes one JSON line per key, with all of the key's siblings and the context that
-// covers them. Reading the line back gives the same bytes for each value.
+// covers them. Reading the line back gives the same bytes for each value. The line of a key with a
+// data type has the name of the type and the value as JSON instead (typed.go).
 package recordfile

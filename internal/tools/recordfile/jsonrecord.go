@@ -66,6 +66,7 @@ func (o *Options) parseObject(text []byte) (rec Record, err error) {
 	var (
 		d        valueBuilder
 		columns  = objectBuilder{} // the value for --columns
+		typed    typedFields
 		seen     nameSet
 		count    fieldCount
 		keyName  string // the name of the key field, as the record spells it
@@ -88,6 +89,10 @@ func (o *Options) parseObject(text []byte) (rec Record, err error) {
 		case fieldErr != nil: // After an error, keep looking only for the key.
 		case o.Columns:
 			fieldErr = columns.addJSON(name, raw)
+		case o.Value == "" && strings.EqualFold(name, "datatype"):
+			fieldErr = decodeField(name, raw, &typed.dataType)
+		case o.Value == "" && strings.EqualFold(name, "sketch"):
+			fieldErr = decodeBase64Field(name, raw, &typed.sketch)
 		default:
 			fieldErr = o.parseRecordField(&rec, &d, &count, name, raw)
 		}
@@ -102,6 +107,9 @@ func (o *Options) parseObject(text []byte) (rec Record, err error) {
 		return rec, fieldErr
 	case o.Columns:
 		rec.Values = []client.Value{columns.build()}
+	case typed.dataType != "" || typed.sketch != nil:
+		rec.Typed, err = typed.build(&rec, &d)
+		return rec, err
 	case rec.Values == nil:
 		v, err := d.build()
 		if err == errNoValue && o.Value != "" {

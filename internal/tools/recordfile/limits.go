@@ -12,6 +12,10 @@ const (
 	maxFields = 100_000
 	// maxSiblings is ten times the number of siblings that a node accepts for a key.
 	maxSiblings = 1000
+	// maxTypedItems limits the elements and fields in the value of a data type. A node stores far fewer by default.
+	maxTypedItems = 1_000_000
+	// maxMapDepth is the limit of a node on the nesting of the data type map.
+	maxMapDepth = 16
 	// maxHeaderBytes limits the header of a table.
 	maxHeaderBytes = 4 << 20
 	// maxDepth is the limit of encoding/json on nested arrays and objects.
@@ -30,6 +34,8 @@ var (
 		"and cannot be skipped because it does not end within 96 MiB; check the file's format and line breaks")
 	errTooManyFields   = errors.New("the record has more than 100,000 fields, which is the limit for one record")
 	errTooManySiblings = errors.New("the record has more than 1,000 siblings, which is the limit for one record")
+	errTooManyItems    = errors.New("the value has more than 1,000,000 elements and fields, which is the limit for one record")
+	errMapTooDeep      = errors.New("the maps are nested more than 16 levels deep, which is the limit")
 	errHeaderTooLong   = errors.New("the line is longer than 4 MiB, which is the limit for the header row of a CSV or TSV file")
 	errTooDeep         = errors.New("the JSON is nested more than 10,000 levels deep, which is the limit")
 )

@@ -25,6 +25,9 @@ type Record struct {
 	Key      string
 	Context  string         // context of the read that returned the values, if any
 	Values   []client.Value // one value, or the siblings
+	// Typed is the value of a key with a data type, which has neither Context nor Values. Only its
+	// fields Type, JSON, Sketch and Expires belong to the record.
+	Typed *client.TypedValue
 }
 
 // Position is the location of a record in a file.

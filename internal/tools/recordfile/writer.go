@@ -51,6 +51,9 @@ func (w *Writer) Write(r Record) error {
 	} else {
 		l.KeyBase64 = []byte(r.Key)
 	}
+	if v := r.Typed; v != nil {
+		return w.writeLine(jsonTypedRecord{l.Key, l.KeyBase64, v.Type, v.JSON, v.Sketch, v.Expires})
+	}
 	for _, v := range r.Values {
 		one, err := newJSONValue(v)
 		if err != nil {
@@ -61,6 +64,10 @@ func (w *Writer) Write(r Record) error {
 	if len(l.Siblings) == 1 {
 		l.jsonValue, l.Siblings = l.Siblings[0], nil
 	}
+	return w.writeLine(l)
+}
+
+func (w *Writer) writeLine(l any) error {
 	w.buf.Reset()
 	enc := json.NewEncoder(&w.buf) // Encode appends the newline
 	enc.SetEscapeHTML(false)

@@ -1,0 +1,126 @@
+package bulk
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"reflect"
+	"slices"
+
+	"cartwheel/client"
+	"cartwheel/internal/tools/recordfile"
+)
+
+// errRiakCounter is returned by Riak.getValues for a counter of Riak 1.4, which getTyped can read.
+var errRiakCounter = errors.New("the value is a Riak counter")
+
+// riakCounterTag is the first byte of a counter that Riak has encoded.
+const riakCounterTag = 69
+
+// checkForCounter returns errRiakCounter if the values of a key in an ordinary bucket are the siblings
+// of a counter. It returns another error if only some of them are, because Riak would silently omit the
+// others from the counter's value.
+func checkForCounter(key client.Key, values []client.Value) error {
+	hasContentType := func(v client.Value) bool { return v.ContentType == counterContentType }
+	isOther := func(v client.Value) bool {
+		return !hasContentType(v) || !bytes.HasPrefix(v.Body, []byte{riakCounterTag})
+	}
+	switch {
+	case !slices.ContainsFunc(values, hasContentType):
+		return nil
+	case isCustomType(key.Type) || slices.ContainsFunc(values, isOther):
+		return errors.New("the key has the content type of a Riak counter, but Riak cannot read all of its values as one counter; " +
+			"rewrite or delete the key in Riak")
+	}
+	return errRiakCounter
+}
+
+// getTyped returns the value of a key with the data type t in Riak, or nil if the key has no value. In
+// the default bucket type, it reads a counter of Riak 1.4.
+func (r *Riak) getTyped(ctx context.Context, key client.Key, t client.DataType) (*client.TypedValue, error) {
+	v, err := readFromRiak(key, func(q client.Quorum) (*client.TypedValue, error) {
+		return r.objects.GetTyped(ctx, key, client.TypedGetOptions{Quorum: q})
+	})
+	switch {
+	case v == nil:
+		return nil, err
+	case v.Type != t:
+		return nil, riakError{fmt.Errorf("the value has the data type %.40q, but its bucket has the data type %s", v.Type, t)}
+	}
+	if err := recordfile.CheckTypedValue(t, v.JSON); err != nil {
+		return nil, riakError{err}
+	}
+	return v, nil
+}
+
+// copyTypedOnce is copyOnce for a key with a data type.
+func (c *keyCopy) copyTypedOnce(ctx context.Context) (err error) {
+	if c.typed == nil {
+		if c.typed, err = c.from.getTyped(ctx, c.key, c.dataType); c.typed == nil {
+			return err
+		}
+	}
+	if c.typedWrite == nil {
+		if c.typedWrite, err = c.planTypedWrite(ctx); err != nil {
+			return err
+		}
+		c.wrote = len(c.typedWrite.operations) > 0
+	}
+	return c.to.applyTyped(ctx, c.typedWrite, strictQuorum())
+}
+
+// planTypedWrite compares the key in Cartwheel with c.typed, and returns the write that makes them equal.
+func (c *keyCopy) planTypedWrite(ctx context.Context) (*typedWrite, error) {
+	target, err := c.to.readTypedTarget(ctx, c.key, c.dataType)
+	if errors.Is(err, client.ErrWrongType) && !c.replace {
+		return nil, errDiffers
+	}
+	if err != nil {
+		return nil, err
+	}
+	operations, err := planOperations(target.value, c.typed, true)
+	switch {
+	case c.replace, err == nil && len(operations) == 0:
+	case target.value == nil && target.version != "":
+		return nil, errGone
+	case target.value != nil && (err != nil || !c.continuesImport(operations)):
+		return nil, errDiffers
+	}
+	if err != nil {
+		return nil, err
+	}
+	return &typedWrite{key: c.key, target: target, operations: operations}, nil
+}
+
+// continuesImport reports whether the operations are the last ones of those that copy the whole value.
+// An import was then interrupted between two operations of a large value. Any other difference may be
+// a client's change in Cartwheel.
+func (c *keyCopy) continuesImport(operations []client.Operation) bool {
+	all, err := planOperations(nil, c.typed, true)
+	return err == nil && len(operations) < len(all) && reflect.DeepEqual(operations, all[len(all)-len(operations):])
+}
+
+// refuseSketches counts the keys of a bucket with the data type hll as failed, and sets
+// ImportProgress.Refused.
+func (m *Importer) refuseSketches(ctx context.Context, bucket client.Bucket) error {
+	var list *keySpool
+	if err := m.retryTransient(ctx, func() (err error) { list, err = m.spoolKeys(ctx, bucket); return err }); err != nil {
+		return err
+	}
+	defer list.file.Close()
+	var count int64
+	for from := uint64(0); from < endRank; {
+		keys, end, err := list.readRange(from, maxKeyMemory)
+		if err != nil {
+			return fmt.Errorf("sort the list of keys: %w", err)
+		}
+		count, from = count+int64(len(keys)), end
+	}
+	m.updateProgress(func(p *ImportProgress) {
+		p.Failed = count
+		p.Refused = errors.New("the HyperLogLog sketches of Riak use a different hash function, and cannot be converted; " +
+			"add the original elements again in Cartwheel")
+	})
+	return nil
+}
