@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/url"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -15,7 +16,7 @@ import (
 )
 
 // fakeRiak is an HTTP server that responds to reads like Riak KV 3.2. It has the bucket types
-// default, shop and maps.
+// default and shop, and the types in riakDataTypes.
 type fakeRiak struct {
 	t   *testing.T
 	url string
@@ -29,6 +30,15 @@ type fakeRiak struct {
 
 // riakValue is one sibling of a Riak object. Each line of its header ends with a line feed.
 type riakValue struct{ header, body string }
+
+// riakDataTypes has the data type of each bucket type that has one.
+var riakDataTypes = map[string]string{"hits": "counter", "tags": "set", "seen": "gset", "maps": "map", "visitors": "hll", "taken": "set"}
+
+// riakTyped returns an object that stands for a value of a data type, or for a counter of Riak 1.4. In
+// place of Riak's binary encoding, it has the first byte of that encoding and the value as JSON.
+func riakTyped(dataType, value string) riakValue {
+	return riakValue{"Content-Type: application/riak_" + dataType + "\n", "E" + value}
+}
 
 func riakText(body string) riakValue { return riakValue{"Content-Type: text/plain\n", body} }
 
@@ -72,10 +82,15 @@ func (s *fakeRiak) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		typ, path = path[1], path[2:]
 	}
 	props, known := map[string]string{
-		"": `"allow_mult":false`, "shop": `"allow_mult":true,"pw":2,"precommit":[{"mod":"m","fun":"f"}]`, "maps": `"datatype":"map"`,
+		"": `"allow_mult":false`, "shop": `"allow_mult":true,"pw":2,"precommit":[{"mod":"m","fun":"f"}]`,
 	}[typ]
+	if dataType := riakDataTypes[typ]; dataType != "" {
+		props, known = fmt.Sprintf(`"allow_mult":true,"hll_precision":12,"datatype":%q`, dataType), true
+	}
 	switch {
-	case known && len(path) == 4:
+	case known && len(path) == 4 && (path[2] == "datatypes" && riakDataTypes[typ] != "" || path[2] == "counters" && typ == ""):
+		s.serveTyped(w, client.Key{Type: typ, Bucket: path[1], Key: path[3]})
+	case known && len(path) == 4 && path[2] == "keys":
 		s.serveObject(w, r, client.Key{Type: typ, Bucket: path[1], Key: path[3]})
 	case known && path[len(path)-1] == "props":
 		fmt.Fprintf(w, `{"props":{%s,"last_write_wins":false,"n_val":3,"r":"quorum","postcommit":[]}}`, props)
@@ -106,6 +121,31 @@ func (s *fakeRiak) serveList(w http.ResponseWriter, noun string, pick func(clien
 			}
 		}
 	}
+}
+
+// serveTyped serves the value of a key whose siblings come from riakTyped. The siblings of a counter
+// are added up.
+func (s *fakeRiak) serveTyped(w http.ResponseWriter, key client.Key) {
+	values, dataType := s.objects[key], riakDataTypes[key.Type]
+	if dataType == "" {
+		sum := 0
+		for _, v := range values {
+			n, _ := strconv.Atoi(strings.TrimPrefix(v.body, "E")) // Riak ignores a sibling that is not a counter.
+			sum += n
+		}
+		fmt.Fprint(w, sum)
+		return
+	}
+	w.Header().Set("Content-Type", "application/json")
+	if len(values) == 0 || values[0] == riakTombstone {
+		if len(values) > 0 {
+			w.Header().Set("X-Riak-Deleted", "true")
+		}
+		w.WriteHeader(http.StatusNotFound)
+		fmt.Fprintf(w, `{"type":%q,"error":"notfound"}`, dataType)
+		return
+	}
+	fmt.Fprintf(w, `{"type":%q,"value":%s,"context":"g2wAAAABaAJtAAAAAWFhAWo="}`, dataType, values[0].body[1:])
 }
 
 func (s *fakeRiak) serveObject(w http.ResponseWriter, r *http.Request, key client.Key) {

@@ -1,6 +1,7 @@
 package operations
 
 import (
+	"cmp"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -16,6 +17,7 @@ func TestImportFromRiak(t *testing.T) {
 	node := startSingleNode(t)
 	for name, test := range map[string]func(singleNode, *fakeRiak, string){
 		"document": testImportAsDocumented, "objects": testImportObjects, "failures": testImportFailures, "checkpoint": testImportResumesFromCheckpoint,
+		"data types": testImportDataTypes,
 	} {
 		t.Run(name, func(t *testing.T) {
 			riak := startFakeRiak(t)
@@ -30,6 +32,8 @@ func testImportAsDocumented(n singleNode, riak *fakeRiak, _ string) {
 	riak.set("", "users", "carl", riakTombstone)
 	riak.set("shop", "carts", "ann", riakText("milk"), riakText("eggs"))
 	runSection(n.t, n.Dev, "docs/operate/migrate-from-riak.md", "Import the data", "RIAK="+riak.url+"\n")
+	riak.set("hits", "pages", "home", riakTyped("counter", "42"))
+	runSection(n.t, n.Dev, "docs/operate/migrate-from-riak.md", "Import data types", "RIAK="+riak.url+"\n")
 }
 
 func testImportObjects(n singleNode, riak *fakeRiak, command string) {
@@ -103,19 +107,64 @@ func testImportObjects(n singleNode, riak *fakeRiak, command string) {
 	expectValues("siblings", "", rich.body, "twin", "twin")
 }
 
+func testImportDataTypes(n singleNode, riak *fakeRiak, command string) {
+	t := n.t
+	c, err := client.New(client.Config{Endpoints: []string{n.HTTPAddr(0)}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	expectValue := func(typ, want string) {
+		t.Helper()
+		v, err := c.GetTyped(t.Context(), client.Key{Type: typ, Bucket: "typed", Key: "k"}, client.TypedGetOptions{})
+		if err != nil || string(v.JSON) != want {
+			t.Errorf("the type %q has %+v, %v; want %s", typ, v, err, want)
+		}
+	}
+	command += " --bucket typed --keep-props --type="
+	for _, row := range []struct{ typ, first, second string }{
+		{"", "5", "-3"}, {"hits", "9007199254740993", "8"}, {"tags", `["a","b"]`, `["b","c"]`}, {"seen", `["a"]`, `["a","b"]`},
+		{"maps", `{"f_flag":true,"m_map":{"n_counter":2,"s_set":["x"]},"r_register":"r"}`, `{"f_flag":false,"m_map":{"n_counter":3}}`},
+	} {
+		dataType := cmp.Or(riakDataTypes[row.typ], "counter")
+		riak.set(row.typ, "typed", "k", riakTyped(dataType, row.first))
+		riak.set(row.typ, "typed", "deleted", riakTombstone)
+		n.expectCommand(command+row.typ, 0, "1 key in Riak, 1 in Cartwheel; 1 copied, 1 deleted in Riak")
+		n.expectCommand(command+row.typ, 0, "0 copied, 1 already present")
+		riak.set(row.typ, "typed", "k", riakTyped(dataType, row.second))
+		n.expectCommand(command+row.typ, 1, "1 different and left unchanged")
+		expectValue(row.typ, row.first)
+		n.expectCommand(command+row.typ+" --replace", 0, "1 copied")
+		expectValue(row.typ, row.second)
+	}
+
+	riak.set("", "typed", "k", riakTyped("counter", "2"), riakTyped("counter", "3"))
+	n.expectCommand("delete typed k", 0)
+	n.expectCommand(command, 1, "the key was deleted in Cartwheel")
+	n.expectCommand(command+" --replace", 0, "1 copied")
+	expectValue("", "5")
+
+	riak.set("tags", "typed", "k", riakTyped("set", `["a",null]`))
+	n.expectCommand(command+"tags --replace", 1, "1 failed", "each element of a set must be a string")
+	expectValue("tags", `["b","c"]`)
+	riak.set("visitors", "typed", "a", riakTyped("hll", "7"))
+	riak.set("visitors", "typed", "b", riakTyped("hll", "8"))
+	n.expectCommand(command+"visitors", 1, "2 keys not imported: the HyperLogLog sketches of Riak use a different hash function")
+	n.expectCommand("type create taken", 0)
+	n.expectCommand(command+"taken", 1, "not imported: the bucket type has the data type set in Riak but no data type in Cartwheel")
+}
+
 func testImportFailures(n singleNode, riak *fakeRiak, command string) {
 	riak.set("", "odd", "good", riakText("v"))
 	riak.set("", "odd", "large", riakText(strings.Repeat("x", 1<<20+1)))
 	riak.set("", "odd", "\xff", riakText("v"))
-	riak.set("", "odd", "counter", riakValue{"Content-Type: application/riak_counter\n", "E"})
+	riak.set("", "odd", "counter", riakTyped("counter", "1"), riakText("beside"))
 	riak.set("", "odd", "two", riakText("a"), riakText("b"))
 	riak.set("", "used", "k", riakText("v"))
-	riak.set("maps", "m", "k", riakText("v"))
 	n.expectCommand("put used mine v", 0)
 	n.expectCommand(command, 1, "5 keys in Riak, 1 in Cartwheel; 1 copied, 4 failed", "odd/large: ", "not valid UTF-8",
-		"is a Riak counter", "keeps only one value per key",
+		"cannot read all of its values as one counter", "keeps only one value per key",
 		"used: allow_mult is false in Riak but true in Cartwheel", "the data does not match Riak in 1 of 2 buckets")
-	n.expectCommand(command+" --type maps", 1, "not imported: the bucket holds the Riak data type map")
 	n.expectCommand(command+" --bucket mistyped", 0, "Riak lists no keys in this bucket")
 	n.expectCommand(command+" --type none", 1, `has no bucket type "none"`)
 	riak.withLock(func() { riak.failingLists = 1 })
