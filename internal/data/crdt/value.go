@@ -194,12 +194,20 @@ func latestText(entries []entry) []byte {
 const registerTimeBytes = 8
 
 // HasRequest reports whether the ledger of one of the object's states has the request.
-func HasRequest(o vclock.Object, id vclock.RequestID) bool {
+func HasRequest(o vclock.Object, id vclock.RequestID) bool { return len(DotsOfRequest(o, id)) > 0 }
+
+// DotsOfRequest returns the dots under which the ledgers of the object's states have the request. There are several dots
+// if several replicas have applied the request.
+func DotsOfRequest(o vclock.Object, id vclock.RequestID) (dots []vclock.Dot) {
 	request := hashRequest(id)
-	return request != 0 && slices.ContainsFunc(decodeLedgers(o), func(s *state) bool {
-		found, _ := s.findRequest(request, 0)
-		return found
-	})
+	for _, s := range decodeLedgers(o) {
+		for i := range s.ledger {
+			if e := &s.ledger[i]; request != 0 && e.request == request && !slices.Contains(dots, e.dot) {
+				dots = append(dots, e.dot)
+			}
+		}
+	}
+	return dots
 }
 
 // HasIdempotencyKey reports whether the ledger of one of the object's states has an operation with an idempotency key.
