@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"bytes"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -193,7 +192,7 @@ func TestFlipBit(t *testing.T) {
 	for i := range data {
 		if got[i] != data[i] {
 			differ++
-			if from := bytes.Index(data, valuePattern); i < from || i >= from+len(valuePattern) {
+			if from := valuePattern.FindIndex(data)[0]; i < from || i >= from+valuePatternBytes {
 				t.Errorf("byte %d is outside valuePattern", i)
 			}
 		}

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"cartwheel/node"
 	"cartwheel/ring"
 	"cartwheel/vclock"
 )
@@ -110,27 +111,62 @@ func (c *Cluster) readIfConverged(h *History) (_ map[ring.Key]vclock.Object, rea
 	n, _ := c.runningNode(c.activeMachines()[0])
 	final := map[ring.Key]vclock.Object{}
 	for _, key := range allKeys() {
-		replicas, err := n.Coordinator().Explain(context.Background(), key, c.plan.nValOf(key))
-		if err != nil {
-			return nil, fmt.Sprintf("explain %s: %v", key.Key, err)
+		o, reason := c.readOwners(n, key, func(o vclock.Object) { h.checkDots(key, withHistoryIDs(key, o)) })
+		if reason != "" {
+			return nil, reason
 		}
-		if want := min(c.plan.nValOf(key), len(c.activeMachines())); len(replicas) != want {
-			return nil, fmt.Sprintf("key %s has %d replicas, want %d", key.Key, len(replicas), want)
-		}
-		for _, replica := range replicas {
-			if replica.Err != nil {
-				return nil, fmt.Sprintf("explain %s: member %d: %v", key.Key, replica.Member, replica.Err)
-			}
-			h.checkDots(key, withHistoryIDs(key, replica.Object))
-			if !replica.Object.Equal(replicas[0].Object) {
-				return nil, fmt.Sprintf("key %s: owners %d and %d differ:\n%+v\n%+v", key.Key, replicas[0].Member, replica.Member,
-					replicas[0].Object.Clock, replica.Object.Clock)
-			}
-		}
-		if reason := c.plan.checkReaped(key, replicas[0].Object); reason != "" {
+		if reason := c.plan.checkReaped(key, o); reason != "" {
 			return nil, fmt.Sprintf("%s: %+v", reason, n.Reaping())
 		}
-		final[key] = withHistoryIDs(key, replicas[0].Object)
+		final[key] = withHistoryIDs(key, o)
+	}
+	if reason := c.readTypedKeys(n, h, true); reason != "" {
+		return nil, reason
 	}
 	return final, ""
+}
+
+// readOwners returns the object of a key if all its owners have the same one, and otherwise the
+// reason why not. It passes the replicas to visit.
+func (c *Cluster) readOwners(n *node.Node, key ring.Key, visit func(vclock.Object)) (_ vclock.Object, reason string) {
+	replicas, err := n.Coordinator().Explain(context.Background(), key, c.plan.nValOf(key))
+	if err != nil {
+		return vclock.Object{}, fmt.Sprintf("explain %s: %v", key.Key, err)
+	}
+	if want := min(c.plan.nValOf(key), len(c.activeMachines())); len(replicas) != want {
+		return vclock.Object{}, fmt.Sprintf("key %s has %d replicas, want %d", key.Key, len(replicas), want)
+	}
+	for _, replica := range replicas {
+		if replica.Err != nil {
+			return vclock.Object{}, fmt.Sprintf("explain %s: member %d: %v", key.Key, replica.Member, replica.Err)
+		}
+		visit(replica.Object)
+		if !replica.Object.Equal(replicas[0].Object) {
+			return vclock.Object{}, fmt.Sprintf("key %s: owners %d and %d differ:\n%+v\n%+v", key.Key, replicas[0].Member, replica.Member,
+				replicas[0].Object.Clock, replica.Object.Clock)
+		}
+	}
+	return replicas[0].Object, ""
+}
+
+// readTypedKeys stores the final value of each typed key in h. It returns the reason if the owners
+// of a key differ, or if awaitReaping is set and a deleted key still has a record. The clients must
+// have stopped.
+func (c *Cluster) readTypedKeys(n *node.Node, h *History, awaitReaping bool) (reason string) {
+	p := c.plan
+	p.lastWriteWins = false // That property applies only to the bucket of the plain values.
+	for _, k := range h.typedKeys {
+		o, reason := c.readOwners(n, k.key, func(vclock.Object) {})
+		if reason == "" && awaitReaping {
+			reason = p.checkReaped(k.key, o)
+		}
+		if reason != "" {
+			return reason
+		}
+		var err error
+		if k.final, err = newTypedRead(k.typ, o, read{key: k.key, end: time.Now(), description: "the final value"}); err != nil {
+			return fmt.Sprintf("key %s: %v", k.key.Key, err)
+		}
+	}
+	return ""
 }

@@ -1,12 +1,12 @@
 package sim
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"regexp"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -136,9 +136,11 @@ func replugDisk(dir string) error {
 // wipeObjects deletes the store of a stopped node, and keeps its metadata files.
 func wipeObjects(dir string) error { return os.RemoveAll(filepath.Join(dir, objectsDir)) }
 
-// valuePattern occurs in every value that kvClient.writeKey writes, which lets flipBit find values
-// in a table.
-var valuePattern = []byte(" of c")
+// valuePattern lets flipBit find values in a table. It matches a part of every value that
+// kvClient.writeKey writes, and of the content type of every typed value.
+var valuePattern = regexp.MustCompile(" of c|riak_")
+
+const valuePatternBytes = 5
 
 // flipBit flips one bit of a random value in the Badger tables of a stopped node. It returns false
 // if the tables contain no value.
@@ -157,13 +159,8 @@ func flipBit(dir string, rng *rand.Rand) (bool, error) {
 		if err != nil {
 			return false, err
 		}
-		for at := 0; ; at++ {
-			i := bytes.Index(data[at:], valuePattern)
-			if i < 0 {
-				break
-			}
-			at += i
-			places = append(places, place{table, at})
+		for _, match := range valuePattern.FindAllIndex(data, -1) {
+			places = append(places, place{table, match[0]})
 		}
 	}
 	if len(places) == 0 {
@@ -174,7 +171,7 @@ func flipBit(dir string, rng *rand.Rand) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	data[p.offset+rng.IntN(len(valuePattern))] ^= 1 << rng.IntN(8)
+	data[p.offset+rng.IntN(valuePatternBytes)] ^= 1 << rng.IntN(8)
 	if err := os.WriteFile(p.table, data, 0o644); err != nil {
 		return false, fmt.Errorf("flip a bit: %w", err)
 	}

@@ -14,7 +14,7 @@
 //	cluster.go    machines, and how nodes start, stop and crash
 //	client*.go    the workloads
 //	nemesis.go    the fault injector; faults_*.go implement the faults
-//	history.go    the record of all requests; check*.go verify it
+//	history*.go   the record of all requests; check*.go verify it
 //	recovery*.go  recovery histories
 //
 // To add a fault, write a method of nemesis and add it to one of the fault tables. Any change to
@@ -80,6 +80,23 @@
 // A write that is resent with its Idempotency-Key after it was replaced must stay replaced,
 // provided that all owners stored it and no node has restarted since. A quarter of the histories
 // inject no restarts, so that this case is common.
+//
+// # Data types
+//
+// In every history except those of the early regression seeds, two more clients use counters, sets,
+// and maps of counters (client_typed.go). They increment, add, remove and delete through random
+// nodes, and retry under one request id, sometimes even after an acknowledgement. A removal has no
+// context, or a context that any client has read at any node. A value reveals how often each request
+// counts (history_typed.go). These invariants apply to the final value of each key and to every read:
+//
+//   - No operation counts twice, and an operation that was reported as not written does not count.
+//   - An acknowledged increment or add counts, unless a remove or delete may have covered it.
+//   - An increment or add that an acknowledged remove or delete has covered does not count.
+//
+// The rules for plain writes decide which acknowledged operations a read must see, and which ones a
+// lost disk excuses. The last invariant has two more exceptions, which are limits of the design. An
+// operation that two nodes have applied may outlive a removal that saw only one of its dots. A node
+// that starts on an old snapshot and applies an operation may bring back the reaped value of that key.
 //
 // # Reaping histories
 //

@@ -69,6 +69,7 @@ func (x *nemesis) restoreOldSnapshot() bool {
 		}
 		x.log("restored the snapshot of %s", m.host)
 		time.Sleep(downtime)
+		x.h.recordStaleStore()
 		x.c.startNode(i)
 	})
 	return true
@@ -81,6 +82,7 @@ func (x *nemesis) runClone(i int, dir string, rng *rand.Rand) {
 	x.log("%s and a clone of it run at the same time", x.c.machines[i].host)
 	x.countFault("clone")
 	x.h.recordLoss(loss{ongoing: true})
+	x.h.recordStaleStore()
 	ctx, stop := context.WithTimeout(context.Background(), 5*time.Second)
 	defer stop()
 	clone, err := node.New(x.c.nodeConfig(i, &machine{name: x.c.machines[i].name, host: "10.0.8.1", dir: dir, disk: disk{rng: rng}}))

@@ -96,6 +96,7 @@ type dotKey struct {
 // History records the requests and responses of all clients, and the injected data losses, for
 // Check. It is safe for concurrent use.
 type History struct {
+	finalOnly      bool // the reads of typed keys need not see earlier writes, as in a recovery history
 	lastWriteWins  bool // the clients' bucket keeps only the newest sibling
 	staticOwners   int  // the number of owners of each static key
 	reaps          bool
@@ -108,11 +109,16 @@ type History struct {
 	violations  []string // found while the clients were running
 	losses      []loss
 	convergedAt time.Time
+
+	typedKeys        []*typedKey
+	currentTypedKeys map[string]*typedKey // the keys that the typed clients are using, by workload
+	typedViolations  []string             // found while the clients were running
+	staleStores      []time.Time          // when nodes started on old copies of their stores
 }
 
 func newHistory(p plan) *History {
 	return &History{lastWriteWins: p.lastWriteWins, reaps: p.reaps, staticOwners: min(p.nodes, staticNVal), writes: map[vclock.RequestID]*write{},
-		dots: map[dotKey]vclock.RequestID{}}
+		dots: map[dotKey]vclock.RequestID{}, currentTypedKeys: map[string]*typedKey{}}
 }
 
 // requestIDs returns the set of the request ids of an object's siblings.

@@ -26,6 +26,7 @@ type plan struct {
 	nval             int           // the n_val of the clients' bucket
 	lastWriteWins    bool          // a property of the clients' bucket
 	newBuckets       bool          // enables newBucketClient
+	dataTypes        bool          // enables typedClient
 	reaps            bool          // reap deleted and expired keys immediately, instead of never
 	zones            int           // the number of zones, assigned round-robin; 0 means no zones
 	osDurabilityMask uint          // bit i gives machine i durability=os instead of fsync
@@ -62,14 +63,15 @@ func newPlan(seed uint64, rng *rand.Rand) plan {
 		// cache, or there is no other replica.
 		p.allowDataLoss = p.osDurabilityMask == 0 && min(p.nodes, p.nval) > 1
 	}
+	p.dataTypes = seed >= firstReapingSeed
 	if seed >= firstReapingSeed && seed%2 == 1 {
 		p.reaps, p.roundDuration, p.maxThinkMillis = true, p.roundDuration+5*time.Second, 2*p.maxThinkMillis+400
 	}
 	return p
 }
 
-// firstReapingSeed is the lowest seed that can select a reaping or recovery history. It is above
-// the regression seeds that predate those histories. From here on, the odd seeds reap.
+// firstReapingSeed is the lowest seed that can select a reaping or recovery history, or use data
+// types. It is above the regression seeds that predate those. From here on, the odd seeds reap.
 const firstReapingSeed = 10_000
 
 // randomizeCluster gives some plans an unusual cluster size, n_val, durability or bucket

@@ -40,6 +40,9 @@ type recovery struct {
 	log   func(format string, args ...any)
 	out   Outcome
 
+	typed        *History // has only the typed keys, and no losses that would excuse a lost write
+	typedClients []*typedClient
+
 	snapshots   []snapshot // taken since the last data loss
 	backups     []string   // directories of the backups since the last data loss
 	nameCounter int        // makes the names of values, buckets and directories unique
@@ -55,22 +58,26 @@ type recovery struct {
 func runRecovery(t *testing.T, seed uint64) Outcome {
 	rng, start := rand.New(rand.NewPCG(seed, 0x7ec0)), time.Now()
 	var trace logBuffer
-	p := plan{seed: seed, nodes: []int{1, 1, 1, 2, 3, 3, 5, 6}[rng.IntN(8)], nval: []int{1, 2, 3, 3, 5}[rng.IntN(5)], reaps: true}
+	p := plan{seed: seed, nodes: []int{1, 1, 1, 2, 3, 3, 5, 6}[rng.IntN(8)], nval: []int{1, 2, 3, 3, 5}[rng.IntN(5)], reaps: true,
+		dataTypes: true}
 	p.spare, p.zones = recoveryMachines-p.nodes, 3*rng.IntN(2)
-	r := &recovery{rng: rng, model: newModel(), out: Outcome{Faults: map[string]int{}}}
+	r := &recovery{rng: rng, model: newModel(), typed: newHistory(p), out: Outcome{Faults: map[string]int{}}}
 	r.log = func(format string, args ...any) {
 		fmt.Fprintf(&trace, "%8.3fs "+format+"\n", append([]any{time.Since(start).Seconds()}, args...)...)
 	}
 	r.c = newCluster(t, p, rng, slog.New(slog.NewTextHandler(&trace, &slog.HandlerOptions{Level: slog.LevelWarn})))
 	defer time.Sleep(time.Minute) // see Run
 	defer r.c.stopAllNodes()
-	if r.setProps(otherBucket, map[string]any{"n_val": p.nval}) && r.setProps(expiringBucket, map[string]any{"ttl": "1s"}) {
+	r.typed.finalOnly = true
+	r.typedClients = newTypedClients(r.c, r.typed)
+	if r.setProps(otherBucket, map[string]any{"n_val": p.nval}) && r.setProps(expiringBucket, map[string]any{"ttl": "1s"}) &&
+		r.c.createTypedBuckets() {
 		r.runClientsFor(3 * time.Second)
 		for done := 0; r.verifyScenario() && done < scenariosPerRun; done++ {
 			r.runRandomScenario()
 		}
 	}
-	r.out.RepairStats = r.c.totalStats()
+	r.out.RepairStats, r.out.Typed = r.c.totalStats(), r.typed.typedStats()
 	if t.Failed() {
 		t.Logf("event log:\n%s", trace.String())
 	}
@@ -118,6 +125,10 @@ func (r *recovery) verifyScenario() bool {
 		}
 	}
 	lost := len(reports) > 0 || r.forced
+	if lost {
+		r.typed.recordTypedLoss()
+	}
+	r.c.reportTypedViolations(r.typed, r.typed.checkTyped())
 	if lost && !r.c.t.Failed() {
 		r.log("forced: %v, reports: %v, %d problems", r.forced, reports, len(problems))
 		if len(problems) > 0 {
@@ -179,6 +190,9 @@ func (r *recovery) readIfConverged() (_ contents, reason string) {
 		if values := valuesOf(replicas[0].Object); len(values) > 0 {
 			current[key] = values
 		}
+	}
+	if reason := r.c.readTypedKeys(n, r.typed, false); reason != "" {
+		return nil, reason
 	}
 	return current, ""
 }
@@ -245,19 +259,16 @@ func (r *recovery) runClientsDuring(operator func()) {
 	for i := range done {
 		name, rng := r.newName("c"), rand.New(rand.NewPCG(r.rng.Uint64(), 1))
 		running.Go(func() {
-			// The clients slow down over time, because a long wait would otherwise add many writes
-			// but no new cases.
-			for pause := 200 * time.Millisecond; ctx.Err() == nil; pause += 50 * time.Millisecond {
+			repeatWithPauses(ctx, rng, func() {
 				done[i].Operations++
 				if r.readAndWrite(rng, fmt.Sprint(name, "-", done[i].Operations)) {
 					done[i].Acknowledged++
 				}
-				select {
-				case <-ctx.Done():
-				case <-time.After(time.Duration(rng.Int64N(int64(pause)))):
-				}
-			}
+			})
 		})
+	}
+	for _, s := range r.typedClients {
+		running.Go(func() { repeatWithPauses(ctx, s.rng, func() { s.step(defaultOptions(r.c.plan.nval)) }) })
 	}
 	operator()
 	stop()
@@ -267,14 +278,31 @@ func (r *recovery) runClientsDuring(operator func()) {
 	}
 }
 
+// repeatWithPauses calls step until ctx is done. The pauses grow over time, because a long wait
+// would otherwise add many writes but no new cases.
+func repeatWithPauses(ctx context.Context, rng *rand.Rand, step func()) {
+	for pause := 200 * time.Millisecond; ctx.Err() == nil; pause += 50 * time.Millisecond {
+		step()
+		select {
+		case <-ctx.Done():
+		case <-time.After(time.Duration(rng.Int64N(int64(pause)))):
+		}
+	}
+}
+
+// defaultOptions returns the default quorums of a bucket with the given n_val.
+func defaultOptions(nVal int) quorum.Options {
+	return quorum.Options{N: nVal, R: quorum.LevelQuorum, W: quorum.LevelQuorum, DW: quorum.LevelQuorum, NotFoundOK: true,
+		Sloppy: true, Timeout: time.Second}
+}
+
 // readAndWrite reads a random key and then replaces or deletes it, with the default quorums, and
 // records the write in the model. If the read fails, it writes the value without a context. It
 // reports whether the write was acknowledged.
 func (r *recovery) readAndWrite(rng *rand.Rand, value string) bool {
 	keys, members := recoveryKeyList(), r.c.activeMachines()
 	key, via := keys[rng.IntN(len(keys))], members[rng.IntN(len(members))]
-	o := quorum.Options{N: r.nVal(key), R: quorum.LevelQuorum, W: quorum.LevelQuorum, DW: quorum.LevelQuorum, NotFoundOK: true,
-		Sloppy: true, Timeout: time.Second}
+	o := defaultOptions(r.nVal(key))
 	var got quorum.GetResult
 	if !r.c.callCoordinator(via, func(c *quorum.Coordinator) (err error) {
 		got, err = c.Get(context.Background(), quorum.GetRequest{Key: key, Options: o})

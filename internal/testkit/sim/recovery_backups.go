@@ -195,6 +195,7 @@ func (r *recovery) rollBackOneMember() {
 	r.log("roll %s back to %s (starts isolated: %v)", r.c.machines[s.machine].name, filepath.Base(s.dir), alone)
 	r.c.stopNode(s.machine)
 	r.restoreSnapshot(s)
+	r.typed.recordStaleStore()
 	r.mayReportLoss = r.mayHaveSoleReplica()
 	if alone {
 		r.isolateMachines(s.machine)
@@ -246,6 +247,14 @@ func (r *recovery) rollBackAndRestore() {
 		if ok && len(current[key]) == 0 {
 			r.c.t.Errorf("%s/%s: the key is missing after a restore with revive", key.Bucket, key.Key)
 		}
+	}
+	// The backup has every operation, so a key that was never deleted must be complete again. Any
+	// other key may have returned with the value of the snapshots.
+	for _, k := range r.typed.typedKeys {
+		k.afterLoss = k.afterLoss || slices.ContainsFunc(k.requests, (*typedRequest).isDelete)
+	}
+	if ok {
+		r.c.reportTypedViolations(r.typed, r.typed.checkTyped())
 	}
 	r.backups = nil
 	r.model.rebase(current, true)

@@ -32,6 +32,7 @@ type Outcome struct {
 	Rings          int // ring versions after the initial one
 	Faults         map[string]int
 	RepairStats    RepairStats
+	Typed          TypedStats
 }
 
 // add adds the statistics of p to o.
@@ -45,6 +46,7 @@ func (o *Outcome) add(p Outcome) {
 	o.ResentChecked += p.ResentChecked
 	o.Rings += p.Rings
 	o.RepairStats.add(p.RepairStats)
+	o.Typed.add(p.Typed)
 	if o.Faults == nil {
 		o.Faults = map[string]int{}
 	}
@@ -59,9 +61,9 @@ func (o Outcome) String() string {
 		faults = append(faults, fmt.Sprintf("%s %d", name, o.Faults[name]))
 	}
 	return fmt.Sprintf("%d operations, %d acknowledged writes, %d pairs compared, %d listings (%d more failed), "+
-		"%d writes resent (%d after they were replaced), %d hints, %d read repairs, %d records reaped, %d quarantined, %d ring changes; faults: %s",
+		"%d writes resent (%d after they were replaced), %d hints, %d read repairs, %d records reaped, %d quarantined, %d ring changes, %v; faults: %s",
 		o.Operations, o.Acknowledged, o.Compared, o.Listings, o.FailedListings, o.Resent, o.ResentChecked, o.RepairStats.Hints,
-		o.RepairStats.ReadRepairs, o.RepairStats.Reaped, o.RepairStats.Quarantined, o.Rings, strings.Join(faults, ", "))
+		o.RepairStats.ReadRepairs, o.RepairStats.Reaped, o.RepairStats.Quarantined, o.Rings, o.Typed, strings.Join(faults, ", "))
 }
 
 // Run runs the history for a seed, and reports each violation as an error of t. The caller must be
@@ -84,7 +86,7 @@ func Run(t *testing.T, seed uint64) Outcome {
 	defer time.Sleep(time.Minute)
 	defer c.stopAllNodes()
 	h := newHistory(p)
-	if !c.createBucket() || !c.writeStaticKeys(h) {
+	if !c.createBucket() || !c.writeStaticKeys(h) || p.dataTypes && !c.createTypedBuckets() {
 		return Outcome{}
 	}
 	if p.spare > 0 {
@@ -97,7 +99,7 @@ func Run(t *testing.T, seed uint64) Outcome {
 		defer close(stop)
 		go c.watchClocks(h, stop)
 	}
-	r := &runner{c: c, h: h, logf: logf, out: Outcome{Faults: map[string]int{}}}
+	r := &runner{c: c, h: h, typedClients: newTypedClients(c, h), logf: logf, out: Outcome{Faults: map[string]int{}}}
 	r.listClient = &listClient{c: c, h: r.h, rng: rand.New(rand.NewPCG(seed, 4))}
 	r.newBucketClient = &newBucketClient{c: c, h: r.h, rng: rand.New(rand.NewPCG(seed, 6))}
 	r.retryClient = newRetryClient(c, r.h, rand.New(rand.NewPCG(seed, 5)))
@@ -115,7 +117,7 @@ func Run(t *testing.T, seed uint64) Outcome {
 	r.out.Acknowledged = r.h.countAcknowledged()
 	r.out.Listings, r.out.FailedListings = r.listClient.succeeded, r.listClient.failed
 	r.out.Resent = r.retryClient.resends
-	r.out.RepairStats = c.totalStats()
+	r.out.RepairStats, r.out.Typed = c.totalStats(), h.typedStats()
 	if t.Failed() {
 		t.Logf("%v; event log:\n%s", p, trace.String())
 	}
@@ -128,6 +130,7 @@ type runner struct {
 	c               *Cluster
 	h               *History
 	kvClients       []*kvClient
+	typedClients    []*typedClient
 	retryClient     *retryClient
 	listClient      *listClient
 	newBucketClient *newBucketClient
@@ -152,6 +155,9 @@ func (r *runner) runRound(i int, rng *rand.Rand) bool {
 		ops := s.ops
 		wg.Go(func() { s.run(until) })
 		defer func() { r.out.Operations += s.ops - ops }()
+	}
+	for _, s := range r.typedClients {
+		wg.Go(func() { s.run(until) })
 	}
 	if !c.plan.reaps {
 		wg.Go(func() { r.retryClient.run(until) })
@@ -195,11 +201,24 @@ func (r *runner) runRound(i int, rng *rand.Rand) bool {
 			c.t.Log(r.h.timeline(key))
 		}
 	}
+	c.reportTypedViolations(r.h, r.h.checkTyped())
 	r.out.Compared, r.out.ResentChecked = compared, checked
 	if n, _ := c.runningNode(c.activeMachines()[0]); n != nil {
 		r.out.Rings = int(n.View().Ring.Version()) - 1
 	}
 	return !c.t.Failed()
+}
+
+// reportTypedViolations fails the test with each violation, and logs the timelines of their keys.
+func (c *Cluster) reportTypedViolations(h *History, violations []string) {
+	for _, v := range violations {
+		c.t.Error(v)
+	}
+	for _, k := range h.typedKeys {
+		if slices.ContainsFunc(violations, func(v string) bool { return strings.HasPrefix(v, "key "+k.key.Key+":") }) {
+			c.t.Log(k.timeline())
+		}
+	}
 }
 
 // checkRetriedWrites sends one write per node twice with the same request id, and records the

@@ -119,6 +119,9 @@ func TestHistories(t *testing.T) {
 	if total.Acknowledged == 0 || step != 3 && (total.Compared == 0 || total.Listings <= total.FailedListings/10) || total.Resent == 0 && step == 1 {
 		t.Error("the histories tested too little: no write was acknowledged or resent, no read followed a write, or almost all listings failed")
 	}
+	if next.Load() >= 10 && (total.Typed.Acknowledged == 0 || total.Typed.Retries == 0) {
+		t.Error("no operation on a data type was acknowledged or retried")
+	}
 	if next.Load() >= 10 && total.RepairStats.Reaped == 0 {
 		t.Error("no record was reaped in any history")
 	}
