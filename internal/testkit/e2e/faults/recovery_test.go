@@ -1,9 +1,6 @@
 package faults
 
 import (
-	"os"
-	"os/exec"
-	"regexp"
 	"testing"
 
 	"cartwheel/internal/testkit/e2e"
@@ -12,10 +9,7 @@ import (
 // TestSimulationFindsPlantedRecoveryBugs reintroduces bugs that once lost data during a recovery, and
 // expects the simulated operator to find each of them.
 func TestSimulationFindsPlantedRecoveryBugs(t *testing.T) {
-	for _, bug := range []struct {
-		name, violation string
-		edits           []e2e.Edit
-	}{
+	findInSimulation(t, []string{"CARTWHEEL_SIM_RECOVERY=1"}, []simulatedBug{
 		{"a stale store's reap epoch is trusted", `acknowledged value .* is lost|replaced value .* was resurrected`, []e2e.Edit{
 			{File: "internal/cluster/view.go", Old: "return old != 0 && old+1 < current", New: "return false"},
 			// Without this, the cluster would at least report the loss.
@@ -32,28 +26,5 @@ func TestSimulationFindsPlantedRecoveryBugs(t *testing.T) {
 			{File: "internal/repair/dataloss/tracker.go", Old: "return Assess(r, t.cfg.Buckets(), earlier, lost)",
 				New: "return Assess(r, slices.DeleteFunc(t.cfg.Buckets(), func(b props.Properties) bool { return b.NVal < r.N() }), earlier, lost)"},
 		}},
-	} {
-		t.Run(bug.name, func(t *testing.T) {
-			overlay, err := lab.WriteOverlay("recovery", bug.edits...)
-			if err != nil {
-				t.Fatal(err)
-			}
-			if !e2e.IsLong() {
-				return
-			}
-			test := exec.CommandContext(t.Context(), "go", "test", "-trimpath", "-tags", "nethttpomithttp2", "-vet=off",
-				"-overlay", overlay, "-failfast", "-timeout", "0", "-run", "^TestHistories$", "./internal/testkit/sim")
-			test.Dir = lab.Root
-			test.Env = append(os.Environ(), "CGO_ENABLED=0", "CARTWHEEL_SIM_RECOVERY=1", "CARTWHEEL_SIM_HISTORIES=1000")
-			out, err := test.CombinedOutput()
-			found := regexp.MustCompile(`(?m)^.*(` + bug.violation + `).*$`).Find(out)
-			if found == nil {
-				t.Fatalf("the simulation does not find the bug: %v\n%.3000s", err, out)
-			}
-			t.Logf("%s", found)
-		})
-	}
-	if !e2e.IsLong() {
-		t.Skip("the bugs still match the source; make test-long also rebuilds the simulation with each of them")
-	}
+	})
 }
