@@ -24,20 +24,23 @@ const (
 	sharedNames      = 3 // the elements that are added repeatedly, and the fields of a map
 )
 
-// typedWorkload is a way of using a key. removals is the percentage of its operations that are
-// removes or deletes.
+// typedWorkload is a way of using a key.
 type typedWorkload struct {
 	name     string
 	typ      crdt.Type
-	removals int
+	removals int // the percentage of the operations that are removes or deletes
+	// deletesOnce makes the clients leave a key soon after its first delete. A later delete would hide
+	// the operations that have come back.
+	deletesOnce bool
 }
 
 var typedWorkloads = []typedWorkload{
-	{"total", crdt.Counter, 0},
-	{"totals", crdt.Map, 0},
-	{"counter", crdt.Counter, 30},
-	{"set", crdt.Set, 45},
-	{"map", crdt.Map, 30},
+	{name: "total", typ: crdt.Counter},
+	{name: "totals", typ: crdt.Map},
+	{name: "counter", typ: crdt.Counter, removals: 30},
+	{name: "once", typ: crdt.Counter, removals: 25, deletesOnce: true},
+	{name: "set", typ: crdt.Set, removals: 45},
+	{name: "map", typ: crdt.Map, removals: 30},
 }
 
 // bucketTypeOf returns the name of the bucket type for a data type.
@@ -100,7 +103,7 @@ func (s *typedClient) step(o quorum.Options) {
 		w.removals += w.removals / 2
 	}
 	removes := s.rng.IntN(100) < w.removals
-	if s.rng.IntN(8) == 0 || removes && s.rng.IntN(2) == 0 {
+	if s.rng.IntN(8) == 0 || removes && (w.deletesOnce || s.rng.IntN(2) == 0) {
 		s.readTyped(k, o)
 	}
 	q := &typedRequest{write: write{key: k.key, guarantee: guaranteeFor(o, o.PW, o.W), minOwnersRead: s.c.plan.minOwnersRead(o)}}
@@ -112,7 +115,7 @@ func (s *typedClient) step(o quorum.Options) {
 	}
 	var operation string
 	s.h.mu.Lock()
-	if removes {
+	if removes && !(w.deletesOnce && slices.ContainsFunc(k.requests, (*typedRequest).isDelete)) {
 		operation = s.chooseRemoval(k, q)
 	} else {
 		operation = s.chooseAddition(k, q)
@@ -131,13 +134,13 @@ func (s *typedClient) step(o quorum.Options) {
 // left alone long enough to be reaped, and is then written again.
 func (s *typedClient) chooseKey(w typedWorkload) *typedKey {
 	name := w.name
-	if s.c.plan.reaps && w.removals > 0 {
+	if s.c.plan.reaps && w.removals > 0 && !w.deletesOnce {
 		name += fmt.Sprint(time.Now().Unix() / 4 % 3)
 	}
 	s.h.mu.Lock()
 	defer s.h.mu.Unlock()
 	k := s.h.currentTypedKeys[name]
-	if k == nil || k.isUsedUp() {
+	if k == nil || k.isUsedUp() || w.deletesOnce && slices.ContainsFunc(k.requests[:max(len(k.requests)-2, 0)], (*typedRequest).isDelete) {
 		k = &typedKey{typ: w.typ, key: ring.Key{Type: bucketTypeOf(w.typ), Bucket: typedBucket, Key: fmt.Sprint(name, "-", len(s.h.typedKeys))}}
 		s.h.typedKeys, s.h.currentTypedKeys[name] = append(s.h.typedKeys, k), k
 	}
