@@ -38,15 +38,26 @@ type Browser struct {
 	requests []string
 }
 
+// FindChromium returns the path of Chromium, and skips the test if Chromium is not installed. It
+// prefers the headless shell, which has the same rendering engine and needs half the CPU time.
+func FindChromium(t testing.TB) string {
+	t.Helper()
+	for _, name := range []string{"chromium-headless-shell", "chromium"} {
+		if path, err := exec.LookPath(name); err == nil {
+			return path
+		}
+	}
+	t.Skip("this test needs a browser, and neither chromium-headless-shell nor chromium is installed")
+	return ""
+}
+
 // Open starts a browser, which is closed when the test ends or after five minutes. It skips the
 // test if Chromium is not installed.
 func Open(t testing.TB) *Browser {
 	t.Helper()
-	path, err := exec.LookPath("chromium")
-	if err != nil {
-		t.Skip("this test needs a browser, and chromium is not installed")
-	}
-	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath(path), chromedp.UserDataDir(t.TempDir()), chromedp.NoSandbox)
+	// Without the option UserDataDir, chromedp creates the profile directory itself, and kills all
+	// processes that still use the directory before it removes the directory.
+	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath(FindChromium(t)), chromedp.NoSandbox)
 	for _, flag := range []string{"disable-gpu", "disable-component-update", "hide-scrollbars"} {
 		options = append(options, chromedp.Flag(flag, true))
 	}

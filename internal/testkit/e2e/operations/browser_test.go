@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"cartwheel/internal/testkit/browser"
 	"cartwheel/internal/testkit/e2e"
 )
 
@@ -16,10 +17,7 @@ import (
 // only host name that the browser can resolve is rebind.example, which maps to 127.0.0.1.
 func loadInBrowser(t *testing.T, url string) string {
 	t.Helper()
-	path, err := exec.LookPath("chromium")
-	if err != nil {
-		t.Skip("this test needs chromium")
-	}
+	path := browser.FindChromium(t)
 	ctx, cancel := context.WithTimeout(t.Context(), e2e.ShortTimeout)
 	defer cancel()
 	run := exec.CommandContext(ctx, path, "--headless", "--no-sandbox", "--disable-gpu", "--disable-background-networking", "--disable-component-update",
