@@ -108,12 +108,20 @@ func TestMutatedRequestsDoNotAffectOtherClients(t *testing.T) {
 	var wg sync.WaitGroup
 	var mu sync.Mutex
 	counts := map[int]int{} // guarded by mu
+	// On a busy machine, most mutated requests are abandoned before the response arrives. The workers
+	// then continue until the node has both rejected and accepted a request.
+	sawBothOutcomes := func() bool {
+		mu.Lock()
+		defer mu.Unlock()
+		return counts[400] > 0 && counts[200]+counts[204] > 0
+	}
+	start := time.Now()
 	for worker := range 30 {
 		wg.Go(func() {
 			rng := rand.New(rand.NewPCG(uint64(worker), 0))
 			tick := time.NewTicker(100 * time.Millisecond)
 			defer tick.Stop()
-			for end := time.Now().Add(length); time.Now().Before(end); <-tick.C {
+			for ; time.Since(start) < length || !sawBothOutcomes() && time.Since(start) < e2e.ShortTimeout; <-tick.C {
 				status, err := sendMutatedRequest(n.HTTP, rng)
 				if err != nil {
 					t.Error(err)
@@ -127,7 +135,7 @@ func TestMutatedRequestsDoNotAffectOtherClients(t *testing.T) {
 	underGarbage := medianLatency(length)
 	wg.Wait()
 	t.Attr("valid_requests_during_garbage", fmt.Sprintf("median %v, before %v", underGarbage, baseline))
-	if counts[500] > 0 || counts[400] == 0 || counts[200]+counts[204] == 0 {
+	if counts[500] > 0 || !sawBothOutcomes() {
 		t.Errorf("responses by status: %v", counts)
 	}
 	if err := n.Stderr.CheckContains("panic"); err == nil {

@@ -23,7 +23,7 @@ func TestInstalledManual(t *testing.T) {
 	manual := filepath.Join(root, "usr/local/share/doc/cartwheel")
 	runBash(t, tree, `mkdir -p deploy/secrets "$2/docs"
 		touch deploy/secrets/unwanted.key examples/packages/unwanted.ndjson "$2/docs/unwanted.md"
-		make install DESTDIR="$1"`, root, manual)
+		make install DESTDIR="$1" PREFIX=/usr/local`, root, manual)
 	if unwanted := runBash(t, manual, "find . -name 'unwanted.*'"); unwanted != "" {
 		t.Errorf("the installed manual contains stale or private files:\n%s", unwanted)
 	}
