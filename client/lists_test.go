@@ -401,6 +401,8 @@ func manyNames(objects int) http.HandlerFunc {
 }
 
 // The client's memory use does not grow with the length of a list.
+//
+//test:heavy
 func TestListMemoryIsBounded(t *testing.T) {
 	const count = 60_000 // 6 MB of names
 	c := serve(t, manyNames(count/500))

@@ -489,6 +489,8 @@ func TestGossipUsesSeedsAfterAllMembersMove(t *testing.T) {
 
 // No member is declared dead when 30% of the packets are lost, because indirect and TCP probes
 // compensate.
+//
+//test:heavy
 func TestGossipLossyNetwork(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := memnet.New(memnet.Config{Seed: 7, Link: memnet.Link{Delay: 5 * time.Millisecond, Jitter: 50 * time.Millisecond, Drop: 0.3, Duplicate: 0.1}})
@@ -530,6 +532,8 @@ func TestGossipDocumentPushed(t *testing.T) {
 
 // A series of changes on different members is spread by pushes alone, because pulling whole
 // documents would cost more with each change. A lost push is still repaired by a pull.
+//
+//test:heavy
 func TestGossipSeriesOfChangesNeedsFewPulls(t *testing.T) {
 	runWithNetwork(t, func(t *testing.T, n *memnet.Net) {
 		c := newMemnetCluster(t, n, 0, 3)

@@ -158,6 +158,8 @@ func (c *fakeCluster) drainRequests(named bool) string {
 
 // A batch line sends the coordinator the same requests as the equivalent single request, both on
 // the first attempt and on a retry through another node.
+//
+//test:heavy
 func TestBatchLineEqualsSingleRequest(t *testing.T) {
 	methods := map[string]string{"get": "GET", "put": "PUT", "delete": "DELETE"}
 	for op, method := range methods {

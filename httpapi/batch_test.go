@@ -223,6 +223,7 @@ func TestBatchRejectsInvalidLines(t *testing.T) {
 	wantBatch(t, sendBatch(t, a, batchPath, `{"op":"put","key":"k","value":"\ud83d\ude00\\ud800\n"}`, `{"op":"get","key":"k"}`), "204 k", "200 k \U0001F600\\ud800\n")
 }
 
+//test:heavy
 func TestInvalidBatchIsRejected(t *testing.T) {
 	c := newFakeCluster(t)
 	a := c.newAPI(t)

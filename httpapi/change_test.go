@@ -101,6 +101,7 @@ func (c *fakeChanges) wantSchema(t *testing.T, a *API, schema, body string) {
 	}
 }
 
+//test:heavy
 func TestChange(t *testing.T) {
 	uuid := func(n string) string { return "00000000-0000-4000-8000-00000000000" + n }
 	for name, tc := range map[string]struct {

@@ -299,6 +299,8 @@ func TestFailedLongListIsTruncated(t *testing.T) {
 }
 
 // Large lists arrive completely in both forms, and are written in bounded pieces.
+//
+//test:heavy
 func TestLargeList(t *testing.T) {
 	c := newFakeCluster(t)
 	const names = 30_000

@@ -72,6 +72,8 @@ func batchRequest(query string, n int) string {
 }
 
 // A batch reads only a few large objects ahead of its client, but many small ones.
+//
+//test:heavy
 func TestBatchOfLargeObjects(t *testing.T) {
 	for _, tc := range []struct{ size, lines, least, most int }{
 		// Some results fit into the write buffer.

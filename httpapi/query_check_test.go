@@ -94,6 +94,8 @@ func TestQueriesWithoutWarning(t *testing.T) {
 }
 
 // Every query parameter that openapi.yaml documents for a route is in the rules of the route.
+//
+//test:heavy
 func TestQueryRulesHaveDocumentedParameters(t *testing.T) {
 	a := newFakeCluster(t).newAPI(t)
 	routes := a.router.Routes()

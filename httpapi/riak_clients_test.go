@@ -85,6 +85,8 @@ func TestPlainContexts(t *testing.T) {
 
 // Clients such as Python's http.client send the whole request before they read. They must receive
 // the error for any rejected request, and be able to reuse the connection.
+//
+//test:heavy
 func TestClientsSendBeforeTheyRead(t *testing.T) {
 	long := strings.Repeat("x", 3<<20)
 	for name, test := range map[string]struct {
@@ -302,6 +304,8 @@ func joined(chunks []timedChunk) string {
 
 // The JSON encoders of PHP and Python escape all non-ASCII characters, using up to six bytes per
 // byte. A value of the maximum size still fits into a batch. A byte-order mark is accepted too.
+//
+//test:heavy
 func TestBatchAcceptsEscapesAndByteOrderMark(t *testing.T) {
 	c := newFakeCluster(t)
 	a := c.newAPI(t)

@@ -39,6 +39,8 @@ func chunked(chunk string, times int) string {
 
 // An oversized value gets 413, with or without Content-Length. The connection stays usable, unless
 // the body is too long to discard.
+//
+//test:heavy
 func TestValueLimit(t *testing.T) {
 	kib := strings.Repeat("x", 1<<10)
 	for name, test := range map[string]struct {

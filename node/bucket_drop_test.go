@@ -34,6 +34,8 @@ func (d *apiDriver) checkBucketDrops() {
 
 // A bucket drop is canceled, resumed, and then loses its coordinator. It must keep every key that
 // was written after its first attempt started.
+//
+//test:heavy
 func TestResumedDropKeepsNewKeys(t *testing.T) {
 	withTestEnv(t, func(t *testing.T, env *testEnv) {
 		nodes := env.startCluster(4, func(c *Config) { c.Pace = throttle.Config{Floor: 60, Ceiling: 60} })

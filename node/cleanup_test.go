@@ -41,6 +41,8 @@ func (env *testEnv) setNValDuringPartition(nodes []*testNode, at *testNode, buck
 // A write that was acknowledged under the old n_val reaches the owner under the new n_val, whether
 // or not the old owners still own the partition for other buckets. This needs no scrub, and leaves
 // no misplaced record.
+//
+//test:heavy
 func TestWritesUnderAnOldNValReachTheOwner(t *testing.T) {
 	for _, members := range []int{3, 5} {
 		t.Run(fmt.Sprint("members=", members), func(t *testing.T) {
@@ -71,6 +73,8 @@ func TestWritesUnderAnOldNValReachTheOwner(t *testing.T) {
 
 // A node finds its misplaced records again after a restart, and keeps them until their owner is
 // back.
+//
+//test:heavy
 func TestMisplacedRecordsSurviveRestart(t *testing.T) {
 	withTestEnv(t, func(t *testing.T, env *testEnv) {
 		nodes := env.inPreferenceOrder(env.startCluster(3), "narrow", "k")

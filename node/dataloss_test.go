@@ -121,6 +121,8 @@ func TestDataLossIsReportedUntilAcknowledged(t *testing.T) {
 
 // The report is still visible when the member that made it is down, and any other member can
 // acknowledge it.
+//
+//test:heavy
 func TestLossInABucketWithOneReplica(t *testing.T) {
 	withTestEnv(t, func(t *testing.T, env *testEnv) {
 		nodes := env.startCluster(3)
@@ -165,6 +167,7 @@ func TestQuarantinedHintIsReported(t *testing.T) {
 	})
 }
 
+//test:heavy
 func TestTwoLostDisks(t *testing.T) {
 	for name, atOnce := range map[string]bool{"at the same time": true, "one after the other": false} {
 		t.Run(name, func(t *testing.T) {
@@ -193,6 +196,8 @@ func TestTwoLostDisks(t *testing.T) {
 }
 
 // Zone c acknowledges writes with one owner and one fallback, although it has no majority of any partition.
+//
+//test:heavy
 func TestRemovalOfAnOwnerAndAFallbackNeedsForce(t *testing.T) {
 	withTestEnv(t, func(t *testing.T, env *testEnv) {
 		nodes := env.startCluster(6, func(c *Config) { c.Zone = "aabbcc"[c.Name[1]-'1':][:1] })
@@ -207,6 +212,8 @@ func TestRemovalOfAnOwnerAndAFallbackNeedsForce(t *testing.T) {
 }
 
 // --force accepts a risk. The certain loss of whole replicas still has to be acknowledged.
+//
+//test:heavy
 func TestRemovalOfAnOnlyReplica(t *testing.T) {
 	withTestEnv(t, func(t *testing.T, env *testEnv) {
 		nodes := env.startCluster(3)

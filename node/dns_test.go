@@ -68,6 +68,7 @@ func (m *testNode) wantWaiting(reason string) {
 	}
 }
 
+//test:heavy
 func TestJoinNameWithSeveralAddresses(t *testing.T) {
 	withTestEnv(t, func(t *testing.T, env *testEnv) {
 		// Each node finds itself first, and then dead addresses.

@@ -121,6 +121,8 @@ func TestForwardedAgainToABusyKey(t *testing.T) {
 
 // A write that a non-owner forwards is normally sent only once. Marking all such writes as retries
 // would add more than a kilobyte to each object, and would evict the markers of real retries.
+//
+//test:heavy
 func TestForwardedWritesLeaveFewRequestMarkers(t *testing.T) {
 	withTestEnv(t, func(t *testing.T, env *testEnv) {
 		nodes := env.startCluster(5)

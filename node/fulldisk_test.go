@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"cartwheel/client"
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/storage"
 	"cartwheel/vclock"
 )
@@ -137,6 +138,9 @@ func (env *testEnv) clientOf(m *testNode) *client.Client {
 func TestFullClusterRecoversByDeletes(t *testing.T) {
 	for _, how := range []string{"plain deletes", "deletes with a request id", "bucket drop"} {
 		t.Run(how, func(t *testing.T) {
+			if how == "plain deletes" {
+				longtest.SkipUnlessEnabled(t, "the other two variants")
+			}
 			withFakeDisks(t, func(t *testing.T, env *testEnv, disks fakeDisks) {
 				nodes, keys := env.startFullCluster(disks, 3)
 				if env.countMissing(nodes[1], keys) == 0 {
@@ -239,6 +243,9 @@ func TestHintBlocksReapingOfItsKeyOnly(t *testing.T) {
 func TestFullClusterRecoversByNewMembers(t *testing.T) {
 	for _, old := range []int{3, 5} {
 		t.Run(fmt.Sprint(old, " members"), func(t *testing.T) {
+			if old == 5 {
+				longtest.SkipUnlessEnabled(t, "the variant with 3 members")
+			}
 			withFakeDisks(t, func(t *testing.T, env *testEnv, disks fakeDisks) {
 				nodes, keys := env.startFullCluster(disks, old)
 				var names []string

@@ -7,6 +7,8 @@ import (
 	"runtime/metrics"
 	"testing"
 	"time"
+
+	"cartwheel/internal/testkit/longtest"
 )
 
 // BenchmarkGrowth scales up one dimension at a time, and alternates between that cluster and a
@@ -27,6 +29,9 @@ func BenchmarkGrowth(b *testing.B) {
 		{"keys", 3, &loadJob{Span: keys}},
 	} {
 		b.Run("more="+c.name, func(b *testing.B) {
+			if keys < benchKeys && c.name != "buckets" {
+				longtest.SkipUnlessEnabled(b, "more=buckets")
+			}
 			if c.nodes > 3 && keys < benchKeys {
 				c.nodes = 4 // This is only a smoke test.
 			}

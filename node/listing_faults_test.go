@@ -50,6 +50,8 @@ func TestListsOmitValuesHiddenByLastWriteWins(t *testing.T) {
 
 // A restarted node is missing the writes from while it was down, and only their coordinator knows
 // that. A list through a third node must still contain all keys.
+//
+//test:heavy
 func TestListsIncludeWritesThatAReplicaMissed(t *testing.T) {
 	withTestEnv(t, func(t *testing.T, env *testEnv) {
 		nodes := env.startCluster(3)

@@ -169,6 +169,8 @@ func TestListsAndBackupsReadHints(t *testing.T) {
 
 // One owner and one fallback acknowledge each write, and then that owner goes down. There are more
 // hints than fit into the buffer of a list or into a page of a backup.
+//
+//test:heavy
 func TestListsAndBackupsReadManyHints(t *testing.T) {
 	withTestEnv(t, func(t *testing.T, env *testEnv) {
 		nodes := env.inPreferenceOrder(env.startCluster(4, func(c *Config) { c.Partitions = 1 }), "b", "k")

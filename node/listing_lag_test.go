@@ -90,6 +90,8 @@ func TestListsThroughARollingRestart(t *testing.T) {
 
 // The only node that knows of the missed writes is unresponsive. The other two together still list
 // all keys. The lagging node alone cannot, and must return an error.
+//
+//test:heavy
 func TestListsWhileCoordinatorOfMissedWritesIsUnresponsive(t *testing.T) {
 	withTestEnv(t, func(t *testing.T, env *testEnv) {
 		nodes := env.startCluster(3, delayAntiEntropy)
@@ -118,6 +120,8 @@ func TestListsWhileCoordinatorOfMissedWritesIsUnresponsive(t *testing.T) {
 
 // The owners have older, newer, concurrent or no versions of each key. A list must contain a key
 // exactly if a read from all owners finds a value, including in a last-write-wins bucket.
+//
+//test:heavy
 func TestListsAgreeWithReads(t *testing.T) {
 	withTestEnv(t, func(t *testing.T, env *testEnv) {
 		nodes := env.startCluster(3, delayAntiEntropy)

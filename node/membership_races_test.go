@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"cartwheel/internal/cluster/membership"
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/ring"
 )
 
@@ -52,6 +53,9 @@ func TestAllAddressesChangeInEachStage(t *testing.T) {
 func TestForceRemovalOfPartitionedMember(t *testing.T) {
 	for name, replaced := range map[string]bool{"force-removed": false, "replaced": true} {
 		t.Run(name, func(t *testing.T) {
+			if replaced {
+				longtest.SkipUnlessEnabled(t, "the variant force-removed, and TestReplace")
+			}
 			withTestEnv(t, func(t *testing.T, env *testEnv) {
 				nodes := env.startCluster(4)
 				isolated, others := nodes[3], nodes[:3]
@@ -109,6 +113,8 @@ func TestForceRemovalOfPartitionedMember(t *testing.T) {
 
 // A joining node dies and is force-removed, either while it copies data or when it already serves
 // reads. No data is lost, even with n_val=1.
+//
+//test:heavy
 func TestForceRemovalOfJoiningNode(t *testing.T) {
 	for _, stage := range []ring.Stage{ring.StageCopying, ring.StageSwitching} {
 		t.Run(string(stage), func(t *testing.T) {

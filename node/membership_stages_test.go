@@ -10,6 +10,7 @@ import (
 	"cartwheel/ring"
 )
 
+//test:heavy
 func TestJoinerThatDiesIsRemovedInEveryStage(t *testing.T) {
 	for _, stage := range []ring.Stage{ring.StageNone, ring.StageCopying, ring.StageSwitching} {
 		t.Run(fmt.Sprintf("stage %q", stage), func(t *testing.T) {
@@ -97,6 +98,8 @@ func TestReplacementThatLosesItsDirectory(t *testing.T) {
 // A single node acknowledges a write with its own replica and a hint for the joining member, which
 // has already finished copying. The change must wait for that hint, because a ring of two treats
 // the loss of one disk as harmless.
+//
+//test:heavy
 func TestChangeWaitsForHintsForAJoiningMember(t *testing.T) {
 	withFakeDisks(t, func(t *testing.T, env *testEnv, disks fakeDisks) {
 		nodes := env.startCluster(1)

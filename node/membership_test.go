@@ -147,6 +147,8 @@ func TestReplace(t *testing.T) {
 
 // Two of five nodes force-remove the other three, which are lost. The two keep serving, and a new
 // node can join them. A removed node that comes back does not serve.
+//
+//test:heavy
 func TestMinorityContinuesAfterForceRemovingMajority(t *testing.T) {
 	withTestEnv(t, func(t *testing.T, env *testEnv) {
 		nodes := env.startCluster(5)
@@ -178,6 +180,8 @@ func TestMinorityContinuesAfterForceRemovingMajority(t *testing.T) {
 
 // The plan estimates the bytes to transfer correctly, although the objects are not in a database
 // table yet.
+//
+//test:heavy
 func TestPlanEstimatesTransferSize(t *testing.T) {
 	withTestEnv(t, func(t *testing.T, env *testEnv) {
 		nodes := env.startCluster(1)

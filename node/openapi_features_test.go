@@ -11,6 +11,8 @@ import (
 
 // The tests of package httpapi know only the built-in routes, and skip the paths that openapi.yaml
 // marks with x-feature. This test compares the marked paths with the routes of the installed features.
+//
+//test:heavy
 func TestOpenAPIHasEveryRouteOfAFeature(t *testing.T) {
 	text, err := os.ReadFile("../httpapi/openapi.yaml")
 	must(t, err)

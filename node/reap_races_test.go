@@ -60,6 +60,8 @@ func (m *testNode) revertTo(older vclock.Object) {
 
 // Revalidation keeps the old value, because the other owners still have its tombstone when they are
 // queried. They must then not reap that tombstone.
+//
+//test:heavy
 func TestTombstoneUsedForRevalidationIsNotReaped(t *testing.T) {
 	withTestEnv(t, func(t *testing.T, env *testEnv) {
 		nodes, value := env.startWithOneKey()

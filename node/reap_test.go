@@ -71,6 +71,7 @@ func (env *testEnv) startWithOneKey(change ...func(*Config)) (nodes []*testNode,
 	return nodes, nodes[0].localObject("k")
 }
 
+//test:heavy
 func TestTombstonesAreCountedAndReaped(t *testing.T) {
 	withTestEnv(t, func(t *testing.T, env *testEnv) {
 		nodes, keys := env.startCluster(3, func(cfg *Config) { cfg.ReapAfter = time.Minute }), numberedKeys("k", 30)
@@ -185,6 +186,7 @@ func TestReapingWaitsForTheSlowestClock(t *testing.T) {
 	})
 }
 
+//test:heavy
 func TestBucketWithTTLIsReapedWhileAMemberIsDown(t *testing.T) {
 	for name, whileEmpty := range map[string]bool{"set while empty": true, "set later": false} {
 		t.Run(name, func(t *testing.T) {
@@ -232,6 +234,7 @@ func (env *testEnv) snapshot(nodes []*testNode, i int) (rollBack func(part strin
 	}
 }
 
+//test:heavy
 func TestRollbackDoesNotResurrectReapedKeys(t *testing.T) {
 	for name, part := range map[string]string{"whole": ".", "objects": "objects"} {
 		t.Run(name, func(t *testing.T) {
@@ -303,6 +306,8 @@ func TestOldDirectoryFillsEmptyNodes(t *testing.T) {
 }
 
 // The database loses the block with a deletion, which exposes the older record again.
+//
+//test:heavy
 func TestCorruptionDoesNotResurrectReapedKeys(t *testing.T) {
 	withTestEnv(t, func(t *testing.T, env *testEnv) {
 		nodes, value := env.startWithOneKey()
@@ -321,6 +326,7 @@ func TestCorruptionDoesNotResurrectReapedKeys(t *testing.T) {
 	})
 }
 
+//test:heavy
 func TestNewMemberLearnsReapEpochs(t *testing.T) {
 	withTestEnv(t, func(t *testing.T, env *testEnv) {
 		nodes, keys := env.startCluster(3, fastReaping), numberedKeys("k", 20)
@@ -393,6 +399,8 @@ func TestDroppedAndReapedBucketIsRevived(t *testing.T) {
 
 // Clients retry their requests when the cluster comes back, so tombstones must survive for a while
 // after a start.
+//
+//test:heavy
 func TestNothingIsReapedRightAfterAStart(t *testing.T) {
 	withTestEnv(t, func(t *testing.T, env *testEnv) {
 		nodes := env.startCluster(1)

@@ -44,6 +44,8 @@ func (env *testEnv) growFromOneNode() (nodes []*testNode, rollBack func(part str
 
 // The rolled-back node is the only member of its old ring, so it can reap on its own. Its reap
 // epoch is then the highest in the cluster, and must be ignored.
+//
+//test:heavy
 func TestRollbackToBeforeAMembershipChange(t *testing.T) {
 	for name, alone := range map[string]time.Duration{"reaps alone": reapWait, "meets the others at once": 0} {
 		t.Run(name, func(t *testing.T) {
@@ -90,6 +92,8 @@ func TestRollbackToBeforeAMembershipChange(t *testing.T) {
 }
 
 // According to the old properties, the key has no other owner that could revalidate it.
+//
+//test:heavy
 func TestRollbackToAnOldNVal(t *testing.T) {
 	withTestEnv(t, func(t *testing.T, env *testEnv) {
 		nodes, keys := env.startCluster(3, fastReaping), numberedKeys("k", 20)
@@ -126,6 +130,8 @@ func TestRollbackToAnOldNVal(t *testing.T) {
 }
 
 // Nothing was reaped and the ring is the same, so only the other members know that the node has run since.
+//
+//test:heavy
 func TestRollbackIsDetectedByForgottenStart(t *testing.T) {
 	withTestEnv(t, func(t *testing.T, env *testEnv) {
 		nodes := env.startCluster(3)
@@ -295,6 +301,8 @@ func TestMissingStoreFileDoesNotHideAnEmptyStore(t *testing.T) {
 
 // A member that was down or partitioned fetches the current bucket properties before it coordinates
 // a write.
+//
+//test:heavy
 func TestReturningMemberUsesCurrentProperties(t *testing.T) {
 	for name, restarts := range map[string]bool{"restarted": true, "cut off": false} {
 		t.Run(name, func(t *testing.T) {

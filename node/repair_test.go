@@ -12,6 +12,8 @@ import (
 
 // A node receives the writes that it has missed without any read: through hinted handoff if there
 // are fallback nodes, and through anti-entropy otherwise.
+//
+//test:heavy
 func TestMissedWritesAreRepaired(t *testing.T) {
 	for _, size := range []int{3, 5} {
 		t.Run(fmt.Sprint(size, " nodes"), func(t *testing.T) {
@@ -78,6 +80,8 @@ func TestWipedNodeRecovers(t *testing.T) {
 }
 
 // A node also detects that its store was replaced by an older copy.
+//
+//test:heavy
 func TestOlderStoreTriggersRecovery(t *testing.T) {
 	withTestEnv(t, func(t *testing.T, env *testEnv) {
 		nodes := env.startCluster(3)

@@ -102,6 +102,8 @@ func TestReplaceOnRequest(t *testing.T) {
 }
 
 // A request that was made while the member was down must not take effect at a later restart of that member.
+//
+//test:heavy
 func TestReplaceSparesLiveMember(t *testing.T) {
 	withTestEnv(t, func(t *testing.T, env *testEnv) {
 		nodes := env.startCluster(3)
@@ -123,6 +125,7 @@ func TestReplaceSparesLiveMember(t *testing.T) {
 	})
 }
 
+//test:heavy
 func TestReplaceOnRequestThatRisksDataNeedsForce(t *testing.T) {
 	withTestEnv(t, func(t *testing.T, env *testEnv) {
 		nodes := env.startCluster(3)

@@ -11,6 +11,8 @@ import (
 
 // A fallback node that cannot ask any owner whether a write is a retry must not store the write.
 // Its hint could resurrect a value that has been replaced.
+//
+//test:heavy
 func TestFallbackDoesNotCoordinateRetry(t *testing.T) {
 	withTestEnv(t, func(t *testing.T, env *testEnv) {
 		nodes := env.startCluster(5)
@@ -111,6 +113,8 @@ func TestRetriesOnBothSidesOfAPartition(t *testing.T) {
 
 // A client that uses its trace id as the request id sends different writes with the same id. Every
 // node must reject the second write instead of reporting it as stored.
+//
+//test:heavy
 func TestDifferentWriteWithSameRequestIDIsRejected(t *testing.T) {
 	withTestEnv(t, func(t *testing.T, env *testEnv) {
 		nodes := env.startCluster(5) // Some nodes are not owners, and forward the write.

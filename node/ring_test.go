@@ -89,6 +89,8 @@ func TestExitStatusOfLeavingMember(t *testing.T) {
 
 // All nodes stop while one is joining, and come back at new addresses. Their only seed is the
 // joining node.
+//
+//test:heavy
 func TestAllAddressesChangeWithJoinerAsOnlySeed(t *testing.T) {
 	withTestEnv(t, func(t *testing.T, env *testEnv) {
 		nodes := append(env.startCluster(2), env.startJoiner("n3", 3))

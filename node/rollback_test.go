@@ -15,6 +15,8 @@ import (
 
 // A snapshot of a running node first looks like an unclean shutdown, which by itself is not data
 // loss.
+//
+//test:heavy
 func TestRollbackIsReportedAfterAnUncleanStop(t *testing.T) {
 	withTestEnv(t, func(t *testing.T, env *testEnv) {
 		nodes := env.startCluster(3, func(c *Config) { c.Durability = storage.OS })
@@ -69,6 +71,8 @@ func TestRollbackToWhileNodeWasJoining(t *testing.T) {
 
 // The node learns of its rollback before it gets the current ring. According to its old ring, it is
 // the only owner.
+//
+//test:heavy
 func TestRollbackIsAssessedByTheCurrentRing(t *testing.T) {
 	withTestEnv(t, func(t *testing.T, env *testEnv) {
 		nodes, rollBack := env.snapshotWhileJoining(0, `{"r":1}`)
@@ -92,6 +96,8 @@ func TestRollbackIsAssessedByTheCurrentRing(t *testing.T) {
 
 // The snapshot of n3 shows an incident of n1 as open, although the incident has since been
 // repaired.
+//
+//test:heavy
 func TestRollbackDoesNotReopenRepairedIncidents(t *testing.T) {
 	withTestEnv(t, func(t *testing.T, env *testEnv) {
 		nodes := env.startCluster(3)

@@ -89,6 +89,8 @@ func TestScrubRepairsAFlippedBit(t *testing.T) {
 }
 
 // The compaction that replaces one corrupt table also replaces its neighbours, before the scrub reaches them.
+//
+//test:heavy
 func TestScrubCountsEveryCorruptTable(t *testing.T) {
 	if !storage.Patched() {
 		t.Skip("replacing a corrupt table needs the Badger patches (internal/devtools/badgerpatch); make test runs this test with them")

@@ -9,6 +9,8 @@ import (
 )
 
 // A member with a different --default-allow-mult is named in every node's log, and in /cluster.
+//
+//test:heavy
 func TestDifferentDefaultAllowMultIsReported(t *testing.T) {
 	withTestEnv(t, func(t *testing.T, env *testEnv) {
 		logs := map[string]*logBuffer{}

@@ -83,6 +83,8 @@ func TestShutdownRespondsToAllRequests(t *testing.T) {
 
 // A client that stops reading normally gets a minute for each part of the response, but a node that
 // is shutting down does not wait that long.
+//
+//test:heavy
 func TestStopDoesNotWaitForStalledReaders(t *testing.T) {
 	withTestEnv(t, func(t *testing.T, env *testEnv) {
 		n := env.startCluster(1)[0]

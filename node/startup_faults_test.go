@@ -93,6 +93,8 @@ func TestMetadataFileThatAllMembersHaveLost(t *testing.T) {
 }
 
 // The other members know of starts that the node has forgotten, but the node's store is current.
+//
+//test:heavy
 func TestLostDataLossFileIsNotARollback(t *testing.T) {
 	for name, fault := range metadataFaults {
 		t.Run(name, func(t *testing.T) {

@@ -223,6 +223,8 @@ func TestNewDiskWhileOtherReplicaIsDown(t *testing.T) {
 
 // A node with a new disk waits for every other owner. Deleting its list of recovering partitions does
 // not end the wait, because the dead owner may have the only copy of a write. A forced removal does.
+//
+//test:heavy
 func TestRecoveryWaitsUntilADeadOwnerIsRemoved(t *testing.T) {
 	withTestEnv(t, func(t *testing.T, env *testEnv) {
 		nodes := env.startCluster(3)

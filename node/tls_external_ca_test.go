@@ -107,6 +107,8 @@ func TestPeersReturnAfterAllCertificatesExpired(t *testing.T) {
 }
 
 // After a disaster, nodes with the old certificates bootstrap a new ring with the old cluster UUID.
+//
+//test:heavy
 func TestRestoreIntoAnotherRingOfTheSameCertificates(t *testing.T) {
 	withTestEnv(t, func(t *testing.T, env *testEnv) {
 		ca := env.newPeerCA(certifiedCluster)

@@ -151,6 +151,7 @@ func TestInsecureRule(t *testing.T) {
 	}
 }
 
+//test:heavy
 func TestPeerNamesWithDotsAndCapitals(t *testing.T) {
 	withTestEnv(t, func(t *testing.T, env *testEnv) {
 		issuer := issueExternalCert(t, nil, "root")
@@ -173,6 +174,8 @@ func TestPeerNamesWithDotsAndCapitals(t *testing.T) {
 }
 
 // A certificate that is valid for five minutes is healthy at first, and is reported again after each renewal.
+//
+//test:heavy
 func TestShortLivedHTTPCertificate(t *testing.T) {
 	withTestEnv(t, func(t *testing.T, env *testEnv) {
 		public, err := certs.NewAuthority(certifiedCluster, certs.Days(9))

@@ -76,6 +76,7 @@ func (m *testNode) tryPeerRequest(host, uuid string, trust transport.Trust) stri
 	return ""
 }
 
+//test:heavy
 func TestPeersWithInvalidCertificatesAreRejected(t *testing.T) {
 	withTestEnv(t, func(t *testing.T, env *testEnv) {
 		ca := env.newPeerCA(certifiedCluster)
@@ -184,6 +185,7 @@ func TestRemovedPeerCertificateIsRejected(t *testing.T) {
 	})
 }
 
+//test:heavy
 func TestPeerTLSRolloutWithoutDowntime(t *testing.T) {
 	withTestEnv(t, func(t *testing.T, env *testEnv) {
 		nodes := env.startCluster(3)

@@ -197,6 +197,7 @@ func TestTraceWithOneOwnerDownAndOneWithoutTracing(t *testing.T) {
 	})
 }
 
+//test:heavy
 func TestTraceOfManyKeysIsBounded(t *testing.T) {
 	withTestEnv(t, func(t *testing.T, env *testEnv) {
 		c := startTraced(env)

@@ -65,6 +65,8 @@ func TestVetoedCompactionBlocksNeitherCloseNorOpen(t *testing.T) {
 
 // A table's index repeats the first key of each block, which matters if keys are long and values
 // are short.
+//
+//test:heavy
 func TestTableWithLongKeysFitsItsEstimate(t *testing.T) {
 	if !Patched() {
 		t.Skip("without the patches the index can be as large as the data")

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"testing"
 
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/vclock"
 
 	"golang.org/x/sys/unix"
@@ -117,6 +118,7 @@ func TestFullDisk(t *testing.T) {
 //
 //test:heavy
 func TestFullDiskWithoutReserveKills(t *testing.T) {
+	longtest.SkipUnlessEnabled(t, "TestFullDisk")
 	t.Parallel()
 	if testing.Short() {
 		t.Skip("fills a file system")

@@ -145,6 +145,7 @@ func hintPowerCuts(t *testing.T, durability Durability, cuts int) (checked, wron
 	return checked, wrong
 }
 
+//test:heavy
 func TestPowerCutKeepsHintsAndDrops(t *testing.T) {
 	checked, wrong := hintPowerCuts(t, Fsync, 6)
 	t.Logf("%d hints in 6 copies", checked)
@@ -154,6 +155,8 @@ func TestPowerCutKeepsHintsAndDrops(t *testing.T) {
 }
 
 // This shows that TestPowerCutKeepsHintsAndDrops can fail.
+//
+//test:heavy
 func TestPowerCutLosesHintsWithoutSync(t *testing.T) {
 	if _, wrong := hintPowerCuts(t, OS, 4); wrong == 0 {
 		t.Error("nothing was lost without syncs")

@@ -35,6 +35,8 @@ func walkNames(s *Store, partition uint16, from string) (all, live, damaged []st
 }
 
 // From any start position, Names finds the same records as Scan, and no hints or chunks.
+//
+//test:heavy
 func TestNamesEqualScan(t *testing.T) {
 	dir := t.TempDir()
 	s := mustOpen(t, smallConfig(dir))

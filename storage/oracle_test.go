@@ -191,6 +191,8 @@ func playAgainstMap(t *testing.T, seed uint64) {
 }
 
 // TestBurstsAgainstAMap is like TestAgainstAMap, but with many operations in flight.
+//
+//test:heavy
 func TestBurstsAgainstAMap(t *testing.T) {
 	t.Parallel()
 	seed := rand.Uint64()

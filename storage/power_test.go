@@ -155,6 +155,8 @@ func TestPowerCutLosesNothingAcknowledged(t *testing.T) {
 
 // This shows that TestPowerCutLosesNothingAcknowledged can fail. With Durability OS, a power
 // failure loses acknowledged writes, as documented.
+//
+//test:heavy
 func TestPowerCutLosesWritesWithoutSync(t *testing.T) {
 	if _, lost := powerCuts(t, OS, 4); lost == 0 {
 		t.Error("nothing was lost without syncs: the power cut cuts nothing")

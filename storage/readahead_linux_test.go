@@ -47,6 +47,8 @@ func TestLogsAreNotReadAhead(t *testing.T) {
 
 // Read-ahead is also disabled for existing and new tables. Otherwise, in a database larger than
 // memory, each read would load megabytes and evict other pages.
+//
+//test:heavy
 func TestTablesAreNotReadAhead(t *testing.T) {
 	dir := t.TempDir()
 	fill := func(s *Store, from int) {
@@ -107,6 +109,8 @@ func readAheadDisabled(t *testing.T, dir, suffix string) map[string]bool {
 }
 
 // A scan of a table that is not in memory waits for only a few of its pages.
+//
+//test:heavy
 func TestScansReadAhead(t *testing.T) {
 	const values, valueBytes = 4000, 1 << 10
 	cfg := Config{Dir: t.TempDir(), Durability: OS}

@@ -17,6 +17,8 @@ import (
 
 // A MANIFEST that is older than the tables loses no data, neither from tables that it does not list
 // yet nor from tables that a compaction has since replaced.
+//
+//test:heavy
 func TestOlderManifest(t *testing.T) {
 	for _, compacted := range []bool{false, true} {
 		t.Run(fmt.Sprint("compacted since=", compacted), func(t *testing.T) {
@@ -278,6 +280,8 @@ func TestMissingTableIsNamed(t *testing.T) {
 }
 
 // A crash tears a log at a sector boundary, which can lie anywhere in the last commit.
+//
+//test:heavy
 func TestLogTornAtAnySectorIsNotCorruption(t *testing.T) {
 	cfg := smallConfig(t.TempDir())
 	s := mustOpen(t, cfg)

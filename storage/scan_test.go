@@ -37,6 +37,7 @@ func scanKeys(items []Item) []Key {
 	return keys
 }
 
+//test:heavy
 func TestScanRanges(t *testing.T) {
 	dir := t.TempDir()
 	s := mustOpen(t, smallConfig(dir))
@@ -193,6 +194,8 @@ func TestScanDeliversCorruptItems(t *testing.T) {
 
 // Table blocks are corrupted on disk. Open, which looks for garbage and counts hints, Scan and
 // HasPrefix all keep working, and any skipped records are reported.
+//
+//test:heavy
 func TestScanSurvivesCorruptBlocks(t *testing.T) {
 	dir := t.TempDir()
 	s := mustOpen(t, smallConfig(dir))

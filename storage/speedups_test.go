@@ -81,6 +81,8 @@ func TestFlushLeavesOldVersionsOut(t *testing.T) {
 }
 
 // Even when level 0 is full, at most one read in ten searches a table because of a false positive.
+//
+//test:heavy
 func TestBloomFiltersHaveFewFalsePositives(t *testing.T) {
 	const keys, others = 8000, 100_000
 	errs := func(o badger.Options) (n int) {

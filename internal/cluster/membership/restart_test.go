@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"cartwheel/internal/cluster"
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/ring"
 )
 
@@ -21,6 +22,9 @@ func TestAllNodesCrashAtEachVersion(t *testing.T) {
 	for version := uint64(2); version <= 6; version++ {
 		for _, order := range [][]int{{1, 2, 3, 4}, {4, 3, 2, 1}, {2, 4, 1, 3}, {3, 1, 4, 2}} {
 			t.Run(fmt.Sprint(version, order), func(t *testing.T) {
+				if order[0] > 2 {
+					longtest.SkipUnlessEnabled(t, "the orders that start with n1 and n2")
+				}
 				runWithCluster(t, func(t *testing.T, w *testCluster) { crashAllAtVersion(t, w, version, order) })
 			})
 		}
@@ -78,6 +82,8 @@ func TestDecisionSurvivesVoterRestarts(t *testing.T) {
 
 // One member runs a version without membership changes. The ring stays unchanged, and the wait
 // reason names that member. After the upgrade, the waiting node joins.
+//
+//test:heavy
 func TestRollingUpgrade(t *testing.T) {
 	for i := 1; i <= 3; i++ {
 		runWithOneOldMember(t, i)

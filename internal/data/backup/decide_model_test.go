@@ -83,6 +83,8 @@ func (h *keyHistory) reap() {
 }
 
 // TestRestoreFollowsModel tries every history of three steps before a backup and three after it.
+//
+//test:heavy
 func TestRestoreFollowsModel(t *testing.T) {
 	const steps, backupAfter = 6, 3
 	total := 1

@@ -21,6 +21,8 @@ func expectedValue(docs map[bucketKey][]op, k bucketKey, name, byDefault string)
 
 // Two nodes receive the changes of types and buckets in different orders and groupings. Both must
 // agree with the naive computation, and a Set that was read earlier must not change.
+//
+//test:heavy
 func TestInheritanceAgreesWithOracle(t *testing.T) {
 	keys := []bucketKey{typeKey("t"), typeKey("u"), newKey("t", "b"), newKey("t", "c"), newKey("u", "b"),
 		newKey("", "b")}

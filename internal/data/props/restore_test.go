@@ -6,6 +6,7 @@ import (
 	"testing"
 )
 
+//test:heavy
 func TestOversizedSavedDocumentIsRefused(t *testing.T) {
 	for want, entries := range map[string]string{
 		"more than 500,000 buckets": strings.Repeat("0,", maxSavedEntries) + "0",

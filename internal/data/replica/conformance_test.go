@@ -44,6 +44,7 @@ func runWithRealStore(t *testing.T, d storage.Durability, test func(t *testing.T
 	})
 }
 
+//test:heavy
 func TestReplicaStoresMergedObjects(t *testing.T) {
 	runWithRealStore(t, storage.Fsync, func(t *testing.T, p *nodePair, r quorum.Replica) {
 		nothing := vclock.Object{}.Digest()
@@ -78,6 +79,7 @@ func TestReplicaStoresMergedObjects(t *testing.T) {
 	})
 }
 
+//test:heavy
 func TestReplicaStoresLargeObjects(t *testing.T) {
 	runWithRealStore(t, storage.Fsync, func(t *testing.T, p *nodePair, r quorum.Replica) {
 		o := newObjectBy(1, strings.Repeat("x", 3<<20), strings.Repeat("y", 2<<20))

@@ -183,6 +183,7 @@ func TestReportSurvivesAFailedSave(t *testing.T) {
 	m.wantLosses(1, "after a restart")
 }
 
+//test:heavy
 func TestDocumentIsBounded(t *testing.T) {
 	m := newMember(t, "n1", ringOf(t, documentOf(1)))
 	for i := range 3 * maxUnfinished {

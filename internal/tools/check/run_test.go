@@ -37,6 +37,8 @@ func simConfig(t *testing.T, seed uint64) Config {
 }
 
 // A correct store causes no violations, even if many requests fail.
+//
+//test:heavy
 func TestCorrectStoreHasNoViolations(t *testing.T) {
 	for seed := range uint64(10) {
 		synctest.Test(t, func(t *testing.T) {

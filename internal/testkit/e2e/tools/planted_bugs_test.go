@@ -39,6 +39,7 @@ var plantedBugs = []plantedBug{
 			13 kill n2
 			13 wipe n2
 			13 start n2`,
+		longScenario: true,
 	},
 	{
 		// A hint is deleted when it is sent, instead of when its owner acknowledges it.
@@ -86,6 +87,7 @@ var plantedBugs = []plantedBug{
 `}},
 		violationKinds: []string{"lost", "stale", "session", "vanished"},
 		nodes:          3, endpoints: []int{1, 2, 3}, duration: "5s", flags: []string{"--rate", "30"},
+		longScenario: true, // TestCheckPassesOnHealthyCluster also runs without faults.
 	},
 	{
 		// A recovering replica responds with "not found", and so does a second replica that missed

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"cartwheel/internal/testkit/e2e"
+	"cartwheel/internal/testkit/longtest"
 )
 
 // plantedBug is a deliberate bug, together with a fault scenario in which the checker must find it.
@@ -29,11 +30,16 @@ type plantedBug struct {
 	// faults has one line "SECONDS OPERATION NODE..." for each fault to inject. The seconds count
 	// from the start of the load.
 	faults string
+	// longScenario leaves the run without the bug to "make test-long".
+	longScenario bool
 }
 
 // maxSeeds limits how many seeds are tried to find a planted bug. Chance decides which keys a fault
 // hits, so one detection is enough. The correct binary runs with only one seed.
 const maxSeeds = 6
+
+// alwaysPlanted is the only bug that "make test" builds and searches for. It needs no faults, so it is the cheapest.
+const alwaysPlanted = "dropped-siblings"
 
 // TestCheckFindsPlantedBugs proves that "cartwheel check" can fail. The checker must report a
 // violation for each planted bug, and none for the same scenario without the bug.
@@ -45,6 +51,9 @@ func TestCheckFindsPlantedBugs(t *testing.T) {
 		wg.Go(func() { t.Run(p.name, p.testIsFound) })
 		wg.Go(func() {
 			t.Run(p.name+"-not-planted", func(t *testing.T) {
+				if p.longScenario {
+					longtest.SkipUnlessEnabled(t, "the other scenarios")
+				}
 				v := p.runScenario(t, lab, 1)
 				t.Attr("not_planted_"+p.name, v.String())
 				if v.exitCode != 0 || !v.Clean {
@@ -58,6 +67,13 @@ func TestCheckFindsPlantedBugs(t *testing.T) {
 // testIsFound builds the binary with the bug, and checks that the checker finds the bug with at
 // least one seed.
 func (p plantedBug) testIsFound(t *testing.T) {
+	if p.name != alwaysPlanted {
+		// The edits must match the source even when the bug is not built.
+		if _, err := lab.WriteOverlay(p.name, p.edits...); err != nil {
+			t.Fatal(err)
+		}
+		longtest.SkipUnlessEnabled(t, alwaysPlanted)
+	}
 	planted, err := lab.BuildWithBug(p.name, p.edits...)
 	if err != nil {
 		t.Fatal(err)
