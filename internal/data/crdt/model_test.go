@@ -1,0 +1,343 @@
+package crdt
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"cartwheel/vclock"
+)
+
+var histories = flag.Int("histories", 60, "the number of random histories for each data type")
+
+// Request number n increments by 4^n and has at most three attempts, so each base-4 digit of a counter shows how often
+// one request has counted.
+const (
+	modelRequests = 30
+	modelAttempts = 3
+	modelSteps    = 70
+	modelOwners   = 3 // The replica after the owners is a fallback node.
+)
+
+// model runs one random history of a key. After each step, it compares the replica that has changed with the oracle.
+type model struct {
+	t   testing.TB
+	rng *rand.Rand
+	oracle
+	sign      int64 // of all increments
+	forgetful bool  // days pass, so that the ledgers lose their entries
+	replicas  []*testReplica
+	requests  []*oracleRequest
+	contexts  []vclock.Clock  // every clock that a client could have read
+	messages  []vclock.Object // every object that could still be in flight
+	log       []string
+	events    map[string]int
+}
+
+func newModel(t testing.TB, typ Type, seed int, events map[string]int) *model {
+	m := &model{t: t, rng: rand.New(rand.NewPCG(uint64(seed), uint64(typ))), oracle: oracle{typ: typ}, sign: int64(1 - seed%2*2), events: events}
+	m.contexts, m.log = []vclock.Clock{nil}, []string{fmt.Sprintf("%s, seed %d", typ, seed)}
+	for range modelOwners + 1 {
+		m.replicas = append(m.replicas, newReplica(t, typ, m.rng.Uint64()))
+	}
+	return m
+}
+
+func (m *model) record(event, format string, args ...any) {
+	m.events[event]++
+	m.log = append(m.log, event+": "+fmt.Sprintf(format, args...))
+}
+
+func (m *model) fail(format string, args ...any) {
+	m.t.Helper()
+	m.t.Fatalf("%s\n%s", fmt.Sprintf(format, args...), strings.Join(m.log, "\n"))
+}
+
+// pickRecent returns a random item, and prefers the last few.
+func pickRecent[T any](rng *rand.Rand, list []T) T {
+	if rng.IntN(3) > 0 {
+		list = list[max(0, len(list)-4):]
+	}
+	return list[rng.IntN(len(list))]
+}
+
+func (m *model) run() {
+	for range modelSteps {
+		m.step()
+	}
+	m.converge()
+}
+
+func (m *model) step() {
+	i := m.rng.IntN(len(m.replicas))
+	// The clocks of the replicas drift apart, and are sometimes equal.
+	m.replicas[i].now = m.replicas[i].now.Add(time.Duration(m.rng.IntN(3)) * time.Millisecond)
+	switch n := m.rng.IntN(100); {
+	case n < 38 && len(m.requests) < modelRequests:
+		m.send(i, m.newRequest(m.rng.IntN(7) == 0), m.rng.IntN(4) > 0)
+	case n < 56 && len(m.requests) > 0:
+		if r := pickRecent(m.rng, m.requests); len(r.attempts) < modelAttempts {
+			m.send(i, r, m.rng.IntN(4) > 0)
+		}
+	case n < 76:
+		m.deliver(i, m.replicas[m.rng.IntN(len(m.replicas))].record.Object)
+	case n < 88 && len(m.messages) > 0:
+		m.deliver(i, pickRecent(m.rng, m.messages))
+	case n < 92:
+		m.record("restart", "replica %d", i)
+		m.replicas[i].restart(m.rng.Uint64())
+	case n < 96:
+		m.handOff()
+	case n < 97:
+		m.deleteAndReap()
+	case m.forgetful:
+		m.record("day", "all clocks advance")
+		for _, r := range m.replicas {
+			r.now = r.now.Add(ledgerAge + time.Second)
+		}
+	}
+}
+
+func (m *model) newRequest(isDelete bool) *oracleRequest {
+	r := &oracleRequest{id: requestID(len(m.requests)), amount: m.sign << (2 * len(m.requests))}
+	if m.requests = append(m.requests, r); isDelete {
+		r.removals = []oracleRemoval{{}}
+	} else {
+		r.body = r.generate(m.rng, "", m.typ.String())
+	}
+	return r
+}
+
+// send lets replica i apply an attempt of the request.
+func (m *model) send(i int, r *oracleRequest, hasContext bool) {
+	replica := m.replicas[i]
+	u, before := newUpdate(m.t, m.typ, r.body), replica.clock()
+	u.RequestID, u.Retry = r.id, len(r.attempts) > 0
+	a := &oracleAttempt{request: r, context: before, hasContext: hasContext}
+	if hasContext {
+		// A quorum read joins the clocks of several replicas.
+		if a.context = pickRecent(m.rng, m.contexts); m.rng.IntN(3) == 0 {
+			a.context = a.context.Join(pickRecent(m.rng, m.contexts))
+		}
+		withContext(a.context)(u)
+	}
+	m.record("request", "replica %d, request %d, %s, context %t %v", i, slices.Index(m.requests, r), r.body, hasContext, a.context)
+	known := slices.ContainsFunc(r.attempts, func(a *oracleAttempt) bool { return before.Covers(a.dot) })
+	lacksItem := !hasContext && m.lacksItem(before, r)
+	applied, err := replica.applyUpdate(u)
+	switch {
+	case known && !applied && err == nil:
+		m.record("retry", "recognized")
+		return
+	case known && !m.forgetful:
+		m.fail("a retry was not recognized: %v", err)
+	case lacksItem && errors.Is(err, ErrNotPresent):
+		m.record("not present", "%v", err)
+		return
+	case lacksItem || !applied || err != nil:
+		m.fail("applied is %t and the error is %v, but the oracle says that an item is absent: %t", applied, err, lacksItem)
+	}
+	sibling := replica.record.Object.Siblings[0]
+	a.dot, a.time, a.sketch = sibling.Dot, sibling.Time, append(sketchElements(m.liveWrites(before)[""]), r.elements...)
+	r.attempts, m.attempts = append(r.attempts, a), append(m.attempts, a)
+	m.record(fmt.Sprint("attempt ", len(r.attempts)), "dot %v", a.dot)
+	if len(r.removals) > 0 && !before.Descends(a.context) {
+		m.events["deferred"]++
+	}
+	m.check(i)
+}
+
+func (m *model) deliver(i int, o vclock.Object) {
+	m.record("merge", "replica %d receives %v", i, o.Clock)
+	if m.replicas[i].mergeObject(o) {
+		m.record("correction", "%v", m.replicas[i].clock())
+	}
+	m.check(i)
+}
+
+// handOff delivers the hint of the fallback node to one owner, and drops it.
+func (m *model) handOff() {
+	fallback := m.replicas[modelOwners]
+	m.deliver(m.rng.IntN(modelOwners), fallback.record.Object)
+	m.record("handoff", "the fallback node drops its record")
+	fallback.record = vclock.Record{}
+}
+
+// converge exchanges objects until the owners are equal. Corrections must not keep them apart for good.
+func (m *model) converge() {
+	m.handOff()
+	owners := m.replicas[:modelOwners]
+	for round := 0; slices.ContainsFunc(owners, func(r *testReplica) bool { return !r.record.Object.Equal(owners[0].record.Object) }); round++ {
+		if round == 4 {
+			m.fail("the replicas do not converge")
+		}
+		for i := range owners {
+			m.deliver(i, owners[(i+modelOwners-1)%modelOwners].record.Object)
+		}
+	}
+}
+
+// deleteAndReap deletes the key, and lets some owners reap the tombstone. Reaping requires that all owners have only
+// tombstones, and that no hint or message is left.
+func (m *model) deleteAndReap() {
+	if len(m.requests) == modelRequests {
+		return
+	}
+	m.converge()
+	m.send(m.rng.IntN(modelOwners), m.newRequest(true), false)
+	m.converge()
+	if m.replicas[0].record.Object.Lives(m.replicas[0].now, false) {
+		m.fail("a delete that has seen everything has left a live sibling")
+	}
+	m.messages = nil
+	for i, r := range m.replicas[:modelOwners] {
+		if m.rng.IntN(3) > 0 {
+			m.record("reap", "replica %d", i)
+			r.record = vclock.Record{}
+		}
+	}
+}
+
+func (m *model) check(i int) {
+	r := m.replicas[i]
+	m.contexts, m.messages = append(m.contexts, r.clock()), append(m.messages, r.record.Object)
+	text := jsonOf(r.read())
+	d := json.NewDecoder(strings.NewReader(text))
+	d.UseNumber()
+	var got any
+	if err := d.Decode(&got); err != nil {
+		m.fail("replica %d shows %s: %v", i, text, err)
+	}
+	want := m.value(r.clock())
+	if m.forgetful {
+		got = m.withoutExcess(r.clock(), got, want)
+	}
+	if !reflect.DeepEqual(got, want) {
+		m.fail("replica %d shows\n%v, want\n%v", i, got, want)
+	}
+}
+
+// withoutExcess returns got, but with the counters of want wherever the difference is allowed once the ledger has lost
+// entries. A duplicate or removed increment may then count, but never more often than it was applied. No increment may be lost.
+func (m *model) withoutExcess(clock vclock.Clock, got, want any) any {
+	if fields, ok := got.(map[string]any); ok {
+		wanted, _ := want.(map[string]any)
+		for name := range fields {
+			fields[name] = m.withoutExcess(clock, fields[name], wanted[name])
+		}
+	}
+	gotNumber, _ := got.(json.Number)
+	wantNumber, _ := want.(json.Number)
+	g, gotErr := gotNumber.Int64()
+	w, wantErr := wantNumber.Int64()
+	if gotErr != nil || wantErr != nil || g*m.sign < 0 {
+		return got
+	}
+	for n, r := range m.requests {
+		applied := slices.DeleteFunc(slices.Clone(r.attempts), func(a *oracleAttempt) bool { return !clock.Covers(a.dot) })
+		if count := g * m.sign >> (2 * n) & 3; count < w*m.sign>>(2*n)&3 || count > int64(len(applied)) {
+			return got
+		}
+	}
+	if g != w {
+		m.events["excess"]++
+	}
+	return want
+}
+
+func wantEvents(t *testing.T, events map[string]int, names ...string) {
+	t.Helper()
+	t.Log(events)
+	for _, name := range names {
+		if events[name] == 0 {
+			t.Errorf("no history had the event %q", name)
+		}
+	}
+}
+
+func TestReplicasShowTheOperationsThatTheirClocksCover(t *testing.T) {
+	events := map[string]int{}
+	for _, typ := range allTypes {
+		t.Run(typ.String(), func(t *testing.T) {
+			for seed := range *histories {
+				newModel(t, typ, seed, events).run()
+			}
+		})
+	}
+	wantEvents(t, events, "attempt 2", "attempt 3", "retry", "correction", "deferred", "not present", "restart", "handoff", "reap")
+}
+
+func TestNoIncrementIsLostWhenLedgersForget(t *testing.T) {
+	events := map[string]int{}
+	for _, typ := range []Type{Counter, Map} {
+		t.Run(typ.String(), func(t *testing.T) {
+			for seed := range *histories {
+				m := newModel(t, typ, seed, events)
+				m.forgetful = true
+				m.run()
+			}
+		})
+	}
+	wantEvents(t, events, "day", "excess", "correction")
+}
+
+// reachableStates returns the encoded states that occur in one random history since its last reaping.
+func reachableStates(t testing.TB, typ Type, seed int) (states [][]byte) {
+	m := newModel(t, typ, seed, map[string]int{})
+	m.run()
+	seen := map[vclock.Dot]bool{}
+	for _, o := range m.messages {
+		for _, s := range o.Siblings {
+			if !seen[s.Dot] {
+				seen[s.Dot], states = true, append(states, encodedState(&s))
+			}
+		}
+	}
+	return states
+}
+
+func mustDecode(t testing.TB, typ Type, encoded []byte) *state {
+	t.Helper()
+	s, err := decodeState(encoded, typ, allSections)
+	if err != nil {
+		t.Fatalf("%x: %v", encoded, err)
+	}
+	return s
+}
+
+func TestJoinLawsAndRoundTripsOnReachableStates(t *testing.T) {
+	settled := func(s *state) *state { s.settle(); return s }
+	for _, typ := range allTypes {
+		for seed := range max(1, *histories/10) {
+			states, rng := reachableStates(t, typ, seed), rand.New(rand.NewPCG(uint64(seed), 0))
+			for _, encoded := range states {
+				pick := func() *state { return mustDecode(t, typ, states[rng.IntN(len(states))]) }
+				a, b, c := mustDecode(t, typ, encoded), pick(), pick()
+				all := join(join(a, b), c).encode()
+				for law, sides := range map[string][2][]byte{
+					"round trip":           {a.encode(), encoded},
+					"round trip of a join": {mustDecode(t, typ, all).encode(), all},
+					"idempotence":          {join(a, a).encode(), encoded},
+					"commutativity":        {join(a, b).encode(), join(b, a).encode()},
+					"associativity":        {join(a, join(b, c)).encode(), all},
+					"settling early": {
+						[]byte(jsonOf(Value{Type: typ, state: settled(join(settled(join(a, b)), c))})),
+						[]byte(jsonOf(Value{Type: typ, state: settled(join(a, join(b, c)))})),
+					},
+				} {
+					if !bytes.Equal(sides[0], sides[1]) {
+						t.Fatalf("%s, seed %d: %s fails:\n%q\n%q", typ, seed, law, sides[0], sides[1])
+					}
+				}
+			}
+		}
+	}
+}
