@@ -51,14 +51,13 @@ func Apply(record vclock.Record, u *Update, r Replica) (after vclock.Record, app
 	// The object's clock also covers the siblings that have expired or were replaced by plain writes. Their entries count
 	// as removed from now on.
 	s.clock = s.clock.Join(before.Clock.Unmarked())
-	sizeBefore := s.entryBytes()
+	sizeBefore := s.contentBytes()
 	if err := s.apply(u, sibling.Dot, r.Time); err != nil {
 		return record, false, err
 	}
-	encoded := s.encode()
-	// Concurrent operations can take a state beyond the limit. An operation that makes it smaller must still succeed.
-	if size := int64(len(encoded)); size > r.MaxBytes && s.entryBytes() > sizeBefore {
-		return record, false, newError(ErrTooLarge, "the %s would take %d bytes, which exceeds the limit of %d; nothing was changed", u.typ, size, r.MaxBytes)
+	encoded, err := s.encodeWithinLimit(r.MaxBytes, sizeBefore)
+	if err != nil {
+		return record, false, err
 	}
 	storeState(sibling, u.typ, encoded, len(s.entries) == 0)
 	switch {
@@ -69,6 +68,21 @@ func Apply(record vclock.Record, u *Update, r Replica) (after vclock.Record, app
 		sibling.Expiry = u.Expiry
 	}
 	return after, true, nil
+}
+
+// encodeWithinLimit encodes the state after an operation, unless its content has grown from sizeBefore and the state
+// exceeds the limit. Concurrent operations can take a state beyond the limit, and an operation that makes it smaller must
+// still succeed.
+func (s *state) encodeWithinLimit(limit int64, sizeBefore int) ([]byte, error) {
+	size := s.contentBytes()
+	// Deferred removals share a path in memory but not in the encoding, so an oversized state is not encoded at all.
+	if grown := size > sizeBefore; !grown || int64(size) <= limit {
+		encoded := s.encode()
+		if size = len(encoded); !grown || int64(size) <= limit {
+			return encoded, nil
+		}
+	}
+	return nil, newError(ErrTooLarge, "the %s would take at least %d bytes, which exceeds the limit of %d; nothing was changed", s.typ, size, limit)
 }
 
 // withoutCoveredForeign returns o without the siblings that are not states of the update's type, as far as the delete u
@@ -178,6 +192,16 @@ func isEnabled(flag entry) bool { return flag.payload[0] == 1 }
 func (s *state) entryBytes() (n int) {
 	for i := range s.entries {
 		n += len(s.entries[i].path) + len(s.entries[i].payload) + 4
+	}
+	return n
+}
+
+// contentBytes returns a lower bound for the encoded size of the parts whose size a client controls: the entries, and the
+// paths of the deferred removals.
+func (s *state) contentBytes() int {
+	n := s.entryBytes()
+	for i := range s.deferred {
+		n += len(s.deferred[i].path)
 	}
 	return n
 }
