@@ -1,0 +1,51 @@
+package crdt
+
+import (
+	"testing"
+
+	"cartwheel/vclock"
+)
+
+// newBusyCounter returns a counter whose ledger is full of first attempts.
+func newBusyCounter(b *testing.B) *testReplica {
+	r := newReplica(b, Counter, 1)
+	for i := range ledgerOperations {
+		r.apply(`1`, withID(i))
+	}
+	return r
+}
+
+// benchmarkUpdate applies the update to the same record again and again, and includes the call of Observe.
+func benchmarkUpdate(b *testing.B, r *testReplica, u *Update) {
+	record := r.record
+	b.ReportAllocs()
+	for b.Loop() {
+		r.record, u.RequestID = record, vclock.NewRequestID()
+		if applied, err := r.applyUpdate(u); !applied {
+			b.Fatal(err)
+		}
+	}
+	b.ReportMetric(float64(len(r.record.Object.Siblings[0].Value)), "state-bytes")
+}
+
+func BenchmarkIncrementWithFullLedger(b *testing.B) {
+	benchmarkUpdate(b, newBusyCounter(b), newUpdate(b, Counter, `1`))
+}
+
+func BenchmarkAddToLargeSet(b *testing.B) {
+	r := newReplica(b, Set, 1)
+	r.apply(addAll(0, 10_000))
+	benchmarkUpdate(b, r, newUpdate(b, Set, `{"add":"element-00005000+"}`))
+}
+
+func BenchmarkReadCounter(b *testing.B) {
+	r, text := newBusyCounter(b), []byte(nil)
+	b.ReportAllocs()
+	for b.Loop() {
+		v, err := Read(Counter, r.record.Object, r.now)
+		if err != nil {
+			b.Fatal(err)
+		}
+		text = v.AppendJSON(text[:0])
+	}
+}
