@@ -103,7 +103,7 @@ export async function sendRequest(method, path, { headers = {}, body, via, timeo
  */
 function checkSender(path, { type, status, ok, headers }, data) {
   if (type === "opaqueredirect") throw new Error("a proxy redirected the request; reload the page to sign in again");
-  const isKey = /^(\/types\/[^/?]+)?\/buckets\/[^/?]+\/keys\//.test(path), isObject = /^\s*\{/.test(decodeUTF8(data.subarray(0, 256)));
+  const isKey = /^(\/types\/[^/?]+)?\/buckets\/[^/?]+\/(keys|datatypes|counters)\//.test(path), isObject = /^\s*\{/.test(decodeUTF8(data.subarray(0, 256)));
   const foreign = isKey
     ? (ok || status === 300 || status === 404 && /html/.test(headers.get("Content-Type"))) && !headers.has("X-Cartwheel-Receipt")
     : ok && status !== 204 && !isObject;

@@ -1,6 +1,7 @@
 // The table of buckets, on which the Data view opens.
 
 import { bucketsPath, dataLink, getJSON, parseJSON, sendRequest } from "./api.js";
+import { BUILT_IN_TYPES, TYPE_LABELS } from "./datatypes.js";
 import { h, table } from "./dom.js";
 import { formatCount } from "./format.js";
 import { KeyCount, Listing, entryName, hasPath } from "./listing.js";
@@ -19,10 +20,10 @@ let listing;
 
 /** @param {string} bucketType */
 export async function openBuckets(bucketType) {
-  if (bucketType !== type) listing = new Listing("buckets", bucketsPath(bucketType), loadDetails);
+  if (bucketType !== type) listing = new Listing("buckets", bucketsPath(bucketType), loadDetails, BUILT_IN_TYPES.has(bucketType));
   type = bucketType;
   listing.load();
-  types = (await getJSON("/types"))?.types || [];
+  types = [...new Set(["default", ...(await getJSON("/types"))?.types || [], ...BUILT_IN_TYPES.keys()])];
   scheduleRender();
 }
 
@@ -40,7 +41,7 @@ async function loadDetails(entry, signal) {
 /** @type {(entry: import("./listing.js").Entry) => import("./dom.js").Row} */
 function bucketRow(entry) {
   const { props, keys } = entry.details || {}, unknown = entry.details ? "–" : "…";
-  const conflicts = () => !keepsSiblings(props) ? "Last write wins" : props.resolve && props.resolve !== "siblings" ? `Resolved on read (${props.resolve})` : "Kept as siblings";
+  const conflicts = () => props.datatype ? `Merged as a ${TYPE_LABELS[props.datatype]}` : !keepsSiblings(props) ? "Last write wins" : props.resolve && props.resolve !== "siblings" ? `Resolved on read (${props.resolve})` : "Kept as siblings";
   const ttl = () => !/[1-9]/.test(props.ttl) ? "None" : /^\d+$/.test(props.ttl) ? `${props.ttl}s` : props.ttl;
   return {
     attributes: { "data-key": entry.encoded },

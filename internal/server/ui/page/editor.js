@@ -30,7 +30,8 @@ import { renderingOf } from "./values.js";
 const MAX_EDITED_CHARACTERS = 64 << 10;
 
 /** Whole seconds, whole days, or a duration in Go's syntax. The node checks the range. */
-const TTL_SYNTAX = /^(\d+d?|(\d+(\.\d+)?(ms|s|m|h))+)$/;
+export const TTL_SYNTAX = /^(\d+d?|(\d+(\.\d+)?(ms|s|m|h))+)$/;
+export const TTL_ADVICE = "Enter the TTL as a number of seconds, or as a duration such as 30m, 1h30m or 7d.";
 
 /** @type {Map<string, Draft>} The drafts with unsaved changes, by path. */
 const unsaved = new Map();
@@ -92,6 +93,12 @@ function currentExpiry(object) {
   return times.every(Boolean) && times.sort((a, b) => Date.parse(b) - Date.parse(a))[0] || null;
 }
 
+/** @type {(path: string) => string} Adds the write quorums that the user has chosen to a path. */
+export function withQuorums(path) {
+  const query = new URLSearchParams(Object.entries(quorums).filter(([, level]) => level)).toString();
+  return query ? `${path}?${query}` : path;
+}
+
 /**
  * Builds a write or delete. A node stores only the metadata that a write sends, so the write repeats it.
  * @param {OpenObject} object
@@ -99,8 +106,7 @@ function currentExpiry(object) {
  * @returns {{url: string, headers: Object<string, string>, body?: string | Blob}}
  */
 function buildRequest(object, method) {
-  const { draft, read, path } = object, context = read.headers.get("X-Riak-Vclock");
-  const query = new URLSearchParams(Object.entries(quorums).filter(([, level]) => level)).toString(), url = query ? `${path}?${query}` : path;
+  const { draft, read, path } = object, context = read.headers.get("X-Riak-Vclock"), url = withQuorums(path);
   if (method === "DELETE") return { url, headers: context ? { "X-Riak-Vclock": context } : {} };
   const expires = draft.ttl ? `+${draft.ttl}` : draft.keepExpiry && currentExpiry(object);
   const headers = {
@@ -152,20 +158,25 @@ function optionFields(object) {
   const { draft } = object, replicas = object.explanation?.n || object.read.receipt?.n || 3;
   const input = (label, name, placeholder) => h("label", {}, label, h("input", {
     name, "data-key": draft.id, value: draft[name], placeholder, spellcheck: "false", autocomplete: "off", oninput: (event) => editDraft(object, { [name]: event.currentTarget.value }) }));
+  return h("div", { class: "options" }, input("Content type", "type"), input("Time to live (TTL)", "ttl", "90s, 30m or 7d"), quorumFields(replicas));
+}
+
+/** @type {(replicas: number) => HTMLElement[]} The fields for W and DW. */
+export function quorumFields(replicas) {
   const levels = ["", ...Array.from({ length: replicas }, (_, i) => String(i + 1)), "quorum", "all"];
   const select = (label, name, help) => {
     if (!levels.includes(quorums[name])) quorums[name] = "";
     return h("label", { title: help }, label, h("select", { name, onchange(event) { quorums[name] = event.currentTarget.value; scheduleRender(); } },
       levels.map((level) => h("option", { value: level, selected: level === quorums[name] }, level || "Bucket default"))));
   };
-  return h("div", { class: "options" },
-    input("Content type", "type"), input("Time to live (TTL)", "ttl", "90s, 30m or 7d"),
+  return [
     select("Write quorum (W)", "w", "The number of replicas that must acknowledge the write"),
-    select("Durable writes (DW)", "dw", "The number of replicas that must have stored the write. The write waits for the larger of W and DW."));
+    select("Durable writes (DW)", "dw", "The number of replicas that must have stored the write. The write waits for the larger of W and DW."),
+  ];
 }
 
 /** @type {(checked: boolean, onchange: (checked: boolean) => void, label: string, help: string) => HTMLElement} */
-const checkbox = (checked, onchange, label, help) => h("label", { class: "check" },
+export const checkbox = (checked, onchange, label, help) => h("label", { class: "check" },
   h("input", { type: "checkbox", checked, onchange(event) { onchange(event.currentTarget.checked); scheduleRender(); } }), h("span", {}, label, h("small", {}, help)));
 
 /** @type {(object: OpenObject, canWrite: boolean) => HTMLElement} */
@@ -177,6 +188,7 @@ function actionButtons(object, canWrite) {
     button(values.length > 1 && !draft.blind ? "Resolve siblings" : "Write", () => submit(object, "PUT"), "main", !canWrite),
     // Cancel takes the place of the Delete button, so a double click deletes nothing.
     values.length > 0 && (object.confirmingDelete ? [button("Cancel", confirm(false)), button("Delete this key", () => submit(object, "DELETE"), "danger")] : button("Delete…", confirm(true))),
+    !values.length && object.place.type === "default" && !object.read.receipt?.lossy && !draft.edited && button("Create a counter instead", () => object.chooseCounter(true), "quiet"),
     draft.previous ? button("Restore my changes", () => { object.draft = draft.previous; editDraft(object); }, "quiet")
       : draft.edited && button("Discard my changes", () => { unsaved.delete(object.path); object.draft = null; }, "quiet"),
     outcome && h("span", { role: "status", class: outcome.ok ? "done" : "error" }, outcome.text));
@@ -200,7 +212,7 @@ export function editorPanel(object) {
     valueField(object),
     optionFields(object),
     draft.type.includes("json") && !draft.notEditable && !isJSON(draft.text) && h("p", { class: "error" }, "The value is not valid JSON."),
-    !validTTL && h("p", { class: "error" }, "Enter the TTL as a number of seconds, or as a duration such as 30m, 1h30m or 7d."),
+    !validTTL && h("p", { class: "error" }, TTL_ADVICE),
     expiry && checkbox(draft.keepExpiry, (keepExpiry) => editDraft(object, { keepExpiry }), "Keep the current expiry time",
       draft.keepExpiry ? `The new value expires on ${new Date(expiry).toLocaleString("en-GB")}.` : "The new value expires only if the bucket has a TTL."),
     headers.has("X-Riak-Vclock") && checkbox(!draft.blind, (checked) => { draft.blind = !checked; }, "Send the context (X-Riak-Vclock)", contextHelp),

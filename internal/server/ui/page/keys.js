@@ -1,6 +1,7 @@
 // The table of a bucket's keys, with the size, expiry, siblings and a preview of each.
 
 import { bucketsPath, dataLink, errorMessage, parseJSON, sendRequest } from "./api.js";
+import { BUILT_IN_TYPES, COUNTER_CONTENT_TYPE, typedPath, valueText } from "./datatypes.js";
 import { h, table } from "./dom.js";
 import { escapeInvisible, formatBytes, formatCount, formatDuration } from "./format.js";
 import { KeyCount, Listing, entryName, hasPath } from "./listing.js";
@@ -38,7 +39,7 @@ let keyCount, countedEntries;
 export function openKeys(bucket) {
   const path = `${bucketsPath(bucket.type)}/${encodeURIComponent(bucket.bucket)}/keys`;
   place = bucket;
-  if (path !== listing?.path) listing = new Listing("keys", path, loadDetails);
+  if (path !== listing?.path) listing = new Listing("keys", path, loadDetails, BUILT_IN_TYPES.has(bucket.type));
   listing.load();
 }
 
@@ -70,12 +71,25 @@ async function loadDetails(entry, signal) {
  * @returns {Promise<Preview>}
  */
 async function loadPreview(path, version, signal) {
+  const typed = hasDataType(version) && await loadTypedPreview(path, signal);
+  if (typed) return typed;
   const response = await sendRequest("GET", `${path}?vtag=${encodeURIComponent(version.vtag)}`, { signal, maxBytes: PREVIEW_BYTES });
   if (response.status !== 200) return previewNote(response.status === 404 ? "The value has just changed" : `Could not be loaded: ${errorMessage(response)}`);
   if (!response.data.length) return previewNote("Empty value");
   const text = decodeText(response.data, response.truncated);
   if (text == null) return previewNote(`Binary (${version.content_type}): ${hexBytes(response.data.subarray(0, 8))}`);
   return { text: escapeInvisible(text.replace(/\s+/g, " ")) + (response.truncated ? "…" : ""), isValue: true };
+}
+
+/** @type {(version: Version) => boolean} Whether a version is labelled as the state of a data type. */
+const hasDataType = ({ content_type: type }) => place.type === "default" ? type === COUNTER_CONTENT_TYPE : /^application\/riak_(counter|g?set|map|hll)$/.test(type);
+
+/** @type {(path: string, signal: AbortSignal) => Promise<?Preview>} Returns null if the key cannot be read as a data type. */
+async function loadTypedPreview(path, signal) {
+  const { status, data, truncated } = await sendRequest("GET", typedPath(path, place.type === "default" ? "counters" : "datatypes"), { signal, maxBytes: PREVIEW_BYTES });
+  if (status !== 200) return null;
+  const text = valueText(decodeText(data, truncated) ?? "", truncated);
+  return { text: escapeInvisible(text) + (truncated && !/[\]}]$/.test(text) ? "…" : ""), isValue: true };
 }
 
 /**
@@ -100,7 +114,7 @@ function keyRow(entry, showsSiblings) {
   const values = (showsSiblings ? versions : versions.slice(-1)).filter((version) => !version.deleted);
   const figures = !values.length ? ["–", "–", "–"] : [
     formatBytes(values.reduce((sum, value) => sum + value.bytes, 0)), expiryCell(values),
-    values.length > 1 ? h("span", { class: "badge warn" }, formatCount(values.length)) : h("span", { class: "soft" }, "None"),
+    values.length > 1 && !values.every(hasDataType) ? h("span", { class: "badge warn" }, formatCount(values.length)) : h("span", { class: "soft" }, "None"),
   ];
   return {
     attributes: { "data-key": entry.encoded },

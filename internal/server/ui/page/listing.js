@@ -59,11 +59,13 @@ export class Listing {
    * @param {"buckets" | "keys"} kind
    * @param {string} path The route that lists the names.
    * @param {(entry: Entry, signal: AbortSignal) => Promise<any>} loadDetails
+   * @param {boolean} isBuiltIn Whether the bucket type is built in. Such a type is empty until its first update creates it.
    */
-  constructor(kind, path, loadDetails) {
+  constructor(kind, path, loadDetails, isBuiltIn) {
     this.kind = kind;
     this.path = path;
     this.loadDetails = loadDetails;
+    this.isBuiltIn = isBuiltIn;
   }
 
   /** @type {(query: string) => string} */
@@ -82,7 +84,7 @@ export class Listing {
     scheduleRender();
     const response = await sendRequest("GET", this.url(`true&limit=${PAGE_SIZE}&encoding=url${continuation && `&continuation=${encodeURIComponent(continuation)}`}`), { signal });
     if (signal.aborted) return;
-    const page = parseJSON(response);
+    const page = response.status === 404 && this.isBuiltIn ? { [this.kind]: [] } : parseJSON(response);
     Object.assign(this, { loading: false, entries: page && page[this.kind].map(entryOf), error: page ? "" : `The ${this.kind} could not be listed: ${errorMessage(response)}` });
     this.#pages = pages;
     this.#next = page?.continuation || "";

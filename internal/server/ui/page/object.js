@@ -2,11 +2,14 @@
 
 import { describeFailure, describeReceipt, errorMessage, keyPath, parseValues, sendRequest } from "./api.js";
 import { causalityPanel } from "./causality.js";
+import { COUNTER_CONTENT_TYPE, fetchDataType, legacyCounter, readTyped } from "./datatypes.js";
 import { h, memo } from "./dom.js";
 import { chooseSibling, editorPanel, savedDraft } from "./editor.js";
 import { suggestMerge } from "./merge.js";
 import { fetchExplanation, replicasPanel } from "./replicas.js";
 import { scheduleRender, state } from "./state.js";
+import { typedPanel } from "./typed.js";
+import { Updater } from "./updates.js";
 import { valueCards } from "./values.js";
 
 /** The replicas are inspected again after this many milliseconds, which is once per poll. */
@@ -18,10 +21,16 @@ const quorums = { mode: "read", r: 2, w: 2, strict: false };
 /** The state of the key that is open. A late response updates its own instance, never the next key's. */
 export class OpenObject {
   /**
-   * The last successful read, or else the first failed one.
-   * @type {?(import("./api.js").ApiResponse & {values: import("./values.js").Value[], suggestion: import("./merge.js").Suggestion})}
+   * The last successful read, or else the first failed one. The read of a data type has "typed" instead of values.
+   * @type {?(import("./api.js").ApiResponse & {values: import("./values.js").Value[], suggestion: import("./merge.js").Suggestion,
+   *   typed?: ?import("./datatypes.js").TypedValue, versions?: ?string})}
    */
   read = null;
+  /** @type {import("./datatypes.js").DataType | undefined} The data type of that read. */
+  dataType;
+  /** Whether a missing key of an ordinary bucket is offered as a Riak 1.4 counter. */
+  wantsCounter = false;
+  updater = new Updater(this);
   /** Why the latest read failed, or "". */
   readError = "";
   /** @type {?import("./replicas.js").Explanation} */
@@ -45,17 +54,42 @@ export class OpenObject {
    * @returns {Promise<boolean>} Whether the read succeeded.
    */
   async load(query = "") {
-    const [response] = await Promise.all([sendRequest("GET", this.path + query, { headers: { Accept: "multipart/mixed, */*;q=0.5" } }), this.inspectReplicas()]);
+    const [{ dataType, ...response }] = await Promise.all([this.#fetch(query), this.inspectReplicas()]);
     if (response.status === 401) return false; // the key is read again after the user signs in
     const ok = isConclusive(response);
     this.readError = ok ? "" : errorMessage(response);
     if (ok || !this.read) {
-      const read = { ...response, values: response.status === 200 || response.status === 300 ? parseValues(response) : [] };
-      this.read = { ...read, suggestion: await suggestMerge(this.path + query, read) };
+      const read = { values: [], ...response, versions: versionsOf(this.explanation) };
+      Object.assign(this, { dataType, read: { ...read, suggestion: await suggestMerge(this.path + query, read) } });
       if (!this.draft?.edited) this.draft = null;
     }
     scheduleRender();
     return ok;
+  }
+
+  /**
+   * Reads the key as a data type if it has one, and otherwise as plain values.
+   * @param {string} query
+   * @returns {Promise<Partial<OpenObject["read"]> & {dataType?: import("./datatypes.js").DataType}>}
+   */
+  async #fetch(query) {
+    const { dataType, failure } = this.dataType && !this.dataType.legacy ? this : await fetchDataType(this.place);
+    if (failure) return failure;
+    if (dataType) return { ...await readTyped(dataType, query), dataType };
+    const response = await sendRequest("GET", this.path + query, { headers: { Accept: "multipart/mixed, */*;q=0.5" } });
+    const values = response.status === 200 || response.status === 300 ? parseValues(response) : [], counter = legacyCounter(this.path);
+    if (response.status === 404 && (this.wantsCounter || this.updater.isBlocked)) return { ...response, typed: {}, dataType: counter };
+    if (this.place.type === "default" && values.length && values.every((value) => value.type === COUNTER_CONTENT_TYPE)) {
+      // A client can store any bytes with this content type. If the node rejects them as a counter, they are shown as a plain value.
+      const read = await readTyped(counter, query);
+      if (read.typed || !isConclusive(read)) return { ...read, typed: read.typed && { ...read.typed, context: response.headers.get("X-Riak-Vclock") }, dataType: counter };
+    }
+    return { ...response, values };
+  }
+
+  /** @param {boolean} wantsCounter Whether to offer a missing key as a counter or as a plain value. */
+  chooseCounter(wantsCounter) {
+    Object.assign(this, { wantsCounter, outcome: null }).load();
   }
 
   /** Fetches the state of each replica from /cluster/explain. */
@@ -79,7 +113,7 @@ let object;
 export function openObject(place) {
   const opened = new OpenObject(place);
   // A user who returns to unsaved changes continues with the read, and so the context, that the changes are based on.
-  if (opened.path !== object?.path || !object.draft?.edited) object = opened;
+  if (opened.path !== object?.path || !object.draft?.edited && !object.updater.busy) object = opened;
   if (!object.read) object.load();
 }
 
@@ -88,18 +122,23 @@ const isConclusive = ({ status }) => status > 0 && status < 500 && status !== 40
 
 /** @returns {string} */
 function describeRead() {
-  const { status, headers, receipt, values: { length } } = object.read;
+  const { status, headers, receipt, typed, values: { length } } = object.read;
+  if (typed?.value != null) return "";
   if (receipt?.resolved) return `This key has siblings, which the read has merged with the rule “${receipt.resolved}”.`;
   if (length) return length > 1 ? `This key has ${length} siblings.` : "This key has one value.";
-  if (status !== 404 || !receipt) return `The key could not be read: ${errorMessage(object.read)}`;
-  if (!headers.get("X-Riak-Deleted")) return "This key does not exist yet.";
+  if (status !== 404 || !receipt && !typed) return `The key could not be read: ${errorMessage(object.read)}`;
+  if (!headers.get("X-Riak-Deleted")) return typed ? "This key has no value." : "This key does not exist yet.";
   return receipt?.expired ? "The value of this key has expired." : "This key has been deleted.";
 }
+
+/** @type {(explanation: ?import("./replicas.js").Explanation) => ?string} Identifies the versions that the replicas have. */
+const versionsOf = (explanation) => explanation && explanation.live.filter((version) => !version.deleted).map((version) => version.vtag).sort().join();
 
 /** @returns {boolean} Whether the replicas now have other values than the last read returned. */
 function hasChanged() {
   const { explanation, read } = object;
   if (!explanation || !isConclusive(read) || read.receipt?.resolved) return false; // a resolved value matches none of the stored versions
+  if (object.dataType) return !object.updater.busy && read.versions != null && read.versions !== versionsOf(explanation);
   const visible = read.receipt?.lossy ? explanation.live.slice(-1) : explanation.live;
   const vtags = visible.filter((version) => !version.deleted).map((version) => version.vtag);
   return vtags.length !== read.values.length || !read.values.every((value) => vtags.some((vtag) => value.tag.startsWith(vtag)));
@@ -107,21 +146,22 @@ function hasChanged() {
 
 /** @returns {HTMLElement} */
 export function objectView() {
-  const { read, explanation, path, readError } = object;
+  const { read, explanation, path, readError, dataType, updater } = object;
   if (!read) return h("p", { class: "soft" }, "Loading…");
   if (read.status === 403) return h("section", {}, h("p", { class: "error", role: "alert" }, describeFailure(read)), h("p", { class: "soft" }, "Sign out to use another token."));
   if (Date.now() - object.explainedAt > EXPLAIN_INTERVAL) object.inspectReplicas();
   const refresh = (style) => h("button", { type: "button", class: style, onclick: () => object.load() }, "Refresh");
-  const editor = isConclusive(read) && editorPanel(object), blind = !!object.draft?.blind;
+  const editor = dataType ? read.typed && [typedPanel(object), updater.optionsPanel()] : isConclusive(read) && editorPanel(object), blind = !!object.draft?.blind;
   const setQuorums = (change) => { Object.assign(quorums, change); object.inspectReplicas(); };
   return h("div", { class: "object", "data-key": path },
     h("section", {},
-      h("p", { class: "soft" }, `${describeRead()} ${isConclusive(read) ? describeReceipt(read, "read") : ""} `, refresh("quiet")),
+      h("p", { class: "soft" }, `${describeRead()} ${isConclusive(read) ? describeReceipt(read, "read") : ""} `, refresh("quiet"),
+        dataType?.legacy && read.status === 404 && h("button", { type: "button", class: "quiet", onclick: () => object.chooseCounter(false) }, "Write a plain value instead")),
       readError && isConclusive(read) && h("p", { class: "error", role: "alert" }, `The values below are from an earlier read, because the latest read failed: ${readError}`),
       hasChanged() && h("p", { class: "notice", role: "status" }, "The replicas have changed since this read. ", refresh())),
     read.values.length > 0 && valueCards(read.values, explanation?.live || [], path, (value, label) => chooseSibling(object, value, label)),
     h("div", { class: "halves" },
       h("div", { class: "stack" }, editor,
-        explanation?.live.length > 0 && memo([explanation, blind, state.nodes], () => causalityPanel(explanation, blind, !!read.receipt?.lossy))),
-      explanation && replicasPanel(explanation, object.quorums(), { path, draft: object.draft, setQuorums, read: (query) => object.load(query) })));
+        !dataType && explanation?.live.length > 0 && memo([explanation, blind, state.nodes], () => causalityPanel(explanation, blind, !!read.receipt?.lossy))),
+      explanation && replicasPanel(explanation, object.quorums(), { path, dataType, draft: object.draft, setQuorums, read: (query) => object.load(query) })));
 }

@@ -1,6 +1,7 @@
 // The panel that shows and edits the properties of a bucket or a bucket type. Each change is saved immediately.
 
 import { curlCommand, decodeUTF8, describeFailure, errorMessage, parseJSON, propsPath, sendRequest } from "./api.js";
+import { BUILT_IN_TYPES, TYPE_LABELS } from "./datatypes.js";
 import { commandBox, h } from "./dom.js";
 import { scheduleRender } from "./state.js";
 
@@ -23,6 +24,12 @@ const PROPERTIES = {
   read_repair: ["Read repair, relative to the response", ["before", "after"]],
 };
 
+/** A data type fixes these properties, so the panel omits them. */
+const FIXED_BY_DATA_TYPE = ["allow_mult", "last_write_wins", "resolve", "require_context"];
+
+/** @type {(name: string) => boolean} */
+const isEditable = (name) => name in panel.props && !(panel.props.datatype && FIXED_BY_DATA_TYPE.includes(name));
+
 /** @type {(props: Object<string, any>) => boolean} */
 export const keepsSiblings = (props) => props.allow_mult && !props.last_write_wins;
 
@@ -40,15 +47,16 @@ const describeChangeFailure = (response) => response.status === 400 && decodeUTF
 const RELOAD_INTERVAL = 4000;
 
 /** The state of the panel. message reports the last change or a failed load, and lastCommand is the curl command for that change. */
-const panel = { path: "", props: null, loadedAt: 0, busy: false, message: "", loadFailed: false, ok: true, lastCommand: null };
+const panel = { path: "", props: null, loadedAt: 0, busy: false, message: "", loadFailed: false, notFound: false, ok: true, lastCommand: null };
 
 /** @type {(path: string) => Promise<boolean>} Returns false if the request failed, or if the panel has moved to another path. */
 async function loadProps(path) {
-  if (path !== panel.path) Object.assign(panel, { path, props: null, message: "", lastCommand: null });
+  if (path !== panel.path) Object.assign(panel, { path, props: null, notFound: false, message: "", lastCommand: null });
   panel.loadedAt = Date.now();
   const response = await sendRequest("GET", path);
   if (path !== panel.path) return false;
   const props = parseJSON(response)?.props;
+  panel.notFound = response.status === 404;
   if (!props) Object.assign(panel, { message: `The properties could not be loaded: ${errorMessage(response)}`, loadFailed: true, ok: false });
   else Object.assign(panel, { props }, panel.loadFailed && { message: "", loadFailed: false });
   scheduleRender();
@@ -95,9 +103,13 @@ function propertyControl(name, value, choices) {
 export function propsView(type, bucket) {
   const path = propsPath(type, bucket);
   if (path !== panel.path || (!panel.busy && Date.now() - panel.loadedAt > RELOAD_INTERVAL)) loadProps(path);
-  return h("section", { class: "props" }, h("h2", {}, bucket ? "Bucket properties" : `Properties of the bucket type ${type}`),
-    h("p", { class: "soft" }, "Changes take effect immediately."),
-    panel.props && h("dl", { class: "settings" }, Object.entries(PROPERTIES).filter(([name]) => name in panel.props).map(([name, [label, choices]]) =>
+  const heading = h("h2", {}, bucket ? "Bucket properties" : `Properties of the bucket type ${type}`), dataType = panel.props?.datatype;
+  if (panel.notFound && BUILT_IN_TYPES.has(type)) {
+    return h("section", { class: "props" }, heading, h("p", { class: "soft" }, `The first update of a ${TYPE_LABELS[BUILT_IN_TYPES.get(type)]} creates this built-in bucket type.`));
+  }
+  return h("section", { class: "props" }, heading,
+    h("p", { class: "soft" }, dataType && `Each key is a ${TYPE_LABELS[dataType]}. `, "Changes take effect immediately."),
+    panel.props && h("dl", { class: "settings" }, Object.entries(PROPERTIES).filter(([name]) => isEditable(name)).map(([name, [label, choices]]) =>
       [h("dt", {}, label, h("small", {}, name)), h("dd", {}, propertyControl(name, valueOf(name), choices))])),
     panel.message && h("p", { class: panel.ok ? "done" : "error", role: "status" }, panel.message),
     panel.props && bucket && h("div", { class: "actions" }, h("button", { type: "button", disabled: panel.busy, onclick: () => changeProps("DELETE") }, "Reset to defaults")),

@@ -81,11 +81,12 @@ export const coordinatorOf = (dot) => [...state.nodes.values()].find((node) => n
  * Describes the outcome that the node predicts for a request.
  * @param {Explanation} explanation
  * @param {"read" | "write"} mode
+ * @param {boolean} [joinsSiblings] Whether the key has a data type, whose siblings a read joins into one value.
  * @returns {Prediction}
  */
-export function predictOutcome(explanation, mode) {
+export function predictOutcome(explanation, mode, joinsSiblings) {
   const { asked: contacted, stand_ins: fallbacks } = explanation[mode];
-  return { contacted, fallbacks, ...(mode === "write" ? predictWrite : predictRead)(explanation) };
+  return { contacted, fallbacks, ...(mode === "write" ? predictWrite : predictRead)(explanation, joinsSiblings) };
 }
 
 /** @type {(explanation: Explanation) => {level: string, title: string, text: string}} */
@@ -102,15 +103,16 @@ function predictWrite({ write: { ok, asked, stand_ins: fallbacks, got, want }, o
   };
 }
 
-/** @type {(explanation: Explanation) => {level: string, title: string, text: string}} */
-function predictRead({ read: { ok, perhaps, got, want, may_miss: mayMiss }, owners, live }) {
+/** @type {(explanation: Explanation, joinsSiblings?: boolean) => {level: string, title: string, text: string}} */
+function predictRead({ read: { ok, perhaps, got, want, may_miss: mayMiss }, owners, live }, joinsSiblings) {
   const shortfall = `it needs ${plural(want, "replica")}, and ${got} of the owners would respond`;
   if (!ok && perhaps) return { level: "warn", title: `The read might fail: ${shortfall}.`, text: "The read succeeds only if a fallback node has a hint for this key. Otherwise it returns 503." };
   if (!ok) return { level: "bad", title: `The read would fail (503): ${shortfall}.`, text: "Lower R, or allow fallback nodes." };
   const letters = (versions) => formatList(versions.map((version) => version.letter));
   const missed = live.filter((version) => mayMiss?.includes(version.vtag)), values = live.filter((version) => !version.deleted);
   if (missed.length) return { level: "warn", title: `The read might miss ${letters(missed)}.`, text: "The write has not reached enough replicas yet for this R." };
-  const result = !values.length ? "find no value (404)" : values.length > 1 ? `return the siblings ${letters(values)} (300)` : `return ${letters(values)} (200)`;
+  const result = !values.length ? "find no value (404)" : values.length === 1 ? `return ${letters(values)} (200)`
+    : joinsSiblings ? `merge ${letters(values)} into one value (200)` : `return the siblings ${letters(values)} (300)`;
   const digests = new Set(owners.filter((owner) => owner.alive && !owner.error).map((owner) => owner.digest));
   return {
     level: "good", title: `The read would ${result}.`,
@@ -145,13 +147,14 @@ export function replicaDiagram({ owners, preference, live, partition }, { contac
  * @param {Quorums} quorums
  * @param {object} object
  * @param {string} object.path
+ * @param {import("./datatypes.js").DataType} [object.dataType]
  * @param {?import("./editor.js").Draft} object.draft The value for the example of a write.
  * @param {(change: Partial<Quorums>) => void} object.setQuorums
  * @param {(query: string) => void} object.read
  * @returns {HTMLElement}
  */
-export function replicasPanel(explanation, { mode, r, w, strict }, { path, draft, setQuorums, read }) {
-  const { n, partition, owners } = explanation, prediction = predictOutcome(explanation, mode);
+export function replicasPanel(explanation, { mode, r, w, strict }, { path, dataType, draft, setQuorums, read }) {
+  const { n, partition, owners } = explanation, prediction = predictOutcome(explanation, mode, !!dataType);
   const query = `?${mode === "read" ? `r=${r}` : `w=${w}`}${strictQuery(strict)}`;
   const slider = (name, value, sliderMode) => h("label", { class: "slider" }, h("span", {}, h("b", {}, `${name.toUpperCase()} = ${value}`), ` ${sliderMode} quorum`),
     h("input", { type: "range", min: 1, max: n, value, oninput: (event) => setQuorums({ [name]: Number(event.currentTarget.value), mode: sliderMode }) }));
@@ -167,6 +170,6 @@ export function replicasPanel(explanation, { mode, r, w, strict }, { path, draft
     h("p", { class: "soft" }, r + w > n ? `R + W > N, so a read sees the latest acknowledged write${strict ? "" : ", unless fallback nodes were part of a quorum"}.`
       : "R + W ≤ N, so a read may miss the latest write."),
     mode === "read" && h("div", { class: "actions" }, h("button", { type: "button", onclick: () => read(query) }, `Read with R = ${r}`)),
-    commandBox(mode === "read" ? curlCommand("GET", path + query, { flags: "-si" })
-      : curlCommand("PUT", path + query, { headers: { "Content-Type": draft?.type || "text/plain" }, body: draft?.text ?? "" })));
+    mode === "read" ? commandBox(curlCommand("GET", (dataType?.path ?? path) + query, { flags: "-si" }))
+      : !dataType && commandBox(curlCommand("PUT", path + query, { headers: { "Content-Type": draft?.type || "text/plain" }, body: draft?.text ?? "" })));
 }

@@ -1,0 +1,71 @@
+// Recognises and reads the values of data types: counters, sets, maps and HyperLogLog sketches.
+
+import { decodeUTF8, keyPath, parseJSON, propsPath, sendRequest } from "./api.js";
+
+/**
+ * @typedef {string | boolean | string[] | {[field: string]: Item}} Item A value or a field. A number is a string of digits, which is exact.
+ *
+ * @typedef {object} DataType How the value of a key is read and updated.
+ * @property {string} name The property datatype of the bucket, such as "set".
+ * @property {string} path The route for reads and updates.
+ * @property {boolean} [legacy] Whether the key is a Riak 1.4 counter in an ordinary bucket.
+ *
+ * @typedef {{value?: Item, context?: string, expires?: ?string}} TypedValue It is empty if the key does not exist.
+ */
+
+/** The data types of the bucket types that the first update creates. */
+export const BUILT_IN_TYPES = new Map([["counters", "counter"], ["gsets", "gset"], ["hlls", "hll"], ["maps", "map"], ["sets", "set"]]);
+
+/** What the console calls each data type. */
+export const TYPE_LABELS = { counter: "counter", set: "set", gset: "grow-only set", map: "map", hll: "HyperLogLog sketch" };
+
+export const COUNTER_CONTENT_TYPE = "application/riak_counter";
+
+/** @type {(path: string, resource: string) => string} Turns the path of a key into that of its data type or counter. */
+export const typedPath = (path, resource) => path.replace(/\/keys(\/[^/]*)$/, `/${resource}$1`);
+
+/** @type {(path: string) => DataType} The Riak 1.4 counter of the key that has this path. */
+export const legacyCounter = (path) => ({ name: "counter", path: typedPath(path, "counters"), legacy: true });
+
+/**
+ * Finds out whether the bucket of a key has a data type. The default bucket type never has one.
+ * @param {import("./data.js").Place} place
+ * @returns {Promise<{dataType?: DataType, failure?: import("./api.js").ApiResponse}>}
+ */
+export async function fetchDataType({ type, bucket, key }) {
+  if (type === "default") return {};
+  const response = await sendRequest("GET", propsPath(type, bucket));
+  if (response.status !== 200 && response.status !== 404) return { failure: response };
+  const name = response.status === 404 ? BUILT_IN_TYPES.get(type) : parseJSON(response)?.props?.datatype;
+  return name ? { dataType: { name, path: typedPath(keyPath(bucket, key, type), "datatypes") } } : {};
+}
+
+/** @type {(json: string) => any} Parses JSON whose numbers are integers, and returns them as strings. JSON.parse would round them. */
+const parseExactly = (json) => JSON.parse(json.replace(/"[^"\\]*(?:\\.[^"\\]*)*"|-?\d+/g, (token) => token.startsWith('"') ? token : `"${token}"`));
+
+/**
+ * @param {DataType} dataType
+ * @param {string} query
+ * @returns {Promise<import("./api.js").ApiResponse & {typed: ?TypedValue}>} typed is null if the read has failed.
+ */
+export async function readTyped({ path, legacy }, query) {
+  const response = await sendRequest("GET", path + query);
+  if (response.status !== 200) return { ...response, typed: response.status === 404 ? {} : null };
+  try {
+    const body = parseExactly(decodeUTF8(response.data));
+    return { ...response, typed: { ...(legacy ? { value: body } : body), expires: response.headers.get("X-Cartwheel-Expires") } };
+  } catch (e) {
+    return { ...response, status: 0, error: `the response is not valid JSON: ${e.message}`, typed: null };
+  }
+}
+
+/**
+ * Returns the JSON of the value in the response to a typed read.
+ * @param {string} body
+ * @param {boolean} truncated Whether the end of the body is missing.
+ * @returns {string}
+ */
+export function valueText(body, truncated) {
+  const rest = body.trim().replace(/^\{"type":"\w+","value":/, "");
+  return (truncated ? rest : rest.replace(/\}$/, "")).replace(/(?<=[\]}]),"context":"[^"]*"?$/, "");
+}

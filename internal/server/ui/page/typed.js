@@ -1,0 +1,202 @@
+// Displays a counter, set, map or sketch, with the controls that update each part of it.
+
+import { TYPE_LABELS } from "./datatypes.js";
+import { h } from "./dom.js";
+import { escapeInvisible, formatCount, plural } from "./format.js";
+import { scheduleRender } from "./state.js";
+
+/**
+ * @typedef {import("./datatypes.js").Item} Item
+ *
+ * @typedef {object} Scope The part of the value that is being drawn.
+ * @property {import("./updates.js").Updater} updater
+ * @property {string[]} fields The names of the fields that lead to this part, with their suffixes. The list is empty for the value itself.
+ * @property {{rows: number}} budget How many more rows the whole value may have before its sets and maps start collapsed.
+ */
+
+/** The number of elements or fields on one page of a set or map. */
+const PAGE_SIZE = 25;
+const MAX_EXPANDED_ROWS = 100;
+const MAX_SHOWN_CHARACTERS = 500;
+
+const FIELD_KINDS = ["register", "counter", "flag", "set", "map"];
+
+const json = JSON.stringify;
+
+/** @type {(scope: Scope, name: string) => string} Identifies a control of one part of the value. */
+const controlID = ({ fields }, name) => json([...fields, name]);
+
+/** @type {(field: string) => [string, string]} Splits "visits_counter" into its name and kind. */
+const splitField = (field) => [field.slice(0, field.lastIndexOf("_")), field.slice(field.lastIndexOf("_") + 1)];
+
+/** @type {(text: string) => string} */
+const shorten = (text) => escapeInvisible(text.slice(0, MAX_SHOWN_CHARACTERS)) + (text.length > MAX_SHOWN_CHARACTERS ? "…" : "");
+
+/** @type {(text: string) => HTMLElement} Shows an element, a register or the name of a field. */
+const userText = (text) => text ? h("bdi", { class: "text mono" }, shorten(text)) : h("i", { class: "soft" }, "empty string");
+
+/** @type {(scope: Scope, label: string) => string} Adds the name of the field to the label of a control, for screen readers. */
+const labelIn = ({ fields }, label) => fields.length ? `${label} (${shorten(fields.at(-1))})` : label;
+
+/** @type {(scope: Scope, name: string, initial: any) => [any, (value: any) => void]} The state of a control, and its setter. */
+function control(scope, name, initial) {
+  const { controls } = scope.updater, id = controlID(scope, name);
+  return [controls.get(id) ?? initial, (value) => { controls.set(id, value); scheduleRender(); }];
+}
+
+/** @type {(scope: Scope, operation: string, removes?: boolean) => import("./updates.js").Request} Nests an operation in the maps around it. */
+const requestFor = ({ updater, fields }, operation, removes) =>
+  updater.updateRequest(fields.reduceRight((inner, field) => `{"update":{${json(field)}:${inner}}}`, operation), removes);
+
+/**
+ * Builds a form that sends an operation. While the user types, the curl command shows that operation.
+ * @param {Scope} scope
+ * @param {(inputs: HTMLFormControlsCollection, button?: string) => string | false} operationOf Returns false if the inputs are invalid.
+ * @param {string[]} cleared The inputs to empty when the operation has been applied.
+ * @param {...unknown} children
+ * @returns {HTMLElement}
+ */
+function operationForm(scope, operationOf, cleared, ...children) {
+  const { updater } = scope;
+  const oninput = ({ currentTarget: form }) => {
+    const operation = form.matches(":valid") && operationOf(form.elements);
+    updater.shown = operation ? () => requestFor(scope, operation) : null;
+  };
+  const onsubmit = (event) => {
+    event.preventDefault();
+    const operation = operationOf(event.currentTarget.elements, event.submitter?.value);
+    if (operation) updater.send(requestFor(scope, operation), clearing(scope, cleared));
+  };
+  return h("form", { class: "operation", oninput, onsubmit }, children);
+}
+
+/** @type {(scope: Scope, name: string, label: string, attributes?: object, initial?: string) => HTMLElement} An input that keeps its text. */
+function textInput(scope, name, label, attributes, initial = "") {
+  const [value, set] = control(scope, name, initial);
+  return h("input", { name, value, placeholder: label, "aria-label": labelIn(scope, label), autocomplete: "off", spellcheck: "false", oninput: (event) => set(event.currentTarget.value), ...attributes });
+}
+
+/** @type {(scope: Scope, names: string[]) => () => void} Returns a function that empties inputs, unless the user has typed more since. */
+function clearing(scope, names) {
+  const before = names.map((name) => control(scope, name, ""));
+  return () => before.forEach(([text, set], i) => { if (control(scope, names[i], "")[0] === text) set(""); });
+}
+
+const INTEGER = { pattern: "-?[0-9]+", title: "A whole number" };
+
+/** @type {(digits: string) => HTMLElement} */
+const numberView = (digits) => h("b", { class: "number" }, BigInt(digits).toLocaleString("en-US"));
+
+/** @type {(scope: Scope, digits?: string) => unknown} */
+function counterView(scope, digits) {
+  // A signed integer is an operation for a Riak 1.4 counter too.
+  const operationOf = ({ amount }, sign) => String(BigInt(amount.value) * BigInt(sign || 1));
+  return [digits != null && numberView(digits), operationForm(scope, operationOf, [],
+    textInput(scope, "amount", "Amount", { ...INTEGER, required: true }, "1"), h("button", {}, "Increment"), h("button", { value: "-1" }, "Decrement"))];
+}
+
+/** @type {(scope: Scope) => HTMLElement} */
+const addElementForm = (scope) => operationForm(scope, ({ element }) => json({ add: element.value }), ["element"],
+  textInput(scope, "element", "New element", { required: true }), h("button", {}, "Add"));
+
+/** @type {(scope: Scope, estimate?: string) => unknown} */
+const sketchView = (scope, estimate) =>
+  [estimate != null && h("p", {}, numberView(estimate), h("span", { class: "soft" }, ` distinct ${estimate === "1" ? "element" : "elements"} (estimated)`)), addElementForm(scope)];
+
+/** @type {(scope: Scope, text: string) => unknown} */
+const registerView = (scope, text) => [userText(text),
+  operationForm(scope, (inputs) => json(inputs.text.value), ["text"], textInput(scope, "text", "New text", { required: true }), h("button", {}, "Set"))];
+
+/** @type {(scope: Scope, enabled: boolean) => unknown} Disabling a flag is a removal, and so needs the context. */
+const flagView = (scope, enabled) => [h("span", { class: "mono" }, String(enabled)), h("div", { class: "operation" },
+  h("button", { type: "button", onclick: () => scope.updater.send(requestFor(scope, json(enabled ? "disable" : "enable"), enabled)) }, enabled ? "Disable" : "Enable"))];
+
+/**
+ * Shows one page of the elements of a set or the fields of a map. A longer list gets a filter and buttons for paging.
+ * @param {Scope} scope
+ * @param {string[]} names
+ * @param {"elements" | "fields"} noun
+ * @param {(name: string) => HTMLElement} rowOf
+ * @returns {unknown}
+ */
+function pagedList(scope, names, noun, rowOf) {
+  const [filter, setFilter] = control(scope, "filter", ""), [wanted, setPage] = control(scope, "page", 0);
+  const matches = filter ? names.filter((name) => name.includes(filter)) : names;
+  const last = Math.max(0, Math.ceil(matches.length / PAGE_SIZE) - 1), page = Math.min(wanted, last), first = page * PAGE_SIZE;
+  const rows = matches.slice(first, first + PAGE_SIZE);
+  scope.budget.rows -= rows.length;
+  const pageButton = (label, target) => h("button", { type: "button", disabled: target < 0 || target > last, onclick: () => setPage(target) }, label);
+  return [
+    (names.length > PAGE_SIZE || !!filter) && h("div", { class: "operation paging" },
+      textInput(scope, "filter", `Find ${noun}`, { oninput(event) { setFilter(event.currentTarget.value); setPage(0); } }),
+      h("small", {}, rows.length ? `${formatCount(first + 1)} to ${formatCount(first + rows.length)} of ${formatCount(matches.length)}` : `No ${noun} contain this text.`),
+      h("div", { class: "actions" }, pageButton("Previous", page - 1), pageButton("Next", page + 1))),
+    rows.length > 0 && h("ul", { class: noun }, rows.map(rowOf)),
+  ];
+}
+
+/** @type {(scope: Scope, elements?: string[], growOnly?: boolean) => unknown} */
+function setView(scope, elements = [], growOnly = false) {
+  // The second click of a double click would hit the element that has moved up.
+  const remove = (element) => (event) => { if (event.detail < 2) scope.updater.send(requestFor(scope, json({ remove: element }), true)); };
+  return [pagedList(scope, elements, "elements", (element) => h("li", {}, userText(element),
+    !growOnly && h("button", { type: "button", class: "quiet", "aria-label": `Remove ${shorten(element)}`, onclick: remove(element) }, "Remove"))), addElementForm(scope)];
+}
+
+/** @type {(kind: string, item: Item) => string} Describes the size of a set or map. It returns "" for other kinds. */
+const sizeOf = (kind, item) => kind === "map" ? plural(Object.keys(item).length, "field") : Array.isArray(item) ? plural(item.length, "element") : "";
+
+/** @type {(map: Scope, field: string, item: Item) => HTMLElement} */
+function fieldRow(map, field, item) {
+  const [name, kind] = splitField(field), scope = { ...map, fields: [...map.fields, field] }, size = sizeOf(kind, item);
+  const [expanded, setExpanded] = control(scope, "expanded", !size || map.budget.rows > 0);
+  return h("li", { "data-key": field, class: size ? "nested" : "scalar" },
+    h("div", { class: "field-name" }, userText(name), h("small", {}, kind),
+      !!size && h("button", { type: "button", class: "quiet", "aria-expanded": String(expanded), onclick: () => setExpanded(!expanded) }, size)),
+    expanded && h("div", { class: "item" }, VIEWS[kind](scope, item)),
+    h("div", { class: "actions" }, map.updater.confirmedButton(controlID(scope, "remove"),
+      { label: "Remove…", confirmLabel: "Remove field", style: "quiet", description: labelIn(scope, "Remove the field") }, () => requestFor(map, json({ remove: [field] }), true))));
+}
+
+/** @type {Object<string, (text: string) => string>} For each kind, the operation that creates a field from the text that the user has entered. */
+const FIRST_OPERATIONS = {
+  register: json, counter: (text) => String(BigInt(text)), flag: () => json("enable"), set: (text) => json({ add_all: text ? [text] : [] }), map: () => json({ update: {} }),
+};
+
+/** @type {(scope: Scope) => HTMLElement} */
+function addFieldForm(scope) {
+  const [kind, setKind] = control(scope, "kind", FIELD_KINDS[0]), label = { register: "Text", counter: "Amount (0)", set: "First element" }[kind];
+  function operationOf({ field, kind: { value: chosen }, first }) {
+    const text = first?.value ?? "";
+    // Just after the kind has changed, the input can still hold a text that is no amount.
+    return (chosen !== "counter" || /^(-?\d+)?$/.test(text)) && `{"update":{${json(`${field.value}_${chosen}`)}:${FIRST_OPERATIONS[chosen](text)}}}`;
+  }
+  return operationForm(scope, operationOf, ["field", "first"],
+    textInput(scope, "field", "New field", { required: true }),
+    h("select", { name: "kind", "aria-label": labelIn(scope, "Kind of the new field"), oninput: (event) => setKind(event.currentTarget.value) },
+      FIELD_KINDS.map((choice) => h("option", { selected: choice === kind }, choice))),
+    !!label && textInput(scope, "first", label, kind === "counter" && INTEGER), h("button", {}, "Add field"));
+}
+
+/** @type {(scope: Scope, map?: {[field: string]: Item}) => unknown} */
+const mapView = (scope, map = {}) => [pagedList(scope, Object.keys(map), "fields", (field) => fieldRow(scope, field, map[field])), addFieldForm(scope)];
+
+/** @type {Object<string, (scope: Scope, item: any) => unknown>} The view for each data type and each kind of field. */
+const VIEWS = {
+  counter: counterView, set: setView, gset: (scope, elements) => setView(scope, elements, true), map: mapView, hll: sketchView, register: registerView, flag: flagView,
+};
+
+/**
+ * Shows the value of a key. A key that does not exist has the same controls, and its first update creates it.
+ * @param {import("./object.js").OpenObject} object
+ * @returns {HTMLElement}
+ */
+export function typedPanel({ dataType: { name, legacy }, read: { typed: { value, expires } }, updater }) {
+  const label = `${legacy ? "Riak 1.4 " : ""}${TYPE_LABELS[name]}`, exists = value != null;
+  return h("section", { class: "typed" },
+    h("div", { class: "bar" }, h("h2", {}, exists ? label[0].toUpperCase() + label.slice(1) : `Create a ${label}`, exists && h("small", {}, sizeOf(name, value))),
+      !!expires && h("small", { title: expires }, `Expires ${new Date(expires).toLocaleString("en-GB")}`)),
+    h("fieldset", { class: "item", disabled: updater.isBlocked || !updater.hasValidTTL, "aria-busy": String(updater.busy) },
+      VIEWS[name]({ updater, fields: [], budget: { rows: MAX_EXPANDED_ROWS } }, value)),
+    updater.outcomeView());
+}

@@ -1,0 +1,148 @@
+// Sends the updates and deletes of a typed value. An update whose outcome is unknown keeps its request id until the user retries it.
+
+import { curlCommand, describeFailure, describeReceipt, sendRequest } from "./api.js";
+import { commandBox, h } from "./dom.js";
+import { TTL_ADVICE, TTL_SYNTAX, checkbox, quorumFields, withQuorums } from "./editor.js";
+import { scheduleRender } from "./state.js";
+
+/**
+ * @typedef {import("./object.js").OpenObject} OpenObject
+ * @typedef {{method: string, url: string, headers: Object<string, string>, body?: string}} Request
+ * @typedef {{request: Request, id: string, attempts: number, onApplied?: () => void}} Update
+ */
+
+/** @type {Map<string, Update>} The updates that are in flight or whose outcome is unknown, by the path of the key. */
+const unfinished = new Map();
+
+addEventListener("beforeunload", (event) => { if (unfinished.size) event.preventDefault(); });
+
+/** @returns {string} A page that is served without TLS cannot use crypto.randomUUID. */
+const newRequestID = () => Array.from(crypto.getRandomValues(new Uint8Array(16)), (byte) => byte.toString(16).padStart(2, "0")).join("");
+
+/** @type {(update: Update) => Request} The next attempt of an update. */
+const nextAttempt = ({ request, id, attempts }) =>
+  ({ ...request, headers: { ...request.headers, "X-Cartwheel-Request-Id": id, "X-Cartwheel-Attempt": String(attempts + 1) } });
+
+/** The state of the forms that update one key. */
+export class Updater {
+  /** @type {Map<string, any>} What the user has entered or chosen, by the id of the control. */
+  controls = new Map();
+  ttl = "";
+  keepExpiry = true;
+  busy = false;
+  /** The id of the delete or removal that waits for a confirmation. */
+  confirming = "";
+  /** @type {?(() => Request)} Builds the request that the user has last prepared or sent, for the curl command. */
+  shown = null;
+
+  /** @param {OpenObject} object */
+  constructor(object) {
+    this.object = object;
+  }
+
+  /** @returns {boolean} Whether an update must be retried or abandoned before the next one. */
+  get isBlocked() {
+    return !this.busy && unfinished.has(this.object.path);
+  }
+
+  /** @returns {boolean} */
+  get hasValidTTL() {
+    return !this.ttl || TTL_SYNTAX.test(this.ttl);
+  }
+
+  /**
+   * Builds an update. It repeats the expiry time, because an update replaces the expiry time of the whole value.
+   * @param {string} operation JSON text, in which an amount keeps all of its digits.
+   * @param {boolean} [removes] Whether the operation needs the context of the displayed read.
+   * @returns {Request}
+   */
+  updateRequest(operation, removes) {
+    const { path, legacy } = this.object.dataType, { context, expires: current } = this.object.read.typed;
+    const expires = this.ttl ? `+${this.ttl}` : this.keepExpiry && current;
+    return {
+      method: "POST", url: withQuorums(path), headers: { "Content-Type": legacy ? "text/plain" : "application/json", ...(expires && { "X-Cartwheel-Expires": expires }) },
+      body: removes && context ? `${operation.slice(0, -1)},"context":${JSON.stringify(context)}}` : operation,
+    };
+  }
+
+  /** @returns {Request} */
+  deleteRequest() {
+    const { context } = this.object.read.typed;
+    return { method: "DELETE", url: withQuorums(this.object.path), headers: context ? { "X-Riak-Vclock": context } : {} };
+  }
+
+  /**
+   * Sends a new update, unless the previous one is unfinished.
+   * @param {Request} request
+   * @param {() => void} [onApplied]
+   */
+  send(request, onApplied) {
+    if (this.busy || this.isBlocked) return;
+    this.shown = () => request;
+    unfinished.set(this.object.path, { request, id: newRequestID(), attempts: 0, onApplied });
+    this.#attempt();
+  }
+
+  /** Sends the unfinished update, and then reloads the value. */
+  async #attempt() {
+    const { object } = this, update = unfinished.get(object.path);
+    if (this.busy || !update) return;
+    const { method, url, headers, body } = nextAttempt(update);
+    update.attempts++;
+    Object.assign(this, { busy: true, confirming: "" });
+    scheduleRender();
+    const response = await sendRequest(method, url, { headers, body }), { status } = response;
+    const absent = method === "DELETE" && status === 404, ok = status === 200 || status === 204 || absent;
+    // A rejected retry says nothing about the earlier attempts.
+    const rejected = status >= 400 && status < 500 && update.attempts === 1;
+    if ((ok || rejected) && unfinished.get(object.path) === update) unfinished.delete(object.path);
+    if (ok) {
+      update.onApplied?.();
+      await object.load("?r=all") || await object.load();
+    }
+    object.outcome = { ok, text: absent ? "The key had no value to delete." : ok ? describeReceipt(response, "write") : describeFailure(response) };
+    this.busy = false;
+    scheduleRender();
+  }
+
+  /**
+   * Builds a button that asks for a confirmation. Cancel takes its place, so a double click deletes nothing.
+   * @param {string} id
+   * @param {{label: string, confirmLabel: string, style?: string, description?: string}} texts
+   * @param {() => Request} request
+   * @returns {unknown}
+   */
+  confirmedButton(id, { label, confirmLabel, style, description }, request) {
+    const choose = (confirming) => () => { Object.assign(this, { confirming, shown: confirming ? request : null }); scheduleRender(); };
+    return this.confirming !== id ? h("button", { type: "button", class: style, "aria-label": description, onclick: choose(id) }, label)
+      : [h("button", { type: "button", onclick: choose("") }, "Cancel"), h("button", { type: "button", class: "danger", onclick: () => this.send(request()) }, confirmLabel)];
+  }
+
+  /** @returns {HTMLElement} The outcome of the last update, with the choices for an unknown outcome. */
+  outcomeView() {
+    const { outcome, path } = this.object;
+    const abandon = () => { unfinished.delete(path); this.object.outcome = null; this.object.load(); };
+    return h("div", { class: "outcome", role: "status" },
+      this.busy ? h("p", { class: "soft" }, "Sending…") : outcome && h("p", { class: outcome.ok ? "done" : "error" }, outcome.text),
+      this.isBlocked && [h("p", {}, "The outcome of the last update is unknown. A retry sends the same request id, so the update is applied only once."),
+        h("div", { class: "actions" }, h("button", { type: "button", class: "main", onclick: () => this.#attempt() }, "Retry"), h("button", { type: "button", onclick: abandon }, "Do not retry"))]);
+  }
+
+  /** @returns {HTMLElement} The options of the updates, the button that deletes the key, and the curl command. */
+  optionsPanel() {
+    const { read: { typed, receipt }, dataType, explanation, path } = this.object;
+    // Only a retry shows its request id. A node would ignore a command that repeats the id of an applied update.
+    const { method, url, ...request } = this.isBlocked ? nextAttempt(unfinished.get(path)) : this.shown?.() || { method: "GET", url: dataType.path };
+    const oninput = (event) => { this.ttl = event.currentTarget.value; scheduleRender(); };
+    return h("section", { class: "update-options" }, h("h2", {}, "Update options"),
+      h("fieldset", { disabled: this.isBlocked },
+        h("div", { class: "options" },
+          h("label", {}, "Time to live (TTL)", h("input", { name: "ttl", value: this.ttl, placeholder: "90s, 30m or 7d", spellcheck: "false", autocomplete: "off", oninput })),
+          quorumFields(explanation?.n || receipt?.n || 3)),
+        !this.hasValidTTL && h("p", { class: "error" }, TTL_ADVICE),
+        !this.ttl && !!typed.expires && checkbox(this.keepExpiry, (checked) => { this.keepExpiry = checked; }, "Keep the current expiry time",
+          this.keepExpiry ? "Updates do not extend the life of the value." : "After the next update, the value expires only if the bucket has a TTL."),
+        typed.value != null && h("div", { class: "actions" }, this.confirmedButton("key", { label: "Delete…", confirmLabel: "Delete this key" }, () => this.deleteRequest()))),
+      commandBox(curlCommand(method, url, request)));
+  }
+}
