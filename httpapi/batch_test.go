@@ -173,8 +173,8 @@ func TestBatchRejectsInvalidLines(t *testing.T) {
 		{`{"op":"get","key":"k"} {}`, `400 k ! unexpected data after the JSON object; each line must contain exactly one object`},
 		{`{"op":"get"}`, `400  ! the line has no "key"`},
 		{`{"op":"get","key":""}`, `400  ! the line has no "key"`},
-		{`{"key":"k"}`, `400 k ! the line has no "op": use get, put or delete`},
-		{`{"op":"push","key":"k"}`, `400 k ! unknown op "push": use get, put or delete`},
+		{`{"key":"k"}`, `400 k ! the line has no "op": use get, put, delete or update`},
+		{`{"op":"push","key":"k"}`, `400 k ! unknown op "push": use get, put, delete or update`},
 		{`{"op":"get","key":"k","vaule":"v"}`, `400 k ! unknown field "vaule"`},
 		{`{"op":"get","Key":"k"}`, `400  ! unknown field "Key"`},
 		{`{"op":"put","key":"k","value":"1","value":"2"}`, `400 k ! the field "value" occurs twice`},
@@ -223,6 +223,7 @@ func TestBatchRejectsInvalidLines(t *testing.T) {
 	wantBatch(t, sendBatch(t, a, batchPath, `{"op":"put","key":"k","value":"\ud83d\ude00\\ud800\n"}`, `{"op":"get","key":"k"}`), "204 k", "200 k \U0001F600\\ud800\n")
 }
 
+//test:heavy
 func TestInvalidBatchIsRejected(t *testing.T) {
 	c := newFakeCluster(t)
 	a := c.newAPI(t)

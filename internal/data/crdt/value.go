@@ -55,6 +55,26 @@ func TypeOf(o vclock.Object) Type {
 	return None
 }
 
+// HasSeveralStates reports whether an object in an ordinary bucket has several states of type t, and no other value.
+// A state that a client has stored as a plain value does not count, because its clock does not cover its sibling.
+func HasSeveralStates(t Type, o vclock.Object) bool {
+	if TypeOf(o) != t {
+		return false
+	}
+	states := 0
+	for i := range o.Siblings {
+		sibling := &o.Siblings[i]
+		s, err := decodeSibling(sibling, t, valueSections)
+		switch {
+		case err == nil && (sibling.Deleted || s.clock.Covers(sibling.Dot)):
+			states++
+		case !sibling.Deleted:
+			return false
+		}
+	}
+	return states > 1
+}
+
 // Value is the join of an object's siblings.
 type Value struct {
 	Type   Type
@@ -174,12 +194,20 @@ func latestText(entries []entry) []byte {
 const registerTimeBytes = 8
 
 // HasRequest reports whether the ledger of one of the object's states has the request.
-func HasRequest(o vclock.Object, id vclock.RequestID) bool {
+func HasRequest(o vclock.Object, id vclock.RequestID) bool { return len(DotsOfRequest(o, id)) > 0 }
+
+// DotsOfRequest returns the dots under which the ledgers of the object's states have the request. There are several dots
+// if several replicas have applied the request.
+func DotsOfRequest(o vclock.Object, id vclock.RequestID) (dots []vclock.Dot) {
 	request := hashRequest(id)
-	return request != 0 && slices.ContainsFunc(decodeLedgers(o), func(s *state) bool {
-		found, _ := s.findRequest(request, 0)
-		return found
-	})
+	for _, s := range decodeLedgers(o) {
+		for i := range s.ledger {
+			if e := &s.ledger[i]; request != 0 && e.request == request && !slices.Contains(dots, e.dot) {
+				dots = append(dots, e.dot)
+			}
+		}
+	}
+	return dots
 }
 
 // HasIdempotencyKey reports whether the ledger of one of the object's states has an operation with an idempotency key.

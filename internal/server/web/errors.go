@@ -35,6 +35,9 @@ const (
 	Unauthenticated
 	Forbidden
 	RateLimited
+	BadOperation
+	WrongDataType
+	NotPresent
 	numReasons
 )
 
@@ -44,6 +47,7 @@ var reasonNames = [numReasons]string{
 	MetadataTooLarge: "metadata_too_large", TooManySiblings: "too_many_siblings",
 	ContextRequired: "context_required", ForeignOrigin: "foreign", Overloaded: "overloaded",
 	Unavailable: "unavailable", Unauthenticated: "unauthenticated", Forbidden: "forbidden", RateLimited: "rate",
+	BadOperation: "operation", WrongDataType: "data_type", NotPresent: "not_present",
 }
 
 // StatusClientClosed is the status in the metrics for a request whose client disconnected before
@@ -71,4 +75,9 @@ func NotReady() *Error {
 // OutOfMemory returns the error for a request whose object does not fit into the memory budget.
 func OutOfMemory() *Error {
 	return TryLater(Overloaded, "this node's memory budget for responses is used up by other requests; try again later\n")
+}
+
+// OutOfBodyMemory returns the error for a request whose body does not fit into the body budget.
+func OutOfBodyMemory() *Error {
+	return TryLater(Overloaded, "this node's memory budget for request bodies is used up by other requests; try again later\n")
 }

@@ -24,13 +24,16 @@ func TestClientCommands(t *testing.T) {
 		endpoints = append(endpoints, n.HTTP)
 	}
 	c := commandRunner{endpoint: "CARTWHEEL_ENDPOINT=" + strings.Join(endpoints, ",")}
-	c.checkHelpExamples(t)
+	c.checkHelpExamples(t, commandsWithExamples...)
 	if t.Failed() {
 		return
 	}
 	c.checkBucketTypes(t)
 	c.checkLists(t)
 	c.checkErrors(t)
+	c.checkHelpExamples(t, "incr", "update")
+	c.checkDataTypes(t)
+	checkTypedClient(t, endpoints)
 	nodes[2].Kill()
 	c.checkWithNodeDown(t)
 }
@@ -67,10 +70,10 @@ var commandsWithExamples = []string{
 }
 
 // checkHelpExamples runs the examples in the help text of each command.
-func (c commandRunner) checkHelpExamples(t *testing.T) {
+func (c commandRunner) checkHelpExamples(t *testing.T, commands ...string) {
 	t.Helper()
 	e2e.RequireTools(t, "bash")
-	for _, name := range commandsWithExamples {
+	for _, name := range commands {
 		help, _, code := c.run(t, append(strings.Fields(name), "--help")...)
 		_, rest, found := strings.Cut(help, "\nExamples:\n")
 		block, _, ends := strings.Cut(rest, "\n\n")
@@ -104,10 +107,10 @@ func (c commandRunner) checkBucketTypes(t *testing.T) {
 	c.expect(t, []string{"type", "update", "default", `{"props":{"r":1}}`}, 1, "", "rejected")
 	c.expect(t, []string{"type", "create", "solo", "r=1"}, 2, "", "not of the form")
 	c.expect(t, []string{"type", "show", "nope"}, 3, "", "the bucket type nope does not exist")
-	c.expect(t, []string{"type", "list"}, 0, "baskets\ndefault\nsolo\nvotes\n")
+	c.expect(t, []string{"type", "list"}, 0, "baskets\ndefault\nlikes\nsolo\nvotes\n")
 	var list struct{ Types []string }
 	out, _, code := c.run(t, "type", "list", "--json")
-	if err := json.Unmarshal([]byte(out), &list); err != nil || code != 0 || !slices.Equal(list.Types, []string{"baskets", "default", "solo", "votes"}) {
+	if err := json.Unmarshal([]byte(out), &list); err != nil || code != 0 || !slices.Equal(list.Types, []string{"baskets", "default", "likes", "solo", "votes"}) {
 		t.Errorf("type list --json: %d, %q, %v", code, out, err)
 	}
 	var shown struct {
@@ -185,7 +188,7 @@ func (c commandRunner) checkWithNodeDown(t *testing.T) {
 			t.Errorf("%s: exit code %d, output %q, errors %q", args, code, out, errs)
 		}
 	}
-	c.expect(t, []string{"type", "list"}, 0, "baskets\ndefault\nsolo\nvotes\n")
+	c.expect(t, []string{"type", "list"}, 0, "baskets\ncounters\ndefault\nhlls\nlikes\nmaps\nsets\nsolo\nvotes\n")
 	out, errs, code := c.run(t, "get", "wide", "grün", "--context-only", "--pr", "3", "--timeout", "2s")
 	if code != 5 || out != "" || !strings.Contains(errs, "PR-value unsatisfied: 2/3") {
 		t.Errorf("a read with an unsatisfiable quorum: exit code %d, output %q, errors %q", code, out, errs)
