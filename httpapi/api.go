@@ -59,8 +59,9 @@ func New(cfg Config) (*API, error) {
 func newRouter(cfg Config) *web.Router {
 	return web.NewRouter(web.Config{
 		Guard: cfg.Guard, Access: cfg.Access, ClientName: cfg.ClientName, Tracer: cfg.Tracer, Logger: cfg.Logger,
-		HasType:      func(name string) bool { return cfg.Properties.Set().HasType(name) },
-		MaxBodyBytes: cfg.MaxBodies, MaxResponseBytes: cfg.MaxAnswers,
+		HasType:            func(name string) bool { return cfg.Properties.Set().HasType(name) },
+		IsTypeBeingCreated: func(name string) bool { return cfg.Properties.Set().IsBeingCreated(name) },
+		MaxBodyBytes:       cfg.MaxBodies, MaxResponseBytes: cfg.MaxAnswers,
 	})
 }
 

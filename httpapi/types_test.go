@@ -76,7 +76,7 @@ func TestInvalidTypes(t *testing.T) {
 	const form = "bucket type PUT must be a JSON object of the form:\n{\"props\":{...bucket properties...}}\n"
 	changeType(t, a, "t", `{"props":1}`, 400, form+"the field \"props\" is not a JSON object\n")
 	changeType(t, a, "t", `{"props":{"r":0,"datatype":"flag","consistent":true,"resolve":"x"}}`, 400,
-		`{"consistent":"not_supported","datatype":"not_valid_datatype","r":"not_valid_quorum","resolve":"not_valid_resolve"}`+"\n")
+		`{"datatype":"not_valid_datatype","r":"not_valid_quorum","resolve":"not_valid_resolve"}`+"\n")
 	changeType(t, a, "t", `{"props":{"x":"`+strings.Repeat("y", 100<<10)+`"}}`, 413, "-")
 	changeType(t, a, "t", `{"props":{"x":"`+strings.Repeat("y", 200<<10)+`"}}`, 413, "-")
 	wantResponse(t, do(a, "PUT", "/types/t/props", `{"props":{}}`, "Content-Type", "text/plain"), 415, "-")

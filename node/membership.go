@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"cartwheel/httpapi"
+	"cartwheel/internal/cluster"
 	"cartwheel/internal/cluster/membership"
 	"cartwheel/internal/cluster/rpc"
 	"cartwheel/internal/repair/rebalance"
@@ -15,7 +16,7 @@ import (
 // newReconfigurer creates the component that agrees with the other members on the next ring.
 func (n *Node) newReconfigurer() (*membership.Reconfigurer, error) {
 	return membership.NewReconfigurer(membership.ReconfigConfig{
-		Self: n.self.UUID, Chain: n.bootstrapper.Chain(), Store: n.dir, Call: n.peers.Call, Alive: n.isAlive, Progress: n.rebalanceProgress.Report, Logger: n.log,
+		Self: n.self.UUID, Chain: n.bootstrapper.Chain(), Store: n.dir, Call: n.peers.Call, Alive: n.isAlive, Progress: n.reportProgress, Logger: n.log,
 		RemovalRisk: n.removalRisk, CallAddr: n.peers.CallAddr,
 		OnThrottle: func(p membership.Throttle) { n.repair.throttle.SetOperatorLimit(p.Paused, p.Rate) },
 		OnRing: func(doc ring.Document) {
@@ -24,6 +25,28 @@ func (n *Node) newReconfigurer() (*membership.Reconfigurer, error) {
 			}
 		},
 	})
+}
+
+// reportProgress returns this node's progress towards the next ring version.
+func (n *Node) reportProgress(version uint64, allDrained bool) membership.Report {
+	report := n.rebalanceProgress.Report(version, allDrained)
+	// The properties had the reported ring before the view, so they cannot gain an ordinary type with a
+	// name that this ring reserves, except from a member that reports the type itself.
+	report.Capabilities, report.ReservedNameInUse = cluster.AllCapabilities, n.props.Set().ReservedNameInUse()
+	return report
+}
+
+// createConsistentType adds a consistent bucket type to the ring, and installs that ring.
+func (n *Node) createConsistentType(ctx context.Context, name string, nVal int) error {
+	reconfigurer := n.reconfigurer.Load()
+	if reconfigurer == nil {
+		return rpc.ErrNoRing
+	}
+	if err := reconfigurer.CreateConsistentType(ctx, name, nVal); err != nil {
+		return err
+	}
+	// Another goroutine may have saved the new ring but not installed it yet.
+	return n.installRing(*n.bootstrapper.Chain().Document())
 }
 
 // newProgressReporter returns the source of this node's progress reports during a membership

@@ -149,6 +149,7 @@ func New(cfg Config) (*Node, error) {
 func (n *Node) openServices() error {
 	n.propSync = &propsync.Service{
 		Props: n.props, Gate: n.catchUpGate, Objects: n.store, View: n.clusterView, Gossip: n.gossip.Load, Call: n.peers.Call,
+		CreateConsistentType: n.createConsistentType,
 	}
 	n.replicaStates = n.newReplicaStates()
 	n.lists = n.newListService()

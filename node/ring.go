@@ -32,6 +32,9 @@ func (n *Node) installRing(doc ring.Document) error {
 	if next.encoded, err = doc.Encode(); err != nil {
 		return err
 	}
+	// The properties get the ring first, so that this node never reports or uses a version whose
+	// consistent types it could still take for ordinary ones.
+	n.props.SetRing(r)
 	n.viewMu.Lock()
 	old := n.ringState.Load()
 	if old != nil && r.Version() == old.current.Version()+1 {

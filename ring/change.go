@@ -188,10 +188,12 @@ func (d Document) hasLiveMember(matches func(Member) bool) bool {
 	return slices.ContainsFunc(d.Members, func(m Member) bool { return !m.Dead && matches(m) })
 }
 
-// nextVersion returns a deep copy of d with the next version number, and with d as its parent.
+// nextVersion returns a deep copy of d with the next version number, and with d as its parent. The
+// copy lacks the reservation of a consistent type, which lasts for one version only.
 func (d Document) nextVersion() Document {
 	next := d.canonicalCopy()
 	next.Version, next.Parent = d.Version+1, d.Hash()
+	next.ConsistentTypes = slices.DeleteFunc(next.ConsistentTypes, ConsistentType.isReserved)
 	return next
 }
 

@@ -89,6 +89,7 @@ func (d Document) Validate() error {
 	d.validateMembers(&p)
 	d.validateSize(&p)
 	d.validateRemoved(&p)
+	d.validateConsistentTypes(&p)
 	return errors.Join(p...)
 }
 

@@ -8,10 +8,11 @@ package cluster
 type Capability uint8
 
 const (
-	CapRequestMarkers Capability = iota // prunes old request markers from vector clocks instead of keeping them forever
-	CapBoundContexts                    // accepts client contexts that are bound to their key and cluster
-	CapExpiry                           // gives new values the expiry time that the bucket's TTL requires
-	CapDataTypes                        // serves counters, sets, maps and the other data types, and takes part in creating their bucket types
+	CapRequestMarkers  Capability = iota // prunes old request markers from vector clocks instead of keeping them forever
+	CapBoundContexts                     // accepts client contexts that are bound to their key and cluster
+	CapExpiry                            // gives new values the expiry time that the bucket's TTL requires
+	CapDataTypes                         // serves counters, sets, maps and the other data types, and takes part in creating their bucket types
+	CapConsistentTypes                   // reads rings that list consistent bucket types, and serves their linearizable keys
 
 	capabilityCount
 )

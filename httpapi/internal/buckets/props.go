@@ -139,6 +139,8 @@ func ChangeError(log *slog.Logger, key ring.Key, err error) *web.Error {
 	switch {
 	case errors.Is(err, props.ErrCannotCreate), errors.Is(err, context.Canceled):
 		return web.TryLater(web.Unavailable, err.Error())
+	case errors.Is(err, props.ErrFixedNVal):
+		return web.NewError(http.StatusConflict, web.BadProperties, err.Error())
 	case errors.Is(err, props.ErrTooLarge):
 		return propsTooLarge(err)
 	case errors.Is(err, props.ErrFull):

@@ -89,7 +89,7 @@ func (v acceptorState) applyBallot(doc ring.Document, s ballotRequest) (acceptor
 		granted = a.Prepare(s.Ballot)
 	} else if next, err := ring.DecodeDocument(s.Value); err != nil || next.Cluster != doc.Cluster ||
 		next.Version != doc.Version+1 || next.Parent != parent ||
-		isSplit(doc, next) != s.Split {
+		isSplit(doc, next) != s.Split || doc.CheckConsistentTypesOf(next) != nil {
 		return v, ballotResponse{Reason: fmt.Sprintf("the proposed ring is not a valid successor of version %d", doc.Version)}
 	} else {
 		granted = a.Accept(s.Ballot, s.Value)

@@ -86,5 +86,8 @@ func checkNewer(current, doc ring.Document) (later bool, err error) {
 		doc.Version == current.Version+1 && doc.Parent != current.Hash():
 		return false, fmt.Errorf("%w (version %d)", ErrFork, doc.Version)
 	}
+	if err := current.CheckConsistentTypesOf(doc); err != nil {
+		return false, err
+	}
 	return doc.Version > current.Version, nil
 }

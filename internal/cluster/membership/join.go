@@ -88,6 +88,7 @@ func (f *Bootstrapper) requestJoin(ctx context.Context, members []contact) error
 func (f *Bootstrapper) joinRequest() joiner {
 	f.lockState()
 	j := joiner{Node: f.cfg.Self, Replace: f.state.replace, Staged: f.cfg.Staged && f.state.replaceOrderedAt.IsZero()}
+	j.Capabilities = cluster.AllCapabilities
 	f.mu.Unlock()
 	if f.cfg.Disk != nil {
 		if available := f.cfg.Disk().Available; available >= 0 {

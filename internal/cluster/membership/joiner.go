@@ -35,6 +35,9 @@ type joiner struct {
 	Staged         bool          `json:"Staged,omitempty"`  // it waits for an operator's approval
 	Waited         time.Duration `json:"Waited,omitempty"`  // time since its first request
 	AvailableBytes *int64        `json:"Room,omitempty"`    // disk space for data, or nil if unknown
+
+	// Capabilities are those of the node's release. Releases without consistent types send none.
+	Capabilities cluster.Capabilities `json:"Capabilities,omitempty"`
 }
 
 // joinResponse is the response to cluster.KindJoin.
@@ -89,6 +92,8 @@ func (j joiner) checkAdmission(doc *ring.Document) error {
 		return ErrRemoved
 	case isMember(doc, j.Node.UUID):
 		return nil
+	case j.checkRelease(doc) != nil:
+		return j.checkRelease(doc)
 	case memberNamed(doc, j.Node.Name) != nil && j.Replace != j.Node.Name && (old == nil || old.Name != j.Node.Name):
 		return ErrNameTaken
 	// A node that replaces its own name cannot have mistyped it. If that member is gone, the node simply joins.

@@ -56,13 +56,17 @@ func (p *pollResult) checkDecidable(next *ring.Document) string {
 }
 
 // desiredRing returns the next ring or a wait reason, before the checks for a majority and for data
-// loss. In order of priority, it completes an interrupted decision, advances the change in
-// progress, or starts a change that adds joiners and removes dead members.
+// loss. In order of priority, it completes an interrupted decision, settles the reservation of a
+// consistent type, advances the change in progress, or starts a change that adds joiners and removes
+// dead members.
 func (p *pollResult) desiredRing() (next *ring.Document, waitReason string) {
 	if p.accepted != nil { // Its proposer may have crashed.
 		return p.accepted, ""
 	}
 	next, waitReason = advanceChange(p.doc, p.reports)
+	if p.doc.HasReservation() { // No change is in progress then.
+		next, waitReason = p.settleReservation()
+	}
 	if p.doc.Invites() {
 		next, waitReason = p.planChange(ring.Change{})
 	}

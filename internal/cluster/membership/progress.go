@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"cartwheel/internal/cluster"
 	"cartwheel/internal/cluster/plan"
 	"cartwheel/ring"
 )
@@ -34,6 +35,12 @@ type Report struct {
 	// JoinerHints counts the member's hints for joining members that are not force-removed. It is
 	// read after Drained.
 	JoinerHints int64 `json:"JoinerHints,omitempty"`
+
+	// Capabilities are those of the member's release. Releases without consistent types send none.
+	Capabilities cluster.Capabilities `json:"Capabilities,omitempty"`
+	// ReservedNameInUse means that the member knows an ordinary bucket type with the name that the ring
+	// reserves for a consistent type. It is read after Version.
+	ReservedNameInUse bool `json:"ReservedNameInUse,omitempty"`
 
 	Disk *plan.Disk `json:"Disk,omitempty"` // nil if unknown
 }

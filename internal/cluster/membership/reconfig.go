@@ -59,6 +59,8 @@ type ReconfigConfig struct {
 type Reconfigurer struct {
 	cfg ReconfigConfig
 
+	creationTurn chan struct{} // a semaphore that serializes this node's creations of consistent types
+
 	acceptorMu sync.Mutex // held while the state is saved, so that the file has the latest state
 	acceptor   acceptorState
 
@@ -95,7 +97,7 @@ func NewReconfigurer(cfg ReconfigConfig) (*Reconfigurer, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &Reconfigurer{cfg: cfg, joiners: joiners{}, lastLeaderPoll: time.Now()}
+	c := &Reconfigurer{cfg: cfg, joiners: joiners{}, lastLeaderPoll: time.Now(), creationTurn: make(chan struct{}, 1)}
 	if v != nil {
 		c.acceptor, c.highest = *v, v.Acceptor.Promised
 	}
@@ -178,7 +180,7 @@ func (c *Reconfigurer) Status() (s Status) {
 		s.WaitReason = c.forkErr.Error()
 	}
 	for _, j := range c.joiners.listRecent(time.Now()) {
-		if !isMember(doc, j.Node.UUID) {
+		if !isMember(doc, j.Node.UUID) && j.checkRelease(doc) == nil {
 			s.Joining = append(s.Joining, j.asMember(doc))
 			if j.awaitsReplaceOrder(doc) {
 				s.NameTaken = append(s.NameTaken, j.Node.UUID)

@@ -30,6 +30,7 @@ func (e ReplaceRefusedError) Error() string { return string(e) }
 func (c *Reconfigurer) Replace(ctx context.Context, node ring.Member, name string) error {
 	doc := c.cfg.Chain.Document()
 	j := joiner{Node: cluster.Node{UUID: node.UUID, Name: node.Name, HTTP: node.HTTP, Peer: node.Peer, Weight: node.Weight}, Replace: name}
+	j.Capabilities = cluster.AllCapabilities // The node's release is checked with its own join requests.
 	if err := j.checkAdmission(doc); errors.Is(err, ErrNameTaken) {
 		return ReplaceRefusedError(fmt.Sprintf("node %s cannot replace %s, because another member is already named %s", node.Name, name, node.Name))
 	} else if err != nil {

@@ -60,7 +60,7 @@ func (e *entry) definesType() bool { return e != nil && len(e.props) > 0 }
 // HasType does not allocate.
 func (s *Set) HasType(typ string) bool {
 	k := typeKey(typ)
-	return k.typ == defaultType || s.buckets[k].definesType()
+	return k.typ == defaultType || s.buckets[k].definesType() || s.listed[k.typ].Open
 }
 
 // Types returns the sorted names of all bucket types, including "default". The caller owns the
@@ -72,8 +72,13 @@ func (s *Set) Types() []string {
 			names = append(names, k.typ)
 		}
 	}
+	for name, t := range s.listed {
+		if t.Open {
+			names = append(names, name)
+		}
+	}
 	slices.Sort(names)
-	return names
+	return slices.Compact(names)
 }
 
 // TypeJSON returns a bucket type's properties as clients see them. Its buckets inherit these values
@@ -92,6 +97,7 @@ func (s *Set) TypeJSON(typ string) map[string]json.RawMessage {
 		e.parsed.showDWFollowsW(shown)
 		e.parsed.showDataType(shown)
 	}
+	s.typeProperties(typ).showConsistency(shown)
 	return shown
 }
 
@@ -103,7 +109,9 @@ func (s *Set) typeProperties(typ string) Properties {
 	if e := s.buckets[bucketKey{typ: typ}]; e != nil {
 		return e.parsed
 	}
-	return s.typeDefaults
+	p := s.typeDefaults
+	s.enforceConsistency(bucketKey{typ: typ}, &p, false)
+	return p
 }
 
 // inheritedProperties returns the properties that k has unless it overrides them. A bucket inherits
@@ -131,13 +139,19 @@ func (s *Set) computeDerivedFields(k bucketKey, e *entry) {
 	if !k.isType() {
 		e.parsed.DataType = s.inheritedProperties(k).DataType // A bucket has no data type of its own.
 	}
+	s.enforceConsistency(k, &e.parsed, e.definesType())
 	e.parsed.enforceDataType(e.props[precisionName].value)
 	e.nValHash = 0
-	if e.parsed.NVal != s.inheritedProperties(k).NVal {
-		h := fnv.New64a()
-		fmt.Fprintf(h, "%d %d %s%s", e.parsed.NVal, len(k.typ), k.typ, k.bucket) // This never fails.
-		e.nValHash = h.Sum64()
+	if e.parsed.NVal != s.inheritedProperties(k).NVal && !s.listed[k.typ].Open { // Placement adds the ring's types itself.
+		e.nValHash = hashNVal(k, e.parsed.NVal)
 	}
+}
+
+// hashNVal returns the contribution to [Set.Placement] of a bucket or type that overrides its n_val.
+func hashNVal(k bucketKey, nVal int) uint64 {
+	h := fnv.New64a()
+	fmt.Fprintf(h, "%d %d %s%s", nVal, len(k.typ), k.typ, k.bucket) // This never fails.
+	return h.Sum64()
 }
 
 // refreshBucketsOfTypes recomputes the inherited properties of all buckets whose type is in

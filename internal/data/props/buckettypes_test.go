@@ -107,7 +107,7 @@ func TestParseTypeChangeRefuses(t *testing.T) {
 			t.Errorf("%q: got %v, want ErrTypeForm", body, err)
 		}
 	}
-	_, err := ParseTypeChange("t", []byte(`{"props":{"datatype":"list","consistent":true,"r":1}}`))
+	_, err := ParseTypeChange("t", []byte(`{"props":{"datatype":"list","write_once":true,"r":1}}`))
 	if invalid, ok := errors.AsType[*InvalidError](err); !ok || len(invalid.Messages) != 2 {
 		t.Errorf("got %v, want two messages", err)
 	}

@@ -109,6 +109,9 @@ func parseChange(key bucketKey, body []byte, form error) (Change, error) {
 		if name == ttlName {
 			normalize = duration.normalize
 		}
+		if name == consistentName && key.typ == defaultType { // Other types need Change.Check.
+			normalize = onlyFalse.normalize
+		}
 		stored, problem := normalizeRaw(normalize, raw)
 		if problem != "" {
 			invalid[name] = problem

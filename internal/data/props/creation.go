@@ -27,6 +27,9 @@ func BuiltInDataType(name string) (t crdt.Type, ok bool) {
 // BuiltInTypeChange returns the change that creates a built-in bucket type. It fails for any other
 // name.
 func BuiltInTypeChange(name string) (Change, error) {
+	if name == BuiltInConsistentType {
+		return ParseTypeChange(name, fmt.Appendf(nil, `{"props":{%q:true}}`, consistentName))
+	}
 	t, ok := BuiltInDataType(name)
 	if !ok {
 		return Change{}, fmt.Errorf("%v is not a built-in type", typeKey(name))

@@ -76,9 +76,11 @@ func (c Change) DataType() crdt.Type {
 // CreatesType reports whether c changes a bucket type that does not exist in s.
 func (c Change) CreatesType(s *Set) bool { return c.key.isType() && !s.HasType(c.key.typ) }
 
-// Check applies the rules for data types, which depend on the current properties s. It returns an
-// *InvalidError if c would add, change or remove the data type of an existing type or of a bucket,
-// contradict the data type, or raise hll_precision.
+// Check applies the rules for data types and consistent types, which depend on the current
+// properties s. It returns an *InvalidError if c would add, change or remove the data type or the
+// consistency of an existing type or of a bucket, contradict the data type, or raise hll_precision.
+// The error wraps ErrFixedNVal if c would change the n_val of a consistent type, and ErrCannotCreate
+// if the ring has reserved the name of an ordinary type that c would create.
 func (c Change) Check(s *Set) error {
 	now, invalid := s.Bucket(c.key.typ, c.key.bucket), make(map[string]string)
 	dataType := now.DataType
@@ -105,10 +107,11 @@ func (c Change) Check(s *Set) error {
 			invalid[precisionName] = notRaisable
 		}
 	}
+	err := c.checkConsistency(s, invalid)
 	if len(invalid) > 0 {
 		return &InvalidError{Messages: invalid}
 	}
-	return nil
+	return err
 }
 
 // withoutRepeatedDataType returns c, which must have passed Check, without a datatype and an

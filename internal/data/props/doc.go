@@ -19,6 +19,9 @@
 // propsync makes sure that only one data type is ever stored for a name. The data type overrides the
 // stored properties that would discard siblings, because merges can still bring such values.
 //
+// A bucket type can instead be created as a consistent type. The ring lists those types with their
+// n_val, and a Set applies the ring's list on top of the replicated properties (consistent.go).
+//
 // To add a property, add a row to the table in schema.go, and describe the property in
 // httpapi/openapi.yaml.
 //
@@ -38,7 +41,7 @@
 //   - sloppy_quorum, read_repair, require_context and resolve are bucket properties.
 //   - An unset dw is at most w, and the derived property dw_follows_w shows whether dw is unset
 //     (dw.go).
-//   - Properties that need an unsupported feature (consistent, write_once, commit hooks) are
+//   - Properties that need an unsupported feature (write_once, commit hooks) are
 //     rejected instead of ignored.
 //
 // Any other property is stored and shown, but has no effect.

@@ -86,6 +86,9 @@ type Properties struct {
 	PR, PW           Quorum        // required owners (primaries); 0 for no requirement
 	NodeConfirms     Quorum        // distinct nodes; 0 for no requirement
 
+	// Consistent says that the bucket's type is consistent, so its keys must never be served as ordinary
+	// ones. They are linearizable, and can be served once the ring lists the type as open.
+	Consistent bool
 	// DataType is the data type of every key, or crdt.None for plain values. A bucket always has the
 	// data type of its bucket type.
 	DataType crdt.Type

@@ -2,6 +2,7 @@ package props
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -52,7 +53,8 @@ func checkSavedSize(document []byte) error {
 // and types that have no properties in s. A bucket whose properties were reset is restored only if
 // reset is true. The change of a type comes before those of its buckets. If bucket is not empty,
 // only that bucket and its type typ are considered. Lacking fails if the document is corrupt, too
-// large or has an invalid value, or if a type exists in s with a data type other than the backup's.
+// large or has an invalid value, or if a type exists in s with a data type or a consistency other than
+// the backup's.
 //
 // kept has a message for each bucket or type that keeps current properties that differ from the
 // backup's.
@@ -68,8 +70,8 @@ func (s *Set) Lacking(document []byte, typ, bucket string, reset bool) (changes 
 		if saved[k].countExplicit() == 0 || bucket != "" && k != newKey(typ, bucket) && k != typeKey(typ) {
 			continue
 		}
-		dataType := saved[typeKey(k.typ)].savedDataType(k.typ)
-		if err := s.CheckSavedDataType(k.typ, dataType); err != nil {
+		dataType, consistent := saved[typeKey(k.typ)].savedDataType(k.typ), saved[typeKey(k.typ)].savedAsConsistent(k.typ)
+		if err := cmp.Or(s.CheckSavedConsistency(k.typ, consistent), s.CheckSavedDataType(k.typ, dataType)); err != nil {
 			return nil, nil, err
 		}
 		if e := s.buckets[k]; e != nil && (e.countExplicit() > 0 || !reset) {
@@ -83,6 +85,15 @@ func (s *Set) Lacking(document []byte, typ, bucket string, reset bool) (changes 
 			delete(values, ttlName) // An older version stored this ttl without effect, so it must not expire values.
 		}
 		s.dropOverridden(k, dataType, saved[typeKey(k.typ)], values)
+		if consistent {
+			delete(values, dataTypeName)
+			if !k.isType() || s.HasType(k.typ) { // Only the creation of the type sets its n_val.
+				delete(values, nValName)
+			}
+			if !k.isType() {
+				delete(values, consistentName)
+			}
+		}
 		// Validate the values like a client's change.
 		body := mustMarshal(map[string]any{"props": values})
 		var c Change
@@ -102,7 +113,7 @@ func (s *Set) Lacking(document []byte, typ, bucket string, reset bool) (changes 
 
 // savedDataType returns the data type in the state of the bucket type typ.
 func (s state) savedDataType(typ string) crdt.Type {
-	if typ == defaultType {
+	if typ == defaultType || s.savedAsConsistent(typ) {
 		return crdt.None
 	}
 	t, _ := crdt.ParseType(unquote(s.props[dataTypeName].value))

@@ -19,7 +19,7 @@ import (
 // Code can then read the typed value with props.Retention.Get(bucketProperties). A row needs a field
 // only if every GET or PUT reads the value.
 var (
-	_ = define("n_val", positiveInt(maxReplicas), "3", onlyWhileEmpty, func(p *Properties) *int { return &p.NVal })
+	_ = define(nValName, positiveInt(maxReplicas), "3", onlyWhileEmpty, func(p *Properties) *int { return &p.NVal })
 	_ = define("allow_mult", boolean, "true", 0, func(p *Properties) *bool { return &p.AllowMult })
 	_ = define("last_write_wins", boolean, "false", 0, func(p *Properties) *bool { return &p.LastWriteWins })
 	_ = define("notfound_ok", boolean, "true", 0, func(p *Properties) *bool { return &p.NotFoundOK })
@@ -41,6 +41,9 @@ var (
 	// because it is a free property outside the types whose data type is hll.
 	_ = define(dataTypeName, dataType, "", 0, func(p *Properties) *crdt.Type { return &p.DataType })
 
+	// The rules for consistent are in consistent.go.
+	_ = define(consistentName, boolean, "", 0, func(p *Properties) *bool { return &p.Consistent })
+
 	// Older versions stored any value as ttl, so a stored ttl is not validated. parseChange validates
 	// a new ttl as a duration and copies it to the hidden property that takes effect (see ttl.go).
 	_ = define(ttlName, anyJSON, "0", noEffect, nil)
@@ -60,7 +63,6 @@ var (
 	_ = define("big_vclock", positiveInt(math.MaxInt32), "50", noEffect, nil)
 	_ = define("small_vclock", positiveInt(math.MaxInt32), "50", noEffect, nil)
 	_ = define("write_once", onlyFalse, "false", noEffect, nil)
-	_ = define("consistent", onlyFalse, "", noEffect, nil)
 	_ = define("stat_tracked", boolean, "", noEffect, nil)
 	_ = define("chash_keyfun", erlangFunction, `{"mod":"riak_core_util","fun":"chash_std_keyfun"}`, noEffect, nil)
 	_ = define("linkfun", erlangFunction, `{"mod":"riak_kv_wm_link_walker","fun":"mapreduce_linkfun"}`, noEffect, nil)

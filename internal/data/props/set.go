@@ -9,6 +9,8 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+
+	"cartwheel/ring"
 )
 
 // bucketKey identifies a bucket, or a bucket type if bucket is empty. typ is never empty.
@@ -44,6 +46,8 @@ type Set struct {
 	types         int    // number of bucket types that exist
 	bytes         int    // sum of the lengths of the encoded buckets
 	digest        uint64 // XOR of the entries' sums
+
+	listed map[string]ring.ConsistentType // the ring's consistent types by name; not a part of the document
 }
 
 // Stats describes the size of a document.
@@ -90,8 +94,13 @@ func (s *Set) Levels() []int {
 			levels = append(levels, e.parsed.NVal)
 		}
 	}
+	for _, t := range s.listed {
+		if t.Open {
+			levels = append(levels, t.N)
+		}
+	}
 	slices.Sort(levels)
-	return levels
+	return slices.Compact(levels)
 }
 
 // InUse returns the distinct Properties of all buckets and types, and the defaults, in no
@@ -100,6 +109,11 @@ func (s *Set) InUse() []Properties {
 	distinct := map[Properties]bool{s.defaults: true}
 	for _, e := range s.buckets {
 		distinct[e.parsed] = true
+	}
+	for name, t := range s.listed {
+		if t.Open {
+			distinct[s.typeProperties(name)] = true
+		}
 	}
 	return slices.Collect(maps.Keys(distinct))
 }
@@ -124,6 +138,11 @@ func (s *Set) Placement() (sum uint64) {
 	for _, e := range s.buckets {
 		sum ^= e.nValHash
 	}
+	for name, t := range s.listed {
+		if t.Open && t.N != s.typeDefaults.NVal {
+			sum ^= hashNVal(typeKey(name), t.N)
+		}
+	}
 	return sum
 }
 
@@ -144,15 +163,19 @@ func (s *Set) Moved(o *Set) iter.Seq2[string, string] {
 				return
 			}
 		}
+		// A consistent type needs no entry.
+		listed := make(map[string]ring.ConsistentType)
+		maps.Copy(listed, s.listed)
+		maps.Copy(listed, o.listed)
+		for name := range listed {
+			if k := typeKey(name); s.buckets[k] == nil && o.buckets[k] == nil && s.nVal(k) != o.nVal(k) && !yield(name, "") {
+				return
+			}
+		}
 	}
 }
 
-func (s *Set) nVal(k bucketKey) int {
-	if e := s.buckets[k]; e != nil {
-		return e.parsed.NVal
-	}
-	return s.inheritedProperties(k).NVal
-}
+func (s *Set) nVal(k bucketKey) int { return s.Bucket(k.typ, k.bucket).NVal }
 
 // JSON returns a bucket's properties as clients see them, including defaults and unknown
 // properties. The caller owns the map, but the values are shared and must not be modified.
@@ -164,6 +187,7 @@ func (s *Set) JSON(typ, bucket string) map[string]json.RawMessage {
 		delete(shown, ttlEver)
 		e.parsed.showDWFollowsW(shown)
 		e.parsed.showDataType(shown)
+		e.parsed.showConsistency(shown)
 	}
 	shown["name"] = mustMarshal(bucket)
 	return shown

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"sync"
 	"sync/atomic"
 
 	"cartwheel/ring"
@@ -35,6 +36,9 @@ type StoreConfig struct {
 type Store struct {
 	cfg   StoreConfig
 	table atomic.Pointer[Table]
+
+	ringMu sync.Mutex // held while the table is replaced or receives a ring
+	ring   *ring.Ring // the newest ring that SetRing has received, or nil
 }
 
 // OpenStore loads the saved properties.
@@ -91,7 +95,29 @@ func (s *Store) saveSnapshot(document []byte) error {
 func (s *Store) Table() *Table { return s.table.Load() }
 
 // SetTable replaces the table without saving it or calling OnChange.
-func (s *Store) SetTable(t *Table) { s.table.Store(t) }
+func (s *Store) SetTable(t *Table) {
+	s.ringMu.Lock()
+	defer s.ringMu.Unlock()
+	if s.ring != nil {
+		t.SetConsistentTypes(s.ring.ConsistentTypes())
+	}
+	s.table.Store(t)
+}
+
+// SetRing applies the consistent types of r to the properties, unless it has received a newer ring
+// before. It does not call OnChange. A node calls it before it uses r for anything else.
+func (s *Store) SetRing(r *ring.Ring) {
+	s.ringMu.Lock()
+	defer s.ringMu.Unlock()
+	if s.ring != nil && r.Version() <= s.ring.Version() {
+		return
+	}
+	// Most rings change no type, and must not wait for a change of the properties that is being saved.
+	if len(r.ConsistentTypes()) > 0 || len(s.Set().listed) > 0 {
+		s.Table().SetConsistentTypes(r.ConsistentTypes())
+	}
+	s.ring = r
+}
 
 // Set returns the current properties.
 func (s *Store) Set() *Set { return s.Table().Set() }

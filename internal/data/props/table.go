@@ -96,8 +96,8 @@ func (t *Table) Set() *Set { return t.current.Load() }
 // [Change.Check], or wraps ErrTooLarge or ErrFull if a limit is reached, or else the error of Save or
 // Append. After an error, the current Set is unchanged.
 //
-// Apply creates a type with a data type without asking other nodes. In a cluster, such a change must
-// go through package propsync.
+// Apply creates a consistent type, or a type with a data type, without asking other nodes. In a
+// cluster, such a change must go through package propsync.
 //
 // Each call copies the Set, so pass many changes in one call. They must be for different buckets,
 // and a type must not be changed in the same call as its buckets.
@@ -120,7 +120,7 @@ func (t *Table) Apply(changes ...Change) (delta []byte, err error) {
 		if err := c.Check(set); err != nil {
 			return nil, err
 		}
-		if c = c.withoutRepeatedDataType(set); !c.reset && len(c.values) == 0 {
+		if c = c.withoutRepeatedDataType(set).forConsistentType(set); !c.reset && len(c.values) == 0 {
 			continue
 		}
 		var latest vclock.Time

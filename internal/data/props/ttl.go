@@ -71,7 +71,7 @@ func TTLEver(s *Set, changes []Change) (delta []byte) {
 // It returns nil if the bucket needs no such mark or does not qualify (see [Change.TTLEver]).
 func (c Change) encodeTTLEver(s *Set) []byte {
 	e := s.buckets[c.key]
-	if c.key.bucket == "" || c.mayOutliveTTL || e == nil || e.parsed.TTLEver || e.parsed.TTL == 0 || c.values[ttlName] == nil {
+	if c.key.bucket == "" || c.mayOutliveTTL || e == nil || e.parsed.TTLEver || e.parsed.Consistent || e.parsed.TTL == 0 || c.values[ttlName] == nil {
 		return nil
 	}
 	ttl := e.props[ttlInForce]

@@ -26,6 +26,9 @@ type FeatureUse struct {
 func assessDowngrade(c Cluster) Downgrade {
 	d := Downgrade{To: FirstVersion, State: DowngradeClosed}
 	switch {
+	case c.Features.RingFormat > 2:
+		d.Reasons = []string{"This cluster has a consistent bucket type. Releases without consistent types cannot read its ring (format 3), " +
+			"and a consistent type cannot be removed."}
 	case c.Changing:
 		d.Reasons = []string{"Version 0.1.0 does not support membership changes. Check again when the current change has finished."}
 	case c.Features.RingFormat > 1:

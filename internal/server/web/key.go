@@ -53,9 +53,16 @@ func CheckKeyLength(k ring.Key) *Error {
 		"the bucket type, bucket and key together are longer than the limit of "+strconv.Itoa(MaxNameBytes)+" bytes\n")
 }
 
-// CheckType returns a 404 error if the bucket type of k does not exist.
+// CheckType returns a 404 error if the bucket type of k does not exist. While a consistent type is being
+// created the error is a 503, because a client could take a 404 for a key without a value.
 func (rt *Router) CheckType(k ring.Key) *Error {
-	if k.Type == ring.DefaultType || rt.cfg.HasType != nil && rt.cfg.HasType(k.Type) {
+	exists := func() bool { return rt.cfg.HasType != nil && rt.cfg.HasType(k.Type) }
+	switch {
+	case k.Type == ring.DefaultType || exists():
+		return nil
+	case rt.cfg.IsTypeBeingCreated != nil && rt.cfg.IsTypeBeingCreated(k.Type):
+		return TryLater(Unavailable, "the consistent bucket type "+k.Type+" is being created; try again")
+	case exists(): // The creation has finished since the first check.
 		return nil
 	}
 	return NewError(http.StatusNotFound, UnknownType, "Unknown bucket type: "+k.Type)

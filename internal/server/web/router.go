@@ -31,6 +31,8 @@ type Config struct {
 	Logger *slog.Logger
 	// HasType reports whether a bucket type exists. If it is nil, only the default type exists.
 	HasType func(name string) bool
+	// IsTypeBeingCreated, if set, reports whether other members may already serve a bucket type that does not exist here.
+	IsTypeBeingCreated func(name string) bool
 	// MaxBodyBytes and MaxResponseBytes are the sizes of the two memory budgets. Zero selects
 	// DefaultMaxBodyBytes and DefaultMaxResponseBytes.
 	MaxBodyBytes, MaxResponseBytes int64

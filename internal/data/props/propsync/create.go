@@ -86,6 +86,8 @@ func (s *Service) createWithDataType(ctx context.Context, c props.Change) (isNew
 		return false, limitError{resp.Message, props.ErrFull}
 	case resp.Outcome != created && resp.Outcome != existed:
 		return false, cannotCreate(typ, resp.Message)
+	case resp.Delta == nil: // Only the ring lists the type, so it is consistent.
+		return false, nil
 	}
 	// The deciding member has pushed the type, but that push may not have reached this node.
 	defer s.Gossip().Publish()
@@ -134,9 +136,9 @@ type sharedCreation struct {
 	err  error // set before done is closed
 }
 
-// CreateBuiltInType creates a built-in type, such as "counters". If a type with that name exists,
-// it returns nil and leaves the type unchanged, whichever data type it has. Concurrent calls on one
-// node share a single request to the deciding member.
+// CreateBuiltInType creates a built-in type, such as "counters" or "consistent". If a type with that
+// name exists, it returns nil and leaves the type unchanged, whichever kind of type it is. Concurrent
+// calls on one node share a single creation.
 func (s *Service) CreateBuiltInType(ctx context.Context, name string) error {
 	change, err := props.BuiltInTypeChange(name)
 	if err != nil {
@@ -167,9 +169,13 @@ func (s *Service) CreateBuiltInType(ctx context.Context, name string) error {
 		delete(b.inFlight, name)
 		close(creation.done)
 	}()
-	if !s.Set().HasType(name) {
-		// Other requests wait for the result, so the creation continues if this client disconnects.
-		_, err = s.createWithDataType(context.WithoutCancel(ctx), change)
+	// Other requests wait for the result, so the creation continues if this client disconnects.
+	switch ctx := context.WithoutCancel(ctx); {
+	case s.Set().HasType(name):
+	case change.Consistent():
+		err = s.createBuiltInConsistentType(ctx, change)
+	default:
+		_, err = s.createWithDataType(ctx, change)
 	}
 	creation.err = err
 	return err

@@ -84,7 +84,9 @@ func (s *Service) serveCreate(ctx context.Context, _ string, req createRequest) 
 	}
 	// A type that existed is pushed too, because the push after its creation may have been cut short.
 	resp := createResponse{Outcome: existed, Delta: s.Props.Set().EncodeType(req.Type)}
-	pushDelta(context.WithoutCancel(ctx), g, resp.Delta)
+	if resp.Delta != nil {
+		pushDelta(context.WithoutCancel(ctx), g, resp.Delta)
+	}
 	if isNew {
 		resp.Outcome = created
 	}

@@ -1,6 +1,7 @@
 package propsync
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -24,7 +25,7 @@ const (
 type BackupProperties struct{ *Service }
 
 // Encode returns the properties of all buckets and types, for a backup.
-func (p BackupProperties) Encode() ([]byte, error) { return p.Props.Encode() }
+func (p BackupProperties) Encode() ([]byte, error) { return p.Props.Set().EncodeForBackup(), nil }
 
 // Lossy reports whether an object's name belongs to a last-write-wins bucket.
 func (p BackupProperties) Lossy(name string) bool {
@@ -48,7 +49,8 @@ func (p BackupProperties) DataType(name string) crdt.Type {
 // Restore applies the properties in a backup's document that the cluster lacks, and returns
 // messages for the operator. With o.DryRun it only returns the messages. For a bucket that is not
 // empty, it skips the properties that would move, hide or expire existing objects, such as n_val,
-// allow_mult and ttl. It fails if a type exists with a data type other than the backup's.
+// allow_mult and ttl. It fails if a type exists with a data type or a consistency other than the
+// backup's.
 func (p BackupProperties) Restore(ctx context.Context, document []byte, o backup.Options) (messages []string, err error) {
 	var only ring.Key // zero for all buckets
 	if o.Bucket != "" {
@@ -105,14 +107,15 @@ func (p BackupProperties) Restore(ctx context.Context, document []byte, o backup
 }
 
 // restoreType applies the pending changes of buckets, and then the change c of a type. It fails if
-// the type turns out to exist with a data type other than the backup's.
+// the type turns out to exist with a data type or a consistency other than the
+// backup's.
 func (p BackupProperties) restoreType(ctx context.Context, pending []props.Change, c props.Change) error {
 	if err := p.ApplyAll(ctx, pending); err != nil {
 		return err
 	}
 	err := p.Apply(ctx, c)
 	typ, _, _ := c.Target()
-	if conflict := p.Set().CheckSavedDataType(typ, c.DataType()); conflict != nil {
+	if conflict := cmp.Or(p.Set().CheckSavedConsistency(typ, c.Consistent()), p.Set().CheckSavedDataType(typ, c.DataType())); conflict != nil {
 		return fmt.Errorf("%w: %w", backup.ErrRequest, conflict)
 	}
 	return err

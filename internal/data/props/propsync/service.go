@@ -21,6 +21,12 @@
 //
 // A plain type can be created during a network partition. If a member misses the push and creates a
 // plain type after its reservation has ended, the two types merge into one with the data type.
+//
+// # Creating a consistent type
+//
+// The members agree on a consistent type as a part of the ring (see package membership). The type
+// exists from then on, and the node stores and pushes the other properties in the request like any
+// later change (consistent.go).
 package propsync
 
 import (
@@ -60,6 +66,9 @@ type Service struct {
 	View    func() *cluster.View  // returns nil before the ring is known
 	Gossip  func() *gossip.Gossip // returns nil before the ring is known
 	Call    cluster.Call
+	// CreateConsistentType adds a consistent type to the ring, as [membership.Reconfigurer] does, and
+	// returns nil once Props has that ring.
+	CreateConsistentType func(ctx context.Context, name string, n int) error
 
 	names    reservations
 	builtIn  builtInCreations
@@ -92,8 +101,9 @@ func (s *Service) Set() *props.Set {
 // that every value in the bucket expires. It fails before the ring is known, because the node
 // reopens its properties at that point and would lose the change.
 //
-// The creation of a type with a data type needs all members, and the error otherwise wraps
-// [props.ErrCannotCreate]. If the type turns out to exist, c is treated as a change of that type.
+// The creation of a consistent type, or of a type with a data type, needs all members, and the error
+// otherwise wraps [props.ErrCannotCreate]. If the type turns out to exist, c is treated as a change of
+// that type.
 func (s *Service) Apply(ctx context.Context, c props.Change) error {
 	return s.ApplyAll(ctx, []props.Change{c})
 }
@@ -106,13 +116,14 @@ func (s *Service) ApplyAll(ctx context.Context, changes []props.Change) error {
 		return rpc.ErrNoRing
 	}
 	for _, c := range changes {
-		if !c.CreatesType(s.Props.Set()) {
-			continue
-		}
-		if len(changes) > 1 {
+		creates := c.CreatesType(s.Props.Set())
+		if creates && len(changes) > 1 {
 			return errors.New("propsync: a bucket type cannot be created together with other changes")
 		}
-		if c.DataType() != crdt.None {
+		if err := s.openInRing(ctx, c); err != nil {
+			return err
+		}
+		if creates && c.DataType() != crdt.None {
 			if isNew, err := s.createWithDataType(ctx, c); isNew || err != nil {
 				return err
 			}

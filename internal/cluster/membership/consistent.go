@@ -1,0 +1,161 @@
+package membership
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"cartwheel/internal/cluster"
+	"cartwheel/ring"
+)
+
+// firstRetryDelay is the shortest pause between two attempts to create a consistent type. The members usually drain a
+// ring version within milliseconds.
+const firstRetryDelay = 5 * time.Millisecond
+
+// NameInUseError means that a consistent type was not created, because a member knows an ordinary bucket type with the
+// same name.
+type NameInUseError struct {
+	Member string // the member's UUID
+}
+
+func (e NameInUseError) Error() string { return "an ordinary bucket type with this name exists" }
+
+// CreateConsistentType adds a consistent type with n replicas to the ring, and returns nil when the type is open. If the
+// ring already lists the name, the type keeps its own n.
+//
+// The error is a [NameInUseError], wraps [ring.ErrTooManyConsistentTypes], or says why the type cannot be created now.
+// After an error the type may still come to exist, because the leader settles a reservation that is left behind.
+func (c *Reconfigurer) CreateConsistentType(ctx context.Context, name string, n int) error {
+	ctx, cancel := context.WithTimeout(ctx, decisionTimeout)
+	defer cancel()
+	// Proposals from one node would only compete with each other.
+	select {
+	case c.creationTurn <- struct{}{}:
+		defer func() { <-c.creationTurn }()
+	case <-ctx.Done():
+		return errors.New("the creation of other consistent types takes too long; check that all members respond, and try again")
+	}
+	isOpen := func() bool {
+		t, _ := c.cfg.Chain.Document().ConsistentType(name)
+		return t.Open
+	}
+	last := "timed out while contacting the members"
+	for delay := firstRetryDelay; !isOpen(); {
+		p := c.pollMembers(ctx, false)
+		if isOpen() {
+			break
+		}
+		if ctx.Err() != nil { // The poll was interrupted, so healthy members would appear unreachable.
+			return errors.New(last)
+		}
+		next, waitReason, err := p.planConsistentType(name, n)
+		if next != nil {
+			var decided *ring.Document
+			if decided, waitReason = c.proposeRing(ctx, p.doc, *next); decided != nil && err == nil {
+				continue
+			}
+		}
+		if err != nil {
+			return err
+		}
+		last = waitReason
+		_ = sleepWithJitter(ctx, delay) // The next iteration checks ctx.
+		delay = min(2*delay, pollInterval/4)
+	}
+	return nil
+}
+
+// planConsistentType returns the next ring on the way to a consistent type that is not open yet, or the reason why the
+// creation has to wait. An error ends the creation. With a [NameInUseError], next is the ring that frees the name again,
+// if that ring is due.
+func (p *pollResult) planConsistentType(name string, n int) (next *ring.Document, waitReason string, err error) {
+	if p.forkErr != nil {
+		return nil, "", p.forkErr
+	}
+	if err := p.checkAllSupportConsistentTypes(); err != nil {
+		return nil, "", err
+	}
+	if p.doc.HasReservation() { // A reservation for another name is settled first.
+		next, waitReason = p.settleReservation()
+		if _, isOwn := p.doc.ConsistentType(name); isOwn && p.memberWithReservedName() != "" {
+			err = NameInUseError{Member: p.memberWithReservedName()}
+		}
+		return next, waitReason, err
+	}
+	if p.isChanging() {
+		return nil, "", errors.New(`a membership change is in progress; try again when "cartwheel cluster status" shows that it has finished`)
+	}
+	reserved, err := p.doc.ReserveConsistentType(name, n)
+	if err != nil {
+		return nil, "", err
+	}
+	if waitReason = checkDrained(p.doc, p.reports); waitReason != "" {
+		return nil, waitReason, nil
+	}
+	return &reserved, "", nil
+}
+
+// checkAllSupportConsistentTypes returns an error that names a member that has not responded, or that could not read a
+// ring with a consistent type. It ignores force-removed members.
+func (p *pollResult) checkAllSupportConsistentTypes() error {
+	for _, m := range p.doc.Members {
+		switch r, responded := p.reports[m.UUID]; {
+		case m.Dead:
+		case !responded:
+			return fmt.Errorf("member %s is down or unreachable, and a consistent type can be created only while all members are up; "+
+				"start that member or force-remove it", m.Name)
+		case r.Version != 0 && !r.Capabilities.Has(cluster.CapConsistentTypes): // A member without a version is still starting.
+			return fmt.Errorf("member %s runs an older release without consistent types; upgrade all members first", m.Name)
+		}
+	}
+	return nil
+}
+
+// settleReservation returns the ring that opens the reserved type, or that drops the reservation because a member knows
+// an ordinary type with that name. It returns a wait reason until all members have drained the ring with the reservation.
+// From then on no member creates a type with the name, so the reports cannot become outdated.
+func (p *pollResult) settleReservation() (next *ring.Document, waitReason string) {
+	if waitReason = cmp.Or(checkAllResponded(p.doc, p.reports), checkDrained(p.doc, p.reports)); waitReason != "" {
+		return nil, waitReason
+	}
+	settled := p.doc.OpenReservation()
+	if p.memberWithReservedName() != "" {
+		settled = p.doc.DropReservation()
+	}
+	return &settled, ""
+}
+
+// memberWithReservedName returns the UUID of a member that knows an ordinary type with the reserved name, or "".
+func (p *pollResult) memberWithReservedName() string {
+	for _, m := range p.doc.Members {
+		if r := p.reports[m.UUID]; r.Version == p.doc.Version && r.ReservedNameInUse {
+			return m.UUID
+		}
+	}
+	return ""
+}
+
+// checkRelease returns an error if j runs a release that cannot read doc. As an invited member, such a node would block
+// all membership changes until it is dropped again.
+func (j joiner) checkRelease(doc *ring.Document) error {
+	if len(doc.ConsistentTypes) > 0 && !j.Capabilities.Has(cluster.CapConsistentTypes) {
+		return fmt.Errorf("the cluster has a consistent bucket type, which the older release on node %.80s does not support; "+
+			"upgrade that node", j.Node.Name)
+	}
+	return nil
+}
+
+// checkReleasesOf applies checkRelease to the waiting nodes that an operator's change adds.
+func (p *pollResult) checkReleasesOf(change ring.Change) error {
+	for _, j := range p.joiners {
+		for _, m := range change.Join {
+			if err := j.checkRelease(&p.doc); err != nil && m.UUID == j.Node.UUID {
+				return err
+			}
+		}
+	}
+	return nil
+}
