@@ -139,11 +139,12 @@ func (s *Store) setRegister(b *batch, r *batchRecord, o *op, acceptor register.A
 }
 
 // classifyRegisterWrite is like classifyWrite for a linearizable key. A promise, or a proposal that keeps the value, adds
-// no value. A node with a full disk must accept both, or the key could be neither read nor deleted.
+// no value. A delete or a read may need both, so they count as deletes. They only replace the record with a copy, and a
+// compaction reclaims the space of the original.
 func classifyRegisterWrite(before, after vclock.Object) writeClass {
 	if !before.Missing() && !before.Siblings[0].Deleted && !after.Siblings[0].Deleted &&
 		bytes.Equal(before.Siblings[0].Value, after.Siblings[0].Value) {
-		return classTombstone
+		return classDelete
 	}
 	return classifyWrite(before, after)
 }
@@ -256,6 +257,9 @@ func (s *Store) peekResult(k Key, record vclock.Record) (VoteResult, error) {
 		return VoteResult{}, ErrRecovering
 	case isOrdinary(record.Object):
 		return VoteResult{}, ErrWrongKind
+	}
+	if s.corruptBlocks.found.Load() { // The committer would refuse the holder's proposal (see readBatchRecord).
+		record = register.WithoutHolder(record)
 	}
 	acceptor := s.Acceptor()
 	replica := acceptor.ReplicaOf(record, s.cfg.Run)
