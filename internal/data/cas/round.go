@@ -31,6 +31,9 @@ type round struct {
 // run makes one attempt to get a proposal chosen, and responds to the requests if it succeeds. After errRefused, another
 // attempt may succeed.
 func (r *round) run(key ring.Key) (err error) {
+	if r.s.isStopped() {
+		return quorum.ErrClosed
+	}
 	if r.route, err = r.s.begin(key); err != nil {
 		return err
 	}
@@ -75,6 +78,9 @@ func (r *round) countRound() {
 }
 
 // prepare wins the round with the given number, and returns the highest state among local and the states of a majority.
+//
+// The majority must include this node's store. An owner that has lost its promises finds out from the stores of the other
+// owners which rounds may be in use (invariant L4).
 func (r *round) prepare(number uint64, local register.State) (register.State, error) {
 	r.s.stats.prepares.Add(1)
 	r.countRound()
@@ -82,7 +88,7 @@ func (r *round) prepare(number uint64, local register.State) (register.State, er
 	r.s.cfg.Store.Vote(storage.Vote{Key: r.key, Kind: storage.Prepare, Round: number, Done: p.deliverLocal})
 	request := voteRequest{key: r.key, round: number, known: local.Ballot}
 	p.sendToOthers(cluster.KindPrepare, request.encode(), r.deadline)
-	promises, err := r.awaitQuorum(p)
+	promises, err := r.awaitQuorum(p, true)
 	if err != nil {
 		return local, err
 	}
@@ -119,7 +125,7 @@ func (r *round) propose(base register.State, after, held register.Ballot) error 
 	if err != nil {
 		return err
 	}
-	votes, err := r.awaitQuorum(p)
+	votes, err := r.awaitQuorum(p, false)
 	if err == nil {
 		for i, request := range r.batch {
 			request.done(Response{Result: results[i], Receipt: r.receipt(len(votes), true), Rounds: request.rounds}, nil)
@@ -170,19 +176,21 @@ func (r *round) sendProposal(p *poll, vote storage.Vote) (sent bool, stored <-ch
 	return errors.Is(local.err, storage.ErrFenced) && !errors.Is(local.err, storage.ErrNoSpace), finished, local.err
 }
 
-// awaitQuorum returns the replies of a quorum that has granted the request. The first refusal ends the step, because
-// waiting for the remaining owners could take as long as the slowest of them.
-func (r *round) awaitQuorum(p *poll) (granted []ownerReply, err error) {
+// awaitQuorum returns the replies of a quorum that has granted the request, and that includes this node if needsSelf is
+// true. The first refusal ends the step, because waiting for the remaining owners could take as long as the slowest of them.
+func (r *round) awaitQuorum(p *poll, needsSelf bool) (granted []ownerReply, err error) {
 	hasGranted := func(m int) bool {
 		return slices.ContainsFunc(granted, func(g ownerReply) bool { return g.member == m })
 	}
-	for !r.quorum.IsMet(hasGranted) {
+	for !r.quorum.IsMet(hasGranted) || needsSelf && !hasGranted(r.view.Self) {
 		if !p.isPossible() {
 			return nil, p.failure(errNoMajority)
 		}
 		select {
 		case reply := <-p.replies:
 			switch {
+			case reply.err != nil && needsSelf && reply.member == r.view.Self:
+				return nil, reply.err
 			case reply.err != nil:
 				p.addFailure(reply)
 			case !reply.Granted:

@@ -257,6 +257,15 @@ func (s *Service) Stop() {
 	}
 }
 
+func (s *Service) isStopped() bool {
+	select {
+	case <-s.stop:
+		return true
+	default:
+		return false
+	}
+}
+
 // Close is like Stop, and also waits for the service's goroutines. It may be called more than once.
 func (s *Service) Close() {
 	s.Stop()

@@ -85,6 +85,8 @@ func (u *submission) tryCandidates(ctx context.Context) (Response, error) {
 	switch {
 	case len(u.candidates) == 0:
 		return Response{}, errNoMajority
+	case u.s.isStopped():
+		return Response{}, quorum.ErrClosed
 	case !time.Now().Before(u.deadline):
 		return Response{}, quorum.ErrTimeout
 	case ctx.Err() != nil:
