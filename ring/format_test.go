@@ -23,7 +23,7 @@ var jsonFormats = []formattest.Case{
 					Next: Place{Weight: 7, Zone: "zone"}, Dead: true,
 				}},
 				Removed: []string{"removed"}, Stage: StageCopying, Realm: "realm",
-				Label: "label",
+				Label: "label", ConsistentTypes: []ConsistentType{{Name: "name", N: 8, Open: true}},
 			},
 		},
 		JSON: `{
@@ -35,7 +35,7 @@ var jsonFormats = []formattest.Case{
 					"next": {"weight": 7, "zone": "zone"}, "dead": true
 				}],
 				"removed": ["removed"], "stage": "copying", "realm": "realm",
-				"label": "label"
+				"label": "label", "consistent_types": [{"name": "name", "n": 8, "open": true}]
 			}`,
 	},
 }

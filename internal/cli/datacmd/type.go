@@ -50,6 +50,7 @@ const dataTypeNames = "counter, set, gset, map or hll"
 // already exists.
 func newTypeCreateCmd(remote *connect.Remote) *cobra.Command {
 	var dataType string
+	var consistent bool
 	cmd := &cobra.Command{
 		Use:   "create NAME [" + propsForm + "]",
 		Short: "Create a bucket type",
@@ -58,9 +59,14 @@ type sets allow_mult to false, regardless of the cluster's default.
 
 With --datatype, every key of the type holds a counter, a set, a grow-only set, a map or a
 HyperLogLog sketch. A data type can be given only when the type is created, and all members must be
-up at that time.`,
+up at that time.
+
+With --consistent, every key of the type is linearizable, and conditional writes are atomic. This
+too can be chosen only when the type is created, while all members are up. The type's n_val cannot
+be changed later, and the cluster can no longer be downgraded to a release without consistent types.`,
 		Example: `  cartwheel type create baskets
   cartwheel type create likes --datatype counter
+  cartwheel type create locks --consistent
   cartwheel type create votes '{"props":{"resolve":"union","pw":1}}'`,
 		Args: cmdutil.RangeArgs(1, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -80,6 +86,15 @@ up at that time.`,
 				}
 				props["datatype"] = dataType
 			}
+			if consistent {
+				if _, given := props["datatype"]; given {
+					return exit.Usagef("a consistent type cannot have a data type; remove --consistent or the data type")
+				}
+				if value, given := props["consistent"]; given && value != true {
+					return exit.Usagef("--consistent contradicts the property consistent; remove one of them")
+				}
+				props["consistent"] = true
+			}
 			return setType(cmd, remote, args[0], props, func(exists bool) error {
 				if exists {
 					return fmt.Errorf(`the bucket type %s already exists; change it with "cartwheel type update"`, output.Printable(args[0]))
@@ -89,6 +104,7 @@ up at that time.`,
 		},
 	}
 	cmd.Flags().StringVar(&dataType, "datatype", "", "data type of all keys: "+dataTypeNames+" (default: plain values)")
+	cmd.Flags().BoolVar(&consistent, "consistent", false, "make all keys linearizable")
 	return cmd
 }
 
@@ -227,7 +243,7 @@ func warnOfUnknownProperties(cmd *cobra.Command, c *client.Client, typ string, p
 	if err != nil || known == nil {
 		return // the change has succeeded, and the warning is optional
 	}
-	known["datatype"] = nil // Only a type with a data type shows this property.
+	known["datatype"], known["consistent"] = nil, nil // Only the types that have these properties show them.
 	if _, given := props["hll_precision"]; given {
 		if own, err := c.TypeProperties(cmd.Context(), typ); err != nil || own["datatype"] == crdt.HLL.String() {
 			known["hll_precision"] = nil

@@ -84,6 +84,17 @@ func TestTypeUsageErrors(t *testing.T) {
 	}
 }
 
+func TestTypeCreateConsistent(t *testing.T) {
+	serveTypes(clitest.StartFakeNode(t), map[string]string{"default": `{"props":{"n_val":3}}`})
+	got := clitest.Run(t, "", "type", "create", "locks", "--consistent")
+	if got.Expect(t, "create", 0, ""); got.Stderr != "" {
+		t.Errorf("the command warned: %s", got.Stderr)
+	}
+	clitest.Run(t, "", "type", "show", "locks").Expect(t, "show", 0, "consistent  true\n")
+	clitest.Run(t, "", "type", "create", "b", "--consistent", "--datatype", "set").Expect(t, "data type", 2, "", "cannot have a data type")
+	clitest.Run(t, "", "type", "create", "b", "--consistent", `{"props":{"consistent":false}}`).Expect(t, "contradiction", 2, "", "contradicts")
+}
+
 func TestTypeWithDataType(t *testing.T) {
 	types := map[string]string{"default": `{"props":{"n_val":3}}`}
 	serveTypes(clitest.StartFakeNode(t), types)

@@ -82,6 +82,12 @@
 // With or without --expect, a node that has the name of a member waits until an operator tells it
 // to replace that member (replace.go).
 //
+// # Consistent bucket types
+//
+// The ring also lists the bucket types whose keys are linearizable. One version reserves a name, and
+// the next opens the type if no member knows an ordinary type with that name (consistent.go). The
+// requesting node proposes both versions. If it crashes in between, the leader proposes the second.
+//
 // # Reading the code
 //
 // Start at [Bootstrapper.Run] and [Reconfigurer.Run]. These two types do the I/O. The rules are in

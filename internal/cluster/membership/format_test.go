@@ -65,7 +65,7 @@ var jsonFormats = []formattest.Case{
 					Next: ring.Place{Weight: 6, Zone: "zone"}, Dead: true,
 				}},
 				Removed: []string{"removed"}, Stage: ring.StageCopying, Realm: "realm",
-				Label: "label",
+				Label: "label", ConsistentTypes: []ring.ConsistentType{{Name: "name", N: 8, Open: true}},
 			},
 		},
 		JSON: `{
@@ -79,7 +79,7 @@ var jsonFormats = []formattest.Case{
 						"next": {"weight": 6, "zone": "zone"}, "dead": true
 					}],
 					"removed": ["removed"], "stage": "copying", "realm": "realm",
-					"label": "label"
+					"label": "label", "consistent_types": [{"name": "name", "n": 8, "open": true}]
 				}
 			}`,
 	},
@@ -95,14 +95,14 @@ var jsonFormats = []formattest.Case{
 				UUID: "uuid", Name: "name", HTTP: "http", Peer: "peer", Zone: "zone",
 				Weight: 1,
 			},
-			Replace: "replace", Staged: true, Waited: 2, AvailableBytes: new(int64(3)),
+			Replace: "replace", Staged: true, Waited: 2, AvailableBytes: new(int64(3)), Capabilities: 4,
 		},
 		JSON: `{
 				"Node": {
 					"UUID": "uuid", "Name": "name", "HTTP": "http", "Peer": "peer",
 					"Zone": "zone", "Weight": 1
 				},
-				"Replace": "replace", "Staged": true, "Waited": 2, "Room": 3
+				"Replace": "replace", "Staged": true, "Waited": 2, "Room": 3, "Capabilities": 4
 			}`,
 	},
 	{
@@ -183,7 +183,7 @@ var jsonFormats = []formattest.Case{
 		Value: progressResponse{
 			Report: Report{
 				Version: 1, Drained: true, Copied: true, Clean: true, NVals: 2, RemainingKeys: 3,
-				WaitReason: "waits", Incidents: 4, JoinerHints: 5,
+				WaitReason: "waits", Incidents: 4, JoinerHints: 5, Capabilities: 16, ReservedNameInUse: true,
 				Disk: &plan.Disk{Used: 6, Available: 7, Reserve: 8},
 			},
 			Joiners: []joiner{{
@@ -199,7 +199,7 @@ var jsonFormats = []formattest.Case{
 		JSON: `{
 				"Report": {
 					"Version": 1, "Drained": true, "Copied": true, "Clean": true, "NVals": 2,
-					"Lacks": 3, "Waits": "waits", "Incidents": 4, "JoinerHints": 5,
+					"Lacks": 3, "Waits": "waits", "Incidents": 4, "JoinerHints": 5, "Capabilities": 16, "ReservedNameInUse": true,
 					"Disk": {"Used": 6, "Room": 7, "Reserve": 8}
 				},
 				"Joiners": [{

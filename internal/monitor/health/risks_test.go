@@ -88,6 +88,7 @@ func TestDowngrade(t *testing.T) {
 		"partly downgraded":     {func(c *Cluster) { c.Members[0].Report, c.Members[0].PredatesReports = nil, true }, DowngradeOpen, ""},
 		"changing":              {func(c *Cluster) { c.Changing = true }, DowngradeClosed, "Check again"},
 		"replaced":              {func(c *Cluster) { c.Features = FeatureUse{RingFormat: 2, TTL: true} }, DowngradeClosed, "format 2"},
+		"consistent type":       {func(c *Cluster) { c.Features.RingFormat, c.Changing = 3, true }, DowngradeClosed, "consistent bucket type"},
 		"ttl":                   {func(c *Cluster) { c.Features.TTL = true }, DowngradeLimited, "expire"},
 		"expiring":              {func(c *Cluster) { c.Members[1].Report.Setup.Expiring = true }, DowngradeLimited, "expire"},
 		"TLS":                   {func(c *Cluster) { c.Members[1].Report.TLS = &TLS{Mode: "require"} }, DowngradeLimited, "TLS"},
