@@ -69,7 +69,7 @@ func newObjects(cfg Config) *objects.Group {
 	return objects.New(objects.Config{
 		Coordinator: cfg.Coordinator, Properties: cfg.Properties, Node: cfg.Node, PlainContexts: cfg.PlainContexts, Logger: cfg.Logger,
 		MaxValueBytes: cfg.MaxValueBytes, MaxMetadataBytes: cfg.MaxMetadataBytes, MaxBatches: cfg.MaxBatches,
-		Timeout: cfg.Timeout, MaxTimeout: cfg.MaxTimeout,
+		Timeout: cfg.Timeout, MaxTimeout: cfg.MaxTimeout, Linearizable: cfg.Linearizable,
 		CreateBuiltInType: func(ctx context.Context, name string) *web.Error {
 			if err := cfg.CreateBuiltInType(ctx, name); err != nil {
 				return buckets.ChangeError(cfg.Logger, ring.Key{Type: name}, err)
@@ -82,7 +82,7 @@ func newObjects(cfg Config) *objects.Group {
 func newBuckets(cfg Config) *buckets.Group {
 	var background *buckets.Background
 	if cfg.Background != nil {
-		background = &buckets.Background{Coordinator: cfg.Background.Coordinator, Wait: cfg.Background.Wait}
+		background = &buckets.Background{Coordinator: cfg.Background.Coordinator, Linearizable: cfg.Background.Linearizable, Wait: cfg.Background.Wait}
 	}
 	return buckets.New(buckets.Config{
 		Properties: cfg.Properties, Lister: cfg.Lister, Background: background, Logger: cfg.Logger,

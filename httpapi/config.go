@@ -39,6 +39,9 @@ type Coordinator interface {
 	Latencies() quorum.Latencies
 }
 
+// Linearizable serves the keys of consistent bucket types. Implementations must be safe for concurrent use.
+type Linearizable = objects.Linearizable
+
 // Properties stores the properties of all buckets, and replicates them to the other nodes.
 // Implementations must be safe for concurrent use.
 type Properties interface {
@@ -57,6 +60,8 @@ type Properties interface {
 type Background struct {
 	// Coordinator serves the drop. Its requests are not counted as client requests.
 	Coordinator Coordinator
+	// Linearizable serves the drop of a bucket in a consistent type. If it is nil, such a drop fails with 501.
+	Linearizable Linearizable
 	// Wait blocks until the repair throttle allows work equivalent to transferring n replicas.
 	Wait func(ctx context.Context, n int) error
 }
@@ -75,6 +80,8 @@ type Config struct {
 	Guard       httpserver.Guard // rejects requests from untrusted web pages
 	Access      *auth.Gate       // tokens, rate limits and the audit log; nil allows every request
 	Logger      *slog.Logger
+	// Linearizable serves the keys of consistent bucket types. If it is nil, requests for such keys fail with 501.
+	Linearizable Linearizable
 	// CreateBuiltInType creates a built-in bucket type, such as "counters", unless a type with that name
 	// exists. If it is nil, the type is created with Properties.Apply.
 	CreateBuiltInType func(ctx context.Context, name string) error

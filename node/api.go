@@ -15,13 +15,13 @@ import (
 func (n *Node) openAPI() (err error) {
 	b := n.cfg.memoryBudgets()
 	n.api, err = httpapi.New(httpapi.Config{
-		Background:  &httpapi.Background{Coordinator: n.coordinator, Wait: n.repair.throttle.Wait},
+		Background:  &httpapi.Background{Coordinator: n.coordinator, Linearizable: n.linearizable, Wait: n.repair.throttle.Wait},
 		Coordinator: timedCoordinator{n.coordinator, n.repair.throttle}, Changes: (*membershipAPI)(n), Properties: n.propSync, Node: (*apiNode)(n), Lister: n.lists, Guard: n.browserGuard(), Logger: n.log,
 		Version: n.cfg.Version, Durability: n.cfg.Durability.String(), PlainContexts: n.needsPlainContexts,
 		Reaper: n.repair.reaper, Backups: n.backups, Scrub: n.repair.scrubber.CollectReports, DataLoss: n.losses, Tracer: n.tracer,
 		Groups: n.features.routes, Access: n.authGate, ClientName: n.certs.ClientName, Collector: n.monitor.Collector(),
-		CreateBuiltInType: n.propSync.CreateBuiltInType,
-		Memory:            n.cfg.Memory, MaxBodies: b.Bodies, MaxAnswers: b.Responses, MaxBatches: int64(b.Batches),
+		CreateBuiltInType: n.propSync.CreateBuiltInType, Linearizable: timedLinearizable{n.linearizable, n.repair.throttle},
+		Memory: n.cfg.Memory, MaxBodies: b.Bodies, MaxAnswers: b.Responses, MaxBatches: int64(b.Batches),
 	})
 	if err != nil {
 		return err

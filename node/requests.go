@@ -47,3 +47,14 @@ func (t timedCoordinator) Delete(ctx context.Context, r quorum.DeleteRequest) (q
 
 // recordLatency reports the duration of a client operation to the repair throttle.
 func (t timedCoordinator) recordLatency(start time.Time) { t.throttle.RecordLatency(time.Since(start)) }
+
+// timedLinearizable is the equivalent of timedCoordinator for the keys of consistent bucket types.
+type timedLinearizable struct {
+	service  *cas.Service
+	throttle *throttle.Throttle
+}
+
+func (t timedLinearizable) Do(ctx context.Context, r cas.Request) (cas.Response, error) {
+	defer func(start time.Time) { t.throttle.RecordLatency(time.Since(start)) }(time.Now())
+	return t.service.Do(ctx, r)
+}

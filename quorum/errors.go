@@ -17,6 +17,10 @@ var (
 // errForceRemoved is recorded as the reply of a force-removed member, which is never contacted.
 var errForceRemoved = &RefusedError{Reason: Unreachable, Text: "an owner of the key was force-removed from the cluster"}
 
+// errConsistentType refuses a key of a consistent type. A client sees it only if its request overlaps the creation of the type.
+var errConsistentType = &RefusedError{Reason: Failed, Text: "the bucket type is consistent or is being created as a consistent type, " +
+	"so its keys cannot be served with quorums; try again"}
+
 // UnsatisfiedError means that a request could not reach one of its quorums. It wraps Causes, so
 // errors.Is and errors.As inspect them.
 //

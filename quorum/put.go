@@ -118,7 +118,7 @@ type putOp struct {
 // has too few owners to ever reach a quorum.
 func (p *putOp) resolveRoute() (err error) {
 	r := &p.request
-	if p.core.route, err = p.c.routeFor(r.Key, r.N); err != nil {
+	if p.core.route, err = p.c.routeForRequest(r.Key, r.N); err != nil {
 		return err
 	}
 	p.core.route.lossy = r.Lossy

@@ -78,6 +78,18 @@ func (c *Coordinator) routeFor(key ring.Key, n int) (route, error) {
 	return r, nil
 }
 
+// routeForRequest is like routeFor, but refuses a key whose bucket type the ring lists as consistent or reserves for a
+// consistent type. A sloppy quorum, a hint or a read repair would break the linearizability of such a key.
+func (c *Coordinator) routeForRequest(key ring.Key, n int) (r route, err error) {
+	if r, err = c.routeFor(key, n); err != nil || key.Type == ring.DefaultType {
+		return r, err
+	}
+	if _, listed := r.view.Ring.ConsistentType(key.Type); listed {
+		return route{}, errConsistentType
+	}
+	return r, nil
+}
+
 // writeOwners returns the owners that receive a write, which includes the owners in both
 // placements. The slice is shared and must not be modified.
 func (r *route) writeOwners() []int {

@@ -22,6 +22,7 @@ type ExplainResponse struct {
 	Key        string      `json:"key"`
 	Partition  uint16      `json:"partition"`
 	Ring       uint64      `json:"ring_version"`
+	Consistent bool        `json:"consistent,omitempty"` // the key is linearizable
 	NVal       int         `json:"n_val"`
 	N          int         `json:"n"`          // the effective number of replicas, which the cluster's size may limit
 	Preference []string    `json:"preference"` // the names of all members, starting with the owners
@@ -72,7 +73,9 @@ type ownerView struct {
 	Alive    bool          `json:"alive"`
 	Error    string        `json:"error,omitempty"` // why the replica could not be read; the fields below are then empty
 	Missing  bool          `json:"missing,omitempty"`
-	Digest   string        `json:"digest,omitempty"` // equal for identical replicas
+	Digest   string        `json:"digest,omitempty"`  // equal for identical replicas
+	Ballot   string        `json:"ballot,omitempty"`  // for a linearizable key: the latest proposal that the owner has accepted
+	Version  string        `json:"version,omitempty"` // for a linearizable key: the version in that proposal
 	Clock    []dotView     `json:"clock,omitempty"`
 	Siblings []siblingView `json:"siblings,omitempty"`
 }
@@ -101,7 +104,7 @@ var explainRules = &web.QueryRules{Request: "this request", Private: true,
 // of a read and a write. The query parameters bucket, key and optionally type name the key.
 func (g *Group) getExplain(c *web.Context, r *http.Request) *web.Error {
 	key, e := web.QueryKey(r)
-	if e = cmp.Or(e, g.router.CheckType(key)); e != nil {
+	if e = cmp.Or(e, objects.CheckLinearizableGuard(g.cfg.Properties.Set(), key.Type, r.URL.RawQuery), g.router.CheckType(key)); e != nil {
 		return e
 	}
 	current := g.cfg.Node.Ring()
@@ -126,15 +129,22 @@ func (g *Group) getExplain(c *web.Context, r *http.Request) *web.Error {
 	s, members := g.cfg.Node.Status(), current.Members()
 	p := current.Partition(key.Name())
 	v := ExplainResponse{Type: key.Type, Bucket: key.Bucket, Key: key.Key, Partition: p, Ring: current.Version(),
-		NVal: n, N: current.EffectiveN(n), Owners: []ownerView{}}
+		NVal: n, N: current.EffectiveN(n), Owners: []ownerView{}, Consistent: bucket.Consistent}
 	for _, m := range current.Preference(p) {
 		v.Preference = append(v.Preference, members[m].Name)
 	}
 	for _, replica := range replicas {
 		// The ring may have changed since this function read it.
 		if i := replica.Member; i >= 0 && i < len(members) {
-			v.Owners = append(v.Owners, newOwnerView(members[i], s.Members[members[i].UUID].Alive, replica))
+			owner := newOwnerView(members[i], s.Members[members[i].UUID].Alive, replica)
+			if bucket.Consistent {
+				owner.showRegister(replica)
+			}
+			v.Owners = append(v.Owners, owner)
 		}
+	}
+	if bucket.Consistent {
+		read = linearizableOutlook(read, write)
 	}
 	v.Read, v.Write = newDryRunView(read, members), newDryRunView(write, members)
 	c.JSON(http.StatusOK, v)

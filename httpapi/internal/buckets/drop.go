@@ -46,8 +46,9 @@ const (
 
 // Background runs the reads and deletes of a drop at a lower priority than client requests.
 type Background struct {
-	Coordinator objects.Coordinator                    // its requests are not counted as client requests
-	Wait        func(ctx context.Context, n int) error // blocks until the repair throttle allows n more replicas
+	Coordinator  objects.Coordinator                    // its requests are not counted as client requests
+	Linearizable objects.Linearizable                   // serves consistent types; may be nil
+	Wait         func(ctx context.Context, n int) error // blocks until the repair throttle allows n more replicas
 }
 
 // addDropRoute adds the route that drops a bucket. A drop counts as a list, both in the metrics and
@@ -65,6 +66,7 @@ type drop struct {
 	bucket               ring.Key
 	before               time.Time
 	options              quorum.Options
+	consistent           bool // the bucket's type is consistent
 	total, dropped, kept atomic.Int64
 }
 
@@ -153,7 +155,11 @@ func (g *Group) newDrop(c *web.Context, r *http.Request) (*drop, *web.Error) {
 		return nil, web.TryLater(web.Unavailable, err.Error())
 	}
 	// With the bucket's own quorums, a read could miss a key that the list has found.
-	d.options = objects.StrictDeleteOptions(g.cfg.Properties.Set().Bucket(bucket.Type, bucket.Bucket), g.cfg.Timeout)
+	properties := g.cfg.Properties.Set().Bucket(bucket.Type, bucket.Bucket)
+	d.options = objects.StrictDeleteOptions(properties, g.cfg.Timeout)
+	if d.consistent = properties.Consistent; d.consistent && g.cfg.Background.Linearizable == nil {
+		return nil, web.NewError(http.StatusNotImplemented, web.Unavailable, "this server does not support consistent bucket types")
+	}
 	return d, nil
 }
 
@@ -351,6 +357,9 @@ func ownerIsBusy(err error) bool {
 // value was written after the cutoff, it deletes nothing and returns true. If isRetry is true, it
 // also rewrites an existing tombstone, which the earlier attempt may have left on too few owners.
 func (d *drop) deleteIfOld(ctx context.Context, key ring.Key, isRetry bool) (kept bool, err error) {
+	if d.consistent {
+		return d.deleteVersionIfOld(ctx, key)
+	}
 	c := d.group.cfg.Background.Coordinator
 	got, err := c.Get(ctx, quorum.GetRequest{Key: key, Room: &d.group.router.ResponseBudget, Options: d.options})
 	if err != nil || got.Object.Missing() || !isRetry && !got.Object.Lives(time.Now(), false) {

@@ -216,7 +216,7 @@ func (g *Group) parseListRequest(c *web.Context, r *http.Request) (listRequest, 
 	if problems != nil {
 		return l, web.BadRequest(web.BadParameter, web.JoinProblems(problems))
 	}
-	return l, g.router.CheckType(key)
+	return l, g.checkType(r, key)
 }
 
 // serveList sends the list in the requested form, subject to maxLists and the list's timeout. A

@@ -33,8 +33,8 @@ func (g *Group) addPropsRoutes(rt *web.Router) {
 }
 
 // getProps serves the properties of a bucket.
-func (g *Group) getProps(c *web.Context, _ *http.Request) *web.Error {
-	key, e := g.bucketFromPath(c)
+func (g *Group) getProps(c *web.Context, r *http.Request) *web.Error {
+	key, e := g.bucketFromPath(c, r)
 	if e != nil {
 		return e
 	}
@@ -44,17 +44,17 @@ func (g *Group) getProps(c *web.Context, _ *http.Request) *web.Error {
 }
 
 // bucketFromPath returns the type and bucket in the path, and checks that the type exists.
-func (g *Group) bucketFromPath(c *web.Context) (ring.Key, *web.Error) {
+func (g *Group) bucketFromPath(c *web.Context, r *http.Request) (ring.Key, *web.Error) {
 	key, e := web.PathKey(c)
 	if e != nil {
 		return key, e
 	}
-	return key, g.router.CheckType(key)
+	return key, g.checkType(r, key)
 }
 
 // putProps changes the bucket properties that the request body names.
 func (g *Group) putProps(c *web.Context, r *http.Request) *web.Error {
-	key, e := g.bucketFromPath(c)
+	key, e := g.bucketFromPath(c, r)
 	if e != nil {
 		return e
 	}
@@ -90,7 +90,7 @@ func propsTooLarge(err error) *web.Error {
 
 // deleteProps resets all properties of a bucket to their defaults.
 func (g *Group) deleteProps(c *web.Context, r *http.Request) *web.Error {
-	key, e := g.bucketFromPath(c)
+	key, e := g.bucketFromPath(c, r)
 	if e != nil {
 		return e
 	}

@@ -1,10 +1,12 @@
 package buckets
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"net/http"
 
+	"cartwheel/httpapi/internal/objects"
 	"cartwheel/internal/data/props"
 	"cartwheel/internal/server/web"
 	"cartwheel/ring"
@@ -17,8 +19,8 @@ func (g *Group) getTypes(c *web.Context, _ *http.Request) *web.Error {
 }
 
 // getTypeProps serves the properties of a bucket type.
-func (g *Group) getTypeProps(c *web.Context, _ *http.Request) *web.Error {
-	key, e := g.bucketFromPath(c)
+func (g *Group) getTypeProps(c *web.Context, r *http.Request) *web.Error {
+	key, e := g.bucketFromPath(c, r)
 	if e != nil {
 		return e
 	}
@@ -38,6 +40,9 @@ func (g *Group) putTypeProps(c *web.Context, r *http.Request) *web.Error {
 		c.Header()["Allow"] = []string{"HEAD, GET"}
 		return &web.Error{Status: http.StatusMethodNotAllowed, Text: props.ErrDefaultType.Error()}
 	}
+	if e := objects.CheckLinearizableGuard(g.cfg.Properties.Set(), key.Type, r.URL.RawQuery); e != nil {
+		return e
+	}
 	body, e := readPropsBody(c, r)
 	if e != nil {
 		return e
@@ -50,6 +55,12 @@ func (g *Group) putTypeProps(c *web.Context, r *http.Request) *web.Error {
 		return g.handlePropsError(c, key, err)
 	}
 	return g.changeProps(c, r, key, change)
+}
+
+// checkType returns an error if the key's bucket type does not exist, or if the request has consistency=linearizable and
+// the type is not consistent.
+func (g *Group) checkType(r *http.Request, key ring.Key) *web.Error {
+	return cmp.Or(objects.CheckLinearizableGuard(g.cfg.Properties.Set(), key.Type, r.URL.RawQuery), g.router.CheckType(key))
 }
 
 // visibleTypes returns the bucket types in which the caller may read at least one bucket.

@@ -94,7 +94,7 @@ func (g *Group) newBatch(c *web.Context, r *http.Request) (*batch, *web.Error) {
 	if o.idempotencyKey, e = parseBatchHeaders(r.Header); e != nil {
 		return nil, e
 	}
-	unknownType := g.router.CheckType(o.key)
+	unknownType := g.checkType(&o)
 	if _, builtIn := props.BuiltInDataType(o.key.Type); unknownType != nil && !builtIn {
 		return nil, unknownType
 	}
@@ -114,6 +114,11 @@ func (g *Group) newBatch(c *web.Context, r *http.Request) (*batch, *web.Error) {
 			return nil, e
 		}
 		b.applyProperties()
+	}
+	if o.kind == uncreatedType {
+		if e := b.createTypeForWrites(c, r); e != nil {
+			return nil, e
+		}
 	}
 	// The timeout starts only now, because the server separately limits the time for sending the
 	// body.
@@ -314,6 +319,9 @@ func (b *batch) parseLine(i int) (batchLine, *web.Error) {
 		if e := b.mayWrite(); e != nil {
 			return line, e
 		}
+	}
+	if e := b.checkLineConditions(&line); e != nil {
+		return line, e
 	}
 	if int64(len(line.value)) > g.cfg.MaxValueBytes {
 		return line, web.NewError(http.StatusRequestEntityTooLarge, web.ValueTooLarge,

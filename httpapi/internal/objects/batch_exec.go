@@ -26,6 +26,9 @@ func (b *batch) executeLine(ctx context.Context, l *batchLine, reply *batchReply
 	case batchUpdate:
 		op, act = web.OpUpdate, b.doUpdate
 	}
+	if b.template.kind != ordinaryType {
+		act = b.doConsistent
+	}
 	status := http.StatusInternalServerError
 	defer func() {
 		if v := recover(); v != nil {

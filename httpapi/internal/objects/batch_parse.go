@@ -39,6 +39,7 @@ type batchFields struct {
 	meta                                                                           headerMap[string]
 	indexes                                                                        headerMap[indexValues]
 	update                                                                         json.RawMessage
+	ifMatch, ifNoneMatch                                                           conditionField
 }
 
 // headerMap is a JSON object whose names become header names. Decoding converts the names to lower
@@ -121,6 +122,9 @@ func (f *batchFields) fillLine(l *batchLine) error {
 	if f.update != nil && l.op != batchUpdate {
 		return errors.New(`only a line with the op "update" may have the field "update"`)
 	}
+	if (f.ifMatch.text != nil || f.ifNoneMatch.text != nil) && l.op != batchPut && l.op != batchDelete {
+		return errors.New(`only a put or a delete may have the fields "if_match" and "if_none_match"`)
+	}
 	var err error
 	switch l.op {
 	case batchGet:
@@ -185,10 +189,13 @@ func (f *batchFields) fillHeader(l *batchLine) error {
 		name, field string
 		value       *string
 	}{
+		{"If-Match", "if_match", f.ifMatch.text}, {"If-None-Match", "if_none_match", f.ifNoneMatch.text},
 		{"X-Riak-Vclock", "context", f.context}, {"X-Cartwheel-Request-Id", "request_id", f.requestID},
 		{"Link", "link", f.link}, {"Content-Encoding", "content_encoding", f.coding}, {web.ExpiresHeader, "expires", f.expires},
 	} {
-		if one.value != nil && *one.value != "" {
+		// An empty condition is kept, so that it cannot make a write in a consistent type unconditional.
+		isCondition := one.field == "context" || strings.HasPrefix(one.field, "if_")
+		if one.value != nil && (*one.value != "" || isCondition) {
 			set(one.name, one.field, *one.value)
 		}
 	}
@@ -286,6 +293,10 @@ func (f *batchFields) decodeField(d *json.Decoder, name string) error {
 		to = &f.coding
 	case "expires":
 		to = &f.expires
+	case "if_match":
+		kind, to = `a version as a string, or "*"`, &f.ifMatch
+	case "if_none_match":
+		kind, to = `a version as a string, or "*"`, &f.ifNoneMatch
 	case "update":
 		kind, to = "an operation in JSON", &f.update
 	case "meta":

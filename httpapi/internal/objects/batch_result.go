@@ -22,6 +22,8 @@ type Result struct {
 	Receipt string `json:"receipt,omitempty"` // formatted as in the HTTP header
 	Deleted bool   `json:"deleted,omitempty"` // with status 404: the key has a tombstone
 	ETag    string `json:"etag,omitempty"`    // formatted as in the HTTP header, with quotes
+	Version string `json:"version,omitempty"` // in a consistent type: as in the header X-Cartwheel-Version
+	Outcome string `json:"outcome,omitempty"` // for a failed write in a consistent type: as in X-Cartwheel-Outcome
 	ResultValue
 	Siblings []ResultValue `json:"siblings,omitempty"` // with status 300
 
@@ -81,11 +83,11 @@ func (b *Result) setReceipt(r quorum.Receipt, notes string) {
 
 // resultFromView returns the result of a read: 200 with a value, 300 with siblings, or 404.
 func resultFromView(v *view, notes string) Result {
-	b := Result{Key: v.key.Key, Status: http.StatusOK, Context: v.context, valueBytes: v.valueBytes()}
+	b := Result{Key: v.key.Key, Status: http.StatusOK, Context: v.context, Version: v.version, valueBytes: v.valueBytes()}
 	b.setReceipt(v.receipt, notes)
 	switch {
 	case !v.exists():
-		b.Status, b.Error, b.Deleted = http.StatusNotFound, "not found", v.context != ""
+		b.Status, b.Error, b.Deleted = http.StatusNotFound, "not found", v.isDeleted()
 	case v.typedJSON != nil:
 		b.ETag, b.typedJSON = v.etag(), v.typedJSON
 		b.LastModified, b.Expires = httpDate(v.lastModified()), FormatExpiry(v.typed.Expiry)

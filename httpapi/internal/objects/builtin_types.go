@@ -18,6 +18,9 @@ func (g *Group) dataTypeOf(k ring.Key) (t crdt.Type, typeExists bool, e *web.Err
 		if t, ok := props.BuiltInDataType(k.Type); ok {
 			return t, false, nil
 		}
+		if g.kindOfType(k) == uncreatedType {
+			e = noDataTypeError(k.Type)
+		}
 		return crdt.None, false, e
 	}
 	if t = g.cfg.Properties.Set().Bucket(k.Type, k.Bucket).DataType; t == crdt.None {

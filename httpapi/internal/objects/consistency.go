@@ -11,19 +11,21 @@ import (
 type consistency uint8
 
 const (
-	consistencyUnset   consistency = iota
-	consistencyDefault             // the bucket's own quorums
-	consistencyFast                // one replica
-	consistencySafe                // a majority that includes at least one owner
-	consistencyStrict              // a majority of the owners, so a read sees every earlier strict write
+	consistencyUnset        consistency = iota
+	consistencyDefault                  // the bucket's own quorums
+	consistencyFast                     // one replica
+	consistencySafe                     // a majority that includes at least one owner
+	consistencyStrict                   // a majority of the owners, so a read sees every earlier strict write
+	consistencyLinearizable             // no preset, but a guard: the bucket type must be consistent
 	numConsistencies
 )
 
-var consistencyNames = [numConsistencies]string{consistencyDefault: "default", consistencyFast: "fast", consistencySafe: "safe", consistencyStrict: "strict"}
+var consistencyNames = [numConsistencies]string{consistencyDefault: "default", consistencyFast: "fast", consistencySafe: "safe", consistencyStrict: "strict",
+	consistencyLinearizable: "linearizable"}
 
 // consistencyNotes holds the text that each preset adds to the receipt.
 var consistencyNotes = [numConsistencies]string{consistencyDefault: " consistency=default", consistencyFast: " consistency=fast",
-	consistencySafe: " consistency=safe", consistencyStrict: " consistency=strict"}
+	consistencySafe: " consistency=safe", consistencyStrict: " consistency=strict", consistencyLinearizable: " consistency=linearizable"}
 
 // receiptNote returns the text that the preset adds to the receipt, with a leading space, or "" if
 // c is unset.

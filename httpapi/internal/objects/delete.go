@@ -22,11 +22,14 @@ func (g *Group) deleteObject(c *web.Context, r *http.Request) *web.Error {
 	if o.idempotencyKey, e = parseIdempotencyKey(r.Header); e != nil {
 		return e
 	}
-	if e := g.router.CheckType(o.key); e != nil {
+	if e := g.checkType(&o); e != nil {
 		return e
 	}
 	if e := g.bindContexts(&o); e != nil {
 		return e
+	}
+	if o.kind != ordinaryType {
+		return g.deleteConsistent(c, r, o)
 	}
 	del, n, e := g.parseDelete(&o, r.Header, g.deleteOptions(&o))
 	if e != nil {

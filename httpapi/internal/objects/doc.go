@@ -47,6 +47,17 @@
 //
 // An update has no precheck. A delete in a bucket with a data type has one only for its conditions.
 //
+// # Consistent types
+//
+// The keys of a consistent bucket type never reach the Coordinator. They are served by [Linearizable], which
+// evaluates conditions and recognizes retries atomically, so their writes have no precheck.
+//
+//	consistent_type.go         the kind of a bucket type, the guard consistency=linearizable, and the built-in type
+//	consistent_conditions.go   conditional headers and contexts as conditions on the version
+//	consistent_call.go         one operation and its errors
+//	consistent_single.go       single requests
+//	consistent_batch.go        batch lines
+//
 // # Batches
 //
 // The whole body is read before the first line runs, so a batch that is too large has no effect. Up to

@@ -28,11 +28,14 @@ func (g *Group) getObject(c *web.Context, r *http.Request) *web.Error {
 	if e != nil {
 		return e
 	}
-	if e := g.router.CheckType(o.key); e != nil {
+	if e := g.checkType(&o); e != nil {
 		return e
 	}
 	if e := g.bindContexts(&o); e != nil {
 		return e
+	}
+	if o.kind != ordinaryType {
+		return g.getConsistent(c, r, o)
 	}
 	options := g.quorumOptions(&o)
 	got, err := g.cfg.Coordinator.Get(r.Context(), quorum.GetRequest{Key: o.key, Room: &g.router.ResponseBudget, Options: options})

@@ -24,10 +24,11 @@ type Coordinator interface {
 	Delete(context.Context, quorum.DeleteRequest) (quorum.DeleteResult, error)
 }
 
-// Config holds the dependencies and limits of the object routes. All fields are required.
+// Config holds the dependencies and limits of the object routes. All fields but Linearizable are required.
 // httpapi.Config documents the fields of the same names.
 type Config struct {
 	Coordinator   Coordinator
+	Linearizable  Linearizable
 	Properties    interface{ Set() *props.Set }
 	Node          interface{ Ring() *ring.Ring }
 	PlainContexts func() bool

@@ -83,6 +83,9 @@ func ParseOptions(query string, bucket props.Properties, timeout, maxTimeout tim
 	if problems != nil {
 		return quorum.Options{}, web.BadRequest(web.BadParameter, web.JoinProblems(problems))
 	}
+	if bucket.Consistent { // Every request needs a majority of the owners, whatever its parameters are.
+		p = params{consistency: consistencyStrict, notFoundOK: web.Optional[bool]{Value: true, Set: true}}
+	}
 	return resolveOptions(&p, bucket, timeout, maxTimeout), nil
 }
 

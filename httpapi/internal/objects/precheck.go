@@ -94,6 +94,9 @@ func (g *Group) precheckWrite(c *web.Context, r *http.Request, o *objectRequest,
 	if w.precheckReasons == (precheckReasons{}) {
 		return writeAllowed, quorum.GetResult{}, nil
 	}
+	if w.conditional {
+		c.Warn(nonAtomicWarning)
+	}
 	outcome, got, err := g.readBeforeWrite(r.Context(), o, w)
 	if err != nil {
 		return writeRejected, got, c.CoordinatorError(err, got.Receipt, false)

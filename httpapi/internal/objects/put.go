@@ -12,6 +12,7 @@ import (
 	"strconv"
 
 	"cartwheel/internal/data/crdt"
+	"cartwheel/internal/data/register"
 	"cartwheel/internal/server/web"
 	"cartwheel/quorum"
 	"cartwheel/ring"
@@ -31,6 +32,9 @@ func (g *Group) putObject(c *web.Context, r *http.Request) *web.Error {
 	o, put, e := g.preparePut(c, r)
 	if e != nil {
 		return e
+	}
+	if o.kind != ordinaryType {
+		return g.putConsistent(c, r, o, register.Value{ContentType: put.ContentType, Meta: put.Meta})
 	}
 	n := g.precheckReasonsForPut(r, &o, len(put.Context) == 0)
 	warnUnusedByWrite(c, &o.params, n != precheckReasons{})
@@ -105,7 +109,7 @@ func (g *Group) preparePut(c *web.Context, r *http.Request) (o objectRequest, pu
 	if put.RequestID, e = parseRequestID(r.Header); e != nil {
 		return o, put, e
 	}
-	if e = g.router.CheckType(o.key); e != nil {
+	if e = g.checkType(&o); e != nil {
 		return o, put, e
 	}
 	if o.key.Key == "" {

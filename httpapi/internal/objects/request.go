@@ -18,8 +18,9 @@ import (
 type objectRequest struct {
 	key            ring.Key
 	params         params
-	keyGenerated   bool   // the node has generated the key
-	idempotencyKey string // "" if the request has none
+	kind           typeKind // of the bucket type
+	keyGenerated   bool     // the node has generated the key
+	idempotencyKey string   // "" if the request has none
 	bind           contextBinding
 	resolve        props.Resolve // how siblings are merged for the response
 	ttl            time.Duration // the bucket's ttl property
@@ -44,8 +45,8 @@ func (b contextBinding) encode(c vclock.Clock) string {
 	return vclock.EncodeContext(c, b.keyHash)
 }
 
-// parseObjectRequest parses the path and query of an object request, and adds the consistency
-// preset to the receipt notes.
+// parseObjectRequest parses the path and query of an object request, determines the kind of its
+// bucket type, and adds the consistency preset to the receipt notes.
 func (g *Group) parseObjectRequest(c *web.Context, r *http.Request) (objectRequest, *web.Error) {
 	key, e := web.PathKey(c)
 	if e != nil {
@@ -56,7 +57,9 @@ func (g *Group) parseObjectRequest(c *web.Context, r *http.Request) (objectReque
 		return objectRequest{}, web.BadRequest(web.BadParameter, strings.Join(problems, "\n"))
 	}
 	c.ReceiptNotes = params.consistency.receiptNote()
-	return objectRequest{key: key, params: params}, nil
+	o := objectRequest{key: key, params: params}
+	e = g.classifyType(c, r, &o)
+	return o, e
 }
 
 // bindContexts sets o.bind for this cluster and key. It fails with 503 if the node has no ring, so

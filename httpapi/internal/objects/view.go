@@ -23,12 +23,15 @@ type view struct {
 	object     vclock.Object
 	visible    []vclock.Sibling // empty if the object is missing, and one tombstone if it is deleted
 	context    string           // the encoded context, or "" if the object is missing
-	mergedETag string           // the quoted ETag if siblings were merged, and otherwise ""
+	mergedETag string           // the quoted ETag of merged siblings or of a version, and otherwise ""
 	receipt    quorum.Receipt
 	expired    int         // the number of values that are hidden because they have expired
 	expiredAt  vclock.Time // when the last of those values expired
 	typed      crdt.Value  // the joined value in a bucket with a data type; otherwise its type is None
 	typedJSON  []byte      // the JSON members that show typed; see encodeTyped
+
+	linearizable bool   // the key belongs to a consistent type, so it has a context even without a value
+	version      string // the version of a linearizable key in decimal, or ""
 }
 
 // newView selects the siblings of o that a response shows. It hides expired values, and keeps only
@@ -52,6 +55,10 @@ func newView(key ring.Key, o vclock.Object, lastWriteWins bool, bind contextBind
 
 // exists reports whether the view has a live value.
 func (v *view) exists() bool { return len(v.visible) > 0 && !v.visible[0].Deleted }
+
+// isDeleted reports whether a view without a live value has a tombstone. A linearizable key does not
+// distinguish a deleted value from a value that never existed.
+func (v *view) isDeleted() bool { return v.context != "" && !v.linearizable }
 
 // etag returns the quoted ETag of the single value, the merged value or the set of siblings. The
 // prefix "set." keeps the last kind distinct from the ETag of any sibling.
@@ -129,6 +136,8 @@ func sendNotFound(c *web.Context, v *view) {
 	h.SetReceipt(v.receipt)
 	if v.context != "" {
 		h.Set("X-Riak-Vclock", v.context)
+	}
+	if v.isDeleted() {
 		h.Set("X-Riak-Deleted", "true")
 	}
 	c.Text(http.StatusNotFound, "not found\n")

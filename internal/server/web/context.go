@@ -78,7 +78,10 @@ func (c *Context) sendErrorDocument(status int, text string) {
 		Status  int    `json:"status"`
 		Error   string `json:"error,omitempty"`
 		Receipt string `json:"receipt,omitempty"`
-	}{Status: status, Error: strings.TrimSuffix(text, "\n"), Receipt: HeaderValue(c.Header(), "X-Cartwheel-Receipt")}
+		Version string `json:"version,omitempty"`
+		Outcome string `json:"outcome,omitempty"`
+	}{Status: status, Error: strings.TrimSuffix(text, "\n"), Receipt: HeaderValue(c.Header(), "X-Cartwheel-Receipt"),
+		Version: HeaderValue(c.Header(), VersionHeader), Outcome: HeaderValue(c.Header(), OutcomeHeader)}
 	if key, e := PathKey(c); e == nil { // A malformed path has no key to report.
 		doc.Key = key.Key
 	}

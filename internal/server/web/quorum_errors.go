@@ -89,7 +89,7 @@ func missedQuorumError(e *quorum.UnsatisfiedError, hint string) *Error {
 	if e.R1Suffices {
 		text += TryR1
 	}
-	return &Error{Status: http.StatusServiceUnavailable, Text: text + hint + formatCauses(e.Causes), Retry: true}
+	return &Error{Status: http.StatusServiceUnavailable, Text: text + hint + FormatCauses(e.Causes), Retry: true}
 }
 
 // UnsatisfiedLine returns Riak's text for a missed quorum, which clients match.
@@ -107,8 +107,8 @@ const TryR1 = "With r=1 the request can succeed, but a single replica may return
 // maxCauses limits how many replica errors a response lists.
 const maxCauses = 5
 
-// formatCauses returns one line for each distinct replica error, up to maxCauses lines.
-func formatCauses(errs []error) string {
+// FormatCauses returns one line for each distinct replica error, up to maxCauses lines.
+func FormatCauses(errs []error) string {
 	var lines []string
 	for _, err := range errs {
 		line := "Because: " + OneLine(err) + "\n"

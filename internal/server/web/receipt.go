@@ -7,6 +7,12 @@ import (
 	"cartwheel/quorum"
 )
 
+// These response headers belong to the keys of consistent bucket types.
+const (
+	VersionHeader = "X-Cartwheel-Version" // the version that a request has found or created
+	OutcomeHeader = "X-Cartwheel-Outcome" // whether a failed write may have been applied
+)
+
 // cachedReceipt is a receipt with its formatted text. It is kept between requests, because
 // consecutive requests usually have the same receipt.
 type cachedReceipt struct {

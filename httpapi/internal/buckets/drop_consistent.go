@@ -1,0 +1,37 @@
+package buckets
+
+import (
+	"context"
+	"errors"
+
+	"cartwheel/internal/data/cas"
+	"cartwheel/internal/data/register"
+	"cartwheel/ring"
+)
+
+var errDeleteUnknown = errors.New("the outcome of the delete is unknown; repeat the drop")
+
+// deleteVersionIfOld is the equivalent of deleteIfOld for a key in a consistent type. It deletes only the version that it
+// has read, so it also keeps a key that is written between the read and the delete.
+func (d *drop) deleteVersionIfOld(ctx context.Context, key ring.Key) (kept bool, err error) {
+	service, timeout := d.group.cfg.Background.Linearizable, d.options.Timeout
+	got, err := service.Do(ctx, cas.Request{Key: key, Kind: register.Get, Timeout: timeout})
+	if err != nil || got.Value == nil {
+		return false, err
+	}
+	if got.Value.Time.Wall().After(d.before) {
+		return true, nil
+	}
+	done, err := service.Do(ctx, cas.Request{Key: key, Kind: register.Delete, Timeout: timeout,
+		Conditions: []register.Condition{{Versions: []uint64{got.Version}}}})
+	switch {
+	case err != nil:
+		return false, err
+	case done.Outcome == register.Applied:
+		d.dropped.Add(1)
+		return false, nil
+	case done.Outcome == register.Refused:
+		return done.Version != 0, nil
+	}
+	return false, errDeleteUnknown
+}
