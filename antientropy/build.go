@@ -173,7 +173,7 @@ func (m *Manager) installTrees(partition uint16, p *partitionState, corruptNames
 		m.stats.corrupt.Add(uint64(len(outcome.newlyCorrupt)))
 		m.log.Error("found unreadable records; anti-entropy will fetch them from the other replicas",
 			"partition", partition, "records", corruptCount)
-		m.setRecovering(partition)
+		m.setLost(partition)
 	}
 	if !outcome.installed {
 		return errScanInvalidated

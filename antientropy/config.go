@@ -42,8 +42,8 @@ type Throttle interface {
 }
 
 // Config configures a [Manager]. A zero duration or number selects the default. The other fields
-// are required, except for Grace, `Fenced`, LowOnSpace, UnsureChanged and Logger. N and View must
-// not block.
+// are required, except for Grace, Floors, `Fenced`, LowOnSpace, UnsureChanged and Logger. N and View
+// must not block.
 type Config struct {
 	View     func() *cluster.View  // returns the current view, or nil before the ring is known
 	N        func(name string) int // returns the n_val of a key's bucket; called for every commit
@@ -53,6 +53,7 @@ type Config struct {
 	Throttle Throttle
 	Call     cluster.Call   // sends a request to another member's Serve
 	Grace    *cluster.Grace // held while a partition is being repaired
+	Floors   Floors         // may be nil only if the store has no linearizable keys
 	// `Fenced` returns the reason why the store is read-only, or nil if the store accepts writes.
 	// It must not block. By default, the store is never read-only.
 	Fenced func() error

@@ -58,6 +58,7 @@
 //	serve.go, responder.go, page.go  the peer's side of a session, and pages of keys
 //	recovery.go, dirty.go            partitions that may lack writes, here or on another owner
 //	rebalance.go, misplaced.go       the data that new owners need, and that former owners still have
+//	floors.go                        the promises for linearizable keys after data loss or a change of owners
 //	fulldisk.go                      the exceptions for a node that is low on disk space
 //	scrub.go, scrub_service.go       the slow scan that verifies all stored data
 //	wire.go, save.go                 the formats of messages and of saved trees

@@ -22,6 +22,7 @@ type Manager struct {
 	cachedPlacement atomic.Pointer[placement]         // the placement of the latest view
 	partitions      atomic.Pointer[[]partitionState]  // indexed by partition; nil before Load or the first view
 	recovering      [maxPartitions / 64]atomic.Uint64 // one bit per partition
+	lost            [maxPartitions / 64]atomic.Uint64 // the subset of recovering that may have lost data
 	mergesFailing   atomic.Bool                       // the store refused the last batch, which has been logged
 
 	// Each signal holds one token when there may be work to do.
@@ -53,6 +54,7 @@ type Manager struct {
 		recoveringSeq    map[uint16]uint64 // seq when each recovering partition was last marked
 		allRecoveringSeq uint64            // seq of the last MarkAllRecovering
 		copyState        copyState         // the progress of copying in a membership change
+		floors           floorState        // the progress of raising floors
 		incarnations     map[string]uint64 // of the other members that are up, by UUID
 		livenessSeq      uint64            // seq when incarnations last changed
 	}
@@ -83,6 +85,7 @@ func New(cfg Config) (*Manager, error) {
 		jobSignal: make(chan struct{}, 1), scanSignal: make(chan struct{}, 1), scrubScans: make(chan func()),
 	}
 	m.mu.recoveringSeq = make(map[uint16]uint64)
+	m.mu.floors.raised = make(map[uint16]floorScope)
 	m.mu.dirty = make(map[replicaID]dirtyMark)
 	m.mu.verified = make(map[replicaID]verification)
 	m.mu.peers = make(map[string]*peerState)

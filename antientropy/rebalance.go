@@ -8,10 +8,11 @@ import (
 // copyState tracks the data that this node must receive during a membership change, before it can
 // serve as a next owner.
 type copyState struct {
-	moving    []uint16 // partitions whose owners change, and that this node will own
-	skippable []uint16 // the subset that may be skipped when low on space; see canSkipCopy
-	version   uint64   // the ring version of the latest PartitionsToCopy call, or 0
-	startSeq  uint64   // only sessions that start after this Manager.mu.seq count
+	moving      []uint16 // partitions whose owners change, and that this node will own
+	skippable   []uint16 // the subset that may be skipped when low on space; see canSkipCopy
+	version     uint64   // the ring version of the latest PartitionsToCopy call, or 0
+	startSeq    uint64   // only sessions that start after this Manager.mu.seq count
+	floorRaised bool     // this node has raised its floor since it finished copying
 	// expectedKeys estimates how many keys a partition will have after it has been copied from a
 	// replica.
 	expectedKeys map[replicaID]int64
@@ -48,6 +49,7 @@ func (m *Manager) PartitionsToCopy(version uint64) (left int) {
 		// All members now agree on the n_vals. This node may not have known all of them when it
 		// received the ring.
 		c.version, c.startSeq, c.moving, c.skippable = version, m.mu.seq, p.moving, p.skippable
+		c.floorRaised = false
 		wake(m.jobSignal)
 	}
 	return m.copyProgressLocked(p).Partitions

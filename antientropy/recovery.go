@@ -15,12 +15,14 @@ import (
 //	a scan                the partition has trees again, without the lost records
 //	a session with n2     the objects of n2 are restored
 //	a session with n3     the objects of n3 are restored, and clearRecovered clears the mark
+//
+// If the ring lists a consistent bucket type, the floors are raised before the sessions (floors.go).
 func (m *Manager) MarkRecovering(partition uint16) {
 	// Discard the trees first, so that a session that starts after the mark cannot use them.
 	if p := m.localPartition(partition); p != nil {
 		p.invalidateTrees()
 	}
-	m.setRecovering(partition)
+	m.setLost(partition)
 	wake(m.scanSignal)
 }
 
@@ -30,7 +32,7 @@ func (m *Manager) MarkRecovering(partition uint16) {
 func (m *Manager) MarkCorrupt(partition uint16, name string) {
 	// Without a ring, no record is known to be corrupt, so the partition is always marked.
 	if p := m.localPartition(partition); p == nil || p.reportCorrupt(name) {
-		m.setRecovering(partition)
+		m.setLost(partition)
 		wake(m.scanSignal)
 	}
 }
@@ -49,8 +51,10 @@ func (m *Manager) MarkAllRecovering() {
 	for i := range m.recovering {
 		// Set the bits under the lock, so that clearRecovered cannot mistake a new mark for an old
 		// one.
+		m.lost[i].Store(^uint64(0))
 		m.recovering[i].Store(^uint64(0))
 	}
+	clear(m.mu.floors.raised)
 	m.mu.recoveringChanged = true
 	m.mu.Unlock()
 	wake(m.scanSignal)
@@ -62,10 +66,12 @@ func (m *Manager) IsRecovering(partition uint16) bool {
 	return m.recovering[partition/64].Load()>>(partition%64)&1 == 1
 }
 
-// setRecovering marks a partition as recovering without discarding its trees, and wakes the
-// scheduler.
-func (m *Manager) setRecovering(partition uint16) {
+// setLost marks a partition as recovering from data loss without discarding its trees, and wakes
+// the scheduler.
+func (m *Manager) setLost(partition uint16) {
 	m.mu.Lock()
+	m.lost[partition/64].Or(1 << (partition % 64))
+	delete(m.mu.floors.raised, partition)
 	m.setRecoveringLocked(partition)
 	m.mu.Unlock()
 	wake(m.jobSignal)
@@ -147,12 +153,14 @@ func (m *Manager) clearRecovered(p *placement) {
 		for set := m.recovering[word].Load(); set != 0; set &= set - 1 {
 			bit := bits.TrailingZeros64(set)
 			partition := uint16(word*64 + bit)
-			if p.ownsPartition(partition) && !isRecovered(m.recoveringSeqLocked(partition), m.receivedSeqsLocked(p, partition)) {
+			if m.isStillRecoveringLocked(p, partition) {
 				stillRecovering = append(stillRecovering, partition)
 				continue
 			}
 			m.recovering[word].And(^(uint64(1) << bit))
+			m.lost[word].And(^(uint64(1) << bit))
 			delete(m.mu.recoveringSeq, partition)
+			delete(m.mu.floors.raised, partition)
 			m.mu.recoveringChanged = true
 		}
 	}
@@ -168,6 +176,17 @@ func (m *Manager) clearRecovered(p *placement) {
 		}
 		m.cfg.UnsureChanged(stillRecovering)
 	}
+}
+
+// isStillRecoveringLocked reports whether a recovering partition has to keep its mark.
+func (m *Manager) isStillRecoveringLocked(p *placement, partition uint16) bool {
+	switch {
+	case m.MayHaveLostData(partition) && !m.mayEndLossLocked(p):
+		return true
+	case !p.ownsPartition(partition):
+		return false
+	}
+	return m.needsFloorsLocked(p, partition) || !isRecovered(m.recoveringSeqLocked(partition), m.receivedSeqsLocked(p, partition))
 }
 
 // receivedSeqsLocked returns one sequence number (see m.mu.seq) for each other owner of the

@@ -245,7 +245,7 @@ func TestRecoveringMarkDuringSession(t *testing.T) {
 			c.fail = func(_, _ string, got cluster.Kind) error {
 				if got == kind && !marked {
 					marked = true
-					mgr.setRecovering(0) // This keeps the trees, like a scan that finds a corrupt record.
+					mgr.setLost(0) // This keeps the trees, like a scan that finds a corrupt record.
 				}
 				return nil
 			}

@@ -37,9 +37,9 @@ type job struct {
 // Run builds the trees and runs sessions until ctx is done. It returns nil after all its goroutines
 // have exited. Call it only once.
 //
-// One goroutine scans partitions, and up to Config.MaxExchanges goroutines run jobs, at most one
-// per member. Run checks for work every second, and immediately when a partition is marked, a
-// member comes back, the scans have finished, or a job has finished.
+// One goroutine scans partitions, one raises floors, and up to Config.MaxExchanges goroutines run
+// jobs, at most one per member. Run checks for work every second, and immediately when a partition
+// is marked, a member comes back, the scans have finished, or a job has finished.
 func (m *Manager) Run(ctx context.Context) error {
 	var wg sync.WaitGroup
 	defer wg.Wait()
@@ -56,6 +56,12 @@ func (m *Manager) Run(ctx context.Context) error {
 			// A liveness change makes new comparisons due, so record it before choosing jobs.
 			m.recordLiveness(p)
 			m.clearRecovered(p)
+			if j, ok := m.nextFloorJob(p, now); ok {
+				wg.Go(func() {
+					m.runFloorJob(ctx, p, j)
+					wake(m.jobSignal)
+				})
+			}
 			// Only this goroutine fills slots, so the send never blocks.
 			for len(slots) < cap(slots) {
 				j, ok := m.nextJob(p, now, &nextRoutine)
@@ -90,6 +96,7 @@ func (m *Manager) Wake() {
 	for _, state := range m.mu.peers {
 		state.failures, state.retryAt = 0, time.Time{}
 	}
+	m.mu.floors.failures, m.mu.floors.retryAt = 0, time.Time{}
 	m.mu.Unlock()
 	wake(m.jobSignal)
 }

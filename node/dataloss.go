@@ -110,6 +110,9 @@ func (n *Node) onRollback() {
 	n.log.Warn("this node's store is missing recent changes because it is an old copy or has lost data; " +
 		"the node serves no reads until anti-entropy has verified its partitions")
 	n.losses.AwaitRing(n.newestRingVersion.Load()) // The rollback may be detected before the current ring arrives.
+	if n.mayHaveConsistentTypes() {
+		n.repair.antiEntropy.AwaitRing(n.newestRingVersion.Load())
+	}
 	n.recoverAllPartitions(dataloss.RolledBack, n.storeIncidentName())
 }
 
@@ -125,6 +128,9 @@ func (n *Node) onMissedRings(current ring.Document) error {
 		return fmt.Errorf("record that the data directory is an old copy: %w", err)
 	}
 	n.losses.AwaitRing(current.Version)
+	if len(current.ConsistentTypes) > 0 {
+		n.repair.antiEntropy.AwaitRing(current.Version)
+	}
 	n.onRollback()
 	return nil
 }
@@ -148,10 +154,30 @@ func (n *Node) corruptionObserver() (o storage.Observer) {
 		n.repair.recovery.MarkCorrupt(k.Partition, k.Name)
 		n.losses.ReportCorruption(k.Name, dataloss.Scope{Partitions: []uint16{k.Partition}, NVal: n.nValOf(k.Name)})
 	}
+	o.MetadataCorrupt = func() {
+		// No record is lost. The recovery raises the floor, which replaces the store's promises.
+		if n.mayHaveConsistentTypes() {
+			n.repair.recovery.MarkAllRecovering()
+		}
+	}
 	o.HintCorrupt = func(name string) {
 		n.losses.ReportCorruption("hint "+name, dataloss.Scope{Hints: true, NVal: n.nValOf(name)})
 	}
 	return o
+}
+
+// mayHaveConsistentTypes reports whether the ring lists a consistent bucket type. Before a ring is
+// installed, it reads the saved ring, and returns true if that is unreadable.
+func (n *Node) mayHaveConsistentTypes() bool {
+	if r := n.ringState.Load(); r != nil {
+		return len(r.current.ConsistentTypes()) > 0
+	}
+	data, err := n.dir.Load(membership.RingFile)
+	if err != nil {
+		return true
+	}
+	doc, err := ring.DecodeDocument(data)
+	return err != nil || len(doc.ConsistentTypes) > 0
 }
 
 // nValOf returns the n_val of a key's bucket. It returns 0 if name identifies a corrupt block

@@ -31,6 +31,8 @@ type repair struct {
 	cleanup      *cleanup.Cleaner
 	cleanupPeers *cleanup.PeerService
 	recovery     *recovery.Guard
+	// floors is set by openRequestPath, because anti-entropy exists before the store opens.
+	floors struct{ antientropy.Floors }
 
 	reaper     *reap.Reaper
 	reapCounts *reap.Counts
@@ -54,7 +56,7 @@ func (n *Node) openAntiEntropy() (err error) {
 	r.sender = transfer.NewSender(transfer.SenderConfig{Call: n.peers.Call, Version: n.ringVersion, Wait: r.throttle.Move})
 	n.replicaStore = &replicaStore{repair: r}
 	c := n.cfg.AntiEntropy
-	c.Grace = &r.grace
+	c.Grace, c.Floors = &r.grace, &r.floors
 	c.View, c.N, c.Run, c.Store, c.Fenced = n.clusterView, n.props.NVal, n.incarnation, n.replicaStore, n.replicaStore.readOnlyErr
 	c.LowOnSpace = n.replicaStore.isLowOnSpace
 	c.Call, c.Sender, c.Throttle, c.UnsureChanged, c.Logger = n.peers.Call, r.sender, r.throttle, r.recovery.SaveRecovering, n.log
@@ -63,6 +65,12 @@ func (n *Node) openAntiEntropy() (err error) {
 	}
 	r.recovery.Attach(r.antiEntropy)
 	return nil
+}
+
+// mayHaveLostPromises reports whether the store's highest promise for linearizable keys may be too
+// low. See [recovery.Guard.MayHaveLostData] for the order of the checks.
+func (r *repair) mayHaveLostPromises() bool {
+	return r.recovery.CheckStore() != nil || r.antiEntropy.MayHaveLostPromises()
 }
 
 // storeObservers returns the observers that keep the Merkle trees and the reaper's state in step with the store.

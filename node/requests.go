@@ -19,7 +19,11 @@ func (n *Node) openRequestPath() error {
 	c.Missed, c.Grace, c.Trace = n.repair.antiEntropy.MarkDirty, &n.repair.grace, n.tracedView
 	n.coordinator = quorum.New(c, n.view.Load)
 	n.replicaServer = replica.NewServer(n.localReplica, n.coordinator, n.view.Load)
-	n.linearizable = cas.New(cas.Config{View: n.view.Load, Store: n.store, Call: n.peers.Call, Grace: &n.repair.grace, Now: n.cfg.Storage.Now})
+	n.linearizable = cas.New(cas.Config{
+		View: n.view.Load, Store: n.store, Call: n.peers.Call, Grace: &n.repair.grace, Now: n.cfg.Storage.Now,
+		MayHaveLostPromises: n.repair.mayHaveLostPromises,
+	})
+	n.repair.floors.Floors = n.linearizable
 	return nil
 }
 

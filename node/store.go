@@ -60,7 +60,7 @@ func (n *Node) openStore() error {
 	c := n.cfg.Storage
 	c.Dir, c.Durability, c.Run, c.Logger = filepath.Join(n.dir.Path(), "objects"), n.cfg.Durability, n.incarnation, n.log
 	c.Observers = append(n.repair.storeObservers(), n.corruptionObserver())
-	c.MayHaveLostData = n.repair.recovery.IsUnavailable
+	c.MayHaveLostData = n.repair.recovery.MayHaveLostData
 	if n.hasRealDisk() {
 		c.ReleaseSpace = n.dir.ReleaseBallast
 	}

@@ -97,6 +97,10 @@ func (s *Store) reportCorruptBlock(id blockID, from, to []byte, cause error) {
 	for _, p := range partitions {
 		s.observers.notifyRecordCorrupt(Key{Partition: p, Name: name})
 	}
+	// The metadata sorts before all other keys.
+	if bytes.Compare(from, []byte{metadataKeyspace.prefix + 1}) < 0 {
+		s.observers.notifyMetadataCorrupt()
+	}
 	// Hints sort after all other keys.
 	if len(to) == 0 || to[0]&hintFlag != 0 {
 		s.observers.notifyHintCorrupt(name)

@@ -37,6 +37,13 @@ type Observer struct {
 	// StoreCorrupt may run on any goroutine, also during Open. It must not call the store.
 	StoreCorrupt func(name string)
 
+	// MetadataCorrupt is called when a corrupt table block may have held the store's promises for
+	// linearizable keys, so that they may be lower after the next Open. Raising the floor writes
+	// them again.
+	//
+	// MetadataCorrupt may run on any goroutine, also during Open. It must not call the store.
+	MetadataCorrupt func()
+
 	// Reverted is called when overwritten or dropped records may reappear, before any reader can
 	// see them. This affects the hints, and the local records of the listed partitions or, if all
 	// is set, of every partition.
@@ -80,6 +87,14 @@ func (list observers) notifyStoreCorrupt(name string) {
 	for _, o := range list {
 		if o.StoreCorrupt != nil {
 			o.StoreCorrupt(name)
+		}
+	}
+}
+
+func (list observers) notifyMetadataCorrupt() {
+	for _, o := range list {
+		if o.MetadataCorrupt != nil {
+			o.MetadataCorrupt()
 		}
 	}
 }

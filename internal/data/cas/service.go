@@ -35,7 +35,7 @@ type Peer interface {
 	Send(replica.Message)
 }
 
-// Config holds the dependencies of a [Service]. All fields are required, except for Now.
+// Config holds the dependencies of a [Service]. All fields are required, except for the last two.
 type Config struct {
 	View  func() *quorum.View // returns nil before the ring is known
 	Store Store
@@ -43,6 +43,8 @@ type Config struct {
 	Grace *cluster.Grace // held while a state is in memory or in a message
 	// Now returns the wall-clock time for expiry and for the stamps of requests. The default is time.Now.
 	Now func() time.Time
+	// MayHaveLostPromises reports whether the store has lost data and has not raised its floor since. The default is false.
+	MayHaveLostPromises func() bool
 }
 
 // Service serves the linearizable keys of a node. It is safe for concurrent use, and must be closed.
@@ -73,6 +75,9 @@ type counters struct{ reads, writes, submittedReads, prepares, proposals, refuse
 func New(cfg Config) *Service {
 	if cfg.Now == nil {
 		cfg.Now = time.Now
+	}
+	if cfg.MayHaveLostPromises == nil {
+		cfg.MayHaveLostPromises = func() bool { return false }
 	}
 	s := &Service{cfg: cfg, stop: make(chan struct{})}
 	s.mu.queues = map[string]*queue{}

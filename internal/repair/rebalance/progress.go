@@ -65,7 +65,11 @@ func (r *Reporter) Report(version uint64, allDrained bool) membership.Report {
 	if allDrained {
 		partitionsLeft = r.cfg.AntiEntropy.PartitionsToCopy(version)
 	}
-	report.Copied = allDrained && partitionsLeft == 0
+	pendingFloor := ""
+	if allDrained && partitionsLeft == 0 {
+		pendingFloor = r.cfg.AntiEntropy.PendingFloor(version)
+	}
+	report.Copied = allDrained && partitionsLeft == 0 && pendingFloor == ""
 	pendingHandoff := r.describePendingHandoff(v)
 	if allDrained && pendingHandoff == "" && hasLeft(v) && !r.cfg.Retire() {
 		pendingHandoff = "it is waiting for its clients to move to other members"
@@ -75,6 +79,8 @@ func (r *Reporter) Report(version uint64, allDrained bool) membership.Report {
 	switch {
 	case partitionsLeft > 0:
 		report.WaitReason, report.RemainingKeys = r.describePendingCopy(v)
+	case pendingFloor != "":
+		report.WaitReason = pendingFloor
 	case !allDrained:
 		report.WaitReason = "other members still have requests in flight that started before the change"
 	default:

@@ -19,6 +19,7 @@
 //   - The local replica reads and writes through a [Store].
 //   - Lists, backups and other readers of single partitions call [Guard.IsUnavailable] after they
 //     have read, because the read itself may uncover corruption.
+//   - The store asks [Guard.MayHaveLostData] before it votes on a linearizable key.
 //   - Readers of hints use [Guard.IfCurrent].
 //
 // The package also finds out at startup whether the store has lost writes ([Diagnose]), keeps the

@@ -23,6 +23,8 @@ type Epochs interface {
 type Tracker interface {
 	// IsRecovering reports whether a partition is recovering.
 	IsRecovering(partition uint16) bool
+	// MayHaveLostData is like IsRecovering, but is false for a new owner that is only copying the partition.
+	MayHaveLostData(partition uint16) bool
 	// MarkRecovering starts the recovery of a partition.
 	MarkRecovering(partition uint16)
 	// MarkAllRecovering starts the recovery of all partitions, even before the ring is known.
@@ -85,6 +87,13 @@ func (g *Guard) IsRecovering(partition uint16) bool { return g.tracker.IsRecover
 // or backups, because the partition is stale or recovering.
 func (g *Guard) IsUnavailable(partition uint16) bool {
 	return g.epochs.CheckPartition(partition) != nil || g.tracker.IsRecovering(partition)
+}
+
+// MayHaveLostData reports whether the store must not vote on the linearizable keys of a partition,
+// because the partition is stale or is recovering from data loss. A new owner votes while it copies.
+func (g *Guard) MayHaveLostData(partition uint16) bool {
+	// The order matters: revalidation marks partitions as recovering before the store stops being stale.
+	return g.epochs.CheckPartition(partition) != nil || g.tracker.MayHaveLostData(partition)
 }
 
 // UnavailablePartitions returns the unavailable partitions in ascending order, for a ring that has

@@ -13,6 +13,7 @@ import (
 
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/data/backup/archive"
+	"cartwheel/internal/data/register"
 	"cartwheel/vclock"
 )
 
@@ -96,7 +97,12 @@ func (q *Quarantine) appendItems(items []cluster.Item) error {
 
 // withFreshDots returns the values of o under the dots of a new random actor. The original clock also
 // covers the siblings that stay in the store, so restoring it would discard those siblings.
+//
+// A linearizable key keeps its form, because a restore never merges it.
 func withFreshDots(o vclock.Object) vclock.Object {
+	if register.Is(o) {
+		return o
+	}
 	values, dot := slices.Clone(o.Siblings), vclock.Dot{Actor: vclock.Actor{Run: rand.Uint64() | 1, Epoch: 1}}
 	for i := range values {
 		dot.Counter++
