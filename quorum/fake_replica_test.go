@@ -176,7 +176,13 @@ func (s *memStore) mint(m Mint) {
 	}
 	name := recordKey(m.For, m.Name)
 	rec := s.records[name]
-	if !rec.Object.HasRequest(m.Write.RequestID) {
+	if m.Update != nil {
+		if rec, err = s.updateLocked(name, m); err != nil {
+			s.mu.Unlock()
+			m.Done(vclock.Object{}, WriteReply{Err: err})
+			return
+		}
+	} else if !rec.Object.HasRequest(m.Write.RequestID) {
 		m.Write.Time = s.clock.Now(rec.Object.LatestTime())
 		rec = rec.Put(m.Write, s.actors)
 		s.records[name] = rec

@@ -73,7 +73,9 @@ type putClient struct {
 // onResult stores the put's result, counts the put as responded, and wakes the waiting goroutine.
 func (w *putClient) onResult(result PutResult, err error) {
 	w.result, w.err = result, err
-	w.c.stats.countResult(err)
+	if !hasReason(err, ReadFirst) { // runUpdate repeats such a put, so this is not its result.
+		w.c.stats.countResult(err)
+	}
 	w.c.markResponded()
 	// Close done last, because runPut reads the result without a lock.
 	close(w.done)

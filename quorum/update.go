@@ -41,9 +41,24 @@ func (c *Coordinator) runUpdate(ctx context.Context, r PutRequest, mayForward, a
 	}
 	result, err = c.runPut(ctx, &putOp{request: r, mayForward: mayForward, asFallback: asFallback, mustRead: true})
 	if err != nil && mayBeWritten {
-		return PutResult{Receipt: unknown.Receipt}, unknown
+		failure := afterUnknownOutcome(unknown, err)
+		return PutResult{Receipt: failure.Receipt}, failure
 	}
 	return result, err
+}
+
+// afterUnknownOutcome returns the error of an update whose second pass has failed with err. The first
+// pass has failed with first, and may have applied the update, so the outcome is unknown in any case.
+func afterUnknownOutcome(first *UnsatisfiedError, err error) *UnsatisfiedError {
+	if second, ok := errors.AsType[*UnsatisfiedError](err); ok {
+		failure := *second
+		failure.Written = true
+		return &failure
+	}
+	// err takes the place of the ReadFirst refusal, which means nothing to a client.
+	failure := *first
+	failure.Causes = append(slices.Clone(first.Causes[:len(first.Causes)-1]), err)
+	return &failure
 }
 
 // hasReason reports whether err is a refusal with the given reason, or has such a refusal as its
