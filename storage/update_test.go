@@ -1,0 +1,286 @@
+package storage
+
+import (
+	"errors"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"cartwheel/internal/data/crdt"
+	"cartwheel/vclock"
+)
+
+// openForUpdates opens a store that does not sync, because some tests apply hundreds of updates.
+func openForUpdates(t *testing.T, changes ...func(*Config)) *Store {
+	cfg := smallConfig(t.TempDir())
+	cfg.Durability = OS
+	for _, change := range changes {
+		change(&cfg)
+	}
+	return mustOpen(t, cfg)
+}
+
+// increment returns an update with the request id number id, or without a request id if id is 0.
+func increment(amount int64, id byte) *crdt.Update {
+	return &crdt.Update{Operation: crdt.Increment(amount), RequestID: vclock.RequestID{id}}
+}
+
+func setOperation(t *testing.T, body string) *crdt.Update {
+	op, _, err := crdt.ParseOperation(crdt.Set, []byte(body))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return &crdt.Update{Operation: op}
+}
+
+// submitUpdate waits for the result of an update, and checks that only a successful update is passed to Minted.
+func submitUpdate(t *testing.T, s *Store, k Key, u *crdt.Update, base *vclock.Object) (result vclock.Object, err error) {
+	t.Helper()
+	var minted vclock.Object
+	done := make(chan struct{})
+	s.Put(Put{Key: k, Update: u, Base: base, Minted: func(o vclock.Object) { minted = o },
+		Done: func(o vclock.Object, e error) { result, err = o, e; close(done) }})
+	if <-done; !minted.Equal(result) || minted.Missing() != (err != nil) {
+		t.Errorf("Minted got %v, but Done got %v and %v", minted.Clock, result.Clock, err)
+	}
+	return result, err
+}
+
+func mustUpdate(t *testing.T, s *Store, k Key, u *crdt.Update) vclock.Object {
+	t.Helper()
+	o, err := submitUpdate(t, s, k, u, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return o
+}
+
+func wantUpdateError(t *testing.T, s *Store, k Key, u *crdt.Update, base *vclock.Object, want error) {
+	t.Helper()
+	if _, err := submitUpdate(t, s, k, u, base); !errors.Is(err, want) {
+		t.Fatalf("got %v, want %v", err, want)
+	}
+}
+
+func wantTypedValue(t *testing.T, s *Store, k Key, want string) {
+	t.Helper()
+	o := mustGet(t, s, k)
+	v, err := crdt.Read(crdt.TypeOf(o), o, s.cfg.Now())
+	if err != nil || !v.Exists() || string(v.AppendJSON(nil)) != want {
+		t.Fatalf("the value is %s, want %s; the error is %v", v.AppendJSON(nil), want, err)
+	}
+}
+
+// displaceFromLedger adds 300 to a counter with concurrent increments, which are more than its ledger holds.
+func displaceFromLedger(t *testing.T, s *Store, k Key) {
+	var open sync.WaitGroup
+	for range 300 {
+		open.Add(1)
+		s.Put(Put{Key: k, Update: increment(1, 0), Done: func(_ vclock.Object, err error) {
+			if err != nil {
+				t.Error(err)
+			}
+			open.Done()
+		}})
+	}
+	open.Wait()
+}
+
+// updateElsewhere returns the object of another replica, which has applied only this update.
+func updateElsewhere(t *testing.T, run uint64, u *crdt.Update) vclock.Object {
+	now := time.Now()
+	r, _, err := crdt.Apply(vclock.Record{}, u, crdt.Replica{Actors: vclock.NewActors(run), Time: vclock.TimeOf(now), Now: now, MaxBytes: mib})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return r.Object
+}
+
+func TestUpdateRetryAfterTheLedgerHasForgottenIt(t *testing.T) {
+	s, k := openForUpdates(t), key("k")
+	mustUpdate(t, s, k, increment(1000, 1))
+	mustMerge(t, s, k, updateElsewhere(t, 1, increment(20_000, 2)))
+	displaceFromLedger(t, s, k)
+	before := mustGet(t, s, k)
+	if crdt.HasRequest(before, vclock.RequestID{1}) || crdt.HasRequest(before, vclock.RequestID{2}) {
+		t.Fatal("the ledger still has the requests")
+	}
+	mustUpdate(t, s, k, increment(1000, 1))
+	if after := mustUpdate(t, s, k, increment(20_000, 2)); !after.Equal(before) || s.Stats().Replays != 2 {
+		t.Errorf("the retries were applied: %v", after.Clock)
+	}
+	wantUpdateError(t, s, k, increment(7, 1), nil, crdt.ErrReused)
+	wantTypedValue(t, s, k, "21300")
+	mustUpdate(t, s, key("other"), increment(7, 1))
+	wantTypedValue(t, s, key("other"), "7")
+}
+
+func TestUpdateRetryAfterARestart(t *testing.T) {
+	s, k := openForUpdates(t), key("k")
+	mustUpdate(t, s, k, increment(5, 1))
+	mustClose(t, s)
+	s = mustOpen(t, smallConfig(s.cfg.Dir))
+	mustUpdate(t, s, k, increment(5, 1))
+	mustUpdate(t, s, k, increment(1, 2))
+	wantTypedValue(t, s, k, "6")
+}
+
+// The next update gets the dot of a rejected one. The store must not conclude that the rejected request was applied.
+func TestRejectedUpdateIsNotRemembered(t *testing.T) {
+	s := openForUpdates(t, func(c *Config) { c.MaxHintBytes = 8 << 10 })
+	k, filler := Key{Partition: 7, Name: "k", Hint: "owner"}, Key{Partition: 7, Name: "filler", Hint: "owner"}
+	mustUpdate(t, s, k, setOperation(t, `{}`))
+	digest := mustPut(t, s, filler, blindWrite(strings.Repeat("f", 3000))).Digest()
+	element := strings.Repeat("x", 5500)
+	large := setOperation(t, `{"add":"`+element+`"}`)
+	large.RequestID = vclock.RequestID{1}
+	wantUpdateError(t, s, k, large, nil, ErrHintsFull)
+	if o := mustUpdate(t, s, k, setOperation(t, `{"add":"a"}`)); o.Siblings[0].Dot.Counter != 2 {
+		t.Fatalf("the dot was not reused: %v", o.Clock)
+	}
+	mustDrop(t, s, filler, digest, true)
+	mustUpdate(t, s, k, large)
+	wantTypedValue(t, s, k, `["a","`+element+`"]`)
+}
+
+func TestMergeCancelsADuplicateIncrement(t *testing.T) {
+	for name, c := range map[string]struct {
+		hint string
+		cold bool
+		run  uint64 // of the other replica, which decides the attempt that is cancelled
+	}{
+		"local attempt":  {run: 1},
+		"remote attempt": {run: 1<<64 - 1},
+		"hint":           {run: 1, hint: "owner"},
+		"cold merge":     {run: 1, cold: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s, k := openForUpdates(t), Key{Partition: 7, Name: "k", Hint: c.hint}
+			mustUpdate(t, s, k, increment(1000, 1))
+			displaceFromLedger(t, s, k)
+			duplicate := updateElsewhere(t, c.run, increment(1000, 1))
+			for range 2 {
+				done := make(chan error, 1)
+				s.Merge(Merge{Key: k, Object: duplicate, Cold: c.cold, Done: func(err error) { done <- err }})
+				if err := <-done; err != nil {
+					t.Fatal(err)
+				}
+			}
+			if n := len(mustGet(t, s, k).Siblings); n != 3 {
+				t.Errorf("%d siblings, want both states and one correction", n)
+			}
+			wantTypedValue(t, s, k, "1300")
+			if o := mustUpdate(t, s, k, increment(1, 2)); len(o.Siblings) != 1 {
+				t.Errorf("%d siblings after an update", len(o.Siblings))
+			}
+			wantTypedValue(t, s, k, "1301")
+		})
+	}
+}
+
+func TestUpdateAsksForARead(t *testing.T) {
+	s, k := openForUpdates(t), key("k")
+	base := updateElsewhere(t, 1, setOperation(t, `{"add_all":["a","b","c"]}`))
+	ahead := setOperation(t, `{"remove":"a"}`)
+	ahead.Context, ahead.HasContext = base.Clock, true
+	wantUpdateError(t, s, k, ahead, nil, ErrReadFirst)
+	wantUpdateError(t, s, k, setOperation(t, `{"remove":"b"}`), nil, ErrReadFirst)
+	if o := mustGet(t, s, k); !o.Missing() {
+		t.Fatalf("a rejected update has stored %v", o)
+	}
+	wantUpdateError(t, s, k, ahead, &vclock.Object{}, nil) // The read has failed, so the removal is deferred.
+	wantUpdateError(t, s, k, setOperation(t, `{"remove":"x"}`), &base, crdt.ErrNotPresent)
+	wantTypedValue(t, s, k, `["b","c"]`) // The base of the rejected update stays.
+	wantUpdateError(t, s, k, setOperation(t, `{"remove":"b"}`), &base, nil)
+	wantTypedValue(t, s, k, `["c"]`)
+}
+
+func TestUpdateDoesNotResetAValueWhoseLifeWasExtended(t *testing.T) {
+	s, other, k := openForUpdates(t), openForUpdates(t), key("k")
+	expired := increment(5, 1)
+	expired.Expiry = time.Now().Add(-time.Hour).UnixMilli()
+	mustUpdate(t, s, k, expired)
+	wantUpdateError(t, s, k, increment(1, 2), nil, ErrReadFirst)
+	// The other replica has continued the value before it expired.
+	before := time.Now().Add(-2 * time.Hour)
+	extended, _, err := crdt.Apply(vclock.Record{Object: mustGet(t, s, k)}, increment(10, 3),
+		crdt.Replica{Actors: vclock.NewActors(1), Time: vclock.TimeOf(before), Now: before, MaxBytes: mib})
+	if err != nil {
+		t.Fatal(err)
+	}
+	mustMerge(t, other, k, mustGet(t, s, k))
+	wantUpdateError(t, s, k, increment(1, 2), &extended.Object, nil)
+	wantTypedValue(t, s, k, "16")
+	wantUpdateError(t, other, k, increment(1, 2), &vclock.Object{}, nil)
+	wantTypedValue(t, other, k, "1")
+}
+
+func TestUpdateLimits(t *testing.T) {
+	s, k := openForUpdates(t, func(c *Config) { c.MaxValueBytes = 1000 }), key("k")
+	wantUpdateError(t, s, k, setOperation(t, `{"add":"`+strings.Repeat("x", 1000)+`"}`), nil, crdt.ErrTooLarge)
+	mustPut(t, s, k, blindWrite("plain"))
+	wantUpdateError(t, s, k, increment(1, 1), nil, crdt.ErrWrongType)
+	if got := values(mustGet(t, s, k)); got != "plain" || s.Stats().Refused != 2 {
+		t.Errorf("the value is %q, and %d puts were refused", got, s.Stats().Refused)
+	}
+}
+
+func TestFullDiskAcceptsOnlyTypedDeletesAndRetries(t *testing.T) {
+	disk, k := newFakeDisk(t, 1<<30), key("k")
+	s := disk.open(disk.config())
+	mustUpdate(t, s, k, increment(5, 1))
+	mustClose(t, s)
+	disk.size.Store(16 * mib)
+	s = disk.open(disk.config())
+	fillUp(t, s, 0, blindWrite(strings.Repeat("v", 20_000)))
+	_, err := submitUpdate(t, s, k, increment(1, 2), nil)
+	wantNoSpace(t, "an increment", err)
+	mustUpdate(t, s, k, increment(5, 1))
+	wantTypedValue(t, s, k, "5")
+	wantUpdateError(t, s, k, &crdt.Update{Operation: crdt.Delete(crdt.Counter)}, &vclock.Object{}, nil)
+	if mustGet(t, s, k).Lives(time.Now(), false) {
+		t.Error("the counter was not deleted")
+	}
+}
+
+// The store has lost its share, so it must start a new one. Continuing the old one from 0 would lose increments.
+func TestUpdateOfACorruptRecordStartsANewShare(t *testing.T) {
+	s, k := openForUpdates(t), key("k")
+	replicated := mustUpdate(t, s, k, increment(1000, 1))
+	flipBit(t, s, recordKey(k))
+	s.cache = newCache(s.cfg.CacheBytes, s.cfg.DigestBytes)
+	mustUpdate(t, s, k, increment(1, 2))
+	wantTypedValue(t, s, k, "1")
+	mustUpdate(t, s, k, increment(1000, 1)) // The record lacks this request, although the history has it.
+	mustMerge(t, s, k, replicated)
+	wantTypedValue(t, s, k, "1001")
+}
+
+func TestCorruptBlockLimitsTheActorsOfAValue(t *testing.T) {
+	s, k := openForUpdates(t), key("k")
+	s.corruptBlocks.found.Store(true)
+	var accepted int
+	var err error
+	for err == nil && accepted < 1000 {
+		if _, err = submitUpdate(t, s, k, increment(1, 0), nil); err == nil {
+			accepted++
+		}
+	}
+	o := mustGet(t, s, k)
+	if v, _ := crdt.Read(crdt.Counter, o, time.Now()); !errors.Is(err, ErrCorrupt) || len(o.Clock) != maxActorsAfterCorruption ||
+		string(v.AppendJSON(nil)) != strconv.Itoa(accepted) {
+		t.Errorf("%d increments by %d actors give %s, and then %v", accepted, len(o.Clock), v.AppendJSON(nil), err)
+	}
+}
+
+func TestUpdateContextRevealsARollback(t *testing.T) {
+	s, k := openForUpdates(t), key("k")
+	first := mustUpdate(t, s, k, setOperation(t, `{"add":"a"}`)).Clock[0]
+	u := setOperation(t, `{"add":"b"}`)
+	u.Context, u.HasContext = vclock.Clock{{Actor: first.Actor, Counter: 2}}, true
+	if dot := mustUpdate(t, s, k, u).Siblings[0].Dot; dot.Actor.Run == first.Actor.Run {
+		t.Errorf("the update got the dot %v, although the client has already read a later dot of that run", dot)
+	}
+}
