@@ -142,7 +142,10 @@ func applyPowerLoss(log []byte, dirty int, random *rand.Rand) []byte {
 	border := lastTxn
 	last := (end + entryHeadBytes - 1) / pageBytes // Badger clears the header of the next entry, which may be in another page.
 	if folios := last/folioPages - lastTxn/pageBytes/folioPages + 1; folios*folioPages < dirty {
-		border = max(logHeaderBytes, (last-dirty+1)*pageBytes)
+		// The dirty pages may reach to the end of the last folio. The first dirty folio may begin with
+		// data that was synced before, which a power failure cannot destroy.
+		firstDirty := (last/folioPages+1)*folioPages - dirty
+		border = min(lastTxn, max(logHeaderBytes, (firstDirty+folioPages)*pageBytes))
 	}
 	for at := border; at < len(log) && at < end+pageBytes; {
 		next := min((at/pageBytes+1)*pageBytes, len(log))

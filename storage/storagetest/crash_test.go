@@ -8,20 +8,22 @@ import (
 	"testing"
 )
 
+// putTransaction fills log[at:end] with one entry, which is a whole transaction.
+func putTransaction(log []byte, at, end int) {
+	b := []byte{bitFinTxn, 0, 1}
+	b = binary.AppendUvarint(b, uint64(end-at-11)) // a length of two bytes
+	b = append(b, 0, 'k')
+	b = append(b, bytes.Repeat([]byte{'v'}, end-at-11)...)
+	copy(log[at:], binary.BigEndian.AppendUint32(b, crc32.Checksum(b, castagnoli)))
+}
+
 // A transaction that ends just before a page boundary also dirties the next page. That must not
 // cost a page of the previous transaction, which was synced.
 func TestPowerLossKeepsSyncedTransactions(t *testing.T) {
 	log := make([]byte, 8*pageBytes)
-	add := func(at, end int) { // one entry, which is a whole transaction
-		b := []byte{bitFinTxn, 0, 1}
-		b = binary.AppendUvarint(b, uint64(end-at-11)) // a length of two bytes
-		b = append(b, 0, 'k')
-		b = append(b, bytes.Repeat([]byte{'v'}, end-at-11)...)
-		copy(log[at:], binary.BigEndian.AppendUint32(b, crc32.Checksum(b, castagnoli)))
-	}
 	synced, end := 2*pageBytes+100, 3*pageBytes-5
-	add(logHeaderBytes, synced)
-	add(synced, end)
+	putTransaction(log, logHeaderBytes, synced)
+	putTransaction(log, synced, end)
 	if last, whole := scanLog(log); last != synced || whole != end {
 		t.Fatalf("the log has %d and %d, want %d and %d", last, whole, synced, end)
 	}
@@ -31,5 +33,27 @@ func TestPowerLossKeepsSyncedTransactions(t *testing.T) {
 		if !bytes.Equal(got[:synced], log[:synced]) {
 			t.Fatal("a synced transaction was cut")
 		}
+	}
+}
+
+// With many unsynced transactions, the first dirty page also holds the end of the synced ones.
+func TestPowerLossKeepsTheSyncedPartOfADirtyPage(t *testing.T) {
+	log, synced := make([]byte, 24*pageBytes), 2*pageBytes+100
+	putTransaction(log, logHeaderBytes, synced)
+	for at := synced; at < 17*pageBytes; at += pageBytes {
+		putTransaction(log, at, at+pageBytes)
+	}
+	lastTxn, _ := scanLog(log)
+	cutEarlier := false
+	for seed := range uint64(20) {
+		dirty := []int{16, 20}[seed%2] // the pages 2 to 17, or their whole folios
+		got := applyPowerLoss(bytes.Clone(log), dirty, rand.New(rand.NewPCG(seed, seed)))
+		if !bytes.Equal(got[:synced], log[:synced]) {
+			t.Fatal("a synced transaction was cut")
+		}
+		cutEarlier = cutEarlier || !bytes.Equal(got[:lastTxn], log[:lastTxn])
+	}
+	if !cutEarlier {
+		t.Error("only the last of the unsynced transactions was ever cut")
 	}
 }
