@@ -256,6 +256,10 @@ func (r *recovery) rollBackAndRestore() {
 	if ok {
 		r.c.reportTypedViolations(r.typed, r.typed.checkTyped())
 	}
+	// A revived value is a new operation, which the contexts of earlier reads do not cover.
+	for _, k := range r.typed.typedKeys {
+		k.reads = nil
+	}
 	r.backups = nil
 	r.model.rebase(current, true)
 }
