@@ -89,7 +89,13 @@ func newTypedClients(c *Cluster, h *History) (clients []*typedClient) {
 func (s *typedClient) run(until time.Time) {
 	for time.Now().Before(until) {
 		time.Sleep(time.Duration(s.rng.IntN(s.c.plan.maxThinkMillis)) * time.Millisecond)
-		s.step(s.randomOptions())
+		o := s.randomOptions()
+		if s.rng.IntN(3) == 0 {
+			// An impatient request succeeds on both sides of a network partition, and is soon forwarded to
+			// a second node. Both cases create concurrent siblings.
+			o.R, o.W, o.DW, o.PR, o.PW, o.Sloppy, o.RepairBefore, o.Timeout = 1, 1, 1, 0, 0, true, false, o.Timeout/4
+		}
+		s.step(o)
 	}
 }
 
