@@ -94,6 +94,7 @@ func Read(t Type, o vclock.Object, now time.Time) (Value, error) {
 func readValue(t Type, o vclock.Object, now time.Time, wanted sections) (Value, error) {
 	v, states, endless := Value{Type: t, state: &state{typ: t}}, 0, false
 	cutoff := expiryCutoff(o, now.UnixMilli())
+	var corrections []cancellation
 	for i := range o.Siblings {
 		sibling := &o.Siblings[i]
 		if hasExpired(sibling, cutoff) || sibling.Deleted && sibling.ContentType != t.ContentType() {
@@ -105,6 +106,11 @@ func readValue(t Type, o vclock.Object, now time.Time, wanted sections) (Value, 
 			continue
 		case err != nil:
 			return Value{}, err
+		case sibling.Deleted && len(s.clock) == 0 && len(s.deferred) == 0:
+			// This correction has only cancellations. There may be hundreds of corrections, and a join would copy the
+			// whole state for each of them.
+			corrections = append(corrections, s.cancelled...)
+			continue
 		}
 		if states++; states > 1 {
 			s = join(v.state, s)
@@ -114,6 +120,7 @@ func readValue(t Type, o vclock.Object, now time.Time, wanted sections) (Value, 
 			v.Expiry, endless = max(v.Expiry, sibling.Expiry), endless || sibling.Expiry == 0
 		}
 	}
+	v.state.addCancellations(corrections)
 	if states > 1 {
 		v.state.settle()
 	}
