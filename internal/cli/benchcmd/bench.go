@@ -52,6 +52,10 @@ With --r, --w or --local, the defaults change to --workload mixed:0.5, --keys 20
 node, --warm-up 500ms, --for 3s (plus 6s per fault), --staleness for 2s and --matrix classic. During
 a network partition, configurations with R+W>N are then also measured with strict quorums.
 
+The workloads increment, get-counter, set-add and get-set use the built-in bucket types counters and
+sets. --workload datatypes measures counters and sets next to plain objects with one configuration,
+and prints the ratios of their throughputs. It keeps the ordinary defaults even with --local.
+
 With --rate, the load is an open loop. Latency is measured from the scheduled start of each
 operation, so a stall shows in every operation that it delays.
 
@@ -62,6 +66,7 @@ See docs/measure/benchmark.md.`,
 		Example: `  cartwheel bench --local 3 --latency regions --during kill --report report.html
   cartwheel bench --local 5 --n 3,5 --r 1,quorum --w 1,quorum --latency zones
   cartwheel bench --local 5 --r 2 --w 2 --during partition
+  cartwheel bench --local 3 --workload datatypes
 
   export CARTWHEEL_ENDPOINT=http://10.0.0.1:8098,http://10.0.0.2:8098,http://10.0.0.3:8098
   cartwheel bench --r 1,2,3 --w 1,2,3

@@ -51,13 +51,14 @@ func addBenchFlags(f *pflag.FlagSet, o *benchOptions) {
 		"`configurations` to measure instead of --r and --w, such as \"r=1,w=1 r=2,w=2\", classic or all")
 	f.StringSliceVar(&o.cfg.Quorums, "quorum", nil, "`kinds` of quorum to measure: sloppy, strict, or sloppy,strict (default: sloppy)")
 
-	workloads := strings.Join(workload.Names(), ", ")
+	workloads := strings.Join(append(workload.Names(), bench.CompareDataTypes), ", ")
 	f.StringVar(&o.cfg.Workload, "workload", defaults.Workload,
 		"workload to run: "+strings.Replace(workloads, "mixed:0.8", "mixed:SHARE (SHARE is the fraction of reads, such as 0.8)", 1))
 	f.Int64Var(&o.cfg.Keys, "keys", defaults.Keys, "number of keys")
 	f.StringVar(&o.cfg.Distribution, "distribution", "", "key distribution: "+
-		strings.Join(workload.Distributions(), ", ")+" (default: set by the workload; uniform for put, get and mixed)")
+		strings.Join(workload.Distributions(), ", ")+" (default: set by the workload; uniform except for ycsb)")
 	f.StringVar(&o.cfg.Value, "value", defaults.Value, "value size in bytes, or a range such as 100-4096")
+	f.IntVar(&o.cfg.Elements, "elements", defaults.Elements, "number of 16-byte elements in each set, for the workloads set-add and get-set")
 	f.IntVar(&o.cfg.Clients, "clients", defaults.Clients, "number of connections, each with one request in flight")
 	f.Float64Var(&o.cfg.Rate, "rate", 0, "total operations per second, regardless of response times (default: as fast as possible)")
 	f.DurationVar(&o.cfg.WarmUp, "warm-up", bench.DefaultWarmUp, "duration of the unmeasured warm-up before each configuration")
@@ -101,7 +102,7 @@ func (o *benchOptions) complete(f *pflag.FlagSet, remote *connect.Remote) (err e
 	if f.Changed("matrix") || len(o.cfg.R)+len(o.cfg.W) == 0 {
 		o.cfg.Matrix = strings.Join(o.matrix, " ")
 	}
-	if f.Changed("r") || f.Changed("w") || o.cfg.Local {
+	if (f.Changed("r") || f.Changed("w") || o.cfg.Local) && o.cfg.Workload != bench.CompareDataTypes {
 		o.useComparisonDefaults(f)
 	}
 	if err := o.validate(f); err != nil {
@@ -178,6 +179,9 @@ func (o *benchOptions) validate(f *pflag.FlagSet) error {
 	}
 	if f.Changed("staleness-for") && !o.cfg.Staleness {
 		errs = append(errs, errors.New("--staleness-for requires --staleness"))
+	}
+	if w, err := workload.Parse(o.cfg.Workload); f.Changed("elements") && (err != nil || w.DataType() != workload.Set) {
+		errs = append(errs, errors.New("--elements requires --workload set-add or --workload get-set"))
 	}
 	// Check the output paths now, so that a bad path does not waste the measurement.
 	if o.json != stdoutPath {

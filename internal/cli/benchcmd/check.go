@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -27,7 +26,22 @@ type checkOptions struct {
 	keep   bool
 }
 
-// allWorkloads is the value of --workload that selects every workload.
+// expandWorkloads replaces the names of groups in the value of --workload. "all" stands for the
+// workloads on plain objects, and "datatypes" for the workloads on data types.
+func expandWorkloads(names []string) []string {
+	for _, group := range []struct {
+		name    string
+		members []string
+	}{{allWorkloads, check.Workloads()}, {"datatypes", check.TypedWorkloads()}} {
+		if slices.Contains(names, group.name) {
+			others := slices.DeleteFunc(names, func(name string) bool { return name == group.name || slices.Contains(group.members, name) })
+			names = append(others, group.members...)
+		}
+	}
+	return names
+}
+
+// allWorkloads is the default of --workload.
 const allWorkloads = "all"
 
 // newCheckCmd returns "check", which runs workloads against a cluster, or reads a saved history,
@@ -48,6 +62,12 @@ consistency violations. The workloads are:
   session   Uses strict quorums. A client must always see its own earlier reads and writes.
   lww       Runs the sets workload on a last-write-wins bucket. Lost elements are counted, but
             are not violations.
+
+The workloads on data types run only if --workload names them, or the group datatypes. Their clients
+retry each request with one request id, at any node, until the request is acknowledged.
+
+  typed-counter  Increments counters. The sum must equal the number of acknowledged increments.
+  typed-set      Adds and removes elements. No add may be lost, and no removed element may return.
 
 Every workload also sends some requests with strict quorums (pr, pw or sloppy_quorum=false). A
 strict read must return every strict write that was acknowledged before the read started.
@@ -70,7 +90,7 @@ See docs/measure/fault-injection.md.`,
 	f.IntVar(&o.cfg.HotKeys, "hot-keys", normal.HotKeys, "number of hot keys, which together receive half of all operations")
 	f.Uint64Var(&o.cfg.Seed, "seed", 0, "random `seed` for the clients and the faults (default: a random number, which is printed)")
 	f.StringSliceVar(&o.cfg.Workloads, "workload", []string{allWorkloads}, "comma-separated `workloads` to run: sets, register, counter, "+
-		"session, lww or all")
+		"session, lww, all (these five), typed-counter, typed-set or datatypes (these two)")
 	f.StringVar(&o.cfg.Prefix, "bucket-prefix", normal.Prefix, "prefix for the names of the test buckets")
 	f.StringVar(&o.cfg.History, "history", "", "write the history as JSON lines to this `file` (default: a temporary file that is kept after "+
 		"a violation)")
@@ -93,9 +113,7 @@ See docs/measure/fault-injection.md.`,
 			return err
 		}
 		o.cfg.Endpoints, o.cfg.TLS, o.cfg.Token = to.Endpoints, to.TLS, to.Token
-		if slices.Contains(o.cfg.Workloads, allWorkloads) {
-			o.cfg.Workloads = check.Workloads()
-		}
+		o.cfg.Workloads = expandWorkloads(o.cfg.Workloads)
 		// Validate before the run applies its defaults, which would silently replace a zero that
 		// the user has typed.
 		if err := o.cfg.Validate(); err != nil {
@@ -155,7 +173,7 @@ func runCheck(cmd *cobra.Command, remote *connect.Remote, o checkOptions) error 
 	case err == nil && !o.keep:
 		dropTestBuckets(cmd, remote, run.Buckets())
 	case !o.asJSON && (report != nil || path != ""):
-		output.Warn(stderr, `the test buckets were kept; use "cartwheel bucket drop" to remove %s`, strings.Join(run.Buckets(), ", "))
+		output.Warn(stderr, `the test buckets were kept; use "cartwheel bucket drop" to remove %s`, listBuckets(run.Buckets()))
 	}
 	return err
 }

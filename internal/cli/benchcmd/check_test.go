@@ -237,6 +237,7 @@ func TestCheckRejectsInvalidInput(t *testing.T) {
 		{[]string{"--for", "-1s"}, exit.Usage, "--for -1s is not"},
 		{[]string{"--workload", "sets,nope"}, exit.Usage, `unknown workload "nope"`},
 		{[]string{"--workload", "sets,sets"}, exit.Usage, "listed twice"},
+		{[]string{"--workload", "all,datatypes", "--for", "24h"}, exit.Usage, "at most 12h0m0s for the workload typed-set"},
 		{[]string{"extra"}, exit.Usage, "unexpected argument"},
 		{[]string{"--judge", "x", "--seed", "1"}, exit.Usage, "--seed cannot be combined with --judge"},
 		{[]string{"--judge", missing}, exit.Failed, "no such file"},

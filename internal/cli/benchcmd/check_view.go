@@ -35,6 +35,9 @@ func renderCheck(p output.Palette, r *check.Report, path string) string {
 	}
 	output.AppendTable(&b, rows)
 	for _, w := range r.Workloads {
+		if w.Typed != nil {
+			b.WriteString(w.Name + ": " + describeTyped(w.Typed) + "\n")
+		}
 		if w.LastWriteWins && w.Acknowledged > 0 {
 			b.WriteString(p.Warn.Sprintf("%s: last-write-wins lost %d of %d acknowledged adds (%.1f%%), which is not a violation",
 				w.Name, w.Lost, w.Acknowledged, 100*float64(w.Lost)/float64(w.Acknowledged)) + "\n")
@@ -47,6 +50,20 @@ func renderCheck(p output.Palette, r *check.Report, path string) string {
 	}
 	b.WriteByte('\n')
 	return b.String()
+}
+
+// describeTyped summarizes the final state, the requests and the verdict of a workload on a data type.
+func describeTyped(t *check.TypedReport) string {
+	state := fmt.Sprintf("the sum is %d after %s", t.Total, output.Plural(t.Acknowledged, "acknowledged increment"))
+	if t.DataType == "set" {
+		state = fmt.Sprintf("%s after %s and %s", output.Plural(t.Total, "element"),
+			output.Plural(t.Acknowledged-t.Removes, "acknowledged add"), output.Plural(t.Removes, "remove"))
+	}
+	if t.Readded > 0 {
+		state += fmt.Sprintf(", including %d that a second attempt added again", t.Readded)
+	}
+	return fmt.Sprintf("%s (unknown: %d, retries: %d, requests retried after the load: %d); verdict: %s",
+		state, t.Unknown, t.Retries, t.RetriedAfter, t.Verdict)
 }
 
 // appendViolations lists the violations, with a separate limit for each kind. One bad read can be

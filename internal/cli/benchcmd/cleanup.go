@@ -19,10 +19,10 @@ import (
 // dropTestBuckets drops the temporary buckets of a run and resets their properties. It stops at the
 // first failure, and then only prints a warning with the remaining buckets, so that the exit code
 // stays that of the run.
-func dropTestBuckets(cmd *cobra.Command, remote *connect.Remote, buckets []string) {
+func dropTestBuckets(cmd *cobra.Command, remote *connect.Remote, buckets []client.Bucket) {
 	err := remote.WithClient(func(c *client.Client) error {
 		for ; len(buckets) > 0; buckets = buckets[1:] {
-			bucket := client.Bucket{Name: buckets[0]}
+			bucket := buckets[0]
 			// Use a cutoff in the future, so that all keys are dropped even if the nodes' clocks
 			// are ahead.
 			if _, err := datacmd.DropWithProgress(cmd, c, bucket, time.Now().AddDate(1, 0, 0)); err != nil {
@@ -36,8 +36,20 @@ func dropTestBuckets(cmd *cobra.Command, remote *connect.Remote, buckets []strin
 	})
 	if err != nil {
 		output.Warn(cmd.ErrOrStderr(), `could not drop the test buckets (%s); use "cartwheel bucket drop" to remove %s`,
-			errmsg.Brief(err), strings.Join(buckets, ", "))
+			errmsg.Brief(err), listBuckets(buckets))
 	}
+}
+
+// listBuckets lists the buckets as "cartwheel bucket drop" accepts them.
+func listBuckets(buckets []client.Bucket) string {
+	var names []string
+	for _, b := range buckets {
+		if b.Type != "" {
+			b.Name += " --type " + b.Type
+		}
+		names = append(names, b.Name)
+	}
+	return strings.Join(names, ", ")
 }
 
 // resetProperties resets a bucket's properties. It ignores a conflict, which means that the bucket

@@ -15,6 +15,16 @@ type bucketGroup struct {
 	n              int
 	props          map[string]any
 	configurations []result.Levels
+	load           loadPlan // set by withLoads
+}
+
+// planGroups returns the groups that a run measures on the given cluster, each with its load.
+func (c Config) planGroups(p plan, prefix string, cluster result.Cluster) ([]bucketGroup, error) {
+	groups, err := c.groupByBucket(p.matrix, prefix, cluster)
+	if err != nil {
+		return nil, err
+	}
+	return withLoads(groups, p.loads)
 }
 
 // groupByBucket expands the matrix and assigns its configurations to buckets, one for each N. The

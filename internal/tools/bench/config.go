@@ -26,10 +26,11 @@ type Config struct {
 	Targets      []string
 	TLS          *tls.Config   // for https targets; by default, trusts the system's CAs
 	Token        string        // optional; an admin token, because the run creates buckets
-	Workload     string        // a name that workload.Parse accepts; default "put"
+	Workload     string        // a name that workload.Parse accepts, or CompareDataTypes; default "put"
 	Keys         int64         // number of keys; default 10,000
 	Distribution string        // key distribution; by default, that of the workload
 	Value        string        // value size in bytes, or a range "100-4096"; default "1024"
+	Elements     int           // size of each set in the workloads on sets; default 100
 	Clients      int           // number of connections; default 64
 	Rate         float64       // operations per second in an open loop, or 0 for a closed loop
 	WarmUp       time.Duration // unmeasured time before each configuration; default 0
@@ -80,7 +81,7 @@ func (c Config) WithDefaults() Config {
 	if len(c.R)+len(c.W) == 0 {
 		c.Matrix = cmp.Or(c.Matrix, MatrixDefault)
 	}
-	c.Prefix = cmp.Or(c.Prefix, "bench")
+	c.Prefix, c.Elements = cmp.Or(c.Prefix, "bench"), cmp.Or(c.Elements, 100)
 	c.Keys, c.Clients, c.Timeout = cmp.Or(c.Keys, 10_000), cmp.Or(c.Clients, 64), cmp.Or(c.Timeout, 10*time.Second)
 	c.For, c.StalenessFor = cmp.Or(c.For, 10*time.Second), cmp.Or(c.StalenessFor, 5*time.Second)
 	return c
@@ -100,17 +101,27 @@ func (c Config) ValidateFor(members, n int) error {
 	if err != nil {
 		return err
 	}
-	_, err = c.groupByBucket(p.matrix, "", result.Cluster{Members: members, N: n})
+	_, err = c.planGroups(p, "", result.Cluster{Members: members, N: n})
 	return err
 }
 
 // plan holds the parsed and validated form of a Config.
 type plan struct {
 	addresses []string // host:port of each of Config.Targets, in the same order
-	workload  workload.Workload
-	keys      workload.Keys
-	sizes     workload.Sizes
 	matrix    Matrix
+	// loadPlan is the load that the flags describe. With CompareDataTypes, it has no workload.
+	loadPlan
+	loads []loadPlan // the loads to measure
+}
+
+// loadPlan describes the operations, keys and values of one load.
+type loadPlan struct {
+	name     string // empty if the run has only this load
+	baseline string // the name of the load with which this load is compared, if any
+	workload workload.Workload
+	keys     workload.Keys
+	sizes    workload.Sizes
+	elements int
 }
 
 // parsePlan parses and validates c. It returns all errors that it finds, joined.
@@ -134,18 +145,9 @@ func (c Config) parsePlan() (p plan, err error) {
 		failIf(isHTTPS(target) != isHTTPS(c.Targets[0]), "the targets %q and %q: either all targets must use https, or none", c.Targets[0], target)
 		p.addresses = append(p.addresses, address)
 	}
-	p.workload, err = workload.Parse(c.Workload)
-	addError(err)
-	distribution := c.Distribution
-	if distribution == "" && err == nil {
-		distribution = p.workload.Distribution()
-	}
-	if err == nil || c.Distribution != "" {
-		p.keys, err = workload.ParseKeys(distribution, c.Keys)
+	for _, err := range c.parseLoads(&p) {
 		addError(err)
 	}
-	p.sizes, err = workload.ParseSizes(c.Value)
-	addError(err)
 	failIf(c.Clients < 1 || c.Clients > 20_000, "%d clients: choose from 1 to 20000", c.Clients)
 	failIf(!(c.Rate >= 0 && c.Rate <= 1e7), "a rate of %v per second: choose up to 10 million, or 0 to send requests as fast as possible", c.Rate)
 	failIf(c.WarmUp < 0 || c.WarmUp > maxDuration, "--warm-up %v: choose from 0 to %s", c.WarmUp, maxDurationText)
@@ -162,6 +164,32 @@ func (c Config) parsePlan() (p plan, err error) {
 		errs = append(errs, c.checkN(p.matrix)...)
 	}
 	return p, errors.Join(append(errs, c.checkFaults()...)...)
+}
+
+// parseLoads sets p.loadPlan and p.loads. The returned errors may include nil.
+func (c Config) parseLoads(p *plan) (errs []error) {
+	var workloadErr, keysErr, sizesErr error
+	distribution, compares := workload.Uniform, c.Workload == CompareDataTypes
+	if !compares {
+		p.workload, workloadErr = workload.Parse(c.Workload)
+		distribution = cmp.Or(p.workload.Distribution(), distribution)
+	}
+	p.keys, keysErr = workload.ParseKeys(cmp.Or(c.Distribution, distribution), c.Keys)
+	p.sizes, sizesErr = workload.ParseSizes(c.Value)
+	p.elements = c.Elements
+	p.loads, errs = []loadPlan{p.loadPlan}, []error{workloadErr, keysErr, sizesErr}
+	if p.workload.DataType() == workload.Set && (c.Elements < 1 || c.Elements > workload.MaxElements) {
+		errs = append(errs, fmt.Errorf("--elements %d: choose from 1 to %d", c.Elements, workload.MaxElements))
+	}
+	if compares && (c.Staleness || len(c.During) > 0 || c.Rate > 0) {
+		errs = append(errs, fmt.Errorf("--workload %s compares throughput, so it cannot be combined with --staleness, --during or --rate", c.Workload))
+	}
+	if compares && keysErr == nil {
+		var err error
+		p.loads, err = comparisonLoads(p.keys, p.sizes)
+		errs = append(errs, err)
+	}
+	return errs
 }
 
 // buildMatrix returns the requested configurations. They come either from c.Matrix or from c.R and

@@ -1,6 +1,7 @@
 package bench
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -25,7 +26,9 @@ type fakeCluster struct {
 	objects map[string][]byte // by path
 	props   map[string]string // request bodies by path
 	queries map[string]int    // number of object requests by method and query
-	refuse  func(method, query string) int
+	// operations has the bodies of all POST requests but the first to each key, which is in objects.
+	operations map[string]bool
+	refuse     func(method, query string) int
 }
 
 type fakeNode struct {
@@ -42,7 +45,7 @@ func (n *fakeNode) address() string { return strings.TrimPrefix(n.url, "http://"
 // startCluster starts count fake nodes, named n1, n2 and so on, with N=3.
 func startCluster(t *testing.T, count int) *fakeCluster {
 	t.Helper()
-	c := &fakeCluster{objects: map[string][]byte{}, props: map[string]string{}, queries: map[string]int{}}
+	c := &fakeCluster{objects: map[string][]byte{}, props: map[string]string{}, queries: map[string]int{}, operations: map[string]bool{}}
 	for i := range count {
 		n := &fakeNode{cluster: c}
 		n.status = map[string]any{
@@ -77,7 +80,7 @@ func (n *fakeNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		_, _ = io.WriteString(w, text)
 	case strings.HasSuffix(path, "/props"):
 		n.cluster.serveProperties(w, r, body)
-	case strings.HasPrefix(path, "/buckets/"):
+	case strings.Contains(path, "/buckets/"):
 		n.requests.Add(1)
 		n.cluster.serveObject(w, r, body)
 	default:
@@ -105,7 +108,8 @@ func (c *fakeCluster) serveProperties(w http.ResponseWriter, r *http.Request, bo
 		w.WriteHeader(http.StatusNoContent)
 		return
 	}
-	_, _ = io.WriteString(w, c.props[r.URL.Path])
+	typ, _, _ := strings.Cut(r.URL.Path, "/buckets/") // A bucket without properties has those of its type.
+	_, _ = io.WriteString(w, cmp.Or(c.props[r.URL.Path], c.props[typ+"/props"]))
 }
 
 func (c *fakeCluster) serveObject(w http.ResponseWriter, r *http.Request, body []byte) {
@@ -119,7 +123,12 @@ func (c *fakeCluster) serveObject(w http.ResponseWriter, r *http.Request, body [
 		}
 	}
 	w.Header().Set("X-Cartwheel-Receipt", "replicas=2 primaries=2 fallbacks=0 durable=2 n=3 ring=1")
-	if r.Method == http.MethodPut {
+	if _, exists := c.objects[r.URL.Path]; exists && r.Method == http.MethodPost {
+		c.operations[string(body)] = true
+		w.WriteHeader(http.StatusNoContent)
+		return
+	}
+	if r.Method != http.MethodGet {
 		c.objects[r.URL.Path] = body
 		w.WriteHeader(http.StatusNoContent)
 		return

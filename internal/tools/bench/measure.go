@@ -29,12 +29,12 @@ func timelineInterval(length time.Duration) time.Duration {
 // measureConfiguration runs the load with one combination of N, R and W. If the run injects faults,
 // it then waits for the cluster to recover. Finally it measures stale reads if Config.Staleness is
 // set. members is the number of nodes in the cluster.
-func (r *Run) measureConfiguration(ctx context.Context, bucket string, members int, levels result.Levels) (cell result.Cell, err error) {
+func (r *Run) measureConfiguration(ctx context.Context, s bucketGroup, members int, levels result.Levels) (cell result.Cell, err error) {
 	cell = result.Cell{Name: ConfigurationName(levels), Levels: levels, Overlap: quorumsOverlap(levels), Seconds: r.cfg.For.Seconds()}
 	cell.EffectiveR, cell.EffectiveW = effectiveQuorums(levels)
-	access := r.cfg.bucketAccess(r.plan.addresses, bucket)
+	access := r.cfg.bucketAccess(r.plan.addresses, s.bucket)
 	access.GetQuery, access.PutQuery = QueryStrings(levels)
-	if err := r.runLoad(ctx, access, &cell); err != nil {
+	if err := r.runLoad(ctx, s.load, access, &cell); err != nil {
 		return cell, err
 	}
 	if len(r.cfg.During) > 0 {
@@ -51,9 +51,9 @@ func (r *Run) measureConfiguration(ctx context.Context, bucket string, members i
 
 // loadConfig returns the parameters of the load, which are the same for every configuration except
 // for access.
-func (r *Run) loadConfig(access load.Access) load.Config {
+func (r *Run) loadConfig(l loadPlan, access load.Access) load.Config {
 	return load.Config{
-		Access: access, Workload: r.plan.workload, Keys: r.plan.keys, Sizes: r.plan.sizes,
+		Access: access, Workload: l.workload, Keys: l.keys, Sizes: l.sizes, Elements: l.elements,
 		Clients: r.cfg.Clients, Rate: r.cfg.Rate, WarmUp: r.cfg.WarmUp, For: r.cfg.For, Interval: timelineInterval(r.cfg.For), Seed: r.cfg.Seed,
 	}
 }
@@ -61,7 +61,7 @@ func (r *Run) loadConfig(access load.Access) load.Config {
 // runLoad runs the load of one configuration and injects the planned faults. It stores the
 // latencies, the fault events and the resource usage in cell. If a fault cannot be injected or
 // undone, it aborts the load and returns that error.
-func (r *Run) runLoad(ctx context.Context, access load.Access, cell *result.Cell) error {
+func (r *Run) runLoad(ctx context.Context, planned loadPlan, access load.Access, cell *result.Cell) error {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	var wg sync.WaitGroup
@@ -78,7 +78,7 @@ func (r *Run) runLoad(ctx context.Context, access load.Access, cell *result.Cell
 	var before usageSample
 	afterWarmUp(func() { before = r.meter.takeSample(ctx) })
 	var faultErr error
-	c := r.loadConfig(access)
+	c := r.loadConfig(planned, access)
 	if len(r.cfg.During) > 0 {
 		c.Baseline = faultLength(r.cfg.For, len(r.cfg.During))
 		afterWarmUp(func() {

@@ -22,9 +22,9 @@ const (
 // preloading over a slow network would take minutes.
 const minPreloadClients = 64
 
-// prepareBucket creates the bucket of s, adds it to r.createdBuckets, and waits until every target
-// has its properties. It then writes the keys of the availability probes, and preloads the keys of
-// the load unless the bucket has a single, write-only configuration.
+// prepareBucket creates the bucket of s. It then writes the keys of the availability probes, and
+// preloads the keys of the load if that is necessary. A load on a data type uses a second bucket with
+// the same name in a typed bucket type, because the probes write plain objects.
 func (r *Run) prepareBucket(ctx context.Context, s bucketGroup) error {
 	r.setPhase("creating the bucket " + s.bucket)
 	api, err := client.New(client.Config{Endpoints: r.cfg.Targets, TLS: r.cfg.TLS, Token: r.cfg.Token})
@@ -32,32 +32,41 @@ func (r *Run) prepareBucket(ctx context.Context, s bucketGroup) error {
 		return err
 	}
 	defer api.Close()
-	if err := api.SetProperties(ctx, client.Bucket{Name: s.bucket}, s.props); err != nil {
-		return fmt.Errorf("bench: create the bucket %s: %w", s.bucket, err)
+	if err := r.createBucket(ctx, api, client.Bucket{Name: s.bucket}, s.props); err != nil {
+		return err
 	}
-	r.createdBuckets = append(r.createdBuckets, s.bucket)
-	for _, target := range r.cfg.Targets {
-		if err := r.awaitProperties(ctx, target, s); err != nil {
+	if s.load.workload.DataType() != "" {
+		if err := r.createTypedBucket(ctx, api, s); err != nil {
 			return err
 		}
 	}
 	if err := r.prepareProbes(ctx, s.bucket); err != nil {
 		return err
 	}
-	if mix := r.plan.workload.Mix(); mix["get"]+mix["update"] == 0 && len(s.configurations) == 1 {
-		// A single write-only load needs no existing keys, and no later configuration has to start
-		// from the same state.
+	if s.load.workload.Mix()["put"] == 1 && len(s.configurations) == 1 && len(r.plan.loads) == 1 {
+		// A single load of puts needs no existing keys, and no other measurement has to start from
+		// the same state.
 		return nil
 	}
 	r.preloaded.Store(0)
-	r.withLock(func() { r.progress.Phase, r.progress.Keys = "writing the keys", r.plan.keys.Len() })
+	r.withLock(func() { r.progress.Phase, r.progress.Keys = "writing the keys", s.load.keys.Len() })
 	defer r.withLock(func() { r.progress.Keys = 0 })
-	fill := r.loadConfig(r.cfg.bucketAccess(r.plan.addresses, s.bucket))
+	fill := r.loadConfig(s.load, r.cfg.bucketAccess(r.plan.addresses, s.bucket))
 	fill.Clients = max(fill.Clients, minPreloadClients)
 	if err := load.Fill(ctx, fill, &r.preloaded); err != nil {
 		return fmt.Errorf("bench: write the keys with the default quorum: %w", err)
 	}
 	return nil
+}
+
+// createBucket sets the properties of a bucket, adds the bucket to r.createdBuckets, and waits until
+// every target has the properties.
+func (r *Run) createBucket(ctx context.Context, api *client.Client, bucket client.Bucket, props map[string]any) error {
+	if err := api.SetProperties(ctx, bucket, props); err != nil {
+		return fmt.Errorf("bench: create the bucket %s: %w", bucket, err)
+	}
+	r.createdBuckets = append(r.createdBuckets, bucket)
+	return r.awaitProperties(ctx, bucket, props)
 }
 
 // prepareProbes replaces r.probes with a new availability probe for each fault, and writes the keys
@@ -74,9 +83,18 @@ func (r *Run) prepareProbes(ctx context.Context, bucket string) error {
 	return nil
 }
 
-// awaitProperties waits until the target has the properties of the bucket of s. It fails after
-// propertiesTimeout.
-func (r *Run) awaitProperties(ctx context.Context, target string, s bucketGroup) error {
+// awaitProperties waits until the bucket has the given properties on every target.
+func (r *Run) awaitProperties(ctx context.Context, bucket client.Bucket, props map[string]any) error {
+	for _, target := range r.cfg.Targets {
+		if err := r.awaitPropertiesAt(ctx, target, bucket, props); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// awaitPropertiesAt is like awaitProperties for one target. It fails after propertiesTimeout.
+func (r *Run) awaitPropertiesAt(ctx context.Context, target string, bucket client.Bucket, props map[string]any) error {
 	c, err := r.cfg.newNodeClient(target)
 	if err != nil {
 		return err
@@ -85,8 +103,8 @@ func (r *Run) awaitProperties(ctx context.Context, target string, s bucketGroup)
 	ctx, cancel := context.WithTimeout(ctx, propertiesTimeout)
 	defer cancel()
 	for {
-		have, err := c.Properties(ctx, client.Bucket{Name: s.bucket})
-		for name, want := range s.props {
+		have, err := c.Properties(ctx, bucket)
+		for name, want := range props {
 			if err == nil && fmt.Sprint(have[name]) != fmt.Sprint(want) {
 				err = fmt.Errorf("its property %s is %v instead of %v", name, have[name], want)
 			}
@@ -95,7 +113,7 @@ func (r *Run) awaitProperties(ctx context.Context, target string, s bucketGroup)
 			return nil
 		}
 		if timeutil.Sleep(ctx, pollInterval) != nil {
-			return fmt.Errorf("bench: %s has not received the properties of the bucket %s: %w", target, s.bucket, err)
+			return fmt.Errorf("bench: %s has not received the properties of the bucket %s: %w", target, bucket, err)
 		}
 	}
 }

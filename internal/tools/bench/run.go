@@ -1,6 +1,7 @@
 package bench
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/hex"
@@ -8,14 +9,17 @@ import (
 	"fmt"
 	"maps"
 	"runtime"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"cartwheel/client"
 	"cartwheel/internal/tools/bench/availability"
 	"cartwheel/internal/tools/bench/load"
 	"cartwheel/internal/tools/bench/result"
+	"cartwheel/internal/tools/bench/workload"
 )
 
 // Run is one run of the benchmark. Create it with [New], and call Do once.
@@ -27,7 +31,7 @@ type Run struct {
 	faults       *faultInjector        // nil without a chaos controller
 	probes       []*availability.Probe // one for each fault, in the current bucket
 
-	createdBuckets []string
+	createdBuckets []client.Bucket
 	preloaded      atomic.Int64 // number of keys written to the bucket that is being prepared
 
 	// mu guards the following fields, which Progress reads.
@@ -96,8 +100,8 @@ func (r *Run) Progress() Progress {
 	return p
 }
 
-// Buckets returns the names of the buckets that Do has created. Call it after Do has returned.
-func (r *Run) Buckets() []string { return r.createdBuckets }
+// Buckets returns the buckets that Do has created. Call it after Do has returned.
+func (r *Run) Buckets() []client.Bucket { return r.createdBuckets }
 
 func fromMicros(v float64) time.Duration { return time.Duration(v * float64(time.Microsecond)) }
 
@@ -119,7 +123,7 @@ func (r *Run) Do(ctx context.Context) (*result.Run, error) {
 	if err != nil {
 		return nil, err
 	}
-	groups, err := r.cfg.groupByBucket(r.plan.matrix, r.bucketPrefix, surveyed.cluster)
+	groups, err := r.cfg.planGroups(r.plan, r.bucketPrefix, surveyed.cluster)
 	if err != nil {
 		return nil, err
 	}
@@ -138,6 +142,7 @@ func (r *Run) Do(ctx context.Context) (*result.Run, error) {
 	out := r.newResult(surveyed, groups)
 	out.Began = start
 	err = r.measureAll(ctx, groups, out)
+	out.Ratios = throughputRatios(r.plan.loads, out.Cells)
 	out.Seconds = time.Since(start).Seconds()
 	if len(out.Cells) == 0 && err != nil {
 		if problem := out.Cluster.Problem; problem != "" && ctx.Err() == nil {
@@ -167,21 +172,44 @@ func (r *Run) newResult(surveyed *survey, groups []bucketGroup) *result.Run {
 		buckets, ns = append(buckets, s.bucket), append(ns, s.n)
 	}
 	props := maps.Clone(groups[0].props)
-	if len(ns) > 1 {
+	if ns = slices.Compact(ns); len(ns) > 1 {
 		props["n_val"] = ns
+	}
+	described := r.describeLoad(r.plan.loadPlan, strings.Join(buckets, ","), props)
+	described.Workload = r.cfg.Workload
+	clear(described.Mix)
+	for _, l := range r.plan.loads { // All loads run equally long.
+		for kind, share := range l.workload.Mix() {
+			described.Mix[kind] += share / float64(len(r.plan.loads))
+		}
 	}
 	return &result.Run{
 		Schema: result.Schema, Command: r.cfg.Command,
 		Software: result.Software{Version: r.cfg.Version, Go: runtime.Version(), OS: runtime.GOOS, Arch: runtime.GOARCH},
 		Machine:  Machine(),
 		Cluster:  surveyed.cluster,
-		Load: result.Load{
-			Workload: r.plan.workload.String(), Mix: r.plan.workload.Mix(), Bucket: strings.Join(buckets, ","), Properties: props,
-			Keys: int(r.plan.keys.Len()), Distribution: r.plan.keys.String(), ValueMin: r.plan.sizes.Min, ValueMax: r.plan.sizes.Max,
-			Clients: r.cfg.Clients, Rate: r.cfg.Rate, WarmUp: r.cfg.WarmUp.Seconds(), For: r.cfg.For.Seconds(), Seed: r.cfg.Seed,
-		},
-		Cells: []result.Cell{},
+		Load:     described,
+		Cells:    []result.Cell{},
 	}
+}
+
+// describeLoad returns the description of a load for the results. props are the properties of the
+// bucket for plain objects.
+func (r *Run) describeLoad(l loadPlan, bucket string, props map[string]any) result.Load {
+	described := result.Load{
+		Workload: l.workload.String(), Mix: l.workload.Mix(), Bucket: bucket, Properties: maps.Clone(props), DataType: l.workload.DataType(),
+		Keys: int(l.keys.Len()), Distribution: l.keys.String(), ValueMin: l.sizes.Min, ValueMax: l.sizes.Max,
+		Clients: r.cfg.Clients, Rate: r.cfg.Rate, WarmUp: r.cfg.WarmUp.Seconds(), For: r.cfg.For.Seconds(), Seed: r.cfg.Seed,
+	}
+	if described.DataType != "" {
+		described.ValueMin, described.ValueMax = 0, 0
+		described.Properties["datatype"] = described.DataType
+		delete(described.Properties, "allow_mult")
+	}
+	if described.DataType == workload.Set {
+		described.Elements = l.elements
+	}
+	return described
 }
 
 // measureAll prepares each bucket, measures its configurations, and appends their results to out.
@@ -196,13 +224,17 @@ func (r *Run) measureAll(ctx context.Context, groups []bucketGroup, out *result.
 			if i > 0 && len(r.cfg.During) > 0 {
 				r.awaitRepair(ctx)
 			}
+			name := cmp.Or(s.load.name, ConfigurationName(l))
 			r.withLock(func() {
-				r.progress.Cell, r.progress.Name, r.cellStart = r.progress.Cell+1, ConfigurationName(l), time.Now()
+				r.progress.Cell, r.progress.Name, r.cellStart = r.progress.Cell+1, name, time.Now()
 			})
-			cell, err := r.measureConfiguration(ctx, s.bucket, out.Cluster.Members, l)
+			cell, err := r.measureConfiguration(ctx, s, out.Cluster.Members, l)
 			r.withLock(func() { r.cellStart = time.Time{} })
 			if err != nil {
-				return fmt.Errorf("measure %s: %w", ConfigurationName(l), err)
+				return fmt.Errorf("measure %s: %w", name, err)
+			}
+			if s.load.name != "" {
+				cell.Name, cell.Load = name, new(r.describeLoad(s.load, s.bucket, s.props))
 			}
 			out.Cells = append(out.Cells, cell)
 		}

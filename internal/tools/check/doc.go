@@ -3,7 +3,8 @@
 // their operations in a history, and then verifies the history against Cartwheel's guarantees.
 //
 // Start reading at [Run.Execute] in run.go. worker.go generates the load, faults.go injects faults,
-// finalreads.go reads the final state, and verify.go finds the violations.
+// finalreads.go reads the final state, and verify.go finds the violations. typed_worker.go and
+// typed_verify.go do the same for the data types.
 //
 // # Model
 //
@@ -31,6 +32,14 @@
 //     A write supersedes the values that its client had read, and transitively all values that those
 //     superseded.
 //
+// # Data types
+//
+// In the workloads typed-counter and typed-set, the cluster merges the values. All attempts of a
+// write have one request id, and count as one write. After the load phase, the run retries each
+// write whose outcome is unknown until it is acknowledged. A counter must then equal the number of
+// its acknowledged increments, and a set must have the elements that were added and not removed.
+// The exception is an add that two replicas may have applied, which can outlive a remove.
+//
 // # Violations
 //
 // A strict operation is one that required a quorum of owners.
@@ -48,6 +57,8 @@
 //   - resurrected: a read returned a value together with a write that superseded it, regardless of
 //     the order of their acknowledgements. Values are identified by their write ids. A request that
 //     was stored twice has two vtags, and a write that supersedes the request must replace both.
+//     In a typed set, an element is present after an acknowledged remove.
+//   - overcounted: the final value of a typed counter exceeds its acknowledged and unknown increments.
 //   - diverged: the endpoints keep returning different final states.
 //   - unverified: the final read of a key failed, or a workload had no acknowledged write. Nothing
 //     was checked, so the run must not pass.

@@ -16,14 +16,20 @@ const (
 	finalClient          = -1
 )
 
-// readFinalState waits until the endpoints are ready, and then reads each written key from every
-// endpoint. It repeats the reads until the key has converged or Config.Settle has elapsed. A key
+// readFinalState waits until the endpoints are ready, retries the updates whose outcome is unknown,
+// and then reads each written key from every endpoint.
+// It repeats the reads until the key has converged or Config.Settle has elapsed. A key
 // that does not converge is not an error here, because Verify reports it.
 func (r *Run) readFinalState(ctx context.Context) error {
 	deadline := time.Now().Add(r.cfg.Settle)
 	r.updateProgress(func(p *Progress) { p.Phase = "waiting for the nodes" })
 	if err := r.awaitReady(ctx, deadline); err != nil {
 		return err
+	}
+	if len(r.unknown) > 0 {
+		r.updateProgress(func(p *Progress) { p.Phase = "retrying updates" })
+		r.retryUnknownUpdates(ctx, deadline)
+		deadline = time.Now().Add(r.cfg.Settle) // The retries are writes, which need time to converge too.
 	}
 	r.history.index.linkWrites()
 	pending := r.writtenKeys()

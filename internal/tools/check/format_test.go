@@ -21,6 +21,7 @@ var jsonFormats = []formattest.Case{
 			Saw: []ObservedValue{{Tag: "tag", ID: "id", Digest: "digest"}}, Count: 6,
 			Attempts: 7, Values: []ObservedValue{{Tag: "tag", ID: "id", Digest: "digest"}},
 			Elements: []string{"elements"}, Counts: map[string]int{"key": 8},
+			RequestID: "request", Remove: "remove", Value: 15,
 			Final: true, Round: 9, Fault: "fault", Nodes: []string{"nodes"},
 			Run: &Info{
 				Seed: 10, Suffix: "suffix",
@@ -37,6 +38,7 @@ var jsonFormats = []formattest.Case{
 				"saw": [{"tag": "tag", "id": "id", "digest": "digest"}], "count": 6,
 				"attempts": 7, "values": [{"tag": "tag", "id": "id", "digest": "digest"}],
 				"elements": ["elements"], "counts": {"key": 8}, "final": true, "round": 9,
+				"request_id": "request", "remove": "remove", "value": 15,
 				"fault": "fault", "nodes": ["nodes"],
 				"run": {
 					"seed": 10, "suffix": "suffix", "began": "2026-01-12T00:00:00Z",

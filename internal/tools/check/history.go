@@ -18,6 +18,7 @@ const (
 	typeRun   = "run" // the first line, with the run's parameters
 	typeRead  = "read"
 	typeWrite = "write"
+	typeRetry = "retry" // further attempts of a write to a data type, after the load phase
 	typeFault = "fault"
 	typeEnd   = "end" // the last line, which marks the history as complete
 )
@@ -35,7 +36,7 @@ const (
 type Op struct {
 	Type     string `json:"type"`
 	Workload string `json:"workload,omitempty"`
-	Client   int    `json:"client"` // -1 for final reads, -2 for faults
+	Client   int    `json:"client"` // -1 for final reads, -2 for faults, -3 for retries
 	Seq      int    `json:"seq"`    // increases within each client
 	Key      string `json:"key,omitempty"`
 	Level    string `json:"level,omitempty"`
@@ -60,6 +61,11 @@ type Op struct {
 	Counts map[string]int `json:"counts,omitempty"`
 	Final  bool           `json:"final,omitempty"` // a read with r=all after the load phase
 	Round  int            `json:"round,omitempty"` // the round of a final read; only a key's last round counts
+
+	// The following fields occur only in the workloads on data types.
+	RequestID string `json:"request_id,omitempty"` // the request id of all attempts of a write
+	Remove    string `json:"remove,omitempty"`     // the element that a write removes; other writes to a set add their ID
+	Value     int64  `json:"value,omitempty"`      // the value of the counter that a read returned
 
 	Fault string   `json:"fault,omitempty"` // the fault that was active from Start to End
 	Nodes []string `json:"nodes,omitempty"` // the nodes that the fault affected
@@ -154,7 +160,7 @@ func (o *Op) validate() error {
 		return nil
 	case typeFault, typeEnd:
 		return nil
-	case typeRead, typeWrite:
+	case typeRead, typeWrite, typeRetry:
 	default:
 		return fmt.Errorf("unknown operation type %q", o.Type)
 	}

@@ -25,6 +25,8 @@ type WorkloadReport struct {
 	// other workloads, each lost write is a violation instead.
 	Lost int `json:"lost,omitempty"`
 	Sum  int `json:"sum,omitempty"` // sum of all counters in the final state
+	// Typed is set for a workload on a data type.
+	Typed *TypedReport `json:"typed,omitempty"`
 }
 
 // Counts holds the number of reads and writes, by outcome.
@@ -91,6 +93,9 @@ func (r *Report) workloadReport(name string) *WorkloadReport {
 		}
 	}
 	w := &WorkloadReport{Name: name, LastWriteWins: findWorkload(name).lastWriteWins}
+	if dataType := findWorkload(name).dataType(); dataType != "" {
+		w.Typed = &TypedReport{DataType: dataType, Verdict: verdictExact}
+	}
 	r.Workloads = append(r.Workloads, w)
 	return w
 }
@@ -114,6 +119,9 @@ func (r *Report) finalize() {
 	}
 	for _, w := range r.Workloads {
 		if w.Acknowledged == 0 {
+			if w.Typed != nil && w.Typed.Verdict == verdictExact {
+				w.Typed.Verdict = verdictUnverified
+			}
 			r.add(Violation{Kind: "unverified", Workload: w.Name, Client: -1, Text: "no write was acknowledged, so nothing was checked"})
 		}
 	}

@@ -31,7 +31,7 @@ type Config struct {
 	Keys      int           // active keys per workload (default 16)
 	HotKeys   int           // active keys that get half of the operations (default 4)
 	Seed      uint64        // seed for all random choices; 0 is an ordinary seed
-	Workloads []string      // names of the workloads (default: all)
+	Workloads []string      // names of the workloads (default: [Workloads])
 	Prefix    string        // prefix of the bucket names (default "check")
 	History   string        // history file (default: a temporary file, removed after a clean run)
 	// Weak makes some writes use w=1. Such a write may be lost together with the only disk that
@@ -101,8 +101,12 @@ func (c Config) Validate() error {
 		errs = append(errs, errors.New("check: --bucket-prefix must not be empty"))
 	}
 	for i, name := range c.Workloads {
-		if findWorkload(name) == nil {
-			errs = append(errs, fmt.Errorf("check: unknown workload %q; the workloads are %s", name, strings.Join(Workloads(), ", ")))
+		switch w := findWorkload(name); {
+		case w == nil:
+			errs = append(errs, fmt.Errorf("check: unknown workload %q; the workloads are %s", name, strings.Join(append(Workloads(), TypedWorkloads()...), ", ")))
+		case w.isTyped() && c.For+c.Settle > maxTypedRun:
+			errs = append(errs, fmt.Errorf("check: --for and --settle must add up to at most %v for the workload %s, "+
+				"because a key remembers a request id for only a day", maxTypedRun, name))
 		}
 		if slices.Contains(c.Workloads[:i], name) {
 			errs = append(errs, fmt.Errorf("check: the workload %q is listed twice", name))
@@ -120,6 +124,7 @@ type Run struct {
 	clients   []*client.Client // parallel to endpoints
 	loads     []*loadState
 	history   *recorder
+	unknown   []update // the updates whose outcome was unknown at the end of the load phase
 
 	mu       sync.Mutex
 	progress Progress
@@ -153,7 +158,7 @@ func New(cfg Config) (*Run, error) {
 		w := findWorkload(name)
 		bucket := cfg.Prefix + "-" + r.info.Suffix + "-" + name
 		r.info.Buckets = append(r.info.Buckets, bucket)
-		r.loads = append(r.loads, &loadState{workload: w, bucket: bucket, keys: newKeyPool(cfg, w.writesPerKey)})
+		r.loads = append(r.loads, &loadState{workload: w, bucket: client.Bucket{Type: w.bucketType(), Name: bucket}, keys: newKeyPool(cfg, w.writesPerKey)})
 	}
 	for _, url := range cfg.Endpoints {
 		// Each client has one endpoint and does not retry, so that the history can attribute every
@@ -164,13 +169,18 @@ func New(cfg Config) (*Run, error) {
 			return nil, err
 		}
 		r.clients = append(r.clients, c)
-		r.endpoints = append(r.endpoints, &endpoint{store: c, name: url})
+		r.endpoints = append(r.endpoints, &endpoint{store: c, typed: c, name: url})
 	}
 	return r, nil
 }
 
-// Buckets returns the names of the buckets that the run creates.
-func (r *Run) Buckets() []string { return slices.Clone(r.info.Buckets) }
+// Buckets returns the buckets that the run creates.
+func (r *Run) Buckets() (buckets []client.Bucket) {
+	for _, l := range r.loads {
+		buckets = append(buckets, l.bucket)
+	}
+	return buckets
+}
 
 func (r *Run) closeClients() {
 	for _, c := range r.clients {
@@ -278,7 +288,12 @@ func (r *Run) runLoad(ctx context.Context) error {
 	}
 	for n := range r.cfg.Clients {
 		w := newWorker(r, n)
-		wg.Go(func() { w.runUntil(ctx, until) })
+		wg.Go(func() {
+			w.runUntil(ctx, until)
+			r.mu.Lock()
+			defer r.mu.Unlock()
+			r.unknown = append(r.unknown, w.unknown...)
+		})
 	}
 	done := make(chan struct{})
 	go func() { // exits when the workers have finished
@@ -315,7 +330,7 @@ func (r *Run) createBuckets(ctx context.Context) error {
 	}
 	defer all.Close()
 	for _, l := range r.loads {
-		if err := all.SetProperties(ctx, client.Bucket{Name: l.bucket}, l.bucketProperties()); err != nil {
+		if err := l.createBucket(ctx, all); err != nil {
 			return err
 		}
 	}
@@ -335,11 +350,27 @@ func (r *Run) createBuckets(ctx context.Context) error {
 	return nil
 }
 
+// createBucket sets the properties of the workload's bucket. A typed bucket needs no properties of
+// its own, but its built-in bucket type may have to be created.
+func (l *loadState) createBucket(ctx context.Context, c *client.Client) error {
+	if !l.isTyped() {
+		return c.SetProperties(ctx, l.bucket, l.bucketProperties())
+	}
+	// If the type cannot be read, the attempt to create it reports the cause.
+	if have, err := c.TypeProperties(ctx, l.bucket.Type); err == nil && have["datatype"] == l.dataType() {
+		return nil
+	}
+	if err := c.SetTypeProperties(ctx, l.bucket.Type, l.bucketProperties()); err != nil {
+		return fmt.Errorf("check: create the bucket type %s for the workload %s: %w", l.bucket.Type, l.name, err)
+	}
+	return nil
+}
+
 // checkProperties returns an error unless the endpoint has the expected properties for all buckets
 // of the run.
 func (r *Run) checkProperties(ctx context.Context, c *client.Client) error {
 	for _, l := range r.loads {
-		have, err := c.Properties(ctx, client.Bucket{Name: l.bucket})
+		have, err := c.Properties(ctx, l.bucket)
 		if err != nil {
 			return err
 		}

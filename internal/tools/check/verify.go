@@ -76,8 +76,16 @@ func (vf *verifier) indexOp(op *Op) error {
 		return nil
 	case typeFault:
 		vf.report.Faults++
+		vf.index.add(op)
 		return nil
 	case typeEnd:
+		return nil
+	case typeRetry:
+		k := vf.index.historyFor(op)
+		if _, ok := k.byID[op.ID]; !ok || !k.load.isTyped() {
+			return fmt.Errorf("the retry of %q does not follow a write to a data type with that id", op.ID)
+		}
+		vf.index.add(op)
 		return nil
 	}
 	if last, ok := vf.lastSeq[op.Client]; ok && op.Seq <= last {
@@ -100,9 +108,11 @@ func (vf *verifier) checkOp(op *Op) {
 		k := vf.index.historyFor(op)
 		vf.sessionFor(op, k).recordObserved(k.byID[op.ID], op)
 	case op.Type != typeRead:
+	case !op.Final && op.Outcome == outcomeOK && findWorkload(op.Workload).isTyped():
+		vf.checkTypedRead(op, vf.index.historyFor(op))
 	case op.Final:
 		vf.recordFinalRead(op)
-		if op.Outcome == outcomeOK {
+		if op.Outcome == outcomeOK && !findWorkload(op.Workload).isTyped() {
 			vf.checkValues(op, vf.index.historyFor(op))
 		}
 	case op.Outcome == outcomeOK:
@@ -312,12 +322,17 @@ func (vf *verifier) checkFinalState(k *keyHistory) {
 	wl.Keys++
 	reads := vf.finalReads[k.keyName]
 	state, text := agreedState(reads)
+	if k.load.isTyped() {
+		vf.checkTypedFinalState(k, state)
+	}
 	if state == nil {
 		kind := "unverified"
 		if len(reads) > 0 && text == divergedReason {
 			kind = "diverged"
 		}
 		vf.addViolation(&Op{Workload: k.workload, Key: k.key, Client: -1}, kind, "%s", text)
+	}
+	if state == nil || k.load.isTyped() {
 		return
 	}
 	var sum int
@@ -374,6 +389,9 @@ func agreedState(reads []Op) (*Op, string) {
 
 // sameValues reports whether two reads returned the same values, in any order.
 func sameValues(a, b *Op) bool {
+	if findWorkload(a.Workload).isTyped() {
+		return a.Value == b.Value && slices.Equal(slices.Sorted(slices.Values(a.Elements)), slices.Sorted(slices.Values(b.Elements)))
+	}
 	tags := func(op *Op) []string {
 		var out []string
 		for _, v := range op.Values {
@@ -390,8 +408,13 @@ func sameValues(a, b *Op) bool {
 func (w *write) describe(k *keyHistory) string {
 	what := "write"
 	switch k.load.kind {
-	case kindSet:
+	case kindSet, kindTypedSet:
 		what = "element"
+		if w.remove != "" {
+			what = "the remove"
+		}
+	case kindTypedCounter:
+		what = "increment"
 	case kindCounter:
 		what = fmt.Sprintf("increment %d as write", w.count)
 	}
@@ -416,13 +439,17 @@ func (w *write) asOp(k *keyHistory) *Op {
 }
 
 func describeRead(op *Op) string {
+	if len(op.Values) == 0 {
+		return describeReadWith(op, "not found")
+	}
+	return describeReadWith(op, fmt.Sprintf("%d value(s)", len(op.Values)))
+}
+
+// describeReadWith formats a read for the text of a violation. result summarizes what it returned.
+func describeReadWith(op *Op, result string) string {
 	kind := op.Level + " read"
 	if op.Final {
 		kind = "final read"
-	}
-	result := fmt.Sprintf("%d value(s)", len(op.Values))
-	if len(op.Values) == 0 {
-		result = "not found"
 	}
 	return fmt.Sprintf("the %s %s at %s (%s to %s, status %d: %s; %s)", kind, op.id(), op.Endpoint, formatMicros(op.Start),
 		formatMicros(op.End), op.Status, result, op.Receipt)

@@ -15,9 +15,11 @@ import (
 //	                               a read that returned 1.1, and rejected
 //	r 2.1 6-9 strict 1.2 1.1       a read that returned the values 1.2 and 1.1
 //	r -1.1 90-99 final=1 1.2       a final read in round 1
+//	retry 1.2 80-85                a retry of the write 1.2 after the load phase
 //
 // A "?" marks an unknown outcome. "e=" lists the elements of a set, and WRITER=N gives a count. A
-// value's vtag is "t" plus its id, unless it is written as id/tag or id/tag/digest.
+// value's vtag is "t" plus its id, unless it is written as id/tag or id/tag/digest. For the data types,
+// "value=" is the value of a counter, and "remove=" is the element that a write removes.
 func parseHistory(t *testing.T, load, text string) iter.Seq2[Op, error] {
 	t.Helper()
 	ops := []Op{{Type: typeRun, Run: &Info{Workloads: []string{load}}}}
@@ -40,7 +42,7 @@ func parseHistory(t *testing.T, load, text string) iter.Seq2[Op, error] {
 
 func parseOp(t *testing.T, load string, kind valueKind, fields []string, written map[string]int) Op {
 	t.Helper()
-	op := Op{Type: map[string]string{"w": typeWrite, "r": typeRead}[fields[0]], Workload: load, Key: "k", Outcome: outcomeOK, Status: 200, Endpoint: "e"}
+	op := Op{Type: map[string]string{"w": typeWrite, "r": typeRead, "retry": typeRetry, "fault": typeFault}[fields[0]], Workload: load, Key: "k", Outcome: outcomeOK, Status: 200, Endpoint: "e"}
 	client, seq, _ := strings.Cut(fields[1], ".")
 	op.Client, _ = strconv.Atoi(client)
 	op.Seq, _ = strconv.Atoi(seq)
@@ -51,6 +53,9 @@ func parseOp(t *testing.T, load string, kind valueKind, fields []string, written
 		op.ID, op.Digest = fields[1], "d"+fields[1]
 		written[client]++
 		op.Count = written[client]
+	}
+	if op.Type == typeRetry {
+		op.ID, op.Client, op.Attempts = fields[1], retryClient, 1
 	}
 	for _, f := range fields[3:] {
 		name, value, has := strings.Cut(f, "=")
@@ -68,6 +73,10 @@ func parseOp(t *testing.T, load string, kind valueKind, fields []string, written
 			op.Round, _ = strconv.Atoi(value)
 		case name == "e":
 			op.Elements = strings.Split(value, ",")
+		case name == "remove":
+			op.Remove = value
+		case name == "value":
+			op.Value, _ = strconv.ParseInt(value, 10, 64)
 		case name == "key":
 			op.Key = value
 		case has:

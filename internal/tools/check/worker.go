@@ -30,6 +30,7 @@ type store interface {
 // endpoint fewer requests until backoffUntil.
 type endpoint struct {
 	store
+	typed        typedStore
 	name         string
 	backoffUntil atomic.Int64 // microseconds since the start of the run
 }
@@ -54,7 +55,7 @@ const (
 // loadState is the state of one workload in a run. All clients share it.
 type loadState struct {
 	*workload
-	bucket string
+	bucket client.Bucket
 	keys   *keyPool
 }
 
@@ -76,6 +77,7 @@ type worker struct {
 	nextOpAt    time.Time // earliest start of the next operation
 	recentReads map[*loadState][readCacheSize]*readResult
 	counts      map[string]int // this client's attempted increments, by key
+	unknown     []update       // this client's updates whose outcome is unknown
 }
 
 func newWorker(r *Run, n int) *worker {
@@ -125,6 +127,10 @@ func (w *worker) runRandomOp(ctx context.Context) {
 		}
 		return
 	}
+	if l.isTyped() {
+		w.runTypedWrite(ctx, l, key)
+		return
+	}
 	var v *readResult // nil for a blind write
 	switch choice := w.rng.Float64(); {
 	case choice < l.blindShare:
@@ -168,6 +174,17 @@ func (w *worker) startOp(l *loadState, kind, key, level string) *Op {
 	return &Op{Type: kind, Workload: l.name, Client: w.client, Seq: w.seq, Key: key, Level: level, Start: w.run.elapsedMicros()}
 }
 
+// startWrite is like startOp for a write, and chooses its consistency level.
+func (w *worker) startWrite(l *loadState, key string) *Op {
+	level := l.writes.pickLevel(w.rng)
+	if level == levelWeak && !w.run.cfg.Weak {
+		level = levelDefault
+	}
+	op := w.startOp(l, typeWrite, key, level)
+	op.ID = op.id()
+	return op
+}
+
 // read reads a key from a random endpoint and records the operation. It returns false if the read
 // failed.
 func (w *worker) read(ctx context.Context, l *loadState, key string) (*readResult, bool) {
@@ -180,14 +197,9 @@ func (w *worker) read(ctx context.Context, l *loadState, key string) (*readResul
 // write writes a value that is based on the earlier read v, or a blind write if v is nil, and
 // records the operation. If the outcome is unknown, it may retry once.
 func (w *worker) write(ctx context.Context, l *loadState, key string, v *readResult) {
-	level := l.writes.pickLevel(w.rng)
-	if level == levelWeak && !w.run.cfg.Weak {
-		level = levelDefault
-	}
-	op := w.startOp(l, typeWrite, key, level)
-	op.ID = op.id()
+	op := w.startWrite(l, key)
 	value := w.buildValue(l, op, v)
-	opts := client.PutOptions{Quorum: writeQuorum(level, w.run.cfg.Timeout), RequestID: client.NewRequestID()}
+	opts := client.PutOptions{Quorum: writeQuorum(op.Level, w.run.cfg.Timeout), RequestID: client.NewRequestID()}
 	if v != nil {
 		op.Context, op.Saw, opts.Context = v.readID, v.saw, v.context
 	}
@@ -251,7 +263,10 @@ func (r *Run) pickEndpoint(rng *rand.Rand) *endpoint {
 func (r *Run) sendGet(ctx context.Context, l *loadState, op *Op, e *endpoint) *readResult {
 	ctx, cancel := context.WithTimeout(ctx, r.cfg.Timeout+responseGrace)
 	defer cancel()
-	obj, err := e.Get(ctx, client.Key{Bucket: l.bucket, Key: op.Key}, client.GetOptions{Quorum: readQuorum(op.Level, r.cfg.Timeout)})
+	if l.isTyped() {
+		return r.sendTypedGet(ctx, l, op, e)
+	}
+	obj, err := e.Get(ctx, l.bucket.Key(op.Key), client.GetOptions{Quorum: readQuorum(op.Level, r.cfg.Timeout)})
 	r.finishAttempt(op, e, err)
 	if missing, ok := errors.AsType[*client.NotFoundError](err); ok {
 		op.Outcome, op.Error, op.Receipt = outcomeOK, "", missing.Receipt.String()
@@ -304,7 +319,7 @@ func (l *loadState) decodeResponse(op *Op, obj *client.Object) *readResult {
 func (r *Run) sendPut(ctx context.Context, l *loadState, op *Op, e *endpoint, value client.Value, opts client.PutOptions) {
 	ctx, cancel := context.WithTimeout(ctx, r.cfg.Timeout+responseGrace)
 	defer cancel()
-	obj, err := e.Put(ctx, client.Key{Bucket: l.bucket, Key: op.Key}, value, opts)
+	obj, err := e.Put(ctx, l.bucket.Key(op.Key), value, opts)
 	op.Receipt = ""
 	r.finishAttempt(op, e, err)
 	if err == nil {

@@ -15,9 +15,11 @@ import (
 type valueKind int
 
 const (
-	kindSet      valueKind = iota // JSON array of write ids; siblings are merged by union
-	kindCounter                   // JSON object of counts by writer; siblings are merged by maximum
-	kindRegister                  // one write id; a write replaces the siblings that it has read
+	kindSet          valueKind = iota // JSON array of write ids; siblings are merged by union
+	kindCounter                       // JSON object of counts by writer; siblings are merged by maximum
+	kindRegister                      // one write id; a write replaces the siblings that it has read
+	kindTypedCounter                  // the data type counter; each write adds 1
+	kindTypedSet                      // the data type set; a write adds its own id, or removes an element
 )
 
 const sessionWorkload = "session"
@@ -35,7 +37,17 @@ type workload struct {
 	readShare       float64 // fraction of the operations that only read
 	blindShare      float64 // fraction of the writes that have no context
 	oldContextShare float64 // fraction of the writes that reuse the context of an earlier read
+	removeShare     float64 // fraction of the writes to a typed set that remove an element
 }
+
+// typedWritesPerKey keeps all requests for a counter or a set among the 256 that its key remembers,
+// even if two replicas apply each of them. Every retry must therefore be recognized, no matter how
+// many nodes have restarted since its first attempt.
+const typedWritesPerKey = 128
+
+// maxTypedRun limits the load phase of a workload on a data type, because a key remembers a request
+// for only a day.
+const maxTypedRun = 12 * time.Hour
 
 // workloads lists all workloads, in the order in which reports show them.
 var workloads = [...]workload{
@@ -44,15 +56,45 @@ var workloads = [...]workload{
 	{name: "counter", kind: kindCounter, writesPerKey: 1000, reads: mixedReads, writes: mixedWrites, readShare: .2},
 	{name: sessionWorkload, kind: kindRegister, writesPerKey: 500, reads: onlyStrict, writes: onlyStrict, readShare: .5, blindShare: .1},
 	{name: "lww", kind: kindSet, lastWriteWins: true, writesPerKey: 100, reads: mixedReads, writes: mixedWrites, readShare: .25, blindShare: .15},
+	{name: "typed-counter", kind: kindTypedCounter, writesPerKey: typedWritesPerKey, reads: mixedReads, writes: mixedWrites, readShare: .2},
+	{name: "typed-set", kind: kindTypedSet, writesPerKey: typedWritesPerKey, reads: mixedReads, writes: mixedWrites, readShare: .2, removeShare: .35},
 }
 
-// Workloads returns the names of all workloads.
-func Workloads() []string {
-	var names []string
+// Workloads returns the names of the workloads on plain objects, which run by default.
+func Workloads() []string { return workloadNames(false) }
+
+// TypedWorkloads returns the names of the workloads on data types. They do not run by default,
+// because they need a cluster that supports data types, and may create bucket types.
+func TypedWorkloads() []string { return workloadNames(true) }
+
+func workloadNames(typed bool) (names []string) {
 	for _, w := range workloads {
-		names = append(names, w.name)
+		if w.isTyped() == typed {
+			names = append(names, w.name)
+		}
 	}
 	return names
+}
+
+func (w *workload) isTyped() bool { return w.dataType() != "" }
+
+// dataType returns the data type of the workload's keys, or "" for plain objects.
+func (w *workload) dataType() string {
+	switch w.kind {
+	case kindTypedCounter:
+		return "counter"
+	case kindTypedSet:
+		return "set"
+	}
+	return ""
+}
+
+// bucketType returns the built-in bucket type for the workload's data type, or "" for plain objects.
+func (w *workload) bucketType() string {
+	if !w.isTyped() {
+		return ""
+	}
+	return w.dataType() + "s"
 }
 
 // findWorkload returns the named workload, or nil if there is none.
@@ -143,6 +185,9 @@ func writeQuorum(level string, timeout time.Duration) client.Quorum {
 
 // bucketProperties returns the properties that the workload's bucket needs.
 func (w *workload) bucketProperties() map[string]any {
+	if w.isTyped() {
+		return map[string]any{"datatype": w.dataType()}
+	}
 	if w.lastWriteWins {
 		return map[string]any{"last_write_wins": true}
 	}

@@ -5,6 +5,7 @@ import "strconv"
 // writeIndex holds a compact form of all writes of a history, grouped by key.
 type writeIndex struct {
 	keys     map[keyName]*keyHistory
+	faults   [][2]int64        // the start and end of each fault
 	interned map[string]string // receipts and endpoints, which have few distinct values
 }
 
@@ -27,6 +28,9 @@ type write struct {
 	start, end         int64
 	outcome            byte // the first letter of Op.Outcome
 	strict             bool
+	mayBeDuplicated    bool   // two replicas may have applied the write; set by linkWrites for a typed set
+	retriedAfter       bool   // the write was retried after the load phase
+	remove             string // the element that the write removes from a typed set
 	digest             string
 	status             int
 	receipt, endpoint  string
@@ -56,8 +60,14 @@ func (l *writeIndex) historyFor(op *Op) *keyHistory {
 	return k
 }
 
-// add indexes a write. For a read it only registers the key, and it ignores other operations.
+// add indexes a write, a retry or a fault. For a read it only registers the key, and it ignores other operations.
 func (l *writeIndex) add(op *Op) {
+	if op.Type == typeFault {
+		l.faults = append(l.faults, [2]int64{op.Start, op.End})
+	}
+	if op.Type == typeRetry {
+		l.historyFor(op).addRetry(op)
+	}
 	if op.Type != typeRead && op.Type != typeWrite {
 		return
 	}
@@ -69,7 +79,7 @@ func (l *writeIndex) add(op *Op) {
 	k.writes = append(k.writes, write{
 		client: int32(op.Client), seq: int32(op.Seq), count: int32(op.Count), attempts: int32(op.Attempts), start: op.Start, end: op.End,
 		outcome: op.Outcome[0], strict: op.isStrict(), digest: op.Digest, status: op.Status,
-		receipt: l.intern(op.Receipt), endpoint: l.intern(op.Endpoint), saw: op.Saw,
+		receipt: l.intern(op.Receipt), endpoint: l.intern(op.Endpoint), saw: op.Saw, remove: op.Remove,
 	})
 }
 
@@ -87,6 +97,7 @@ func (l *writeIndex) linkWrites() {
 	for _, k := range l.keys {
 		for i := range k.writes {
 			w := &k.writes[i]
+			w.mayBeDuplicated = k.load.kind == kindTypedSet && l.mayBeDuplicated(w)
 			w.supersedes = w.supersedes[:0]
 			for _, s := range w.saw {
 				if j, ok := k.byID[s.ID]; ok {
@@ -178,6 +189,9 @@ func (k *keyHistory) missingWrites(op *Op) []*write {
 // that the key need not be read again. In a last-write-wins workload, it only requires that op
 // returned no superseded value.
 func (k *keyHistory) hasConverged(op *Op) bool {
+	if k.load.isTyped() {
+		return len(k.typedFindings(op)) == 0
+	}
 	if k.load.lastWriteWins {
 		old, _ := k.findResurrected(op, anyWrite)
 		return old == nil // otherwise a hint with the newer write may still be pending

@@ -57,6 +57,35 @@ func TestCheckPassesOnHealthyCluster(t *testing.T) {
 	}
 }
 
+// The workloads on data types must be exact on a healthy cluster, although the clients repeat some
+// requests. Both tools must drop their typed buckets afterwards.
+func TestCheckAndBenchUseDataTypes(t *testing.T) {
+	t.Parallel()
+	d := lab.StartDev(t)
+	d.AwaitReady(t)
+	run := func(args ...string) string {
+		t.Helper()
+		p, code := lab.Run(t, e2e.LongTimeout, e2e.Command{Args: append(args, "--timeout", "1m", "--endpoint", d.HTTPAddr(0)+","+d.HTTPAddr(1))})
+		if code != 0 || strings.Contains(p.Stderr.String(), "could not drop") {
+			t.Fatalf("%v: exit code %d:\n%s%s", args, code, p.Stdout.String(), p.Stderr.String())
+		}
+		return p.Stdout.String()
+	}
+	out := run("check", "--workload", "datatypes", "--for", "2s", "--clients", "16", "--rate", "20", "--keys", "2")
+	sum := regexp.MustCompile(`typed-counter: the sum is ([1-9]\d*) after (\d+) acknowledged increment.*verdict: exact`).FindStringSubmatch(out)
+	if sum == nil || sum[1] != sum[2] || !regexp.MustCompile(`typed-set: .*verdict: exact`).MatchString(out) {
+		t.Errorf("the verdicts are not exact:\n%s", out)
+	}
+	for _, workload := range []string{"increment", "set-add"} { // The exit code is 1 if no operation succeeds.
+		run("bench", "--workload", workload, "--keys", "4", "--clients", "2", "--rate", "50", "--warm-up", "0", "--for", "1s")
+	}
+	for _, typ := range []string{"counters", "sets"} {
+		if body, err := lab.Get("http://" + d.HTTPAddr(0) + "/types/" + typ + "/buckets?buckets=true"); err != nil || strings.Contains(string(body), "-") {
+			t.Errorf("the bucket type %s still has test buckets: %s, %v", typ, body, err)
+		}
+	}
+}
+
 // historyLine is one line of the checker's history file, in its documented format.
 type historyLine struct {
 	Type, Workload, Key, ID, Outcome, Endpoint, Receipt, Level, Digest string

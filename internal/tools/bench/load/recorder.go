@@ -161,7 +161,7 @@ func (l *recorder) addUnsent(unsent int64) {
 // Outcome holds the results of a run.
 type Outcome struct {
 	// Ops starts with the total, named "all", followed by each kind that occurred, in the order
-	// get, put, update, insert. Count includes failed operations. Rate counts the successful
+	// of [workload.Kind]. Count includes failed operations. Rate counts the successful
 	// operations that finished in the measured time. Unsent operations appear only among the errors
 	// of "all", and not in Count, because their kind was never chosen.
 	Ops      []result.Op

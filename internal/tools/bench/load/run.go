@@ -29,6 +29,7 @@ type Config struct {
 	Workload workload.Workload
 	Keys     workload.Keys
 	Sizes    workload.Sizes
+	Elements int // size of each set; at least 1 for a workload on sets
 
 	Clients  int           // each with at most one request in flight
 	Rate     float64       // total operations per second in an open loop, or 0 for a closed loop
@@ -121,6 +122,9 @@ func (c Config) connectClient(ctx context.Context, i int) (do Operate, err error
 		if err = client.Connect(ctx); err == nil {
 			break
 		}
+	}
+	if c.Workload.DataType() != "" {
+		return c.newTypedClient(client, i).operate, err
 	}
 	return func(ctx context.Context, op workload.Op) error {
 		var vclock []byte

@@ -36,6 +36,10 @@ func Conclude(run *result.Run) *result.Conclusion {
 		c.Findings = append(c.Findings, newFinding("The cluster was degraded before the run, so these figures may mislead: %s. "+
 			"See \"cartwheel status\".", strings.TrimSuffix(truncate(problem, 200), ".")))
 	}
+	if comparesLoads(run) {
+		c.Findings = append(c.Findings, ratioFinding(run))
+		return c
+	}
 	if len(ranked) > 0 {
 		c.Fastest = ranked[0].Name
 	}
@@ -284,8 +288,10 @@ func nameWithLatencies(c *result.Cell) string {
 // operationNoun returns the plural noun for a kind of operation, such as "reads" for "get".
 func operationNoun(kind string) string {
 	switch kind {
-	case "get":
+	case "get", "get-counter", "get-set":
 		return "reads"
+	case "set-add":
+		return "adds"
 	case "put":
 		return "writes"
 	case kindAll:

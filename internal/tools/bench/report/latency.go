@@ -25,11 +25,11 @@ func (d *latencyGroup) add(name string, c *result.Cell) {
 }
 
 // latencyGroups divides the configurations among the latency charts of one kind of operation. Each
-// chart of a matrix varies the quorum that affects this kind: R for "get" and "all", and W for the
+// chart of a matrix varies the quorum that affects this kind: R for reads and "all", and W for the
 // other kinds. The other configurations form groups of up to maxLines.
 func latencyGroups(kind string, full []*matrix, others []*result.Cell) (all []latencyGroup) {
 	for _, m := range full {
-		reads := kind == "get" || kind == "all"
+		reads := operationNoun(kind) == "reads" || kind == kindAll
 		fixed, varied, letters := m.rs, m.ws, [2]string{"R", "W"}
 		if reads {
 			fixed, varied, letters = m.ws, m.rs, [2]string{"W", "R"}

@@ -17,10 +17,6 @@ type fact struct{ Name, Value string }
 // need in order to judge the results.
 func setupFacts(run *result.Run) []fact {
 	l, c, software := run.Load, run.Cluster, run.Software
-	size := pluralize(l.ValueMax, "byte")
-	if l.ValueMin != l.ValueMax {
-		size = formatCount(l.ValueMin) + " to " + size
-	}
 	clients := fmt.Sprintf("closed loop: %s, each with one request at a time", pluralize(l.Clients, "client"))
 	if l.Rate > 0 {
 		clients = fmt.Sprintf("open loop: %s operations/s in total, over %s; latency counts from the scheduled start of each request",
@@ -35,11 +31,12 @@ func setupFacts(run *result.Run) []fact {
 		{"Durability", describeDurability(c.Durability)},
 		{"Workload", l.Workload + ": " + formatPairs(l.Mix, func(share float64) string { return " " + formatPercent(share) })},
 		{"Keys", formatCount(l.Keys) + ", " + l.Distribution},
-		{"Value size", size},
+		{"Value size", describeValues(l)},
 		{"Clients", clients},
 		{"Each configuration", fmt.Sprintf("%s after %s of warm-up, seed %d", formatSeconds(l.For), formatSeconds(l.WarmUp), l.Seed)},
 		{"Bucket", l.Bucket + ": " + formatPairs(l.Properties, func(v any) string { return fmt.Sprintf("=%v", v) })},
 	}
+	list = append(list, loadFacts(run.Cells)...)
 	if len(c.Links) > 0 {
 		text := describeDelays(c.Links)
 		if c.Latency != "" {

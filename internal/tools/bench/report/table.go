@@ -34,6 +34,9 @@ const maxKinds = 2
 // of operation has its own latency columns, because R affects only reads and W only writes.
 func summaryTable(run *result.Run) table {
 	t := table{Caption: "All configurations", Header: []string{"configuration", overlapColumn, "ops/s"}}
+	if comparesLoads(run) {
+		t.Caption, t.Header[0] = "All loads", "load"
+	}
 	separateKinds := operationKinds(run.Cells)
 	if len(separateKinds) < 2 || len(separateKinds) > maxKinds {
 		separateKinds = nil
@@ -118,6 +121,10 @@ const maxCellNotes = 10
 
 // summaryNotes returns the sentences that explain the summary table.
 func summaryNotes(run *result.Run) (list []string) {
+	if comparesLoads(run) {
+		l := run.Cells[0].Levels
+		list = append(list, "All loads ran with "+cellName(&result.Cell{Levels: l})+".")
+	}
 	if hasFaults(run) {
 		list = append(list, "These figures were measured while no fault was in force.")
 	}
@@ -170,7 +177,7 @@ func describeSetup(run *result.Run) string {
 // describeMix describes a workload in a few words, such as "80% reads".
 func describeMix(l result.Load) string {
 	switch reads, writes := l.Mix["get"], l.Mix["put"]; {
-	case reads > 0 && writes > 0:
+	case reads > 0 && writes > 0 && len(l.Mix) == 2:
 		return formatPercent(reads) + " reads"
 	case reads == 1:
 		return "only reads"

@@ -36,8 +36,18 @@ type Run struct {
 	Cluster  Cluster   `json:"cluster"`
 	Load     Load      `json:"load"`
 	Cells    []Cell    `json:"cells"` // one for each configuration
+	// Ratios is set in a run that compares data types with plain objects. Such a run has one cell for
+	// each load.
+	Ratios []Ratio `json:"ratios,omitempty"`
 	// Conclusion is computed from the other fields by package report.
 	Conclusion *Conclusion `json:"conclusion,omitempty"`
+}
+
+// Ratio compares two cells of a run, which it identifies by their names.
+type Ratio struct {
+	Name       string  `json:"name"`
+	Baseline   string  `json:"baseline"`
+	Throughput float64 `json:"throughput"` // the rate of Name divided by the rate of Baseline
 }
 
 // Conclusion is the advice that follows from the results of a run.
@@ -125,12 +135,15 @@ type Load struct {
 	WarmUp       float64            `json:"warm_up_seconds"`
 	For          float64            `json:"for_seconds"` // measured time of each configuration
 	Seed         uint64             `json:"seed"`
+	DataType     string             `json:"datatype,omitempty"` // counter or set; empty for plain objects
+	Elements     int                `json:"elements,omitempty"` // size of each set
 }
 
 // Cell holds the results of one configuration, which is one combination of N, R and W.
 type Cell struct {
 	Name   string `json:"name"` // such as "N=3 R=2 W=2"
 	Levels Levels `json:"levels"`
+	Load   *Load  `json:"load,omitempty"` // set only if the cells of the run have different loads
 	// EffectiveR and EffectiveW are the numbers of replicas that a read and a write wait for, with the bucket's defaults,
 	// pr, pw and dw taken into account. Overlap says whether their sum is greater than N.
 	EffectiveR int     `json:"effective_r"`
@@ -183,7 +196,7 @@ type Levels struct {
 
 // Op summarizes the operations of one kind.
 type Op struct {
-	Kind     string           `json:"kind"` // all, get, put, update (read, then write) or insert
+	Kind     string           `json:"kind"` // all, or a kind of package workload, such as get
 	Count    int64            `json:"count"`
 	Rate     float64          `json:"rate"` // successful operations per second
 	NotFound int64            `json:"not_found"`

@@ -3,10 +3,10 @@
 //
 // # Model
 //
-// A [Workload] is a mix of the four kinds of operation. It is either one of the YCSB core workloads
-// (Cooper et al., SoCC 2010) or a custom ratio of reads and writes. [Keys] is a number of keys with
-// a distribution: uniform, zipfian (exponent 0.99), or latest, which favours the most recently
-// inserted keys. [Sizes] is the range of value sizes.
+// A [Workload] is a mix of kinds of operation. It is one of the YCSB core workloads (Cooper et al.,
+// SoCC 2010), a custom ratio of reads and writes, or one operation on counters or sets. [Keys] is a
+// number of keys with a distribution: uniform, zipfian (exponent 0.99), or latest, which favours
+// the most recently inserted keys. [Sizes] is the range of value sizes.
 //
 // A [Stream] is the sequence of operations of one client. All clients of a run share one key
 // [Space], which grows with inserts.

@@ -89,8 +89,8 @@ func (s *Space) finishInsert(key int64) {
 type Op struct {
 	Kind Kind
 	Key  int64
-	// Value is the value that Put, Update and Insert write, and is nil for Get. It must not be
-	// modified.
+	// Value is the value that Put, Update and Insert write, and is nil for the other kinds. It
+	// must not be modified.
 	Value []byte
 }
 
@@ -120,7 +120,7 @@ func (s *Stream) Next() Op {
 	} else {
 		op.Key = s.chooseKey()
 	}
-	if op.Kind != Get {
+	if op.Kind != Get && op.Kind.DataType() == "" {
 		op.Value = s.values.Next(s.rand)
 	}
 	return op

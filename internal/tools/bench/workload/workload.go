@@ -12,16 +12,20 @@ import (
 type Kind uint8
 
 const (
-	Get      Kind = iota // read a key
-	Put                  // write a key without reading it first
-	Update               // read a key, then write it with the context of the read
-	Insert               // write a new key
-	NumKinds             // the number of kinds
+	Get        Kind = iota // read a key
+	Put                    // write a key without reading it first
+	Update                 // read a key, then write it with the context of the read
+	Insert                 // write a new key
+	Increment              // add 1 to a counter
+	GetCounter             // read a counter
+	SetAdd                 // add an element to a set
+	GetSet                 // read a set
+	NumKinds               // the number of kinds
 )
 
-var kindNames = [NumKinds]string{"get", "put", "update", "insert"}
+var kindNames = [NumKinds]string{"get", "put", "update", "insert", "increment", "get-counter", "set-add", "get-set"}
 
-// String returns the name that reports use: get, put, update, insert.
+// String returns the name that reports use, such as get or set-add.
 func (k Kind) String() string { return kindNames[k] }
 
 // Workload is a mix of operations. Create it with [Parse], because the zero value is not valid.
@@ -43,6 +47,10 @@ var predefined = []Workload{
 	{"ycsb-c", [NumKinds]float64{Get: 1}, Zipfian},
 	{"ycsb-d", [NumKinds]float64{Get: .95, Insert: .05}, Latest},
 	{"ycsb-f", [NumKinds]float64{Get: .5, Update: .5}, Zipfian},
+	{"increment", [NumKinds]float64{Increment: 1}, Uniform},
+	{"get-counter", [NumKinds]float64{GetCounter: 1}, Uniform},
+	{"set-add", [NumKinds]float64{SetAdd: 1}, Uniform},
+	{"get-set", [NumKinds]float64{GetSet: 1}, Uniform},
 }
 
 // mixedPrefix starts the name of a custom mix, and is followed by the share of reads.
@@ -58,8 +66,8 @@ func Names() []string {
 	return slices.Insert(names, 2, mixedPrefix+"0.8")
 }
 
-// Parse returns the workload with the given name: "put", "get", "ycsb-a" to "ycsb-f" except
-// "ycsb-e", or "mixed:R". R is the share of reads, from 0 to 1, and the other operations are puts.
+// Parse returns the workload with the given name: one of [Names], or "mixed:R".
+// R is the share of reads, from 0 to 1, and the other operations are puts.
 func Parse(name string) (Workload, error) {
 	for _, w := range predefined {
 		if w.name == name {

@@ -201,7 +201,7 @@ func TestStreamKeepsTheMix(t *testing.T) {
 		for range draws {
 			op := s.Next()
 			seen[op.Kind.String()]++
-			if (op.Value == nil) != (op.Kind == Get) {
+			if (op.Value == nil) != (op.Kind == Get || op.Kind.DataType() != "") {
 				t.Fatalf("%s: a %s with %d bytes", name, op.Kind, len(op.Value))
 			}
 			s.Done(op)
