@@ -1,0 +1,147 @@
+package faults
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net/url"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"cartwheel/client"
+	"cartwheel/internal/testkit/e2e"
+)
+
+const (
+	incrementClients = 64
+	hotCounter       = 0 // the counter that gets most of the increments
+	// attemptTimeout is short, so that clients abandon many requests that a node still applies.
+	attemptTimeout = 500 * time.Millisecond
+	// incrementPause limits the load to 1,600 increments per second. A fault then lasts for many more
+	// increments than a key remembers, and for far fewer than a node remembers.
+	incrementPause = 40 * time.Millisecond
+)
+
+// incrementLoad is a group of clients that increment counters, and retry until they succeed.
+type incrementLoad struct {
+	nodes        []*client.Client // each client has one endpoint and does not retry
+	increments   [5]atomic.Int64  // acknowledged increments, by counter
+	acknowledged []atomic.Int64   // acknowledged increments of the hot counter, by node
+	retries      atomic.Int64     // attempts that followed a failed attempt
+}
+
+func newIncrementLoad(t *testing.T, d *e2e.Dev, nodes int) *incrementLoad {
+	t.Helper()
+	l := &incrementLoad{acknowledged: make([]atomic.Int64, nodes)}
+	for i := range nodes {
+		c, err := client.New(client.Config{Endpoints: []string{d.HTTPAddr(i)}, Retries: -1})
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(c.Close)
+		l.nodes = append(l.nodes, c)
+	}
+	return l
+}
+
+func counterKey(counter int) client.Key {
+	return client.Key{Type: "counters", Bucket: "exact", Key: strconv.Itoa(counter)}
+}
+
+// start starts the clients. The returned function waits until each client's current increment is
+// acknowledged, and then stops that client.
+func (l *incrementLoad) start(t *testing.T) (finish func()) {
+	ctx, cancel := context.WithCancel(t.Context())
+	var finishing atomic.Bool
+	var wg sync.WaitGroup
+	for i := range incrementClients {
+		wg.Go(func() {
+			for node := i % len(l.nodes); !finishing.Load() && ctx.Err() == nil; e2e.Sleep(ctx, incrementPause) {
+				node = l.increment(ctx, node)
+			}
+		})
+	}
+	t.Cleanup(func() { cancel(); wg.Wait() })
+	return func() {
+		t.Helper()
+		finishing.Store(true)
+		defer time.AfterFunc(e2e.ShortTimeout, cancel).Stop()
+		if wg.Wait(); ctx.Err() != nil {
+			t.Fatal("the retries of an increment did not succeed")
+		}
+	}
+}
+
+// increment adds 1 to a random counter. It starts at the given node, moves to a random node after
+// each failure, and returns the node for the next increment.
+func (l *incrementLoad) increment(ctx context.Context, node int) (next int) {
+	counter := hotCounter
+	if rand.IntN(5) == 0 {
+		counter = rand.IntN(len(l.increments))
+	}
+	opts := client.ApplyOptions{Quorum: client.Quorum{Timeout: attemptTimeout}, RequestID: client.NewRequestID(), FirstAttempt: true}
+	send := func() error {
+		ctx, cancel := context.WithTimeout(ctx, 2*attemptTimeout)
+		defer cancel()
+		_, err := l.nodes[node].Increment(ctx, counterKey(counter), 1, opts)
+		opts.FirstAttempt = false
+		return err
+	}
+	for send() != nil {
+		if e2e.Sleep(ctx, incrementPause); ctx.Err() != nil {
+			return node
+		}
+		l.retries.Add(1)
+		node = rand.IntN(len(l.nodes))
+	}
+	if l.increments[counter].Add(1); counter == hotCounter {
+		l.acknowledged[node].Add(1)
+	}
+	if rand.IntN(10) == 0 {
+		// Act as if the response had been lost. During a partition, both sides may then apply the request.
+		node = rand.IntN(len(l.nodes))
+		_ = send() // The increment must count once, whatever the outcome of this attempt is.
+	}
+	return node
+}
+
+// awaitIncrements waits for the given time, and until each of the named nodes has acknowledged more
+// increments of the hot counter than can have been in flight.
+func (l *incrementLoad) awaitIncrements(t *testing.T, names []string, atLeast time.Duration) {
+	t.Helper()
+	want := map[string]int64{}
+	for _, name := range names {
+		want[name] = l.acknowledged[nodeIndex(t, name)].Load() + incrementClients + 1
+	}
+	e2e.Sleep(t.Context(), atLeast)
+	e2e.Eventually(t, e2e.ShortTimeout, "the nodes acknowledge increments", func() error {
+		for name, count := range want {
+			if got := l.acknowledged[nodeIndex(t, name)].Load(); got < count {
+				return fmt.Errorf("%s has acknowledged %d of %d increments", name, got, count)
+			}
+		}
+		return nil
+	})
+}
+
+// read returns the value of a counter, or 0 if the counter does not exist.
+func (l *incrementLoad) read(ctx context.Context, node, counter int, q client.Quorum) (int64, error) {
+	v, err := l.nodes[node].GetTyped(ctx, counterKey(counter), client.TypedGetOptions{Quorum: q})
+	switch {
+	case errors.Is(err, client.ErrNotFound):
+		return 0, nil
+	case err != nil:
+		return 0, err
+	}
+	return v.Counter()
+}
+
+func (l *incrementLoad) explain(ctx context.Context, counter int) (e e2e.Explanation, err error) {
+	key := counterKey(counter)
+	err = l.nodes[0].GetJSON(ctx, "/cluster/explain", url.Values{"type": {key.Type}, "bucket": {key.Bucket}, "key": {key.Key}}, &e)
+	return e, err
+}
