@@ -15,27 +15,38 @@ import (
 	"cartwheel/internal/testkit/e2e"
 )
 
-const firstRelease = "eaa17db"
+// release is an earlier version, which is built from the git history once for all tests.
+type release struct {
+	commit string
+	build  func() (*e2e.Lab, error)
+}
 
-// buildFirstRelease builds version 0.1.0 from the git history, once for all tests.
-var buildFirstRelease = sync.OnceValues(func() (*e2e.Lab, error) { return lab.BuildCommit(firstRelease) })
+func newRelease(commit string) release {
+	return release{commit, sync.OnceValues(func() (*e2e.Lab, error) { return lab.BuildCommit(commit) })}
+}
 
-// firstReleaseLab returns a lab that runs version 0.1.0. It skips the test unless the long form is
-// enabled and the repository has that commit.
-func firstReleaseLab(t *testing.T) *e2e.Lab {
+var (
+	firstRelease = newRelease("eaa17db") // version 0.1.0
+	// releaseBeforeDataTypes has bucket types, but no data types.
+	releaseBeforeDataTypes = newRelease("e5a7d18")
+)
+
+// newLab returns a lab that runs the release. It skips the test unless the long form is enabled and
+// the repository has the release's commit.
+func (r release) newLab(t *testing.T) *e2e.Lab {
 	t.Helper()
 	if !e2e.IsLong() {
-		t.Skip("building " + firstRelease + " takes a minute; make test-long runs this test")
+		t.Skip("building " + r.commit + " takes a minute; make test-long runs this test")
 	}
 	e2e.RequireTools(t, "git", "tar")
-	if err := exec.Command("git", "-C", lab.Root, "cat-file", "-e", firstRelease).Run(); err != nil {
-		t.Skipf("this copy of the repository lacks the commit %s: %v", firstRelease, err)
+	if err := exec.Command("git", "-C", lab.Root, "cat-file", "-e", r.commit).Run(); err != nil {
+		t.Skipf("this copy of the repository lacks the commit %s: %v", r.commit, err)
 	}
-	first, err := buildFirstRelease()
+	built, err := r.build()
 	if err != nil {
 		t.Fatal(err)
 	}
-	return first
+	return built
 }
 
 // restartWithBinary stops a node gracefully, and starts it again with the binary of the given lab.
@@ -66,7 +77,7 @@ func awaitCommandOutput(t *testing.T, n *e2e.Node, text string, args ...string) 
 // again, as the manual describes, while clients write.
 func TestRollingUpgrade(t *testing.T) {
 	t.Parallel()
-	first := firstReleaseLab(t)
+	first := firstRelease.newLab(t)
 	nodes := lab.StartClusterWithBinary(t, first, 3)
 	endpoints := client.Config{Endpoints: []string{nodes[0].HTTP, nodes[1].HTTP, nodes[2].HTTP}, Cooldown: 100 * time.Millisecond}
 	w := startCounterLoad(t, endpoints)
@@ -152,7 +163,7 @@ func TestRollingRestartBehindProxy(t *testing.T) {
 // 0.1.0 to show that these warnings are accurate.
 func TestDowngradeWithRestrictions(t *testing.T) {
 	t.Parallel()
-	first := firstReleaseLab(t)
+	first := firstRelease.newLab(t)
 	n := lab.StartCluster(t, 1)[0]
 	restartWithBinary(t, n, lab, "--reap-after", "1s")
 	awaitCommandOutput(t, n, "downgrade to 0.1.0: possible\n", "status")
@@ -186,7 +197,7 @@ func TestDowngradeWithRestrictions(t *testing.T) {
 // replaced.
 func TestDowngradeFailsAfterReplacement(t *testing.T) {
 	t.Parallel()
-	first := firstReleaseLab(t)
+	first := firstRelease.newLab(t)
 	n := lab.StartCluster(t, 2)[0]
 	awaitCommandOutput(t, n, "", "put", "b", "k", "kept")
 	joined := lab.NewNode(t, "n3", t.TempDir(), "--join", n.Peer)
