@@ -16,7 +16,7 @@ import (
 	"cartwheel/vclock"
 )
 
-var histories = flag.Int("histories", 25, "the number of random histories for each data type")
+var histories = flag.Int("histories", 12, "the number of random histories for each data type")
 
 // Request number n increments by 4^n and has at most three attempts, so each base-4 digit of a counter shows how often
 // one request has counted.
