@@ -167,8 +167,11 @@ func (c *Cluster) retryOperatorTasks() {
 // refuses and some bucket may have an n_val of 1, it repeats the request with --force. Otherwise
 // the data-loss guard has no reason to refuse, because no other member has lost data in this round.
 func (c *Cluster) removeDeadMember(uuid string) {
-	if c.requestChange(c.activeMachines()[0], "/cluster/change", `{"remove":["`+uuid+`"]}`) == changeRefused && c.plan.newBuckets {
-		c.requestChange(c.activeMachines()[0], "/cluster/change", `{"remove":["`+uuid+`"],"force":true}`)
+	// The first machine may run a new node with the dead member's name, which has no ring yet.
+	active := c.activeMachines()
+	via := active[max(0, slices.IndexFunc(active, func(i int) bool { n, _ := c.runningNode(i); return n != nil && n.View() != nil }))]
+	if c.requestChange(via, "/cluster/change", `{"remove":["`+uuid+`"]}`) == changeRefused && c.plan.newBuckets {
+		c.requestChange(via, "/cluster/change", `{"remove":["`+uuid+`"],"force":true}`)
 	}
 }
 
