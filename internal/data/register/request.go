@@ -148,6 +148,11 @@ func (s *State) ResultWithoutChange(r *Request, now time.Time) (result Result, o
 // chosen. At most MaxWrites of the requests may be writes. after is the proposer's latest ballot in its round, or the
 // [StartOfRound]. Each write takes the next ballot as its version, and the proposal has the last of these ballots.
 func (s State) Next(after Ballot, requests []*Request, now time.Time) (State, []Result) {
+	return s.next(after, requests, now, TableSize)
+}
+
+// next is Next for a request table of the given size.
+func (s State) next(after Ballot, requests []*Request, now time.Time, tableSize int) (State, []Result) {
 	s.Ballot, s.table.entries = after, slices.Clone(s.table.entries)
 	at := max(vclock.TimeOf(now), s.changedAt)
 	write := func(v *Value) {
@@ -175,7 +180,7 @@ func (s State) Next(after Ballot, requests []*Request, now time.Time) (State, []
 			s.changedAt = at
 		}
 	}
-	s.table.trim(now.UnixMilli())
+	s.table.trim(now.UnixMilli(), tableSize)
 	s.Ballot = max(s.Ballot, after+1)
 	return s, results
 }

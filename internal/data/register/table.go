@@ -92,8 +92,8 @@ func (t *table) lastExpiry() (last int64) {
 	return last
 }
 
-// trim removes the entries that exceed the limits at the given time in Unix milliseconds.
-func (t *table) trim(now int64) {
+// trim removes the entries that exceed the given size, or have expired at the given time in Unix milliseconds.
+func (t *table) trim(now int64, size int) {
 	var others, retries int // the entries of each kind that have not been visited yet
 	for i := range t.entries {
 		if t.entries[i].retry {
@@ -107,7 +107,7 @@ func (t *table) trim(now int64) {
 		if e.retry {
 			remaining = &retries
 		}
-		if *remaining--; *remaining < TableSize && e.expiry() > now {
+		if *remaining--; *remaining < size && e.expiry() > now {
 			return false
 		}
 		t.forget(&e)
