@@ -12,8 +12,10 @@ import (
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/cluster/rpc"
 	"cartwheel/internal/data/backup"
+	"cartwheel/internal/data/cas"
 	"cartwheel/internal/data/crdt"
 	"cartwheel/internal/data/listing"
+	"cartwheel/internal/data/replica"
 	"cartwheel/quorum"
 	"cartwheel/ring"
 	"cartwheel/vclock"
@@ -70,6 +72,43 @@ func probeResponse(kind cluster.Kind, request []byte, isServed func(response []b
 
 func hasProbeText(response []byte) bool { return bytes.Contains(response, []byte(probeText)) }
 
+var linearizableProbeKey = ring.Key{Type: "linearizable-probe", Bucket: "b", Key: "k"}
+
+// probeLinearizable returns a probe for a request of package cas, whose response starts with 0 unless it has failed.
+func probeLinearizable(kind cluster.Kind, request []byte) partitionProbe {
+	return func(from, to *testNode) bool {
+		done := make(chan bool, 1)
+		from.View().Replicas[from.ringIndexOf(to)].(cas.Peer).Send(replica.Message{
+			Kind: kind, Ring: from.View().Ring.Version(), Budget: time.Second, Payload: request,
+			Done: func(response []byte, err error) { done <- err == nil && response[0] == 0 },
+		})
+		return <-done
+	}
+}
+
+// encodeVoteRequest returns a peek or a prepare for linearizableProbeKey in partition 0.
+func encodeVoteRequest(round byte) []byte {
+	return vclock.Object{}.Append(append(wire.AppendBytes([]byte{0}, linearizableProbeKey.Name()), round, 0))
+}
+
+// encodeSubmittedRead returns a submitted read of linearizableProbeKey.
+func encodeSubmittedRead() []byte {
+	const zeroFields = 1 + 16 + 4 + 5 // the kind, the id, the fields for retries and conditions, and the value
+	return append(wire.AppendUint(wire.AppendBytes(nil, linearizableProbeKey.Name()), uint64(time.Second)), make([]byte, zeroFields)...)
+}
+
+// listConsistentType gives the nodes a ring in which the type of linearizableProbeKey is open.
+func listConsistentType(t *testing.T, nodes []*testNode) {
+	doc := nodes[0].View().Ring.Document()
+	doc.Parent, doc.Version = doc.Hash(), doc.Version+1
+	doc.ConsistentTypes = []ring.ConsistentType{{Name: linearizableProbeKey.Type, N: 3, Open: true}}
+	for _, m := range nodes {
+		if err := m.installRing(doc); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
 // partitionProbes returns a probe for each kind that declares rpc.ServesPartitions. The probe is nil
 // if the handler needs no check, and the declaration of the endpoint then gives the reason.
 func partitionProbes(v *quorum.View) map[cluster.Kind]partitionProbe {
@@ -118,6 +157,9 @@ func partitionProbes(v *quorum.View) map[cluster.Kind]partitionProbe {
 			return !bytes.Contains(response, []byte(`"objection"`))
 		}),
 		cluster.KindBucketEmpty: nil,
+		cluster.KindPeek:        probeLinearizable(cluster.KindPeek, encodeVoteRequest(0)),
+		cluster.KindPrepare:     probeLinearizable(cluster.KindPrepare, encodeVoteRequest(1)),
+		cluster.KindSubmit:      probeLinearizable(cluster.KindSubmit, encodeSubmittedRead()),
 	}
 }
 
@@ -126,6 +168,8 @@ func TestEveryPartitionEndpointRefusesAStalePartition(t *testing.T) {
 	kinds := declaredKinds(t)
 	withTestEnv(t, func(t *testing.T, env *testEnv) {
 		nodes := env.startReapedCluster()
+		listConsistentType(t, nodes)
+		env.awaitInSync(nodes)
 		from, to := nodes[0], nodes[1]
 		probes := partitionProbes(from.View())
 		for name, kind := range kinds {

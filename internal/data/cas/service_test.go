@@ -349,7 +349,9 @@ func TestOnlyOpenTypesAreServed(t *testing.T) {
 func TestOnlyOwnersVote(t *testing.T) {
 	runCluster(t, 4, func(t *testing.T, c *testCluster) {
 		v := c.byPreference[0].view.Load()
-		keyOf := func(k ring.Key) storage.Key { return storage.Key{Partition: v.Ring.Partition(k.Name()), Name: k.Name()} }
+		keyOf := func(k ring.Key) storage.Key {
+			return storage.Key{Partition: v.Ring.Partition(k.Name()), Name: k.Name()}
+		}
 		key, version := keyOf(testKey), v.Ring.Version()
 		for name, test := range map[string]struct{ got, want error }{
 			"an owner":          {checkOwner(v, version, key), nil},
