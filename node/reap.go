@@ -1,7 +1,9 @@
 package node
 
 import (
+	"context"
 	"fmt"
+	"time"
 
 	"cartwheel/internal/repair/dataloss"
 	"cartwheel/internal/repair/reap"
@@ -66,8 +68,20 @@ func (n *Node) newReaper() *reap.Reaper {
 	return reap.New(reap.Config{
 		View: n.clusterView, Call: n.peers.Call, Store: n.store, Counts: r.reapCounts, Epochs: r.reapEpochs, Grace: &r.grace,
 		Local: reapRepairState{n}, Wait: r.throttle.Wait, Quarantine: recovery.NewQuarantine(n.dir.Path(), n.clusterView, n.log).Add,
-		After: n.cfg.ReapAfter, Now: n.cfg.Storage.Now, Logger: n.log,
+		Settle: n.settleKey, After: n.cfg.ReapAfter, Now: n.cfg.Storage.Now, Logger: n.log,
 	})
+}
+
+// settleTimeout limits a Paxos round that the reaper has asked for.
+const settleTimeout = 5 * time.Second
+
+// settleKey implements [reap.Config].Settle.
+func (n *Node) settleKey(ctx context.Context, name string) error {
+	key, err := ring.ParseName(name)
+	if err != nil {
+		return err
+	}
+	return n.linearizable.Settle(ctx, key, settleTimeout)
 }
 
 // reapRepairState gives the reaper the node's state of repair, and lets the reaper start a

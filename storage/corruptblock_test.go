@@ -227,3 +227,16 @@ func TestVerifyLeavesMissingTableAndCorruptIndex(t *testing.T) {
 		}
 	}
 }
+
+func TestCorruptBlockWithMetadataIsReported(t *testing.T) {
+	cfg, reports := smallConfig(t.TempDir()), 0
+	observerOf(&cfg).MetadataCorrupt = func() { reports++ }
+	s := mustOpen(t, cfg)
+	metadata := func(name string) []byte { return metadataKeyspace.appendKey(nil, Key{Name: name}) }
+	if s.reportCorruptBlock(blockID{1, 1}, recordKey(key("a")), recordKey(key("b")), ErrCorrupt); reports != 0 {
+		t.Error("a block with only records was reported as corrupt metadata")
+	}
+	if s.reportCorruptBlock(blockID{1, 2}, metadata("owner"), metadata("run"), ErrCorrupt); reports != 1 {
+		t.Errorf("a block with the store's promises was reported %d times", reports)
+	}
+}

@@ -31,5 +31,6 @@
 //	round.go        prepare and accept
 //	serve.go        the handlers for the requests of other nodes
 //	floor.go        the floors that make recovery and membership changes safe
+//	settle.go       the round that lets a tombstone be reaped
 //	wire.go         the messages
 package cas

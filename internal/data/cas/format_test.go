@@ -20,6 +20,7 @@ func TestJSONFormats(t *testing.T) {
 	formattest.Check(t, []formattest.Case{
 		{Name: "floor request", Value: floorRequest{Floor: 7}, JSON: `{"floor":7}`},
 		{Name: "floor response", Value: floorResponse{Highest: 8}, JSON: `{"highest":8}`},
+		{Name: "floor response after data loss", Value: floorResponse{Highest: 8, Unreliable: true}, JSON: `{"highest":8,"unreliable":true}`},
 	})
 }
 

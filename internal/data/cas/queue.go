@@ -28,9 +28,10 @@ const (
 // pending is a request that this node is to propose.
 type pending struct {
 	register.Request
-	deadline time.Time
-	done     func(Response, *UnavailableError) // called exactly once; must not block
-	rounds   int
+	deadline     time.Time
+	done         func(Response, *UnavailableError) // called exactly once; must not block
+	rounds       int
+	needsPrepare bool // the request must start a new round; see Settle
 }
 
 // queue holds the requests for one key that wait for the next round. While a queue exists, one goroutine runs its rounds.

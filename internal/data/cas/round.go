@@ -54,13 +54,14 @@ func (r *round) run(key ring.Key) (err error) {
 	if err != nil {
 		return err
 	}
-	if r.lastErr == nil {
+	mayShortcut := r.lastErr == nil && !slices.ContainsFunc(r.batch, func(p *pending) bool { return p.needsPrepare })
+	if mayShortcut {
 		if r.answerByRead(&state); len(r.batch) == 0 {
 			return nil
 		}
 	}
 	// Without a healthy majority, a prepare comes first. If it fails, the requests are known not to be applied.
-	if local.CanSkipPrepare && r.lastErr == nil && r.quorum.IsMet(func(m int) bool { return r.health(m) == healthy }) {
+	if local.CanSkipPrepare && mayShortcut && r.quorum.IsMet(func(m int) bool { return r.health(m) == healthy }) {
 		return r.propose(state, state.Ballot, state.Ballot)
 	}
 	number := max(local.Promise, r.s.seenRound.Load()) + 1
@@ -210,8 +211,13 @@ func (r *round) awaitQuorum(p *poll, needsSelf bool) (granted []ownerReply, err 
 // noteRefusal remembers the promise because of which an owner has refused, and returns errRefused.
 func (r *round) noteRefusal(reply ownerReply) error {
 	r.s.stats.refusedRounds.Add(1)
-	for seen := r.s.seenRound.Load(); seen < reply.Promise && !r.s.seenRound.CompareAndSwap(seen, reply.Promise); {
-		seen = r.s.seenRound.Load()
-	}
+	r.s.notePromise(reply.Promise)
 	return errRefused
+}
+
+// notePromise makes this node's next rounds start above an owner's promise.
+func (s *Service) notePromise(promise uint64) {
+	for seen := s.seenRound.Load(); seen < promise && !s.seenRound.CompareAndSwap(seen, promise); {
+		seen = s.seenRound.Load()
+	}
 }

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"sync"
 
+	"cartwheel/internal/data/register"
 	"cartwheel/vclock"
 )
 
@@ -43,7 +44,20 @@ func (e *reapTimes) keepEarliest(f reapTimes) {
 
 // reapTimesOf computes the reap times of an object. See dueTime for hasIdempotencyKey.
 func (b Bucket) reapTimesOf(o vclock.Object, hasIdempotencyKey bool) reapTimes {
-	e := reapTimes{never, b.dueTime(o, hasIdempotencyKey), b.ttlDropTime(o)}
+	return b.reapTimesWithDue(o, b.dueTime(o, hasIdempotencyKey))
+}
+
+// earliestReapTimesOf returns a lower bound for reapTimesOf. It runs for commits, so it does not
+// decode the request table of a linearizable key.
+func (b Bucket) earliestReapTimesOf(o vclock.Object) reapTimes {
+	if register.Is(o) {
+		return b.reapTimesWithDue(o, b.deadFrom(o))
+	}
+	return b.reapTimesOf(o, false)
+}
+
+func (b Bucket) reapTimesWithDue(o vclock.Object, due int64) reapTimes {
+	e := reapTimes{never, due, b.ttlDropTime(o)}
 	if isTombstone(o) {
 		e.Deleted = Bucket{}.deadFrom(o)
 	}
@@ -111,7 +125,7 @@ func (c *Counts) ObserveCommit(partition uint16, name string, before, after vclo
 // addLocked adds an object to the scan counts and the earliest times of its partition.
 func (c *Counts) addLocked(t *partitionCounts, name string, o vclock.Object) {
 	if mayBecomeReapable(o) {
-		e := c.bucketOf(name).reapTimesOf(o, false)
+		e := c.bucketOf(name).earliestReapTimesOf(o)
 		t.scanCounts.addObject(o, 1)
 		t.Earliest.keepEarliest(e)
 		t.sinceSearch.keepEarliest(e)

@@ -49,6 +49,7 @@
 //	rules.go                      when a record may be reaped
 //	counts.go, find.go            how many such records exist, and how they are found
 //	round.go, serve.go, hints.go  the leader's and the members' sides of a round
+//	register.go                   the additional rules for linearizable keys
 //	wire.go                       the messages
 //	epochs.go, epochs_fetch.go    reap epochs, and how a node gets the epochs that it has missed
 //	revalidate.go                 how a node revalidates a stale store

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"cartwheel/internal/cluster"
+	"cartwheel/internal/data/register"
 	"cartwheel/storage"
 )
 
@@ -35,15 +36,17 @@ const (
 
 // record identifies one version of a stored object.
 type record struct {
-	name   string
-	digest uint64
-	times  reapTimes
+	name       string
+	digest     uint64
+	times      reapTimes
+	isRegister bool // set only on the node that has found the record
 }
 
 // searchResult is the result of searching one partition for records to reap.
 type searchResult struct {
 	partition uint16
 	records   []record  // the candidates for reaping
+	unsettled []string  // the linearizable keys that are due, but need a Paxos round first
 	remaining reapTimes // the earliest times of all other records
 	scanned   int64
 	truncated bool // the round's memory budget ran out
@@ -84,7 +87,7 @@ func (r *Reaper) searchPartition(ctx context.Context, partition uint16, budget *
 		e := r.cfg.Counts.bucketOf(i.Key.Name).reapTimesOf(i.Object, r.cfg.Store.Remembers(i.Key))
 		if *budget > 0 && wanted(e) {
 			*budget -= recordOverhead + len(i.Key.Name)
-			f.records = append(f.records, record{i.Key.Name, i.Object.Digest(), e})
+			f.records = append(f.records, record{i.Key.Name, i.Object.Digest(), e, register.Is(i.Object)})
 		} else {
 			f.remaining.keepEarliest(e)
 		}
@@ -108,7 +111,7 @@ func (r *Reaper) updateEarliestTimes(f *searchResult) {
 // cooldownAfter returns how long a partition must not be searched again after the search f. The
 // pause grows with the number of records that were scanned without being reaped.
 func cooldownAfter(f *searchResult, partitions int) cooldown {
-	wasted := max(0, f.scanned-scansPerMove*int64(len(f.records))) * int64(partitions)
+	wasted := max(0, f.scanned-scansPerMove*int64(len(f.records)+len(f.unsettled))) * int64(partitions)
 	return cooldown{time.Now().Add(time.Duration(wasted) * (time.Second / wastedScansPerSecond)), f.scanned}
 }
 

@@ -33,6 +33,9 @@ type Config struct {
 	// Quarantine durably saves values of one partition outside the store, where an operator can
 	// inspect them.
 	Quarantine func([]cluster.Item) error
+	// Settle runs a Paxos round for the linearizable key with the given name, which this node owns.
+	// The round leaves the owners clean, and replaces an expired value with a tombstone.
+	Settle func(ctx context.Context, name string) error
 
 	// After is how long a record is kept after its deletion or expiry. The default is DefaultAfter,
 	// and a negative value disables reaping.

@@ -67,6 +67,9 @@ func (r *Reaper) leadRound(ctx context.Context, view *cluster.View) (more bool, 
 			return false, err
 		}
 	}
+	if err := rnd.settle(ctx, results); err != nil {
+		return false, err
+	}
 	return more && len(partitions) > 0, nil
 }
 
@@ -174,7 +177,8 @@ func (rnd *round) runStep(ctx context.Context, s stepRequest) ([]vote, error) {
 }
 
 // excludeUnverified removes the records from f that some owner does not confirm as identical and
-// due. Anti-entropy repairs those that differ, so that a later round can reap them.
+// due. Anti-entropy repairs those that differ, so that a later round can reap them. Linearizable
+// keys that only need a Paxos round are added to f.unsettled.
 func (rnd *round) excludeUnverified(ctx context.Context, f *searchResult, cutoff int64) error {
 	var kept []record
 	for records := range rnd.splitIntoPages(f.records) {
@@ -183,9 +187,16 @@ func (rnd *round) excludeUnverified(ctx context.Context, f *searchResult, cutoff
 			return err
 		}
 		for i, rec := range records {
-			if slices.ContainsFunc(responses, func(a []byte) bool { return len(a) != len(records) || a[i] != 1 }) {
+			refused := slices.ContainsFunc(responses, func(a []byte) bool {
+				return len(a) != len(records) || a[i] != verifyConfirmed && a[i] != verifyUnsettled
+			})
+			switch {
+			case refused:
 				f.remaining.keepEarliest(rec.times)
-			} else {
+			case slices.ContainsFunc(responses, func(a []byte) bool { return a[i] == verifyUnsettled }):
+				f.remaining.keepEarliest(rec.times)
+				f.unsettled = append(f.unsettled, rec.name)
+			default:
 				kept = append(kept, rec)
 			}
 		}
@@ -228,11 +239,11 @@ func (rnd *round) splitIntoPages(records []record) func(yield func([]record) boo
 }
 
 // callOwners sends a page to its owners concurrently, and returns their responses. It leaves out
-// this node for KindReapVerify, and fails if any call fails.
+// this node for KindReapVerify unless the page has a linearizable key, and fails if any call fails.
 func (rnd *round) callOwners(ctx context.Context, kind cluster.Kind, p pageRequest) ([][]byte, error) {
 	owners, request := rnd.view.Ring.Owners(p.partition, rnd.view.N(p.records[0].name)), p.encode()
-	if kind == cluster.KindReapVerify {
-		// The leader has just read its own records.
+	if kind == cluster.KindReapVerify && !slices.ContainsFunc(p.records, func(rec record) bool { return rec.isRegister }) {
+		// The leader has just read its own records, but not whether they are clean.
 		owners = slices.DeleteFunc(slices.Clone(owners), func(m int) bool { return m == rnd.view.Self })
 	}
 	responses := make([][]byte, len(owners))

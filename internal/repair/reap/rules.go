@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"cartwheel/internal/data/crdt"
+	"cartwheel/internal/data/register"
 	"cartwheel/vclock"
 )
 
@@ -67,8 +68,12 @@ func (b Bucket) deadFrom(o vclock.Object) (at int64) {
 //
 // Reaping also discards a key's request ids, and a client may retry a write with an Idempotency-Key
 // much later. A record with such a write is therefore kept for a day. hasIdempotencyKey means that
-// the store remembers such a write that is no longer a sibling of o.
+// the store remembers such a write that is no longer a sibling of o. A linearizable key is kept for
+// as long as its request table has an entry.
 func (b Bucket) dueTime(o vclock.Object, hasIdempotencyKey bool) int64 {
+	if register.Is(o) {
+		return max(b.deadFrom(o), register.KeepUntil(o))
+	}
 	hasIdempotencyKey = hasIdempotencyKey || crdt.HasIdempotencyKey(o)
 	if hasIdempotencyKey || slices.ContainsFunc(o.Siblings, func(s vclock.Sibling) bool { return s.RequestID.IsLasting() }) {
 		return max(b.deadFrom(o), o.LatestTime().Wall().UnixMilli()+day)
@@ -79,9 +84,11 @@ func (b Bucket) dueTime(o vclock.Object, hasIdempotencyKey bool) int64 {
 // ttlDropTime returns the time from which an owner may drop o without a round, or never. By then,
 // every value that o has replaced has expired, even by a clock that is a day behind. The time is
 // rounded up to a full hour, so that all owners drop the same records at the same time.
+//
+// A linearizable key always needs a round, because its owners must not drop it by their own clocks.
 func (b Bucket) ttlDropTime(o vclock.Object) int64 {
 	at := max(Bucket{}.deadFrom(o), o.LatestTime().Wall().Add(b.MaxTTL).UnixMilli())
-	if b.MaxTTL == 0 || at > never-2*day {
+	if b.MaxTTL == 0 || at > never-2*day || register.Is(o) {
 		return never
 	}
 	return (at + day + hour - 1) / hour * hour

@@ -10,6 +10,7 @@ import (
 
 	"cartwheel/internal/base/wire"
 	"cartwheel/internal/cluster"
+	"cartwheel/internal/data/register"
 	"cartwheel/storage"
 	"cartwheel/vclock"
 )
@@ -198,7 +199,7 @@ func (r *Reaper) currentVote(byKey bool) vote {
 }
 
 // serveVerify responds with one byte per record, which says whether this node has an identical
-// record and considers it due.
+// record and considers it due, and whether a linearizable key needs a Paxos round first.
 func (r *Reaper) serveVerify(ctx context.Context, p pageRequest) (response []byte, err error) {
 	if err := r.cfg.Wait(ctx, throttleCost(p.records)); err != nil {
 		return nil, err
@@ -210,7 +211,15 @@ func (r *Reaper) serveVerify(ctx context.Context, p pageRequest) (response []byt
 			return nil, err
 		}
 		due := r.cfg.Counts.bucketOf(rec.name).dueTime(o, r.cfg.Store.Remembers(key))
-		response = wire.AppendBool(response, o.Digest() == rec.digest && due <= int64(p.since))
+		result := verifyConfirmed
+		if o.Digest() != rec.digest || due > int64(p.since) {
+			result = verifyRefused
+		} else if register.Is(o) {
+			if result, err = r.verifyRegister(key, rec.digest); err != nil {
+				return nil, err
+			}
+		}
+		response = append(response, result)
 	}
 	return response, nil
 }

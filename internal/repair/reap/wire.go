@@ -61,7 +61,7 @@ func ownersVersionOf(v *cluster.View) ownersVersion {
 //	request = ring n_vals partition since count (name digest)*
 //
 //	kind             since                     response
-//	KindReapVerify   the round's cutoff        one byte per record: whether it may be reaped
+//	KindReapVerify   the round's cutoff        one byte per record: whether it may be reaped (see verifyRefused)
 //	KindReapDrop     the round's epoch         empty
 //	KindReapClocks   the stale store's epoch   isWitness inSync (clock)*, with clocks only from a witness
 type pageRequest struct {
