@@ -33,7 +33,7 @@ func (n *Node) backupConfig() backup.Config {
 
 		View: n.clusterView, Call: n.peers.Call, Store: n.replicaStore, Properties: propsync.BackupProperties{Service: n.propSync},
 		RootHash: antiEntropy.Sum, IsRecovering: n.repair.recovery.IsUnavailable, HintOwners: n.hintOwners, ScanHints: n.scanHints,
-		Missed: antiEntropy.MarkDirty, Wait: n.repair.throttle.Move,
+		Missed: antiEntropy.MarkDirty, Wait: n.repair.throttle.Move, Linearizable: n.linearizable,
 		Throttled: n.newRestoreSender(cluster.KindTransfer), Unthrottled: n.newRestoreSender(cluster.KindRestoreTransfer),
 		DataLoss: n.describeOldestLoss, ErrCorrupt: storage.ErrCorrupt,
 		ReapEpoch: n.repair.reapEpochs.ForPartition, HoldReaping: func() func() { return n.repair.grace.Hold().Release },

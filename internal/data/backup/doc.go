@@ -15,6 +15,7 @@
 //   - A restore overwrites nothing that was written since the backup. In the cluster that the backup
 //     came from, it resurrects no deleted value unless [Options.Revive] is set (decide.go).
 //   - A restore counts no increment twice, because it merges the states of data types (decide_typed.go).
+//   - A restore writes linearizable keys by Paxos rounds, with versions above the saved ones (register.go).
 //   - After a page is restored, a majority of the owners has stored it durably. Anti-entropy copies
 //     it to the other owners.
 //

@@ -126,6 +126,9 @@ func mergePages(pages []scanResult) (batch archive.Batch, next string) {
 		for all = all[1:]; len(all) > 0 && all[0].Name == e.Name; all = all[1:] {
 			e.Object, _ = vclock.MergeOrLater(e.Object, all[0].Object)
 		}
+		if isPlaceholder(e.Object) {
+			continue
+		}
 		if batch.Add(e); batch.Full() {
 			return batch, e.Name
 		}

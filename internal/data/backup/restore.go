@@ -15,6 +15,7 @@ import (
 
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/data/backup/archive"
+	"cartwheel/internal/data/register"
 	"cartwheel/ring"
 	"cartwheel/vclock"
 )
@@ -105,6 +106,10 @@ func (s *Service) Restore(ctx context.Context, page []byte, o Options) (Report, 
 		}
 	}
 	entries = slices.DeleteFunc(entries, func(e archive.Entry) bool { return !strings.HasPrefix(e.Name, o.Bucket) })
+	// Restoring the properties may have added consistent types to the ring.
+	if err := r.prepareRegisters(ctx, s.cfg.View(), entries); err != nil {
+		return Report{}, err
+	}
 	// This cluster may have a different number of partitions than the backup.
 	slices.SortStableFunc(entries, func(a, b archive.Entry) int {
 		return cmp.Compare(v.Ring.Partition(a.Name), v.Ring.Partition(b.Name))
@@ -158,6 +163,7 @@ func (r *pageRestore) restoreStep(ctx context.Context, entries []archive.Entry, 
 	if i := slices.IndexFunc(entries, func(e archive.Entry) bool { return v.Ring.Partition(e.Name) != p || v.N(e.Name) != n }); i > 0 {
 		entries = entries[:i]
 	}
+	entries = limitRegisters(entries)
 	policy := restorePolicy{
 		revive: r.Revive, foreign: r.report.Foreign, backupEpoch: backupEpoch,
 		now: time.Now(), stamp: r.clock.Now(0), randomID: rand.Uint64,
@@ -176,12 +182,17 @@ func (r *pageRestore) restoreStep(ctx context.Context, entries []archive.Entry, 
 	// reaped, the epoch has increased by now.
 	policy.currentEpoch = r.cfg.ReapEpoch(p)
 	items, holders := make([][]cluster.Item, len(replicas)), v.Ring.Holders(p, n)
+	var registers []savedRegister
 	for i, e := range entries[:done] {
 		var current vclock.Object
 		for _, list := range replicas {
 			if list != nil {
 				current, _ = vclock.MergeOrLater(current, list[i])
 			}
+		}
+		if register.Is(e.Object) {
+			registers = append(registers, savedRegister{e, current})
+			continue
 		}
 		o, outcome := policy.decideInBucket(e.Object, current, r.cfg.Properties.DataType(e.Name), r.cfg.Properties.Lossy(e.Name))
 		if r.report.addOutcome(e.Name, outcome); o.Missing() || r.DryRun {
@@ -197,9 +208,12 @@ func (r *pageRestore) restoreStep(ctx context.Context, entries []archive.Entry, 
 		}
 	}
 	if cost > 0 {
-		err = r.sendToOwners(ctx, sv, n, items)
+		if err := r.sendToOwners(ctx, sv, n, items); err != nil {
+			return 0, 0, err
+		}
 	}
-	return done, cost, err
+	registerCost, err := r.restoreRegisters(ctx, &policy, registers)
+	return done, cost + registerCost, err
 }
 
 // fetchReplicas fetches the entries' current objects from all readable owners. It excludes owners

@@ -53,10 +53,11 @@ type Config struct {
 
 	ErrCorrupt error // wrapped by the errors of Store for a corrupt record
 
-	View       func() *cluster.View // returns nil before the ring is known
-	Call       cluster.Call         // calls [Service.Serve] on any member, including this node
-	Store      Store
-	Properties Properties
+	View         func() *cluster.View // returns nil before the ring is known
+	Call         cluster.Call         // calls [Service.Serve] on any member, including this node
+	Store        Store
+	Properties   Properties
+	Linearizable Linearizable
 
 	// RootHash returns the root hash of the local Merkle tree for a partition and an n_val, if it
 	// is known.

@@ -1,0 +1,209 @@
+package backup
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"cartwheel/internal/cluster"
+	"cartwheel/internal/data/backup/archive"
+	"cartwheel/internal/data/cas"
+	"cartwheel/internal/data/register"
+	"cartwheel/ring"
+	"cartwheel/vclock"
+)
+
+// A restore never merges a linearizable key, because the saved ballot is no proposal of this cluster, or is one whose
+// promises are lost. It writes the saved value like a client, on the condition that the key is still as the restore found
+// it. The floors are raised first, so the new version is above the saved one, and fencing tokens keep rising.
+
+// Linearizable serves linearizable keys. [cas.Service] implements it.
+type Linearizable interface {
+	Do(ctx context.Context, r cas.Request) (cas.Response, error)
+	RaiseFloorsTo(ctx context.Context, members []string, floor uint64) (raised []string)
+}
+
+const (
+	// maxRegistersPerStep limits the concurrent writes of a restore step, so that the step ends within stepTimeout.
+	maxRegistersPerStep  = 128
+	registerWriteTimeout = 10 * time.Second
+	registerWriteCost    = 2 // a write to all owners, in the units of the repair throttle
+	// maxSavedRound keeps a backup from using up the rounds of the cluster. No cluster gets near it.
+	maxSavedRound = register.MaxRound / 2
+)
+
+// isPlaceholder reports whether o only keeps a promise for a linearizable key that has no record.
+func isPlaceholder(o vclock.Object) bool { return register.Is(o) && register.BallotOf(o) == 0 }
+
+// consistentTypeOf returns the ring's entry for the bucket type of a key, or false if the type is not consistent.
+func consistentTypeOf(r *ring.Ring, name string) (ring.ConsistentType, bool) {
+	if len(r.ConsistentTypes()) == 0 {
+		return ring.ConsistentType{}, false
+	}
+	key, err := ring.ParseName(name)
+	if err != nil {
+		return ring.ConsistentType{}, false
+	}
+	return r.ConsistentType(key.Type)
+}
+
+// prepareRegisters checks that each entry is of the kind that its bucket type holds. Unless this is a dry run, it then
+// raises the floors of a majority of each linearizable key's owners above all saved versions.
+func (r *pageRestore) prepareRegisters(ctx context.Context, v *cluster.View, entries []archive.Entry) error {
+	var highest uint64
+	var quorums []register.Quorum
+	for _, e := range entries {
+		t, listed := consistentTypeOf(v.Ring, e.Name)
+		if !register.Is(e.Object) {
+			if listed {
+				return fmt.Errorf("%w: %s is an ordinary object in the backup, but its bucket type is consistent in this cluster", ErrRequest, pathOf(e.Name))
+			}
+			continue
+		}
+		saved, err := register.ValueOf(e.Object)
+		round := register.Ballot(saved.Version).Round()
+		switch {
+		case err != nil:
+			return fmt.Errorf("%w: %s: %w", ErrRequest, pathOf(e.Name), err)
+		case round > maxSavedRound:
+			return fmt.Errorf("%w: %s has the version %d, which is too high", ErrRequest, pathOf(e.Name), saved.Version)
+		case r.DryRun: // A dry run does not create the type.
+			continue
+		case !t.Open: // This node may not have received the ring with the restored type yet.
+			return fmt.Errorf(`%s is a linearizable key in the backup, but its bucket type is not consistent in this cluster; `+
+				`create the type with "cartwheel type create --consistent"`, pathOf(e.Name))
+		}
+		p := v.Ring.Partition(e.Name)
+		q := register.Quorum{Current: readOwners(v.Ring, p, t.N)}
+		if also := v.Ring.Also(); also != nil {
+			q.Other = also.Owners(p, t.N)
+		}
+		highest, quorums = max(highest, round), append(quorums, q)
+	}
+	if highest == 0 {
+		return nil
+	}
+	var members []string
+	for m := range v.Ring.Members() {
+		if v.Usable(m) {
+			members = append(members, v.UUID(m))
+		}
+	}
+	raised := r.cfg.Linearizable.RaiseFloorsTo(ctx, members, highest+1)
+	isRaised := func(m int) bool { return slices.Contains(raised, v.UUID(m)) }
+	if slices.ContainsFunc(quorums, func(q register.Quorum) bool { return !q.IsMet(isRaised) }) {
+		return errors.New("too few owners of the linearizable keys are available")
+	}
+	// Next owners may have taken over the floors before they were raised.
+	if r.cfg.View().Ring.Version() != v.Ring.Version() {
+		return errors.New("the owners changed while objects were being restored")
+	}
+	return nil
+}
+
+// decideRegister compares the saved state of a linearizable key with the current one. write says that the key has to be set
+// to the saved value, or deleted if the backup has no value.
+//
+// Versions only rise, so in the cluster that the backup came from, a lower version means that the cluster has lost writes.
+func (p *restorePolicy) decideRegister(saved, current *register.State) (write bool, outcome Outcome) {
+	lived, lives := p.hasLiveValue(saved), p.hasLiveValue(current)
+	// The version 0 belongs to a key that was never written, or whose tombstone has been reaped.
+	isOlder := !p.foreign && current.Version != 0 && current.Version < saved.Version
+	switch {
+	case isOlder && (lived || lives):
+		return true, Restored
+	case !lived:
+		return false, Unchanged
+	case lives && p.revive && !bytes.Equal(saved.Value.Body, current.Value.Body):
+		return false, Rewritten // The key may have been deleted before it got its current value.
+	case lives:
+		return false, Unchanged
+	case current.Version != 0:
+		outcome = Deleted
+	case !p.foreign && p.currentEpoch > p.backupEpoch:
+		outcome = Reaped
+	default:
+		return true, Restored
+	}
+	if p.revive {
+		return true, Revived
+	}
+	return false, outcome
+}
+
+func (p *restorePolicy) hasLiveValue(s *register.State) bool {
+	return s.Value != nil && !s.Value.HasExpired(p.now)
+}
+
+// savedRegister is a linearizable key of the backup, and the highest state that its owners have now.
+type savedRegister struct {
+	archive.Entry
+	current vclock.Object
+}
+
+// limitRegisters returns the leading entries that include at most maxRegistersPerStep linearizable keys.
+func limitRegisters(entries []archive.Entry) []archive.Entry {
+	count := 0
+	for i, e := range entries {
+		if register.Is(e.Object) {
+			if count++; count > maxRegistersPerStep {
+				return entries[:i]
+			}
+		}
+	}
+	return entries
+}
+
+// restoreRegisters restores linearizable keys concurrently, and adds their outcomes to the report. cost is as for restoreStep.
+func (r *pageRestore) restoreRegisters(ctx context.Context, policy *restorePolicy, keys []savedRegister) (cost int, err error) {
+	outcomes, errs := make([]Outcome, len(keys)), make([]error, len(keys))
+	var writing sync.WaitGroup
+	for i, key := range keys {
+		writing.Go(func() { outcomes[i], errs[i] = r.restoreRegister(ctx, policy, key) })
+	}
+	writing.Wait()
+	for i, key := range keys {
+		if errs[i] != nil {
+			return 0, fmt.Errorf("restore %s: %w", pathOf(key.Name), errs[i])
+		}
+		if r.report.addOutcome(key.Name, outcomes[i]); !r.DryRun && (outcomes[i] == Restored || outcomes[i] == Revived) {
+			cost += registerWriteCost * max(1, key.Object.Size()>>12)
+		}
+	}
+	return cost, nil
+}
+
+func (r *pageRestore) restoreRegister(ctx context.Context, policy *restorePolicy, k savedRegister) (Outcome, error) {
+	key, nameErr := ring.ParseName(k.Name)
+	saved, savedErr := register.ValueOf(k.Object)
+	current, currentErr := register.ValueOf(k.current)
+	if err := errors.Join(nameErr, savedErr, currentErr); err != nil {
+		return "", fmt.Errorf("%w: %w", ErrRequest, err)
+	}
+	write, outcome := policy.decideRegister(&saved, &current)
+	if !write || r.DryRun {
+		return outcome, nil
+	}
+	request := cas.Request{Key: key, Kind: register.Delete, Conditions: []register.Condition{{Negated: true}}, Timeout: registerWriteTimeout}
+	if policy.hasLiveValue(&saved) {
+		request.Kind, request.Value = register.Put, *saved.Value
+	}
+	if policy.hasLiveValue(&current) {
+		request.Conditions = []register.Condition{{Versions: []uint64{current.Version}}}
+	}
+	response, err := r.cfg.Linearizable.Do(ctx, request)
+	switch {
+	case err != nil:
+		return "", err
+	case response.Outcome == register.Applied:
+		return outcome, nil
+	case response.Outcome == register.Refused && response.Version != 0 && (policy.foreign || response.Version >= saved.Version):
+		return Unchanged, nil // A client or another restore has written the key in the meantime.
+	}
+	// The refusal has settled the key, so the client's retry finds its present state.
+	return "", errors.New("the key changed while it was being restored")
+}
