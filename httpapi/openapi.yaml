@@ -25,6 +25,11 @@ info:
     Any response about objects, data types, batches, lists or properties can have `X-Cartwheel-Warning`. This header names
     query parameters that are unknown or have no effect on the request. A warning never changes the status or the body.
 
+    In a consistent bucket type, such as the built-in type `consistent`, each key is linearizable and has one value with a
+    version. Conditional headers and the context are then an atomic compare-and-set on that version, and quorum parameters
+    have no effect. In any other bucket, a conditional write is not atomic and gets a warning.
+    docs/reference/linearizable-keys.md has the rules.
+
     Object metadata is sent in headers whose names the client chooses: `X-Riak-Meta-NAME` (returned in lower case),
     `X-Riak-Index-NAME_bin` and `X-Riak-Index-NAME_int`. A HEAD request returns the same headers as GET.
   license: {name: Apache 2.0, identifier: Apache-2.0}
@@ -208,7 +213,20 @@ paths:
       parameters: *put
       requestBody: {$ref: "#/components/requestBodies/Value"}
       responses: *typedPutAnswers
-    delete: {operationId: deleteTypedObject, tags: [objects], summary: Delete an object in a typed bucket., parameters: *delete, responses: *deleteAnswers}
+    delete:
+      operationId: deleteTypedObject
+      tags: [objects]
+      summary: Delete an object in a typed bucket.
+      parameters: *delete
+      responses:
+        "204": {$ref: "#/components/responses/Deleted"}
+        "400": {$ref: "#/components/responses/Refused"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        "409": {$ref: "#/components/responses/ConditionFailed"}
+        "412": {$ref: "#/components/responses/ConditionFailed"}
+        "414": {$ref: "#/components/responses/Refused"}
+        "422": {$ref: "#/components/responses/Refused"}
+        "503": {$ref: "#/components/responses/Unsatisfied"}
 
   /riak/{bucket}/{key}:
     parameters:
@@ -325,7 +343,8 @@ paths:
         "400": {$ref: "#/components/responses/Refused"}
         "404": {$ref: "#/components/responses/UnknownType"}
         "408": {$ref: "#/components/responses/Refused"}
-        "409": {$ref: "#/components/responses/WrongDataType"}
+        "409": {$ref: "#/components/responses/ConditionFailed"}
+        "412": {$ref: "#/components/responses/ConditionFailed"}
         "413": {$ref: "#/components/responses/Refused"}
         "414": {$ref: "#/components/responses/Refused"}
         "415": {$ref: "#/components/responses/Refused"}
@@ -1027,8 +1046,8 @@ components:
       in: query
       description: |
         A named set of quorum settings. The name is shown in the receipt. Quorum parameters in the same request override
-        the named settings.
-      schema: {type: string, enum: [fast, default, safe, strict]}
+        the named settings. `linearizable` is a guard instead: it returns 400 unless the bucket type is consistent.
+      schema: {type: string, enum: [fast, default, safe, strict, linearizable]}
     resolve:
       name: resolve
       in: query
@@ -1078,7 +1097,7 @@ components:
     ifNoneMatch: {name: If-None-Match, in: header, schema: {type: string}}
     ifModifiedSince: {name: If-Modified-Since, in: header, schema: {type: string}}
     ifUnmodifiedSince: {name: If-Unmodified-Since, in: header, schema: {type: string}}
-    ifNotModified: {name: X-Riak-If-Not-Modified, in: header, description: A context. The write returns 409 unless this is the object's current context. Only PUT uses this header., schema: {type: string}}
+    ifNotModified: {name: X-Riak-If-Not-Modified, in: header, description: A context. The write returns 409 unless this is the object's current context. Only PUT uses this header unless the bucket type is consistent., schema: {type: string}}
     acceptEncoding: {name: Accept-Encoding, in: header, description: "With gzip, larger text values that were stored without a Content-Encoding are compressed in the response.", schema: {type: string}}
 
   requestBodies:
@@ -1110,13 +1129,15 @@ components:
     Context: {description: The context (an opaque vector clock) of the values in this response. Send it with the next write or delete of the key., schema: {type: string}}
     Receipt: {description: "The receipt, which shows how many replicas took part in the request, as space-separated `name=value` pairs. It is absent if no replica could be contacted.", schema: {$ref: "#/components/schemas/Receipt"}}
     Deleted: {description: "`true` if the key was deleted. The context then belongs to the tombstone.", schema: {type: string, const: "true"}}
-    ETag: {description: "The quoted tag of the value (its vtag), of the set of siblings, or of a resolved value. The tag ends in `.gzip` if the response is compressed, and it is weak with `format=json`.", schema: {type: string, pattern: '^(W/)?"[^"]+"$'}}
+    ETag: {description: "The quoted tag of the value (its vtag), of the set of siblings, or of a resolved value. In a consistent bucket type it is the version. The tag ends in `.gzip` if the response is compressed, and it is weak with `format=json`.", schema: {type: string, pattern: '^(W/)?"[^"]+"$'}}
     LastModified: {description: The time when the newest value was written., schema: {type: string}}
     Vary: {schema: {type: string}}
     Link: {description: "A link to the bucket with `rel=\"up\"`, followed by the links that were stored with the value.", schema: {type: string}}
     Expires: {description: When the value expires. It is absent if the value does not expire., schema: {type: string, format: date-time}}
     ContentEncoding: {description: "The stored encoding, or `gzip` if the node compressed the response.", schema: {type: string}}
     Location: {description: The percent-encoded path of the new object., schema: {type: string}}
+    Version: {description: "In a consistent bucket type, the version that the request created or found. Versions rise with every write of the key.", schema: {type: string, pattern: "^[1-9][0-9]*$"}}
+    Outcome: {description: "For a failed write in a consistent bucket type. `unknown` means that the write may have taken effect, or may do so later.", schema: {type: string, enum: [not-applied, unknown]}}
     Warning: {description: "Warnings about parameters or properties that have no effect, with suggested corrections.", schema: {type: string, maxLength: 1024}}
     RetryAfter: {description: The number of seconds to wait before retrying., schema: {type: string, const: "1"}}
 
@@ -1124,12 +1145,13 @@ components:
     Value:
       description: The value, or the result of resolving its siblings. With `format=json`, the body is a `BatchAnswer`.
       headers:
+        X-Cartwheel-Version: {$ref: "#/components/headers/Version"}
         X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}
         X-Riak-Vclock: {$ref: "#/components/headers/Context"}
         X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}
         ETag: {$ref: "#/components/headers/ETag"}
         Last-Modified: {$ref: "#/components/headers/LastModified"}
-        Cache-Control: {description: Set to `no-cache` with `format=json`., schema: {type: string}}
+        Cache-Control: {description: Set to `no-cache` with `format=json` and on reads in a consistent bucket type., schema: {type: string}}
         Vary: {$ref: "#/components/headers/Vary"}
         Link: {$ref: "#/components/headers/Link"}
         Content-Encoding: {$ref: "#/components/headers/ContentEncoding"}
@@ -1151,15 +1173,19 @@ components:
     NotModified:
       description: The object has not changed since the client read it.
       headers:
+        X-Cartwheel-Version: {$ref: "#/components/headers/Version"}
         X-Riak-Vclock: {$ref: "#/components/headers/Context"}
         X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}
         X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}
         ETag: {$ref: "#/components/headers/ETag"}
-        Cache-Control: {description: Set to `no-cache` with `format=json`., schema: {type: string}}
+        Cache-Control: {description: Set to `no-cache` with `format=json` and on reads in a consistent bucket type., schema: {type: string}}
         Vary: {$ref: "#/components/headers/Vary"}
     NotFound:
       description: The key, the vtag or the bucket type does not exist.
       headers:
+        X-Cartwheel-Version: {$ref: "#/components/headers/Version"}
+        X-Cartwheel-Outcome: {$ref: "#/components/headers/Outcome"}
+        ETag: {$ref: "#/components/headers/ETag"}
         X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}
         X-Riak-Vclock: {$ref: "#/components/headers/Context"}
         X-Riak-Deleted: {$ref: "#/components/headers/Deleted"}
@@ -1173,13 +1199,14 @@ components:
       description: |
         The stored value does not match Accept, Accept-Charset or Accept-Encoding. To read siblings as JSON, use
         `format=json`.
-      headers: {X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}, X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}}
+      headers: {X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}, X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}, X-Cartwheel-Version: {$ref: "#/components/headers/Version"}, ETag: {$ref: "#/components/headers/ETag"}}
       content: {text/plain: {}}
     Stored:
       description: |
         The value was stored. With `returnbody`, this status means that the value is empty (the response then has the
         headers of a read), or that it was deleted concurrently.
       headers:
+        X-Cartwheel-Version: {$ref: "#/components/headers/Version"}
         X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}
         X-Riak-Vclock: {$ref: "#/components/headers/Context"}
         X-Riak-Deleted: {$ref: "#/components/headers/Deleted"}
@@ -1194,12 +1221,13 @@ components:
     Created:
       description: The value was stored under the key in `Location`. The body is empty unless `returnbody` is set.
       headers:
+        X-Cartwheel-Version: {$ref: "#/components/headers/Version"}
         X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}
         X-Riak-Vclock: {$ref: "#/components/headers/Context"}
         X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}
         ETag: {$ref: "#/components/headers/ETag"}
         Last-Modified: {$ref: "#/components/headers/LastModified"}
-        Cache-Control: {description: Set to `no-cache` with `format=json`., schema: {type: string}}
+        Cache-Control: {description: Set to `no-cache` with `format=json` and on reads in a consistent bucket type., schema: {type: string}}
         Vary: {$ref: "#/components/headers/Vary"}
         Link: {$ref: "#/components/headers/Link"}
         Content-Encoding: {$ref: "#/components/headers/ContentEncoding"}
@@ -1208,7 +1236,7 @@ components:
       content: {"*/*": {}}
     Deleted:
       description: A tombstone was written.
-      headers: {X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}, X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}}
+      headers: {X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}, X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}, X-Cartwheel-Version: {$ref: "#/components/headers/Version"}}
     TypedValue:
       description: The value, which is the result of all operations that the replicas have seen.
       headers:
@@ -1270,29 +1298,30 @@ components:
         X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}
       content: {text/plain: {}}
     ConditionFailed:
-      description: The object does not satisfy the request's conditional headers. The status 409 can also mean that the object has too many siblings, or that its bucket has a data type and accepts no plain values.
-      headers: {X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}, X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}}
+      description: The object does not satisfy the request's conditional headers. The status 409 can also mean that the object has too many siblings, or that its bucket has a data type and accepts no plain values. With the outcome `unknown`, it means that a linearizable key may have forgotten an earlier attempt of the write.
+      headers: {X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}, X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}, X-Cartwheel-Version: {$ref: "#/components/headers/Version"}, X-Cartwheel-Outcome: {$ref: "#/components/headers/Outcome"}, ETag: {$ref: "#/components/headers/ETag"}}
       content: {text/plain: {}, application/json: {schema: {$ref: "#/components/schemas/BatchAnswer"}}}
     ContextRequired:
       description: The bucket has `require_context`, a value exists, and the write has no context.
-      headers: {X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}, X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}}
+      headers: {X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}, X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}, X-Cartwheel-Version: {$ref: "#/components/headers/Version"}, X-Cartwheel-Outcome: {$ref: "#/components/headers/Outcome"}, ETag: {$ref: "#/components/headers/ETag"}}
       content: {text/plain: {}, application/json: {schema: {$ref: "#/components/schemas/BatchAnswer"}}}
     Refused:
       description: The request is malformed or too large, and nothing was stored. The body explains what to change.
-      headers: {X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}, X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}}
+      headers: {X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}, X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}, X-Cartwheel-Version: {$ref: "#/components/headers/Version"}, X-Cartwheel-Outcome: {$ref: "#/components/headers/Outcome"}, ETag: {$ref: "#/components/headers/ETag"}}
       content: {text/plain: {}, application/json: {schema: {$ref: "#/components/schemas/BatchAnswer"}}}
     Unsatisfied:
       description: |
         The quorum was not reached, the request timed out, or the node cannot serve requests at the moment. The body
         states whether a failed write may still become visible, and whether a smaller quorum can succeed.
       headers:
+        X-Cartwheel-Outcome: {$ref: "#/components/headers/Outcome"}
         X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}
         X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}
         Retry-After: {$ref: "#/components/headers/RetryAfter"}
       content: {text/plain: {}, application/json: {schema: {$ref: "#/components/schemas/BatchAnswer"}}}
     Error:
       description: An error with a message that describes the problem.
-      headers: {X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}, Retry-After: {$ref: "#/components/headers/RetryAfter"}}
+      headers: {X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}, Retry-After: {$ref: "#/components/headers/RetryAfter"}, X-Cartwheel-Outcome: {$ref: "#/components/headers/Outcome"}}
       content: {application/json: {schema: {$ref: "#/components/schemas/Error"}}}
     Names:
       description: |
@@ -1471,6 +1500,8 @@ components:
           type: object
           additionalProperties: {anyOf: [{type: string}, {type: integer}, {type: array, items: {anyOf: [{type: string}, {type: integer}]}}]}
         context: {type: string, description: "The context for a put, delete or update."}
+        if_match: {type: string, description: "For a put or delete in a consistent bucket type, the version that the key must have, or `*` for any value."}
+        if_none_match: {type: string, description: "For a put or delete in a consistent bucket type, a version that the key must not have, or `*` for no value."}
         request_id: {type: string, description: "The request id for a put, delete or update. A retry with the same id is not stored a second time.", pattern: "^[0-9A-Fa-f]{32}$"}
     BatchAnswer:
       type: object
@@ -1484,6 +1515,8 @@ components:
         receipt: {$ref: "#/components/schemas/Receipt"}
         deleted: {type: boolean}
         etag: {type: string}
+        version: {type: string, pattern: "^[1-9][0-9]*$", description: The same as the header `X-Cartwheel-Version`.}
+        outcome: {type: string, enum: [not-applied, unknown], description: The same as the header `X-Cartwheel-Outcome`.}
         siblings: {type: array, items: {$ref: "#/components/schemas/BatchValue"}}
         vtag: {type: string, description: Absent if the value was resolved from siblings.}
         last_modified: {$ref: "#/components/schemas/BatchValue/properties/last_modified"}
@@ -1793,6 +1826,7 @@ components:
         ring_version: {type: integer}
         n_val: {type: integer}
         n: {type: integer}
+        consistent: {type: boolean, description: True if the key is linearizable.}
         preference: {type: array, items: {type: string}, description: "The key's preference list, which contains all members and starts with the owners."}
         read: {$ref: "#/components/schemas/Outlook"}
         write: {$ref: "#/components/schemas/Outlook"}
@@ -1809,6 +1843,8 @@ components:
               error: {type: string}
               missing: {type: boolean}
               digest: {type: string}
+              ballot: {type: string, description: "For a linearizable key, the latest proposal that the owner has accepted."}
+              version: {type: string, description: "For a linearizable key, the version in that proposal, which a majority may not have chosen."}
               clock: {type: array, items: {$ref: "#/components/schemas/Dot"}}
               siblings:
                 type: array

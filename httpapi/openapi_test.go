@@ -139,13 +139,19 @@ func TestOpenAPIEnumsMatchAPI(t *testing.T) {
 	doc := describedAPI(t, a)
 	object := declaredParams(a, "/buckets/{bucket}/keys/{key}", "GET", "PUT", "DELETE")
 	put(t, a, keyPath, "v")
+	registers := newFakeRegisters(t)
+	put(t, registers.API, consistentKey, "v")
 	for _, p := range doc.Components.Parameters {
 		schema := p.Value.Schema.Value
 		if p.Value.In != "query" || schema.Enum == nil || p.Value.Name == "format" || !slices.Contains(object, p.Value.Name) {
 			continue
 		}
 		for _, word := range schema.Enum {
-			if r := do(a, "GET", keyPath+"?"+p.Value.Name+"="+word.(string), ""); r.StatusCode != 200 {
+			server, path := a, keyPath
+			if word == "linearizable" {
+				server, path = registers.API, consistentKey
+			}
+			if r := do(server, "GET", path+"?"+p.Value.Name+"="+word.(string), ""); r.StatusCode != 200 {
 				t.Errorf("%s=%s is %d", p.Value.Name, word, r.StatusCode)
 			}
 		}

@@ -88,7 +88,7 @@ func TestQueriesWithoutWarning(t *testing.T) {
 			t.Errorf("%s: unexpected warning %q", request, got)
 		}
 	}
-	if got := doRequest(a, "PUT "+keyPath+"?r=3", "If-None-Match", "*").Header.Get(warningHeader); got != "" {
+	if got := doRequest(a, "PUT "+keyPath+"?r=3", "If-None-Match", "*").Header.Get(warningHeader); strings.Contains(got, `"r"`) {
 		t.Errorf("a conditional write uses r, but the warning is %q", got)
 	}
 }

@@ -63,6 +63,7 @@ func TestOpenAPIMatchesResponses(t *testing.T) {
 		d.checkClusterAdmin()
 		d.checkUnsupportedMethods()
 		d.checkBodyTimeouts()
+		d.checkLinearizableKeys()
 		nodes[2].stop()
 		d.checkNValWithMemberDown()
 		d.reportUnseen(map[string]string{
