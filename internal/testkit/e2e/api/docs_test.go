@@ -48,8 +48,8 @@ var apiPages = []string{
 	"docs/develop/expiry-and-deletes.md",
 	"docs/develop/lists-and-batches.md",
 	"docs/reference/admin-api.md",
-	"docs/reference/linearizable-keys.md", // changes the ring version, which the earlier pages show
 	metricsPage,
+	"docs/reference/linearizable-keys.md", // changes the ring version, which the earlier pages show
 	"docs/reference/errors-and-limits.md",
 }
 
