@@ -54,6 +54,10 @@ type BatchOp struct {
 	RequestID string
 	// Update is the operation that an update applies. It must be nil for the other kinds.
 	Update Operation
+	// IfVersion and IfAbsent make a put or a delete conditional, as in [Conditions]. If an operation has
+	// either of them, the server rejects the whole batch unless the bucket type is consistent.
+	IfVersion uint64
+	IfAbsent  bool
 }
 
 // BatchResult is the result of one [BatchOp].
@@ -90,7 +94,9 @@ type BatchOptions struct {
 //
 // Check [BatchResult.Err] for every operation. An operation that the server rejects, or that misses
 // its quorum, is not retried. If a response is interrupted, the client resends the operations that
-// have no result yet, and their request ids prevent duplicate writes.
+// have no result yet, and their request ids prevent duplicate writes. In a consistent bucket
+// type, the client also resends a write whose outcome is unknown, unless another operation on the same
+// key has followed the write.
 //
 // The returned error concerns the batch as a whole. If an operation is invalid, BatchDo sends
 // nothing and returns no results. If a request fails, BatchDo sends no further requests, and sets
@@ -104,6 +110,9 @@ func (c *Client) BatchDo(ctx context.Context, bucket Bucket, ops []BatchOp, opts
 	for i, op := range ops {
 		r := &b.results[i]
 		r.Key = bucket.Key(op.Key)
+		if op.conditions().needsConsistentType() {
+			b.opts.Consistency = ConsistencyLinearizable
+		}
 		if op.Kind != BatchGet {
 			if r.RequestID = op.RequestID; r.RequestID == "" {
 				r.RequestID = NewRequestID()
@@ -115,7 +124,9 @@ func (c *Client) BatchDo(ctx context.Context, bucket Bucket, ops []BatchOp, opts
 	}
 	for i := 0; i < len(ops) && err == nil; {
 		end := b.requestEnd(i)
-		err = b.sendWithRetries(ctx, i, end)
+		if err = b.sendWithRetries(ctx, i, end); err == nil {
+			b.retryUnknownWrites(ctx, i, end)
+		}
 		i = end
 	}
 	if err != nil {
@@ -208,7 +219,7 @@ func (e *interruptedBatchError) Error() string { return e.err.Error() }
 // write. Those operations were sent but have no result, so they may have been executed.
 func (b *batch) wrapIfIndeterminate(from, end int, err error) error {
 	if _, wrapped := errors.AsType[*IndeterminateError](err); err != nil && !wrapped && b.hasWrites(from, end) {
-		return &IndeterminateError{Err: err}
+		return &IndeterminateError{Err: err, Linearizable: b.opts.Consistency == ConsistencyLinearizable}
 	}
 	return err
 }

@@ -27,6 +27,8 @@ type batchLine struct {
 	Meta            map[string]string   `json:"meta,omitempty"`
 	Indexes         map[string][]string `json:"indexes,omitempty"`
 	Update          json.RawMessage     `json:"update,omitempty"`
+	IfMatch         string              `json:"if_match,omitempty"`
+	IfNoneMatch     string              `json:"if_none_match,omitempty"`
 }
 
 // batchResultLine is the JSON form of one result in a batch response.
@@ -40,6 +42,8 @@ type batchResultLine struct {
 	ETag     string       `json:"etag"`
 	Siblings []batchValue `json:"siblings"`
 	Type     DataType     `json:"type"` // set if Value is the JSON of a data type
+	Version  string       `json:"version"`
+	Outcome  string       `json:"outcome"`
 	batchValue
 }
 
@@ -99,8 +103,9 @@ func (op *BatchOp) encodeLine(requestID string) ([]byte, error) {
 	if op.Key == "" || !utf8.ValidString(op.Key) {
 		return nil, fmt.Errorf("the key %q cannot be sent in a batch, because it is empty or not valid UTF-8: %w", op.Key, ErrBadRequest)
 	}
-	var err error
+	err := l.setConditions(op)
 	switch {
+	case err != nil:
 	case op.Kind == BatchUpdate:
 		err = l.setUpdate(op)
 	case op.Update != nil:
@@ -201,6 +206,8 @@ func (a *batchResultLine) fillResult(r *BatchResult, resp *response, kind BatchK
 	switch {
 	case r.Err != nil && kind == BatchUpdate && a.toResponse(resp).leavesUpdateUnknown():
 		r.Err = &IndeterminateError{RequestID: r.RequestID, Err: r.Err}
+	case r.Err != nil && kind != BatchGet && (a.Outcome != "" || resp.linearizable) && a.toResponse(resp).leavesWriteUnknown():
+		r.Err = &IndeterminateError{RequestID: r.RequestID, Err: r.Err, Linearizable: true, Forgotten: a.toResponse(resp).isForgotten()}
 	case r.Err == nil && (kind == BatchUpdate || a.Type != ""):
 		r.Typed = &TypedValue{
 			Type: a.Type, JSON: json.RawMessage(a.Value), Context: a.Context, Expires: a.Expires,
@@ -213,14 +220,16 @@ func (a *batchResultLine) fillResult(r *BatchResult, resp *response, kind BatchK
 func (a *batchResultLine) toResponse(resp *response) *response {
 	return &response{
 		endpoint: resp.endpoint, status: a.Status, body: []byte(a.Error),
-		header: http.Header{"X-Cartwheel-Receipt": {a.Receipt}}, maybeExecuted: resp.maybeExecuted,
+		header:        http.Header{"X-Cartwheel-Receipt": {a.Receipt}, headerVersion: {a.Version}, headerOutcome: {a.Outcome}},
+		maybeExecuted: resp.maybeExecuted,
 	}
 }
 
 // toObject returns the object or the error that Get, Put or Delete would have returned for this
 // operation.
 func (a *batchResultLine) toObject(resp *response, key Key, kind BatchKind) (*Object, error) {
-	obj := &Object{Context: a.Context, ETag: unquoteETag(a.ETag), Receipt: parseReceipt(a.Receipt)}
+	obj := &Object{Context: a.Context, ETag: unquoteETag(a.ETag), Version: parseVersion(a.Version), Receipt: parseReceipt(a.Receipt)}
+	obj.Receipt.Version = obj.Version
 	switch {
 	case a.Status == http.StatusOK:
 		obj.Values = []Value{a.batchValue.toValue()}

@@ -15,7 +15,7 @@ import (
 // decodeObject converts the response to a read, or to a write with ReturnBody, into an object or an
 // error. method is the request's HTTP method: after a HEAD, an object with siblings has no values.
 func (r *response) decodeObject(method string, key Key) (*Object, error) {
-	obj := &Object{Context: r.header.Get(headerContext), ETag: unquoteETag(r.header.Get("Etag")), Receipt: r.receipt()}
+	obj := &Object{Context: r.header.Get(headerContext), ETag: unquoteETag(r.header.Get("Etag")), Version: r.version(), Receipt: r.receipt()}
 	switch {
 	case r.status == http.StatusOK || r.status == http.StatusCreated || r.status == http.StatusNoContent:
 		obj.Values = []Value{newValue(r.header, r.body)}

@@ -41,6 +41,20 @@
 //	key := client.Key{Type: "sets", Bucket: "carts", Key: "alice"}
 //	_, err := c.Apply(ctx, key, client.SetOp{Add: []string{"milk"}}, client.ApplyOptions{})
 //
+// # Linearizable keys and locks
+//
+// In a consistent bucket type, such as the built-in type "consistent", a key has one value and a
+// rising [Object.Version]. The [Conditions] IfVersion and IfAbsent make a write a compare-and-set,
+// [Client.Update] is atomic, and [Client.Lock] acquires a lock with a lease and a fencing token:
+//
+//	key := client.Key{Type: "consistent", Bucket: "names", Key: "alice"}
+//	_, err := c.Put(ctx, key, value, client.PutOptions{Conditions: client.Conditions{IfAbsent: true}})
+//
+// A write whose condition is false fails with a [*ConditionError]. If a node reports that the outcome
+// of a write is unknown, the client retries it under the same id, also at the same endpoint. If no
+// retry settles the outcome, the error is an [*IndeterminateError]. If no attempt was applied, the
+// error is a [*QuorumError] with NotApplied.
+//
 // # Lists and batches
 //
 // [Client.Keys] and [Client.Buckets] return iterators that stream a list of any length in bounded

@@ -91,9 +91,15 @@ type QuorumError struct {
 	Got, Wanted int           // the replicas that responded, and that Requirement demands
 	RetryAfter  time.Duration // the delay that the server suggests before a retry, or 0
 	Receipt     Receipt
+	// NotApplied means that no attempt of this call's write was applied, and that none will be. Only a
+	// consistent bucket type reports this.
+	NotApplied bool
 }
 
 func (e *QuorumError) Error() string {
+	if e.NotApplied {
+		return fmt.Sprintf("client: %s: the write was not applied: %s", e.Endpoint, e.Message)
+	}
 	return fmt.Sprintf("client: %s: quorum not reached: %s", e.Endpoint, e.Message)
 }
 
@@ -206,6 +212,12 @@ type IndeterminateError struct {
 	RequestID      string
 	IdempotencyKey string
 	Err            error
+	// Linearizable means that the bucket type is known to be consistent, because the write required that
+	// or because a response said so.
+	Linearizable bool
+	// Forgotten means that a linearizable key no longer remembers the write. Do not repeat such a write,
+	// but read the key and decide.
+	Forgotten bool
 }
 
 func (e *IndeterminateError) Error() string {
@@ -220,6 +232,7 @@ func (r *response) quorumError() *QuorumError {
 	e := &QuorumError{
 		Endpoint: r.endpoint, Message: r.errorMessage(),
 		RetryAfter: parseRetryAfter(r.header.Get("Retry-After")), Receipt: r.receipt(),
+		NotApplied: r.outcome() == outcomeNotApplied && !r.maybeExecuted,
 	}
 	if m := unsatisfiedQuorumPattern.FindStringSubmatch(e.Message); m != nil {
 		e.Requirement = m[1]
@@ -230,13 +243,17 @@ func (r *response) quorumError() *QuorumError {
 	return e
 }
 
-// statusError converts an unsuccessful response into a *QuorumError if its status is 503, and into
-// a *StatusError otherwise.
+// statusError converts an unsuccessful response into a *QuorumError if its status is 503, into a
+// *ConditionError if it is a 412 from a consistent type, and into a *StatusError otherwise.
 func (r *response) statusError() error {
 	if r.status == http.StatusServiceUnavailable {
 		return r.quorumError()
 	}
-	return &StatusError{Endpoint: r.endpoint, Status: r.status, Message: r.errorMessage(), RetryAfter: parseRetryAfter(r.header.Get("Retry-After"))}
+	err := &StatusError{Endpoint: r.endpoint, Status: r.status, Message: r.errorMessage(), RetryAfter: parseRetryAfter(r.header.Get("Retry-After"))}
+	if r.status == http.StatusPreconditionFailed && r.isLinearizable() {
+		return &ConditionError{Version: r.version(), Err: err}
+	}
+	return err
 }
 
 // parseRetryAfter parses a Retry-After header that has a number of seconds. It returns 0 for

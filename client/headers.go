@@ -12,10 +12,17 @@ import (
 // of HTTP. If a condition is false, a write fails with [ErrPrecondition], and a read fails with
 // [ErrNotModified] or ErrPrecondition.
 //
-// A conditional write is not an atomic compare-and-set. The server reads the key and then writes it
-// without a lock, so two concurrent writes can both pass the check. Their values then become
+// In a consistent bucket type, a conditional write is an atomic compare-and-set, and a false
+// condition results in a [*ConditionError]. In any other type, the server reads the key and then
+// writes it without a lock, so two concurrent writes can both pass the check. Their values then become
 // siblings.
 type Conditions struct {
+	// IfVersion is the [Object.Version] that the key must have, and IfAbsent requires that the key has
+	// no value. With either of them, the request fails with [ErrBadRequest] unless the bucket type is
+	// consistent. An IfVersion of 0 is no condition, and an ordinary object has the version 0, so read
+	// the version with [ConsistencyLinearizable] if the type may be an ordinary one.
+	IfVersion uint64
+	IfAbsent  bool
 	// IfMatch is the [Object.ETag] that the key must have, or "*" if the key must have any value.
 	IfMatch string
 	// IfNoneMatch is an [Object.ETag] that the key must not have, or "*" if the key must have no
@@ -30,6 +37,10 @@ type Conditions struct {
 
 // setHeader adds a header to h for each condition that is set.
 func (c Conditions) setHeader(h http.Header) error {
+	c, err := c.asETags()
+	if err != nil {
+		return err
+	}
 	for _, tag := range [...]struct{ name, value string }{{"If-Match", c.IfMatch}, {"If-None-Match", c.IfNoneMatch}} {
 		switch {
 		case tag.value == "":

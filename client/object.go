@@ -121,6 +121,9 @@ type Object struct {
 	// ETag identifies this version of the object for use in [Conditions]. It changes with every
 	// write, and is empty if the response had none.
 	ETag string
+	// Version is the version of the value in a consistent bucket type, and 0 in any other type. It rises
+	// with every write of the key, also across deletions, but not in steps of one.
+	Version uint64
 	// Receipt reports how many replicas took part in the request.
 	Receipt Receipt
 }
@@ -143,6 +146,9 @@ type Receipt struct {
 	Resolved string
 	// Expired is the number of expired values that a read omitted.
 	Expired int
+	// Version is the version that the request has read or created in a consistent bucket type. A delete
+	// also creates a version.
+	Version uint64
 	// Extra has the fields that this client does not know or cannot parse. It is nil if there are
 	// none.
 	Extra map[string]string

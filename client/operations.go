@@ -50,7 +50,7 @@ func (c *Client) readObject(ctx context.Context, method string, key Key, opts Ge
 	if err != nil {
 		return nil, err
 	}
-	query := opts.queryParams()
+	query := opts.addGuard(opts.queryParams())
 	if opts.VTag != "" {
 		query.Set("vtag", opts.VTag)
 	}
@@ -76,8 +76,8 @@ func (c *Client) readObject(ctx context.Context, method string, key Key, opts Ge
 // Put stores a value at key, and replaces the values that opts.Context covers. Without a context,
 // the value normally becomes a sibling of any existing values.
 //
-// The returned object has only the receipt, unless opts.ReturnBody is set. After a [*QuorumError]
-// or an [*IndeterminateError], the value may have been stored.
+// The returned object has only the receipt and the version, unless opts.ReturnBody is set. The value
+// may have been stored after an [*IndeterminateError], and after a [*QuorumError] without NotApplied.
 func (c *Client) Put(ctx context.Context, key Key, value Value, opts PutOptions) (*Object, error) {
 	path, err := key.urlPath()
 	if err != nil {
@@ -88,7 +88,7 @@ func (c *Client) Put(ctx context.Context, key Key, value Value, opts PutOptions)
 		return nil, err
 	}
 	if resp.status == http.StatusNoContent && !opts.ReturnBody {
-		return &Object{Receipt: resp.receipt()}, nil
+		return &Object{Version: resp.version(), Receipt: resp.receipt()}, nil
 	}
 	return resp.decodeObject(http.MethodPut, key)
 }
@@ -117,7 +117,7 @@ func (c *Client) Create(ctx context.Context, bucket Bucket, value Value, opts Pu
 	}
 	key := bucket.Key(name)
 	if !opts.ReturnBody {
-		return key, &Object{Receipt: resp.receipt()}, nil
+		return key, &Object{Version: resp.version(), Receipt: resp.receipt()}, nil
 	}
 	obj, err := resp.decodeObject(http.MethodPost, key)
 	return key, obj, err
@@ -133,7 +133,7 @@ func (c *Client) writeValue(ctx context.Context, method, path string, value Valu
 	if err := setWriteHeaders(header, opts.Context, id, opts.Conditions); err != nil {
 		return nil, err
 	}
-	query := opts.queryParams()
+	query := opts.addGuard(opts.queryParams())
 	if opts.ReturnBody {
 		query.Set("returnbody", "true")
 	}
@@ -160,13 +160,16 @@ func (c *Client) writeValue(ctx context.Context, method, path string, value Valu
 // In a bucket that keeps siblings, a value that is written after the read survives, however many
 // attempts the delete takes. If a response is lost and the retry finds the key deleted, Delete
 // succeeds.
+//
+// In a consistent bucket type, a context is a condition, and a delete without a context or a condition
+// deletes whichever value the key has.
 func (c *Client) Delete(ctx context.Context, key Key, opts DeleteOptions) (Receipt, error) {
 	path, err := key.urlPath()
 	if err != nil {
 		return Receipt{}, err
 	}
 	id := writeID{opts.RequestID, opts.IdempotencyKey}
-	if opts.Context == "" && id == (writeID{}) {
+	if opts.Context == "" && id == (writeID{}) && !opts.needsConsistentType() && opts.Consistency != ConsistencyLinearizable {
 		opts.Context, err = c.readContext(ctx, key, opts.Quorum)
 		missing, ok := errors.AsType[*NotFoundError](err)
 		switch {
@@ -181,7 +184,7 @@ func (c *Client) Delete(ctx context.Context, key Key, opts DeleteOptions) (Recei
 		return Receipt{}, err
 	}
 	resp, err := c.do(ctx, call{
-		method: http.MethodDelete, path: path, query: opts.queryParams(), header: header,
+		method: http.MethodDelete, path: path, query: opts.addGuard(opts.queryParams()), header: header,
 		accept: "*/*", timeout: opts.Timeout, object: true, write: true,
 	})
 	if err != nil {
@@ -208,7 +211,7 @@ func (c *Client) readContext(ctx context.Context, key Key, q Quorum) (string, er
 	if needsErrorMessage(err) { // a GET either succeeds or returns the error with its message
 		obj, err = c.Get(ctx, key, GetOptions{Quorum: q})
 	}
-	if err != nil {
+	if err != nil || obj.Version != 0 { // In a consistent type, the context would make the delete conditional.
 		return "", err
 	}
 	return obj.Context, nil

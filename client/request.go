@@ -60,6 +60,8 @@ type call struct {
 	// watchBody keeps the detection of unresponsive endpoints active until the stream ends, instead
 	// of only until its headers arrive. Set it only if the stream is read without pauses.
 	watchBody bool
+	// linearizable means that the bucket type is known to be consistent, from the guard or from a response.
+	linearizable bool
 	// noFailover means that the call has no endpoint or retry left to use if this endpoint is
 	// unresponsive.
 	noFailover bool
@@ -74,9 +76,14 @@ type response struct {
 	body          []byte
 	stream        io.ReadCloser // set instead of body; closing it cancels the request
 	maybeExecuted bool          // an earlier attempt of this write may have been executed
+	linearizable  bool          // the bucket type is known to be consistent
 }
 
-func (r *response) receipt() Receipt { return parseReceipt(r.header.Get("X-Cartwheel-Receipt")) }
+func (r *response) receipt() Receipt {
+	receipt := parseReceipt(r.header.Get("X-Cartwheel-Receipt"))
+	receipt.Version = r.version()
+	return receipt
+}
 
 // errorMessage returns the server's message from an error response, or the standard text of the
 // status if there is none. Outside the object API, the message is the "error" field of a JSON
@@ -116,10 +123,12 @@ func (c *Client) do(ctx context.Context, cl call) (*response, error) {
 	if cl.timeout < 0 {
 		return nil, fmt.Errorf("client: the timeout %v is negative: %w", cl.timeout, ErrBadRequest)
 	}
+	cl.linearizable = cl.query.Get("consistency") == ConsistencyLinearizable
 	for attempt := 0; attempt <= max(c.cfg.Retries, 0); attempt++ {
 		i, ok := c.endpoints.pick(time.Now(), tried)
 		if !ok {
-			if unavailable != nil || onlyTLSErrors {
+			// Only a retry can settle a linearizable write, so it gets further rounds even after a 503.
+			if unavailable != nil && !(cl.linearizable && maybeExecuted) || onlyTLSErrors {
 				break
 			}
 			if err := sleepBackoff(ctx, round); err != nil {
@@ -130,7 +139,7 @@ func (c *Client) do(ctx context.Context, cl call) (*response, error) {
 			i, _ = c.endpoints.pick(time.Now(), tried)
 		}
 		tried[i] = true
-		if maybeExecuted && cl.header.Get(headerAttempt) != "" {
+		if maybeExecuted && (cl.header.Get(headerAttempt) != "" || cl.linearizable || cl.mayBeConsistent()) {
 			cl.header = cl.header.Clone()
 			cl.header.Set(headerAttempt, strconv.Itoa(attempt+1))
 		}
@@ -152,7 +161,12 @@ func (c *Client) do(ctx context.Context, cl call) (*response, error) {
 			tried[result.endpoint] = false
 			continue
 		}
+		cl.linearizable = cl.linearizable || resp.outcome() != ""
+		resp.linearizable = cl.linearizable
 		if resp.status != http.StatusServiceUnavailable || resp.quorumError().timedOut() {
+			if cl.write && cl.linearizable && resp.leavesWriteUnknown() {
+				return nil, cl.unknownWriteError(resp)
+			}
 			if maybeExecuted && resp.ignoresEarlierAttempts() {
 				return nil, cl.indeterminateError(resp.statusError())
 			}
@@ -160,8 +174,12 @@ func (c *Client) do(ctx context.Context, cl call) (*response, error) {
 		}
 		if notReady := resp.isNotReady(); !notReady || unavailable == nil {
 			unavailable = resp
-			maybeExecuted = maybeExecuted || cl.write && !notReady
+			maybeExecuted = maybeExecuted || cl.write && !notReady && resp.outcome() != outcomeNotApplied
 		}
+	}
+	if unavailable != nil && ctx.Err() == nil && cl.linearizable && maybeExecuted {
+		unavailable.maybeExecuted = true
+		return nil, cl.unknownWriteError(unavailable)
 	}
 	// A 503 from a node that is not ready must not hide an earlier attempt whose outcome is
 	// unknown.
@@ -193,9 +211,10 @@ func finalError(ctx context.Context, cl call, err error, maybeExecuted bool) err
 }
 
 // indeterminateError wraps err in an *IndeterminateError that has the identifier of the write.
-func (cl call) indeterminateError(err error) error {
+func (cl call) indeterminateError(err error) *IndeterminateError {
 	return &IndeterminateError{
 		RequestID: cl.header.Get(headerRequestID), IdempotencyKey: cl.header.Get(headerIdempotency), Err: err,
+		Linearizable: cl.linearizable,
 	}
 }
 

@@ -18,10 +18,11 @@ type UpdateOptions struct {
 	// Update fails with a [*SiblingsError] when it finds several values.
 	Merge func(siblings []Value) (Value, error)
 	// Attempts is the maximum number of read-modify-write cycles if other clients keep changing the
-	// key. The default is 10.
+	// key. The default is 10. In a consistent bucket type, the default is to continue until ctx is done.
 	Attempts int
 	// Unguarded makes the write unconditional, which saves the server a read. A concurrent write
-	// then causes no retry, and the two values become siblings.
+	// then causes no retry, and the two values become siblings. It has no effect in a consistent
+	// bucket type.
 	Unguarded bool
 }
 
@@ -47,6 +48,10 @@ func (e *SiblingsError) Error() string {
 // that matches [ErrPrecondition]. This check is not atomic, so two simultaneous writes can both
 // pass it. Their values then become siblings, which the next Update merges, so neither value is
 // lost.
+//
+// In a consistent bucket type the check is atomic, so the change is applied to the latest value, and
+// at most once. After an [*IndeterminateError] the change may or may not have been applied, and another
+// Update could apply it a second time.
 //
 // If too few replicas respond to confirm that a key is missing, as when two of its three owners are
 // down, Update reads one replica (r=1) and writes without a condition. change may then see an old
@@ -78,10 +83,11 @@ func (c *Client) Update(
 			return nil, err
 		}
 		obj, err := c.Put(ctx, key, value, put)
-		if !errors.Is(err, ErrPrecondition) && !errors.Is(err, ErrContextRequired) {
+		_, unknown := errors.AsType[*IndeterminateError](err)
+		if unknown || !errors.Is(err, ErrPrecondition) && !errors.Is(err, ErrContextRequired) {
 			return obj, err
 		}
-		if n+1 >= attempts {
+		if _, atomic := errors.AsType[*ConditionError](err); n+1 >= attempts && (!atomic || opts.Attempts != 0) {
 			return nil, fmt.Errorf("client: could not update %v in %d attempts, because other clients kept changing it: %w", key, attempts, err)
 		}
 		if sleepBackoff(ctx, n) != nil {
@@ -124,6 +130,9 @@ func (c *Client) readForUpdate(ctx context.Context, key Key, opts UpdateOptions)
 		}
 	}
 	if missing, ok := errors.AsType[*NotFoundError](err); ok {
+		if put.IfAbsent = missing.Receipt.Consistency == ConsistencyLinearizable; put.IfAbsent {
+			return nil, put, nil
+		}
 		put.Context = missing.Context
 		if !opts.Unguarded {
 			put.IfNoneMatch = "*"
@@ -132,6 +141,9 @@ func (c *Client) readForUpdate(ctx context.Context, key Key, opts UpdateOptions)
 	}
 	if err != nil {
 		return nil, put, err
+	}
+	if put.IfVersion = obj.Version; put.IfVersion != 0 {
+		return &obj.Values[0], put, nil
 	}
 	put.Context = obj.Context
 	if !opts.Unguarded {

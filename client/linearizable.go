@@ -1,0 +1,162 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// ConsistencyLinearizable is a guard for [Quorum.Consistency]. The server rejects the request unless
+// the bucket type is consistent. Requests in a consistent type are linearizable without it, too.
+const ConsistencyLinearizable = "linearizable"
+
+const (
+	headerVersion = "X-Cartwheel-Version"
+	// headerOutcome accompanies a failed write in a consistent type, and describes only that attempt.
+	headerOutcome     = "X-Cartwheel-Outcome"
+	outcomeNotApplied = "not-applied"
+	outcomeUnknown    = "unknown"
+)
+
+// ConditionError reports that a condition was false in a consistent bucket type. No attempt of the
+// write was applied, and none will be. The error matches [ErrPrecondition].
+type ConditionError struct {
+	// Version is the version that the key had when the condition was evaluated, or 0 if the key had no
+	// value.
+	Version uint64
+	Err     *StatusError // the server's response
+}
+
+func (e *ConditionError) Error() string {
+	if e.Version == 0 {
+		return "client: a condition failed: the key has no value"
+	}
+	return fmt.Sprintf("client: a condition failed: the key has version %d", e.Version)
+}
+
+// Unwrap returns the server's response.
+func (e *ConditionError) Unwrap() error { return e.Err }
+
+// needsConsistentType reports whether a condition is set that must be evaluated atomically.
+func (c Conditions) needsConsistentType() bool { return c.IfVersion != 0 || c.IfAbsent }
+
+// addGuard adds consistency=linearizable to query if the conditions need it, and returns query.
+func (c Conditions) addGuard(query url.Values) url.Values {
+	if c.needsConsistentType() {
+		query.Set("consistency", ConsistencyLinearizable)
+	}
+	return query
+}
+
+// asETags returns the conditions with IfVersion and IfAbsent expressed as IfMatch and IfNoneMatch.
+func (c Conditions) asETags() (Conditions, error) {
+	switch {
+	case !c.needsConsistentType():
+	case c.IfVersion != 0 && c.IfAbsent, c.IfMatch != "", c.IfNoneMatch != "":
+		return c, fmt.Errorf("client: IfVersion and IfAbsent cannot be combined with each other, "+
+			"or with IfMatch or IfNoneMatch: %w", ErrBadRequest)
+	case c.IfAbsent:
+		c.IfNoneMatch = "*"
+	default:
+		c.IfMatch = strconv.FormatUint(c.IfVersion, 10)
+	}
+	return c, nil
+}
+
+// parseVersion returns the version in text, or 0 if there is none.
+func parseVersion(text string) uint64 {
+	if text == "" { // This is the common case, in which ParseUint would allocate an error.
+		return 0
+	}
+	version, err := strconv.ParseUint(text, 10, 63)
+	if err != nil {
+		return 0
+	}
+	return version
+}
+
+func (r *response) version() uint64 { return parseVersion(r.header.Get(headerVersion)) }
+func (r *response) outcome() string { return r.header.Get(headerOutcome) }
+
+// isLinearizable reports whether the response shows that the bucket type is consistent.
+func (r *response) isLinearizable() bool {
+	return r.outcome() != "" || r.receipt().Consistency == ConsistencyLinearizable
+}
+
+// isForgotten reports whether the key no longer remembers if an earlier attempt was applied.
+func (r *response) isForgotten() bool {
+	return r.status == http.StatusConflict && r.outcome() == outcomeUnknown
+}
+
+// leavesWriteUnknown reports whether a write in a consistent type may have been applied, or may yet
+// be, although this response to its latest attempt is not a success.
+func (r *response) leavesWriteUnknown() bool {
+	switch {
+	case r.outcome() == outcomeUnknown:
+		return true
+	case r.status >= http.StatusInternalServerError:
+		return r.maybeExecuted || r.outcome() != outcomeNotApplied && !r.isNotReady()
+	}
+	return r.maybeExecuted && r.ignoresEarlierAttempts()
+}
+
+// mayBeConsistent reports whether the call writes to a bucket type that could be consistent. Such a type
+// must be told about a retry even if the caller has chosen the request id.
+func (cl call) mayBeConsistent() bool {
+	return cl.write && cl.header != nil && strings.HasPrefix(cl.path, "/types/")
+}
+
+// unknownWriteError returns the error for a write in a consistent type whose last response is r.
+func (cl call) unknownWriteError(r *response) error {
+	err := cl.indeterminateError(r.statusError())
+	err.Forgotten = r.isForgotten()
+	return err
+}
+
+// conditions returns the conditions of a batch operation.
+func (op *BatchOp) conditions() Conditions {
+	return Conditions{IfVersion: op.IfVersion, IfAbsent: op.IfAbsent}
+}
+
+// setConditions validates the conditions of op, and copies them into the line.
+func (l *batchLine) setConditions(op *BatchOp) error {
+	if op.conditions().needsConsistentType() && op.Kind != BatchPut && op.Kind != BatchDelete {
+		return fmt.Errorf("only a put or a delete can have IfVersion or IfAbsent: %w", ErrBadRequest)
+	}
+	tags, err := op.conditions().asETags()
+	l.IfMatch, l.IfNoneMatch = tags.IfMatch, tags.IfNoneMatch
+	return err
+}
+
+// retryUnknownWrites resends the writes in [from, end) whose outcome a consistent type has reported as
+// unknown. A write that another operation on its key has followed is not resent, because it would run
+// out of order. If no retry settles a write, its result remains an *IndeterminateError.
+func (b *batch) retryUnknownWrites(ctx context.Context, from, end int) {
+	for round := range b.c.cfg.Retries {
+		retry := batch{c: b.c, path: b.path, opts: b.opts}
+		retry.opts.Consistency = ConsistencyLinearizable
+		var indices []int
+		for i := from; i < end; i++ {
+			unknown, ok := errors.AsType[*IndeterminateError](b.results[i].Err)
+			hasSameKey := func(op BatchOp) bool { return op.Key == b.ops[i].Key }
+			if ok && unknown.Linearizable && !unknown.Forgotten && !slices.ContainsFunc(b.ops[i+1:end], hasSameKey) {
+				indices = append(indices, i)
+				retry.ops, retry.lines = append(retry.ops, b.ops[i]), append(retry.lines, b.lines[i])
+				retry.results = append(retry.results, b.results[i])
+			}
+		}
+		if len(indices) == 0 || sleepBackoff(ctx, round) != nil {
+			return
+		}
+		// If this request fails, the writes without a new result keep the error that says more about them.
+		settled, _ := retry.sendOnce(ctx, 0, len(indices), true)
+		for j, i := range indices[:settled] {
+			b.results[i] = retry.results[j]
+		}
+	}
+}

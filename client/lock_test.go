@@ -1,0 +1,102 @@
+package client_test
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"time"
+
+	"cartwheel/client"
+)
+
+const (
+	leaseTTL = 30 * time.Second
+	// unsettledWrite applies a write, and leaves its outcome unknown to all of the client's retries.
+	unsettledWrite = "lost unknown unknown unknown"
+)
+
+func mustLock(t *testing.T, c *client.Client) *client.Lease {
+	t.Helper()
+	lease, err := c.Lock(t.Context(), registerKey, leaseTTL)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = lease.Unlock(context.Background()) }) // The tests check Unlock themselves.
+	return lease
+}
+
+func TestLockExcludesOthersUntilUnlock(t *testing.T) {
+	withRegister(t, func(t *testing.T, n *registerNode, c *client.Client) {
+		first := mustLock(t, c)
+		if _, err := c.TryLock(t.Context(), registerKey, leaseTTL); !errors.Is(err, client.ErrLocked) {
+			t.Errorf("TryLock: %v", err)
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), 2*leaseTTL)
+		defer cancel()
+		if _, err := c.Lock(ctx, registerKey, leaseTTL); !errors.Is(err, client.ErrLocked) || !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("Lock with a deadline: %v", err)
+		}
+		unlocked := make(chan error, 1)
+		time.AfterFunc(time.Second, func() { unlocked <- first.Unlock(t.Context()) })
+		start := time.Now()
+		second := mustLock(t, c)
+		if err := <-unlocked; err != nil || first.Err() != client.ErrUnlocked || time.Since(start) > 3*time.Second {
+			t.Errorf("Unlock: %v, %v after %v", err, first.Err(), time.Since(start))
+		}
+		if first.Token() != 101 || second.Token() <= 102 {
+			t.Errorf("the tokens are %d and %d", first.Token(), second.Token())
+		}
+	})
+}
+
+func TestLockSettlesUnknownOutcomes(t *testing.T) {
+	withRegister(t, func(t *testing.T, n *registerNode, c *client.Client) {
+		n.inject(unsettledWrite)
+		lease := mustLock(t, c)
+		n.inject(unsettledWrite)
+		time.Sleep(2 * leaseTTL)
+		if lease.Err() != nil || lease.Token() != 101 {
+			t.Errorf("the lease has the error %v and the token %d", lease.Err(), lease.Token())
+		}
+		n.do(func() { n.version++ }) // a renewal whose response Unlock does not wait for
+		err := lease.Unlock(t.Context())
+		if value, _ := n.state(); err != nil || value != "" {
+			t.Errorf("Unlock: %v, leaving %q", err, value)
+		}
+	})
+}
+
+// The server counts the lease from the attempt that it applied, so the client must not count from a retry.
+func TestLeaseEndsBeforeItExpires(t *testing.T) {
+	for _, faults := range []string{"", "lost unknown unknown", unsettledWrite} {
+		withRegister(t, func(t *testing.T, n *registerNode, c *client.Client) {
+			n.inject(faults)
+			lease := mustLock(t, c)
+			n.do(func() { n.hang = true })
+			<-lease.Done()
+			n.do(func() {
+				if left := time.Until(n.expires); left != leaseTTL/10 {
+					t.Errorf("%q: the lease ended %v before its expiry", faults, left)
+				}
+			})
+			if err := lease.Unlock(t.Context()); !errors.Is(err, client.ErrLeaseLost) {
+				t.Errorf("%q: Unlock: %v", faults, err)
+			}
+		})
+	}
+}
+
+func TestLeaseLeavesAnotherHolderAlone(t *testing.T) {
+	for _, faults := range []string{"", "unknown unknown unknown unknown"} {
+		withRegister(t, func(t *testing.T, n *registerNode, c *client.Client) {
+			lease, start := mustLock(t, c), time.Now()
+			n.inject(faults)
+			n.do(func() { n.value, n.version = "another holder", 200 })
+			<-lease.Done()
+			err := lease.Unlock(t.Context())
+			if value, _ := n.state(); !errors.Is(err, client.ErrLeaseLost) || value != "another holder" || time.Since(start) > leaseTTL/2 {
+				t.Errorf("%q: after %v, Unlock returned %v and left %q", faults, time.Since(start), err, value)
+			}
+		})
+	}
+}
