@@ -189,3 +189,34 @@ func TestReapingOfLinearizableKeys(t *testing.T) {
 		}
 	})
 }
+
+//test:heavy
+func TestStaleDirectoryResurrectsNoLinearizableKey(t *testing.T) {
+	withTestEnv(t, func(t *testing.T, env *testEnv) {
+		clocks := clockOffsets{}
+		nodes := env.startWithLocks(3, fastReaping, clocks.attach)
+		nodes[0].putLock("gone", "old")
+		nodes[0].putLock("stays", "old")
+		env.await("the values to reach all owners", func() bool {
+			return !nodes[2].lockRecord("gone").Missing() && !nodes[2].lockRecord("stays").Missing()
+		})
+		rollBack := env.snapshot(nodes, 2)
+		nodes[0].doLock("gone", register.Delete, register.Value{})
+		clocks.set(10*time.Minute, nodes...)
+		env.await("the reaping of the key", func() bool {
+			return !slices.ContainsFunc(nodes, func(m *testNode) bool { return !m.lockRecord("gone").Missing() })
+		})
+		nodes[1].promise("stays", 500)
+		nodes[2].promise("stays", 500)
+		nodes[2].stop()
+		rollBack(".")
+		env.restart(nodes, 2)
+		env.await("the node to vote", func() bool { return nodes[2].Ready() == nil && nodes[2].votesOn("stays") && nodes[2].votesOn("gone") })
+		wantFloorsAbove(t, 500, nodes...)
+		if !nodes[2].lockRecord("gone").Missing() {
+			t.Error("the node votes with a value that was deleted and reaped")
+		}
+		nodes[2].wantLock("gone", "")
+		nodes[2].wantLock("stays", "old")
+	})
+}
