@@ -51,16 +51,16 @@ func mutatedRequest(rng *rand.Rand) string {
 	return string(b)
 }
 
-// sendMutatedRequest sends one mutated request, waits up to a second for the response, and
+// sendMutatedRequest sends one mutated request, waits up to maxWait for the response, and
 // disconnects. It returns the status code, or 0 if there was no response.
-func sendMutatedRequest(addr string, rng *rand.Rand) (int, error) {
+func sendMutatedRequest(addr string, rng *rand.Rand, maxWait time.Duration) (int, error) {
 	conn, err := net.DialTimeout("tcp", addr, e2e.ShortTimeout)
 	if err != nil {
 		return 0, err
 	}
 	defer conn.Close()
 	raw := mutatedRequest(rng)
-	if err := conn.SetDeadline(time.Now().Add(time.Duration(rng.IntN(1000)) * time.Millisecond)); err != nil {
+	if err := conn.SetDeadline(time.Now().Add(time.Duration(rng.Int64N(int64(maxWait))))); err != nil {
 		return 0, err
 	}
 	_, _ = io.WriteString(conn, raw)
@@ -106,10 +106,11 @@ func TestMutatedRequestsDoNotAffectOtherClients(t *testing.T) {
 	const goroutines, files = "go_goroutines", "process_open_fds"
 	before := n.Metric(t, goroutines)
 	var wg sync.WaitGroup
+	defer wg.Wait() // The workers must also exit before the test does if a valid request fails.
 	var mu sync.Mutex
 	counts := map[int]int{} // guarded by mu
 	// On a busy machine, most mutated requests are abandoned before the response arrives. The workers
-	// then continue until the node has both rejected and accepted a request.
+	// then continue, and wait longer, until the node has both rejected and accepted a request.
 	sawBothOutcomes := func() bool {
 		mu.Lock()
 		defer mu.Unlock()
@@ -121,8 +122,8 @@ func TestMutatedRequestsDoNotAffectOtherClients(t *testing.T) {
 			rng := rand.New(rand.NewPCG(uint64(worker), 0))
 			tick := time.NewTicker(100 * time.Millisecond)
 			defer tick.Stop()
-			for ; time.Since(start) < length || !sawBothOutcomes() && time.Since(start) < e2e.ShortTimeout; <-tick.C {
-				status, err := sendMutatedRequest(n.HTTP, rng)
+			for ; time.Since(start) < length || !sawBothOutcomes() && !t.Failed() && time.Since(start) < e2e.ShortTimeout; <-tick.C {
+				status, err := sendMutatedRequest(n.HTTP, rng, max(time.Second, time.Since(start)-length))
 				if err != nil {
 					t.Error(err)
 				}
