@@ -19,8 +19,10 @@ import (
 const (
 	incrementClients = 64
 	hotCounter       = 0 // the counter that gets most of the increments
-	// attemptTimeout is short, so that clients abandon many requests that a node still applies.
-	attemptTimeout = 500 * time.Millisecond
+	// attemptTimeout is short, so that clients abandon many requests that a node still applies. It
+	// doubles with each retry up to maxAttemptTimeout, or a slow machine would never finish a request.
+	attemptTimeout    = 500 * time.Millisecond
+	maxAttemptTimeout = 16 * time.Second
 	// incrementPause limits the load to 1,600 increments per second. A fault then lasts for many more
 	// increments than a key remembers, and for far fewer than a node remembers.
 	incrementPause = 40 * time.Millisecond
@@ -85,7 +87,7 @@ func (l *incrementLoad) increment(ctx context.Context, node int) (next int) {
 	}
 	opts := client.ApplyOptions{Quorum: client.Quorum{Timeout: attemptTimeout}, RequestID: client.NewRequestID(), FirstAttempt: true}
 	send := func() error {
-		ctx, cancel := context.WithTimeout(ctx, 2*attemptTimeout)
+		ctx, cancel := context.WithTimeout(ctx, opts.Timeout+attemptTimeout)
 		defer cancel()
 		_, err := l.nodes[node].Increment(ctx, counterKey(counter), 1, opts)
 		opts.FirstAttempt = false
@@ -96,7 +98,7 @@ func (l *incrementLoad) increment(ctx context.Context, node int) (next int) {
 			return node
 		}
 		l.retries.Add(1)
-		node = rand.IntN(len(l.nodes))
+		node, opts.Timeout = rand.IntN(len(l.nodes)), min(2*opts.Timeout, maxAttemptTimeout)
 	}
 	if l.increments[counter].Add(1); counter == hotCounter {
 		l.acknowledged[node].Add(1)
@@ -121,7 +123,7 @@ func (l *incrementLoad) awaitIncrements(t *testing.T, names []string, atLeast ti
 	e2e.Eventually(t, e2e.ShortTimeout, "the nodes acknowledge increments", func() error {
 		for name, count := range want {
 			if got := l.acknowledged[nodeIndex(t, name)].Load(); got < count {
-				return fmt.Errorf("%s has acknowledged %d of %d increments", name, got, count)
+				return fmt.Errorf("%s has acknowledged %d of %d increments, after %d retries in total", name, got, count, l.retries.Load())
 			}
 		}
 		return nil
