@@ -91,3 +91,33 @@ func TestDeleteDoesNotExtendAValue(t *testing.T) {
 		r.at(time.Minute).wantValue(missing)
 	}
 }
+
+// Only the latest operation of each side of a network partition decides whether the other side's value is extended.
+func TestExpiredSideOfAPartitionIsForgotten(t *testing.T) {
+	a, b, _ := newReplicas(t, Set)
+	a.apply(`{"add":"removed"}`, withExpiry(time.Minute))
+	b.merge(a)
+	a.at(10*time.Second).apply(`{"remove":"removed","add":"a"}`, withExpiry(70*time.Second))
+	b.at(50*time.Second).apply(`{"add":"b"}`, withExpiry(110*time.Second))
+	b.at(100*time.Second).apply(`{"add":"b"}`, withExpiry(160*time.Second))
+	b.merge(a)
+	b.wantValue(`["b","removed"]`)
+}
+
+// A replica that drops an expired sibling keeps an older version of its share, but has a clock that covers the newer
+// version. Each state then seems to have removed the other state's version.
+func TestShareSurvivesIfTwoStatesCoverEachOthersVersion(t *testing.T) {
+	a, b, c := newReplicas(t, Counter)
+	a.apply(`1000`, withExpiry(time.Minute))
+	b.merge(a)
+	a.at(10*time.Second).apply(`100`, withExpiry(70*time.Second))
+	c.merge(a)
+	c.at(60*time.Second).apply(`10`, withExpiry(time.Hour))
+	b.at(50*time.Second).apply(`1`, withExpiry(110*time.Second))
+	b.at(100*time.Second).apply(`1`, withExpiry(160*time.Second))
+	b.merge(a)
+	b.apply(`1`, withExpiry(160*time.Second))
+	b.wantValue(`1003`)
+	b.merge(c)
+	b.wantValue(`1113`)
+}

@@ -56,14 +56,35 @@ func join(a, b *state) *state {
 
 // joinEntries keeps each entry that both states have, or that the other state has not seen. If a state has
 // seen an entry's dot but lacks the entry, that state has replaced or removed it.
+//
+// If the states have two versions of one actor's entry, the later version stays, even if each clock covers the other
+// state's version. That happens after a state has left out an expired sibling, or after a node has reused a dot.
+// Dropping both versions would lose the actor's whole share of a counter.
 func joinEntries(a, b *state) []entry {
 	joined := make([]entry, 0, max(len(a.entries), len(b.entries)))
-	mergeSorted(a.entries, b.entries, compareEntries, func(e *entry, inA, inB bool) {
-		if inA && inB || inA && !b.clock.Covers(e.dot) || inB && !a.clock.Covers(e.dot) {
-			joined = append(joined, *e)
+	mergeSorted(a.entries, b.entries, a.compareIgnoringVersion, func(inA, inB *entry) {
+		switch {
+		case inA != nil && inB != nil:
+			if compareEntries(inA, inB) < 0 {
+				inA = inB
+			}
+			joined = append(joined, *inA)
+		case inA != nil && !b.clock.Covers(inA.dot):
+			joined = append(joined, *inA)
+		case inB != nil && !a.clock.Covers(inB.dot):
+			joined = append(joined, *inB)
 		}
 	})
 	return joined
+}
+
+// compareIgnoringVersion is like compareEntries, but treats the versions of one actor's entry as equal. Only a flag can
+// have several entries of one actor, because a disable does not replace the enables.
+func (s *state) compareIgnoringVersion(a, b *entry) int {
+	if c := cmp.Or(bytes.Compare(a.path, b.path), a.dot.Actor.Compare(b.dot.Actor)); c != 0 || a.path.kindIn(s.typ) != kindFlag {
+		return c
+	}
+	return compareEntries(a, b)
 }
 
 // settle draws the conclusions from a join: it cancels the increments of requests that two replicas have
@@ -88,8 +109,9 @@ func leadingEntriesIn(entries []entry, p path) []entry {
 	return entries[:n]
 }
 
-// mergeSorted visits the items of two sorted lists in order, and visits an item that both lists have only once.
-func mergeSorted[T any](a, b []T, compare func(a, b *T) int, visit func(item *T, inA, inB bool)) {
+// mergeSorted visits the items of two sorted lists in order. It visits two equal items together, and otherwise passes nil
+// for the list that lacks the item.
+func mergeSorted[T any](a, b []T, compare func(a, b *T) int, visit func(inA, inB *T)) {
 	for len(a) > 0 || len(b) > 0 {
 		order := cmp.Compare(len(b), len(a))
 		if len(a) > 0 && len(b) > 0 {
@@ -97,13 +119,13 @@ func mergeSorted[T any](a, b []T, compare func(a, b *T) int, visit func(item *T,
 		}
 		switch {
 		case order < 0:
-			visit(&a[0], true, false)
+			visit(&a[0], nil)
 			a = a[1:]
 		case order > 0:
-			visit(&b[0], false, true)
+			visit(nil, &b[0])
 			b = b[1:]
 		default:
-			visit(&a[0], true, true)
+			visit(&a[0], &b[0])
 			a, b = a[1:], b[1:]
 		}
 	}
@@ -112,7 +134,7 @@ func mergeSorted[T any](a, b []T, compare func(a, b *T) int, visit func(item *T,
 // union returns a new sorted list with the items of two sorted lists.
 func union[T any](a, b []T, compare func(a, b *T) int) (all []T) {
 	all = slices.Grow(all, max(len(a), len(b)))
-	mergeSorted(a, b, compare, func(item *T, _, _ bool) { all = append(all, *item) })
+	mergeSorted(a, b, compare, func(inA, inB *T) { all = append(all, *cmp.Or(inA, inB)) })
 	return all
 }
 
