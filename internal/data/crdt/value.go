@@ -75,6 +75,16 @@ func HasSeveralStates(t Type, o vclock.Object) bool {
 	return states > 1
 }
 
+// SharesOperations reports whether a sibling is a state that includes some of the operations that the clock covers.
+func SharesOperations(sibling *vclock.Sibling, clock vclock.Clock) bool {
+	t := TypeOfContent(sibling.ContentType)
+	if t == None {
+		return false
+	}
+	s, err := decodeSibling(sibling, t, 0)
+	return err == nil && slices.ContainsFunc(s.clock, func(d vclock.Dot) bool { return clock.Get(d.Actor) > 0 })
+}
+
 // Value is the join of an object's siblings.
 type Value struct {
 	Type   Type

@@ -12,6 +12,7 @@ import (
 
 	"cartwheel/internal/base/wire"
 	"cartwheel/internal/cluster"
+	"cartwheel/internal/data/crdt"
 	"cartwheel/storage"
 	"cartwheel/vclock"
 )
@@ -305,11 +306,18 @@ func (s *revalidation) revalidatePage(ctx context.Context, v *cluster.View, item
 // reaped: they are old enough for that, and known, the other owners' clock, does not cover them.
 // rest holds the other siblings. Its clock is empty if the whole record may be dropped, because the
 // other owners have everything in rest that matters.
+//
+// If the record stays, so does a state of a data type whose earlier operations the other owners
+// still know, which shows that they have not reaped the key. Without that state, the record's clock
+// would remove those operations from the other owners.
 func (s *revalidation) splitUnknown(i storage.Item, known vclock.Clock) (unknown []vclock.Sibling, rest vclock.Object) {
+	recordStays := slices.ContainsFunc(i.Object.Siblings, func(v vclock.Sibling) bool {
+		return !known.Covers(v.Dot) && !s.mayHaveBeenReaped(i.Key, &v)
+	})
 	for _, v := range i.Object.Siblings {
 		switch {
 		case known.Covers(v.Dot):
-		case !s.mayHaveBeenReaped(i.Key, &v):
+		case !s.mayHaveBeenReaped(i.Key, &v), recordStays && crdt.SharesOperations(&v, known):
 			rest.Clock = i.Object.Clock
 		case !v.Deleted:
 			unknown = append(unknown, v)
