@@ -235,7 +235,7 @@ func (r *decoder) readDot() (d vclock.Dot, covered bool) {
 	return d, d.Counter <= known.Counter
 }
 
-func (r *decoder) readEntry(e, _ *entry) {
+func (r *decoder) readEntry(e, previous *entry) {
 	var valid bool
 	e.path = r.readPath()
 	e.dot, valid = r.readDot()
@@ -246,6 +246,9 @@ func (r *decoder) readEntry(e, _ *entry) {
 	switch e.path.kindIn(r.typ) {
 	case kindCounter:
 		_, valid = decodeShare(e)
+		if previous != nil && previous.dot.Actor == e.dot.Actor && bytes.Equal(previous.path, e.path) {
+			r.Fail("an actor has two shares of one counter")
+		}
 	case kindFlag:
 		valid = bytes.Equal(e.payload, []byte{0}) || bytes.Equal(e.payload, []byte{1})
 	case kindRegister:

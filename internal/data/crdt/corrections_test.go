@@ -24,17 +24,16 @@ func TestCorrectionsAddLittleToTheCostOfARead(t *testing.T) {
 		return after
 	}
 	bytesPerRead := func(o vclock.Object) uint64 {
-		var before, after runtime.MemStats
-		runtime.ReadMemStats(&before)
-		v, err := Read(Counter, o, now)
-		runtime.ReadMemStats(&after)
+		var v Value
+		var err error
+		allocated := allocatedBy(func() { v, err = Read(Counter, o, now) })
 		if err != nil {
 			t.Fatal(err)
 		}
 		if sum := v.state.sumShares(v.state.entries); sum.Int64() != requests {
 			t.Fatalf("the counter is %v, want %d", sum, requests)
 		}
-		return after.TotalAlloc - before.TotalAlloc
+		return allocated
 	}
 	running := Replica{Actors: vclock.NewActors(1), History: NewHistory(1000).ForKey(1)}
 	resumed := Replica{Actors: vclock.NewActors(2), History: NewHistory(1000).ForKey(1)}
@@ -57,4 +56,13 @@ func TestCorrectionsAddLittleToTheCostOfARead(t *testing.T) {
 	if withAll := bytesPerRead(record.Object); withAll > 10*withOne {
 		t.Errorf("a read allocates %d bytes with %d siblings, but only %d bytes with one correction", withAll, len(record.Object.Siblings), withOne)
 	}
+}
+
+// allocatedBy returns the number of bytes that f allocates.
+func allocatedBy(f func()) uint64 {
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	f()
+	runtime.ReadMemStats(&after)
+	return after.TotalAlloc - before.TotalAlloc
 }

@@ -4,8 +4,10 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/binary"
+	"math"
 	"math/big"
 	"slices"
+	"sort"
 
 	"cartwheel/vclock"
 )
@@ -77,19 +79,12 @@ func (c *cancellation) includes(d *cancellation) bool {
 
 // withoutNested removes the cancellations that another one includes from a sorted list.
 func withoutNested(list []cancellation) []cancellation {
-	kept, start, duplicatesStart := list[:0], 0, 0
+	kept := list[:0]
 	for _, c := range list {
-		if len(kept) > 0 && !kept[start].hasSameCounterAndActor(&c) {
-			start, duplicatesStart = len(kept), len(kept)
-		}
 		// Within the removals and within the duplicates, the previous range reaches furthest. A duplicate may
 		// also be inside any of the removals, which precede the duplicates.
-		if len(kept) > 0 && kept[len(kept)-1].includes(&c) ||
-			c.duplicate && slices.ContainsFunc(kept[start:duplicatesStart], func(r cancellation) bool { return r.includes(&c) }) {
-			continue
-		}
-		if kept = append(kept, c); !c.duplicate {
-			duplicatesStart = len(kept)
+		if nested := len(kept) > 0 && kept[len(kept)-1].includes(&c) || c.duplicate && anyIncludes(kept, &c); !nested {
+			kept = append(kept, c)
 		}
 	}
 	return kept
@@ -233,9 +228,24 @@ func (s *state) combineDuplicates() {
 
 // shareOf returns an actor's share of the counter at p.
 func (s *state) shareOf(p path, actor vclock.Actor) (share, bool) {
-	shares := s.entriesIn(p)
-	if i := slices.IndexFunc(shares, func(e entry) bool { return e.dot.Actor == actor }); i >= 0 {
-		return decodeShare(&shares[i])
+	i, found := slices.BinarySearchFunc(s.entries, p, func(e entry, p path) int {
+		return cmp.Or(bytes.Compare(e.path, p), e.dot.Actor.Compare(actor))
+	})
+	if found {
+		return decodeShare(&s.entries[i])
 	}
 	return share{}, false
+}
+
+// anyIncludes reports whether a cancellation in the list includes c. The list must be a result of withoutNested. Among
+// its removals, and among its duplicates, the last range that starts no later than c then reaches furthest.
+func anyIncludes(list []cancellation, c *cancellation) bool {
+	for _, duplicate := range [...]bool{false, true} {
+		after := cancellation{path: c.path, actor: c.actor, duplicate: duplicate, first: c.first + 1, last: math.MaxUint64}
+		i := sort.Search(len(list), func(i int) bool { return compareCancellations(&list[i], &after) >= 0 })
+		if i > 0 && list[i-1].includes(c) {
+			return true
+		}
+	}
+	return false
 }

@@ -75,6 +75,7 @@ func (k KeyHistory) Observe(before vclock.Clock, o vclock.Object, remember bool)
 	if len(o.Siblings) > 1 {
 		states = decodeLedgers(o)
 	}
+	attempts := indexAttempts(states)
 	var duplicates []cancellation
 	for i := range o.Siblings {
 		if s := &o.Siblings[i]; s.ContentType == t.ContentType() && !before.Covers(s.Dot) {
@@ -86,7 +87,7 @@ func (k KeyHistory) Observe(before vclock.Clock, o vclock.Object, remember bool)
 				if remember && (!known || seen.checksum == e.checksum && e.dot.Compare(seen.dot) < 0) {
 					k.remember(e)
 				}
-				duplicates = appendLedgerDuplicates(duplicates, e, states)
+				duplicates = attempts.takeDuplicates(duplicates, e)
 			})
 		}
 	}
@@ -129,23 +130,43 @@ func visitNewRequests(encoded []byte, t Type, before vclock.Clock, visit func(*l
 	}
 }
 
-// appendLedgerDuplicates appends the cancellations for the other attempts of e's request in the ledgers of the states.
-func appendLedgerDuplicates(list []cancellation, e *ledgerEntry, states []*state) []cancellation {
+// attemptIndex holds the attempts of each request with increments in the ledgers of several states.
+type attemptIndex map[requestKey][]*ledgerEntry
+
+func indexAttempts(states []*state) attemptIndex {
+	if len(states) == 0 {
+		return nil
+	}
+	index := attemptIndex{}
 	for _, s := range states {
 		for i := range s.ledger {
-			if other := &s.ledger[i]; other.request == e.request && other.checksum == e.checksum && other.dot != e.dot {
-				list = e.appendCancellations(list, higherDot(e.dot, other.dot))
+			if e := &s.ledger[i]; e.request != 0 && len(e.increments) > 0 {
+				index[e.requestKey()] = append(index[e.requestKey()], e)
 			}
+		}
+	}
+	return index
+}
+
+// takeDuplicates appends the cancellations for all but the lowest attempt of e's request. It removes the request from the
+// index, so that the result stays proportional to the size of the ledgers.
+func (x attemptIndex) takeDuplicates(list []cancellation, e *ledgerEntry) []cancellation {
+	attempts := x[e.requestKey()]
+	if len(attempts) < 2 {
+		return list
+	}
+	delete(x, e.requestKey())
+	lowest := slices.MinFunc(attempts, func(a, b *ledgerEntry) int { return a.dot.Compare(b.dot) })
+	for _, attempt := range attempts {
+		if attempt.dot != lowest.dot {
+			list = attempt.appendCancellations(list, attempt.dot)
 		}
 	}
 	return list
 }
 
 // hasCancelled reports whether one of the state's cancellations includes c.
-func (s *state) hasCancelled(c cancellation) bool {
-	list := s.cancellationsOf(&entry{path: c.path, dot: vclock.Dot{Actor: c.actor}})
-	return slices.ContainsFunc(list, func(known cancellation) bool { return known.includes(&c) })
-}
+func (s *state) hasCancelled(c cancellation) bool { return anyIncludes(s.cancelled, &c) }
 
 // newCorrection returns the write that adds the cancellations to the object o.
 func newCorrection(t Type, duplicates []cancellation, o vclock.Object) vclock.Write {

@@ -34,6 +34,14 @@ type ledgerEntry struct {
 	increments []byte // a sequence of encoded increments
 }
 
+// requestKey is equal for the attempts of one request.
+type requestKey struct {
+	hash     uint64
+	checksum uint32
+}
+
+func (e *ledgerEntry) requestKey() requestKey { return requestKey{e.request, e.checksum} }
+
 // compareLedgerEntries puts the newest operation first.
 func compareLedgerEntries(a, b *ledgerEntry) int {
 	if a.time != b.time {
@@ -98,18 +106,14 @@ func higherDot(a, b vclock.Dot) vclock.Dot {
 
 // cancelDuplicates cancels the increments of all but one attempt of each request in the ledger.
 func (s *state) cancelDuplicates() {
-	type request struct {
-		hash     uint64
-		checksum uint32
-	}
-	lowest := make(map[request]vclock.Dot, len(s.ledger))
+	lowest := make(map[requestKey]vclock.Dot, len(s.ledger))
 	var duplicates []cancellation
 	for i := range s.ledger {
 		e := &s.ledger[i]
 		if e.request == 0 || len(e.increments) == 0 {
 			continue
 		}
-		key := request{e.request, e.checksum}
+		key := e.requestKey()
 		other, seen := lowest[key]
 		if seen && other != e.dot {
 			duplicates = e.appendCancellations(duplicates, higherDot(e.dot, other))
