@@ -158,7 +158,7 @@ type batch struct {
 func (b *batch) requestEnd(i int) int {
 	bytes, end, writes := 0, i, map[string]int{}
 	for end < len(b.lines) && end-i < maxBatchLines {
-		bytes += len(b.lines[end])
+		bytes += len(b.lines[end]) + b.sessionFieldBytes(end)
 		if bytes > maxBatchBytes && end > i {
 			break
 		}
@@ -241,11 +241,14 @@ func (b *batch) sendOnce(ctx context.Context, from, end int, isRetry bool) (next
 	if b.opts.ReturnBody {
 		query.Set("returnbody", "true")
 	}
-	var body []byte
-	for _, line := range b.lines[from:end] {
-		body = append(body, line...)
+	body, tokens, err := b.requestBody(ctx, from, end)
+	if err != nil {
+		return from, err
 	}
 	header := http.Header{"Content-Type": {ndjson}}
+	if tokens != nil {
+		header.Set(headerSession, newSession)
+	}
 	switch {
 	case isRetry, slices.ContainsFunc(b.ops[from:end], func(op BatchOp) bool { return op.Kind == BatchUpdate && op.RequestID != "" }):
 		header.Set(headerAttempt, "2")
@@ -255,6 +258,7 @@ func (b *batch) sendOnce(ctx context.Context, from, end int, isRetry bool) (next
 	resp, err := b.c.do(ctx, call{
 		method: http.MethodPost, path: b.path, query: query, header: header,
 		accept: ndjson, body: body, timeout: b.opts.Timeout, write: b.hasWrites(from, end), stream: true, watchBody: true,
+		inSession: tokens != nil,
 	})
 	if err != nil {
 		return from, err
@@ -280,6 +284,7 @@ func (b *batch) sendOnce(ctx context.Context, from, end int, isRetry bool) (next
 			return i, b.wrapIfIndeterminate(i, end, fmt.Errorf("client: %s returned a result for key %.100q, "+
 				"but the next key in the batch is %.100q", resp.endpoint, a.Key, b.ops[i].Key))
 		}
+		tokens.record(i-from, &a)
 		a.fillResult(&b.results[i], resp, b.ops[i].Kind)
 	}
 	// Read to the end of the body, so that the connection can be reused. All results have arrived,

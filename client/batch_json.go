@@ -40,6 +40,7 @@ type batchResultLine struct {
 	Receipt  string       `json:"receipt"`
 	Deleted  bool         `json:"deleted"`
 	ETag     string       `json:"etag"`
+	Session  string       `json:"session"`
 	Siblings []batchValue `json:"siblings"`
 	Type     DataType     `json:"type"` // set if Value is the JSON of a data type
 	Version  string       `json:"version"`

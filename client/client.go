@@ -111,7 +111,8 @@ type Client struct {
 	pingClient   *http.Client    // sends GET /ping; the same as http unless that limits its connections
 	ownTransport *http.Transport // the transport that New created and Close cleans up, or nil
 	endpoints    *endpointPool
-	verifiedAt   sync.Map // maps a base URL to the time.Time at which pingsLikeNode last succeeded
+	verifiedAt   sync.Map    // maps a base URL to the time.Time at which pingsLikeNode last succeeded
+	session      *tokenStore // nil unless the client belongs to a Session
 }
 
 // New returns a client for the cluster at cfg.Endpoints. It opens no connections, so it succeeds

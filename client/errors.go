@@ -103,7 +103,7 @@ func (e *QuorumError) Error() string {
 	return fmt.Sprintf("client: %s: quorum not reached: %s", e.Endpoint, e.Message)
 }
 
-// Is reports whether the error matches [ErrNotReady] or [ErrServerTimeout].
+// Is reports whether the error matches [ErrNotReady], [ErrServerTimeout] or [ErrSession].
 func (e *QuorumError) Is(target error) bool { return matchesUnavailable(e.Message, target) }
 
 // Some conditions share a status code, and only the text of the response tells them apart. This file is the only place
@@ -112,6 +112,7 @@ const (
 	timedOutText     = "request timed out"      // the start of a 503 for an object request
 	listTimedOutText = "timeout"                // the whole error of a list
 	notReadyText     = "this node is not ready" // the start of a 503
+	sessionText      = "session unsatisfied"    // the start of a 503
 	badContextText   = "X-Riak-Vclock"          // part of a 400
 	tlsRequiredText  = "an HTTPS server"        // part of a 400, also from other servers written in Go
 
@@ -127,6 +128,8 @@ func matchesUnavailable(message string, target error) bool {
 	switch target {
 	case ErrNotReady:
 		return strings.HasPrefix(message, notReadyText)
+	case ErrSession:
+		return strings.HasPrefix(message, sessionText)
 	case ErrServerTimeout:
 		return strings.HasPrefix(message, timedOutText) || message == listTimedOutText
 	}

@@ -65,6 +65,7 @@ type call struct {
 	// noFailover means that the call has no endpoint or retry left to use if this endpoint is
 	// unresponsive.
 	noFailover bool
+	inSession  bool // the request has session tokens, so the response must have one too
 }
 
 // response is an HTTP response whose body has been read completely, unless stream is set.
@@ -112,6 +113,9 @@ func (r *response) errorMessage() string {
 // response, which may have an error status. It returns an error if there is no usable response, or
 // if the response leaves the outcome of a write unknown.
 func (c *Client) do(ctx context.Context, cl call) (*response, error) {
+	if c.session != nil && cl.object && !cl.inSession {
+		return c.doInSession(ctx, cl)
+	}
 	var (
 		tried         = make([]bool, len(c.endpoints.baseURLs))
 		unavailable   *response // the last 503, preferably from a node that is ready
@@ -156,6 +160,13 @@ func (c *Client) do(ctx context.Context, cl call) (*response, error) {
 			continue
 		}
 		resp := result.resp
+		if cl.inSession {
+			if err := resp.checkSessionSupport(); err != nil {
+				// An older node executes a single write, but rejects the lines of a batch.
+				lastErr, maybeExecuted = err, maybeExecuted || cl.write && cl.object
+				continue
+			}
+		}
 		resp.maybeExecuted, resp.endpointIndex = maybeExecuted, result.endpoint
 		if resp.status == http.StatusTooManyRequests && attempt < c.cfg.Retries && c.waitRetryAfter(ctx, resp) {
 			tried[result.endpoint] = false
@@ -199,7 +210,7 @@ func (c *Client) do(ctx context.Context, cl call) (*response, error) {
 func finalError(ctx context.Context, cl call, err error, maybeExecuted bool) error {
 	if cause := ctx.Err(); cause != nil {
 		err = fmt.Errorf("client: %s %s: %w", cl.method, cl.path, cause)
-	} else if !errors.Is(err, errResponseTooLarge) && !errors.Is(err, ErrBadRequest) {
+	} else if !errors.Is(err, errResponseTooLarge) && !errors.Is(err, ErrBadRequest) && !errors.Is(err, ErrSession) {
 		err = fmt.Errorf("%w: %w", ErrUnreachable, err)
 	} else {
 		err = fmt.Errorf("client: %w", err)

@@ -59,6 +59,7 @@ paths:
       tags: [objects]
       summary: Read an object.
       parameters: &read
+        - {$ref: "#/components/parameters/session"}
         - {$ref: "#/components/parameters/r"}
         - {$ref: "#/components/parameters/pr"}
         - {$ref: "#/components/parameters/node_confirms"}
@@ -114,6 +115,7 @@ paths:
         - {$ref: "#/components/parameters/requestId"}
         - {$ref: "#/components/parameters/attempt"}
         - {$ref: "#/components/parameters/idempotencyKey"}
+        - {$ref: "#/components/parameters/session"}
         - {$ref: "#/components/parameters/contentEncoding"}
         - {$ref: "#/components/parameters/expires"}
         - {$ref: "#/components/parameters/contentMD5"}
@@ -165,6 +167,7 @@ paths:
         - {$ref: "#/components/parameters/requestId"}
         - {$ref: "#/components/parameters/attempt"}
         - {$ref: "#/components/parameters/idempotencyKey"}
+        - {$ref: "#/components/parameters/session"}
         - {$ref: "#/components/parameters/ifMatch"}
         - {$ref: "#/components/parameters/ifNoneMatch"}
         - {$ref: "#/components/parameters/ifUnmodifiedSince"}
@@ -294,6 +297,7 @@ paths:
         - {$ref: "#/components/parameters/requestId"}
         - {$ref: "#/components/parameters/attempt"}
         - {$ref: "#/components/parameters/idempotencyKey"}
+        - {$ref: "#/components/parameters/session"}
         - {$ref: "#/components/parameters/contentEncoding"}
         - {$ref: "#/components/parameters/expires"}
         - {$ref: "#/components/parameters/contentMD5"}
@@ -437,6 +441,7 @@ paths:
       tags: [data types]
       summary: Read a counter, set, map or HyperLogLog estimate.
       parameters: &dataTypeRead
+        - {$ref: "#/components/parameters/session"}
         - {$ref: "#/components/parameters/r"}
         - {$ref: "#/components/parameters/pr"}
         - {$ref: "#/components/parameters/node_confirms"}
@@ -488,6 +493,7 @@ paths:
         - {$ref: "#/components/parameters/requestId"}
         - {$ref: "#/components/parameters/attempt"}
         - {$ref: "#/components/parameters/idempotencyKey"}
+        - {$ref: "#/components/parameters/session"}
         - {$ref: "#/components/parameters/expires"}
         - {$ref: "#/components/parameters/contentMD5"}
       requestBody: {$ref: "#/components/requestBodies/Operation"}
@@ -541,6 +547,7 @@ paths:
       tags: [data types]
       summary: Read a counter in a bucket of the default type.
       parameters: &counterRead
+        - {$ref: "#/components/parameters/session"}
         - {$ref: "#/components/parameters/r"}
         - {$ref: "#/components/parameters/pr"}
         - {$ref: "#/components/parameters/node_confirms"}
@@ -582,6 +589,7 @@ paths:
         - {$ref: "#/components/parameters/requestId"}
         - {$ref: "#/components/parameters/attempt"}
         - {$ref: "#/components/parameters/idempotencyKey"}
+        - {$ref: "#/components/parameters/session"}
         - {$ref: "#/components/parameters/expires"}
         - {$ref: "#/components/parameters/contentMD5"}
       requestBody:
@@ -638,6 +646,7 @@ paths:
         - {$ref: "#/components/parameters/timeout"}
         - {$ref: "#/components/parameters/attempt"}
         - {$ref: "#/components/parameters/idempotencyKey"}
+        - {$ref: "#/components/parameters/session"}
       requestBody: {$ref: "#/components/requestBodies/Batch"}
       responses:
         "200": {$ref: "#/components/responses/Batch"}
@@ -1087,6 +1096,7 @@ components:
     listTimeout: {name: timeout, in: query, description: "The timeout in milliseconds, up to one hour. The default is 8 minutes for keys and 5 minutes for buckets.", schema: {type: integer}}
     context: {name: X-Riak-Vclock, in: header, description: The context from the read that this write is based on. A write without a context is treated as concurrent with the stored values., schema: {type: string}}
     requestId: {name: X-Cartwheel-Request-Id, in: header, description: A unique id for the write. A retry with the same id is not stored a second time., schema: {type: string, pattern: "^[0-9A-Fa-f]{32}$"}}
+    session: {name: X-Cartwheel-Session, in: header, description: "`new`, a session token or a context of this key, or up to 8 of these with commas. A read then includes the writes that the tokens name. A batch accepts only `new`, which gives every line a session.", schema: {type: string}}
     attempt: {name: X-Cartwheel-Attempt, in: header, description: "The number of times that this write has been sent, starting at 1 for the first attempt.", schema: {type: integer, minimum: 1}}
     idempotencyKey: {name: Idempotency-Key, in: header, description: "A unique id for the write, in any format that the client chooses. It cannot be combined with `X-Cartwheel-Request-Id`.", schema: {type: string, minLength: 1, maxLength: 255}}
     expires: {name: X-Cartwheel-Expires, in: header, description: "When the value expires, as an RFC 3339 time or a duration such as +30m.", schema: {type: string}}
@@ -1139,6 +1149,7 @@ components:
     Version: {description: "In a consistent bucket type, the version that the request created or found. Versions rise with every write of the key.", schema: {type: string, pattern: "^[1-9][0-9]*$"}}
     Outcome: {description: "For a failed write in a consistent bucket type. `unknown` means that the write may have taken effect, or may do so later.", schema: {type: string, enum: [not-applied, unknown]}}
     Warning: {description: "Warnings about parameters or properties that have no effect, with suggested corrections.", schema: {type: string, maxLength: 1024}}
+    Session: {description: "The token for the session's next request for this key, or `new` for a batch. It is present only if the request had a session.", schema: {type: string, pattern: "^[A-Za-z0-9_-]+$"}}
     RetryAfter: {description: The number of seconds to wait before retrying., schema: {type: string, const: "1"}}
 
   responses:
@@ -1149,9 +1160,10 @@ components:
         X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}
         X-Riak-Vclock: {$ref: "#/components/headers/Context"}
         X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}
+        X-Cartwheel-Session: {$ref: "#/components/headers/Session"}
         ETag: {$ref: "#/components/headers/ETag"}
         Last-Modified: {$ref: "#/components/headers/LastModified"}
-        Cache-Control: {description: Set to `no-cache` with `format=json` and on reads in a consistent bucket type., schema: {type: string}}
+        Cache-Control: {description: Set to `no-cache` with `format=json` and on reads in a session or a consistent bucket type., schema: {type: string}}
         Vary: {$ref: "#/components/headers/Vary"}
         Link: {$ref: "#/components/headers/Link"}
         Content-Encoding: {$ref: "#/components/headers/ContentEncoding"}
@@ -1165,6 +1177,7 @@ components:
         X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}
         X-Riak-Vclock: {$ref: "#/components/headers/Context"}
         X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}
+        X-Cartwheel-Session: {$ref: "#/components/headers/Session"}
         ETag: {$ref: "#/components/headers/ETag"}
         Last-Modified: {$ref: "#/components/headers/LastModified"}
         Vary: {$ref: "#/components/headers/Vary"}
@@ -1177,8 +1190,9 @@ components:
         X-Riak-Vclock: {$ref: "#/components/headers/Context"}
         X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}
         X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}
+        X-Cartwheel-Session: {$ref: "#/components/headers/Session"}
         ETag: {$ref: "#/components/headers/ETag"}
-        Cache-Control: {description: Set to `no-cache` with `format=json` and on reads in a consistent bucket type., schema: {type: string}}
+        Cache-Control: {description: Set to `no-cache` with `format=json` and on reads in a session or a consistent bucket type., schema: {type: string}}
         Vary: {$ref: "#/components/headers/Vary"}
     NotFound:
       description: The key, the vtag or the bucket type does not exist.
@@ -1190,6 +1204,7 @@ components:
         X-Riak-Vclock: {$ref: "#/components/headers/Context"}
         X-Riak-Deleted: {$ref: "#/components/headers/Deleted"}
         X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}
+        X-Cartwheel-Session: {$ref: "#/components/headers/Session"}
       content: {text/plain: {}, application/json: {schema: {$ref: "#/components/schemas/BatchAnswer"}}}
     UnknownType:
       description: The bucket type does not exist.
@@ -1199,7 +1214,7 @@ components:
       description: |
         The stored value does not match Accept, Accept-Charset or Accept-Encoding. To read siblings as JSON, use
         `format=json`.
-      headers: {X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}, X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}, X-Cartwheel-Version: {$ref: "#/components/headers/Version"}, ETag: {$ref: "#/components/headers/ETag"}}
+      headers: {X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}, X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}, X-Cartwheel-Session: {$ref: "#/components/headers/Session"}, X-Cartwheel-Version: {$ref: "#/components/headers/Version"}, ETag: {$ref: "#/components/headers/ETag"}}
       content: {text/plain: {}}
     Stored:
       description: |
@@ -1211,6 +1226,7 @@ components:
         X-Riak-Vclock: {$ref: "#/components/headers/Context"}
         X-Riak-Deleted: {$ref: "#/components/headers/Deleted"}
         X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}
+        X-Cartwheel-Session: {$ref: "#/components/headers/Session"}
         ETag: {$ref: "#/components/headers/ETag"}
         Last-Modified: {$ref: "#/components/headers/LastModified"}
         Vary: {$ref: "#/components/headers/Vary"}
@@ -1225,9 +1241,10 @@ components:
         X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}
         X-Riak-Vclock: {$ref: "#/components/headers/Context"}
         X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}
+        X-Cartwheel-Session: {$ref: "#/components/headers/Session"}
         ETag: {$ref: "#/components/headers/ETag"}
         Last-Modified: {$ref: "#/components/headers/LastModified"}
-        Cache-Control: {description: Set to `no-cache` with `format=json` and on reads in a consistent bucket type., schema: {type: string}}
+        Cache-Control: {description: Set to `no-cache` with `format=json` and on reads in a session or a consistent bucket type., schema: {type: string}}
         Vary: {$ref: "#/components/headers/Vary"}
         Link: {$ref: "#/components/headers/Link"}
         Content-Encoding: {$ref: "#/components/headers/ContentEncoding"}
@@ -1236,12 +1253,13 @@ components:
       content: {"*/*": {}}
     Deleted:
       description: A tombstone was written.
-      headers: {X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}, X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}, X-Cartwheel-Version: {$ref: "#/components/headers/Version"}}
+      headers: {X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}, X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}, X-Cartwheel-Session: {$ref: "#/components/headers/Session"}, X-Cartwheel-Version: {$ref: "#/components/headers/Version"}}
     TypedValue:
       description: The value, which is the result of all operations that the replicas have seen.
       headers:
         X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}
         X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}
+        X-Cartwheel-Session: {$ref: "#/components/headers/Session"}
         X-Cartwheel-Expires: {$ref: "#/components/headers/Expires"}
       content: {application/json: {schema: {$ref: "#/components/schemas/TypedValue"}}}
     TypedCreated:
@@ -1249,6 +1267,7 @@ components:
       headers:
         X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}
         X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}
+        X-Cartwheel-Session: {$ref: "#/components/headers/Session"}
         X-Cartwheel-Expires: {$ref: "#/components/headers/Expires"}
         Location: {$ref: "#/components/headers/Location"}
       content: {text/plain: {}, application/json: {schema: {$ref: "#/components/schemas/TypedValue"}}}
@@ -1257,6 +1276,7 @@ components:
       headers:
         X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}
         X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}
+        X-Cartwheel-Session: {$ref: "#/components/headers/Session"}
       content:
         text/plain: {}
         application/json:
@@ -1270,6 +1290,7 @@ components:
       headers:
         X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}
         X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}
+        X-Cartwheel-Session: {$ref: "#/components/headers/Session"}
         X-Cartwheel-Expires: {$ref: "#/components/headers/Expires"}
       content: {text/plain: {}}
     Updated:
@@ -1278,6 +1299,7 @@ components:
       headers:
         X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}
         X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}
+        X-Cartwheel-Session: {$ref: "#/components/headers/Session"}
     CounterRedirect:
       description: The bucket type is `default`, which has only the counters at `Location`. Nothing was read or changed.
       headers: {X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}, Location: {schema: {type: string}}}
@@ -1290,24 +1312,26 @@ components:
       headers:
         X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}
         X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}
+        X-Cartwheel-Session: {$ref: "#/components/headers/Session"}
       content: {text/plain: {}, application/json: {schema: {$ref: "#/components/schemas/BatchAnswer"}}}
     NotPresent:
       description: The operation has no context and removes an element or field that does not exist. Nothing was changed.
       headers:
         X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}
         X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}
+        X-Cartwheel-Session: {$ref: "#/components/headers/Session"}
       content: {text/plain: {}}
     ConditionFailed:
       description: The object does not satisfy the request's conditional headers. The status 409 can also mean that the object has too many siblings, or that its bucket has a data type and accepts no plain values. With the outcome `unknown`, it means that a linearizable key may have forgotten an earlier attempt of the write.
-      headers: {X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}, X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}, X-Cartwheel-Version: {$ref: "#/components/headers/Version"}, X-Cartwheel-Outcome: {$ref: "#/components/headers/Outcome"}, ETag: {$ref: "#/components/headers/ETag"}}
+      headers: {X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}, X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}, X-Cartwheel-Session: {$ref: "#/components/headers/Session"}, X-Cartwheel-Version: {$ref: "#/components/headers/Version"}, X-Cartwheel-Outcome: {$ref: "#/components/headers/Outcome"}, ETag: {$ref: "#/components/headers/ETag"}}
       content: {text/plain: {}, application/json: {schema: {$ref: "#/components/schemas/BatchAnswer"}}}
     ContextRequired:
       description: The bucket has `require_context`, a value exists, and the write has no context.
-      headers: {X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}, X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}, X-Cartwheel-Version: {$ref: "#/components/headers/Version"}, X-Cartwheel-Outcome: {$ref: "#/components/headers/Outcome"}, ETag: {$ref: "#/components/headers/ETag"}}
+      headers: {X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}, X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}, X-Cartwheel-Session: {$ref: "#/components/headers/Session"}, X-Cartwheel-Version: {$ref: "#/components/headers/Version"}, X-Cartwheel-Outcome: {$ref: "#/components/headers/Outcome"}, ETag: {$ref: "#/components/headers/ETag"}}
       content: {text/plain: {}, application/json: {schema: {$ref: "#/components/schemas/BatchAnswer"}}}
     Refused:
       description: The request is malformed or too large, and nothing was stored. The body explains what to change.
-      headers: {X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}, X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}, X-Cartwheel-Version: {$ref: "#/components/headers/Version"}, X-Cartwheel-Outcome: {$ref: "#/components/headers/Outcome"}, ETag: {$ref: "#/components/headers/ETag"}}
+      headers: {X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}, X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}, X-Cartwheel-Session: {$ref: "#/components/headers/Session"}, X-Cartwheel-Version: {$ref: "#/components/headers/Version"}, X-Cartwheel-Outcome: {$ref: "#/components/headers/Outcome"}, ETag: {$ref: "#/components/headers/ETag"}}
       content: {text/plain: {}, application/json: {schema: {$ref: "#/components/schemas/BatchAnswer"}}}
     Unsatisfied:
       description: |
@@ -1317,6 +1341,7 @@ components:
         X-Cartwheel-Outcome: {$ref: "#/components/headers/Outcome"}
         X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}
         X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}
+        X-Cartwheel-Session: {$ref: "#/components/headers/Session"}
         Retry-After: {$ref: "#/components/headers/RetryAfter"}
       content: {text/plain: {}, application/json: {schema: {$ref: "#/components/schemas/BatchAnswer"}}}
     Error:
@@ -1335,7 +1360,7 @@ components:
       content: {application/json: {schema: {$ref: "#/components/schemas/OldBucket"}}}
     Batch:
       description: One result line for each line of the request.
-      headers: {X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}}
+      headers: {X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}, X-Cartwheel-Session: {$ref: "#/components/headers/Session"}}
       content: {application/x-ndjson: {schema: {$ref: "#/components/schemas/BatchAnswer"}}}
     Drop:
       description: |
@@ -1502,6 +1527,7 @@ components:
         context: {type: string, description: "The context for a put, delete or update."}
         if_match: {type: string, description: "For a put or delete in a consistent bucket type, the version that the key must have, or `*` for any value."}
         if_none_match: {type: string, description: "For a put or delete in a consistent bucket type, a version that the key must not have, or `*` for no value."}
+        session: {type: string, description: "The session tokens of the key, as in `X-Cartwheel-Session`."}
         request_id: {type: string, description: "The request id for a put, delete or update. A retry with the same id is not stored a second time.", pattern: "^[0-9A-Fa-f]{32}$"}
     BatchAnswer:
       type: object
@@ -1517,6 +1543,7 @@ components:
         etag: {type: string}
         version: {type: string, pattern: "^[1-9][0-9]*$", description: The same as the header `X-Cartwheel-Version`.}
         outcome: {type: string, enum: [not-applied, unknown], description: The same as the header `X-Cartwheel-Outcome`.}
+        session: {type: string, description: "The next session token, if the batch line had a session."}
         siblings: {type: array, items: {$ref: "#/components/schemas/BatchValue"}}
         vtag: {type: string, description: Absent if the value was resolved from siblings.}
         last_modified: {$ref: "#/components/schemas/BatchValue/properties/last_modified"}

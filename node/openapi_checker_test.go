@@ -141,8 +141,8 @@ func checkContent(spec *openapi3.Response, method string, resp response) error {
 }
 
 // reportUnseen fails the test for each documented response or header that was never seen. except
-// maps the exemptions to their reasons. Its keys have the forms "METHOD template status", "status"
-// and "response header".
+// maps the exemptions to their reasons. Its keys have the forms "METHOD template status", "status",
+// "response header" and "header".
 func (d *specChecker) reportUnseen(except map[string]string) {
 	for template, item := range d.doc.Paths.Map() {
 		for method, op := range item.Operations() {
@@ -156,7 +156,7 @@ func (d *specChecker) reportUnseen(except map[string]string) {
 	for response, r := range d.doc.Components.Responses {
 		for _, header := range slices.Sorted(maps.Keys(r.Value.Headers)) {
 			name := "#/components/responses/" + response + " " + http.CanonicalHeaderKey(header)
-			if !d.seenHeaders[name] && except[response+" "+header] == "" {
+			if !d.seenHeaders[name] && except[response+" "+header] == "" && except[header] == "" {
 				d.t.Errorf("no response %s had the header %s", response, header)
 			}
 		}

@@ -66,10 +66,12 @@ func TestOpenAPIMatchesResponses(t *testing.T) {
 		d.checkLinearizableKeys()
 		nodes[2].stop()
 		d.checkNValWithMemberDown()
+		d.checkSessions()
 		d.reportUnseen(map[string]string{
-			"507": "takes 8 MiB of properties; the tests of httpapi have it",
-			"501": "every node can change its members",
-			"202": "a change of the members is tested by itself",
+			sessionHeader: "almost every response of a key can have it; checkSessions has samples",
+			"507":         "takes 8 MiB of properties; the tests of httpapi have it",
+			"501":         "every node can change its members",
+			"202":         "a change of the members is tested by itself",
 			// The tests of httpapi store a plain value in a bucket with a data type, which the API does not allow.
 			"GET " + dataTypePath + " 409": "-", "HEAD " + dataTypePath + " 409": "-", "POST " + dataTypePath + " 409": "-",
 			// These need a membership change in progress.

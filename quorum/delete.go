@@ -24,6 +24,8 @@ func (c *Coordinator) Delete(ctx context.Context, r DeleteRequest) (DeleteResult
 	}
 	deadline := time.Now().Add(r.Timeout)
 	w := PutRequest{Key: r.Key, Context: r.Context, RequestID: r.RequestID, Attempt: r.Attempt, Deleted: true, Options: r.Options}
+	w.ReturnBody = r.ReturnBody
+	var status SessionStatus
 	if !r.HasContext {
 		read, err := c.readBeforeDelete(ctx, &r, w)
 		if err != nil {
@@ -31,13 +33,13 @@ func (c *Coordinator) Delete(ctx context.Context, r DeleteRequest) (DeleteResult
 		}
 		// Expired values count as absent, because no reader can see them.
 		if !read.Object.Lives(time.Now(), false) {
-			return DeleteResult{NotFound: true, Object: read.Object, Receipt: read.Receipt}, nil
+			return DeleteResult{NotFound: true, Session: read.Session, Object: read.Object, Receipt: read.Receipt}, nil
 		}
-		w.Context = read.Object.Context()
+		w.Context, status = read.Object.Context(), read.Session
 		w.Timeout = time.Until(deadline)
 	}
 	written, err := c.runPut(ctx, &putOp{request: w, mayForward: true})
-	return DeleteResult{Receipt: written.Receipt}, err
+	return DeleteResult{Session: status, Written: written.Object, Receipt: written.Receipt}, err
 }
 
 // readBeforeDelete reads the object for a delete without a context. It first validates the quorums
@@ -49,5 +51,5 @@ func (c *Coordinator) readBeforeDelete(ctx context.Context, r *DeleteRequest, w 
 		c.stats.countResult(err)
 		return GetResult{}, err
 	}
-	return c.runGet(ctx, &GetRequest{Key: r.Key, Room: r.Room, Options: r.Options})
+	return c.runSessionGet(ctx, &GetRequest{Key: r.Key, Room: r.Room, Session: r.Session, Options: r.Options})
 }

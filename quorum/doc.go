@@ -29,6 +29,7 @@
 //	peers.go, latency.go   latency estimates for hedged reads and for hints
 //	put_precheck.go        the read that precedes a retried write
 //	get_writeback.go       the write that follows a monotonic read during a membership change
+//	session.go             the further reads that find the writes of a client's session
 //	update.go              operations on data types, which are puts without a value
 //	delete.go              deletes, which consist of an optional read and a put
 //	explain.go, dryrun.go  diagnostics for one key

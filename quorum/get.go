@@ -24,7 +24,7 @@ func (c *Coordinator) Get(ctx context.Context, r GetRequest) (GetResult, error) 
 		return GetResult{}, contextError(ctx)
 	}
 	c.stats.gets.Add(1)
-	return c.runGet(ctx, &r)
+	return c.runSessionGet(ctx, &r)
 }
 
 // runGet runs a read and waits for its result. During a membership change, a read with RepairBefore

@@ -53,6 +53,7 @@ type GetRequest struct {
 	Key       ring.Key
 	RequestID vclock.RequestID // the write to report on in GetResult.Did, or zero
 	Room      Quota            // limits the object's memory until the response; may be nil
+	Session   vclock.Clock     // dots that the result must cover, unless they have lapsed; see [SessionStatus]
 	Options
 
 	votesOnly bool // only the votes matter, so a large object is neither kept nor repaired
@@ -72,6 +73,7 @@ type GetResult struct {
 	// Did reports whether the write in GetRequest.RequestID has been applied to Object. That is the
 	// case if a merged replica has the write's value or remembers that the value was replaced.
 	Did     bool
+	Session SessionStatus
 	Receipt Receipt
 }
 
@@ -109,8 +111,10 @@ type DeleteRequest struct {
 	Context    vclock.Clock
 	HasContext bool
 	RequestID  vclock.RequestID
-	Attempt    int   // as in PutRequest
-	Room       Quota // as in GetRequest, for the read
+	Attempt    int          // as in PutRequest
+	Room       Quota        // as in GetRequest, for the read
+	Session    vclock.Clock // as in GetRequest, for the read
+	ReturnBody bool         // return DeleteResult.Written even if the delete is forwarded
 	Options
 }
 
@@ -118,7 +122,9 @@ type DeleteRequest struct {
 // value, so nothing was written. Object is then the object that was read.
 type DeleteResult struct {
 	NotFound bool
+	Session  SessionStatus // the status of the read, if there was one
 	Object   vclock.Object
+	Written  vclock.Object // the object after the write, as in PutResult.Object
 	Receipt  Receipt
 }
 

@@ -129,7 +129,7 @@ func errPlainWrite(t crdt.Type) error {
 // whole value. Of a concurrent update, only that update survives.
 func (c *Coordinator) deleteTyped(ctx context.Context, r DeleteRequest) (DeleteResult, error) {
 	w := PutRequest{
-		Key: r.Key, RequestID: r.RequestID, Attempt: r.Attempt, Options: r.Options,
+		Key: r.Key, RequestID: r.RequestID, Attempt: r.Attempt, ReturnBody: r.ReturnBody, Options: r.Options,
 		Update: &crdt.Update{Operation: crdt.Delete(r.DataType), Context: r.Context.Unmarked(), HasContext: r.HasContext},
 	}
 	var result DeleteResult
@@ -140,9 +140,10 @@ func (c *Coordinator) deleteTyped(ctx context.Context, r DeleteRequest) (DeleteR
 			return DeleteResult{Receipt: read.Receipt}, err
 		}
 		now := time.Now()
+		result.Session = read.Session
 		value, err := crdt.Read(r.DataType, read.Object, now)
 		if err == nil && !value.Exists() && !crdt.HasRequest(read.Object, r.RequestID) {
-			result = DeleteResult{NotFound: true, Object: read.Object, Receipt: read.Receipt}
+			result = DeleteResult{NotFound: true, Session: read.Session, Object: read.Object, Receipt: read.Receipt}
 			// A sibling can be live although the join is empty, and keeps the key in lists. A delete with
 			// a request id is written in any case, so that its retry cannot remove a newer value.
 			if !read.Object.Lives(now, false) && r.RequestID == (vclock.RequestID{}) {
@@ -155,6 +156,6 @@ func (c *Coordinator) deleteTyped(ctx context.Context, r DeleteRequest) (DeleteR
 	if err != nil {
 		return DeleteResult{Receipt: written.Receipt}, err
 	}
-	result.Receipt = written.Receipt
+	result.Written, result.Receipt = written.Object, written.Receipt
 	return result, nil
 }

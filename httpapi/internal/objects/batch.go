@@ -36,6 +36,8 @@ const (
 
 // batch is the state of one batch request, whose lines are operations on one bucket.
 type batch struct {
+	sessions batchSessions
+
 	group             *Group
 	template          objectRequest // the request that each line copies and adds its key to
 	putOptions        quorum.Options
@@ -69,6 +71,9 @@ func (g *Group) postBatch(c *web.Context, r *http.Request) *web.Error {
 	}
 	b, e := g.newBatch(c, r)
 	if e != nil {
+		return e
+	}
+	if e := b.sessions.open(c, r); e != nil {
 		return e
 	}
 	c.Charge(len(b.lines) - 1)

@@ -39,7 +39,13 @@ func (b *batch) executeLine(ctx context.Context, l *batchLine, reply *batchReply
 		b.group.router.Metrics.Count(op, status, time.Since(start))
 	}()
 	o := b.requestOf(l)
-	result := act(ctx, &o, l)
+	var result Result
+	if e := b.openSession(&o, l); e != nil {
+		result = b.rejectLine(l.key, e)
+	} else {
+		result = act(ctx, &o, l)
+		b.closeSession(o.session, &result)
+	}
 	reply.reserved, status = result.reserved, result.Status
 	if result.streamed != nil {
 		reply.large = &result
@@ -66,7 +72,7 @@ func (b *batch) withRemainingTimeout(options quorum.Options) quorum.Options {
 // result has the value or the siblings, a 404, or an error.
 func (b *batch) doGet(ctx context.Context, o *objectRequest, _ *batchLine) Result {
 	options := b.withRemainingTimeout(b.putOptions)
-	got, err := b.group.cfg.Coordinator.Get(ctx, quorum.GetRequest{Key: o.key, Room: &b.group.router.ResponseBudget, Options: options})
+	got, err := b.group.coordinatorFor(o).Get(ctx, quorum.GetRequest{Key: o.key, Room: &b.group.router.ResponseBudget, Options: options})
 	if err != nil {
 		return b.coordinatorErrorResult(o, web.OpGet, err, got.Receipt, false)
 	}
@@ -117,7 +123,7 @@ func (b *batch) doPut(ctx context.Context, o *objectRequest, l *batchLine) Resul
 		if e := checkRequestIDReuse(got.Object, &put); e != nil {
 			return b.rejectLine(o.key.Key, e)
 		}
-		done, err := b.group.supersededPutResult(ctx, &put, got.Receipt)
+		done, err := b.group.supersededPutResult(ctx, o, &put, got.Receipt)
 		if err != nil {
 			return b.coordinatorErrorResult(o, web.OpPut, err, done.Receipt, false)
 		}
@@ -129,7 +135,7 @@ func (b *batch) doPut(ctx context.Context, o *objectRequest, l *batchLine) Resul
 		}
 		defer b.group.router.BodyBudget.Give(n)
 	}
-	done, err := b.group.cfg.Coordinator.Put(ctx, put)
+	done, err := b.group.coordinatorFor(o).Put(ctx, put)
 	if err != nil {
 		return b.coordinatorErrorResult(o, web.OpPut, b.group.withWriteHint(err, web.OpPut, o, put.Options), done.Receipt, put.Timeout > 0)
 	}
@@ -219,7 +225,7 @@ func (b *batch) doDelete(ctx context.Context, o *objectRequest, l *batchLine) Re
 		del.Context = effectiveContext(http.MethodDelete, l.header, del.Context, got.Object.Context())
 	}
 	del.HasContext = del.HasContext || n.deletesCurrent
-	done, err := b.group.cfg.Coordinator.Delete(ctx, del)
+	done, err := b.group.coordinatorFor(o).Delete(ctx, del)
 	if err != nil {
 		return b.coordinatorErrorResult(o, web.OpDelete, b.group.withWriteHint(err, web.OpDelete, o, del.Options), done.Receipt, del.Timeout > 0)
 	}

@@ -31,6 +31,7 @@ type batchLine struct {
 	value       []byte // the value of a put, or the JSON operation of an update
 	contentType string
 	header      http.Header
+	session     *string // the session tokens, or nil
 }
 
 // batchFields holds the decoded fields of a line before validation. Missing fields are nil.
@@ -38,6 +39,7 @@ type batchFields struct {
 	op, key, value, base64, contentType, context, requestID, link, coding, expires *string
 	meta                                                                           headerMap[string]
 	indexes                                                                        headerMap[indexValues]
+	session                                                                        *string
 	update                                                                         json.RawMessage
 	ifMatch, ifNoneMatch                                                           conditionField
 }
@@ -110,7 +112,7 @@ func parseBatchLine(b []byte) (batchLine, error) {
 	case l.key == "":
 		return l, errors.New(`the line has no "key"`)
 	}
-	l.op = *f.op
+	l.op, l.session = *f.op, f.session
 	return l, f.fillLine(&l)
 }
 
@@ -287,6 +289,8 @@ func (f *batchFields) decodeField(d *json.Decoder, name string) error {
 		to = &f.context
 	case "request_id":
 		to = &f.requestID
+	case "session":
+		to = &f.session
 	case "link":
 		to = &f.link
 	case "content_encoding":

@@ -24,6 +24,7 @@ type Result struct {
 	ETag    string `json:"etag,omitempty"`    // formatted as in the HTTP header, with quotes
 	Version string `json:"version,omitempty"` // in a consistent type: as in the header X-Cartwheel-Version
 	Outcome string `json:"outcome,omitempty"` // for a failed write in a consistent type: as in X-Cartwheel-Outcome
+	Session string `json:"session,omitempty"` // for a batch line with a session: the next token
 	ResultValue
 	Siblings []ResultValue `json:"siblings,omitempty"` // with status 300
 

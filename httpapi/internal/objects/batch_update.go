@@ -35,7 +35,7 @@ func (b *batch) doUpdate(ctx context.Context, o *objectRequest, l *batchLine) Re
 	if e != nil {
 		return b.rejectLine(o.key.Key, e)
 	}
-	done, err := b.group.cfg.Coordinator.Put(ctx, put)
+	done, err := b.group.coordinatorFor(o).Put(ctx, put)
 	if err != nil {
 		return b.coordinatorErrorResult(o, web.OpUpdate, b.group.withWriteHint(err, web.OpUpdate, o, put.Options), done.Receipt, put.Timeout > 0)
 	}

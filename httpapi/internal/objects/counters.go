@@ -34,6 +34,9 @@ func (g *Group) getCounter(c *web.Context, r *http.Request) *web.Error {
 	if e != nil {
 		return e
 	}
+	if e := g.bindRequest(c, r, &o); e != nil {
+		return e
+	}
 	value, got, e := g.readTyped(c, r, &o, crdt.Counter)
 	if e != nil {
 		return e

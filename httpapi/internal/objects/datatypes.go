@@ -47,12 +47,17 @@ func (g *Group) getTyped(c *web.Context, r *http.Request) *web.Error {
 	if e != nil {
 		return e
 	}
+	if typeExists || len(r.Header[web.SessionHeader]) > 0 {
+		if e := g.bindRequest(c, r, &o); e != nil {
+			return e
+		}
+	}
 	if !typeExists {
+		if e := o.session.checkUncreatedType(); e != nil {
+			return e
+		}
 		sendTypedNotFound(c, t)
 		return nil
-	}
-	if e := g.bindContexts(&o); e != nil {
-		return e
 	}
 	value, got, e := g.readTyped(c, r, &o, t)
 	if e != nil {
@@ -68,7 +73,7 @@ func (g *Group) getTyped(c *web.Context, r *http.Request) *web.Error {
 
 // readTyped reads a key and joins its siblings. It fails with 409 if the key has a value that is not of type t.
 func (g *Group) readTyped(c *web.Context, r *http.Request, o *objectRequest, t crdt.Type) (crdt.Value, quorum.GetResult, *web.Error) {
-	got, err := g.cfg.Coordinator.Get(r.Context(), quorum.GetRequest{Key: o.key, Room: &g.router.ResponseBudget, Options: g.quorumOptions(o)})
+	got, err := g.coordinatorFor(o).Get(r.Context(), quorum.GetRequest{Key: o.key, Room: &g.router.ResponseBudget, Options: g.quorumOptions(o)})
 	if err != nil {
 		return crdt.Value{}, got, c.CoordinatorError(err, got.Receipt, false)
 	}

@@ -25,7 +25,7 @@ func (g *Group) deleteObject(c *web.Context, r *http.Request) *web.Error {
 	if e := g.checkType(&o); e != nil {
 		return e
 	}
-	if e := g.bindContexts(&o); e != nil {
+	if e := g.bindRequest(c, r, &o); e != nil {
 		return e
 	}
 	if o.kind != ordinaryType {
@@ -47,7 +47,7 @@ func (g *Group) deleteObject(c *web.Context, r *http.Request) *web.Error {
 		del.Context = effectiveContext(http.MethodDelete, r.Header, del.Context, got.Object.Context())
 	}
 	del.HasContext = del.HasContext || n.deletesCurrent
-	done, err := g.cfg.Coordinator.Delete(r.Context(), del)
+	done, err := g.coordinatorFor(&o).Delete(r.Context(), del)
 	if err != nil {
 		return c.CoordinatorError(g.withWriteHint(err, web.OpDelete, &o, del.Options), done.Receipt, del.Timeout > 0)
 	}

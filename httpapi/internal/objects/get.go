@@ -31,14 +31,14 @@ func (g *Group) getObject(c *web.Context, r *http.Request) *web.Error {
 	if e := g.checkType(&o); e != nil {
 		return e
 	}
-	if e := g.bindContexts(&o); e != nil {
+	if e := g.bindRequest(c, r, &o); e != nil {
 		return e
 	}
 	if o.kind != ordinaryType {
 		return g.getConsistent(c, r, o)
 	}
 	options := g.quorumOptions(&o)
-	got, err := g.cfg.Coordinator.Get(r.Context(), quorum.GetRequest{Key: o.key, Room: &g.router.ResponseBudget, Options: options})
+	got, err := g.coordinatorFor(&o).Get(r.Context(), quorum.GetRequest{Key: o.key, Room: &g.router.ResponseBudget, Options: options})
 	if err != nil {
 		return c.CoordinatorError(err, got.Receipt, false)
 	}

@@ -66,7 +66,7 @@ const retryCheckTime = time.Second
 func (g *Group) readBeforeWrite(ctx context.Context, o *objectRequest, w pendingWrite) (precheckResult, quorum.GetResult, error) {
 	q := quorum.GetRequest{Key: o.key, RequestID: w.id, Room: &g.router.BodyBudget, Options: precheckOptions(*w.options, w.precheckReasons)}
 	start := time.Now()
-	got, err := g.cfg.Coordinator.Get(ctx, q)
+	got, err := g.precheckGet(ctx, o, w.precheckReasons, q)
 	w.options.Timeout -= time.Since(start)
 	if missed, ok := errors.AsType[*quorum.UnsatisfiedError](err); ok && w.idempotent {
 		missed.R1Suffices = false // precheckOptions would raise r=1 to a majority again.

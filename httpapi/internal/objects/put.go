@@ -55,13 +55,13 @@ func (g *Group) putObject(c *web.Context, r *http.Request) *web.Error {
 		if e := checkRequestIDReuse(got.Object, &put); e != nil {
 			return e
 		}
-		done, err := g.supersededPutResult(r.Context(), &put, got.Receipt)
+		done, err := g.supersededPutResult(r.Context(), &o, &put, got.Receipt)
 		if err != nil {
 			return c.CoordinatorError(err, done.Receipt, false)
 		}
 		return g.sendPutResponse(c, r, &o, &put, done)
 	}
-	done, err := g.cfg.Coordinator.Put(r.Context(), put)
+	done, err := g.coordinatorFor(&o).Put(r.Context(), put)
 	if err != nil {
 		return c.CoordinatorError(g.withWriteHint(err, web.OpPut, &o, put.Options), done.Receipt, put.Timeout > 0)
 	}
@@ -82,11 +82,11 @@ func checkRequestIDReuse(o vclock.Object, put *quorum.PutRequest) *web.Error {
 // supersededPutResult returns the result for the retry of a put whose value has since been
 // replaced. It writes nothing, because that would resurrect the old value. It reads the current
 // object only for returnbody, and otherwise returns the precheck's receipt.
-func (g *Group) supersededPutResult(ctx context.Context, put *quorum.PutRequest, receipt quorum.Receipt) (quorum.PutResult, error) {
+func (g *Group) supersededPutResult(ctx context.Context, o *objectRequest, put *quorum.PutRequest, receipt quorum.Receipt) (quorum.PutResult, error) {
 	if !put.ReturnBody {
 		return quorum.PutResult{Receipt: receipt}, nil
 	}
-	got, err := g.cfg.Coordinator.Get(ctx, quorum.GetRequest{Key: put.Key, Room: &g.router.ResponseBudget, Options: put.Options})
+	got, err := g.coordinatorFor(o).Get(ctx, quorum.GetRequest{Key: put.Key, Room: &g.router.ResponseBudget, Options: put.Options})
 	return quorum.PutResult{Object: got.Object, Receipt: got.Receipt}, err
 }
 
@@ -119,7 +119,7 @@ func (g *Group) preparePut(c *web.Context, r *http.Request) (o objectRequest, pu
 		put.RequestID = deriveRequestID(purposePut, o.key, o.idempotencyKey)
 	}
 	put.Attempt = parseAttempt(r.Header)
-	if e = g.bindContexts(&o); e != nil {
+	if e = g.bindRequest(c, r, &o); e != nil {
 		return o, put, e
 	}
 	if put.Context, _, e = parseContext(r.Header, o.bind); e != nil {

@@ -26,6 +26,7 @@ type objectRequest struct {
 	ttl            time.Duration // the bucket's ttl property
 	dataType       crdt.Type     // the bucket's data type, or None
 	hllPrecision   int
+	session        *session // nil if the request has none
 }
 
 // contextBinding ties encoded contexts to one cluster and key, so that a context of another key is

@@ -26,7 +26,7 @@ func (g *Group) readUpdateRequest(c *web.Context, r *http.Request, o *objectRequ
 	if o.key.Key == "" {
 		o.key.Key, o.keyGenerated = generateKey(o.key, o.idempotencyKey), true
 	}
-	if e := g.bindContexts(o); e != nil {
+	if e := g.bindRequest(c, r, o); e != nil {
 		return nil, e
 	}
 	return g.readValue(c, r)
@@ -121,7 +121,7 @@ func newUpdateRequest(o *objectRequest, update *crdt.Update, h http.Header, opti
 
 // applyUpdate sends a single update to the coordinator. It returns the value for the response; see valueAfterUpdate.
 func (g *Group) applyUpdate(c *web.Context, r *http.Request, o *objectRequest, put *quorum.PutRequest) (crdt.Value, quorum.PutResult, *web.Error) {
-	done, err := g.cfg.Coordinator.Put(r.Context(), *put)
+	done, err := g.coordinatorFor(o).Put(r.Context(), *put)
 	if err != nil {
 		return crdt.Value{}, done, c.CoordinatorError(g.withWriteHint(err, web.OpUpdate, o, put.Options), done.Receipt, put.Timeout > 0)
 	}

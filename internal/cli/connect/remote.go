@@ -26,6 +26,7 @@ type Remote struct {
 	files       credentialFiles
 	credentials func() (credentials, error) // reads the files only once, because they may be pipes
 	warn        func(text string)
+	sessionFile string // the value of --session
 }
 
 // NewRemote adds the connection flags to flags, and returns the Remote that they configure. The Remote passes warnings
@@ -89,6 +90,9 @@ func (r *Remote) WithClient(do func(*client.Client) error) error {
 		return err
 	}
 	defer c.Close()
+	if r.sessionFile != "" {
+		return inSession(c, r.sessionFile, do)
+	}
 	return do(c)
 }
 

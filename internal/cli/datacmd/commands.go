@@ -11,11 +11,11 @@ import (
 // Commands returns the top-level commands of this group.
 func Commands(env cmdutil.Env) []*cobra.Command {
 	return []*cobra.Command{
-		newGetCmd(env.Remote),
-		newPutCmd(env.Remote),
-		newIncrCmd(env.Remote),
-		newUpdateCmd(env.Remote),
-		newDeleteCmd(env.Remote),
+		env.Remote.WithSessionFlag(newGetCmd(env.Remote)),
+		env.Remote.WithSessionFlag(newPutCmd(env.Remote)),
+		env.Remote.WithSessionFlag(newIncrCmd(env.Remote)),
+		env.Remote.WithSessionFlag(newUpdateCmd(env.Remote)),
+		env.Remote.WithSessionFlag(newDeleteCmd(env.Remote)),
 		newKeysCmd(env.Remote),
 		newBucketsCmd(env.Remote),
 		newBucketCmd(env.Remote),

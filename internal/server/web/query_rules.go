@@ -2,6 +2,9 @@ package web
 
 import "strings"
 
+// SessionHeader is the header that carries session tokens in requests and responses.
+const SessionHeader = "X-Cartwheel-Session"
+
 // ExpiresHeader is the header that sets and reports the expiry time of a value.
 const ExpiresHeader = "X-Cartwheel-Expires"
 

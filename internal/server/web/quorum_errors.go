@@ -64,6 +64,8 @@ func ExplainError(err error) *Error {
 		return &Error{Status: http.StatusServiceUnavailable, Text: "request timed out\n"}
 	case errors.Is(err, context.Canceled):
 		return &Error{Status: StatusClientClosed, Text: "the client closed the connection\n"}
+	case errors.Is(err, quorum.ErrSessionUnsatisfied):
+		return TryLater(Unavailable, "session unsatisfied: no reachable replica has the writes that this session has seen\n")
 	case errors.Is(err, quorum.ErrOverloaded):
 		return TryLater(Overloaded, "too many requests are in flight on this node; try again later\n")
 	case errors.Is(err, quorum.ErrQuotaExceeded):
