@@ -20,6 +20,9 @@
 // A value of a data type is compared with the key's current value, and only the difference is written
 // (typedplan.go). A load or import that is repeated therefore counts nothing twice.
 //
+// In a consistent bucket type, a load or import overwrites a different value only if it is told to
+// replace values, or if that value is still the exported version (consistent.go).
+//
 // An export is not a snapshot, because each object is read at a different time.
 //
 // # Limits

@@ -55,6 +55,11 @@ func (c *keyCopy) copyOnce(ctx context.Context) (err error) {
 	if c.dataType != "" {
 		return c.copyTypedOnce(ctx)
 	}
+	if consistent, err := c.to.isConsistent(ctx); err != nil {
+		return err
+	} else if consistent {
+		return c.copyConsistentOnce(ctx)
+	}
 	want := fingerprints(c.values)
 	have, readContext, err := c.readTarget(ctx)
 	switch {

@@ -42,7 +42,7 @@ func (m *Importer) prepareBucket(ctx context.Context, bucket client.Bucket) erro
 		return m.refuseSketches(ctx, bucket)
 	}
 	var notes []string
-	if rule := m.siblingPropsToCopy(riakProps, localProps); len(rule) > 0 {
+	if rule := m.siblingPropsToCopy(riakProps, localProps); len(rule) > 0 && localProps["consistent"] != true {
 		// Change the properties only for an empty bucket, because they could hide existing
 		// siblings.
 		page, err := m.Client.KeysPage(ctx, bucket, client.ListOptions{Limit: 1})
@@ -81,8 +81,8 @@ func (m *Importer) riakProperties(ctx context.Context, bucket client.Bucket) (ma
 	return nil, riakError{err}
 }
 
-// ensureBucketType creates the bucket type with Riak's data type or sibling properties, unless the
-// type exists.
+// ensureBucketType creates the bucket type with Riak's data type, consistency or sibling properties,
+// unless the type exists.
 func (m *Importer) ensureBucketType(ctx context.Context) error {
 	if !isCustomType(m.Type) {
 		return nil
@@ -96,6 +96,12 @@ func (m *Importer) ensureBucketType(ctx context.Context) error {
 		return riakError{err}
 	}
 	props := m.siblingPropsToCopy(riakProps, nil)
+	if riakProps["consistent"] == true && m.dataType == "" { // Neither of these properties can be set later.
+		props = map[string]any{"consistent": true}
+		if n := riakProps["n_val"]; n != nil && !m.KeepProps {
+			props["n_val"] = n
+		}
+	}
 	if m.dataType != "" { // The values need the data type, so KeepProps does not apply to it.
 		props["datatype"] = m.dataType
 	}
@@ -121,13 +127,22 @@ func (m *Importer) siblingPropsToCopy(riakProps, localProps map[string]any) map[
 // describeDifferences returns a message for each property whose difference an application could
 // notice after the migration.
 func describeDifferences(riakProps, localProps map[string]any) (notes []string) {
-	for _, name := range []string{"allow_mult", "last_write_wins", "n_val", "r", "pr", "w", "pw", "dw", "rw", "node_confirms",
-		"notfound_ok", "basic_quorum"} {
+	names := []string{"allow_mult", "last_write_wins", "n_val", "r", "pr", "w", "pw", "dw", "rw", "node_confirms", "notfound_ok", "basic_quorum"}
+	switch inRiak, local := riakProps["consistent"] == true, localProps["consistent"] == true; {
+	case inRiak && local:
+		names = []string{"n_val"} // The other properties have no effect on either side.
+	case inRiak:
+		notes = append(notes, "the bucket type is consistent in Riak but not in Cartwheel, so its conditional writes are not atomic; "+
+			"an existing type cannot become consistent")
+	case local:
+		notes = append(notes, "the bucket type is consistent in Cartwheel but not in Riak, so it keeps no siblings")
+	}
+	for _, name := range names {
 		if riakProps[name] != nil && fmt.Sprint(riakProps[name]) != fmt.Sprint(localProps[name]) {
 			notes = append(notes, fmt.Sprintf("%s is %v in Riak but %v in Cartwheel", name, riakProps[name], localProps[name]))
 		}
 	}
-	for _, name := range []string{"precommit", "postcommit", "consistent", "write_once", "search_index"} {
+	for _, name := range []string{"precommit", "postcommit", "write_once", "search_index"} {
 		if value := fmt.Sprint(riakProps[name]); riakProps[name] != nil && value != "[]" && value != "false" {
 			notes = append(notes, name+" is set in Riak, but Cartwheel does not support it")
 		}

@@ -17,7 +17,8 @@ type storer struct {
 	bucket client.Bucket
 	opts   client.PutOptions
 
-	ownerWasMissing atomic.Bool // a read of all owners has failed
+	ownerWasMissing atomic.Bool          // a read of all owners has failed
+	consistent      atomic.Pointer[bool] // whether the bucket's type is consistent; nil until that is known
 
 	mu               sync.Mutex
 	dataType         client.DataType // the data type that the bucket is known to hold, if any
@@ -48,8 +49,16 @@ func (s *storer) storeAny(ctx context.Context, items []*loadItem, replace bool) 
 			plain = append(plain, i)
 		}
 	}
-	switch {
-	case len(plain) == 0:
+	if len(plain) == 0 {
+		return
+	}
+	switch consistent, err := s.isConsistent(ctx); {
+	case err != nil:
+		for _, i := range plain {
+			i.err = err
+		}
+	case consistent:
+		s.storeConsistent(ctx, plain, replace)
 	case replace:
 		s.replaceItems(ctx, plain)
 	default:

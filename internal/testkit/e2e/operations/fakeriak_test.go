@@ -83,6 +83,7 @@ func (s *fakeRiak) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	props, known := map[string]string{
 		"": `"allow_mult":false`, "shop": `"allow_mult":true,"pw":2,"precommit":[{"mod":"m","fun":"f"}]`,
+		"strong": `"allow_mult":false,"consistent":true`,
 	}[typ]
 	if dataType := riakDataTypes[typ]; dataType != "" {
 		props, known = fmt.Sprintf(`"allow_mult":true,"hll_precision":12,"datatype":%q`, dataType), true

@@ -17,7 +17,7 @@ func TestImportFromRiak(t *testing.T) {
 	node := startSingleNode(t)
 	for name, test := range map[string]func(singleNode, *fakeRiak, string){
 		"document": testImportAsDocumented, "objects": testImportObjects, "failures": testImportFailures, "checkpoint": testImportResumesFromCheckpoint,
-		"data types": testImportDataTypes,
+		"data types": testImportDataTypes, "consistent type": testImportConsistentType,
 	} {
 		t.Run(name, func(t *testing.T) {
 			riak := startFakeRiak(t)
@@ -105,6 +105,20 @@ func testImportObjects(n singleNode, riak *fakeRiak, command string) {
 	n.expectCommand("bucket drop --yes --type shop "+bucket.Name, 0)
 	n.expectCommand(command+" --replace", 0, "10 keys in Riak, 10 in Cartwheel; 10 copied")
 	expectValues("siblings", "", rich.body, "twin", "twin")
+}
+
+func testImportConsistentType(n singleNode, riak *fakeRiak, command string) {
+	command += " --type strong"
+	riak.set("strong", "names", "ann", riakText("1"))
+	n.expectCommand(command, 0, "1 copied")
+	n.expectCommand("put names ann 2 --type strong --if-absent", 7, "the key has version")
+	n.expectCommand(command, 0, "0 copied, 1 already present")
+	riak.set("strong", "names", "ann", riakText("changed"))
+	n.expectCommand(command, 1, "1 different and left unchanged")
+	n.expectCommand(command+" --replace", 0, "1 copied")
+	n.expectCommand("delete names ann --type strong", 0)
+	n.expectCommand(command, 0, "1 copied")
+	n.expectCommand("get names ann --type strong", 0, "changed")
 }
 
 func testImportDataTypes(n singleNode, riak *fakeRiak, command string) {
