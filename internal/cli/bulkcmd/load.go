@@ -59,7 +59,8 @@ can be compressed with gzip or zstd. Each JSON object or row is one record:
 
 Records are written concurrently, in no particular order. If a key already has a value, the new
 value becomes a sibling unless you pass --replace. Records from "cartwheel export" carry a context,
-so they replace the exported value but not a newer one.
+so they replace the exported value but not a newer one. In a consistent type, a record fails if its
+key has a different value, unless that value is the exported one or you pass --replace.
 
 A record with a data type is compared with the key, so loading it twice changes nothing. Sets are
 merged, and a counter that has another value is reported as a failure unless you pass --replace.

@@ -16,6 +16,7 @@ func Commands(env cmdutil.Env) []*cobra.Command {
 		env.Remote.WithSessionFlag(newIncrCmd(env.Remote)),
 		env.Remote.WithSessionFlag(newUpdateCmd(env.Remote)),
 		env.Remote.WithSessionFlag(newDeleteCmd(env.Remote)),
+		newLockCmd(env.Remote),
 		newKeysCmd(env.Remote),
 		newBucketsCmd(env.Remote),
 		newBucketCmd(env.Remote),

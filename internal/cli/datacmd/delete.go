@@ -34,7 +34,9 @@ Without --context, the node reads the key first and deletes the values that it f
 needs R replicas, so use --rw 1 when only one node is up. A retry with --request-id but without
 --context always reads from a majority.
 
-See docs/develop/expiry-and-deletes.md.`,
+In a consistent bucket type, --if-version deletes the key only if it still has that version.
+
+See docs/develop/expiry-and-deletes.md and docs/develop/linearizable.md.`,
 		Example: `  cartwheel delete fruit plum
   cartwheel delete fruit pear --context "$(cartwheel get fruit pear --context-only)" -v`,
 		Args: cmdutil.RangeArgs(2, 2),
@@ -68,6 +70,7 @@ See docs/develop/expiry-and-deletes.md.`,
 	f.StringVar(&opts.Context, "context", "", "context from an earlier get; only the values that the get returned are deleted")
 	f.StringVar(&opts.RW, "rw", "", "quorum for both the read and the write of the delete, unless --r or --w is set"+cmdutil.QuorumHelp)
 	f.BoolVarP(&verbose, "verbose", "v", false, "print the receipt, which shows how many replicas acknowledged the write")
+	addIfVersionFlag(f, &opts.IfVersion)
 	addRequestIDFlag(f, &opts.RequestID)
 	cmdutil.AddRequestFlags(f, &key, &opts.Quorum)
 	cmdutil.AddReadFlags(f, &opts.Quorum)

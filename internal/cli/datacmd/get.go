@@ -45,6 +45,7 @@ siblings, write one value with that context:
 key that was never written, and put treats an empty context as no context.
 
 The value of a counter, set, map or sketch is printed as one line of JSON, and never has siblings.
+In a consistent bucket type, --json and --verbose also show the version, for use with --if-version.
 
 See docs/concepts/vector-clocks.md and docs/develop/data-types.md.`,
 		Example: `  cartwheel get fruit apple
@@ -120,6 +121,9 @@ func (g getOutput) print(stdout, stderr io.Writer, key client.Key, obj *client.O
 		if !obj.Siblings {
 			output.Warn(stderr, "context: %s", obj.Context)
 		}
+		if obj.Version != 0 {
+			output.Warn(stderr, "version: %d", obj.Version)
+		}
 		output.Warn(stderr, "receipt: %s", obj.Receipt)
 	}
 	switch {
@@ -171,7 +175,8 @@ type objectJSON struct {
 	Bucket   string            `json:"bucket"`
 	Key      string            `json:"key"`
 	Context  string            `json:"context"`
-	Deleted  bool              `json:"deleted"` // the key was deleted and has no values
+	Version  uint64            `json:"version,string,omitempty"` // only in a consistent type
+	Deleted  bool              `json:"deleted"`                  // the key was deleted and has no values
 	Siblings bool              `json:"siblings"`
 	Values   []valueJSON       `json:"values"`
 	Receipt  map[string]string `json:"receipt"`
@@ -196,7 +201,7 @@ type valueJSON struct {
 // was deleted.
 func printObjectJSON(w io.Writer, key client.Key, obj *client.Object, deleted bool) error {
 	out := objectJSON{
-		Type: key.Type, Bucket: key.Bucket, Key: key.Key, Context: obj.Context, Deleted: deleted,
+		Type: key.Type, Bucket: key.Bucket, Key: key.Key, Context: obj.Context, Version: obj.Version, Deleted: deleted,
 		Siblings: obj.Siblings, Values: []valueJSON{}, Receipt: receiptFields(obj.Receipt),
 	}
 	if out.Type == "" {

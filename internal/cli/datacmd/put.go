@@ -45,13 +45,19 @@ To replace an existing value, pass its context (vector clock) from "get --contex
 --context. Without a context, the new value is stored as a sibling of the existing value, and put
 prints a warning.
 
-See docs/concepts/vector-clocks.md.`,
+A key in a consistent bucket type has no siblings, so put overwrites its value. There, --if-absent
+and --if-version make the write an atomic compare-and-set, and --verbose prints the new version.
+
+See docs/concepts/vector-clocks.md and docs/develop/linearizable.md.`,
 		Example: `  cartwheel put fruit apple 'green'
   cartwheel put fruit pear '{"colour":"yellow"}' --content-type application/json --meta origin=garden -v
   printf 'bytes' | cartwheel put fruit plum --w all`,
 		Args: cmdutil.RangeArgs(2, 3),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			key.Bucket, key.Key = args[0], args[1]
+			if opts.IfAbsent && opts.IfVersion != 0 {
+				return exit.Usagef("--if-absent cannot be combined with --if-version")
+			}
 			var err error
 			if opts.RequestID, err = resolveRequestID(opts.RequestID); err != nil {
 				return err
@@ -84,7 +90,9 @@ See docs/concepts/vector-clocks.md.`,
 				if err := printReceipt(cmd, verbose, obj.Receipt); err != nil {
 					return err
 				}
-				warnOfSiblings(cmd, c, key)
+				if obj.Version == 0 { // A consistent type has no siblings.
+					warnOfSiblings(cmd, c, key)
+				}
 				return nil
 			})
 		},
@@ -97,6 +105,8 @@ See docs/concepts/vector-clocks.md.`,
 	f.StringVar(&opts.Context, "context", "", "context from an earlier get; the write replaces the values that the get returned")
 	f.StringArrayVar(&meta, "meta", nil, "user metadata as `name=value`; can be repeated")
 	f.BoolVarP(&verbose, "verbose", "v", false, "print the receipt, which shows how many replicas acknowledged the write")
+	f.BoolVar(&opts.IfAbsent, "if-absent", false, "write only if the key has no value, or else exit with code 7; needs a consistent type")
+	addIfVersionFlag(f, &opts.IfVersion)
 	addRequestIDFlag(f, &opts.RequestID)
 	cmdutil.AddRequestFlags(f, &key, &opts.Quorum)
 	cmdutil.AddWriteFlags(f, &opts.Quorum)
@@ -132,12 +142,16 @@ func warnOfSiblings(cmd *cobra.Command, c *client.Client, key client.Key) {
 	}
 }
 
-// printReceipt prints the receipt of a write if verbose is set.
+// printReceipt prints the receipt of a write if verbose is set, and its version if it has one.
 func printReceipt(cmd *cobra.Command, verbose bool, r client.Receipt) error {
 	if !verbose {
 		return nil
 	}
-	_, err := fmt.Fprintln(cmd.OutOrStdout(), r)
+	text := r.String()
+	if r.Version != 0 {
+		text += fmt.Sprintf(" version=%d", r.Version)
+	}
+	_, err := fmt.Fprintln(cmd.OutOrStdout(), text)
 	return err
 }
 

@@ -76,6 +76,9 @@ func describe(err error) Message {
 		}
 		return Message{Problem: e.Key.String() + " was not found"}
 	}
+	if m, ok := describeLinearizable(err); ok {
+		return m
+	}
 	if errors.Is(err, client.ErrNotNode) {
 		return DescribeNotNode(err)
 	}

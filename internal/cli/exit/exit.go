@@ -22,6 +22,8 @@ const (
 	Quorum    = 5
 	Repairing = 6 // "status --check" or "doctor" found that the cluster is repairing
 	Partial   = 7 // the backup that was written or restored has gaps
+	Condition = 7 // in a consistent bucket type, a condition failed or another client holds the lock
+	Unknown   = 8 // in a consistent bucket type, the outcome of a write is unknown or a lease was lost
 )
 
 // usageError marks an error in the command line.
@@ -63,6 +65,12 @@ func Report(w io.Writer, err error) int {
 	output.Warn(w, "cartwheel: %s", errmsg.Full(err))
 	if _, ok := errors.AsType[usageError](err); ok || isRejectedByClient(err) {
 		return Usage
+	}
+	if e, ok := errors.AsType[*client.IndeterminateError](err); ok && e.Linearizable {
+		return Unknown
+	}
+	if _, ok := errors.AsType[*client.ConditionError](err); ok {
+		return Condition
 	}
 	if errors.Is(err, client.ErrNotFound) {
 		return NotFound

@@ -35,6 +35,11 @@ func TestReleasedExitCodes(t *testing.T) {
 		{"incomplete list", &client.ListError{Message: "too few nodes"}, 5},
 		{"repairing", ForHealth(health.Repairing), 6},
 		{"partial backup", Code(Partial), 7},
+		{"failed condition in an ordinary type", &client.StatusError{Status: 412}, 1},
+		{"failed condition", &client.ConditionError{Err: &client.StatusError{Status: 412}}, 7},
+		{"not applied", &client.QuorumError{NotApplied: true}, 5},
+		{"unknown outcome in an ordinary type", &client.IndeterminateError{Err: client.ErrUnreachable}, 1},
+		{"unknown outcome", &client.IndeterminateError{Err: &client.QuorumError{}, Linearizable: true}, 8},
 	} {
 		if got := Report(io.Discard, tc.err); got != tc.want {
 			t.Errorf("%s: exit code %d, want %d", tc.name, got, tc.want)
