@@ -142,6 +142,9 @@ export function parseJSON(response) {
   try { return JSON.parse(decodeUTF8(response.data)); } catch { return null; }
 }
 
+/** @type {(response: ?ApiResponse) => boolean} Whether the response is for a key of a consistent bucket type. */
+export const isLinearizable = (response) => response?.receipt?.consistency === "linearizable";
+
 /** @type {(response: ApiResponse) => string} Describes a failed write or a denied request in a sentence. */
 export const describeFailure = (response) => response.status === 403 ? `Permission denied: ${errorMessage(response)}` : response.status ? `The request failed with status ${response.status}: ${errorMessage(response)}`
   : `The node did not respond (${response.error}), so the change may or may not have been applied.`;

@@ -1,6 +1,6 @@
 // The form that writes or deletes a key. Unsaved changes survive navigation and failed requests.
 
-import { curlCommand, decodeUTF8, describeFailure, describeReceipt, sendRequest } from "./api.js";
+import { curlCommand, decodeUTF8, describeFailure, describeReceipt, isLinearizable, sendRequest } from "./api.js";
 import { recordWrite } from "./causality.js";
 import { commandBox, h, memo } from "./dom.js";
 import { scheduleRender } from "./state.js";
@@ -106,7 +106,7 @@ export function withQuorums(path) {
  * @returns {{url: string, headers: Object<string, string>, body?: string | Blob}}
  */
 function buildRequest(object, method) {
-  const { draft, read, path } = object, context = read.headers.get("X-Riak-Vclock"), url = withQuorums(path);
+  const { draft, read, path } = object, context = read.headers.get("X-Riak-Vclock"), url = isLinearizable(read) ? path : withQuorums(path);
   if (method === "DELETE") return { url, headers: context ? { "X-Riak-Vclock": context } : {} };
   const expires = draft.ttl ? `+${draft.ttl}` : draft.keepExpiry && currentExpiry(object);
   const headers = {
@@ -128,11 +128,18 @@ async function submit(object, method) {
   if (ok) {
     if (method === "PUT" && unsaved.get(path)?.text === submitted) unsaved.delete(path); // otherwise the user has typed more in the meantime
     if (!unsaved.has(path)) object.draft &&= { ...object.draft, edited: false };
-    await object.load("?r=all") || await object.load();
+    !isLinearizable(response) && await object.load("?r=all") || await object.load();
     recordWrite(before, object.explanation, blind);
   }
-  object.outcome = { ok, text: ok ? describeReceipt(response, "write") : describeFailure(response) };
+  object.outcome = { ok, text: ok ? describeReceipt(response, "write") : describeConflict(response) || describeFailure(response) };
   scheduleRender();
+}
+
+/** @type {(response: import("./api.js").ApiResponse) => string} Describes a failed condition in a consistent type, and returns "" for any other failure. */
+function describeConflict(response) {
+  if (response.status !== 412 || !isLinearizable(response)) return "";
+  const version = response.headers.get("X-Cartwheel-Version");
+  return `Nothing was changed, because the key ${version ? `now has version ${version}` : "no longer has a value"}. Refresh to see its current state, and then try again. Your edits are kept.`;
 }
 
 /** @type {(content: string) => boolean} */
@@ -158,7 +165,7 @@ function optionFields(object) {
   const { draft } = object, replicas = object.explanation?.n || object.read.receipt?.n || 3;
   const input = (label, name, placeholder) => h("label", {}, label, h("input", {
     name, "data-key": draft.id, value: draft[name], placeholder, spellcheck: "false", autocomplete: "off", oninput: (event) => editDraft(object, { [name]: event.currentTarget.value }) }));
-  return h("div", { class: "options" }, input("Content type", "type"), input("Time to live (TTL)", "ttl", "90s, 30m or 7d"), quorumFields(replicas));
+  return h("div", { class: "options" }, input("Content type", "type"), input("Time to live (TTL)", "ttl", "90s, 30m or 7d"), !isLinearizable(object.read) && quorumFields(replicas));
 }
 
 /** @type {(replicas: number) => HTMLElement[]} The fields for W and DW. */
@@ -203,7 +210,8 @@ export function editorPanel(object) {
   const { values, suggestion, headers, receipt } = object.read, draft = object.draft ||= newDraft(suggestion, values);
   const validTTL = !draft.ttl || TTL_SYNTAX.test(draft.ttl), expiry = !draft.ttl && currentExpiry(object);
   const method = object.confirmingDelete ? "DELETE" : "PUT", { url, ...request } = buildRequest(object, method);
-  const contextHelp = receipt?.lossy ? "In this bucket the last write wins, with or without a context."
+  const linearizableHelp = draft.blind ? "Without a context, the write overwrites any value." : "The write succeeds only if the key has not changed since you read it.";
+  const contextHelp = isLinearizable(object.read) ? linearizableHelp : receipt?.lossy ? "In this bucket the last write wins, with or without a context."
     : draft.blind ? "Without a context, the write replaces nothing and adds a sibling."
       : "The write replaces only the values that you have read. A value written since then becomes a sibling.";
   return h("section", { class: "editor" },

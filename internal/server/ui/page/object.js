@@ -1,6 +1,6 @@
 // The page of one key: it reads the object and arranges its values, the editor, the causal history and the replicas.
 
-import { describeFailure, describeReceipt, errorMessage, keyPath, parseValues, sendRequest } from "./api.js";
+import { describeFailure, describeReceipt, errorMessage, isLinearizable, keyPath, parseValues, sendRequest } from "./api.js";
 import { causalityPanel } from "./causality.js";
 import { COUNTER_CONTENT_TYPE, fetchDataType, legacyCounter, readTyped } from "./datatypes.js";
 import { h, memo } from "./dom.js";
@@ -125,8 +125,10 @@ function describeRead() {
   const { status, headers, receipt, typed, values: { length } } = object.read;
   if (typed?.value != null) return "";
   if (receipt?.resolved) return `This key has siblings, which the read has merged with the rule “${receipt.resolved}”.`;
+  if (length && isLinearizable(object.read)) return `This key is linearizable, and has version ${headers.get("X-Cartwheel-Version")}.`;
   if (length) return length > 1 ? `This key has ${length} siblings.` : "This key has one value.";
   if (status !== 404 || !receipt && !typed) return `The key could not be read: ${errorMessage(object.read)}`;
+  if (isLinearizable(object.read)) return "This key is linearizable, and has no value.";
   if (!headers.get("X-Riak-Deleted")) return typed ? "This key has no value." : "This key does not exist yet.";
   return receipt?.expired ? "The value of this key has expired." : "This key has been deleted.";
 }
@@ -162,6 +164,6 @@ export function objectView() {
     read.values.length > 0 && valueCards(read.values, explanation?.live || [], path, (value, label) => chooseSibling(object, value, label)),
     h("div", { class: "halves" },
       h("div", { class: "stack" }, editor,
-        !dataType && explanation?.live.length > 0 && memo([explanation, blind, state.nodes], () => causalityPanel(explanation, blind, !!read.receipt?.lossy))),
-      explanation && replicasPanel(explanation, object.quorums(), { path, dataType, draft: object.draft, setQuorums, read: (query) => object.load(query) })));
+        !dataType && !isLinearizable(read) && explanation?.live.length > 0 && memo([explanation, blind, state.nodes], () => causalityPanel(explanation, blind, !!read.receipt?.lossy))),
+      explanation && replicasPanel(explanation, object.quorums(), { path, dataType, linearizable: isLinearizable(read), draft: object.draft, setQuorums, read: (query) => object.load(query) })));
 }

@@ -148,19 +148,22 @@ export function replicaDiagram({ owners, preference, live, partition }, { contac
  * @param {object} object
  * @param {string} object.path
  * @param {import("./datatypes.js").DataType} [object.dataType]
+ * @param {boolean} [object.linearizable] Whether the key is in a consistent type, where quorums have no effect.
  * @param {?import("./editor.js").Draft} object.draft The value for the example of a write.
  * @param {(change: Partial<Quorums>) => void} object.setQuorums
  * @param {(query: string) => void} object.read
  * @returns {HTMLElement}
  */
-export function replicasPanel(explanation, { mode, r, w, strict }, { path, dataType, draft, setQuorums, read }) {
+export function replicasPanel(explanation, { mode, r, w, strict }, { path, dataType, linearizable, draft, setQuorums, read }) {
   const { n, partition, owners } = explanation, prediction = predictOutcome(explanation, mode, !!dataType);
   const query = `?${mode === "read" ? `r=${r}` : `w=${w}`}${strictQuery(strict)}`;
   const slider = (name, value, sliderMode) => h("label", { class: "slider" }, h("span", {}, h("b", {}, `${name.toUpperCase()} = ${value}`), ` ${sliderMode} quorum`),
     h("input", { type: "range", min: 1, max: n, value, oninput: (event) => setQuorums({ [name]: Number(event.currentTarget.value), mode: sliderMode }) }));
-  return h("section", { class: "replicas" }, h("h2", {}, "Replicas"),
+  const placement = [h("h2", {}, "Replicas"),
     h("p", { class: "soft" }, `The key is in partition ${partition}, which is owned by ${formatList(owners.map((owner) => owner.name))}.`),
-    state.ring && memo([explanation, mode, state.ring, state.nodes], () => replicaDiagram(explanation, prediction)),
+    state.ring && memo([explanation, mode, state.ring, state.nodes], () => replicaDiagram(explanation, prediction))];
+  if (linearizable) return h("section", { class: "replicas" }, ...placement, h("p", { class: "soft" }, "Every read and write of this key needs a majority of its owners."));
+  return h("section", { class: "replicas" }, ...placement,
     h("div", { class: "tabs", role: "group", "aria-label": "Kind of request" }, ["read", "write"].map((kind) =>
       h("button", { type: "button", "aria-pressed": String(mode === kind), onclick: () => setQuorums({ mode: kind }) }, `Predict a ${kind}`))),
     h("div", { class: `prediction ${prediction.level}`, role: "status" }, h("p", {}, h("i", { class: "mark" }), h("b", {}, prediction.title)), h("p", {}, prediction.text)),

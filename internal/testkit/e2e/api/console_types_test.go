@@ -27,7 +27,21 @@ func TestConsoleDataTypes(t *testing.T) {
 	p.awaitTextIn(".number", "42")
 	p.click("b")
 	p.awaitTextIn(cellSelector("old", "Preview"), "42")
+	p.checkConflict(address)
 	p.expectNoBrowserErrors(failedRequestMessage)
+}
+
+// checkConflict writes a linearizable key that another client has changed since the console read it.
+func (p *console) checkConflict(address string) {
+	put := func() string {
+		return p.mustSend(http.MethodPut, address, "/types/consistent/buckets/b/keys/k", "v").Get("X-Cartwheel-Version")
+	}
+	version := put()
+	browser.Eval[string](p.Browser, `location.hash = "#/data/b/k?type=consistent"`)
+	p.awaitTextIn(".object", "has version "+version)
+	version = put()
+	p.click("Write")
+	p.awaitTextIn(".editor .error", "Nothing was changed, because the key now has version "+version)
 }
 
 // mustUpdate sends an operation on a data type, as another client would.
