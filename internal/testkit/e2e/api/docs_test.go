@@ -51,6 +51,7 @@ var apiPages = []string{
 	"docs/reference/admin-api.md",
 	metricsPage,
 	"docs/reference/linearizable-keys.md", // changes the ring version, which the earlier pages show
+	"docs/develop/linearizable.md",
 	"docs/reference/errors-and-limits.md",
 }
 
@@ -75,7 +76,7 @@ func TestAPIDocument(t *testing.T) {
 	steps := 0
 	for _, page := range apiPages {
 		s := parseExamples(t, page)
-		for _, problem := range d.RunSession(t, s, t.TempDir(), "") {
+		for _, problem := range d.RunSession(t, s, t.TempDir(), "http://"+d.HTTPAddr(0)) {
 			t.Errorf("%s, %s", page, problem)
 		}
 		steps += len(s)
