@@ -119,7 +119,8 @@ func (c commandRunner) checkLock(t *testing.T) {
 	c.expect(t, consistent("get locks k"), 0, "other")
 }
 
-// checkLinearizableClient checks that concurrent updates are atomic, and that a node understands the conditions of a batch.
+// checkLinearizableClient checks that concurrent updates are atomic, also in sessions, and that a node understands the
+// conditions of a batch.
 func checkLinearizableClient(t *testing.T, address string) {
 	c, err := client.New(client.Config{Endpoints: []string{address}})
 	if err != nil {
@@ -131,6 +132,7 @@ func checkLinearizableClient(t *testing.T, address string) {
 	var wg sync.WaitGroup
 	for i := range updates {
 		wg.Go(func() {
+			c := []*client.Client{c, c.Session().Client}[i%2]
 			if _, err := c.Update(t.Context(), bucket.Key("k"), func(v client.Value, _ bool) (client.Value, error) {
 				v.Body = strconv.AppendInt(v.Body, int64(i), 10)
 				return v, nil
