@@ -115,7 +115,7 @@ func (r *PutRequest) toUpdate() *crdt.Update {
 		return nil
 	}
 	u := *r.Update
-	u.RequestID, u.Retry, u.Expiry = r.RequestID, r.Attempt != 1, r.Expiry
+	u.RequestID, u.Retry, u.Expiry = r.RequestID, r.Attempt > 1, r.Expiry
 	return &u
 }
 

@@ -105,7 +105,7 @@ func (s *Store) cancelDuplicateUpdates(r *batchRecord, o *op, merged vclock.Reco
 	if !needed {
 		return merged
 	}
-	return merged.Put(correction, s.actors)
+	return crdt.AddCorrection(merged, correction, s.actors)
 }
 
 func (s *Store) updateHistoryOf(k Key) crdt.KeyHistory {

@@ -130,7 +130,7 @@ func (s *state) apply(u *Update, dot vclock.Dot, t vclock.Time) error {
 		time: now, dot: dot, request: hashRequest(u.RequestID), checksum: u.checksum,
 		retry: u.Retry, lasting: u.RequestID.IsLasting(), increments: increments,
 	})
-	s.pruneCancellations(dot.Actor)
+	s.pruneCancellations(dot.Actor, now)
 	return nil
 }
 

@@ -47,11 +47,14 @@ func TestCorrectionsAddLittleToTheCostOfARead(t *testing.T) {
 		before := record.Object.Clock
 		record, _ = record.Merge(late.Object)
 		if correction, needed := running.History.Observe(before, record.Object, true); needed {
-			record = record.Put(correction, running.Actors)
+			record = AddCorrection(record, correction, running.Actors)
 		}
 		if request == 0 {
 			withOne = bytesPerRead(record.Object)
 		}
+	}
+	if n := len(record.Object.Siblings); n != 3 {
+		t.Errorf("there are %d siblings, want two states and one correction", n)
 	}
 	if withAll := bytesPerRead(record.Object); withAll > 10*withOne {
 		t.Errorf("a read allocates %d bytes with %d siblings, but only %d bytes with one correction", withAll, len(record.Object.Siblings), withOne)

@@ -167,28 +167,41 @@ func (s *state) incrementShares(dst, shares []entry, p path, dot vclock.Dot, amo
 	return append(dst, entry{p, dot, own.encode()}), added, nil
 }
 
-// maxCancellations is the number of cancellations above which a write compacts them.
-const maxCancellations = 1024
+const (
+	// maxCancellations limits the cancellations that belong to no share.
+	maxCancellations = 1024
+	// A write combines the cancelled duplicates if there are more than maxDuplicates. While the ledger has recent retries,
+	// more duplicates are likely to be found, so the limit is maxRecentDuplicates.
+	maxDuplicates       = 256
+	maxRecentDuplicates = 2 * recentRetries
+)
 
-// pruneCancellations drops the cancellations that are no longer needed after a write by actor, and keeps their
-// number bounded.
+// pruneCancellations drops the cancellations that are no longer needed after a write by the given actor at the time now,
+// and keeps their number bounded.
 //
 // A cancellation without a share is still needed if its actor has continued the share concurrently. That is
 // impossible if the actor is the writer, or if the actor has started a later share.
-func (s *state) pruneCancellations(writer vclock.Actor) {
-	var unattached int
+func (s *state) pruneCancellations(writer vclock.Actor, now int64) {
+	var unattached, duplicates int
 	s.cancelled = slices.DeleteFunc(s.cancelled, func(c cancellation) bool {
 		h, ok := s.shareOf(c.path, c.actor)
 		if !ok && c.actor != writer {
 			unattached++
 			return false
 		}
-		return !ok || c.last < h.first
+		obsolete := !ok || c.last < h.first
+		if !obsolete && c.duplicate {
+			duplicates++
+		}
+		return obsolete
 	})
-	if len(s.cancelled) <= maxCancellations {
+	if duplicates > maxRecentDuplicates ||
+		duplicates > maxDuplicates && !slices.ContainsFunc(s.ledger, func(e ledgerEntry) bool { return e.isRecentRetry(now) }) {
+		s.combineDuplicates()
+	}
+	if unattached <= maxCancellations {
 		return
 	}
-	s.combineDuplicates()
 	// What remains for each share is proportional to the size of the value. The others are dropped, so a share
 	// that was continued concurrently with its removal may count in full.
 	excess := unattached - maxCancellations

@@ -121,7 +121,7 @@ func (r *testReplica) mergeObject(o vclock.Object) (corrected bool) {
 	if changed {
 		var correction vclock.Write
 		if correction, corrected = r.history.ForKey(7).Observe(r.clock(), merged.Object, true); corrected {
-			merged = merged.Put(correction, r.actors)
+			merged = AddCorrection(merged, correction, r.actors)
 		}
 	}
 	r.record = merged

@@ -1,6 +1,8 @@
 package crdt
 
 import (
+	"bytes"
+	"encoding/binary"
 	"slices"
 
 	"cartwheel/vclock"
@@ -61,22 +63,18 @@ func (k KeyHistory) remember(e *ledgerEntry) {
 
 // Observe examines the operations that a record has gained since its clock was before, and remembers their requests if
 // remember is set. If another attempt of such a request is known and both still count, Observe returns a write that
-// cancels the duplicates. The replica must add that write to the record. Waiting for the next operation would be too
-// late, because by then the other attempt may have left the ledger.
+// cancels the duplicates. The replica must add that write to the record with [AddCorrection]. Waiting for the next
+// operation would be too late, because by then the other attempt may have left the ledger.
 //
-// The write is a tombstone whose state has only cancellations. It replaces no sibling and keeps no value alive, so even a
+// The write is a tombstone whose state has only cancellations. It replaces no state and keeps no value alive, so even a
 // stale replica may add it.
 func (k KeyHistory) Observe(before vclock.Clock, o vclock.Object, remember bool) (correction vclock.Write, needed bool) {
 	t := TypeOf(o)
 	if t == None {
 		return correction, false
 	}
-	var states []*state // decoded only if there are concurrent siblings, or if a duplicate is found
-	if len(o.Siblings) > 1 {
-		states = decodeLedgers(o)
-	}
-	attempts := indexAttempts(states)
 	var duplicates []cancellation
+	ledgers := ledgerSearch{object: o}
 	for i := range o.Siblings {
 		if s := &o.Siblings[i]; s.ContentType == t.ContentType() && !before.Covers(s.Dot) {
 			visitNewRequests(encodedState(s), t, before, func(e *ledgerEntry) {
@@ -87,20 +85,74 @@ func (k KeyHistory) Observe(before vclock.Clock, o vclock.Object, remember bool)
 				if remember && (!known || seen.checksum == e.checksum && e.dot.Compare(seen.dot) < 0) {
 					k.remember(e)
 				}
-				duplicates = attempts.takeDuplicates(duplicates, e)
+				duplicates = ledgers.appendDuplicates(duplicates, e, i)
 			})
 		}
-	}
-	if len(duplicates) > 0 && states == nil {
-		states = decodeLedgers(o)
-	}
-	for _, s := range states {
-		duplicates = slices.DeleteFunc(duplicates, s.hasCancelled)
 	}
 	if len(duplicates) == 0 {
 		return correction, false
 	}
-	return newCorrection(t, duplicates, o), true
+	var earlier []cancellation // of the corrections that the new one replaces
+	for i := range o.Siblings {
+		if s, err := decodeSibling(&o.Siblings[i], t, 0); err == nil {
+			if duplicates = slices.DeleteFunc(duplicates, s.hasCancelled); isCorrection(&o.Siblings[i], t) {
+				earlier = append(earlier, s.cancelled...)
+			}
+		}
+	}
+	if len(duplicates) == 0 {
+		return correction, false
+	}
+	return newCorrection(t, append(duplicates, earlier...), o), true
+}
+
+// AddCorrection returns the record with a write that [KeyHistory.Observe] has returned for its object. The write replaces
+// the earlier corrections, so that they do not pile up on a replica that coordinates no updates.
+func AddCorrection(record vclock.Record, correction vclock.Write, actors *vclock.Actors) vclock.Record {
+	t := TypeOfContent(correction.ContentType)
+	record.Object.Siblings = slices.DeleteFunc(slices.Clone(record.Object.Siblings), func(s vclock.Sibling) bool { return isCorrection(&s, t) })
+	return record.Put(correction, actors)
+}
+
+// isCorrection reports whether a sibling is a state of type t that has only cancellations.
+func isCorrection(sibling *vclock.Sibling, t Type) bool {
+	if !sibling.Deleted {
+		return false
+	}
+	s, err := decodeSibling(sibling, t, valueSections)
+	return err == nil && len(s.clock) == 0 && len(s.deferred) == 0
+}
+
+// maxLedgerScans is the number of requests up to which scanning the encoded states is cheaper than decoding their ledgers.
+const maxLedgerScans = 32
+
+// ledgerSearch finds the attempts of requests in the ledgers of an object's siblings. A merge usually brings one new request
+// that no other sibling has, so the ledgers are decoded only if the bytes of another sibling contain the request's hash.
+type ledgerSearch struct {
+	object   vclock.Object
+	scans    int
+	attempts attemptIndex // nil until the ledgers have been decoded
+}
+
+// appendDuplicates appends the cancellations for the duplicates of e, which is in the sibling with the given index.
+func (l *ledgerSearch) appendDuplicates(list []cancellation, e *ledgerEntry, sibling int) []cancellation {
+	if l.attempts == nil {
+		if l.scans++; len(l.object.Siblings) == 1 || l.scans <= maxLedgerScans && !l.mayBeInAnother(e.request, sibling) {
+			return list
+		}
+		l.attempts = indexAttempts(decodeLedgers(l.object))
+	}
+	return l.attempts.takeDuplicates(list, e)
+}
+
+func (l *ledgerSearch) mayBeInAnother(request uint64, sibling int) bool {
+	hash := binary.BigEndian.AppendUint64(make([]byte, 0, 8), request)
+	for i := range l.object.Siblings {
+		if i != sibling && bytes.Contains(encodedState(&l.object.Siblings[i]), hash) {
+			return true
+		}
+	}
+	return false
 }
 
 // visitNewRequests calls visit for the operations with a request id in the ledger of an encoded state that the clock
@@ -134,9 +186,6 @@ func visitNewRequests(encoded []byte, t Type, before vclock.Clock, visit func(*l
 type attemptIndex map[requestKey][]*ledgerEntry
 
 func indexAttempts(states []*state) attemptIndex {
-	if len(states) == 0 {
-		return nil
-	}
 	index := attemptIndex{}
 	for _, s := range states {
 		for i := range s.ledger {

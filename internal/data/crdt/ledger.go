@@ -14,12 +14,20 @@ import (
 	"cartwheel/vclock"
 )
 
-// The ledger keeps the latest operations within these limits. First attempts and possible retries each have
-// the full limits, so that ordinary traffic does not displace the retries.
+// The ledger keeps the latest operations within these limits. Known retries have the full limits to themselves,
+// so that ordinary traffic does not displace them.
 const (
 	ledgerOperations     = 256
 	ledgerIncrementBytes = 16 << 10
 	ledgerAge            = 24 * time.Hour
+)
+
+// Recent retries have larger limits. A network partition can cause many retries at once, and each of them has to stay
+// until the partition has healed, because its first attempt may be on the other side.
+const (
+	recentRetries    = 2048
+	recentRetryBytes = 64 << 10
+	recentRetryAge   = 15 * time.Minute
 )
 
 // ledgerEntry describes a recent operation. The ledger serves to recognize retries, to cancel duplicates, and to
@@ -29,7 +37,7 @@ type ledgerEntry struct {
 	dot        vclock.Dot
 	request    uint64 // the hash of the request id, or 0 for none
 	checksum   uint32 // of the operation
-	retry      bool   // the operation was not known to be a first attempt
+	retry      bool   // the operation was known to be a retry
 	lasting    bool   // the request id is an idempotency key
 	increments []byte // a sequence of encoded increments
 }
@@ -148,11 +156,16 @@ func (s *state) addToLedger(added ledgerEntry) {
 		}
 		used.operations++
 		used.bytes += len(e.increments)
-		if i == at || used.operations <= ledgerOperations && used.bytes <= ledgerIncrementBytes && added.time-e.time <= ledgerAge.Milliseconds() {
+		if i == at || used.operations <= ledgerOperations && used.bytes <= ledgerIncrementBytes && added.time-e.time <= ledgerAge.Milliseconds() ||
+			e.isRecentRetry(added.time) && used.operations <= recentRetries && used.bytes <= recentRetryBytes {
 			kept = append(kept, *e)
 		}
 	}
 	s.ledger = kept
+}
+
+func (e *ledgerEntry) isRecentRetry(now int64) bool {
+	return e.retry && now-e.time <= recentRetryAge.Milliseconds()
 }
 
 // incrementIndex finds the increments in a ledger by operation and counter.

@@ -2,6 +2,7 @@ package crdt
 
 import (
 	"fmt"
+	"strconv"
 	"testing"
 	"time"
 
@@ -63,6 +64,8 @@ func TestLedgerHasSeparateRoomForRetries(t *testing.T) {
 	r.wantInLedger(false, 2)
 	r.wantInLedger(true, 1)
 	r.apply(`1`, asRetry)
+	r.wantInLedger(true, 1)
+	r.at(recentRetryAge + time.Second).apply(`1`)
 	r.wantInLedger(false, 1)
 	if n := len(r.state().ledger); n != 2*ledgerOperations {
 		t.Errorf("the ledger has %d entries", n)
@@ -152,4 +155,24 @@ func TestHistoryIsBoundedAndSeparatesKeys(t *testing.T) {
 			t.Fatal("another key remembers the request")
 		}
 	}
+}
+
+// Both sides of a network partition apply more operations than a ledger usually holds, and one side has many retries.
+func TestRetriesOutlastABusyNetworkPartition(t *testing.T) {
+	const requests = 2 * ledgerOperations
+	a, b, _ := newReplicas(t, Counter)
+	for i := range requests {
+		a.apply(`1`, withID(i))
+		b.apply(`1`, withID(i), asRetry)
+	}
+	a.merge(b)
+	a.wantValue(strconv.Itoa(requests))
+	// The duplicates are combined once no more are expected.
+	if a.apply(`0`); len(a.state().cancelled) != requests {
+		t.Errorf("%d cancellations are left while the retries are recent", len(a.state().cancelled))
+	}
+	if a.at(recentRetryAge + time.Second).apply(`0`); len(a.state().cancelled) != 1 {
+		t.Errorf("%d cancellations are left after the retries have aged", len(a.state().cancelled))
+	}
+	a.wantValue(strconv.Itoa(requests))
 }

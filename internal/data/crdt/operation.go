@@ -103,7 +103,7 @@ type Update struct {
 	Precision  int // the highest precision that a sketch may have, or 0 for DefaultPrecision
 
 	RequestID vclock.RequestID // zero if the request is never retried
-	Retry     bool             // the request is not known to be a first attempt
+	Retry     bool             // the request is known to be a retry
 	Expiry    int64            // the new expiry time of the value in Unix milliseconds, or 0 for none; a delete ignores it
 }
 
