@@ -88,6 +88,8 @@ var messages = []struct {
 			Receipt: quorum.Receipt{Replicas: 4, Primaries: 4, Durable: 3, N: 5, Ring: 8}, Rounds: 6,
 		},
 		"000209070604030508010174ac020901016e017604626f6479"},
+	{"submit reply for a forgotten request", submitReplyCodec,
+		Response{Result: register.Result{Outcome: register.Forgotten, Version: 9, MinStamp: 7}}, "0004090000000000000700"},
 }
 
 func TestMessageFormats(t *testing.T) {

@@ -123,9 +123,13 @@ func (e *UnavailableError) Unwrap() []error { return e.Causes }
 // that are more recent than that, it cannot rule out that the first attempt was one of them.
 const retryWindow = time.Minute
 
+// maxRestampDelay is how long after its arrival a first attempt may still get a later stamp.
+const maxRestampDelay = 250 * time.Millisecond
+
 // Do runs a request. Every error is an *UnavailableError.
 func (s *Service) Do(ctx context.Context, r Request) (Response, error) {
-	deadline, now := time.Now().Add(r.Timeout), s.cfg.Now()
+	start, now := time.Now(), s.cfg.Now()
+	deadline := start.Add(r.Timeout)
 	request := register.Request{Kind: r.Kind, Value: r.Value, Conditions: r.Conditions, ID: r.ID, Stamp: now.UnixMilli()}
 	switch {
 	case r.Kind == register.Get:
@@ -145,6 +149,12 @@ func (s *Service) Do(ctx context.Context, r Request) (Response, error) {
 	}
 	s.stats.writes.Add(1)
 	response, err := s.submit(ctx, r.Key, request, deadline)
+	// A stamp from a clock that was far ahead would make the key reject first attempts until that time. Such an attempt is
+	// sent again with a later stamp, unless it has taken so long that the client's retry may have entered and left the table.
+	if response.MinStamp > now.Add(retryWindow).UnixMilli() && time.Since(start) < maxRestampDelay {
+		request.Stamp = response.MinStamp
+		response, err = s.submit(ctx, r.Key, request, deadline)
+	}
 	if e, failed := errors.AsType[*UnavailableError](err); failed && e.MayBeApplied || response.Outcome == register.Forgotten {
 		s.stats.unknown.Add(1)
 	}

@@ -126,6 +126,46 @@ func TestRetriesOfAClient(t *testing.T) {
 	})
 }
 
+// A retry that a node with a wrong clock has stamped leaves the table, which then distrusts all earlier stamps.
+func TestKeyStaysWritableAfterAStampFromTheFuture(t *testing.T) {
+	runCluster(t, 3, func(t *testing.T, c *testCluster) {
+		first, second, _ := c.owners()
+		const ahead = 365 * 24 * time.Hour
+		first.clockOffset.Store(int64(ahead))
+		first.do(withID(put("a"), 1, 2)).must(t, register.Applied)
+		first.clockOffset.Store(int64(ahead + time.Hour))
+		first.do(remove()).must(t, register.Applied)
+		first.clockOffset.Store(0)
+
+		first.do(put("b", ifAbsent)).must(t, register.Applied)
+		original := second.do(withID(put("c"), 2, 1)).must(t, register.Applied)
+		if o := second.do(withID(put("c"), 2, 2)).must(t, register.Applied); o.Version != original.Version {
+			t.Errorf("the retry has the version %d, want %d", o.Version, original.Version)
+		}
+		// A retry, and a first attempt that has waited long enough to be overtaken, may have been applied before.
+		second.do(withID(put("a"), 1, 3)).must(t, register.Forgotten)
+		second.do(get()).mustRead(t, "c")
+		first.busy.Store(true)
+		c.setFault(fault{delay: maxRestampDelay}, isSubmitTo(first))
+		second.do(withID(put("a"), 1, 1)).must(t, register.Forgotten)
+		second.do(get()).mustRead(t, "c")
+	})
+}
+
+// A first attempt is overtaken by the client's retry, whose entry a proposer with a wrong clock drops at once.
+func TestOvertakenAttemptIsNotStampedAgain(t *testing.T) {
+	runCluster(t, 3, func(t *testing.T, c *testCluster) {
+		first, second, _ := c.owners()
+		first.clockOffset.Store(int64(time.Hour))
+		held := make(chan struct{})
+		c.setFault(fault{holdRequest: held}, func(m message) bool { return m.kind == cluster.KindSubmit && m.from == second })
+		overtaken := second.start(withID(put("a"), 1, 1))
+		c.byPreference[2].do(withID(put("a"), 1, 2)).must(t, register.Applied)
+		close(held)
+		(<-overtaken).must(t, register.Forgotten)
+	})
+}
+
 func TestFailedWrites(t *testing.T) {
 	isPrepare := func(m message) bool { return m.kind == cluster.KindPrepare }
 	for name, test := range map[string]struct {

@@ -20,8 +20,10 @@ import (
 //	vote request   partition name round known object
 //	vote reply     0 granted ballot promised promise object  |  1 text
 //	submit         name timeout kind id[16] stamp since may-be-repeated count (negated count version*)* value
-//	submit reply   0 outcome version condition rounds receipt has-value value?  |  1 may-be-applied count text*
+//	submit reply   0 outcome version condition rounds receipt min-stamp? has-value value?  |  1 may-be-applied count text*
 //	value          content-type expiry time count (name value)* body
+//
+// A submit reply has min-stamp only if its outcome is Forgotten.
 
 var errMalformed = errors.New("cas: malformed message")
 
@@ -133,7 +135,10 @@ func encodeSubmitReply(p Response, failure *UnavailableError) []byte {
 	for _, n := range [...]int{p.Condition, p.Rounds, p.Receipt.Replicas, p.Receipt.Durable, p.Receipt.N} {
 		b = wire.AppendUint(b, n)
 	}
-	if b = wire.AppendBool(wire.AppendUint(b, p.Receipt.Ring), p.Value != nil); p.Value != nil {
+	if b = wire.AppendUint(b, p.Receipt.Ring); p.Outcome == register.Forgotten {
+		b = binary.AppendUvarint(b, uint64(p.MinStamp))
+	}
+	if b = wire.AppendBool(b, p.Value != nil); p.Value != nil {
 		b = appendValue(b, p.Value)
 	}
 	return b
@@ -152,6 +157,9 @@ func decodeSubmitReply(b []byte) (p Response, failure *UnavailableError) {
 		p.Outcome, p.Version = register.Outcome(r.Uint(uint64(register.Reused))), r.Uint(math.MaxUint64)
 		p.Condition, p.Rounds = int(r.Uint(register.MaxConditions-1)), readInt()
 		p.Receipt = quorum.Receipt{Replicas: readInt(), Durable: readInt(), N: readInt(), Ring: r.Uint(math.MaxUint64)}
+		if p.Outcome == register.Forgotten {
+			p.MinStamp = int64(r.Uint(math.MaxInt64))
+		}
 		if p.Receipt.Primaries = p.Receipt.Replicas; r.Bool() {
 			p.Value = new(readValue(&r))
 		}

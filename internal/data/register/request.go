@@ -84,6 +84,9 @@ type Result struct {
 	Version   uint64
 	Condition int    // for Refused: the index of the first condition that did not hold
 	Value     *Value // for Read: the value, or nil
+	// MinStamp is 0 unless the outcome is Forgotten for a first attempt that has never been proposed. That attempt has had
+	// no effect, and MinStamp is the lowest stamp with which it would have been evaluated.
+	MinStamp int64
 }
 
 // checksum identifies the content of a write. It leaves out the expiry, which each attempt computes from its own clock.
@@ -119,7 +122,11 @@ func (s *State) evaluate(r *Request) (result Result, isNew bool) {
 		return Result{Outcome: Reused, Version: current}, false
 	}
 	if s.table.mayHaveForgotten(r) {
-		return Result{Outcome: Forgotten, Version: current}, false
+		result = Result{Outcome: Forgotten, Version: current}
+		if r.Since == 0 && !r.Proposed {
+			result.MinStamp = s.table.leftRetryStamp + 1
+		}
+		return result, false
 	}
 	// The refusal of a retry is entered too. Otherwise a delayed first attempt could succeed after the client was told that
 	// the request had failed.
