@@ -379,6 +379,11 @@ func (cl call) newHTTPRequest(ctx context.Context, base string, timeout time.Dur
 		return nil, err
 	}
 	for name, values := range cl.header {
+		if name == headerIdempotency {
+			// net/http silently resends a request that has this header in its canonical spelling when a
+			// reused connection breaks. The client would then not know that the write may have been applied.
+			name = "idempotency-key"
+		}
 		req.Header[name] = values
 	}
 	req.Header.Set("Accept", cl.accept)
