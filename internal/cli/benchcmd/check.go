@@ -27,12 +27,13 @@ type checkOptions struct {
 }
 
 // expandWorkloads replaces the names of groups in the value of --workload. "all" stands for the
-// workloads on plain objects, and "datatypes" for the workloads on data types.
+// workloads on plain objects, "datatypes" for those on data types, and "linearizable" for those on
+// linearizable keys.
 func expandWorkloads(names []string) []string {
 	for _, group := range []struct {
 		name    string
 		members []string
-	}{{allWorkloads, check.Workloads()}, {"datatypes", check.TypedWorkloads()}} {
+	}{{allWorkloads, check.Workloads()}, {"datatypes", check.TypedWorkloads()}, {"linearizable", check.LinearizableWorkloads()}} {
 		if slices.Contains(names, group.name) {
 			others := slices.DeleteFunc(names, func(name string) bool { return name == group.name || slices.Contains(group.members, name) })
 			names = append(others, group.members...)
@@ -69,12 +70,20 @@ retry each request with one request id, at any node, until the request is acknow
   typed-counter  Increments counters. The sum must equal the number of acknowledged increments.
   typed-set      Adds and removes elements. No add may be lost, and no removed element may return.
 
-Every workload also sends some requests with strict quorums (pr, pw or sloppy_quorum=false). A
+These workloads also send some requests with strict quorums (pr, pw or sloppy_quorum=false). A
 strict read must return every strict write that was acknowledged before the read started.
 
+The workloads on linearizable keys run only if --workload names them, or the group linearizable.
+They create the bucket type consistent if necessary. The cluster can then no longer be downgraded
+to a release without linearizable keys.
+
+  cas   Reads, writes and deletes keys, mostly with conditions. The history of each key must be
+        linearizable. A violation is saved as a web page next to the history file.
+  lock  Acquires, renews and releases locks. Fencing tokens must rise, and leases must not overlap.
+
 check creates buckets named PREFIX-RANDOM-WORKLOAD. It drops them after a run without violations,
-and otherwise keeps them for inspection. The exit code is 1 if there is a violation or a key could
-not be read at the end.
+and otherwise keeps them for inspection. The exit code is 1 if there is a violation, if a key could
+not be read at the end, or if the linearizability checker ran out of time.
 
 See docs/measure/fault-injection.md.`,
 		Args: cmdutil.RangeArgs(0, 0),
@@ -90,7 +99,7 @@ See docs/measure/fault-injection.md.`,
 	f.IntVar(&o.cfg.HotKeys, "hot-keys", normal.HotKeys, "number of hot keys, which together receive half of all operations")
 	f.Uint64Var(&o.cfg.Seed, "seed", 0, "random `seed` for the clients and the faults (default: a random number, which is printed)")
 	f.StringSliceVar(&o.cfg.Workloads, "workload", []string{allWorkloads}, "comma-separated `workloads` to run: sets, register, counter, "+
-		"session, lww, all (these five), typed-counter, typed-set or datatypes (these two)")
+		"session, lww, all (these five), typed-counter, typed-set, datatypes (these two), cas, lock or linearizable (these two)")
 	f.StringVar(&o.cfg.Prefix, "bucket-prefix", normal.Prefix, "prefix for the names of the test buckets")
 	f.StringVar(&o.cfg.History, "history", "", "write the history as JSON lines to this `file` (default: a temporary file that is kept after "+
 		"a violation)")
@@ -184,9 +193,12 @@ type checkResult struct {
 	History string `json:"history,omitempty"` // the history file, or empty if it was temporary
 }
 
-// printReport prints the report of the history at path. It returns the exit code Failed as an error
-// if the report has violations.
+// printReport saves the visualizations of the history at path, and prints its report. It returns the
+// exit code Failed as an error if the report has violations.
 func printReport(cmd *cobra.Command, o checkOptions, report *check.Report, path string) error {
+	if err := report.SaveVisualizations(path); err != nil {
+		output.Warn(cmd.ErrOrStderr(), "%v", errmsg.Plain(err)) // the report is complete without them
+	}
 	out := cmd.OutOrStdout()
 	var err error
 	if o.asJSON {

@@ -38,6 +38,9 @@ func renderCheck(p output.Palette, r *check.Report, path string) string {
 		if w.Typed != nil {
 			b.WriteString(w.Name + ": " + describeTyped(w.Typed) + "\n")
 		}
+		if l := w.Linearizable; l != nil {
+			fmt.Fprintf(&b, "%s: %d of the failed operations were refusals by a condition; verdict: %s\n", w.Name, l.Refused, l.Verdict)
+		}
 		if w.LastWriteWins && w.Acknowledged > 0 {
 			b.WriteString(p.Warn.Sprintf("%s: last-write-wins lost %d of %d acknowledged adds (%.1f%%), which is not a violation",
 				w.Name, w.Lost, w.Acknowledged, 100*float64(w.Lost)/float64(w.Acknowledged)) + "\n")

@@ -4,7 +4,8 @@
 //
 // Start reading at [Run.Execute] in run.go. worker.go generates the load, faults.go injects faults,
 // finalreads.go reads the final state, and verify.go finds the violations. typed_worker.go and
-// typed_verify.go do the same for the data types.
+// typed_verify.go do the same for the data types, and linearizable_worker.go and
+// linearizable_verify.go for linearizable keys.
 //
 // # Model
 //
@@ -40,6 +41,12 @@
 // its acknowledged increments, and a set must have the elements that were added and not removed.
 // The exception is an add that two replicas may have applied, which can outlive a remove.
 //
+// # Linearizable keys
+//
+// In the workloads cas and lock, one call of the Go client is one operation, however many attempts
+// it makes. Package linearizable searches for a valid order of each key's operations. A write whose
+// condition was false has the outcome fail, and the order must also explain that refusal.
+//
 // # Violations
 //
 // A strict operation is one that required a quorum of owners.
@@ -59,9 +66,12 @@
 //     was stored twice has two vtags, and a write that supersedes the request must replace both.
 //     In a typed set, an element is present after an acknowledged remove.
 //   - overcounted: the final value of a typed counter exceeds its acknowledged and unknown increments.
+//   - nonlinearizable: no order of the operations on a linearizable key explains their responses.
+//   - overlap: two clients held the same lock at the same time.
+//   - token: a lease does not have a higher fencing token than the lease before it.
 //   - diverged: the endpoints keep returning different final states.
-//   - unverified: the final read of a key failed, or a workload had no acknowledged write. Nothing
-//     was checked, so the run must not pass.
+//   - unverified: the final read of a key failed, a workload had no acknowledged write, or the
+//     search for a valid order ran out of time. There is no verdict, so the run must not pass.
 //
 // A last-write-wins bucket loses concurrent writes by design, so the report counts those losses but
 // does not treat them as violations. A superseded value must not return there either. A strict read

@@ -60,11 +60,12 @@ func (r *Run) awaitReady(ctx context.Context, deadline time.Time) error {
 	return ctx.Err()
 }
 
-// writtenKeys returns the keys that have at least one write, sorted.
+// writtenKeys returns the keys that have at least one write, sorted. It omits locks, which have no
+// final state.
 func (r *Run) writtenKeys() []*keyHistory {
 	var all []*keyHistory
 	for _, k := range r.history.index.keys {
-		if len(k.writes) > 0 {
+		if len(k.writes) > 0 && k.load.kind != kindLock {
 			all = append(all, k)
 		}
 	}
@@ -126,7 +127,7 @@ func (s *finalReader) readKey(ctx context.Context, round int, k *keyHistory) boo
 		reads = append(reads, op)
 	}
 	state, _ := agreedState(reads)
-	return state != nil && k.hasConverged(state)
+	return state != nil && (l.isLinearizable() || k.hasConverged(state))
 }
 
 // recordRead assigns the next sequence number to a final read and appends it to the history. The

@@ -22,6 +22,7 @@ var jsonFormats = []formattest.Case{
 			Attempts: 7, Values: []ObservedValue{{Tag: "tag", ID: "id", Digest: "digest"}},
 			Elements: []string{"elements"}, Counts: map[string]int{"key": 8},
 			RequestID: "request", Remove: "remove", Value: 15,
+			Delete: true, IfVersion: 16, IfAbsent: true, Version: 17, HeldUntil: 18,
 			Final: true, Round: 9, Fault: "fault", Nodes: []string{"nodes"},
 			Run: &Info{
 				Seed: 10, Suffix: "suffix",
@@ -39,6 +40,7 @@ var jsonFormats = []formattest.Case{
 				"attempts": 7, "values": [{"tag": "tag", "id": "id", "digest": "digest"}],
 				"elements": ["elements"], "counts": {"key": 8}, "final": true, "round": 9,
 				"request_id": "request", "remove": "remove", "value": 15,
+				"delete": true, "if_version": "16", "if_absent": true, "version": "17", "held_until": 18,
 				"fault": "fault", "nodes": ["nodes"],
 				"run": {
 					"seed": 10, "suffix": "suffix", "began": "2026-01-12T00:00:00Z",

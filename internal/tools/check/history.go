@@ -67,6 +67,15 @@ type Op struct {
 	Remove    string `json:"remove,omitempty"`     // the element that a write removes; other writes to a set add their ID
 	Value     int64  `json:"value,omitempty"`      // the value of the counter that a read returned
 
+	// The following fields occur only in the workloads on linearizable keys.
+	Delete    bool   `json:"delete,omitempty"`
+	IfVersion uint64 `json:"if_version,omitempty,string"`
+	IfAbsent  bool   `json:"if_absent,omitempty"`
+	// Version is the version that the operation created or found, or the fencing token of a lease.
+	Version uint64 `json:"version,omitempty,string"`
+	// HeldUntil is the last time at which the client knew that it held the lease that began at End.
+	HeldUntil int64 `json:"held_until,omitempty"`
+
 	Fault string   `json:"fault,omitempty"` // the fault that was active from Start to End
 	Nodes []string `json:"nodes,omitempty"` // the nodes that the fault affected
 

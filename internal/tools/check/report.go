@@ -12,6 +12,8 @@ type Report struct {
 	Count      int            `json:"violation_count"`
 	Kinds      map[string]int `json:"violation_kinds"`
 	Faults     int            `json:"faults"`
+
+	visualizations []visualization
 }
 
 // WorkloadReport is the part of a report that covers one workload.
@@ -27,6 +29,8 @@ type WorkloadReport struct {
 	Sum  int `json:"sum,omitempty"` // sum of all counters in the final state
 	// Typed is set for a workload on a data type.
 	Typed *TypedReport `json:"typed,omitempty"`
+	// Linearizable is set for a workload on linearizable keys.
+	Linearizable *LinearizableReport `json:"linearizable,omitempty"`
 }
 
 // Counts holds the number of reads and writes, by outcome.
@@ -72,6 +76,8 @@ type Violation struct {
 	Seq    int    `json:"seq"`
 	At     int64  `json:"at"` // the operation's end, in microseconds since the start of the run
 	Text   string `json:"text"`
+	// Visualization is the file that [Report.SaveVisualizations] has written for the violation, if any.
+	Visualization string `json:"visualization,omitempty"`
 }
 
 // String formats the violation as one line.
@@ -79,6 +85,9 @@ func (v Violation) String() string {
 	where := v.Workload
 	if v.Key != "" {
 		where += "/" + v.Key
+	}
+	if v.Visualization != "" {
+		v.Text += "; see " + v.Visualization
 	}
 	return v.Kind + ": " + where + ": " + v.Text
 }
@@ -96,6 +105,9 @@ func (r *Report) workloadReport(name string) *WorkloadReport {
 	if dataType := findWorkload(name).dataType(); dataType != "" {
 		w.Typed = &TypedReport{DataType: dataType, Verdict: verdictExact}
 	}
+	if findWorkload(name).isLinearizable() {
+		w.Linearizable = &LinearizableReport{Verdict: verdictLinearizable}
+	}
 	r.Workloads = append(r.Workloads, w)
 	return w
 }
@@ -105,7 +117,10 @@ func (r *Report) workloadReport(name string) *WorkloadReport {
 func (r *Report) add(v Violation) {
 	r.Count++
 	r.Kinds[v.Kind]++
-	r.workloadReport(v.Workload).Violations++
+	w := r.workloadReport(v.Workload)
+	if w.Violations++; w.Linearizable != nil {
+		w.Linearizable.noteViolation(v.Kind)
+	}
 	if len(r.Violations) < maxViolations {
 		r.Violations = append(r.Violations, v)
 	}

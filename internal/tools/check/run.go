@@ -103,7 +103,8 @@ func (c Config) Validate() error {
 	for i, name := range c.Workloads {
 		switch w := findWorkload(name); {
 		case w == nil:
-			errs = append(errs, fmt.Errorf("check: unknown workload %q; the workloads are %s", name, strings.Join(append(Workloads(), TypedWorkloads()...), ", ")))
+			errs = append(errs, fmt.Errorf("check: unknown workload %q; the workloads are %s", name,
+				strings.Join(slices.Concat(Workloads(), TypedWorkloads(), LinearizableWorkloads()), ", ")))
 		case w.isTyped() && c.For+c.Settle > maxTypedRun:
 			errs = append(errs, fmt.Errorf("check: --for and --settle must add up to at most %v for the workload %s, "+
 				"because a key remembers a request id for only a day", maxTypedRun, name))
@@ -122,9 +123,12 @@ type Run struct {
 	startedAt time.Time
 	endpoints []*endpoint
 	clients   []*client.Client // parallel to endpoints
-	loads     []*loadState
-	history   *recorder
-	unknown   []update // the updates whose outcome was unknown at the end of the load phase
+	// retrying has all endpoints, and writes the linearizable keys. Only the Go client's own retries
+	// tell a node which attempt of a write it receives.
+	retrying *client.Client
+	loads    []*loadState
+	history  *recorder
+	unknown  []update // the updates whose outcome was unknown at the end of the load phase
 
 	mu       sync.Mutex
 	progress Progress
@@ -171,6 +175,12 @@ func New(cfg Config) (*Run, error) {
 		r.clients = append(r.clients, c)
 		r.endpoints = append(r.endpoints, &endpoint{store: c, typed: c, name: url})
 	}
+	var err error
+	r.retrying, err = client.New(client.Config{Endpoints: cfg.Endpoints, TLS: cfg.TLS, Token: cfg.Token, Retries: linearizableRetries, Timeout: cfg.Timeout})
+	if err != nil {
+		r.closeClients()
+		return nil, err
+	}
 	return r, nil
 }
 
@@ -185,6 +195,9 @@ func (r *Run) Buckets() (buckets []client.Bucket) {
 func (r *Run) closeClients() {
 	for _, c := range r.clients {
 		c.Close()
+	}
+	if r.retrying != nil {
+		r.retrying.Close()
 	}
 }
 
@@ -353,11 +366,11 @@ func (r *Run) createBuckets(ctx context.Context) error {
 // createBucket sets the properties of the workload's bucket. A typed bucket needs no properties of
 // its own, but its built-in bucket type may have to be created.
 func (l *loadState) createBucket(ctx context.Context, c *client.Client) error {
-	if !l.isTyped() {
+	if l.bucket.Type == "" {
 		return c.SetProperties(ctx, l.bucket, l.bucketProperties())
 	}
 	// If the type cannot be read, the attempt to create it reports the cause.
-	if have, err := c.TypeProperties(ctx, l.bucket.Type); err == nil && have["datatype"] == l.dataType() {
+	if have, err := c.TypeProperties(ctx, l.bucket.Type); err == nil && l.compareProperties(have) == nil {
 		return nil
 	}
 	if err := c.SetTypeProperties(ctx, l.bucket.Type, l.bucketProperties()); err != nil {
@@ -374,10 +387,18 @@ func (r *Run) checkProperties(ctx context.Context, c *client.Client) error {
 		if err != nil {
 			return err
 		}
-		for name, want := range l.bucketProperties() {
-			if have[name] != want {
-				return fmt.Errorf("bucket %s still has %s=%v instead of %v", l.bucket, name, have[name], want)
-			}
+		if err := l.compareProperties(have); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// compareProperties returns an error unless have includes the properties that the workload needs.
+func (l *loadState) compareProperties(have map[string]any) error {
+	for name, want := range l.bucketProperties() {
+		if have[name] != want {
+			return fmt.Errorf("bucket %s still has %s=%v instead of %v", l.bucket, name, have[name], want)
 		}
 	}
 	return nil

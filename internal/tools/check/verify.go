@@ -17,7 +17,7 @@ const maxViolations = 10_000
 func Verify(history iter.Seq2[Op, error]) (*Report, error) {
 	vf := &verifier{
 		report: newReport(), index: newWriteIndex(), lastSeq: map[int]int{},
-		sessions: map[sessionKey]*session{}, finalReads: map[keyName][]Op{},
+		sessions: map[sessionKey]*session{}, finalReads: map[keyName][]Op{}, calls: map[keyName][]call{},
 	}
 	n, complete := 0, false
 	for op, err := range history {
@@ -53,7 +53,8 @@ type verifier struct {
 	index      *writeIndex
 	lastSeq    map[int]int // the last Seq of each client
 	sessions   map[sessionKey]*session
-	finalReads map[keyName][]Op // each key's last round of final reads
+	finalReads map[keyName][]Op   // each key's last round of final reads
+	calls      map[keyName][]call // the operations on each linearizable key
 	buffer     []bool
 }
 
@@ -101,9 +102,14 @@ func (vf *verifier) indexOp(op *Op) error {
 
 // checkOp handles one operation in the second pass over the history, when all writes are indexed.
 // It checks a successful read, saves a final read for checkFinalState, and adds an acknowledged
-// write of the session workload to its client's session.
+// write of the session workload to its client's session. It only saves the operations on
+// linearizable keys.
 func (vf *verifier) checkOp(op *Op) {
 	switch {
+	case (op.Type == typeRead || op.Type == typeWrite) && findWorkload(op.Workload).isLinearizable():
+		if vf.addCall(op, vf.index.historyFor(op)); op.Final {
+			vf.recordFinalRead(op)
+		}
 	case op.Type == typeWrite && op.Workload == sessionWorkload && op.Outcome == outcomeOK:
 		k := vf.index.historyFor(op)
 		vf.sessionFor(op, k).recordObserved(k.byID[op.ID], op)
@@ -305,7 +311,11 @@ func (vf *verifier) finish() {
 	}
 	slices.SortFunc(names, keyName.compare)
 	for _, name := range names {
-		vf.checkFinalState(vf.index.keys[name])
+		if k := vf.index.keys[name]; k.load.isLinearizable() {
+			vf.checkLinearizableKey(k)
+		} else {
+			vf.checkFinalState(k)
+		}
 	}
 	vf.report.finalize()
 }

@@ -63,6 +63,7 @@ type loadState struct {
 type readResult struct {
 	key, readID string // readID is the read's CLIENT.SEQ
 	context     string
+	version     uint64 // of a linearizable key; 0 if the key has no value
 	saw         []ObservedValue
 	elements    []string
 	counts      map[string]int
@@ -119,6 +120,14 @@ func (w *worker) waitForNextOp(ctx context.Context, until time.Time) bool {
 // read-modify-write counts as two operations for the rate limit.
 func (w *worker) runRandomOp(ctx context.Context) {
 	l := w.run.loads[w.rng.IntN(len(w.run.loads))]
+	switch l.kind {
+	case kindCAS:
+		w.runCASOp(ctx, l)
+		return
+	case kindLock:
+		w.runLockOp(ctx, l)
+		return
+	}
 	write := w.rng.Float64() >= l.readShare
 	key, slot := l.keys.pickKey(w.rng, write)
 	if !write {
@@ -285,7 +294,7 @@ func (r *Run) sendGet(ctx context.Context, l *loadState, op *Op, e *endpoint) *r
 // decodeResponse merges the siblings of obj into a readResult, and stores the values in op. It
 // ignores decoding errors, because Verify detects a corrupt body by its digest.
 func (l *loadState) decodeResponse(op *Op, obj *client.Object) *readResult {
-	v := &readResult{key: op.Key, readID: op.id(), context: obj.Context}
+	v := &readResult{key: op.Key, readID: op.id(), context: obj.Context, version: obj.Version}
 	elements := map[string]bool{}
 	for _, value := range obj.Values {
 		v.saw = append(v.saw, ObservedValue{Tag: value.VTag, ID: value.Meta[idMetaKey], Digest: bodyDigest(value.Body)})
@@ -311,7 +320,7 @@ func (l *loadState) decodeResponse(op *Op, obj *client.Object) *readResult {
 	if l.kind == kindSet {
 		v.elements = slices.Sorted(maps.Keys(elements))
 	}
-	op.Values, op.Elements, op.Counts = v.saw, v.elements, v.counts
+	op.Values, op.Elements, op.Counts, op.Version = v.saw, v.elements, v.counts, v.version
 	return v
 }
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"cartwheel/client"
+	"cartwheel/internal/tools/check/linearizable"
 )
 
 // valueKind is the data type of a workload's values. It determines which writes a read includes.
@@ -20,9 +21,14 @@ const (
 	kindRegister                      // one write id; a write replaces the siblings that it has read
 	kindTypedCounter                  // the data type counter; each write adds 1
 	kindTypedSet                      // the data type set; a write adds its own id, or removes an element
+	kindCAS                           // a linearizable key; a write replaces or deletes its value
+	kindLock                          // a linearizable key; a write acquires a lease
 )
 
 const sessionWorkload = "session"
+
+// consistentType is the built-in bucket type for linearizable keys.
+const consistentType = "consistent"
 
 // workload defines a pattern of reads and writes on one bucket.
 type workload struct {
@@ -30,14 +36,15 @@ type workload struct {
 	kind          valueKind
 	lastWriteWins bool // whether the bucket has last_write_wins set
 	// writesPerKey is the number of writes after which a key is retired and replaced by a new key.
-	// It bounds the size of the values and the cost of verifying each read.
+	// It bounds the size of the values and the cost of verifying each read. For a linearizable key,
+	// reads count too.
 	writesPerKey    int
 	reads           levelMix
 	writes          levelMix
 	readShare       float64 // fraction of the operations that only read
 	blindShare      float64 // fraction of the writes that have no context
 	oldContextShare float64 // fraction of the writes that reuse the context of an earlier read
-	removeShare     float64 // fraction of the writes to a typed set that remove an element
+	removeShare     float64 // fraction of the writes to a typed set that remove an element, or of the writes on a version that delete
 }
 
 // typedWritesPerKey keeps all requests for a counter or a set among the 256 that its key remembers,
@@ -58,18 +65,27 @@ var workloads = [...]workload{
 	{name: "lww", kind: kindSet, lastWriteWins: true, writesPerKey: 100, reads: mixedReads, writes: mixedWrites, readShare: .25, blindShare: .15},
 	{name: "typed-counter", kind: kindTypedCounter, writesPerKey: typedWritesPerKey, reads: mixedReads, writes: mixedWrites, readShare: .2},
 	{name: "typed-set", kind: kindTypedSet, writesPerKey: typedWritesPerKey, reads: mixedReads, writes: mixedWrites, readShare: .2, removeShare: .35},
+	{name: "cas", kind: kindCAS, writesPerKey: linearizable.MaxOperationsPerKey, reads: onlyLinearizable, writes: onlyLinearizable,
+		readShare: .3, blindShare: .2, removeShare: .15},
+	{name: "lock", kind: kindLock, writesPerKey: linearizable.MaxOperationsPerKey, writes: onlyLinearizable},
 }
 
 // Workloads returns the names of the workloads on plain objects, which run by default.
-func Workloads() []string { return workloadNames(false) }
+func Workloads() []string {
+	return workloadNames(func(w *workload) bool { return w.bucketType() == "" })
+}
 
 // TypedWorkloads returns the names of the workloads on data types. They do not run by default,
 // because they need a cluster that supports data types, and may create bucket types.
-func TypedWorkloads() []string { return workloadNames(true) }
+func TypedWorkloads() []string { return workloadNames((*workload).isTyped) }
 
-func workloadNames(typed bool) (names []string) {
+// LinearizableWorkloads returns the names of the workloads on linearizable keys. They do not run by
+// default, because they create a consistent bucket type, after which a cluster cannot be downgraded.
+func LinearizableWorkloads() []string { return workloadNames((*workload).isLinearizable) }
+
+func workloadNames(wanted func(*workload) bool) (names []string) {
 	for _, w := range workloads {
-		if w.isTyped() == typed {
+		if wanted(&w) {
 			names = append(names, w.name)
 		}
 	}
@@ -77,6 +93,8 @@ func workloadNames(typed bool) (names []string) {
 }
 
 func (w *workload) isTyped() bool { return w.dataType() != "" }
+
+func (w *workload) isLinearizable() bool { return w.kind == kindCAS || w.kind == kindLock }
 
 // dataType returns the data type of the workload's keys, or "" for plain objects.
 func (w *workload) dataType() string {
@@ -89,8 +107,11 @@ func (w *workload) dataType() string {
 	return ""
 }
 
-// bucketType returns the built-in bucket type for the workload's data type, or "" for plain objects.
+// bucketType returns the built-in bucket type of the workload, or "" for plain objects.
 func (w *workload) bucketType() string {
+	if w.isLinearizable() {
+		return consistentType
+	}
 	if !w.isTyped() {
 		return ""
 	}
@@ -126,16 +147,20 @@ const (
 	levelStrict  = "strict"  // pr=quorum with read_repair=before, or pw=quorum
 	levelOwners  = "owners"  // a quorum with sloppy_quorum=false
 	levelFinal   = "final"   // all owners
+
+	levelLinearizable = client.ConsistencyLinearizable
 )
 
 // levelMix gives the percentage of operations at each consistency level. The remaining operations
 // use levelDefault.
-type levelMix struct{ weak, strict, owners int }
+type levelMix struct{ weak, strict, owners, linearizable int }
 
 var (
 	mixedReads  = levelMix{weak: 20, strict: 25, owners: 15}
 	mixedWrites = levelMix{weak: 10, strict: 25, owners: 15} // weak writes need Config.Weak
 	onlyStrict  = levelMix{strict: 100}
+
+	onlyLinearizable = levelMix{linearizable: 100}
 )
 
 // pickLevel returns a random consistency level, chosen according to the percentages in m.
@@ -147,6 +172,8 @@ func (m levelMix) pickLevel(r *rand.Rand) string {
 		return levelStrict
 	case n < m.weak+m.strict+m.owners:
 		return levelOwners
+	case n < m.weak+m.strict+m.owners+m.linearizable:
+		return levelLinearizable
 	}
 	return levelDefault
 }
@@ -163,6 +190,8 @@ func readQuorum(level string, timeout time.Duration) client.Quorum {
 		q.R, q.PR, q.ReadRepair = quorum, quorum, "before"
 	case levelOwners:
 		q.R, q.SloppyQuorum = quorum, "false"
+	case levelLinearizable:
+		q.Consistency = level
 	case levelFinal:
 		q.R, q.PR, q.SloppyQuorum, q.ReadRepair = "all", "all", "false", "before"
 	}
@@ -185,6 +214,9 @@ func writeQuorum(level string, timeout time.Duration) client.Quorum {
 
 // bucketProperties returns the properties that the workload's bucket needs.
 func (w *workload) bucketProperties() map[string]any {
+	if w.isLinearizable() {
+		return map[string]any{"consistent": true}
+	}
 	if w.isTyped() {
 		return map[string]any{"datatype": w.dataType()}
 	}
@@ -221,10 +253,7 @@ func newKeyPool(cfg Config, limit int) *keyPool {
 // the key: the slot gets a new key, and the old key is only read. If write is false, it sometimes
 // returns a retired key, with slot -1.
 func (k *keyPool) pickKey(r *rand.Rand, write bool) (key string, slot int) {
-	slot = r.IntN(len(k.slots))
-	if r.IntN(2) == 0 {
-		slot = r.IntN(k.hot)
-	}
+	slot = k.pickSlot(r)
 	old := r.IntN(retiredReadOneIn) == 0
 	choice := r.Float64()
 	k.mu.Lock()
@@ -242,6 +271,28 @@ func (k *keyPool) pickKey(r *rand.Rand, write bool) (key string, slot int) {
 		}
 	}
 	return key, slot
+}
+
+// reserveKey returns a random key for n operations. A key that has no room for them is retired
+// first, and is not used again.
+func (k *keyPool) reserveKey(r *rand.Rand, n int) string {
+	slot := k.pickSlot(r)
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	s := &k.slots[slot]
+	if s.writes += n; s.writes > k.limit {
+		s.generation, s.writes = s.generation+1, n
+	}
+	return formatKey(slot, s.generation)
+}
+
+// pickSlot returns a random slot. Half of the choices are limited to the hot keys.
+func (k *keyPool) pickSlot(r *rand.Rand) int {
+	slot := r.IntN(len(k.slots))
+	if r.IntN(2) == 0 {
+		slot = r.IntN(k.hot)
+	}
+	return slot
 }
 
 // formatKey returns a key name such as "k07-2". generation is the number of keys that the slot has
