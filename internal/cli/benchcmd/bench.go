@@ -52,6 +52,11 @@ With --r, --w or --local, the defaults change to --workload mixed:0.5, --keys 20
 node, --warm-up 500ms, --for 3s (plus 6s per fault), --staleness for 2s and --matrix classic. During
 a network partition, configurations with R+W>N are then also measured with strict quorums.
 
+--matrix consistency measures four steps in one table, with the same changed defaults: eventual
+(R=1 W=1), session (R=1 W=1 with session tokens), quorum (majorities) and linearizable. It creates
+the bucket type consistent if necessary. The cluster can then no longer be downgraded to a release
+without linearizable keys.
+
 The workloads increment, get-counter, set-add and get-set use the built-in bucket types counters and
 sets. --workload datatypes measures counters and sets next to plain objects with one configuration,
 and prints the ratios of their throughputs. It keeps the ordinary defaults even with --local.
@@ -67,6 +72,7 @@ See docs/measure/benchmark.md.`,
   cartwheel bench --local 5 --n 3,5 --r 1,quorum --w 1,quorum --latency zones
   cartwheel bench --local 5 --r 2 --w 2 --during partition
   cartwheel bench --local 3 --workload datatypes
+  cartwheel bench --local 3 --matrix consistency --latency zones
 
   export CARTWHEEL_ENDPOINT=http://10.0.0.1:8098,http://10.0.0.2:8098,http://10.0.0.3:8098
   cartwheel bench --r 1,2,3 --w 1,2,3

@@ -48,7 +48,7 @@ func addBenchFlags(f *pflag.FlagSet, o *benchOptions) {
 	f.StringSliceVarP(&o.cfg.R, "r", "r", nil, "read `quorums` to measure, such as 1,2,3 or one,quorum,all (default: quorum)")
 	f.StringSliceVarP(&o.cfg.W, "w", "w", nil, "write `quorums` to measure, each in combination with every read quorum")
 	f.StringArrayVar(&o.matrix, "matrix", []string{bench.MatrixDefault},
-		"`configurations` to measure instead of --r and --w, such as \"r=1,w=1 r=2,w=2\", classic or all")
+		"`configurations` to measure instead of --r and --w, such as \"r=1,w=1 r=2,w=2\", classic, all or consistency")
 	f.StringSliceVar(&o.cfg.Quorums, "quorum", nil, "`kinds` of quorum to measure: sloppy, strict, or sloppy,strict (default: sloppy)")
 
 	workloads := strings.Join(append(workload.Names(), bench.CompareDataTypes), ", ")
@@ -102,7 +102,7 @@ func (o *benchOptions) complete(f *pflag.FlagSet, remote *connect.Remote) (err e
 	if f.Changed("matrix") || len(o.cfg.R)+len(o.cfg.W) == 0 {
 		o.cfg.Matrix = strings.Join(o.matrix, " ")
 	}
-	if (f.Changed("r") || f.Changed("w") || o.cfg.Local) && o.cfg.Workload != bench.CompareDataTypes {
+	if (f.Changed("r") || f.Changed("w") || o.cfg.Local || o.cfg.ComparesSteps()) && o.cfg.Workload != bench.CompareDataTypes {
 		o.useComparisonDefaults(f)
 	}
 	if err := o.validate(f); err != nil {

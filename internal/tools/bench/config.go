@@ -36,7 +36,7 @@ type Config struct {
 	WarmUp       time.Duration // unmeasured time before each configuration; default 0
 	For          time.Duration // measured time of each configuration; default 10 s
 	Timeout      time.Duration // timeout of one request; default 10 s
-	Matrix       string        // input of ParseMatrix; MatrixDefault unless R or W is set
+	Matrix       string        // input of ParseMatrix, or MatrixConsistency; MatrixDefault unless R or W is set
 	R, W         []string      // input of Combine, as an alternative to Matrix
 	Quorums      []string      // input of Matrix.WithQuorums; default sloppy
 	AddStrict    bool          // adds a strict variant of each configuration with R+W>N
@@ -118,6 +118,7 @@ type plan struct {
 type loadPlan struct {
 	name     string // empty if the run has only this load
 	baseline string // the name of the load with which this load is compared, if any
+	step     step
 	workload workload.Workload
 	keys     workload.Keys
 	sizes    workload.Sizes
@@ -184,6 +185,11 @@ func (c Config) parseLoads(p *plan) (errs []error) {
 	if compares && (c.Staleness || len(c.During) > 0 || c.Rate > 0) {
 		errs = append(errs, fmt.Errorf("--workload %s compares throughput, so it cannot be combined with --staleness, --during or --rate", c.Workload))
 	}
+	if c.ComparesSteps() {
+		var err error
+		p.loads, err = c.stepLoads(p.loadPlan)
+		return append(errs, err)
+	}
 	if compares && keysErr == nil {
 		var err error
 		p.loads, err = comparisonLoads(p.keys, p.sizes)
@@ -200,6 +206,8 @@ func (c Config) buildMatrix() (m Matrix, err error) {
 		err = errors.New("bench: --matrix cannot be combined with --r or --w; use one way to name the configurations")
 	case lists:
 		m, err = Combine(c.R, c.W)
+	case c.ComparesSteps():
+		m, err = ParseMatrix(MatrixDefault) // withLoads replaces it with the quorums of each step.
 	default:
 		m, err = ParseMatrix(c.Matrix)
 	}

@@ -65,6 +65,9 @@ func withLoads(groups []bucketGroup, loads []loadPlan) ([]bucketGroup, error) {
 			if g.load = l; len(loads) > 1 {
 				g.bucket = fmt.Sprintf("%s-%d", group.bucket, i+1)
 			}
+			if l.step != "" {
+				g.configurations = []result.Levels{l.step.levels(g.n)}
+			}
 			assigned = append(assigned, g)
 		}
 	}

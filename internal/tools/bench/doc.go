@@ -21,7 +21,7 @@
 // quorum parameters that the configuration names.
 //
 // A run with the workload [CompareDataTypes] has one configuration and several loads instead. Each
-// load has its own bucket and its own cell.
+// load has its own bucket and its own cell. So has each step of a run with [MatrixConsistency].
 //
 // With faults, the measured time is divided into equal parts, and every second part has a fault.
 // One fault takes the middle third, and two faults take the second and the fourth fifth.

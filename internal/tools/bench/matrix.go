@@ -79,7 +79,9 @@ func ParseMatrix(text string) (m Matrix, err error) {
 	joined := strings.ReplaceAll(strings.Join(strings.Fields(strings.ToLower(text)), " "), ", ", ",")
 	for word := range strings.FieldsSeq(joined) {
 		s := matrixEntry{text: word, Levels: result.Levels{Sloppy: true}, mayRepeat: word == MatrixClassic}
-		if word != MatrixAll && word != MatrixClassic && word != MatrixDefault {
+		if word == MatrixConsistency {
+			errs = append(errs, errors.New("bench: --matrix consistency cannot be combined with other configurations"))
+		} else if word != MatrixAll && word != MatrixClassic && word != MatrixDefault {
 			if err := s.parseFields(); err != nil {
 				errs = append(errs, fmt.Errorf("bench: --matrix %.60q: %w", word, err))
 			}

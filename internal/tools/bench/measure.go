@@ -34,6 +34,7 @@ func (r *Run) measureConfiguration(ctx context.Context, s bucketGroup, members i
 	cell.EffectiveR, cell.EffectiveW = effectiveQuorums(levels)
 	access := r.cfg.bucketAccess(r.plan.addresses, s.bucket)
 	access.GetQuery, access.PutQuery = QueryStrings(levels)
+	access, cell.Consistency = s.load.step.applyTo(access), string(s.load.step)
 	if err := r.runLoad(ctx, s.load, access, &cell); err != nil {
 		return cell, err
 	}

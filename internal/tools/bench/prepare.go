@@ -32,7 +32,12 @@ func (r *Run) prepareBucket(ctx context.Context, s bucketGroup) error {
 		return err
 	}
 	defer api.Close()
-	if err := r.createBucket(ctx, api, client.Bucket{Name: s.bucket}, s.props); err != nil {
+	if s.load.step == stepLinearizable {
+		err = r.createConsistentBucket(ctx, api, s)
+	} else {
+		err = r.createBucket(ctx, api, client.Bucket{Name: s.bucket}, s.props)
+	}
+	if err != nil {
 		return err
 	}
 	if s.load.workload.DataType() != "" {
@@ -51,7 +56,7 @@ func (r *Run) prepareBucket(ctx context.Context, s bucketGroup) error {
 	r.preloaded.Store(0)
 	r.withLock(func() { r.progress.Phase, r.progress.Keys = "writing the keys", s.load.keys.Len() })
 	defer r.withLock(func() { r.progress.Keys = 0 })
-	fill := r.loadConfig(s.load, r.cfg.bucketAccess(r.plan.addresses, s.bucket))
+	fill := r.loadConfig(s.load, s.load.step.applyTo(r.cfg.bucketAccess(r.plan.addresses, s.bucket)))
 	fill.Clients = max(fill.Clients, minPreloadClients)
 	if err := load.Fill(ctx, fill, &r.preloaded); err != nil {
 		return fmt.Errorf("bench: write the keys with the default quorum: %w", err)

@@ -27,6 +27,7 @@ type Run struct {
 	cfg          Config
 	plan         plan
 	bucketPrefix string // Config.Prefix with a random suffix
+	members      int    // number of nodes in the cluster
 	meter        *usageMeter
 	faults       *faultInjector        // nil without a chaos controller
 	probes       []*availability.Probe // one for each fault, in the current bucket
@@ -128,6 +129,7 @@ func (r *Run) Do(ctx context.Context) (*result.Run, error) {
 		return nil, err
 	}
 	r.withLock(func() { r.progress.Cells = countConfigurations(groups) })
+	r.members = surveyed.cluster.Members
 	r.meter = r.cfg.newUsageMeter(surveyed.monitored)
 	defer r.meter.close()
 	if r.cfg.Chaos != "" {
@@ -205,6 +207,9 @@ func (r *Run) describeLoad(l loadPlan, bucket string, props map[string]any) resu
 		described.ValueMin, described.ValueMax = 0, 0
 		described.Properties["datatype"] = described.DataType
 		delete(described.Properties, "allow_mult")
+	}
+	if l.step == stepLinearizable {
+		described.Properties = map[string]any{"consistent": true}
 	}
 	if described.DataType == workload.Set {
 		described.Elements = l.elements

@@ -3,6 +3,7 @@ package load
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -66,6 +67,11 @@ type Access struct {
 	Timeout            time.Duration // timeout of one request; may expire up to 5% late
 	TLS                *tls.Config   // nil for plain HTTP
 	Token              string        // sent as a bearer token, if not empty
+	// Session makes each client send and keep a session token for each key.
+	Session bool
+	// Linearizable selects the bucket in [ConsistentType]. Writes then send no context, which would
+	// make them conditional.
+	Linearizable bool
 	// Dial replaces TCP connections in tests that run in a synctest bubble. If Dial is set,
 	// [Access.Waiter] uses only the runtime's timers, so that waits follow the bubble's clock.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
@@ -85,15 +91,22 @@ type Client struct {
 	out               []byte
 	body              []byte
 	vclock            []byte
-	fromStore         bool // a header shows that Cartwheel or Riak sent the response
-	closing           bool // the node closes the connection after this response
+	fromStore         bool              // a header shows that Cartwheel or Riak sent the response
+	closing           bool              // the node closes the connection after this response
+	version           uint64            // of a linearizable key, from the latest response
+	key               string            // of the latest request
+	sessionToken      []byte            // from the latest response
+	sessionTokens     map[string]string // by key
 }
 
 // Client returns the i-th client, which is not connected yet. The client starts with target i
 // modulo the number of targets, so that the clients are spread evenly.
 func (a Access) Client(i int) *Client {
-	path := " /buckets/" + url.PathEscape(a.Bucket) + "/keys/"
-	return &Client{access: a, path: path, target: i % len(a.Targets), in: bufio.NewReaderSize(nil, readBufferBytes)}
+	path := "/buckets/" + url.PathEscape(a.Bucket) + "/keys/"
+	if a.Linearizable {
+		path = "/types/" + ConsistentType + path
+	}
+	return &Client{access: a, path: " " + path, target: i % len(a.Targets), in: bufio.NewReaderSize(nil, readBufferBytes)}
 }
 
 // Connect makes one attempt to connect, unless the client is already connected. After a failure,
@@ -149,10 +162,15 @@ func (c *Client) Put(ctx context.Context, key string, value, vclock []byte) erro
 		return err
 	}
 	c.startRequest("PUT", key, c.access.PutQuery)
-	b := append(c.out, "Content-Type: application/octet-stream\r\n"...)
-	if len(vclock) > 0 {
-		b = append(append(append(b, "X-Riak-Vclock: "...), vclock...), "\r\n"...)
+	if len(vclock) > 0 && !c.access.Linearizable {
+		c.out = append(append(append(c.out, "X-Riak-Vclock: "...), vclock...), "\r\n"...)
 	}
+	return c.sendValue(value)
+}
+
+// sendValue completes the request in c.out with a value, and sends it.
+func (c *Client) sendValue(value []byte) error {
+	b := append(c.out, "Content-Type: application/octet-stream\r\n"...)
 	b = append(strconv.AppendInt(append(b, "Content-Length: "...), int64(len(value)), 10), "\r\n\r\n"...)
 	c.out = append(b, value...) // Copying the value is cheaper than a vectored write.
 	return c.roundTrip()
@@ -167,6 +185,9 @@ func (c *Client) startRequest(method, key, query string) {
 	c.out = append(append(append(b, " HTTP/1.1\r\nHost: "...), c.access.Targets[c.target]...), "\r\n"...)
 	if c.access.Token != "" {
 		c.out = append(append(append(c.out, "Authorization: Bearer "...), c.access.Token...), "\r\n"...)
+	}
+	if c.key = key; c.access.Session {
+		c.out = append(append(append(c.out, "X-Cartwheel-Session: "...), cmp.Or(c.sessionTokens[key], "new")...), "\r\n"...)
 	}
 }
 
@@ -201,18 +222,22 @@ func (c *Client) roundTrip() error {
 		return err
 	case !c.fromStore && (status < 300 || status == http.StatusNotFound):
 		return fmt.Errorf("%w: status %d has no receipt, so it does not come from a Cartwheel node", ErrMalformed, status)
-	case status == http.StatusNotFound:
-		return ErrNotFound
-	case status >= 300:
+	case status >= 300 && status != http.StatusNotFound:
 		return StatusError(status)
+	case c.access.Session:
+		err = c.continueSession()
 	}
-	return nil
+	if err == nil && status == http.StatusNotFound {
+		return ErrNotFound
+	}
+	return err
 }
 
 // readResponse reads one response into the client's buffers, sets c.fromStore and c.closing from
 // its headers, and returns its status code. The body may have a Content-Length or be chunked.
 func (c *Client) readResponse() (status int, err error) {
 	c.body, c.vclock, c.fromStore, c.closing = c.body[:0], c.vclock[:0], false, false
+	c.version, c.sessionToken = 0, c.sessionToken[:0]
 	line, err := c.readLine()
 	if err != nil {
 		return 0, err
@@ -245,6 +270,12 @@ func (c *Client) readResponse() (status int, err error) {
 			c.closing = equalFold(value, "close")
 		case equalFold(name, "x-riak-vclock"):
 			c.vclock, c.fromStore = append(c.vclock, value...), true
+		case equalFold(name, "x-cartwheel-session"):
+			c.sessionToken = append(c.sessionToken, value...)
+		case equalFold(name, "x-cartwheel-version"):
+			if c.version, err = strconv.ParseUint(string(value), 10, 64); err != nil {
+				return 0, fmt.Errorf("%w: version %.40q", ErrMalformed, value)
+			}
 		case equalFold(name, "x-cartwheel-receipt"), equalFold(name, "server") && bytes.Contains(value, []byte("WebMachine")):
 			c.fromStore = true
 		}

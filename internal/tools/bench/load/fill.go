@@ -55,7 +55,7 @@ func retryOperation(ctx context.Context, operate Operate, op workload.Op) error 
 		err := operate(ctx, op)
 		status, responded := errors.AsType[StatusError](err)
 		switch {
-		case err == nil || responded && status != http.StatusServiceUnavailable && status != http.StatusTooManyRequests:
+		case err == nil || errors.Is(err, errNoSession) || responded && status != http.StatusServiceUnavailable && status != http.StatusTooManyRequests:
 			return err
 		case time.Since(start) > fillRetryTimeout:
 			return fmt.Errorf("gave up after %v: %w", fillRetryTimeout, err)

@@ -36,6 +36,10 @@ func Conclude(run *result.Run) *result.Conclusion {
 		c.Findings = append(c.Findings, newFinding("The cluster was degraded before the run, so these figures may mislead: %s. "+
 			"See \"cartwheel status\".", strings.TrimSuffix(truncate(problem, 200), ".")))
 	}
+	if comparesSteps(run) {
+		c.Findings = append(c.Findings, stepsFinding(run))
+		return c
+	}
 	if comparesLoads(run) {
 		c.Findings = append(c.Findings, ratioFinding(run))
 		return c

@@ -8,7 +8,9 @@ import (
 )
 
 // comparesLoads reports whether the cells of a run are different loads with the same N, R and W.
-func comparesLoads(run *result.Run) bool { return len(run.Cells) > 0 && run.Cells[0].Load != nil }
+func comparesLoads(run *result.Run) bool {
+	return len(run.Cells) > 0 && run.Cells[0].Load != nil && !comparesSteps(run)
+}
 
 // ratioFinding states the throughput of each load on a data type relative to its baseline.
 func ratioFinding(run *result.Run) result.Finding {
@@ -46,7 +48,7 @@ func describeValues(l result.Load) string {
 // loadFacts describes the load of each cell that has a load of its own.
 func loadFacts(cells []result.Cell) (list []fact) {
 	for i := range cells {
-		if l := cells[i].Load; l != nil {
+		if l := cells[i].Load; l != nil && cells[i].Consistency == "" {
 			list = append(list, fact{cellName(&cells[i]), pluralize(l.Keys, "key") + ", each with " + describeValues(*l)})
 		}
 	}

@@ -52,7 +52,7 @@ func HTML(w io.Writer, run *result.Run) error {
 		title += ": " + truncate(run.Load.Workload, 40)
 	}
 	page := map[string]any{
-		"Title": title, "ComparesLoads": comparesLoads(run),
+		"Title": title, "ComparesLoads": comparesLoads(run), "ComparesSteps": comparesSteps(run),
 		"Light": template.CSS(cssVariables(false)), "Dark": template.CSS(cssVariables(true)),
 		"Setting": describeSetup(run), "Conclusion": Conclude(run), "Summary": summaryTable(run), "Notes": summaryNotes(run),
 		"Faults": faultTable(run), "FaultNote": faultNote(run), "Sections": buildSections(run),

@@ -37,6 +37,9 @@ func summaryTable(run *result.Run) table {
 	if comparesLoads(run) {
 		t.Caption, t.Header[0] = "All loads", "load"
 	}
+	if comparesSteps(run) {
+		t.Caption, t.Header[0] = "All steps of consistency", "consistency"
+	}
 	separateKinds := operationKinds(run.Cells)
 	if len(separateKinds) < 2 || len(separateKinds) > maxKinds {
 		separateKinds = nil
@@ -124,6 +127,9 @@ func summaryNotes(run *result.Run) (list []string) {
 	if comparesLoads(run) {
 		l := run.Cells[0].Levels
 		list = append(list, "All loads ran with "+cellName(&result.Cell{Levels: l})+".")
+	}
+	if comparesSteps(run) {
+		list = append(list, stepsNote)
 	}
 	if hasFaults(run) {
 		list = append(list, "These figures were measured while no fault was in force.")

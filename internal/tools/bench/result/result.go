@@ -143,7 +143,9 @@ type Load struct {
 type Cell struct {
 	Name   string `json:"name"` // such as "N=3 R=2 W=2"
 	Levels Levels `json:"levels"`
-	Load   *Load  `json:"load,omitempty"` // set only if the cells of the run have different loads
+	Load   *Load  `json:"load,omitempty"` // set only if the cells of the run have different loads or buckets
+	// Consistency is eventual, session, quorum or linearizable in a run that compares these steps.
+	Consistency string `json:"consistency,omitempty"`
 	// EffectiveR and EffectiveW are the numbers of replicas that a read and a write wait for, with the bucket's defaults,
 	// pr, pw and dw taken into account. Overlap says whether their sum is greater than N.
 	EffectiveR int     `json:"effective_r"`

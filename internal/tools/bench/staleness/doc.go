@@ -18,6 +18,8 @@
 // counts how many versions each response misses, among those that were acknowledged before the read
 // started.
 //
+// With sessions, each read has the token of the latest acknowledged write of its key.
+//
 // Each value contains its version number. A missing key is stale. A failed request counts as
 // neither fresh nor stale. It is counted as an error under its status ("503"), or as "timeout",
 // "connection" or "malformed".
@@ -54,7 +56,8 @@
 // With R=1, the nodes may never read from each other. To obtain samples of remote reads, an extra
 // client reads a key of its own with r=all, about 200 times per second.
 //
-// The prediction is 1 if R+W>N. Otherwise it is -1 (unknown) if there are too few samples.
+// The prediction is 1 if R+W>N, and with sessions. Otherwise it is -1 (unknown) if there are too
+// few samples.
 //
 // # Limits
 //

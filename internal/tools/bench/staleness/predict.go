@@ -19,7 +19,7 @@ const (
 
 // predictor predicts the results of one phase with the PBS model. Its times are in microseconds.
 type predictor struct {
-	alwaysFresh bool            // R+W>N, so no model is needed
+	alwaysFresh bool            // R+W>N, or reads have the session tokens of the writes, so no model is needed
 	prediction  *pbs.Prediction // without client latency; nil if there are too few samples
 	clientRTT   float64         // round-trip time between client and node
 	model       pbs.Model       // includes client latency
@@ -30,7 +30,7 @@ type predictor struct {
 // latencies in s, and simulates it. It builds no model if R+W>N or if there are too few samples.
 // The package comment explains how the one-way latencies are derived.
 func (r *run) newPredictor(t *tally, s samples) (f predictor) {
-	if f.alwaysFresh = r.R+r.W > r.N; f.alwaysFresh || !s.hasEnough() {
+	if f.alwaysFresh = r.R+r.W > r.N || r.Session; f.alwaysFresh || !s.hasEnough() {
 		return f
 	}
 	half, localHalf := pbs.Half(pbs.Empirical(s.reads)), pbs.Half(pbs.Empirical(s.localReads))

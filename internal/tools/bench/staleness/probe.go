@@ -106,6 +106,7 @@ func (p *prober) writeAndRead(ctx context.Context, k *probedKey) error {
 		return err
 	}
 	p.writes++
+	p.reader.SetSessionToken(k.key, p.writer.SessionToken(k.key))
 	appendBounded(&p.puts, toMicros(acknowledged.Sub(start)))
 	if delay := p.nextDelay(); delay > 0 && !p.wait(delay-time.Since(acknowledged)) {
 		return ctx.Err()
@@ -165,6 +166,7 @@ func (r *run) measureVersions(ctx context.Context, d time.Duration) *tally {
 type writeLog struct {
 	sent         int64 // last version sent; used only by the writer
 	acknowledged atomic.Int64
+	sessionToken atomic.Value // a string that covers the acknowledged version, or "" without sessions
 
 	mu     sync.Mutex
 	failed []int64 // unacknowledged versions, ascending; errorPause limits the growth
@@ -195,6 +197,7 @@ func (p *prober) writeNextVersion(ctx context.Context, key string, s *writeLog) 
 		s.mu.Unlock()
 		return err
 	}
+	s.sessionToken.Store(p.writer.SessionToken(key))
 	s.acknowledged.Store(s.sent)
 	p.writes++
 	appendBounded(&p.puts, toMicros(time.Since(start)))
@@ -209,6 +212,8 @@ func (p *prober) readAndCountMissed(ctx context.Context, key string, s *writeLog
 		p.wait(time.Millisecond)
 		return nil
 	}
+	token, _ := s.sessionToken.Load().(string)
+	p.reader.SetSessionToken(key, token)
 	seen, err := p.readVersion(ctx, key, nil)
 	if err == nil {
 		p.missed[min(s.countMissed(seen, acknowledged), maxK+1)]++
