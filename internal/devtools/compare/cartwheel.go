@@ -31,7 +31,7 @@ func cartwheelSystem(name string, n cartwheelConfig) *system {
 	if n.durability != "fsync" {
 		acked = "in the page cache of 2 of 3 replicas, so a power cut can lose it"
 	}
-	return &system{
+	s := &system{
 		name: name, source: cartwheelSource, measureTail: name == "cartwheel", measureLargeData: n.durability == "fsync" && !n.goClient,
 		setting: "3 nodes, N=3, durability=" + n.durability + ", memory=" + n.memory + ", bucket with allow_mult=false; " + clients,
 		ops: []op{
@@ -43,6 +43,13 @@ func cartwheelSystem(name string, n cartwheelConfig) *system {
 		},
 		start: n.start,
 	}
+	if n.durability == "fsync" && n.memory == sharedMemory {
+		const written = "linearizable per key: accepted and fsynced by 2 of 3 replicas; no leader"
+		s.ops = append(s.ops, op{compareAndSet, "PUT If-Match", written}, op{create, "PUT If-None-Match", written},
+			op{getLinearizable, "GET linearizable", "linearizable per key: 2 of 3 replicas have the same version"},
+			op{putOneKey, "PUT, one key", written})
+	}
+	return s
 }
 
 // start launches three nodes, configures the benchmark's bucket, and sets the cluster's
@@ -94,6 +101,14 @@ func (n cartwheelConfig) start(ctx context.Context, c *cluster) error {
 	c.putMany = func(ctx context.Context, values map[string][]byte) error {
 		return putBatch(ctx, shared, bucket, values)
 	}
+	c.connectRegisters = func(ctx context.Context, i int) (registers, error) {
+		if n.goClient {
+			return goClientRegisters{shared, client.Bucket{Type: load.ConsistentType, Name: bucket.Name}}, nil
+		}
+		one := load.Access{Targets: web, Bucket: bucket.Name, Timeout: requestTimeout, Linearizable: true,
+			GetQuery: load.LinearizableQuery, PutQuery: load.LinearizableQuery}.Client(i)
+		return httpRegisters{one}, one.Connect(ctx)
+	}
 	if !n.goClient {
 		c.configureLoad = func(l *load.Config, op string) {
 			l.Access = load.Access{Targets: web, Bucket: bucket.Name, PutQuery: "w=2",
@@ -132,4 +147,49 @@ func putBatch(ctx context.Context, to *client.Client, bucket client.Bucket, valu
 		}
 	}
 	return err
+}
+
+// httpRegisters uses Cartwheel's linearizable keys over a plain HTTP/1.1 connection.
+type httpRegisters struct{ *load.Client }
+
+func (r httpRegisters) get(ctx context.Context, key string) (uint64, error) {
+	_, _, err := r.Get(ctx, key)
+	return r.Version(), err
+}
+
+func (r httpRegisters) put(ctx context.Context, key string, value []byte) (uint64, error) {
+	err := r.Put(ctx, key, value, nil)
+	return r.Version(), err
+}
+
+func (r httpRegisters) putIf(ctx context.Context, key string, value []byte, version uint64) (uint64, error) {
+	err := r.PutIf(ctx, key, value, version)
+	return r.Version(), err
+}
+
+// goClientRegisters uses Cartwheel's linearizable keys through its Go client.
+type goClientRegisters struct {
+	*client.Client
+	bucket client.Bucket
+}
+
+func (r goClientRegisters) get(ctx context.Context, key string) (uint64, error) {
+	return versionOf(r.Get(ctx, r.bucket.Key(key), client.GetOptions{Quorum: client.Quorum{Consistency: client.ConsistencyLinearizable}}))
+}
+
+func (r goClientRegisters) put(ctx context.Context, key string, value []byte) (uint64, error) {
+	options := client.PutOptions{Quorum: client.Quorum{Consistency: client.ConsistencyLinearizable}}
+	return versionOf(r.Put(ctx, r.bucket.Key(key), client.Value{Body: value}, options))
+}
+
+func (r goClientRegisters) putIf(ctx context.Context, key string, value []byte, version uint64) (uint64, error) {
+	options := client.PutOptions{Conditions: client.Conditions{IfVersion: version, IfAbsent: version == 0}}
+	return versionOf(r.Put(ctx, r.bucket.Key(key), client.Value{Body: value}, options))
+}
+
+func versionOf(obj *client.Object, err error) (uint64, error) {
+	if err != nil {
+		return 0, err
+	}
+	return obj.Version, nil
 }

@@ -56,7 +56,7 @@ func (p *plan) runSession(ctx context.Context, v session, report *Report) {
 		c, err := s.startCluster(ctx, filepath.Join(dir, s.name))
 		defer func() { failed("stop "+s.name, c.close()) }()
 		report.Systems[slices.Index(p.systems, s)].Commands = c.commands
-		if !failed("start "+s.name, err) && !failed("fill "+s.name, p.fillOneByOne(ctx, c, p.keys)) {
+		if !failed("start "+s.name, err) && (p.linearizableOnly || !failed("fill "+s.name, p.fillOneByOne(ctx, c, p.keys))) {
 			healthy[s], c.storedKeys = c, p.keys
 		}
 	}
@@ -86,6 +86,11 @@ func (p *plan) runTrial(ctx context.Context, c *cluster, s trial) (Sample, error
 		}
 		c.storedKeys = s.keys
 	}
+	if slices.Contains(linearizableOps(), s.name) && c.versions == nil {
+		if err := p.fillRegisters(ctx, c); err != nil {
+			return Sample{}, fmt.Errorf("write the linearizable keys: %w", err)
+		}
+	}
 	sample, err := p.measureTrial(ctx, c, s, spreadOf(c.rates[s.name]).Median/2)
 	if s.phase == phaseMax {
 		c.rates[s.name] = append(c.rates[s.name], sample.Rate)
@@ -96,9 +101,9 @@ func (p *plan) runTrial(ctx context.Context, c *cluster, s trial) (Sample, error
 // loadConfig returns the load generator's configuration for running one operation on uniformly
 // chosen keys of the cluster.
 func (p *plan) loadConfig(c *cluster, op string, keys int) (l load.Config, err error) {
-	kind := "get"
-	if op == put {
-		kind = put
+	kind := put
+	if op == getQuorum || op == getOne || op == getLinearizable {
+		kind = "get"
 	}
 	l = load.Config{Clients: p.clients, Sizes: workload.Sizes{Min: p.valueBytes, Max: p.valueBytes}, Seed: p.seed,
 		WarmUp: p.warmUp, Interval: time.Second}
@@ -106,7 +111,11 @@ func (p *plan) loadConfig(c *cluster, op string, keys int) (l load.Config, err e
 	if err == nil {
 		l.Keys, err = workload.ParseKeys(workload.Uniform, int64(keys))
 	}
-	c.configureLoad(&l, op)
+	if slices.Contains(linearizableOps(), op) {
+		p.configureRegisterLoad(&l, c, op)
+	} else {
+		c.configureLoad(&l, op)
+	}
 	l.Timeout = requestTimeout
 	return l, err
 }

@@ -97,7 +97,7 @@ func TestComparison(t *testing.T) {
 		}
 	}
 	for _, s := range r.Systems {
-		want := map[string]int{"cartwheel": 7, "cartwheel-go": 3, "cartwheel-os": 3, "etcd": 5, "etcd-shared": 7, "redis": 4, "floor-versions": 4}[s.Name]
+		want := map[string]int{"cartwheel": 11, "cartwheel-go": 7, "cartwheel-os": 3, "etcd": 5, "etcd-shared": 11, "redis": 4, "floor-versions": 4}[s.Name]
 		if samples[s.Name] != want || len(s.Commands) != 3 || s.Version == "" {
 			t.Errorf("%+v has %d samples, want %d", s, samples[s.Name], want)
 		}
@@ -172,6 +172,21 @@ func TestServerProcesses(t *testing.T) {
 	}
 	if p.stop(50 * time.Millisecond); p.ExitStatus() != "signal: killed" {
 		t.Errorf("the server exited with %s", p.ExitStatus())
+	}
+}
+
+func TestLinearizableFlagSelectsItsOperations(t *testing.T) {
+	o, err := parseFlags([]string{"--rounds", "2", "--linearizable"}, &bytes.Buffer{})
+	if err != nil || o.rounds != 2 || o.trials != 3 || o.systemNames != linearizableSystems {
+		t.Fatalf("%+v, %v", o, err)
+	}
+	o.systems = allSystems()
+	rows := o.emptyRows()
+	if len(rows) != 12 || slices.ContainsFunc(rows, func(r Row) bool { return !slices.Contains(linearizableOps(), r.Op) }) {
+		t.Errorf("the rows are %+v", rows)
+	}
+	if _, err := (&options{plan: plan{linearizableOnly: true}, systemNames: "redis"}).selectSystems(t.Context()); err == nil {
+		t.Error("a system without linearizable operations was accepted")
 	}
 }
 

@@ -13,6 +13,9 @@
 // increasing numbers of keys. The load generator runs in this process, so its CPU time is reported
 // separately from the servers'.
 //
+// Each round ends with the linearizable operations of Cartwheel and etcd: compare-and-set, creates,
+// reads, and writes of all clients to one key. With --linearizable, only these are measured.
+//
 // The report gives the median, minimum and maximum over the trials, and computes ratios between
 // trials that ran close together. It also states each system's guarantees, without which the
 // figures cannot be compared, and the command lines of the servers, which otherwise use their

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"net/http"
 	"strings"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -21,15 +22,22 @@ func etcdSystem(name string, shared bool) *system {
 	if shared {
 		clients = "its Go client, one connection per member, shared by the clients and used equally"
 	}
-	return &system{
+	const written = "fsynced in the raft log of 2 of 3 members and applied; linearizable, one order for all keys; needs a leader"
+	const confirmed = "linearizable: a majority has confirmed that nothing newer is committed"
+	s := &system{
 		name: name, program: "etcd", debianPackage: "etcd-server", measureTail: true, measureLargeData: shared, setting: "3 members; " + clients,
 		ops: []op{
-			{put, "put", "fsynced in the raft log of 2 of 3 members and applied; linearizable, one order for all keys; needs a leader"},
-			{getQuorum, "get (linearizable)", "linearizable: a majority has confirmed that nothing newer is committed"},
+			{put, "put", written},
+			{getQuorum, "get (linearizable)", confirmed},
 			{getOne, "get (serializable)", "reads from one member, so the value may be stale"},
 		},
 		start: func(ctx context.Context, c *cluster) error { return startEtcd(ctx, c, shared) },
 	}
+	if shared {
+		s.ops = append(s.ops, op{compareAndSet, "txn on mod revision", written}, op{create, "txn on create revision", written},
+			op{getLinearizable, "range (linearizable)", confirmed}, op{putOneKey, "put, one key", written})
+	}
+	return s
 }
 
 // dialEtcd gives etcd's client the same optimized sockets that the load generator uses for
@@ -95,6 +103,9 @@ func startEtcd(ctx context.Context, c *cluster, shared bool) error {
 		_, err := opened[0].Txn(ctx).Then(ops...).Commit()
 		return err
 	}
+	if shared {
+		c.connectRegisters = func(_ context.Context, i int) (registers, error) { return etcdRegisters{opened[i%len(web)]}, nil }
+	}
 	c.configureLoad = func(l *load.Config, op string) {
 		clients := make([]*clientv3.Client, l.Clients)
 		var failed error
@@ -122,4 +133,41 @@ func startEtcd(ctx context.Context, c *cluster, shared bool) error {
 		}
 	}
 	return nil
+}
+
+// etcdRegisters uses the modification revision of a key as its version.
+type etcdRegisters struct{ clientv3.KV }
+
+func (r etcdRegisters) get(ctx context.Context, key string) (uint64, error) {
+	found, err := r.Get(ctx, key)
+	if err != nil {
+		return 0, err
+	}
+	if len(found.Kvs) != 1 {
+		return 0, load.ErrNotFound
+	}
+	return uint64(found.Kvs[0].ModRevision), nil
+}
+
+func (r etcdRegisters) put(ctx context.Context, key string, value []byte) (uint64, error) {
+	written, err := r.Put(ctx, key, string(value))
+	if err != nil {
+		return 0, err
+	}
+	return uint64(written.Header.Revision), nil
+}
+
+func (r etcdRegisters) putIf(ctx context.Context, key string, value []byte, version uint64) (uint64, error) {
+	revision := clientv3.ModRevision(key)
+	if version == 0 {
+		revision = clientv3.CreateRevision(key)
+	}
+	written, err := r.Txn(ctx).If(clientv3.Compare(revision, "=", int64(version))).Then(clientv3.OpPut(key, string(value))).Commit()
+	if err != nil {
+		return 0, err
+	}
+	if !written.Succeeded {
+		return 0, load.StatusError(http.StatusPreconditionFailed)
+	}
+	return uint64(written.Header.Revision), nil
 }

@@ -41,6 +41,8 @@ func parseFlags(args []string, stderr io.Writer) (*options, error) {
 	f := flag.NewFlagSet("peers", flag.ContinueOnError)
 	f.SetOutput(stderr)
 	f.StringVar(&o.systemNames, "systems", strings.Join(systemNames(allSystems()), ","), "the systems to measure, separated by commas")
+	f.BoolVar(&o.linearizableOnly, "linearizable", false, "measure only the linearizable operations, by default with --systems "+
+		linearizableSystems+" --rounds 3 --turns 3")
 	f.StringVar(&o.cartwheel, "cartwheel", "", "Cartwheel's binary (default: build it from this source)")
 	f.IntVar(&o.clients, "clients", 64, "clients, each with one request outstanding")
 	f.IntVar(&o.keys, "keys", 10_000, "keys, drawn uniformly")
@@ -57,6 +59,12 @@ func parseFlags(args []string, stderr io.Writer) (*options, error) {
 	f.StringVar(&o.markdown, "markdown", "", "file for the table as markdown")
 	if err := f.Parse(args); err != nil {
 		return nil, err
+	}
+	if o.linearizableOnly {
+		o.systemNames, o.rounds, o.trials = linearizableSystems, 3, 3
+		if err := f.Parse(args); err != nil { // Explicit flags replace these defaults.
+			return nil, err
+		}
 	}
 	if f.NArg() > 0 {
 		return nil, fmt.Errorf("unexpected argument %q: this command accepts only flags", f.Arg(0))
@@ -162,6 +170,9 @@ func (o *options) selectSystems(ctx context.Context) (missing []string, err erro
 	}
 	for _, name := range wanted {
 		s := known[slices.Index(systemNames(known), name)]
+		if o.linearizableOnly && !slices.ContainsFunc(s.ops, func(o op) bool { return o.name == compareAndSet }) {
+			return nil, fmt.Errorf("--linearizable cannot measure %s: choose from %s", name, linearizableSystems)
+		}
 		if err := o.locateProgram(ctx, s); err != nil {
 			missing = append(missing, name+": "+err.Error())
 			fmt.Fprintln(o.log, missing[len(missing)-1])

@@ -11,19 +11,20 @@ import (
 
 // plan describes the systems, the load and the schedule of a comparison.
 type plan struct {
-	systems         []*system
-	clients         int
-	keys            int
-	largerKeyCounts []int // the additional numbers of keys to measure, ascending
-	valueBytes      int
-	warmUp          time.Duration
-	trialDuration   time.Duration
-	tailDuration    time.Duration // 0 skips the tail phase
-	rounds          int
-	trials          int    // per operation and round
-	dir             string // the parent of the systems' data directories
-	seed            uint64
-	log             io.Writer // receives one progress line per trial
+	systems          []*system
+	clients          int
+	keys             int
+	largerKeyCounts  []int // the additional numbers of keys to measure, ascending
+	valueBytes       int
+	warmUp           time.Duration
+	trialDuration    time.Duration
+	tailDuration     time.Duration // 0 skips the tail phase
+	linearizableOnly bool          // skips all other operations
+	rounds           int
+	trials           int    // per operation and round
+	dir              string // the parent of the systems' data directories
+	seed             uint64
+	log              io.Writer // receives one progress line per trial
 }
 
 // session is a set of clusters that run at the same time, and the trials to run on them.
@@ -53,7 +54,7 @@ func (p *plan) sessions() (all []session) {
 		all = append(all, session{fmt.Sprint("round", round+1), p.systems, p.roundTrials(round)})
 	}
 	for _, s := range p.systems {
-		if s.measureLargeData && len(p.largerKeyCounts) > 0 {
+		if s.measureLargeData && len(p.largerKeyCounts) > 0 && !p.linearizableOnly {
 			all = append(all, session{"grown", []*system{s}, p.largeDataTrials(s)})
 		}
 	}
@@ -73,15 +74,21 @@ func (p *plan) roundTrials(round int) (all []trial) {
 			}
 		}
 	}
-	for _, name := range []string{put, getQuorum, getOne} {
-		for turn := range p.trials {
-			add(name, phaseMax, p.trialDuration, turn)
+	addAtHighestRate := func(names ...string) {
+		for _, name := range names {
+			for turn := range p.trials {
+				add(name, phaseMax, p.trialDuration, turn)
+			}
 		}
 	}
-	if p.tailDuration > 0 {
+	if !p.linearizableOnly {
+		addAtHighestRate(put, getQuorum, getOne)
+	}
+	if p.tailDuration > 0 && !p.linearizableOnly {
 		add(put, phaseTail, p.tailDuration, 0)
 		add(getQuorum, phaseTail, p.tailDuration, 0)
 	}
+	addAtHighestRate(linearizableOps()...)
 	return all
 }
 
@@ -123,7 +130,7 @@ func (p *plan) emptyRows() (all []Row) {
 			}
 		}
 	}
-	phases, ops := []string{phaseMax, phaseTail, phaseGrown}, []string{put, getQuorum, getOne}
+	phases, ops := []string{phaseMax, phaseTail, phaseGrown}, append([]string{put, getQuorum, getOne}, linearizableOps()...)
 	systems := systemNames(p.systems)
 	slices.SortFunc(all, func(a, b Row) int {
 		return cmp.Or(slices.Index(phases, a.Phase)-slices.Index(phases, b.Phase), slices.Index(ops, a.Op)-slices.Index(ops, b.Op), a.Keys-b.Keys,

@@ -25,11 +25,17 @@ const (
 	put       = "put"
 	getQuorum = "get-quorum" // the most consistent read that the store offers
 	getOne    = "get-one"    // a read from a single replica
+
+	// The following operations are linearizable in every system that has them.
+	compareAndSet   = "cas"    // a write on the version of the client's previous write
+	create          = "create" // a write of a new key, on the condition that it has no value
+	getLinearizable = "get-linearizable"
+	putOneKey       = "put-one-key" // all clients overwrite the same key
 )
 
 // op is an operation of a system at one consistency level.
 type op struct {
-	name      string // put, getQuorum or getOne; operations with the same name are compared
+	name      string // one of the names above; operations with the same name are compared
 	label     string // the system's own name for the operation
 	guarantee string // what a successful response guarantees
 }
@@ -69,10 +75,14 @@ type cluster struct {
 	servers       []*server
 	configureLoad func(l *load.Config, op string)                           // directs a load to these servers
 	putMany       func(ctx context.Context, values map[string][]byte) error // nil if the system has no bulk load
-	closers       []func() error
-	storedKeys    int
-	rates         map[string][]float64  // the closed-loop rates measured so far, by operation
-	firstErr      atomic.Pointer[error] // the first failed operation since takeFirstError
+	// connectRegisters returns the i-th client for linearizable keys. It is nil if the system has none.
+	connectRegisters func(ctx context.Context, i int) (registers, error)
+	versions         []uint64 // of the linearizable keys; nil until they are written
+	createdKeys      atomic.Int64
+	closers          []func() error
+	storedKeys       int
+	rates            map[string][]float64  // the closed-loop rates measured so far, by operation
+	firstErr         atomic.Pointer[error] // the first failed operation since takeFirstError
 }
 
 const (
