@@ -44,7 +44,7 @@ test-plain: deps ## run a plain "go test ./..." without the Badger patches (PLAI
 	@.ci/test plain
 test-patches: ## check that the test of each Badger patch fails without that patch
 	@.ci/test patches
-sim: ## replay one simulated history (SEED=n), or run new ones (HISTORIES=n)
+sim: ## replay one simulated history (SEED=n), or run new ones (HISTORIES=n); WORKLOAD=linearizable runs only those keys
 	@.ci/test sim
 
 bench: build ## measure every R and W on three local nodes, in about 4 minutes (ARGS='--latency regions')

@@ -164,6 +164,9 @@ func (n *Node) Self() cluster.Node { return n.self }
 // Coordinator returns the coordinator of reads and writes.
 func (n *Node) Coordinator() *quorum.Coordinator { return n.coordinator }
 
+// Linearizable returns the service for linearizable keys.
+func (n *Node) Linearizable() *cas.Service { return n.linearizable }
+
 // Lister returns the service that lists the keys and buckets of the whole cluster.
 func (n *Node) Lister() listing.Lister { return n.lists }
 

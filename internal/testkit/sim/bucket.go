@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 )
@@ -41,6 +42,22 @@ func (c *Cluster) createBucket() bool {
 		}
 		return true
 	})
+}
+
+// createBucketType creates a bucket type with the given request body, and waits until every node
+// has it. It returns false if it has failed the test.
+func (c *Cluster) createBucketType(name, body string) bool {
+	path := "/types/" + name + "/props"
+	created := func() bool {
+		status, _ := c.sendRequest(0, http.MethodPut, path, body)
+		return status == http.StatusNoContent
+	}
+	isMissingOn := func(i int) bool {
+		status, _ := c.sendRequest(i, http.MethodGet, path, "")
+		return status != http.StatusOK
+	}
+	return c.waitFor("the creation of "+path, created) &&
+		c.waitFor("all nodes to have "+path, func() bool { return !slices.ContainsFunc(c.activeMachines(), isMissingOn) })
 }
 
 // errPropsRejected means that a node has definitely rejected a change of bucket properties.

@@ -153,7 +153,7 @@ func TestCheckDotsFindsReusedDotsAndUnknownValues(t *testing.T) {
 func TestPlanIsDeterministic(t *testing.T) {
 	seen := map[int]int{}
 	for seed := range uint64(200) {
-		p, again := newPlan(seed, rand.New(rand.NewPCG(seed, 0))), newPlan(seed, rand.New(rand.NewPCG(seed, 0)))
+		p, again := newPlan(seed, Ordinary, rand.New(rand.NewPCG(seed, 0))), newPlan(seed, Ordinary, rand.New(rand.NewPCG(seed, 0)))
 		if p != again {
 			t.Fatalf("seed %d: %v and %v", seed, p, again)
 		}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"net/http"
 	"slices"
 	"time"
 
@@ -50,17 +49,7 @@ func bucketTypeOf(t crdt.Type) string { return t.String() + "s" }
 // them. It returns false if it has failed the test.
 func (c *Cluster) createTypedBuckets() bool {
 	for _, t := range []crdt.Type{crdt.Counter, crdt.Set, crdt.Map} {
-		path, body := "/types/"+bucketTypeOf(t)+"/props", fmt.Sprintf(`{"props":{"datatype":"%v","n_val":%d}}`, t, c.plan.nval)
-		created := func() bool {
-			status, _ := c.sendRequest(0, http.MethodPut, path, body)
-			return status == http.StatusNoContent
-		}
-		isMissingOn := func(i int) bool {
-			status, _ := c.sendRequest(i, http.MethodGet, path, "")
-			return status != http.StatusOK
-		}
-		if !c.waitFor("the creation of "+path, created) ||
-			!c.waitFor("all nodes to have "+path, func() bool { return !slices.ContainsFunc(c.activeMachines(), isMissingOn) }) {
+		if !c.createBucketType(bucketTypeOf(t), fmt.Sprintf(`{"props":{"datatype":"%v","n_val":%d}}`, t, c.plan.nval)) {
 			return false
 		}
 	}

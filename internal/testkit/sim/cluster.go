@@ -48,13 +48,14 @@ type machine struct {
 
 // Cluster is a set of simulated machines on one in-memory network.
 type Cluster struct {
-	t        testing.TB
-	net      *memnet.Net
-	machines []*machine
-	plan     plan
-	dataRoot string
-	log      *slog.Logger
-	http     *http.Client
+	t         testing.TB
+	net       *memnet.Net
+	machines  []*machine
+	plan      plan
+	dataRoot  string
+	log       *slog.Logger
+	http      *http.Client
+	registers *registers
 
 	mu             sync.Mutex  // guards the following fields
 	stoppedStats   RepairStats // summed over the nodes that were stopped
@@ -69,7 +70,7 @@ type Cluster struct {
 func newCluster(t testing.TB, p plan, rng *rand.Rand, log *slog.Logger) *Cluster {
 	c := &Cluster{t: t, plan: p, dataRoot: t.TempDir(), log: log, retired: map[string]bool{},
 		net: memnet.New(memnet.Config{Seed: rng.Uint64(), Link: healthyLink})}
-	c.http = c.newHTTPClient()
+	c.http, c.registers = c.newHTTPClient(), newRegisters(c)
 	for i := range p.nodes + p.spare {
 		name := fmt.Sprintf("n%d", i+1)
 		c.machines = append(c.machines, &machine{

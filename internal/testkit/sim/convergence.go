@@ -16,12 +16,14 @@ type RepairStats struct {
 	Hints               uint64 // writes sent to fallback nodes because an owner was down
 	ReadRepairs         uint64 // objects that reads sent to stale replicas
 	Reaped, Quarantined uint64 // numbers of records
+	RefusedRounds       uint64 // rounds for linearizable keys that have lost against a later round
 }
 
 func (w *RepairStats) add(v RepairStats) {
 	w.Hints += v.Hints
 	w.ReadRepairs += v.ReadRepairs
 	w.Reaped += v.Reaped
+	w.RefusedRounds += v.RefusedRounds
 	w.Quarantined += v.Quarantined
 }
 
@@ -110,6 +112,11 @@ func (c *Cluster) readIfConverged(h *History) (_ map[ring.Key]vclock.Object, rea
 	}
 	n, _ := c.runningNode(c.activeMachines()[0])
 	final := map[ring.Key]vclock.Object{}
+	if reason := c.registers.findDivergence(false); reason != "" {
+		return nil, reason
+	} else if c.plan.workload == Linearizable {
+		return final, ""
+	}
 	for _, key := range allKeys() {
 		o, reason := c.readOwners(n, key, func(o vclock.Object) { h.checkDots(key, withHistoryIDs(key, o)) })
 		if reason != "" {

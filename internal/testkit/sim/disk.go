@@ -106,10 +106,17 @@ func (d *disk) failNext(how commitFailure) {
 
 // clock is a machine's wall clock, which is the bubble's time plus an offset. It is safe for
 // concurrent use.
-type clock struct{ offset atomic.Int64 }
+type clock struct {
+	offset atomic.Int64 // the injected skew
+	leap   atomic.Int64 // the same on all machines; see leapClocks
+}
+
+const maxClockSkew = 24 * time.Hour
 
 // now returns the machine's wall-clock time, including its injected skew.
-func (c *clock) now() time.Time { return time.Now().Add(time.Duration(c.offset.Load())) }
+func (c *clock) now() time.Time {
+	return time.Now().Add(time.Duration(c.offset.Load() + c.leap.Load()))
+}
 
 // hangFor makes the next commit take the given time.
 func (d *disk) hangFor(duration time.Duration) {

@@ -125,7 +125,7 @@ func (m *machine) mayExit() bool {
 // skewClock sets the wall clock of a random machine up to a day ahead or behind.
 func (x *nemesis) skewClock() bool {
 	m := x.c.machines[x.rng.IntN(len(x.c.machines))]
-	jump := time.Duration(x.rng.Int64N(int64(48*time.Hour))) - 24*time.Hour
+	jump := time.Duration(x.rng.Int64N(int64(2*maxClockSkew))) - maxClockSkew
 	x.log("the clock of %s is now off by %v", m.host, jump)
 	m.clock.offset.Store(int64(jump))
 	return true
@@ -229,6 +229,9 @@ func (x *nemesis) loseDataWithOthersUp() bool {
 // readAllKeysVia reads every client key with a majority of its owners, once through each of the
 // given machines, and records the reads in the history.
 func (x *nemesis) readAllKeysVia(machineIndices ...int) {
+	if x.c.registers.readAllVia(machineIndices...); x.plan.workload == Linearizable {
+		return
+	}
 	reader := &kvClient{c: x.c, h: x.h, name: "the nemesis", lastReads: map[ring.Key]readResult{}}
 	o := quorum.Options{N: x.plan.nval, R: quorum.LevelQuorum, PR: quorum.LevelQuorum, NotFoundOK: true,
 		Timeout: 2 * time.Second, Lossy: x.plan.lastWriteWins}

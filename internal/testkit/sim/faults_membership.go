@@ -101,6 +101,9 @@ func (x *nemesis) pollStaticKeys(until time.Time) {
 // the history. All owners have these keys, so History.Check later requires every successful read to
 // find them.
 func (x *nemesis) readStaticKeys(via int) {
+	if x.plan.workload == Linearizable {
+		return
+	}
 	reader := &kvClient{c: x.c, h: x.h, name: "the static key reader", lastReads: map[ring.Key]readResult{}}
 	for _, name := range staticKeyNames() {
 		reader.readVia(via, staticKey(name), quorum.Options{N: staticNVal, R: 1, PR: 1, NotFoundOK: true,

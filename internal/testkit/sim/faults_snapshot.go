@@ -37,6 +37,13 @@ func (x *nemesis) restoreOldSnapshot() bool {
 	if x.plan.reaps {
 		withObjects, snapshotAge = true, snapshotAge+8*time.Second // allow for several rounds of reaping
 	}
+	// A node cannot notice that its whole directory is old, which exempts the linearizable keys. If
+	// they are the only workload, most restores therefore replace only a part of the directory.
+	onlyObjects := changing
+	if x.plan.workload == Linearizable && !changing && withObjects && rng.IntN(8) > 0 {
+		withObjects = rng.IntN(2) == 0
+		onlyObjects = withObjects
+	}
 	x.log("take a snapshot of %s, to be restored in %v (with objects: %v)", m.host, snapshotAge, withObjects)
 	x.wg.Go(func() {
 		defer x.releaseMachine(i)
@@ -51,7 +58,7 @@ func (x *nemesis) restoreOldSnapshot() bool {
 		}
 		x.c.startNode(i)
 		time.Sleep(snapshotAge)
-		if x.plan.reaps && !changing && rng.IntN(3) == 0 {
+		if x.plan.reaps && withObjects && !onlyObjects && rng.IntN(3) == 0 {
 			x.runClone(i, backup, rng)
 			return
 		}
@@ -59,9 +66,12 @@ func (x *nemesis) restoreOldSnapshot() bool {
 		x.h.recordLoss(loss{})
 		// Keep the metadata files, because a member that forgets its Paxos votes may block
 		// membership changes.
-		if changing {
+		if onlyObjects {
 			err = replaceObjects(m.dir, backup)
 		} else {
+			if withObjects {
+				x.c.registers.exempt(exemptOldDirectory)
+			}
 			err = x.c.replaceDir(m, backup, withObjects)
 		}
 		if err != nil {
@@ -81,6 +91,7 @@ func (x *nemesis) restoreOldSnapshot() bool {
 func (x *nemesis) runClone(i int, dir string, rng *rand.Rand) {
 	x.log("%s and a clone of it run at the same time", x.c.machines[i].host)
 	x.countFault("clone")
+	x.c.registers.exempt(exemptOldDirectory)
 	x.h.recordLoss(loss{ongoing: true})
 	x.h.recordStaleStore()
 	ctx, stop := context.WithTimeout(context.Background(), 5*time.Second)

@@ -11,9 +11,21 @@ import (
 	"cartwheel/vclock"
 )
 
+// Workload selects the clients of a history.
+type Workload string
+
+const (
+	// Ordinary leaves out the linearizable keys. Creating their type changes the ring version, so the
+	// regression seeds that predate them need this workload.
+	Ordinary     Workload = "ordinary"
+	Linearizable Workload = "linearizable" // only linearizable keys, which is much cheaper than Mixed
+	Mixed        Workload = "mixed"
+)
+
 // plan holds the parameters of a history, which its seed determines before the history starts.
 type plan struct {
 	seed             uint64
+	workload         Workload
 	nodes            int           // the number of nodes that bootstrap the cluster
 	spare            int           // extra machines for membership changes; 0 means no changes
 	rounds           int           // each round runs faults and load, and then waits for convergence
@@ -40,8 +52,8 @@ const (
 )
 
 // newPlan returns the plan for a seed. rng must be derived from that seed.
-func newPlan(seed uint64, rng *rand.Rand) plan {
-	p := plan{seed: seed, nodes: []int{3, 3, 4, 5, 5, 5}[rng.IntN(6)], rounds: 1, roundDuration: 25 * time.Second, maxThinkMillis: 200}
+func newPlan(seed uint64, workload Workload, rng *rand.Rand) plan {
+	p := plan{seed: seed, workload: workload, nodes: []int{3, 3, 4, 5, 5, 5}[rng.IntN(6)], rounds: 1, roundDuration: 25 * time.Second, maxThinkMillis: 200}
 	switch rng.IntN(8) {
 	case 0:
 		p.roundDuration, p.maxThinkMillis = 90*time.Second, 600
@@ -63,7 +75,8 @@ func newPlan(seed uint64, rng *rand.Rand) plan {
 		// cache, or there is no other replica.
 		p.allowDataLoss = p.osDurabilityMask == 0 && min(p.nodes, p.nval) > 1
 	}
-	p.dataTypes = seed >= firstReapingSeed
+	p.dataTypes = seed >= firstReapingSeed && workload != Linearizable
+	p.newBuckets = p.newBuckets && workload != Linearizable
 	if seed >= firstReapingSeed && seed%2 == 1 {
 		p.reaps, p.roundDuration, p.maxThinkMillis = true, p.roundDuration+5*time.Second, 2*p.maxThinkMillis+400
 	}
@@ -157,7 +170,7 @@ func (p plan) durabilityOf(machine int) storage.Durability {
 }
 
 func (p plan) String() string {
-	text := fmt.Sprintf("seed %d, %d nodes, %d x %v", p.seed, p.nodes, p.rounds, p.roundDuration)
+	text := fmt.Sprintf("seed %d, %s workload, %d nodes, %d x %v", p.seed, p.workload, p.nodes, p.rounds, p.roundDuration)
 	if p.spare > 0 {
 		text += fmt.Sprintf(", %d spare machines", p.spare)
 	}

@@ -82,6 +82,7 @@ func (x *nemesis) allowReaping() {
 	time.Sleep(x.randomDuration(4))
 	x.healLinks()
 	x.c.resetClocks()
+	x.c.registers.allowReaping()
 	time.Sleep(x.randomDuration(4))
 	x.injectFrom(reapingFaults)
 	time.Sleep(x.randomDuration(6))

@@ -55,11 +55,16 @@ type recovery struct {
 // runRecovery runs the recovery history for a seed: it starts a cluster, runs scenariosPerRun
 // random failure scenarios that an operator handles, and checks the data after each. Violations
 // fail the test. The caller must be in a synctest bubble.
-func runRecovery(t *testing.T, seed uint64) Outcome {
+func runRecovery(t *testing.T, seed uint64, workload Workload) Outcome {
 	rng, start := rand.New(rand.NewPCG(seed, 0x7ec0)), time.Now()
 	var trace logBuffer
 	p := plan{seed: seed, nodes: []int{1, 1, 1, 2, 3, 3, 5, 6}[rng.IntN(8)], nval: []int{1, 2, 3, 3, 5}[rng.IntN(5)], reaps: true,
-		dataTypes: true}
+		workload: workload, dataTypes: workload != Linearizable}
+	scenarioCount := scenariosPerRun
+	if workload == Linearizable {
+		// Avoid sole replicas, because most scenarios would exempt their keys.
+		p.nodes, p.nval, scenarioCount = []int{2, 3, 3, 3, 4, 5}[rng.IntN(6)], []int{2, 3, 3, 3, 5}[rng.IntN(5)], 2
+	}
 	p.spare, p.zones = recoveryMachines-p.nodes, 3*rng.IntN(2)
 	r := &recovery{rng: rng, model: newModel(), typed: newHistory(p), out: Outcome{Faults: map[string]int{}}}
 	r.log = func(format string, args ...any) {
@@ -71,17 +76,18 @@ func runRecovery(t *testing.T, seed uint64) Outcome {
 	r.typed.finalOnly = true
 	r.typedClients = newTypedClients(r.c, r.typed)
 	if r.setProps(otherBucket, map[string]any{"n_val": p.nval}) && r.setProps(expiringBucket, map[string]any{"ttl": "1s"}) &&
-		r.c.createTypedBuckets() {
+		(!p.dataTypes || r.c.createTypedBuckets()) && r.c.registers.createType() {
 		r.runClientsFor(3 * time.Second)
-		for done := 0; r.verifyScenario() && done < scenariosPerRun; done++ {
+		for done := 0; r.verifyScenario() && done < scenarioCount; done++ {
 			r.runRandomScenario()
 		}
 	}
+	r.out.Linearizable = r.c.registers.finish()
 	r.out.RepairStats, r.out.Typed = r.c.totalStats(), r.typed.typedStats()
 	if t.Failed() {
 		t.Logf("event log:\n%s", trace.String())
 	}
-	t.Logf("seed %d, recovery, %d initial nodes, n_val %d: %v", seed, p.nodes, p.nval, r.out)
+	t.Logf("seed %d, %s workload, recovery, %d initial nodes, n_val %d: %v", seed, workload, p.nodes, p.nval, r.out)
 	return r.out
 }
 
@@ -139,6 +145,7 @@ func (r *recovery) verifyScenario() bool {
 		}
 	}
 	r.model.rebase(current, lost)
+	r.c.registers.endExemption()
 	r.forced, r.mayReportLoss = false, false
 	return !r.c.t.Failed()
 }
@@ -177,6 +184,11 @@ func (r *recovery) readIfConverged() (_ contents, reason string) {
 	}
 	current := contents{}
 	n, _ := r.c.runningNode(r.c.activeMachines()[0])
+	if reason := r.c.registers.findDivergence(false); reason != "" {
+		return nil, reason
+	} else if r.c.plan.workload == Linearizable {
+		return current, ""
+	}
 	for _, key := range recoveryKeyList() {
 		replicas, err := n.Coordinator().Explain(context.Background(), key, r.nVal(key))
 		if err != nil {
@@ -256,7 +268,7 @@ func (r *recovery) runClientsDuring(operator func()) {
 	ctx, stop := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	var done [clientCount]Outcome
-	for i := range done {
+	for i := 0; i < len(done) && r.c.plan.workload != Linearizable; i++ {
 		name, rng := r.newName("c"), rand.New(rand.NewPCG(r.rng.Uint64(), 1))
 		running.Go(func() {
 			repeatWithPauses(ctx, rng, func() {
@@ -269,6 +281,9 @@ func (r *recovery) runClientsDuring(operator func()) {
 	}
 	for _, s := range r.typedClients {
 		running.Go(func() { repeatWithPauses(ctx, s.rng, func() { s.step(defaultOptions(r.c.plan.nval)) }) })
+	}
+	for _, s := range r.c.registers.clients {
+		running.Go(func() { repeatWithPauses(ctx, s.rng, s.step) })
 	}
 	operator()
 	stop()
@@ -348,6 +363,7 @@ func (r *recovery) runningMember() int {
 // expireAndReap writes short-lived values through the given machine, and waits long enough for a
 // round of reaping.
 func (r *recovery) expireAndReap(via int) {
+	r.c.registers.allowReaping()
 	for i := range 40 {
 		// A failure is harmless, because the values exist only to give the partitions records to
 		// reap.

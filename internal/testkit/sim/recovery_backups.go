@@ -195,6 +195,11 @@ func (r *recovery) rollBackOneMember() {
 	r.log("roll %s back to %s (starts isolated: %v)", r.c.machines[s.machine].name, filepath.Base(s.dir), alone)
 	r.c.stopNode(s.machine)
 	r.restoreSnapshot(s)
+	if r.c.plan.workload != Linearizable {
+		r.c.registers.exempt(exemptOldDirectory)
+	} else if err := wipeObjects(r.c.machines[s.machine].dir); err != nil { // as the manual advises for linearizable keys
+		r.c.t.Errorf("delete the objects of a snapshot: %v", err)
+	}
 	r.typed.recordStaleStore()
 	r.mayReportLoss = r.mayHaveSoleReplica()
 	if alone {
@@ -225,6 +230,7 @@ func (r *recovery) rollBackAndRestore() {
 		return
 	}
 	r.c.stopAllNodes()
+	r.c.registers.exempt(exemptOldDirectory)
 	for _, s := range snapshots {
 		r.restoreSnapshot(s)
 		r.c.startNode(s.machine)

@@ -44,6 +44,14 @@ func (r *recovery) mayHaveSoleReplica() bool {
 	return len(r.c.activeMachines()) == 1 || r.c.plan.nval == 1
 }
 
+// exemptIfMajority exempts the linearizable keys if the machines, which are about to lose their
+// data, can be a majority of a key's owners.
+func (r *recovery) exemptIfMajority(victims []int) {
+	if 2*len(victims) > min(r.c.plan.nval, len(r.c.activeMachines())) {
+		r.c.registers.exempt(exemptMajorityLost)
+	}
+}
+
 // randomMembers returns the indices of up to count different active machines, in random order.
 func (r *recovery) randomMembers(count int) []int {
 	members := r.c.activeMachines()
@@ -145,6 +153,7 @@ func (r *recovery) removeDeadMembers() {
 		return
 	default:
 		r.forced, r.mayReportLoss = true, true
+		r.exemptIfMajority(victims)
 		r.c.waitFor("the forced removal", func() bool { r.requestRemoval(survivor, uuids, true); return dropped() })
 	}
 	for _, i := range victims {
@@ -215,6 +224,7 @@ func (r *recovery) corruptDisks() {
 	r.mayReportLoss = r.mayHaveSoleReplica() || len(victims) > 1
 	r.isolateMachines(victims...)
 	r.runClientsFor(2 * time.Second)
+	r.exemptIfMajority(victims)
 	for _, i := range victims {
 		r.c.stopNode(i)
 		if err := corruptTables(r.c.machines[i].dir); err != nil {

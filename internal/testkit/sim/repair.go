@@ -54,5 +54,11 @@ func isRecovering(n *node.Node) bool { return len(n.Repair().Unsure) > 0 }
 // repairStatsOf returns the node's repair and reaping counters.
 func repairStatsOf(n *node.Node) RepairStats {
 	s, r := n.Coordinator().Stats(), n.Reaping()
-	return RepairStats{Hints: s.HintsSent, ReadRepairs: s.ReadRepairs, Reaped: r.Reaped, Quarantined: r.SetAside}
+	stats := RepairStats{Hints: s.HintsSent, ReadRepairs: s.ReadRepairs, Reaped: r.Reaped, Quarantined: r.SetAside}
+	for _, sample := range n.Linearizable().Metrics() {
+		if strings.HasSuffix(sample.Name, "linearizable_refusals_total") {
+			stats.RefusedRounds = uint64(sample.Value)
+		}
+	}
+	return stats
 }

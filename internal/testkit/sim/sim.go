@@ -33,6 +33,7 @@ type Outcome struct {
 	Faults         map[string]int
 	RepairStats    RepairStats
 	Typed          TypedStats
+	Linearizable   LinearizableStats
 }
 
 // add adds the statistics of p to o.
@@ -47,6 +48,7 @@ func (o *Outcome) add(p Outcome) {
 	o.Rings += p.Rings
 	o.RepairStats.add(p.RepairStats)
 	o.Typed.add(p.Typed)
+	o.Linearizable.add(p.Linearizable)
 	if o.Faults == nil {
 		o.Faults = map[string]int{}
 	}
@@ -61,17 +63,19 @@ func (o Outcome) String() string {
 		faults = append(faults, fmt.Sprintf("%s %d", name, o.Faults[name]))
 	}
 	return fmt.Sprintf("%d operations, %d acknowledged writes, %d pairs compared, %d listings (%d more failed), "+
-		"%d writes resent (%d after they were replaced), %d hints, %d read repairs, %d records reaped, %d quarantined, %d ring changes, %v; faults: %s",
+		"%d writes resent (%d after they were replaced), %d hints, %d read repairs, %d records reaped, %d quarantined, %d ring changes, %v, "+
+		"%v, %d refused rounds; faults: %s",
 		o.Operations, o.Acknowledged, o.Compared, o.Listings, o.FailedListings, o.Resent, o.ResentChecked, o.RepairStats.Hints,
-		o.RepairStats.ReadRepairs, o.RepairStats.Reaped, o.RepairStats.Quarantined, o.Rings, o.Typed, strings.Join(faults, ", "))
+		o.RepairStats.ReadRepairs, o.RepairStats.Reaped, o.RepairStats.Quarantined, o.Rings, o.Typed,
+		o.Linearizable, o.RepairStats.RefusedRounds, strings.Join(faults, ", "))
 }
 
-// Run runs the history for a seed, and reports each violation as an error of t. The caller must be
+// Run runs the history for a seed and a workload, and reports each violation as an error of t. The caller must be
 // in a synctest bubble. If the test fails, Run also logs the faults and the nodes' warnings in
 // chronological order.
-func Run(t *testing.T, seed uint64) Outcome {
+func Run(t *testing.T, seed uint64, workload Workload) Outcome {
 	if isRecoverySeed(seed) {
-		return runRecovery(t, seed)
+		return runRecovery(t, seed, workload)
 	}
 	rng := rand.New(rand.NewPCG(seed, 0xca47))
 	start := time.Now()
@@ -79,14 +83,15 @@ func Run(t *testing.T, seed uint64) Outcome {
 	logf := func(format string, args ...any) {
 		fmt.Fprintf(&trace, "%8.3fs "+format+"\n", append([]any{time.Since(start).Seconds()}, args...)...)
 	}
-	p := newPlan(seed, rng)
+	p := newPlan(seed, workload, rng)
 	c := newCluster(t, p, rng, slog.New(slog.NewTextHandler(&trace, &slog.HandlerOptions{Level: slog.LevelWarn})))
 	// Wait for memberlist's probes in flight, which outlive its shutdown until they time out. The
 	// bubble reports any goroutine that still runs after that.
 	defer time.Sleep(time.Minute)
 	defer c.stopAllNodes()
 	h := newHistory(p)
-	if !c.createBucket() || !c.writeStaticKeys(h) || p.dataTypes && !c.createTypedBuckets() {
+	if !c.registers.createType() || workload != Linearizable && !(c.createBucket() && c.writeStaticKeys(h)) ||
+		p.dataTypes && !c.createTypedBuckets() {
 		return Outcome{}
 	}
 	if p.spare > 0 {
@@ -114,8 +119,12 @@ func Run(t *testing.T, seed uint64) Outcome {
 			break
 		}
 	}
+	r.out.Linearizable = c.registers.finish()
 	r.out.Acknowledged = r.h.countAcknowledged()
 	r.out.Listings, r.out.FailedListings = r.listClient.succeeded, r.listClient.failed
+	for _, s := range r.kvClients {
+		r.out.Operations += s.ops
+	}
 	r.out.Resent = r.retryClient.resends
 	r.out.RepairStats, r.out.Typed = c.totalStats(), h.typedStats()
 	if t.Failed() {
@@ -151,22 +160,12 @@ func (r *runner) runRound(i int, rng *rand.Rand) bool {
 		longPartition = 0
 	}
 	var wg sync.WaitGroup
-	for _, s := range r.kvClients {
-		ops := s.ops
-		wg.Go(func() { s.run(until) })
-		defer func() { r.out.Operations += s.ops - ops }()
+	if c.plan.workload != Linearizable {
+		r.startOrdinaryClients(&wg, x, until)
 	}
-	for _, s := range r.typedClients {
+	for _, s := range c.registers.clients {
 		wg.Go(func() { s.run(until) })
 	}
-	if !c.plan.reaps {
-		wg.Go(func() { r.retryClient.run(until) })
-	}
-	wg.Go(func() { r.listClient.run(until) })
-	if c.plan.spare > 0 {
-		wg.Go(func() { x.pollStaticKeys(until) })
-	}
-	wg.Go(func() { r.newBucketClient.run(until) })
 	wg.Go(func() { x.run(until, longPartition) })
 	wg.Wait()
 	if c.plan.reaps {
@@ -179,7 +178,7 @@ func (r *runner) runRound(i int, rng *rand.Rand) bool {
 	if !c.waitFor("all nodes to see each other as up", c.allMembersUp) {
 		return false
 	}
-	if i == c.plan.rounds-1 {
+	if i == c.plan.rounds-1 && c.plan.workload != Linearizable {
 		c.checkRetriedWrites(r.h)
 	}
 	final := c.waitForConvergence(r.h)
@@ -187,6 +186,37 @@ func (r *runner) runRound(i int, rng *rand.Rand) bool {
 		return false
 	}
 	r.logf("the cluster has converged")
+	c.registers.endExemption()
+	if n, _ := c.runningNode(c.activeMachines()[0]); n != nil {
+		r.out.Rings = int(n.View().Ring.Version()) - 1
+	}
+	if c.plan.workload != Linearizable {
+		r.checkOrdinaryKeys(final)
+	}
+	return !c.t.Failed()
+}
+
+// startOrdinaryClients runs all clients except those of the linearizable keys until the deadline.
+func (r *runner) startOrdinaryClients(wg *sync.WaitGroup, x *nemesis, until time.Time) {
+	for _, s := range r.kvClients {
+		wg.Go(func() { s.run(until) })
+	}
+	for _, s := range r.typedClients {
+		wg.Go(func() { s.run(until) })
+	}
+	if !r.c.plan.reaps {
+		wg.Go(func() { r.retryClient.run(until) })
+	}
+	wg.Go(func() { r.listClient.run(until) })
+	if r.c.plan.spare > 0 {
+		wg.Go(func() { x.pollStaticKeys(until) })
+	}
+	wg.Go(func() { r.newBucketClient.run(until) })
+}
+
+// checkOrdinaryKeys checks the history against the objects on which the cluster has converged.
+func (r *runner) checkOrdinaryKeys(final map[ring.Key]vclock.Object) {
+	c := r.c
 	r.listClient.checkConverged(final)
 	r.newBucketClient.checkConverged()
 	r.h.recordConvergence()
@@ -203,10 +233,6 @@ func (r *runner) runRound(i int, rng *rand.Rand) bool {
 	}
 	c.reportTypedViolations(r.h, r.h.checkTyped())
 	r.out.Compared, r.out.ResentChecked = compared, checked
-	if n, _ := c.runningNode(c.activeMachines()[0]); n != nil {
-		r.out.Rings = int(n.View().Ring.Version()) - 1
-	}
-	return !c.t.Failed()
 }
 
 // reportTypedViolations fails the test with each violation, and logs the timelines of their keys.

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"runtime"
@@ -25,16 +26,16 @@ var regressions = []struct {
 }
 
 // runHistory runs the history for a seed as a subtest, in its own synctest bubble.
-func runHistory(t *testing.T, seed uint64) (out Outcome) {
+func runHistory(t *testing.T, seed uint64, workload Workload) (out Outcome) {
 	t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
-		synctest.Test(t, func(t *testing.T) { out = Run(t, seed) })
+		synctest.Test(t, func(t *testing.T) { out = Run(t, seed, workload) })
 	})
 	return out
 }
 
 func TestRegressions(t *testing.T) {
 	for _, r := range regressions {
-		runHistory(t, r.seed)
+		runHistory(t, r.seed, Ordinary)
 	}
 }
 
@@ -45,14 +46,19 @@ const minHistories = 25
 // TestHistories runs histories with new seeds for the duration in CARTWHEEL_SIM_FOR (default 10 s).
 // If that variable is set and the machine is slow, the test takes up to twice as long to reach
 // minHistories, and reports if it still falls short. CARTWHEEL_SIM_HISTORIES sets a fixed number of
-// histories instead, and CARTWHEEL_SIM_SEED replays one seed.
+// histories instead, and CARTWHEEL_SIM_SEED replays one seed. CARTWHEEL_SIM_WORKLOAD selects another
+// workload than Mixed.
 func TestHistories(t *testing.T) {
+	workload := cmp.Or(Workload(os.Getenv("CARTWHEEL_SIM_WORKLOAD")), Mixed)
+	if workload != Mixed && workload != Ordinary && workload != Linearizable {
+		t.Fatalf("CARTWHEEL_SIM_WORKLOAD=%s is not %s, %s or %s", workload, Mixed, Ordinary, Linearizable)
+	}
 	if text := os.Getenv("CARTWHEEL_SIM_SEED"); text != "" {
 		seed, err := strconv.ParseUint(text, 10, 64)
 		if err != nil {
 			t.Fatalf("CARTWHEEL_SIM_SEED=%s is not a number", text)
 		}
-		runHistory(t, seed)
+		runHistory(t, seed, workload)
 		return
 	}
 	budget, minCount := 10*time.Second, 0
@@ -102,7 +108,7 @@ func TestHistories(t *testing.T) {
 						next.Add(-1)
 						return
 					}
-					out := runHistory(t, first+step*uint64(i))
+					out := runHistory(t, first+step*uint64(i), workload)
 					mu.Lock()
 					total.add(out)
 					mu.Unlock()
@@ -116,13 +122,23 @@ func TestHistories(t *testing.T) {
 	}
 	t.Attr("histories", histories)
 	t.Logf("%s from seed %d: %v", histories, first, total)
+	if next.Load() >= 10 && total.RepairStats.Reaped == 0 {
+		t.Error("no record was reaped in any history")
+	}
+	if l := total.Linearizable; workload != Ordinary && next.Load() >= 10 &&
+		(l.Operations <= l.Unknown || l.Retried == 0 || total.RepairStats.RefusedRounds == 0) {
+		t.Error("the histories tested too little: most operations on linearizable keys failed, none was retried, or no proposers competed")
+	}
+	if workload == Linearizable {
+		if l := total.Linearizable; l.Histories >= 100 && l.Exempt > l.Histories/5 {
+			t.Errorf("%d of %d histories were partly exempt from the check for linearizability", l.Exempt, l.Histories)
+		}
+		return
+	}
 	if total.Acknowledged == 0 || step != 3 && (total.Compared == 0 || total.Listings <= total.FailedListings/10) || total.Resent == 0 && step == 1 {
 		t.Error("the histories tested too little: no write was acknowledged or resent, no read followed a write, or almost all listings failed")
 	}
 	if next.Load() >= 10 && (total.Typed.Acknowledged == 0 || total.Typed.Retries == 0) {
 		t.Error("no operation on a data type was acknowledged or retried")
-	}
-	if next.Load() >= 10 && total.RepairStats.Reaped == 0 {
-		t.Error("no record was reaped in any history")
 	}
 }
