@@ -42,6 +42,8 @@ func (c Condition) holdsFor(version uint64) bool {
 	return c.Negated != (version != 0 && (len(c.Versions) == 0 || slices.Contains(c.Versions, version)))
 }
 
+func (c Condition) requiresOneVersion() bool { return !c.Negated && len(c.Versions) == 1 }
+
 // MaxConditions limits the conditions of a request.
 const MaxConditions = 8
 

@@ -68,9 +68,13 @@ func (t *table) mayHaveForgotten(r *Request) bool {
 	// A write that requires a certain version creates a later one. If no later version has left the table, no attempt was
 	// applied, whatever the clocks say. An attempt that was refused stays refused, because versions only rise.
 	for _, c := range r.Conditions {
-		if !c.Negated && len(c.Versions) == 1 && c.Versions[0] >= t.leftVersion {
+		if c.requiresOneVersion() && c.Versions[0] >= t.leftVersion {
 			return false
 		}
+	}
+	// Otherwise, an earlier attempt that another node has stamped may be among those versions, whatever the clocks say.
+	if r.Since != 0 && r.Since < r.Stamp && slices.ContainsFunc(r.Conditions, Condition.requiresOneVersion) {
+		return true
 	}
 	// In the first case, this attempt was delayed, and its retry has overtaken it. The other cases are the usual ones: an
 	// earlier attempt, or an earlier proposal of this attempt, is older than what the table holds.
