@@ -98,6 +98,13 @@
 // operation that two nodes have applied may outlive a removal that saw only one of its dots. A node
 // that starts on an old snapshot and applies an operation may bring back the reaped value of that key.
 //
+// # Linearizable keys
+//
+// Unless the [Workload] is Ordinary, four more clients use the keys of a consistent bucket type
+// (client_linearizable.go). Package linearizable checks their history, except after the events that
+// registers.exempt records (history_linearizable.go). In the end, every key must be served again. A
+// key is not reaped for minutes after a write, so the simulation makes all wall clocks leap forward.
+//
 // # Reaping histories
 //
 // Every second history reaps with almost no delay, and gives some values a TTL (reaping.go). A

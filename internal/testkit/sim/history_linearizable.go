@@ -69,7 +69,8 @@ type registers struct {
 	history  *linearizable.History
 	isExempt bool                  // the history's keys are no longer promised to be linearizable
 	slots    [registerSlots]string // the keys in use, or ""
-	keys     []string              // all keys that were ever used
+	keys     []string              // all keys of the history
+	named    int                   // the number of keys in this history and the earlier ones
 	stats    LinearizableStats
 }
 
@@ -98,7 +99,8 @@ func (g *registers) currentKey(slot int) (*linearizable.History, string) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.slots[slot] == "" || g.history.Count(g.slots[slot]) >= linearizable.MaxOperationsPerKey {
-		g.slots[slot] = fmt.Sprint("lin", len(g.keys))
+		g.slots[slot] = fmt.Sprint("lin", g.named)
+		g.named++
 		g.keys = append(g.keys, g.slots[slot])
 	}
 	return g.history, g.slots[slot]
