@@ -101,6 +101,9 @@ func (r *recovery) runRandomScenario() {
 	for {
 		roll := r.rng.IntN(total)
 		e := scenarios[slices.IndexFunc(scenarios, func(e scenario) bool { roll -= e.weight; return roll < 0 })]
+		if r.c.plan.workload == Linearizable && slices.Contains(ordinaryScenarios, e.name) {
+			continue
+		}
 		if members := len(r.c.activeMachines()); members >= e.minSize && members <= e.maxSize {
 			r.log("== scenario %q, with %d members", e.name, members)
 			r.out.Faults[e.name]++

@@ -38,6 +38,9 @@ var scenarios = []scenario{
 	{"joining node dies", 1, 1, recoveryMachines - 1, (*recovery).killJoiningNode},
 }
 
+// ordinaryScenarios names the scenarios that do not involve linearizable keys, or always exempt them.
+var ordinaryScenarios = []string{"rollback and restore", "bucket drop", "properties change while a member is down"}
+
 // mayHaveSoleReplica reports whether a single member can hold the only replica of an acknowledged
 // write.
 func (r *recovery) mayHaveSoleReplica() bool {
@@ -47,9 +50,22 @@ func (r *recovery) mayHaveSoleReplica() bool {
 // exemptIfMajority exempts the linearizable keys if the machines, which are about to lose their
 // data, can be a majority of a key's owners.
 func (r *recovery) exemptIfMajority(victims []int) {
-	if 2*len(victims) > min(r.c.plan.nval, len(r.c.activeMachines())) {
+	if r.mayBeMajority(len(victims)) {
 		r.c.registers.exempt(exemptMajorityLost)
 	}
+}
+
+func (r *recovery) mayBeMajority(members int) bool {
+	return 2*members > min(r.c.plan.nval, len(r.c.activeMachines()))
+}
+
+// randomVictims is like randomMembers, for members that will lose their data. With the workload
+// Linearizable, they are seldom a majority.
+func (r *recovery) randomVictims(count int) []int {
+	if r.c.plan.workload == Linearizable && r.mayBeMajority(count) && r.rng.IntN(6) > 0 {
+		count = 1
+	}
+	return r.randomMembers(count)
 }
 
 // randomMembers returns the indices of up to count different active machines, in random order.
@@ -104,7 +120,7 @@ func (r *recovery) crashMember(i int) (uuid string) {
 // then die. The operator removes or replaces them. If the data-loss guard refuses, the operator
 // either brings them back or uses --force.
 func (r *recovery) removeDeadMembers() {
-	victims := r.randomMembers(min(1+r.rng.IntN(3), 2, len(r.c.activeMachines())-1))
+	victims := r.randomVictims(min(1+r.rng.IntN(3), 2, len(r.c.activeMachines())-1))
 	// Prefer two members of the same zone. They may share no partition, but can still acknowledge a
 	// write as owner and fallback node.
 	if zones := r.c.plan.zones; zones > 0 && len(victims) == 2 {
@@ -220,7 +236,7 @@ func (r *recovery) corruptDisks() {
 	if r.rng.IntN(2) == 0 {
 		r.mustBackUp()
 	}
-	victims := r.randomMembers(1 + r.rng.IntN(2))
+	victims := r.randomVictims(1 + r.rng.IntN(2))
 	r.mayReportLoss = r.mayHaveSoleReplica() || len(victims) > 1
 	r.isolateMachines(victims...)
 	r.runClientsFor(2 * time.Second)

@@ -130,7 +130,7 @@ func TestHistories(t *testing.T) {
 		t.Error("the histories tested too little: most operations on linearizable keys failed, none was retried, or no proposers competed")
 	}
 	if workload == Linearizable {
-		if l := total.Linearizable; l.Histories >= 100 && l.Exempt > l.Histories/5 {
+		if l := total.Linearizable; l.Histories >= 100 && l.Exempt > l.Histories/10 {
 			t.Errorf("%d of %d histories were partly exempt from the check for linearizability", l.Exempt, l.Histories)
 		}
 		return
