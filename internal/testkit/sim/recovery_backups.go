@@ -21,6 +21,7 @@ import (
 type snapshot struct {
 	machine   int
 	uuid, dir string
+	wasAlone  bool // the cluster had no other member
 }
 
 // newBackupJob returns a job that backs up or restores through a random running member.
@@ -134,7 +135,7 @@ func (r *recovery) recoverFromLoss(reports []dataloss.Incident) (current content
 func (r *recovery) snapshotMembers(machines ...int) (snapshots []snapshot) {
 	for _, i := range machines {
 		n, _ := r.c.runningNode(i)
-		snapshots = append(snapshots, snapshot{i, n.Self().UUID, filepath.Join(r.c.dataRoot, r.newName("snapshot"))})
+		snapshots = append(snapshots, snapshot{i, n.Self().UUID, filepath.Join(r.c.dataRoot, r.newName("snapshot")), len(r.c.activeMachines()) == 1})
 		r.c.stopNode(i)
 	}
 	for _, s := range snapshots {
@@ -195,7 +196,7 @@ func (r *recovery) rollBackOneMember() {
 	r.log("roll %s back to %s (starts isolated: %v)", r.c.machines[s.machine].name, filepath.Base(s.dir), alone)
 	r.c.stopNode(s.machine)
 	r.restoreSnapshot(s)
-	if r.c.plan.workload != Linearizable {
+	if r.c.plan.workload != Linearizable || s.wasAlone {
 		r.c.registers.exempt(exemptOldDirectory)
 	} else if err := wipeObjects(r.c.machines[s.machine].dir); err != nil { // as the manual advises for linearizable keys
 		r.c.t.Errorf("delete the objects of a snapshot: %v", err)
