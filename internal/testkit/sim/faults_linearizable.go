@@ -11,7 +11,7 @@ import (
 // two groups of nodes that could both take themselves for a majority, which random faults rarely do.
 var registerFaults = []fault{
 	{"data loss beside a stale owner", 1, (*nemesis).loseDataBesideStaleOwner, scopeDisk},
-	{"partition between two rings", 2, (*nemesis).partitionBetweenRings, scopeNetwork},
+	{"partition between two rings", 1, (*nemesis).partitionBetweenRings, scopeNetwork},
 }
 
 // separate heals all links, and then cuts the given machines off from the others.
@@ -46,7 +46,8 @@ func (x *nemesis) loseDataBesideStaleOwner() bool {
 	x.destroyData(i, true, false, x.rng)
 	x.separate(stale, i)
 	x.c.startNode(i)
-	time.Sleep(3*time.Second + x.randomDuration(3))
+	time.Sleep(2*time.Second + x.randomDuration(3))
+	x.c.registers.readAllVia(stale) // The clients may have stopped by now.
 	x.healLinks()
 	return true
 }
@@ -68,7 +69,7 @@ func (x *nemesis) partitionBetweenRings() bool {
 			others := x.otherMachines(i)
 			x.rng.Shuffle(len(others), func(a, b int) { others[a], others[b] = others[b], others[a] })
 			x.separate(append(others[:len(others)/2], i)...)
-			time.Sleep(3*time.Second + x.randomDuration(3))
+			time.Sleep(2*time.Second + x.randomDuration(3))
 			x.healLinks()
 			return true
 		}

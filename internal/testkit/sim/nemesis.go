@@ -104,9 +104,10 @@ func (x *nemesis) healEverything() {
 // injectRandomFault injects one fault from baseFaults or, in a history with spare machines, from
 // membershipFaults. The workload Linearizable also uses registerFaults.
 func (x *nemesis) injectRandomFault() {
-	if x.plan.workload == Linearizable && x.rng.IntN(6) == 0 {
+	if x.plan.workload == Linearizable && x.rng.IntN(3) == 0 {
 		x.injectFrom(registerFaults)
-	} else if x.plan.spare > 0 && x.rng.IntN(2) == 0 {
+	}
+	if x.plan.spare > 0 && x.rng.IntN(2) == 0 {
 		if x.rng.IntN(2) == 0 {
 			// Heal the links, or hardly any membership change would finish before the end of the
 			// round.
