@@ -119,6 +119,7 @@ func TestConditionsOnVersions(t *testing.T) {
 		{400, []string{"X-Riak-If-Not-Modified", "junk"}},
 		{409, []string{"If-Match", "*", "X-Riak-If-Not-Modified", noValue}}, {412, []string{"If-Match", "*", "X-Riak-Vclock", noValue}},
 		{400, []string{"If-Unmodified-Since", "Mon, 02 Jan 2090 15:04:05 GMT"}},
+		{400, []string{versionHeader, firstVersion}},
 	} {
 		for _, method := range []string{"PUT", "POST", "DELETE"} {
 			f.states[key] = before

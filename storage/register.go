@@ -106,7 +106,7 @@ func (s *Store) applyVote(b *batch, r *batchRecord, o *op) {
 // isOrdinary reports whether o exists and is not a linearizable key.
 func isOrdinary(o vclock.Object) bool { return !o.Missing() && !register.Is(o) }
 
-// mergeRegister is applyMerge for a linearizable key, for which a merge is an accept whose vote nobody counts.
+// mergeRegister is applyMerge for a linearizable key, for which a merge is an accept whose vote is not counted.
 func (s *Store) mergeRegister(b *batch, r *batchRecord, o *op) {
 	if o.key.Hint != "" || isOrdinary(r.record.Object) || isOrdinary(o.object) {
 		o.err = ErrWrongKind

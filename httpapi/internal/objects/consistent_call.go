@@ -205,13 +205,13 @@ func (call *consistentCall) unavailableError(ctx context.Context, err error) (e 
 	var text string
 	switch {
 	case call.request.Kind == register.Get:
-		text = "the key is unavailable, because a linearizable read needs a majority of its owners; try again\n"
+		text = "the key is unavailable, because a linearizable read needs a majority of its owners\n"
 	case failure.MayBeApplied && hasID:
 		outcome, text = outcomeUnknown, "the outcome of this write is unknown, and it may still take effect; "+
 			"to find out, repeat the request with the same Idempotency-Key or request id\n"
 	case failure.MayBeApplied:
-		outcome, text = outcomeUnknown, "the outcome of this write is unknown, and it may still take effect; read the key before you "+
-			"write again, and send an Idempotency-Key with future writes so that a retry can find out\n"
+		outcome, text = outcomeUnknown, "the outcome of this write is unknown, and it may still take effect, even if a read "+
+			"does not show it yet; send an Idempotency-Key with future writes so that a retry can find out\n"
 	case call.mayBeRetry():
 		outcome, text = outcomeNotApplied, "the key is unavailable, and this attempt of the write was not applied; "+
 			"try again with the same Idempotency-Key or request id, in case an earlier attempt was applied\n"

@@ -70,6 +70,10 @@ func parseVersionConditions(h http.Header, bind contextBinding, requireContext b
 		}
 		v.add(hasVersion(version), header.status)
 	}
+	if len(v.list) == 0 && len(h[web.VersionHeader]) > 0 { // The client means a condition, and would overwrite any version.
+		return v, web.BadRequest(web.BadHeader, "X-Cartwheel-Version is a response header and is not a condition, so nothing was "+
+			"written; send the version in If-Match instead")
+	}
 	if requireContext && len(v.list) == 0 {
 		v.add(hasVersion(0), http.StatusPreconditionRequired)
 	}

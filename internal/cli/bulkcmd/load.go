@@ -225,9 +225,10 @@ func formatSiblingCount(ctx context.Context, l *bulk.Loader) string {
 }
 
 // reloadAdvice returns the end of an error message that says how to load a partly stored file
-// again. It returns "" if no plain value was stored, because only plain values become siblings.
+// again. It returns "" unless a plain value was stored in an ordinary bucket type, because only
+// those values become siblings.
 func (c loadProgress) reloadAdvice() string {
-	if c.Stored == c.Typed {
+	if c.Stored == c.Typed || c.Consistent {
 		return ""
 	}
 	return fmt.Sprintf("; the load stored %s, so use --replace when you load the file again, to avoid siblings", output.Plural(c.Stored, "record"))

@@ -61,3 +61,12 @@ func TestProgressLines(t *testing.T) {
 		}
 	})
 }
+
+// With --replace, a second load would overwrite the values that clients have written conditionally.
+func TestReloadAdviceIsOnlyForOrdinaryTypes(t *testing.T) {
+	for _, consistent := range []bool{false, true} {
+		if got := (loadProgress{Stored: 1, Failed: 1, Consistent: consistent}).reloadAdvice(); (got == "") != consistent {
+			t.Errorf("consistent is %v, and the advice is %q", consistent, got)
+		}
+	}
+}

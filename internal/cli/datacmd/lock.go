@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -101,6 +102,13 @@ func (o *lockOptions) acquire(cmd *cobra.Command, c *client.Client) (*client.Lea
 		return nil, exit.Code(exit.Condition)
 	case isUnknown: // The code Unknown would suggest that the command has run.
 		output.Warn(stderr, "cartwheel: the command was not run, and the lock %s may stay blocked for %v", name, o.ttl)
+		if q, ok := errors.AsType[*client.QuorumError](unknown.Err); ok {
+			// The node's first line advises a retry with the same request id, which this command cannot do.
+			failure := *q
+			_, causes, _ := strings.Cut(q.Message, "\n")
+			failure.Message = "the lock could not be acquired\n" + causes
+			return nil, &failure
+		}
 		return nil, unknown.Err
 	}
 	return nil, err

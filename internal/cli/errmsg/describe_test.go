@@ -3,6 +3,8 @@ package errmsg
 import (
 	"errors"
 	"testing"
+
+	"cartwheel/client"
 )
 
 // The same words must be kept if they are part of a sentence or a path.
@@ -17,5 +19,12 @@ func TestPlainRemovesPackagePrefixes(t *testing.T) {
 		if got := Plain(errors.New(text)); got != want {
 			t.Errorf("%q becomes %q, want %q", text, got, want)
 		}
+	}
+}
+
+func TestMissingDataTypeIsNotADenialOfAccess(t *testing.T) {
+	err := &client.StatusError{Status: 403, Message: "Bucket datatype 'undefined' is not a supported type.\nThe type holds plain values."}
+	if got, want := Full(err), "the node rejected the request: The type holds plain values."; got != want {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }

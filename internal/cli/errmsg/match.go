@@ -46,6 +46,13 @@ func statusMessage(e *client.StatusError) string {
 	return strings.ReplaceAll(message, "\n", "; ")
 }
 
+// missingDataType returns the node's explanation if e rejects an operation because the bucket type has no data type. As in
+// Riak, that response has the status 403, although it is not about permissions.
+func missingDataType(e *client.StatusError) (reason string, ok bool) {
+	reason, ok = strings.CutPrefix(e.Message, "Bucket datatype 'undefined' is not a supported type.\n")
+	return strings.TrimSpace(reason), ok && e.Status == http.StatusForbidden
+}
+
 // validValues says what a bucket property accepts, by the code with which a node rejects a value.
 var validValues = map[string]string{
 	"not_boolean":             "true or false",

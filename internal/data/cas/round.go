@@ -106,7 +106,7 @@ func (r *round) prepare(number uint64, local register.State) (register.State, er
 // propose applies the batch to base, and responds to the requests once a majority has voted for the result. See
 // [register.State.Next] for after, and [register.Acceptor.Propose] for held.
 func (r *round) propose(base register.State, after, held register.Ballot) error {
-	// Nobody waits any more for a request that has expired during the prepare.
+	// No caller is still waiting for a request that has expired during the prepare.
 	if r.failExpired(); len(r.batch) == 0 {
 		return nil
 	}

@@ -112,10 +112,13 @@ func parseAmount(op any) (int64, error) {
 		return 0, invalidOperation(kindCounter, `expected an integer, "increment", "decrement", {"increment":N} or {"decrement":N}`)
 	}
 	amount, err := strconv.ParseInt(string(number), 10, 64)
-	if err != nil || direction == "decrement" && amount == math.MinInt64 {
+	if err != nil {
 		return 0, invalidOperation(kindCounter, "the amount must be a signed 64-bit integer without a fraction or exponent, but is %s", quote(number))
 	}
 	if direction == "decrement" {
+		if amount == math.MinInt64 {
+			return 0, invalidOperation(kindCounter, "a decrement by %d is an increment that does not fit into a signed 64-bit integer", amount)
+		}
 		amount = -amount
 	}
 	return amount, nil

@@ -46,6 +46,14 @@ func (s *storer) isConsistent(ctx context.Context) (bool, error) {
 	return consistent, nil
 }
 
+// isKnownConsistent is like isConsistent, but sends no request.
+func (s *storer) isKnownConsistent() bool {
+	if known := s.consistent.Load(); known != nil {
+		return *known
+	}
+	return s.bucket.Type == builtInConsistentType
+}
+
 // storeConsistent makes one attempt to store plain items, and sets the err field of each. Unless replace is set, an item
 // is written only if its key has no value, or still has the version in the item's context.
 func (s *storer) storeConsistent(ctx context.Context, items []*loadItem, replace bool) {

@@ -130,6 +130,7 @@ type Loader struct {
 type LoadProgress struct {
 	Stored, Failed int64
 	Typed          int64               // the stored records that have a data type
+	Consistent     bool                // whether the bucket type is known to be consistent
 	Last           recordfile.Position // position of the last record read
 	Bytes          int64               // bytes read from the file
 	Elapsed        time.Duration       // time since the start
@@ -325,6 +326,7 @@ func (l *Loader) countAttempt(items []*loadItem) (pending []*loadItem) {
 		defer l.mu.Unlock()
 		l.progress.Stored += int64(stored)
 		l.progress.Typed += int64(typed)
+		l.progress.Consistent = l.storer != nil && l.storer.isKnownConsistent()
 		l.siblingCandidates = append(l.siblingCandidates, candidates[:min(len(candidates), maxSiblingChecks-len(l.siblingCandidates))]...)
 		l.lastStored = time.Now()
 	}

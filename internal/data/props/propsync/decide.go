@@ -53,7 +53,7 @@ func describeFailure(v *cluster.View, member string, err error) error {
 	case cluster.IsUnknownKind(err):
 		return fmt.Errorf("member %s %s", name, needsAllUpgraded)
 	case rpc.IsUnresponsive(err):
-		return fmt.Errorf("member %s did not respond (%w), and %s", name, err, needsAllUp)
+		return fmt.Errorf("member %s did not respond (%w), and %s; start that member or force-remove it", name, err, needsAllUp)
 	}
 	return fmt.Errorf("the request to member %s failed: %w", name, err)
 }
