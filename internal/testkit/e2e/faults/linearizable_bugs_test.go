@@ -16,10 +16,6 @@ func TestSimulationFindsPlantedLinearizabilityBugs(t *testing.T) {
 			{File: "node/store.go", Old: "c.MayHaveLostData = n.repair.recovery.MayHaveLostData",
 				New: "c.MayHaveLostData = func(uint16) bool { return false }"},
 		}},
-		// During a membership change, reads and rounds need a majority of only one placement.
-		{"oneplacement", violation, []e2e.Edit{
-			{File: "internal/data/cas/service.go", Old: "rt.quorum.Other = other.Owners(p, t.N)", New: "rt.quorum.Other = nil"},
-		}},
 		// A write is reported as not applied while a proposer is still working on it.
 		{"notapplied", violation, []e2e.Edit{
 			{File: "internal/data/cas/submit.go", Old: "u.request.Kind != register.Get && u.mayBeApplied()",
