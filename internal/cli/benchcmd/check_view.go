@@ -39,7 +39,7 @@ func renderCheck(p output.Palette, r *check.Report, path string) string {
 			b.WriteString(w.Name + ": " + describeTyped(w.Typed) + "\n")
 		}
 		if l := w.Linearizable; l != nil {
-			fmt.Fprintf(&b, "%s: %d of the failed operations were refusals by a condition; verdict: %s\n", w.Name, l.Refused, l.Verdict)
+			fmt.Fprintf(&b, "%s: %d of the failed operations were refusals by a condition; result: %s\n", w.Name, l.Refused, l.Result)
 		}
 		if w.LastWriteWins && w.Acknowledged > 0 {
 			b.WriteString(p.Warn.Sprintf("%s: last-write-wins lost %d of %d acknowledged adds (%.1f%%), which is not a violation",
@@ -55,7 +55,7 @@ func renderCheck(p output.Palette, r *check.Report, path string) string {
 	return b.String()
 }
 
-// describeTyped summarizes the final state, the requests and the verdict of a workload on a data type.
+// describeTyped summarizes the final state, the requests and the result of a workload on a data type.
 func describeTyped(t *check.TypedReport) string {
 	state := fmt.Sprintf("the sum is %d after %s", t.Total, output.Plural(t.Acknowledged, "acknowledged increment"))
 	if t.DataType == "set" {
@@ -65,8 +65,8 @@ func describeTyped(t *check.TypedReport) string {
 	if t.Readded > 0 {
 		state += fmt.Sprintf(", including %d that a second attempt added again", t.Readded)
 	}
-	return fmt.Sprintf("%s (unknown: %d, retries: %d, requests retried after the load: %d); verdict: %s",
-		state, t.Unknown, t.Retries, t.RetriedAfter, t.Verdict)
+	return fmt.Sprintf("%s (unknown: %d, retries: %d, requests retried after the load: %d); result: %s",
+		state, t.Unknown, t.Retries, t.RetriedAfter, t.Result)
 }
 
 // appendViolations lists the violations, with a separate limit for each kind. One bad read can be

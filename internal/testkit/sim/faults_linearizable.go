@@ -10,7 +10,7 @@ import (
 // registerFaults is the table of additional faults for the workload Linearizable. Each fault leaves
 // two groups of nodes that could both take themselves for a majority, which random faults rarely do.
 var registerFaults = []fault{
-	{"data loss beside a stale owner", 1, (*nemesis).loseDataBesideStaleOwner, scopeDisk},
+	{"data loss with a stale owner", 1, (*nemesis).loseDataWithStaleOwner, scopeDisk},
 	{"partition between two rings", 1, (*nemesis).partitionBetweenRings, scopeNetwork},
 }
 
@@ -27,9 +27,9 @@ func (x *nemesis) separate(machines ...int) {
 	x.c.net.Partition(x.hostsOf(machines), x.hostsOf(others))
 }
 
-// loseDataBesideStaleOwner lets one member miss writes, and deletes the store of another member. It
+// loseDataWithStaleOwner lets one member miss writes, and deletes the store of another member. It
 // then leaves these two alone together for a few seconds.
-func (x *nemesis) loseDataBesideStaleOwner() bool {
+func (x *nemesis) loseDataWithStaleOwner() bool {
 	if x.hasLongPartition() {
 		return false
 	}

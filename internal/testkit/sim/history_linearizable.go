@@ -129,7 +129,7 @@ func (g *registers) checkLocked() {
 	t, report := g.c.t, g.history.Check(linearizable.Limits{Steps: maxCheckSteps})
 	g.stats.add(LinearizableStats{Operations: report.Operations, Unknown: report.Unknown, NotApplied: report.NotApplied, Retried: report.Retried})
 	for _, key := range report.Undecided {
-		t.Errorf("key %s: the linearizability checker has no verdict after %d steps", key, maxCheckSteps)
+		t.Errorf("key %s: the linearizability checker has no result after %d steps", key, maxCheckSteps)
 	}
 	for _, v := range report.Violations {
 		t.Errorf("not linearizable: %v\n%s", v, strings.Join(g.history.Timeline(v.Key, g.origin), "\n"))

@@ -71,7 +71,7 @@
 //   - token: a lease does not have a higher fencing token than the lease before it.
 //   - diverged: the endpoints keep returning different final states.
 //   - unverified: the final read of a key failed, a workload had no acknowledged write, or the
-//     search for a valid order ran out of time. There is no verdict, so the run must not pass.
+//     search for a valid order ran out of time. There is no result, so the run must not pass.
 //
 // A last-write-wins bucket loses concurrent writes by design, so the report counts those losses but
 // does not treat them as violations. A superseded value must not return there either. A strict read

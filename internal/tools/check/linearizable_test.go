@@ -42,7 +42,7 @@ func leaseAt(start, from, until int64, token uint64) Op {
 	return Op{Type: typeWrite, Start: start, End: from, HeldUntil: until, Outcome: outcomeOK, Status: 204, Version: token}
 }
 
-func expectVerdict(t *testing.T, name string, history iter.Seq2[Op, error], kinds, verdict string) *Report {
+func expectResult(t *testing.T, name string, history iter.Seq2[Op, error], kinds, result string) *Report {
 	t.Helper()
 	report, err := Verify(history)
 	if err != nil {
@@ -52,8 +52,8 @@ func expectVerdict(t *testing.T, name string, history iter.Seq2[Op, error], kind
 	for _, v := range report.Violations {
 		found = append(found, v.Kind)
 	}
-	if got := report.Workloads[0].Linearizable.Verdict; strings.Join(found, " ") != kinds || got != verdict || report.Clean != (kinds == "") {
-		t.Errorf("%s: the verdict is %s with %v, want %s with %q", name, got, report.Violations, verdict, kinds)
+	if got := report.Workloads[0].Linearizable.Result; strings.Join(found, " ") != kinds || got != result || report.Clean != (kinds == "") {
+		t.Errorf("%s: the result is %s with %v, want %s with %q", name, got, report.Violations, result, kinds)
 	}
 	return report
 }
@@ -62,44 +62,44 @@ func TestVerifyLinearizableWorkloads(t *testing.T) {
 	first, deleted := writeAt(0, outcomeOK, 204, 0, 5), writeAt(10, outcomeOK, 204, 5, 6)
 	deleted.Delete = true
 	for _, c := range []struct {
-		name, load, kinds, verdict string
-		ops                        []Op
+		name, load, kinds, result string
+		ops                       []Op
 	}{
-		{"one winner", "cas", "", verdictLinearizable,
+		{"one winner", "cas", "", resultLinearizable,
 			[]Op{first, writeAt(10, outcomeOK, 204, 5, 6), writeAt(10, outcomeFail, 412, 5, 6), finalReadAt(20, "0.2", 6)}},
-		{"two winners", "cas", "nonlinearizable", verdictViolated,
+		{"two winners", "cas", "nonlinearizable", resultViolated,
 			[]Op{first, writeAt(10, outcomeOK, 204, 5, 6), writeAt(10, outcomeOK, 204, 5, 7), finalReadAt(20, "0.3", 7)}},
-		{"a false refusal", "cas", "nonlinearizable", verdictViolated, []Op{first, writeAt(10, outcomeFail, 412, 5, 0), finalReadAt(20, "0.1", 5)}},
-		{"a deleted value returns", "cas", "nonlinearizable", verdictViolated, []Op{first, deleted, finalReadAt(20, "0.1", 5)}},
-		{"a read starts in the microsecond of a response", "cas", "", verdictLinearizable, []Op{first, deleted, finalReadAt(12, "0.1", 5)}},
-		{"an unknown write takes effect late", "cas", "", verdictLinearizable,
+		{"a false refusal", "cas", "nonlinearizable", resultViolated, []Op{first, writeAt(10, outcomeFail, 412, 5, 0), finalReadAt(20, "0.1", 5)}},
+		{"a deleted value returns", "cas", "nonlinearizable", resultViolated, []Op{first, deleted, finalReadAt(20, "0.1", 5)}},
+		{"a read starts in the microsecond of a response", "cas", "", resultLinearizable, []Op{first, deleted, finalReadAt(12, "0.1", 5)}},
+		{"an unknown write takes effect late", "cas", "", resultLinearizable,
 			[]Op{first, writeAt(10, outcomeUnknown, 503, 5, 0), finalReadAt(20, "0.1", 5), finalReadAt(30, "0.2", 6)}},
-		{"a write that was not applied takes effect", "cas", "nonlinearizable", verdictViolated,
+		{"a write that was not applied takes effect", "cas", "nonlinearizable", resultViolated,
 			[]Op{first, writeAt(10, outcomeFail, 503, 5, 0), finalReadAt(20, "0.2", 6)}},
-		{"no final read", "cas", "unverified", verdictUndecided, []Op{first}},
+		{"no final read", "cas", "unverified", resultUndecided, []Op{first}},
 
-		{"consecutive leases", "lock", "", verdictLinearizable, []Op{leaseAt(0, 2, 9, 5), writeAt(3, outcomeFail, 412, 0, 0), leaseAt(4, 9, 12, 7)}},
-		{"overlapping leases", "lock", "overlap overlap", verdictViolated, []Op{leaseAt(0, 2, 30, 5), leaseAt(4, 6, 8, 7), leaseAt(10, 12, 14, 9)}},
-		{"a token falls", "lock", "token", verdictViolated, []Op{leaseAt(0, 2, 4, 7), leaseAt(1, 6, 8, 5)}},
-		{"a token repeats", "lock", "token nonlinearizable", verdictViolated, []Op{leaseAt(0, 2, 4, 7), leaseAt(5, 6, 8, 7)}},
-		{"a lease arrives after its end", "lock", "", verdictLinearizable, []Op{leaseAt(0, 7, 0, 5), leaseAt(1, 6, 8, 7)}},
+		{"consecutive leases", "lock", "", resultLinearizable, []Op{leaseAt(0, 2, 9, 5), writeAt(3, outcomeFail, 412, 0, 0), leaseAt(4, 9, 12, 7)}},
+		{"overlapping leases", "lock", "overlap overlap", resultViolated, []Op{leaseAt(0, 2, 30, 5), leaseAt(4, 6, 8, 7), leaseAt(10, 12, 14, 9)}},
+		{"a token falls", "lock", "token", resultViolated, []Op{leaseAt(0, 2, 4, 7), leaseAt(1, 6, 8, 5)}},
+		{"a token repeats", "lock", "token nonlinearizable", resultViolated, []Op{leaseAt(0, 2, 4, 7), leaseAt(5, 6, 8, 7)}},
+		{"a lease arrives after its end", "lock", "", resultLinearizable, []Op{leaseAt(0, 7, 0, 5), leaseAt(1, 6, 8, 7)}},
 	} {
-		expectVerdict(t, c.name, historyOf(c.load, c.ops...), c.kinds, c.verdict)
+		expectResult(t, c.name, historyOf(c.load, c.ops...), c.kinds, c.result)
 	}
 }
 
-func TestExhaustedSearchGivesNoVerdict(t *testing.T) {
+func TestExhaustedSearchGivesNoResult(t *testing.T) {
 	defer func(normal linearizable.Limits) { searchLimits = normal }(searchLimits)
 	searchLimits = linearizable.Limits{Steps: 1}
 	history := historyOf("cas", writeAt(0, outcomeOK, 204, 0, 5), finalReadAt(10, "0.1", 5))
-	if report := expectVerdict(t, "one step", history, "unverified", verdictUndecided); report.Workloads[0].Linearizable.UndecidedKeys != 1 {
+	if report := expectResult(t, "one step", history, "unverified", resultUndecided); report.Workloads[0].Linearizable.UndecidedKeys != 1 {
 		t.Errorf("the report is %+v", report.Workloads[0].Linearizable)
 	}
 }
 
 func TestViolationSavesItsVisualization(t *testing.T) {
 	history := historyOf("cas", writeAt(0, outcomeOK, 204, 0, 5), finalReadAt(10, "<img>", 5))
-	report := expectVerdict(t, "a value that nobody wrote", history, "nonlinearizable", verdictViolated)
+	report := expectResult(t, "a value that nobody wrote", history, "nonlinearizable", resultViolated)
 	if err := report.SaveVisualizations(filepath.Join(t.TempDir(), "missing", "history")); err == nil {
 		t.Error("saving into a missing directory has succeeded")
 	}

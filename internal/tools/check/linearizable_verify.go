@@ -24,30 +24,30 @@ const (
 	maxVisualizations = 10
 )
 
-// These are the values of LinearizableReport.Verdict.
+// These are the values of LinearizableReport.Result.
 const (
-	verdictLinearizable = "linearizable"
-	verdictViolated     = "violated"
-	verdictUndecided    = "undecided"
+	resultLinearizable = "linearizable"
+	resultViolated     = "violated"
+	resultUndecided    = "undecided"
 )
 
 // LinearizableReport is the part of a report that is specific to a workload on linearizable keys.
 type LinearizableReport struct {
-	// Verdict is "linearizable", "violated", or "undecided" if some key could not be checked completely.
-	Verdict string `json:"verdict"`
+	// Result is "linearizable", "violated", or "undecided" if some key could not be checked completely.
+	Result string `json:"result"`
 	// Refused counts the writes whose condition was false, the deletes of a key without a value, and
 	// the attempts to acquire a lock that was held. They are part of Counts.Failed.
 	Refused       int `json:"refused"`
 	UndecidedKeys int `json:"undecided_keys"` // keys for which the search ran out of time
 }
 
-// noteViolation updates the verdict for a violation of the given kind.
+// noteViolation updates the result for a violation of the given kind.
 func (r *LinearizableReport) noteViolation(kind string) {
 	switch {
 	case kind != "unverified":
-		r.Verdict = verdictViolated
-	case r.Verdict == verdictLinearizable:
-		r.Verdict = verdictUndecided
+		r.Result = resultViolated
+	case r.Result == resultLinearizable:
+		r.Result = resultUndecided
 	}
 }
 
@@ -121,7 +121,7 @@ func (vf *verifier) checkLinearizableKey(k *keyHistory) {
 	}
 	if len(found.Undecided) > 0 {
 		wl.Linearizable.UndecidedKeys++
-		vf.addViolation(wholeKey, "unverified", "the linearizability checker ran out of time, so there is no verdict; "+
+		vf.addViolation(wholeKey, "unverified", "the linearizability checker ran out of time, so there is no result; "+
 			"use fewer --clients or more --hot-keys")
 	}
 	for _, v := range found.Violations {

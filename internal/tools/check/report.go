@@ -103,10 +103,10 @@ func (r *Report) workloadReport(name string) *WorkloadReport {
 	}
 	w := &WorkloadReport{Name: name, LastWriteWins: findWorkload(name).lastWriteWins}
 	if dataType := findWorkload(name).dataType(); dataType != "" {
-		w.Typed = &TypedReport{DataType: dataType, Verdict: verdictExact}
+		w.Typed = &TypedReport{DataType: dataType, Result: resultExact}
 	}
 	if findWorkload(name).isLinearizable() {
-		w.Linearizable = &LinearizableReport{Verdict: verdictLinearizable}
+		w.Linearizable = &LinearizableReport{Result: resultLinearizable}
 	}
 	r.Workloads = append(r.Workloads, w)
 	return w
@@ -134,8 +134,8 @@ func (r *Report) finalize() {
 	}
 	for _, w := range r.Workloads {
 		if w.Acknowledged == 0 {
-			if w.Typed != nil && w.Typed.Verdict == verdictExact {
-				w.Typed.Verdict = verdictUnverified
+			if w.Typed != nil && w.Typed.Result == resultExact {
+				w.Typed.Result = resultUnverified
 			}
 			r.add(Violation{Kind: "unverified", Workload: w.Name, Client: -1, Text: "no write was acknowledged, so nothing was checked"})
 		}

@@ -16,11 +16,11 @@ import (
 	"cartwheel/client"
 )
 
-// Each case is a small history, its expected kinds of violations, and its verdict. See parseHistory
+// Each case is a small history, its expected kinds of violations, and its result. See parseHistory
 // for the syntax.
 func TestVerifyDataTypes(t *testing.T) {
 	const counter, set = "typed-counter", "typed-set"
-	for _, c := range []struct{ name, load, history, kinds, verdict string }{
+	for _, c := range []struct{ name, load, history, kinds, result string }{
 		{"exact", counter, "w 1.1 0-1; w 2.1 0-1; r -1.1 8-9 final=1 value=2", "", "exact"},
 		{"an increment is lost", counter, "w 1.1 0-1; w 2.1 0-1; r -1.1 8-9 final=1 value=1", "lost", "wrong"},
 		{"the counter is missing", counter, "w 1.1 0-1; r -1.1 8-9 final=1", "lost", "wrong"},
@@ -62,8 +62,8 @@ func TestVerifyDataTypes(t *testing.T) {
 		for _, v := range report.Violations {
 			kinds = append(kinds, v.Kind)
 		}
-		if verdict := report.Workloads[0].Typed.Verdict; strings.Join(kinds, " ") != c.kinds || verdict != c.verdict {
-			t.Errorf("%s: the verdict is %s with %v, want %s with %q", c.name, verdict, report.Violations, c.verdict, c.kinds)
+		if result := report.Workloads[0].Typed.Result; strings.Join(kinds, " ") != c.kinds || result != c.result {
+			t.Errorf("%s: the result is %s with %v, want %s with %q", c.name, result, report.Violations, c.result, c.kinds)
 		}
 	}
 	if _, err := Verify(parseHistory(t, counter, "w 1.1 0-1 ?\nretry 1.2 5-6")); err == nil {
@@ -124,9 +124,9 @@ func (s *unreliableTypedStore) GetTyped(_ context.Context, key client.Key, _ cli
 	return &client.TypedValue{Type: client.TypeSet, JSON: elements, Context: "context"}, err
 }
 
-// The run resolves every unknown outcome, so its verdict is exact unless the store applies retries.
+// The run resolves every unknown outcome, so its result is exact unless the store applies retries.
 func TestTypedWorkloadsRetryUntilAcknowledged(t *testing.T) {
-	for forgets, verdict := range map[bool]string{false: verdictExact, true: verdictWrong} {
+	for forgets, result := range map[bool]string{false: resultExact, true: resultWrong} {
 		synctest.Test(t, func(t *testing.T) {
 			cfg := simConfig(t, 1)
 			cfg.Workloads, cfg.Keys = TypedWorkloads(), 2
@@ -144,11 +144,11 @@ func TestTypedWorkloadsRetryUntilAcknowledged(t *testing.T) {
 				t.Fatal(err)
 			}
 			for _, w := range report.Workloads {
-				got, verdict := w.Typed, verdict
+				got, result := w.Typed, result
 				if forgets && got.DataType == "set" {
-					verdict = verdictAllowed // Only the retried adds bring elements back.
+					result = resultAllowed // Only the retried adds bring elements back.
 				}
-				if got.Verdict != verdict || got.Unknown != 0 || got.Acknowledged != w.Writes || got.RetriedAfter != w.Writes-w.Acknowledged ||
+				if got.Result != result || got.Unknown != 0 || got.Acknowledged != w.Writes || got.RetriedAfter != w.Writes-w.Acknowledged ||
 					got.RetriedAfter == 0 || got.Retries <= got.RetriedAfter || (got.Removes > 0) != (got.DataType == "set") {
 					t.Errorf("%s, with a store that forgets requests (%t): %+v after %+v", w.Name, forgets, got, w.Counts)
 				}

@@ -6,12 +6,12 @@ import (
 	"time"
 )
 
-// These are the values of TypedReport.Verdict.
+// These are the values of TypedReport.Result.
 const (
-	verdictExact      = "exact"      // every request took effect exactly once
-	verdictAllowed    = "allowed"    // like exact, except for the elements in TypedReport.Readded
-	verdictUnverified = "unverified" // nothing is wrong, but some outcomes or values are unknown
-	verdictWrong      = "wrong"      // the final state of a key cannot result from its requests
+	resultExact      = "exact"      // every request took effect exactly once
+	resultAllowed    = "allowed"    // like exact, except for the elements in TypedReport.Readded
+	resultUnverified = "unverified" // nothing is wrong, but some outcomes or values are unknown
+	resultWrong      = "wrong"      // the final state of a key cannot result from its requests
 )
 
 // TypedReport summarizes the requests of a workload on a data type. Each request id counts once,
@@ -29,8 +29,8 @@ type TypedReport struct {
 	// add and the remove had seen only one of them. They are not violations.
 	Readded int `json:"readded"`
 	// Total is the sum of all counters, or the number of elements in all sets, in the final state.
-	Total   int64  `json:"total"`
-	Verdict string `json:"verdict"`
+	Total  int64  `json:"total"`
+	Result string `json:"result"`
 }
 
 // addRetry applies a retry after the load phase to the write that it repeats.
@@ -169,12 +169,12 @@ func (vf *verifier) checkTypedFinalState(k *keyHistory, state *Op) {
 	}
 	switch {
 	case state != nil && !vf.checkTypedRead(state, k):
-		totals.Verdict = verdictWrong
-	case totals.Verdict == verdictWrong:
+		totals.Result = resultWrong
+	case totals.Result == resultWrong:
 	case state == nil || unknown >= 0:
-		totals.Verdict = verdictUnverified
-	case totals.Readded > 0 && totals.Verdict == verdictExact:
-		totals.Verdict = verdictAllowed
+		totals.Result = resultUnverified
+	case totals.Readded > 0 && totals.Result == resultExact:
+		totals.Result = resultAllowed
 	}
 }
 

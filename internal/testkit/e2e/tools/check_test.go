@@ -72,9 +72,9 @@ func TestCheckAndBenchUseDataTypes(t *testing.T) {
 		return p.Stdout.String()
 	}
 	out := run("check", "--workload", "datatypes", "--for", "2s", "--clients", "16", "--rate", "20", "--keys", "2")
-	sum := regexp.MustCompile(`typed-counter: the sum is ([1-9]\d*) after (\d+) acknowledged increment.*verdict: exact`).FindStringSubmatch(out)
-	if sum == nil || sum[1] != sum[2] || !regexp.MustCompile(`typed-set: .*verdict: exact`).MatchString(out) {
-		t.Errorf("the verdicts are not exact:\n%s", out)
+	sum := regexp.MustCompile(`typed-counter: the sum is ([1-9]\d*) after (\d+) acknowledged increment.*result: exact`).FindStringSubmatch(out)
+	if sum == nil || sum[1] != sum[2] || !regexp.MustCompile(`typed-set: .*result: exact`).MatchString(out) {
+		t.Errorf("the results are not exact:\n%s", out)
 	}
 	for _, workload := range []string{"increment", "set-add"} { // The exit code is 1 if no operation succeeds.
 		run("bench", "--workload", workload, "--keys", "4", "--clients", "2", "--rate", "50", "--warm-up", "0", "--for", "1s")

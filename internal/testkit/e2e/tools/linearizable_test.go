@@ -58,7 +58,7 @@ func TestCheckAndBenchUseLinearizableKeys(t *testing.T) {
 	if e2e.IsLong() {
 		load = []string{"--for", "40s", "--chaos", d.controlURL()}
 	}
-	if out := run(append([]string{"check", "--workload", "linearizable"}, load...)...); strings.Count(out, "verdict: linearizable") != 2 {
-		t.Errorf("a verdict is missing:\n%s", out)
+	if out := run(append([]string{"check", "--workload", "linearizable"}, load...)...); strings.Count(out, "result: linearizable") != 2 {
+		t.Errorf("a result is missing:\n%s", out)
 	}
 }

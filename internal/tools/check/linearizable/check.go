@@ -18,16 +18,16 @@ type Limits struct {
 	Steps int64
 }
 
-// Verdict is the result of a check.
-type Verdict uint8
+// Conclusion is the result of a check.
+type Conclusion uint8
 
 const (
-	Undecided Verdict = iota // the search has reached its limits, so the history may or may not be linearizable
+	Undecided Conclusion = iota // the search has reached its limits, so the history may or may not be linearizable
 	Linearizable
 	Violated
 )
 
-func (v Verdict) String() string {
+func (v Conclusion) String() string {
 	return [...]string{Undecided: "undecided", Linearizable: "linearizable", Violated: "not linearizable"}[v]
 }
 
@@ -42,8 +42,8 @@ type Report struct {
 	Undecided  []string // the keys for which the search has reached its limits
 }
 
-// Verdict returns Linearizable only if every key was found to be linearizable.
-func (r Report) Verdict() Verdict {
+// Conclusion returns Linearizable only if every key was found to be linearizable.
+func (r Report) Conclusion() Conclusion {
 	switch {
 	case len(r.Violations) > 0:
 		return Violated

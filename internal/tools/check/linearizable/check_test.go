@@ -45,7 +45,7 @@ func sequence(calls ...call) *History {
 }
 
 func TestSequentialHistories(t *testing.T) {
-	for want, histories := range map[Verdict]map[string][]call{
+	for want, histories := range map[Conclusion]map[string][]call{
 		Linearizable: {
 			"every kind of request": {
 				missing(), del(notFound), put("a", ok(1)).ifAbsent(), put("b", refused(1)).ifAbsent(), put("c", ok(5)).ifVersion(1),
@@ -88,8 +88,8 @@ func TestSequentialHistories(t *testing.T) {
 		},
 	} {
 		for name, calls := range histories {
-			if report := sequence(calls...).Check(Limits{}); report.Verdict() != want {
-				t.Errorf("%s: the history is %v %v, want %v", name, report.Verdict(), report.Violations, want)
+			if report := sequence(calls...).Check(Limits{}); report.Conclusion() != want {
+				t.Errorf("%s: the history is %v %v, want %v", name, report.Conclusion(), report.Violations, want)
 			}
 		}
 	}
@@ -102,15 +102,15 @@ func TestRetriesAreOneOperation(t *testing.T) {
 	h.Begin(1, Request{}).Record(notFound)
 	h.Begin(1, Request{}).Record(Result{Outcome: OK, Version: 1, Value: "a"})
 	write.Record(ok(1))
-	if r := h.Check(Limits{}); r.Verdict() != Linearizable || r.Operations != 3 || r.Retried != 1 || r.Unknown != 0 {
+	if r := h.Check(Limits{}); r.Conclusion() != Linearizable || r.Operations != 3 || r.Retried != 1 || r.Unknown != 0 {
 		t.Errorf("report %+v", r)
 	}
 }
 
-func TestLimitGivesNoVerdict(t *testing.T) {
+func TestLimitGivesNoConclusion(t *testing.T) {
 	for _, last := range []call{read("b", 2), read("a", 1)} {
 		r := sequence(put("a", ok(1)), put("b", ok(2)), last).Check(Limits{Steps: 2})
-		if r.Verdict() != Undecided || len(r.Undecided) != 1 {
+		if r.Conclusion() != Undecided || len(r.Undecided) != 1 {
 			t.Errorf("with too few steps, the report is %+v", r)
 		}
 	}
@@ -122,8 +122,8 @@ func TestViolationAmongManyUnknownWrites(t *testing.T) {
 		calls = append(calls, put(fmt.Sprint("u", i), unknown), del(unknown), put(fmt.Sprint(i), ok(i+1)), read(fmt.Sprint(i), i+1))
 	}
 	r := sequence(append(calls, read("7", 8))...).Check(Limits{Steps: 2_000_000})
-	if r.Verdict() != Violated || !strings.HasSuffix(r.Violations[0].Reason, `get: ok, "7", version 8`) {
-		t.Fatalf("the history is %v: %v", r.Verdict(), r.Violations)
+	if r.Conclusion() != Violated || !strings.HasSuffix(r.Violations[0].Reason, `get: ok, "7", version 8`) {
+		t.Fatalf("the history is %v: %v", r.Conclusion(), r.Violations)
 	}
 	var page strings.Builder
 	if err := r.Violations[0].Visualize(&page); err != nil || !strings.Contains(page.String(), "version 30") {
@@ -149,8 +149,8 @@ func hasOrder(g register, pending, calls []call) bool {
 	return ok && hasOrder(next, pending, calls[1:])
 }
 
-func TestPruningKeepsTheVerdict(t *testing.T) {
-	rng, verdicts := rand.New(rand.NewPCG(1, 2)), map[bool]int{}
+func TestPruningKeepsTheConclusion(t *testing.T) {
+	rng, conclusions := rand.New(rand.NewPCG(1, 2)), map[bool]int{}
 	for range 3000 {
 		var calls []call
 		for i := range uint64(7) {
@@ -163,12 +163,12 @@ func TestPruningKeepsTheVerdict(t *testing.T) {
 			calls = append(calls, c[rng.IntN(len(c))])
 		}
 		want := hasOrder(register{}, nil, calls)
-		if got := sequence(calls...).Check(Limits{}).Verdict(); (got == Linearizable) != want {
+		if got := sequence(calls...).Check(Limits{}).Conclusion(); (got == Linearizable) != want {
 			t.Fatalf("the history %v is %v, but the exhaustive search disagrees", calls, got)
 		}
-		verdicts[want]++
+		conclusions[want]++
 	}
-	if verdicts[true] < 300 || verdicts[false] < 300 {
-		t.Errorf("the random histories are one-sided: %v", verdicts)
+	if conclusions[true] < 300 || conclusions[false] < 300 {
+		t.Errorf("the random histories are one-sided: %v", conclusions)
 	}
 }
