@@ -332,3 +332,22 @@ func TestConditionalWriteInAnOrdinaryBucketWarns(t *testing.T) {
 		}
 	}
 }
+
+func TestCausesAreShortAndDistinct(t *testing.T) {
+	failure := &cas.UnavailableError{}
+	for _, text := range []string{"no majority", "member n3: no majority", "member n3: member n2: transport: timeout",
+		"member n3: member n1: transport: unreachable", "member n2: transport: unreachable", "member n4: member n4: disk full", "no majority"} {
+		failure.Causes = append(failure.Causes, errors.New(text))
+	}
+	f := newFakeRegisters(t)
+	f.do = func(cas.Request) (cas.Response, error) { return cas.Response{}, failure }
+	_, got, _ := strings.Cut(readText(t, f.write("PUT", consistentKey, "1")), "\n")
+	if want := "Because: no majority\nBecause: members n2, n1: unreachable\nBecause: member n4: disk full\n"; got != want {
+		t.Errorf("the causes are %q, want %q", got, want)
+	}
+}
+
+func TestSessionTokenIsNotAVersionContext(t *testing.T) {
+	r := newFakeRegisters(t).write("PUT", consistentKey, "1", "X-Riak-Vclock", vclock.EncodeSession(nil, 1))
+	wantContains(t, r, 400, "is a session token")
+}

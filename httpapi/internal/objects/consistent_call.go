@@ -225,5 +225,5 @@ func (call *consistentCall) unavailableError(ctx context.Context, err error) (e 
 	if errors.Is(err, quorum.ErrOverloaded) {
 		reason = web.Overloaded
 	}
-	return web.TryLater(reason, text+web.FormatCauses(failure.Causes)), outcome
+	return web.TryLater(reason, text+web.FormatCauses(summarizeCauses(failure.Causes))), outcome
 }

@@ -122,6 +122,9 @@ func parseVersionTag(tag string) uint64 {
 // parseVersionContext returns the version in the context that the named header carries. It is 0 for the context of a 404.
 func parseVersionContext(name, text string, bind contextBinding) (uint64, *web.Error) {
 	clock, err := vclock.DecodeContext(text, bind.keyHash)
+	if err != nil && isSessionToken(text, bind) {
+		return 0, tokenAsContextError(name)
+	}
 	version, isVersion := register.VersionOfClock(clock)
 	if err != nil || !isVersion {
 		return 0, web.BadRequest(web.BadContext, name+" is not a context of this key: it is empty or corrupt, or belongs to an ordinary "+

@@ -192,6 +192,8 @@ func parseContext(h http.Header, bind contextBinding) (clock vclock.Clock, has b
 	switch {
 	case err == nil:
 		return clock, true, nil
+	case isSessionToken(text, bind):
+		return nil, false, tokenAsContextError("X-Riak-Vclock")
 	case errors.Is(err, vclock.ErrContextForeign):
 		return nil, false, web.BadRequest(web.BadContext, "X-Riak-Vclock belongs to another key or another cluster; "+
 			"read this key and use the X-Riak-Vclock from that response")

@@ -2,7 +2,9 @@ package objects
 
 import (
 	"context"
+	"errors"
 	"net/http"
+	"strings"
 	"sync"
 
 	"cartwheel/internal/server/web"
@@ -41,6 +43,21 @@ func (g *Group) newSession(tokens string, o *objectRequest, isWrite bool) (*sess
 			"read the key with this token, and write with the token from that response")
 	}
 	return &session{coordinator: g.cfg.Coordinator, keyHash: o.bind.keyHash, given: dots, next: dots}, nil
+}
+
+// isSessionToken reports whether text is a session token of any key, as opposed to a context or corrupt text.
+func isSessionToken(text string, bind contextBinding) bool {
+	if _, err := vclock.DecodeContext(text, bind.keyHash); err == nil || errors.Is(err, vclock.ErrContextForeign) {
+		return false
+	}
+	_, err := vclock.DecodeSession(text, bind.keyHash)
+	return (err == nil || errors.Is(err, vclock.ErrSessionForeign)) && text != vclock.NewSession && !strings.Contains(text, ",")
+}
+
+// tokenAsContextError rejects a session token that was sent in place of the named context.
+func tokenAsContextError(name string) *web.Error {
+	return web.BadRequest(web.BadContext, name+" is a session token, which belongs in "+web.SessionHeader+
+		"; read this key and use the context from that response")
 }
 
 // bindRequest is like bindContexts, and also opens the session of a single request that has one. From

@@ -93,6 +93,8 @@ func parseUpdate(t crdt.Type, body []byte, h http.Header, bind contextBinding) (
 	case errors.Is(err, vclock.ErrContextForeign):
 		return nil, web.BadRequest(web.BadContext, "the context belongs to another key or another cluster; "+
 			"read this key and use the context from that response")
+	case err != nil && isSessionToken(context, bind):
+		return nil, tokenAsContextError("the context")
 	case err != nil:
 		return nil, web.BadRequest(web.BadContext, "the context is corrupt; send it exactly as a read returned it")
 	}

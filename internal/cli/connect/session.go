@@ -68,5 +68,6 @@ func loadSession(session *client.Session, path string) error {
 	if err != nil {
 		return err
 	}
-	return session.Import(strings.TrimSpace(string(text)))
+	// An editor may have added a byte order mark or line breaks.
+	return session.Import(strings.TrimSpace(strings.TrimPrefix(string(text), "\ufeff")))
 }

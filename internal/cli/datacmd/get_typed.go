@@ -68,16 +68,17 @@ type typedJSON struct {
 	Receipt  map[string]string `json:"receipt"`
 }
 
-// printTyped prints the value of a data type, if v has one, as a line of JSON or as a typedJSON.
+// printTyped prints the value of a data type, if v has one, as a line of JSON or as a typedJSON. The escapes that
+// stdout adds for a terminal do not change the meaning of the JSON.
 func (g getOutput) printTyped(stdout, stderr io.Writer, key client.Key, v *client.TypedValue) (err error) {
 	switch {
 	case g.json:
-		err = output.PrintJSON(output.Unescaped(stdout), typedJSON{
+		err = output.PrintJSON(stdout, typedJSON{
 			Type: cmp.Or(key.Type, "default"), Bucket: key.Bucket, Key: key.Key,
 			DataType: v.Type, Value: v.JSON, Context: v.Context, Expires: v.Expires, Receipt: receiptFields(v.Receipt),
 		})
-	case len(v.JSON) > 0: // The node has escaped all control characters.
-		_, err = fmt.Fprintf(output.Unescaped(stdout), "%s\n", v.JSON)
+	case len(v.JSON) > 0:
+		_, err = fmt.Fprintf(stdout, "%s\n", v.JSON)
 	}
 	if g.verbose {
 		if v.Context != "" {

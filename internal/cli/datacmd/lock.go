@@ -31,7 +31,7 @@ type lockOptions struct {
 
 // newLockCmd returns "lock", which runs a command while it holds a lock.
 func newLockCmd(remote *connect.Remote) *cobra.Command {
-	var o lockOptions
+	o := lockOptions{ttl: 30 * time.Second}
 	cmd := &cobra.Command{
 		Use:   "lock BUCKET KEY -- COMMAND [ARGUMENT...]",
 		Short: "Run a command while holding a lock",
@@ -73,7 +73,7 @@ See docs/develop/linearizable.md.`,
 	}
 	f := cmd.Flags()
 	f.StringVar(&o.key.Type, "type", props.BuiltInConsistentType, "bucket type, which must be consistent")
-	f.DurationVar(&o.ttl, "ttl", 30*time.Second, "time after which the lock expires unless it is renewed")
+	f.Func("ttl", "`time` until the lock expires unless it is renewed, in seconds or as 30m, 12h or 7d (default: 30s)", ttlSetter(&o.ttl))
 	f.DurationVar(&o.wait, "wait", 0, "how long to wait for another holder; 0s does not wait (default: no limit)")
 	return cmd
 }

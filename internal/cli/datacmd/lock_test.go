@@ -25,3 +25,13 @@ func TestLockWithUnknownOutcomeOmitsTheAdviceOfTheNode(t *testing.T) {
 		t.Errorf("the message advises a request id:\n%s", got.Stderr)
 	}
 }
+
+func TestLockAcceptsTheTTLsOfOtherCommands(t *testing.T) {
+	clitest.StartFakeNode(t).Intercept = func(w http.ResponseWriter, r *http.Request, _ []byte) bool {
+		http.Error(w, "ttl="+r.Header.Get("X-Cartwheel-Expires"), http.StatusBadRequest)
+		return true
+	}
+	for flag, want := range map[string]string{"--wait=0s": "+30000ms", "--ttl=45": "+45000ms", "--ttl=1d": "+86400000ms", "--ttl=1.5s": "+1500ms"} {
+		clitest.Run(t, "", "lock", "b", "k", flag, "--", os.Args[0]).Expect(t, flag, exit.Failed, "", "ttl="+want)
+	}
+}

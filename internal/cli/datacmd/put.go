@@ -157,14 +157,18 @@ func printReceipt(cmd *cobra.Command, verbose bool, r client.Receipt) error {
 
 // addTTLFlag adds --ttl, which makes the written value expire.
 func addTTLFlag(f *pflag.FlagSet, ttl *time.Duration) {
-	f.Func("ttl", "`time` until the value expires, in seconds or as 30m, 12h or 7d (default: the bucket's ttl, if it has one)",
-		func(text string) error {
-			var ok bool
-			if *ttl, ok = props.ParseTTL(strings.TrimPrefix(text, "+")); !ok {
-				return errors.New("use a number of seconds, or a duration such as 30m, 12h or 7d, from 1ms to 36500d (100 years)")
-			}
-			return nil
-		})
+	f.Func("ttl", "`time` until the value expires, in seconds or as 30m, 12h or 7d (default: the bucket's ttl, if it has one)", ttlSetter(ttl))
+}
+
+// ttlSetter returns the function that parses the value of a --ttl flag into ttl.
+func ttlSetter(ttl *time.Duration) func(string) error {
+	return func(text string) error {
+		var ok bool
+		if *ttl, ok = props.ParseTTL(strings.TrimPrefix(text, "+")); !ok {
+			return errors.New("use a number of seconds, or a duration such as 30m, 12h or 7d, from 1ms to 36500d (100 years)")
+		}
+		return nil
+	}
 }
 
 // addRequestIDFlag adds --request-id, with which a write can be retried safely.

@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"cartwheel/internal/testkit/clitest"
@@ -27,6 +28,14 @@ func TestSessionFile(t *testing.T) {
 	}
 	run(file).Expect(t, "a new session", 0, "sent=new\n")
 	run(file).Expect(t, "the second command", 0, "sent=newx\n")
+	saved, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(file, []byte("\ufeff"+strings.ReplaceAll(string(saved), "\n", "\r\n")+"\r\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	run(file).Expect(t, "a byte order mark, CRLF and a blank line", 0, "sent=newxx\n")
 	run(other).Expect(t, "a file that is no session", 2, "", "not an exported session")
 	run(dir).Expect(t, "a directory", 2, "", "not a regular file")
 	run(filepath.Join(dir, "none", "session")).Expect(t, "a missing directory", 2, "", "cannot write the session file")

@@ -97,6 +97,8 @@ func TestGetPrintsTypedValues(t *testing.T) {
 			http.Error(w, "the key is not a counter", http.StatusConflict)
 		case strings.HasSuffix(path, "/down"):
 			http.Error(w, "R-value unsatisfied: 1/2", http.StatusServiceUnavailable)
+		case strings.HasSuffix(path, "/reversed"):
+			fmt.Fprint(w, "{\"type\":\"map\",\"value\":{\"a\u202e_set\":[\"\u2066b\u009b\"]}}")
 		case strings.Contains(path, "/counters/"):
 			fmt.Fprint(w, "9007199254740993")
 		default:
@@ -109,6 +111,10 @@ func TestGetPrintsTypedValues(t *testing.T) {
 	clitest.Run(t, "", "get", "b", "k", "--type", "sets", "--context-only").Expect(t, "the context", 0, "c1\n")
 	clitest.Run(t, "", "get", "b", "plain").Expect(t, "a plain value with the content type of a counter", 0, "opaque")
 	clitest.Run(t, "", "get", "b", "down").Expect(t, "a missed quorum", 5, "", "R-value unsatisfied")
+	clitest.Run(t, "", "get", "b", "reversed", "--type", "maps").Expect(t, "format characters", 0, `{"a\u202e_set":["\u2066b\u009b"]}`+"\n")
+	if out := clitest.Run(t, "", "get", "b", "reversed", "--type", "maps", "--json").Stdout; !strings.Contains(out, `"a\u202e_set"`) {
+		t.Errorf("--json printed %q", out)
+	}
 	var got struct {
 		Type, DataType, Context string
 		Value                   int64

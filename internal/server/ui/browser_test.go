@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -238,4 +239,29 @@ func TestMembershipChangeIsShown(t *testing.T) {
 	b.WaitUntil("the member's state", `document.querySelector("[data-name=State]")?.textContent === "leaving"`, waitTimeout)
 	expectText(b, ".rebalancing", "n1 is leaving", "5 of 9 partition replicas transferred or verified, about 30 s left")
 	expectText(b, ".marker.busy", "leaving")
+}
+
+// A key whose value is not of the bucket's data type cannot be read, but it can be deleted.
+func TestValueOfAnotherTypeCanBeDeleted(t *testing.T) {
+	var deleted atomic.Bool
+	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch {
+		case r.Method == http.MethodDelete && r.URL.Path == "/types/sets/buckets/b/keys/k":
+			deleted.Store(true)
+			w.Header().Set("X-Cartwheel-Receipt", "replicas=3 primaries=3 n=3")
+			w.WriteHeader(http.StatusNoContent)
+		case strings.HasSuffix(r.URL.Path, "/datatypes/k") && !deleted.Load():
+			http.Error(w, "the value is not a set; delete the key", http.StatusConflict)
+		case r.URL.Path == "/cluster/explain":
+			http.NotFound(w, r)
+		default:
+			(&fakeNode{}).ServeHTTP(w, r)
+		}
+	}))
+	defer s.Close()
+	b := browser.Open(t)
+	b.Navigate(s.URL+"/ui/#/data/b/k?type=sets", "header nav")
+	press(t, b, "Delete…")
+	press(t, b, "Delete this key")
+	b.WaitUntil("the form for a new set", `document.querySelector(".typed .done")`, waitTimeout)
 }

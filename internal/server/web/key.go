@@ -65,5 +65,10 @@ func (rt *Router) CheckType(k ring.Key) *Error {
 	case exists(): // The creation has finished since the first check.
 		return nil
 	}
-	return NewError(http.StatusNotFound, UnknownType, "Unknown bucket type: "+k.Type)
+	text := "Unknown bucket type: " + k.Type // Clients match this line.
+	switch k.Type {
+	case "counter", "set", "gset", "map", "hll":
+		text += "\nThe built-in bucket type for this data type is called " + k.Type + "s.\n"
+	}
+	return NewError(http.StatusNotFound, UnknownType, text)
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
+	"strings"
 	"sync"
 	"time"
 
@@ -171,6 +172,9 @@ func (s *resource) rejectMethod(c *Context, r *http.Request) {
 	text := "the method " + r.Method + " is not allowed for this resource\n"
 	if r.Method == http.MethodOptions && HeaderValue(r.Header, "Access-Control-Request-Method") != "" {
 		text += "To allow requests from a web page, add its origin to the node's --cors-origin.\n"
+	}
+	if r.Method == http.MethodDelete && strings.HasSuffix(s.path, "/datatypes/{key}") {
+		text += "To delete the value, send the DELETE to .../keys/KEY instead of .../datatypes/KEY.\n"
 	}
 	c.sendErrorAs(c.hasKey(), &Error{Status: http.StatusMethodNotAllowed, Text: text})
 }

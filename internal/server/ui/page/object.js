@@ -153,7 +153,9 @@ export function objectView() {
   if (read.status === 403) return h("section", {}, h("p", { class: "error", role: "alert" }, describeFailure(read)), h("p", { class: "soft" }, "Sign out to use another token."));
   if (Date.now() - object.explainedAt > EXPLAIN_INTERVAL) object.inspectReplicas();
   const refresh = (style) => h("button", { type: "button", class: style, onclick: () => object.load() }, "Refresh");
-  const editor = dataType ? read.typed && [typedPanel(object), updater.optionsPanel()] : isConclusive(read) && editorPanel(object), blind = !!object.draft?.blind;
+  // After a 409, the key holds a value of another type, which can only be deleted.
+  const typedEditor = () => read.typed ? [typedPanel(object), updater.optionsPanel()] : read.status === 409 && h("section", {}, updater.deleteButton(), updater.outcomeView());
+  const editor = dataType ? typedEditor() : isConclusive(read) && editorPanel(object), blind = !!object.draft?.blind;
   const setQuorums = (change) => { Object.assign(quorums, change); object.inspectReplicas(); };
   return h("div", { class: "object", "data-key": path },
     h("section", {},

@@ -67,7 +67,7 @@ export class Updater {
 
   /** @returns {Request} */
   deleteRequest() {
-    const { context } = this.object.read.typed;
+    const context = this.object.read.typed?.context;
     return { method: "DELETE", url: withQuorums(this.object.path), headers: context ? { "X-Riak-Vclock": context } : {} };
   }
 
@@ -128,6 +128,11 @@ export class Updater {
         h("div", { class: "actions" }, h("button", { type: "button", class: "main", onclick: () => this.#attempt() }, "Retry"), h("button", { type: "button", onclick: abandon }, "Do not retry"))]);
   }
 
+  /** @returns {HTMLElement} The button that deletes the key. */
+  deleteButton() {
+    return h("div", { class: "actions" }, this.confirmedButton("key", { label: "Delete…", confirmLabel: "Delete this key" }, () => this.deleteRequest()));
+  }
+
   /** @returns {HTMLElement} The options of the updates, the button that deletes the key, and the curl command. */
   optionsPanel() {
     const { read: { typed, receipt }, dataType, explanation, path } = this.object;
@@ -142,7 +147,7 @@ export class Updater {
         !this.hasValidTTL && h("p", { class: "error" }, TTL_ADVICE),
         !this.ttl && !!typed.expires && checkbox(this.keepExpiry, (checked) => { this.keepExpiry = checked; }, "Keep the current expiry time",
           this.keepExpiry ? "Updates do not extend the life of the value." : "After the next update, the value expires only if the bucket has a TTL."),
-        typed.value != null && h("div", { class: "actions" }, this.confirmedButton("key", { label: "Delete…", confirmLabel: "Delete this key" }, () => this.deleteRequest()))),
+        typed.value != null && this.deleteButton()),
       commandBox(curlCommand(method, url, request)));
   }
 }
