@@ -81,7 +81,7 @@ func (n *Node) dataUsage() status.Usage {
 
 // Formats returns the newest protocol, disk and ring formats that this program supports.
 func Formats() health.Formats {
-	return health.Formats{Protocol: transport.Protocol, Disk: datadir.Format, Ring: ring.NewestFormat}
+	return health.Formats{Protocol: transport.Protocol, Disk: datadir.Format, Ring: ring.MaxFormat()}
 }
 
 // Patched reports whether this program was built with the Badger patches.

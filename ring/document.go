@@ -29,8 +29,13 @@ const (
 	consistentFormat = 3 // adds ConsistentTypes
 )
 
-// NewestFormat is the highest document format that this package can read.
-const NewestFormat = consistentFormat
+// NewestFormat is the highest document format that versions 0.2.0 and 0.3.0 can read.
+//
+// Deprecated: Use [MaxFormat], whose value rises with each new format.
+const NewestFormat = extendedFormat
+
+// MaxFormat returns the highest document format that this package can read.
+func MaxFormat() int { return consistentFormat }
 
 // Status is the lifecycle state of a member.
 type Status string
@@ -182,9 +187,9 @@ func DecodeDocument(b []byte) (Document, error) {
 	if err := json.Unmarshal(b, &probe); err != nil {
 		return Document{}, fmt.Errorf("ring: decode document: %w", err)
 	}
-	if probe.Format < basicFormat || probe.Format > NewestFormat {
+	if probe.Format < basicFormat || probe.Format > MaxFormat() {
 		return Document{}, fmt.Errorf("ring: decode document: format %d is not supported; this binary supports formats %d to %d",
-			probe.Format, basicFormat, NewestFormat)
+			probe.Format, basicFormat, MaxFormat())
 	}
 	var e encodedDocument
 	dec := json.NewDecoder(bytes.NewReader(b))

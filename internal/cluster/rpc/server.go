@@ -1,7 +1,6 @@
 package rpc
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -104,11 +103,15 @@ func (s *Server) checkOutgoing(req transport.Request) error {
 		return nil
 	}
 	// Check the whole store first, so that the usual case does not decode the request.
-	if err := s.cfg.Guard.CheckStore(); err == nil || r.partition == nil {
-		return err
+	stale := s.cfg.Guard.CheckStore()
+	if stale == nil || r.partition == nil {
+		return stale
 	}
 	partition, err := r.partition(req)
-	return cmp.Or(err, s.cfg.Guard.CheckPartition(partition))
+	if err != nil {
+		return errors.Join(stale, err)
+	}
+	return s.cfg.Guard.CheckPartition(partition)
 }
 
 // Serve is the node's [transport.Handler]. It enforces the endpoint's [Access] and dispatches the

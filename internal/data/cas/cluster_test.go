@@ -286,18 +286,17 @@ func (p *fakePeer) deliver(m replica.Message, f fault, replies chan<- transport.
 			return
 		}
 	}
-	serve := func() {
+	serve := func(dropReply bool) {
 		time.Sleep(oneWay + f.delay)
 		request := transport.Request{Kind: transport.Kind(m.Kind), Ring: m.Ring, Timeout: m.Budget, Payload: m.Payload}
 		p.to.server.Serve(transport.Peer{Node: p.from.uuid(), Member: true}, request, func(response transport.Response) {
-			if !f.dropReply {
+			if !dropReply {
 				replies <- response
 			}
 		})
 	}
-	if serve(); f.duplicate {
-		f.dropReply = true
-		serve()
+	if serve(f.dropReply); f.duplicate {
+		serve(true)
 	}
 }
 

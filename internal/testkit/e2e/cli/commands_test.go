@@ -107,10 +107,10 @@ func (c commandRunner) checkBucketTypes(t *testing.T) {
 	c.expect(t, []string{"type", "update", "default", `{"props":{"r":1}}`}, 1, "", "rejected")
 	c.expect(t, []string{"type", "create", "solo", "r=1"}, 2, "", "not of the form")
 	c.expect(t, []string{"type", "show", "nope"}, 3, "", "the bucket type nope does not exist")
-	c.expect(t, []string{"type", "list"}, 0, "baskets\ndefault\nlikes\nsolo\nvotes\n")
+	c.expect(t, []string{"type", "list"}, 0, "baskets\ndefault\nlikes\nlocks\nsolo\nvotes\n")
 	var list struct{ Types []string }
 	out, _, code := c.run(t, "type", "list", "--json")
-	if err := json.Unmarshal([]byte(out), &list); err != nil || code != 0 || !slices.Equal(list.Types, []string{"baskets", "default", "likes", "solo", "votes"}) {
+	if err := json.Unmarshal([]byte(out), &list); err != nil || code != 0 || !slices.Equal(list.Types, []string{"baskets", "default", "likes", "locks", "solo", "votes"}) {
 		t.Errorf("type list --json: %d, %q, %v", code, out, err)
 	}
 	var shown struct {
@@ -188,7 +188,7 @@ func (c commandRunner) checkWithNodeDown(t *testing.T) {
 			t.Errorf("%s: exit code %d, output %q, errors %q", args, code, out, errs)
 		}
 	}
-	c.expect(t, []string{"type", "list"}, 0, "baskets\ncounters\ndefault\nhlls\nlikes\nmaps\nsets\nsolo\nvotes\n")
+	c.expect(t, []string{"type", "list"}, 0, "baskets\ncounters\ndefault\nhlls\nlikes\nlocks\nmaps\nsets\nsolo\nvotes\n")
 	out, errs, code := c.run(t, "get", "wide", "grün", "--context-only", "--pr", "3", "--timeout", "2s")
 	if code != 5 || out != "" || !strings.Contains(errs, "PR-value unsatisfied: 2/3") {
 		t.Errorf("a read with an unsatisfiable quorum: exit code %d, output %q, errors %q", code, out, errs)

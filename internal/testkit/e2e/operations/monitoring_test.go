@@ -78,7 +78,7 @@ func scrapeLiveNode(t *testing.T) string {
 	n := lab.StartCluster(t, 1, "--certs", filepath.Join(dir, "n1"), "--tls", "prefer", "--auth", "observe", "--durability", "os")[0]
 	for _, request := range [][3]string{
 		{"PUT", "/buckets/b/keys/k", "v"}, {"GET", "/buckets/b/keys/k"}, {"DELETE", "/buckets/b/keys/k"},
-		{"GET", "/buckets/b/keys?keys=true"}, {"POST", "/mapred"},
+		{"GET", "/buckets/b/keys?keys=true"}, {"POST", "/buckets/b/counters/n", "1"}, {"POST", "/mapred"},
 	} {
 		sendRequest(t, request[0], n.HTTP, request[1], request[2], "Host", n.HTTP)
 	}

@@ -40,15 +40,18 @@ class Riak:
         self.socket = self.connection.sock
         resources = json.loads(self.request('GET', '/')[2])
         check('resources', {name: resources.get('riak_kv_wm_' + name) for name in ('buckets', 'bucket_type', 'counter')},
-              {'buckets': '/buckets', 'bucket_type': '/types', 'counter': None})
+              {'buckets': '/buckets', 'bucket_type': '/types', 'counter': '/buckets'})
         check('version', json.loads(self.request('GET', '/stats')[2])['riak_kv_version'] >= '2', True)
 
     def request(self, method, path, body=None, **headers):
         headers = {'Accept': ACCEPT, 'X-Riak-ClientId': 'cHlfYWJj', **{k.replace('_', '-'): v for k, v in headers.items()}}
         self.connection.request(method, path, body, headers)
         response = self.connection.getresponse()
-        if 'X-Cartwheel-Warning' in response.headers:
-            check('warning about %s %s' % (method, path), response.headers['X-Cartwheel-Warning'], None)
+        warning = response.headers.get('X-Cartwheel-Warning')
+        if method != 'GET' and warning and any(name.startswith('If-') for name in headers):
+            check('warning about the conditional %s %s' % (method, path), 'not atomic' in warning, True)
+        elif warning:
+            check('warning about %s %s' % (method, path), warning, None)
         return response.status, response.headers, response.read()
 
 
