@@ -33,6 +33,10 @@ func (u *Update) ShouldReadFirst(o vclock.Object, now time.Time) bool {
 // returns the unchanged record and false. After the caller has stored the result, it must call [KeyHistory.Observe].
 func Apply(record vclock.Record, u *Update, r Replica) (after vclock.Record, applied bool, err error) {
 	before := record.Object
+	// An overloaded cluster gets many retries. Those that the history knows must not cost a join.
+	if seen, ok := r.History.recall(hashRequest(u.RequestID), before.Clock); ok && seen.checksum == u.checksum {
+		return record, false, nil
+	}
 	if u.IsDelete() {
 		before = withoutCoveredForeign(before, u)
 	}

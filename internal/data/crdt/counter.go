@@ -80,10 +80,11 @@ func (c *cancellation) includes(d *cancellation) bool {
 // withoutNested removes the cancellations that another one includes from a sorted list.
 func withoutNested(list []cancellation) []cancellation {
 	kept := list[:0]
+	hasRemovals := slices.ContainsFunc(list, func(c cancellation) bool { return !c.duplicate })
 	for _, c := range list {
 		// Within the removals and within the duplicates, the previous range reaches furthest. A duplicate may
 		// also be inside any of the removals, which precede the duplicates.
-		if nested := len(kept) > 0 && kept[len(kept)-1].includes(&c) || c.duplicate && anyIncludes(kept, &c); !nested {
+		if nested := len(kept) > 0 && kept[len(kept)-1].includes(&c) || c.duplicate && hasRemovals && anyIncludes(kept, &c); !nested {
 			kept = append(kept, c)
 		}
 	}

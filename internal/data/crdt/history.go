@@ -85,7 +85,9 @@ func (k KeyHistory) Observe(before vclock.Clock, o vclock.Object, remember bool)
 				if remember && (!known || seen.checksum == e.checksum && e.dot.Compare(seen.dot) < 0) {
 					k.remember(e)
 				}
-				duplicates = ledgers.appendDuplicates(duplicates, e, i)
+				if !known {
+					duplicates = ledgers.appendDuplicates(duplicates, e, i)
+				}
 			})
 		}
 	}
@@ -126,7 +128,7 @@ func isCorrection(sibling *vclock.Sibling, t Type) bool {
 // maxLedgerScans is the number of requests up to which scanning the encoded states is cheaper than decoding their ledgers.
 const maxLedgerScans = 32
 
-// ledgerSearch finds the attempts of requests in the ledgers of an object's siblings. A merge usually brings one new request
+// ledgerSearch finds the attempts that the history does not know in the ledgers of an object's siblings. A merge usually brings one new request
 // that no other sibling has, so the ledgers are decoded only if the bytes of another sibling contain the request's hash.
 type ledgerSearch struct {
 	object   vclock.Object

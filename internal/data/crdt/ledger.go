@@ -130,7 +130,7 @@ func (s *state) cancelDuplicates() {
 			lowest[key] = e.dot
 		}
 	}
-	s.addCancellations(duplicates)
+	s.addCancellations(slices.DeleteFunc(duplicates, s.hasCancelled))
 }
 
 // findRequest reports whether the ledger has the request, and whether it has it with this checksum.

@@ -117,8 +117,7 @@ func readValue(t Type, o vclock.Object, now time.Time, wanted sections) (Value, 
 		case err != nil:
 			return Value{}, err
 		case sibling.Deleted && len(s.clock) == 0 && len(s.deferred) == 0:
-			// This correction has only cancellations. There may be hundreds of corrections, and a join would copy the
-			// whole state for each of them.
+			// This correction has only cancellations, and a join would copy the whole state.
 			corrections = append(corrections, s.cancelled...)
 			continue
 		}
@@ -130,7 +129,7 @@ func readValue(t Type, o vclock.Object, now time.Time, wanted sections) (Value, 
 			v.Expiry, endless = max(v.Expiry, sibling.Expiry), endless || sibling.Expiry == 0
 		}
 	}
-	v.state.addCancellations(corrections)
+	v.state.addCancellations(slices.DeleteFunc(corrections, v.state.hasCancelled))
 	if states > 1 {
 		v.state.settle()
 	}
