@@ -20,6 +20,8 @@ const (
 	registerType  = "registers"
 	registerSlots = 8 // the keys that are in use at the same time
 	maxCheckSteps = 5_000_000
+	// A key is replaced once it has this many writes with an unknown outcome, so that the check stays within maxCheckSteps.
+	maxUnknownPerKey = 10
 	// requestTableLife is longer than the time for which a key remembers a request, and is not reaped.
 	requestTableLife = 6 * time.Minute
 )
@@ -98,7 +100,7 @@ func (g *registers) createType() bool {
 func (g *registers) currentKey(slot int) (*linearizable.History, string) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.slots[slot] == "" || g.history.Count(g.slots[slot]) >= linearizable.MaxOperationsPerKey {
+	if key := g.slots[slot]; key == "" || g.history.Count(key) >= linearizable.MaxOperationsPerKey || g.history.CountUnknown(key) >= maxUnknownPerKey {
 		g.slots[slot] = fmt.Sprint("lin", g.named)
 		g.named++
 		g.keys = append(g.keys, g.slots[slot])
@@ -110,6 +112,7 @@ func (g *registers) currentKey(slot int) (*linearizable.History, string) {
 const (
 	exemptMajorityLost = "a majority of the owners lost"
 	exemptOldDirectory = "an old copy of a whole directory"
+	exemptRevive       = "a restore with revive" // It writes values, but is not a part of the history.
 )
 
 // exempt must be called before such an event. It checks the history so far. The operations from now
@@ -129,7 +132,8 @@ func (g *registers) checkLocked() {
 	t, report := g.c.t, g.history.Check(linearizable.Limits{Steps: maxCheckSteps})
 	g.stats.add(LinearizableStats{Operations: report.Operations, Unknown: report.Unknown, NotApplied: report.NotApplied, Retried: report.Retried})
 	for _, key := range report.Undecided {
-		t.Errorf("key %s: the linearizability checker has no result after %d steps", key, maxCheckSteps)
+		t.Errorf("key %s: the linearizability checker has no result after %d steps\n%s", key, maxCheckSteps,
+			strings.Join(g.history.Timeline(key, g.origin), "\n"))
 	}
 	for _, v := range report.Violations {
 		t.Errorf("not linearizable: %v\n%s", v, strings.Join(g.history.Timeline(v.Key, g.origin), "\n"))

@@ -51,7 +51,9 @@ func (r *recovery) mustBackUp() {
 // keys that were deleted after the backup. It fails the test if the restore fails.
 func (r *recovery) restoreBackup(dir string, revive bool) {
 	j := r.newBackupJob()
-	j.Revive, j.Fast = revive, true
+	if j.Revive, j.Fast = revive, true; revive {
+		r.c.registers.exempt(exemptRevive)
+	}
 	if err := j.Restore(context.Background(), dir); err != nil {
 		r.c.t.Errorf("restore %s: %v", dir, err)
 	}

@@ -175,3 +175,16 @@ func (op *Operation) describe() string {
 	}
 	return text
 }
+
+// CountUnknown returns the number of writes on a key that may take effect without a definite result, including the writes in
+// flight. The search can take exponential time in this number.
+func (h *History) CountUnknown(key string) (n int) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for _, op := range h.keys[key] {
+		if op.request.Kind != Get && !op.result.IsDefinite() && op.result.Outcome != NotApplied {
+			n++
+		}
+	}
+	return n
+}
