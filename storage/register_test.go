@@ -344,3 +344,27 @@ func TestFullDiskCanReadAndDeleteRegisters(t *testing.T) {
 		})
 	}
 }
+
+// With Durability OS, the log alternates between synced and unsynced writes. Beyond its first MiB, the kernel may use large
+// folios for the log, in which one unsynced write makes many synced pages dirty again.
+func TestRegistersSurvivePowerCutsAfterUnsyncedWrites(t *testing.T) {
+	cfg := smallConfig(t.TempDir())
+	cfg.Durability, cfg.MemTableBytes = OS, 2*mib
+	if _, err := storagetest.Unsynced(cfg.Dir); errors.Is(err, errors.ErrUnsupported) {
+		t.Skip(err)
+	}
+	s := mustOpen(t, cfg)
+	for i := range 20 {
+		mustPut(t, s, key(fmt.Sprint("filler", i)), blindWrite(strings.Repeat("v", 60_000)))
+	}
+	mustVote(t, s, acceptVote(key("register"), ballot(1, 1), "synced"), true)
+	mustPut(t, s, key("ordinary"), blindWrite("unsynced"))
+	for seed := range uint64(3) {
+		cut := cfg
+		cut.Dir = filepath.Join(t.TempDir(), "cut")
+		if err := storagetest.CrashCopy(cfg.Dir, cut.Dir, seed); err != nil {
+			t.Fatal(err)
+		}
+		wantReplica(t, mustOpen(t, cut), key("register"), register.Replica{Ballot: ballot(1, 1), Promised: 1})
+	}
+}

@@ -15,9 +15,11 @@ const (
 	logSuffix   = ".mem"
 	pageBytes   = 4096
 	sectorBytes = 512 // the unit that a disk writes atomically
-	// folioPages is how many aligned pages may become dirty together after the kernel has read
-	// ahead.
-	folioPages = 4
+	// A folio is a group of pages that become dirty together. Its size is a power of two, and it is
+	// aligned to that size. The kernel's read-ahead starts a file with small folios, and then
+	// increases their size.
+	maxFolioPages      = 512
+	maxFirstFolioPages = 4 // of the folio at the start of a file
 	// maxCopyAttempts limits how often a copy is restarted because tables were created or deleted
 	// during it.
 	maxCopyAttempts = 100
@@ -139,14 +141,8 @@ func applyPowerLoss(log []byte, dirty int, random *rand.Rand) []byte {
 		}
 		return log
 	}
-	border := lastTxn
-	last := (end + entryHeadBytes - 1) / pageBytes // Badger clears the header of the next entry, which may be in another page.
-	if folios := last/folioPages - lastTxn/pageBytes/folioPages + 1; folios*folioPages < dirty {
-		// The dirty pages may reach to the end of the last folio. The first dirty folio may begin with
-		// data that was synced before, which a power failure cannot destroy.
-		firstDirty := (last/folioPages+1)*folioPages - dirty
-		border = min(lastTxn, max(logHeaderBytes, (firstDirty+folioPages)*pageBytes))
-	}
+	lastPage := (end + entryHeadBytes - 1) / pageBytes // Badger clears the header of the next entry, which may be in another page.
+	border := min(lastTxn, firstUnsyncedPage(lastPage, dirty)*pageBytes)
 	for at := border; at < len(log) && at < end+pageBytes; {
 		next := min((at/pageBytes+1)*pageBytes, len(log))
 		if random.IntN(2) == 0 {
@@ -155,6 +151,30 @@ func applyPowerLoss(log []byte, dirty int, random *rand.Rand) []byte {
 		at = next
 	}
 	return log
+}
+
+// firstUnsyncedPage returns a page from which on a log certainly has no synced data. lastPage is the
+// last page that was written, and dirty is the number of dirty pages.
+//
+// The first dirty folio may hold synced data up to its end, and the last one may extend beyond
+// lastPage. The kernel does not report their sizes, so the result must hold for all possible sizes.
+func firstUnsyncedPage(lastPage, dirty int) int {
+	page := 0
+	for lastFolio := 1; lastFolio <= min(dirty, maxFolioPages); lastFolio *= 2 {
+		start := (lastPage/lastFolio+1)*lastFolio - dirty
+		if start < 0 {
+			continue
+		}
+		firstFolio := start & -start // the largest size to which start is aligned
+		if start == 0 {
+			firstFolio = maxFirstFolioPages
+		}
+		page = max(page, start+min(firstFolio, dirty))
+	}
+	if page == 0 { // No size explains the dirty pages, so their number says nothing.
+		return lastPage + 1
+	}
+	return page
 }
 
 // fingerprintDir returns the names and sizes of the files in dir. The result changes when the

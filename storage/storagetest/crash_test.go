@@ -38,15 +38,15 @@ func TestPowerLossKeepsSyncedTransactions(t *testing.T) {
 
 // With many unsynced transactions, the first dirty page also holds the end of the synced ones.
 func TestPowerLossKeepsTheSyncedPartOfADirtyPage(t *testing.T) {
-	log, synced := make([]byte, 24*pageBytes), 2*pageBytes+100
+	log, synced := make([]byte, 32*pageBytes), 2*pageBytes+100
 	putTransaction(log, logHeaderBytes, synced)
-	for at := synced; at < 17*pageBytes; at += pageBytes {
+	for at := synced; at < 23*pageBytes; at += pageBytes {
 		putTransaction(log, at, at+pageBytes)
 	}
 	lastTxn, _ := scanLog(log)
 	cutEarlier := false
 	for seed := range uint64(20) {
-		dirty := []int{16, 20}[seed%2] // the pages 2 to 17, or their whole folios
+		dirty := []int{22, 24}[seed%2] // the pages 2 to 23, or their whole folios
 		got := applyPowerLoss(bytes.Clone(log), dirty, rand.New(rand.NewPCG(seed, seed)))
 		if !bytes.Equal(got[:synced], log[:synced]) {
 			t.Fatal("a synced transaction was cut")
@@ -55,5 +55,25 @@ func TestPowerLossKeepsTheSyncedPartOfADirtyPage(t *testing.T) {
 	}
 	if !cutEarlier {
 		t.Error("only the last of the unsynced transactions was ever cut")
+	}
+}
+
+// The folios grow as they do on ext4: each read-ahead window has folios four times as large as the previous window.
+func TestFirstUnsyncedPageWithLargeFolios(t *testing.T) {
+	for _, window := range []int{32, 128} {
+		folioOf := func(page int) (start, end int) {
+			size := min(1<<(2*(page/window)), window)
+			return page / size * size, (page/size + 1) * size
+		}
+		for lastPage := range 6 * window {
+			_, end := folioOf(lastPage)
+			for syncedPage := range lastPage + 1 {
+				start, _ := folioOf(syncedPage)
+				if got := firstUnsyncedPage(lastPage, end-start); got <= syncedPage {
+					t.Fatalf("with the dirty pages %d to %d, page %d counts as unsynced, but the log was synced up to page %d",
+						start, end-1, got, syncedPage)
+				}
+			}
+		}
 	}
 }

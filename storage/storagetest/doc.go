@@ -14,10 +14,9 @@
 // certainly on disk. It keeps or drops each other page at random, because the disk may have written
 // them in any order.
 //
-// The first dirty page may hold both synced and unsynced entries. If the last transaction alone
-// explains the dirty pages, as in a store that syncs each transaction, the reliable part ends
-// before that transaction. Otherwise it ends at the start of the page, which may lose more than a
-// power failure would.
+// The kernel marks whole groups of pages (folios) as dirty, so the first dirty pages may also hold
+// synced entries. CrashCopy never drops those. It keeps everything that the first dirty folio could
+// contain, except for the last transaction, and may therefore lose less than a power failure would.
 //
 // Directory entries and file sizes count as durable. So do pages that the kernel has written back
 // by itself, some seconds after a write.
