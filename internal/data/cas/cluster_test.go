@@ -61,6 +61,7 @@ type testNode struct {
 
 	clockOffset atomic.Int64
 	busy        atomic.Bool // the node sends signs of life, whatever happens to its replies
+	suspected   atomic.Bool // the circuit breakers of the other nodes are open for this node, but let calls through
 }
 
 type message struct {
@@ -234,7 +235,7 @@ type fakePeer struct {
 }
 
 func (p *fakePeer) Usable() bool    { return true }
-func (p *fakePeer) Answering() bool { return true }
+func (p *fakePeer) Answering() bool { return !p.to.suspected.Load() }
 func (p *fakePeer) Behind() bool    { return false }
 
 func (p *fakePeer) Quiet() time.Duration {

@@ -34,15 +34,18 @@ type submission struct {
 
 	candidates []int
 	replies    chan proposerReply
-	tried      int       // candidates[:tried] have been sent the request
+	tried      int       // candidates[:tried] have been sent the request or a probe
+	latest     int       // the index of the candidate that was last sent the request
 	waiting    int       // the attempts that have not replied
-	sentAt     time.Time // of the latest attempt
+	probing    int       // the probes that have not replied
+	sentAt     time.Time // of the latest attempt or probe
 	failure    UnavailableError
 }
 
-// proposerReply is the reply to the attempt that went to the candidate with the given index.
+// proposerReply is the reply to the attempt or the probe that went to the candidate with the given index.
 type proposerReply struct {
 	attempt int
+	isProbe bool
 	Response
 	err *UnavailableError
 }
@@ -77,7 +80,7 @@ func (u *submission) mayBeApplied() bool { return u.failure.MayBeApplied || u.wa
 
 // tryCandidates sends the request to one owner after the other, until one has a result.
 func (u *submission) tryCandidates(ctx context.Context) (Response, error) {
-	// An owner that is down is tried only if all owners are. An attempt there would make the outcome unknown.
+	// An owner that is down is tried only if all owners are.
 	u.candidates = u.ownersByHealth(func(int) int { return 0 })
 	if up := slices.IndexFunc(u.candidates, func(m int) bool { return u.health(m) == down }); up > 0 {
 		u.candidates = u.candidates[:up]
@@ -96,7 +99,7 @@ func (u *submission) tryCandidates(ctx context.Context) (Response, error) {
 	u.sendNext()
 	timer := time.NewTimer(time.Until(u.nextAttemptAt()))
 	defer timer.Stop()
-	for u.waiting > 0 {
+	for u.waiting+u.probing > 0 {
 		select {
 		case reply := <-u.replies:
 			if u.addReply(reply) {
@@ -121,18 +124,25 @@ func (u *submission) tryCandidates(ctx context.Context) (Response, error) {
 
 // addReply reports whether the reply is the result of the request. Otherwise it tries the next candidate if necessary.
 func (u *submission) addReply(reply proposerReply) (isFinal bool) {
-	u.waiting--
-	isLatest := reply.attempt == u.tried-1
-	if reply.err == nil {
+	if reply.isProbe {
+		u.probing--
+	} else {
+		u.waiting--
+	}
+	switch {
+	case reply.err == nil && reply.isProbe:
+		u.sendRequest(reply.attempt)
+		return false
+	case reply.err == nil:
 		u.failure.MayBeApplied = u.failure.MayBeApplied || reply.Outcome == register.Forgotten
 		// The refusal of an earlier attempt does not count, because a later attempt may be applied.
-		return isLatest || reply.Outcome == register.Applied || reply.Outcome == register.Read
+		return reply.attempt == u.latest || reply.Outcome == register.Applied || reply.Outcome == register.Read
 	}
 	u.failure.MayBeApplied = u.failure.MayBeApplied || reply.err.MayBeApplied
 	for _, cause := range reply.err.Causes {
 		u.failure.Causes = append(u.failure.Causes, u.describe(u.candidates[reply.attempt], cause))
 	}
-	if isLatest {
+	if reply.attempt == u.tried-1 {
 		u.sendNext()
 	}
 	return false
@@ -150,19 +160,48 @@ func (u *submission) nextAttemptAt() time.Time {
 	return u.sentAt.Add(min(wait, u.deadline.Sub(u.sentAt)))
 }
 
-// sendNext sends the request to the next candidate, if there is one.
+// sendNext tries the next candidate, if there is one. A write goes to an owner that seems to have failed only after that owner
+// has responded to a probe, because an attempt without a reply makes the outcome unknown.
 func (u *submission) sendNext() {
 	if u.tried == len(u.candidates) {
 		return
 	}
+	attempt := u.tried
+	if u.tried++; u.request.Kind != register.Get && u.health(u.candidates[attempt]) != healthy {
+		u.sendProbe(attempt)
+	} else {
+		u.sendRequest(attempt)
+	}
+}
+
+// sendProbe submits a read that has already expired, which the owner rejects without a round. Like any response, the
+// rejection closes the circuit breaker.
+func (u *submission) sendProbe(attempt int) {
+	replies := u.replies
+	u.probing, u.sentAt = u.probing+1, time.Now()
+	u.peer(u.candidates[attempt]).Send(replica.Message{
+		Kind: cluster.KindSubmit, Ring: u.view.Ring.Version(), Budget: min(u.maxAttemptTime, u.deadline.Sub(u.sentAt)),
+		Payload: encodeSubmit(u.route.key.Name, &register.Request{Kind: register.Get}, 0),
+		Done: func(_ []byte, err error) {
+			reply := proposerReply{attempt: attempt, isProbe: true}
+			if err != nil {
+				reply.err = &UnavailableError{Causes: []error{err}}
+			}
+			replies <- reply
+		},
+	})
+}
+
+// sendRequest sends the request to the candidate with the given index.
+func (u *submission) sendRequest(attempt int) {
 	if u.mayBeApplied() && u.request.Since == 0 {
 		u.request.MayBeRepeated, u.request.Since = true, u.request.Stamp
 	}
-	attempt, member, replies := u.tried, u.candidates[u.tried], u.replies
-	u.tried, u.waiting, u.sentAt = u.tried+1, u.waiting+1, time.Now()
+	member, replies := u.candidates[attempt], u.replies
+	u.latest, u.waiting, u.sentAt = attempt, u.waiting+1, time.Now()
 	remaining := u.deadline.Sub(u.sentAt)
 	timeout := remaining - min(maxReplySlack, remaining/10)
-	done := func(r Response, err *UnavailableError) { replies <- proposerReply{attempt, r, err} }
+	done := func(r Response, err *UnavailableError) { replies <- proposerReply{attempt: attempt, Response: r, err: err} }
 	if member == u.view.Self {
 		u.s.enqueue(u.key, &pending{Request: u.request, deadline: u.sentAt.Add(timeout), done: done})
 		return

@@ -50,6 +50,31 @@ func TestFailover(t *testing.T) {
 	}
 }
 
+// An owner whose circuit breaker is open gets a write only after it has responded to a probe.
+func TestWritesToUnresponsiveOwners(t *testing.T) {
+	for name, via := range map[string]int{"through an owner": 0, "through another node": 3} {
+		t.Run(name, func(t *testing.T) {
+			runCluster(t, 4, func(t *testing.T, c *testCluster) {
+				client := c.byPreference[via]
+				client.do(put("old")).must(t, register.Applied)
+				for _, n := range c.nodes {
+					n.suspected.Store(true)
+				}
+				c.isolate(fault{dropRequest: true}, client)
+				client.do(put("lost")).mustFail(t, notApplied)
+
+				// The breakers are still open. The client's own store fails, so another owner has to propose.
+				c.setFaults(nil)
+				client.store.rejectVotes(storage.Prepare, storage.ErrBusy)
+				client.do(get()).mustRead(t, "old")
+				client.do(put("new")).must(t, register.Applied)
+				client.do(put("again", ifAbsent)).must(t, register.Refused)
+				client.do(get()).mustRead(t, "new")
+			})
+		})
+	}
+}
+
 // The first attempt is refused while the lock is held. The second attempt is applied after the release.
 func TestRefusalOfAnEarlierAttemptDoesNotCount(t *testing.T) {
 	runCluster(t, 4, func(t *testing.T, c *testCluster) {
