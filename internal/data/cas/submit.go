@@ -201,7 +201,9 @@ func (u *submission) sendRequest(attempt int) {
 	u.latest, u.waiting, u.sentAt = attempt, u.waiting+1, time.Now()
 	remaining := u.deadline.Sub(u.sentAt)
 	timeout := remaining - min(maxReplySlack, remaining/10)
-	done := func(r Response, err *UnavailableError) { replies <- proposerReply{attempt: attempt, Response: r, err: err} }
+	done := func(r Response, err *UnavailableError) {
+		replies <- proposerReply{attempt: attempt, Response: r, err: err}
+	}
 	if member == u.view.Self {
 		u.s.enqueue(u.key, &pending{Request: u.request, deadline: u.sentAt.Add(timeout), done: done})
 		return
