@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -254,7 +255,17 @@ func TestExpiryIsAWrite(t *testing.T) {
 	})
 }
 
-// With two owners replaced, each placement has a majority that shares no member with the other placement.
+// replaceTwoOwners starts a membership change in which c.byPreference[0] stays, 1 and 2 leave, and 3 and 4 join. Each
+// placement then has a majority that shares no member with the other placement.
+func (c *testCluster) replaceTwoOwners(stage ring.Stage) {
+	c.changeRing(func(doc *ring.Document) {
+		doc.Stage = stage
+		for i, status := range []ring.Status{ring.StatusMember, ring.StatusLeaving, ring.StatusLeaving, ring.StatusJoining, ring.StatusJoining} {
+			doc.Members[c.byPreference[i].index].Status = status
+		}
+	})
+}
+
 func TestJointQuorums(t *testing.T) {
 	for name, test := range map[string]struct {
 		unreachable []int // by preference; 0 stays, 1 and 2 leave, and 3 and 4 join
@@ -269,12 +280,7 @@ func TestJointQuorums(t *testing.T) {
 			t.Run(name+"/"+string(stage), func(t *testing.T) {
 				runCluster(t, 5, func(t *testing.T, c *testCluster) {
 					c.nodes[0].do(put("before")).must(t, register.Applied)
-					c.changeRing(func(doc *ring.Document) {
-						doc.Stage = stage
-						for i, status := range []ring.Status{ring.StatusMember, ring.StatusLeaving, ring.StatusLeaving, ring.StatusJoining, ring.StatusJoining} {
-							doc.Members[c.byPreference[i].index].Status = status
-						}
-					})
+					c.replaceTwoOwners(stage)
 					var unreachable []*testNode
 					for _, i := range test.unreachable {
 						unreachable = append(unreachable, c.byPreference[i])
@@ -298,6 +304,37 @@ func TestJointQuorums(t *testing.T) {
 					}
 				})
 			})
+		}
+	}
+}
+
+// The owners of one placement miss the messages of a single step. The messages are lost without an error, so only the count
+// of the votes can stop the request.
+func TestEachStepWaitsForBothPlacements(t *testing.T) {
+	for name, step := range map[string]struct {
+		lost         []cluster.Kind
+		request      Request
+		mayBeApplied bool
+	}{
+		"read":    {[]cluster.Kind{cluster.KindPeek, cluster.KindPrepare}, get(), notApplied}, // A failed read tries a round.
+		"prepare": {[]cluster.Kind{cluster.KindPrepare}, put("a"), notApplied},
+		"accept":  {[]cluster.Kind{cluster.KindAccept}, put("a"), unknown},
+	} {
+		for placement, silent := range map[string]int{"leaving": 1, "joining": 3} {
+			for _, stage := range []ring.Stage{ring.StageCopying, ring.StageSwitching} {
+				t.Run(name+"/"+placement+"/"+string(stage), func(t *testing.T) {
+					runCluster(t, 5, func(t *testing.T, c *testCluster) {
+						c.replaceTwoOwners(stage)
+						c.setFaults(func(m message) fault {
+							return fault{
+								notSent:     m.kind == cluster.KindSubmit, // Only the common owner proposes.
+								dropRequest: slices.Contains(step.lost, m.kind) && slices.Contains(c.byPreference[silent:silent+2], m.to),
+							}
+						})
+						c.byPreference[0].do(step.request).mustFail(t, step.mayBeApplied)
+					})
+				})
+			}
 		}
 	}
 }
