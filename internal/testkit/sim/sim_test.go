@@ -47,9 +47,9 @@ const minHistories = 25
 // If that variable is set and the machine is slow, the test takes up to twice as long to reach
 // minHistories, and reports if it still falls short. CARTWHEEL_SIM_HISTORIES sets a fixed number of
 // histories instead, and CARTWHEEL_SIM_SEED replays one seed. CARTWHEEL_SIM_WORKLOAD selects another
-// workload than Ordinary.
+// workload than Mixed.
 func TestHistories(t *testing.T) {
-	workload := cmp.Or(Workload(os.Getenv("CARTWHEEL_SIM_WORKLOAD")), Ordinary)
+	workload := cmp.Or(Workload(os.Getenv("CARTWHEEL_SIM_WORKLOAD")), Mixed)
 	if workload != Mixed && workload != Ordinary && workload != Linearizable {
 		t.Fatalf("CARTWHEEL_SIM_WORKLOAD=%s is not %s, %s or %s", workload, Mixed, Ordinary, Linearizable)
 	}
