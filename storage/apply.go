@@ -37,7 +37,7 @@ func (s *Store) applyOp(b *batch, o *op) {
 	if b.err = s.queue.failureErr(); b.err != nil {
 		return
 	}
-	r.cold = o.cold
+	r.cold, r.mustLog = o.cold, r.mustLog || !o.unlogged
 	switch o.kind {
 	case opPut:
 		switch {

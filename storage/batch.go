@@ -21,6 +21,7 @@ type batchRecord struct {
 	record    vclock.Record // current state; zero if the object is missing
 	dirty     bool          // whether the batch changes the record
 	cold      bool          // whether the last operation had Merge.Cold set
+	mustLog   bool          // whether any operation on the record belongs in the change log
 	size      int64         // size of record, if dirty
 	hintBytes int64         // hint space that record uses; 0 for a local record
 

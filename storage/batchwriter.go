@@ -79,6 +79,13 @@ func (s *Store) writeBatch(b *batch) error {
 	}
 	w := writer{s: s, cacheUpdates: make([]entry, 0, len(b.dirty)), syncBeforeVisible: b.syncBeforeVisible}
 	defer w.discard()
+	if err := w.applyDerivedRules(); err != nil {
+		return err
+	}
+	logs, err := w.logChanges(b)
+	if err != nil {
+		return err
+	}
 	if b.acceptor != nil {
 		if err := writeAcceptor(&w, b.acceptor); err != nil {
 			return err
@@ -89,9 +96,10 @@ func (s *Store) writeBatch(b *batch) error {
 	// records new and others old. That is safe, because no operation of the batch has been
 	// acknowledged.
 	for _, r := range b.dirty {
-		if err := w.writeRecord(r); err != nil {
+		if err := w.writeIndexedRecord(r); err != nil {
 			return err
 		}
+		s.derived.pristine = s.derived.pristine && r.key.Hint != ""
 		deleted += bytesFreedByDelete(r)
 	}
 	if deleted > 0 {
@@ -119,6 +127,7 @@ func (s *Store) writeBatch(b *batch) error {
 	// Notify the observers before acknowledging, so that the Merkle trees include every
 	// acknowledged write.
 	s.reportChanges(b)
+	s.derived.publishLogs(logs)
 	s.hooks.synced()
 	return nil
 }

@@ -71,6 +71,6 @@ func (s *Store) countWrittenHint(r *batchRecord) {
 		count--
 	}
 	if bytes := r.hintBytes - storedHintSpace(r.key, r.before); count != 0 || bytes != 0 {
-		s.hints.add(r.key.Hint, count, bytes)
+		s.hints.add(r.key, count, bytes)
 	}
 }

@@ -93,6 +93,7 @@ func (s *Store) reportCorruptBlock(id blockID, from, to []byte, cause error) {
 		s.reportStoreCorrupt(name)
 		return
 	}
+	s.ResetDerived() // The block may have held derived entries, or a record whose older version has none.
 	s.observers.notifyReverted(partitions, false)
 	for _, p := range partitions {
 		s.observers.notifyRecordCorrupt(Key{Partition: p, Name: name})
@@ -110,6 +111,7 @@ func (s *Store) reportCorruptBlock(id blockID, from, to []byte, cause error) {
 // reportStoreCorrupt notifies the observers that any partition may have lost writes or reverted to
 // older records. Observer.StoreCorrupt describes name.
 func (s *Store) reportStoreCorrupt(name string) {
+	s.ResetDerived()
 	s.observers.notifyReverted(nil, true)
 	s.observers.notifyStoreCorrupt(name)
 }

@@ -18,6 +18,7 @@
 //	read.go, cache.go         the read path; scan.go, names.go: range reads
 //	keyspace.go, record.go    the format of database keys and values
 //	observer.go, change.go    notifications of commits and corruption
+//	index.go, changelog.go    secondary indexes and change logs; derived.go: when they can be trusted
 //	hints.go, dedup_*.go      the space limit for hints; the detection of retried writes
 //	failure.go, stall.go      disk failures; back pressure when compactions fall behind
 //	reserve.go, space.go      read-only mode on a full disk; also compactionspace.go

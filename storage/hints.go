@@ -29,13 +29,33 @@ type HintCount struct {
 type hintSpace struct {
 	mu     sync.Mutex
 	owners map[string]HintCount // only owners that have hints
-	used   int64                // total bytes; only the committer writes it, and so may read it without mu
+	// byPartition counts the hints of each owner in each partition. It has no zero counts.
+	byPartition map[HintedReplica]int64
+	used        int64 // total bytes; only the committer writes it, and so may read it without mu
 }
 
-// add adjusts the number and size of one owner's hints by the given deltas.
-func (h *hintSpace) add(owner string, count, bytes int64) {
+// HintedReplica identifies an owner's replica of a partition, for which hints are stored.
+type HintedReplica struct {
+	Owner     string
+	Partition uint16
+}
+
+// HintedReplicas returns the replicas for which the store has hints, in no particular order. It includes a hint from
+// before the hint is acknowledged until after it is dropped.
+func (s *Store) HintedReplicas() []HintedReplica {
+	s.hints.mu.Lock()
+	defer s.hints.mu.Unlock()
+	return slices.Collect(maps.Keys(s.hints.byPartition))
+}
+
+// add adjusts the number and size of the hints for the owner and the partition of k by the given deltas.
+func (h *hintSpace) add(k Key, count, bytes int64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	owner, replica := k.Hint, HintedReplica{k.Hint, k.Partition}
+	if h.byPartition[replica] += count; h.byPartition[replica] <= 0 {
+		delete(h.byPartition, replica)
+	}
 	h.used += bytes
 	c := h.owners[owner]
 	c.Owner, c.Count, c.Bytes = owner, c.Count+count, c.Bytes+bytes
@@ -126,7 +146,7 @@ func chunkedRecordSpace(k Key, count uint32, length uint64) int64 {
 // countHints initializes s.hints during Open. It reads the key and size of every hint, and the
 // headers of chunked hints.
 func (s *Store) countHints() {
-	s.hints.owners = map[string]HintCount{}
+	s.hints.owners, s.hints.byPartition = map[string]HintCount{}, map[HintedReplica]int64{}
 	// Badger can panic on a corrupt block (see recoverRead). The store starts anyway, with a count
 	// that is too low until the next start.
 	defer func() {
@@ -153,7 +173,7 @@ func (s *Store) countHints() {
 				charge = chunkedRecordSpace(k, h.count, h.length)
 			}
 		}
-		s.hints.add(k.Hint, 1, charge)
+		s.hints.add(k, 1, charge)
 	}
 }
 

@@ -49,6 +49,13 @@ var (
 
 	// quarantineKeyspace keeps the bytes of a corrupt record after a write has replaced the record.
 	quarantineKeyspace = declareKeyspace(Keyspace{name: "quarantine", prefix: 5, hasHints: true})
+
+	// indexKeyspace holds the entries of secondary indexes. Their keys have no partition, so that a query
+	// needs only one seek: prefix | index id (8 bytes) | IndexEntry.Key.
+	indexKeyspace = declareKeyspace(Keyspace{name: "index", prefix: 6})
+
+	// changeLogKeyspace holds the entries of change logs: prefix | log id (8 bytes) | sequence (8 bytes).
+	changeLogKeyspace = declareKeyspace(Keyspace{name: "change log", prefix: 7})
 )
 
 // keyspaces lists all keyspaces in the order of their prefixes. It is not modified after package

@@ -47,6 +47,8 @@ type Merge struct {
 	// Recovery lets the merge use a part of the free-space reserve. It is for objects that this node must
 	// have before it can serve their partition, or before a membership change can go on.
 	Recovery bool
+	// Unlogged keeps the merge out of the change log. It is for a copy of a change that another node has logged.
+	Unlogged bool
 	// Done is called exactly once, with nil when everything in Object is durable in this store.
 	Done func(error)
 }
@@ -57,6 +59,8 @@ type Drop struct {
 	// Digest is the digest that the object must have to be deleted. A digest of 0 deletes only a
 	// corrupt record, whose bytes are then quarantined.
 	Digest uint64
+	// Unlogged keeps the drop out of the change log. It is for a record that has moved to other nodes.
+	Unlogged bool
 	// Done is called exactly once. dropped is true when the deletion is durable, or if there was no
 	// record. It is false if the object has a different digest and was kept, and on an error. The
 	// error wraps ErrCorrupt if the record is corrupt and Digest is not 0. Other errors are those
@@ -93,6 +97,7 @@ type op struct {
 	sync      bool           // for opMerge
 	cold      bool           // for opMerge
 	recovery  bool           // for opMerge
+	unlogged  bool           // for opMerge and opDrop
 
 	minted       func(vclock.Object)
 	donePut      func(vclock.Object, error)

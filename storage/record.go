@@ -17,6 +17,10 @@ const (
 	formChunkHeader byte = 2 // body: a chunkHeader
 	formChunk       byte = 3 // body: a part of a vclock.Record
 	formMetadata    byte = 4 // body: an unsigned integer, 8 bytes
+
+	formDerivedState byte = 5 // body: the generation (8 bytes), and the state of an index or change log
+	formIndexEntry   byte = 6 // body: empty
+	formLogEntry     byte = 7 // body: the version (8 bytes) and the name of a record
 )
 
 // sealBytes is the length of the checksum and the form at the start of every value.

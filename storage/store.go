@@ -35,6 +35,8 @@ type Store struct {
 	reapEpoch       atomic.Uint64
 	durableAcceptor atomic.Pointer[register.Acceptor] // the state of acceptor after the last durable batch
 
+	derived derived
+
 	// After Open, only the committer's goroutine uses these fields.
 	actors    *vclock.Actors
 	acceptor  register.Acceptor
@@ -325,7 +327,7 @@ func (s *Store) Put(p Put) {
 // is called. A local record is never rejected for its size, but a hint may fail with ErrHintsFull.
 func (s *Store) Merge(m Merge) {
 	s.submit(&op{
-		kind: opMerge, key: m.Key, object: m.Object, sync: m.Sync, cold: m.Cold, recovery: m.Recovery, doneMerge: m.Done,
+		kind: opMerge, key: m.Key, object: m.Object, sync: m.Sync, cold: m.Cold, recovery: m.Recovery, unlogged: m.Unlogged, doneMerge: m.Done,
 		size: int64(m.Object.Size()+keyBytes(m.Key)) + opOverheadBytes,
 	})
 }
@@ -335,7 +337,7 @@ func (s *Store) Merge(m Merge) {
 // digest comparison and the deletion.
 func (s *Store) Drop(d Drop) {
 	s.submit(&op{
-		kind: opDrop, key: d.Key, digest: d.Digest, doneDrop: d.Done,
+		kind: opDrop, key: d.Key, digest: d.Digest, unlogged: d.Unlogged, doneDrop: d.Done,
 		size: int64(keyBytes(d.Key)) + opOverheadBytes,
 	})
 }
