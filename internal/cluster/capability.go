@@ -13,6 +13,8 @@ const (
 	CapExpiry                            // gives new values the expiry time that the bucket's TTL requires
 	CapDataTypes                         // serves counters, sets, maps and the other data types, and takes part in creating their bucket types
 	CapConsistentTypes                   // reads rings that list consistent bucket types, and serves their linearizable keys
+	CapIndexes                           // maintains secondary indexes, and serves queries
+	CapChangeFeed                        // writes and serves change logs, and accepts KindHintTransfer
 
 	capabilityCount
 )

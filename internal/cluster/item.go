@@ -55,3 +55,20 @@ func (e *RefusedError) Error() string {
 	}
 	return fmt.Sprintf("member %s rejected %d of the objects because it does not own them, and failed to store %d: %s", e.Member, e.Refused, e.Failed, e.Text)
 }
+
+// AppendOptionalObject appends an object with its length. A missing object takes one byte.
+func AppendOptionalObject(b []byte, o vclock.Object) []byte {
+	if o.Missing() {
+		return append(b, 0)
+	}
+	return o.Append(wire.AppendUint(b, o.Size()))
+}
+
+// ReadOptionalObject reads what [AppendOptionalObject] has written. The object's values alias the input.
+func ReadOptionalObject(r *wire.Reader) vclock.Object {
+	encoded := r.Bytes()
+	if len(encoded) == 0 {
+		return vclock.Object{}
+	}
+	return ReadObject(r, encoded)
+}

@@ -72,9 +72,17 @@ const (
 
 // Requests that move, check and list objects in bulk.
 const (
-	KindTransfer    Kind = 48 // delivers a batch of objects; served by package transfer
-	KindHasVersions Kind = 49 // asks an owner which of some versions it has; served by package cleanup
-	KindListPage    Kind = 56 // fetches a page of a key or bucket list; served by package listing
+	KindTransfer     Kind = 48 // delivers a batch of objects; served by package transfer
+	KindHasVersions  Kind = 49 // asks an owner which of some versions it has; served by package cleanup
+	KindHintTransfer Kind = 50 // delivers a batch like KindTransfer, and says that its objects are hints
+	KindListPage     Kind = 56 // fetches a page of a key or bucket list; served by package listing
+)
+
+// Requests for secondary indexes, served by package index.
+const (
+	KindIndexState Kind = 53 // fetches the state of an index, the unavailable partitions and the pending hints
+	KindIndexFetch Kind = 54 // fetches the objects on which the owners disagree
+	KindIndexPage  Kind = 55 // fetches a page of a query's hits
 )
 
 // Requests for tombstone reaping and revalidation, served by package reap.
@@ -104,6 +112,12 @@ const (
 
 // KindTrace announces the tracing span of a request that follows it. Package replica serves it.
 const KindTrace Kind = 80
+
+// Requests for the change feed, served by package feed.
+const (
+	KindChanges      Kind = 88 // fetches the entries of a member's change log after a position
+	KindChangedState Kind = 89 // fetches the member's replicas of keys that it has logged
+)
 
 // Call sends a request to the member with the given UUID, and waits for the response until ctx is
 // done. Neither the caller nor the implementation may modify the payload afterwards.

@@ -1,6 +1,10 @@
 package rpc
 
-import "encoding/json"
+import (
+	"encoding/json"
+
+	"cartwheel/internal/base/wire"
+)
 
 // Codec converts a request or a response to and from its payload.
 type Codec[T any] struct {
@@ -15,6 +19,19 @@ func JSON[T any]() Codec[T] {
 		Decode: func(payload []byte) (v T, err error) {
 			err = json.Unmarshal(payload, &v)
 			return v, err
+		},
+	}
+}
+
+// Binary returns a codec for a message that consists of the fields of package wire. Decoding fails with an error that
+// wraps malformed if read fails or leaves bytes over.
+func Binary[T any](malformed error, appendTo func(T, []byte) []byte, read func(*wire.Reader) T) Codec[T] {
+	return Codec[T]{
+		Encode: func(v T) ([]byte, error) { return appendTo(v, make([]byte, 0, 256)), nil },
+		Decode: func(payload []byte) (T, error) {
+			r := wire.Read(payload, malformed)
+			v := read(&r)
+			return v, r.End()
 		},
 	}
 }

@@ -93,7 +93,7 @@ func (s *Set) TypeJSON(typ string) map[string]json.RawMessage {
 	shown["allow_mult"] = json.RawMessage("true")
 	if e := s.buckets[typeKey(typ)]; e != nil {
 		maps.Insert(shown, e.effectiveValues)
-		delete(shown, ttlInForce)
+		removeHidden(shown)
 		e.parsed.showDWFollowsW(shown)
 		e.parsed.showDataType(shown)
 	}

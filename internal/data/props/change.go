@@ -61,6 +61,9 @@ type Change struct {
 	mayOutliveTTL bool
 	// echoesUnsetDW says that dw is reset only because the client has sent dw_follows_w=true with dw=quorum.
 	echoesUnsetDW bool
+	// deferred has an entry for each property that is ignored if it repeats the current value (see hidden.go). The entry
+	// is the error code that applies otherwise, or "" if the value is valid.
+	deferred map[string]string
 }
 
 // ParseChange validates a client's request body, of the form {"props":{...}}, as a change of a
@@ -102,7 +105,7 @@ func parseChange(key bucketKey, body []byte, form error) (Change, error) {
 	c := Change{key: key, values: make(map[string]json.RawMessage, len(given))}
 	invalid := make(map[string]string)
 	for name, raw := range given {
-		if !schema[name].flags.isSettable() || isHiddenTTLProperty(name) {
+		if !schema[name].flags.isSettable() || isHidden(name) {
 			continue
 		}
 		normalize := normalizerFor(name)
@@ -121,6 +124,7 @@ func parseChange(key bucketKey, body []byte, form error) (Change, error) {
 	if ttl, changed := c.values[ttlName]; changed {
 		c.values[ttlInForce] = ttl
 	}
+	c.addHiddenTwins()
 	if raw, ok := given[dwFollowsWName]; ok {
 		if problem := c.applyDWFollowsW(raw); problem != "" {
 			invalid[dwFollowsWName] = problem

@@ -8,6 +8,9 @@ import (
 	"cartwheel/internal/data/crdt"
 )
 
+// ErrOlderMember means that a property needs a feature that a member lacks, because the member runs an older version.
+var ErrOlderMember = errors.New("every member must be upgraded first")
+
 // ErrCannotCreate means that the members could not agree on the creation of a bucket type, for
 // example because a member is down. The request can be repeated.
 var ErrCannotCreate = errors.New("cannot be created at the moment")
@@ -42,7 +45,7 @@ func BuiltInTypeChange(name string) (Change, error) {
 func (c Change) CreationBody() []byte {
 	values := make(map[string]json.RawMessage, len(c.values))
 	for name, value := range c.values {
-		if value != nil && name != activeName && !isHiddenTTLProperty(name) {
+		if value != nil && name != activeName && !isHidden(name) {
 			values[name] = value
 		}
 	}

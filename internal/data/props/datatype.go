@@ -107,6 +107,7 @@ func (c Change) Check(s *Set) error {
 			invalid[precisionName] = notRaisable
 		}
 	}
+	c.checkTwins(s, invalid)
 	err := c.checkConsistency(s, invalid)
 	if len(invalid) > 0 {
 		return &InvalidError{Messages: invalid}

@@ -81,8 +81,10 @@ func (s *Set) Lacking(document []byte, typ, bucket string, reset bool) (changes 
 			continue
 		}
 		values := maps.Collect(saved[k].effectiveValues)
-		if values[ttlInForce] == nil {
-			delete(values, ttlName) // An older version stored this ttl without effect, so it must not expire values.
+		for visible, hidden := range hiddenTwins {
+			if values[hidden] == nil {
+				delete(values, visible) // An older version stored this value without effect, and a restore must not activate it.
+			}
 		}
 		s.dropOverridden(k, dataType, saved[typeKey(k.typ)], values)
 		if consistent {
@@ -198,7 +200,7 @@ func (s *Set) listDifferences(k bucketKey, saved state) (list []string) {
 	for name, value := range saved.effectiveValues {
 		// An unset dw is shown as "quorum", but differs from an explicit one.
 		unsetDW := name == dwName && string(now[dwFollowsWName]) == "true"
-		if !isHiddenTTLProperty(name) && (unsetDW || !bytes.Equal(value, now[name])) {
+		if !isHidden(name) && (unsetDW || !bytes.Equal(value, now[name])) {
 			list = append(list, fmt.Sprintf("%s %.40s", name, value))
 		}
 	}

@@ -50,6 +50,15 @@ var (
 	_ = define(ttlInForce, duration, "", 0, func(p *Properties) *time.Duration { return &p.TTL })
 	_ = define(ttlEver, boolean, "", 0, func(p *Properties) *bool { return &p.TTLEver })
 
+	// Older versions stored these as free properties too, so each has a hidden twin (see hidden.go).
+	_ = define(indexesName, anyJSON, "", noEffect, nil)
+	_ = define(changesName, anyJSON, "", noEffect, nil)
+
+	// Indexes holds the declarations of secondary indexes as canonical JSON, which terms.ParseDeclarations accepts, or "".
+	Indexes = define(indexesInForce, indexDeclarations, "", 0, nil)
+	// Changes is how long the change feed keeps changes, or 0 if the feed is off. See also [Set.ChangeFeed].
+	Changes = define(changesInForce, duration, "", 0, nil)
+
 	_ = define("name", anyJSON, "", derived|noEffect, nil)     // the bucket's name, from the request's path
 	_ = define(activeName, anyJSON, "", derived|noEffect, nil) // true for a bucket type that exists
 

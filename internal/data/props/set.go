@@ -183,8 +183,7 @@ func (s *Set) JSON(typ, bucket string) map[string]json.RawMessage {
 	shown := s.TypeJSON(typ)
 	if e := s.buckets[newKey(typ, bucket)]; e != nil {
 		maps.Insert(shown, e.effectiveValues)
-		delete(shown, ttlInForce)
-		delete(shown, ttlEver)
+		removeHidden(shown)
 		e.parsed.showDWFollowsW(shown)
 		e.parsed.showDataType(shown)
 		e.parsed.showConsistency(shown)
@@ -219,9 +218,9 @@ func (s *Set) Stats() Stats {
 // document, but counts as unset.
 func (s state) effectiveValues(yield func(string, json.RawMessage) bool) {
 	for name, r := range s.props {
-		// An older node changes only the visible ttl. The hidden properties then have a different
-		// stamp, and no ttl is in effect.
-		if r.value == nil || isHiddenTTLProperty(name) && r.stamp != s.props[ttlName].stamp {
+		// An older node changes only the visible property. The hidden properties then have a different
+		// stamp, and are not in effect.
+		if visible, hidden := visibleNames[name]; r.value == nil || hidden && r.stamp != s.props[visible].stamp {
 			continue
 		}
 		// An older node stores this derived property like any unknown one when a client sends it back.

@@ -104,7 +104,7 @@ func (t *Table) Set() *Set { return t.current.Load() }
 func (t *Table) Apply(changes ...Change) (delta []byte, err error) {
 	var effective []Change
 	for _, c := range changes {
-		if c = c.withoutRepeatedTTL(t.Set()).keepingExplicitDW(t.Set()); c.reset || len(c.values) > 0 {
+		if c = c.withoutRepeatedTTL(t.Set()).withoutRepeatedTwins(t.Set()).keepingExplicitDW(t.Set()); c.reset || len(c.values) > 0 {
 			effective = append(effective, c)
 		}
 	}

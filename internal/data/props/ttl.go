@@ -10,9 +10,8 @@ import (
 	"time"
 )
 
-// Older versions stored "ttl" like any unknown property, without effect. An upgrade must not make
-// such a value start to expire objects. Each change of ttlName therefore also writes the hidden
-// property ttlInForce, and only that property takes effect.
+// A ttl that an older version has stored must not start to expire objects, so only the hidden
+// property ttlInForce takes effect (see hidden.go).
 const (
 	ttlName    = "ttl"
 	ttlInForce = "cartwheel:ttl"
@@ -20,11 +19,6 @@ const (
 	// value was written under that ttl. It is valid until the ttl changes.
 	ttlEver = "cartwheel:ttl-ever"
 )
-
-// isHiddenTTLProperty reports whether name is one of the two internal properties that are stored
-// alongside "ttl". Clients can neither see nor set them, and they are valid only while they have
-// the same timestamp and node as "ttl".
-func isHiddenTTLProperty(name string) bool { return name == ttlInForce || name == ttlEver }
 
 // withoutRepeatedTTL returns c without its ttl if that ttl equals the one that clients see in s,
 // and setting it again would have a side effect. It could activate a ttl that an older version

@@ -120,6 +120,9 @@ func (s *Service) ApplyAll(ctx context.Context, changes []props.Change) error {
 		if creates && len(changes) > 1 {
 			return errors.New("propsync: a bucket type cannot be created together with other changes")
 		}
+		if err := s.checkCapabilities(c); err != nil {
+			return err
+		}
 		if err := s.openInRing(ctx, c); err != nil {
 			return err
 		}
@@ -143,6 +146,19 @@ func (s *Service) ApplyAll(ctx context.Context, changes []props.Change) error {
 		return nil
 	}
 	return s.markAlwaysExpiring(ctx, g, set, changes)
+}
+
+// checkCapabilities returns an error if c declares indexes or turns on the change feed while a member lacks that feature.
+func (s *Service) checkCapabilities(c props.Change) error {
+	indexes, changes := c.Enables(s.Props.Set())
+	switch v := s.View(); {
+	case v == nil:
+	case indexes && !v.Supports(cluster.CapIndexes):
+		return fmt.Errorf("indexes cannot be declared while a member runs an older version: %w", props.ErrOlderMember)
+	case changes && !v.Supports(cluster.CapChangeFeed):
+		return fmt.Errorf("the change feed cannot be turned on while a member runs an older version: %w", props.ErrOlderMember)
+	}
+	return nil
 }
 
 // markAlwaysExpiring finds the empty buckets on which the changes have set a ttl, and records that

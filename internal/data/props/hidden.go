@@ -1,0 +1,139 @@
+package props
+
+import (
+	"bytes"
+	"encoding/json"
+	"iter"
+	"maps"
+	"time"
+
+	"cartwheel/internal/data/index/terms"
+	"cartwheel/ring"
+)
+
+// Older versions stored ttl, indexes and changes like any unknown property, without effect. An upgrade must not activate
+// such a value. Each change of these properties therefore also writes a hidden twin, and only the twin takes effect.
+// Clients can neither see nor set a hidden property, and it is valid only while it has the stamp of its visible property.
+//
+// Programs send back the properties that they have read, so a value that repeats the visible one is ignored. For indexes
+// and changes, that decision comes before the validation, because an old value can be any JSON.
+const (
+	indexesName    = "indexes"
+	indexesInForce = "cartwheel:indexes"
+	changesName    = "changes"
+	changesInForce = "cartwheel:changes"
+)
+
+// hiddenTwins maps each visible property to the hidden property that takes effect.
+var hiddenTwins = map[string]string{ttlName: ttlInForce, indexesName: indexesInForce, changesName: changesInForce}
+
+// visibleNames maps each hidden property to the visible property whose stamp it must have.
+var visibleNames = map[string]string{ttlInForce: ttlName, ttlEver: ttlName, indexesInForce: indexesName, changesInForce: changesName}
+
+func isHidden(name string) bool { return visibleNames[name] != "" }
+
+func removeHidden(shown map[string]json.RawMessage) {
+	for name := range visibleNames {
+		delete(shown, name)
+	}
+}
+
+// indexDeclarations accepts what [terms.Declarations] accepts. Both "default" and null reset the property.
+var indexDeclarations = parser[string]{func(v any) (json.RawMessage, string) {
+	if v == nil || v == "default" {
+		return nil, ""
+	}
+	declarations, err := terms.Declarations(v)
+	if err != nil {
+		return nil, err.Error()
+	}
+	return terms.EncodeDeclarations(declarations), ""
+}, decodeText}
+
+// addHiddenTwins validates the indexes and changes that c sets, and copies them to their twins. It leaves a problem to
+// checkTwins.
+func (c *Change) addHiddenTwins() {
+	for _, name := range []string{indexesName, changesName} {
+		given := c.values[name]
+		if given == nil {
+			continue
+		}
+		if c.deferred == nil {
+			c.deferred = map[string]string{}
+		}
+		hidden := hiddenTwins[name]
+		if c.values[hidden], c.deferred[name] = normalizeRaw(normalizerFor(hidden), given); c.values[hidden] == nil && c.deferred[name] == "" {
+			c.values[name] = nil
+			delete(c.deferred, name) // A reset always applies.
+		}
+	}
+}
+
+// withoutRepeatedTwins returns c without the indexes and changes that equal what clients see in s.
+func (c Change) withoutRepeatedTwins(s *Set) Change {
+	for name := range c.deferred {
+		if bytes.Equal(c.values[name], s.JSON(c.key.typ, c.key.bucket)[name]) {
+			c.values, c.deferred = maps.Clone(c.values), maps.Clone(c.deferred)
+			delete(c.values, name)
+			delete(c.values, hiddenTwins[name])
+			delete(c.deferred, name)
+		}
+	}
+	return c
+}
+
+// checkTwins adds the problems of c's indexes and changes to invalid, unless c only repeats their values in s.
+func (c Change) checkTwins(s *Set, invalid map[string]string) {
+	for name, problem := range c.withoutRepeatedTwins(s).deferred {
+		if problem != "" {
+			invalid[name] = problem
+		}
+	}
+}
+
+// Enables reports whether applying c to s would declare indexes, and whether it would turn on the change feed.
+func (c Change) Enables(s *Set) (indexes, changes bool) {
+	c = c.withoutRepeatedTwins(s)
+	retention, _ := ParseTTL(unquote(c.values[changesInForce]))
+	return len(c.values[indexesInForce]) > len("{}"), retention > 0
+}
+
+// EnableChanges returns the change that turns on the change feed of a bucket, with a retention of one day. It also
+// replaces a value that an older version has stored without effect.
+func EnableChanges(typ, bucket string) Change {
+	retention := json.RawMessage(`"24h"`)
+	return Change{key: newKey(typ, bucket), values: map[string]json.RawMessage{changesName: retention, changesInForce: retention}}
+}
+
+// Scope is a bucket, or all buckets of a type if Bucket is empty.
+type Scope struct{ Type, Bucket string }
+
+// Customized yields the buckets and types that have properties of their own, with their effective properties.
+func (s *Set) Customized() iter.Seq2[Scope, Properties] {
+	return func(yield func(Scope, Properties) bool) {
+		for k, e := range s.buckets {
+			if (k.bucket != "" || k.isType()) && !yield(Scope{k.typ, k.bucket}, e.parsed) {
+				return
+			}
+		}
+	}
+}
+
+// ChangeFeed returns the scope whose log has the changes of a bucket, and how long that log keeps them. The retention is
+// 0 if the feed is off. A type with a feed logs all its buckets, regardless of their own properties.
+func (s *Set) ChangeFeed(typ, bucket string) (scope Scope, retention time.Duration) {
+	k := newKey(typ, bucket)
+	if retention = Changes.Get(s.typeProperties(k.typ)); retention > 0 {
+		return Scope{Type: k.typ}, retention
+	}
+	return Scope{k.typ, bucket}, Changes.Get(s.Bucket(typ, bucket))
+}
+
+// NamePrefix returns the prefix that the canonical names of the scope's keys have in common.
+func (s Scope) NamePrefix() string {
+	prefix := ring.Key{Type: s.Type, Bucket: s.Bucket}.Name()
+	if s.Bucket == "" {
+		return prefix[:len(prefix)-1] // Remove the length of the empty bucket name.
+	}
+	return prefix
+}
