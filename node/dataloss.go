@@ -98,6 +98,7 @@ func (n *Node) storeIncidentName() string { return fmt.Sprint("store of run ", n
 // reports as data loss, unless the file with the reports was itself lost.
 func (n *Node) onForgottenStart() {
 	if n.isDocumentLost(lossDocument) {
+		n.store.ResetDerived()
 		n.repair.recovery.MarkAllRecovering()
 		return
 	}
@@ -109,6 +110,7 @@ func (n *Node) onForgottenStart() {
 func (n *Node) onRollback() {
 	n.log.Warn("this node's store is missing recent changes because it is an old copy or has lost data; " +
 		"the node serves no reads until anti-entropy has verified its partitions")
+	n.store.ResetDerived()
 	n.losses.AwaitRing(n.newestRingVersion.Load()) // The rollback may be detected before the current ring arrives.
 	if n.mayHaveConsistentTypes() {
 		n.repair.antiEntropy.AwaitRing(n.newestRingVersion.Load())

@@ -41,6 +41,7 @@ func (n *Node) installFeatures() error {
 	n.install(n.lists)
 	n.install(n.replicaStates)
 	n.install(n.backups)
+	n.install(n.indexes)
 	n.install(n.tls)
 	return nil
 }

@@ -113,6 +113,7 @@ func (n *Node) stopServing() error {
 	// Stop does not wait for the listings. A listing may be blocked on a client that does not read,
 	// until the client's connection is closed.
 	n.lists.Stop()
+	n.indexes.Stop()
 	return errors.Join(err, n.shutdownHTTP(time.Second))
 }
 

@@ -19,6 +19,7 @@ import (
 	"cartwheel/internal/cluster/transport"
 	"cartwheel/internal/data/cas"
 	"cartwheel/internal/data/catchup"
+	"cartwheel/internal/data/index"
 	"cartwheel/internal/data/listing"
 	"cartwheel/internal/data/props"
 	"cartwheel/internal/data/props/propsync"
@@ -103,6 +104,7 @@ type Node struct {
 	lists         *listService
 	replicaStates *listing.StateService
 	backups       *backupService
+	indexes       *index.Service
 
 	// Monitoring (monitor.go, metrics.go, tracing.go).
 	monitor *status.Monitor
@@ -145,7 +147,7 @@ func New(cfg Config) (*Node, error) {
 	return n, nil
 }
 
-// openServices creates the services for bucket properties, listings and backups.
+// openServices creates the services for bucket properties, listings, backups and indexes.
 func (n *Node) openServices() error {
 	n.propSync = &propsync.Service{
 		Props: n.props, Gate: n.catchUpGate, Objects: n.store, View: n.clusterView, Gossip: n.gossip.Load, Call: n.peers.Call,
@@ -154,6 +156,7 @@ func (n *Node) openServices() error {
 	n.replicaStates = n.newReplicaStates()
 	n.lists = n.newListService()
 	n.backups = n.newBackupService()
+	n.indexes = n.newIndexService()
 	return nil
 }
 

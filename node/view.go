@@ -33,9 +33,10 @@ func (n *Node) onMembersChanged() {
 	n.updateView()
 }
 
-// onPropsChanged updates the view after a change of the bucket properties. It does nothing before
+// onPropsChanged updates the indexes after a change of the bucket properties, and also the view if
 // the first view exists.
 func (n *Node) onPropsChanged() {
+	n.indexes.PropertiesChanged()
 	// Take the lock to wait for a first view that is being built, because that view may have the
 	// old properties.
 	n.viewMu.Lock()

@@ -1,0 +1,175 @@
+package index
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"cartwheel/internal/base/metric"
+	"cartwheel/internal/base/worker"
+	"cartwheel/storage"
+)
+
+// One step of a build reads one snapshot and writes one transaction. It ends at the first of these limits.
+const (
+	stepRecords = 512
+	stepBytes   = 4 << 20
+	stepEntries = 4096
+)
+
+// The throttle counts transferred objects. Reading a record, and writing or deleting an entry, cost less.
+const (
+	recordsPerThrottleUnit = 16
+	entriesPerThrottleUnit = 4
+)
+
+// Worker returns the job that indexes the existing records, and deletes the entries of dropped indexes.
+func (s *Service) Worker() worker.Worker {
+	return worker.Worker{Name: "indexes", Run: worker.NoError(s.runBuilder), Metrics: s.metrics}
+}
+
+func (s *Service) runBuilder(ctx context.Context) {
+	ticker := time.NewTicker(time.Second) // A reset of the store sends no signal.
+	defer ticker.Stop()
+	var cleaned *catalog
+	for {
+		s.PropertiesChanged()
+		c := s.catalog.Load()
+		more, err := s.buildStep(ctx, c)
+		if err == nil && !more && cleaned != c {
+			err = s.cfg.Store.DeleteUnusedIndexes(func(entries int) error { return s.throttle(ctx, 0, entries) })
+			if err == nil {
+				cleaned = c
+			}
+		}
+		switch {
+		case ctx.Err() != nil:
+			return
+		case errors.Is(err, storage.ErrNotWritten): // The store has already logged that it is full or has failed.
+		case err != nil:
+			s.cfg.Logger.Warn("could not build a secondary index; will retry", "err", err)
+		case more:
+			continue
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-ticker.C:
+		case <-s.wakeBuilder:
+		}
+	}
+}
+
+func (s *Service) throttle(ctx context.Context, records, entries int) error {
+	return s.cfg.Throttle(ctx, 1+records/recordsPerThrottleUnit+entries/entriesPerThrottleUnit)
+}
+
+// buildStep advances each index of c that is not ready by one step, so that a large build does not delay a small one. It
+// reports whether any index was not ready.
+func (s *Service) buildStep(ctx context.Context, c *catalog) (more bool, err error) {
+	if err := s.cfg.Store.SyncDerived(); err != nil {
+		return false, err
+	}
+	for _, d := range c.all {
+		from, ok := s.cfg.Store.IndexState(d.id)
+		if !ok || from.Ready {
+			continue
+		}
+		more = true
+		step := buildStep{catalog: c, index: d, partitions: s.cfg.View().Ring.Partitions(), next: from}
+		if err := s.cfg.Store.Names(false, step.read); err != nil {
+			return true, fmt.Errorf("read the records for the index %q: %w", d.Field, err)
+		}
+		if err := s.cfg.Store.AddIndexEntries(d.id, from, step.entries, step.next); err != nil {
+			return true, err
+		}
+		s.stats.recordsIndexed.Add(uint64(step.records))
+		if step.next.Ready && d != headersIndex {
+			s.cfg.Logger.Info("built a secondary index", "type", d.scope.Type, "bucket", d.scope.Bucket, "index", d.Field)
+		}
+		if err := s.throttle(ctx, step.records, len(step.entries)); err != nil {
+			return true, err
+		}
+	}
+	return more, nil
+}
+
+// buildStep collects the entries of the next records.
+//
+// The store has maintained the index since before the step's snapshot. A write after the snapshot adds the entries that
+// it introduces, and the step adds those that the write keeps. If the write removes an entry, the step may add it again,
+// which leaves a surplus entry.
+type buildStep struct {
+	catalog    *catalog
+	index      *definition
+	partitions int
+	next       storage.IndexState
+
+	entries []string
+	records int
+	bytes   int64
+}
+
+func (b *buildStep) isFull() bool {
+	return b.records >= stepRecords || b.bytes >= stepBytes || len(b.entries) >= stepEntries
+}
+
+func (b *buildStep) read(names *storage.Names) error {
+	prefix := ""
+	if b.index != headersIndex {
+		prefix = b.index.scope.NamePrefix()
+	}
+	for {
+		for ok := names.Seek(b.next.Partition, max(prefix, b.next.Name)); ok; ok = names.Next() {
+			name := string(names.Name())
+			if !strings.HasPrefix(name, prefix) {
+				break
+			}
+			if b.isFull() {
+				b.next.Name = name
+				return nil
+			}
+			b.addRecord(name, names)
+		}
+		if err := names.Err(); err != nil {
+			return err
+		}
+		if int(b.next.Partition) == b.partitions-1 {
+			b.next = storage.IndexState{Ready: true}
+			return nil
+		}
+		b.next.Partition, b.next.Name = b.next.Partition+1, ""
+	}
+}
+
+func (b *buildStep) addRecord(name string, names *storage.Names) {
+	b.records, b.bytes = b.records+1, b.bytes+names.Bytes()
+	o, err := names.Object()
+	if err != nil {
+		return // The store has reported the corrupt record, and the merge that repairs it will add its entries.
+	}
+	for _, e := range b.catalog.Entries(name, o) {
+		if e.Index == b.index.id {
+			b.entries = append(b.entries, e.Key)
+		}
+	}
+}
+
+func (s *Service) metrics() []metric.Sample {
+	c, building := s.catalog.Load(), 0
+	for _, d := range c.all {
+		if state, _ := s.cfg.Store.IndexState(d.id); !state.Ready {
+			building++
+		}
+	}
+	return []metric.Sample{
+		metric.Gauge("indexes_declared", "Secondary indexes that buckets and bucket types declare.", float64(len(c.all)-1)),
+		metric.Gauge("indexes_building", "Secondary indexes that this node has yet to build, including that of the index headers.", float64(building)),
+		metric.Counter("index_build_records_total", "Existing records that this node has read in order to build indexes.", float64(s.stats.recordsIndexed.Load())),
+		metric.Counter("index_queries_total", "Index queries that this node has coordinated.", float64(s.stats.queries.Load())),
+		metric.Counter("index_queries_failed_total", "Index queries that failed because they could not be complete.", float64(s.stats.failed.Load())),
+		metric.Counter("index_disputed_hits_total", "Hits on which the owners disagreed, so that the query merged their objects.", float64(s.stats.disputed.Load())),
+	}
+}

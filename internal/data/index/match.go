@@ -1,0 +1,103 @@
+package index
+
+import (
+	"regexp"
+	"time"
+
+	"cartwheel/internal/data/index/terms"
+	"cartwheel/internal/data/props"
+	"cartwheel/internal/data/resolve"
+	"cartwheel/vclock"
+)
+
+// visibility says which siblings of an object a read shows. The numbers are part of the protocol.
+type visibility uint8
+
+const (
+	allLive       visibility = iota // every value
+	lastWriteWins                   // the latest value, unless a delete is later
+	latestLive                      // the latest value, as with resolve=lww
+)
+
+func visibilityOf(p props.Properties) visibility {
+	switch {
+	case p.Lossy():
+		return lastWriteWins
+	case p.Resolve == props.ResolveLWW:
+		return latestLive
+	}
+	return allLive
+}
+
+// siblings returns the siblings that a read at the given time shows, which may be a tombstone.
+func (v visibility) siblings(o vclock.Object, now time.Time) []vclock.Sibling {
+	if o = o.At(now); len(o.Siblings) < 2 {
+		return o.Siblings
+	}
+	switch v {
+	case lastWriteWins:
+		winner, _ := o.Winner()
+		return []vclock.Sibling{winner}
+	case latestLive:
+		if latest, ok := resolve.Siblings(resolve.LWW, o.Shown()); ok {
+			return []vclock.Sibling{latest}
+		}
+	}
+	return o.Shown()
+}
+
+// matcher decides which terms of an object a query returns.
+type matcher struct {
+	index      *definition
+	field      string
+	low, high  terms.Term
+	regex      *regexp.Regexp // may be nil
+	visibility visibility
+}
+
+// matches returns the terms of o that the query selects at the given time, by their encoding.
+func (m *matcher) matches(o vclock.Object, now time.Time) (found matchedTerms) {
+	add := func(t terms.Term) {
+		if t.Compare(m.low) >= 0 && t.Compare(m.high) <= 0 && (m.regex == nil || m.regex.MatchString(t.String())) {
+			found.add(t)
+		}
+	}
+	siblings := m.visibility.siblings(o, now)
+	for i := range siblings {
+		s := &siblings[i]
+		visitHeaderTerms(s, func(field string, t terms.Term) {
+			if field == m.field {
+				add(t)
+			}
+		})
+		if m.index.extractor != nil && mayBeJSON(o, s) {
+			m.index.extractor.Extract(s.Value, func(_ int, t terms.Term) { add(t) })
+		}
+	}
+	return found
+}
+
+// matchedTerms maps encoded terms to their text. Most objects have only one, which needs no map.
+type matchedTerms struct {
+	firstEncoded, firstText string
+	others                  map[string]string
+}
+
+func (m *matchedTerms) add(t terms.Term) {
+	if m.firstEncoded == "" {
+		m.firstEncoded, m.firstText = t.Encode(), t.String()
+		return
+	}
+	if m.others == nil {
+		m.others = map[string]string{}
+	}
+	m.others[t.Encode()] = t.String()
+}
+
+func (m *matchedTerms) find(encoded string) (text string, ok bool) {
+	if encoded == m.firstEncoded {
+		return m.firstText, true
+	}
+	text, ok = m.others[encoded]
+	return text, ok
+}

@@ -1,0 +1,276 @@
+package index
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"time"
+
+	"cartwheel/internal/cluster"
+	"cartwheel/internal/cluster/rpc"
+	"cartwheel/internal/data/index/terms"
+	"cartwheel/ring"
+	"cartwheel/storage"
+	"cartwheel/vclock"
+)
+
+// A page also ends at these limits, so that a range with few hits still gets timely responses.
+const (
+	pageTime    = 50 * time.Millisecond
+	pageEntries = 50_000
+)
+
+// maxWaiting limits the requests that wait for their turn to read the store.
+const maxWaiting = 1024
+
+// Register registers the endpoints through which coordinators read this node's indexes.
+func (s *Service) Register(server *rpc.Server) {
+	stateEndpoint.Handle(server, func(_ context.Context, _ string, t target) (stateResponse, error) {
+		v := s.cfg.View()
+		if v == nil {
+			return stateResponse{}, rpc.ErrNoRing
+		}
+		return s.localState(v, t), nil
+	})
+	pageEndpoint.Handle(server, s.servePage)
+	fetchEndpoint.Handle(server, s.serveFetch)
+}
+
+// localIndex returns the index of a target. It returns nil if this node's properties give the field another index, or the
+// bucket another n_val.
+func (s *Service) localIndex(t target) *definition {
+	set, c := s.current()
+	if d := c.lookup(t.typ, t.bucket, t.field); d.id == t.index && set.Bucket(t.typ, t.bucket).NVal == t.nVal {
+		return d
+	}
+	return nil
+}
+
+func (s *Service) localState(v *cluster.View, t target) stateResponse {
+	resp := stateResponse{differs: s.localIndex(t) == nil, hints: s.cfg.Store.HintedReplicas()}
+	if state, _ := s.cfg.Store.IndexState(t.index); state.Ready && !resp.differs {
+		resp.ready, resp.permille = true, 1000
+	} else {
+		resp.permille = 1000 * int(state.Partition) / v.Ring.Partitions()
+	}
+	for p := range v.Ring.Partitions() {
+		if s.cfg.IsUnavailable(uint16(p)) {
+			resp.unavailable.add(uint16(p))
+		}
+	}
+	return resp
+}
+
+// acquireSlot waits until this node may read the store for another request. The caller must then receive from s.pageSlots.
+func (s *Service) acquireSlot(ctx context.Context) error {
+	defer s.waiting.Add(-1)
+	if s.waiting.Add(1) > maxWaiting {
+		return errors.New("the node is busy with too many other queries")
+	}
+	select {
+	case s.pageSlots <- struct{}{}:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// ringAt returns the ring of a request, and this node's index in it. A member also serves its previous ring, so that a
+// query can continue during a membership change.
+func (s *Service) ringAt(version uint64) (r *ring.Ring, self int, err error) {
+	v := s.cfg.View()
+	if v == nil {
+		return nil, 0, rpc.ErrNoRing
+	}
+	if r = v.At(version); r == nil {
+		return nil, 0, errors.New("the node has a different ring version")
+	}
+	return r, v.SelfIn(r), nil
+}
+
+// checkPartitions returns an error unless this node may serve the partitions. It must be called after they have been read,
+// because the read may uncover corruption, and because a partition may move away meanwhile. It must also be called
+// before, because a recovery may end meanwhile.
+func (s *Service) checkPartitions(ringVersion uint64, nVal int, partitions partitionSet) error {
+	r, self, err := s.ringAt(ringVersion)
+	if err != nil {
+		return err
+	}
+	n := r.EffectiveN(nVal)
+	for i := range r.Partitions() {
+		switch p := uint16(i); {
+		case !partitions.has(p):
+		case !slices.Contains(r.Preference(p)[:n], self):
+			return fmt.Errorf("the node does not own partition %d", p)
+		case s.cfg.IsUnavailable(p):
+			return fmt.Errorf("the node is recovering partition %d", p)
+		}
+	}
+	return nil
+}
+
+// newMatcher returns the matcher of a page request.
+func (s *Service) newMatcher(req *pageRequest) (m matcher, err error) {
+	m = matcher{index: s.localIndex(req.target), field: req.field, visibility: req.visibility}
+	if m.index == nil {
+		return m, errors.New("the node has different properties for the bucket")
+	}
+	kind, isField := terms.KindOf(req.field)
+	low, isLow := terms.Parse(kind, req.low)
+	high, isHigh := terms.Parse(kind, req.high)
+	if m.low, m.high = low, high; !isField || !isLow || !isHigh {
+		return m, fmt.Errorf("%w: an invalid field or term", errMalformed)
+	}
+	if req.regex != "" {
+		m.regex, err = regexp.Compile(req.regex)
+	}
+	return m, err
+}
+
+func (s *Service) servePage(ctx context.Context, _ string, req pageRequest) (pageResponse, error) {
+	m, err := s.newMatcher(&req)
+	if err != nil {
+		return pageResponse{}, err
+	}
+	if err := s.acquireSlot(ctx); err != nil {
+		return pageResponse{}, err
+	}
+	defer func() { <-s.pageSlots }()
+	r, _, err := s.ringAt(req.ringVersion)
+	if err == nil {
+		err = s.checkPartitions(req.ringVersion, req.nVal, req.partitions)
+	}
+	if err != nil {
+		return pageResponse{}, err
+	}
+	b := pageBuilder{req: &req, matcher: m, ring: r, bucketPrefix: ring.Key{Type: req.typ, Bucket: req.bucket}.Name(), start: time.Now()}
+	_, b.to = terms.Bounds(m.low, m.high)
+	if err := s.cfg.Store.ScanIndex(m.index.id, m.index.entryPrefix(b.bucketPrefix, req.field), req.from, b.addEntry); err != nil {
+		return pageResponse{}, err
+	}
+	if b.err != nil {
+		return pageResponse{}, b.err
+	}
+	return b.page, s.checkPartitions(req.ringVersion, req.nVal, req.partitions)
+}
+
+// pageBuilder checks index entries against their records, and collects the hits.
+type pageBuilder struct {
+	req          *pageRequest
+	matcher      matcher
+	ring         *ring.Ring
+	bucketPrefix string
+	to           string // the end of the range
+	start        time.Time
+
+	page    pageResponse
+	entries int
+	bytes   int
+	err     error
+	// checked holds the records with several matching terms, so that the page parses each of them only once.
+	checked      map[string]checkedRecord
+	checkedBytes int
+}
+
+type checkedRecord struct {
+	terms  matchedTerms
+	digest uint64
+	object vclock.Object // set only if the request wants it
+}
+
+// maxCheckedBytes limits the total size of the records in pageBuilder.checked.
+const maxCheckedBytes = 4 << 20
+
+func (b *pageBuilder) isFull() bool {
+	return b.bytes >= b.req.maxBytes || b.req.maxHits > 0 && len(b.page.hits) >= b.req.maxHits ||
+		b.entries >= pageEntries || b.entries%16 == 0 && time.Since(b.start) >= pageTime
+}
+
+// addEntry handles the next entry, and reports whether the scan should go on.
+func (b *pageBuilder) addEntry(entry []byte, records storage.IndexReader) bool {
+	if string(entry) >= b.to {
+		return false
+	}
+	position := string(entry)
+	if b.entries > 0 && b.isFull() {
+		b.page.next = position
+		return false
+	}
+	b.entries++
+	encoded, key, ok := terms.Split(position)
+	if !ok {
+		b.err = fmt.Errorf("the index entry %.80q is invalid", position)
+		return false
+	}
+	name := b.bucketPrefix + key
+	partition := b.ring.Partition(name)
+	if !b.req.partitions.has(partition) {
+		return true
+	}
+	record, err := b.checkRecord(storage.Key{Partition: partition, Name: name}, records)
+	if err != nil {
+		b.err = fmt.Errorf("its replica of %.64q is corrupt", key)
+		return false
+	}
+	if text, ok := record.terms.find(encoded); ok {
+		b.page.hits = append(b.page.hits, reportedHit{position, text, record.digest, record.object})
+		if b.bytes += len(position) + len(text) + hitOverheadBytes; !record.object.Missing() {
+			b.bytes += record.object.Size()
+		}
+	}
+	return true
+}
+
+func (b *pageBuilder) checkRecord(k storage.Key, records storage.IndexReader) (checkedRecord, error) {
+	if record, ok := b.checked[k.Name]; ok {
+		return record, nil
+	}
+	o, err := records.Get(k)
+	if err != nil {
+		return checkedRecord{}, err
+	}
+	record := checkedRecord{terms: b.matcher.matches(o, b.start), digest: o.Digest()}
+	if b.req.withObjects.has(k.Partition) {
+		record.object = o
+	}
+	if record.terms.others != nil {
+		if b.checked == nil || b.checkedBytes > maxCheckedBytes {
+			b.checked, b.checkedBytes = map[string]checkedRecord{}, 0
+		}
+		b.checked[k.Name] = record
+		b.checkedBytes += o.Size() + hitOverheadBytes*len(record.terms.others)
+	}
+	return record, nil
+}
+
+// serveFetch returns the objects of the first keys of a request, up to its size limit.
+func (s *Service) serveFetch(ctx context.Context, _ string, req fetchRequest) (objects []vclock.Object, err error) {
+	if err := s.acquireSlot(ctx); err != nil {
+		return nil, err
+	}
+	defer func() { <-s.pageSlots }()
+	r, _, err := s.ringAt(req.ringVersion)
+	if err != nil {
+		return nil, err
+	}
+	var partitions partitionSet
+	keys := make([]storage.Key, len(req.keys))
+	for i, key := range req.keys {
+		name := ring.Key{Type: req.typ, Bucket: req.bucket, Key: key}.Name()
+		keys[i] = storage.Key{Partition: r.Partition(name), Name: name}
+		partitions.add(keys[i].Partition)
+	}
+	if err := s.checkPartitions(req.ringVersion, req.nVal, partitions); err != nil {
+		return nil, err
+	}
+	for i, bytes := 0, 0; i < len(keys) && (i == 0 || bytes < req.maxBytes); i++ {
+		o, err := s.cfg.Store.Get(keys[i])
+		if err != nil {
+			return nil, fmt.Errorf("read its replica of %.64q: %w", req.keys[i], err)
+		}
+		objects, bytes = append(objects, o), bytes+o.Size()
+	}
+	return objects, s.checkPartitions(req.ringVersion, req.nVal, partitions)
+}

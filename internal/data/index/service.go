@@ -1,0 +1,226 @@
+package index
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"regexp"
+	"runtime"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	"cartwheel/internal/cluster"
+	"cartwheel/internal/data/index/terms"
+	"cartwheel/internal/data/props"
+	"cartwheel/storage"
+	"cartwheel/vclock"
+)
+
+// Config holds the dependencies of a [Service]. All fields are required, except for BufferBytes.
+type Config struct {
+	View  func() *cluster.View // returns nil before the ring is known
+	Call  cluster.Call
+	Store *storage.Store
+	Props func() *props.Set
+	// FetchProps fetches a member's bucket properties and merges them into the local ones.
+	FetchProps func(ctx context.Context, member string) error
+	// IsUnavailable reports whether the local records of a partition must not be served.
+	IsUnavailable func(partition uint16) bool
+	Grace         *cluster.Grace
+	// Throttle blocks until background work that costs as much as transferring n objects may go on.
+	Throttle func(ctx context.Context, n int) error
+	// BufferBytes limits the pages that one query holds in memory. The default is 8 MiB.
+	BufferBytes int
+	Logger      *slog.Logger
+}
+
+// Service maintains the indexes of a node, and serves queries. It is safe for concurrent use.
+type Service struct {
+	cfg         Config
+	catalog     atomic.Pointer[catalog]
+	wakeBuilder chan struct{}
+	pageSlots   chan struct{} // a semaphore for the pages that are being built
+	waiting     atomic.Int64  // requests that wait for a slot
+	stopped     context.Context
+	stop        context.CancelFunc
+	stats       struct{ recordsIndexed, queries, failed, disputed atomic.Uint64 }
+
+	mu struct {
+		sync.Mutex
+		set   *props.Set // the properties that the catalog is up to date with
+		texts map[props.Scope]string
+	}
+}
+
+// New returns a Service, and makes the store maintain the declared indexes. It must be called before the first write,
+// or the store discards the indexes that it has.
+func New(cfg Config) *Service {
+	if cfg.BufferBytes == 0 {
+		cfg.BufferBytes = 8 << 20
+	}
+	s := &Service{cfg: cfg, wakeBuilder: make(chan struct{}, 1), pageSlots: make(chan struct{}, max(2, runtime.GOMAXPROCS(0)/2))}
+	s.stopped, s.stop = context.WithCancel(context.Background())
+	s.PropertiesChanged()
+	return s
+}
+
+// PropertiesChanged brings the indexes up to date with the bucket properties. It does not wait for the store.
+func (s *Service) PropertiesChanged() { s.current() }
+
+// current returns the current properties and their catalog.
+func (s *Service) current() (*props.Set, *catalog) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	set := s.cfg.Props()
+	if set == s.mu.set {
+		return set, s.catalog.Load()
+	}
+	if texts := declaredTexts(set); s.mu.set == nil || !maps.Equal(texts, s.mu.texts) {
+		c, err := newCatalog(texts)
+		if err != nil {
+			s.cfg.Logger.Error("ignoring invalid declarations of secondary indexes", "err", err)
+		}
+		s.mu.texts = texts
+		s.catalog.Store(c)
+		s.cfg.Store.SetIndexer(c)
+		select {
+		case s.wakeBuilder <- struct{}{}:
+		default:
+		}
+	}
+	s.mu.set = set
+	return set, s.catalog.Load()
+}
+
+// Stop makes all running and future queries fail with ErrClosed. It does not wait.
+func (s *Service) Stop() { s.stop() }
+
+// Query selects the keys of a bucket by the terms of one field.
+type Query struct {
+	Type, Bucket string
+	Field        string     // in lower case, with a suffix that terms.KindOf accepts
+	Low, High    terms.Term // of the field's kind; both belong to the range
+	Regex        *regexp.Regexp
+	After        string // the Position of the last hit of the previous page, or ""
+	Limit        int    // the maximum number of hits, or 0 for all
+	Values       bool   // whether the hits have their objects
+}
+
+// Hit is a key with one of its terms.
+type Hit struct {
+	Term, Key string
+	// Position orders the hits of a query, and lets another query continue after this hit.
+	Position string
+	// Object is set if the query asks for values. It is the merge of the replicas that were read, and must not be modified.
+	Object vclock.Object
+}
+
+var (
+	// ErrNoRing means that the node does not know the ring yet.
+	ErrNoRing = errors.New("index: this node has not joined a cluster yet")
+	// ErrClosed means that the node is shutting down.
+	ErrClosed = errors.New("index: the node is shutting down")
+	// ErrUndeclared means that a query names a _num field, which only a declaration can provide, and the bucket has none.
+	ErrUndeclared = errors.New("index: the bucket does not declare this index")
+)
+
+// IncompleteError means that too few replicas can be read to make a query complete. Its text is written for the user.
+type IncompleteError struct {
+	Field string
+	// Building says that the query would succeed if the members had built the index. Done is the mean of their progress,
+	// from 0 to 1.
+	Building bool
+	Done     float64
+	// Partitions is the number of partitions that cannot be read, and Reasons explains why members cannot be used.
+	Partitions int
+	Reasons    []string
+}
+
+func (e *IncompleteError) Error() string {
+	if e.Building {
+		return fmt.Sprintf("index %s is being built: %d%%", e.Field, int(100*e.Done))
+	}
+	text := "the query cannot be complete at the moment"
+	if e.Partitions > 0 {
+		text += fmt.Sprintf(", because too few replicas of %d partitions can be read", e.Partitions)
+	}
+	return text + ": " + strings.Join(e.Reasons, "; ")
+}
+
+// Query calls visit on the caller's goroutine with batches of hits, sorted by term and then by key. A key comes once for
+// each of its terms that matches. A batch is valid only during the call, and an error from visit stops the query and is
+// returned. The other errors are those of ctx, ErrNoRing, ErrClosed, ErrUndeclared and *IncompleteError. Query may have
+// visited hits before it fails. The caller must limit the number of concurrent queries.
+func (s *Service) Query(ctx context.Context, q Query, visit func([]Hit) error) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(s.stopped, cancel)()
+	err := newRun(s, q, s.stats.queries.Add(1), visit).run(ctx)
+	if _, incomplete := errors.AsType[*IncompleteError](err); incomplete {
+		s.stats.failed.Add(1)
+	}
+	if err != nil && s.stopped.Err() != nil {
+		return ErrClosed
+	}
+	return err
+}
+
+// Status is the state of a declared index in the cluster.
+type Status struct {
+	terms.Declaration
+	OfType bool // the bucket's type declares the index
+	// Ready says that every member that responded has built the index, and Done is the mean of their progress.
+	Ready bool
+	Done  float64
+	// Unreachable names the members that did not respond.
+	Unreachable []string
+}
+
+// Status returns the state of a bucket's declared indexes, sorted by field. The only error is ErrNoRing.
+func (s *Service) Status(ctx context.Context, typ, bucket string) ([]Status, error) {
+	v := s.cfg.View()
+	if v == nil {
+		return nil, ErrNoRing
+	}
+	set, c := s.current()
+	var indexes []*definition
+	if declared := c.indexesOf(typ, bucket); declared != nil {
+		indexes = slices.DeleteFunc(slices.Clone(declared.list), func(d *definition) bool { return c.lookup(typ, bucket, d.Field) != d })
+	}
+	list := make([]Status, len(indexes))
+	var surveys sync.WaitGroup
+	for i, d := range indexes {
+		surveys.Go(func() {
+			members := s.survey(ctx, v, target{typ, bucket, d.Field, d.id, set.Bucket(typ, bucket).NVal})
+			list[i] = Status{Declaration: d.Declaration, OfType: d.scope.Bucket == ""}
+			list[i].Ready, list[i].Done = buildProgress(members)
+			for m, state := range members {
+				if state.isUnreachable {
+					list[i].Unreachable = append(list[i].Unreachable, v.Ring.Members()[m].Name)
+				}
+			}
+		})
+	}
+	surveys.Wait()
+	slices.SortFunc(list, func(a, b Status) int { return strings.Compare(a.Field, b.Field) })
+	return list, nil
+}
+
+// MaxTerms limits the declared terms of a value that a client writes. Values that were stored before the declaration are
+// indexed regardless of this limit.
+const MaxTerms = 1000
+
+// CountTerms returns how many terms the declarations of a bucket find in a value, including repeated ones. It returns 0
+// without reading the value if the value is too short to exceed MaxTerms.
+func (s *Service) CountTerms(typ, bucket string, value []byte) (n int) {
+	declared := s.catalog.Load().indexesOf(typ, bucket)
+	// An element of an array takes at least two bytes.
+	if declared != nil && len(declared.list)*(1+len(value)/2) > MaxTerms {
+		declared.extractor.Extract(value, func(int, terms.Term) { n++ })
+	}
+	return n
+}
