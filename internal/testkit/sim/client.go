@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -158,19 +159,21 @@ func (s *kvClient) writeKey(key ring.Key) {
 	}
 	description := fmt.Sprintf("%s %x of %s (w=%d)", kind, req.RequestID[:4], s.name, o.W)
 	var ttl time.Duration
+	var terms []int64
 	if !req.Deleted {
 		if ttl = s.randomTTL(); ttl > 0 {
 			req.Expiry = time.Now().Add(ttl).UnixMilli()
 		}
 		req.Value = []byte(description)
+		terms = s.c.plan.addTerms(&req)
 		if s.rng.IntN(60) == 0 {
 			// Occasionally write a value that the store splits into chunks. With siblings, the
 			// object also exceeds one transport frame.
-			req.Value = append(req.Value, make([]byte, 150<<10)...)
+			req.Value = append(req.Value, bytes.Repeat([]byte{' '}, 150<<10)...)
 		}
 	}
 	w := s.h.recordWrite(write{id: req.RequestID, key: key, replaces: replaces, start: time.Now(), description: description,
-		deleted: req.Deleted, ttl: ttl,
+		deleted: req.Deleted, ttl: ttl, terms: terms, isMajority: o.W != 1,
 		guarantee: guaranteeFor(o, o.PW, o.W)})
 	s.sendWithRetries(w, func(via int) bool {
 		var res quorum.PutResult
@@ -193,8 +196,8 @@ func (s *kvClient) writeKey(key ring.Key) {
 func (s *kvClient) deleteWithoutContext(key ring.Key, id vclock.RequestID, o quorum.Options) {
 	w := s.h.recordWrite(write{id: id, key: key, replaces: map[vclock.RequestID]bool{}, start: time.Now(),
 		description: fmt.Sprintf("delete %x of %s without a context (w=%d)", id[:4], s.name, o.W), deletesAll: true,
-		minOwnersRead: s.c.plan.minOwnersRead(o),
-		guarantee:     guaranteeFor(o, o.PW, o.W)})
+		minOwnersRead: s.c.plan.minOwnersRead(o), isMajority: o.W != 1,
+		guarantee: guaranteeFor(o, o.PW, o.W)})
 	s.sendWithRetries(w, func(via int) bool {
 		var res quorum.DeleteResult
 		ok := s.c.callCoordinator(via, func(c *quorum.Coordinator) (err error) {

@@ -49,7 +49,7 @@ func (c *Cluster) writeStaticKeys(h *History) bool {
 		}
 		n, _ := c.runningNode(i % c.plan.nodes)
 		w := h.recordWrite(write{id: req.RequestID, key: req.Key, start: time.Now(), description: "the first write of " + name,
-			guarantee: func(owners int) int { return owners }})
+			terms: c.plan.addTerms(&req), isMajority: true, guarantee: func(owners int) int { return owners }})
 		if !c.waitFor("all owners to store "+name, func() bool {
 			res, err := n.Coordinator().Put(context.Background(), req)
 			if err == nil {

@@ -25,6 +25,8 @@ type write struct {
 	resentAt    time.Time      // the last resend after the acknowledgement, or zero
 	deleted     bool
 	ttl         time.Duration // 0 if the value never expires
+	terms       []int64       // the value's terms in the secondary indexes
+	isMajority  bool          // the write waits for a majority of its replicas, which may be fallback nodes
 
 	// deletesAll is set for a delete without a context, which replaces all values that its
 	// coordinator reads. The following two fields apply only to such deletes.

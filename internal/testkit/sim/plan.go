@@ -39,6 +39,7 @@ type plan struct {
 	lastWriteWins    bool          // a property of the clients' bucket
 	newBuckets       bool          // enables newBucketClient
 	dataTypes        bool          // enables typedClient
+	indexes          bool          // gives the values terms, and enables indexClient
 	reaps            bool          // reap deleted and expired keys immediately, instead of never
 	zones            int           // the number of zones, assigned round-robin; 0 means no zones
 	osDurabilityMask uint          // bit i gives machine i durability=os instead of fsync
@@ -76,6 +77,7 @@ func newPlan(seed uint64, workload Workload, rng *rand.Rand) plan {
 		p.allowDataLoss = p.osDurabilityMask == 0 && min(p.nodes, p.nval) > 1
 	}
 	p.dataTypes = seed >= firstReapingSeed && workload != Linearizable
+	p.indexes = p.dataTypes
 	p.newBuckets = p.newBuckets && workload != Linearizable
 	if seed >= firstReapingSeed && seed%2 == 1 {
 		p.reaps, p.roundDuration, p.maxThinkMillis = true, p.roundDuration+5*time.Second, 2*p.maxThinkMillis+400

@@ -42,6 +42,7 @@ type recovery struct {
 
 	typed        *History // has only the typed keys, and no losses that would excuse a lost write
 	typedClients []*typedClient
+	indexClient  *indexClient // its queries are compared with the values only after convergence
 
 	snapshots   []snapshot // taken since the last data loss
 	backups     []string   // directories of the backups since the last data loss
@@ -59,7 +60,7 @@ func runRecovery(t *testing.T, seed uint64, workload Workload) Outcome {
 	rng, start := rand.New(rand.NewPCG(seed, 0x7ec0)), time.Now()
 	var trace logBuffer
 	p := plan{seed: seed, nodes: []int{1, 1, 1, 2, 3, 3, 5, 6}[rng.IntN(8)], nval: []int{1, 2, 3, 3, 5}[rng.IntN(5)], reaps: true,
-		workload: workload, dataTypes: workload != Linearizable}
+		workload: workload, dataTypes: workload != Linearizable, indexes: workload != Linearizable}
 	scenarioCount := scenariosPerRun
 	if workload == Linearizable {
 		// Avoid sole replicas, because most scenarios would exempt their keys.
@@ -75,14 +76,15 @@ func runRecovery(t *testing.T, seed uint64, workload Workload) Outcome {
 	defer r.c.stopAllNodes()
 	r.typed.finalOnly = true
 	r.typedClients = newTypedClients(r.c, r.typed)
+	r.indexClient = newIndexClient(r.c, r.log, plainBucket, otherBucket)
 	if r.setProps(otherBucket, map[string]any{"n_val": p.nval}) && r.setProps(expiringBucket, map[string]any{"ttl": "1s"}) &&
-		(!p.dataTypes || r.c.createTypedBuckets()) && r.c.registers.createType() {
+		(!p.dataTypes || r.c.createTypedBuckets()) && r.c.registers.createType() && r.indexClient.declareAtStart() {
 		r.runClientsFor(3 * time.Second)
 		for done := 0; r.verifyScenario() && done < scenarioCount; done++ {
 			r.runRandomScenario()
 		}
 	}
-	r.out.Linearizable = r.c.registers.finish()
+	r.out.Linearizable, r.out.Index = r.c.registers.finish(), r.indexClient.stats
 	r.out.RepairStats, r.out.Typed = r.c.totalStats(), r.typed.typedStats()
 	if t.Failed() {
 		t.Logf("event log:\n%s", trace.String())
@@ -148,6 +150,7 @@ func (r *recovery) verifyScenario() bool {
 		}
 	}
 	r.model.rebase(current, lost)
+	r.indexClient.checkConverged(recoveryKeyList(), r.nVal)
 	r.c.registers.endExemption()
 	r.forced, r.mayReportLoss = false, false
 	return !r.c.t.Failed()
@@ -288,6 +291,9 @@ func (r *recovery) runClientsDuring(operator func()) {
 	for _, s := range r.c.registers.clients {
 		running.Go(func() { repeatWithPauses(ctx, s.rng, s.step) })
 	}
+	if s := r.indexClient; r.c.plan.indexes {
+		running.Go(func() { repeatWithPauses(ctx, s.rng, s.step) })
+	}
 	operator()
 	stop()
 	running.Wait()
@@ -334,6 +340,8 @@ func (r *recovery) readAndWrite(rng *rand.Rand, value string) bool {
 		value = ""
 	} else {
 		req.Value = []byte(value)
+		r.c.plan.addTerms(&req)
+		value = string(req.Value)
 	}
 	e := r.model.recordWrite(key, value, valuesOf(got.Object))
 	var res quorum.PutResult

@@ -34,6 +34,7 @@ type Outcome struct {
 	RepairStats    RepairStats
 	Typed          TypedStats
 	Linearizable   LinearizableStats
+	Index          IndexStats
 }
 
 // add adds the statistics of p to o.
@@ -49,6 +50,7 @@ func (o *Outcome) add(p Outcome) {
 	o.RepairStats.add(p.RepairStats)
 	o.Typed.add(p.Typed)
 	o.Linearizable.add(p.Linearizable)
+	o.Index.add(p.Index)
 	if o.Faults == nil {
 		o.Faults = map[string]int{}
 	}
@@ -64,10 +66,10 @@ func (o Outcome) String() string {
 	}
 	return fmt.Sprintf("%d operations, %d acknowledged writes, %d pairs compared, %d listings (%d more failed), "+
 		"%d writes resent (%d after they were replaced), %d hints, %d read repairs, %d records reaped, %d quarantined, %d ring changes, %v, "+
-		"%v, %d refused rounds; faults: %s",
+		"%v, %d refused rounds, %v; faults: %s",
 		o.Operations, o.Acknowledged, o.Compared, o.Listings, o.FailedListings, o.Resent, o.ResentChecked, o.RepairStats.Hints,
 		o.RepairStats.ReadRepairs, o.RepairStats.Reaped, o.RepairStats.Quarantined, o.Rings, o.Typed,
-		o.Linearizable, o.RepairStats.RefusedRounds, strings.Join(faults, ", "))
+		o.Linearizable, o.RepairStats.RefusedRounds, o.Index, strings.Join(faults, ", "))
 }
 
 // Run runs the history for a seed and a workload, and reports each violation as an error of t. The caller must be
@@ -108,6 +110,10 @@ func Run(t *testing.T, seed uint64, workload Workload) Outcome {
 	r.listClient = &listClient{c: c, h: r.h, rng: rand.New(rand.NewPCG(seed, 4))}
 	r.newBucketClient = &newBucketClient{c: c, h: r.h, rng: rand.New(rand.NewPCG(seed, 6))}
 	r.retryClient = newRetryClient(c, r.h, rand.New(rand.NewPCG(seed, 5)))
+	r.indexClient = newIndexClient(c, logf, clientKey(0).Bucket, staticBucket)
+	if !r.indexClient.declareAtStart() {
+		return Outcome{}
+	}
 	for i := range clientCount {
 		r.kvClients = append(r.kvClients, &kvClient{
 			c: c, h: r.h, name: fmt.Sprintf("c%d", i), rng: rand.New(rand.NewPCG(rng.Uint64(), 1)),
@@ -125,7 +131,7 @@ func Run(t *testing.T, seed uint64, workload Workload) Outcome {
 	for _, s := range r.kvClients {
 		r.out.Operations += s.ops
 	}
-	r.out.Resent = r.retryClient.resends
+	r.out.Resent, r.out.Index = r.retryClient.resends, r.indexClient.stats
 	r.out.RepairStats, r.out.Typed = c.totalStats(), h.typedStats()
 	if t.Failed() {
 		t.Logf("%v; event log:\n%s", p, trace.String())
@@ -142,6 +148,7 @@ type runner struct {
 	typedClients    []*typedClient
 	retryClient     *retryClient
 	listClient      *listClient
+	indexClient     *indexClient
 	newBucketClient *newBucketClient
 	logf            func(format string, args ...any)
 	out             Outcome
@@ -208,6 +215,7 @@ func (r *runner) startOrdinaryClients(wg *sync.WaitGroup, x *nemesis, until time
 		wg.Go(func() { r.retryClient.run(until) })
 	}
 	wg.Go(func() { r.listClient.run(until) })
+	wg.Go(func() { r.indexClient.run(until) })
 	if r.c.plan.spare > 0 {
 		wg.Go(func() { x.pollStaticKeys(until) })
 	}
@@ -218,11 +226,12 @@ func (r *runner) startOrdinaryClients(wg *sync.WaitGroup, x *nemesis, until time
 func (r *runner) checkOrdinaryKeys(final map[ring.Key]vclock.Object) {
 	c := r.c
 	r.listClient.checkConverged(final)
+	r.indexClient.checkConverged(allKeys(), c.plan.nValOf)
 	r.newBucketClient.checkConverged()
 	r.h.recordConvergence()
 	violations, compared := r.h.Check(final)
 	resendViolations, checked := checkResentWrites(r.retryClient.ackedWrites, slices.Collect(maps.Values(r.h.writes)), final, c.lastStart())
-	violations = append(violations, resendViolations...)
+	violations = slices.Concat(violations, resendViolations, r.indexClient.checkHistory(r.h))
 	for _, b := range violations {
 		c.t.Error(b)
 	}

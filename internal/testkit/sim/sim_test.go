@@ -141,4 +141,7 @@ func TestHistories(t *testing.T) {
 	if next.Load() >= 10 && (total.Typed.Acknowledged == 0 || total.Typed.Retries == 0) {
 		t.Error("no operation on a data type was acknowledged or retried")
 	}
+	if q := total.Index; next.Load() >= 10 && (q.Succeeded <= q.Failed/4 || q.Converged == 0 || step != 3 && q.Required == 0) {
+		t.Error("the histories tested too little: almost all index queries failed, or none had to return a term")
+	}
 }
