@@ -58,6 +58,19 @@ func encodeBackupRequest(v *quorum.View) []byte {
 	return binary.BigEndian.AppendUint64(wire.AppendBytes(b, probeKey.Name()), 0)
 }
 
+// encodeIndexTarget returns the start of a request for a header index of bucket b.
+func encodeIndexTarget(v *quorum.View) []byte {
+	const headersIndex, nVal = 1, 3
+	b := wire.AppendBytes(wire.AppendBytes(wire.AppendBytes(nil, probeKey.Type), probeKey.Bucket), "f_bin")
+	return wire.AppendUint(append(binary.BigEndian.AppendUint64(b, headersIndex), nVal), v.Ring.Version())
+}
+
+// encodeIndexPageRequest returns a request for the hits of the empty term in partition 0.
+func encodeIndexPageRequest(v *quorum.View) []byte {
+	const zeroFields = 1 + 4 + 2 // the visibility, the range and its position, and the limits
+	return append(append(encodeIndexTarget(v), make([]byte, zeroFields)...), 1, 1, 0)
+}
+
 // A partitionProbe sends a request for partition 0, and reports whether the caller could rely on
 // the other node's replica afterwards.
 type partitionProbe func(from, to *testNode) (served bool)
@@ -156,6 +169,8 @@ func partitionProbes(v *quorum.View) map[cluster.Kind]partitionProbe {
 		cluster.KindReapVerify: probeResponse(cluster.KindReapStep, []byte(`{"step":"look"}`), func(response []byte) bool {
 			return !bytes.Contains(response, []byte(`"objection"`))
 		}),
+		cluster.KindIndexPage:   probeResponse(cluster.KindIndexPage, encodeIndexPageRequest(v), func([]byte) bool { return true }),
+		cluster.KindIndexFetch:  probeResponse(cluster.KindIndexFetch, wire.AppendBytes(append(encodeIndexTarget(v), 0, 1), probeText), hasProbeText),
 		cluster.KindBucketEmpty: nil,
 		cluster.KindPeek:        probeLinearizable(cluster.KindPeek, encodeVoteRequest(0)),
 		cluster.KindPrepare:     probeLinearizable(cluster.KindPrepare, encodeVoteRequest(1)),

@@ -73,6 +73,9 @@ func (s *Store) reportCorruptBlock(id blockID, from, to []byte, cause error) {
 	s.corruptBlocks.mu.Lock()
 	defer s.corruptBlocks.mu.Unlock()
 	if cause == nil { // The block is currently valid.
+		if _, wasCorrupt := s.corruptBlocks.errors[id]; wasCorrupt {
+			s.ResetDerived() // The block's records are back, and a build may have skipped them.
+		}
 		delete(s.corruptBlocks.errors, id)
 		return
 	}

@@ -72,9 +72,13 @@ type derived struct {
 // ResetDerived discards all indexes and change logs, because the store may have lost writes. They stop being usable at
 // once, and stay unusable after a crash. ResetDerived may be called from any goroutine, also from an observer.
 func (s *Store) ResetDerived() {
+	s.derived.mu.Lock()
+	defer s.derived.mu.Unlock()
+	s.resetDerivedLocked()
+}
+
+func (s *Store) resetDerivedLocked() {
 	d := &s.derived
-	d.mu.Lock()
-	defer d.mu.Unlock()
 	isFirst := !d.isResettingLocked()
 	d.mu.resets++
 	d.outdated.Store(true)
@@ -105,11 +109,11 @@ func (s *Store) reportCorruptDerived(key []byte, cause error) {
 	s.log.Error("an entry of an index or of a change log is corrupt; the node will rebuild its indexes and start new change logs", "err", cause)
 	d := &s.derived
 	d.mu.Lock()
+	defer d.mu.Unlock() // The batch writer must not delete the entry without the reset.
 	if key != nil && len(d.mu.junk) < maxJunkKeys {
 		d.mu.junk = append(d.mu.junk, key)
 	}
-	d.mu.Unlock()
-	s.ResetDerived()
+	s.resetDerivedLocked()
 }
 
 // SyncDerived waits until the store has applied all earlier calls of SetIndexer, SetChangeLogs and ResetDerived. The next
@@ -203,7 +207,7 @@ func (s *Store) loadDerived(txn *badger.Txn, w *writer) error {
 	// A corrupt entry counts as a missing one, and both lead to a new generation.
 	run, _, _ := readMetadata(txn, derivedRunKey)
 	generation, known, _ := readMetadata(txn, generationKey)
-	if d.generation = generation; !known || run != s.previousRun {
+	if d.generation = generation; !known || run == 0 || run != s.previousRun {
 		d.generation = randomRunID()
 		if err := putMetadata(w, generationKey, d.generation); err != nil {
 			return err

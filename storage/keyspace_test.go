@@ -11,6 +11,8 @@ func TestKeyspacesMatchTheDiskFormat(t *testing.T) {
 		{name: "chunk", prefix: 3, suffixBytes: 12, hasHints: true, holdsObjects: true},
 		{name: "garbage", prefix: 4, suffixBytes: 8, hasHints: true},
 		{name: "quarantine", prefix: 5, hasHints: true},
+		{name: "index", prefix: 6},
+		{name: "change log", prefix: 7},
 	}
 	if len(keyspaces) != len(want) {
 		t.Fatalf("%d keyspaces are declared, but %d are listed here", len(keyspaces), len(want))

@@ -25,6 +25,9 @@ const (
 	entriesPerThrottleUnit = 4
 )
 
+// errCatalogChanged interrupts the deletion of dropped indexes, so that a new index does not have to wait for it.
+var errCatalogChanged = errors.New("index: the declarations have changed")
+
 // Worker returns the job that indexes the existing records, and deletes the entries of dropped indexes.
 func (s *Service) Worker() worker.Worker {
 	return worker.Worker{Name: "indexes", Run: worker.NoError(s.runBuilder), Metrics: s.metrics}
@@ -35,11 +38,15 @@ func (s *Service) runBuilder(ctx context.Context) {
 	defer ticker.Stop()
 	var cleaned *catalog
 	for {
-		s.PropertiesChanged()
-		c := s.catalog.Load()
+		_, c := s.current() // The store has received this catalog.
 		more, err := s.buildStep(ctx, c)
 		if err == nil && !more && cleaned != c {
-			err = s.cfg.Store.DeleteUnusedIndexes(func(entries int) error { return s.throttle(ctx, 0, entries) })
+			err = s.cfg.Store.DeleteUnusedIndexes(func(entries int) error {
+				if s.catalog.Load() != c {
+					return errCatalogChanged
+				}
+				return s.throttle(ctx, 0, entries)
+			})
 			if err == nil {
 				cleaned = c
 			}
@@ -47,6 +54,8 @@ func (s *Service) runBuilder(ctx context.Context) {
 		switch {
 		case ctx.Err() != nil:
 			return
+		case errors.Is(err, errCatalogChanged):
+			continue
 		case errors.Is(err, storage.ErrNotWritten): // The store has already logged that it is full or has failed.
 		case err != nil:
 			s.cfg.Logger.Warn("could not build a secondary index; will retry", "err", err)

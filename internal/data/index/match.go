@@ -77,6 +77,16 @@ func (m *matcher) matches(o vclock.Object, now time.Time) (found matchedTerms) {
 	return found
 }
 
+// hiddenMatches returns the selected terms of all values of o if last-write-wins may hide some of them. Another replica
+// may have replaced the winner, so that a hidden value wins in the merged object.
+func (m matcher) hiddenMatches(o vclock.Object, now time.Time) matchedTerms {
+	if len(o.Siblings) < 2 || m.visibility == allLive {
+		return matchedTerms{}
+	}
+	m.visibility = allLive
+	return m.matches(o, now)
+}
+
 // matchedTerms maps encoded terms to their text. Most objects have only one, which needs no map.
 type matchedTerms struct {
 	firstEncoded, firstText string

@@ -90,6 +90,12 @@ func (p *planner) plan(assumeBuilt bool) (assignments []assignment, missing int)
 				needed++
 			}
 		}
+		// A hint for a former owner has filled a slot too, and the present owners may all lack its write but one.
+		for _, uuid := range hinted[partition] {
+			if m, isMember := p.ring.Index(uuid); !isMember || !slices.Contains(owners, m) && !p.members[m].isUnreachable {
+				needed++
+			}
+		}
 		usable = usable[:0]
 		for _, m := range owners {
 			if p.canRead(m, partition, assumeBuilt) && !slices.Contains(hinted[partition], p.ring.Members()[m].UUID) {

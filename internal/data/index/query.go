@@ -273,6 +273,7 @@ func (r *run) fetchPages(ctx context.Context) error {
 type candidate struct {
 	Hit
 	partition  uint16
+	isHidden   bool // see reportedHit
 	isDisputed bool // the sources of the partition disagree, so only their objects can decide
 }
 
@@ -290,6 +291,7 @@ func (r *run) mergePages() (candidates []candidate) {
 		}
 		_, key, _ := terms.Split(lowest.position) // The page has been validated.
 		c := candidate{Hit: Hit{Term: lowest.term, Key: key, Position: lowest.position}, partition: r.view.Ring.Partition(r.bucketPrefix + key)}
+		c.isHidden = lowest.isHidden
 		for _, src := range r.sources {
 			hasHit := len(src.hits) > 0 && src.hits[0].position == c.Position
 			if src.partitions.has(c.partition) && (!hasHit || src.hits[0].digest != lowest.digest) {
@@ -316,7 +318,7 @@ func (r *run) resolveAndVisit(ctx context.Context, candidates []candidate) error
 		}
 		now, passed := time.Now(), ""
 		for hits = hits[:0]; len(candidates) > 0 && len(hits) != r.remaining; candidates = candidates[1:] {
-			c, isHit := candidates[0], true
+			c, isHit := candidates[0], !candidates[0].isHidden
 			if c.isDisputed {
 				o, isFetched := merged[c.Key]
 				if !isFetched {

@@ -176,6 +176,7 @@ type pageBuilder struct {
 
 type checkedRecord struct {
 	terms  matchedTerms
+	hidden matchedTerms
 	digest uint64
 	object vclock.Object // set only if the request wants it
 }
@@ -214,8 +215,9 @@ func (b *pageBuilder) addEntry(entry []byte, records storage.IndexReader) bool {
 		b.err = fmt.Errorf("its replica of %.64q is corrupt", key)
 		return false
 	}
-	if text, ok := record.terms.find(encoded); ok {
-		b.page.hits = append(b.page.hits, reportedHit{position, text, record.digest, record.object})
+	text, isShown := record.terms.find(encoded)
+	if _, isStored := record.hidden.find(encoded); isShown || isStored {
+		b.page.hits = append(b.page.hits, reportedHit{position, text, record.digest, !isShown, record.object})
 		if b.bytes += len(position) + len(text) + hitOverheadBytes; !record.object.Missing() {
 			b.bytes += record.object.Size()
 		}
@@ -231,16 +233,16 @@ func (b *pageBuilder) checkRecord(k storage.Key, records storage.IndexReader) (c
 	if err != nil {
 		return checkedRecord{}, err
 	}
-	record := checkedRecord{terms: b.matcher.matches(o, b.start), digest: o.Digest()}
+	record := checkedRecord{terms: b.matcher.matches(o, b.start), hidden: b.matcher.hiddenMatches(o, b.start), digest: o.Digest()}
 	if b.req.withObjects.has(k.Partition) {
 		record.object = o
 	}
-	if record.terms.others != nil {
+	if record.terms.others != nil || record.hidden.others != nil {
 		if b.checked == nil || b.checkedBytes > maxCheckedBytes {
 			b.checked, b.checkedBytes = map[string]checkedRecord{}, 0
 		}
 		b.checked[k.Name] = record
-		b.checkedBytes += o.Size() + hitOverheadBytes*len(record.terms.others)
+		b.checkedBytes += o.Size() + hitOverheadBytes*(len(record.terms.others)+len(record.hidden.others))
 	}
 	return record, nil
 }

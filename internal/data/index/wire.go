@@ -145,6 +145,7 @@ type reportedHit struct {
 	position string // the encoded term, followed by the key
 	term     string
 	digest   uint64
+	isHidden bool          // only a sibling that loses under last-write-wins has the term
 	object   vclock.Object // missing unless the request wants it
 }
 
@@ -158,15 +159,15 @@ func (p pageResponse) append(b []byte) []byte {
 	for i := range p.hits {
 		h := &p.hits[i]
 		b = binary.BigEndian.AppendUint64(wire.AppendBytes(wire.AppendBytes(b, h.position), h.term), h.digest)
-		b = cluster.AppendOptionalObject(b, h.object)
+		b = cluster.AppendOptionalObject(wire.AppendBool(b, h.isHidden), h.object)
 	}
 	return b
 }
 
 func readPageResponse(r *wire.Reader) pageResponse {
-	p := pageResponse{next: r.Text(), hits: make([]reportedHit, r.Count(11))}
+	p := pageResponse{next: r.Text(), hits: make([]reportedHit, r.Count(12))}
 	for i := range p.hits {
-		p.hits[i] = reportedHit{r.Text(), r.Text(), r.Uint64(), cluster.ReadOptionalObject(r)}
+		p.hits[i] = reportedHit{r.Text(), r.Text(), r.Uint64(), r.Bool(), cluster.ReadOptionalObject(r)}
 	}
 	return p
 }

@@ -1,0 +1,44 @@
+package index
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"slices"
+	"testing"
+
+	"cartwheel/internal/data/props"
+	"cartwheel/ring"
+	"cartwheel/storage"
+	"cartwheel/vclock"
+)
+
+func TestEntryFormat(t *testing.T) {
+	c, err := newCatalog(map[props.Scope]string{{Type: "t", Bucket: "b"}: `{"f_bin":"/f"}`})
+	if err != nil {
+		t.Fatal(err)
+	}
+	sum, bucket := sha256.Sum256([]byte("\x01\x01t\x01b\x05f_bin\x02/f")), ring.Key{Type: "t", Bucket: "b"}.Name()
+	want := []storage.IndexEntry{{Index: storage.IndexID(binary.BigEndian.Uint64(sum[:])), Key: bucket + "x\x00\x01k"}}
+	if got := c.Entries(bucket+"k", vclock.Object{Siblings: []vclock.Sibling{{Value: []byte(`{"f":"x"}`)}}}); !slices.Equal(got, want) {
+		t.Errorf("got %#v, want %#v", got, want)
+	}
+	// The field "a" is a test vector of FNV-1a.
+	if got := headersIndex.entryPrefix("", "a"); headersID != 1 || got != "\xaf\x63\xdc\x4c\x86\x01\xec\x8c" {
+		t.Errorf("the prefix of header terms is %x", got)
+	}
+}
+
+func TestMessageFormat(t *testing.T) {
+	const id = "\x00\x00\x00\x00\x00\x00\x00\x09"
+	to, encodedTo := target{"t", "b", "f", 9, 3}, "\x01t\x01b\x01f"+id+"\x03"
+	for want, got := range map[string][]byte{
+		"\x00\x01\x05\x01\x01\x01\x01o\x01\x04":                        stateResponse{false, true, 5, partitionSet{1}, []storage.HintedReplica{{Owner: "o", Partition: 2}}}.append(nil),
+		encodedTo + "\x07\x02\x01l\x01h\x01r\x01p\x04\x05\x01\x01\x00": pageRequest{to, 7, latestLive, "l", "h", "r", "p", 4, 5, partitionSet{1}, nil}.append(nil),
+		"\x01n\x01\x01p\x01t" + id + "\x01\x00":                        pageResponse{"n", []reportedHit{{"p", "t", 9, true, vclock.Object{}}}}.append(nil),
+		encodedTo + "\x07\x05\x01\x01k":                                fetchRequest{to, 7, 5, []string{"k"}}.append(nil),
+	} {
+		if string(got) != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}

@@ -1,0 +1,283 @@
+package storage
+
+import (
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/dgraph-io/badger/v4"
+
+	"cartwheel/storage/storagetest"
+	"cartwheel/vclock"
+)
+
+const (
+	wordIndex IndexID = 9
+	testScope         = "all"
+)
+
+// wordRules indexes the words of each value, and logs all changes.
+type wordRules struct{}
+
+func (wordRules) Indexes() []IndexID    { return []IndexID{wordIndex} }
+func (wordRules) Scopes() []string      { return []string{testScope} }
+func (wordRules) ScopeOf(string) string { return testScope }
+func (wordRules) Entries(name string, o vclock.Object) (entries []IndexEntry) {
+	for _, word := range slices.Compact(slices.Sorted(strings.FieldsSeq(values(o)))) {
+		entries = append(entries, IndexEntry{wordIndex, word + "=" + name})
+	}
+	return entries
+}
+
+func maintainDerived(t *testing.T, s *Store) *Store {
+	t.Helper()
+	s.SetIndexer(wordRules{})
+	s.SetChangeLogs(wordRules{})
+	if err := s.SyncDerived(); err != nil {
+		t.Fatal(err)
+	}
+	return s
+}
+
+func replaceValue(t *testing.T, s *Store, name, value string) vclock.Object {
+	t.Helper()
+	return mustPut(t, s, key(name), vclock.Write{TakeLocal: true, Value: []byte(value)})
+}
+
+func indexedWords(s *Store) (map[string]bool, error) {
+	found := map[string]bool{}
+	return found, s.ScanIndex(wordIndex, "", "", func(key []byte, _ IndexReader) bool { found[string(key)] = true; return true })
+}
+
+func loggedChanges(t *testing.T, s *Store) (log ChangeLog, changes []LoggedChange) {
+	t.Helper()
+	log, _, _ = s.ChangeLog(testScope)
+	if err := s.ReadChanges(testScope, log, 0, func(c LoggedChange) bool { changes = append(changes, c); return true }); err != nil {
+		t.Fatal(err)
+	}
+	return log, changes
+}
+
+// wantEntries checks that the index has all entries of the named records.
+func wantEntries(t *testing.T, s *Store, names ...string) {
+	t.Helper()
+	found, err := indexedWords(s)
+	for _, name := range names {
+		for _, e := range (wordRules{}).Entries(name, mustGet(t, s, key(name))) {
+			if !found[e.Key] {
+				t.Fatalf("the entry %.40q is missing (%v)", e.Key, err)
+			}
+		}
+	}
+}
+
+func TestDerivedFormat(t *testing.T) {
+	d := derived{generation: 2}
+	for want, e := range map[string]entry{
+		"010000696e6465783a0000000000000009 05000000000000000200030161": d.indexStateEntry(9, &IndexState{Partition: 3, Name: "a"}),
+		"0100006c6f673a73 0500000000000000020000000000000009030405":     d.logStateEntry("s", ChangeLog{9, 3, 4, 5}),
+	} {
+		if got := fmt.Sprintf("%x %x", e.key, e.value[4:]); got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+	got := hex.EncodeToString(append(IndexEntry{9, "a"}.databaseKey(), logEntryKey(9, 3)...))
+	if got != "06000000000000000961"+"0700000000000000090000000000000003" || formIndexEntry != 6 || formLogEntry != 7 {
+		t.Errorf("the keys are %s", got)
+	}
+}
+
+// Writes, drops and restarts come between the steps of a build, and also between a step's read and its write.
+func TestDerivedIndexAgainstAMap(t *testing.T) {
+	cfg, random := smallConfig(t.TempDir()), rand.New(rand.NewPCG(1, 2))
+	cfg.Durability = OS
+	s, model := mustOpen(t, cfg), map[string]vclock.Object{}
+	write := func(n int) {
+		for range n {
+			if name := fmt.Sprint("k", random.IntN(10)); random.IntN(5) == 0 {
+				mustDrop(t, s, key(name), objectDigest(model[name]), true)
+				delete(model, name)
+			} else {
+				model[name] = replaceValue(t, s, name, fmt.Sprint(random.IntN(3), random.IntN(3)))
+			}
+		}
+	}
+	write(30)
+	maintainDerived(t, s)
+	for i := range 10 {
+		from, _ := s.IndexState(wordIndex)
+		if _, err := indexedWords(s); !errors.Is(err, ErrIndexNotReady) || int(from.Partition) != i {
+			t.Fatalf("step %d: state %+v, error %v", i, from, err)
+		}
+		var keys []string
+		name := fmt.Sprint("k", i)
+		for _, e := range (wordRules{}).Entries(name, model[name]) {
+			keys = append(keys, e.Key)
+		}
+		write(2)
+		if err := s.AddIndexEntries(wordIndex, from, keys, IndexState{Ready: i == 9, Partition: uint16(i + 1)}); err != nil {
+			t.Fatal(err)
+		}
+		if i%5 == 4 {
+			mustClose(t, s)
+			s = maintainDerived(t, mustOpen(t, cfg))
+		}
+	}
+	for range 50 {
+		wantEntries(t, s, slices.Collect(maps.Keys(model))...)
+		write(1)
+	}
+}
+
+// The entries of each write need several transactions, and the power fails before each of them.
+func TestDerivedDataSurvivesPowerCuts(t *testing.T) {
+	cfg, h := smallConfig(t.TempDir()), defaultHooks()
+	var cuts []string
+	var copyErr error
+	commit, isCutting := h.commit, false
+	h.commit = func(txn *badger.Txn, at uint64) error {
+		if isCutting {
+			cuts = append(cuts, filepath.Join(t.TempDir(), "cut"))
+			copyErr = errors.Join(copyErr, storagetest.CrashCopy(cfg.Dir, cuts[len(cuts)-1], at))
+		}
+		return commit(txn, at)
+	}
+	s := maintainDerived(t, mustOpenHooked(t, cfg, h))
+	words := func(prefix string) (text string) {
+		for i := range 500 {
+			text += fmt.Sprint(prefix, i, " ")
+		}
+		return text
+	}
+	name := strings.Repeat("k", 400)
+	replaceValue(t, s, name, words("a"))
+	isCutting = true
+	replaceValue(t, s, name, words("b"))
+	if found, err := indexedWords(s); len(found) != 500 || err != nil {
+		t.Errorf("the index has %d entries, error %v", len(found), err)
+	}
+	mustClose(t, s)
+	if errors.Is(copyErr, errors.ErrUnsupported) {
+		t.Skip(copyErr)
+	}
+	if copyErr != nil || len(cuts) < 3 {
+		t.Fatalf("%d copies, error %v", len(cuts), copyErr)
+	}
+	for _, dir := range cuts {
+		s := maintainDerived(t, mustOpen(t, smallConfig(dir)))
+		wantEntries(t, s, name)
+		version := LoggedVersion(mustGet(t, s, key(name)))
+		if _, changes := loggedChanges(t, s); !slices.ContainsFunc(changes, func(c LoggedChange) bool { return c.Version == version }) {
+			t.Error("the record's version is not in the log")
+		}
+		mustClose(t, s)
+	}
+}
+
+func TestDerivedDataIsDiscardedUnlessComplete(t *testing.T) {
+	reopen := func(t *testing.T, s *Store, cfg Config) *Store { mustClose(t, s); return mustOpen(t, cfg) }
+	for name, event := range map[string]func(*testing.T, *Store, Config) *Store{
+		"restart": reopen,
+		"older version": func(t *testing.T, s *Store, cfg Config) *Store {
+			s.commitBetweenBatches(func(w *writer) error { return putMetadata(w, "run", 77) })
+			return reopen(t, s, cfg)
+		},
+		"both run ids lost": func(t *testing.T, s *Store, cfg Config) *Store {
+			flipBit(t, s, stateKey("run", ""))
+			flipBit(t, s, stateKey(derivedRunKey, ""))
+			return reopen(t, s, cfg)
+		},
+		"write without rules": func(t *testing.T, s *Store, cfg Config) *Store {
+			s = reopen(t, s, cfg)
+			replaceValue(t, s, "k", "b")
+			return reopen(t, s, cfg)
+		},
+		"reset before a restart": func(t *testing.T, s *Store, cfg Config) *Store { s.ResetDerived(); return reopen(t, s, cfg) },
+		"corrupt entry": func(t *testing.T, s *Store, _ Config) *Store {
+			flipBit(t, s, IndexEntry{wordIndex, "a=k"}.databaseKey())
+			if _, err := indexedWords(s); !errors.Is(err, ErrIndexNotReady) {
+				t.Errorf("the scan returned %v", err)
+			}
+			return s
+		},
+		// The records of the block come back, although they were missing when the index was built.
+		"block readable again": func(t *testing.T, s *Store, _ Config) *Store {
+			s.corruptBlocks.add(blockID{1, 1}, ErrCorrupt)
+			s.reportCorruptBlock(blockID{1, 1}, nil, nil, nil)
+			return s
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			cfg := smallConfig(t.TempDir())
+			s := maintainDerived(t, mustOpen(t, cfg))
+			replaceValue(t, s, "k", "a")
+			before, _ := loggedChanges(t, s)
+			s = maintainDerived(t, event(t, s, cfg))
+			state, _ := s.IndexState(wordIndex)
+			after, _ := loggedChanges(t, s)
+			if isKept := name == "restart"; state.Ready != isKept || (after.ID == before.ID) != isKept || (after.Horizon == 0) != isKept {
+				t.Errorf("the index is %+v, and the log %+v became %+v", state, before, after)
+			}
+			if _, err := os.Stat(filepath.Join(cfg.Dir, resetMarkerFile)); !errors.Is(err, os.ErrNotExist) {
+				t.Errorf("the marker file remains: %v", err)
+			}
+		})
+	}
+}
+
+func TestDerivedBuildStepFromBeforeAResetIsIgnored(t *testing.T) {
+	s := mustOpen(t, smallConfig(t.TempDir()))
+	replaceValue(t, s, "k", "a")
+	from, _ := maintainDerived(t, s).IndexState(wordIndex)
+	s.ResetDerived()
+	err := s.AddIndexEntries(wordIndex, from, nil, IndexState{Ready: true})
+	if state, _ := s.IndexState(wordIndex); err != nil || state.Ready {
+		t.Errorf("state %+v, error %v", state, err)
+	}
+}
+
+func TestDerivedChangeLog(t *testing.T) {
+	s := maintainDerived(t, mustOpen(t, smallConfig(t.TempDir())))
+	_, changed, _ := s.ChangeLog(testScope)
+	a := replaceValue(t, s, "a", "1")
+	<-changed
+	mustMerge(t, s, key("a"), a) // This changes nothing.
+	mustMerge(t, s, hint("owner", "h"), a)
+	mustMerge(t, s, key("b"), a)
+	mustDrop(t, s, key("a"), a.Digest(), true)
+	log, changes := loggedChanges(t, s)
+	if len(changes) != 3 || changes[0].Version != a.Digest() || changes[1].Name != "b" || changes[2] != (LoggedChange{log.End, "a", 0}) {
+		t.Fatalf("the log has %+v", changes)
+	}
+	if _, err := s.TrimChangeLog(testScope, time.UnixMicro(int64(changes[1].Sequence)), math.MaxInt64); err != nil {
+		t.Fatal(err)
+	}
+	if trimmed, rest := loggedChanges(t, s); !slices.Equal(rest, changes[1:]) || trimmed.Horizon != changes[0].Sequence || trimmed.Bytes >= log.Bytes {
+		t.Errorf("the trimmed log %+v has %+v", trimmed, rest)
+	}
+	read := func(from uint64) error {
+		return s.ReadChanges(testScope, log, from, func(LoggedChange) bool { return true })
+	}
+	if err := read(0); !errors.Is(err, ErrNoChangeLog) {
+		t.Errorf("a read across the gap returned %v", err)
+	}
+	s.ResetDerived()
+	replaceValue(t, s, "c", "1")
+	if err := read(log.End); !errors.Is(err, ErrNoChangeLog) {
+		t.Errorf("a read of the replaced log returned %v", err)
+	}
+	deleted := 0
+	err := s.DeleteUnusedChangeLogs(func(n int) error { deleted += n; return nil })
+	if _, kept := loggedChanges(t, s); err != nil || deleted != 2 || len(kept) != 1 {
+		t.Errorf("%d entries were deleted and %d kept, error %v", deleted, len(kept), err)
+	}
+}
