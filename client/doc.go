@@ -60,7 +60,13 @@
 // [Client.Keys] and [Client.Buckets] return iterators that stream a list of any length in bounded
 // memory. An incomplete list always ends with an error. [Client.KeysPage] and [Client.BucketsPage]
 // return one page at a time. [Client.BatchDo] executes many operations in few requests, but is not
-// a transaction.
+// a transaction. [Client.Objects] lists keys together with their values.
+//
+// # Secondary indexes
+//
+// [Client.DeclareIndex] indexes a field of a bucket's JSON values, and [Client.AwaitIndex] waits until
+// the existing values are indexed. [Client.Query] then iterates over the keys that have a term or a
+// range of terms, optionally with their objects.
 //
 // # Administration
 //

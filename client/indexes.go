@@ -1,0 +1,242 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+)
+
+// indexPollInterval is the pause between two requests of AwaitIndex.
+const indexPollInterval = 200 * time.Millisecond
+
+var errNoIndex = fmt.Errorf("client: the name of an index must not be empty: %w", ErrBadRequest)
+
+// ErrUndeclaredIndex means that a bucket or bucket type does not declare the named index.
+var ErrUndeclaredIndex = errors.New("the index is not declared")
+
+// IndexScope is the bucket or bucket type that declares an index. Create it with [BucketScope] or
+// [TypeScope].
+type IndexScope struct {
+	bucket    Bucket
+	wholeType bool
+}
+
+// BucketScope returns the scope of one bucket.
+func BucketScope(bucket Bucket) IndexScope { return IndexScope{bucket: bucket} }
+
+// TypeScope returns the scope of all buckets of a bucket type. An empty name means "default".
+func TypeScope(name string) IndexScope {
+	return IndexScope{bucket: Bucket{Type: cmp.Or(name, "default")}, wholeType: true}
+}
+
+// String returns the scope for display, such as "bucket users" or "bucket type shop".
+func (s IndexScope) String() string {
+	if s.wholeType {
+		return "bucket type " + s.bucket.Type
+	}
+	return "bucket " + s.bucket.String()
+}
+
+// IndexStatus describes a declared index.
+type IndexStatus struct {
+	Name string `json:"name"`
+	// Pointers holds the JSON Pointer that selects the terms, or several pointers whose strings are
+	// joined with "|".
+	Pointers []string `json:"pointers"`
+	// Ready means that every member that responded has indexed its existing values.
+	Ready bool `json:"ready"`
+	// Done is the progress of the build, from 0 to 1.
+	Done float64 `json:"done"`
+}
+
+// pointerList decodes a declaration, which is one JSON Pointer or a list of pointers.
+type pointerList []string
+
+// UnmarshalJSON accepts a string or a list of strings.
+func (p *pointerList) UnmarshalJSON(data []byte) error {
+	if data[0] != '"' {
+		return json.Unmarshal(data, (*[]string)(p))
+	}
+	*p = pointerList{""}
+	return json.Unmarshal(data, &(*p)[0])
+}
+
+// Indexes returns the declared indexes of a scope, sorted by name. The indexes of a bucket include
+// those of its type. Terms that are sent as X-Riak-Index headers need no declaration, and their
+// indexes are not listed.
+func (c *Client) Indexes(ctx context.Context, scope IndexScope) ([]IndexStatus, error) {
+	bucket := scope.bucket
+	if scope.wholeType {
+		bucket.Name = NewRequestID() // An unused bucket has exactly the indexes of its type.
+	}
+	path, err := bucket.urlPath()
+	if err != nil {
+		return nil, err
+	}
+	var body struct {
+		Indexes map[string]struct {
+			From  pointerList `json:"from"`
+			State string      `json:"state"`
+			Done  float64     `json:"done"`
+		} `json:"indexes"`
+	}
+	if err := c.GetJSON(ctx, path+"/index", nil, &body); err != nil {
+		return nil, err
+	}
+	if body.Indexes == nil {
+		return nil, fmt.Errorf("client: the response does not contain the indexes of the %s", scope)
+	}
+	list := make([]IndexStatus, 0, len(body.Indexes))
+	for _, name := range slices.Sorted(maps.Keys(body.Indexes)) {
+		index := body.Indexes[name]
+		status := IndexStatus{Name: name, Pointers: index.From, Ready: index.State == "ready", Done: index.Done}
+		if status.Ready {
+			status.Done = 1
+		}
+		list = append(list, status)
+	}
+	return list, nil
+}
+
+// DeclareIndex adds an index to a scope, or changes the pointers of an existing index. The name must
+// end in "_bin" for strings, "_int" for integers or "_num" for all numbers. A JSON Pointer such as
+// "/address/city" selects the terms in each JSON value.
+//
+// The cluster indexes the existing values in the background, and queries fail until it has finished;
+// see [Client.AwaitIndex]. DeclareIndex and DropIndex read and rewrite the property "indexes", so
+// one of two concurrent changes to the same scope can be lost.
+func (c *Client) DeclareIndex(ctx context.Context, scope IndexScope, name string, pointers ...string) error {
+	if len(pointers) == 0 {
+		return fmt.Errorf("client: the index %q needs at least one JSON Pointer: %w", name, ErrBadRequest)
+	}
+	own, inherited, err := c.readDeclarations(ctx, scope, name)
+	if err != nil {
+		return err
+	}
+	name = strings.ToLower(name)
+	if own[name] = pointers; slices.Equal(inherited[name], pointers) {
+		delete(own, name)
+	}
+	return c.writeDeclarations(ctx, scope, own)
+}
+
+// DropIndex removes the declaration of an index, and leaves the values unchanged. If the scope
+// itself does not declare the index, the error matches [ErrUndeclaredIndex].
+func (c *Client) DropIndex(ctx context.Context, scope IndexScope, name string) error {
+	own, inherited, err := c.readDeclarations(ctx, scope, name)
+	switch name = strings.ToLower(name); {
+	case err != nil:
+		return err
+	case own[name] == nil && inherited[name] != nil:
+		return fmt.Errorf("client: drop %q: %w by the %s, but by its bucket type", name, ErrUndeclaredIndex, scope)
+	case own[name] == nil:
+		return fmt.Errorf("client: drop %q: %w by the %s", name, ErrUndeclaredIndex, scope)
+	}
+	delete(own, name)
+	return c.writeDeclarations(ctx, scope, own)
+}
+
+// AwaitIndex blocks until an index is ready, or until ctx is done. It passes each status that it
+// reads to progress, unless progress is nil. If the index is not declared, the error matches
+// [ErrUndeclaredIndex].
+func (c *Client) AwaitIndex(ctx context.Context, scope IndexScope, name string, progress func(IndexStatus)) error {
+	poll := time.NewTicker(indexPollInterval)
+	defer poll.Stop()
+	for {
+		list, err := c.Indexes(ctx, scope)
+		if err != nil {
+			return err
+		}
+		i := slices.IndexFunc(list, func(s IndexStatus) bool { return s.Name == strings.ToLower(name) })
+		if i < 0 {
+			return fmt.Errorf("client: wait for %q: %w by the %s", name, ErrUndeclaredIndex, scope)
+		}
+		if progress != nil {
+			progress(list[i])
+		}
+		if list[i].Ready {
+			return nil
+		}
+		select {
+		case <-poll.C:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+// declarations maps the names of indexes to their pointers.
+type declarations map[string][]string
+
+// readDeclarations prepares a change of the named index. It returns the declarations of the scope
+// itself, and those that a bucket inherits. A bucket must not copy the inherited declarations,
+// because its copies would outlive those of the type.
+func (c *Client) readDeclarations(ctx context.Context, scope IndexScope, name string) (own, inherited declarations, err error) {
+	if name == "" {
+		return nil, nil, errNoIndex
+	}
+	if own, err = c.activeDeclarations(ctx, scope); err != nil {
+		return nil, nil, err
+	}
+	var props map[string]any
+	if scope.wholeType {
+		props, err = c.TypeProperties(ctx, scope.bucket.Type)
+	} else if props, err = c.Properties(ctx, scope.bucket); err == nil {
+		inherited, err = c.activeDeclarations(ctx, TypeScope(scope.bucket.Type))
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	if !own.explains(props["indexes"]) {
+		return nil, nil, fmt.Errorf(`client: the property "indexes" of the %s has a value that an older version stored without effect; `+
+			`set that property to null before you change indexes: %w`, scope, ErrBadRequest)
+	}
+	maps.DeleteFunc(own, func(name string, pointers []string) bool { return slices.Equal(inherited[name], pointers) })
+	return own, inherited, nil
+}
+
+// activeDeclarations returns the declarations that are in effect in a scope.
+func (c *Client) activeDeclarations(ctx context.Context, scope IndexScope) (declarations, error) {
+	list, err := c.Indexes(ctx, scope)
+	active := declarations{}
+	for _, status := range list {
+		active[status.Name] = status.Pointers
+	}
+	return active, err
+}
+
+// explains reports whether the value of the property "indexes" contains nothing but active
+// declarations, so that no information is lost when the value is replaced.
+func (d declarations) explains(property any) bool {
+	fields, isObject := property.(map[string]any)
+	for name := range fields {
+		if d[strings.ToLower(name)] == nil {
+			return false
+		}
+	}
+	return isObject || property == nil
+}
+
+// writeDeclarations replaces the property "indexes" of a scope, or resets it if d is empty.
+func (c *Client) writeDeclarations(ctx context.Context, scope IndexScope, d declarations) error {
+	fields := map[string]any{}
+	for name, pointers := range d {
+		if fields[name] = pointers; len(pointers) == 1 {
+			fields[name] = pointers[0]
+		}
+	}
+	props := map[string]any{"indexes": fields}
+	if len(d) == 0 {
+		props["indexes"] = nil
+	}
+	if scope.wholeType {
+		return c.SetTypeProperties(ctx, scope.bucket.Type, props)
+	}
+	return c.SetProperties(ctx, scope.bucket, props)
+}

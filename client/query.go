@@ -1,0 +1,266 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"iter"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// IndexQuery selects the keys of a bucket by their terms in one secondary index.
+type IndexQuery struct {
+	// Index is the name of the index, such as "email_bin" or "age_int".
+	Index string
+	// From and To are the lowest and the highest matching term. If To is empty, the query matches only
+	// the term From. A term may contain any bytes, and a number is written in decimal.
+	From, To string
+	// Regex keeps only the terms that contain a match of this regular expression, in Go's syntax.
+	Regex string
+	// Values makes each hit include its object.
+	Values bool
+	// Limit is the maximum number of hits. 0 means no limit for [Client.Query], and 1,000 for
+	// [Client.QueryPage].
+	Limit int
+	// Continuation resumes the same query after an earlier page; see [HitPage.Continuation].
+	Continuation string
+	// Timeout limits the request for each page. The default is [Config.Timeout].
+	Timeout time.Duration
+}
+
+// Hit is one result of [Client.Query] or [Client.Objects].
+type Hit struct {
+	Key Key
+	// Term is the term that matched. It is empty in the results of Objects, and may be empty for the
+	// built-in indexes "$key" and "$bucket".
+	Term string
+	// Object has the key's values and its context, as [Client.Get] returns them. It is nil unless values
+	// were requested.
+	Object *Object
+	// Typed is set in addition to Object if the bucket has a data type.
+	Typed *TypedValue
+}
+
+// HitPage is one page of the results of a query.
+type HitPage struct {
+	Hits []Hit
+	// Continuation is the [IndexQuery.Continuation] for the next page. It is empty on the last page,
+	// which may have no hits.
+	Continuation string
+}
+
+// QueryError reports that the cluster cannot complete a query at the moment. The hits that arrived
+// before the error are valid.
+type QueryError struct {
+	Endpoint   string
+	Message    string        // the server's reason
+	Building   bool          // the index is still being built; see [Client.AwaitIndex]
+	RetryAfter time.Duration // the delay that the server suggests before a retry, or 0
+}
+
+func (e *QueryError) Error() string {
+	return fmt.Sprintf("client: %s: the query failed: %s", e.Endpoint, e.Message)
+}
+
+// Is reports whether the error matches [ErrNotReady] or [ErrServerTimeout].
+func (e *QueryError) Is(target error) bool { return matchesUnavailable(e.Message, target) }
+
+// Query returns an iterator over the hits of a query, sorted by term and then by key. A key comes
+// once for each of its terms that matches. The client requests up to 1,000 hits at a time, and any
+// endpoint can serve the next page, so the query survives the failure of a node.
+//
+// If the query cannot be completed, the last iteration yields an error. That error is a
+// [*QueryError] if the index is being built, or if too few replicas can be read. A query is not a
+// snapshot, so a key whose term changes concurrently may come twice or not at all.
+func (c *Client) Query(ctx context.Context, bucket Bucket, q IndexQuery) iter.Seq2[Hit, error] {
+	return iterateHits(q.Limit, q.Continuation, func(limit int, continuation string) (HitPage, error) {
+		next := q
+		next.Limit, next.Continuation = limit, continuation
+		return c.QueryPage(ctx, bucket, next)
+	})
+}
+
+// QueryPage returns one page of the hits of [Client.Query]. A page with values ends after 1,000 hits
+// or 8 MiB, so only an empty [HitPage.Continuation] marks the end of the query.
+func (c *Client) QueryPage(ctx context.Context, bucket Bucket, q IndexQuery) (HitPage, error) {
+	cl, err := q.newCall(bucket)
+	if err != nil {
+		return HitPage{}, err
+	}
+	resp, err := c.do(ctx, cl)
+	if err != nil {
+		return HitPage{}, err
+	}
+	if resp.status == http.StatusOK {
+		return resp.decodeHits(bucket, q.Values)
+	}
+	err = resp.statusError()
+	if e, ok := errors.AsType[*QuorumError](err); ok {
+		err = &QueryError{Endpoint: resp.endpoint, Message: e.Message, Building: strings.Contains(e.Message, " is being built"), RetryAfter: e.RetryAfter}
+	}
+	return HitPage{}, err
+}
+
+// newCall builds the request for one page.
+func (q IndexQuery) newCall(bucket Bucket) (call, error) {
+	path, err := bucket.urlPath()
+	switch {
+	case err != nil:
+		return call{}, err
+	case q.Index == "":
+		return call{}, errNoIndex
+	case q.Limit < 0:
+		return call{}, fmt.Errorf("client: the limit %d is negative: %w", q.Limit, ErrBadRequest)
+	}
+	// Only a range returns its terms, so a single term is sent as both bounds.
+	path += "/index/" + escapeSegment(q.Index) + "/" + escapeSegment(q.From) + "/" + escapeSegment(cmp.Or(q.To, q.From))
+	query := url.Values{"return_terms": {"true"}, "encoding": {"url"}, "max_results": {strconv.Itoa(cmp.Or(q.Limit, defaultPageSize))}}
+	if q.Regex != "" {
+		query.Set("term_regex", q.Regex)
+	}
+	if q.Continuation != "" {
+		query.Set("continuation", q.Continuation)
+	}
+	if q.Values {
+		query.Set("values", "true")
+	}
+	return call{method: http.MethodGet, path: path, query: query, accept: "application/json", timeout: q.Timeout}, nil
+}
+
+// Objects is like [Client.Keys], but yields each key with its object, and always in ascending order.
+// The client requests up to 1,000 objects at a time, and any endpoint can serve the next page.
+func (c *Client) Objects(ctx context.Context, bucket Bucket, opts ListOptions) iter.Seq2[Hit, error] {
+	return func(yield func(Hit, error) bool) {
+		ctx, cancel := context.WithTimeout(ctx, opts.effectiveTimeout("keys")) // Client.do rejects a negative timeout.
+		defer cancel()
+		var received int64
+		iterateHits(opts.Limit, opts.Continuation, func(limit int, continuation string) (HitPage, error) {
+			next := opts
+			next.Limit, next.Continuation = limit, continuation
+			page, err := c.fetchObjects(ctx, bucket, next)
+			if e, ok := errors.AsType[*ListError](err); ok {
+				e.Names = received
+			}
+			received += int64(len(page.Hits))
+			return page, err
+		})(yield)
+	}
+}
+
+// fetchObjects requests one page of a key list with values.
+func (c *Client) fetchObjects(ctx context.Context, bucket Bucket, opts ListOptions) (HitPage, error) {
+	path, err := bucket.urlPath()
+	if err != nil {
+		return HitPage{}, err
+	}
+	cl, err := opts.newCall(path+"/keys", "keys", "true")
+	if err != nil {
+		return HitPage{}, err
+	}
+	cl.query.Set("values", "true")
+	resp, err := c.do(ctx, cl)
+	if err != nil {
+		return HitPage{}, err
+	}
+	if resp.status != http.StatusOK {
+		return HitPage{}, resp.listError()
+	}
+	return resp.decodeHits(bucket, true)
+}
+
+// iterateHits yields the hits of consecutive pages, up to limit hits unless limit is 0. fetch must
+// reject a negative limit. It may return hits together with an error.
+func iterateHits(limit int, continuation string, fetch func(limit int, continuation string) (HitPage, error)) iter.Seq2[Hit, error] {
+	return func(yield func(Hit, error) bool) {
+		for count, next := 0, continuation; ; {
+			size := defaultPageSize
+			if limit != 0 {
+				size = min(size, limit-count)
+			}
+			page, err := fetch(size, next)
+			for _, hit := range page.Hits {
+				if count++; !yield(hit, nil) || count == limit {
+					return
+				}
+			}
+			if err == nil && next != "" && page.Continuation == next {
+				err = errors.New("client: the server returned the same continuation twice, so the results would never end")
+			}
+			if err != nil {
+				yield(Hit{}, err)
+				return
+			}
+			if next = page.Continuation; next == "" {
+				return
+			}
+		}
+	}
+}
+
+// hitsBody is the response to a query, or to a key list with values. It has one of the three lists.
+type hitsBody struct {
+	Keys    []string            `json:"keys"`
+	Results []map[string]string `json:"results"` // each element maps one term to one key
+	Objects []struct {
+		Term string `json:"term"`
+		batchResultLine
+	} `json:"objects"`
+	Continuation string `json:"continuation"`
+}
+
+// decodeHits decodes a page whose keys and terms are percent-encoded. If an object could not be
+// read, decodeHits returns the preceding hits together with the error.
+func (r *response) decodeHits(bucket Bucket, withValues bool) (HitPage, error) {
+	var body hitsBody
+	switch err := json.Unmarshal(r.body, &body); {
+	case err != nil:
+		return HitPage{}, fmt.Errorf("client: decode the results from %s: %w", r.endpoint, err)
+	case withValues && body.Objects == nil:
+		return HitPage{}, fmt.Errorf("client: the response from %s has no values; the node may run an older version", r.endpoint)
+	case body.Keys == nil && body.Results == nil && body.Objects == nil:
+		return HitPage{}, fmt.Errorf("client: the response from %s does not contain results: %.100q", r.endpoint, r.body)
+	}
+	hits := make([]Hit, 0, len(body.Keys)+len(body.Results)+len(body.Objects))
+	var malformed error
+	newHit := func(encodedTerm, encodedKey string) Hit {
+		term, termErr := url.PathUnescape(encodedTerm)
+		key, keyErr := url.PathUnescape(encodedKey)
+		malformed = cmp.Or(malformed, termErr, keyErr)
+		return Hit{Key: bucket.Key(key), Term: term}
+	}
+	for _, key := range body.Keys {
+		hits = append(hits, newHit("", key))
+	}
+	for _, pair := range body.Results {
+		for term, key := range pair {
+			hits = append(hits, newHit(term, key))
+		}
+	}
+	var readErr error
+	for i := 0; i < len(body.Objects) && readErr == nil; i++ {
+		line := &body.Objects[i]
+		hit := newHit(line.Term, line.Key)
+		result := BatchResult{Key: hit.Key}
+		switch line.fillResult(&result, r, BatchGet); {
+		case line.Status == http.StatusNotFound: // The key was deleted after it had been listed.
+		case result.Err != nil:
+			readErr = fmt.Errorf("client: read %s: %w", hit.Key, result.Err)
+		default:
+			hit.Object, hit.Typed = result.Object, result.Typed
+			hits = append(hits, hit)
+		}
+	}
+	switch {
+	case malformed != nil:
+		return HitPage{}, fmt.Errorf("client: a key or term from %s is not percent-encoded: %w", r.endpoint, malformed)
+	case readErr != nil:
+		return HitPage{Hits: hits}, readErr
+	}
+	return HitPage{Hits: hits, Continuation: body.Continuation}, nil
+}
