@@ -15,29 +15,34 @@ const streamPieceBytes = 8 << 10
 // writeStreamed writes the result as one line of JSON, and encodes the values in b.streamed piece
 // by piece. Only the last write is checked, because a bufio.Writer keeps its first error.
 func (b Result) writeStreamed(out *bufio.Writer) error {
-	siblings := b.Siblings
-	b.Siblings = nil
-	writeUnclosedObject(out, b)
-	if siblings == nil {
-		writeValueField(out, b.streamed[0])
-	} else {
-		before := `,"siblings":[`
-		for i, s := range siblings {
-			out.WriteString(before)
-			writeUnclosedObject(out, s)
-			writeValueField(out, b.streamed[i])
-			before = "},"
-		}
-		out.WriteString("}]")
-	}
+	out.WriteByte('{')
+	b.writeStreamedMembers(out)
 	_, err := out.WriteString("}\n")
 	return err
 }
 
-// writeUnclosedObject writes a JSON object without its closing brace, so that more fields can
-// follow.
-func writeUnclosedObject(out *bufio.Writer, object any) {
-	out.Write(bytes.TrimSuffix(jsonLine(object), []byte("}\n")))
+// writeStreamedMembers is like writeStreamed, but omits the braces around the result and the end of the line.
+func (b Result) writeStreamedMembers(out *bufio.Writer) {
+	siblings := b.Siblings
+	b.Siblings = nil
+	writeMembers(out, b)
+	if siblings == nil {
+		writeValueField(out, b.streamed[0])
+		return
+	}
+	before := `,"siblings":[{`
+	for i, s := range siblings {
+		out.WriteString(before)
+		writeMembers(out, s)
+		writeValueField(out, b.streamed[i])
+		before = "},{"
+	}
+	out.WriteString("}]")
+}
+
+// writeMembers writes a JSON object without its braces, so that more fields can follow.
+func writeMembers(out *bufio.Writer, object any) {
+	out.Write(bytes.TrimSuffix(jsonLine(object)[len("{"):], []byte("}\n")))
 }
 
 // writeValueField writes a comma and the JSON field "value", or "base64" if the value is not valid

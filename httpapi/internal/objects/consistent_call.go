@@ -121,14 +121,14 @@ func (g *Group) runConsistent(ctx context.Context, call *consistentCall, timeout
 	switch response.Outcome {
 	case register.Read:
 		reply.missing = response.Value == nil
-		reply.showVersion(call, response.Version, response.Value)
+		reply.showVersion(call.o.bind, response.Version, response.Value)
 	case register.NotFound:
 		reply.missing, reply.outcome = true, outcomeNotApplied
-		reply.showVersion(call, 0, nil)
+		reply.showVersion(call.o.bind, 0, nil)
 	case register.Applied:
 		if call.request.Kind == register.Put {
 			value := g.storedValue(ctx, call, response.Version)
-			if reply.showVersion(call, response.Version, &value); value.Expiry != 0 {
+			if reply.showVersion(call.o.bind, response.Version, &value); value.Expiry != 0 {
 				reply.notes += " expires=" + FormatExpiry(value.Expiry)
 			}
 		}
@@ -147,8 +147,8 @@ func (g *Group) runConsistent(ctx context.Context, call *consistentCall, timeout
 }
 
 // showVersion makes v show a version with its value, or no value if the version is 0.
-func (v *view) showVersion(call *consistentCall, version uint64, value *register.Value) {
-	v.context, v.linearizable = call.o.bind.encode(register.VersionClock(version)), true
+func (v *view) showVersion(bind contextBinding, version uint64, value *register.Value) {
+	v.context, v.linearizable = bind.encode(register.VersionClock(version)), true
 	if value == nil {
 		return
 	}
