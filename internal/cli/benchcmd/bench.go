@@ -60,6 +60,7 @@ without linearizable keys.
 The workloads increment, get-counter, set-add and get-set use the built-in bucket types counters and
 sets. --workload datatypes measures counters and sets next to plain objects with one configuration,
 and prints the ratios of their throughputs. It keeps the ordinary defaults even with --local.
+--workload indexes likewise measures the costs of secondary indexes, relative to plain requests.
 
 With --rate, the load is an open loop. Latency is measured from the scheduled start of each
 operation, so a stall shows in every operation that it delays.
@@ -127,6 +128,9 @@ func runBench(cmd *cobra.Command, remote *connect.Remote, o benchOptions) error 
 	run, err := bench.New(o.cfg)
 	if err != nil {
 		return exit.Usagef("%v", errmsg.Plain(err))
+	}
+	if o.cfg.Workload == bench.CompareIndexes {
+		return runIndexBench(cmd, remote, o, run)
 	}
 	stderr := cmd.ErrOrStderr()
 	stop := showBenchProgress(stderr, run.Progress)

@@ -29,6 +29,8 @@ type benchOptions struct {
 	html    string // the HTML report file
 	png     string // the directory for the charts
 	keep    bool
+	// largeKeys is the size of the large bucket of --workload indexes.
+	largeKeys int64
 }
 
 func addBenchFlags(f *pflag.FlagSet, o *benchOptions) {
@@ -51,10 +53,11 @@ func addBenchFlags(f *pflag.FlagSet, o *benchOptions) {
 		"`configurations` to measure instead of --r and --w, such as \"r=1,w=1 r=2,w=2\", classic, all or consistency")
 	f.StringSliceVar(&o.cfg.Quorums, "quorum", nil, "`kinds` of quorum to measure: sloppy, strict, or sloppy,strict (default: sloppy)")
 
-	workloads := strings.Join(append(workload.Names(), bench.CompareDataTypes), ", ")
+	workloads := strings.Join(append(workload.Names(), bench.CompareDataTypes, bench.CompareIndexes), ", ")
 	f.StringVar(&o.cfg.Workload, "workload", defaults.Workload,
 		"workload to run: "+strings.Replace(workloads, "mixed:0.8", "mixed:SHARE (SHARE is the fraction of reads, such as 0.8)", 1))
 	f.Int64Var(&o.cfg.Keys, "keys", defaults.Keys, "number of keys")
+	f.Int64Var(&o.largeKeys, "large-keys", 100_000, "number of keys in the large bucket of --workload indexes")
 	f.StringVar(&o.cfg.Distribution, "distribution", "", "key distribution: "+
 		strings.Join(workload.Distributions(), ", ")+" (default: set by the workload; uniform except for ycsb)")
 	f.StringVar(&o.cfg.Value, "value", defaults.Value, "value size in bytes, or a range such as 100-4096")
@@ -102,7 +105,8 @@ func (o *benchOptions) complete(f *pflag.FlagSet, remote *connect.Remote) (err e
 	if f.Changed("matrix") || len(o.cfg.R)+len(o.cfg.W) == 0 {
 		o.cfg.Matrix = strings.Join(o.matrix, " ")
 	}
-	if (f.Changed("r") || f.Changed("w") || o.cfg.Local || o.cfg.ComparesSteps()) && o.cfg.Workload != bench.CompareDataTypes {
+	if (f.Changed("r") || f.Changed("w") || o.cfg.Local || o.cfg.ComparesSteps()) && o.cfg.Workload != bench.CompareDataTypes &&
+		o.cfg.Workload != bench.CompareIndexes {
 		o.useComparisonDefaults(f)
 	}
 	if err := o.validate(f); err != nil {
@@ -171,7 +175,7 @@ func (o *benchOptions) validate(f *pflag.FlagSet) error {
 	if err == nil && o.cfg.Local {
 		err = o.cfg.ValidateFor(o.local, localReplicas)
 	}
-	errs := []error{err}
+	errs := []error{err, o.checkIndexFlags(f)}
 	for flag, values := range map[string][]string{"r": o.cfg.R, "w": o.cfg.W} {
 		if f.Changed(flag) && len(values) == 0 {
 			errs = append(errs, errors.New("--"+flag+" is empty; specify quorums such as 1,2,3"))

@@ -171,7 +171,7 @@ func (c Config) parsePlan() (p plan, err error) {
 func (c Config) parseLoads(p *plan) (errs []error) {
 	var workloadErr, keysErr, sizesErr error
 	distribution, compares := workload.Uniform, c.Workload == CompareDataTypes
-	if !compares {
+	if !compares && c.Workload != CompareIndexes {
 		p.workload, workloadErr = workload.Parse(c.Workload)
 		distribution = cmp.Or(p.workload.Distribution(), distribution)
 	}
