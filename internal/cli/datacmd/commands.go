@@ -18,6 +18,8 @@ func Commands(env cmdutil.Env) []*cobra.Command {
 		env.Remote.WithSessionFlag(newDeleteCmd(env.Remote)),
 		newLockCmd(env.Remote),
 		newKeysCmd(env.Remote),
+		newQueryCmd(env.Remote),
+		newIndexCmd(env.Remote),
 		newBucketsCmd(env.Remote),
 		newBucketCmd(env.Remote),
 		newCountCmd(env.Remote),

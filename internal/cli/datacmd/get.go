@@ -202,12 +202,18 @@ type valueJSON struct {
 func printObjectJSON(w io.Writer, key client.Key, obj *client.Object, deleted bool) error {
 	out := objectJSON{
 		Type: key.Type, Bucket: key.Bucket, Key: key.Key, Context: obj.Context, Version: obj.Version, Deleted: deleted,
-		Siblings: obj.Siblings, Values: []valueJSON{}, Receipt: receiptFields(obj.Receipt),
+		Siblings: obj.Siblings, Values: valuesJSON(obj.Values), Receipt: receiptFields(obj.Receipt),
 	}
 	if out.Type == "" {
 		out.Type = "default"
 	}
-	for _, v := range obj.Values {
+	return output.PrintJSON(w, out)
+}
+
+// valuesJSON converts the values of an object. The result is never nil.
+func valuesJSON(values []client.Value) []valueJSON {
+	list := []valueJSON{}
+	for _, v := range values {
 		j := valueJSON{
 			VTag: v.VTag, ContentType: v.ContentType, ContentEncoding: v.ContentEncoding,
 			Expires: v.Expires, Deleted: v.Deleted, Meta: v.Meta, Headers: v.Extra,
@@ -222,9 +228,9 @@ func printObjectJSON(w io.Writer, key client.Key, obj *client.Object, deleted bo
 			text := base64.StdEncoding.EncodeToString(v.Body)
 			j.ValueBase64 = &text
 		}
-		out.Values = append(out.Values, j)
+		list = append(list, j)
 	}
-	return output.PrintJSON(w, out)
+	return list
 }
 
 // receiptFields splits a receipt into its name=value fields.

@@ -26,6 +26,7 @@ func newKeysCmd(remote *connect.Remote) *cobra.Command {
 		bucket client.Bucket
 		opts   client.ListOptions
 		asJSON bool
+		values bool
 	)
 	cmd := &cobra.Command{
 		Use:   "keys BUCKET",
@@ -43,12 +44,18 @@ See docs/develop/lists-and-batches.md.`,
 		Args: cmdutil.RangeArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			bucket.Name = args[0]
+			if values {
+				return hitOutput{json: asJSON}.print(cmd, remote, opts.Limit, "objects", func(c *client.Client) iter.Seq2[client.Hit, error] {
+					return c.Objects(cmd.Context(), bucket, opts)
+				})
+			}
 			return printList(cmd, remote, opts, asJSON, "keys", func(c *client.Client) iter.Seq2[string, error] {
 				return c.Keys(cmd.Context(), bucket, opts)
 			})
 		},
 	}
 	cmdutil.AddJSONFlag(cmd, &asJSON)
+	cmd.Flags().BoolVar(&values, "values", false, "sort the keys and print each with its value, as \"cartwheel query\" does")
 	addListFlags(cmd.Flags(), &bucket.Type, &opts)
 	return cmd
 }
@@ -137,11 +144,7 @@ func (p *namePrinter) print(name string) error {
 
 // printJSON writes one name of the document {"keys":[...]} on its own line.
 func (p *namePrinter) printJSON(name string) error {
-	before := ",\n  "
-	if p.count == 0 {
-		before = "{\"" + p.noun + "\": [\n  "
-	}
-	if _, err := p.out.WriteString(before); err != nil {
+	if _, err := p.out.WriteString(p.jsonSeparator()); err != nil {
 		return err
 	}
 	text, err := nameJSON(name)
@@ -149,6 +152,14 @@ func (p *namePrinter) printJSON(name string) error {
 		_, err = p.out.Write(text)
 	}
 	return err
+}
+
+// jsonSeparator returns the text that precedes the next element of the JSON document.
+func (p *namePrinter) jsonSeparator() string {
+	if p.count == 0 {
+		return "{\"" + p.noun + "\": [\n  "
+	}
+	return ",\n  "
 }
 
 // nameJSON encodes a name as a JSON string. A name that is not valid UTF-8 becomes an object with

@@ -81,6 +81,9 @@ func Report(w io.Writer, err error) int {
 	if e, ok := errors.AsType[*client.ListError](err); ok && e.Err == nil && !errors.Is(e, client.ErrNotReady) {
 		return Quorum // too few nodes were up for a complete list
 	}
+	if e, ok := errors.AsType[*client.QueryError](err); ok && !errors.Is(e, client.ErrNotReady) {
+		return Quorum // too few replicas were up or had built the index
+	}
 	return Failed
 }
 

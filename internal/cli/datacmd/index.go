@@ -1,0 +1,153 @@
+package datacmd
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"sync/atomic"
+
+	"github.com/spf13/cobra"
+
+	"cartwheel/client"
+	"cartwheel/internal/cli/cmdutil"
+	"cartwheel/internal/cli/connect"
+	"cartwheel/internal/cli/errmsg"
+	"cartwheel/internal/cli/exit"
+	"cartwheel/internal/cli/output"
+)
+
+// newIndexCmd returns "index", which groups the commands that manage secondary indexes.
+func newIndexCmd(remote *connect.Remote) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "index",
+		Short: "Add, drop and list secondary indexes",
+		Long: `A secondary index finds keys by a field of their JSON values; see "cartwheel query". To manage the
+indexes that all buckets of a bucket type inherit, pass --all-buckets in place of BUCKET.
+
+See docs/develop/indexes.md.`,
+		Args: cmdutil.NoUnknownCommand,
+		RunE: cmdutil.RequireSubcommand,
+	}
+	cmd.AddCommand(newIndexAddCmd(remote), newIndexDropCmd(remote), newIndexListCmd(remote))
+	return cmd
+}
+
+// withIndexScope completes a command whose first argument is a bucket, unless --all-buckets is given.
+// Between low and high further arguments must follow, and run receives those arguments.
+func withIndexScope(cmd *cobra.Command, remote *connect.Remote, low, high int,
+	run func(c *client.Client, scope client.IndexScope, args []string) error) *cobra.Command {
+	typ := cmd.Flags().String("type", "", `bucket type (default: the type "default")`)
+	allBuckets := cmd.Flags().Bool("all-buckets", false, "apply to the bucket type instead of one bucket; omit BUCKET")
+	cmd.Args = func(cmd *cobra.Command, args []string) error {
+		if *allBuckets {
+			return cmdutil.RangeArgs(low, high)(cmd, args)
+		}
+		return cmdutil.RangeArgs(low+1, high+1)(cmd, args)
+	}
+	cmd.RunE = func(_ *cobra.Command, args []string) error {
+		scope := client.TypeScope(*typ)
+		if !*allBuckets {
+			scope, args = client.BucketScope(client.Bucket{Type: *typ, Name: args[0]}), args[1:]
+		}
+		return remote.WithClient(func(c *client.Client) error { return explainIndexError(run(c, scope, args)) })
+	}
+	return cmd
+}
+
+// explainIndexError adds advice to the errors that are particular to indexes.
+func explainIndexError(err error) error {
+	if e, ok := errors.AsType[*client.StatusError](err); ok && errmsg.IsUnknownRoute(e) {
+		return fmt.Errorf("%s runs an older version without secondary indexes; use --endpoint to connect to an upgraded node", e.Endpoint)
+	}
+	if e, ok := errors.AsType[*client.QueryError](err); ok && e.Building {
+		return fmt.Errorf(`%w; retry when "cartwheel index list" shows that the index is ready`, err)
+	}
+	return err
+}
+
+// newIndexAddCmd returns "index add", which declares an index and waits until it is built.
+func newIndexAddCmd(remote *connect.Remote) *cobra.Command {
+	const maxPointers = 8
+	cmd := &cobra.Command{
+		Use:   "add BUCKET NAME POINTER...",
+		Short: "Declare an index and wait until it is built",
+		Long: `Declare an index, or change the pointers of an existing index. NAME ends in _bin for strings, _int
+for integers, or _num for all numbers. POINTER is a JSON Pointer such as /address/city. Several
+pointers give one term, which joins their strings with "|".
+
+The command waits until the existing values are indexed. After Ctrl-C, the cluster continues the build.`,
+		Example: `  cartwheel index add users email_bin /email
+  cartwheel index add orders recent_bin /customer /created
+  cartwheel index add --type shop --all-buckets total_num /total`,
+	}
+	noWait := cmd.Flags().Bool("no-wait", false, "return without waiting for the build")
+	return withIndexScope(cmd, remote, 2, 1+maxPointers, func(c *client.Client, scope client.IndexScope, args []string) error {
+		if err := c.DeclareIndex(cmd.Context(), scope, args[0], args[1:]...); err != nil || *noWait {
+			return err
+		}
+		var percent atomic.Int64
+		stop := output.ShowTextProgress(cmd.ErrOrStderr(), func() string {
+			return fmt.Sprintf("building the index %s: %d%%", output.Printable(args[0]), percent.Load())
+		})
+		err := c.AwaitIndex(cmd.Context(), scope, args[0], func(s client.IndexStatus) { percent.Store(int64(100 * s.Done)) })
+		if stop(); err != nil {
+			output.Warn(cmd.ErrOrStderr(), `the index was declared; "cartwheel index list" shows the progress of its build`)
+			return err
+		}
+		_, err = fmt.Fprintln(cmd.OutOrStdout(), output.Printable(fmt.Sprintf("the index %s of the %s is ready", args[0], scope)))
+		return err
+	})
+}
+
+// newIndexDropCmd returns "index drop", which exits with code 3 if the index is not declared.
+func newIndexDropCmd(remote *connect.Remote) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:     "drop BUCKET NAME",
+		Short:   "Remove an index and keep the values",
+		Example: "  cartwheel index drop users email_bin",
+	}
+	return withIndexScope(cmd, remote, 1, 1, func(c *client.Client, scope client.IndexScope, args []string) error {
+		err := c.DropIndex(cmd.Context(), scope, args[0])
+		if errors.Is(err, client.ErrUndeclaredIndex) {
+			output.Warn(cmd.ErrOrStderr(), "cartwheel: %s", errmsg.Full(err))
+			return exit.Code(exit.NotFound)
+		}
+		return err
+	})
+}
+
+// newIndexListCmd returns "index list", which prints the declared indexes and their states.
+func newIndexListCmd(remote *connect.Remote) *cobra.Command {
+	var asJSON bool
+	cmd := &cobra.Command{
+		Use:     "list BUCKET",
+		Short:   "List the declared indexes and the progress of their builds",
+		Example: "  cartwheel index list users",
+	}
+	cmdutil.AddJSONFlag(cmd, &asJSON)
+	return withIndexScope(cmd, remote, 0, 0, func(c *client.Client, scope client.IndexScope, _ []string) error {
+		list, err := c.Indexes(cmd.Context(), scope)
+		switch {
+		case err != nil:
+			return err
+		case asJSON:
+			return output.PrintJSON(cmd.OutOrStdout(), map[string]any{"indexes": list})
+		case len(list) == 0:
+			output.Warn(cmd.ErrOrStderr(), "the %s declares no indexes", output.Printable(scope.String()))
+			return nil
+		}
+		rows := [][]output.Cell{output.HeaderCells(output.NewPalette(cmd.OutOrStdout()), "NAME", "POINTERS", "STATE")}
+		for _, index := range list {
+			state := "ready"
+			if !index.Ready {
+				state = fmt.Sprintf("building, %d%%", int(100*index.Done))
+			}
+			rows = append(rows, output.Cells(index.Name, strings.Join(index.Pointers, " "), state))
+		}
+		var table strings.Builder
+		output.AppendTable(&table, rows)
+		_, err = io.WriteString(cmd.OutOrStdout(), table.String())
+		return err
+	})
+}

@@ -1,0 +1,140 @@
+package datacmd
+
+import (
+	"encoding/json"
+	"iter"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"cartwheel/client"
+	"cartwheel/internal/cli/cmdutil"
+	"cartwheel/internal/cli/connect"
+	"cartwheel/internal/cli/exit"
+	"cartwheel/internal/cli/output"
+)
+
+// newQueryCmd returns "query", which prints the keys that have a term or a range of terms.
+func newQueryCmd(remote *connect.Remote) *cobra.Command {
+	var (
+		bucket client.Bucket
+		q      client.IndexQuery
+		show   hitOutput
+	)
+	cmd := &cobra.Command{
+		Use:   "query BUCKET NAME FROM [TO]",
+		Short: "Find keys in a secondary index",
+		Long: `Print the keys whose term in the index NAME is FROM, or lies between FROM and TO inclusive. The keys
+are sorted by term, and a key is printed once for each matching term. Tabs separate the term, the
+key and the value, and each sibling gets its own line. Values are escaped to fit on one line; use
+--json for their exact bytes and their contexts.
+
+A query without hits succeeds. A query fails while the index is being built, or if too few replicas
+can be read. The hits printed before a failure are incomplete.
+
+See docs/develop/indexes.md.`,
+		Example: `  cartwheel query users email_bin anna@example.com --values
+  cartwheel query accounts balance_int -500 -1 --terms --limit 10
+  cartwheel query users email_bin a z --regex '\.org$' --json`,
+		Args: cmdutil.RangeArgs(3, 4),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			bucket.Name, q.Index, q.From = args[0], args[1], args[2]
+			if len(args) == 4 {
+				if q.To = args[3]; q.To == "" {
+					return exit.Usagef("TO must not be empty; omit TO to find only the term FROM")
+				}
+			}
+			show.terms = show.terms || show.json
+			return show.print(cmd, remote, q.Limit, "hits", func(c *client.Client) iter.Seq2[client.Hit, error] {
+				return c.Query(cmd.Context(), bucket, q)
+			})
+		},
+	}
+	f := cmd.Flags()
+	f.StringVar(&bucket.Type, "type", "", `bucket type (default: the type "default")`)
+	f.BoolVar(&q.Values, "values", false, "print the value after each key")
+	f.BoolVar(&show.terms, "terms", false, "print the matching term before each key")
+	f.StringVar(&q.Regex, "regex", "", "include only terms that contain a match of this regular `expression`")
+	f.IntVar(&q.Limit, "limit", 0, "print at most this many hits (default: all)")
+	f.DurationVar(&q.Timeout, "timeout", 0, "timeout for each page of up to 1,000 hits, such as 30s")
+	cmdutil.AddJSONFlag(cmd, &show.json)
+	cmdutil.AllowNegativeNumbers(cmd)
+	return cmd
+}
+
+// hitOutput selects the format of the hits of a query, or of a key list with values.
+type hitOutput struct{ json, terms bool }
+
+// print prints hits as they arrive. In JSON, the field noun holds the hits, and a failure leaves the
+// document unterminated.
+func (o hitOutput) print(cmd *cobra.Command, remote *connect.Remote, limit int, noun string,
+	hits func(*client.Client) iter.Seq2[client.Hit, error]) error {
+	if limit < 0 {
+		return exit.Usagef("--limit %d must not be negative", limit)
+	}
+	return remote.WithClient(func(c *client.Client) error {
+		p, write := newNamePrinter(cmd.OutOrStdout(), noun, o.json), o.writeLines
+		if o.json {
+			write = o.writeJSON
+		}
+		for hit, err := range hits(c) {
+			if err == nil {
+				err = write(p, hit)
+			}
+			if err != nil {
+				_ = p.out.Flush() // The first error is the one to report.
+				return explainIndexError(err)
+			}
+			p.count++
+		}
+		return p.finish()
+	})
+}
+
+// writeLines writes one line for a hit, or for each of its values. A program receives a key without
+// further columns unchanged. All other text is escaped, so that it stays in its column.
+func (o hitOutput) writeLines(p *namePrinter, hit client.Hit) error {
+	line := hit.Key.Key
+	if p.terminal || o.terms || hit.Object != nil {
+		line = output.Printable(line)
+	}
+	if o.terms {
+		line = output.Printable(hit.Term) + "\t" + line
+	}
+	text := line + "\n"
+	if hit.Object != nil {
+		var lines strings.Builder
+		for _, v := range hit.Object.Values {
+			if !v.Deleted {
+				lines.WriteString(line + "\t" + output.Printable(string(v.Body)) + "\n")
+			}
+		}
+		text = lines.String()
+	}
+	_, err := p.out.WriteString(text)
+	return err
+}
+
+// writeJSON writes a hit as one element of the JSON document.
+func (o hitOutput) writeJSON(p *namePrinter, hit client.Hit) (err error) {
+	var element struct {
+		Term    json.RawMessage `json:"term,omitempty"`
+		Key     json.RawMessage `json:"key"`
+		Context string          `json:"context,omitempty"`
+		Values  []valueJSON     `json:"values,omitempty"`
+	}
+	if element.Key, err = nameJSON(hit.Key.Key); err == nil && o.terms {
+		element.Term, err = nameJSON(hit.Term)
+	}
+	if err != nil {
+		return err
+	}
+	if hit.Object != nil {
+		element.Context, element.Values = hit.Object.Context, valuesJSON(hit.Object.Values)
+	}
+	text, err := json.Marshal(element)
+	if err == nil {
+		_, err = p.out.WriteString(p.jsonSeparator() + string(text))
+	}
+	return err
+}
