@@ -7,6 +7,7 @@ import (
 
 	"cartwheel/httpapi/internal/admin"
 	"cartwheel/httpapi/internal/buckets"
+	"cartwheel/httpapi/internal/indexes"
 	"cartwheel/httpapi/internal/objects"
 	"cartwheel/internal/monitor/status"
 	"cartwheel/internal/monitor/timeseries"
@@ -41,11 +42,13 @@ func New(cfg Config) (*API, error) {
 	if cfg.Collector == nil {
 		cfg.Collector = newDefaultCollector(cfg)
 	}
-	a := &API{router: newRouter(cfg), objects: newObjects(cfg), buckets: newBuckets(cfg), admin: newAdmin(cfg), collector: cfg.Collector}
+	a := &API{router: newRouter(cfg), objects: newObjects(cfg), admin: newAdmin(cfg), collector: cfg.Collector}
+	a.buckets = newBuckets(cfg, a.objects)
 	// The router tries the paths in the order of their registration, so the most frequent ones come first.
 	groups := []web.Group{
 		a.objects,
 		a.buckets,
+		newIndexes(cfg, a.objects),
 		web.GroupFunc(a.objects.RegisterLegacy),
 		web.GroupFunc(a.buckets.RegisterLegacy),
 		a.admin,
@@ -66,10 +69,14 @@ func newRouter(cfg Config) *web.Router {
 }
 
 func newObjects(cfg Config) *objects.Group {
+	var countTerms func(typ, bucket string, value []byte) int
+	if cfg.Indexes != nil {
+		countTerms = cfg.Indexes.CountTerms
+	}
 	return objects.New(objects.Config{
 		Coordinator: cfg.Coordinator, Properties: cfg.Properties, Node: cfg.Node, PlainContexts: cfg.PlainContexts, Logger: cfg.Logger,
 		MaxValueBytes: cfg.MaxValueBytes, MaxMetadataBytes: cfg.MaxMetadataBytes, MaxBatches: cfg.MaxBatches,
-		Timeout: cfg.Timeout, MaxTimeout: cfg.MaxTimeout, Linearizable: cfg.Linearizable,
+		Timeout: cfg.Timeout, MaxTimeout: cfg.MaxTimeout, Linearizable: cfg.Linearizable, CountTerms: countTerms,
 		CreateBuiltInType: func(ctx context.Context, name string) *web.Error {
 			if err := cfg.CreateBuiltInType(ctx, name); err != nil {
 				return buckets.ChangeError(cfg.Logger, ring.Key{Type: name}, err)
@@ -79,13 +86,19 @@ func newObjects(cfg Config) *objects.Group {
 	})
 }
 
-func newBuckets(cfg Config) *buckets.Group {
+func newIndexes(cfg Config, objectRoutes *objects.Group) *indexes.Group {
+	return indexes.New(indexes.Config{
+		Service: cfg.Indexes, Lister: cfg.Lister, Properties: cfg.Properties, Objects: objectRoutes, MaxPageBytes: cfg.MaxAnswers / 4,
+	})
+}
+
+func newBuckets(cfg Config, objectRoutes *objects.Group) *buckets.Group {
 	var background *buckets.Background
 	if cfg.Background != nil {
 		background = &buckets.Background{Coordinator: cfg.Background.Coordinator, Linearizable: cfg.Background.Linearizable, Wait: cfg.Background.Wait}
 	}
 	return buckets.New(buckets.Config{
-		Properties: cfg.Properties, Lister: cfg.Lister, Background: background, Logger: cfg.Logger,
+		Properties: cfg.Properties, Lister: cfg.Lister, Background: background, Objects: objectRoutes, Logger: cfg.Logger,
 		NotReady: func() string { return cfg.Node.Status().NotReady },
 		Timeout:  min(cfg.Timeout, cfg.MaxTimeout),
 	})

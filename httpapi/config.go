@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"time"
 
+	"cartwheel/httpapi/internal/indexes"
 	"cartwheel/httpapi/internal/objects"
 	"cartwheel/internal/base/tracing"
 	"cartwheel/internal/data/listing"
@@ -41,6 +42,9 @@ type Coordinator interface {
 
 // Linearizable serves the keys of consistent bucket types. Implementations must be safe for concurrent use.
 type Linearizable = objects.Linearizable
+
+// Indexes queries secondary indexes. Implementations must be safe for concurrent use.
+type Indexes = indexes.Service
 
 // Properties stores the properties of all buckets, and replicates them to the other nodes.
 // Implementations must be safe for concurrent use.
@@ -82,6 +86,8 @@ type Config struct {
 	Logger      *slog.Logger
 	// Linearizable serves the keys of consistent bucket types. If it is nil, requests for such keys fail with 501.
 	Linearizable Linearizable
+	// Indexes serves index queries. If it is nil, all queries except those of $key and $bucket fail with 501.
+	Indexes Indexes
 	// CreateBuiltInType creates a built-in bucket type, such as "counters", unless a type with that name
 	// exists. If it is nil, the type is created with Properties.Apply.
 	CreateBuiltInType func(ctx context.Context, name string) error

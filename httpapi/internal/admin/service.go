@@ -40,6 +40,7 @@ var advertisedResources = [...]struct{ name, path string }{
 	{"riak_kv_wm_bucket_type", "/types"},
 	{"riak_kv_wm_counter", "/buckets"},
 	{"riak_kv_wm_crdt", "/types"},
+	{"riak_kv_wm_index", "/buckets"},
 	{"riak_kv_wm_keylist", "/buckets"},
 	{"riak_kv_wm_object", "/buckets"},
 	{"riak_kv_wm_ping", "/ping"},

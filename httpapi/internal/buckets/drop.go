@@ -107,7 +107,7 @@ func (g *Group) dropBucket(c *web.Context, r *http.Request) *web.Error {
 	err := d.runWithProgress(r.Context(), c)
 	last := d.currentProgress()
 	if last.Done = err == nil; !last.Done {
-		last.Error = listError(err).Text
+		last.Error = ListError(err).Text
 	}
 	log.Info("bucket drop ended", "dropped", last.Dropped, "kept", last.Kept, "err", err)
 	_ = last.send(c) // An error means that the client has disconnected.

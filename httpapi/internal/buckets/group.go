@@ -13,6 +13,7 @@
 //   - keys=stream starts within 1.5 s and sends a sequence of objects, each in its own chunk. The
 //     last object has no names, or is {"error": "..."}.
 //   - A limit makes the list sorted. The continuation is the last name with a checksum.
+//   - values=true reads the object of each key, and sends "objects" instead of "keys".
 //
 // Names are JSON strings, in which invalid UTF-8 becomes U+FFFD. With encoding=url, names are
 // percent-encoded and keep all their bytes.
@@ -24,6 +25,7 @@ import (
 	"slices"
 	"time"
 
+	"cartwheel/httpapi/internal/objects"
 	"cartwheel/internal/data/listing"
 	"cartwheel/internal/data/props"
 	"cartwheel/internal/server/web"
@@ -43,6 +45,8 @@ type Config struct {
 	Lister listing.Lister
 	// Background deletes the keys of dropped buckets. If it is nil, drops fail with 503.
 	Background *Background
+	// Objects reads and shows the values of listed keys.
+	Objects *objects.Group
 	// NotReady returns why the node cannot serve object requests, or "" if it can.
 	NotReady func() string
 	// Timeout limits each read and delete of a drop.
@@ -64,7 +68,7 @@ var (
 	pagingParams = []string{"timeout", "prefix", "start", "limit", "continuation", "sort", "encoding"}
 
 	// Riak's clients send props with lists and with requests for properties, and the Go client always sends timeout.
-	keyListRules    = &web.QueryRules{Request: "a list of keys", Names: slices.Concat(pagingParams, []string{"keys", "props"})}
+	keyListRules    = &web.QueryRules{Request: "a list of keys", Names: slices.Concat(pagingParams, []string{"keys", "props", "values"}, objects.RendererParams)}
 	bucketListRules = &web.QueryRules{Request: "a list of buckets", Names: slices.Concat(pagingParams, []string{"buckets", "props"})}
 	typeListRules   = &web.QueryRules{Request: "a list of bucket types", Names: []string{"timeout"}}
 	propsRules      = &web.QueryRules{Request: "a request for properties", Names: []string{"timeout", "props"},

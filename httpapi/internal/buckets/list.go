@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"cartwheel/httpapi/internal/objects"
 	"cartwheel/internal/data/listing"
 	"cartwheel/internal/server/web"
 )
@@ -49,7 +50,9 @@ type listRequest struct {
 	declined bool          // the query has keys=false or buckets=false
 	noProps  bool          // the query has props=false, which only the legacy path uses
 	props    bool          // send the properties before the keys
+	values   bool          // send the objects instead of the keys
 	timeout  time.Duration
+	renderer *objects.Renderer // set by serveList if values is true
 }
 
 // These constants index listParamNames. The name of paramForm is "keys" or "buckets", depending on
@@ -63,11 +66,12 @@ const (
 	paramSort
 	paramEncoding
 	paramProps
+	paramValues
 	paramForm
 	listParams
 )
 
-var listParamNames = [listParams]string{"timeout", "prefix", "start", "limit", "continuation", "sort", "encoding", "props", ""}
+var listParamNames = [listParams]string{"timeout", "prefix", "start", "limit", "continuation", "sort", "encoding", "props", "values", ""}
 
 // parseList parses the raw query of a list of keys, or of a list of buckets if bucket is "".
 // problems has one message for each invalid parameter. Unknown parameters are ignored.
@@ -107,6 +111,7 @@ func parseList(typ, bucket, raw string) (l listRequest, problems []string) {
 	l.query.Sorted = sorted.Value
 	addProblem(l.setEncoding(values[paramEncoding]))
 	addProblem(l.setLimit(values[paramLimit]))
+	addProblem(l.setValues(values[paramValues]))
 	addProblem(l.setContinuation(values[paramContinuation]))
 	return l, problems
 }
@@ -222,6 +227,12 @@ func (g *Group) parseListRequest(c *web.Context, r *http.Request) (listRequest, 
 // serveList sends the list in the requested form, subject to maxLists and the list's timeout. A
 // HEAD request gets only the headers and causes no scan.
 func (g *Group) serveList(c *web.Context, r *http.Request, l listRequest) *web.Error {
+	if l.values {
+		var e *web.Error
+		if l.renderer, e = g.cfg.Objects.NewRenderer(l.query.Type, l.query.Bucket, r.URL.RawQuery); e != nil {
+			return e
+		}
+	}
 	c.Header()["Content-Type"] = []string{"application/json"}
 	if c.Head {
 		c.WriteHeader(http.StatusOK)
@@ -259,8 +270,11 @@ func (g *Group) sendCount(ctx context.Context, c *web.Context, l listRequest) *w
 	return nil
 }
 
-// listError converts an error of the lister into a response error.
-func listError(err error) *web.Error {
+// ListError converts an error of the lister or of its visitor into a response error.
+func ListError(err error) *web.Error {
+	if e, ok := errors.AsType[*web.Error](err); ok {
+		return e
+	}
 	if incomplete, ok := errors.AsType[*listing.IncompleteError](err); ok {
 		return web.TryLater(web.Unavailable, incomplete.Error())
 	}
@@ -281,7 +295,7 @@ func listError(err error) *web.Error {
 // extends the write deadline, which may have passed during the scan.
 func earlyListError(c *web.Context, err error) *web.Error {
 	c.ExtendWriteDeadline()
-	return listError(err)
+	return ListError(err)
 }
 
 // warnNoList adds a warning header that the request lists nothing because it lacks keys=true or

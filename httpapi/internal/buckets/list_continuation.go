@@ -4,6 +4,7 @@ import (
 	"encoding/base64"
 	"encoding/binary"
 	"hash/fnv"
+	"slices"
 
 	"cartwheel/internal/data/listing"
 )
@@ -22,28 +23,37 @@ var continuationCoding = base64.RawURLEncoding.Strict()
 // encodeContinuation returns the continuation for a page of the list q that ends with the name
 // last.
 func encodeContinuation(q listing.Query, last string) string {
-	b := make([]byte, 0, 1+len(last)+checksumBytes)
-	b = append(append(b, continuationVersion), last...)
-	return continuationCoding.EncodeToString(binary.BigEndian.AppendUint64(b, continuationSum(q, last)))
+	return EncodeContinuation(last, q.Type, q.Bucket, q.Prefix)
 }
 
 // decodeContinuation returns the last name of the previous page. ok is false if text is not a valid
-// continuation of the list q.
+// continuation of the list q. The start and the limit do not matter, so a client may change the page size.
 func decodeContinuation(q listing.Query, text string) (last string, ok bool) {
+	return DecodeContinuation(text, q.Type, q.Bucket, q.Prefix)
+}
+
+// EncodeContinuation returns the continuation for a page that ends at the position last. scope identifies the list.
+func EncodeContinuation(last string, scope ...string) string {
+	b := make([]byte, 0, 1+len(last)+checksumBytes)
+	b = append(append(b, continuationVersion), last...)
+	return continuationCoding.EncodeToString(binary.BigEndian.AppendUint64(b, continuationSum(scope, last)))
+}
+
+// DecodeContinuation is the inverse of EncodeContinuation. ok is false if text is corrupt or has another scope.
+func DecodeContinuation(text string, scope ...string) (last string, ok bool) {
 	b, err := continuationCoding.DecodeString(text)
 	if err != nil || len(b) <= 1+checksumBytes || b[0] != continuationVersion {
 		return "", false
 	}
 	end := len(b) - checksumBytes
 	last = string(b[1:end])
-	return last, binary.BigEndian.Uint64(b[end:]) == continuationSum(q, last)
+	return last, binary.BigEndian.Uint64(b[end:]) == continuationSum(scope, last)
 }
 
-// continuationSum returns the checksum of a continuation. It excludes the start and the limit, so a
-// client may change the page size between pages.
-func continuationSum(q listing.Query, last string) uint64 {
+// continuationSum returns the checksum of a continuation.
+func continuationSum(scope []string, last string) uint64 {
 	h := fnv.New64a()
-	for _, s := range [...]string{q.Type, q.Bucket, q.Prefix, last} {
+	for _, s := range append(slices.Clip(scope), last) {
 		// The length prefix distinguishes ("ab", "c") from ("a", "bc"). Writes to a hash never
 		// fail.
 		var length [4]byte

@@ -1,6 +1,7 @@
 package buckets
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -8,6 +9,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"cartwheel/httpapi/internal/objects"
 	"cartwheel/internal/server/web"
 )
 
@@ -77,26 +79,38 @@ func (g *Group) sendWholeList(ctx context.Context, c *web.Context, l listRequest
 	if l.props {
 		b = append(g.appendProps(b, &l), ',')
 	}
-	b = append(append(append(b, '"'), l.noun...), `":[`...)
-	first, sent := true, false
+	b = append(append(append(b, '"'), l.member()...), `":[`...)
+	separator, sentBytes := "", 0
 	var sendErr error
+	sendIfFull := func(b []byte) []byte {
+		if len(b) < listBufferBytes {
+			return b
+		}
+		if sentBytes += len(b); sendErr == nil {
+			sendErr = c.SendChunk(b)
+		}
+		return b[:0]
+	}
+	addObject := func(key string, result *objects.Result) error {
+		b, separator = sendIfFull(l.appendObject(append(b, separator...), result, sendIfFull)), ","
+		if sentBytes+len(b) >= MaxObjectPageBytes {
+			p.last, p.more = key, true
+			return errPageFull
+		}
+		return sendErr
+	}
 	err := g.visibleNames(c, ctx, l.query, func(names []string) error {
-		for _, name := range p.takeNames(names) {
-			if !first {
-				b = append(b, ',')
-			}
-			first = false
-			b = appendName(b, name, l.escaped)
-			if len(b) >= listBufferBytes {
-				sent = true
-				if sendErr = c.SendChunk(b); sendErr != nil {
-					return sendErr
-				}
-				b = b[:0]
+		if names = p.takeNames(names); l.values {
+			return cmp.Or(l.readObjects(ctx, c, names, addObject), p.errIfFull())
+		}
+		for _, name := range names {
+			if b, separator = sendIfFull(AppendName(append(b, separator...), name, l.escaped)), ","; sendErr != nil {
+				return sendErr
 			}
 		}
 		return p.errIfFull()
 	})
+	sent := sentBytes > 0
 	failed := err != nil && !errors.Is(err, errPageFull)
 	switch {
 	case sendErr != nil:
@@ -104,8 +118,8 @@ func (g *Group) sendWholeList(ctx context.Context, c *web.Context, l listRequest
 	case failed && !sent:
 		return earlyListError(c, err)
 	case failed:
-		e := listError(err)
-		_ = c.SendChunk(append(appendError(append(b, '\n'), e), '\n')) // The client may have disconnected too.
+		e := ListError(err)
+		_ = c.SendChunk(append(AppendError(append(b, '\n'), e), '\n')) // The client may have disconnected too.
 		c.Abort(e.Status)
 	}
 	b = append(p.appendContinuation(append(b, ']')), "}\n"...)
@@ -118,16 +132,16 @@ func (g *Group) sendWholeList(ctx context.Context, c *web.Context, l listRequest
 	return nil
 }
 
-// appendError appends the JSON object {"error": ...} that ends an incomplete list.
-func appendError(b []byte, e *web.Error) []byte {
+// AppendError appends the JSON object {"error": ...} that ends an incomplete list.
+func AppendError(b []byte, e *web.Error) []byte {
 	b = append(b, `{"error":`...)
-	return append(appendName(b, strings.TrimSuffix(e.Text, "\n"), false), '}')
+	return append(AppendName(b, strings.TrimSuffix(e.Text, "\n"), false), '}')
 }
 
-// appendName appends a name as a JSON string with minimal escaping. Invalid UTF-8 becomes U+FFFD,
+// AppendName appends a name as a JSON string with minimal escaping. Invalid UTF-8 becomes U+FFFD,
 // because JSON cannot represent it. If escaped is true, the name is percent-encoded first, which
 // preserves all bytes.
-func appendName(b []byte, name string, escaped bool) []byte {
+func AppendName(b []byte, name string, escaped bool) []byte {
 	if escaped {
 		name = web.EncodeSegment(name)
 	}

@@ -1,10 +1,12 @@
 package buckets
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
 
+	"cartwheel/httpapi/internal/objects"
 	"cartwheel/internal/server/web"
 )
 
@@ -25,7 +27,7 @@ const (
 // sendListStream sends the list as a sequence of JSON objects, one per chunk, as the names arrive.
 // Only the last object is empty or is an error.
 func (g *Group) sendListStream(ctx context.Context, c *web.Context, l listRequest) *web.Error {
-	w := stream{page: page{req: &l}, c: c, prefix: []byte(`{"` + l.noun + `":[`), lock: make(chan struct{}, 1)}
+	w := stream{page: page{req: &l}, c: c, prefix: []byte(`{"` + l.member() + `":[`), lock: make(chan struct{}, 1)}
 	if l.props {
 		w.head = append(g.appendProps([]byte{'{'}, &l), '}')
 	}
@@ -33,7 +35,14 @@ func (g *Group) sendListStream(ctx context.Context, c *web.Context, l listReques
 	c.Header()["X-Accel-Buffering"] = []string{"no"} // This stops nginx from buffering the stream.
 	w.startTimer()
 	defer w.stop()
-	return w.finishList(g.visibleNames(c, ctx, l.query, w.addNames))
+	visit := w.addNames
+	if l.values {
+		// The reads do not hold the lock, so that keep-alives continue during a slow read.
+		visit = func(names []string) error {
+			return cmp.Or(l.readObjects(ctx, c, w.page.takeNames(names), w.addObject), w.page.errIfFull())
+		}
+	}
+	return w.finishList(g.visibleNames(c, ctx, l.query, visit))
 }
 
 // stream writes a streamed list. The lister writes through addNames, and a timer flushes names and
@@ -42,11 +51,11 @@ type stream struct {
 	c      *web.Context
 	head   []byte // an object to send before the names, or nil
 	prefix []byte // the start of each object with names
+	page   page   // not used by the timer
 
 	// lock guards the fields below, and is held while the channel is full. It is not a sync.Mutex,
 	// because synctest does not treat a goroutine that waits for a mutex as blocked.
 	lock      chan struct{}
-	page      page
 	names     []byte // the object that is being built
 	hasNames  bool   // the object contains at least one name
 	sent      bool   // the response has started
@@ -87,21 +96,47 @@ func (w *stream) addNames(names []string) error {
 			w.names = append(w.names, ',')
 		}
 		w.hasNames = true
-		w.names = appendName(w.names, name, w.page.req.escaped)
+		w.names = AppendName(w.names, name, w.page.req.escaped)
 		if len(w.names) >= streamChunkBytes {
 			w.flush()
 		}
 	}
+	return cmp.Or(w.scheduleFlush(), w.page.errIfFull())
+}
+
+// addObject is like addNames for one object of a list with values. A large object takes several chunks.
+func (w *stream) addObject(_ string, result *objects.Result) error {
+	w.lock <- struct{}{}
+	defer func() { <-w.lock }()
+	if w.hasNames {
+		w.names = append(w.names, ',')
+	}
+	w.hasNames = true
+	isSplit := false
+	w.names = w.page.req.appendObject(w.names, result, func(b []byte) []byte {
+		if len(b) < 2*streamChunkBytes {
+			return b
+		}
+		w.sendObject(b)
+		isSplit = true
+		return b[:0]
+	})
+	if isSplit || len(w.names) >= streamChunkBytes {
+		w.flush()
+	}
+	return w.scheduleFlush()
+}
+
+// scheduleFlush sends the first names of the stream at once, and later names within maxFlushDelay. It returns the first
+// write error. The caller must hold w.lock.
+func (w *stream) scheduleFlush() error {
 	switch {
 	case w.hasNames && !w.sent:
 		w.flush()
 	case w.hasNames && time.Until(w.due) > maxFlushDelay:
 		w.resetTimer(maxFlushDelay)
 	}
-	if w.sendErr != nil {
-		return w.sendErr
-	}
-	return w.page.errIfFull()
+	return w.sendErr
 }
 
 // resetTimer makes the timer fire after d. The caller must hold w.lock.
@@ -181,7 +216,7 @@ func (w *stream) finishList(err error) *web.Error {
 		w.names = append(w.names[:0], w.prefix...)
 	}
 	if failed {
-		w.sendObject(appendError(nil, listError(err)))
+		w.sendObject(AppendError(nil, ListError(err)))
 		return nil
 	}
 	w.sendObject(append(w.page.appendContinuation(append(w.names, ']')), '}'))

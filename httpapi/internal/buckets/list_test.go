@@ -76,7 +76,7 @@ func FuzzListQuery(f *testing.F) {
 	})
 }
 
-// FuzzListName checks that appendName decodes to the same string as the output of encoding/json,
+// FuzzListName checks that AppendName decodes to the same string as the output of encoding/json,
 // and that percent-encoded names round-trip.
 func FuzzListName(f *testing.F) {
 	for _, s := range []string{"plain", "\"\\\n\x7f<>&}", "é\u2028\U0001F600", "\xff\xc3", "\xed\xa0\x80", "\x00\x1f"} {
@@ -88,10 +88,10 @@ func FuzzListName(f *testing.F) {
 			t.Fatal(err)
 		}
 		var a, b string
-		if err := errors.Join(json.Unmarshal(reference, &a), json.Unmarshal(appendName(nil, name, false), &b)); err != nil || a != b {
+		if err := errors.Join(json.Unmarshal(reference, &a), json.Unmarshal(AppendName(nil, name, false), &b)); err != nil || a != b {
 			t.Fatalf("%q: got %q, want %q, %v", name, b, a, err)
 		}
-		if err := json.Unmarshal(appendName(nil, name, true), &b); err != nil {
+		if err := json.Unmarshal(AppendName(nil, name, true), &b); err != nil {
 			t.Fatal(err)
 		}
 		if got, err := web.DecodeSegment(b); err != nil || got != name {

@@ -13,9 +13,18 @@ import (
 	"cartwheel/ring"
 )
 
-// executeLine runs one line, stores its result in reply, and records it in the metrics. A panic is
-// logged and fails only this line.
+// executeLine runs one line, and stores its result in reply.
 func (b *batch) executeLine(ctx context.Context, l *batchLine, reply *batchReply) {
+	result := b.runLine(ctx, l)
+	if reply.reserved = result.reserved; result.streamed != nil {
+		reply.large = &result
+	} else {
+		reply.text = result.encode()
+	}
+}
+
+// runLine runs one line, and records it in the metrics. A panic is logged and fails only this line.
+func (b *batch) runLine(ctx context.Context, l *batchLine) (result Result) {
 	start := time.Now()
 	op, act := web.OpGet, b.doGet
 	switch l.op {
@@ -29,29 +38,21 @@ func (b *batch) executeLine(ctx context.Context, l *batchLine, reply *batchReply
 	if b.template.kind != ordinaryType {
 		act = b.doConsistent
 	}
-	status := http.StatusInternalServerError
 	defer func() {
 		if v := recover(); v != nil {
 			b.group.cfg.Logger.Error("panic", "method", l.op, "key", l.key, "err", fmt.Sprint(v), "stack", string(debug.Stack()))
-			broken := errorResult(l.key, &web.Error{Status: status, Text: "Error:\ninternal error\n"})
-			reply.text = broken.encode()
+			result = errorResult(l.key, &web.Error{Status: http.StatusInternalServerError, Text: "Error:\ninternal error\n"})
 		}
-		b.group.router.Metrics.Count(op, status, time.Since(start))
+		b.group.router.Metrics.Count(op, result.Status, time.Since(start))
 	}()
 	o := b.requestOf(l)
-	var result Result
 	if e := b.openSession(&o, l); e != nil {
 		result = b.rejectLine(l.key, e)
 	} else {
 		result = act(ctx, &o, l)
 		b.closeSession(o.session, &result)
 	}
-	reply.reserved, status = result.reserved, result.Status
-	if result.streamed != nil {
-		reply.large = &result
-	} else {
-		reply.text = result.encode()
-	}
+	return result
 }
 
 // requestOf returns the batch's request with the key of a line.
@@ -109,6 +110,9 @@ func (b *batch) doPut(ctx context.Context, o *objectRequest, l *batchLine) Resul
 	put := quorum.PutRequest{Key: o.key, Attempt: b.attempt, ContentType: l.contentType, Value: l.value,
 		ReturnBody: o.params.returnBody, Options: b.withRemainingTimeout(b.putOptions)}
 	if e := b.group.applyLineHeaders(&put, l.header, o); e != nil {
+		return b.rejectLine(o.key.Key, e)
+	}
+	if e := b.group.checkDeclaredTerms(o.key, put.Value); e != nil {
 		return b.rejectLine(o.key.Key, e)
 	}
 	if o.idempotencyKey != "" {

@@ -124,7 +124,7 @@ func (b *Result) convertSibling(s *vclock.Sibling) ResultValue {
 // siblingMetadata returns a ResultValue with everything except the value itself.
 func siblingMetadata(s *vclock.Sibling) ResultValue {
 	b := ResultValue{VTag: s.Dot.Tag(), LastModified: httpDate(s.Time.Wall()), Expires: FormatExpiry(s.Expiry), ContentType: contentTypeOf(s)}
-	for _, p := range s.Meta {
+	for _, p := range shownMetadata(s) {
 		name, user := strings.CutPrefix(p.Name, metaUser)
 		field, index := strings.CutPrefix(p.Name, metaIndex)
 		switch {

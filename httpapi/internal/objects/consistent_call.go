@@ -64,6 +64,9 @@ func (g *Group) newConsistentWrite(o objectRequest, h http.Header, attempt int, 
 		if q.Value.Expiry, e = computeExpiry(h, bucket.TTL); e != nil {
 			return nil, e
 		}
+		if e = g.checkDeclaredTerms(o.key, value.Body); e != nil {
+			return nil, e
+		}
 	}
 	if q.ID, e = parseRequestID(h); e != nil {
 		return nil, e

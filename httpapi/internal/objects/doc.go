@@ -63,4 +63,8 @@
 // The whole body is read before the first line runs, so a batch that is too large has no effect. Up to
 // 64 lines run concurrently, but lines for the same key run in order. Results are sent in the order of
 // the lines. Each line uses the same functions as the equivalent single request.
+//
+// # Objects in other responses
+//
+// A [Renderer] shows objects as the results of a batch, for the routes that return many objects, such as index queries.
 package objects

@@ -24,7 +24,7 @@ type Coordinator interface {
 	Delete(context.Context, quorum.DeleteRequest) (quorum.DeleteResult, error)
 }
 
-// Config holds the dependencies and limits of the object routes. All fields but Linearizable are required.
+// Config holds the dependencies and limits of the object routes. All fields but Linearizable and CountTerms are required.
 // httpapi.Config documents the fields of the same names.
 type Config struct {
 	Coordinator   Coordinator
@@ -37,6 +37,8 @@ type Config struct {
 	// checks the client's permission first, and reads the type's properties again afterwards, because an
 	// existing type may have another data type or none.
 	CreateBuiltInType func(ctx context.Context, name string) *web.Error
+	// CountTerms is index.Service.CountTerms.
+	CountTerms func(typ, bucket string, value []byte) int
 
 	MaxValueBytes    int64
 	MaxMetadataBytes int64
@@ -47,16 +49,17 @@ type Config struct {
 
 // Group serves objects, data types and batches. It implements web.Group.
 type Group struct {
-	cfg      Config
-	router   *web.Router  // set by RegisterRoutes
-	batches  atomic.Int64 // the number of batches in flight
-	gzipPool *gzipPool
-	siblings prometheus.Histogram
+	cfg       Config
+	router    *web.Router   // set by RegisterRoutes
+	batches   atomic.Int64  // the number of batches in flight
+	listReads chan struct{} // a semaphore for the reads of lists with values
+	gzipPool  *gzipPool
+	siblings  prometheus.Histogram
 }
 
 // New returns the group of object routes.
 func New(cfg Config) *Group {
-	return &Group{cfg: cfg, gzipPool: newGzipPool(), siblings: prometheus.NewHistogram(prometheus.HistogramOpts{
+	return &Group{cfg: cfg, listReads: make(chan struct{}, maxListReads), gzipPool: newGzipPool(), siblings: prometheus.NewHistogram(prometheus.HistogramOpts{
 		Name: "cartwheel_siblings", Help: "Number of values (siblings) per object that was read.",
 		Buckets: []float64{1, 2, 3, 5, 10, 20, 50, 100},
 	})}

@@ -81,31 +81,3 @@ func metaLines(pairs []vclock.Pair) (n int) {
 	}
 	return n
 }
-
-// addIndex validates the values of one index header and appends them to pairs. Index entries are
-// only stored and returned, and cannot be queried.
-func addIndex(pairs []vclock.Pair, name string, lines []string) ([]vclock.Pair, *web.Error) {
-	field := name[len(metaIndex):]
-	number := strings.HasSuffix(field, "_int")
-	if !number && !strings.HasSuffix(field, "_bin") {
-		return nil, web.BadRequest(web.BadHeader, "Unknown field type for field: '"+field+"'.")
-	}
-	for _, line := range lines {
-		for v := range strings.SplitSeq(line, ",") {
-			v = strings.TrimSpace(v)
-			if number && !isInteger(v) {
-				return nil, web.BadRequest(web.BadHeader, "Could not parse field '"+field+"', value '"+v+"'.")
-			}
-			pairs = append(pairs, vclock.Pair{Name: name, Value: v})
-		}
-	}
-	return pairs, nil
-}
-
-// isInteger reports whether s is a decimal integer. Like Riak, it accepts any number of digits.
-func isInteger(s string) bool {
-	if strings.HasPrefix(s, "-") || strings.HasPrefix(s, "+") {
-		s = s[1:]
-	}
-	return s != "" && strings.Trim(s, "0123456789") == ""
-}

@@ -51,6 +51,9 @@ func (g *Group) putObject(c *web.Context, r *http.Request) *web.Error {
 	if put.Value, e = g.readValue(c, r); e != nil {
 		return e
 	}
+	if e := g.checkDeclaredTerms(o.key, put.Value); e != nil {
+		return e
+	}
 	if outcome == writeSuperseded {
 		if e := checkRequestIDReuse(got.Object, &put); e != nil {
 			return e

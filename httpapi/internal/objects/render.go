@@ -25,6 +25,8 @@ type Renderer struct {
 	realm    string
 	line     bytes.Buffer
 	encoder  *json.Encoder // writes to line
+
+	recentValueBytes int64 // the size of the values that ReadEach has read recently, which is at least 1
 }
 
 // RendererParams lists the query parameters that NewRenderer reads.
@@ -33,7 +35,7 @@ var RendererParams = []string{"resolve", "include_sketch"}
 // NewRenderer returns a Renderer for a bucket, given the raw query of the request. It fails with 400 if one of
 // RendererParams is invalid, and with 503 if the node has no ring.
 func (g *Group) NewRenderer(typ, bucket, query string) (*Renderer, *web.Error) {
-	r := &Renderer{group: g, template: objectRequest{key: ring.Key{Type: typ, Bucket: bucket}}}
+	r := &Renderer{group: g, template: objectRequest{key: ring.Key{Type: typ, Bucket: bucket}}, recentValueBytes: readWindowBytes / 4}
 	o := &r.template
 	var values [2]web.Optional[string]
 	if !web.QueryValues(query, RendererParams, values[:]) {

@@ -165,7 +165,7 @@ func (g *Group) sendValue(c *web.Context, status int, v *view, s *vclock.Sibling
 	h.Set("Vary", "Accept-Encoding")
 	h.Set("Link", linkHeader(v.key.Bucket, s, isLegacy(c)))
 	header := c.Header()
-	for _, p := range s.Meta {
+	for _, p := range shownMetadata(s) {
 		switch {
 		case p.Name == metaCoding:
 			h.Set("Content-Encoding", p.Value)
@@ -243,7 +243,7 @@ func multipartBody(v *view, boundary string, legacy bool) [][]byte {
 		if s.Deleted {
 			b = appendField(b, "X-Riak-Deleted", "true")
 		}
-		for _, p := range s.Meta {
+		for _, p := range shownMetadata(s) {
 			switch p.Name {
 			case metaLink:
 			case metaCoding:

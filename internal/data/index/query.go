@@ -64,6 +64,7 @@ type run struct {
 	bucketPrefix string
 	from         string // all hits below this position have been visited
 	remaining    int    // hits that are still wanted, or -1 for all
+	bufferBytes  int    // the memory for pages, or 0 while the query must use the smallest pages
 
 	// The following fields belong to the current attempt.
 	view    *cluster.View
@@ -87,6 +88,9 @@ func newRun(s *Service, q Query, number uint64, visit func([]Hit) error) *run {
 	r.bucketPrefix = ring.Key{Type: q.Type, Bucket: q.Bucket}.Name()
 	if r.from, _ = terms.Bounds(q.Low, q.High); q.After != "" {
 		r.from = max(r.from, q.After+"\x00")
+	}
+	if q.Reserve == nil {
+		r.bufferBytes = s.cfg.BufferBytes
 	}
 	if q.Limit == 0 {
 		r.remaining = -1
@@ -215,7 +219,7 @@ func (r *run) surveyWithCurrentProperties(ctx context.Context) ([]memberState, e
 // pageBytes returns the size of the pages and objects that are requested from one member. A source holds up to one and a
 // half pages.
 func (r *run) pageBytes() int {
-	return min(maxPageBytes, max(minPageBytes, r.s.cfg.BufferBytes/(2*len(r.sources))))
+	return min(maxPageBytes, max(minPageBytes, r.bufferBytes/(2*len(r.sources))))
 }
 
 // callSources calls call for the given sources in parallel, and returns a *memberError if any call has failed.
@@ -243,6 +247,11 @@ func callSources(ctx context.Context, sources []*source, call func(ctx context.C
 // fetchPages fetches the next page of each source that has few hits left.
 func (r *run) fetchPages(ctx context.Context) error {
 	needy := slices.DeleteFunc(slices.Clone(r.sources), func(src *source) bool { return src.done || 2*len(src.hits) > src.lastPage })
+	if r.bufferBytes == 0 && slices.ContainsFunc(needy, func(src *source) bool { return src.lastPage > 0 }) {
+		if n := min(r.s.cfg.BufferBytes, 2*len(r.sources)*maxPageBytes); r.query.Reserve(n) {
+			r.bufferBytes = n
+		}
+	}
 	return callSources(ctx, needy, func(ctx context.Context, i int) error {
 		src := needy[i]
 		req := pageRequest{

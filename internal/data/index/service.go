@@ -108,6 +108,9 @@ type Query struct {
 	After        string // the Position of the last hit of the previous page, or ""
 	Limit        int    // the maximum number of hits, or 0 for all
 	Values       bool   // whether the hits have their objects
+	// Reserve, if set, makes the query start with small pages. Before each further round of pages, the query asks for the
+	// memory of large pages, until Reserve grants it. The caller releases that memory when the query has ended.
+	Reserve func(bytes int) bool
 }
 
 // Hit is a key with one of its terms.

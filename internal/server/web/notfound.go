@@ -13,6 +13,7 @@ func (c *Context) serveNotFound(r *http.Request) {
 
 // explainNotFound returns the status and message for a canonical path that matches no route. Riak
 // features that Cartwheel lacks get 501, because clients would interpret a 404 as an empty result.
+// A malformed index query gets 400 for the same reason.
 func explainNotFound(path string) (status int, text string) {
 	s := strings.Split(path[1:], "/")
 	if len(s) > 2 && s[0] == "types" {
@@ -26,7 +27,8 @@ func explainNotFound(path string) (status int, text string) {
 	case len(s) < 3 || s[0] != "buckets" && s[0] != "riak":
 		return http.StatusNotFound, "there is no such resource"
 	case s[0] == "buckets" && s[2] == "index":
-		return http.StatusNotImplemented, "indexes_not_supported: index entries are stored with their object, but index queries are not supported"
+		return http.StatusBadRequest, "an index query needs one term or two, as in /buckets/BUCKET/index/FIELD/TERM and .../FIELD/FROM/TO; " +
+			"a term must not be empty, and a slash in a term must be encoded as %2F"
 	case s[0] == "buckets" && (s[2] == "counters" || s[2] == "datatypes"):
 		return http.StatusNotFound, "there is no such resource; data types are at /types/TYPE/buckets/BUCKET/datatypes/KEY, " +
 			"the counters of the default bucket type are at /buckets/BUCKET/counters/KEY, and a slash in a name must be encoded as %2F"

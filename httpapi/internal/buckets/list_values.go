@@ -1,0 +1,60 @@
+package buckets
+
+import (
+	"context"
+
+	"cartwheel/httpapi/internal/objects"
+	"cartwheel/internal/server/web"
+)
+
+// A page with values ends at these limits, unless it is streamed.
+const (
+	MaxObjectsPerPage  = 1000
+	MaxObjectPageBytes = 8 << 20
+)
+
+// setValues parses the parameter values of a list of keys, and returns an error message or "". It must be called after
+// setForm and setLimit.
+func (l *listRequest) setValues(v web.Optional[string]) string {
+	if !v.Set || l.query.Bucket == "" {
+		return ""
+	}
+	var values web.Optional[bool]
+	if problem := web.SetBool(&values, "values", v.Value); problem != "" {
+		return problem
+	}
+	switch l.values = values.Value; {
+	case l.values && l.form == listCount:
+		return "values query parameter cannot be used with keys=count"
+	case l.values && l.form == listWhole && (l.limit == 0 || l.limit > MaxObjectsPerPage):
+		l.limit, l.query.Limit, l.query.Sorted = MaxObjectsPerPage, MaxObjectsPerPage+1, true
+	}
+	return ""
+}
+
+// member returns the name of the JSON member that holds the elements of the list.
+func (l *listRequest) member() string {
+	if l.values {
+		return "objects"
+	}
+	return l.noun
+}
+
+// readObjects reads the objects of keys, and calls visit for each in order. It skips the keys that have been deleted or
+// have expired since they were listed. Each read counts against the caller's rate limit, as a line of a batch does.
+func (l *listRequest) readObjects(ctx context.Context, c *web.Context, keys []string, visit func(key string, result *objects.Result) error) error {
+	return l.renderer.ReadEach(ctx, keys, func(key string, result *objects.Result) error {
+		if c.Charge(1); !result.Exists() {
+			return nil
+		}
+		if l.escaped {
+			result.Key = web.EncodeSegment(key)
+		}
+		return visit(key, result)
+	})
+}
+
+// appendObject appends the JSON object of a result. See objects.Renderer.AppendMembers for spill.
+func (l *listRequest) appendObject(b []byte, result *objects.Result, spill func([]byte) []byte) []byte {
+	return append(l.renderer.AppendMembers(append(b, '{'), result, spill), '}')
+}

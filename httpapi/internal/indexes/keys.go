@@ -1,0 +1,100 @@
+package indexes
+
+import (
+	"context"
+	"errors"
+
+	"cartwheel/httpapi/internal/objects"
+	"cartwheel/internal/data/listing"
+)
+
+const (
+	// A query of $key or $bucket lists at most smallListKeys keys at a time, unless it has reserved largeListBytes, which
+	// is the most that the pages of a sorted list take.
+	smallListKeys  = 1000
+	largeListBytes = 8 << 20
+)
+
+// errEndOfRange stops a list at the first key above the range.
+var errEndOfRange = errors.New("the list has left the range")
+
+// queryKeys runs a query of $key or $bucket as a series of sorted lists.
+func (g *Group) queryKeys(ctx context.Context, q *request, out *response, memory *pageMemory) error {
+	if g.cfg.Lister == nil {
+		return listing.ErrNoRing
+	}
+	list := listing.Query{Type: q.Type, Bucket: q.Bucket, Sorted: true, Limit: smallListKeys}
+	low, high := q.Low.String(), q.High.String()
+	if q.Field == fieldKey {
+		list.Prefix, list.Start = commonPrefix(low, high), low
+	}
+	if q.After != "" {
+		list.Start = max(list.Start, q.After+"\x00")
+	}
+	switch {
+	case q.Field == fieldKey && low == high:
+		list.Limit = 1
+	case q.Limit > 0 && q.Regex == nil:
+		list.Limit = min(list.Limit, q.Limit)
+	}
+	var selected []string
+	for q.Field == fieldBucket || list.Start <= high {
+		listed, last := 0, ""
+		list.N = g.cfg.Properties.Set().Bucket(q.Type, q.Bucket).NVal
+		err := g.cfg.Lister.List(ctx, list, func(keys []string) error {
+			listed, last, selected = listed+len(keys), keys[len(keys)-1], selected[:0]
+			for _, key := range keys {
+				if (q.Field == fieldBucket || key <= high) && (q.Regex == nil || q.Regex.MatchString(key)) {
+					selected = append(selected, key)
+				}
+			}
+			if err := addKeys(ctx, out, selected); err != nil || q.Field == fieldBucket || last < high {
+				return err
+			}
+			return errEndOfRange
+		})
+		if errors.Is(err, errEndOfRange) {
+			return nil
+		}
+		if err != nil || list.Limit == 0 || listed < list.Limit {
+			return err
+		}
+		if list.Start = last + "\x00"; memory.reserve(largeListBytes) {
+			list.Limit = 0
+		}
+	}
+	return nil
+}
+
+// addKeys adds a batch of keys to the response, and reads their objects if the query asks for values. It returns an error
+// if the query must stop.
+func addKeys(ctx context.Context, out *response, keys []string) error {
+	if limit := out.request.Limit; limit > 0 {
+		keys = keys[:min(len(keys), limit-out.hits)]
+	}
+	if out.renderer != nil {
+		if err := out.renderer.ReadEach(ctx, keys, func(key string, result *objects.Result) error {
+			out.addObject("", result)
+			return out.advance(key)
+		}); err != nil {
+			return err
+		}
+		return out.endBatch()
+	}
+	for _, key := range keys {
+		out.addKey("", key)
+		if err := out.advance(key); err != nil {
+			return err
+		}
+	}
+	return out.endBatch()
+}
+
+// commonPrefix returns the longest prefix of both strings, which every string between them has too.
+func commonPrefix(a, b string) string {
+	n := 0
+	for n < min(len(a), len(b)) && a[n] == b[n] {
+		n++
+	}
+	return a[:n]
+}

@@ -1,0 +1,127 @@
+package indexes
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"strconv"
+
+	"cartwheel/httpapi/internal/buckets"
+	"cartwheel/internal/data/index"
+	"cartwheel/internal/server/web"
+)
+
+// maxQueries limits the queries in flight on one node. Further queries fail with 503.
+const maxQueries = 256
+
+// getQuery serves a query. A HEAD request gets only the headers, and reads no index.
+func (g *Group) getQuery(c *web.Context, r *http.Request) *web.Error {
+	q, e := g.parseRequest(c, r)
+	if e != nil {
+		return e
+	}
+	if g.cfg.Service == nil && !q.selectsKeys() {
+		return notSupportedError()
+	}
+	out := newResponse(c, q)
+	if q.Values {
+		if out.renderer, e = g.cfg.Objects.NewRenderer(q.Type, q.Bucket, r.URL.RawQuery); e != nil {
+			return e
+		}
+	}
+	if c.Head {
+		out.setHeaders()
+		c.WriteHeader(http.StatusOK)
+		return nil
+	}
+	defer g.queries.Add(-1)
+	if g.queries.Add(1) > maxQueries {
+		return web.TryLater(web.Overloaded, "this node is already running its maximum of "+strconv.Itoa(maxQueries)+" index queries; try again later\n")
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), q.timeout)
+	defer cancel()
+	memory := pageMemory{group: g}
+	defer memory.release()
+	if q.selectsKeys() {
+		return out.finish(g.queryKeys(ctx, q, out, &memory))
+	}
+	q.Reserve = memory.reserve
+	return out.finish(g.cfg.Service.Query(ctx, q.Query, func(hits []index.Hit) error { return g.addHits(out, hits) }))
+}
+
+// addHits adds a batch of hits to the response. It returns an error if the query must stop.
+func (g *Group) addHits(out *response, hits []index.Hit) error {
+	// A page holds at least one object, so large objects need a reservation of their own while the client reads them.
+	var large int64
+	for i := range hits {
+		if n := hits[i].Object.ValueBytes(); n > web.UncountedBytes {
+			large += n
+		}
+	}
+	if large > 0 {
+		if !g.router.ResponseBudget.Take(large) {
+			return web.OutOfMemory()
+		}
+		defer g.router.ResponseBudget.Give(large)
+	}
+	for i := range hits {
+		hit := &hits[i]
+		if out.renderer == nil {
+			out.addKey(hit.Term, hit.Key)
+		} else {
+			result, err := out.renderer.Render(hit.Key, hit.Object, true)
+			if err != nil {
+				return &web.Error{Status: http.StatusInternalServerError, Text: err.Error() + "\n"}
+			}
+			out.addObject(hit.Term, &result)
+		}
+		if err := out.advance(hit.Position); err != nil {
+			return err
+		}
+	}
+	return out.endBatch()
+}
+
+// pageMemory is the memory that one query has reserved for large pages.
+type pageMemory struct {
+	group *Group
+	bytes int64
+}
+
+// reserve reports whether the query may use n more bytes until it ends.
+func (m *pageMemory) reserve(n int) bool {
+	g, bytes := m.group, int64(n)
+	if g.pageBytes.Add(bytes) > g.cfg.MaxPageBytes || !g.router.ResponseBudget.Take(bytes) {
+		g.pageBytes.Add(-bytes)
+		return false
+	}
+	m.bytes += bytes
+	return true
+}
+
+func (m *pageMemory) release() {
+	if m.bytes > 0 {
+		m.group.pageBytes.Add(-m.bytes)
+		m.group.router.ResponseBudget.Give(m.bytes)
+	}
+}
+
+// queryError converts the error of a query of a field into a response error.
+func queryError(field string, err error) *web.Error {
+	if incomplete, ok := errors.AsType[*index.IncompleteError](err); ok {
+		return web.TryLater(web.Unavailable, incomplete.Error()+"\n")
+	}
+	switch {
+	case errors.Is(err, context.DeadlineExceeded):
+		return &web.Error{Status: http.StatusServiceUnavailable, Text: "request timed out\n"} // Clients match Riak's text.
+	case errors.Is(err, index.ErrNoRing):
+		return web.NotReady()
+	case errors.Is(err, index.ErrClosed):
+		return web.TryLater(web.Unavailable, "the node is shutting down\n")
+	case errors.Is(err, index.ErrUndeclared):
+		return web.BadRequest(web.BadPath, fmt.Sprintf("the bucket does not declare the index %.140q, and only a declaration can provide "+
+			`a _num field; add the index to the bucket property "indexes", as in {"props":{"indexes":{%.140[1]q:"/name/of/member"}}}`, field))
+	}
+	return buckets.ListError(err)
+}

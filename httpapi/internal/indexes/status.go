@@ -1,0 +1,45 @@
+package indexes
+
+import (
+	"math"
+	"net/http"
+
+	"cartwheel/internal/server/web"
+)
+
+// indexState is the JSON form of a declared index.
+type indexState struct {
+	From        any      `json:"from"`
+	State       string   `json:"state"` // "ready" or "building"
+	Done        float64  `json:"done"`  // from 0 to 1
+	Unreachable []string `json:"unreachable,omitempty"`
+	Inherited   bool     `json:"inherited,omitempty"` // the bucket's type declares the index
+}
+
+// getStatus serves the declared indexes of a bucket, with the progress of their builds.
+func (g *Group) getStatus(c *web.Context, r *http.Request) *web.Error {
+	bucket, e := web.PathKey(c)
+	if e == nil {
+		e = g.checkType(r, bucket)
+	}
+	switch {
+	case e != nil:
+		return e
+	case g.cfg.Service == nil:
+		return notSupportedError()
+	}
+	list, err := g.cfg.Service.Status(r.Context(), bucket.Type, bucket.Bucket)
+	if err != nil {
+		return queryError("", err)
+	}
+	states := make(map[string]indexState, len(list))
+	for _, s := range list {
+		state := indexState{From: s.From(), State: "ready", Done: 1, Unreachable: s.Unreachable, Inherited: s.OfType}
+		if !s.Ready {
+			state.State, state.Done = "building", math.Round(1000*s.Done)/1000
+		}
+		states[s.Field] = state
+	}
+	c.JSON(http.StatusOK, map[string]any{"indexes": states})
+	return nil
+}
