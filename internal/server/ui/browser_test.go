@@ -44,6 +44,8 @@ func (n *fakeNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "not now", http.StatusConflict)
 	case r.URL.Path == "/buckets/b/props":
 		_, _ = fmt.Fprintf(w, `{"props": {"allow_mult": true, "n_val": %d}}`, n.nVal)
+	case r.URL.Path == "/buckets/b/index":
+		_, _ = io.WriteString(w, `{"indexes": {}}`)
 	case r.URL.Path == "/buckets/b/keys":
 		_, _ = io.WriteString(w, `{"keys": []}`)
 	case strings.HasPrefix(r.URL.Path, "/buckets/"):

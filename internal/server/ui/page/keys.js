@@ -4,6 +4,7 @@ import { bucketsPath, dataLink, errorMessage, parseJSON, sendRequest } from "./a
 import { BUILT_IN_TYPES, COUNTER_CONTENT_TYPE, typedPath, valueText } from "./datatypes.js";
 import { h, table } from "./dom.js";
 import { escapeInvisible, formatBytes, formatCount, formatDuration } from "./format.js";
+import { indexesView } from "./indexes.js";
 import { KeyCount, Listing, entryName, hasPath } from "./listing.js";
 import { currentProps, keepsSiblings, propsView } from "./props.js";
 import { mergeReplicas } from "./replicas.js";
@@ -131,6 +132,7 @@ export function keysView() {
     h("section", { class: "listing" },
       listing.toolbar(),
       listing.entries?.length > 0 && table("keys", COLUMNS, listing.entries.map((entry) => keyRow(entry, !props || keepsSiblings(props)))),
-      listing.footer("This bucket has no keys. To create one, enter its name in the form above.", keyCount.view("Count all", (keys) => ` of ${formatCount(keys)}`))),
+      listing.footer("This bucket has no keys. To create one, enter its name in the form above.", keyCount.view("Count all", (keys) => ` of ${formatCount(keys)}`)),
+      indexesView(place)),
     properties);
 }

@@ -27,7 +27,7 @@ export function cancelListing() {
 }
 
 /** @type {(encoded: string) => Entry} */
-function entryOf(encoded) {
+export function entryOf(encoded) {
   try { return { encoded, name: decodeURIComponent(encoded) }; } catch { return { encoded, name: null }; }
 }
 
