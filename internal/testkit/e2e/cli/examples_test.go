@@ -61,9 +61,11 @@ func TestPackagesExample(t *testing.T) {
 	d.AwaitReady(t)
 	dir := filepath.Join(t.TempDir(), "examples") // Use a copy, because load.sh writes a file into its own directory.
 	e2e.CopyPrograms(t, filepath.Join(lab.Root, "examples"), dir)
-	e2e.WriteFile(t, filepath.Join(dir, "index"), "Package: bash\nVersion: 5.2\nDescription: a shell\n\nPackage: g++\nVersion: 1\n\nPackage: g++\nVersion: 2\n")
+	e2e.WriteFile(t, filepath.Join(dir, "index"), "Package: bash\nVersion: 5.2\nSection: shells\nDepends: libc6 (>= 2)\nInstalled-Size: 7000\n\n"+
+		"Package: g++\nVersion: 1\nDepends: cpp, musl | libc6:any\n\nPackage: g++\nVersion: 2\nDepends: libc6-dev\nInstalled-Size: 2000000\n")
 	s := e2e.Session{
 		{Commands: "packages/load.sh index\n", WantTexts: []string{"loading 3 records"}},
+		{Commands: "packages/search.sh\n", WantTexts: []string{"Shells (1): bash", "libc6 (2): bash g++_1", "or more (1): g++_2"}},
 		{Commands: "packages/tour.sh\n", WantTexts: []string{"Note: from Anna", "bash has one value again"}},
 		{Commands: "packages/tour.sh g++_2\n", WantTexts: []string{"Package: g++", "g++_2 has one value again"}},
 		{Commands: "! packages/tour.sh none\n", WantTexts: []string{"tour.sh: ", "returned 404, expected 200"}},
