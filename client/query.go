@@ -19,7 +19,8 @@ type IndexQuery struct {
 	// Index is the name of the index, such as "email_bin" or "age_int".
 	Index string
 	// From and To are the lowest and the highest matching term. If To is empty, the query matches only
-	// the term From. A term may contain any bytes, and a number is written in decimal.
+	// the term From. A term may contain any bytes, and a number is written in decimal. From must not
+	// be empty, so use "\x00" to start at the lowest string.
 	From, To string
 	// Regex keeps only the terms that contain a match of this regular expression, in Go's syntax.
 	Regex string
@@ -115,6 +116,8 @@ func (q IndexQuery) newCall(bucket Bucket) (call, error) {
 		return call{}, err
 	case q.Index == "":
 		return call{}, errNoIndex
+	case q.From == "":
+		return call{}, fmt.Errorf("client: the first term of a query must not be empty: %w", ErrBadRequest)
 	case q.Limit < 0:
 		return call{}, fmt.Errorf("client: the limit %d is negative: %w", q.Limit, ErrBadRequest)
 	}

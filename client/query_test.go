@@ -111,7 +111,7 @@ func TestIncompleteQueriesAreErrors(t *testing.T) {
 		`{"keys":[],"continuation":"x"}`: "same continuation",
 	} {
 		c := serve(t, func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, body) })
-		if _, err := collectHits(c.Query(t.Context(), people, client.IndexQuery{Index: "f_bin"})); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := collectHits(c.Query(t.Context(), people, client.IndexQuery{Index: "f_bin", From: "a"})); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v", body, err)
 		}
 		if _, err := collectHits(c.Objects(t.Context(), people, client.ListOptions{})); err == nil || !strings.Contains(err.Error(), "has no values") {
@@ -122,11 +122,11 @@ func TestIncompleteQueriesAreErrors(t *testing.T) {
 		w.Header().Set("Retry-After", "1")
 		http.Error(w, "index f_bin is being built: 40%", http.StatusServiceUnavailable)
 	})
-	_, err := collectHits(c.Query(t.Context(), people, client.IndexQuery{Index: "f_bin"}))
+	_, err := collectHits(c.Query(t.Context(), people, client.IndexQuery{Index: "f_bin", From: "a"}))
 	if e, ok := errors.AsType[*client.QueryError](err); !ok || !e.Building || e.RetryAfter == 0 {
 		t.Errorf("during a build: %v", err)
 	}
-	for _, q := range []client.IndexQuery{{}, {Index: "f_bin", Limit: -1}} {
+	for _, q := range []client.IndexQuery{{From: "a"}, {Index: "f_bin"}, {Index: "f_bin", From: "a", Limit: -1}} {
 		if _, err := collectHits(c.Query(t.Context(), people, q)); !errors.Is(err, client.ErrBadRequest) {
 			t.Errorf("%+v: %v", q, err)
 		}
