@@ -105,6 +105,13 @@
 // registers.exempt records (history_linearizable.go). In the end, every key must be served again. A
 // key is not reaped for minutes after a write, so the simulation makes all wall clocks leap forward.
 //
+// # Secondary indexes
+//
+// The values have terms in index headers and in their JSON (index_terms.go). One client queries them,
+// and declares and drops an index (client_index.go). A successful query must return the terms that a
+// write quorum had acknowledged before it began, and no term that such a write had removed
+// (check_index.go). After convergence, every node's result must equal a filter over quorum reads.
+//
 // # Reaping histories
 //
 // Every second history reaps with almost no delay, and gives some values a TTL (reaping.go). A
