@@ -69,6 +69,7 @@ type replicaID struct {
 // A verification records what sessions have proved about another member's replica.
 type verification struct {
 	at          time.Time // when the replicas were last found or made equal; zero if never
+	startedAt   time.Time // when the session that proved this started
 	equalSeq    uint64    // startSeq of the session that proved this
 	receivedSeq uint64    // startSeq of the last session that received all of the member's objects
 }

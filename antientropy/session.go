@@ -64,6 +64,7 @@ type session struct {
 	peer               string
 	ringVersion        uint64
 	startSeq           uint64 // Manager.mu.seq when the session started
+	startedAt          time.Time
 	comparisons        []*comparison
 	toRescan           []uint16 // partitions with a repeated false mismatch; guarded by Manager.mu
 	peerRefusesObjects atomic.Bool
@@ -117,7 +118,7 @@ func (m *Manager) runSession(ctx context.Context, member string, only []uint16) 
 	m.mu.seq++
 	// The session can clear only the dirty and recovering marks from before this moment. A later
 	// mark may concern a partition that it has already compared.
-	s.startSeq = m.mu.seq
+	s.startSeq, s.startedAt = m.mu.seq, time.Now()
 	m.mu.Unlock()
 	start := time.Now()
 	// The counters include concurrent sessions, so the logged numbers may be too high.
@@ -166,7 +167,7 @@ func (m *Manager) recordResults(s *session) (unverified int) {
 		if r < resultEqual {
 			unverified++
 		} else {
-			v.at, v.equalSeq = now, s.startSeq
+			v.at, v.startedAt, v.equalSeq = now, s.startedAt, s.startSeq
 			if mark, ok := m.mu.dirty[key]; ok && mark.seq < s.startSeq {
 				delete(m.mu.dirty, key)
 			}

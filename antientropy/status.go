@@ -59,6 +59,22 @@ func (m *Manager) Status() Status {
 	return s
 }
 
+// ComparedSince returns the latest time since which every owned partition has been found or made equal with each other
+// owner, in sessions that started at or after that time. It returns the zero time if some pair has never been.
+func (m *Manager) ComparedSince() time.Time {
+	p, since := m.currentPlacement(), time.Now()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, partition := range p.ownedPartitions() {
+		for _, member := range p.otherOwners(partition) {
+			if at := m.mu.verified[replicaID{member, partition}].startedAt; at.Before(since) {
+				since = at
+			}
+		}
+	}
+	return since
+}
+
 // countRecovering returns the number of owned partitions that are recovering.
 func (m *Manager) countRecovering(p *placement) (n int) {
 	for _, partition := range p.ownedPartitions() {

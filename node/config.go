@@ -83,6 +83,8 @@ type Config struct {
 	// ReapAfter is the minimum time for which the record of a deleted or expired key is kept. It
 	// defaults to 5 minutes. A negative value disables reaping.
 	ReapAfter time.Duration
+	// ChangesSpace limits the total size of the node's change logs, in bytes. The default is 1 GiB.
+	ChangesSpace int64
 	// Insecure allows listening on addresses other than loopback without authentication.
 	Insecure bool
 	// Version is the version of the program. It defaults to "dev".

@@ -42,6 +42,7 @@ func (n *Node) installFeatures() error {
 	n.install(n.replicaStates)
 	n.install(n.backups)
 	n.install(n.indexes)
+	n.install(n.feed)
 	n.install(n.tls)
 	return nil
 }

@@ -100,6 +100,7 @@ func (n *Node) runHousekeeping(context.Context) {
 // coordinator and the listings. Client requests get shutdownTimeout to finish. Those that are still
 // waiting for replicas then fail with an error that says that the node is stopping.
 func (n *Node) stopServing() error {
+	n.feed.Stop() // A watcher would never finish by itself.
 	err := n.shutdownHTTP(shutdownTimeout)
 	if g := n.gossip.Load(); g != nil {
 		if err := g.Leave(time.Second); err != nil {
@@ -154,6 +155,9 @@ func (n *Node) closeComponents() error {
 	if n.coordinator != nil {
 		n.coordinator.Close()
 		n.linearizable.Close()
+	}
+	if n.feed != nil {
+		n.feed.Close()
 	}
 	if n.lists != nil {
 		n.lists.Close()

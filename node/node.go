@@ -19,6 +19,7 @@ import (
 	"cartwheel/internal/cluster/transport"
 	"cartwheel/internal/data/cas"
 	"cartwheel/internal/data/catchup"
+	"cartwheel/internal/data/feed"
 	"cartwheel/internal/data/index"
 	"cartwheel/internal/data/listing"
 	"cartwheel/internal/data/props"
@@ -52,6 +53,7 @@ type Node struct {
 	replicaStore *replicaStore // the store as repair and backups use it
 	props        *props.Store  // bucket properties
 	losses       *dataloss.Tracker
+	storeWasLost bool // the store had lost writes when this process started
 
 	// Security (tls.go, auth.go, reload.go).
 	tls      *tlsmanager.Manager
@@ -104,6 +106,7 @@ type Node struct {
 	lists         *listService
 	replicaStates *listing.StateService
 	backups       *backupService
+	feed          *feed.Service
 	indexes       *index.Service
 
 	// Monitoring (monitor.go, metrics.go, tracing.go).
@@ -147,7 +150,7 @@ func New(cfg Config) (*Node, error) {
 	return n, nil
 }
 
-// openServices creates the services for bucket properties, listings, backups and indexes.
+// openServices creates the services for bucket properties, listings, backups, indexes and change feeds.
 func (n *Node) openServices() error {
 	n.propSync = &propsync.Service{
 		Props: n.props, Gate: n.catchUpGate, Objects: n.store, View: n.clusterView, Gossip: n.gossip.Load, Call: n.peers.Call,
@@ -157,6 +160,7 @@ func (n *Node) openServices() error {
 	n.lists = n.newListService()
 	n.backups = n.newBackupService()
 	n.indexes = n.newIndexService()
+	n.feed = n.newFeedService()
 	return nil
 }
 

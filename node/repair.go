@@ -96,7 +96,7 @@ func (n *Node) openRepair() error {
 		View: n.clusterView, Store: n.replicaStore, Pause: r.throttle.ChargeReceived, MaxBytes: n.cfg.memoryBudgets().Transfers,
 	})
 	c := n.cfg.Handoff
-	c.View, c.N, c.Store, c.Sender, c.Merge = n.clusterView, n.props.NVal, hintStore{n.store, &r.drops}, r.sender, r.recovery.WrapHintMerge(n.replicaStore.Merge)
+	c.View, c.N, c.Store, c.Sender, c.Merge = n.clusterView, n.props.NVal, hintStore{n.store, &r.drops}, hintSender{n}, r.recovery.WrapHintMerge(n.replicaStore.mergeHint)
 	c.Missed, c.Grace, c.Logger = r.antiEntropy.MarkDirty, &r.grace, n.log
 	r.handoff = hintedhandoff.New(c)
 	n.openCleanup()

@@ -25,6 +25,7 @@ func (n *Node) registerEndpoints() error {
 	gossip.Register(s, n.gossip.Load, n.documentBeforeGossip)
 	n.replicaServer.Register(s, n.tracer, &r.grace, r.throttle.RecordLatency)
 	r.receiver.Register(s, cluster.KindTransfer)
+	r.receiver.RegisterWith(s, cluster.KindHintTransfer, n.replicaStore.mergeHint)
 	n.backups.unthrottledReceiver.Register(s, cluster.KindRestoreTransfer)
 	return nil
 }

@@ -109,6 +109,7 @@ func (n *Node) openAndCheckStore(cfg storage.Config) (err error) {
 		return err
 	}
 	if cause != "" {
+		n.storeWasLost = true
 		n.store.ResetDerived()
 		n.losses.ReportStore(cause, n.storeIncidentName())
 	}

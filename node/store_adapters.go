@@ -15,6 +15,8 @@ import (
 type replicaStore struct {
 	store  *storage.Store
 	repair *repair
+	// isCopy reports whether a merge only fills a new replica, and so stays out of the change log. It is set by openServices.
+	isCopy func(partition uint16, name string) bool
 }
 
 // readOnlyErr returns why the store is in read-only mode, or nil if it accepts writes.
@@ -31,11 +33,20 @@ func (c *replicaStore) Get(partition uint16, name string) (vclock.Object, error)
 // response, so a power failure must not lose this one. If o has expired so long ago that the reaper
 // would drop it, Merge only syncs.
 func (c *replicaStore) Merge(partition uint16, name string, o vclock.Object, done func(error)) {
+	c.merge(partition, name, o, c.isCopy(partition, name), done)
+}
+
+// mergeHint is like Merge for a hint, which the change log must always have.
+func (c *replicaStore) mergeHint(partition uint16, name string, o vclock.Object, done func(error)) {
+	c.merge(partition, name, o, false, done)
+}
+
+func (c *replicaStore) merge(partition uint16, name string, o vclock.Object, unlogged bool, done func(error)) {
 	if c.repair.reaper.CanDropByTTL(name, o) {
 		o = vclock.Object{} // The reaper would drop this object again, so only sync.
 	}
 	c.store.Merge(storage.Merge{
-		Key: storage.Key{Partition: partition, Name: name}, Object: o, Sync: true, Cold: true, Done: done,
+		Key: storage.Key{Partition: partition, Name: name}, Object: o, Sync: true, Cold: true, Unlogged: unlogged, Done: done,
 		Recovery: c.isLowOnSpace() && c.repair.antiEntropy.Awaits(partition),
 	})
 }

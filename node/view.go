@@ -33,10 +33,11 @@ func (n *Node) onMembersChanged() {
 	n.updateView()
 }
 
-// onPropsChanged updates the indexes after a change of the bucket properties, and also the view if
+// onPropsChanged updates the indexes and change logs after a change of the bucket properties, and also the view if
 // the first view exists.
 func (n *Node) onPropsChanged() {
 	n.indexes.PropertiesChanged()
+	n.feed.PropertiesChanged()
 	// Take the lock to wait for a first view that is being built, because that view may have the
 	// old properties.
 	n.viewMu.Lock()
@@ -57,6 +58,7 @@ func (n *Node) updateView() {
 	oldProps, set := n.viewProps, n.props.Set()
 	installed, g := n.ringState.Load(), n.gossip.Load()
 	if v := n.view.Load(); v == nil || v.Ring != installed.current {
+		defer n.feed.RingChanged()
 		g.SetRoster(withoutForceRemoved(installed.current.Members()))
 	}
 	// Requests in flight keep the view that they started with.

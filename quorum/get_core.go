@@ -161,6 +161,7 @@ func (g *getCore) finishStep(calls []getCall, s getStep) ([]getCall, getStep) {
 			s.result.Object, s.result.Did = g.object, g.applied || slices.ContainsFunc(g.replicas, readReplica.confirmsWrite)
 		}
 		s.mismatch = g.mismatch || slices.ContainsFunc(g.replicas, func(c readReplica) bool { return c.state != stateFailed && g.needsRepair(&c) })
+		s.result.Unanimous = s.err == nil && !s.mismatch
 	}
 	if g.responded {
 		if len(calls) == 0 { // otherwise a repair among the calls may need the object

@@ -72,9 +72,11 @@ type GetResult struct {
 	Object vclock.Object // the merge of the replicas' objects; shared and read-only
 	// Did reports whether the write in GetRequest.RequestID has been applied to Object. That is the
 	// case if a merged replica has the write's value or remembers that the value was replaced.
-	Did     bool
-	Session SessionStatus
-	Receipt Receipt
+	Did bool
+	// Unanimous reports whether all replicas that replied had exactly this Object.
+	Unanimous bool
+	Session   SessionStatus
+	Receipt   Receipt
 }
 
 // PutRequest is the argument of [Coordinator.Put]. It writes a value, or a tombstone if Deleted is

@@ -21,6 +21,15 @@ func (s *Service) Settle(ctx context.Context, key ring.Key, timeout time.Duratio
 	if err := s.learnPromises(ctx, key, deadline); err != nil {
 		return err
 	}
+	return s.Decide(ctx, key, time.Until(deadline))
+}
+
+// Decide runs a round with a majority for a key that this node owns, even if a read would need none. Afterwards, the
+// proposal that this node had accepted before has either been chosen, or never will be.
+func (s *Service) Decide(ctx context.Context, key ring.Key, timeout time.Duration) error {
+	deadline := time.Now().Add(timeout)
+	ctx, cancel := context.WithDeadline(ctx, deadline)
+	defer cancel()
 	done := make(chan *UnavailableError, 1)
 	s.enqueue(key, &pending{
 		Request: register.Request{Kind: register.Get}, needsPrepare: true, deadline: deadline,

@@ -75,6 +75,13 @@ const (
 // Serve does not block, so it may run on the goroutine that reads a connection. Decoding a batch
 // takes 0.2 ms.
 func (r *Receiver) Serve(payload []byte, reply func([]byte, error)) {
+	r.serve(payload, r.cfg.Store.Merge, reply)
+}
+
+// MergeFunc has the signature of [Store].Merge.
+type MergeFunc = func(partition uint16, name string, o vclock.Object, done func(error))
+
+func (r *Receiver) serve(payload []byte, merge MergeFunc, reply func([]byte, error)) {
 	if pause := r.admitBatch(len(payload)); pause > 0 {
 		r.stats.busy.Add(1)
 		reply(response{status: batchBusy, pause: pause, text: "too many transfers are in progress"}.encode(), nil)
@@ -105,7 +112,7 @@ func (r *Receiver) Serve(payload []byte, reply func([]byte, error)) {
 				it.Partition, it.N, version))
 			continue
 		}
-		r.cfg.Store.Merge(it.Partition, it.Name, it.Object, func(err error) {
+		merge(it.Partition, it.Name, it.Object, func(err error) {
 			if err != nil {
 				b.finishItem(i, itemFailed, err)
 				return

@@ -73,11 +73,16 @@ const maxBusyAttempts = 8
 // call's, ctx's, [ErrBusy], [ErrRing] or [ErrMalformed]), the failed batch and all later ones are
 // unacknowledged, although the member may have stored the failed batch.
 func (s *Sender) Send(ctx context.Context, member string, items []cluster.Item) (acked []bool, err error) {
+	return s.SendAs(ctx, member, items, func() cluster.Kind { return cluster.KindTransfer })
+}
+
+// SendAs is like Send, but calls kind for the message kind of each batch, after it has chosen the batch's ring version.
+func (s *Sender) SendAs(ctx context.Context, member string, items []cluster.Item, kind func() cluster.Kind) (acked []bool, err error) {
 	acked = make([]bool, len(items))
 	var partial *cluster.RefusedError
 	for from := 0; from < len(items); {
 		n, size := nextBatch(items[from:])
-		resp, err := s.sendBatch(ctx, member, items[from:from+n], size)
+		resp, err := s.sendBatch(ctx, member, items[from:from+n], size, kind)
 		if err != nil {
 			return acked, fmt.Errorf("send %d objects to member %s: %w", n, member, err)
 		}
@@ -124,7 +129,7 @@ func (resp response) recordAcks(acked []bool, member string, partial *cluster.Re
 // sendBatch waits for the throttle and for the member's pause, and sends one batch, whose encoded
 // size is at most size. It records the next pause that the member requests, and retries while the
 // member is busy, up to maxBusyAttempts.
-func (s *Sender) sendBatch(ctx context.Context, member string, items []cluster.Item, size int) (response, error) {
+func (s *Sender) sendBatch(ctx context.Context, member string, items []cluster.Item, size int, kind func() cluster.Kind) (response, error) {
 	if err := s.cfg.Wait(ctx, throttleCost(len(items), size)); err != nil {
 		return response{}, err
 	}
@@ -135,7 +140,7 @@ func (s *Sender) sendBatch(ctx context.Context, member string, items []cluster.I
 		if err := s.awaitPause(ctx, member); err != nil {
 			return response{}, err
 		}
-		resp, err := s.callMember(ctx, member, payload, len(items))
+		resp, err := s.callMember(ctx, member, kind(), payload, len(items))
 		if err != nil {
 			s.stats.failed.Add(1)
 			return response{}, err
@@ -178,10 +183,10 @@ func (s *Sender) Drained(version uint64) bool { return s.inFlight.Drained(versio
 
 // callMember makes one attempt to send an encoded batch of the given number of items, and decodes
 // the response.
-func (s *Sender) callMember(ctx context.Context, member string, payload []byte, items int) (response, error) {
+func (s *Sender) callMember(ctx context.Context, member string, kind cluster.Kind, payload []byte, items int) (response, error) {
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.Timeout+time.Duration(len(payload)>>20)*time.Second)
 	defer cancel()
-	b, err := s.cfg.Call(ctx, member, cluster.KindTransfer, payload)
+	b, err := s.cfg.Call(ctx, member, kind, payload)
 	if err != nil {
 		return response{}, err
 	}

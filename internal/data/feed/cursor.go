@@ -1,0 +1,184 @@
+package feed
+
+import (
+	"cmp"
+	"encoding/base64"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"hash/fnv"
+	"math"
+	"slices"
+
+	"cartwheel/internal/base/wire"
+)
+
+// memberID is a short form of a member's UUID. Its 42 bits take six bytes in a cursor.
+type memberID uint64
+
+const maxMemberID = 1<<42 - 1
+
+func idOf(uuid string) memberID {
+	h := fnv.New64a()
+	h.Write([]byte(uuid)) // This never fails.
+	return memberID(h.Sum64() >> 22)
+}
+
+// logID is a short form of storage.ChangeLog.ID. It is 0 for a member whose log has not been seen yet.
+type logID uint32
+
+// position is a reader's place in one member's log.
+type position struct {
+	member   memberID
+	log      logID
+	sequence uint64 // every entry up to this one has been sent or skipped
+	// unknown says that the member did not respond when the cursor was created. The reader starts at the end of its log.
+	unknown bool
+	closed  bool // the member no longer stores keys, so its log is not read any more
+	lost    bool // the log has lost entries, and that loss has not been forgotten yet
+	// mark depends on cursor.phase. It is a time on the member's clock in microseconds, or a sequence number.
+	mark uint64
+}
+
+// cursor is everything that a reader needs in order to continue, on any node.
+type cursor struct {
+	ringVersion uint64     // the ring whose members the positions belong to
+	removed     int        // the number of former members in that ring
+	positions   []position // sorted by member
+	lostMembers int        // lost logs of members that have no position any more
+	phase       phase
+
+	// While listing is set, the reader sends the existing keys. It has sent those up to lastKey, and has not read any log yet.
+	listing bool
+	lastKey string
+}
+
+func (c *cursor) clone() *cursor {
+	copied := *c
+	copied.positions = slices.Clone(c.positions)
+	return &copied
+}
+
+// find returns the position of a member, or nil.
+func (c *cursor) find(member memberID) *position {
+	i, ok := slices.BinarySearchFunc(c.positions, member, func(p position, m memberID) int { return cmp.Compare(p.member, m) })
+	if !ok {
+		return nil
+	}
+	return &c.positions[i]
+}
+
+// isComparable reports whether two cursors refer to the same logs, and have lost the same ones.
+func (c *cursor) isComparable(o *cursor) bool {
+	return !c.listing && !o.listing && c.removed == o.removed && c.lostMembers == o.lostMembers &&
+		slices.EqualFunc(c.positions, o.positions, func(a, b position) bool {
+			return a.member == b.member && a.log == b.log && a.unknown == b.unknown && a.lost == b.lost
+		})
+}
+
+// covers reports whether a client that has reached c misses nothing if it continues at o.
+func (c *cursor) covers(o *cursor) bool {
+	return c.isComparable(o) && slices.EqualFunc(c.positions, o.positions, func(a, b position) bool {
+		return a.sequence >= b.sequence && (a.closed || !b.closed)
+	})
+}
+
+// isAheadOf reports whether c is more than lead sequence numbers ahead of o in the log of any member that is not ignored.
+// The cursors must be comparable.
+func (c *cursor) isAheadOf(o *cursor, lead uint64, ignored []memberID) bool {
+	for i, p := range c.positions {
+		if p.sequence > o.positions[i].sequence+lead && !slices.Contains(ignored, p.member) {
+			return true
+		}
+	}
+	return false
+}
+
+// A client's cursor is, in URL-safe base64:
+//
+//	format | ring version | removed | lost members | phase | listing | last key | count | position* | checksum
+//	position = member | log (4 bytes) | sequence | flags | mark, unless the phase is phaseNone
+//
+// The checksum also covers the cluster, the bucket and the prefix.
+const cursorFormat = 1
+
+const (
+	flagUnknown = 1 << iota
+	flagClosed
+	flagLost
+)
+
+// ErrBadCursor is wrapped by the error for a cursor that this feed has not issued.
+var ErrBadCursor = errors.New("the cursor is invalid")
+
+var cursorCoding = base64.RawURLEncoding.Strict()
+
+// appendBody appends the encoding of the cursor without its checksum.
+func (c *cursor) appendBody(b []byte) []byte {
+	b = wire.AppendUint(wire.AppendUint(wire.AppendUint(append(b, cursorFormat), c.ringVersion), c.removed), c.lostMembers)
+	b = wire.AppendBytes(wire.AppendBool(append(b, byte(c.phase)), c.listing), c.lastKey)
+	b = wire.AppendUint(b, len(c.positions))
+	for _, p := range c.positions {
+		b = wire.AppendUint(binary.BigEndian.AppendUint32(wire.AppendUint(b, p.member), uint32(p.log)), p.sequence)
+		var flags byte
+		for i, isSet := range [...]bool{p.unknown, p.closed, p.lost} {
+			if isSet {
+				flags |= 1 << i
+			}
+		}
+		if b = append(b, flags); c.phase != phaseNone {
+			b = wire.AppendUint(b, p.mark)
+		}
+	}
+	return b
+}
+
+// cursorBinding is the start of the checksum of one feed's cursors.
+type cursorBinding uint32
+
+func bindCursors(cluster, typ, bucket, prefix string) cursorBinding {
+	var b []byte
+	for _, s := range []string{cluster, typ, bucket, prefix} {
+		b = wire.AppendBytes(b, s)
+	}
+	return cursorBinding(crc32.ChecksumIEEE(b))
+}
+
+func (bind cursorBinding) checksum(body []byte) uint32 {
+	return crc32.Update(uint32(bind), crc32.IEEETable, body)
+}
+
+func (bind cursorBinding) encode(c *cursor) string {
+	b := c.appendBody(make([]byte, 0, 128))
+	return cursorCoding.EncodeToString(binary.BigEndian.AppendUint32(b, bind.checksum(b)))
+}
+
+func (bind cursorBinding) decode(text string) (*cursor, error) {
+	b, err := cursorCoding.DecodeString(text)
+	end := len(b) - 4
+	if err != nil || end < 1 || binary.BigEndian.Uint32(b[end:]) != bind.checksum(b[:end]) {
+		return nil, fmt.Errorf("%w: it is damaged, or belongs to another cluster, bucket or prefix", ErrBadCursor)
+	}
+	r := wire.Read(b[:end], ErrBadCursor)
+	if r.Uint(math.MaxUint8) != cursorFormat {
+		r.Fail("it comes from a newer version")
+	}
+	c := &cursor{
+		ringVersion: r.Uint(math.MaxUint64), removed: int(r.Uint(math.MaxInt32)), lostMembers: int(r.Uint(math.MaxUint16)),
+		phase: phase(r.Uint(uint64(phaseReading))), listing: r.Bool(), lastKey: r.Text(), positions: make([]position, r.Count(7)),
+	}
+	for i := range c.positions {
+		p := &c.positions[i]
+		p.member, p.log, p.sequence = memberID(r.Uint(maxMemberID)), logID(r.Uint32()), r.Uint(math.MaxInt64)
+		flags := r.Uint(flagUnknown | flagClosed | flagLost)
+		p.unknown, p.closed, p.lost = flags&flagUnknown != 0, flags&flagClosed != 0, flags&flagLost != 0
+		if c.phase != phaseNone {
+			p.mark = r.Uint(math.MaxInt64)
+		}
+		if i > 0 && p.member <= c.positions[i-1].member {
+			r.Fail("its members are out of order")
+		}
+	}
+	return c, r.End()
+}

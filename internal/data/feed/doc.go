@@ -1,0 +1,51 @@
+// Package feed lets clients follow the changes of a bucket from any node, and resume after any failure without silently
+// missing a change.
+//
+// # Logs and events
+//
+// Each member logs which of its records have changed, whatever the cause (see storage/changelog.go). A reader follows the
+// logs of all members, so nothing has to fail over when a member goes down, and a cursor has one position for each member.
+// A log entry only names a key. The event is a quorum read of that key:
+//
+//  1. Hold a key until a majority has logged the same version, for 10 ms at most. This only avoids duplicates.
+//  2. Read the key from a majority of its owners. If the result is not the logged version, merge in the replica of the
+//     member that has logged it, because the majority may not have that write yet.
+//  3. Send the event. If a majority had exactly this version, skip the further entries with that version.
+//  4. Move a member's position past an entry only when the entry has been sent or skipped.
+//
+// A linearizable key is read with a linearizable read, and nothing is merged. If that read does not include the logged
+// proposal, the member runs a round that decides the proposal's fate, and the key is read again.
+//
+// # Lost logs
+//
+// A log is lost if it was replaced or trimmed before the reader had read it, or if its member was removed. The reader goes
+// on, because a majority has logged every acknowledged write. The cursor counts the loss, and if more than a minority of
+// one key's owners could be affected, the feed ends with a [GoneError]. Losses are forgotten once anti-entropy has
+// compared all replicas, and the reader has then read every log to its end: a write that only a lost log had is in
+// another log by then.
+//
+// # Watchers and streams
+//
+// A stream is a reader with a bounded buffer of the groups of events that it has produced. It reads only as fast as its
+// fastest watcher. A watcher that falls out of the buffer starts a stream of its own at its last cursor. A stream that has
+// reached another stream's position hands its watchers over, so the watchers of a bucket on one node normally share one
+// stream, and each event is read and encoded once.
+//
+// # Guarantees
+//
+// Every write or delete that began after the cursor, and that the cluster keeps, is in an event, itself or in a later
+// version. Otherwise the feed ends with a GoneError. Once the owners agree, the last event of a key shows its final
+// version. Events can be repeated, the changes of a busy key are coalesced, and there is no order among keys.
+//
+// # Where to read
+//
+//	cursor.go, losses.go   positions, and the rules for lost logs (pure)
+//	backlog.go             the entries that a reader has fetched, and steps 1, 3 and 4 (pure)
+//	events.go              step 2
+//	reader.go              the goroutine that fetches entries and produces groups of events
+//	stream.go              the buffer, and how streams merge
+//	watcher.go             one client
+//	service.go             the API
+//	logs.go                which logs the store writes, and their trimming
+//	serve.go, wire.go      the member's side, and the messages
+package feed

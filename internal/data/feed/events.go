@@ -1,0 +1,232 @@
+package feed
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"cartwheel/internal/cluster"
+	"cartwheel/internal/cluster/rpc"
+	"cartwheel/internal/data/cas"
+	"cartwheel/internal/data/props"
+	"cartwheel/internal/data/register"
+	"cartwheel/quorum"
+	"cartwheel/ring"
+	"cartwheel/storage"
+	"cartwheel/vclock"
+)
+
+// Event is the state of a key after a change. It is shared between watchers, and must not be modified.
+type Event struct {
+	Key string
+	// Object is missing if the key's record has been reaped, or if a linearizable key has no value. Any other linearizable
+	// key has the form that register.ValueOf reads.
+	Object vclock.Object
+
+	size      int // the result of bytes, which is set when the event is published
+	encodings [EncodingVariants]struct {
+		once  sync.Once
+		bytes []byte
+	}
+}
+
+// EncodingVariants is the number of encodings that an event can cache.
+const EncodingVariants = 4
+
+// Encoded returns the result of encode, which it calls only once for each variant, however many watchers get the event.
+// The result must not be modified.
+func (e *Event) Encoded(variant int, encode func() []byte) []byte {
+	cached := &e.encodings[variant]
+	cached.once.Do(func() { cached.bytes = encode() })
+	return cached.bytes
+}
+
+// bytes estimates the memory of the event with one encoding.
+func (e *Event) bytes() int { return 512 + 2*(len(e.Key)+e.Object.Size()) }
+
+const (
+	// readTimeout limits the read of a key, and the request for a member's replicas.
+	readTimeout = 2 * time.Second
+	// A group reads this many keys at once, depending on whether the previous group had a large object.
+	smallReads, largeReads = 64, 4
+	largeEventBytes        = 128 << 10
+)
+
+// keyReader produces the events of one group.
+type keyReader struct {
+	s           *Service
+	view        *cluster.View
+	scope       props.Scope
+	bucket      props.Properties
+	concurrency int
+	maxBytes    int          // no further read is started beyond this size of the events
+	bytes       atomic.Int64 // the size of the events so far
+}
+
+// readKeys reads the keys of the changes in order, and sets their outcomes. It leaves the last ones unread if the group has
+// become too large, or if a read has timed out, because the next ones would probably take as long.
+func (k *keyReader) readKeys(ctx context.Context, changes []*change) {
+	var next atomic.Int64
+	stopAt := time.Now().Add(readTimeout / 2)
+	work := func() {
+		for i := int(next.Add(1)) - 1; i < len(changes); i = int(next.Add(1)) - 1 {
+			c := changes[i]
+			if c.outcome = k.readKey(ctx, c); c.event != nil {
+				k.bytes.Add(int64(c.event.bytes()))
+			}
+			if k.bytes.Load() >= int64(k.maxBytes) || time.Now().After(stopAt) {
+				return
+			}
+		}
+	}
+	var readers sync.WaitGroup
+	for range min(k.concurrency, len(changes)) - 1 {
+		readers.Go(work)
+	}
+	work()
+	readers.Wait()
+}
+
+func (k *keyReader) majority() int { return k.view.Ring.EffectiveN(k.bucket.NVal)/2 + 1 }
+
+// readKey reads one key from a majority of its owners, whatever the bucket's quorums are.
+func (k *keyReader) readKey(ctx context.Context, c *change) outcome {
+	key := ring.Key{Type: k.scope.Type, Bucket: k.scope.Bucket, Key: c.key}
+	if k.bucket.Consistent {
+		return k.readLinearizable(ctx, key, c)
+	}
+	got, err := k.s.cfg.Get(ctx, quorum.GetRequest{Key: key, Options: quorum.Options{
+		N: k.bucket.NVal, R: quorum.LevelQuorum, PR: quorum.LevelQuorum, NotFoundOK: true,
+		Lossy: k.bucket.Lossy(), DataType: k.bucket.DataType, Timeout: readTimeout,
+	}})
+	if err != nil {
+		return outcome{err: err}
+	}
+	version := storage.LoggedVersion(got.Object)
+	return outcome{event: &Event{Key: c.key, Object: got.Object}, version: version, isAgreed: got.Unanimous || k.isLoggedByOwners(key, c, version)}
+}
+
+// isLoggedByOwners reports whether a majority of the key's owners has logged a version.
+func (k *keyReader) isLoggedByOwners(key ring.Key, c *change, version uint64) bool {
+	r := k.view.Ring
+	if r.Also() != nil {
+		return false
+	}
+	owners := r.Owners(r.Partition(key.Name()), k.bucket.NVal)
+	return c.countLogged(version, func(member memberID) bool {
+		return slices.ContainsFunc(owners, func(m int) bool { return idOf(k.view.UUID(m)) == member })
+	}) >= k.majority()
+}
+
+// unknownDeletion is the version of a linearizable key that has no value, if no log tells which delete has caused that.
+const unknownDeletion = storage.DeletedRegister
+
+func (k *keyReader) readLinearizable(ctx context.Context, key ring.Key, c *change) outcome {
+	got, err := k.s.cfg.GetLinearizable(ctx, cas.Request{Key: key, Kind: register.Get, Timeout: readTimeout})
+	if err != nil {
+		return outcome{err: err}
+	}
+	if got.Value != nil {
+		state := register.State{Ballot: register.Ballot(got.Version), Version: got.Version, Value: got.Value}
+		return outcome{event: &Event{Key: c.key, Object: state.Object()}, version: got.Version, isAgreed: true}
+	}
+	// A read does not return the version of a delete. If a majority has logged a delete, the read has included it.
+	for _, l := range c.logged {
+		if l.version&storage.DeletedRegister != 0 && k.isLoggedByOwners(key, c, l.version) {
+			return outcome{event: &Event{Key: c.key}, version: l.version, isAgreed: true}
+		}
+	}
+	return outcome{event: &Event{Key: c.key}, version: unknownDeletion}
+}
+
+// includes reports whether the read that has returned version got is known to include a logged version.
+func (k *keyReader) includes(got, logged uint64) bool {
+	if k.bucket.Consistent && (got|logged)&storage.DeletedRegister == 0 && logged != 0 {
+		return logged <= got
+	}
+	return logged == got
+}
+
+// question asks a member about its last entry for a key.
+type question struct {
+	change *change
+	logged *loggedVersion
+}
+
+// readChanges produces the events for changes from the logs, and marks the logged versions that the events include. uuids
+// holds the UUIDs of the members that can be asked. It returns the errors of the members that have failed.
+func (k *keyReader) readChanges(ctx context.Context, changes []*change, uuids map[memberID]string) (failed map[memberID]error) {
+	// A tombstone must not be reaped between the read of a value that it replaces and the read of the tombstone.
+	defer k.s.cfg.Grace.Hold().Release()
+	k.readKeys(ctx, changes)
+	questions := map[string][]question{} // by UUID
+	var members []string
+	for _, c := range changes {
+		for i := 0; c.event != nil && i < len(c.logged); i++ {
+			l := &c.logged[i]
+			if l.isIncluded = k.includes(c.version, l.version); l.isIncluded {
+				continue
+			}
+			uuid := uuids[l.member]
+			if questions[uuid] == nil {
+				members = append(members, uuid)
+			}
+			questions[uuid] = append(questions[uuid], question{c, l})
+		}
+	}
+	if len(members) == 0 {
+		return nil
+	}
+	results := rpc.FanOut(ctx, members, 2*readTimeout, func(ctx context.Context, member string) ([]replicaState, error) {
+		return k.askMember(ctx, member, questions[member])
+	})
+	replicas, again := map[*change]vclock.Object{}, []*change(nil)
+	failed = map[memberID]error{}
+	for _, result := range results {
+		if result.Err != nil {
+			failed[idOf(result.Node)] = result.Err
+		}
+		for i, state := range result.Response {
+			q := questions[result.Node][i]
+			if q.logged.isIncluded = state.status != replicaUndecided; state.status == replicaDiffers {
+				replicas[q.change], _ = vclock.MergeOrLater(replicas[q.change], state.object)
+			}
+			if state.status == replicaReadAgain && !slices.Contains(again, q.change) {
+				again = append(again, q.change)
+			}
+		}
+	}
+	for _, c := range again {
+		c.outcome = outcome{}
+	}
+	k.bytes.Store(0)
+	k.readKeys(ctx, again)
+	for c, replica := range replicas {
+		if c.event == nil {
+			continue
+		}
+		if merged, changed := vclock.MergeOrLater(c.event.Object, replica); changed {
+			c.outcome = outcome{event: &Event{Key: c.key, Object: merged}, version: storage.LoggedVersion(merged)}
+		}
+	}
+	return failed
+}
+
+// askMember returns the state of a member's replicas for the first questions, at least one.
+func (k *keyReader) askMember(ctx context.Context, member string, questions []question) ([]replicaState, error) {
+	req := replicaRequest{scope: k.scope, maxBytes: min(k.maxBytes, maxReplicaBytes)}
+	for _, q := range questions {
+		req.keys = append(req.keys, replicaQuestion{key: q.change.key, logged: q.logged.version, read: q.change.version})
+	}
+	states, err := replicaEndpoint.Call(ctx, k.s.cfg.Call, member, req)
+	if err == nil && (len(states) == 0 || len(states) > len(questions)) {
+		err = fmt.Errorf("%w: %d replicas for %d keys", errMalformed, len(states), len(questions))
+	}
+	if err != nil {
+		return nil, err
+	}
+	return states, nil
+}

@@ -1,0 +1,189 @@
+package feed
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"cartwheel/internal/base/metric"
+	"cartwheel/internal/base/worker"
+	"cartwheel/internal/data/props"
+	"cartwheel/ring"
+	"cartwheel/storage"
+)
+
+// logRules holds the logs that the bucket properties ask for.
+type logRules struct {
+	sync.Mutex
+	set       *props.Set
+	retention map[string]time.Duration // by the name prefix of the scope; replaced, and never modified
+}
+
+// logScopes implements storage.ChangeLogRule. The name of a scope is the prefix of its keys' names.
+type logScopes struct{ retention map[string]time.Duration }
+
+func (l *logScopes) Scopes() []string { return slices.Collect(maps.Keys(l.retention)) }
+
+func (l *logScopes) ScopeOf(name string) string {
+	key, err := ring.ParseName(name)
+	if err != nil {
+		return ""
+	}
+	// A type's name has at most 255 bytes, so its length takes one or two.
+	typeBytes := 1 + len(key.Type) + min(1, len(key.Type)/128)
+	for _, scope := range [...]string{name[:typeBytes], name[:len(name)-len(key.Key)]} {
+		if l.retention[scope] > 0 {
+			return scope
+		}
+	}
+	return ""
+}
+
+// PropertiesChanged brings the store's logs up to date with the bucket properties. It does not wait for the store.
+func (s *Service) PropertiesChanged() { s.currentLogs() }
+
+// currentLogs returns the current properties, and the retention of each log that they ask for.
+func (s *Service) currentLogs() (*props.Set, map[string]time.Duration) {
+	l := &s.logs
+	l.Lock()
+	defer l.Unlock()
+	set := s.cfg.Props()
+	if set == l.set {
+		return set, l.retention
+	}
+	retention := map[string]time.Duration{}
+	for customized := range set.Customized() {
+		if scope, d := set.ChangeFeed(customized.Type, customized.Bucket); d > 0 {
+			retention[scope.NamePrefix()] = d
+		}
+	}
+	switch {
+	case maps.Equal(retention, l.retention):
+	case len(retention) == 0:
+		s.cfg.Store.SetChangeLogs(nil)
+	default:
+		s.cfg.Store.SetChangeLogs(&logScopes{retention})
+	}
+	l.set, l.retention = set, retention
+	return set, retention
+}
+
+// IsCopy reports whether an object that anti-entropy brings to this node only fills a replica that is new or was lost. Its
+// source has logged the change, so logging it again would repeat every key after a membership change or a lost disk.
+// Hints are no copies, because no owner may have logged them.
+func (s *Service) IsCopy(partition uint16, name string) bool {
+	if s.refilling.Load() && s.cfg.Replicas.MayHaveLostData(partition) {
+		return true
+	}
+	v := s.cfg.View()
+	if v == nil || v.Ring.Stage() != ring.StageCopying {
+		return false
+	}
+	n := 0
+	if v.N != nil {
+		n = v.N(name)
+	}
+	return v.Ring.Gains(v.Self, partition, n)
+}
+
+// isRefilling reports whether this node is still getting back the writes that its store had lost when the process started.
+// A later recovery is logged like any other repair, because it does not replace the log.
+func (s *Service) isRefilling() bool {
+	if s.refilling.Load() && !s.cfg.Replicas.IsRecovering() {
+		s.refilling.Store(false)
+	}
+	return s.refilling.Load()
+}
+
+// Workers returns the jobs that trim the logs and keep idle watchers alive.
+func (s *Service) Workers() []worker.Worker {
+	var cleaned []uint64
+	return []worker.Worker{
+		{Name: "change logs", Metrics: s.metrics, Run: worker.Every(time.Second, func(ctx context.Context) {
+			s.isRefilling()
+			err := s.maintainLogs(ctx, &cleaned)
+			// The store has already logged that it is full or has failed.
+			if err != nil && ctx.Err() == nil && !errors.Is(err, storage.ErrNotWritten) {
+				s.cfg.Logger.Warn("could not trim the change logs; will retry", "err", err)
+			}
+		})},
+		{Name: "change feed heartbeats", Run: worker.Every(heartbeatInterval, func(context.Context) { s.tick() })},
+	}
+}
+
+// entriesPerThrottleUnit is the number of deleted entries that cost as much as one transferred object.
+const entriesPerThrottleUnit = 4
+
+// maintainLogs trims the logs, and deletes the entries of logs that have ended. cleaned holds the ids of the logs at the
+// last such deletion, and is nil before the first one.
+func (s *Service) maintainLogs(ctx context.Context, cleaned *[]uint64) error {
+	_, retention := s.currentLogs()
+	if err := s.cfg.Store.SyncDerived(); err != nil {
+		return err
+	}
+	ids, sizes := []uint64{}, make([]int64, 0, len(retention))
+	for scope := range retention {
+		if log, _, ok := s.cfg.Store.ChangeLog(scope); ok {
+			ids, sizes = append(ids, log.ID), append(sizes, log.Bytes)
+		}
+	}
+	maxBytes := fairShare(sizes, s.cfg.LogBytes)
+	for scope, keep := range retention {
+		for more := true; more && ctx.Err() == nil; {
+			var err error
+			if more, err = s.cfg.Store.TrimChangeLog(scope, s.cfg.Now().Add(-keep), maxBytes); err != nil {
+				return err
+			}
+		}
+	}
+	if slices.Sort(ids); *cleaned != nil && slices.Equal(ids, *cleaned) {
+		return nil
+	}
+	// Stop after a second, so that the live logs are trimmed meanwhile. The next call continues.
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	err := s.cfg.Store.DeleteUnusedChangeLogs(func(entries int) error { return s.cfg.Throttle(ctx, 1+entries/entriesPerThrottleUnit) })
+	if err == nil {
+		*cleaned = ids
+	} else if ctx.Err() != nil {
+		return nil
+	}
+	return err
+}
+
+// fairShare returns the size to which the largest logs must be trimmed so that all logs fit into total. A busy bucket
+// therefore never displaces the changes of a quiet one.
+func fairShare(sizes []int64, total int64) int64 {
+	slices.Sort(sizes)
+	for i, size := range sizes {
+		if share := total / int64(len(sizes)-i); size > share || i == len(sizes)-1 {
+			return share
+		}
+		total -= size
+	}
+	return total
+}
+
+func (s *Service) metrics() []metric.Sample {
+	var bytes int64
+	_, retention := s.currentLogs()
+	for scope := range retention {
+		log, _, _ := s.cfg.Store.ChangeLog(scope)
+		bytes += log.Bytes
+	}
+	s.mu.Lock()
+	watchers := s.mu.watchers
+	s.mu.Unlock()
+	return []metric.Sample{
+		metric.Gauge("changes_watchers", "Clients that are following a change feed at this node.", float64(watchers)),
+		metric.Gauge("changes_streams", "Readers of the change logs at this node. Watchers at the same position share one.", float64(len(s.streamSlots))),
+		metric.Gauge("changes_log_bytes", "Size of this node's change logs.", float64(bytes)),
+		metric.Counter("changes_events_total", "Events that the readers at this node have produced. A shared event counts once.", float64(s.stats.events.Load())),
+		metric.Counter("changes_lost_logs_total", "Times that a reader had to skip a part of a member's change log.", float64(s.stats.lostLogs.Load())),
+		metric.Counter("changes_gone_total", "Readers and requests that ended with 410, because changes may have been missing.", float64(s.stats.gone.Load())),
+		metric.Counter("changes_slow_watchers_total", "Times that a watcher was too slow for a shared reader and got its own.", float64(s.stats.fellBehind.Load())),
+	}
+}

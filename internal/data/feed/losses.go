@@ -1,0 +1,145 @@
+package feed
+
+import (
+	"cmp"
+	"slices"
+
+	"cartwheel/ring"
+)
+
+// phase is how far a cursor is on the way to forgetting its losses. A new loss, a ring change and a recovering member all
+// send it back to phaseNone. The numbers are part of the cursor's format.
+type phase uint8
+
+const (
+	phaseNone phase = iota
+	// In phaseComparing, each position's mark is the member's time at which the cluster was seen to be stable. The cursor
+	// waits until anti-entropy has compared all replicas since then.
+	phaseComparing
+	// In phaseReading, each mark is the end of the member's log after those comparisons. The cursor has to reach it.
+	phaseReading
+)
+
+// losses returns the number of lost logs that have not been forgotten.
+func (c *cursor) losses() int {
+	n := c.lostMembers
+	for _, p := range c.positions {
+		if p.lost {
+			n++
+		}
+	}
+	return n
+}
+
+// toleratedLosses returns how many logs may be lost with n owners per key. A majority has logged each acknowledged write.
+func toleratedLosses(n int) int { return (n - 1) / 2 }
+
+func (c *cursor) markLost(p *position) { p.lost, c.phase = true, phaseNone }
+
+// newCursor returns a cursor for the members of r, none of whose positions is known.
+func newCursor(r *ring.Ring) *cursor {
+	c := &cursor{ringVersion: r.Version(), removed: len(r.Document().Removed)}
+	for _, m := range r.Members() {
+		c.positions = append(c.positions, position{member: idOf(m.UUID), unknown: true, closed: m.Dead, lost: true})
+	}
+	c.sortPositions()
+	return c
+}
+
+func (c *cursor) sortPositions() {
+	slices.SortFunc(c.positions, func(a, b position) int { return cmp.Compare(a.member, b.member) })
+}
+
+// start sets the position of a new cursor to the end of a member's log. The log of a member that is refilling its store
+// stays lost, because it leaves out the writes that the member is getting back.
+func (c *cursor) start(member memberID, resp *pollResponse) {
+	*c.find(member) = position{member: member, log: resp.log, sequence: resp.end, closed: resp.closed, lost: resp.refilling}
+}
+
+// updateMembers adapts the cursor to a newer ring. A new member is read from the beginning of its log. A member that has
+// been removed or force-removed is a loss, unless its log was read until it closed.
+func (c *cursor) updateMembers(r *ring.Ring) {
+	if r.Version() <= c.ringVersion {
+		return
+	}
+	removed := len(r.Document().Removed)
+	// Every removal counts at first, also that of a member that has come and gone since the cursor's ring.
+	c.lostMembers += max(0, removed-c.removed)
+	positions := make([]position, 0, len(r.Members()))
+	for _, m := range r.Members() {
+		p := position{member: idOf(m.UUID)}
+		if known := c.find(p.member); known != nil {
+			p = *known
+		}
+		if m.Dead && !p.closed {
+			p.closed, p.lost = true, true
+		}
+		positions = append(positions, p)
+	}
+	for _, old := range c.positions {
+		isMember := slices.ContainsFunc(positions, func(p position) bool { return p.member == old.member })
+		if !isMember && old.closed && !old.lost {
+			c.lostMembers = max(0, c.lostMembers-1)
+		}
+	}
+	c.ringVersion, c.removed, c.positions, c.phase = r.Version(), removed, positions, phaseNone
+	c.sortPositions()
+}
+
+// followLog applies the start of a member's response to its position. It reports whether the reader has had to skip a part
+// of the log, so that the entries that it has fetched earlier are void.
+func (c *cursor) followLog(p *position, resp *pollResponse) (skipped bool) {
+	if p.log = resp.log; !resp.skipped {
+		return false
+	}
+	p.sequence, p.unknown = resp.start, false
+	c.markLost(p)
+	return true
+}
+
+// observeRepair advances the phase, given the members' responses, which are indexed like the positions and may be nil. They
+// must have been requested after the previous call, and the cursor's ring must have no membership change in progress.
+func (c *cursor) observeRepair(responses []*pollResponse) {
+	allCompared := c.phase == phaseComparing
+	for i, p := range c.positions {
+		resp := responses[i]
+		if resp == nil || resp.recovering || resp.ringVersion != c.ringVersion || resp.log != p.log || p.unknown {
+			c.phase = phaseNone
+			return
+		}
+		allCompared = allCompared && resp.comparedSince > p.mark
+	}
+	switch {
+	case c.phase == phaseNone:
+		c.phase = phaseComparing
+		for i := range c.positions {
+			c.positions[i].mark = responses[i].now
+		}
+	case allCompared:
+		c.phase = phaseReading
+		for i := range c.positions {
+			c.positions[i].mark = responses[i].end
+		}
+	}
+}
+
+// forgetLosses forgets all losses if the cursor has completed phaseReading.
+func (c *cursor) forgetLosses() {
+	if c.phase != phaseReading || slices.ContainsFunc(c.positions, func(p position) bool { return p.sequence < p.mark }) {
+		return
+	}
+	c.phase, c.lostMembers = phaseNone, 0
+	for i := range c.positions {
+		c.positions[i].lost = false
+	}
+}
+
+// mayForgetWith reports whether the losses of c may be forgotten together with those of o, which must be comparable. That
+// is not the case if o has started to forget before the latest loss of c may have happened.
+func (c *cursor) mayForgetWith(o *cursor) bool {
+	if c.losses() == 0 {
+		return true
+	}
+	return c.phase != phaseNone && c.phase == o.phase && c.ringVersion == o.ringVersion &&
+		slices.EqualFunc(c.positions, o.positions, func(a, b position) bool { return a.mark <= b.mark })
+}

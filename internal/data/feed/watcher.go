@@ -1,0 +1,158 @@
+package feed
+
+import (
+	"context"
+	"slices"
+	"strings"
+)
+
+// maxUpdateBytes limits the events of one Update, which a stalled client keeps in memory. An update has at least one event.
+const maxUpdateBytes = 256 << 10
+
+// Update is the next part of a feed.
+type Update struct {
+	// Events is valid until the next call of Next.
+	Events []*Event
+	// Cursor lets a client continue after these events. It is empty if more events must follow before the next cursor.
+	Cursor string
+	// CaughtUp is set once: when the client has got all changes that were acknowledged before it started to watch.
+	CaughtUp bool
+	// Waiting says what holds up the feed, if anything does. It comes with a cursor.
+	Waiting string
+}
+
+// Watcher is one client of a feed. It is not safe for concurrent use, and must be closed.
+type Watcher struct {
+	s       *Service
+	topic   *topic
+	prefix  string
+	binding cursorBinding
+
+	at     place // the next group; its stream is nil if the watcher has none
+	offset int   // the events of that group that the watcher has passed
+	// state has the cursor up to which the watcher has passed all events.
+	state *group
+	// goal holds the end of each log when the watcher started, and is nil once the watcher has caught up.
+	goal []position
+
+	events    []*Event
+	isDue     bool // the next update must have a cursor even without events
+	heartbeat <-chan struct{}
+	closed    bool
+}
+
+// Next waits for the next update. The first one comes at once, and an idle feed has one every 10 seconds. The error is
+// that of ctx or one of those of [Service.Watch], and ends the feed.
+func (w *Watcher) Next(ctx context.Context) (Update, error) {
+	clear(w.events)
+	w.events = w.events[:0]
+	for {
+		if w.at.stream == nil {
+			if err := w.s.attach(ctx, w); err != nil {
+				return Update{}, err
+			}
+		}
+		select {
+		case <-w.heartbeat:
+			w.heartbeat, w.isDue = w.s.nextHeartbeat(), true
+		default:
+		}
+		waitingBefore := w.state.waiting
+		appended, err := w.take()
+		u := Update{Events: w.events}
+		if w.offset > 0 {
+			return u, nil
+		}
+		if u.CaughtUp = w.hasReachedGoal(); u.CaughtUp {
+			w.goal = nil
+		}
+		if len(u.Events) > 0 || u.CaughtUp || w.isDue || (waitingBefore == "") != (w.state.waiting == "") {
+			w.isDue, u.Cursor, u.Waiting = false, w.binding.encode(w.state.cursor), w.state.waiting
+			return u, nil
+		}
+		if err != nil {
+			return Update{}, err
+		}
+		if appended == nil {
+			continue
+		}
+		select {
+		case <-appended:
+		case <-w.heartbeat:
+		case <-ctx.Done():
+			return Update{}, ctx.Err()
+		}
+	}
+}
+
+// take moves the events that are ready to w.events. If it has taken all of them, it returns a channel that announces more,
+// or the error with which the stream has ended.
+func (w *Watcher) take() (appended <-chan struct{}, err error) {
+	w.topic.mu.Lock()
+	defer w.topic.mu.Unlock()
+	for bytes := 0; ; {
+		switch st := w.at.stream; {
+		case w.at.index < st.first: // The watcher is too slow for this stream, and needs one of its own.
+			w.s.stats.fellBehind.Add(1)
+			st.releaseLocked()
+			w.at, w.offset = place{}, 0
+			return nil, nil
+		case w.at.index < st.end():
+			if bytes >= maxUpdateBytes {
+				return nil, nil
+			}
+			if bytes += w.takeEvents(st.groups[w.at.index-st.first], maxUpdateBytes-bytes); w.offset > 0 {
+				return nil, nil
+			}
+		case st.successor.stream != nil:
+			st.watchers--
+			w.at = st.successor
+		case st.err != nil:
+			return nil, st.err
+		default:
+			signal(st.demand)
+			return st.appended, nil
+		}
+	}
+}
+
+// takeEvents takes the next events of the watcher's current group until they exceed maxBytes, and returns their size. At
+// the end of the group it moves to the next one.
+func (w *Watcher) takeEvents(g *group, maxBytes int) (bytes int) {
+	for ; w.offset < len(g.events); w.offset++ {
+		if bytes >= maxBytes {
+			return bytes
+		}
+		if e := g.events[w.offset]; strings.HasPrefix(e.Key, w.prefix) {
+			w.events, bytes = append(w.events, e), bytes+e.size
+		}
+	}
+	w.at.index, w.offset = w.at.index+1, 0
+	*w.state = group{cursor: g.cursor, unreachable: g.unreachable, waiting: g.waiting}
+	return bytes
+}
+
+// hasReachedGoal reports whether the watcher has just caught up. It does not wait for a minority of members that cannot
+// be reached, or for a log that has been lost meanwhile.
+func (w *Watcher) hasReachedGoal() bool {
+	if w.goal == nil || w.state.cursor.listing {
+		return false
+	}
+	return !slices.ContainsFunc(w.goal, func(goal position) bool {
+		p := w.state.cursor.find(goal.member)
+		isExcused := p == nil || p.closed || p.log != goal.log || w.state.waiting == "" && slices.Contains(w.state.unreachable, goal.member)
+		return !isExcused && p.sequence < goal.sequence
+	})
+}
+
+// Close ends the watcher. It may be called more than once.
+func (w *Watcher) Close() {
+	if w.closed {
+		return
+	}
+	w.closed = true
+	w.topic.mu.Lock()
+	w.at.stream.releaseLocked()
+	w.topic.mu.Unlock()
+	w.s.leaveTopic(w.topic)
+}
