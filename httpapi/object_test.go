@@ -335,9 +335,9 @@ func TestDelete(t *testing.T) {
 func TestMetadataIsKeptAndReplaced(t *testing.T) {
 	a := newFakeCluster(t).newAPI(t)
 	put(t, a, keyPath, "x", "X-Riak-Meta-Color", "blue", "x-riak-meta-n", "1", "x-riak-meta-n", "2", "Content-Encoding", "gzip",
-		"X-Riak-Index-F_bin", "a,b", "Link", `</buckets/x/keys/y>; riaktag="t"`)
+		"X-Riak-Index-F_bin", "a,b,  c", "Link", `</buckets/x/keys/y>; riaktag="t"`)
 	r := wantResponse(t, do(a, "GET", keyPath, ""), 200, "x")
-	for name, v := range map[string][]string{"x-riak-meta-color": {"blue"}, "x-riak-meta-n": {"1", "2"}, "x-riak-index-f_bin": {"a, b"},
+	for name, v := range map[string][]string{"x-riak-meta-color": {"blue"}, "x-riak-meta-n": {"1", "2"}, "x-riak-index-f_bin": {"a,b, c"},
 		"Content-Encoding": {"gzip"}, "Link": {`</buckets/b>; rel="up", </buckets/x/keys/y>; riaktag="t"`}} {
 		if !slices.Equal(r.Header[name], v) { // The names must have exactly this case.
 			t.Errorf("%s: %q, want %q", name, r.Header[name], v)

@@ -12,7 +12,7 @@ info:
 
     These errors can occur on any path. A method that is not listed for the path returns 405 with an `Allow` header, and
     an unknown method such as PATCH returns 501. An unknown path returns 404, or 501 if it belongs to a Riak feature
-    that Cartwheel lacks (index queries, MapReduce, link walking and search). A write from a web
+    that Cartwheel lacks (MapReduce, link walking and search). A write from a web
     page on another host returns 403, and a `Host` name that the node does not allow returns 421. Headers larger than
     256 KiB return 431. An internal error returns 500. A node that is overloaded, starting or shutting down returns 503
     with `Retry-After`. If a request has several problems, the response reports the first problem that the node finds.
@@ -22,7 +22,7 @@ info:
     empty `security` list need no token. A client that exceeds its rate limit receives 429 with `Retry-After`.
     docs/operate/tokens.md lists the role that each operation requires.
 
-    Any response about objects, data types, batches, lists or properties can have `X-Cartwheel-Warning`. This header names
+    Any response about objects, data types, batches, lists, indexes or properties can have `X-Cartwheel-Warning`. This header names
     query parameters that are unknown or have no effect on the request. A warning never changes the status or the body.
 
     In a consistent bucket type, such as the built-in type `consistent`, each key is linearizable and has one value with a
@@ -44,6 +44,7 @@ tags:
   - {name: objects, description: "Read, write and delete objects."}
   - {name: data types, description: "Read and update counters, sets, maps and HyperLogLog sketches."}
   - {name: lists, description: List keys and buckets.}
+  - {name: indexes, description: Find keys through secondary indexes.}
   - {name: batches, description: Run many operations in one request.}
   - {name: properties, description: Read and change the properties of buckets and bucket types.}
   - {name: old paths, description: Access buckets of the type `default` through the paths of Riak 0.x.}
@@ -269,6 +270,9 @@ paths:
         - {$ref: "#/components/parameters/continuation"}
         - {$ref: "#/components/parameters/sort"}
         - {$ref: "#/components/parameters/encoding"}
+        - {$ref: "#/components/parameters/values"}
+        - {$ref: "#/components/parameters/resolve"}
+        - {$ref: "#/components/parameters/include_sketch"}
         - {$ref: "#/components/parameters/listTimeout"}
       responses: &listAnswers
         "200": {$ref: "#/components/responses/Names"}
@@ -404,6 +408,9 @@ paths:
         - {$ref: "#/components/parameters/continuation"}
         - {$ref: "#/components/parameters/sort"}
         - {$ref: "#/components/parameters/encoding"}
+        - {$ref: "#/components/parameters/values"}
+        - {$ref: "#/components/parameters/resolve"}
+        - {$ref: "#/components/parameters/include_sketch"}
         - {$ref: "#/components/parameters/listTimeout"}
       responses:
         "200": {$ref: "#/components/responses/OldBucket"}
@@ -607,6 +614,115 @@ paths:
         "415": {$ref: "#/components/responses/Refused"}
         "422": {$ref: "#/components/responses/Refused"}
         "503": {$ref: "#/components/responses/Unsatisfied"}
+
+  /buckets/{bucket}/index:
+    parameters:
+      - {$ref: "#/components/parameters/bucket"}
+    get:
+      operationId: listIndexes
+      tags: [indexes]
+      summary: Get the declared indexes of a bucket and the progress of their builds.
+      parameters: &indexStatus
+        - {$ref: "#/components/parameters/indexStatusTimeout"}
+      responses: &indexStatusResponses
+        "200": {$ref: "#/components/responses/IndexStates"}
+        "400": {$ref: "#/components/responses/IndexError"}
+        "414": {$ref: "#/components/responses/IndexError"}
+        "503": {$ref: "#/components/responses/IndexError"}
+    head: {operationId: headIndexes, tags: [indexes], summary: Get the headers of the list of indexes., parameters: *indexStatus, responses: *indexStatusResponses}
+
+  /buckets/{bucket}/index/{field}/{term}:
+    parameters:
+      - {$ref: "#/components/parameters/bucket"}
+      - {$ref: "#/components/parameters/indexField"}
+      - {$ref: "#/components/parameters/indexTerm"}
+    get:
+      operationId: queryIndexTerm
+      tags: [indexes]
+      summary: Find the keys of a bucket that have a term.
+      parameters: &indexQuery
+        - {$ref: "#/components/parameters/return_terms"}
+        - {$ref: "#/components/parameters/values"}
+        - {$ref: "#/components/parameters/resolve"}
+        - {$ref: "#/components/parameters/include_sketch"}
+        - {$ref: "#/components/parameters/term_regex"}
+        - {$ref: "#/components/parameters/max_results"}
+        - {$ref: "#/components/parameters/indexContinuation"}
+        - {$ref: "#/components/parameters/pagination_sort"}
+        - {$ref: "#/components/parameters/indexStream"}
+        - {$ref: "#/components/parameters/encoding"}
+        - {$ref: "#/components/parameters/indexTimeout"}
+      responses: &indexQueryResponses
+        "200": {$ref: "#/components/responses/IndexResults"}
+        "400": {$ref: "#/components/responses/IndexError"}
+        "414": {$ref: "#/components/responses/IndexError"}
+        "503": {$ref: "#/components/responses/IndexError"}
+    head: {operationId: headIndexTerm, tags: [indexes], summary: Get the headers of a query without running it., parameters: *indexQuery, responses: *indexQueryResponses}
+
+  /buckets/{bucket}/index/{field}/{from}/{to}:
+    parameters:
+      - {$ref: "#/components/parameters/bucket"}
+      - {$ref: "#/components/parameters/indexField"}
+      - {$ref: "#/components/parameters/indexFrom"}
+      - {$ref: "#/components/parameters/indexTo"}
+    get:
+      operationId: queryIndexRange
+      tags: [indexes]
+      summary: Find the keys of a bucket that have a term in a range.
+      parameters: *indexQuery
+      responses: *indexQueryResponses
+    head: {operationId: headIndexRange, tags: [indexes], summary: Get the headers of a query without running it., parameters: *indexQuery, responses: *indexQueryResponses}
+
+  /types/{type}/buckets/{bucket}/index:
+    parameters:
+      - {$ref: "#/components/parameters/type"}
+      - {$ref: "#/components/parameters/bucket"}
+    get:
+      operationId: listTypedIndexes
+      tags: [indexes]
+      summary: Get the declared indexes of a typed bucket and the progress of their builds.
+      parameters: *indexStatus
+      responses: &typedIndexStatusResponses
+        "200": {$ref: "#/components/responses/IndexStates"}
+        "400": {$ref: "#/components/responses/IndexError"}
+        "404": {$ref: "#/components/responses/UnknownType"}
+        "414": {$ref: "#/components/responses/IndexError"}
+        "503": {$ref: "#/components/responses/IndexError"}
+    head: {operationId: headTypedIndexes, tags: [indexes], summary: Get the headers of the list of indexes., parameters: *indexStatus, responses: *typedIndexStatusResponses}
+
+  /types/{type}/buckets/{bucket}/index/{field}/{term}:
+    parameters:
+      - {$ref: "#/components/parameters/type"}
+      - {$ref: "#/components/parameters/bucket"}
+      - {$ref: "#/components/parameters/indexField"}
+      - {$ref: "#/components/parameters/indexTerm"}
+    get:
+      operationId: queryTypedIndexTerm
+      tags: [indexes]
+      summary: Find the keys of a typed bucket that have a term.
+      parameters: *indexQuery
+      responses: &typedIndexQueryResponses
+        "200": {$ref: "#/components/responses/IndexResults"}
+        "400": {$ref: "#/components/responses/IndexError"}
+        "404": {$ref: "#/components/responses/UnknownType"}
+        "414": {$ref: "#/components/responses/IndexError"}
+        "503": {$ref: "#/components/responses/IndexError"}
+    head: {operationId: headTypedIndexTerm, tags: [indexes], summary: Get the headers of a query without running it., parameters: *indexQuery, responses: *typedIndexQueryResponses}
+
+  /types/{type}/buckets/{bucket}/index/{field}/{from}/{to}:
+    parameters:
+      - {$ref: "#/components/parameters/type"}
+      - {$ref: "#/components/parameters/bucket"}
+      - {$ref: "#/components/parameters/indexField"}
+      - {$ref: "#/components/parameters/indexFrom"}
+      - {$ref: "#/components/parameters/indexTo"}
+    get:
+      operationId: queryTypedIndexRange
+      tags: [indexes]
+      summary: Find the keys of a typed bucket that have a term in a range.
+      parameters: *indexQuery
+      responses: *typedIndexQueryResponses
+    head: {operationId: headTypedIndexRange, tags: [indexes], summary: Get the headers of a query without running it., parameters: *indexQuery, responses: *typedIndexQueryResponses}
 
   /buckets/{bucket}/batch:
     parameters:
@@ -1093,6 +1209,19 @@ components:
     continuation: {name: continuation, in: query, description: The `continuation` from the previous page. The request must use the same `prefix`., schema: {type: string}}
     sort: {name: sort, in: query, description: Sort the names in byte order., schema: {$ref: "#/components/schemas/Switch"}}
     encoding: {name: encoding, in: query, description: "With `url`, names are percent-encoded, which preserves names that are not valid UTF-8.", schema: {type: string, enum: [url]}}
+    values: {name: values, in: query, description: "With `true`, the response has `objects` instead of keys. Unless it is streamed, such a page ends after 1,000 results or 8 MiB, and then has a `continuation`.", schema: {$ref: "#/components/schemas/Switch"}}
+    indexField: {name: field, in: path, required: true, description: "`$key`, `$bucket`, or a name that ends in `_bin`, `_int` or `_num`. The name is case-insensitive.", schema: {type: string}}
+    indexTerm: {name: term, in: path, required: true, schema: {type: string}}
+    indexFrom: {name: from, in: path, required: true, description: The lowest term of the range., schema: {type: string}}
+    indexTo: {name: to, in: path, required: true, description: The highest term of the range., schema: {type: string}}
+    return_terms: {name: return_terms, in: query, description: "With `true`, a range query returns `results` instead of `keys`, except for `$key` and `$bucket`.", schema: {type: boolean}}
+    term_regex: {name: term_regex, in: query, description: Return only the terms that contain a match of this RE2 expression. Numeric fields do not accept it., schema: {type: string, maxLength: 1024}}
+    max_results: {name: max_results, in: query, description: "The maximum number of results. A full page always has a `continuation`.", schema: {type: integer, minimum: 1}}
+    indexContinuation: {name: continuation, in: query, description: The `continuation` from the previous page of a query of the same bucket and field., schema: {type: string}}
+    pagination_sort: {name: pagination_sort, in: query, description: "This parameter has no effect, because results are always sorted.", schema: {type: boolean}}
+    indexStream: {name: stream, in: query, description: "With `true`, the results are sent as the parts of a multipart response.", schema: {type: boolean}}
+    indexTimeout: {name: timeout, in: query, description: "The timeout in milliseconds. The default and the maximum are one hour, and 0 selects the default.", schema: {type: integer, minimum: 0}}
+    indexStatusTimeout: {name: timeout, in: query, description: This parameter has no effect. A member that does not respond within one second is reported as unreachable., schema: {type: integer}}
     listTimeout: {name: timeout, in: query, description: "The timeout in milliseconds, up to one hour. The default is 8 minutes for keys and 5 minutes for buckets.", schema: {type: integer}}
     context: {name: X-Riak-Vclock, in: header, description: The context from the read that this write is based on. A write without a context is treated as concurrent with the stored values., schema: {type: string}}
     requestId: {name: X-Cartwheel-Request-Id, in: header, description: A unique id for the write. A retry with the same id is not stored a second time., schema: {type: string, pattern: "^[0-9A-Fa-f]{32}$"}}
@@ -1354,6 +1483,20 @@ components:
         or an error.
       headers: {X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}}
       content: {application/json: {schema: {$ref: "#/components/schemas/Names"}}}
+    IndexResults:
+      description: |
+        The results, sorted by term and then by key. Each part of a stream is such a JSON object with a single member, and
+        the last part may have a `continuation` or an `error`.
+      headers: {X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}}
+      content: {application/json: {schema: {$ref: "#/components/schemas/IndexResults"}}, multipart/mixed: {}}
+    IndexStates:
+      description: The declared indexes, by field.
+      headers: {X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}}
+      content: {application/json: {schema: {$ref: "#/components/schemas/IndexStates"}}}
+    IndexError:
+      description: The request is invalid, the index is being built, or the result cannot be complete. The body names the cause.
+      headers: {X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}, Retry-After: {$ref: "#/components/headers/RetryAfter"}}
+      content: {text/plain: {}}
     OldBucket:
       description: The bucket's properties, its keys, or both.
       headers: {X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}}
@@ -1449,6 +1592,7 @@ components:
         require_context: {$ref: "#/components/schemas/Bool"}
         resolve: {type: string, enum: [siblings, lww, union, max, json_merge]}
         datatype: {type: string, enum: [counter, set, gset, map, hll], description: "The data type of all keys. It can be given only when a bucket type is created, which then returns 503 unless all members are up and support data types. It fixes `allow_mult`, `last_write_wins`, `resolve` and `require_context`."}
+        indexes: {description: "An object that maps up to 16 fields to their `IndexPointers`, or null to remove the declarations. A value that an older version has stored can be any JSON, and has no effect."}
         hll_precision: {description: "With the data type `hll`, an integer from 4 to 16 (default 14) that can be lowered but never raised. Otherwise any value is stored, without effect."}
     PropertyLevel: {anyOf: [{type: integer, minimum: 0}, {type: string, enum: [one, quorum, all]}]}
     Bool: {description: "Responses always use a JSON boolean. Requests may also use the strings \"true\" and \"false\", or a number, where any number above 0 is true.", anyOf: [{type: boolean}, {type: string, enum: ["true", "false"]}, {type: integer}]}
@@ -1457,16 +1601,45 @@ components:
       additionalProperties: false
       properties:
         keys: {type: array, items: {type: string}}
+        objects: {type: array, items: {$ref: "#/components/schemas/BatchAnswer"}}
         buckets: {type: array, items: {type: string}}
         count: {type: integer, minimum: 0}
         continuation: {type: string}
         error: {type: string}
+    IndexResults:
+      type: object
+      additionalProperties: false
+      properties:
+        keys: {type: array, items: {type: string}}
+        results: {type: array, items: {description: One term and its key., type: object, additionalProperties: {type: string}}}
+        objects: {type: array, items: {$ref: "#/components/schemas/BatchAnswer"}}
+        continuation: {type: string}
+        error: {type: string, description: Only in a stream.}
+    IndexPointers: {description: "A JSON Pointer, or a list of pointers whose strings are joined with `|`.", anyOf: [{type: string}, {type: array, items: {type: string}}]}
+    IndexStates:
+      type: object
+      required: [indexes]
+      additionalProperties: false
+      properties:
+        indexes:
+          type: object
+          additionalProperties:
+            type: object
+            required: [from, state, done]
+            additionalProperties: false
+            properties:
+              from: {$ref: "#/components/schemas/IndexPointers"}
+              state: {type: string, enum: [ready, building]}
+              done: {type: number, minimum: 0, maximum: 1, description: The mean progress of the members that responded.}
+              unreachable: {type: array, items: {type: string}, description: The members that did not respond.}
+              inherited: {type: boolean, description: True if the bucket's type declares the index.}
     OldBucket:
       type: object
       additionalProperties: false
       properties:
         props: {$ref: "#/components/schemas/Props"}
         keys: {type: array, items: {type: string}}
+        objects: {type: array, items: {$ref: "#/components/schemas/BatchAnswer"}}
         count: {type: integer, minimum: 0}
         continuation: {type: string}
         error: {type: string}
@@ -1534,6 +1707,7 @@ components:
       required: [status]
       additionalProperties: false
       properties:
+        term: {type: string, description: Only in the results of an index query.}
         key: {type: string, description: Absent if the request line had no readable key.}
         status: {type: integer, enum: [200, 204, 300, 400, 401, 403, 404, 408, 409, 412, 413, 414, 415, 421, 422, 426, 428, 429, 431, 500, 503]}
         error: {type: string}

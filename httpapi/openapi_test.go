@@ -113,6 +113,8 @@ func TestOpenAPIHasEveryParameter(t *testing.T) {
 		"/buckets/{bucket}/counters/{key}":               {"GET", "POST"},
 		"/types/{type}/buckets/{bucket}/datatypes/{key}": {"GET", "POST"},
 		"/types/{type}/buckets/{bucket}/datatypes":       {"POST"},
+		"/buckets/{bucket}/index":                        {"GET"},
+		"/buckets/{bucket}/index/{field}/{term}":         {"GET"},
 	} {
 		for _, m := range methods {
 			if got, want := named(path, m), declaredParams(a, path, m); !slices.Equal(got, want) {

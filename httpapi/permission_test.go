@@ -30,6 +30,7 @@ var routePermissions = map[[len(callers)]int][]string{
 		"GET /buckets/{bucket}/keys/{key}", "GET /buckets/{bucket}/keys", "GET /buckets/{bucket}/props", "POST /buckets/{bucket}/batch",
 		"GET /riak/{bucket}/{key}", "GET /riak/{bucket}", "GET /cluster/explain",
 		"GET /buckets/{bucket}/counters/{key}", "GET /buckets/{bucket}/datatypes/{key}",
+		"GET /buckets/{bucket}/index", "GET /buckets/{bucket}/index/{field}/{term}", "GET /buckets/{bucket}/index/{field}/{from}/{to}",
 	},
 	{401, 403, served, served, 403, served}: {
 		"PUT /buckets/{bucket}/keys/{key}", "POST /buckets/{bucket}/keys/{key}", "DELETE /buckets/{bucket}/keys/{key}",
@@ -58,7 +59,7 @@ func TestEveryRouteEnforcesItsPermission(t *testing.T) {
 	}
 	general := strings.NewReplacer("HEAD", "GET", "/types/{type}/buckets", "/buckets")
 	filled := strings.NewReplacer("{type}", "t", "{bucket}", "b", "{key}", "k", "{file}", "app.js", "{profile}", "threadcreate",
-		"explain", "explain?bucket=b&key=k")
+		"{field}", "$key", "{term}", "k", "{from}", "a", "{to}", "z", "explain", "explain?bucket=b&key=k")
 	for path, item := range describedAPI(t, open.api).Paths.Map() {
 		for method, op := range item.Operations() {
 			row, ok := table[general.Replace(method+" "+path)]

@@ -193,13 +193,12 @@ func TestClientSpellingsOfTrue(t *testing.T) {
 
 // Unsupported Riak features return 501, because riak-js treats a 404 as an empty result and the
 // Ruby client as a counter of 0. The test suites of several clients skip their index tests if they
-// see indexes_not_supported.
+// see indexes_not_supported, which an API without Config.Indexes returns.
 func TestUnsupportedRiakFeaturesReturn501(t *testing.T) {
 	a := newFakeCluster(t).newAPI(t)
 	for request, reason := range map[string]string{
 		"GET /buckets/b/index/age_int/30":                  "indexes_not_supported",
 		"GET /buckets/b/index/age_int/30/40?max_results=5": "indexes_not_supported",
-		"GET /types/default/buckets/b/index/$key/a/z":      "indexes_not_supported",
 		"POST /mapred/?chunked=true":                       "MapReduce",
 		"GET /solr/b/select?q=x":                           "search",
 		"GET /search/index/b":                              "search",

@@ -54,6 +54,7 @@ func TestOpenAPIMatchesResponses(t *testing.T) {
 		d.checkDataTypes()
 		d.checkCounters()
 		d.checkLists()
+		d.checkIndexes()
 		d.checkBatches()
 		d.checkBucketDrops()
 		d.checkBackups()
@@ -271,7 +272,7 @@ func (d *apiDriver) checkLists() {
 	} {
 		for _, m := range []string{"GET", "HEAD"} {
 			d.send(200, m, l.path, "")
-			for _, query := range []string{"=true", "=stream", "=count", "=true&limit=1", "=stream&limit=1", "=true&sort=true&prefix=k&start=k&encoding=url"} {
+			for _, query := range []string{"=true", "=stream", "=count", "=true&limit=1", "=stream&limit=1", "=true&sort=true&prefix=k&start=k&encoding=url", "=true&values=true"} {
 				d.send(200, m, l.path+"?"+l.noun+query, "")
 			}
 			d.send(400, m, l.path+"?limit=0", "")

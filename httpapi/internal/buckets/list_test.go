@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"cartwheel/httpapi/internal/objects"
 	"cartwheel/internal/data/listing"
 	"cartwheel/internal/server/web"
 )
@@ -129,8 +130,12 @@ func TestListRulesMatchParser(t *testing.T) {
 	for noun, rules := range map[string]*web.QueryRules{"keys": keyListRules, "buckets": bucketListRules} {
 		parsed := listParamNames
 		parsed[paramForm] = noun
-		if slices.Sort(parsed[:]); !slices.Equal(parsed[:], slices.Sorted(slices.Values(rules.Names))) {
-			t.Errorf("the parser knows %v, the rules %v", parsed, rules.Names)
+		known := slices.Concat(parsed[:], objects.RendererParams)
+		if noun == "buckets" { // Buckets have no values.
+			known = slices.Delete(parsed[:], paramValues, paramValues+1)
+		}
+		if slices.Sort(known); !slices.Equal(known, slices.Sorted(slices.Values(rules.Names))) {
+			t.Errorf("the parser knows %v, the rules %v", known, rules.Names)
 		}
 	}
 }

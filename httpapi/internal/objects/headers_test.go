@@ -157,7 +157,7 @@ func TestMetadata(t *testing.T) {
 	h["X-Riak-Meta-"] = []string{"no name"}
 	h.Set("X-Riak-Index-Age_int", "17, -3")
 	h.Add("X-Riak-Index-name_bin", "ann")
-	h.Add("X-Riak-Index-name_bin", "bob,carl")
+	h.Add("X-Riak-Index-name_bin", "bob, carl,dora")
 	h.Set("Content-Encoding", "gzip")
 	h.Set("Link", `</buckets/b>; rel="up", </buckets/b/keys/k>; riaktag="next, \"?", </riak/b/k>;riaktag="x"`)
 	h.Set("Accept", "*/*")
@@ -173,7 +173,7 @@ func TestMetadata(t *testing.T) {
 	wanted := []vclock.Pair{{Name: "content-encoding", Value: "gzip"},
 		{Name: "link", Value: `</buckets/b/keys/k>; riaktag="next, ;", </riak/b/k>; riaktag="x"`},
 		{Name: "x-riak-index-age_int", Value: "17"}, {Name: "x-riak-index-age_int", Value: "-3"},
-		{Name: "x-riak-index-name_bin", Value: "ann"}, {Name: "x-riak-index-name_bin", Value: "bob"}, {Name: "x-riak-index-name_bin", Value: "carl"},
+		{Name: "x-riak-index-name_bin", Value: "ann"}, {Name: "x-riak-index-name_bin", Value: "bob"}, {Name: "x-riak-index-name_bin", Value: "carl,dora"},
 		{Name: "x-riak-meta-a", Value: ""}, {Name: "x-riak-meta-color", Value: "blue"}, {Name: "x-riak-meta-color", Value: "red"}}
 	if !slices.Equal(got, wanted) {
 		t.Errorf("got %q, want %q", got, wanted)

@@ -48,6 +48,7 @@ var apiPages = []string{
 	"docs/develop/sessions.md",
 	"docs/develop/expiry-and-deletes.md",
 	"docs/develop/lists-and-batches.md",
+	"docs/reference/indexes.md",
 	"docs/reference/admin-api.md",
 	metricsPage,
 	"docs/reference/linearizable-keys.md", // changes the ring version, which the earlier pages show
