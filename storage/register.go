@@ -114,11 +114,6 @@ func (s *Store) mergeRegister(b *batch, r *batchRecord, o *op) {
 	}
 	acceptor := s.acceptor
 	replica, stored := acceptor.Accept(acceptor.ReplicaOf(r.record, s.cfg.Run), register.BallotOf(o.object), s.cfg.MayHaveLostData(o.key.Partition))
-	// After an unnoticed loss of data, one ballot can have two states. All owners then keep the same one of them.
-	if !stored && replica.Ballot != 0 && replica.Ballot == register.BallotOf(o.object) {
-		_, stored = vclock.Merge(r.record.Object, o.object)
-		replica.Holder = false
-	}
 	// A placeholder changes nothing for the protocol. It is stored all the same, so that the Merkle trees become equal.
 	if !stored && (o.object.Missing() || !r.record.Object.Missing()) {
 		s.stats.unchanged.Add(1)

@@ -133,37 +133,6 @@ func TestMergeOfARegisterIsAnAccept(t *testing.T) {
 	}
 }
 
-// A node on an old copy of its directory can use a ballot again. The digests must reveal that, and repair must end it.
-func TestTwoStatesOfOneBallotConverge(t *testing.T) {
-	state := func(body string, written vclock.Time) vclock.Object {
-		s := register.State{Ballot: ballot(2, 1), Version: uint64(ballot(2, 1)), Value: &register.Value{Body: []byte(body), Time: written}}
-		return s.Object()
-	}
-	s := mustOpen(t, smallConfig(t.TempDir()))
-	for name, test := range map[string]struct{ loser, winner vclock.Object }{
-		"later write": {state("b", 1), state("a", 2)},
-		"same time":   {state("a", 1), state("b", 1)},
-		"tombstone":   {proposal(ballot(2, 1), ""), state("a", 1)},
-	} {
-		if test.loser.Digest() == test.winner.Digest() {
-			t.Errorf("%s: the two states have the same digest", name)
-		}
-		for i, order := range [][2]vclock.Object{{test.loser, test.winner}, {test.winner, test.loser}} {
-			if merged, _ := vclock.MergeOrLater(order[0], order[1]); !merged.Equal(test.winner) {
-				t.Errorf("%s: anti-entropy would send %+v", name, merged)
-			}
-			k := key(fmt.Sprint(name, i))
-			mustVote(t, s, Vote{Key: k, Kind: Propose, Object: order[0], Proposed: func() {}}, true)
-			mustMerge(t, s, k, order[1])
-			// The store holds the round only while it has its own proposal.
-			got := wantReplica(t, s, k, register.Replica{Ballot: ballot(2, 1), Promised: 2, Holder: i == 1})
-			if !got.Object.Equal(test.winner) {
-				t.Errorf("%s: the store has kept %+v", name, got.Object)
-			}
-		}
-	}
-}
-
 func TestHolderIsLost(t *testing.T) {
 	k := key("k")
 	for name, lose := range map[string]func(*testing.T, *Store, Config) *Store{

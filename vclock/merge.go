@@ -8,7 +8,7 @@ func (o Object) hasSeen(s *Sibling) bool { return o.Clock.Covers(s.Dot) || o.Rep
 // Merge combines two replicas of one key. A sibling survives if both replicas have its dot, or if
 // the other replica has not seen it. The clocks are joined. Two siblings with the same dot but
 // different content, which indicates corruption, are both kept and are counted by
-// [Object.Conflicts]. Only a linearizable key, which never has two siblings, keeps the later one.
+// [Object.Conflicts].
 //
 // Merge is commutative, associative and idempotent. changed reports whether m differs from a. The
 // result may share memory with both arguments.
@@ -23,9 +23,6 @@ func (o Object) hasSeen(s *Sibling) bool { return o.Clock.Covers(s.Dot) || o.Rep
 // For example, a is {A:2} with A2 "milk", and b is {A:2, B:1} with B1 "bread". b has seen A2 and no
 // longer has it, so "bread" replaced "milk". The result is b.
 func Merge(a, b Object) (m Object, changed bool) {
-	if a.isRegister() && b.isRegister() && a.Clock[0] == b.Clock[0] {
-		return mergeSameBallot(a, b)
-	}
 	clock := a.Clock.Join(b.Clock).trimMarkers()
 	changed = len(clock) != len(a.Clock) || !clock.Equal(a.Clock)
 	if len(b.Siblings) == 0 && len(a.Siblings) == 0 {

@@ -30,8 +30,7 @@ func (b Ballot) String() string {
 }
 
 // ballotActor is the actor whose counter is the ballot. No process reaches its epoch. A client can put
-// it into a context, but the resulting object then has a second clock entry and is no register. Package vclock
-// recognizes a register by the same actor.
+// it into a context, but the resulting object then has a second clock entry and is no register.
 var ballotActor = vclock.Actor{Run: 1, Epoch: 1 << 49}
 
 // Is reports whether o is the state of a register, as opposed to an ordinary or missing object.

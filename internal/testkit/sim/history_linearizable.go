@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"cartwheel/internal/data/register"
 	"cartwheel/internal/tools/check/linearizable"
 	"cartwheel/ring"
 	"cartwheel/vclock"
@@ -197,8 +198,11 @@ func (g *registers) findDivergence(awaitReaping bool) (reason string) {
 	first := g.c.activeMachines()[0]
 	n, _ := g.c.runningNode(first)
 	for _, key := range g.keys {
-		o, reason := g.c.readOwners(n, registerKey(key), func(vclock.Object) {})
-		if reason != "" {
+		var ballots []register.Ballot
+		o, reason := g.c.readOwners(n, registerKey(key), func(o vclock.Object) { ballots = append(ballots, register.BallotOf(o)) })
+		// A node on an old copy of its directory may have used a ballot again. The two states then stay until the next write.
+		isReused := g.stats.Exemptions[exemptOldDirectory] > 0 && len(ballots) > 1 && len(slices.Compact(ballots)) == 1
+		if reason != "" && !isReused {
 			return reason
 		}
 		if awaitReaping && !o.Missing() && !o.Lives(g.c.machines[first].clock.now(), false) {
