@@ -237,12 +237,14 @@ func TestInvalidIndexQueries(t *testing.T) {
 	a := c.newIndexAPI(t, c.scanKeys([]string{"k"}))
 	continuation := "?continuation=" + readPage(t, do(a, "GET", "/buckets/b/index/f_bin/t?max_results=1", "")).Continuation
 	wantResponse(t, do(a, "GET", "/buckets/b/index/F_bin/a/z"+continuation, ""), 200, `{"keys":[]}`+"\n")
+	longKey := strings.Repeat("k", 4097)
 	for path, want := range map[string]string{
 		"b/index/_bin/t":                       "unknown_field_type",
 		"b/index/n_int/1/2.5":                  `field_parsing_failed,{"n_int","2.5"}`,
 		"b/index/n_num/1e1000":                 "field_parsing_failed",
 		"b/index/f_bin":                        "needs one term or two",
 		"b/index/f_bin/a/b/c":                  "needs one term or two",
+		"b/index/$key/" + longKey:              "maximum name length",
 		"b/index/f_bin//z":                     "first term of the range is empty",
 		"b/index/f_bin/t?max_results=x":        `Invalid "max_results". "x" is not a positive integer`,
 		"b/index/f_bin/t?pagination_sort=1":    `Invalid "pagination_sort". 1 is not a boolean`,

@@ -92,6 +92,9 @@ func (q *request) parsePath(c *web.Context, target string) error {
 		return errors.New("the first term of the range is empty; to start at the lowest term that is not empty, use %00")
 	}
 	q.Field = strings.ToLower(segments[0])
+	if q.Field == fieldKey && max(len(segments[1]), len(segments[2])) > web.MaxNameBytes {
+		return fmt.Errorf("a term of $key is longer than the maximum name length of %d bytes", web.MaxNameBytes)
+	}
 	kind, ok := terms.Binary, true
 	if !q.selectsKeys() {
 		kind, ok = terms.KindOf(q.Field)
