@@ -68,6 +68,11 @@
 // the existing values are indexed. [Client.Query] then iterates over the keys that have a term or a
 // range of terms, optionally with their objects.
 //
+// # The change feed
+//
+// [Client.Watch] iterates over the changes of a bucket, and continues at another node after a failure.
+// A program that stores the feed's cursors can also continue after its own restart.
+//
 // # Administration
 //
 // [Client.Cluster] reports the members, the cluster's health and pending repairs.
