@@ -20,6 +20,7 @@ func Commands(env cmdutil.Env) []*cobra.Command {
 		newKeysCmd(env.Remote),
 		newQueryCmd(env.Remote),
 		newIndexCmd(env.Remote),
+		newWatchCmd(env.Remote),
 		newBucketsCmd(env.Remote),
 		newBucketCmd(env.Remote),
 		newCountCmd(env.Remote),

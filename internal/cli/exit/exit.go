@@ -24,6 +24,7 @@ const (
 	Partial   = 7 // the backup that was written or restored has gaps
 	Condition = 7 // in a consistent bucket type, a condition failed or another client holds the lock
 	Unknown   = 8 // in a consistent bucket type, the outcome of a write is unknown or a lease was lost
+	Gone      = 9 // the change feed may have missed changes
 )
 
 // usageError marks an error in the command line.
