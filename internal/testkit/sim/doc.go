@@ -112,6 +112,13 @@
 // write quorum had acknowledged before it began, and no term that such a write had removed
 // (check_index.go). After convergence, every node's result must equal a filter over quorum reads.
 //
+// # Change feed
+//
+// With the [Mixed] workload, three mirrors follow the change feeds of plain, typed or linearizable keys
+// through random nodes (client_mirror.go, mirrors.go). After convergence, each mirror must equal its
+// bucket, except for writes that the cluster lost after the mirror had received them (check_mirror.go).
+// A mirror starts again after a 410, which is a violation unless a fault can have destroyed a log.
+//
 // # Reaping histories
 //
 // Every second history reaps with almost no delay, and gives some values a TTL (reaping.go). A

@@ -16,7 +16,8 @@ type Workload string
 
 const (
 	// Ordinary leaves out the linearizable keys. Creating their type changes the ring version, so the
-	// regression seeds that predate them need this workload.
+	// regression seeds that predate them need this workload. It also leaves out the change feed, whose
+	// reads repair replicas and can hide a bug of the other repair mechanisms.
 	Ordinary     Workload = "ordinary"
 	Linearizable Workload = "linearizable" // only linearizable keys, which is much cheaper than Mixed
 	Mixed        Workload = "mixed"
@@ -40,6 +41,7 @@ type plan struct {
 	newBuckets       bool          // enables newBucketClient
 	dataTypes        bool          // enables typedClient
 	indexes          bool          // gives the values terms, and enables indexClient
+	feed             bool          // enables the mirrors, which follow change feeds
 	reaps            bool          // reap deleted and expired keys immediately, instead of never
 	zones            int           // the number of zones, assigned round-robin; 0 means no zones
 	osDurabilityMask uint          // bit i gives machine i durability=os instead of fsync
@@ -77,7 +79,7 @@ func newPlan(seed uint64, workload Workload, rng *rand.Rand) plan {
 		p.allowDataLoss = p.osDurabilityMask == 0 && min(p.nodes, p.nval) > 1
 	}
 	p.dataTypes = seed >= firstReapingSeed && workload != Linearizable
-	p.indexes = p.dataTypes
+	p.indexes, p.feed = p.dataTypes, p.dataTypes && workload == Mixed
 	p.newBuckets = p.newBuckets && workload != Linearizable
 	if seed >= firstReapingSeed && seed%2 == 1 {
 		p.reaps, p.roundDuration, p.maxThinkMillis = true, p.roundDuration+5*time.Second, 2*p.maxThinkMillis+400
@@ -148,8 +150,11 @@ func resolveQuorum(level quorum.Level, n int) int {
 
 // nValOf returns the n_val of the key's bucket.
 func (p plan) nValOf(key ring.Key) int {
-	if key.Bucket == staticBucket {
+	switch key.Bucket {
+	case staticBucket:
 		return staticNVal
+	case plainBucket:
+		return ring.DefaultN
 	}
 	return p.nval
 }

@@ -43,6 +43,7 @@ type recovery struct {
 	typed        *History // has only the typed keys, and no losses that would excuse a lost write
 	typedClients []*typedClient
 	indexClient  *indexClient // its queries are compared with the values only after convergence
+	mirrors      *mirrors
 
 	snapshots   []snapshot // taken since the last data loss
 	backups     []string   // directories of the backups since the last data loss
@@ -60,7 +61,7 @@ func runRecovery(t *testing.T, seed uint64, workload Workload) Outcome {
 	rng, start := rand.New(rand.NewPCG(seed, 0x7ec0)), time.Now()
 	var trace logBuffer
 	p := plan{seed: seed, nodes: []int{1, 1, 1, 2, 3, 3, 5, 6}[rng.IntN(8)], nval: []int{1, 2, 3, 3, 5}[rng.IntN(5)], reaps: true,
-		workload: workload, dataTypes: workload != Linearizable, indexes: workload != Linearizable}
+		workload: workload, dataTypes: workload != Linearizable, indexes: workload != Linearizable, feed: workload == Mixed}
 	scenarioCount := scenariosPerRun
 	if workload == Linearizable {
 		// Avoid sole replicas, because most scenarios would exempt their keys.
@@ -77,13 +78,17 @@ func runRecovery(t *testing.T, seed uint64, workload Workload) Outcome {
 	r.typed.finalOnly = true
 	r.typedClients = newTypedClients(r.c, r.typed)
 	r.indexClient = newIndexClient(r.c, r.log, plainBucket, otherBucket)
+	r.mirrors = newMirrors(r.c, r.typed, r.log, []string{plainBucket, otherBucket}[seed/3%2])
+	defer r.mirrors.stop()
 	if r.setProps(otherBucket, map[string]any{"n_val": p.nval}) && r.setProps(expiringBucket, map[string]any{"ttl": "1s"}) &&
-		(!p.dataTypes || r.c.createTypedBuckets()) && r.c.registers.createType() && r.indexClient.declareAtStart() {
+		(!p.dataTypes || r.c.createTypedBuckets()) && r.c.registers.createType() &&
+		r.indexClient.declareAtStart() && r.mirrors.begin() {
 		r.runClientsFor(3 * time.Second)
 		for done := 0; r.verifyScenario() && done < scenarioCount; done++ {
 			r.runRandomScenario()
 		}
 	}
+	r.out.Feed = r.mirrors.stop()
 	r.out.Linearizable, r.out.Index = r.c.registers.finish(), r.indexClient.stats
 	r.out.RepairStats, r.out.Typed = r.c.totalStats(), r.typed.typedStats()
 	if t.Failed() {
@@ -150,6 +155,7 @@ func (r *recovery) verifyScenario() bool {
 		}
 	}
 	r.model.rebase(current, lost)
+	r.mirrors.checkConverged(recoveryKeyList())
 	r.indexClient.checkConverged(recoveryKeyList(), r.nVal)
 	r.c.registers.endExemption()
 	r.forced, r.mayReportLoss = false, false

@@ -159,6 +159,7 @@ func (r *recovery) keepSnapshot() snapshot {
 
 // restoreSnapshot replaces the data directory of a stopped member with a copy of its snapshot.
 func (r *recovery) restoreSnapshot(s snapshot) {
+	r.mirrors.recordLoss()
 	dir := filepath.Join(r.c.dataRoot, r.newName("restored"))
 	err := os.CopyFS(dir, os.DirFS(s.dir))
 	if err == nil {
@@ -238,6 +239,7 @@ func (r *recovery) rollBackAndRestore() {
 		r.restoreSnapshot(s)
 		r.c.startNode(s.machine)
 	}
+	r.mirrors.startAllAgain()
 	if _, ok := r.waitForConvergence(); !ok {
 		return
 	}

@@ -132,6 +132,7 @@ func (r *recovery) removeDeadMembers() {
 	mustPass := len(victims) == 1 && !r.mayHaveSoleReplica() && len(r.c.activeMachines()) > 2
 	r.isolateMachines(victims...)
 	r.runClientsFor(time.Duration(1+r.rng.IntN(8)) * time.Second)
+	r.mirrors.recordLoss()
 	var uuids, dirs []string
 	for _, i := range victims {
 		uuids = append(uuids, r.crashMember(i))
@@ -246,6 +247,7 @@ func (r *recovery) corruptDisks() {
 		if err := corruptTables(r.c.machines[i].dir); err != nil {
 			r.c.t.Errorf("corrupt the tables: %v", err)
 		}
+		r.mirrors.recordLoss()
 	}
 	r.c.net.HealAll()
 	r.runClientsDuring(func() {
@@ -288,6 +290,7 @@ func (r *recovery) loseMetadata() {
 	r.log("%s of machine %d is lost (replaced by an older version: %v)", name, old.machine, older)
 	r.mayReportLoss = r.mayHaveSoleReplica() && (name == "store.json" || name == "data-loss.json")
 	r.c.stopNode(old.machine)
+	r.mirrors.recordLoss()
 	path := filepath.Join(r.c.machines[old.machine].dir, name)
 	err := os.Remove(path)
 	if data, missing := os.ReadFile(filepath.Join(old.dir, name)); older && missing == nil {

@@ -35,6 +35,7 @@ type Outcome struct {
 	Typed          TypedStats
 	Linearizable   LinearizableStats
 	Index          IndexStats
+	Feed           FeedStats
 }
 
 // add adds the statistics of p to o.
@@ -51,6 +52,7 @@ func (o *Outcome) add(p Outcome) {
 	o.Typed.add(p.Typed)
 	o.Linearizable.add(p.Linearizable)
 	o.Index.add(p.Index)
+	o.Feed.add(p.Feed)
 	if o.Faults == nil {
 		o.Faults = map[string]int{}
 	}
@@ -66,10 +68,10 @@ func (o Outcome) String() string {
 	}
 	return fmt.Sprintf("%d operations, %d acknowledged writes, %d pairs compared, %d listings (%d more failed), "+
 		"%d writes resent (%d after they were replaced), %d hints, %d read repairs, %d records reaped, %d quarantined, %d ring changes, %v, "+
-		"%v, %d refused rounds, %v; faults: %s",
+		"%v, %d refused rounds, %v, %v; faults: %s",
 		o.Operations, o.Acknowledged, o.Compared, o.Listings, o.FailedListings, o.Resent, o.ResentChecked, o.RepairStats.Hints,
 		o.RepairStats.ReadRepairs, o.RepairStats.Reaped, o.RepairStats.Quarantined, o.Rings, o.Typed,
-		o.Linearizable, o.RepairStats.RefusedRounds, o.Index, strings.Join(faults, ", "))
+		o.Linearizable, o.RepairStats.RefusedRounds, o.Index, o.Feed, strings.Join(faults, ", "))
 }
 
 // Run runs the history for a seed and a workload, and reports each violation as an error of t. The caller must be
@@ -111,7 +113,9 @@ func Run(t *testing.T, seed uint64, workload Workload) Outcome {
 	r.newBucketClient = &newBucketClient{c: c, h: r.h, rng: rand.New(rand.NewPCG(seed, 6))}
 	r.retryClient = newRetryClient(c, r.h, rand.New(rand.NewPCG(seed, 5)))
 	r.indexClient = newIndexClient(c, logf, clientKey(0).Bucket, staticBucket)
-	if !r.indexClient.declareAtStart() {
+	r.mirrors = newMirrors(c, h, logf, clientKey(0).Bucket)
+	defer r.mirrors.stop()
+	if !r.indexClient.declareAtStart() || !r.mirrors.begin() {
 		return Outcome{}
 	}
 	for i := range clientCount {
@@ -125,6 +129,7 @@ func Run(t *testing.T, seed uint64, workload Workload) Outcome {
 			break
 		}
 	}
+	r.out.Feed = r.mirrors.stop()
 	r.out.Linearizable = c.registers.finish()
 	r.out.Acknowledged = r.h.countAcknowledged()
 	r.out.Listings, r.out.FailedListings = r.listClient.succeeded, r.listClient.failed
@@ -149,6 +154,7 @@ type runner struct {
 	retryClient     *retryClient
 	listClient      *listClient
 	indexClient     *indexClient
+	mirrors         *mirrors
 	newBucketClient *newBucketClient
 	logf            func(format string, args ...any)
 	out             Outcome
@@ -193,6 +199,7 @@ func (r *runner) runRound(i int, rng *rand.Rand) bool {
 		return false
 	}
 	r.logf("the cluster has converged")
+	r.mirrors.checkConverged(allKeys())
 	c.registers.endExemption()
 	if n, _ := c.runningNode(c.activeMachines()[0]); n != nil {
 		r.out.Rings = int(n.View().Ring.Version()) - 1

@@ -144,4 +144,7 @@ func TestHistories(t *testing.T) {
 	if q := total.Index; next.Load() >= 10 && (q.Succeeded <= q.Failed/4 || q.Converged == 0 || step != 3 && q.Required == 0) {
 		t.Error("the histories tested too little: almost all index queries failed, or none had to return a term")
 	}
+	if f := total.Feed; workload == Mixed && next.Load() >= 10 && (f.Events == 0 || f.Compared == 0 || next.Load() >= 100 && f.Gone == 0) {
+		t.Error("the histories tested too little: no mirror got an event or a 410, or none was compared with its bucket")
+	}
 }

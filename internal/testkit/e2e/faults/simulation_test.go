@@ -22,6 +22,11 @@ var historyStart = regexp.MustCompile(`(?m)^=== RUN .*/seed=`)
 // histories has the bug's violation. env holds additional environment variables for the simulation.
 // Outside the long tests, it checks only that the edits match the source.
 func findInSimulation(t *testing.T, env []string, bugs []simulatedBug) {
+	findWithTests(t, "^TestHistories$", env, bugs)
+}
+
+// findWithTests is like findInSimulation, but runs the tests of package sim that match a pattern.
+func findWithTests(t *testing.T, pattern string, env []string, bugs []simulatedBug) {
 	for _, bug := range bugs {
 		t.Run(bug.name, func(t *testing.T) {
 			overlay, err := lab.WriteOverlay("simulation", bug.edits...)
@@ -32,7 +37,7 @@ func findInSimulation(t *testing.T, env []string, bugs []simulatedBug) {
 				return
 			}
 			test := exec.CommandContext(t.Context(), "go", "test", "-trimpath", "-tags", "nethttpomithttp2", "-vet=off", "-v",
-				"-overlay", overlay, "-failfast", "-timeout", "0", "-run", "^TestHistories$", "./internal/testkit/sim")
+				"-overlay", overlay, "-failfast", "-timeout", "0", "-run", pattern, "./internal/testkit/sim")
 			test.Dir = lab.Root
 			test.Env = append(append(os.Environ(), "CGO_ENABLED=0", "CARTWHEEL_SIM_HISTORIES=1000"), env...)
 			out, err := test.CombinedOutput()
