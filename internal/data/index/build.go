@@ -19,11 +19,9 @@ const (
 	stepEntries = 4096
 )
 
-// The throttle counts transferred objects. Reading a record, and writing or deleting an entry, cost less.
-const (
-	recordsPerThrottleUnit = 16
-	entriesPerThrottleUnit = 4
-)
+// The throttle counts transferred objects. Writing or deleting an entry counts as one, and reading a record as less. All
+// members build at once, so a build must be slower than a repair, which involves only two.
+const recordsPerThrottleUnit = 4
 
 // errCatalogChanged interrupts the deletion of dropped indexes, so that a new index does not have to wait for it.
 var errCatalogChanged = errors.New("index: the declarations have changed")
@@ -72,7 +70,7 @@ func (s *Service) runBuilder(ctx context.Context) {
 }
 
 func (s *Service) throttle(ctx context.Context, records, entries int) error {
-	return s.cfg.Throttle(ctx, 1+records/recordsPerThrottleUnit+entries/entriesPerThrottleUnit)
+	return s.cfg.Throttle(ctx, 1+records/recordsPerThrottleUnit+entries)
 }
 
 // buildStep advances each index of c that is not ready by one step, so that a large build does not delay a small one. It
@@ -87,8 +85,16 @@ func (s *Service) buildStep(ctx context.Context, c *catalog) (more bool, err err
 			continue
 		}
 		more = true
-		step := buildStep{catalog: c, index: d, partitions: s.cfg.View().Ring.Partitions(), next: from}
-		if err := s.cfg.Store.Names(false, step.read); err != nil {
+		start := buildStep{catalog: c, index: d, partitions: s.cfg.View().Ring.Partitions(), next: from}
+		step := start
+		err := s.cfg.Store.Names(false, step.read)
+		if err == nil && step.hasSkipped {
+			// A queued write may have read a valid copy of the corrupt record from the cache. It then adds no entries
+			// for the terms that it keeps, so the step must see that write.
+			step = start
+			err = s.cfg.Store.Names(true, step.read)
+		}
+		if err != nil {
 			return true, fmt.Errorf("read the records for the index %q: %w", d.Field, err)
 		}
 		if err := s.cfg.Store.AddIndexEntries(d.id, from, step.entries, step.next); err != nil {
@@ -116,9 +122,10 @@ type buildStep struct {
 	partitions int
 	next       storage.IndexState
 
-	entries []string
-	records int
-	bytes   int64
+	entries    []string
+	records    int
+	bytes      int64
+	hasSkipped bool // a record was corrupt
 }
 
 func (b *buildStep) isFull() bool {
@@ -157,6 +164,7 @@ func (b *buildStep) addRecord(name string, names *storage.Names) {
 	b.records, b.bytes = b.records+1, b.bytes+names.Bytes()
 	o, err := names.Object()
 	if err != nil {
+		b.hasSkipped = true
 		return // The store has reported the corrupt record, and the merge that repairs it will add its entries.
 	}
 	for _, e := range b.catalog.Entries(name, o) {

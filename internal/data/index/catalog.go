@@ -185,7 +185,7 @@ func (c *catalog) Entries(name string, o vclock.Object) (entries []storage.Index
 				}
 			}
 		})
-		if declared != nil && mayBeJSON(o, s) {
+		if declared != nil && mayBeJSON(s) {
 			declared.extractor.Extract(s.Value, func(i int, t terms.Term) { add(declared.list[i], "", t) })
 		}
 	}
@@ -215,8 +215,8 @@ func visitHeaderTerms(s *vclock.Sibling, visit func(field string, t terms.Term))
 	}
 }
 
-// mayBeJSON reports whether declarations apply to the sibling s of o. The content type does not matter.
-func mayBeJSON(o vclock.Object, s *vclock.Sibling) bool {
+// mayBeJSON reports whether declarations apply to a sibling. Its content type matters only if it is that of a data type.
+func mayBeJSON(s *vclock.Sibling) bool {
 	isEncoded := func(p vclock.Pair) bool { return p.Name == contentEncoding && !strings.EqualFold(p.Value, "identity") }
-	return !s.Deleted && !slices.ContainsFunc(s.Meta, isEncoded) && crdt.TypeOf(o) == crdt.None
+	return !s.Deleted && !slices.ContainsFunc(s.Meta, isEncoded) && crdt.TypeOfContent(s.ContentType) == crdt.None
 }

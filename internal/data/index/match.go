@@ -70,7 +70,7 @@ func (m *matcher) matches(o vclock.Object, now time.Time) (found matchedTerms) {
 				add(t)
 			}
 		})
-		if m.index.extractor != nil && mayBeJSON(o, s) {
+		if m.index.extractor != nil && mayBeJSON(s) {
 			m.index.extractor.Extract(s.Value, func(_ int, t terms.Term) { add(t) })
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 
 	"cartwheel/internal/base/wire"
 	"cartwheel/internal/cluster"
@@ -155,7 +156,11 @@ type pageResponse struct {
 }
 
 func (p pageResponse) append(b []byte) []byte {
-	b = wire.AppendUint(wire.AppendBytes(b, p.next), len(p.hits))
+	size := len(p.next)
+	for i := range p.hits {
+		size += len(p.hits[i].position) + len(p.hits[i].term) + p.hits[i].object.Size() + 16
+	}
+	b = wire.AppendUint(wire.AppendBytes(slices.Grow(b, size), p.next), len(p.hits))
 	for i := range p.hits {
 		h := &p.hits[i]
 		b = binary.BigEndian.AppendUint64(wire.AppendBytes(wire.AppendBytes(b, h.position), h.term), h.digest)
