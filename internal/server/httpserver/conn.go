@@ -30,6 +30,7 @@ type conn struct {
 	onClose         func()       // called once, after the socket is closed
 	spareUntil      time.Time    // caps all read deadlines of a spare connection, else zero; set before use
 	gotFirstByte    atomic.Bool
+	writeFailed     atomic.Bool
 	onUnexpectedTLS func() // if not nil, called when the first byte starts a TLS handshake; set before use
 }
 
@@ -98,6 +99,9 @@ func (c *conn) Write(p []byte) (n int, err error) {
 			break
 		}
 	}
+	if err != nil {
+		c.writeFailed.Store(true)
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.writeDeadline.inFlight--
@@ -158,7 +162,8 @@ func (c *conn) Close() error { return c.closeVia(c.Conn) }
 // If via is nil, it closes the socket without sending anything. The first call also calls onClose.
 func (c *conn) closeVia(via net.Conn) error {
 	first, sendTimeout := c.markClosed()
-	if via == nil {
+	// After a failed write, TLS would wait for a client that does not read to accept the close alert.
+	if via == nil || c.writeFailed.Load() {
 		via, sendTimeout = c.Conn, false
 	}
 	if sendTimeout {

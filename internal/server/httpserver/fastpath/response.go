@@ -4,12 +4,22 @@ import (
 	"io"
 	"net/http"
 	"strconv"
+	"sync"
 	"time"
 )
 
 // maxBufferedBody is how much of a response body is buffered until the handler returns, as in
 // net/http. A body within this size gets a Content-Length.
 const maxBufferedBody = 2048
+
+const (
+	// maxCopiedChunk is the largest chunk that is copied in order to send it together with its framing.
+	maxCopiedChunk = 48 << 10
+	// chunkFramingBytes is enough for the length of such a chunk, and for two line endings.
+	chunkFramingBytes = 8
+)
+
+var chunkBuffers = sync.Pool{New: func() any { return new([]byte) }}
 
 // responseWriter implements http.ResponseWriter for one request. Errors of c.out are sticky, so
 // only the last write needs to be checked.
@@ -143,6 +153,14 @@ func (w *responseWriter) writeBody(p []byte) (n int, err error) {
 	switch out := w.c.out; {
 	case w.headOnly || len(p) == 0:
 		return len(p), nil
+	case w.chunked && len(p)+chunkFramingBytes > out.Available() && len(p) <= maxCopiedChunk && out.Buffered() == 0:
+		// The buffered writer would send such a chunk and its framing with up to three system calls.
+		chunk := chunkBuffers.Get().(*[]byte)
+		defer chunkBuffers.Put(chunk)
+		*chunk = append(append(append(strconv.AppendInt((*chunk)[:0], int64(len(p)), 16), "\r\n"...), p...), "\r\n"...)
+		if _, err = out.Write(*chunk); err == nil {
+			n = len(p)
+		}
 	case w.chunked:
 		_, _ = out.Write(append(strconv.AppendInt(out.AvailableBuffer(), int64(len(p)), 16), "\r\n"...))
 		n, _ = out.Write(p)
