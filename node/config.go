@@ -205,6 +205,7 @@ func (c Config) Validate() error {
 	check(c.Replace == "" || namePattern.MatchString(c.Replace), "replace %q: use the name of the lost member that this node replaces", c.Replace)
 	check(c.Replace == "" && !c.Staged || len(c.Join) > 0, "join: --replace and --staged require --join with the address of an existing member")
 	check(c.Memory >= 0, "memory %d: use a number of bytes", c.Memory)
+	check(c.ChangesSpace >= 0, "changes-space %d: use a number of bytes", c.ChangesSpace)
 	check(c.DataDir != "", "data: a data directory is required")
 	check(c.Expect >= 1 && c.Expect <= 1024, "expect %d: use 1 to 1024 nodes", c.Expect)
 	check(c.Weight >= 1 && c.Weight <= 100, "weight %d: use a number from 1 to 100", c.Weight)

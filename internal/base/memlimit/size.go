@@ -21,23 +21,35 @@ func Parse(text string, available int64) (int64, error) {
 	if parts == nil {
 		return 0, errors.New("use an amount such as 512MiB, 1.5GB or 25%")
 	}
-	n, err := strconv.ParseFloat(parts[1], 64)
-	switch prefix, isPercent := parts[2], parts[4] != ""; {
-	case isPercent && (n == 0 || n > 100):
+	if parts[4] == "" {
+		return ParseSize(text, MinTotal)
+	}
+	switch n, _ := strconv.ParseFloat(parts[1], 64); { // A number that is out of range becomes infinite.
+	case n == 0 || n > 100:
 		return 0, errors.New("use a percentage above 0% and up to 100%")
-	case isPercent && available == 0:
+	case available == 0:
 		return 0, errors.New("cannot determine how much memory this machine has; use an amount such as 512MiB")
-	case isPercent:
+	default:
 		// Raise a small result instead of failing, so that one configuration file suits machines of
 		// any size.
 		return max(MinTotal, int64(float64(available)*n/100)), nil
-	case parts[3] == "b":
-		n *= math.Pow(1000, float64(strings.Index(" kmgt", prefix)))
-	default:
-		n *= math.Pow(1024, float64(strings.Index(" kmgt", prefix)))
 	}
-	if err != nil || n < MinTotal || n > 1<<50 {
-		return 0, fmt.Errorf("use an amount between %s and 1024 TiB, including the unit", humanize.Bytes(MinTotal))
+}
+
+// ParseSize is like Parse for any size of at least minBytes, but does not accept a percentage.
+func ParseSize(text string, minBytes int64) (int64, error) {
+	parts := amountRegexp.FindStringSubmatch(strings.ToLower(strings.TrimSpace(text)))
+	if parts == nil || parts[4] != "" {
+		return 0, errors.New("use an amount such as 512MiB or 1.5GB")
+	}
+	base := 1024.0
+	if parts[3] == "b" {
+		base = 1000
+	}
+	n, err := strconv.ParseFloat(parts[1], 64)
+	n *= math.Pow(base, float64(strings.Index(" kmgt", parts[2])))
+	if err != nil || n < float64(minBytes) || n > 1<<50 {
+		return 0, fmt.Errorf("use an amount between %s and 1024 TiB, including the unit", humanize.Bytes(minBytes))
 	}
 	return int64(n), nil
 }

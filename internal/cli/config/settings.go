@@ -18,6 +18,9 @@ import (
 	"cartwheel/node"
 )
 
+// minChangesSpace is the smallest value of --changes-space. A smaller number probably lacks its unit.
+const minChangesSpace = 1 << 20
+
 // AddFlags adds the flags of "serve". All flags except the hidden ones are settings of a node.
 func AddFlags(f *pflag.FlagSet) {
 	f.String("name", "", "name of this node, which must be unique in the cluster")
@@ -59,6 +62,8 @@ func AddFlags(f *pflag.FlagSet) {
 	f.String("drain", "", "time between a shutdown signal and the shutdown, such as 10s, in which the node serves requests but /readyz fails (default: "+
 		"5s if /readyz is being polled, otherwise 0)")
 	f.String("reap-after", "5m", "minimum time to keep the tombstone of a deleted or expired key, such as 24h, or never")
+	f.String("changes-space", "1GiB", "disk space for the logs of all change feeds on this node, such as 256MiB or 10G; "+
+		"the oldest changes are discarded beyond it")
 	f.String("traces", "", "URL of an OpenTelemetry collector that accepts traces over OTLP/HTTP, "+
 		"or off (default: OTEL_EXPORTER_OTLP_ENDPOINT if it is set, otherwise off)")
 	f.String("trace-share", "0.01", "fraction of requests to trace when tracing is on, 0 to 1; applies to requests without a traceparent header")
@@ -152,6 +157,9 @@ func nodeConfig(k flagValues, logs io.Writer) (node.Config, error) {
 	}
 	if cfg.ReapAfter, err = parseReapAfter(k.String("reap-after")); err != nil {
 		errs = append(errs, err)
+	}
+	if cfg.ChangesSpace, err = memlimit.ParseSize(k.String("changes-space"), minChangesSpace); err != nil {
+		errs = append(errs, fmt.Errorf("changes-space %q: %w", k.String("changes-space"), err))
 	}
 	if err := cfg.WithDefaults().Validate(); err != nil {
 		errs = append(errs, err)
