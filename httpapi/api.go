@@ -7,6 +7,7 @@ import (
 
 	"cartwheel/httpapi/internal/admin"
 	"cartwheel/httpapi/internal/buckets"
+	"cartwheel/httpapi/internal/changes"
 	"cartwheel/httpapi/internal/indexes"
 	"cartwheel/httpapi/internal/objects"
 	"cartwheel/internal/monitor/status"
@@ -49,6 +50,7 @@ func New(cfg Config) (*API, error) {
 		a.objects,
 		a.buckets,
 		newIndexes(cfg, a.objects),
+		newChanges(cfg, a.objects),
 		web.GroupFunc(a.objects.RegisterLegacy),
 		web.GroupFunc(a.buckets.RegisterLegacy),
 		a.admin,
@@ -89,6 +91,13 @@ func newObjects(cfg Config) *objects.Group {
 func newIndexes(cfg Config, objectRoutes *objects.Group) *indexes.Group {
 	return indexes.New(indexes.Config{
 		Service: cfg.Indexes, Lister: cfg.Lister, Properties: cfg.Properties, Objects: objectRoutes, MaxPageBytes: cfg.MaxAnswers / 4,
+	})
+}
+
+func newChanges(cfg Config, objectRoutes *objects.Group) *changes.Group {
+	return changes.New(changes.Config{
+		Feed: cfg.Feed, Properties: cfg.Properties, Objects: objectRoutes, Logger: cfg.Logger,
+		MaxWatchers: cfg.MaxWatchers, MaxEventBytes: cfg.MaxAnswers / 2,
 	})
 }
 

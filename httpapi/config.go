@@ -9,9 +9,11 @@ import (
 	"log/slog"
 	"time"
 
+	"cartwheel/httpapi/internal/changes"
 	"cartwheel/httpapi/internal/indexes"
 	"cartwheel/httpapi/internal/objects"
 	"cartwheel/internal/base/tracing"
+	"cartwheel/internal/data/feed"
 	"cartwheel/internal/data/listing"
 	"cartwheel/internal/data/props"
 	"cartwheel/internal/monitor/status"
@@ -45,6 +47,9 @@ type Linearizable = objects.Linearizable
 
 // Indexes queries secondary indexes. Implementations must be safe for concurrent use.
 type Indexes = indexes.Service
+
+// Feed follows the changes of buckets. Implementations must be safe for concurrent use.
+type Feed = changes.Feed
 
 // Properties stores the properties of all buckets, and replicates them to the other nodes.
 // Implementations must be safe for concurrent use.
@@ -88,6 +93,8 @@ type Config struct {
 	Linearizable Linearizable
 	// Indexes serves index queries. If it is nil, all queries except those of $key and $bucket fail with 501.
 	Indexes Indexes
+	// Feed serves the change feeds of buckets. If it is nil, requests for them fail with 501.
+	Feed Feed
 	// CreateBuiltInType creates a built-in bucket type, such as "counters", unless a type with that name
 	// exists. If it is nil, the type is created with Properties.Apply.
 	CreateBuiltInType func(ctx context.Context, name string) error
@@ -121,6 +128,8 @@ type Config struct {
 	MaxBodies  int64 // the memory budget for large request bodies; default 512 MiB
 	MaxAnswers int64 // the memory budget for large responses; default 256 MiB
 	MaxBatches int64 // the limit on batches in flight; default 32
+
+	MaxWatchers int64 // the limit on open change feeds; default 10,000
 }
 
 // WithDefaults returns c with its zero fields set to their defaults.
@@ -144,6 +153,7 @@ func (c Config) WithDefaults() Config {
 	c.MaxBodies = cmp.Or(c.MaxBodies, web.DefaultMaxBodyBytes)
 	c.MaxAnswers = cmp.Or(c.MaxAnswers, web.DefaultMaxResponseBytes)
 	c.MaxBatches = cmp.Or(c.MaxBatches, objects.DefaultMaxBatches)
+	c.MaxWatchers = cmp.Or(c.MaxWatchers, feed.MaxWatchers)
 	c.Timeout = cmp.Or(c.Timeout, time.Minute)
 	c.MaxTimeout = cmp.Or(c.MaxTimeout, 5*time.Minute)
 	return c
@@ -160,7 +170,7 @@ func (c Config) Validate() error {
 		value int64
 	}{
 		{"MaxValueBytes", c.MaxValueBytes}, {"MaxMetadataBytes", c.MaxMetadataBytes},
-		{"MaxBodies", c.MaxBodies}, {"MaxAnswers", c.MaxAnswers}, {"MaxBatches", c.MaxBatches},
+		{"MaxBodies", c.MaxBodies}, {"MaxAnswers", c.MaxAnswers}, {"MaxBatches", c.MaxBatches}, {"MaxWatchers", c.MaxWatchers},
 		{"Timeout", int64(c.Timeout)}, {"MaxTimeout", int64(c.MaxTimeout)},
 	} {
 		if v.value < 0 {

@@ -14,6 +14,7 @@
 //
 //	httpapi/internal/objects     reads, writes, deletes and batches
 //	httpapi/internal/buckets     lists, bucket properties and bucket drops
+//	httpapi/internal/changes     the change feed
 //	httpapi/internal/admin       the cluster, backups, health checks, metrics and the web console
 //	internal/server/web          the router, authorization, limits, errors and request metrics
 //	internal/server/httpserver   connections and the HTTP fast path

@@ -46,6 +46,7 @@ tags:
   - {name: lists, description: List keys and buckets.}
   - {name: indexes, description: Find keys through secondary indexes.}
   - {name: batches, description: Run many operations in one request.}
+  - {name: changes, description: Follow the changes of a bucket.}
   - {name: properties, description: Read and change the properties of buckets and bucket types.}
   - {name: old paths, description: Access buckets of the type `default` through the paths of Riak 0.x.}
   - {name: node, description: Inspect and administer the node and its cluster.}
@@ -794,6 +795,76 @@ paths:
         "415": {$ref: "#/components/responses/Error"}
         "503": {$ref: "#/components/responses/Error"}
 
+  /buckets/{bucket}/changes:
+    parameters:
+      - {$ref: "#/components/parameters/bucket"}
+    get:
+      operationId: watch
+      tags: [changes]
+      summary: Follow the changes of a bucket.
+      description: |
+        The response stays open, and has an event for each key that changes. Cursors between the events let a client
+        continue at any node. The status is 409 if the feed is off, and 410 if changes after the cursor may be missing.
+        docs/reference/changes.md has the rules.
+      parameters: &watch
+        - {name: since, in: query, description: "`now` for the changes from now on, `all` for every key that has a value and then the changes, or a cursor.", schema: {type: string, minLength: 1, default: now}}
+        - {name: prefix, in: query, description: Send events only for keys that start with this prefix., schema: {type: string}}
+        - {name: values, in: query, description: Include the values in the events., schema: {$ref: "#/components/schemas/Switch"}}
+        - {name: follow, in: query, description: "With `false`, the response ends at the cursor that has `caught_up`.", schema: {$ref: "#/components/schemas/Switch"}}
+        - {$ref: "#/components/parameters/encoding"}
+        - {name: Last-Event-ID, in: header, description: "A cursor, which takes precedence over `since`.", schema: {type: string}}
+      responses: &watchResponses
+        "200": {$ref: "#/components/responses/Feed"}
+        "400": {$ref: "#/components/responses/Error"}
+        "409": {$ref: "#/components/responses/Error"}
+        "410": {$ref: "#/components/responses/Error"}
+        "414": {$ref: "#/components/responses/Error"}
+        "503": {$ref: "#/components/responses/Error"}
+    head: {operationId: headWatch, tags: [changes], summary: Check whether the feed can be followed., parameters: *watch, responses: *watchResponses}
+    post:
+      operationId: enableAndWatch
+      tags: [changes]
+      summary: Turn on the change feed of a bucket, and follow it.
+      description: If the feed is off, this request first sets the bucket property `changes` to `24h`, which needs the admin role.
+      parameters: *watch
+      responses:
+        "200": {$ref: "#/components/responses/Feed"}
+        "400": {$ref: "#/components/responses/Error"}
+        "410": {$ref: "#/components/responses/Error"}
+        "414": {$ref: "#/components/responses/Error"}
+        "503": {$ref: "#/components/responses/Error"}
+
+  /types/{type}/buckets/{bucket}/changes:
+    parameters:
+      - {$ref: "#/components/parameters/type"}
+      - {$ref: "#/components/parameters/bucket"}
+    get:
+      operationId: watchTyped
+      tags: [changes]
+      summary: Follow the changes of a typed bucket.
+      parameters: *watch
+      responses: &typedWatchResponses
+        "200": {$ref: "#/components/responses/Feed"}
+        "400": {$ref: "#/components/responses/Error"}
+        "404": {$ref: "#/components/responses/Error"}
+        "409": {$ref: "#/components/responses/Error"}
+        "410": {$ref: "#/components/responses/Error"}
+        "414": {$ref: "#/components/responses/Error"}
+        "503": {$ref: "#/components/responses/Error"}
+    head: {operationId: headWatchTyped, tags: [changes], summary: Check whether the feed can be followed., parameters: *watch, responses: *typedWatchResponses}
+    post:
+      operationId: enableAndWatchTyped
+      tags: [changes]
+      summary: Turn on the change feed of a typed bucket, and follow it.
+      parameters: *watch
+      responses:
+        "200": {$ref: "#/components/responses/Feed"}
+        "400": {$ref: "#/components/responses/Error"}
+        "404": {$ref: "#/components/responses/Error"}
+        "410": {$ref: "#/components/responses/Error"}
+        "414": {$ref: "#/components/responses/Error"}
+        "503": {$ref: "#/components/responses/Error"}
+
   /buckets/{bucket}:
     parameters:
       - {$ref: "#/components/parameters/bucket"}
@@ -1505,6 +1576,12 @@ components:
       description: One result line for each line of the request.
       headers: {X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}, X-Cartwheel-Session: {$ref: "#/components/headers/Session"}}
       content: {application/x-ndjson: {schema: {$ref: "#/components/schemas/BatchAnswer"}}}
+    Feed:
+      description: |
+        One JSON object per line. With `Accept: text/event-stream`, the same objects are the data of the server-sent events
+        `change`, `cursor` and `end`, and each cursor is also the id of its event.
+      headers: {X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}}
+      content: {application/x-ndjson: {schema: {$ref: "#/components/schemas/FeedLine"}}, text/event-stream: {}}
     Drop:
       description: |
         Progress lines. The node sends one line immediately, then two per second, and a final line when the drop ends.
@@ -1733,6 +1810,25 @@ components:
           description: A string for a plain value. If the result has the field `type`, the value of that data type as JSON.
           anyOf: [{$ref: "#/components/schemas/BatchValue/properties/value"}, {$ref: "#/components/schemas/TypedValue/properties/value"}]
         base64: {$ref: "#/components/schemas/BatchValue/properties/base64"}
+    FeedLine:
+      anyOf:
+        - description: An event. It has the fields of a batch's get, except for `receipt` and `error`, and has values only with `values=true`.
+          allOf: [{$ref: "#/components/schemas/BatchAnswer"}, {required: [key], properties: {status: {enum: [200, 300, 404]}}}]
+        - description: A cursor. A client stores it once it has handled all earlier lines.
+          type: object
+          required: [cursor]
+          additionalProperties: false
+          properties:
+            cursor: {type: string, minLength: 1}
+            caught_up: {type: boolean, description: The client has got all changes that were acknowledged before its request.}
+            waiting: {type: string, description: "What blocks the feed, if anything does."}
+        - description: The last line of a feed that has failed.
+          type: object
+          required: [error, status]
+          additionalProperties: false
+          properties:
+            error: {type: string}
+            status: {type: integer, description: The status that a new request would probably get.}
     BatchValue:
       type: object
       required: [vtag, last_modified, content_type]

@@ -31,6 +31,7 @@ var routePermissions = map[[len(callers)]int][]string{
 		"GET /riak/{bucket}/{key}", "GET /riak/{bucket}", "GET /cluster/explain",
 		"GET /buckets/{bucket}/counters/{key}", "GET /buckets/{bucket}/datatypes/{key}",
 		"GET /buckets/{bucket}/index", "GET /buckets/{bucket}/index/{field}/{term}", "GET /buckets/{bucket}/index/{field}/{from}/{to}",
+		"GET /buckets/{bucket}/changes", "POST /buckets/{bucket}/changes",
 	},
 	{401, 403, served, served, 403, served}: {
 		"PUT /buckets/{bucket}/keys/{key}", "POST /buckets/{bucket}/keys/{key}", "DELETE /buckets/{bucket}/keys/{key}",

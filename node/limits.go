@@ -32,6 +32,10 @@ func (c Config) maxConns() int {
 	return min(connLimitFromRlimit(), c.memoryBudgets().Connections)
 }
 
+// maxWatchers returns the number of clients that may follow a change feed. They keep their connections
+// open, so a quarter of the connections is left for other requests.
+func (c Config) maxWatchers() int { return max(1, c.maxConns()*3/4) }
+
 // maxClientConns is the upper limit on the number of client connections.
 const maxClientConns = 10_000
 

@@ -64,6 +64,7 @@ func TestOpenAPIMatchesResponses(t *testing.T) {
 		d.checkClusterAdmin()
 		d.checkUnsupportedMethods()
 		d.checkBodyTimeouts()
+		d.checkChangeFeeds()
 		d.checkLinearizableKeys()
 		nodes[2].stop()
 		d.checkNValWithMemberDown()

@@ -106,6 +106,9 @@ func (b *Result) Exists() bool {
 	return b.Status == http.StatusOK || b.Status == http.StatusMultipleChoices
 }
 
+// IsEncodedInPieces reports whether [Renderer.AppendMembers] appends the result's values in pieces.
+func (b *Result) IsEncodedInPieces() bool { return b.streamed != nil }
+
 // AppendMembers appends the members of the result's JSON object to dst, without the braces, so that the caller can add
 // members of its own.
 //

@@ -151,6 +151,10 @@ func (s *Service) Stop() {
 	s.stop()
 }
 
+// AfterStop calls f on its own goroutine once the service has been stopped, as context.AfterFunc does. It lets a server
+// interrupt a watcher that is blocked outside of Next.
+func (s *Service) AfterStop(f func()) (cancel func() bool) { return context.AfterFunc(s.stopped, f) }
+
 // Close is like Stop, and also waits for the service's goroutines. It may be called more than once.
 func (s *Service) Close() {
 	s.Stop()

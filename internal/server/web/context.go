@@ -42,6 +42,7 @@ type Context struct {
 	cors          bool      // CORS is enabled
 	origin        string    // the origin of the requesting page, if CORS allows it
 	audited       bool      // the handler has called AuditAsAdmin
+	counted       bool      // the request has been recorded in the metrics
 	status        int       // 0 until the header is written
 	unread        io.Reader // the rest of the body, if it must be discarded before the response
 	bodyBytes     int64     // bytes reserved from Router.BodyBudget
@@ -99,12 +100,12 @@ func (c *Context) finish(r *http.Request) {
 	// On this panic net/http closes the connection, so that the client cannot mistake the response
 	// for a complete one.
 	if v := recover(); v == http.ErrAbortHandler {
-		c.router.Metrics.Count(c.Op, c.status, time.Since(c.start))
+		c.countRequest(c.status)
 		panic(v)
 	} else if v != nil {
 		c.router.cfg.Logger.Error("panic", "method", r.Method, "path", r.URL.EscapedPath(), "err", fmt.Sprint(v), "stack", string(debug.Stack()))
 		if c.status != 0 {
-			c.router.Metrics.Count(c.Op, http.StatusInternalServerError, time.Since(c.start))
+			c.countRequest(http.StatusInternalServerError)
 			// Part of the response has been sent, so only a closed connection shows that it is
 			// incomplete.
 			panic(http.ErrAbortHandler)
@@ -112,8 +113,16 @@ func (c *Context) finish(r *http.Request) {
 		c.Header()["Connection"] = []string{"close"}
 		c.Text(http.StatusInternalServerError, "Error:\ninternal error\n")
 	}
-	c.router.Metrics.Count(c.Op, c.status, time.Since(c.start))
+	c.countRequest(c.status)
 	c.returnToPool()
+}
+
+// countRequest records the request in the metrics, unless it has been recorded already.
+func (c *Context) countRequest(status int) {
+	if !c.counted {
+		c.counted = true
+		c.router.Metrics.Count(c.Op, status, time.Since(c.start))
+	}
 }
 
 // returnToPool resets c, except for its caches, and puts it back into the pool.

@@ -1,0 +1,54 @@
+package changes
+
+import (
+	"sync"
+
+	"cartwheel/internal/data/feed"
+	"cartwheel/internal/server/web"
+)
+
+// isLarge reports whether an event is too large for a slow client to keep in memory without a reservation.
+func isLarge(e *feed.Event) bool { return e.Object.Size() > web.UncountedBytes }
+
+// reservedBytes is the memory of a large event with one encoding.
+func reservedBytes(e *feed.Event) int64 { return 2 * int64(e.Object.Size()) }
+
+// eventMemory charges the large events that are being sent to the response budget. Watchers share their events, so an
+// event is charged once, however many watchers send it. It is safe for concurrent use.
+type eventMemory struct {
+	budget *web.Budget
+	limit  int64 // leaves the rest of the budget to other responses
+
+	mu      sync.Mutex
+	used    int64
+	senders map[*feed.Event]int
+}
+
+func (m *eventMemory) init(budget *web.Budget, limit int64) {
+	m.budget, m.limit, m.senders = budget, limit, map[*feed.Event]int{}
+}
+
+// reserve reports whether the caller may keep the event until it calls release. A single event may exceed the limit, or it
+// could never be sent.
+func (m *eventMemory) reserve(e *feed.Event) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if n := reservedBytes(e); m.senders[e] == 0 {
+		if m.used > 0 && m.used+n > m.limit || !m.budget.Take(n) {
+			return false
+		}
+		m.used += n
+	}
+	m.senders[e]++
+	return true
+}
+
+func (m *eventMemory) release(e *feed.Event) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.senders[e]--; m.senders[e] == 0 {
+		delete(m.senders, e)
+		m.used -= reservedBytes(e)
+		m.budget.Give(reservedBytes(e))
+	}
+}

@@ -1,0 +1,153 @@
+package changes
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"time"
+
+	"cartwheel/httpapi/internal/buckets"
+	"cartwheel/internal/data/feed"
+	"cartwheel/internal/data/props"
+	"cartwheel/internal/server/web"
+	"cartwheel/ring"
+)
+
+const (
+	// maxWait is how long a request with follow=false waits for a feed that is blocked.
+	maxWait = 30 * time.Second
+	// reauthorizeInterval limits how often a busy feed checks its client's token. An idle feed checks with each cursor.
+	reauthorizeInterval = time.Second
+)
+
+// serveFeed serves a request for a feed, until the feed ends or the client disconnects.
+func (g *Group) serveFeed(c *web.Context, r *http.Request) *web.Error {
+	q, e := g.parseRequest(c, r)
+	if e != nil {
+		return e
+	}
+	if g.cfg.Feed == nil {
+		return &web.Error{Status: http.StatusNotImplemented, Text: "this server has no change feed"}
+	}
+	s := &sender{g: g, c: c, q: q}
+	defer s.close()
+	defer g.cfg.Feed.AfterStop(s.stop)()
+	e = g.sendFeed(s, r)
+	// An EventSource never reconnects after an error status, so a temporary failure is sent to it as an event.
+	mustReconnect := e != nil && e.Retry && q.isReconnect && q.format == eventStream && !c.Head
+	if e == nil || !s.started && !mustReconnect {
+		return e
+	}
+	g.router.CountRejection(e)
+	s.sendError(e)
+	return nil
+}
+
+// sendFeed starts a watcher and sends its updates. The response may have started when it returns an error.
+func (g *Group) sendFeed(s *sender, r *http.Request) *web.Error {
+	defer g.watchers.Add(-1)
+	if g.watchers.Add(1) > g.cfg.MaxWatchers {
+		return web.TryLater(web.Overloaded, fmt.Sprintf("this node already has its maximum of %d watchers; use another node, or try again later",
+			g.cfg.MaxWatchers))
+	}
+	// Watch comes first, so that a request with an invalid cursor does not turn the feed on.
+	w, err := g.cfg.Feed.Watch(r.Context(), s.q.Options)
+	if errors.Is(err, feed.ErrOff) && r.Method == http.MethodPost {
+		if e := g.turnOn(s.c, r, s.q); e != nil {
+			return e
+		}
+		w, err = g.cfg.Feed.Watch(r.Context(), s.q.Options)
+	}
+	if err != nil {
+		return g.explainError(s.q, err)
+	}
+	defer w.Close()
+	if s.c.Head {
+		s.setHeaders()
+		s.c.WriteHeader(http.StatusOK)
+		return nil
+	}
+	return g.sendUpdates(s, r, w)
+}
+
+// turnOn sets the bucket property that turns on the feed.
+func (g *Group) turnOn(c *web.Context, r *http.Request, q *request) *web.Error {
+	if e := c.Authorize(web.AdminBucket, r); e != nil {
+		e.Text = "The change feed of this bucket is off, and turning it on is an admin action. " + e.Text
+		return e
+	}
+	if err := g.cfg.Properties.Apply(r.Context(), props.EnableChanges(q.Type, q.Bucket)); err != nil {
+		c.AuditAsAdmin()
+		return buckets.ChangeError(g.cfg.Logger, ring.Key{Type: q.Type, Bucket: q.Bucket}, err)
+	}
+	c.AuditNow(r, http.StatusOK)
+	return nil
+}
+
+// sendUpdates sends the watcher's updates. It returns nil if the response is complete or cannot be written.
+func (g *Group) sendUpdates(s *sender, r *http.Request, w *feed.Watcher) *web.Error {
+	authorizedAt := time.Now()
+	var waiting string     // what blocks the feed, according to the last cursor
+	var giveUpAt time.Time // when a request with follow=false stops waiting for that, or zero
+	for {
+		u, err := nextUpdate(r.Context(), w, giveUpAt)
+		if errors.Is(err, context.DeadlineExceeded) && !giveUpAt.IsZero() {
+			return web.TryLater(web.Unavailable, fmt.Sprintf("the change feed has been blocked for %v; continue from the last cursor later: %s", maxWait, waiting))
+		} else if err != nil {
+			return g.explainError(s.q, err)
+		}
+		if now := time.Now(); now.Sub(authorizedAt) >= reauthorizeInterval {
+			if e := s.c.Reauthorize(web.ReadBucket, r); e != nil {
+				return e
+			}
+			authorizedAt = now
+		}
+		if e := s.sendUpdate(&u); e != nil {
+			return e
+		}
+		switch {
+		case s.err != nil, u.CaughtUp && !s.q.follow:
+			return nil
+		case s.q.follow || u.Cursor == "":
+		case u.Waiting == "":
+			giveUpAt = time.Time{}
+		default:
+			if waiting = u.Waiting; giveUpAt.IsZero() {
+				giveUpAt = time.Now().Add(maxWait)
+			}
+		}
+	}
+}
+
+// nextUpdate waits for the watcher's next update, until the deadline unless that is zero.
+func nextUpdate(ctx context.Context, w *feed.Watcher, deadline time.Time) (feed.Update, error) {
+	if !deadline.IsZero() {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithDeadline(ctx, deadline)
+		defer cancel()
+	}
+	return w.Next(ctx)
+}
+
+// explainError converts an error of the feed into a response error. Any unexpected error is logged and becomes a 500.
+func (g *Group) explainError(q *request, err error) *web.Error {
+	_, isGone := errors.AsType[*feed.GoneError](err)
+	_, isUnavailable := errors.AsType[*feed.UnavailableError](err)
+	switch {
+	case errors.Is(err, feed.ErrOff):
+		return &web.Error{Status: http.StatusConflict, Text: err.Error() + "; turn it on with POST " + q.path()}
+	case errors.Is(err, feed.ErrBadCursor):
+		return web.BadRequest(web.BadParameter, err.Error())
+	case isGone:
+		return &web.Error{Status: http.StatusGone, Text: err.Error()}
+	case isUnavailable:
+		return web.TryLater(web.Unavailable, err.Error())
+	case errors.Is(err, feed.ErrClosed):
+		return web.TryLater(web.Unavailable, err.Error()+"; continue from the last cursor at another node")
+	case errors.Is(err, context.Canceled):
+		return web.ExplainError(err)
+	}
+	g.cfg.Logger.Error("a change feed has failed", "type", q.Type, "bucket", q.Bucket, "err", err)
+	return &web.Error{Status: http.StatusInternalServerError, Text: err.Error()}
+}
