@@ -130,6 +130,17 @@ type backlog struct {
 	sent   sentVersions
 }
 
+// forgetSent makes every entry that the cursor has not passed need a new event. That includes the entries that are done but
+// wait behind another entry, because a watcher that joins at the cursor has not got their events.
+func (b *backlog) forgetSent() {
+	b.sent.forgetAll()
+	for _, q := range b.queues {
+		for i := range q.entries {
+			q.entries[i].done = false
+		}
+	}
+}
+
 // selectChanges returns the keys to read now, oldest first. canSkip says that some entries need no event. next is when a
 // further key becomes due, or zero.
 func (b *backlog) selectChanges(now time.Time, majority int) (changes []*change, canSkip bool, next time.Time) {

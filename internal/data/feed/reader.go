@@ -208,7 +208,7 @@ func (r *reader) publishChanges(ctx context.Context, keys *keyReader, changes []
 	}
 	r.stream.publish(func(joined joinRequests) *group {
 		if joined.forgetSent {
-			r.backlog.sent.forgetAll()
+			r.backlog.forgetSent()
 		}
 		if joined.restartForgetting {
 			r.cursor.phase = phaseNone
