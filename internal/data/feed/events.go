@@ -200,6 +200,10 @@ func (k *keyReader) readChanges(ctx context.Context, changes []*change, uuids ma
 		}
 	}
 	for _, c := range again {
+		// The second read may use other replicas, and must not lose the versions that the first read has included.
+		if !k.bucket.Consistent {
+			replicas[c], _ = vclock.MergeOrLater(replicas[c], c.event.Object)
+		}
 		c.outcome = outcome{}
 	}
 	k.bytes.Store(0)
