@@ -18,6 +18,8 @@ import (
 const (
 	// pollWait is how long a member holds a request while its log has no new entries.
 	pollWait = 5 * time.Second
+	// minPollWait replaces pollWait for a reader that has only just started.
+	minPollWait = 100 * time.Millisecond
 	// positionTimeout limits a request that does not wait for entries.
 	positionTimeout = time.Second
 	// maxQueueBytes is the size of a member's queue at which a reader stops fetching its entries.
@@ -61,6 +63,18 @@ type member struct {
 	cancel  context.CancelFunc
 	err     error // why the last request has failed, or nil
 	retryAt time.Time
+	// firstResponse is when the member first responded to this reader, or zero.
+	firstResponse time.Time
+}
+
+// nextPollWait returns how long the member may hold the next poll. A poll that the reader abandons stays in flight, and
+// counts against the connection's limit for all requests, so it must not last much longer than the reader has existed.
+func (m *member) nextPollWait(now time.Time) time.Duration {
+	// At the start and after a failure, the reader must learn at once where the log ends, and that the member is up.
+	if m.firstResponse.IsZero() || m.err != nil {
+		return 0
+	}
+	return min(pollWait, max(minPollWait, now.Sub(m.firstResponse)))
 }
 
 type pollResult struct {
@@ -275,10 +289,7 @@ func (r *reader) startPolls(ctx context.Context, now time.Time) (next time.Time)
 		case !r.view.Usable(index):
 			r.failMember(id, errDown)
 		default:
-			req := &pollRequest{scope: r.scope, log: p.log, after: q.through, fromEnd: p.unknown, maxBytes: maxPollBytes}
-			if m.err == nil { // After a failure, the reader must learn at once that the member is back.
-				req.wait = pollWait
-			}
+			req := &pollRequest{scope: r.scope, log: p.log, after: q.through, fromEnd: p.unknown, maxBytes: maxPollBytes, wait: m.nextPollWait(now)}
 			pollCtx, cancel := context.WithTimeout(ctx, req.wait+readTimeout)
 			m.request, m.cancel = req, cancel
 			r.polls.Go(func() {
@@ -315,6 +326,9 @@ func (r *reader) applyPoll(result pollResult) {
 	if m.request = nil; result.err != nil {
 		r.failMember(result.member, result.err)
 		return
+	}
+	if m.firstResponse.IsZero() {
+		m.firstResponse = time.Now()
 	}
 	resp, q, p := &result.response, r.backlog.queues[result.member], r.cursor.find(result.member)
 	isNewLog := p.log != resp.log
