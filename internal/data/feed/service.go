@@ -414,12 +414,6 @@ func (s *Service) tick() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, t := range s.mu.topics {
-		t.mu.Lock()
-		for _, st := range t.streams {
-			if st.trimLocked(time.Now()); len(t.streams) > 1 {
-				signal(st.wake)
-			}
-		}
-		t.mu.Unlock()
+		t.maintain(time.Now())
 	}
 }

@@ -15,21 +15,21 @@ const (
 	maxMergeLead = 100_000
 	// maxMergeCandidates limits the streams that a stream considers merging into.
 	maxMergeCandidates = 16
-	// maxGroupAge is how long a group stays in a buffer that has room for it.
+	// maxGroupAge is how long a group stays in a buffer that has room for it, unless a watcher is working through it.
 	maxGroupAge = 30 * time.Second
 	// groupOverheadBytes estimates the memory of a group without its events and positions.
 	groupOverheadBytes = 256
 )
 
-// group is some events, and the cursor at which a client can continue after them. It is immutable.
+// group is some events, and the cursor at which a client can continue after them. Only usedAt ever changes.
 type group struct {
 	events      []*Event
 	cursor      *cursor
 	unreachable []memberID // the members whose logs cannot be read
 	waiting     string     // what holds up the feed, for the user; "" if nothing does
 
-	bytes int
-	at    time.Time
+	bytes  int
+	usedAt time.Time // when the group was published, or when a watcher last took a part of it
 }
 
 // topic holds the streams of one bucket. Its lock guards all of them, so that they can merge.
@@ -38,7 +38,8 @@ type topic struct {
 	watchers int // guarded by Service.mu
 
 	mu      sync.Mutex
-	streams []*stream // the streams that are still producing groups, oldest first
+	streams []*stream // the streams that are still producing groups; the first ones are the candidates for merging
+	ended   []*stream // the streams that have ended, and whose buffers still have watchers
 }
 
 // joinRequests is what a stream must do before its next group, because watchers start to follow it there.
@@ -70,6 +71,7 @@ type stream struct {
 	last     *group        // the cursor and the state after the last group, without its events
 	appended chan struct{} // closed when a group is added or the stream ends
 	joined   joinRequests
+	isWanted bool // a watcher has taken the last group
 	// watchers counts the watchers of the stream, and those of the streams that have merged into it.
 	watchers int
 
@@ -108,14 +110,20 @@ func (st *stream) publish(build func(joinRequests) *group) {
 	st.topic.mu.Lock()
 	defer st.topic.mu.Unlock()
 	g := build(st.joined)
-	g.at, g.bytes = time.Now(), groupOverheadBytes+48*len(g.cursor.positions)
+	g.usedAt, g.bytes = time.Now(), groupOverheadBytes+48*len(g.cursor.positions)
 	for _, e := range g.events {
 		e.size = e.bytes()
 		g.bytes += e.size
 	}
 	st.joined, st.last = joinRequests{}, &group{cursor: g.cursor, unreachable: g.unreachable, waiting: g.waiting}
 	st.groups, st.bytes = append(st.groups, g), st.bytes+g.bytes
-	st.trimLocked(g.at)
+	st.trimLocked(g.usedAt)
+	// This group meets all earlier demand. A further one could push it out of the buffer before any watcher has taken it.
+	st.isWanted = false
+	select {
+	case <-st.demand:
+	default:
+	}
 	close(st.appended)
 	st.appended = make(chan struct{})
 }
@@ -123,7 +131,7 @@ func (st *stream) publish(build func(joinRequests) *group) {
 // trimLocked drops the groups that are too old, and those that exceed the buffer, except for the last one.
 func (st *stream) trimLocked(now time.Time) {
 	limit := st.s.bufferBytesPerStream()
-	for len(st.groups) > 0 && (len(st.groups) > 1 && st.bytes > limit || now.Sub(st.groups[0].at) > maxGroupAge) {
+	for len(st.groups) > 0 && (len(st.groups) > 1 && st.bytes > limit || now.Sub(st.groups[0].usedAt) > maxGroupAge) {
 		st.bytes -= st.groups[0].bytes
 		st.groups[0] = nil
 		st.groups, st.first = st.groups[1:], st.first+1
@@ -213,6 +221,9 @@ func (st *stream) failLocked(err error) {
 // closeLocked stops the reader of a stream that has ended, and wakes its watchers.
 func (st *stream) closeLocked() {
 	st.topic.streams = slices.DeleteFunc(st.topic.streams, func(other *stream) bool { return other == st })
+	if st.watchers > 0 {
+		st.topic.ended = append(st.topic.ended, st)
+	}
 	st.target, st.targetCursor = place{}, nil
 	st.cancel()
 	close(st.appended)
@@ -222,8 +233,36 @@ func (st *stream) closeLocked() {
 // ends.
 func (st *stream) releaseLocked() {
 	for ; st != nil; st = st.successor.stream {
-		if st.watchers--; st.watchers == 0 {
-			st.failLocked(ErrClosed)
+		st.removeWatcherLocked()
+	}
+}
+
+// removeWatcherLocked removes a watcher from this stream only.
+func (st *stream) removeWatcherLocked() {
+	if st.watchers--; st.watchers == 0 {
+		st.failLocked(ErrClosed)
+		st.topic.ended = slices.DeleteFunc(st.topic.ended, func(other *stream) bool { return other == st })
+	}
+}
+
+// maintain frees old groups, and lets idle streams merge.
+func (t *topic) maintain(now time.Time) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, st := range t.ended {
+		st.trimLocked(now)
+	}
+	var wanted, stalled []*stream
+	for _, st := range t.streams {
+		if st.trimLocked(now); len(t.streams) > 1 {
+			signal(st.wake)
+		}
+		if st.isWanted {
+			wanted = append(wanted, st)
+		} else {
+			stalled = append(stalled, st)
 		}
 	}
+	// The streams of stalled watchers must not take the places of the candidates for merging.
+	t.streams = append(wanted, stalled...)
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"time"
 )
 
 // maxUpdateBytes limits the events of one Update, which a stalled client keeps in memory. An update has at least one event.
@@ -98,18 +99,22 @@ func (w *Watcher) take() (appended <-chan struct{}, err error) {
 			w.at, w.offset = place{}, 0
 			return nil, nil
 		case w.at.index < st.end():
-			if bytes >= maxUpdateBytes {
+			g := st.groups[w.at.index-st.first]
+			// An update that ends within a group has no cursor, so a group is split only if it is too large by itself.
+			if bytes > 0 && bytes+g.bytes > maxUpdateBytes {
 				return nil, nil
 			}
-			if bytes += w.takeEvents(st.groups[w.at.index-st.first], maxUpdateBytes-bytes); w.offset > 0 {
+			if bytes += w.takeEvents(g, maxUpdateBytes-bytes); w.offset > 0 {
+				g.usedAt = time.Now()
 				return nil, nil
 			}
 		case st.successor.stream != nil:
-			st.watchers--
+			st.removeWatcherLocked()
 			w.at = st.successor
 		case st.err != nil:
 			return nil, st.err
 		default:
+			st.isWanted = true
 			signal(st.demand)
 			return st.appended, nil
 		}
