@@ -1,0 +1,69 @@
+package feed
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"cartwheel/internal/data/props"
+	"cartwheel/ring"
+	"cartwheel/storage"
+)
+
+func TestFairShare(t *testing.T) {
+	for _, test := range []struct {
+		sizes []int64
+		want  int64
+	}{
+		{nil, 90},
+		{[]int64{500}, 90},
+		{[]int64{500, 10}, 80},
+		{[]int64{10, 20}, 80},
+		{[]int64{100, 100, 100}, 30},
+		{[]int64{500, 10, 45}, 40},
+		{[]int64{500, 10, 35}, 45},
+	} {
+		if got := fairShare(test.sizes, 90); got != test.want {
+			t.Errorf("fairShare(%v, 90) = %d, want %d", test.sizes, got, test.want)
+		}
+	}
+}
+
+func TestScopeOf(t *testing.T) {
+	for _, length := range []int{1, 127, 128, 255} {
+		typ := strings.Repeat("t", length)
+		for _, scope := range []props.Scope{{Type: typ}, {Type: typ, Bucket: "b"}} {
+			rule := &logScopes{map[string]time.Duration{scope.NamePrefix(): time.Hour}}
+			for key, isLogged := range map[ring.Key]bool{
+				{Type: typ, Bucket: "b", Key: "k"}:     true,
+				{Type: typ, Bucket: "bb", Key: "k"}:    scope.Bucket == "",
+				{Type: "other", Bucket: "b", Key: "k"}: false,
+			} {
+				if got := rule.ScopeOf(key.Name()); isLogged && got != scope.NamePrefix() || !isLogged && got != "" {
+					t.Errorf("with a log for %+v, the scope of %+v is %q", scope, key, got)
+				}
+			}
+		}
+	}
+}
+
+func TestStartOfRead(t *testing.T) {
+	for _, test := range []struct {
+		name    string
+		req     pollRequest
+		start   uint64
+		skipped bool
+	}{
+		{"at the horizon", pollRequest{log: 7, after: 10}, 10, false},
+		{"at the end", pollRequest{log: 7, after: 20}, 20, false},
+		{"before the horizon", pollRequest{log: 7, after: 9}, 10, true},
+		{"beyond the end", pollRequest{log: 7, after: 21}, 20, true},
+		{"in another log", pollRequest{log: 8, after: 15}, 10, true},
+		{"at the beginning of a new member's trimmed log", pollRequest{}, 10, true},
+		{"without a position", pollRequest{fromEnd: true}, 20, true},
+	} {
+		if start, skipped := startOfRead(&test.req, storage.ChangeLog{ID: 7, Horizon: 10, End: 20}); start != test.start || skipped != test.skipped {
+			t.Errorf("%s: got %d and %t, want %d and %t", test.name, start, skipped, test.start, test.skipped)
+		}
+	}
+}
