@@ -57,6 +57,8 @@ type call struct {
 	// idleTimeout limits how long a stream may deliver no data. With 0, only the call's timeout
 	// applies.
 	idleTimeout time.Duration
+	// omitTimeout keeps the timeout from the server, for a route that has no such parameter.
+	omitTimeout bool
 	// watchBody keeps the detection of unresponsive endpoints active until the stream ends, instead
 	// of only until its headers arrive. Set it only if the stream is read without pauses.
 	watchBody bool
@@ -367,6 +369,9 @@ func readBody(httpResp *http.Response) ([]byte, error) {
 // the server as a query parameter.
 func (cl call) newHTTPRequest(ctx context.Context, base string, timeout time.Duration) (*http.Request, error) {
 	query := url.Values{"timeout": {formatMillis(timeout)}}
+	if cl.omitTimeout {
+		clear(query)
+	}
 	for name, values := range cl.query {
 		query[name] = values
 	}

@@ -141,7 +141,7 @@ func (s *feedStream) run(ctx context.Context, yield func(Event, error) bool) err
 func (s *feedStream) requestOnce(ctx context.Context, path string, yield func(Event, error) bool) (canRetry bool, err error) {
 	cl := call{
 		method: http.MethodGet, path: path, query: url.Values{"since": {s.opts.Since}, "encoding": {"url"}},
-		accept: ndjson, stream: true, timeout: maxTimeout, idleTimeout: watchIdleTimeout,
+		accept: ndjson, stream: true, timeout: maxTimeout, omitTimeout: true, idleTimeout: watchIdleTimeout,
 	}
 	if s.opts.Enable && !s.accepted { // A reconnection must not turn on a feed that somebody has turned off.
 		cl.method = http.MethodPost
