@@ -81,6 +81,9 @@ to a release without linearizable keys.
         linearizable. A violation is saved as a web page next to the history file.
   lock  Acquires, renews and releases locks. Fencing tokens must rise, and leases must not overlap.
 
+The workload feed also runs only if --workload names it. Clients write and delete keys, while a
+mirror follows the change feed through random nodes. At the end, the mirror must equal the bucket.
+
 check creates buckets named PREFIX-RANDOM-WORKLOAD. It drops them after a run without violations,
 and otherwise keeps them for inspection. The exit code is 1 if there is a violation, if a key could
 not be read at the end, or if the linearizability checker ran out of time.
@@ -99,7 +102,7 @@ See docs/measure/fault-injection.md.`,
 	f.IntVar(&o.cfg.HotKeys, "hot-keys", normal.HotKeys, "number of hot keys, which together receive half of all operations")
 	f.Uint64Var(&o.cfg.Seed, "seed", 0, "random `seed` for the clients and the faults (default: a random number, which is printed)")
 	f.StringSliceVar(&o.cfg.Workloads, "workload", []string{allWorkloads}, "comma-separated `workloads` to run: sets, register, counter, "+
-		"session, lww, all (these five), typed-counter, typed-set, datatypes (these two), cas, lock or linearizable (these two)")
+		"session, lww, all (these five), typed-counter, typed-set, datatypes (these two), cas, lock, linearizable (these two) or feed")
 	f.StringVar(&o.cfg.Prefix, "bucket-prefix", normal.Prefix, "prefix for the names of the test buckets")
 	f.StringVar(&o.cfg.History, "history", "", "write the history as JSON lines to this `file` (default: a temporary file that is kept after "+
 		"a violation)")

@@ -41,6 +41,10 @@ func renderCheck(p output.Palette, r *check.Report, path string) string {
 		if l := w.Linearizable; l != nil {
 			fmt.Fprintf(&b, "%s: %d of the failed operations were refusals by a condition; result: %s\n", w.Name, l.Refused, l.Result)
 		}
+		if f := w.Feed; f != nil {
+			fmt.Fprintf(&b, "%s: the mirror equals the bucket in %d of %s (events: %d, requests: %d, new starts after a 410: %d)\n",
+				w.Name, f.EqualKeys, output.Plural(w.Keys, "key"), f.Events, f.Requests, f.Gone)
+		}
 		if w.LastWriteWins && w.Acknowledged > 0 {
 			b.WriteString(p.Warn.Sprintf("%s: last-write-wins lost %d of %d acknowledged adds (%.1f%%), which is not a violation",
 				w.Name, w.Lost, w.Acknowledged, 100*float64(w.Lost)/float64(w.Acknowledged)) + "\n")

@@ -47,6 +47,12 @@
 // it makes. Package linearizable searches for a valid order of each key's operations. A write whose
 // condition was false has the outcome fail, and the order must also explain that refusal.
 //
+// # The change feed
+//
+// In the workload feed, clients write and delete keys while a mirror follows the bucket's change feed
+// (feed_worker.go). The mirror moves to a random endpoint about once a second, and starts again with all
+// keys after a 410. feed_verify.go compares the mirror with the final reads.
+//
 // # Violations
 //
 // A strict operation is one that required a quorum of owners.
@@ -69,6 +75,7 @@
 //   - nonlinearizable: no order of the operations on a linearizable key explains their responses.
 //   - overlap: two clients held the same lock at the same time.
 //   - token: a lease does not have a higher fencing token than the lease before it.
+//   - missed: the mirror of the change feed differs from the final state, although no 410 has told it so.
 //   - diverged: the endpoints keep returning different final states.
 //   - unverified: the final read of a key failed, a workload had no acknowledged write, or the
 //     search for a valid order ran out of time. There is no result, so the run must not pass.

@@ -127,6 +127,10 @@ func (s *finalReader) readKey(ctx context.Context, round int, k *keyHistory) boo
 		reads = append(reads, op)
 	}
 	state, _ := agreedState(reads)
+	if l.kind == kindFeed {
+		mirrored := s.run.recordMirrorKey(k.key)
+		return state != nil && mirrorEquals(mirrored, state)
+	}
 	return state != nil && (l.isLinearizable() || k.hasConverged(state))
 }
 

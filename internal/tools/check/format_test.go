@@ -24,6 +24,7 @@ var jsonFormats = []formattest.Case{
 			RequestID: "request", Remove: "remove", Value: 15,
 			Delete: true, IfVersion: 16, IfAbsent: true, Version: 17, HeldUntil: 18,
 			Final: true, Round: 9, Fault: "fault", Nodes: []string{"nodes"},
+			Feed: &FeedCounts{Events: 19, Requests: 20, Gone: 21},
 			Run: &Info{
 				Seed: 10, Suffix: "suffix",
 				StartedAt: time.Date(2026, 1, 12, 0, 0, 0, 0, time.UTC), For: 12, Clients: 13,
@@ -42,6 +43,7 @@ var jsonFormats = []formattest.Case{
 				"request_id": "request", "remove": "remove", "value": 15,
 				"delete": true, "if_version": "16", "if_absent": true, "version": "17", "held_until": 18,
 				"fault": "fault", "nodes": ["nodes"],
+				"feed": {"events": 19, "requests": 20, "gone": 21},
 				"run": {
 					"seed": 10, "suffix": "suffix", "began": "2026-01-12T00:00:00Z",
 					"for_seconds": 12, "clients": 13, "rate": 14, "endpoints": ["endpoints"],

@@ -15,12 +15,14 @@ import (
 
 // These are the values of Op.Type.
 const (
-	typeRun   = "run" // the first line, with the run's parameters
-	typeRead  = "read"
-	typeWrite = "write"
-	typeRetry = "retry" // further attempts of a write to a data type, after the load phase
-	typeFault = "fault"
-	typeEnd   = "end" // the last line, which marks the history as complete
+	typeRun    = "run" // the first line, with the run's parameters
+	typeRead   = "read"
+	typeWrite  = "write"
+	typeRetry  = "retry" // further attempts of a write to a data type, after the load phase
+	typeFault  = "fault"
+	typeMirror = "mirror" // the mirror's state of a key after a round of final reads; only the last one counts
+	typeFeed   = "feed"   // the mirror's counts
+	typeEnd    = "end"    // the last line, which marks the history as complete
 )
 
 // These are the values of Op.Outcome. The package comment defines them.
@@ -67,7 +69,7 @@ type Op struct {
 	Remove    string `json:"remove,omitempty"`     // the element that a write removes; other writes to a set add their ID
 	Value     int64  `json:"value,omitempty"`      // the value of the counter that a read returned
 
-	// The following fields occur only in the workloads on linearizable keys.
+	// The following fields occur only in the workloads on linearizable keys, and Delete also in the workload feed.
 	Delete    bool   `json:"delete,omitempty"`
 	IfVersion uint64 `json:"if_version,omitempty,string"`
 	IfAbsent  bool   `json:"if_absent,omitempty"`
@@ -79,7 +81,8 @@ type Op struct {
 	Fault string   `json:"fault,omitempty"` // the fault that was active from Start to End
 	Nodes []string `json:"nodes,omitempty"` // the nodes that the fault affected
 
-	Run *Info `json:"run,omitempty"`
+	Run  *Info       `json:"run,omitempty"`
+	Feed *FeedCounts `json:"feed,omitempty"`
 }
 
 // ObservedValue identifies one value that a read returned.
@@ -167,6 +170,15 @@ func (o *Op) validate() error {
 			return errors.New(`the line of type "run" has no "run" field`)
 		}
 		return nil
+	case typeFeed:
+		if o.Feed == nil {
+			return errors.New(`the line of type "feed" has no "feed" field`)
+		}
+		return nil
+	case typeMirror:
+		if o.Workload != feedWorkload {
+			return fmt.Errorf("the workload %q has no mirror", o.Workload)
+		}
 	case typeFault, typeEnd:
 		return nil
 	case typeRead, typeWrite, typeRetry:

@@ -31,6 +31,8 @@ type WorkloadReport struct {
 	Typed *TypedReport `json:"typed,omitempty"`
 	// Linearizable is set for a workload on linearizable keys.
 	Linearizable *LinearizableReport `json:"linearizable,omitempty"`
+	// Feed is set for the workload feed.
+	Feed *FeedReport `json:"feed,omitempty"`
 }
 
 // Counts holds the number of reads and writes, by outcome.
@@ -107,6 +109,9 @@ func (r *Report) workloadReport(name string) *WorkloadReport {
 	}
 	if findWorkload(name).isLinearizable() {
 		w.Linearizable = &LinearizableReport{Result: resultLinearizable}
+	}
+	if name == feedWorkload {
+		w.Feed = &FeedReport{}
 	}
 	r.Workloads = append(r.Workloads, w)
 	return w

@@ -104,7 +104,7 @@ func (c Config) Validate() error {
 		switch w := findWorkload(name); {
 		case w == nil:
 			errs = append(errs, fmt.Errorf("check: unknown workload %q; the workloads are %s", name,
-				strings.Join(slices.Concat(Workloads(), TypedWorkloads(), LinearizableWorkloads()), ", ")))
+				strings.Join(slices.Concat(Workloads(), TypedWorkloads(), LinearizableWorkloads(), []string{feedWorkload}), ", ")))
 		case w.isTyped() && c.For+c.Settle > maxTypedRun:
 			errs = append(errs, fmt.Errorf("check: --for and --settle must add up to at most %v for the workload %s, "+
 				"because a key remembers a request id for only a day", maxTypedRun, name))
@@ -128,6 +128,7 @@ type Run struct {
 	retrying *client.Client
 	loads    []*loadState
 	history  *recorder
+	mirror   *mirror  // nil without the workload feed
 	unknown  []update // the updates whose outcome was unknown at the end of the load phase
 
 	mu       sync.Mutex
@@ -267,12 +268,16 @@ func (r *Run) recordAndVerify(ctx context.Context) (report *Report, path string,
 // history.
 func (r *Run) recordHistory(ctx context.Context) error {
 	r.history.add(&Op{Type: typeRun, Run: &r.info})
+	stopMirror := r.startMirror(ctx)
+	defer stopMirror()
 	if err := r.runLoad(ctx); err != nil {
 		return err
 	}
 	if err := r.readFinalState(ctx); err != nil {
 		return err
 	}
+	stopMirror()
+	r.recordMirrorEnd()
 	r.history.add(&Op{Type: typeEnd, Start: r.elapsedMicros(), End: r.elapsedMicros()})
 	return nil
 }

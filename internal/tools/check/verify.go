@@ -17,7 +17,7 @@ const maxViolations = 10_000
 func Verify(history iter.Seq2[Op, error]) (*Report, error) {
 	vf := &verifier{
 		report: newReport(), index: newWriteIndex(), lastSeq: map[int]int{},
-		sessions: map[sessionKey]*session{}, finalReads: map[keyName][]Op{}, calls: map[keyName][]call{},
+		sessions: map[sessionKey]*session{}, finalReads: map[keyName][]Op{}, calls: map[keyName][]call{}, mirrored: map[string]Op{},
 	}
 	n, complete := 0, false
 	for op, err := range history {
@@ -55,6 +55,7 @@ type verifier struct {
 	sessions   map[sessionKey]*session
 	finalReads map[keyName][]Op   // each key's last round of final reads
 	calls      map[keyName][]call // the operations on each linearizable key
+	mirrored   map[string]Op      // the mirror's last state of each key
 	buffer     []bool
 }
 
@@ -80,6 +81,12 @@ func (vf *verifier) indexOp(op *Op) error {
 		vf.index.add(op)
 		return nil
 	case typeEnd:
+		return nil
+	case typeFeed:
+		vf.report.workloadReport(feedWorkload).Feed.FeedCounts = *op.Feed
+		return nil
+	case typeMirror:
+		vf.mirrored[vf.index.historyFor(op).key] = *op
 		return nil
 	case typeRetry:
 		k := vf.index.historyFor(op)
@@ -114,6 +121,10 @@ func (vf *verifier) checkOp(op *Op) {
 		k := vf.index.historyFor(op)
 		vf.sessionFor(op, k).recordObserved(k.byID[op.ID], op)
 	case op.Type != typeRead:
+	case op.Workload == feedWorkload: // The checks of registers do not account for deletes.
+		if op.Final {
+			vf.recordFinalRead(op)
+		}
 	case !op.Final && op.Outcome == outcomeOK && findWorkload(op.Workload).isTyped():
 		vf.checkTypedRead(op, vf.index.historyFor(op))
 	case op.Final:
@@ -327,6 +338,9 @@ func (vf *verifier) finish() {
 func (vf *verifier) checkFinalState(k *keyHistory) {
 	wl := vf.report.workloadReport(k.workload)
 	if len(k.writes) == 0 {
+		if k.load.kind == kindFeed && len(vf.mirrored[k.key].Values) > 0 {
+			vf.checkMirroredKey(k, &Op{})
+		}
 		return // the key was never written, and checkOp has checked its reads
 	}
 	wl.Keys++
@@ -343,6 +357,10 @@ func (vf *verifier) checkFinalState(k *keyHistory) {
 		vf.addViolation(&Op{Workload: k.workload, Key: k.key, Client: -1}, kind, "%s", text)
 	}
 	if state == nil || k.load.isTyped() {
+		return
+	}
+	if k.load.kind == kindFeed {
+		vf.checkMirroredKey(k, state)
 		return
 	}
 	var sum int

@@ -127,6 +127,9 @@ func (w *worker) runRandomOp(ctx context.Context) {
 	case kindLock:
 		w.runLockOp(ctx, l)
 		return
+	case kindFeed:
+		w.runFeedOp(ctx, l)
+		return
 	}
 	write := w.rng.Float64() >= l.readShare
 	key, slot := l.keys.pickKey(w.rng, write)
@@ -247,7 +250,7 @@ func (w *worker) buildValue(l *loadState, op *Op, v *readResult) client.Value {
 		}
 		counts[strconv.Itoa(w.client)] = op.Count
 		body = counts
-	case kindRegister:
+	case kindRegister, kindFeed:
 		body = op.ID + strings.Repeat(" ", int(float64(maxPadding)*w.rng.Float64()*w.rng.Float64()))
 	}
 	text, err := json.Marshal(body)

@@ -23,9 +23,13 @@ const (
 	kindTypedSet                      // the data type set; a write adds its own id, or removes an element
 	kindCAS                           // a linearizable key; a write replaces or deletes its value
 	kindLock                          // a linearizable key; a write acquires a lease
+	kindFeed                          // like kindRegister, but with deletes, and checked against a mirror of the change feed
 )
 
-const sessionWorkload = "session"
+const (
+	sessionWorkload = "session"
+	feedWorkload    = "feed"
+)
 
 // consistentType is the built-in bucket type for linearizable keys.
 const consistentType = "consistent"
@@ -68,11 +72,13 @@ var workloads = [...]workload{
 	{name: "cas", kind: kindCAS, writesPerKey: linearizable.MaxOperationsPerKey, reads: onlyLinearizable, writes: onlyLinearizable,
 		readShare: .3, blindShare: .2, removeShare: .15},
 	{name: "lock", kind: kindLock, writesPerKey: linearizable.MaxOperationsPerKey, writes: onlyLinearizable},
+	// A later write would hide a missed event, so each key gets only a few writes.
+	{name: feedWorkload, kind: kindFeed, writesPerKey: 6, reads: mixedReads, writes: mixedWrites, blindShare: .2, removeShare: .4},
 }
 
 // Workloads returns the names of the workloads on plain objects, which run by default.
 func Workloads() []string {
-	return workloadNames(func(w *workload) bool { return w.bucketType() == "" })
+	return workloadNames(func(w *workload) bool { return w.bucketType() == "" && w.kind != kindFeed })
 }
 
 // TypedWorkloads returns the names of the workloads on data types. They do not run by default,
@@ -219,6 +225,9 @@ func (w *workload) bucketProperties() map[string]any {
 	}
 	if w.isTyped() {
 		return map[string]any{"datatype": w.dataType()}
+	}
+	if w.kind == kindFeed {
+		return map[string]any{"allow_mult": true, "last_write_wins": false, "changes": "1h"}
 	}
 	if w.lastWriteWins {
 		return map[string]any{"last_write_wins": true}
