@@ -1,6 +1,7 @@
 // The table of a bucket's keys, with the size, expiry, siblings and a preview of each.
 
 import { bucketsPath, dataLink, errorMessage, parseJSON, sendRequest } from "./api.js";
+import { changesView } from "./changes.js";
 import { BUILT_IN_TYPES, COUNTER_CONTENT_TYPE, typedPath, valueText } from "./datatypes.js";
 import { h, table } from "./dom.js";
 import { escapeInvisible, formatBytes, formatCount, formatDuration } from "./format.js";
@@ -133,6 +134,7 @@ export function keysView() {
       listing.toolbar(),
       listing.entries?.length > 0 && table("keys", COLUMNS, listing.entries.map((entry) => keyRow(entry, !props || keepsSiblings(props)))),
       listing.footer("This bucket has no keys. To create one, enter its name in the form above.", keyCount.view("Count all", (keys) => ` of ${formatCount(keys)}`)),
-      indexesView(place)),
+      indexesView(place),
+      changesView(place)),
     properties);
 }

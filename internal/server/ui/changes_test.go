@@ -1,0 +1,38 @@
+package ui
+
+import (
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"cartwheel/internal/testkit/browser"
+)
+
+func TestLiveChangesResumeAndStayBounded(t *testing.T) {
+	node := &fakeNode{nVal: 3}
+	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch {
+		case r.URL.Path != "/buckets/b/changes":
+			node.ServeHTTP(w, r)
+		case r.Header.Get("Authorization") != "Bearer secret":
+			http.Error(w, "no token", http.StatusForbidden)
+		case r.Method == http.MethodPost:
+			_, _ = io.WriteString(w, strings.Repeat(`{"key":"old","status":200}`+"\n", 60)+`{"cursor":"c1"}`+"\n"+`{"key":"ha`)
+		case r.FormValue("since") == "c1":
+			_, _ = io.WriteString(w, `{"key":"%3Cb%3Eanna","status":404}`+"\n"+`{"error":"gone","status":410}`+"\n")
+		default:
+			http.Error(w, "off", http.StatusConflict)
+		}
+	}))
+	defer s.Close()
+	b := browser.Open(t)
+	b.Navigate(s.URL+"/ui/#/data/b", "header nav")
+	b.WaitUntil("a token", `import("./auth.js").then(({ session }) => { session.token = window.token = "secret"; }) && window.token`, waitTimeout)
+	press(t, b, "Watch changes")
+	expectText(b, ".live", "The change feed of this bucket is off.")
+	press(t, b, "Turn the feed on")
+	expectText(b, ".live", "<b>anna", "Deleted or expired", "the latest 50 of 61 changes", "Some changes may be missing.")
+	b.WaitUntil("a bounded table", `document.querySelectorAll(".changes tbody tr").length === 50`, waitTimeout)
+}

@@ -1,0 +1,127 @@
+// The live view of a bucket's change feed. It reads the feed with fetch, because an EventSource cannot send a token.
+
+import { bucketsPath, curlCommand, dataLink, errorMessage } from "./api.js";
+import { authHeaders, handleUnauthorized, session } from "./auth.js";
+import { commandBox, h, table } from "./dom.js";
+import { formatCount, plural } from "./format.js";
+import { entryName, entryOf } from "./listing.js";
+import { scheduleRender } from "./state.js";
+
+const MAX_ROWS = 50, MAX_LINE_LENGTH = 4 << 20, RETRY_MS = 1000;
+
+/** An idle feed has a cursor every 10 seconds, so a longer silence means that the connection is dead. */
+const SILENCE_MS = 25000;
+
+/**
+ * @typedef {object} Change
+ * @property {number} number Counts the changes from 1.
+ * @property {number} time The Date.now() at which the change arrived.
+ * @property {string} key Percent-encoded.
+ * @property {string} text
+ *
+ * @typedef {object} Feed
+ * @property {string} path
+ * @property {Change[]} changes The latest changes, newest first.
+ * @property {string} since The last cursor, or "now".
+ * @property {AbortController} [running] Set while the feed is followed.
+ * @property {string} [status]
+ * @property {string} [error] Why the feed has ended.
+ * @property {boolean} [isOff]
+ *
+ * @typedef {{status: number, error: string}} Failure The status is 0 if the node did not respond.
+ */
+
+/** @type {Feed} */
+let feed;
+
+function stop() {
+  feed?.running?.abort();
+  if (feed) feed.running = undefined;
+  scheduleRender();
+}
+
+addEventListener("hashchange", stop); // A browser allows only a few connections to one node.
+
+/** @type {(target: Feed, line: any) => void} Applies an event or a cursor. */
+function applyLine(target, line) {
+  if (line.cursor) {
+    Object.assign(target, { since: line.cursor, status: line.waiting ? `The feed is waiting: ${line.waiting}` : "Watching for changes." });
+    return;
+  }
+  const text = line.status === 404 ? "Deleted or expired" : line.siblings ? `Written, ${plural(line.siblings.length, "sibling")}` : "Written";
+  target.changes.unshift({ number: (target.changes[0]?.number ?? 0) + 1, time: Date.now(), key: line.key, text });
+  target.changes.splice(MAX_ROWS);
+}
+
+/** @type {(target: Feed, method: string, signal: AbortSignal) => Promise<Failure>} Reads one response to its end. */
+async function readResponse(target, method, signal) {
+  const connection = new AbortController(), giveUp = () => connection.abort(new Error("the connection is silent"));
+  let timer = setTimeout(giveUp, SILENCE_MS);
+  try {
+    const response = await fetch(`${target.path}?encoding=url&since=${encodeURIComponent(target.since)}`,
+      { method, headers: authHeaders(), cache: "no-store", redirect: "error", signal: AbortSignal.any([signal, connection.signal]) });
+    if (!response.ok) return { status: response.status, error: errorMessage({ status: response.status, data: new Uint8Array(await response.arrayBuffer()) }) };
+    const reader = response.body.pipeThrough(new TextDecoderStream()).getReader();
+    for (let rest = ""; rest.length <= MAX_LINE_LENGTH;) {
+      const { done, value } = await reader.read();
+      if (done) return { status: 0, error: "the node closed the connection" };
+      clearTimeout(timer);
+      timer = setTimeout(giveUp, SILENCE_MS);
+      const lines = (rest + value).split("\n");
+      rest = lines.pop();
+      for (const line of lines.map((text) => JSON.parse(text))) {
+        if (!line.key && !line.cursor) return { status: line.status, error: line.error ?? "the response is not a change feed" };
+        applyLine(target, line);
+      }
+      scheduleRender();
+    }
+    return { status: 413, error: "an event is too large for the console" };
+  } catch (e) {
+    return { status: 0, error: String(e.message || e) };
+  } finally {
+    clearTimeout(timer);
+    connection.abort();
+  }
+}
+
+/** @type {(target: Feed, method: string) => Promise<void>} Follows the feed from now on. The method POST first turns the feed on. */
+async function follow(target, method) {
+  const running = new AbortController();
+  Object.assign(target, { running, since: "now", status: "Connecting…", error: "", isOff: false });
+  scheduleRender();
+  while (!running.signal.aborted) {
+    const { token } = session, { status, error } = await readResponse(target, target.since === "now" ? method : "GET", running.signal);
+    if (running.signal.aborted) return;
+    if (status === 401) handleUnauthorized(token);
+    if (status === 0 || status === 429 || status >= 502) target.status = `Reconnecting, because the feed was interrupted: ${error}`;
+    else {
+      running.abort();
+      Object.assign(target, { running: undefined, isOff: status === 409, error: status === 410 ? "Some changes may be missing. Start again to see new changes." : `The feed has ended: ${error}` });
+    }
+    scheduleRender();
+    await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
+  }
+}
+
+/** @type {(place: import("./data.js").Place) => HTMLElement} */
+export function changesView({ type, bucket }) {
+  const path = `${bucketsPath(type)}/${encodeURIComponent(bucket)}/changes`;
+  if (path !== feed?.path) {
+    feed?.running?.abort();
+    feed = { path, changes: [], since: "now" };
+  }
+  const { changes, running, status, error, isOff } = feed, total = changes[0]?.number ?? 0;
+  const [label, onclick] = running ? ["Stop watching", stop] : isOff ? ["Turn the feed on", () => follow(feed, "POST")] : ["Watch changes", () => follow(feed, "GET")];
+  const row = ({ number, time, key, text }) => ({
+    attributes: { "data-key": number },
+    cells: [entryName(entryOf(key), (name) => dataLink(type, bucket, name)), text, new Date(time).toLocaleTimeString("en-GB")],
+  });
+  return h("section", { class: "listing live", "data-key": path },
+    h("h2", {}, "Live changes"),
+    h("div", { class: "actions" }, h("button", { type: "button", onclick }, label)),
+    isOff ? h("p", { class: "soft", role: "status" }, "The change feed of this bucket is off. Once it is on, the cluster keeps changes for 24 hours.")
+      : error ? h("p", { class: "error", role: "alert" }, error) : !!running && h("p", { class: "soft", role: "status" }, status),
+    total > 0 && table("changes", [{ name: "Key" }, { name: "Change" }, { name: "Received" }], changes.map(row)),
+    total > MAX_ROWS && h("p", { class: "soft" }, `The table shows the latest ${MAX_ROWS} of ${formatCount(total)} changes.`),
+    !!running && commandBox(curlCommand("GET", path, { flags: "-sN" })));
+}
