@@ -41,7 +41,7 @@ func cartwheelSystem(name string, n cartwheelConfig) *system {
 				"replaced an owner; not linearizable"},
 			{getOne, "GET R=1", "reads from one replica, so the value may be stale"},
 		},
-		start: n.start,
+		hasFeed: name == "cartwheel", start: n.start,
 	}
 	if n.durability == "fsync" && n.memory == sharedMemory {
 		const written = "linearizable per key: accepted and fsynced by 2 of 3 replicas; no leader"
@@ -72,27 +72,11 @@ func (n cartwheelConfig) start(ctx context.Context, c *cluster) error {
 		}
 	}
 	bucket := client.Bucket{Name: "peers"}
-	for i := range web {
-		one, err := client.New(client.Config{Endpoints: web[i : i+1], Retries: -1})
-		if err != nil {
-			return err
-		}
-		defer one.Close()
-		// The bucket keeps one value per key, so that objects do not grow by siblings. Every node
-		// must have received this property before the first write.
-		if err := c.retryUntilSuccess(ctx, func(ctx context.Context) error {
-			if i == 0 {
-				return one.SetProperties(ctx, bucket, map[string]any{"allow_mult": false})
-			}
-			props, err := one.Properties(ctx, bucket)
-			if err == nil && props["allow_mult"] != false {
-				err = fmt.Errorf("%s has not received the bucket's properties", web[i])
-			}
-			return err
-		}); err != nil {
-			return err
-		}
+	// The bucket keeps one value per key, so that objects do not grow by siblings.
+	if err := c.setProperties(ctx, web, bucket, map[string]any{"allow_mult": false}); err != nil {
+		return err
 	}
+	c.feed = cartwheelFeed{web, bucket.Name}
 	shared, err := client.New(client.Config{Endpoints: web, Retries: -1})
 	if err != nil {
 		return err
@@ -128,6 +112,32 @@ func (n cartwheelConfig) start(ctx context.Context, c *cluster) error {
 				}
 				return err
 			}), nil
+		}
+	}
+	return nil
+}
+
+// setProperties sets properties of a bucket, and waits until every node has received them.
+func (c *cluster) setProperties(ctx context.Context, web []string, bucket client.Bucket, wanted map[string]any) error {
+	for i := range web {
+		one, err := client.New(client.Config{Endpoints: web[i : i+1], Retries: -1})
+		if err != nil {
+			return err
+		}
+		defer one.Close()
+		if err := c.retryUntilSuccess(ctx, func(ctx context.Context) error {
+			if i == 0 {
+				return one.SetProperties(ctx, bucket, wanted)
+			}
+			props, err := one.Properties(ctx, bucket)
+			for name, value := range wanted {
+				if err == nil && props[name] != value {
+					err = fmt.Errorf("%s has not received the bucket's property %s", web[i], name)
+				}
+			}
+			return err
+		}); err != nil {
+			return err
 		}
 	}
 	return nil

@@ -16,6 +16,10 @@
 // Each round ends with the linearizable operations of Cartwheel and etcd: compare-and-set, creates,
 // reads, and writes of all clients to one key. With --linearizable, only these are measured.
 //
+// With --feed, the command instead compares Cartwheel's change feed with etcd's watch: the cost to
+// writers, the time from a write to its event, the events that many watchers receive, and the CPU time
+// of idle watchers. Start reading at feed.go.
+//
 // The report gives the median, minimum and maximum over the trials, and computes ratios between
 // trials that ran close together. It also states each system's guarantees, without which the
 // figures cannot be compared, and the command lines of the servers, which otherwise use their

@@ -25,7 +25,7 @@ func etcdSystem(name string, shared bool) *system {
 	const written = "fsynced in the raft log of 2 of 3 members and applied; linearizable, one order for all keys; needs a leader"
 	const confirmed = "linearizable: a majority has confirmed that nothing newer is committed"
 	s := &system{
-		name: name, program: "etcd", debianPackage: "etcd-server", measureTail: true, measureLargeData: shared, setting: "3 members; " + clients,
+		name: name, program: "etcd", debianPackage: "etcd-server", measureTail: true, hasFeed: true, measureLargeData: shared, setting: "3 members; " + clients,
 		ops: []op{
 			{put, "put", written},
 			{getQuorum, "get (linearizable)", confirmed},
@@ -95,6 +95,7 @@ func startEtcd(ctx context.Context, c *cluster, shared bool) error {
 			return err
 		}
 	}
+	c.feed = &etcdFeed{open: open}
 	c.putMany = func(ctx context.Context, values map[string][]byte) error {
 		var ops []clientv3.Op
 		for key, value := range values {

@@ -43,6 +43,11 @@ func parseFlags(args []string, stderr io.Writer) (*options, error) {
 	f.StringVar(&o.systemNames, "systems", strings.Join(systemNames(allSystems()), ","), "the systems to measure, separated by commas")
 	f.BoolVar(&o.linearizableOnly, "linearizable", false, "measure only the linearizable operations, by default with --systems "+
 		linearizableSystems+" --rounds 3 --turns 3")
+	f.BoolVar(&o.feedOnly, "feed", false, "measure only the change feed, by default with --systems "+feedSystems+" --rounds 1 --turns 6 --tail 3s")
+	f.IntVar(&o.feed.Watchers, "watchers", 1000, "with --feed, the watchers whose events per second are measured")
+	f.Float64Var(&o.feed.FanOutRate, "fan-out-rate", 2000, "with --feed, the writes per second that are offered to those watchers")
+	f.IntVar(&o.feed.IdleWatchers, "idle-watchers", 5000, "with --feed, the idle watchers whose CPU time is measured")
+	f.DurationVar(&o.feed.IdleFor, "idle", 30*time.Second, "with --feed, how long CPU time is measured with and without idle watchers; 0 skips this")
 	f.StringVar(&o.cartwheel, "cartwheel", "", "Cartwheel's binary (default: build it from this source)")
 	f.IntVar(&o.clients, "clients", 64, "clients, each with one request outstanding")
 	f.IntVar(&o.keys, "keys", 10_000, "keys, drawn uniformly")
@@ -60,11 +65,19 @@ func parseFlags(args []string, stderr io.Writer) (*options, error) {
 	if err := f.Parse(args); err != nil {
 		return nil, err
 	}
-	if o.linearizableOnly {
+	switch {
+	case o.linearizableOnly && o.feedOnly:
+		return nil, errors.New("--linearizable cannot be combined with --feed")
+	case o.linearizableOnly:
 		o.systemNames, o.rounds, o.trials = linearizableSystems, 3, 3
-		if err := f.Parse(args); err != nil { // Explicit flags replace these defaults.
-			return nil, err
-		}
+	case o.feedOnly:
+		o.systemNames, o.rounds, o.trials, o.tailDuration = feedSystems, 1, 6, 3*time.Second
+	}
+	if err := f.Parse(args); err != nil { // Explicit flags replace these defaults.
+		return nil, err
+	}
+	if o.feed.Watchers < 1 || o.feed.IdleWatchers < 1 || !(o.feed.FanOutRate >= 1 && o.feed.FanOutRate <= 1e6) || o.feed.IdleFor < 0 {
+		return nil, errors.New("use at least one watcher, a --fan-out-rate of 1 to 1000000, and an --idle that is not negative")
 	}
 	if f.NArg() > 0 {
 		return nil, fmt.Errorf("unexpected argument %q: this command accepts only flags", f.Arg(0))
@@ -101,7 +114,11 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	if report != nil { // an interrupted comparison returns a partial report
 		report.Command = strings.Join(append([]string{"bin/peers"}, args...), " ")
 		err = errors.Join(err, o.writeReport(report, stdout))
-		if compared := systemNames(report.Rows); err == nil && len(compared) < 2 {
+		compared := systemNames(report.Rows)
+		if report.Feed != nil {
+			compared = systemNames(report.Feed.Samples)
+		}
+		if err == nil && len(compared) < 2 {
 			err = errors.New("nothing to compare: fewer than two systems were measured")
 		}
 	}
@@ -135,7 +152,11 @@ func (o *options) runComparison(ctx context.Context, log io.Writer) (*Report, er
 		Load: Settings{o.clients, o.keys, o.valueBytes, o.warmUp.Seconds(), o.trialDuration.Seconds(), o.tailDuration.Seconds(), o.rounds, o.trials},
 	}
 	fmt.Fprintf(log, "%d systems, %d rounds: about %v\n", len(o.systems), o.rounds, o.estimateDuration().Round(time.Second))
-	err = o.runSessions(ctx, report)
+	if o.feedOnly {
+		err = o.runFeedRounds(ctx, report)
+	} else {
+		err = o.runSessions(ctx, report)
+	}
 	report.Seconds = time.Since(start).Seconds()
 	return report, err
 }
@@ -172,6 +193,9 @@ func (o *options) selectSystems(ctx context.Context) (missing []string, err erro
 		s := known[slices.Index(systemNames(known), name)]
 		if o.linearizableOnly && !slices.ContainsFunc(s.ops, func(o op) bool { return o.name == compareAndSet }) {
 			return nil, fmt.Errorf("--linearizable cannot measure %s: choose from %s", name, linearizableSystems)
+		}
+		if o.feedOnly && !s.hasFeed {
+			return nil, fmt.Errorf("--feed cannot measure %s: choose from %s,etcd", name, feedSystems)
 		}
 		if err := o.locateProgram(ctx, s); err != nil {
 			missing = append(missing, name+": "+err.Error())

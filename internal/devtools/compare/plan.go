@@ -20,6 +20,8 @@ type plan struct {
 	trialDuration    time.Duration
 	tailDuration     time.Duration // 0 skips the tail phase
 	linearizableOnly bool          // skips all other operations
+	feedOnly         bool          // measures the change feed instead of all operations
+	feed             FeedSettings
 	rounds           int
 	trials           int    // per operation and round
 	dir              string // the parent of the systems' data directories
@@ -110,6 +112,9 @@ func (p *plan) largeDataTrials(s *system) (all []trial) {
 
 // estimateDuration returns roughly how long the comparison will take.
 func (p *plan) estimateDuration() (all time.Duration) {
+	if p.feedOnly {
+		return p.estimateFeedDuration()
+	}
 	const perSystem, perKey = 4 * time.Second, 120 * time.Microsecond // to start and stop a system, and to bulk-load a key
 	for _, v := range p.sessions() {
 		keys := 0

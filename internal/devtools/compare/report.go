@@ -25,7 +25,8 @@ type Report struct {
 	Load        Settings       `json:"load"`
 	Systems     []SystemReport `json:"systems"`
 	Rows        []Row          `json:"rows"`
-	Samples     []Sample       `json:"samples"` // the measurements from which Rows is computed
+	Samples     []Sample       `json:"samples"`        // the measurements from which Rows is computed
+	Feed        *FeedReport    `json:"feed,omitempty"` // replaces Rows and Samples with --feed
 	Missing     []string       `json:"missing,omitempty"`
 }
 

@@ -50,6 +50,7 @@ type system struct {
 	version          string // as reported by program
 	measureTail      bool   // whether the system takes part in the tail phase
 	measureLargeData bool   // whether the system is also measured with more keys
+	hasFeed          bool   // whether --feed can measure the system
 	ops              []op
 	// start launches the servers, waits until they are ready, and sets c.configureLoad.
 	start func(ctx context.Context, c *cluster) error
@@ -77,7 +78,8 @@ type cluster struct {
 	putMany       func(ctx context.Context, values map[string][]byte) error // nil if the system has no bulk load
 	// connectRegisters returns the i-th client for linearizable keys. It is nil if the system has none.
 	connectRegisters func(ctx context.Context, i int) (registers, error)
-	versions         []uint64 // of the linearizable keys; nil until they are written
+	versions         []uint64   // of the linearizable keys; nil until they are written
+	feed             feedAccess // nil if the system has no change feed
 	createdKeys      atomic.Int64
 	closers          []func() error
 	storedKeys       int

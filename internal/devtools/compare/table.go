@@ -101,9 +101,13 @@ func (r *Report) renderMarkdown() []byte {
 		fmt.Fprintf(w, "\n### %s\n\n", phase.title)
 		writeAlignedTable(w, grid)
 	}
-	fmt.Fprintf(w, "\n%s\n\n", notes)
-	writeAlignedTable(w, r.guaranteeTable())
-	w.WriteString("\n")
+	if r.Feed != nil {
+		r.Feed.writeTable(w)
+	} else {
+		fmt.Fprintf(w, "\n%s\n\n", notes)
+		writeAlignedTable(w, r.guaranteeTable())
+		w.WriteString("\n")
+	}
 	for _, row := range r.Rows {
 		if row.Errors+row.Unfinished > 0 {
 			fmt.Fprintf(w, "- %s, %s, %s: %d errors, %d unfinished\n", row.System, row.Label, row.Phase, row.Errors, row.Unfinished)
