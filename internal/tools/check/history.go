@@ -81,8 +81,8 @@ type Op struct {
 	Fault string   `json:"fault,omitempty"` // the fault that was active from Start to End
 	Nodes []string `json:"nodes,omitempty"` // the nodes that the fault affected
 
-	Run  *Info       `json:"run,omitempty"`
 	Feed *FeedCounts `json:"feed,omitempty"`
+	Run  *Info       `json:"run,omitempty"`
 }
 
 // ObservedValue identifies one value that a read returned.
