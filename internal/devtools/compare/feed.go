@@ -195,28 +195,38 @@ func (p *plan) measureFeedTrial(ctx context.Context, t feedTrial) (FeedSample, e
 	}, c.waitUntilIdle(ctx, idleAfterTrial)
 }
 
-// measureIdleWatchers measures the servers' CPU time without watchers, and then with idle watchers. All systems are
-// measured at once, because idle servers do not compete for the cores.
-func (p *plan) measureIdleWatchers(ctx context.Context, clusters []*cluster, record func(FeedSample)) (err error) {
+// measureIdleWatchers measures the servers' CPU time with and without idle watchers. All systems are measured at
+// once, because idle servers do not compete for the cores.
+func (p *plan) measureIdleWatchers(ctx context.Context, clusters []*cluster, record func(FeedSample)) error {
 	if p.feed.IdleFor == 0 {
 		return nil
 	}
-	without, err := measureCores(ctx, clusters, p.feed.IdleFor)
+	before, err := measureCores(ctx, clusters, p.feed.IdleFor/2)
 	if err != nil {
 		return err
 	}
+	with, err := p.measureCoresWithWatchers(ctx, clusters)
+	if err != nil {
+		return err
+	}
+	after, err := measureCores(ctx, clusters, p.feed.IdleFor/2)
+	for i := range after {
+		// The lower figure counts, so that the work of starting a cluster cannot make the watchers look cheap.
+		record(FeedSample{Trial: 1, System: clusters[i].name, Kind: feedIdle, Cores: with[i], CoresWithout: min(before[i], after[i])})
+	}
+	return err
+}
+
+// measureCoresWithWatchers calls measureCores while each cluster has its idle watchers.
+func (p *plan) measureCoresWithWatchers(ctx context.Context, clusters []*cluster) (cores []float64, err error) {
 	for _, c := range clusters {
 		group, startErr := startWatchers(ctx, c.feed, p.feed.IdleWatchers, 0, newStamper(), false)
 		if startErr != nil {
-			return fmt.Errorf("start the idle watchers of %s: %w", c.name, startErr)
+			return nil, fmt.Errorf("start the idle watchers of %s: %w", c.name, startErr)
 		}
 		defer func() { err = errors.Join(err, group.stop()) }()
 	}
-	with, err := measureCores(ctx, clusters, p.feed.IdleFor)
-	for i := range with {
-		record(FeedSample{Trial: 1, System: clusters[i].name, Kind: feedIdle, Cores: with[i], CoresWithout: without[i]})
-	}
-	return err
+	return measureCores(ctx, clusters, p.feed.IdleFor)
 }
 
 // measureCores waits until the clusters are idle, and returns the share of a core that each then uses.

@@ -112,7 +112,7 @@ const feedNotes = "Figures are medians of the trials, with the minimum and maxim
 	"The bucket without a feed is in the same cluster. etcd cannot turn its history off. Watchers receive whole values, and " +
 	"repeated events do not count. A watcher of Cartwheel has its own connection, and a watcher of etcd has its own gRPC stream. " +
 	"Cartwheel coalesces the changes of a busy key, and a write without an event of its own has no latency. " +
-	"The CPU time of idle watchers is that of all three servers, less their CPU time without watchers."
+	"The CPU time of idle watchers is that of all three servers, less the lower of their CPU times before and after the watchers."
 
 // writeTable writes the results as Markdown.
 func (f *FeedReport) writeTable(w *bytes.Buffer) {

@@ -49,7 +49,12 @@ func TestFeedComparison(t *testing.T) {
 		t.Skip("etcd is not installed")
 	}
 	file := filepath.Join(t.TempDir(), "feed.json")
-	dir, args := shortRunArgs(t, "--feed", "--for", "100ms", "--tail", "200ms", "--watchers", "4", "--fan-out-rate", "100", "--idle", "0", "--json", file)
+	dir, args := shortRunArgs(t, "--feed", "--for", "100ms", "--tail", "200ms", "--watchers", "4", "--fan-out-rate", "100", "--json", file)
+	wantSamples, idle := 11, "100ms"
+	if _, err := os.Stat("/proc/self/stat"); err != nil {
+		wantSamples, idle = 9, "0"
+	}
+	args = append(args, "--idle-watchers", "20", "--idle", idle)
 	var output bytes.Buffer
 	if code := run(t.Context(), args, &output, &output); code != 0 {
 		t.Fatalf("exit code %d:\n%s", code, &output)
@@ -59,8 +64,8 @@ func TestFeedComparison(t *testing.T) {
 	if err == nil {
 		err = json.Unmarshal(text, &report)
 	}
-	if err != nil || len(report.Feed.Samples) != 9 {
-		t.Fatalf("want five trials of Cartwheel and four of etcd: %v\n%s", err, &output)
+	if err != nil || len(report.Feed.Samples) != wantSamples {
+		t.Fatalf("want %d trials: %v\n%s", wantSamples, err, &output)
 	}
 	for _, s := range report.Feed.Samples {
 		if s.Error != "" || s.Kind == feedLatency && s.PutRate > 0 && s.P50 == 0 {
