@@ -167,7 +167,7 @@ func (w *watchCommand) writeJSON(out io.Writer, e client.Event) (err error) {
 		Key      json.RawMessage `json:"key,omitempty"`
 		Deleted  bool            `json:"deleted,omitempty"`
 		Context  string          `json:"context,omitempty"`
-		Version  uint64          `json:"version,omitempty"`
+		Version  uint64          `json:"version,omitempty,string"`
 		Values   []valueJSON     `json:"values,omitempty"`
 		Cursor   string          `json:"cursor,omitempty"`
 		CaughtUp bool            `json:"caught_up,omitempty"`
