@@ -1670,6 +1670,7 @@ components:
         resolve: {type: string, enum: [siblings, lww, union, max, json_merge]}
         datatype: {type: string, enum: [counter, set, gset, map, hll], description: "The data type of all keys. It can be given only when a bucket type is created, which then returns 503 unless all members are up and support data types. It fixes `allow_mult`, `last_write_wins`, `resolve` and `require_context`."}
         indexes: {description: "An object that maps up to 16 fields to their `IndexPointers`, or null to remove the declarations. A value that an older version has stored can be any JSON, and has no effect."}
+        changes: {description: "How long the change feed keeps changes, in seconds or as a duration such as 24h. With 0, the feed is off. A value that an older version has stored can be any JSON, and has no effect."}
         hll_precision: {description: "With the data type `hll`, an integer from 4 to 16 (default 14) that can be lowered but never raised. Otherwise any value is stored, without effect."}
     PropertyLevel: {anyOf: [{type: integer, minimum: 0}, {type: string, enum: [one, quorum, all]}]}
     Bool: {description: "Responses always use a JSON boolean. Requests may also use the strings \"true\" and \"false\", or a number, where any number above 0 is true.", anyOf: [{type: boolean}, {type: string, enum: ["true", "false"]}, {type: integer}]}

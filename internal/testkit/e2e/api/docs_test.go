@@ -49,6 +49,7 @@ var apiPages = []string{
 	"docs/develop/expiry-and-deletes.md",
 	"docs/develop/lists-and-batches.md",
 	"docs/reference/indexes.md",
+	changesPage,
 	"docs/reference/admin-api.md",
 	metricsPage,
 	"docs/reference/linearizable-keys.md", // changes the ring version, which the earlier pages show
