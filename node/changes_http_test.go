@@ -2,6 +2,7 @@ package node
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -15,6 +16,8 @@ import (
 	"testing"
 	"time"
 
+	"cartwheel/internal/base/memlimit"
+	"cartwheel/internal/data/props"
 	"cartwheel/internal/server/auth"
 	"cartwheel/internal/server/web"
 )
@@ -213,14 +216,26 @@ func TestChangesWithoutAMajority(t *testing.T) {
 		const path = "/buckets/b/changes?follow=false"
 		cursor := lastCursor(t, a.want(200, "POST", path, "").body)
 		a.put("k", "v")
-		blocked := a.openFeed("GET", "/buckets/b/changes")
-		nodes[1].stop()
-		nodes[2].stop()
-		blocked.await(time.Minute, `"waiting":"`)
+		following := a.openFeed("GET", "/buckets/b/changes")
+		// The first cursor reaches the client before the node can have read the other members' logs.
+		finite := a.openFeed("GET", path+"&since="+cursor)
+		env.net.Partition([]string{a.networkHost()}, []string{nodes[1].networkHost(), nodes[2].networkHost()})
+		finite.await(time.Minute, `"waiting":"`)
+		blockedAt := time.Now()
+		finite.wantEnd(31*time.Second, 503, "has been blocked for 30s")
+		if waited := time.Since(blockedAt); waited < 29*time.Second {
+			t.Errorf("the feed has waited only %v", waited)
+		}
+		following.await(time.Second, `"waiting":"`)
 		a.want(503, "GET", path+"&since="+cursor, "")
 		a.want(503, "GET", path, "", "Accept", "text/event-stream")
 		// An EventSource that reconnects would give up after an error status.
 		a.openFeed("GET", path, "Accept", "text/event-stream", "Last-Event-ID", cursor).wantEnd(time.Second, 503, "too few members")
+
+		env.net.HealAll()
+		env.await("the nodes to reconnect", func() bool { return allConnected(nodes) })
+		a.put("later", "v")
+		following.await(time.Minute, `{"key":"later"`)
 	})
 }
 
@@ -289,5 +304,67 @@ func TestStalledWatchersHoldUpNothing(t *testing.T) {
 			t.Errorf("the shutdown took %v", time.Since(start))
 		}
 		fast.wantEnd(time.Second, 503, "shutting down")
+	})
+}
+
+func TestWatchersLeaveRoomForOtherRequests(t *testing.T) {
+	withTestEnv(t, func(t *testing.T, env *testEnv) {
+		a := env.startCluster(1, func(c *Config) { c.Memory = memlimit.SafeTotal })[0]
+		const path = "/buckets/b/changes?values=true"
+		a.want(200, "POST", path+"&follow=false", "")
+
+		// Stalled clients use up the watchers' half of the response budget. Two clients share each event, which is charged once.
+		value := strings.Repeat("\x00", 1<<20-1000)
+		var stalled []net.Conn
+		for _, key := range numberedKeys("k", int(a.cfg.memoryBudgets().Responses/2/(2<<20))) {
+			stalled = append(stalled, a.openStalledFeed(path+"&prefix="+key, "HTTP/1.1"))
+			time.Sleep(100 * time.Millisecond)
+			stalled = append(stalled, a.openStalledFeed(path+"&prefix="+key, "HTTP/1.1"))
+			time.Sleep(100 * time.Millisecond)
+			a.put(key, value)
+		}
+		time.Sleep(time.Second)
+		if !a.hasMetric(fmt.Sprint("cartwheel_changes_watchers ", len(stalled))) {
+			t.Error("a stalled client has been disconnected early")
+		}
+		refused := a.openFeed("GET", path+"&prefix=late")
+		cursor := lastCursor(t, refused.await(time.Second, `"cursor"`))
+		a.put("late", strings.Repeat("v", 100<<10))
+		refused.wantEnd(time.Second, 503, "memory budget")
+		a.get("k0", value)
+		for _, conn := range stalled {
+			must(t, conn.Close())
+		}
+		time.Sleep(time.Second)
+		a.openFeed("GET", path+"&prefix=late&follow=false&since="+cursor).await(time.Second, `{"key":"late"`, `vvv"}`)
+
+		time.Sleep(time.Second)
+		for range a.cfg.maxWatchers() {
+			a.openStalledFeed(path, "HTTP/1.1")
+		}
+		time.Sleep(time.Second)
+		wantContains(t, a.want(503, "GET", path+"&follow=false", ""), "maximum of 384 watchers")
+		a.put("k", "v")
+	})
+}
+
+// An older version has stored the property changes like any unknown property.
+func TestFreePropertyChangesLeavesTheFeedOff(t *testing.T) {
+	withTestEnv(t, func(t *testing.T, env *testEnv) {
+		a := env.startCluster(1)[0]
+		older, err := props.NewTable(props.Config{Node: a.Self().UUID, Defaults: props.Defaults{N: 3}, Save: func([]byte) error { return nil }}, nil)
+		must(t, err)
+		change, err := props.ParseChange("default", "b", []byte(`{"props":{"unknown":"24h"}}`))
+		must(t, err)
+		delta, err := older.Apply(change)
+		must(t, err)
+		must(t, a.props.Merge(bytes.ReplaceAll(delta, []byte("unknown"), []byte("changes"))))
+		shown := a.want(200, "GET", "/buckets/b/props", "")
+		wantContains(t, shown, `"changes":"24h"`)
+		a.want(204, "PUT", "/buckets/b/props", shown.body, asProps...)
+		const path = "/buckets/b/changes?follow=false"
+		a.want(409, "GET", path, "")
+		a.want(200, "POST", path, "")
+		a.want(200, "GET", path, "")
 	})
 }

@@ -259,3 +259,20 @@ func FuzzCheck(f *testing.F) {
 		}
 	})
 }
+
+func TestChangesSpace(t *testing.T) {
+	for line, want := range map[string]int64{"": 1 << 30, "changes-space: 1MiB": 1 << 20, "changes-space: 1.5 GB": 1.5e9} {
+		if cfg, _ := readConfig(t, "name: a\ndata: d\n"+line); cfg.ChangesSpace != want {
+			t.Errorf("%q gives %d bytes, want %d", line, cfg.ChangesSpace, want)
+		}
+	}
+	for _, text := range []string{"", "0", "512", "10%", "-1G", "much"} {
+		f := newFlags()
+		if err := f.Parse([]string{"--name=a", "--data=d", "--changes-space=" + text}); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := Read(f, nil, io.Discard); err == nil || !strings.Contains(err.Error(), "changes-space") {
+			t.Errorf("--changes-space=%s: %v", text, err)
+		}
+	}
+}

@@ -168,3 +168,26 @@ func TestPlaintextClientsAreBounded(t *testing.T) {
 		}
 	})
 }
+
+func TestTLSCloseDoesNotWaitForAStalledClient(t *testing.T) {
+	withTLS(t, 0, func(t *testing.T, p *tlsPort) {
+		l, err := p.net.Host("10.0.0.2").Listen("10.0.0.2:80")
+		p.must(err)
+		streaming := NewListener(l, 0)
+		streaming.TLS = p.TLS
+		rawhttp.Serve(t, New(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			err := http.NewResponseController(w).SetWriteDeadline(time.Now().Add(time.Second))
+			for err == nil {
+				_, err = w.Write(make([]byte, 32<<10))
+			}
+		}), Config{}), streaming)
+		socket, err := p.net.Host("10.0.1.1").Dial(t.Context(), "10.0.0.2:80")
+		p.must(err)
+		defer socket.Close()
+		_, err = io.WriteString(tls.Client(socket, p.client), getRoot)
+		p.must(err)
+		if time.Sleep(2 * time.Second); streaming.OpenConns() != 0 {
+			t.Error("the connection is still open a second after its write has timed out")
+		}
+	})
+}

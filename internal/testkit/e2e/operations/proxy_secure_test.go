@@ -14,7 +14,7 @@ import (
 // the proxy in front of a node that requires TLS and a token.
 func TestSecureBehindProxy(t *testing.T) {
 	t.Parallel()
-	e2e.RequireTools(t, "bash")
+	e2e.RequireTools(t, "bash", "curl")
 	for name, p := range proxies {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -43,6 +43,8 @@ func TestSecureBehindProxy(t *testing.T) {
 				return strings.ReplaceAll(config, "/etc/proxy", s.dir)
 			})
 			s.runStep(e2e.Step{Commands: "cartwheel get carts anna --token-file admin.token", WantLines: []string{"milk"}})
+			s.runStep(e2e.Step{Commands: `curl -sS --cacert "$CARTWHEEL_CA" -H "Authorization: Bearer $(cat admin.token)" -X POST \
+				"$CARTWHEEL_ENDPOINT/buckets/carts/changes?since=all&follow=false"`, WantLines: []string{`{"key":"anna",...`, `..."caught_up":true}`}})
 			s.runStep(e2e.Step{Commands: "cartwheel get carts anna", WantLines: []string{"... requires a token..."}})
 		})
 	}
