@@ -78,7 +78,7 @@ type Event struct {
 // comes every ten seconds while the feed is idle.
 //
 // The first request fails like any other call. Once a node has accepted the request, Watch survives
-// any outage: if the connection breaks or is silent for 25 seconds, Watch continues from its last
+// any outage: if the connection breaks or carries no data for 25 seconds, Watch continues from its last
 // cursor at another endpoint, and keeps trying with backoff.
 //
 // The iteration ends when the caller leaves the loop, or with an error. That error matches the error
@@ -143,7 +143,7 @@ func (s *feedStream) requestOnce(ctx context.Context, path string, yield func(Ev
 		method: http.MethodGet, path: path, query: url.Values{"since": {s.opts.Since}, "encoding": {"url"}},
 		accept: ndjson, stream: true, timeout: maxTimeout, omitTimeout: true, idleTimeout: watchIdleTimeout,
 	}
-	if s.opts.Enable && !s.accepted { // A reconnection must not turn on a feed that somebody has turned off.
+	if s.opts.Enable && !s.accepted { // A reconnection must not turn on a feed that has been turned off.
 		cl.method = http.MethodPost
 	}
 	if s.opts.Prefix != "" {

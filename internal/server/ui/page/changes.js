@@ -55,7 +55,7 @@ function applyLine(target, line) {
 
 /** @type {(target: Feed, method: string, signal: AbortSignal) => Promise<Failure>} Reads one response to its end. */
 async function readResponse(target, method, signal) {
-  const connection = new AbortController(), giveUp = () => connection.abort(new Error("the connection is silent"));
+  const connection = new AbortController(), giveUp = () => connection.abort(new Error("the node has stopped sending"));
   let timer = setTimeout(giveUp, SILENCE_MS);
   try {
     const response = await fetch(`${target.path}?encoding=url&since=${encodeURIComponent(target.since)}`,
