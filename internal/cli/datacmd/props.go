@@ -1,7 +1,9 @@
 package datacmd
 
 import (
+	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -13,6 +15,7 @@ import (
 	"cartwheel/internal/cli/cmdutil"
 	"cartwheel/internal/cli/config"
 	"cartwheel/internal/cli/connect"
+	"cartwheel/internal/cli/errmsg"
 	"cartwheel/internal/cli/exit"
 	"cartwheel/internal/cli/output"
 	"cartwheel/internal/data/props"
@@ -65,8 +68,9 @@ See docs/reference/bucket-properties.md.`,
 					return exit.Usagef(`a bucket has the data type of its bucket type; create a type with "cartwheel type create NAME --datatype TYPE"`)
 				}
 				// Reject an unknown property, because the node would store it without any effect.
-				if unknown := config.UnknownProperties(change, current); len(unknown) > 0 {
-					return exit.Usagef("unknown property %s; %s", output.Printable(unknown[0]), suggestProperty(unknown[0], current))
+				known := withUnsetProperties(cmd.Context(), c, current, change)
+				if unknown := config.UnknownProperties(change, known); len(unknown) > 0 {
+					return exit.Usagef("unknown property %s; %s", output.Printable(unknown[0]), suggestProperty(unknown[0], known))
 				}
 				if len(change) > 0 {
 					if err := c.SetProperties(cmd.Context(), bucket, change); err != nil {
@@ -87,6 +91,21 @@ See docs/reference/bucket-properties.md.`,
 	cmd.Flags().BoolVar(&reset, "reset", false, "reset all properties to those of the bucket type")
 	cmdutil.AddJSONFlag(cmd, &asJSON)
 	return cmd
+}
+
+// withUnsetProperties returns the properties that a node shows, together with indexes and changes, which a node shows only
+// where they are set. If change sets one of those two and the node is too old to support them, the result is shown itself.
+func withUnsetProperties(ctx context.Context, c *client.Client, shown, change map[string]any) map[string]any {
+	if change["indexes"] != nil || change["changes"] != nil {
+		// Both properties came with the routes for indexes. Any other failure says nothing about the node's version.
+		_, err := c.Indexes(ctx, client.TypeScope(""))
+		if e, ok := errors.AsType[*client.StatusError](err); ok && errmsg.IsUnknownRoute(e) {
+			return shown
+		}
+	}
+	known := map[string]any{"indexes": nil, "changes": nil}
+	maps.Copy(known, shown)
+	return known
 }
 
 // warnOfImpossibleQuorums reports each quorum of a bucket that is larger than its n_val. Nodes accept such properties, so

@@ -2,6 +2,8 @@ package datacmd_test
 
 import (
 	"encoding/json"
+	"io"
+	"net/http"
 	"strings"
 	"testing"
 
@@ -61,4 +63,29 @@ func TestPropsWarnsOfAQuorumAboveN(t *testing.T) {
 			t.Errorf("%s: %+v, want a warning: %t", args, got, wantWarning)
 		}
 	}
+}
+
+func TestPropertiesThatAreShownOnlyOnceSet(t *testing.T) {
+	last := clitest.ServeProperties(t)
+	for arg, body := range map[string]string{
+		"changes=7d":             `{"props":{"changes":"7d"}}`,
+		`indexes={"a_bin":"/a"}`: `{"props":{"indexes":{"a_bin":"/a"}}}`,
+	} {
+		clitest.Run(t, "", "props", "b", arg).Expect(t, arg, 0, "")
+		if want := "PUT /buckets/b/props " + body; *last != want {
+			t.Errorf("%s: sent %s, want %s", arg, *last, want)
+		}
+		clitest.Run(t, "", "type", "update", "t", body).Expect(t, body, 0, "")
+	}
+	clitest.Run(t, "", "props", "b", "chnges=7d").Expect(t, "a typo", exit.Usage, "", "did you mean changes?")
+
+	clitest.StartFakeNode(t).Intercept = func(w http.ResponseWriter, r *http.Request, _ []byte) bool {
+		if strings.HasSuffix(r.URL.Path, "/index") {
+			http.Error(w, "there is no such resource", http.StatusNotFound)
+		} else {
+			_, _ = io.WriteString(w, `{"props":{"n_val":3}}`)
+		}
+		return true
+	}
+	clitest.Run(t, "", "props", "b", "changes=7d").Expect(t, "an older node", exit.Usage, "", "unknown property changes")
 }

@@ -16,6 +16,7 @@ func TestTypoWarnings(t *testing.T) {
 		"n": "n_val", "N": "n_val", "W": "w", "sloppy": "sloppy_quorum", "replication_factor": "n_val", "LWW": "last_write_wins",
 		"requires_context": "require_context",
 		"allow_mult":       "", "r": "", "name": "", "nam": "", "activ": "", "x": "", "rr": "", "ttl": "", "": "",
+		"changes": "", "indexes": "", "chnges": "changes", "indexs": "indexes",
 		"owner": "", "_": "",
 		"backend": "", "search": "", "search_index": "", "repl": "", "claimant": "", "hll_precision": "",
 		"w1c_async_replies": "", "has_precommit": "",
