@@ -53,6 +53,10 @@ type IndexStatus struct {
 	Ready bool `json:"ready"`
 	// Done is the progress of the build, from 0 to 1.
 	Done float64 `json:"done"`
+	// Inherited means that a bucket has the index from its bucket type.
+	Inherited bool `json:"inherited,omitempty"`
+	// Unreachable names the members that did not respond. Ready and Done do not account for those members.
+	Unreachable []string `json:"unreachable,omitempty"`
 }
 
 // pointerList decodes a declaration, which is one JSON Pointer or a list of pointers.
@@ -81,9 +85,11 @@ func (c *Client) Indexes(ctx context.Context, scope IndexScope) ([]IndexStatus, 
 	}
 	var body struct {
 		Indexes map[string]struct {
-			From  pointerList `json:"from"`
-			State string      `json:"state"`
-			Done  float64     `json:"done"`
+			From        pointerList `json:"from"`
+			State       string      `json:"state"`
+			Done        float64     `json:"done"`
+			Inherited   bool        `json:"inherited"`
+			Unreachable []string    `json:"unreachable"`
 		} `json:"indexes"`
 	}
 	if err := c.GetJSON(ctx, path+"/index", nil, &body); err != nil {
@@ -95,7 +101,10 @@ func (c *Client) Indexes(ctx context.Context, scope IndexScope) ([]IndexStatus, 
 	list := make([]IndexStatus, 0, len(body.Indexes))
 	for _, name := range slices.Sorted(maps.Keys(body.Indexes)) {
 		index := body.Indexes[name]
-		status := IndexStatus{Name: name, Pointers: index.From, Ready: index.State == "ready", Done: index.Done}
+		status := IndexStatus{
+			Name: name, Pointers: index.From, Ready: index.State == "ready", Done: index.Done,
+			Inherited: index.Inherited && !scope.wholeType, Unreachable: index.Unreachable,
+		}
 		if status.Ready {
 			status.Done = 1
 		}

@@ -13,6 +13,7 @@ import (
 	"cartwheel/client"
 	"cartwheel/internal/cli/output"
 	"cartwheel/internal/data/crdt"
+	"cartwheel/vclock"
 )
 
 // holdsTypedState reports whether obj has values, and all of them have the content type of a data type.
@@ -43,6 +44,24 @@ func readTyped(ctx context.Context, c *client.Client, key client.Key, q client.Q
 	}
 	value.Context = cmp.Or(value.Context, obj.Context) // the types without removals need a context only for a delete
 	return value, nil
+}
+
+// decodeCounter replaces the stored state of a Riak 1.4 counter in obj with the counter's number, in the form that a counter
+// of a bucket type has in hits and events. It leaves any other object unchanged. The node has already joined concurrent
+// states, so a counter has only one value.
+func decodeCounter(key client.Key, obj *client.Object) {
+	if obj == nil || len(obj.Values) != 1 || cmp.Or(key.Type, "default") != "default" {
+		return
+	}
+	v := &obj.Values[0]
+	if v.ContentType != crdt.Counter.ContentType() {
+		return
+	}
+	stored := vclock.Object{Siblings: []vclock.Sibling{{ContentType: v.ContentType, Value: v.Body}}}
+	// A value that cannot be decoded is a plain value, which can have any content type.
+	if counter, err := crdt.Read(crdt.Counter, stored, time.Now()); err == nil && counter.Exists() {
+		v.ContentType, v.Body = "application/json", counter.AppendJSON(nil)
+	}
 }
 
 // explainMissingType returns err, the error of a plain read, unless the key is in a built-in bucket type that no update has

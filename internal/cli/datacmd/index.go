@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"sync/atomic"
 
@@ -60,6 +61,14 @@ func explainIndexError(err error) error {
 	if e, ok := errors.AsType[*client.StatusError](err); ok && errmsg.IsUnknownRoute(e) {
 		return fmt.Errorf("%s runs an older version without secondary indexes; use --endpoint to connect to an upgraded node", e.Endpoint)
 	}
+	if e, ok := errors.AsType[*client.StatusError](err); ok && strings.HasPrefix(e.Message, "the bucket does not declare the index") {
+		// The node suggests a value for the property "indexes", which would replace the bucket's other declarations.
+		if reason, _, found := strings.Cut(e.Message, "; add the index"); found {
+			advised := *e
+			advised.Message = reason + `; declare the index with "cartwheel index add BUCKET NAME POINTER"`
+			return &advised
+		}
+	}
 	if e, ok := errors.AsType[*client.QueryError](err); ok && e.Building {
 		return fmt.Errorf(`%w; retry when "cartwheel index list" shows that the index is ready`, err)
 	}
@@ -110,7 +119,12 @@ func newIndexDropCmd(remote *connect.Remote) *cobra.Command {
 	return withIndexScope(cmd, remote, 1, 1, func(c *client.Client, scope client.IndexScope, args []string) error {
 		err := c.DropIndex(cmd.Context(), scope, args[0])
 		if errors.Is(err, client.ErrUndeclaredIndex) {
-			output.Warn(cmd.ErrOrStderr(), "cartwheel: %s", errmsg.Full(err))
+			message := errmsg.Full(err)
+			isInherited := func(s client.IndexStatus) bool { return s.Inherited && strings.EqualFold(s.Name, args[0]) }
+			if list, listErr := c.Indexes(cmd.Context(), scope); listErr == nil && slices.ContainsFunc(list, isInherited) {
+				message += "; to drop the index from all buckets of the type, pass --all-buckets in place of the bucket"
+			}
+			output.Warn(cmd.ErrOrStderr(), "cartwheel: %s", message)
 			return exit.Code(exit.NotFound)
 		}
 		return err
@@ -128,9 +142,11 @@ func newIndexListCmd(remote *connect.Remote) *cobra.Command {
 	cmdutil.AddJSONFlag(cmd, &asJSON)
 	return withIndexScope(cmd, remote, 0, 0, func(c *client.Client, scope client.IndexScope, _ []string) error {
 		list, err := c.Indexes(cmd.Context(), scope)
-		switch {
-		case err != nil:
+		if err != nil {
 			return err
+		}
+		warnOfUnreachableMembers(cmd.ErrOrStderr(), list)
+		switch {
 		case asJSON:
 			return output.PrintJSON(cmd.OutOrStdout(), map[string]any{"indexes": list})
 		case len(list) == 0:
@@ -143,6 +159,9 @@ func newIndexListCmd(remote *connect.Remote) *cobra.Command {
 			if !index.Ready {
 				state = fmt.Sprintf("building, %d%%", int(100*index.Done))
 			}
+			if index.Inherited {
+				state += " (inherited from the bucket type)"
+			}
 			rows = append(rows, output.Cells(index.Name, strings.Join(index.Pointers, " "), state))
 		}
 		var table strings.Builder
@@ -150,4 +169,16 @@ func newIndexListCmd(remote *connect.Remote) *cobra.Command {
 		_, err = io.WriteString(cmd.OutOrStdout(), table.String())
 		return err
 	})
+}
+
+// warnOfUnreachableMembers names the members whose progress is missing from the states of the indexes.
+func warnOfUnreachableMembers(w io.Writer, list []client.IndexStatus) {
+	var members []string
+	for _, index := range list {
+		members = append(members, index.Unreachable...)
+	}
+	if slices.Sort(members); len(members) > 0 {
+		output.Warn(w, `cartwheel: the states do not include these unreachable members: %s; check "cartwheel status"`,
+			output.Printable(strings.Join(slices.Compact(members), ", ")))
+	}
 }

@@ -1,12 +1,18 @@
 package datacmd_test
 
 import (
+	"encoding/base64"
+	"fmt"
 	"io"
 	"net/http"
+	"strings"
 	"testing"
+	"time"
 
 	"cartwheel/internal/cli/exit"
+	"cartwheel/internal/data/crdt"
 	"cartwheel/internal/testkit/clitest"
+	"cartwheel/vclock"
 )
 
 func TestQueryAndIndexCommands(t *testing.T) {
@@ -29,4 +35,66 @@ func TestQueryAndIndexCommands(t *testing.T) {
 	clitest.Run(t, "", "query", "b", "n_int", "1").Expect(t, "a query during a build", exit.Quorum, "", "is being built: 40%")
 	clitest.Run(t, "", "query", "b", "n_int", "1", "").Expect(t, "an empty bound", exit.Usage, "", "TO must not be empty")
 	clitest.Run(t, "", "index", "list", "b").Expect(t, "the indexes", 0, "NAME   POINTERS  STATE\nn_int  /n        building, 40%\n")
+}
+
+func TestIndexAdvice(t *testing.T) {
+	clitest.StartFakeNode(t).Intercept = func(w http.ResponseWriter, r *http.Request, _ []byte) bool {
+		switch path := r.URL.Path; {
+		case path == "/buckets/plain/index":
+			_, _ = io.WriteString(w, `{"indexes":{}}`)
+		case strings.HasSuffix(path, "/index"):
+			_, _ = io.WriteString(w, `{"indexes":{"city_bin":{"from":"/c","state":"ready","inherited":true,"unreachable":["n3"]}}}`)
+		case strings.HasSuffix(path, "/props"):
+			_, _ = io.WriteString(w, `{"props":{}}`)
+		case strings.Contains(path, "_num/"):
+			http.Error(w, `the bucket does not declare the index "n_num"; add the index to the bucket property "indexes"`, http.StatusBadRequest)
+		case strings.HasSuffix(path, "/hit"):
+			_, _ = io.WriteString(w, `{"keys":["a%0Ab"]}`)
+		default:
+			_, _ = io.WriteString(w, `{"keys":[]}`)
+		}
+		return true
+	}
+	run := func(args string) clitest.Result { return clitest.Run(t, "", strings.Fields(args)...) }
+	run("query b cty_bin x").Expect(t, "a misspelled name", 0, "", "does not declare the index cty_bin; did you mean city_bin?")
+	run("query b age_int 1").Expect(t, "another name", 0, "", "it declares city_bin")
+	for _, args := range []string{"query b City_bin x", "query b $key x", "query plain cty_bin x"} {
+		run(args).Expect(t, args, 0, "")
+	}
+	run("query b header_bin hit").Expect(t, "an exact key for a program, and no hint", 0, "a\nb\n")
+	if got := run("query b n_num 1"); got.Code == 0 || !strings.Contains(got.Stderr, "cartwheel index add") || strings.Contains(got.Stderr, "property") {
+		t.Errorf("an undeclared _num field: %+v", got)
+	}
+	run("index drop b city_bin").Expect(t, "an inherited index", exit.NotFound, "", "--all-buckets")
+	if got := run("index drop b other_bin"); got.Code != exit.NotFound || strings.Contains(got.Stderr, "--all-buckets") {
+		t.Errorf("an unknown index: %+v", got)
+	}
+	const header, warning = "NAME      POINTERS  STATE\n", "unreachable members: n3"
+	run("index list b").Expect(t, "a bucket", 0, header+"city_bin  /c        ready (inherited from the bucket type)\n", warning)
+	run("index list --all-buckets").Expect(t, "a type", 0, header+"city_bin  /c        ready\n", warning)
+	if got := run("index list b --json"); !strings.Contains(got.Stdout, `"inherited": true`) || !strings.Contains(got.Stdout, `"n3"`) {
+		t.Errorf("--json: %+v", got)
+	}
+}
+
+func TestValuesShowTheNumberOfAnOrdinaryCounter(t *testing.T) {
+	record, _, err := crdt.Apply(vclock.Record{}, &crdt.Update{Operation: crdt.Increment(3)},
+		crdt.Replica{Actors: vclock.NewActors(1), Time: 1, Now: time.Now(), MaxBytes: 1 << 20})
+	if err != nil {
+		t.Fatal(err)
+	}
+	counter := fmt.Sprintf(`{"key":"c","status":200,"content_type":"application/riak_counter","base64":%q}`,
+		base64.StdEncoding.EncodeToString(record.Object.Siblings[0].Value))
+	const plain = `{"key":"p","status":200,"content_type":"application/riak_counter","value":"text"}`
+	clitest.StartFakeNode(t).Intercept = func(w http.ResponseWriter, r *http.Request, _ []byte) bool {
+		format := `{"objects":[%s,%s]}`
+		if strings.HasSuffix(r.URL.Path, "/changes") {
+			format = `%s %s {"cursor":"c1","caught_up":true}`
+		}
+		_, _ = fmt.Fprintf(w, format, counter, plain)
+		return true
+	}
+	clitest.Run(t, "", "keys", "b", "--values").Expect(t, "keys", 0, "c\t3\np\ttext\n")
+	clitest.Run(t, "", "query", "b", "$key", "a", "z", "--values").Expect(t, "query", 0, "c\t3\np\ttext\n")
+	clitest.Run(t, "", "watch", "b", "--values", "--follow=false").Expect(t, "watch", 0, "put\tc\t3\nput\tp\ttext\n")
 }

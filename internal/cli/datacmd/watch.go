@@ -96,6 +96,8 @@ func (w *watchCommand) run(cmd *cobra.Command, c *client.Client) error {
 		err = exit.Code(exit.Gone)
 	case resumes && errors.Is(err, client.ErrBadRequest) && strings.Contains(err.Error(), "cursor"):
 		err = exit.Usagef("cannot use the cursor file %s: %s; %s", w.cursorPath, errmsg.Brief(err), cursorFileAdvice)
+	case errors.Is(err, client.ErrBadRequest) && strings.Contains(err.Error(), "cursor"):
+		err = exit.Usagef("--since must be now, all, or a cursor from an earlier run with the same bucket and --prefix; %s", errmsg.Brief(err))
 	}
 	if saveErr := file.save(); saveErr != nil {
 		return saveErr
@@ -106,19 +108,15 @@ func (w *watchCommand) run(cmd *cobra.Command, c *client.Client) error {
 // printFeed prints events until the feed ends. It gives file each cursor whose events are on standard output.
 func (w *watchCommand) printFeed(cmd *cobra.Command, c *client.Client, file *cursorFile) error {
 	out, stderr := bufio.NewWriterSize(cmd.OutOrStdout(), 64<<10), cmd.ErrOrStderr()
-	var isInterrupted, isWaiting bool
-	w.opts.Interrupted = func(err error) {
-		if !isInterrupted {
-			output.Warn(stderr, "cartwheel: the feed was interrupted, and will continue from its last cursor: %s", errmsg.Brief(err))
-		}
-		isInterrupted = true
-	}
+	isWaiting, outage := false, outageReporter{out: stderr}
+	w.opts.Interrupted = func(err error) { outage.failed(err, time.Now()) }
 	write := w.writeLines
 	if w.json {
 		write = w.writeJSON
 	}
 	for event, err := range c.Watch(cmd.Context(), w.bucket, w.opts) {
 		if err == nil {
+			decodeCounter(event.Key, event.Object)
 			err = write(out, event)
 		}
 		if err != nil {
@@ -131,13 +129,11 @@ func (w *watchCommand) printFeed(cmd *cobra.Command, c *client.Client, file *cur
 		if err := out.Flush(); err != nil {
 			return err
 		}
-		if isInterrupted {
-			output.Warn(stderr, "cartwheel: the feed continues")
-		}
+		outage.end()
 		if event.Waiting != "" && !isWaiting {
 			output.Warn(stderr, "cartwheel: the feed is waiting: %s", output.Printable(event.Waiting))
 		}
-		isInterrupted, isWaiting = false, event.Waiting != ""
+		isWaiting = event.Waiting != ""
 		if err := file.advance(event.Cursor, time.Now()); err != nil || event.CaughtUp && !w.follow {
 			return err
 		}

@@ -73,6 +73,7 @@ func TestWatch(t *testing.T) {
 	}
 	expectFile("Ctrl-C", "c1\n")
 
+	clitest.Run(t, "", "watch", "b", "--since", "1h").Expect(t, "a duration", exit.Usage, "", "--since must be now, all, or a cursor")
 	clitest.Run(t, "", "watch", "b").Expect(t, "a feed that is off", exit.Failed, "", "--enable")
 	clitest.Run(t, "", "watch", "b", "--since", "all", "--json", "--follow=false").Expect(t, "JSON", 0, `{"cursor":"c0"}
 {"key":{"base64":"axv/"},"values":[{"vtag":"","content_type":"","deleted":false}]}
