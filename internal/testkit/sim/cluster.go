@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -48,6 +49,10 @@ type machine struct {
 
 // Cluster is a set of simulated machines on one in-memory network.
 type Cluster struct {
+	// hasStoppedUnsynced is set once a node with durability=os has stopped with a failed store. At its next start, such
+	// a node must assume that it has lost writes.
+	hasStoppedUnsynced atomic.Bool
+
 	t         testing.TB
 	net       *memnet.Net
 	machines  []*machine
@@ -189,6 +194,9 @@ func (c *Cluster) stopNode(i int) {
 		// A store in read-only mode may return its disk error when it closes.
 		if err := <-done; err != nil && !readOnly && !errors.Is(err, membership.ErrRemoved) {
 			c.t.Errorf("stop %s: %v", m.name, err)
+		}
+		if readOnly && c.plan.durabilityOf(i) == storage.OS {
+			c.hasStoppedUnsynced.Store(true)
 		}
 	}
 }

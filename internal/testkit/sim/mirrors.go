@@ -196,15 +196,19 @@ func (s *mirrors) hasLossSince(t time.Time) bool {
 		slices.ContainsFunc(s.h.losses, func(l loss) bool { return l.ongoing || !l.at.Before(t) || !l.until.Before(t) && !l.until.IsZero() })
 }
 
-// mayHaveLostLog reports whether a 410 has a cause: logs are trimmed, a member has lost data, or a
-// member has been removed.
+// mayHaveLostLog reports whether a 410 has a cause: logs are trimmed, a member may have lost data, or a
+// member is leaving or has been removed. With fewer owners, a cursor may no longer do without a member that was unreachable
+// when the cursor was created.
 func (s *mirrors) mayHaveLostLog() bool {
-	if s.retention == shortRetention || s.hasLossSince(time.Time{}) {
+	if s.retention == shortRetention || s.hasLossSince(time.Time{}) || s.c.hasStoppedUnsynced.Load() {
 		return true
 	}
 	for i := range s.c.machines {
 		if n, _ := s.c.runningNode(i); n != nil && n.View() != nil {
-			if r := n.View().Ring; len(r.Document().Removed) > 0 || slices.ContainsFunc(r.Members(), func(m ring.Member) bool { return m.Dead }) {
+			isGoing := func(m ring.Member) bool {
+				return m.Dead || m.Status == ring.StatusLeaving || m.Status == ring.StatusLeft
+			}
+			if r := n.View().Ring; len(r.Document().Removed) > 0 || slices.ContainsFunc(r.Members(), isGoing) {
 				return true
 			}
 		}
