@@ -265,7 +265,7 @@ func TestInvalidIndexQueries(t *testing.T) {
 func TestIndexHeadersAreNormalizedInResponses(t *testing.T) {
 	a := newFakeCluster(t).newAPI(t)
 	put(t, a, keyPath, "v", "X-Riak-Index-N_int", "007, +7,\t-0, -08")
-	if got := do(a, "GET", keyPath, "").Header["x-riak-index-n_int"]; !slices.Equal(got, []string{"7, 0, -8"}) {
+	if got := map[string][]string(do(a, "GET", keyPath, "").Header)["x-riak-index-n_int"]; !slices.Equal(got, []string{"7, 0, -8"}) {
 		t.Errorf("the header is %q", got)
 	}
 	if got := readText(t, do(a, "GET", keyPath+"?format=json", "")); !strings.Contains(got, `"n_int":["7","0","-8"]`) {

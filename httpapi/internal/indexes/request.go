@@ -100,7 +100,7 @@ func (q *request) parsePath(c *web.Context, target string) error {
 		kind, ok = terms.KindOf(q.Field)
 	}
 	if !ok {
-		return fmt.Errorf("{unknown_field_type,%.140q}\nA field is $key, $bucket, or a name that ends in _bin, _int or _num.", q.Field)
+		return fmt.Errorf("{unknown_field_type,%.140q}\n%s", q.Field, "A field is $key, $bucket, or a name that ends in _bin, _int or _num.")
 	}
 	for i, term := range [...]*terms.Term{&q.Low, &q.High} {
 		if *term, ok = terms.Parse(kind, segments[1+i]); !ok {
