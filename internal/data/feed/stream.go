@@ -109,6 +109,9 @@ func (st *stream) awaitDemand(ctx context.Context) error {
 func (st *stream) publish(build func(joinRequests) *group) {
 	st.topic.mu.Lock()
 	defer st.topic.mu.Unlock()
+	if st.hasEnded() { // The last watcher has left while the reader was producing the group.
+		return
+	}
 	g := build(st.joined)
 	g.usedAt, g.bytes = time.Now(), groupOverheadBytes+48*len(g.cursor.positions)
 	for _, e := range g.events {

@@ -36,6 +36,19 @@ func TestWatchersShareAStream(t *testing.T) {
 	})
 }
 
+// The reader does not hold the lock while it reads keys, so its last watcher can leave just before it publishes.
+func TestAGroupForAnEndedStreamIsDropped(t *testing.T) {
+	runCluster(t, func(t *testing.T, c *testCluster) {
+		w := c.watch("now").follow()
+		st := w.at.stream
+		w.Close()
+		end := st.end()
+		if st.publish(func(joinRequests) *group { return &group{cursor: st.last.cursor} }); st.end() != end {
+			t.Error("a stream that has ended has got another group")
+		}
+	})
+}
+
 func TestStreamsMerge(t *testing.T) {
 	runCluster(t, func(t *testing.T, c *testCluster) {
 		c.put("a", 1)
