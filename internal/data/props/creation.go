@@ -42,10 +42,11 @@ func BuiltInTypeChange(name string) (Change, error) {
 
 // CreationBody returns a request body from which [ParseTypeChange] makes a change that creates the
 // same type as c. The body omits the properties that c resets, because a new type has none to reset.
+// It also omits a restored value without effect, which the body would activate.
 func (c Change) CreationBody() []byte {
 	values := make(map[string]json.RawMessage, len(c.values))
 	for name, value := range c.values {
-		if value != nil && name != activeName && !isHidden(name) {
+		if value != nil && name != activeName && !isHidden(name) && !c.setsWithoutEffect(name) {
 			values[name] = value
 		}
 	}

@@ -82,6 +82,12 @@ func (c Change) withoutRepeatedTwins(s *Set) Change {
 	return c
 }
 
+// setsWithoutEffect reports whether c restores a value of indexes or changes without its hidden twin.
+func (c Change) setsWithoutEffect(name string) bool {
+	_, isFromClient := c.deferred[name]
+	return (name == indexesName || name == changesName) && !isFromClient && c.values[hiddenTwins[name]] == nil
+}
+
 // checkTwins adds the problems of c's indexes and changes to invalid, unless c only repeats their values in s.
 func (c Change) checkTwins(s *Set, invalid map[string]string) {
 	for name, problem := range c.withoutRepeatedTwins(s).deferred {

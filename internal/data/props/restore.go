@@ -81,11 +81,15 @@ func (s *Set) Lacking(document []byte, typ, bucket string, reset bool) (changes 
 			continue
 		}
 		values := maps.Collect(saved[k].effectiveValues)
+		// An older version may have stored these values without effect, and a restore must not activate them.
+		withoutEffect := map[string]json.RawMessage{}
 		for visible, hidden := range hiddenTwins {
-			if values[hidden] == nil {
-				delete(values, visible) // An older version stored this value without effect, and a restore must not activate it.
+			if value := values[visible]; value != nil && values[hidden] == nil {
+				withoutEffect[visible] = value
+				delete(values, visible)
 			}
 		}
+		delete(withoutEffect, ttlName) // Clients would take it for a ttl that is in effect.
 		s.dropOverridden(k, dataType, saved[typeKey(k.typ)], values)
 		if consistent {
 			delete(values, dataTypeName)
@@ -107,6 +111,7 @@ func (s *Set) Lacking(document []byte, typ, bucket string, reset bool) (changes 
 		if err != nil {
 			return nil, nil, fmt.Errorf("%v: %w", k, err)
 		}
+		maps.Copy(c.values, withoutEffect)
 		c.mayOutliveTTL = values[ttlEver] == nil
 		changes = append(changes, c)
 	}
