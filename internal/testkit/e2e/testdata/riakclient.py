@@ -130,7 +130,7 @@ def main(address):
     check('changed', json.loads(riak.request('GET', path)[2])['props'], props)
     check('reset the properties', riak.request('DELETE', path, Content_Type='application/json')[0], 204)
 
-    check('index query', riak.request('GET', '/buckets/carts/index/age_int/3')[0], 501)
+    check('index query', riak.request('GET', '/buckets/carts/index/age_int/3')[0], 200)
     check('one connection for everything', riak.connection.sock is riak.socket, True)
 
 

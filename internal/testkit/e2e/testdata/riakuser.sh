@@ -227,11 +227,10 @@ curl -si $R/types/maps/buckets/b/keys/k
 # => Unknown bucket type: maps
 
 # Unsupported Riak features return 501, so that a client cannot mistake the response for an empty result.
-for path in buckets/people/index/email_bin/a 'buckets/people/index/$key/a/z' solr/people/select \
-	riak/people/anna/_,_,1 buckets/people/keys/anna/people,_,1 luwak/x; do
+for path in solr/people/select riak/people/anna/_,_,1 buckets/people/keys/anna/people,_,1 luwak/x; do
 	curl -so /dev/null -w '%{http_code} ' "$R/$path"
 done
-# => 501 501 501 501 501 404
+# => 501 501 501 404
 curl -s -d 5 "$R/buckets/likes/counters/post7?returnvalue=true"
 # => 5
 curl -si -X POST $R/mapred -H 'Content-Type: application/json' -d '{"inputs":"test","query":[]}'
