@@ -121,7 +121,8 @@ func queryError(field string, err error) *web.Error {
 		return web.TryLater(web.Unavailable, "the node is shutting down\n")
 	case errors.Is(err, index.ErrUndeclared):
 		return web.BadRequest(web.BadPath, fmt.Sprintf("the bucket does not declare the index %.140q, and only a declaration can provide "+
-			`a _num field; add the index to the bucket property "indexes", as in {"props":{"indexes":{%.140[1]q:"/name/of/member"}}}`, field))
+			`a _num field; add the index to the bucket property "indexes", as in {"props":{"indexes":{%.140[1]q:"/name/of/member"}}}, `+
+			"and include the existing indexes, because setting the property replaces them", field))
 	}
 	return buckets.ListError(err)
 }
