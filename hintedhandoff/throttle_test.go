@@ -104,7 +104,7 @@ func TestHandoffProceedsAtMinimumRate(t *testing.T) {
 			}
 			time.Sleep(10 * time.Millisecond)
 			answers := make(chan answer, 1)
-			receiver.Serve(payload, func(b []byte, err error) { answers <- answer{b, err} })
+			receiver.Serve(payload, owner.Merge, func(b []byte, err error) { answers <- answer{b, err} })
 			a := <-answers
 			time.Sleep(10 * time.Millisecond)
 			return a.b, a.err

@@ -222,7 +222,7 @@ func (s *Service) Watch(ctx context.Context, o Options) (*Watcher, error) {
 		return nil, err
 	}
 	start.updateMembers(v.Ring)
-	w.state, w.heartbeat = &group{cursor: start}, s.nextHeartbeat()
+	w.state, w.heartbeat = &group{cursor: start}, s.heartbeat.next()
 	if w.goal, err = s.locate(ctx, v, scope, start, isNew, v.Ring.EffectiveN(set.Bucket(scope.Type, scope.Bucket).NVal)); err == nil {
 		err = s.attach(ctx, w)
 	}
@@ -337,8 +337,6 @@ func (s *Service) leaveTopic(t *topic) {
 		delete(s.mu.topics, t.scope)
 	}
 }
-
-func (s *Service) nextHeartbeat() <-chan struct{} { return s.heartbeat.next() }
 
 // bufferBytesPerStream returns the size of one stream's buffer, which shrinks as the number of streams grows.
 func (s *Service) bufferBytesPerStream() int {

@@ -55,7 +55,7 @@ func (w *Watcher) Next(ctx context.Context) (Update, error) {
 		}
 		select {
 		case <-w.heartbeat:
-			w.heartbeat, w.isDue = w.s.nextHeartbeat(), true
+			w.heartbeat, w.isDue = w.s.heartbeat.next(), true
 		default:
 		}
 		waitingBefore := w.state.waiting

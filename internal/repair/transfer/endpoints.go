@@ -15,6 +15,6 @@ func (r *Receiver) Register(s *rpc.Server, kind cluster.Kind) {
 // RegisterWith is like Register, but stores the items of this kind with merge instead of the receiver's Store.
 func (r *Receiver) RegisterWith(s *rpc.Server, kind cluster.Kind, merge MergeFunc) {
 	rpc.Raw(kind, rpc.SendsObjects).HandleAsync(s, func(_ transport.Peer, req transport.Request, reply func(transport.Response)) {
-		r.serve(req.Payload, merge, func(payload []byte, err error) { rpc.Reply(reply, payload, err) })
+		r.Serve(req.Payload, merge, func(payload []byte, err error) { rpc.Reply(reply, payload, err) })
 	})
 }

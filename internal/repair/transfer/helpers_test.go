@@ -115,7 +115,7 @@ func serveAndWait(ctx context.Context, r *Receiver, payload []byte) ([]byte, err
 		err error
 	}
 	done := make(chan result, 1)
-	r.Serve(payload, func(b []byte, err error) { done <- result{b, err} })
+	r.Serve(payload, r.cfg.Store.Merge, func(b []byte, err error) { done <- result{b, err} })
 	select {
 	case res := <-done:
 		return res.b, res.err

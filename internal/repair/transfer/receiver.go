@@ -67,21 +67,17 @@ const (
 	minBusyPause = 100 * time.Millisecond
 )
 
-// Serve merges the items of one batch that this node owns into the store, and charges the batch to
+// MergeFunc has the signature of [Store].Merge.
+type MergeFunc = func(partition uint16, name string, o vclock.Object, done func(error))
+
+// Serve passes the items of one batch that this node owns to merge, and charges the batch to
 // the throttle. It rejects the whole batch if the receiver is overloaded or does not have the
 // batch's ring version. It calls reply exactly once, possibly before it returns, with the response
 // or with an error that wraps [ErrMalformed]. The payload must not be modified until then.
 //
 // Serve does not block, so it may run on the goroutine that reads a connection. Decoding a batch
 // takes 0.2 ms.
-func (r *Receiver) Serve(payload []byte, reply func([]byte, error)) {
-	r.serve(payload, r.cfg.Store.Merge, reply)
-}
-
-// MergeFunc has the signature of [Store].Merge.
-type MergeFunc = func(partition uint16, name string, o vclock.Object, done func(error))
-
-func (r *Receiver) serve(payload []byte, merge MergeFunc, reply func([]byte, error)) {
+func (r *Receiver) Serve(payload []byte, merge MergeFunc, reply func([]byte, error)) {
 	if pause := r.admitBatch(len(payload)); pause > 0 {
 		r.stats.busy.Add(1)
 		reply(response{status: batchBusy, pause: pause, text: "too many transfers are in progress"}.encode(), nil)
