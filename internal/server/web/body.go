@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"os"
 	"strconv"
+	"sync"
 )
 
 // maxDiscardBytes limits how much of an unused request body is read and discarded. If a client
@@ -120,24 +121,43 @@ func (b chunkedBody) Read(p []byte) (int, error) {
 	return n, err
 }
 
+// firstBodyBuffers holds buffers for the start of large bodies, which is needed only until it has
+// been copied into a larger buffer.
+var firstBodyBuffers = sync.Pool{New: func() any { return new([UncountedBytes]byte) }}
+
 // readKnownLength reads a body of exactly n bytes. It reserves everything beyond the first
 // UncountedBytes from the body budget.
 func (c *Context) readKnownLength(r io.Reader, n int) ([]byte, error) {
-	b := make([]byte, min(n, UncountedBytes))
-	for at := 0; ; {
-		got, err := io.ReadFull(r, b[at:])
-		at += got
-		if err != nil || at == n {
-			return b[:at], err
-		}
-		// The buffer grows only as data arrives, so a false Content-Length cannot waste much
-		// memory.
-		size := min(n, 4*at)
-		if err := c.ReserveBody(size - len(b)); err != nil {
-			return nil, err
-		}
-		more := make([]byte, size)
-		copy(more, b)
-		b = more
+	if n <= UncountedBytes {
+		b := make([]byte, n)
+		_, err := io.ReadFull(r, b)
+		return b, err
 	}
+	first := firstBodyBuffers.Get().(*[UncountedBytes]byte)
+	_, err := io.ReadFull(r, first[:])
+	var b []byte
+	if err == nil {
+		b, err = c.growBody(first[:], n)
+	}
+	firstBodyBuffers.Put(first)
+	for at := UncountedBytes; err == nil; {
+		if _, err = io.ReadFull(r, b[at:]); err != nil || len(b) == n {
+			break
+		}
+		at = len(b)
+		b, err = c.growBody(b, n)
+	}
+	return b, err
+}
+
+// growBody copies the start of a body of n bytes into a larger buffer, and reserves the additional
+// bytes. The buffer grows only as data arrives, so a false Content-Length cannot waste much memory.
+func (c *Context) growBody(start []byte, n int) ([]byte, error) {
+	size := min(n, 4*len(start))
+	if err := c.ReserveBody(size - len(start)); err != nil {
+		return nil, err
+	}
+	b := make([]byte, size)
+	copy(b, start)
+	return b, nil
 }
