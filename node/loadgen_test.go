@@ -240,6 +240,11 @@ var benchRequests = map[string]benchRequest{
 	"PUT100": {method: "PUT", bucket: "bench", size: 100, want: "204"},
 	"GET100": {method: "GET", bucket: "bench", want: "200", minBody: 100, maxBody: 100},
 
+	"PUT100KB": {method: "PUT", bucket: "bench", size: 100_000, want: "204"},
+	"GET100KB": {method: "GET", bucket: "bench", want: "200", minBody: 100_000, maxBody: 100_000},
+	"PUT1MB":   {method: "PUT", bucket: "bench", size: 1_000_000, want: "204"},
+	"GET1MB":   {method: "GET", bucket: "bench", want: "200", minBody: 1_000_000, maxBody: 1_000_000},
+
 	"ADD":      {method: "PUT", bucket: "many", want: "204"},
 	"PLAIN":    {method: "GET", bucket: "many", query: "?r=2", header: accept, want: "200", minBody: benchBytes, maxBody: benchBytes, savesContext: true},
 	"SIBLINGS": {method: "GET", bucket: "many", query: "?r=2", header: accept, want: "300", minBody: benchParts, maxBody: benchParts + benchSiblings*partHeaders, savesContext: true},
@@ -253,7 +258,11 @@ func (r benchRequest) append(b []byte, key int, context string) []byte {
 		b = fmt.Appendf(b, "X-Riak-Vclock: %s\r\n", context)
 	}
 	if r.method == "PUT" {
-		body := benchBody[:cmp.Or(r.size, benchBytes)]
+		body := benchBody
+		if r.size > benchBytes {
+			body = largeBenchBody()
+		}
+		body = body[:cmp.Or(r.size, benchBytes)]
 		b = fmt.Appendf(b, "Content-Type: application/octet-stream\r\nContent-Length: %d\r\n\r\n", len(body))
 		return append(b, body...)
 	}
@@ -261,6 +270,13 @@ func (r benchRequest) append(b []byte, key int, context string) []byte {
 }
 
 var benchBody = benchValue()
+
+// largeBenchBody returns 1 MB of random bytes, which storage cannot compress.
+var largeBenchBody = sync.OnceValue(func() []byte {
+	b := make([]byte, 1_000_000)
+	rand.NewChaCha8([32]byte{}).Read(b)
+	return b
+})
 
 // rawConn is a minimal HTTP client connection.
 type rawConn struct {

@@ -17,6 +17,7 @@ func (n *Node) openRequestPath() error {
 	n.localReplica = replica.NewLocal(n.repair.recovery.WrapStore(n.store), n.cfg.Durability == storage.Fsync, n.repair.recovery.IsUnavailable)
 	c := n.cfg.Quorum
 	c.Missed, c.Grace, c.Trace = n.repair.antiEntropy.MarkDirty, &n.repair.grace, n.tracedView
+	c.OmitEncoded = true // replica.Remote encodes objects without copying their large values.
 	n.coordinator = quorum.New(c, n.view.Load)
 	n.replicaServer = replica.NewServer(n.localReplica, n.coordinator, n.view.Load)
 	n.linearizable = cas.New(cas.Config{

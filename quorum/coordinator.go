@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"cartwheel/internal/cluster"
+	"cartwheel/vclock"
 )
 
 // Config holds the limits and callbacks of a Coordinator. Zero fields take their defaults.
@@ -44,6 +45,9 @@ type Config struct {
 	// Trace returns the view through which a request calls its replicas. That is either v, or a
 	// copy of v whose replicas trace their calls. If Trace is nil, requests use v.
 	Trace func(ctx context.Context, v *View) *View
+	// OmitEncoded leaves Merge.Encoded nil. That saves a copy of each object if the replicas use only
+	// Merge.Object.
+	OmitEncoded bool
 }
 
 // WithDefaults returns c with each zero field set to its default.
@@ -237,4 +241,12 @@ func contextError(ctx context.Context) error {
 		return ErrTimeout
 	}
 	return ctx.Err()
+}
+
+// encodeForMerge returns the value of Merge.Encoded for an object.
+func (c *Coordinator) encodeForMerge(o vclock.Object) []byte {
+	if c.cfg.OmitEncoded {
+		return nil
+	}
+	return o.Append(make([]byte, 0, o.Size()))
 }

@@ -216,7 +216,7 @@ func (g *getOp) applyStep(calls []getCall, s getStep) {
 		close(g.done)
 	}
 	for _, c := range calls {
-		g.sendCall(c, s.object, s.encoded)
+		g.sendCall(c, s.object)
 	}
 	if s.finished {
 		if g.core.followUpBytes > 0 {
@@ -227,9 +227,8 @@ func (g *getOp) applyStep(calls []getCall, s getStep) {
 	}
 }
 
-// sendCall sends one read or read repair to a replica. object and encoded are the payload of a
-// repair.
-func (g *getOp) sendCall(c getCall, object vclock.Object, encoded []byte) {
+// sendCall sends one read or read repair to a replica. object is the payload of a repair.
+func (g *getOp) sendCall(c getCall, object vclock.Object) {
 	route := &g.core.route
 	to := route.view.Replicas[c.member]
 	budget := g.core.deadline - c.at + budgetSlack
@@ -239,7 +238,7 @@ func (g *getOp) sendCall(c getCall, object vclock.Object, encoded []byte) {
 	}
 	if c.kind == readRepair {
 		g.c.stats.readRepairs.Add(1)
-		to.Merge(Merge{Target: route.target, Object: object, Encoded: encoded, Budget: budget, Done: func(w WriteReply) {
+		to.Merge(Merge{Target: route.target, Object: object, Encoded: g.c.encodeForMerge(object), Budget: budget, Done: func(w WriteReply) {
 			g.onRepairReply(c, w)
 		}})
 		return

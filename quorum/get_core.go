@@ -83,14 +83,13 @@ type getCore struct {
 	// until the first object arrives.
 	object        vclock.Object
 	digest        uint64
-	quotaBytes    int64  // bytes reserved from quota until the response
-	followUpBytes int64  // bytes reserved from MaxFollowUpBytes after the response
-	abandoned     bool   // the caller has stopped waiting for the response
-	objectDropped bool   // object was dropped to save memory, so nothing is repaired
-	encoded       []byte // cached encoding of object for repairs, or nil
-	pending       int    // number of replica calls in flight
-	mismatch      bool   // replicas were merged or repaired before the response
-	failing       bool   // a quorum is out of reach, so the read fails by respondBy
+	quotaBytes    int64 // bytes reserved from quota until the response
+	followUpBytes int64 // bytes reserved from MaxFollowUpBytes after the response
+	abandoned     bool  // the caller has stopped waiting for the response
+	objectDropped bool  // object was dropped to save memory, so nothing is repaired
+	pending       int   // number of replica calls in flight
+	mismatch      bool  // replicas were merged or repaired before the response
+	failing       bool  // a quorum is out of reach, so the read fails by respondBy
 	respondBy     time.Duration
 	responded     bool
 	applied       bool // a merged replica has applied the write in GetRequest.RequestID
@@ -110,7 +109,6 @@ type followUpLimiter interface {
 type getStep struct {
 	progress
 	object   vclock.Object
-	encoded  []byte // the encoding of object, for repairs
 	result   GetResult
 	err      error
 	mismatch bool // the replicas differed; set only with responded
@@ -173,7 +171,7 @@ func (g *getCore) finishStep(calls []getCall, s getStep) ([]getCall, getStep) {
 	// The calls of this step already count as pending, so that the read cannot finish before they
 	// return.
 	s.finished = g.responded && g.pending == 0
-	s.object, s.encoded = g.object, g.encoded
+	s.object = g.object
 	return calls, s
 }
 

@@ -74,11 +74,7 @@ func (g *getCore) mergeObject(o vclock.Object, digest uint64) {
 		if changed {
 			g.object, g.digest = merged, merged.Digest()
 		}
-	default:
-		return
 	}
-	// The cached encoding may no longer match the object.
-	g.encoded = nil
 }
 
 // smallObjectBytes is the size up to which an object does not count towards the memory limits.
@@ -124,7 +120,7 @@ func (g *getCore) retainForRepair() {
 
 // dropObject releases g.object, which disables read repair for this read.
 func (g *getCore) dropObject() {
-	g.object, g.digest, g.encoded, g.objectDropped = vclock.Object{}, 0, nil, true
+	g.object, g.digest, g.objectDropped = vclock.Object{}, 0, true
 }
 
 // needsRepair reports whether an owner is known to lack part of g.object and has not been sent the
@@ -148,10 +144,6 @@ func (g *getCore) needsRepair(c *readReplica) bool {
 // startRepair returns the call that sends g.object to replica i, and records that the object was
 // sent.
 func (g *getCore) startRepair(i int) getCall {
-	// Encode the object once for all replicas that need it.
-	if g.encoded == nil {
-		g.encoded = g.object.Append(make([]byte, 0, g.object.Size()))
-	}
 	g.replicas[i].repairDigest = g.digest
 	c := g.newCall(i, readRepair)
 	c.digest = g.digest

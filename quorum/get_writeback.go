@@ -81,7 +81,7 @@ func (c *Coordinator) writeToOtherPlacement(ctx context.Context, g *getOp, rt *r
 func (c *Coordinator) sendToOtherPlacement(g *getOp, done func(WriteReply)) {
 	to, object := &g.core.route, g.result.Object
 	m := Merge{
-		Target: to.target, Object: object, Encoded: object.Append(make([]byte, 0, object.Size())),
+		Target: to.target, Object: object, Encoded: c.encodeForMerge(object),
 		Budget: max(0, g.core.deadline-c.peers.now()) + budgetSlack, Done: done,
 	}
 	for _, member := range to.other.owners {

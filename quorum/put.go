@@ -110,8 +110,7 @@ type putOp struct {
 	handler    putResultHandler // receives the result: client, or the forwardOp that started this put
 	core       putCore
 
-	object  vclock.Object // the object after the local replica has assigned the dot
-	encoded []byte
+	object vclock.Object // the object after the local replica has assigned the dot
 }
 
 // resolveRoute computes the put's route and quorums. It fails if a level is invalid, or if the key
@@ -268,8 +267,9 @@ func (p *putOp) start() {
 }
 
 // onDotAssigned sends the object to the other owners or to fallback nodes, as soon as the local
-// store has assigned the dot. It runs on the store's committer before the local commit. Encoding
-// the object there costs the committer less than waking another goroutine would.
+// store has assigned the dot. It runs on the store's committer before the local commit. Queueing
+// the messages there costs the committer less than waking another goroutine would, because large
+// values are not copied.
 func (p *putOp) onDotAssigned(o vclock.Object) {
 	now := p.c.peers.now()
 	p.mu.Lock()
@@ -281,10 +281,6 @@ func (p *putOp) onDotAssigned(o vclock.Object) {
 		return
 	}
 	p.object = o
-	// A single-node cluster never needs the encoding.
-	if len(p.core.route.writeOwners())+len(p.core.route.fallbacks) > 1 {
-		p.encoded = o.Append(make([]byte, 0, o.Size()))
-	}
 	// The buffer avoids an allocation with the usual three owners.
 	var buf [3]putCall
 	calls, wakeAt := p.core.onDotAssigned(buf[:0], now)
@@ -435,7 +431,7 @@ func (p *putOp) sendCalls(calls []putCall) {
 		return
 	}
 	route := &p.core.route
-	m := Merge{Object: p.object, Encoded: p.encoded}
+	m := Merge{Object: p.object, Encoded: p.c.encodeForMerge(p.object)}
 	for _, call := range calls {
 		owner := route.writeOwners()[call.slot]
 		// This entry is not a call. It reports that the owner has missed the write.

@@ -274,7 +274,7 @@ func (w *widening) repairInBackground() {
 		w.followUpBytes = size
 	}
 	m := Merge{
-		Target: rt.target, Object: object, Encoded: object.Append(make([]byte, 0, object.Size())), Budget: c.cfg.FollowUpTimeout,
+		Target: rt.target, Object: object, Encoded: c.encodeForMerge(object), Budget: c.cfg.FollowUpTimeout,
 		Done: func(reply WriteReply) {
 			if reply.Err != nil {
 				c.stats.repairsFailed.Add(1)

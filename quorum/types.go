@@ -89,9 +89,9 @@ type PutRequest struct {
 	Deleted     bool
 	ContentType string
 	Meta        []vclock.Pair
-	Value       []byte
-	Expiry      int64 // in Unix milliseconds, or 0 for no expiry
-	ReturnBody  bool  // return PutResult.Object even if the put is forwarded
+	Value       []byte // must not be modified after the call, because replica calls may outlast the put
+	Expiry      int64  // in Unix milliseconds, or 0 for no expiry
+	ReturnBody  bool   // return PutResult.Object even if the put is forwarded
 	// Update, if not nil, is an operation on a data type, which replaces Context, Deleted, ContentType,
 	// Meta and Value. The coordinator sets its RequestID, Retry and Expiry from the fields above.
 	Update *crdt.Update
@@ -218,8 +218,8 @@ type ReadReply struct {
 }
 
 // Merge sends a full object to a replica, which merges it into its own object. A fallback node (see
-// Target.For) merges it into its hint for the owner instead. Encoded is the encoding of Object.
-// Both are shared and must not be modified.
+// Target.For) merges it into its hint for the owner instead. Encoded is the encoding of Object,
+// or nil with Config.OmitEncoded. Both are shared and must not be modified, even after Done was called.
 type Merge struct {
 	Target
 	Object  vclock.Object

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"math"
 	"math/bits"
+	"slices"
 
 	"cartwheel/internal/base/wire"
 )
@@ -74,9 +75,18 @@ func uvarintLen(v uint64) int { return (bits.Len64(v|1) + 6) / 7 }
 // Append appends the object's encoding to dst. Every object has exactly one encoding. Append panics
 // if the clock does not cover a sibling's dot.
 func (o Object) Append(dst []byte) []byte {
+	dst, _ = o.AppendShared(dst, math.MaxInt)
+	return dst
+}
+
+// AppendShared is like [Object.Append], but does not copy values of at least minShared bytes. The
+// encoding is head followed by the slices in tail, which include those values. If there is no such
+// value, tail is nil.
+func (o Object) AppendShared(dst []byte, minShared int) (head []byte, tail [][]byte) {
 	dst = append(dst, formatObject)
 	dst = appendClock(dst, o.Clock)
 	dst = binary.AppendUvarint(dst, uint64(len(o.Siblings)))
+	var pieces [][]byte
 	for i := range o.Siblings {
 		s := &o.Siblings[i]
 		// The encoding cannot represent an uncovered dot, so no input can cause this panic. It
@@ -87,9 +97,22 @@ func (o Object) Append(dst []byte) []byte {
 		}
 		dst = binary.AppendUvarint(dst, uint64(index))
 		dst = binary.AppendUvarint(dst, o.Clock[index].Counter-s.Dot.Counter)
-		dst = s.appendContent(dst)
+		dst = s.appendContentBeforeValue(dst)
+		if len(s.Value) < minShared {
+			dst = append(dst, s.Value...)
+			continue
+		}
+		// The next piece continues in the unused capacity of dst.
+		pieces = append(pieces, slices.Clip(dst), s.Value)
+		dst = dst[len(dst):]
 	}
-	return dst
+	if pieces == nil {
+		return dst, nil
+	}
+	if len(dst) > 0 {
+		pieces = append(pieces, dst)
+	}
+	return pieces[0], pieces[1:]
 }
 
 func appendClock(dst []byte, c Clock) []byte {
@@ -104,6 +127,11 @@ func appendClock(dst []byte, c Clock) []byte {
 
 // appendContent appends the encoding of all fields of s except the dot.
 func (s *Sibling) appendContent(dst []byte) []byte {
+	return append(s.appendContentBeforeValue(dst), s.Value...)
+}
+
+// appendContentBeforeValue is like appendContent, but stops after the length of the value.
+func (s *Sibling) appendContentBeforeValue(dst []byte) []byte {
 	var flags byte
 	if s.Deleted {
 		flags |= flagDeleted
@@ -128,7 +156,7 @@ func (s *Sibling) appendContent(dst []byte) []byte {
 		dst = wire.AppendBytes(dst, p.Name)
 		dst = wire.AppendBytes(dst, p.Value)
 	}
-	return wire.AppendBytes(dst, s.Value)
+	return binary.AppendUvarint(dst, uint64(len(s.Value)))
 }
 
 // DecodeObject decodes an object that occupies all of b. It accepts only the encoding that Append

@@ -32,6 +32,28 @@ func TestEncodingIsFixed(t *testing.T) {
 	}
 }
 
+func TestAppendSharedEqualsAppend(t *testing.T) {
+	o := fullRecord().Object // The values are "x", "hello" and that of a tombstone.
+	want := o.Append([]byte("prefix"))
+	for minShared, wantShared := range map[int]int{1: 2, 2: 1, 5: 1, 6: 0} {
+		for _, capacity := range []int{0, len(want)} {
+			head, tail := o.AppendShared(append(make([]byte, 0, capacity), "prefix"...), minShared)
+			if got := bytes.Join(append([][]byte{head}, tail...), nil); !bytes.Equal(got, want) {
+				t.Errorf("sharing from %d bytes: got %x, want %x", minShared, got, want)
+			}
+			shared := 0
+			for _, piece := range tail {
+				if &piece[0] == &o.Siblings[0].Value[0] || &piece[0] == &o.Siblings[1].Value[0] {
+					shared++
+				}
+			}
+			if shared != wantShared || wantShared == 0 && tail != nil {
+				t.Errorf("sharing from %d bytes: %d of %d pieces are values, want %d", minShared, shared, len(tail), wantShared)
+			}
+		}
+	}
+}
+
 func hexOf(b []byte) string {
 	const digits = "0123456789abcdef"
 	var s strings.Builder

@@ -243,7 +243,7 @@ func (s *Server) CallLocal(ctx context.Context, self string, kind cluster.Kind, 
 				done <- result{err: errors.New(string(resp.Payload))}
 				return
 			}
-			done <- result{payload: resp.Payload}
+			done <- result{payload: transport.Join(resp.Payload, resp.Tail)}
 		})
 	default:
 		s.handlers.Go(func() {

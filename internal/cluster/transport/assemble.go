@@ -1,5 +1,10 @@
 package transport
 
+import (
+	"bytes"
+	"sync"
+)
+
 // maxOpenMessages limits the incomplete messages of one connection, including discarded ones. This
 // version sends at most maxParallelLarge at once, but a later version may send more.
 const maxOpenMessages = 1024
@@ -24,8 +29,22 @@ type partialMessage struct {
 	discarded bool // further parts are read but not kept
 }
 
-// addFrame processes one frame. If the frame completes a message that was not discarded, addFrame
-// returns the message's header and payload, and whole is true. Any error wraps errMalformed.
+// partBuffers holds buffers for parts. A part is needed only until its message is complete.
+var partBuffers = sync.Pool{New: func() any { return new([defaultFrameBytes]byte) }}
+
+// newPayload returns the buffer into which a frame's payload is read. A reused buffer is chosen only
+// for a part that fills at least half of it, so that assembler.buffered stays close to the memory
+// in use.
+func newPayload(h header, size int) []byte {
+	if h.hasFlag(flagMore|flagPart) && size >= defaultFrameBytes/2 && size <= defaultFrameBytes {
+		return partBuffers.Get().(*[defaultFrameBytes]byte)[:size]
+	}
+	return make([]byte, size)
+}
+
+// addFrame processes one frame, and takes ownership of its payload. If the frame completes a message
+// that was not discarded, addFrame returns the message's header and payload, and whole is true. Any
+// error wraps errMalformed.
 func (a *assembler) addFrame(h header, payload []byte) (head header, message []byte, whole bool, err error) {
 	if !h.hasFlag(flagMore | flagPart) {
 		if a.open[h.id] != nil {
@@ -51,10 +70,7 @@ func (a *assembler) addFrame(h header, payload []byte) (head header, message []b
 	if wanted {
 		// Allocate only after all data has arrived, so that a peer cannot exhaust the memory by
 		// merely announcing a size.
-		message = make([]byte, 0, m.size)
-		for _, p := range m.parts {
-			message = append(message, p...)
-		}
+		message = bytes.Join(m.parts, nil)
 	}
 	a.removeMessage(h.id, m)
 	return head, message, wanted, nil
@@ -113,6 +129,9 @@ func (a *assembler) removeMessage(id uint64, m *partialMessage) {
 func (a *assembler) discardParts(m *partialMessage) {
 	for _, p := range m.parts {
 		a.buffered -= int64(len(p))
+		if cap(p) == defaultFrameBytes {
+			partBuffers.Put((*[defaultFrameBytes]byte)(p[:defaultFrameBytes]))
+		}
 	}
 	m.parts, m.discarded = nil, true
 }

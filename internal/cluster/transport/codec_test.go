@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"math"
+	"math/rand/v2"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -93,10 +94,15 @@ func FuzzParts(f *testing.F) {
 		var later []*atomic.Bool // cancelled after the first parts were sent
 		for i, s := range sizes[:min(len(sizes), 50)] {
 			id := uint64(i + 1)
-			payload := bytes.Repeat([]byte{s}, int(s)*1000)
+			payload := make([]byte, int(s)*1000)
+			rand.NewChaCha8([32]byte{s}).Read(payload)
+			first, tail := payload, [][]byte(nil)
+			if n := len(payload); i%2 == 1 {
+				first, tail = payload[:n/7], [][]byte{payload[n/7 : n/2], nil, payload[n/2:], nil}
+			}
 			over := new(atomic.Bool)
 			over.Store(s%16 == 3)
-			l.enqueueMessage(header{id: id, kind: s, ring: id, timeoutMillis: 9}, payload, 0, 0, over)
+			l.enqueueMessage(header{id: id, kind: s, ring: id, timeoutMillis: 9}, first, tail, 0, 0, over)
 			if !over.Load() || int64(len(payload)) <= limit { // A small message cannot be cancelled once it is queued.
 				want[id] = payload
 			}
@@ -107,10 +113,14 @@ func FuzzParts(f *testing.F) {
 		a := assembler{max: 300 << 10}
 		for {
 			b := l.queue.nextBatch()
-			if len(b.buf) == 0 {
+			if b.frames == 0 {
 				break
 			}
-			r := bufio.NewReader(bytes.NewReader(b.buf))
+			var written bytes.Buffer
+			if err := b.writeTo(&written); err != nil || int64(written.Len()) != b.size {
+				t.Fatalf("wrote %d bytes of a batch of %d: %v", written.Len(), b.size, err)
+			}
+			r := bufio.NewReader(&written)
 			frames := 0
 			for ; ; frames++ {
 				h, payload, err := readFrame(r, int(limit))
@@ -136,13 +146,13 @@ func FuzzParts(f *testing.F) {
 			if frames != b.frames {
 				t.Fatalf("%d frames in a batch of %d", frames, b.frames)
 			}
-			l.queue.releaseBuffer(b.buf)
+			l.queue.releaseBatch(b)
 			for _, over := range later {
 				over.Store(true)
 			}
 		}
-		for id, payload := range want {
-			if payload[0]%16 == 5 {
+		for id := range want {
+			if sizes[id-1]%16 == 5 {
 				delete(want, id)
 			}
 		}

@@ -85,9 +85,10 @@ type Config struct {
 }
 
 const (
-	minFrameBytes   = 4 << 10
-	maxNameBytes    = 255
-	maxMessageBytes = 1<<32 - 1
+	defaultFrameBytes = 256 << 10
+	minFrameBytes     = 4 << 10
+	maxNameBytes      = 255
+	maxMessageBytes   = 1<<32 - 1
 )
 
 // WithDefaults returns a copy of c in which each unset optional field has its default.
@@ -116,7 +117,7 @@ func (c Config) WithDefaults() Config {
 	if c.Versions == (VersionRange{}) {
 		c.Versions = VersionRange{Min: 1, Max: Protocol}
 	}
-	c.MaxFrameBytes = cmp.Or(c.MaxFrameBytes, 256<<10)
+	c.MaxFrameBytes = cmp.Or(c.MaxFrameBytes, defaultFrameBytes)
 	c.MaxMessageBytes = cmp.Or(c.MaxMessageBytes, 128<<20)
 	c.MaxQueuedBytes = cmp.Or(c.MaxQueuedBytes, 8<<20)
 	c.MaxInFlight = cmp.Or(c.MaxInFlight, 4096)

@@ -13,7 +13,7 @@
 //
 // Start reading at [Transport.Call]. peer.go keeps an address connected, and outgoing.go tracks the
 // calls to it. accept.go accepts connections, and incoming.go serves their requests. Both
-// directions are built on a link (link.go) with a send queue (queue.go). frame.go and hello.go
+// directions are built on a link (link.go) with a send queue (queue.go and batch.go). frame.go and hello.go
 // define the wire format.
 //
 // # Guarantees

@@ -73,15 +73,22 @@ func malformedError(format string, args ...any) error {
 
 // appendFrame appends the frame of h and payload to dst.
 func appendFrame(dst []byte, h header, payload []byte) []byte {
+	return append(appendHeader(dst, h, payload), payload...)
+}
+
+// appendHeader appends the header of a frame whose payload consists of the given pieces.
+func appendHeader(dst []byte, h header, payload ...[]byte) []byte {
 	start := len(dst)
-	dst = binary.BigEndian.AppendUint32(dst, uint32(headerBytes-lengthBytes+len(payload)))
+	dst = binary.BigEndian.AppendUint32(dst, uint32(headerBytes-lengthBytes+totalLen(payload)))
 	dst = append(dst, 0, 0, 0, 0)
 	dst = binary.BigEndian.AppendUint64(dst, h.id)
 	dst = append(dst, h.kind, h.flags)
 	dst = binary.BigEndian.AppendUint64(dst, h.ring)
 	dst = binary.BigEndian.AppendUint32(dst, h.timeoutMillis)
-	dst = append(dst, payload...)
 	sum := crc32.Checksum(dst[start+lengthBytes+crcBytes:], castagnoli)
+	for _, piece := range payload {
+		sum = crc32.Update(sum, castagnoli, piece)
+	}
 	binary.BigEndian.PutUint32(dst[start+lengthBytes:], sum)
 	return dst
 }
@@ -114,7 +121,7 @@ func readFrame(r *bufio.Reader, maxPayload int) (header, []byte, error) {
 	}
 	var payload []byte
 	if length > 0 {
-		payload = make([]byte, length)
+		payload = newPayload(h, int(length))
 		if _, err := io.ReadFull(r, payload); err != nil {
 			if err == io.EOF {
 				err = io.ErrUnexpectedEOF

@@ -263,13 +263,13 @@ func (c *incoming) sendResponse(id uint64, res Response) {
 		res = Response{Status: StatusBusy, Ring: res.Ring}
 	}
 	// The request was executed, so report the problem instead of letting the caller time out.
-	if int64(len(res.Payload)) > c.maxMessage {
+	if res.Size() > c.maxMessage {
 		c.t.count.oversizedResponses.Add(1)
 		c.t.log.Warn("a response to a peer exceeds the message size limit",
-			"peer", c.peer.Addr, "bytes", len(res.Payload), "limit", c.maxMessage)
+			"peer", c.peer.Addr, "bytes", res.Size(), "limit", c.maxMessage)
 		res = Response{Status: StatusTooLarge, Ring: res.Ring}
 	}
-	c.enqueueMessage(header{id: id, kind: uint8(res.Status), flags: flagResponse, ring: res.Ring}, res.Payload, 0, 0, nil)
+	c.enqueueMessage(header{id: id, kind: uint8(res.Status), flags: flagResponse, ring: res.Ring}, res.Payload, res.Tail, 0, 0, nil)
 }
 
 // retireIfOtherCluster asks the caller to reconnect and closes c after its last request, if c's

@@ -107,7 +107,7 @@ func (l *link) writeLoop() {
 				}
 				return
 			}
-			if len(b.buf) == 0 {
+			if b.frames == 0 {
 				break
 			}
 			if err := l.writeBatch(b); err != nil {
@@ -118,23 +118,29 @@ func (l *link) writeLoop() {
 	}
 }
 
-// writeBatch writes a batch in pieces of at most maxWriteBytes, and returns its buffer to the
-// queue.
+// writeBatch writes a batch, and returns it to the queue.
 func (l *link) writeBatch(b batch) error {
-	rest := b.buf
-	for len(rest) > 0 {
-		n, err := l.nc.Write(rest[:min(len(rest), maxWriteBytes)])
-		if err != nil {
-			return err
+	if err := b.writeTo(l); err != nil {
+		return err
+	}
+	l.t.count.framesOut.Add(uint64(b.frames))
+	l.t.count.bytesOut.Add(uint64(b.size))
+	l.queue.releaseBatch(b)
+	return nil
+}
+
+// Write implements io.Writer for writeBatch. It writes at most maxWriteBytes at a time, and counts
+// the writes.
+func (l *link) Write(b []byte) (written int, err error) {
+	for written < len(b) {
+		n, err := l.nc.Write(b[written:min(len(b), written+maxWriteBytes)])
+		if written += n; err != nil {
+			return written, err
 		}
-		rest = rest[n:]
 		l.writes.Add(1)
 		l.t.count.writes.Add(1)
 	}
-	l.t.count.framesOut.Add(uint64(b.frames))
-	l.t.count.bytesOut.Add(uint64(len(b.buf)))
-	l.queue.releaseBuffer(b.buf)
-	return nil
+	return written, nil
 }
 
 // Read implements io.Reader for readLoop. It counts reads, which show that the peer is alive.
@@ -208,16 +214,17 @@ func (l *link) checkHeartbeat(retired bool) {
 // sendHeartbeat sends a heartbeat, unless other frames wait to be sent.
 func (l *link) sendHeartbeat() {
 	if !l.queue.exceedsLimits(0, 0) {
-		l.queue.pushSmall(header{flags: flagHeartbeat}, nil, 0)
+		l.queue.pushSmall(header{flags: flagHeartbeat}, nil, nil, 0)
 	}
 }
 
 // enqueueMessage queues a message for the peer, and returns false if the queue is full. smallLimit
 // applies to messages that fit into one frame, and largeLimit to the others; 0 means no limit. If
 // finished is not nil, the rest of a large message is dropped once finished is set.
-func (l *link) enqueueMessage(h header, payload []byte, smallLimit, largeLimit int64, finished *atomic.Bool) bool {
-	if int64(len(payload)) <= l.maxFrame {
-		return l.queue.pushSmall(h, payload, smallLimit)
+func (l *link) enqueueMessage(h header, payload []byte, tail [][]byte, smallLimit, largeLimit int64, finished *atomic.Bool) bool {
+	size := int64(len(payload)) + totalLen(tail)
+	if size <= l.maxFrame {
+		return l.queue.pushSmall(h, payload, tail, smallLimit)
 	}
-	return l.queue.pushLarge(&largeMessage{head: h, payload: payload, finished: finished}, largeLimit)
+	return l.queue.pushLarge(&largeMessage{head: h, size: size, unsent: allPieces(payload, tail), finished: finished}, largeLimit)
 }

@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"time"
@@ -42,7 +43,14 @@ type Request struct {
 	// Payload must not be modified after it was passed to Call, even after the call has finished,
 	// because a connection may still be writing it. A handler owns the payload that it receives.
 	Payload []byte
+	// Tail holds further pieces of the payload, so that the sender need not copy large values into
+	// one buffer. Like Payload, the pieces must not be modified. The receiver gets all bytes in
+	// Payload.
+	Tail [][]byte
 }
+
+// Size returns the length of the request's payload, including its tail.
+func (r *Request) Size() int64 { return int64(len(r.Payload)) + totalLen(r.Tail) }
 
 // Response is a peer's response to a Request.
 type Response struct {
@@ -52,9 +60,35 @@ type Response struct {
 	// Payload must not be modified after it was passed to reply. The caller owns the payload that
 	// it receives.
 	Payload []byte
+	// Tail holds further pieces of the payload, as in a Request.
+	Tail [][]byte
 	// Optional means that the request had no side effects, so the transport may send StatusBusy
 	// instead (see Config.MaxResponseBytes). The field is not transmitted.
 	Optional bool
+}
+
+// Size returns the length of the response's payload, including its tail.
+func (r *Response) Size() int64 { return int64(len(r.Payload)) + totalLen(r.Tail) }
+
+// Join returns a payload and its tail as the receiver gets them. It copies them only if there is a
+// tail.
+func Join(payload []byte, tail [][]byte) []byte {
+	if len(tail) == 0 {
+		return payload
+	}
+	return bytes.Join(allPieces(payload, tail), nil)
+}
+
+// allPieces returns a new list with a payload and the pieces of its tail.
+func allPieces(payload []byte, tail [][]byte) [][]byte {
+	return append(append(make([][]byte, 0, 1+len(tail)), payload), tail...)
+}
+
+func totalLen(pieces [][]byte) (n int64) {
+	for _, p := range pieces {
+		n += int64(len(p))
+	}
+	return n
 }
 
 // Peer is the other side of a connection, as it described itself in the

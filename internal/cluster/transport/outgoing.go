@@ -84,7 +84,7 @@ func (c *outgoing) startCall(req Request, now time.Time, done func(Response, err
 	c.mu.lastID++
 	k := &pendingCall{id: c.mu.lastID, req: req, deadline: now.Add(req.Timeout), done: done}
 	if c.mu.state == stateConnecting {
-		size := int64(len(req.Payload))
+		size := req.Size()
 		if c.mu.waitSize+size > c.t.cfg.MaxMessageBytes {
 			return fmt.Errorf("%w: %d bytes are waiting for a connection to %s", ErrBusy, c.mu.waitSize, c.addr)
 		}
@@ -113,14 +113,14 @@ func (c *outgoing) sendLocked(k *pendingCall, timeout time.Duration) error {
 		return fmt.Errorf("%w: %s is %s, not %s", ErrWrongNode, c.addr, c.peer.Node, req.Node)
 	case c.mu.wrongClusterErr != nil && !c.t.cfg.Open(req.Kind):
 		return c.mu.wrongClusterErr
-	case int64(len(req.Payload)) > c.maxMessage:
-		return fmt.Errorf("%w: the message has %d bytes, but %s accepts at most %d", ErrTooLarge, len(req.Payload), c.addr, c.maxMessage)
+	case req.Size() > c.maxMessage:
+		return fmt.Errorf("%w: the message has %d bytes, but %s accepts at most %d", ErrTooLarge, req.Size(), c.addr, c.maxMessage)
 	}
 	if err := c.t.cfg.BeforeSend(req); err != nil {
 		return fmt.Errorf("%w: %w", ErrBusy, err)
 	}
 	h := header{id: k.id, kind: uint8(req.Kind), ring: req.Ring, timeoutMillis: timeoutToMillis(timeout)}
-	if !c.enqueueMessage(h, req.Payload, c.t.cfg.MaxQueuedBytes, c.t.cfg.MaxMessageBytes, &k.finished) {
+	if !c.enqueueMessage(h, req.Payload, req.Tail, c.t.cfg.MaxQueuedBytes, c.t.cfg.MaxMessageBytes, &k.finished) {
 		return fmt.Errorf("%w: the send queue for %s is full", ErrBusy, c.addr)
 	}
 	return nil

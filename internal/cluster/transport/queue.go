@@ -18,9 +18,9 @@ const (
 
 // queue holds the messages that wait to be written on one connection.
 //
-// A small message, which fits into one frame, is encoded into a buffer immediately. The writer
-// swaps that buffer for an empty one, so all frames that have accumulated are sent in one write. A
-// large message is encoded one part at a time, so that it does not delay small messages. For
+// A small message, which fits into one frame, is added to a batch immediately. The writer swaps
+// that batch for an empty one, so all frames that have accumulated are sent in one write. A large
+// message is added one part at a time, so that it does not delay small messages. For
 // example, with two large messages A and B, the writes are:
 //
 //	small small | part of A | part of B || small | part of A | part of B || ...
@@ -31,12 +31,11 @@ type queue struct {
 
 	mu struct {
 		sync.Mutex
-		buf       []byte
+		next      batch
 		spare     []byte
-		small     int64 // encoded bytes that are not yet written, including the writer's batch
+		small     int64 // size of the frames that are not yet written, including the writer's batch
 		large     []*largeMessage
-		largeSize int64 // total payload size of the large messages that are not fully encoded
-		frames    int   // number of frames in buf
+		largeSize int64 // total payload size of the large messages that are not fully batched
 		finished  bool
 	}
 
@@ -46,19 +45,12 @@ type queue struct {
 	active   []*largeMessage // the messages that are being sent in parts
 }
 
-// batch is a group of frames that the writer sends together.
-type batch struct {
-	buf    []byte // whole frames; empty if there is nothing to write
-	frames int
-	last   bool // finish was called, and nothing will follow
-}
-
 // largeMessage is a message that is sent in parts.
 type largeMessage struct {
-	head     header
-	payload  []byte
-	off      int
-	finished *atomic.Bool // set when the call has finished, which aborts the message; may be nil
+	head       header
+	size, sent int64        // lengths of the payload, and of the parts so far
+	unsent     [][]byte     // the rest of the payload; addPart modifies the list, but not the bytes
+	finished   *atomic.Bool // set when the call has finished, which aborts the message; may be nil
 }
 
 func newQueue() *queue {
@@ -71,18 +63,21 @@ func (q *queue) setLimits(frame, window int64) { q.maxFrame, q.window = frame, w
 
 // pushSmall queues a message that fits into one frame. It returns false and queues nothing if the
 // queue would exceed limit bytes. A limit of 0 means no limit.
-func (q *queue) pushSmall(h header, payload []byte, limit int64) bool {
-	size := int64(headerBytes + len(payload))
+func (q *queue) pushSmall(h header, payload []byte, tail [][]byte, limit int64) bool {
+	size := int64(headerBytes+len(payload)) + totalLen(tail)
 	q.mu.Lock()
 	if limit > 0 && q.mu.small+size > limit {
 		q.mu.Unlock()
 		return false
 	}
-	// Encoding here instead of in the writer releases the payload early, and spreads the work over
-	// the callers.
-	q.mu.buf = appendFrame(q.mu.buf, h, payload)
+	if len(tail) == 0 {
+		// Encoding here instead of in the writer releases the payload early, and spreads the work
+		// over the callers.
+		q.mu.next.addEncoded(h, payload)
+	} else {
+		q.mu.next.addDeferred(h, allPieces(payload, tail))
+	}
 	q.mu.small += size
-	q.mu.frames++
 	q.mu.Unlock()
 	notify(q.wake)
 	return true
@@ -91,14 +86,13 @@ func (q *queue) pushSmall(h header, payload []byte, limit int64) bool {
 // pushLarge queues a message that needs several frames. The limit works as in pushSmall, except
 // that a message is always accepted if no other large message is queued.
 func (q *queue) pushLarge(m *largeMessage, limit int64) bool {
-	size := int64(len(m.payload))
 	q.mu.Lock()
-	if limit > 0 && q.mu.largeSize > 0 && q.mu.largeSize+size > limit {
+	if limit > 0 && q.mu.largeSize > 0 && q.mu.largeSize+m.size > limit {
 		q.mu.Unlock()
 		return false
 	}
 	q.mu.large = append(q.mu.large, m)
-	q.mu.largeSize += size
+	q.mu.largeSize += m.size
 	q.mu.Unlock()
 	notify(q.wake)
 	return true
@@ -122,15 +116,14 @@ func (q *queue) finish() {
 }
 
 // nextBatch returns all queued small messages and one part of each active large message. The writer
-// must return the buffer with releaseBuffer.
+// must return the batch with releaseBatch.
 func (q *queue) nextBatch() batch {
 	q.mu.Lock()
 	q.activateLocked()
 	var b batch
-	if len(q.mu.buf) > 0 || len(q.active) > 0 {
-		b = batch{buf: q.mu.buf, frames: q.mu.frames}
+	if q.mu.next.frames > 0 || len(q.active) > 0 {
 		// Swap the buffers, so that new messages go into the spare one during the write.
-		q.mu.buf, q.mu.spare, q.mu.frames = q.mu.spare[:0], nil, 0
+		b, q.mu.next, q.mu.spare = q.mu.next, batch{buf: q.mu.spare}, nil
 	} else {
 		b.last = q.mu.finished
 	}
@@ -146,38 +139,34 @@ func (q *queue) nextBatch() batch {
 func (q *queue) activateLocked() {
 	var sum int64
 	for _, m := range q.active {
-		sum += int64(len(m.payload))
+		sum += m.size
 	}
 	for len(q.mu.large) > 0 && len(q.active) < maxParallelLarge {
 		m := q.mu.large[0]
-		size := int64(len(m.payload))
 		finished := m.finished != nil && m.finished.Load()
 		// The peer buffers incomplete messages, up to its limit. A single message always fits.
-		if !finished && sum+size > q.window && len(q.active) > 0 {
+		if !finished && sum+m.size > q.window && len(q.active) > 0 {
 			return
 		}
 		q.mu.large[0] = nil
 		q.mu.large = q.mu.large[1:]
 		if finished {
-			q.mu.largeSize -= size
+			q.mu.largeSize -= m.size
 			continue
 		}
-		sum += size
+		sum += m.size
 		q.active = append(q.active, m)
 	}
 }
 
 // addParts adds one part of each active message and removes the messages that are complete.
 func (q *queue) addParts(b *batch) {
-	small := len(b.buf)
+	small := b.size
 	var done int64
 	kept := q.active[:0]
 	for _, m := range q.active {
-		var last bool
-		b.buf, last = m.appendPart(b.buf, int(q.maxFrame))
-		b.frames++
-		if last {
-			done += int64(len(m.payload))
+		if last := m.addPart(b, int(q.maxFrame)); last {
+			done += m.size
 		} else {
 			kept = append(kept, m)
 		}
@@ -186,40 +175,48 @@ func (q *queue) addParts(b *batch) {
 	clear(q.active[len(kept):])
 	q.active = kept
 	q.mu.Lock()
-	q.mu.small += int64(len(b.buf) - small)
+	q.mu.small += b.size - small
 	q.mu.largeSize -= done
 	q.mu.Unlock()
 }
 
-// appendPart appends a frame with the next part of m, of at most frame bytes, and reports whether
-// it was the last. If the call has finished since the first part, it appends an abort frame
-// instead.
-func (m *largeMessage) appendPart(dst []byte, frame int) ([]byte, bool) {
+// addPart adds a frame with the next part of m, of at most frame bytes, and reports whether it was
+// the last. If the call has finished since the first part, it adds an abort frame instead.
+func (m *largeMessage) addPart(b *batch, frame int) (last bool) {
 	h := m.head
-	if m.off > 0 {
+	if m.sent > 0 {
 		// Only the first part carries the ring version and the timeout.
 		h.ring, h.timeoutMillis, h.flags = 0, 0, h.flags|flagPart
 		if m.finished != nil && m.finished.Load() {
 			h.flags |= flagAbort
-			return appendFrame(dst, h, nil), true
+			b.addEncoded(h, nil)
+			return true
 		}
 	}
-	part := m.payload[m.off:]
-	if len(part) > frame {
-		part = part[:frame]
+	var part [][]byte
+	for room := frame; room > 0 && m.sent < m.size; {
+		n := min(room, len(m.unsent[0]))
+		part = append(part, m.unsent[0][:n])
+		if m.unsent[0] = m.unsent[0][n:]; len(m.unsent[0]) == 0 {
+			m.unsent = m.unsent[1:]
+		}
+		room -= n
+		m.sent += int64(n)
+	}
+	if m.sent < m.size {
 		h.flags |= flagMore
 	}
-	m.off += len(part)
-	return appendFrame(dst, h, part), !h.hasFlag(flagMore)
+	b.addDeferred(h, part)
+	return m.sent == m.size
 }
 
-// releaseBuffer accounts for a written batch, keeps its buffer for reuse, and signals that the
-// queue has space.
-func (q *queue) releaseBuffer(buf []byte) {
+// releaseBatch accounts for a written batch, keeps its buffer for reuse, and signals that the queue
+// has space.
+func (q *queue) releaseBatch(b batch) {
 	q.mu.Lock()
-	q.mu.small -= int64(len(buf))
-	if cap(buf) <= maxSpareBytes {
-		q.mu.spare = buf[:0]
+	q.mu.small -= b.size
+	if cap(b.buf) <= maxSpareBytes {
+		q.mu.spare = b.buf[:0]
 	}
 	q.mu.Unlock()
 	notify(q.spaceFreed)

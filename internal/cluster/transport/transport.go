@@ -221,7 +221,7 @@ func (t *Transport) Wake(addr string) {
 // startCall implements Call. If the call fails immediately, it returns the error instead of calling
 // done.
 func (t *Transport) startCall(addr string, req Request, done func(Response, error)) error {
-	switch size := int64(len(req.Payload)); {
+	switch size := req.Size(); {
 	case req.Timeout <= 0:
 		return fmt.Errorf("%w: the deadline passed before the request to %s was sent", ErrTimeout, addr)
 	case size > t.cfg.MaxMessageBytes:

@@ -12,6 +12,7 @@ import (
 
 	"cartwheel/internal/cluster/transport"
 	"cartwheel/quorum"
+	"cartwheel/vclock"
 )
 
 // fakeCaller is a transport that fails each call with err, refuses it if respondsImmediately is
@@ -53,11 +54,22 @@ func (c *fakeCaller) completeAll(err error) {
 
 // sendMerges sends n merges of the given size, and returns how many the breaker allowed.
 func sendMerges(p *Remote, c *fakeCaller, n, size int) int {
-	before := c.callCount
+	before, o := c.callCount, objectOfSize(size)
 	for range n {
-		p.Merge(quorum.Merge{Encoded: make([]byte, size), Done: func(quorum.WriteReply) {}})
+		p.Merge(quorum.Merge{Object: o, Done: func(quorum.WriteReply) {}})
 	}
 	return c.callCount - before
+}
+
+// objectOfSize returns an object whose encoding has size bytes, or the smallest object with a value
+// if that is larger.
+func objectOfSize(size int) vclock.Object {
+	o := newObject(strings.Repeat("v", size))
+	value := &o.Siblings[0].Value
+	for o.Size() > size && len(*value) > 0 {
+		*value = (*value)[1:]
+	}
+	return o
 }
 
 func runBreakerTest(t *testing.T, cfg BreakerConfig, test func(t *testing.T, p *Remote, b *Breaker, c *fakeCaller)) {
@@ -314,7 +326,7 @@ func TestBreakerBoundsBytes(t *testing.T) {
 			t.Errorf("%d calls of 100 bytes", n)
 		}
 		var got error
-		p.Merge(quorum.Merge{Encoded: make([]byte, 100), Done: func(w quorum.WriteReply) { got = w.Err }})
+		p.Merge(quorum.Merge{Object: objectOfSize(100), Done: func(w quorum.WriteReply) { got = w.Err }})
 		if e, ok := errors.AsType[*quorum.RefusedError](got); !ok || e.Reason != quorum.Busy {
 			t.Errorf("%v", got)
 		}
@@ -332,8 +344,8 @@ func TestBreakerBoundsBytes(t *testing.T) {
 // A peer is overloaded if it shows signs of life and half of the allowed calls or bytes are in
 // flight. An unresponsive peer is not overloaded.
 func TestBreakerReportsOverloadedPeer(t *testing.T) {
-	runBreakerTest(t, BreakerConfig{MaxBytes: 1000}, func(t *testing.T, p *Remote, b *Breaker, c *fakeCaller) {
-		for size, enough := range map[int]int{100: 6, 0: overloadCalls} {
+	runBreakerTest(t, BreakerConfig{MaxBytes: 1_000_000}, func(t *testing.T, p *Remote, b *Breaker, c *fakeCaller) {
+		for size, enough := range map[int]int{100_000: 6, 0: overloadCalls} {
 			c.alive = true
 			if sendMerges(p, c, enough-1, size); p.Behind() {
 				t.Errorf("overloaded with %+v", b.Stats())
@@ -367,14 +379,14 @@ func BenchmarkRemote(b *testing.B) {
 	b.Run("merge", func(b *testing.B) {
 		p := NewRemote(instantCaller(encodeWriteReply(quorum.WriteReply{Durable: true})), "x", "addr",
 			NewBreaker(BreakerConfig{}))
-		m := quorum.Merge{Target: target, Object: o, Encoded: o.Append(nil), Done: func(quorum.WriteReply) {}}
+		m := quorum.Merge{Target: target, Object: o, Done: func(quorum.WriteReply) {}}
 		b.ReportAllocs()
 		for b.Loop() {
 			p.Merge(m)
 		}
 	})
 	b.Run("digest", func(b *testing.B) {
-		p := NewRemote(instantCaller(encodeReadReply(quorum.ReadReply{Digest: o.Digest()}, true, false)), "x", "addr",
+		p := NewRemote(instantCaller(transport.Join(encodeReadReply(quorum.ReadReply{Digest: o.Digest()}, true, false))), "x", "addr",
 			NewBreaker(BreakerConfig{}))
 		q := quorum.Read{Target: target, Digest: true, Done: func(quorum.ReadReply) {}}
 		b.ReportAllocs()

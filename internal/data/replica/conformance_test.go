@@ -163,7 +163,7 @@ func TestStoreCompletesWritesOutOfOrder(t *testing.T) {
 		for range 3 {
 			done, wait := expectOneCall[quorum.WriteReply](t)
 			o := newObjectBy(1, "a")
-			r.Merge(quorum.Merge{Target: p.target, Object: o, Encoded: o.Append(nil), Budget: 10 * budget, Done: done})
+			r.Merge(quorum.Merge{Target: p.target, Object: o, Budget: 10 * budget, Done: done})
 			waits = append(waits, wait)
 		}
 		p.waitUntilIdle()

@@ -195,7 +195,7 @@ func (p *nodePair) read(r quorum.Replica, target quorum.Target, digest bool) quo
 func (p *nodePair) merge(r quorum.Replica, target quorum.Target, o vclock.Object) quorum.WriteReply {
 	p.t.Helper()
 	done, wait := expectOneCall[quorum.WriteReply](p.t)
-	r.Merge(quorum.Merge{Target: target, Object: o, Encoded: o.Append(nil), Budget: budget, Done: done})
+	r.Merge(quorum.Merge{Target: target, Object: o, Budget: budget, Done: done})
 	return wait()
 }
 
@@ -300,4 +300,9 @@ func openStore(t *testing.T, d storage.Durability) *storage.Store {
 		t.Fatal(err)
 	}
 	return s
+}
+
+// mergePayload returns a merge request as its receiver gets it.
+func mergePayload(t quorum.Target, o vclock.Object) []byte {
+	return transport.Join(encodeMerge(t, o, o.Size()))
 }

@@ -91,17 +91,16 @@ func (p *Remote) Read(q quorum.Read) {
 	})
 }
 
-// Merge implements [quorum.Replica].
+// Merge implements [quorum.Replica]. It ignores m.Encoded.
 func (p *Remote) Merge(m quorum.Merge) {
-	f, err := p.registerCall(writeLane, len(m.Encoded), false)
+	size := m.Object.Size()
+	f, err := p.registerCall(writeLane, size, false)
 	if err != nil {
 		m.Done(quorum.WriteReply{Err: err})
 		return
 	}
-	req := transport.Request{
-		Kind: transport.Kind(cluster.KindMerge), Ring: m.Ring, Timeout: m.Budget, Node: p.node,
-		Payload: encodeMerge(m),
-	}
+	req := transport.Request{Kind: transport.Kind(cluster.KindMerge), Ring: m.Ring, Timeout: m.Budget, Node: p.node}
+	req.Payload, req.Tail = encodeMerge(m.Target, m.Object, size)
 	// The callback captures only done. Capturing m would keep the object in memory until the
 	// response arrives.
 	done := m.Done
@@ -131,10 +130,8 @@ func (p *Remote) Forward(q quorum.Forward) {
 		q.Done(quorum.PutResult{}, err)
 		return
 	}
-	req := transport.Request{
-		Kind: transport.Kind(kind), Ring: q.Ring, Timeout: q.Budget, Node: p.node,
-		Payload: encode(&q.Request, q.StandIn),
-	}
+	req := transport.Request{Kind: transport.Kind(kind), Ring: q.Ring, Timeout: q.Budget, Node: p.node}
+	req.Payload, req.Tail = encode(&q.Request, q.StandIn)
 	done := q.Done
 	p.caller.Call(p.addr, req, func(resp transport.Response, err error) {
 		f.finish(err)

@@ -70,7 +70,7 @@ func TestUnresponsiveReplicaIsUnreachable(t *testing.T) {
 		start := time.Now()
 		done, _ := expectOneCall[quorum.WriteReply](t)
 		o := newObjectBy(1, "a")
-		p.remote.Merge(quorum.Merge{Target: p.target, Object: o, Encoded: o.Append(nil), Budget: budget,
+		p.remote.Merge(quorum.Merge{Target: p.target, Object: o, Budget: budget,
 			Done: func(w quorum.WriteReply) {
 				if took := time.Since(start); took < budget || took > budget+100*time.Millisecond {
 					t.Errorf("a merge with %v ended after %v", budget, took)
@@ -163,7 +163,7 @@ func TestTooManyRequestsAreBusy(t *testing.T) {
 					t.Fatal(a.Err)
 				}
 				o := newObjectBy(1, "a")
-				p.remote.Merge(quorum.Merge{Target: p.target, Object: o, Encoded: o.Append(nil), Budget: time.Hour,
+				p.remote.Merge(quorum.Merge{Target: p.target, Object: o, Budget: time.Hour,
 					Done: func(quorum.WriteReply) {}})
 				if err := p.read(p.remote, p.target, false).Err; p.refusalReason(err) != quorum.Busy {
 					t.Errorf("a second request: %v", err)
@@ -226,13 +226,13 @@ func TestUnsatisfiedErrorKeepsItsTypeOnTheWire(t *testing.T) {
 	for _, cause := range []error{quorum.ErrTimeout, quorum.ErrClosed, &quorum.RefusedError{Reason: quorum.Busy},
 		&quorum.LevelError{}} {
 		missed := &quorum.UnsatisfiedError{Level: "W", Got: 1, Want: 2, Written: true, Causes: []error{cause}}
-		_, err, malformed := decodeResult(encodeResult(quorum.PutResult{}, missed, false))
+		_, err, malformed := decodeResult(transport.Join(encodeResult(quorum.PutResult{}, missed, false)))
 		if e, ok := errors.AsType[*quorum.UnsatisfiedError](err); malformed != nil || !ok || !e.Written {
 			t.Errorf("cause %v: %#v, %v", cause, err, malformed)
 		}
 	}
-	_, err, malformed := decodeResult(encodeResult(quorum.PutResult{},
-		&quorum.LevelError{Level: "w", Value: -7, N: 3}, false))
+	_, err, malformed := decodeResult(transport.Join(encodeResult(quorum.PutResult{},
+		&quorum.LevelError{Level: "w", Value: -7, N: 3}, false)))
 	if malformed != nil || err == nil || !strings.Contains(err.Error(), "-7") {
 		t.Errorf("a level that is no number: %v, %v", err, malformed)
 	}

@@ -88,8 +88,10 @@ func (s *Server) serveRead(view *quorum.View, req transport.Request, reply func(
 			sendRefusal(reply, version, a.Err)
 			return
 		}
-		payload := encodeReadReply(a, digest, withApplied)
-		reply(transport.Response{Ring: version, Payload: payload, Optional: len(payload) > maxSmallResponse})
+		resp := transport.Response{Ring: version}
+		resp.Payload, resp.Tail = encodeReadReply(a, digest, withApplied)
+		resp.Optional = resp.Size() > maxSmallResponse
+		reply(resp)
 	}
 	s.local.Read(q)
 	return nil
@@ -117,10 +119,12 @@ func (s *Server) serveMerge(view *quorum.View, req transport.Request, reply func
 	return nil
 }
 
-// PartitionOf decodes a request of kind [cluster.KindMerge] and returns its partition.
+// PartitionOf returns the partition of a request of kind [cluster.KindMerge]. It decodes only the
+// target, because the object may continue in the request's tail.
 func PartitionOf(merge transport.Request) (uint16, error) {
-	m, err := decodeMerge(merge.Payload, merge.Ring)
-	return m.Partition, err
+	r := newDecoder(merge.Payload)
+	t := r.readTarget(merge.Ring)
+	return t.Partition, r.Err()
 }
 
 // serveForward starts a put that another node could not coordinate, and calls reply with its
@@ -142,7 +146,8 @@ func (s *Server) serveForward(ctx context.Context, view *quorum.View, req transp
 	s.forwards.Go(func() {
 		// p.Timeout holds the sender's remaining time, which limits the put.
 		res, err := s.coordinator.Coordinate(ctx, p, asFallback)
-		reply(transport.Response{Ring: req.Ring, Payload: encodeResult(res, err, p.ReturnBody)})
+		payload, tail := encodeResult(res, err, p.ReturnBody)
+		reply(transport.Response{Ring: req.Ring, Payload: payload, Tail: tail})
 	})
 	return nil
 }
@@ -212,6 +217,6 @@ func ErrorOf(kind cluster.Kind, resp transport.Response) error {
 	if kind != cluster.KindForward && kind != cluster.KindUpdate {
 		return nil
 	}
-	_, err, malformed := decodeResult(resp.Payload)
+	_, err, malformed := decodeResult(transport.Join(resp.Payload, resp.Tail))
 	return cmp.Or(malformed, err)
 }

@@ -74,8 +74,8 @@ func TestServerRefusesMalformedRequests(t *testing.T) {
 	runWithPair(t, forbiddenConfig, func(t *testing.T, p *nodePair) {
 		o, put := newObjectBy(1, "a"), newForwardedPut()
 		read := encodeRead(quorum.Read{Target: p.target})
-		merge := encodeMerge(quorum.Merge{Target: p.target, Object: o, Encoded: o.Append(nil)})
-		forward := encodeForward(&put, false)
+		merge := mergePayload(p.target, o)
+		forward := transport.Join(encodeForward(&put, false))
 		nameless := p.target
 		nameless.Name, nameless.Partition = "x", p.ring.Partition("x")
 		for name, c := range map[string]struct {
@@ -90,7 +90,7 @@ func TestServerRefusesMalformedRequests(t *testing.T) {
 			"cut merge":      {cluster.KindMerge, merge[:len(merge)-1]},
 			"long merge":     {cluster.KindMerge, append(merge[:len(merge):len(merge)], 0)},
 			"merge of no key": {cluster.KindMerge,
-				encodeMerge(quorum.Merge{Target: nameless, Encoded: o.Append(nil)})},
+				mergePayload(nameless, o)},
 			"empty forward":     {cluster.KindForward, nil},
 			"cut forward":       {cluster.KindForward, forward[:len(forward)-1]},
 			"long forward":      {cluster.KindForward, append(forward[:len(forward):len(forward)], 0)},
@@ -150,10 +150,10 @@ func FuzzServe(f *testing.F) {
 	other := findTarget(r, 0, false)
 	other.For = r.Members()[1].UUID
 	f.Add(uint8(cluster.KindRead), uint64(1), encodeRead(quorum.Read{Target: other}))
-	f.Add(uint8(cluster.KindMerge), uint64(1), encodeMerge(quorum.Merge{Target: other, Encoded: o.Append(nil)}))
-	f.Add(uint8(cluster.KindMerge), uint64(1), encodeMerge(quorum.Merge{Target: t0, Encoded: o.Append(nil)}))
-	f.Add(uint8(cluster.KindMerge), uint64(1), encodeMerge(quorum.Merge{Target: t0, Encoded: o.Append(nil)[:5]}))
-	f.Add(uint8(cluster.KindForward), uint64(1), encodeForward(&put, false))
+	f.Add(uint8(cluster.KindMerge), uint64(1), mergePayload(other, o))
+	f.Add(uint8(cluster.KindMerge), uint64(1), mergePayload(t0, o))
+	f.Add(uint8(cluster.KindMerge), uint64(1), append(appendTarget(nil, t0), o.Append(nil)[:5]...))
+	f.Add(uint8(cluster.KindForward), uint64(1), transport.Join(encodeForward(&put, false)))
 	f.Add(uint8(99), uint64(1), []byte("x"))
 	f.Fuzz(func(t *testing.T, kind uint8, version uint64, payload []byte) {
 		check := func(k storage.Key) {
@@ -210,7 +210,7 @@ func BenchmarkServe(b *testing.B) {
 			Payload: encodeRead(quorum.Read{Target: target, Digest: true})},
 		"read": {Kind: transport.Kind(cluster.KindRead), Payload: encodeRead(quorum.Read{Target: target})},
 		"merge": {Kind: transport.Kind(cluster.KindMerge),
-			Payload: encodeMerge(quorum.Merge{Target: target, Encoded: o.Append(nil)})},
+			Payload: mergePayload(target, o)},
 	} {
 		req.Ring, req.Timeout = r.Version(), time.Second
 		b.Run(name, func(b *testing.B) {

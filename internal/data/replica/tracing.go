@@ -118,6 +118,8 @@ type spanAnnouncer struct {
 // Call sends the trace context to the peer in a separate message if the span provides one, and then
 // sends req.
 func (a spanAnnouncer) Call(addr string, req transport.Request, done func(transport.Response, error)) {
+	// The announcement identifies the request by the bytes that the peer receives.
+	req.Payload, req.Tail = transport.Join(req.Payload, req.Tail), nil
 	if payload, release := a.span.Announce(req.Node, req.Payload); payload != nil {
 		// The announcement has no ring version, so the peer handles it without delay. An older peer
 		// rejects it, which loses only that peer's span.

@@ -49,7 +49,7 @@ func sampleUpdates(t testing.TB) []quorum.PutRequest {
 
 func TestUpdateRoundTrip(t *testing.T) {
 	for i, p := range sampleUpdates(t) {
-		encoded := encodeUpdate(&p, i%2 == 0)
+		encoded := transport.Join(encodeUpdate(&p, i%2 == 0))
 		got, asFallback, err := decodeUpdate(encoded, time.Second)
 		if err != nil || !reflect.DeepEqual(got, p) || asFallback != (i%2 == 0) {
 			t.Errorf("got  %+v, %+v, %t, %v\nwant %+v, %+v", got, got.Update, asFallback, err, p, p.Update)
@@ -69,7 +69,7 @@ func TestUpdateFormat(t *testing.T) {
 	const want = "020e0201" + // the type, precision, attempt and has-context, followed by a forwarded put
 		"0b0764656661756c7401626b03000301040502010101010101010d010100000000000000070102000101000000000000000101010100000601" +
 		"02000000000000000000000000000000000000000000000900000b7b22616464223a2261227d"
-	if got := hex.EncodeToString(encodeUpdate(&p, true)); got != want {
+	if got := hex.EncodeToString(transport.Join(encodeUpdate(&p, true))); got != want {
 		t.Errorf("the encoding is\n%s, want\n%s", got, want)
 	}
 	if got := fmt.Sprintf("%d", []quorum.Reason{quorum.InvalidOperation, quorum.WrongType, quorum.NotPresent, quorum.ReadFirst}); got != "[12 13 14 15]" {
@@ -80,7 +80,7 @@ func TestUpdateFormat(t *testing.T) {
 func TestServerRefusesMalformedUpdates(t *testing.T) {
 	runWithPair(t, forbiddenConfig, func(t *testing.T, p *nodePair) {
 		update := newForwardedUpdate(t, crdt.Set, `{"remove":"a"}`)
-		rest := encodeUpdate(&update, false)[2:]
+		rest := transport.Join(encodeUpdate(&update, false))[2:]
 		for name, prefix := range map[string][]byte{
 			"no type": {0, 0}, "an unknown type": {6, 0}, "an operation of another type": {byte(crdt.GSet), 0},
 			"a low precision": {byte(crdt.Set), 3}, "a high precision": {byte(crdt.Set), 17},
@@ -162,7 +162,7 @@ func TestUpdateErrorsHaveReasons(t *testing.T) {
 
 func FuzzDecodeUpdate(f *testing.F) {
 	for _, p := range sampleUpdates(f) {
-		f.Add(encodeUpdate(&p, false))
+		f.Add(transport.Join(encodeUpdate(&p, false)))
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
 		p, asFallback, err := decodeUpdate(b, time.Second)
@@ -170,7 +170,7 @@ func FuzzDecodeUpdate(f *testing.F) {
 			return
 		}
 		p.ContentType, p.Meta = "", nil // An update ignores these fields.
-		again, againAsFallback, err := decodeUpdate(encodeUpdate(&p, asFallback), time.Second)
+		again, againAsFallback, err := decodeUpdate(transport.Join(encodeUpdate(&p, asFallback)), time.Second)
 		if err != nil || !reflect.DeepEqual(again, p) || againAsFallback != asFallback {
 			t.Fatalf("%+v comes back as %+v, %v", p, again, err)
 		}

@@ -104,15 +104,30 @@ func decodeRead(b []byte, version uint64) (q quorum.Read, err error) {
 	return q, r.End()
 }
 
-func encodeMerge(m quorum.Merge) []byte {
-	b := make([]byte, 0, len(m.For)+len(m.Name)+len(m.Encoded)+16)
-	return append(appendTarget(b, m.Target), m.Encoded...)
+// minSharedValue is the size from which a message refers to a value instead of containing a copy.
+// The encoders of messages with objects return such values in a tail, as in transport.Request.
+const minSharedValue = 8 << 10
+
+// sharedBytes returns how many bytes of the object's encoding are not copied into a message.
+func sharedBytes(o vclock.Object) (n int) {
+	for i := range o.Siblings {
+		if size := len(o.Siblings[i].Value); size >= minSharedValue {
+			n += size
+		}
+	}
+	return n
+}
+
+// encodeMerge encodes a merge. size is the length of the object's encoding.
+func encodeMerge(t quorum.Target, o vclock.Object, size int) (payload []byte, tail [][]byte) {
+	b := make([]byte, 0, len(t.For)+len(t.Name)+size-sharedBytes(o)+16)
+	return o.AppendShared(appendTarget(b, t), minSharedValue)
 }
 
 func decodeMerge(b []byte, version uint64) (quorum.Merge, error) {
 	r := newDecoder(b)
-	m := quorum.Merge{Target: r.readTarget(version), Encoded: r.Rest()}
-	m.Object = cluster.ReadObject(&r.Reader, m.Encoded)
+	m := quorum.Merge{Target: r.readTarget(version)}
+	m.Object = cluster.ReadObject(&r.Reader, r.Rest())
 	return m, r.End()
 }
 
@@ -126,19 +141,19 @@ func decodeWriteReply(b []byte) (quorum.WriteReply, error) {
 
 // encodeReadReply encodes the object, or only its digest if digest is set. If asksApplied is set, a
 // leading byte states whether the write that the read asked about has been applied.
-func encodeReadReply(a quorum.ReadReply, digest, asksApplied bool) []byte {
+func encodeReadReply(a quorum.ReadReply, digest, asksApplied bool) (payload []byte, tail [][]byte) {
 	size := 9
 	if !digest {
-		size = a.Object.Size()
+		size = a.Object.Size() - sharedBytes(a.Object)
 	}
 	b := make([]byte, 0, size+1)
 	if asksApplied {
 		b = wire.AppendBool(b, a.Did)
 	}
 	if digest {
-		return binary.BigEndian.AppendUint64(wire.AppendBool(b, a.Missing), a.Digest)
+		return binary.BigEndian.AppendUint64(wire.AppendBool(b, a.Missing), a.Digest), nil
 	}
-	return a.Object.Append(b)
+	return a.Object.AppendShared(b, minSharedValue)
 }
 
 // decodeReadReply is the inverse of encodeReadReply. digest and asksApplied must match the request,
@@ -176,19 +191,19 @@ var placeholderDot = vclock.Dot{Actor: vclock.Actor{Run: 1, Epoch: 1}, Counter: 
 
 // encodeForward encodes a put for the node that will coordinate it. The timeout is not included,
 // because it travels as the budget in the frame header.
-func encodeForward(p *quorum.PutRequest, asFallback bool) []byte {
+func encodeForward(p *quorum.PutRequest, asFallback bool) (payload []byte, tail [][]byte) {
 	write := vclock.Object{Clock: vclock.Clock{placeholderDot}, Siblings: []vclock.Sibling{{
 		Dot: placeholderDot, RequestID: p.RequestID, Expiry: p.Expiry, Deleted: p.Deleted,
 		ContentType: p.ContentType, Meta: p.Meta, Value: p.Value,
 	}}}
 	context := vclock.Object{Clock: p.Context}
-	b := make([]byte, 0, write.Size()+context.Size()+len(p.Key.Bucket)+len(p.Key.Key)+len(p.Key.Type)+48)
+	b := make([]byte, 0, write.Size()-sharedBytes(write)+context.Size()+len(p.Key.Bucket)+len(p.Key.Key)+len(p.Key.Type)+48)
 	b = wire.AppendBytes(b, p.Key.Name())
 	b = appendOptions(b, p.Options)
 	b = wire.AppendBool(b, p.ReturnBody)
 	b = wire.AppendBool(b, asFallback)
 	b = wire.AppendBytes(b, context.Append(nil))
-	return write.Append(b)
+	return write.AppendShared(b, minSharedValue)
 }
 
 // decodeForward decodes a forwarded put, and sets its timeout to budget. asFallback reports whether

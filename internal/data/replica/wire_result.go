@@ -40,15 +40,20 @@ var sentinelErrors = map[byte]error{
 
 // encodeResult encodes the result or the error of a forwarded put. It includes the object only if
 // returnBody is set.
-func encodeResult(res quorum.PutResult, err error, returnBody bool) []byte {
-	if err == nil {
-		b := appendReceipt([]byte{resultOK}, res.Receipt)
-		if !returnBody {
-			// The client did not request the object, so do not send it back.
-			res.Object = vclock.Object{}
-		}
-		return res.Object.Append(b)
+func encodeResult(res quorum.PutResult, err error, returnBody bool) (payload []byte, tail [][]byte) {
+	if err != nil {
+		return encodeErrorResult(err), nil
 	}
+	if !returnBody {
+		// The client did not request the object, so do not send it back.
+		res.Object = vclock.Object{}
+	}
+	b := make([]byte, 0, res.Object.Size()-sharedBytes(res.Object)+16)
+	return res.Object.AppendShared(appendReceipt(append(b, resultOK), res.Receipt), minSharedValue)
+}
+
+// encodeErrorResult encodes the error of a forwarded put.
+func encodeErrorResult(err error) []byte {
 	// Check this type first. It wraps errors of the other types as its causes, and errors.Is would
 	// match those.
 	if e, ok := errors.AsType[*quorum.UnsatisfiedError](err); ok {

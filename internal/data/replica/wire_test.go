@@ -4,9 +4,11 @@ import (
 	"bytes"
 	"errors"
 	"reflect"
+	"strings"
 	"testing"
 	"time"
 
+	"cartwheel/internal/cluster/transport"
 	"cartwheel/quorum"
 	"cartwheel/ring"
 	"cartwheel/vclock"
@@ -37,7 +39,7 @@ func TestReadRoundTrip(t *testing.T) {
 		}
 		for _, o := range []vclock.Object{{}, newObject("a"), newObject("a", "b")} {
 			want := quorum.ReadReply{Object: o, Missing: o.Missing(), Did: did, Digest: o.Digest()}
-			got, err := decodeReadReply(encodeReadReply(want, digest, asked), digest, asked)
+			got, err := decodeReadReply(transport.Join(encodeReadReply(want, digest, asked)), digest, asked)
 			if err != nil || got.Digest != want.Digest || got.Missing != want.Missing || got.Did != did {
 				t.Errorf("digest=%v: %+v, %v; want %+v", digest, got, err, want)
 			}
@@ -48,10 +50,20 @@ func TestReadRoundTrip(t *testing.T) {
 	}
 }
 
+// The check for a stale store sees a request before its pieces are joined.
+func TestPartitionOfMergeWithTail(t *testing.T) {
+	o := newObject(strings.Repeat("v", minSharedValue))
+	var req transport.Request
+	req.Payload, req.Tail = encodeMerge(target, o, o.Size())
+	if got, err := PartitionOf(req); got != target.Partition || err != nil || len(req.Tail) == 0 {
+		t.Errorf("partition %d, %v, with a tail of %d pieces", got, err, len(req.Tail))
+	}
+}
+
 func TestMergeRoundTrip(t *testing.T) {
-	o := newObject("a", "b")
+	o := newObject("a", strings.Repeat("v", minSharedValue), "b")
 	for _, want := range []quorum.Target{target, fallbackTarget(target, "o")} {
-		m, err := decodeMerge(encodeMerge(quorum.Merge{Target: want, Object: o, Encoded: o.Append(nil)}), 4)
+		m, err := decodeMerge(mergePayload(want, o), 4)
 		if err != nil || m.Target != want || !m.Object.Equal(o) {
 			t.Errorf("%+v, %v", m, err)
 		}
@@ -75,7 +87,7 @@ func TestForwardRoundTrip(t *testing.T) {
 	strict.Sloppy = false
 	for _, p := range []quorum.PutRequest{newForwardedPut(), tombstone, strict} {
 		for _, want := range []bool{false, true} {
-			got, asFallback, err := decodeForward(encodeForward(&p, want), time.Second)
+			got, asFallback, err := decodeForward(transport.Join(encodeForward(&p, want)), time.Second)
 			if err != nil || !reflect.DeepEqual(got, p) || asFallback != want {
 				t.Errorf("got  %+v, %v, %v\nwant %+v, %v", got, asFallback, err, p, want)
 			}
@@ -87,7 +99,7 @@ func TestResultRoundTrip(t *testing.T) {
 	receipt := quorum.Receipt{Replicas: 3, Primaries: 2, Fallbacks: 1, Durable: 2, N: 3, Ring: 17, Lossy: true}
 	o := newObject("a")
 	for _, body := range []bool{true, false} {
-		got, err, malformed := decodeResult(encodeResult(quorum.PutResult{Object: o, Receipt: receipt}, nil, body))
+		got, err, malformed := decodeResult(transport.Join(encodeResult(quorum.PutResult{Object: o, Receipt: receipt}, nil, body)))
 		if err != nil || malformed != nil || got.Receipt != receipt || got.Object.Missing() == body {
 			t.Errorf("body=%v: %+v, %v, %v", body, got, err, malformed)
 		}
@@ -105,12 +117,12 @@ func TestResultRoundTrip(t *testing.T) {
 		&quorum.RefusedError{Reason: quorum.HintsFull, Text: "full"},
 		&quorum.RefusedError{Reason: quorum.RequestIDReused, Text: "other"},
 	} {
-		_, got, malformed := decodeResult(encodeResult(quorum.PutResult{}, want, true))
+		_, got, malformed := decodeResult(transport.Join(encodeResult(quorum.PutResult{}, want, true)))
 		if malformed != nil || !reflect.DeepEqual(got, want) {
 			t.Errorf("got %#v (%v), want %#v", got, malformed, want)
 		}
 	}
-	_, got, malformed := decodeResult(encodeResult(quorum.PutResult{}, errors.New("odd"), true))
+	_, got, malformed := decodeResult(transport.Join(encodeResult(quorum.PutResult{}, errors.New("odd"), true)))
 	if e, ok := errors.AsType[*quorum.RefusedError](got); malformed != nil || !ok || e.Reason != quorum.Failed ||
 		e.Text != "odd" {
 		t.Errorf("an error without a form of its own: %#v (%v)", got, malformed)
@@ -121,15 +133,15 @@ func TestResultRoundTrip(t *testing.T) {
 func FuzzDecoders(f *testing.F) {
 	p, o := newForwardedPut(), newObject("a")
 	f.Add(encodeRead(quorum.Read{Target: target}))
-	f.Add(encodeMerge(quorum.Merge{Target: target, Object: o, Encoded: o.Append(nil)}))
-	f.Add(encodeForward(&p, false))
-	f.Add(encodeForward(&p, true))
+	f.Add(mergePayload(target, o))
+	f.Add(transport.Join(encodeForward(&p, false)))
+	f.Add(transport.Join(encodeForward(&p, true)))
 	f.Add(encodeRead(quorum.Read{Target: fallbackTarget(target, "o")}))
-	f.Add(encodeResult(quorum.PutResult{Object: o}, nil, true))
-	f.Add(encodeResult(quorum.PutResult{}, &quorum.UnsatisfiedError{Level: "W"}, true))
-	f.Add(encodeResult(quorum.PutResult{}, quorum.ErrTimeout, true))
-	f.Add(encodeReadReply(quorum.ReadReply{Object: o}, false, false))
-	f.Add(encodeReadReply(quorum.ReadReply{Did: true, Digest: 7}, true, true))
+	f.Add(transport.Join(encodeResult(quorum.PutResult{Object: o}, nil, true)))
+	f.Add(transport.Join(encodeResult(quorum.PutResult{}, &quorum.UnsatisfiedError{Level: "W"}, true)))
+	f.Add(transport.Join(encodeResult(quorum.PutResult{}, quorum.ErrTimeout, true)))
+	f.Add(transport.Join(encodeReadReply(quorum.ReadReply{Object: o}, false, false)))
+	f.Add(transport.Join(encodeReadReply(quorum.ReadReply{Did: true, Digest: 7}, true, true)))
 	f.Add(encodeRead(quorum.Read{Target: target, Digest: true, Did: vclock.RequestID{1}}))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		again := func(name string, enc []byte) {
@@ -141,18 +153,18 @@ func FuzzDecoders(f *testing.F) {
 			again("read", encodeRead(q))
 		}
 		if m, err := decodeMerge(b, 1); err == nil {
-			again("merge", encodeMerge(m))
+			again("merge", mergePayload(m.Target, m.Object))
 		}
 		if p, asFallback, err := decodeForward(b, time.Second); err == nil {
-			again("forward", encodeForward(&p, asFallback))
+			again("forward", transport.Join(encodeForward(&p, asFallback)))
 		}
 		if res, err, malformed := decodeResult(b); malformed == nil && err == nil {
-			again("result", encodeResult(res, nil, true))
+			again("result", transport.Join(encodeResult(res, nil, true)))
 		}
 		for _, digest := range []bool{true, false} {
 			for _, did := range []bool{true, false} {
 				if a, err := decodeReadReply(b, digest, did); err == nil {
-					again("read reply", encodeReadReply(a, digest, did))
+					again("read reply", transport.Join(encodeReadReply(a, digest, did)))
 				}
 			}
 		}

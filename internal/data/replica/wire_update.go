@@ -16,14 +16,15 @@ import (
 //	update    type precision attempt has-context forward    -> result (wire_result.go)
 
 // encodeUpdate encodes a put that has an Update for the node that will coordinate it.
-func encodeUpdate(p *quorum.PutRequest, asFallback bool) []byte {
+func encodeUpdate(p *quorum.PutRequest, asFallback bool) (payload []byte, tail [][]byte) {
 	u := p.Update
 	put := quorum.PutRequest{
 		Key: p.Key, Context: u.Context, RequestID: p.RequestID, Deleted: u.IsDelete(), Value: u.Source(),
 		Expiry: p.Expiry, ReturnBody: p.ReturnBody, Options: p.Options,
 	}
 	b := binary.AppendUvarint([]byte{byte(u.Type()), byte(u.Precision)}, uint64(min(p.Attempt, maxInt)))
-	return append(wire.AppendBool(b, u.HasContext), encodeForward(&put, asFallback)...)
+	payload, tail = encodeForward(&put, asFallback)
+	return append(wire.AppendBool(b, u.HasContext), payload...), tail
 }
 
 // decodeUpdate is like decodeForward for a message of encodeUpdate.
