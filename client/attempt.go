@@ -41,8 +41,11 @@ func (c *Client) runAttempt(ctx context.Context, cl call, i int, tried []bool) a
 // Config.GiveUpSilent is set.
 func (c *Client) tryEndpoint(ctx context.Context, cl call, i int, tried []bool) attemptResult {
 	sentAt := time.Now()
-	cl.noFailover = cl.noFailover || !slices.Contains(tried, false)
+	cl.noFailover = cl.noFailover || !cl.toOwner && !slices.Contains(tried, false)
 	resp, err := c.sendWatched(ctx, i, cl)
+	if err == nil {
+		resp.pool, resp.endpointIndex = c.endpoints, i
+	}
 	return attemptResult{i, sentAt, resp, err}
 }
 

@@ -106,7 +106,7 @@ func (c *Client) BatchDo(ctx context.Context, bucket Bucket, ops []BatchOp, opts
 	if err != nil {
 		return nil, err
 	}
-	b := &batch{c: c, path: path + "/batch", opts: opts, results: make([]BatchResult, len(ops)), lines: make([][]byte, len(ops)), ops: ops}
+	b := &batch{c: c, bucket: bucket, path: path + "/batch", opts: opts, results: make([]BatchResult, len(ops)), lines: make([][]byte, len(ops)), ops: ops}
 	for i, op := range ops {
 		r := &b.results[i]
 		r.Key = bucket.Key(op.Key)
@@ -142,6 +142,7 @@ func (c *Client) BatchDo(ctx context.Context, bucket Bucket, ops []BatchOp, opts
 // batch is the state of one BatchDo call. The slices ops, lines and results are parallel.
 type batch struct {
 	c       *Client
+	bucket  Bucket
 	path    string
 	opts    BatchOptions
 	ops     []BatchOp
@@ -198,19 +199,18 @@ func (b *batch) sendWithRetries(ctx context.Context, from, end int) error {
 		if ctx.Err() != nil {
 			interrupted.err = ctx.Err() // the caller's cancellation is not the endpoint's fault
 		} else {
-			b.c.endpoints.recordFailure(interrupted.endpointIndex, time.Now())
+			interrupted.resp.pool.recordFailure(interrupted.resp.endpointIndex, time.Now())
 		}
 		if ctx.Err() != nil || failures >= max(b.c.cfg.Retries, 0) || sleepBackoff(ctx, failures) != nil {
-			return b.wrapIfIndeterminate(from, end, fmt.Errorf("client: the batch response from %s was interrupted: %w", interrupted.endpoint, interrupted.err))
+			return b.wrapIfIndeterminate(from, end, fmt.Errorf("client: the batch response from %s was interrupted: %w", interrupted.resp.endpoint, interrupted.err))
 		}
 	}
 }
 
 // interruptedBatchError reports a batch response that ended before its last result.
 type interruptedBatchError struct {
-	endpoint      string
-	endpointIndex int
-	err           error
+	resp *response
+	err  error
 }
 
 func (e *interruptedBatchError) Error() string { return e.err.Error() }
@@ -258,7 +258,7 @@ func (b *batch) sendOnce(ctx context.Context, from, end int, isRetry bool) (next
 	resp, err := b.c.do(ctx, call{
 		method: http.MethodPost, path: b.path, query: query, header: header,
 		accept: ndjson, body: body, timeout: b.opts.Timeout, write: b.hasWrites(from, end), stream: true, watchBody: true,
-		inSession: tokens != nil,
+		inSession: tokens != nil, routing: routing{key: b.bucket.Key(b.ops[from].Key), batch: b.ops[from:end]},
 	})
 	if err != nil {
 		return from, err
@@ -275,7 +275,7 @@ func (b *batch) sendOnce(ctx context.Context, from, end int, isRetry bool) (next
 		var a batchResultLine
 		lines.remaining = maxResponseBytes
 		if err := dec.Decode(&a); err != nil {
-			return i, &interruptedBatchError{resp.endpoint, resp.endpointIndex, err}
+			return i, &interruptedBatchError{resp, err}
 		}
 		if a.Key == "" && (a.Status < 400 || a.Status == http.StatusNotFound) {
 			return i, b.wrapIfIndeterminate(i, end, fmt.Errorf("%w: %w", ErrUnreachable, notNodeError(resp.endpoint, "a batch result without a key")))
@@ -285,6 +285,9 @@ func (b *batch) sendOnce(ctx context.Context, from, end int, isRetry bool) (next
 				"but the next key in the batch is %.100q", resp.endpoint, a.Key, b.ops[i].Key))
 		}
 		tokens.record(i-from, &a)
+		if i == from {
+			b.c.router.observe(b.bucket.Key(a.Key), a.Receipt)
+		}
 		a.fillResult(&b.results[i], resp, b.ops[i].Kind)
 	}
 	// Read to the end of the body, so that the connection can be reused. All results have arrived,

@@ -81,6 +81,11 @@ type Config struct {
 	// A good value is the 95th percentile of the read latency. About one read in twenty is then
 	// sent twice, and a slow node adds at most that delay to a read.
 	HedgeAfter time.Duration
+	// RingAware makes the client learn the ring from its endpoints, and send each request for a key
+	// straight to an owner of that key, which saves a network hop in a cluster with more than N
+	// nodes. The client then also connects to the addresses that the members advertise. A custom
+	// HTTPClient must use an *http.Transport. See "Ring-aware routing" in the package comment.
+	RingAware bool
 	// Warned, if not nil, receives the node's warning about a change of properties that succeeded
 	// but may be a mistake, such as setting a property with an unknown name.
 	Warned func(text string)
@@ -112,6 +117,7 @@ type Client struct {
 	ownTransport *http.Transport // the transport that New created and Close cleans up, or nil
 	endpoints    *endpointPool
 	verifiedAt   sync.Map    // maps a base URL to the time.Time at which pingsLikeNode last succeeded
+	router       *router     // nil without Config.RingAware
 	session      *tokenStore // nil unless the client belongs to a Session
 }
 
@@ -142,11 +148,26 @@ func New(cfg Config) (*Client, error) {
 		problems = append(problems, errors.New("client: Config.TLS cannot be combined with Config.HTTPClient; "+
 			"configure TLS in the transport of HTTPClient instead"))
 	}
+	if cfg.RingAware && cfg.HTTPClient != nil {
+		if _, ok := baseTransport(cfg.HTTPClient); !ok {
+			problems = append(problems, errors.New("client: Config.RingAware needs an HTTPClient whose transport is an *http.Transport, "+
+				"because the client checks each new connection to a member"))
+		}
+	}
 	problems = append(problems, checkToken(cfg.Token, bases)...)
 	if err := errors.Join(problems...); err != nil {
 		return nil, err
 	}
-	c := &Client{cfg: cfg, http: cfg.HTTPClient}
+	c := newClient(cfg, cfg.HTTPClient, bases)
+	if cfg.RingAware {
+		c.router = newRouter(c)
+	}
+	return c, nil
+}
+
+// newClient returns a client for the given base URLs, which is not ring-aware. If httpClient is nil, the client gets its own.
+func newClient(cfg Config, httpClient *http.Client, bases []string) *Client {
+	c := &Client{cfg: cfg, http: httpClient}
 	c.endpoints = newEndpointPool(bases, cfg.Cooldown, c.isUnresponsive)
 	c.endpoints.watchRequests = len(bases) > 1 || cfg.GiveUpSilent
 	if c.http == nil {
@@ -162,12 +183,13 @@ func New(cfg Config) (*Client, error) {
 		pings := *c.http
 		pings.Transport, c.pingClient = c.ownTransport, &pings
 	}
-	return c, nil
+	return c
 }
 
-// Close stops the liveness probes, and closes the idle connections that the client owns. It does
-// not interrupt calls that are in flight. Close may be called more than once.
+// Close stops the liveness probes and the refresh of the ring, and closes the idle connections that
+// the client owns. It does not interrupt calls that are in flight. Close may be called more than once.
 func (c *Client) Close() {
+	c.router.close()
 	c.endpoints.close()
 	if c.ownTransport != nil {
 		c.ownTransport.CloseIdleConnections()

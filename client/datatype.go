@@ -58,7 +58,7 @@ func (c *Client) GetTyped(ctx context.Context, key Key, opts TypedGetOptions) (*
 		query.Set("include_sketch", "true")
 	}
 	resp, err := c.do(ctx, call{
-		method: http.MethodGet, path: path, query: query, accept: "*/*", timeout: opts.Timeout, object: true, hedge: true,
+		method: http.MethodGet, path: path, query: query, accept: "*/*", timeout: opts.Timeout, object: true, hedge: true, routing: routing{key: key},
 	})
 	switch {
 	case err != nil:
@@ -147,7 +147,7 @@ func newUpdateCall(key Key, op Operation, opts ApplyOptions) (call, error) {
 	}
 	return call{
 		method: http.MethodPost, path: path, query: query, header: header,
-		accept: "*/*", body: body, timeout: opts.Timeout, object: true, write: true,
+		accept: "*/*", body: body, timeout: opts.Timeout, object: true, write: true, routing: routing{key: key, isUpdate: true},
 	}, nil
 }
 

@@ -150,6 +150,18 @@
 //
 // To reduce tail latency further, enable hedged reads with [Config.HedgeAfter].
 //
+// # Ring-aware routing
+//
+// With [Config.RingAware], the client reads the routing table from its endpoints in the background,
+// and sends the first attempt of each request for a key to an owner of that key. It does the same
+// for a batch if one member owns all of its keys. Retries and all other requests go to the endpoints.
+// So does a request for which no owner is usable, or for which the table is missing or stale.
+//
+// A member becomes usable when a background check has reached it, and stays usable until a request
+// to it fails. Unreachable addresses therefore delay no calls. On each new connection, the member
+// must identify itself before the client sends the token or any data. The client uses https for all
+// members if any endpoint uses https, and never bypasses a forward proxy.
+//
 // # Proxies and test doubles
 //
 // The client never infers a success or a missing key from the status code alone, because a proxy
@@ -163,7 +175,7 @@
 //
 // A Client is safe for concurrent use, and pools its connections. A hedged read runs up to two
 // goroutines, and waits for both. A probe runs in a background goroutine for at most 1.5 seconds,
-// and [Client.Close] stops it.
+// and [Client.Close] stops it. Close also stops a ring-aware client's refresh of the routing table.
 //
 // # Security
 //

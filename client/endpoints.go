@@ -107,6 +107,19 @@ func (e *endpointPool) pickHealthy(now time.Time, tried []bool) (int, bool) {
 	return e.pickHealthyLocked(now, tried)
 }
 
+// firstHealthy returns the first of the given endpoints that is healthy and that the call has not tried,
+// or false if there is none.
+func (e *endpointPool) firstHealthy(now time.Time, order []int, tried []bool) (int, bool) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	for _, i := range order {
+		if e.isCandidateLocked(i, now, tried) {
+			return i, true
+		}
+	}
+	return -1, false
+}
+
 // isCandidateLocked reports whether endpoint i is healthy and the call has not tried it. It starts
 // a probe if the endpoint was unresponsive and its cooldown has ended.
 func (e *endpointPool) isCandidateLocked(i int, now time.Time, tried []bool) bool {

@@ -138,7 +138,7 @@ func (l *batchLine) setConditions(op *BatchOp) error {
 // out of order. If no retry settles a write, its result remains an *IndeterminateError.
 func (b *batch) retryUnknownWrites(ctx context.Context, from, end int) {
 	for round := range b.c.cfg.Retries {
-		retry := batch{c: b.c, path: b.path, opts: b.opts}
+		retry := batch{c: b.c, bucket: b.bucket, path: b.path, opts: b.opts}
 		retry.opts.Consistency = ConsistencyLinearizable
 		var indices []int
 		for i := from; i < end; i++ {

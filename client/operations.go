@@ -66,6 +66,7 @@ func (c *Client) readObject(ctx context.Context, method string, key Key, opts Ge
 	}
 	resp, err := c.do(ctx, call{
 		method: method, path: path, query: query, header: header, accept: acceptValues, timeout: opts.Timeout, object: true, hedge: true,
+		routing: routing{key: key},
 	})
 	if err != nil {
 		return nil, err
@@ -83,7 +84,7 @@ func (c *Client) Put(ctx context.Context, key Key, value Value, opts PutOptions)
 	if err != nil {
 		return nil, err
 	}
-	resp, err := c.writeValue(ctx, http.MethodPut, path, value, opts)
+	resp, err := c.writeValue(ctx, http.MethodPut, path, key, value, opts)
 	if err != nil {
 		return nil, err
 	}
@@ -103,7 +104,7 @@ func (c *Client) Create(ctx context.Context, bucket Bucket, value Value, opts Pu
 	if opts.IdempotencyKey == "" { // with an idempotency key, a retry returns the key of the first attempt
 		opts.IdempotencyKey, opts.RequestID = cmp.Or(opts.RequestID, NewRequestID()), ""
 	}
-	resp, err := c.writeValue(ctx, http.MethodPost, path+"/keys", value, opts)
+	resp, err := c.writeValue(ctx, http.MethodPost, path+"/keys", Key{}, value, opts)
 	if err != nil {
 		return Key{}, nil, err
 	}
@@ -124,7 +125,8 @@ func (c *Client) Create(ctx context.Context, bucket Bucket, value Value, opts Pu
 }
 
 // writeValue sends the request of a Put or Create, and returns the response whatever its status.
-func (c *Client) writeValue(ctx context.Context, method, path string, value Value, opts PutOptions) (*response, error) {
+// key is the zero value for a Create.
+func (c *Client) writeValue(ctx context.Context, method, path string, key Key, value Value, opts PutOptions) (*response, error) {
 	header, err := value.requestHeader()
 	if err != nil {
 		return nil, err
@@ -143,7 +145,7 @@ func (c *Client) writeValue(ctx context.Context, method, path string, value Valu
 	}
 	return c.do(ctx, call{
 		method: method, path: path, query: query, header: header,
-		accept: acceptValues, body: body, timeout: opts.Timeout, object: true, write: true,
+		accept: acceptValues, body: body, timeout: opts.Timeout, object: true, write: true, routing: routing{key: key},
 	})
 }
 
@@ -185,7 +187,7 @@ func (c *Client) Delete(ctx context.Context, key Key, opts DeleteOptions) (Recei
 	}
 	resp, err := c.do(ctx, call{
 		method: http.MethodDelete, path: path, query: opts.addGuard(opts.queryParams()), header: header,
-		accept: "*/*", timeout: opts.Timeout, object: true, write: true,
+		accept: "*/*", timeout: opts.Timeout, object: true, write: true, routing: routing{key: key},
 	})
 	if err != nil {
 		return Receipt{}, err

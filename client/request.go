@@ -68,12 +68,15 @@ type call struct {
 	// unresponsive.
 	noFailover bool
 	inSession  bool // the request has session tokens, so the response must have one too
+	routing    routing
+	toOwner    bool // the router has chosen the node, so the given endpoints remain for a retry
 }
 
 // response is an HTTP response whose body has been read completely, unless stream is set.
 type response struct {
 	endpoint      string
-	endpointIndex int // the endpoint's index in the pool
+	pool          *endpointPool // the given endpoints, or the members of a ring-aware client
+	endpointIndex int           // the endpoint's index in pool
 	status        int
 	header        http.Header
 	body          []byte
@@ -131,27 +134,34 @@ func (c *Client) do(ctx context.Context, cl call) (*response, error) {
 	}
 	cl.linearizable = cl.query.Get("consistency") == ConsistencyLinearizable
 	for attempt := 0; attempt <= max(c.cfg.Retries, 0); attempt++ {
-		i, ok := c.endpoints.pick(time.Now(), tried)
-		if !ok {
-			// Only a retry can settle a linearizable write, so it gets further rounds even after a 503.
-			if unavailable != nil && !(cl.linearizable && maybeExecuted) || onlyTLSErrors {
-				break
-			}
-			if err := sleepBackoff(ctx, round); err != nil {
-				break
-			}
-			round++
-			clear(tried)
-			i, _ = c.endpoints.pick(time.Now(), tried)
-		}
-		tried[i] = true
 		if maybeExecuted && (cl.header.Get(headerAttempt) != "" || cl.linearizable || cl.mayBeConsistent()) {
 			cl.header = cl.header.Clone()
 			cl.header.Set(headerAttempt, strconv.Itoa(attempt+1))
 		}
 		cl.noFailover = attempt >= c.cfg.Retries
-		result := c.runAttempt(ctx, cl, i, tried)
-		c.recordResult(ctx, result)
+		var result attemptResult
+		sentToOwner := false
+		if attempt == 0 && c.router != nil {
+			result, sentToOwner = c.router.tryOwner(ctx, cl)
+		}
+		if !sentToOwner {
+			i, ok := c.endpoints.pick(time.Now(), tried)
+			if !ok {
+				// Only a retry can settle a linearizable write, so it gets further rounds even after a 503.
+				if unavailable != nil && !(cl.linearizable && maybeExecuted) || onlyTLSErrors {
+					break
+				}
+				if err := sleepBackoff(ctx, round); err != nil {
+					break
+				}
+				round++
+				clear(tried)
+				i, _ = c.endpoints.pick(time.Now(), tried)
+			}
+			tried[i] = true
+			result = c.runAttempt(ctx, cl, i, tried)
+			c.recordResult(ctx, result)
+		}
 		onlyTLSErrors = onlyTLSErrors && result.err != nil && isHandshakeRejected(result.err)
 		if err := result.err; err != nil {
 			lastErr = err
@@ -169,9 +179,12 @@ func (c *Client) do(ctx context.Context, cl call) (*response, error) {
 				continue
 			}
 		}
-		resp.maybeExecuted, resp.endpointIndex = maybeExecuted, result.endpoint
+		resp.maybeExecuted = maybeExecuted
+		c.router.observe(cl.routing.key, resp.header.Get("X-Cartwheel-Receipt"))
 		if resp.status == http.StatusTooManyRequests && attempt < c.cfg.Retries && c.waitRetryAfter(ctx, resp) {
-			tried[result.endpoint] = false
+			if !sentToOwner {
+				tried[result.endpoint] = false
+			}
 			continue
 		}
 		cl.linearizable = cl.linearizable || resp.outcome() != ""

@@ -78,7 +78,7 @@ func newObjects(cfg Config) *objects.Group {
 	return objects.New(objects.Config{
 		Coordinator: cfg.Coordinator, Properties: cfg.Properties, Node: cfg.Node, PlainContexts: cfg.PlainContexts, Logger: cfg.Logger,
 		MaxValueBytes: cfg.MaxValueBytes, MaxMetadataBytes: cfg.MaxMetadataBytes, MaxBatches: cfg.MaxBatches,
-		Timeout: cfg.Timeout, MaxTimeout: cfg.MaxTimeout, Linearizable: cfg.Linearizable, CountTerms: countTerms,
+		Timeout: cfg.Timeout, MaxTimeout: cfg.MaxTimeout, Linearizable: cfg.Linearizable, CountTerms: countTerms, OwnerAddress: cfg.OwnerAddress,
 		CreateBuiltInType: func(ctx context.Context, name string) *web.Error {
 			if err := cfg.CreateBuiltInType(ctx, name); err != nil {
 				return buckets.ChangeError(cfg.Logger, ring.Key{Type: name}, err)

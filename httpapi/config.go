@@ -111,6 +111,9 @@ type Config struct {
 	// PlainContexts reports whether a member runs version 0.1.0, which accepts only the original
 	// encoding of contexts. It is called for each request and must not block. Nil means false.
 	PlainContexts func() bool
+	// OwnerAddress returns the HTTP address of an owner of the key with the given ring.Key.Name, or "" if this node is an
+	// owner or no owner is up. It is called for each request and must not block. If it is nil, responses name no owner.
+	OwnerAddress func(name string) string
 	// ClientName returns the name in a verified client certificate, or "". If it is nil,
 	// certificates do not authenticate clients.
 	ClientName func(*tls.ConnectionState) string
@@ -136,6 +139,9 @@ type Config struct {
 func (c Config) WithDefaults() Config {
 	if c.PlainContexts == nil {
 		c.PlainContexts = func() bool { return false }
+	}
+	if c.OwnerAddress == nil {
+		c.OwnerAddress = func(string) string { return "" }
 	}
 	if c.CreateBuiltInType == nil {
 		c.CreateBuiltInType = func(ctx context.Context, name string) error {

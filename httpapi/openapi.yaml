@@ -1008,6 +1008,16 @@ paths:
   /cluster/latencies:
     get: {operationId: getLatencies, tags: [node], summary: Get recent samples of replica latencies., responses: &latencies {"200": {$ref: "#/components/responses/Latencies"}}}
     head: {operationId: headLatencies, tags: [node], summary: "Same as GET, without a response body.", responses: *latencies}
+  /cluster/routes:
+    get: {operationId: getRoutes, tags: [node], summary: "Get the owners of each partition, for a ring-aware client.", responses: &routes {
+      "200": {description: The routing table., content: {application/json: {schema: {$ref: "#/components/schemas/Routes"}}}},
+      "503": {$ref: "#/components/responses/Error"}}}
+    head: {operationId: headRoutes, tags: [node], summary: "Same as GET, without a response body.", responses: *routes}
+  /cluster/identity:
+    get: {operationId: getIdentity, tags: [node], security: [], summary: Get the id under which the routing table lists this node., responses: &identity {
+      "200": {description: The id of this node in its cluster., content: {application/json: {schema: {type: object, required: [id], additionalProperties: false, properties: {id: {type: string}}}}}},
+      "503": {$ref: "#/components/responses/Error"}}}
+    head: {operationId: headIdentity, tags: [node], security: [], summary: "Same as GET, without a response body.", responses: *identity}
   /cluster/tombstones:
     get: {operationId: getTombstones, tags: [node], summary: "Count the tombstones, and show why they have not been reaped.", responses: &tombstones {
       "200": {description: The tombstone counts of all members., content: {application/json: {schema: {$ref: "#/components/schemas/Tombstones"}}}},
@@ -1350,6 +1360,7 @@ components:
     Outcome: {description: "For a failed write in a consistent bucket type. `unknown` means that the write may have taken effect, or may do so later.", schema: {type: string, enum: [not-applied, unknown]}}
     Warning: {description: "Warnings about parameters or properties that have no effect, with suggested corrections.", schema: {type: string, maxLength: 1024}}
     Session: {description: "The token for the session's next request for this key, or `new` for a batch. It is present only if the request had a session.", schema: {type: string, pattern: "^[A-Za-z0-9_-]+$"}}
+    Owner: {description: "The advertised `host:port` of an owner of the key. It is present only if the node that responds is not an owner. A request to that address saves one network hop.", schema: {type: string}}
     RetryAfter: {description: The number of seconds to wait before retrying., schema: {type: string, const: "1"}}
 
   responses:
@@ -1361,6 +1372,7 @@ components:
         X-Riak-Vclock: {$ref: "#/components/headers/Context"}
         X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}
         X-Cartwheel-Session: {$ref: "#/components/headers/Session"}
+        X-Cartwheel-Owner: {$ref: "#/components/headers/Owner"}
         ETag: {$ref: "#/components/headers/ETag"}
         Last-Modified: {$ref: "#/components/headers/LastModified"}
         Cache-Control: {description: Set to `no-cache` with `format=json` and on reads in a session or a consistent bucket type., schema: {type: string}}
@@ -1378,6 +1390,7 @@ components:
         X-Riak-Vclock: {$ref: "#/components/headers/Context"}
         X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}
         X-Cartwheel-Session: {$ref: "#/components/headers/Session"}
+        X-Cartwheel-Owner: {$ref: "#/components/headers/Owner"}
         ETag: {$ref: "#/components/headers/ETag"}
         Last-Modified: {$ref: "#/components/headers/LastModified"}
         Vary: {$ref: "#/components/headers/Vary"}
@@ -1391,6 +1404,7 @@ components:
         X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}
         X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}
         X-Cartwheel-Session: {$ref: "#/components/headers/Session"}
+        X-Cartwheel-Owner: {$ref: "#/components/headers/Owner"}
         ETag: {$ref: "#/components/headers/ETag"}
         Cache-Control: {description: Set to `no-cache` with `format=json` and on reads in a session or a consistent bucket type., schema: {type: string}}
         Vary: {$ref: "#/components/headers/Vary"}
@@ -1405,6 +1419,7 @@ components:
         X-Riak-Deleted: {$ref: "#/components/headers/Deleted"}
         X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}
         X-Cartwheel-Session: {$ref: "#/components/headers/Session"}
+        X-Cartwheel-Owner: {$ref: "#/components/headers/Owner"}
       content: {text/plain: {}, application/json: {schema: {$ref: "#/components/schemas/BatchAnswer"}}}
     UnknownType:
       description: The bucket type does not exist.
@@ -1414,7 +1429,7 @@ components:
       description: |
         The stored value does not match Accept, Accept-Charset or Accept-Encoding. To read siblings as JSON, use
         `format=json`.
-      headers: {X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}, X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}, X-Cartwheel-Session: {$ref: "#/components/headers/Session"}, X-Cartwheel-Version: {$ref: "#/components/headers/Version"}, ETag: {$ref: "#/components/headers/ETag"}}
+      headers: {X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}, X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}, X-Cartwheel-Session: {$ref: "#/components/headers/Session"}, X-Cartwheel-Owner: {$ref: "#/components/headers/Owner"}, X-Cartwheel-Version: {$ref: "#/components/headers/Version"}, ETag: {$ref: "#/components/headers/ETag"}}
       content: {text/plain: {}}
     Stored:
       description: |
@@ -1427,6 +1442,7 @@ components:
         X-Riak-Deleted: {$ref: "#/components/headers/Deleted"}
         X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}
         X-Cartwheel-Session: {$ref: "#/components/headers/Session"}
+        X-Cartwheel-Owner: {$ref: "#/components/headers/Owner"}
         ETag: {$ref: "#/components/headers/ETag"}
         Last-Modified: {$ref: "#/components/headers/LastModified"}
         Vary: {$ref: "#/components/headers/Vary"}
@@ -1442,6 +1458,7 @@ components:
         X-Riak-Vclock: {$ref: "#/components/headers/Context"}
         X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}
         X-Cartwheel-Session: {$ref: "#/components/headers/Session"}
+        X-Cartwheel-Owner: {$ref: "#/components/headers/Owner"}
         ETag: {$ref: "#/components/headers/ETag"}
         Last-Modified: {$ref: "#/components/headers/LastModified"}
         Cache-Control: {description: Set to `no-cache` with `format=json` and on reads in a session or a consistent bucket type., schema: {type: string}}
@@ -1453,13 +1470,14 @@ components:
       content: {"*/*": {}}
     Deleted:
       description: A tombstone was written.
-      headers: {X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}, X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}, X-Cartwheel-Session: {$ref: "#/components/headers/Session"}, X-Cartwheel-Version: {$ref: "#/components/headers/Version"}}
+      headers: {X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}, X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}, X-Cartwheel-Session: {$ref: "#/components/headers/Session"}, X-Cartwheel-Owner: {$ref: "#/components/headers/Owner"}, X-Cartwheel-Version: {$ref: "#/components/headers/Version"}}
     TypedValue:
       description: The value, which is the result of all operations that the replicas have seen.
       headers:
         X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}
         X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}
         X-Cartwheel-Session: {$ref: "#/components/headers/Session"}
+        X-Cartwheel-Owner: {$ref: "#/components/headers/Owner"}
         X-Cartwheel-Expires: {$ref: "#/components/headers/Expires"}
       content: {application/json: {schema: {$ref: "#/components/schemas/TypedValue"}}}
     TypedCreated:
@@ -1468,6 +1486,7 @@ components:
         X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}
         X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}
         X-Cartwheel-Session: {$ref: "#/components/headers/Session"}
+        X-Cartwheel-Owner: {$ref: "#/components/headers/Owner"}
         X-Cartwheel-Expires: {$ref: "#/components/headers/Expires"}
         Location: {$ref: "#/components/headers/Location"}
       content: {text/plain: {}, application/json: {schema: {$ref: "#/components/schemas/TypedValue"}}}
@@ -1477,6 +1496,7 @@ components:
         X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}
         X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}
         X-Cartwheel-Session: {$ref: "#/components/headers/Session"}
+        X-Cartwheel-Owner: {$ref: "#/components/headers/Owner"}
       content:
         text/plain: {}
         application/json:
@@ -1491,6 +1511,7 @@ components:
         X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}
         X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}
         X-Cartwheel-Session: {$ref: "#/components/headers/Session"}
+        X-Cartwheel-Owner: {$ref: "#/components/headers/Owner"}
         X-Cartwheel-Expires: {$ref: "#/components/headers/Expires"}
       content: {text/plain: {}}
     Updated:
@@ -1500,6 +1521,7 @@ components:
         X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}
         X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}
         X-Cartwheel-Session: {$ref: "#/components/headers/Session"}
+        X-Cartwheel-Owner: {$ref: "#/components/headers/Owner"}
     CounterRedirect:
       description: The bucket type is `default`, which has only the counters at `Location`. Nothing was read or changed.
       headers: {X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}, Location: {schema: {type: string}}}
@@ -1513,6 +1535,7 @@ components:
         X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}
         X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}
         X-Cartwheel-Session: {$ref: "#/components/headers/Session"}
+        X-Cartwheel-Owner: {$ref: "#/components/headers/Owner"}
       content: {text/plain: {}, application/json: {schema: {$ref: "#/components/schemas/BatchAnswer"}}}
     NotPresent:
       description: The operation has no context and removes an element or field that does not exist. Nothing was changed.
@@ -1520,18 +1543,19 @@ components:
         X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}
         X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}
         X-Cartwheel-Session: {$ref: "#/components/headers/Session"}
+        X-Cartwheel-Owner: {$ref: "#/components/headers/Owner"}
       content: {text/plain: {}}
     ConditionFailed:
       description: The object does not satisfy the request's conditional headers. The status 409 can also mean that the object has too many siblings, or that its bucket has a data type and accepts no plain values. With the outcome `unknown`, it means that a linearizable key may have forgotten an earlier attempt of the write.
-      headers: {X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}, X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}, X-Cartwheel-Session: {$ref: "#/components/headers/Session"}, X-Cartwheel-Version: {$ref: "#/components/headers/Version"}, X-Cartwheel-Outcome: {$ref: "#/components/headers/Outcome"}, ETag: {$ref: "#/components/headers/ETag"}}
+      headers: {X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}, X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}, X-Cartwheel-Session: {$ref: "#/components/headers/Session"}, X-Cartwheel-Owner: {$ref: "#/components/headers/Owner"}, X-Cartwheel-Version: {$ref: "#/components/headers/Version"}, X-Cartwheel-Outcome: {$ref: "#/components/headers/Outcome"}, ETag: {$ref: "#/components/headers/ETag"}}
       content: {text/plain: {}, application/json: {schema: {$ref: "#/components/schemas/BatchAnswer"}}}
     ContextRequired:
       description: The bucket has `require_context`, a value exists, and the write has no context.
-      headers: {X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}, X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}, X-Cartwheel-Session: {$ref: "#/components/headers/Session"}, X-Cartwheel-Version: {$ref: "#/components/headers/Version"}, X-Cartwheel-Outcome: {$ref: "#/components/headers/Outcome"}, ETag: {$ref: "#/components/headers/ETag"}}
+      headers: {X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}, X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}, X-Cartwheel-Session: {$ref: "#/components/headers/Session"}, X-Cartwheel-Owner: {$ref: "#/components/headers/Owner"}, X-Cartwheel-Version: {$ref: "#/components/headers/Version"}, X-Cartwheel-Outcome: {$ref: "#/components/headers/Outcome"}, ETag: {$ref: "#/components/headers/ETag"}}
       content: {text/plain: {}, application/json: {schema: {$ref: "#/components/schemas/BatchAnswer"}}}
     Refused:
       description: The request is malformed or too large, and nothing was stored. The body explains what to change.
-      headers: {X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}, X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}, X-Cartwheel-Session: {$ref: "#/components/headers/Session"}, X-Cartwheel-Version: {$ref: "#/components/headers/Version"}, X-Cartwheel-Outcome: {$ref: "#/components/headers/Outcome"}, ETag: {$ref: "#/components/headers/ETag"}}
+      headers: {X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}, X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}, X-Cartwheel-Session: {$ref: "#/components/headers/Session"}, X-Cartwheel-Owner: {$ref: "#/components/headers/Owner"}, X-Cartwheel-Version: {$ref: "#/components/headers/Version"}, X-Cartwheel-Outcome: {$ref: "#/components/headers/Outcome"}, ETag: {$ref: "#/components/headers/ETag"}}
       content: {text/plain: {}, application/json: {schema: {$ref: "#/components/schemas/BatchAnswer"}}}
     Unsatisfied:
       description: |
@@ -1542,6 +1566,7 @@ components:
         X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}
         X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}
         X-Cartwheel-Session: {$ref: "#/components/headers/Session"}
+        X-Cartwheel-Owner: {$ref: "#/components/headers/Owner"}
         Retry-After: {$ref: "#/components/headers/RetryAfter"}
       content: {text/plain: {}, application/json: {schema: {$ref: "#/components/schemas/BatchAnswer"}}}
     Error:
@@ -1574,7 +1599,7 @@ components:
       content: {application/json: {schema: {$ref: "#/components/schemas/OldBucket"}}}
     Batch:
       description: One result line for each line of the request.
-      headers: {X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}, X-Cartwheel-Session: {$ref: "#/components/headers/Session"}}
+      headers: {X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}, X-Cartwheel-Session: {$ref: "#/components/headers/Session"}, X-Cartwheel-Owner: {$ref: "#/components/headers/Owner"}}
       content: {application/x-ndjson: {schema: {$ref: "#/components/schemas/BatchAnswer"}}}
     Feed:
       description: |
@@ -1642,6 +1667,27 @@ components:
   schemas:
     Level: {description: "A number from 0 to `n_val`, or one of the listed words in lower case. `default` uses the bucket's setting.", anyOf: [{type: integer, minimum: 0}, {type: string, enum: [one, quorum, all, default]}]}
     Switch: {type: string, description: The value is case-insensitive., pattern: "^(?i:true|false|default)$"}
+    Routes:
+      type: object
+      required: [ring_version, members, owners]
+      additionalProperties: false
+      properties:
+        ring_version: {type: integer}
+        members:
+          type: array
+          items:
+            type: object
+            required: [name, id, http, up]
+            additionalProperties: false
+            properties:
+              name: {type: string}
+              id: {type: string, description: What the member returns for `/cluster/identity`.}
+              http: {type: string, description: The advertised `host:port` of the member's HTTP API. It is empty for a force-removed member.}
+              up: {type: boolean}
+        owners:
+          description: "The owners of each partition at the cluster's default N, as indices into `members`, in the order of the preference list."
+          type: array
+          items: {type: array, items: {type: integer}}
     Receipt: {type: string, pattern: "^replicas=[0-9]+ primaries=[0-9]+ fallbacks=[0-9]+ durable=[0-9]+ n=[0-9]+ ring=[0-9]+( [a-z_]+=[^ ]+)*$"}
     Error: {type: object, required: [error], additionalProperties: false, properties: {error: {type: string, minLength: 1}}}
     Properties: {type: object, required: [props], additionalProperties: false, properties: {props: {$ref: "#/components/schemas/Props"}}}

@@ -20,9 +20,9 @@ var callers = [...]string{"", "read", "write", "admin", "other", "owner"}
 // routePermissions groups all routes by the status that each caller gets. GET also stands for HEAD,
 // and "/buckets" also for the paths below a type.
 var routePermissions = map[[len(callers)]int][]string{
-	{served, served, served, served, served, served}: {"GET /ping", "GET /livez", "GET /readyz", "GET /ui", "GET /ui/{file}"},
+	{served, served, served, served, served, served}: {"GET /ping", "GET /cluster/identity", "GET /livez", "GET /readyz", "GET /ui", "GET /ui/{file}"},
 	{401, served, served, served, served, served}: {
-		"GET /", "GET /stats", "GET /metrics", "GET /openapi.yaml", "GET /types", "GET /cluster", "GET /cluster/latencies",
+		"GET /", "GET /stats", "GET /metrics", "GET /openapi.yaml", "GET /types", "GET /cluster", "GET /cluster/latencies", "GET /cluster/routes",
 		"GET /cluster/tombstones", "GET /cluster/scrub", "GET /cluster/change", "GET /cluster/ring", "GET /cluster/nodes",
 		"GET /cluster/history", "GET /cluster/data-loss", "GET /buckets", "GET /riak", "GET /types/{type}/props",
 	},

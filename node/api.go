@@ -21,7 +21,7 @@ func (n *Node) openAPI() (err error) {
 		Reaper: n.repair.reaper, Backups: n.backups, Scrub: n.repair.scrubber.CollectReports, DataLoss: n.losses, Tracer: n.tracer,
 		Groups: n.features.routes, Access: n.authGate, ClientName: n.certs.ClientName, Collector: n.monitor.Collector(),
 		CreateBuiltInType: n.propSync.CreateBuiltInType, Linearizable: timedLinearizable{n.linearizable, n.repair.throttle}, Indexes: n.indexes,
-		Feed: n.feed, MaxWatchers: int64(n.cfg.maxWatchers()),
+		OwnerAddress: n.ownerAddress, Feed: n.feed, MaxWatchers: int64(n.cfg.maxWatchers()),
 		Memory: n.cfg.Memory, MaxBodies: b.Bodies, MaxAnswers: b.Responses, MaxBatches: int64(b.Batches),
 	})
 	if err != nil {
@@ -29,6 +29,16 @@ func (n *Node) openAPI() (err error) {
 	}
 	n.http = httpserver.New(n.drainer.Wrap(n.api), httpserver.Config{DisableFastPath: n.cfg.NoLeanHTTP, HeaderMemory: b.Headers, Logger: n.log})
 	return nil
+}
+
+// ownerAddress implements httpapi.Config.OwnerAddress.
+func (n *Node) ownerAddress(name string) string {
+	if v := n.clusterView(); v != nil {
+		if owner, ok := v.BetterCoordinator(name); ok {
+			return v.HTTP[owner]
+		}
+	}
+	return ""
 }
 
 // browserGuard returns the check that rejects requests from untrusted web pages. It knows the host

@@ -70,10 +70,11 @@ func TestOpenAPIMatchesResponses(t *testing.T) {
 		d.checkNValWithMemberDown()
 		d.checkSessions()
 		d.reportUnseen(map[string]string{
-			sessionHeader: "almost every response of a key can have it; checkSessions has samples",
-			"507":         "takes 8 MiB of properties; the tests of httpapi have it",
-			"501":         "every node can change its members",
-			"202":         "a change of the members is tested by itself",
+			sessionHeader:       "almost every response of a key can have it; checkSessions has samples",
+			"X-Cartwheel-Owner": "needs more than N nodes; TestRingAwareClient has it",
+			"507":               "takes 8 MiB of properties; the tests of httpapi have it",
+			"501":               "every node can change its members",
+			"202":               "a change of the members is tested by itself",
 			// The tests of httpapi store a plain value in a bucket with a data type, which the API does not allow.
 			"GET " + dataTypePath + " 409": "-", "HEAD " + dataTypePath + " 409": "-", "POST " + dataTypePath + " 409": "-",
 			// These need a membership change in progress.
@@ -394,7 +395,7 @@ func (d *apiDriver) checkStatusRoutes() {
 		d.t.Error("the response is not compressed")
 	}
 	for _, m := range []string{"GET", "HEAD"} {
-		for _, path := range []string{"/", "/openapi.yaml", "/ping", "/livez", "/readyz", "/stats", "/cluster", "/cluster/latencies", "/cluster/explain?bucket=b&key=large"} {
+		for _, path := range []string{"/", "/openapi.yaml", "/ping", "/livez", "/readyz", "/stats", "/cluster", "/cluster/latencies", "/cluster/routes", "/cluster/identity", "/cluster/explain?bucket=b&key=large"} {
 			d.send(200, m, path, "")
 		}
 		d.send(200, m, "/metrics", "", "Accept-Encoding", "gzip")
@@ -407,6 +408,8 @@ func (d *apiDriver) checkStatusRoutes() {
 		d.send(414, m, "/cluster/explain?bucket=b&key="+longName, "")
 		d.sendTo(d.unready, 503, m, "/cluster/explain?bucket=b&key=k", "")
 		d.sendTo(d.unready, 503, m, "/cluster/change", "")
+		d.sendTo(d.unready, 503, m, "/cluster/routes", "")
+		d.sendTo(d.unready, 503, m, "/cluster/identity", "")
 		for _, path := range []string{"/cluster/ring", "/cluster/nodes", "/cluster/history", "/cluster/tombstones"} {
 			d.send(200, m, path, "")
 			d.sendTo(d.unready, 503, m, path, "")

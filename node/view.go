@@ -1,6 +1,8 @@
 package node
 
 import (
+	"cmp"
+
 	"cartwheel/gossip"
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/data/props"
@@ -104,6 +106,7 @@ func (n *Node) buildView(installed *ringState, gossipPeers []gossip.Peer, set *p
 		}
 		v.Replicas = append(v.Replicas, client)
 		v.Alive = append(v.Alive, p.Alive && !m.Dead)
+		v.HTTP = append(v.HTTP, cmp.Or(p.HTTP, m.HTTP))
 		v.Lives = append(v.Lives, uint64(p.Life))
 	}
 	return v

@@ -1,6 +1,10 @@
 package cluster
 
-import "cartwheel/ring"
+import (
+	"slices"
+
+	"cartwheel/ring"
+)
 
 // View is an immutable snapshot of what a node knows about the cluster: the ring, the state of the
 // members, and the n_vals of the buckets. Package node builds a new view whenever one of these
@@ -14,6 +18,7 @@ type View struct {
 	Alive   []bool                // whether gossip reports the member as up, which may be wrong
 	Answers func(member int) bool // whether the member's circuit breaker allows calls; nil allows all
 	Lives   []uint64              // the member's incarnation, which changes on restart; nil or 0 if unknown
+	HTTP    []string              // the current address of the member's HTTP API
 
 	// Unsupported holds the capabilities that at least one live member lacks. Use Supports to read it.
 	Unsupported Capabilities
@@ -50,6 +55,25 @@ func (v *View) At(version uint64) *ring.Ring {
 // has been responding. This node is always usable.
 func (v *View) Usable(member int) bool {
 	return member == v.Self || v.Alive[member] && (v.Answers == nil || v.Answers(member))
+}
+
+// BetterCoordinator returns the first usable owner of the named key. It returns false if this node is an owner, or if no
+// owner is usable.
+func (v *View) BetterCoordinator(name string) (member int, ok bool) {
+	list := v.Ring.Preference(v.Ring.Partition(name))
+	// An owner at the lowest n_val is an owner in every bucket, so the common case needs no lookup of the bucket.
+	if len(v.Levels) > 0 && slices.Contains(list[:v.Ring.EffectiveN(v.Levels[0])], v.Self) {
+		return 0, false
+	}
+	n := 0
+	if v.N != nil {
+		n = v.N(name)
+	}
+	owners := list[:v.Ring.EffectiveN(n)]
+	if i := slices.IndexFunc(owners, v.Usable); i >= 0 && !slices.Contains(owners, v.Self) {
+		return owners[i], true
+	}
+	return 0, false
 }
 
 // Holds reports whether this node owns the named key under ring r, which must come from At. n is

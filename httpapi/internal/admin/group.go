@@ -60,6 +60,7 @@ func (g *Group) RegisterRoutes(rt *web.Router) {
 	g.router = rt
 	g.registerCollectors(rt.Metrics.Registry)
 	g.addClusterRoutes(rt)
+	g.addRoutingRoutes(rt)
 	g.addChangeRoutes(rt)
 	g.addBackupRoutes(rt)
 	g.addConsoleRoutes(rt)

@@ -32,6 +32,7 @@ type Config struct {
 	Properties    interface{ Set() *props.Set }
 	Node          interface{ Ring() *ring.Ring }
 	PlainContexts func() bool
+	OwnerAddress  func(name string) string
 	Logger        *slog.Logger
 	// CreateBuiltInType creates a built-in bucket type, unless a type with that name exists. The caller
 	// checks the client's permission first, and reads the type's properties again afterwards, because an

@@ -65,12 +65,15 @@ func (g *Group) parseObjectRequest(c *web.Context, r *http.Request) (objectReque
 
 // bindContexts sets o.bind for this cluster and key. It fails with 503 if the node has no ring, so
 // call it after the validations that need none.
-func (g *Group) bindContexts(o *objectRequest) *web.Error {
+func (g *Group) bindContexts(o *objectRequest) *web.Error { return g.bindContextsTo(o, o.key.Name()) }
+
+// bindContextsTo is bindContexts for a caller that already has the name of the key.
+func (g *Group) bindContextsTo(o *objectRequest, name string) *web.Error {
 	current := g.cfg.Node.Ring()
 	if current == nil {
 		return web.NotReady()
 	}
-	o.bind = contextBinding{keyHash: ring.Hash(current.Realm(), o.key.Name()), plain: g.cfg.PlainContexts}
+	o.bind = contextBinding{keyHash: ring.Hash(current.Realm(), name), plain: g.cfg.PlainContexts}
 	return nil
 }
 

@@ -61,9 +61,14 @@ func tokenAsContextError(name string) *web.Error {
 }
 
 // bindRequest is like bindContexts, and also opens the session of a single request that has one. From
-// then on every response has a token, even an error.
+// then on every response has a token, even an error. If this node is not an owner of the key, the
+// response also names an owner.
 func (g *Group) bindRequest(c *web.Context, r *http.Request, o *objectRequest) (e *web.Error) {
-	if e = g.bindContexts(o); e != nil || len(r.Header[web.SessionHeader]) == 0 {
+	name := o.key.Name()
+	if owner := g.cfg.OwnerAddress(name); owner != "" {
+		c.Header()[web.OwnerHeader] = []string{owner}
+	}
+	if e = g.bindContextsTo(o, name); e != nil || len(r.Header[web.SessionHeader]) == 0 {
 		return e
 	}
 	isWrite := r.Method != http.MethodGet && r.Method != http.MethodHead

@@ -13,6 +13,9 @@ const (
 	OutcomeHeader = "X-Cartwheel-Outcome" // whether a failed write may have been applied
 )
 
+// OwnerHeader is the response header in which a node that is not an owner of the key gives the address of an owner.
+const OwnerHeader = "X-Cartwheel-Owner"
+
 // cachedReceipt is a receipt with its formatted text. It is kept between requests, because
 // consecutive requests usually have the same receipt.
 type cachedReceipt struct {

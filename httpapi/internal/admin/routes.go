@@ -1,0 +1,74 @@
+package admin
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"encoding/hex"
+	"net/http"
+
+	"cartwheel/internal/server/web"
+	"cartwheel/ring"
+)
+
+// addRoutingRoutes adds the routes with which ring-aware clients find the owners of a key.
+func (g *Group) addRoutingRoutes(rt *web.Router) {
+	rt.Add(web.Route{Method: http.MethodGet, Path: "/cluster/routes", Handler: g.getRoutes,
+		Op: web.OpCluster, Permission: web.AnyToken})
+	// A client requests this route before it trusts an address with its token.
+	rt.Add(web.Route{Method: http.MethodGet, Path: "/cluster/identity", Handler: g.getIdentity,
+		Op: web.OpService, Permission: web.Public})
+}
+
+// routesResponse is the response of /cluster/routes.
+type routesResponse struct {
+	RingVersion uint64        `json:"ring_version"`
+	Members     []routeMember `json:"members"`
+	Owners      [][]int       `json:"owners"` // by partition, as indices into Members
+}
+
+type routeMember struct {
+	Name string `json:"name"`
+	ID   string `json:"id"`
+	HTTP string `json:"http"`
+	Up   bool   `json:"up"`
+}
+
+// memberID returns the public identifier of a member of a cluster. It is a hash, so that a caller without a token learns
+// neither UUID.
+func memberID(current *ring.Ring, uuid string) string {
+	sum := sha256.Sum256([]byte(current.Cluster() + "/" + uuid))
+	return hex.EncodeToString(sum[:16])
+}
+
+// getRoutes serves the owners of each partition at the cluster's default N, in the placement that reads use. It contacts
+// no other node.
+func (g *Group) getRoutes(c *web.Context, _ *http.Request) *web.Error {
+	s, current := g.cfg.Node.Status(), g.cfg.Node.Ring()
+	if current == nil || s.NotReady != "" {
+		return web.NotReady()
+	}
+	v := routesResponse{RingVersion: current.Version(), Owners: make([][]int, current.Partitions())}
+	for _, m := range current.Members() {
+		now := s.Members[m.UUID]
+		member := routeMember{Name: m.Name, ID: memberID(current, m.UUID)}
+		if !m.Dead { // The address of a force-removed member may belong to its replacement.
+			member.HTTP, member.Up = cmp.Or(now.HTTP, m.HTTP), now.Alive
+		}
+		v.Members = append(v.Members, member)
+	}
+	for p := range v.Owners {
+		v.Owners[p] = current.Preference(uint16(p))[:current.EffectiveN(0)]
+	}
+	c.JSON(http.StatusOK, v)
+	return nil
+}
+
+// getIdentity serves the identifier under which /cluster/routes lists this node.
+func (g *Group) getIdentity(c *web.Context, _ *http.Request) *web.Error {
+	current := g.cfg.Node.Ring()
+	if current == nil {
+		return web.NotReady()
+	}
+	c.JSON(http.StatusOK, map[string]string{"id": memberID(current, g.cfg.Node.Status().UUID)})
+	return nil
+}
