@@ -45,6 +45,8 @@ func addBenchFlags(f *pflag.FlagSet, o *benchOptions) {
 	f.IntVar(&o.local, "local", 0, "start and measure a temporary cluster with this many `nodes` on this machine")
 	f.StringVar(&o.latency, "latency", "", "latency `preset` for the --local cluster: "+strings.Join(control.Presets(), ", "))
 	f.StringSliceVar(&o.cfg.Targets, "target", nil, "comma-separated `URLs` of the nodes to send requests to (default: --endpoint)")
+	f.BoolVar(&o.cfg.RingAware, "ring-aware", false, "send each request straight to an owner of its key, if that member is reachable "+
+		"(default: true, except with --target, --during, --latency, --chaos or --workload indexes)")
 
 	f.IntSliceVarP(&o.cfg.N, "n", "n", nil, "replica `counts` (N) to measure, such as 3,5 (default: the cluster's N)")
 	f.StringSliceVarP(&o.cfg.R, "r", "r", nil, "read `quorums` to measure, such as 1,2,3 or one,quorum,all (default: quorum)")
@@ -98,6 +100,11 @@ func (o *benchOptions) complete(f *pflag.FlagSet, remote *connect.Remote) (err e
 	}
 	if err != nil {
 		return err
+	}
+	if !f.Changed("ring-aware") {
+		// With these flags, the result depends on which nodes coordinate the requests.
+		choosesNodes := slices.ContainsFunc([]string{"target", "during", "latency", "chaos"}, f.Changed)
+		o.cfg.RingAware = !choosesNodes && o.cfg.Workload != bench.CompareIndexes
 	}
 	if !f.Changed("seed") {
 		o.cfg.Seed = rand.Uint64()
@@ -180,6 +187,9 @@ func (o *benchOptions) validate(f *pflag.FlagSet) error {
 		if f.Changed(flag) && len(values) == 0 {
 			errs = append(errs, errors.New("--"+flag+" is empty; specify quorums such as 1,2,3"))
 		}
+	}
+	if o.cfg.RingAware && o.cfg.Workload == bench.CompareIndexes {
+		errs = append(errs, errors.New("--ring-aware cannot be combined with --workload indexes"))
 	}
 	if f.Changed("staleness-for") && !o.cfg.Staleness {
 		errs = append(errs, errors.New("--staleness-for requires --staleness"))

@@ -81,6 +81,7 @@ See docs/operate/migrate-from-riak.md.`,
 	f.StringVar(&o.checkpoint, "checkpoint", "", "`file` in which to record progress, so that an interrupted import can resume")
 	f.IntVar(&o.Workers, "clients", 32, "number of keys to import concurrently")
 	f.DurationVar(&o.RetryFor, "retry-for", time.Minute, "how long to keep retrying temporary failures before giving up")
+	connect.AddRingAwareFlag(f)
 	return cmd
 }
 

@@ -104,7 +104,7 @@ See docs/develop/import-export.md.`,
 			if err := remote.CheckReachable(cmd.Context()); err != nil {
 				return err
 			}
-			l.Client, l.Bucket = c, client.Bucket{Type: target.Type, Name: args[0]}
+			l.Client, l.Bucket, l.FromFile = c, client.Bucket{Type: target.Type, Name: args[0]}, size >= 0
 			if l.Replace && !cmd.Flags().Changed("clients") {
 				l.Clients = replaceClients
 			}
@@ -128,6 +128,7 @@ See docs/develop/import-export.md.`,
 	f.BoolVar(&l.Replace, "replace", false, "replace existing values instead of adding siblings; needs two requests per record")
 	f.BoolVar(&l.StopOnError, "stop-on-error", false, "stop at the first record that cannot be stored, after finishing the requests in flight")
 	f.DurationVar(&l.RetryFor, "retry-for", time.Minute, "how long to keep retrying temporary failures before giving up")
+	connect.AddRingAwareFlag(f)
 	cmdutil.AddRequestFlags(f, &target, &l.Put.Quorum)
 	cmdutil.AddWriteFlags(f, &l.Put.Quorum)
 	return cmd

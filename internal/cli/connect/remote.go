@@ -27,6 +27,7 @@ type Remote struct {
 	credentials func() (credentials, error) // reads the files only once, because they may be pipes
 	warn        func(text string)
 	sessionFile string // the value of --session
+	ringAware   bool   // the value of --ring-aware, if the running command has that flag
 }
 
 // NewRemote adds the connection flags to flags, and returns the Remote that they configure. The Remote passes warnings
@@ -53,7 +54,15 @@ func (r *Remote) Prepare(cmd *cobra.Command) error {
 		e, _, _ = strings.Cut(e, "/#")
 		r.Endpoints[i] = strings.TrimSuffix(strings.TrimSuffix(e, "/"), "/ui")
 	}
+	r.ringAware, _ = cmd.Flags().GetBool(ringAwareFlag) // The error means that the command has no such flag.
 	return r.files.rejectForServers(cmd)
+}
+
+const ringAwareFlag = "ring-aware"
+
+// AddRingAwareFlag adds --ring-aware to the flags of a command that sends many requests through NewClient or WithClient.
+func AddRingAwareFlag(flags *pflag.FlagSet) {
+	flags.Bool(ringAwareFlag, true, "send records straight to the nodes that own their keys, if those nodes are reachable; false uses only --endpoint")
 }
 
 // WithEndpoints returns a Remote with the same credentials and different endpoints.
@@ -107,7 +116,7 @@ func (r *Remote) NewClient() (*client.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	cfg.GiveUpSilent, cfg.HedgeAfter, cfg.Warned = true, hedgeAfter, r.warn
+	cfg.GiveUpSilent, cfg.HedgeAfter, cfg.Warned, cfg.RingAware = true, hedgeAfter, r.warn, r.ringAware
 	c, err := client.New(cfg)
 	if err != nil {
 		return nil, exit.Usagef("%v", errmsg.Plain(err))

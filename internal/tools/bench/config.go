@@ -45,6 +45,9 @@ type Config struct {
 	// measurement lasts for StalenessFor, which defaults to 5 s.
 	Staleness    bool
 	StalenessFor time.Duration
+	// RingAware sends each request of the load to an owner of its key, as far as the members are
+	// reachable at their advertised addresses. It cannot be combined with During.
+	RingAware bool
 	// Local indicates that the caller starts a cluster for this run. The caller sets Chaos once
 	// that cluster is running.
 	Local bool
@@ -253,6 +256,9 @@ func (c Config) checkFaults() (errs []error) {
 		} else {
 			controller.Close()
 		}
+	}
+	if c.RingAware && len(c.During) > 0 {
+		errs = append(errs, errors.New("bench: --ring-aware cannot be combined with --during, because all clients would wait for the faulty node"))
 	}
 	for _, kind := range c.During {
 		if !slices.Contains(Faults(), kind) {

@@ -35,7 +35,11 @@ func (r *Run) measureConfiguration(ctx context.Context, s bucketGroup, members i
 	access := r.cfg.bucketAccess(r.plan.addresses, s.bucket)
 	access.GetQuery, access.PutQuery = QueryStrings(levels)
 	access, cell.Consistency = s.load.step.applyTo(access), string(s.load.step)
-	if err := r.runLoad(ctx, s.load, access, &cell); err != nil {
+	routed, err := r.routedAccess(ctx, access, s.n)
+	if err != nil {
+		return cell, err
+	}
+	if err := r.runLoad(ctx, s.load, routed, &cell); err != nil {
 		return cell, err
 	}
 	if len(r.cfg.During) > 0 {

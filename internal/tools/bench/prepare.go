@@ -56,7 +56,11 @@ func (r *Run) prepareBucket(ctx context.Context, s bucketGroup) error {
 	r.preloaded.Store(0)
 	r.withLock(func() { r.progress.Phase, r.progress.Keys = "writing the keys", s.load.keys.Len() })
 	defer r.withLock(func() { r.progress.Keys = 0 })
-	fill := r.loadConfig(s.load, s.load.step.applyTo(r.cfg.bucketAccess(r.plan.addresses, s.bucket)))
+	access, err := r.routedAccess(ctx, s.load.step.applyTo(r.cfg.bucketAccess(r.plan.addresses, s.bucket)), s.n)
+	if err != nil {
+		return err
+	}
+	fill := r.loadConfig(s.load, access)
 	fill.Clients = max(fill.Clients, minPreloadClients)
 	if err := load.Fill(ctx, fill, &r.preloaded); err != nil {
 		return fmt.Errorf("bench: write the keys with the default quorum: %w", err)
@@ -88,9 +92,9 @@ func (r *Run) prepareProbes(ctx context.Context, bucket string) error {
 	return nil
 }
 
-// awaitProperties waits until the bucket has the given properties on every target.
+// awaitProperties waits until the bucket has the given properties on every node that receives the load.
 func (r *Run) awaitProperties(ctx context.Context, bucket client.Bucket, props map[string]any) error {
-	for _, target := range r.cfg.Targets {
+	for _, target := range r.coordinators() {
 		if err := r.awaitPropertiesAt(ctx, target, bucket, props); err != nil {
 			return err
 		}

@@ -31,6 +31,8 @@ type Run struct {
 	meter        *usageMeter
 	faults       *faultInjector        // nil without a chaos controller
 	probes       []*availability.Probe // one for each fault, in the current bucket
+	routing      *load.Routing         // nil if the load goes to the targets
+	checkedRing  uint64                // the version of the ring whose members were checked for routing
 
 	createdBuckets []client.Bucket
 	preloaded      atomic.Int64 // number of keys written to the bucket that is being prepared
@@ -140,6 +142,12 @@ func (r *Run) Do(ctx context.Context) (*result.Run, error) {
 		r.faults.awaitRecovery = func(ctx context.Context) { r.awaitNodes(ctx, isServing) }
 		r.faults.describeDelays(&surveyed.cluster)
 	}
+	if err := r.updateRouting(ctx); err != nil {
+		return nil, err
+	}
+	if r.routing != nil {
+		surveyed.cluster.Nodes = surveyed.monitored
+	}
 	surveyed.cluster.Local = r.cfg.Local
 	out := r.newResult(surveyed, groups)
 	out.Began = start
@@ -202,6 +210,7 @@ func (r *Run) describeLoad(l loadPlan, bucket string, props map[string]any) resu
 		Workload: l.workload.String(), Mix: l.workload.Mix(), Bucket: bucket, Properties: maps.Clone(props), DataType: l.workload.DataType(),
 		Keys: int(l.keys.Len()), Distribution: l.keys.String(), ValueMin: l.sizes.Min, ValueMax: l.sizes.Max,
 		Clients: r.cfg.Clients, Rate: r.cfg.Rate, WarmUp: r.cfg.WarmUp.Seconds(), For: r.cfg.For.Seconds(), Seed: r.cfg.Seed,
+		RingAware: r.routing != nil,
 	}
 	if described.DataType != "" {
 		described.ValueMin, described.ValueMax = 0, 0

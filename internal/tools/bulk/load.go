@@ -92,7 +92,7 @@ type Source interface {
 }
 
 // Loader stores the records of a file in a bucket. Set its exported fields, and then call Run once.
-// Each worker holds one chunk of records in memory, and one more chunk waits for a worker.
+// Each worker holds one chunk of records in memory, and one more chunk for each coordinator waits for a worker.
 type Loader struct {
 	Client *client.Client
 	Bucket client.Bucket
@@ -103,6 +103,7 @@ type Loader struct {
 	Clients     int                // number of concurrent requests, at least 1
 	Batch       int                // records per request; less than 1 means 1
 	RetryFor    time.Duration      // how long to retry transient errors; 0 disables retries
+	FromFile    bool               // the source is a regular file, so reading it never waits for a writer
 	StopOnError bool               // stop reading after the first failed record
 	Explain     func(error) string // formats the error of a record for the user
 
@@ -175,12 +176,19 @@ func (l *Loader) Run(ctx context.Context, in Source) error {
 // dispatchChunks reads chunks and sends them to the workers, until the input ends or the load
 // stops. Before it sends a large chunk, it acquires the semaphore large, which the worker releases.
 func (l *Loader) dispatchChunks(ctx context.Context, in Source, chunks chan<- []*loadItem, large chan<- struct{}) error {
+	batch, coordinators := max(l.Batch, 1), 1
 	for {
-		chunk, err := l.nextChunk(ctx, in)
-		if isLarge(chunk) {
-			large <- struct{}{} // If the load stops, the worker still finishes its chunk.
+		// Read about one batch for each coordinator.
+		items, full, err := l.nextRecords(ctx, in, batch*coordinators, chunkBytes*min(coordinators, maxChunksPerRead))
+		split, found := splitChunk(items, batch, l.coordinator)
+		if coordinators = max(coordinators, found); !full {
+			// Many small batches would cost more than forwarding does.
+			split = slices.Collect(slices.Chunk(items, batch))
 		}
-		if len(chunk) > 0 {
+		for _, chunk := range split {
+			if isLarge(chunk) {
+				large <- struct{}{} // If the load stops, the worker still finishes its chunk.
+			}
 			select {
 			case chunks <- chunk:
 			case <-l.stopped:
@@ -201,26 +209,30 @@ func (l *Loader) dispatchChunks(ctx context.Context, in Source, chunks chan<- []
 // chunkBytes is the size at which a chunk is complete, even if it has fewer than Batch records.
 const chunkBytes = 1 << 20
 
+// maxChunksPerRead limits the memory for the records that are grouped by coordinator.
+const maxChunksPerRead = 16
+
 // isLarge reports whether a chunk ends with a record that is much larger than a value can be. Only one such chunk is in
 // flight at a time, so that a file of such records does not need their memory once for every worker.
 func isLarge(chunk []*loadItem) bool {
 	return len(chunk) > 0 && chunk[len(chunk)-1].size() > 2*chunkBytes
 }
 
-// nextChunk reads the records for one request. It counts invalid records as failed and skips them.
+// nextRecords reads the records for one or more requests. It counts invalid records as failed and skips them.
 // A record that needs requests of its own gets a ticket in l.keyQueue, and ends the chunk. That applies
 // to all records with Replace, and to those with a data type.
 //
-// The chunk is smaller than Batch if it reaches chunkBytes, or if reading more would block. The
-// caller must store the chunk even if there is an error. The error is io.EOF at the end of the
+// The chunk is full if it has reached maxRecords or maxBytes. It also ends after a large record, or
+// if reading more would block. The caller must store the chunk even if there is an error.
+// The error is io.EOF at the end of the
 // input, or if the load has stopped.
-func (l *Loader) nextChunk(ctx context.Context, in Source) (chunk []*loadItem, err error) {
-	for size := 0; len(chunk) < max(l.Batch, 1) && size < chunkBytes && (len(chunk) == 0 || in.Ready()); {
+func (l *Loader) nextRecords(ctx context.Context, in Source, maxRecords, maxBytes int) (chunk []*loadItem, full bool, err error) {
+	for size := 0; !full && (len(chunk) == 0 || !isLarge(chunk) && (l.FromFile || in.Ready())); {
 		select { // otherwise an endless stream of invalid records would never stop
 		case <-l.stopped:
-			return chunk, io.EOF
+			return chunk, false, io.EOF
 		case <-ctx.Done():
-			return chunk, ctx.Err()
+			return chunk, false, ctx.Err()
 		default:
 		}
 		record, err := in.Next()
@@ -230,7 +242,7 @@ func (l *Loader) nextChunk(ctx context.Context, in Source) (chunk []*loadItem, e
 			continue
 		}
 		if err != nil {
-			return chunk, err
+			return chunk, false, err
 		}
 		l.updateReadPosition(in, record.Position)
 		i := newLoadItem(record)
@@ -240,8 +252,9 @@ func (l *Loader) nextChunk(ctx context.Context, in Source) (chunk []*loadItem, e
 			break
 		}
 		size += i.size()
+		full = len(chunk) >= maxRecords || size >= maxBytes
 	}
-	return chunk, nil
+	return chunk, full, nil
 }
 
 // storeChunk stores items with retries, and counts those that exhaust their retries as failed. It

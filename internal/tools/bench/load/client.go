@@ -19,6 +19,7 @@ import (
 	"strings"
 	"time"
 
+	"cartwheel/client"
 	"cartwheel/internal/base/socket"
 )
 
@@ -72,6 +73,9 @@ type Access struct {
 	// Linearizable selects the bucket in [ConsistentType]. Writes then send no context, which would
 	// make them conditional.
 	Linearizable bool
+	// Routing, if not nil, sends each request to an owner of its key instead of a target. N is then the bucket's n_val.
+	Routing *Routing
+	N       int
 	// Dial replaces TCP connections in tests that run in a synctest bubble. If Dial is set,
 	// [Access.Waiter] uses only the runtime's timers, so that waits follow the bubble's clock.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
@@ -79,34 +83,47 @@ type Access struct {
 
 // Client is a minimal HTTP/1.1 client with one connection. It connects on demand, and reconnects
 // after an error. After a timeout or a failed connection attempt, it moves on to the next target. A
-// Client is not safe for concurrent use.
+// Client is not safe for concurrent use. With [Access.Routing], it borrows a connection to an owner
+// for each request, and uses its own connection only as a fallback.
 type Client struct {
-	access            Access
-	path              string
-	target            int      // index into access.Targets
+	access        Access
+	path          string
+	bucketType    string
+	target        int          // index into access.Targets
+	link                       // the connection to that target, or the connection that the current request has borrowed
+	own           link         // the connection to the target while another connection is borrowed
+	borrowedFrom  *memberLinks // nil unless a connection is borrowed
+	out           []byte
+	body          []byte
+	vclock        []byte
+	fromStore     bool              // a header shows that Cartwheel or Riak sent the response
+	closing       bool              // the node closes the connection after this response
+	version       uint64            // of a linearizable key, from the latest response
+	key           string            // of the latest request
+	sessionToken  []byte            // from the latest response
+	sessionTokens map[string]string // by key
+}
+
+// link is a connection to one node.
+type link struct {
 	conn              net.Conn // nil while not connected
+	host              string
+	ctx               context.Context // closes conn when it is canceled
 	stopCloseOnCancel func() bool
 	deadline          time.Time // the deadline that is set on conn
+	idleSince         time.Time // when a shared connection was last returned
 	in                *bufio.Reader
-	out               []byte
-	body              []byte
-	vclock            []byte
-	fromStore         bool              // a header shows that Cartwheel or Riak sent the response
-	closing           bool              // the node closes the connection after this response
-	version           uint64            // of a linearizable key, from the latest response
-	key               string            // of the latest request
-	sessionToken      []byte            // from the latest response
-	sessionTokens     map[string]string // by key
 }
 
 // Client returns the i-th client, which is not connected yet. The client starts with target i
 // modulo the number of targets, so that the clients are spread evenly.
 func (a Access) Client(i int) *Client {
 	path := "/buckets/" + url.PathEscape(a.Bucket) + "/keys/"
+	bucketType := ""
 	if a.Linearizable {
-		path = "/types/" + ConsistentType + path
+		bucketType, path = ConsistentType, "/types/"+ConsistentType+path
 	}
-	return &Client{access: a, path: " " + path, target: i % len(a.Targets), in: bufio.NewReaderSize(nil, readBufferBytes)}
+	return &Client{access: a, path: " " + path, bucketType: bucketType, target: i % len(a.Targets), link: link{in: bufio.NewReaderSize(nil, readBufferBytes)}}
 }
 
 // Connect makes one attempt to connect, unless the client is already connected. After a failure,
@@ -115,38 +132,48 @@ func (c *Client) Connect(ctx context.Context) error {
 	if c.conn != nil {
 		return nil
 	}
-	dial := c.access.Dial
+	err := c.open(ctx, c.access, c.access.Targets[c.target])
+	if err != nil {
+		c.target = (c.target + 1) % len(c.access.Targets)
+	}
+	return err
+}
+
+// open connects l to the node at host.
+func (l *link) open(ctx context.Context, a Access, host string) error {
+	dial := a.Dial
 	if dial == nil {
 		dial = socket.Dial
 	}
-	limited, cancel := context.WithTimeout(ctx, min(c.access.Timeout, maxDialTime))
+	limited, cancel := context.WithTimeout(ctx, min(a.Timeout, maxDialTime))
 	defer cancel()
-	conn, err := dial(limited, "tcp", c.access.Targets[c.target])
-	if err == nil && c.access.TLS != nil {
-		conn, err = c.access.handshakeTLS(ctx, conn, c.access.Targets[c.target])
+	conn, err := dial(limited, "tcp", host)
+	if err == nil && a.TLS != nil {
+		conn, err = a.handshakeTLS(ctx, conn, host)
 	}
 	if err != nil {
-		c.target = (c.target + 1) % len(c.access.Targets)
 		return err
 	}
-	c.conn, c.deadline, c.stopCloseOnCancel = conn, time.Time{}, context.AfterFunc(ctx, func() { conn.Close() })
-	c.in.Reset(conn)
+	*l = link{conn: conn, host: host, ctx: ctx, stopCloseOnCancel: context.AfterFunc(ctx, func() { conn.Close() }), in: l.in}
+	l.in.Reset(conn)
 	return nil
 }
 
 // Close closes the connection. The next request opens a new connection.
-func (c *Client) Close() {
-	if c.conn != nil {
-		c.stopCloseOnCancel()
-		c.conn.Close()
-		c.conn = nil
+func (c *Client) Close() { c.close() }
+
+func (l *link) close() {
+	if l.conn != nil {
+		l.stopCloseOnCancel()
+		l.conn.Close()
+		l.conn = nil
 	}
 }
 
 // Get reads a key, which must not need URL escaping. The returned value and context are valid only
 // until the next request.
 func (c *Client) Get(ctx context.Context, key string) (value, vclock []byte, err error) {
-	if err := c.Connect(ctx); err != nil {
+	if err := c.connectFor(ctx, key, client.ReadRequest); err != nil {
 		return nil, nil, err
 	}
 	c.startRequest("GET", key, c.access.GetQuery)
@@ -158,7 +185,7 @@ func (c *Client) Get(ctx context.Context, key string) (value, vclock []byte, err
 // Put writes a key. If vclock is not empty, Put sends it as the context. After an error other than
 // a [StatusError], the write may still have been applied.
 func (c *Client) Put(ctx context.Context, key string, value, vclock []byte) error {
-	if err := c.Connect(ctx); err != nil {
+	if err := c.connectFor(ctx, key, client.WriteRequest); err != nil {
 		return err
 	}
 	c.startRequest("PUT", key, c.access.PutQuery)
@@ -182,7 +209,7 @@ func (c *Client) startRequest(method, key, query string) {
 	if query != "" {
 		b = append(append(b, '?'), query...)
 	}
-	c.out = append(append(append(b, " HTTP/1.1\r\nHost: "...), c.access.Targets[c.target]...), "\r\n"...)
+	c.out = append(append(append(b, " HTTP/1.1\r\nHost: "...), c.host...), "\r\n"...)
 	if c.access.Token != "" {
 		c.out = append(append(append(c.out, "Authorization: Bearer "...), c.access.Token...), "\r\n"...)
 	}
@@ -195,6 +222,10 @@ func (c *Client) startRequest(method, key, query string) {
 // an error. A success or a 404 that does not come from a node is ErrMalformed. roundTrip closes the
 // connection after a network or protocol error, and moves on to the next target after a timeout.
 func (c *Client) roundTrip() error {
+	broken := true
+	if c.borrowedFrom != nil {
+		defer func() { c.returnLink(broken) }()
+	}
 	// Set the deadline 5% later than needed, and reuse it for every request to which it still gives
 	// the full timeout. Most requests then avoid the cost of SetDeadline.
 	if need := time.Now().Add(c.access.Timeout); c.deadline.Before(need) {
@@ -209,7 +240,7 @@ func (c *Client) roundTrip() error {
 	if err == nil {
 		status, err = c.readResponse()
 	}
-	if err != nil || c.closing {
+	if broken = err != nil; broken || c.closing {
 		c.Close()
 	}
 	switch {
@@ -276,7 +307,10 @@ func (c *Client) readResponse() (status int, err error) {
 			if c.version, err = strconv.ParseUint(string(value), 10, 64); err != nil {
 				return 0, fmt.Errorf("%w: version %.40q", ErrMalformed, value)
 			}
-		case equalFold(name, "x-cartwheel-receipt"), equalFold(name, "server") && bytes.Contains(value, []byte("WebMachine")):
+		case equalFold(name, "x-cartwheel-receipt"):
+			c.fromStore = true
+			c.access.Routing.observeReceipt(value)
+		case equalFold(name, "server") && bytes.Contains(value, []byte("WebMachine")):
 			c.fromStore = true
 		}
 	}

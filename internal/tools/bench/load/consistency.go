@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"net/http"
 	"strconv"
+
+	"cartwheel/client"
 )
 
 // ConsistentType is the built-in bucket type for linearizable keys.
@@ -26,7 +28,7 @@ func (c *Client) Version() uint64 { return c.version }
 // PutIf writes a linearizable key if it has the given version, or if it has no value and the version
 // is 0. Otherwise it fails with the [StatusError] 412.
 func (c *Client) PutIf(ctx context.Context, key string, value []byte, version uint64) error {
-	if err := c.Connect(ctx); err != nil {
+	if err := c.connectFor(ctx, key, client.WriteRequest); err != nil {
 		return err
 	}
 	c.startRequest(http.MethodPut, key, c.access.PutQuery)

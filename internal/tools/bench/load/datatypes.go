@@ -8,6 +8,7 @@ import (
 	"net/url"
 	"strconv"
 
+	"cartwheel/client"
 	"cartwheel/internal/tools/bench/workload"
 )
 
@@ -23,12 +24,13 @@ type typedClient struct {
 	update   []byte     // buffer for the body of a request
 }
 
-// newTypedClient makes client, the i-th client of the run, use the bucket in the built-in bucket
+// newTypedClient makes plain, the i-th client of the run, use the bucket in the built-in bucket
 // type for the workload's data type.
-func (c Config) newTypedClient(client *Client, i int) *typedClient {
+func (c Config) newTypedClient(plain *Client, i int) *typedClient {
 	dataType := c.Workload.DataType()
-	client.path = " /types/" + BucketType(dataType) + "/buckets/" + url.PathEscape(c.Bucket) + "/datatypes/"
-	return &typedClient{Client: client, dataType: dataType, elements: c.Elements, random: workload.Rand(^c.Seed, i)}
+	plain.bucketType = BucketType(dataType)
+	plain.path = " /types/" + plain.bucketType + "/buckets/" + url.PathEscape(c.Bucket) + "/datatypes/"
+	return &typedClient{Client: plain, dataType: dataType, elements: c.Elements, random: workload.Rand(^c.Seed, i)}
 }
 
 // operate implements [Operate]. A Put, which only [Fill] sends, increments a counter or adds all
@@ -57,7 +59,7 @@ func (c *typedClient) operate(ctx context.Context, op workload.Op) error {
 
 // post sends an operation in JSON to a key.
 func (c *typedClient) post(ctx context.Context, key string, operation []byte) error {
-	if err := c.Connect(ctx); err != nil {
+	if err := c.connectFor(ctx, key, client.SerializedRequest); err != nil {
 		return err
 	}
 	c.startRequest("POST", key, c.access.PutQuery)

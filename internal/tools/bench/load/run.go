@@ -123,6 +123,9 @@ func (c Config) connectClient(ctx context.Context, i int) (do Operate, err error
 			break
 		}
 	}
+	if c.Routing != nil {
+		client.Close() // The node would close a connection that carries no requests.
+	}
 	if c.Workload.DataType() != "" {
 		return c.newTypedClient(client, i).operate, err
 	}

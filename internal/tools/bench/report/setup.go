@@ -22,6 +22,9 @@ func setupFacts(run *result.Run) []fact {
 		clients = fmt.Sprintf("open loop: %s operations/s in total, over %s; latency counts from the scheduled start of each request",
 			formatRate(l.Rate), pluralize(l.Clients, "connection"))
 	}
+	if l.RingAware {
+		clients += "; ring-aware, so requests go to an owner of their key"
+	}
 	list := []fact{
 		{"Date", run.Began.UTC().Format("2006-01-02 15:04 UTC") + ", " + formatSeconds(run.Seconds) + " in total"},
 		{"Software", fmt.Sprintf("cartwheel %s %s %s/%s", software.Version, software.Go, software.OS, software.Arch)},

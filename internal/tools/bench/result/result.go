@@ -135,8 +135,9 @@ type Load struct {
 	WarmUp       float64            `json:"warm_up_seconds"`
 	For          float64            `json:"for_seconds"` // measured time of each configuration
 	Seed         uint64             `json:"seed"`
-	DataType     string             `json:"datatype,omitempty"` // counter or set; empty for plain objects
-	Elements     int                `json:"elements,omitempty"` // size of each set
+	DataType     string             `json:"datatype,omitempty"`   // counter or set; empty for plain objects
+	Elements     int                `json:"elements,omitempty"`   // size of each set
+	RingAware    bool               `json:"ring_aware,omitempty"` // requests went straight to an owner of their key
 }
 
 // Cell holds the results of one configuration, which is one combination of N, R and W.
