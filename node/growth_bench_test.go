@@ -53,6 +53,46 @@ func BenchmarkGrowth(b *testing.B) {
 	}
 }
 
+// BenchmarkNineNodes compares the CPU time per operation of nine nodes with that of three nodes, with 32 clients per node
+// and values of 1 KiB. It alternates between three loads: the small cluster, the large cluster with clients that use any
+// node, and the large cluster with ring-aware clients. Use -benchtime 81920x.
+//
+// All nodes share one process, so each figure also includes the background work of the cluster that is idle.
+func BenchmarkNineNodes(b *testing.B) {
+	const clientsPerNode, perTrial = 32, 8192
+	nodes := 9
+	if manyKeys(b) < benchKeys {
+		nodes = 4 // This is only a smoke test.
+	}
+	g := startGenerator(b)
+	start := func(count int) loadedCluster {
+		l := startLoaded(b, g, count, &loadJob{Span: benchKeys, Clients: count * clientsPerNode})
+		l.load.Random = false
+		l.measure(b, "PUT", benchKeys, new(resourceUsage))
+		l.load.Random = true
+		return l
+	}
+	small, large := start(3), start(nodes)
+	for _, op := range []string{"PUT", "GET"} {
+		b.Run("op="+op, func(b *testing.B) {
+			var base, anyNode, ringAware resourceUsage
+			for left := b.N; left > 0; left -= perTrial {
+				n := min(left, perTrial)
+				small.measure(b, op, n, &base)
+				large.load.RingAware = false
+				large.measure(b, op, n, &anyNode)
+				large.load.RingAware = true
+				large.measure(b, op, n, &ringAware)
+			}
+			base.report(b, "small")
+			anyNode.report(b, "any-node")
+			ringAware.report(b, "ring-aware")
+			b.ReportMetric(float64(anyNode.cpu)/float64(max(base.cpu, 1)), "x-any-node")
+			b.ReportMetric(float64(ringAware.cpu)/float64(max(base.cpu, 1)), "x-ring-aware")
+		})
+	}
+}
+
 // loadedCluster is a cluster that already stores all keys of its load.
 type loadedCluster struct {
 	nodes []*Node

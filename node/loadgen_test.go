@@ -6,6 +6,7 @@ import (
 	"bufio"
 	"bytes"
 	"cmp"
+	"context"
 	"crypto/tls"
 	"encoding/json"
 	"errors"
@@ -22,7 +23,9 @@ import (
 	"testing"
 	"time"
 
+	"cartwheel/client"
 	"cartwheel/internal/data/listing"
+	"cartwheel/internal/tools/bench/load"
 )
 
 const (
@@ -127,8 +130,9 @@ func (g *generator) send(o *loadJob) (mean time.Duration, err error) {
 
 // loadClient is the state of the load generator process.
 type loadClient struct {
-	conns    map[string][]*rawConn // by comma-separated list of addresses
-	lastUsed map[string]time.Time  // when the connections were last used
+	conns    map[string][]*rawConn    // by comma-separated list of addresses
+	lastUsed map[string]time.Time     // when the connections were last used
+	routings map[string]*load.Routing // for ring-aware jobs
 	mu       sync.Mutex
 	contexts map[int]string // the contexts that reads have returned, by key
 }
@@ -136,7 +140,8 @@ type loadClient struct {
 // runGenerator is the main loop of the load generator process. It reads one job per line, runs the
 // job, and writes one line with the result.
 func runGenerator(in io.Reader, out io.Writer) error {
-	l := &loadClient{conns: map[string][]*rawConn{}, lastUsed: map[string]time.Time{}, contexts: map[int]string{}}
+	l := &loadClient{conns: map[string][]*rawConn{}, lastUsed: map[string]time.Time{}, contexts: map[int]string{},
+		routings: map[string]*load.Routing{}}
 	for lines := bufio.NewScanner(in); ; {
 		if !lines.Scan() {
 			return lines.Err()
@@ -166,6 +171,7 @@ type loadJob struct {
 	Buckets        int  // if not 0, the number of buckets that the keys are spread over
 	Conns          int  // total connections; each client rotates through its share
 	Clients        int  // concurrent requests; 0 means benchConns
+	RingAware      bool // whether each request goes to an owner; only for PUT and GET of random keys
 
 	next         atomic.Int64
 	totalLatency atomic.Int64 // total latency of all requests, in nanoseconds
@@ -173,6 +179,9 @@ type loadJob struct {
 
 func (l *loadClient) runJob(o *loadJob) error {
 	to := strings.Join(o.Addrs, ",")
+	if o.RingAware {
+		return l.runRingAware(o, to)
+	}
 	if time.Since(l.lastUsed[to]) > time.Minute { // Nodes close idle connections.
 		l.closeConns(to)
 	}
@@ -204,6 +213,47 @@ func (l *loadClient) runJob(o *loadJob) error {
 		l.closeConns(to)
 	}
 	return failed
+}
+
+// runRingAware runs a job with the ring-aware client of "cartwheel bench".
+func (l *loadClient) runRingAware(o *loadJob, to string) error {
+	ctx, kind := context.Background(), benchRequests[o.Op]
+	access := load.Access{Targets: o.Addrs, Bucket: kind.bucket, N: 3, Timeout: time.Minute}
+	if l.routings[to] == nil {
+		api, err := client.New(client.Config{Endpoints: o.Addrs})
+		if err != nil {
+			return err
+		}
+		defer api.Close()
+		routes, err := api.Routes(ctx)
+		if err != nil {
+			return err
+		}
+		l.routings[to] = access.NewRouting(ctx, routes)
+	}
+	if access.Routing = l.routings[to]; len(access.Routing.Reachable()) != len(o.Addrs) {
+		return errors.New("not all members are reachable")
+	}
+	errs := make([]error, cmp.Or(o.Clients, benchConns))
+	var clients sync.WaitGroup
+	for i := range errs {
+		clients.Go(func() {
+			c := access.Client(i)
+			defer c.Close()
+			for errs[i] == nil && int(o.next.Add(1)) <= o.N {
+				if key := fmt.Sprintf("key-%09d", o.First+rand.IntN(o.Span)); kind.method == "PUT" {
+					errs[i] = c.Put(ctx, key, benchBody, nil)
+				} else {
+					_, _, errs[i] = c.Get(ctx, key)
+				}
+			}
+		})
+	}
+	clients.Wait()
+	if err := cmp.Or(errs...); err != load.StatusError(503) {
+		return err
+	}
+	return errors.New("503 Service Unavailable")
 }
 
 func (l *loadClient) closeConns(to string) {
