@@ -2,7 +2,9 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"net/http"
 
 	"cartwheel/client"
 	"cartwheel/internal/tools/bench/load"
@@ -41,10 +43,12 @@ func cartwheelSystem(name string, n cartwheelConfig) *system {
 				"replaced an owner; not linearizable"},
 			{getOne, "GET R=1", "reads from one replica, so the value may be stale"},
 		},
-		hasFeed: name == "cartwheel", start: n.start,
+		measureLargeValues: n.durability == "fsync" && n.memory == sharedMemory, hasFeed: name == "cartwheel", start: n.start,
 	}
 	if n.durability == "fsync" && n.memory == sharedMemory {
 		const written = "linearizable per key: accepted and fsynced by 2 of 3 replicas; no leader"
+		s.ops = append(s.ops, op{readModifyWrite, "GET, PUT with context", "a bucket with the default properties (allow_mult=true, R=2, W=2): " +
+			acked + "; a concurrent write is kept as a sibling, which the application must merge"})
 		s.ops = append(s.ops, op{compareAndSet, "PUT If-Match", written}, op{create, "PUT If-None-Match", written},
 			op{getLinearizable, "GET linearizable", "linearizable per key: 2 of 3 replicas have the same version"},
 			op{putOneKey, "PUT, one key", written})
@@ -92,6 +96,13 @@ func (n cartwheelConfig) start(ctx context.Context, c *cluster) error {
 		one := load.Access{Targets: web, Bucket: bucket.Name, Timeout: requestTimeout, Linearizable: true,
 			GetQuery: load.LinearizableQuery, PutQuery: load.LinearizableQuery}.Client(i)
 		return httpRegisters{one}, one.Connect(ctx)
+	}
+	c.connectUpdater = func(ctx context.Context, i int) (updater, error) {
+		if n.goClient {
+			return goClientUpdater(shared), nil
+		}
+		one := load.Access{Targets: web, Bucket: siblingsBucket, Timeout: requestTimeout}.Client(i)
+		return httpUpdater(one), one.Connect(ctx)
 	}
 	if !n.goClient {
 		c.configureLoad = func(l *load.Config, op string) {
@@ -157,6 +168,34 @@ func putBatch(ctx context.Context, to *client.Client, bucket client.Bucket, valu
 		}
 	}
 	return err
+}
+
+// siblingsBucket has the default properties, so it keeps concurrent writes as siblings.
+const siblingsBucket = "peers-default"
+
+// httpUpdater performs read-modify-write over a plain HTTP/1.1 connection.
+func httpUpdater(c *load.Client) updater {
+	return func(ctx context.Context, key string, value []byte) error {
+		_, vclock, err := c.Get(ctx, key)
+		if err != nil && !errors.Is(err, load.ErrNotFound) && err != load.StatusError(http.StatusMultipleChoices) {
+			return err
+		}
+		return c.Put(ctx, key, value, vclock)
+	}
+}
+
+// goClientUpdater performs read-modify-write through Cartwheel's Go client.
+func goClientUpdater(c *client.Client) updater {
+	return func(ctx context.Context, key string, value []byte) error {
+		at, options := client.Key{Bucket: siblingsBucket, Key: key}, client.PutOptions{}
+		if obj, err := c.Get(ctx, at, client.GetOptions{}); err == nil {
+			options.Context = obj.Context
+		} else if !errors.Is(err, client.ErrNotFound) {
+			return err
+		}
+		_, err := c.Put(ctx, at, client.Value{Body: value}, options)
+		return err
+	}
 }
 
 // httpRegisters uses Cartwheel's linearizable keys over a plain HTTP/1.1 connection.

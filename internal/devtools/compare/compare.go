@@ -91,6 +91,11 @@ func (p *plan) runTrial(ctx context.Context, c *cluster, s trial) (Sample, error
 			return Sample{}, fmt.Errorf("write the linearizable keys: %w", err)
 		}
 	}
+	if s.name == readModifyWrite && !c.hasUpdateKeys {
+		if err := p.fillUpdateKeys(ctx, c); err != nil {
+			return Sample{}, fmt.Errorf("write the keys for read-modify-write: %w", err)
+		}
+	}
 	sample, err := p.measureTrial(ctx, c, s, spreadOf(c.rates[s.name]).Median/2)
 	if s.phase == phaseMax {
 		c.rates[s.name] = append(c.rates[s.name], sample.Rate)
@@ -111,9 +116,12 @@ func (p *plan) loadConfig(c *cluster, op string, keys int) (l load.Config, err e
 	if err == nil {
 		l.Keys, err = workload.ParseKeys(workload.Uniform, int64(keys))
 	}
-	if slices.Contains(linearizableOps(), op) {
+	switch {
+	case slices.Contains(linearizableOps(), op):
 		p.configureRegisterLoad(&l, c, op)
-	} else {
+	case op == readModifyWrite:
+		p.configureUpdateLoad(&l, c)
+	default:
 		c.configureLoad(&l, op)
 	}
 	l.Timeout = requestTimeout
@@ -124,6 +132,11 @@ func (p *plan) loadConfig(c *cluster, op string, keys int) (l load.Config, err e
 // in the phase with more keys, it then waits until the servers are idle, and counts that CPU time
 // too. Only trials of the tail phase use openLoopRate, which is in operations per second.
 func (p *plan) measureTrial(ctx context.Context, c *cluster, s trial, openLoopRate float64) (Sample, error) {
+	if s.phase == phaseLarge {
+		large := *p
+		large.clients, large.valueBytes = p.large.Clients, p.large.Bytes
+		p = &large
+	}
 	l, err := p.loadConfig(c, s.name, s.keys)
 	if err != nil {
 		return Sample{}, err

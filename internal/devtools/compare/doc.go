@@ -13,8 +13,12 @@
 // increasing numbers of keys. The load generator runs in this process, so its CPU time is reported
 // separately from the servers'.
 //
-// Each round ends with the linearizable operations of Cartwheel and etcd: compare-and-set, creates,
-// reads, and writes of all clients to one key. With --linearizable, only these are measured.
+// Read-modify-write is measured in a Cartwheel bucket with the default properties, and with optimistic
+// transactions in the other stores.
+//
+// Each round continues with the linearizable operations of Cartwheel and etcd: compare-and-set, creates,
+// reads, and writes of all clients to one key. With --linearizable, only these are measured. A round
+// ends with writes of large values.
 //
 // With --feed, the command instead compares Cartwheel's change feed with etcd's watch: the cost to
 // writers, the time from a write to its event, the events that many watchers receive, and the CPU time

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"net/http"
@@ -25,7 +26,8 @@ func etcdSystem(name string, shared bool) *system {
 	const written = "fsynced in the raft log of 2 of 3 members and applied; linearizable, one order for all keys; needs a leader"
 	const confirmed = "linearizable: a majority has confirmed that nothing newer is committed"
 	s := &system{
-		name: name, program: "etcd", debianPackage: "etcd-server", measureTail: true, hasFeed: true, measureLargeData: shared, setting: "3 members; " + clients,
+		name: name, program: "etcd", debianPackage: "etcd-server", measureTail: true, hasFeed: true, measureLargeData: shared,
+		measureLargeValues: shared, setting: "3 members; " + clients,
 		ops: []op{
 			{put, "put", written},
 			{getQuorum, "get (linearizable)", confirmed},
@@ -34,6 +36,7 @@ func etcdSystem(name string, shared bool) *system {
 		start: func(ctx context.Context, c *cluster) error { return startEtcd(ctx, c, shared) },
 	}
 	if shared {
+		s.ops = append(s.ops, op{readModifyWrite, "get, txn on mod revision", written + "; after a concurrent write, the client must start again"})
 		s.ops = append(s.ops, op{compareAndSet, "txn on mod revision", written}, op{create, "txn on create revision", written},
 			op{getLinearizable, "range (linearizable)", confirmed}, op{putOneKey, "put, one key", written})
 	}
@@ -106,6 +109,7 @@ func startEtcd(ctx context.Context, c *cluster, shared bool) error {
 	}
 	if shared {
 		c.connectRegisters = func(_ context.Context, i int) (registers, error) { return etcdRegisters{opened[i%len(web)]}, nil }
+		c.connectUpdater = func(_ context.Context, i int) (updater, error) { return etcdRegisters{opened[i%len(web)]}.update, nil }
 	}
 	c.configureLoad = func(l *load.Config, op string) {
 		clients := make([]*clientv3.Client, l.Clients)
@@ -148,6 +152,15 @@ func (r etcdRegisters) get(ctx context.Context, key string) (uint64, error) {
 		return 0, load.ErrNotFound
 	}
 	return uint64(found.Kvs[0].ModRevision), nil
+}
+
+// update implements updater.
+func (r etcdRegisters) update(ctx context.Context, key string, value []byte) error {
+	version, err := r.get(ctx, key)
+	if err == nil || errors.Is(err, load.ErrNotFound) {
+		_, err = r.putIf(ctx, key, value, version)
+	}
+	return err
 }
 
 func (r etcdRegisters) put(ctx context.Context, key string, value []byte) (uint64, error) {

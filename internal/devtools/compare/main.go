@@ -53,6 +53,8 @@ func parseFlags(args []string, stderr io.Writer) (*options, error) {
 	f.IntVar(&o.keys, "keys", 10_000, "keys, drawn uniformly")
 	grow := f.String("grow", "60000,160000,1000000,1600000", "larger numbers of keys, at which cartwheel, cartwheel-512m and etcd-shared are measured again")
 	f.IntVar(&o.valueBytes, "bytes", 1024, "size of a value")
+	f.IntVar(&o.large.Bytes, "large-bytes", 100_000, "size of a value in the trials with large values; 0 skips these trials")
+	f.IntVar(&o.large.Clients, "large-clients", 16, "clients in the trials with large values")
 	f.DurationVar(&o.warmUp, "warm-up", 300*time.Millisecond, "length of the warm-up before each trial")
 	f.DurationVar(&o.trialDuration, "for", time.Second, "length of each trial")
 	f.DurationVar(&o.tailDuration, "tail", 6*time.Second, "length of each tail-latency trial; 0 skips these trials")
@@ -85,6 +87,9 @@ func parseFlags(args []string, stderr io.Writer) (*options, error) {
 	if o.clients < 1 || o.clients > 10_000 || o.keys < 1 || o.valueBytes < 1 || o.valueBytes > 1<<20 || o.rounds < 1 || o.trials < 1 ||
 		o.trialDuration <= 0 || o.warmUp < 0 || o.tailDuration < 0 {
 		return nil, errors.New("use 1 to 10000 clients, values of 1 byte to 1 MiB, at least one key, round and trial, and durations above 0")
+	}
+	if o.large.Bytes < 0 || o.large.Bytes > 1<<20 || o.large.Clients < 1 || o.large.Clients > 10_000 {
+		return nil, errors.New("use a --large-bytes of 0 to 1 MiB, and 1 to 10000 --large-clients")
 	}
 	for text := range strings.FieldsSeq(strings.ReplaceAll(*grow, ",", " ")) {
 		keys, err := strconv.Atoi(text)
@@ -150,6 +155,9 @@ func (o *options) runComparison(ctx context.Context, log io.Writer) (*Report, er
 	report := &Report{
 		Schema: reportSchema, StartedAt: start, Machine: bench.Machine(), FileSystem: fileSystem(ctx, dir), FsyncMicros: fsync, Missing: missing,
 		Load: Settings{o.clients, o.keys, o.valueBytes, o.warmUp.Seconds(), o.trialDuration.Seconds(), o.tailDuration.Seconds(), o.rounds, o.trials},
+	}
+	if o.large.Bytes > 0 && !o.linearizableOnly && !o.feedOnly {
+		report.Large = o.large
 	}
 	fmt.Fprintf(log, "%d systems, %d rounds: about %v\n", len(o.systems), o.rounds, o.estimateDuration().Round(time.Second))
 	if o.feedOnly {

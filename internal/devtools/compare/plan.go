@@ -16,6 +16,7 @@ type plan struct {
 	keys             int
 	largerKeyCounts  []int // the additional numbers of keys to measure, ascending
 	valueBytes       int
+	large            LargeSettings
 	warmUp           time.Duration
 	trialDuration    time.Duration
 	tailDuration     time.Duration // 0 skips the tail phase
@@ -69,10 +70,14 @@ func (p *plan) sessions() (all []session) {
 func (p *plan) roundTrials(round int) (all []trial) {
 	random := rand.New(rand.NewPCG(p.seed, uint64(round)))
 	add := func(name, phase string, duration time.Duration, index int) {
+		keys := p.keys
+		if phase == phaseLarge {
+			keys = min(keys, maxLargeKeys)
+		}
 		for _, i := range random.Perm(len(p.systems)) {
 			s := p.systems[i]
-			if at := slices.IndexFunc(s.ops, func(o op) bool { return o.name == name }); at >= 0 && (phase == phaseMax || s.measureTail) {
-				all = append(all, trial{s.ops[at], s, phase, duration, p.keys, round, index})
+			if at := slices.IndexFunc(s.ops, func(o op) bool { return o.name == name }); at >= 0 && s.takesPartIn(phase) {
+				all = append(all, trial{s.ops[at], s, phase, duration, keys, round, index})
 			}
 		}
 	}
@@ -84,14 +89,28 @@ func (p *plan) roundTrials(round int) (all []trial) {
 		}
 	}
 	if !p.linearizableOnly {
-		addAtHighestRate(put, getQuorum, getOne)
+		addAtHighestRate(put, getQuorum, getOne, readModifyWrite)
 	}
 	if p.tailDuration > 0 && !p.linearizableOnly {
 		add(put, phaseTail, p.tailDuration, 0)
 		add(getQuorum, phaseTail, p.tailDuration, 0)
 	}
 	addAtHighestRate(linearizableOps()...)
+	// Large values come last, because they leave the most background work behind.
+	if p.large.Bytes > 0 && !p.linearizableOnly {
+		for turn := range p.trials {
+			add(put, phaseLarge, p.trialDuration, turn)
+		}
+	}
 	return all
+}
+
+// maxLargeKeys limits the keys that get large values, so that the data of all systems fits into memory together.
+const maxLargeKeys = 1000
+
+// takesPartIn reports whether the system is measured in a phase of a round.
+func (s *system) takesPartIn(phase string) bool {
+	return phase == phaseMax || phase == phaseTail && s.measureTail || phase == phaseLarge && s.measureLargeValues
 }
 
 // largeDataTrials returns the trials of s for each larger number of keys, in ascending order, so
@@ -119,7 +138,7 @@ func (p *plan) estimateDuration() (all time.Duration) {
 	for _, v := range p.sessions() {
 		keys := 0
 		for _, s := range v.trials {
-			all, keys = all+p.warmUp+s.duration+idleAfterTrial, s.keys
+			all, keys = all+p.warmUp+s.duration+idleAfterTrial, max(keys, s.keys)
 		}
 		all += time.Duration(len(v.systems)) * (perSystem + perKey*time.Duration(keys))
 	}
@@ -135,7 +154,7 @@ func (p *plan) emptyRows() (all []Row) {
 			}
 		}
 	}
-	phases, ops := []string{phaseMax, phaseTail, phaseGrown}, append([]string{put, getQuorum, getOne}, linearizableOps()...)
+	phases, ops := []string{phaseMax, phaseTail, phaseLarge, phaseGrown}, append([]string{put, getQuorum, getOne, readModifyWrite}, linearizableOps()...)
 	systems := systemNames(p.systems)
 	slices.SortFunc(all, func(a, b Row) int {
 		return cmp.Or(slices.Index(phases, a.Phase)-slices.Index(phases, b.Phase), slices.Index(ops, a.Op)-slices.Index(ops, b.Op), a.Keys-b.Keys,

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/redis/go-redis/v9"
@@ -23,12 +24,13 @@ const replicaAckTimeout = time.Second
 // redisSystem describes how to start and measure a Redis primary with two replicas.
 func redisSystem() *system {
 	return &system{
-		name: "redis", program: "redis-server", debianPackage: "redis-server", measureTail: true,
+		name: "redis", program: "redis-server", debianPackage: "redis-server", measureTail: true, measureLargeValues: true,
 		setting: "1 primary, 2 replicas, appendonly yes, appendfsync always; its Go client, one connection per client",
 		ops: []op{
 			{put, "SET + WAIT 1", "fsynced by the primary and, with appendfsync always, by 1 replica; a failover can still lose " +
 				"acknowledged writes; all writes on one primary"},
 			{getQuorum, "GET from the primary", "the primary's copy: newest, except on a primary that was replaced and does not know it yet"},
+			{readModifyWrite, "WATCH, GET, MULTI + WAIT 1", "as durable as SET + WAIT 1; after a concurrent write, the client must start again"},
 		},
 		start: startRedis,
 	}
@@ -87,6 +89,15 @@ func startRedis(ctx context.Context, c *cluster) error {
 			}), nil
 		}
 	}
+	var updaters sync.Mutex // The clients of a load connect concurrently.
+	c.connectUpdater = func(_ context.Context, i int) (updater, error) {
+		updaters.Lock()
+		defer updaters.Unlock()
+		for len(clients) <= i {
+			clients = append(clients, open(addrs[0]))
+		}
+		return redisUpdater(clients[i]), nil
+	}
 	return c.retryUntilSuccess(ctx, func(ctx context.Context) error {
 		// After its initial sync, a replica rewrites its log and does not fsync other writes until
 		// it has finished.
@@ -104,11 +115,34 @@ func startRedis(ctx context.Context, c *cluster) error {
 	})
 }
 
+// redisUpdater performs read-modify-write with an optimistic transaction, in two round trips. The client must have a single
+// connection, because WATCH applies to a connection.
+func redisUpdater(to *redis.Client) updater {
+	return func(ctx context.Context, key string, value []byte) error {
+		read := to.Pipeline()
+		read.Do(ctx, "watch", key)
+		read.Get(ctx, key)
+		if _, err := read.Exec(ctx); err != nil && !errors.Is(err, redis.Nil) {
+			return err
+		}
+		write := to.Pipeline()
+		write.Do(ctx, "multi")
+		write.Do(ctx, "set", key, value)
+		write.Do(ctx, "exec") // Its reply is nil after a concurrent write, which makes the pipeline fail.
+		return execAndWait(ctx, write, 1)
+	}
+}
+
 // setAndWait writes a key and waits until the given number of replicas acknowledge it. It pipelines
 // both commands in one round trip, as an application would.
 func setAndWait(ctx context.Context, to *redis.Client, key string, value []byte, replicas int) error {
 	pipeline := to.Pipeline()
 	pipeline.Set(ctx, key, value, 0)
+	return execAndWait(ctx, pipeline, replicas)
+}
+
+// execAndWait runs a pipeline of writes, followed by a wait for the given number of replicas.
+func execAndWait(ctx context.Context, pipeline redis.Pipeliner, replicas int) error {
 	acknowledged := pipeline.Do(ctx, "wait", replicas, replicaAckTimeout.Milliseconds())
 	if _, err := pipeline.Exec(ctx); err != nil {
 		return err

@@ -23,6 +23,7 @@ type Report struct {
 	// server started.
 	FsyncMicros float64        `json:"fsync_us"`
 	Load        Settings       `json:"load"`
+	Large       LargeSettings  `json:"large_values,omitzero"`
 	Systems     []SystemReport `json:"systems"`
 	Rows        []Row          `json:"rows"`
 	Samples     []Sample       `json:"samples"`        // the measurements from which Rows is computed
@@ -42,6 +43,12 @@ type Settings struct {
 	Trials  int     `json:"turns"`
 }
 
+// LargeSettings describes the writes of large values. A size of 0 skips them.
+type LargeSettings struct {
+	Clients int `json:"clients"`
+	Bytes   int `json:"value_bytes"`
+}
+
 // SystemReport describes a system's version and how it was run.
 type SystemReport struct {
 	Name    string `json:"name"`
@@ -56,6 +63,7 @@ type SystemReport struct {
 const (
 	phaseMax   = "max"   // closed loop at the highest rate that the clients reach
 	phaseTail  = "tail"  // open loop at half of what the closed loop reached in the same round
+	phaseLarge = "large" // closed loop with large values and its own number of clients
 	phaseGrown = "grown" // closed loop with more keys
 )
 

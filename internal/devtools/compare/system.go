@@ -25,6 +25,8 @@ const (
 	put       = "put"
 	getQuorum = "get-quorum" // the most consistent read that the store offers
 	getOne    = "get-one"    // a read from a single replica
+	// readModifyWrite reads a key, and writes it back so that a concurrent write is not lost. It counts as one operation.
+	readModifyWrite = "read-modify-write"
 
 	// The following operations are linearizable in every system that has them.
 	compareAndSet   = "cas"    // a write on the version of the client's previous write
@@ -42,16 +44,17 @@ type op struct {
 
 // system is one store to compare.
 type system struct {
-	name             string
-	setting          string // a short description of the non-default settings
-	program          string // the server binary
-	debianPackage    string // the package that provides program; empty if program is built from source
-	source           string // the Go package from which program is built
-	version          string // as reported by program
-	measureTail      bool   // whether the system takes part in the tail phase
-	measureLargeData bool   // whether the system is also measured with more keys
-	hasFeed          bool   // whether --feed can measure the system
-	ops              []op
+	name               string
+	setting            string // a short description of the non-default settings
+	program            string // the server binary
+	debianPackage      string // the package that provides program; empty if program is built from source
+	source             string // the Go package from which program is built
+	version            string // as reported by program
+	measureTail        bool   // whether the system takes part in the tail phase
+	measureLargeData   bool   // whether the system is also measured with more keys
+	measureLargeValues bool   // whether the system is also measured with large values
+	hasFeed            bool   // whether --feed can measure the system
+	ops                []op
 	// start launches the servers, waits until they are ready, and sets c.configureLoad.
 	start func(ctx context.Context, c *cluster) error
 }
@@ -78,13 +81,16 @@ type cluster struct {
 	putMany       func(ctx context.Context, values map[string][]byte) error // nil if the system has no bulk load
 	// connectRegisters returns the i-th client for linearizable keys. It is nil if the system has none.
 	connectRegisters func(ctx context.Context, i int) (registers, error)
-	versions         []uint64   // of the linearizable keys; nil until they are written
-	feed             feedAccess // nil if the system has no change feed
-	createdKeys      atomic.Int64
-	closers          []func() error
-	storedKeys       int
-	rates            map[string][]float64  // the closed-loop rates measured so far, by operation
-	firstErr         atomic.Pointer[error] // the first failed operation since takeFirstError
+	// connectUpdater returns the i-th client for read-modify-write. It is nil if the system has none.
+	connectUpdater func(ctx context.Context, i int) (updater, error)
+	hasUpdateKeys  bool       // the keys for read-modify-write have been written
+	versions       []uint64   // of the linearizable keys; nil until they are written
+	feed           feedAccess // nil if the system has no change feed
+	createdKeys    atomic.Int64
+	closers        []func() error
+	storedKeys     int
+	rates          map[string][]float64  // the closed-loop rates measured so far, by operation
+	firstErr       atomic.Pointer[error] // the first failed operation since takeFirstError
 }
 
 const (

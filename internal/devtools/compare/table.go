@@ -84,6 +84,7 @@ func (r *Report) renderMarkdown() []byte {
 	for _, phase := range []struct{ name, title string }{
 		{phaseMax, "Highest rate: closed loop, one request outstanding per client"},
 		{phaseTail, "Tail: open loop at half of each system's own highest rate, latency from the intended start"},
+		{phaseLarge, fmt.Sprintf("Large values: closed loop with %d clients and values of %d bytes", r.Large.Clients, r.Large.Bytes)},
 		{phaseGrown, "More data: closed loop; one system after the other, loaded once and measured several times in a row"},
 	} {
 		phaseRows := r.rowsOfPhase(phase.name)
