@@ -56,6 +56,7 @@ const (
 	KindOwnership     Kind = 34 // fetches hashes of the ring and the n_vals, for package cleanup
 	KindHealthReport  Kind = 35 // fetches a health report, for package status
 	KindConsoleStatus Kind = 36 // fetches recent metrics and events for the web console
+	KindProbe         Kind = 37 // checks that a member responds, for package status
 )
 
 // Requests of an anti-entropy session between two owners, served by package antientropy.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -56,6 +57,8 @@ type Collector struct {
 	process  *prometheus.Registry // reads the start time and the memory of this process
 	reports  reportCache
 	statuses statusCache
+	// lagging is the UUID of the member that AreInSync has last found not to be in sync.
+	lagging atomic.Pointer[string]
 }
 
 // NewCollector returns a collector with empty caches. A node uses the one from [Monitor.Collector].
@@ -66,8 +69,9 @@ func NewCollector(cfg CollectorConfig) *Collector {
 	return c
 }
 
-// Register makes s serve the other members' requests for this node's health report and status.
+// Register makes s serve the other members' probes, and their requests for this node's health report and status.
 func (c *Collector) Register(s *rpc.Server) {
+	probeEndpoint.Handle(s, func(context.Context, string, rpc.None) (rpc.None, error) { return rpc.None{}, nil })
 	reportEndpoint.Handle(s, func(context.Context, string, rpc.None) (health.Report, error) {
 		return c.cfg.Report()
 	})

@@ -10,12 +10,15 @@ import (
 	"cartwheel/internal/cluster/rpc"
 	"cartwheel/internal/data/replica"
 	"cartwheel/quorum"
+	"cartwheel/ring"
 )
 
 const (
-	// probeAfter is the time without traffic from a member after which the member is probed. Probes
-	// are rare, because anti-entropy causes constant traffic.
+	// probeAfter is the time without traffic from a member after which the member is due for a probe.
 	probeAfter = 3 * time.Second
+	// maxProbesPerRound limits the probes that a node starts each second, so that their cost does not
+	// grow with the cluster. Members whose last probe has failed do not count.
+	maxProbesPerRound = 4
 	// probeTimeout is the time that a member has to respond to a probe.
 	probeTimeout = 3 * time.Second
 	// warnAfter is the time for which probes must fail before a warning blames the network. If the
@@ -23,12 +26,19 @@ const (
 	warnAfter = 10 * time.Second
 )
 
+// probeEndpoint has an empty request and an empty response. An older version rejects the request, which also counts as a
+// response.
+var probeEndpoint = rpc.Endpoint[rpc.None, rpc.None]{Kind: cluster.KindProbe, Data: rpc.NoObjects, Request: rpc.Empty(), Response: rpc.Empty()}
+
 // prober detects members that gossip reports as up but that do not respond to this node. A circuit
 // breaker detects them only while there are client requests for them. It is safe for concurrent use.
 type prober struct {
 	call    cluster.Call
 	log     *slog.Logger
 	running sync.WaitGroup // the goroutines of the probes in flight
+	// lastTurn is the distance in the list of members from this node to the member whose turn it was last. Only
+	// chooseMembers uses it.
+	lastTurn int
 
 	mu       sync.Mutex
 	inFlight map[string]bool         // by UUID
@@ -41,28 +51,49 @@ type probeFailure struct {
 	logged bool
 }
 
-// probeIdleMembers starts a probe of each member that is up but has sent nothing for probeAfter. A
+// probeIdleMembers starts probes of members that are up but have sent nothing for probeAfter. A
 // probe logs a warning once the member's probes have failed for warnAfter. probeIdleMembers also
 // forgets obsolete failures. It does not block, so the caller must wait for p.running after the
 // last call.
 func (p *prober) probeIdleMembers(ctx context.Context, view *quorum.View) {
-	for i, m := range view.Ring.Members() {
+	members := view.Ring.Members()
+	isDue := func(i int) bool {
 		peer, isRemote := view.Replicas[i].(*replica.Remote)
 		// A member that is down needs no probe, because the member tracker logs it.
-		if !isRemote || i == view.Self || !view.Alive[i] || peer.Quiet() < probeAfter || !p.tryStart(m.UUID) {
+		return isRemote && view.Alive[i] && peer.Quiet() >= probeAfter
+	}
+	for _, i := range p.chooseMembers(members, max(view.Self, 0), isDue) {
+		m := members[i]
+		if !p.tryStart(m.UUID) {
 			continue
 		}
 		p.running.Go(func() {
 			callCtx, cancel := context.WithTimeout(ctx, probeTimeout)
 			defer cancel()
-			// An older version rejects the request, which also counts as a response.
-			_, err := p.call(callCtx, m.UUID, statusEndpoint.Kind, []byte(`{}`))
+			_, err := probeEndpoint.Call(callCtx, p.call, m.UUID, rpc.None{})
 			if p.recordResult(m.UUID, rpc.IsUnresponsive(err) && ctx.Err() == nil, time.Now()) {
 				p.log.Warn("a member is unresponsive although gossip reports it as up; check the network between the two nodes", "member", m.Name)
 			}
 		})
 	}
 	p.clearObsoleteFailures(view)
+}
+
+// chooseMembers returns the indexes of the members to probe in this round. The members that are due take turns, and a
+// member whose last probe has failed is probed whenever it is due. Each node starts after its own index, so that the
+// nodes probe different members at the same time.
+func (p *prober) chooseMembers(members []ring.Member, self int, isDue func(member int) bool) (chosen []int) {
+	turns, first := 0, p.lastTurn+1
+	for distance := first; distance < first+len(members); distance++ {
+		switch i := (self + distance) % len(members); {
+		case !isDue(i):
+		case p.isUnresponsive(members[i].UUID):
+			chosen = append(chosen, i)
+		case turns < maxProbesPerRound:
+			chosen, turns, p.lastTurn = append(chosen, i), turns+1, distance%len(members)
+		}
+	}
+	return chosen
 }
 
 // tryStart marks a probe of the member as in flight. It returns false if one is in flight already.

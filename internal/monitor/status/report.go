@@ -84,17 +84,29 @@ func (c *Collector) fetchReports(ctx context.Context, uuids []string) map[string
 	return results
 }
 
-// AreInSync asks the members with the given UUIDs, one after the other, whether they have nothing left
-// to repair. It returns false as soon as one has repairs pending or does not respond, and takes at most
-// reportTimeout. A member of version 0.1.0 sends no reports and counts as in sync, so only the other
-// members' anti-entropy sessions with that member matter.
+// syncBatch is the number of members that AreInSync asks at once.
+const syncBatch = 32
+
+// AreInSync asks the members with the given UUIDs whether they have nothing left to repair. It returns
+// false as soon as one has repairs pending or does not respond, and takes at most reportTimeout. A
+// member of version 0.1.0 sends no reports and counts as in sync, so only the other members'
+// anti-entropy sessions with that member matter.
+//
+// Every node calls AreInSync once a second during a repair. The member that was not in sync last time
+// is therefore asked first, and usually no other member has to be asked.
 func (c *Collector) AreInSync(ctx context.Context, uuids []string) bool {
 	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
-	for _, uuid := range uuids {
-		report, err := reportEndpoint.Call(ctx, c.cfg.Call, uuid, rpc.None{})
-		if !cluster.IsUnknownKind(err) && (err != nil || !report.InSync()) {
-			return false
+	batches := slices.Collect(slices.Chunk(uuids, syncBatch))
+	if lagging := c.lagging.Load(); lagging != nil && slices.Contains(uuids, *lagging) {
+		batches = slices.Insert(batches, 0, []string{*lagging})
+	}
+	for _, batch := range batches {
+		for _, r := range reportEndpoint.Broadcast(ctx, c.cfg.Call, batch, reportTimeout, rpc.None{}) {
+			if !cluster.IsUnknownKind(r.Err) && (r.Err != nil || !r.Response.InSync()) {
+				c.lagging.Store(&r.Node)
+				return false
+			}
 		}
 	}
 	return true

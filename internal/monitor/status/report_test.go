@@ -2,10 +2,14 @@ package status
 
 import (
 	"context"
+	"fmt"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"cartwheel/internal/cluster"
+	"cartwheel/internal/monitor/health"
 )
 
 func TestEstimateClockOffset(t *testing.T) {
@@ -38,4 +42,36 @@ func TestReportCacheIsBypassedWhenMemberComesBack(t *testing.T) {
 			t.Errorf("alive: %t, has a report: %t", alive, hasReport)
 		}
 	}
+}
+
+// Waiting for a repair costs one request per check, and the final check of 200 distant members ends within its timeout.
+func TestAreInSyncInLargeCluster(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var uuids []string
+		for i := range 200 {
+			uuids = append(uuids, fmt.Sprint(i))
+		}
+		var calls atomic.Int64
+		var lagging string
+		c := NewCollector(CollectorConfig{Call: func(ctx context.Context, uuid string, _ cluster.Kind, _ []byte) ([]byte, error) {
+			calls.Add(1)
+			if time.Sleep(50 * time.Millisecond); ctx.Err() != nil {
+				return nil, ctx.Err()
+			}
+			var report health.Report
+			if uuid == lagging {
+				report.Recovering = 1
+			}
+			return reportEndpoint.Response.Encode(report)
+		}})
+		for _, tc := range []struct {
+			lagging  string
+			maxCalls int64
+		}{{"199", 200}, {"199", 1}, {"40", 1 + 2*syncBatch}, {"40", 1}, {"", 201}} {
+			lagging = tc.lagging
+			if inSync, n := c.AreInSync(t.Context(), uuids), calls.Swap(0); inSync != (lagging == "") || n > tc.maxCalls {
+				t.Errorf("member %q lags: in sync is %t after %d requests, want at most %d", lagging, inSync, n, tc.maxCalls)
+			}
+		}
+	})
 }
