@@ -19,7 +19,7 @@ func (n *Node) openPorts() (err error) {
 	c := transport.Config{
 		Network: n.cfg.Network, Listen: n.cfg.Peer, Advertise: advertisedAddr(n.cfg.Advertise, n.cfg.Peer), Node: n.dir.Node(),
 		Position: n.handshakePosition, OnPosition: n.onHandshake, Trust: n.newPeerTrust(), Logger: n.log,
-		MaxResponseBytes: n.cfg.memoryBudgets().PeerResponses,
+		MaxResponseBytes: n.cfg.memoryBudgets().PeerResponses, Members: n.memberCount,
 	}
 	n.endpoints.Configure(&c)
 	if n.transport, err = transport.New(c); err != nil {

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"slices"
@@ -67,6 +68,9 @@ func (d ringDocument) Encode() ([]byte, error) { return d.n.ringState.Load().enc
 
 // Merge adopts the ring of another member if it is newer.
 func (d ringDocument) Merge(data []byte) error {
+	if bytes.Equal(data, d.n.ringState.Load().encoded) {
+		return nil // A node that catches up gets the same ring from every member.
+	}
 	doc, err := ring.DecodeDocument(data)
 	if err != nil {
 		return err
@@ -114,6 +118,14 @@ func (n *Node) fetchRing(from transport.Peer, version uint64) error {
 func (n *Node) ringVersion() uint64 {
 	if r := n.ringState.Load(); r != nil {
 		return r.current.Version()
+	}
+	return 0
+}
+
+// memberCount returns the number of members of this node's ring, or 0 if it has no ring yet.
+func (n *Node) memberCount() int {
+	if r := n.ringState.Load(); r != nil {
+		return len(r.current.Members())
 	}
 	return 0
 }

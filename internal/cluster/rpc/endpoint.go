@@ -72,6 +72,10 @@ type Endpoint[Req, Resp any] struct {
 	// HoldGrace makes the server hold the grace period while a blocking handler runs. Reaping and
 	// revalidation then wait for the handler. ServesObjects implies a hold.
 	HoldGrace bool
+
+	// LongPoll says that the handler waits for news. The server then does not tell the caller ten times a second that
+	// it is working on the request.
+	LongPoll bool
 }
 
 // RawEndpoint is an endpoint that leaves the encoding of payloads to its users.
@@ -208,7 +212,7 @@ func (e Endpoint[Req, Resp]) HandleAsync(s *Server, handler transport.Handler) {
 func (e Endpoint[Req, Resp]) newRoute() *route {
 	return &route{
 		kind: e.Kind, access: e.Access, data: e.Data, partition: e.Partition,
-		maxServeTime: e.MaxServeTime, holdGrace: e.HoldGrace,
+		maxServeTime: e.MaxServeTime, holdGrace: e.HoldGrace, longPoll: e.LongPoll,
 	}
 }
 

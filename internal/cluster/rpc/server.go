@@ -51,6 +51,7 @@ type route struct {
 	partition    func(transport.Request) (uint16, error)
 	maxServeTime time.Duration
 	holdGrace    bool
+	longPoll     bool
 
 	blocking func(ctx context.Context, from string, payload []byte) ([]byte, error)
 	async    transport.Handler
@@ -85,6 +86,7 @@ func (s *Server) Lookup(kind cluster.Kind) (access Access, data DataUse, ok bool
 // endpoints may be registered later, until the transport starts or sends its first request.
 func (s *Server) Configure(cfg *transport.Config) {
 	cfg.Handler, cfg.Open, cfg.BeforeSend = s.Serve, s.isOpen, s.checkOutgoing
+	cfg.LongPoll = func(kind transport.Kind) bool { return s.routes[kind] != nil && s.routes[kind].longPoll }
 	cfg.Barrier = transport.Kind(cluster.KindReapBarrier)
 	cfg.RemovedPeerKind = transport.Kind(cluster.KindHello) // the response tells a removed node about its removal
 }

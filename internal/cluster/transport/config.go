@@ -37,6 +37,13 @@ type Config struct {
 	// can reach the handler. See barrier.go.
 	Barrier Kind
 
+	// LongPoll reports whether the handler holds requests of a kind until it has news. Such a request does not
+	// count as work in progress for [Transport.SinceLastActivity]. By default no kind is a long poll.
+	LongPoll func(Kind) bool
+	// Members returns the size of the cluster, or 0 if it is unknown. In a large cluster, idle connections send
+	// fewer heartbeats: see heartbeat.go. It must not block, and may be nil.
+	Members func() int
+
 	// Trust, if set, enables mutual TLS on top of Network.
 	Trust Trust
 	// RemovedPeerKind is the only kind that is still served to a peer that Trust reports as
@@ -71,7 +78,7 @@ type Config struct {
 	// DialTimeout limits one attempt to connect, including the handshake. The default is 2 s.
 	DialTimeout time.Duration
 	// Heartbeat is the interval at which an idle side sends heartbeats. A connection that receives
-	// nothing for four intervals is closed. The default is 500 ms.
+	// nothing for four intervals is closed. The default is 500 ms. See also Members.
 	Heartbeat time.Duration
 	// BackoffMin and BackoffMax limit the delay between attempts to connect. The delay doubles
 	// after each failure, and jitter reduces it by up to half. The defaults are 50 ms and 5 s.
@@ -101,6 +108,12 @@ func (c Config) WithDefaults() Config {
 	}
 	if c.Open == nil {
 		c.Open = func(Kind) bool { return false }
+	}
+	if c.LongPoll == nil {
+		c.LongPoll = func(Kind) bool { return false }
+	}
+	if c.Members == nil {
+		c.Members = func() int { return 0 }
 	}
 	if c.BeforeSend == nil {
 		c.BeforeSend = func(Request) error { return nil }

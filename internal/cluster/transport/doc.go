@@ -25,7 +25,8 @@
 //   - A payload arrives intact or not at all, because each frame has a CRC-32C. TCP's own checksum
 //     misses one in 65,536 corrupt segments.
 //   - An unresponsive peer on an open connection is detected within four heartbeats (2 s by
-//     default), and its calls fail.
+//     default) of a call, and its calls fail. In a large cluster, the detection takes longer while
+//     there are no calls (heartbeat.go).
 //   - Every wait is bounded. A full queue causes [ErrBusy] or [StatusBusy] immediately. While a peer
 //     is unreachable, calls fail immediately with [ErrUnreachable]. Calls wait only for the first
 //     attempt to connect.

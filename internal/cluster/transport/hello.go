@@ -26,7 +26,8 @@ const maxHelloBytes = 4 << 10
 //	magic "CWR1", length of the body u16, CRC-32C of the body u32, and the body:
 //	minimum and maximum version u16; incarnation u64; largest frame u32; largest message u32;
 //	node, cluster and address, each a length u8 followed by the bytes;
-//	the fields of [Position], each a u64, omitted if all are 0
+//	the fields of [Position], each a u64, omitted if all are 0 and nothing follows;
+//	the factor for the heartbeats of an idle connection u8, omitted if it is 0
 //
 // The receiver ignores further bytes, so that a later version can add fields although no common
 // version is known yet.
@@ -43,6 +44,7 @@ type hello struct {
 	cluster     string
 	addr        string
 	position    Position
+	idleTicks   uint8 // see heartbeat.go
 }
 
 // Position tells a peer how current a node's data and metadata are. The transport only carries it.
@@ -72,10 +74,13 @@ func (h hello) appendTo(dst []byte) []byte {
 		dst = append(dst, byte(len(s)))
 		dst = append(dst, s...)
 	}
-	if h.position != (Position{}) {
+	if h.position != (Position{}) || h.idleTicks != 0 {
 		for _, field := range h.position.wireFields() {
 			dst = binary.BigEndian.AppendUint64(dst, *field)
 		}
+	}
+	if h.idleTicks != 0 {
+		dst = append(dst, h.idleTicks)
 	}
 	body := dst[start+6:]
 	binary.BigEndian.PutUint16(dst[start:], uint16(len(body)))
@@ -122,6 +127,9 @@ func decodeHello(b []byte) (hello, error) {
 		}
 		end := 1 + int(b[0])
 		*s, b = string(b[1:end]), b[end:]
+	}
+	if positionBytes := 8 * len(h.position.wireFields()); len(b) > positionBytes {
+		h.idleTicks = b[positionBytes]
 	}
 	for _, field := range h.position.wireFields() {
 		if len(b) >= 8 {

@@ -15,6 +15,7 @@ type incoming struct {
 	mu struct {
 		sync.Mutex
 		inflight         int  // requests to which the handler has not responded
+		longPolls        int  // those of the requests whose kind is a long poll
 		activityTimerSet bool // a timer will call signalActivity
 		retired          bool // the cluster has changed, so the connection closes after its last request
 	}
@@ -104,10 +105,11 @@ func (c *incoming) monitorLoop() {
 			c.kill(ErrClosed)
 		case <-tick.C:
 			c.mu.Lock()
-			retired := c.mu.retired
+			// Received data may be the first part of a large request, whose caller expects heartbeats.
+			retired, serving := c.mu.retired, c.mu.inflight > 0 || c.hasReadSinceTick()
 			c.mu.Unlock()
 			// A retired or distrusted connection is killed if it does not finish in time.
-			c.checkHeartbeat(c.requestRenewalIfOutdated() || retired)
+			c.checkHeartbeat(linkActivity{serving: serving}, c.requestRenewalIfOutdated() || retired)
 		}
 	}
 }
@@ -172,11 +174,14 @@ func (c *incoming) waitForQueueSpace() bool {
 // closes the peer's earlier connections and waits for their readers.
 func (c *incoming) dispatchRequest(h header, payload []byte) {
 	c.t.count.requests.Add(1)
+	isLongPoll := c.t.cfg.LongPoll(Kind(h.kind))
 	c.mu.Lock()
 	busy := c.mu.inflight >= c.t.cfg.MaxInbound
 	if !busy {
 		c.mu.inflight++
-		if !c.mu.activityTimerSet {
+		if isLongPoll {
+			c.mu.longPolls++
+		} else if !c.mu.activityTimerSet {
 			c.mu.activityTimerSet = true
 			// One timer serves all requests of the connection, and stops when none is pending.
 			time.AfterFunc(activityInterval, func() { c.signalActivity(c.writes.Load()) })
@@ -192,7 +197,7 @@ func (c *incoming) dispatchRequest(h header, payload []byte) {
 		c.closeEarlierConns()
 	}
 	c.t.count.inbound.Add(1)
-	r := &replier{c: c, id: h.id}
+	r := &replier{c: c, id: h.id, isLongPoll: isLongPoll}
 	c.t.cfg.Handler(c.peer, Request{
 		Kind:    Kind(h.kind),
 		Ring:    h.ring,
@@ -202,7 +207,7 @@ func (c *incoming) dispatchRequest(h header, payload []byte) {
 }
 
 // signalActivity sends a heartbeat if requests are pending and the write count is still
-// previousWrites. It reschedules itself for as long as requests are pending.
+// previousWrites. It reschedules itself for as long as requests are pending. Long polls do not count.
 func (c *incoming) signalActivity(previousWrites uint64) {
 	select {
 	case <-c.dead:
@@ -210,7 +215,7 @@ func (c *incoming) signalActivity(previousWrites uint64) {
 	default:
 	}
 	c.mu.Lock()
-	pending := c.mu.inflight > 0
+	pending := c.mu.inflight > c.mu.longPolls
 	c.mu.activityTimerSet = pending
 	c.mu.Unlock()
 	if !pending {
@@ -225,9 +230,10 @@ func (c *incoming) signalActivity(previousWrites uint64) {
 
 // replier sends the response to one request.
 type replier struct {
-	c    *incoming
-	id   uint64
-	used atomic.Bool
+	c          *incoming
+	id         uint64
+	used       atomic.Bool
+	isLongPoll bool
 }
 
 // reply sends the response, and starts closing a retired connection if this was its last request.
@@ -240,7 +246,9 @@ func (r *replier) reply(res Response) {
 	c.sendResponse(r.id, res)
 	c.t.count.inbound.Add(-1)
 	c.mu.Lock()
-	c.mu.inflight--
+	if c.mu.inflight--; r.isLongPoll {
+		c.mu.longPolls--
+	}
 	// A retired connection closes after its last response.
 	last := c.mu.retired && c.mu.inflight == 0
 	c.mu.Unlock()

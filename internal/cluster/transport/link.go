@@ -15,12 +15,6 @@ const (
 	// maxWriteBytes limits one write, so that progress on a slow link is visible before the peer is
 	// considered dead.
 	maxWriteBytes = 256 << 10
-	// A connection is dead after maxMissedHeartbeats intervals without any received data. One lost
-	// or late heartbeat is common, but four are not.
-	maxMissedHeartbeats = 4
-	// A retired connection, or one whose peer is no longer trusted, has retiredHeartbeats intervals
-	// to finish its requests.
-	retiredHeartbeats = 20
 )
 
 var (
@@ -54,13 +48,6 @@ type link struct {
 	err  error // the cause; set before dead is closed
 }
 
-// heartbeatState holds the read and write counts at the last heartbeat tick. It also counts the
-// consecutive ticks without received data, and the ticks since the connection was retired.
-type heartbeatState struct {
-	reads, writes   uint64
-	missed, retired int
-}
-
 func (t *Transport) newLink() *link {
 	return &link{t: t, queue: newQueue(), lastActivity: new(atomic.Int64), dead: make(chan struct{})}
 }
@@ -70,6 +57,7 @@ func (l *link) setConn(hs handshake) {
 	l.nc, l.own, l.peer, l.session = hs.conn, hs.own, hs.peer, hs.session
 	l.maxFrame = min(l.t.cfg.MaxFrameBytes, int64(hs.other.maxFrame))
 	l.maxMessage = min(l.t.cfg.MaxMessageBytes, int64(hs.other.maxMessage))
+	l.heartbeat.idleTicks = max(1, int(min(hs.own.idleTicks, hs.other.idleTicks)))
 	// The peer respects this node's limit, just as this node respects the peer's.
 	l.parts.max = l.t.cfg.MaxMessageBytes
 	l.queue.setLimits(l.maxFrame, min(l.maxMessage, maxParallelBytes))
@@ -183,38 +171,6 @@ func (l *link) readLoop(handle func(h header, payload []byte) error) {
 			l.kill(fmt.Errorf("read: %w", err))
 			return
 		}
-	}
-}
-
-// checkHeartbeat runs once per Config.Heartbeat. It sends a heartbeat if nothing was written since
-// the last tick, and kills the connection if the peer is unresponsive. retired says that the
-// connection should be closing; after retiredHeartbeats such ticks, checkHeartbeat kills it too.
-func (l *link) checkHeartbeat(retired bool) {
-	reads, writes := l.reads.Load(), l.writes.Load()
-	b := &l.heartbeat
-	// The reader reads nothing while it waits for space in the queue. During that time, successful
-	// writes show that the peer is alive.
-	if reads != b.reads || l.paused.Load() && writes != b.writes {
-		b.missed = 0
-	} else if b.missed++; b.missed >= maxMissedHeartbeats {
-		l.t.count.heartbeatTimeouts.Add(1)
-		l.kill(errUnresponsive)
-	}
-	if retired {
-		if b.retired++; b.retired >= retiredHeartbeats {
-			l.kill(errRetired)
-		}
-	}
-	if writes == b.writes {
-		l.sendHeartbeat()
-	}
-	b.reads, b.writes = reads, writes
-}
-
-// sendHeartbeat sends a heartbeat, unless other frames wait to be sent.
-func (l *link) sendHeartbeat() {
-	if !l.queue.exceedsLimits(0, 0) {
-		l.queue.pushSmall(header{flags: flagHeartbeat}, nil, nil, 0)
 	}
 }
 

@@ -178,6 +178,7 @@ func (c *outgoing) monitorLoop() {
 	tick := time.NewTicker(c.t.cfg.Heartbeat)
 	defer tick.Stop()
 	defer c.sweep.Stop()
+	var lastID uint64 // the id of the newest call at the last tick
 	for {
 		select {
 		case <-c.dead:
@@ -189,12 +190,13 @@ func (c *outgoing) monitorLoop() {
 			c.expireCalls(time.Now())
 		case <-tick.C:
 			c.mu.Lock()
-			state := c.mu.state
+			state, calling := c.mu.state, len(c.mu.calls) > 0 || c.mu.lastID != lastID
+			lastID = c.mu.lastID
 			c.mu.Unlock()
 			if state == stateUp || state == stateRetired {
 				// A retired connection needs no time limit here, because it closes when its last
 				// call completes or times out.
-				c.checkHeartbeat(false)
+				c.checkHeartbeat(linkActivity{calling: calling}, false)
 			}
 			if state == stateUp && c.session.needsRenewal() {
 				c.owner.renewConn(c)

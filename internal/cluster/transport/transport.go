@@ -300,6 +300,7 @@ func (t *Transport) newHello() hello {
 		cluster:     *t.cluster.Load(),
 		addr:        t.cfg.Advertise,
 		position:    t.cfg.Position(),
+		idleTicks:   idleTicksFor(t.cfg.Members()),
 	}
 }
 

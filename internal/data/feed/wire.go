@@ -26,7 +26,7 @@ const (
 
 var (
 	pollEndpoint = rpc.Endpoint[pollRequest, pollResponse]{
-		Kind: cluster.KindChanges, Data: rpc.NoObjects, MaxServeTime: 2 * pollWait,
+		Kind: cluster.KindChanges, Data: rpc.NoObjects, MaxServeTime: 2 * pollWait, LongPoll: true,
 		Request:  rpc.Binary(errMalformed, pollRequest.append, readPollRequest),
 		Response: rpc.Binary(errMalformed, pollResponse.append, readPollResponse),
 	}
