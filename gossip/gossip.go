@@ -93,6 +93,8 @@ const (
 	ioTimeout = 2 * time.Second
 	// maxJoins limits the concurrent attempts to reach members. Further attempts wait.
 	maxJoins = 8
+	// seedJoinsPerRound is about how many nodes contact the seeds in one rejoin round while a member is down.
+	seedJoinsPerRound = 10
 	// reclaimAfter is how long a member must have been dead before memberlist accepts its UUID at
 	// another address. It can be short, because two processes with the same UUID are detected
 	// separately.

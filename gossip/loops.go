@@ -3,6 +3,7 @@ package gossip
 import (
 	"context"
 	"errors"
+	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -93,8 +94,10 @@ func (g *Gossip) rejoinLoop(list *memberlist.Memberlist, joined func()) {
 // their last known addresses, any new addresses that other members have reported, and the seeds,
 // which help if all nodes have moved.
 func (g *Gossip) rejoinAddresses() (addrs []string) {
+	up := 0
 	for _, p := range g.Peers() {
 		if p.Alive || g.isSelf(p) {
+			up++
 			continue
 		}
 		addrs = append(addrs, p.Peer)
@@ -104,8 +107,9 @@ func (g *Gossip) rejoinAddresses() (addrs []string) {
 		}
 		g.mu.Unlock()
 	}
-	// The seeds are not needed while all members are up.
-	if len(addrs) > 0 {
+	// The seeds are not needed while all members are up. Each join makes a seed send the whole member list, so
+	// only some of the nodes that see each other as up try the seeds in one round.
+	if len(addrs) > 0 && rand.IntN(max(up, 1)) < seedJoinsPerRound {
 		addrs = append(addrs, g.cfg.Seeds...)
 	}
 	slices.Sort(addrs)
