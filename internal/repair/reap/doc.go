@@ -9,7 +9,8 @@
 // # Reaping rounds
 //
 // The first owner of a partition leads its rounds. If any member objects or does not respond, the
-// round is aborted and retried later. Each round has a number, its reap epoch.
+// round is aborted and retried later. Each round has a number, its reap epoch. In a cluster of more
+// than ten members, the leaders take turns.
 //
 //	step      participants   action
 //	roll      all members    report their clocks; the leader selects records that are due by all of them

@@ -115,17 +115,34 @@ func (r *Reaper) Run(ctx context.Context) error {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	wg.Go(func() { r.revalidateLoop(ctx) })
-	for more := false; r.cfg.After > 0 && (more || sleepOrWake(ctx, r.cfg.Interval, nil)); {
+	for check, more := 0, false; r.cfg.After > 0 && (more || sleepOrWake(ctx, r.cfg.Interval, nil)); {
+		if !more {
+			check++
+		}
 		more = false
 		if v := r.cfg.View(); v.Self >= 0 && r.cfg.Epochs.CheckStore() == nil {
 			err := r.dropExpiredByTTL(ctx, v)
 			if err == nil {
+				if !isTurnToLead(check, v.Self, len(v.Ring.Members())) {
+					continue // The status keeps the outcome of the last round.
+				}
 				more, err = r.leadRound(ctx, v)
 			}
 			r.recordOutcome(err, slog.LevelDebug, "tombstone reaping is postponed")
 		}
 	}
 	return nil
+}
+
+// leadersPerInterval limits how many members start a round in one Config.Interval.
+const leadersPerInterval = 10
+
+// isTurnToLead reports whether the member with the index self may start a round at its check with the given number. In
+// each round every member sends a barrier to every other member, so the members of a large cluster take turns, and each
+// round reaps more records.
+func isTurnToLead(check, self, members int) bool {
+	period := (members + leadersPerInterval - 1) / leadersPerInterval
+	return check%period == self%period
 }
 
 // recordOutcome saves the outcome of a round or revalidation for Status, and logs an error unless
