@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"log/slog"
+	"math"
 	"time"
 
 	"cartwheel/internal/cluster"
@@ -20,6 +21,8 @@ const stateTimeout = time.Second
 // instead, and ignores the payload that it receives.
 type stateRequest struct {
 	NVals []int `json:"levels"` // the n_vals for which the response should include root hashes
+	// AcceptsRuns asks for HashRuns instead of RootHashes. Older nodes ignore it.
+	AcceptsRuns bool `json:"runs,omitempty"`
 }
 
 // stateResponse describes a member's hints and replicas. Version 0.1.0 neither sends nor reads
@@ -29,7 +32,16 @@ type stateResponse struct {
 	HintOwners []string       `json:"hints,omitempty"`  // UUIDs of the owners for which the member stores hints
 	RootHashes map[int][]byte `json:"sums,omitempty"`   // by n_val: a RootHash of 8 bytes for each partition
 	NValsHash  *uint64        `json:"n_vals,omitempty"` // a hash of all n_vals; nil from earlier versions
+	// HashRuns has the contents of RootHashes in a run-length encoding. A member of a large cluster has the same hash
+	// for all the partitions that it does not own.
+	HashRuns map[int][]byte `json:"runs,omitempty"`
 }
+
+// A run is a RootHash of 8 bytes, followed by one byte with the number of consecutive partitions that have that hash.
+const (
+	runBytes  = 9
+	maxRunLen = 255
+)
 
 var stateEndpoint = rpc.Endpoint[stateRequest, stateResponse]{
 	Kind: cluster.KindReplicaState, Data: rpc.ServesPartitions,
@@ -56,11 +68,20 @@ func decodeStateResponse(payload []byte) (resp stateResponse, err error) {
 
 // toReplicaState converts the response, and decodes its root hashes.
 func (r stateResponse) toReplicaState() ReplicaState {
-	s := ReplicaState{Legacy: r.RootHashes == nil, HintsFor: r.HintOwners, RootHashes: make(map[int][]RootHash, len(r.RootHashes))}
+	s := ReplicaState{Legacy: r.RootHashes == nil && r.HashRuns == nil, HintsFor: r.HintOwners, RootHashes: map[int][]RootHash{}}
 	for nVal, b := range r.RootHashes {
 		for ; len(b) >= 8; b = b[8:] {
 			s.RootHashes[nVal] = append(s.RootHashes[nVal], RootHash(binary.BigEndian.Uint64(b)))
 		}
+	}
+	for nVal, b := range r.HashRuns {
+		var hashes []RootHash
+		for ; len(b) >= runBytes && len(hashes) <= math.MaxUint16; b = b[runBytes:] {
+			for range b[runBytes-1] {
+				hashes = append(hashes, RootHash(binary.BigEndian.Uint64(b)))
+			}
+		}
+		s.RootHashes[nVal] = hashes
 	}
 	return s
 }
@@ -87,26 +108,31 @@ type StateService struct {
 // Register registers the endpoint that reports the state of the local replicas.
 func (s *StateService) Register(server *rpc.Server) {
 	stateEndpoint.Handle(server, func(_ context.Context, _ string, req stateRequest) (stateResponse, error) {
-		return s.localState(req.NVals), nil
+		return s.localState(req), nil
 	})
 }
 
-// localState describes this node's hints, and its replicas for the given n_vals.
-func (s *StateService) localState(nVals []int) stateResponse {
+// localState describes this node's hints, and its replicas for the requested n_vals.
+func (s *StateService) localState(req stateRequest) stateResponse {
 	resp := stateResponse{HintOwners: s.HintOwners(), NValsHash: new(s.NValsHash())}
-	if v := s.View(); v != nil && len(nVals) > 0 {
-		resp.RootHashes = make(map[int][]byte, len(nVals))
-		for _, nVal := range nVals {
-			resp.RootHashes[nVal] = s.encodeRootHashes(v.Ring.Partitions(), nVal)
+	if v := s.View(); v != nil && len(req.NVals) > 0 {
+		encoded := make(map[int][]byte, len(req.NVals))
+		for _, nVal := range req.NVals {
+			encoded[nVal] = s.encodeRootHashes(v.Ring.Partitions(), nVal, req.AcceptsRuns)
+		}
+		if req.AcceptsRuns {
+			resp.HashRuns = encoded
+		} else {
+			resp.RootHashes = encoded
 		}
 	}
 	return resp
 }
 
 // encodeRootHashes encodes the RootHash of each local partition, over the buckets that have this
-// n_val.
-func (s *StateService) encodeRootHashes(partitions, nVal int) []byte {
-	b := make([]byte, 0, 8*partitions)
+// n_val, either as runs or one by one.
+func (s *StateService) encodeRootHashes(partitions, nVal int, asRuns bool) (b []byte) {
+	var previous RootHash
 	for p := range partitions {
 		partition, hash := uint16(p), HashUnknown
 		if root, ok := s.RootHash(partition, nVal); ok {
@@ -117,7 +143,15 @@ func (s *StateService) encodeRootHashes(partitions, nVal int) []byte {
 		if s.IsRecovering(partition) {
 			hash = HashRecovering
 		}
-		b = binary.BigEndian.AppendUint64(b, uint64(hash))
+		switch {
+		case !asRuns:
+			b = binary.BigEndian.AppendUint64(b, uint64(hash))
+		case p > 0 && hash == previous && b[len(b)-1] < maxRunLen:
+			b[len(b)-1]++
+		default:
+			b = append(binary.BigEndian.AppendUint64(b, uint64(hash)), 1)
+		}
+		previous = hash
 	}
 	return b
 }
@@ -127,13 +161,13 @@ func (s *StateService) encodeRootHashes(partitions, nVal int) []byte {
 // bucket properties into the local ones. A member that fails or exceeds stateTimeout is marked as
 // unresponsive. Collect implements [Config.ReplicaStates].
 func (s *StateService) Collect(ctx context.Context, v *cluster.View, nVals []int) []ReplicaState {
-	members := v.Ring.Members()
+	members, req := v.Ring.Members(), stateRequest{NVals: nVals, AcceptsRuns: len(nVals) > 0}
 	states := make([]ReplicaState, len(members))
 	var peers []string
 	for i, m := range members {
 		switch {
 		case i == v.Self:
-			states[i] = s.localState(nVals).toReplicaState()
+			states[i] = s.localState(req).toReplicaState()
 		case v.Usable(i):
 			peers = append(peers, m.UUID)
 		default:
@@ -141,7 +175,7 @@ func (s *StateService) Collect(ctx context.Context, v *cluster.View, nVals []int
 		}
 	}
 	results := rpc.FanOut(ctx, peers, stateTimeout, func(ctx context.Context, member string) (stateResponse, error) {
-		resp, err := stateEndpoint.Call(ctx, s.Call, member, stateRequest{nVals})
+		resp, err := stateEndpoint.Call(ctx, s.Call, member, req)
 		if err == nil && resp.NValsHash != nil && *resp.NValsHash != s.NValsHash() {
 			// This node may have missed a change of an n_val, for example while it was starting.
 			// Gossip would deliver that change too late for this listing.
