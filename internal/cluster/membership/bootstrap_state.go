@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"maps"
@@ -39,6 +40,10 @@ type bootstrapState struct {
 	foundCluster     bool      // this node has seen a ring without it, so it must not bootstrap another cluster
 
 	removedBySplit bool // the other members have force-removed this node in a split
+
+	// The ring of the last hello, in both forms. A starting node gets the same ring from every member.
+	lastEncoded []byte
+	lastRing    ring.Document
 }
 
 func newBootstrapState(self nodeInfo, seeds []string, lastAddresses map[string]string) bootstrapState {
@@ -145,7 +150,7 @@ func (f *bootstrapState) handleHelloResponse(expectedUUID string, h hello, promi
 		return nil, nil
 	}
 	if own := f.agreement.document; own != nil {
-		if doc, err := ring.DecodeDocument(h.Document); err == nil && doc.Cluster == own.Cluster {
+		if doc, err := f.decodeRing(h); err == nil && doc.Cluster == own.Cluster {
 			switch self, from := f.self.Self.UUID, h.From.Self.UUID; {
 			case doc.Version > own.Version && !isOtherPart(*own, doc, self):
 				return &doc, nil // The ring changed while this node was down.
@@ -175,13 +180,25 @@ func (f *bootstrapState) handleHelloResponse(expectedUUID string, h hello, promi
 	return found, nil
 }
 
+// decodeRing returns the ring in a hello. The ring is shared and must not be modified.
+func (f *bootstrapState) decodeRing(h hello) (ring.Document, error) {
+	if len(h.Document) == 0 || !bytes.Equal(h.Document, f.lastEncoded) {
+		doc, err := ring.DecodeDocument(h.Document)
+		if err != nil {
+			return ring.Document{}, err
+		}
+		f.lastEncoded, f.lastRing = h.Document, doc
+	}
+	return f.lastRing, nil
+}
+
 // extractRing returns the ring in a hello, or nil if there is none. It returns the error of
 // checkMembership if this node is not a member of that ring.
 func (f *bootstrapState) extractRing(h hello) (*ring.Document, error) {
 	if h.Document == nil {
 		return nil, nil
 	}
-	doc, err := ring.DecodeDocument(h.Document)
+	doc, err := f.decodeRing(h)
 	if err != nil {
 		return nil, fmt.Errorf("decode the ring document of node %.255s: %w", h.From.Self.Name, err)
 	}
@@ -223,7 +240,8 @@ func (f *bootstrapState) isFromOwnCluster(h hello) bool {
 	if h.Document == nil {
 		return isMember(own, h.From.Self.UUID)
 	}
-	return clusterOf(h) == own.Part()
+	doc, err := f.decodeRing(h)
+	return err == nil && doc.Part() == own.Part()
 }
 
 // clusterOf returns the identifier of the cluster, or of the part of a split cluster, whose ring a

@@ -289,6 +289,9 @@ func (t *Tracker) Encode() ([]byte, error) { return bytes.Clone(t.state.Load().e
 // incidents, and saves the result. If that document lists a start of this node that the local one
 // lacks, Merge first calls Config.RolledBack. It implements gossip.Document.
 func (t *Tracker) Merge(data []byte) error {
+	if bytes.Equal(data, t.state.Load().encoded) {
+		return nil // A starting node gets the same document from every member.
+	}
 	other, err := decodeDocument(data)
 	if err != nil {
 		return err
