@@ -10,6 +10,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"cartwheel/internal/cluster"
 )
 
 var allSteps = []string{"idle", "list", "index", "feed", "fail", "join", "reap"}
@@ -73,4 +75,24 @@ func TestMeasure(t *testing.T) {
 			})
 		})
 	}
+}
+
+// TestIdleBudget checks the wiring of the limits on background traffic, in the smallest cluster where all of them apply.
+func TestIdleBudget(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := NewCluster(t, 16)
+		c.Bootstrap(17)
+		c.request("POST", bucketPath+"/changes?follow=false", "")
+		watcher := c.open("GET", bucketPath+"/changes", "")
+		defer watcher.Close()
+		time.Sleep(3 * time.Second)
+		r := c.Idle(6 * time.Second)
+		// Without the limits, there would be 42 heartbeats, and each probe would return a status of about 2 KiB.
+		if heartbeats := float64(r.Sent[Heartbeats].Messages) / r.Units; heartbeats < 10 || heartbeats > 25 {
+			t.Errorf("a node sends %.1f heartbeats per second, want 10 to 25:\n%v", heartbeats, r)
+		}
+		if probes := r.Sent[Class(cluster.KindProbe)]; probes.Messages == 0 || probes.Bytes != probes.Messages*frameHeaderBytes {
+			t.Errorf("the probes are %+v, want empty messages:\n%v", probes, r)
+		}
+	})
 }
