@@ -35,6 +35,7 @@ const (
 type Cluster struct {
 	t          *testing.T
 	partitions int
+	keys       int // the number of keys that Load has written
 	dir        string
 	net        *memnet.Net
 	meter      *meter

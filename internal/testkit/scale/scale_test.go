@@ -16,39 +16,57 @@ import (
 
 var allSteps = []string{"idle", "list", "index", "feed", "fail", "join", "reap"}
 
-// runSteps runs the selected steps on a new cluster, and passes each result to report. period is the duration of the
-// measurements of an idle cluster.
-func runSteps(t *testing.T, nodes, partitions int, period time.Duration, steps []string, report func(...Result)) {
+// workload holds the parameters of a measurement, other than the number of nodes.
+type workload struct {
+	partitions, keys, deletesPerSecond int
+	period                             time.Duration // how long an idle cluster is measured
+	steps                              []string
+}
+
+// runSteps runs the steps of w on a new cluster, and logs each result.
+func runSteps(t *testing.T, nodes int, w workload) {
+	output := t.Output()
+	report := func(results ...Result) {
+		for _, r := range results {
+			fmt.Fprint(output, r)
+		}
+	}
 	synctest.Test(t, func(t *testing.T) {
-		c := NewCluster(t, partitions)
+		c := NewCluster(t, w.partitions)
 		report(c.Bootstrap(nodes))
-		report(c.Load(period))
+		report(c.Load(w.keys, w.period))
 		for _, step := range allSteps {
-			if !slices.Contains(steps, step) {
+			if !slices.Contains(w.steps, step) {
 				continue
 			}
 			switch step {
 			case "idle":
-				report(c.Idle(period))
+				report(c.Idle(w.period))
 			case "list":
 				report(c.List()...)
 			case "index":
 				report(c.Index())
 			case "feed":
-				report(c.Feed(period / 2)...)
+				report(c.Feed(w.period / 2)...)
 			case "fail":
-				report(c.Fail(period / 2)...)
+				report(c.Fail(w.period / 2)...)
 			case "join":
 				report(c.Join())
 			case "reap":
-				report(c.Reap())
+				report(c.Reap(w.deletesPerSecond))
 			}
 		}
 	})
 }
 
-// TestMeasure prints the costs of the clusters in CARTWHEEL_SCALE_NODES. By default it measures four nodes.
+// TestMeasure prints the costs of the clusters in CARTWHEEL_SCALE_NODES. Without that variable, it only checks that all
+// steps work on a small cluster.
 func TestMeasure(t *testing.T) {
+	sizes := os.Getenv("CARTWHEEL_SCALE_NODES")
+	if sizes == "" {
+		runSteps(t, 4, workload{partitions: 16, keys: 100, deletesPerSecond: 1, period: 4 * time.Second, steps: allSteps})
+		return
+	}
 	number := func(text string) int {
 		n, err := strconv.Atoi(text)
 		if err != nil {
@@ -66,13 +84,9 @@ func TestMeasure(t *testing.T) {
 		}
 	}
 	partitions := number(cmp.Or(os.Getenv("CARTWHEEL_SCALE_PARTITIONS"), "0"))
-	for nodes := range strings.SplitSeq(cmp.Or(os.Getenv("CARTWHEEL_SCALE_NODES"), "4"), ",") {
+	for nodes := range strings.SplitSeq(sizes, ",") {
 		t.Run(fmt.Sprintf("nodes=%s", nodes), func(t *testing.T) {
-			runSteps(t, number(nodes), partitions, 20*time.Second, steps, func(results ...Result) {
-				for _, r := range results {
-					fmt.Fprint(t.Output(), r)
-				}
-			})
+			runSteps(t, number(nodes), workload{partitions: partitions, keys: 1000, deletesPerSecond: 10, period: 20 * time.Second, steps: steps})
 		})
 	}
 }

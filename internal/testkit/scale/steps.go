@@ -11,8 +11,7 @@ import (
 )
 
 const (
-	// keyCount is the number of keys that Load writes. Each of the termCount index terms matches the same number of keys.
-	keyCount  = 1000
+	// termCount is the number of index terms. Each term matches the same number of keys.
 	termCount = 100
 	// repetitions is the number of requests or events in one measurement.
 	repetitions = 20
@@ -30,11 +29,13 @@ func (c *Cluster) Bootstrap(nodes int) Result {
 	})
 }
 
-// Load declares an index, turns on the change feed, writes the keys, and then lets the cluster rest for the given time.
-func (c *Cluster) Load(rest time.Duration) Result {
+// Load declares an index, turns on the change feed, writes the given number of keys, and then lets the cluster rest for
+// the given time. The number of keys must be a multiple of 100.
+func (c *Cluster) Load(keys int, rest time.Duration) Result {
+	c.keys = keys
 	return c.measure("load", func() {
 		c.request("PUT", bucketPath+"/props", `{"props":{"changes":"1h","indexes":{"customer_bin":"/customer"}}}`)
-		for i := range keyCount {
+		for i := range keys {
 			c.put(fmt.Sprintf("key%04d", i), fmt.Sprint("c", i%termCount))
 		}
 		time.Sleep(rest)
@@ -53,14 +54,14 @@ func (c *Cluster) Idle(d time.Duration) Result {
 // List measures a list of all keys, and a list of the first ten keys.
 func (c *Cluster) List() []Result {
 	return []Result{
-		c.measureQuery("list of all keys", bucketPath+"/keys?keys=true", keyCount),
+		c.measureQuery("list of all keys", bucketPath+"/keys?keys=true", c.keys),
 		c.measureQuery("list of 10 keys", bucketPath+"/keys?keys=true&limit=10", 10),
 	}
 }
 
 // Index measures an index query for one term.
 func (c *Cluster) Index() Result {
-	return c.measureQuery("index query", bucketPath+"/index/customer_bin/c7", keyCount/termCount)
+	return c.measureQuery("index query", bucketPath+"/index/customer_bin/c7", c.keys/termCount)
 }
 
 // measureQuery measures a request that must return the given number of keys. A first request opens the connections,
@@ -128,16 +129,16 @@ func (c *Cluster) Fail(idle time.Duration) []Result {
 	})}
 }
 
-// Reap writes and deletes ten keys per second, and measures the cluster for three reaping intervals once the first
-// tombstones are due.
-func (c *Cluster) Reap() Result {
+// Reap writes and deletes the given number of keys per second, and measures the cluster for three reaping intervals
+// once the first tombstones are due.
+func (c *Cluster) Reap(perSecond int) Result {
 	next := 0
 	deleteFor := func(d time.Duration) {
 		for end := time.Now().Add(d); time.Now().Before(end); next++ {
 			key := fmt.Sprint("deleted", next)
 			c.put(key, "none")
 			c.request("DELETE", bucketPath+"/keys/"+key, "")
-			time.Sleep(100 * time.Millisecond)
+			time.Sleep(time.Second / time.Duration(perSecond))
 		}
 	}
 	deleteFor(2 * reapAfter)
