@@ -29,6 +29,11 @@ type partialMessage struct {
 	discarded bool // further parts are read but not kept
 }
 
+// maxReusedParts is the number of parts of the largest message whose buffers are reused. The garbage
+// collector counts pooled buffers as live, so pooling those of a 16 MiB object would raise the peak
+// memory.
+const maxReusedParts = 8
+
 // partBuffers holds buffers for parts. A part is needed only until its message is complete.
 var partBuffers = sync.Pool{New: func() any { return new([defaultFrameBytes]byte) }}
 
@@ -129,7 +134,7 @@ func (a *assembler) removeMessage(id uint64, m *partialMessage) {
 func (a *assembler) discardParts(m *partialMessage) {
 	for _, p := range m.parts {
 		a.buffered -= int64(len(p))
-		if cap(p) == defaultFrameBytes {
+		if cap(p) == defaultFrameBytes && len(m.parts) <= maxReusedParts {
 			partBuffers.Put((*[defaultFrameBytes]byte)(p[:defaultFrameBytes]))
 		}
 	}
