@@ -39,7 +39,7 @@ type Budgets struct {
 //
 // The budgets add up to less than total, because requests use more memory than is accounted for. A
 // connection has stacks, buffers, TLS state and the first 64 KiB of a request or response body. A
-// write has a copy of its object for each replica.
+// write holds its key's whole object until all replicas have responded.
 func Divide(total int64) Budgets {
 	if total <= 0 {
 		return Budgets{}

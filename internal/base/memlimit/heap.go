@@ -3,26 +3,34 @@ package memlimit
 import (
 	"runtime/debug"
 	"runtime/metrics"
+	"slices"
 	"sync"
 	"time"
 )
 
+// sustainedSeconds is how long the live memory must stay high before the limit rises.
+const sustainedSeconds = 5
+
 // LimitHeap sets the Go runtime's soft memory limit for the whole process, until stop is called.
 //
-// If the live memory exceeded the limit, the garbage collector would run continuously without
+// If the live memory stayed above the limit, the garbage collector would run continuously without
 // freeing anything. A goroutine therefore checks every second, and keeps the limit at least 25%
-// above the live memory.
+// above the lowest live memory of the last few seconds. A short peak does not raise the limit, because
+// the garbage that a higher limit allows would add to the peak just when memory is scarcest.
 func LimitHeap(limit int64) (stop func()) {
 	before, done := debug.SetMemoryLimit(limit), make(chan struct{})
 	var adjuster sync.WaitGroup
 	adjuster.Go(func() {
-		for tick, current := time.Tick(time.Second), limit; ; {
+		var recent [sustainedSeconds]int64
+		tick, current := time.Tick(time.Second), limit
+		for i := 0; ; i = (i + 1) % len(recent) {
 			select {
 			case <-done:
 				return
 			case <-tick:
 			}
-			if next := max(limit, liveBytes()/4*5); next != current {
+			recent[i] = liveBytes()
+			if next := max(limit, slices.Min(recent[:])/4*5); next != current {
 				current = next
 				debug.SetMemoryLimit(next) // stops the world
 			}

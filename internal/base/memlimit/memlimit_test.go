@@ -77,21 +77,30 @@ func TestReadLinux(t *testing.T) {
 	}
 }
 
-func TestHeapLimitStaysAboveLiveMemory(t *testing.T) {
+func TestHeapLimitFollowsOnlySustainedLiveMemory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		limit := func() int64 {
+		limitAfter := func(seconds time.Duration) int64 {
 			runtime.GC()
-			time.Sleep(2 * time.Second)
+			time.Sleep(seconds * time.Second)
+			synctest.Wait()
 			return debug.SetMemoryLimit(-1)
 		}
-		before := limit()
+		before := limitAfter(0)
 		stop := LimitHeap(32 * mib)
+		limitAfter(sustainedSeconds)
 		held := make([]byte, 40*mib)
-		raised := limit()
+		if got := limitAfter(sustainedSeconds - 1); got != 32*mib {
+			t.Errorf("a short peak changed the limit to %d", got)
+		}
+		if got := limitAfter(1); got < 50*mib {
+			t.Errorf("the limit is %d although 40 MiB have stayed live", got)
+		}
 		runtime.KeepAlive(held)
-		lowered := limit()
-		if stop(); raised < 50*mib || lowered != 32*mib || limit() != before {
-			t.Errorf("the limit was %d, %d, %d, %d", before, raised, lowered, limit())
+		if got := limitAfter(1); got != 32*mib {
+			t.Errorf("the limit is %d after the memory was freed", got)
+		}
+		if stop(); limitAfter(0) != before {
+			t.Error("stop did not restore the previous limit")
 		}
 	})
 }
