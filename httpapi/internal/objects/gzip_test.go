@@ -117,7 +117,7 @@ func serveFixedValues(t *testing.T) (*Group, func(key int, acceptEncoding string
 		t.Fatal(err)
 	}
 	f, rt := fixedValues{props: table, ring: r}, web.NewRouter(web.Config{})
-	g := New(Config{Coordinator: f, Properties: f, Node: f})
+	g := New(Config{Coordinator: f, Properties: f, Node: f, OwnerAddress: func(string) string { return "" }})
 	g.RegisterRoutes(rt)
 	return g, func(key int, acceptEncoding string) *httptest.ResponseRecorder {
 		w, r := httptest.NewRecorder(), httptest.NewRequest("GET", fmt.Sprint("/buckets/b/keys/", key), nil)
