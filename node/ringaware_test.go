@@ -92,11 +92,11 @@ func (c *awareClient) takeWritten() map[string]string {
 	return written
 }
 
-// putAll writes 40 keys, and returns the time that the writes took.
+// putAll writes 80 keys, and returns the time that the writes took.
 func (c *awareClient) putAll(bucket client.Bucket) time.Duration {
 	c.env.t.Helper()
 	start := time.Now()
-	for _, key := range numberedKeys("k", 40) {
+	for _, key := range numberedKeys("k", 80) {
 		_, err := c.Put(c.env.t.Context(), bucket.Key(key), client.Value{Body: []byte("v")}, client.PutOptions{})
 		must(c.env.t, err)
 	}
@@ -178,7 +178,8 @@ func checkRequestsReachOwners(t *testing.T, c *awareClient, nodes []*testNode) {
 		if n := forwardedDuring(nodes, func() { c.putAll(bucket) }); n != 0 {
 			t.Errorf("the nodes forwarded %d writes to the bucket %v", n, bucket)
 		}
-		if written := c.takeWritten(); len(written) != len(nodes) {
+		// With only 16 partitions, a node may be the first owner of none.
+		if written := c.takeWritten(); bucket.Name != "narrow" && len(written) != len(nodes) {
 			t.Errorf("the writes to the bucket %v reached %d nodes", bucket, len(written))
 		}
 	}
@@ -199,7 +200,7 @@ func checkRequestsReachOwners(t *testing.T, c *awareClient, nodes []*testNode) {
 		}
 	}
 	bucket, groups := client.Bucket{Name: "b"}, map[string][]client.BatchOp{}
-	for _, key := range numberedKeys("batch", 40) {
+	for _, key := range numberedKeys("batch", 80) {
 		to := c.Coordinator(bucket.Key(key))
 		groups[to] = append(groups[to], client.BatchOp{Kind: client.BatchPut, Key: key})
 	}
@@ -284,7 +285,7 @@ func checkDeadOwner(t *testing.T, c *awareClient, nodes []*testNode) {
 	if took := c.putAll(bucket); took < 2*time.Second || took > 3*time.Second {
 		t.Errorf("with an unresponsive owner, the writes took %v of simulated time, want one delay of 2s", took)
 	}
-	for _, key := range numberedKeys("k", 40) {
+	for _, key := range numberedKeys("k", 80) {
 		if obj, err := c.Get(t.Context(), bucket.Key(key), client.GetOptions{Quorum: client.Quorum{R: "all"}}); err != nil || obj.Siblings {
 			t.Errorf("%s: got %+v, %v; want one value", key, obj, err)
 		}
