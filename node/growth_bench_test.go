@@ -55,7 +55,7 @@ func BenchmarkGrowth(b *testing.B) {
 
 // BenchmarkNineNodes compares the CPU time per operation of nine nodes with that of three nodes, with 32 clients per node
 // and values of 1 KiB. It alternates between three loads: the small cluster, the large cluster with clients that use any
-// node, and the large cluster with ring-aware clients. Use -benchtime 81920x.
+// node, and the large cluster with ring-aware clients. Use -benchtime 40960x.
 //
 // All nodes share one process, so each figure also includes the background work of the cluster that is idle.
 func BenchmarkNineNodes(b *testing.B) {
