@@ -1,8 +1,6 @@
 package storage
 
 import (
-	"time"
-
 	"cartwheel/internal/data/register"
 	"cartwheel/vclock"
 )
@@ -16,6 +14,7 @@ const recordOverheadBytes = 64
 // batch's error.
 func (s *Store) applyOp(b *batch, o *op) {
 	b.ops = append(b.ops, o)
+	defer func() { o.prefetched.record = nil }() // The record may not have been needed.
 	b.sync = b.sync || o.sync
 	if b.err != nil {
 		return
@@ -30,7 +29,7 @@ func (s *Store) applyOp(b *batch, o *op) {
 	}
 	r := b.records[o.key]
 	if r == nil {
-		r = s.loadRecord(b, o.key)
+		r = s.loadRecord(b, o)
 	}
 	// The store may have failed while the record was being read. In that case the watchdog may
 	// already have failed the operation, so no dot must be assigned to it.
@@ -66,40 +65,31 @@ func (s *Store) applyOp(b *batch, o *op) {
 // unwritable on a single node, and would block the merge that repairs it. The corrupt bytes are
 // quarantined (see writer.retireRecord). This replica may have lost acknowledged values, so
 // reportIfCorrupt notifies the observers before the write is acknowledged.
-func (s *Store) loadRecord(b *batch, k Key) *batchRecord {
-	r := b.fromPrevious(k)
+func (s *Store) loadRecord(b *batch, o *op) *batchRecord {
+	r := b.fromPrevious(o.key)
 	if r == nil {
 		// Count the bytes that the batch reads (see batch.isFull). Otherwise a batch of many small
 		// writes to large objects would hold all those objects in memory at once.
-		r = s.readBatchRecord(k)
+		r = s.readBatchRecord(b, o)
 		b.readBytes += int64(r.before.size)
-		s.reportIfCorrupt(k, r.before)
+		s.reportIfCorrupt(o.key, r.before)
 	}
-	b.records[k] = r
+	b.records[o.key] = r
 	return r
 }
 
-// readBatchRecord reads the committed record of k from the cache or the database, and returns it as
+// readBatchRecord reads the committed record of o, unless it has been prefetched, and returns it as
 // an unmodified batchRecord. Once any corrupt block has been found, it clears the record's actor,
 // so that a put uses a fresh one.
-func (s *Store) readBatchRecord(k Key) *batchRecord {
-	r := &batchRecord{key: k, before: s.readCached(k)}
-	// A size of 0 means that the cache has no valid copy of the record.
-	if r.before.size == 0 {
-		at, ok := s.snapshots.acquire()
-		if !ok { // This cannot happen, because Close stops the committer first.
-			r.before.err = ErrClosed
-			return r
+func (s *Store) readBatchRecord(b *batch, o *op) *batchRecord {
+	r := o.prefetchedFor(b)
+	if r == nil {
+		st, took := s.readCommitted(o.key, readAll)
+		if r = (&batchRecord{key: o.key, before: st}); took > 0 {
+			s.slowReads.recordRead(took, st.size)
 		}
-		defer s.snapshots.release(at)
-		txn := s.db.NewTransactionAt(at, false)
-		defer txn.Discard()
-		start := time.Now()
-		s.hooks.lookup(k)
-		r.before = readRecord(txn, k)
-		s.slowReads.recordRead(s.stats.recordLookup(start), r.before.size)
 	}
-	r.record, r.hintBytes = r.before.record, storedHintSpace(k, r.before)
+	r.record, r.hintBytes = r.before.record, storedHintSpace(o.key, r.before)
 	if s.corruptBlocks.found.Load() {
 		// When a block is corrupt, the database may return an older version of the record. That
 		// version's actor could assign the same dot twice, so the record gets a fresh actor.

@@ -34,11 +34,14 @@ type batchRecord struct {
 	after storedRecord
 	// digest is the digest of after, or 0 if the object is missing.
 	digest uint64
+	// encoded is what the batch writer stores for a dirty record.
+	encoded encodedRecord
 }
 
 // batch is a group of operations that become durable together, with the records that they use.
 type batch struct {
-	ops            []*op // in queue order
+	number         uint64 // starts at 1 in each process
+	ops            []*op  // in queue order
 	records        map[Key]*batchRecord
 	dirty          []*batchRecord // changed records, in the order of their first change
 	bytes          int64          // size of the dirty records and of the delete markers
@@ -66,8 +69,10 @@ type batch struct {
 // that is being written, or nil if all earlier batches are durable. newBatch also measures the free
 // disk space, which determines the operations that the batch accepts.
 func (s *Store) newBatch(previous *batch, expectedOps int) *batch {
+	s.openedBatches++
 	b := &batch{
-		ops: make([]*op, 0, expectedOps), records: make(map[Key]*batchRecord, expectedOps), dirty: make([]*batchRecord, 0, expectedOps), previous: previous,
+		number: s.openedBatches,
+		ops:    make([]*op, 0, expectedOps), records: make(map[Key]*batchRecord, expectedOps), dirty: make([]*batchRecord, 0, expectedOps), previous: previous,
 	}
 	if previous != nil {
 		b.previousHintBytes, b.previousBytes = previous.hintBytes, previous.bytes
@@ -93,17 +98,23 @@ func (b *batch) isFull(txnBytes int64) bool {
 	return b.err == nil && (len(b.ops) >= maxBatchOps || b.bytes >= txnBytes || b.readBytes >= txnBytes || b.putResultBytes >= maxPutResultsPerTxn*txnBytes)
 }
 
+// changes reports whether b changes the record of k. b may be nil.
+func (b *batch) changes(k Key) bool {
+	if b == nil {
+		return false
+	}
+	r := b.records[k]
+	return r != nil && r.dirty
+}
+
 // fromPrevious returns a new batchRecord with the state in which the previous batch leaves k, or
 // nil if that batch does not change k. A record that the previous batch has only read must be read
 // again, because it may have been found corrupt since.
 func (b *batch) fromPrevious(k Key) *batchRecord {
-	if b.previous == nil {
+	if !b.previous.changes(k) {
 		return nil
 	}
 	previous := b.previous.records[k]
-	if previous == nil || !previous.dirty {
-		return nil
-	}
 	// Leave before empty. The stored form of the record is known only when the previous batch is
 	// durable.
 	return &batchRecord{key: k, previous: previous, record: previous.record, hintBytes: previous.hintBytes}

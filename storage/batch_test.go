@@ -35,7 +35,7 @@ func TestPipelinedBatchWaitsForPreviousBatch(t *testing.T) {
 			f.put("second", key("l"), blindWrite("v"))
 			f.snapshot("mark", func(txn *badger.Txn) {
 				for name, want := range map[string]string{"k": "", "l": "v", "later": ""} {
-					if got := values(readRecord(txn, key(name)).record.Object); got != want {
+					if got := values(f.s.readRecord(txn, key(name), readAll).record.Object); got != want {
 						t.Errorf("the scan sees %q of %s", got, name)
 					}
 				}

@@ -23,7 +23,7 @@ func (s *Store) runBatchWriter(batches <-chan *batch) {
 	}
 }
 
-// processBatch writes b to disk and notifies the committer. It then deletes replaced chunks, waits
+// processBatch writes b to disk and notifies the committer. It then deletes replaced chunks and blob files, waits
 // for the next batch to grow, and signals that it is ready. An error fails the store.
 func (s *Store) processBatch(b *batch) {
 	start := time.Now()
@@ -43,6 +43,9 @@ func (s *Store) processBatch(b *batch) {
 	// batch grows in the meantime.
 	s.queue.notify(writerEvents{done: true})
 	if err := s.deleteGarbage(); err != nil {
+		s.markFailed(err, false)
+	}
+	if err := s.deleteRetiredBlobs(); err != nil {
 		s.markFailed(err, false)
 	}
 	s.delayNextBatch(start, len(b.ops))
@@ -80,6 +83,9 @@ func (s *Store) writeBatch(b *batch) error {
 	w := writer{s: s, cacheUpdates: make([]entry, 0, len(b.dirty)), syncBeforeVisible: b.syncBeforeVisible}
 	defer w.discard()
 	if err := w.applyDerivedRules(); err != nil {
+		return err
+	}
+	if err := s.encodeRecords(b.dirty); err != nil {
 		return err
 	}
 	logs, err := w.logChanges(b)

@@ -150,10 +150,9 @@ func (c *cache) clear() {
 }
 
 // cacheableValue returns the value of e, or nil if it should not be cached. Only complete local
-// records are cached, because hints are short-lived and a chunk header is useless without its
-// chunks.
+// records are cached, because hints are short-lived, and a chunk header or a blob reference is useless on its own.
 func (e entry) cacheableValue() []byte {
-	if e.key[0] != recordKeyspace.prefix || len(e.value) < sealBytes || e.value[4] != formRecord {
+	if e.key[0] != recordKeyspace.prefix || len(e.value) < sealBytes || e.value[4] != formRecord && e.value[4] != formBlob {
 		return nil
 	}
 	return e.value

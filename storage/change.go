@@ -39,7 +39,7 @@ func (s *Store) reportChanges(b *batch) {
 		}
 		c := Change{
 			Key: r.key, Lost: r.before.err != nil,
-			Old: objectDigest(r.before.record.Object), New: r.digest,
+			Old: r.encoded.oldDigest, New: r.digest,
 		}
 		if c.Old != c.New || c.Lost { // Otherwise the batch created and dropped the record, or left it unchanged.
 			s.observers.notifyCommitted(c, r.before.record.Object, r.record.Object)

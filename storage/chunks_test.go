@@ -60,7 +60,7 @@ func TestLargeObjects(t *testing.T) {
 				}
 				txn := readTxn(s)
 				defer txn.Discard()
-				if h := readRecord(txn, key(name)).head; (h.count > 0) != chunked {
+				if h := s.readRecord(txn, key(name), readAll).head; (h.count > 0) != chunked {
 					t.Errorf("%s: %d chunks", name, h.count)
 				}
 			}
@@ -229,7 +229,7 @@ func TestSnapshotsOutliveCompaction(t *testing.T) {
 		t.Fatal(err)
 	}
 	txn := s.db.NewTransactionAt(at, false)
-	if got := values(readRecord(txn, key("k")).record.Object); got != "first" {
+	if got := values(s.readRecord(txn, key("k"), readAll).record.Object); got != "first" {
 		t.Errorf("the old snapshot reads %q", got)
 	}
 	txn.Discard()

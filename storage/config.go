@@ -70,7 +70,7 @@ type Config struct {
 	// DigestBytes limits the memory for cached digests, which take 19 to 24 bytes each. The default
 	// is 16 MiB.
 	DigestBytes int64
-	// LargeReads limits how many chunked records Get assembles concurrently. Further reads wait.
+	// LargeReads limits how many chunked or equally large records Get reads concurrently. Further reads wait.
 	// The default is 8.
 	LargeReads int
 	// MinFreeBytes raises the free-space reserve (Stats.FloorBytes), below which the store is in
@@ -81,6 +81,17 @@ type Config struct {
 	// the disk, and there is no space to start, to finish a commit or to close. It may be called
 	// from any goroutine.
 	ReleaseSpace func(bytes int64) error
+
+	// MinBlobBytes is the size from which a local record is stored in a blob file instead of the database.
+	// If it is 0, or with Durability OS, the store writes no new blob files.
+	MinBlobBytes int64
+	// AllowBlobFiles, if not nil, is asked before the store creates its first blob file. Versions before 0.6.0
+	// cannot read these files, so the function must return true only once such versions will refuse the directory.
+	// It runs on the batch writer's goroutine.
+	AllowBlobFiles func() bool
+	// RemoveBlobFiles makes Open move all records from blob files into the database, which may take long. The
+	// store then writes no blob files.
+	RemoveBlobFiles bool
 
 	// MaxValueBytes, MaxObjectBytes and MaxSiblings limit puts. MaxObjectBytes applies to the
 	// encoded object with all its siblings. The defaults are 1 MiB, 16 MiB and 100. Merges are
@@ -158,6 +169,9 @@ func (c Config) WithDefaults() Config {
 	c.MaxQueueOps = cmp.Or(c.MaxQueueOps, 16384)
 	c.MaxQueueBytes = cmp.Or(c.MaxQueueBytes, 32*mib)
 	c.CommitTimeout = cmp.Or(c.CommitTimeout, 30*time.Second)
+	if c.AllowBlobFiles == nil {
+		c.AllowBlobFiles = func() bool { return true }
+	}
 	if c.Now == nil {
 		c.Now = time.Now
 	}
@@ -191,6 +205,7 @@ func (c Config) Validate() error {
 	check(c.DigestBytes > 0, "the digest cache size must be positive, got %d", c.DigestBytes)
 	check(c.LargeReads > 0, "the limit of concurrent large reads must be positive, got %d", c.LargeReads)
 	check(c.MinFreeBytes >= 0, "the free-space reserve must not be negative, got %d", c.MinFreeBytes)
+	check(c.MinBlobBytes >= 0, "the minimum size of a blob file must not be negative, got %d", c.MinBlobBytes)
 	check(c.MaxValueBytes > 0, "the value limit must be positive, got %d", c.MaxValueBytes)
 	check(c.MaxObjectBytes > 0, "the object limit must be positive, got %d", c.MaxObjectBytes)
 	check(c.MaxSiblings > 0, "the sibling limit must be positive, got %d", c.MaxSiblings)

@@ -97,7 +97,7 @@ func TestWritesReplaceACorruptRecord(t *testing.T) {
 				if size == 10 {
 					flipBit(t, s, recordKey(key("k")))
 				} else {
-					h := readRecord(readTxn(s), key("k")).head
+					h := s.readRecord(readTxn(s), key("k"), readAll).head
 					if h.count < 2 {
 						t.Fatalf("%d chunks", h.count)
 					}
@@ -144,7 +144,7 @@ func TestCorruptChunks(t *testing.T) {
 	value := strings.Repeat("0123456789", 20_000)
 	mustPut(t, s, key("k"), blindWrite(value))
 	txn := readTxn(s)
-	h := readRecord(txn, key("k")).head
+	h := s.readRecord(txn, key("k"), readAll).head
 	txn.Discard()
 	first, second := chunkKey(key("k"), h.generation, 0), chunkKey(key("k"), h.generation, 1)
 	good, other := rawValue(t, s, first), rawValue(t, s, second)

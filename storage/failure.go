@@ -24,6 +24,7 @@ const (
 //	cause                                     detected by
 //	a commit or a sync fails                  the batch writer
 //	Badger logs an error                      reportFailure, which passes it to watchCommits
+//	a blob file cannot be opened              its reader (see errBlobInaccessible)
 //	a batch takes longer than CommitTimeout   watchCommits; the only case that sets hung
 //	the free space cannot be measured         watchSpace, and the start of each batch and transaction
 //
@@ -97,6 +98,7 @@ func (s *Store) watchSpace() {
 			return
 		case <-tick.C:
 			s.measureTables()
+			s.requestBlobDeletion()
 			seen = s.trackCompactionProgress(seen)
 			if size := s.tableBytes.Load(); size != advised {
 				// New tables have new memory mappings, in which the kernel reads ahead by default.
@@ -146,10 +148,12 @@ func (s *Store) shutdown() error {
 	s.cache.close()
 	// Wait for the reads in flight, because Badger must not unmap tables that they are using.
 	s.snapshots.close()
+	s.blobs.sweeping.Wait()
+	blobErr := s.closeBlobs()
 	if err := s.checkSpaceToClose(); err != nil {
-		return errors.Join(err, s.wals.Close())
+		return errors.Join(err, blobErr, s.wals.Close())
 	}
-	if err := errors.Join(unmarkOpen(s.cfg.Dir), s.closeBadger(s.db), s.wals.Close()); err != nil {
+	if err := errors.Join(blobErr, unmarkOpen(s.cfg.Dir), s.closeBadger(s.db), s.wals.Close()); err != nil {
 		return fmt.Errorf("close database in %s: %w", s.cfg.Dir, err)
 	}
 	return nil

@@ -57,7 +57,7 @@ func TestHintsAreCounted(t *testing.T) {
 		func() {
 			txn := readTxn(s)
 			defer txn.Discard()
-			flipBit(t, s, chunkKey(hint("a", "k"), readRecord(txn, hint("a", "k")).head.generation, 0))
+			flipBit(t, s, chunkKey(hint("a", "k"), s.readRecord(txn, hint("a", "k"), readAll).head.generation, 0))
 			mustDrop(t, s, hint("a", "k"), 0, true)
 		},
 		func() { mustPut(t, s, hint("a", "k"), vclock.Write{TakeLocal: true, Value: []byte("v")}) },

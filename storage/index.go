@@ -31,7 +31,7 @@ type IndexEntry struct {
 // Indexer defines the indexes of a store. It must be immutable and comparable, as a pointer is.
 type Indexer interface {
 	Indexes() []IndexID
-	// Entries returns the distinct entries of a local record. It runs on the batch writer's goroutine for every write.
+	// Entries returns the distinct entries of a local record. It runs for every write, possibly on several goroutines at once.
 	Entries(name string, o vclock.Object) []IndexEntry
 }
 
@@ -167,11 +167,7 @@ func (w *writer) addIndexEntry(e IndexEntry) error {
 
 // writeIndexedRecord is like writeRecord, and also updates the record's index entries.
 func (w *writer) writeIndexedRecord(r *batchRecord) error {
-	indexer := w.s.derived.indexer
-	if indexer == nil || r.key.Hint != "" {
-		return w.writeRecord(r)
-	}
-	added, removed := diffEntries(indexer.Entries(r.key.Name, r.before.record.Object), indexer.Entries(r.key.Name, r.record.Object))
+	added, removed := r.encoded.addedIndexEntries, r.encoded.removedIndexEntries
 	if len(added)+len(removed) == 0 {
 		return w.writeRecord(r)
 	}
@@ -229,7 +225,7 @@ type IndexReader struct {
 func (r IndexReader) Get(k Key) (vclock.Object, error) {
 	st := r.s.readCached(k)
 	if st.size == 0 {
-		st = readRecordLimited(r.txn, k, r.s.largeReadSem)
+		st = r.s.readRecord(r.txn, k, waitTurn)
 		r.s.reportIfCorrupt(k, st)
 	}
 	return st.record.Object, st.err

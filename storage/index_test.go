@@ -82,7 +82,7 @@ func indexOf(t *testing.T, path string) (begin, end int) {
 
 func getEach(txn *badger.Txn, keys []Key) (found []storedRecord) {
 	for _, k := range keys {
-		found = append(found, readRecord(txn, k))
+		found = append(found, new(Store).readRecord(txn, k, readAll))
 	}
 	return found
 }
@@ -100,7 +100,7 @@ func walkAll(txn *badger.Txn, keys []Key) (found []storedRecord) {
 	defer it.Close()
 	for it.Rewind(); it.Valid(); it.Next() {
 		if i := slices.IndexFunc(keys, func(k Key) bool { return bytes.Equal(recordKey(k), it.Item().Key()) }); i >= 0 {
-			found[i] = readItem(txn, keys[i], it.Item(), nil)
+			found[i] = new(Store).readItem(txn, keys[i], it.Item(), readAll)
 		}
 	}
 	return found

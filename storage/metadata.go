@@ -23,6 +23,9 @@ func (s *Store) initMetadata() error {
 	if err := s.registerRun(txn, &w); err != nil {
 		return err
 	}
+	if err := s.loadBlobState(txn, &w); err != nil {
+		return err
+	}
 	if err := s.loadDerived(txn, &w); err != nil {
 		return err
 	}

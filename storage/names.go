@@ -166,7 +166,7 @@ func (n *Names) catchPanic(step func()) (err error) {
 // [vclock.Object.Lives]. lossy reports whether the bucket of a name is last-write-wins. It is
 // called only for an object with several siblings, and may be nil.
 //
-// Of a large object, Live reads only the first chunk if that is enough. An error wraps ErrCorrupt.
+// Of a large object, Live reads only the outline or the first chunk if that is enough. An error wraps ErrCorrupt.
 // The corruption has then been counted and reported to the observers, and the iteration can
 // continue.
 func (n *Names) Live(lossy func(name []byte) bool) (live bool, err error) {
@@ -183,6 +183,7 @@ func (n *Names) Live(lossy func(name []byte) bool) (live bool, err error) {
 // isCurrentLive implements Live. It reads the value in place, so most records need no copy.
 func (n *Names) isCurrentLive(lossy func([]byte) bool) (live bool, err error) {
 	var large chunkHeader
+	var withoutOutline blobRef
 	// The iterator owns value, so no part of it may be retained after this function returns.
 	verr := n.it.Item().Value(func(value []byte) error {
 		form, body, err := unseal(n.key, value)
@@ -192,6 +193,12 @@ func (n *Names) isCurrentLive(lossy func([]byte) bool) (live bool, err error) {
 		case form == formChunkHeader:
 			large, err = decodeChunkHeader(body)
 			return err
+		case form == formBlobRef:
+			var ref blobRef
+			if ref, body, err = decodeBlobRef(body); err != nil || len(body) == 0 {
+				withoutOutline = ref
+				return err
+			}
 		case form != formRecord:
 			return fmt.Errorf("%w: expected a record, found entry type %d", ErrCorrupt, form)
 		}
@@ -200,6 +207,13 @@ func (n *Names) isCurrentLive(lossy func([]byte) bool) (live bool, err error) {
 	})
 	if verr != nil && !errors.Is(verr, ErrCorrupt) {
 		verr = fmt.Errorf("%w: %w", ErrCorrupt, verr)
+	}
+	if verr == nil && withoutOutline.isSet() {
+		_, record, err := n.s.readBlob(n.key, withoutOutline)
+		if err != nil {
+			return false, err
+		}
+		return n.isRecordLive(record, lossy)
 	}
 	if verr != nil || large.count == 0 {
 		return live, verr
@@ -244,12 +258,12 @@ func (n *Names) isChunkedRecordLive(k Key, h chunkHeader, lossy func([]byte) boo
 // Object reads and returns the current record's object. It handles corruption as Live does.
 func (n *Names) Object() (vclock.Object, error) {
 	k := n.keyOf(string(n.Name()))
-	st := readItem(n.txn, k, n.it.Item(), nil)
+	st := n.s.readItem(n.txn, k, n.it.Item(), readAll)
 	n.s.reportIfCorrupt(k, st)
 	return st.record.Object, st.err
 }
 
-// Bytes returns the size of the current record including its chunks, which is about what Object
+// Bytes returns the size of the current record including its chunks or blob file, which is about what Object
 // reads. Live may read less.
 func (n *Names) Bytes() int64 {
 	size := n.it.Item().ValueSize()
@@ -263,7 +277,24 @@ func (n *Names) Bytes() int64 {
 			return nil
 		})
 	}
-	return int64(len(n.key)) + size
+	return int64(len(n.key)) + size + n.blobRef().size
+}
+
+// blobRef returns the blob reference of the current record, which is zero if the record has none or is corrupt.
+func (n *Names) blobRef() (ref blobRef) {
+	if !n.s.blobs.inUse.Load() {
+		return blobRef{}
+	}
+	// Ignore corruption here, because Live and Object report it.
+	_ = n.catchPanic(func() {
+		_ = n.it.Item().Value(func(value []byte) (err error) {
+			if len(value) >= sealBytes && value[sealBytes-1] == formBlobRef {
+				ref, err = blobRefIn(n.key, value)
+			}
+			return err
+		})
+	})
+	return ref
 }
 
 func (n *Names) close() {

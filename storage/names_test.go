@@ -112,7 +112,7 @@ func TestNamesReportCorruption(t *testing.T) {
 		mustPut(t, s, key(name), blindWrite(map[bool]string{true: repeated(100_000, "v"), false: "v"}[name > "c"]))
 	}
 	flipBit(t, s, recordKey(key("b")))
-	h := readRecord(readTxn(s), key("d")).head
+	h := s.readRecord(readTxn(s), key("d"), readAll).head
 	flipBit(t, s, chunkKey(key("d"), h.generation, 0))
 	all, live, damaged, err := walkNames(s, 7, "")
 	if err != nil || !slices.Equal(all, []string{"a", "b", "c", "d", "e"}) ||

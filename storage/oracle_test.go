@@ -113,19 +113,19 @@ func (m *oracle) check(s *Store) {
 
 // TestAgainstAMap runs random histories of one client against the store and a map.
 func TestAgainstAMap(t *testing.T) {
-	for range 4 {
-		seed := rand.Uint64()
-		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) { playAgainstMap(t, seed) })
+	for i := range 4 {
+		seed, minBlobBytes := rand.Uint64(), int64(i%2*100_000)
+		t.Run(fmt.Sprint("seed=", seed, ",blobs=", minBlobBytes), func(t *testing.T) { playAgainstMap(t, seed, minBlobBytes) })
 	}
 }
 
-func playAgainstMap(t *testing.T, seed uint64) {
+func playAgainstMap(t *testing.T, seed uint64, minBlobBytes int64) {
 	t.Parallel()
 	random := rand.New(rand.NewPCG(seed, 0))
 	m := &oracle{t: t, objects: map[Key]vclock.Object{}, dots: map[string]map[vclock.Dot]bool{},
 		digests: map[Key]uint64{}}
 	cfg := smallConfig(t.TempDir())
-	observerOf(&cfg).Committed = m.change
+	cfg.MinBlobBytes, observerOf(&cfg).Committed = minBlobBytes, m.change
 	s := mustOpen(t, cfg)
 	var collected []vclock.Object // earlier objects, whose digests outdated drops use
 	for step := range 300 {
@@ -171,7 +171,8 @@ func playAgainstMap(t *testing.T, seed uint64) {
 				t.Errorf("%+v: %d siblings, %v", k, len(o.Siblings), err)
 			}
 			if random.IntN(5) == 0 {
-				mustClose(t, s)
+				checkBlobFiles(t, s, m.objects)
+				cfg.RemoveBlobFiles = random.IntN(3) == 0
 				s = mustOpen(t, cfg)
 			}
 		}
@@ -257,7 +258,8 @@ func TestBurstsAgainstAMap(t *testing.T) {
 			t.Fatalf("in round %d", round)
 		}
 		if round%5 == 4 {
-			mustClose(t, s)
+			checkBlobFiles(t, s, m.objects)
+			cfg.MinBlobBytes = 50_000 - cfg.MinBlobBytes // Blob files are used in every second run of the store.
 			s = mustOpen(t, cfg)
 		}
 	}

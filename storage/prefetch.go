@@ -1,15 +1,17 @@
 package storage
 
 import (
-	"sync"
+	"sync/atomic"
 	"time"
 )
 
-// The committer reads each record before changing it, one at a time. If the tables do not fit in
-// memory, a disk with a read latency of 1 ms would limit the store to 1,000 writes per second.
-// After slow reads, the committer therefore looks up the records of the waiting operations
-// concurrently, to load them into the page cache. It discards the results, and reads each record
-// again when it applies the operation.
+// The committer needs the stored record of each operation. If it read the records one at a time, a disk with a read
+// latency of 1 ms would limit the store to 1,000 writes per second, and even cached records would take a third of the
+// committer's time. The committer therefore reads the records of the waiting operations concurrently, if the disk is slow
+// or if many operations are waiting on a machine with spare cores.
+//
+// A prefetched record is valid for the batch that was open during the read. The only records that can change while that
+// batch is open are those of the previous batch, and loadRecord takes those from memory.
 const (
 	// A read is slow if it takes longer than slowRead plus slowPerByte for each byte.
 	slowRead    = 150 * time.Microsecond
@@ -17,54 +19,76 @@ const (
 	// prefetchAfter is how many consecutive reads must be slow. A single slow read may just have
 	// been preempted.
 	prefetchAfter = 2
-	// prefetchOps is how many operations are prefetched at once. Later operations wait for the next
-	// slow reads.
-	prefetchOps = 32
+	// slowDiskReaders is how many records are read at once from a slow disk.
+	slowDiskReaders = 32
+	// maxPrefetchPerWorker keeps a round short, because the number of workers is chosen only between rounds.
+	maxPrefetchPerWorker = 16
 )
 
-// slowReads is the number of consecutive slow database reads that the committer has made.
+// isSlowRead reports whether a database read of the given duration and size has probably waited for the disk.
+func isSlowRead(took time.Duration, bytes int) bool {
+	return took > slowRead+slowPerByte*time.Duration(bytes)
+}
+
+// slowReads is the number of consecutive slow database reads that the committer has made, or the number of slow reads in
+// the last round of prefetching.
 type slowReads int
 
 // recordRead increments n if a read of the given duration and size was slow, and resets n
 // otherwise.
 func (n *slowReads) recordRead(took time.Duration, bytes int) {
-	if *n++; took <= slowRead+slowPerByte*time.Duration(bytes) {
+	if *n++; !isSlowRead(took, bytes) {
 		*n = 0
 	}
 }
 
-// prefetch loads the records of the first prefetchOps operations into the page cache, if recent
-// reads were slow. It reads the records concurrently and waits for all of them.
-func (s *Store) prefetch(ops []*op) {
-	if s.slowReads < prefetchAfter || len(ops) < 2 {
-		return
-	}
-	s.slowReads = 0
-	var reading sync.WaitGroup
-	defer reading.Wait()
-	for _, o := range ops[:min(len(ops), prefetchOps)] {
-		if o.prefetched || o.kind == opSnapshot || o.kind == opReapEpoch || o.kind == opFloor {
-			continue
-		}
-		o.prefetched = true // Prefetch only once, even if reads stay slow for another reason.
-		if key := recordKey(o.key); s.cache.get(key) == nil {
-			reading.Go(func() { s.prefetchRecord(o.key, key) })
-		}
-	}
+// prefetched is the result of trying to read an operation's record in advance.
+type prefetched struct {
+	batch  uint64       // number of the batch that was open, or 0 if there was no attempt
+	record *batchRecord // nil if the committer must read the record itself
 }
 
-// prefetchRecord looks up the database key of k's record in order to load its block into the page
-// cache. It does not load chunks. It ignores errors, because the real read will meet and report
-// them.
-func (s *Store) prefetchRecord(k Key, key []byte) {
-	at, ok := s.snapshots.acquire()
-	if !ok {
+// prefetch concurrently reads the records of the first operations of ops for the open batch b, if that is worth it.
+// It stops when the records would fill the batch.
+func (s *Store) prefetch(b *batch, ops []*op) {
+	if ops[0].prefetched.batch == b.number {
 		return
 	}
-	defer s.snapshots.release(at)
-	txn := s.db.NewTransactionAt(at, false)
-	defer txn.Discard()
-	defer recoverRead(new(storedRecord))
-	s.hooks.lookup(k)
-	_, _ = txn.Get(key)
+	ops = ops[:min(len(ops), maxBatchOps-len(b.ops))]
+	workers := cpuWorkers(len(ops), s.hooks.cores)
+	count := min(len(ops), workers*maxPrefetchPerWorker)
+	if s.slowReads >= prefetchAfter {
+		workers = max(workers, slowDiskReaders)
+		count = min(len(ops), max(count, workers))
+	}
+	if min(workers, count) < 2 {
+		return
+	}
+	var readBytes, slow atomic.Int64
+	readBytes.Store(b.readBytes)
+	forEach(count, workers, func(i int) {
+		o := ops[i]
+		o.prefetched = prefetched{batch: b.number}
+		if !o.hasRecord() || b.records[o.key] != nil || b.previous.changes(o.key) || readBytes.Load() >= s.limits.txnBytes {
+			return
+		}
+		st, took := s.readCommitted(o.key, skipLarge)
+		if isSlowRead(took, st.size) {
+			slow.Add(1)
+		}
+		// The committer reads a corrupt record again, and reports it. It also reads very large records itself, one at a time.
+		if st.err == nil {
+			readBytes.Add(int64(st.size))
+			o.prefetched.record = &batchRecord{key: o.key, before: st}
+		}
+	})
+	s.slowReads = slowReads(slow.Load())
+}
+
+// prefetchedFor returns the record that was prefetched for o while b was open, or nil.
+func (o *op) prefetchedFor(b *batch) *batchRecord {
+	if o.prefetched.batch != b.number {
+		return nil
+	}
+	return o.prefetched.record
 }

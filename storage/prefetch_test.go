@@ -2,6 +2,7 @@ package storage
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -60,4 +61,31 @@ func TestWritesPrefetchOnASlowDisk(t *testing.T) {
 			})
 		})
 	}
+}
+
+// With many cores, records are read and encoded concurrently. Batches fill up before all prefetched operations are
+// applied, and the same keys are in several batches at once, so a stale record would lose a sibling.
+func TestConcurrentReadsAndEncodingLoseNoWrite(t *testing.T) {
+	const keys, writesPerKey = 60, 12
+	cfg, h := blobConfig(t.TempDir()), defaultHooks()
+	cfg.CacheBytes, h.cores = 256<<10, 16
+	s := mustOpenHooked(t, cfg, h)
+	seed := rand.Uint64()
+	t.Logf("seed %d", seed)
+	done, objects := make(chan error, keys*writesPerKey), map[Key]vclock.Object{}
+	for _, i := range rand.New(rand.NewPCG(seed, 0)).Perm(keys * writesPerKey) {
+		s.Put(Put{Key: key(fmt.Sprint(i % keys)), Write: blindWrite(fmt.Sprint(i, repeated(i%keys*40, "v"))), Done: func(_ vclock.Object, err error) { done <- err }})
+	}
+	for range keys * writesPerKey {
+		if err := <-done; err != nil {
+			t.Fatal(err)
+		}
+	}
+	for i := range keys {
+		k := key(fmt.Sprint(i))
+		if objects[k] = mustGet(t, s, k); len(objects[k].Siblings) != writesPerKey {
+			t.Errorf("key %d has %d siblings, want %d", i, len(objects[k].Siblings), writesPerKey)
+		}
+	}
+	checkBlobFiles(t, s, objects)
 }

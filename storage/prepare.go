@@ -104,6 +104,11 @@ func (s *Store) initialize() (err error) {
 	if err := s.deleteGarbage(); err != nil {
 		return err
 	}
+	if s.cfg.RemoveBlobFiles && s.blobs.inUse.Load() {
+		if err := s.removeBlobFiles(); err != nil {
+			return err
+		}
+	}
 	s.countHints()
 	s.measureTables()
 	if err := s.updateReadOnlyMode(); err != nil {

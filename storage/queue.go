@@ -108,9 +108,14 @@ type op struct {
 
 	result     vclock.Object // for opPut
 	dropped    bool
-	prefetched bool
+	prefetched prefetched
 	snapshotTS uint64 // for opSnapshot: the snapshot that it holds, or 0
 	err        error
+}
+
+// hasRecord reports whether o reads or changes the record of its key.
+func (o *op) hasRecord() bool {
+	return o.kind != opSnapshot && o.kind != opReapEpoch && o.kind != opFloor
 }
 
 // notifyMinted passes the put's new object to its Put.Minted callback, if there is one, to announce

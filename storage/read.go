@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"time"
 
 	"cartwheel/vclock"
 
@@ -16,20 +17,30 @@ import (
 //
 // The readers differ as follows:
 //
-//	             uses the cache   a chunked record          a corrupt record
+//	             uses the cache   a very large record       a corrupt record
 //	Get          yes              waits for the semaphore   is an error
 //	committer    yes              is read immediately       counts as missing (see loadRecord)
 //	Scan         no               is read immediately       is an Item with Err
-//	Names.Live   no               usually only one chunk    is an error; iteration continues
+//	Names.Live   no               is usually not read       is an error; iteration continues
 //
+// A record is very large if it does not fit in one database value. It is then in a blob file or split into chunks.
 // Scans bypass the cache, because they must detect corruption in the database.
 type storedRecord struct {
 	record vclock.Record
 	size   int         // length of the record's encoding; 0 if the record is missing or corrupt
-	sealed []byte      // database value of an unchunked record; record aliases it
+	sealed []byte      // database value or blob file for the cache; record aliases it; nil for a very large record
 	head   chunkHeader // set for a chunked record
+	blob   blobRef     // set for a record in a blob file, even if that file is corrupt
 	raw    []byte      // database value of a corrupt record; nil if it was unreadable
-	err    error       // wraps ErrCorrupt if the record is corrupt; record is then zero
+	err    error       // wraps ErrCorrupt or errBlobInaccessible; record is then zero
+}
+
+// databaseBytes returns about how much of the record is in the database, where only a compaction can reclaim it.
+func (st *storedRecord) databaseBytes() int {
+	if st.blob.isSet() {
+		return blobRefBytes
+	}
+	return st.size
 }
 
 // readCached returns the record of k from the cache. On a miss, or if the cached value fails
@@ -44,7 +55,12 @@ func (s *Store) readCached(k Key) storedRecord {
 	if value == nil {
 		return storedRecord{}
 	}
-	_, body, err := unseal(key, value)
+	var ref blobRef
+	form, body, err := unseal(key, value)
+	if err == nil && form == formBlob {
+		ref.size = int64(len(value))
+		ref.id, _, body, err = splitBlob(body)
+	}
 	if err != nil {
 		return storedRecord{}
 	}
@@ -52,33 +68,61 @@ func (s *Store) readCached(k Key) storedRecord {
 	if err != nil {
 		return storedRecord{}
 	}
-	return storedRecord{record: record, size: len(body)}
+	return storedRecord{record: record, size: len(body), blob: ref}
 }
 
-// readRecord reads the record of k at a snapshot. The result is a copy that belongs to the caller.
-func readRecord(txn *badger.Txn, k Key) storedRecord { return readRecordLimited(txn, k, nil) }
+// readCommitted returns the newest committed record of k for a write, from the cache or else from the database. took is
+// the duration of the database read, or 0 if there was none.
+func (s *Store) readCommitted(k Key, large largeRead) (st storedRecord, took time.Duration) {
+	if st = s.readCached(k); st.size > 0 {
+		return st, 0
+	}
+	at, ok := s.snapshots.acquire()
+	if !ok { // This cannot happen, because Close stops the committer first.
+		return storedRecord{err: ErrClosed}, 0
+	}
+	defer s.snapshots.release(at)
+	txn := s.db.NewTransactionAt(at, false)
+	defer txn.Discard()
+	start := time.Now()
+	s.hooks.lookup(k)
+	st = s.readRecord(txn, k, large)
+	return st, max(1, s.stats.recordLookup(start))
+}
 
-// semaphore limits concurrency to its capacity. A nil semaphore imposes no limit.
+// largeRead says what a reader does with a very large record.
+type largeRead uint8
+
+const (
+	readAll   largeRead = iota // reads the record immediately
+	waitTurn                   // reads the record while holding Store.largeReadSem
+	skipLarge                  // returns errSkipped
+)
+
+var errSkipped = errors.New("storage: the record is too large to prefetch")
+
+// semaphore limits concurrency to its capacity.
 type semaphore chan struct{}
 
-// defaultLargeReads is the default of Config.LargeReads. Assembling a chunked record takes up to 16
+// defaultLargeReads is the default of Config.LargeReads. Reading a very large record takes up to 16
 // MiB. More concurrent reads would not finish sooner, and a waiting read takes no memory. The limit
 // does not apply to the committer or to scans.
 const defaultLargeReads = 8
 
-// readChunks reads and concatenates the chunks that h describes while holding the semaphore t,
-// which limits how many large records are assembled at once. A nil t sets no limit.
-func (t semaphore) readChunks(txn *badger.Txn, k Key, h chunkHeader) ([]byte, error) {
-	if t != nil {
-		t <- struct{}{}
-		defer func() { <-t }()
+// readLarge calls read, which reads a very large record, as large demands.
+func (s *Store) readLarge(large largeRead, read func() ([]byte, error)) ([]byte, error) {
+	switch large {
+	case skipLarge:
+		return nil, errSkipped
+	case waitTurn:
+		s.largeReadSem <- struct{}{}
+		defer func() { <-s.largeReadSem }()
 	}
-	return readChunks(txn, k, h)
+	return read()
 }
 
-// readRecordLimited is like readRecord, but holds the semaphore t while it assembles a chunked
-// record.
-func readRecordLimited(txn *badger.Txn, k Key, t semaphore) (st storedRecord) {
+// readRecord reads the record of k at a snapshot. The result is a copy that belongs to the caller.
+func (s *Store) readRecord(txn *badger.Txn, k Key, large largeRead) (st storedRecord) {
 	defer recoverRead(&st)
 	item, err := txn.Get(recordKey(k))
 	// Only this error means that there is no record. After any other error the record may exist,
@@ -89,7 +133,7 @@ func readRecordLimited(txn *badger.Txn, k Key, t semaphore) (st storedRecord) {
 	if err != nil {
 		return storedRecord{err: fmt.Errorf("%w: %w", ErrCorrupt, err)}
 	}
-	return readItem(txn, k, item, t)
+	return s.readItem(txn, k, item, large)
 }
 
 // recoverRead must be deferred by a read. It converts a panic into an ErrCorrupt in st. Badger
@@ -101,9 +145,9 @@ func recoverRead(st *storedRecord) {
 	}
 }
 
-// readItem verifies and decodes the record in item, which was found under k's key. If the record is
-// chunked, readItem reads the chunks while holding the semaphore t, which may be nil.
-func readItem(txn *badger.Txn, k Key, item *badger.Item, t semaphore) (st storedRecord) {
+// readItem verifies and decodes the record in item, which was found under k's key. It also reads the record's chunks or
+// blob file.
+func (s *Store) readItem(txn *badger.Txn, k Key, item *badger.Item, large largeRead) (st storedRecord) {
 	defer recoverRead(&st)
 	value, err := item.ValueCopy(nil)
 	if err != nil {
@@ -112,20 +156,24 @@ func readItem(txn *badger.Txn, k Key, item *badger.Item, t semaphore) (st stored
 	// Keep the raw bytes until the record has proved valid, because a write over a corrupt record
 	// quarantines them.
 	st.raw = value
+	var sealed []byte
 	form, body, err := unseal(item.Key(), value)
 	switch {
 	case err != nil:
-		st.err = err
-		return st
+	case form == formRecord:
+		sealed = value
 	case form == formChunkHeader:
-		if st.head, st.err = decodeChunkHeader(body); st.err != nil {
-			return st
+		if st.head, err = decodeChunkHeader(body); err == nil {
+			body, err = s.readLarge(large, func() ([]byte, error) { return readChunks(txn, k, st.head) })
 		}
-		if body, st.err = t.readChunks(txn, k, st.head); st.err != nil {
-			return st
+	case form == formBlobRef:
+		if st.blob, _, err = decodeBlobRef(body); err == nil {
+			sealed, body, err = s.readBlobRecord(item.Key(), st.blob, large)
 		}
-	case form != formRecord:
-		st.err = fmt.Errorf("%w: expected a record, found entry type %d", ErrCorrupt, form)
+	default:
+		err = fmt.Errorf("%w: expected a record, found entry type %d", ErrCorrupt, form)
+	}
+	if st.err = err; err != nil {
 		return st
 	}
 	if st.record, err = vclock.DecodeRecord(body); err != nil {
@@ -134,10 +182,20 @@ func readItem(txn *badger.Txn, k Key, item *badger.Item, t semaphore) (st stored
 		return st
 	}
 	// The record is valid, so the raw bytes are not needed.
-	if st.raw, st.size = nil, len(body); form == formRecord {
-		st.sealed = value
-	}
+	st.raw, st.size, st.sealed = nil, len(body), sealed
 	return st
+}
+
+// readBlobRecord is like readBlob, but treats a very large file as large demands, and returns no content for such a file.
+func (s *Store) readBlobRecord(key []byte, ref blobRef, large largeRead) (content, record []byte, err error) {
+	if ref.size <= int64(s.limits.inline) {
+		return s.readBlob(key, ref)
+	}
+	record, err = s.readLarge(large, func() ([]byte, error) {
+		_, record, err := s.readBlob(key, ref)
+		return record, err
+	})
+	return nil, record, err
 }
 
 // readChunks reads, verifies and concatenates the chunks that h describes, and returns the encoded

@@ -47,9 +47,9 @@ func bytesFreedByDelete(r *batchRecord) int64 {
 	case r.before.size == 0, slices.ContainsFunc(o.Siblings, func(s vclock.Sibling) bool { return !s.Deleted }):
 		return 0
 	case o.Missing():
-		return int64(r.before.size + keyBytes(r.key))
+		return int64(r.before.databaseBytes() + keyBytes(r.key))
 	}
-	return int64(max(0, r.before.size-r.after.size))
+	return int64(max(0, r.before.databaseBytes()-r.after.databaseBytes()))
 }
 
 // addDeletedBytes adds n to the counter of deleted bytes, both in memory and in the current
@@ -68,7 +68,7 @@ func bytesMadeObsolete(r *batchRecord) int64 {
 	if r.record.Object.Missing() {
 		entry *= 2
 	}
-	return int64(r.before.size + entry)
+	return int64(r.before.databaseBytes() + entry)
 }
 
 // addObsoleteBytes adds n to the counter of obsolete bytes. It updates the stored counter in the

@@ -21,6 +21,9 @@ const (
 	formDerivedState byte = 5 // body: the generation (8 bytes), and the state of an index or change log
 	formIndexEntry   byte = 6 // body: empty
 	formLogEntry     byte = 7 // body: the version (8 bytes) and the name of a record
+
+	formBlobRef byte = 8 // body: a reference to the blob file that holds the record (see blob_format.go)
+	formBlob    byte = 9 // the content of a blob file, which is never a database value
 )
 
 // sealBytes is the length of the checksum and the form at the start of every value.

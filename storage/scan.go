@@ -61,7 +61,7 @@ func (s *Store) Scan(r Scan) error {
 	defer s.snapshots.release(at)
 	txn := s.db.NewTransactionAt(at, false)
 	defer discardTxn(txn)
-	c := cursor{txn: txn, scan: r}
+	c := cursor{s: s, txn: txn, scan: r}
 	defer c.close()
 	// Close waits for this reader, so a long scan must check for it.
 	for !s.snapshots.isClosed() {
@@ -70,7 +70,7 @@ func (s *Store) Scan(r Scan) error {
 			return nil
 		}
 		s.reportIfCorrupt(k, st)
-		if !ok {
+		if !ok || errors.Is(st.err, errBlobInaccessible) {
 			return st.err
 		}
 		if !r.Visit(Item{Key: k, Object: st.record.Object, Err: st.err}) {
@@ -150,6 +150,7 @@ func (s *Store) takeSnapshot(o *op) error {
 // cursor iterates over the records of a Scan's range. Badger's prefetching must stay off, because
 // it decodes blocks on other goroutines, where a panic on a corrupt block would crash the process.
 type cursor struct {
+	s    *Store
 	txn  *badger.Txn
 	scan Scan
 	it   *badger.Iterator
@@ -186,7 +187,7 @@ func (c *cursor) next() (k Key, st storedRecord, ok bool) {
 	if !ok {
 		return k, storedRecord{err: fmt.Errorf("%w: invalid key %q", ErrCorrupt, key)}, true
 	}
-	return parsed, readItem(c.txn, parsed, c.it.Item(), nil), true
+	return parsed, c.s.readItem(c.txn, parsed, c.it.Item(), readAll), true
 }
 
 // discardTxn discards a transaction that had iterators, and ignores a panic. Badger panics if an

@@ -164,7 +164,7 @@ func TestScanDeliversCorruptItems(t *testing.T) {
 		mustPut(t, s, hint(owner, "e"), blindWrite("e"))
 		flipBit(t, s, recordKey(hint(owner, "b"))) // a chunk header
 		txn := readTxn(s)
-		h := readRecord(txn, hint(owner, "c")).head
+		h := s.readRecord(txn, hint(owner, "c"), readAll).head
 		txn.Discard()
 		flipBit(t, s, chunkKey(hint(owner, "c"), h.generation, 1))
 		flipBit(t, s, recordKey(hint(owner, "e")))

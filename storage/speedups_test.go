@@ -31,7 +31,7 @@ func TestSnapshotsOutliveFlushesAndCompactions(t *testing.T) {
 			txn := s.db.NewTransactionAt(v.at, false)
 			defer txn.Discard()
 			for i, want := range v.values {
-				if st := readRecord(txn, key(fmt.Sprint(i))); st.err != nil || values(st.record.Object) != want {
+				if st := s.readRecord(txn, key(fmt.Sprint(i)), readAll); st.err != nil || values(st.record.Object) != want {
 					t.Fatalf("step %d: key %d has %q at %d, want %q: %v", step, i, values(st.record.Object), v.at, want, st.err)
 				}
 			}

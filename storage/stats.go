@@ -31,7 +31,8 @@ type Stats struct {
 	QueueBytes int64 // their size
 
 	TableBytes int64 // size of the table files; up to a second old
-	DataBytes  int64 // TableBytes plus the recent writes that are only in the write-ahead log
+	BlobBytes  int64 // size of the blob files that are in use
+	DataBytes  int64 // TableBytes and BlobBytes, plus the recent writes that are only in the write-ahead log
 	FreeBytes  int64 // free space of the file system; -1 if unknown
 	FloorBytes int64 // the free-space reserve: with less free space the store is in read-only mode
 	// RecoveryBytes is how much of the reserve is left for recovering partitions (Merge.Recovery).
@@ -78,7 +79,8 @@ func (s *Store) Stats() Stats {
 	st.Reclaims, st.Reclaiming = s.stats.reclaims.Load(), s.reclaiming.Load()
 	st.QueueOps, st.QueueBytes = s.queue.size()
 	d, err := s.measureDisk()
-	st.DataBytes = d.data
+	st.BlobBytes = s.blobs.bytes.Load()
+	st.DataBytes = d.data + st.BlobBytes
 	if st.FloorBytes = d.reserve(); err == nil {
 		st.FreeBytes = d.free
 		st.RecoveryBytes = max(0, min(d.free, d.reserve())-minFreeFor(classRecovery, d.data, d.memTable))

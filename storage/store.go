@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -13,6 +14,7 @@ import (
 
 	"cartwheel/internal/data/crdt"
 	"cartwheel/internal/data/register"
+	"cartwheel/storage/internal/blob"
 	"cartwheel/storage/internal/disk"
 	"cartwheel/vclock"
 
@@ -36,13 +38,15 @@ type Store struct {
 	durableAcceptor atomic.Pointer[register.Acceptor] // the state of acceptor after the last durable batch
 
 	derived derived
+	blobs   blobStore
 
 	// After Open, only the committer's goroutine uses these fields.
-	actors    *vclock.Actors
-	acceptor  register.Acceptor
-	clock     vclock.HybridClock
-	slowReads slowReads
-	hints     hintSpace // written by the committer, read by any goroutine
+	actors        *vclock.Actors
+	acceptor      register.Acceptor
+	clock         vclock.HybridClock
+	slowReads     slowReads
+	openedBatches uint64
+	hints         hintSpace // written by the committer, read by any goroutine
 
 	idempotencyKeys *idempotencyKeys
 	recentWrites    *recentWrites
@@ -62,7 +66,7 @@ type Store struct {
 	compactionSem semaphore
 
 	snapshots      *snapshots
-	largeReadSem   semaphore // limits the chunked records that Get reads concurrently
+	largeReadSem   semaphore // limits the very large records that Get reads concurrently
 	cache          *cache
 	corruptBlocks  corruptBlockSet
 	tableBytes     atomic.Int64 // size of Badger's tables at the last measurement
@@ -92,6 +96,9 @@ type hooks struct {
 	synced func()                                 // called when a batch is durable but not yet acknowledged
 	lookup func(Key)                              // called before a write reads the database
 	free   func(dir string) (int64, error)
+	// writeBlob writes one blob file. It is called concurrently.
+	writeBlob func(*blob.Group, blob.ID, []byte) error
+	cores     int // number of goroutines that can run at once
 	// options, if not nil, changes Badger's options before the database is opened.
 	options func(*badger.Options)
 }
@@ -104,6 +111,9 @@ func defaultHooks() hooks {
 		synced: func() {},
 		lookup: func(Key) {},
 		free:   freeBytes,
+
+		writeBlob: (*blob.Group).Write,
+		cores:     runtime.GOMAXPROCS(0),
 	}
 }
 
@@ -222,7 +232,7 @@ func (s *Store) repairFiles() error {
 //	space monitor   watchSpace       enters and leaves read-only mode
 //	reclaimer       runReclaimer     reclaims the space of deleted and overwritten records
 //
-// Badger has its own goroutines for flushes and compactions.
+// After a crash, another goroutine sweeps the blob files. Badger has its own goroutines for flushes and compactions.
 func (s *Store) start() {
 	// This goroutine is not in s.monitors, because Close must be able to abandon it when the disk
 	// hangs.
@@ -234,6 +244,7 @@ func (s *Store) start() {
 	s.monitors.Go(s.watchCommits)
 	s.monitors.Go(s.watchSpace)
 	s.monitors.Go(s.runReclaimer)
+	s.startBlobSweep()
 }
 
 // randomRunID returns a random, nonzero run id.
@@ -249,8 +260,8 @@ func randomRunID() (run uint64) {
 
 // Get returns the object of k as of the last committed batch, or the zero Object if there is none.
 // The object may be shared with other readers and must not be modified. Get blocks only for disk
-// reads, and does not wait for a hung commit. The error is ErrClosed or wraps ErrCorrupt. A corrupt
-// record is also reported to the observers.
+// reads, and does not wait for a hung commit. A corrupt record is reported to the observers, and its
+// error wraps ErrCorrupt. The other errors are ErrClosed, and a blob file that cannot be opened, which fails the store.
 func (s *Store) Get(k Key) (vclock.Object, error) {
 	if o, ok := s.GetCached(k); ok {
 		return o, nil
@@ -269,12 +280,12 @@ func (s *Store) readUncached(k Key) (vclock.Record, error) {
 	txn := s.db.NewTransactionAt(at, false)
 	defer txn.Discard()
 	s.stats.gets.Add(1)
-	// A chunked record is assembled in memory, so the read may wait for the semaphore.
+	// A very large record takes much memory, so the read may wait for the semaphore.
 	corruptBefore, began := s.stats.corrupt.Load(), time.Now()
-	st := readRecordLimited(txn, k, s.largeReadSem)
+	st := s.readRecord(txn, k, waitTurn)
 	s.stats.recordLookup(began)
 	s.reportIfCorrupt(k, st)
-	// A chunked record has no sealed value, so only its digest is cached.
+	// A very large record has no sealed value, so only its digest is cached.
 	if st.size > 0 && k.Hint == "" {
 		s.cache.addIfCurrent(entry{key: recordKey(k), value: st.sealed, digest: objectDigest(st.record.Object)}, at)
 		if s.stats.corrupt.Load() != corruptBefore {
@@ -359,7 +370,7 @@ func (s *Store) submit(o *op) {
 
 // validateOp returns an error if o would store a record that could not be read back.
 func validateOp(o *op) error {
-	if o.kind == opSnapshot || o.kind == opReapEpoch || o.kind == opFloor {
+	if !o.hasRecord() {
 		return nil
 	}
 	if n := len(o.key.Name); n == 0 || n > maxNameBytes {
@@ -376,9 +387,14 @@ func validateOp(o *op) error {
 }
 
 // reportIfCorrupt does nothing unless st.err is set. Otherwise it counts and logs the corrupt
-// record k, evicts it from the cache, and notifies the observers.
+// record k, evicts it from the cache, and notifies the observers. For errBlobInaccessible, it fails
+// the store instead.
 func (s *Store) reportIfCorrupt(k Key, st storedRecord) {
 	if st.err == nil {
+		return
+	}
+	if errors.Is(st.err, errBlobInaccessible) {
+		s.markFailed(st.err, false)
 		return
 	}
 	s.stats.corrupt.Add(1)

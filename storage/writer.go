@@ -11,8 +11,9 @@ import (
 // entry is one write to the database. A nil value deletes the key.
 type entry struct {
 	key, value []byte
-	digest     uint64 // digest of the record's object, for the cache
-	cold       bool   // whether to cache only the digest and evict the value
+	// For a local record, the cache gets the digest of the object, and cached in place of the value.
+	digest uint64
+	cached []byte
 }
 
 // writer collects entries into Badger transactions and commits them in order. After Open, only the
@@ -59,10 +60,7 @@ func (w *writer) add(entries ...entry) error {
 		}
 		// Only local records are cached, not hints, chunks or metadata.
 		if e.key[0] == recordKeyspace.prefix {
-			if e.cold {
-				e.value = nil
-			}
-			w.cacheUpdates = append(w.cacheUpdates, e)
+			w.cacheUpdates = append(w.cacheUpdates, entry{key: e.key, value: e.cached, digest: e.digest})
 		}
 	}
 	w.size += size
@@ -125,20 +123,45 @@ func (w *writer) discard() {
 	}
 }
 
-// writeRecord adds the entries that replace or delete the stored record r.before. Unless the record
-// is deleted, it also sets r.after and r.digest. writeRecord adds the old record to the counter of
-// obsolete bytes.
+// writeRecord adds the entries that replace or delete the stored record r.before. r must have been
+// encoded (see Store.encodeRecords). If the record has to be split into chunks, writeRecord sets
+// r.after.head. It adds the old record to the counter of obsolete bytes.
 func (w *writer) writeRecord(r *batchRecord) error {
 	// Write the counter first, so that a crash between two transactions cannot leave it too low.
 	if err := w.addObsoleteBytes(bytesMadeObsolete(r)); err != nil {
 		return err
 	}
-	if r.record.Object.Missing() {
-		return w.deleteRecord(r.key, r.before)
+	isDeleted := r.record.Object.Missing()
+	if isDeleted && r.before.err == nil && r.before.size == 0 {
+		return nil // The record was created and dropped in the same batch.
 	}
-	r.after = storedRecord{record: r.record, size: recordSize(r.record)}
-	r.digest = r.record.Object.Digest()
-	return w.saveRecord(r)
+	var buf [3]entry
+	entries := append(buf[:0], w.retireRecord(r.key, r.before)...)
+	e := entry{key: r.encoded.key, value: r.encoded.value, digest: r.digest}
+	if !r.cold {
+		e.cached = r.encoded.cached
+	}
+	if e.value == nil && !isDeleted {
+		h, err := w.saveChunks(r.key, r.record.Append(make([]byte, 0, r.after.size)))
+		if err != nil {
+			return err
+		}
+		r.after.head, e.value = h, seal(e.key, h.append(newValue(formChunkHeader, chunkHeaderBytes)))
+		// A single transaction switches the record to the new chunks and marks the old chunks as
+		// garbage.
+		entries = append(entries, entry{key: garbageKey(r.key, h.generation)})
+	}
+	if growth := r.after.blob.size - r.before.blob.size; growth != 0 {
+		entries = append(entries, w.s.countBlobBytes(growth))
+	}
+	if err := w.add(append(entries, e)...); err != nil {
+		return err
+	}
+	// The file of a corrupt record is kept, because the reference to it is in quarantine.
+	if r.before.blob.isSet() && r.before.err == nil {
+		w.s.blobs.retire(r.before.blob.id, w.s.lastCommitTS+1) // This is the timestamp of the current transaction.
+	}
+	return nil
 }
 
 // retireRecord returns the cleanup entries that must be in the same transaction as the replacement
@@ -158,37 +181,6 @@ func (w *writer) retireRecord(k Key, old storedRecord) []entry {
 		w.s.pendingGarbage = append(w.s.pendingGarbage, g)
 	}
 	return changes
-}
-
-// deleteRecord adds the deletion of the record old, if there is one.
-func (w *writer) deleteRecord(k Key, old storedRecord) error {
-	if old.err == nil && old.size == 0 {
-		return nil // The record was created and dropped in the same batch.
-	}
-	return w.add(append(w.retireRecord(k, old), entry{key: recordKey(k)})...)
-}
-
-// saveRecord adds the entries that replace r.before with r.after. If the record has to be split
-// into chunks, saveRecord sets r.after.head.
-func (w *writer) saveRecord(r *batchRecord) error {
-	k, n := r.key, r.after.size
-	key := recordKey(k)
-	var buf [2]entry
-	entries := append(buf[:0], w.retireRecord(k, r.before)...)
-	if n+sealBytes <= w.s.limits.inline {
-		value := seal(key, r.record.Append(newValue(formRecord, n)))
-		return w.add(append(entries, entry{key, value, r.digest, r.cold})...)
-	}
-	h, err := w.saveChunks(k, r.record.Append(make([]byte, 0, n)))
-	if err != nil {
-		return err
-	}
-	r.after.head = h
-	value := seal(key, h.append(newValue(formChunkHeader, chunkHeaderBytes)))
-	// A single transaction switches the record to the new chunks and marks the old chunks as
-	// garbage.
-	entries = append(entries, entry{key: garbageKey(k, h.generation)}, entry{key, value, r.digest, r.cold})
-	return w.add(entries...)
 }
 
 // saveChunks adds the chunks of the large encoded record b, and returns their header, which the
@@ -294,7 +286,7 @@ func (s *Store) findGarbageUnder(txn *badger.Txn, prefix []byte) (found []garbag
 		if !ok || err != nil {
 			continue // The marker is corrupt. Keeping the chunks is safer than deleting the wrong ones.
 		}
-		if st := readRecord(txn, k); st.head.generation == generation {
+		if st := s.readRecord(txn, k, skipLarge); st.head.generation == generation {
 			continue // The record's header refers to these chunks, so they are in use.
 		}
 		found = append(found, garbage{key: k, head: chunkHeader{generation: generation, count: uint32(n)}})

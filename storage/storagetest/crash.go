@@ -39,7 +39,15 @@ func CrashCopy(src, dst string, seed uint64) error {
 		if err != nil {
 			return err
 		}
-		return copyFiles(src, dst, func(path string, log []byte) []byte { return applyPowerLoss(log, dirty[path], random) })
+		if err := copyFiles(src, dst, func(path string, log []byte) []byte { return applyPowerLoss(log, dirty[path], random) }); err != nil {
+			return err
+		}
+		return copyBlobs(src, dst, func(path string, data []byte) ([]byte, error) {
+			if isDirty, err := hasDirtyPages(path); err != nil || !isDirty {
+				return data, err
+			}
+			return data[:random.IntN(len(data)+1)/pageBytes*pageBytes], nil
+		})
 	})
 }
 
@@ -47,7 +55,10 @@ func CrashCopy(src, dst string, seed uint64) error {
 // written, whether or not it was synced. KillCopy works on every system.
 func KillCopy(src, dst string) error {
 	return copyConsistently(src, dst, func() error {
-		return copyFiles(src, dst, func(_ string, log []byte) []byte { return log })
+		if err := copyFiles(src, dst, func(_ string, log []byte) []byte { return log }); err != nil {
+			return err
+		}
+		return copyBlobs(src, dst, func(_ string, data []byte) ([]byte, error) { return data, nil })
 	})
 }
 
@@ -104,7 +115,7 @@ func copyFiles(src, dst string, edit func(path string, log []byte) []byte) error
 		return err
 	}
 	for _, e := range entries {
-		if e.IsDir() { // This is the quarantine directory, which Open does not read.
+		if e.IsDir() { // Open does not read the quarantine directory, and copyBlobs copies the blob files.
 			continue
 		}
 		path := filepath.Join(src, e.Name())
@@ -119,6 +130,42 @@ func copyFiles(src, dst string, edit func(path string, log []byte) []byte) error
 		data = bytes.TrimRight(data, "\x00") // Logs are sparse files, so keep their copies sparse.
 		to := filepath.Join(dst, e.Name())
 		if err := errors.Join(os.WriteFile(to, data, 0o644), os.Truncate(to, int64(size))); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// listBlobs returns the paths of the blob files in the database directory dir.
+func listBlobs(dir string) ([]string, error) {
+	paths, err := fs.Glob(os.DirFS(dir), "blobs/*/*")
+	for i := range paths {
+		paths[i] = filepath.Join(dir, paths[i])
+	}
+	return paths, err
+}
+
+// copyBlobs copies the blob files of src to dst, and passes the content of each through edit.
+func copyBlobs(src, dst string, edit func(path string, data []byte) ([]byte, error)) error {
+	paths, err := listBlobs(src)
+	if err != nil {
+		return err
+	}
+	if _, err := os.Stat(filepath.Join(src, "blobs")); err == nil {
+		if err := os.MkdirAll(filepath.Join(dst, "blobs"), 0o755); err != nil {
+			return err
+		}
+	}
+	for _, path := range paths {
+		data, err := os.ReadFile(path)
+		if err == nil {
+			data, err = edit(path, data)
+		}
+		if err != nil {
+			return err
+		}
+		to := filepath.Join(dst, "blobs", filepath.Base(filepath.Dir(path)), filepath.Base(path))
+		if err := errors.Join(os.MkdirAll(filepath.Dir(to), 0o755), os.WriteFile(to, data, 0o644)); err != nil {
 			return err
 		}
 	}
@@ -178,7 +225,7 @@ func firstUnsyncedPage(lastPage, dirty int) int {
 }
 
 // fingerprintDir returns the names and sizes of the files in dir. The result changes when the
-// tables or the manifest change.
+// tables, the manifest or the set of blob files change.
 func fingerprintDir(dir string) (string, error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
@@ -192,14 +239,15 @@ func fingerprintDir(dir string) (string, error) {
 		}
 		fmt.Fprintln(&text, e.Name(), info.Size())
 	}
-	return text.String(), nil
+	blobs, err := listBlobs(dir)
+	return fmt.Sprint(text.String(), blobs), err
 }
 
 // clearDir removes all files in dir.
 func clearDir(dir string) error {
 	entries, err := os.ReadDir(dir)
 	for _, e := range entries {
-		err = errors.Join(err, os.Remove(filepath.Join(dir, e.Name())))
+		err = errors.Join(err, os.RemoveAll(filepath.Join(dir, e.Name())))
 	}
 	return err
 }

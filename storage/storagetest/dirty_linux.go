@@ -51,3 +51,17 @@ func dirtyPages(dir string) (map[string]int, error) {
 	}
 	return dirty, nil
 }
+
+// hasDirtyPages reports whether a file has content that has not been written to disk. It needs Linux 6.5.
+func hasDirtyPages(path string) (bool, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return false, err
+	}
+	defer f.Close()
+	var pages unix.Cachestat_t
+	if err := unix.Cachestat(uint(f.Fd()), &unix.CachestatRange{}, &pages, 0); err != nil {
+		return false, fmt.Errorf("count the dirty pages of %s: %w: %w", path, errors.ErrUnsupported, err)
+	}
+	return pages.Dirty+pages.Writeback > 0, nil
+}

@@ -11,3 +11,5 @@ import (
 func dirtyPages(dir string) (map[string]int, error) {
 	return nil, fmt.Errorf("unsynced pages of %s: %w", dir, errors.ErrUnsupported)
 }
+
+func hasDirtyPages(string) (bool, error) { return false, errors.ErrUnsupported }

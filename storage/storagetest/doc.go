@@ -18,6 +18,8 @@
 // synced entries. CrashCopy never drops those. It keeps everything that the first dirty folio could
 // contain, except for the last transaction, and may therefore lose less than a power failure would.
 //
+// A blob file that has dirty pages is cut off at a random page.
+//
 // Directory entries and file sizes count as durable. So do pages that the kernel has written back
 // by itself, some seconds after a write.
 //

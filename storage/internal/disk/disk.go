@@ -1,10 +1,12 @@
-// Package disk makes Badger's files durable, and advises the kernel on how they are read. It is
+// Package disk makes the store's files durable, and advises the kernel on how they are read. It is
 // used by the store, and by the bare Badger baseline of the benchmarks.
 package disk
 
 import (
+	"errors"
 	"fmt"
 	"os"
+	"syscall"
 )
 
 // These are the suffixes of Badger's file names.
@@ -28,4 +30,15 @@ func Sync(path string) error {
 		return fmt.Errorf("sync %s: %w", path, err)
 	}
 	return nil
+}
+
+// IsDataLoss reports whether an error from opening or reading a file shows that the file is missing or that the disk
+// cannot read it.
+func IsDataLoss(err error) bool {
+	for _, loss := range []error{syscall.ENOENT, syscall.ENOTDIR, syscall.EISDIR, syscall.EIO, syscall.EBADMSG, errCorruptFileSystem} {
+		if errors.Is(err, loss) {
+			return true
+		}
+	}
+	return false
 }

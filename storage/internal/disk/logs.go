@@ -144,7 +144,7 @@ func (w *LogWatch) syncFile() error {
 	if w.file == nil {
 		return nil // Badger has synced the log itself.
 	}
-	if err := syncData(w.file); err != nil {
+	if err := SyncData(w.file); err != nil {
 		return fmt.Errorf("sync the log %s: %w", w.file.Name(), err)
 	}
 	return nil

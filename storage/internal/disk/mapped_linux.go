@@ -69,11 +69,22 @@ func NoReadAhead(dir, suffix string) error {
 // memory mappings. On Linux it does.
 const OwnSync = true
 
-// syncData makes a file's content durable, along with the metadata that is needed to read it.
-func syncData(f *os.File) error {
+// SyncData makes a file's content durable, along with the metadata that is needed to read it.
+func SyncData(f *os.File) error {
 	for {
 		if err := unix.Fdatasync(int(f.Fd())); !errors.Is(err, unix.EINTR) {
 			return err
 		}
 	}
 }
+
+// Evict removes the clean pages of a file from the page cache.
+func Evict(f *os.File) error {
+	if err := unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED); err != nil {
+		return fmt.Errorf("evict %s from the page cache: %w", f.Name(), err)
+	}
+	return nil
+}
+
+// errCorruptFileSystem is how ext4 and XFS report corrupt metadata.
+const errCorruptFileSystem = unix.EUCLEAN

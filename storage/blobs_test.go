@@ -1,0 +1,452 @@
+package storage
+
+import (
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/dgraph-io/badger/v4"
+
+	"cartwheel/storage/internal/blob"
+	"cartwheel/storage/storagetest"
+	"cartwheel/vclock"
+)
+
+// blobConfig returns a configuration in which the values of largeValue get blob files.
+func blobConfig(dir string) Config {
+	cfg := smallConfig(dir)
+	cfg.MinBlobBytes = 10_000
+	return cfg
+}
+
+func largeValue(prefix string) string { return prefix + repeated(20_000, "v") }
+
+func replacingWrite(value string) vclock.Write {
+	return vclock.Write{TakeLocal: true, Value: []byte(value)}
+}
+
+func blobFiles(t *testing.T, dir string) []string {
+	t.Helper()
+	files, err := filepath.Glob(filepath.Join(dir, blobDir, "*", "*"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return files
+}
+
+func blobPathOf(s *Store, k Key) string {
+	txn := readTxn(s)
+	defer txn.Discard()
+	return s.blobs.dir.Path(s.readRecord(txn, k, readAll).blob.id)
+}
+
+// checkBlobFiles closes s, and checks that exactly the given objects' files are left and are counted.
+func checkBlobFiles(t *testing.T, s *Store, objects map[Key]vclock.Object) {
+	t.Helper()
+	var want, bytes int64
+	txn := readTxn(s)
+	for k := range objects {
+		if s.readRecord(txn, k, readAll).blob.isSet() {
+			want++
+		}
+	}
+	txn.Discard()
+	counted := s.Stats().BlobBytes
+	mustClose(t, s)
+	files := blobFiles(t, s.cfg.Dir)
+	for _, path := range files {
+		info, err := os.Stat(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		bytes += info.Size()
+	}
+	if int64(len(files)) != want || bytes != counted {
+		t.Errorf("%d blob files with %d bytes, want %d with %d", len(files), bytes, want, counted)
+	}
+}
+
+func mustHaveValue(t *testing.T, s *Store, k Key, want string) {
+	t.Helper()
+	if got := values(mustGet(t, s, k)); got != want {
+		t.Errorf("%s has %.20q (%d bytes), want %.20q (%d bytes)", k.Name, got, len(got), want, len(want))
+	}
+}
+
+func TestOnlyLargeLocalRecordsGetBlobFiles(t *testing.T) {
+	for name, c := range map[string]struct {
+		change func(*Config)
+		key    Key
+		value  string
+		files  int
+	}{
+		"large":         {func(*Config) {}, key("k"), largeValue(""), 1},
+		"very large":    {func(*Config) {}, key("k"), repeated(500_000, "v"), 1},
+		"small":         {func(*Config) {}, key("k"), "v", 0},
+		"hint":          {func(*Config) {}, hint("a", "k"), largeValue(""), 0},
+		"without syncs": {func(c *Config) { c.Durability = OS }, key("k"), largeValue(""), 0},
+		"not allowed":   {func(c *Config) { c.AllowBlobFiles = func() bool { return false } }, key("k"), largeValue(""), 0},
+		"turned off":    {func(c *Config) { c.RemoveBlobFiles = true }, key("k"), largeValue(""), 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			cfg := blobConfig(t.TempDir())
+			c.change(&cfg)
+			s := mustOpen(t, cfg)
+			mustPut(t, s, c.key, blindWrite(c.value))
+			mustClose(t, s)
+			s = mustOpen(t, cfg)
+			mustHaveValue(t, s, c.key, c.value)
+			if n := len(blobFiles(t, cfg.Dir)); n != c.files || s.HasBlobFiles() != (c.files > 0) {
+				t.Errorf("%d files, want %d; HasBlobFiles is %t", n, c.files, s.HasBlobFiles())
+			}
+			if c.files > 0 && s.Stats().TableBytes > 5000 {
+				t.Errorf("the tables have %d bytes", s.Stats().TableBytes)
+			}
+		})
+	}
+}
+
+// A replaced file stays while a scan can see it, and is deleted afterwards even if nothing else is written.
+func TestReplacedBlobFileOutlivesScan(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cfg := blobConfig(t.TempDir())
+		s := mustOpen(t, cfg)
+		mustPut(t, s, key("a"), blindWrite("small"))
+		mustPut(t, s, key("b"), blindWrite(largeValue("old")))
+		var seen string
+		err := s.Scan(Scan{Partition: 7, Visit: func(i Item) bool {
+			if i.Key.Name == "a" {
+				mustPut(t, s, key("b"), replacingWrite(largeValue("new")))
+				time.Sleep(3 * monitorInterval)
+			}
+			seen = values(i.Object)
+			return true
+		}})
+		if err != nil || seen != largeValue("old") {
+			t.Errorf("the scan saw %.10q, %v", seen, err)
+		}
+		time.Sleep(2 * monitorInterval)
+		if files := blobFiles(t, cfg.Dir); len(files) != 1 {
+			t.Errorf("files after the scan: %v", files)
+		}
+		mustHaveValue(t, s, key("b"), largeValue("new"))
+	})
+}
+
+func TestCorruptBlobFileIsReportedAndKept(t *testing.T) {
+	edit := func(change func([]byte) []byte) func(path, older string) error {
+		return func(path, _ string) error {
+			data, err := os.ReadFile(path)
+			return errors.Join(err, os.WriteFile(path, change(data), 0o600))
+		}
+	}
+	for name, corrupt := range map[string]func(path, older string) error{
+		"flipped bit":   edit(func(b []byte) []byte { b[len(b)/2] ^= 1; return b }),
+		"flipped key":   edit(func(b []byte) []byte { b[sealBytes+blobIDBytes+4] ^= 1; return b }),
+		"truncated":     edit(func(b []byte) []byte { return b[:len(b)-1] }),
+		"zeroed":        edit(func(b []byte) []byte { clear(b); return b }),
+		"older version": func(path, older string) error { return os.Rename(older, path) },
+		"missing":       func(path, _ string) error { return os.Remove(path) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				cfg, reported := blobConfig(t.TempDir()), 0
+				observerOf(&cfg).RecordCorrupt = func(Key) { reported++ }
+				s, older := mustOpen(t, cfg), filepath.Join(cfg.Dir, "older")
+				mustPut(t, s, key("k"), blindWrite(largeValue("1")))
+				if err := os.Link(blobPathOf(s, key("k")), older); err != nil {
+					t.Fatal(err)
+				}
+				good := mustPut(t, s, key("k"), replacingWrite(largeValue("2")))
+				path := blobPathOf(s, key("k"))
+				mustClose(t, s)
+				if err := corrupt(path, older); err != nil {
+					t.Fatal(err)
+				}
+				s = mustOpen(t, cfg)
+				if _, err := s.Get(key("k")); !errors.Is(err, ErrCorrupt) || reported != 1 {
+					t.Fatalf("Get returned %v, and made %d reports", err, reported)
+				}
+				mustMerge(t, s, key("k"), good)
+				mustClose(t, s)
+				s = mustOpen(t, cfg)
+				s.blobs.sweeping.Wait()
+				mustHaveValue(t, s, key("k"), largeValue("2"))
+				mustClose(t, s)
+				if _, err := os.Stat(path); (err != nil) != (name == "missing") {
+					t.Errorf("the corrupt file: %v", err)
+				}
+			})
+		})
+	}
+}
+
+// A file that cannot be opened may be intact, so no write may replace its record.
+func TestInaccessibleBlobFileFailsTheStore(t *testing.T) {
+	cfg := blobConfig(t.TempDir())
+	observerOf(&cfg).RecordCorrupt = func(Key) { t.Error("the record was reported as corrupt") }
+	s := mustOpen(t, cfg)
+	mustPut(t, s, key("k"), blindWrite(largeValue("1")))
+	path := blobPathOf(s, key("k"))
+	mustClose(t, s)
+	// A loop of symbolic links stands in for a denied permission, which root would ignore.
+	if err := errors.Join(os.Rename(path, path+".moved"), os.Symlink(path, path)); err != nil {
+		t.Fatal(err)
+	}
+	s = mustOpen(t, cfg)
+	if _, err := put(s, key("k"), blindWrite("2")); !errors.Is(err, ErrFenced) || !errors.Is(err, syscall.ELOOP) {
+		t.Errorf("put: %v", err)
+	}
+	if err := s.Scan(Scan{Partition: 7, Visit: func(Item) bool { return true }}); !errors.Is(err, errBlobInaccessible) {
+		t.Errorf("scan: %v", err)
+	}
+	mustClose(t, s)
+	if err := os.Rename(path+".moved", path); err != nil {
+		t.Fatal(err)
+	}
+	mustHaveValue(t, mustOpen(t, cfg), key("k"), largeValue("1"))
+}
+
+func TestMissingBlobDirectoryIsDataLoss(t *testing.T) {
+	cfg, reported := blobConfig(t.TempDir()), 0
+	observerOf(&cfg).StoreCorrupt = func(string) { reported++ }
+	s := mustOpen(t, cfg)
+	mustPut(t, s, key("k"), blindWrite(largeValue("")))
+	mustClose(t, s)
+	if err := os.RemoveAll(filepath.Join(cfg.Dir, blobDir)); err != nil {
+		t.Fatal(err)
+	}
+	mustClose(t, mustOpen(t, cfg))
+	mustClose(t, mustOpen(t, cfg))
+	if reported != 1 {
+		t.Errorf("%d reports in two starts, want 1", reported)
+	}
+}
+
+func TestBlobWriteErrors(t *testing.T) {
+	for cause, isStored := range map[error]bool{blob.ErrNotWritten: true, syscall.EIO: false} {
+		for _, value := range []string{largeValue(""), repeated(500_000, "v")} {
+			cfg, h := blobConfig(t.TempDir()), defaultHooks()
+			h.writeBlob = func(*blob.Group, blob.ID, []byte) error { return cause }
+			s := mustOpenHooked(t, cfg, h)
+			if _, err := put(s, key("k"), blindWrite(value)); (err == nil) != isStored || (s.Failed() == nil) != isStored {
+				t.Errorf("after %v, the put returned %v, and the store has the failure %v", cause, err, s.Failed())
+			}
+			mustClose(t, s)
+			if !isStored {
+				value = ""
+			}
+			mustHaveValue(t, mustOpen(t, cfg), key("k"), value)
+		}
+	}
+}
+
+// The power fails before and after each commit of a series of overwrites. Each copy has the last acknowledged value or
+// the next one, and its sweep leaves exactly one file.
+func TestPowerCutAroundBlobCommits(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cfg, h := blobConfig(t.TempDir()), defaultHooks()
+		type cut struct {
+			dir          string
+			acknowledged int
+		}
+		var cuts []cut
+		var failed error
+		acknowledged, commit := -1, h.commit
+		copyNow := func() {
+			if acknowledged >= 0 {
+				cuts = append(cuts, cut{t.TempDir(), acknowledged})
+				failed = errors.Join(failed, storagetest.CrashCopy(cfg.Dir, cuts[len(cuts)-1].dir, rand.Uint64()))
+			}
+		}
+		h.synced = copyNow
+		h.commit = func(txn *badger.Txn, at uint64) error {
+			copyNow()
+			defer copyNow()
+			return commit(txn, at)
+		}
+		s := mustOpenHooked(t, cfg, h)
+		for i := range 4 {
+			mustPut(t, s, key("k"), replacingWrite(largeValue(fmt.Sprint(i))))
+			acknowledged = i
+		}
+		mustClose(t, s)
+		if errors.Is(failed, errors.ErrUnsupported) {
+			t.Skip(failed)
+		}
+		if failed != nil || len(cuts) < 9 {
+			t.Fatalf("%d copies, %v", len(cuts), failed)
+		}
+		for _, c := range cuts {
+			s := mustOpen(t, blobConfig(c.dir))
+			s.blobs.sweeping.Wait()
+			o := mustGet(t, s, key("k"))
+			if got := values(o); got != largeValue(fmt.Sprint(c.acknowledged)) && got != largeValue(fmt.Sprint(c.acknowledged+1)) {
+				t.Errorf("value %d was acknowledged, but the copy has %.5q", c.acknowledged, got)
+			}
+			checkBlobFiles(t, s, map[Key]vclock.Object{key("k"): o})
+		}
+	})
+}
+
+func TestBlobSweep(t *testing.T) {
+	for name, c := range map[string]struct {
+		prepare func(dir string) error
+		files   int
+	}{
+		"after a clean shutdown": {func(string) error { return nil }, 2},
+		"after a crash":          {func(dir string) error { return os.Remove(filepath.Join(dir, sweptMarkerFile)) }, 1},
+		"with an old marker":     {func(dir string) error { return os.WriteFile(filepath.Join(dir, sweptMarkerFile), []byte("1"), 0o600) }, 1},
+		"with quarantined tables": {func(dir string) error {
+			return errors.Join(os.Remove(filepath.Join(dir, sweptMarkerFile)), os.Mkdir(filepath.Join(dir, quarantineDir), 0o700))
+		}, 2},
+	} {
+		t.Run(name, func(t *testing.T) {
+			cfg := blobConfig(t.TempDir())
+			s := mustOpen(t, cfg)
+			mustPut(t, s, key("k"), blindWrite(largeValue("1")))
+			unused, saved := blobPathOf(s, key("k")), filepath.Join(cfg.Dir, "saved")
+			err := os.Link(unused, saved)
+			mustPut(t, s, key("k"), replacingWrite(largeValue("2")))
+			mustClose(t, s)
+			if err := errors.Join(err, os.Rename(saved, unused), c.prepare(cfg.Dir)); err != nil {
+				t.Fatal(err)
+			}
+			s = mustOpen(t, cfg)
+			s.blobs.sweeping.Wait()
+			mustHaveValue(t, s, key("k"), largeValue("2"))
+			mustClose(t, s)
+			if files := blobFiles(t, cfg.Dir); len(files) != c.files {
+				t.Errorf("%d files, want %d", len(files), c.files)
+			}
+		})
+	}
+}
+
+// An interrupted removal of the blob files loses nothing, and the next start completes it.
+func TestRemoveBlobFiles(t *testing.T) {
+	cfg := blobConfig(t.TempDir())
+	want := map[Key]string{key("a"): largeValue("a"), key("b"): repeated(500_000, "b"), key("c"): largeValue("c"), key("d"): "small"}
+	s := mustOpen(t, cfg)
+	for k, value := range want {
+		mustPut(t, s, k, blindWrite(value))
+	}
+	mustPut(t, s, key("corrupt"), blindWrite(largeValue("")))
+	corrupt := blobPathOf(s, key("corrupt"))
+	mustClose(t, s)
+	if err := os.Truncate(corrupt, 1000); err != nil {
+		t.Fatal(err)
+	}
+	cfg.RemoveBlobFiles = true
+	observerOf(&cfg).Committed = func(c Change, _, _ vclock.Object) { t.Errorf("%s has changed", c.Key.Name) }
+	observerOf(&cfg).StoreCorrupt = func(string) { t.Error("the store reports data loss") }
+	for failAt, h := 2, defaultHooks(); ; failAt++ {
+		commits := 0
+		h.commit = func(txn *badger.Txn, at uint64) error {
+			if commits++; commits == failAt {
+				return syscall.EIO
+			}
+			return txn.CommitAt(at, nil)
+		}
+		syscall.ForkLock.RLock() // See mustOpenHooked.
+		s, err := open(cfg, h)
+		syscall.ForkLock.RUnlock()
+		if err == nil {
+			mustClose(t, s)
+			break
+		}
+		if !errors.Is(err, syscall.EIO) {
+			t.Fatal(err)
+		}
+	}
+	cfg.RemoveBlobFiles = false
+	s = mustOpen(t, cfg)
+	for k, value := range want {
+		mustHaveValue(t, s, k, value)
+	}
+	kept := blobFiles(t, filepath.Join(cfg.Dir, quarantineDir))
+	if s.HasBlobFiles() || s.Stats().BlobBytes != 0 || len(kept) != 1 || filepath.Base(kept[0]) != filepath.Base(corrupt) {
+		t.Errorf("HasBlobFiles is %t with %d bytes, and the quarantine has %v", s.HasBlobFiles(), s.Stats().BlobBytes, kept)
+	}
+}
+
+// A list gets the same result from a record's outline as from the record, and reads no file if there is an outline.
+func TestOutlineDecidesLiveness(t *testing.T) {
+	seed := rand.Uint64()
+	t.Logf("seed %d", seed)
+	random, now, outlines := rand.New(rand.NewPCG(seed, 0)), time.UnixMilli(100), 0
+	for range 2000 {
+		var object vclock.Object
+		for i := range 1 + random.IntN(3) {
+			w := vclock.Write{RequestID: vclock.RequestID{byte(random.IntN(4))}, Time: vclock.Time(random.IntN(3)), Deleted: random.IntN(3) == 0}
+			if !w.Deleted {
+				w.Value, w.Expiry = []byte{byte(random.IntN(2))}, []int64{0, 50, 150}[random.IntN(3)]
+			}
+			object, _ = vclock.Merge(object, vclock.Record{}.Put(w, vclock.NewActors(uint64(i+1))).Object)
+		}
+		key := recordKey(key("k"))
+		_, outline, err := decodeBlobRef(encodeBlobRef(key, blobRef{size: 100}, vclock.Record{Object: object})[sealBytes:])
+		if err != nil {
+			t.Fatal(err)
+		}
+		if len(outline) == 0 {
+			continue
+		}
+		outlines++
+		lastWins := random.IntN(2) == 0
+		if got, err := vclock.RecordLives(outline, now, func() bool { return lastWins }); err != nil || got != object.Lives(now, lastWins) {
+			t.Fatalf("the outline of %+v gives %t, %v", object, got, err)
+		}
+	}
+	if outlines < 1000 {
+		t.Errorf("only %d records had an outline", outlines)
+	}
+}
+
+func TestNamesOfBlobRecords(t *testing.T) {
+	s := mustOpen(t, blobConfig(t.TempDir()))
+	w := vclock.Write{RequestID: vclock.RequestID{1}, Value: []byte(largeValue(""))}
+	mustPut(t, s, key("a"), w)
+	if err := os.Remove(blobPathOf(s, key("a"))); err != nil { // The outline must be enough.
+		t.Fatal(err)
+	}
+	mustPut(t, s, key("b"), w)
+	mustMerge(t, s, key("b"), vclock.Record{}.Put(w, vclock.NewActors(5)).Object) // The record has no outline now.
+	count := 0
+	err := s.Names(true, func(n *Names) error {
+		for ok := n.Seek(7, ""); ok; ok = n.Next() {
+			if live, err := n.Live(nil); !live || err != nil || n.Bytes() < int64(len(w.Value)) {
+				t.Errorf("%s: live is %t, %d bytes, %v", n.Name(), live, n.Bytes(), err)
+			}
+			count++
+		}
+		return n.Err()
+	})
+	if err != nil || count != 2 {
+		t.Errorf("%d names, %v", count, err)
+	}
+}
+
+func TestBlobFormat(t *testing.T) {
+	key, ref := recordKey(key("k")), blobRef{blob.ID{Series: 1, Sequence: 2}, 300}
+	actor := vclock.Actor{Run: 3, Epoch: 4}
+	dot := vclock.Dot{Actor: actor, Counter: 5}
+	record := vclock.Record{Actor: actor, Object: vclock.Object{Clock: vclock.Clock{dot}, Siblings: []vclock.Sibling{{Dot: dot, Time: 6, Value: []byte("v")}}}}
+	for name, c := range map[string]struct{ got, want string }{
+		"reference": {fmt.Sprintf("%x", encodeBlobRef(key, ref, record)),
+			"7cdc38460800000000000000010000000000000002000000000000012c000000000000000000010100000000000000030405010000000000000000000006000000"},
+		"file": {fmt.Sprintf("%x", encodeBlob(key, ref.id, record, recordSize(record))),
+			"54ff44100900000000000000010000000000000002040200076b00000000000000030401010000000000000003040501000000000000000000000600000176"},
+		"path": {blob.NewDir("blobs", 9).Path(blob.ID{Series: 0xab, Sequence: 0x801}), "blobs/ad/00000000000000ab-801"},
+	} {
+		if c.got != c.want {
+			t.Errorf("the %s is %s, want %s", name, c.got, c.want)
+		}
+	}
+}

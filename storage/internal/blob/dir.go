@@ -1,0 +1,204 @@
+// Package blob manages a directory of immutable files, each of which holds one large record. It knows
+// nothing about the content of the files, or about which of them are in use.
+//
+// The files are spread over 256 subdirectories. Files that are written together share a subdirectory, so that a single
+// directory sync makes all their names durable.
+package blob
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"syscall"
+	"time"
+
+	"cartwheel/storage/internal/disk"
+)
+
+const (
+	subdirectories = 256
+	// MaxGroup is the largest number of files in a Group. It is also the number of consecutive ids that share a subdirectory.
+	MaxGroup = 1024
+	// maxReaders limits the files that are open for reading, and thereby the threads that wait for the disk.
+	maxReaders = 32
+	// A read waits for up to openAttempts times openRetryDelay while the process has no file descriptors left.
+	openAttempts   = 50
+	openRetryDelay = 100 * time.Millisecond
+)
+
+// ErrLost is wrapped by the error of a read if the file is missing or too short, or if the disk cannot read it.
+// Other errors, such as a denied permission, say nothing about the content of the file.
+var ErrLost = errors.New("the blob file is lost")
+
+// ID identifies a file. The zero value identifies no file.
+type ID struct {
+	Series   uint64 // a random number, which differs for each Dir
+	Sequence uint64
+}
+
+// subdirectory is the number of a subdirectory.
+type subdirectory uint8
+
+func (s subdirectory) in(d *Dir) string { return filepath.Join(d.path, fmt.Sprintf("%02x", uint8(s))) }
+
+func (id ID) subdirectory() subdirectory { return subdirectory(id.Series + id.Sequence/MaxGroup) }
+
+func (id ID) fileName() string { return fmt.Sprintf("%016x-%x", id.Series, id.Sequence) }
+
+// Dir is a directory of blob files, which is created with the first Group. Its methods are safe for concurrent use,
+// except for NewGroup.
+type Dir struct {
+	path    string
+	series  uint64
+	next    uint64               // sequence number of the next file
+	durable [subdirectories]bool // whether the name of each subdirectory is known to be durable
+	readers chan struct{}
+}
+
+// NewDir returns the Dir at path, without accessing the disk. series must be a nonzero random number.
+func NewDir(path string, series uint64) *Dir {
+	return &Dir{path: path, series: series, readers: make(chan struct{}, maxReaders)}
+}
+
+// Path returns the path of a file.
+func (d *Dir) Path(id ID) string { return filepath.Join(id.subdirectory().in(d), id.fileName()) }
+
+// Read returns the first n bytes of a file.
+func (d *Dir) Read(id ID, n int64) ([]byte, error) {
+	d.readers <- struct{}{}
+	defer func() { <-d.readers }()
+	f, err := openPatiently(d.Path(id))
+	if err != nil {
+		return nil, classifyReadError(err)
+	}
+	defer f.Close()
+	data := make([]byte, n)
+	if _, err := f.ReadAt(data, 0); errors.Is(err, io.EOF) {
+		return nil, fmt.Errorf("%w: %s has fewer than %d bytes", ErrLost, f.Name(), n)
+	} else if err != nil {
+		return nil, classifyReadError(err)
+	}
+	return data, nil
+}
+
+// Evict removes a file from the page cache. It ignores a file that is lost, which the next Read reports.
+func (d *Dir) Evict(id ID) error {
+	f, err := openPatiently(d.Path(id))
+	if disk.IsDataLoss(err) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	defer f.Close()
+	return disk.Evict(f)
+}
+
+// openPatiently opens a file for reading, and retries for a few seconds if there are no free file descriptors.
+func openPatiently(path string) (*os.File, error) {
+	for attempt := 1; ; attempt++ {
+		f, err := openFile(path, syscall.O_RDONLY)
+		if attempt == openAttempts || !errors.Is(err, syscall.EMFILE) && !errors.Is(err, syscall.ENFILE) {
+			return f, err
+		}
+		time.Sleep(openRetryDelay)
+	}
+}
+
+// openFile is like os.OpenFile, but does not try to add the file to Go's network poller, which takes five system calls.
+func openFile(path string, flags int) (*os.File, error) {
+	for {
+		fd, err := syscall.Open(path, flags|syscall.O_CLOEXEC, 0o600)
+		if err == nil {
+			return os.NewFile(uintptr(fd), path), nil
+		}
+		if err != syscall.EINTR {
+			return nil, &fs.PathError{Op: "open", Path: path, Err: err}
+		}
+	}
+}
+
+// classifyReadError wraps ErrLost around an error that shows that the content of a file is gone.
+func classifyReadError(err error) error {
+	if disk.IsDataLoss(err) {
+		return fmt.Errorf("%w: %w", ErrLost, err)
+	}
+	return err
+}
+
+// Remove deletes a file, if it exists. The deletion is not synced.
+func (d *Dir) Remove(id ID) error {
+	if err := os.Remove(d.Path(id)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
+}
+
+// WalkEarlier calls visit with the id and size of each file that an earlier Dir has written, and stops at visit's
+// first error. It ignores files with other names. visit may remove files.
+func (d *Dir) WalkEarlier(visit func(id ID, size int64) error) error {
+	for i := range subdirectories {
+		if err := d.walkSubdirectory(subdirectory(i), visit); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (d *Dir) walkSubdirectory(sub subdirectory, visit func(ID, int64) error) error {
+	f, err := os.Open(sub.in(d))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	defer f.Close()
+	for {
+		entries, err := f.ReadDir(MaxGroup)
+		if errors.Is(err, io.EOF) {
+			return nil
+		} else if err != nil {
+			return err
+		}
+		for _, e := range entries {
+			var id ID
+			_, err := fmt.Sscanf(e.Name(), "%x-%x", &id.Series, &id.Sequence)
+			if err != nil || id.fileName() != e.Name() || id.subdirectory() != sub || id.Series == d.series {
+				continue
+			}
+			info, err := e.Info()
+			if errors.Is(err, fs.ErrNotExist) { // The file was removed after the listing.
+				continue
+			}
+			if err == nil {
+				err = visit(id, info.Size())
+			}
+			if err != nil {
+				return err
+			}
+		}
+	}
+}
+
+// RemoveIfEmpty removes the empty subdirectories, and then the directory itself if that leaves it empty. It reports
+// whether the directory is gone. No Group may be created afterwards.
+func (d *Dir) RemoveIfEmpty() (gone bool, err error) {
+	remove := func(path string) (bool, error) {
+		err := syscall.Rmdir(path)
+		switch {
+		case err == nil, errors.Is(err, fs.ErrNotExist):
+			return true, nil
+		case err == syscall.ENOTEMPTY, err == syscall.EEXIST:
+			return false, nil
+		}
+		return false, &fs.PathError{Op: "rmdir", Path: path, Err: err}
+	}
+	for i := range subdirectories {
+		if _, err := remove(subdirectory(i).in(d)); err != nil {
+			return false, err
+		}
+	}
+	return remove(d.path)
+}

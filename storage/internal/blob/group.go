@@ -1,0 +1,104 @@
+package blob
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+
+	"cartwheel/storage/internal/disk"
+)
+
+// spareInodes is how many inodes are left for other files, because the database fails if it cannot create a file.
+const spareInodes = 10_000
+
+// ErrNotWritten is wrapped by an error that has left no file behind, and that does not indicate a failing disk. For
+// example, the disk is full, or the process has no file descriptors left.
+var ErrNotWritten = errors.New("the blob file was not written")
+
+// Group is a set of new files that become durable together. Write may be called concurrently, and Commit must
+// be called afterwards.
+type Group struct {
+	dir          *Dir
+	first        ID
+	subdirectory *os.File
+}
+
+// NewGroup reserves the ids for n files, where n is at most MaxGroup, and creates their subdirectory if necessary.
+func (d *Dir) NewGroup(n int) (*Group, error) {
+	if left := MaxGroup - d.next%MaxGroup; left < uint64(n) {
+		d.next += left
+	}
+	g := &Group{dir: d, first: ID{d.series, d.next}}
+	d.next += uint64(n)
+	path := g.first.subdirectory().in(d)
+	if err := d.ensureSubdirectory(g.first.subdirectory()); err != nil {
+		return nil, classifyWriteError(err)
+	}
+	var st unix.Statfs_t
+	if err := unix.Statfs(path, &st); err != nil {
+		return nil, classifyWriteError(fmt.Errorf("count the free inodes of %s: %w", path, err))
+	}
+	// A file system without a fixed number of inodes reports a total of 0.
+	if st.Files > 0 && uint64(st.Ffree) < spareInodes {
+		return nil, fmt.Errorf("%w: the file system has only %d free inodes", ErrNotWritten, st.Ffree)
+	}
+	var err error
+	if g.subdirectory, err = openFile(path, syscall.O_RDONLY); err != nil {
+		return nil, classifyWriteError(err)
+	}
+	return g, nil
+}
+
+// ensureSubdirectory durably creates a subdirectory and its parent. It also syncs directories that already exist,
+// because a process may have been killed between creating and syncing them.
+func (d *Dir) ensureSubdirectory(sub subdirectory) error {
+	if d.durable[sub] {
+		return nil
+	}
+	if err := os.MkdirAll(sub.in(d), 0o700); err != nil {
+		return err
+	}
+	if err := errors.Join(disk.Sync(d.path), disk.Sync(filepath.Dir(d.path))); err != nil {
+		return err
+	}
+	d.durable[sub] = true
+	return nil
+}
+
+// ID returns the id of the group's file number i.
+func (g *Group) ID(i int) ID { return ID{g.first.Series, g.first.Sequence + uint64(i)} }
+
+// Write creates a file of the group, and syncs its content.
+func (g *Group) Write(id ID, data []byte) error {
+	f, err := openFile(g.dir.Path(id), syscall.O_WRONLY|syscall.O_CREAT|syscall.O_EXCL)
+	if err != nil {
+		return classifyWriteError(err)
+	}
+	if _, err = f.Write(data); err == nil {
+		err = disk.SyncData(f)
+	}
+	if err = errors.Join(err, f.Close()); err == nil {
+		return nil
+	}
+	if removeErr := g.dir.Remove(id); removeErr != nil {
+		return errors.Join(err, removeErr)
+	}
+	return classifyWriteError(fmt.Errorf("write %s: %w", f.Name(), err))
+}
+
+// Commit makes the names of the files durable, and releases the group.
+func (g *Group) Commit() error { return errors.Join(g.subdirectory.Sync(), g.subdirectory.Close()) }
+
+// classifyWriteError wraps ErrNotWritten around an error that only means that a resource has run out.
+func classifyWriteError(err error) error {
+	for _, exhausted := range []error{syscall.ENOSPC, syscall.EDQUOT, syscall.EMFILE, syscall.ENFILE} {
+		if errors.Is(err, exhausted) {
+			return fmt.Errorf("%w: %w", ErrNotWritten, err)
+		}
+	}
+	return err
+}
