@@ -123,6 +123,10 @@ func (d storeScrubDisk) Tables(ctx context.Context, part, parts int, wait func(i
 	// Without other replicas, a corrupt table is kept, because its records exist nowhere else.
 	v := d.view()
 	replicated := len(v.Ring.Holders(uint16(part), slices.Min(v.Levels))) > 1
+	// The scan of the partition follows, and then checks the blob files on the disk.
+	if err := d.store.EvictBlobFiles(uint16(part), wait); err != nil {
+		return 0, 0, err
+	}
 	return d.store.Verify(ctx, storage.Verify{Part: part, Parts: parts, Keep: !replicated, Wait: wait})
 }
 

@@ -73,6 +73,8 @@ type Config struct {
 	NoDefaultSiblings bool
 	// NoLeanHTTP disables the HTTP fast path, so that net/http serves every request.
 	NoLeanHTTP bool
+	// NoBlobFiles keeps large values in the database, and moves existing blob files there at startup.
+	NoBlobFiles bool
 	// AcceptEmptyStore lets the node start with an empty store, even though no other member has
 	// replicas of the data that it used to have.
 	AcceptEmptyStore bool

@@ -59,7 +59,7 @@ func (n *Node) describeSetup(r *health.Report, view *quorum.View) {
 		Exposed: isExposed(n.cfg.HTTP) || isExposed(n.cfg.Peer), Unsynced: n.cfg.Durability == storage.OS,
 		Connections: int(n.listener.OpenConns()), MaxConnections: n.cfg.maxConns(), LimitedByMemory: n.cfg.maxConns() < connLimitFromRlimit(),
 		Corrupt:  n.repair.scrubber.Status().Found > 0 || n.store.Stats().Corrupt > 0,
-		Expiring: reaping.Expiring > 0, ExpiringUnknown: !reaping.Counted,
+		Expiring: reaping.Expiring > 0, ExpiringUnknown: !reaping.Counted, BlobFiles: n.store.HasBlobFiles(),
 	}
 	r.Peers, r.Auth, r.TLS = n.peerTLSReport(view), n.authReport(), n.tls.Report()
 	r.SettingsError = n.reload.settingsErr.String()

@@ -1,14 +1,17 @@
 package node
 
 import (
+	"cmp"
 	"crypto/rand"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"io/fs"
 	"path/filepath"
+	"slices"
 
 	"cartwheel/internal/base/datadir"
+	"cartwheel/internal/cluster"
 	"cartwheel/internal/cluster/membership"
 	"cartwheel/internal/data/props"
 	"cartwheel/internal/repair/recovery"
@@ -61,6 +64,7 @@ func (n *Node) openStore() error {
 	c.Dir, c.Durability, c.Run, c.Logger = filepath.Join(n.dir.Path(), "objects"), n.cfg.Durability, n.incarnation, n.log
 	c.Observers = append(n.repair.storeObservers(), n.corruptionObserver())
 	c.MayHaveLostData = n.repair.recovery.MayHaveLostData
+	c.MinBlobBytes, c.AllowBlobFiles, c.RemoveBlobFiles = cmp.Or(c.MinBlobBytes, minBlobBytes), n.allowBlobFiles, n.cfg.NoBlobFiles
 	if n.hasRealDisk() {
 		c.ReleaseSpace = n.dir.ReleaseBallast
 	}
@@ -69,6 +73,31 @@ func (n *Node) openStore() error {
 	}
 	n.replicaStore.store, n.repair.reaper = n.store, n.newReaper()
 	return n.loadReapCounts()
+}
+
+// minBlobBytes is the size from which a record is stored in a blob file. A file costs about as much CPU time as storing
+// half as many bytes in the database (docs/decisions/0042).
+const minBlobBytes = 64 << 10
+
+// allowBlobFiles reports whether the store may create its first blob file, and if so, first marks the data directory so that
+// older versions refuse it. During a rolling upgrade it returns false, so that the node can simply be downgraded again.
+func (n *Node) allowBlobFiles() bool {
+	if v := n.view.Load(); v == nil || !v.Supports(cluster.CapBlobFiles) || slices.Contains(v.Alive, false) {
+		return false
+	}
+	if err := n.dir.SetFormat(datadir.BlobFormat); err != nil {
+		n.log.Warn("storing large values in the database instead of blob files, which is slower", "err", err)
+		return false
+	}
+	return true
+}
+
+// recordDirFormat makes the format of the data directory match the store that has just been opened.
+func (n *Node) recordDirFormat() error {
+	if n.store.HasBlobFiles() {
+		return n.dir.SetFormat(datadir.BlobFormat)
+	}
+	return n.dir.SetFormat(datadir.BaseFormat)
 }
 
 // treesFile holds the Merkle trees that were saved at the last clean shutdown.
@@ -95,6 +124,9 @@ func (n *Node) openAndCheckStore(cfg storage.Config) (err error) {
 		n.store, err = storage.Open(cfg)
 	}
 	if err != nil {
+		return err
+	}
+	if err := n.recordDirFormat(); err != nil {
 		return err
 	}
 	clean, err := n.loadTrees()

@@ -15,6 +15,7 @@ const (
 	CapConsistentTypes                   // reads rings that list consistent bucket types, and serves their linearizable keys
 	CapIndexes                           // maintains secondary indexes, and serves queries
 	CapChangeFeed                        // writes and serves change logs, and accepts KindHintTransfer
+	CapBlobFiles                         // opens data directories with blob files
 
 	capabilityCount
 )

@@ -19,9 +19,14 @@ import (
 	"cartwheel/internal/base/dirsync"
 )
 
-// Format is the version of the directory layout that this binary writes. Open rejects a higher
-// version.
-const Format = 1
+// These are the versions of the directory layout. A directory has the lowest version that describes its content, so that
+// older binaries can open it for as long as possible.
+const (
+	BaseFormat = 1
+	BlobFormat = 2 // the store may have blob files
+	// Format is the highest version that this binary supports. Open rejects a higher version.
+	Format = BlobFormat
+)
 
 const (
 	identityFile = "cartwheel.json"
@@ -46,6 +51,7 @@ type identity struct {
 type Dir struct {
 	path   string
 	node   string
+	format int      // as recorded in cartwheel.json
 	lock   *os.File // holds the flock; closing the file unlocks the directory
 	closed atomic.Bool
 
@@ -195,12 +201,27 @@ func (d *Dir) createIdentity() error {
 	if err != nil {
 		return fmt.Errorf("create the node identity in data directory %s: %w", d.path, err)
 	}
-	data, err := json.Marshal(identity{Format: Format, Node: node.String()})
-	if err != nil {
-		return fmt.Errorf("create the node identity in data directory %s: %w", d.path, err)
-	}
 	d.node = node.String()
-	return d.writeAtomic(identityFile, append(data, '\n'))
+	return d.SetFormat(BaseFormat)
+}
+
+// SetFormat durably records the version of the directory layout in cartwheel.json, unless that version is already
+// recorded. Calls must not overlap.
+func (d *Dir) SetFormat(format int) error {
+	if d.format == format {
+		return nil
+	}
+	data, err := json.Marshal(identity{Format: format, Node: d.node})
+	if err != nil {
+		return fmt.Errorf("encode %s of data directory %s: %w", identityFile, d.path, err)
+	}
+	// After an error, the file may have either version.
+	d.format = 0
+	if err := d.writeAtomic(identityFile, append(data, '\n')); err != nil {
+		return err
+	}
+	d.format = format
+	return nil
 }
 
 // parseIdentity validates the content of cartwheel.json and sets d.node from it. intact says
@@ -218,7 +239,7 @@ func (d *Dir) parseIdentity(data []byte, intact bool) error {
 	if err != nil || !intact {
 		return fmt.Errorf("data directory %s: %s is corrupt; restore it from a backup", d.path, identityFile)
 	}
-	d.node = node.String()
+	d.node, d.format = node.String(), id.Format
 	return nil
 }
 

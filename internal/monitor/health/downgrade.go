@@ -57,6 +57,9 @@ func downgradeLimits(c Cluster) []string {
 		"This cluster uses expiry. Version 0.1.0 would return expired values, and would store new values without an expiry time.")
 	add(c.Features.Reaped,
 		"Tombstones have been reaped. Downgrade only with the current data directories, because version 0.1.0 would resurrect deleted keys from an older snapshot.")
+	withBlobs := c.namesMatching(func(r *Report) bool { return r.Setup.BlobFiles })
+	add(withBlobs != "",
+		"Large values are in blob files on "+withBlobs+", which versions before 0.6.0 cannot read. Restart each such node with --blob-files=false before you downgrade.")
 	var unknown []string
 	for _, m := range c.membersByName() {
 		if r := m.currentReport(); r == nil && !(m.Alive && m.PredatesReports) || r != nil && r.Setup.ExpiringUnknown {

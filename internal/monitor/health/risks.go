@@ -27,6 +27,7 @@ type Setup struct {
 	Expiring       bool          `json:"expiring,omitempty"`   // the member stores values with an expiry time
 	// the member does not know yet whether it stores such values
 	ExpiringUnknown bool `json:"uncounted,omitempty"`
+	BlobFiles       bool `json:"blob_files,omitempty"` // the member's data directory has format 2
 }
 
 const (

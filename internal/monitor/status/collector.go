@@ -138,7 +138,7 @@ func (c *Collector) localInfo() NodeInfo {
 	}
 	if c.cfg.Disk != nil {
 		disk := c.cfg.Disk()
-		info.DiskUsed, info.DiskFree = nilIfNegative(float64(disk.TableBytes)), nilIfNegative(float64(disk.FreeBytes))
+		info.DiskUsed, info.DiskFree = nilIfNegative(float64(disk.TableBytes+disk.BlobBytes)), nilIfNegative(float64(disk.FreeBytes))
 		info.DiskReserve = nilIfNegative(float64(disk.FloorBytes))
 		info.DiskRecoveryReserve = nilIfNegative(float64(disk.RecoveryBytes))
 	}

@@ -41,7 +41,7 @@ func (r *Reporter) EstimateSizes() (object, partition float64) {
 // free-space reserve.
 func DiskUsage(store *storage.Store) plan.Disk {
 	stats := store.Stats()
-	disk := plan.Disk{Used: stats.TableBytes, Available: -1}
+	disk := plan.Disk{Used: stats.TableBytes + stats.BlobBytes, Available: -1}
 	if stats.FreeBytes >= 0 {
 		disk.Available, disk.Reserve = max(0, stats.FreeBytes-stats.FloorBytes), stats.RecoveryBytes
 	}

@@ -105,6 +105,9 @@ func (c *Cluster) nodeConfig(i int, m *machine) node.Config {
 		Gossip: gossip.Config{RejoinEvery: 2 * time.Second},
 		Quorum: quorum.Config{FollowUpTimeout: 3 * time.Second},
 	}
+	if c.plan.blobFiles {
+		cfg.Storage.MinBlobBytes = 200 // Records grow beyond this size and shrink below it.
+	}
 	configureRepair(&cfg, c.plan)
 	if c.plan.zones > 0 {
 		cfg.Zone = fmt.Sprint("z", i%c.plan.zones)

@@ -44,6 +44,7 @@ type plan struct {
 	feed             bool          // enables the mirrors, which follow change feeds
 	reaps            bool          // reap deleted and expired keys immediately, instead of never
 	zones            int           // the number of zones, assigned round-robin; 0 means no zones
+	blobFiles        bool          // stores even small records in blob files
 	osDurabilityMask uint          // bit i gives machine i durability=os instead of fsync
 }
 
@@ -78,6 +79,7 @@ func newPlan(seed uint64, workload Workload, rng *rand.Rand) plan {
 		// cache, or there is no other replica.
 		p.allowDataLoss = p.osDurabilityMask == 0 && min(p.nodes, p.nval) > 1
 	}
+	p.blobFiles = seed >= firstReapingSeed && rand.New(rand.NewPCG(seed, 42)).IntN(4) == 0
 	p.dataTypes = seed >= firstReapingSeed && workload != Linearizable
 	p.indexes, p.feed = p.dataTypes, p.dataTypes && workload == Mixed
 	p.newBuckets = p.newBuckets && workload != Linearizable
@@ -178,6 +180,9 @@ func (p plan) durabilityOf(machine int) storage.Durability {
 
 func (p plan) String() string {
 	text := fmt.Sprintf("seed %d, %s workload, %d nodes, %d x %v", p.seed, p.workload, p.nodes, p.rounds, p.roundDuration)
+	if p.blobFiles {
+		text += ", blob files"
+	}
 	if p.spare > 0 {
 		text += fmt.Sprintf(", %d spare machines", p.spare)
 	}
