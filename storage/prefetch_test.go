@@ -89,3 +89,33 @@ func TestConcurrentReadsAndEncodingLoseNoWrite(t *testing.T) {
 	}
 	checkBlobFiles(t, s, objects)
 }
+
+// An operation is prefetched for one batch, but is applied several batches later, after its record has changed.
+func TestPrefetchedRecordExpiresWithItsBatch(t *testing.T) {
+	h := defaultHooks()
+	h.cores = 16
+	s := mustOpenHooked(t, smallConfig(t.TempDir()), h)
+	var pending sync.WaitGroup
+	submit := func(name, value string, minted func(vclock.Object)) {
+		pending.Add(1)
+		s.Put(Put{Key: key(name), Write: blindWrite(value), Minted: minted, Done: func(_ vclock.Object, err error) {
+			if err != nil {
+				t.Error(err)
+			}
+			pending.Done()
+		}})
+	}
+	// The callback runs on the committer, which therefore receives all these operations at once.
+	submit("start", "v", func(vclock.Object) {
+		submit("k", "first", nil)
+		for i := range 2 * recordsPerWorker {
+			submit(fmt.Sprint("small", i), "v", nil)
+		}
+		for i := range 3 {
+			submit(fmt.Sprint("fills a batch", i), repeated(int(s.limits.txnBytes), "v"), nil)
+		}
+		submit("k", "second", nil)
+	})
+	pending.Wait()
+	mustHaveValue(t, s, key("k"), "first,second")
+}

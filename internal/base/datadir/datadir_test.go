@@ -87,7 +87,7 @@ func TestOneProcessAtATime(t *testing.T) {
 func TestOpenRefuses(t *testing.T) {
 	const validIdentity = `{"format":1,"node":"6ba7b810-9dad-11d1-80b4-00c04fd430c8"}`
 	cases := []struct{ name, file, text, reason string }{
-		{"newer format", identityFile, `{"format":2,"node":"anything","more":true}`, "a newer Cartwheel wrote"},
+		{"newer format", identityFile, `{"format":3,"node":"anything","more":true}`, "a newer Cartwheel wrote"},
 		{"no format", identityFile, `{"node":"6ba7b810-9dad-11d1-80b4-00c04fd430c8"}`, "is corrupt"},
 		{"no node", identityFile, `{"format":1}`, "is corrupt"},
 		{"truncated identity", identityFile, validIdentity[:20], "is corrupt"},
