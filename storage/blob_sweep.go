@@ -46,11 +46,11 @@ func (s *Store) findBlobUse(txn *badger.Txn, id blob.ID, size int64) (use blobUs
 	if err != nil || !ok {
 		return blobUseUnknown, Key{}, err
 	}
-	ref, isCertain := lookUpBlobRef(txn, k)
+	ref, isCertain := lookUpBlobRef(txn, recordKeyspace, k)
 	switch {
 	case ref.isSet() && ref.id == id:
 		return blobUsed, k, nil
-	case !isCertain || s.corruptBlocks.found.Load(): // A corrupt block may hide the reference.
+	case !isCertain || mayBeQuarantined(txn, k, id) || s.corruptBlocks.found.Load(): // A corrupt block may hide the reference.
 		return blobUseUnknown, Key{}, nil
 	}
 	// Only the checksum shows that the key in the file is right.
@@ -75,20 +75,21 @@ func (s *Store) readBlobKey(id blob.ID, size int64) ([]byte, error) {
 	return key, nil
 }
 
-// lookUpBlobRef returns the blob reference of k's record, which is zero if the record has none. isCertain is false if the
-// record is corrupt, or if a corrupt version of the record is in quarantine.
-func lookUpBlobRef(txn *badger.Txn, k Key) (ref blobRef, isCertain bool) {
+// lookUpBlobRef returns the blob reference in the entry of k in a keyspace, which is zero if there is no entry or no
+// reference. isCertain is false if the entry is corrupt.
+func lookUpBlobRef(txn *badger.Txn, in *Keyspace, k Key) (ref blobRef, isCertain bool) {
 	defer recoverRead(new(storedRecord))
-	key := recordKey(k)
-	value, err := getCopy(txn, key)
+	value, err := getCopy(txn, in.appendKey(nil, k))
 	if err == nil {
-		ref, err = blobRefIn(key, value)
+		ref, err = blobRefIn(recordKey(k), value) // A quarantined value is still sealed under the record's key.
 	}
-	if err != nil && !errors.Is(err, badger.ErrKeyNotFound) {
-		return blobRef{}, false
-	}
-	_, err = txn.Get(quarantineKeyspace.appendKey(nil, k))
-	return ref, errors.Is(err, badger.ErrKeyNotFound)
+	return ref, err == nil || errors.Is(err, badger.ErrKeyNotFound)
+}
+
+// mayBeQuarantined reports whether the quarantined version of k's record, if there is one, may refer to the file id.
+func mayBeQuarantined(txn *badger.Txn, k Key, id blob.ID) bool {
+	ref, isCertain := lookUpBlobRef(txn, quarantineKeyspace, k)
+	return !isCertain || ref.id == id
 }
 
 // startBlobSweep starts the goroutine of the sweep, unless the last process has left no unused files.

@@ -59,8 +59,8 @@ type retiredBlob struct {
 func (s *Store) HasBlobFiles() bool { return s.blobs.inUse.Load() }
 
 // loadBlobState finds out during Open whether the store has blob files, and loads their total size. If their
-// directory is missing, it reports that the store has lost data.
-func (s *Store) loadBlobState(txn *badger.Txn, w *writer) error {
+// directory is missing, it reports that the store has lost data, and creates an empty directory.
+func (s *Store) loadBlobState(txn *badger.Txn) error {
 	path := filepath.Join(s.cfg.Dir, blobDir)
 	s.blobs.dir = blob.NewDir(path, randomRunID())
 	// A corrupt counter only makes the statistics too low.
@@ -68,19 +68,24 @@ func (s *Store) loadBlobState(txn *badger.Txn, w *writer) error {
 	_, err := os.Stat(path)
 	switch {
 	case err == nil:
-		s.blobs.inUse.Store(true)
-		s.blobs.bytes.Store(int64(bytes))
-		return nil
 	case !errors.Is(err, fs.ErrNotExist):
 		return fmt.Errorf("look for blob files: %w", err)
 	case bytes == 0:
 		return nil
+	default:
+		s.stats.corrupt.Add(1)
+		s.log.Error("the directory with the large values is missing; they will be fetched from other replicas, or must be "+
+			"restored from a backup if there are none", "dir", path)
+		s.reportStoreCorrupt("")
+		// The new directory keeps the next start from reporting the same loss. The total size stays, because the records
+		// still refer to the lost files until they are repaired.
+		if err := os.Mkdir(path, 0o700); err != nil {
+			return fmt.Errorf("replace the missing directory of blob files: %w", err)
+		}
 	}
-	s.stats.corrupt.Add(1)
-	s.log.Error("the directory with the large values is missing; they will be fetched from other replicas, or must be "+
-		"restored from a backup if there are none", "dir", path)
-	s.reportStoreCorrupt("")
-	return putMetadata(w, blobBytesKey, 0)
+	s.blobs.inUse.Store(true)
+	s.blobs.bytes.Store(int64(bytes))
+	return nil
 }
 
 // reserveBlobs chooses the records that get a blob file, and sets their encoded.blobID. It returns the group of those
@@ -149,7 +154,7 @@ func (b *blobStore) takeDeletable(oldestSnapshot uint64) []retiredBlob {
 // deleteRetiredBlobs deletes retired files that no reader needs any more. It does nothing once the store has failed. It
 // must run on the batch writer's goroutine, or while that goroutine is not running.
 func (s *Store) deleteRetiredBlobs() error {
-	if !s.blobs.inUse.Load() || s.Failed() != nil {
+	if s.blobs.countRetired() == 0 || s.Failed() != nil {
 		return nil
 	}
 	oldest, _ := s.snapshots.timestampRange()

@@ -229,6 +229,62 @@ func TestMissingBlobDirectoryIsDataLoss(t *testing.T) {
 	}
 }
 
+// openWithoutBlobDirectory stores one large object, moves the blob files to the directory saved, and opens the store again.
+func openWithoutBlobDirectory(t *testing.T) (s *Store, stored vclock.Object, saved string) {
+	t.Helper()
+	cfg, saved := blobConfig(t.TempDir()), filepath.Join(t.TempDir(), "saved")
+	s = mustOpen(t, cfg)
+	stored = mustPut(t, s, key("k"), blindWrite(largeValue("1")))
+	mustClose(t, s)
+	if err := os.Rename(filepath.Join(cfg.Dir, blobDir), saved); err != nil {
+		t.Fatal(err)
+	}
+	return mustOpen(t, cfg), stored, saved
+}
+
+// The total size must be right after the recovery, because it is also how the next loss of the directory is detected.
+func TestBlobBytesAfterRecoveryOfDirectory(t *testing.T) {
+	s, stored, _ := openWithoutBlobDirectory(t)
+	mustMerge(t, s, key("k"), stored)
+	checkBlobFiles(t, s, map[Key]vclock.Object{key("k"): stored})
+}
+
+func TestBlobFilesRestoredWhileRunning(t *testing.T) {
+	s, _, saved := openWithoutBlobDirectory(t)
+	if err := os.CopyFS(filepath.Join(s.cfg.Dir, blobDir), os.DirFS(saved)); err != nil {
+		t.Fatal(err)
+	}
+	mustHaveValue(t, s, key("k"), largeValue("1"))
+	mustPut(t, s, key("k"), replacingWrite("small"))
+	checkBlobFiles(t, s, nil)
+}
+
+// A quarantined reference protects only its own file, and not the files that the key has had since.
+func TestSweepOfOnceCorruptKey(t *testing.T) {
+	cfg := blobConfig(t.TempDir())
+	s := mustOpen(t, cfg)
+	stored := mustPut(t, s, key("k"), blindWrite(largeValue("1")))
+	quarantined, saved := blobPathOf(s, key("k")), t.TempDir()
+	mustClose(t, s)
+	// The file is unreadable only for a while.
+	err := os.Rename(quarantined, filepath.Join(saved, "1"))
+	s = mustOpen(t, cfg)
+	mustMerge(t, s, key("k"), stored)
+	unused := blobPathOf(s, key("k"))
+	err = errors.Join(err, os.Link(unused, filepath.Join(saved, "2")))
+	mustPut(t, s, key("k"), replacingWrite("small"))
+	mustClose(t, s)
+	if err := errors.Join(err, os.Rename(filepath.Join(saved, "1"), quarantined), os.Rename(filepath.Join(saved, "2"), unused)); err != nil {
+		t.Fatal(err)
+	}
+	s = mustOpen(t, cfg)
+	s.blobs.sweeping.Wait()
+	mustClose(t, s)
+	if files := blobFiles(t, cfg.Dir); len(files) != 1 || files[0] != quarantined {
+		t.Errorf("the files are %v, want only %s", files, quarantined)
+	}
+}
+
 func TestBlobWriteErrors(t *testing.T) {
 	for cause, isStored := range map[error]bool{blob.ErrNotWritten: true, syscall.EIO: false} {
 		for _, value := range []string{largeValue(""), repeated(500_000, "v")} {

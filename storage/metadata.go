@@ -23,7 +23,7 @@ func (s *Store) initMetadata() error {
 	if err := s.registerRun(txn, &w); err != nil {
 		return err
 	}
-	if err := s.loadBlobState(txn, &w); err != nil {
+	if err := s.loadBlobState(txn); err != nil {
 		return err
 	}
 	if err := s.loadDerived(txn, &w); err != nil {
