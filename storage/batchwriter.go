@@ -10,6 +10,7 @@ import (
 // runBatchWriter is the batch writer's goroutine. It writes batches and runs the tasks from s.tasks
 // between them, until batches is closed.
 func (s *Store) runBatchWriter(batches <-chan *batch) {
+	defer s.awaitBlobDeletion()
 	for {
 		select {
 		case b, open := <-batches:
@@ -45,9 +46,7 @@ func (s *Store) processBatch(b *batch) {
 	if err := s.deleteGarbage(); err != nil {
 		s.markFailed(err, false)
 	}
-	if err := s.deleteRetiredBlobs(); err != nil {
-		s.markFailed(err, false)
-	}
+	s.startBlobDeletion()
 	s.delayNextBatch(start, len(b.ops))
 	s.queue.notify(writerEvents{ready: true})
 }

@@ -147,20 +147,18 @@ func (s *Store) sweepBlobs() {
 
 // closeBlobs deletes the retired files, and writes sweptMarkerFile if no unused file can be left. The committer, the sweep
 // and all readers must have stopped.
-func (s *Store) closeBlobs() error {
+func (s *Store) closeBlobs() {
 	for s.blobs.countRetired() > 0 && s.Failed() == nil {
-		if err := s.deleteRetiredBlobs(); err != nil {
-			return err
-		}
+		s.startBlobDeletion()
+		s.awaitBlobDeletion()
 	}
 	if !s.blobs.inUse.Load() || !s.blobs.isSwept.Load() || s.Failed() != nil || s.stats.corrupt.Load() > 0 {
-		return nil
+		return
 	}
 	// The marker needs no sync, because a missing or incomplete marker only causes a sweep.
 	if err := os.WriteFile(filepath.Join(s.cfg.Dir, sweptMarkerFile), []byte(formatRun(s.cfg.Run)), 0o600); err != nil {
 		s.log.Warn("could not record that all blob files are in use; the next start will check them", "err", err)
 	}
-	return nil
 }
 
 // removeBlobFiles implements Config.RemoveBlobFiles during Open. It moves each record from its blob file into the database,
@@ -212,7 +210,9 @@ func (s *Store) moveIntoDatabase(k Key, st storedRecord) error {
 	if !s.commitStandalone(func(w *writer) error { return w.writeRecord(r) }) {
 		return s.Failed()
 	}
-	return s.deleteRetiredBlobs()
+	s.startBlobDeletion()
+	s.awaitBlobDeletion()
+	return s.Failed()
 }
 
 // removeBlobDir removes the directory of blob files, or quarantines it if any files are left.

@@ -20,14 +20,14 @@ import (
 //  1. The batch writer writes the file, and syncs the file and its directory.
 //  2. It commits the reference.
 //  3. A later batch replaces or deletes the reference, and retires the file.
-//  4. When no snapshot from before that commit is open, the batch writer deletes the file.
+//  4. When no snapshot from before that commit is open, the file is deleted.
 
 const (
 	blobDir = "blobs"
 	// blobBytesKey names the metadata entry with the total size of the blob files that records refer to.
 	blobBytesKey = "blob bytes"
-	// maxBlobDeletions limits how many files are deleted between two batches. It is more than one batch can retire.
-	maxBlobDeletions = 2 * maxBatchOps
+	// maxBlobDeletions limits how many files one deletion takes, and thereby how long the batch writer waits for it.
+	maxBlobDeletions = maxBatchOps
 )
 
 // A batch must fit into one group of files.
@@ -44,6 +44,7 @@ type blobStore struct {
 	mu      sync.Mutex
 	retired []retiredBlob // oldest first; as long as the files, which the free-space reserve limits
 
+	deleting sync.WaitGroup
 	sweeping sync.WaitGroup
 	isSwept  atomic.Bool // whether every unused file has been deleted or is in retired
 }
@@ -151,43 +152,49 @@ func (b *blobStore) takeDeletable(oldestSnapshot uint64) []retiredBlob {
 	return taken
 }
 
-// deleteRetiredBlobs deletes retired files that no reader needs any more. It does nothing once the store has failed. It
-// must run on the batch writer's goroutine, or while that goroutine is not running.
-func (s *Store) deleteRetiredBlobs() error {
+// startBlobDeletion starts a goroutine that deletes the retired files that no reader needs any more. Deleting a file can
+// take as long as writing it, so the next batch does not wait for that goroutine. startBlobDeletion first waits for the
+// previous deletion, which keeps writes from outrunning deletions.
+//
+// It does nothing once the store has failed, and an error fails the store. It must run on the batch writer's goroutine, or
+// while that goroutine is not running.
+func (s *Store) startBlobDeletion() {
 	if s.blobs.countRetired() == 0 || s.Failed() != nil {
-		return nil
+		return
 	}
 	oldest, _ := s.snapshots.timestampRange()
 	files := s.blobs.takeDeletable(oldest)
 	if len(files) == 0 {
-		return nil
+		return
 	}
-	s.committing.start(s.openedAt)
-	defer s.committing.stop()
-	// With Durability OS, a power failure could otherwise bring back the reference to a deleted file.
-	if err := s.syncAll(); err != nil {
-		return err
-	}
-	for _, f := range files {
-		s.committing.start(s.openedAt)
-		if err := s.blobs.dir.Remove(f.id); err != nil {
-			return fmt.Errorf("delete an unused blob file: %w", err)
+	s.awaitBlobDeletion()
+	s.blobs.deleting.Go(func() {
+		// With Durability OS, a power failure could otherwise bring back the reference to a deleted file.
+		err := s.syncAll()
+		for i := 0; err == nil && i < len(files); i++ {
+			err = s.blobs.dir.Remove(files[i].id)
 		}
-	}
-	return nil
+		if err != nil {
+			s.markFailed(fmt.Errorf("delete an unused blob file: %w", err), false)
+		}
+	})
 }
 
-// requestBlobDeletion makes an idle batch writer delete retired files. A busy batch writer does that after each batch.
+// awaitBlobDeletion waits for the goroutine of startBlobDeletion. The watchdog notices if that takes too long.
+func (s *Store) awaitBlobDeletion() {
+	s.committing.start(s.openedAt)
+	defer s.committing.stop()
+	s.blobs.deleting.Wait()
+}
+
+// requestBlobDeletion makes an idle batch writer start the deletion of retired files. A busy batch writer does that after
+// each batch.
 func (s *Store) requestBlobDeletion() {
 	if s.blobs.countRetired() == 0 {
 		return
 	}
 	select {
-	case s.tasks <- func() {
-		if err := s.deleteRetiredBlobs(); err != nil {
-			s.markFailed(err, false)
-		}
-	}:
+	case s.tasks <- s.startBlobDeletion:
 	default:
 	}
 }

@@ -149,11 +149,11 @@ func (s *Store) shutdown() error {
 	// Wait for the reads in flight, because Badger must not unmap tables that they are using.
 	s.snapshots.close()
 	s.blobs.sweeping.Wait()
-	blobErr := s.closeBlobs()
+	s.closeBlobs()
 	if err := s.checkSpaceToClose(); err != nil {
-		return errors.Join(err, blobErr, s.wals.Close())
+		return errors.Join(err, s.wals.Close())
 	}
-	if err := errors.Join(blobErr, unmarkOpen(s.cfg.Dir), s.closeBadger(s.db), s.wals.Close()); err != nil {
+	if err := errors.Join(unmarkOpen(s.cfg.Dir), s.closeBadger(s.db), s.wals.Close()); err != nil {
 		return fmt.Errorf("close database in %s: %w", s.cfg.Dir, err)
 	}
 	return nil
