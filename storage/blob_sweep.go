@@ -52,6 +52,9 @@ func (s *Store) findBlobUse(txn *badger.Txn, id blob.ID, size int64) (use blobUs
 		return blobUsed, k, nil
 	case !isCertain || mayBeQuarantined(txn, k, id) || s.corruptBlocks.found.Load(): // A corrupt block may hide the reference.
 		return blobUseUnknown, Key{}, nil
+	case ref.isSet() && !s.blobs.dir.Has(ref.id):
+		// The database has lost recent commits, and refers to a replaced file. This file may hold the newer value.
+		return blobUseUnknown, Key{}, nil
 	}
 	// Only the checksum shows that the key in the file is right.
 	switch _, _, err := s.readBlob(key, blobRef{id, size}); {

@@ -385,6 +385,30 @@ func TestBlobSweep(t *testing.T) {
 	}
 }
 
+// After the write-ahead log is lost, a record refers to a deleted file. The newer file then has the only copy of the value.
+func TestSweepKeepsTheFileOfALostCommit(t *testing.T) {
+	cfg, crashed := blobConfig(t.TempDir()), t.TempDir()
+	s := mustOpen(t, cfg)
+	mustPut(t, s, key("k"), blindWrite(largeValue("1")))
+	mustClose(t, s)
+	s = mustOpen(t, cfg)
+	mustPut(t, s, key("k"), replacingWrite(largeValue("2")))
+	s.commitBetweenBatches(func(*writer) error { s.awaitBlobDeletion(); return nil })
+	if err := storagetest.KillCopy(cfg.Dir, crashed); err != nil {
+		t.Fatal(err)
+	}
+	logs, err := filepath.Glob(filepath.Join(crashed, "*.mem"))
+	if err != nil || len(logs) != 1 || os.Remove(logs[0]) != nil {
+		t.Fatalf("cannot remove the logs %v: %v", logs, err)
+	}
+	s = mustOpen(t, blobConfig(crashed))
+	s.blobs.sweeping.Wait()
+	mustClose(t, s)
+	if files := blobFiles(t, crashed); len(files) != 1 {
+		t.Errorf("the files are %v", files)
+	}
+}
+
 // An interrupted removal of the blob files loses nothing, and the next start completes it.
 func TestRemoveBlobFiles(t *testing.T) {
 	cfg := blobConfig(t.TempDir())

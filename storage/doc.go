@@ -18,7 +18,7 @@
 //	read.go, cache.go         the read path; scan.go, names.go: range reads
 //	keyspace.go, record.go    the format of database keys and values
 //	prefetch.go, encode.go    the work on single records, which runs on several goroutines (parallel.go)
-//	blobs.go, blob_*.go       large records in files of their own; internal/blob: their directory
+//	blobs.go, blob_*.go       large records in files of their own; internal/blob, link.go: their directory
 //	observer.go, change.go    notifications of commits and corruption
 //	index.go, changelog.go    secondary indexes and change logs; derived.go: when they can be trusted
 //	hints.go, dedup_*.go      the space limit for hints; the detection of retried writes

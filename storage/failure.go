@@ -153,7 +153,7 @@ func (s *Store) shutdown() error {
 	if err := s.checkSpaceToClose(); err != nil {
 		return errors.Join(err, s.wals.Close())
 	}
-	if err := errors.Join(unmarkOpen(s.cfg.Dir), s.closeBadger(s.db), s.wals.Close()); err != nil {
+	if err := errors.Join(unmarkOpen(s.cfg.Dir), s.closeBadger(s.db), s.wals.Close(), s.unlinkDatabaseDir()); err != nil {
 		return fmt.Errorf("close database in %s: %w", s.cfg.Dir, err)
 	}
 	return nil

@@ -6,8 +6,6 @@ package storage
 import (
 	"fmt"
 	"math"
-	"os"
-	"path/filepath"
 	"runtime"
 	"runtime/debug"
 	"strings"
@@ -256,20 +254,5 @@ func TestMemTableInsertDoesNotAllocate(t *testing.T) {
 	})
 	if objects >= entries {
 		t.Errorf("inserting %d entries allocated %d objects", entries, objects)
-	}
-}
-
-// Badger measures its directory during Open and then once a minute. Each file that it visits costs several allocations.
-func TestBadgerDoesNotVisitBlobFiles(t *testing.T) {
-	const files = 1000
-	cfg := smallConfig(t.TempDir())
-	db, dir := openBareDB(t, cfg, nil), filepath.Join(cfg.Dir, blobDir)
-	db.must(os.Mkdir(dir, 0o700))
-	_, without := measureAllocs(func() { db.reopen(nil) })
-	for i := range files {
-		db.must(os.WriteFile(filepath.Join(dir, fmt.Sprint(i)), nil, 0o600))
-	}
-	if _, with := measureAllocs(func() { db.reopen(nil) }); with > without+files {
-		t.Errorf("opening the database took %d allocations with %d blob files, and %d without", with, files, without)
 	}
 }

@@ -78,7 +78,7 @@ func (s *Store) openBadger(memTable int64) (*badger.DB, error) {
 	// Use managed mode, in which the store assigns the timestamps. With Badger's own timestamps,
 	// every read waits for the commit in flight.
 	o := badgerOptions(s.cfg, badgerEvents{badgerLogger{s.log, s.reportFailure}, s})
-	o.MemTableSize = memTable
+	o.Dir, o.ValueDir, o.MemTableSize = s.badgerDir, s.badgerDir, memTable
 	if s.hooks.options != nil {
 		s.hooks.options(&o)
 	}

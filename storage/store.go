@@ -24,12 +24,13 @@ import (
 // Store is one node's object store. All methods are safe for concurrent use. It must be closed with
 // Close.
 type Store struct {
-	cfg    Config
-	log    *slog.Logger
-	limits limits
-	db     *badger.DB
-	queue  *queue
-	hooks  hooks
+	cfg       Config
+	log       *slog.Logger
+	limits    limits
+	db        *badger.DB
+	badgerDir string // the path under which Badger opens Config.Dir (see link.go)
+	queue     *queue
+	hooks     hooks
 
 	observers observers // Config.Observers, followed by the deprecated callbacks
 
@@ -166,7 +167,7 @@ func open(cfg Config, h hooks) (*Store, error) {
 // newStore returns a store whose database is not open yet.
 func newStore(cfg Config, h hooks) *Store {
 	return &Store{
-		cfg: cfg, log: cfg.Logger, hooks: h,
+		cfg: cfg, log: cfg.Logger, hooks: h, badgerDir: cfg.Dir,
 		observers:       append(slices.Clone(cfg.Observers), cfg.deprecatedObserver()),
 		limits:          newLimits(cfg.MemTableBytes),
 		queue:           newQueue(cfg.MaxQueueOps, cfg.MaxQueueBytes),
@@ -220,6 +221,7 @@ func (s *Store) repairFiles() error {
 	if err := s.salvageFiles(); err != nil {
 		return err
 	}
+	s.badgerDir = s.linkDatabaseDir()
 	return s.replayMismatchedLogs()
 }
 

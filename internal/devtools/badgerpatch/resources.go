@@ -58,16 +58,6 @@ func (db *DB) MemTableBytes() (n int64) {
 		},
 	},
 	{
-		name: "directory-size",
-		reason: "Badger visits every file below its directory during Open and once a minute, including all blob files, for a " +
-			"metric that is turned off.",
-		tests: []string{"TestBadgerDoesNotVisitBlobFiles"},
-		edits: []edit{
-			{"db.go", "func (db *DB) calculateSize() {\n\tif db.opt.InMemory {\n",
-				"func (db *DB) calculateSize() {\n\tif db.opt.InMemory || !db.opt.MetricsEnabled {\n"},
-		},
-	},
-	{
 		name: "long-keys",
 		reason: "The index repeats the first key of each block, so long keys make a table twice as large as the free-space " +
 			"reserve assumes.",

@@ -66,6 +66,12 @@ func NewDir(path string, series uint64) *Dir {
 // Path returns the path of a file.
 func (d *Dir) Path(id ID) string { return filepath.Join(id.subdirectory().in(d), id.fileName()) }
 
+// Has reports whether a file certainly exists.
+func (d *Dir) Has(id ID) bool {
+	_, err := os.Stat(d.Path(id))
+	return err == nil
+}
+
 // Read returns the first n bytes of a file.
 func (d *Dir) Read(id ID, n int64) ([]byte, error) {
 	d.readers <- struct{}{}

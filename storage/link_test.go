@@ -1,0 +1,56 @@
+package storage
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"testing"
+)
+
+// Each file that Badger visits during Open costs several allocations.
+func TestBadgerDoesNotVisitBlobFiles(t *testing.T) {
+	const files = 2000
+	cfg := blobConfig(filepath.Join(t.TempDir(), "objects"))
+	s := mustOpen(t, cfg)
+	mustPut(t, s, key("k"), blindWrite(largeValue("")))
+	mustClose(t, s)
+	reopen := func() { mustClose(t, mustOpen(t, cfg)) }
+	_, without := measureAllocs(reopen)
+	for i := range files {
+		if err := os.WriteFile(filepath.Join(cfg.Dir, blobDir, fmt.Sprint("other", i)), nil, 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if _, with := measureAllocs(reopen); with > without+files {
+		t.Errorf("opening the store took %d allocations with %d files, and %d without", with, files, without)
+	}
+}
+
+func TestLinkToTheDatabase(t *testing.T) {
+	for name, c := range map[string]struct {
+		prepare func(link string) error
+		remains bool
+	}{
+		"absent":               {func(string) error { return nil }, false},
+		"left by a crash":      {func(link string) error { return os.Symlink("objects", link) }, false},
+		"replaced by a copy":   {func(link string) error { return os.Mkdir(link, 0o700) }, true},
+		"to another directory": {func(link string) error { return os.Symlink(t.TempDir(), link) }, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			parent := t.TempDir()
+			cfg, link := blobConfig(filepath.Join(parent, "objects")), filepath.Join(parent, ".objects")
+			if err := c.prepare(link); err != nil {
+				t.Fatal(err)
+			}
+			s := mustOpen(t, cfg)
+			mustPut(t, s, key("k"), blindWrite("v"))
+			mustClose(t, s)
+			if _, err := os.Lstat(link); errors.Is(err, fs.ErrNotExist) == c.remains {
+				t.Errorf("the link after Close: %v", err)
+			}
+			mustHaveValue(t, mustOpen(t, smallConfig(cfg.Dir)), key("k"), "v")
+		})
+	}
+}
