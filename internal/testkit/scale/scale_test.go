@@ -101,9 +101,9 @@ func TestIdleBudget(t *testing.T) {
 		defer watcher.Close()
 		time.Sleep(3 * time.Second)
 		r := c.Idle(6 * time.Second)
-		// Without the limits, there would be 42 heartbeats, and each probe would return a status of about 2 KiB.
-		if heartbeats := float64(r.Sent[Heartbeats].Messages) / r.Units; heartbeats < 10 || heartbeats > 25 {
-			t.Errorf("a node sends %.1f heartbeats per second, want 10 to 25:\n%v", heartbeats, r)
+		// About 17 heartbeats are expected. There are 25 if the feed's polls count as work in progress.
+		if heartbeats := float64(r.Sent[Heartbeats].Messages) / r.Units; heartbeats < 10 || heartbeats > 21 {
+			t.Errorf("a node sends %.1f heartbeats per second, want 10 to 21:\n%v", heartbeats, r)
 		}
 		if probes := r.Sent[Class(cluster.KindProbe)]; probes.Messages == 0 || probes.Bytes != probes.Messages*frameHeaderBytes {
 			t.Errorf("the probes are %+v, want empty messages:\n%v", probes, r)
