@@ -160,10 +160,16 @@ func (s *memberSet) dial(ctx context.Context, base *http.Transport, addr string,
 
 // dialWith opens a connection for HTTP/1.1 as the transport t would. The first write starts the TLS handshake.
 func dialWith(ctx context.Context, t *http.Transport, addr string, secure bool) (net.Conn, error) {
+	//lint:ignore SA1019 net/http still calls these hooks, and they may pin a certificate or open a tunnel.
+	oldDial, oldDialTLS := t.Dial, t.DialTLS
 	dial := t.DialContext
 	switch {
 	case secure && t.DialTLSContext != nil:
 		return t.DialTLSContext(ctx, "tcp", addr)
+	case secure && oldDialTLS != nil:
+		return oldDialTLS("tcp", addr)
+	case dial == nil && oldDial != nil:
+		dial = func(_ context.Context, network, addr string) (net.Conn, error) { return oldDial(network, addr) }
 	case dial == nil:
 		dial = new(net.Dialer).DialContext
 	}
