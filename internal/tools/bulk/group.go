@@ -1,6 +1,9 @@
 package bulk
 
-import "slices"
+import (
+	"context"
+	"slices"
+)
 
 // splitChunk divides items into chunks of at most batch items, in which all keys have the same coordinator. A node would
 // otherwise forward most lines of a batch in a large cluster. The items of a key keep their order. splitChunk also returns
@@ -8,8 +11,13 @@ import "slices"
 func splitChunk(items []*loadItem, batch int, coordinator func(key string) string) (chunks [][]*loadItem, coordinators int) {
 	var groups [][]*loadItem
 	indices := map[string]int{}
+	names := make(map[string]string, len(items)) // by key, because the coordinator of a key can change at any time
 	for _, i := range items {
-		name := coordinator(i.key)
+		name, known := names[i.key]
+		if !known {
+			name = coordinator(i.key)
+			names[i.key] = name
+		}
 		if _, ok := indices[name]; !ok {
 			indices[name], groups = len(groups), append(groups, nil)
 		}
@@ -21,8 +29,29 @@ func splitChunk(items []*loadItem, batch int, coordinator func(key string) strin
 	return chunks, len(groups)
 }
 
-// coordinator returns the name of the member that should receive a key, or "" if the client is not ring-aware.
-func (l *Loader) coordinator(key string) string {
+// dispatchBeforeFailure is called with the unsent chunks of a load that has stopped. If StopOnError has stopped the load, it
+// sends the records that precede the failed record in the file, which grouping may have put into later chunks. None of those
+// records is large, because a large record is the last that nextRecords returns.
+func (l *Loader) dispatchBeforeFailure(ctx context.Context, unsent [][]*loadItem, chunks chan<- []*loadItem) error {
+	l.mu.Lock()
+	failedAt := l.failedAt
+	l.mu.Unlock()
+	for _, chunk := range unsent {
+		chunk = slices.DeleteFunc(chunk, func(i *loadItem) bool { return !i.position.Before(failedAt) })
+		if len(chunk) == 0 {
+			continue
+		}
+		select {
+		case chunks <- chunk:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	return nil
+}
+
+// clientCoordinator returns the name of the member that should receive a key, or "" if the client is not ring-aware.
+func (l *Loader) clientCoordinator(key string) string {
 	if l.Client == nil {
 		return ""
 	}

@@ -1,8 +1,14 @@
 package bulk
 
 import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 )
 
 func TestSplitChunk(t *testing.T) {
@@ -28,6 +34,58 @@ func TestSplitChunk(t *testing.T) {
 		}
 		if got != tt.want || coordinators != tt.coordinators {
 			t.Errorf("%q: got %q with %d coordinators, want %q", tt.keys, got, coordinators, tt.want)
+		}
+	}
+}
+
+// The coordinator of a key changes when the client learns the routing table or the n_val, or when a member fails.
+func TestSplitChunkKeepsOrderWhenCoordinatorChanges(t *testing.T) {
+	other, first, second := &loadItem{key: "other"}, &loadItem{key: "k"}, &loadItem{key: "k"}
+	names := []string{"n1", "n2", "n1"}
+	chunks, _ := splitChunk([]*loadItem{other, first, second}, 10, func(string) (name string) {
+		name, names = names[0], names[1:]
+		return name
+	})
+	if sent := slices.Concat(chunks...); slices.Index(sent, second) < slices.Index(sent, first) {
+		t.Error("the second record of a key is sent before the first")
+	}
+}
+
+// With StopOnError, every record before the failed record is stored, although the records are not sent in file order.
+func TestStopOnErrorStoresEarlierRecords(t *testing.T) {
+	const lines, batch = 60, 4
+	for _, invalid := range []bool{false, true} {
+		for bad := 2; bad <= lines/2; bad++ {
+			synctest.Test(t, func(t *testing.T) {
+				var file strings.Builder
+				for line := 1; line <= lines; line++ {
+					if invalid && line == bad {
+						fmt.Fprintln(&file, `{"key":"no value"}`)
+					} else {
+						fmt.Fprintf(&file, `{"key":"%c%d","value":"v"}`+"\n", 'a'+line%3, line)
+					}
+				}
+				stored := map[int]bool{}
+				l := &Loader{Explain: error.Error, Clients: 1, Batch: batch, FromFile: true, StopOnError: true}
+				l.coordinator = func(key string) string { return key[:1] }
+				l.store = func(_ context.Context, items []*loadItem) {
+					time.Sleep(time.Second)
+					for _, i := range items {
+						if stored[i.position.Line] = i.position.Line != bad; i.position.Line == bad {
+							i.err = errors.New("rejected")
+						}
+					}
+				}
+				err := l.Run(t.Context(), newTestReader(t, strings.NewReader(file.String())))
+				if err == nil || stored[lines] {
+					t.Errorf("the load did not stop at line %d: %v", bad, err)
+				}
+				for line := 1; line < bad; line++ {
+					if !stored[line] {
+						t.Fatalf("the load ended with %q, but line %d is not stored (invalid record: %v)", err, line, invalid)
+					}
+				}
+			})
 		}
 	}
 }

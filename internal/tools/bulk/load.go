@@ -107,8 +107,9 @@ type Loader struct {
 	StopOnError bool               // stop reading after the first failed record
 	Explain     func(error) string // formats the error of a record for the user
 
-	store  storeFunc
-	storer *storer // used to check for siblings; nil if a test has set store
+	coordinator func(key string) string // clientCoordinator, unless a test has set it
+	store       storeFunc
+	storer      *storer // used to check for siblings; nil if a test has set store
 	// keyQueue orders the records of each key if Replace is set or if they have a data type. A chunk
 	// has at most one such record. Other records are stored in any order.
 	keyQueue *keyQueue
@@ -123,8 +124,9 @@ type Loader struct {
 	// siblingCandidates holds up to maxSiblingChecks keys that may have siblings. It is read
 	// without the lock after Run.
 	siblingCandidates []string
-	stopErr           error         // why the load must stop, or nil
-	stopped           chan struct{} // closed when stopErr is set
+	stopErr           error               // why the load must stop, or nil
+	failedAt          recordfile.Position // the record at which StopOnError has stopped the load, if any
+	stopped           chan struct{}       // closed when stopErr is set
 }
 
 // LoadProgress is the progress of a load.
@@ -144,6 +146,9 @@ func (l *Loader) Run(ctx context.Context, in Source) error {
 	if l.store == nil {
 		l.storer = &storer{client: l.Client, bucket: l.Bucket, opts: l.Put}
 		l.store = func(ctx context.Context, items []*loadItem) { l.storer.storeAny(ctx, items, l.Replace) }
+	}
+	if l.coordinator == nil {
+		l.coordinator = l.clientCoordinator
 	}
 	l.keyQueue = newKeyQueue()
 	l.mu.Lock()
@@ -185,14 +190,14 @@ func (l *Loader) dispatchChunks(ctx context.Context, in Source, chunks chan<- []
 			// Many small batches would cost more than forwarding does.
 			split = slices.Collect(slices.Chunk(items, batch))
 		}
-		for _, chunk := range split {
+		for n, chunk := range split {
 			if isLarge(chunk) {
 				large <- struct{}{} // If the load stops, the worker still finishes its chunk.
 			}
 			select {
 			case chunks <- chunk:
 			case <-l.stopped:
-				return nil
+				return l.dispatchBeforeFailure(ctx, split[n:], chunks)
 			case <-ctx.Done():
 				return ctx.Err()
 			}
@@ -224,8 +229,7 @@ func isLarge(chunk []*loadItem) bool {
 //
 // The chunk is full if it has reached maxRecords or maxBytes. It also ends after a large record, or
 // if reading more would block. The caller must store the chunk even if there is an error.
-// The error is io.EOF at the end of the
-// input, or if the load has stopped.
+// The error is io.EOF at the end of the input, or if the load has stopped.
 func (l *Loader) nextRecords(ctx context.Context, in Source, maxRecords, maxBytes int) (chunk []*loadItem, full bool, err error) {
 	for size := 0; !full && (len(chunk) == 0 || !isLarge(chunk) && (l.FromFile || in.Ready())); {
 		select { // otherwise an endless stream of invalid records would never stop
@@ -395,7 +399,8 @@ func (l *Loader) recordFailure(at recordfile.Position, key string, err error) {
 	if client.Denied(err) { // all further records would be denied too
 		l.stopLocked("stopped at %v: %w", at, err)
 	}
-	if l.StopOnError {
+	if l.StopOnError && l.stopErr == nil {
+		l.failedAt = at
 		l.stopLocked("stopped at %v, which could not be stored", at)
 	}
 }
