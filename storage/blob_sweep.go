@@ -220,6 +220,10 @@ func (s *Store) moveIntoDatabase(k Key, st storedRecord) error {
 
 // removeBlobDir removes the directory of blob files, or quarantines it if any files are left.
 func (s *Store) removeBlobDir() error {
+	if left := s.blobs.bytes.Load(); left > 0 {
+		s.log.Warn("some large values were not moved, because their blob files are missing or corrupt; run \"cartwheel scrub --now\" "+
+			"to fetch them from other replicas", "size", megabytes(left))
+	}
 	// Reset the counter first, because the next Open would take a missing directory for data loss otherwise.
 	if !s.commitStandalone(func(w *writer) error { return w.add(s.countBlobBytes(-s.blobs.bytes.Load())) }) {
 		return s.Failed()

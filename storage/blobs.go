@@ -63,10 +63,10 @@ func (s *Store) HasBlobFiles() bool { return s.blobs.inUse.Load() }
 // directory is missing, it reports that the store has lost data, and creates an empty directory.
 func (s *Store) loadBlobState(txn *badger.Txn) error {
 	path := filepath.Join(s.cfg.Dir, blobDir)
-	s.blobs.dir = blob.NewDir(path, randomRunID())
 	// A corrupt counter only makes the statistics too low.
 	bytes, _, _ := readMetadata(txn, blobBytesKey)
 	_, err := os.Stat(path)
+	s.blobs.dir = blob.NewDir(path, err == nil || bytes > 0, randomRunID())
 	switch {
 	case err == nil:
 	case !errors.Is(err, fs.ErrNotExist):

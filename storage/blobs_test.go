@@ -285,6 +285,29 @@ func TestSweepOfOnceCorruptKey(t *testing.T) {
 	}
 }
 
+// A directory that has vanished may only have been moved, so no write may replace its records. A write must not create the
+// directory again either, because the next start could then not notice a loss.
+func TestVanishedBlobDirectoryFailsTheStore(t *testing.T) {
+	for name, value := range map[string]string{"existing": "small", "new": largeValue("")} {
+		cfg, reported := blobConfig(t.TempDir()), 0
+		observerOf(&cfg).StoreCorrupt = func(string) { reported++ }
+		s := mustOpen(t, cfg)
+		mustPut(t, s, key("existing"), blindWrite(largeValue("")))
+		mustClose(t, s)
+		s = mustOpen(t, cfg)
+		if err := os.RemoveAll(filepath.Join(cfg.Dir, blobDir)); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := put(s, key(name), blindWrite(value)); !errors.Is(err, ErrFenced) {
+			t.Errorf("put of the %s key: %v", name, err)
+		}
+		mustClose(t, s)
+		if mustClose(t, mustOpen(t, cfg)); reported != 1 {
+			t.Errorf("%d reports of data loss, want 1", reported)
+		}
+	}
+}
+
 func TestBlobWriteErrors(t *testing.T) {
 	for cause, isStored := range map[error]bool{blob.ErrNotWritten: true, syscall.EIO: false} {
 		for _, value := range []string{largeValue(""), repeated(500_000, "v")} {
@@ -523,7 +546,7 @@ func TestBlobFormat(t *testing.T) {
 			"7cdc38460800000000000000010000000000000002000000000000012c000000000000000000010100000000000000030405010000000000000000000006000000"},
 		"file": {fmt.Sprintf("%x", encodeBlob(key, ref.id, record, recordSize(record))),
 			"54ff44100900000000000000010000000000000002040200076b00000000000000030401010000000000000003040501000000000000000000000600000176"},
-		"path": {blob.NewDir("blobs", 9).Path(blob.ID{Series: 0xab, Sequence: 0x801}), "blobs/ad/00000000000000ab-801"},
+		"path": {blob.NewDir("blobs", true, 9).Path(blob.ID{Series: 0xab, Sequence: 0x801}), "blobs/ad/00000000000000ab-801"},
 	} {
 		if c.got != c.want {
 			t.Errorf("the %s is %s, want %s", name, c.got, c.want)

@@ -43,7 +43,7 @@ func CrashCopy(src, dst string, seed uint64) error {
 			return err
 		}
 		return copyBlobs(src, dst, func(path string, data []byte) ([]byte, error) {
-			if isDirty, err := hasDirtyPages(path); err != nil || !isDirty {
+			if isDirty, err := isUnsyncedBlob(src, path); err != nil || !isDirty {
 				return data, err
 			}
 			return data[:random.IntN(len(data)+1)/pageBytes*pageBytes], nil
@@ -134,6 +134,22 @@ func copyFiles(src, dst string, edit func(path string, log []byte) []byte) error
 		}
 	}
 	return nil
+}
+
+// isUnsyncedBlob reports whether the store that has dir open has written the blob file at path without syncing it. An older
+// file counts as synced even if it has dirty pages, because dir may itself be a recent copy.
+func isUnsyncedBlob(dir, path string) (bool, error) {
+	opened, err := os.Stat(filepath.Join(dir, "OPEN"))
+	if errors.Is(err, fs.ErrNotExist) { // The store has not finished opening, or is closing.
+		return false, nil
+	} else if err != nil {
+		return false, err
+	}
+	file, err := os.Stat(path)
+	if err != nil || !file.ModTime().After(opened.ModTime()) {
+		return false, err
+	}
+	return hasDirtyPages(path)
 }
 
 // listBlobs returns the paths of the blob files in the database directory dir.

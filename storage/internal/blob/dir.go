@@ -52,6 +52,7 @@ func (id ID) fileName() string { return fmt.Sprintf("%016x-%x", id.Series, id.Se
 // except for NewGroup.
 type Dir struct {
 	path    string
+	exists  bool // whether the directory has been seen, in which case it must never be created again
 	series  uint64
 	next    uint64               // sequence number of the next file
 	durable [subdirectories]bool // whether the name of each subdirectory is known to be durable
@@ -59,8 +60,8 @@ type Dir struct {
 }
 
 // NewDir returns the Dir at path, without accessing the disk. series must be a nonzero random number.
-func NewDir(path string, series uint64) *Dir {
-	return &Dir{path: path, series: series, readers: make(chan struct{}, maxReaders)}
+func NewDir(path string, exists bool, series uint64) *Dir {
+	return &Dir{path: path, exists: exists, series: series, readers: make(chan struct{}, maxReaders)}
 }
 
 // Path returns the path of a file.
@@ -77,6 +78,12 @@ func (d *Dir) Read(id ID, n int64) ([]byte, error) {
 	d.readers <- struct{}{}
 	defer func() { <-d.readers }()
 	f, err := openPatiently(d.Path(id))
+	if errors.Is(err, fs.ErrNotExist) {
+		// If the whole directory is gone, it may only have been moved or unmounted.
+		if _, err := os.Stat(d.path); err != nil {
+			return nil, fmt.Errorf("the directory of blob files has disappeared: %w", err)
+		}
+	}
 	if err != nil {
 		return nil, classifyReadError(err)
 	}

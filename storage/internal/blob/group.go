@@ -3,6 +3,7 @@ package blob
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"syscall"
@@ -59,7 +60,14 @@ func (d *Dir) ensureSubdirectory(sub subdirectory) error {
 	if d.durable[sub] {
 		return nil
 	}
-	if err := os.MkdirAll(sub.in(d), 0o700); err != nil {
+	if !d.exists {
+		if err := os.Mkdir(d.path, 0o700); err != nil {
+			return err
+		}
+		d.exists = true
+	}
+	// This fails if the directory has vanished. Creating it again would hide the loss of its files.
+	if err := os.Mkdir(sub.in(d), 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
 		return err
 	}
 	if err := errors.Join(disk.Sync(d.path), disk.Sync(filepath.Dir(d.path))); err != nil {
@@ -93,8 +101,11 @@ func (g *Group) Write(id ID, data []byte) error {
 // Commit makes the names of the files durable, and releases the group.
 func (g *Group) Commit() error { return errors.Join(g.subdirectory.Sync(), g.subdirectory.Close()) }
 
-// classifyWriteError wraps ErrNotWritten around an error that only means that a resource has run out.
+// classifyWriteError wraps ErrNotWritten around an error that only means that a resource has run out, and explains a missing directory.
 func classifyWriteError(err error) error {
+	if errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("a directory of blob files has disappeared: %w", err)
+	}
 	for _, exhausted := range []error{syscall.ENOSPC, syscall.EDQUOT, syscall.EMFILE, syscall.ENFILE} {
 		if errors.Is(err, exhausted) {
 			return fmt.Errorf("%w: %w", ErrNotWritten, err)
