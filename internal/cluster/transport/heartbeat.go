@@ -57,7 +57,9 @@ func (s *heartbeatState) tick(a linkActivity) (send, unresponsive bool) {
 	if s.unwritten++; a.wrote {
 		s.unwritten = 0
 	}
-	send = !a.wrote && (a.calling || a.serving || s.unwritten >= s.idleTicks)
+	// A call may have failed before it was sent. The caller therefore sends heartbeats for as long as it awaits data,
+	// and the peer responds to them.
+	send = !a.wrote && (a.calling || a.serving || s.awaited > 0 || s.unwritten >= s.idleTicks)
 	return send, s.awaited >= maxMissedHeartbeats || s.silent >= maxMissedHeartbeats*s.idleTicks
 }
 

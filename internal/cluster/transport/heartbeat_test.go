@@ -114,3 +114,27 @@ func TestHelloFormatWithIdleTicks(t *testing.T) {
 		t.Errorf("decoded %+v, %v, want %+v", got, err, want)
 	}
 }
+
+// A call that fails before it is sent gets no response. It must not close a healthy connection, at whichever tick
+// between two idle heartbeats it happens.
+func TestLargeClusterSurvivesUnsentCall(t *testing.T) {
+	const tick = 500 * time.Millisecond
+	runWithNetwork(t, memnet.Config{Link: memnet.Link{Delay: 10 * time.Millisecond}}, func(w testEnv) {
+		a, b := w.startNode("a", withMembers(200)), w.startNode("b", withMembers(200))
+		start := time.Now()
+		w.mustEcho(a, "b:8099")
+		for idle := tick / 2; idle < 30*tick; idle += tick {
+			// This exchange lies between a tick of the caller and the following tick of the callee. Each heartbeat of
+			// the caller then arrives just after the callee has sent its own, so the callee does not respond to it.
+			time.Sleep(tick - time.Since(start)%tick + time.Millisecond)
+			w.mustEcho(a, "b:8099")
+			time.Sleep(idle)
+			if err := callSync(a, "b:8099", Request{Kind: echoKind, Node: "another node"}).err; !errors.Is(err, ErrWrongNode) {
+				w.Fatalf("the call returns %v, want ErrWrongNode", err)
+			}
+			if time.Sleep(6 * tick); a.Stats().HeartbeatTimeouts+b.Stats().HeartbeatTimeouts != 0 {
+				w.Fatalf("an unsent call after %v without calls has closed a healthy connection", idle)
+			}
+		}
+	})
+}
