@@ -281,3 +281,17 @@ func TestKnownCorruptionIsNotReportedAgain(t *testing.T) {
 		})
 	}
 }
+
+// Merge does not decode a document that equals the local one, but it merges any other document.
+func TestMergeSkipsOnlyEqualDocument(t *testing.T) {
+	r := ringOf(t, documentOf(1))
+	m, other := newMember(t, "n1", r), newMember(t, "n2", r)
+	m.mergeFrom(other)
+	other.mergeFrom(m)
+	if allocations := testing.AllocsPerRun(10, func() { m.mergeFrom(other) }); allocations != 0 {
+		t.Errorf("merging an equal document takes %v allocations, want none", allocations)
+	}
+	m.ReportCorruption("block 1", Scope{Partitions: []uint16{1}})
+	other.mergeFrom(m)
+	other.wantLosses(1, "after merging a document with a new incident")
+}
