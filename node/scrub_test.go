@@ -63,7 +63,7 @@ func TestScrubRepairsAFlippedBit(t *testing.T) {
 		nodes := env.startCluster(3)
 		keys := []string{"cached", "chunked"}
 		nodes[0].put("cached", "value of cached")
-		nodes[0].put("chunked", strings.Repeat("v", 100<<10)+"value of chunked")
+		nodes[0].put("chunked", strings.Repeat("v", 60<<10)+"value of chunked")
 		env.awaitReplicasEqual(nodes, keys)
 		for _, key := range keys {
 			nodes[0].scrubNow()

@@ -35,7 +35,7 @@ func TestVersion(t *testing.T) {
 		Disk     int `json:"disk_format"`
 	}
 	got = clitest.Run(t, "", "version", "--json")
-	if err := json.Unmarshal([]byte(got.Stdout), &v); err != nil || v.Version != clitest.Version || v.Protocol != 1 || v.Disk != 1 {
+	if err := json.Unmarshal([]byte(got.Stdout), &v); err != nil || v.Version != clitest.Version || v.Protocol != 1 || v.Disk != 2 {
 		t.Errorf("%s: %v", got.Stdout, err)
 	}
 }

@@ -22,7 +22,7 @@ var jsonFormats = []formattest.Case{
 			Setup: Setup{
 				Exposed: true, Unsynced: true, Connections: 5, MaxConnections: 6,
 				LimitedByMemory: true, MeanCommitTime: 7, Unresolved: []string{"unresolved"},
-				Corrupt: true, Expiring: true, ExpiringUnknown: true,
+				Corrupt: true, Expiring: true, ExpiringUnknown: true, BlobFiles: true,
 			},
 			TLS: &TLS{
 				Mode: "mode", Serial: "serial",
@@ -68,7 +68,7 @@ var jsonFormats = []formattest.Case{
 				"setup": {
 					"exposed": true, "unsynced": true, "connections": 5, "max_connections": 6,
 					"by_memory": true, "commit": 7, "unresolved": ["unresolved"],
-					"damaged": true, "expiring": true, "uncounted": true
+					"damaged": true, "expiring": true, "uncounted": true, "blob_files": true
 				},
 				"tls": {
 					"mode": "mode", "serial": "serial", "expires": "2026-01-09T00:00:00Z",

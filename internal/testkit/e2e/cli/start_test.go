@@ -88,7 +88,7 @@ func TestDataDirectoryUnusable(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, c := range []struct{ name, identity, words string }{
-		{"newer format", strings.Replace(string(good), `"format":1`, `"format":2`, 1), "newer"},
+		{"newer format", strings.Replace(string(good), `"format":1`, `"format":3`, 1), "newer"},
 		{"much newer format", `{"format":2000000000,"layout":{"of":"the future"}}`, "newer"},
 		{"corrupt identity", "{", "corrupt"},
 		{"empty identity", "", "corrupt"},

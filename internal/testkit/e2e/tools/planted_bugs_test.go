@@ -80,10 +80,9 @@ var plantedBugs = []plantedBug{
 		// The coordinator replicates the full vector clock but only the last sibling. The other
 		// owners then drop the remaining siblings, because the clock covers them.
 		name: "dropped-siblings",
-		edits: []e2e.Edit{{File: "quorum/put.go", Old: `		p.encoded = o.Append(make([]byte, 0, o.Size()))
-`, New: `		last := o
-		last.Siblings = o.Siblings[len(o.Siblings)-1:]
-		p.encoded = last.Append(make([]byte, 0, o.Size()))
+		edits: []e2e.Edit{{File: "quorum/put.go", Old: `	m := Merge{Object: p.object, Encoded: p.encoded}
+`, New: `	m := Merge{Object: p.object}
+	m.Object.Siblings = m.Object.Siblings[max(0, len(m.Object.Siblings)-1):]
 `}},
 		violationKinds: []string{"lost", "stale", "session", "vanished"},
 		nodes:          3, endpoints: []int{1, 2, 3}, duration: "5s", flags: []string{"--rate", "30"},
