@@ -9,7 +9,7 @@ import (
 // Both hand the work that concerns only one record to temporary goroutines, and wait for them.
 
 // recordsPerWorker is the least number of records for which starting another goroutine pays off.
-const recordsPerWorker = 8
+const recordsPerWorker = 16
 
 // cpuWorkers returns how many goroutines should share CPU-bound work on n records. Two cores are left for the committer
 // and the batch writer themselves, so a small machine starts no goroutines.
