@@ -114,6 +114,21 @@ func TestRollingUpgrade(t *testing.T) {
 	}
 }
 
+// TestRollingUpgradeFromSecondRelease upgrades three nodes from version 0.2.0 while clients write. Unlike 0.1.0, that
+// version also exchanges status reports and reaps tombstones with the upgraded nodes.
+func TestRollingUpgradeFromSecondRelease(t *testing.T) {
+	t.Parallel()
+	nodes := lab.StartClusterWithBinary(t, releaseBeforeDataTypes.newLab(t), 3)
+	w := startCounterLoad(t, client.Config{Endpoints: []string{nodes[0].HTTP, nodes[1].HTTP, nodes[2].HTTP}, Cooldown: 100 * time.Millisecond})
+	for _, n := range nodes {
+		w.awaitProgress(t)
+		restartWithBinary(t, n, lab)
+		awaitCommandOutput(t, n, "healthy: all 3 members are up", "status", "--check")
+	}
+	w.awaitProgress(t)
+	t.Attr("upgrade", w.stopAndVerify(t))
+}
+
 // holdNewFormatContext obtains a context with a character that only the current format uses. It
 // returns a function that writes with that context.
 func holdNewFormatContext(t *testing.T, c *client.Client) func() error {
