@@ -17,6 +17,7 @@ func TestBlobFilesAcrossUpgrades(t *testing.T) {
 	older := releaseBeforeDataTypes.newLab(t)
 	nodes := lab.StartClusterWithBinary(t, older, 2)
 	n := nodes[0]
+	awaitCommandOutput(t, n, "", "props", "b", "allow_mult=false") // A repeated put must not create siblings.
 	valueOf := func(key string) string { return key + strings.Repeat("v", 100_000) }
 	var keys []string
 	writeLargeValue := func() {
@@ -33,6 +34,7 @@ func TestBlobFilesAcrossUpgrades(t *testing.T) {
 	}
 
 	restartWithBinary(t, n, lab)
+	n.AwaitReady(t)
 	n.AwaitAlive(t, 2)
 	if writeLargeValue(); len(blobFiles()) > 0 {
 		t.Fatal("the node has written a blob file while an older member was running")
