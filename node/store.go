@@ -75,8 +75,8 @@ func (n *Node) openStore() error {
 	return n.loadReapCounts()
 }
 
-// minBlobBytes is the size from which a record is stored in a blob file. A file costs about as much CPU time as storing
-// half as many bytes in the database (docs/decisions/0042).
+// minBlobBytes is the size from which a record is stored in a blob file. Creating, syncing and deleting a file has a
+// fixed cost, which small records would not repay (docs/decisions/0042).
 const minBlobBytes = 64 << 10
 
 // allowBlobFiles reports whether the store may create its first blob file, and if so, first marks the data directory so that
