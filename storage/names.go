@@ -71,6 +71,9 @@ func (s *Store) iterateNames(hint string, settled bool, read func(*Names) error)
 	return read(n)
 }
 
+// SetNow sets the time at which Live decides whether a value has expired. The default is the time of the snapshot.
+func (n *Names) SetNow(now time.Time) { n.now = now }
+
 // Seek moves to the first record of the partition whose name is greater than or equal to name, and
 // reports whether there is one. If there is none, Err distinguishes the end of the partition from
 // an error.

@@ -260,6 +260,9 @@ func randomRunID() (run uint64) {
 	return run
 }
 
+// Now returns the time on the store's clock (see Config.Now).
+func (s *Store) Now() time.Time { return s.cfg.Now() }
+
 // Get returns the object of k as of the last committed batch, or the zero Object if there is none.
 // The object may be shared with other readers and must not be modified. Get blocks only for disk
 // reads, and does not wait for a hung commit. A corrupt record is reported to the observers, and its

@@ -16,6 +16,7 @@ const (
 	CapIndexes                           // maintains secondary indexes, and serves queries
 	CapChangeFeed                        // writes and serves change logs, and accepts KindHintTransfer
 	CapBlobFiles                         // opens data directories with blob files
+	CapScanTime                          // accepts the coordinator's time in the page requests of lists and index queries
 
 	capabilityCount
 )

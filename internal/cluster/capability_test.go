@@ -1,6 +1,9 @@
 package cluster
 
-import "testing"
+import (
+	"testing"
+	"time"
+)
 
 func TestPeerCapabilities(t *testing.T) {
 	const future = Capability(40)
@@ -21,6 +24,16 @@ func TestPeerCapabilities(t *testing.T) {
 	}
 	if got := PeerCapabilities(true, AnnouncedCapabilities); got != AllCapabilities {
 		t.Errorf("peers see the capabilities %b of this binary, want %b", got, AllCapabilities)
+	}
+}
+
+func TestScanTime(t *testing.T) {
+	now := time.UnixMilli(1234)
+	if got := (&View{}).ScanTime(now); got != 1234 {
+		t.Errorf("got %d, want 1234", got)
+	}
+	if got := (&View{Unsupported: 1 << CapScanTime}).ScanTime(now); got != 0 {
+		t.Errorf("got %d, but an older member would reject a request with a scan time", got)
 	}
 }
 

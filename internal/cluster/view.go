@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"slices"
+	"time"
 
 	"cartwheel/ring"
 )
@@ -36,6 +37,15 @@ type View struct {
 // not considered, so a feature must also cope with an old node that returns later. Setting the
 // deprecated field Unmarked turns off all capabilities.
 func (v *View) Supports(c Capability) bool { return !v.Unsupported.Has(c) && !v.Unmarked }
+
+// ScanTime returns the time that a page request of a list or an index query carries, in Unix milliseconds, so that every
+// member hides the same expired values as a read through the coordinator. It is 0 while a member does not accept that time.
+func (v *View) ScanTime(now time.Time) int64 {
+	if !v.Supports(CapScanTime) {
+		return 0
+	}
+	return max(1, now.UnixMilli())
+}
 
 // UUID returns the UUID of the member with the given index.
 func (v *View) UUID(member int) string { return v.Ring.Members()[member].UUID }

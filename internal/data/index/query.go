@@ -257,7 +257,7 @@ func (r *run) fetchPages(ctx context.Context) error {
 		req := pageRequest{
 			target: r.target, ringVersion: r.view.Ring.Version(), visibility: r.matcher.visibility,
 			low: r.query.Low.String(), high: r.query.High.String(), from: src.next,
-			maxHits: max(0, r.remaining), maxBytes: r.pageBytes(), partitions: src.partitions,
+			maxHits: max(0, r.remaining), maxBytes: r.pageBytes(), partitions: src.partitions, scanTime: r.view.ScanTime(time.Now()),
 		}
 		if r.query.Regex != nil {
 			req.regex = r.query.Regex.String()

@@ -146,6 +146,9 @@ func (s *Service) servePage(ctx context.Context, _ string, req pageRequest) (pag
 		return pageResponse{}, err
 	}
 	b := pageBuilder{req: &req, matcher: m, ring: r, bucketPrefix: ring.Key{Type: req.typ, Bucket: req.bucket}.Name(), start: time.Now()}
+	if b.now = s.cfg.Store.Now(); req.scanTime != 0 {
+		b.now = time.UnixMilli(req.scanTime)
+	}
 	_, b.to = terms.Bounds(m.low, m.high)
 	if err := s.cfg.Store.ScanIndex(m.index.id, m.index.entryPrefix(b.bucketPrefix, req.field), req.from, b.addEntry); err != nil {
 		return pageResponse{}, err
@@ -164,6 +167,7 @@ type pageBuilder struct {
 	bucketPrefix string
 	to           string // the end of the range
 	start        time.Time
+	now          time.Time // decides which values have expired
 
 	page    pageResponse
 	entries int
@@ -233,7 +237,7 @@ func (b *pageBuilder) checkRecord(k storage.Key, records storage.IndexReader) (c
 	if err != nil {
 		return checkedRecord{}, err
 	}
-	record := checkedRecord{terms: b.matcher.matches(o, b.start), hidden: b.matcher.hiddenMatches(o, b.start), digest: o.Digest()}
+	record := checkedRecord{terms: b.matcher.matches(o, b.now), hidden: b.matcher.hiddenMatches(o, b.now), digest: o.Digest()}
 	if b.req.withObjects.has(k.Partition) {
 		record.object = o
 	}

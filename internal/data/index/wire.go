@@ -15,7 +15,8 @@ import (
 	"cartwheel/vclock"
 )
 
-// The messages consist of the fields of package wire, in the order of their structs. A change needs a new cluster.Kind.
+// The messages consist of the fields of package wire, in the order of their structs. A change needs a new cluster.Kind,
+// or an optional last field with a cluster.Capability.
 
 var errMalformed = errors.New("index: malformed message")
 
@@ -123,6 +124,7 @@ type pageRequest struct {
 	maxHits, maxBytes int    // maxHits is 0 for no limit
 	partitions        partitionSet
 	withObjects       partitionSet
+	scanTime          int64 // see cluster.View.ScanTime; not encoded if it is 0
 }
 
 func (p pageRequest) append(b []byte) []byte {
@@ -131,14 +133,24 @@ func (p pageRequest) append(b []byte) []byte {
 		b = wire.AppendBytes(b, s)
 	}
 	b = wire.AppendUint(wire.AppendUint(b, p.maxHits), p.maxBytes)
-	return wire.AppendBytes(wire.AppendBytes(b, p.partitions), p.withObjects)
+	b = wire.AppendBytes(wire.AppendBytes(b, p.partitions), p.withObjects)
+	if p.scanTime != 0 {
+		b = wire.AppendUint(b, uint64(p.scanTime))
+	}
+	return b
 }
 
 func readPageRequest(r *wire.Reader) pageRequest {
-	return pageRequest{
+	p := pageRequest{
 		readTarget(r), r.Uint(math.MaxUint64), visibility(r.Uint(uint64(latestLive))), r.Text(), r.Text(), r.Text(), r.Text(),
-		int(r.Uint(math.MaxInt)), int(r.Uint(maxPageBytes)), readPartitions(r), readPartitions(r),
+		int(r.Uint(math.MaxInt)), int(r.Uint(maxPageBytes)), readPartitions(r), readPartitions(r), 0,
 	}
+	if r.Len() > 0 {
+		if p.scanTime = int64(r.Uint(math.MaxInt64)); p.scanTime == 0 {
+			r.Fail("the scan time is 0")
+		}
+	}
+	return p
 }
 
 // reportedHit is a term that one member has found in its replica of a key.

@@ -34,7 +34,8 @@
 //     unreachable members: a write that a fallback acknowledged is missing if none of the members
 //     that store it can be read.
 //   - A key appears once, and only if a read of the same replicas would return a value. A bucket
-//     appears if any replica or hint has a value in it.
+//     appears if any replica or hint has a value in it. The coordinator's clock decides which
+//     values have expired, as it does for a read.
 //   - A listing is never silently incomplete. A member refuses a partition that it does not own,
 //     that is recovering, or that contains a corrupt record. The coordinator then uses other owners,
 //     and returns an [IncompleteError] if there are too few.

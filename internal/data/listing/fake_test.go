@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"cartwheel/internal/cluster"
 	"cartwheel/ring"
@@ -85,6 +86,9 @@ func (w *fakeWalker) record() record { return w.s.parts[w.part][w.at] }
 func (w *fakeWalker) Err() error     { return w.err }
 func (w *fakeWalker) Name() []byte   { return []byte(w.record().name) }
 func (w *fakeWalker) Bytes() int64   { return int64(len(w.record().name)) + w.s.size }
+
+// SetNow does nothing, because the fake records do not expire.
+func (w *fakeWalker) SetNow(time.Time) {}
 
 func (w *fakeWalker) Live() (bool, error) {
 	w.s.mu.Lock()

@@ -19,6 +19,8 @@ type Walker interface {
 	Err() error
 	Name() []byte        // name of the current record, valid until the next Seek or Next
 	Live() (bool, error) // whether a read would return a value; fails if the record is corrupt
+	// SetNow sets the time at which Live decides whether a value has expired. The default is the member's own time.
+	SetNow(time.Time)
 	// Versions returns the current object without its values, which is enough to merge it with
 	// other replicas (see [EncodeVersions]).
 	Versions() ([]byte, error)
@@ -74,6 +76,9 @@ func buildPage(req *request, w Walker, cost budget, mem *scratch) (response, err
 	p := &pageBuilder{
 		req: req, nameRange: newNameRange(req.mode, req.typ, req.bucket, req.prefix, req.start), walker: w,
 		deadline: time.Now().Add(cost.time), budget: cost, mem: mem, names: mem.names[:0],
+	}
+	if req.scanTime != 0 {
+		w.SetNow(time.UnixMilli(req.scanTime))
 	}
 	build := p.buildMerged
 	if req.mode.isSequential() {

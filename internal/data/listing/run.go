@@ -21,7 +21,7 @@ type run struct {
 	query          Query
 	mode           mode
 	nameRange      nameRange
-	ringVersion    uint64
+	view           *cluster.View
 	partitionCount int // number of partitions in the ring
 
 	nVals []int // the n_vals whose owners are read
@@ -96,7 +96,7 @@ func (c *Coordinator) runWithView(
 	ctx, cancel := context.WithCancel(ctx)
 	r := &run{
 		progress: prog, coordinator: c, ctx: ctx, query: q, mode: m,
-		ringVersion: v.Ring.Version(), partitionCount: v.Ring.Partitions(), nVals: []int{q.N},
+		view: v, partitionCount: v.Ring.Partitions(), nVals: []int{q.N},
 		nameRange: newNameRange(m, q.Type, q.Bucket, q.Prefix, q.Start), events: make(chan event),
 	}
 	if m == bucketNames && len(v.Levels) > 0 {
@@ -171,7 +171,7 @@ func (r *run) pageMode(g assignment) mode {
 // if a partition has too few owners.
 func (r *run) newStreams(partitions []uint16, from string) ([]*stream, error) {
 	v := r.coordinator.cfg.View()
-	if v == nil || v.Ring.Version() != r.ringVersion {
+	if v == nil || v.Ring.Version() != r.view.Ring.Version() {
 		return nil, errRingChanged
 	}
 	assignments, missing := r.assignOwners(v, partitions)
@@ -349,9 +349,10 @@ func (s *stream) send(e event) bool {
 func (s *stream) nextPage(partitions []uint16) (resp response, err error) {
 	r := s.run
 	req := request{
-		mode: s.mode, firstPage: !s.gotPage, ringVersion: r.ringVersion, nVal: slices.Max(r.nVals),
+		mode: s.mode, firstPage: !s.gotPage, ringVersion: r.view.Ring.Version(), nVal: slices.Max(r.nVals),
 		typ: r.query.Type, bucket: r.query.Bucket, prefix: r.query.Prefix, start: r.query.Start,
 		from: s.from, pageBytes: s.pageBytes, maxNames: r.query.Limit, partitions: partitions,
+		scanTime: r.view.ScanTime(time.Now()),
 	}
 	if s.hintsFor != "" {
 		// The query's limit does not apply to hints, because a small limit would split many

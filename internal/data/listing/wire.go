@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"math"
 	"strings"
 
 	"cartwheel/internal/base/wire"
@@ -15,6 +16,8 @@ var ErrMalformed = errors.New("listing: malformed message")
 const (
 	// formatVersion is the first byte of each message, and identifies the version of this protocol.
 	formatVersion = 1
+	// formatWithTime replaces formatVersion in a request that has a scan time.
+	formatWithTime = 2
 
 	// maxPageBytes limits the encoded names of a page, although a few very long names may exceed
 	// it. minPageBytes is the smallest page size that a request may specify.
@@ -49,17 +52,25 @@ type request struct {
 	maxNames    int    // 0 means no limit
 	partitions  []uint16
 	hintsFor    string // if not empty, the page lists the member's hints for the owner with this UUID
+	scanTime    int64  // see cluster.View.ScanTime
 }
 
 // encode returns the wire format of the request. Integers are unsigned varints, and strings are
 // prefixed with their length.
 //
-//	request = 0x01 mode firstPage ringVersion nVal pageBytes maxNames type bucket prefix start from count partition* hintsFor?
+//	request = format mode firstPage ringVersion nVal pageBytes maxNames type bucket prefix start from count partition* hintsFor?
+//	format  = 0x01 | 0x02 scanTime
 //
 // A release that cannot list hints rejects a request with hintsFor as malformed.
 func (req *request) encode() []byte {
 	size := 64 + len(req.typ) + len(req.bucket) + len(req.prefix) + len(req.start) + len(req.from) + 3*len(req.partitions)
-	b := wire.AppendBool(append(make([]byte, 0, size), formatVersion, byte(req.mode)), req.firstPage)
+	b := make([]byte, 0, size)
+	if req.scanTime == 0 {
+		b = append(b, formatVersion)
+	} else {
+		b = binary.AppendUvarint(append(b, formatWithTime), uint64(req.scanTime))
+	}
+	b = wire.AppendBool(append(b, byte(req.mode)), req.firstPage)
 	b = binary.AppendUvarint(b, req.ringVersion)
 	b = binary.AppendUvarint(b, uint64(max(req.nVal, 0)))
 	b = binary.AppendUvarint(b, uint64(req.pageBytes))
@@ -80,7 +91,12 @@ func (req *request) encode() []byte {
 // decodeRequest decodes a request. It accepts only the canonical encoding, and its errors wrap
 // [ErrMalformed].
 func decodeRequest(b []byte) (req request, err error) {
-	d := newDecoder(b)
+	d, format := newDecoder(b, formatWithTime)
+	if format == formatWithTime {
+		if req.scanTime = int64(d.Uint(math.MaxInt64)); req.scanTime == 0 {
+			d.Fail("the scan time is 0")
+		}
+	}
 	req.mode = mode(d.Uint(uint64(numModes) - 1))
 	req.firstPage = d.Bool()
 	req.ringVersion = d.Uint(1<<64 - 1)
@@ -175,7 +191,7 @@ func decodeResponse(b []byte, req *request) (resp response, err error) {
 	if len(b) > maxResponseBytes {
 		return response{}, fmt.Errorf("%w: a page of %d bytes", ErrMalformed, len(b))
 	}
-	d := newDecoder(b)
+	d, _ := newDecoder(b, formatVersion)
 	resp.status = status(d.Uint(uint64(numStatuses) - 1))
 	resp.reason = d.readString(maxReasonBytes)
 	for range d.Uint(uint64(len(req.partitions))) {
@@ -270,13 +286,13 @@ func cutName(s string) (name, rest string, ok bool) {
 // decoder reads the fields that requests and responses have in common.
 type decoder struct{ wire.Reader }
 
-// newDecoder returns a decoder for a message, after checking its format version.
-func newDecoder(b []byte) *decoder {
-	d := &decoder{wire.Read(b, ErrMalformed)}
-	if d.Uint(255) != formatVersion {
+// newDecoder returns a decoder for a message, and the message's format, which must not be newer than maxFormat.
+func newDecoder(b []byte, maxFormat uint64) (d *decoder, format uint64) {
+	d = &decoder{wire.Read(b, ErrMalformed)}
+	if format = d.Uint(255); format < formatVersion || format > maxFormat {
 		d.Fail("unknown format")
 	}
-	return d
+	return d, format
 }
 
 // readString reads a length-prefixed string, and records a decoding error if the string is longer

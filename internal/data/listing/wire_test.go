@@ -2,6 +2,7 @@ package listing
 
 import (
 	"bytes"
+	"reflect"
 	"strings"
 	"testing"
 )
@@ -13,6 +14,22 @@ func sampleRequest() request {
 	}
 }
 
+// A request without a scan time must keep the format that versions before 0.6.1 read.
+func TestRequestFormat(t *testing.T) {
+	const body = "\x00\x07\x03\x80\x20\x0a\x07default\x01b\x01p\x01q\x03pq\x00\x03\x00\x03\xff\xff\x03"
+	for scanTime, head := range map[int64][]byte{0: {1, byte(keysSorted)}, 300: {2, 0xac, 2, byte(keysSorted)}} {
+		q := sampleRequest()
+		q.scanTime = scanTime
+		want := append(head, body...)
+		if got := q.encode(); !bytes.Equal(got, want) {
+			t.Errorf("got %q, want %q", got, want)
+		}
+		if got, err := decodeRequest(want); err != nil || !reflect.DeepEqual(got, q) {
+			t.Errorf("%q is decoded as %+v with the error %v", want, got, err)
+		}
+	}
+}
+
 // FuzzRequest checks that decodeRequest accepts only the canonical encoding.
 func FuzzRequest(f *testing.F) {
 	q := sampleRequest()
@@ -20,6 +37,8 @@ func FuzzRequest(f *testing.F) {
 	q.mode, q.bucket, q.maxNames = bucketNames, "", 0
 	f.Add(q.encode())
 	q.hintsFor = "uuid-01"
+	f.Add(q.encode())
+	q.scanTime = 1 << 40
 	f.Add(q.encode())
 	f.Add([]byte{formatVersion, byte(countKeys), 0x80, 0})
 	f.Fuzz(func(t *testing.T, b []byte) {
