@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
+	"math/rand/v2"
 	"net/netip"
 	"slices"
 	"sync"
@@ -266,7 +267,7 @@ func (f *Bootstrapper) Serve(kind cluster.Kind, payload []byte) ([]byte, error) 
 		f.lockState()
 		defer f.mu.Unlock()
 		f.state.handleHelloRequest(h, time.Now())
-		return json.Marshal(f.state.buildHello(time.Now()))
+		return json.Marshal(f.state.buildHello(time.Now(), rand.Uint64()))
 	case cluster.KindBootstrap:
 		p, err := decodeProposal(payload)
 		if err != nil {

@@ -4,8 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"maps"
-	"slices"
 	"time"
 
 	"cartwheel/internal/cluster"
@@ -99,20 +97,15 @@ func (f *bootstrapState) ringMembers() (all []ring.Member) {
 	return all
 }
 
-// buildHello returns this node's hello. It lists only the candidates with which this node has had
-// direct contact, because second-hand reports of dead nodes would otherwise circulate forever.
-func (f *bootstrapState) buildHello(now time.Time) hello {
-	h := hello{From: f.self}
+// buildHello returns this node's hello. The random number seed chooses the candidates that it lists.
+func (f *bootstrapState) buildHello(now time.Time, seed uint64) hello {
+	h := hello{From: f.self, Known: f.candidates.sampleContacts(now, seed)}
 	if f.agreement.document != nil {
 		data, err := f.agreement.document.Encode()
 		if err != nil {
 			panic(err) // The ring was validated when it was adopted or decoded.
 		}
 		h.Document = data
-	}
-	known := f.candidates.recentContacts(now)
-	for _, uuid := range slices.Sorted(maps.Keys(known)) {
-		h.Known = append(h.Known, known[uuid])
 	}
 	if f.agreement.proposal != nil {
 		h.Proposal = f.agreement.proposal.Document.Hash()

@@ -487,3 +487,26 @@ func FuzzBootstrapperServe(f *testing.F) {
 		_, _ = node.handleHelloResult("", "", callResult{data: payload}, node.state.agreement.promiseCount)
 	})
 }
+
+// Each hello lists only a few candidates, but the nodes must still find each other within a few rounds. The proposer is not
+// a seed, and starts last.
+//
+//test:heavy
+func TestLargeBootstrapWithSmallHellos(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const nodes = 24
+		w := newTestNetwork(t, 1)
+		defer w.close()
+		for i := 1; i < nodes; i++ {
+			w.start(i, nodes)
+		}
+		time.Sleep(time.Second)
+		response, err := w.nodes[nodeIdentity(1).Peer].bootstrapper.Serve(cluster.KindHello, []byte("{}"))
+		if err != nil || len(response) > 2000 {
+			t.Errorf("a hello has %d bytes, want at most 2,000; error %v", len(response), err)
+		}
+		w.start(0, nodes)
+		time.Sleep(3 * time.Second)
+		w.checkBootstrapped(nodes)
+	})
+}

@@ -2,6 +2,8 @@ package membership
 
 import (
 	"maps"
+	"math/rand/v2"
+	"slices"
 	"time"
 )
 
@@ -13,6 +15,10 @@ const (
 	// maxCandidates limits the memory that hellos from unknown nodes can use. Further candidates
 	// are ignored until older ones have expired.
 	maxCandidates = 1024
+	// maxListedCandidates limits the candidates in one hello. Until the cluster exists, every node sends a hello to every
+	// other node in each round, so complete lists would make the traffic grow with the cube of the number of nodes. Random
+	// samples from all those nodes still reveal every candidate within a few rounds.
+	maxListedCandidates = 8
 )
 
 // candidates holds the nodes that this node has discovered during bootstrap.
@@ -73,6 +79,18 @@ func (c *candidates) recentContacts(now time.Time) map[string]nodeInfo {
 		}
 	}
 	return recent
+}
+
+// sampleContacts returns the candidates that a hello lists: a sample of recentContacts, which the random number seed
+// chooses. Second-hand reports are not passed on, because reports of dead nodes would otherwise circulate forever.
+func (c *candidates) sampleContacts(now time.Time, seed uint64) (sample []nodeInfo) {
+	recent := c.recentContacts(now)
+	uuids := slices.Sorted(maps.Keys(recent))
+	rand.New(rand.NewPCG(seed, 0)).Shuffle(len(uuids), func(i, j int) { uuids[i], uuids[j] = uuids[j], uuids[i] })
+	for _, uuid := range uuids[:min(len(uuids), maxListedCandidates)] {
+		sample = append(sample, recent[uuid])
+	}
+	return sample
 }
 
 // dropExpired removes the candidates that no node has reported within candidateTTL.

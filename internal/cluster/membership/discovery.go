@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -45,7 +46,7 @@ func (f *Bootstrapper) discoverNodes(ctx context.Context) (mustWait bool, contac
 	now := time.Now()
 	// Read promiseCount before sending, so that a response cannot release a promise that is made in
 	// the meantime.
-	targets, request, promiseCount := f.state.helloTargets(now), f.state.buildHello(now), f.state.agreement.promiseCount
+	targets, request, promiseCount := f.state.helloTargets(now), f.state.buildHello(now, rand.Uint64()), f.state.agreement.promiseCount
 	f.mu.Unlock()
 	addrs := slices.Sorted(maps.Keys(targets))
 	var otherClusterErr error // the error for the seed at otherClusterAddr

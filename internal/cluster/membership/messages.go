@@ -37,7 +37,7 @@ func (g nodeInfo) isValid() bool {
 // hello is the discovery message. It is both the request and the response of cluster.KindHello.
 type hello struct {
 	From     nodeInfo        `json:"From"`
-	Known    []nodeInfo      `json:"Known"`              // candidates with which the sender has had recent contact
+	Known    []nodeInfo      `json:"Known"`              // some candidates with which the sender has had recent contact
 	Document json.RawMessage `json:"Document,omitempty"` // the sender's encoded ring, if it has one
 	Proposal string          `json:"Proposal,omitempty"` // hash of the ring that the sender is proposing
 }

@@ -14,7 +14,7 @@ import (
 	"cartwheel/internal/cluster"
 )
 
-var allSteps = []string{"idle", "list", "index", "feed", "fail", "join", "reap"}
+var allSteps = []string{"wait", "idle", "list", "index", "feed", "fail", "join", "reap"}
 
 // workload holds the parameters of a measurement, other than the number of nodes.
 type workload struct {
@@ -30,6 +30,9 @@ func runSteps(t *testing.T, nodes int, w workload) {
 		for _, r := range results {
 			fmt.Fprint(output, r)
 		}
+	}
+	if slices.Contains(w.steps, "wait") {
+		synctest.Test(t, func(t *testing.T) { report(NewCluster(t, w.partitions).AwaitLastNode(nodes)) })
 	}
 	synctest.Test(t, func(t *testing.T) {
 		c := NewCluster(t, w.partitions)

@@ -29,6 +29,17 @@ func (c *Cluster) Bootstrap(nodes int) Result {
 	})
 }
 
+// AwaitLastNode starts all but one of the given number of nodes, and measures them while they wait for the last node.
+// The cluster cannot be used afterwards.
+func (c *Cluster) AwaitLastNode(nodes int) Result {
+	for range nodes - 1 {
+		c.startNode(nodes)
+	}
+	found := fmt.Sprintf("found %d of %d", nodes-1, nodes)
+	c.waitUntilAll("the nodes have found each other", func(n *node.Node) bool { return strings.Contains(fmt.Sprint(n.Ready()), found) })
+	return c.measure("waiting for the last node", func() { time.Sleep(time.Second) }).perNodeSecond()
+}
+
 // Load declares an index, turns on the change feed, writes the given number of keys, and then lets the cluster rest for
 // the given time. The number of keys must be a multiple of 100.
 func (c *Cluster) Load(keys int, rest time.Duration) Result {
