@@ -101,10 +101,14 @@ func (s *Store) writeBatch(b *batch) error {
 	// records new and others old. That is safe, because no operation of the batch has been
 	// acknowledged.
 	for _, r := range b.dirty {
+		if r.key.Hint == "" {
+			if err := w.clearPristine(); err != nil {
+				return err
+			}
+		}
 		if err := w.writeIndexedRecord(r); err != nil {
 			return err
 		}
-		s.derived.pristine = s.derived.pristine && r.key.Hint != ""
 		deleted += bytesFreedByDelete(r)
 	}
 	if deleted > 0 {

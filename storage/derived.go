@@ -32,6 +32,9 @@ const (
 	// derivedRunKey names the metadata entry that holds the run id of the last process that maintained derived data.
 	derivedRunKey = "derived-run"
 	generationKey = "derived-generation"
+	// pristineRunKey names the metadata entry that holds the run id of the last process while derived.pristine is true. The
+	// run id keeps the entry from outlasting the writes of an older version, which does not delete the entry.
+	pristineRunKey = "pristine-run"
 	// resetMarkerFile is an empty file that exists from the discovery of a loss until the new generation is durable. A
 	// compaction may delete the evidence of corruption in that time, and the database cannot be written while it reports
 	// corruption.
@@ -51,7 +54,7 @@ type derived struct {
 	generation uint64
 	indexer    Indexer       // may be nil
 	logScopes  ChangeLogRule // may be nil
-	// pristine says that this process has created the database and has not written a local record yet.
+	// pristine says that the store has never written a local record and has lost nothing, so a new index or log is complete.
 	pristine bool
 
 	mu struct {
@@ -157,7 +160,10 @@ func (w *writer) applyDerivedRules() error {
 		}
 	}
 	if isReset {
-		d.generation, d.pristine = randomRunID(), false
+		if err := w.clearPristine(); err != nil {
+			return err
+		}
+		d.generation = randomRunID()
 		if err := putMetadata(w, generationKey, d.generation); err != nil {
 			return err
 		}
@@ -213,7 +219,12 @@ func (s *Store) loadDerived(txn *badger.Txn, w *writer) error {
 			return err
 		}
 	}
-	d.pristine = s.previousRun == 0 && !hasLocalRecords(txn)
+	pristineRun, _, _ := readMetadata(txn, pristineRunKey) // In a new database, both run ids are 0.
+	if d.pristine = pristineRun == s.previousRun && !hasLocalRecords(txn); d.pristine {
+		if err := putMetadata(w, pristineRunKey, s.cfg.Run); err != nil {
+			return err
+		}
+	}
 	indexes, logs := map[IndexID]*IndexState{}, map[string]*changeLog{}
 	junk := s.readStates(txn, indexStatePrefix, func(name string, body []byte) bool { return loadIndexState(indexes, name, body) })
 	junk = append(junk, s.readStates(txn, logStatePrefix, func(name string, body []byte) bool { return loadLogState(logs, name, body) })...)
@@ -227,6 +238,16 @@ func (s *Store) loadDerived(txn *badger.Txn, w *writer) error {
 		d.mu.resets++
 	}
 	return putMetadata(w, derivedRunKey, s.cfg.Run)
+}
+
+// clearPristine records that new indexes and logs are no longer complete from their start. It must be called before a
+// local record is added to w.
+func (w *writer) clearPristine() error {
+	if !w.s.derived.pristine {
+		return nil
+	}
+	w.s.derived.pristine = false
+	return w.add(entry{key: metadataKeyspace.appendKey(nil, Key{Name: pristineRunKey})})
 }
 
 // stateKey returns the database key of a state entry, which is in the metadata keyspace.

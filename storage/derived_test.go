@@ -234,6 +234,50 @@ func TestDerivedDataIsDiscardedUnlessComplete(t *testing.T) {
 	}
 }
 
+// A new node may restart before it learns of a change feed. Its log is complete unless the store may have had a record.
+func TestNewLogIsCompleteOnlyIfStoreNeverHadRecords(t *testing.T) {
+	for name, c := range map[string]struct {
+		beforeCrash  func(*testing.T, *Store)
+		wantComplete bool
+	}{
+		"no writes":   {func(*testing.T, *Store) {}, true},
+		"only a hint": {func(t *testing.T, s *Store) { mustPut(t, s, hint("owner", "k"), vclock.Write{Value: []byte("a")}) }, true},
+		"record":      {func(t *testing.T, s *Store) { replaceValue(t, s, "k", "a") }, false},
+		"dropped record": {func(t *testing.T, s *Store) {
+			mustDrop(t, s, key("k"), replaceValue(t, s, "k", "a").Digest(), true)
+		}, false},
+		"pending reset": {func(_ *testing.T, s *Store) { s.ResetDerived() }, false},
+		"applied reset": {func(t *testing.T, s *Store) {
+			s.ResetDerived()
+			if err := s.SyncDerived(); err != nil {
+				t.Fatal(err)
+			}
+		}, false},
+		"older version": {func(_ *testing.T, s *Store) {
+			s.commitBetweenBatches(func(w *writer) error {
+				return errors.Join(putMetadata(w, "run", 77), putMetadata(w, derivedRunKey, 77))
+			})
+		}, false},
+		"corrupt entry": {func(t *testing.T, s *Store) { flipBit(t, s, stateKey(pristineRunKey, "")) }, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			original, crashed := smallConfig(t.TempDir()), smallConfig(t.TempDir())
+			c.beforeCrash(t, mustOpen(t, original))
+			if err := storagetest.CrashCopy(original.Dir, crashed.Dir, 1); errors.Is(err, errors.ErrUnsupported) {
+				t.Skip(err)
+			} else if err != nil {
+				t.Fatal(err)
+			}
+			mustClose(t, mustOpen(t, crashed))
+			s := maintainDerived(t, mustOpen(t, crashed))
+			index, _ := s.IndexState(wordIndex)
+			if log, _ := loggedChanges(t, s); (log.Horizon == 0) != c.wantComplete || index.Ready != c.wantComplete {
+				t.Errorf("the log is %+v and the index is %+v, want complete = %t", log, index, c.wantComplete)
+			}
+		})
+	}
+}
+
 func TestDerivedBuildStepFromBeforeAResetIsIgnored(t *testing.T) {
 	s := mustOpen(t, smallConfig(t.TempDir()))
 	replaceValue(t, s, "k", "a")

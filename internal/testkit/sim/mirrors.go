@@ -204,12 +204,7 @@ func (s *mirrors) mayHaveLostLog() bool {
 		return true
 	}
 	for i := range s.c.machines {
-		n, incarnation := s.c.runningNode(i)
-		// A new member that has restarted before it learned of the feed cannot tell that its log has all its changes.
-		if i >= s.c.plan.nodes && incarnation > 1 {
-			return true
-		}
-		if n != nil && n.View() != nil {
+		if n, _ := s.c.runningNode(i); n != nil && n.View() != nil {
 			isGoing := func(m ring.Member) bool {
 				return m.Dead || m.Status == ring.StatusLeaving || m.Status == ring.StatusLeft
 			}
