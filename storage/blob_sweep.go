@@ -242,6 +242,7 @@ func (s *Store) removeBlobDir() error {
 	if err := os.Remove(filepath.Join(s.cfg.Dir, sweptMarkerFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
+	s.blobs.dir.MarkRemoved() // The records that could not be moved still refer to their files.
 	s.blobs.inUse.Store(false)
 	return disk.Sync(s.cfg.Dir)
 }

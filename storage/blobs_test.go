@@ -553,3 +553,36 @@ func TestBlobFormat(t *testing.T) {
 		}
 	}
 }
+
+// The removal of the blob files cannot move a record whose file is corrupt or missing. That record must stay repairable,
+// although the directory of its file is gone.
+func TestRecordLeftByBlobRemovalIsRepairable(t *testing.T) {
+	for name, c := range map[string]struct {
+		corrupt func(path string) error
+		restart bool
+	}{
+		"missing":                    {os.Remove, false},
+		"truncated, after a restart": {func(path string) error { return os.Truncate(path, 1000) }, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			cfg := blobConfig(t.TempDir())
+			s := mustOpen(t, cfg)
+			stored := mustPut(t, s, key("k"), blindWrite(largeValue("")))
+			path := blobPathOf(s, key("k"))
+			mustClose(t, s)
+			if err := c.corrupt(path); err != nil {
+				t.Fatal(err)
+			}
+			cfg.RemoveBlobFiles = true
+			if c.restart {
+				mustClose(t, mustOpen(t, cfg))
+			}
+			s = mustOpen(t, cfg)
+			if _, err := s.Get(key("k")); !errors.Is(err, ErrCorrupt) || s.Failed() != nil {
+				t.Fatalf("Get returned %v, and the store has the failure %v", err, s.Failed())
+			}
+			mustMerge(t, s, key("k"), stored)
+			mustHaveValue(t, s, key("k"), largeValue(""))
+		})
+	}
+}

@@ -12,6 +12,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -52,7 +53,7 @@ func (id ID) fileName() string { return fmt.Sprintf("%016x-%x", id.Series, id.Se
 // except for NewGroup.
 type Dir struct {
 	path    string
-	exists  bool // whether the directory has been seen, in which case it must never be created again
+	exists  atomic.Bool // whether the directory has been seen, in which case it must never be created again
 	series  uint64
 	next    uint64               // sequence number of the next file
 	durable [subdirectories]bool // whether the name of each subdirectory is known to be durable
@@ -61,7 +62,9 @@ type Dir struct {
 
 // NewDir returns the Dir at path, without accessing the disk. series must be a nonzero random number.
 func NewDir(path string, exists bool, series uint64) *Dir {
-	return &Dir{path: path, exists: exists, series: series, readers: make(chan struct{}, maxReaders)}
+	d := &Dir{path: path, series: series, readers: make(chan struct{}, maxReaders)}
+	d.exists.Store(exists)
+	return d
 }
 
 // Path returns the path of a file.
@@ -78,8 +81,8 @@ func (d *Dir) Read(id ID, n int64) ([]byte, error) {
 	d.readers <- struct{}{}
 	defer func() { <-d.readers }()
 	f, err := openPatiently(d.Path(id))
-	if errors.Is(err, fs.ErrNotExist) {
-		// If the whole directory is gone, it may only have been moved or unmounted.
+	if errors.Is(err, fs.ErrNotExist) && d.exists.Load() {
+		// If the whole directory is unexpectedly gone, it may only have been moved or unmounted.
 		if _, err := os.Stat(d.path); err != nil {
 			return nil, fmt.Errorf("the directory of blob files has disappeared: %w", err)
 		}
@@ -194,6 +197,9 @@ func (d *Dir) walkSubdirectory(sub subdirectory, visit func(ID, int64) error) er
 		}
 	}
 }
+
+// MarkRemoved records that the directory was removed on purpose, so that Read reports its files as lost.
+func (d *Dir) MarkRemoved() { d.exists.Store(false) }
 
 // RemoveIfEmpty removes the empty subdirectories, and then the directory itself if that leaves it empty. It reports
 // whether the directory is gone. No Group may be created afterwards.

@@ -60,11 +60,11 @@ func (d *Dir) ensureSubdirectory(sub subdirectory) error {
 	if d.durable[sub] {
 		return nil
 	}
-	if !d.exists {
+	if !d.exists.Load() {
 		if err := os.Mkdir(d.path, 0o700); err != nil {
 			return err
 		}
-		d.exists = true
+		d.exists.Store(true)
 	}
 	// This fails if the directory has vanished. Creating it again would hide the loss of its files.
 	if err := os.Mkdir(sub.in(d), 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
