@@ -586,3 +586,15 @@ func TestRecordLeftByBlobRemovalIsRepairable(t *testing.T) {
 		})
 	}
 }
+
+// "rm -r blobs/*" also deletes the subdirectory that the store is filling. The repair of the lost records must still succeed.
+func TestRepairAfterBlobSubdirectoryIsDeleted(t *testing.T) {
+	s := mustOpen(t, blobConfig(t.TempDir()))
+	stored := mustPut(t, s, key("k"), blindWrite(largeValue("")))
+	if err := os.RemoveAll(filepath.Dir(blobPathOf(s, key("k")))); err != nil {
+		t.Fatal(err)
+	}
+	s.cache.clear()
+	mustMerge(t, s, key("k"), stored)
+	checkBlobFiles(t, s, map[Key]vclock.Object{key("k"): stored})
+}

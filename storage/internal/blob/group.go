@@ -58,7 +58,11 @@ func (d *Dir) NewGroup(n int) (*Group, error) {
 // because a process may have been killed between creating and syncing them.
 func (d *Dir) ensureSubdirectory(sub subdirectory) error {
 	if d.durable[sub] {
-		return nil
+		// The subdirectory may have been deleted by mistake. Its files then count as lost, and their repair needs new files.
+		if _, err := os.Stat(sub.in(d)); !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+		d.durable[sub] = false
 	}
 	if !d.exists.Load() {
 		if err := os.Mkdir(d.path, 0o700); err != nil {
