@@ -54,3 +54,27 @@ func TestLinkToTheDatabase(t *testing.T) {
 		})
 	}
 }
+
+// If "objects" is a link to another disk, a copy of the data directory shares the database with the original, and the lock
+// of the data directory does not stop a second node. That node must not repair the files of the running store.
+func TestSecondOpenChangesNoFiles(t *testing.T) {
+	database := t.TempDir()
+	original, copied := filepath.Join(t.TempDir(), "objects"), filepath.Join(t.TempDir(), "objects")
+	if err := errors.Join(os.Symlink(database, original), os.Symlink(database, copied)); err != nil {
+		t.Fatal(err)
+	}
+	s := mustOpen(t, blobConfig(original))
+	mustPut(t, s, key("k"), blindWrite(largeValue("")))
+	before := fmt.Sprint(fs.Glob(os.DirFS(database), "*"))
+	for _, dir := range []string{original, copied} {
+		if second, err := Open(blobConfig(dir)); err == nil {
+			second.Close()
+			t.Fatalf("%s was opened twice", dir)
+		}
+	}
+	if after := fmt.Sprint(fs.Glob(os.DirFS(database), "*")); after != before {
+		t.Errorf("the files have changed from %s to %s", before, after)
+	}
+	mustClose(t, s)
+	mustHaveValue(t, mustOpen(t, blobConfig(copied)), key("k"), largeValue(""))
+}

@@ -5,11 +5,14 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"io/fs"
 	"log/slog"
+	"os"
 	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"cartwheel/internal/data/crdt"
@@ -149,7 +152,11 @@ func open(cfg Config, h hooks) (*Store, error) {
 		cfg.Run = randomRunID()
 	}
 	s := newStore(cfg, h)
-	if err := s.repairFiles(); err != nil {
+	if err := withDirLock(cfg.Dir, s.repairFiles); err != nil {
+		return nil, err
+	}
+	s.badgerDir = s.linkDatabaseDir()
+	if err := s.replayMismatchedLogs(); err != nil {
 		return nil, err
 	}
 	var err error
@@ -188,6 +195,26 @@ func newStore(cfg Config, h hooks) *Store {
 	}
 }
 
+// withDirLock calls repair while it holds the lock that Badger takes on the directory of an open database. It fails
+// immediately if another store holds that lock, because a repair would mistake that store's unfinished files for corrupt files.
+func withDirLock(dir string, repair func() error) error {
+	f, err := os.Open(dir)
+	if errors.Is(err, fs.ErrNotExist) {
+		return repair() // No store has the directory open.
+	} else if err != nil {
+		return fmt.Errorf("read database directory: %w", err)
+	}
+	defer f.Close()
+	if err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); errors.Is(err, syscall.EWOULDBLOCK) {
+		return fmt.Errorf("another process is using the database in %s; stop that process, or use another directory", dir)
+	} else if err != nil {
+		return fmt.Errorf("lock database directory %s: %w", dir, err)
+	}
+	// Close alone would not release the lock while a newly forked child process shares the descriptor.
+	defer syscall.Flock(int(f.Fd()), syscall.LOCK_UN)
+	return repair()
+}
+
 // repairFiles brings the directory into a state in which Badger can open it. It creates the
 // directory if necessary. It fails if Config.MustExist is set and there is no database, or if the
 // disk has too little space.
@@ -218,11 +245,7 @@ func (s *Store) repairFiles() error {
 	if err := s.checkSpaceToStart(flush); err != nil {
 		return err
 	}
-	if err := s.salvageFiles(); err != nil {
-		return err
-	}
-	s.badgerDir = s.linkDatabaseDir()
-	return s.replayMismatchedLogs()
+	return s.salvageFiles()
 }
 
 // start starts the store's goroutines, which Close stops. The last three are called the monitors.
