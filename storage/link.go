@@ -10,7 +10,7 @@ import (
 // Badger calls lstat on every file below its directory, during Open and then once a minute, for a metric that is turned
 // off. That would include every blob file. The walk does not follow a symbolic link, so a store that may have blob files
 // gives Badger a hidden link to the directory: ".objects" next to "objects". The link exists only while the store is
-// open, or after a crash.
+// open, or after a crash or a failed Open. A failed Open leaves the link, because another process may be using it.
 
 // linkDatabaseDir returns the path under which Badger should open the database directory, and creates the link if
 // necessary. If there can be no link, it logs a warning and returns the directory itself.
