@@ -74,11 +74,20 @@ func (d *Dir) ensureSubdirectory(sub subdirectory) error {
 	if err := os.Mkdir(sub.in(d), 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
 		return err
 	}
-	if err := errors.Join(disk.Sync(d.path), disk.Sync(filepath.Dir(d.path))); err != nil {
+	if err := errors.Join(d.syncPath(d.path), d.syncPath(filepath.Dir(d.path))); err != nil {
 		return err
 	}
 	d.durable[sub] = true
 	return nil
+}
+
+// syncPath makes the names in the directory at path durable.
+func (d *Dir) syncPath(path string) error {
+	f, err := openFile(path, syscall.O_RDONLY)
+	if err != nil {
+		return err
+	}
+	return errors.Join(d.SyncDir(f), f.Close())
 }
 
 // ID returns the id of the group's file number i.
@@ -103,7 +112,9 @@ func (g *Group) Write(id ID, data []byte) error {
 }
 
 // Commit makes the names of the files durable, and releases the group.
-func (g *Group) Commit() error { return errors.Join(g.subdirectory.Sync(), g.subdirectory.Close()) }
+func (g *Group) Commit() error {
+	return errors.Join(g.dir.SyncDir(g.subdirectory), g.subdirectory.Close())
+}
 
 // classifyWriteError wraps ErrNotWritten around an error that only means that a resource has run out, and explains a missing directory.
 func classifyWriteError(err error) error {
