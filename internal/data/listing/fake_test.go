@@ -31,6 +31,8 @@ type fakeStore struct {
 	broken  map[uint16]bool // partitions whose walk fails
 	blocked chan struct{}   // if not nil, walks wait for it
 	size    int64           // size of each value
+	expiry  time.Time       // if not zero, when Live starts to hide all values
+	skew    time.Duration   // how far the member's clock is ahead
 
 	mu       sync.Mutex
 	visited  int // records that walkers have visited
@@ -46,7 +48,7 @@ func (s *fakeStore) Names(waitForWrites bool, read func(Walker) error) error {
 	if s.blocked != nil {
 		<-s.blocked
 	}
-	return read(&fakeWalker{s: s})
+	return read(&fakeWalker{s: s, now: time.Now().Add(s.skew)})
 }
 
 type fakeWalker struct {
@@ -54,6 +56,7 @@ type fakeWalker struct {
 	part uint16
 	at   int
 	err  error
+	now  time.Time
 }
 
 func (w *fakeWalker) Seek(partition uint16, name string) bool {
@@ -87,8 +90,7 @@ func (w *fakeWalker) Err() error     { return w.err }
 func (w *fakeWalker) Name() []byte   { return []byte(w.record().name) }
 func (w *fakeWalker) Bytes() int64   { return int64(len(w.record().name)) + w.s.size }
 
-// SetNow does nothing, because the fake records do not expire.
-func (w *fakeWalker) SetNow(time.Time) {}
+func (w *fakeWalker) SetNow(now time.Time) { w.now = now }
 
 func (w *fakeWalker) Live() (bool, error) {
 	w.s.mu.Lock()
@@ -97,7 +99,7 @@ func (w *fakeWalker) Live() (bool, error) {
 	if w.record().corrupt {
 		return false, errors.New("bad checksum")
 	}
-	return w.record().live, nil
+	return w.record().live && (w.s.expiry.IsZero() || w.now.Before(w.s.expiry)), nil
 }
 
 func (w *fakeWalker) Versions() ([]byte, error) {
