@@ -186,9 +186,9 @@ func TestAcknowledgedMeansSynced(t *testing.T) {
 }
 
 // With Durability OS, a merge with Sync is on disk when it completes, even if it changes nothing
-// and the object is in an older log.
+// and the object is in an older log. The directory's name must not be taken for a glob pattern.
 func TestMergeWithSyncSurvivesPowerCut(t *testing.T) {
-	dir := t.TempDir()
+	dir := filepath.Join(t.TempDir(), "data[1]")
 	cfg := smallConfig(dir)
 	cfg.Durability = OS
 	s := mustOpen(t, cfg)

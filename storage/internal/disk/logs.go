@@ -91,13 +91,16 @@ func (w *LogWatch) Sync() error {
 // several logs, so it syncs every log. A log that disappears in the meantime has become a table,
 // which Badger has synced.
 func (w *LogWatch) SyncAll() error {
-	logs, err := filepath.Glob(filepath.Join(w.dir, "*"+LogSuffix))
+	entries, err := os.ReadDir(w.dir)
 	if err != nil {
 		return fmt.Errorf("list logs: %w", err)
 	}
-	for _, path := range logs {
+	for _, e := range entries {
+		if !strings.HasSuffix(e.Name(), LogSuffix) {
+			continue
+		}
 		// Badger may delete a log between the listing and this sync.
-		if err := Sync(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := Sync(filepath.Join(w.dir, e.Name())); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 	}
