@@ -284,12 +284,6 @@ func (c Config) bucketAccess(addresses []string, bucket string) load.Access {
 	return a
 }
 
-// newNodeClient returns an API client that contacts only the node at url, and never retries. The
-// caller closes the client.
-func (c Config) newNodeClient(url string) (*client.Client, error) {
-	return client.New(client.Config{Endpoints: []string{url}, TLS: c.TLS, Token: c.Token, Retries: -1, Timeout: statusTimeout})
-}
-
 // hostPort validates the URL of a target and returns its host:port. The scheme defaults to http,
 // and the port to that of the scheme.
 func hostPort(target string) (string, error) {

@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"cartwheel/client"
 	"cartwheel/internal/testkit/rawhttp"
 	"cartwheel/internal/tools/chaos/control"
 )
@@ -38,6 +39,9 @@ type fakeNode struct {
 	metrics  string         // if set, replaces the generated metrics
 	cpu      atomic.Int64   // CPU seconds; each metrics request adds 1
 	requests atomic.Int64   // number of object requests
+	isOlder  bool           // the node has neither a routing table nor an identity
+	// intercept, if set, sees each request first, and returns true if it has responded.
+	intercept func(http.ResponseWriter, *http.Request) bool
 }
 
 func (n *fakeNode) address() string { return strings.TrimPrefix(n.url, "http://") }
@@ -70,6 +74,11 @@ func (c *fakeCluster) urls() (urls []string) {
 func (n *fakeNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	body, _ := io.ReadAll(r.Body)
 	switch path := r.URL.Path; {
+	case n.intercept != nil && n.intercept(w, r):
+	case path == "/cluster/identity" && !n.isOlder:
+		fmt.Fprintf(w, `{"id":"%s/%s"}`, n.status["cluster"], n.status["node"])
+	case path == "/cluster/routes" && !n.isOlder:
+		n.serveRoutes(w)
 	case path == "/cluster":
 		n.serveStatus(w)
 	case path == "/metrics":
@@ -86,6 +95,17 @@ func (n *fakeNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	default:
 		http.NotFound(w, r)
 	}
+}
+
+// serveRoutes serves a ring with one partition, which all nodes own.
+func (n *fakeNode) serveRoutes(w http.ResponseWriter) {
+	routes := client.Routes{RingVersion: 1, Owners: [][]int{nil}}
+	for i, m := range n.cluster.nodes {
+		name := m.status["node"].(string)
+		routes.Members = append(routes.Members, client.RouteMember{Name: name, ID: "c/" + name, HTTP: m.address(), Up: true})
+		routes.Owners[0] = append(routes.Owners[0], i)
+	}
+	_ = json.NewEncoder(w).Encode(routes)
 }
 
 func (n *fakeNode) serveStatus(w http.ResponseWriter) {

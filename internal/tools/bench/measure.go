@@ -147,7 +147,7 @@ func (r *Run) awaitNodes(ctx context.Context, condition func(*client.Cluster) bo
 	defer cancel()
 	for _, n := range r.meter.nodes {
 		for {
-			if v, err := r.cfg.fetchStatus(ctx, n.URL); err == nil && condition(v) {
+			if v, err := r.cfg.fetchStatus(ctx, n); err == nil && condition(v) {
 				break
 			}
 			if timeutil.Sleep(ctx, pollInterval) != nil {

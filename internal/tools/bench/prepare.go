@@ -94,21 +94,21 @@ func (r *Run) prepareProbes(ctx context.Context, bucket string) error {
 
 // awaitProperties waits until the bucket has the given properties on every node that receives the load.
 func (r *Run) awaitProperties(ctx context.Context, bucket client.Bucket, props map[string]any) error {
-	for _, target := range r.coordinators() {
-		if err := r.awaitPropertiesAt(ctx, target, bucket, props); err != nil {
+	for _, n := range r.coordinators() {
+		if err := r.awaitPropertiesAt(ctx, n, bucket, props); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// awaitPropertiesAt is like awaitProperties for one target. It fails after propertiesTimeout.
-func (r *Run) awaitPropertiesAt(ctx context.Context, target string, bucket client.Bucket, props map[string]any) error {
-	c, err := r.cfg.newNodeClient(target)
+// awaitPropertiesAt is like awaitProperties for one node. It fails after propertiesTimeout.
+func (r *Run) awaitPropertiesAt(ctx context.Context, n node, bucket client.Bucket, props map[string]any) error {
+	c, closeClient, err := r.cfg.newNodeClient(n)
 	if err != nil {
 		return err
 	}
-	defer c.Close()
+	defer closeClient()
 	ctx, cancel := context.WithTimeout(ctx, propertiesTimeout)
 	defer cancel()
 	for {
@@ -122,7 +122,7 @@ func (r *Run) awaitPropertiesAt(ctx context.Context, target string, bucket clien
 			return nil
 		}
 		if timeutil.Sleep(ctx, pollInterval) != nil {
-			return fmt.Errorf("bench: %s has not received the properties of the bucket %s: %w", target, bucket, err)
+			return fmt.Errorf("bench: %s has not received the properties of the bucket %s: %w", n.URL, bucket, err)
 		}
 	}
 }

@@ -16,12 +16,7 @@ func (r *Run) updateRouting(ctx context.Context) error {
 	if !r.cfg.RingAware {
 		return nil
 	}
-	api, err := client.New(client.Config{Endpoints: r.cfg.Targets, TLS: r.cfg.TLS, Token: r.cfg.Token, Timeout: statusTimeout})
-	if err != nil {
-		return err
-	}
-	defer api.Close()
-	routes, err := api.Routes(ctx)
+	routes, err := r.cfg.fetchRoutes(ctx)
 	if _, rejected := errors.AsType[*client.StatusError](err); rejected {
 		return nil // The node is older.
 	}
@@ -45,15 +40,15 @@ func (r *Run) routedAccess(ctx context.Context, access load.Access, n int) (load
 	return access, err
 }
 
-// coordinators returns the URLs of all nodes that receive the load.
-func (r *Run) coordinators() []string {
-	urls := slices.Clone(r.cfg.Targets)
+// coordinators returns all nodes that receive the load.
+func (r *Run) coordinators() []node {
+	nodes := r.cfg.targetNodes()
 	if r.routing != nil {
 		for _, m := range r.routing.Reachable() {
 			if !slices.Contains(r.plan.addresses, m.HTTP) {
-				urls = append(urls, r.cfg.bucketAccess(nil, "").URL(m.HTTP))
+				nodes = append(nodes, r.cfg.memberNode(m))
 			}
 		}
 	}
-	return urls
+	return nodes
 }

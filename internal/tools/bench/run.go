@@ -146,7 +146,7 @@ func (r *Run) Do(ctx context.Context) (*result.Run, error) {
 		return nil, err
 	}
 	if r.routing != nil {
-		surveyed.cluster.Nodes = surveyed.monitored
+		surveyed.cluster.Nodes = surveyed.describeNodes()
 	}
 	surveyed.cluster.Local = r.cfg.Local
 	out := r.newResult(surveyed, groups)

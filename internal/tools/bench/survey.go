@@ -22,29 +22,29 @@ import (
 // target of the load may be unreachable from this machine.
 const statusTimeout = 5 * time.Second
 
-// fetchStatus returns the cluster status as the node at url sees it.
-func (c Config) fetchStatus(ctx context.Context, url string) (*client.Cluster, error) {
-	node, err := c.newNodeClient(url)
+// fetchStatus returns the cluster status as n sees it.
+func (c Config) fetchStatus(ctx context.Context, n node) (*client.Cluster, error) {
+	api, closeClient, err := c.newNodeClient(n)
 	if err != nil {
 		return nil, err
 	}
-	defer node.Close()
-	return node.Cluster(ctx)
+	defer closeClient()
+	return api.Cluster(ctx)
 }
 
 // survey is the description of the cluster that its nodes gave before the run.
 type survey struct {
 	cluster   result.Cluster
-	monitored []result.Node // all reachable members: first the targets, then the others
+	monitored []node // all reachable members: first the targets, then the others
 }
 
 // fetchStatuses reads the cluster status from several nodes concurrently. Both results are indexed
-// like urls.
-func (c Config) fetchStatuses(ctx context.Context, urls []string) (views []*client.Cluster, errs []error) {
-	views, errs = make([]*client.Cluster, len(urls)), make([]error, len(urls))
+// like nodes.
+func (c Config) fetchStatuses(ctx context.Context, nodes []node) (views []*client.Cluster, errs []error) {
+	views, errs = make([]*client.Cluster, len(nodes)), make([]error, len(nodes))
 	var wg sync.WaitGroup
-	for i, url := range urls {
-		wg.Go(func() { views[i], errs[i] = c.fetchStatus(ctx, url) })
+	for i, n := range nodes {
+		wg.Go(func() { views[i], errs[i] = c.fetchStatus(ctx, n) })
 	}
 	wg.Wait()
 	return views, errs
@@ -72,8 +72,8 @@ func (c Config) surveyAfterStartup(ctx context.Context) (*survey, error) {
 // to the same cluster. It then tries to reach the other members at their advertised HTTP addresses,
 // so that their resource usage can be measured too.
 func (c Config) surveyCluster(ctx context.Context) (*survey, error) {
-	targets := c.Targets
-	views, errs := c.fetchStatuses(ctx, targets)
+	targets, nodes := c.Targets, c.targetNodes()
+	views, errs := c.fetchStatuses(ctx, nodes)
 	first := views[0]
 	for i, v := range views {
 		switch {
@@ -90,25 +90,20 @@ func (c Config) surveyCluster(ctx context.Context) (*survey, error) {
 	}
 	s := &survey{cluster: result.Cluster{Members: len(first.Members), N: first.N, Partitions: first.Partitions}}
 	for i, v := range views {
-		s.addNode(targets[i], v)
+		s.addNode(nodes[i], v)
 		s.cluster.Problem = cmp.Or(s.cluster.Problem, clusterProblem(v))
 	}
-	s.cluster.Nodes = slices.Clone(s.monitored)
-	var urls, names []string // the members that are not targets
-	for _, m := range first.Members {
-		if !s.hasNode(m.Name) && m.HTTP != "" {
-			urls, names = append(urls, c.bucketAccess(nil, "").URL(m.HTTP)), append(names, m.Name)
-		}
-	}
-	others, _ := c.fetchStatuses(ctx, urls)
-	for i, v := range others {
+	s.cluster.Nodes = s.describeNodes()
+	others := slices.DeleteFunc(c.advertisedNodes(ctx, first), func(n node) bool { return s.hasNode(n.Name) })
+	views, _ = c.fetchStatuses(ctx, others)
+	for i, v := range views {
 		// From this machine, an advertised address may lead to a different server, so check the
 		// identity of the node that responded.
-		if v != nil && v.Node == names[i] && v.ID == first.ID {
-			s.addNode(urls[i], v)
+		if v != nil && v.Node == others[i].Name && v.ID == first.ID {
+			s.addNode(others[i], v)
 		}
 	}
-	s.cluster.Durability = durabilityModes(s.monitored, s.cluster.Members)
+	s.cluster.Durability = durabilityModes(s.describeNodes(), s.cluster.Members)
 	return s, nil
 }
 
@@ -127,11 +122,11 @@ func clusterProblem(v *client.Cluster) string {
 }
 
 // addNode adds the node with the status v to the monitored nodes, unless it is already among them.
-func (s *survey) addNode(url string, v *client.Cluster) {
+func (s *survey) addNode(n node, v *client.Cluster) {
 	if s.hasNode(v.Node) {
 		return
 	}
-	n := result.Node{Name: v.Node, URL: url, Version: v.Version, Durability: v.Durability, Cores: v.Cores}
+	n.Node = result.Node{Name: v.Node, URL: n.URL, Version: v.Version, Durability: v.Durability, Cores: v.Cores}
 	for _, m := range v.Members {
 		if m.Name == v.Node {
 			n.Zone = m.Zone
@@ -140,8 +135,16 @@ func (s *survey) addNode(url string, v *client.Cluster) {
 	s.monitored = append(s.monitored, n)
 }
 
+// describeNodes returns the monitored nodes for the results.
+func (s *survey) describeNodes() (nodes []result.Node) {
+	for _, n := range s.monitored {
+		nodes = append(nodes, n.Node)
+	}
+	return nodes
+}
+
 func (s *survey) hasNode(name string) bool {
-	return slices.ContainsFunc(s.monitored, func(n result.Node) bool { return n.Name == name })
+	return slices.ContainsFunc(s.monitored, func(n node) bool { return n.Name == name })
 }
 
 // durabilityModes returns the distinct durability settings of the nodes, sorted and separated by

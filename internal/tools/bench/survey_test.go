@@ -29,14 +29,14 @@ func TestSurveyDescribesTargetsAndOtherMembers(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if nodeNames(s.cluster.Nodes) != "n2 n1" || nodeNames(s.monitored) != "n2 n1 n3" || s.cluster.Members != 4 || s.cluster.N != 3 || s.cluster.Partitions != 64 {
-		t.Errorf("targets %s, monitored %s, %+v", nodeNames(s.cluster.Nodes), nodeNames(s.monitored), s.cluster)
+	if nodeNames(s.cluster.Nodes) != "n2 n1" || nodeNames(s.describeNodes()) != "n2 n1 n3" || s.cluster.Members != 4 || s.cluster.N != 3 || s.cluster.Partitions != 64 {
+		t.Errorf("targets %s, monitored %s, %+v", nodeNames(s.cluster.Nodes), nodeNames(s.describeNodes()), s.cluster)
 	}
 	if s.cluster.Durability != "fsync,os,unknown" {
 		t.Errorf("durability %q", s.cluster.Durability)
 	}
-	if want := (result.Node{Name: "n2", URL: c.nodes[1].url, Version: "v1", Durability: "os", Cores: 2, Zone: "z-n2"}); s.monitored[0] != want {
-		t.Errorf("%+v, want %+v", s.monitored[0], want)
+	if want := (result.Node{Name: "n2", URL: c.nodes[1].url, Version: "v1", Durability: "os", Cores: 2, Zone: "z-n2"}); s.monitored[0].Node != want {
+		t.Errorf("%+v, want %+v", s.monitored[0].Node, want)
 	}
 }
 

@@ -51,16 +51,23 @@ type usageSample struct {
 
 // usageMeter measures the CPU time and memory that the nodes and the load generator use.
 type usageMeter struct {
-	nodes []result.Node
-	http  *http.Client
+	nodes   []node
+	clients []*http.Client // indexed like nodes
 }
 
-func (c Config) newUsageMeter(nodes []result.Node) *usageMeter {
-	c.Timeout = statusTimeout
-	return &usageMeter{nodes: nodes, http: c.bucketAccess(nil, "").HTTPClient()}
+func (c Config) newUsageMeter(nodes []node) *usageMeter {
+	m := &usageMeter{nodes: nodes}
+	for _, n := range nodes {
+		m.clients = append(m.clients, c.newHTTPClient(n))
+	}
+	return m
 }
 
-func (m *usageMeter) close() { m.http.CloseIdleConnections() }
+func (m *usageMeter) close() {
+	for _, c := range m.clients {
+		c.CloseIdleConnections()
+	}
+}
 
 // takeSample reads the metrics of all nodes concurrently, and the CPU time of this process. A node
 // that does not respond has no metrics in the sample.
@@ -69,7 +76,7 @@ func (m *usageMeter) takeSample(ctx context.Context) usageSample {
 	var wg sync.WaitGroup
 	for i, n := range m.nodes {
 		wg.Go(func() {
-			if values, err := m.fetchMetrics(ctx, n.URL); err == nil {
+			if values, err := fetchMetrics(ctx, m.clients[i], n.URL); err == nil {
 				r.nodes[i] = values
 			}
 		})
@@ -79,7 +86,7 @@ func (m *usageMeter) takeSample(ctx context.Context) usageSample {
 }
 
 // fetchMetrics reads and parses the /metrics page of the node at url.
-func (m *usageMeter) fetchMetrics(ctx context.Context, url string) (map[string]float64, error) {
+func fetchMetrics(ctx context.Context, web *http.Client, url string) (map[string]float64, error) {
 	if !strings.Contains(url, "://") {
 		url = "http://" + url
 	}
@@ -87,7 +94,7 @@ func (m *usageMeter) fetchMetrics(ctx context.Context, url string) (map[string]f
 	if err != nil {
 		return nil, err
 	}
-	resp, err := m.http.Do(req)
+	resp, err := web.Do(req)
 	if err != nil {
 		return nil, err
 	}

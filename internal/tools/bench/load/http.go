@@ -5,6 +5,8 @@ import (
 	"crypto/tls"
 	"net"
 	"net/http"
+
+	"cartwheel/client"
 )
 
 // handshakeTLS performs a TLS handshake with target over conn, and returns the TLS connection. It
@@ -34,9 +36,27 @@ func (a Access) URL(target string) string {
 // HTTPClient returns a net/http client for requests that are not measured, such as those for
 // metrics. The client follows no redirects, because it would send the token to their destination.
 func (a Access) HTTPClient() *http.Client {
+	return a.newHTTPClient(&http.Transport{DialContext: a.Dial, TLSClientConfig: a.TLS.Clone(), MaxIdleConnsPerHost: 1})
+}
+
+// MemberHTTPClient is like [Access.HTTPClient] for the advertised address of a member. The client sends requests only
+// on connections on which the member has identified itself.
+func (a Access) MemberHTTPClient(m client.RouteMember) *http.Client {
+	dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
+		l, err := a.connectMember(ctx, m)
+		if err != nil {
+			return nil, &net.OpError{Op: "dial", Err: err}
+		}
+		l.stopCloseOnCancel() // The transport owns the connection from now on.
+		return l.conn, nil
+	}
+	return a.newHTTPClient(&http.Transport{DialContext: dial, DialTLSContext: dial, MaxIdleConnsPerHost: 1})
+}
+
+func (a Access) newHTTPClient(transport *http.Transport) *http.Client {
 	return &http.Client{
 		Timeout:       a.Timeout,
-		Transport:     bearerTransport{&http.Transport{DialContext: a.Dial, TLSClientConfig: a.TLS.Clone(), MaxIdleConnsPerHost: 1}, a.Token},
+		Transport:     bearerTransport{transport, a.Token},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
 }

@@ -1,0 +1,73 @@
+package bench
+
+import (
+	"net/http"
+	"strings"
+	"sync"
+	"testing"
+
+	"cartwheel/internal/tools/bench/result"
+)
+
+// runThroughFirstNode runs a short ring-aware benchmark with a token, whose only target is the first node of c.
+func runThroughFirstNode(t *testing.T, c *fakeCluster, change func(*Config)) *result.Run {
+	t.Helper()
+	cfg := shortConfig(c)
+	cfg.Targets, cfg.Token, cfg.RingAware = cfg.Targets[:1], "secret", true
+	change(&cfg)
+	run, err := runBenchmark(t, cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return run
+}
+
+// measuredNodes returns the names of the nodes whose CPU time is known.
+func measuredNodes(run *result.Run) string {
+	var names []string
+	for _, u := range run.Cells[0].Nodes {
+		if u.CPUSeconds > 0 {
+			names = append(names, u.Name)
+		}
+	}
+	return strings.Join(names, " ")
+}
+
+// An address can change hands at any time, so n2 must identify itself on every connection. The address of n3 leads to
+// another cluster.
+func TestTokenGoesOnlyToIdentifiedMembers(t *testing.T) {
+	for _, ringAware := range []bool{false, true} {
+		c := startCluster(t, 3)
+		c.nodes[2].status["cluster"] = "another"
+		var identified sync.Map // by the client's address
+		for _, n := range c.nodes[1:] {
+			n.intercept = func(_ http.ResponseWriter, r *http.Request) bool {
+				if r.URL.Path == "/cluster/identity" && r.Header.Get("Authorization") == "" {
+					identified.Store(r.RemoteAddr, true)
+				} else if _, ok := identified.Load(r.RemoteAddr); !ok || n == c.nodes[2] {
+					t.Errorf("%s received %s without having identified itself", n.status["node"], r.URL.Path)
+				}
+				return false
+			}
+		}
+		run := runThroughFirstNode(t, c, func(cfg *Config) { cfg.RingAware = ringAware })
+		if got := measuredNodes(run); got != "n1 n2" || run.Load.RingAware != ringAware {
+			t.Errorf("ring-aware %v: measured %q with the load %+v", ringAware, got, run.Load)
+		}
+	}
+}
+
+func TestOlderMembersAreMeasuredOnlyWithoutToken(t *testing.T) {
+	for _, tc := range []struct {
+		firstOlder  int
+		token, want string
+	}{{0, "", "n1 n2 n3"}, {2, "", "n1 n2 n3"}, {0, "secret", "n1"}, {2, "secret", "n1 n2"}} {
+		c := startCluster(t, 3)
+		for _, n := range c.nodes[tc.firstOlder:] {
+			n.isOlder = true
+		}
+		if got := measuredNodes(runThroughFirstNode(t, c, func(cfg *Config) { cfg.Token = tc.token })); got != tc.want {
+			t.Errorf("%+v: measured %q", tc, got)
+		}
+	}
+}
