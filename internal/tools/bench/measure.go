@@ -119,6 +119,9 @@ func (r *Run) runLoad(ctx context.Context, planned loadPlan, access load.Access,
 	}
 	cell.Ops, cell.BeforeFaults, cell.Timeline = out.Ops, out.Baseline, out.Timeline
 	cell.Nodes, cell.Generator = r.meter.usageBetween(before, after)
+	for _, name := range r.unmonitored { // Without these entries, a partial sum would pass for the cluster's CPU time.
+		cell.Nodes = append(cell.Nodes, result.Usage{Name: name})
+	}
 	return nil
 }
 

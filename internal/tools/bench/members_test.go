@@ -71,3 +71,13 @@ func TestOlderMembersAreMeasuredOnlyWithoutToken(t *testing.T) {
 		}
 	}
 }
+
+// The reports show no CPU time per operation if a node's time is unknown, because the sum would be too low.
+func TestUnreachableMemberHasUnknownUsage(t *testing.T) {
+	c := startCluster(t, 3)
+	c.nodes[2].status["cluster"] = "another"
+	usage := runThroughFirstNode(t, c, func(*Config) {}).Cells[0].Nodes
+	if len(usage) != 3 || usage[2] != (result.Usage{Name: "n3"}) {
+		t.Errorf("the usage of n3 is not reported as unknown: %+v", usage)
+	}
+}

@@ -29,6 +29,7 @@ type Run struct {
 	bucketPrefix string // Config.Prefix with a random suffix
 	members      int    // number of nodes in the cluster
 	meter        *usageMeter
+	unmonitored  []string              // the members that are up, but whose metrics the meter cannot read
 	faults       *faultInjector        // nil without a chaos controller
 	probes       []*availability.Probe // one for each fault, in the current bucket
 	routing      *load.Routing         // nil if the load goes to the targets
@@ -131,7 +132,7 @@ func (r *Run) Do(ctx context.Context) (*result.Run, error) {
 		return nil, err
 	}
 	r.withLock(func() { r.progress.Cells = countConfigurations(groups) })
-	r.members = surveyed.cluster.Members
+	r.members, r.unmonitored = surveyed.cluster.Members, surveyed.unmonitored
 	r.meter = r.cfg.newUsageMeter(surveyed.monitored)
 	defer r.meter.close()
 	if r.cfg.Chaos != "" {

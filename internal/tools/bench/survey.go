@@ -34,8 +34,9 @@ func (c Config) fetchStatus(ctx context.Context, n node) (*client.Cluster, error
 
 // survey is the description of the cluster that its nodes gave before the run.
 type survey struct {
-	cluster   result.Cluster
-	monitored []node // all reachable members: first the targets, then the others
+	cluster     result.Cluster
+	monitored   []node   // all reachable members: first the targets, then the others
+	unmonitored []string // the names of the other members that are up
 }
 
 // fetchStatuses reads the cluster status from several nodes concurrently. Both results are indexed
@@ -101,6 +102,11 @@ func (c Config) surveyCluster(ctx context.Context) (*survey, error) {
 		// identity of the node that responded.
 		if v != nil && v.Node == others[i].Name && v.ID == first.ID {
 			s.addNode(others[i], v)
+		}
+	}
+	for _, m := range first.Members {
+		if m.Alive && !s.hasNode(m.Name) {
+			s.unmonitored = append(s.unmonitored, m.Name)
 		}
 	}
 	s.cluster.Durability = durabilityModes(s.describeNodes(), s.cluster.Members)
