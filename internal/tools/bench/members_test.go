@@ -81,3 +81,38 @@ func TestUnreachableMemberHasUnknownUsage(t *testing.T) {
 		t.Errorf("the usage of n3 is not reported as unknown: %+v", usage)
 	}
 }
+
+// A proxy in front of the targets may supply credentials that the benchmark does not have.
+func TestLoadAvoidsMembersThatRejectCredentials(t *testing.T) {
+	c := startCluster(t, 3)
+	for _, n := range c.nodes[1:] {
+		n.intercept = func(w http.ResponseWriter, r *http.Request) bool {
+			if r.URL.Path == "/cluster/identity" {
+				return false
+			}
+			if strings.HasPrefix(r.URL.Path, "/buckets/") {
+				n.requests.Add(1)
+			}
+			http.Error(w, "no token", http.StatusUnauthorized)
+			return true
+		}
+	}
+	runThroughFirstNode(t, c, func(cfg *Config) { cfg.Token = "" })
+	if got := c.nodes[1].requests.Load() + c.nodes[2].requests.Load(); got > 0 {
+		t.Errorf("the members received %d requests for the bucket", got)
+	}
+}
+
+func TestLoadAvoidsMemberThatFailsDuringRun(t *testing.T) {
+	c := startCluster(t, 3)
+	c.nodes[2].intercept = func(_ http.ResponseWriter, r *http.Request) bool {
+		if strings.HasSuffix(r.URL.Path, "/props") {
+			panic(http.ErrAbortHandler)
+		}
+		return false
+	}
+	runThroughFirstNode(t, c, func(*Config) {})
+	if n2, n3 := c.nodes[1].requests.Load(), c.nodes[2].requests.Load(); n2 == 0 || n3 > 0 {
+		t.Errorf("n2 received %d requests, and n3, which may lack the bucket's properties, received %d", n2, n3)
+	}
+}

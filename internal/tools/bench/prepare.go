@@ -2,6 +2,7 @@ package bench
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -94,15 +95,17 @@ func (r *Run) prepareProbes(ctx context.Context, bucket string) error {
 
 // awaitProperties waits until the bucket has the given properties on every node that receives the load.
 func (r *Run) awaitProperties(ctx context.Context, bucket client.Bucket, props map[string]any) error {
-	for _, n := range r.coordinators() {
+	for _, n := range r.cfg.targetNodes() {
 		if err := r.awaitPropertiesAt(ctx, n, bucket, props); err != nil {
 			return err
 		}
 	}
-	return nil
+	r.excludeFailingMembers(func(n node) error { return r.awaitPropertiesAt(ctx, n, bucket, props) })
+	return ctx.Err()
 }
 
-// awaitPropertiesAt is like awaitProperties for one node. It fails after propertiesTimeout.
+// awaitPropertiesAt is like awaitProperties for one node. It fails after propertiesTimeout, or at once if a
+// member that is not a target is unreachable.
 func (r *Run) awaitPropertiesAt(ctx context.Context, n node, bucket client.Bucket, props map[string]any) error {
 	c, closeClient, err := r.cfg.newNodeClient(n)
 	if err != nil {
@@ -121,7 +124,7 @@ func (r *Run) awaitPropertiesAt(ctx context.Context, n node, bucket client.Bucke
 		if err == nil {
 			return nil
 		}
-		if timeutil.Sleep(ctx, pollInterval) != nil {
+		if n.member != nil && errors.Is(err, client.ErrUnreachable) || timeutil.Sleep(ctx, pollInterval) != nil {
 			return fmt.Errorf("bench: %s has not received the properties of the bucket %s: %w", n.URL, bucket, err)
 		}
 	}

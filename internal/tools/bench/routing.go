@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 
 	"cartwheel/client"
 	"cartwheel/internal/tools/bench/load"
@@ -25,9 +26,7 @@ func (r *Run) updateRouting(ctx context.Context) error {
 	}
 	if r.checkedRing != routes.RingVersion {
 		r.checkedRing, r.routing = routes.RingVersion, r.cfg.bucketAccess(nil, "").NewRouting(ctx, routes)
-		if len(r.routing.Reachable()) == 0 {
-			r.routing = nil
-		}
+		r.excludeFailingMembers(func(n node) error { return r.cfg.checkAccess(ctx, n) })
 	}
 	return nil
 }
@@ -40,15 +39,34 @@ func (r *Run) routedAccess(ctx context.Context, access load.Access, n int) (load
 	return access, err
 }
 
-// coordinators returns all nodes that receive the load.
-func (r *Run) coordinators() []node {
-	nodes := r.cfg.targetNodes()
-	if r.routing != nil {
-		for _, m := range r.routing.Reachable() {
-			if !slices.Contains(r.plan.addresses, m.HTTP) {
-				nodes = append(nodes, r.cfg.memberNode(m))
-			}
-		}
+// excludeFailingMembers concurrently checks the members that receive the load but are not targets, and stops routing to
+// each member that fails the check. The user has not named such a member, so its failure must not end the run.
+func (r *Run) excludeFailingMembers(check func(node) error) {
+	if r.routing == nil {
+		return
 	}
-	return nodes
+	var checks sync.WaitGroup
+	for _, m := range r.routing.Reachable() {
+		checks.Go(func() {
+			if !slices.Contains(r.plan.addresses, m.HTTP) && check(r.cfg.memberNode(m)) != nil {
+				r.routing.Exclude(m)
+			}
+		})
+	}
+	checks.Wait()
+	if len(r.routing.Reachable()) == 0 {
+		r.routing = nil
+	}
+}
+
+// checkAccess returns an error unless n is ready and accepts the credentials of the run. A member rejects the run's
+// requests if a proxy in front of the targets supplies the credentials.
+func (c Config) checkAccess(ctx context.Context, n node) error {
+	api, closeClient, err := c.newNodeClient(n)
+	if err != nil {
+		return err
+	}
+	defer closeClient()
+	_, err = api.Routes(ctx)
+	return err
 }

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"bytes"
 	"context"
+	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -30,7 +31,7 @@ type Routing struct {
 
 // memberLinks holds the idle connections to one member.
 type memberLinks struct {
-	reachable bool // when the Routing was created
+	reachable atomic.Bool // the member was reachable when the Routing was created, and has not been excluded
 
 	mu             sync.Mutex
 	idle           []link // the most recently used connection is last
@@ -46,7 +47,7 @@ func (a Access) NewRouting(ctx context.Context, routes *client.Routes) *Routing 
 		if m.Up && m.AllowsToken(a.Token, a.TLS != nil) {
 			checks.Go(func() {
 				l, err := a.connectMember(ctx, m)
-				r.members[i].reachable = err == nil
+				r.members[i].reachable.Store(err == nil)
 				l.close()
 			})
 		}
@@ -58,11 +59,18 @@ func (a Access) NewRouting(ctx context.Context, routes *client.Routes) *Routing 
 // Reachable returns the members that receive requests.
 func (r *Routing) Reachable() (members []client.RouteMember) {
 	for i, m := range r.routes.Members {
-		if r.members[i].reachable {
+		if r.members[i].reachable.Load() {
 			members = append(members, m)
 		}
 	}
 	return members
+}
+
+// Exclude stops sending requests to a member.
+func (r *Routing) Exclude(m client.RouteMember) {
+	if i := slices.Index(r.routes.Members, m); i >= 0 {
+		r.members[i].reachable.Store(false)
+	}
 }
 
 // connectMember opens a connection on which the member has identified itself.
@@ -136,7 +144,7 @@ func (m *memberLinks) take() (l link, usable bool) {
 	now := time.Now()
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if !m.reachable || now.Before(m.suspendedUntil) {
+	if !m.reachable.Load() || now.Before(m.suspendedUntil) {
 		return link{}, false
 	}
 	for len(m.idle) > 0 {
