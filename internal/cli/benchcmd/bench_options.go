@@ -101,7 +101,9 @@ func (o *benchOptions) complete(f *pflag.FlagSet, remote *connect.Remote) (err e
 	if err != nil {
 		return err
 	}
-	if !f.Changed("ring-aware") {
+	if f.Changed("ring-aware") {
+		o.cfg.TargetsOnly = !o.cfg.RingAware
+	} else {
 		// With these flags, the result depends on which nodes coordinate the requests.
 		choosesNodes := slices.ContainsFunc([]string{"target", "during", "latency", "chaos"}, f.Changed)
 		o.cfg.RingAware = !choosesNodes && o.cfg.Workload != bench.CompareIndexes

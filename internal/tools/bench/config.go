@@ -48,6 +48,9 @@ type Config struct {
 	// RingAware sends each request of the load to an owner of its key, as far as the members are
 	// reachable at their advertised addresses. It cannot be combined with During.
 	RingAware bool
+	// TargetsOnly keeps a run that is not ring-aware from reading the status and the metrics of
+	// members that are not targets.
+	TargetsOnly bool
 	// Local indicates that the caller starts a cluster for this run. The caller sets Chaos once
 	// that cluster is running.
 	Local bool

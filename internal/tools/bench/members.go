@@ -29,6 +29,9 @@ func (c Config) memberNode(m client.RouteMember) node {
 
 // advertisedNodes returns the members of a cluster that the survey may contact.
 func (c Config) advertisedNodes(ctx context.Context, status *client.Cluster) (nodes []node) {
+	if c.TargetsOnly {
+		return nil
+	}
 	if c.Token == "" {
 		// A request for the status reveals nothing, and its response identifies even a node before version 0.6.0.
 		for _, m := range status.Members {

@@ -116,3 +116,14 @@ func TestLoadAvoidsMemberThatFailsDuringRun(t *testing.T) {
 		t.Errorf("n2 received %d requests, and n3, which may lack the bucket's properties, received %d", n2, n3)
 	}
 }
+
+func TestTargetsOnlyContactsNoOtherMember(t *testing.T) {
+	c := startCluster(t, 3)
+	c.nodes[1].intercept = func(_ http.ResponseWriter, r *http.Request) bool {
+		t.Errorf("n2 received a request for %s", r.URL.Path)
+		return false
+	}
+	for _, token := range []string{"", "secret"} {
+		runThroughFirstNode(t, c, func(cfg *Config) { cfg.RingAware, cfg.TargetsOnly, cfg.Token = false, true, token })
+	}
+}
