@@ -24,9 +24,22 @@ func splitChunk(items []*loadItem, batch int, coordinator func(key string) strin
 		groups[indices[name]] = append(groups[indices[name]], i)
 	}
 	for _, group := range groups {
-		chunks = slices.AppendSeq(chunks, slices.Chunk(group, batch))
+		chunks = appendChunks(chunks, group, batch)
 	}
 	return chunks, len(groups)
+}
+
+// appendChunks divides items into chunks that end at batch items or at chunkBytes, and appends them to chunks.
+func appendChunks(chunks [][]*loadItem, items []*loadItem, batch int) [][]*loadItem {
+	start, size := 0, 0
+	for n, i := range items {
+		end := n + 1
+		if size += i.size(); size >= chunkBytes || end-start == batch || end == len(items) {
+			chunks = append(chunks, slices.Clone(items[start:end])) // A subslice would keep all items in memory.
+			start, size = end, 0
+		}
+	}
+	return chunks
 }
 
 // dispatchBeforeFailure is called with the unsent chunks of a load that has stopped. If StopOnError has stopped the load, it

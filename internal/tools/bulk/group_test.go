@@ -89,3 +89,31 @@ func TestStopOnErrorStoresEarlierRecords(t *testing.T) {
 		}
 	}
 }
+
+// The loader reads several chunks at once. Those records must not end up in one chunk if they cannot be grouped, which
+// happens at the end of the file and when the members become unreachable.
+func TestChunksKeepTheirSizeLimit(t *testing.T) {
+	const lines, valueBytes = 36, chunkBytes / 8
+	var file strings.Builder
+	for line := range lines {
+		fmt.Fprintf(&file, `{"key":"%02d","value":"%s"}`+"\n", line, strings.Repeat("v", valueBytes))
+	}
+	for _, members := range []byte{2, 5} {
+		l := &Loader{Explain: error.Error, Clients: 1, Batch: 100, FromFile: true}
+		l.coordinator = func(key string) string {
+			if key >= "08" {
+				return ""
+			}
+			return fmt.Sprint(key[1] % members)
+		}
+		stored := 0
+		l.store = func(_ context.Context, items []*loadItem) {
+			if stored += len(items); len(items)*valueBytes > chunkBytes {
+				t.Errorf("%d members: a chunk has %d KiB of values", members, len(items)*valueBytes>>10)
+			}
+		}
+		if err := l.Run(t.Context(), newTestReader(t, strings.NewReader(file.String()))); err != nil || stored != lines {
+			t.Errorf("%d members: stored %d records: %v", members, stored, err)
+		}
+	}
+}

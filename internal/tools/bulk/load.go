@@ -188,7 +188,7 @@ func (l *Loader) dispatchChunks(ctx context.Context, in Source, chunks chan<- []
 		split, found := splitChunk(items, batch, l.coordinator)
 		if coordinators = max(coordinators, found); !full {
 			// Many small batches would cost more than forwarding does.
-			split = slices.Collect(slices.Chunk(items, batch))
+			split = appendChunks(nil, items, batch)
 		}
 		for n, chunk := range split {
 			if isLarge(chunk) {
