@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"strings"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -597,4 +598,28 @@ func TestRepairAfterBlobSubdirectoryIsDeleted(t *testing.T) {
 	s.cache.clear()
 	mustMerge(t, s, key("k"), stored)
 	checkBlobFiles(t, s, map[Key]vclock.Object{key("k"): stored})
+}
+
+// An operator has moved the blob files to another disk. The advice in the error must lead to a working store.
+func TestBlobRemovalExplainsLinkedDirectory(t *testing.T) {
+	cfg := blobConfig(t.TempDir())
+	s := mustOpen(t, cfg)
+	mustPut(t, s, key("k"), blindWrite(largeValue("")))
+	mustClose(t, s)
+	link, target := filepath.Join(cfg.Dir, blobDir), filepath.Join(t.TempDir(), blobDir)
+	if err := errors.Join(os.Rename(link, target), os.Symlink(target, link)); err != nil {
+		t.Fatal(err)
+	}
+	cfg.RemoveBlobFiles = true
+	if _, err := Open(cfg); err == nil || !strings.Contains(err.Error(), "delete the link") {
+		t.Fatalf("Open returned %v", err)
+	}
+	if err := os.Remove(link); err != nil {
+		t.Fatal(err)
+	}
+	s = mustOpen(t, cfg)
+	mustHaveValue(t, s, key("k"), largeValue(""))
+	if s.HasBlobFiles() {
+		t.Error("the store still refuses a downgrade")
+	}
 }

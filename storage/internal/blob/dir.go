@@ -214,6 +214,9 @@ func (d *Dir) RemoveIfEmpty() (gone bool, err error) {
 			return true, nil
 		case err == syscall.ENOTEMPTY, err == syscall.EEXIST:
 			return false, nil
+		case err == syscall.ENOTDIR, err == syscall.EBUSY:
+			return false, fmt.Errorf("remove %s: %w; the values have been moved, so if this path is a symbolic link or a mount point, "+
+				"delete the link or unmount the directory, and start again", path, err)
 		}
 		return false, &fs.PathError{Op: "rmdir", Path: path, Err: err}
 	}
