@@ -11,7 +11,7 @@ import (
 )
 
 // Large values get blob files only after the whole cluster is upgraded. A scrub finds a corrupt file, and the documented
-// restart makes a downgrade possible again.
+// restart makes a downgrade possible again, even if a file is missing.
 func TestBlobFilesAcrossUpgrades(t *testing.T) {
 	t.Parallel()
 	older := releaseBeforeDataTypes.newLab(t)
@@ -59,13 +59,24 @@ func TestBlobFilesAcrossUpgrades(t *testing.T) {
 		return e2e.CheckRepaired(t, nodes)
 	})
 
+	lostFiles := blobFiles()
+	writeLargeValue() // This value's file stays intact.
 	restartWithBinary(t, n, older)
 	if code, err := n.Wait(t, e2e.ShortTimeout), n.Stderr.CheckContains("has format 2"); code != 1 || err != nil {
 		t.Errorf("the older version exited with code %d: %v", code, err)
 	}
+	for _, file := range lostFiles {
+		if err := os.Remove(file); err != nil {
+			t.Fatal(err)
+		}
+	}
 	n.Lab = lab
 	n.Start(t, "--blob-files=false")
 	n.AwaitReady(t)
+	if err := n.Stderr.CheckContains("some large values were not moved"); err != nil {
+		t.Error(err)
+	}
+	awaitCommandOutput(t, n, "", "scrub", "--now", "--wait")
 	restartWithBinary(t, n, older)
 	n.AwaitReady(t)
 	nodes[1].Kill()
