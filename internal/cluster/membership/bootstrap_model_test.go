@@ -185,7 +185,7 @@ func (s *bootstrapSearch) addHelloSteps(at, i int) {
 	next.nodes[i].hello = pendingHello{}
 	s.add(next, at, "node %d waits no longer for %d", i, g.to-1)
 	if g.response == nil {
-		h := m.bootstrapStateOf(g.to - 1).buildHello(searchTime, 0)
+		h := m.bootstrapStateOf(g.to-1).buildHello(searchTime, 0)
 		next.nodes[i].hello = pendingHello{g.to, g.promiseCount, &h}
 		s.add(next, at, "node %d responds to the hello of %d", g.to-1, i)
 		return
