@@ -37,9 +37,9 @@ e2e: deps ## run only the end-to-end tests
 	@.ci/test e2e
 test: deps ## run lint and every test, and check that the work tree is unchanged
 	@.ci/clean-tree bash -c '.ci/lint && .ci/test all'
-test-long: test-plain ## also fuzz (FUZZ_FOR=60s), run heavy tests with the race detector, and simulate 4,000 histories
+test-long: test-plain ## also fuzz (FUZZ_FOR=60s), run heavy tests with the race detector, and simulate (HISTORIES=4000)
 	@.ci/test long
-	@$(MAKE) --no-print-directory -j1 sim test-patches test-install HISTORIES=4000
+	@$(MAKE) --no-print-directory -j1 sim test-patches test-install HISTORIES=$(or $(HISTORIES),4000)
 test-plain: deps ## run a plain "go test ./..." without the Badger patches (PLAIN_TIMEOUT=5m for each package)
 	@.ci/test plain
 test-patches: ## check that the test of each Badger patch fails without that patch
