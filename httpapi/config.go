@@ -98,6 +98,8 @@ type Config struct {
 	// CreateBuiltInType creates a built-in bucket type, such as "counters", unless a type with that name
 	// exists. If it is nil, the type is created with Properties.Apply.
 	CreateBuiltInType func(ctx context.Context, name string) error
+	// CheckMajority is [status.Monitor.CheckMajority]. If it is nil, the node never considers itself isolated.
+	CheckMajority func(context.Context) error
 	// Scrub collects the scrub status of all members, until ctx is done. If now is true, each
 	// member first starts a round. If Scrub is nil, such requests fail with 501.
 	Scrub func(ctx context.Context, now bool) []MemberScrub

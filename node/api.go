@@ -21,7 +21,7 @@ func (n *Node) openAPI() (err error) {
 		Reaper: n.repair.reaper, Backups: n.backups, Scrub: n.repair.scrubber.CollectReports, DataLoss: n.losses, Tracer: n.tracer,
 		Groups: n.features.routes, Access: n.authGate, ClientName: n.certs.ClientName, Collector: n.monitor.Collector(),
 		CreateBuiltInType: n.propSync.CreateBuiltInType, Linearizable: timedLinearizable{n.linearizable, n.repair.throttle}, Indexes: n.indexes,
-		OwnerAddress: n.ownerAddress, Feed: n.feed, MaxWatchers: int64(n.cfg.maxWatchers()),
+		OwnerAddress: n.ownerAddress, CheckMajority: n.monitor.CheckMajority, Feed: n.feed, MaxWatchers: int64(n.cfg.maxWatchers()),
 		Memory: n.cfg.Memory, MaxBodies: b.Bodies, MaxAnswers: b.Responses, MaxBatches: int64(b.Batches),
 	})
 	if err != nil {

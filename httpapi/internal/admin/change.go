@@ -18,23 +18,19 @@ import (
 // addChangeRoutes adds the routes below /cluster/change, including those of the throttle.
 func (g *Group) addChangeRoutes(rt *web.Router) {
 	rt.Add(web.Route{Method: http.MethodGet, Path: "/cluster/change", Handler: g.getChange,
-		Op: web.OpCluster, Permission: web.AnyToken})
+		Op: web.OpCluster, Permission: web.AnyToken, Source: web.FromMetadata})
 	rt.Add(web.Route{Method: http.MethodPost, Path: "/cluster/change", Handler: g.postChange,
-		Op: web.OpCluster, Permission: web.AdminCluster})
+		Op: web.OpCluster, Permission: web.AdminCluster, Source: web.FromMetadata})
 	rt.Add(web.Route{Method: http.MethodPost, Path: "/cluster/change/cancel", Handler: g.cancelChange,
-		Op: web.OpCluster, Permission: web.AdminCluster})
+		Op: web.OpCluster, Permission: web.AdminCluster, Source: web.FromMetadata})
 	rt.Add(web.Route{Method: http.MethodPost, Path: "/cluster/change/replace", Handler: g.postReplace,
-		Op: web.OpCluster, Permission: web.AdminCluster})
+		Op: web.OpCluster, Permission: web.AdminCluster, Source: web.FromMetadata})
 	g.addThrottleRoutes(rt)
 }
 
-// ringForChange returns the current ring, or an error if this node has no ring or does not support
-// membership changes.
+// ringForChange returns the current ring, or an error if this node does not support membership changes.
 func (g *Group) ringForChange() (*ring.Ring, *web.Error) {
 	current := g.cfg.Node.Ring()
-	if current == nil {
-		return nil, web.NotReady()
-	}
 	if g.cfg.Changes == nil {
 		return nil, &web.Error{Status: http.StatusNotImplemented, Text: "this node does not support membership changes"}
 	}

@@ -13,11 +13,11 @@ import (
 
 func (g *Group) addClusterRoutes(rt *web.Router) {
 	rt.Add(web.Route{Method: http.MethodGet, Path: "/cluster", Handler: g.getCluster,
-		Op: web.OpCluster, Permission: web.AnyToken})
+		Op: web.OpCluster, Permission: web.AnyToken, Source: web.FromNode})
 	rt.Add(web.Route{Method: http.MethodGet, Path: "/cluster/explain", Handler: g.getExplain,
 		Op: web.OpCluster, Permission: web.ReadQueriedBucket, Query: explainRules})
 	rt.Add(web.Route{Method: http.MethodGet, Path: "/cluster/latencies", Handler: g.getLatencies,
-		Op: web.OpCluster, Permission: web.AnyToken})
+		Op: web.OpCluster, Permission: web.AnyToken, Source: web.FromNode})
 	rt.Add(web.Route{Method: http.MethodGet, Path: "/cluster/tombstones", Handler: g.getTombstones,
 		Op: web.OpCluster, Permission: web.AnyToken})
 }
@@ -69,6 +69,8 @@ type ClusterResponse struct {
 	Verdict health.Summary `json:"verdict"`
 }
 
+const noMembersWarning = "This node has not joined a cluster yet, so it does not know the members."
+
 // getCluster serves the ring, the members and the cluster's health, as this node sees them.
 func (g *Group) getCluster(c *web.Context, r *http.Request) *web.Error {
 	s, current := g.cfg.Node.Status(), g.cfg.Node.Ring()
@@ -82,6 +84,7 @@ func (g *Group) getCluster(c *web.Context, r *http.Request) *web.Error {
 	}
 	v.Versions, v.Risks = v.Verdict.Versions, v.Verdict.Risks
 	if current == nil {
+		c.MarkIsolated(noMembersWarning)
 		c.JSON(http.StatusOK, v)
 		return nil
 	}

@@ -12,15 +12,15 @@ import (
 // /cluster.
 func (g *Group) addConsoleRoutes(rt *web.Router) {
 	rt.Add(web.Route{Method: http.MethodGet, Path: "/ui", Handler: g.getConsole,
-		Op: web.OpService, Permission: web.Public})
+		Op: web.OpService, Permission: web.Public, Source: web.FromNode})
 	rt.Add(web.Route{Method: http.MethodGet, Path: "/ui/{file}", Handler: g.getConsole,
-		Op: web.OpService, Permission: web.Public})
+		Op: web.OpService, Permission: web.Public, Source: web.FromNode})
 	rt.Add(web.Route{Method: http.MethodGet, Path: "/cluster/ring", Handler: g.getRing,
-		Op: web.OpCluster, Permission: web.AnyToken})
+		Op: web.OpCluster, Permission: web.AnyToken, Source: web.FromMetadata})
 	rt.Add(web.Route{Method: http.MethodGet, Path: "/cluster/nodes", Handler: g.getNodes,
 		Op: web.OpCluster, Permission: web.AnyToken})
 	rt.Add(web.Route{Method: http.MethodGet, Path: "/cluster/history", Handler: g.getHistory,
-		Op: web.OpCluster, Permission: web.AnyToken})
+		Op: web.OpCluster, Permission: web.AnyToken, Source: web.FromMetadata})
 }
 
 // getConsole serves the files of the web console.

@@ -33,26 +33,22 @@ type lossView struct {
 
 func (g *Group) addDataLossRoutes(rt *web.Router) {
 	rt.Add(web.Route{Method: http.MethodGet, Path: "/cluster/data-loss", Handler: g.getDataLoss,
-		Op: web.OpCluster, Permission: web.AnyToken})
+		Op: web.OpCluster, Permission: web.AnyToken, Source: web.FromMetadata})
 	rt.Add(web.Route{Method: http.MethodPost, Path: "/cluster/data-loss/acknowledge", Handler: g.acknowledgeDataLoss,
-		Op: web.OpCluster, Permission: web.AdminCluster})
+		Op: web.OpCluster, Permission: web.AdminCluster, Source: web.FromMetadata})
 }
 
-// dataLossReady fails with 501 if the node keeps no data loss reports. It fails with 503 until the
-// node has joined the ring, because only then has the node assessed its incidents.
-func (g *Group) dataLossReady() *web.Error {
+// checkDataLossSupport fails with 501 if the node keeps no data loss reports.
+func (g *Group) checkDataLossSupport() *web.Error {
 	if g.cfg.DataLoss == nil {
 		return &web.Error{Status: http.StatusNotImplemented, Text: "this node does not keep data loss reports\n"}
-	}
-	if g.cfg.Node.Ring() == nil {
-		return web.NotReady()
 	}
 	return nil
 }
 
 // getDataLoss serves the data loss reports, including those that have been acknowledged.
 func (g *Group) getDataLoss(c *web.Context, _ *http.Request) *web.Error {
-	if e := g.dataLossReady(); e != nil {
+	if e := g.checkDataLossSupport(); e != nil {
 		return e
 	}
 	reports := []lossView{}
@@ -82,7 +78,7 @@ func (g *Group) acknowledgeDataLoss(c *web.Context, r *http.Request) *web.Error 
 	if err := d.Decode(&request); err != nil || d.More() || len(request.IDs) == 0 {
 		return web.BadRequest(web.BadBody, `the body must name the reports to acknowledge, such as {"ids": ["3f2a9c01b7de"]}; GET /cluster/data-loss lists them`)
 	}
-	if e := g.dataLossReady(); e != nil {
+	if e := g.checkDataLossSupport(); e != nil {
 		return e
 	}
 	err := g.cfg.DataLoss.Acknowledge(r.Context(), request.IDs)

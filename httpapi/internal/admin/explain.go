@@ -108,9 +108,6 @@ func (g *Group) getExplain(c *web.Context, r *http.Request) *web.Error {
 		return e
 	}
 	current := g.cfg.Node.Ring()
-	if current == nil {
-		return web.NotReady()
-	}
 	bucket := g.cfg.Properties.Set().Bucket(key.Type, key.Bucket)
 	options, e := objects.ParseOptions(r.URL.RawQuery, bucket, g.cfg.Timeout, g.cfg.MaxTimeout)
 	if e != nil {

@@ -23,9 +23,6 @@ type RingResponse struct {
 // n_val.
 func (g *Group) getRing(c *web.Context, _ *http.Request) *web.Error {
 	r := g.cfg.Node.Ring()
-	if r == nil {
-		return web.NotReady()
-	}
 	v := RingResponse{Cluster: r.Cluster(), Version: r.Version(), N: r.EffectiveN(0), Members: []string{}, Owners: make([][]int, r.Partitions())}
 	for _, m := range r.Members() {
 		v.Members = append(v.Members, m.Name)
@@ -40,9 +37,6 @@ func (g *Group) getRing(c *web.Context, _ *http.Request) *web.Error {
 // getNodes serves each member's last description of itself.
 func (g *Group) getNodes(c *web.Context, r *http.Request) *web.Error {
 	current := g.cfg.Node.Ring()
-	if current == nil {
-		return web.NotReady()
-	}
 	c.JSON(http.StatusOK, g.cfg.Collector.Nodes(r.Context(), current))
 	return nil
 }
@@ -51,9 +45,6 @@ func (g *Group) getNodes(c *web.Context, r *http.Request) *web.Error {
 // an earlier response, it returns only the newer entries.
 func (g *Group) getHistory(c *web.Context, r *http.Request) *web.Error {
 	current := g.cfg.Node.Ring()
-	if current == nil {
-		return web.NotReady()
-	}
 	q, err := url.ParseQuery(r.URL.RawQuery)
 	since, notNumber := strconv.ParseFloat(cmp.Or(q.Get("since"), "0"), 64)
 	if err != nil || notNumber != nil || math.IsNaN(since) {

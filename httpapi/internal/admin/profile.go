@@ -20,9 +20,9 @@ const maxProfileSeconds = 300
 // addProfileRoutes adds the routes for "go tool pprof".
 func (g *Group) addProfileRoutes(rt *web.Router) {
 	rt.Add(web.Route{Method: http.MethodGet, Path: "/debug/pprof", Handler: getProfiles,
-		Op: web.OpService, Permission: web.AdminProcess})
+		Op: web.OpService, Permission: web.AdminProcess, Source: web.FromNode})
 	rt.Add(web.Route{Method: http.MethodGet, Path: "/debug/pprof/{profile}", Handler: getProfile,
-		Op: web.OpService, Permission: web.AdminProcess})
+		Op: web.OpService, Permission: web.AdminProcess, Source: web.FromNode})
 }
 
 // getProfiles serves the names of the available Go runtime profiles, one per line.

@@ -13,7 +13,7 @@ import (
 // addRoutingRoutes adds the routes with which ring-aware clients find the owners of a key.
 func (g *Group) addRoutingRoutes(rt *web.Router) {
 	rt.Add(web.Route{Method: http.MethodGet, Path: "/cluster/routes", Handler: g.getRoutes,
-		Op: web.OpCluster, Permission: web.AnyToken})
+		Op: web.OpCluster, Permission: web.AnyToken, Source: web.FromMetadata})
 	// A client requests this route before it trusts an address with its token.
 	rt.Add(web.Route{Method: http.MethodGet, Path: "/cluster/identity", Handler: g.getIdentity,
 		Op: web.OpService, Permission: web.Public})
@@ -40,11 +40,10 @@ func memberID(current *ring.Ring, uuid string) string {
 	return hex.EncodeToString(sum[:16])
 }
 
-// getRoutes serves the owners of each partition at the cluster's default N, in the placement that reads use. It contacts
-// no other node.
+// getRoutes serves the owners of each partition at the cluster's default N, in the placement that reads use.
 func (g *Group) getRoutes(c *web.Context, _ *http.Request) *web.Error {
 	s, current := g.cfg.Node.Status(), g.cfg.Node.Ring()
-	if current == nil || s.NotReady != "" {
+	if s.NotReady != "" {
 		return web.NotReady()
 	}
 	v := routesResponse{RingVersion: current.Version(), Owners: make([][]int, current.Partitions())}
@@ -66,9 +65,6 @@ func (g *Group) getRoutes(c *web.Context, _ *http.Request) *web.Error {
 // getIdentity serves the identifier under which /cluster/routes lists this node.
 func (g *Group) getIdentity(c *web.Context, _ *http.Request) *web.Error {
 	current := g.cfg.Node.Ring()
-	if current == nil {
-		return web.NotReady()
-	}
 	c.JSON(http.StatusOK, map[string]string{"id": memberID(current, g.cfg.Node.Status().UUID)})
 	return nil
 }

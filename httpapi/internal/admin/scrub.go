@@ -30,9 +30,6 @@ func (g *Group) serveScrub(c *web.Context, r *http.Request) *web.Error {
 	if g.cfg.Scrub == nil {
 		return &web.Error{Status: http.StatusNotImplemented, Text: "this node does not support scrubbing\n"}
 	}
-	if g.cfg.Node.Ring() == nil {
-		return web.NotReady()
-	}
 	ctx, cancel := context.WithTimeout(r.Context(), scrubTimeout)
 	defer cancel()
 	members := g.cfg.Scrub(ctx, r.Method == http.MethodPost)

@@ -14,19 +14,19 @@ import (
 // addServiceRoutes adds the routes for health checks, metrics and API discovery.
 func (g *Group) addServiceRoutes(rt *web.Router) {
 	rt.Add(web.Route{Method: http.MethodGet, Path: "/", Handler: g.getRoot,
-		Op: web.OpService, Permission: web.AnyToken})
+		Op: web.OpService, Permission: web.AnyToken, Source: web.FromNode})
 	rt.Add(web.Route{Method: http.MethodGet, Path: "/ping", Handler: g.getPing,
-		Op: web.OpService, Permission: web.Public})
+		Op: web.OpService, Permission: web.Public, Source: web.FromNode})
 	rt.Add(web.Route{Method: http.MethodGet, Path: "/stats", Handler: g.getStats,
-		Op: web.OpService, Permission: web.AnyToken})
+		Op: web.OpService, Permission: web.AnyToken, Source: web.FromNode})
 	rt.Add(web.Route{Method: http.MethodGet, Path: "/livez", Handler: g.getLive,
-		Op: web.OpService, Permission: web.Public})
+		Op: web.OpService, Permission: web.Public, Source: web.FromNode})
 	rt.Add(web.Route{Method: http.MethodGet, Path: "/readyz", Handler: g.getReady,
-		Op: web.OpService, Permission: web.Public})
+		Op: web.OpService, Permission: web.Public, Source: web.FromNode})
 	rt.Add(web.Route{Method: http.MethodGet, Path: "/metrics", Handler: g.getMetrics,
-		Op: web.OpService, Permission: web.AnyToken})
+		Op: web.OpService, Permission: web.AnyToken, Source: web.FromNode})
 	rt.Add(web.Route{Method: http.MethodGet, Path: "/openapi.yaml", Handler: g.getOpenAPI,
-		Op: web.OpService, Permission: web.AnyToken})
+		Op: web.OpService, Permission: web.AnyToken, Source: web.FromNode})
 }
 
 // riakVersion is the version of Riak KV whose HTTP API Cartwheel follows. Riak's clients use it to
@@ -149,6 +149,9 @@ func (g *Group) riakStats() map[string]any {
 
 // getStats serves /stats as JSON, or as lines of text if the Accept header prefers that.
 func (g *Group) getStats(c *web.Context, r *http.Request) *web.Error {
+	if g.cfg.Node.Ring() == nil {
+		c.MarkIsolated(noMembersWarning)
+	}
 	stats := g.riakStats()
 	c.Header()["Vary"] = []string{"Accept"}
 	accept := web.HeaderValue(r.Header, "Accept")

@@ -25,11 +25,11 @@ func (g *Group) addThrottleRoutes(rt *web.Router) {
 		}
 	}
 	rt.Add(web.Route{Method: http.MethodPost, Path: "/cluster/change/pause", Handler: pause(true),
-		Op: web.OpCluster, Permission: web.AdminCluster})
+		Op: web.OpCluster, Permission: web.AdminCluster, Source: web.FromMetadata})
 	rt.Add(web.Route{Method: http.MethodPost, Path: "/cluster/change/resume", Handler: pause(false),
-		Op: web.OpCluster, Permission: web.AdminCluster})
+		Op: web.OpCluster, Permission: web.AdminCluster, Source: web.FromMetadata})
 	rt.Add(web.Route{Method: http.MethodPost, Path: "/cluster/change/throttle", Handler: g.postThrottle,
-		Op: web.OpCluster, Permission: web.AdminCluster})
+		Op: web.OpCluster, Permission: web.AdminCluster, Source: web.FromMetadata})
 }
 
 // maxThrottleRate is the highest accepted limit in objects per second. It is far above the speed of

@@ -20,8 +20,8 @@ type Reaper interface {
 // getTombstones serves the number of tombstones in the cluster, and the reasons why they have not
 // been reaped yet.
 func (g *Group) getTombstones(c *web.Context, r *http.Request) *web.Error {
-	if g.cfg.Reaper == nil || g.cfg.Node.Ring() == nil {
-		return web.TryLater(web.Unavailable, "this node has not joined a cluster yet")
+	if g.cfg.Reaper == nil {
+		return web.TryLater(web.Unavailable, "this node does not reap tombstones")
 	}
 	c.JSON(http.StatusOK, g.cfg.Reaper.Survey(r.Context()))
 	return nil

@@ -10,9 +10,9 @@ import (
 // and keys of a bucket, and /riak for the list of buckets. It must be called after RegisterRoutes.
 func (g *Group) RegisterLegacy(rt *web.Router) {
 	rt.Add(web.Route{Method: http.MethodGet, Path: "/riak/{bucket}", Handler: g.getLegacyBucket,
-		Op: web.OpProps, Permission: web.ReadBucket, Query: keyListRules})
+		Op: web.OpProps, Permission: web.ReadBucket, Query: keyListRules, Source: web.FromMetadata})
 	rt.Add(web.Route{Method: http.MethodPut, Path: "/riak/{bucket}", Handler: g.putProps,
-		Op: web.OpProps, Permission: web.AdminBucket, Query: propsRules})
+		Op: web.OpProps, Permission: web.AdminBucket, Query: propsRules, Source: web.FromMetadata})
 	rt.Add(web.Route{Method: http.MethodGet, Path: "/riak", Handler: g.getBuckets,
 		Op: web.OpList, Permission: web.ReadType, Query: bucketListRules})
 }

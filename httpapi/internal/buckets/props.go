@@ -19,17 +19,17 @@ const maxPropsBytes = 128 << 10
 
 func (g *Group) addPropsRoutes(rt *web.Router) {
 	rt.AddTyped(web.Route{Method: http.MethodGet, Path: "/buckets/{bucket}/props", Handler: g.getProps,
-		Op: web.OpProps, Permission: web.ReadBucket, Query: propsRules})
+		Op: web.OpProps, Permission: web.ReadBucket, Query: propsRules, Source: web.FromMetadata})
 	rt.AddTyped(web.Route{Method: http.MethodPut, Path: "/buckets/{bucket}/props", Handler: g.putProps,
-		Op: web.OpProps, Permission: web.AdminBucket, Query: propsRules})
+		Op: web.OpProps, Permission: web.AdminBucket, Query: propsRules, Source: web.FromMetadata})
 	rt.AddTyped(web.Route{Method: http.MethodDelete, Path: "/buckets/{bucket}/props", Handler: g.deleteProps,
-		Op: web.OpProps, Permission: web.AdminBucket, Query: propsRules})
+		Op: web.OpProps, Permission: web.AdminBucket, Query: propsRules, Source: web.FromMetadata})
 	rt.Add(web.Route{Method: http.MethodGet, Path: "/types", Handler: g.getTypes,
-		Op: web.OpProps, Permission: web.AnyToken, Query: typeListRules})
+		Op: web.OpProps, Permission: web.AnyToken, Query: typeListRules, Source: web.FromMetadata})
 	rt.Add(web.Route{Method: http.MethodGet, Path: "/types/{type}/props", Handler: g.getTypeProps,
-		Op: web.OpProps, Permission: web.ReadType, Query: propsRules})
+		Op: web.OpProps, Permission: web.ReadType, Query: propsRules, Source: web.FromMetadata})
 	rt.Add(web.Route{Method: http.MethodPut, Path: "/types/{type}/props", Handler: g.putTypeProps,
-		Op: web.OpProps, Permission: web.AdminCluster, Query: propsRules})
+		Op: web.OpProps, Permission: web.AdminCluster, Query: propsRules, Source: web.FromMetadata})
 }
 
 // getProps serves the properties of a bucket.

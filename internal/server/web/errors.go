@@ -8,6 +8,9 @@ type Error struct {
 	Reason Reason // the label in cartwheel_rejected_total; 0 is not counted
 	Text   string // the message; JSON responses omit a final newline
 	Retry  bool   // adds Retry-After, because the same request may succeed soon
+	// IsMissing is set if the error rests on the absence of something from this node's metadata, such as a bucket type. It
+	// reports whether that is still absent. See [Router.Confirm].
+	IsMissing func() bool
 }
 
 // Error returns the message, so that a function can return an *Error as an error.
@@ -67,9 +70,12 @@ func TryLater(r Reason, text string) *Error {
 	return &Error{Status: http.StatusServiceUnavailable, Reason: r, Text: text, Retry: true}
 }
 
+// notReadyPrefix starts the text of a 503 from which clients conclude that the request has had no effect.
+const notReadyPrefix = "this node is not ready: "
+
 // NotReady returns the error for a request that needs the ring before the node has one.
 func NotReady() *Error {
-	return TryLater(Unavailable, "this node is not ready: it has not joined a cluster yet; wait until /readyz returns 200\n")
+	return TryLater(Unavailable, notReadyPrefix+"it has not joined a cluster yet; wait until /readyz returns 200\n")
 }
 
 // OutOfMemory returns the error for a request whose object does not fit into the memory budget.

@@ -56,13 +56,12 @@ func CheckKeyLength(k ring.Key) *Error {
 // CheckType returns a 404 error if the bucket type of k does not exist. While a consistent type is being
 // created the error is a 503, because a client could take a 404 for a key without a value.
 func (rt *Router) CheckType(k ring.Key) *Error {
-	exists := func() bool { return rt.cfg.HasType != nil && rt.cfg.HasType(k.Type) }
 	switch {
-	case k.Type == ring.DefaultType || exists():
+	case k.Type == ring.DefaultType || rt.hasType(k.Type):
 		return nil
 	case rt.cfg.IsTypeBeingCreated != nil && rt.cfg.IsTypeBeingCreated(k.Type):
 		return TryLater(Unavailable, "the consistent bucket type "+k.Type+" is being created; try again")
-	case exists(): // The creation has finished since the first check.
+	case rt.hasType(k.Type): // The creation has finished since the first check.
 		return nil
 	}
 	text := "Unknown bucket type: " + k.Type // Clients match this line.
@@ -70,5 +69,7 @@ func (rt *Router) CheckType(k ring.Key) *Error {
 	case "counter", "set", "gset", "map", "hll":
 		text += "\nThe built-in bucket type for this data type is called " + k.Type + "s.\n"
 	}
-	return NewError(http.StatusNotFound, UnknownType, text)
+	return &Error{Status: http.StatusNotFound, Reason: UnknownType, Text: text, IsMissing: func() bool { return !rt.hasType(k.Type) }}
 }
+
+func (rt *Router) hasType(name string) bool { return rt.cfg.HasType != nil && rt.cfg.HasType(name) }

@@ -22,7 +22,7 @@ func (f GroupFunc) RegisterRoutes(rt *Router) { f(rt) }
 // responding, in which case the router sends the error.
 type Handler func(*Context, *http.Request) *Error
 
-// Route describes how one method is served on one path. All fields except Query are required.
+// Route describes how one method is served on one path. All fields except Query and Source are required.
 type Route struct {
 	// Method is the HTTP method. A GET route also serves HEAD.
 	Method string
@@ -35,7 +35,9 @@ type Route struct {
 	Permission Permission
 	// Query lists the route's query parameters. Any other parameter causes a warning header. If
 	// Query is nil, the router does not check the query.
-	Query   *QueryRules
+	Query *QueryRules
+	// Source decides how a node responds that has not joined a cluster, or is cut off from it.
+	Source  Source
 	Handler Handler
 }
 

@@ -2,6 +2,7 @@ package web
 
 import (
 	"cmp"
+	"context"
 	"crypto/tls"
 	"fmt"
 	"log/slog"
@@ -30,6 +31,11 @@ type Config struct {
 	Tracer *tracing.Tracer
 	// Logger receives panics and internal errors. Nil discards them.
 	Logger *slog.Logger
+	// HasJoined reports whether the node has a ring. It must not block, and must stay true once it is true. Nil means true.
+	HasJoined func() bool
+	// CheckMajority returns an error unless the node reaches a majority of the members. The error's text continues the
+	// words "this node", in printable ASCII. If CheckMajority is nil, the node always has a majority.
+	CheckMajority func(context.Context) error
 	// HasType reports whether a bucket type exists. If it is nil, only the default type exists.
 	HasType func(name string) bool
 	// IsTypeBeingCreated, if set, reports whether other members may already serve a bucket type that does not exist here.
@@ -58,6 +64,12 @@ type Router struct {
 // NewRouter returns a router without routes.
 func NewRouter(cfg Config) *Router {
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
+	if cfg.HasJoined == nil {
+		cfg.HasJoined = func() bool { return true }
+	}
+	if cfg.CheckMajority == nil {
+		cfg.CheckMajority = func(context.Context) error { return nil }
+	}
 	rt := &Router{cfg: cfg, Metrics: newMetrics(), resources: map[string]*resource{}, params: knownParams{}}
 	rt.BodyBudget.limit = cmp.Or(cfg.MaxBodyBytes, DefaultMaxBodyBytes)
 	rt.ResponseBudget.limit = cmp.Or(cfg.MaxResponseBytes, DefaultMaxResponseBytes)
@@ -143,7 +155,7 @@ func (s *resource) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	httpserver.FinishAfterHalfClose(r, route.Op.Writes)
-	if e := route.Handler(c, r); e != nil {
+	if e := c.serveRoute(route, r); e != nil {
 		c.sendErrorAs(asText, e)
 	}
 	if c.audited && c.caller.policy != nil {
@@ -162,9 +174,9 @@ func (s *resource) rejectMethod(c *Context, r *http.Request) {
 	}
 	// Every path below an unknown bucket type is a 404. Check the permission first, because the
 	// response reveals whether the type exists.
-	if key, e := PathKey(c); e == nil && key.Type != ring.DefaultType {
+	if key, e := PathKey(c); e == nil && key.Type != ring.DefaultType && s.router.cfg.HasJoined() {
 		if e = cmp.Or(c.admitRequest(ReadType, r), s.router.CheckType(key)); e != nil {
-			c.SendError(e)
+			c.SendError(s.router.Confirm(r, e))
 			return
 		}
 	}

@@ -1,0 +1,81 @@
+package web
+
+import "net/http"
+
+// This file keeps a node from answering for a cluster that it has not joined, or from which it is cut off.
+
+// Source says where the response of a route comes from, and thereby when the node knows enough to give it.
+type Source uint8
+
+const (
+	// FromMembers is for a handler that contacts the members that it needs, and says so if it cannot reach them. The
+	// route fails with 503 until the node has joined a cluster, so the handler always finds a ring.
+	FromMembers Source = iota
+	// FromMetadata is for a handler that reads or changes this node's copy of the cluster's metadata, such as the bucket
+	// properties. In addition to the rule of FromMembers, the response has IsolatedHeader and a warning unless the node
+	// reaches a majority of the members.
+	FromMetadata
+	// FromNode is for a handler that describes only this node. The route is always served.
+	FromNode
+)
+
+// IsolatedHeader marks a response that rests on the metadata of a node without a majority. Clients try another node.
+const IsolatedHeader = "X-Cartwheel-Isolated"
+
+// OutcomeNotApplied is the value of OutcomeHeader for a linearizable write that has had no effect.
+const OutcomeNotApplied = "not-applied"
+
+// serveRoute runs the route's handler if the node knows enough for the route's source. It replaces an error that claims
+// that something does not exist with a 503, unless the node can confirm the claim.
+func (c *Context) serveRoute(route *Route, r *http.Request) *Error {
+	rt := c.router
+	if route.Source != FromNode && !rt.cfg.HasJoined() {
+		return c.notJoinedError(route.Op, r)
+	}
+	if route.Source == FromMetadata {
+		if err := rt.cfg.CheckMajority(r.Context()); err != nil {
+			c.MarkIsolated("This node " + err.Error() + ", so its response may be outdated, and the other members learn of its changes only later.")
+		}
+	}
+	return rt.Confirm(r, route.Handler(c, r))
+}
+
+// MarkIsolated adds IsolatedHeader and a warning to the response.
+func (c *Context) MarkIsolated(warning string) {
+	c.Header()[IsolatedHeader] = []string{"true"}
+	c.Warn(warning)
+}
+
+// notJoinedError returns the error of a node without a ring. It marks a write as not applied if the request shows that
+// its key is linearizable.
+func (c *Context) notJoinedError(op *Op, r *http.Request) *Error {
+	if op.Writes && (c.match.Vars["type"] == "consistent" || r.URL.Query().Get("consistency") == "linearizable") {
+		c.Header()[OutcomeHeader] = []string{OutcomeNotApplied}
+	}
+	return NotReady()
+}
+
+// Confirm returns e, unless e reports something as missing (see [Error.IsMissing]) that other members may have. It then
+// returns a 503. The router confirms every error that a handler returns.
+func (rt *Router) Confirm(r *http.Request, e *Error) *Error {
+	if e == nil || e.IsMissing == nil {
+		return e
+	}
+	if isolated := rt.RequireMajority(r); isolated != nil {
+		return isolated
+	}
+	if !e.IsMissing() { // The contact with the other members has made this node catch up.
+		return TryLater(Unavailable, notReadyPrefix+"it has only just received the properties of this bucket; try again\n")
+	}
+	return e
+}
+
+// RequireMajority returns a 503 error unless the node reaches a majority of the members. A handler calls it before it
+// concludes from the local metadata that something does not exist.
+func (rt *Router) RequireMajority(r *http.Request) *Error {
+	if err := rt.cfg.CheckMajority(r.Context()); err != nil {
+		return TryLater(Unavailable, notReadyPrefix+"it "+err.Error()+", so it cannot tell whether the other members have the bucket type "+
+			"or the property that this request needs; check the names in the request, or try another node\n")
+	}
+	return nil
+}
