@@ -86,8 +86,11 @@ type Config struct {
 	// nodes. The client then also connects to the addresses that the members advertise. A custom
 	// HTTPClient must use an *http.Transport. See "Ring-aware routing" in the package comment.
 	RingAware bool
-	// Warned, if not nil, receives the node's warning about a change of properties that succeeded
-	// but may be a mistake, such as setting a property with an unknown name.
+	// OnWarning, if not nil, receives the warning of any response. A node warns of a request that is
+	// probably a mistake, such as a query of a misspelt index, and of a result that may be outdated.
+	// OnWarning runs before the call returns, so concurrent calls run it concurrently.
+	OnWarning func(text string)
+	// Warned is like OnWarning, but receives only the warnings about successful changes of properties.
 	Warned func(text string)
 }
 

@@ -104,6 +104,9 @@
 //   - If the node returns 503, the call immediately moves to an endpoint that it has not tried,
 //     because another node may reach more replicas or be less busy. The call fails if there is no
 //     such endpoint, or if the 503 reports that the request's timeout has expired.
+//   - If a node without a majority responds from its own copy of the metadata, such as the bucket
+//     properties, the call tries the other healthy endpoints. If none has a majority, the call returns
+//     that response, and [Config.OnWarning] receives a warning.
 //   - If the node returns 429, the call waits as long as the Retry-After header says. It fails
 //     instead if the wait would exceed the caller's deadline or [Config.Timeout].
 //

@@ -12,7 +12,7 @@ import (
 // other nodes may learn of it a moment later.
 //
 // If the server rejects a value, nothing changes, and the error is a [*StatusError] that matches
-// [ErrBadRequest]. See also [Config.Warned].
+// [ErrBadRequest]. See also [Config.OnWarning].
 func (c *Client) SetProperties(ctx context.Context, bucket Bucket, props map[string]any) error {
 	path, err := bucket.urlPath()
 	if err != nil {
@@ -99,7 +99,7 @@ func (c *Client) sendPropertyChange(ctx context.Context, cl call) error {
 	if resp.status != http.StatusNoContent {
 		return resp.statusError()
 	}
-	if text := resp.header.Get("X-Cartwheel-Warning"); text != "" && c.cfg.Warned != nil {
+	if text := resp.header.Get(headerWarning); text != "" && c.cfg.Warned != nil {
 		c.cfg.Warned(text)
 	}
 	return nil

@@ -196,6 +196,8 @@ func (c *Client) do(ctx context.Context, cl call) (*response, error) {
 			if maybeExecuted && resp.ignoresEarlierAttempts() {
 				return nil, cl.indeterminateError(resp.statusError())
 			}
+			resp = c.preferMajority(ctx, cl, resp, tried, c.cfg.Retries-attempt)
+			c.reportWarning(resp)
 			return resp, nil
 		}
 		if notReady := resp.isNotReady(); !notReady || unavailable == nil {

@@ -57,6 +57,9 @@ func newMembersCmd(remote *connect.Remote) *cobra.Command {
 				if err != nil {
 					return err
 				}
+				if len(s.Members) == 0 {
+					return fmt.Errorf("%s is not ready: %s", output.Printable(s.Node), output.Printable(s.NotReady))
+				}
 				var raw struct {
 					Members json.RawMessage `json:"members"`
 				}

@@ -2,6 +2,8 @@ package clustercmd_test
 
 import (
 	"encoding/json"
+	"io"
+	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
@@ -114,4 +116,12 @@ func TestRingSimulate(t *testing.T) {
 	}
 	clitest.Run(t, "", "ring", "simulate", "--nodes", "0").Expect(t, "no nodes", exit.Usage, "", "the total must be 1 to 1000 nodes")
 	clitest.Run(t, "", "ring", "simulate", "--weights", "x").Expect(t, "no weight", exit.Usage, "", "a comma-separated list of whole numbers")
+}
+
+func TestMembersFailsOnANodeThatHasNotJoined(t *testing.T) {
+	clitest.StartFakeNode(t).Intercept = func(w http.ResponseWriter, _ *http.Request, _ []byte) bool {
+		_, _ = io.WriteString(w, `{"node":"n4","not_ready":"waiting to be admitted","members":[]}`)
+		return true
+	}
+	clitest.Run(t, "", "cluster", "members", "--json").Expect(t, "members", 1, "", "n4 is not ready: waiting to be admitted")
 }

@@ -31,9 +31,9 @@ type Remote struct {
 }
 
 // NewRemote adds the connection flags to flags, and returns the Remote that they configure. The Remote passes warnings
-// from nodes, and warnings about the client certificate, to warn.
+// from nodes, and warnings about the client certificate, to warn. It passes each warning once, and one at a time.
 func NewRemote(flags *pflag.FlagSet, warn func(text string)) *Remote {
-	r := &Remote{warn: warn}
+	r := &Remote{warn: withoutRepeats(warn)}
 	r.credentials = sync.OnceValues(func() (credentials, error) {
 		creds, err := r.files.read()
 		creds.warnOfClientCertificate(warn)
@@ -45,6 +45,27 @@ func NewRemote(flags *pflag.FlagSet, warn func(text string)) *Remote {
 	flags.Lookup("endpoint").DefValue = client.DefaultEndpoint
 	r.files.addFlags(flags)
 	return r
+}
+
+// maxWarnings limits the number of different warnings that a command remembers.
+const maxWarnings = 100
+
+// withoutRepeats returns a function that passes each text to warn only once, and that is safe for concurrent use.
+func withoutRepeats(warn func(text string)) func(text string) {
+	var mu sync.Mutex
+	seen := map[string]bool{}
+	return func(text string) {
+		mu.Lock()
+		defer mu.Unlock()
+		if seen[text] {
+			return
+		}
+		if len(seen) == maxWarnings {
+			clear(seen)
+		}
+		seen[text] = true
+		warn(text)
+	}
 }
 
 // Prepare must be called after the flags have been parsed and before cmd runs. It reduces a URL of the web console, as
@@ -116,7 +137,7 @@ func (r *Remote) NewClient() (*client.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	cfg.GiveUpSilent, cfg.HedgeAfter, cfg.Warned, cfg.RingAware = true, hedgeAfter, r.warn, r.ringAware
+	cfg.GiveUpSilent, cfg.HedgeAfter, cfg.OnWarning, cfg.RingAware = true, hedgeAfter, r.warn, r.ringAware
 	c, err := client.New(cfg)
 	if err != nil {
 		return nil, exit.Usagef("%v", errmsg.Plain(err))

@@ -116,3 +116,13 @@ func TestListUsageErrors(t *testing.T) {
 		}
 	}
 }
+
+func TestWarningOfAnyResponseGoesToStandardError(t *testing.T) {
+	f := clitest.StartFakeNode(t)
+	f.Intercept = func(w http.ResponseWriter, _ *http.Request, _ []byte) bool {
+		w.Header().Set("X-Cartwheel-Warning", "This may be a mistake.")
+		_, _ = io.WriteString(w, `{"keys":[]}`)
+		return true
+	}
+	clitest.Run(t, "", "keys", "b").Expect(t, "keys", 0, "", "This may be a mistake.")
+}

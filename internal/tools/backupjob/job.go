@@ -44,6 +44,7 @@ type Job struct {
 
 	lastEndpoint atomic.Int64 // index of the endpoint that last responded
 	anyResponse  atomic.Bool  // whether any node has responded yet
+	warned       atomic.Bool  // Notify has received a warning of a node
 	degraded     atomic.Bool  // a page has failed for RetryFor, so a partial backup accepts gaps from now on
 
 	mu       sync.Mutex
@@ -83,7 +84,11 @@ type request struct {
 	body         []byte
 	timeout      time.Duration
 	read         func(io.Reader) error // reads the body of a response with status 200
+	// avoidIsolated makes the response of a node without a majority fail with errIsolated.
+	avoidIsolated bool
 }
+
+var errIsolated = errors.New("the node does not reach a majority of the members")
 
 // permanentError wraps an error that a retry would only repeat.
 type permanentError struct{ error }
@@ -109,6 +114,9 @@ func (j *Job) sendWithRetries(ctx context.Context, r request) error {
 		r.query.Set("type", j.Type)
 		r.query.Set("bucket", j.Bucket)
 	}
+	// The first request saves or restores the bucket properties, of which an isolated node may have an outdated copy. Such a
+	// node is therefore used only after all endpoints have been tried.
+	r.avoidIsolated = !j.anyResponse.Load() && len(j.Endpoints) > 1
 	var failingSince time.Time
 	for pause := 100 * time.Millisecond; ; pause = min(2*pause, 2*time.Second) {
 		var err error
@@ -121,6 +129,10 @@ func (j *Job) sendWithRetries(ctx context.Context, r request) error {
 				j.lastEndpoint.Store(int64(at))
 				return err
 			}
+		}
+		if r.avoidIsolated && j.anyResponse.Load() {
+			r.avoidIsolated = false
+			continue
 		}
 		if failingSince.IsZero() {
 			failingSince = time.Now()
@@ -214,7 +226,14 @@ func (j *Job) sendOnce(ctx context.Context, endpoint string, r request) error {
 		return fmt.Errorf("%w: %s returned status %d with the content type %.60q",
 			client.ErrNotNode, endpoint, resp.StatusCode, resp.Header.Get("Content-Type"))
 	}
+	if r.avoidIsolated && resp.Header.Get("X-Cartwheel-Isolated") != "" {
+		j.anyResponse.Store(true)
+		return errIsolated
+	}
 	if resp.StatusCode == http.StatusOK {
+		if warning := resp.Header.Get("X-Cartwheel-Warning"); warning != "" && !j.warned.Swap(true) {
+			j.Notify(warning)
+		}
 		if err := r.read(resp.Body); err != nil {
 			return fmt.Errorf("read the response from %s: %w", endpoint, err)
 		}
