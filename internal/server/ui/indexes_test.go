@@ -32,3 +32,30 @@ func TestIndexQueryLinksToTheEditor(t *testing.T) {
 	expectText(b, ".hits", "<b>anna", "k 1")
 	b.WaitUntil("a link to the editor", `document.querySelector(".hits a").hash === "#/data/b/k%201"`, waitTimeout)
 }
+
+func TestWarningIsShownUntilAResponseHasNone(t *testing.T) {
+	node := &fakeNode{nVal: 3}
+	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch r.URL.Path {
+		case "/buckets/b/index":
+			_, _ = io.WriteString(w, `{"indexes":{"name_bin":{"from":"/name","state":"ready"}}}`)
+		case "/buckets/b/index/name_bin/ann/ann":
+			w.Header().Set("X-Cartwheel-Warning", "The index has no <b>terms.")
+			fallthrough
+		case "/buckets/b/index/name_bin/anna/anna":
+			_, _ = io.WriteString(w, `{"results":[]}`)
+		default:
+			node.ServeHTTP(w, r)
+		}
+	}))
+	defer s.Close()
+	b := browser.Open(t)
+	b.Navigate(s.URL+"/ui/#/data/b", ".declared")
+	enter(b, ".indexes [name=from]", "ann")
+	press(t, b, "Query")
+	expectText(b, "#warnings", "The index has no <b>terms.")
+	b.Screenshot("warning")
+	enter(b, ".indexes [name=from]", "anna")
+	press(t, b, "Query")
+	b.WaitUntil("the warning to disappear", `!document.querySelector("#warnings p")`, waitTimeout)
+}

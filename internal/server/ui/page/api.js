@@ -2,6 +2,7 @@
 
 import { authHeaders, handleUnauthorized, session } from "./auth.js";
 import { formatMillis, plural } from "./format.js";
+import { scheduleRender, state } from "./state.js";
 
 /**
  * Quotes a word for a shell. Control characters become escape sequences, because a terminal would act on them when they are pasted.
@@ -81,7 +82,7 @@ export function curlCommand(method, path, { headers = {}, body, address, flags =
  * @returns {Promise<ApiResponse>}
  */
 export async function sendRequest(method, path, { headers = {}, body, via, timeout = 70000, signal, maxBytes } = {}) {
-  const start = performance.now(), { token } = session, deadline = AbortSignal.timeout(timeout);
+  const start = performance.now(), { token } = session, view = location.hash, deadline = AbortSignal.timeout(timeout);
   try {
     const response = await fetch((via ? `/via/${encodeURIComponent(via)}` : "") + path, {
       method, headers: { ...headers, ...authHeaders() }, body, cache: "no-store", redirect: "manual",
@@ -89,10 +90,25 @@ export async function sendRequest(method, path, { headers = {}, body, via, timeo
     if (response.status === 401) handleUnauthorized(token);
     const content = maxBytes && response.ok && response.body ? await readPrefix(response.body, maxBytes) : { data: new Uint8Array(await response.arrayBuffer()) };
     checkSender(path, response, content.data);
+    if (location.hash === view) recordWarning(method, path, response.headers);
     return { status: response.status, headers: response.headers, ...content, elapsedMs: performance.now() - start, receipt: parseReceipt(response.headers.get("X-Cartwheel-Receipt")) };
   } catch (e) {
     return { status: 0, headers: new Headers(), data: new Uint8Array(), elapsedMs: performance.now() - start, error: String(e.message || e) };
   }
+}
+
+/**
+ * Shows the warning of a response above the view, until a request of the same kind has no warning or the view changes.
+ * @param {string} method
+ * @param {string} path
+ * @param {Headers} headers
+ */
+export function recordWarning(method, path, headers) {
+  if (path.startsWith("/cluster")) return; // The health banner already says which members the node does not reach.
+  // The kind leaves out the key, or the index and its terms.
+  const kind = `${method} ${path.split("?")[0].replace(/(\/buckets\/[^/]+\/[^/]+\/).*/, "$1")}`, warning = headers.get("X-Cartwheel-Warning");
+  if (warning) state.warnings.set(kind, warning);
+  if (warning || state.warnings.delete(kind)) scheduleRender();
 }
 
 /**

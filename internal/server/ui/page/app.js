@@ -38,6 +38,7 @@ function render() {
     !!session.token && h("button", { type: "button", class: "quiet", onclick: signOut }, "Sign out"),
     h("button", { type: "button", class: "quiet theme", onclick: toggleTheme, "aria-label": "Switch between the light and dark theme" },
       svg("svg", { viewBox: "0 0 16 16", "aria-hidden": "true" }, svg("circle", { cx: 8, cy: 8, r: 6.5 }), svg("path", { d: "M8 1.500a6.500 6.500 0 0 1 0 13z" }))));
+  patchChildren(document.getElementById("warnings"), [...new Set(state.warnings.values())].map((text) => h("p", { class: "notice warn" }, text)));
   patchChildren(document.getElementById("main"), session.signInRequired ? signInView(() => { applyRoute(); poll(); })
     : state.cluster || state.disconnectedSince ? { cluster: clusterView, node: nodeView, data: dataView, lab: labView }[state.view](health)
       : h("p", { class: "soft" }, "Connecting to the node…"));
@@ -64,6 +65,7 @@ function applyRoute() {
   const [path, query] = location.hash.replace(/^#\/?/, "").split("?"), [view, ...segments] = path.split("/");
   const names = segments.map((segment) => { try { return decodeURIComponent(segment); } catch { return segment; } });
   Object.assign(state, { view: ["node", "data", "lab"].includes(view) ? view : "cluster", node: names[0] || "", highlightedMember: null, hoveredPartition: null });
+  state.warnings.clear();
   if (state.view === "data") {
     state.lastDataLink = location.hash;
     openData(names[0], names[1], new URLSearchParams(query).get("type") || undefined);

@@ -72,7 +72,7 @@ async function changeProps(method, body) {
   const response = await sendRequest(method, path, { headers: { "Content-Type": "application/json" }, body });
   panel.busy = false;
   const ok = response.status === 204, lastCommand = panel.lastCommand;
-  const message = ok ? response.headers.get("X-Cartwheel-Warning") || "The change was saved and sent to all nodes that are up." : describeChangeFailure(response);
+  const message = ok ? "The change was saved and sent to all nodes that this node reaches." : describeChangeFailure(response);
   if (path === panel.path && await loadProps(path) && path === panel.path) Object.assign(panel, { message, ok, lastCommand });
   scheduleRender();
 }

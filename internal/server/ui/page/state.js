@@ -20,6 +20,8 @@ export const state = {
   /** The Date.now() at which polls started to fail, or 0. */
   disconnectedSince: 0,
   rateLimited: false,
+  /** @type {Map<string, string>} The warnings of the latest responses in the current view, by the kind of request. */
+  warnings: new Map(),
   /** Views pass this to memo, in order to rebuild an element once per poll. */
   pollCount: 0,
 
