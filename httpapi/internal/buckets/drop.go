@@ -95,6 +95,9 @@ func (g *Group) dropBucket(c *web.Context, r *http.Request) *web.Error {
 		return web.TryLater(web.Overloaded, "this node is already running its maximum of "+strconv.Itoa(maxLists)+" lists and bucket drops; "+
 			"try again later")
 	}
+	if d.consistent {
+		c.Warn(dropLocksWarning)
+	}
 	c.Header()["Content-Type"] = []string{"application/x-ndjson"}
 	c.Header()["X-Accel-Buffering"] = []string{"no"}
 	c.WriteHeader(http.StatusOK)

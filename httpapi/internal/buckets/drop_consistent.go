@@ -9,6 +9,10 @@ import (
 	"cartwheel/ring"
 )
 
+// dropLocksWarning accompanies every drop in a consistent type, because a node cannot tell a lock from any other value.
+const dropLocksWarning = "If this bucket has locks, the drop also deletes the locks that are held, " +
+	"and other clients can acquire them before their holders notice."
+
 var errDeleteUnknown = errors.New("the outcome of the delete is unknown; repeat the drop")
 
 // deleteVersionIfOld is the equivalent of deleteIfOld for a key in a consistent type. It deletes only the version that it

@@ -36,6 +36,8 @@ type consistentCall struct {
 	o          objectRequest
 	request    cas.Request
 	conditions versionConditions
+	// outlivesTTL says that the value expires later than the bucket's ttl would allow.
+	outlivesTTL bool
 }
 
 // consistentReply is the result of a consistentCall.
@@ -61,9 +63,6 @@ func (g *Group) newConsistentWrite(o objectRequest, h http.Header, attempt int, 
 	var e *web.Error
 	if value != nil {
 		q.Kind, q.Value, purpose = register.Put, *value, purposePut
-		if q.Value.Expiry, e = computeExpiry(h, bucket.TTL); e != nil {
-			return nil, e
-		}
 		if e = g.checkDeclaredTerms(o.key, value.Body); e != nil {
 			return nil, e
 		}
@@ -78,7 +77,24 @@ func (g *Group) newConsistentWrite(o objectRequest, h http.Header, attempt int, 
 		return nil, e
 	}
 	q.Conditions = call.conditions.list
+	if value != nil {
+		if e = call.setExpiry(h, bucket.TTL); e != nil {
+			return nil, e
+		}
+	}
 	return call, nil
+}
+
+// setExpiry sets the expiry of a put. A conditional put with its own expiry may acquire or renew a lease, whose holder relies
+// on the time that it has asked for. The bucket's ttl therefore does not apply to such a put.
+func (call *consistentCall) setExpiry(h http.Header, ttl time.Duration) (e *web.Error) {
+	q, limit := &call.request, ttl
+	if len(q.Conditions) > 0 && web.HeaderValue(h, web.ExpiresHeader) != "" {
+		limit = 0
+	}
+	q.Value.Expiry, e = computeExpiry(h, limit)
+	call.outlivesTTL = limit != ttl && q.Value.Expiry > time.Now().Add(ttl).UnixMilli()
+	return e
 }
 
 // mayBeRetry reports whether the client may have sent the write before.

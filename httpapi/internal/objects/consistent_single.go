@@ -103,6 +103,9 @@ func (g *Group) writeConsistent(c *web.Context, r *http.Request, o objectRequest
 	}
 	reply = g.runConsistent(r.Context(), call, g.timeoutOf(&o))
 	reply.setHeaders(c)
+	if call.outlivesTTL && reply.err == nil {
+		c.Warn("The value outlives the bucket's ttl, because a conditional write in a consistent bucket type keeps its own expiry time.")
+	}
 	return reply, reply.err
 }
 

@@ -44,6 +44,8 @@ func newDropCmd(remote *connect.Remote) *cobra.Command {
 after the drop has started. The drop is throttled so that it does not slow down clients. Unless you
 pass --yes, you must type the bucket's name to confirm.
 
+In a consistent bucket type, a drop also deletes locks that are held. Stop their holders first.
+
 Ctrl-C stops the drop, but does not bring back deleted keys. An interrupted drop prints the --before
 value with which you can resume it. If a node fails, the drop continues on another endpoint.`,
 		Example: `  cartwheel bucket drop fruit
@@ -84,7 +86,14 @@ func confirmDrop(cmd *cobra.Command, c *client.Client, bucket client.Bucket) err
 	if err != nil {
 		return err
 	}
+	properties, err := c.Properties(cmd.Context(), bucket)
+	if err != nil {
+		return err
+	}
 	name := output.Printable(bucket.String())
+	if properties["consistent"] == true && n > 0 { // The node's warning arrives only when the drop has started.
+		output.Warn(cmd.ErrOrStderr(), "If %s has locks, stop their holders first. Otherwise two clients can hold the same lock.", name)
+	}
 	fmt.Fprintf(cmd.ErrOrStderr(), "%s has %s. Dropping a bucket cannot be undone. Type %s to confirm: ", name, output.Plural(n, "key"), name)
 	typed := make(chan string, 1)
 	// A read from the terminal cannot be interrupted. After Ctrl-C, this goroutine runs until the
