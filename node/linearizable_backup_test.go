@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"time"
 
 	"cartwheel/client"
 	"cartwheel/internal/data/backup"
@@ -80,4 +81,36 @@ func TestListsAndExportsShowOnlyValuesOfLinearizableKeys(t *testing.T) {
 			t.Errorf("the export is %s", got)
 		}
 	})
+}
+
+// The cluster goes on to later rounds after the backup, and the backup may have no linearizable key at all.
+func TestVersionsRiseAboveThoseIssuedAfterTheBackup(t *testing.T) {
+	for outcome, savedKeys := range map[string][]string{"": nil, "restored:1": {"saved"}} {
+		withTestEnv(t, func(t *testing.T, env *testEnv) {
+			time.Sleep(time.Until(time.Date(2027, 1, 1, 0, 0, 0, 0, time.UTC))) // The simulated time starts in 2000.
+			nodes := env.startWithLocks(1)
+			rollBack := env.snapshot(nodes, 0)
+			for _, key := range savedKeys {
+				nodes[0].putLock(key, "v")
+			}
+			dir, _ := nodes[0].backUp("backup", "")
+			nodes[0].promise("lock", 500)
+			issued := nodes[0].putLock("lock", "v")
+			nodes[0].stop()
+			rollBack(".")
+			env.restart(nodes, 0)
+			for _, m := range []*testNode{nodes[0], env.start(env.config("other", 7, 1))} {
+				env.awaitSettled(m)
+				m.restoreFrom(dir, backup.Options{}, outcome)
+				if token := m.putLock("lock", "v"); token <= issued {
+					t.Errorf("%s, with the saved keys %q: the token fell from %d to %d", m.cfg.Name, savedKeys, issued, token)
+				}
+				for _, key := range savedKeys {
+					if version := m.wantLock(key, "v"); version <= issued {
+						t.Errorf("%s: the restored version %d is not above %d", m.cfg.Name, version, issued)
+					}
+				}
+			}
+		})
+	}
 }

@@ -19,7 +19,8 @@ import (
 
 // A restore never merges a linearizable key, because the saved ballot is no proposal of this cluster, or is one whose
 // promises are lost. It writes the saved value like a client, on the condition that the key is still as the restore found
-// it. The floors are raised first, so the new version is above the saved one, and fencing tokens keep rising.
+// it. The floors are raised first, so that versions and fencing tokens keep rising. No backup knows the rounds that its
+// cluster used afterwards, so the floors also rise to the current time (see [register.NextFloor]).
 
 // Linearizable serves linearizable keys. [cas.Service] implements it.
 type Linearizable interface {
@@ -77,14 +78,39 @@ func (r *pageRestore) prepareRegisters(ctx context.Context, v *cluster.View, ent
 			return fmt.Errorf(`%s is a linearizable key in the backup, but its bucket type is not consistent in this cluster; `+
 				`create the type with "cartwheel type create --consistent"`, pathOf(e.Name))
 		}
-		p := v.Ring.Partition(e.Name)
-		q := register.Quorum{Current: readOwners(v.Ring, p, t.N)}
-		if also := v.Ring.Also(); also != nil {
-			q.Other = also.Owners(p, t.N)
-		}
-		highest, quorums = max(highest, round), append(quorums, q)
+		highest, quorums = max(highest, round), append(quorums, quorumOf(v.Ring, v.Ring.Partition(e.Name), t.N))
 	}
-	if highest == 0 {
+	return r.raiseFloors(ctx, v, quorums, highest)
+}
+
+// prepareConsistentTypes raises the floors for all keys of the consistent types that are being restored. That covers the keys
+// which the backup lacks, such as a lock that was free.
+func (r *pageRestore) prepareConsistentTypes(ctx context.Context, v *cluster.View) error {
+	only, _ := consistentTypeOf(v.Ring, r.Bucket)
+	var quorums []register.Quorum
+	for _, t := range v.Ring.ConsistentTypes() {
+		if r.DryRun || r.Bucket != "" && t.Name != only.Name {
+			continue
+		}
+		for p := range v.Ring.Partitions() {
+			quorums = append(quorums, quorumOf(v.Ring, uint16(p), t.N))
+		}
+	}
+	return r.raiseFloors(ctx, v, quorums, 0)
+}
+
+func quorumOf(r *ring.Ring, partition uint16, n int) register.Quorum {
+	q := register.Quorum{Current: readOwners(r, partition, n)}
+	if also := r.Also(); also != nil {
+		q.Other = also.Owners(partition, n)
+	}
+	return q
+}
+
+// raiseFloors raises the members' floors above the round highest and to the current time. It fails unless the members that
+// confirm their floor meet all quorums.
+func (r *pageRestore) raiseFloors(ctx context.Context, v *cluster.View, quorums []register.Quorum, highest uint64) error {
+	if len(quorums) == 0 {
 		return nil
 	}
 	var members []string
@@ -93,7 +119,7 @@ func (r *pageRestore) prepareRegisters(ctx context.Context, v *cluster.View, ent
 			members = append(members, v.UUID(m))
 		}
 	}
-	raised := r.cfg.Linearizable.RaiseFloorsTo(ctx, members, highest+1)
+	raised := r.cfg.Linearizable.RaiseFloorsTo(ctx, members, register.NextFloor(highest, time.Now()))
 	isRaised := func(m int) bool { return slices.Contains(raised, v.UUID(m)) }
 	if slices.ContainsFunc(quorums, func(q register.Quorum) bool { return !q.IsMet(isRaised) }) {
 		return errors.New("too few owners of the linearizable keys are available")

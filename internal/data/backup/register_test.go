@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"cartwheel/internal/cluster"
@@ -82,7 +83,10 @@ func registerEntry(typ string, round uint64) archive.Entry {
 	return archive.Entry{Name: name, Object: registerState(uint64(register.StartOfRound(round))+1, "v").Object()}
 }
 
-func TestPrepareRegisters(t *testing.T) {
+// The simulated time is too early to affect the floors.
+func TestPrepareRegisters(t *testing.T) { synctest.Test(t, testPrepareRegisters) }
+
+func testPrepareRegisters(t *testing.T) {
 	doc := ring.Document{Cluster: "c", Version: 1, Partitions: 2, N: 3, Tokens: 1, ConsistentTypes: []ring.ConsistentType{{Name: "locks", N: 3, Open: true}}}
 	for _, name := range []string{"a", "b", "c"} {
 		doc.Members = append(doc.Members, ring.Member{UUID: name, Name: name, Weight: 1, Status: ring.StatusMember})

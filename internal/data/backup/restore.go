@@ -104,6 +104,9 @@ func (s *Service) Restore(ctx context.Context, page []byte, o Options) (Report, 
 		if r.report.Properties, err = s.cfg.Properties.Restore(ctx, h.Properties, o); err != nil {
 			return Report{}, fmt.Errorf("restore the bucket properties: %w", err)
 		}
+		if err := r.prepareConsistentTypes(ctx, s.cfg.View()); err != nil {
+			return Report{}, err
+		}
 	}
 	entries = slices.DeleteFunc(entries, func(e archive.Entry) bool { return !strings.HasPrefix(e.Name, o.Bucket) })
 	// Restoring the properties may have added consistent types to the ring.
