@@ -24,7 +24,8 @@ const (
 )
 
 // ConditionError reports that a condition was false in a consistent bucket type. No attempt of the
-// write was applied, and none will be. The error matches [ErrPrecondition].
+// write was applied, and none will be. That includes earlier calls with the same id, unless the id has
+// expired, which takes at least 5 minutes. The error matches [ErrPrecondition].
 type ConditionError struct {
 	// Version is the version that the key had when the condition was evaluated, or 0 if the key had no
 	// value.

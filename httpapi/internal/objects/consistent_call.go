@@ -161,6 +161,9 @@ func (g *Group) runConsistent(ctx context.Context, call *consistentCall, timeout
 		reply.outcome = outcomeUnknown
 		reply.err = &web.Error{Status: http.StatusConflict, Text: "the outcome of this write is unknown: it may repeat an earlier attempt, " +
 			"and the key no longer remembers whether that attempt was applied; read the key, and decide whether to write again with a new id\n"}
+		if call.mayBeRetry() && call.request.Attempt == 0 {
+			reply.err.Text += "To get a definite response to a first attempt, send it with X-Cartwheel-Attempt: 1.\n"
+		}
 	}
 	return reply
 }
@@ -208,6 +211,9 @@ func (call *consistentCall) refusalError(condition int, version string) *web.Err
 		text = "precondition failed: the key has version " + version
 	}
 	text += ", so the write was not applied; read the key, and decide whether to write again\n"
+	if call.mayBeRetry() {
+		text += "This does not rule out an earlier attempt whose id has expired, after 5 minutes or after a day for an Idempotency-Key.\n"
+	}
 	if call.conditions.hasInvalidTag {
 		text += `If-Match has a tag that is not a version and never matches. Send the version as in "1048577", without the prefix W/.` + "\n"
 	}

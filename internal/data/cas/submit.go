@@ -195,7 +195,11 @@ func (u *submission) sendProbe(attempt int) {
 // sendRequest sends the request to the candidate with the given index.
 func (u *submission) sendRequest(attempt int) {
 	if u.mayBeApplied() && u.request.Since == 0 {
-		u.request.MayBeRepeated, u.request.Since = true, u.request.Stamp
+		u.request.Since = u.request.Stamp
+		if u.request.MayBeRepeated { // The client may have sent an earlier attempt too.
+			u.request.Since--
+		}
+		u.request.MayBeRepeated = true
 	}
 	member, replies := u.candidates[attempt], u.replies
 	u.latest, u.waiting, u.sentAt = attempt, u.waiting+1, time.Now()

@@ -322,3 +322,18 @@ func (o outcome) summary() string {
 	}
 	return "refused"
 }
+
+// The second owner must still be able to tell a first attempt from a request that the client may have sent before.
+func TestFailoverOfAForgottenRetry(t *testing.T) {
+	runCluster(t, 4, func(t *testing.T, c *testCluster) {
+		first, client := c.byPreference[0], c.byPreference[3]
+		create := put("a", ifAbsent)
+		client.do(withID(create, 1, 0)).must(t, register.Applied)
+		for range register.TableSize {
+			client.do(put("b")).must(t, register.Applied)
+		}
+		c.setFault(fault{dropRequest: true}, isSubmitTo(first))
+		client.do(withID(create, 1, 0)).must(t, register.Forgotten)
+		client.do(withID(create, 2, 1)).must(t, register.Refused)
+	})
+}

@@ -58,6 +58,7 @@ type Request struct {
 	// this node makes have the same stamp.
 	Stamp int64
 	// Since is 0 unless the request is known to be a retry. It is then the earliest stamp that an earlier attempt may have.
+	// It equals Stamp only if the client has sent the request once, and the receiving node has repeated it.
 	Since int64
 	// MayBeRepeated says that other attempts may exist. It is set for a known retry, and also if the client has supplied a
 	// request id without saying which attempt this is.
@@ -130,15 +131,20 @@ func (s *State) evaluate(r *Request) (result Result, isNew bool) {
 		}
 		return result, false
 	}
+	switch i := slices.IndexFunc(r.Conditions, func(c Condition) bool { return !c.holdsFor(current) }); {
+	case i >= 0:
+		result = Result{Outcome: Refused, Version: current, Condition: i}
+	case r.Kind == Delete && s.Value == nil:
+		result = Result{Outcome: NotFound}
+	default:
+		return Result{Outcome: Applied}, true
+	}
+	if s.table.mayHaveApplied(r) { // The request may fail only because its earlier attempt has succeeded.
+		return Result{Outcome: Forgotten, Version: current}, false
+	}
 	// The refusal of a retry is entered too. Otherwise a delayed first attempt could succeed after the client was told that
 	// the request had failed.
-	if i := slices.IndexFunc(r.Conditions, func(c Condition) bool { return !c.holdsFor(current) }); i >= 0 {
-		return Result{Outcome: Refused, Version: current, Condition: i}, r.MayBeRepeated
-	}
-	if r.Kind == Delete && s.Value == nil {
-		return Result{Outcome: NotFound}, r.MayBeRepeated
-	}
-	return Result{Outcome: Applied}, true
+	return result, r.MayBeRepeated
 }
 
 // ResultWithoutChange returns the result of a request that would leave the state unchanged. If the state is chosen, the

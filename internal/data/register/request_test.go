@@ -259,3 +259,38 @@ func FuzzRetries(f *testing.F) {
 		}
 	})
 }
+
+func TestRefusalRequiresThatNoEarlierAttemptWasApplied(t *testing.T) {
+	first := uint64(initialBallot) // The writes of this version and of the next one have left the table.
+	unnumbered := func(r *Request) { r.MayBeRepeated = true }
+	withKey := func(r *Request) { r.MayBeRepeated, r.ID = true, r.ID.Lasting() }
+	for name, test := range map[string]struct {
+		condition Condition
+		mark      func(*Request)
+		wait      time.Duration
+		want      Outcome
+	}{
+		"first attempt":           {ifMatch(first), func(*Request) {}, 0, Refused},
+		"repeated by a node":      {ifMatch(first), func(r *Request) { *r = *retryOf(r) }, 0, Refused},
+		"successor forgotten":     {ifMatch(first), unnumbered, 2 * idempotencyKeyLife, Forgotten},
+		"one successor forgotten": {ifMatch(first+1, first), unnumbered, 0, Forgotten},
+		"successor remembered":    {ifMatch(first + 1), unnumbered, 0, Refused},
+		"not a version":           {ifMatch(0), unnumbered, 0, Refused},
+		"request id":              {ifAbsent, unnumbered, 0, Forgotten},
+		"expired request id":      {ifAbsent, unnumbered, entryLife, Refused},
+		"idempotency key":         {ifAbsent, withKey, entryLife, Forgotten},
+		"expired idempotency key": {ifAbsent, withKey, idempotencyKeyLife, Refused},
+		"late known retry":        {ifAbsent, func(r *Request) { r.MayBeRepeated, r.Since = true, r.Stamp-1 }, entryLife, Forgotten},
+		"condition holds":         {ifMatch(), unnumbered, 0, Applied},
+	} {
+		t.Run(name, func(t *testing.T) {
+			k := newTestKey(t)
+			k.tableSize = 1
+			k.apply(k.request(Put), k.request(Put), k.request(Put))
+			k.now = k.now.Add(test.wait)
+			r := k.request(Put, test.condition)
+			test.mark(r)
+			k.want(r, test.want)
+		})
+	}
+}

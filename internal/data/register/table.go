@@ -81,13 +81,32 @@ func (t *table) mayHaveForgotten(r *Request) bool {
 	return r.Stamp <= t.leftRetryStamp || r.Since != 0 && r.Since <= t.leftStamp || r.Proposed && r.Stamp <= t.leftStamp
 }
 
-// expiry returns when the entry leaves the table at the latest, in Unix milliseconds.
-func (e *tableEntry) expiry() int64 {
-	if e.lasting {
-		return e.stamp + idempotencyKeyLife.Milliseconds()
+// mayHaveApplied reports whether one of the writes that have left the table may be an earlier attempt by the client. It is
+// stricter than mayHaveForgotten, because it decides only how a failure is reported, and never prevents a write.
+func (t *table) mayHaveApplied(r *Request) bool {
+	if !r.MayBeRepeated || r.Since == r.Stamp || t.leftVersion == 0 {
+		return false
 	}
-	return e.stamp + entryLife.Milliseconds()
+	for _, c := range r.Conditions {
+		if !c.Negated && len(c.Versions) > 0 {
+			return slices.ContainsFunc(c.Versions, func(v uint64) bool { return v != 0 && v < t.leftVersion })
+		}
+	}
+	// Unless the request is known to be a retry, its id counts only for its lifetime. Otherwise an old key could never again
+	// refuse a request that has an id.
+	return r.Since != 0 || r.Stamp-t.leftStamp < lifetime(r.ID.IsLasting())
 }
+
+// lifetime returns for how many milliseconds a table with enough room keeps a request id.
+func lifetime(lasting bool) int64 {
+	if lasting {
+		return idempotencyKeyLife.Milliseconds()
+	}
+	return entryLife.Milliseconds()
+}
+
+// expiry returns when the entry leaves the table at the latest, in Unix milliseconds.
+func (e *tableEntry) expiry() int64 { return e.stamp + lifetime(e.lasting) }
 
 func (t *table) lastExpiry() (last int64) {
 	for i := range t.entries {
