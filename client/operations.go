@@ -135,6 +135,9 @@ func (c *Client) writeValue(ctx context.Context, method, path string, key Key, v
 	if err := setWriteHeaders(header, opts.Context, id, opts.Conditions); err != nil {
 		return nil, err
 	}
+	if opts.FirstAttempt {
+		header.Set(headerAttempt, "1")
+	}
 	query := opts.addGuard(opts.queryParams())
 	if opts.ReturnBody {
 		query.Set("returnbody", "true")
@@ -184,6 +187,9 @@ func (c *Client) Delete(ctx context.Context, key Key, opts DeleteOptions) (Recei
 	header := http.Header{}
 	if err := setWriteHeaders(header, opts.Context, id, opts.Conditions); err != nil {
 		return Receipt{}, err
+	}
+	if opts.FirstAttempt {
+		header.Set(headerAttempt, "1")
 	}
 	resp, err := c.do(ctx, call{
 		method: http.MethodDelete, path: path, query: opts.addGuard(opts.queryParams()), header: header,

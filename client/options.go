@@ -91,6 +91,9 @@ type PutOptions struct {
 	// even if its conditions are no longer true, and Create returns the same key. It is an error to
 	// set both fields.
 	IdempotencyKey string
+	// FirstAttempt promises that RequestID or IdempotencyKey has never been sent. Without this promise,
+	// a busy linearizable key may have to report a failed condition as an unknown outcome.
+	FirstAttempt bool
 }
 
 // DeleteOptions are the options of [Client.Delete].
@@ -102,6 +105,7 @@ type DeleteOptions struct {
 	Context        string
 	RequestID      string // as in PutOptions
 	IdempotencyKey string // as in PutOptions
+	FirstAttempt   bool   // as in PutOptions
 }
 
 // queryParams returns the query parameters for the fields that are set. It omits the timeout, which

@@ -43,6 +43,7 @@ See docs/develop/expiry-and-deletes.md and docs/develop/linearizable.md.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			key.Bucket, key.Key = args[0], args[1]
 			isRetry := opts.RequestID != ""
+			opts.FirstAttempt = !isRetry && isKnownLinearizable(key, opts.Conditions)
 			var err error
 			if opts.RequestID, err = resolveRequestID(opts.RequestID); err != nil {
 				return err

@@ -58,6 +58,7 @@ See docs/concepts/vector-clocks.md and docs/develop/linearizable.md.`,
 			if opts.IfAbsent && opts.IfVersion != 0 {
 				return exit.Usagef("--if-absent cannot be combined with --if-version")
 			}
+			opts.FirstAttempt = opts.RequestID == "" && isKnownLinearizable(key, opts.Conditions)
 			var err error
 			if opts.RequestID, err = resolveRequestID(opts.RequestID); err != nil {
 				return err
@@ -186,6 +187,12 @@ func resolveRequestID(given string) (string, error) {
 		return "", exit.Usagef("--request-id %q is not 32 hex digits", given)
 	}
 	return given, nil
+}
+
+// isKnownLinearizable reports whether the command line shows that a write goes to a consistent type. Only such a write is
+// marked as a first attempt, because an ordinary key would then forget its id sooner, and a retry by hand comes late.
+func isKnownLinearizable(key client.Key, c client.Conditions) bool {
+	return key.Type == props.BuiltInConsistentType || c.IfAbsent || c.IfVersion != 0
 }
 
 // parsePairs parses the name=value arguments of the named flag into a map.

@@ -11,10 +11,14 @@ import (
 // describeLinearizable describes a failed write in a consistent bucket type. ok is false for any other error.
 func describeLinearizable(err error) (m Message, ok bool) {
 	if e, ok := errors.AsType[*client.ConditionError](err); ok {
-		if e.Version == 0 {
-			return Message{Problem: "the condition failed, so nothing was written: the key has no value"}, true
+		m.Problem = "the condition failed, so nothing was written: the key has no value"
+		if e.Version != 0 {
+			m.Problem = fmt.Sprintf("the condition failed, so nothing was written: the key has version %d", e.Version)
 		}
-		return Message{Problem: fmt.Sprintf("the condition failed, so nothing was written: the key has version %d", e.Version)}, true
+		if e.Err != nil { // The node's further lines say what it knows about earlier attempts.
+			m.Details = strings.Split(e.Err.Message, "\n")[1:]
+		}
+		return m, true
 	}
 	e, ok := errors.AsType[*client.IndeterminateError](err)
 	if !ok || !e.Linearizable {
