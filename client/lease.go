@@ -51,6 +51,7 @@ func startLease(ctx context.Context, claim *lockClaim) *Lease {
 // Token returns the fencing token, which is the version of the write that acquired the lock. Renewals do
 // not change it, and every later holder of the lock has a higher token. Send the token with each request
 // to the protected resource, which must refuse a token that is lower than the highest one it has seen.
+// A token needs 64 bits of storage, even if the first tokens of a cluster are small. It fits into an int64.
 func (l *Lease) Token() uint64 { return l.token }
 
 // Done returns a channel that is closed when the lease ends. Unless the lease is renewed, that happens

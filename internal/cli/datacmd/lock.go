@@ -37,13 +37,14 @@ func newLockCmd(remote *connect.Remote) *cobra.Command {
 		Short: "Run a command while holding a lock",
 		Long: `Wait for the lock at a key of a consistent bucket type, run COMMAND, and release the lock. The lock
 is a lease that is renewed while COMMAND runs. The environment variable CARTWHEEL_FENCE has the
-fencing token, a number that is higher for each new holder of the lock.
+fencing token, a 64-bit integer that is higher for each new holder of the lock.
 
 lock passes signals on to COMMAND and exits with its exit code. If the lease is lost, COMMAND and its
 children get SIGTERM, and then SIGKILL before the lease can expire, and the exit code is 8. If the
 lock is still held after --wait, COMMAND does not run and the exit code is 7.
 
-COMMAND runs in its own process group, so it cannot read from the terminal.
+The lock is held until the children of COMMAND have exited too. COMMAND has no controlling terminal,
+so a prompt for a password fails.
 
 See docs/develop/linearizable.md.`,
 		Example: `  cartwheel lock jobs nightly --ttl 30s -- sh -c 'echo "the token is $CARTWHEEL_FENCE"'
@@ -120,10 +121,12 @@ func (o *lockOptions) runAndRelease(cmd *cobra.Command, lease *client.Lease, chi
 	child.Env = append(os.Environ(), "CARTWHEEL_FENCE="+strconv.FormatUint(lease.Token(), 10))
 	child.Stdin, child.Stdout, child.Stderr = cmd.InOrStdin(), output.Unescaped(cmd.OutOrStdout()), stderr
 	if file, ok := child.Stdin.(*os.File); ok && term.IsTerminal(int(file.Fd())) {
-		child.Stdin = nil // A read from the terminal would stop the command while it holds the lock.
+		child.Stdin = nil // Job control does not apply to the command, so it could take input that is meant for the shell.
 	}
 	// The lease ends a tenth of the ttl before it can expire. The command gets half of that time to exit.
-	code, runErr := supervise(cmd.Context(), child, lease.Done(), o.ttl/20)
+	code, runErr := supervisor{stop: lease.Done(), grace: o.ttl / 20, lingering: func(group int) {
+		output.Warn(stderr, "cartwheel: the command has exited; holding the lock until the rest of its process group %d has exited", group)
+	}}.run(cmd.Context(), child)
 
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(cmd.Context()), min(unlockTimeout, o.ttl))
 	defer cancel()

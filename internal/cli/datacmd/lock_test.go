@@ -35,3 +35,9 @@ func TestLockAcceptsTheTTLsOfOtherCommands(t *testing.T) {
 		clitest.Run(t, "", "lock", "b", "k", flag, "--", os.Args[0]).Expect(t, flag, exit.Failed, "", "ttl="+want)
 	}
 }
+
+func TestLockHelpGivesTheWidthOfTokens(t *testing.T) {
+	if help := clitest.Run(t, "", "lock", "--help").Stdout; !strings.Contains(help, "64-bit") {
+		t.Errorf("the help is:\n%s", help)
+	}
+}

@@ -12,10 +12,22 @@ import (
 	"time"
 )
 
-// supervise runs child in a new process group, passes signals on to that group, and returns the child's exit code as a
-// shell reports it. When stop is closed, the group gets SIGTERM. It then gets SIGKILL when the child has exited, or after
-// the grace period. The child is not started if ctx is done.
-func supervise(ctx context.Context, child *exec.Cmd, stop <-chan struct{}, grace time.Duration) (code int, err error) {
+// groupPollInterval is the time between two checks for processes that have outlived the command.
+const groupPollInterval = 200 * time.Millisecond
+
+// supervisor runs a command in a new session, and thus in a new process group. The session has no controlling terminal, so a
+// prompt on /dev/tty fails instead of stopping the command for good.
+type supervisor struct {
+	// When stop is closed, the group gets SIGTERM. It then gets SIGKILL when the command has exited, or after grace.
+	stop  <-chan struct{}
+	grace time.Duration
+	// lingering is called once if processes of the group outlive the command.
+	lingering func(group int)
+}
+
+// run starts child unless ctx is done, passes signals on to its group, and waits until the whole group has exited. It returns
+// the child's exit code as a shell reports it.
+func (v supervisor) run(ctx context.Context, child *exec.Cmd) (code int, err error) {
 	signals := make(chan os.Signal, 8)
 	for _, s := range []os.Signal{syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT, syscall.SIGUSR1, syscall.SIGUSR2, syscall.SIGTSTP} {
 		if !signal.Ignored(s) { // for example, by nohup
@@ -26,6 +38,11 @@ func supervise(ctx context.Context, child *exec.Cmd, stop <-chan struct{}, grace
 	if err := ctx.Err(); err != nil {
 		return 0, err
 	}
+	return v.runGroup(child, signals)
+}
+
+// runGroup is run with a given source of signals.
+func (v supervisor) runGroup(child *exec.Cmd, signals <-chan os.Signal) (code int, err error) {
 	// Linux signals the child when the thread that has started it exits, so that thread must not serve other goroutines.
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
@@ -33,30 +50,52 @@ func supervise(ctx context.Context, child *exec.Cmd, stop <-chan struct{}, grace
 	if err := child.Start(); err != nil {
 		return 0, fmt.Errorf("start the command: %w", err)
 	}
-	// Kill fails only if no process of the group is left that this process may signal.
-	signalGroup := func(s syscall.Signal) { _ = syscall.Kill(-child.Process.Pid, s) }
-	exited := make(chan error, 1)
+	group, exited := child.Process.Pid, make(chan error, 1)
 	go func() { exited <- child.Wait() }()
-	var graceEnded <-chan time.Time
+	var graceEnded, poll <-chan time.Time
+	var hasExited, wasInterrupted, hasReported bool
 	for {
 		select {
 		case s := <-signals:
-			// SIGTSTP is dropped, because it would suspend the supervision while the child continues.
-			if s != syscall.SIGTSTP {
-				signalGroup(s.(syscall.Signal))
+			interrupts := s == syscall.SIGINT || s == syscall.SIGTERM
+			switch {
+			case s == syscall.SIGTSTP: // It would suspend the supervision while the child continues.
+			case interrupts && wasInterrupted && hasExited: // The background jobs of a shell ignore SIGINT.
+				signalGroup(group, syscall.SIGKILL)
+			default:
+				signalGroup(group, s.(syscall.Signal))
 			}
-		case <-stop:
-			signalGroup(syscall.SIGTERM)
-			stop, graceEnded = nil, time.After(grace)
+			wasInterrupted = wasInterrupted || interrupts
+		case <-v.stop:
+			signalGroup(group, syscall.SIGTERM)
+			v.stop, graceEnded = nil, time.After(v.grace)
 		case <-graceEnded:
-			signalGroup(syscall.SIGKILL)
-		case err := <-exited:
-			if graceEnded != nil {
-				signalGroup(syscall.SIGKILL)
+			signalGroup(group, syscall.SIGKILL)
+		case result := <-exited:
+			code, err = exitCodeOf(result)
+			hasExited, poll = true, time.Tick(groupPollInterval)
+		case <-poll:
+			if !hasReported && isGroupRunning(group) {
+				hasReported = true
+				v.lingering(group)
 			}
-			return exitCodeOf(err)
+		}
+		switch {
+		case !hasExited:
+		case graceEnded != nil:
+			signalGroup(group, syscall.SIGKILL)
+			return code, err
+		case !isGroupRunning(group):
+			return code, err
 		}
 	}
+}
+
+// signalGroup sends a signal to a process group, and resumes its stopped processes, which could not handle the signal otherwise.
+func signalGroup(group int, s syscall.Signal) {
+	// Kill fails only if no process of the group is left that this process may signal.
+	_ = syscall.Kill(-group, s)
+	_ = syscall.Kill(-group, syscall.SIGCONT)
 }
 
 // exitCodeOf converts the result of waiting for a command into its exit code, which is 128 plus the number of the signal

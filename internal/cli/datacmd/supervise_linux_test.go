@@ -1,0 +1,26 @@
+package datacmd
+
+import (
+	"os/exec"
+	"syscall"
+	"testing"
+
+	"golang.org/x/sys/unix"
+)
+
+func TestZombieDoesNotKeepItsGroupRunning(t *testing.T) {
+	child := exec.Command("true")
+	child.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
+	if err := child.Start(); err != nil {
+		t.Fatal(err)
+	}
+	if err := unix.Waitid(unix.P_PID, child.Process.Pid, new(unix.Siginfo), unix.WEXITED|unix.WNOWAIT, nil); err != nil {
+		t.Error(err)
+	}
+	if isGroupRunning(child.Process.Pid) {
+		t.Error("the group counts as running")
+	}
+	if err := child.Wait(); err != nil {
+		t.Error(err)
+	}
+}
