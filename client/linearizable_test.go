@@ -66,7 +66,11 @@ func (n *registerNode) state() (value string, version uint64) {
 }
 
 func (n *registerNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	body, _ := io.ReadAll(r.Body) // A truncated body fails the test's assertions.
+	body, _ := io.ReadAll(r.Body)                                 // A truncated body fails the test's assertions.
+	if !strings.HasSuffix(r.URL.Path, "/keys/"+registerKey.Key) { // A lock must work without the key of its reservation.
+		w.WriteHeader(http.StatusServiceUnavailable)
+		return
+	}
 	n.mu.Lock()
 	if n.hang && r.Method == http.MethodPut {
 		n.mu.Unlock()

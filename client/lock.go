@@ -5,10 +5,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"time"
 )
 
-// ErrLocked means that another client holds the lock.
+// ErrLocked means that another client holds the lock, or has been waiting for it and is about to acquire it.
 var ErrLocked = errors.New("client: another client holds the lock")
 
 const (
@@ -25,8 +26,11 @@ const (
 // renews it in the background until [Lease.Unlock], which the caller must call. ctx limits only the
 // acquisition.
 //
-// While another client holds the lock, Lock polls it with a backoff of up to one second. Waiting
-// clients are not served in order. If ctx is done first, the error matches both [ErrLocked] and the
+// While another client holds the lock, Lock polls it with a backoff of up to one second. The client
+// that has waited longest reserves the next turn in a second key of the same bucket, so no client
+// starves, although the order is not strict. The lock's value names the holder's host and process.
+//
+// If ctx is done before the lock is acquired, the error matches both [ErrLocked] and the
 // error of ctx. Lock also fails if the key stays unavailable for several calls in a row. After an error
 // the caller does not hold the lock, but a write whose outcome is unknown may block it for one ttl.
 func (c *Client) Lock(ctx context.Context, key Key, ttl time.Duration) (*Lease, error) {
@@ -42,17 +46,26 @@ func (c *Client) lock(ctx context.Context, key Key, ttl time.Duration, wait bool
 	if ttl < MinLeaseTTL {
 		return nil, fmt.Errorf("client: the lease time %v is shorter than %v: %w", ttl, MinLeaseTTL, ErrBadRequest)
 	}
-	claim := &lockClaim{c: c, key: key, ttl: ttl, owner: NewRequestID()}
-	err := claim.acquire(ctx, wait)
+	claim := &lockClaim{c: c, key: key, ttl: ttl, owner: newLockOwner()}
+	waiter := newLockWaiter(claim)
+	defer waiter.withdraw(ctx)
+	err := claim.acquire(ctx, waiter, wait)
 	if err == nil {
 		return startLease(ctx, claim), nil
 	}
-	if claim.version != 0 || !claim.unknownSince.IsZero() {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), abandonTimeout)
-		defer cancel()
-		_, _ = claim.release(ctx) // If this fails too, the lock expires by itself.
+	if claim.mayHold() {
+		claim.abandon(ctx)
 	}
 	return nil, err
+}
+
+// newLockOwner returns a unique text that also tells an operator where the holder runs.
+func newLockOwner() string {
+	host, err := os.Hostname()
+	if err != nil {
+		host = "unknown"
+	}
+	return fmt.Sprintf("%s host=%s pid=%d", NewRequestID(), host, os.Getpid())
 }
 
 // errClaimRefused means that the lock's key has a value that this claim did not write, or has lost the
@@ -64,7 +77,7 @@ type lockClaim struct {
 	c     *Client
 	key   Key
 	ttl   time.Duration
-	owner string // a random text with which all values of this claim start
+	owner string // a unique text with which all values of this claim start
 
 	token   uint64 // the version of the acquisition
 	version uint64 // the version of the claim's latest known write, or 0 before the acquisition
@@ -76,6 +89,9 @@ type lockClaim struct {
 	unknownSince time.Time
 }
 
+// mayHold reports whether a write of the claim may have been applied.
+func (l *lockClaim) mayHold() bool { return l.version != 0 || !l.unknownSince.IsZero() }
+
 // validUntil returns when the holder must stop. The last tenth of the ttl is a margin for differences
 // between clocks, and for the holder to react.
 func (l *lockClaim) validUntil() time.Time { return l.sentAt.Add(l.ttl - l.ttl/10) }
@@ -84,10 +100,13 @@ func (l *lockClaim) validUntil() time.Time { return l.sentAt.Add(l.ttl - l.ttl/1
 func (l *lockClaim) renewAt() time.Time { return l.sentAt.Add(l.ttl / 3) }
 
 // acquire writes until the claim holds the lock, and has enough time left to renew it in the background.
-func (l *lockClaim) acquire(ctx context.Context, wait bool) error {
+func (l *lockClaim) acquire(ctx context.Context, waiter *lockWaiter, wait bool) error {
 	var foundLocked bool
 	for round, failures := 0, 0; ; round++ {
-		err := l.write(ctx)
+		yields, err := waiter.mustYield(ctx), errClaimRefused
+		if !yields || l.mayHold() { // A claim that may hold the lock must find out, or it would block all waiters.
+			err = l.write(ctx)
+		}
 		if err == nil && time.Now().After(l.renewAt()) {
 			// The lease may have run out already. A successful renewal proves that it has not.
 			if err = l.write(ctx); err == nil && time.Now().After(l.validUntil()) {
@@ -102,15 +121,19 @@ func (l *lockClaim) acquire(ctx context.Context, wait bool) error {
 				return fmt.Errorf("%w %v", ErrLocked, l.key)
 			}
 			if l.version != 0 { // The lock was acquired but has expired, so a new claim starts.
-				*l = lockClaim{c: l.c, key: l.key, ttl: l.ttl, owner: NewRequestID()}
+				*l = lockClaim{c: l.c, key: l.key, ttl: l.ttl, owner: newLockOwner()}
+			}
+			if !yields {
+				waiter.reserve(ctx)
 			}
 			foundLocked, failures = true, 0
 		case ctx.Err() == nil:
 			if failures++; failures == maxLockFailures || !isTransient(err) {
 				return err
 			}
+			waiter.reservedAt = time.Time{} // Short pauses would use up the permitted failures too soon.
 		}
-		if sleepBackoff(ctx, round) == nil && ctx.Err() == nil {
+		if waiter.pause(ctx, round) == nil && ctx.Err() == nil {
 			continue
 		}
 		if foundLocked {
@@ -166,6 +189,13 @@ func (l *lockClaim) write(ctx context.Context) error {
 
 func (l *lockClaim) read(ctx context.Context) (*Object, error) {
 	return l.c.Get(ctx, l.key, GetOptions{Quorum: Quorum{Consistency: ConsistencyLinearizable}})
+}
+
+// abandon tries briefly to release the claim, even if ctx is done.
+func (l *lockClaim) abandon(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), abandonTimeout)
+	defer cancel()
+	_, _ = l.release(ctx) // If this fails, the value expires by itself.
 }
 
 // release deletes the lock if it has a value of this claim, and reports whether it had one.

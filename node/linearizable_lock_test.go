@@ -1,9 +1,14 @@
 package node
 
 import (
+	"context"
 	"errors"
+	"fmt"
 	"net/http"
+	"os"
+	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -64,4 +69,84 @@ func TestDropWarnsAboutLocks(t *testing.T) {
 			}
 		}
 	})
+}
+
+// Each client asks for the lock again as soon as it has released it, and first tries without waiting, as the command does.
+func TestNoWaiterStarves(t *testing.T) {
+	withTestEnv(t, func(t *testing.T, env *testEnv) {
+		m := env.startWithLocks(1)[0]
+		c := env.lockClient(t, m)
+		ctx, cancel := context.WithTimeout(t.Context(), 8*time.Second)
+		defer cancel()
+		turns := make([]int, 8)
+		var clients sync.WaitGroup
+		for i := range turns {
+			clients.Go(func() {
+				for ctx.Err() == nil {
+					lease, err := c.TryLock(ctx, jobLock, time.Minute)
+					if errors.Is(err, client.ErrLocked) {
+						lease, err = c.Lock(ctx, jobLock, time.Minute)
+					}
+					if err == nil {
+						turns[i]++
+						time.Sleep(100 * time.Millisecond)
+						err = lease.Unlock(t.Context())
+					}
+					if err != nil && ctx.Err() == nil {
+						t.Error(err)
+					}
+				}
+			})
+		}
+		clients.Wait()
+		if t.Log("acquisitions of each client:", turns); slices.Min(turns) < 2 {
+			t.Error("a client has starved")
+		}
+	})
+}
+
+func TestLockNamesItsHolderAndOutlivesItsWaiters(t *testing.T) {
+	withTestEnv(t, func(t *testing.T, env *testEnv) {
+		m := env.startWithLocks(1)[0]
+		c := env.lockClient(t, m)
+		lease, err := c.Lock(t.Context(), jobLock, time.Minute)
+		must(t, err)
+		wantContains(t, m.want(http.StatusOK, "GET", lockBucketPath+"/keys/job", ""), fmt.Sprintf(" pid=%d", os.Getpid()))
+		// This is the request of a client that knows nothing about reservations.
+		m.want(http.StatusPreconditionFailed, "PUT", lockBucketPath+"/keys/job", "v", "Content-Type", "text/plain", "If-None-Match", "*")
+
+		waitInVain := func(c *client.Client) {
+			ctx, cancel := context.WithTimeout(t.Context(), 8*time.Second)
+			defer cancel()
+			if _, err := c.Lock(ctx, jobLock, time.Minute); !errors.Is(err, client.ErrLocked) {
+				t.Fatalf("Lock returned %v", err)
+			}
+			must(t, lease.Unlock(t.Context()))
+		}
+		waitInVain(c)
+		lease, err = c.TryLock(t.Context(), jobLock, time.Minute)
+		must(t, err)
+
+		crashing, err := client.New(client.Config{HTTPClient: &http.Client{Transport: withoutDeletes{env.http.Transport}}, Endpoints: []string{m.Self().HTTP}})
+		must(t, err)
+		defer crashing.Close()
+		waitInVain(crashing)
+		start := time.Now()
+		lease, err = c.Lock(t.Context(), jobLock, time.Minute)
+		must(t, err)
+		if waited := time.Since(start); waited < time.Second || waited > 6*time.Second {
+			t.Errorf("an abandoned reservation blocked the lock for %v", waited)
+		}
+		must(t, lease.Unlock(t.Context()))
+	})
+}
+
+// withoutDeletes keeps a client from cleaning up, as if it had crashed.
+type withoutDeletes struct{ http.RoundTripper }
+
+func (w withoutDeletes) RoundTrip(r *http.Request) (*http.Response, error) {
+	if r.Method == http.MethodDelete {
+		return nil, errors.New("the client has crashed")
+	}
+	return w.RoundTripper.RoundTrip(r)
 }

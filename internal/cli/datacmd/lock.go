@@ -23,6 +23,9 @@ import (
 // unlockTimeout limits the release of a lock, which otherwise expires by itself.
 const unlockTimeout = 5 * time.Second
 
+// holderTimeout limits the read that finds out who holds a lock.
+const holderTimeout = time.Second
+
 // lockOptions are the arguments and flags of "lock".
 type lockOptions struct {
 	key       client.Key
@@ -85,6 +88,7 @@ func (o *lockOptions) acquire(cmd *cobra.Command, c *client.Client) (*client.Lea
 	lease, err := c.TryLock(ctx, o.key, o.ttl)
 	if limited := cmd.Flags().Changed("wait"); errors.Is(err, client.ErrLocked) && (!limited || o.wait > 0) {
 		output.Warn(stderr, "cartwheel: waiting for the lock %s, which another client holds", name)
+		o.reportHolder(cmd, c)
 		if limited {
 			var cancel context.CancelFunc
 			ctx, cancel = context.WithTimeout(ctx, o.wait)
@@ -100,6 +104,7 @@ func (o *lockOptions) acquire(cmd *cobra.Command, c *client.Client) (*client.Lea
 		return nil, cmd.Context().Err()
 	case errors.Is(err, client.ErrLocked), ctx.Err() != nil:
 		output.Warn(stderr, "cartwheel: another client holds the lock %s, so the command was not run", name)
+		o.reportHolder(cmd, c)
 		return nil, exit.Code(exit.Condition)
 	case isUnknown: // The code Unknown would suggest that the command has run.
 		output.Warn(stderr, "cartwheel: the command was not run, and the lock %s may stay blocked for %v", name, o.ttl)
@@ -113,6 +118,20 @@ func (o *lockOptions) acquire(cmd *cobra.Command, c *client.Client) (*client.Lea
 		return nil, unknown.Err
 	}
 	return nil, err
+}
+
+// reportHolder prints the lock's value, which names the holder's host and process.
+func (o *lockOptions) reportHolder(cmd *cobra.Command, c *client.Client) {
+	ctx, cancel := context.WithTimeout(cmd.Context(), holderTimeout)
+	defer cancel()
+	switch obj, err := c.Get(ctx, o.key, client.GetOptions{}); {
+	case errors.Is(err, client.ErrNotFound):
+		output.Warn(cmd.ErrOrStderr(), "cartwheel: the lock has just been released, and may be reserved for a client that has waited longer")
+	case err != nil:
+		output.Warn(cmd.ErrOrStderr(), "cartwheel: could not read who holds the lock: %s", errmsg.Brief(err))
+	default:
+		output.Warn(cmd.ErrOrStderr(), "cartwheel: the holder is %.200q", obj.Values[0].Body)
+	}
 }
 
 // runAndRelease runs child under the lease, releases the lock, and returns the error that sets the exit code.
