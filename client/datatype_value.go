@@ -26,7 +26,8 @@ const (
 // updates, so there are no siblings.
 //
 // The result of an update has only Receipt and RequestID, unless the update asked for the value.
-// Even then, JSON is empty if the value has already expired, or was deleted or replaced.
+// Even then, JSON is empty if the value has already expired, or was deleted or replaced, or if
+// the node could not reach the earlier writes of a [Session].
 // The methods that decode the value return an error that matches [ErrWrongType] if the value has
 // another type.
 type TypedValue struct {
@@ -58,7 +59,7 @@ type MapValue struct {
 	Maps      map[string]MapValue
 }
 
-var errNoValue = errors.New("client: the result has no value, because the update did not ask for it, or the value was already gone")
+var errNoValue = errors.New("client: the result has no value, because the update did not ask for it, or the value was already gone or older than the session")
 
 // Counter returns the exact value of a counter. Increments at different replicas can add up to more
 // than an int64 holds. Counter then returns an error, and [TypedValue.BigCounter] returns the value.

@@ -28,6 +28,9 @@ var ErrSession = errors.New("the session guarantees cannot be kept")
 // read before, whatever the quorums and endpoints are. The guarantees hold for each key separately, and
 // do not cover lists.
 //
+// The guarantees include the values that writes return. If a node cannot reach the session's earlier
+// writes, an update succeeds without a value, and a put with ReturnBody is stored but fails with [ErrSession].
+//
 // A session remembers its latest 10,000 keys, each for 5 minutes after the last response. It is safe
 // for concurrent use. A call observes the calls that had returned before it began.
 type Session struct {

@@ -98,9 +98,15 @@ func (p *putOp) readBase(ctx context.Context) error {
 	r, required := GetRequest{Key: p.request.Key, Options: p.request.Options}, p.request.Update.RequiresRead()
 	if r.RepairBefore = false; !required {
 		r.Timeout = min(r.Timeout/2, maxPrecheckTime)
+	} else {
+		r.Session = p.request.Update.Context
 	}
 	startedAt := p.c.peers.now()
-	got, err := p.c.runGet(ctx, &r)
+	got, err := p.c.runSessionGet(ctx, &r)
+	if errors.Is(err, ErrSessionUnsatisfied) {
+		// After a refusal, a node that has forwarded the update tries the next owner.
+		err = &RefusedError{Reason: Failed, Text: "the owner that coordinates the update cannot reach the writes that this session has seen"}
+	}
 	p.request.Timeout -= p.c.peers.now() - startedAt
 	if err != nil && (required || ctx.Err() != nil) {
 		return err
@@ -140,7 +146,9 @@ func (c *Coordinator) deleteTyped(ctx context.Context, r DeleteRequest) (DeleteR
 			return DeleteResult{Receipt: read.Receipt}, err
 		}
 		now := time.Now()
-		result.Session = read.Session
+		if result.Session = read.Session; read.Session != SessionLapsed {
+			w.Update.Context = r.Session
+		}
 		value, err := crdt.Read(r.DataType, read.Object, now)
 		if err == nil && !value.Exists() && !crdt.HasRequest(read.Object, r.RequestID) {
 			result = DeleteResult{NotFound: true, Session: read.Session, Object: read.Object, Receipt: read.Receipt}

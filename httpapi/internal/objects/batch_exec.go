@@ -139,7 +139,7 @@ func (b *batch) doPut(ctx context.Context, o *objectRequest, l *batchLine) Resul
 		}
 		defer b.group.router.BodyBudget.Give(n)
 	}
-	done, err := b.group.coordinatorFor(o).Put(ctx, put)
+	done, err := b.group.write(ctx, o, put)
 	if err != nil {
 		return b.coordinatorErrorResult(o, web.OpPut, b.group.withWriteHint(err, web.OpPut, o, put.Options), done.Receipt, put.Timeout > 0)
 	}
@@ -191,7 +191,12 @@ func (b *batch) precheckLine(ctx context.Context, o *objectRequest, op *web.Op, 
 
 // putResult returns the result of an acknowledged put: the resulting object if returnbody is set
 // and a live value remains, and otherwise 204.
-func (b *batch) putResult(o *objectRequest, put *quorum.PutRequest, done quorum.PutResult) Result {
+func (b *batch) putResult(o *objectRequest, put *quorum.PutRequest, done writeResult) Result {
+	if done.outdated != nil {
+		result := b.rejectLine(o.key.Key, done.outdatedError())
+		result.setReceipt(done.Receipt, b.notes)
+		return result
+	}
 	if put.ReturnBody {
 		v := o.view(done.Object, put.Lossy, done.Receipt)
 		// Without a live value the put has still succeeded, although the value has expired or lost

@@ -35,13 +35,13 @@ func (b *batch) doUpdate(ctx context.Context, o *objectRequest, l *batchLine) Re
 	if e != nil {
 		return b.rejectLine(o.key.Key, e)
 	}
-	done, err := b.group.coordinatorFor(o).Put(ctx, put)
+	done, err := b.group.write(ctx, o, put)
 	if err != nil {
 		return b.coordinatorErrorResult(o, web.OpUpdate, b.group.withWriteHint(err, web.OpUpdate, o, put.Options), done.Receipt, put.Timeout > 0)
 	}
 	result := Result{Key: o.key.Key, Status: http.StatusNoContent}
 	result.setReceipt(done.Receipt, b.notes)
-	if value, _ := valueAfterUpdate(&put, done.Object); value.Type != crdt.None {
+	if value, _ := valueAfterUpdate(&put, done); value.Type != crdt.None {
 		v := newView(o.key, done.Object, false, o.bind, done.Receipt)
 		v.showJoined(value)
 		v.typed = value

@@ -24,7 +24,7 @@ import (
 //	preparePut       parses the path, query and headers, and applies the bucket's properties
 //	precheckWrite    reads the object for conditions, an Idempotency-Key or require_context
 //	readValue        reads the body
-//	Coordinator.Put  writes the value to the replicas
+//	write            writes the value to the replicas
 //	sendPutResponse  responds
 //
 // If the request has several problems, the first failing step determines the error.
@@ -64,7 +64,7 @@ func (g *Group) putObject(c *web.Context, r *http.Request) *web.Error {
 		}
 		return g.sendPutResponse(c, r, &o, &put, done)
 	}
-	done, err := g.coordinatorFor(&o).Put(r.Context(), put)
+	done, err := g.write(r.Context(), &o, put)
 	if err != nil {
 		return c.CoordinatorError(g.withWriteHint(err, web.OpPut, &o, put.Options), done.Receipt, put.Timeout > 0)
 	}
@@ -85,12 +85,14 @@ func checkRequestIDReuse(o vclock.Object, put *quorum.PutRequest) *web.Error {
 // supersededPutResult returns the result for the retry of a put whose value has since been
 // replaced. It writes nothing, because that would resurrect the old value. It reads the current
 // object only for returnbody, and otherwise returns the precheck's receipt.
-func (g *Group) supersededPutResult(ctx context.Context, o *objectRequest, put *quorum.PutRequest, receipt quorum.Receipt) (quorum.PutResult, error) {
+func (g *Group) supersededPutResult(ctx context.Context, o *objectRequest, put *quorum.PutRequest, receipt quorum.Receipt) (done writeResult, err error) {
+	done.Receipt = receipt
 	if !put.ReturnBody {
-		return quorum.PutResult{Receipt: receipt}, nil
+		return done, nil
 	}
 	got, err := g.coordinatorFor(o).Get(ctx, quorum.GetRequest{Key: put.Key, Room: &g.router.ResponseBudget, Options: put.Options})
-	return quorum.PutResult{Object: got.Object, Receipt: got.Receipt}, err
+	done.Object, done.Receipt = got.Object, got.Receipt
+	return done, err
 }
 
 // preparePut builds the coordinator's request from the path, query and headers of a put, and
@@ -143,8 +145,8 @@ func (g *Group) preparePut(c *web.Context, r *http.Request) (o objectRequest, pu
 
 // sendPutResponse responds to an acknowledged put, and includes the resulting object if returnbody
 // is set. For a generated key it adds a Location header. It returns an error only if the response
-// budget has no room for the object.
-func (g *Group) sendPutResponse(c *web.Context, r *http.Request, o *objectRequest, put *quorum.PutRequest, done quorum.PutResult) *web.Error {
+// budget has no room for the object, or if the object is older than the session.
+func (g *Group) sendPutResponse(c *web.Context, r *http.Request, o *objectRequest, put *quorum.PutRequest, done writeResult) *web.Error {
 	if o.keyGenerated {
 		c.Header()["Location"] = []string{locationHeader(c, o.key)}
 	}
@@ -159,6 +161,10 @@ func (g *Group) sendPutResponse(c *web.Context, r *http.Request, o *objectReques
 		}
 		c.Send(status)
 		return nil
+	}
+	if done.outdated != nil {
+		c.SetReceipt(done.Receipt)
+		return done.outdatedError()
 	}
 	v := o.view(done.Object, put.Lossy, done.Receipt)
 	c.ReceiptNotes += v.mergeSiblings(o.resolve)

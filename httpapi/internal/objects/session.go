@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"slices"
 	"strings"
 	"sync"
 
@@ -140,6 +141,28 @@ func (s *session) Put(ctx context.Context, r quorum.PutRequest) (quorum.PutResul
 	return done, err
 }
 
+// catchUp returns the object that a write has returned, merged with the session's writes that it lacks. Only
+// in that case does it run the read r. After an error, it returns the object unchanged.
+func (s *session) catchUp(ctx context.Context, written vclock.Object, r quorum.GetRequest) (vclock.Object, error) {
+	if r.Session = slices.DeleteFunc(slices.Clone(s.next), written.Clock.Covers); len(r.Session) == 0 {
+		return written, nil
+	}
+	// The client has asked for no read quorum, so any replica with the writes will do.
+	r.R, r.PR, r.NodeConfirms, r.NotFoundOK, r.RepairBefore = 1, 0, 0, true, false
+	got, err := s.coordinator.Get(ctx, r)
+	if err != nil {
+		s.addNote("unsatisfied")
+		return written, err
+	}
+	if got.Session == quorum.SessionMet {
+		got.Session = quorum.SessionWidened // The replica that applied the write was not enough.
+	}
+	s.recordStatus(got.Session)
+	merged, _ := vclock.MergeOrLater(written, got.Object)
+	s.advance(merged, r.Lossy)
+	return merged, nil
+}
+
 // Delete is like Put. A delete without a context also finds the values that the session has seen.
 func (s *session) Delete(ctx context.Context, r quorum.DeleteRequest) (quorum.DeleteResult, error) {
 	r.Session, r.ReturnBody = s.next, true
@@ -164,10 +187,15 @@ func (s *session) recordStatus(status quorum.SessionStatus) {
 	if status == quorum.SessionLapsed {
 		s.given, s.next = nil, nil
 	}
+	s.addNote(status.String())
+}
+
+// addNote adds the session's status to the receipt, unless an earlier read of the request has done so.
+func (s *session) addNote(status string) {
 	if s.note != "" {
 		return
 	}
-	if s.note = " session=" + status.String(); s.response != nil {
+	if s.note = " session=" + status; s.response != nil {
 		s.response.ReceiptNotes += s.note
 	}
 }

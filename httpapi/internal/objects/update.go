@@ -122,13 +122,13 @@ func newUpdateRequest(o *objectRequest, update *crdt.Update, h http.Header, opti
 }
 
 // applyUpdate sends a single update to the coordinator. It returns the value for the response; see valueAfterUpdate.
-func (g *Group) applyUpdate(c *web.Context, r *http.Request, o *objectRequest, put *quorum.PutRequest) (crdt.Value, quorum.PutResult, *web.Error) {
-	done, err := g.coordinatorFor(o).Put(r.Context(), *put)
+func (g *Group) applyUpdate(c *web.Context, r *http.Request, o *objectRequest, put *quorum.PutRequest) (crdt.Value, writeResult, *web.Error) {
+	done, err := g.write(r.Context(), o, *put)
 	if err != nil {
 		return crdt.Value{}, done, c.CoordinatorError(g.withWriteHint(err, web.OpUpdate, o, put.Options), done.Receipt, put.Timeout > 0)
 	}
 	c.ReceiptNotes += updateExpiresNote(put, done.Object)
-	value, missing := valueAfterUpdate(put, done.Object)
+	value, missing := valueAfterUpdate(put, done)
 	if missing != "" {
 		c.Warn("The update succeeded, but there is no value to return, because " + missing + ".")
 	}
@@ -138,11 +138,14 @@ func (g *Group) applyUpdate(c *web.Context, r *http.Request, o *objectRequest, p
 // valueAfterUpdate returns the value of the object that an acknowledged update has returned. The value's type is None
 // if the client has not asked for the value, or if there is none for the reason in missing. Neither case is an error,
 // because the client must not repeat the update.
-func valueAfterUpdate(put *quorum.PutRequest, o vclock.Object) (value crdt.Value, missing string) {
+func valueAfterUpdate(put *quorum.PutRequest, done writeResult) (value crdt.Value, missing string) {
 	if !put.ReturnBody {
 		return crdt.Value{}, ""
 	}
-	switch value, err := crdt.Read(put.Update.Type(), o, time.Now()); {
+	if done.outdated != nil {
+		return crdt.Value{}, "this node could not read the writes that the session has seen; read the key later or at another node"
+	}
+	switch value, err := crdt.Read(put.Update.Type(), done.Object, time.Now()); {
 	case err != nil:
 		return crdt.Value{}, "a concurrent write has stored a value of another type under the key"
 	case !value.Exists():

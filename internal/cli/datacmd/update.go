@@ -149,7 +149,7 @@ func (u *updateFlags) apply(cmd *cobra.Command, remote *connect.Remote, args []s
 			return errmsg.WithRequestID(err, u.opts.RequestID)
 		}
 		if u.opts.ReturnValue && len(value.JSON) == 0 {
-			output.Warn(cmd.ErrOrStderr(), "cartwheel: the update succeeded, but the value has already expired, or was deleted or replaced")
+			output.Warn(cmd.ErrOrStderr(), "cartwheel: the update succeeded, but the node returned no value")
 		}
 		return u.show.printTyped(cmd.OutOrStdout(), cmd.ErrOrStderr(), u.key, value)
 	})
