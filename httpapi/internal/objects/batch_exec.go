@@ -206,11 +206,13 @@ func (b *batch) putResult(o *objectRequest, put *quorum.PutRequest, done writeRe
 			if result.Status == http.StatusServiceUnavailable {
 				result.Error += "\n" + writeWasStored
 			}
+			result.Warning = done.warningText()
 			return result
 		}
 	}
 	answer := Result{Key: o.key.Key, Status: http.StatusNoContent, Context: contextAfterPut(done.Object, put.RequestID, o.bind)}
 	answer.setReceipt(done.Receipt, b.notes)
+	answer.Warning = done.warningText()
 	return answer
 }
 
@@ -229,6 +231,7 @@ func (b *batch) doDelete(ctx context.Context, o *objectRequest, l *batchLine) Re
 		return rejection
 	case writeSuperseded:
 		result.setReceipt(got.Receipt, b.notes)
+		result.Warning = replayWarning
 		return result
 	case writeAllowed:
 		del.Context = effectiveContext(http.MethodDelete, l.header, del.Context, got.Object.Context())
@@ -240,6 +243,9 @@ func (b *batch) doDelete(ctx context.Context, o *objectRequest, l *batchLine) Re
 	}
 	if v, ok := viewIfNothingDeleted(o, del.Lossy, n.deletesCurrent && outcome == writeAllowed, got, done); ok {
 		return b.valueResult(o, &v)
+	}
+	if isOutdatedDelete(&del, outcome, done.Written, time.Now()) {
+		result.Warning = replayWarning
 	}
 	result.setReceipt(done.Receipt, b.notes)
 	return result

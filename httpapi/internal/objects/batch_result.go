@@ -25,6 +25,7 @@ type Result struct {
 	Version string `json:"version,omitempty"` // in a consistent type: as in the header X-Cartwheel-Version
 	Outcome string `json:"outcome,omitempty"` // for a failed write in a consistent type: as in X-Cartwheel-Outcome
 	Session string `json:"session,omitempty"` // for a batch line with a session: the next token
+	Warning string `json:"warning,omitempty"` // for a batch line: as in the header X-Cartwheel-Warning
 	ResultValue
 	Siblings []ResultValue `json:"siblings,omitempty"` // with status 300
 

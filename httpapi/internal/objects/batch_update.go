@@ -41,7 +41,7 @@ func (b *batch) doUpdate(ctx context.Context, o *objectRequest, l *batchLine) Re
 	}
 	result := Result{Key: o.key.Key, Status: http.StatusNoContent}
 	result.setReceipt(done.Receipt, b.notes)
-	if value, _ := valueAfterUpdate(&put, done); value.Type != crdt.None {
+	if value := done.valueAfterUpdate(&put); value.Type != crdt.None {
 		v := newView(o.key, done.Object, false, o.bind, done.Receipt)
 		v.showJoined(value)
 		v.typed = value
@@ -50,6 +50,7 @@ func (b *batch) doUpdate(ctx context.Context, o *objectRequest, l *batchLine) Re
 			return result
 		}
 	}
+	result.Warning = done.warningText()
 	result.Receipt += updateExpiresNote(&put, done.Object)
 	return result
 }

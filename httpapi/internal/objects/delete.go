@@ -3,6 +3,7 @@ package objects
 import (
 	"encoding/hex"
 	"net/http"
+	"time"
 
 	"cartwheel/internal/data/crdt"
 	"cartwheel/internal/server/web"
@@ -40,6 +41,7 @@ func (g *Group) deleteObject(c *web.Context, r *http.Request) *web.Error {
 		return e
 	}
 	if outcome == writeSuperseded {
+		c.Warn(replayWarning)
 		sendDeleted(c, got.Receipt)
 		return nil
 	}
@@ -54,6 +56,9 @@ func (g *Group) deleteObject(c *web.Context, r *http.Request) *web.Error {
 	if v, ok := viewIfNothingDeleted(&o, del.Lossy, n.deletesCurrent && outcome == writeAllowed, got, done); ok {
 		sendNotFound(c, &v)
 		return nil
+	}
+	if isOutdatedDelete(&del, outcome, done.Written, time.Now()) {
+		c.Warn(replayWarning)
 	}
 	sendDeleted(c, done.Receipt)
 	return nil
@@ -101,6 +106,7 @@ func (g *Group) parseDelete(o *objectRequest, h http.Header, options quorum.Opti
 	if name != "" {
 		del.RequestID = deriveRequestID(purposeDelete, o.key, name)
 	}
+	del.ReturnBody = n.idempotent // isOutdatedDelete needs the object.
 	n.conditional = isConditional(http.MethodDelete, h)
 	if o.dataType != crdt.None && !n.conditional {
 		// The replicas recognize the retry of a typed delete. Only its conditions need to know about the first attempt.

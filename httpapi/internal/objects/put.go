@@ -86,7 +86,7 @@ func checkRequestIDReuse(o vclock.Object, put *quorum.PutRequest) *web.Error {
 // replaced. It writes nothing, because that would resurrect the old value. It reads the current
 // object only for returnbody, and otherwise returns the precheck's receipt.
 func (g *Group) supersededPutResult(ctx context.Context, o *objectRequest, put *quorum.PutRequest, receipt quorum.Receipt) (done writeResult, err error) {
-	done.Receipt = receipt
+	done.Receipt, done.warnings = receipt, []string{replayWarning}
 	if !put.ReturnBody {
 		return done, nil
 	}
@@ -147,6 +147,7 @@ func (g *Group) preparePut(c *web.Context, r *http.Request) (o objectRequest, pu
 // is set. For a generated key it adds a Location header. It returns an error only if the response
 // budget has no room for the object, or if the object is older than the session.
 func (g *Group) sendPutResponse(c *web.Context, r *http.Request, o *objectRequest, put *quorum.PutRequest, done writeResult) *web.Error {
+	done.warn(c)
 	if o.keyGenerated {
 		c.Header()["Location"] = []string{locationHeader(c, o.key)}
 	}

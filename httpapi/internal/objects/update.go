@@ -128,31 +128,31 @@ func (g *Group) applyUpdate(c *web.Context, r *http.Request, o *objectRequest, p
 		return crdt.Value{}, done, c.CoordinatorError(g.withWriteHint(err, web.OpUpdate, o, put.Options), done.Receipt, put.Timeout > 0)
 	}
 	c.ReceiptNotes += updateExpiresNote(put, done.Object)
-	value, missing := valueAfterUpdate(put, done)
-	if missing != "" {
-		c.Warn("The update succeeded, but there is no value to return, because " + missing + ".")
-	}
+	value := done.valueAfterUpdate(put)
+	done.warn(c)
 	return value, done, nil
 }
 
 // valueAfterUpdate returns the value of the object that an acknowledged update has returned. The value's type is None
-// if the client has not asked for the value, or if there is none for the reason in missing. Neither case is an error,
-// because the client must not repeat the update.
-func valueAfterUpdate(put *quorum.PutRequest, done writeResult) (value crdt.Value, missing string) {
+// if the client has not asked for the value, or if there is none to show. The second case adds a warning and is no
+// error, because the client must not repeat the update.
+func (w *writeResult) valueAfterUpdate(put *quorum.PutRequest) crdt.Value {
 	if !put.ReturnBody {
-		return crdt.Value{}, ""
+		return crdt.Value{}
 	}
-	if done.outdated != nil {
-		return crdt.Value{}, "this node could not read the writes that the session has seen; read the key later or at another node"
-	}
-	switch value, err := crdt.Read(put.Update.Type(), done.Object, time.Now()); {
+	var reason string
+	switch value, err := crdt.Read(put.Update.Type(), w.Object, time.Now()); {
+	case w.outdated != nil:
+		reason = "this node could not read the writes that the session has seen; read the key later or at another node"
 	case err != nil:
-		return crdt.Value{}, "a concurrent write has stored a value of another type under the key"
+		reason = "a concurrent write has stored a value of another type under the key"
 	case !value.Exists():
-		return crdt.Value{}, "the value has expired or has been deleted"
+		reason = "the value has expired or has been deleted"
 	default:
-		return value, ""
+		return value
 	}
+	w.warnings = append(w.warnings, "The update succeeded, but there is no value to return, because "+reason+".")
+	return crdt.Value{}
 }
 
 // updateExpiresNote returns the receipt note with the expiry time that an update has set, or "". A retry keeps the
