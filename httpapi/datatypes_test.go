@@ -540,3 +540,11 @@ func TestMissedQuorumOfAnUpdate(t *testing.T) {
 	}
 	wantContains(t, do(c.newAPI(t), "POST", likesPath, "1"), 503, "may still become visible.\nWith w=1")
 }
+
+func TestMergeOfCoarseSketchWarns(t *testing.T) {
+	a := newFakeCluster(t).newAPI(t)
+	got := postJSON(a, "/types/hlls/buckets/b/datatypes/k", `{"merge":"BAE="}`)
+	if wantResponse(t, got, 204, ""); !strings.Contains(got.Header.Get("X-Cartwheel-Warning"), "precision 4") {
+		t.Errorf("the headers are %v", got.Header)
+	}
+}

@@ -2,6 +2,7 @@ package objects
 
 import (
 	"context"
+	"fmt"
 	"strings"
 	"time"
 
@@ -41,6 +42,12 @@ func (g *Group) write(ctx context.Context, o *objectRequest, put quorum.PutReque
 	}
 	if mayBeReplay(&put) && isOutdatedReplay(&put, done.Object, time.Now()) {
 		done.warnings = append(done.warnings, replayWarning)
+	}
+	if put.Update != nil {
+		if precision, isCoarse := put.Update.CoarseMerge(); isCoarse {
+			done.warnings = append(done.warnings, fmt.Sprintf("The merged sketch has the precision %d, which is below the bucket's "+
+				"hll_precision, so the estimates of this key are less accurate until the key is deleted.", precision))
+		}
 	}
 	if o.session != nil && showsObject {
 		read.Timeout = time.Until(deadline)

@@ -2,7 +2,6 @@ package crdt
 
 import (
 	"bytes"
-	"cmp"
 	"encoding/binary"
 	"slices"
 	"time"
@@ -20,12 +19,14 @@ type Replica struct {
 }
 
 // ShouldReadFirst reports whether the replica with the object o should catch up with the other replicas before it
-// applies the update. Apart from [Update.RequiresRead], there are two reasons:
+// applies the update. Apart from [Update.RequiresRead], there are three reasons:
 //
 //   - The context is ahead of the replica. The removal would be deferred, and a deleted key would remain in lists.
 //   - A sibling has expired. Another replica may have extended the life of the value, which the update would reset.
+//   - The update merges a sketch of low precision. Another replica may have a sketch that the merge would degrade.
 func (u *Update) ShouldReadFirst(o vclock.Object, now time.Time) bool {
-	return u.RequiresRead() || len(u.removals) > 0 && !o.Clock.Descends(u.Context) ||
+	_, isCoarse := u.CoarseMerge()
+	return isCoarse || u.RequiresRead() || len(u.removals) > 0 && !o.Clock.Descends(u.Context) ||
 		slices.ContainsFunc(o.Siblings, func(s vclock.Sibling) bool { return hasExpired(&s, now.UnixMilli()) })
 }
 
@@ -166,7 +167,10 @@ func (s *state) applyWrites(u *Update, dot vclock.Dot, t vclock.Time) (increment
 		case kindRegister:
 			entries = append(entries, entry{w.path, dot, append(binary.BigEndian.AppendUint64(nil, uint64(t)), w.text...)})
 		case kindSketch:
-			entries = append(entries, entry{w.path, dot, addToSketch(old, w, cmp.Or(u.Precision, DefaultPrecision))})
+			if err := u.checkPrecision(old); err != nil {
+				return nil, err
+			}
+			entries = append(entries, entry{w.path, dot, addToSketch(old, w, u.maxPrecision())})
 		default:
 			entries = append(entries, entry{path: w.path, dot: dot})
 		}

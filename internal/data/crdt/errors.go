@@ -8,7 +8,7 @@ import (
 
 // An operation that fails changes nothing. Its error wraps one of these errors, and its text is meant for the client.
 var (
-	ErrInvalid    = errors.New("crdt: the operation is malformed, or would overflow a counter")
+	ErrInvalid    = errors.New("crdt: the operation is malformed, would overflow a counter, or would degrade a sketch")
 	ErrWrongType  = errors.New("crdt: the key has a value that is not of this data type")
 	ErrNotPresent = errors.New("crdt: the element or field to remove does not exist")
 	ErrTooLarge   = errors.New("crdt: the value would exceed the size limit")

@@ -1,6 +1,7 @@
 package crdt
 
 import (
+	"cmp"
 	"encoding/binary"
 	"math"
 	"math/bits"
@@ -103,15 +104,43 @@ func (s sketch) appendDense(b []byte) []byte {
 
 // mergeSketches returns the union of the sketches in the entries, at the lowest of their precisions and maxPrecision.
 func mergeSketches(entries []entry, maxPrecision int) sketch {
-	s := sketch{precision: maxPrecision}
-	for _, e := range entries {
-		s.precision = min(s.precision, int(e.payload[0]))
-	}
+	s := sketch{precision: lowestPrecision(entries, maxPrecision)}
 	s.registers = make([]uint8, 1<<s.precision)
 	for _, e := range entries {
 		s.mergeEncoded(e.payload)
 	}
 	return s
+}
+
+// CoarseMerge returns the lowest precision among the sketches that the update merges, and whether that precision is
+// below the bucket's.
+func (u *Update) CoarseMerge() (precision int, isCoarse bool) {
+	precision = u.maxPrecision()
+	if u.typ == HLL && !u.IsDelete() {
+		for _, encoded := range u.writes[0].sketches {
+			precision = min(precision, int(encoded[0]))
+		}
+	}
+	return precision, precision < u.maxPrecision()
+}
+
+func (u *Update) maxPrecision() int { return cmp.Or(u.Precision, DefaultPrecision) }
+
+// checkPrecision rejects a merge that would lower the precision of the sketch in old, because nothing can raise it again.
+func (u *Update) checkPrecision(old []entry) error {
+	merged, _ := u.CoarseMerge()
+	if own := lowestPrecision(old, u.maxPrecision()); len(old) > 0 && merged < own {
+		return newError(ErrInvalid, "the merge would permanently lower the precision of this sketch from %d to %d, so nothing was changed; "+
+			"merge both sketches into a key of a bucket with hll_precision=%[2]d instead", own, merged)
+	}
+	return nil
+}
+
+func lowestPrecision(entries []entry, limit int) int {
+	for _, e := range entries {
+		limit = min(limit, int(e.payload[0]))
+	}
+	return limit
 }
 
 // addToSketch returns the payload that replaces the entries of a sketch after the write w.

@@ -81,7 +81,7 @@ func TestSketchesMergeAtTheLowestPrecision(t *testing.T) {
 	a.apply(addAll(0, 2000))
 	b.apply(addAll(1000, 3000), withPrecision(10))
 	merged := newReplica(t, HLL, 4)
-	for _, r := range []*testReplica{a, b} {
+	for _, r := range []*testReplica{b, a} {
 		merged.apply(fmt.Sprintf(`{"merge":%q}`, base64.StdEncoding.EncodeToString(r.read().Sketch())))
 	}
 	b.merge(a)
@@ -92,4 +92,18 @@ func TestSketchesMergeAtTheLowestPrecision(t *testing.T) {
 			t.Errorf("%s: the sketch differs, and has the precision %d", name, got[0])
 		}
 	}
+}
+
+func TestMergeDoesNotLowerThePrecisionOfASketch(t *testing.T) {
+	merge := fmt.Sprintf(`{"merge":%q}`, base64.StdEncoding.EncodeToString(newSketch(MinPrecision).addNumbers(0, 1).encode()))
+	exact, empty, _ := newReplicas(t, HLL)
+	exact.apply(addAll(0, 20))
+	exact.wantRejected(ErrInvalid, "from 14 to 4", merge)
+	exact.apply(merge, withPrecision(MinPrecision))
+
+	if !newUpdate(t, HLL, merge).ShouldReadFirst(empty.record.Object, empty.now) {
+		t.Error("a replica without the key does not look for a sketch on the other replicas")
+	}
+	empty.apply(merge) // A load of an export does this.
+	empty.apply(merge)
 }
