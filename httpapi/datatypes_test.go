@@ -132,7 +132,7 @@ func TestRejectedUpdatesChangeNothing(t *testing.T) {
 		{"POST " + setPath, `{"remove":"a"}`, "X-Riak-Vclock: " + foreign, 400, "belongs to another key"},
 		{"POST " + setPath, `{"remove":"a","context":"` + own + `"}`, "X-Riak-Vclock: " + foreign, 400, "two different contexts"},
 		{"POST " + counterPath, "-1", "X-Riak-Vclock: " + own, 400, "must not have a context"},
-		{"POST " + counterPath, `{"increment":-1,"context":"` + own + `"}`, "", 400, "Invalid operation"},
+		{"POST " + counterPath, `{"increment":-1,"context":5}`, "", 400, "Invalid operation"},
 		{"POST " + counterPath, "1", "", 400, "64"},
 		{"POST " + setPath, add, "If-Match: *", 400, "If-Match is not allowed"},
 		{"POST " + setPath, add, "If-None-Match: *", 400, "If-None-Match is not allowed"},

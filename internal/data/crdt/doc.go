@@ -38,6 +38,7 @@
 // # Where to read
 //
 //	parse.go, operation.go   the JSON syntax of operations, and their normal form
+//	rewrite.go               alternative forms of that syntax
 //	apply.go, remove.go      how an operation changes a state
 //	state.go, codec.go       the state, its join and its encoding
 //	value.go, json.go        how the siblings of an object become a value

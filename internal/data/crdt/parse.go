@@ -1,6 +1,7 @@
 package crdt
 
 import (
+	"bytes"
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
@@ -13,8 +14,8 @@ import (
 )
 
 // ParseOperation parses an operation on a value of type t in the JSON syntax of Riak's HTTP API. It also returns the
-// operation's member "context", or "" if there is none. The operation retains body. The error wraps [ErrInvalid] or
-// [ErrTooLarge].
+// operation's member "context", or "" if there is none or the type has no removals. The operation retains body. The error
+// wraps [ErrInvalid] or [ErrTooLarge]. See rewrite.go for two further forms.
 //
 //	counter   5, "increment", "decrement", {"increment":5}, {"decrement":2}
 //	set       {"add":"a", "add_all":["b"], "remove":"c", "remove_all":["d"], "context":"..."}
@@ -26,9 +27,19 @@ func ParseOperation(t Type, body []byte) (op *Operation, context string, err err
 	if err != nil {
 		return nil, "", err
 	}
-	if object, ok := tree.(jsonObject); ok && t.HasContext() {
-		if tree, context, err = cutContext(t, object); err != nil {
+	if object, ok := tree.(jsonObject); ok {
+		var rest jsonObject
+		if rest, context, err = cutContext(t, object); err != nil {
 			return nil, "", err
+		}
+		var rewritten bool
+		if tree, rewritten = unwrapUpdates(t.rootKind(), rest); !t.HasContext() && len(rest) < len(object) {
+			context, rewritten = "", true
+		}
+		if rewritten {
+			var basic bytes.Buffer
+			writeJSON(&basic, tree)
+			body = basic.Bytes()
 		}
 	}
 	// Each path repeats the names of the fields around it, so a small body could otherwise take gigabytes.

@@ -61,13 +61,14 @@ var invalidOperations = []struct {
 	}},
 	{Counter, invalidOn + "'counter': ", []string{
 		`1.0`, `1e2`, `"5"`, `null`, `true`, `{}`, `[1]`, `{"increment":1,"decrement":1}`, `{"increment":"5"}`, `{"add":1}`,
-		`{"increment":1,"context":""}`, `9223372036854775808`, `{"decrement":-9223372036854775808}`,
+		`{"increment":1,"context":5}`, `9223372036854775808`, `{"decrement":-9223372036854775808}`,
 	}},
 	{Set, invalidOn + "'set': ", []string{
 		`"a"`, `["a"]`, `null`, `{"add":1}`, `{"add":null}`, `{"add":["a"]}`, `{"add_all":"a"}`, `{"add_all":["a",1]}`, `{"add_all":null}`,
 		`{"remove":["a"]}`, `{"remove_all":{}}`, `{"put":"a"}`, `{"context":5}`, `{"context":"a","context":"a"}`,
+		`{"update":"a"}`, `{"update":[{"add":"a"},5]}`, `{"update":{"context":"a"}}`, `{"update":{"add":[true,null]}}`,
 	}},
-	{GSet, invalidOn + "'gset': ", []string{`{"remove":"a"}`, `{"remove_all":[]}`, `{"add":5}`}},
+	{GSet, invalidOn + "'gset': ", []string{`{"remove":"a"}`, `{"update":{"remove":"a"}}`, `{"remove_all":[]}`, `{"add":5}`}},
 	{HLL, invalidOn + "'hll': ", []string{`{"remove":"a"}`, `{"add":5}`, `{"merge":5}`, `{"merge":"!"}`, `{"merge":"Aw=="}`, `{"merge":"BD8="}`}},
 	{Map, invalidOn + "'map': ", []string{
 		`5`, `{"add":"a_set"}`, `{"update":[]}`, `{"remove":{}}`, `{"remove":[5]}`, `{"update":{"a_map":5}}`,
@@ -143,6 +144,29 @@ func TestTypeNames(t *testing.T) {
 	for _, name := range []string{"", "none", "register", "flag", "Set"} {
 		if _, ok := ParseType(name); ok || TypeOfContent("application/riak_"+name) != None {
 			t.Errorf("%q is accepted as a data type", name)
+		}
+	}
+}
+
+// The source is what other nodes parse, so it must have the basic syntax that version 0.6 accepts.
+func TestAlternativeSyntaxIsRewritten(t *testing.T) {
+	for _, tc := range []struct {
+		typ                  Type
+		body, basic, context string
+	}{
+		{Counter, `{"increment":9007199254740993,"context":""}`, `{"increment":9007199254740993}`, ""},
+		{GSet, `{"context":"abc=","add":"<é\"\n"}`, `{"add":"<é\"\n"}`, ""},
+		{HLL, `{"update":{"add_all":[]},"context":null}`, `{"add_all":[]}`, ""},
+		{Set, `{"update":{"add":"a"},"context":"abc="}`, `{"add":"a"}`, "abc="},
+		{Set, `{"add":"a","update":[{"remove":"a"},{"update":{"add_all":["b","c"]}}]}`, `{"add":"a","remove":"a","add_all":["b","c"]}`, ""},
+		{Set, `{"update":[]}`, `{}`, ""},
+		{Map, `{"update":{"m_map":{"update":{"s_set":{"update":{"add":"a"}}}}}}`, `{"update":{"m_map":{"update":{"s_set":{"add":"a"}}}}}`, ""},
+	} {
+		op, context, err := ParseOperation(tc.typ, []byte(tc.body))
+		if err != nil {
+			t.Errorf("%s: %v", tc.body, err)
+		} else if string(op.Source()) != tc.basic || context != tc.context || op.checksum != newUpdate(t, tc.typ, tc.basic).checksum {
+			t.Errorf("%s has the source %s and the context %q, or a wrong checksum", tc.body, op.Source(), context)
 		}
 	}
 }
