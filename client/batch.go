@@ -285,6 +285,9 @@ func (b *batch) sendOnce(ctx context.Context, from, end int, isRetry bool) (next
 				"but the next key in the batch is %.100q", resp.endpoint, a.Key, b.ops[i].Key))
 		}
 		tokens.record(i-from, &a)
+		if a.Warning != "" && b.c.cfg.OnWarning != nil {
+			b.c.cfg.OnWarning(a.Warning)
+		}
 		if i == from {
 			b.c.router.observe(b.bucket.Key(a.Key), a.Receipt)
 		}

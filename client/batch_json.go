@@ -45,6 +45,7 @@ type batchResultLine struct {
 	Type     DataType     `json:"type"` // set if Value is the JSON of a data type
 	Version  string       `json:"version"`
 	Outcome  string       `json:"outcome"`
+	Warning  string       `json:"warning"`
 	batchValue
 }
 

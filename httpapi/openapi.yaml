@@ -1784,14 +1784,14 @@ components:
             add_all: {type: array, items: {type: string}}
             remove: {description: "An element of a set, or one or several field names of a map.", anyOf: [{type: string}, {type: array, items: {type: string}}]}
             remove_all: {type: array, items: {type: string}, description: The elements to remove from a set.}
-            merge: {type: string, contentEncoding: base64, description: The `sketch` of another hll.}
+            merge: {type: string, contentEncoding: base64, description: The `sketch` of another hll. It must not lower the precision of an existing sketch.}
             update:
-              type: object
-              additionalProperties: true
+              anyOf: [{type: object, additionalProperties: true}, {type: array, items: {type: object, additionalProperties: true}}]
               description: |
                 An operation for each field of a map. A field's name ends with `_counter`, `_set`, `_map`, `_register`
                 (whose operation is a string) or `_flag` (whose operation is `"enable"` or `"disable"`).
-            context: {type: string, description: "The context of a read of this set or map. The removals then affect only what that read has seen."}
+                For a set, gset or hll, another operation or a list of operations.
+            context: {type: string, description: "The context of a read of this set or map. The removals then affect only what that read has seen. Other types ignore it."}
     TypedValue:
       type: object
       required: [type, value]
@@ -1842,6 +1842,7 @@ components:
         version: {type: string, pattern: "^[1-9][0-9]*$", description: The same as the header `X-Cartwheel-Version`.}
         outcome: {type: string, enum: [not-applied, unknown], description: The same as the header `X-Cartwheel-Outcome`.}
         session: {type: string, description: "The next session token, if the batch line had a session."}
+        warning: {type: string, description: "For a batch line, the same as the header `X-Cartwheel-Warning`."}
         siblings: {type: array, items: {$ref: "#/components/schemas/BatchValue"}}
         vtag: {type: string, description: Absent if the value was resolved from siblings.}
         last_modified: {$ref: "#/components/schemas/BatchValue/properties/last_modified"}

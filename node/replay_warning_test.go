@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"cartwheel/client"
 )
 
 // A write that is replayed after its value was deleted or has expired changes nothing, and the response says so.
@@ -69,5 +71,16 @@ func TestReplayOfVanishedWriteWarns(t *testing.T) {
 		batch("first", writes, 2)
 		batch("second", writes, 0)
 		batch("first", deletes, 2)
+
+		var reported string
+		c, err := client.New(client.Config{Endpoints: []string{nodes[0].Self().HTTP}, HTTPClient: env.http, OnWarning: func(text string) { reported = text }})
+		must(t, err)
+		defer c.Close()
+		increment := client.BatchOp{Kind: client.BatchUpdate, Key: "go", Update: client.CounterOp(1), RequestID: client.NewRequestID()}
+		_, err = c.BatchDo(t.Context(), client.Bucket{Type: "counters", Name: "b"},
+			[]client.BatchOp{increment, {Kind: client.BatchDelete, Key: "go"}, increment}, client.BatchOptions{})
+		if must(t, err); !strings.Contains(reported, warning) {
+			t.Errorf("the Go client reported the warning %q", reported)
+		}
 	})
 }
