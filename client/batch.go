@@ -92,11 +92,10 @@ type BatchOptions struct {
 // independently. Operations on the same key run in order, and other operations may run
 // concurrently.
 //
-// Check [BatchResult.Err] for every operation. An operation that the server rejects, or that misses
-// its quorum, is not retried. If a response is interrupted, the client resends the operations that
-// have no result yet, and their request ids prevent duplicate writes. In a consistent bucket
-// type, the client also resends a write whose outcome is unknown, unless another operation on the same
-// key has followed the write.
+// Check [BatchResult.Err] for every operation. If a response is interrupted, the client resends the
+// operations that have no result yet, and their request ids prevent duplicate writes. It also sends an
+// operation that has failed with 503 to the other endpoints, and resends a write whose outcome a consistent
+// bucket type reports as unknown. It does neither if another operation on the same key has followed.
 //
 // The returned error concerns the batch as a whole. If an operation is invalid, BatchDo sends
 // nothing and returns no results. If a request fails, BatchDo sends no further requests, and sets
@@ -125,6 +124,7 @@ func (c *Client) BatchDo(ctx context.Context, bucket Bucket, ops []BatchOp, opts
 	for i := 0; i < len(ops) && err == nil; {
 		end := b.requestEnd(i)
 		if err = b.sendWithRetries(ctx, i, end); err == nil {
+			b.failOver(ctx, i, end)
 			b.retryUnknownWrites(ctx, i, end)
 		}
 		i = end
@@ -148,6 +148,7 @@ type batch struct {
 	ops     []BatchOp
 	lines   [][]byte
 	results []BatchResult
+	avoid   []string // see call.avoid
 }
 
 // requestEnd returns the exclusive end index of the request that starts with operation i. A request
@@ -258,7 +259,7 @@ func (b *batch) sendOnce(ctx context.Context, from, end int, isRetry bool) (next
 	resp, err := b.c.do(ctx, call{
 		method: http.MethodPost, path: b.path, query: query, header: header,
 		accept: ndjson, body: body, timeout: b.opts.Timeout, write: b.hasWrites(from, end), stream: true, watchBody: true,
-		inSession: tokens != nil, routing: routing{key: b.bucket.Key(b.ops[from].Key), batch: b.ops[from:end]},
+		avoid: b.avoid, inSession: tokens != nil, routing: routing{key: b.bucket.Key(b.ops[from].Key), batch: b.ops[from:end]},
 	})
 	if err != nil {
 		return from, err

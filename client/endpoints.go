@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"math"
+	"slices"
 	"sync"
 	"time"
 )
@@ -65,6 +66,15 @@ func (c *Client) Health() []EndpointHealth {
 		out[i] = EndpointHealth{URL: e.baseURLs[i], Failures: s.failures, RestsUntil: s.cooldownUntil}
 	}
 	return out
+}
+
+// mark returns, for each endpoint, whether it is among the given base URLs.
+func (e *endpointPool) mark(bases []string) []bool {
+	marked := make([]bool, len(e.baseURLs))
+	for i, base := range e.baseURLs {
+		marked[i] = slices.Contains(bases, base)
+	}
+	return marked
 }
 
 // pick returns an endpoint that the call has not tried, or false if there is none. It prefers the

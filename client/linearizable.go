@@ -1,12 +1,9 @@
 package client
 
 import (
-	"context"
-	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
-	"slices"
 	"strconv"
 	"strings"
 )
@@ -132,32 +129,4 @@ func (l *batchLine) setConditions(op *BatchOp) error {
 	tags, err := op.conditions().asETags()
 	l.IfMatch, l.IfNoneMatch = tags.IfMatch, tags.IfNoneMatch
 	return err
-}
-
-// retryUnknownWrites resends the writes in [from, end) whose outcome a consistent type has reported as
-// unknown. A write that another operation on its key has followed is not resent, because it would run
-// out of order. If no retry settles a write, its result remains an *IndeterminateError.
-func (b *batch) retryUnknownWrites(ctx context.Context, from, end int) {
-	for round := range b.c.cfg.Retries {
-		retry := batch{c: b.c, bucket: b.bucket, path: b.path, opts: b.opts}
-		retry.opts.Consistency = ConsistencyLinearizable
-		var indices []int
-		for i := from; i < end; i++ {
-			unknown, ok := errors.AsType[*IndeterminateError](b.results[i].Err)
-			hasSameKey := func(op BatchOp) bool { return op.Key == b.ops[i].Key }
-			if ok && unknown.Linearizable && !unknown.Forgotten && !slices.ContainsFunc(b.ops[i+1:end], hasSameKey) {
-				indices = append(indices, i)
-				retry.ops, retry.lines = append(retry.ops, b.ops[i]), append(retry.lines, b.lines[i])
-				retry.results = append(retry.results, b.results[i])
-			}
-		}
-		if len(indices) == 0 || sleepBackoff(ctx, round) != nil {
-			return
-		}
-		// If this request fails, the writes without a new result keep the error that says more about them.
-		settled, _ := retry.sendOnce(ctx, 0, len(indices), true)
-		for j, i := range indices[:settled] {
-			b.results[i] = retry.results[j]
-		}
-	}
 }

@@ -69,7 +69,8 @@ type call struct {
 	noFailover bool
 	inSession  bool // the request has session tokens, so the response must have one too
 	routing    routing
-	toOwner    bool // the router has chosen the node, so the given endpoints remain for a retry
+	toOwner    bool     // the router has chosen the node, so the given endpoints remain for a retry
+	avoid      []string // the base URLs of the nodes that have already failed to serve the call
 }
 
 // response is an HTTP response whose body has been read completely, unless stream is set.
@@ -122,7 +123,7 @@ func (c *Client) do(ctx context.Context, cl call) (*response, error) {
 		return c.doInSession(ctx, cl)
 	}
 	var (
-		tried         = make([]bool, len(c.endpoints.baseURLs))
+		tried         = c.endpoints.mark(cl.avoid)
 		unavailable   *response // the last 503, preferably from a node that is ready
 		lastErr       error
 		maybeExecuted bool
@@ -141,14 +142,14 @@ func (c *Client) do(ctx context.Context, cl call) (*response, error) {
 		cl.noFailover = attempt >= c.cfg.Retries
 		var result attemptResult
 		sentToOwner := false
-		if attempt == 0 && c.router != nil {
+		if attempt == 0 && c.router != nil && cl.avoid == nil {
 			result, sentToOwner = c.router.tryOwner(ctx, cl)
 		}
 		if !sentToOwner {
 			i, ok := c.endpoints.pick(time.Now(), tried)
 			if !ok {
 				// Only a retry can settle a linearizable write, so it gets further rounds even after a 503.
-				if unavailable != nil && !(cl.linearizable && maybeExecuted) || onlyTLSErrors {
+				if unavailable != nil && !(cl.linearizable && maybeExecuted) || onlyTLSErrors || cl.avoid != nil {
 					break
 				}
 				if err := sleepBackoff(ctx, round); err != nil {
