@@ -40,7 +40,7 @@ func (g *Group) putTypeProps(c *web.Context, r *http.Request) *web.Error {
 		c.Header()["Allow"] = []string{"HEAD, GET"}
 		return &web.Error{Status: http.StatusMethodNotAllowed, Text: props.ErrDefaultType.Error()}
 	}
-	if e := objects.CheckLinearizableGuard(g.cfg.Properties.Set(), key.Type, r.URL.RawQuery); e != nil {
+	if e := objects.CheckLinearizableGuard(g.cfg.Properties.Set, key.Type, r.URL.RawQuery); e != nil {
 		return e
 	}
 	body, e := readPropsBody(c, r)
@@ -60,7 +60,7 @@ func (g *Group) putTypeProps(c *web.Context, r *http.Request) *web.Error {
 // checkType returns an error if the key's bucket type does not exist, or if the request has consistency=linearizable and
 // the type is not consistent.
 func (g *Group) checkType(r *http.Request, key ring.Key) *web.Error {
-	return cmp.Or(objects.CheckLinearizableGuard(g.cfg.Properties.Set(), key.Type, r.URL.RawQuery), g.router.CheckType(key))
+	return cmp.Or(objects.CheckLinearizableGuard(g.cfg.Properties.Set, key.Type, r.URL.RawQuery), g.router.CheckType(key))
 }
 
 // visibleTypes returns the bucket types in which the caller may read at least one bucket.

@@ -86,7 +86,7 @@ func (g *Group) RegisterRoutes(rt *web.Router) {
 // checkType returns an error if the bucket's type does not exist, or if the request has consistency=linearizable and the
 // type is not consistent.
 func (g *Group) checkType(r *http.Request, bucket ring.Key) *web.Error {
-	return cmp.Or(objects.CheckLinearizableGuard(g.cfg.Properties.Set(), bucket.Type, r.URL.RawQuery), g.router.CheckType(bucket))
+	return cmp.Or(objects.CheckLinearizableGuard(g.cfg.Properties.Set, bucket.Type, r.URL.RawQuery), g.router.CheckType(bucket))
 }
 
 // notSupportedError is the error of a server without a Service. Riak's clients match its first word.

@@ -103,9 +103,7 @@ func (g *Group) newBatch(c *web.Context, r *http.Request) (*batch, *web.Error) {
 	if _, builtIn := props.BuiltInDataType(o.key.Type); unknownType != nil && !builtIn {
 		return nil, unknownType
 	}
-	if e := g.bindContexts(&o); e != nil {
-		return nil, e
-	}
+	g.bindContexts(&o, o.key.Name())
 	b := &batch{group: g, template: o, notes: c.ReceiptNotes,
 		realm: g.cfg.Node.Ring().Realm(), attempt: parseAttempt(r.Header),
 		replies: make([]chan batchReply, batchWindow), lastDone: map[string]chan struct{}{}, written: map[string]bool{}}

@@ -24,7 +24,7 @@ type Linearizable interface {
 
 // These are the values of the header X-Cartwheel-Outcome, which a failed write has.
 const (
-	outcomeNotApplied = "not-applied"
+	outcomeNotApplied = web.OutcomeNotApplied
 	outcomeUnknown    = "unknown"
 )
 

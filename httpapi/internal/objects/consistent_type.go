@@ -53,18 +53,19 @@ func (g *Group) kindOfType(k ring.Key) typeKind {
 
 // classifyType sets o.kind to any kind except reservedType, and enforces the guard consistency=linearizable.
 func (g *Group) classifyType(c *web.Context, r *http.Request, o *objectRequest) *web.Error {
-	// The ring is read first, because the properties know the consistent types only once the node has a ring.
-	hasRing := o.key.Type == ring.DefaultType || g.cfg.Node.Ring() != nil
+	if g.kindOfType(o.key) == uncreatedType { // A node that was removed does not learn of new types.
+		if e := g.router.RequireMajority(r); e != nil {
+			return markNotApplied(c, r, e)
+		}
+	}
 	if o.kind = g.kindOfType(o.key); o.kind == reservedType {
 		o.kind = g.awaitCreation(r.Context(), o.key, min(creationWait, o.params.timeout.Or(creationWait)))
 	}
 	switch {
 	case o.kind == ordinaryType && o.params.consistency != consistencyLinearizable:
 		return nil
-	case !hasRing:
-		return markNotApplied(c, r, web.NotReady())
 	case o.kind == ordinaryType:
-		return notLinearizableError(o.key.Type)
+		return notLinearizableError(g.cfg.Properties.Set, o.key.Type)
 	case o.kind == reservedType:
 		return markNotApplied(c, r, typeBeingCreatedError(o.key.Type))
 	case g.cfg.Linearizable == nil:
@@ -96,23 +97,27 @@ func (g *Group) checkType(o *objectRequest) *web.Error {
 
 // CheckLinearizableGuard enforces the guard consistency=linearizable in the raw query of a route that does not serve
 // objects. It returns a 400 error unless the bucket type is consistent, or is going to be.
-func CheckLinearizableGuard(set *props.Set, bucketType, query string) *web.Error {
+func CheckLinearizableGuard(properties func() *props.Set, bucketType, query string) *web.Error {
 	var value [1]web.Optional[string]
 	web.QueryValues(query, []string{"consistency"}, value[:]) // The route itself rejects a malformed query.
-	switch {
+	switch set := properties(); {
 	case value[0].Value != consistencyNames[consistencyLinearizable]:
 	case set.Bucket(bucketType, "").Consistent:
 	case bucketType == props.BuiltInConsistentType && !set.HasType(bucketType):
 	default:
-		return notLinearizableError(bucketType)
+		return notLinearizableError(properties, bucketType)
 	}
 	return nil
 }
 
-func notLinearizableError(bucketType string) *web.Error {
-	return web.BadRequest(web.BadParameter, fmt.Sprintf("consistency=linearizable requires a consistent bucket type, but the type %q "+
+func notLinearizableError(properties func() *props.Set, bucketType string) *web.Error {
+	e := web.BadRequest(web.BadParameter, fmt.Sprintf("consistency=linearizable requires a consistent bucket type, but the type %q "+
 		"is not consistent or does not exist; use the built-in type at /types/consistent, or create a new type with the property "+
 		"consistent=true", bucketType))
+	if bucketType != ring.DefaultType && !properties().HasType(bucketType) {
+		e.IsMissing = func() bool { return !properties().HasType(bucketType) }
+	}
+	return e
 }
 
 func typeBeingCreatedError(bucketType string) *web.Error {

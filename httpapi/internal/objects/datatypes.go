@@ -43,21 +43,13 @@ func (g *Group) getTyped(c *web.Context, r *http.Request) *web.Error {
 		redirectToCounter(c, r, o.key)
 		return nil
 	}
-	t, typeExists, e := g.dataTypeOf(o.key)
+	// A built-in type that this node lacks may exist on other members, so only the key's owners can report it as missing.
+	t, _, e := g.dataTypeOf(o.key)
 	if e != nil {
 		return e
 	}
-	if typeExists || len(r.Header[web.SessionHeader]) > 0 {
-		if e := g.bindRequest(c, r, &o); e != nil {
-			return e
-		}
-	}
-	if !typeExists {
-		if e := o.session.checkUncreatedType(); e != nil {
-			return e
-		}
-		sendTypedNotFound(c, t)
-		return nil
+	if e := g.bindRequest(c, r, &o); e != nil {
+		return e
 	}
 	value, got, e := g.readTyped(c, r, &o, t)
 	if e != nil {

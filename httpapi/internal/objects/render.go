@@ -47,9 +47,7 @@ func (g *Group) NewRenderer(typ, bucket, query string) (*Renderer, *web.Error) {
 		}
 	}
 	o.params.includeSketch = web.IsTrue(values[1].Value)
-	if e := g.bindContexts(o); e != nil {
-		return nil, e
-	}
+	g.bindContexts(o, o.key.Name())
 	if o.kind = g.kindOfType(o.key); o.kind == reservedType {
 		return nil, typeBeingCreatedError(typ)
 	}

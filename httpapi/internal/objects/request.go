@@ -63,18 +63,9 @@ func (g *Group) parseObjectRequest(c *web.Context, r *http.Request) (objectReque
 	return o, e
 }
 
-// bindContexts sets o.bind for this cluster and key. It fails with 503 if the node has no ring, so
-// call it after the validations that need none.
-func (g *Group) bindContexts(o *objectRequest) *web.Error { return g.bindContextsTo(o, o.key.Name()) }
-
-// bindContextsTo is bindContexts for a caller that already has the name of the key.
-func (g *Group) bindContextsTo(o *objectRequest, name string) *web.Error {
-	current := g.cfg.Node.Ring()
-	if current == nil {
-		return web.NotReady()
-	}
-	o.bind = contextBinding{keyHash: ring.Hash(current.Realm(), name), plain: g.cfg.PlainContexts}
-	return nil
+// bindContexts sets o.bind for this cluster and for the key with the given [ring.Key.Name].
+func (g *Group) bindContexts(o *objectRequest, name string) {
+	o.bind = contextBinding{keyHash: ring.Hash(g.cfg.Node.Ring().Realm(), name), plain: g.cfg.PlainContexts}
 }
 
 // quorumOptions returns the coordinator's options for a read or put, from the request's parameters

@@ -69,8 +69,9 @@ func (g *Group) bindRequest(c *web.Context, r *http.Request, o *objectRequest) (
 	if owner := g.cfg.OwnerAddress(name); owner != "" {
 		c.Header()[web.OwnerHeader] = []string{owner}
 	}
-	if e = g.bindContextsTo(o, name); e != nil || len(r.Header[web.SessionHeader]) == 0 {
-		return e
+	g.bindContexts(o, name)
+	if len(r.Header[web.SessionHeader]) == 0 {
+		return nil
 	}
 	isWrite := r.Method != http.MethodGet && r.Method != http.MethodHead
 	if o.session, e = g.newSession(web.HeaderValue(r.Header, web.SessionHeader), o, isWrite); e != nil {
@@ -82,15 +83,6 @@ func (g *Group) bindRequest(c *web.Context, r *http.Request, o *objectRequest) (
 		c.Header()["Cache-Control"] = []string{"no-cache"} // A cached response could be older than the token.
 	}
 	return nil
-}
-
-// checkUncreatedType fails a read in a built-in bucket type that this node does not know yet, if the
-// session has seen a write there. Another node has then created the type, and a 404 would be stale.
-func (s *session) checkUncreatedType() *web.Error {
-	if s == nil || len(s.given) == 0 {
-		return nil
-	}
-	return web.ExplainError(quorum.ErrSessionUnsatisfied)
 }
 
 // coordinatorFor returns the coordinator through which a request reads and writes.
