@@ -29,6 +29,7 @@ var (
 	firstRelease = newRelease("eaa17db") // version 0.1.0
 	// releaseBeforeDataTypes has bucket types, but no data types.
 	releaseBeforeDataTypes = newRelease("e5a7d18")
+	latestRelease          = newRelease("f195e044") // version 0.6.2
 )
 
 // newLab returns a lab that runs the release. It skips the test unless the long form is enabled and
@@ -118,7 +119,18 @@ func TestRollingUpgrade(t *testing.T) {
 // version also exchanges status reports and reaps tombstones with the upgraded nodes.
 func TestRollingUpgradeFromSecondRelease(t *testing.T) {
 	t.Parallel()
-	nodes := lab.StartClusterWithBinary(t, releaseBeforeDataTypes.newLab(t), 3)
+	upgradeUnderLoad(t, releaseBeforeDataTypes)
+}
+
+func TestRollingUpgradeFromLatestRelease(t *testing.T) {
+	t.Parallel()
+	upgradeUnderLoad(t, latestRelease)
+}
+
+// upgradeUnderLoad starts three nodes of a release, and upgrades one node at a time while clients write.
+func upgradeUnderLoad(t *testing.T, from release) {
+	t.Helper()
+	nodes := lab.StartClusterWithBinary(t, from.newLab(t), 3)
 	w := startCounterLoad(t, client.Config{Endpoints: []string{nodes[0].HTTP, nodes[1].HTTP, nodes[2].HTTP}, Cooldown: 100 * time.Millisecond})
 	for _, n := range nodes {
 		w.awaitProgress(t)
