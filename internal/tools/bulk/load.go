@@ -118,6 +118,7 @@ type Loader struct {
 	started    time.Time
 	lastStored time.Time // zero until a record is stored
 	progress   LoadProgress
+	keys       keyTracker
 	retrying   int           // number of chunks that are being retried
 	lastError  error         // the last transient error; valid while retrying > 0
 	failures   failureGroups // read without the lock after Run
@@ -134,6 +135,7 @@ type LoadProgress struct {
 	Stored, Failed int64
 	Typed          int64               // the stored records that have a data type
 	Consistent     bool                // whether the bucket type is known to be consistent
+	Repeats        Repeats             // the records that have the key of an earlier record
 	Last           recordfile.Position // position of the last record read
 	Bytes          int64               // bytes read from the file
 	Elapsed        time.Duration       // time since the start
@@ -241,14 +243,14 @@ func (l *Loader) nextRecords(ctx context.Context, in Source, maxRecords, maxByte
 		}
 		record, err := in.Next()
 		if recordErr, ok := errors.AsType[*recordfile.Error](err); ok {
-			l.updateReadPosition(in, recordErr.Position)
+			l.updateReadPosition(in, recordErr.Position, recordErr.Key)
 			l.recordFailure(recordErr.Position, recordErr.Key, errors.New(recordErr.Reason))
 			continue
 		}
 		if err != nil {
 			return chunk, false, err
 		}
-		l.updateReadPosition(in, record.Position)
+		l.updateReadPosition(in, record.Position, record.Key)
 		i := newLoadItem(record)
 		chunk = append(chunk, i)
 		if l.Replace || i.typed != nil {
@@ -395,7 +397,7 @@ func (l *Loader) recordFailure(at recordfile.Position, key string, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.progress.Failed++
-	l.failures.add(at, key, l.Explain(err))
+	l.failures.add(at, key, l.Explain(l.keys.explainConflict(key, err)))
 	if client.Denied(err) { // all further records would be denied too
 		l.stopLocked("stopped at %v: %w", at, err)
 	}
@@ -433,11 +435,14 @@ func (l *Loader) stopLocked(format string, args ...any) {
 }
 
 // updateReadPosition stores the position of the last record read, and the number of bytes read from
-// in, in the progress.
-func (l *Loader) updateReadPosition(in Source, at recordfile.Position) {
+// in, in the progress. It also tracks the record's key, which is empty if it is unknown.
+func (l *Loader) updateReadPosition(in Source, at recordfile.Position, key string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.progress.Last, l.progress.Bytes = at, in.Bytes()
+	if key != "" {
+		l.keys.add(key, at)
+	}
 }
 
 // Progress returns the current progress of the load.
@@ -445,6 +450,7 @@ func (l *Loader) Progress() LoadProgress {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	p := l.progress
+	p.Repeats = l.keys.Repeats
 	if !l.started.IsZero() {
 		p.Elapsed = time.Since(l.started)
 	}
@@ -463,8 +469,8 @@ func (l *Loader) Failures() (texts []string, more int64) {
 	return texts, l.progress.Failed - l.failures.recordCount()
 }
 
-// Siblings returns the number of loaded keys that now have siblings because they already had a
-// value. atLeast is true if not all keys were checked. A key that cannot be read before ctx is done
+// Siblings returns the number of loaded keys that now have siblings.
+// atLeast is true if not all keys were checked. A key that cannot be read before ctx is done
 // counts as having no siblings. Call it after Run.
 func (l *Loader) Siblings(ctx context.Context) (n int, atLeast bool) {
 	keys := slices.Compact(slices.Sorted(slices.Values(l.siblingCandidates)))
