@@ -33,18 +33,7 @@ const (
 	siblingCountTimeout = 5 * time.Second // limits the search for siblings after a load
 )
 
-// newLoadCmd returns "load", which writes the records of a JSON, CSV or TSV file to a bucket, and
-// fails if any record could not be stored.
-func newLoadCmd(remote *connect.Remote) *cobra.Command {
-	var (
-		target client.Key
-		format recordfile.Options
-		l      = bulk.Loader{Explain: errmsg.Full}
-	)
-	cmd := &cobra.Command{
-		Use:   "load BUCKET FILE|-",
-		Short: "Bulk-load records from a JSON, CSV or TSV file",
-		Long: `Load records from a file, or from standard input with "-". The format is detected automatically. It
+const loadHelp = `Load records from a file, or from standard input with "-". The format is detected automatically. It
 can be JSON lines, a JSON array of objects, or CSV or TSV with a header row, in UTF-8 or UTF-16, and
 can be compressed with gzip or zstd. Each JSON object or row is one record:
 
@@ -56,6 +45,10 @@ can be compressed with gzip or zstd. Each JSON object or row is one record:
 
   key,value                                                 a CSV header uses the same names
   k1,text
+
+The cells of a table are stored as text, unless --numbers names their columns. With --from, the
+output of mongoexport, a DynamoDB export or scan, or CouchDB's _all_docs is stored as plain JSON
+documents, which "cartwheel index add" can index.
 
 Records are written concurrently, in no particular order. If a key already has a value, the new
 value becomes a sibling unless you pass --replace. Records from "cartwheel export" carry a context,
@@ -69,9 +62,24 @@ Temporary failures are retried without creating duplicates. Records that cannot 
 at the end, and the exit code is then 1. The load stops if no record could be stored for the
 duration of --retry-for.
 
-See docs/develop/import-export.md.`,
+See docs/develop/import-export.md.`
+
+// newLoadCmd returns "load", which writes the records of a JSON, CSV or TSV file to a bucket, and
+// fails if any record could not be stored.
+func newLoadCmd(remote *connect.Remote) *cobra.Command {
+	var (
+		target client.Key
+		format recordfile.Options
+		l      = bulk.Loader{Explain: errmsg.Full}
+	)
+	cmd := &cobra.Command{
+		Use:   "load BUCKET FILE|-",
+		Short: "Bulk-load records from a JSON, CSV or TSV file",
+		Long:  loadHelp,
 		Example: `  cartwheel load fruit fruit.jsonl
   cartwheel load people people.csv.gz --key id --columns
+  cartwheel load towns towns.csv --key id --numbers height,population
+  cartwheel load orders scan.json --from dynamodb --key customer,date
   cartwheel export fruit | cartwheel load fruit - --endpoint http://other:8098`,
 		Args: cmdutil.RangeArgs(2, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -84,8 +92,8 @@ See docs/develop/import-export.md.`,
 			if l.RetryFor < 0 {
 				return exit.Usagef("--retry-for %v must not be negative", l.RetryFor)
 			}
-			if format.Columns && format.Value != "" {
-				return exit.Usagef("--columns cannot be combined with --value; use --columns to store all columns, or --value to store one")
+			if err := checkFormat(cmd, format); err != nil {
+				return err
 			}
 			file, size, err := openInput(cmd, args[1])
 			if _, other := os.Stat(args[0]); errors.Is(err, fs.ErrNotExist) && other == nil {
@@ -109,11 +117,17 @@ See docs/develop/import-export.md.`,
 				l.Clients = replaceClients
 			}
 			in, err := recordfile.NewReader(file, format)
+			if s, ok := errors.AsType[*recordfile.Suggestion](err); ok {
+				return errors.New(formatSuggestion(cmd, inputName(args[1]), s))
+			}
 			if err != nil {
 				return fmt.Errorf("%s: %w", inputName(args[1]), err)
 			}
 			if !in.IsPlainJSONLines() {
 				output.Warn(cmd.ErrOrStderr(), "reading %s as %s", inputName(args[1]), in.Format())
+			}
+			if s := in.Suggestion(); s != nil {
+				output.Warn(cmd.ErrOrStderr(), "%s", formatSuggestion(cmd, inputName(args[1]), s))
 			}
 			return runLoad(cmd, &l, in, inputName(args[1]), size)
 		},
@@ -121,9 +135,12 @@ See docs/develop/import-export.md.`,
 	f := cmd.Flags()
 	f.IntVar(&l.Clients, "clients", defaultClients, "number of concurrent requests; --replace raises the default to 32")
 	f.IntVar(&l.Batch, "batch", defaultBatch, "number of records per request")
-	f.StringVar(&format.Key, "key", "", "column or field that contains the key (default: key)")
+	f.StringVar(&format.Key, "key", "", "column, field or JSON Pointer of the key, or several with commas (default: key, or _id with --from)")
 	f.StringVar(&format.Value, "value", "", "column or field that contains the value; other columns are ignored (default: value)")
 	f.BoolVar(&format.Columns, "columns", false, "store all columns except the key as one JSON object")
+	f.StringSliceVar(&format.Numbers, "numbers", nil, "comma-separated `columns` of a table to store as numbers; implies --columns")
+	f.StringVar(&format.Decimal, "decimal", "", "decimal separator for --numbers: point (1,234.5) or comma (1.234,5)")
+	f.StringVar((*string)(&format.From), "from", "", "`database` that exported the file: mongodb, dynamodb or couchdb")
 	f.StringVar(&format.Encoding, "encoding", "", "character encoding of a file that is not UTF-8 or UTF-16, such as windows-1252")
 	f.BoolVar(&l.Replace, "replace", false, "replace existing values instead of adding siblings; needs two requests per record")
 	f.BoolVar(&l.StopOnError, "stop-on-error", false, "stop at the first record that cannot be stored, after finishing the requests in flight")
@@ -194,8 +211,14 @@ func runLoad(cmd *cobra.Command, l *bulk.Loader, in *recordfile.Reader, name str
 	if more > 0 {
 		output.Warn(stderr, "and %d more", more)
 	}
+	for _, warning := range in.Warnings() {
+		output.Warn(stderr, "%s", warning)
+	}
+	if s.Repeats.Count > 0 && s.Stored > 0 {
+		output.Warn(stderr, "%s", formatRepeats(s.Repeats, l.Replace))
+	}
 	if count := formatSiblingCount(cmd.Context(), l); count != "" {
-		output.Warn(stderr, "%s of the keys already had a value, so the load created siblings; use --replace to overwrite existing values", count)
+		output.Warn(stderr, "%s", s.siblingAdvice(count, err == nil && s.Failed == 0))
 	}
 	switch {
 	case cmd.Context().Err() != nil:
@@ -223,14 +246,4 @@ func formatSiblingCount(ctx context.Context, l *bulk.Loader) string {
 	default:
 		return strconv.Itoa(n)
 	}
-}
-
-// reloadAdvice returns the end of an error message that says how to load a partly stored file
-// again. It returns "" unless a plain value was stored in an ordinary bucket type, because only
-// those values become siblings.
-func (c loadProgress) reloadAdvice() string {
-	if c.Stored == c.Typed || c.Consistent {
-		return ""
-	}
-	return fmt.Sprintf("; the load stored %s, so use --replace when you load the file again, to avoid siblings", output.Plural(c.Stored, "record"))
 }

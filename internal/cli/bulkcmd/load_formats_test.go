@@ -47,7 +47,7 @@ func TestLoadReportsWhereATruncatedFileEnds(t *testing.T) {
 	clitest.StartFakeNode(t)
 	got := clitest.Run(t, "key,value\na,1\nb,2\nc,\"3\nd,4\n", "load", "b", "-")
 	if got.Code != exit.Failed || !strings.HasPrefix(got.Stdout, "stored 2, failed 0 (") ||
-		!strings.HasSuffix(got.Stderr, "cartwheel: standard input, after line 3: the quoted field on line 4, column \"value\", is not closed: a \" is missing, or the file is truncated; the load stored 2 records, so use --replace when you load the file again, to avoid siblings\n") {
+		!strings.HasSuffix(got.Stderr, "cartwheel: standard input, after line 3: the quoted field on line 4, column \"value\", is not closed: a \" is missing, or the file is truncated; the load stored 2 records, so use --replace when you load the file again, to avoid siblings (--replace keeps only the last record of each key, so check that the file's keys are unique)\n") {
 		t.Errorf("%+v", got)
 	}
 }

@@ -14,14 +14,18 @@
 // result. Any other encoding must be named in [Options].
 //
 // The same data produces the same [Record] in every format, because a table cell is treated like a
-// JSON string.
+// JSON string, unless [Options.Numbers] names its column (number.go).
+//
+// With [Options.From], the reader converts the export of another database to plain JSON documents
+// (database.go). Numbers are converted as text, and never pass through floating point. recognize.go
+// guesses the database only to give advice.
 //
 // # Errors
 //
 // A problem with a single record is an [*Error], which gives the position, the cause and the
 // remedy. Reading can continue after such an error. Any other error is fatal.
 //
-// The reader never alters data. It rejects text that it could only decode by replacing characters.
+// The reader never loses data. It rejects text that it could only decode by replacing characters.
 // It also rejects a truncated last record if the format reveals the truncation. Arrays, quoted
 // fields and compressed data have explicit terminators, but the last line of a file need not have
 // one.

@@ -93,8 +93,8 @@ func parseHeader(line []byte, seps []byte, opts *Options) (best *tableParser, er
 			}
 			recordErr = t.classifyColumns()
 		}
-		if best == nil || err != nil && (recordErr == nil || t.hasColumn(keyColumn) && !best.hasColumn(keyColumn) ||
-			t.hasColumn(keyColumn) == best.hasColumn(keyColumn) && len(t.header) > len(best.header)) {
+		if best == nil || err != nil && (recordErr == nil || t.hasKey() && !best.hasKey() ||
+			t.hasKey() == best.hasKey() && len(t.header) > len(best.header)) {
 			best, err = t, recordErr
 		}
 	}
@@ -102,6 +102,27 @@ func parseHeader(line []byte, seps []byte, opts *Options) (best *tableParser, er
 }
 
 func (t *tableParser) hasColumn(kind columnKind) bool { return slices.Contains(t.kinds, kind) }
+
+func (t *tableParser) hasKey() bool { return len(t.keyColumns) > 0 }
+
+// findColumn returns the index of the column that a flag names, or -1.
+func (t *tableParser) findColumn(name string) int {
+	return slices.IndexFunc(t.header, func(column string) bool { return column != "" && strings.EqualFold(column, strings.TrimSpace(name)) })
+}
+
+// findKeyColumns returns the indices of the columns that form the key, or nil if one of those columns is missing.
+func (t *tableParser) findKeyColumns() (indices []int) {
+	if i := slices.Index(t.kinds, keyColumn); i >= 0 {
+		return []int{i}
+	}
+	for name := range strings.SplitSeq(t.opts.Key, ",") {
+		indices = append(indices, t.findColumn(name))
+	}
+	if slices.Contains(indices, -1) {
+		return nil
+	}
+	return indices
+}
 
 // namedColumns returns the non-empty column names.
 func (t *tableParser) namedColumns() []string {
@@ -117,11 +138,19 @@ func (t *tableParser) classifyColumns() error {
 			t.kinds[i] = t.opts.classifyColumn(name)
 		}
 	}
+	t.keyColumns = t.findKeyColumns()
 	switch {
-	case !t.hasColumn(keyColumn):
+	case !t.hasKey():
 		return t.missingKeyError()
 	case t.opts.Value != "" && !t.hasColumn(valueColumn):
 		return fmt.Errorf("the column %q given by --value does not exist; the columns are %s", t.opts.Value, formatNames(t.namedColumns()))
+	}
+	for _, name := range t.opts.Numbers {
+		i := t.findColumn(name)
+		if i < 0 {
+			return fmt.Errorf("the column %q given by --numbers does not exist; the columns are %s", name, formatNames(t.namedColumns()))
+		}
+		t.kinds[i] = numberColumn
 	}
 	numbers := map[string]int{}
 	for i, name := range t.header {
@@ -142,13 +171,14 @@ func (t *tableParser) classifyColumns() error {
 		return errors.New(`the table has a key column but no value column; add a column named "value"`)
 	}
 	return fmt.Errorf(`there is no "value" column, only %s; `+
-		"use --value %s to store that column, or --columns to store all columns as a JSON object", formatNames(others), shellQuote(others[0]))
+		"use --columns to store all columns as a JSON object, and add --numbers COLUMN,... for numeric columns, "+
+		"or use --value COLUMN to store one column and ignore the others", formatNames(others))
 }
 
 // ignoredColumns returns the names of the columns that are not stored.
 func (t *tableParser) ignoredColumns() (names []string) {
 	for i, kind := range t.kinds {
-		if kind == ignoredColumn && t.header[i] != "" {
+		if kind == ignoredColumn && t.header[i] != "" && !slices.Contains(t.keyColumns, i) {
 			names = append(names, t.header[i])
 		}
 	}

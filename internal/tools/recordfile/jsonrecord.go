@@ -63,6 +63,9 @@ func (o *Options) parseObject(text []byte) (rec Record, err error) {
 	if !json.Valid(text) {
 		return rec, explainSyntaxError(text)
 	}
+	if o.From != "" {
+		return o.parseDocument(text)
+	}
 	var (
 		d        valueBuilder
 		columns  = objectBuilder{} // the value for --columns
@@ -98,6 +101,9 @@ func (o *Options) parseObject(text []byte) (rec Record, err error) {
 		}
 		return err
 	})
+	if err == nil && keyName == "" && o.Key != "" {
+		rec.Key, err = findKey(text, o.Key, parseKey)
+	}
 	switch {
 	case err != nil:
 		return rec, err
@@ -250,7 +256,7 @@ func (o *Options) parseValueField(d *valueBuilder, count *fieldCount, name strin
 		return nil
 	}
 	return fmt.Errorf("unknown field %q; "+
-		"use --value %s to store it as the value, or --columns to store all fields as one JSON object", truncateName(name), shellQuote(name))
+		"use --columns to store all fields as one JSON object, or --value FIELD to store one field and ignore the others", truncateName(name))
 }
 
 // parseKey returns the key for a JSON string or integer. An integer becomes its digits, as it would
@@ -262,6 +268,9 @@ func parseKey(name string, raw []byte) (string, error) {
 		}
 		if len(bytes.Trim(raw, "-0123456789")) == 0 {
 			return string(raw), nil
+		}
+		if isObject(raw) {
+			return "", fmt.Errorf("%q cannot be a JSON object; select a field inside it with a JSON Pointer, as in --key /OUTER/INNER", name)
 		}
 		return "", fmt.Errorf("%q cannot be a JSON %s; write it as a string", name, jsonTypeName(raw))
 	}

@@ -38,7 +38,7 @@ func TestJSONObjects(t *testing.T) {
 		{`{"key":"","value":"v"}`, "", "", "", `"key" is missing`},
 		{`{"key":"k","value":"v","meta":{"a":1}}`, "", "", "", "cannot be a JSON number"},
 		{`{"key":"k","value_base64":"?"}`, "", "", "", `"value_base64" is not valid base64`},
-		{`{"key":"k","value":"v","extra":1}`, "", "", "", `unknown field "extra"; use --value extra to store it`},
+		{`{"key":"k","value":"v","extra":1}`, "", "", "", `unknown field "extra"; use --columns to store all fields`},
 		{`{"key":"k","siblings":[]}`, "", "", "", `"siblings" is empty`},
 		{`{"key":"k","siblings":[{"value":1},{}]}`, "", "", "", `sibling 2: the record has neither "value"`},
 		{`{"key":"k","siblings":[{"value":1}],"value":2}`, "", "", "", `both a value and "siblings"`},

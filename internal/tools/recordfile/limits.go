@@ -20,6 +20,11 @@ const (
 	maxHeaderBytes = 4 << 20
 	// maxDepth is the limit of encoding/json on nested arrays and objects.
 	maxDepth = 10_000
+	// maxDocumentDepth limits the nesting in an export of MongoDB or DynamoDB, because the conversion scans a value again at
+	// each level. Those databases allow 100 and 32 levels.
+	maxDocumentDepth = 128
+	// maxEnvelopeBytes limits the part of a database's response that surrounds the records.
+	maxEnvelopeBytes = 1 << 20
 	// maxSkippedBytes limits the search for the end of a record that is too long, because that record may be endless.
 	maxSkippedBytes = 4 * MaxRecordBytes
 	// maxNameBytes is how much of a name a message shows.
@@ -37,6 +42,7 @@ var (
 	errTooManyItems    = errors.New("the value has more than 1,000,000 elements and fields, which is the limit for one record")
 	errMapTooDeep      = errors.New("the maps are nested more than 16 levels deep, which is the limit")
 	errHeaderTooLong   = errors.New("the line is longer than 4 MiB, which is the limit for the header row of a CSV or TSV file")
+	errDocumentTooDeep = errors.New("the document is nested more than 128 levels deep, which is the limit with --from")
 	errTooDeep         = errors.New("the JSON is nested more than 10,000 levels deep, which is the limit")
 )
 

@@ -107,7 +107,7 @@ func TestErrorsNameTheRightField(t *testing.T) {
 		{`{"_id":{"$oid":"1"}}`, recordfile.Options{Key: "_id", Columns: true}, `"_id" cannot be a JSON object`},
 		{`{"key":"k","name":"\ud800"}`, recordfile.Options{Columns: true}, `the field "name" contains an unpaired`},
 		{`{"key":"k","a":1,"b":1,"c":1,"d":1,"e":1,"f":1,"g":1,"ſé":1,"SÉ":1}`, recordfile.Options{Columns: true}, `the field "SÉ" occurs twice`},
-		{`{"key":"k","` + strings.Repeat("n", 5000) + `":1}`, recordfile.Options{}, `nnn..."; use --value`},
+		{`{"key":"k","` + strings.Repeat("n", 5000) + `":1}`, recordfile.Options{}, `nnn..."; use --columns`},
 	} {
 		if _, recordErrs, _, err := readAll(strings.NewReader(tc.in), tc.opts); len(recordErrs) != 1 || !strings.Contains(recordErrs[0], tc.want) || len(recordErrs[0]) > 400 {
 			t.Errorf("%.60s: got %.400q, %v, want %q", tc.in, recordErrs, err, tc.want)

@@ -11,12 +11,20 @@ import (
 
 // Options override the default field names and the encoding of a file.
 type Options struct {
-	Key string // the column or JSON field with the key (default "key")
+	// Key is the column or JSON field with the key (default "key", or "_id" with From). Unless a field has
+	// that very name, Key can also be a JSON Pointer or a comma-separated list, whose fields stay in the value.
+	Key string
 	// Value is the column or JSON field with the value (default "value"). If it is set, unknown
 	// fields are ignored.
 	Value    string
 	Columns  bool   // store all columns except the key as one JSON object
 	Encoding string // an HTML encoding name (default: detect UTF-8 or UTF-16)
+	// Numbers names the columns of a table that are stored as JSON numbers. It implies Columns.
+	Numbers []string
+	// Decimal is DecimalPoint or DecimalComma. If it is empty, a number that could have either is invalid.
+	Decimal string
+	// From is the database that exported the file, if any. Value and Columns then have no effect.
+	From Database
 }
 
 // Reader reads the records of one file. It is not safe for concurrent use. It starts no goroutines
@@ -26,6 +34,7 @@ type Reader struct {
 	text       *textReader
 	parser     parser
 	formatName string
+	suggestion *Suggestion
 
 	lookahead []result // results that NewReader has read and Next has not returned yet
 }
@@ -48,12 +57,14 @@ func (t *tableParser) hasBufferedRecord() bool { return t.lines.hasBufferedRecor
 // input has arrived. It returns an error if the input as a whole is unusable.
 func NewReader(in io.Reader, opts Options) (*Reader, error) {
 	r := &Reader{source: &sourceReader{r: in}}
+	opts.Columns = opts.Columns || len(opts.Numbers) > 0
 	var err error
 	if r.text, err = newTextReader(r.source, opts.Encoding); err != nil {
 		return nil, err
 	}
 	transcoded := r.text.encoding != ""
 	blank, first, err := r.skipBlankLines()
+	isJSON := first == '{' || first == '['
 	switch {
 	case errors.Is(err, io.EOF):
 		first = '{' // treat an empty input as JSON lines
@@ -64,19 +75,30 @@ func NewReader(in io.Reader, opts Options) (*Reader, error) {
 		return nil, err
 	}
 	var object outline
-	if first == '{' {
+	if isJSON {
 		object = readOutline(r.text, &opts)
+		r.suggestion = object.suggestOptions(r.text.bufferedBytes(), &opts)
 	}
 	l := &lineReader{r: r.text.Reader, number: blank}
 	switch {
+	case len(opts.Numbers) > 0 && r.suggestion != nil:
+		return nil, r.suggestion
+	case len(opts.Numbers) > 0 && isJSON:
+		return nil, errors.New("the input is JSON, but --numbers applies only to CSV and TSV; use --columns, which keeps JSON numbers as numbers")
 	case first == '[':
 		r.formatName, r.parser = "a JSON array", &jsonStreamParser{text: r.text, opts: &opts, line: blank + 1}
+	case object.isResponseOf(opts.From):
+		r.formatName = opts.From.Describe()
+		r.parser = &responseParser{jsonStreamParser: jsonStreamParser{text: r.text, opts: &opts, line: blank + 1}}
+		return r, nil
 	case first == '{' && (object.spansLines || looksLikeJSONStream(r.text.bufferedBytes())):
 		r.formatName, r.parser = "JSON objects", &jsonStreamParser{text: r.text, opts: &opts, line: blank + 1}
-	case first == '{' || hasLaterJSONLine(r.text.bufferedBytes()):
+	case first == '{' || len(opts.Numbers) == 0 && hasLaterJSONLine(r.text.bufferedBytes()):
 		r.formatName, r.parser = "JSON lines", &jsonLinesParser{l, &opts, transcoded}
 	case first == 0:
 		return nil, errNUL
+	case opts.From != "":
+		return nil, errors.New("the input is not JSON, which --from requires; export the data as JSON, or load a CSV file without --from")
 	default:
 		t, err := newTableParser(l, &opts, transcoded)
 		if err != nil {
@@ -84,7 +106,10 @@ func NewReader(in io.Reader, opts Options) (*Reader, error) {
 		}
 		r.formatName, r.parser = t.describeFormat(), t
 	}
-	if object.array != "" && !object.hasKey && r.firstObjectIsWrapper() {
+	if first == '{' && opts.From == "" && object.array != "" && !object.hasKey && r.firstObjectIsWrapper() {
+		if r.suggestion != nil {
+			return nil, r.suggestion
+		}
 		return nil, object.wrapperError()
 	}
 	return r, nil
@@ -155,6 +180,17 @@ func (r *Reader) Next() (Record, error) {
 	next := r.lookahead[0]
 	r.lookahead = slices.Delete(r.lookahead, 0, 1)
 	return next.record, next.err
+}
+
+// Suggestion returns the options that suit the input better than the reader's options, or nil.
+func (r *Reader) Suggestion() *Suggestion { return r.suggestion }
+
+// Warnings describes the data that a database has left out of the input. Call it after the last record.
+func (r *Reader) Warnings() []string {
+	if p, ok := r.parser.(*responseParser); ok {
+		return p.warnings()
+	}
+	return nil
 }
 
 // Ready reports whether Next would probably return without waiting for input.

@@ -191,7 +191,7 @@ func TestColumns(t *testing.T) {
 func TestFilesThatAreRefused(t *testing.T) {
 	for in, want := range map[string]string{
 		"id,name\n1,a\n":           `line 1: the header has no "key" column, only "id", "name"; choose the key column, for example with --key id`,
-		"key,name,age\nk,a,1\n":    `line 1: there is no "value" column, only "name", "age"; use --value name to store that column`,
+		"key,name,age\nk,a,1\n":    `line 1: there is no "value" column, only "name", "age"; use --columns to store all columns`,
 		"\n\nkey,value,Value\n":    `line 3: columns 2 and 3 are both named "Value"; rename one`,
 		"nonsense\nno\n":           "line 1: this line is neither a JSON object nor a table header",
 		"sep=;\n":                  "the input has no header and no records",

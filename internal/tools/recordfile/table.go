@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 
 	"cartwheel/client"
@@ -27,6 +26,7 @@ type tableParser struct {
 	transcoded bool
 	header     []string
 	kinds      []columnKind
+	keyColumns []int // indices of the columns that form the key
 	// row holds the cells of the current row without quotes and separators, and ends holds the end
 	// offset of each cell.
 	row  []byte
@@ -46,6 +46,7 @@ const (
 	encodingColumn // content_encoding
 	metaColumn     // meta.NAME
 	fieldColumn    // a field of the JSON object for --columns
+	numberColumn   // like fieldColumn, but stored as a number
 )
 
 func (t *tableParser) nextRecord() (Record, error) {
@@ -214,6 +215,14 @@ func (t *tableParser) fillRecord(rec *Record) error {
 	if len(t.ends) < len(t.kinds) {
 		return errors.New("the row has fewer fields than the header has columns; it may be truncated")
 	}
+	parts := make([]string, 0, 2)
+	for _, i := range t.keyColumns {
+		if len(t.cell(i)) == 0 {
+			return fmt.Errorf("the key (%s) is empty", t.columnLabel(i))
+		}
+		parts = append(parts, string(t.cell(i)))
+	}
+	rec.Key = joinKey(parts)
 	var (
 		d         valueBuilder
 		columns   objectBuilder
@@ -221,8 +230,13 @@ func (t *tableParser) fillRecord(rec *Record) error {
 	)
 	for i, kind := range t.kinds {
 		switch cell := t.cell(i); kind {
-		case keyColumn:
-			rec.Key = string(cell)
+		case numberColumn:
+			number, err := parseNumberCell(string(cell), t.opts.Decimal, t.sep)
+			if err != nil {
+				return fmt.Errorf("%s %w", t.columnLabel(i), err)
+			}
+			columns.appendName(t.header[i])
+			columns.text = append(columns.text, number...)
 		case fieldColumn:
 			columns.addText(t.header[i], cell)
 		default:
@@ -232,8 +246,6 @@ func (t *tableParser) fillRecord(rec *Record) error {
 		}
 	}
 	switch {
-	case rec.Key == "":
-		return fmt.Errorf("the key (%s) is empty", t.columnLabel(slices.Index(t.kinds, keyColumn)))
 	case recordErr != nil:
 		return recordErr
 	case t.opts.Columns:

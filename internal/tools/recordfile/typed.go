@@ -25,7 +25,7 @@ func (f *typedFields) build(rec *Record, d *valueBuilder) (*client.TypedValue, e
 	case client.TypeCounter, client.TypeSet, client.TypeGSet, client.TypeMap, client.TypeHLL:
 	default:
 		return nil, errors.New(`"datatype" must be counter, set, gset, map or hll; ` +
-			"if the field is your own data, use --value FIELD or --columns")
+			"if the field is your own data, use --columns")
 	}
 	switch isSketch := f.dataType == client.TypeHLL; {
 	case rec.Values != nil || rec.Context != "" || v.ContentType != "" || v.ContentEncoding != "" || v.Meta != nil || v.Extra != nil:

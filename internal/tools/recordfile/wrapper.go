@@ -20,6 +20,14 @@ type outline struct {
 	format     string // the name of a well-known format, if the object has its fields
 	array      string // the jq path of the longest array of objects in the object; empty if there is none
 	arrayBytes int64
+	fields     map[string]json.Token // the first token of each top-level field
+}
+
+func (o outline) has(field string) bool { return o.fields[field] != nil }
+
+// isResponseOf reports whether the object is a response of the database that contains the records.
+func (o outline) isResponseOf(d Database) bool {
+	return d.arrayName() != "" && o.fields[d.arrayName()] == json.Delim('[')
 }
 
 // peekReader reads from a buffered reader without consuming anything. It fails with
@@ -46,8 +54,12 @@ func (p *peekReader) Read(b []byte) (int, error) {
 func readOutline(t *textReader, opts *Options) (o outline) {
 	d := json.NewDecoder(&peekReader{r: t.Reader})
 	d.UseNumber()
-	_, err := d.Token()
-	if err == nil {
+	o.fields = map[string]json.Token{}
+	token, err := d.Token()
+	if token == json.Delim('[') {
+		token, err = d.Token()
+	}
+	if token == json.Delim('{') {
 		err = o.readObject(d, opts, "", 1)
 	}
 	if err == nil || errors.Is(err, bufio.ErrBufferFull) {
@@ -92,6 +104,7 @@ func (o *outline) readObject(d *json.Decoder, opts *Options, path string, depth 
 
 // inspectField records whether a top-level field is the key or identifies a well-known format.
 func (o *outline) inspectField(name string, value json.Token, opts *Options) {
+	o.fields[name] = value
 	switch {
 	case matchesField(name, opts.Key, "key"), strings.EqualFold(name, "key_base64"):
 		o.hasKey = true
@@ -138,6 +151,6 @@ func (o outline) wrapperError() error {
 	if o.format != "" {
 		what = o.format
 	}
-	return fmt.Errorf("the input is %s that wraps its records in the array %s; extract them with jq -c %s and load the output, "+
-		"or, if the object is itself a record, name its key field with --key", what, o.array, shellQuote(o.array+"[]"))
+	return fmt.Errorf("the input is %s that wraps its records in the array %s; extract them with jq -c %s and load the output "+
+		"(jq before 1.7 rounds long numbers), or, if the object is itself a record, name its key field with --key", what, o.array, shellQuote(o.array+"[]"))
 }

@@ -74,18 +74,19 @@ func TestExportAndLoad(t *testing.T) {
 	}
 }
 
-const importExportPage = "docs/develop/import-export.md"
-
-// TestImportExportDocument runs every command of the page on import and export, and compares its
+// TestImportExportDocument runs every command of the pages on import and export, and compares its
 // output with the page.
 func TestImportExportDocument(t *testing.T) {
 	t.Parallel()
-	s, err := e2e.ParseConsole(lab.ReadFile(t, importExportPage))
-	if err != nil {
-		t.Fatalf("%s: %v", importExportPage, err)
-	}
-	for _, problem := range lab.RunSession(t, s) {
-		t.Errorf("%s, %s", importExportPage, problem)
+	run := lab.SessionRunner(t)
+	for _, page := range []string{"docs/develop/import-export.md", "docs/develop/query-files.md"} {
+		s, err := e2e.ParseConsole(lab.ReadFile(t, page))
+		if err != nil {
+			t.Fatalf("%s: %v", page, err)
+		}
+		for _, problem := range run(s) {
+			t.Errorf("%s, %s", page, problem)
+		}
 	}
 }
 

@@ -1,0 +1,111 @@
+package bulkcmd
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"cartwheel/internal/cli/exit"
+	"cartwheel/internal/cli/output"
+	"cartwheel/internal/tools/bulk"
+	"cartwheel/internal/tools/recordfile"
+)
+
+// replaceCaveat follows the advice to use --replace, unless all keys of the input are known to be different.
+const replaceCaveat = " (--replace keeps only the last record of each key, so check that the file's keys are unique)"
+
+// checkFormat returns a usage error if the flags that describe the input are invalid or contradict each other.
+func checkFormat(cmd *cobra.Command, o recordfile.Options) error {
+	hasNumbers := len(o.Numbers) > 0
+	switch {
+	case o.From != "" && o.From.Describe() == "":
+		return exit.Usagef("--from %q is not mongodb, dynamodb or couchdb; other JSON and CSV files need no --from", o.From)
+	case o.From != "" && (o.Columns || o.Value != "" || hasNumbers):
+		return exit.Usagef("--from stores whole documents, and cannot be combined with --columns, --value or --numbers; %s",
+			recommendCommand(cmd, o.From, o.Key))
+	case o.From == recordfile.DynamoDB && o.Key == "":
+		return exit.Usagef("a DynamoDB export does not say which attributes form the key; %s", recommendCommand(cmd, o.From, ""))
+	case o.Columns && o.Value != "":
+		return exit.Usagef("--columns cannot be combined with --value; use --columns to store all columns, or --value to store one")
+	case hasNumbers && o.Value != "":
+		return exit.Usagef("--numbers stores all columns as one JSON object, and cannot be combined with --value")
+	case o.Decimal != "" && o.Decimal != recordfile.DecimalPoint && o.Decimal != recordfile.DecimalComma:
+		return exit.Usagef("--decimal %q is not point or comma", o.Decimal)
+	case o.Decimal != "" && !hasNumbers:
+		return exit.Usagef("--decimal applies only to numeric columns; name those columns with --numbers")
+	}
+	return nil
+}
+
+// formatSuggestion returns the message for an input that looks like the export of another database.
+func formatSuggestion(cmd *cobra.Command, name string, s *recordfile.Suggestion) string {
+	return fmt.Sprintf("%s looks like %s; to store its documents as plain JSON in an empty bucket, %s",
+		name, s.From.Describe(), recommendCommand(cmd, s.From, s.Key))
+}
+
+// recommendCommand returns the end of a message, which gives the user's command line with the right flags for an export of the
+// database. key may be empty.
+func recommendCommand(cmd *cobra.Command, from recordfile.Database, key string) string {
+	flags := cmd.Flags()
+	words := []string{cmd.CommandPath(), output.ShellQuote(flags.Arg(0)), output.ShellQuote(flags.Arg(1)), "--from", string(from)}
+	flags.Visit(func(f *pflag.Flag) {
+		value := f.Value.String()
+		if list, ok := f.Value.(pflag.SliceValue); ok {
+			value = strings.Join(list.GetSlice(), ",")
+		}
+		switch f.Name {
+		case "from", "key", "value", "columns", "numbers", "decimal":
+		case "replace": // With a key that is not unique, this flag would discard records.
+		default:
+			words = append(words, "--"+f.Name+"="+output.ShellQuote(value))
+		}
+	})
+	switch {
+	case key != "":
+		words = append(words, "--key", output.ShellQuote(key))
+	case from == recordfile.DynamoDB:
+		words = append(words, "--key PARTITION_KEY")
+	}
+	if from == recordfile.DynamoDB && !strings.Contains(key, ",") {
+		return "run (with --key PARTITION_KEY,SORT_KEY if the table has a sort key): " + strings.Join(words, " ")
+	}
+	return "run: " + strings.Join(words, " ")
+}
+
+// formatRepeats returns the warning about records that have the same key as an earlier record.
+func formatRepeats(r bulk.Repeats, replace bool) string {
+	count := output.Plural(r.Count, "repetition")
+	if r.Partial {
+		count = "at least " + count
+	}
+	outcome := ""
+	if replace {
+		outcome = ", and only the last record of each key was kept"
+	}
+	return fmt.Sprintf("%s: an earlier record has the same key (%s in the input)%s; to keep such records apart, "+
+		"load the file into an empty bucket with a unique key, which can have several fields, as in --key FIELD,FIELD", r.First, count, outcome)
+}
+
+// siblingAdvice returns the warning that count keys have siblings. complete says that the load has stored the whole input.
+func (c loadProgress) siblingAdvice(count string, complete bool) string {
+	switch {
+	case c.Repeats.Count > 0:
+		return "the load created siblings for " + count + " of the keys"
+	case c.Repeats.Partial || !complete:
+		return "the load created siblings for " + count + " of the keys; use --replace to overwrite existing values" + replaceCaveat
+	}
+	return count + " of the keys already had a value, so the load created siblings; use --replace to overwrite existing values"
+}
+
+// reloadAdvice returns the end of an error message that says how to load a partly stored file
+// again. It returns "" unless a plain value was stored in an ordinary bucket type, because only
+// those values become siblings. It also returns "" if --replace would discard records of the file.
+func (c loadProgress) reloadAdvice() string {
+	if c.Stored == c.Typed || c.Consistent || c.Repeats.Count > 0 {
+		return ""
+	}
+	return fmt.Sprintf("; the load stored %s, so use --replace when you load the file again, to avoid siblings%s",
+		output.Plural(c.Stored, "record"), replaceCaveat)
+}

@@ -1,0 +1,50 @@
+package recordfile
+
+import (
+	"regexp"
+	"strings"
+)
+
+// Suggestion holds the options that suit an input which looks like the export of another database. A guess never changes how
+// the input is read. A Suggestion is also the error of [NewReader] if the input is unusable without these options.
+type Suggestion struct {
+	From Database
+	Key  string // the caller's Options.Key if that also works with From, and otherwise empty
+}
+
+func (s *Suggestion) Error() string {
+	return "the input looks like " + s.From.Describe() + "; use --from " + string(s.From)
+}
+
+var (
+	dynamoItem = regexp.MustCompile(`(?:^[\s\[]*(?:\{\s*"Item"\s*:)?|"Items"\s*:\s*\[)` +
+		`\s*\{\s*"[^"]+"\s*:\s*\{\s*"(?:[SNB]"\s*:\s*"|(?:[SNB]S|L)"\s*:\s*\[|M"\s*:\s*\{|BOOL"|NULL")`)
+	mongoValue    = regexp.MustCompile(`\{\s*"\$(?:oid|date|binary|number[A-Za-z]+)"`)
+	couchRevision = regexp.MustCompile(`"value"\s*:\s*\{\s*"rev"`)
+)
+
+// suggestOptions returns better options for an input that begins with the outlined object, or nil. head is the start of the
+// input.
+func (o outline) suggestOptions(head []byte, opts *Options) *Suggestion {
+	var s Suggestion
+	var keyPattern string // matches what follows the name of a field that can be the key
+	switch {
+	case o.has("key") && !o.has("id") && !o.has("_id"): // The value of Cartwheel's own record can contain anything.
+	case o.has("total_rows") && o.has("rows") && couchRevision.Match(head), o.has("id") && o.has("key") && couchRevision.Match(head):
+		s.From = CouchDB
+	case dynamoItem.Match(head), o.has("Items") && o.has("ScannedCount"):
+		s.From, keyPattern = DynamoDB, `\s*:\s*\{\s*"[SNB]"`
+	case o.has("_id") && !o.has("_rev") && (mongoValue.Match(head) || !o.hasKey && opts.Key == ""):
+		s.From, keyPattern = MongoDB, `\s*:`
+	}
+	if s.From == "" || s.From == opts.From {
+		return nil
+	}
+	for name := range strings.SplitSeq(opts.Key, ",") {
+		if found, err := regexp.Match(`(?i)"`+regexp.QuoteMeta(name)+`"`+keyPattern, head); keyPattern == "" || err != nil || !found {
+			return &s
+		}
+	}
+	s.Key = opts.Key
+	return &s
+}
