@@ -59,6 +59,7 @@ type testCluster struct {
 	listing.Lister // The feed calls only List.
 
 	t     *testing.T
+	table *props.Table
 	nodes []*testNode
 	ring  atomic.Pointer[ring.Ring]
 
@@ -94,7 +95,7 @@ func runCluster(t *testing.T, test func(*testing.T, *testCluster)) {
 		must(t, err)
 		_, err = table.Apply(enable)
 		must(t, err)
-		c := &testCluster{t: t}
+		c := &testCluster{t: t, table: table}
 		c.ring.Store(newRing(t, 2, []int{0, 1, 2}, nil))
 		c.readFrom(func(string) []int { return []int{0, 1} })
 		for i := range 3 {

@@ -48,6 +48,9 @@ type cursor struct {
 	positions   []position // sorted by member
 	lostMembers int        // lost logs of members that have no position any more
 	phase       phase
+	// owners is the latest number of owners per key, and fewestOwners is the lowest number that a write after the cursor may
+	// have had. New owners do not log their copies, so fewestOwners decides how many logs the reader can do without.
+	owners, fewestOwners int
 
 	// While listing is set, the reader sends the existing keys. It has sent those up to lastKey, and has not read any log yet.
 	listing bool
@@ -69,9 +72,10 @@ func (c *cursor) find(member memberID) *position {
 	return &c.positions[i]
 }
 
-// isComparable reports whether two cursors refer to the same logs, and have lost the same ones.
+// isComparable reports whether two cursors refer to the same logs and numbers of owners, and have lost the same logs.
 func (c *cursor) isComparable(o *cursor) bool {
 	return !c.listing && !o.listing && c.removed == o.removed && c.lostMembers == o.lostMembers &&
+		c.owners == o.owners && c.fewestOwners == o.fewestOwners &&
 		slices.EqualFunc(c.positions, o.positions, func(a, b position) bool {
 			return a.member == b.member && a.log == b.log && a.unknown == b.unknown && a.lost == b.lost
 		})
@@ -101,7 +105,47 @@ func (c *cursor) isAheadOf(o *cursor, lead uint64, ignored []memberID) bool {
 //	position = member | log (4 bytes) | sequence | flags | mark, unless the phase is phaseNone
 //
 // The checksum also covers the cluster, the bucket and the prefix.
-const cursorFormat = 1
+//
+// Version 0.6 rejects any further field, and must accept these cursors during an upgrade and after a downgrade. The two
+// numbers of owners, of one byte each, are therefore in a field that is otherwise unused. That is the last key, unless the
+// cursor is listing. A listing cursor has no phase, so it adds the numbers to ownersMark and stores the sum as the first
+// mark of phaseComparing. To version 0.6, that mark is a time that never comes.
+const (
+	cursorFormat = 1
+	ownersMark   = 1 << 62
+)
+
+// packOwners returns the cursor with its numbers of owners in the fields that encode them.
+func (c cursor) packOwners() cursor {
+	switch {
+	case c.owners == 0:
+	case c.listing:
+		c.phase, c.positions = phaseComparing, slices.Clone(c.positions)
+		c.positions[0].mark = ownersMark | uint64(c.owners<<8|c.fewestOwners)
+	default:
+		c.lastKey = string([]byte{byte(c.owners), byte(c.fewestOwners)})
+	}
+	return c
+}
+
+// unpackOwners reverses packOwners, and reports whether the numbers are valid. They stay 0 in a cursor of version 0.6.
+func (c *cursor) unpackOwners() (ok bool) {
+	switch {
+	case !c.listing && len(c.lastKey) == 2:
+		c.owners, c.fewestOwners = int(c.lastKey[0]), int(c.lastKey[1])
+	case len(c.positions) > 0 && c.positions[0].mark >= ownersMark:
+		c.owners, c.fewestOwners, c.phase = int(byte(c.positions[0].mark>>8)), int(byte(c.positions[0].mark)), phaseNone
+		for i := range c.positions {
+			c.positions[i].mark = 0
+		}
+	default:
+		return true
+	}
+	if !c.listing {
+		c.lastKey = ""
+	}
+	return 0 < c.fewestOwners && c.fewestOwners <= c.owners
+}
 
 const (
 	flagUnknown = 1 << iota
@@ -115,7 +159,8 @@ var ErrBadCursor = errors.New("the cursor is invalid")
 var cursorCoding = base64.RawURLEncoding.Strict()
 
 // appendBody appends the encoding of the cursor without its checksum.
-func (c *cursor) appendBody(b []byte) []byte {
+func (c cursor) appendBody(b []byte) []byte {
+	c = c.packOwners()
 	b = wire.AppendUint(wire.AppendUint(wire.AppendUint(append(b, cursorFormat), c.ringVersion), c.removed), c.lostMembers)
 	b = wire.AppendBytes(wire.AppendBool(append(b, byte(c.phase)), c.listing), c.lastKey)
 	b = wire.AppendUint(b, len(c.positions))
@@ -179,6 +224,9 @@ func (bind cursorBinding) decode(text string) (*cursor, error) {
 		if i > 0 && p.member <= c.positions[i-1].member {
 			r.Fail("its members are out of order")
 		}
+	}
+	if !c.unpackOwners() {
+		r.Fail("its numbers of owners are impossible")
 	}
 	return c, r.End()
 }

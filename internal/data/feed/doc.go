@@ -22,7 +22,8 @@
 // on, because a majority has logged every acknowledged write. The cursor counts the loss, and if more than a minority of
 // one key's owners could be affected, the feed ends with a [GoneError]. Losses are forgotten once anti-entropy has
 // compared all replicas, and the reader has then read every log to its end: a write that only a lost log had is in
-// another log by then.
+// another log by then. The minority is that of the fewest owners that a key has had since the cursor, because new owners
+// do not log their copies. A watcher has caught up only if the lost and the unread logs together are such a minority.
 //
 // # Watchers and streams
 //
@@ -44,7 +45,7 @@
 //	events.go              step 2
 //	reader.go              the goroutine that fetches entries and produces groups of events
 //	stream.go              the buffer, and how streams merge
-//	watcher.go             one client
+//	watcher.go, goal.go    one client, and when it has caught up
 //	service.go             the API
 //	logs.go                which logs the store writes, and their trimming
 //	serve.go, wire.go      the member's side, and the messages

@@ -40,6 +40,20 @@ func TestCursorFormat(t *testing.T) {
 	}
 }
 
+func TestOwnersUseTheFieldsOfTheReleasedFormat(t *testing.T) {
+	for c, released := range map[*cursor]*cursor{
+		{owners: 3, fewestOwners: 1, positions: []position{{}}}: {lastKey: "\x03\x01", positions: []position{{}}},
+		{owners: 3, fewestOwners: 1, listing: true, lastKey: "ab", positions: []position{{}}}: {
+			listing: true, lastKey: "ab", phase: phaseComparing, positions: []position{{mark: 0x4000_0000_0000_0301}},
+		},
+	} {
+		want := sampleBinding.encode(released)
+		if got, err := sampleBinding.decode(want); err != nil || !reflect.DeepEqual(got, c) || sampleBinding.encode(c) != want {
+			t.Errorf("%+v must have the encoding %s, which decodes to %+v, %v", c, want, got, err)
+		}
+	}
+}
+
 // withChecksum returns the text of a cursor with any body.
 func withChecksum(body []byte) string {
 	return cursorCoding.EncodeToString(binary.BigEndian.AppendUint32(body[:len(body):len(body)], sampleBinding.checksum(body)))

@@ -7,8 +7,9 @@ import (
 	"cartwheel/ring"
 )
 
-// phase is how far a cursor is on the way to forgetting its losses. A new loss, a ring change and a recovering member all
-// send it back to phaseNone. The numbers are part of the cursor's format.
+// phase is how far a cursor is on the way to forgetting its losses, and that keys once had fewer owners. A new loss, a
+// change of the ring or of n_val, and a recovering member all send it back to phaseNone.
+// The numbers are part of the cursor's format.
 type phase uint8
 
 const (
@@ -33,6 +34,29 @@ func (c *cursor) losses() int {
 
 // toleratedLosses returns how many logs may be lost with n owners per key. A majority has logged each acknowledged write.
 func toleratedLosses(n int) int { return (n - 1) / 2 }
+
+// updateOwners records the current number of owners per key, and reports whether that number has changed. For a new or
+// decoded cursor, it must be called before updateMembers.
+func (c *cursor) updateOwners(owners int) (isChanged bool) {
+	if c.owners == 0 { // The cursor is new or comes from version 0.6, so only its members limit the owners.
+		members := 0
+		for _, p := range c.positions {
+			if hasLeft := p.closed && !p.lost; !hasLeft {
+				members++
+			}
+		}
+		c.owners = min(owners, max(1, members))
+		c.fewestOwners = c.owners
+	}
+	if owners == c.owners {
+		return false
+	}
+	c.owners, c.fewestOwners, c.phase = owners, min(c.fewestOwners, owners), phaseNone
+	return true
+}
+
+// hasGainedOwners reports whether writes after the cursor may be in fewer logs than a new write would be.
+func (c *cursor) hasGainedOwners() bool { return c.fewestOwners < c.owners }
 
 func (c *cursor) markLost(p *position) { p.lost, c.phase = true, phaseNone }
 
@@ -110,25 +134,25 @@ func (c *cursor) observeRepair(responses []*pollResponse) {
 		allCompared = allCompared && resp.comparedSince > p.mark
 	}
 	switch {
+	case allCompared || c.losses() == 0: // Without a loss, anti-entropy has nothing to add to the logs.
+		c.phase = phaseReading
+		for i := range c.positions {
+			c.positions[i].mark = responses[i].end
+		}
 	case c.phase == phaseNone:
 		c.phase = phaseComparing
 		for i := range c.positions {
 			c.positions[i].mark = responses[i].now
 		}
-	case allCompared:
-		c.phase = phaseReading
-		for i := range c.positions {
-			c.positions[i].mark = responses[i].end
-		}
 	}
 }
 
-// forgetLosses forgets all losses if the cursor has completed phaseReading.
+// forgetLosses forgets all losses and all earlier numbers of owners if the cursor has completed phaseReading.
 func (c *cursor) forgetLosses() {
 	if c.phase != phaseReading || slices.ContainsFunc(c.positions, func(p position) bool { return p.sequence < p.mark }) {
 		return
 	}
-	c.phase, c.lostMembers = phaseNone, 0
+	c.phase, c.lostMembers, c.fewestOwners = phaseNone, 0, c.owners
 	for i := range c.positions {
 		c.positions[i].lost = false
 	}

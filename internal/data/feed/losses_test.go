@@ -17,7 +17,7 @@ func startedCursor(t *testing.T) *cursor {
 
 func TestCheckLosses(t *testing.T) {
 	for owners, tolerated := range map[int]int{1: 0, 2: 0, 3: 1, 4: 1, 5: 2} {
-		if checkLosses(&cursor{lostMembers: tolerated}, owners) != nil || checkLosses(&cursor{lostMembers: tolerated + 1}, owners) == nil {
+		if checkLosses(&cursor{lostMembers: tolerated, fewestOwners: owners}) != nil || checkLosses(&cursor{lostMembers: tolerated + 1, fewestOwners: owners}) == nil {
 			t.Errorf("%d owners do not tolerate exactly %d losses", owners, tolerated)
 		}
 	}

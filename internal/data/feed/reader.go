@@ -127,7 +127,10 @@ func (r *reader) refresh() error {
 	if isNewRing {
 		r.updateMembers(view.Ring)
 	}
-	return checkLosses(r.cursor, view.Ring.EffectiveN(r.bucket.NVal))
+	if r.cursor.updateOwners(view.Ring.EffectiveN(r.bucket.NVal)) {
+		r.isChanged = true
+	}
+	return checkLosses(r.cursor)
 }
 
 // updateMembers starts and stops following members according to the ring.
@@ -171,7 +174,7 @@ func (r *reader) followLogs(ctx context.Context) error {
 		}
 		now := time.Now()
 		wakeAt := r.startPolls(ctx, now)
-		if r.cursor.losses() > 0 {
+		if r.cursor.losses() > 0 || r.cursor.hasGainedOwners() {
 			if !now.Before(r.repairAt) {
 				r.observeRepair(ctx)
 			}
@@ -265,7 +268,7 @@ func (r *reader) newGroup(events []*Event) *group {
 		}
 	}
 	switch {
-	case len(problems) > toleratedLosses(r.view.Ring.EffectiveN(r.bucket.NVal)):
+	case len(problems) > toleratedLosses(r.cursor.owners):
 		slices.Sort(problems)
 		g.waiting = "the change logs of these members cannot be read: " + strings.Join(problems, ", ")
 	case r.readErr != nil:

@@ -176,8 +176,8 @@ func (e *GoneError) Error() string {
 		"before they were read, and the feed can do without %d; start again with since=all", e.Lost, e.Tolerated)
 }
 
-func checkLosses(c *cursor, owners int) error {
-	if lost, tolerated := c.losses(), toleratedLosses(owners); lost > tolerated {
+func checkLosses(c *cursor) error {
+	if lost, tolerated := c.losses(), toleratedLosses(c.fewestOwners); lost > tolerated {
 		return &GoneError{lost, tolerated}
 	}
 	return nil
@@ -221,9 +221,10 @@ func (s *Service) Watch(ctx context.Context, o Options) (*Watcher, error) {
 	if w.topic, err = s.enterTopic(scope); err != nil {
 		return nil, err
 	}
+	start.updateOwners(v.Ring.EffectiveN(set.Bucket(scope.Type, scope.Bucket).NVal))
 	start.updateMembers(v.Ring)
 	w.state, w.heartbeat = &group{cursor: start}, s.heartbeat.next()
-	if w.goal, err = s.locate(ctx, v, scope, start, isNew, v.Ring.EffectiveN(set.Bucket(scope.Type, scope.Bucket).NVal)); err == nil {
+	if w.goal, err = s.locate(ctx, v, scope, start, isNew); err == nil {
 		err = s.attach(ctx, w)
 	}
 	if err != nil {
@@ -241,35 +242,39 @@ func (s *Service) countGone(err error) error {
 }
 
 // locate sets the positions of a new cursor, or checks those of an existing cursor. It returns the ends of the logs.
-func (s *Service) locate(ctx context.Context, v *cluster.View, scope props.Scope, c *cursor, isNew bool, owners int) ([]position, error) {
+func (s *Service) locate(ctx context.Context, v *cluster.View, scope props.Scope, c *cursor, isNew bool) (*goal, error) {
 	responses, problems := s.askPositions(ctx, v, scope, c, false)
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	ends := make([]position, 0, len(responses))
 	for i, resp := range responses {
 		p := &c.positions[i]
 		switch {
 		case resp == nil:
-			continue
 		case isNew:
 			c.start(p.member, resp)
 		case c.followLog(p, resp):
 			s.stats.lostLogs.Add(1)
 		}
-		ends = append(ends, position{member: p.member, log: resp.log, sequence: resp.end})
 	}
-	err := checkLosses(c, owners)
+	err := checkLosses(c)
 	switch {
 	case err != nil && !isNew:
 		return nil, err
-	case err != nil || len(problems) > toleratedLosses(owners):
+	case err != nil || len(problems) > toleratedLosses(c.owners):
 		if len(problems) < c.losses() {
 			problems = append(problems, "some members are force-removed or are recovering from data loss")
 		}
 		return nil, &UnavailableError{"too few members can serve the change feed at the moment: " + strings.Join(problems, "; ")}
 	}
-	return ends, nil
+	// A client that disconnects when it has caught up may give its reader no time for this.
+	if c.hasGainedOwners() && c.losses() == 0 && !c.listing && v.Ring.Settled() {
+		c.observeRepair(responses)
+		c.forgetLosses()
+	}
+	g := &goal{ends: make(map[memberID]position, len(responses))}
+	g.add(c, responses)
+	return g, nil
 }
 
 // askPositions asks each member whose log is not closed where the cursor is in that log, without fetching entries. The

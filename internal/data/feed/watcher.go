@@ -1,8 +1,8 @@
 package feed
 
 import (
+	"cmp"
 	"context"
-	"slices"
 	"strings"
 	"time"
 )
@@ -16,7 +16,8 @@ type Update struct {
 	Events []*Event
 	// Cursor lets a client continue after these events. It is empty if more events must follow before the next cursor.
 	Cursor string
-	// CaughtUp is set once: when the client has got all changes that were acknowledged before it started to watch.
+	// CaughtUp is set once: when the client has got all changes that a majority of their owners had acknowledged before
+	// it started to watch.
 	CaughtUp bool
 	// Waiting says what holds up the feed, if anything does. It comes with a cursor.
 	Waiting string
@@ -33,11 +34,13 @@ type Watcher struct {
 	offset int   // the events of that group that the watcher has passed
 	// state has the cursor up to which the watcher has passed all events.
 	state *group
-	// goal holds the end of each log when the watcher started, and is nil once the watcher has caught up.
-	goal []position
+
+	goal    *goal     // nil once the watcher has caught up
+	askedAt time.Time // when completeGoal last asked the members
 
 	events    []*Event
 	isDue     bool // the next update must have a cursor even without events
+	isWaiting bool // the last cursor came with Waiting
 	heartbeat <-chan struct{}
 	closed    bool
 }
@@ -58,17 +61,23 @@ func (w *Watcher) Next(ctx context.Context) (Update, error) {
 			w.heartbeat, w.isDue = w.s.heartbeat.next(), true
 		default:
 		}
-		waitingBefore := w.state.waiting
 		appended, err := w.take()
 		u := Update{Events: w.events}
 		if w.offset > 0 {
 			return u, nil
 		}
-		if u.CaughtUp = w.hasReachedGoal(); u.CaughtUp {
+		var obstacle string
+		if u.CaughtUp, obstacle = w.checkGoal(); obstacle != "" {
+			w.completeGoal(ctx)
+			u.CaughtUp, obstacle = w.checkGoal()
+		}
+		if u.CaughtUp {
 			w.goal = nil
 		}
-		if len(u.Events) > 0 || u.CaughtUp || w.isDue || (waitingBefore == "") != (w.state.waiting == "") {
-			w.isDue, u.Cursor, u.Waiting = false, w.binding.encode(w.state.cursor), w.state.waiting
+		waiting := cmp.Or(w.state.waiting, obstacle)
+		if len(u.Events) > 0 || u.CaughtUp || w.isDue || w.isWaiting != (waiting != "") {
+			w.isDue, w.isWaiting = false, waiting != ""
+			u.Cursor, u.Waiting = w.binding.encode(w.state.cursor), waiting
 			return u, nil
 		}
 		if err != nil {
@@ -135,19 +144,6 @@ func (w *Watcher) takeEvents(g *group, maxBytes int) (bytes int) {
 	w.at.index, w.offset = w.at.index+1, 0
 	*w.state = group{cursor: g.cursor, unreachable: g.unreachable, waiting: g.waiting}
 	return bytes
-}
-
-// hasReachedGoal reports whether the watcher has just caught up. It does not wait for a minority of members that cannot
-// be reached, or for a log that has been lost meanwhile.
-func (w *Watcher) hasReachedGoal() bool {
-	if w.goal == nil || w.state.cursor.listing {
-		return false
-	}
-	return !slices.ContainsFunc(w.goal, func(goal position) bool {
-		p := w.state.cursor.find(goal.member)
-		isExcused := p == nil || p.closed || p.log != goal.log || w.state.waiting == "" && slices.Contains(w.state.unreachable, goal.member)
-		return !isExcused && p.sequence < goal.sequence
-	})
 }
 
 // Close ends the watcher. It may be called more than once.
