@@ -47,6 +47,7 @@ type batchResultLine struct {
 	Outcome  string       `json:"outcome"`
 	Warning  string       `json:"warning"`
 	batchValue
+	RefreshAt time.Time `json:"refresh_at"`
 }
 
 // batchValue is one value in a batchResultLine. The body is in Value if it is valid UTF-8, and in
@@ -231,7 +232,7 @@ func (a *batchResultLine) toResponse(resp *response) *response {
 // operation.
 func (a *batchResultLine) toObject(resp *response, key Key, kind BatchKind) (*Object, error) {
 	obj := &Object{Context: a.Context, ETag: unquoteETag(a.ETag), Version: parseVersion(a.Version), Receipt: parseReceipt(a.Receipt)}
-	obj.Receipt.Version = obj.Version
+	obj.Receipt.Version, obj.RefreshAt = obj.Version, a.RefreshAt
 	switch {
 	case a.Status == http.StatusOK:
 		obj.Values = []Value{a.batchValue.toValue()}

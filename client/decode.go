@@ -16,6 +16,11 @@ import (
 // error. method is the request's HTTP method: after a HEAD, an object with siblings has no values.
 func (r *response) decodeObject(method string, key Key) (*Object, error) {
 	obj := &Object{Context: r.header.Get(headerContext), ETag: unquoteETag(r.header.Get("Etag")), Version: r.version(), Receipt: r.receipt()}
+	if text := r.header.Get("X-Cartwheel-Refresh-At"); text != "" {
+		if err := obj.RefreshAt.UnmarshalText([]byte(text)); err != nil {
+			return nil, fmt.Errorf("client: decode the refresh time of %v from %s: %w", key, r.endpoint, err)
+		}
+	}
 	switch {
 	case r.status == http.StatusOK || r.status == http.StatusCreated || r.status == http.StatusNoContent:
 		obj.Values = []Value{newValue(r.header, r.body)}

@@ -1354,6 +1354,7 @@ components:
     Vary: {schema: {type: string}}
     Link: {description: "A link to the bucket with `rel=\"up\"`, followed by the links that were stored with the value.", schema: {type: string}}
     Expires: {description: When the value expires. It is absent if the value does not expire., schema: {type: string, format: date-time}}
+    RefreshAt: {description: "With `resolve`, when the expiry of a sibling can change the value. Read the key again then.", schema: {type: string, format: date-time}}
     ContentEncoding: {description: "The stored encoding, or `gzip` if the node compressed the response.", schema: {type: string}}
     Location: {description: The percent-encoded path of the new object., schema: {type: string}}
     Version: {description: "In a consistent bucket type, the version that the request created or found. Versions rise with every write of the key.", schema: {type: string, pattern: "^[1-9][0-9]*$"}}
@@ -1380,6 +1381,7 @@ components:
         Link: {$ref: "#/components/headers/Link"}
         Content-Encoding: {$ref: "#/components/headers/ContentEncoding"}
         X-Cartwheel-Expires: {$ref: "#/components/headers/Expires"}
+        X-Cartwheel-Refresh-At: {$ref: "#/components/headers/RefreshAt"}
       content: {"*/*": {}}
     Siblings:
       description: |
@@ -1394,6 +1396,7 @@ components:
         ETag: {$ref: "#/components/headers/ETag"}
         Last-Modified: {$ref: "#/components/headers/LastModified"}
         Vary: {$ref: "#/components/headers/Vary"}
+        X-Cartwheel-Refresh-At: {$ref: "#/components/headers/RefreshAt"}
         Location: {$ref: "#/components/headers/Location"}
       content: {text/plain: {}, multipart/mixed: {}}
     NotModified:
@@ -1449,6 +1452,7 @@ components:
         Link: {$ref: "#/components/headers/Link"}
         Content-Encoding: {$ref: "#/components/headers/ContentEncoding"}
         X-Cartwheel-Expires: {$ref: "#/components/headers/Expires"}
+        X-Cartwheel-Refresh-At: {$ref: "#/components/headers/RefreshAt"}
         Location: {$ref: "#/components/headers/Location"}
     Created:
       description: The value was stored under the key in `Location`. The body is empty unless `returnbody` is set.
@@ -1466,6 +1470,7 @@ components:
         Link: {$ref: "#/components/headers/Link"}
         Content-Encoding: {$ref: "#/components/headers/ContentEncoding"}
         X-Cartwheel-Expires: {$ref: "#/components/headers/Expires"}
+        X-Cartwheel-Refresh-At: {$ref: "#/components/headers/RefreshAt"}
         Location: {$ref: "#/components/headers/Location"}
       content: {"*/*": {}}
     Deleted:
@@ -1844,6 +1849,7 @@ components:
         session: {type: string, description: "The next session token, if the batch line had a session."}
         warning: {type: string, description: "For a batch line, the same as the header `X-Cartwheel-Warning`."}
         siblings: {type: array, items: {$ref: "#/components/schemas/BatchValue"}}
+        refresh_at: {type: string, description: "As in the header `X-Cartwheel-Refresh-At`."}
         vtag: {type: string, description: Absent if the value was resolved from siblings.}
         last_modified: {$ref: "#/components/schemas/BatchValue/properties/last_modified"}
         content_type: {$ref: "#/components/schemas/BatchValue/properties/content_type"}
@@ -1868,7 +1874,7 @@ components:
           additionalProperties: false
           properties:
             cursor: {type: string, minLength: 1}
-            caught_up: {type: boolean, description: The client has got all changes that were acknowledged before its request.}
+            caught_up: {type: boolean, description: The client has got all changes that a majority of their owners acknowledged before its request.}
             waiting: {type: string, description: "What blocks the feed, if anything does."}
         - description: The last line of a feed that has failed.
           type: object

@@ -26,6 +26,8 @@ type Result struct {
 	Outcome string `json:"outcome,omitempty"` // for a failed write in a consistent type: as in X-Cartwheel-Outcome
 	Session string `json:"session,omitempty"` // for a batch line with a session: the next token
 	Warning string `json:"warning,omitempty"` // for a batch line: as in the header X-Cartwheel-Warning
+	// RefreshAt is when the expiry of a sibling can change the resolved value.
+	RefreshAt string `json:"refresh_at,omitempty"`
 	ResultValue
 	Siblings []ResultValue `json:"siblings,omitempty"` // with status 300
 
@@ -87,6 +89,7 @@ func (b *Result) setReceipt(r quorum.Receipt, notes string) {
 func resultFromView(v *view, notes string) Result {
 	b := Result{Key: v.key.Key, Status: http.StatusOK, Context: v.context, Version: v.version, valueBytes: v.valueBytes()}
 	b.setReceipt(v.receipt, notes)
+	b.RefreshAt = FormatExpiry(v.refreshAt)
 	switch {
 	case !v.exists():
 		b.Status, b.Error, b.Deleted = http.StatusNotFound, "not found", v.isDeleted()

@@ -30,7 +30,11 @@ func resolveRule(mode props.Resolve) resolve.Strategy {
 // so the next write replaces them. The ETag changes whenever the set of siblings changes, even if
 // the merged value does not.
 func (v *view) mergeSiblings(how props.Resolve) (note string) {
-	if how == props.ResolveSiblings || len(v.visible) < 2 || how != props.ResolveLWW && hasEncodedValue(v.visible) {
+	if how == props.ResolveSiblings || len(v.visible) < 2 {
+		return ""
+	}
+	v.refreshAt = firstPartialExpiry(v.visible) // An expiry can also make the remaining siblings mergeable.
+	if how != props.ResolveLWW && hasEncodedValue(v.visible) {
 		return ""
 	}
 	one, ok := resolve.Siblings(resolveRule(how), v.visible)
@@ -47,6 +51,24 @@ func (v *view) mergeSiblings(how props.Resolve) (note string) {
 	v.visible = []vclock.Sibling{one}
 	v.mergedETag = resolvedTag(how, v.siblingsDigest())
 	return " resolved=" + how.String()
+}
+
+// firstPartialExpiry returns the earliest time at which one of the siblings expires while another remains, or 0.
+func firstPartialExpiry(siblings []vclock.Sibling) (first int64) {
+	last := lastExpiry(siblings)
+	for i := range siblings {
+		if s := &siblings[i]; !s.Deleted && s.Expiry != 0 && s.Expiry != last && (first == 0 || s.Expiry < first) {
+			first = s.Expiry
+		}
+	}
+	return first
+}
+
+// setRefreshHeader tells the client when the resolved value can change without a write, if it can.
+func (v *view) setRefreshHeader(c *web.Context) {
+	if v.refreshAt != 0 {
+		c.Header().Set("X-Cartwheel-Refresh-At", FormatExpiry(v.refreshAt))
+	}
 }
 
 // resolvedTag returns the quoted ETag of a merged value, given the digest of its siblings.

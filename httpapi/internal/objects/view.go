@@ -27,6 +27,7 @@ type view struct {
 	receipt    quorum.Receipt
 	expired    int         // the number of values that are hidden because they have expired
 	expiredAt  vclock.Time // when the last of those values expired
+	refreshAt  int64       // when an expiry can change the result of mergeSiblings, in Unix milliseconds, or 0
 	typed      crdt.Value  // the joined value in a bucket with a data type; otherwise its type is None
 	typedJSON  []byte      // the JSON members that show typed; see encodeTyped
 
@@ -161,6 +162,7 @@ func (g *Group) sendValue(c *web.Context, status int, v *view, s *vclock.Sibling
 	if s.Expiry != 0 {
 		h.Set(web.ExpiresHeader, FormatExpiry(s.Expiry))
 	}
+	v.setRefreshHeader(c)
 	h.Set("Content-Type", contentTypeOf(s))
 	h.Set("Vary", "Accept-Encoding")
 	h.Set("Link", linkHeader(v.key.Bucket, s, isLegacy(c)))
@@ -195,6 +197,7 @@ func sendSiblings(c *web.Context, v *view, format siblingFormat) *web.Error {
 	h.Set("X-Riak-Vclock", v.context)
 	h.Set("ETag", v.etag())
 	h.Set("Last-Modified", httpDate(v.lastModified()))
+	v.setRefreshHeader(c)
 	h.Set("Vary", "Accept, Accept-Encoding")
 	if format == asText {
 		b := []byte("Siblings:\n")
