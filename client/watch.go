@@ -57,7 +57,8 @@ type Event struct {
 	// Deleted means that the key has no value, because it was deleted or has expired.
 	Deleted bool
 	// Object has the key's context and its values. A deleted key has no values, and has no context
-	// once its tombstone has been reaped. Without [WatchOptions.Values], each Body is nil.
+	// once its tombstone has been reaped. Without [WatchOptions.Values], each Body is nil. An expiry causes no
+	// event at that moment, so a copy must observe [Value.Expires] and [Object.RefreshAt].
 	Object *Object
 	// Typed is set in addition to Object if the key has a value of a data type, and values were requested.
 	Typed *TypedValue
@@ -65,8 +66,8 @@ type Event struct {
 	// Cursor continues the feed after all preceding events, at any node. Store it only after those
 	// events have been handled.
 	Cursor string
-	// CaughtUp means that all changes that were acknowledged before the client connected have come.
-	// It is set on one cursor of each connection, so it comes again after a failover.
+	// CaughtUp means that all changes that a majority of their owners acknowledged before the client
+	// connected have come. It is set on one cursor of each connection, so it comes again after a failover.
 	CaughtUp bool
 	// Waiting says what holds up the feed, if anything does. It comes with a cursor.
 	Waiting string

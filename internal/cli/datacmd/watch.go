@@ -160,20 +160,22 @@ func (w *watchCommand) writeLines(out io.Writer, e client.Event) (err error) {
 // writeJSON writes an event or a cursor as one line of JSON.
 func (w *watchCommand) writeJSON(out io.Writer, e client.Event) (err error) {
 	line := struct {
-		Key      json.RawMessage `json:"key,omitempty"`
-		Deleted  bool            `json:"deleted,omitempty"`
-		Context  string          `json:"context,omitempty"`
-		Version  uint64          `json:"version,omitempty,string"`
-		Values   []valueJSON     `json:"values,omitempty"`
-		Cursor   string          `json:"cursor,omitempty"`
-		CaughtUp bool            `json:"caught_up,omitempty"`
-		Waiting  string          `json:"waiting,omitempty"`
+		Key       json.RawMessage `json:"key,omitempty"`
+		Deleted   bool            `json:"deleted,omitempty"`
+		Context   string          `json:"context,omitempty"`
+		Version   uint64          `json:"version,omitempty,string"`
+		Values    []valueJSON     `json:"values,omitempty"`
+		RefreshAt time.Time       `json:"refresh_at,omitzero"`
+		Cursor    string          `json:"cursor,omitempty"`
+		CaughtUp  bool            `json:"caught_up,omitempty"`
+		Waiting   string          `json:"waiting,omitempty"`
 	}{Deleted: e.Deleted, Cursor: e.Cursor, CaughtUp: e.CaughtUp, Waiting: e.Waiting}
 	if e.Cursor == "" {
 		if line.Key, err = nameJSON(e.Key.Key); err != nil {
 			return err
 		}
 		line.Context, line.Version, line.Values = e.Object.Context, e.Object.Version, valuesJSON(e.Object.Values)
+		line.RefreshAt = e.Object.RefreshAt
 		for i := 0; i < len(line.Values) && !w.opts.Values; i++ {
 			line.Values[i].Value = nil
 		}

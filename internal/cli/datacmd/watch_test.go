@@ -24,7 +24,7 @@ func TestWatch(t *testing.T) {
 	clitest.StartFakeNode(t).Intercept = func(w http.ResponseWriter, r *http.Request, _ []byte) bool {
 		switch r.URL.Query().Get("since") {
 		case "all":
-			_, _ = io.WriteString(w, `{"cursor":"c0"} {"key":"k%1B%FF","status":200,"value":"a\nb"} {"cursor":"c1","caught_up":true}`)
+			_, _ = io.WriteString(w, `{"cursor":"c0"} {"key":"k%1B%FF","status":200,"refresh_at":"2030-01-01T00:00:00Z","value":"a\nb"} {"cursor":"c1","caught_up":true}`)
 		case "c1":
 			_, _ = io.WriteString(w, `{"key":"k","status":404} {"cursor":"c2"} {"key":"j","status":200} {"error":"trimmed","status":410}`)
 		case "now":
@@ -76,7 +76,7 @@ func TestWatch(t *testing.T) {
 	clitest.Run(t, "", "watch", "b", "--since", "1h").Expect(t, "a duration", exit.Usage, "", "--since must be now, all, or a cursor")
 	clitest.Run(t, "", "watch", "b").Expect(t, "a feed that is off", exit.Failed, "", "--enable")
 	clitest.Run(t, "", "watch", "b", "--since", "all", "--json", "--follow=false").Expect(t, "JSON", 0, `{"cursor":"c0"}
-{"key":{"base64":"axv/"},"values":[{"vtag":"","content_type":"","deleted":false}]}
+{"key":{"base64":"axv/"},"values":[{"vtag":"","content_type":"","deleted":false}],"refresh_at":"2030-01-01T00:00:00Z"}
 {"cursor":"c1","caught_up":true}
 `)
 }
