@@ -24,6 +24,10 @@ const (
 // watchIdleTimeout is how long a feed may deliver no data. An idle feed has a cursor every ten seconds.
 const watchIdleTimeout = 25 * time.Second
 
+// A feed that has been waiting for minWatchPatience moves to another endpoint, because its node may be cut off. All nodes
+// may be waiting, and each move repeats some events, so the time doubles up to maxWatchPatience until the feed catches up.
+const minWatchPatience, maxWatchPatience = 5 * time.Second, time.Minute
+
 // Sentinel errors of [Client.Watch] for use with [errors.Is].
 var (
 	// ErrGone means that changes after the cursor may be missing (410). Watch again with [SinceAll], and
@@ -79,15 +83,15 @@ type Event struct {
 // comes every ten seconds while the feed is idle.
 //
 // The first request fails like any other call. Once a node has accepted the request, Watch survives
-// any outage: if the connection breaks or carries no data for 25 seconds, Watch continues from its last
-// cursor at another endpoint, and keeps trying with backoff.
+// any outage: if the connection breaks or carries no data for 25 seconds, or if the node keeps reporting
+// [Event.Waiting], Watch continues from its last cursor at another endpoint, and keeps trying with backoff.
 //
 // The iteration ends when the caller leaves the loop, or with an error. That error matches the error
 // of ctx, [ErrGone] or [ErrFeedOff], or is a rejection such as that of a revoked token. A damaged cursor
 // results in an error that matches [ErrBadRequest].
 func (c *Client) Watch(ctx context.Context, bucket Bucket, opts WatchOptions) iter.Seq2[Event, error] {
 	return func(yield func(Event, error) bool) {
-		s := feedStream{c: c, bucket: bucket, opts: opts}
+		s := feedStream{c: c, bucket: bucket, opts: opts, patience: minWatchPatience}
 		s.opts.Since = cmp.Or(opts.Since, SinceNow)
 		if err := s.run(ctx, yield); !errors.Is(err, errIterationStopped) {
 			yield(Event{}, err)
@@ -102,6 +106,9 @@ type feedStream struct {
 	opts       WatchOptions // Since is the last cursor
 	accepted   bool         // a node has responded with status 200
 	hasYielded bool         // the caller has received the event of a key
+
+	waitingSince time.Time     // since when all cursors of this connection have had Waiting, or zero
+	patience     time.Duration // how long that may last
 }
 
 // run follows the feed through any number of connections. It never returns nil.
@@ -158,7 +165,7 @@ func (s *feedStream) requestOnce(ctx context.Context, path string, yield func(Ev
 		return errors.Is(err, ErrUnreachable) && !Denied(err), err
 	}
 	if resp.status == http.StatusOK {
-		s.accepted = true
+		s.accepted, s.waitingSince = true, time.Time{}
 		// Close cancels the request, so its error is irrelevant.
 		defer func() { _ = resp.stream.Close() }()
 		canRetry, err = s.yieldLines(resp, yield)
@@ -170,6 +177,9 @@ func (s *feedStream) requestOnce(ctx context.Context, path string, yield func(Ev
 	return resp.feedError()
 }
 
+// statusCanceled is the status with which nodes and some proxies report a request that was canceled on its way.
+const statusCanceled = 499
+
 // feedError converts a failure of the feed into an error, and reports whether another request could succeed.
 func (r *response) feedError() (canRetry bool, err error) {
 	switch err = r.statusError(); r.status {
@@ -177,8 +187,10 @@ func (r *response) feedError() (canRetry bool, err error) {
 		return false, feedStatusError{ErrGone, err}
 	case http.StatusConflict:
 		return false, feedStatusError{ErrFeedOff, err}
+	case http.StatusRequestTimeout, http.StatusMisdirectedRequest, http.StatusTooEarly, http.StatusTooManyRequests, statusCanceled:
+		return true, err
 	}
-	return r.status >= 500 || r.status == http.StatusTooManyRequests, err
+	return r.status >= 500, err
 }
 
 // feedStatusError is a *StatusError that also matches a sentinel error of the feed. Other routes use the same
@@ -228,7 +240,27 @@ func (s *feedStream) yieldLines(resp *response, yield func(Event, error) bool) (
 		if !yield(event, nil) {
 			return false, errIterationStopped
 		}
+		if event.Cursor != "" && s.shouldMove(event, time.Now()) {
+			return true, fmt.Errorf("client: the change feed from %s is blocked: %s", resp.endpoint, event.Waiting)
+		}
 	}
+}
+
+// shouldMove records a cursor, and reports whether the feed has been waiting for too long at its node.
+func (s *feedStream) shouldMove(cursor Event, now time.Time) bool {
+	if cursor.CaughtUp {
+		s.patience = minWatchPatience
+	}
+	switch {
+	case cursor.Waiting == "":
+		s.waitingSince = time.Time{}
+	case s.waitingSince.IsZero():
+		s.waitingSince = now
+	case now.Sub(s.waitingSince) >= s.patience:
+		s.patience = min(2*s.patience, maxWatchPatience)
+		return true
+	}
+	return false
 }
 
 // toEvent converts the line of a key.

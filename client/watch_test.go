@@ -17,7 +17,8 @@ import (
 )
 
 // watchScript runs Watch against two fake nodes, which together send the given responses in order. A response
-// is a status, or the body of a stream. A stream that ends with "..." stays open and silent.
+// is a status, or the body of a stream. A stream that ends with "..." stays open and silent, and "|" is a
+// pause of ten seconds.
 func watchScript(t *testing.T, opts client.WatchOptions, responses ...string) (events, requests []string, err error) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
@@ -33,7 +34,17 @@ func watchScript(t *testing.T, opts client.WatchOptions, responses ...string) (e
 				return
 			}
 			body, staysOpen := strings.CutSuffix(response, "...")
-			_, _ = io.WriteString(w, body)
+			for i, part := range strings.Split(body, "|") {
+				if i > 0 {
+					w.(http.Flusher).Flush()
+					select {
+					case <-time.After(10 * time.Second):
+					case <-r.Context().Done():
+						return
+					}
+				}
+				_, _ = io.WriteString(w, part)
+			}
 			if w.(http.Flusher).Flush(); staysOpen {
 				<-r.Context().Done()
 			}
@@ -101,5 +112,28 @@ func TestWatchEndsWithAnError(t *testing.T) {
 		if _, requests, err := watchScript(t, client.WatchOptions{}, tc.responses...); !errors.Is(err, tc.want) || len(requests) > tc.maxRequests {
 			t.Errorf("%s: got %v after %d requests, want %v after at most %d", tc.name, err, len(requests), tc.want, tc.maxRequests)
 		}
+	}
+}
+
+func TestWatchSurvivesTemporaryStatuses(t *testing.T) {
+	for _, status := range []string{"408", "421", "425", "429", "499", "500", "502", "504"} {
+		if _, _, err := watchScript(t, client.WatchOptions{}, `{"cursor":"c"}`, status, "410"); !errors.Is(err, client.ErrGone) {
+			t.Errorf("the status %s has ended the feed: %v", status, err)
+		}
+	}
+}
+
+func TestWatchLeavesANodeThatKeepsWaiting(t *testing.T) {
+	const waiting = `{"cursor":"c","waiting":"why"}|`
+	for feed, want := range map[string][]string{
+		strings.Repeat(waiting, 9):                   {"GET a:1 now", "GET b:1 c"},
+		strings.Repeat(waiting+`{"cursor":"c"}|`, 4): {"GET a:1 now"},
+	} {
+		if _, requests, _ := watchScript(t, client.WatchOptions{}, feed, "410"); !slices.Equal(requests, want) {
+			t.Errorf("%s: got the requests %q, want %q", feed, requests, want)
+		}
+	}
+	if _, requests, _ := watchScript(t, client.WatchOptions{}, strings.Repeat(waiting, 9)); len(requests) > 4 {
+		t.Errorf("while all nodes wait, a minute has %d requests, want at most 4", len(requests))
 	}
 }

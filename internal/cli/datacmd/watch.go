@@ -129,8 +129,9 @@ func (w *watchCommand) printFeed(cmd *cobra.Command, c *client.Client, file *cur
 		if err := out.Flush(); err != nil {
 			return err
 		}
-		outage.end()
-		if event.Waiting != "" && !isWaiting {
+		if event.Waiting == "" {
+			outage.end()
+		} else if !isWaiting {
 			output.Warn(stderr, "cartwheel: the feed is waiting: %s", output.Printable(event.Waiting))
 		}
 		isWaiting = event.Waiting != ""
