@@ -114,7 +114,9 @@ func (w *watchCommand) printFeed(cmd *cobra.Command, c *client.Client, file *cur
 	if w.json {
 		write = w.writeJSON
 	}
-	for event, err := range c.Watch(cmd.Context(), w.bucket, w.opts) {
+	ctx, stop := untilReaderExits(cmd.Context(), cmd.OutOrStdout())
+	defer stop()
+	for event, err := range c.Watch(ctx, w.bucket, w.opts) {
 		if err == nil {
 			decodeCounter(event.Key, event.Object)
 			err = write(out, event)

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"cartwheel/internal/cli"
 	"cartwheel/internal/cli/exit"
@@ -79,4 +80,22 @@ func TestWatch(t *testing.T) {
 {"key":{"base64":"axv/"},"values":[{"vtag":"","content_type":"","deleted":false}],"refresh_at":"2030-01-01T00:00:00Z"}
 {"cursor":"c1","caught_up":true}
 `)
+}
+
+func TestWatchEndsWithItsPipe(t *testing.T) {
+	reader, writer, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer writer.Close()
+	clitest.StartFakeNode(t).Intercept = func(w http.ResponseWriter, _ *http.Request, _ []byte) bool {
+		_, _ = io.WriteString(w, `{"cursor":"c"}`)
+		_ = reader.Close() // Only the first call succeeds.
+		return true
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	defer cancel()
+	if code := cli.Run(ctx, clitest.Version, []string{"watch", "b"}, strings.NewReader(""), writer, io.Discard); code != exit.OK || ctx.Err() != nil {
+		t.Errorf("got the exit code %d, and the context has the error %v", code, ctx.Err())
+	}
 }
