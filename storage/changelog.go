@@ -77,6 +77,7 @@ const logStatePrefix = "log:"
 type changeLog struct {
 	ChangeLog
 	scope   string
+	trims   trimHistory
 	changed chan struct{} // closed at the next change; nil while no reader waits
 }
 
@@ -222,6 +223,7 @@ func (d *derived) publishLogs(states map[*changeLog]ChangeLog) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for log, state := range states {
+		log.trims.noteEnd(log.End, state.End)
 		log.ChangeLog = state
 		log.wakeReadersLocked()
 	}
@@ -291,10 +293,12 @@ func (s *Store) TrimChangeLog(scope string, before time.Time, maxBytes int64) (m
 	var keys [][]byte
 	var horizon uint64
 	var freed int64
+	lastOfBucket := map[uint64]uint64{}
 	err = s.scanLog(state, state.Horizon+1, func(c LoggedChange, bytes int64) bool {
 		if int64(c.Sequence) >= before.UnixMicro() && state.Bytes-freed <= maxBytes {
 			return false
 		}
+		lastOfBucket[bucketHash(c.Name)] = c.Sequence
 		keys, horizon, freed = append(keys, logEntryKey(state.ID, c.Sequence)), c.Sequence, freed+bytes
 		return len(keys) < deleteStepKeys
 	})
@@ -307,6 +311,9 @@ func (s *Store) TrimChangeLog(scope string, before time.Time, maxBytes int64) (m
 		if log == nil || log.ID != state.ID || log.Horizon != state.Horizon {
 			return nil
 		}
+		d.mu.Lock()
+		log.trims.noteTrim(lastOfBucket, horizon)
+		d.mu.Unlock()
 		// The horizon must move before the entries disappear, both for readers and on disk.
 		trimmed := log.ChangeLog
 		if trimmed.Horizon, trimmed.Bytes = horizon, max(0, trimmed.Bytes-freed); horizon == trimmed.End {

@@ -178,3 +178,20 @@ func TestAProposalIsDecidedBeforeItsEntryIsPassed(t *testing.T) {
 		}
 	})
 }
+
+func TestTrimmingOtherBucketsIsNoLoss(t *testing.T) {
+	runCluster(t, func(t *testing.T, c *testCluster) {
+		first := c.cursorOfNow()
+		c.put("k", 1)
+		second := c.cursorOfNow()
+		c.merge(storage.Merge{Key: c.storageKey("busy", "k"), Object: object(1, 1)})
+		for member := range c.nodes {
+			c.trim(member)
+		}
+		c.watch(second).mustCatchUpWith(versions{})
+		c.put("later", 1)
+		c.watch(second).mustCatchUpWith(versions{"later": 1})
+		_, err := c.tryWatch(Options{Since: first})
+		mustBeGone(t, err)
+	})
+}

@@ -62,7 +62,8 @@ func (s *Service) servePoll(ctx context.Context, _ string, req pollRequest) (pol
 	}
 }
 
-// readLog builds the response to a poll without waiting. The channel is closed when the log changes.
+// readLog builds the response to a poll without waiting. The channel is closed when the log changes. It may move
+// req.after past entries of other buckets.
 func (s *Service) readLog(req *pollRequest) (resp pollResponse, changed <-chan struct{}, err error) {
 	v := s.cfg.View()
 	if v == nil {
@@ -95,6 +96,9 @@ func (s *Service) readLog(req *pollRequest) (resp pollResponse, changed <-chan s
 		return resp, nil, storage.ErrNoChangeLog
 	}
 	resp.log, resp.end = shortID(log), log.End
+	if req.after < log.Horizon && s.cfg.Store.HasKeptChanges(scope, log, req.scope.Bucket, req.after) {
+		req.after = log.Horizon // Only other buckets of the type have lost entries.
+	}
 	resp.start, resp.skipped = startOfRead(req, log)
 	resp.through = resp.start
 	return resp, changed, s.readEntries(scope, log, req, &resp)
