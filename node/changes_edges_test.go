@@ -2,6 +2,7 @@ package node
 
 import (
 	"encoding/json"
+	"strings"
 	"testing"
 	"time"
 )
@@ -35,5 +36,38 @@ func TestResolvedValuesSayWhenTheyChange(t *testing.T) {
 				time.Sleep(5 * time.Second)
 			}
 		}
+	})
+}
+
+func TestAMistakenWatchDoesNotLookQuiet(t *testing.T) {
+	withTestEnv(t, func(t *testing.T, env *testEnv) {
+		a := env.startCluster(1)[0]
+		a.put("key", "v")
+		for path, want := range map[string]string{
+			"/buckets/b/changes?follow=false":           "",
+			"/buckets/b/changes?follow=false&prefix=k":  "",
+			"/buckets/b/changes?follow=false&prefix=k*": "no keys with this prefix",
+			"/buckets/typo/changes?follow=false":        "no keys;",
+		} {
+			first := a.want(200, "POST", path, "")
+			if got := first.header.Get("X-Cartwheel-Warning"); !strings.Contains(got, want) || want == "" && got != "" {
+				t.Errorf("%s has the warning %q, want %q", path, got, want)
+			}
+			if got := a.want(200, "GET", path+"&since="+lastCursor(t, first.body), "").header.Get("X-Cartwheel-Warning"); got != "" {
+				t.Errorf("%s has the warning %q when it is resumed", path, got)
+			}
+		}
+	})
+}
+
+//test:heavy
+func TestAnIsolatedNodeDoesNotSayThatAFeedIsOff(t *testing.T) {
+	withTestEnv(t, func(t *testing.T, env *testEnv) {
+		nodes := env.startCluster(3)
+		const path = "/buckets/b/changes?follow=false"
+		nodes[0].want(409, "GET", path, "")
+		env.net.Partition([]string{nodes[0].networkHost()}, []string{nodes[1].networkHost(), nodes[2].networkHost()})
+		time.Sleep(30 * time.Second)
+		nodes[0].want(503, "GET", path, "")
 	})
 }

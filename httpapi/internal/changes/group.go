@@ -32,6 +32,7 @@ import (
 // Feed follows the changes of buckets. *feed.Service implements it, and documents the methods.
 type Feed interface {
 	Watch(ctx context.Context, o feed.Options) (*feed.Watcher, error)
+	IsOff(typ, bucket string) bool
 	AfterStop(f func()) (cancel func() bool)
 }
 

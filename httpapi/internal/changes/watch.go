@@ -63,6 +63,13 @@ func (g *Group) sendFeed(s *sender, r *http.Request) *web.Error {
 		return g.explainError(s.q, err)
 	}
 	defer w.Close()
+	switch {
+	case !s.q.IsNew() || !w.HasNoKeys(r.Context()):
+	case s.q.Prefix == "":
+		s.c.Warn("The watched bucket has no keys; if you expected some, check the names of the bucket and its type.")
+	default:
+		s.c.Warn("The watched bucket has no keys with this prefix; if you expected some, check the bucket and the prefix, which is not a pattern.")
+	}
 	if s.c.Head {
 		s.setHeaders()
 		s.c.WriteHeader(http.StatusOK)
@@ -136,7 +143,8 @@ func (g *Group) explainError(q *request, err error) *web.Error {
 	_, isUnavailable := errors.AsType[*feed.UnavailableError](err)
 	switch {
 	case errors.Is(err, feed.ErrOff):
-		return &web.Error{Status: http.StatusConflict, Text: err.Error() + "; turn it on with POST " + q.path()}
+		return &web.Error{Status: http.StatusConflict, Text: err.Error() + "; turn it on with POST " + q.path(),
+			IsMissing: func() bool { return g.cfg.Feed.IsOff(q.Type, q.Bucket) }}
 	case errors.Is(err, feed.ErrBadCursor):
 		return web.BadRequest(web.BadParameter, err.Error())
 	case isGone:

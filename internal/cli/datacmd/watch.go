@@ -82,7 +82,7 @@ func (w *watchCommand) run(cmd *cobra.Command, c *client.Client) error {
 	case errors.Is(err, context.Canceled):
 		err = nil
 	case errors.Is(err, client.ErrFeedOff):
-		err = fmt.Errorf("the change feed of %v is off; use --enable to turn it on", w.bucket)
+		err = fmt.Errorf("the change feed of %v is off; use --enable to turn it on, or check the bucket's name", w.bucket)
 	case errors.Is(err, client.ErrGone):
 		advice := "run the command again with --since all, and forget the keys that it does not print"
 		if w.cursorPath != "" {

@@ -197,6 +197,15 @@ type Options struct {
 	Since string
 }
 
+// IsNew reports whether the options start a feed, as opposed to continuing from a cursor.
+func (o Options) IsNew() bool { return o.Since == "" || o.Since == "now" || o.Since == "all" }
+
+// IsOff reports whether the feed of a bucket is off, according to this node's properties.
+func (s *Service) IsOff(typ, bucket string) bool {
+	_, retention := s.cfg.Props().ChangeFeed(typ, bucket)
+	return retention == 0
+}
+
 // Watch starts to follow a bucket. The error is that of ctx, ErrOff, ErrClosed, a *GoneError or an *UnavailableError, or
 // wraps ErrBadCursor.
 func (s *Service) Watch(ctx context.Context, o Options) (*Watcher, error) {
@@ -205,14 +214,14 @@ func (s *Service) Watch(ctx context.Context, o Options) (*Watcher, error) {
 		return nil, &UnavailableError{"this node has not joined a cluster yet"}
 	}
 	w := &Watcher{s: s, prefix: o.Prefix, binding: bindCursors(v.Ring.Cluster(), scope.Type, scope.Bucket, o.Prefix), isDue: true}
-	start, isNew := newCursor(v.Ring), o.Since == "" || o.Since == "now" || o.Since == "all"
+	start, isNew := newCursor(v.Ring), o.IsNew()
 	var err error
 	if start.listing = o.Since == "all"; !isNew {
 		if start, err = w.binding.decode(o.Since); err != nil {
 			return nil, err
 		}
 	}
-	if _, retention := set.ChangeFeed(scope.Type, scope.Bucket); retention == 0 {
+	if s.IsOff(scope.Type, scope.Bucket) {
 		return nil, ErrOff
 	}
 	if start.ringVersion > v.Ring.Version() {

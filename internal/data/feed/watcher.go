@@ -5,6 +5,8 @@ import (
 	"context"
 	"strings"
 	"time"
+
+	"cartwheel/internal/data/listing"
 )
 
 // maxUpdateBytes limits the events of one Update, which a stalled client keeps in memory. An update has at least one event.
@@ -156,4 +158,21 @@ func (w *Watcher) Close() {
 	w.at.stream.releaseLocked()
 	w.topic.mu.Unlock()
 	w.s.leaveTopic(w.topic)
+}
+
+// HasNoKeys reports whether it is certain that no key with the watcher's bucket and prefix has a value, which suggests a
+// mistaken name. The check must not hold up a feed, so it gives up after a second, or if the node is busy with other lists.
+func (w *Watcher) HasNoKeys(ctx context.Context) bool {
+	select {
+	case w.s.listSlots <- struct{}{}:
+		defer func() { <-w.s.listSlots }()
+	default:
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, positionTimeout)
+	defer cancel()
+	scope, hasKeys := w.topic.scope, false
+	q := listing.Query{Type: scope.Type, Bucket: scope.Bucket, Prefix: w.prefix, Limit: 1, N: w.s.cfg.Props().Bucket(scope.Type, scope.Bucket).NVal}
+	err := w.s.cfg.Lister.List(ctx, q, func([]string) error { hasKeys = true; return nil })
+	return err == nil && !hasKeys
 }
