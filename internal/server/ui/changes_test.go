@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"cartwheel/internal/testkit/browser"
@@ -35,4 +36,39 @@ func TestLiveChangesResumeAndStayBounded(t *testing.T) {
 	press(t, b, "Turn the feed on")
 	expectText(b, ".live", "<b>anna", "Deleted or expired", "the latest 50 of 61 changes", "Some changes may be missing.")
 	b.WaitUntil("a bounded table", `document.querySelectorAll(".changes tbody tr").length === 50`, waitTimeout)
+}
+
+func TestLiveChangesPauseInAHiddenTab(t *testing.T) {
+	node, closed := &fakeNode{nVal: 3}, make(chan struct{})
+	var hasTimedOut atomic.Bool
+	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch {
+		case r.URL.Path != "/buckets/b/changes":
+			node.ServeHTTP(w, r)
+		case r.FormValue("since") == "now":
+			w.Header().Set("X-Cartwheel-Warning", "Check the name.")
+			_, _ = io.WriteString(w, `{"cursor":"c1"}`+"\n")
+			w.(http.Flusher).Flush()
+			<-r.Context().Done()
+			close(closed)
+		case !hasTimedOut.Swap(true): // A browser would repeat a request that has the HTTP status 408 by itself.
+			_, _ = io.WriteString(w, `{"error":"timeout","status":408}`+"\n")
+		default:
+			_, _ = io.WriteString(w, `{"key":"meanwhile","status":200}`+"\n")
+		}
+	}))
+	t.Cleanup(s.Close)
+	b := browser.Open(t)
+	setHidden := func(value string) {
+		b.WaitUntil("a change of visibility", `Object.defineProperty(document, "hidden", { value: `+value+`, configurable: true })
+			.dispatchEvent(new Event("visibilitychange"))`, waitTimeout)
+	}
+	b.Navigate(s.URL+"/ui/#/data/b", "header nav")
+	press(t, b, "Watch changes")
+	expectText(b, "body", "Watching for changes.", "Check the name.")
+	setHidden("true")
+	<-closed
+	expectText(b, ".live", "Paused")
+	setHidden("false")
+	expectText(b, ".live", "meanwhile")
 }

@@ -1,6 +1,6 @@
 // The live view of a bucket's change feed. It reads the feed with fetch, because an EventSource cannot send a token.
 
-import { bucketsPath, curlCommand, dataLink, errorMessage } from "./api.js";
+import { bucketsPath, curlCommand, dataLink, errorMessage, recordWarning } from "./api.js";
 import { authHeaders, handleUnauthorized, session } from "./auth.js";
 import { commandBox, h, table } from "./dom.js";
 import { formatCount, plural } from "./format.js";
@@ -8,6 +8,9 @@ import { entryName, entryOf } from "./listing.js";
 import { scheduleRender } from "./state.js";
 
 const MAX_ROWS = 50, MAX_LINE_LENGTH = 4 << 20, RETRY_MS = 1000;
+
+/** After these statuses, and after those from 500 on, another request can succeed. */
+const TEMPORARY_STATUSES = [0, 408, 421, 425, 429, 499];
 
 /** An idle feed has a cursor every 10 seconds, so a longer silence means that the connection is dead. */
 const SILENCE_MS = 25000;
@@ -48,6 +51,7 @@ function applyLine(target, line) {
     Object.assign(target, { since: line.cursor, status: line.waiting ? `The feed is waiting: ${line.waiting}` : "Watching for changes." });
     return;
   }
+  recordWarning("GET", target.path, new Headers()); // An event refutes the warning that the bucket has no keys.
   const text = line.status === 404 ? "Deleted or expired" : line.siblings ? `Written, ${plural(line.siblings.length, "sibling")}` : "Written";
   target.changes.unshift({ number: (target.changes[0]?.number ?? 0) + 1, time: Date.now(), key: line.key, text });
   target.changes.splice(MAX_ROWS);
@@ -57,9 +61,12 @@ function applyLine(target, line) {
 async function readResponse(target, method, signal) {
   const connection = new AbortController(), giveUp = () => connection.abort(new Error("the node has stopped sending"));
   let timer = setTimeout(giveUp, SILENCE_MS);
+  // All tabs share six connections to a node, so feeds in hidden tabs could block every other request.
+  document.addEventListener("visibilitychange", () => document.hidden && connection.abort(), { signal: connection.signal });
   try {
     const response = await fetch(`${target.path}?encoding=url&since=${encodeURIComponent(target.since)}`,
       { method, headers: authHeaders(), cache: "no-store", redirect: "error", signal: AbortSignal.any([signal, connection.signal]) });
+    recordWarning("GET", target.path, response.headers);
     if (!response.ok) return { status: response.status, error: errorMessage({ status: response.status, data: new Uint8Array(await response.arrayBuffer()) }) };
     const reader = response.body.pipeThrough(new TextDecoderStream()).getReader();
     for (let rest = ""; rest.length <= MAX_LINE_LENGTH;) {
@@ -93,13 +100,15 @@ async function follow(target, method) {
     const { token } = session, { status, error } = await readResponse(target, target.since === "now" ? method : "GET", running.signal);
     if (running.signal.aborted) return;
     if (status === 401) handleUnauthorized(token);
-    if (status === 0 || status === 429 || status >= 502) target.status = `Reconnecting, because the feed was interrupted: ${error}`;
-    else {
+    if (TEMPORARY_STATUSES.includes(status) || status >= 500) {
+      target.status = document.hidden ? "Paused while this tab is hidden." : `Reconnecting, because the feed was interrupted: ${error}`;
+    } else {
       running.abort();
       Object.assign(target, { running: undefined, isOff: status === 409, error: status === 410 ? "Some changes may be missing. Start again to see new changes." : `The feed has ended: ${error}` });
     }
     scheduleRender();
-    await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
+    do await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
+    while (document.hidden && !running.signal.aborted);
   }
 }
 
