@@ -63,7 +63,7 @@ type Group struct {
 func New(cfg Config) *Group { return &Group{cfg: cfg} }
 
 var (
-	opChanges = &web.Op{Label: "changes"}
+	opChanges = &web.Op{Label: "changes", SendTemporary: sendToEventSource}
 
 	queryRules = &web.QueryRules{Request: "a change feed", Names: paramNames[:],
 		Counterparts: map[string]string{"cursor": "since", "continuation": "since", "start": "since"}}

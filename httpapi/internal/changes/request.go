@@ -16,8 +16,6 @@ type request struct {
 	values  bool // events include the values
 	follow  bool // continue after the watcher has caught up
 	escaped bool // percent-encode the keys
-	// isReconnect is true if the request has Last-Event-ID, which an EventSource sends when it reconnects.
-	isReconnect bool
 }
 
 // These constants index paramNames.
@@ -44,7 +42,7 @@ func (g *Group) parseRequest(c *web.Context, r *http.Request) (*request, *web.Er
 	}
 	// An EventSource reconnects with its original URL, whose since is out of date by then.
 	if id := web.HeaderValue(r.Header, "Last-Event-Id"); id != "" {
-		q.Since, q.isReconnect = id, true
+		q.Since = id
 	}
 	if e := web.CheckKeyLength(ring.Key{Type: q.Type, Bucket: q.Bucket, Key: q.Prefix}); e != nil {
 		return nil, e

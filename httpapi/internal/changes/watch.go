@@ -33,15 +33,24 @@ func (g *Group) serveFeed(c *web.Context, r *http.Request) *web.Error {
 	s := &sender{g: g, c: c, q: q}
 	defer s.close()
 	defer g.cfg.Feed.AfterStop(s.stop)()
-	e = g.sendFeed(s, r)
-	// An EventSource never reconnects after an error status, so a temporary failure is sent to it as an event.
-	mustReconnect := e != nil && e.Retry && q.isReconnect && q.format == eventStream && !c.Head
-	if e == nil || !s.started && !mustReconnect {
+	if e = g.sendFeed(s, r); e == nil || !s.started {
 		return e
 	}
 	g.router.CountRejection(e)
 	s.sendError(e)
 	return nil
+}
+
+// sendToEventSource sends a temporary error as an event if the client is an EventSource, which would never reconnect after
+// an error status. Until an EventSource has a cursor, only its Cache-Control distinguishes it from a client such as curl.
+func sendToEventSource(c *web.Context, r *http.Request, e *web.Error) bool {
+	reconnects := web.HeaderValue(r.Header, "Last-Event-Id") != "" || web.HeaderValue(r.Header, "Cache-Control") == "no-cache"
+	if !reconnects || c.Head || negotiateFormat(web.HeaderValue(r.Header, "Accept")) != eventStream {
+		return false
+	}
+	s := &sender{c: c, q: &request{format: eventStream}}
+	s.sendError(e)
+	return true
 }
 
 // sendFeed starts a watcher and sends its updates. The response may have started when it returns an error.

@@ -54,6 +54,9 @@ type Op struct {
 	// Operational lets a request use a spare connection when the connection limit is reached, so
 	// that an overloaded node can still be monitored and administered.
 	Operational bool
+	// SendTemporary, if set, is offered every 429 and 503 that the router is about to send for the route, and reports
+	// whether it has responded instead. It serves clients that never retry after an error status.
+	SendTemporary func(*Context, *http.Request, *Error) bool
 }
 
 // The operations of the built-in routes.

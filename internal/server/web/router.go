@@ -137,12 +137,12 @@ func (s *resource) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if c.exceedsConnLimit(r) {
-		c.SendError(TryLater(Overloaded, httpserver.TooManyConnsMessage))
+		c.sendRouteError(r, true, TryLater(Overloaded, httpserver.TooManyConnsMessage))
 		return
 	}
 	asText := route.Op.TextErrors
 	if e := c.admitRequest(route.Permission, r); e != nil {
-		c.sendErrorAs(asText, e)
+		c.sendRouteError(r, asText, e)
 		return
 	}
 	if route.Permission.isAudited() && c.caller.policy != nil {
@@ -156,11 +156,21 @@ func (s *resource) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	httpserver.FinishAfterHalfClose(r, route.Op.Writes)
 	if e := c.serveRoute(route, r); e != nil {
-		c.sendErrorAs(asText, e)
+		c.sendRouteError(r, asText, e)
 	}
 	if c.audited && c.caller.policy != nil {
 		c.auditAdminRequest(r)
 	}
+}
+
+// sendRouteError is like sendErrorAs, but first offers a temporary error to Op.SendTemporary.
+func (c *Context) sendRouteError(r *http.Request, asText bool, e *Error) {
+	isTemporary := e.Status == http.StatusTooManyRequests || e.Status == http.StatusServiceUnavailable
+	if isTemporary && c.Op.SendTemporary != nil && c.Op.SendTemporary(c, r, e) {
+		c.router.CountRejection(e)
+		return
+	}
+	c.sendErrorAs(asText, e)
 }
 
 // rejectMethod responds to a method for which the resource has no route. The status is normally
