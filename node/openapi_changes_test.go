@@ -8,6 +8,7 @@ import (
 // checkChangeFeeds covers the routes of change feeds.
 func (d *apiDriver) checkChangeFeeds() {
 	d.t.Helper()
+	d.checkRefreshTimes()
 	for _, root := range []string{"/buckets/watched", "/types/T/buckets/watched"} {
 		path := root + "/changes?follow=false"
 		d.send(409, "HEAD", path, "")
@@ -36,4 +37,17 @@ func (d *apiDriver) checkChangeFeeds() {
 			}
 		}
 	}
+}
+
+// checkRefreshTimes covers the responses that say when a resolved value changes without an event.
+func (d *apiDriver) checkRefreshTimes() {
+	d.t.Helper()
+	const keys, resolved = "/buckets/refreshed/keys", "?w=all&returnbody=true&resolve=lww"
+	named := withHeaders(asText, "Idempotency-Key", "refreshed")
+	key := d.send(201, "POST", keys+resolved, "v", named...).header.Get("Location")
+	d.send(204, "PUT", key+resolved, "", withHeaders(asText, "X-Cartwheel-Expires", "+7d")...)
+	d.send(201, "POST", keys+resolved, "v", named...)
+	d.send(200, "GET", key+"?resolve=lww", "")
+	d.send(300, "GET", key+"?resolve=union", "")
+	wantContains(d.t, d.send(200, "GET", key+"?resolve=lww&format=json", ""), `"refresh_at":"`)
 }
