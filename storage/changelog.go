@@ -298,7 +298,7 @@ func (s *Store) TrimChangeLog(scope string, before time.Time, maxBytes int64) (m
 		if int64(c.Sequence) >= before.UnixMicro() && state.Bytes-freed <= maxBytes {
 			return false
 		}
-		lastOfBucket[bucketHash(c.Name)] = c.Sequence
+		lastOfBucket[hashBucketOf(c.Name)] = c.Sequence
 		keys, horizon, freed = append(keys, logEntryKey(state.ID, c.Sequence)), c.Sequence, freed+bytes
 		return len(keys) < deleteStepKeys
 	})

@@ -1,7 +1,7 @@
 package storage
 
 import (
-	"github.com/cespare/xxhash/v2"
+	"hash/crc32"
 
 	"cartwheel/ring"
 )
@@ -19,16 +19,19 @@ type trimHistory struct {
 	// The history vouches for the position start, and for all positions from resumed on. start is the end of the log before
 	// the first batch of this process, and resumed is the end after that batch, or 0 until then.
 	start, resumed uint64
-	last           map[uint64]uint64 // the last trimmed sequence number, by bucketHash
+	last           map[uint64]uint64 // the last trimmed sequence number, by hashBucket
 }
 
-// bucketHash identifies the bucket of a record's name. Invalid names belong to no bucket that can be read.
-func bucketHash(name string) uint64 {
+// hashBucket identifies a bucket in a trimHistory. A collision can only expire a cursor that would have been valid.
+func hashBucket(bucket string) uint64 { return uint64(crc32.ChecksumIEEE([]byte(bucket))) }
+
+// hashBucketOf identifies the bucket of a record's name. Invalid names belong to no bucket that can be read.
+func hashBucketOf(name string) uint64 {
 	key, err := ring.ParseName(name)
 	if err != nil {
 		return 0
 	}
-	return xxhash.Sum64String(key.Bucket)
+	return hashBucket(key.Bucket)
 }
 
 // noteEnd records that the end of the log has moved.
@@ -67,5 +70,5 @@ func (s *Store) HasKeptChanges(scope string, log ChangeLog, bucket string, after
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	current := d.mu.logs[scope]
-	return current != nil && current.ID == log.ID && current.trims.hasKept(xxhash.Sum64String(bucket), after)
+	return current != nil && current.ID == log.ID && current.trims.hasKept(hashBucket(bucket), after)
 }
