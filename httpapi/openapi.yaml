@@ -625,6 +625,7 @@ paths:
       summary: Get the declared indexes of a bucket and the progress of their builds.
       parameters: &indexStatus
         - {$ref: "#/components/parameters/indexStatusTimeout"}
+        - {$ref: "#/components/parameters/indexCount"}
       responses: &indexStatusResponses
         "200": {$ref: "#/components/responses/IndexStates"}
         "400": {$ref: "#/components/responses/IndexError"}
@@ -1296,12 +1297,13 @@ components:
     indexFrom: {name: from, in: path, required: true, description: The lowest term of the range., schema: {type: string}}
     indexTo: {name: to, in: path, required: true, description: The highest term of the range., schema: {type: string}}
     return_terms: {name: return_terms, in: query, description: "With `true`, a range query returns `results` instead of `keys`, except for `$key` and `$bucket`.", schema: {type: boolean}}
-    term_regex: {name: term_regex, in: query, description: Return only the terms that contain a match of this RE2 expression. Numeric fields do not accept it., schema: {type: string, maxLength: 1024}}
+    term_regex: {name: term_regex, in: query, description: Return only the terms that contain a match of this RE2 expression. The expression matches bytes unless it starts with `(*UTF8)`. Numeric fields do not accept it., schema: {type: string, maxLength: 1024}}
     max_results: {name: max_results, in: query, description: "The maximum number of results. A full page always has a `continuation`.", schema: {type: integer, minimum: 1}}
     indexContinuation: {name: continuation, in: query, description: The `continuation` from the previous page of a query of the same bucket and field., schema: {type: string}}
     pagination_sort: {name: pagination_sort, in: query, description: "This parameter has no effect, because results are always sorted.", schema: {type: boolean}}
     indexStream: {name: stream, in: query, description: "With `true`, the results are sent as the parts of a multipart response.", schema: {type: boolean}}
     indexTimeout: {name: timeout, in: query, description: "The timeout in milliseconds. The default and the maximum are one hour, and 0 selects the default.", schema: {type: integer, minimum: 0}}
+    indexCount: {name: count_terms, in: query, description: Count the values that have terms in each index., schema: {type: boolean}}
     indexStatusTimeout: {name: timeout, in: query, description: This parameter has no effect. A member that does not respond within one second is reported as unreachable., schema: {type: integer}}
     listTimeout: {name: timeout, in: query, description: "The timeout in milliseconds, up to one hour. The default is 8 minutes for keys and 5 minutes for buckets.", schema: {type: integer}}
     context: {name: X-Riak-Vclock, in: header, description: The context from the read that this write is based on. A write without a context is treated as concurrent with the stored values., schema: {type: string}}
@@ -1758,10 +1760,21 @@ components:
             additionalProperties: false
             properties:
               from: {$ref: "#/components/schemas/IndexPointers"}
-              state: {type: string, enum: [ready, building]}
+              state: {type: string, enum: [ready, building, unknown], description: The state is unknown unless a majority of the members responded.}
               done: {type: number, minimum: 0, maximum: 1, description: The mean progress of the members that responded.}
               unreachable: {type: array, items: {type: string}, description: The members that did not respond.}
               inherited: {type: boolean, description: True if the bucket's type declares the index.}
+              paused: {type: array, items: {type: string}, description: The members whose build waits for disk space.}
+              count:
+                type: object
+                description: Only with `count_terms=true`.
+                required: [values, with_terms, complete]
+                additionalProperties: false
+                properties:
+                  values: {type: integer, minimum: 0, description: The number of values that were examined.}
+                  with_terms: {type: integer, minimum: 0, description: How many of those values have a term.}
+                  complete: {type: boolean, description: False if only a sample of the bucket was examined.}
+                  problem: {type: string, description: What is probably wrong with the declaration or the values.}
     OldBucket:
       type: object
       additionalProperties: false

@@ -17,6 +17,7 @@ const (
 	CapChangeFeed                        // writes and serves change logs, and accepts KindHintTransfer
 	CapBlobFiles                         // opens data directories with blob files
 	CapScanTime                          // accepts the coordinator's time in the page requests of lists and index queries
+	CapIndexesV2                         // accepts continuations that name their index, patterns that match bytes, and reports of paused builds
 
 	capabilityCount
 )

@@ -41,6 +41,7 @@ func TestKindNumbers(t *testing.T) {
 		KindEndSession:      47,
 		KindTransfer:        48,
 		KindHintTransfer:    50,
+		KindIndexCount:      52,
 		KindIndexState:      53,
 		KindIndexFetch:      54,
 		KindIndexPage:       55,

@@ -81,6 +81,7 @@ const (
 
 // Requests for secondary indexes, served by package index.
 const (
+	KindIndexCount Kind = 52 // counts the values of a bucket that have terms in an index
 	KindIndexState Kind = 53 // fetches the state of an index, the unavailable partitions and the pending hints
 	KindIndexFetch Kind = 54 // fetches the objects on which the owners disagree
 	KindIndexPage  Kind = 55 // fetches a page of a query's hits

@@ -72,7 +72,7 @@ export function indexesView(place) {
   return indexes.length > 0 && h("section", { class: "listing indexes", "data-key": path },
     h("h2", {}, "Secondary indexes"),
     table("declared", [{ name: "Index" }, { name: "JSON Pointers" }, { name: "State" }], indexes.map(([name, { from, state, done = 0 }]) =>
-      ({ cells: [name, escapeInvisible([from].flat().join(" ")), state === "ready" ? "Ready" : `Building, ${Math.floor(100 * done)}%`] }))),
+      ({ cells: [name, escapeInvisible([from].flat().join(" ")), { ready: "Ready", unknown: "Unknown" }[state] ?? `Building, ${Math.floor(100 * done)}%`] }))),
     h("form", { class: "actions", onsubmit },
       h("select", { name: "index", "aria-label": "Index", onchange: (event) => { panel.selected = event.currentTarget.value; } },
         indexes.map(([name]) => h("option", { selected: name === panel.selected }, name))),
