@@ -49,8 +49,11 @@ type IndexStatus struct {
 	// Pointers holds the JSON Pointer that selects the terms, or several pointers whose strings are
 	// joined with "|".
 	Pointers []string `json:"pointers"`
-	// Ready means that every member that responded has indexed its existing values.
+	// Ready means that a majority of the members responded, and that each of them has indexed its
+	// existing values.
 	Ready bool `json:"ready"`
+	// Unknown means that the node reaches no majority of the members, which may lack the declaration.
+	Unknown bool `json:"unknown,omitempty"`
 	// Done is the progress of the build, from 0 to 1.
 	Done float64 `json:"done"`
 	// Inherited means that a bucket has the index from its bucket type.
@@ -102,7 +105,7 @@ func (c *Client) Indexes(ctx context.Context, scope IndexScope) ([]IndexStatus, 
 	for _, name := range slices.Sorted(maps.Keys(body.Indexes)) {
 		index := body.Indexes[name]
 		status := IndexStatus{
-			Name: name, Pointers: index.From, Ready: index.State == "ready", Done: index.Done,
+			Name: name, Pointers: index.From, Ready: index.State == "ready", Unknown: index.State == "unknown", Done: index.Done,
 			Inherited: index.Inherited && !scope.wholeType, Unreachable: index.Unreachable,
 		}
 		if status.Ready {

@@ -80,7 +80,7 @@ func (g *Group) RegisterRoutes(rt *web.Router) {
 			Op: opIndex, Permission: web.ReadBucket, Query: queryRules})
 	}
 	rt.AddTyped(web.Route{Method: http.MethodGet, Path: "/buckets/{bucket}/index", Handler: g.getStatus,
-		Op: opIndex, Permission: web.ReadBucket, Query: statusRules})
+		Op: opIndex, Permission: web.ReadBucket, Query: statusRules, Source: web.FromMetadata})
 }
 
 // checkType returns an error if the bucket's type does not exist, or if the request has consistency=linearizable and the

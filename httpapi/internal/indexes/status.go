@@ -10,7 +10,7 @@ import (
 // indexState is the JSON form of a declared index.
 type indexState struct {
 	From        any      `json:"from"`
-	State       string   `json:"state"` // "ready" or "building"
+	State       string   `json:"state"` // "ready", "building" or "unknown"
 	Done        float64  `json:"done"`  // from 0 to 1
 	Unreachable []string `json:"unreachable,omitempty"`
 	Inherited   bool     `json:"inherited,omitempty"` // the bucket's type declares the index
@@ -37,6 +37,9 @@ func (g *Group) getStatus(c *web.Context, r *http.Request) *web.Error {
 		state := indexState{From: s.From(), State: "ready", Done: 1, Unreachable: s.Unreachable, Inherited: s.OfType}
 		if !s.Ready {
 			state.State, state.Done = "building", math.Round(1000*s.Done)/1000
+		}
+		if s.Unknown {
+			state.State = "unknown"
 		}
 		states[s.Field] = state
 	}

@@ -99,11 +99,19 @@ The command waits until the existing values are indexed. After Ctrl-C, the clust
 		stop := output.ShowTextProgress(cmd.ErrOrStderr(), func() string {
 			return fmt.Sprintf("building the index %s: %d%%", output.Printable(args[0]), percent.Load())
 		})
-		err := c.AwaitIndex(cmd.Context(), scope, args[0], func(s client.IndexStatus) { percent.Store(int64(100 * s.Done)) })
+		var last client.IndexStatus
+		err := c.AwaitIndex(cmd.Context(), scope, args[0], func(s client.IndexStatus) {
+			if s.Unknown && !last.Unknown {
+				output.Warn(cmd.ErrOrStderr(), `cartwheel: waiting until a majority of the members has the index; check "cartwheel status"`)
+			}
+			last = s
+			percent.Store(int64(100 * s.Done))
+		})
 		if stop(); err != nil {
 			output.Warn(cmd.ErrOrStderr(), `the index was declared; "cartwheel index list" shows the progress of its build`)
 			return err
 		}
+		warnOfUnreachableMembers(cmd.ErrOrStderr(), []client.IndexStatus{last})
 		_, err = fmt.Fprintln(cmd.OutOrStdout(), output.Printable(fmt.Sprintf("the index %s of the %s is ready", args[0], scope)))
 		return err
 	})
@@ -155,10 +163,7 @@ func newIndexListCmd(remote *connect.Remote) *cobra.Command {
 		}
 		rows := [][]output.Cell{output.HeaderCells(output.NewPalette(cmd.OutOrStdout()), "NAME", "POINTERS", "STATE")}
 		for _, index := range list {
-			state := "ready"
-			if !index.Ready {
-				state = fmt.Sprintf("building, %d%%", int(100*index.Done))
-			}
+			state := formatIndexState(index)
 			if index.Inherited {
 				state += " (inherited from the bucket type)"
 			}
@@ -169,6 +174,16 @@ func newIndexListCmd(remote *connect.Remote) *cobra.Command {
 		_, err = io.WriteString(cmd.OutOrStdout(), table.String())
 		return err
 	})
+}
+
+func formatIndexState(index client.IndexStatus) string {
+	switch {
+	case index.Ready:
+		return "ready"
+	case index.Unknown:
+		return "unknown"
+	}
+	return fmt.Sprintf("building, %d%%", int(100*index.Done))
 }
 
 // warnOfUnreachableMembers names the members whose progress is missing from the states of the indexes.

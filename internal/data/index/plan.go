@@ -41,6 +41,21 @@ func buildProgress(members []memberState) (ready bool, done float64) {
 	return ready, done / float64(max(count, 1))
 }
 
+// hasMajority reports whether a majority of the members has responded. Otherwise the other members may have declarations
+// that this node lacks, and the reverse. Members that are joining or have left need not be running, so they do not count.
+func hasMajority(r *ring.Ring, states []memberState) bool {
+	members, reported := 0, 0
+	for i, m := range r.Members() {
+		if m.Dead || m.Status == ring.StatusJoining || m.Status == ring.StatusLeft {
+			continue
+		}
+		if members++; states[i].hasReported() {
+			reported++
+		}
+	}
+	return 2*reported > members
+}
+
 // assignment holds the partitions that a query reads from one member.
 type assignment struct {
 	partitions partitionSet

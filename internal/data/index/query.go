@@ -147,8 +147,11 @@ func (r *run) attempt(ctx context.Context, problems map[string]string) error {
 	if err != nil {
 		return err
 	}
-	if kind, _ := terms.KindOf(r.query.Field); kind == terms.Number && r.matcher.index == headersIndex {
-		return ErrUndeclared
+	if err := r.checkIndex(); err != nil {
+		if !hasMajority(r.view.Ring, members) {
+			return &IncompleteError{Field: r.query.Field, Reasons: []string{"this node does not reach a majority of the members, which may declare the index"}}
+		}
+		return err
 	}
 	v := r.view
 	for uuid, problem := range problems {
@@ -179,6 +182,14 @@ func (r *run) attempt(ctx context.Context, problems map[string]string) error {
 		if err := r.resolveAndVisit(ctx, r.mergePages()); err != nil {
 			return err
 		}
+	}
+	return nil
+}
+
+// checkIndex returns an error unless the index that the current properties give the field can serve the query.
+func (r *run) checkIndex() error {
+	if kind, _ := terms.KindOf(r.query.Field); kind == terms.Number && r.matcher.index == headersIndex {
+		return ErrUndeclared
 	}
 	return nil
 }

@@ -176,9 +176,11 @@ func (s *Service) Query(ctx context.Context, q Query, visit func([]Hit) error) e
 type Status struct {
 	terms.Declaration
 	OfType bool // the bucket's type declares the index
-	// Ready says that every member that responded has built the index, and Done is the mean of their progress.
-	Ready bool
-	Done  float64
+	// Unknown says that no majority of the members responded. Ready says that a majority did, and that every member that
+	// responded has built the index. Done is the mean of their progress.
+	Unknown bool
+	Ready   bool
+	Done    float64
 	// Unreachable names the members that did not respond.
 	Unreachable []string
 }
@@ -201,6 +203,9 @@ func (s *Service) Status(ctx context.Context, typ, bucket string) ([]Status, err
 			members := s.survey(ctx, v, target{typ, bucket, d.Field, d.id, set.Bucket(typ, bucket).NVal})
 			list[i] = Status{Declaration: d.Declaration, OfType: d.scope.Bucket == ""}
 			list[i].Ready, list[i].Done = buildProgress(members)
+			if !hasMajority(v.Ring, members) {
+				list[i].Ready, list[i].Unknown = false, true
+			}
 			for m, state := range members {
 				if state.isUnreachable {
 					list[i].Unreachable = append(list[i].Unreachable, v.Ring.Members()[m].Name)
