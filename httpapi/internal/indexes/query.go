@@ -67,6 +67,7 @@ func (g *Group) addHits(out *response, hits []index.Hit) error {
 	}
 	for i := range hits {
 		hit := &hits[i]
+		out.index = hit.Index
 		if out.renderer == nil {
 			out.addKey(hit.Term, hit.Key)
 		} else {
@@ -119,6 +120,9 @@ func queryError(field string, err error) *web.Error {
 		return web.NotReady()
 	case errors.Is(err, index.ErrClosed):
 		return web.TryLater(web.Unavailable, "the node is shutting down\n")
+	case errors.Is(err, index.ErrIndexChanged):
+		return web.BadRequest(web.BadParameter, fmt.Sprintf("the index %.140q was dropped or declared differently during the query, "+
+			"so the results are incomplete; start the query again without a continuation", field))
 	case errors.Is(err, index.ErrUndeclared):
 		return web.BadRequest(web.BadPath, fmt.Sprintf("the bucket does not declare the index %.140q, and only a declaration can provide "+
 			`a _num field; add the index to the bucket property "indexes", as in {"props":{"indexes":{%.140[1]q:"/name/of/member"}}}, `+

@@ -40,9 +40,6 @@ type request struct {
 // selectsKeys reports whether the field is $key or $bucket.
 func (q *request) selectsKeys() bool { return q.Field == fieldKey || q.Field == fieldBucket }
 
-// continuationScope returns the names to which a continuation is bound.
-func (q *request) continuationScope() []string { return []string{"index", q.Type, q.Bucket, q.Field} }
-
 // These constants index paramNames.
 const (
 	paramTimeout = iota
@@ -160,8 +157,7 @@ func (q *request) setParam(param int, value string) string {
 			return `Invalid "max_results". ` + showValue(value) + " is not a positive integer"
 		}
 	case paramContinuation:
-		var ok bool
-		if q.After, ok = buckets.DecodeContinuation(value, q.continuationScope()...); !ok {
+		if !q.setContinuation(value) {
 			return "continuation query parameter is corrupt or belongs to another query; " +
 				"send the continuation from the previous page, with the same bucket and field"
 		}

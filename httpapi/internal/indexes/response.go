@@ -13,6 +13,7 @@ import (
 
 	"cartwheel/httpapi/internal/buckets"
 	"cartwheel/httpapi/internal/objects"
+	"cartwheel/internal/data/index"
 	"cartwheel/internal/server/web"
 )
 
@@ -38,8 +39,9 @@ type response struct {
 	sentBytes int
 	sendErr   error // the first write error, which stops the query
 
-	hits int    // including those whose objects have vanished
-	last string // the position of the last hit
+	hits  int      // including those whose objects have vanished
+	last  string   // the position of the last hit
+	index index.ID // the index of the last hit, or 0
 }
 
 func newResponse(c *web.Context, q *request) *response {
@@ -195,7 +197,7 @@ func (w *response) finish(err error) *web.Error {
 	case w.sendErr != nil:
 		return nil // The client has disconnected.
 	case errors.Is(err, errPageFull):
-		continuation = buckets.EncodeContinuation(w.last, w.request.continuationScope()...)
+		continuation = w.request.encodeContinuation(w.index, w.last)
 	case timedOut && w.request.stream:
 		failure = &web.Error{Text: "timeout"}
 	case err != nil:

@@ -20,7 +20,8 @@
 //  4. A hit stands if all chosen owners report it with the same digest. Otherwise the coordinator fetches the object from
 //     those same owners, merges the objects, and looks for the term again.
 //
-// If a member fails or the ring changes, the query starts again at step 1, and continues after its last hit.
+// If a member fails or the ring changes, the query starts again at step 1, and continues after its last hit. The query
+// fails if the field has another index by then.
 //
 // # Guarantees
 //

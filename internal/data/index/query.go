@@ -114,6 +114,7 @@ func (r *run) run(ctx context.Context) error {
 		before := r.from
 		err := r.attempt(ctx, problems)
 		if r.from != before {
+			r.query.Index = r.target.index // The position means nothing in another index.
 			stalled = 0
 			clear(failures)
 		}
@@ -190,6 +191,9 @@ func (r *run) attempt(ctx context.Context, problems map[string]string) error {
 func (r *run) checkIndex() error {
 	if kind, _ := terms.KindOf(r.query.Field); kind == terms.Number && r.matcher.index == headersIndex {
 		return ErrUndeclared
+	}
+	if r.query.Index != 0 && r.query.Index != r.target.index {
+		return ErrIndexChanged
 	}
 	return nil
 }
@@ -312,6 +316,9 @@ func (r *run) mergePages() (candidates []candidate) {
 		_, key, _ := terms.Split(lowest.position) // The page has been validated.
 		c := candidate{Hit: Hit{Term: lowest.term, Key: key, Position: lowest.position}, partition: r.view.Ring.Partition(r.bucketPrefix + key)}
 		c.isHidden = lowest.isHidden
+		if r.view.Supports(cluster.CapIndexesV2) {
+			c.Index = r.target.index
+		}
 		for _, src := range r.sources {
 			hasHit := len(src.hits) > 0 && src.hits[0].position == c.Position
 			if src.partitions.has(c.partition) && (!hasHit || src.hits[0].digest != lowest.digest) {

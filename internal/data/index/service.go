@@ -99,6 +99,9 @@ func (s *Service) current() (*props.Set, *catalog) {
 // Stop makes all running and future queries fail with ErrClosed. It does not wait.
 func (s *Service) Stop() { s.stop() }
 
+// ID identifies an index. It changes with the declaration.
+type ID = storage.IndexID
+
 // Query selects the keys of a bucket by the terms of one field.
 type Query struct {
 	Type, Bucket string
@@ -106,6 +109,7 @@ type Query struct {
 	Low, High    terms.Term // of the field's kind; both belong to the range
 	Regex        *regexp.Regexp
 	After        string // the Position of the last hit of the previous page, or ""
+	Index        ID     // the Index of that hit, or 0 to accept any index of the field
 	Limit        int    // the maximum number of hits, or 0 for all
 	Values       bool   // whether the hits have their objects
 	// Reserve, if set, makes the query start with small pages. Before each further round of pages, the query asks for the
@@ -118,6 +122,8 @@ type Hit struct {
 	Term, Key string
 	// Position orders the hits of a query, and lets another query continue after this hit.
 	Position string
+	// Index identifies the index that has the hit. It is 0 while a member could not continue a query with this id.
+	Index ID
 	// Object is set if the query asks for values. It is the merge of the replicas that were read, and must not be modified.
 	Object vclock.Object
 }
@@ -129,6 +135,8 @@ var (
 	ErrClosed = errors.New("index: the node is shutting down")
 	// ErrUndeclared means that a query names a _num field, which only a declaration can provide, and the bucket has none.
 	ErrUndeclared = errors.New("index: the bucket does not declare this index")
+	// ErrIndexChanged means that the field's declaration was added, changed or dropped after the query's first hits.
+	ErrIndexChanged = errors.New("index: the declaration has changed during the query")
 )
 
 // IncompleteError means that too few replicas can be read to make a query complete. Its text is written for the user.
@@ -156,8 +164,8 @@ func (e *IncompleteError) Error() string {
 
 // Query calls visit on the caller's goroutine with batches of hits, sorted by term and then by key. A key comes once for
 // each of its terms that matches. A batch is valid only during the call, and an error from visit stops the query and is
-// returned. The other errors are those of ctx, ErrNoRing, ErrClosed, ErrUndeclared and *IncompleteError. Query may have
-// visited hits before it fails. The caller must limit the number of concurrent queries.
+// returned. The other errors are those of ctx, ErrNoRing, ErrClosed, ErrUndeclared, ErrIndexChanged and *IncompleteError.
+// Query may have visited hits before it fails. The caller must limit the number of concurrent queries.
 func (s *Service) Query(ctx context.Context, q Query, visit func([]Hit) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
