@@ -60,6 +60,8 @@ type IndexStatus struct {
 	Inherited bool `json:"inherited,omitempty"`
 	// Unreachable names the members that did not respond. Ready and Done do not account for those members.
 	Unreachable []string `json:"unreachable,omitempty"`
+	// Paused names the members whose build waits for disk space.
+	Paused []string `json:"paused,omitempty"`
 }
 
 // pointerList decodes a declaration, which is one JSON Pointer or a list of pointers.
@@ -93,6 +95,7 @@ func (c *Client) Indexes(ctx context.Context, scope IndexScope) ([]IndexStatus, 
 			Done        float64     `json:"done"`
 			Inherited   bool        `json:"inherited"`
 			Unreachable []string    `json:"unreachable"`
+			Paused      []string    `json:"paused"`
 		} `json:"indexes"`
 	}
 	if err := c.GetJSON(ctx, path+"/index", nil, &body); err != nil {
@@ -106,7 +109,7 @@ func (c *Client) Indexes(ctx context.Context, scope IndexScope) ([]IndexStatus, 
 		index := body.Indexes[name]
 		status := IndexStatus{
 			Name: name, Pointers: index.From, Ready: index.State == "ready", Unknown: index.State == "unknown", Done: index.Done,
-			Inherited: index.Inherited && !scope.wholeType, Unreachable: index.Unreachable,
+			Inherited: index.Inherited && !scope.wholeType, Unreachable: index.Unreachable, Paused: index.Paused,
 		}
 		if status.Ready {
 			status.Done = 1

@@ -365,11 +365,17 @@ func (s *Store) deleteUnused(ks *Keyspace, isInUseLocked func(id uint64) bool, w
 		})
 		if err == nil && len(keys) > 0 {
 			if err = wait(len(keys)); err == nil {
+				err = s.admitDeletion(keys)
+			}
+			if err == nil {
 				err = s.writeDerived(func(w *writer) error {
 					if isInUse(id) { // The index has been declared again.
 						return nil
 					}
-					return w.deleteDerived(keys)
+					if err := w.deleteDerived(keys); err != nil {
+						return err
+					}
+					return w.addDeletedBytes(entriesBytes(keys))
 				})
 			}
 		}
@@ -382,12 +388,10 @@ func (s *Store) deleteUnused(ks *Keyspace, isInUseLocked func(id uint64) bool, w
 
 // deleteDerived adds the deletion of derived entries, and counts their space for the reclaimer.
 func (w *writer) deleteDerived(keys [][]byte) error {
-	var bytes int64
 	for _, key := range keys {
 		if err := w.add(entry{key: key}); err != nil {
 			return err
 		}
-		bytes += 2 * int64(len(key)+entryOverheadBytes) // the entry and its delete marker
 	}
-	return w.addObsoleteBytes(bytes)
+	return w.addObsoleteBytes(2 * entriesBytes(keys)) // the entries and their delete markers
 }

@@ -122,8 +122,11 @@ func (s *Store) IndexState(id IndexID) (state IndexState, ok bool) {
 
 // AddIndexEntries is one step of a build. It durably adds entries to an index, and then advances the index from the state
 // from to the state to. The caller must have read from with [Store.IndexState] before it read the records. If the build
-// has started again since then, AddIndexEntries does nothing. The only error is ErrNotWritten.
+// has started again since then, AddIndexEntries does nothing. The error is ErrNotWritten or ErrPaused.
 func (s *Store) AddIndexEntries(id IndexID, from IndexState, keys []string, to IndexState) error {
+	if err := s.admitBuild(keys); err != nil {
+		return err
+	}
 	return s.writeDerived(func(w *writer) error {
 		d := &s.derived
 		st := d.mu.indexes[id]
@@ -150,7 +153,7 @@ func (s *Store) AddIndexEntries(id IndexID, from IndexState, keys []string, to I
 }
 
 // DeleteUnusedIndexes deletes the entries of the indexes that the store no longer maintains. It calls wait with the number
-// of entries before each step, and stops at wait's first error.
+// of entries before each step, and stops at wait's first error. After ErrPaused, a later call continues the work.
 func (s *Store) DeleteUnusedIndexes(wait func(entries int) error) error {
 	return s.deleteUnused(indexKeyspace, func(id uint64) bool { return s.derived.mu.indexes[IndexID(id)] != nil }, wait)
 }

@@ -130,7 +130,8 @@ func (s *Store) runReclaimer() {
 
 // sleepAndRelieveDisk sleeps for monitorInterval, and then does the work that is urgent on a full
 // disk. It splits wide tables if a compaction was vetoed, and runs a reclaim round if the store is
-// in read-only mode and needs one. It returns false if the store is closed or has failed.
+// in read-only mode and needs one, or if a deletion waits for one.
+// It returns false if the store is closed or has failed.
 func (s *Store) sleepAndRelieveDisk(db patchedDB) bool {
 	before := s.obsoleteBytes.Load()
 	if !s.sleep(monitorInterval) {
@@ -139,7 +140,7 @@ func (s *Store) sleepAndRelieveDisk(db patchedDB) bool {
 	if s.compactions.vetoed.Swap(false) {
 		s.splitWideTables(db)
 	}
-	if s.lowSpace.Load() != nil && needsUrgentReclaim(s.obsoleteBytes.Load(), before) {
+	if s.isReclaimWanted.Load() || s.lowSpace.Load() != nil && needsUrgentReclaim(s.obsoleteBytes.Load(), before) {
 		s.reclaimSpace(db)
 	}
 	return true
@@ -160,6 +161,7 @@ func needsUrgentReclaim(obsolete, before int64) bool {
 func (s *Store) reclaimSpace(db patchedDB) {
 	s.reclaiming.Store(true)
 	defer s.reclaiming.Store(false)
+	defer s.isReclaimWanted.Store(false)
 	var deleted, stale int64
 	// Read the counters between two batches, when everything that they include has been committed.
 	begin := func(*writer) error {

@@ -19,7 +19,7 @@ import (
 //	the whole reserve                   all writes
 //	halfway to the next line            tombstones that replace no value
 //	compactionHeadroom + 2 tables       objects for recovering partitions
-//	compactionHeadroom + 1 table        tombstones that replace a value
+//	compactionHeadroom + 1 table        tombstones that replace a value, and deletions of derived entries
 //	compactionHeadroom + half a table   drops and reap epochs
 //
 // Each line includes minimumSpace. A "table" is tableSpace, 15 MiB by default. The reserve exceeds
@@ -163,4 +163,18 @@ func (d diskState) lowOnSpace(was bool) bool {
 		return d.freeAfterCompactions() < d.resumeAt()
 	}
 	return d.freeAfterCompactions() < d.reserve()
+}
+
+// backgroundBudget returns how many bytes background work may write without bringing on read-only mode. It leaves room
+// for a flush, during which a memtable is on the disk twice.
+func (d diskState) backgroundBudget() int64 {
+	d.free -= tableSpace(d.memTable)
+	return d.budgetFor(classValue)
+}
+
+// buildBudget returns how many bytes the build of an index may write. All members build at once, so a build also leaves
+// room for the clients' writes, and for the delete markers that dropping the index needs.
+func (d diskState) buildBudget() int64 {
+	d.free -= tableSpace(d.memTable) + reserveFor(d.data, d.memTable)/8
+	return d.backgroundBudget()
 }

@@ -65,7 +65,8 @@ type Store struct {
 	deletedBytes  atomic.Int64 // size of the deleted records that may still be on disk (see reclaim.go)
 	obsoleteBytes atomic.Int64 // like deletedBytes, but including overwritten records
 
-	reclaiming atomic.Bool // whether a reclaim round is running
+	reclaiming      atomic.Bool // whether a reclaim round is running
+	isReclaimWanted atomic.Bool // whether a deletion of derived entries waits for a reclaim round
 	// compactionSem serializes manual compactions, because Badger keeps only one pending request.
 	compactionSem semaphore
 

@@ -1,8 +1,10 @@
 package indexes
 
 import (
+	"fmt"
 	"math"
 	"net/http"
+	"strings"
 
 	"cartwheel/internal/server/web"
 )
@@ -13,6 +15,7 @@ type indexState struct {
 	State       string   `json:"state"` // "ready", "building" or "unknown"
 	Done        float64  `json:"done"`  // from 0 to 1
 	Unreachable []string `json:"unreachable,omitempty"`
+	Paused      []string `json:"paused,omitempty"`
 	Inherited   bool     `json:"inherited,omitempty"` // the bucket's type declares the index
 }
 
@@ -34,12 +37,16 @@ func (g *Group) getStatus(c *web.Context, r *http.Request) *web.Error {
 	}
 	states := make(map[string]indexState, len(list))
 	for _, s := range list {
-		state := indexState{From: s.From(), State: "ready", Done: 1, Unreachable: s.Unreachable, Inherited: s.OfType}
+		state := indexState{From: s.From(), State: "ready", Done: 1, Unreachable: s.Unreachable, Paused: s.Paused, Inherited: s.OfType}
 		if !s.Ready {
 			state.State, state.Done = "building", math.Round(1000*s.Done)/1000
 		}
 		if s.Unknown {
 			state.State = "unknown"
+		}
+		if len(s.Paused) > 0 {
+			c.Warn(fmt.Sprintf("The build of the index %s waits for disk space on %+.200q. Enlarge the disks, delete data or drop an index.",
+				s.Field, strings.Join(s.Paused, ", ")))
 		}
 		states[s.Field] = state
 	}

@@ -182,6 +182,8 @@ func formatIndexState(index client.IndexStatus) string {
 		return "ready"
 	case index.Unknown:
 		return "unknown"
+	case len(index.Paused) > 0:
+		return fmt.Sprintf("paused, %d%%", int(100*index.Done))
 	}
 	return fmt.Sprintf("building, %d%%", int(100*index.Done))
 }

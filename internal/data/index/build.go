@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -54,7 +55,7 @@ func (s *Service) runBuilder(ctx context.Context) {
 			return
 		case errors.Is(err, errCatalogChanged):
 			continue
-		case errors.Is(err, storage.ErrNotWritten): // The store has already logged that it is full or has failed.
+		case errors.Is(err, storage.ErrNotWritten): // The store waits for disk space, or has logged that it has failed.
 		case err != nil:
 			s.cfg.Logger.Warn("could not build a secondary index; will retry", "err", err)
 		case more:
@@ -74,17 +75,17 @@ func (s *Service) throttle(ctx context.Context, records, entries int) error {
 }
 
 // buildStep advances each index of c that is not ready by one step, so that a large build does not delay a small one. It
-// reports whether any index was not ready.
+// reports whether any index has advanced.
 func (s *Service) buildStep(ctx context.Context, c *catalog) (more bool, err error) {
 	if err := s.cfg.Store.SyncDerived(); err != nil {
 		return false, err
 	}
+	var paused []ID
 	for _, d := range c.all {
 		from, ok := s.cfg.Store.IndexState(d.id)
 		if !ok || from.Ready {
 			continue
 		}
-		more = true
 		start := buildStep{catalog: c, index: d, partitions: s.cfg.View().Ring.Partitions(), next: from}
 		step := start
 		err := s.cfg.Store.Names(false, step.read)
@@ -97,9 +98,17 @@ func (s *Service) buildStep(ctx context.Context, c *catalog) (more bool, err err
 		if err != nil {
 			return true, fmt.Errorf("read the records for the index %q: %w", d.Field, err)
 		}
-		if err := s.cfg.Store.AddIndexEntries(d.id, from, step.entries, step.next); err != nil {
+		switch err := s.cfg.Store.AddIndexEntries(d.id, from, step.entries, step.next); {
+		case errors.Is(err, storage.ErrPaused):
+			if paused = append(paused, d.id); !s.isPaused(d.id) {
+				s.cfg.Logger.Warn("paused the build of a secondary index for lack of disk space; enlarge the disk, delete data or drop an index",
+					"type", d.scope.Type, "bucket", d.scope.Bucket, "index", d.Field)
+			}
+			continue
+		case err != nil:
 			return true, err
 		}
+		more = true
 		s.stats.recordsIndexed.Add(uint64(step.records))
 		if step.next.Ready && d != headersIndex {
 			s.cfg.Logger.Info("built a secondary index", "type", d.scope.Type, "bucket", d.scope.Bucket, "index", d.Field)
@@ -108,7 +117,14 @@ func (s *Service) buildStep(ctx context.Context, c *catalog) (more bool, err err
 			return true, err
 		}
 	}
+	s.paused.Store(&paused)
 	return more, nil
+}
+
+// isPaused reports whether the last step of an index's build found too little disk space.
+func (s *Service) isPaused(id ID) bool {
+	paused := s.paused.Load()
+	return paused != nil && slices.Contains(*paused, id)
 }
 
 // buildStep collects the entries of the next records.

@@ -56,6 +56,16 @@ func hasMajority(r *ring.Ring, states []memberState) bool {
 	return 2*reported > members
 }
 
+// pausedMembers returns the names of the members whose build waits for disk space.
+func pausedMembers(r *ring.Ring, states []memberState) (names []string) {
+	for i, m := range r.Members() {
+		if states[i].isPaused {
+			names = append(names, m.Name)
+		}
+	}
+	return names
+}
+
 // assignment holds the partitions that a query reads from one member.
 type assignment struct {
 	partitions partitionSet
@@ -156,7 +166,7 @@ const maxReasons = 8
 
 // explain returns the error of a query for which plan has found missing partitions.
 func (p *planner) explain(field string, missing int) *IncompleteError {
-	e := &IncompleteError{Field: field, Partitions: missing}
+	e := &IncompleteError{Field: field, Partitions: missing, Paused: pausedMembers(p.ring, p.members)}
 	_, missingWhenBuilt := p.plan(true)
 	_, e.Done = buildProgress(p.members)
 	e.Building = missingWhenBuilt == 0

@@ -42,6 +42,7 @@ type Config struct {
 type Service struct {
 	cfg         Config
 	catalog     atomic.Pointer[catalog]
+	paused      atomic.Pointer[[]ID] // see isPaused
 	wakeBuilder chan struct{}
 	pageSlots   chan struct{} // a semaphore for the pages that are being built
 	waiting     atomic.Int64  // requests that wait for a slot
@@ -146,6 +147,7 @@ type IncompleteError struct {
 	// from 0 to 1.
 	Building bool
 	Done     float64
+	Paused   []string // the members whose build waits for disk space
 	// Partitions is the number of partitions that cannot be read, and Reasons explains why members cannot be used.
 	Partitions int
 	Reasons    []string
@@ -153,7 +155,11 @@ type IncompleteError struct {
 
 func (e *IncompleteError) Error() string {
 	if e.Building {
-		return fmt.Sprintf("index %s is being built: %d%%", e.Field, int(100*e.Done))
+		text := fmt.Sprintf("index %s is being built: %d%%", e.Field, int(100*e.Done))
+		if len(e.Paused) > 0 {
+			text += "; the build waits for disk space on " + strings.Join(e.Paused, ", ")
+		}
+		return text
 	}
 	text := "the query cannot be complete at the moment"
 	if e.Partitions > 0 {
@@ -191,6 +197,8 @@ type Status struct {
 	Done    float64
 	// Unreachable names the members that did not respond.
 	Unreachable []string
+	// Paused names the members whose build waits for disk space.
+	Paused []string
 }
 
 // Status returns the state of a bucket's declared indexes, sorted by field. The only error is ErrNoRing.
@@ -209,7 +217,7 @@ func (s *Service) Status(ctx context.Context, typ, bucket string) ([]Status, err
 	for i, d := range indexes {
 		surveys.Go(func() {
 			members := s.survey(ctx, v, target{typ, bucket, d.Field, d.id, set.Bucket(typ, bucket).NVal})
-			list[i] = Status{Declaration: d.Declaration, OfType: d.scope.Bucket == ""}
+			list[i] = Status{Declaration: d.Declaration, OfType: d.scope.Bucket == "", Paused: pausedMembers(v.Ring, members)}
 			list[i].Ready, list[i].Done = buildProgress(members)
 			if !hasMajority(v.Ring, members) {
 				list[i].Ready, list[i].Unknown = false, true

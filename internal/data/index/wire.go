@@ -70,6 +70,7 @@ type stateResponse struct {
 	permille    int  // the progress of the build
 	unavailable partitionSet
 	hints       []storage.HintedReplica
+	isPaused    bool // the build waits for disk space; not encoded if it is false
 }
 
 func (s stateResponse) append(b []byte) []byte {
@@ -89,6 +90,9 @@ func (s stateResponse) append(b []byte) []byte {
 	for _, owner := range owners {
 		b = wire.AppendBytes(wire.AppendBytes(b, owner), partitions[owner])
 	}
+	if s.isPaused {
+		b = wire.AppendBool(b, true)
+	}
 	return b
 }
 
@@ -102,6 +106,7 @@ func readStateResponse(r *wire.Reader) stateResponse {
 			}
 		}
 	}
+	s.isPaused = r.Len() > 0 && r.Bool()
 	return s
 }
 

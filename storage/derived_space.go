@@ -1,0 +1,53 @@
+package storage
+
+import "fmt"
+
+// Background work on derived data does not pass through batches, so this file applies the free-space reserve to that work.
+// The single entries that hold states and counters are exempt, because the store needs them in order to free space.
+
+// ErrPaused is the case of ErrNotWritten in which background work must wait for disk space. The store may still accept
+// the writes of clients.
+var ErrPaused = fmt.Errorf("%w: too little disk space for background work", ErrNotWritten)
+
+// measureDiskOrFail is like measureDisk, but an error fails the store, and becomes ErrNotWritten.
+func (s *Store) measureDiskOrFail() (diskState, error) {
+	d, err := s.measureDisk()
+	if err != nil {
+		s.reportFailure(err)
+		return d, ErrNotWritten
+	}
+	return d, nil
+}
+
+// entriesBytes estimates the size of derived entries or delete markers with the given keys.
+func entriesBytes[K string | []byte](keys []K) (n int64) {
+	for _, key := range keys {
+		n += int64(len(key) + entryOverheadBytes)
+	}
+	return n
+}
+
+// admitBuild returns an error unless a build may add the index entries.
+func (s *Store) admitBuild(keys []string) error {
+	d, err := s.measureDiskOrFail()
+	if err == nil && (d.spareBytes() < 0 || len(keys) > 0 && entriesBytes(keys) > d.buildBudget()) {
+		return ErrPaused
+	}
+	return err
+}
+
+// admitDeletion returns an error unless the derived entries may be deleted now. A delete marker is as large as an index
+// entry, so a deletion takes space until the next reclaim round. Close to the reserve, the two therefore take turns.
+func (s *Store) admitDeletion(keys [][]byte) error {
+	d, err := s.measureDiskOrFail()
+	switch size := entriesBytes(keys); {
+	case err != nil:
+		return err
+	case size > d.backgroundBudget() && Patched() && s.obsoleteBytes.Load() >= max(d.memTable, reserveFor(d.data, d.memTable)/16):
+		s.isReclaimWanted.Store(true)
+		return ErrPaused
+	case size > d.budgetFor(classDelete):
+		return ErrPaused
+	}
+	return nil
+}
