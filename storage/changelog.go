@@ -305,6 +305,9 @@ func (s *Store) TrimChangeLog(scope string, before time.Time, maxBytes int64) (m
 	if err != nil || len(keys) == 0 {
 		return false, err
 	}
+	if err := s.admitDeletion(keys); err != nil {
+		return false, err
+	}
 	return len(keys) == deleteStepKeys, s.writeDerived(func(w *writer) error {
 		d := &s.derived
 		log := d.mu.logs[scope]
