@@ -44,7 +44,7 @@ func (g *Group) queryKeys(ctx context.Context, q *request, out *response, memory
 		err := g.cfg.Lister.List(ctx, list, func(keys []string) error {
 			listed, last, selected = listed+len(keys), keys[len(keys)-1], selected[:0]
 			for _, key := range keys {
-				if (q.Field == fieldBucket || key <= high) && (q.Regex == nil || q.Regex.MatchString(key)) {
+				if (q.Field == fieldBucket || key <= high) && q.Regex.Matches(key) {
 					selected = append(selected, key)
 				}
 			}

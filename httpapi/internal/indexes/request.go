@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -188,7 +187,7 @@ func (q *request) setRegex(value string) string {
 		return "Invalid term regular expression: it is longer than the limit of " + strconv.Itoa(maxRegexBytes) + " bytes"
 	}
 	var err error
-	if q.Regex, err = regexp.Compile(value); err != nil {
+	if q.Regex, err = terms.CompilePattern(value); err != nil {
 		return "Invalid term regular expression: " + web.OneLine(err)
 	}
 	return ""

@@ -1,7 +1,6 @@
 package index
 
 import (
-	"regexp"
 	"time"
 
 	"cartwheel/internal/data/index/terms"
@@ -51,14 +50,14 @@ type matcher struct {
 	index      *definition
 	field      string
 	low, high  terms.Term
-	regex      *regexp.Regexp // may be nil
+	regex      *terms.Pattern // may be nil
 	visibility visibility
 }
 
 // matches returns the terms of o that the query selects at the given time, by their encoding.
 func (m *matcher) matches(o vclock.Object, now time.Time) (found matchedTerms) {
 	add := func(t terms.Term) {
-		if t.Compare(m.low) >= 0 && t.Compare(m.high) <= 0 && (m.regex == nil || m.regex.MatchString(t.String())) {
+		if t.Compare(m.low) >= 0 && t.Compare(m.high) <= 0 && m.regex.Matches(t.String()) {
 			found.add(t)
 		}
 	}

@@ -274,8 +274,10 @@ func (r *run) fetchPages(ctx context.Context) error {
 			low: r.query.Low.String(), high: r.query.High.String(), from: src.next,
 			maxHits: max(0, r.remaining), maxBytes: r.pageBytes(), partitions: src.partitions, scanTime: r.view.ScanTime(time.Now()),
 		}
-		if r.query.Regex != nil {
-			req.regex = r.query.Regex.String()
+		if r.view.Supports(cluster.CapIndexesV2) {
+			req.regex = r.query.Regex.Encode()
+		} else if r.query.Regex != nil {
+			req.maxHits = 0 // An older member cannot match bytes, so only resolveAndVisit filters the hits.
 		}
 		if r.query.Values {
 			req.withObjects = src.first
@@ -357,7 +359,7 @@ func (r *run) resolveAndVisit(ctx context.Context, candidates []candidate) error
 					c.Object = o
 				}
 			}
-			if passed = c.Position; isHit {
+			if passed = c.Position; isHit && r.query.Regex.Matches(c.Term) {
 				hits = append(hits, c.Hit)
 			}
 		}

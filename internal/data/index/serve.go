@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"time"
 
@@ -125,7 +124,7 @@ func (s *Service) newMatcher(req *pageRequest) (m matcher, err error) {
 		return m, fmt.Errorf("%w: an invalid field or term", errMalformed)
 	}
 	if req.regex != "" {
-		m.regex, err = regexp.Compile(req.regex)
+		m.regex, err = terms.DecodePattern(req.regex)
 	}
 	return m, err
 }

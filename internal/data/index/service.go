@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
-	"regexp"
 	"runtime"
 	"slices"
 	"strings"
@@ -108,7 +107,7 @@ type Query struct {
 	Type, Bucket string
 	Field        string     // in lower case, with a suffix that terms.KindOf accepts
 	Low, High    terms.Term // of the field's kind; both belong to the range
-	Regex        *regexp.Regexp
+	Regex        *terms.Pattern
 	After        string // the Position of the last hit of the previous page, or ""
 	Index        ID     // the Index of that hit, or 0 to accept any index of the field
 	Limit        int    // the maximum number of hits, or 0 for all

@@ -1,0 +1,117 @@
+package terms
+
+import (
+	"regexp"
+	"strconv"
+	"strings"
+	"unicode/utf8"
+)
+
+// Pattern is a regular expression that filters terms. As in Riak, it matches bytes. It matches characters instead if it
+// starts with (*UTF8), as in PCRE, or if it has an escape that only makes sense for characters, such as \p{Greek}.
+//
+// Package regexp only matches characters. Both in the expression and in the term, each byte beyond ASCII is therefore
+// replaced by a private-use character, which has no case.
+type Pattern struct {
+	source       string // without utf8Prefix
+	matchesBytes bool
+	regex        *regexp.Regexp
+}
+
+const (
+	utf8Prefix = "(*UTF8)"
+	// bytesPrefix marks a pattern of bytes between nodes. Version 0.6 matches characters, and rejects this prefix.
+	bytesPrefix = "(*BYTES)"
+	privateUse  = 0xe000
+)
+
+var (
+	escapes = regexp.MustCompile(`(?s)\\(Q.*?(\\E|$)|x\{[[:xdigit:]]+\}|x[[:xdigit:]]{2}|[0-7]{3}|.)`)
+	// splitCharacters finds a character beyond ASCII in a class, before a repetition, or after the flag i.
+	splitCharacters = regexp.MustCompile(`\[[^]]*[[:^ascii:]]|[[:^ascii:]][*+?{]|\(\?[msU]*i.*[[:^ascii:]]`)
+)
+
+// CompilePattern parses a client's expression, which has the syntax of package regexp.
+func CompilePattern(text string) (*Pattern, error) {
+	source, isUTF8 := strings.CutPrefix(text, utf8Prefix)
+	ofBytes := escapes.ReplaceAllStringFunc(widenBytes(source), func(escape string) string {
+		switch code := escapedCode(escape); {
+		case code > 0xff || escape == `\p` || escape == `\P`:
+			isUTF8 = true
+		case code >= utf8.RuneSelf:
+			return string(privateUse + code)
+		}
+		return escape
+	})
+	expression := ofBytes
+	if isUTF8 {
+		expression = source
+	}
+	regex, err := regexp.Compile(expression)
+	if err != nil {
+		if _, readable := regexp.Compile(source); readable != nil {
+			err = readable // This error quotes the client's own text.
+		}
+		return nil, err
+	}
+	return &Pattern{source, !isUTF8, regex}, nil
+}
+
+// escapedCode returns the number in a hexadecimal or octal escape, and 0 for any other escape.
+func escapedCode(escape string) rune {
+	digits, base := escape[1:], 8
+	if digits[0] == 'x' {
+		digits, base = strings.Trim(digits[1:], "{}"), 16
+	}
+	code, err := strconv.ParseInt(digits, base, 32)
+	if err != nil {
+		return 0
+	}
+	return rune(code)
+}
+
+// widenBytes replaces each byte beyond ASCII by its private-use character.
+func widenBytes(s string) string {
+	if !strings.ContainsFunc(s, func(r rune) bool { return r >= utf8.RuneSelf }) {
+		return s
+	}
+	wide := make([]rune, len(s))
+	for i := range wide {
+		if wide[i] = rune(s[i]); s[i] >= utf8.RuneSelf {
+			wide[i] += privateUse
+		}
+	}
+	return string(wide)
+}
+
+// Matches reports whether a term contains a match. A nil pattern matches every term.
+func (p *Pattern) Matches(term string) bool {
+	if p != nil && p.matchesBytes {
+		term = widenBytes(term)
+	}
+	return p == nil || p.regex.MatchString(term)
+}
+
+// SplitsCharacters reports whether the pattern matches bytes although its author probably meant characters, as in [äö].
+func (p *Pattern) SplitsCharacters() bool {
+	return p != nil && p.matchesBytes && splitCharacters.MatchString(p.source)
+}
+
+// Encode returns the pattern as nodes send it to each other. A nil pattern is the empty string.
+func (p *Pattern) Encode() string {
+	switch {
+	case p == nil:
+		return ""
+	case p.matchesBytes:
+		return bytesPrefix + p.source
+	}
+	return p.source
+}
+
+// DecodePattern is the inverse of [Pattern.Encode] for a string that is not empty.
+func DecodePattern(encoded string) (*Pattern, error) {
+	if source, ok := strings.CutPrefix(encoded, bytesPrefix); ok {
+		return CompilePattern(source)
+	}
+	return CompilePattern(utf8Prefix + encoded)
+}

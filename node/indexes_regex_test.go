@@ -1,0 +1,22 @@
+package node
+
+import (
+	"net/http"
+	"net/url"
+	"testing"
+)
+
+func TestTermRegexMatchesBytes(t *testing.T) {
+	withTestEnv(t, func(t *testing.T, env *testEnv) {
+		m := env.startCluster(1)[0]
+		m.want(http.StatusNoContent, "PUT", "/buckets/b/keys/%C3%A91", "{}", withHeaders(asProps, "X-Riak-Index-f_bin", "é1")...)
+		for _, field := range []string{"f_bin", "$key"} {
+			path := "/buckets/b/index/" + field + "/%00/%FF?term_regex="
+			for pattern, want := range map[string]string{"^..1": "é1", "^.1": "", "(*UTF8)^.1": "é1"} {
+				m.wantKeys(path+url.QueryEscape(pattern), want)
+			}
+			m.wantIndexWarning(path+url.QueryEscape("^[éè]1"), "(*UTF8)")
+			m.wantIndexWarning(path+url.QueryEscape("^é[0-9]"), "")
+		}
+	})
+}
