@@ -234,6 +234,17 @@ func (r IndexReader) Get(k Key) (vclock.Object, error) {
 	return st.record.Object, st.err
 }
 
+// Version returns a number that changes with every write of a local record, without reading the record. The result of Get
+// is at least as new as that version. Version returns 0 if the record is missing or corrupt, which Get then reports.
+func (r IndexReader) Version(k Key) uint64 {
+	defer recoverRead(new(storedRecord))
+	item, err := r.txn.Get(recordKey(k))
+	if err != nil {
+		return 0
+	}
+	return item.Version()
+}
+
 // ScanIndex visits, in ascending order, the entries of an index whose keys start with prefix and are at least prefix+from.
 // visit receives the key without the prefix, which is valid only during the call, and returns false to stop. The scan uses
 // one snapshot, so it should end within seconds.

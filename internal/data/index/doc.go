@@ -34,6 +34,7 @@
 //	terms/        declarations, the extraction of terms from JSON, and their order
 //	catalog.go    the indexes that the bucket properties declare, and the entries of a record
 //	match.go      which terms of an object a query matches
+//	checked.go    the cache of those terms
 //	build.go      the worker that indexes existing records
 //	service.go    the API
 //	plan.go       step 2

@@ -1,6 +1,8 @@
 package index
 
 import (
+	"slices"
+	"strings"
 	"time"
 
 	"cartwheel/internal/data/index/terms"
@@ -54,11 +56,11 @@ type matcher struct {
 	visibility visibility
 }
 
-// matches returns the terms of o that the query selects at the given time, by their encoding.
+// matches returns the terms of o that the query selects at the given time.
 func (m *matcher) matches(o vclock.Object, now time.Time) (found matchedTerms) {
 	add := func(t terms.Term) {
 		if t.Compare(m.low) >= 0 && t.Compare(m.high) <= 0 && m.regex.Matches(t.String()) {
-			found.add(t)
+			found = append(found, t.Encode()+t.String())
 		}
 	}
 	siblings := m.visibility.siblings(o, now)
@@ -73,40 +75,41 @@ func (m *matcher) matches(o vclock.Object, now time.Time) (found matchedTerms) {
 			m.index.extractor.Extract(s.Value, func(_ int, t terms.Term) { add(t) })
 		}
 	}
-	return found
+	slices.Sort(found)
+	return slices.Compact(found)
 }
 
 // hiddenMatches returns the selected terms of all values of o if last-write-wins may hide some of them. Another replica
 // may have replaced the winner, so that a hidden value wins in the merged object.
 func (m matcher) hiddenMatches(o vclock.Object, now time.Time) matchedTerms {
 	if len(o.Siblings) < 2 || m.visibility == allLive {
-		return matchedTerms{}
+		return nil
 	}
 	m.visibility = allLive
 	return m.matches(o, now)
 }
 
-// matchedTerms maps encoded terms to their text. Most objects have only one, which needs no map.
-type matchedTerms struct {
-	firstEncoded, firstText string
-	others                  map[string]string
+// matchedTerms is a sorted list of encoded terms, each followed by its text. No encoded term is a prefix of another.
+type matchedTerms []string
+
+func (m matchedTerms) find(encoded string) (text string, ok bool) {
+	if i, _ := slices.BinarySearch(m, encoded); i < len(m) && strings.HasPrefix(m[i], encoded) {
+		return m[i][len(encoded):], true
+	}
+	return "", false
 }
 
-func (m *matchedTerms) add(t terms.Term) {
-	if m.firstEncoded == "" {
-		m.firstEncoded, m.firstText = t.Encode(), t.String()
-		return
-	}
-	if m.others == nil {
-		m.others = map[string]string{}
-	}
-	m.others[t.Encode()] = t.String()
+// hasAfter reports whether any term follows the given term.
+func (m matchedTerms) hasAfter(encoded string) bool {
+	return len(m) > 0 && m[len(m)-1] > encoded && !strings.HasPrefix(m[len(m)-1], encoded)
 }
 
-func (m *matchedTerms) find(encoded string) (text string, ok bool) {
-	if encoded == m.firstEncoded {
-		return m.firstText, true
+// size estimates the memory of the list in bytes.
+func (m matchedTerms) size() int {
+	const stringHeaderBytes = 16
+	n := stringHeaderBytes * cap(m)
+	for _, term := range m {
+		n += len(term)
 	}
-	text, ok = m.others[encoded]
-	return text, ok
+	return n
 }

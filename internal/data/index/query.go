@@ -354,8 +354,7 @@ func (r *run) resolveAndVisit(ctx context.Context, candidates []candidate) error
 					break
 				}
 				r.s.stats.disputed.Add(1)
-				matched := r.matcher.matches(o, now)
-				if c.Term, isHit = matched.find(c.Position[:len(c.Position)-len(c.Key)]); r.query.Values {
+				if c.Term, isHit = r.findInMerged(c.Hit, o, now); r.query.Values {
 					c.Object = o
 				}
 			}
@@ -374,6 +373,19 @@ func (r *run) resolveAndVisit(ctx context.Context, candidates []candidate) error
 		}
 	}
 	return nil
+}
+
+// findInMerged returns the term of a disputed hit, if the merged object o has that term.
+func (r *run) findInMerged(hit Hit, o vclock.Object, now time.Time) (term string, ok bool) {
+	encoded := hit.Position[:len(hit.Position)-len(hit.Key)]
+	cacheKey := checkedKey{selection: r.matcher.selection(), name: r.bucketPrefix + hit.Key, isMerged: true}
+	record, isCached := r.s.checked.get(cacheKey, encoded, now)
+	if !isCached || record.digest != o.Digest() {
+		if record = r.matcher.check(o, now); record.hasAfter(encoded) {
+			r.s.checked.put(cacheKey, record)
+		}
+	}
+	return record.terms.find(encoded)
 }
 
 // fetchDisputed returns the merged objects of the first disputed candidates, by key. The result includes the very first one.

@@ -149,6 +149,7 @@ func (s *Service) servePage(ctx context.Context, _ string, req pageRequest) (pag
 	if b.now = s.cfg.Store.Now(); req.scanTime != 0 {
 		b.now = time.UnixMilli(req.scanTime)
 	}
+	b.selection, b.checked = m.selection(), &s.checked
 	_, b.to = terms.Bounds(m.low, m.high)
 	if err := s.cfg.Store.ScanIndex(m.index.id, m.index.entryPrefix(b.bucketPrefix, req.field), req.from, b.addEntry); err != nil {
 		return pageResponse{}, err
@@ -163,6 +164,8 @@ func (s *Service) servePage(ctx context.Context, _ string, req pageRequest) (pag
 type pageBuilder struct {
 	req          *pageRequest
 	matcher      matcher
+	selection    string // of the matcher
+	checked      *checkedCache
 	ring         *ring.Ring
 	bucketPrefix string
 	to           string // the end of the range
@@ -173,20 +176,7 @@ type pageBuilder struct {
 	entries int
 	bytes   int
 	err     error
-	// checked holds the records with several matching terms, so that the page parses each of them only once.
-	checked      map[string]checkedRecord
-	checkedBytes int
 }
-
-type checkedRecord struct {
-	terms  matchedTerms
-	hidden matchedTerms
-	digest uint64
-	object vclock.Object // set only if the request wants it
-}
-
-// maxCheckedBytes limits the total size of the records in pageBuilder.checked.
-const maxCheckedBytes = 4 << 20
 
 func (b *pageBuilder) isFull() bool {
 	return b.bytes >= b.req.maxBytes || b.req.maxHits > 0 && len(b.page.hits) >= b.req.maxHits ||
@@ -214,41 +204,44 @@ func (b *pageBuilder) addEntry(entry []byte, records storage.IndexReader) bool {
 	if !b.req.partitions.has(partition) {
 		return true
 	}
-	record, err := b.checkRecord(storage.Key{Partition: partition, Name: name}, records)
+	record, object, err := b.checkRecord(storage.Key{Partition: partition, Name: name}, encoded, records)
 	if err != nil {
 		b.err = fmt.Errorf("its replica of %.64q is corrupt", key)
 		return false
 	}
 	text, isShown := record.terms.find(encoded)
 	if _, isStored := record.hidden.find(encoded); isShown || isStored {
-		b.page.hits = append(b.page.hits, reportedHit{position, text, record.digest, !isShown, record.object})
-		if b.bytes += len(position) + len(text) + hitOverheadBytes; !record.object.Missing() {
-			b.bytes += record.object.Size()
+		b.page.hits = append(b.page.hits, reportedHit{position, text, record.digest, !isShown, object})
+		if b.bytes += len(position) + len(text) + hitOverheadBytes; !object.Missing() {
+			b.bytes += object.Size()
 		}
 	}
 	return true
 }
 
-func (b *pageBuilder) checkRecord(k storage.Key, records storage.IndexReader) (checkedRecord, error) {
-	if record, ok := b.checked[k.Name]; ok {
-		return record, nil
+// checkRecord returns the terms of the record that an entry with the given term points to. It also returns the object if
+// the request wants it.
+func (b *pageBuilder) checkRecord(k storage.Key, encoded string, records storage.IndexReader) (checkedRecord, vclock.Object, error) {
+	cacheKey, wantsObject := checkedKey{selection: b.selection, name: k.Name}, b.req.withObjects.has(k.Partition)
+	record, isCached := b.checked.get(cacheKey, encoded, b.now)
+	isCached = isCached && record.version != 0 && record.version == records.Version(k)
+	if isCached && !wantsObject {
+		return record, vclock.Object{}, nil
 	}
 	o, err := records.Get(k)
 	if err != nil {
-		return checkedRecord{}, err
+		return checkedRecord{}, vclock.Object{}, err
 	}
-	record := checkedRecord{terms: b.matcher.matches(o, b.now), hidden: b.matcher.hiddenMatches(o, b.now), digest: o.Digest()}
-	if b.req.withObjects.has(k.Partition) {
-		record.object = o
-	}
-	if record.terms.others != nil || record.hidden.others != nil {
-		if b.checked == nil || b.checkedBytes > maxCheckedBytes {
-			b.checked, b.checkedBytes = map[string]checkedRecord{}, 0
+	if !isCached || record.digest != o.Digest() {
+		if record = b.matcher.check(o, b.now); record.hasAfter(encoded) {
+			record.version = records.Version(k)
+			b.checked.put(cacheKey, record)
 		}
-		b.checked[k.Name] = record
-		b.checkedBytes += o.Size() + hitOverheadBytes*(len(record.terms.others)+len(record.hidden.others))
 	}
-	return record, nil
+	if !wantsObject {
+		o = vclock.Object{}
+	}
+	return record, o, nil
 }
 
 // serveFetch returns the objects of the first keys of a request, up to its size limit.

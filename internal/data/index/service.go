@@ -32,7 +32,7 @@ type Config struct {
 	Grace         *cluster.Grace
 	// Throttle blocks until background work that costs as much as transferring n objects may go on.
 	Throttle func(ctx context.Context, n int) error
-	// BufferBytes limits the pages that one query holds in memory. The default is 8 MiB.
+	// BufferBytes limits the pages that one query holds in memory, and also the node's cache of terms. The default is 8 MiB.
 	BufferBytes int
 	Logger      *slog.Logger
 }
@@ -42,6 +42,7 @@ type Service struct {
 	cfg         Config
 	catalog     atomic.Pointer[catalog]
 	paused      atomic.Pointer[[]ID] // see isPaused
+	checked     checkedCache
 	wakeBuilder chan struct{}
 	pageSlots   chan struct{} // a semaphore for the pages that are being built
 	waiting     atomic.Int64  // requests that wait for a slot
@@ -63,6 +64,7 @@ func New(cfg Config) *Service {
 		cfg.BufferBytes = 8 << 20
 	}
 	s := &Service{cfg: cfg, wakeBuilder: make(chan struct{}, 1), pageSlots: make(chan struct{}, max(2, runtime.GOMAXPROCS(0)/2))}
+	s.checked.maxBytes = cfg.BufferBytes
 	s.stopped, s.stop = context.WithCancel(context.Background())
 	s.PropertiesChanged()
 	return s

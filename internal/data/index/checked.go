@@ -1,0 +1,101 @@
+package index
+
+import (
+	"math"
+	"sync"
+	"time"
+
+	"cartwheel/vclock"
+)
+
+// checkedRecord holds the terms of a record that a query selects. It does not refer to the record's values.
+type checkedRecord struct {
+	terms, hidden matchedTerms
+	digest        uint64
+	version       uint64 // see storage.IndexReader.Version; 0 for an object that was merged from several replicas
+	// No value of the record expires between these times, which are in Unix milliseconds.
+	validFrom, validUntil int64
+}
+
+// check parses the values of o.
+func (m *matcher) check(o vclock.Object, now time.Time) checkedRecord {
+	r := checkedRecord{terms: m.matches(o, now), hidden: m.hiddenMatches(o, now), digest: o.Digest(), validUntil: math.MaxInt64}
+	for i := range o.Siblings {
+		if expiry := o.Siblings[i].Expiry; expiry <= now.UnixMilli() {
+			r.validFrom = max(r.validFrom, expiry)
+		} else {
+			r.validUntil = min(r.validUntil, expiry)
+		}
+	}
+	return r
+}
+
+// hasAfter reports whether the query will come back to the record after the given term.
+func (r *checkedRecord) hasAfter(encoded string) bool {
+	return r.terms.hasAfter(encoded) || r.hidden.hasAfter(encoded)
+}
+
+// checkedKey names a record, and everything besides the record and the time that its checkedRecord depends on.
+type checkedKey struct {
+	selection string // see matcher.selection
+	name      string
+	isMerged  bool
+}
+
+// selection returns a string that is equal for two matchers only if they select the same terms.
+func (m *matcher) selection() string {
+	return string(pageRequest{target: target{field: m.field, index: m.index.id}, visibility: m.visibility,
+		low: m.low.String(), high: m.high.String(), regex: m.regex.Encode()}.append(nil))
+}
+
+// checkedCache keeps a record's terms from its first hit to its last. The hits of a record with many terms are spread over
+// the whole range, and would otherwise each cost a parse of the record. The cache belongs to the node, because a page may
+// have only one hit of each record.
+//
+// A full cache evicts arbitrary records. A query visits its records in cycles, so the least recently used record would be
+// the next one that it needs. The cache may exceed maxBytes by one record.
+type checkedCache struct {
+	maxBytes int
+
+	mu      sync.Mutex
+	records map[checkedKey]checkedRecord
+	bytes   int
+}
+
+func cachedBytes(k checkedKey, r checkedRecord) int {
+	const overhead = 200
+	return overhead + len(k.selection) + len(k.name) + r.terms.size() + r.hidden.size()
+}
+
+// get returns a record for its hit with the given term. The caller must compare the record's version or digest.
+func (c *checkedCache) get(k checkedKey, encoded string, now time.Time) (r checkedRecord, ok bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if r, ok = c.records[k]; ok && !r.hasAfter(encoded) {
+		c.removeLocked(k)
+	}
+	return r, ok && r.validFrom <= now.UnixMilli() && now.UnixMilli() < r.validUntil
+}
+
+func (c *checkedCache) put(k checkedKey, r checkedRecord) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.removeLocked(k)
+	for victim := range c.records {
+		if c.bytes <= c.maxBytes {
+			break
+		}
+		c.removeLocked(victim)
+	}
+	if c.records == nil {
+		c.records = map[checkedKey]checkedRecord{}
+	}
+	c.records[k], c.bytes = r, c.bytes+cachedBytes(k, r)
+}
+
+func (c *checkedCache) removeLocked(k checkedKey) {
+	if r, ok := c.records[k]; ok {
+		c.bytes -= cachedBytes(k, r)
+		delete(c.records, k)
+	}
+}
