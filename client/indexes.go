@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -62,6 +63,18 @@ type IndexStatus struct {
 	Unreachable []string `json:"unreachable,omitempty"`
 	// Paused names the members whose build waits for disk space.
 	Paused []string `json:"paused,omitempty"`
+	// Count is set only by [Client.IndexesWithCounts].
+	Count *IndexCount `json:"count,omitempty"`
+}
+
+// IndexCount says how many values of a bucket have terms in an index.
+type IndexCount struct {
+	Values    int `json:"values"`     // the number of values that were examined
+	WithTerms int `json:"with_terms"` // how many of those values have a term
+	// Complete is false if only a sample was examined, because the bucket is large or a member did not respond.
+	Complete bool `json:"complete"`
+	// Problem tells a person what is probably wrong with the declaration or the values, if anything is.
+	Problem string `json:"problem,omitempty"`
 }
 
 // pointerList decodes a declaration, which is one JSON Pointer or a list of pointers.
@@ -80,6 +93,19 @@ func (p *pointerList) UnmarshalJSON(data []byte) error {
 // those of its type. Terms that are sent as X-Riak-Index headers need no declaration, and their
 // indexes are not listed.
 func (c *Client) Indexes(ctx context.Context, scope IndexScope) ([]IndexStatus, error) {
+	return c.fetchIndexes(ctx, scope, nil)
+}
+
+// IndexesWithCounts is like [Client.Indexes], and also sets [IndexStatus.Count], for which each member
+// reads up to 10,000 values per index. There are no counts for a bucket type, or from a node older than 0.7.0.
+func (c *Client) IndexesWithCounts(ctx context.Context, scope IndexScope) ([]IndexStatus, error) {
+	if scope.wholeType {
+		return c.Indexes(ctx, scope)
+	}
+	return c.fetchIndexes(ctx, scope, url.Values{"count_terms": {"true"}})
+}
+
+func (c *Client) fetchIndexes(ctx context.Context, scope IndexScope, query url.Values) ([]IndexStatus, error) {
 	bucket := scope.bucket
 	if scope.wholeType {
 		bucket.Name = NewRequestID() // An unused bucket has exactly the indexes of its type.
@@ -96,9 +122,10 @@ func (c *Client) Indexes(ctx context.Context, scope IndexScope) ([]IndexStatus, 
 			Inherited   bool        `json:"inherited"`
 			Unreachable []string    `json:"unreachable"`
 			Paused      []string    `json:"paused"`
+			Count       *IndexCount `json:"count"`
 		} `json:"indexes"`
 	}
-	if err := c.GetJSON(ctx, path+"/index", nil, &body); err != nil {
+	if err := c.GetJSON(ctx, path+"/index", query, &body); err != nil {
 		return nil, err
 	}
 	if body.Indexes == nil {
@@ -109,7 +136,7 @@ func (c *Client) Indexes(ctx context.Context, scope IndexScope) ([]IndexStatus, 
 		index := body.Indexes[name]
 		status := IndexStatus{
 			Name: name, Pointers: index.From, Ready: index.State == "ready", Unknown: index.State == "unknown", Done: index.Done,
-			Inherited: index.Inherited && !scope.wholeType, Unreachable: index.Unreachable, Paused: index.Paused,
+			Inherited: index.Inherited && !scope.wholeType, Unreachable: index.Unreachable, Paused: index.Paused, Count: index.Count,
 		}
 		if status.Ready {
 			status.Done = 1

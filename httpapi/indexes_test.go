@@ -28,7 +28,7 @@ func (f fakeIndexes) Query(ctx context.Context, q index.Query, visit func([]inde
 	return f(ctx, q, visit)
 }
 
-func (fakeIndexes) Status(context.Context, string, string) ([]index.Status, error) {
+func (fakeIndexes) Status(context.Context, string, string, bool) ([]index.Status, error) {
 	s := index.Status{OfType: true, Done: 0.4, Unreachable: []string{"n3"}}
 	s.Field, s.Pointers = "email_bin", []string{"/email"}
 	return []index.Status{s}, nil

@@ -154,6 +154,7 @@ func (d *apiDriver) checkIndexes() {
 		d.setProps(root+"indexed", `{"indexes":{"f_bin":"/f","pair_bin":["/f","/g"]}}`)
 		d.send(204, "PUT", root+"indexed/keys/k", `{"f":"t"}`, asProps...)
 		d.node.wantKeys(root+"indexed/index/f_bin/t", "k")
+		d.send(200, "GET", root+"indexed/index?count_terms=true", "")
 		for _, path := range []string{"/index", "/index/f_bin/t", "/index/f_bin/a/z"} {
 			for _, m := range []string{"GET", "HEAD"} {
 				for _, query := range []string{"", "?return_terms=true&max_results=1", "?values=true", "?stream=true", "?unknown=1"} {

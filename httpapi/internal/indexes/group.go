@@ -36,7 +36,7 @@ import (
 // Service queries the secondary indexes of the cluster. *index.Service implements it, and documents the methods.
 type Service interface {
 	Query(ctx context.Context, q index.Query, visit func([]index.Hit) error) error
-	Status(ctx context.Context, typ, bucket string) ([]index.Status, error)
+	Status(ctx context.Context, typ, bucket string, withCounts bool) ([]index.Status, error)
 	CountTerms(typ, bucket string, value []byte) int
 }
 
@@ -69,7 +69,7 @@ var (
 
 	queryRules = &web.QueryRules{Request: "an index query", Names: slices.Concat(paramNames[:], objects.RendererParams),
 		Counterparts: map[string]string{"limit": "max_results"}}
-	statusRules = &web.QueryRules{Request: "a list of indexes", Names: []string{"timeout"}} // The Go client always sends timeout.
+	statusRules = &web.QueryRules{Request: "a list of indexes", Names: []string{"count_terms", "timeout"}} // The Go client always sends timeout.
 )
 
 // RegisterRoutes adds the routes for index queries and for the state of indexes.

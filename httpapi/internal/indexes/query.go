@@ -50,7 +50,7 @@ func (g *Group) getQuery(c *web.Context, r *http.Request) *web.Error {
 	if q.selectsKeys() {
 		return out.finish(g.queryKeys(ctx, q, out, &memory))
 	}
-	q.Reserve = memory.reserve
+	q.Reserve, q.Warn = memory.reserve, c.Warn
 	return out.finish(g.cfg.Service.Query(ctx, q.Query, func(hits []index.Hit) error { return g.addHits(out, hits) }))
 }
 

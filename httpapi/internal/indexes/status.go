@@ -11,12 +11,21 @@ import (
 
 // indexState is the JSON form of a declared index.
 type indexState struct {
-	From        any      `json:"from"`
-	State       string   `json:"state"` // "ready", "building" or "unknown"
-	Done        float64  `json:"done"`  // from 0 to 1
-	Unreachable []string `json:"unreachable,omitempty"`
-	Paused      []string `json:"paused,omitempty"`
-	Inherited   bool     `json:"inherited,omitempty"` // the bucket's type declares the index
+	From        any         `json:"from"`
+	State       string      `json:"state"` // "ready", "building" or "unknown"
+	Done        float64     `json:"done"`  // from 0 to 1
+	Unreachable []string    `json:"unreachable,omitempty"`
+	Paused      []string    `json:"paused,omitempty"`
+	Inherited   bool        `json:"inherited,omitempty"` // the bucket's type declares the index
+	Count       *indexCount `json:"count,omitempty"`
+}
+
+// indexCount is the JSON form of index.Count.
+type indexCount struct {
+	Values    int    `json:"values"`
+	WithTerms int    `json:"with_terms"`
+	Complete  bool   `json:"complete"`
+	Problem   string `json:"problem,omitempty"`
 }
 
 // getStatus serves the declared indexes of a bucket, with the progress of their builds.
@@ -31,13 +40,20 @@ func (g *Group) getStatus(c *web.Context, r *http.Request) *web.Error {
 	case g.cfg.Service == nil:
 		return notSupportedError()
 	}
-	list, err := g.cfg.Service.Status(r.Context(), bucket.Type, bucket.Bucket)
+	withCounts := false
+	if query := r.URL.Query(); query.Has("count_terms") {
+		if problem := setBool(&withCounts, "count_terms", query.Get("count_terms")); problem != "" {
+			return web.BadRequest(web.BadParameter, problem)
+		}
+	}
+	list, err := g.cfg.Service.Status(r.Context(), bucket.Type, bucket.Bucket, withCounts)
 	if err != nil {
 		return queryError("", err)
 	}
 	states := make(map[string]indexState, len(list))
 	for _, s := range list {
-		state := indexState{From: s.From(), State: "ready", Done: 1, Unreachable: s.Unreachable, Paused: s.Paused, Inherited: s.OfType}
+		state := indexState{From: s.From(), State: "ready", Done: 1, Unreachable: s.Unreachable, Paused: s.Paused, Inherited: s.OfType,
+			Count: (*indexCount)(s.Count)}
 		if !s.Ready {
 			state.State, state.Done = "building", math.Round(1000*s.Done)/1000
 		}

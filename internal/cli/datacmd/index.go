@@ -85,7 +85,8 @@ func newIndexAddCmd(remote *connect.Remote) *cobra.Command {
 for integers, or _num for all numbers. POINTER is a JSON Pointer such as /address/city. Several
 pointers give one term, which joins their strings with "|".
 
-The command waits until the existing values are indexed. After Ctrl-C, the cluster continues the build.`,
+The command waits until the existing values are indexed, and then counts the values that have terms.
+After Ctrl-C, the cluster continues the build.`,
 		Example: `  cartwheel index add users email_bin /email
   cartwheel index add orders recent_bin /customer /created
   cartwheel index add --type shop --all-buckets total_num /total`,
@@ -112,9 +113,44 @@ The command waits until the existing values are indexed. After Ctrl-C, the clust
 			return err
 		}
 		warnOfUnreachableMembers(cmd.ErrOrStderr(), []client.IndexStatus{last})
-		_, err = fmt.Fprintln(cmd.OutOrStdout(), output.Printable(fmt.Sprintf("the index %s of the %s is ready", args[0], scope)))
-		return err
+		if _, err := fmt.Fprintln(cmd.OutOrStdout(), output.Printable(fmt.Sprintf("the index %s of the %s is ready", args[0], scope))); err != nil {
+			return err
+		}
+		return printIndexCount(cmd, c, scope, last.Name)
 	})
+}
+
+// printIndexCount prints how many values have terms in a new index. The index is ready, so a failed count is only a warning.
+func printIndexCount(cmd *cobra.Command, c *client.Client, scope client.IndexScope, name string) error {
+	list, err := c.IndexesWithCounts(cmd.Context(), scope)
+	if err != nil {
+		output.Warn(cmd.ErrOrStderr(), "cartwheel: could not count the values with terms: %s", errmsg.Full(err))
+	}
+	list = slices.DeleteFunc(list, func(s client.IndexStatus) bool { return s.Name != name || s.Count == nil })
+	if len(list) == 0 {
+		return nil
+	}
+	_, err = fmt.Fprintln(cmd.OutOrStdout(), "values with terms:", formatIndexCount(list[0].Count))
+	warnOfIndexProblems(cmd.ErrOrStderr(), list)
+	return err
+}
+
+func formatIndexCount(c *client.IndexCount) string {
+	switch {
+	case c.Complete:
+		return fmt.Sprintf("%d of %d", c.WithTerms, c.Values)
+	case c.Values == 0:
+		return "unknown"
+	}
+	return fmt.Sprintf("%d of %d sampled", c.WithTerms, c.Values)
+}
+
+func warnOfIndexProblems(w io.Writer, list []client.IndexStatus) {
+	for _, index := range list {
+		if index.Count != nil && index.Count.Problem != "" {
+			output.Warn(w, "cartwheel: the index %s omits values: %s", output.Printable(index.Name), output.Printable(index.Count.Problem))
+		}
+	}
 }
 
 // newIndexDropCmd returns "index drop", which exits with code 3 if the index is not declared.
@@ -144,16 +180,17 @@ func newIndexListCmd(remote *connect.Remote) *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
 		Use:     "list BUCKET",
-		Short:   "List the declared indexes and the progress of their builds",
+		Short:   "List the declared indexes, their states and how many values have terms",
 		Example: "  cartwheel index list users",
 	}
 	cmdutil.AddJSONFlag(cmd, &asJSON)
 	return withIndexScope(cmd, remote, 0, 0, func(c *client.Client, scope client.IndexScope, _ []string) error {
-		list, err := c.Indexes(cmd.Context(), scope)
+		list, err := c.IndexesWithCounts(cmd.Context(), scope)
 		if err != nil {
 			return err
 		}
 		warnOfUnreachableMembers(cmd.ErrOrStderr(), list)
+		defer warnOfIndexProblems(cmd.ErrOrStderr(), list)
 		switch {
 		case asJSON:
 			return output.PrintJSON(cmd.OutOrStdout(), map[string]any{"indexes": list})
@@ -161,13 +198,21 @@ func newIndexListCmd(remote *connect.Remote) *cobra.Command {
 			output.Warn(cmd.ErrOrStderr(), "the %s declares no indexes", output.Printable(scope.String()))
 			return nil
 		}
-		rows := [][]output.Cell{output.HeaderCells(output.NewPalette(cmd.OutOrStdout()), "NAME", "POINTERS", "STATE")}
+		header := []string{"NAME", "POINTERS", "STATE"}
+		if list[0].Count != nil {
+			header = append(header, "VALUES WITH TERMS")
+		}
+		rows := [][]output.Cell{output.HeaderCells(output.NewPalette(cmd.OutOrStdout()), header...)}
 		for _, index := range list {
 			state := formatIndexState(index)
 			if index.Inherited {
 				state += " (inherited from the bucket type)"
 			}
-			rows = append(rows, output.Cells(index.Name, strings.Join(index.Pointers, " "), state))
+			row := []string{index.Name, strings.Join(index.Pointers, " "), state}
+			if index.Count != nil {
+				row = append(row, formatIndexCount(index.Count))
+			}
+			rows = append(rows, output.Cells(row...))
 		}
 		var table strings.Builder
 		output.AppendTable(&table, rows)

@@ -8,7 +8,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"cartwheel/client"
-	"cartwheel/internal/base/typo"
 	"cartwheel/internal/cli/cmdutil"
 	"cartwheel/internal/cli/connect"
 	"cartwheel/internal/cli/exit"
@@ -48,7 +47,7 @@ See docs/develop/indexes.md.`,
 			}
 			show.terms = show.terms || show.json
 			return show.print(cmd, remote, q.Limit, "hits", func(c *client.Client) iter.Seq2[client.Hit, error] {
-				return queryWithHint(cmd, c, bucket, q)
+				return c.Query(cmd.Context(), bucket, q)
 			})
 		},
 	}
@@ -62,43 +61,6 @@ See docs/develop/indexes.md.`,
 	cmdutil.AddJSONFlag(cmd, &show.json)
 	cmdutil.AllowNegativeNumbers(cmd)
 	return cmd
-}
-
-// queryWithHint yields the hits of a query. If there are none, it checks whether the name of the index may be misspelled.
-func queryWithHint(cmd *cobra.Command, c *client.Client, bucket client.Bucket, q client.IndexQuery) iter.Seq2[client.Hit, error] {
-	return func(yield func(client.Hit, error) bool) {
-		isEmpty := true
-		for hit, err := range c.Query(cmd.Context(), bucket, q) {
-			if isEmpty = false; !yield(hit, err) {
-				return
-			}
-		}
-		if isEmpty && !strings.HasPrefix(q.Index, "$") { // $key and $bucket are built in.
-			warnOfUndeclaredIndex(cmd, c, client.BucketScope(bucket), q.Index)
-		}
-	}
-}
-
-// warnOfUndeclaredIndex prints a hint if the scope declares indexes, but not the named one. That is no error, because terms
-// from headers need no declaration.
-func warnOfUndeclaredIndex(cmd *cobra.Command, c *client.Client, scope client.IndexScope, name string) {
-	list, err := c.Indexes(cmd.Context(), scope)
-	if err != nil || len(list) == 0 {
-		return // The query has succeeded, and the hint is optional.
-	}
-	var declared []string
-	for _, index := range list {
-		if strings.EqualFold(index.Name, name) {
-			return
-		}
-		declared = append(declared, index.Name)
-	}
-	advice := "it declares " + strings.Join(declared, ", ")
-	if meant := typo.Closest(name, declared); meant != "" {
-		advice = "did you mean " + meant + "?"
-	}
-	output.Warn(cmd.ErrOrStderr(), "cartwheel: the query has no hits, and the %s does not declare the index %s; %s",
-		output.Printable(scope.String()), output.Printable(name), output.Printable(advice))
 }
 
 // hitOutput selects the format of the hits of a query, or of a key list with values.

@@ -40,8 +40,10 @@ func TestQueryAndIndexCommands(t *testing.T) {
 func TestIndexAdvice(t *testing.T) {
 	clitest.StartFakeNode(t).Intercept = func(w http.ResponseWriter, r *http.Request, _ []byte) bool {
 		switch path := r.URL.Path; {
-		case path == "/buckets/plain/index":
-			_, _ = io.WriteString(w, `{"indexes":{}}`)
+		case path == "/buckets/counted/index" && r.URL.Query().Has("count_terms"):
+			_, _ = io.WriteString(w, `{"indexes":{"city_bin":{"from":"/c","state":"ready","count":{"values":9,"with_terms":2,"problem":"a reason"}}}}`)
+		case r.Method == http.MethodPut:
+			w.WriteHeader(http.StatusNoContent)
 		case strings.HasSuffix(path, "/index"):
 			_, _ = io.WriteString(w, `{"indexes":{"city_bin":{"from":"/c","state":"ready","inherited":true,"unreachable":["n3"]}}}`)
 		case strings.HasSuffix(path, "/props"):
@@ -51,16 +53,17 @@ func TestIndexAdvice(t *testing.T) {
 		case strings.HasSuffix(path, "/hit"):
 			_, _ = io.WriteString(w, `{"keys":["a%0Ab"]}`)
 		default:
+			w.Header().Set("X-Cartwheel-Warning", "Did you mean city_bin?")
 			_, _ = io.WriteString(w, `{"keys":[]}`)
 		}
 		return true
 	}
 	run := func(args string) clitest.Result { return clitest.Run(t, "", strings.Fields(args)...) }
-	run("query b cty_bin x").Expect(t, "a misspelled name", 0, "", "does not declare the index cty_bin; did you mean city_bin?")
-	run("query b age_int 1").Expect(t, "another name", 0, "", "it declares city_bin")
-	for _, args := range []string{"query b City_bin x", "query b $key x", "query plain cty_bin x"} {
-		run(args).Expect(t, args, 0, "")
-	}
+	run("query b cty_bin x").Expect(t, "a misspelled name", 0, "", "Did you mean city_bin?")
+	run("index add counted city_bin /c").Expect(t, "a new index", 0,
+		"the index city_bin of the bucket counted is ready\nvalues with terms: 2 of 9 sampled\n", "city_bin omits values: a reason", "unreachable members: n3")
+	run("index list counted").Expect(t, "counts", 0,
+		"NAME      POINTERS  STATE  VALUES WITH TERMS\ncity_bin  /c        ready  2 of 9 sampled\n", "city_bin omits values: a reason")
 	run("query b header_bin hit").Expect(t, "an exact key for a program, and no hint", 0, "a\nb\n")
 	if got := run("query b n_num 1"); got.Code == 0 || !strings.Contains(got.Stderr, "cartwheel index add") || strings.Contains(got.Stderr, "property") {
 		t.Errorf("an undeclared _num field: %+v", got)

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 
+	"cartwheel/internal/data/index/terms"
 	"cartwheel/internal/data/props"
 	"cartwheel/ring"
 	"cartwheel/storage"
@@ -38,6 +39,8 @@ func TestMessageFormat(t *testing.T) {
 		encodedTo + "\x07\x00\x00\x00\x00\x00\x00\x00\x00\x00\x09":     pageRequest{target: to, ringVersion: 7, scanTime: 9}.append(nil),
 		"\x01n\x01\x01p\x01t" + id + "\x01\x00":                        pageResponse{"n", []reportedHit{{"p", "t", 9, true, vclock.Object{}}}}.append(nil),
 		encodedTo + "\x07\x05\x01\x01k":                                fetchRequest{to, 7, 5, []string{"k"}}.append(nil),
+		encodedTo + "\x07\x01\x02":                                     countRequest{to, 7, partitionSet{2}}.append(nil),
+		"\x01\x00\x03\x01\x09\x02\x05":                                 tally{true, false, 3, []mismatchCount{{terms.Mismatch{Cause: terms.OtherKind, Pointer: 2}, 5}}}.append(nil),
 	} {
 		if string(got) != want {
 			t.Errorf("got %q, want %q", got, want)

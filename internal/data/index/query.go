@@ -64,7 +64,8 @@ type run struct {
 	bucketPrefix string
 	from         string // all hits below this position have been visited
 	remaining    int    // hits that are still wanted, or -1 for all
-	bufferBytes  int    // the memory for pages, or 0 while the query must use the smallest pages
+	hasHits      bool
+	bufferBytes  int // the memory for pages, or 0 while the query must use the smallest pages
 
 	// The following fields belong to the current attempt.
 	view    *cluster.View
@@ -365,6 +366,7 @@ func (r *run) resolveAndVisit(ctx context.Context, candidates []candidate) error
 		if r.from = passed + "\x00"; len(hits) == 0 {
 			continue
 		}
+		r.hasHits = true
 		if r.remaining > 0 {
 			r.remaining -= len(hits)
 		}

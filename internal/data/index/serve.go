@@ -24,6 +24,8 @@ const (
 // maxWaiting limits the requests that wait for their turn to read the store.
 const maxWaiting = 1024
 
+var errPropertiesDiffer = errors.New("the node has different properties for the bucket")
+
 // Register registers the endpoints through which coordinators read this node's indexes.
 func (s *Service) Register(server *rpc.Server) {
 	stateEndpoint.Handle(server, func(_ context.Context, _ string, t target) (stateResponse, error) {
@@ -35,6 +37,7 @@ func (s *Service) Register(server *rpc.Server) {
 	})
 	pageEndpoint.Handle(server, s.servePage)
 	fetchEndpoint.Handle(server, s.serveFetch)
+	countEndpoint.Handle(server, s.serveCount)
 }
 
 // localIndex returns the index of a target. It returns nil if this node's properties give the field another index, or the
@@ -115,7 +118,7 @@ func (s *Service) checkPartitions(ringVersion uint64, nVal int, partitions parti
 func (s *Service) newMatcher(req *pageRequest) (m matcher, err error) {
 	m = matcher{index: s.localIndex(req.target), field: req.field, visibility: req.visibility}
 	if m.index == nil {
-		return m, errors.New("the node has different properties for the bucket")
+		return m, errPropertiesDiffer
 	}
 	kind, isField := terms.KindOf(req.field)
 	low, isLow := terms.Parse(kind, req.low)

@@ -117,6 +117,8 @@ type Query struct {
 	// Reserve, if set, makes the query start with small pages. Before each further round of pages, the query asks for the
 	// memory of large pages, until Reserve grants it. The caller releases that memory when the query has ended.
 	Reserve func(bytes int) bool
+	// Warn, if set, receives a sentence for the user if the query has no hits because the whole index is empty.
+	Warn func(sentence string)
 }
 
 // Hit is a key with one of its terms.
@@ -177,7 +179,11 @@ func (s *Service) Query(ctx context.Context, q Query, visit func([]Hit) error) e
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(s.stopped, cancel)()
-	err := newRun(s, q, s.stats.queries.Add(1), visit).run(ctx)
+	r := newRun(s, q, s.stats.queries.Add(1), visit)
+	err := r.run(ctx)
+	if err == nil && !r.hasHits && q.Warn != nil && r.isIndexEmpty(ctx) {
+		q.Warn(s.catalog.Load().emptyIndexWarning(r.target))
+	}
 	if _, incomplete := errors.AsType[*IncompleteError](err); incomplete {
 		s.stats.failed.Add(1)
 	}
@@ -200,10 +206,12 @@ type Status struct {
 	Unreachable []string
 	// Paused names the members whose build waits for disk space.
 	Paused []string
+	Count  *Count // nil unless it was requested
 }
 
-// Status returns the state of a bucket's declared indexes, sorted by field. The only error is ErrNoRing.
-func (s *Service) Status(ctx context.Context, typ, bucket string) ([]Status, error) {
+// Status returns the state of a bucket's declared indexes, sorted by field. With withCounts, the members also read
+// a bounded number of values for each index. The only error is ErrNoRing.
+func (s *Service) Status(ctx context.Context, typ, bucket string, withCounts bool) ([]Status, error) {
 	v := s.cfg.View()
 	if v == nil {
 		return nil, ErrNoRing
@@ -215,22 +223,30 @@ func (s *Service) Status(ctx context.Context, typ, bucket string) ([]Status, err
 	}
 	list := make([]Status, len(indexes))
 	var surveys sync.WaitGroup
+	targets, states := make([]target, len(indexes)), make([][]memberState, len(indexes))
 	for i, d := range indexes {
-		surveys.Go(func() {
-			members := s.survey(ctx, v, target{typ, bucket, d.Field, d.id, set.Bucket(typ, bucket).NVal})
-			list[i] = Status{Declaration: d.Declaration, OfType: d.scope.Bucket == "", Paused: pausedMembers(v.Ring, members)}
-			list[i].Ready, list[i].Done = buildProgress(members)
-			if !hasMajority(v.Ring, members) {
-				list[i].Ready, list[i].Unknown = false, true
-			}
-			for m, state := range members {
-				if state.isUnreachable {
-					list[i].Unreachable = append(list[i].Unreachable, v.Ring.Members()[m].Name)
-				}
-			}
-		})
+		targets[i] = target{typ, bucket, d.Field, d.id, set.Bucket(typ, bucket).NVal}
+		surveys.Go(func() { states[i] = s.survey(ctx, v, targets[i]) })
 	}
 	surveys.Wait()
+	ctx, cancel := context.WithTimeout(ctx, countsTimeout)
+	defer cancel()
+	for i, d := range indexes {
+		members := states[i]
+		list[i] = Status{Declaration: d.Declaration, OfType: d.scope.Bucket == "", Paused: pausedMembers(v.Ring, members)}
+		list[i].Ready, list[i].Done = buildProgress(members)
+		if !hasMajority(v.Ring, members) {
+			list[i].Ready, list[i].Unknown = false, true
+		}
+		for m, state := range members {
+			if state.isUnreachable {
+				list[i].Unreachable = append(list[i].Unreachable, v.Ring.Members()[m].Name)
+			}
+		}
+		if withCounts { // One count runs at a time, so that the members have slots left for queries.
+			list[i].Count = s.count(ctx, v, d, targets[i], members)
+		}
+	}
 	slices.SortFunc(list, func(a, b Status) int { return strings.Compare(a.Field, b.Field) })
 	return list, nil
 }

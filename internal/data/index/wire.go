@@ -37,6 +37,10 @@ var (
 		Kind: cluster.KindIndexPage, Data: rpc.ServesPartitions, MaxServeTime: pageTimeout, HoldGrace: true,
 		Request: codec(pageRequest.append, readPageRequest), Response: codec(pageResponse.append, readPageResponse),
 	}
+	countEndpoint = rpc.Endpoint[countRequest, tally]{
+		Kind: cluster.KindIndexCount, Data: rpc.ServesPartitions, MaxServeTime: pageTimeout,
+		Request: codec(countRequest.append, readCountRequest), Response: codec(tally.append, readTally),
+	}
 	fetchEndpoint = rpc.Endpoint[fetchRequest, []vclock.Object]{
 		Kind: cluster.KindIndexFetch, Data: rpc.ServesPartitions, MaxServeTime: pageTimeout, HoldGrace: true,
 		Request: codec(fetchRequest.append, readFetchRequest), Response: codec(appendObjects, readObjects),
@@ -247,4 +251,50 @@ func readObjects(r *wire.Reader) []vclock.Object {
 		objects[i] = cluster.ReadOptionalObject(r)
 	}
 	return objects
+}
+
+// countRequest asks a member whether its index has entries, and for a tally of some partitions, which may be none.
+type countRequest struct {
+	target
+	ringVersion uint64
+	partitions  partitionSet
+}
+
+func (c countRequest) append(b []byte) []byte {
+	return wire.AppendBytes(wire.AppendUint(c.target.append(b), c.ringVersion), c.partitions)
+}
+
+func readCountRequest(r *wire.Reader) countRequest {
+	return countRequest{readTarget(r), r.Uint(math.MaxUint64), readPartitions(r)}
+}
+
+// tally counts values by whether they have terms.
+type tally struct {
+	hasEntries bool // the index has an entry for the bucket and field, in any partition
+	isPartial  bool // some values were not examined
+	withTerms  int
+	mismatches []mismatchCount
+}
+
+type mismatchCount struct {
+	terms.Mismatch
+	values int
+}
+
+func (t tally) append(b []byte) []byte {
+	b = wire.AppendUint(wire.AppendBool(wire.AppendBool(b, t.hasEntries), t.isPartial), t.withTerms)
+	b = wire.AppendUint(b, len(t.mismatches))
+	for _, m := range t.mismatches {
+		b = wire.AppendUint(wire.AppendUint(wire.AppendUint(b, int(m.Cause)), int(m.Pointer)), m.values)
+	}
+	return b
+}
+
+func readTally(r *wire.Reader) tally {
+	t := tally{r.Bool(), r.Bool(), int(r.Uint(math.MaxInt32)), make([]mismatchCount, r.Count(3))}
+	for i := range t.mismatches {
+		m := terms.Mismatch{Cause: terms.Cause(r.Uint(math.MaxUint8)), Pointer: uint8(r.Uint(math.MaxUint8))}
+		t.mismatches[i] = mismatchCount{m, int(r.Uint(math.MaxInt32))}
+	}
+	return t
 }

@@ -69,10 +69,9 @@ func (e *Extractor) addPointer(names []string) int {
 //   - A value that is not valid JSON has no terms. A byte order mark is ignored, and if an object has a name twice, the
 //     last member counts.
 func (e *Extractor) Extract(value []byte, visit func(declaration int, t Term)) {
-	value = bytes.Trim(bytes.TrimPrefix(value, []byte("\ufeff")), " \t\r\n")
 	var buf [8][]byte
 	found := append(buf[:0], make([][]byte, e.slots)...)
-	if len(e.fields) == 0 || !e.root.collect(value, found) {
+	if len(e.fields) == 0 || !e.root.collect(trimValue(value), found) {
 		return
 	}
 	for i, f := range e.fields {
@@ -94,6 +93,11 @@ func (e *Extractor) Extract(value []byte, visit func(declaration int, t Term)) {
 			}
 		}
 	}
+}
+
+// trimValue removes a byte order mark and the surrounding white space.
+func trimValue(value []byte) []byte {
+	return bytes.Trim(bytes.TrimPrefix(value, []byte("\ufeff")), " \t\r\n")
 }
 
 // collect stores the parts of value that the pointers below s select in found. It reports whether value is valid JSON.

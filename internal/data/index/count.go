@@ -1,0 +1,181 @@
+package index
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"cartwheel/internal/cluster"
+	"cartwheel/internal/cluster/rpc"
+	"cartwheel/internal/data/crdt"
+	"cartwheel/internal/data/index/terms"
+	"cartwheel/ring"
+	"cartwheel/storage"
+	"cartwheel/vclock"
+)
+
+// A member stops counting at the first of these limits. Keys are hashed to partitions, so it has then read a sample.
+const (
+	countRecords = 10_000
+	countBytes   = 8 << 20
+	countTime    = 250 * time.Millisecond
+	// countsTimeout limits the counts of all indexes of a bucket together, so that the client does not time out.
+	countsTimeout = 3 * time.Second
+)
+
+// Count says how many values of a bucket have terms in an index. It comes from one replica of each partition.
+type Count struct {
+	Values, WithTerms int
+	Complete          bool   // all values of the bucket were examined
+	Problem           string // what is probably wrong, for the user; "" if nothing is
+}
+
+func (t *tally) addMismatch(m mismatchCount) {
+	if i := slices.IndexFunc(t.mismatches, func(o mismatchCount) bool { return o.Mismatch == m.Mismatch }); i >= 0 {
+		t.mismatches[i].values += m.values
+	} else {
+		t.mismatches = append(t.mismatches, m)
+	}
+}
+
+// addValue counts a sibling, unless it is a tombstone.
+func (t *tally) addValue(d *definition, s *vclock.Sibling) {
+	hasTerm, isJSON := false, mayBeJSON(s)
+	visitHeaderTerms(s, func(field string, _ terms.Term) { hasTerm = hasTerm || field == d.Field })
+	if isJSON {
+		d.extractor.Extract(s.Value, func(int, terms.Term) { hasTerm = true })
+	}
+	switch {
+	case s.Deleted:
+	case hasTerm:
+		t.withTerms++
+	case isJSON:
+		t.addMismatch(mismatchCount{d.extractor.Explain(s.Value), 1})
+	case crdt.TypeOfContent(s.ContentType) != crdt.None:
+		t.addMismatch(mismatchCount{terms.Mismatch{Cause: terms.DataType}, 1})
+	default:
+		t.addMismatch(mismatchCount{terms.Mismatch{Cause: terms.Encoded}, 1})
+	}
+}
+
+// summarize names the most frequent mismatch as the problem. A field may be optional, so its absence is a problem only
+// if nothing else explains an index without terms.
+func (t *tally) summarize(d terms.Declaration) *Count {
+	c := &Count{Values: t.withTerms, WithTerms: t.withTerms, Complete: !t.isPartial}
+	var absent, worst mismatchCount
+	for _, m := range t.mismatches {
+		switch c.Values += m.values; {
+		case m.Cause == terms.Absent && m.values > absent.values:
+			absent = m
+		case m.Cause != terms.Absent && m.values > worst.values:
+			worst = m
+		}
+	}
+	// A few values that are not JSON do not explain why all the others lack the field.
+	isExplained := !slices.Contains([]terms.Cause{terms.Absent, terms.NotJSON, terms.Encoded, terms.DataType}, worst.Cause) || worst.values >= absent.values
+	if t.withTerms == 0 && (c.Complete || !t.hasEntries) && !isExplained {
+		worst = absent
+	}
+	if worst.values > 0 {
+		c.Problem = fmt.Sprintf("in %d of %d values, %s", worst.values, c.Values, worst.Advice(d))
+	}
+	return c
+}
+
+// count asks the first readable owner of each partition for its tally. A member that fails makes the count incomplete.
+func (s *Service) count(ctx context.Context, v *cluster.View, d *definition, t target, members []memberState) *Count {
+	var total tally
+	p, assigned := planner{members: members}, make([]partitionSet, len(members))
+	var asked []string
+	for i := range v.Ring.Partitions() {
+		owners := v.Ring.Preference(uint16(i))[:v.Ring.EffectiveN(t.nVal)]
+		first := slices.IndexFunc(owners, func(m int) bool { return p.canRead(m, uint16(i), true) })
+		if first < 0 {
+			total.isPartial = true
+			continue
+		}
+		if assigned[owners[first]] == nil {
+			asked = append(asked, v.UUID(owners[first]))
+		}
+		assigned[owners[first]].add(uint16(i))
+	}
+	for _, r := range rpc.FanOut(ctx, asked, countsTimeout, func(ctx context.Context, member string) (tally, error) {
+		m, _ := v.Ring.Index(member)
+		return countEndpoint.Call(ctx, s.cfg.Call, member, countRequest{t, v.Ring.Version(), assigned[m]})
+	}) {
+		if r.Err != nil {
+			total.isPartial = true
+			continue
+		}
+		total.hasEntries, total.isPartial = total.hasEntries || r.Response.hasEntries, total.isPartial || r.Response.isPartial
+		total.withTerms += r.Response.withTerms
+		for _, m := range r.Response.mismatches {
+			total.addMismatch(m)
+		}
+	}
+	return total.summarize(d.Declaration)
+}
+
+// hasEntries reports whether the local index has an entry for the bucket and field of t. The errors are those of ScanIndex.
+func (s *Service) hasEntries(d *definition, t target) (found bool, err error) {
+	prefix := d.entryPrefix(ring.Key{Type: t.typ, Bucket: t.bucket}.Name(), t.field)
+	err = s.cfg.Store.ScanIndex(d.id, prefix, "", func([]byte, storage.IndexReader) bool {
+		found = true
+		return false
+	})
+	return found, err
+}
+
+func (s *Service) serveCount(ctx context.Context, _ string, req countRequest) (t tally, err error) {
+	d := s.localIndex(req.target)
+	if d == nil {
+		return t, errPropertiesDiffer
+	}
+	if err := s.acquireSlot(ctx); err != nil {
+		return t, err
+	}
+	defer func() { <-s.pageSlots }()
+	t.hasEntries, err = s.hasEntries(d, req.target)
+	// Values can be counted during a build.
+	if len(req.partitions) == 0 || d == headersIndex || err != nil && !errors.Is(err, storage.ErrIndexNotReady) {
+		return t, err
+	}
+	if err := s.checkPartitions(req.ringVersion, req.nVal, req.partitions); err != nil {
+		return t, err
+	}
+	if err := s.cfg.Store.Names(false, func(names *storage.Names) error { return s.tallyRecords(&t, d, req, names) }); err != nil {
+		return t, fmt.Errorf("count the values with terms: %w", err)
+	}
+	return t, s.checkPartitions(req.ringVersion, req.nVal, req.partitions)
+}
+
+// tallyRecords adds the values that a read would show to t.
+func (s *Service) tallyRecords(t *tally, d *definition, req countRequest, names *storage.Names) error {
+	prefix, shown := ring.Key{Type: req.typ, Bucket: req.bucket}.Name(), visibilityOf(s.cfg.Props().Bucket(req.typ, req.bucket))
+	records, bytes, start, now := 0, int64(0), time.Now(), s.cfg.Store.Now()
+	for p := range 8 * len(req.partitions) {
+		if !req.partitions.has(uint16(p)) {
+			continue
+		}
+		for ok := names.Seek(uint16(p), prefix); ok && strings.HasPrefix(string(names.Name()), prefix); ok = names.Next() {
+			if t.isPartial = records >= countRecords || bytes >= countBytes || records > 0 && time.Since(start) >= countTime; t.isPartial {
+				return nil
+			}
+			records, bytes = records+1, bytes+names.Bytes()
+			o, err := names.Object()
+			if err != nil {
+				return err
+			}
+			for _, sibling := range shown.siblings(o, now) {
+				t.addValue(d, &sibling)
+			}
+		}
+		if err := names.Err(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
