@@ -23,7 +23,7 @@ type IndexQuery struct {
 	// be empty, so use "\x00" to start at the lowest string.
 	From, To string
 	// Regex keeps only the terms that contain a match of this regular expression, in Go's syntax.
-	// The expression matches bytes. Start it with "(*UTF8)" to match characters.
+	// In an index that is not declared, an ASCII expression matches bytes unless it starts with "(*UTF8)".
 	Regex string
 	// Values makes each hit include its object.
 	Values bool

@@ -1297,7 +1297,7 @@ components:
     indexFrom: {name: from, in: path, required: true, description: The lowest term of the range., schema: {type: string}}
     indexTo: {name: to, in: path, required: true, description: The highest term of the range., schema: {type: string}}
     return_terms: {name: return_terms, in: query, description: "With `true`, a range query returns `results` instead of `keys`, except for `$key` and `$bucket`.", schema: {type: boolean}}
-    term_regex: {name: term_regex, in: query, description: Return only the terms that contain a match of this RE2 expression. The expression matches bytes unless it starts with `(*UTF8)`. Numeric fields do not accept it., schema: {type: string, maxLength: 1024}}
+    term_regex: {name: term_regex, in: query, description: Return only the terms that contain a match of this RE2 expression. An ASCII expression matches the bytes of an undeclared index unless it starts with `(*UTF8)`. Numeric fields do not accept it., schema: {type: string, maxLength: 1024}}
     max_results: {name: max_results, in: query, description: "The maximum number of results. A full page always has a `continuation`.", schema: {type: integer, minimum: 1}}
     indexContinuation: {name: continuation, in: query, description: The `continuation` from the previous page of a query of the same bucket and field., schema: {type: string}}
     pagination_sort: {name: pagination_sort, in: query, description: "This parameter has no effect, because results are always sorted.", schema: {type: boolean}}

@@ -24,10 +24,6 @@ func (g *Group) getQuery(c *web.Context, r *http.Request) *web.Error {
 	if g.cfg.Service == nil && !q.selectsKeys() {
 		return notSupportedError()
 	}
-	if q.Regex.SplitsCharacters() {
-		c.Warn("The regular expression matches bytes, so a class, a repetition or (?i) does not apply to a whole character beyond ASCII. " +
-			"Start the expression with (*UTF8) to match characters.")
-	}
 	out := newResponse(c, q)
 	if q.Values {
 		if out.renderer, e = g.cfg.Objects.NewRenderer(q.Type, q.Bucket, r.URL.RawQuery); e != nil {

@@ -212,6 +212,9 @@ func (r *run) surveyWithCurrentProperties(ctx context.Context) ([]memberState, e
 		bucket, index := set.Bucket(q.Type, q.Bucket), c.lookup(q.Type, q.Bucket, q.Field)
 		r.target = target{q.Type, q.Bucket, q.Field, index.id, bucket.NVal}
 		r.matcher = matcher{index, q.Field, q.Low, q.High, q.Regex, visibilityOf(bucket)}
+		if index != headersIndex { // Declared terms are JSON strings, and Riak has no such indexes.
+			r.matcher.regex = q.Regex.ForText()
+		}
 		members := r.s.survey(ctx, r.view, r.target)
 		var differing []string
 		for i := range members {
@@ -276,8 +279,8 @@ func (r *run) fetchPages(ctx context.Context) error {
 			maxHits: max(0, r.remaining), maxBytes: r.pageBytes(), partitions: src.partitions, scanTime: r.view.ScanTime(time.Now()),
 		}
 		if r.view.Supports(cluster.CapIndexesV2) {
-			req.regex = r.query.Regex.Encode()
-		} else if r.query.Regex != nil {
+			req.regex = r.matcher.regex.Encode()
+		} else if r.matcher.regex != nil {
 			req.maxHits = 0 // An older member cannot match bytes, so only resolveAndVisit filters the hits.
 		}
 		if r.query.Values {
@@ -359,7 +362,7 @@ func (r *run) resolveAndVisit(ctx context.Context, candidates []candidate) error
 					c.Object = o
 				}
 			}
-			if passed = c.Position; isHit && r.query.Regex.Matches(c.Term) {
+			if passed = c.Position; isHit && r.matcher.regex.Matches(c.Term) {
 				hits = append(hits, c.Hit)
 			}
 		}

@@ -8,7 +8,7 @@ import (
 )
 
 // Pattern is a regular expression that filters terms. As in Riak, it matches bytes. It matches characters instead if it
-// starts with (*UTF8), as in PCRE, or if it has an escape that only makes sense for characters, such as \p{Greek}.
+// starts with (*UTF8), as in PCRE, or if it has a character beyond ASCII or an escape such as \p{Greek}.
 //
 // Package regexp only matches characters. Both in the expression and in the term, each byte beyond ASCII is therefore
 // replaced by a private-use character, which has no case.
@@ -25,15 +25,12 @@ const (
 	privateUse  = 0xe000
 )
 
-var (
-	escapes = regexp.MustCompile(`(?s)\\(Q.*?(\\E|$)|x\{[[:xdigit:]]+\}|x[[:xdigit:]]{2}|[0-7]{3}|.)`)
-	// splitCharacters finds a character beyond ASCII in a class, before a repetition, or after the flag i.
-	splitCharacters = regexp.MustCompile(`\[[^]]*[[:^ascii:]]|[[:^ascii:]][*+?{]|\(\?[msU]*i.*[[:^ascii:]]`)
-)
+var escapes = regexp.MustCompile(`(?s)\\(Q.*?(\\E|$)|x\{[[:xdigit:]]+\}|x[[:xdigit:]]{2}|[0-7]{3}|.)`)
 
 // CompilePattern parses a client's expression, which has the syntax of package regexp.
 func CompilePattern(text string) (*Pattern, error) {
 	source, isUTF8 := strings.CutPrefix(text, utf8Prefix)
+	isUTF8 = isUTF8 || !isASCII(source) && utf8.ValidString(source)
 	ofBytes := escapes.ReplaceAllStringFunc(widenBytes(source), func(escape string) string {
 		switch code := escapedCode(escape); {
 		case code > 0xff || escape == `\p` || escape == `\P`:
@@ -70,9 +67,13 @@ func escapedCode(escape string) rune {
 	return rune(code)
 }
 
+func isASCII(s string) bool {
+	return !strings.ContainsFunc(s, func(r rune) bool { return r >= utf8.RuneSelf })
+}
+
 // widenBytes replaces each byte beyond ASCII by its private-use character.
 func widenBytes(s string) string {
-	if !strings.ContainsFunc(s, func(r rune) bool { return r >= utf8.RuneSelf }) {
+	if isASCII(s) {
 		return s
 	}
 	wide := make([]rune, len(s))
@@ -92,9 +93,15 @@ func (p *Pattern) Matches(term string) bool {
 	return p == nil || p.regex.MatchString(term)
 }
 
-// SplitsCharacters reports whether the pattern matches bytes although its author probably meant characters, as in [äö].
-func (p *Pattern) SplitsCharacters() bool {
-	return p != nil && p.matchesBytes && splitCharacters.MatchString(p.source)
+// ForText returns the pattern for terms that are text, where it matches characters. It returns p if p is nil, or is valid
+// only as a pattern of bytes.
+func (p *Pattern) ForText() *Pattern {
+	if p != nil && p.matchesBytes {
+		if ofText, err := CompilePattern(utf8Prefix + p.source); err == nil {
+			return ofText
+		}
+	}
+	return p
 }
 
 // Encode returns the pattern as nodes send it to each other. A nil pattern is the empty string.

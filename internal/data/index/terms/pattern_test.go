@@ -10,7 +10,7 @@ func TestPatterns(t *testing.T) {
 		{"\xfe", "", "\xfe", "\xff"},
 		{`^[\x00-\xc3]+$`, "", "aé", "\xc4"},
 		{`\\xff\Q\xfeé\E`, "", `\xff\xfeé`, "\xff\xfeé"},
-		{`(?i)aş`, "", "Aş", "a城"},
+		{`(?i)aş`, "", "AŞ", "a城"},
 		{`^\p{Greek}$`, "", "λ", "é"},
 		{`\x{57ce}`, "", "城", "é"},
 	} {
