@@ -109,6 +109,12 @@ func (v *View) SelfIn(r *ring.Ring) int {
 	return -1
 }
 
+// CountsForMajority reports whether a member is among those of which a node must reach a majority in order not to be
+// isolated. A joining member may not be running yet, and a member that has left may have exited.
+func CountsForMajority(m ring.Member) bool {
+	return !m.Dead && m.Status != ring.StatusJoining && m.Status != ring.StatusLeft
+}
+
 // IsRolledBack reports whether a member with ring version old must be running on an old copy of its
 // data directory, given that version current exists. A new version is decided only when every
 // member has the version before it, so a member with its latest directory is at most one version

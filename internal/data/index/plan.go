@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"cartwheel/internal/cluster"
 	"cartwheel/ring"
 )
 
@@ -42,11 +43,11 @@ func buildProgress(members []memberState) (ready bool, done float64) {
 }
 
 // hasMajority reports whether a majority of the members has responded. Otherwise the other members may have declarations
-// that this node lacks, and the reverse. Members that are joining or have left need not be running, so they do not count.
+// that this node lacks, and the reverse.
 func hasMajority(r *ring.Ring, states []memberState) bool {
 	members, reported := 0, 0
 	for i, m := range r.Members() {
-		if m.Dead || m.Status == ring.StatusJoining || m.Status == ring.StatusLeft {
+		if !cluster.CountsForMajority(m) {
 			continue
 		}
 		if members++; states[i].hasReported() {

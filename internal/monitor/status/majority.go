@@ -8,7 +8,6 @@ import (
 
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/cluster/rpc"
-	"cartwheel/ring"
 )
 
 // majorityTimeout limits how long a client waits for CheckMajority.
@@ -22,8 +21,7 @@ func (m *Monitor) CheckMajority(ctx context.Context) error {
 	members := 0
 	var up []string
 	for i, member := range v.Ring.Members() {
-		// A joining member may not be running yet, and a member that has left may have exited.
-		if member.Dead || member.Status == ring.StatusJoining || member.Status == ring.StatusLeft {
+		if !cluster.CountsForMajority(member) {
 			continue
 		}
 		if members++; i == v.Self || v.Alive[i] {
