@@ -22,8 +22,9 @@ info:
     empty `security` list need no token. A client that exceeds its rate limit receives 429 with `Retry-After`.
     docs/operate/tokens.md lists the role that each operation requires.
 
-    Any response about objects, data types, batches, lists, indexes or properties can have `X-Cartwheel-Warning`. This header names
-    query parameters that are unknown or have no effect on the request. A warning never changes the status or the body.
+    Any response can have `X-Cartwheel-Warning`. This header names a probable mistake, such as an unknown query parameter or a
+    misspelt index. A warning never changes the status or the body. A response with `X-Cartwheel-Isolated: true` comes from the
+    metadata of a node that does not reach a majority of the members, so a client should prefer the response of another node.
 
     In a consistent bucket type, such as the built-in type `consistent`, each key is linearizable and has one value with a
     version. Conditional headers and the context are then an atomic compare-and-set on that version, and quorum parameters
@@ -280,8 +281,7 @@ paths:
         "400": {$ref: "#/components/responses/Error"}
         "414": {$ref: "#/components/responses/Error"}
         "503": {$ref: "#/components/responses/Error"}
-    head: {operationId: headKeys, tags: [lists], summary: Get the headers of a key list without listing any keys., parameters: *keyList, responses: &listHeaders {
-      "200": {$ref: "#/components/responses/Names"}, "400": {$ref: "#/components/responses/Error"}, "414": {$ref: "#/components/responses/Error"}}}
+    head: {operationId: headKeys, tags: [lists], summary: Get the headers of a key list without listing any keys., parameters: *keyList, responses: *listAnswers}
     post:
       operationId: storeObject
       tags: [objects]
@@ -336,9 +336,7 @@ paths:
         "404": {$ref: "#/components/responses/Error"}
         "414": {$ref: "#/components/responses/Error"}
         "503": {$ref: "#/components/responses/Error"}
-    head: {operationId: headTypedKeys, tags: [lists], summary: Get the headers of a key list without listing any keys., parameters: *keyList, responses: &typedListHeaders {
-      "200": {$ref: "#/components/responses/Names"}, "400": {$ref: "#/components/responses/Error"}, "404": {$ref: "#/components/responses/Error"},
-      "414": {$ref: "#/components/responses/Error"}}}
+    head: {operationId: headTypedKeys, tags: [lists], summary: Get the headers of a key list without listing any keys., parameters: *keyList, responses: *typedListAnswers}
     post:
       operationId: storeTypedObject
       tags: [objects]
@@ -380,18 +378,17 @@ paths:
         "200": {$ref: "#/components/responses/Names"}
         "400": {$ref: "#/components/responses/Error"}
         "503": {$ref: "#/components/responses/Error"}
-    head: {operationId: headBuckets, tags: [lists], summary: Get the headers of a bucket list without listing any buckets., parameters: *bucketList, responses: &bucketListHeaders {
-      "200": {$ref: "#/components/responses/Names"}, "400": {$ref: "#/components/responses/Error"}}}
+    head: {operationId: headBuckets, tags: [lists], summary: Get the headers of a bucket list without listing any buckets., parameters: *bucketList, responses: *bucketListAnswers}
 
   /types/{type}/buckets:
     parameters:
       - {$ref: "#/components/parameters/type"}
     get: {operationId: listTypedBuckets, tags: [lists], summary: List or count the buckets of a bucket type that contain at least one key., parameters: *bucketList, responses: *typedListAnswers}
-    head: {operationId: headTypedBuckets, tags: [lists], summary: Get the headers of a bucket list without listing any buckets., parameters: *bucketList, responses: *typedListHeaders}
+    head: {operationId: headTypedBuckets, tags: [lists], summary: Get the headers of a bucket list without listing any buckets., parameters: *bucketList, responses: *typedListAnswers}
 
   /riak:
     get: {operationId: listOldBuckets, tags: [old paths], summary: List or count the buckets that contain at least one key., parameters: *bucketList, responses: *bucketListAnswers}
-    head: {operationId: headOldBuckets, tags: [old paths], summary: Get the headers of a bucket list without listing any buckets., parameters: *bucketList, responses: *bucketListHeaders}
+    head: {operationId: headOldBuckets, tags: [old paths], summary: Get the headers of a bucket list without listing any buckets., parameters: *bucketList, responses: *bucketListAnswers}
 
   /riak/{bucket}:
     parameters:
@@ -427,6 +424,7 @@ paths:
         "200": {$ref: "#/components/responses/OldBucket"}
         "400": {$ref: "#/components/responses/Error"}
         "414": {$ref: "#/components/responses/Error"}
+        "503": {$ref: "#/components/responses/Error"}
     put: {operationId: putOldBucket, tags: [old paths], summary: Change the properties of a bucket., requestBody: {$ref: "#/components/requestBodies/Properties"}, responses: &changeAnswers {
       "204": {$ref: "#/components/responses/Changed"}, "400": {$ref: "#/components/responses/BadProperties"}, "408": {$ref: "#/components/responses/Error"}, "409": {$ref: "#/components/responses/Error"},
       "413": {$ref: "#/components/responses/Error"}, "414": {$ref: "#/components/responses/Error"}, "415": {$ref: "#/components/responses/Error"},
@@ -906,7 +904,7 @@ paths:
     parameters:
       - {$ref: "#/components/parameters/bucket"}
     get: {operationId: getProperties, tags: [properties], summary: Get the properties of a bucket., responses: &propsAnswers {
-      "200": {$ref: "#/components/responses/Properties"}, "414": {$ref: "#/components/responses/Error"}}}
+      "200": {$ref: "#/components/responses/Properties"}, "414": {$ref: "#/components/responses/Error"}, "503": {$ref: "#/components/responses/Error"}}}
     head: {operationId: headProperties, tags: [properties], summary: Get the headers of the properties response., responses: *propsAnswers}
     put:
       operationId: putProperties
@@ -924,7 +922,8 @@ paths:
       - {$ref: "#/components/parameters/type"}
       - {$ref: "#/components/parameters/bucket"}
     get: {operationId: getTypedProperties, tags: [properties], summary: Get the properties of a typed bucket., responses: &typedPropsAnswers {
-      "200": {$ref: "#/components/responses/Properties"}, "404": {$ref: "#/components/responses/Error"}, "414": {$ref: "#/components/responses/Error"}}}
+      "200": {$ref: "#/components/responses/Properties"}, "404": {$ref: "#/components/responses/Error"}, "414": {$ref: "#/components/responses/Error"},
+      "503": {$ref: "#/components/responses/Error"}}}
     head: {operationId: headTypedProperties, tags: [properties], summary: Get the headers of the properties response., responses: *typedPropsAnswers}
     put: {operationId: putTypedProperties, tags: [properties], summary: Change the properties of a typed bucket., requestBody: {$ref: "#/components/requestBodies/Properties"}, responses: {
       "204": {$ref: "#/components/responses/Changed"}, "400": {$ref: "#/components/responses/BadProperties"}, "404": {$ref: "#/components/responses/Error"},
@@ -935,7 +934,7 @@ paths:
       "414": {$ref: "#/components/responses/Error"}, "503": {$ref: "#/components/responses/Error"}, "507": {$ref: "#/components/responses/Error"}}}
 
   /types:
-    get: {operationId: listTypes, tags: [properties], summary: List the bucket types., responses: &types {"200": {$ref: "#/components/responses/Types"}}}
+    get: {operationId: listTypes, tags: [properties], summary: List the bucket types., responses: &types {"200": {$ref: "#/components/responses/Types"}, "503": {$ref: "#/components/responses/Error"}}}
     head: {operationId: headTypes, tags: [properties], summary: Get the headers of the list of bucket types., responses: *types}
 
   /types/{type}/props:
@@ -2094,7 +2093,7 @@ components:
       properties:
         hints_pending: {type: integer}
         hints:
-          type: array
+          type: [array, "null"]
           description: The hints that the node holds, by owner. `error` is the error of the last delivery attempt.
           items:
             type: object
@@ -2102,7 +2101,7 @@ components:
             additionalProperties: false
             properties: {owner: {type: string}, uuid: {type: string}, count: {type: integer}, bytes: {type: integer}, error: {type: string}}
         dirty:
-          type: array
+          type: [array, "null"]
           description: |
             The partitions that need repair, by owner. The owner missed writes for which no hint exists, so anti-entropy
             handles these partitions first.
@@ -2111,7 +2110,7 @@ components:
             required: [owner, uuid, partitions]
             additionalProperties: false
             properties: {owner: {type: string}, uuid: {type: string}, partitions: {type: array, items: {type: integer}}}
-        unsure: {type: array, items: {type: integer}, description: "The partitions that the node is recovering. It may lack acknowledged writes in them, so it does not serve reads for them yet."}
+        unsure: {type: [array, "null"], items: {type: integer}, description: "The partitions that the node is recovering. It may lack acknowledged writes in them, so it does not serve reads for them yet."}
         rebuilding: {type: integer, description: "The number of partitions whose Merkle trees are being rebuilt. Until then, anti-entropy cannot compare these partitions, and their misplaced records are not counted."}
         strays:
           type: object
@@ -2125,7 +2124,7 @@ components:
         rate_per_second: {type: number, description: The number of objects per second that repair may currently transfer.}
         yielding: {type: boolean, description: True if repair is throttled to leave capacity for client requests.}
         verified:
-          type: array
+          type: [array, "null"]
           description: |
             The progress of anti-entropy with each peer. `partitions` is the number of partitions shared with the peer.
             `never` is how many of them have not been verified since this node started, or since a member went down or
@@ -2336,7 +2335,7 @@ components:
               tombstones: {type: [integer, "null"], description: "The number of tombstones that the member stores. It is null until the member has counted them, and for releases before 0.3.0."}
               fenced: {type: string, description: The reason why the member's store is in read-only mode.}
               silent: {type: [array, "null"], items: {type: string}, description: "The members that gossip reports as up, but that do not respond to this member's requests."}
-              repair: {$ref: "#/components/schemas/Repair"}
+              repair: {$ref: "#/components/schemas/Repair", description: The lists are null for a member that has never responded.}
               runs: {type: [array, "null"], items: {type: string}, description: "The ids of the member's process incarnations, as they appear in the `run` field of a dot."}
     Wish:
       type: object

@@ -83,7 +83,7 @@ func (d *specChecker) check(method, path string, resp response) {
 // genericHeaders may appear in any response without being documented.
 var genericHeaders = []string{"Content-Length", "Content-Type", "Date", "Connection", "Allow", "Transfer-Encoding",
 	"Content-Security-Policy", "X-Content-Type-Options", "X-Accel-Buffering",
-	"Referrer-Policy", "Cache-Control", "Accept-Ranges"}
+	"Referrer-Policy", "Cache-Control", "Accept-Ranges", "X-Cartwheel-Warning", "X-Cartwheel-Isolated"}
 
 func (d *specChecker) checkHeaders(spec *openapi3.ResponseRef, resp response) error {
 	for name, values := range resp.header {

@@ -62,6 +62,10 @@ func TestOpenAPIMatchesResponses(t *testing.T) {
 		d.checkProperties()
 		d.checkStatusRoutes()
 		d.checkClusterAdmin()
+		for _, r := range needleRequests(d.specChecker) {
+			path, resp := r.sendTo(d.unready)
+			d.check(r.method, path, resp)
+		}
 		d.checkUnsupportedMethods()
 		d.checkBodyTimeouts()
 		d.checkChangeFeeds()
@@ -95,20 +99,16 @@ func (d *apiDriver) checkClusterAdmin() {
 	d.send(http.StatusConflict, "POST", "/cluster/change/cancel", "")
 	d.send(http.StatusConflict, "POST", "/cluster/change/replace?member=n2&with=n4", "")
 	d.send(http.StatusBadRequest, "POST", "/cluster/change/replace?member=n9", "")
-	d.sendTo(d.unready, 503, "POST", "/cluster/change/replace?member=n2", "")
 	for _, path := range []string{"/cluster/change/pause", "/cluster/change/resume"} {
 		d.send(http.StatusNoContent, "POST", path, "")
-		d.sendTo(d.unready, 503, "POST", path, "")
 	}
 	for _, method := range []string{"POST", "GET", "HEAD"} {
 		d.send(http.StatusOK, method, "/cluster/scrub", "")
-		d.sendTo(d.unready, 503, method, "/cluster/scrub", "")
 	}
 	d.checkDataLoss()
 	const limit = `{"objects_per_second":0}`
 	d.send(http.StatusNoContent, "POST", "/cluster/change/throttle", limit, "Content-Type", "application/json")
 	d.send(http.StatusBadRequest, "POST", "/cluster/change/throttle", "{")
-	d.sendTo(d.unready, 503, "POST", "/cluster/change/throttle", limit)
 }
 
 // send sends a request, and checks the response against status and the specification.
@@ -183,7 +183,6 @@ func (d *apiDriver) checkObjects(prefix, unknown string) {
 		d.send(412, m, k, "", "If-Match", `"x"`)
 		d.send(414, m, prefix+longName, "")
 		d.send(503, m, k+"?timeout=0", "")
-		d.sendTo(d.unready, 503, m, inDefaultType(k), "")
 		if unknown != "" {
 			d.send(404, m, unknown+"k", "")
 		}
@@ -209,7 +208,6 @@ func (d *apiDriver) checkObjects(prefix, unknown string) {
 		d.send(428, m, strict+m+name, "v", asText...)
 		d.send(431, m, k, "v", withHeaders(asText, "X-Riak-Meta-A", largeValue[:70000])...)
 		d.send(503, m, k+"?timeout=0", "v", asText...)
-		d.sendTo(d.unready, 503, m, inDefaultType(k), "v", asText...)
 	}
 	d.send(409, "PUT", k, "v", withHeaders(asText, "X-Riak-If-Not-Modified", "x")...)
 
@@ -221,7 +219,6 @@ func (d *apiDriver) checkObjects(prefix, unknown string) {
 	d.send(412, "DELETE", two, "", "If-Match", `"x"`)
 	d.send(414, "DELETE", prefix+longName, "")
 	d.send(503, "DELETE", two+"?timeout=0", "")
-	d.sendTo(d.unready, 503, "DELETE", inDefaultType(two), "")
 	if unknown != "" {
 		d.send(404, "DELETE", unknown+"k", "")
 	}
@@ -321,7 +318,6 @@ nonsense
 		d.send(413, "POST", root+"/batch", strings.Repeat("x\n", 1001), asBatch...)
 		d.send(414, "POST", root+longName+"/batch", "", asBatch...)
 		d.send(415, "POST", root+"/batch", "", asText...)
-		d.sendTo(d.unready, 503, "POST", inDefaultType(root)+"/batch", "", asBatch...)
 	}
 	d.send(404, "POST", "/types/U/buckets/b/batch", "", asBatch...)
 }
@@ -401,18 +397,11 @@ func (d *apiDriver) checkStatusRoutes() {
 		d.send(200, m, "/metrics", "", "Accept-Encoding", "gzip")
 		d.send(200, m, "/", "", "Accept", "application/json")
 		d.send(200, m, "/stats", "", "Accept", "text/plain")
-		d.sendTo(d.unready, 200, m, "/cluster", "")
-		d.sendTo(d.unready, 503, m, "/readyz", "")
 		d.send(400, m, "/cluster/explain", "")
 		d.send(404, m, "/cluster/explain?bucket=b&key=k&type=U", "")
 		d.send(414, m, "/cluster/explain?bucket=b&key="+longName, "")
-		d.sendTo(d.unready, 503, m, "/cluster/explain?bucket=b&key=k", "")
-		d.sendTo(d.unready, 503, m, "/cluster/change", "")
-		d.sendTo(d.unready, 503, m, "/cluster/routes", "")
-		d.sendTo(d.unready, 503, m, "/cluster/identity", "")
 		for _, path := range []string{"/cluster/ring", "/cluster/nodes", "/cluster/history", "/cluster/tombstones"} {
 			d.send(200, m, path, "")
-			d.sendTo(d.unready, 503, m, path, "")
 		}
 		d.send(400, m, "/cluster/history?since=x", "")
 		d.send(308, m, "/ui", "")
@@ -427,8 +416,6 @@ func (d *apiDriver) checkStatusRoutes() {
 		d.send(403, m, "/debug/pprof/heap", "")
 	}
 	d.send(400, "POST", "/cluster/change", "{")
-	d.sendTo(d.unready, 503, "POST", "/cluster/change", `{"leave":["n1"]}`)
-	d.sendTo(d.unready, 503, "POST", "/cluster/change/cancel", "")
 }
 
 // checkUnsupportedMethods sends each path the methods that it does not support.

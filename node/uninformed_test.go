@@ -1,0 +1,265 @@
+package node
+
+import (
+	"cmp"
+	"maps"
+	"net/http"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"cartwheel/internal/server/web"
+)
+
+// These tests check one rule: a node that does not know says so. Every bucket, key, term and value of their data is
+// called "needle", so a response that leaves something out has fewer needles than that of a healthy member.
+
+// uninformedState is a state in which a node lacks data or metadata that the cluster has.
+type uninformedState struct {
+	name string
+	// isCutOff means that the node cannot ask the members. Otherwise the node may also give the right response.
+	isCutOff bool
+	// enter returns a node in the state. The members n1 and n2 stay healthy.
+	enter func(env *testEnv, nodes []*testNode) *testNode
+	// holds, if set, reports whether a state that would end by itself still lasts.
+	holds func(m *testNode) bool
+}
+
+var uninformedStates = []uninformedState{
+	{name: "waiting with an empty disk", isCutOff: true, enter: func(env *testEnv, nodes []*testNode) *testNode {
+		nodes[0].storeNeedles(needleTypes...)
+		nodes[2].stop()
+		must(env.t, os.RemoveAll(nodes[2].cfg.DataDir))
+		env.restart(nodes, 2)
+		return nodes[2]
+	}},
+	{name: "staged", isCutOff: true, enter: func(env *testEnv, _ []*testNode) *testNode {
+		return env.startJoiner("n4", 4, func(c *Config) { c.Staged = true })
+	}},
+	{name: "joining", enter: func(env *testEnv, nodes []*testNode) *testNode {
+		nodes[0].storeNeedles(needleTypes...)
+		nodes[0].want(http.StatusNoContent, "POST", "/cluster/change/pause", "")
+		return env.startJoiner("n4", 4)
+	}, holds: func(m *testNode) bool { return m.View() != nil && isJoining(m.View().Ring, m.self.UUID) }},
+	{name: "recovering", enter: func(env *testEnv, nodes []*testNode) *testNode {
+		nodes[0].storeNeedles(needleTypes...)
+		nodes[0].want(http.StatusNoContent, "POST", "/cluster/change/pause", "")
+		nodes[2].stop()
+		must(env.t, os.RemoveAll(nodes[2].cfg.DataDir+"/objects"))
+		env.restart(nodes, 2)
+		return nodes[2]
+	}, holds: func(m *testNode) bool { return m.View() != nil && len(m.Repair().Unsure) > 0 }},
+	{name: "isolated", isCutOff: true, enter: func(env *testEnv, nodes []*testNode) *testNode {
+		nodes[0].createNeedleType("sets") // These two types cannot be created while a member is unreachable.
+		nodes[0].createNeedleType("consistent")
+		env.isolateThird()
+		return nodes[2]
+	}},
+	{name: "isolated with the properties", isCutOff: true, enter: func(env *testEnv, nodes []*testNode) *testNode {
+		nodes[0].storeNeedles(needleTypes...)
+		env.isolateThird()
+		return nodes[2]
+	}},
+	{name: "removed", isCutOff: true, enter: func(env *testEnv, nodes []*testNode) *testNode {
+		env.isolateThird() // A node that learns of its removal exits.
+		time.Sleep(time.Minute)
+		nodes[0].postChange(http.StatusAccepted, `{"remove":["n3"],"force":true}`)
+		env.awaitSettled(nodes[:2]...)
+		return nodes[2]
+	}},
+}
+
+func (env *testEnv) isolateThird() {
+	env.net.Partition([]string{"10.0.0.3"}, []string{"10.0.0.1", "10.0.0.2"})
+}
+
+// needleTypes has one bucket type of each kind.
+var needleTypes = []string{"default", "needle", "sets", "consistent"}
+
+func (m *testNode) createNeedleType(name string) {
+	props := map[string]string{"needle": "", "sets": `"datatype":"set"`, "consistent": `"consistent":true`}
+	m.want(http.StatusNoContent, "PUT", "/types/"+name+"/props", `{"props":{`+props[name]+`}}`, asProps...)
+}
+
+// storeNeedles gives each type a bucket with a change feed, an index and a key.
+func (m *testNode) storeNeedles(types ...string) {
+	for _, name := range types {
+		if name != "default" {
+			m.createNeedleType(name)
+		}
+		bucket := "/types/" + name + "/buckets/needle"
+		if name == "sets" {
+			m.want(http.StatusNoContent, "PUT", bucket+"/props", `{"props":{"changes":"24h"}}`, asProps...)
+			m.want(http.StatusNoContent, "POST", bucket+"/datatypes/needle", `{"add":"needle"}`, asProps...)
+			continue
+		}
+		m.want(http.StatusNoContent, "PUT", bucket+"/props", `{"props":{"changes":"24h","indexes":{"needle_bin":"/name"}}}`, asProps...)
+		old, err := m.request("GET", bucket+"/keys/needle", "")
+		must(m.env.t, err)
+		headers := asProps
+		if context := old.header.Get("X-Riak-Vclock"); context != "" {
+			headers = withHeaders(headers, "X-Riak-Vclock", context)
+		}
+		m.want(http.StatusNoContent, "PUT", bucket+"/keys/needle", `{"name":"needle"}`, headers...)
+	}
+	m.want(http.StatusNoContent, "POST", "/buckets/needles/counters/needle", "1", asText...)
+}
+
+// inUninformedStates runs test once for each state, with a node in that state and a healthy member.
+func inUninformedStates(t *testing.T, test func(t *testing.T, state uninformedState, uninformed, healthy *testNode)) {
+	for _, state := range uninformedStates {
+		t.Run(state.name, func(t *testing.T) {
+			withTestEnv(t, func(t *testing.T, env *testEnv) {
+				nodes := env.startCluster(3)
+				env.awaitInSync(nodes)
+				uninformed := state.enter(env, nodes)
+				time.Sleep(20 * time.Second)
+				if state.isCutOff {
+					nodes[0].storeNeedles(needleTypes...)
+					time.Sleep(5 * time.Second) // The members build the indexes.
+				}
+				test(t, state, uninformed, nodes[0])
+			})
+		})
+	}
+}
+
+// needleRequest is a request for the test data through one route.
+type needleRequest struct{ method, template, bucketType string }
+
+// needleRequests returns a request for each route of the specification and each bucket type that the route can serve. The
+// reads come first, and the changes of the cluster come last.
+func needleRequests(spec *specChecker) (requests []needleRequest) {
+	for _, template := range slices.Sorted(maps.Keys(spec.doc.Paths.Map())) {
+		types := needleTypes[1:]
+		if strings.Contains(template, "/datatypes") {
+			types = []string{"sets"}
+		} else if !strings.Contains(template, "{type}") {
+			types = needleTypes[:1]
+		}
+		for _, method := range slices.Sorted(maps.Keys(spec.doc.Paths.Value(template).Operations())) {
+			for _, name := range types {
+				requests = append(requests, needleRequest{method, template, name})
+			}
+		}
+	}
+	slices.SortStableFunc(requests, func(a, b needleRequest) int { return cmp.Compare(a.phase(), b.phase()) })
+	return requests
+}
+
+const (
+	readPhase = iota
+	writePhase
+	adminPhase
+)
+
+func (r needleRequest) phase() int {
+	switch {
+	case r.method == "GET" || r.method == "HEAD":
+		return readPhase
+	case strings.HasPrefix(r.template, "/cluster"):
+		return adminPhase
+	}
+	return writePhase
+}
+
+var pathVariable = regexp.MustCompile(`\{\w+\}`)
+
+// sendTo sends the request with the query and the body that its route needs.
+func (r needleRequest) sendTo(m *testNode) (path string, resp response) {
+	path = strings.NewReplacer("{type}", r.bucketType, "{field}", "needle_bin", "{file}", "app.js", "{bucket}/counters", "needles/counters").Replace(r.template)
+	path = pathVariable.ReplaceAllString(path, "needle")
+	body, headers := `{"props":{}}`, asProps
+	switch last := r.template[strings.LastIndex(r.template, "/")+1:]; {
+	case last == "changes":
+		path, body = path+"?since=all&follow=false", ""
+	case last == "explain":
+		path += "?type=needle&bucket=needle&key=needle"
+	case last == "buckets" || last == "riak":
+		path += "?buckets=true"
+	case r.phase() == readPhase && (last == "keys" || last == "{bucket}"):
+		path += "?keys=true"
+	case r.method == "DELETE" && last == "{bucket}":
+		path += "?confirm=needle"
+	case last == "batch":
+		body, headers = `{"op":"get","key":"needle"}`, asBatch
+	case strings.Contains(path, "/datatypes"):
+		body = `{"add":"needle"}`
+	case strings.Contains(path, "/counters/"):
+		body = "1"
+	}
+	if r.method != "POST" && r.method != "PUT" {
+		body = ""
+	}
+	resp, err := m.request(r.method, path, body, headers...)
+	must(m.env.t, err)
+	return path, resp
+}
+
+// routesAboutTheNode are the routes whose responses say nothing about the other members or about the data.
+var routesAboutTheNode = []string{"/", "/openapi.yaml", "/ping", "/livez", "/readyz", "/metrics", "/stats", "/cluster/identity",
+	"/cluster/latencies", "/ui", "/ui/{file}", "/debug/pprof", "/debug/pprof/{profile}"}
+
+// failureInBody matches the ways in which a stream, a batch or a report on the members names what has failed.
+var failureInBody = regexp.MustCompile(`"status":503|"error":"[^"]|"answers":false|"alive":false|"complete":false`)
+
+func admitsIgnorance(resp response) bool {
+	return resp.status == http.StatusServiceUnavailable || resp.header.Get(web.IsolatedHeader) != "" ||
+		resp.status == http.StatusOK && failureInBody.MatchString(resp.body) && !strings.Contains(resp.body, `"status":404`)
+}
+
+// The routes come from openapi.yaml, so a new route is covered without a change here.
+//
+//test:heavy
+func TestEveryRouteAdmitsWhatTheNodeDoesNotKnow(t *testing.T) {
+	inUninformedStates(t, func(t *testing.T, state uninformedState, uninformed, healthy *testNode) {
+		spec := newSpecChecker(t, healthy.want(http.StatusOK, "GET", "/openapi.yaml", "").body)
+		for _, r := range needleRequests(spec) {
+			if r.phase() == adminPhase && !state.isCutOff {
+				break // These requests would end the state, and a connected node has all the metadata that they need.
+			}
+			if state.holds != nil && !state.holds(uninformed) {
+				t.Fatalf("the node is not %s before %v", state.name, r)
+			}
+			restore := func() {
+				if r.phase() == writePhase && !state.isCutOff {
+					healthy.storeNeedles(r.bucketType)
+				}
+			}
+			restore()
+			path, got := r.sendTo(uninformed)
+			spec.check(r.method, path, got)
+			if admitsIgnorance(got) {
+				continue
+			}
+			restore()
+			_, want := r.sendTo(healthy)
+			// The success of a HEAD request claims nothing, because its GET request may still fail in the body.
+			claimsKnowledge := got.status < 300 && r.method != "HEAD" && !slices.Contains(routesAboutTheNode, r.template)
+			switch {
+			case want.status == http.StatusNotFound:
+				t.Errorf("%s %s: storeNeedles must store data for this route: %v", r.method, path, want)
+			case got.status != want.status, claimsKnowledge && state.isCutOff,
+				claimsKnowledge && r.phase() == readPhase && strings.Count(got.body, "needle") < strings.Count(want.body, "needle"):
+				t.Errorf("%s %s: got %d %.400q, and a healthy member returns %d %.200q", r.method, path, got.status, got.body, want.status, want.body)
+			}
+		}
+	})
+}
+
+// Gossip still reports all members as up when the request arrives.
+func TestUnknownTypeIsConfirmedWithAMajority(t *testing.T) {
+	withTestEnv(t, func(t *testing.T, env *testEnv) {
+		nodes := env.startCluster(3)
+		nodes[2].want(http.StatusNotFound, "GET", "/types/new/buckets/b/keys/k", "")
+		env.isolateThird()
+		wantContains(t, nodes[2].want(http.StatusServiceUnavailable, "GET", "/types/new/buckets/b/keys/k", ""), "only 1 of the 3 members")
+		nodes[0].want(http.StatusNotFound, "GET", "/types/new/buckets/b/keys/k", "")
+		if resp := nodes[0].want(http.StatusOK, "GET", "/types", ""); admitsIgnorance(resp) {
+			t.Errorf("a member of the majority returns %v", resp)
+		}
+	})
+}
