@@ -197,7 +197,10 @@ func (c *Client) do(ctx context.Context, cl call) (*response, error) {
 			if maybeExecuted && resp.ignoresEarlierAttempts() {
 				return nil, cl.indeterminateError(resp.statusError())
 			}
-			resp = c.preferMajority(ctx, cl, resp, tried, c.cfg.Retries-attempt)
+			resp, err := c.preferMajority(ctx, cl, resp, tried, c.cfg.Retries-attempt)
+			if err != nil {
+				return nil, err
+			}
 			c.reportWarning(resp)
 			return resp, nil
 		}

@@ -23,11 +23,10 @@ func (r *response) isIsolated() bool { return r.header.Get(headerIsolated) != ""
 
 // preferMajority returns resp, unless resp comes from an isolated node and another healthy endpoint knows better. It sends
 // at most retries requests. Every request about metadata can be repeated, except one that has started a membership change.
-func (c *Client) preferMajority(ctx context.Context, cl call, resp *response, tried []bool, retries int) *response {
-	if !resp.isIsolated() || resp.status == http.StatusAccepted || cl.stream {
-		return resp
-	}
-	for range retries {
+// It returns an *IndeterminateError instead of a refusal if one of its own requests may have executed a write.
+func (c *Client) preferMajority(ctx context.Context, cl call, resp *response, tried []bool, retries int) (*response, error) {
+	var unsettled error // the failure of a request that may have been executed
+	for ; retries > 0 && resp.isIsolated() && resp.status != http.StatusAccepted && !cl.stream; retries-- {
 		i, ok := c.endpoints.pickHealthy(time.Now(), tried)
 		if !ok {
 			break
@@ -36,9 +35,23 @@ func (c *Client) preferMajority(ctx context.Context, cl call, resp *response, tr
 		result := c.tryEndpoint(ctx, cl, i, tried)
 		tried[i] = true
 		c.recordResult(ctx, result)
-		if result.isFinal() && !result.resp.isIsolated() && (result.resp.status < http.StatusBadRequest || resp.status >= http.StatusBadRequest) {
-			return result.resp
+		switch other := result.resp; {
+		case result.err != nil:
+			if !neverSent(result.err) {
+				unsettled = result.err
+			}
+		case !result.isFinal():
+			if !other.isNotReady() {
+				unsettled = other.statusError()
+			}
+		case resp.isError() && !other.isError(), resp.isError() == other.isError() && !other.isIsolated():
+			resp = other
 		}
 	}
-	return resp
+	if cl.write && unsettled != nil && resp.isError() {
+		return nil, cl.indeterminateError(unsettled)
+	}
+	return resp, nil
 }
+
+func (r *response) isError() bool { return r.status >= http.StatusBadRequest }
