@@ -10,7 +10,7 @@ import (
 func (b *batch) failOver(ctx context.Context, from, end int) {
 	var refusedBy []string
 	for range b.c.cfg.Retries {
-		maybeExecuted := false
+		maybeExecuted, linearizable := false, false
 		retry, indices := b.selectForRetry(from, end, func(op BatchOp, err error) bool {
 			refusal, ok := errors.AsType[*QuorumError](err)
 			if !ok || refusal.timedOut() {
@@ -20,10 +20,14 @@ func (b *batch) failOver(ctx context.Context, from, end int) {
 				refusedBy = append(refusedBy, refusal.Endpoint)
 			}
 			maybeExecuted = maybeExecuted || op.Kind != BatchGet && !refusal.NotApplied
+			linearizable = linearizable || refusal.NotApplied
 			return true
 		})
 		if retry.avoid = refusedBy; len(indices) == 0 || !slices.Contains(b.c.endpoints.mark(refusedBy), false) {
 			return
+		}
+		if linearizable { // Any attempt that may have run then results in an IndeterminateError.
+			retry.opts.Consistency = ConsistencyLinearizable
 		}
 		settled, err := retry.sendOnce(ctx, 0, len(indices), maybeExecuted)
 		for j, i := range indices {
@@ -42,10 +46,9 @@ func (b *batch) failOver(ctx context.Context, from, end int) {
 	}
 }
 
-// mayHaveRun reports whether the writes of a batch request that has failed with err may have been executed.
+// mayHaveRun reports whether the writes of a linearizable batch request that has failed with err may have been executed.
 func mayHaveRun(err error) bool {
-	return errors.As(err, new(*interruptedBatchError)) || errors.As(err, new(*IndeterminateError)) ||
-		errors.As(err, new(*QuorumError)) && !errors.Is(err, ErrNotReady)
+	return errors.As(err, new(*interruptedBatchError)) || errors.As(err, new(*IndeterminateError))
 }
 
 // isRejection reports whether err is an error status that says nothing about an earlier attempt of a write.

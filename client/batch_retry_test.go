@@ -52,3 +52,19 @@ func TestBatchWriteFailsOverAfter503(t *testing.T) {
 		})
 	}
 }
+
+func TestBatchFailoverKeepsAnOutcomeUnknown(t *testing.T) {
+	notApplied := respondWith(200, `{"key":"k","status":503,"error":"no majority","outcome":"not-applied"}`)
+	for name, nodes := range map[string][]http.HandlerFunc{
+		"a server error":                    {notApplied, respondWith(500, "{}")},
+		"a lost response, then a rejection": {notApplied, loseResponse, respondWith(200, `{"key":"k","status":403,"error":"denied"}`)},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			ops := []client.BatchOp{{Kind: client.BatchPut, Key: "k"}}
+			results, err := failoverClient(t, nodes...).BatchDo(t.Context(), client.Bucket{Type: "consistent", Name: "b"}, ops, client.BatchOptions{})
+			if err != nil || !errors.As(results[0].Err, new(*client.IndeterminateError)) {
+				t.Errorf("%s: got %v and %v", name, results[0].Err, err)
+			}
+		})
+	}
+}
