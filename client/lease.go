@@ -28,6 +28,8 @@ type Lease struct {
 	end     context.CancelCauseFunc
 	stopped chan struct{} // is closed when the renewing goroutine has returned
 
+	withdrawal sync.WaitGroup // the goroutine that deletes the holder's reservation
+
 	mu         sync.Mutex // guards the next three fields
 	validUntil time.Time  // has a monotonic clock reading
 	expiry     *time.Timer
@@ -74,6 +76,7 @@ func (l *Lease) Err() error {
 // has acquired it. The error matches [ErrLeaseLost] if the lease was lost before. After any other error,
 // call Unlock again or let the lock expire.
 func (l *Lease) Unlock(ctx context.Context) error {
+	defer l.withdrawal.Wait()
 	l.endIfExpired()
 	l.end(ErrUnlocked)
 	<-l.stopped

@@ -48,14 +48,16 @@ func (c *Client) lock(ctx context.Context, key Key, ttl time.Duration, wait bool
 	}
 	claim := &lockClaim{c: c, key: key, ttl: ttl, owner: newLockOwner()}
 	waiter := newLockWaiter(claim)
-	defer waiter.withdraw(ctx)
 	err := claim.acquire(ctx, waiter, wait)
 	if err == nil {
-		return startLease(ctx, claim), nil
+		lease := startLease(ctx, claim)
+		lease.withdrawal.Go(func() { waiter.withdraw(ctx) }) // The withdrawal can take longer than a short lease lasts.
+		return lease, nil
 	}
 	if claim.mayHold() {
 		claim.abandon(ctx)
 	}
+	waiter.withdraw(ctx)
 	return nil, err
 }
 

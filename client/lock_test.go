@@ -3,7 +3,10 @@ package client_test
 import (
 	"context"
 	"errors"
+	"io"
+	"net/http"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"cartwheel/client"
@@ -99,4 +102,29 @@ func TestLeaseLeavesAnotherHolderAlone(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestLeaseIsValidWhenLockReturns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := &registerNode{value: "another holder", version: 100, expires: time.Now().Add(time.Second), applied: map[string]uint64{}}
+		c := pipeClient(t, func(w http.ResponseWriter, r *http.Request) {
+			if _, version := n.state(); version == 100 {
+				n.ServeHTTP(w, r)
+				return
+			}
+			// The node hangs after the acquisition. It notices the end of a request only if it has read the body.
+			_, _ = io.Copy(io.Discard, r.Body)
+			<-r.Context().Done()
+		})
+		lease, err := c.Lock(t.Context(), registerKey, time.Second)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := lease.Err(); err != nil {
+			t.Errorf("Lock has returned a lease that has ended: %v", err)
+		}
+		if lease.Unlock(t.Context()) == nil {
+			t.Error("Unlock has succeeded without a node")
+		}
+	})
 }
