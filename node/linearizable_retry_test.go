@@ -10,7 +10,7 @@ import (
 	"cartwheel/internal/data/register"
 )
 
-// Each write is applied, and is repeated after refused writes have displaced it from the key's request table.
+// Each write is applied, and is repeated after other writes have displaced it from the key's request table.
 func TestForgottenRetryIsNotReportedAsRefused(t *testing.T) {
 	const id = "0123456789abcdef0123456789abcdef"
 	withTestEnv(t, func(t *testing.T, env *testEnv) {
@@ -36,6 +36,13 @@ func TestForgottenRetryIsNotReportedAsRefused(t *testing.T) {
 			write(http.StatusNoContent, id)
 			for i := range register.TableSize {
 				m.want(http.StatusPreconditionFailed, "DELETE", path, "", "If-Match", "999999999", "Idempotency-Key", strconv.Itoa(i))
+			}
+			write(http.StatusNoContent, id) // Refusals do not displace the write.
+			for range register.TableSize {
+				m.putLock(test.key, "newer")
+			}
+			if test.method == "DELETE" {
+				m.want(http.StatusNoContent, "DELETE", path, "")
 			}
 			write(http.StatusConflict, id)
 			line := fmt.Sprintf(`{"key":%q,"request_id":%q,%s}`, test.key, id, test.fields)

@@ -139,7 +139,7 @@ func (s *State) evaluate(r *Request) (result Result, isNew bool) {
 	default:
 		return Result{Outcome: Applied}, true
 	}
-	if s.table.mayHaveApplied(r) { // The request may fail only because its earlier attempt has succeeded.
+	if s.table.mayHaveApplied(r, s.Value) { // The request may fail only because its earlier attempt has succeeded.
 		return Result{Outcome: Forgotten, Version: current}, false
 	}
 	// The refusal of a retry is entered too. Otherwise a delayed first attempt could succeed after the client was told that

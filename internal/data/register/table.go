@@ -12,7 +12,8 @@ import (
 )
 
 // The table keeps the latest requests of a key within these limits. Known retries have the same number of places to
-// themselves, so that ordinary traffic does not displace them before a delayed first attempt arrives.
+// themselves, so that ordinary traffic does not displace them before a delayed first attempt arrives. So have refusals, so
+// that the losers of a race do not displace the winner.
 const (
 	TableSize           = 128
 	entryLife           = 5 * time.Minute
@@ -39,6 +40,24 @@ type tableEntry struct {
 	lasting   bool // the request id is an idempotency key
 	version   uint64
 	stamp     int64
+}
+
+// The entries of one kind compete for the same places.
+const (
+	writeEntry = iota
+	refusalEntry
+	retryEntry
+	entryKinds
+)
+
+func (e *tableEntry) kind() int {
+	switch {
+	case e.retry:
+		return retryEntry
+	case e.outcome == Applied:
+		return writeEntry
+	}
+	return refusalEntry
 }
 
 func hashID(id vclock.RequestID) uint64 {
@@ -83,7 +102,7 @@ func (t *table) mayHaveForgotten(r *Request) bool {
 
 // mayHaveApplied reports whether one of the writes that have left the table may be an earlier attempt by the client. It is
 // stricter than mayHaveForgotten, because it decides only how a failure is reported, and never prevents a write.
-func (t *table) mayHaveApplied(r *Request) bool {
+func (t *table) mayHaveApplied(r *Request, current *Value) bool {
 	if !r.MayBeRepeated || r.Since == r.Stamp || t.leftVersion == 0 {
 		return false
 	}
@@ -94,7 +113,11 @@ func (t *table) mayHaveApplied(r *Request) bool {
 	}
 	// Unless the request is known to be a retry, its id counts only for its lifetime. Otherwise an old key could never again
 	// refuse a request that has an id.
-	return r.Since != 0 || r.Stamp-t.leftStamp < lifetime(r.ID.IsLasting())
+	writtenAt := t.leftStamp
+	if current != nil { // No write is newer than the current value, but leftStamp also covers refusals.
+		writtenAt = min(writtenAt, current.Time.Wall().UnixMilli())
+	}
+	return r.Since != 0 || r.Stamp-writtenAt < lifetime(r.ID.IsLasting())
 }
 
 // lifetime returns for how many milliseconds a table with enough room keeps a request id.
@@ -117,20 +140,12 @@ func (t *table) lastExpiry() (last int64) {
 
 // trim removes the entries that exceed the given size, or have expired at the given time in Unix milliseconds.
 func (t *table) trim(now int64, size int) {
-	var others, retries int // the entries of each kind that have not been visited yet
+	var remaining [entryKinds]int // the entries of each kind that have not been visited yet
 	for i := range t.entries {
-		if t.entries[i].retry {
-			retries++
-		} else {
-			others++
-		}
+		remaining[t.entries[i].kind()]++
 	}
 	t.entries = slices.DeleteFunc(t.entries, func(e tableEntry) bool {
-		remaining := &others
-		if e.retry {
-			remaining = &retries
-		}
-		if *remaining--; *remaining < size && e.expiry() > now {
+		if remaining[e.kind()]--; remaining[e.kind()] < size && e.expiry() > now {
 			return false
 		}
 		t.forget(&e)
