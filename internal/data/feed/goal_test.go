@@ -164,3 +164,38 @@ func TestANodeWithAnOldRingDoesNotCatchUp(t *testing.T) {
 		w.mustCatchUpWith(versions{"k": 1})
 	})
 }
+
+// A client that polls a quiet bucket has caught up with its first cursor, and disconnects before its reader has run.
+func TestAPollingClientForgetsALoss(t *testing.T) {
+	runCluster(t, func(t *testing.T, c *testCluster) {
+		c.nodes[2].isDown.Store(true)
+		since := c.cursorOfNow()
+		c.nodes[2].isDown.Store(false)
+		poll := func(when string, wantLosses int) {
+			t.Helper()
+			w := c.watch(since)
+			w.mustCatchUpWith(versions{})
+			w.Close()
+			if since = w.cursor; w.state.cursor.losses() != wantLosses {
+				t.Fatalf("%s, the cursor has %d losses, want %d", when, w.state.cursor.losses(), wantLosses)
+			}
+			time.Sleep(time.Second)
+		}
+		compareReplicas := func() {
+			for _, n := range c.nodes {
+				n.comparedAt.Store(new(time.Now()))
+			}
+		}
+		poll("when the member has returned", 1)
+		compareReplicas()
+		poll("after comparisons that may have preceded the loss", 1)
+		poll("without further comparisons", 1)
+		compareReplicas()
+		c.nodes[2].isDown.Store(true)
+		poll("while a member is down", 1)
+		c.nodes[2].isDown.Store(false)
+		poll("after the comparisons", 0)
+		c.nodes[1].isDown.Store(true)
+		poll("while another member is down", 0)
+	})
+}

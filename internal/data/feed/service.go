@@ -252,7 +252,9 @@ func (s *Service) countGone(err error) error {
 
 // locate sets the positions of a new cursor, or checks those of an existing cursor. It returns the ends of the logs.
 func (s *Service) locate(ctx context.Context, v *cluster.View, scope props.Scope, c *cursor, isNew bool) (*goal, error) {
-	responses, problems := s.askPositions(ctx, v, scope, c, false)
+	// A client that disconnects when it has caught up may give its reader no time to forget losses, so that happens here too.
+	mayForget := !isNew && !c.listing && v.Ring.Settled() && (c.losses() > 0 || c.hasGainedOwners())
+	responses, problems := s.askPositions(ctx, v, scope, c, mayForget && c.losses() > 0)
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
@@ -264,6 +266,7 @@ func (s *Service) locate(ctx context.Context, v *cluster.View, scope props.Scope
 			c.start(p.member, resp)
 		case c.followLog(p, resp):
 			s.stats.lostLogs.Add(1)
+			mayForget = false // The other responses may be older than this loss.
 		}
 	}
 	err := checkLosses(c)
@@ -276,8 +279,7 @@ func (s *Service) locate(ctx context.Context, v *cluster.View, scope props.Scope
 		}
 		return nil, &UnavailableError{"too few members can serve the change feed at the moment: " + strings.Join(problems, "; ")}
 	}
-	// A client that disconnects when it has caught up may give its reader no time for this.
-	if c.hasGainedOwners() && c.losses() == 0 && !c.listing && v.Ring.Settled() {
+	if mayForget && len(problems) == 0 && c.phase != phaseReading {
 		c.observeRepair(responses)
 		c.forgetLosses()
 	}
