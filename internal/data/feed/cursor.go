@@ -225,6 +225,9 @@ func (bind cursorBinding) decode(text string) (*cursor, error) {
 			r.Fail("its members are out of order")
 		}
 	}
+	if len(c.positions) == 0 {
+		r.Fail("it has no members")
+	}
 	if !c.unpackOwners() {
 		r.Fail("its numbers of owners are impossible")
 	}

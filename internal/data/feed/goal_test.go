@@ -1,6 +1,7 @@
 package feed
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -197,5 +198,18 @@ func TestAPollingClientForgetsALoss(t *testing.T) {
 		poll("after the comparisons", 0)
 		c.nodes[1].isDown.Store(true)
 		poll("while another member is down", 0)
+	})
+}
+
+func TestACursorWithoutMembersIsRejected(t *testing.T) {
+	runCluster(t, func(t *testing.T, c *testCluster) {
+		since := bindCursors("c", testScope.Type, testScope.Bucket, "").encode(&cursor{ringVersion: 2, listing: true})
+		w, err := c.tryWatch(Options{Since: since})
+		if err == nil {
+			err = w.tryFollow(time.Second)
+		}
+		if !errors.Is(err, ErrBadCursor) {
+			t.Fatalf("got %v, want ErrBadCursor", err)
+		}
 	})
 }
