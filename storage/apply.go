@@ -133,9 +133,9 @@ func (s *Store) applyPut(b *batch, r *batchRecord, o *op) {
 		s.stats.refused.Add(1)
 		return
 	}
-	if !b.fitsWithoutReserve(r, o) {
+	if b.isNearReserve(r, o) {
 		after := previewPut(record.Object, &o.write)
-		if o.err = s.admitLowOnSpace(b, classifyWrite(r.record.Object, after), batchBytes(r.key, after)); o.err != nil {
+		if o.err = s.admitChange(b, r, after, classifyWrite(r.record.Object, after)); o.err != nil {
 			return
 		}
 	}
@@ -187,12 +187,12 @@ func (s *Store) applyMerge(b *batch, r *batchRecord, o *op) {
 	} else {
 		record, changed = record.MergeOrMint(o.object, s.actors)
 	}
-	if changed && !b.fitsWithoutReserve(r, o) {
+	if changed && b.isNearReserve(r, o) {
 		class := classifyWrite(r.record.Object, record.Object)
 		if o.recovery {
 			class = max(class, classRecovery)
 		}
-		if o.err = s.admitLowOnSpace(b, class, batchBytes(r.key, record.Object)); o.err != nil {
+		if o.err = s.admitChange(b, r, record.Object, class); o.err != nil {
 			return
 		}
 	}
@@ -256,13 +256,13 @@ func (s *Store) applyDrop(b *batch, r *batchRecord, o *op) {
 	case corrupt && o.digest != 0:
 		o.err = r.before.err
 	case corrupt, objectDigest(r.record.Object) == o.digest && o.digest != 0:
-		marker := int64(keyBytes(r.key) + entryOverheadBytes)
-		if b.readOnly || b.bytes+marker > b.valueBudget {
-			if o.err = s.admitLowOnSpace(b, classDrop, marker); o.err != nil {
+		markers := int64(keyBytes(r.key)+entryOverheadBytes) + b.indexBytes(r, vclock.Object{})
+		if b.readOnly || b.bytes+markers > b.valueBudget {
+			if o.err = s.admitLowOnSpace(b, classDrop, markers); o.err != nil {
 				return
 			}
 		}
-		b.bytes += marker
+		b.bytes += markers
 		o.dropped = true
 		s.keepPromiseOfDropped(b, r.record)
 		s.setRecord(b, r, vclock.Record{})

@@ -44,7 +44,7 @@ type batch struct {
 	ops            []*op  // in queue order
 	records        map[Key]*batchRecord
 	dirty          []*batchRecord // changed records, in the order of their first change
-	bytes          int64          // size of the dirty records and of the delete markers
+	bytes          int64          // size of the dirty records, the delete markers and the entries of indexer
 	readBytes      int64          // size of the records read from the cache or database
 	putResultBytes int64          // size of the objects that the batch's puts return
 	sync           bool           // whether an operation requires a sync even with Durability OS
@@ -53,6 +53,7 @@ type batch struct {
 	disk        diskState // measured when the batch was opened
 	valueBudget int64     // limit up to which bytes may grow without using the reserve
 	readOnly    bool      // whether the batch accepts only operations that may use the reserve
+	indexer     Indexer   // set only if the disk is so full that index entries must be counted
 
 	reapEpoch uint64 // written after the records, if it exceeds the stored epoch
 
@@ -83,6 +84,7 @@ func (s *Store) newBatch(previous *batch, expectedOps int) *batch {
 		b.disk, b.err = s.measureDisk()
 	}
 	b.valueBudget, b.readOnly = b.disk.budgetFor(classValue)-b.previousBytes, s.lowSpace.Load() != nil
+	b.indexer = s.indexerToCount(b.valueBudget)
 	return b
 }
 

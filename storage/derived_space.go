@@ -1,8 +1,13 @@
 package storage
 
-import "fmt"
+import (
+	"fmt"
+	"slices"
 
-// Background work on derived data does not pass through batches, so this file applies the free-space reserve to that work.
+	"cartwheel/vclock"
+)
+
+// This file applies the free-space reserve to the index entries of batches, and to background work on derived data.
 // The single entries that hold states and counters are exempt, because the store needs them in order to free space.
 
 // ErrPaused is the case of ErrNotWritten in which background work must wait for disk space. The store may still accept
@@ -23,6 +28,34 @@ func (s *Store) measureDiskOrFail() (diskState, error) {
 func entriesBytes[K string | []byte](keys []K) (n int64) {
 	for _, key := range keys {
 		n += int64(len(key) + entryOverheadBytes)
+	}
+	return n
+}
+
+// maxIndexAmplification estimates how many times larger than a batch its index entries can be. Each entry repeats the name
+// of its record, and a write can replace a thousand entries with a thousand others.
+const maxIndexAmplification = 2000
+
+// indexerToCount returns the latest indexer if the entries of one batch could exceed budget, and otherwise nil. Counting the
+// entries parses each value once more, which a disk with enough space need not pay for.
+func (s *Store) indexerToCount(budget int64) Indexer {
+	if budget >= maxIndexAmplification*s.limits.txnBytes {
+		return nil
+	}
+	s.derived.mu.Lock()
+	defer s.derived.mu.Unlock()
+	return s.derived.mu.indexer
+}
+
+// indexBytes estimates the index entries and their delete markers for changing the object of r to after. It returns 0 if
+// the batch does not count them.
+func (b *batch) indexBytes(r *batchRecord, after vclock.Object) (n int64) {
+	if b.indexer == nil || r.key.Hint != "" {
+		return 0
+	}
+	added, removed := diffEntries(b.indexer.Entries(r.key.Name, r.record.Object), b.indexer.Entries(r.key.Name, after))
+	for _, e := range slices.Concat(added, removed) {
+		n += int64(1 + idBytes + len(e.Key) + entryOverheadBytes)
 	}
 	return n
 }

@@ -124,12 +124,12 @@ func (s *Store) mergeRegister(b *batch, r *batchRecord, o *op) {
 
 // setRegister makes record the state of r and acceptor the store's acceptor, unless the disk has no space for the record.
 func (s *Store) setRegister(b *batch, r *batchRecord, o *op, acceptor register.Acceptor, record vclock.Record) error {
-	if !b.fitsWithoutReserve(r, o) {
+	if b.isNearReserve(r, o) {
 		class := classifyRegisterWrite(r.record.Object, record.Object)
 		if o.recovery {
 			class = max(class, classRecovery)
 		}
-		if err := s.admitLowOnSpace(b, class, batchBytes(r.key, record.Object)); err != nil {
+		if err := s.admitChange(b, r, record.Object, class); err != nil {
 			return err
 		}
 	}

@@ -10,6 +10,7 @@ import (
 
 	"cartwheel/internal/base/humanize"
 	"cartwheel/storage/internal/disk"
+	"cartwheel/vclock"
 )
 
 const (
@@ -94,13 +95,26 @@ func (s *Store) enterReadOnly(d diskState) {
 	}
 }
 
-// fitsWithoutReserve reports whether the batch can apply o to r without using the free-space
-// reserve. While the disk has enough space, this is the only space check that a write pays for.
-func (b *batch) fitsWithoutReserve(r *batchRecord, o *op) bool {
-	return !b.readOnly && b.bytes-r.size+int64(r.record.Object.Size())+o.size <= b.valueBudget
+// isNearReserve reports whether applying o to r might use the free-space reserve. While the disk has
+// enough space, this is the only space check that a write pays for.
+func (b *batch) isNearReserve(r *batchRecord, o *op) bool {
+	return b.readOnly || b.indexer != nil || b.bytes-r.size+int64(r.record.Object.Size())+o.size > b.valueBudget
 }
 
-// admitLowOnSpace decides whether an operation for which fitsWithoutReserve is false may use the
+// admitChange returns an error that wraps ErrNoSpace unless the disk has space for changing the object of r to after.
+// It adds the index entries of an admitted change to the size of the batch.
+func (s *Store) admitChange(b *batch, r *batchRecord, after vclock.Object, class writeClass) error {
+	entries := b.indexBytes(r, after)
+	if size := batchBytes(r.key, after) + entries; b.readOnly || b.bytes-r.size+size > b.valueBudget {
+		if err := s.admitLowOnSpace(b, class, size); err != nil {
+			return err
+		}
+	}
+	b.bytes += entries
+	return nil
+}
+
+// admitLowOnSpace decides whether an operation that does not fit otherwise may use the
 // reserve, and returns an error that wraps ErrNoSpace if not. The operation would add size bytes to
 // the batch. In either case the store enters read-only mode. It must be called before a dot is
 // assigned or anything is changed.

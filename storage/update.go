@@ -83,10 +83,8 @@ func (s *Store) prepareUpdate(b *batch, r *batchRecord, o *op) error {
 
 // admitUpdate returns an error if the disk or the hint space has no room for replacing r with record.
 func (s *Store) admitUpdate(b *batch, r *batchRecord, record vclock.Record) error {
-	if size := batchBytes(r.key, record.Object); b.readOnly || b.bytes-r.size+size > b.valueBudget {
-		if err := s.admitLowOnSpace(b, classifyWrite(r.record.Object, record.Object), size); err != nil {
-			return err
-		}
+	if err := s.admitChange(b, r, record.Object, classifyWrite(r.record.Object, record.Object)); err != nil {
+		return err
 	}
 	if r.key.Hint != "" {
 		return s.admitHint(b, r, recordSize(record))
