@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"math/big"
+	"regexp"
 
 	"cartwheel/client"
 )
@@ -57,10 +59,19 @@ func (o *Options) parseDocument(text []byte) (rec Record, err error) {
 	return rec, err
 }
 
+// shortNumber matches the numbers that are cheap to write out in full.
+var shortNumber = regexp.MustCompile(`^-?[\d.]{1,40}([eE]\+?\d\d?)?$`)
+
 // parseDocumentKey is like parseKey, but also accepts fractions and objects, which other databases allow as keys.
 func parseDocumentKey(name string, raw []byte) (string, error) {
 	if raw[0] == '"' || raw[0] == 'n' {
 		return parseKey(name, raw)
+	}
+	// mongoexport writes the ids 2 and 1234567 as 2.0 and 1.234567E+06 if they are stored as doubles.
+	if shortNumber.Match(raw) {
+		if n, ok := new(big.Rat).SetString(string(raw)); ok && n.IsInt() {
+			return n.RatString(), nil
+		}
 	}
 	return string(raw), nil
 }

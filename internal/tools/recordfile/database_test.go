@@ -80,6 +80,15 @@ func TestMongoValues(t *testing.T) {
 	expectRefusal(t, "_id,a\n1,2\n", fromMongo, "not JSON")
 }
 
+func TestWholeNumbersInKeysHaveOnlyDigits(t *testing.T) {
+	for id, key := range map[string]string{
+		"2.0": "2", "-1.234567E+06": "-1234567", "2.50": "2.50", "1.00000000000000000001": "1.00000000000000000001", "1E+6000": "1E+6000",
+	} {
+		document := `{"_id":` + id + "}"
+		expectRecords(t, document, fromMongo, key+"="+document)
+	}
+}
+
 func TestDynamoValues(t *testing.T) {
 	for in, want := range map[string]string{
 		`{"N":"12345678901234567890123456789012345678"}`:     `12345678901234567890123456789012345678`,
