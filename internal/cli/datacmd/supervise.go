@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"os/signal"
 	"runtime"
+	"slices"
 	"syscall"
 	"time"
 )
@@ -18,14 +19,14 @@ const groupPollInterval = 200 * time.Millisecond
 // supervisor runs a command in a new session, and thus in a new process group. The session has no controlling terminal, so a
 // prompt on /dev/tty fails instead of stopping the command for good.
 type supervisor struct {
-	// When stop is closed, the group gets SIGTERM. It then gets SIGKILL when the command has exited, or after grace.
+	// When stop is closed, the session gets SIGTERM. It then gets SIGKILL when the command has exited, or after grace.
 	stop  <-chan struct{}
 	grace time.Duration
-	// lingering is called once if processes of the group outlive the command.
-	lingering func(group int)
+	// lingering is called once if processes of the session outlive the command.
+	lingering func(session int)
 }
 
-// run starts child unless ctx is done, passes signals on to its group, and waits until the whole group has exited. It returns
+// run starts child unless ctx is done, passes signals on to its session, and waits until the whole session has exited. It returns
 // the child's exit code as a shell reports it.
 func (v supervisor) run(ctx context.Context, child *exec.Cmd) (code int, err error) {
 	signals := make(chan os.Signal, 8)
@@ -50,7 +51,7 @@ func (v supervisor) runGroup(child *exec.Cmd, signals <-chan os.Signal) (code in
 	if err := child.Start(); err != nil {
 		return 0, fmt.Errorf("start the command: %w", err)
 	}
-	group, exited := child.Process.Pid, make(chan error, 1)
+	session, exited := child.Process.Pid, make(chan error, 1)
 	go func() { exited <- child.Wait() }()
 	var graceEnded, poll <-chan time.Time
 	var hasExited, wasInterrupted, hasReported bool
@@ -61,33 +62,47 @@ func (v supervisor) runGroup(child *exec.Cmd, signals <-chan os.Signal) (code in
 			switch {
 			case s == syscall.SIGTSTP: // It would suspend the supervision while the child continues.
 			case interrupts && wasInterrupted && hasExited: // The background jobs of a shell ignore SIGINT.
-				signalGroup(group, syscall.SIGKILL)
+				signalSession(session, syscall.SIGKILL)
 			default:
-				signalGroup(group, s.(syscall.Signal))
+				signalSession(session, s.(syscall.Signal))
 			}
 			wasInterrupted = wasInterrupted || interrupts
 		case <-v.stop:
-			signalGroup(group, syscall.SIGTERM)
+			signalSession(session, syscall.SIGTERM)
 			v.stop, graceEnded = nil, time.After(v.grace)
 		case <-graceEnded:
-			signalGroup(group, syscall.SIGKILL)
+			signalSession(session, syscall.SIGKILL)
 		case result := <-exited:
 			code, err = exitCodeOf(result)
 			hasExited, poll = true, time.Tick(groupPollInterval)
 		case <-poll:
-			if !hasReported && isGroupRunning(group) {
+			if !hasReported && isSessionRunning(session) {
 				hasReported = true
-				v.lingering(group)
+				v.lingering(session)
 			}
 		}
 		switch {
 		case !hasExited:
 		case graceEnded != nil:
-			signalGroup(group, syscall.SIGKILL)
+			signalSession(session, syscall.SIGKILL)
 			return code, err
-		case !isGroupRunning(group):
+		case !isSessionRunning(session):
 			return code, err
 		}
+	}
+}
+
+// isSessionRunning reports whether a process of the session has not exited yet. It checks the leader's group first, so that
+// it does not miss a process that is just leaving that group.
+func isSessionRunning(session int) bool {
+	return isGroupRunning(session) || slices.ContainsFunc(listOtherGroups(session), isGroupRunning)
+}
+
+// signalSession sends a signal to all process groups of a session.
+func signalSession(session int, s syscall.Signal) {
+	signalGroup(session, s)
+	for _, group := range listOtherGroups(session) {
+		signalGroup(group, s)
 	}
 }
 

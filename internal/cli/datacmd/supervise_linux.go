@@ -7,11 +7,37 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
+
+	"golang.org/x/sys/unix"
 )
 
 // childAttributes gives a child its own session, and makes the kernel kill the child if this process is killed.
 func childAttributes() *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{Setsid: true, Pdeathsig: syscall.SIGKILL}
+}
+
+// listOtherGroups returns the process groups of a session besides that of its leader, as far as /proc shows them. Programs
+// such as timeout create those groups.
+func listOtherGroups(session int) (groups []int) {
+	entries, err := os.ReadDir("/proc")
+	if err != nil {
+		return nil
+	}
+	for _, entry := range entries {
+		pid, err := strconv.Atoi(entry.Name())
+		if err != nil { // The entry is no process.
+			continue
+		}
+		// Read the group first, because a process that calls setsid in between must not be listed. An error means that it is gone.
+		group, err := unix.Getpgid(pid)
+		if err != nil || group == session || slices.Contains(groups, group) {
+			continue
+		}
+		if id, err := unix.Getsid(pid); err == nil && id == session {
+			groups = append(groups, group)
+		}
+	}
+	return groups
 }
 
 // isGroupRunning reports whether a process of the group has not exited yet. Zombies do not count, because the first process

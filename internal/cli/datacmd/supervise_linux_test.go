@@ -24,3 +24,15 @@ func TestZombieDoesNotKeepItsGroupRunning(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// Programs such as timeout, and shells with job control, put their children into new process groups.
+func TestSupervisionCoversOtherGroupsOfTheSession(t *testing.T) {
+	s := startSupervised(t, `bash -c 'set -m; (echo ready; read line <&3) &'`)
+	select {
+	case <-s.lingering:
+	case <-s.finished:
+		t.Fatal("the supervision ended while the worker was running")
+	}
+	s.signals <- syscall.SIGTERM
+	s.wantExit(0)
+}
