@@ -143,8 +143,8 @@ func (o *lockOptions) runAndRelease(cmd *cobra.Command, lease *client.Lease, chi
 		child.Stdin = nil // Job control does not apply to the command, so it could take input that is meant for the shell.
 	}
 	// The lease ends a tenth of the ttl before it can expire. The command gets half of that time to exit.
-	code, runErr := supervisor{stop: lease.Done(), grace: o.ttl / 20, lingering: func(group int) {
-		output.Warn(stderr, "cartwheel: the command has exited; holding the lock until the rest of its process group %d has exited", group)
+	code, runErr := supervisor{stop: lease.Done(), grace: o.ttl / 20, lingering: func(session int) {
+		output.Warn(stderr, "cartwheel: the command has exited; holding the lock until the rest of its session %d has exited", session)
 	}}.run(cmd.Context(), child)
 
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(cmd.Context()), min(unlockTimeout, o.ttl))
