@@ -415,3 +415,15 @@ func TestNothingIsReapedRightAfterAStart(t *testing.T) {
 		env.awaitReaped(nodes, "k")
 	})
 }
+
+// A linearizable key that has never had a value can have such a tombstone.
+func TestTombstoneWithoutATimeHasNoAge(t *testing.T) {
+	withTestEnv(t, func(t *testing.T, env *testEnv) {
+		nodes := env.startCluster(1)
+		env.awaitInSync(nodes)
+		env.storeObject(ring.Key{Type: ring.DefaultType, Bucket: "b", Key: "k"}, newObject(1, 0, true), nodes...)
+		if got := nodes[0].repair.reaper.Status().Leads; got.Tombstones != 1 || !got.Oldest.IsZero() {
+			t.Errorf("got %+v", got)
+		}
+	})
+}
