@@ -288,9 +288,19 @@ func NewRequestID() string {
 // path must be escaped, and query may be nil. A 503 response results in a [*QuorumError], and any
 // other status except 200 in a [*StatusError].
 func (c *Client) GetJSON(ctx context.Context, path string, query url.Values, v any) error {
+	return c.getJSON(ctx, path, query, false, v)
+}
+
+// getJSON is GetJSON. With forRewrite, it fails if only an isolated node responds, because the caller would write outdated
+// metadata back and thereby undo the changes of the majority.
+func (c *Client) getJSON(ctx context.Context, path string, query url.Values, forRewrite bool, v any) error {
 	resp, err := c.do(ctx, call{method: http.MethodGet, path: path, query: query, accept: "application/json", hedge: true})
 	if err != nil {
 		return err
+	}
+	if forRewrite && resp.isIsolated() {
+		return &QuorumError{Endpoint: resp.endpoint,
+			Message: "nothing was changed, because a node without a majority could undo the changes of the other members"}
 	}
 	if resp.status != http.StatusOK {
 		return resp.statusError()

@@ -93,7 +93,7 @@ func (p *pointerList) UnmarshalJSON(data []byte) error {
 // those of its type. Terms that are sent as X-Riak-Index headers need no declaration, and their
 // indexes are not listed.
 func (c *Client) Indexes(ctx context.Context, scope IndexScope) ([]IndexStatus, error) {
-	return c.fetchIndexes(ctx, scope, nil)
+	return c.fetchIndexes(ctx, scope, nil, false)
 }
 
 // IndexesWithCounts is like [Client.Indexes], and also sets [IndexStatus.Count], for which each member
@@ -102,10 +102,10 @@ func (c *Client) IndexesWithCounts(ctx context.Context, scope IndexScope) ([]Ind
 	if scope.wholeType {
 		return c.Indexes(ctx, scope)
 	}
-	return c.fetchIndexes(ctx, scope, url.Values{"count_terms": {"true"}})
+	return c.fetchIndexes(ctx, scope, url.Values{"count_terms": {"true"}}, false)
 }
 
-func (c *Client) fetchIndexes(ctx context.Context, scope IndexScope, query url.Values) ([]IndexStatus, error) {
+func (c *Client) fetchIndexes(ctx context.Context, scope IndexScope, query url.Values, forRewrite bool) ([]IndexStatus, error) {
 	bucket := scope.bucket
 	if scope.wholeType {
 		bucket.Name = NewRequestID() // An unused bucket has exactly the indexes of its type.
@@ -125,7 +125,7 @@ func (c *Client) fetchIndexes(ctx context.Context, scope IndexScope, query url.V
 			Count       *IndexCount `json:"count"`
 		} `json:"indexes"`
 	}
-	if err := c.GetJSON(ctx, path+"/index", query, &body); err != nil {
+	if err := c.getJSON(ctx, path+"/index", query, forRewrite, &body); err != nil {
 		return nil, err
 	}
 	if body.Indexes == nil {
@@ -152,7 +152,8 @@ func (c *Client) fetchIndexes(ctx context.Context, scope IndexScope, query url.V
 //
 // The cluster indexes the existing values in the background, and queries fail until it has finished;
 // see [Client.AwaitIndex]. DeclareIndex and DropIndex read and rewrite the property "indexes", so
-// one of two concurrent changes to the same scope can be lost.
+// one of two concurrent changes to the same scope can be lost. For the same reason, they fail with a
+// [*QuorumError] unless an endpoint reaches a majority of the members.
 func (c *Client) DeclareIndex(ctx context.Context, scope IndexScope, name string, pointers ...string) error {
 	if len(pointers) == 0 {
 		return fmt.Errorf("client: the index %q needs at least one JSON Pointer: %w", name, ErrBadRequest)
@@ -245,7 +246,7 @@ func (c *Client) readDeclarations(ctx context.Context, scope IndexScope, name st
 
 // activeDeclarations returns the declarations that are in effect in a scope.
 func (c *Client) activeDeclarations(ctx context.Context, scope IndexScope) (declarations, error) {
-	list, err := c.Indexes(ctx, scope)
+	list, err := c.fetchIndexes(ctx, scope, nil, true)
 	active := declarations{}
 	for _, status := range list {
 		active[status.Name] = status.Pointers
