@@ -117,7 +117,7 @@ type Finding struct {
 }
 
 // Cluster returns one node's view of the cluster. It also succeeds if that node is not ready to
-// serve other requests, but prefers a node that has joined the cluster.
+// serve other requests, but prefers a node that reaches a majority of the members.
 func (c *Client) Cluster(ctx context.Context) (*Cluster, error) {
 	v := &Cluster{}
 	if err := c.GetJSON(ctx, "/cluster", nil, &v.Raw); err != nil {

@@ -204,7 +204,7 @@ var routesAboutTheNode = []string{"/", "/openapi.yaml", "/ping", "/livez", "/rea
 	"/cluster/latencies", "/ui", "/ui/{file}", "/debug/pprof", "/debug/pprof/{profile}"}
 
 // failureInBody matches the ways in which a stream, a batch or a report on the members names what has failed.
-var failureInBody = regexp.MustCompile(`"status":503|"error":"[^"]|"answers":false|"alive":false|"complete":false`)
+var failureInBody = regexp.MustCompile(`"status":503|"error":"[^"]|"answers":false`)
 
 func admitsIgnorance(resp response) bool {
 	return resp.status == http.StatusServiceUnavailable || resp.header.Get(web.IsolatedHeader) != "" ||

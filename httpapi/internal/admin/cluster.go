@@ -5,10 +5,12 @@ import (
 	"net/http"
 	"runtime"
 
+	"cartwheel/internal/cluster"
 	"cartwheel/internal/monitor/health"
 	"cartwheel/internal/monitor/status"
 	"cartwheel/internal/repair/reap"
 	"cartwheel/internal/server/web"
+	"cartwheel/ring"
 )
 
 func (g *Group) addClusterRoutes(rt *web.Router) {
@@ -19,7 +21,7 @@ func (g *Group) addClusterRoutes(rt *web.Router) {
 	rt.Add(web.Route{Method: http.MethodGet, Path: "/cluster/latencies", Handler: g.getLatencies,
 		Op: web.OpCluster, Permission: web.AnyToken, Source: web.FromNode})
 	rt.Add(web.Route{Method: http.MethodGet, Path: "/cluster/tombstones", Handler: g.getTombstones,
-		Op: web.OpCluster, Permission: web.AnyToken})
+		Op: web.OpCluster, Permission: web.AnyToken, Source: web.FromMetadata})
 }
 
 // memberView is one member in the response of /cluster.
@@ -90,6 +92,10 @@ func (g *Group) getCluster(c *web.Context, r *http.Request) *web.Error {
 	}
 	v.Cluster, v.RingVersion, v.Partitions, v.N = current.Cluster(), current.Version(), current.Partitions(), current.N()
 	v.Settled, v.Ready = s.Settled && current.Settled(), g.notReadyReason(s) == ""
+	if !seesMajority(current, s) {
+		c.MarkIsolated("This node does not reach a majority of the members. Before you replace a member, check that it is really down, " +
+			"and not behind a network partition.")
+	}
 	all := float64(current.Partitions() * current.EffectiveN(0))
 	replacedBy := map[string]string{}
 	for _, m := range current.Members() {
@@ -115,6 +121,22 @@ func (g *Group) getCluster(c *web.Context, r *http.Request) *web.Error {
 	}
 	c.JSON(http.StatusOK, v)
 	return nil
+}
+
+// seesMajority reports whether s shows a majority of the members as up and responding. It sends no probes, so that it agrees
+// with the list of members in the same response.
+func seesMajority(current *ring.Ring, s status.Snapshot) bool {
+	members, up := 0, 0
+	for _, m := range current.Members() {
+		if !cluster.CountsForMajority(m) {
+			continue
+		}
+		members++
+		if now := s.Members[m.UUID]; m.UUID == s.UUID || now.Alive && !now.Silent {
+			up++
+		}
+	}
+	return 2*up > members
 }
 
 // schemeOf returns the URL scheme with which a client should contact a member. If the member
