@@ -22,3 +22,13 @@ func TestTermRegexMatchesBytesOnlyInRiaksIndexes(t *testing.T) {
 		}
 	})
 }
+
+func TestReversedRangeWarns(t *testing.T) {
+	withTestEnv(t, func(t *testing.T, env *testEnv) {
+		m := env.startCluster(1)[0]
+		m.want(http.StatusNoContent, "PUT", "/buckets/b/keys/k", "v", withHeaders(asText, "X-Riak-Index-f_int", "9")...)
+		for path, want := range map[string]string{"f_int/20/3": "after its end", "f_int/3/20": "", "$key/z/a": "after its end", "$bucket/b": ""} {
+			m.wantIndexWarning("/buckets/b/index/"+path, want)
+		}
+	})
+}

@@ -108,6 +108,9 @@ func TestSessionWritesCatchUp(t *testing.T) {
 			got := last.want(http.StatusOK, "POST", bucket+"/datatypes/"+tc.key+quorums+"&returnbody=true", tc.operation, headers...)
 			wantContains(t, got, `"value":`+tc.want)
 			wantContains(t, got, tc.note)
+			if tc.key == "reaped" {
+				wantContains(t, got, "No member has the writes")
+			}
 		}
 	})
 }

@@ -24,6 +24,9 @@ func (g *Group) getQuery(c *web.Context, r *http.Request) *web.Error {
 	if g.cfg.Service == nil && !q.selectsKeys() {
 		return notSupportedError()
 	}
+	if q.Low.Compare(q.High) > 0 {
+		c.Warn("The range is empty, because its start comes after its end. Strings are compared byte by byte.")
+	}
 	out := newResponse(c, q)
 	if q.Values {
 		if out.renderer, e = g.cfg.Objects.NewRenderer(q.Type, q.Bucket, r.URL.RawQuery); e != nil {
@@ -125,7 +128,7 @@ func queryError(field string, err error) *web.Error {
 			"so the results are incomplete; start the query again without a continuation", field))
 	case errors.Is(err, index.ErrUndeclared):
 		return web.BadRequest(web.BadPath, fmt.Sprintf("the bucket does not declare the index %.140q, and only a declaration can provide "+
-			`a _num field; add the index to the bucket property "indexes", as in {"props":{"indexes":{%.140[1]q:"/name/of/member"}}}, `+
+			`a _num field; check the name, or add the index to the bucket property "indexes", as in {"props":{"indexes":{%.140[1]q:"/name/of/member"}}}, `+
 			"and include the existing indexes, because setting the property replaces them", field))
 	}
 	return buckets.ListError(err)

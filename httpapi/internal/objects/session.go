@@ -178,6 +178,10 @@ func (s *session) Delete(ctx context.Context, r quorum.DeleteRequest) (quorum.De
 func (s *session) recordStatus(status quorum.SessionStatus) {
 	if status == quorum.SessionLapsed {
 		s.given, s.next = nil, nil
+		if s.response != nil {
+			s.response.Warn("No member has the writes that this session has seen for the key, because they were deleted or have expired, " +
+				"or were lost with their only disk.")
+		}
 	}
 	s.addNote(status.String())
 }

@@ -86,7 +86,8 @@ func (m Mismatch) Advice(d Declaration) string {
 	case IsFraction:
 		return finds + "a fraction, but the index takes integers; use a name that ends in _num"
 	case IsObject:
-		return finds + "an object or an array of objects; extend the pointer to a string or number within it"
+		return finds + "an object or an array of objects; extend the pointer to a field of the object, " +
+			"or, since no pointer selects a field in every element, store those fields in an array of their own"
 	case NotJoinable:
 		return finds + "no string, but several pointers join only strings; store the field as a string, or give it an index of its own"
 	}
