@@ -36,6 +36,7 @@ type Outcome struct {
 	Linearizable   LinearizableStats
 	Index          IndexStats
 	Feed           FeedStats
+	Pairs          PairStats
 }
 
 // add adds the statistics of p to o.
@@ -53,31 +54,38 @@ func (o *Outcome) add(p Outcome) {
 	o.Linearizable.add(p.Linearizable)
 	o.Index.add(p.Index)
 	o.Feed.add(p.Feed)
+	o.Pairs.add(p.Pairs)
 	if o.Faults == nil {
 		o.Faults = map[string]int{}
 	}
-	for name, n := range p.Faults {
-		o.Faults[name] += n
+	addCounts(o.Faults, p.Faults)
+}
+
+// formatCounts lists the counts in the order of their names.
+func formatCounts(counts map[string]int) string {
+	var items []string
+	for _, name := range slices.Sorted(maps.Keys(counts)) {
+		items = append(items, fmt.Sprintf("%s %d", name, counts[name]))
 	}
+	return strings.Join(items, ", ")
 }
 
 func (o Outcome) String() string {
-	var faults []string
-	for _, name := range slices.Sorted(maps.Keys(o.Faults)) {
-		faults = append(faults, fmt.Sprintf("%s %d", name, o.Faults[name]))
-	}
 	return fmt.Sprintf("%d operations, %d acknowledged writes, %d pairs compared, %d listings (%d more failed), "+
 		"%d writes resent (%d after they were replaced), %d hints, %d read repairs, %d records reaped, %d quarantined, %d ring changes, %v, "+
 		"%v, %d refused rounds, %v, %v; faults: %s",
 		o.Operations, o.Acknowledged, o.Compared, o.Listings, o.FailedListings, o.Resent, o.ResentChecked, o.RepairStats.Hints,
 		o.RepairStats.ReadRepairs, o.RepairStats.Reaped, o.RepairStats.Quarantined, o.Rings, o.Typed,
-		o.Linearizable, o.RepairStats.RefusedRounds, o.Index, o.Feed, strings.Join(faults, ", "))
+		o.Linearizable, o.RepairStats.RefusedRounds, o.Index, o.Feed, formatCounts(o.Faults))
 }
 
 // Run runs the history for a seed and a workload, and reports each violation as an error of t. The caller must be
 // in a synctest bubble. If the test fails, Run also logs the faults and the nodes' warnings in
 // chronological order.
 func Run(t *testing.T, seed uint64, workload Workload) Outcome {
+	if workload == Mixed && isPairSeed(seed) {
+		return runPairs(t, seed)
+	}
 	if isRecoverySeed(seed) {
 		return runRecovery(t, seed, workload)
 	}

@@ -74,10 +74,14 @@ func TestHistories(t *testing.T) {
 	}
 	first, step := uint64(time.Now().UnixNano())&^1, uint64(1)
 	if os.Getenv("CARTWHEEL_SIM_REAPING") != "" {
-		first, step = first/6*6+1, 6 // only reaping histories that are not recovery histories
+		first, step = first/30*30+1, 30 // only reaping histories that are neither recovery nor pair histories
 	}
-	if os.Getenv("CARTWHEEL_SIM_RECOVERY") != "" {
-		first, step = first/3*3, 3
+	onlyRecovery := os.Getenv("CARTWHEEL_SIM_RECOVERY") != ""
+	if onlyRecovery {
+		first, step = first/15*15+3, 15
+	}
+	if os.Getenv("CARTWHEEL_SIM_PAIRS") != "" {
+		first, step = first/pairSeedStep*pairSeedStep, pairSeedStep
 	}
 	t.Logf("first seed %d", first)
 	startedAt := time.Now()
@@ -122,10 +126,32 @@ func TestHistories(t *testing.T) {
 	}
 	t.Attr("histories", histories)
 	t.Logf("%s from seed %d: %v", histories, first, total)
-	if next.Load() >= 10 && total.RepairStats.Reaped == 0 {
+	reportPairs(t, total.Pairs)
+	if others := next.Load() - int64(total.Pairs.Histories); others > 0 {
+		requireCoverage(t, total, others, workload, step == 1, onlyRecovery)
+	}
+}
+
+// reportPairs prints how often each feature has met each condition. In a long run, every pair must have met.
+func reportPairs(t *testing.T, s PairStats) {
+	if s.Histories == 0 {
+		return
+	}
+	t.Attr("pairs", fmt.Sprintf("%d histories; required elements: %s; exemptions: %s", s.Histories, formatCounts(s.Elements), formatCounts(s.Exempt)))
+	for _, feature := range pairFeatures {
+		text, hasMetAll := s.row(feature)
+		if t.Attr(feature, text); !hasMetAll && s.Histories >= 40 {
+			t.Errorf("the histories tested too little: %s have not met every condition", feature)
+		}
+	}
+}
+
+// requireCoverage fails the test if the histories other than the pair histories have hardly exercised the cluster.
+func requireCoverage(t *testing.T, total Outcome, histories int64, workload Workload, hasAllKinds, onlyRecovery bool) {
+	if histories >= 10 && total.RepairStats.Reaped == 0 {
 		t.Error("no record was reaped in any history")
 	}
-	if l := total.Linearizable; workload != Ordinary && next.Load() >= 10 &&
+	if l := total.Linearizable; workload != Ordinary && histories >= 10 &&
 		(l.Operations <= l.Unknown || l.Retried == 0 || total.RepairStats.RefusedRounds == 0) {
 		t.Error("the histories tested too little: most operations on linearizable keys failed, none was retried, or no proposers competed")
 	}
@@ -135,16 +161,16 @@ func TestHistories(t *testing.T) {
 		}
 		return
 	}
-	if total.Acknowledged == 0 || step != 3 && (total.Compared == 0 || total.Listings <= total.FailedListings/10) || total.Resent == 0 && step == 1 {
+	if total.Acknowledged == 0 || !onlyRecovery && (total.Compared == 0 || total.Listings <= total.FailedListings/10) || total.Resent == 0 && hasAllKinds {
 		t.Error("the histories tested too little: no write was acknowledged or resent, no read followed a write, or almost all listings failed")
 	}
-	if next.Load() >= 10 && (total.Typed.Acknowledged == 0 || total.Typed.Retries == 0) {
+	if histories >= 10 && (total.Typed.Acknowledged == 0 || total.Typed.Retries == 0) {
 		t.Error("no operation on a data type was acknowledged or retried")
 	}
-	if q := total.Index; next.Load() >= 10 && (q.Succeeded <= q.Failed/4 || q.Converged == 0 || step != 3 && q.Required == 0) {
+	if q := total.Index; histories >= 10 && (q.Succeeded <= q.Failed/4 || q.Converged == 0 || !onlyRecovery && q.Required == 0) {
 		t.Error("the histories tested too little: almost all index queries failed, or none had to return a term")
 	}
-	if f := total.Feed; workload == Mixed && next.Load() >= 10 && (f.Events == 0 || f.Compared == 0 || next.Load() >= 100 && f.Gone == 0) {
+	if f := total.Feed; workload == Mixed && histories >= 10 && (f.Events == 0 || f.Compared == 0 || histories >= 100 && f.Gone == 0) {
 		t.Error("the histories tested too little: no mirror got an event or a 410, or none was compared with its bucket")
 	}
 }
