@@ -64,7 +64,8 @@ func (p *pairs) watch(ctx context.Context, f *feedCopy, d time.Duration, untilCa
 	return nil
 }
 
-// catchUp brings a copy up to date, and returns its elements that have not expired.
+// catchUp brings a copy up to date, and returns its elements that have not expired. As the manual requires,
+// it reads a key again if the expiry of a sibling may have changed the resolved value.
 func (p *pairs) catchUp(f *feedCopy) (map[string][]int, error) {
 	if err := p.watch(p.t.Context(), f, 15*time.Second, true); err != nil {
 		return nil, err
@@ -73,6 +74,13 @@ func (p *pairs) catchUp(f *feedCopy) (map[string][]int, error) {
 	elements := map[string][]int{}
 	for key, e := range f.events {
 		elements[key] = p.elementsOf(slices.DeleteFunc(slices.Clone(e.Object.Values), hasExpired)...)
+		if at := e.Object.RefreshAt; !at.IsZero() && !at.After(time.Now()) {
+			read, err := p.read(p.admin, e.Key, "quorum")
+			if err != nil {
+				return nil, err
+			}
+			elements[key] = read.elements
+		}
 	}
 	return elements, nil
 }
