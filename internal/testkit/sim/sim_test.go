@@ -39,6 +39,17 @@ func TestRegressions(t *testing.T) {
 	}
 }
 
+// TestPairRegressions replays the pair histories that once found a bug.
+func TestPairRegressions(t *testing.T) {
+	for _, seed := range []uint64{
+		1798432063652271140, // a single node grew and then lost its log, and the feed caught up without that log's writes
+		1798432063652270955, // a write returned a value that lacked what its session had seen
+		1798432063652270965, // a bucket's ttl shortened a lease, so that two clients held the lock
+	} {
+		runHistory(t, seed, Mixed)
+	}
+}
+
 // minHistories is the number of histories for which TestHistories may take up to twice its time
 // budget.
 const minHistories = 25
