@@ -16,6 +16,7 @@
 //	nemesis.go    the fault injector; faults_*.go implement the faults
 //	history*.go   the record of all requests; check*.go verify it
 //	recovery*.go  recovery histories
+//	pairs*.go     pair histories
 //
 // To add a fault, write a method of nemesis and add it to one of the fault tables. Any change to
 // the tables, or to the order in which random numbers are drawn, changes what the regression seeds
@@ -137,4 +138,13 @@
 //   - Unless the operator has used --force or the cluster reports data loss, every acknowledged
 //     write is readable and no replaced value is resurrected.
 //   - The cluster reports data loss only if the lost replicas could have been the only ones.
+//
+// # Pair histories
+//
+// With the [Mixed] workload, every fifth seed selects a pair history instead of any other kind
+// (pairs.go). Applications use a lock, sessions, an index and a change feed through the Go client, in
+// buckets with a random ttl and resolve. An operator grows the cluster from one node, drops the buckets,
+// restores backups, fills disks and deletes a store (pairs_scenarios.go). No scenario loses a write, and
+// all clocks are right, so few exemptions are needed. The invariants are in checkLocks,
+// elementHistory.check and compareCopy.
 package sim
