@@ -43,7 +43,7 @@ func TestRegressions(t *testing.T) {
 func TestPairRegressions(t *testing.T) {
 	for _, seed := range []uint64{
 		1798432063652271140, // a single node grew and then lost its log, and the feed caught up without that log's writes
-		1798432063652270955, // a write returned a value that lacked what its session had seen
+		1798433392030174655, // a write returned a value that lacked what its session had seen
 		1798432063652270965, // a bucket's ttl shortened a lease, so that two clients held the lock
 	} {
 		runHistory(t, seed, Mixed)
