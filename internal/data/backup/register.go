@@ -22,6 +22,11 @@ import (
 // it. The floors are raised first, so that versions and fencing tokens keep rising. No backup knows the rounds that its
 // cluster used afterwards, so the floors also rise to the current time (see [register.NextFloor]).
 
+// restoreLead is the number of rounds that a restore skips in addition. The old cluster may have been ahead of the clock,
+// because each failed write during an outage uses up a round. The clock catches up with this lead in a day. A faster clock
+// would need no lead, but would take versions beyond 2^53, where JavaScript rounds them.
+const restoreLead = 24 * 60 * 60
+
 // Linearizable serves linearizable keys. [cas.Service] implements it.
 type Linearizable interface {
 	Do(ctx context.Context, r cas.Request) (cas.Response, error)
@@ -107,7 +112,7 @@ func quorumOf(r *ring.Ring, partition uint16, n int) register.Quorum {
 	return q
 }
 
-// raiseFloors raises the members' floors above the round highest and to the current time. It fails unless the members that
+// raiseFloors raises the members' floors above the round highest and the current time. It fails unless the members that
 // confirm their floor meet all quorums.
 func (r *pageRestore) raiseFloors(ctx context.Context, v *cluster.View, quorums []register.Quorum, highest uint64) error {
 	if len(quorums) == 0 {
@@ -119,7 +124,7 @@ func (r *pageRestore) raiseFloors(ctx context.Context, v *cluster.View, quorums 
 			members = append(members, v.UUID(m))
 		}
 	}
-	raised := r.cfg.Linearizable.RaiseFloorsTo(ctx, members, register.NextFloor(highest, time.Now()))
+	raised := r.cfg.Linearizable.RaiseFloorsTo(ctx, members, register.NextFloor(highest, time.Now())+restoreLead)
 	isRaised := func(m int) bool { return slices.Contains(raised, v.UUID(m)) }
 	if slices.ContainsFunc(quorums, func(q register.Quorum) bool { return !q.IsMet(isRaised) }) {
 		return errors.New("too few owners of the linearizable keys are available")

@@ -125,7 +125,7 @@ func (p *pairs) restoreElsewhere() {
 	if len(r.c.activeMachines()) > 1 {
 		p.loseStore() // The fencing tokens then leap far beyond those in the backup.
 	}
-	p.runSteps(p.lockSteps(), p.disturb)
+	p.runSteps(p.lockSteps(), p.fillDisks, p.disturb) // Each failed attempt to lock uses up a Paxos round.
 	r.c.stopAllNodes()
 	r.c = newCluster(p.t, r.c.plan, p.rng, r.c.log)
 	r.restoreBackup(dir, false)
