@@ -83,7 +83,8 @@ func FuzzParseParams(f *testing.F) {
 	f.Fuzz(func(t *testing.T, query string) {
 		p, problems := parseParams(query)
 		for _, s := range problems {
-			if s == "" || strings.Contains(s, "\n") {
+			// The client's text must not start a line. Only the advice about a timeout has a line of its own.
+			if s == "" || strings.Contains(strings.Replace(s, "\"\nThe timeout ", "", 1), "\n") {
 				t.Fatalf("%q: problem %q", query, s)
 			}
 		}
