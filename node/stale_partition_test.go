@@ -171,6 +171,7 @@ func partitionProbes(v *quorum.View) map[cluster.Kind]partitionProbe {
 		}),
 		cluster.KindIndexPage:   probeResponse(cluster.KindIndexPage, encodeIndexPageRequest(v), func([]byte) bool { return true }),
 		cluster.KindIndexFetch:  probeResponse(cluster.KindIndexFetch, wire.AppendBytes(append(encodeIndexTarget(v), 0, 1), probeText), hasProbeText),
+		cluster.KindIndexCount:  probeResponse(cluster.KindIndexCount, append(encodeIndexTarget(v), 1, 1), func([]byte) bool { return true }),
 		cluster.KindBucketEmpty: nil,
 		cluster.KindPeek:        probeLinearizable(cluster.KindPeek, encodeVoteRequest(0)),
 		cluster.KindPrepare:     probeLinearizable(cluster.KindPrepare, encodeVoteRequest(1)),

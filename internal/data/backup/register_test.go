@@ -106,8 +106,8 @@ func testPrepareRegisters(t *testing.T) {
 		wantErr    string
 		isFinal    bool
 	}{
-		"one floor for the page": {entries: []archive.Entry{registerEntry("locks", 9), registerEntry("locks", 7)}, responding: 2, floors: []uint64{10}},
-		"no majority":            {entries: []archive.Entry{registerEntry("locks", 9)}, responding: 1, floors: []uint64{10}, wantErr: "too few owners"},
+		"one floor for the page": {entries: []archive.Entry{registerEntry("locks", 9), registerEntry("locks", 7)}, responding: 2, floors: []uint64{10 + restoreLead}},
+		"no majority":            {entries: []archive.Entry{registerEntry("locks", 9)}, responding: 1, floors: []uint64{10 + restoreLead}, wantErr: "too few owners"},
 		"only ordinary objects":  {entries: []archive.Entry{ordinary("plain")}},
 		"ordinary type":          {entries: []archive.Entry{registerEntry("plain", 9)}, wantErr: "type is not consistent"},
 		"ordinary object":        {entries: []archive.Entry{ordinary("locks")}, wantErr: "is an ordinary object", isFinal: true},

@@ -140,10 +140,10 @@ func (s *Service) serveCount(ctx context.Context, _ string, req countRequest) (t
 	defer func() { <-s.pageSlots }()
 	t.hasEntries, err = s.hasEntries(d, req.target)
 	// Values can be counted during a build.
-	if len(req.partitions) == 0 || d == headersIndex || err != nil && !errors.Is(err, storage.ErrIndexNotReady) {
+	if len(req.partitions) == 0 || err != nil && !errors.Is(err, storage.ErrIndexNotReady) {
 		return t, err
 	}
-	if err := s.checkPartitions(req.ringVersion, req.nVal, req.partitions); err != nil {
+	if err := s.checkPartitions(req.ringVersion, req.nVal, req.partitions); err != nil || d == headersIndex {
 		return t, err
 	}
 	if err := s.cfg.Store.Names(false, func(names *storage.Names) error { return s.tallyRecords(&t, d, req, names) }); err != nil {
