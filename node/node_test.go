@@ -68,7 +68,7 @@ func TestNodeServesNoObjectsBeforeJoining(t *testing.T) {
 		n.want(http.StatusServiceUnavailable, "PUT", "/buckets/b/keys/k", "v", "Content-Type", "text/plain")
 		n.setProps(http.StatusServiceUnavailable, "b", `{"allow_mult":false}`)
 		n.setProps(http.StatusServiceUnavailable, "b", `{"n_val":1}`)
-		if n.bucketProp("b", "allow_mult") != true {
+		if n.props.Set().Bucket("default", "b").Lossy() {
 			t.Error("a rejected change took effect")
 		}
 	})
