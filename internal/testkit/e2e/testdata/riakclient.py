@@ -130,7 +130,10 @@ def main(address):
     check('changed', json.loads(riak.request('GET', path)[2])['props'], props)
     check('reset the properties', riak.request('DELETE', path, Content_Type='application/json')[0], 204)
 
-    check('index query', riak.request('GET', '/buckets/carts/index/age_int/3')[0], 200)
+    riak.connection.request('PUT', '/buckets/carts/keys/aged', 'v', {'Content-Type': 'text/plain', 'X-Riak-Index-age_int': '3'})
+    stored = riak.connection.getresponse()
+    check('indexed value', (stored.status, stored.read()), (204, b''))
+    check('index query', json.loads(riak.request('GET', '/buckets/carts/index/age_int/3')[2]), {'keys': ['aged']})
     check('one connection for everything', riak.connection.sock is riak.socket, True)
 
 
