@@ -87,6 +87,7 @@ func (c typedCheck) mustInclude(q *typedRequest) bool {
 // A context covers the requests that its read returned. It also covers those that had already been
 // removed, but another removal accounts for them. A removal without a context may cover every
 // request that started before its last attempt ended, or any request if its outcome is unknown.
+// It may also do so if the ledger shows that two nodes have applied it, because one of them may have been late.
 func (c typedCheck) mayBeRemoved(q *typedRequest, i item) bool {
 	return slices.ContainsFunc(c.k.requests, func(d *typedRequest) bool {
 		switch {
@@ -95,7 +96,7 @@ func (c typedCheck) mayBeRemoved(q *typedRequest, i item) bool {
 		case d.source != nil:
 			return d.source.counts[q.adds[0]] != 0
 		}
-		return d.acked.IsZero() || !q.start.After(d.end)
+		return d.acked.IsZero() || !q.start.After(d.end) || len(c.r.dotsOf(d.id)) > 1
 	})
 }
 

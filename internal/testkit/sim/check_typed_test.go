@@ -110,6 +110,7 @@ func TestCheckTyped(t *testing.T) {
 		{"no context misses an earlier operation", func(s script) { s.add(a); s.remove("", nil) }, []item{a}, back},
 		{"no context and no overlap", func(s script) { s.add(a); s.remove("", nil).minOwnersRead = 1 }, []item{a}, ""},
 		{"no context removes a later operation", func(s script) { s.remove("", nil); s.add(a) }, nil, lost},
+		{"second dot of a delete without a context is late", func(s script) { d := s.remove("", nil); s.add(a); s.applyAgain(d) }, nil, ""},
 		{"unknown delete without a context is late", func(s script) { unknown(s.remove("", nil)); s.add(a) }, nil, ""},
 		{"second dot outlives the delete", func(s script) { q := s.add(a); s.remove("", s.value(a)); s.applyAgain(q) }, []item{a}, ""},
 		{"delete has seen both dots", func(s script) { s.applyAgain(s.add(a)); s.remove("", s.value(a)) }, []item{a}, back},
