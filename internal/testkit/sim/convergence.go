@@ -8,6 +8,7 @@ import (
 
 	"cartwheel/node"
 	"cartwheel/ring"
+	"cartwheel/storage"
 	"cartwheel/vclock"
 )
 
@@ -144,7 +145,9 @@ func (c *Cluster) readOwners(n *node.Node, key ring.Key, visit func(vclock.Objec
 		return vclock.Object{}, fmt.Sprintf("key %s has %d replicas, want %d", key.Key, len(replicas), want)
 	}
 	for _, replica := range replicas {
-		if replica.Err != nil {
+		// Nothing can repair a corrupt record that no other owner has. It counts as missing, so the owners still differ if
+		// one of them has the key, and the checkers decide whether the write was allowed to be lost. A remote error is only text.
+		if replica.Err != nil && !strings.Contains(replica.Err.Error(), storage.ErrCorrupt.Error()) {
 			return vclock.Object{}, fmt.Sprintf("explain %s: member %d: %v", key.Key, replica.Member, replica.Err)
 		}
 		visit(replica.Object)
