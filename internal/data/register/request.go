@@ -148,7 +148,7 @@ func (s *State) evaluate(r *Request) (result Result, isNew bool) {
 }
 
 // ResultWithoutChange returns the result of a request that would leave the state unchanged. If the state is chosen, the
-// request then needs no proposal, so a client that waits for a lock writes nothing.
+// request then needs no proposal, so polling a held lock does not write to its key.
 //
 // ok is false for a request that has been proposed. That proposal may still be chosen until a later one replaces it.
 func (s *State) ResultWithoutChange(r *Request, now time.Time) (result Result, ok bool) {
