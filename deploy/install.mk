@@ -8,6 +8,7 @@ INSTALLED := bin/cartwheel
 # Each build writes this file next to the binary, so that "make install" does not need Go.
 LICENSES := THIRD-PARTY-LICENSES.txt
 LIST_LICENSES = CGO_ENABLED=0 packaging/licenses.sh
+CHECK_GO = packaging/check-go.sh "$$(go env GOVERSION)"
 # The manual and every file that it links to. Files in deploy and examples are selected by pattern, because users keep
 # private keys and downloaded data in those directories.
 MANUAL := README.md ARCHITECTURE.md CHANGELOG.md CONTRIBUTING.md LICENSE docs httpapi/openapi.yaml internal/data/backup/archive/doc.go \
@@ -54,6 +55,7 @@ package: ## build an archive, a .deb, an .rpm and checksums for Linux in dist/ (
 		go run $(RELEASE_FLAGS) . -version '$(VERSION)' -time $(SOURCE_DATE_EPOCH) -arch "$$arch" -stage ../dist/stage -out ../dist
 	rm -rf dist/stage
 	@cat dist/SHA256SUMS
+	@$(CHECK_GO)
 
 image: ## build a container image with Docker (IMAGE=cartwheel:local)
 	mkdir -p dist/image/{empty,licenses}
@@ -63,6 +65,7 @@ image: ## build a container image with Docker (IMAGE=cartwheel:local)
 	chmod -R u=rwX,go=rX dist/image
 	docker build --platform "linux/$$(go env GOARCH)" -f deploy/Dockerfile -t '$(IMAGE)' dist/image
 	rm -rf dist/image
+	@$(CHECK_GO)
 
 # These binaries keep their symbols. Without them, govulncheck also reports code that is not linked in. It cannot match the
 # patched copy of Badger to a release, so it also scans a plain build.
