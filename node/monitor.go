@@ -54,7 +54,7 @@ func (n *Node) readyForClients() error {
 func (n *Node) describeSetup(r *health.Report, view *quorum.View) {
 	isExposed := func(addr string) bool { return hostOf(addr) != "localhost" && !net.ParseIP(hostOf(addr)).IsLoopback() }
 	reaping := n.repair.reaper.Status()
-	r.Build = &health.Build{Version: n.cfg.Version, Formats: Formats(), Patched: Patched()}
+	r.Build = &health.Build{Version: n.cfg.Version, Formats: Formats(), Patched: Patched(), Guarded: true}
 	r.Setup = health.Setup{
 		Exposed: isExposed(n.cfg.HTTP) || isExposed(n.cfg.Peer), Unsynced: n.cfg.Durability == storage.OS,
 		Connections: int(n.listener.OpenConns()), MaxConnections: n.cfg.maxConns(), LimitedByMemory: n.cfg.maxConns() < connLimitFromRlimit(),

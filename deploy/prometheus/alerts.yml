@@ -163,7 +163,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: '{{ $labels.instance }} runs a binary that was built without the Badger patches.'
-          description: A crash can bring back deleted keys even on a healthy disk, and a disk error can silently lose data. Install a release package, or build the binary with "make".
+          description: The patches make a node faster, free disk space sooner, and help it to survive a corrupt or full disk. Install a release package, or build the binary with "make".
       - alert: CartwheelScrubLate
         expr: cartwheel_scrub_age_seconds > 8 * 86400
         for: 1h

@@ -12,16 +12,16 @@ import (
 	"cartwheel/node"
 )
 
-// unpatchedWarning returns a line of warning if this binary lacks the Badger patches, and otherwise "".
-func unpatchedWarning() string {
+// unpatchedNote returns a line with a note if this binary lacks the Badger patches, and otherwise "".
+func unpatchedNote() string {
 	if node.Patched() {
 		return ""
 	}
-	return "warning: this binary " + health.UnpatchedRisk + "; " + health.UnpatchedAdvice + "\n"
+	return "note: this binary " + health.UnpatchedRisk + "; " + health.UnpatchedAdvice + "\n"
 }
 
 // newVersionCmd returns "version", which prints the versions of the binary and its data formats,
-// and warns if the binary lacks the Badger patches.
+// and a note if the binary lacks the Badger patches.
 func newVersionCmd(version string) *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
@@ -40,7 +40,7 @@ func newVersionCmd(version string) *cobra.Command {
 			_, err := fmt.Fprintf(out, "cartwheel %s\ngo: %s %s/%s\nprotocol between nodes: %d\ndisk format: %d\nring format: up to %d\n"+
 				"oldest compatible version: %s (run \"cartwheel status\" to see whether a cluster can downgrade to it)\n%s",
 				version, runtime.Version(), runtime.GOOS, runtime.GOARCH, formats.Protocol, formats.Disk, formats.Ring,
-				health.VersionNumber(health.FirstVersion), unpatchedWarning())
+				health.VersionNumber(health.FirstVersion), unpatchedNote())
 			return err
 		},
 	}

@@ -11,9 +11,9 @@ import (
 )
 
 // "make test" runs this test with the Badger patches, and "make test-plain" without them.
-func TestVersionWarnsWithoutPatches(t *testing.T) {
+func TestVersionNotesMissingPatches(t *testing.T) {
 	text := clitest.Run(t, "", "version").Stdout
-	if strings.Contains(text, "a crash can bring back deleted keys even on a healthy disk") == node.Patched() {
+	if strings.Contains(text, "was built without the Badger patches") == node.Patched() {
 		t.Errorf("patched is %t, but the output is:\n%s", node.Patched(), text)
 	}
 	if text = clitest.Run(t, "", "version", "--json").Stdout; !strings.Contains(text, fmt.Sprintf(`"badger_patches": %t`, node.Patched())) {

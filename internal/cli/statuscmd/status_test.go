@@ -190,7 +190,7 @@ func TestStatusWarnsOfUnpatchedMembers(t *testing.T) {
 		"verdict":{"state":"well","text":"healthy","findings":[]},
 		"risks":[{"kind":"zones","what":"there is one zone"},{"kind":"uncorrected","what":"n1 lacks the patches","do":"use make"}]}`)
 	got := clitest.Run(t, "", "status")
-	if got.Code != 0 || !strings.HasPrefix(got.Stdout, "healthy\nwarning: n1 lacks the patches; use make\nring version") {
+	if got.Code != 0 || !strings.HasPrefix(got.Stdout, "healthy\nnote: n1 lacks the patches; use make\nring version") {
 		t.Errorf("%+v", got)
 	}
 }

@@ -26,7 +26,7 @@ func renderVersions(b *strings.Builder, v *client.Versions, p output.Palette) {
 	}
 }
 
-// renderUnpatchedWarning returns a line of warning if members run a binary without the Badger patches. This is not a finding of the
+// renderUnpatchedWarning returns a line if members run a binary without the Badger patches. This is not a finding of the
 // health summary, because a script that waits for a healthy cluster would then never get to replace that binary.
 func (s clusterStatus) renderUnpatchedWarning(p output.Palette) string {
 	var response struct {
@@ -34,9 +34,14 @@ func (s clusterStatus) renderUnpatchedWarning(p output.Palette) string {
 	}
 	_ = json.Unmarshal(s.Raw, &response) // the client has already parsed this response
 	for _, risk := range response.Risks {
-		if risk.Kind == health.UnpatchedKind {
-			return p.Bad.Sprint("warning") + ": " + output.Printable(risk.What+"; "+risk.Do) + "\n"
+		if risk.Kind != health.UnpatchedKind {
+			continue
 		}
+		label := "note"
+		if risk.State == string(health.Degraded) {
+			label = p.Bad.Sprint("warning")
+		}
+		return label + ": " + output.Printable(risk.What+"; "+risk.Do) + "\n"
 	}
 	return ""
 }

@@ -17,7 +17,7 @@ var jsonFormats = []formattest.Case{
 			Clock: time.Date(2026, 1, 2, 0, 0, 0, 0, time.UTC),
 			Build: &Build{
 				Version: "version", Formats: Formats{Protocol: 2, Disk: 3, Ring: 4},
-				Patched: true,
+				Patched: true, Guarded: true,
 			},
 			Setup: Setup{
 				Exposed: true, Unsynced: true, Connections: 5, MaxConnections: 6,
@@ -63,7 +63,7 @@ var jsonFormats = []formattest.Case{
 				"clock": "2026-01-02T00:00:00Z",
 				"build": {
 					"version": "version", "formats": {"protocol": 2, "disk": 3, "ring": 4},
-					"corrected": true
+					"corrected": true,"guarded":true
 				},
 				"setup": {
 					"exposed": true, "unsynced": true, "connections": 5, "max_connections": 6,

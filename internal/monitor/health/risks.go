@@ -41,8 +41,8 @@ const (
 // The risk of a binary without the Badger patches. UnpatchedRisk follows the words that name the binary.
 const (
 	UnpatchedKind = "uncorrected"
-	UnpatchedRisk = "was built without Cartwheel's Badger patches, so a crash can bring back deleted keys even on a healthy disk, " +
-		"and a disk error can silently lose data"
+	UnpatchedRisk = "was built without the Badger patches, which make a node faster, free disk space sooner, " +
+		"and help it to survive a corrupt or full disk"
 	UnpatchedAdvice = `install a release package, or build the binary with "make"`
 )
 
@@ -103,7 +103,9 @@ func (rc *riskChecker) checkDataSafety() {
 	rc.addIfAny(func(r *Report) bool { return r.Setup.Corrupt }, Degraded, "damage",
 		"corrupt data was found on the disk of %s",
 		"check the node's log and replace the disk; data that has no other replica can only be restored from a backup")
-	rc.addIfAny(func(r *Report) bool { return r.Build != nil && !r.Build.Patched }, Degraded, UnpatchedKind,
+	rc.addIfAny(func(r *Report) bool { return r.Build != nil && !r.Build.Patched && !r.Build.Guarded }, Degraded, UnpatchedKind,
+		"the binary on %s is an older version without the Badger patches, so a crash can bring back deleted keys", "upgrade the binary")
+	rc.addIfAny(func(r *Report) bool { return r.Build != nil && !r.Build.Patched && r.Build.Guarded }, Warning, UnpatchedKind,
 		"the binary on %s "+UnpatchedRisk, UnpatchedAdvice)
 	rc.addIfAny(func(r *Report) bool { return r.Setup.Unsynced }, Warning, "durability",
 		"writes are not synced to disk on %s, so a power failure can lose recently acknowledged writes",

@@ -41,7 +41,8 @@ func TestRisks(t *testing.T) {
 			r.Setup.Exposed, r.TLS, r.Auth = true, &TLS{Mode: "require"}, &Auth{Mode: "require"}
 		}, "", ""},
 		"corruption":    {func(_ *Cluster, r *Report) { r.Setup.Corrupt = true }, "damage", "disk of c"},
-		"unpatched":     {func(_ *Cluster, r *Report) { r.Build.Patched = false }, "uncorrected", "on c "},
+		"unpatched":     {func(_ *Cluster, r *Report) { r.Build.Patched, r.Build.Guarded = false, true }, "uncorrected", "on c was built without"},
+		"unguarded":     {func(_ *Cluster, r *Report) { r.Build.Patched = false }, "uncorrected", "can bring back deleted keys"},
 		"slow":          {func(_ *Cluster, r *Report) { r.Setup.MeanCommitTime += time.Millisecond }, "slow_disk", "50ms on c"},
 		"few files":     {func(_ *Cluster, r *Report) { r.Setup = Setup{MaxConnections: 512} }, "open_files", "on c"},
 		"names":         {func(_ *Cluster, r *Report) { r.Setup.Unresolved = []string{"x:1"} }, "names", "c cannot resolve x:1"},

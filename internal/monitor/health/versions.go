@@ -31,7 +31,8 @@ func VersionNumber(reported string) string {
 type Build struct {
 	Version string  `json:"version"`
 	Formats Formats `json:"formats"`
-	Patched bool    `json:"corrected"` // the binary has the Badger patches
+	Patched bool    `json:"corrected"`         // the binary has the Badger patches
+	Guarded bool    `json:"guarded,omitempty"` // the binary is safe against crashes even without the patches
 }
 
 // Formats lists the newest format versions that a binary supports.

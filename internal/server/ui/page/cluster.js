@@ -37,7 +37,7 @@ export function clusterView(health) {
 /** @returns {HTMLElement | undefined} A warning if members run a binary without the Badger patches. */
 function unpatchedWarning() {
   const risk = state.cluster.risks?.find(({ kind }) => kind === "uncorrected");
-  return risk && h("section", { class: "notice bad unpatched" }, reasonLine(reasonOf(risk, [])));
+  return risk && h("section", { class: "notice unpatched" }, reasonLine(reasonOf(risk, [])));
 }
 
 /** @returns {HTMLElement} */

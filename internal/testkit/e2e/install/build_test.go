@@ -64,7 +64,7 @@ func expectLicenses(t *testing.T, binary, text string) {
 func TestInstallPlainBuildRunsAndWarns(t *testing.T) {
 	skipUnlessTestInstall(t)
 	t.Parallel()
-	const warning = "a crash can bring back deleted keys even on a healthy disk"
+	const warning = "without the Badger patches"
 	binary := filepath.Join(t.TempDir(), "cartwheel")
 	runBash(t, lab.Root, `GOFLAGS= CGO_ENABLED=0 go build -trimpath -tags nethttpomithttp2 -buildvcs=false -o "$1" ./cmd/cartwheel`, binary)
 	n := lab.WithBinary(binary).StartCluster(t, 1)[0]
