@@ -196,9 +196,13 @@ func (s *state) pruneCancellations(writer vclock.Actor, now int64) {
 		}
 		return obsolete
 	})
+	if duplicates > maxRecentDuplicates {
+		// Other attempts of the recent operations may still arrive, so their duplicates are combined only as a last resort.
+		duplicates -= s.combineDuplicates(s.firstRecentOperations(now))
+	}
 	if duplicates > maxRecentDuplicates ||
 		duplicates > maxDuplicates && !slices.ContainsFunc(s.ledger, func(e ledgerEntry) bool { return e.isRecentRetry(now) }) {
-		s.combineDuplicates()
+		s.combineDuplicates(nil)
 	}
 	if unattached <= maxCancellations {
 		return
@@ -216,14 +220,18 @@ func (s *state) pruneCancellations(writer vclock.Actor, now int64) {
 }
 
 // combineDuplicates replaces the cancelled duplicates of each share by one range with the sum of their amounts. The
-// value stays the same, but a duplicate that is found later inside that range can no longer be cancelled.
-func (s *state) combineDuplicates() {
+// value stays the same, but a duplicate that is found later inside that range can no longer be cancelled. If an actor is
+// in keepFrom, the range ends before that operation of the actor. The result is the number of cancellations saved.
+func (s *state) combineDuplicates(keepFrom map[vclock.Actor]uint64) int {
 	var combined []cancellation
 	for i := range s.entries {
 		if s.entries[i].path.kindIn(s.typ) != kindCounter {
 			continue
 		}
-		duplicates := slices.DeleteFunc(s.effectiveCancellations(&s.entries[i]), func(c cancellation) bool { return !c.duplicate })
+		duplicates := slices.DeleteFunc(s.effectiveCancellations(&s.entries[i]), func(c cancellation) bool {
+			first, isLimited := keepFrom[c.actor]
+			return !c.duplicate || isLimited && c.last >= first
+		})
 		if len(duplicates) < 2 {
 			continue
 		}
@@ -237,7 +245,9 @@ func (s *state) combineDuplicates() {
 		}
 		combined = append(combined, all)
 	}
+	before := len(s.cancelled)
 	s.addCancellations(combined)
+	return before - len(s.cancelled)
 }
 
 // shareOf returns an actor's share of the counter at p.

@@ -168,6 +168,17 @@ func (e *ledgerEntry) isRecentRetry(now int64) bool {
 	return e.retry && now-e.time <= recentRetryAge.Milliseconds()
 }
 
+// firstRecentOperations returns the lowest operation number of each actor among the ledger's entries within recentRetryAge.
+func (s *state) firstRecentOperations(now int64) map[vclock.Actor]uint64 {
+	first := map[vclock.Actor]uint64{}
+	for i := range s.ledger { // An actor's later operations come first.
+		if e := &s.ledger[i]; now-e.time <= recentRetryAge.Milliseconds() {
+			first[e.dot.Actor] = e.dot.Counter
+		}
+	}
+	return first
+}
+
 // incrementIndex finds the increments in a ledger by operation and counter.
 type incrementIndex map[incrementKey]increment
 

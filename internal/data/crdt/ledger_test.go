@@ -3,6 +3,7 @@ package crdt
 import (
 	"fmt"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -175,4 +176,42 @@ func TestRetriesOutlastABusyNetworkPartition(t *testing.T) {
 		t.Errorf("%d cancellations are left after the retries have aged", len(a.state().cancelled))
 	}
 	a.wantValue(strconv.Itoa(requests))
+}
+
+// A key reaches the limit of its cancellations while another attempt of a recent request is still on its way.
+func TestCombiningSparesRecentDuplicates(t *testing.T) {
+	const fields, requests, late = 100, maxRecentDuplicates/100 + 1, 1000
+	a, b, c := newReplicas(t, Map)
+	increment := incrementFields(fields, 1)
+	for i := range requests {
+		// The first half of the requests is no longer recent at the end.
+		now := time.Duration(i) * 2 * recentRetryAge / requests
+		if i == requests-1 {
+			b.at(now).apply(increment, withID(late))
+			c.at(now).apply(increment, withID(late), asRetry)
+		}
+		a.at(now).apply(increment, withID(i))
+		c.at(now).apply(increment, withID(i), asRetry)
+		c.merge(a)
+	}
+	c.apply(`{}`)
+	if n := len(c.state().cancelled); n > maxRecentDuplicates {
+		t.Errorf("there are %d cancellations", n)
+	}
+	c.merge(b)
+	c.wantValue(strings.TrimSuffix(strings.TrimPrefix(incrementFields(fields, requests+1), `{"update":`), `}`))
+}
+
+func TestRecentDuplicatesAreBounded(t *testing.T) {
+	const fields = 100
+	a, b, _ := newReplicas(t, Map)
+	for i := range maxRecentDuplicates/fields + 1 {
+		a.apply(incrementFields(fields, 1), withID(i))
+		b.apply(incrementFields(fields, 1), withID(i), asRetry)
+		b.merge(a)
+	}
+	b.apply(`{}`)
+	if n := len(b.state().cancelled); n != fields {
+		t.Errorf("there are %d cancellations, want one for each field", n)
+	}
 }
