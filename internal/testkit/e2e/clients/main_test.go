@@ -1,0 +1,69 @@
+// Package clients tests the Go, Python and JavaScript clients against real clusters. One set of scenarios runs all three
+// clients through the same faults. The package also runs the tests that the Python and JavaScript packages have of their own.
+package clients
+
+import (
+	"testing"
+
+	"cartwheel/client"
+	"cartwheel/internal/testkit/e2e"
+)
+
+var lab *e2e.Lab
+
+func TestMain(m *testing.M) { e2e.Main(m, &lab) }
+
+// cluster is a cluster of three nodes that allows fault injection.
+type cluster struct {
+	*e2e.Dev
+	urls  []string
+	admin *client.Client // prepares and checks the data, without a proxy
+}
+
+// startCluster starts a cluster, and creates the built-in bucket types, which is possible only while all members are up.
+func startCluster(t *testing.T) *cluster {
+	t.Helper()
+	c := &cluster{Dev: lab.StartDev(t, "--chaos", "--partitions", "16", "--durability", "os")}
+	c.AwaitReady(t)
+	for i := range 3 {
+		c.urls = append(c.urls, "http://"+c.HTTPAddr(i))
+	}
+	c.admin = newGoClient(t, c.urls)
+	for name, props := range map[string]map[string]any{
+		"counters": {"datatype": "counter"}, "sets": {"datatype": "set"}, "maps": {"datatype": "map"}, "consistent": {"consistent": true},
+	} {
+		e2e.Eventually(t, e2e.ShortTimeout, "the bucket type "+name+" is created", func() error {
+			return c.admin.SetTypeProperties(t.Context(), name, props)
+		})
+	}
+	c.awaitHealthy(t)
+	return c
+}
+
+// awaitHealthy waits until every node can read from all replicas, and serves linearizable keys.
+func (c *cluster) awaitHealthy(t *testing.T) {
+	t.Helper()
+	for _, url := range c.urls {
+		for _, path := range []string{"/buckets/probe/keys/k?format=json&pr=all", "/types/consistent/buckets/probe/keys/k?format=json"} {
+			e2e.Eventually(t, e2e.ShortTimeout, "the cluster is healthy", func() error {
+				_, err := lab.Get(url + path)
+				return err
+			})
+		}
+	}
+}
+
+func newGoClient(t *testing.T, endpoints []string) *client.Client {
+	t.Helper()
+	c, err := client.New(client.Config{Endpoints: endpoints, Timeout: e2e.ShortTimeout / 2})
+	must(t, err)
+	t.Cleanup(c.Close)
+	return c
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
