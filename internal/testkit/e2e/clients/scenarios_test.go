@@ -239,8 +239,11 @@ type scenario struct {
 func (c *cluster) forEachLanguage(t *testing.T, run func(*scenario)) {
 	for _, l := range languages {
 		t.Run(l.name, func(t *testing.T) {
-			if l.interpreter != "" {
-				e2e.RequireTools(t, l.interpreter)
+			switch l.interpreter {
+			case "python3":
+				requirePython(t)
+			case "node":
+				e2e.RequireTools(t, "node")
 			}
 			run(&scenario{T: t, cluster: c, language: l, bucket: strings.ReplaceAll(t.Name(), "/", "-")})
 		})

@@ -1,0 +1,233 @@
+"""Batches of operations on one bucket."""
+
+import base64
+import copy
+from collections import Counter, defaultdict, deque
+from collections.abc import Iterator
+from dataclasses import dataclass, field
+from typing import Any
+
+from ._endpoint import Endpoint
+from ._entry import Entry, Merge, context_to_overwrite, encode_json, encode_value
+from ._errors import BatchError, CartwheelError
+from ._protocol import (
+    ATTEMPT_HEADER,
+    NDJSON,
+    Document,
+    Duration,
+    NoReplyError,
+    Options,
+    Outcome,
+    Reply,
+    Request,
+    escape,
+    format_ttl,
+    new_request_id,
+)
+from ._transport import Transport, check_session_token
+
+# These are the server's limits for one request.
+_MAX_LINES = 1000
+_MAX_BYTES = 8 << 20
+
+
+@dataclass
+class _Operation:
+    key_path: str
+    fields: Document
+    outcome: Outcome
+    needs_context: bool = False
+    has_callers_id: bool = False
+    session_tokens: list[str] = field(default_factory=list)
+    error: CartwheelError | None = None  # why the operation could not be sent
+
+    def encode(self) -> bytes:
+        return encode_json(self.fields) + b"\n"
+
+    def result(self) -> Reply:
+        if self.error is not None:
+            raise self.error
+        return self.outcome.result()
+
+
+class Batch:
+    """Operations that `execute` sends together. A batch is not atomic, and belongs to one thread.
+
+    The methods work like those of Bucket, and return the batch. A `request_id` must have 32 hexadecimal digits.
+    """
+
+    def __init__(self, transport: Transport, path: str, merge: Merge | None, options: Options) -> None:
+        self._transport = transport
+        self._path = path
+        self._merge = merge
+        self._options = options
+        self._operations: list[_Operation] = []
+
+    def __len__(self) -> int:
+        return len(self._operations)
+
+    def get(self, key: str) -> "Batch":
+        """Add a read, whose result is an Entry."""
+        self._operations.append(self._new_read(key))
+        return self
+
+    def put(
+        self,
+        key: str,
+        value: Any,
+        *,
+        ttl: Duration | None = None,
+        content_type: str | None = None,
+        context: str | None = None,
+        request_id: str | None = None,
+    ) -> "Batch":
+        """Add a put. In a consistent bucket type, a context makes the put a compare-and-set."""
+        body, default_type = encode_value(value)
+        fields = {"op": "put", "base64": base64.b64encode(body).decode(), "content_type": content_type or default_type}
+        operation = self._add_write(key, fields, request_id, context, ttl)
+        operation.needs_context = context is None
+        return self
+
+    def delete(self, key: str, *, context: str = "", request_id: str | None = None) -> "Batch":
+        """Add a delete."""
+        self._add_write(key, {"op": "delete"}, request_id, context)
+        return self
+
+    def increment(
+        self, key: str, amount: int = 1, *, ttl: Duration | None = None, request_id: str | None = None
+    ) -> "Batch":
+        """Add an increment, in a bucket of the type "counters"."""
+        return self.apply(key, amount, ttl=ttl, request_id=request_id)
+
+    def apply(self, key: str, operation: Any, *, ttl: Duration | None = None, request_id: str | None = None) -> "Batch":
+        """Add an operation on a data type in the form of the HTTP API, such as {"add": "tea"}."""
+        self._add_write(key, {"op": "update", "update": copy.deepcopy(operation)}, request_id, ttl=ttl)
+        return self
+
+    def execute(self) -> list[Any]:
+        """Run the operations and empty the batch. Return an Entry for each get, and None for each write.
+
+        The operations on one key run in order. If an operation fails, the others still run, and BatchError is raised.
+        """
+        operations = self._operations
+        self._operations = []
+        for group in _group_by_distinct_keys(operations):
+            self._read_contexts([operation for operation in group if operation.needs_context])
+            self._send(group)
+        results = [self._result_of(operation) for operation in operations]
+        if errors := [result for result in results if isinstance(result, CartwheelError)]:
+            raise BatchError(f"{len(errors)} of {len(results)} operations failed, first with: {errors[0]}", results)
+        return results
+
+    def _new_operation(self, key: str, fields: Document) -> _Operation:
+        key_path = f"{self._path}/keys/{escape(key)}"
+        operation = _Operation(key_path, {**fields, "key": key}, Outcome(fields.get("request_id")))
+        operation.encode()  # An invalid argument must fail now, and not after a part of the batch has run.
+        return operation
+
+    def _new_read(self, key: str) -> _Operation:
+        return self._new_operation(key, {"op": "get"})
+
+    def _add_write(
+        self, key: str, fields: Document, request_id: str | None, context: str | None = "", ttl: Duration | None = None
+    ) -> _Operation:
+        fields["request_id"] = request_id or new_request_id()
+        if context:
+            fields["context"] = context
+        if ttl is not None:
+            fields["expires"] = format_ttl(ttl)
+        operation = self._new_operation(key, fields)
+        operation.has_callers_id = bool(request_id)
+        self._operations.append(operation)
+        return operation
+
+    def _read_contexts(self, puts: list[_Operation]) -> None:
+        reads = [self._new_read(put.fields["key"]) for put in puts]
+        self._send(reads)
+        for put, read in zip(puts, reads, strict=True):
+            try:
+                if context := context_to_overwrite(read.result().document):
+                    put.fields["context"] = context
+            except CartwheelError as error:
+                put.error = error
+
+    def _send(self, operations: list[_Operation]) -> None:
+        """Send operations on distinct keys, and retry only those that have no final result."""
+        if session := self._transport.session:
+            for operation in operations:
+                tokens = session.get(operation.key_path)
+                operation.session_tokens = tokens
+                try:
+                    operation.fields["session"] = self._transport.join_tokens(operation.key_path, tokens)
+                except CartwheelError as error:
+                    operation.error = error
+        for pending in _split_by_size([operation for operation in operations if operation.error is None]):
+            for number, endpoint in self._transport.attempts():
+                self._attempt(endpoint, number, pending)
+                pending = [operation for operation in pending if not operation.outcome.is_final]
+                if not pending:
+                    break
+
+    def _attempt(self, endpoint: Endpoint, number: int, operations: list[_Operation]) -> None:
+        is_repeat = any(operation.has_callers_id or operation.outcome.may_have_applied for operation in operations)
+        headers = {"Content-Type": NDJSON, ATTEMPT_HEADER: str(max(number, 2) if is_repeat else 1)}
+        body = b"".join(operation.encode() for operation in operations)
+        request = Request("POST", f"{self._path}/batch", dict(self._options), headers, body)
+        unanswered = deque(operations)
+        failure: Reply | NoReplyError
+        try:
+            with self._transport.open(endpoint, request) as response:
+                if response.status == 200:
+                    while unanswered:
+                        self._record(unanswered[0], Reply.from_line(endpoint.url, response.read_line()))
+                        unanswered.popleft()
+                    response.read_end()
+                    return
+                failure = response.read_reply()
+            self._transport.wait_if_rate_limited(failure, number)
+        except NoReplyError as error:
+            failure = error
+        for operation in unanswered:
+            operation.outcome.record(failure)
+
+    def _record(self, operation: _Operation, reply: Reply) -> None:
+        if reply.succeeded and reply.document.get("key") != operation.fields["key"]:
+            raise NoReplyError(f"{reply.endpoint} returned the result of another key")
+        if reply.succeeded and self._transport.session:
+            check_session_token(reply)
+            self._transport.session.replace(operation.key_path, operation.session_tokens, reply.session_token)
+        if warning := reply.document.get("warning"):
+            self._transport.on_warning(warning)
+        operation.outcome.record(reply)
+
+    def _result_of(self, operation: _Operation) -> Entry | CartwheelError | None:
+        try:
+            reply = operation.result()
+        except CartwheelError as error:
+            return error
+        return Entry(operation.fields["key"], reply.document, self._merge) if operation.fields["op"] == "get" else None
+
+
+def _group_by_distinct_keys(operations: list[_Operation]) -> list[list[_Operation]]:
+    """Put the nth operation on each key into the nth group, so that a retry never follows a later operation."""
+    groups: defaultdict[int, list[_Operation]] = defaultdict(list)
+    seen: Counter[str] = Counter()
+    for operation in operations:
+        groups[seen[operation.key_path]].append(operation)
+        seen[operation.key_path] += 1
+    return list(groups.values())
+
+
+def _split_by_size(operations: list[_Operation]) -> Iterator[list[_Operation]]:
+    part: list[_Operation] = []
+    part_bytes = 0
+    for operation in operations:
+        line_bytes = len(operation.encode())
+        if part and (len(part) == _MAX_LINES or part_bytes + line_bytes > _MAX_BYTES):
+            yield part
+            part = []
+            part_bytes = 0
+        part.append(operation)
+        part_bytes += line_bytes
+    if part:
+        yield part

@@ -1,0 +1,137 @@
+"""Counters, sets and maps, whose concurrent updates the cluster merges."""
+
+from collections.abc import Mapping
+from typing import Any, TypeVar
+
+from ._bucket import Bucket
+from ._entry import encode_json
+from ._protocol import (
+    ATTEMPT_HEADER,
+    READ_OPTIONS,
+    READ_WRITE_OPTIONS,
+    Document,
+    Duration,
+    Options,
+    Request,
+    escape,
+    format_ttl,
+    select_options,
+)
+from ._transport import Transport
+
+_Value = TypeVar("_Value")
+
+
+class _DataType:
+    def __init__(self, transport: Transport, path: str, key: str, ttl: Duration | None, options: Options) -> None:
+        self._transport = transport
+        self._bucket = Bucket(transport, path, None, options)
+        self._key = key
+        self._path = f"{path}/datatypes/{escape(key)}"
+        self._key_path = f"{path}/keys/{escape(key)}"
+        self._expires = format_ttl(ttl)
+        self._options = options
+
+    def __repr__(self) -> str:
+        return f"<{type(self).__name__} {self._path}>"
+
+    def delete(self, *, request_id: str | None = None) -> None:
+        """Delete the whole value. A concurrent update survives."""
+        if "value" in self._read():  # A built-in type rejects deletes until its first update has created it.
+            self._bucket.delete(self._key, request_id=request_id)
+
+    def _read(self) -> Document:
+        request = Request("GET", self._path, select_options(READ_OPTIONS, self._options, {}))
+        return self._transport.send_for_key(self._key_path, request).document
+
+    def _read_value(self, expected: type[_Value]) -> _Value:
+        document = self._read()
+        value = document.get("value", expected())
+        if not isinstance(value, expected):
+            raise TypeError(f"{self!r} has the data type {document['type']}; check the argument type")
+        return value
+
+    def _apply(self, operation: Document, request_id: str | None, *, return_value: bool = False) -> Any:
+        query = {**select_options(READ_WRITE_OPTIONS, self._options, {}), "returnbody": return_value}
+        # The attempt number 2 makes the node look for the caller's id on other replicas. A new id resets it to 1.
+        headers = {"Content-Type": "application/json", "X-Cartwheel-Expires": self._expires, ATTEMPT_HEADER: "2"}
+        request = Request("POST", self._path, query, headers, encode_json(operation))
+        request.identify(request_id)
+        return self._transport.send_for_key(self._key_path, request).document.get("value")
+
+    def _apply_removal(self, operation: Document, context: str | None, request_id: str | None) -> None:
+        """Always send a context, so that a retry cannot undo later updates, and a missing element is no error."""
+        if context is None:
+            context = self._read().get("context")
+        if context:
+            self._apply({**operation, "context": context}, request_id)
+
+
+class Counter(_DataType):
+    """A counter, as returned by `Client.counter`."""
+
+    def get(self) -> int:
+        """Return the total, which is 0 for a missing key."""
+        return self._read_value(int)
+
+    def increment(self, amount: int = 1, *, request_id: str | None = None) -> int | None:
+        """Add an amount, which may be negative, and return the new total.
+
+        The result is None if the increment was applied but the node cannot report the total. That happens if the
+        counter has expired or been deleted since, or if the session's earlier writes are unreachable.
+        """
+        total: int | None = self._apply({"increment": amount}, request_id, return_value=True)
+        return total
+
+
+class Set(_DataType):
+    """A set of strings, as returned by `Client.set`. An add wins over a concurrent remove."""
+
+    def __contains__(self, element: str) -> bool:
+        return element in self.get()
+
+    def get(self) -> set[str]:
+        """Return the elements. A missing key has none."""
+        return set(self._read_value(list))
+
+    def add(self, *elements: str, request_id: str | None = None) -> None:
+        """Add elements."""
+        self._apply({"add_all": elements}, request_id)
+
+    def remove(self, *elements: str, context: str | None = None, request_id: str | None = None) -> None:
+        """Remove elements if they are present. With the context of an Entry, adds after that read stay."""
+        self._apply_removal({"remove_all": elements}, context, request_id)
+
+
+class Map(_DataType):
+    """A map, as returned by `Client.map`. The name of each field ends with the field's kind."""
+
+    def get(self) -> dict[str, Any]:
+        """Return the fields. A missing key has none."""
+        return self._read_value(dict)
+
+    def update(self, fields: Mapping[str, Any], *, request_id: str | None = None) -> None:
+        """Change several fields at once.
+
+        A "_register" takes a string, a "_flag" a bool, and a "_counter" the amount to add. A "_set" takes a list of
+        elements to add, or an operation such as {"remove": "tea"}. A "_map" takes the changes of its own fields.
+        """
+        self._apply(_map_operation(fields), request_id)
+
+    def remove(self, *fields: str, context: str | None = None, request_id: str | None = None) -> None:
+        """Remove fields if they are present. With the context of an Entry, updates after that read stay."""
+        self._apply_removal({"remove": fields}, context, request_id)
+
+
+def _map_operation(fields: Mapping[str, Any]) -> Document:
+    return {"update": {name: _field_operation(name, change) for name, change in fields.items()}}
+
+
+def _field_operation(name: str, change: Any) -> Any:
+    if name.endswith("_flag") and isinstance(change, bool):
+        return "enable" if change else "disable"
+    if name.endswith("_set") and isinstance(change, list | tuple | set | frozenset):
+        return {"add_all": sorted(change)}
+    if name.endswith("_map") and isinstance(change, Mapping):
+        return _map_operation(change)
+    return change

@@ -1,0 +1,80 @@
+"""The exceptions of the client.
+
+Every argument after the message has a default, so that an exception can be unpickled in another process.
+"""
+
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+
+class CartwheelError(Exception):
+    """The base class of the client's exceptions. An invalid argument raises TypeError or ValueError instead."""
+
+
+class UnavailableError(CartwheelError):
+    """No node could serve the call, and the call has changed nothing. Try again later."""
+
+
+class UnknownOutcomeError(CartwheelError):
+    """A write may have been applied, or may still be applied.
+
+    Repeat the same write with `request_id`. If `forgotten` is true, the key no longer remembers that id, so read the
+    key and decide instead.
+    """
+
+    def __init__(self, message: str, request_id: str = "", forgotten: bool = False) -> None:
+        super().__init__(message)
+        self.request_id = request_id
+        self.forgotten = forgotten
+
+
+class ConditionError(CartwheelError):
+    """The condition of a write was false, so nothing was written. `version` is the key's current version."""
+
+    def __init__(self, message: str, version: int = 0) -> None:
+        super().__init__(message)
+        self.version = version
+
+
+class RequestError(CartwheelError):
+    """A node has rejected the request with the HTTP status `status`. Repeating the request will not help."""
+
+    def __init__(self, message: str, status: int = 0) -> None:
+        super().__init__(message)
+        self.status = status
+
+
+class AuthError(CartwheelError):
+    """The token or a certificate was rejected, or the token lacks a permission."""
+
+
+class SiblingsError(CartwheelError):
+    """A key has concurrent values, and the bucket was opened without a merge function."""
+
+
+class BatchError(CartwheelError):
+    """Some operations of a batch have failed. `results` has the result or the exception of every operation."""
+
+    def __init__(self, message: str, results: Sequence[Any] = ()) -> None:
+        super().__init__(message)
+        self.results = list(results)
+
+
+class PartialResultError(CartwheelError):
+    """The results of a query with `partial=True` were incomplete. `gaps` has the reason for each affected partition."""
+
+    def __init__(self, message: str, gaps: Mapping[int, str] | None = None) -> None:
+        super().__init__(message)
+        self.gaps = dict(gaps or {})
+
+
+class FeedGoneError(CartwheelError):
+    """Changes after the cursor may be missing. Discard your copy of the bucket, and watch again with since="all"."""
+
+
+class LockedError(CartwheelError):
+    """Another client holds the lock, or has waited longer and is about to acquire the lock."""
+
+
+class LeaseLostError(CartwheelError):
+    """The lease ended before it was released, so another client may have held the lock at the same time."""

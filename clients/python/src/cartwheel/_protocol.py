@@ -1,0 +1,227 @@
+"""The rules for building requests and for judging their replies. Nothing in this module does I/O."""
+
+import math
+import re
+import secrets
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from datetime import timedelta
+from typing import Any
+from urllib.parse import quote, unquote
+
+from ._errors import (
+    AuthError,
+    CartwheelError,
+    ConditionError,
+    FeedGoneError,
+    RequestError,
+    UnavailableError,
+    UnknownOutcomeError,
+)
+
+Document = dict[str, Any]
+Duration = float | timedelta
+Option = str | int | bool
+Options = Mapping[str, Option]
+
+ATTEMPT_HEADER = "X-Cartwheel-Attempt"
+SESSION_HEADER = "X-Cartwheel-Session"
+NDJSON = "application/x-ndjson"
+
+_COMMON_OPTIONS = frozenset({"consistency", "sloppy_quorum", "node_confirms"})
+READ_OPTIONS = _COMMON_OPTIONS | {"r", "pr", "notfound_ok", "basic_quorum", "read_repair", "resolve"}
+WRITE_OPTIONS = _COMMON_OPTIONS | {"w", "pw", "dw"}
+ALL_OPTIONS = READ_OPTIONS | WRITE_OPTIONS
+# A node may read the key before a delete, or before an operation on a data type.
+READ_WRITE_OPTIONS = WRITE_OPTIONS | {"r", "pr"}
+
+
+def select_options(names: frozenset[str], defaults: Options, overrides: Options) -> dict[str, Option]:
+    """Return the options that apply to one kind of request. Their values are for the server to validate."""
+    for name in overrides:
+        if name not in ALL_OPTIONS:
+            raise TypeError(f"unexpected keyword argument {name!r}; the options are {', '.join(sorted(ALL_OPTIONS))}")
+    return {name: value for name, value in {**defaults, **overrides}.items() if name in names}
+
+
+def escape(name: str) -> str:
+    """Return a name as one segment of a path."""
+    if not isinstance(name, str):
+        raise TypeError(f"a key or name must be a str, not {type(name).__name__}")
+    if not name:
+        raise ValueError("a key, name or term must not be empty")
+    if name in (".", ".."):  # A proxy would resolve these as relative paths.
+        return name.replace(".", "%2E")
+    return quote(name, safe="", errors="surrogateescape")
+
+
+def unescape(text: str) -> str:
+    return unquote(text, errors="surrogateescape")
+
+
+def type_path(bucket_type: str) -> str:
+    return "" if bucket_type == "default" else f"/types/{escape(bucket_type)}"
+
+
+def to_seconds(duration: Duration) -> float:
+    return duration.total_seconds() if isinstance(duration, timedelta) else duration
+
+
+def format_ttl(ttl: Duration | None) -> str:
+    if ttl is None:
+        return ""
+    seconds = to_seconds(ttl)
+    if not 0 < seconds < math.inf:
+        raise ValueError(f"the ttl must be positive and finite, not {ttl}")
+    return f"+{math.ceil(seconds * 1000)}ms"
+
+
+def parse_version(text: str | None) -> int:
+    return int(text or 0)
+
+
+def new_request_id() -> str:
+    return secrets.token_hex(16)
+
+
+@dataclass
+class Request:
+    """One request, which may take several attempts. Headers with empty values are not sent."""
+
+    method: str
+    path: str
+    query: dict[str, Option] = field(default_factory=dict)
+    headers: dict[str, str] = field(default_factory=dict)
+    body: bytes | None = None
+    request_id: str | None = None  # None for a read
+
+    def identify(self, request_id: str | None) -> None:
+        """Mark the request as a write, with the caller's id or a new id."""
+        if request_id is None:
+            request_id = new_request_id()
+            self.headers[ATTEMPT_HEADER] = "1"  # The caller's id, in contrast, may have been sent before.
+        if not re.fullmatch(r"[!-~]{1,255}", request_id):
+            raise ValueError(f"the request id {request_id!r} must have 1 to 255 visible ASCII characters")
+        self.request_id = request_id
+        is_hexadecimal = re.fullmatch(r"[0-9a-fA-F]{32}", request_id)
+        self.headers["X-Cartwheel-Request-Id" if is_hexadecimal else "Idempotency-Key"] = request_id
+
+    def require(self, if_version: int | None, if_absent: bool = False) -> None:
+        """Add conditions, which the server rejects unless it can check them atomically."""
+        if if_version:
+            self.headers["If-Match"] = f'"{if_version}"'
+        if if_absent or if_version == 0:
+            self.headers["If-None-Match"] = "*"
+        if if_absent or if_version is not None:
+            self.query["consistency"] = "linearizable"
+
+
+@dataclass(frozen=True)
+class Reply:
+    """What a node has said about one operation, in a whole response or in one line of a batch or feed."""
+
+    endpoint: str
+    status: int
+    document: Document = field(default_factory=dict)
+    message: str = ""
+    outcome: str = ""
+    version: int = 0
+    session_token: str = ""
+    retry_after: int = 0
+
+    @classmethod
+    def from_line(cls, endpoint: str, line: Document) -> "Reply":
+        return cls(
+            endpoint,
+            line.get("status", 500),
+            line,
+            message=line.get("error", ""),
+            outcome=line.get("outcome", ""),
+            version=parse_version(line.get("version")),
+            session_token=line.get("session", ""),
+        )
+
+    def __str__(self) -> str:
+        return f"{self.endpoint} returned {self.status}: {self.message}"
+
+    @property
+    def succeeded(self) -> bool:
+        """Whether the node has served the request. A missing key is a result, but a missing bucket type is not."""
+        return self.status <= 300 or (self.status == 404 and self.message in ("not found", "notfound"))
+
+    @property
+    def is_transient(self) -> bool:
+        return self.status >= 500 or self.status in (408, 429, 499)
+
+    @property
+    def may_have_applied(self) -> bool:
+        """Whether a write may take effect although this reply reports a failure."""
+        if self.outcome:
+            return self.outcome != "not-applied"
+        return self.status >= 499 and not self.message.startswith("this node is not ready")
+
+    def to_error(self) -> CartwheelError:
+        if self.is_transient:
+            return UnavailableError(f"no node could serve the request, so try again later; {self}")
+        if self.status in (401, 403, 426):
+            return AuthError(str(self))
+        if self.status in (412, 428):
+            return ConditionError(str(self), self.version)
+        if self.status == 410:
+            return FeedGoneError(str(self))
+        return RequestError(str(self), self.status)
+
+
+class NoReplyError(Exception):
+    """An attempt has had no usable reply. `sent` is false if the request cannot have reached a node."""
+
+    def __init__(self, message: str, *, sent: bool = True, tls_rejected: bool = False) -> None:
+        super().__init__(message)
+        self.sent = sent
+        self.tls_rejected = tls_rejected
+
+    def to_error(self) -> CartwheelError:
+        if self.tls_rejected:
+            return AuthError(f"the TLS handshake failed, so check the endpoint's scheme and the argument tls; {self}")
+        return UnavailableError(f"no node has responded, so check the endpoints or try again later; {self}")
+
+
+class Outcome:
+    """The combined result of all attempts of one operation."""
+
+    def __init__(self, request_id: str | None = None) -> None:
+        self.request_id = request_id
+        self.may_have_applied = False
+        self._latest: Reply | NoReplyError = NoReplyError("the request was not sent", sent=False)
+
+    def record(self, attempt: Reply | NoReplyError) -> None:
+        if self.request_id is not None:
+            self.may_have_applied |= attempt.may_have_applied if isinstance(attempt, Reply) else attempt.sent
+        # A node's reply explains more than a later connection error does.
+        if isinstance(attempt, Reply) or not isinstance(self._latest, Reply):
+            self._latest = attempt
+
+    @property
+    def is_final(self) -> bool:
+        """Whether another attempt would be useless."""
+        return isinstance(self._latest, Reply) and not self._latest.is_transient
+
+    def result(self) -> Reply:
+        """Return the successful reply, or raise the error that describes all attempts."""
+        if isinstance(self._latest, Reply) and self._latest.succeeded:
+            return self._latest
+        raise self.to_error()
+
+    def to_error(self) -> CartwheelError:
+        latest = self._latest
+        if self.request_id is None or not self.may_have_applied:
+            return latest.to_error()
+        # A linearizable key looks for the request id before it checks a condition. No other rejection says
+        # anything about earlier attempts.
+        if isinstance(latest, Reply) and latest.status == 412 and latest.outcome == "not-applied":
+            return latest.to_error()
+        forgotten = isinstance(latest, Reply) and latest.status == 409 and latest.outcome == "unknown"
+        advice = "read the key and decide" if forgotten else f"repeat it only with request_id={self.request_id!r}"
+        return UnknownOutcomeError(
+            f"the write may or may not have been applied, so {advice}; {latest}", self.request_id, forgotten
+        )

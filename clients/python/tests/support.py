@@ -1,0 +1,145 @@
+"""Fixtures for tests against a real cluster, and against scripted responses."""
+
+import json
+import os
+import secrets
+import socket
+import threading
+import time
+import unittest
+import urllib.request
+from collections.abc import Callable
+from contextlib import suppress
+from dataclasses import dataclass, field
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from typing import Any
+from unittest import mock
+from urllib.parse import parse_qsl, urlsplit
+
+import cartwheel
+
+# This many seconds only stop a test that hangs.
+TIMEOUT = 120
+
+
+def setting(name: str) -> str:
+    if name not in os.environ:
+        raise unittest.SkipTest(f"{name} is not set; run go test ./internal/testkit/e2e/clients")
+    return os.environ[name]
+
+
+def wait_until(condition: Callable[[], object]) -> None:
+    deadline = time.monotonic() + TIMEOUT
+    while not condition():
+        if time.monotonic() > deadline:
+            raise AssertionError("the condition has not become true")
+        time.sleep(0.02)
+
+
+class ClusterTest(unittest.TestCase):
+    """Gives each test a bucket of its own, and fails the test if a request causes an unexpected warning."""
+
+    def setUp(self) -> None:
+        self.endpoints = setting("TEST_ENDPOINTS").split(",")
+        self.warnings: list[str] = []
+        self.db = cartwheel.Client(self.endpoints, timeout=TIMEOUT, on_warning=self.warnings.append)
+        self.addCleanup(self.db.close)
+        self.name = secrets.token_hex(8)
+        self.bucket = self.db.bucket(self.name)
+        self.consistent = self.db.bucket(self.name, type="consistent")
+
+    def tearDown(self) -> None:
+        self.assertEqual(self.warnings, [])
+
+    def declare_index(self, bucket: str, index: str, pointer: str) -> None:
+        url = f"{self.endpoints[0]}/buckets/{bucket}"
+        body = json.dumps({"props": {"indexes": {index: pointer}}}).encode()
+        opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+        request = urllib.request.Request(f"{url}/props", body, {"Content-Type": "application/json"}, method="PUT")
+        opener.open(request).close()
+
+        def is_ready() -> bool:
+            with opener.open(f"{url}/index") as response:
+                return json.load(response)["indexes"][index]["state"] == "ready"
+
+        wait_until(is_ready)
+
+
+@dataclass
+class Scripted:
+    """A response. A body that is a list is sent as lines of JSON. The status 0 loses the response."""
+
+    status: int
+    body: str | list[dict[str, Any]] = ""
+    headers: dict[str, str] = field(default_factory=dict)
+    from_node: bool = True
+
+
+LOST = Scripted(0)
+
+
+@dataclass
+class Received:
+    method: str
+    query: dict[str, str]
+    headers: dict[str, str]
+    body: bytes
+    server_port: int
+    connection: socket.socket
+
+
+class ScriptedTest(unittest.TestCase):
+    """Runs a client without pauses against two servers, which take their responses from one script."""
+
+    def setUp(self) -> None:
+        self.script: list[Scripted | Callable[[], Scripted]] = []
+        self.received: list[Received] = []
+        self.urls = [self.start_server(), self.start_server()]
+        self.db = cartwheel.Client(self.urls, timeout=TIMEOUT, retries=1)
+        self.addCleanup(self.db.close)
+        self.bucket = self.db.bucket("b")
+        self.sleep = mock.patch("time.sleep").start()
+        self.addCleanup(mock.patch.stopall)
+
+    def tearDown(self) -> None:
+        self.assertEqual(self.script, [], "the client has made too few requests")
+
+    def start_server(self) -> str:
+        class Handler(BaseHTTPRequestHandler):
+            protocol_version = "HTTP/1.1"
+            disable_nagle_algorithm = True
+
+            def handle(self) -> None:
+                with suppress(ConnectionError):  # The client resets a connection whose response it rejects.
+                    super().handle()
+
+        for method in ("GET", "PUT", "POST", "DELETE"):
+            setattr(Handler, f"do_{method}", lambda handler: self.respond(handler))
+        server = ThreadingHTTPServer(("127.0.0.1", 0), Handler)
+        thread = threading.Thread(target=server.serve_forever, args=[0.01])
+        thread.start()
+        self.addCleanup(server.server_close)
+        self.addCleanup(thread.join)
+        self.addCleanup(server.shutdown)
+        return f"http://127.0.0.1:{server.server_port}"
+
+    def respond(self, handler: BaseHTTPRequestHandler) -> None:
+        body = handler.rfile.read(int(handler.headers.get("Content-Length", 0)))
+        query = dict(parse_qsl(urlsplit(handler.path).query))
+        port = handler.connection.getsockname()[1]
+        self.received.append(Received(handler.command, query, dict(handler.headers), body, port, handler.connection))
+        step = self.script.pop(0) if self.script else Scripted(400, "the script has ended")
+        response = step() if callable(step) else step
+        if response == LOST:
+            handler.close_connection = True
+            return
+        text = response.body
+        if isinstance(text, list):
+            text = "".join(json.dumps(line) + "\n" for line in text)
+        handler.send_response_only(response.status)
+        if response.from_node:
+            handler.send_header("X-Cartwheel-Receipt", "replicas=2")
+        for name, value in {**response.headers, "Content-Length": str(len(text))}.items():
+            handler.send_header(name, value)
+        handler.end_headers()
+        handler.wfile.write(text.encode())

@@ -1,0 +1,206 @@
+"""Tests of each feature against a healthy cluster."""
+
+import ssl
+import unittest
+from concurrent.futures import ThreadPoolExecutor
+from datetime import datetime, timedelta, timezone
+from pathlib import Path
+
+from support import TIMEOUT, ClusterTest, setting, wait_until
+
+import cartwheel
+
+KEYS = ["a/b", "a+b c", "%41", "?#&=", ".", "..", "\x00\r\n", "é😀", "\udcff"]
+VALUES = ["", "é\n", "1", b"", b"\xff\x00", b"text", 0, False, [], 2**70, {"a": [None, 1.5]}]
+
+
+class ValueTest(ClusterTest):
+    def test_each_put_replaces_the_value_and_keeps_its_type(self) -> None:
+        for bucket in (self.bucket, self.consistent):
+            for value in VALUES:
+                bucket.put("k", value)
+                self.assertEqual(repr(bucket.get("k", "missing")), repr(value))
+                bucket.batch().put("b", value).execute()
+                self.assertEqual(repr(bucket.get("b", "missing")), repr(value))
+
+    def test_names_may_have_any_character(self) -> None:
+        name = self.name + "/+ %é"
+        bucket = self.db.bucket(name)
+        for number, key in enumerate(KEYS):
+            bucket.put(key, number)
+        self.assertEqual([bucket.get(key) for key in KEYS], list(range(len(KEYS))))
+        self.assertCountEqual(bucket.keys(), KEYS)
+        self.assertCountEqual([entry.key for entry in bucket.entries()], KEYS)
+        self.assertEqual(list(bucket.keys("a+b ")), ["a+b c"])
+        self.assertEqual(list(self.db.buckets(self.name)), [name])
+        events = bucket.watch("all", follow=False, enable=True)
+        self.assertEqual({event.key for event in events if isinstance(event, cartwheel.Entry)}, set(KEYS))
+
+    def test_a_missing_key_is_a_result_but_a_missing_type_is_an_error(self) -> None:
+        for bucket in (self.bucket, self.consistent):
+            bucket.delete("k")
+            self.assertNotIn("k", bucket)
+            self.assertEqual(list(bucket.entries()), [])
+        unknown = self.db.bucket("b", type="unknown")
+        self.assertRaises(cartwheel.RequestError, unknown.get, "k")
+        self.assertRaises(cartwheel.RequestError, unknown.delete, "k")
+        self.assertRaises(cartwheel.RequestError, self.db.counter("b", "k", type="unknown").get)
+
+    def test_siblings(self) -> None:
+        self.bucket.put("k", 1, context="")
+        self.bucket.put("k", 2, context="")
+        self.assertRaises(cartwheel.SiblingsError, self.bucket.get, "k")
+        self.assertEqual([entry.value for entry in self.db.bucket(self.name, resolve="max").entries()], [2])
+        self.db.bucket(self.name, merge=sum).update("k", lambda total: total * 10)
+        self.assertEqual(self.bucket.fetch("k").values, [30])
+
+    def test_expiry(self) -> None:
+        before = datetime.now(timezone.utc)
+        self.bucket.put("k", 1, ttl=timedelta(days=1))
+        self.assertAlmostEqual(self.bucket.fetch("k").expires, before + timedelta(days=1), delta=timedelta(hours=1))
+        self.bucket.put("k", 1, ttl=0.001)
+        wait_until(lambda: "k" not in self.bucket)
+
+    def test_a_bad_value_does_not_end_a_list(self) -> None:
+        self.bucket.put("a", "{", content_type="application/json")
+        self.bucket.put("b", b"\xe9", content_type="text/plain; charset=iso-8859-1")
+        bad, good = self.bucket.entries()
+        self.assertRaises(ValueError, lambda: bad.value)
+        self.assertEqual(good.value, "é")
+
+    def test_options_reach_only_the_requests_that_use_them(self) -> None:
+        bucket = self.db.bucket(self.name, r="all", w=3, notfound_ok=False, resolve="lww", consistency="strict")
+        bucket.update("k", str.upper, default="a")
+        self.assertEqual(bucket.batch().put("b", 1).get("k").execute()[1].value, "A")
+        bucket.delete("k")
+        self.assertRaisesRegex(cartwheel.RequestError, "r=4", bucket.get, "k", r=4)
+        self.assertRaisesRegex(cartwheel.RequestError, "consistency", bucket.get, "k", consistency="later")
+        self.consistent.get("k", r=1)
+        self.assertIn("no effect", self.warnings.pop())
+
+    def test_a_repeated_write_does_not_undo_a_later_write(self) -> None:
+        for bucket in (self.bucket, self.consistent):
+            for request_id in ("order-17", "ab" * 16):
+                bucket.put("k", "first", request_id=request_id)
+                bucket.put("k", "later")
+                bucket.put("k", "first", request_id=request_id)
+                self.assertEqual(bucket.fetch("k").values, ["later"])
+        self.warnings.clear()
+
+    def test_query(self) -> None:
+        self.declare_index(self.name, "email_bin", "/email")
+        self.bucket.put("bob", {"email": "bob+a/b@x.org"})
+        found = [(entry.key, entry.term) for entry in self.bucket.query("email_bin", "bob+a/b@x.org")]
+        self.assertEqual(found, [("bob", "bob+a/b@x.org")])
+        self.assertEqual(list(self.bucket.query("email_bin", "c", "d")), [])
+
+
+class LinearizableTest(ClusterTest):
+    def test_the_version_of_any_entry_is_a_condition(self) -> None:
+        missing = self.consistent.fetch("k").version
+        version = self.consistent.put("k", 1, if_version=missing)
+        for stale in (missing, version - 1):
+            with self.assertRaises(cartwheel.ConditionError) as caught:
+                self.consistent.put("k", 2, if_version=stale)
+            self.assertEqual(caught.exception.version, version)
+            self.assertRaises(cartwheel.ConditionError, self.consistent.delete, "k", if_version=stale)
+        self.assertRaises(cartwheel.RequestError, self.bucket.put, "k", 1, if_version=self.bucket.fetch("k").version)
+
+    def test_threads_share_a_client(self) -> None:
+        def work(number: int) -> None:
+            self.consistent.put("unconditional", number)
+            self.consistent.update("k", lambda numbers: [*numbers, number], default=[])
+
+        with ThreadPoolExecutor(4) as pool:
+            list(pool.map(work, range(16)))
+        self.assertCountEqual(self.consistent.get("k"), range(16))
+
+    def test_a_waiter_gets_the_lock_next(self) -> None:
+        with ThreadPoolExecutor(1) as pool, self.db.lock(self.name, "job", ttl=3600) as first:
+            waiter = pool.submit(self.db.lock, self.name, "job", ttl=3600)
+            wait_until(lambda: list(self.consistent.keys("cartwheel:lock-waiter:")))
+            self.assertFalse(waiter.done())
+        self.assertFalse(first.held)
+        with waiter.result() as second:
+            self.assertGreater(second.token, first.token)
+        self.assertNotIn("job", self.consistent)
+
+    def test_a_lost_lease_does_not_hide_the_exception_of_its_block(self) -> None:
+        with self.assertLogs("cartwheel"), self.assertRaises(KeyError), self.db.lock(self.name, "job", ttl=3600):
+            self.consistent.delete("job")
+            raise KeyError
+
+
+class DataTypeTest(ClusterTest):
+    def test_counter(self) -> None:
+        counter = self.db.counter(self.name, "k", w="all")
+        self.assertEqual([counter.increment(5, request_id="click") for _ in range(2)], [5, 5])
+        self.assertEqual(counter.increment(-7), -2)
+        counter.delete()
+        self.assertEqual(counter.get(), 0)
+
+    def test_a_removal_keeps_the_adds_after_its_context(self) -> None:
+        cart = self.db.set(self.name, "k")
+        cart.remove("absent")
+        cart.add("milk", "tea")
+        seen = self.db.bucket(self.name, type="sets").fetch("k")
+        cart.add("tea")
+        cart.remove(*seen.value, "absent", context=seen.context)
+        self.assertEqual(cart.get(), {"tea"})
+
+    def test_a_repeated_removal_keeps_a_later_add(self) -> None:
+        cart = self.db.set(self.name, "k")
+        for _ in range(2):
+            cart.add("tea")
+            cart.remove("tea", request_id="checkout")
+        self.assertIn("tea", cart)
+        self.warnings.clear()
+
+    def test_map(self) -> None:
+        profile = self.db.map(self.name, "k", w="all")
+        profile.update({"a_map": {"on_flag": True, "tags_set": {"x", "y"}}, "n_counter": 2})
+        profile.update({"a_map": {"on_flag": False, "tags_set": {"remove": "x"}}})
+        profile.remove("n_counter")
+        self.assertEqual(profile.get(), {"a_map": {"on_flag": False, "tags_set": ["y"]}})
+
+    def test_another_data_type_is_not_converted(self) -> None:
+        self.db.map(self.name, "k").update({"n_counter": 1})
+        self.assertRaises(TypeError, self.db.set(self.name, "k", type="maps").get)
+
+
+class BatchTest(ClusterTest):
+    def test_more_keys_than_a_request_or_a_page_holds(self) -> None:
+        keys = [f"{number:04}" for number in range(1001)]
+        batch = self.bucket.batch()
+        for key in keys:
+            batch.put(key, key, context="")
+        batch.execute()
+        self.assertEqual(list(self.bucket.keys()), keys)
+        self.assertEqual([entry.value for entry in self.bucket.query("$key", "0", "9")], keys)
+
+    def test_operations_on_one_key_run_in_order(self) -> None:
+        results = self.bucket.batch().put("k", 1).put("k", 2).get("k").delete("k").get("k").execute()
+        self.assertEqual([result and result.values for result in results], [None, None, [2], None, []])
+
+    def test_an_oversized_value_fails_alone(self) -> None:
+        with self.assertRaises(cartwheel.BatchError) as caught:
+            self.bucket.batch().put("large", bytes(7 << 20)).put("small", 1).execute()
+        self.assertEqual(caught.exception.results[0].status, 413)
+        self.assertEqual(self.bucket.get("small"), 1)
+
+    def test_session(self) -> None:
+        counters = self.db.session().bucket(self.name, type="counters", r=1, w=1)
+        self.assertEqual(counters.batch().increment("k", 2).get("k").execute()[1].value, 2)
+
+
+class SecureTest(unittest.TestCase):
+    def test_tls_and_tokens(self) -> None:
+        url = setting("TEST_SECURE_ENDPOINT")
+        tls = ssl.create_default_context(cafile=setting("TEST_CA_FILE"))
+        token = Path(setting("TEST_TOKEN_FILE")).read_text()
+        with cartwheel.Client(url, tls=tls, token=token, timeout=TIMEOUT) as db:
+            db.bucket("b").put("k", "secret")
+            self.assertEqual(db.bucket("b").get("k"), "secret")
+        for settings in ({"tls": tls}, {"tls": tls, "token": "wrong"}, {"token": token}):
+            with cartwheel.Client(url, timeout=TIMEOUT, retries=0, **settings) as db:
+                self.assertRaises(cartwheel.AuthError, db.bucket("b").delete, "k")

@@ -1,0 +1,226 @@
+"""Tests with responses that a real cluster cannot be made to send at the right moment."""
+
+import base64
+import itertools
+import json
+import pickle
+import select
+import socket
+import threading
+import time
+from unittest import mock
+
+from support import LOST, TIMEOUT, Scripted, ScriptedTest
+
+import cartwheel
+
+DONE = Scripted(204)
+MISSING = Scripted(200, [{"status": 404}])
+NOT_READY = Scripted(503, "this node is not ready")
+
+
+def failure(status: int, outcome: str) -> Scripted:
+    return Scripted(status, "failed", {"X-Cartwheel-Outcome": outcome})
+
+
+def written(version: int) -> Scripted:
+    return Scripted(204, headers={"X-Cartwheel-Version": str(version)})
+
+
+def with_token(token: str) -> Scripted:
+    return Scripted(200, [{"status": 404}], {"X-Cartwheel-Session": token})
+
+
+class RetryTest(ScriptedTest):
+    def test_the_error_of_a_write_describes_all_attempts(self) -> None:
+        for script, expected in [
+            ([NOT_READY, failure(503, "not-applied")], cartwheel.UnavailableError),
+            ([Scripted(429), Scripted(429)], cartwheel.UnavailableError),
+            ([NOT_READY, Scripted(400)], cartwheel.RequestError),
+            ([LOST, failure(412, "not-applied")], cartwheel.ConditionError),
+            ([LOST, Scripted(412, "not_present")], cartwheel.UnknownOutcomeError),
+            ([LOST, Scripted(401)], cartwheel.UnknownOutcomeError),
+            ([NOT_READY, LOST], cartwheel.UnknownOutcomeError),
+            ([Scripted(502, from_node=False), NOT_READY], cartwheel.UnknownOutcomeError),
+            ([failure(503, "unknown"), failure(503, "not-applied")], cartwheel.UnknownOutcomeError),
+        ]:
+            with self.subTest(script=script):
+                self.script = list(script)
+                self.assertRaises(expected, self.bucket.delete, "k")
+                self.assertEqual(self.script, [])
+
+    def test_a_forgotten_write_is_not_repeated(self) -> None:
+        self.script = [failure(409, "unknown")]
+        with self.assertRaises(cartwheel.UnknownOutcomeError) as caught:
+            self.bucket.delete("k", request_id="mine")
+        error = pickle.loads(pickle.dumps(caught.exception))
+        self.assertEqual((error.forgotten, error.request_id), (True, "mine"))
+        self.assertNotIn("X-Cartwheel-Attempt", self.received[0].headers)
+
+    def test_the_response_of_another_server_is_no_result(self) -> None:
+        for status, body in [(404, "not found"), (200, "{}"), (204, ""), (302, "")]:
+            self.script = [Scripted(status, body, from_node=False)] * 2
+            self.assertRaises(cartwheel.UnknownOutcomeError, self.bucket.delete, "k")
+
+    def test_a_rate_limit_is_observed(self) -> None:
+        self.script = [Scripted(429, headers={"Retry-After": "7"}), DONE]
+        self.bucket.delete("k")
+        self.assertGreaterEqual(self.sleep.call_args.args[0], 7)
+
+    def test_an_unresponsive_node_times_out(self) -> None:
+        with socket.create_server(("127.0.0.1", 0)) as listener:
+            db = cartwheel.Client(f"http://127.0.0.1:{listener.getsockname()[1]}", timeout=0.01)
+            self.assertRaisesRegex(cartwheel.UnavailableError, "timed out", db.bucket("b").get, "k")
+
+    def test_later_calls_avoid_a_failed_node_and_share_a_connection(self) -> None:
+        self.script = [LOST, *[DONE, MISSING] * 5]
+        with mock.patch("time.monotonic", return_value=1):
+            for _ in range(5):
+                self.bucket.delete("k")
+                self.bucket.get("k")
+        self.assertNotEqual(self.received[0].server_port, self.received[1].server_port)
+        self.assertEqual(len({request.connection for request in self.received[1:]}), 1)
+
+    def test_a_closed_or_inherited_connection_is_not_reused(self) -> None:
+        self.script = [DONE] * 3
+        with cartwheel.Client(self.urls[0], timeout=TIMEOUT, retries=0) as db:
+            db.bucket("b").delete("k")
+            self.received[0].connection.shutdown(socket.SHUT_RDWR)
+            select.select([db._transport.endpoints[0]._idle[0].connection.sock], [], [], TIMEOUT)
+            db.bucket("b").delete("k")
+            with mock.patch("os.getpid", return_value=-1):
+                db.bucket("b").delete("k")
+        self.assertEqual(len({request.connection for request in self.received}), 3)
+
+    def test_invalid_arguments_send_nothing(self) -> None:
+        self.assertRaises(ValueError, self.bucket.delete, "")
+        self.assertRaises(ValueError, self.bucket.delete, "k", context="a\r\nb: c")
+        self.assertRaises(ValueError, self.bucket.put, "k", 1, ttl=0)
+        self.assertRaises(ValueError, self.bucket.batch().get, "\udcff")
+        self.assertRaises(ValueError, cartwheel.Client, "127.0.0.1")
+        self.assertRaises(ValueError, self.db.session, "s1.WzFd")
+        self.assertRaises(TypeError, self.bucket.put, "k", None)
+        self.assertRaises(TypeError, self.bucket.put, "k", 1, if_missing=True)
+        self.assertEqual(self.received, [])
+
+    def test_a_batch_retries_a_failed_line_before_the_next_line_of_its_key(self) -> None:
+        done = Scripted(200, [{"key": "a", "status": 204}])
+        self.script = [Scripted(200, [{"key": "a", "status": 503}, {"key": "b", "status": 204}]), done, done]
+        self.bucket.batch().increment("a").delete("a").increment("b").execute()
+        first, retry, last = self.received
+        self.assertEqual(retry.body.splitlines(), first.body.splitlines()[:1])
+        self.assertEqual(json.loads(last.body)["op"], "delete")
+        self.assertEqual([request.headers["X-Cartwheel-Attempt"] for request in self.received], ["1", "2", "1"])
+
+    def test_a_partial_query_ends_with_the_gaps_of_all_pages(self) -> None:
+        hit = {"key": "k", "status": 200}
+        self.script = [
+            Scripted(200, [{"objects": [], "gaps": [{"partition": 1, "reason": "n1"}], "continuation": "c"}]),
+            Scripted(200, [{"objects": [hit], "gaps": [{"partition": 2, "reason": "n2"}]}]),
+        ]
+        entries = self.bucket.query("age_int", 0, partial=True)
+        self.assertEqual(next(entries).key, "k")
+        with self.assertRaises(cartwheel.PartialResultError) as caught:
+            next(entries)
+        self.assertEqual(caught.exception.gaps, {1: "n1", 2: "n2"})
+        self.assertEqual(self.received[1].query["partial"], "true")
+
+
+class SessionTest(ScriptedTest):
+    def sent_tokens(self) -> list[str]:
+        return [request.headers["X-Cartwheel-Session"] for request in self.received]
+
+    def test_the_tokens_of_concurrent_calls_are_kept_and_exported(self) -> None:
+        session = self.db.session()
+
+        def overtake() -> Scripted:
+            session.bucket("b").get("k")
+            return with_token("slow")
+
+        self.script = [overtake, with_token("fast"), with_token("both"), with_token("both")]
+        session.bucket("b").get("k")
+        imported = self.db.session(session.export())
+        imported.bucket("b").get("k")
+        imported.bucket("b").get("k")
+        self.assertEqual(self.sent_tokens(), ["new", "new", "fast,slow", "both"])
+
+    def test_too_many_tokens_are_combined(self) -> None:
+        keys = [{"k": "/buckets/b/keys/k", "t": list("123456789"), "e": int(time.time()) + 300}]
+        self.script = [with_token("eight"), with_token("nine")]
+        self.db.session("s1." + base64.urlsafe_b64encode(json.dumps(keys).encode()).decode()).bucket("b").get("k")
+        self.assertEqual(self.sent_tokens(), ["1,2,3,4,5,6,7,8", "eight,9"])
+
+    def test_a_node_that_ignores_the_session_is_not_believed(self) -> None:
+        self.script = [MISSING, MISSING]
+        self.assertRaises(cartwheel.UnavailableError, self.db.session().bucket("b").get, "k")
+
+
+class FeedTest(ScriptedTest):
+    def test_a_feed_continues_from_its_cursor_after_a_long_outage(self) -> None:
+        gone = Scripted(200, [{"error": "trimmed", "status": 410}])
+        self.script = [Scripted(200, '{"cursor":"c"}\n{"key":"trunc'), LOST, NOT_READY, LOST, LOST, gone]
+        with self.assertLogs("cartwheel"):
+            self.assertRaises(cartwheel.FeedGoneError, list, self.bucket.watch(enable=True))
+        sent = [(request.method, request.query["since"]) for request in self.received]
+        self.assertEqual(sent, [("POST", "now"), *[("GET", "c")] * 5])
+
+    def test_a_feed_that_has_not_caught_up_is_not_complete(self) -> None:
+        self.script = [Scripted(200, [{"cursor": "c"}])] * 2
+        self.assertRaises(cartwheel.UnavailableError, list, self.bucket.watch(follow=False))
+
+    def test_a_feed_cannot_continue_without_a_cursor(self) -> None:
+        self.script = [Scripted(200, [{"key": "k", "status": 200}])]
+        self.assertRaises(cartwheel.FeedGoneError, list, self.bucket.watch("all"))
+
+    def test_a_blocked_feed_moves_to_another_node(self) -> None:
+        blocked = Scripted(200, [{"cursor": "c", "waiting": "n2 is down"}] * 10)
+        self.script = [blocked, Scripted(200, [{"cursor": "d", "caught_up": True}])]
+        with mock.patch("time.monotonic", side_effect=itertools.count(step=10)):
+            self.assertEqual([cursor.position for cursor in self.bucket.watch(follow=False)], ["c", "c", "d"])
+        self.assertNotEqual(self.received[0].server_port, self.received[1].server_port)
+
+
+class LockTest(ScriptedTest):
+    def setUp(self) -> None:
+        super().setUp()
+        # Neither a lease nor a request runs out of time, however slow the machine is.
+        self.clock = mock.patch("time.monotonic", return_value=1).start()
+        mock.patch("cartwheel._transport._TIMEOUT_MARGIN", 1000).start()
+
+    def latest_write(self) -> Scripted:
+        body = [request.body for request in self.received if request.method == "PUT"][-1]
+        return Scripted(200, [{"status": 200, "value": body.decode(), "version": "8"}])
+
+    def test_a_renewal_with_a_lost_response_keeps_the_lease(self) -> None:
+        finished = threading.Event()
+
+        def take_over() -> Scripted:
+            finished.set()
+            return refused
+
+        refused = failure(412, "not-applied")
+        self.script = [MISSING, written(7), LOST, LOST, refused, self.latest_write, take_over, MISSING]
+        with self.assertLogs("cartwheel"):
+            lease = self.db.lock("b", "k", ttl=0.3)
+            self.assertTrue(finished.wait(TIMEOUT))
+        self.assertRaises(cartwheel.LeaseLostError, lease.release)
+        self.assertEqual(self.received[-2].headers["If-Match"], '"8"')
+        self.assertEqual(lease.token, 7)
+
+    def test_a_lease_ends_before_its_lock_expires(self) -> None:
+        self.script = [MISSING, written(7), self.latest_write, DONE]
+        lease = self.db.lock("b", "k", ttl=1000)
+        self.clock.return_value = 900
+        self.assertTrue(lease.held)
+        self.clock.return_value = 901
+        self.assertFalse(lease.held)
+        self.assertRaises(cartwheel.LeaseLostError, lease.release)
+
+    def test_an_acquisition_with_an_unknown_outcome_is_undone(self) -> None:
+        self.script = [MISSING, LOST, LOST, self.latest_write, DONE]
+        self.assertRaises(cartwheel.UnavailableError, self.db.lock, "b", "k")
+        self.assertEqual(self.received[-1].method, "DELETE")
+
+    def test_an_older_reservation_goes_first(self) -> None:
+        self.script = [Scripted(200, [{"status": 200, "value": "2001-01-01T00:00:00.000000Z other"}])]
+        self.assertRaises(cartwheel.LockedError, self.db.lock, "b", "k", wait=0)
