@@ -46,6 +46,9 @@ class ValueTest(ClusterTest):
         self.assertRaises(cartwheel.RequestError, unknown.delete, "k")
         self.assertRaises(cartwheel.RequestError, self.db.counter("b", "k", type="unknown").get)
 
+    def test_a_feed_that_is_off_names_the_remedy(self) -> None:
+        self.assertRaisesRegex(cartwheel.RequestError, "enable=True", next, self.bucket.watch())
+
     def test_siblings(self) -> None:
         self.bucket.put("k", 1, context="")
         self.bucket.put("k", 2, context="")

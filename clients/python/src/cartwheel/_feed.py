@@ -6,7 +6,7 @@ from dataclasses import dataclass
 
 from ._endpoint import Endpoint, Response
 from ._entry import Entry, Merge
-from ._errors import CartwheelError, FeedGoneError
+from ._errors import CartwheelError, FeedGoneError, RequestError
 from ._protocol import NoReplyError, Options, Outcome, Reply, Request, unescape
 from ._transport import Transport, backoff, logger
 
@@ -52,6 +52,8 @@ class Feed:
                 failure = yield from self._read_from(endpoint)
                 if failure is None:
                     return
+                if isinstance(failure, Reply) and failure.status == 409:
+                    raise RequestError(f"the change feed {self._request.path} is off; watch with enable=True", 409)
                 outcome.record(failure)
                 if outcome.is_final:
                     raise outcome.to_error()
