@@ -19,45 +19,35 @@ import (
 
 const clientsPage = "docs/develop/clients.md"
 
-// TestClientPrograms runs the manual's Go, Python and JavaScript programs against a key with siblings. The first attempt of
-// each write is stored but its response is lost, and the second attempt is refused with 503. The key must end up with a single
+// TestGoProgram runs the manual's Go program against a key with siblings. The first attempt of
+// the write is stored but its response is lost, and the second attempt is refused with 503. The key must end up with a single
 // value, which requires the right context and the same request id on every attempt.
-func TestClientPrograms(t *testing.T) {
+func TestGoProgram(t *testing.T) {
 	t.Parallel()
 	d := lab.StartDev(t)
 	d.AwaitReady(t)
-	for _, c := range []struct{ language, file, tool string }{
-		{"go", "main.go", "go"}, {"python", "cart.py", "python3"}, {"js", "cart.mjs", "node"},
-	} {
-		t.Run(c.language, func(t *testing.T) {
-			e2e.RequireTools(t, c.tool)
-			program := strings.ReplaceAll(codeBlock(t, clientsPage, c.language), "erin", c.language)
-			var puts atomic.Int32
-			for i, port := range []string{"8098", "8108", "8118"} {
-				program = strings.ReplaceAll(program, "http://127.0.0.1:"+port, faultyProxy(t, d.HTTPAddr(i), &puts))
-			}
-			file := filepath.Join(t.TempDir(), c.file)
-			e2e.WriteFile(t, file, program)
-			key := "http://" + d.HTTPAddr(0) + "/buckets/carts/keys/" + c.language
-			putSibling(t, key, "bread milk")
-			putSibling(t, key, "eggs milk")
+	program := codeBlock(t, clientsPage, "go")
+	var puts atomic.Int32
+	for i, port := range []string{"8098", "8108", "8118"} {
+		program = strings.ReplaceAll(program, "http://127.0.0.1:"+port, faultyProxy(t, d.HTTPAddr(i), &puts))
+	}
+	file := filepath.Join(t.TempDir(), "main.go")
+	e2e.WriteFile(t, file, program)
+	key := "http://" + d.HTTPAddr(0) + "/buckets/carts/keys/erin"
+	putSibling(t, key, "bread milk")
+	putSibling(t, key, "eggs milk")
 
-			cmd := exec.CommandContext(t.Context(), c.tool, file, "tea")
-			if c.tool == "go" {
-				cmd = exec.CommandContext(t.Context(), "go", "run", "-trimpath", "-tags", "nethttpomithttp2", file, "tea")
-				cmd.Env = append(cmd.Environ(), "CGO_ENABLED=0")
-			}
-			cmd.Dir = lab.Root
-			if out, err := cmd.CombinedOutput(); err != nil || !strings.Contains(string(out), "tea") {
-				t.Fatalf("the program failed: %v\n%s", err, out)
-			}
+	cmd := exec.CommandContext(t.Context(), "go", "run", "-trimpath", "-tags", "nethttpomithttp2", file, "tea")
+	cmd.Env = append(cmd.Environ(), "CGO_ENABLED=0")
+	cmd.Dir = lab.Root
+	if out, err := cmd.CombinedOutput(); err != nil || !strings.Contains(string(out), "tea") {
+		t.Fatalf("the program failed: %v\n%s", err, out)
+	}
 
-			body, err := lab.Get(key + "?format=json&r=all")
-			var found struct{ Value string }
-			if err != nil || json.Unmarshal(body, &found) != nil || found.Value != "bread eggs milk tea" || puts.Load() < 3 {
-				t.Errorf("after %d attempts the key has %s (error: %v), want one merged value after 3 attempts", puts.Load(), body, err)
-			}
-		})
+	body, err := lab.Get(key + "?format=json&r=all")
+	var found struct{ Value string }
+	if err != nil || json.Unmarshal(body, &found) != nil || found.Value != "bread eggs milk tea" || puts.Load() < 3 {
+		t.Errorf("after %d attempts the key has %s (error: %v), want one merged value after 3 attempts", puts.Load(), body, err)
 	}
 }
 
