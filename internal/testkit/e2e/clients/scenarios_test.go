@@ -18,7 +18,7 @@ import (
 // awkwardKey has the characters that a client must escape in a path.
 const awkwardKey = "a+b c/d?e#f%41&é"
 
-// TestScenarios runs every client through the same faults, on one cluster.
+// TestScenarios runs every client through the same faults.
 func TestScenarios(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t)
@@ -85,6 +85,7 @@ func lostResponse(s *scenario) {
 
 // killedNode kills a node that serves a feed, between its execution of a write and its response.
 func killedNode(s *scenario) {
+	s.cluster = startCluster(s.T) // A new cluster starts sooner than a killed node recovers.
 	s.setFeed("1h")
 	watcher, _ := s.connectThroughProxy(s.urls...)
 	watcher.do(request{Op: "watch", Since: "all"})
@@ -97,10 +98,6 @@ func killedNode(s *scenario) {
 		killed <- s.Chaos("kill", "n1")
 		panic(http.ErrAbortHandler)
 	}, noFault)
-	defer func() {
-		must(s.T, s.Chaos("start", "n1"))
-		s.awaitHealthy(s.T)
-	}()
 	d.do(increment("likes"))
 	must(s.T, <-killed)
 	d.do(increment("likes"))
