@@ -1,0 +1,171 @@
+import { CALL_OPTIONS, DELETE_OPTIONS, PUT_OPTIONS, checkNumber, checkOptions } from "./arguments.js";
+import { Batch } from "./batch.js";
+import { parseVersion } from "./call.js";
+import { unescapeName } from "./encoding.js";
+import { CartwheelError, UnknownOutcomeError } from "./errors.js";
+import { Feed } from "./feed.js";
+import { deleteOperation, getOperation, isConditional, putOperation } from "./operations.js";
+import { indexListing, keyListing, readPages } from "./pages.js";
+import { backoff, sleep } from "./timing.js";
+import { Entry, inheritMetadata } from "./values.js";
+
+/** @import * as api from "./api.js" */
+/** @import { Operation, Result } from "./internal.js" */
+/** @import { Listing } from "./pages.js" */
+/** @import { RemoteBucket } from "./remote.js" */
+
+/**
+ * @template T
+ * @implements {api.Bucket<T>}
+ */
+export class Bucket {
+  #remote;
+  #merge;
+  /** The bucket type is known to be consistent. There, a write needs no context, and a context is a condition. */
+  #isConsistent = false;
+
+  /**
+   * @param {RemoteBucket} remote
+   * @param {api.BucketOptions<T>["merge"]} [merge]
+   */
+  constructor(remote, merge) {
+    this.#remote = remote;
+    this.#merge = merge;
+  }
+
+  /** @type {api.Bucket<T>["get"]} */
+  async get(key, options = {}) {
+    const entry = await this.fetch(key, options);
+    return entry.value;
+  }
+
+  /** @type {api.Bucket<T>["fetch"]} */
+  async fetch(key, options = {}) {
+    checkOptions(options, CALL_OPTIONS);
+    return new Entry(key, await this.#read(key, options), this.#merge);
+  }
+
+  /** @type {api.Bucket<T>["put"]} */
+  async put(key, value, options = {}) {
+    checkOptions(options, [...PUT_OPTIONS, ...CALL_OPTIONS]);
+    const operation = putOperation(key, value, options);
+    if (this.#needsContext(operation, options)) {
+      const { context } = await this.#read(key, options);
+      if (!this.#isConsistent) operation.context = context;
+    }
+    const { version } = await this.#remote.run(operation, options);
+    return { version: parseVersion(version) };
+  }
+
+  /** @type {api.Bucket<T>["delete"]} */
+  async delete(key, options = {}) {
+    checkOptions(options, [...DELETE_OPTIONS, ...CALL_OPTIONS]);
+    const operation = deleteOperation(key, options);
+    // A repeated call must not take a new context, which would cover the values written since the first call.
+    if (operation.hasNewId && this.#needsContext(operation, options)) {
+      const { status, context } = await this.#read(key, options);
+      if (status === 404) return false;
+      if (!this.#isConsistent) operation.context = context;
+    }
+    const { status } = await this.#remote.run(operation, options);
+    return status !== 404;
+  }
+
+  /** @type {api.Bucket<T>["update"]} */
+  async update(key, change, options = {}) {
+    checkOptions(options, ["ttl", "attempts", ...CALL_OPTIONS]);
+    const { ttl, attempts = 50, signal } = options;
+    checkNumber("attempts", attempts, 1);
+    for (let attempt = 1; ; attempt++) {
+      const found = await this.#read(key, options);
+      const { value: oldValue, context, exists } = new Entry(key, found, this.#merge);
+      const newValue = await change(oldValue);
+      const metadata = inheritMetadata(found, oldValue, newValue);
+      const operation = { ...metadata, ...putOperation(key, newValue, { ttl, context, contentType: metadata.content_type }) };
+      if (!this.#isConsistent) operation.guard = exists ? { "If-Match": found.etag } : { "If-None-Match": "*" };
+      try {
+        await this.#remote.run(operation, options);
+        return newValue;
+      } catch (error) {
+        if (error instanceof UnknownOutcomeError) {
+          const message =
+            `The update of ${this.#remote.name}/${key} may or may not have been applied. ` +
+            "Another update could apply the change twice, so read the key and decide.";
+          throw new UnknownOutcomeError(message, { cause: error, status: error.status, requestId: undefined });
+        }
+        const lostRace = error instanceof CartwheelError && (error.status === 412 || error.status === 428);
+        if (!lostRace || attempt >= attempts) throw error;
+      }
+      await sleep(backoff(attempt - 1), signal);
+    }
+  }
+
+  /** @type {api.Bucket<T>["keys"]} */
+  keys(options = {}) {
+    return this.#listKeys(keyListing(this.#remote, options));
+  }
+
+  /** @type {api.Bucket<T>["entries"]} */
+  entries(options = {}) {
+    return this.#listEntries(keyListing(this.#remote, options));
+  }
+
+  /** @type {api.Bucket<T>["query"]} */
+  query(index, match, options = {}) {
+    return this.#listEntries(indexListing(this.#remote, index, match, options));
+  }
+
+  /** @type {api.Bucket<T>["queryKeys"]} */
+  queryKeys(index, match, options = {}) {
+    return this.#listKeys(indexListing(this.#remote, index, match, options));
+  }
+
+  /** @type {api.Bucket<T>["batch"]} */
+  batch() {
+    return new Batch(this.#remote, this.#merge);
+  }
+
+  /** @type {api.Bucket<T>["watch"]} */
+  async *watch(options = {}) {
+    for await (const line of new Feed(this.#remote, options).lines()) {
+      if (line.cursor) yield { kind: "cursor", position: line.cursor, caughtUp: Boolean(line.caught_up), waiting: line.waiting };
+      else yield this.#toListedEntry(line);
+    }
+  }
+
+  /**
+   * @param {string} key
+   * @param {api.CallOptions} options
+   */
+  async #read(key, options) {
+    const result = await this.#remote.run(getOperation(key), options);
+    // Until its first write, the built-in type has no replicas, so a read has no receipt.
+    this.#isConsistent = result.receipt?.includes("consistency=linearizable") ?? this.#remote.type === "consistent";
+    return result;
+  }
+
+  /**
+   * @param {Operation} operation
+   * @param {api.WriteOptions} options
+   */
+  #needsContext(operation, { context }) {
+    return context === undefined && !isConditional(operation) && !this.#isConsistent;
+  }
+
+  /** @param {Listing} listing */
+  async *#listKeys(listing) {
+    for await (const key of readPages(this.#remote.cluster, listing, "keys")) yield unescapeName(key);
+  }
+
+  /** @param {Listing} listing */
+  async *#listEntries(listing) {
+    for await (const object of readPages(this.#remote.cluster, listing, "objects")) {
+      if (object.status !== 404) yield this.#toListedEntry(object);
+    }
+  }
+
+  /** @param {Result} result */
+  #toListedEntry({ key = "", term, ...result }) {
+    return new Entry(unescapeName(key), { ...result, term: term && unescapeName(term) }, this.#merge);
+  }
+}

@@ -1,0 +1,101 @@
+// The rules that decide whether to retry a request, and what its attempts prove. This module does no I/O.
+
+import { AuthError, ConditionError, RequestError, UnavailableError, UnknownOutcomeError } from "./errors.js";
+
+/** @import { Result } from "./internal.js" */
+
+const RETRIABLE_STATUSES = [0, 408, 425, 429, 499, 502, 503, 504];
+
+/** @param {Result} result */
+export function isRetriable({ status }) {
+  return RETRIABLE_STATUSES.includes(status);
+}
+
+/**
+ * Reports whether the node is starting or has not joined, in which case it has contacted no replica.
+ * @param {Result} result
+ */
+export function isNotReady({ status, error = "" }) {
+  return status === 503 && error.startsWith("this node is not ready");
+}
+
+/**
+ * A missing key is a success, but a missing bucket type or route is not.
+ * @param {Result} result
+ */
+export function isSuccess({ status, error }) {
+  if (status === 404) return error === undefined || /^not ?found$/m.test(error);
+  return status >= 200 && status <= 300;
+}
+
+/**
+ * Reports whether a failed attempt of a write may take effect nevertheless.
+ * @param {Result} result
+ * @param {boolean} resends The result may be that of a hidden second request, which proves nothing about the first.
+ */
+function mayTakeEffect(result, resends) {
+  if (result.neverSent) return false;
+  if (resends && isRetriable(result)) return true;
+  if (result.outcome) return result.outcome !== "not-applied";
+  return result.status === 0 || (result.status >= 499 && !isNotReady(result));
+}
+
+/** What the attempts of one read or write have shown so far. */
+export class Call {
+  /** @type {Result} */
+  result = { status: 0, neverSent: true };
+  maybeApplied = false;
+
+  /**
+   * @param {string} action Describes the call in error messages, as in "put carts/anna".
+   * @param {string} [requestId] Every write has an id, and no read has one.
+   */
+  constructor(action, requestId) {
+    this.action = action;
+    this.requestId = requestId;
+  }
+
+  /**
+   * @param {Result} result
+   * @param {boolean} resends
+   */
+  record(result, resends) {
+    if (this.requestId && mayTakeEffect(result, resends)) this.maybeApplied = true;
+    // Any response says more than a broken connection.
+    if (result.status !== 0 || this.result.status === 0) this.result = result;
+  }
+
+  /** Returns the error of the call, or undefined if the call has succeeded. */
+  toError() {
+    if (isSuccess(this.result)) return undefined;
+    const { status, outcome, version, cause } = this.result;
+    const details = { status: status || undefined, cause };
+    const reason = describeFailure(this.result);
+    // A linearizable key looks for earlier attempts before it rejects a condition. Other rejections cover only one attempt.
+    const coversAllAttempts = status === 412 && outcome === "not-applied";
+    if (this.maybeApplied && !coversAllAttempts) {
+      const isForgotten = status === 409 && outcome === "unknown";
+      const requestId = isForgotten ? undefined : this.requestId;
+      const advice = isForgotten ? "Read the key and decide." : `Repeat the call with the requestId "${requestId}".`;
+      const message = `The request to ${this.action} may or may not have been applied. ${advice} ${reason}`;
+      return new UnknownOutcomeError(message, { ...details, requestId });
+    }
+    const failure = `Could not ${this.action}.`;
+    if (isRetriable(this.result) || status >= 500) {
+      return new UnavailableError(`${failure} Nothing was changed, so you can try again. ${reason}`, details);
+    }
+    if (status === 412) return new ConditionError(`${failure} ${reason}`, { ...details, version: parseVersion(version) });
+    if ([401, 403, 426].includes(status)) return new AuthError(`${failure} ${reason}`, details);
+    return new RequestError(`${failure} ${reason}`, details);
+  }
+}
+
+/** @param {Result} result */
+export function describeFailure({ endpoint, status, error }) {
+  return status === 0 ? `The request to ${endpoint} failed: ${error}` : `${endpoint} returned ${status}: ${error}`;
+}
+
+/** @param {string | undefined} text */
+export function parseVersion(text) {
+  return text === undefined ? undefined : BigInt(text);
+}

@@ -1,0 +1,110 @@
+// Lossless conversions of names, JSON and bytes.
+
+const encoder = new TextEncoder();
+
+/** Returns 32 random hexadecimal digits. */
+export function randomId() {
+  return toHex(crypto.getRandomValues(new Uint8Array(16)));
+}
+
+/** @param {Uint8Array} bytes */
+export function toHex(bytes) {
+  return Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join("");
+}
+
+/** @param {string} text */
+export function toUtf8(text) {
+  if (/\p{Surrogate}/u.test(text)) throw new TypeError("The text has half of a surrogate pair, which UTF-8 cannot encode.");
+  return encoder.encode(text);
+}
+
+/**
+ * Returns one character for each byte, which is the form that btoa and HTTP headers need.
+ * @param {Uint8Array} bytes
+ */
+export function toByteString(bytes) {
+  const step = 8192; // A call can have only so many arguments.
+  let text = "";
+  for (let i = 0; i < bytes.length; i += step) text += String.fromCharCode(...bytes.subarray(i, i + step));
+  return text;
+}
+
+/** @param {string} base64 */
+export function fromBase64(base64) {
+  const text = atob(base64);
+  return new Uint8Array(text.length).map((_, i) => text.charCodeAt(i));
+}
+
+// Other clients can write keys that are not UTF-8. The bytes 0x80 to 0xFF of such a key become the lone surrogates U+DC80 to
+// U+DCFF, so that the key can still be listed, read and deleted.
+const RAW_BYTE_BASE = 0xdc00;
+
+/**
+ * Percent-encodes a name exactly as the Go client does, because exported sessions contain paths.
+ * @param {string} name
+ */
+export function escapeName(name) {
+  if (isDotSegment(name)) return name.replaceAll(".", "%2E");
+  return name.replace(/([\udc80-\udcff])|[^\w.~-]/gu, (character, rawByte) => {
+    const bytes = rawByte ? Uint8Array.of(character.charCodeAt(0) - RAW_BYTE_BASE) : toUtf8(character);
+    return toHex(bytes).toUpperCase().replace(/../g, "%$&");
+  });
+}
+
+/** @param {string} escaped */
+export function unescapeName(escaped) {
+  try {
+    return decodeURIComponent(escaped);
+  } catch {
+    return escaped.replace(/%(..)/g, (_, digits) => {
+      const byte = parseInt(digits, 16);
+      return String.fromCharCode(byte < 0x80 ? byte : RAW_BYTE_BASE + byte);
+    });
+  }
+}
+
+/** @param {string} name */
+export function isDotSegment(name) {
+  return name === "." || name === "..";
+}
+
+/**
+ * Parses JSON, and returns a bigint for each integer that a number could round. JSON.parse of Node.js 20 does not show a
+ * reviver the source text, so those integers pass through it as strings with a random marker.
+ * @param {string} text
+ * @returns {any}
+ */
+export function parseJson(text) {
+  const rounded = JSON.parse(text);
+  if (!/\d{16}/.test(text)) return rounded;
+  const marker = randomId();
+  let inString = false;
+  const marked = text.replace(/\\.|"|-?\d[\d.eE+-]*/g, (token) => {
+    if (token === '"') inString = !inString;
+    const isLarge = !inString && /^-?\d+$/.test(token) && !Number.isSafeInteger(Number(token));
+    return isLarge ? `"${marker}${token}"` : token;
+  });
+  return JSON.parse(marked, (_, value) => {
+    const isMarked = typeof value === "string" && value.startsWith(marker);
+    return isMarked ? BigInt(value.slice(marker.length)) : value;
+  });
+}
+
+/**
+ * Works like JSON.stringify, but writes a bigint as an integer, and rejects values that would turn into null or {}.
+ * @param {unknown} root
+ */
+export function formatJson(root) {
+  let marker = "";
+  const text = JSON.stringify(root, (_, value) => {
+    const isOpaque = [Map, Set, Promise, Blob, ArrayBuffer].some((kind) => value instanceof kind);
+    if (isOpaque || (typeof value === "number" && !Number.isFinite(value))) {
+      throw new TypeError(`JSON cannot represent the value ${value}.`);
+    }
+    if (typeof value !== "bigint") return value;
+    marker ||= randomId();
+    return marker + value;
+  });
+  if (text === undefined) throw new TypeError(`JSON cannot represent a value of the type ${typeof root}.`);
+  return marker ? text.replace(new RegExp(`"${marker}(-?\\d+)"`, "g"), "$1") : text;
+}

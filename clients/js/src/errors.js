@@ -1,0 +1,102 @@
+// The error classes, which api.d.ts documents.
+
+/** @import * as api from "./api.js" */
+/** @typedef {ErrorOptions & {status?: number}} Details */
+
+/** @implements {api.CartwheelError} */
+export class CartwheelError extends Error {
+  name = "CartwheelError";
+
+  /**
+   * @param {string} message
+   * @param {Details} [details]
+   */
+  constructor(message, { status, cause } = {}) {
+    super(message, cause === undefined ? undefined : { cause });
+    this.status = status;
+  }
+}
+
+/** @implements {api.UnknownOutcomeError} */
+export class UnknownOutcomeError extends CartwheelError {
+  name = "UnknownOutcomeError";
+
+  /**
+   * @param {string} message
+   * @param {Details & {requestId: string | undefined}} details
+   */
+  constructor(message, details) {
+    super(message, details);
+    this.requestId = details.requestId;
+  }
+}
+
+/** @implements {api.ConditionError} */
+export class ConditionError extends CartwheelError {
+  name = "ConditionError";
+
+  /**
+   * @param {string} message
+   * @param {Details & {version: bigint | undefined}} details
+   */
+  constructor(message, details) {
+    super(message, details);
+    this.version = details.version;
+  }
+}
+
+/** @implements {api.BatchError} */
+export class BatchError extends CartwheelError {
+  name = "BatchError";
+
+  /**
+   * @param {string} message
+   * @param {Details & {results: api.BatchError["results"]}} details
+   */
+  constructor(message, details) {
+    super(message, details);
+    this.results = details.results;
+  }
+}
+
+/** @implements {api.PartialResultError} */
+export class PartialResultError extends CartwheelError {
+  name = "PartialResultError";
+
+  /**
+   * @param {string} message
+   * @param {Details & {gaps: api.Gap[]}} details
+   */
+  constructor(message, details) {
+    super(message, details);
+    this.gaps = details.gaps;
+  }
+}
+
+export class UnavailableError extends CartwheelError {
+  name = "UnavailableError";
+}
+
+export class SiblingsError extends CartwheelError {
+  name = "SiblingsError";
+}
+
+export class RequestError extends CartwheelError {
+  name = "RequestError";
+}
+
+export class AuthError extends CartwheelError {
+  name = "AuthError";
+}
+
+export class FeedGoneError extends CartwheelError {
+  name = "FeedGoneError";
+}
+
+export class LockedError extends CartwheelError {
+  name = "LockedError";
+}
+
+export class LeaseLostError extends CartwheelError {
+  name = "LeaseLostError";
+}

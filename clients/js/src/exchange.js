@@ -1,0 +1,177 @@
+import { escapeName, parseJson, toByteString, toUtf8 } from "./encoding.js";
+import { Scope } from "./timing.js";
+
+/** @import { Cluster, Endpoint } from "./cluster.js" */
+/** @import { Params, Request, Result, WireResponse } from "./internal.js" */
+
+const MAX_TEXT_LENGTH = 128 * 2 ** 20; // A longer response or line fails. The largest object has 16 MiB before escaping.
+const MAX_MESSAGE_LENGTH = 1024;
+const SERVER_GRACE = 2000; // The server's own timeout response needs time to arrive.
+const FEED_IDLE_TIMEOUT = 25_000; // An idle feed sends a cursor every 10 seconds.
+const NODE_POLICY = "default-src 'none'; style-src 'unsafe-inline'; sandbox";
+
+/** One HTTP request to one endpoint, and its response. The caller must close the exchange. */
+export class Exchange {
+  #transport;
+  #url;
+  #request;
+  #scope;
+  #idleTimeout;
+  #wasSent = false;
+  #isComplete = false;
+  /** @type {WireResponse | undefined} */
+  #response;
+
+  /**
+   * Throws a TypeError if the request cannot be sent to any endpoint.
+   * @param {Cluster} cluster
+   * @param {Endpoint} endpoint
+   * @param {Request} request
+   */
+  constructor({ transport, token, timeout, closed }, { url }, { method, path, params, headers, body, signal, isFeed }) {
+    if (transport.resolvesDots && /\/(%2E){1,2}(\/|$)/.test(path)) {
+      throw new TypeError('A browser cannot send "." or ".." as a bucket, a bucket type or an index term.');
+    }
+    const query = formatQuery(isFeed ? params : { ...params, timeout });
+    this.#request = {
+      method,
+      target: `${url.pathname.replace(/\/$/, "")}${path}?${query}`,
+      headers: formatHeaders({ ...headers, Authorization: token && `Bearer ${token}` }),
+      body,
+      isFeed,
+    };
+    this.#transport = transport;
+    this.#url = url;
+    this.#idleTimeout = isFeed ? FEED_IDLE_TIMEOUT : timeout + Math.min(timeout, SERVER_GRACE);
+    this.#scope = new Scope(signal, closed);
+  }
+
+  /**
+   * Sends the request, and returns the status and headers. It reads the body only if the status is not 200.
+   * @returns {Promise<Result>}
+   */
+  async send() {
+    const { signal } = this.#scope;
+    signal.throwIfAborted();
+    const onSent = () => {
+      this.#wasSent = true;
+    };
+    const sending = this.#transport.send(this.#url, { ...this.#request, signal, onSent });
+    this.#response = await this.#scope.limit(this.#idleTimeout, sending);
+    this.#wasSent = true;
+    const { status, header } = this.#response;
+    // A proxy's login page or 404 must not pass for a stored write or a missing key.
+    if ((status < 400 || status === 404) && !isFromNode(this.#response)) {
+      throw new Error(`the response with the status ${status} does not come from a Cartwheel node`);
+    }
+    const text = status === 200 ? "" : await this.#readText();
+    return {
+      status,
+      endpoint: this.#url.origin,
+      error: status > 300 ? parseErrorMessage(text) : undefined,
+      context: header("x-riak-vclock"),
+      version: header("x-cartwheel-version"),
+      expires: header("x-cartwheel-expires"),
+      receipt: header("x-cartwheel-receipt"),
+      outcome: header("x-cartwheel-outcome"),
+      session: header("x-cartwheel-session"),
+      warning: header("x-cartwheel-warning"),
+      retryAfter: 1000 * (Number(header("retry-after")) || 1),
+    };
+  }
+
+  async readJson() {
+    return parseJson(await this.#readText());
+  }
+
+  /** Yields the JSON of each complete line. Only the caller can tell whether lines are missing. */
+  async *readLines() {
+    let unfinished = "";
+    for await (const chunk of this.#readChunks()) {
+      const lines = chunk.split("\n");
+      lines[0] = appendBounded(unfinished, lines[0]);
+      unfinished = lines.pop() ?? "";
+      for (const line of lines) {
+        this.#scope.signal.throwIfAborted();
+        if (line !== "") yield parseJson(line);
+      }
+    }
+  }
+
+  /**
+   * Converts an error from any method of the exchange into the result of the attempt.
+   * @param {unknown} thrown
+   * @returns {Result}
+   */
+  toFailure(thrown) {
+    const cause = this.#scope.signal.reason ?? thrown;
+    const error = cause.message || cause.code || String(cause);
+    return { status: 0, endpoint: this.#url.origin, error, cause, neverSent: !this.#wasSent };
+  }
+
+  close() {
+    if (!this.#isComplete) this.#scope.abort();
+    this.#scope.detach();
+  }
+
+  async #readText() {
+    let text = "";
+    for await (const chunk of this.#readChunks()) text = appendBounded(text, chunk);
+    return text;
+  }
+
+  /** The timeout runs only during a read, so a slow consumer does not cause a failure. */
+  async *#readChunks() {
+    const decoder = new TextDecoder();
+    while (this.#response && !this.#isComplete) {
+      const { done, value } = await this.#scope.limit(this.#idleTimeout, this.#response.read());
+      if (done) this.#isComplete = true;
+      else yield decoder.decode(value, { stream: true });
+    }
+  }
+}
+
+/** @param {WireResponse} response */
+function isFromNode({ header }) {
+  return Boolean(header("x-cartwheel-receipt") || header("content-security-policy")?.includes(NODE_POLICY));
+}
+
+/**
+ * @param {string} text
+ * @param {string} more
+ */
+function appendBounded(text, more) {
+  if (text.length + more.length > MAX_TEXT_LENGTH) throw new Error(`the response has more than ${MAX_TEXT_LENGTH} characters`);
+  return text + more;
+}
+
+/** @param {string} body Some routes send errors as text, and others as JSON. */
+function parseErrorMessage(body) {
+  let message;
+  try {
+    message = String(JSON.parse(body).error ?? body);
+  } catch {
+    message = body;
+  }
+  return message.trim().slice(0, MAX_MESSAGE_LENGTH);
+}
+
+/** @param {Params} params */
+function formatQuery(params) {
+  return Object.entries(params)
+    .filter(([, value]) => value !== undefined)
+    .map(([name, value]) => `${name}=${escapeName(String(value))}`)
+    .join("&");
+}
+
+/** @param {Params} headers */
+function formatHeaders(headers) {
+  /** @type {Record<string, string>} */
+  const formatted = {};
+  for (const [name, value] of Object.entries(headers)) {
+    if (value === undefined) continue;
+    formatted[name] = toByteString(toUtf8(String(value)));
+    if (/[^\t -~\x80-\xff]/.test(formatted[name])) throw new TypeError(`The value for the header ${name} has a control character.`);
+  }
+  return formatted;
+}

@@ -1,0 +1,126 @@
+import { checkName, checkOptions } from "./arguments.js";
+import { Call, describeFailure, isRetriable, isSuccess } from "./call.js";
+import { FeedGoneError, RequestError } from "./errors.js";
+import { Exchange } from "./exchange.js";
+import { backoff, sleep } from "./timing.js";
+
+/** @import * as api from "./api.js" */
+/** @import { Endpoint } from "./cluster.js" */
+/** @import { FeedLine, Result } from "./internal.js" */
+/** @import { RemoteBucket } from "./remote.js" */
+
+// A blocked feed moves to another node, because its node may be isolated. Each move repeats some events, and all nodes may be
+// blocked, so the time before a move doubles until the feed catches up.
+const MIN_BLOCKED_TIME = 5000;
+const MAX_BLOCKED_TIME = 60_000;
+const STABLE_CONNECTION_TIME = 10_000;
+
+/** Follows a change feed through any number of connections. */
+export class Feed {
+  #remote;
+  #options;
+  #since;
+  #wasAccepted = false;
+  #hasYielded = false;
+  #allowedBlockedTime = MIN_BLOCKED_TIME;
+
+  /**
+   * @param {RemoteBucket} remote
+   * @param {api.WatchOptions} options
+   */
+  constructor(remote, options) {
+    checkOptions(options, ["since", "prefix", "enable", "follow", "signal"]);
+    this.#remote = remote;
+    this.#options = { ...options, follow: options.follow ?? true };
+    this.#since = options.since ?? "now";
+    checkName('option "since"', this.#since);
+  }
+
+  /**
+   * Yields the changes and cursors. Once a node has accepted a feed that follows, the number of retries has no limit.
+   * @returns {AsyncGenerator<FeedLine, void>}
+   */
+  async *lines() {
+    const { cluster, name } = this.#remote;
+    const { signal, follow } = this.#options;
+    /** @type {Set<Endpoint>} */
+    const tried = new Set();
+    for (let failures = 0; ; failures++) {
+      const endpoint = cluster.pick(tried);
+      const connectedAt = performance.now();
+      const failure = yield* this.#readConnection(endpoint);
+      if (!failure) return;
+      cluster.throwIfAborted(signal);
+      const retriesForever = this.#wasAccepted && follow;
+      this.#throwIfFinal(failure, retriesForever || failures < cluster.retries);
+      cluster.avoid(endpoint);
+      if (this.#wasAccepted) cluster.warn(`The change feed of ${name} will resume from its last cursor. ${describeFailure(failure)}`);
+      if (retriesForever && performance.now() - connectedAt > STABLE_CONNECTION_TIME) failures = 0;
+      await sleep(backoff(failures), signal, cluster.closed);
+    }
+  }
+
+  /**
+   * @param {Result} failure
+   * @param {boolean} hasRetries
+   */
+  #throwIfFinal(failure, hasRetries) {
+    const { name } = this.#remote;
+    const { status } = failure;
+    // Without a cursor, a new connection would miss the later changes of the keys that have been yielded.
+    if (status === 410 || (this.#hasYielded && ["now", "all"].includes(this.#since))) {
+      const message = `Changes of ${name} may be missing. Watch again with since: "all". ${describeFailure(failure)}`;
+      throw new FeedGoneError(message, { status: status || undefined });
+    }
+    if (status === 409) throw new RequestError(`The change feed of ${name} is off. Turn it on with enable: true.`, { status });
+    if (hasRetries && (isRetriable(failure) || status >= 500)) return;
+    const call = new Call(`watch ${name}`);
+    call.record(failure, false);
+    throw call.toError();
+  }
+
+  /**
+   * Yields the lines of one response, and returns the failure that ended it, if any.
+   * @param {Endpoint} endpoint
+   * @returns {AsyncGenerator<FeedLine, Result | undefined>}
+   */
+  async *#readConnection(endpoint) {
+    const { cluster, path } = this.#remote;
+    const { enable, prefix, follow, signal } = this.#options;
+    const exchange = new Exchange(cluster, endpoint, {
+      method: enable && !this.#wasAccepted ? "POST" : "GET", // A reconnection must not turn on a feed that was turned off.
+      path: `${path}/changes`,
+      params: { since: this.#since, prefix, follow, values: true, encoding: "url" },
+      signal,
+      isFeed: true,
+    });
+    try {
+      const head = await exchange.send();
+      if (!isSuccess(head)) return head;
+      cluster.warn(head.warning);
+      this.#wasAccepted = true;
+      let blockedSince = Infinity;
+      for await (const line of exchange.readLines()) {
+        if (line.error && !isSuccess(line)) return { ...line, endpoint: head.endpoint };
+        if (!line.key && !line.cursor) throw new Error("a line has neither a key nor a cursor");
+        this.#hasYielded = true;
+        yield line;
+        if (!line.cursor) continue;
+
+        this.#since = line.cursor;
+        if (line.caught_up && !follow) return undefined;
+        if (line.caught_up) this.#allowedBlockedTime = MIN_BLOCKED_TIME;
+        blockedSince = line.waiting ? Math.min(blockedSince, performance.now()) : Infinity;
+        if (performance.now() - blockedSince >= this.#allowedBlockedTime) {
+          this.#allowedBlockedTime = Math.min(2 * this.#allowedBlockedTime, MAX_BLOCKED_TIME);
+          throw new Error(`the feed is blocked: ${line.waiting}`);
+        }
+      }
+      throw new Error("the response ended early");
+    } catch (error) {
+      return exchange.toFailure(error);
+    } finally {
+      exchange.close();
+    }
+  }
+}

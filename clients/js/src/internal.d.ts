@@ -1,0 +1,115 @@
+// The types that the modules share. Fields in snake case are those of the HTTP API.
+
+import type { Gap } from "./api.js";
+
+export type Params = Record<string, string | number | boolean | undefined>;
+
+export interface Request {
+  method: string;
+  /** The percent-encoded path. */
+  path: string;
+  params: Params;
+  headers?: Params;
+  body?: Uint8Array<ArrayBuffer>;
+  signal?: AbortSignal;
+  /** The response stays open, so the request has no time limit on the server. */
+  isFeed?: boolean;
+}
+
+export interface WireRequest {
+  method: string;
+  /** The path and the query. */
+  target: string;
+  headers: Record<string, string>;
+  body?: Uint8Array<ArrayBuffer>;
+  signal: AbortSignal;
+  isFeed?: boolean;
+  /** The transport calls this function as soon as the request may reach a server. */
+  onSent(): void;
+}
+
+export interface WireResponse {
+  status: number;
+  header(lowerCaseName: string): string | undefined;
+  read(): Promise<{ done?: boolean; value?: Uint8Array }>;
+}
+
+export interface Transport {
+  /** The transport may send a request twice without reporting it. */
+  resends: boolean;
+  /** The transport treats the path segments "." and ".." as relative, even if they are percent-encoded. */
+  resolvesDots: boolean;
+  send(endpoint: URL, request: WireRequest): Promise<WireResponse>;
+  close?(): void;
+}
+
+export interface Metadata {
+  content_type?: string;
+  content_encoding?: string;
+  link?: string;
+  meta?: Record<string, string>;
+  indexes?: Record<string, string[]>;
+  expires?: string;
+}
+
+/** A read or write of one key. It can be sent as a request of its own, or as a line of a batch. */
+export interface Operation extends Metadata {
+  op: "get" | "put" | "delete" | "update";
+  key: string;
+  body?: Uint8Array<ArrayBuffer>;
+  update?: unknown;
+  context?: string;
+  request_id?: string;
+  if_match?: string;
+  if_none_match?: string;
+  /** The client has just generated the request id, so no earlier call can have sent it. */
+  hasNewId?: boolean;
+  /** The key has a data type. */
+  isTyped?: boolean;
+  /** Conditional headers for an ordinary bucket, where they only make siblings less likely. */
+  guard?: Params;
+}
+
+export interface StoredValue extends Metadata {
+  type?: string;
+  value?: unknown;
+  base64?: string;
+}
+
+/** The result of one attempt, from a response or from one line of a response. */
+export interface Result extends StoredValue {
+  /** The status is 0 if no usable response arrived. */
+  status: number;
+  error?: string;
+  key?: string;
+  term?: string;
+  context?: string;
+  etag?: string;
+  version?: string;
+  receipt?: string;
+  outcome?: string;
+  session?: string;
+  warning?: string;
+  refresh_at?: string;
+  siblings?: StoredValue[];
+
+  endpoint?: string;
+  cause?: unknown;
+  neverSent?: boolean;
+  retryAfter?: number;
+  page?: Page;
+}
+
+export interface Page {
+  buckets?: string[];
+  keys?: string[];
+  objects?: Result[];
+  continuation?: string;
+  gaps?: Gap[];
+}
+
+export interface FeedLine extends Result {
+  cursor?: string;
+  caught_up?: boolean;
+  waiting?: string;
+}

@@ -1,0 +1,183 @@
+// Builds the operations on keys, and converts them into requests and batch lines. This module does no I/O.
+
+import { checkInteger, checkName, checkNumber } from "./arguments.js";
+import { Call } from "./call.js";
+import { escapeName, formatJson, randomId, toByteString, toUtf8 } from "./encoding.js";
+import { encodeValue } from "./values.js";
+
+/** @import * as api from "./api.js" */
+/** @import { Operation, Params, Request } from "./internal.js" */
+
+const METHODS = { get: "GET", put: "PUT", delete: "DELETE", update: "POST" };
+
+/**
+ * @param {string} key
+ * @returns {Operation}
+ */
+export function getOperation(key) {
+  checkName("key", key);
+  return { op: "get", key };
+}
+
+/**
+ * @param {string} key
+ * @param {unknown} value
+ * @param {api.PutOptions} options
+ * @returns {Operation}
+ */
+export function putOperation(key, value, options) {
+  return { op: "put", ...writeFields(key, options), ...encodeValue(value, options.contentType) };
+}
+
+/**
+ * @param {string} key
+ * @param {api.DeleteOptions} options
+ * @returns {Operation}
+ */
+export function deleteOperation(key, options) {
+  return { op: "delete", ...writeFields(key, options) };
+}
+
+/**
+ * @param {string} key
+ * @param {unknown} update
+ * @param {api.WriteOptions & api.Expiry} options
+ * @returns {Operation}
+ */
+export function updateOperation(key, update, options) {
+  return { op: "update", ...writeFields(key, options), update: structuredClone(update), isTyped: true };
+}
+
+/**
+ * @param {string} key
+ * @param {api.PutOptions} options
+ */
+function writeFields(key, options) {
+  const { context, requestId, ifVersion, ifAbsent, ttl } = options;
+  checkName("key", key);
+  if (requestId !== undefined) checkName("request id", requestId);
+  // The version of a missing or ordinary key is undefined, which must not mean "no condition".
+  if ("ifVersion" in options) checkInteger('option "ifVersion"', ifVersion);
+  return {
+    key,
+    context: context || undefined,
+    request_id: requestId ?? randomId(),
+    hasNewId: requestId === undefined,
+    if_match: ifVersion?.toString(),
+    if_none_match: ifAbsent ? "*" : undefined,
+    expires: formatExpiry(ttl),
+  };
+}
+
+/** @param {number | Date | undefined} ttl */
+function formatExpiry(ttl) {
+  if (ttl === undefined) return undefined;
+  if (ttl instanceof Date) return ttl.toISOString();
+  checkNumber("ttl", ttl, 1);
+  return `+${Math.ceil(ttl)}ms`;
+}
+
+/** @param {Operation} operation */
+export function isConditional({ if_match, if_none_match }) {
+  return Boolean(if_match || if_none_match);
+}
+
+/**
+ * Returns the quorum parameters that apply to the operations, because the server warns about the others.
+ * @param {Operation[]} operations
+ * @param {api.Quorums} quorums
+ * @returns {Params}
+ */
+export function quorumParams(operations, { r, pr, w, pw, dw, sloppyQuorum, consistency }) {
+  const writes = operations.some(({ op }) => op !== "get");
+  const reads = operations.some(({ op, guard }) => op !== "put" || guard);
+  return {
+    ...(reads && { r, pr }),
+    ...(writes && { w, pw, dw }),
+    sloppy_quorum: sloppyQuorum,
+    // This value makes the server reject a condition that would not be atomic.
+    consistency: operations.some(isConditional) ? "linearizable" : consistency,
+  };
+}
+
+/**
+ * Returns the value of X-Cartwheel-Attempt. The number 1 promises that no node has seen the request ids, a higher number makes
+ * the server look for an earlier attempt, and no number leaves the question open.
+ * @param {KeyCall[]} calls
+ * @param {number} attempt
+ * @param {boolean} resends
+ */
+export function attemptNumber(calls, attempt, resends) {
+  if (calls.some((call) => call.maybeApplied)) return attempt;
+  const writes = calls.map((call) => call.operation).filter(({ op }) => op !== "get");
+  const repeatable = writes.filter(({ hasNewId }) => !hasNewId);
+  if (repeatable.some(({ op }) => op === "update")) return 2;
+  return resends || repeatable.length > 0 || writes.length === 0 ? undefined : 1;
+}
+
+/** The call that runs one operation. */
+export class KeyCall extends Call {
+  /**
+   * The session tokens to send, or undefined outside a session.
+   * @type {string[] | undefined}
+   */
+  tokens;
+
+  /**
+   * @param {{name: string, path: string}} bucket
+   * @param {Operation} operation
+   */
+  constructor(bucket, operation) {
+    super(`${operation.op} ${bucket.name}/${operation.key}`, operation.request_id);
+    this.operation = operation;
+    this.keyPath = `${bucket.path}/keys/${escapeName(operation.key)}`;
+    this.path = operation.isTyped ? `${bucket.path}/datatypes/${escapeName(operation.key)}` : this.keyPath;
+  }
+
+  get #session() {
+    return this.tokens && (this.tokens.join(",") || "new");
+  }
+
+  /**
+   * @param {Params} params
+   * @param {number | undefined} attempt
+   * @returns {Request}
+   */
+  toRequest(params, attempt) {
+    const { operation } = this;
+    const { op, guard, request_id, meta = {}, indexes = {} } = operation;
+    // An idempotency key keeps a retry from failing its guard because of the first attempt.
+    const isPlainId = !guard && /^[0-9a-f]{32}$/i.test(request_id ?? "");
+    /** @type {Params} */
+    const headers = {
+      [isPlainId ? "X-Cartwheel-Request-Id" : "Idempotency-Key"]: request_id,
+      "X-Cartwheel-Attempt": attempt,
+      "X-Cartwheel-Session": this.#session,
+      "X-Cartwheel-Expires": operation.expires,
+      "X-Riak-Vclock": operation.context,
+      "Content-Type": op === "update" ? "application/json" : operation.content_type,
+      "Content-Encoding": operation.content_encoding,
+      Link: operation.link,
+      "If-Match": operation.if_match && `"${operation.if_match}"`,
+      "If-None-Match": operation.if_none_match,
+      ...guard,
+    };
+    for (const [name, value] of Object.entries(meta)) headers[`X-Riak-Meta-${name}`] = value;
+    for (const [field, terms] of Object.entries(indexes)) headers[`X-Riak-Index-${field}`] = terms.join(", ");
+    return {
+      method: METHODS[op],
+      path: this.path,
+      params: op === "get" && !operation.isTyped ? { ...params, format: "json" } : params,
+      headers,
+      body: op === "update" ? toUtf8(formatJson(operation.update)) : operation.body,
+    };
+  }
+
+  toLine() {
+    const { body, ...fields } = this.operation;
+    delete fields.hasNewId;
+    delete fields.isTyped;
+    delete fields.guard; // In an ordinary bucket, a batch line cannot have a condition.
+    return `${formatJson({ ...fields, base64: body && btoa(toByteString(body)), session: this.#session })}\n`;
+  }
+}

@@ -1,0 +1,184 @@
+import { checkName } from "./arguments.js";
+import { isSuccess } from "./call.js";
+import { escapeName, isDotSegment, toUtf8 } from "./encoding.js";
+import { KeyCall, attemptNumber, quorumParams } from "./operations.js";
+import { MAX_TOKENS_PER_REQUEST } from "./session.js";
+
+/** @import * as api from "./api.js" */
+/** @import { Cluster, Codec } from "./cluster.js" */
+/** @import { Operation, Params, Result } from "./internal.js" */
+/** @import { SessionTokens } from "./session.js" */
+
+/** @param {string} type */
+export function typePath(type) {
+  checkName("bucket type", type);
+  return type === "default" ? "" : `/types/${escapeName(type)}`;
+}
+
+/** Runs operations on the keys of one bucket, with the bucket's quorums and the session's tokens. */
+export class RemoteBucket {
+  #session;
+  #quorums;
+
+  /**
+   * @param {Cluster} cluster
+   * @param {SessionTokens | undefined} session
+   * @param {string} type
+   * @param {string} name
+   * @param {api.Quorums} quorums
+   */
+  constructor(cluster, session, type, name, quorums) {
+    checkName("bucket name", name);
+    this.cluster = cluster;
+    this.type = type;
+    this.name = name;
+    this.path = `${typePath(type)}/buckets/${escapeName(name)}`;
+    this.#session = session;
+    this.#quorums = quorums;
+  }
+
+  /**
+   * Runs one operation, and returns its result or throws its error.
+   * @param {Operation} operation
+   * @param {api.CallOptions} options
+   * @param {Params} [extraParams]
+   */
+  async run(operation, options, extraParams) {
+    const call = new KeyCall(this, operation);
+    const replaced = await this.#attachTokens(call, options.signal);
+    try {
+      return await this.#send(call, { ...this.#params([call], options), ...extraParams }, options.signal);
+    } finally {
+      this.#finish(call, replaced);
+    }
+  }
+
+  /**
+   * Runs calls on distinct keys as one batch, and leaves the results in the calls. It throws only if it has sent no write.
+   * @param {KeyCall[]} calls
+   * @param {api.CallOptions} options
+   */
+  async runBatch(calls, options) {
+    const replaced = await Promise.all(calls.map((call) => this.#attachTokens(call, options.signal)));
+    await this.cluster.runAll(calls, this.#batchCodec(this.#params(calls, options)), options.signal);
+    calls.forEach((call, i) => this.#finish(call, replaced[i]));
+  }
+
+  /**
+   * @param {KeyCall[]} calls
+   * @param {api.Quorums} options
+   */
+  #params(calls, options) {
+    // The server prefers r and w to a consistency level, so the bucket's quorums must not accompany the level of a call.
+    const defaults = options.consistency ? {} : this.#quorums;
+    const overrides = Object.fromEntries(Object.entries(options).filter(([, value]) => value !== undefined));
+    const operations = calls.map((call) => call.operation);
+    return quorumParams(operations, { ...defaults, ...overrides });
+  }
+
+  /**
+   * @param {KeyCall} call
+   * @param {Params} params
+   * @param {AbortSignal | undefined} signal
+   */
+  #send(call, params, signal) {
+    // A batch has its keys in the body, where a browser leaves them alone.
+    const needsBatch = this.cluster.transport.resolvesDots && isDotSegment(call.operation.key);
+    return this.cluster.run(call, needsBatch ? this.#batchCodec(params) : this.#singleCodec(params), signal);
+  }
+
+  /**
+   * Gives the call its session tokens, and returns the stored tokens that the response will replace. Concurrent calls can leave
+   * more tokens than a request may have. Reads then combine them, because each response has one token.
+   * @param {KeyCall} call
+   * @param {AbortSignal | undefined} signal
+   */
+  async #attachTokens(call, signal) {
+    if (!this.#session) return [];
+    const stored = this.#session.get(call.keyPath);
+    call.tokens = [...stored];
+    while (call.tokens.length > MAX_TOKENS_PER_REQUEST) {
+      const read = new KeyCall(this, { op: "get", key: call.operation.key });
+      read.tokens = call.tokens.splice(0, MAX_TOKENS_PER_REQUEST);
+      const { session } = await this.#send(read, { r: 1 }, signal);
+      call.tokens.push(String(session));
+    }
+    return stored;
+  }
+
+  /**
+   * @param {KeyCall} call
+   * @param {string[]} replaced
+   */
+  #finish({ operation, keyPath, result }, replaced) {
+    // The server warns that a guard is not atomic, which the caller of update() can do nothing about.
+    if (!operation.guard) this.cluster.warn(result.warning);
+    // A failure only repeats the request's tokens. Storing them would keep an unsatisfiable token from expiring.
+    if (result.session && result.status < 500 && result.status !== 400) this.#session?.replace(keyPath, replaced, result.session);
+  }
+
+  /**
+   * @param {Params} params
+   * @returns {Codec<KeyCall>}
+   */
+  #singleCodec(params) {
+    return {
+      toRequest: ([call], attempt) => call.toRequest(params, attemptNumber([call], attempt, this.cluster.transport.resends)),
+      async *readResults(exchange, [call]) {
+        const head = await exchange.send();
+        const result = head.status === 200 ? { ...head, ...(await exchange.readJson()) } : head;
+        checkSessionToken(call, result);
+        yield result;
+      },
+    };
+  }
+
+  /**
+   * @param {Params} params
+   * @returns {Codec<KeyCall>}
+   */
+  #batchCodec(params) {
+    const { cluster } = this;
+    return {
+      toRequest: (calls, attempt) => ({
+        method: "POST",
+        path: `${this.path}/batch`,
+        params,
+        headers: {
+          "Content-Type": "application/x-ndjson",
+          "X-Cartwheel-Attempt": attemptNumber(calls, attempt, cluster.transport.resends),
+        },
+        body: toUtf8(calls.map((call) => call.toLine()).join("")),
+      }),
+      async *readResults(exchange, calls) {
+        const { warning, ...head } = await exchange.send();
+        cluster.warn(warning);
+        if (head.status !== 200) {
+          if (isSuccess(head)) throw new Error(`the response with the status ${head.status} has no results`);
+          yield* calls.map(() => head);
+          return;
+        }
+        const remaining = [...calls];
+        for await (const line of exchange.readLines()) {
+          const call = remaining.shift();
+          const isMalformedLine = line.key === undefined && line.status === 400;
+          if (!call || (line.key !== call.operation.key && !isMalformedLine)) {
+            throw new Error("the results do not match the operations of the batch");
+          }
+          checkSessionToken(call, line);
+          yield { ...line, endpoint: head.endpoint };
+        }
+      },
+    };
+  }
+}
+
+/**
+ * @param {KeyCall} call
+ * @param {Result} result
+ */
+function checkSessionToken(call, result) {
+  if (call.tokens && isSuccess(result) && !result.session) {
+    throw new Error("the response has no session token; upgrade the node, or check whether a proxy removes X-Cartwheel-Session");
+  }
+}

@@ -1,0 +1,87 @@
+// Delays and cancellation.
+
+/** The longest timeout or lease. Much longer delays overflow setTimeout. */
+export const MAX_DELAY = 24 * 3600_000;
+
+/**
+ * Each signal gets only one listener, because Node.js warns about a leak when many concurrent calls listen to one signal.
+ * @type {WeakMap<AbortSignal, Set<AbortController>>}
+ */
+const followersBySignal = new WeakMap();
+
+/** @param {AbortSignal} signal */
+function followersOf(signal) {
+  const followers = followersBySignal.get(signal) ?? new Set();
+  if (!followersBySignal.has(signal)) {
+    followersBySignal.set(signal, followers);
+    signal.addEventListener("abort", () => followers.forEach((follower) => follower.abort(signal.reason)));
+  }
+  return followers;
+}
+
+/** An AbortController that also aborts when one of its parents does, until it is detached. */
+export class Scope extends AbortController {
+  #parents;
+
+  /** @param {...(AbortSignal | undefined)} parents */
+  constructor(...parents) {
+    super();
+    this.#parents = parents.filter((parent) => parent !== undefined);
+    for (const parent of this.#parents) {
+      if (parent.aborted) this.abort(parent.reason);
+      else followersOf(parent).add(this);
+    }
+  }
+
+  /**
+   * Awaits work that observes the scope's signal, and aborts the scope if the work takes too long.
+   * @template T
+   * @param {number} timeout
+   * @param {Promise<T>} work
+   */
+  async limit(timeout, work) {
+    const timer = setTimeout(() => this.abort(new DOMException(`no response within ${timeout} ms`, "TimeoutError")), timeout);
+    try {
+      return await work;
+    } finally {
+      clearTimeout(timer);
+    }
+  }
+
+  detach() {
+    for (const parent of this.#parents) followersOf(parent).delete(this);
+  }
+}
+
+/**
+ * @template T
+ * @param {number} timeout
+ * @param {AbortSignal | undefined} parent
+ * @param {(signal: AbortSignal) => Promise<T>} work
+ */
+export function withTimeout(timeout, parent, work) {
+  const scope = new Scope(parent);
+  return scope.limit(timeout, work(scope.signal)).finally(() => scope.detach());
+}
+
+/**
+ * Waits for the delay, or until a signal is aborted. It never throws.
+ * @param {number} delay
+ * @param {...(AbortSignal | undefined)} signals
+ */
+export async function sleep(delay, ...signals) {
+  const scope = new Scope(...signals);
+  if (!scope.signal.aborted) {
+    await scope.limit(Math.max(delay, 0), new Promise((resolve) => scope.signal.addEventListener("abort", resolve)));
+  }
+  scope.detach();
+}
+
+/**
+ * Returns a delay of up to one second. Half of it is random, so that clients that failed together do not retry together.
+ * @param {number} round The number of earlier delays.
+ */
+export function backoff(round) {
+  const longest = Math.min(50 * 2 ** round, 1000);
+  return (longest * (1 + Math.random())) / 2;
+}

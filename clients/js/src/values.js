@@ -1,0 +1,130 @@
+// Conversions between JavaScript values and stored values.
+
+import { parseVersion } from "./call.js";
+import { formatJson, fromBase64, parseJson, toUtf8 } from "./encoding.js";
+import { CartwheelError, SiblingsError } from "./errors.js";
+
+/** @import * as api from "./api.js" */
+/** @import { Metadata, Result, StoredValue } from "./internal.js" */
+
+const JSON_TYPE = /^application\/([^;]*\+)?json\s*(;|$)/i;
+const TEXT_TYPE = /^text\/|^application\/x-www-form-urlencoded/i; // The second type is the default of curl.
+
+/** @param {unknown} value */
+function defaultContentType(value) {
+  if (ArrayBuffer.isView(value)) return "application/octet-stream";
+  return typeof value === "string" ? "text/plain; charset=utf-8" : "application/json";
+}
+
+/**
+ * Bytes are copied, so that every attempt sends the same value even if the caller reuses its buffer.
+ * @param {unknown} value
+ * @param {string} [contentType]
+ */
+export function encodeValue(value, contentType = defaultContentType(value)) {
+  if (ArrayBuffer.isView(value)) {
+    return { content_type: contentType, body: new Uint8Array(value.buffer, value.byteOffset, value.byteLength).slice() };
+  }
+  const isText = typeof value === "string" && !JSON_TYPE.test(contentType);
+  return { content_type: contentType, body: toUtf8(isText ? value : formatJson(value)) };
+}
+
+/**
+ * @param {string} key
+ * @param {StoredValue} stored
+ */
+function decodeValue(key, { type, value = "", base64, content_type = "", content_encoding }) {
+  if (type) return value;
+  if (base64 !== undefined) return fromBase64(base64);
+  const text = String(value);
+  if (content_encoding) return toUtf8(text);
+  if (!JSON_TYPE.test(content_type)) return TEXT_TYPE.test(content_type) ? text : toUtf8(text);
+  try {
+    return parseJson(text);
+  } catch (cause) {
+    throw new CartwheelError(`The key "${key}" has the content type ${content_type}, but its value is not JSON.`, { cause });
+  }
+}
+
+/**
+ * @param {Result} result
+ * @returns {StoredValue[]}
+ */
+function storedValues(result) {
+  return result.status === 200 ? [result] : (result.siblings ?? []);
+}
+
+/**
+ * Returns the metadata that an update writes back, because a put replaces all metadata, including the terms of index headers.
+ * @param {Result} result The read before the update.
+ * @param {unknown} oldValue
+ * @param {unknown} newValue
+ * @returns {Metadata}
+ */
+export function inheritMetadata(result, oldValue, newValue) {
+  const siblings = storedValues(result);
+  if (siblings.length === 0) return {};
+  /** @type {Record<string, string[]>} */
+  const indexes = {};
+  for (const [field, terms] of siblings.flatMap((sibling) => Object.entries(sibling.indexes ?? {}))) {
+    indexes[field] = [...(indexes[field] ?? []), ...terms];
+  }
+  const meta = Object.fromEntries(siblings.flatMap((sibling) => Object.entries(sibling.meta ?? {})));
+  const [{ link, content_type, content_encoding }] = siblings;
+  const siblingsAgree = siblings.every((other) => other.content_type === content_type && other.content_encoding === content_encoding);
+  const keepsFormat = siblingsAgree && defaultContentType(oldValue) === defaultContentType(newValue);
+  return keepsFormat ? { indexes, meta, link, content_type, content_encoding } : { indexes, meta, link };
+}
+
+/**
+ * Values are decoded and merged on demand, so that one bad key does not end a list or a feed.
+ * @template T
+ * @implements {api.Entry<T>}
+ */
+export class Entry {
+  /** @type {"entry"} */
+  kind = "entry";
+  #stored;
+  #merge;
+  /** @type {T[] | undefined} */
+  #values;
+  /** @type {T | undefined} */
+  #merged;
+
+  /**
+   * @param {string} key
+   * @param {Result} result
+   * @param {api.BucketOptions<T>["merge"]} [merge]
+   */
+  constructor(key, result, merge) {
+    this.#stored = storedValues(result);
+    this.#merge = merge;
+    this.key = key;
+    this.exists = this.#stored.length > 0;
+    this.context = result.context ?? "";
+    this.version = parseVersion(result.version);
+    this.term = result.term;
+    const times = [result.refresh_at, ...this.#stored.map(({ expires }) => expires)].filter((time) => time !== undefined);
+    this.expires = times.length > 0 ? new Date(Math.min(...times.map(Date.parse))) : undefined;
+  }
+
+  /** @returns {T[]} */
+  get values() {
+    this.#values ??= this.#stored.map((stored) => decodeValue(this.key, stored));
+    return this.#values;
+  }
+
+  /** @returns {T | undefined} */
+  get value() {
+    const { key, values } = this;
+    if (values.length <= 1) return values[0];
+    if (!this.#merge) {
+      throw new SiblingsError(
+        `The key "${key}" has ${values.length} values from concurrent writes. ` +
+          'Give the bucket a "merge" function, read them with fetch(), or replace them with put().',
+      );
+    }
+    this.#merged ??= this.#merge([...values]);
+    return this.#merged;
+  }
+}

@@ -1,0 +1,247 @@
+// Tests each feature against a healthy cluster, with both transports.
+
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { readFileSync } from "node:fs";
+import { after, describe, test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import * as browser from "../src/browser.js";
+import * as node from "../src/node.js";
+import { collect, endpoints, needsCluster } from "./helpers.js";
+
+const LONG = 600_000;
+const uniqueName = () => `js-${crypto.randomUUID()}`;
+
+async function putWithoutClient(path, body, headers) {
+  const response = await fetch(endpoints[0] + path, { method: "PUT", body, headers });
+  assert.equal(response.status, 204);
+}
+
+for (const [transport, { createClient }] of Object.entries({ node, browser })) {
+  describe(`the ${transport} transport`, needsCluster, () => {
+    const warnings = [];
+    const db = createClient({ endpoints, timeout: 60_000, onWarning: (message) => warnings.push(message) });
+    after(() => db.close());
+
+    for (const type of ["default", "consistent"]) {
+      test(`values keep their type and replace each other in the ${type} type`, async () => {
+        const bucket = db.bucket(uniqueName(), { type });
+        const large = { id: -(2n ** 63n), text: 'a \\" 12345678901234567890', fraction: 0.1234567890123456 };
+        for (const value of ["", "\ufeffé", "1", 0, null, false, large, Uint8Array.of(), Uint8Array.of(65), Uint8Array.of(255, 0)]) {
+          await bucket.put("k", value);
+          assert.deepEqual(await bucket.get("k"), value);
+        }
+        assert.equal(await bucket.delete("k"), true);
+        assert.equal(await bucket.delete("k"), false);
+        assert.equal(await bucket.get("k"), undefined);
+      });
+    }
+
+    test("keys may have any character", async () => {
+      const name = `${uniqueName()}/+ é`;
+      const bucket = db.bucket(name);
+      const keys = [".", "..", "%2E", "a/../b", "a+b c", "?#&\\", "\0\n", "😀💀", "__proto__"].sort();
+      for (const key of keys) {
+        await bucket.put(key, key);
+        assert.equal(await bucket.update(key, (value) => `${value}!`), `${key}!`);
+        assert.equal(await db.counter(name, key).increment(2), 2);
+      }
+      const entries = await collect(bucket.entries());
+      assert.deepEqual(
+        entries.map(({ key, value }) => [key, value]),
+        keys.map((key) => [key, `${key}!`]),
+      );
+      assert.deepEqual(await collect(bucket.keys({ prefix: "a+" })), ["a+b c"]);
+      assert.deepEqual(await collect(db.buckets({ prefix: name })), [name]);
+      assert.equal(await bucket.delete(".."), true);
+    });
+
+    test("a key that is not UTF-8, with a value that is not JSON, can be listed and deleted", async () => {
+      const name = uniqueName();
+      await putWithoutClient(`/buckets/${name}/keys/a%FF`, "{", { "Content-Type": "application/json" });
+      const [entry] = await collect(db.bucket(name).entries());
+      assert.throws(() => entry.value, /is not JSON/);
+      assert.equal(await db.bucket(name).delete(entry.key), true);
+    });
+
+    test("quorums reach the server, and cause no warnings", async () => {
+      warnings.length = 0;
+      const bucket = db.bucket(uniqueName(), { r: 2, pr: 1, w: "all", pw: 1 });
+      await bucket.put("k", 1);
+      await bucket.update("k", (n) => n + 1);
+      await bucket.delete("k");
+      assert.deepEqual(warnings, []);
+      await assert.rejects(bucket.get("k", { r: 4 }), { name: "RequestError", status: 400 });
+      await assert.rejects(bucket.put("k", 1, { w: 4 }), { name: "RequestError", status: 400 });
+    });
+
+    test("a missing bucket type is not a missing key", async () => {
+      const bucket = db.bucket("b", { type: "notfound" });
+      await assert.rejects(bucket.get("k"), { name: "RequestError", status: 404 });
+      await assert.rejects(collect(bucket.keys()), { name: "RequestError", status: 404 });
+    });
+
+    test("values expire", async () => {
+      const bucket = db.bucket(uniqueName());
+      const ttl = new Date(Date.now() + LONG);
+      await bucket.put("k", 1, { ttl });
+      assert.deepEqual((await bucket.fetch("k")).expires, ttl);
+      await bucket.put("k", 2, { ttl: 1 });
+      while ((await bucket.get("k")) !== undefined) await sleep(1);
+    });
+
+    test("update merges siblings, and starts again after another write", async () => {
+      const name = uniqueName();
+      const plain = db.bucket(name);
+      await plain.batch().put("k", 1).put("k", 2).exec();
+      await assert.rejects(plain.get("k"), { name: "SiblingsError" });
+      const seen = [];
+      await db.bucket(name, { merge: ([a, b]) => a + b }).update("k", async (value) => {
+        seen.push(value);
+        if (value === 3) await plain.put("k", 10, { w: "all" });
+        return value + 1;
+      });
+      assert.deepEqual(seen, [3, 10]);
+      assert.equal(await plain.get("k"), 11);
+    });
+
+    test("update keeps the content type, the metadata and the index terms", async () => {
+      const name = uniqueName();
+      const path = `/buckets/${name}/keys/k`;
+      const headers = { "Content-Type": "text/csv", "X-Riak-Meta-By": "\xc3\xa9", "X-Riak-Index-mail_bin": "a+b@c, z" };
+      await putWithoutClient(path, "a", headers);
+      await db.bucket(name).update("k", (text) => `${text},b`);
+      const response = await fetch(endpoints[0] + path, { method: "HEAD" });
+      for (const [header, value] of Object.entries(headers)) assert.equal(response.headers.get(header), value);
+      const [hit] = await collect(db.bucket(name).query("mail_bin", "a+b@c"));
+      assert.deepEqual([hit.key, hit.term, hit.value], ["k", "a+b@c", "a,b"]);
+      assert.deepEqual(await collect(db.bucket(name).queryKeys("mail_bin", { from: "a", to: "z" })), ["k", "k"]);
+    });
+
+    test("conditions are atomic, or are rejected", async () => {
+      const name = uniqueName();
+      const bucket = db.bucket(name, { type: "consistent" });
+      await Promise.all([1, 2, 3].map(() => bucket.update("k", (n = 0) => n + 1)));
+      const { value, version } = await bucket.fetch("k");
+      assert.equal(value, 3);
+      const written = await bucket.put("k", 4, { ifVersion: version });
+      await assert.rejects(bucket.delete("k", { ifVersion: version }), { name: "ConditionError", version: written.version });
+      await assert.rejects(db.bucket(name).put("k", 1, { ifAbsent: true }), { name: "RequestError", status: 400 });
+    });
+
+    test("counters have 64 bits, and count a named event once", async () => {
+      const counter = db.counter(uniqueName(), "k");
+      assert.equal(await counter.increment(2n ** 62n), 2n ** 62n);
+      await counter.increment(1, { requestId: "order-17" });
+      assert.equal(await counter.increment(1, { requestId: "order-17" }), 2n ** 62n + 1n);
+      assert.equal(await counter.delete(), true);
+      assert.equal(await counter.get(), 0);
+    });
+
+    test("a removal from a set ignores missing elements, and spares additions after its context", async () => {
+      const set = db.set(uniqueName(), "k");
+      await set.remove("tea");
+      await set.add(new Set(["tea", "jam", "milk"]));
+      await set.remove(["jam", "missing"]);
+      const { value, context } = await set.fetch();
+      await set.add("tea");
+      await set.remove(value, { context });
+      assert.deepEqual(await set.get(), ["tea"]);
+    });
+
+    test("maps have nested fields", async () => {
+      const map = db.map(uniqueName(), "k");
+      await map.update({ a_register: "x", b_flag: true, c_map: { d_counter: 2n ** 60n, e_set: { add: ["y", "z"] } } });
+      await map.update({ b_flag: false, c_map: { e_set: { remove: "y" } } });
+      await map.remove(["a_register", "missing_flag"]);
+      assert.deepEqual(await map.get(), { b_flag: false, c_map: { d_counter: 2n ** 60n, e_set: ["z"] } });
+    });
+
+    test("batches and lists span several requests", async () => {
+      const bucket = db.bucket(uniqueName());
+      const keys = Array.from({ length: 1001 }, (_, i) => String(i)).sort();
+      const batch = bucket.batch();
+      for (const key of keys) batch.put(key, key);
+      const results = await batch.get("7").exec();
+      assert.equal(results.at(-1).value, "7");
+      assert.deepEqual(await collect(bucket.keys()), keys);
+      assert.deepEqual(await collect(bucket.keys({ limit: 2 })), ["0", "1"]);
+    });
+
+    test("a failed batch has the result of each operation", async () => {
+      const batch = db.bucket(uniqueName(), { type: "consistent" }).batch();
+      batch.put("k", 1, { ifAbsent: true }).put("k", 2, { ifAbsent: true }).get("k");
+      const { results } = await batch.exec().catch((error) => error);
+      assert.deepEqual([results[0], results[1].name, results[2].value], [undefined, "ConditionError", 1]);
+    });
+
+    test("a session combines the tokens of many concurrent writes", async () => {
+      const name = uniqueName();
+      const session = db.session();
+      await Promise.all(Array.from({ length: 20 }, (_, i) => session.bucket(name, { w: 1 }).put("k", i, { context: "" })));
+      const continued = db.session(session.export());
+      const [entry] = await continued.bucket(name, { r: 1 }).batch().get("k").exec();
+      assert.equal(entry.values.length, 20);
+      assert.ok(continued.export().length < session.export().length);
+    });
+
+    test("a feed continues from a cursor", async () => {
+      const bucket = db.bucket(uniqueName());
+      await bucket.put("a b", 1);
+      await assert.rejects(collect(bucket.watch()), /enable: true/);
+      const initial = await collect(bucket.watch({ since: "all", enable: true, follow: false }));
+      assert.equal(initial.find(({ key }) => key === "a b").value, 1);
+      await bucket.delete("a b");
+      const later = await collect(bucket.watch({ since: initial.at(-1).position, follow: false }));
+      assert.equal(later.findLast(({ key }) => key === "a b").exists, false);
+    });
+
+    test("a waiter reserves the lock, and gets it with a higher token", async () => {
+      const name = uniqueName();
+      const listKeys = () => collect(db.bucket(name, { type: "consistent" }).keys());
+      const first = await db.acquire(name, "k", { ttl: LONG });
+      const waiter = db.acquire(name, "k", { ttl: LONG });
+      while (!(await listKeys()).includes("cartwheel:lock-waiter:8254c329a92850f6d539dd376f4816ee")) await sleep(10);
+      await first.release();
+      const second = await waiter;
+      assert.ok(second.token > first.token);
+      await assert.rejects(db.acquire(name, "k", { wait: 0 }), { name: "LockedError" });
+      await second.release();
+    });
+
+    test("lock releases after an exception, and reports a lock that was taken away", async () => {
+      const name = uniqueName();
+      const bucket = db.bucket(name, { type: "consistent" });
+      const options = { ttl: LONG, wait: 0 };
+      const fail = () => Promise.reject(new RangeError());
+      await assert.rejects(db.lock(name, "k", fail, options), RangeError);
+      const takeAway = () => bucket.put("k", "another holder");
+      await assert.rejects(db.lock(name, "k", takeAway, options), { name: "LeaseLostError" });
+      assert.equal(await bucket.get("k"), "another holder");
+    });
+
+    test("close ends feeds and leases", async () => {
+      const client = createClient({ endpoints, timeout: 60_000, onWarning() {} });
+      const lease = await client.acquire(uniqueName(), "k", { ttl: LONG });
+      const feed = client.bucket(uniqueName()).watch({ enable: true });
+      await feed.next();
+      const endings = [once(lease.signal, "abort"), assert.rejects(collect(feed), /has been closed/)];
+      client.close();
+      await Promise.all(endings);
+      await assert.rejects(client.counter("b", "k").increment(), /has been closed/);
+    });
+  });
+}
+
+const { CARTWHEEL_TEST_SECURE_ENDPOINT: secureEndpoint, CARTWHEEL_TEST_CERTS: certs } = process.env;
+
+test("TLS and tokens", { skip: !secureEndpoint && "set CARTWHEEL_TEST_SECURE_ENDPOINT and CARTWHEEL_TEST_CERTS" }, async () => {
+  const tls = { ca: readFileSync(`${certs}/ca/ca.crt`) };
+  const token = readFileSync(`${certs}/admin.token`, "utf8");
+  const open = (options) => node.createClient({ endpoints: secureEndpoint, timeout: 60_000, retries: 0, ...options }).bucket("b");
+  await open({ tls, token, retries: 3 }).put("k", 1);
+  const events = await collect(open({ tls, token, retries: 3 }).watch({ since: "all", enable: true, follow: false }));
+  assert.equal(events.find(({ key }) => key === "k").value, 1);
+  await assert.rejects(open({ tls }).get("k"), { name: "AuthError", status: 401 });
+  await assert.rejects(open({ token }).put("k", 2, { context: "" }), { name: "UnavailableError", message: /certificate/ });
+});

@@ -1,0 +1,226 @@
+// Tests the responses that a healthy cluster does not give, with a server that follows a script.
+
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { createServer } from "node:http";
+import { text } from "node:stream/consumers";
+import { test } from "node:test";
+import * as browser from "../src/browser.js";
+import * as node from "../src/node.js";
+import { collect } from "./helpers.js";
+
+const respond = (status, body, headers) => (response) => response.writeHead(status, { "X-Cartwheel-Receipt": "n=3", ...headers }).end(body);
+const lines = (...objects) => respond(200, objects.map((object) => `${JSON.stringify(object)}\n`).join(""));
+const drop = (response) => response.destroy();
+const hang = () => {};
+const stored = respond(204, "", { "X-Cartwheel-Version": "9007199254740993" });
+const missing = lines({ status: 404, error: "not found" });
+const notReady = respond(503, "this node is not ready");
+const notApplied = respond(503, "no majority", { "X-Cartwheel-Outcome": "not-applied" });
+const conditionFailed = respond(412, "precondition failed", { "X-Cartwheel-Outcome": "not-applied" });
+const loginPage = (response) => response.end("{}");
+
+/** Starts a server that takes one step of the script for each request. Its endpoints differ in their path. */
+async function setUp(t, script, { createClient = node.createClient, ...options } = {}) {
+  const requests = [];
+  const server = createServer(async (request, response) => {
+    const body = await text(request);
+    const { pathname, searchParams } = new URL(request.url, "http://127.0.0.1");
+    const step = script[requests.length] ?? drop;
+    requests.push({ method: request.method, endpoint: pathname[1], params: Object.fromEntries(searchParams), body, ...request.headers });
+    step(response, requests);
+  });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  const endpoints = ["a", "b", "c"].map((name) => `http://127.0.0.1:${server.address().port}/${name}`);
+  const warnings = [];
+  const db = createClient({ endpoints, retries: 1, timeout: 60_000, onWarning: (message) => warnings.push(message), ...options });
+  t.after(() => {
+    db.close();
+    server.close();
+    server.closeAllConnections();
+  });
+  return { db, bucket: db.bucket("b"), server, warnings, sent: (field) => requests.map((request) => request[field]) };
+}
+
+for (const [title, script, name, attempts] of [
+  ["nodes that are not ready", [notReady, notReady], "UnavailableError", ["1", "1"]],
+  ["attempts that were not applied", [notApplied, notApplied], "UnavailableError", ["1", "1"]],
+  ["a missed quorum", [respond(503, "W-value unsatisfied: 1/2"), notReady], "UnknownOutcomeError", ["1", "2"]],
+  ["a lost response and an attempt that was not applied", [drop, notApplied], "UnknownOutcomeError", ["1", "2"]],
+  ["a lost response and a rejection", [drop, respond(401)], "UnknownOutcomeError", ["1", "2"]],
+  ["a lost response and a false condition", [drop, conditionFailed], "ConditionError", ["1", "2"]],
+  ["responses of a proxy", [respond(502), loginPage], "UnknownOutcomeError", ["1", "2"]],
+  ["an internal error", [respond(500)], "UnknownOutcomeError", ["1"]],
+  ["a long rate limit", [respond(429, "", { "Retry-After": "3600" })], "UnavailableError", ["1"]],
+]) {
+  test(`after ${title}, a write throws ${name}`, async (t) => {
+    const { bucket, sent } = await setUp(t, script);
+    await assert.rejects(bucket.put("k", 1, { ifAbsent: true }), { name });
+    assert.deepEqual(sent("x-cartwheel-attempt"), attempts);
+    assert.match([...new Set(sent("x-cartwheel-request-id"))].join(), /^[0-9a-f]{32}$/);
+  });
+}
+
+test("a browser neither promises a first attempt nor trusts a refusal", async (t) => {
+  const { bucket, sent } = await setUp(t, [notApplied, notApplied], { createClient: browser.createClient });
+  await assert.rejects(bucket.put("k", 1, { ifAbsent: true }), { name: "UnknownOutcomeError" });
+  assert.deepEqual(sent("x-cartwheel-attempt"), [undefined, "2"]);
+});
+
+test("a write that must not be repeated has no request id", async (t) => {
+  const { bucket } = await setUp(t, [drop, respond(409, "", { "X-Cartwheel-Outcome": "unknown" }), missing, drop, respond(412)]);
+  const expected = { name: "UnknownOutcomeError", requestId: undefined };
+  await assert.rejects(bucket.put("k", 1, { ifAbsent: true }), expected);
+  await assert.rejects(bucket.update("k", String), expected);
+});
+
+test("an abort hides no write that was sent", async (t) => {
+  const controller = new AbortController();
+  const { db, sent } = await setUp(t, [() => controller.abort()]);
+  const increment = () => db.counter("b", "k").increment(1, { signal: controller.signal });
+  await assert.rejects(increment(), { name: "UnknownOutcomeError" });
+  await assert.rejects(increment(), { name: "AbortError" });
+  assert.deepEqual(sent("method"), ["POST"]);
+});
+
+test("a response that hangs times out", async (t) => {
+  const hangInBody = (response) => response.writeHead(200, { "X-Cartwheel-Receipt": "n=3" }).write("{");
+  const { bucket } = await setUp(t, [hang, hangInBody], { timeout: 20 });
+  await assert.rejects(bucket.get("k"), { name: "UnavailableError", message: /no response within/ });
+});
+
+test("requests reuse their connection, and avoid an endpoint for a while after its failure", async (t) => {
+  const clock = t.mock.method(performance, "now", () => 1);
+  const { bucket, server, sent } = await setUp(t, [notReady, missing, missing, missing, missing]);
+  const onConnection = t.mock.fn();
+  server.on("connection", onConnection);
+  for (let i = 0; i < 3; i++) await bucket.get("k");
+  clock.mock.mockImplementation(() => 60_000);
+  await bucket.get("k");
+  assert.deepEqual(sent("endpoint"), ["a", "b", "c", "b", "a"]);
+  assert.equal(onConnection.mock.callCount(), 1);
+});
+
+test("unknown quorum words and warnings pass through", async (t) => {
+  const { db, sent, warnings } = await setUp(t, [respond(204, "", { "X-Cartwheel-Warning": "careful" })]);
+  await db.bucket("b", { pw: 0 }).put("k", 1, { context: "", w: "most", consistency: "later" });
+  assert.deepEqual(sent("params"), [{ w: "most", consistency: "later", timeout: "60000" }]);
+  assert.deepEqual(warnings, ["careful"]);
+});
+
+test("an exported session sends its token, and rejects a response without one", async (t) => {
+  const { db, sent } = await setUp(t, [respond(204, "", { "X-Cartwheel-Session": "T1" }), missing, missing]);
+  const session = db.session();
+  await session.bucket("b").put("k", 1, { context: "" });
+  await assert.rejects(db.session(session.export()).bucket("b").get("k"), /no session token/);
+  assert.deepEqual(sent("x-cartwheel-session"), ["new", "T1", "T1"]);
+});
+
+test("a batch resends its failed and missing lines before later lines with their keys", async (t) => {
+  const done = (key) => ({ key, status: 204 });
+  const { bucket, sent } = await setUp(t, [lines({ key: "x", status: 503 }, done("y")), lines(done("x"), done("z")), lines(done("x"))]);
+  await bucket.batch().put("x", 1).delete("x").put("y", 1).put("z", 1).exec();
+  const [first, second, third] = sent("body").map((body) => body.trim().split("\n"));
+  assert.deepEqual(second, [first[0], first[2]]);
+  assert.equal(JSON.parse(third[0]).op, "delete");
+});
+
+test("a batch tells the lines that it has sent from the others", async (t) => {
+  const { bucket } = await setUp(t, [drop, drop]);
+  const batch = bucket.batch().increment("x").increment("x");
+  const { results } = await batch.exec().catch((error) => error);
+  assert.deepEqual([results[0].name, results[1].name], ["UnknownOutcomeError", "UnavailableError"]);
+});
+
+test("a list fails instead of ending at a truncated page", async (t) => {
+  const { bucket } = await setUp(t, [lines({ keys: ["a"], continuation: "c" }), respond(200, '{"keys":["b"'), lines({})]);
+  const keys = [];
+  await assert.rejects(collect(bucket.keys(), keys), { name: "UnavailableError" });
+  assert.deepEqual(keys, ["a"]);
+});
+
+test("a partial query yields its results, and then throws the gaps of all pages", async (t) => {
+  const gaps = [1, 2].map((partition) => ({ partition, reason: "member n2 is down" }));
+  const script = [lines({ keys: [], gaps: [gaps[1]], continuation: "c" }), lines({ keys: ["a"], gaps: [gaps[0]], continuation: "d" })];
+  const { bucket, sent } = await setUp(t, script);
+  const keys = [];
+  await assert.rejects(collect(bucket.queryKeys("n_int", 1, { partial: true, limit: 1 }), keys), { name: "PartialResultError", gaps });
+  assert.deepEqual(keys, ["a"]);
+  assert.ok(sent("params").every(({ partial }) => partial === "true"));
+});
+
+test("a feed resumes from its last complete cursor, and does not turn the feed on again", async (t) => {
+  const { bucket, sent } = await setUp(t, [respond(200, '{"cursor":"c1"}\n{"cursor":"c'), drop, lines({ status: 410, error: "gone" })]);
+  await assert.rejects(collect(bucket.watch({ enable: true })), { name: "FeedGoneError", status: 410 });
+  assert.deepEqual(sent("method"), ["POST", "GET", "GET"]);
+  assert.equal(sent("params")[2].since, "c1");
+});
+
+test("a feed that breaks off before its first cursor is gone", async (t) => {
+  const { bucket } = await setUp(t, [lines({ key: "k", status: 200 })]);
+  await assert.rejects(collect(bucket.watch({ since: "all" })), { name: "FeedGoneError" });
+});
+
+test("a blocked feed moves to another endpoint", async (t) => {
+  const clock = t.mock.method(performance, "now", () => 1);
+  const blocked = { cursor: "c", waiting: "no majority" };
+  const { bucket } = await setUp(t, [lines(blocked, blocked, blocked), lines({ cursor: "elsewhere" })]);
+  const feed = bucket.watch();
+  await feed.next();
+  await feed.next();
+  clock.mock.mockImplementation(() => 60_000);
+  assert.equal((await feed.next()).value.position, "elsewhere");
+});
+
+test("a lock recognizes its own write after lost responses", async (t) => {
+  const ownValue = (response, requests) => lines({ content_type: "text/plain", value: requests[0].body, version: "7" })(response);
+  t.mock.getter(crypto, "subtle", () => undefined); // As on a page that is not a secure context, there is no reservation.
+  const { db } = await setUp(t, [drop, drop, conditionFailed, ownValue]);
+  const lease = await db.acquire("b", "k", { wait: 0, ttl: 600_000 });
+  assert.equal(lease.token, 7n);
+});
+
+test("a lock is left to an older waiter", async (t) => {
+  const { db, sent } = await setUp(t, [lines({ content_type: "text/plain", value: "2001-01-01T00:00:00.000000Z owner" })]);
+  t.mock.timers.enable({ apis: ["setTimeout"] }); // On a slow machine, the read of the reservation could time out.
+  await assert.rejects(db.acquire("b", "k", { wait: 0 }), { name: "LockedError" });
+  assert.deepEqual(sent("method"), ["GET"]);
+});
+
+test("a lease has an exact token, and ends on time even if no timer has run", async (t) => {
+  const clock = t.mock.method(performance, "now", () => 0);
+  const { db } = await setUp(t, [missing, stored, stored]);
+  t.mock.timers.enable({ apis: ["setTimeout"] });
+  const lease = await db.acquire("b", "k", { ttl: 1000 });
+  assert.deepEqual([lease.token, lease.held], [9007199254740993n, true]);
+  clock.mock.mockImplementation(() => 900);
+  assert.equal(lease.held, false);
+  await assert.rejects(lease.release(), { name: "LeaseLostError" });
+});
+
+test("invalid arguments send nothing", async (t) => {
+  const { db, bucket, sent } = await setUp(t, [], { createClient: browser.createClient });
+  for (const mistake of [
+    () => node.createClient({ endpoints: "localhost:8098" }),
+    () => node.createClient({ endpoints: [] }),
+    () => node.createClient({ tls: { ca: "for plain HTTP" } }),
+    () => bucket.get(""),
+    () => bucket.get(undefined),
+    () => bucket.get("\ud800"),
+    () => bucket.put("k", undefined),
+    () => bucket.put("k", { n: NaN }),
+    () => bucket.put("k", new Set([1])),
+    () => bucket.put("k", 1, { ifabsent: true }),
+    () => bucket.put("k", 1, { ifVersion: undefined }),
+    () => bucket.put("k", 1, { ttl: 0 }),
+    () => bucket.put("k", 1, { context: "a\nb" }),
+    () => bucket.query("a_bin", { from: "a" }),
+    () => db.bucket("..").get("k"),
+    () => db.counter("b", "k").increment(2 ** 53),
+    () => db.set("b", "k").add("milk", "tea"),
+    () => db.session("s1.e30"),
+  ]) {
+    await assert.rejects(async () => mistake(), TypeError, String(mistake));
+  }
+  assert.deepEqual(sent("method"), []);
+});

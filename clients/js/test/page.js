@@ -1,0 +1,27 @@
+// Runs in a browser, on another origin than the node. The Go test that opens the page checks the result.
+
+import { createClient } from "../src/browser.js";
+
+export async function run(endpoint) {
+  const db = createClient({ endpoints: endpoint, timeout: 60_000 });
+  const seen = {};
+
+  const bucket = db.session().bucket("browser");
+  for (const key of ["..", "a+b/é"]) {
+    await bucket.put(key, 1);
+    await bucket.update(key, (n) => n + 1);
+  }
+  for await (const event of bucket.watch({ since: "all", enable: true })) {
+    if (event.caughtUp) break;
+    if (event.exists) seen[event.key] = String(event.value);
+  }
+
+  const counter = db.counter("browser", "lose-response");
+  seen.before = String(await counter.get());
+  await counter.increment(2n ** 53n + 1n);
+  seen.after = String(await counter.get());
+
+  const contend = () => db.acquire("browser", "lock", { wait: 0 }).catch((error) => error.name);
+  seen.contender = await db.lock("browser", "lock", contend, { ttl: 600_000 });
+  return seen;
+}
