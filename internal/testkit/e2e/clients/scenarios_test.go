@@ -240,7 +240,7 @@ func (c *cluster) forEachLanguage(t *testing.T, run func(*scenario)) {
 			case "python3":
 				requirePython(t)
 			case "node":
-				e2e.RequireTools(t, "node")
+				requireNodeJS(t)
 			}
 			run(&scenario{T: t, cluster: c, language: l, bucket: strings.ReplaceAll(t.Name(), "/", "-")})
 		})
