@@ -60,7 +60,9 @@ class Database {
   /** @type {api.Database["acquire"]} */
   async acquire(bucket, key, options = {}) {
     checkOptions(options, ["type", "ttl", "wait", "signal"]);
-    return acquireLock(this.#remote("consistent", bucket, { type: options.type, consistency: "linearizable" }), key, options);
+    const remote = this.#remote("consistent", bucket, { type: options.type, consistency: "linearizable" });
+    remote.isUrgent = true; // The holder's own requests must not delay its renewals.
+    return acquireLock(remote, key, options);
   }
 
   /** @type {api.Database["lock"]} */

@@ -2,6 +2,7 @@ import { checkNumber, checkOptions } from "./arguments.js";
 import { isNotReady, isRetriable } from "./call.js";
 import { CartwheelError, UnavailableError } from "./errors.js";
 import { Exchange } from "./exchange.js";
+import { Queue } from "./queue.js";
 import { MAX_DELAY, backoff, sleep } from "./timing.js";
 
 /** @import * as api from "./api.js" */
@@ -15,15 +16,19 @@ import { MAX_DELAY, backoff, sleep } from "./timing.js";
  * @typedef {object} Codec
  * @property {(calls: C[], attempt: number) => Request} toRequest
  * @property {(exchange: Exchange, calls: C[]) => AsyncIterable<Result>} readResults
+ * @property {boolean} [isUrgent] The request does not wait behind other calls.
  */
 
 const MIN_COOLDOWN = 5000;
+// Further calls wait before their timeouts start. Otherwise, all calls of a large Promise.all would time out and retry together.
+const MAX_CONCURRENT_CALLS = 128;
 
 /** Sends requests to the endpoints in turn, and retries them at other endpoints. */
 export class Cluster {
   /** @type {Endpoint[]} The least recently used endpoint comes first. */
   #endpoints;
   #onWarning;
+  #queue = new Queue(MAX_CONCURRENT_CALLS);
   #closer = new AbortController();
   closed = this.#closer.signal;
 
@@ -113,7 +118,18 @@ export class Cluster {
    * @param {Codec<C>} codec
    * @param {AbortSignal | undefined} signal
    */
-  async runAll(calls, codec, signal) {
+  runAll(calls, codec, signal) {
+    const task = () => this.#attemptWithRetries(calls, codec, signal);
+    return codec.isUrgent ? task() : this.#queue.run(task, signal);
+  }
+
+  /**
+   * @template {Call} C
+   * @param {C[]} calls
+   * @param {Codec<C>} codec
+   * @param {AbortSignal | undefined} signal
+   */
+  async #attemptWithRetries(calls, codec, signal) {
     /** @type {Set<Endpoint>} */
     const tried = new Set();
     let pending = calls;
@@ -144,6 +160,7 @@ export class Cluster {
    */
   async #attempt(endpoint, request, calls, codec) {
     const startedAt = performance.now();
+    const wasAbortedBefore = request.signal?.aborted;
     const exchange = new Exchange(this, endpoint, request);
     /** @type {Result[]} */
     const results = [];
@@ -156,7 +173,7 @@ export class Cluster {
       return results;
     } catch (error) {
       const wasCanceled = request.signal?.aborted && request.signal.reason?.name !== "TimeoutError";
-      if (!wasCanceled) this.avoid(endpoint, performance.now() - startedAt);
+      if (!wasCanceled && !wasAbortedBefore) this.avoid(endpoint, performance.now() - startedAt);
       const failure = exchange.toFailure(error);
       return calls.map((_, i) => results[i] ?? failure);
     } finally {

@@ -38,7 +38,6 @@ export class Exchange {
       target: `${url.pathname.replace(/\/$/, "")}${path}?${query}`,
       headers: formatHeaders({ ...headers, Authorization: token && `Bearer ${token}` }),
       body,
-      isFeed,
     };
     this.#transport = transport;
     this.#url = url;

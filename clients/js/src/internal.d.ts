@@ -23,7 +23,6 @@ export interface WireRequest {
   headers: Record<string, string>;
   body?: Uint8Array<ArrayBuffer>;
   signal: AbortSignal;
-  isFeed?: boolean;
   /** The transport calls this function as soon as the request may reach a server. */
   onSent(): void;
 }

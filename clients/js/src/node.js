@@ -11,8 +11,8 @@ import { Client } from "./client.js";
 
 export * from "./errors.js";
 
-// Requests beyond maxSockets wait for a connection until they time out. The pool closes an idle connection before a node does.
-const POOL = { keepAlive: true, maxSockets: 256, timeout: 60_000 };
+// The pool closes an idle connection before a node does.
+const POOL = { keepAlive: true, timeout: 60_000 };
 
 /** @type {typeof api.createClient} */
 export function createClient(options = {}) {
@@ -30,15 +30,11 @@ function createTransport(tls = {}) {
   return {
     resends: false,
     resolvesDots: false,
-    send(endpoint, { method, target, headers, body, signal, isFeed, onSent }) {
+    send(endpoint, { method, target, headers, body, signal, onSent }) {
       const { library, pool, readyEvent } = endpoint.protocol === "https:" ? secure : plain;
-      const agent = isFeed ? false : pool; // Feeds would use up the pool.
       return new Promise((resolve, reject) => {
-        const request = library.request(endpoint, { method, path: target, headers, agent, ca, cert, key });
-        signal.addEventListener("abort", () => {
-          request.destroy();
-          reject(signal.reason); // A request that still waits for a connection emits no error.
-        });
+        const request = library.request(endpoint, { method, path: target, headers, agent: pool, ca, cert, key });
+        signal.addEventListener("abort", () => request.destroy());
         request.on("error", reject);
         request.on("socket", (socket) => {
           if (socket.connecting) socket.once(readyEvent, onSent);

@@ -19,6 +19,8 @@ export function typePath(type) {
 export class RemoteBucket {
   #session;
   #quorums;
+  /** Requests do not wait behind the client's other calls. */
+  isUrgent = false;
 
   /**
    * @param {Cluster} cluster
@@ -123,6 +125,7 @@ export class RemoteBucket {
    */
   #singleCodec(params) {
     return {
+      isUrgent: this.isUrgent,
       toRequest: ([call], attempt) => call.toRequest(params, attemptNumber([call], attempt, this.cluster.transport.resends)),
       async *readResults(exchange, [call]) {
         const head = await exchange.send();
@@ -140,6 +143,7 @@ export class RemoteBucket {
   #batchCodec(params) {
     const { cluster } = this;
     return {
+      isUrgent: this.isUrgent,
       toRequest: (calls, attempt) => ({
         method: "POST",
         path: `${this.path}/batch`,

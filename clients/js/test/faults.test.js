@@ -5,6 +5,7 @@ import { once } from "node:events";
 import { createServer } from "node:http";
 import { text } from "node:stream/consumers";
 import { test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import * as browser from "../src/browser.js";
 import * as node from "../src/node.js";
 import { collect } from "./helpers.js";
@@ -99,6 +100,20 @@ test("requests reuse their connection, and avoid an endpoint for a while after i
   await bucket.get("k");
   assert.deepEqual(sent("endpoint"), ["a", "b", "c", "b", "a"]);
   assert.equal(onConnection.mock.callCount(), 1);
+});
+
+test("a burst of calls waits, but neither an abort nor a lock waits behind it", async (t) => {
+  const heldResponses = [];
+  const hold = (response) => heldResponses.push(response);
+  const { db, bucket, sent } = await setUp(t, [...Array(128).fill(hold), stored, missing]);
+  const reads = Array.from({ length: 129 }, () => bucket.get("k"));
+  while (heldResponses.length < 128) await sleep(1);
+  await assert.rejects(db.counter("b", "k").increment(1, { signal: AbortSignal.timeout(1) }), { name: "TimeoutError" });
+  t.mock.getter(crypto, "subtle", () => undefined);
+  await db.acquire("b", "k", { ttl: 600_000 });
+  heldResponses.forEach(missing);
+  await Promise.all(reads);
+  assert.deepEqual(sent("method").slice(128), ["PUT", "GET"]);
 });
 
 test("unknown quorum words and warnings pass through", async (t) => {
