@@ -104,8 +104,10 @@ func newValue(h http.Header, body []byte) Value {
 	if t, err := http.ParseTime(h.Get("Last-Modified")); err == nil {
 		v.LastModified = t
 	}
-	if t, err := time.Parse(time.RFC3339, h.Get(headerExpires)); err == nil {
-		v.Expires = t
+	if text := h.Get(headerExpires); text != "" { // Most values do not expire, and Parse would allocate an error.
+		if t, err := time.Parse(time.RFC3339, text); err == nil {
+			v.Expires = t
+		}
 	}
 	for name, values := range h {
 		// A server may send header names that are not in canonical form.

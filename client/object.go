@@ -3,6 +3,7 @@ package client
 import (
 	"fmt"
 	"net/http"
+	"net/url"
 	"strconv"
 	"strings"
 	"time"
@@ -62,18 +63,10 @@ func typePath(name string) string {
 // url.PathEscape, it also escapes "+", which the server reads as a space, and the segments "." and
 // "..", which would be resolved as relative paths.
 func escapeSegment(s string) string {
-	dots := s == "." || s == ".."
-	var b strings.Builder
-	for i := range len(s) {
-		ch := s[i]
-		switch {
-		case 'a' <= ch && ch <= 'z', 'A' <= ch && ch <= 'Z', '0' <= ch && ch <= '9', ch == '-', ch == '_', ch == '~', ch == '.' && !dots:
-			b.WriteByte(ch)
-		default:
-			fmt.Fprintf(&b, "%%%02X", ch)
-		}
+	if s == "." || s == ".." {
+		return strings.Repeat("%2E", len(s))
 	}
-	return b.String()
+	return strings.ReplaceAll(url.QueryEscape(s), "+", "%20")
 }
 
 // Value is one value of an object, with its metadata.
@@ -180,33 +173,46 @@ func parseReceipt(s string) Receipt {
 // setField parses one field of a receipt into r. It returns false if the field is unknown or
 // malformed.
 func (r *Receipt) setField(name, value string) bool {
-	number := map[string]*int{
-		"replicas": &r.Replicas, "primaries": &r.Primaries, "fallbacks": &r.Fallbacks, "durable": &r.Durable, "n": &r.N,
-		"expired": &r.Expired,
-	}
-	var err error
-	switch dst := number[name]; {
-	case dst != nil:
-		var n uint64
-		if n, err = strconv.ParseUint(value, 10, 31); err == nil {
-			*dst = int(n)
+	switch name {
+	case "replicas":
+		return parseCount(value, &r.Replicas)
+	case "primaries":
+		return parseCount(value, &r.Primaries)
+	case "fallbacks":
+		return parseCount(value, &r.Fallbacks)
+	case "durable":
+		return parseCount(value, &r.Durable)
+	case "n":
+		return parseCount(value, &r.N)
+	case "expired":
+		return parseCount(value, &r.Expired)
+	case "ring":
+		ring, err := strconv.ParseUint(value, 10, 64)
+		if err != nil {
+			return false
 		}
-	case name == "ring":
-		var n uint64
-		if n, err = strconv.ParseUint(value, 10, 64); err == nil {
-			r.Ring = n
+		r.Ring = ring
+	case "lossy":
+		lossy, err := strconv.ParseBool(value)
+		if err != nil {
+			return false
 		}
-	case name == "lossy":
-		var b bool
-		if b, err = strconv.ParseBool(value); err == nil {
-			r.Lossy = b
-		}
-	case name == "consistency":
+		r.Lossy = lossy
+	case "consistency":
 		r.Consistency = value
-	case name == "resolved":
+	case "resolved":
 		r.Resolved = value
 	default:
 		return false
+	}
+	return true
+}
+
+// parseCount parses text into count. It returns false, and leaves count unchanged, if text is malformed.
+func parseCount(text string, count *int) bool {
+	n, err := strconv.ParseUint(text, 10, 31)
+	if err == nil {
+		*count = int(n)
 	}
 	return err == nil
 }
