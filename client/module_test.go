@@ -36,7 +36,9 @@ func TestFromAnotherModule(t *testing.T) {
 		words := strings.Fields(strings.ReplaceAll(c[1], "PATH-OF-THIS-CLONE", root))
 		cmd := exec.Command(words[0], words[1:]...)
 		cmd.Dir = dir
-		cmd.Env = append(os.Environ(), "GOFLAGS=", "GOWORK=off", "GOPROXY=off", "GOMODCACHE="+filepath.Join(dir, "none"))
+		// With the flags of the other builds, the standard library comes from the build cache.
+		cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "GOFLAGS=-trimpath -tags=nethttpomithttp2 -ldflags=-w",
+			"GOWORK=off", "GOPROXY=off", "GOMODCACHE="+filepath.Join(dir, "none"))
 		if out, err := cmd.CombinedOutput(); err != nil {
 			t.Fatalf("%s: %v\n%s", c[1], err, out)
 		}
