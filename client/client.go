@@ -15,6 +15,7 @@ import (
 	"sync"
 	"time"
 
+	"cartwheel/client/internal/synchttp"
 	"cartwheel/internal/base/hostaddr"
 )
 
@@ -48,8 +49,8 @@ type Config struct {
 	// http. Any node can serve any request, so list several nodes for failover. If Endpoints is
 	// empty, the client uses [DefaultEndpoint].
 	Endpoints []string
-	// HTTPClient sends the requests. If it is nil, the client creates one whose connection pool
-	// suits many concurrent callers. A custom HTTPClient should not set its own Timeout. If its
+	// HTTPClient sends the requests. If it is nil, the client uses its own connection pools, which suit many concurrent
+	// callers and need less CPU time than net/http. A custom HTTPClient should not set its own Timeout. If its
 	// transport sets MaxConnsPerHost, liveness probes use an additional connection.
 	HTTPClient *http.Client
 	// TLS configures https endpoints: the trusted CAs, the server name and the client certificate.
@@ -115,9 +116,10 @@ func (c Config) withDefaults() Config {
 // [Client.Close] when it is no longer needed.
 type Client struct {
 	cfg          Config
-	http         *http.Client
-	pingClient   *http.Client    // sends GET /ping; the same as http unless that limits its connections
-	ownTransport *http.Transport // the transport that New created and Close cleans up, or nil
+	pools        map[string]*synchttp.Pool // by base URL; empty with Config.HTTPClient
+	http         *http.Client              // sends streams, and the requests that no pool supports
+	pingClient   *http.Client              // replaces http for GET /ping; the same unless http limits its connections
+	ownTransport *http.Transport           // the transport that New created and Close cleans up, or nil
 	endpoints    *endpointPool
 	verifiedAt   sync.Map    // maps a base URL to the time.Time at which pingsLikeNode last succeeded
 	router       *router     // nil without Config.RingAware
@@ -170,12 +172,15 @@ func New(cfg Config) (*Client, error) {
 
 // newClient returns a client for the given base URLs, which is not ring-aware. If httpClient is nil, the client gets its own.
 func newClient(cfg Config, httpClient *http.Client, bases []string) *Client {
-	c := &Client{cfg: cfg, http: httpClient}
+	c := &Client{cfg: cfg, http: httpClient, pools: map[string]*synchttp.Pool{}}
 	c.endpoints = newEndpointPool(bases, cfg.Cooldown, c.isUnresponsive)
 	c.endpoints.watchRequests = len(bases) > 1 || cfg.GiveUpSilent
 	if c.http == nil {
 		c.ownTransport = newTransport(cfg.TLS)
 		c.http = &http.Client{Transport: c.ownTransport, CheckRedirect: doNotFollowRedirects}
+		for _, base := range bases {
+			c.pools[base] = synchttp.NewPool(base, c.ownTransport, nil)
+		}
 	}
 	c.pingClient = c.http
 	if t, ok := c.http.Transport.(*http.Transport); ok && t.MaxConnsPerHost > 0 {
@@ -184,7 +189,8 @@ func newClient(cfg Config, httpClient *http.Client, bases []string) *Client {
 		c.ownTransport = t.Clone()
 		c.ownTransport.MaxConnsPerHost = 0
 		pings := *c.http
-		pings.Transport, c.pingClient = c.ownTransport, &pings
+		pings.Transport = c.ownTransport
+		c.pingClient = &pings
 	}
 	return c
 }
@@ -194,6 +200,9 @@ func newClient(cfg Config, httpClient *http.Client, bases []string) *Client {
 func (c *Client) Close() {
 	c.router.close()
 	c.endpoints.close()
+	for _, pool := range c.pools {
+		pool.Close()
+	}
 	if c.ownTransport != nil {
 		c.ownTransport.CloseIdleConnections()
 	}

@@ -180,6 +180,10 @@
 // goroutines, and waits for both. A probe runs in a background goroutine for at most 1.5 seconds,
 // and [Client.Close] stops it. Close also stops a ring-aware client's refresh of the routing table.
 //
+// On Unix, the calling goroutine itself writes a request of up to 15 KiB and reads the response, which
+// saves CPU time. Larger requests, streams, batches, requests through a forward proxy and requests with
+// an httptrace.ClientTrace use net/http. So do all requests if [Config.HTTPClient] is set.
+//
 // # Security
 //
 // [Config.TLS] configures https endpoints, and [Config.Token] is sent as a bearer token. The client

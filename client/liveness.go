@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"net/http"
 	"time"
 )
 
@@ -151,12 +150,7 @@ func (e *endpointPool) startProbeLocked(i int) bool {
 func (c *Client) isUnresponsive(ctx context.Context, base string) bool {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, base+"/ping", nil)
-	if err != nil {
-		return false
-	}
-	c.setAuthHeader(req)
-	httpResp, err := c.pingClient.Do(req)
+	httpResp, err := c.sendPing(ctx, base)
 	if err != nil {
 		return errors.Is(ctx.Err(), context.DeadlineExceeded)
 	}

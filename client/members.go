@@ -16,6 +16,8 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+
+	"cartwheel/client/internal/synchttp"
 )
 
 // This file holds the connections of a ring-aware client to the addresses that it has learned.
@@ -121,7 +123,22 @@ func newMemberSet(parent *Client, members []RouteMember) *memberSet {
 	direct := &http.Client{Transport: s.transport, CheckRedirect: doNotFollowRedirects}
 	s.client = newClient(parent.cfg, direct, urls)
 	s.client.endpoints.watchRequests = true // A request can always fail over to the given endpoints.
+	for i, m := range members {
+		if s.allowed[i] && parent.cfg.HTTPClient == nil {
+			s.client.pools[urls[i]] = synchttp.NewPool(urls[i], base, m.verifyConn)
+		}
+	}
 	return s
+}
+
+// verifyConn is Identify with a time limit. Its errors are dial errors, which show that the request was not sent.
+func (m RouteMember) verifyConn(ctx context.Context, conn net.Conn) error {
+	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+	defer cancel()
+	if err := m.Identify(ctx, conn); err != nil {
+		return &net.OpError{Op: "dial", Err: err}
+	}
+	return nil
 }
 
 // allowsDirect reports whether the client may connect to a learned address. The address must be a plain host and port,
@@ -151,9 +168,9 @@ func (s *memberSet) dial(ctx context.Context, base *http.Transport, addr string,
 	if err != nil {
 		return nil, &net.OpError{Op: "dial", Err: err}
 	}
-	if err := s.members[i].Identify(ctx, conn); err != nil {
+	if err := s.members[i].verifyConn(ctx, conn); err != nil {
 		_ = conn.Close()
-		return nil, &net.OpError{Op: "dial", Err: err}
+		return nil, err
 	}
 	return conn, nil
 }
@@ -179,7 +196,8 @@ func dialWith(ctx context.Context, t *http.Transport, addr string, secure bool) 
 	}
 	config := cmp.Or(t.TLSClientConfig, &tls.Config{}).Clone()
 	host, _, _ := net.SplitHostPort(addr) // allowsDirect has checked the address.
-	config.ServerName, config.NextProtos = cmp.Or(config.ServerName, host), nil
+	config.ServerName = cmp.Or(config.ServerName, host)
+	config.NextProtos = nil
 	return tls.Client(conn, config), nil
 }
 

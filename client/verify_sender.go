@@ -85,12 +85,7 @@ func (c *Client) pingsLikeNode(ctx context.Context, base string) (bool, error) {
 	if at, ok := c.verifiedAt.Load(base); ok && time.Since(at.(time.Time)) < pingValidFor {
 		return true, nil
 	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, base+"/ping", nil)
-	if err != nil {
-		return false, err
-	}
-	c.setAuthHeader(req)
-	httpResp, err := c.pingClient.Do(req)
+	httpResp, err := c.sendPing(ctx, base)
 	if err != nil {
 		return false, err
 	}
