@@ -19,7 +19,7 @@ func TestManualPrograms(t *testing.T) {
 		c.runManualProgram(t, "python", "'tea'", "python3", "-")
 	})
 	t.Run("javascript", func(t *testing.T) {
-		e2e.RequireTools(t, "node")
+		requireNodeJS(t)
 		c.runManualProgram(t, "js", "'jam'", "node", "--input-type=module")
 	})
 }
