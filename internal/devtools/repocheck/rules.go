@@ -14,7 +14,7 @@ func Rules() []Rule {
 		cluster = slices.Concat(base, []string{"internal/cluster/...", "ring", "vclock", "paxos"})
 		core    = slices.Concat(cluster, coreDirs)
 		httpapi = slices.Concat(core, []string{"httpapi/..."})
-		node    = slices.Concat(httpapi, []string{"node/..."})
+		node    = slices.Concat(httpapi, []string{"node/...", "internal/nodeparts"})
 		product = slices.Concat(node, []string{"client", "internal/tools/...", "internal/cli/..."})
 
 		testkit    = []string{"internal/testkit/..."}
@@ -34,11 +34,11 @@ func Rules() []Rule {
 			Reason: "base holds general utilities that know nothing about clusters or objects"},
 		{Packages: []string{"internal/cluster/..."}, Imports: cluster, TestImports: testkit,
 			Reason: "membership and the transport work regardless of the data that the cluster stores"},
-		{Packages: coreDirs, Imports: core, TestImports: testkit,
+		{Packages: coreDirs, Imports: core, TestImports: everything,
 			Reason: "the components of a node must not depend on the HTTP API, on their wiring in node, or on the tools"},
 		{Packages: []string{"httpapi/..."}, Imports: httpapi, TestImports: testkit,
 			Reason: "the HTTP API receives its dependencies from node, and must not depend on the tools"},
-		{Packages: []string{"node/..."}, Imports: node, TestImports: everything,
+		{Packages: []string{"node/...", "internal/nodeparts"}, Imports: node, TestImports: everything,
 			Reason: "the client, the tools and the commands use a node, and are not part of it"},
 		{Packages: []string{"internal/tools/..."}, Imports: slices.Concat(base, toolImports), TestImports: testkit,
 			Reason: "tools see a cluster from the outside, as its users do"},
