@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"context"
@@ -11,44 +11,29 @@ import (
 
 	"cartwheel/client"
 	"cartwheel/internal/repair/throttle"
+	"cartwheel/internal/testkit/nodetest"
+	"cartwheel/node"
 	"cartwheel/ring"
 	"cartwheel/vclock"
 )
-
-// checkBucketDrops covers the routes that drop a bucket.
-func (d *apiDriver) checkBucketDrops() {
-	for _, root := range []string{"/buckets/gone", "/types/T/buckets/gone"} {
-		d.send(204, "PUT", root+"/keys/%FF%2F", "v", asText...)
-		for _, query := range []string{"", "confirm=true", "confirm=%zz", "confirm=gone&before=", "confirm=gone&prefix=a",
-			"confirm=gone&dry_run=true", "confirm=gone&type=T"} {
-			d.send(400, "DELETE", root+"?"+query, "")
-		}
-		d.node.want(403, "DELETE", root+"?confirm=gone", "", "Origin", "http://page.example")
-		d.send(414, "DELETE", root+longName, "")
-		d.sendTo(d.unready, 503, "DELETE", inDefaultType(root)+"?confirm=gone", "")
-		wantContains(d.t, d.send(200, "DELETE", root+"?confirm=gone", ""), `"total":1,"dropped":1,"kept":0,"done":true`)
-		d.send(404, "GET", root+"/keys/%FF%2F", "")
-	}
-	d.send(404, "DELETE", "/types/U/buckets/gone?confirm=gone", "")
-}
 
 // A bucket drop is canceled, resumed, and then loses its coordinator. It must keep every key that
 // was written after its first attempt started.
 //
 //test:heavy
 func TestResumedDropKeepsNewKeys(t *testing.T) {
-	withTestEnv(t, func(t *testing.T, env *testEnv) {
-		nodes := env.startCluster(4, func(c *Config) { c.Pace = throttle.Config{Floor: 60, Ceiling: 60} })
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := env.StartCluster(4, func(c *node.Config) { c.Pace = throttle.Config{Floor: 60, Ceiling: 60} })
 		const keys = 500
 		var lines strings.Builder
 		for i := range keys {
 			fmt.Fprintf(&lines, `{"op":"put","key":"%d","value":"old"}`+"\n", i)
 		}
-		nodes[0].want(200, "POST", "/buckets/b/batch", lines.String(), asBatch...)
-		nodes[0].put("0", "a sibling")
-		nodes[0].want(204, "PUT", "/buckets/bb/keys/0", "of a neighbour", asText...)
-		drop := func(ctx context.Context, opts client.DropOptions, at ...*testNode) (client.Dropped, error) {
-			cfg := client.Config{HTTPClient: env.http}
+		nodes[0].Want(200, "POST", "/buckets/b/batch", lines.String(), nodetest.AsBatch...)
+		nodes[0].Put("0", "a sibling")
+		nodes[0].Want(204, "PUT", "/buckets/bb/keys/0", "of a neighbour", nodetest.AsText...)
+		drop := func(ctx context.Context, opts client.DropOptions, at ...*nodetest.Node) (client.Dropped, error) {
+			cfg := client.Config{HTTPClient: env.HTTP}
 			for _, m := range at {
 				cfg.Endpoints = append(cfg.Endpoints, m.Self().HTTP)
 			}
@@ -59,7 +44,7 @@ func TestResumedDropKeepsNewKeys(t *testing.T) {
 			defer c.Close()
 			return c.DropBucket(ctx, client.Bucket{Name: "b"}, opts)
 		}
-		count := func() string { return nodes[3].want(200, "GET", "/buckets/b/keys?keys=count", "").body }
+		count := func() string { return nodes[3].Want(200, "GET", "/buckets/b/keys?keys=count", "").Body }
 
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
@@ -73,10 +58,10 @@ func TestResumedDropKeepsNewKeys(t *testing.T) {
 			t.Fatalf("canceled: %+v, %v, %s", first, err, count())
 		}
 
-		nodes[1].put("new", "new")
+		nodes[1].Put("new", "new")
 		again := client.DropOptions{Before: first.Before, Progress: func(d client.Dropped) {
 			if d.Dropped > 0 {
-				nodes[0].cancel()
+				nodes[0].Cancel()
 			}
 		}}
 		if done, err := drop(t.Context(), again, nodes[0]); err == nil {
@@ -85,10 +70,10 @@ func TestResumedDropKeepsNewKeys(t *testing.T) {
 		if done, err := drop(t.Context(), again, nodes...); err != nil || done.Kept != 1 || count() != "{\"count\":1}\n" {
 			t.Fatalf("resumed: %+v, %v, %s", done, err, count())
 		}
-		nodes[2].get("new", "new")
-		nodes[2].want(200, "GET", "/buckets/bb/keys/0", "")
+		nodes[2].Get("new", "new")
+		nodes[2].Want(200, "GET", "/buckets/bb/keys/0", "")
 
-		nodes[1].stop()
+		nodes[1].Stop()
 		_, err = drop(t.Context(), client.DropOptions{}, nodes[3])
 		if _, ok := errors.AsType[*client.QuorumError](err); !ok {
 			t.Errorf("without a majority: %v", err)
@@ -102,38 +87,38 @@ func TestResumedDropKeepsNewKeys(t *testing.T) {
 //test:heavy
 func TestDropWaitsForWritesThatExistOnlyAsHints(t *testing.T) {
 	for _, older := range []bool{false, true} {
-		withTestEnv(t, func(t *testing.T, env *testEnv) {
-			nodes := env.inPreferenceOrder(env.startCluster(5), "b", "k")
-			pauseRepair(nodes, true)
+		nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+			nodes := env.InPreferenceOrder(env.StartCluster(5), "b", "k")
+			nodetest.PauseRepair(nodes, true)
 			k, now := ring.Key{Bucket: "b", Key: "k"}, vclock.TimeOf(time.Now().Add(-time.Second))
 			if older {
-				env.storeObject(k, newObject(1, now, false), nodes[:3]...)
+				env.StoreObject(k, nodetest.NewObject(1, now, false), nodes[:3]...)
 			}
 			for i := range 2 {
-				nodes[3+i].storeHint(nodes[i], k, newObject(2, now, false))
+				nodes[3+i].StoreHint(nodes[i], k, nodetest.NewObject(2, now, false))
 			}
-			drop := func() response { return nodes[2].want(http.StatusOK, "DELETE", "/buckets/b?confirm=b", "") }
-			wantContains(t, drop(), "repeat the drop when hinted handoff has finished")
+			drop := func() nodetest.Response { return nodes[2].Want(http.StatusOK, "DELETE", "/buckets/b?confirm=b", "") }
+			nodetest.WantContains(t, drop(), "repeat the drop when hinted handoff has finished")
 
-			time.AfterFunc(5*time.Second, func() { pauseRepair(nodes, false) })
-			wantContains(t, drop(), `"dropped":1,"kept":0,"done":true`)
-			env.awaitInSync(nodes)
-			nodes[0].wantList(keyQueries[0], nil)
+			time.AfterFunc(5*time.Second, func() { nodetest.PauseRepair(nodes, false) })
+			nodetest.WantContains(t, drop(), `"dropped":1,"kept":0,"done":true`)
+			env.AwaitInSync(nodes)
+			nodes[0].WantList(nodetest.KeyQueries[0], nil)
 		})
 	}
 }
 
 func TestDropWithABrokenLink(t *testing.T) {
-	withTestEnv(t, func(t *testing.T, env *testEnv) {
-		nodes := env.startCluster(5)
-		env.net.Partition([]string{hostOfNode(nodes[0])}, []string{hostOfNode(nodes[1])})
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := env.StartCluster(5)
+		env.Net.Partition([]string{nodes[0].Host()}, []string{nodes[1].Host()})
 		for _, m := range nodes[:3] {
-			for i, key := range numberedKeys(m.cfg.Name, 40) {
-				nodes[i%2].put(key, "v")
+			for i, key := range nodetest.NumberedKeys(m.Config.Name, 40) {
+				nodes[i%2].Put(key, "v")
 			}
 			time.Sleep(time.Millisecond)
-			wantContains(t, m.want(http.StatusOK, "DELETE", "/buckets/b?confirm=b", ""), `"dropped":40,"kept":0,"done":true`)
-			nodes[4].wantList(keyQueries[0], nil)
+			nodetest.WantContains(t, m.Want(http.StatusOK, "DELETE", "/buckets/b?confirm=b", ""), `"dropped":40,"kept":0,"done":true`)
+			nodes[4].WantList(nodetest.KeyQueries[0], nil)
 		}
 	})
 }

@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"slices"
@@ -7,14 +7,16 @@ import (
 
 	"cartwheel/gossip"
 	"cartwheel/internal/cluster"
+	"cartwheel/internal/testkit/nodetest"
+	"cartwheel/node"
 )
 
 // Writes add request markers to vector clocks, unless a member that is up runs version 0.1.0, which
 // would never remove them.
 func TestRequestMarkersRequireSupportOnAllLiveMembers(t *testing.T) {
-	withTestEnv(t, func(t *testing.T, env *testEnv) {
-		nodes := env.startCluster(3)
-		env.await("all nodes to support request markers", func() bool {
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := env.StartCluster(3)
+		env.Await("all nodes to support request markers", func() bool {
 			for _, n := range nodes {
 				if !n.View().Supports(cluster.CapRequestMarkers) {
 					return false
@@ -31,7 +33,7 @@ func TestRequestMarkersRequireSupportOnAllLiveMembers(t *testing.T) {
 		{[]gossip.Peer{{UUID: "self", Alive: true}, {UUID: "old", Alive: true}}, true},
 		{[]gossip.Peer{{UUID: "self", Alive: true}, {UUID: "old"}}, false},
 	} {
-		if got := unsupportedCapabilities(tc.peers, "self").Has(cluster.CapRequestMarkers); got != tc.want {
+		if got := node.UnsupportedCapabilities(tc.peers, "self").Has(cluster.CapRequestMarkers); got != tc.want {
 			t.Errorf("%+v: %v", tc.peers, got)
 		}
 	}
@@ -39,14 +41,14 @@ func TestRequestMarkersRequireSupportOnAllLiveMembers(t *testing.T) {
 
 // A restarted node learns from gossip which version its peers run. It must not serve a client before that.
 func TestRestartedNodeHoldsRequestsUntilGossipHasJoined(t *testing.T) {
-	withTestEnv(t, func(t *testing.T, env *testEnv) {
-		nodes := env.startCluster(3)
-		nodes[0].stop()
-		env.restart(nodes, 0)
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := env.StartCluster(3)
+		nodes[0].Stop()
+		env.Restart(nodes, 0)
 		for nodes[0].Ready() != nil {
 			time.Sleep(50 * time.Microsecond) // This is shorter than a network delay, so gossip cannot have joined yet.
 		}
-		nodes[0].propSync.Set() // Every client request starts with this call.
+		nodes[0].PropSync.Set() // Every client request starts with this call.
 		if alive := nodes[0].View().Alive; slices.Contains(alive, false) {
 			t.Errorf("a request was admitted while the members that are up were %v", alive)
 		}

@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"errors"
@@ -6,16 +6,17 @@ import (
 	"testing"
 
 	"cartwheel/client"
+	"cartwheel/internal/testkit/nodetest"
 )
 
 // In a bucket that resolves siblings, a client can make a conditional write with the ETag and
 // context of a read, whichever resolve mode the read used. The write is rejected once another write
 // has happened.
 func TestConditionalWriteWithETagOfSiblings(t *testing.T) {
-	withTestEnv(t, func(t *testing.T, env *testEnv) {
-		nodes := env.startCluster(3)
-		nodes[0].setProps(http.StatusNoContent, "sets", `{"resolve":"union"}`)
-		c, err := client.New(client.Config{Endpoints: []string{"http://" + nodes[0].Self().HTTP}, HTTPClient: &http.Client{Transport: env.http.Transport}})
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := env.StartCluster(3)
+		nodes[0].SetProps(http.StatusNoContent, "sets", `{"resolve":"union"}`)
+		c, err := client.New(client.Config{Endpoints: []string{"http://" + nodes[0].Self().HTTP}, HTTPClient: &http.Client{Transport: env.HTTP.Transport}})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -4,6 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	"cartwheel/internal/base/certs"
+	"cartwheel/internal/server/auth"
 	"cartwheel/storage"
 )
 
@@ -109,6 +111,28 @@ func TestHTTPHost(t *testing.T) {
 		cfg := Config{HTTP: c.http, Peer: c.peer, Advertise: c.advertise}.WithDefaults()
 		if got := cfg.httpHost(); got != c.want {
 			t.Errorf("http %s peer %s advertise %s: %q, want %q", c.http, c.peer, c.advertise, got, c.want)
+		}
+	}
+}
+
+// On an address other than loopback, TLS and authentication must both be required unless --insecure
+// is set. A reload cannot bypass that rule.
+func TestInsecureRule(t *testing.T) {
+	running := Config{Name: "a", DataDir: "d", HTTP: "10.0.0.1:1", Peer: "10.0.0.1:2", Certs: "c", Tokens: "t"}.WithDefaults()
+	for _, mode := range []certs.Mode{certs.Plain, certs.Prefer, certs.Require} {
+		for _, authMode := range []auth.Mode{auth.Off, auth.Observe, auth.Require} {
+			c := running
+			c.TLS, c.Auth = mode, authMode
+			atStart := c.Validate()
+			c.HTTP, c.Peer = "127.0.0.1:1", "127.0.0.1:2" // not the addresses that the running node listens on
+			_, atReload := running.withReloaded(c)
+			if want := mode == certs.Require && authMode == auth.Require; (atStart == nil) != want || (atReload == nil) != want {
+				t.Errorf("tls %s, auth %s: at the start %v, at a reload %v", mode, authMode, atStart, atReload)
+			}
+			c.Insecure = true
+			if _, err := running.withReloaded(c); err != nil {
+				t.Errorf("tls %s, auth %s, insecure: %v", mode, authMode, err)
+			}
 		}
 	}
 }

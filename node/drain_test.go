@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"context"
@@ -13,6 +13,9 @@ import (
 	"time"
 
 	"cartwheel/internal/server/httpserver"
+	"cartwheel/internal/testkit/nodetest"
+	"cartwheel/node"
+	"cartwheel/ring"
 )
 
 // balancer is a round-robin load balancer. It uses the nodes whose last /readyz probe succeeded,
@@ -62,9 +65,9 @@ func (b *balancer) put(key string) error {
 //
 //test:heavy
 func TestRollingRestartBehindBalancer(t *testing.T) {
-	withTestEnv(t, func(t *testing.T, env *testEnv) {
-		nodes := env.startCluster(3)
-		host := env.net.Host("10.0.9.8")
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := env.StartCluster(3)
+		host := env.Net.Host("10.0.9.8")
 		transport := &http.Transport{DialContext: func(ctx context.Context, _, addr string) (net.Conn, error) { return host.Dial(ctx, addr) }}
 		defer transport.CloseIdleConnections()
 		b := &balancer{http: &http.Client{Transport: transport}, ready: make([]atomic.Bool, len(nodes))}
@@ -93,12 +96,12 @@ func TestRollingRestartBehindBalancer(t *testing.T) {
 		for i, n := range nodes {
 			time.Sleep(3 * time.Second)
 			start := time.Now()
-			n.stop()
+			n.Stop()
 			if took := time.Since(start); took < httpserver.DefaultDrain || took > httpserver.DefaultDrain+3*time.Second {
-				t.Errorf("%s took %v to stop, want a little over %v", n.cfg.Name, took, httpserver.DefaultDrain)
+				t.Errorf("%s took %v to stop, want a little over %v", n.Config.Name, took, httpserver.DefaultDrain)
 			}
-			nodes[i] = env.start(n.cfg)
-			env.await("the node to be back", func() bool { return allConnected(nodes) })
+			nodes[i] = env.Start(n.Config)
+			env.Await("the node to be back", func() bool { return nodetest.AllConnected(nodes) })
 		}
 		time.Sleep(3 * time.Second)
 		if written.Load() < 1000 {
@@ -110,17 +113,17 @@ func TestRollingRestartBehindBalancer(t *testing.T) {
 // A draining node fails /readyz but keeps serving, and closes each connection after its response.
 // Without a load balancer, a node stops at once.
 func TestDrain(t *testing.T) {
-	withTestEnv(t, func(t *testing.T, env *testEnv) {
-		n := env.startCluster(1, func(c *Config) { c.Drain = 10 * time.Second })[0]
-		n.cancel()
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		n := env.StartCluster(1, func(c *node.Config) { c.Drain = 10 * time.Second })[0]
+		n.Cancel()
 		time.Sleep(9 * time.Second)
-		resp := n.want(http.StatusServiceUnavailable, "GET", "/readyz", "")
-		if resp.body != `{"error":"stopping"}`+"\n" {
-			t.Errorf("/readyz returned %q", resp.body)
+		resp := n.Want(http.StatusServiceUnavailable, "GET", "/readyz", "")
+		if resp.Body != `{"error":"stopping"}`+"\n" {
+			t.Errorf("/readyz returned %q", resp.Body)
 		}
-		n.put("k", "v")
-		n.get("k", "v")
-		conn, err := env.net.Host("10.0.9.8").Dial(t.Context(), n.Self().HTTP)
+		n.Put("k", "v")
+		n.Get("k", "v")
+		conn, err := env.Net.Host("10.0.9.8").Dial(t.Context(), n.Self().HTTP)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -130,13 +133,59 @@ func TestDrain(t *testing.T) {
 			t.Errorf("want a response that closes the connection, got %v, %q", err, raw)
 		}
 		time.Sleep(2 * time.Second)
-		<-n.exited
-		n = env.start(env.config("n1", 1, 1))
-		env.await("the node to be back", func() bool { return n.Ready() == nil })
-		n.want(http.StatusOK, "GET", "/readyz", "")
+		<-n.Exited
+		n = env.Start(env.Config("n1", 1, 1))
+		env.Await("the node to be back", func() bool { return n.Ready() == nil })
+		n.Want(http.StatusOK, "GET", "/readyz", "")
 		start := time.Now()
-		if n.stop(); time.Since(start) > time.Second {
+		if n.Stop(); time.Since(start) > time.Second {
 			t.Errorf("without a balancer the stop took %v", time.Since(start))
+		}
+	})
+}
+
+// A leaving member must turn its clients away before the other members reject it. Otherwise the
+// outcome of their writes would be unknown.
+//
+//test:heavy
+func TestClientsOfAMemberThatLeaves(t *testing.T) {
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := env.StartCluster(4)
+		leaver, written := nodes[3], []string{}
+		client := make(chan struct{})
+		go func() {
+			defer close(client)
+			for i := 0; ; i++ {
+				key := fmt.Sprint("k", i)
+				resp, err := leaver.Request("PUT", "/buckets/b/keys/"+key, "v", "Content-Type", "text/plain")
+				switch {
+				case err != nil:
+					return // The node has exited.
+				case resp.Status == http.StatusNoContent:
+					written = append(written, key)
+				case resp.Body != "the node is shutting down\n":
+					t.Errorf("write %d: %v", i, resp)
+				}
+				time.Sleep(20 * time.Millisecond)
+			}
+		}()
+		time.Sleep(2 * time.Second)
+		for range 2 { // Probe like a load balancer.
+			leaver.Want(http.StatusOK, "GET", "/readyz", "")
+		}
+		if err := nodes[0].Reconfigurer.Load().Change(t.Context(), ring.Change{Leave: []string{leaver.Self().UUID}}); err != nil {
+			t.Fatal(err)
+		}
+		env.Await("the node to start draining", func() bool { return leaver.Drainer().IsDraining() })
+		leaver.Want(http.StatusServiceUnavailable, "GET", "/readyz", "")
+		for range 40 { // The node keeps serving until the load balancer has noticed.
+			leaver.Put("late", "v")
+			time.Sleep(100 * time.Millisecond)
+		}
+		<-client
+		env.AwaitSettled(nodes[:3]...)
+		for _, key := range written {
+			nodes[0].Get(key, "v")
 		}
 	})
 }

@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"fmt"
@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"cartwheel/internal/testkit/nodetest"
 	"cartwheel/ring"
 	"cartwheel/storage"
 )
@@ -16,11 +17,11 @@ import (
 //
 //test:heavy
 func TestWriteWithTwoDotsStaysReplaced(t *testing.T) {
-	faults := map[string]func(env *testEnv, owner string, others []string){
-		"paused": func(env *testEnv, owner string, _ []string) { env.net.Pause(owner) },
-		"responses are lost": func(env *testEnv, owner string, others []string) {
+	faults := map[string]func(env *nodetest.Env, owner string, others []string){
+		"paused": func(env *nodetest.Env, owner string, _ []string) { env.Net.Pause(owner) },
+		"responses are lost": func(env *nodetest.Env, owner string, others []string) {
 			for _, to := range others {
-				env.net.Cut(owner, to)
+				env.Net.Cut(owner, to)
 			}
 		},
 	}
@@ -42,48 +43,48 @@ func TestWriteWithTwoDotsStaysReplaced(t *testing.T) {
 			{what: "replaced, and all others restarted", replace: true, restart: true},
 		} {
 			t.Run(how+", "+c.what, func(t *testing.T) {
-				withTestEnv(t, func(t *testing.T, env *testEnv) {
-					nodes := env.startCluster(5)
+				nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+					nodes := env.StartCluster(5)
 					if c.props != "" {
-						nodes[0].setProps(http.StatusNoContent, "b", c.props)
+						nodes[0].SetProps(http.StatusNoContent, "b", c.props)
 					}
 					const path = "/buckets/b/keys/k"
 					plain := []string{"Content-Type", "text/plain"}
-					list := preferenceIndices(nodes, ring.Key{Type: ring.DefaultType, Bucket: "b", Key: "k"})
-					unresponsive, second, nonOwner := hostOfNode(nodes[list[0]]), nodes[list[1]], nodes[list[4]]
+					list := nodetest.PreferenceIndices(nodes, ring.Key{Type: ring.DefaultType, Bucket: "b", Key: "k"})
+					unresponsive, second, nonOwner := nodes[list[0]].Host(), nodes[list[1]], nodes[list[4]]
 					var others []string
 					for _, i := range list[1:] {
-						others = append(others, hostOfNode(nodes[i]))
+						others = append(others, nodes[i].Host())
 					}
 					inject(env, unresponsive, others)
-					nonOwner.want(http.StatusNoContent, "PUT", path, "v0", append(c.headers, plain...)...)
-					read := second.want(http.StatusOK, "GET", path, "")
+					nonOwner.Want(http.StatusNoContent, "PUT", path, "v0", append(c.headers, plain...)...)
+					read := second.Want(http.StatusOK, "GET", path, "")
 					if c.replace {
 						for i := range 1 + c.later {
-							second.want(http.StatusNoContent, "PUT", path, fmt.Sprint("v", i+1), append(plain, "X-Riak-Vclock", read.header.Get("X-Riak-Vclock"))...)
-							read = second.want(http.StatusOK, "GET", path, "")
+							second.Want(http.StatusNoContent, "PUT", path, fmt.Sprint("v", i+1), append(plain, "X-Riak-Vclock", read.Header.Get("X-Riak-Vclock"))...)
+							read = second.Want(http.StatusOK, "GET", path, "")
 						}
 					} else {
-						second.want(http.StatusNoContent, "DELETE", path, "", "X-Riak-Vclock", read.header.Get("X-Riak-Vclock"))
+						second.Want(http.StatusNoContent, "DELETE", path, "", "X-Riak-Vclock", read.Header.Get("X-Riak-Vclock"))
 					}
 					if c.restart {
 						for _, i := range list[1:] {
-							nodes[i].stop()
-							env.restart(nodes, i)
+							nodes[i].Stop()
+							env.Restart(nodes, i)
 						}
 					}
-					env.net.Resume(unresponsive)
-					env.net.HealAll()
-					env.await("all nodes to reconnect", func() bool { return allConnected(nodes) })
+					env.Net.Resume(unresponsive)
+					env.Net.HealAll()
+					env.Await("all nodes to reconnect", func() bool { return nodetest.AllConnected(nodes) })
 					time.Sleep(30 * time.Second)
-					after, err := nodes[list[1]].request("GET", path+"?r=all", "")
+					after, err := nodes[list[1]].Request("GET", path+"?r=all", "")
 					want := fmt.Sprint("v", 1+c.later)
 					switch {
 					case err != nil:
 						t.Error(err)
-					case c.replace && (after.status != http.StatusOK || after.body != want):
+					case c.replace && (after.Status != http.StatusOK || after.Body != want):
 						t.Errorf("v0 was replaced, %s is the last value, and now: %v", want, after)
-					case !c.replace && after.status != http.StatusNotFound:
+					case !c.replace && after.Status != http.StatusNotFound:
 						t.Errorf("v0 was deleted, and now: %v", after)
 					}
 				})
@@ -96,23 +97,23 @@ func TestWriteWithTwoDotsStaysReplaced(t *testing.T) {
 // to the second owner, the key gets more writes than its vector clock keeps request markers for.
 func TestForwardedAgainToABusyKey(t *testing.T) {
 	for _, props := range []string{`{}`, `{"allow_mult":false}`} {
-		withTestEnv(t, func(t *testing.T, env *testEnv) {
-			nodes := env.startCluster(5)
-			nodes[0].setProps(http.StatusNoContent, "b", props)
+		nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+			nodes := env.StartCluster(5)
+			nodes[0].SetProps(http.StatusNoContent, "b", props)
 			const path = "/buckets/b/keys/k"
-			list := preferenceIndices(nodes, ring.Key{Type: ring.DefaultType, Bucket: "b", Key: "k"})
+			list := nodetest.PreferenceIndices(nodes, ring.Key{Type: ring.DefaultType, Bucket: "b", Key: "k"})
 			first, other, nonOwner := nodes[list[0]], nodes[list[3]], nodes[list[4]]
-			env.net.Cut(hostOfNode(first), hostOfNode(nonOwner))
+			env.Net.Cut(first.Host(), nonOwner.Host())
 			done := make(chan struct{})
-			go func() { defer close(done); nonOwner.put("k", "v0") }()
+			go func() { defer close(done); nonOwner.Put("k", "v0") }()
 			time.Sleep(50 * time.Millisecond)
-			other.get("k", "v0")
+			other.Get("k", "v0")
 			for i := range 30 {
-				other.overwrite(path, fmt.Sprint("v", i+1))
+				other.Overwrite(path, fmt.Sprint("v", i+1))
 			}
 			<-done
-			env.net.HealAll()
-			if resp, err := other.request("GET", path+"?r=all", ""); err != nil || resp.body != "v30" {
+			env.Net.HealAll()
+			if resp, err := other.Request("GET", path+"?r=all", ""); err != nil || resp.Body != "v30" {
 				t.Errorf("%s: %v, %v", props, resp, err)
 			}
 		})
@@ -124,18 +125,18 @@ func TestForwardedAgainToABusyKey(t *testing.T) {
 //
 //test:heavy
 func TestForwardedWritesLeaveFewRequestMarkers(t *testing.T) {
-	withTestEnv(t, func(t *testing.T, env *testEnv) {
-		nodes := env.startCluster(5)
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := env.StartCluster(5)
 		const path = "/buckets/b/keys/k"
 		k := ring.Key{Type: ring.DefaultType, Bucket: "b", Key: "k"}
-		list := preferenceIndices(nodes, k)
+		list := nodetest.PreferenceIndices(nodes, k)
 		owner, nonOwner := nodes[list[0]], nodes[list[4]]
 		context := ""
 		for i := range 30 {
-			nonOwner.want(http.StatusNoContent, "PUT", path, fmt.Sprint(i), "Content-Type", "text/plain", "X-Riak-Vclock", context)
-			context = nonOwner.want(http.StatusOK, "GET", path, "").header.Get("X-Riak-Vclock")
+			nonOwner.Want(http.StatusNoContent, "PUT", path, fmt.Sprint(i), "Content-Type", "text/plain", "X-Riak-Vclock", context)
+			context = nonOwner.Want(http.StatusOK, "GET", path, "").Header.Get("X-Riak-Vclock")
 		}
-		o, err := owner.store.Get(storage.Key{Partition: owner.View().Ring.Partition(k.Name()), Name: k.Name()})
+		o, err := owner.Store.Get(storage.Key{Partition: owner.View().Ring.Partition(k.Name()), Name: k.Name()})
 		marks := 0
 		for _, d := range o.Clock {
 			if d.IsMark() {

@@ -2,90 +2,38 @@ package node_test
 
 import (
 	"bytes"
-	"context"
 	"errors"
 	"fmt"
 	"iter"
-	"log/slog"
-	"net"
 	"net/http"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"cartwheel/client"
-	"cartwheel/internal/base/syncio"
-	"cartwheel/internal/testkit/memnet"
-	"cartwheel/node"
+	"cartwheel/internal/testkit/nodetest"
 )
-
-// withNodes runs f in a synctest bubble, with a client of three real nodes.
-func withNodes(t *testing.T, cfg client.Config, f func(t *testing.T, c *client.Client)) {
-	disks := t.TempDir() // must outlive the bubble
-	synctest.Test(t, func(t *testing.T) {
-		network := memnet.New(memnet.Config{Link: memnet.Link{Delay: 200 * time.Microsecond}})
-		var (
-			logs    bytes.Buffer
-			running sync.WaitGroup
-			join    []string
-		)
-		logger := slog.New(slog.NewTextHandler(&syncio.Writer{W: &logs}, nil))
-		for i := range 3 {
-			join = append(join, fmt.Sprintf("10.0.0.%d:7000", i+1))
-		}
-		ctx, stop := context.WithCancel(t.Context())
-		defer func() {
-			stop()
-			running.Wait()
-			time.Sleep(time.Minute) // Let gossip's probes in flight time out.
-			if t.Failed() {
-				t.Logf("log:\n%s", &logs)
-			}
-		}()
-		for i := range 3 {
-			host := fmt.Sprintf("10.0.0.%d", i+1)
-			config := node.Config{
-				Name: fmt.Sprintf("n%d", i+1), DataDir: filepath.Join(disks, host), HTTP: host + ":80", Peer: host + ":7000", Insecure: true,
-				Join: join, Expect: 3, Partitions: 16, Network: network.Host(host), Logger: logger,
-			}
-			config.Storage.MemTableBytes = 1 << 20 // Allocating a larger one would take longer than the test.
-			n, err := node.New(config)
-			if err != nil {
-				t.Fatal(err)
-			}
-			running.Go(func() { _ = n.Run(ctx) })
-			cfg.Endpoints = append(cfg.Endpoints, "http://"+host)
-		}
-		near := network.Host("10.0.9.9")
-		transport := &http.Transport{DialContext: func(ctx context.Context, _, addr string) (net.Conn, error) { return near.Dial(ctx, addr) }}
-		defer transport.CloseIdleConnections()
-		cfg.HTTPClient = &http.Client{Transport: transport}
-		c, err := client.New(cfg)
-		must(t, "create the client", err)
-		defer c.Close()
-		for deadline := time.Now().Add(time.Minute); ; time.Sleep(100 * time.Millisecond) {
-			_, err := c.Put(ctx, client.Key{Bucket: "ready", Key: "k"}, client.Value{}, client.PutOptions{Quorum: client.Quorum{W: "all", PW: "all"}})
-			if err == nil {
-				break
-			}
-			if time.Now().After(deadline) {
-				t.Fatalf("the nodes do not come up: %v", err)
-			}
-		}
-		f(t, c)
-	})
-}
 
 // This test runs the Go client against real nodes. It is not in package client, because "go mod tidy" in a module that
 // imports the client downloads the dependencies of the client's tests too.
 func TestGoClient(t *testing.T) {
-	// A read takes about 800 us here, so many reads are hedged.
-	withNodes(t, client.Config{HedgeAfter: 600 * time.Microsecond}, func(t *testing.T, c *client.Client) {
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		transport := env.HTTP.Transport.(*http.Transport).Clone()
+		transport.DisableKeepAlives = false
+		defer transport.CloseIdleConnections()
+		// A read takes about 800 us here, so many reads are hedged.
+		cfg := client.Config{HedgeAfter: 600 * time.Microsecond, HTTPClient: &http.Client{Transport: transport}}
+		for _, m := range env.StartCluster(3) {
+			cfg.Endpoints = append(cfg.Endpoints, "http://"+m.Host())
+		}
+		c, err := client.New(cfg)
+		must(t, "create the client", err)
+		defer c.Close()
+		_, err = c.Put(t.Context(), client.Key{Bucket: "ready", Key: "k"}, client.Value{}, client.PutOptions{Quorum: client.Quorum{W: "all", PW: "all"}})
+		must(t, "write to all nodes", err)
 		for _, part := range []struct {
 			name string
 			run  func(t *testing.T, c *client.Client)

@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"encoding/json"
@@ -11,14 +11,16 @@ import (
 	"cartwheel/internal/base/certs"
 	"cartwheel/internal/monitor/health"
 	"cartwheel/internal/monitor/status"
+	"cartwheel/internal/testkit/nodetest"
+	"cartwheel/node"
 )
 
 // fetchHealth returns the health summary from the node's /cluster route.
-func (m *testNode) fetchHealth() (v health.Summary) {
-	m.env.t.Helper()
+func fetchHealth(m *nodetest.Node) (v health.Summary) {
+	m.Env.T.Helper()
 	var page struct{ Verdict *health.Summary }
-	if err := json.Unmarshal([]byte(m.want(http.StatusOK, "GET", "/cluster", "").body), &page); err != nil || page.Verdict == nil {
-		m.env.t.Fatalf("%s: /cluster has no health summary: %v", m.cfg.Name, err)
+	if err := json.Unmarshal([]byte(m.Want(http.StatusOK, "GET", "/cluster", "").Body), &page); err != nil || page.Verdict == nil {
+		m.Env.T.Fatalf("%s: /cluster has no health summary: %v", m.Config.Name, err)
 	}
 	return *page.Verdict
 }
@@ -36,58 +38,58 @@ func findingKinds(v health.Summary) string {
 //
 //test:heavy
 func TestHealthReportsProblemsOfOtherMembers(t *testing.T) {
-	withTestEnv(t, func(t *testing.T, env *testEnv) {
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		var free atomic.Int64
 		free.Store(1 << 40)
-		nodes := env.startCluster(4, func(c *Config) {
+		nodes := env.StartCluster(4, func(c *node.Config) {
 			if c.Name == "n2" {
 				c.Storage.FreeBytes = free.Load
 			}
 		})
 		allHealthy := func() bool {
 			for _, n := range nodes {
-				if n.fetchHealth().State != health.Healthy {
+				if fetchHealth(n).State != health.Healthy {
 					return false
 				}
 			}
 			return true
 		}
-		env.await("all nodes to be healthy", allHealthy)
+		env.Await("all nodes to be healthy", allHealthy)
 		wantLogged := func(line string, times int) {
 			t.Helper()
-			if n := strings.Count(env.logs.String(), line); n != times {
+			if n := strings.Count(env.Logs.String(), line); n != times {
 				t.Errorf("the log has %q %d times, want %d", line, n, times)
 			}
 		}
 		wantLogged(`level=INFO msg="ready: the node serves clients"`, 4)
 
 		free.Store(200 << 20)
-		env.await("the nearly full disk to be reported", func() bool { return findingKinds(nodes[0].fetchHealth()) == "disk n2" })
+		env.Await("the nearly full disk to be reported", func() bool { return findingKinds(fetchHealth(nodes[0])) == "disk n2" })
 		wantLogged(`level=WARN msg="the disk is nearly full`, 1)
 		free.Store(1 << 20)
-		env.await("read-only mode to be reported", func() bool { return findingKinds(nodes[3].fetchHealth()) == "fenced n2" })
+		env.Await("read-only mode to be reported", func() bool { return findingKinds(fetchHealth(nodes[3])) == "fenced n2" })
 		time.Sleep(10 * time.Second)
-		if text := nodes[0].fetchHealth().Text; !strings.Contains(text, "UTC): the disk of ") || !strings.Contains(text, " needed); enlarge its disk, or remove files") {
+		if text := fetchHealth(nodes[0]).Text; !strings.Contains(text, "UTC): the disk of ") || !strings.Contains(text, " needed); enlarge its disk, or remove files") {
 			t.Errorf("the finding for read-only mode is %q", text)
 		}
 		wantLogged(`level=WARN msg="a member is read-only" node=n1 member=n2`, 1)
 		wantLogged(`level=WARN msg="the disk is full`, 1)
 
-		env.net.Pause("10.0.0.3")
+		env.Net.Pause("10.0.0.3")
 		time.Sleep(status.CacheTTL)
 		start := time.Now()
-		if got := findingKinds(nodes[0].fetchHealth()); got != "silent n3, fenced n2" || time.Since(start) > 2*time.Second {
+		if got := findingKinds(fetchHealth(nodes[0])); got != "silent n3, fenced n2" || time.Since(start) > 2*time.Second {
 			t.Errorf("with a paused node, the health check took %v and found %q", time.Since(start), got)
 		}
-		env.await("the member to be marked as down", func() bool { return strings.HasPrefix(findingKinds(nodes[0].fetchHealth()), "away n3") })
+		env.Await("the member to be marked as down", func() bool { return strings.HasPrefix(findingKinds(fetchHealth(nodes[0])), "away n3") })
 		time.Sleep(10*time.Minute + 30*time.Second)
-		if v := nodes[0].fetchHealth(); !strings.Contains(v.Text, "n3 has been down for 10 min (since 2000-01-01 00:00:") {
+		if v := fetchHealth(nodes[0]); !strings.Contains(v.Text, "n3 has been down for 10 min (since 2000-01-01 00:00:") {
 			t.Errorf("the finding for the down member is %q", v.Text)
 		}
 		wantLogged(`level=WARN msg="a member is down" node=n1 member=n3`, 1)
-		env.net.Resume("10.0.0.3")
+		env.Net.Resume("10.0.0.3")
 		free.Store(1 << 40)
-		env.await("all nodes to be healthy again", func() bool { return allConnected(nodes) && allHealthy() })
+		env.Await("all nodes to be healthy again", func() bool { return nodetest.AllConnected(nodes) && allHealthy() })
 		time.Sleep(2 * time.Second) // Member states are logged once a second.
 		wantLogged(`level=INFO msg="a member is healthy again" node=n1 member=n3`, 1)
 	})
@@ -96,17 +98,17 @@ func TestHealthReportsProblemsOfOtherMembers(t *testing.T) {
 // A machine comes back with an empty disk before gossip has marked it as down. The responses of its new node must not
 // count as those of the old member.
 func TestHealthIsDegradedWhenAnotherNodeHasMemberAddress(t *testing.T) {
-	withTestEnv(t, func(t *testing.T, env *testEnv) {
-		nodes := env.startCluster(3)
-		env.await("all nodes to be healthy", func() bool { return nodes[0].fetchHealth().State == health.Healthy })
-		env.net.Pause("10.0.0.3") // The other members must not receive its leave message.
-		nodes[2].transport.Close()
-		env.net.Resume("10.0.0.3")
-		nodes[2].stop()
-		env.startJoiner("n4", 3, func(c *Config) { c.Replace = "n3" })
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := env.StartCluster(3)
+		env.Await("all nodes to be healthy", func() bool { return fetchHealth(nodes[0]).State == health.Healthy })
+		env.Net.Pause("10.0.0.3") // The other members must not receive its leave message.
+		nodes[2].Transport.Close()
+		env.Net.Resume("10.0.0.3")
+		nodes[2].Stop()
+		env.StartJoiner("n4", 3, func(c *node.Config) { c.Replace = "n3" })
 		for range 5 {
 			time.Sleep(status.CacheTTL)
-			if v := nodes[0].fetchHealth(); v.State != health.Degraded {
+			if v := fetchHealth(nodes[0]); v.State != health.Degraded {
 				t.Fatalf("the health summary is %q", v.Text)
 			}
 		}
@@ -118,21 +120,21 @@ func TestHealthIsDegradedWhenAnotherNodeHasMemberAddress(t *testing.T) {
 //
 //test:heavy
 func TestHealthExplainsRejectedCertificate(t *testing.T) {
-	withTestEnv(t, func(t *testing.T, env *testEnv) {
-		old, next := env.newPeerCA(certifiedCluster), env.newPeerCA(certifiedCluster)
-		nodes := env.startCluster(3, old.certify)
-		installCert := func(m *testNode, by peerCA, lasts time.Duration) {
-			b := by.issue(certs.RoleNode, m.cfg.Name, certs.Validity{From: time.Now(), Until: time.Now().Add(lasts)})
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		old, next := newPeerCA(env, certifiedCluster), newPeerCA(env, certifiedCluster)
+		nodes := env.StartCluster(3, old.certify)
+		installCert := func(m *nodetest.Node, by peerCA, lasts time.Duration) {
+			b := by.issue(certs.RoleNode, m.Config.Name, certs.Validity{From: time.Now(), Until: time.Now().Add(lasts)})
 			b.Authorities = append(b.Authorities, old.Certificate, next.Certificate)
-			must(t, b.Write(m.cfg.Certs, certs.RoleNode))
-			must(t, m.Reload(m.cfg))
+			nodetest.Must(t, b.Write(m.Config.Certs, certs.RoleNode))
+			nodetest.Must(t, m.Reload(m.Config))
 		}
-		wantFinding := func(m *testNode, kind string, words ...string) {
+		wantFinding := func(m *nodetest.Node, kind string, words ...string) {
 			t.Helper()
-			first := m.monitor.Health(t.Context()).Findings[0]
+			first := m.Monitor.Health(t.Context()).Findings[0]
 			for _, w := range append(words, "; fix the certificates") {
 				if first.Kind != kind || !strings.Contains(first.String(), w) {
-					t.Errorf("%s finds %s: %s; want %s with %q", m.cfg.Name, first.Kind, first, kind, w)
+					t.Errorf("%s finds %s: %s; want %s with %q", m.Config.Name, first.Kind, first, kind, w)
 				}
 			}
 		}

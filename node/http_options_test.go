@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"compress/gzip"
@@ -7,64 +7,66 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"cartwheel/internal/testkit/nodetest"
 )
 
 // The plain and the gzip form of a value each have the same ETag on every node, so an ETag from one
 // node works in a conditional request to another.
 func TestGzipOverTheWire(t *testing.T) {
-	withTestEnv(t, func(t *testing.T, env *testEnv) {
-		nodes := env.startCluster(3)
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := env.StartCluster(3)
 		const path = "/buckets/b/keys/long"
 		value := strings.Repeat(`{"name":"Åse"}`, 500)
-		nodes[0].want(http.StatusNoContent, "PUT", path+"?w=all", value, "Content-Type", "application/json")
-		plain := nodes[1].want(http.StatusOK, "GET", path, "", "Accept-Encoding", "identity")
-		zipped := nodes[2].want(http.StatusOK, "GET", path, "", "Accept-Encoding", "gzip, deflate")
-		z, err := gzip.NewReader(strings.NewReader(zipped.body))
+		nodes[0].Want(http.StatusNoContent, "PUT", path+"?w=all", value, "Content-Type", "application/json")
+		plain := nodes[1].Want(http.StatusOK, "GET", path, "", "Accept-Encoding", "identity")
+		zipped := nodes[2].Want(http.StatusOK, "GET", path, "", "Accept-Encoding", "gzip, deflate")
+		z, err := gzip.NewReader(strings.NewReader(zipped.Body))
 		if err != nil {
-			t.Fatalf("%v: %v", err, zipped.header)
+			t.Fatalf("%v: %v", err, zipped.Header)
 		}
-		if b, err := io.ReadAll(z); err != nil || string(b) != value || plain.body != value {
-			t.Errorf("%d bytes, %v; plain %d", len(b), err, len(plain.body))
+		if b, err := io.ReadAll(z); err != nil || string(b) != value || plain.Body != value {
+			t.Errorf("%d bytes, %v; plain %d", len(b), err, len(plain.Body))
 		}
-		tag, zipTag := plain.header.Get("ETag"), zipped.header.Get("ETag")
-		if zipTag != strings.TrimSuffix(tag, `"`)+`.gzip"` || zipped.header.Get("Content-Length") != strconv.Itoa(len(zipped.body)) || len(zipped.body) > len(value)/10 {
-			t.Errorf("tags %s and %s, headers %v", tag, zipTag, zipped.header)
+		tag, zipTag := plain.Header.Get("ETag"), zipped.Header.Get("ETag")
+		if zipTag != strings.TrimSuffix(tag, `"`)+`.gzip"` || zipped.Header.Get("Content-Length") != strconv.Itoa(len(zipped.Body)) || len(zipped.Body) > len(value)/10 {
+			t.Errorf("tags %s and %s, headers %v", tag, zipTag, zipped.Header)
 		}
-		head := nodes[0].want(http.StatusOK, "HEAD", path, "", "Accept-Encoding", "gzip").header
+		head := nodes[0].Want(http.StatusOK, "HEAD", path, "", "Accept-Encoding", "gzip").Header
 		if head.Get("ETag") != zipTag || head.Get("Content-Encoding") != "gzip" || head.Get("Content-Length") != "" {
 			t.Errorf("HEAD: %v", head)
 		}
-		nodes[1].want(http.StatusNotModified, "GET", path, "", "Accept-Encoding", "gzip", "If-None-Match", zipTag)
-		nodes[1].want(http.StatusOK, "GET", path, "", "Accept-Encoding", "gzip", "If-None-Match", tag)
-		nodes[1].want(http.StatusNotModified, "GET", path, "", "Accept-Encoding", "identity", "If-None-Match", tag)
-		nodes[2].want(http.StatusNotAcceptable, "GET", path, "", "Accept-Encoding", "identity;q=0")
-		nodes[2].want(http.StatusPreconditionFailed, "PUT", path, "x", "Content-Type", "text/plain", "If-Match", `"other.gzip"`)
-		nodes[2].want(http.StatusNoContent, "PUT", path+"?w=all", "x", "Content-Type", "text/plain", "If-Match", zipTag,
-			"X-Riak-Vclock", zipped.header.Get("X-Riak-Vclock"))
-		nodes[1].want(http.StatusPreconditionFailed, "PUT", path, "y", "Content-Type", "text/plain", "If-Match", zipTag)
-		nodes[0].get("long", "x")
+		nodes[1].Want(http.StatusNotModified, "GET", path, "", "Accept-Encoding", "gzip", "If-None-Match", zipTag)
+		nodes[1].Want(http.StatusOK, "GET", path, "", "Accept-Encoding", "gzip", "If-None-Match", tag)
+		nodes[1].Want(http.StatusNotModified, "GET", path, "", "Accept-Encoding", "identity", "If-None-Match", tag)
+		nodes[2].Want(http.StatusNotAcceptable, "GET", path, "", "Accept-Encoding", "identity;q=0")
+		nodes[2].Want(http.StatusPreconditionFailed, "PUT", path, "x", "Content-Type", "text/plain", "If-Match", `"other.gzip"`)
+		nodes[2].Want(http.StatusNoContent, "PUT", path+"?w=all", "x", "Content-Type", "text/plain", "If-Match", zipTag,
+			"X-Riak-Vclock", zipped.Header.Get("X-Riak-Vclock"))
+		nodes[1].Want(http.StatusPreconditionFailed, "PUT", path, "y", "Content-Type", "text/plain", "If-Match", zipTag)
+		nodes[0].Get("long", "x")
 	})
 }
 
 // Each named consistency level contacts the number of replicas that it promises. Every receipt
 // names the level, including those of errors and of batch lines.
 func TestConsistencyNames(t *testing.T) {
-	withTestEnv(t, func(t *testing.T, env *testEnv) {
-		nodes := env.startCluster(3)
-		receipt := func(resp response, start, end string) {
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := env.StartCluster(3)
+		receipt := func(resp nodetest.Response, start, end string) {
 			t.Helper()
-			if got := resp.header.Get("X-Cartwheel-Receipt"); !strings.HasPrefix(got, start) || !strings.HasSuffix(got, end) {
+			if got := resp.Header.Get("X-Cartwheel-Receipt"); !strings.HasPrefix(got, start) || !strings.HasSuffix(got, end) {
 				t.Errorf("receipt %q", got)
 			}
 		}
 		const path = "/buckets/b/keys/k"
 		read := func(status int, query, start, end string) {
 			t.Helper()
-			receipt(nodes[0].want(status, "GET", path+query, ""), start, end)
+			receipt(nodes[0].Want(status, "GET", path+query, ""), start, end)
 		}
 		write := func(status int, query, start, end string) {
 			t.Helper()
-			receipt(nodes[0].want(status, "PUT", path+query, "v", "Content-Type", "text/plain"), start, end)
+			receipt(nodes[0].Want(status, "PUT", path+query, "v", "Content-Type", "text/plain"), start, end)
 		}
 		write(http.StatusNoContent, "?consistency=strict&w=all", "replicas=3 primaries=3", "ring=1 consistency=strict")
 		read(http.StatusOK, "?consistency=fast", "replicas=1 primaries=1", "ring=1 consistency=fast")
@@ -73,14 +75,14 @@ func TestConsistencyNames(t *testing.T) {
 		read(http.StatusOK, "?consistency=strict", "replicas=2 primaries=2", "ring=1 consistency=strict")
 		read(http.StatusOK, "?consistency=default", "replicas=2 primaries=2", "ring=1 consistency=default")
 		read(http.StatusOK, "", "replicas=2 primaries=2", "ring=1")
-		resp := nodes[0].want(http.StatusOK, "POST", "/buckets/b/batch?consistency=fast", `{"op":"get","key":"k"}`+"\n"+`{"op":"put","key":"l","value":"v"}`+"\n"+
+		resp := nodes[0].Want(http.StatusOK, "POST", "/buckets/b/batch?consistency=fast", `{"op":"get","key":"k"}`+"\n"+`{"op":"put","key":"l","value":"v"}`+"\n"+
 			`{"op":"delete","key":"l"}`+"\n"+`{"op":"get","key":"none"}`+"\n", "Content-Type", "application/x-ndjson")
-		if n := strings.Count(resp.body, `ring=1 consistency=fast"`); n != 4 {
-			t.Errorf("a batch: %s", resp.body)
+		if n := strings.Count(resp.Body, `ring=1 consistency=fast"`); n != 4 {
+			t.Errorf("a batch: %s", resp.Body)
 		}
-		nodes[1].stop()
-		nodes[2].stop()
-		env.await("the nodes to be marked as down", func() bool {
+		nodes[1].Stop()
+		nodes[2].Stop()
+		env.Await("the nodes to be marked as down", func() bool {
 			alive := nodes[0].View().Alive
 			return !alive[0] && !alive[1] || !alive[1] && !alive[2] || !alive[0] && !alive[2]
 		})
@@ -90,10 +92,10 @@ func TestConsistencyNames(t *testing.T) {
 			read(http.StatusServiceUnavailable, "?consistency="+name, "replicas=1 primaries=1", "ring=1 consistency="+name)
 			write(http.StatusServiceUnavailable, "?consistency="+name, "replicas=1 primaries=1", "ring=1 consistency="+name)
 		}
-		resp = nodes[0].want(http.StatusOK, "POST", "/buckets/b/batch?consistency=strict", `{"op":"get","key":"k"}`+"\n"+`{"op":"put","key":"l","value":"v"}`+"\n",
+		resp = nodes[0].Want(http.StatusOK, "POST", "/buckets/b/batch?consistency=strict", `{"op":"get","key":"k"}`+"\n"+`{"op":"put","key":"l","value":"v"}`+"\n",
 			"Content-Type", "application/x-ndjson")
-		if n := strings.Count(resp.body, `ring=1 consistency=strict"`); n != 2 || strings.Count(resp.body, `"status":503`) != 2 {
-			t.Errorf("a batch that fails: %s", resp.body)
+		if n := strings.Count(resp.Body, `ring=1 consistency=strict"`); n != 2 || strings.Count(resp.Body, `"status":503`) != 2 {
+			t.Errorf("a batch that fails: %s", resp.Body)
 		}
 	})
 }

@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"context"
@@ -11,12 +11,13 @@ import (
 
 	"cartwheel/internal/data/index"
 	"cartwheel/internal/data/index/terms"
+	"cartwheel/internal/testkit/nodetest"
 	"cartwheel/ring"
 	"cartwheel/vclock"
 )
 
 // queryIndex returns the hits of a _bin field of bucket b from "a" to "z", as "term=key". It reads pages of the given size.
-func (m *testNode) queryIndex(field string, limit int) (string, error) {
+func queryIndex(m *nodetest.Node, field string, limit int) (string, error) {
 	q := index.Query{Type: ring.DefaultType, Bucket: "b", Field: field, Limit: limit, Values: true}
 	q.Low, _ = terms.Parse(terms.Binary, "a")
 	q.High, _ = terms.Parse(terms.Binary, "z")
@@ -39,14 +40,14 @@ func (m *testNode) queryIndex(field string, limit int) (string, error) {
 }
 
 // wantHits checks the hits at each node. A query may fail for a while, but it must never be wrong.
-func (env *testEnv) wantHits(field, want string, nodes ...*testNode) {
-	env.t.Helper()
+func wantHits(env *nodetest.Env, field, want string, nodes ...*nodetest.Node) {
+	env.T.Helper()
 	for _, m := range nodes {
 		for _, limit := range []int{0, 2} {
-			env.await("a complete query", func() bool {
-				got, err := m.queryIndex(field, limit)
+			env.Await("a complete query", func() bool {
+				got, err := queryIndex(m, field, limit)
 				if err == nil && got != want {
-					env.t.Errorf("%s, limit %d: got %q, want %q", m.cfg.Name, limit, got, want)
+					env.T.Errorf("%s, limit %d: got %q, want %q", m.Config.Name, limit, got, want)
 				}
 				return err == nil
 			})
@@ -55,28 +56,28 @@ func (env *testEnv) wantHits(field, want string, nodes ...*testNode) {
 }
 
 func TestIndexLifecycle(t *testing.T) {
-	withTestEnv(t, func(t *testing.T, env *testEnv) {
-		nodes := env.startCluster(3)
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := env.StartCluster(3)
 		m := nodes[0]
-		m.want(http.StatusNoContent, "PUT", "/buckets/b/keys/h", "v", "Content-Type", "text/plain", "X-Riak-Index-f_bin", "m")
-		env.wantHits("f_bin", "m=h", nodes...)
-		m.put("old", `{"f":["a","x"]}`)
-		m.setProps(http.StatusNoContent, "b", `{"indexes":{"f_bin":"/f"}}`)
-		m.put("new", `{"f":"b"}`)
-		env.wantHits("f_bin", "a=old b=new m=h x=old", nodes...)
+		m.Want(http.StatusNoContent, "PUT", "/buckets/b/keys/h", "v", "Content-Type", "text/plain", "X-Riak-Index-f_bin", "m")
+		wantHits(env, "f_bin", "m=h", nodes...)
+		m.Put("old", `{"f":["a","x"]}`)
+		m.SetProps(http.StatusNoContent, "b", `{"indexes":{"f_bin":"/f"}}`)
+		m.Put("new", `{"f":"b"}`)
+		wantHits(env, "f_bin", "a=old b=new m=h x=old", nodes...)
 
-		m.setProps(http.StatusNoContent, "b", `{"indexes":null}`)
-		m.overwrite("/buckets/b/keys/old", `{"f":"c"}`)
-		env.wantHits("f_bin", "m=h", nodes...)
-		m.setProps(http.StatusNoContent, "b", `{"indexes":{"f_bin":"/f"}}`)
-		env.wantHits("f_bin", "b=new c=old m=h", nodes...)
+		m.SetProps(http.StatusNoContent, "b", `{"indexes":null}`)
+		m.Overwrite("/buckets/b/keys/old", `{"f":"c"}`)
+		wantHits(env, "f_bin", "m=h", nodes...)
+		m.SetProps(http.StatusNoContent, "b", `{"indexes":{"f_bin":"/f"}}`)
+		wantHits(env, "f_bin", "b=new c=old m=h", nodes...)
 
-		nodes[2].stop()
-		m.delete("new")
-		env.wantHits("f_bin", "c=old m=h", nodes[:2]...)
-		env.restart(nodes, 2)
-		nodes[1].store.ResetDerived()
-		env.wantHits("f_bin", "c=old m=h", nodes...)
+		nodes[2].Stop()
+		m.Delete("new")
+		wantHits(env, "f_bin", "c=old m=h", nodes[:2]...)
+		env.Restart(nodes, 2)
+		nodes[1].Store.ResetDerived()
+		wantHits(env, "f_bin", "c=old m=h", nodes...)
 	})
 }
 
@@ -92,18 +93,18 @@ func writeTerm(o, context vclock.Object, at vclock.Time, term string) vclock.Obj
 
 // The test reads two owners that have diverged, while the third owner is down.
 func TestIndexQueryMergesDivergedReplicas(t *testing.T) {
-	withTestEnv(t, func(t *testing.T, env *testEnv) {
-		nodes := env.startCluster(3)
-		env.awaitInSync(nodes)
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := env.StartCluster(3)
+		env.AwaitInSync(nodes)
 		a, b := nodes[0], nodes[1]
-		a.setProps(http.StatusNoContent, "b", `{"allow_mult":true}`)
-		pauseRepair(nodes, true)
-		nodes[2].stop()
+		a.SetProps(http.StatusNoContent, "b", `{"allow_mult":true}`)
+		nodetest.PauseRepair(nodes, true)
+		nodes[2].Stop()
 		store := func(key string, atA, atB vclock.Object) {
 			k := ring.Key{Type: ring.DefaultType, Bucket: "b", Key: key}
-			env.storeObject(k, atA, a)
+			env.StoreObject(k, atA, a)
 			if !atB.Missing() {
-				env.storeObject(k, atB, b)
+				env.StoreObject(k, atB, b)
 			}
 		}
 		var none vclock.Object
@@ -116,25 +117,25 @@ func TestIndexQueryMergesDivergedReplicas(t *testing.T) {
 		store("agreed", siblings, siblings)
 		// Under resolve=lww, neither owner shows the term t, but their merge does.
 		store("uncovered", siblings, writeTerm(other, other, 17, ""))
-		env.wantHits("f_bin", "t=agreed t=single t=uncovered u=agreed", a, b)
-		a.setProps(http.StatusNoContent, "b", `{"resolve":"lww"}`)
-		env.wantHits("f_bin", "t=single t=uncovered u=agreed", a)
+		wantHits(env, "f_bin", "t=agreed t=single t=uncovered u=agreed", a, b)
+		a.SetProps(http.StatusNoContent, "b", `{"resolve":"lww"}`)
+		wantHits(env, "f_bin", "t=single t=uncovered u=agreed", a)
 	})
 }
 
 func TestIndexQueryAvoidsOwnersWithHints(t *testing.T) {
-	withTestEnv(t, func(t *testing.T, env *testEnv) {
-		nodes := env.startCluster(4)
-		env.awaitInSync(nodes)
-		pauseRepair(nodes, true)
-		order, k := env.inPreferenceOrder(nodes, "b", "k"), ring.Key{Type: ring.DefaultType, Bucket: "b", Key: "k"}
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := env.StartCluster(4)
+		env.AwaitInSync(nodes)
+		nodetest.PauseRepair(nodes, true)
+		order, k := env.InPreferenceOrder(nodes, "b", "k"), ring.Key{Type: ring.DefaultType, Bucket: "b", Key: "k"}
 		o := writeTerm(vclock.Object{}, vclock.Object{}, 1, "t")
-		env.storeObject(k, o, order[0])
-		order[3].storeHint(order[1], k, o)
-		env.wantHits("f_bin", "t=k", nodes...)
+		env.StoreObject(k, o, order[0])
+		order[3].StoreHint(order[1], k, o)
+		wantHits(env, "f_bin", "t=k", nodes...)
 
-		order[3].storeHint(order[2], k, o)
-		_, err := order[0].queryIndex("f_bin", 0)
+		order[3].StoreHint(order[2], k, o)
+		_, err := queryIndex(order[0], "f_bin", 0)
 		if e, ok := errors.AsType[*index.IncompleteError](err); !ok ||
 			!slices.ContainsFunc(e.Reasons, func(r string) bool { return strings.Contains(r, "hints") }) {
 			t.Errorf("with hints for two owners, the error is %v", err)

@@ -2,7 +2,7 @@
 
 //go:build !race
 
-package node
+package node_test
 
 import (
 	"fmt"
@@ -13,6 +13,8 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+
+	"cartwheel/internal/testkit/nodetest"
 )
 
 // A large value is allocated once by each node that receives it, and never by a node that sends it.
@@ -25,28 +27,28 @@ func TestLargeValuesAreNotCopiedNeedlessly(t *testing.T) {
 	defer func(rate int) { runtime.MemProfileRate = rate }(runtime.MemProfileRate)
 	runtime.MemProfileRate = 1024
 
-	withTestEnv(t, func(t *testing.T, env *testEnv) {
-		nodes := env.startCluster(4)
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := env.StartCluster(4)
 		for _, size := range []int{100_000, 1_000_000} {
 			key, value := fmt.Sprint(size), strings.Repeat("v", size)
-			path, list := "/buckets/b/keys/"+key, env.inPreferenceOrder(nodes, "b", key)
+			path, list := "/buckets/b/keys/"+key, env.InPreferenceOrder(nodes, "b", key)
 			owner, other := list[0], list[3]
-			nodes[0].setProps(http.StatusNoContent, "b", `{"last_write_wins":true}`)
-			env.await("all nodes have the bucket's properties", func() bool {
-				return !slices.ContainsFunc(nodes, func(m *testNode) bool { return m.bucketProp("b", "last_write_wins") != true })
+			nodes[0].SetProps(http.StatusNoContent, "b", `{"last_write_wins":true}`)
+			env.Await("all nodes have the bucket's properties", func() bool {
+				return !slices.ContainsFunc(nodes, func(m *nodetest.Node) bool { return m.BucketProp("b", "last_write_wins") != true })
 			})
-			put := func(m *testNode) {
-				m.want(http.StatusNoContent, "PUT", path+"?w=3", value, "Content-Type", "image/png")
+			put := func(m *nodetest.Node) {
+				m.Want(http.StatusNoContent, "PUT", path+"?w=3", value, "Content-Type", "image/png")
 			}
-			get := func(m *testNode) {
-				if m.want(http.StatusOK, "GET", path, "").body != value {
+			get := func(m *nodetest.Node) {
+				if m.Want(http.StatusOK, "GET", path, "").Body != value {
 					t.Error("a GET returned a different value")
 				}
 			}
 			for _, c := range []struct {
 				name      string
-				request   func(*testNode)
-				node      *testNode
+				request   func(*nodetest.Node)
+				node      *nodetest.Node
 				receivers float64
 			}{
 				{"PUT to an owner", put, owner, 3},

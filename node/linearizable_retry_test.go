@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"fmt"
@@ -8,15 +8,16 @@ import (
 	"time"
 
 	"cartwheel/internal/data/register"
+	"cartwheel/internal/testkit/nodetest"
 )
 
 // Each write is applied, and is repeated after other writes have displaced it from the key's request table.
 func TestForgottenRetryIsNotReportedAsRefused(t *testing.T) {
 	const id = "0123456789abcdef0123456789abcdef"
-	withTestEnv(t, func(t *testing.T, env *testEnv) {
-		m := env.startWithLocks(1)[0]
-		m.putLock("delete", "old")
-		version := strconv.FormatUint(m.putLock("swap", "old"), 10)
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		m := startWithLocks(env, 1)[0]
+		putLock(m, "delete", "old")
+		version := strconv.FormatUint(putLock(m, "swap", "old"), 10)
 		for _, test := range []struct {
 			key, method string
 			condition   []string
@@ -31,22 +32,22 @@ func TestForgottenRetryIsNotReportedAsRefused(t *testing.T) {
 			write := func(status int, id string, header ...string) {
 				t.Helper()
 				header = append(header, "Content-Type", "text/plain", "X-Cartwheel-Request-Id", id)
-				m.want(status, test.method, path, "", append(header, test.condition...)...)
+				m.Want(status, test.method, path, "", append(header, test.condition...)...)
 			}
 			write(http.StatusNoContent, id)
 			for i := range register.TableSize {
-				m.want(http.StatusPreconditionFailed, "DELETE", path, "", "If-Match", "999999999", "Idempotency-Key", strconv.Itoa(i))
+				m.Want(http.StatusPreconditionFailed, "DELETE", path, "", "If-Match", "999999999", "Idempotency-Key", strconv.Itoa(i))
 			}
 			write(http.StatusNoContent, id) // Refusals do not displace the write.
 			for range register.TableSize {
-				m.putLock(test.key, "newer")
+				putLock(m, test.key, "newer")
 			}
 			if test.method == "DELETE" {
-				m.want(http.StatusNoContent, "DELETE", path, "")
+				m.Want(http.StatusNoContent, "DELETE", path, "")
 			}
 			write(http.StatusConflict, id)
 			line := fmt.Sprintf(`{"key":%q,"request_id":%q,%s}`, test.key, id, test.fields)
-			wantContains(t, m.want(http.StatusOK, "POST", lockBucketPath+"/batch", line, "Content-Type", "application/x-ndjson"), `"outcome":"unknown"`)
+			nodetest.WantContains(t, m.Want(http.StatusOK, "POST", lockBucketPath+"/batch", line, "Content-Type", "application/x-ndjson"), `"outcome":"unknown"`)
 			time.Sleep(2 * time.Minute) // The time is simulated.
 			write(http.StatusConflict, id, "X-Cartwheel-Attempt", "2")
 			write(test.refusal, fmt.Sprintf("%032x", 1000), "X-Cartwheel-Attempt", "1")

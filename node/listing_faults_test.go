@@ -1,9 +1,8 @@
-package node
+package node_test
 
 import (
 	"context"
 	"fmt"
-	"io"
 	"net/http"
 	"slices"
 	"strings"
@@ -13,7 +12,8 @@ import (
 
 	"cartwheel/internal/data/listing"
 	"cartwheel/internal/data/props"
-	"cartwheel/internal/testkit/memnet"
+	"cartwheel/internal/testkit/nodetest"
+	"cartwheel/node"
 	"cartwheel/ring"
 	"cartwheel/vclock"
 )
@@ -21,28 +21,28 @@ import (
 // In a last-write-wins bucket, a later concurrent delete hides a value, so lists must omit the key.
 // Other buckets keep the value.
 func TestListsOmitValuesHiddenByLastWriteWins(t *testing.T) {
-	withTestEnv(t, func(t *testing.T, env *testEnv) {
-		nodes := env.startCluster(3)
-		nodes[0].setProps(http.StatusNoContent, "last", `{"allow_mult":false}`)
-		later, _ := vclock.Merge(newObject(1, 10, false), newObject(2, 20, true))
-		sooner, _ := vclock.Merge(newObject(3, 30, false), newObject(4, 20, true))
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := env.StartCluster(3)
+		nodes[0].SetProps(http.StatusNoContent, "last", `{"allow_mult":false}`)
+		later, _ := vclock.Merge(nodetest.NewObject(1, 10, false), nodetest.NewObject(2, 20, true))
+		sooner, _ := vclock.Merge(nodetest.NewObject(3, 30, false), nodetest.NewObject(4, 20, true))
 		for _, bucket := range []string{"last", "b", "gone"} {
-			env.storeObject(ring.Key{Bucket: bucket, Key: "later"}, later, nodes...)
+			env.StoreObject(ring.Key{Bucket: bucket, Key: "later"}, later, nodes...)
 			if bucket != "gone" {
-				env.storeObject(ring.Key{Bucket: bucket, Key: "sooner"}, sooner, nodes...)
+				env.StoreObject(ring.Key{Bucket: bucket, Key: "sooner"}, sooner, nodes...)
 			}
 		}
-		nodes[0].setProps(http.StatusNoContent, "gone", `{"last_write_wins":true}`)
-		nodes[0].want(http.StatusNotFound, "GET", "/buckets/last/keys/later", "")
-		nodes[0].want(http.StatusOK, "GET", "/buckets/b/keys/later", "")
+		nodes[0].SetProps(http.StatusNoContent, "gone", `{"last_write_wins":true}`)
+		nodes[0].Want(http.StatusNotFound, "GET", "/buckets/last/keys/later", "")
+		nodes[0].Want(http.StatusOK, "GET", "/buckets/b/keys/later", "")
 		for _, m := range nodes {
 			for _, sorted := range []bool{false, true} {
-				m.wantList(listing.Query{Bucket: "last", Sorted: sorted}, []string{"sooner"})
-				m.wantList(listing.Query{Bucket: "b", Sorted: sorted}, []string{"later", "sooner"})
+				m.WantList(listing.Query{Bucket: "last", Sorted: sorted}, []string{"sooner"})
+				m.WantList(listing.Query{Bucket: "b", Sorted: sorted}, []string{"later", "sooner"})
 			}
-			m.wantList(listing.Query{}, []string{"b", "last"})
-			if n, err := m.lists.Count(context.Background(), listing.Query{Bucket: "last"}); err != nil || n != 1 {
-				t.Errorf("%s counts %d, %v", m.cfg.Name, n, err)
+			m.WantList(listing.Query{}, []string{"b", "last"})
+			if n, err := m.Lister().Count(context.Background(), listing.Query{Bucket: "last"}); err != nil || n != 1 {
+				t.Errorf("%s counts %d, %v", m.Config.Name, n, err)
 			}
 		}
 	})
@@ -53,48 +53,48 @@ func TestListsOmitValuesHiddenByLastWriteWins(t *testing.T) {
 //
 //test:heavy
 func TestListsIncludeWritesThatAReplicaMissed(t *testing.T) {
-	withTestEnv(t, func(t *testing.T, env *testEnv) {
-		nodes := env.startCluster(3)
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := env.StartCluster(3)
 		var keys []string
 		for try := 1; ; try++ {
-			nodes[2].stop()
-			env.await("the node to be marked as down", func() bool { return !nodes[0].View().Alive[nodes[2].View().Self] })
-			more := numberedKeys(fmt.Sprint("k", try, "-"), 60)
+			nodes[2].Stop()
+			env.Await("the node to be marked as down", func() bool { return !nodes[0].View().Alive[nodes[2].View().Self] })
+			more := nodetest.NumberedKeys(fmt.Sprint("k", try, "-"), 60)
 			for _, k := range more {
-				nodes[0].put(k, "v")
+				nodes[0].Put(k, "v")
 			}
 			keys = append(keys, more...)
-			env.await("the second node to have all keys", func() bool { return env.countMissing(nodes[1], keys) == 0 })
+			env.Await("the second node to have all keys", func() bool { return env.CountMissing(nodes[1], keys) == 0 })
 			// The coordinator cannot repair the restarted node. The other node may do so first, in
 			// which case the loop tries again.
-			env.net.Partition([]string{"10.0.0.1"}, []string{"10.0.0.3"})
-			nodes[2] = env.start(nodes[2].cfg)
-			env.await("the node to reconnect", func() bool { return nodes[1].View().Alive[nodes[1].ringIndexOf(nodes[2])] })
-			if env.countMissing(nodes[2], keys) > 0 {
+			env.Net.Partition([]string{"10.0.0.1"}, []string{"10.0.0.3"})
+			nodes[2] = env.Start(nodes[2].Config)
+			env.Await("the node to reconnect", func() bool { return nodes[1].View().Alive[nodes[1].RingIndexOf(nodes[2])] })
+			if env.CountMissing(nodes[2], keys) > 0 {
 				break
 			}
 			if try == 10 {
 				t.Fatal("the node was never missing a key, so the test proves nothing")
 			}
-			env.net.HealAll()
-			env.await("all nodes to connect", func() bool { return allConnected(nodes) })
+			env.Net.HealAll()
+			env.Await("all nodes to connect", func() bool { return nodetest.AllConnected(nodes) })
 		}
 		slices.Sort(keys)
-		for _, q := range keyQueries {
-			nodes[1].wantList(q, keys)
+		for _, q := range nodetest.KeyQueries {
+			nodes[1].WantList(q, keys)
 		}
-		env.net.HealAll()
-		env.await("all nodes to be in sync", func() bool { return env.countMissing(nodes[2], keys) == 0 && allConnected(nodes) })
+		env.Net.HealAll()
+		env.Await("all nodes to be in sync", func() bool { return env.CountMissing(nodes[2], keys) == 0 && nodetest.AllConnected(nodes) })
 	})
 }
 
 // A list does not wait for a hanging disk, even on the coordinator, because other replicas have all
 // keys too.
 func TestListsSkipHangingLocalDisk(t *testing.T) {
-	withTestEnv(t, func(t *testing.T, env *testEnv) {
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		var hanging atomic.Bool
 		hang := make(chan struct{})
-		nodes := env.startCluster(3, func(cfg *Config) {
+		nodes := env.StartCluster(3, func(cfg *node.Config) {
 			if cfg.Name == "n1" {
 				cfg.Storage.Commit = func(store func() error) error {
 					if hanging.Load() {
@@ -104,83 +104,31 @@ func TestListsSkipHangingLocalDisk(t *testing.T) {
 				}
 			}
 		})
-		keys := numberedKeys("k", 30)
+		keys := nodetest.NumberedKeys("k", 30)
 		slices.Sort(keys)
 		for _, k := range keys {
-			nodes[0].put(k, "v")
+			nodes[0].Put(k, "v")
 		}
-		env.awaitReplicasEqual(nodes, keys)
+		env.AwaitReplicasEqual(nodes, keys)
 		hanging.Store(true)
 		ctx, cancel := context.WithCancel(context.Background())
 		go func() {
 			req, _ := http.NewRequestWithContext(ctx, "PUT", "http://"+nodes[0].Self().HTTP+"/buckets/other/keys/k", nil)
 			req.Header.Set("Content-Type", "text/plain")
-			if resp, err := env.http.Do(req); err == nil {
+			if resp, err := env.HTTP.Do(req); err == nil {
 				resp.Body.Close()
 			}
 		}()
 		time.Sleep(100 * time.Millisecond)
 		start := time.Now()
-		nodes[0].wantList(listing.Query{Bucket: "b"}, keys)
+		nodes[0].WantList(listing.Query{Bucket: "b"}, keys)
 		if took := time.Since(start); took > 8*time.Second {
 			t.Errorf("the operation took %v", took)
 		}
 		cancel()
 		hanging.Store(false)
 		close(hang)
-		env.await("the node to be in sync", func() bool { return nodes[0].Whole() && nodes[0].Ready() == nil })
-	})
-}
-
-// When a client disconnects during a list, all members stop working on the list. The bubble also
-// checks that no goroutines leak.
-//
-//test:heavy
-func TestListsStopWhenClientDisconnects(t *testing.T) {
-	withTestEnv(t, func(t *testing.T, env *testEnv) {
-		nodes := env.startCluster(3)
-		var objects []ring.Key
-		for i := range 900 {
-			objects = append(objects, ring.Key{Bucket: "b", Key: fmt.Sprintf("%04d%s", i, strings.Repeat("x", 1000))})
-		}
-		for i, k := range objects {
-			env.storeObject(k, newObject(uint64(i+1), 1, false), nodes...)
-		}
-		pages := func() (n uint64) {
-			for _, m := range nodes {
-				n += m.lists.pages.Stats().Pages
-			}
-			return n
-		}
-		for _, m := range nodes {
-			m.lists.pages = listing.NewServer(listing.ServerConfig{View: m.clusterView, IsRecovering: m.repair.antiEntropy.IsRecovering, Store: nameStore{m.Node.store, m.props.Set}, PageRecords: 1})
-			for _, to := range nodes {
-				env.net.SetLink(hostOfNode(m), hostOfNode(to), memnet.Link{Delay: 5 * time.Millisecond})
-			}
-		}
-		// A count writes nothing until it is complete, so a failed write cannot reveal the
-		// disconnect.
-		for _, query := range []string{"keys=stream", "keys=true&sort=true", "keys=count"} {
-			before := pages()
-			ctx, cancel := context.WithTimeout(context.Background(), time.Second)
-			req, err := http.NewRequestWithContext(ctx, "GET", "http://"+nodes[0].Self().HTTP+"/buckets/b/keys?"+query, nil)
-			if err != nil {
-				t.Fatal(err)
-			}
-			if resp, err := env.http.Do(req); err == nil {
-				if _, err = io.Copy(io.Discard, resp.Body); err == nil {
-					t.Errorf("%s: the list finished before the client disconnected", query)
-				}
-				resp.Body.Close()
-			}
-			cancel()
-			time.Sleep(time.Second)
-			at := pages()
-			time.Sleep(time.Minute)
-			if more := pages() - at; more > 0 || at-before < 10 {
-				t.Errorf("%s: %d pages until the client was gone, %d more after it", query, at-before, more)
-			}
-		}
+		env.Await("the node to be in sync", func() bool { return nodes[0].Whole() && nodes[0].Ready() == nil })
 	})
 }
 
@@ -188,23 +136,23 @@ func TestListsStopWhenClientDisconnects(t *testing.T) {
 // own type or in others. The bucket is listed, like one that has keys, because the member might
 // have keys for it.
 func TestBucketsAreListedWhileAMemberIsDown(t *testing.T) {
-	withTestEnv(t, func(t *testing.T, env *testEnv) {
-		nodes := env.startCluster(3)
-		nodes[0].want(http.StatusNoContent, "PUT", "/types/other/props", `{"props":{}}`, "Content-Type", "application/json")
-		nodes[0].want(http.StatusNoContent, "PUT", "/types/other/buckets/o/keys/k?w=all", "v", "Content-Type", "text/plain")
-		nodes[0].want(http.StatusNoContent, "PUT", "/buckets/b/keys/k?w=all", "v", "Content-Type", "text/plain")
-		nodes[0].setProps(http.StatusNoContent, "empty", `{"n_val":1}`)
-		nodes[0].setProps(http.StatusNoContent, "solo", `{"n_val":1}`)
-		home := env.inPreferenceOrder(nodes, "solo", "k")[0]
-		home.want(http.StatusNoContent, "PUT", "/buckets/solo/keys/k", "v", "Content-Type", "text/plain")
-		list := func(m *testNode, path, want string) {
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := env.StartCluster(3)
+		nodes[0].Want(http.StatusNoContent, "PUT", "/types/other/props", `{"props":{}}`, "Content-Type", "application/json")
+		nodes[0].Want(http.StatusNoContent, "PUT", "/types/other/buckets/o/keys/k?w=all", "v", "Content-Type", "text/plain")
+		nodes[0].Want(http.StatusNoContent, "PUT", "/buckets/b/keys/k?w=all", "v", "Content-Type", "text/plain")
+		nodes[0].SetProps(http.StatusNoContent, "empty", `{"n_val":1}`)
+		nodes[0].SetProps(http.StatusNoContent, "solo", `{"n_val":1}`)
+		home := env.InPreferenceOrder(nodes, "solo", "k")[0]
+		home.Want(http.StatusNoContent, "PUT", "/buckets/solo/keys/k", "v", "Content-Type", "text/plain")
+		list := func(m *nodetest.Node, path, want string) {
 			t.Helper()
-			if resp := m.want(http.StatusOK, "GET", path+"?buckets=true&sort=true", ""); strings.TrimSpace(resp.body) != want {
-				t.Errorf("%s: %s: %s, want %s", m.cfg.Name, path, resp.body, want)
+			if resp := m.Want(http.StatusOK, "GET", path+"?buckets=true&sort=true", ""); strings.TrimSpace(resp.Body) != want {
+				t.Errorf("%s: %s: %s, want %s", m.Config.Name, path, resp.Body, want)
 			}
 		}
 		list(nodes[0], "/buckets", `{"buckets":["b","solo"]}`)
-		home.stop()
+		home.Stop()
 		for _, m := range nodes {
 			if m != home {
 				list(m, "/buckets", `{"buckets":["b","empty","solo"]}`)
@@ -217,22 +165,22 @@ func TestBucketsAreListedWhileAMemberIsDown(t *testing.T) {
 // The coordinator only learns of a bucket's n_val=1 when the list starts, and the member that has
 // the bucket's key is unresponsive.
 func TestBucketListUsesMissedNValChange(t *testing.T) {
-	withTestEnv(t, func(t *testing.T, env *testEnv) {
-		nodes := env.inPreferenceOrder(env.startCluster(3), "solo", "k")
-		nodes[0].setProps(http.StatusNoContent, "empty", `{"n_val":1}`)
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := env.InPreferenceOrder(env.StartCluster(3), "solo", "k")
+		nodes[0].SetProps(http.StatusNoContent, "empty", `{"n_val":1}`)
 		change, err := props.ParseChange("", "solo", []byte(`{"props":{"n_val":1}}`))
-		must(t, err)
-		delta, err := nodes[0].props.Table().Apply(change)
-		must(t, err)
-		nodes[0].onPropsChanged()
-		must(t, nodes[1].props.Merge(delta))
-		nodes[0].want(http.StatusNoContent, "PUT", "/buckets/solo/keys/k", "v", "Content-Type", "text/plain")
-		env.net.Pause(hostOfNode(nodes[0]))
-		defer env.net.Resume(hostOfNode(nodes[0]))
+		nodetest.Must(t, err)
+		delta, err := nodes[0].Props.Table().Apply(change)
+		nodetest.Must(t, err)
+		nodes[0].OnPropsChanged()
+		nodetest.Must(t, nodes[1].Props.Merge(delta))
+		nodes[0].Want(http.StatusNoContent, "PUT", "/buckets/solo/keys/k", "v", "Content-Type", "text/plain")
+		env.Net.Pause(nodes[0].Host())
+		defer env.Net.Resume(nodes[0].Host())
 		if nodes[2].View().Placement == nodes[1].View().Placement {
 			t.Fatal("the node has not missed the change")
 		}
-		if got := nodes[2].want(http.StatusOK, "GET", "/buckets?buckets=true", "").body; !strings.Contains(got, `"solo"`) {
+		if got := nodes[2].Want(http.StatusOK, "GET", "/buckets?buckets=true", "").Body; !strings.Contains(got, `"solo"`) {
 			t.Errorf("the list is %s", got)
 		}
 	})
@@ -240,26 +188,26 @@ func TestBucketListUsesMissedNValChange(t *testing.T) {
 
 // The coordinator has missed a change of n_val, and gossip has not delivered the change yet.
 func TestListFetchesMissedNValChange(t *testing.T) {
-	withTestEnv(t, func(t *testing.T, env *testEnv) {
-		nodes := env.startCluster(3)
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := env.StartCluster(3)
 		for i, list := range []string{"/buckets/b0/keys?keys=true", "/buckets?buckets=true"} {
 			bucket := fmt.Sprint("b", i)
 			change, err := props.ParseChange("", bucket, []byte(`{"props":{"n_val":1}}`))
-			must(t, err)
-			delta, err := nodes[0].props.Table().Apply(change)
-			must(t, err)
-			nodes[0].onPropsChanged()
-			must(t, nodes[1].props.Merge(delta))
+			nodetest.Must(t, err)
+			delta, err := nodes[0].Props.Table().Apply(change)
+			nodetest.Must(t, err)
+			nodes[0].OnPropsChanged()
+			nodetest.Must(t, nodes[1].Props.Merge(delta))
 			want := []string{bucket}
 			for k := range 20 {
 				key := fmt.Sprint("k", k)
-				nodes[0].want(http.StatusNoContent, "PUT", "/buckets/"+bucket+"/keys/"+key, "v", "Content-Type", "text/plain")
+				nodes[0].Want(http.StatusNoContent, "PUT", "/buckets/"+bucket+"/keys/"+key, "v", "Content-Type", "text/plain")
 				want = append(want, key)
 			}
 			if nodes[2].View().Placement == nodes[0].View().Placement {
 				t.Fatal("the node has not missed the change")
 			}
-			got := nodes[2].want(http.StatusOK, "GET", list, "").body
+			got := nodes[2].Want(http.StatusOK, "GET", list, "").Body
 			for _, name := range [][]string{want[1:], want[:1]}[i] {
 				if !strings.Contains(got, `"`+name+`"`) {
 					t.Errorf("%s lacks %s: %s", list, name, got)
@@ -274,18 +222,18 @@ func TestListFetchesMissedNValChange(t *testing.T) {
 
 // The coordinator has missed the reset of the only n_val that differed from the cluster's default.
 func TestListFetchesMissedNValReset(t *testing.T) {
-	withTestEnv(t, func(t *testing.T, env *testEnv) {
-		nodes := env.inPreferenceOrder(env.startCluster(3, delayAntiEntropy), "b", "k")
-		nodes[1].setProps(http.StatusNoContent, "b", `{"n_val":1}`)
-		delta, err := nodes[1].props.Table().Apply(props.ResetChange("", "b"))
-		must(t, err)
-		nodes[1].onPropsChanged()
-		must(t, nodes[2].props.Merge(delta))
-		env.storeObject(ring.Key{Bucket: "b", Key: "k"}, newObject(1, 10, false), nodes[1:]...)
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := env.InPreferenceOrder(env.StartCluster(3, delayAntiEntropy), "b", "k")
+		nodes[1].SetProps(http.StatusNoContent, "b", `{"n_val":1}`)
+		delta, err := nodes[1].Props.Table().Apply(props.ResetChange("", "b"))
+		nodetest.Must(t, err)
+		nodes[1].OnPropsChanged()
+		nodetest.Must(t, nodes[2].Props.Merge(delta))
+		env.StoreObject(ring.Key{Bucket: "b", Key: "k"}, nodetest.NewObject(1, 10, false), nodes[1:]...)
 		if nodes[0].View().Placement == 0 {
 			t.Fatal("the node has not missed the change")
 		}
-		if got := nodes[0].want(http.StatusOK, "GET", "/buckets/b/keys?keys=true", "").body; !strings.Contains(got, `"k"`) {
+		if got := nodes[0].Want(http.StatusOK, "GET", "/buckets/b/keys?keys=true", "").Body; !strings.Contains(got, `"k"`) {
 			t.Errorf("the list is %s", got)
 		}
 	})

@@ -1,8 +1,7 @@
-package node
+package node_test
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net/http"
 	"os"
@@ -16,63 +15,21 @@ import (
 	"cartwheel/internal/data/backup"
 	"cartwheel/internal/data/backup/archive"
 	"cartwheel/internal/data/listing"
+	"cartwheel/internal/testkit/nodetest"
+	"cartwheel/node"
 	"cartwheel/ring"
-	"cartwheel/storage"
-	"cartwheel/vclock"
 )
 
-// pauseRepair pauses or resumes hinted handoff and anti-entropy.
-func pauseRepair(nodes []*testNode, paused bool) {
-	for _, m := range nodes {
-		m.repair.throttle.SetOperatorLimit(paused, 0)
-	}
-}
-
-// storeHint stores an object on this node as a hint for an owner.
-func (m *testNode) storeHint(owner *testNode, k ring.Key, o vclock.Object) {
-	m.env.t.Helper()
-	key := storage.Key{Partition: m.View().Ring.Partition(k.Name()), Name: k.Name(), Hint: owner.Self().UUID}
-	done := make(chan error, 1)
-	m.Node.store.Merge(storage.Merge{Key: key, Object: o, Done: func(err error) { done <- err }})
-	must(m.env.t, <-done)
-}
-
-// savedKeys returns the sorted keys that have a value in the files of a backup directory.
-func savedKeys(t *testing.T, dir string) (keys []string) {
-	t.Helper()
-	files, err := os.ReadDir(dir)
-	must(t, err)
-	var codec archive.Codec
-	for _, file := range files {
-		f, err := os.Open(dir + "/" + file.Name())
-		must(t, err)
-		r, err := archive.NewReader(f)
-		must(t, err)
-		must(t, errors.Join(r.Blocks(func(b archive.Block) error {
-			entries, err := codec.Unpack(b)
-			for _, e := range entries {
-				k, parseErr := ring.ParseName(e.Name)
-				if must(t, parseErr); e.Object.Lives(time.Now(), false) {
-					keys = append(keys, k.Key)
-				}
-			}
-			return err
-		}), f.Close()))
-	}
-	slices.Sort(keys)
-	return keys
-}
-
 // wantListedAndSaved checks that every kind of list, and a backup, have exactly these keys at each node.
-func (env *testEnv) wantListedAndSaved(keys []string, nodes ...*testNode) {
-	env.t.Helper()
-	env.wantListed(keys, nodes...)
+func wantListedAndSaved(env *nodetest.Env, keys []string, nodes ...*nodetest.Node) {
+	env.T.Helper()
+	wantListed(env, keys, nodes...)
 	for _, m := range nodes {
-		dir, _ := m.backUp("backup-"+m.cfg.Name, "")
-		if got := savedKeys(env.t, dir); !slices.Equal(got, keys) {
-			env.t.Errorf("the backup through %s has %d keys %.200q, want %d", m.cfg.Name, len(got), got, len(keys))
+		dir, _ := m.BackUp("backup-"+m.Config.Name, "")
+		if got := nodetest.SavedKeys(env.T, dir); !slices.Equal(got, keys) {
+			env.T.Errorf("the backup through %s has %d keys %.200q, want %d", m.Config.Name, len(got), got, len(keys))
 		}
-		must(env.t, os.RemoveAll(dir))
+		nodetest.Must(env.T, os.RemoveAll(dir))
 	}
 }
 
@@ -81,9 +38,9 @@ func (env *testEnv) wantListedAndSaved(keys []string, nodes ...*testNode) {
 //
 //test:heavy
 func TestListsAndBackupsWithABrokenLink(t *testing.T) {
-	withTestEnv(t, func(t *testing.T, env *testEnv) {
-		nodes := env.startCluster(5)
-		env.net.Partition([]string{hostOfNode(nodes[0])}, []string{hostOfNode(nodes[1])})
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := env.StartCluster(5)
+		env.Net.Partition([]string{nodes[0].Host()}, []string{nodes[1].Host()})
 		var (
 			mu      sync.Mutex
 			acked   []string
@@ -95,8 +52,8 @@ func TestListsAndBackupsWithABrokenLink(t *testing.T) {
 		for _, m := range nodes[:2] {
 			writers.Go(func() {
 				for i := 0; ctx.Err() == nil; i++ {
-					key := fmt.Sprint(m.cfg.Name, "-", i)
-					m.put(key, "v")
+					key := fmt.Sprint(m.Config.Name, "-", i)
+					m.Put(key, "v")
 					mu.Lock()
 					acked = append(acked, key)
 					mu.Unlock()
@@ -117,20 +74,20 @@ func TestListsAndBackupsWithABrokenLink(t *testing.T) {
 		for round := range 4 {
 			time.Sleep(4 * time.Second)
 			for _, m := range nodes {
-				hinted += len(m.Node.store.Hints())
-				check("the list at "+m.cfg.Name, func() []string {
-					got, err := m.listNames(keyQueries[round%2], nil)
-					must(t, err)
+				hinted += len(m.Store.Hints())
+				check("the list at "+m.Config.Name, func() []string {
+					got, err := m.ListNames(nodetest.KeyQueries[round%2], nil)
+					nodetest.Must(t, err)
 					return got
 				})
-				m.want(http.StatusOK, "GET", "/buckets/b/keys?keys=count", "")
-				wantContains(t, m.want(http.StatusOK, "GET", "/buckets?buckets=true", ""), `["b"]`)
+				m.Want(http.StatusOK, "GET", "/buckets/b/keys?keys=count", "")
+				nodetest.WantContains(t, m.Want(http.StatusOK, "GET", "/buckets?buckets=true", ""), `["b"]`)
 			}
 		}
 		for _, m := range nodes[:3] {
-			check("the backup through "+m.cfg.Name, func() []string {
-				dir, _ := m.backUp("backup-"+m.cfg.Name, "")
-				return savedKeys(t, dir)
+			check("the backup through "+m.Config.Name, func() []string {
+				dir, _ := m.BackUp("backup-"+m.Config.Name, "")
+				return nodetest.SavedKeys(t, dir)
 			})
 		}
 		if hinted == 0 {
@@ -143,25 +100,25 @@ func TestListsAndBackupsWithABrokenLink(t *testing.T) {
 //
 //test:heavy
 func TestListsAndBackupsReadHints(t *testing.T) {
-	withTestEnv(t, func(t *testing.T, env *testEnv) {
-		nodes := env.inPreferenceOrder(env.startCluster(5, func(c *Config) { c.Partitions = 1 }), "b", "k")
-		nodes[0].want(http.StatusNoContent, "PUT", "/buckets/b/keys/deleted?w=all", "v", asText...)
-		read := nodes[0].want(http.StatusOK, "GET", "/buckets/b/keys/deleted", "")
-		earlier, _ := nodes[0].backUp("earlier", "")
-		env.net.Partition([]string{hostOfNode(nodes[0]), hostOfNode(nodes[1]), hostOfNode(nodes[2])}, []string{hostOfNode(nodes[3]), hostOfNode(nodes[4])})
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := env.InPreferenceOrder(env.StartCluster(5, func(c *node.Config) { c.Partitions = 1 }), "b", "k")
+		nodes[0].Want(http.StatusNoContent, "PUT", "/buckets/b/keys/deleted?w=all", "v", nodetest.AsText...)
+		read := nodes[0].Want(http.StatusOK, "GET", "/buckets/b/keys/deleted", "")
+		earlier, _ := nodes[0].BackUp("earlier", "")
+		env.Net.Partition([]string{nodes[0].Host(), nodes[1].Host(), nodes[2].Host()}, []string{nodes[3].Host(), nodes[4].Host()})
 		time.Sleep(30 * time.Second)
-		pauseRepair(nodes, true)
-		nodes[3].put("k", "v")
-		nodes[3].want(http.StatusNoContent, "DELETE", "/buckets/b/keys/deleted", "", "X-Riak-Vclock", read.header.Get("X-Riak-Vclock"))
-		env.net.HealAll()
-		env.await("all nodes to connect", func() bool { return allConnected(nodes) })
+		nodetest.PauseRepair(nodes, true)
+		nodes[3].Put("k", "v")
+		nodes[3].Want(http.StatusNoContent, "DELETE", "/buckets/b/keys/deleted", "", "X-Riak-Vclock", read.Header.Get("X-Riak-Vclock"))
+		env.Net.HealAll()
+		env.Await("all nodes to connect", func() bool { return nodetest.AllConnected(nodes) })
 		time.Sleep(20 * time.Second)
-		env.wantListedAndSaved([]string{"k"}, nodes...)
+		wantListedAndSaved(env, []string{"k"}, nodes...)
 		// The owners have not changed, but the earlier file must not be reused.
-		if dir, _ := nodes[0].backUp("incremental", earlier); !slices.Equal(savedKeys(t, dir), []string{"k"}) {
-			t.Errorf("the incremental backup has %q", savedKeys(t, dir))
+		if dir, _ := nodes[0].BackUp("incremental", earlier); !slices.Equal(nodetest.SavedKeys(t, dir), []string{"k"}) {
+			t.Errorf("the incremental backup has %q", nodetest.SavedKeys(t, dir))
 		}
-		if len(mergedObjects(nodes[:3]...)) != 1 {
+		if len(nodetest.MergedObjects(nodes[:3]...)) != 1 {
 			t.Error("the hints were delivered, so the test proves nothing")
 		}
 	})
@@ -172,54 +129,52 @@ func TestListsAndBackupsReadHints(t *testing.T) {
 //
 //test:heavy
 func TestListsAndBackupsReadManyHints(t *testing.T) {
-	withTestEnv(t, func(t *testing.T, env *testEnv) {
-		nodes := env.inPreferenceOrder(env.startCluster(4, func(c *Config) { c.Partitions = 1 }), "b", "k")
-		pauseRepair(nodes, true)
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := env.InPreferenceOrder(env.StartCluster(4, func(c *node.Config) { c.Partitions = 1 }), "b", "k")
+		nodetest.PauseRepair(nodes, true)
 		var keys []string
 		for i := range 2 * archive.MaxEntries {
-			k, o := ring.Key{Bucket: "b", Key: fmt.Sprintf("%04d%s", i, strings.Repeat("x", 200))}, newObject(1, 1, false)
+			k, o := ring.Key{Bucket: "b", Key: fmt.Sprintf("%04d%s", i, strings.Repeat("x", 200))}, nodetest.NewObject(1, 1, false)
 			keys = append(keys, k.Key)
 			if i%8 == 0 {
-				env.storeObject(k, o, nodes[:3]...)
+				env.StoreObject(k, o, nodes[:3]...)
 			} else {
-				nodes[3].storeHint(nodes[1+i%3/2], k, o)
+				nodes[3].StoreHint(nodes[1+i%3/2], k, o)
 			}
 		}
-		nodes[0].stop()
-		cfg := nodes[1].listingConfig()
-		cfg.BufferBytes = 128 << 10
-		nodes[1].lists.Coordinator = listing.New(cfg)
-		env.wantListedAndSaved(keys, nodes[1])
+		nodes[0].Stop()
+		nodes[1].ReconfigureLists(func(cfg *listing.Config) { cfg.BufferBytes = 128 << 10 })
+		wantListedAndSaved(env, keys, nodes[1])
 	})
 }
 
 // interceptBackupCalls replaces the node's backup service with one that calls other members through
 // call.
-func (m *testNode) interceptBackupCalls(call cluster.Call) {
-	cfg := m.backupConfig()
-	cfg.Call = call
-	m.backups.Service = backup.New(cfg)
+func interceptBackupCalls(m *nodetest.Node, call cluster.Call) {
+	m.ReconfigureBackups(func(cfg *backup.Config) {
+		cfg.Call = call
+	})
 }
 
 // A hint is delivered after the owners have reported equal sums, and before its fallback reports.
 func TestBackupFindsAHintThatIsDeliveredMeanwhile(t *testing.T) {
-	withTestEnv(t, func(t *testing.T, env *testEnv) {
-		nodes := env.inPreferenceOrder(env.startCluster(4, delayAntiEntropy, func(c *Config) { c.Partitions = 1 }), "b", "k")
-		env.await("the Merkle trees", func() bool {
-			return !slices.ContainsFunc(nodes[:3], func(m *testNode) bool { _, ok := m.repair.antiEntropy.Sum(0, 3); return !ok })
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := env.InPreferenceOrder(env.StartCluster(4, delayAntiEntropy, func(c *node.Config) { c.Partitions = 1 }), "b", "k")
+		env.Await("the Merkle trees", func() bool {
+			return !slices.ContainsFunc(nodes[:3], func(m *nodetest.Node) bool { _, ok := m.AntiEntropy.Sum(0, 3); return !ok })
 		})
 		m := nodes[0]
 		var deliver sync.Once
-		m.interceptBackupCalls(func(ctx context.Context, member string, kind cluster.Kind, payload []byte) ([]byte, error) {
+		interceptBackupCalls(m, func(ctx context.Context, member string, kind cluster.Kind, payload []byte) ([]byte, error) {
 			if member == nodes[3].Self().UUID {
 				deliver.Do(func() {
 					time.Sleep(100 * time.Millisecond)
-					env.storeObject(ring.Key{Bucket: "b", Key: "k"}, newObject(1, 1, false), nodes[1])
+					env.StoreObject(ring.Key{Bucket: "b", Key: "k"}, nodetest.NewObject(1, 1, false), nodes[1])
 				})
 			}
-			return m.peers.Call(ctx, member, kind, payload)
+			return m.Peers.Call(ctx, member, kind, payload)
 		})
-		if _, got := m.backUp("backup", ""); got.Objects != 1 {
+		if _, got := m.BackUp("backup", ""); got.Objects != 1 {
 			t.Errorf("saved %+v", got)
 		}
 	})
@@ -228,26 +183,26 @@ func TestBackupFindsAHintThatIsDeliveredMeanwhile(t *testing.T) {
 // A fallback that cannot serve its hints, because its store is stale, makes their owner count as
 // incomplete. A fallback of an earlier version is treated in the same way.
 func TestUnreadableHintsAreNotIgnored(t *testing.T) {
-	withTestEnv(t, func(t *testing.T, env *testEnv) {
-		nodes := env.inPreferenceOrder(env.startCluster(4, func(c *Config) { c.Partitions = 1 }), "b", "k")
-		pauseRepair(nodes, true)
-		k, o := ring.Key{Bucket: "b", Key: "k"}, newObject(1, 1, false)
-		env.storeObject(k, o, nodes[0])
-		nodes[3].storeHint(nodes[1], k, o)
-		defer nodes[3].repair.grace.Hold().Release() // Revalidation cannot finish, so the store stays stale.
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := env.InPreferenceOrder(env.StartCluster(4, func(c *node.Config) { c.Partitions = 1 }), "b", "k")
+		nodetest.PauseRepair(nodes, true)
+		k, o := ring.Key{Bucket: "b", Key: "k"}, nodetest.NewObject(1, 1, false)
+		env.StoreObject(k, o, nodes[0])
+		nodes[3].StoreHint(nodes[1], k, o)
+		defer nodes[3].Grace.Hold().Release() // Revalidation cannot finish, so the store stays stale.
 		for _, m := range nodes {
-			m.repair.reapEpochs.RecordStoreEpoch(1)
+			m.ReapEpochs.RecordStoreEpoch(1)
 		}
-		nodes[3].repair.reapEpochs.Observe(1)
-		nodes[3].repair.recovery.MarkReverted(nil, false)
-		if nodes[3].repair.reapEpochs.CheckStore() == nil {
+		nodes[3].ReapEpochs.Observe(1)
+		nodes[3].Recovery.MarkReverted(nil, false)
+		if nodes[3].ReapEpochs.CheckStore() == nil {
 			t.Fatal("the store is not stale, so the test proves nothing")
 		}
-		env.wantListedAndSaved([]string{"k"}, nodes[2])
-		nodes[0].stop()
-		resp := nodes[2].want(http.StatusServiceUnavailable, "GET", "/buckets/b/keys?keys=true", "")
-		wantContains(t, resp, "the hints for member "+nodes[1].cfg.Name+" could not be read")
-		err := nodes[2].backupJob().Backup(t.Context(), t.TempDir(), "")
-		wantErrorWith(t, err, "because the hints for it on member "+nodes[3].cfg.Name)
+		wantListedAndSaved(env, []string{"k"}, nodes[2])
+		nodes[0].Stop()
+		resp := nodes[2].Want(http.StatusServiceUnavailable, "GET", "/buckets/b/keys?keys=true", "")
+		nodetest.WantContains(t, resp, "the hints for member "+nodes[1].Config.Name+" could not be read")
+		err := nodes[2].BackupJob().Backup(t.Context(), t.TempDir(), "")
+		nodetest.WantErrorWith(t, err, "because the hints for it on member "+nodes[3].Config.Name)
 	})
 }

@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"context"
@@ -11,49 +11,51 @@ import (
 	"time"
 
 	"cartwheel/internal/data/listing"
+	"cartwheel/internal/testkit/nodetest"
+	"cartwheel/node"
 	"cartwheel/ring"
 	"cartwheel/vclock"
 )
 
 // delayAntiEntropy is a configuration option that keeps anti-entropy from repairing replicas during
 // a test.
-func delayAntiEntropy(cfg *Config) { cfg.AntiEntropy.Pause = time.Hour }
+func delayAntiEntropy(cfg *node.Config) { cfg.AntiEntropy.Pause = time.Hour }
 
 // missWritesOnThirdNode stops the third node, writes 60 keys and deletes 20 others. It returns the
 // live keys. Only the first node, which coordinates the writes, knows that the third node has
 // missed them.
-func (env *testEnv) missWritesOnThirdNode(nodes []*testNode) (keys []string) {
-	env.t.Helper()
-	old := numberedKeys("old", 20)
+func missWritesOnThirdNode(env *nodetest.Env, nodes []*nodetest.Node) (keys []string) {
+	env.T.Helper()
+	old := nodetest.NumberedKeys("old", 20)
 	for _, k := range old {
-		nodes[0].put(k, "v")
+		nodes[0].Put(k, "v")
 	}
-	env.await("all nodes to have the old keys", func() bool {
-		return env.countMissing(nodes[0], old)+env.countMissing(nodes[1], old)+env.countMissing(nodes[2], old) == 0
+	env.Await("all nodes to have the old keys", func() bool {
+		return env.CountMissing(nodes[0], old)+env.CountMissing(nodes[1], old)+env.CountMissing(nodes[2], old) == 0
 	})
-	nodes[2].stop()
-	env.await("the node to be marked as down", func() bool { return !nodes[0].View().Alive[nodes[0].ringIndexOf(nodes[2])] })
-	keys = numberedKeys("k", 60)
+	nodes[2].Stop()
+	env.Await("the node to be marked as down", func() bool { return !nodes[0].View().Alive[nodes[0].RingIndexOf(nodes[2])] })
+	keys = nodetest.NumberedKeys("k", 60)
 	slices.Sort(keys)
 	for _, k := range keys {
-		nodes[0].put(k, "v")
+		nodes[0].Put(k, "v")
 	}
 	for _, k := range old {
-		nodes[0].want(http.StatusNoContent, "DELETE", "/buckets/b/keys/"+k, "")
+		nodes[0].Want(http.StatusNoContent, "DELETE", "/buckets/b/keys/"+k, "")
 	}
 	return keys
 }
 
 // wantListed checks that every kind of list, through each of the nodes, finds exactly these keys.
-func (env *testEnv) wantListed(keys []string, nodes ...*testNode) {
-	env.t.Helper()
+func wantListed(env *nodetest.Env, keys []string, nodes ...*nodetest.Node) {
+	env.T.Helper()
 	for _, m := range nodes {
-		for _, q := range keyQueries {
-			m.wantList(q, keys)
+		for _, q := range nodetest.KeyQueries {
+			m.WantList(q, keys)
 		}
-		m.wantList(listing.Query{}, []string{"b"})
-		if n, err := m.lists.Count(context.Background(), keyQueries[0]); err != nil || n != int64(len(keys)) {
-			env.t.Errorf("%s counts %d, %v; want %d", m.cfg.Name, n, err, len(keys))
+		m.WantList(listing.Query{}, []string{"b"})
+		if n, err := m.Lister().Count(context.Background(), nodetest.KeyQueries[0]); err != nil || n != int64(len(keys)) {
+			env.T.Errorf("%s counts %d, %v; want %d", m.Config.Name, n, err, len(keys))
 		}
 	}
 }
@@ -61,28 +63,28 @@ func (env *testEnv) wantListed(keys []string, nodes ...*testNode) {
 // A rolling restart erases each node's knowledge of the writes that another node has missed. At
 // every moment a list must have all live keys and no deleted ones, however long repair takes.
 func TestListsThroughARollingRestart(t *testing.T) {
-	withTestEnv(t, func(t *testing.T, env *testEnv) {
-		nodes := env.startCluster(3, delayAntiEntropy)
-		keys := env.missWritesOnThirdNode(nodes)
-		env.restart(nodes, 2)
-		env.await("the node to be ready", func() bool { return nodes[2].Ready() == nil })
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := env.StartCluster(3, delayAntiEntropy)
+		keys := missWritesOnThirdNode(env, nodes)
+		env.Restart(nodes, 2)
+		env.Await("the node to be ready", func() bool { return nodes[2].Ready() == nil })
 		for _, i := range []int{0, 1} {
-			env.await("all nodes to reconnect", func() bool { return allConnected(nodes) })
-			env.wantListed(keys, nodes...)
-			nodes[i].stop()
-			env.wantListed(keys, nodes[1-i], nodes[2])
-			env.restart(nodes, i)
-			env.await("the node to be ready", func() bool { return nodes[i].Ready() == nil })
-			env.wantListed(keys, nodes[1-i], nodes[2])
+			env.Await("all nodes to reconnect", func() bool { return nodetest.AllConnected(nodes) })
+			wantListed(env, keys, nodes...)
+			nodes[i].Stop()
+			wantListed(env, keys, nodes[1-i], nodes[2])
+			env.Restart(nodes, i)
+			env.Await("the node to be ready", func() bool { return nodes[i].Ready() == nil })
+			wantListed(env, keys, nodes[1-i], nodes[2])
 		}
-		env.await("all nodes to reconnect", func() bool { return allConnected(nodes) })
-		env.wantListed(keys, nodes...)
-		if env.countMissing(nodes[2], keys) != len(keys) {
+		env.Await("all nodes to reconnect", func() bool { return nodetest.AllConnected(nodes) })
+		wantListed(env, keys, nodes...)
+		if env.CountMissing(nodes[2], keys) != len(keys) {
 			t.Error("the node was repaired, so the test proves nothing")
 		}
 		for _, m := range nodes {
 			if m.Whole() {
-				t.Errorf("%s says that nothing is left to repair", m.cfg.Name)
+				t.Errorf("%s says that nothing is left to repair", m.Config.Name)
 			}
 		}
 	})
@@ -93,28 +95,28 @@ func TestListsThroughARollingRestart(t *testing.T) {
 //
 //test:heavy
 func TestListsWhileCoordinatorOfMissedWritesIsUnresponsive(t *testing.T) {
-	withTestEnv(t, func(t *testing.T, env *testEnv) {
-		nodes := env.startCluster(3, delayAntiEntropy)
-		keys := env.missWritesOnThirdNode(nodes)
-		env.net.Pause(hostOfNode(nodes[0]))
-		env.restart(nodes, 2)
-		env.await("the node to reconnect", func() bool { return nodes[2].Ready() == nil && nodes[1].View().Alive[nodes[1].ringIndexOf(nodes[2])] })
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := env.StartCluster(3, delayAntiEntropy)
+		keys := missWritesOnThirdNode(env, nodes)
+		env.Net.Pause(nodes[0].Host())
+		env.Restart(nodes, 2)
+		env.Await("the node to reconnect", func() bool { return nodes[2].Ready() == nil && nodes[1].View().Alive[nodes[1].RingIndexOf(nodes[2])] })
 		for range 8 {
-			env.wantListed(keys, nodes[1])
+			wantListed(env, keys, nodes[1])
 			time.Sleep(time.Second)
 		}
-		env.net.Pause(hostOfNode(nodes[1]))
-		for _, q := range append(keyQueries, listing.Query{}) {
-			got, err := nodes[2].listNames(q, nil)
+		env.Net.Pause(nodes[1].Host())
+		for _, q := range append(nodetest.KeyQueries, listing.Query{}) {
+			got, err := nodes[2].ListNames(q, nil)
 			if lack, ok := errors.AsType[*listing.IncompleteError](err); !ok || len(lack.Partitions) != 16 || len(got) > 0 ||
 				!strings.Contains(err.Error(), "member n1 ") || !strings.Contains(err.Error(), "member n2 ") {
 				t.Errorf("%+v: %d names, %v", q, len(got), err)
 			}
 		}
-		env.net.Resume(hostOfNode(nodes[0]))
-		env.net.Resume(hostOfNode(nodes[1]))
-		env.await("all nodes to reconnect", func() bool { return allConnected(nodes) })
-		env.wantListed(keys, nodes...)
+		env.Net.Resume(nodes[0].Host())
+		env.Net.Resume(nodes[1].Host())
+		env.Await("all nodes to reconnect", func() bool { return nodetest.AllConnected(nodes) })
+		wantListed(env, keys, nodes...)
 	})
 }
 
@@ -123,9 +125,9 @@ func TestListsWhileCoordinatorOfMissedWritesIsUnresponsive(t *testing.T) {
 //
 //test:heavy
 func TestListsAgreeWithReads(t *testing.T) {
-	withTestEnv(t, func(t *testing.T, env *testEnv) {
-		nodes := env.startCluster(3, delayAntiEntropy)
-		nodes[0].setProps(http.StatusNoContent, "last", `{"allow_mult":false}`)
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := env.StartCluster(3, delayAntiEntropy)
+		nodes[0].SetProps(http.StatusNoContent, "last", `{"allow_mult":false}`)
 		rnd := rand.New(rand.NewPCG(1, 1))
 		write := func(r vclock.Record, run uint64) vclock.Record {
 			w := vclock.Write{Time: vclock.Time(1 + rnd.IntN(1000)), Deleted: rnd.IntN(2) == 0, ContentType: "text/plain", TakeLocal: true}
@@ -135,7 +137,7 @@ func TestListsAgreeWithReads(t *testing.T) {
 			return r.Put(w, vclock.NewActors(run))
 		}
 		buckets := []string{"b", "last"}
-		keys := numberedKeys("k", 120)
+		keys := nodetest.NumberedKeys("k", 120)
 		for i, key := range keys {
 			run := uint64(10 * (i + 1))
 			first := write(vclock.Record{}, run)
@@ -145,7 +147,7 @@ func TestListsAgreeWithReads(t *testing.T) {
 			for _, bucket := range buckets {
 				for _, m := range nodes {
 					if o := versions[rnd.IntN(len(versions))]; !o.Missing() {
-						env.storeObject(ring.Key{Bucket: bucket, Key: key}, o, m)
+						env.StoreObject(ring.Key{Bucket: bucket, Key: key}, o, m)
 					}
 				}
 			}
@@ -153,7 +155,7 @@ func TestListsAgreeWithReads(t *testing.T) {
 		listed := map[string][]string{}
 		for _, bucket := range buckets {
 			for _, sorted := range []bool{false, true} {
-				got, err := nodes[0].listNames(listing.Query{Bucket: bucket, Sorted: sorted}, nil)
+				got, err := nodes[0].ListNames(listing.Query{Bucket: bucket, Sorted: sorted}, nil)
 				if err != nil || sorted && !slices.Equal(got, listed[bucket]) {
 					t.Errorf("%s: sorted=%v: %d names, %v; before %d", bucket, sorted, len(got), err, len(listed[bucket]))
 				}
@@ -163,11 +165,11 @@ func TestListsAgreeWithReads(t *testing.T) {
 		for _, bucket := range buckets {
 			hidden := 0
 			for _, key := range keys { // Read after listing, because reads repair the replicas.
-				resp, err := nodes[0].request("GET", "/buckets/"+bucket+"/keys/"+key+"?r=3&pr=3", "")
+				resp, err := nodes[0].Request("GET", "/buckets/"+bucket+"/keys/"+key+"?r=3&pr=3", "")
 				if err != nil {
 					t.Fatal(err)
 				}
-				found := resp.status != http.StatusNotFound
+				found := resp.Status != http.StatusNotFound
 				if !found {
 					hidden++
 				}

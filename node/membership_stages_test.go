@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"fmt"
@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"cartwheel/internal/testkit/nodetest"
+	"cartwheel/node"
 	"cartwheel/ring"
 )
 
@@ -14,19 +16,19 @@ import (
 func TestJoinerThatDiesIsRemovedInEveryStage(t *testing.T) {
 	for _, stage := range []ring.Stage{ring.StageNone, ring.StageCopying, ring.StageSwitching} {
 		t.Run(fmt.Sprintf("stage %q", stage), func(t *testing.T) {
-			withTestEnv(t, func(t *testing.T, env *testEnv) {
-				nodes := env.startCluster(1)
-				nodes[0].put("k", "v")
-				joiner := env.startJoiner("n2", 2)
-				env.await("the stage", func() bool { r := nodes[0].View().Ring; return r.Stage() == stage && !r.Settled() })
-				joiner.stopAbruptly()
+			nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+				nodes := env.StartCluster(1)
+				nodes[0].Put("k", "v")
+				joiner := env.StartJoiner("n2", 2)
+				env.Await("the stage", func() bool { r := nodes[0].View().Ring; return r.Stage() == stage && !r.Settled() })
+				joiner.StopAbruptly()
 				if stage != ring.StageSwitching { // From that stage on, a quorum is 2 of 2.
-					nodes[0].put("meanwhile", "v")
+					nodes[0].Put("meanwhile", "v")
 				}
-				env.awaitSettled(nodes...)
-				nodes[0].get("k", "v")
-				nodes[0].put("afterwards", "v")
-				wantNoLoss(t, nodes...)
+				env.AwaitSettled(nodes...)
+				nodes[0].Get("k", "v")
+				nodes[0].Put("afterwards", "v")
+				nodetest.WantNoLoss(t, nodes...)
 			})
 		})
 	}
@@ -37,30 +39,30 @@ func TestJoinerThatDiesIsRemovedInEveryStage(t *testing.T) {
 func TestMembershipChangeKeepsWritesAvailable(t *testing.T) {
 	for name, c := range map[string]struct{ members, down int }{"three members, one down": {3, 1}, "four members, two down": {4, 2}} {
 		t.Run(name, func(t *testing.T) {
-			withTestEnv(t, func(t *testing.T, env *testEnv) {
-				nodes, keys := env.startCluster(c.members), numberedKeys("k", 40)
-				nodes[0].want(http.StatusNoContent, "POST", "/cluster/change/pause", "")
-				nodes[0].put("before", "v")
+			nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+				nodes, keys := env.StartCluster(c.members), nodetest.NumberedKeys("k", 40)
+				nodes[0].Want(http.StatusNoContent, "POST", "/cluster/change/pause", "")
+				nodes[0].Put("before", "v")
 				last := c.members - 1
-				nodes[0].postChange(http.StatusAccepted, fmt.Sprintf(`{"leave":[%q]}`, nodes[last].cfg.Name))
+				nodes[0].PostChange(http.StatusAccepted, fmt.Sprintf(`{"leave":[%q]}`, nodes[last].Config.Name))
 				for _, m := range nodes[:c.down] {
-					m.stopAbruptly()
+					m.StopAbruptly()
 				}
 				time.Sleep(15 * time.Second)
 				if stage := nodes[last].View().Ring.Stage(); stage != ring.StageCopying {
 					t.Fatalf("the stage is %q", stage)
 				}
 				for i, key := range keys {
-					resp := nodes[last-i%2].want(http.StatusNoContent, "PUT", "/buckets/b/keys/"+key, "v", "Content-Type", "text/plain")
-					wantContains(t, resp, "replicas=2")
+					resp := nodes[last-i%2].Want(http.StatusNoContent, "PUT", "/buckets/b/keys/"+key, "v", "Content-Type", "text/plain")
+					nodetest.WantContains(t, resp, "replicas=2")
 				}
 				for i := range c.down {
-					env.restart(nodes, i)
+					env.Restart(nodes, i)
 				}
-				nodes[last].want(http.StatusNoContent, "POST", "/cluster/change/resume", "")
-				env.awaitSettled(nodes[:last]...)
+				nodes[last].Want(http.StatusNoContent, "POST", "/cluster/change/resume", "")
+				env.AwaitSettled(nodes[:last]...)
 				for _, key := range keys {
-					nodes[0].get(key+"?r=all", "v")
+					nodes[0].Get(key+"?r=all", "v")
 				}
 			})
 		})
@@ -72,23 +74,23 @@ func TestReplacementThatLosesItsDirectory(t *testing.T) {
 	for _, stage := range []ring.Stage{ring.StageNone, ring.StageCopying, ring.StageSwitching} {
 		for _, name := range []string{"n3", "n4"} {
 			t.Run(fmt.Sprintf("%s in stage %q", name, stage), func(t *testing.T) {
-				withTestEnv(t, func(t *testing.T, env *testEnv) {
-					nodes, keys := env.startCluster(3), numberedKeys("k", 20)
+				nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+					nodes, keys := env.StartCluster(3), nodetest.NumberedKeys("k", 20)
 					for _, key := range keys {
-						nodes[0].put(key, "v")
+						nodes[0].Put(key, "v")
 					}
-					nodes[2].stop()
-					must(t, os.RemoveAll(nodes[2].cfg.DataDir))
-					nodes[2] = env.startJoiner(name, 4, func(c *Config) { c.Replace = "n3" })
-					env.await("the stage", func() bool { r := nodes[0].View().Ring; return r.Stage() == stage && len(r.Members()) == 4 })
-					nodes[2].stopAbruptly()
-					must(t, os.RemoveAll(nodes[2].cfg.DataDir))
+					nodes[2].Stop()
+					nodetest.Must(t, os.RemoveAll(nodes[2].Config.DataDir))
+					nodes[2] = env.StartJoiner(name, 4, func(c *node.Config) { c.Replace = "n3" })
+					env.Await("the stage", func() bool { r := nodes[0].View().Ring; return r.Stage() == stage && len(r.Members()) == 4 })
+					nodes[2].StopAbruptly()
+					nodetest.Must(t, os.RemoveAll(nodes[2].Config.DataDir))
 					time.Sleep(2 * time.Minute) // longer than the timeout for any other joining node
-					nodes[0].put("meanwhile", "v")
-					env.restart(nodes, 2)
-					env.awaitSettled(nodes...)
-					env.awaitReplicasEqual(nodes, append(keys, "meanwhile"))
-					wantNoLoss(t, nodes...)
+					nodes[0].Put("meanwhile", "v")
+					env.Restart(nodes, 2)
+					env.AwaitSettled(nodes...)
+					env.AwaitReplicasEqual(nodes, append(keys, "meanwhile"))
+					nodetest.WantNoLoss(t, nodes...)
 				})
 			})
 		}
@@ -101,31 +103,31 @@ func TestReplacementThatLosesItsDirectory(t *testing.T) {
 //
 //test:heavy
 func TestChangeWaitsForHintsForAJoiningMember(t *testing.T) {
-	withFakeDisks(t, func(t *testing.T, env *testEnv, disks fakeDisks) {
-		nodes := env.startCluster(1)
-		nodes = append(nodes, env.startJoiner("n2", 2, disks.attach(t, 1<<30)))
-		env.await("the change", func() bool { v := nodes[1].View(); return v != nil && v.Ring.Stage() == ring.StageCopying })
+	nodetest.RunWithFakeDisks(t, func(t *testing.T, env *nodetest.Env, disks nodetest.FakeDisks) {
+		nodes := env.StartCluster(1)
+		nodes = append(nodes, env.StartJoiner("n2", 2, disks.Attach(t, 1<<30)))
+		env.Await("the change", func() bool { v := nodes[1].View(); return v != nil && v.Ring.Stage() == ring.StageCopying })
 		for _, m := range nodes {
-			for !m.rebalanceProgress.Report(m.View().Ring.Version(), true).Copied {
+			for !m.RebalanceProgress.Report(m.View().Ring.Version(), true).Copied {
 				time.Sleep(time.Millisecond)
 			}
 		}
-		env.net.Partition([]string{"10.0.0.1"}, []string{"10.0.0.2"})
+		env.Net.Partition([]string{"10.0.0.1"}, []string{"10.0.0.2"})
 		disks["n2"].Store(0) // This keeps the hint undeliverable after the network heals.
 		time.Sleep(15 * time.Second)
-		nodes[0].put("k", "v")
-		env.net.HealAll()
+		nodes[0].Put("k", "v")
+		env.Net.HealAll()
 		time.Sleep(time.Minute)
-		if nodes[0].View().Ring.Settled() && nodes[1].localObject("k").Missing() {
+		if nodes[0].View().Ring.Settled() && nodes[1].LocalObject("k").Missing() {
 			t.Fatal("the change has ended, and an acknowledged write is on one disk only")
 		}
-		wantContains(t, nodes[0].want(http.StatusOK, "GET", "/cluster/change", ""), "hints to deliver to joining members")
+		nodetest.WantContains(t, nodes[0].Want(http.StatusOK, "GET", "/cluster/change", ""), "hints to deliver to joining members")
 		disks["n2"].Store(1 << 30)
-		env.await("the end of the change", func() bool { return nodes[0].View().Ring.Settled() })
-		nodes[0].stop()
-		nodes[0].wipeObjects()
-		env.restart(nodes, 0)
-		env.awaitSettled(nodes...)
-		nodes[0].get("k", "v")
+		env.Await("the end of the change", func() bool { return nodes[0].View().Ring.Settled() })
+		nodes[0].Stop()
+		nodes[0].WipeObjects()
+		env.Restart(nodes, 0)
+		env.AwaitSettled(nodes...)
+		nodes[0].Get("k", "v")
 	})
 }

@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"context"
@@ -16,20 +16,22 @@ import (
 
 	"cartwheel/internal/cluster/membership"
 	"cartwheel/internal/cluster/plan"
+	"cartwheel/internal/testkit/nodetest"
+	"cartwheel/node"
 	"cartwheel/ring"
 )
 
 // backgroundWriter reads and updates its keys in a loop, through each of its nodes in turn. It
 // fails the test if a request fails or a read is stale.
 type backgroundWriter struct {
-	env   *testEnv
-	nodes func() []*testNode
+	env   *nodetest.Env
+	nodes func() []*nodetest.Node
 	stop  context.CancelFunc
 	done  sync.WaitGroup
 	last  map[string]string // the last acknowledged value of each key
 }
 
-func (env *testEnv) startWriter(nodes func() []*testNode) *backgroundWriter {
+func startWriter(env *nodetest.Env, nodes func() []*nodetest.Node) *backgroundWriter {
 	ctx, stop := context.WithCancel(context.Background())
 	w := &backgroundWriter{env: env, nodes: nodes, stop: stop, last: map[string]string{}}
 	pause := 20 * time.Millisecond
@@ -40,14 +42,14 @@ func (env *testEnv) startWriter(nodes func() []*testNode) *backgroundWriter {
 		for i := 0; ctx.Err() == nil; i++ {
 			all := nodes()
 			m, key, value := all[i%len(all)], fmt.Sprintf("k%d", i%300), fmt.Sprint("v", i)
-			old, err := m.request("GET", "/buckets/b/keys/"+key, "")
-			if err != nil || old.status != http.StatusOK && old.status != http.StatusNotFound || w.last[key] != "" && old.body != w.last[key] {
-				env.t.Errorf("read %d of %s at %s: %v, %v; want %q", i, key, m.cfg.Name, old, err, w.last[key])
+			old, err := m.Request("GET", "/buckets/b/keys/"+key, "")
+			if err != nil || old.Status != http.StatusOK && old.Status != http.StatusNotFound || w.last[key] != "" && old.Body != w.last[key] {
+				env.T.Errorf("read %d of %s at %s: %v, %v; want %q", i, key, m.Config.Name, old, err, w.last[key])
 				return
 			}
-			resp, err := m.request("PUT", "/buckets/b/keys/"+key, value, "Content-Type", "text/plain", "X-Riak-Vclock", old.header.Get("X-Riak-Vclock"))
-			if err != nil || resp.status != http.StatusNoContent {
-				env.t.Errorf("write %d of %s at %s: %v, %v", i, key, m.cfg.Name, resp, err)
+			resp, err := m.Request("PUT", "/buckets/b/keys/"+key, value, "Content-Type", "text/plain", "X-Riak-Vclock", old.Header.Get("X-Riak-Vclock"))
+			if err != nil || resp.Status != http.StatusNoContent {
+				env.T.Errorf("write %d of %s at %s: %v, %v", i, key, m.Config.Name, resp, err)
 				return
 			}
 			w.last[key] = value
@@ -60,15 +62,15 @@ func (env *testEnv) startWriter(nodes func() []*testNode) *backgroundWriter {
 // stopAndVerify stops the writer, and checks that every node returns the last acknowledged value of
 // each key.
 func (w *backgroundWriter) stopAndVerify() {
-	w.env.t.Helper()
+	w.env.T.Helper()
 	w.stop()
 	w.done.Wait()
 	if len(w.last) < 100 {
-		w.env.t.Errorf("%d keys were written: that shows little", len(w.last))
+		w.env.T.Errorf("%d keys were written: that shows little", len(w.last))
 	}
 	for key, value := range w.last {
 		for _, m := range w.nodes() {
-			m.get(key, value)
+			m.Get(key, value)
 		}
 	}
 }
@@ -77,16 +79,16 @@ func (w *backgroundWriter) stopAndVerify() {
 //
 //test:heavy
 func TestGrow(t *testing.T) {
-	withTestEnv(t, func(t *testing.T, env *testEnv) {
-		nodes := env.startCluster(1)
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := env.StartCluster(1)
 		first := nodes[0]
-		w := env.startWriter(func() []*testNode { return []*testNode{first} })
+		w := startWriter(env, func() []*nodetest.Node { return []*nodetest.Node{first} })
 		time.Sleep(5 * time.Second)
-		nodes = append(nodes, env.startJoiner("n2", 2), env.startJoiner("n3", 3))
-		env.awaitSettled(nodes...)
-		nodes = append(nodes, env.startJoiner("n4", 4), env.startJoiner("n5", 5))
-		env.awaitSettled(nodes...)
-		w.nodes = func() []*testNode { return nodes }
+		nodes = append(nodes, env.StartJoiner("n2", 2), env.StartJoiner("n3", 3))
+		env.AwaitSettled(nodes...)
+		nodes = append(nodes, env.StartJoiner("n4", 4), env.StartJoiner("n5", 5))
+		env.AwaitSettled(nodes...)
+		w.nodes = func() []*nodetest.Node { return nodes }
 		w.stopAndVerify()
 	})
 }
@@ -96,27 +98,27 @@ func TestGrow(t *testing.T) {
 //
 //test:heavy
 func TestLeave(t *testing.T) {
-	withTestEnv(t, func(t *testing.T, env *testEnv) {
-		nodes := env.startCluster(4)
-		w := env.startWriter(func() []*testNode { return nodes[:3] })
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := env.StartCluster(4)
+		w := startWriter(env, func() []*nodetest.Node { return nodes[:3] })
 		time.Sleep(5 * time.Second)
-		if err := nodes[0].reconfigurer.Load().Change(context.Background(), ring.Change{Leave: []string{nodes[3].self.UUID}}); err != nil {
+		if err := nodes[0].Reconfigurer.Load().Change(context.Background(), ring.Change{Leave: []string{nodes[3].Self().UUID}}); err != nil {
 			t.Fatal(err)
 		}
-		env.awaitSettled(nodes[:3]...)
-		<-nodes[3].exited
-		if nodes[3].err != nil {
-			t.Errorf("the member that left exited with %v", nodes[3].err)
+		env.AwaitSettled(nodes[:3]...)
+		<-nodes[3].Exited
+		if nodes[3].Err != nil {
+			t.Errorf("the member that left exited with %v", nodes[3].Err)
 		}
-		nodes[3].err = nil
-		w.nodes = func() []*testNode { return nodes[:3] }
+		nodes[3].Err = nil
+		w.nodes = func() []*nodetest.Node { return nodes[:3] }
 		w.stopAndVerify()
-		back := env.start(nodes[3].cfg)
-		<-back.exited
-		if !errors.Is(back.err, membership.ErrRemoved) {
-			t.Errorf("restarting the member that left returned %v", back.err)
+		back := env.Start(nodes[3].Config)
+		<-back.Exited
+		if !errors.Is(back.Err, membership.ErrRemoved) {
+			t.Errorf("restarting the member that left returned %v", back.Err)
 		}
-		back.err = nil
+		back.Err = nil
 	})
 }
 
@@ -124,23 +126,23 @@ func TestLeave(t *testing.T) {
 //
 //test:heavy
 func TestReplace(t *testing.T) {
-	withTestEnv(t, func(t *testing.T, env *testEnv) {
-		nodes := env.startCluster(4)
-		w := env.startWriter(func() []*testNode { return nodes[:2] })
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := env.StartCluster(4)
+		w := startWriter(env, func() []*nodetest.Node { return nodes[:2] })
 		time.Sleep(5 * time.Second)
 		lost := nodes[3]
-		lost.stop()
-		if err := os.RemoveAll(filepath.Join(env.dir, "n4")); err != nil {
+		lost.Stop()
+		if err := os.RemoveAll(filepath.Join(env.Dir, "n4")); err != nil {
 			t.Fatal(err)
 		}
-		tokens := lost.self.UUID
-		nodes[3] = env.startJoiner("n4", 4, func(c *Config) { c.Replace = "n4" })
-		env.awaitSettled(nodes...)
+		tokens := lost.Self().UUID
+		nodes[3] = env.StartJoiner("n4", 4, func(c *node.Config) { c.Replace = "n4" })
+		env.AwaitSettled(nodes...)
 		members := nodes[0].View().Ring.Members()
-		if !slices.ContainsFunc(members, func(m ring.Member) bool { return m.Tokens == tokens && m.UUID == nodes[3].self.UUID }) {
+		if !slices.ContainsFunc(members, func(m ring.Member) bool { return m.Tokens == tokens && m.UUID == nodes[3].Self().UUID }) {
 			t.Errorf("the replacement did not take over the ring tokens: %+v", members)
 		}
-		w.nodes = func() []*testNode { return nodes }
+		w.nodes = func() []*nodetest.Node { return nodes }
 		w.stopAndVerify()
 	})
 }
@@ -150,27 +152,27 @@ func TestReplace(t *testing.T) {
 //
 //test:heavy
 func TestMinorityContinuesAfterForceRemovingMajority(t *testing.T) {
-	withTestEnv(t, func(t *testing.T, env *testEnv) {
-		nodes := env.startCluster(5)
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := env.StartCluster(5)
 		for i := range 100 {
-			nodes[0].put(fmt.Sprint("k", i), "old")
+			nodes[0].Put(fmt.Sprint("k", i), "old")
 		}
 		var lost []string
 		for _, m := range nodes[2:] {
-			m.stop()
-			lost = append(lost, m.self.UUID)
+			m.Stop()
+			lost = append(lost, m.Self().UUID)
 		}
 		time.Sleep(20 * time.Second)
-		if err := nodes[1].reconfigurer.Load().ForceRemoveWithoutMajority(context.Background(), lost); err != nil {
+		if err := nodes[1].Reconfigurer.Load().ForceRemoveWithoutMajority(context.Background(), lost); err != nil {
 			t.Fatal(err)
 		}
-		env.awaitSettled(nodes[:2]...)
-		back := env.start(nodes[2].cfg)
-		both := append(nodes[:2:2], env.startJoiner("n6", 6))
-		env.awaitSettled(both...)
+		env.AwaitSettled(nodes[:2]...)
+		back := env.Start(nodes[2].Config)
+		both := append(nodes[:2:2], env.StartJoiner("n6", 6))
+		env.AwaitSettled(both...)
 		for i := range 100 {
-			both[i%3].put(fmt.Sprint("n", i), "new")
-			both[(i+1)%3].get(fmt.Sprint("n", i), "new")
+			both[i%3].Put(fmt.Sprint("n", i), "new")
+			both[(i+1)%3].Get(fmt.Sprint("n", i), "new")
 		}
 		if back.View() != nil {
 			t.Error("a force-removed node serves after a restart")
@@ -183,23 +185,23 @@ func TestMinorityContinuesAfterForceRemovingMajority(t *testing.T) {
 //
 //test:heavy
 func TestPlanEstimatesTransferSize(t *testing.T) {
-	withTestEnv(t, func(t *testing.T, env *testEnv) {
-		nodes := env.startCluster(1)
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := env.StartCluster(1)
 		for i := range 200 {
-			resp, err := nodes[0].request("PUT", fmt.Sprint("/buckets/b/keys/", i), strings.Repeat("v", 10*i), "Content-Type", "text/plain")
-			if err != nil || resp.status != 204 {
+			resp, err := nodes[0].Request("PUT", fmt.Sprint("/buckets/b/keys/", i), strings.Repeat("v", 10*i), "Content-Type", "text/plain")
+			if err != nil || resp.Status != 204 {
 				t.Fatal(resp, err)
 			}
 		}
-		nodes = append(nodes, env.startJoiner("n2", 2, func(c *Config) { c.Staged = true }))
+		nodes = append(nodes, env.StartJoiner("n2", 2, func(c *node.Config) { c.Staged = true }))
 		var plan plan.Plan
-		env.await("the change", func() bool {
-			resp, err := nodes[0].request("POST", "/cluster/change", `{"join":["n2"]}`, "Content-Type", "application/json")
-			return err == nil && resp.status == 202 && json.Unmarshal([]byte(resp.body), &plan) == nil
+		env.Await("the change", func() bool {
+			resp, err := nodes[0].Request("POST", "/cluster/change", `{"join":["n2"]}`, "Content-Type", "application/json")
+			return err == nil && resp.Status == 202 && json.Unmarshal([]byte(resp.Body), &plan) == nil
 		})
-		env.awaitSettled(nodes...)
+		env.AwaitSettled(nodes...)
 		moved := 0.0
-		for _, s := range (*apiNode)(nodes[0].Node).Samples() {
+		for _, s := range nodes[0].Samples() {
 			if s.Name == "transfer_bytes_total" {
 				moved = s.Value
 			}

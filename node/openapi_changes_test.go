@@ -1,8 +1,10 @@
-package node
+package node_test
 
 import (
 	"strings"
 	"time"
+
+	"cartwheel/internal/testkit/nodetest"
 )
 
 // checkChangeFeeds covers the routes of change feeds.
@@ -12,14 +14,14 @@ func (d *apiDriver) checkChangeFeeds() {
 	for _, root := range []string{"/buckets/watched", "/types/T/buckets/watched"} {
 		path := root + "/changes?follow=false"
 		d.send(409, "HEAD", path, "")
-		wantContains(d.t, d.send(409, "GET", path, ""), "turn it on with POST "+root+`/changes"`)
+		nodetest.WantContains(d.t, d.send(409, "GET", path, ""), "turn it on with POST "+root+`/changes"`)
 		d.send(400, "POST", path+"&since=damaged", "")
 		d.send(409, "GET", path, "") // The rejected POST has not turned the feed on.
-		cursor := lastCursor(d.t, d.send(200, "POST", path, "").body)
-		d.send(204, "PUT", root+"/keys/k?w=all", "v", asText...)
-		wantContains(d.t, d.send(200, "GET", path+"&values=true&encoding=url&since="+cursor, ""), `"value":"v"`)
+		cursor := nodetest.LastCursor(d.t, d.send(200, "POST", path, "").Body)
+		d.send(204, "PUT", root+"/keys/k?w=all", "v", nodetest.AsText...)
+		nodetest.WantContains(d.t, d.send(200, "GET", path+"&values=true&encoding=url&since="+cursor, ""), `"value":"v"`)
 		d.send(200, "GET", path+"&since=all", "", "Accept", "text/event-stream")
-		wantContains(d.t, d.send(200, "GET", path+"&cursor="+cursor, ""), "did you mean since?")
+		nodetest.WantContains(d.t, d.send(200, "GET", path+"&cursor="+cursor, ""), "did you mean since?")
 		d.send(200, "HEAD", root+"/changes", "")
 
 		// Turning the feed off discards the logs.
@@ -43,11 +45,11 @@ func (d *apiDriver) checkChangeFeeds() {
 func (d *apiDriver) checkRefreshTimes() {
 	d.t.Helper()
 	const keys, resolved = "/buckets/refreshed/keys", "?w=all&returnbody=true&resolve=lww"
-	named := withHeaders(asText, "Idempotency-Key", "refreshed")
-	key := d.send(201, "POST", keys+resolved, "v", named...).header.Get("Location")
-	d.send(204, "PUT", key+resolved, "", withHeaders(asText, "X-Cartwheel-Expires", "+7d")...)
+	named := nodetest.WithHeaders(nodetest.AsText, "Idempotency-Key", "refreshed")
+	key := d.send(201, "POST", keys+resolved, "v", named...).Header.Get("Location")
+	d.send(204, "PUT", key+resolved, "", nodetest.WithHeaders(nodetest.AsText, "X-Cartwheel-Expires", "+7d")...)
 	d.send(201, "POST", keys+resolved, "v", named...)
 	d.send(200, "GET", key+"?resolve=lww", "")
 	d.send(300, "GET", key+"?resolve=union", "")
-	wantContains(d.t, d.send(200, "GET", key+"?resolve=lww&format=json", ""), `"refresh_at":"`)
+	nodetest.WantContains(d.t, d.send(200, "GET", key+"?resolve=lww&format=json", ""), `"refresh_at":"`)
 }

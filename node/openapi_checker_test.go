@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"bytes"
@@ -13,6 +13,8 @@ import (
 	"testing"
 
 	"github.com/getkin/kin-openapi/openapi3"
+
+	"cartwheel/internal/testkit/nodetest"
 )
 
 // specChecker checks responses against /openapi.yaml, and records which parts of the specification
@@ -59,13 +61,13 @@ func matchesTemplate(template, path string) bool {
 
 // check fails the test unless the response matches the specification, and records the response as
 // seen.
-func (d *specChecker) check(method, path string, resp response) {
+func (d *specChecker) check(method, path string, resp nodetest.Response) {
 	d.t.Helper()
 	template := d.findTemplate(path)
-	name := fmt.Sprintf("%s %s %d", method, template, resp.status)
+	name := fmt.Sprintf("%s %s %d", method, template, resp.Status)
 	var spec *openapi3.ResponseRef
 	if item := d.doc.Paths.Value(template); item != nil && item.GetOperation(method) != nil {
-		spec = item.GetOperation(method).Responses.Value(fmt.Sprint(resp.status))
+		spec = item.GetOperation(method).Responses.Value(fmt.Sprint(resp.Status))
 	}
 	if spec == nil {
 		d.t.Errorf("%.60s %s: the document does not have %s: %.200v", method, path, name, resp)
@@ -85,8 +87,8 @@ var genericHeaders = []string{"Content-Length", "Content-Type", "Date", "Connect
 	"Content-Security-Policy", "X-Content-Type-Options", "X-Accel-Buffering",
 	"Referrer-Policy", "Cache-Control", "Accept-Ranges", "X-Cartwheel-Warning", "X-Cartwheel-Isolated"}
 
-func (d *specChecker) checkHeaders(spec *openapi3.ResponseRef, resp response) error {
-	for name, values := range resp.header {
+func (d *specChecker) checkHeaders(spec *openapi3.ResponseRef, resp nodetest.Response) error {
+	for name, values := range resp.Header {
 		h := headerNamed(spec.Value, name)
 		if h == nil && slices.Contains(genericHeaders, name) || strings.HasPrefix(name, "X-Riak-Meta-") || strings.HasPrefix(name, "X-Riak-Index-") {
 			continue
@@ -113,11 +115,11 @@ func headerNamed(spec *openapi3.Response, name string) *openapi3.HeaderRef {
 
 // checkContent checks the media type of a response against the specification, and a JSON body
 // against its schema.
-func checkContent(spec *openapi3.Response, method string, resp response) error {
-	if resp.status == http.StatusNoContent || resp.status == http.StatusNotModified || resp.status == http.StatusPermanentRedirect && resp.body == "" {
+func checkContent(spec *openapi3.Response, method string, resp nodetest.Response) error {
+	if resp.Status == http.StatusNoContent || resp.Status == http.StatusNotModified || resp.Status == http.StatusPermanentRedirect && resp.Body == "" {
 		return nil // Some of these have the Content-Type of the stored value.
 	}
-	kind, _, _ := strings.Cut(resp.header.Get("Content-Type"), ";")
+	kind, _, _ := strings.Cut(resp.Header.Get("Content-Type"), ";")
 	media := spec.Content.Get(kind)
 	if media == nil {
 		return fmt.Errorf("the document does not have the content type %q", kind)
@@ -125,17 +127,17 @@ func checkContent(spec *openapi3.Response, method string, resp response) error {
 	if media.Schema == nil || method == http.MethodHead {
 		return nil
 	}
-	values := json.NewDecoder(bytes.NewReader([]byte(resp.body)))
+	values := json.NewDecoder(bytes.NewReader([]byte(resp.Body)))
 	for {
 		var v any
 		switch err := values.Decode(&v); {
 		case errors.Is(err, io.EOF):
 			return nil
 		case err != nil:
-			return fmt.Errorf("%q is no JSON: %w", resp.body, err)
+			return fmt.Errorf("%q is no JSON: %w", resp.Body, err)
 		}
 		if err := media.Schema.Value.VisitJSON(v, openapi3.EnableJSONSchema2020()); err != nil {
-			return fmt.Errorf("%.200q: %w", resp.body, err)
+			return fmt.Errorf("%.200q: %w", resp.Body, err)
 		}
 	}
 }

@@ -1,6 +1,10 @@
-package node
+package node_test
 
-import "strings"
+import (
+	"strings"
+
+	"cartwheel/internal/testkit/nodetest"
+)
 
 const dataTypePath = "/types/{type}/buckets/{bucket}/datatypes/{key}"
 
@@ -13,22 +17,22 @@ func (d *apiDriver) checkDataTypes() {
 		path          string
 		empty, filled int // the status without and with returnbody
 	}{{"/datatypes/k", 204, 200}, {"/datatypes", 201, 201}} {
-		path, named := sets+route.path, withHeaders(asProps, "Idempotency-Key", "1")
+		path, named := sets+route.path, nodetest.WithHeaders(nodetest.AsJSON, "Idempotency-Key", "1")
 		d.send(route.empty, "POST", path+"?x=1", add, named...)
-		d.send(route.filled, "POST", path+"?returnbody=true&x=1", add, withHeaders(asProps, "X-Cartwheel-Expires", "+7d")...)
-		d.send(400, "POST", path, "{", asProps...)
-		d.send(403, "POST", "/types/T/buckets/b"+route.path+"?x=1", add, asProps...)
-		d.send(404, "POST", "/types/U/buckets/b"+route.path, add, asProps...)
-		d.send(406, "POST", path, add, asText...)
-		d.send(412, "POST", path+"?x=1", `{"remove":"none"}`, asProps...)
-		d.sendOversized(413, "POST", path, asProps[1], len(largeValue))
-		d.send(414, "POST", sets+longName+route.path, add, asProps...)
-		d.send(415, "POST", path, add, withHeaders(asProps, "Content-Encoding", "gzip")...)
+		d.send(route.filled, "POST", path+"?returnbody=true&x=1", add, nodetest.WithHeaders(nodetest.AsJSON, "X-Cartwheel-Expires", "+7d")...)
+		d.send(400, "POST", path, "{", nodetest.AsJSON...)
+		d.send(403, "POST", "/types/T/buckets/b"+route.path+"?x=1", add, nodetest.AsJSON...)
+		d.send(404, "POST", "/types/U/buckets/b"+route.path, add, nodetest.AsJSON...)
+		d.send(406, "POST", path, add, nodetest.AsText...)
+		d.send(412, "POST", path+"?x=1", `{"remove":"none"}`, nodetest.AsJSON...)
+		d.sendOversized(413, "POST", path, nodetest.AsJSON[1], len(largeValue))
+		d.send(414, "POST", sets+longName+route.path, add, nodetest.AsJSON...)
+		d.send(415, "POST", path, add, nodetest.WithHeaders(nodetest.AsJSON, "Content-Encoding", "gzip")...)
 		d.send(422, "POST", path, `{"add":"b"}`, named...)
-		d.sendTo(d.unready, 503, "POST", path, add, asProps...)
+		d.sendTo(d.unready, 503, "POST", path, add, nodetest.AsJSON...)
 	}
-	d.send(301, "POST", "/types/default/buckets/b/datatypes/k?x=1", "1", asProps...)
-	d.send(204, "PUT", "/types/sets/buckets/wide/props", `{"props":{"n_val":4}}`, asProps...)
+	d.send(301, "POST", "/types/default/buckets/b/datatypes/k?x=1", "1", nodetest.AsJSON...)
+	d.send(204, "PUT", "/types/sets/buckets/wide/props", `{"props":{"n_val":4}}`, nodetest.AsJSON...)
 	for _, m := range []string{"GET", "HEAD"} {
 		d.send(200, m, sets+"/datatypes/k", "")
 		d.send(301, m, "/types/default/buckets/b/datatypes/k", "")
@@ -39,14 +43,14 @@ func (d *apiDriver) checkDataTypes() {
 		d.send(414, m, sets+"/datatypes/"+longName, "")
 		d.send(503, m, "/types/sets/buckets/wide/datatypes/k?r=4", "") // The cluster has three members.
 	}
-	d.send(409, "PUT", sets+"/keys/k", "v", asText...)
-	d.send(409, "POST", sets+"/keys", "v", asText...)
+	d.send(409, "PUT", sets+"/keys/k", "v", nodetest.AsText...)
+	d.send(409, "POST", sets+"/keys", "v", nodetest.AsText...)
 	for name, operation := range map[string]string{"counters": "5", "maps": `{"update":{"a_flag":"enable"}}`, "hlls": add} {
 		bucket := "/types/" + name + "/buckets/b"
 		lines := `{"op":"update","key":"k","update":` + operation + "}\n" + `{"op":"get","key":"k"}`
-		resp := d.send(200, "POST", bucket+"/batch?returnbody=true&include_sketch=true", lines, asBatch...)
-		if strings.Count(resp.body, `"type":"`+strings.TrimSuffix(name, "s")+`"`) != 2 {
-			d.t.Errorf("the batch in %s returned %s", name, resp.body)
+		resp := d.send(200, "POST", bucket+"/batch?returnbody=true&include_sketch=true", lines, nodetest.AsBatch...)
+		if strings.Count(resp.Body, `"type":"`+strings.TrimSuffix(name, "s")+`"`) != 2 {
+			d.t.Errorf("the batch in %s returned %s", name, resp.Body)
 		}
 		d.send(200, "GET", bucket+"/datatypes/k?include_sketch=true", "")
 		d.send(204, "DELETE", bucket+"/keys/k", "")
@@ -58,7 +62,7 @@ func (d *apiDriver) checkDataTypes() {
 func (d *apiDriver) checkCounters() {
 	d.t.Helper()
 	const path, plain, wide = "/buckets/counted/counters/k", "/buckets/counted/counters/plain", "/buckets/wide/counters/k"
-	d.send(204, "PUT", "/buckets/counted/keys/plain", "v", asText...)
+	d.send(204, "PUT", "/buckets/counted/keys/plain", "v", nodetest.AsText...)
 	d.setProps("/buckets/wide", `{"n_val":4}`)
 	d.send(204, "POST", path, "1", "Idempotency-Key", "1")
 	d.send(200, "POST", path+"?returnvalue=true&x=1", "1", "X-Cartwheel-Expires", "+7d")

@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"bufio"
@@ -12,15 +12,22 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"cartwheel/internal/testkit/nodetest"
+)
+
+var (
+	longName   = strings.Repeat("x", 4097)
+	largeValue = strings.Repeat("x", 1<<20+1)
 )
 
 // apiDriver sends requests to real nodes, and checks their responses against the OpenAPI
 // specification.
 type apiDriver struct {
 	*specChecker
-	env     *testEnv
-	node    *testNode // receives the requests
-	unready *testNode // a node that has not joined a cluster
+	env     *nodetest.Env
+	node    *nodetest.Node // receives the requests
+	unready *nodetest.Node // a node that has not joined a cluster
 }
 
 // TestOpenAPIMatchesResponses provokes every path, method and status of the specification on real
@@ -28,15 +35,15 @@ type apiDriver struct {
 //
 //test:heavy
 func TestOpenAPIMatchesResponses(t *testing.T) {
-	withTestEnv(t, func(t *testing.T, env *testEnv) {
-		nodes := env.startCluster(3)
-		lone := env.config("lone", 9, 2)
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := env.StartCluster(3)
+		lone := env.Config("lone", 9, 2)
 		lone.Join = []string{"10.0.0.8:7000"}
-		text, err := nodes[0].request("GET", "/openapi.yaml", "")
+		text, err := nodes[0].Request("GET", "/openapi.yaml", "")
 		if err != nil {
 			t.Fatal(err)
 		}
-		d := &apiDriver{specChecker: newSpecChecker(t, text.body), env: env, node: nodes[0], unready: env.start(lone)}
+		d := &apiDriver{specChecker: newSpecChecker(t, text.Body), env: env, node: nodes[0], unready: env.Start(lone)}
 		d.send(204, "PUT", "/types/T/props", `{"props":{}}`, "Content-Type", "application/json")
 		d.send(204, "PUT", "/types/none-yet/props", `{"props":{"n_val":2}}`, "Content-Type", "application/json")
 		for _, o := range []struct{ root, objects, unknown string }{
@@ -70,15 +77,15 @@ func TestOpenAPIMatchesResponses(t *testing.T) {
 		d.checkBodyTimeouts()
 		d.checkChangeFeeds()
 		d.checkLinearizableKeys()
-		nodes[2].stop()
+		nodes[2].Stop()
 		d.checkNValWithMemberDown()
 		d.checkSessions()
 		d.reportUnseen(map[string]string{
-			sessionHeader:       "almost every response of a key can have it; checkSessions has samples",
-			"X-Cartwheel-Owner": "needs more than N nodes; TestRingAwareClient has it",
-			"507":               "takes 8 MiB of properties; the tests of httpapi have it",
-			"501":               "every node can change its members",
-			"202":               "a change of the members is tested by itself",
+			nodetest.SessionHeader: "almost every response of a key can have it; checkSessions has samples",
+			"X-Cartwheel-Owner":    "needs more than N nodes; TestRingAwareClient has it",
+			"507":                  "takes 8 MiB of properties; the tests of httpapi have it",
+			"501":                  "every node can change its members",
+			"202":                  "a change of the members is tested by itself",
 			// The tests of httpapi store a plain value in a bucket with a data type, which the API does not allow.
 			"GET " + dataTypePath + " 409": "-", "HEAD " + dataTypePath + " 409": "-", "POST " + dataTypePath + " 409": "-",
 			// These need a membership change in progress.
@@ -112,15 +119,15 @@ func (d *apiDriver) checkClusterAdmin() {
 }
 
 // send sends a request, and checks the response against status and the specification.
-func (d *apiDriver) send(status int, method, path, body string, headers ...string) response {
+func (d *apiDriver) send(status int, method, path, body string, headers ...string) nodetest.Response {
 	d.t.Helper()
 	return d.sendTo(d.node, status, method, path, body, headers...)
 }
 
-func (d *apiDriver) sendTo(m *testNode, status int, method, path, body string, headers ...string) response {
+func (d *apiDriver) sendTo(m *nodetest.Node, status int, method, path, body string, headers ...string) nodetest.Response {
 	d.t.Helper()
-	resp, err := m.request(method, path, body, headers...)
-	if err != nil || resp.status != status {
+	resp, err := m.Request(method, path, body, headers...)
+	if err != nil || resp.Status != status {
 		d.t.Errorf("%s %.100s: %.300v %v, want %d", method, path, resp, err, status)
 		return resp
 	}
@@ -128,7 +135,7 @@ func (d *apiDriver) sendTo(m *testNode, status int, method, path, body string, h
 	return resp
 }
 
-// setProps sets the properties of the bucket at root, which may be a legacy /riak path.
+// SetProps sets the properties of the bucket at root, which may be a legacy /riak path.
 func (d *apiDriver) setProps(root, props string) {
 	d.t.Helper()
 	path := root
@@ -136,18 +143,6 @@ func (d *apiDriver) setProps(root, props string) {
 		path += "/props"
 	}
 	d.send(204, "PUT", path, `{"props":`+props+`}`, "Content-Type", "application/json")
-}
-
-var (
-	longName   = strings.Repeat("x", 4097)
-	largeValue = strings.Repeat("x", 1<<20+1)
-	asText     = []string{"Content-Type", "text/plain"}
-	asBatch    = []string{"Content-Type", "application/x-ndjson"}
-	asProps    = []string{"Content-Type", "application/json"}
-)
-
-func withHeaders(headers []string, more ...string) []string {
-	return append(append([]string{}, headers...), more...)
 }
 
 // inDefaultType changes the bucket type in path to the default type, which every node knows.
@@ -163,16 +158,16 @@ func (d *apiDriver) checkObjects(prefix, unknown string) {
 	name := strings.NewReplacer("/", "-").Replace(prefix)
 	k, two := prefix+"k"+name, prefix+"two"+name
 	md5sum := md5.Sum([]byte("v"))
-	d.send(204, "PUT", k, "v", withHeaders(asText, "X-Riak-Meta-Color", "blue", "X-Riak-Index-a_int", "1", "X-Cartwheel-Expires", "+7d", "Content-Encoding", "identity",
+	d.send(204, "PUT", k, "v", nodetest.WithHeaders(nodetest.AsText, "X-Riak-Meta-Color", "blue", "X-Riak-Index-a_int", "1", "X-Cartwheel-Expires", "+7d", "Content-Encoding", "identity",
 		"Link", `</buckets/b/keys/j>; riaktag="t"`, "Content-MD5", base64.StdEncoding.EncodeToString(md5sum[:]))...)
-	context := d.send(200, "GET", k, "").header.Get("X-Riak-Vclock")
-	d.send(204, "PUT", k+"empty?returnbody=true", "", withHeaders(asText, "X-Cartwheel-Expires", "+7d", "Content-Encoding", "identity")...)
-	d.send(204, "POST", k+"empty?returnbody=true", "", withHeaders(asText, "X-Riak-Vclock", d.send(200, "GET", k+"empty", "").header.Get("X-Riak-Vclock"))...)
+	context := d.send(200, "GET", k, "").Header.Get("X-Riak-Vclock")
+	d.send(204, "PUT", k+"empty?returnbody=true", "", nodetest.WithHeaders(nodetest.AsText, "X-Cartwheel-Expires", "+7d", "Content-Encoding", "identity")...)
+	d.send(204, "POST", k+"empty?returnbody=true", "", nodetest.WithHeaders(nodetest.AsText, "X-Riak-Vclock", d.send(200, "GET", k+"empty", "").Header.Get("X-Riak-Vclock"))...)
 	for range 2 {
-		d.send(204, "PUT", two, "v", asText...)
+		d.send(204, "PUT", two, "v", nodetest.AsText...)
 	}
 	for _, m := range []string{"GET", "HEAD"} {
-		tag := d.send(200, m, k, "").header.Get("ETag")
+		tag := d.send(200, m, k, "").Header.Get("ETag")
 		d.send(300, m, two, "")
 		d.send(300, m, two, "", "Accept", "multipart/mixed")
 		d.send(304, m, k, "", "If-None-Match", tag)
@@ -189,27 +184,27 @@ func (d *apiDriver) checkObjects(prefix, unknown string) {
 	}
 	old := d.fillSiblings(prefix, "full"+name)
 	for _, m := range []string{"PUT", "POST"} {
-		d.send(200, m, k+m+"?returnbody=true&consistency=strict", "v", asText...)
-		d.send(300, m, k+m+"?returnbody=true", "v", asText...)
-		d.send(400, m, k+"?w=x", "v", asText...)
-		d.send(400, m, k+"?w=4", "v", asText...)
+		d.send(200, m, k+m+"?returnbody=true&consistency=strict", "v", nodetest.AsText...)
+		d.send(300, m, k+m+"?returnbody=true", "v", nodetest.AsText...)
+		d.send(400, m, k+"?w=x", "v", nodetest.AsText...)
+		d.send(400, m, k+"?w=4", "v", nodetest.AsText...)
 		d.send(400, m, k, "v")
 		if unknown != "" {
-			d.send(404, m, unknown+"k", "v", asText...)
+			d.send(404, m, unknown+"k", "v", nodetest.AsText...)
 		}
-		d.send(409, m, prefix+"full"+name, "v", asText...)
-		d.send(412, m, k, "v", withHeaders(asText, "If-None-Match", "*")...)
+		d.send(409, m, prefix+"full"+name, "v", nodetest.AsText...)
+		d.send(412, m, k, "v", nodetest.WithHeaders(nodetest.AsText, "If-None-Match", "*")...)
 		d.sendOversized(413, m, k, "text/plain", len(largeValue))
-		d.send(414, m, prefix+longName, "v", asText...)
+		d.send(414, m, prefix+longName, "v", nodetest.AsText...)
 		d.send(415, m, k, "v", "Content-Type", "foo")
-		d.send(204, m, k+"named"+m, "v", withHeaders(asText, "Idempotency-Key", "1")...)
-		d.send(422, m, k+"named"+m, "w", withHeaders(asText, "Idempotency-Key", "1")...)
-		d.send(204, m, strict+m+name, "v", asText...)
-		d.send(428, m, strict+m+name, "v", asText...)
-		d.send(431, m, k, "v", withHeaders(asText, "X-Riak-Meta-A", largeValue[:70000])...)
-		d.send(503, m, k+"?timeout=0", "v", asText...)
+		d.send(204, m, k+"named"+m, "v", nodetest.WithHeaders(nodetest.AsText, "Idempotency-Key", "1")...)
+		d.send(422, m, k+"named"+m, "w", nodetest.WithHeaders(nodetest.AsText, "Idempotency-Key", "1")...)
+		d.send(204, m, strict+m+name, "v", nodetest.AsText...)
+		d.send(428, m, strict+m+name, "v", nodetest.AsText...)
+		d.send(431, m, k, "v", nodetest.WithHeaders(nodetest.AsText, "X-Riak-Meta-A", largeValue[:70000])...)
+		d.send(503, m, k+"?timeout=0", "v", nodetest.AsText...)
 	}
-	d.send(409, "PUT", k, "v", withHeaders(asText, "X-Riak-If-Not-Modified", "x")...)
+	d.send(409, "PUT", k, "v", nodetest.WithHeaders(nodetest.AsText, "X-Riak-If-Not-Modified", "x")...)
 
 	d.send(204, "DELETE", k, "", "X-Riak-Vclock", context)
 	d.send(404, "DELETE", k, "")
@@ -228,37 +223,37 @@ func (d *apiDriver) checkObjects(prefix, unknown string) {
 // of them.
 func (d *apiDriver) fillSiblings(prefix, key string) (context string) {
 	d.t.Helper()
-	d.send(204, "PUT", prefix+key, "v", asText...)
-	context = d.send(200, "GET", prefix+key, "").header.Get("X-Riak-Vclock")
-	d.send(204, "PUT", prefix+key, "v", withHeaders(asText, "X-Riak-Vclock", context)...)
+	d.send(204, "PUT", prefix+key, "v", nodetest.AsText...)
+	context = d.send(200, "GET", prefix+key, "").Header.Get("X-Riak-Vclock")
+	d.send(204, "PUT", prefix+key, "v", nodetest.WithHeaders(nodetest.AsText, "X-Riak-Vclock", context)...)
 	batch := "/buckets/b/batch"
 	if strings.HasPrefix(prefix, "/types") {
 		batch = "/types/T/buckets/b/batch"
 	}
-	d.send(200, "POST", batch, strings.Repeat(`{"op":"put","key":"`+key+`","value":"v"}`+"\n", 99), asBatch...)
+	d.send(200, "POST", batch, strings.Repeat(`{"op":"put","key":"`+key+`","value":"v"}`+"\n", 99), nodetest.AsBatch...)
 	return context
 }
 
 // checkGeneratedKeys covers a route that stores a value under a key that the node generates.
 func (d *apiDriver) checkGeneratedKeys(path, unknown string) {
 	d.t.Helper()
-	d.send(201, "POST", path, "v", asText...)
-	named := withHeaders(asText, "Idempotency-Key", path, "X-Cartwheel-Expires", "+7d", "Content-Encoding", "identity")
-	at := d.send(201, "POST", path+"?returnbody=true", "v", named...).header.Get("Location")
-	d.send(204, "PUT", at, "beside", asText...)
+	d.send(201, "POST", path, "v", nodetest.AsText...)
+	named := nodetest.WithHeaders(nodetest.AsText, "Idempotency-Key", path, "X-Cartwheel-Expires", "+7d", "Content-Encoding", "identity")
+	at := d.send(201, "POST", path+"?returnbody=true", "v", named...).Header.Get("Location")
+	d.send(204, "PUT", at, "beside", nodetest.AsText...)
 	d.send(300, "POST", path+"?returnbody=true", "v", named...)
 	d.send(204, "DELETE", at, "")
 	d.send(204, "POST", path+"?returnbody=true", "v", named...)
-	d.send(400, "POST", path+"?w=x", "v", asText...)
+	d.send(400, "POST", path+"?w=x", "v", nodetest.AsText...)
 	d.sendOversized(413, "POST", path, "text/plain", len(largeValue))
-	d.send(414, "POST", strings.NewReplacer("/b/", "/"+longName+"/", "/riak/b", "/riak/"+longName).Replace(path), "v", asText...)
+	d.send(414, "POST", strings.NewReplacer("/b/", "/"+longName+"/", "/riak/b", "/riak/"+longName).Replace(path), "v", nodetest.AsText...)
 	d.send(415, "POST", path, "v", "Content-Type", "foo")
-	d.send(201, "POST", path, "v", withHeaders(asText, "Idempotency-Key", "1")...)
-	d.send(422, "POST", path, "w", withHeaders(asText, "Idempotency-Key", "1")...)
-	d.send(431, "POST", path, "v", withHeaders(asText, "X-Riak-Meta-A", largeValue[:70000])...)
-	d.send(503, "POST", path+"?timeout=0", "v", asText...)
+	d.send(201, "POST", path, "v", nodetest.WithHeaders(nodetest.AsText, "Idempotency-Key", "1")...)
+	d.send(422, "POST", path, "w", nodetest.WithHeaders(nodetest.AsText, "Idempotency-Key", "1")...)
+	d.send(431, "POST", path, "v", nodetest.WithHeaders(nodetest.AsText, "X-Riak-Meta-A", largeValue[:70000])...)
+	d.send(503, "POST", path+"?timeout=0", "v", nodetest.AsText...)
 	if unknown != "" {
-		d.send(404, "POST", unknown, "v", asText...)
+		d.send(404, "POST", unknown, "v", nodetest.AsText...)
 	}
 }
 
@@ -302,24 +297,24 @@ func (d *apiDriver) checkBatches() {
 nonsense
 `
 	for _, root := range []string{"/buckets/e", "/types/T/buckets/e"} {
-		resp := d.send(200, "POST", root+"/batch?returnbody=true", lines, asBatch...)
+		resp := d.send(200, "POST", root+"/batch?returnbody=true", lines, nodetest.AsBatch...)
 		for _, status := range []string{"200", "204", "300", "400", "404", "413", "414"} {
-			if !strings.Contains(resp.body, `"status":`+status+`,`) && !strings.Contains(resp.body, `"status":`+status+`}`) {
-				d.t.Errorf("no line of the batch has %s: %s", status, resp.body)
+			if !strings.Contains(resp.Body, `"status":`+status+`,`) && !strings.Contains(resp.Body, `"status":`+status+`}`) {
+				d.t.Errorf("no line of the batch has %s: %s", status, resp.Body)
 			}
 		}
-		resp = d.send(200, "POST", root+"/batch?consistency=strict", lines, asBatch...)
+		resp = d.send(200, "POST", root+"/batch?consistency=strict", lines, nodetest.AsBatch...)
 		// Three of the nine lines are rejected before they reach the coordinator.
-		if n := strings.Count(resp.body, " consistency=strict\""); n != 6 || n != strings.Count(resp.body, `"receipt":`) {
-			d.t.Errorf("%d receipts name the consistency: %s", n, resp.body)
+		if n := strings.Count(resp.Body, " consistency=strict\""); n != 6 || n != strings.Count(resp.Body, `"receipt":`) {
+			d.t.Errorf("%d receipts name the consistency: %s", n, resp.Body)
 		}
-		d.send(200, "POST", root+"/batch?timeout=0", lines, asBatch...)
-		d.send(400, "POST", root+"/batch?r=x", "", asBatch...)
-		d.send(413, "POST", root+"/batch", strings.Repeat("x\n", 1001), asBatch...)
-		d.send(414, "POST", root+longName+"/batch", "", asBatch...)
-		d.send(415, "POST", root+"/batch", "", asText...)
+		d.send(200, "POST", root+"/batch?timeout=0", lines, nodetest.AsBatch...)
+		d.send(400, "POST", root+"/batch?r=x", "", nodetest.AsBatch...)
+		d.send(413, "POST", root+"/batch", strings.Repeat("x\n", 1001), nodetest.AsBatch...)
+		d.send(414, "POST", root+longName+"/batch", "", nodetest.AsBatch...)
+		d.send(415, "POST", root+"/batch", "", nodetest.AsText...)
 	}
-	d.send(404, "POST", "/types/U/buckets/b/batch", "", asBatch...)
+	d.send(404, "POST", "/types/U/buckets/b/batch", "", nodetest.AsBatch...)
 }
 
 // checkProperties covers the routes for the properties of buckets and bucket types.
@@ -341,15 +336,15 @@ func (d *apiDriver) checkProperties() {
 				}
 			}
 		}
-		d.send(204, "PUT", r.path, `{"props":{"r":"one"}}`, asProps...)
-		d.send(400, "PUT", r.path, `{"props":{"r":"x"}}`, asProps...)
-		d.send(400, "PUT", r.path, `x`, asProps...)
-		d.send(409, "PUT", r.path, `{"props":{"n_val":2}}`, asProps...)
-		d.sendOversized(413, "PUT", r.path, asProps[1], 10<<20)
-		d.send(414, "PUT", r.long, `{"props":{}}`, asProps...)
-		d.send(415, "PUT", r.path, `{"props":{}}`, asText...)
+		d.send(204, "PUT", r.path, `{"props":{"r":"one"}}`, nodetest.AsJSON...)
+		d.send(400, "PUT", r.path, `{"props":{"r":"x"}}`, nodetest.AsJSON...)
+		d.send(400, "PUT", r.path, `x`, nodetest.AsJSON...)
+		d.send(409, "PUT", r.path, `{"props":{"n_val":2}}`, nodetest.AsJSON...)
+		d.sendOversized(413, "PUT", r.path, nodetest.AsJSON[1], 10<<20)
+		d.send(414, "PUT", r.long, `{"props":{}}`, nodetest.AsJSON...)
+		d.send(415, "PUT", r.path, `{"props":{}}`, nodetest.AsText...)
 		if r.unknown != "" {
-			d.send(404, "PUT", r.unknown, `{"props":{}}`, asProps...)
+			d.send(404, "PUT", r.unknown, `{"props":{}}`, nodetest.AsJSON...)
 			d.send(404, "DELETE", r.unknown, "")
 		}
 		if old || typ {
@@ -357,9 +352,9 @@ func (d *apiDriver) checkProperties() {
 		}
 		// Use one bucket with an object, whose n_val cannot be reset, and one empty bucket.
 		full, empty := strings.Replace(r.path, "/b/", "/n/", 1), strings.Replace(r.path, "/b/", "/empty/", 1)
-		d.send(204, "PUT", full, `{"props":{"n_val":2}}`, asProps...)
-		d.send(204, "PUT", empty, `{"props":{"n_val":2}}`, asProps...)
-		d.send(204, "PUT", strings.Replace(full, "props", "keys/k", 1), "v", asText...)
+		d.send(204, "PUT", full, `{"props":{"n_val":2}}`, nodetest.AsJSON...)
+		d.send(204, "PUT", empty, `{"props":{"n_val":2}}`, nodetest.AsJSON...)
+		d.send(204, "PUT", strings.Replace(full, "props", "keys/k", 1), "v", nodetest.AsText...)
 		d.send(409, "DELETE", full, "")
 		d.send(414, "DELETE", r.long, "")
 		d.send(204, "DELETE", r.path, "")
@@ -375,7 +370,7 @@ func (d *apiDriver) checkProperties() {
 func (d *apiDriver) checkNValWithMemberDown() {
 	d.t.Helper()
 	for _, path := range []string{"/buckets/new/props", "/types/T/buckets/new/props", "/riak/new", "/types/none-yet/props"} {
-		d.send(503, "PUT", path, `{"props":{"n_val":1}}`, asProps...)
+		d.send(503, "PUT", path, `{"props":{"n_val":1}}`, nodetest.AsJSON...)
 	}
 	for _, path := range []string{"/buckets/empty/props", "/types/T/buckets/empty/props"} {
 		d.send(503, "DELETE", path, "")
@@ -386,8 +381,8 @@ func (d *apiDriver) checkNValWithMemberDown() {
 func (d *apiDriver) checkStatusRoutes() {
 	d.t.Helper()
 	compressible := strings.Repeat("text ", 1000)
-	d.send(204, "PUT", "/buckets/b/keys/large", compressible, asText...)
-	if resp := d.send(200, "GET", "/buckets/b/keys/large", "", "Accept-Encoding", "gzip"); len(resp.body) >= len(compressible) {
+	d.send(204, "PUT", "/buckets/b/keys/large", compressible, nodetest.AsText...)
+	if resp := d.send(200, "GET", "/buckets/b/keys/large", "", "Accept-Encoding", "gzip"); len(resp.Body) >= len(compressible) {
 		d.t.Error("the response is not compressed")
 	}
 	for _, m := range []string{"GET", "HEAD"} {
@@ -406,7 +401,7 @@ func (d *apiDriver) checkStatusRoutes() {
 		d.send(400, m, "/cluster/history?since=x", "")
 		d.send(308, m, "/ui", "")
 		file := d.send(200, m, "/ui/app.js", "")
-		d.send(304, m, "/ui/app.js", "", "If-None-Match", file.header.Get("ETag"))
+		d.send(304, m, "/ui/app.js", "", "If-None-Match", file.Header.Get("ETag"))
 		d.send(206, m, "/ui/app.js", "", "Range", "bytes=0-9")
 		d.send(412, m, "/ui/app.js", "", "If-Match", `"other"`)
 		d.send(416, m, "/ui/app.js", "", "Range", "bytes=9999999-")
@@ -437,28 +432,28 @@ func (d *apiDriver) checkUnsupportedMethods() {
 			if m == "PATCH" || m == "BREW" {
 				status, allow = http.StatusNotImplemented, ""
 			}
-			resp, err := d.node.request(m, fill.Replace(template), "", asText...)
-			if err != nil || resp.status != status || resp.header.Get("Allow") != allow {
+			resp, err := d.node.Request(m, fill.Replace(template), "", nodetest.AsText...)
+			if err != nil || resp.Status != status || resp.Header.Get("Allow") != allow {
 				d.t.Errorf("%s %s: %v %v, want %d and Allow: %s", m, template, resp, err, status, allow)
 			}
 			d.checkRefusal(m, template, resp)
 		}
 	}
-	resp := d.send(405, "PUT", "/types/default/props", `{"props":{}}`, asProps...)
-	if allow := resp.header.Get("Allow"); allow != "HEAD, GET" {
+	resp := d.send(405, "PUT", "/types/default/props", `{"props":{}}`, nodetest.AsJSON...)
+	if allow := resp.Header.Get("Allow"); allow != "HEAD, GET" {
 		d.t.Errorf("Allow of the type default: %q", allow)
 	}
 }
 
 // checkRefusal checks the format of the response to an unsupported method. Object routes respond
 // with text, and other routes with a JSON error.
-func (d *apiDriver) checkRefusal(method, template string, resp response) {
+func (d *apiDriver) checkRefusal(method, template string, resp nodetest.Response) {
 	d.t.Helper()
 	response := "Error"
 	if strings.HasSuffix(template, "{key}") {
 		response = "Refused"
 	}
-	if err := checkContent(d.doc.Components.Responses[response].Value, method, resp); err != nil || method != "HEAD" && resp.body == "" {
+	if err := checkContent(d.doc.Components.Responses[response].Value, method, resp); err != nil || method != "HEAD" && resp.Body == "" {
 		d.t.Errorf("%s %s: %v: %v", method, template, resp, err)
 	}
 }
@@ -476,17 +471,17 @@ func (d *apiDriver) checkBodyTimeouts() {
 			path, kind := strings.NewReplacer("{type}", "T", "{bucket}", "b", "{key}", "slow").Replace(template), "text/plain"
 			switch {
 			case strings.HasSuffix(path, "/batch"):
-				kind = asBatch[1]
+				kind = nodetest.AsBatch[1]
 			case strings.Contains(path, "/datatypes"):
-				path, kind = strings.Replace(path, "/T/", "/sets/", 1), asProps[1]
+				path, kind = strings.Replace(path, "/T/", "/sets/", 1), nodetest.AsJSON[1]
 			case strings.HasSuffix(path, "/props"), m == "PUT" && template == "/riak/{bucket}":
-				kind = asProps[1]
+				kind = nodetest.AsJSON[1]
 			}
 			all.Go(func() {
 				resp, err := d.sendPartialBody(m, path, kind, 9)
 				mu.Lock()
 				defer mu.Unlock()
-				if err != nil || resp.status != http.StatusRequestTimeout {
+				if err != nil || resp.Status != http.StatusRequestTimeout {
 					d.t.Errorf("%s %s with half a body: %v %v", m, path, resp, err)
 					return
 				}
@@ -503,7 +498,7 @@ func (d *apiDriver) checkBodyTimeouts() {
 func (d *apiDriver) sendOversized(status int, method, path, kind string, length int) {
 	d.t.Helper()
 	resp, err := d.sendPartialBody(method, path, kind, length)
-	if err != nil || resp.status != status {
+	if err != nil || resp.Status != status {
 		d.t.Errorf("%s %s with %d bytes: %v %v, want %d", method, path, length, resp, err, status)
 		return
 	}
@@ -511,23 +506,23 @@ func (d *apiDriver) sendOversized(status int, method, path, kind string, length 
 }
 
 // sendPartialBody sends a request with the given Content-Length, but only four bytes of the body.
-func (d *apiDriver) sendPartialBody(method, path, kind string, length int) (response, error) {
-	conn, err := d.env.net.Host("10.0.9.7").Dial(d.t.Context(), d.node.Self().HTTP)
+func (d *apiDriver) sendPartialBody(method, path, kind string, length int) (nodetest.Response, error) {
+	conn, err := d.env.Net.Host("10.0.9.7").Dial(d.t.Context(), d.node.Self().HTTP)
 	if err != nil {
-		return response{}, err
+		return nodetest.Response{}, err
 	}
 	defer conn.Close()
 	if err := conn.SetDeadline(time.Now().Add(5 * time.Minute)); err != nil {
-		return response{}, err
+		return nodetest.Response{}, err
 	}
 	if _, err := fmt.Fprintf(conn, "%s %s HTTP/1.1\r\nHost: a\r\nContent-Type: %s\r\nContent-Length: %d\r\n\r\nhalf", method, path, kind, length); err != nil {
-		return response{}, err
+		return nodetest.Response{}, err
 	}
 	resp, err := http.ReadResponse(bufio.NewReader(conn), nil)
 	if err != nil {
-		return response{}, err
+		return nodetest.Response{}, err
 	}
 	defer resp.Body.Close()
 	body, err := io.ReadAll(resp.Body)
-	return response{resp.StatusCode, resp.Header, string(body)}, err
+	return nodetest.Response{resp.StatusCode, resp.Header, string(body)}, err
 }

@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"errors"
@@ -9,26 +9,29 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"cartwheel/internal/testkit/nodetest"
+	"cartwheel/node"
 )
 
 func TestReadOnlyStore(t *testing.T) {
-	withTestEnv(t, func(t *testing.T, env *testEnv) {
-		nodes := env.startCluster(3)
-		nodes[0].put("k", "v")
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := env.StartCluster(3)
+		nodes[0].Put("k", "v")
 		// Moving the directory makes the store's check of its free space fail.
-		objects := filepath.Join(nodes[0].cfg.DataDir, "objects")
+		objects := filepath.Join(nodes[0].Config.DataDir, "objects")
 		if err := os.Rename(objects, objects+".away"); err != nil {
 			t.Fatal(err)
 		}
-		env.await("read-only mode", func() bool { return nodes[0].Ready() != nil })
-		nodes[0].want(http.StatusServiceUnavailable, "GET", "/readyz", "")
-		nodes[0].want(http.StatusOK, "GET", "/livez", "")
-		nodes[0].get("k", "v") // The read-only node still serves reads.
-		nodes[0].want(http.StatusOK, "GET", "/buckets/b/keys/k?r=all", "")
-		nodes[0].put("other", "w") // The other two nodes store the write.
-		nodes[1].want(http.StatusServiceUnavailable, "PUT", "/buckets/b/keys/k?w=all", "v", "Content-Type", "text/plain")
-		env.await("the other nodes to learn of read-only mode", func() bool {
-			for _, peer := range nodes[1].gossip.Load().Peers() {
+		env.Await("read-only mode", func() bool { return nodes[0].Ready() != nil })
+		nodes[0].Want(http.StatusServiceUnavailable, "GET", "/readyz", "")
+		nodes[0].Want(http.StatusOK, "GET", "/livez", "")
+		nodes[0].Get("k", "v") // The read-only node still serves reads.
+		nodes[0].Want(http.StatusOK, "GET", "/buckets/b/keys/k?r=all", "")
+		nodes[0].Put("other", "w") // The other two nodes store the write.
+		nodes[1].Want(http.StatusServiceUnavailable, "PUT", "/buckets/b/keys/k?w=all", "v", "Content-Type", "text/plain")
+		env.Await("the other nodes to learn of read-only mode", func() bool {
+			for _, peer := range nodes[1].Gossip().Peers() {
 				if peer.UUID == nodes[0].Self().UUID {
 					return peer.Alive && peer.StorageDown
 				}
@@ -38,9 +41,9 @@ func TestReadOnlyStore(t *testing.T) {
 		if err := os.Rename(objects+".away", objects); err != nil {
 			t.Fatal(err)
 		}
-		nodes[0].stop()
-		nodes[0] = env.start(nodes[0].cfg)
-		env.await("the node to take writes again", func() bool { return nodes[0].Ready() == nil })
+		nodes[0].Stop()
+		nodes[0] = env.Start(nodes[0].Config)
+		env.Await("the node to take writes again", func() bool { return nodes[0].Ready() == nil })
 	})
 }
 
@@ -49,9 +52,9 @@ func TestReadOnlyStore(t *testing.T) {
 //
 //test:heavy
 func TestReadOnlyNodeStartsNoAntiEntropySessions(t *testing.T) {
-	withTestEnv(t, func(t *testing.T, env *testEnv) {
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		var full atomic.Bool
-		nodes := env.startCluster(3, func(cfg *Config) {
+		nodes := env.StartCluster(3, func(cfg *node.Config) {
 			if cfg.Name == "n3" {
 				cfg.Storage.Commit = func(store func() error) error {
 					if full.Load() {
@@ -62,23 +65,23 @@ func TestReadOnlyNodeStartsNoAntiEntropySessions(t *testing.T) {
 			}
 		})
 		full.Store(true)
-		keys := numberedKeys("k", 50)
+		keys := nodetest.NumberedKeys("k", 50)
 		for _, k := range keys {
-			nodes[0].put(k, "v")
+			nodes[0].Put(k, "v")
 		}
-		env.await("the node to become read-only", func() bool { return nodes[2].Ready() != nil })
+		env.Await("the node to become read-only", func() bool { return nodes[2].Ready() != nil })
 		time.Sleep(time.Minute)
-		before, logged := nodes[2].repair.antiEntropy.Stats(), strings.Count(env.logs.String(), "\n")
+		before, logged := nodes[2].AntiEntropy.Stats(), strings.Count(env.Logs.String(), "\n")
 		time.Sleep(10 * time.Minute)
-		if now := nodes[2].repair.antiEntropy.Stats(); now.Exchanges+now.Failed > before.Exchanges+before.Failed {
+		if now := nodes[2].AntiEntropy.Stats(); now.Exchanges+now.Failed > before.Exchanges+before.Failed {
 			t.Errorf("anti-entropy sessions of the read-only node: %+v, ten minutes later %+v", before, now)
 		}
-		if n := strings.Count(env.logs.String(), "\n") - logged; n > 20 {
+		if n := strings.Count(env.Logs.String(), "\n") - logged; n > 20 {
 			t.Errorf("%d lines in ten minutes", n)
 		}
-		if n := env.countMissing(nodes[2], keys); n == 0 {
+		if n := env.CountMissing(nodes[2], keys); n == 0 {
 			t.Error("the node is missing no key, so the test proves nothing")
 		}
-		nodes[2].want(http.StatusOK, "GET", "/buckets/b/keys/k1", "")
+		nodes[2].Want(http.StatusOK, "GET", "/buckets/b/keys/k1", "")
 	})
 }

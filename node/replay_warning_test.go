@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"net/http"
@@ -7,17 +7,18 @@ import (
 	"time"
 
 	"cartwheel/client"
+	"cartwheel/internal/testkit/nodetest"
 )
 
 // A write that is replayed after its value was deleted or has expired changes nothing, and the response says so.
 func TestReplayOfVanishedWriteWarns(t *testing.T) {
-	withTestEnv(t, func(t *testing.T, env *testEnv) {
-		nodes := env.startCluster(4) // One node is no owner, and forwards each write.
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := env.StartCluster(4) // One node is no owner, and forwards each write.
 		const warning = "not applied again"
-		send := func(m *testNode, warns bool, method, path, body string, headers ...string) {
+		send := func(m *nodetest.Node, warns bool, method, path, body string, headers ...string) {
 			t.Helper()
-			got := m.want(http.StatusNoContent, method, path+"?w=all", body, append(headers, "Content-Type", "application/json")...)
-			if text := got.header.Get("X-Cartwheel-Warning"); strings.Contains(text, warning) != warns {
+			got := m.Want(http.StatusNoContent, method, path+"?w=all", body, append(headers, "Content-Type", "application/json")...)
+			if text := got.Header.Get("X-Cartwheel-Warning"); strings.Contains(text, warning) != warns {
 				t.Errorf("%s %s with %q has the warning %q", method, path, headers, text)
 			}
 		}
@@ -45,23 +46,23 @@ func TestReplayOfVanishedWriteWarns(t *testing.T) {
 						send(nodes[0], false, "DELETE", tc.bucket+"/keys/"+key, "", id[:2]...)
 					}
 					replay(true)
-					nodes[0].want(http.StatusNotFound, "GET", path+"?r=all", "")
+					nodes[0].Want(http.StatusNotFound, "GET", path+"?r=all", "")
 
 					// A new value must not hide that the replay has had no effect.
 					send(nodes[0], false, "POST", path, tc.body)
 					if replay(true); end == "deleted" {
 						send(nodes[1], true, "DELETE", tc.bucket+"/keys/"+key, "", id[:2]...)
 					}
-					nodes[0].want(http.StatusOK, "GET", path+"?r=all", "")
+					nodes[0].Want(http.StatusOK, "GET", path+"?r=all", "")
 				}
 			}
 		}
 
 		batch := func(id, lines string, warnings int) {
 			t.Helper()
-			got := nodes[0].want(http.StatusOK, "POST", "/buckets/b/batch?w=all", lines, "Content-Type", "application/x-ndjson", "Idempotency-Key", id)
-			if strings.Count(got.body, warning) != warnings {
-				t.Errorf("want %d warnings in %s", warnings, got.body)
+			got := nodes[0].Want(http.StatusOK, "POST", "/buckets/b/batch?w=all", lines, "Content-Type", "application/x-ndjson", "Idempotency-Key", id)
+			if strings.Count(got.Body, warning) != warnings {
+				t.Errorf("want %d warnings in %s", warnings, got.Body)
 			}
 		}
 		const writes = `{"op":"put","key":"k","value":"v"}` + "\n" + `{"op":"update","key":"c","update":1}`
@@ -73,13 +74,13 @@ func TestReplayOfVanishedWriteWarns(t *testing.T) {
 		batch("first", deletes, 2)
 
 		var reported string
-		c, err := client.New(client.Config{Endpoints: []string{nodes[0].Self().HTTP}, HTTPClient: env.http, OnWarning: func(text string) { reported = text }})
-		must(t, err)
+		c, err := client.New(client.Config{Endpoints: []string{nodes[0].Self().HTTP}, HTTPClient: env.HTTP, OnWarning: func(text string) { reported = text }})
+		nodetest.Must(t, err)
 		defer c.Close()
 		increment := client.BatchOp{Kind: client.BatchUpdate, Key: "go", Update: client.CounterOp(1), RequestID: client.NewRequestID()}
 		_, err = c.BatchDo(t.Context(), client.Bucket{Type: "counters", Name: "b"},
 			[]client.BatchOp{increment, {Kind: client.BatchDelete, Key: "go"}, increment}, client.BatchOptions{})
-		if must(t, err); !strings.Contains(reported, warning) {
+		if nodetest.Must(t, err); !strings.Contains(reported, warning) {
 			t.Errorf("the Go client reported the warning %q", reported)
 		}
 	})

@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"context"
@@ -9,27 +9,28 @@ import (
 	"testing"
 
 	"cartwheel/client"
+	"cartwheel/internal/testkit/nodetest"
 )
 
 // deleteFunc sends a delete with a fixed request id. context comes from a read before the delete.
-type deleteFunc func(m *testNode, path, context string)
+type deleteFunc func(m *nodetest.Node, path, context string)
 
 // deleteVariants returns each way to send such a delete, by name.
 func deleteVariants(t *testing.T) map[string]deleteFunc {
 	const id = "0123456789abcdef0123456789abcdef"
 	return map[string]deleteFunc{
-		"alone": func(m *testNode, path, _ string) {
-			m.want(http.StatusNoContent, "DELETE", path, "", "X-Cartwheel-Request-Id", id)
+		"alone": func(m *nodetest.Node, path, _ string) {
+			m.Want(http.StatusNoContent, "DELETE", path, "", "X-Cartwheel-Request-Id", id)
 		},
-		"with-context": func(m *testNode, path, context string) {
-			m.want(http.StatusNoContent, "DELETE", path, "", "X-Cartwheel-Request-Id", id, "X-Riak-Vclock", context)
+		"with-context": func(m *nodetest.Node, path, context string) {
+			m.Want(http.StatusNoContent, "DELETE", path, "", "X-Cartwheel-Request-Id", id, "X-Riak-Vclock", context)
 		},
-		"line": func(m *testNode, path, _ string) {
+		"line": func(m *nodetest.Node, path, _ string) {
 			bucket, key, _ := strings.Cut(path, "/keys/")
 			line := fmt.Sprintf(`{"op":"delete","key":%q,"request_id":%q}`+"\n", key, id)
-			resp := m.want(http.StatusOK, "POST", bucket+"/batch", line, "Content-Type", "application/x-ndjson")
-			if !strings.Contains(resp.body, `"status":204`) {
-				t.Error(resp.body)
+			resp := m.Want(http.StatusOK, "POST", bucket+"/batch", line, "Content-Type", "application/x-ndjson")
+			if !strings.Contains(resp.Body, `"status":204`) {
+				t.Error(resp.Body)
 			}
 		},
 	}
@@ -38,9 +39,9 @@ func deleteVariants(t *testing.T) map[string]deleteFunc {
 // A client that got no response to a DELETE retries it at any node. If another client has seen the
 // deletion and stored a new value, that value must survive, even if the node has restarted since.
 func TestRepeatedDeleteDeletesNothingNewer(t *testing.T) {
-	withTestEnv(t, func(t *testing.T, env *testEnv) {
-		nodes := env.startCluster(3)
-		nodes[0].setProps(http.StatusNoContent, "single", `{"allow_mult":false}`)
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := env.StartCluster(3)
+		nodes[0].SetProps(http.StatusNoContent, "single", `{"allow_mult":false}`)
 		plain := []string{"Content-Type", "text/plain"}
 		contexts := map[string]string{}
 		each := func(do func(path string, del deleteFunc)) {
@@ -51,17 +52,17 @@ func TestRepeatedDeleteDeletesNothingNewer(t *testing.T) {
 			}
 		}
 		each(func(path string, del deleteFunc) {
-			nodes[0].want(http.StatusNoContent, "PUT", path, "old", plain...)
-			contexts[path] = nodes[0].want(http.StatusOK, "GET", path, "").header.Get("X-Riak-Vclock")
+			nodes[0].Want(http.StatusNoContent, "PUT", path, "old", plain...)
+			contexts[path] = nodes[0].Want(http.StatusOK, "GET", path, "").Header.Get("X-Riak-Vclock")
 			del(nodes[0], path, contexts[path])
-			nodes[1].overwrite(path, "new")
+			nodes[1].Overwrite(path, "new")
 		})
 		restartNodes(nodes, nodes[2])
 		each(func(path string, del deleteFunc) {
 			for i, m := range nodes {
 				del(m, path, contexts[path])
-				if resp := nodes[1].want(http.StatusOK, "GET", path+"?r=all", ""); resp.body != "new" {
-					t.Fatalf("%s, again at node %d: %q", path, i+1, resp.body)
+				if resp := nodes[1].Want(http.StatusOK, "GET", path+"?r=all", ""); resp.Body != "new" {
+					t.Fatalf("%s, again at node %d: %q", path, i+1, resp.Body)
 				}
 			}
 		})
@@ -71,15 +72,15 @@ func TestRepeatedDeleteDeletesNothingNewer(t *testing.T) {
 // A delete that found nothing is recorded too. A retry, which a stalled node may have delayed, must
 // not delete a value that the client has stored since.
 func TestRetriedDeleteOfMissingKeyKeepsNewValue(t *testing.T) {
-	withTestEnv(t, func(t *testing.T, env *testEnv) {
-		nodes := env.startCluster(3)
-		nodes[0].setProps(http.StatusNoContent, "single", `{"allow_mult":false}`)
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := env.StartCluster(3)
+		nodes[0].SetProps(http.StatusNoContent, "single", `{"allow_mult":false}`)
 		for _, path := range []string{"/buckets/many/keys/k", "/buckets/single/keys/k"} {
-			nodes[0].writeIdempotent(http.StatusNotFound, "DELETE", path, "", "d")
-			nodes[1].want(http.StatusNoContent, "PUT", path, "new", "Content-Type", "text/plain")
-			nodes[2].writeIdempotent(http.StatusNoContent, "DELETE", path, "", "d")
-			if resp := nodes[0].want(http.StatusOK, "GET", path+"?r=all", ""); resp.body != "new" {
-				t.Errorf("%s: %q", path, resp.body)
+			nodes[0].WriteIdempotent(http.StatusNotFound, "DELETE", path, "", "d")
+			nodes[1].Want(http.StatusNoContent, "PUT", path, "new", "Content-Type", "text/plain")
+			nodes[2].WriteIdempotent(http.StatusNoContent, "DELETE", path, "", "d")
+			if resp := nodes[0].Want(http.StatusOK, "GET", path+"?r=all", ""); resp.Body != "new" {
+				t.Errorf("%s: %q", path, resp.Body)
 			}
 		}
 	})
@@ -121,9 +122,9 @@ func TestClientDeletesOnce(t *testing.T) {
 		}
 		return done[0].Err
 	}
-	withTestEnv(t, func(t *testing.T, env *testEnv) {
-		nodes := env.startCluster(3)
-		nodes[0].setProps(http.StatusNoContent, "single", `{"allow_mult":false}`)
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := env.StartCluster(3)
+		nodes[0].SetProps(http.StatusNoContent, "single", `{"allow_mult":false}`)
 		for _, test := range []struct {
 			bucket, key string
 			restart     bool
@@ -138,11 +139,11 @@ func TestClientDeletesOnce(t *testing.T) {
 			{"single", "batch", false, batch},
 		} {
 			path := "/buckets/" + test.bucket + "/keys/" + test.key
-			nodes[0].want(http.StatusNoContent, "PUT", path+"?w=all", "old", "Content-Type", "text/plain")
-			lost := &lossyTransport{RoundTripper: env.http.Transport}
+			nodes[0].Want(http.StatusNoContent, "PUT", path+"?w=all", "old", "Content-Type", "text/plain")
+			lost := &lossyTransport{RoundTripper: env.HTTP.Transport}
 			lost.afterLoss = func() {
-				nodes[2].want(http.StatusNotFound, "GET", path, "")
-				nodes[2].overwrite(path, "new")
+				nodes[2].Want(http.StatusNotFound, "GET", path, "")
+				nodes[2].Overwrite(path, "new")
 				if test.restart {
 					restartNodes(nodes, nodes[0], nodes[1], nodes[2])
 				}
@@ -158,8 +159,8 @@ func TestClientDeletesOnce(t *testing.T) {
 			if err := test.del(t.Context(), c, client.Key{Bucket: test.bucket, Key: test.key}); err != nil || lost.afterLoss != nil {
 				t.Errorf("%s: %v, response lost: %t", path, err, lost.afterLoss == nil)
 			}
-			if resp := nodes[1].want(http.StatusOK, "GET", path+"?r=all", ""); resp.body != "new" {
-				t.Errorf("%s: the new value is gone: %q", path, resp.body)
+			if resp := nodes[1].Want(http.StatusOK, "GET", path+"?r=all", ""); resp.Body != "new" {
+				t.Errorf("%s: the new value is gone: %q", path, resp.Body)
 			}
 			c.Close()
 		}
@@ -176,18 +177,18 @@ func TestRepeatedBatchKeepsItsLastWrite(t *testing.T) {
 	for i := range 20 {
 		batches["single"] = append(batches["single"], put(fmt.Sprint(i)))
 	}
-	withTestEnv(t, func(t *testing.T, env *testEnv) {
-		nodes := env.startCluster(3)
-		nodes[0].setProps(http.StatusNoContent, "single", `{"allow_mult":false}`)
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := env.StartCluster(3)
+		nodes[0].SetProps(http.StatusNoContent, "single", `{"allow_mult":false}`)
 		for bucket, ops := range batches {
-			lost := &lossyTransport{RoundTripper: env.http.Transport, afterLoss: func() {}}
+			lost := &lossyTransport{RoundTripper: env.HTTP.Transport, afterLoss: func() {}}
 			c, err := client.New(client.Config{Endpoints: []string{"http://" + nodes[0].Self().HTTP}, HTTPClient: &http.Client{Transport: lost}})
-			must(t, err)
+			nodetest.Must(t, err)
 			done, err := c.BatchDo(t.Context(), client.Bucket{Name: bucket}, append(ops, put("last")), client.BatchOptions{})
-			must(t, err)
-			must(t, done[len(ops)].Err)
-			if resp := nodes[1].want(http.StatusOK, "GET", "/buckets/"+bucket+"/keys/k", ""); resp.body != "last" {
-				t.Errorf("%s: %q", bucket, resp.body)
+			nodetest.Must(t, err)
+			nodetest.Must(t, done[len(ops)].Err)
+			if resp := nodes[1].Want(http.StatusOK, "GET", "/buckets/"+bucket+"/keys/k", ""); resp.Body != "last" {
+				t.Errorf("%s: %q", bucket, resp.Body)
 			}
 			c.Close()
 		}

@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"context"
@@ -9,6 +9,9 @@ import (
 
 	"cartwheel/internal/cluster/membership"
 	"cartwheel/internal/cluster/transport"
+	"cartwheel/internal/nodeparts"
+	"cartwheel/internal/testkit/nodetest"
+	"cartwheel/node"
 	"cartwheel/ring"
 )
 
@@ -16,20 +19,20 @@ import (
 // must stay.
 func TestAllNextOwnersAreLost(t *testing.T) {
 	for _, stage := range []ring.Stage{ring.StageCopying, ring.StageSwitching} {
-		withTestEnv(t, func(t *testing.T, env *testEnv) {
-			nodes := env.startCluster(3)
-			nodes[0].put("k", "v")
-			c := nodes[0].reconfigurer.Load()
-			if err := c.Change(t.Context(), ring.Change{Leave: []string{nodes[0].self.UUID, nodes[1].self.UUID}}); err != nil {
+		nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+			nodes := env.StartCluster(3)
+			nodes[0].Put("k", "v")
+			c := nodes[0].Reconfigurer.Load()
+			if err := c.Change(t.Context(), ring.Change{Leave: []string{nodes[0].Self().UUID, nodes[1].Self().UUID}}); err != nil {
 				t.Fatal(err)
 			}
-			env.await("the stage", func() bool { return nodes[2].View().Ring.Stage() == stage })
-			nodes[2].stopAbruptly()
-			if err := c.Change(t.Context(), ring.Change{Dead: []string{nodes[2].self.UUID}}); err != nil {
+			env.Await("the stage", func() bool { return nodes[2].View().Ring.Stage() == stage })
+			nodes[2].StopAbruptly()
+			if err := c.Change(t.Context(), ring.Change{Dead: []string{nodes[2].Self().UUID}}); err != nil {
 				t.Fatal(err)
 			}
-			env.await("a ring of two", func() bool { return nodes[0].View().Ring.Settled() })
-			nodes[1].get("k", "v")
+			env.Await("a ring of two", func() bool { return nodes[0].View().Ring.Settled() })
+			nodes[1].Get("k", "v")
 		})
 	}
 }
@@ -37,16 +40,16 @@ func TestAllNextOwnersAreLost(t *testing.T) {
 // Two goroutines install rings, and the older ring comes last. The node must keep the cluster label
 // of the newer ring.
 func TestOlderRingDoesNotReplaceNewerRing(t *testing.T) {
-	withTestEnv(t, func(t *testing.T, env *testEnv) {
-		nodes := env.startCluster(2)
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := env.StartCluster(2)
 		old := nodes[0].View().Ring.Document()
 		alone := old
 		alone.Version, alone.Parent, alone.Label = 2, old.Hash(), "alone"
-		if err := errors.Join(nodes[0].reconfigurer.Load().Adopt(alone), nodes[1].reconfigurer.Load().Adopt(alone), nodes[0].installRing(old)); err != nil {
+		if err := errors.Join(nodes[0].Reconfigurer.Load().Adopt(alone), nodes[1].Reconfigurer.Load().Adopt(alone), nodes[0].InstallRing(old)); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(10 * time.Second)
-		nodes[0].put("k?w=all", "v")
+		nodes[0].Put("k?w=all", "v")
 	})
 }
 
@@ -54,17 +57,17 @@ func TestOlderRingDoesNotReplaceNewerRing(t *testing.T) {
 // ring versions it has seen since.
 func TestExitStatusOfLeavingMember(t *testing.T) {
 	for _, forceRemoved := range []bool{true, false} {
-		withTestEnv(t, func(t *testing.T, env *testEnv) {
-			nodes := env.startCluster(2)
-			nodes[0].stop() // The test creates the ring versions itself.
+		nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+			nodes := env.StartCluster(2)
+			nodes[0].Stop() // The test creates the ring versions itself.
 			m := nodes[1]
 			adopt := func(doc ring.Document, err error) ring.Document {
-				if err := errors.Join(err, m.reconfigurer.Load().Adopt(doc)); err != nil {
+				if err := errors.Join(err, m.Reconfigurer.Load().Adopt(doc)); err != nil {
 					t.Fatal(err)
 				}
 				return doc
 			}
-			doc := adopt(m.View().Ring.Document().Begin(ring.Change{Leave: []string{m.self.UUID}}))
+			doc := adopt(m.View().Ring.Document().Begin(ring.Change{Leave: []string{m.Self().UUID}}))
 			for range 2 {
 				doc, _ = doc.Advance()
 				adopt(doc, nil)
@@ -72,17 +75,17 @@ func TestExitStatusOfLeavingMember(t *testing.T) {
 			var want error
 			if forceRemoved {
 				want = membership.ErrRemoved
-				adopt(doc.GiveUp(m.self.UUID))
+				adopt(doc.GiveUp(m.Self().UUID))
 			} else {
-				env.await("the node to transfer all its data", func() bool { return m.rebalanceProgress.Report(doc.Version, true).Clean })
+				env.Await("the node to transfer all its data", func() bool { return m.RebalanceProgress.Report(doc.Version, true).Clean })
 				missed, _ := doc.Advance()
 				adopt(missed.Begin(ring.Change{}))
 			}
-			<-m.exited
-			if !errors.Is(m.err, want) {
-				t.Errorf("force-removed: %v; the node exited with %v", forceRemoved, m.err)
+			<-m.Exited
+			if !errors.Is(m.Err, want) {
+				t.Errorf("force-removed: %v; the node exited with %v", forceRemoved, m.Err)
 			}
-			m.err = nil
+			m.Err = nil
 		})
 	}
 }
@@ -92,19 +95,19 @@ func TestExitStatusOfLeavingMember(t *testing.T) {
 //
 //test:heavy
 func TestAllAddressesChangeWithJoinerAsOnlySeed(t *testing.T) {
-	withTestEnv(t, func(t *testing.T, env *testEnv) {
-		nodes := append(env.startCluster(2), env.startJoiner("n3", 3))
-		nodes[0].put("k", "v")
-		env.await("copying", func() bool { return nodes[2].View() != nil && nodes[2].View().Ring.Stage() == ring.StageCopying })
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := append(env.StartCluster(2), env.StartJoiner("n3", 3))
+		nodes[0].Put("k", "v")
+		env.Await("copying", func() bool { return nodes[2].View() != nil && nodes[2].View().Ring.Stage() == ring.StageCopying })
 		for _, m := range slices.Backward(nodes) {
-			m.stopAbruptly()
+			m.StopAbruptly()
 		}
 		for i, m := range slices.Backward(nodes) {
-			nodes[i] = env.startJoiner(m.cfg.Name, 21+i, func(c *Config) { c.Join = []string{"10.0.0.23:7000"} })
+			nodes[i] = env.StartJoiner(m.Config.Name, 21+i, func(c *node.Config) { c.Join = []string{"10.0.0.23:7000"} })
 			time.Sleep(5 * time.Second)
 		}
-		env.awaitSettled(nodes...)
-		nodes[2].get("k", "v")
+		env.AwaitSettled(nodes...)
+		nodes[2].Get("k", "v")
 	})
 }
 
@@ -120,59 +123,59 @@ func nextRingWithJoiner(doc ring.Document) ring.Document {
 // A request with a newer ring arrives when another goroutine has saved that ring but not installed
 // it yet.
 func TestFetchRingInstallsSavedRing(t *testing.T) {
-	withTestEnv(t, func(t *testing.T, env *testEnv) {
-		n := env.startCluster(1)[0]
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		n := env.StartCluster(1)[0]
 		next := nextRingWithJoiner(n.View().Ring.Document())
-		if _, err := n.bootstrapper.Chain().Adopt(next); err != nil {
+		if _, err := n.Bootstrapper.Chain().Adopt(next); err != nil {
 			t.Fatal(err)
 		}
-		if err := n.fetchRing(transport.Peer{Node: "n2", Addr: "10.0.0.2:7000"}, next.Version); err != nil {
+		if err := n.FetchRing(transport.Peer{Node: "n2", Addr: "10.0.0.2:7000"}, next.Version); err != nil {
 			t.Fatal(err)
 		}
-		if v := n.View(); v.Ring.Version() != next.Version || v.Before == nil || len(n.gossip.Load().Peers()) != 2 {
-			t.Errorf("the request is served by version %d, among %d members", v.Ring.Version(), len(n.gossip.Load().Peers()))
+		if v := n.View(); v.Ring.Version() != next.Version || v.Before == nil || len(n.Gossip().Peers()) != 2 {
+			t.Errorf("the request is served by version %d, among %d members", v.Ring.Version(), len(n.Gossip().Peers()))
 		}
 	})
 }
 
 // Requests that wait for an unavailable ring time out concurrently, not one after another.
 func TestFetchRingTimesOutConcurrently(t *testing.T) {
-	withTestEnv(t, func(t *testing.T, env *testEnv) {
-		n := env.startCluster(1)[0]
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		n := env.StartCluster(1)[0]
 		start, ended := time.Now(), make(chan error)
 		for range 100 {
-			go func() { ended <- n.fetchRing(transport.Peer{Node: "n2", Addr: "10.0.0.2:7000"}, 9) }()
+			go func() { ended <- n.FetchRing(transport.Peer{Node: "n2", Addr: "10.0.0.2:7000"}, 9) }()
 		}
 		for range 100 {
 			if err := <-ended; err == nil {
 				t.Error("fetching a ring that no node has succeeded")
 			}
 		}
-		if took := time.Since(start); took > ringFetchTimeout+time.Second {
+		if took := time.Since(start); took > node.RingFetchTimeout+time.Second {
 			t.Errorf("the operation took %v", took)
 		}
 	})
 }
 
 func TestRingChangesDuringAStart(t *testing.T) {
-	withTestEnv(t, func(t *testing.T, env *testEnv) {
-		n, err := New(env.config("n1", 1, 1))
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		n, err := node.New(env.Config("n1", 1, 1))
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer n.Close()
-		n.transport.Start()
-		first, err := n.bootstrapper.Run(t.Context())
+		nodeparts.Of(n).Transport.Start()
+		first, err := nodeparts.Of(n).Bootstrapper.Run(t.Context())
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := n.installRing(nextRingWithJoiner(first)); err != nil {
+		if err := n.InstallRing(nextRingWithJoiner(first)); err != nil {
 			t.Fatal(err)
 		}
-		if err := n.joinCluster(context.Background(), first); err != nil {
+		if err := n.JoinCluster(context.Background(), first); err != nil {
 			t.Fatal(err)
 		}
-		if v, peers := n.View(), n.gossip.Load().Peers(); v.Ring.Version() != first.Version+1 || len(peers) != 2 {
+		if v, peers := n.View(), n.Gossip().Peers(); v.Ring.Version() != first.Version+1 || len(peers) != 2 {
 			t.Errorf("version %d of the ring, and %d members", v.Ring.Version(), len(peers))
 		}
 	})

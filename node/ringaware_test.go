@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"context"
@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"cartwheel/client"
+	"cartwheel/internal/testkit/nodetest"
 	"cartwheel/ring"
 )
 
@@ -20,7 +21,7 @@ func TestClientHashAgreesWithRing(t *testing.T) {
 	for _, partitions := range []int{16, 1 << 16} {
 		r, err := ring.New(ring.Document{Cluster: "c", Version: 1, Partitions: partitions, N: 1, Tokens: 1,
 			Members: []ring.Member{{UUID: "u", Name: "n1", HTTP: "a:1", Peer: "a:2", Weight: 1, Status: ring.StatusMember}}})
-		must(t, err)
+		nodetest.Must(t, err)
 		var routes client.Routes
 		for p := range partitions {
 			routes.Owners = append(routes.Owners, []int{p})
@@ -40,7 +41,7 @@ func TestClientHashAgreesWithRing(t *testing.T) {
 // awareClient is a ring-aware client of a test cluster, whose connections a test can watch and divert.
 type awareClient struct {
 	*client.Client
-	env *testEnv
+	env *nodetest.Env
 
 	mu      sync.Mutex
 	divert  map[string]string // from the address that is dialed to the address that is reached
@@ -61,7 +62,7 @@ func (w watchedConn) Write(b []byte) (int, error) {
 }
 
 // newAwareClient returns a client on the given host, which is closed when the test ends.
-func newAwareClient(env *testEnv, host string, cfg client.Config, divert map[string]string) *awareClient {
+func newAwareClient(env *nodetest.Env, host string, cfg client.Config, divert map[string]string) *awareClient {
 	c := &awareClient{env: env, divert: divert, written: map[string]string{}}
 	transport := &http.Transport{DialContext: func(ctx context.Context, _, addr string) (net.Conn, error) {
 		c.mu.Lock()
@@ -69,7 +70,7 @@ func newAwareClient(env *testEnv, host string, cfg client.Config, divert map[str
 			addr = to
 		}
 		c.mu.Unlock()
-		conn, err := env.net.Host(host).Dial(ctx, addr)
+		conn, err := env.Net.Host(host).Dial(ctx, addr)
 		if err != nil {
 			return nil, err
 		}
@@ -78,8 +79,8 @@ func newAwareClient(env *testEnv, host string, cfg client.Config, divert map[str
 	cfg.RingAware, cfg.HTTPClient = true, &http.Client{Transport: transport}
 	var err error
 	c.Client, err = client.New(cfg)
-	must(env.t, err)
-	env.t.Cleanup(func() { c.Close(); transport.CloseIdleConnections() })
+	nodetest.Must(env.T, err)
+	env.T.Cleanup(func() { c.Close(); transport.CloseIdleConnections() })
 	return c
 }
 
@@ -94,41 +95,41 @@ func (c *awareClient) takeWritten() map[string]string {
 
 // putAll writes 80 keys, and returns the time that the writes took.
 func (c *awareClient) putAll(bucket client.Bucket) time.Duration {
-	c.env.t.Helper()
+	c.env.T.Helper()
 	start := time.Now()
-	for _, key := range numberedKeys("k", 80) {
-		_, err := c.Put(c.env.t.Context(), bucket.Key(key), client.Value{Body: []byte("v")}, client.PutOptions{})
-		must(c.env.t, err)
+	for _, key := range nodetest.NumberedKeys("k", 80) {
+		_, err := c.Put(c.env.T.Context(), bucket.Key(key), client.Value{Body: []byte("v")}, client.PutOptions{})
+		nodetest.Must(c.env.T, err)
 	}
 	return time.Since(start)
 }
 
 // learn makes the client refresh its routing table if that is due, and learn the bucket's n_val.
 func (c *awareClient) learn(bucket client.Bucket) {
-	c.env.t.Helper()
+	c.env.T.Helper()
 	for range 2 {
-		_, err := c.Put(c.env.t.Context(), bucket.Key("first"), client.Value{}, client.PutOptions{})
-		must(c.env.t, err)
+		_, err := c.Put(c.env.T.Context(), bucket.Key("first"), client.Value{}, client.PutOptions{})
+		nodetest.Must(c.env.T, err)
 		time.Sleep(1100 * time.Millisecond)
 	}
 }
 
 // forwardedDuring returns the number of writes that the nodes forward while do runs.
-func forwardedDuring(nodes []*testNode, do func()) (n int) {
+func forwardedDuring(nodes []*nodetest.Node, do func()) (n int) {
 	for _, m := range nodes {
-		n -= int(m.coordinator.Stats().Forwarded)
+		n -= int(m.Coordinator().Stats().Forwarded)
 	}
 	do()
 	for _, m := range nodes {
-		n += int(m.coordinator.Stats().Forwarded)
+		n += int(m.Coordinator().Stats().Forwarded)
 	}
 	return n
 }
 
 func TestRingAwareClient(t *testing.T) {
-	withTestEnv(t, func(t *testing.T, env *testEnv) {
-		nodes := env.startCluster(5)
-		env.awaitInSync(nodes)
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := env.StartCluster(5)
+		env.AwaitInSync(nodes)
 		c := newAwareClient(env, "10.0.9.1", client.Config{Endpoints: []string{"10.0.0.1:80"}}, nil)
 		checkOwnerHeader(t, nodes)
 		checkRequestsReachOwners(t, c, nodes)
@@ -140,19 +141,19 @@ func TestRingAwareClient(t *testing.T) {
 	})
 }
 
-func checkOwnerHeader(t *testing.T, nodes []*testNode) {
-	nodes[0].setProps(204, "narrow", `{"n_val":1}`)
+func checkOwnerHeader(t *testing.T, nodes []*nodetest.Node) {
+	nodes[0].SetProps(204, "narrow", `{"n_val":1}`)
 	time.Sleep(time.Second)
 	for bucket, n := range map[string]int{"b": 3, "narrow": 1} {
-		order := nodes[0].env.inPreferenceOrder(nodes, bucket, "h")
+		order := nodes[0].Env.InPreferenceOrder(nodes, bucket, "h")
 		for i, m := range order {
 			want, path := "", "/buckets/"+bucket+"/keys/h"
 			if i >= n {
 				want = order[0].Self().HTTP
 			}
 			// This connection is kept open, so the request takes the HTTP fast path.
-			fast := m.env.fastPathHeader(m, path)
-			if got := m.want(404, "GET", path, "").header.Get("X-Cartwheel-Owner"); got != want || fast.Get("X-Cartwheel-Owner") != want {
+			fast := fastPathHeader(m.Env, m, path)
+			if got := m.Want(404, "GET", path, "").Header.Get("X-Cartwheel-Owner"); got != want || fast.Get("X-Cartwheel-Owner") != want {
 				t.Errorf("bucket %s, node %d of the preference list: the owner is %q, and %q on the fast path; want %q",
 					bucket, i, got, fast.Get("X-Cartwheel-Owner"), want)
 			}
@@ -161,17 +162,17 @@ func checkOwnerHeader(t *testing.T, nodes []*testNode) {
 }
 
 // fastPathHeader returns the response header for a GET without "Connection: close", which the HTTP fast path serves.
-func (env *testEnv) fastPathHeader(m *testNode, path string) http.Header {
-	transport := env.http.Transport.(*http.Transport).Clone()
+func fastPathHeader(env *nodetest.Env, m *nodetest.Node, path string) http.Header {
+	transport := env.HTTP.Transport.(*http.Transport).Clone()
 	transport.DisableKeepAlives = false
 	defer transport.CloseIdleConnections()
 	resp, err := (&http.Client{Transport: transport}).Get("http://" + m.Self().HTTP + path)
-	must(env.t, err)
-	must(env.t, resp.Body.Close())
+	nodetest.Must(env.T, err)
+	nodetest.Must(env.T, resp.Body.Close())
 	return resp.Header
 }
 
-func checkRequestsReachOwners(t *testing.T, c *awareClient, nodes []*testNode) {
+func checkRequestsReachOwners(t *testing.T, c *awareClient, nodes []*nodetest.Node) {
 	for _, bucket := range []client.Bucket{{Name: "b"}, {Name: "narrow"}} {
 		c.learn(bucket)
 		c.takeWritten()
@@ -185,29 +186,29 @@ func checkRequestsReachOwners(t *testing.T, c *awareClient, nodes []*testNode) {
 	}
 	linearizable := client.Bucket{Type: "consistent", Name: "b"}
 	c.learn(linearizable)
-	for _, name := range numberedKeys("k", 10) {
+	for _, name := range nodetest.NumberedKeys("k", 10) {
 		counter, register := client.Key{Bucket: "counted", Key: name}, linearizable.Key(name)
 		for key, write := range map[client.Key]func() error{
 			counter:  func() error { _, err := c.Increment(t.Context(), counter, 1, client.ApplyOptions{}); return err },
 			register: func() error { _, err := c.Put(t.Context(), register, client.Value{}, client.PutOptions{}); return err },
 		} {
 			c.takeWritten()
-			must(t, write())
-			first := nodes[preferenceIndices(nodes, ring.Key(key))[0]]
+			nodetest.Must(t, write())
+			first := nodes[nodetest.PreferenceIndices(nodes, ring.Key(key))[0]]
 			if !strings.Contains(c.takeWritten()[first.Self().HTTP], "/"+name+"?") {
 				t.Errorf("the write of %v did not go to its first owner", key)
 			}
 		}
 	}
 	bucket, groups := client.Bucket{Name: "b"}, map[string][]client.BatchOp{}
-	for _, key := range numberedKeys("batch", 80) {
+	for _, key := range nodetest.NumberedKeys("batch", 80) {
 		to := c.Coordinator(bucket.Key(key))
 		groups[to] = append(groups[to], client.BatchOp{Kind: client.BatchPut, Key: key})
 	}
 	if n := forwardedDuring(nodes, func() {
 		for _, ops := range groups {
 			_, err := c.BatchDo(t.Context(), bucket, ops, client.BatchOptions{})
-			must(t, err)
+			nodetest.Must(t, err)
 		}
 	}); n != 0 || len(groups) != len(nodes) {
 		t.Errorf("the nodes forwarded %d writes of %d batches", n, len(groups))
@@ -215,9 +216,9 @@ func checkRequestsReachOwners(t *testing.T, c *awareClient, nodes []*testNode) {
 }
 
 // The client reaches only its endpoint, and its packets to the members are dropped, as behind NAT.
-func checkUnreachableAddresses(t *testing.T, env *testEnv, nodes []*testNode) {
+func checkUnreachableAddresses(t *testing.T, env *nodetest.Env, nodes []*nodetest.Node) {
 	for _, m := range nodes[1:] {
-		env.net.Cut("10.0.9.2", m.networkHost())
+		env.Net.Cut("10.0.9.2", m.Host())
 	}
 	c := newAwareClient(env, "10.0.9.2", client.Config{Endpoints: []string{"proxy:80"}, Retries: -1},
 		map[string]string{"proxy:80": "10.0.0.1:80", "10.0.0.1:80": "10.0.0.2:80"})
@@ -231,13 +232,13 @@ func checkUnreachableAddresses(t *testing.T, env *testEnv, nodes []*testNode) {
 }
 
 // The address of n2 leads to another cluster from the start, and the address of n3 does so after the client has used n3.
-func checkForeignCluster(t *testing.T, env *testEnv) {
+func checkForeignCluster(t *testing.T, env *nodetest.Env) {
 	const foreignAddr = "10.0.0.77:80"
-	cfg := env.config("n2", 77, 1)
+	cfg := env.Config("n2", 77, 1)
 	cfg.DataDir += "-foreign"
-	foreign := env.start(cfg)
-	defer foreign.stop()
-	env.await("the other cluster", func() bool { return foreign.Ready() == nil })
+	foreign := env.Start(cfg)
+	defer foreign.Stop()
+	env.Await("the other cluster", func() bool { return foreign.Ready() == nil })
 	c := newAwareClient(env, "10.0.9.3", client.Config{Endpoints: []string{"10.0.0.1:80"}, Retries: -1}, map[string]string{"10.0.0.2:80": foreignAddr})
 	defer c.Close()
 	bucket := client.Bucket{Name: "private"}
@@ -246,7 +247,7 @@ func checkForeignCluster(t *testing.T, env *testEnv) {
 	c.mu.Lock()
 	c.divert["10.0.0.3:80"] = foreignAddr
 	c.mu.Unlock()
-	env.net.Reset("10.0.9.3", "10.0.0.3")
+	env.Net.Reset("10.0.9.3", "10.0.0.3")
 	time.Sleep(10 * time.Millisecond)
 	c.putAll(bucket)
 	sent := c.takeWritten()[foreignAddr]
@@ -256,9 +257,9 @@ func checkForeignCluster(t *testing.T, env *testEnv) {
 }
 
 // An older node has no routing table, and the client asks it only once in a while.
-func checkOlderNodes(t *testing.T, env *testEnv) {
-	listener, err := env.net.Host("10.0.0.88").Listen("10.0.0.88:80")
-	must(t, err)
+func checkOlderNodes(t *testing.T, env *nodetest.Env) {
+	listener, err := env.Net.Host("10.0.0.88").Listen("10.0.0.88:80")
+	nodetest.Must(t, err)
 	older := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		_, _ = io.Copy(io.Discard, r.Body)
 		w.Header().Set("X-Cartwheel-Receipt", "n=3 ring=1")
@@ -278,27 +279,27 @@ func checkOlderNodes(t *testing.T, env *testEnv) {
 }
 
 // n5 first loses its responses, and then stops and returns. One write waits for it, and that write is stored once.
-func checkDeadOwner(t *testing.T, c *awareClient, nodes []*testNode) {
+func checkDeadOwner(t *testing.T, c *awareClient, nodes []*nodetest.Node) {
 	env, bucket := c.env, client.Bucket{Name: "dead"}
 	c.learn(bucket)
-	env.net.Cut("10.0.0.5", "10.0.9.1")
+	env.Net.Cut("10.0.0.5", "10.0.9.1")
 	if took := c.putAll(bucket); took < 2*time.Second || took > 3*time.Second {
 		t.Errorf("with an unresponsive owner, the writes took %v of simulated time, want one delay of 2s", took)
 	}
-	for _, key := range numberedKeys("k", 80) {
+	for _, key := range nodetest.NumberedKeys("k", 80) {
 		if obj, err := c.Get(t.Context(), bucket.Key(key), client.GetOptions{Quorum: client.Quorum{R: "all"}}); err != nil || obj.Siblings {
 			t.Errorf("%s: got %+v, %v; want one value", key, obj, err)
 		}
 	}
-	env.net.HealAll()
+	env.Net.HealAll()
 	noRetries := newAwareClient(env, "10.0.9.5", client.Config{Endpoints: []string{"10.0.0.1:80"}, Retries: -1}, nil)
 	defer noRetries.Close()
 	noRetries.learn(bucket)
-	nodes[4].stop()
+	nodes[4].Stop()
 	time.Sleep(10 * time.Millisecond)
 	noRetries.putAll(client.Bucket{Name: "stopped"}) // A refused connection does not use up the only attempt.
-	env.restart(nodes, 4)
-	env.await("n5 to return", func() bool { return allConnected(nodes) })
+	env.Restart(nodes, 4)
+	env.Await("n5 to return", func() bool { return nodetest.AllConnected(nodes) })
 	time.Sleep(30 * time.Second)
 	c.learn(bucket)
 	c.takeWritten()
@@ -308,13 +309,13 @@ func checkDeadOwner(t *testing.T, c *awareClient, nodes []*testNode) {
 }
 
 // A node joins right after a refresh, so only the receipts can show the client that its table is stale.
-func checkStaleRing(t *testing.T, c *awareClient, nodes []*testNode) {
+func checkStaleRing(t *testing.T, c *awareClient, nodes []*nodetest.Node) {
 	env, bucket := c.env, client.Bucket{Name: "b"}
 	time.Sleep(30 * time.Second)
 	c.learn(bucket)
 	refreshedAt := time.Now()
-	nodes = append(slices.Clone(nodes), env.startJoiner("n6", 6))
-	env.awaitSettled(nodes...)
+	nodes = append(slices.Clone(nodes), env.StartJoiner("n6", 6))
+	env.AwaitSettled(nodes...)
 	c.putAll(bucket)
 	c.learn(bucket)
 	c.takeWritten()

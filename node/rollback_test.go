@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"net/http"
@@ -9,6 +9,8 @@ import (
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/cluster/transport"
 	"cartwheel/internal/repair/dataloss"
+	"cartwheel/internal/testkit/nodetest"
+	"cartwheel/node"
 	"cartwheel/ring"
 	"cartwheel/storage"
 )
@@ -18,54 +20,54 @@ import (
 //
 //test:heavy
 func TestRollbackIsReportedAfterAnUncleanStop(t *testing.T) {
-	withTestEnv(t, func(t *testing.T, env *testEnv) {
-		nodes := env.startCluster(3, func(c *Config) { c.Durability = storage.OS })
-		nodes[0].setProps(http.StatusNoContent, "b", `{"n_val":1}`)
-		rollBack := nodes[2].snapshotRunning()
-		nodes[2].stop()
-		env.restart(nodes, 2)
-		env.awaitSettled(nodes...)
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := env.StartCluster(3, func(c *node.Config) { c.Durability = storage.OS })
+		nodes[0].SetProps(http.StatusNoContent, "b", `{"n_val":1}`)
+		rollBack := snapshotRunning(nodes[2])
+		nodes[2].Stop()
+		env.Restart(nodes, 2)
+		env.AwaitSettled(nodes...)
 		time.Sleep(5 * time.Second) // Let gossip spread the record of the start.
-		nodes[2].stop()
+		nodes[2].Stop()
 		rollBack()
-		env.restart(nodes, 2)
-		env.awaitSettled(nodes...)
-		nodes[0].wantLoss("n3 started from an old copy of its data")
+		env.Restart(nodes, 2)
+		env.AwaitSettled(nodes...)
+		nodes[0].WantLoss("n3 started from an old copy of its data")
 	})
 }
 
 // snapshotWhileJoining grows a cluster from one node to two, and copies the directory of one of them
 // while the second node is joining.
-func (env *testEnv) snapshotWhileJoining(of int, props string) (nodes []*testNode, rollBack func()) {
-	nodes = env.startCluster(1)
-	nodes[0].setProps(http.StatusNoContent, "b", props)
-	nodes[0].want(http.StatusNoContent, "POST", "/cluster/change/pause", "")
-	nodes[0].put("k", "v")
-	nodes = append(nodes, env.startJoiner("n2", 2))
-	env.await("the change", func() bool { v := nodes[1].View(); return v != nil && v.Ring.Stage() == ring.StageCopying })
-	rollBack = nodes[of].snapshotRunning()
-	nodes[0].want(http.StatusNoContent, "POST", "/cluster/change/resume", "")
-	env.awaitSettled(nodes...)
+func snapshotWhileJoining(env *nodetest.Env, of int, props string) (nodes []*nodetest.Node, rollBack func()) {
+	nodes = env.StartCluster(1)
+	nodes[0].SetProps(http.StatusNoContent, "b", props)
+	nodes[0].Want(http.StatusNoContent, "POST", "/cluster/change/pause", "")
+	nodes[0].Put("k", "v")
+	nodes = append(nodes, env.StartJoiner("n2", 2))
+	env.Await("the change", func() bool { v := nodes[1].View(); return v != nil && v.Ring.Stage() == ring.StageCopying })
+	rollBack = snapshotRunning(nodes[of])
+	nodes[0].Want(http.StatusNoContent, "POST", "/cluster/change/resume", "")
+	env.AwaitSettled(nodes...)
 	return nodes, rollBack
 }
 
 // restartPartitioned partitions two nodes from each other, restarts nodes[i], and waits until it
 // has a view. The caller heals the network.
-func (env *testEnv) restartPartitioned(nodes []*testNode, i int) {
-	env.net.Partition([]string{"10.0.0.1"}, []string{"10.0.0.2"})
-	env.restart(nodes, i)
-	env.await("the node to start", func() bool { return nodes[i].View() != nil })
+func restartPartitioned(env *nodetest.Env, nodes []*nodetest.Node, i int) {
+	env.Net.Partition([]string{"10.0.0.1"}, []string{"10.0.0.2"})
+	env.Restart(nodes, i)
+	env.Await("the node to start", func() bool { return nodes[i].View() != nil })
 }
 
 // According to its old ring, the rolled-back node is a joining member, which has no data to lose.
 func TestRollbackToWhileNodeWasJoining(t *testing.T) {
-	withTestEnv(t, func(t *testing.T, env *testEnv) {
-		nodes, rollBack := env.snapshotWhileJoining(1, `{"n_val":1}`)
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes, rollBack := snapshotWhileJoining(env, 1, `{"n_val":1}`)
 		rollBack()
-		env.restartPartitioned(nodes, 1)
-		env.net.HealAll()
-		env.awaitSettled(nodes...)
-		nodes[0].wantLoss("(n_val=1) are on n2")
+		restartPartitioned(env, nodes, 1)
+		env.Net.HealAll()
+		env.AwaitSettled(nodes...)
+		nodes[0].WantLoss("(n_val=1) are on n2")
 	})
 }
 
@@ -74,23 +76,23 @@ func TestRollbackToWhileNodeWasJoining(t *testing.T) {
 //
 //test:heavy
 func TestRollbackIsAssessedByTheCurrentRing(t *testing.T) {
-	withTestEnv(t, func(t *testing.T, env *testEnv) {
-		nodes, rollBack := env.snapshotWhileJoining(0, `{"r":1}`)
-		nodes[0].stop()
-		env.restart(nodes, 0)
-		env.awaitSettled(nodes...)
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes, rollBack := snapshotWhileJoining(env, 0, `{"r":1}`)
+		nodes[0].Stop()
+		env.Restart(nodes, 0)
+		env.AwaitSettled(nodes...)
 		time.Sleep(5 * time.Second) // Let gossip spread the record of the start.
-		nodes[0].stop()
+		nodes[0].Stop()
 		rollBack()
-		env.restartPartitioned(nodes, 0)
+		restartPartitioned(env, nodes, 0)
 		// After a handshake, gossip fetches the documents in any order.
-		nodes[0].onHandshake(transport.Peer{Node: nodes[1].self.UUID, Addr: nodes[1].self.Peer}, nodes[1].handshakePosition())
-		document, err := nodes[1].losses.Encode()
-		must(t, err)
-		must(t, nodes[0].losses.Merge(document))
-		env.net.HealAll()
-		env.awaitSettled(nodes...)
-		wantNoLoss(t, nodes...)
+		nodes[0].OnHandshake(transport.Peer{Node: nodes[1].Self().UUID, Addr: nodes[1].Self().Peer}, nodes[1].HandshakePosition())
+		document, err := nodes[1].Losses.Encode()
+		nodetest.Must(t, err)
+		nodetest.Must(t, nodes[0].Losses.Merge(document))
+		env.Net.HealAll()
+		env.AwaitSettled(nodes...)
+		nodetest.WantNoLoss(t, nodes...)
 	})
 }
 
@@ -99,49 +101,49 @@ func TestRollbackIsAssessedByTheCurrentRing(t *testing.T) {
 //
 //test:heavy
 func TestRollbackDoesNotReopenRepairedIncidents(t *testing.T) {
-	withTestEnv(t, func(t *testing.T, env *testEnv) {
-		nodes := env.startCluster(3)
-		nodes[1].stop() // keeps the incident open
-		nodes[0].recoverAllPartitions(dataloss.Corruption, "a table")
-		env.await("the incident", func() bool { return len(nodes[2].losses.Open()) > 0 })
-		rollBack := nodes[2].snapshotRunning()
-		nodes[2].stop()
-		env.restart(nodes, 1)
-		env.restart(nodes, 2)
-		env.awaitSettled(nodes...)
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := env.StartCluster(3)
+		nodes[1].Stop() // keeps the incident open
+		nodes[0].RecoverAllPartitions(dataloss.Corruption, "a table")
+		env.Await("the incident", func() bool { return len(nodes[2].Losses.Open()) > 0 })
+		rollBack := snapshotRunning(nodes[2])
+		nodes[2].Stop()
+		env.Restart(nodes, 1)
+		env.Restart(nodes, 2)
+		env.AwaitSettled(nodes...)
 		time.Sleep(5 * time.Second) // Let gossip spread the record of the start.
-		nodes[2].stop()
+		nodes[2].Stop()
 		rollBack()
-		env.net.Partition([]string{"10.0.0.3"}, []string{"10.0.0.1", "10.0.0.2"})
-		env.restart(nodes, 2)
-		env.await("the node to start", func() bool { return nodes[2].View() != nil })
-		document, err := nodes[0].losses.Encode() // as gossip delivers it
-		must(t, err)
-		must(t, nodes[2].losses.Merge(document))
-		env.net.HealAll()
-		env.awaitSettled(nodes...)
-		wantNoLoss(t, nodes...)
+		env.Net.Partition([]string{"10.0.0.3"}, []string{"10.0.0.1", "10.0.0.2"})
+		env.Restart(nodes, 2)
+		env.Await("the node to start", func() bool { return nodes[2].View() != nil })
+		document, err := nodes[0].Losses.Encode() // as gossip delivers it
+		nodetest.Must(t, err)
+		nodetest.Must(t, nodes[2].Losses.Merge(document))
+		env.Net.HealAll()
+		env.AwaitSettled(nodes...)
+		nodetest.WantNoLoss(t, nodes...)
 	})
 }
 
 // The ring, the properties and the reap epoch are all unchanged, so the handshake alone does not
 // reveal the rollback.
 func TestRollbackIsDetectedOnFirstConnection(t *testing.T) {
-	withTestEnv(t, func(t *testing.T, env *testEnv) {
-		nodes := env.startCluster(2)
-		rollBack := env.snapshot(nodes, 1)
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := env.StartCluster(2)
+		rollBack := env.Snapshot(nodes, 1)
 		time.Sleep(5 * time.Second) // Let gossip spread the record of the start.
-		nodes[1].stop()
+		nodes[1].Stop()
 		rollBack(".")
-		env.restartPartitioned(nodes, 1)
+		restartPartitioned(env, nodes, 1)
 		time.Sleep(time.Minute)
-		env.net.HealAll()
-		env.await("a connection", func() bool {
-			_, err := nodes[1].peers.CallAddr(t.Context(), nodes[0].self.Peer, cluster.KindDocument, []byte("ring"))
+		env.Net.HealAll()
+		env.Await("a connection", func() bool {
+			_, err := nodes[1].Peers.CallAddr(t.Context(), nodes[0].Self().Peer, cluster.KindDocument, []byte("ring"))
 			return err == nil
 		})
 		time.Sleep(20 * time.Millisecond)
-		if !strings.Contains(env.logs.String(), "it is an old copy") {
+		if !strings.Contains(env.Logs.String(), "it is an old copy") {
 			t.Error("the old copy has reached a member, and still serves its data")
 		}
 	})

@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"bytes"
@@ -11,47 +11,48 @@ import (
 	"testing"
 
 	"cartwheel/httpapi"
+	"cartwheel/internal/testkit/nodetest"
 	"cartwheel/ring"
 	"cartwheel/storage"
 	"cartwheel/vclock"
 )
 
 // requestScrub sends a request to /cluster/scrub, and returns the status of each member.
-func (m *testNode) requestScrub(method string) []httpapi.MemberScrub {
+func requestScrub(m *nodetest.Node, method string) []httpapi.MemberScrub {
 	var got struct{ Members []httpapi.MemberScrub }
-	if err := json.Unmarshal([]byte(m.want(http.StatusOK, method, "/cluster/scrub", "").body), &got); err != nil {
-		m.env.t.Fatal(err)
+	if err := json.Unmarshal([]byte(m.Want(http.StatusOK, method, "/cluster/scrub", "").Body), &got); err != nil {
+		m.Env.T.Fatal(err)
 	}
 	return got.Members
 }
 
 // scrubNow starts a scrub on all members, and waits for the scrub and its repairs.
-func (m *testNode) scrubNow() (all []httpapi.MemberScrub) {
-	m.requestScrub("POST")
-	m.env.await("the scrub", func() bool {
-		all = m.requestScrub("GET")
+func scrubNow(m *nodetest.Node) (all []httpapi.MemberScrub) {
+	requestScrub(m, "POST")
+	m.Env.Await("the scrub", func() bool {
+		all = requestScrub(m, "GET")
 		return !slices.ContainsFunc(all, func(s httpapi.MemberScrub) bool { return s.Round.Forced || s.Repairing > 0 })
 	})
 	return all
 }
 
 // flipInTable finds text in a database table of the running node, and flips one of its bits.
-func (m *testNode) flipInTable(text string) {
-	tables, _ := filepath.Glob(filepath.Join(m.cfg.DataDir, "objects", "*.sst")) // The pattern is valid.
+func flipInTable(m *nodetest.Node, text string) {
+	tables, _ := filepath.Glob(filepath.Join(m.Config.DataDir, "objects", "*.sst")) // The pattern is valid.
 	for _, path := range tables {
 		data, err := os.ReadFile(path)
 		if at := bytes.Index(data, []byte(text)); err == nil && at >= 0 {
 			f, err := os.OpenFile(path, os.O_WRONLY, 0)
 			if err != nil {
-				m.env.t.Fatal(err)
+				m.Env.T.Fatal(err)
 			}
 			if _, err := f.WriteAt([]byte{data[at] ^ 1}, int64(at)); err != nil || f.Close() != nil {
-				m.env.t.Fatal(err)
+				m.Env.T.Fatal(err)
 			}
 			return
 		}
 	}
-	m.env.t.Fatalf("no table has %q", text)
+	m.Env.T.Fatalf("no table has %q", text)
 }
 
 //test:heavy
@@ -59,30 +60,30 @@ func TestScrubRepairsAFlippedBit(t *testing.T) {
 	if !storage.Patched() {
 		t.Skip("replacing a corrupt table needs the Badger patches (internal/devtools/badgerpatch); make test runs this test with them")
 	}
-	withTestEnv(t, func(t *testing.T, env *testEnv) {
-		nodes := env.startCluster(3)
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := env.StartCluster(3)
 		keys := []string{"cached", "chunked"}
-		nodes[0].put("cached", "value of cached")
-		nodes[0].put("chunked", strings.Repeat("v", 60<<10)+"value of chunked")
-		env.awaitReplicasEqual(nodes, keys)
+		nodes[0].Put("cached", "value of cached")
+		nodes[0].Put("chunked", strings.Repeat("v", 60<<10)+"value of chunked")
+		env.AwaitReplicasEqual(nodes, keys)
 		for _, key := range keys {
-			nodes[0].scrubNow()
-			nodes[1].localObject(key)
-			nodes[1].flipInTable("value of " + key)
-			all := nodes[0].scrubNow()
+			scrubNow(nodes[0])
+			nodes[1].LocalObject(key)
+			flipInTable(nodes[1], "value of "+key)
+			all := scrubNow(nodes[0])
 			if all[0].Last.DamagedTables != 0 || all[1].Last.DamagedTables != 1 || all[1].Unrepaired != 0 {
 				t.Errorf("%s: %+v", key, all)
 			}
 		}
-		last := nodes[0].scrubNow()[1].Last
+		last := scrubNow(nodes[0])[1].Last
 		if last.DamagedTables+last.DamagedRecords != 0 || last.Records != 2 {
 			t.Errorf("the round after the repair: %+v", last)
 		}
-		nodes[1].stop()
-		env.restart(nodes, 1)
-		env.await("all nodes to reconnect", func() bool { return allConnected(nodes) })
-		env.awaitReplicasEqual(nodes, keys)
-		if got := nodes[1].requestScrub("GET")[1].Last; !got.Ended.Equal(last.Ended) {
+		nodes[1].Stop()
+		env.Restart(nodes, 1)
+		env.Await("all nodes to reconnect", func() bool { return nodetest.AllConnected(nodes) })
+		env.AwaitReplicasEqual(nodes, keys)
+		if got := requestScrub(nodes[1], "GET")[1].Last; !got.Ended.Equal(last.Ended) {
 			t.Errorf("after a restart: %+v, want %+v", got, last)
 		}
 	})
@@ -95,20 +96,20 @@ func TestScrubCountsEveryCorruptTable(t *testing.T) {
 	if !storage.Patched() {
 		t.Skip("replacing a corrupt table needs the Badger patches (internal/devtools/badgerpatch); make test runs this test with them")
 	}
-	withTestEnv(t, func(t *testing.T, env *testEnv) {
-		nodes, keys := env.startCluster(3), numberedKeys("k", 3)
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes, keys := env.StartCluster(3), nodetest.NumberedKeys("k", 3)
 		for _, key := range keys {
-			nodes[0].put(key+"?w=all", "value of "+key)
-			nodes[0].scrubNow() // writes the memtable to a table of its own
+			nodes[0].Put(key+"?w=all", "value of "+key)
+			scrubNow(nodes[0]) // writes the memtable to a table of its own
 		}
 		for _, key := range keys {
-			nodes[1].flipInTable("value of " + key)
+			flipInTable(nodes[1], "value of "+key)
 		}
-		if s := nodes[0].scrubNow()[1]; s.Last.DamagedTables != len(keys) || s.Unrepaired != 0 {
+		if s := scrubNow(nodes[0])[1]; s.Last.DamagedTables != len(keys) || s.Unrepaired != 0 {
 			t.Errorf("%d tables were corrupt: %+v", len(keys), s)
 		}
-		env.awaitReplicasEqual(nodes, keys)
-		wantNoLoss(t, nodes...)
+		env.AwaitReplicasEqual(nodes, keys)
+		nodetest.WantNoLoss(t, nodes...)
 	})
 }
 
@@ -119,43 +120,43 @@ func TestCorruptOnlyReplicaIsKeptAndRestored(t *testing.T) {
 	if !storage.Patched() {
 		t.Skip("finding a corrupt block needs the Badger patches (internal/devtools/badgerpatch); make test runs this test with them")
 	}
-	withTestEnv(t, func(t *testing.T, env *testEnv) {
-		nodes := env.startCluster(3)
-		nodes[0].setProps(http.StatusNoContent, "b", `{"n_val":1}`)
-		nodes[0].put("k", "value of k")
-		saved := filepath.Join(env.dir, "saved")
-		must(t, nodes[0].backupJob().Backup(t.Context(), saved, ""))
-		nodes[0].scrubNow()
-		at := preferenceIndices(nodes, ring.Key{Type: ring.DefaultType, Bucket: "b", Key: "k"})[0]
-		nodes[at].flipInTable("value of k")
-		if s := nodes[0].scrubNow()[at]; s.Last.DamagedTables != 1 || s.Last.TablesLeft != 0 || s.DataLoss == 0 {
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := env.StartCluster(3)
+		nodes[0].SetProps(http.StatusNoContent, "b", `{"n_val":1}`)
+		nodes[0].Put("k", "value of k")
+		saved := filepath.Join(env.Dir, "saved")
+		nodetest.Must(t, nodes[0].BackupJob().Backup(t.Context(), saved, ""))
+		scrubNow(nodes[0])
+		at := nodetest.PreferenceIndices(nodes, ring.Key{Type: ring.DefaultType, Bucket: "b", Key: "k"})[0]
+		flipInTable(nodes[at], "value of k")
+		if s := scrubNow(nodes[0])[at]; s.Last.DamagedTables != 1 || s.Last.TablesLeft != 0 || s.DataLoss == 0 {
 			t.Errorf("%+v", s)
 		}
-		if kept, _ := filepath.Glob(filepath.Join(nodes[at].cfg.DataDir, "objects", "damaged", "*.sst")); len(kept) != 1 {
+		if kept, _ := filepath.Glob(filepath.Join(nodes[at].Config.DataDir, "objects", "damaged", "*.sst")); len(kept) != 1 {
 			t.Errorf("the kept tables are %v", kept)
 		}
-		nodes[at].acknowledgeAll()
-		wantErrorWith(t, nodes[0].backupJob().Backup(t.Context(), filepath.Join(env.dir, "refused"), ""), "/buckets/b/keys/k: ")
-		must(t, nodes[0].backupJob().Restore(t.Context(), saved))
-		nodes[0].get("k", "value of k")
-		nodes[at].stop()
-		env.restart(nodes, at)
-		env.awaitSettled(nodes...)
-		if s := nodes[0].scrubNow()[at]; s.Unrepaired != 0 {
+		nodes[at].AcknowledgeAll()
+		nodetest.WantErrorWith(t, nodes[0].BackupJob().Backup(t.Context(), filepath.Join(env.Dir, "refused"), ""), "/buckets/b/keys/k: ")
+		nodetest.Must(t, nodes[0].BackupJob().Restore(t.Context(), saved))
+		nodes[0].Get("k", "value of k")
+		nodes[at].Stop()
+		env.Restart(nodes, at)
+		env.AwaitSettled(nodes...)
+		if s := scrubNow(nodes[0])[at]; s.Unrepaired != 0 {
 			t.Errorf("after the restore: %+v", s)
 		}
-		wantNoLoss(t, nodes...)
-		must(t, nodes[0].backupJob().Backup(t.Context(), filepath.Join(env.dir, "afterwards"), ""))
+		nodetest.WantNoLoss(t, nodes...)
+		nodetest.Must(t, nodes[0].BackupJob().Backup(t.Context(), filepath.Join(env.Dir, "afterwards"), ""))
 	})
 }
 
 func TestScrubReadsHints(t *testing.T) {
-	withTestEnv(t, func(t *testing.T, env *testEnv) {
-		nodes := env.startCluster(3)
-		nodes[2].stop()
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := env.StartCluster(3)
+		nodes[2].Stop()
 		name, stored := ring.Key{Type: ring.DefaultType, Bucket: "b", Key: "k"}.Name(), make(chan error, 1)
-		nodes[0].store.Put(storage.Put{
-			Key:   storage.Key{Hint: nodes[2].self.UUID, Partition: nodes[0].View().Ring.Partition(name), Name: name},
+		nodes[0].Store.Put(storage.Put{
+			Key:   storage.Key{Hint: nodes[2].Self().UUID, Partition: nodes[0].View().Ring.Partition(name), Name: name},
 			Write: vclock.Write{Value: []byte("value of a hint")}, Done: func(_ vclock.Object, err error) { stored <- err },
 		})
 		if err := <-stored; err != nil {
@@ -163,15 +164,15 @@ func TestScrubReadsHints(t *testing.T) {
 		}
 		if !storage.Patched() {
 			// Without the Badger patches a scrub cannot flush the memtable, but a restart also writes the hint to a table.
-			nodes[0].stop()
-			env.restart(nodes, 0)
-			env.await("the restarted node to be ready", func() bool { return nodes[0].Ready() == nil })
+			nodes[0].Stop()
+			env.Restart(nodes, 0)
+			env.Await("the restarted node to be ready", func() bool { return nodes[0].Ready() == nil })
 		}
-		nodes[0].scrubNow()
-		nodes[0].flipInTable("value of a hint")
-		nodes[0].requestScrub("POST")
-		env.await("the scrub", func() bool { return !nodes[0].requestScrub("GET")[0].Round.Forced })
-		if all := nodes[0].requestScrub("GET"); all[0].Last.DamagedRecords != 1 || all[2].Error == "" || len(nodes[0].repair.antiEntropy.Status().Dirty) == 0 {
+		scrubNow(nodes[0])
+		flipInTable(nodes[0], "value of a hint")
+		requestScrub(nodes[0], "POST")
+		env.Await("the scrub", func() bool { return !requestScrub(nodes[0], "GET")[0].Round.Forced })
+		if all := requestScrub(nodes[0], "GET"); all[0].Last.DamagedRecords != 1 || all[2].Error == "" || len(nodes[0].AntiEntropy.Status().Dirty) == 0 {
 			t.Errorf("%+v, %+v", all, nodes[0].Repair())
 		}
 	})

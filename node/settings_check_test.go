@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"fmt"
@@ -6,16 +6,19 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"cartwheel/internal/testkit/nodetest"
+	"cartwheel/node"
 )
 
 // A member with a different --default-allow-mult is named in every node's log, and in /cluster.
 //
 //test:heavy
 func TestDifferentDefaultAllowMultIsReported(t *testing.T) {
-	withTestEnv(t, func(t *testing.T, env *testEnv) {
-		logs := map[string]*logBuffer{}
-		nodes := env.startCluster(3, func(c *Config) {
-			logs[c.Name] = &logBuffer{}
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		logs := map[string]*nodetest.LogBuffer{}
+		nodes := env.StartCluster(3, func(c *node.Config) {
+			logs[c.Name] = &nodetest.LogBuffer{}
 			c.Logger = slog.New(slog.NewTextHandler(logs[c.Name], &slog.HandlerOptions{Level: slog.LevelWarn}))
 			c.NoDefaultSiblings = c.Name == "n2"
 		})
@@ -29,12 +32,12 @@ func TestDifferentDefaultAllowMultIsReported(t *testing.T) {
 			}
 		}
 		for _, m := range nodes {
-			body := m.want(200, "GET", "/cluster", "").body
+			body := m.Want(200, "GET", "/cluster", "").Body
 			if !strings.Contains(body, "true on n1, n3 but false on n2") {
-				t.Errorf("%s: the health summary does not mention the difference: %s", m.cfg.Name, body)
+				t.Errorf("%s: the health summary does not mention the difference: %s", m.Config.Name, body)
 			}
 			if strings.Count(body, `"default_allow_mult":true`) != 2 || strings.Count(body, `"default_allow_mult":false`) != 1 {
-				t.Errorf("%s: %s", m.cfg.Name, body)
+				t.Errorf("%s: %s", m.Config.Name, body)
 			}
 		}
 	})
@@ -42,18 +45,18 @@ func TestDifferentDefaultAllowMultIsReported(t *testing.T) {
 
 // A single node with N=3 warns that each key has only one replica.
 func TestRingSmallerThanNIsLogged(t *testing.T) {
-	withTestEnv(t, func(t *testing.T, env *testEnv) {
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		for _, c := range []struct {
 			n    int
 			want string
 		}{{3, "only 1 replica"}, {1, ""}} {
-			var log logBuffer
-			cfg := env.config(fmt.Sprint("of-", c.n), c.n, 1)
+			var log nodetest.LogBuffer
+			cfg := env.Config(fmt.Sprint("of-", c.n), c.n, 1)
 			cfg.N = c.n
 			cfg.Logger = slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn}))
-			m := env.start(cfg)
-			env.await("the node to serve", func() bool { return m.Ready() == nil })
-			m.stop()
+			m := env.Start(cfg)
+			env.Await("the node to serve", func() bool { return m.Ready() == nil })
+			m.Stop()
 			if got := log.String(); strings.Contains(got, "fewer members") != (c.want != "") || !strings.Contains(got, c.want) {
 				t.Errorf("n=%d: %s", c.n, got)
 			}

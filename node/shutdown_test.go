@@ -1,8 +1,9 @@
-package node
+package node_test
 
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -17,6 +18,8 @@ import (
 	"cartwheel/internal/cluster/transport"
 	"cartwheel/internal/data/props"
 	"cartwheel/internal/server/httpserver"
+	"cartwheel/internal/testkit/nodetest"
+	"cartwheel/node"
 	"cartwheel/quorum"
 )
 
@@ -28,8 +31,8 @@ func (hangingReplica) Merge(quorum.Merge)     {}
 func (hangingReplica) Forward(quorum.Forward) {}
 
 func TestShutdownRespondsToAllRequests(t *testing.T) {
-	withTestEnv(t, func(t *testing.T, env *testEnv) {
-		nodes := env.startCluster(3)
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := env.StartCluster(3)
 		n := nodes[0]
 		view := *n.View()
 		view.Replicas = slices.Clone(view.Replicas)
@@ -38,21 +41,21 @@ func TestShutdownRespondsToAllRequests(t *testing.T) {
 				view.Replicas[i] = hangingReplica{}
 			}
 		}
-		n.view.Store(&view)
+		n.ViewPointer().Store(&view)
 		var wg sync.WaitGroup
 		var responded atomic.Int32
 		for i := range 20 {
 			wg.Go(func() {
 				method := []string{"GET", "PUT", "DELETE"}[i%3]
-				resp, err := n.request(method, "/buckets/b/keys/slow?r=all&w=all&timeout=60000", "v", "Content-Type", "text/plain")
-				if err != nil || resp.status != http.StatusServiceUnavailable {
+				resp, err := n.Request(method, "/buckets/b/keys/slow?r=all&w=all&timeout=60000", "v", "Content-Type", "text/plain")
+				if err != nil || resp.Status != http.StatusServiceUnavailable {
 					t.Errorf("a request in flight got %v, %v; want 503", resp, err)
 				}
 				responded.Add(1)
 			})
 		}
 		// A client that never sends the rest of its request must not delay the shutdown for long.
-		half, err := env.net.Host("10.0.9.8").Dial(t.Context(), n.Self().HTTP)
+		half, err := env.Net.Host("10.0.9.8").Dial(t.Context(), n.Self().HTTP)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -66,16 +69,16 @@ func TestShutdownRespondsToAllRequests(t *testing.T) {
 		}
 		soon, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 		defer cancel()
-		if n.repair.grace.Wait(soon) == nil {
+		if n.Grace.Wait(soon) == nil {
 			t.Error("reaping would not wait for the requests")
 		}
 		start := time.Now()
-		n.stop()
+		n.Stop()
 		if took := time.Since(start); took > 15*time.Second {
 			t.Errorf("the stop took %v", took)
 		}
 		wg.Wait()
-		if _, err := n.request("GET", "/ping", ""); err == nil {
+		if _, err := n.Request("GET", "/ping", ""); err == nil {
 			t.Error("a stopped node still responds")
 		}
 	})
@@ -86,15 +89,15 @@ func TestShutdownRespondsToAllRequests(t *testing.T) {
 //
 //test:heavy
 func TestStopDoesNotWaitForStalledReaders(t *testing.T) {
-	withTestEnv(t, func(t *testing.T, env *testEnv) {
-		n := env.startCluster(1)[0]
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		n := env.StartCluster(1)[0]
 		var lines strings.Builder
 		for i := range 1000 {
 			fmt.Fprintf(&lines, `{"op":"put","key":"%04d%s","value":"v"}`+"\n", i, strings.Repeat("k", 4000))
 		}
-		n.want(http.StatusOK, "POST", "/buckets/b/batch", lines.String(), "Content-Type", "application/x-ndjson")
+		n.Want(http.StatusOK, "POST", "/buckets/b/batch", lines.String(), "Content-Type", "application/x-ndjson")
 		for _, path := range []string{"/buckets/b/keys?keys=stream", "/buckets/b/keys?keys=true"} {
-			conn, err := env.net.Host("10.0.9.8").Dial(t.Context(), n.Self().HTTP)
+			conn, err := env.Net.Host("10.0.9.8").Dial(t.Context(), n.Self().HTTP)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -105,7 +108,7 @@ func TestStopDoesNotWaitForStalledReaders(t *testing.T) {
 		}
 		time.Sleep(2 * time.Second)
 		start := time.Now()
-		n.stop()
+		n.Stop()
 		if took := time.Since(start); took > 15*time.Second {
 			t.Errorf("the stop took %v", took)
 		}
@@ -113,28 +116,28 @@ func TestStopDoesNotWaitForStalledReaders(t *testing.T) {
 }
 
 func TestCloseWaitsForRunningHandlers(t *testing.T) {
-	for name, begin := range map[string]func(m *testNode, slow func()){
-		"a client's request": func(m *testNode, slow func()) {
-			m.http = httpserver.New(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { slow() }), httpserver.Config{Logger: m.log})
-			time.AfterFunc(time.Second, func() { m.request("GET", "/", "") })
+	for name, begin := range map[string]func(m *nodetest.Node, slow func()){
+		"a client's request": func(m *nodetest.Node, slow func()) {
+			m.SetHTTPServer(httpserver.New(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { slow() }), httpserver.Config{Logger: slog.New(slog.DiscardHandler)}))
+			time.AfterFunc(time.Second, func() { m.Request("GET", "/", "") })
 		},
-		"a member's request": func(m *testNode, slow func()) {
+		"a member's request": func(m *nodetest.Node, slow func()) {
 			const kind = 250
-			rpc.Raw(kind, rpc.NoObjects).Handle(m.endpoints, func(context.Context, string, []byte) ([]byte, error) {
+			rpc.Raw(kind, rpc.NoObjects).Handle(m.Endpoints(), func(context.Context, string, []byte) ([]byte, error) {
 				slow()
 				return nil, nil
 			})
-			m.endpoints.Serve(transport.Peer{}, transport.Request{Kind: kind}, func(transport.Response) {})
+			m.Endpoints().Serve(transport.Peer{}, transport.Request{Kind: kind}, func(transport.Response) {})
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			withTestEnv(t, func(t *testing.T, env *testEnv) {
-				n, err := New(env.config("n1", 1, 1))
+			nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+				n, err := node.New(env.Config("n1", 1, 1))
 				if err != nil {
 					t.Fatal(err)
 				}
 				var begun, ended atomic.Bool
-				begin(&testNode{Node: n, env: env}, func() {
+				begin(&nodetest.Node{Node: n, Env: env}, func() {
 					begun.Store(true)
 					time.Sleep(30 * time.Second) // longer than shutdownTimeout
 					ended.Store(true)
@@ -153,8 +156,8 @@ func TestCloseWaitsForRunningHandlers(t *testing.T) {
 }
 
 func TestStopUnderLoad(t *testing.T) {
-	withTestEnv(t, func(t *testing.T, env *testEnv) {
-		nodes := env.startCluster(3)
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := env.StartCluster(3)
 		var wg sync.WaitGroup
 		var mu sync.Mutex
 		var acked []string
@@ -163,18 +166,18 @@ func TestStopUnderLoad(t *testing.T) {
 			wg.Go(func() {
 				for i := 0; ; i++ {
 					key := fmt.Sprintf("%d-%d", c, i)
-					resp, err := nodes[0].request("PUT", "/buckets/b/keys/"+key, key, "Content-Type", "text/plain")
+					resp, err := nodes[0].Request("PUT", "/buckets/b/keys/"+key, key, "Content-Type", "text/plain")
 					if err != nil {
 						// The node has stopped accepting requests. The counts below verify that it
 						// did not start this one.
 						return
 					}
-					if resp.status != http.StatusNoContent && resp.status != http.StatusServiceUnavailable {
+					if resp.Status != http.StatusNoContent && resp.Status != http.StatusServiceUnavailable {
 						t.Errorf("unexpected response %v", resp)
 					}
 					mu.Lock()
 					responded++
-					if resp.status == http.StatusNoContent {
+					if resp.Status == http.StatusNoContent {
 						acked = append(acked, key)
 					}
 					mu.Unlock()
@@ -182,7 +185,7 @@ func TestStopUnderLoad(t *testing.T) {
 			})
 		}
 		time.Sleep(100 * time.Millisecond)
-		nodes[0].stop()
+		nodes[0].Stop()
 		wg.Wait()
 		if len(acked) == 0 {
 			t.Error("nothing was acknowledged")
@@ -191,14 +194,14 @@ func TestStopUnderLoad(t *testing.T) {
 			t.Errorf("%d requests were started, but only %d got a response", begun, responded)
 		}
 		for _, key := range acked {
-			nodes[1].get(key, key)
+			nodes[1].Get(key, key)
 		}
 	})
 }
 
 func TestCloseTwiceAndRunOnce(t *testing.T) {
-	withTestEnv(t, func(t *testing.T, env *testEnv) {
-		n, err := New(env.config("n1", 1, 1))
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		n, err := node.New(env.Config("n1", 1, 1))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -210,12 +213,12 @@ func TestCloseTwiceAndRunOnce(t *testing.T) {
 		if err := n.Run(t.Context()); err == nil {
 			t.Error("a closed node runs")
 		}
-		m := env.startCluster(1)[0]
+		m := env.StartCluster(1)[0]
 		if err := m.Run(t.Context()); err == nil {
 			t.Error("a node runs twice")
 		}
-		m.put("k", "v")
-		m.stop()
+		m.Put("k", "v")
+		m.Stop()
 		if err := m.Close(); err != nil {
 			t.Error(err)
 		}
@@ -223,36 +226,36 @@ func TestCloseTwiceAndRunOnce(t *testing.T) {
 }
 
 func TestFailedStartReleasesEverything(t *testing.T) {
-	withTestEnv(t, func(t *testing.T, env *testEnv) {
-		good := env.config("n1", 1, 1)
-		for what, sabotage := range map[string]func(*Config) (undo func()){
-			"http address in use": func(c *Config) func() {
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		good := env.Config("n1", 1, 1)
+		for what, sabotage := range map[string]func(*node.Config) (undo func()){
+			"http address in use": func(c *node.Config) func() {
 				ln, err := c.Network.Listen(c.HTTP)
 				if err != nil {
 					t.Fatal(err)
 				}
 				return func() { ln.Close() }
 			},
-			"peer address in use": func(c *Config) func() {
+			"peer address in use": func(c *node.Config) func() {
 				ln, err := c.Network.Listen(c.Peer)
 				if err != nil {
 					t.Fatal(err)
 				}
 				return func() { ln.Close() }
 			},
-			"storage settings": func(c *Config) func() {
+			"storage settings": func(c *node.Config) func() {
 				old := c.Storage.MaxSiblings
 				c.Storage.MaxSiblings = -1
 				return func() { c.Storage.MaxSiblings = old }
 			},
-			"corrupt properties": func(c *Config) func() {
+			"corrupt properties": func(c *node.Config) func() {
 				file := filepath.Join(c.DataDir, props.SnapshotFile)
 				if err := os.WriteFile(file, []byte("?"), 0o600); err != nil {
 					t.Fatal(err)
 				}
 				return func() { os.Remove(file) }
 			},
-			"corrupt ring": func(c *Config) func() {
+			"corrupt ring": func(c *node.Config) func() {
 				file := filepath.Join(c.DataDir, "ring.json")
 				if err := os.WriteFile(file, []byte("?"), 0o600); err != nil {
 					t.Fatal(err)
@@ -260,7 +263,7 @@ func TestFailedStartReleasesEverything(t *testing.T) {
 				return func() { os.Remove(file) }
 			},
 		} {
-			n, err := New(good) // creates the data directory
+			n, err := node.New(good) // creates the data directory
 			if err != nil {
 				t.Fatalf("before %s: %v", what, err)
 			}
@@ -269,13 +272,13 @@ func TestFailedStartReleasesEverything(t *testing.T) {
 			}
 			bad := good
 			undo := sabotage(&bad)
-			n, err = New(bad)
+			n, err = node.New(bad)
 			if err == nil {
 				t.Errorf("%s: the start succeeded", what)
 				n.Close()
 			}
 			undo()
 		}
-		env.start(good)
+		env.Start(good)
 	})
 }

@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"bytes"
@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"cartwheel/antientropy"
 	"cartwheel/internal/base/wire"
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/cluster/rpc"
@@ -16,6 +17,8 @@ import (
 	"cartwheel/internal/data/crdt"
 	"cartwheel/internal/data/listing"
 	"cartwheel/internal/data/replica"
+	"cartwheel/internal/testkit/nodetest"
+	"cartwheel/node"
 	"cartwheel/quorum"
 	"cartwheel/ring"
 	"cartwheel/vclock"
@@ -28,15 +31,15 @@ var probeKey = ring.Key{Type: ring.DefaultType, Bucket: "b", Key: probeText}
 
 // startReapedCluster starts three nodes with a single partition, which contains probeKey. The
 // cluster has reaped a tombstone, because a store cannot become stale before that.
-func (env *testEnv) startReapedCluster() []*testNode {
-	nodes := env.startCluster(3, func(c *Config) { c.Partitions, c.ReapAfter = 1, time.Second })
-	nodes[0].put(probeText, probeText)
-	nodes[0].put("deleted", "v")
-	nodes[0].delete("deleted")
+func startReapedCluster(env *nodetest.Env) []*nodetest.Node {
+	nodes := env.StartCluster(3, func(c *node.Config) { c.Partitions, c.ReapAfter = 1, time.Second })
+	nodes[0].Put(probeText, probeText)
+	nodes[0].Put("deleted", "v")
+	nodes[0].Delete("deleted")
 	for _, m := range nodes {
-		env.await("the tombstone to be reaped", func() bool { return m.Reaping().Reaped > 0 })
+		env.Await("the tombstone to be reaped", func() bool { return m.Reaping().Reaped > 0 })
 	}
-	env.awaitInSync(nodes)
+	env.AwaitInSync(nodes)
 	return nodes
 }
 
@@ -73,12 +76,12 @@ func encodeIndexPageRequest(v *quorum.View) []byte {
 
 // A partitionProbe sends a request for partition 0, and reports whether the caller could rely on
 // the other node's replica afterwards.
-type partitionProbe func(from, to *testNode) (served bool)
+type partitionProbe func(from, to *nodetest.Node) (served bool)
 
 // probeResponse returns a probe that sends a request of the given kind and examines the response.
 func probeResponse(kind cluster.Kind, request []byte, isServed func(response []byte) bool) partitionProbe {
-	return func(from, to *testNode) bool {
-		response, err := from.peers.Call(context.Background(), to.self.UUID, kind, request)
+	return func(from, to *nodetest.Node) bool {
+		response, err := from.Peers.Call(context.Background(), to.Self().UUID, kind, request)
 		return err == nil && isServed(response)
 	}
 }
@@ -89,9 +92,9 @@ var linearizableProbeKey = ring.Key{Type: "linearizable-probe", Bucket: "b", Key
 
 // probeLinearizable returns a probe for a request of package cas, whose response starts with 0 unless it has failed.
 func probeLinearizable(kind cluster.Kind, request []byte) partitionProbe {
-	return func(from, to *testNode) bool {
+	return func(from, to *nodetest.Node) bool {
 		done := make(chan bool, 1)
-		from.View().Replicas[from.ringIndexOf(to)].(cas.Peer).Send(replica.Message{
+		from.View().Replicas[from.RingIndexOf(to)].(cas.Peer).Send(replica.Message{
 			Kind: kind, Ring: from.View().Ring.Version(), Budget: time.Second, Payload: request,
 			Done: func(response []byte, err error) { done <- err == nil && response[0] == 0 },
 		})
@@ -111,12 +114,12 @@ func encodeSubmittedRead() []byte {
 }
 
 // listConsistentType gives the nodes a ring in which the type of linearizableProbeKey is open.
-func listConsistentType(t *testing.T, nodes []*testNode) {
+func listConsistentType(t *testing.T, nodes []*nodetest.Node) {
 	doc := nodes[0].View().Ring.Document()
 	doc.Parent, doc.Version = doc.Hash(), doc.Version+1
 	doc.ConsistentTypes = []ring.ConsistentType{{Name: linearizableProbeKey.Type, N: 3, Open: true}}
 	for _, m := range nodes {
-		if err := m.installRing(doc); err != nil {
+		if err := m.InstallRing(doc); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -128,25 +131,25 @@ func partitionProbes(v *quorum.View) map[cluster.Kind]partitionProbe {
 	backupRequest := encodeBackupRequest(v)
 	clocksRequest := append(wire.AppendUint(wire.AppendUint(nil, v.Ring.Version()), v.Placement), 0, 0, 0) // partition, epoch, count
 	return map[cluster.Kind]partitionProbe{
-		cluster.KindRead: func(from, to *testNode) bool {
+		cluster.KindRead: func(from, to *nodetest.Node) bool {
 			done := make(chan error, 1)
-			from.View().Replicas[from.ringIndexOf(to)].Read(quorum.Read{
+			from.View().Replicas[from.RingIndexOf(to)].Read(quorum.Read{
 				Target: quorum.Target{Name: probeKey.Name(), N: 3, Ring: v.Ring.Version()}, Budget: time.Second,
 				Done: func(r quorum.ReadReply) { done <- r.Err },
 			})
 			return <-done == nil
 		},
-		cluster.KindForward: func(from, to *testNode) bool {
+		cluster.KindForward: func(from, to *nodetest.Node) bool {
 			done := make(chan error, 1)
-			from.View().Replicas[from.ringIndexOf(to)].Forward(quorum.Forward{
+			from.View().Replicas[from.RingIndexOf(to)].Forward(quorum.Forward{
 				Request: quorum.PutRequest{Key: ring.Key{Type: ring.DefaultType, Bucket: "forwarded", Key: "k"}, Value: []byte("v")},
 				Ring:    v.Ring.Version(), Budget: time.Second, Done: func(_ quorum.PutResult, err error) { done <- err },
 			})
 			return <-done == nil
 		},
-		cluster.KindUpdate: func(from, to *testNode) bool {
+		cluster.KindUpdate: func(from, to *nodetest.Node) bool {
 			done := make(chan error, 1)
-			from.View().Replicas[from.ringIndexOf(to)].Forward(quorum.Forward{
+			from.View().Replicas[from.RingIndexOf(to)].Forward(quorum.Forward{
 				Request: quorum.PutRequest{
 					Key: ring.Key{Type: ring.DefaultType, Bucket: "forwarded", Key: "n"}, Update: &crdt.Update{Operation: crdt.Increment(1)},
 				},
@@ -182,14 +185,14 @@ func partitionProbes(v *quorum.View) map[cluster.Kind]partitionProbe {
 // The rpc server cannot enforce rpc.ServesPartitions, so each such kind has to prove its own check.
 func TestEveryPartitionEndpointRefusesAStalePartition(t *testing.T) {
 	kinds := declaredKinds(t)
-	withTestEnv(t, func(t *testing.T, env *testEnv) {
-		nodes := env.startReapedCluster()
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := startReapedCluster(env)
 		listConsistentType(t, nodes)
-		env.awaitInSync(nodes)
+		env.AwaitInSync(nodes)
 		from, to := nodes[0], nodes[1]
 		probes := partitionProbes(from.View())
 		for name, kind := range kinds {
-			_, data, _ := to.endpoints.Lookup(kind)
+			_, data, _ := to.Endpoints().Lookup(kind)
 			switch probe, listed := probes[kind]; {
 			case data == rpc.ServesPartitions && !listed:
 				t.Errorf("%s declares rpc.ServesPartitions: make its handler call recovery.Guard.IsUnavailable after it reads, "+
@@ -201,8 +204,8 @@ func TestEveryPartitionEndpointRefusesAStalePartition(t *testing.T) {
 			}
 		}
 
-		defer to.repair.grace.Hold().Release() // The hold keeps revalidation from finishing.
-		to.repair.recovery.MarkReverted([]uint16{0}, false)
+		defer to.Grace.Hold().Release() // The hold keeps revalidation from finishing.
+		to.Recovery.MarkReverted([]uint16{0}, false)
 		for name, kind := range kinds {
 			if probe := probes[kind]; probe != nil && probe(from, to) {
 				t.Errorf("%s: a stale partition was served", name)
@@ -213,14 +216,14 @@ func TestEveryPartitionEndpointRefusesAStalePartition(t *testing.T) {
 
 // interruptedStore calls interrupt at the start of each read.
 type interruptedStore struct {
-	*replicaStore
-	names     nameStore
+	antientropy.Store
+	names     listing.Store
 	interrupt func()
 }
 
 func (s interruptedStore) Scan(partition uint16, after string, onStart func(), visit func(string, vclock.Object, error) bool) error {
 	s.interrupt()
-	return s.replicaStore.Scan(partition, after, onStart, visit)
+	return s.Store.Scan(partition, after, onStart, visit)
 }
 
 func (s interruptedStore) Names(settled bool, read func(listing.Walker) error) error {
@@ -231,26 +234,26 @@ func (s interruptedStore) Names(settled bool, read func(listing.Walker) error) e
 // A handler checks its partition again after the read. If revalidation could finish before that
 // check, the handler would return records that it read while they were stale.
 func TestSlowLocalReadIsRefusedIfThePartitionBecameStale(t *testing.T) {
-	for name, read := range map[string]func(*testNode, *rpc.Server, interruptedStore) ([]byte, error){
-		"backup": func(m *testNode, server *rpc.Server, store interruptedStore) ([]byte, error) {
-			cfg := m.backupConfig()
+	for name, read := range map[string]func(*nodetest.Node, *rpc.Server, interruptedStore) ([]byte, error){
+		"backup": func(m *nodetest.Node, server *rpc.Server, store interruptedStore) ([]byte, error) {
+			cfg := m.BackupConfig()
 			cfg.Store = store
 			backup.New(cfg).Register(server)
-			return server.CallLocal(context.Background(), m.self.UUID, cluster.KindBackupScan, encodeBackupRequest(m.View()))
+			return server.CallLocal(context.Background(), m.Self().UUID, cluster.KindBackupScan, encodeBackupRequest(m.View()))
 		},
-		"listing": func(m *testNode, server *rpc.Server, store interruptedStore) ([]byte, error) {
-			pages := listing.NewServer(listing.ServerConfig{View: m.clusterView, IsRecovering: m.repair.recovery.IsUnavailable, Store: store})
-			(&listService{pages: pages}).Register(server)
-			return server.CallLocal(context.Background(), m.self.UUID, cluster.KindListPage, encodePageRequest(m.View()))
+		"listing": func(m *nodetest.Node, server *rpc.Server, store interruptedStore) ([]byte, error) {
+			pages := listing.NewServer(listing.ServerConfig{View: m.ClusterView, IsRecovering: m.Recovery.IsUnavailable, Store: store})
+			node.RegisterListPages(server, pages)
+			return server.CallLocal(context.Background(), m.Self().UUID, cluster.KindListPage, encodePageRequest(m.View()))
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			withTestEnv(t, func(t *testing.T, env *testEnv) {
-				m, interrupted := env.startReapedCluster()[0], false
-				server := rpc.NewServer(rpc.ServerConfig{View: m.clusterView, Guard: m.repair.recovery, Grace: &m.repair.grace})
-				response, err := read(m, server, interruptedStore{m.replicaStore, nameStore{m.store, m.props.Set}, func() {
+			nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+				m, interrupted := startReapedCluster(env)[0], false
+				server := rpc.NewServer(rpc.ServerConfig{View: m.ClusterView, Guard: m.Recovery, Grace: m.Grace})
+				response, err := read(m, server, interruptedStore{m.ReplicaStore, m.NameStore(), func() {
 					interrupted = true
-					m.repair.recovery.MarkReverted([]uint16{0}, false)
+					m.Recovery.MarkReverted([]uint16{0}, false)
 					time.Sleep(10 * time.Second) // This is long enough for revalidation.
 				}})
 				if !interrupted {
@@ -259,7 +262,7 @@ func TestSlowLocalReadIsRefusedIfThePartitionBecameStale(t *testing.T) {
 				if err == nil && hasProbeText(response) {
 					t.Error("the response contains a record that was read from a stale partition")
 				}
-				env.await("revalidation to finish after the read", func() bool { return m.repair.recovery.CheckStore() == nil })
+				env.Await("revalidation to finish after the read", func() bool { return m.Recovery.CheckStore() == nil })
 			})
 		})
 	}

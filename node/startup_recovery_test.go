@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"context"
@@ -14,7 +14,10 @@ import (
 	"cartwheel/internal/base/datadir"
 	"cartwheel/internal/cluster/membership"
 	"cartwheel/internal/data/props"
+	"cartwheel/internal/nodeparts"
 	"cartwheel/internal/repair/recovery"
+	"cartwheel/internal/testkit/nodetest"
+	"cartwheel/node"
 	"cartwheel/storage"
 )
 
@@ -22,15 +25,15 @@ import (
 // but before the partitions are marked as recovering. The next start must still detect that the
 // store was emptied.
 func TestRecoverySurvivesCrashDuringStart(t *testing.T) {
-	withTestEnv(t, func(t *testing.T, env *testEnv) {
-		nodes := env.startCluster(3)
-		keys := numberedKeys("k", 20)
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := env.StartCluster(3)
+		keys := nodetest.NumberedKeys("k", 20)
 		for _, k := range keys {
-			nodes[0].put(k, "v")
+			nodes[0].Put(k, "v")
 		}
-		env.awaitReplicasEqual(nodes, keys)
-		nodes[1].stop()
-		dir := nodes[1].cfg.DataDir
+		env.AwaitReplicasEqual(nodes, keys)
+		nodes[1].Stop()
+		dir := nodes[1].Config.DataDir
 		storeInfo, err := os.ReadFile(filepath.Join(dir, datadir.StoreInfoFile))
 		if err != nil {
 			t.Fatal(err)
@@ -38,9 +41,9 @@ func TestRecoverySurvivesCrashDuringStart(t *testing.T) {
 		if err := os.RemoveAll(filepath.Join(dir, "objects")); err != nil {
 			t.Fatal(err)
 		}
-		cfg := nodes[1].cfg
-		cfg.Network = env.net.Host("10.0.0.2")
-		n, err := New(cfg)
+		cfg := nodes[1].Config
+		cfg.Network = env.Net.Host("10.0.0.2")
+		n, err := node.New(cfg)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -48,7 +51,7 @@ func TestRecoverySurvivesCrashDuringStart(t *testing.T) {
 			t.Fatal(err)
 		}
 		// Restore the files to their state just after the store was opened.
-		for _, made := range []string{recovery.StateFile, treesFile} {
+		for _, made := range []string{recovery.StateFile, node.TreesFile} {
 			if err := os.Remove(filepath.Join(dir, made)); err != nil {
 				t.Fatal(err)
 			}
@@ -56,27 +59,27 @@ func TestRecoverySurvivesCrashDuringStart(t *testing.T) {
 		if err := os.WriteFile(filepath.Join(dir, datadir.StoreInfoFile), storeInfo, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		nodes[2].stop()
-		env.restart(nodes, 1)
-		env.await("the node without objects", func() bool { return nodes[1].Ready() == nil })
-		nodes[1].want(http.StatusServiceUnavailable, "GET", "/buckets/b/keys/none?r=2", "")
-		env.restart(nodes, 2)
-		env.await("all nodes to reconnect", func() bool { return allConnected(nodes) })
-		env.awaitReplicasEqual(nodes, keys)
+		nodes[2].Stop()
+		env.Restart(nodes, 1)
+		env.Await("the node without objects", func() bool { return nodes[1].Ready() == nil })
+		nodes[1].Want(http.StatusServiceUnavailable, "GET", "/buckets/b/keys/none?r=2", "")
+		env.Restart(nodes, 2)
+		env.Await("all nodes to reconnect", func() bool { return nodetest.AllConnected(nodes) })
+		env.AwaitReplicasEqual(nodes, keys)
 	})
 }
 
 // A node starts with corrupt tables, and recovers their objects from the other replicas.
 func TestCorruptTableIsRecoveredFromReplicas(t *testing.T) {
-	withTestEnv(t, func(t *testing.T, env *testEnv) {
-		nodes := env.startCluster(3)
-		keys := numberedKeys("k", 20)
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := env.StartCluster(3)
+		keys := nodetest.NumberedKeys("k", 20)
 		for _, k := range keys {
-			nodes[0].put(k, "v")
+			nodes[0].Put(k, "v")
 		}
-		env.awaitReplicasEqual(nodes, keys)
-		nodes[1].stop()
-		objects := filepath.Join(nodes[1].cfg.DataDir, "objects")
+		env.AwaitReplicasEqual(nodes, keys)
+		nodes[1].Stop()
+		objects := filepath.Join(nodes[1].Config.DataDir, "objects")
 		tables, err := filepath.Glob(filepath.Join(objects, "*.sst"))
 		if err != nil || len(tables) == 0 {
 			t.Fatal(tables, err)
@@ -91,9 +94,9 @@ func TestCorruptTableIsRecoveredFromReplicas(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		env.restart(nodes, 1)
-		env.await("all nodes to reconnect", func() bool { return allConnected(nodes) })
-		env.awaitReplicasEqual(nodes, keys)
+		env.Restart(nodes, 1)
+		env.Await("all nodes to reconnect", func() bool { return nodetest.AllConnected(nodes) })
+		env.AwaitReplicasEqual(nodes, keys)
 		if quarantined, err := os.ReadDir(filepath.Join(objects, "damaged")); err != nil || len(quarantined) < len(tables) {
 			t.Errorf("quarantined: %v, %v", quarantined, err)
 		}
@@ -104,20 +107,20 @@ func TestCorruptTableIsRecoveredFromReplicas(t *testing.T) {
 // or refuses to start and names the file. Undetected corruption once gave one node a ring with a
 // different n, and changed a property on all nodes.
 func TestCorruptMetadataFiles(t *testing.T) {
-	withTestEnv(t, func(t *testing.T, env *testEnv) {
-		nodes := env.startCluster(3)
-		nodes[1].setProps(http.StatusNoContent, "b", `{"r":1}`)
-		must(t, nodes[1].inventory.Save(recovery.StateFile, []byte(`{"all":true}`+"\n")))
-		nodes[1].stop()
-		cfg := nodes[1].cfg
-		if !detectsCorruption(t, filepath.Join(env.dir, "probe")) {
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := env.StartCluster(3)
+		nodes[1].SetProps(http.StatusNoContent, "b", `{"r":1}`)
+		nodetest.Must(t, nodes[1].Inventory().Save(recovery.StateFile, []byte(`{"all":true}`+"\n")))
+		nodes[1].Stop()
+		cfg := nodes[1].Config
+		if !detectsCorruption(t, filepath.Join(env.Dir, "probe")) {
 			t.Skip("the file system keeps no checksums")
 		}
 		for _, c := range []struct {
 			file                string
 			refused, recovering bool
 		}{
-			{recovery.StateFile, false, true}, {datadir.StoreInfoFile, false, true}, {treesFile, false, false}, {"roster.json", false, false},
+			{recovery.StateFile, false, true}, {datadir.StoreInfoFile, false, true}, {node.TreesFile, false, false}, {"roster.json", false, false},
 			{membership.RingFile, true, false}, {props.SnapshotFile, true, false}, {"cartwheel.json", true, false},
 		} {
 			path := filepath.Join(cfg.DataDir, c.file)
@@ -134,13 +137,13 @@ func TestCorruptMetadataFiles(t *testing.T) {
 				if err := os.WriteFile(path, corrupted, 0o600); err != nil {
 					t.Fatal(err)
 				}
-				cfg.Network = env.net.Host("10.0.0.2")
-				n, err := New(cfg)
+				cfg.Network = env.Net.Host("10.0.0.2")
+				n, err := node.New(cfg)
 				switch {
 				case err != nil && (!c.refused || !strings.Contains(err.Error(), c.file)):
 					t.Errorf("%s %s: %v", what, c.file, err)
-				case err == nil && (c.refused || n.repair.antiEntropy.IsRecovering(1) != c.recovering):
-					t.Errorf("%s %s: refused: false, recovering: %t", what, c.file, n.repair.antiEntropy.IsRecovering(1))
+				case err == nil && (c.refused || nodeparts.Of(n).AntiEntropy.IsRecovering(1) != c.recovering):
+					t.Errorf("%s %s: refused: false, recovering: %t", what, c.file, nodeparts.Of(n).AntiEntropy.IsRecovering(1))
 				}
 				if err == nil {
 					if err := n.Close(); err != nil {
@@ -164,12 +167,12 @@ func TestCorruptMetadataFiles(t *testing.T) {
 // markInSync edits the metadata of a stopped node as if it had finished recovering.
 func markInSync(t *testing.T, path string) {
 	dir, err := datadir.Open(path)
-	must(t, err)
-	defer func() { must(t, dir.Close()) }()
+	nodetest.Must(t, err)
+	defer func() { nodetest.Must(t, dir.Close()) }()
 	l, err := datadir.LoadJSON[datadir.StoreInfo](dir, datadir.StoreInfoFile)
-	must(t, err)
+	nodetest.Must(t, err)
 	l.Files = nil
-	must(t, errors.Join(datadir.SaveJSON(dir, datadir.StoreInfoFile, l), dir.Save(recovery.StateFile, []byte("{}"))))
+	nodetest.Must(t, errors.Join(datadir.SaveJSON(dir, datadir.StoreInfoFile, l), dir.Save(recovery.StateFile, []byte("{}"))))
 }
 
 // detectsCorruption reports whether the file system at path supports the checksums of metadata
@@ -194,29 +197,29 @@ func detectsCorruption(t *testing.T, path string) bool {
 //
 //test:heavy
 func TestNewDiskWhileOtherReplicaIsDown(t *testing.T) {
-	withTestEnv(t, func(t *testing.T, env *testEnv) {
-		nodes := env.startCluster(3)
-		nodes[2].stop()
-		nodes[0].want(http.StatusNoContent, "PUT", "/buckets/b/keys/k?pw=2&dw=2", "v", "Content-Type", "text/plain")
-		nodes[1].stop()
-		nodes[0].stop()
-		if err := os.RemoveAll(filepath.Join(nodes[0].cfg.DataDir, "objects")); err != nil {
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := env.StartCluster(3)
+		nodes[2].Stop()
+		nodes[0].Want(http.StatusNoContent, "PUT", "/buckets/b/keys/k?pw=2&dw=2", "v", "Content-Type", "text/plain")
+		nodes[1].Stop()
+		nodes[0].Stop()
+		if err := os.RemoveAll(filepath.Join(nodes[0].Config.DataDir, "objects")); err != nil {
 			t.Fatal(err)
 		}
-		env.restart(nodes, 0)
-		env.restart(nodes, 2)
-		env.await("both to serve", func() bool { return nodes[0].Ready() == nil && nodes[2].Ready() == nil })
+		env.Restart(nodes, 0)
+		env.Restart(nodes, 2)
+		env.Await("both to serve", func() bool { return nodes[0].Ready() == nil && nodes[2].Ready() == nil })
 		for range 30 {
 			time.Sleep(10 * time.Second)
-			for _, m := range []*testNode{nodes[0], nodes[2]} {
-				m.want(http.StatusServiceUnavailable, "GET", "/buckets/b/keys/k?pr=2", "")
+			for _, m := range []*nodetest.Node{nodes[0], nodes[2]} {
+				m.Want(http.StatusServiceUnavailable, "GET", "/buckets/b/keys/k?pr=2", "")
 			}
 		}
-		env.restart(nodes, 1)
-		env.await("all nodes to reconnect", func() bool { return allConnected(nodes) })
-		env.awaitReplicasEqual(nodes, []string{"k"})
+		env.Restart(nodes, 1)
+		env.Await("all nodes to reconnect", func() bool { return nodetest.AllConnected(nodes) })
+		env.AwaitReplicasEqual(nodes, []string{"k"})
 		for _, m := range nodes {
-			m.get("k", "v")
+			m.Get("k", "v")
 		}
 	})
 }
@@ -226,48 +229,47 @@ func TestNewDiskWhileOtherReplicaIsDown(t *testing.T) {
 //
 //test:heavy
 func TestRecoveryWaitsUntilADeadOwnerIsRemoved(t *testing.T) {
-	withTestEnv(t, func(t *testing.T, env *testEnv) {
-		nodes := env.startCluster(3)
-		nodes[0].put("k", "v")
-		env.awaitReplicasEqual(nodes, []string{"k"})
-		nodes[1].stop()
-		nodes[0].stop()
-		if err := os.RemoveAll(filepath.Join(nodes[0].cfg.DataDir, "objects")); err != nil {
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := env.StartCluster(3)
+		nodes[0].Put("k", "v")
+		env.AwaitReplicasEqual(nodes, []string{"k"})
+		nodes[1].Stop()
+		nodes[0].Stop()
+		if err := os.RemoveAll(filepath.Join(nodes[0].Config.DataDir, "objects")); err != nil {
 			t.Fatal(err)
 		}
-		env.restart(nodes, 0)
-		env.await("the node to fetch the key from the remaining owner", func() bool { return nodes[0].Ready() == nil && env.countMissing(nodes[0], []string{"k"}) == 0 })
+		env.Restart(nodes, 0)
+		env.Await("the node to fetch the key from the remaining owner", func() bool { return nodes[0].Ready() == nil && env.CountMissing(nodes[0], []string{"k"}) == 0 })
 		time.Sleep(time.Minute)
-		nodes[2].want(http.StatusServiceUnavailable, "GET", "/buckets/b/keys/k", "")
-		nodes[0].stop()
-		if err := os.Remove(filepath.Join(nodes[0].cfg.DataDir, recovery.StateFile)); err != nil {
+		nodes[2].Want(http.StatusServiceUnavailable, "GET", "/buckets/b/keys/k", "")
+		nodes[0].Stop()
+		if err := os.Remove(filepath.Join(nodes[0].Config.DataDir, recovery.StateFile)); err != nil {
 			t.Fatal(err)
 		}
-		env.restart(nodes, 0)
+		env.Restart(nodes, 0)
 		time.Sleep(time.Minute)
-		nodes[2].want(http.StatusServiceUnavailable, "GET", "/buckets/b/keys/k", "")
-		wantContains(t, nodes[2].postChange(http.StatusConflict, `{"remove":["n2"]}`), "may exist only on n1, n2")
-		nodes[2].postChange(http.StatusAccepted, `{"remove":["n2"],"force":true}`)
-		env.await("the node to serve reads", func() bool {
-			resp, err := nodes[2].request("GET", "/buckets/b/keys/k", "")
-			return err == nil && resp.status == http.StatusOK
+		nodes[2].Want(http.StatusServiceUnavailable, "GET", "/buckets/b/keys/k", "")
+		nodetest.WantContains(t, nodes[2].PostChange(http.StatusConflict, `{"remove":["n2"]}`), "may exist only on n1, n2")
+		nodes[2].PostChange(http.StatusAccepted, `{"remove":["n2"],"force":true}`)
+		env.Await("the node to serve reads", func() bool {
+			resp, err := nodes[2].Request("GET", "/buckets/b/keys/k", "")
+			return err == nil && resp.Status == http.StatusOK
 		})
-		nodes[2].want(http.StatusNotFound, "GET", "/buckets/b/keys/none", "")
+		nodes[2].Want(http.StatusNotFound, "GET", "/buckets/b/keys/none", "")
 	})
 }
 
 // With n=1, no other member has replicas, however many members there are.
 func TestEmptiedStoreIsRefusedWithoutOtherReplicas(t *testing.T) {
-	withTestEnv(t, func(t *testing.T, env *testEnv) {
-		nodes := env.startCluster(2, func(c *Config) { c.N = 1 })
-		cfg := nodes[0].cfg
-		nodes[0].stop()
-		env.started = env.started[1:]
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := env.StartCluster(2, func(c *node.Config) { c.N = 1 })
+		cfg := nodes[0].Config
+		nodes[0].Stop()
 		if err := os.RemoveAll(filepath.Join(cfg.DataDir, "objects")); err != nil {
 			t.Fatal(err)
 		}
-		cfg.Network = env.net.Host("10.0.0.1")
-		if n, err := New(cfg); !errors.Is(err, storage.ErrEmptied) {
+		cfg.Network = env.Net.Host("10.0.0.1")
+		if n, err := node.New(cfg); !errors.Is(err, storage.ErrEmptied) {
 			t.Errorf("start without objects: %v", err)
 			if err == nil {
 				n.Close()
@@ -289,8 +291,8 @@ func TestRunReturnsNilForAnyCancellationCause(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			withTestEnv(t, func(t *testing.T, env *testEnv) {
-				n, err := New(env.config("n1", 1, 1))
+			nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+				n, err := node.New(env.Config("n1", 1, 1))
 				if err != nil {
 					t.Fatal(err)
 				}

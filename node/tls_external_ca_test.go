@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"crypto/rand"
@@ -14,6 +14,8 @@ import (
 
 	"cartwheel/internal/base/certs"
 	"cartwheel/internal/data/backup"
+	"cartwheel/internal/testkit/nodetest"
+	"cartwheel/node"
 	"cartwheel/ring"
 )
 
@@ -22,7 +24,7 @@ import (
 // certificate. A nil signer creates a root CA.
 func issueExternalCert(t *testing.T, signer *certs.Bundle, name string) *certs.Bundle {
 	key, err := rsa.GenerateKey(rand.Reader, 1024) // small, so that it is quick to generate
-	must(t, err)
+	nodetest.Must(t, err)
 	v := certs.Days(90)
 	c := &x509.Certificate{Subject: pkix.Name{CommonName: name}, NotBefore: v.From, NotAfter: v.Until, BasicConstraintsValid: true}
 	if c.IsCA = !strings.Contains(name, "."); !c.IsCA {
@@ -33,9 +35,9 @@ func issueExternalCert(t *testing.T, signer *certs.Bundle, name string) *certs.B
 		parent, b = signer.Chain[0], *signer
 	}
 	der, err := x509.CreateCertificate(rand.Reader, c, parent, key.Public(), b.Key)
-	must(t, err)
+	nodetest.Must(t, err)
 	c, err = x509.ParseCertificate(der)
-	must(t, err)
+	nodetest.Must(t, err)
 	chain := append([]*x509.Certificate{c}, b.Chain...)
 	return &certs.Bundle{Chain: chain, Key: key, Authorities: chain[len(chain)-1:]}
 }
@@ -50,59 +52,59 @@ func (o httpsTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 // useHTTPS makes the test's client use HTTPS, trust the given CA, and expect the given host name.
-func (env *testEnv) useHTTPS(authority *x509.Certificate, host string) {
-	tr := env.http.Transport.(*http.Transport)
+func useHTTPS(env *nodetest.Env, authority *x509.Certificate, host string) {
+	tr := env.HTTP.Transport.(*http.Transport)
 	tr.TLSClientConfig = &tls.Config{RootCAs: x509.NewCertPool(), ServerName: host}
 	tr.TLSClientConfig.RootCAs.AddCert(authority)
-	env.http.Transport = httpsTransport{tr}
+	env.HTTP.Transport = httpsTransport{tr}
 }
 
 //test:heavy
 func TestMembershipChangesWithExternalCA(t *testing.T) {
-	withTestEnv(t, func(t *testing.T, env *testEnv) {
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		issuer := issueExternalCert(t, issueExternalCert(t, nil, "root"), "intermediate")
-		env.useHTTPS(issuer.Authorities[0], "db.shop.example")
-		certify := func(c *Config) {
-			c.Certs, c.PeerNames = filepath.Join(env.dir, "certs-"+c.Name), "n*.shop.example"
-			must(t, issueExternalCert(t, issuer, c.Name+".shop.example").Write(c.Certs, certs.RoleNode))
+		useHTTPS(env, issuer.Authorities[0], "db.shop.example")
+		certify := func(c *node.Config) {
+			c.Certs, c.PeerNames = filepath.Join(env.Dir, "certs-"+c.Name), "n*.shop.example"
+			nodetest.Must(t, issueExternalCert(t, issuer, c.Name+".shop.example").Write(c.Certs, certs.RoleNode))
 		}
-		nodes := env.startCluster(2, certify, twoPartitions)
-		nodes[0].put("k", "v")
+		nodes := env.StartCluster(2, certify, nodetest.TwoPartitions)
+		nodes[0].Put("k", "v")
 		web := fakeTrust(*issueExternalCert(t, issuer, "web.shop.example"))
-		if why := nodes[0].tryPeerRequest("10.0.8.1", nodes[1].self.UUID, web); !strings.Contains(why, "--peer-names") {
+		if why := tryPeerRequest(nodes[0], "10.0.8.1", nodes[1].Self().UUID, web); !strings.Contains(why, "--peer-names") {
 			t.Errorf("another machine of the company: %q", why)
 		}
-		third := env.startJoiner("n3", 3, certify)
-		env.awaitSettled(nodes[0], nodes[1], third)
-		third.stop()
-		replacement := env.startJoiner("n4", 4, certify, func(c *Config) { c.Replace = "n3" })
-		env.awaitSettled(nodes[0], nodes[1], replacement)
-		must(t, replacement.reconfigurer.Load().Change(t.Context(), ring.Change{Leave: []string{nodes[0].self.UUID, nodes[1].self.UUID}}))
-		env.awaitSettled(replacement)
+		third := env.StartJoiner("n3", 3, certify)
+		env.AwaitSettled(nodes[0], nodes[1], third)
+		third.Stop()
+		replacement := env.StartJoiner("n4", 4, certify, func(c *node.Config) { c.Replace = "n3" })
+		env.AwaitSettled(nodes[0], nodes[1], replacement)
+		nodetest.Must(t, replacement.Reconfigurer.Load().Change(t.Context(), ring.Change{Leave: []string{nodes[0].Self().UUID, nodes[1].Self().UUID}}))
+		env.AwaitSettled(replacement)
 		for _, m := range nodes {
 			select {
-			case <-m.exited:
-				must(t, m.err)
+			case <-m.Exited:
+				nodetest.Must(t, m.Err)
 			case <-time.After(time.Minute):
-				t.Fatalf("%s has left but is still running", m.cfg.Name)
+				t.Fatalf("%s has left but is still running", m.Config.Name)
 			}
 		}
-		replacement.get("k", "v")
+		replacement.Get("k", "v")
 	})
 }
 
 func TestPeersReturnAfterAllCertificatesExpired(t *testing.T) {
-	withTestEnv(t, func(t *testing.T, env *testEnv) {
-		ca := env.newPeerCA(certifiedCluster)
-		nodes := env.startCluster(2, twoPartitions, ca.certify, func(c *Config) {
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		ca := newPeerCA(env, certifiedCluster)
+		nodes := env.StartCluster(2, nodetest.TwoPartitions, ca.certify, func(c *node.Config) {
 			brief := certs.Validity{From: time.Now(), Until: time.Now().Add(10 * time.Second)}
-			must(t, ca.issue(certs.RoleNode, c.Name, brief).Write(c.Certs, certs.RoleNode))
+			nodetest.Must(t, ca.issue(certs.RoleNode, c.Name, brief).Write(c.Certs, certs.RoleNode))
 		})
-		env.await("the nodes to disconnect", func() bool { return !allConnected(nodes[:1]) && !allConnected(nodes[1:]) })
+		env.Await("the nodes to disconnect", func() bool { return !nodetest.AllConnected(nodes[:1]) && !nodetest.AllConnected(nodes[1:]) })
 		for _, m := range nodes {
-			ca.certify(&Config{Name: m.cfg.Name})
+			ca.certify(&node.Config{Name: m.Config.Name})
 		}
-		env.awaitSettled(nodes...)
+		env.AwaitSettled(nodes...)
 	})
 }
 
@@ -110,23 +112,23 @@ func TestPeersReturnAfterAllCertificatesExpired(t *testing.T) {
 //
 //test:heavy
 func TestRestoreIntoAnotherRingOfTheSameCertificates(t *testing.T) {
-	withTestEnv(t, func(t *testing.T, env *testEnv) {
-		ca := env.newPeerCA(certifiedCluster)
-		env.useHTTPS(ca.Certificate, "localhost")
-		old := env.startCluster(1, ca.certify, twoPartitions)[0]
-		old.put("k", "v")
-		dir, _ := old.backUp("backup", "")
-		header, err := old.backups.Begin("")
-		must(t, err)
-		env.awaitSettled(old, env.startJoiner("n2", 2, ca.certify))
-		rebuilt := env.startJoiner("n1", 3, twoPartitions, func(c *Config) { c.DataDir, c.Certs, c.Join = c.DataDir+"-anew", old.cfg.Certs, nil })
-		env.awaitSettled(rebuilt)
-		for _, m := range []*testNode{old, rebuilt} {
-			if r, err := m.backups.Restore(t.Context(), header, backup.Options{}); err != nil || r.Foreign != (m == rebuilt) {
-				t.Errorf("%s: foreign %v, %v", m.cfg.DataDir, r.Foreign, err)
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		ca := newPeerCA(env, certifiedCluster)
+		useHTTPS(env, ca.Certificate, "localhost")
+		old := env.StartCluster(1, ca.certify, nodetest.TwoPartitions)[0]
+		old.Put("k", "v")
+		dir, _ := old.BackUp("backup", "")
+		header, err := old.Backups().Begin("")
+		nodetest.Must(t, err)
+		env.AwaitSettled(old, env.StartJoiner("n2", 2, ca.certify))
+		rebuilt := env.StartJoiner("n1", 3, nodetest.TwoPartitions, func(c *node.Config) { c.DataDir, c.Certs, c.Join = c.DataDir+"-anew", old.Config.Certs, nil })
+		env.AwaitSettled(rebuilt)
+		for _, m := range []*nodetest.Node{old, rebuilt} {
+			if r, err := m.Backups().Restore(t.Context(), header, backup.Options{}); err != nil || r.Foreign != (m == rebuilt) {
+				t.Errorf("%s: foreign %v, %v", m.Config.DataDir, r.Foreign, err)
 			}
-			m.restoreFrom(dir, backup.Options{}, "")
-			m.get("k", "v")
+			m.RestoreFrom(dir, backup.Options{}, "")
+			m.Get("k", "v")
 		}
 	})
 }

@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"context"
@@ -13,6 +13,8 @@ import (
 	"testing"
 	"time"
 
+	"cartwheel/internal/testkit/nodetest"
+	"cartwheel/node"
 	"cartwheel/ring"
 )
 
@@ -86,7 +88,7 @@ func (c *spanCollector) formatTree(trace, parent, indent string, roles *strings.
 // tracedCluster is a cluster of four nodes with tracing. A, B and C own the key at secretPath, and
 // D does not.
 type tracedCluster struct {
-	a, b, c, d *testNode
+	a, b, c, d *nodetest.Node
 	collector  *spanCollector
 	roles      *strings.Replacer
 	traces     int
@@ -94,34 +96,34 @@ type tracedCluster struct {
 
 const secretPath = "/buckets/secret/keys/secret"
 
-func startTraced(env *testEnv) *tracedCluster {
-	collector := &spanCollector{t: env.t}
-	host := env.net.Host("10.0.8.8")
+func startTraced(env *nodetest.Env) *tracedCluster {
+	collector := &spanCollector{t: env.T}
+	host := env.Net.Host("10.0.8.8")
 	ln, err := host.Listen("10.0.8.8:4318")
-	must(env.t, err)
+	nodetest.Must(env.T, err)
 	server := &http.Server{Handler: collector}
 	go server.Serve(ln)
-	env.t.Cleanup(func() { server.Close() })
-	nodes := env.startCluster(4, func(c *Config) {
+	env.T.Cleanup(func() { server.Close() })
+	nodes := env.StartCluster(4, func(c *node.Config) {
 		c.Traces.URL = "http://10.0.8.8:4318"
 		c.Traces.Dial = func(ctx context.Context, _, addr string) (net.Conn, error) { return host.Dial(ctx, addr) }
 	})
 	time.Sleep(30 * time.Second)
-	var by []*testNode
+	var by []*nodetest.Node
 	var roles []string
 	r := nodes[0].View().Ring
 	for i, member := range r.Preference(r.Partition(ring.Key{Type: "default", Bucket: "secret", Key: "secret"}.Name())) {
-		m := nodes[slices.IndexFunc(nodes, func(m *testNode) bool { return m.View().Self == member })]
-		by, roles = append(by, m), append(roles, m.cfg.Name, "ABCD"[i:i+1])
+		m := nodes[slices.IndexFunc(nodes, func(m *nodetest.Node) bool { return m.View().Self == member })]
+		by, roles = append(by, m), append(roles, m.Config.Name, "ABCD"[i:i+1])
 	}
 	return &tracedCluster{a: by[0], b: by[1], c: by[2], d: by[3], collector: collector, roles: strings.NewReplacer(roles...)}
 }
 
 // send sends a request that starts a new trace.
-func (c *tracedCluster) send(to *testNode, status int, method, path, body string) {
+func (c *tracedCluster) send(to *nodetest.Node, status int, method, path, body string) {
 	c.collector.t.Helper()
 	c.traces++
-	to.want(status, method, path, body, "Content-Type", "text/plain", "X-Riak-Meta-Note", "secret",
+	to.Want(status, method, path, body, "Content-Type", "text/plain", "X-Riak-Meta-Note", "secret",
 		"traceparent", fmt.Sprintf("00-%032x-%s-01", c.traces, clientSpan))
 }
 
@@ -141,9 +143,9 @@ func (c *tracedCluster) want(tree string) {
 }
 
 func TestTraceShowsRequestPath(t *testing.T) {
-	withTestEnv(t, func(t *testing.T, env *testEnv) {
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		c := startTraced(env)
-		c.d.put("untraced", "v")
+		c.d.Put("untraced", "v")
 		c.send(c.d, 204, "PUT", secretPath, "secret")
 		c.want(`
 D: PUT /buckets/{bucket}/keys/{key} 204
@@ -154,8 +156,8 @@ D: PUT /buckets/{bucket}/keys/{key} 204
       A: merge C ok
         C: serve merge ok
       A: mint A ok`)
-		if got := c.d.want(200, "GET", "/metrics", "").body; !strings.Contains(got, "cartwheel_spans_sent_total 2\n") {
-			t.Errorf("D counts %+v, want 2 spans in its metrics", c.d.tracer.Stats())
+		if got := c.d.Want(200, "GET", "/metrics", "").Body; !strings.Contains(got, "cartwheel_spans_sent_total 2\n") {
+			t.Errorf("D counts %+v, want 2 spans in its metrics", c.d.Tracer().Stats())
 		}
 		c.send(c.a, 200, "GET", secretPath+"?r=3", "")
 		c.want(`
@@ -168,22 +170,22 @@ A: GET /buckets/{bucket}/keys/{key} 200
 		c.send(c.a, 501, "secret", secretPath, "")
 		c.want("\nA: HTTP /buckets/{bucket}/keys/{key} _OTHER 501 !")
 		c.send(c.a, 404, "GET", "/secret", "")
-		c.a.stop() // Stopping flushes the spans.
+		c.a.Stop() // Stopping flushes the spans.
 		c.want("\nA: GET 404")
 	})
 }
 
 //test:heavy
 func TestTraceWithOneOwnerDownAndOneWithoutTracing(t *testing.T) {
-	withTestEnv(t, func(t *testing.T, env *testEnv) {
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		c := startTraced(env)
-		c.b.stop()
-		cfg := c.b.cfg
+		c.b.Stop()
+		cfg := c.b.Config
 		cfg.Traces.URL = ""
-		c.b = env.start(cfg)
-		env.await("B to be back", func() bool { return allConnected([]*testNode{c.a, c.b, c.c, c.d}) })
+		c.b = env.Start(cfg)
+		env.Await("B to be back", func() bool { return nodetest.AllConnected([]*nodetest.Node{c.a, c.b, c.c, c.d}) })
 		time.Sleep(30 * time.Second)
-		c.c.stop()
+		c.c.Stop()
 		time.Sleep(30 * time.Second)
 		c.send(c.d, 503, "PUT", secretPath+"?pw=3", "secret")
 		got := c.lastTrace()
@@ -199,11 +201,11 @@ func TestTraceWithOneOwnerDownAndOneWithoutTracing(t *testing.T) {
 
 //test:heavy
 func TestTraceOfManyKeysIsBounded(t *testing.T) {
-	withTestEnv(t, func(t *testing.T, env *testEnv) {
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		c := startTraced(env)
-		span := c.a.tracer.Request(http.Header{"Traceparent": {fmt.Sprintf("00-%032x-%s-01", 1, clientSpan)}})
+		span := c.a.Tracer().Request(http.Header{"Traceparent": {fmt.Sprintf("00-%032x-%s-01", 1, clientSpan)}})
 		ctx, view, calls := span.Into(t.Context()), c.a.View(), 0
-		for ; calls < 1000 && c.a.tracedView(ctx, view) != view; calls++ {
+		for ; calls < 1000 && c.a.TracedView(ctx, view) != view; calls++ {
 			span.Child(true)
 		}
 		if calls != 256 {

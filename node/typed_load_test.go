@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"cmp"
@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"cartwheel/client"
+	"cartwheel/internal/testkit/nodetest"
 	"cartwheel/internal/tools/bulk"
 	"cartwheel/internal/tools/recordfile"
 )
@@ -33,12 +34,12 @@ func (h updateHook) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 // newClient returns a client of this node that does not retry. beforeUpdate may be nil.
-func (m *testNode) newClient(beforeUpdate func() error) *client.Client {
+func newClient(m *nodetest.Node, beforeUpdate func() error) *client.Client {
 	c, err := client.New(client.Config{
-		Endpoints: []string{m.Self().HTTP}, Retries: -1, HTTPClient: &http.Client{Transport: updateHook{m.env.http.Transport, beforeUpdate}},
+		Endpoints: []string{m.Self().HTTP}, Retries: -1, HTTPClient: &http.Client{Transport: updateHook{m.Env.HTTP.Transport, beforeUpdate}},
 	})
-	must(m.env.t, err)
-	m.env.t.Cleanup(c.Close)
+	nodetest.Must(m.Env.T, err)
+	m.Env.T.Cleanup(c.Close)
 	return c
 }
 
@@ -47,7 +48,7 @@ func bucketB(typ string) client.Bucket { return client.Bucket{Type: typ, Name: "
 func exportText(t *testing.T, c *client.Client, typ string) string {
 	t.Helper()
 	var out strings.Builder
-	must(t, (&bulk.Exporter{Client: c, Bucket: bucketB(typ), Out: recordfile.NewWriter(&out)}).Run(t.Context()))
+	nodetest.Must(t, (&bulk.Exporter{Client: c, Bucket: bucketB(typ), Out: recordfile.NewWriter(&out)}).Run(t.Context()))
 	return out.String()
 }
 
@@ -67,15 +68,15 @@ func loadText(t *testing.T, c *client.Client, typ, text string, replace bool) st
 }
 
 func TestTypedValuesAreExportedAndLoaded(t *testing.T) {
-	withTestEnv(t, func(t *testing.T, env *testEnv) {
-		m, other := env.startCluster(1, twoPartitions)[0], env.start(env.config("other", 9, 1))
-		env.awaitSettled(other)
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		m, other := env.StartCluster(1, nodetest.TwoPartitions)[0], env.Start(env.Config("other", 9, 1))
+		env.AwaitSettled(other)
 		for round := range 3 {
-			m.postMovedValues(round)
+			postMovedValues(m, round)
 		}
-		m.postOperation("/types/counters/buckets/b/datatypes/%FF", "0", "X-Cartwheel-Expires", "2001-01-01T00:00:00Z")
-		m.want(http.StatusNoContent, "PUT", "/buckets/b/keys/plain", "E1", "Content-Type", "application/riak_counter")
-		from, to := m.newClient(nil), other.newClient(nil)
+		postOperation(m, "/types/counters/buckets/b/datatypes/%FF", "0", "X-Cartwheel-Expires", "2001-01-01T00:00:00Z")
+		m.Want(http.StatusNoContent, "PUT", "/buckets/b/keys/plain", "E1", "Content-Type", "application/riak_counter")
+		from, to := newClient(m, nil), newClient(other, nil)
 		for typ, want := range map[string]string{
 			"":         `{"key":"k","datatype":"counter","value":6}` + "\n" + `{"key":"plain","context":`,
 			"counters": `{"key_base64":"/w==","datatype":"counter","value":0,"expires":"2001-01-01T00:00:00Z"}`,
@@ -90,16 +91,16 @@ func TestTypedValuesAreExportedAndLoaded(t *testing.T) {
 				t.Errorf("%s: the export is\n%sand after the load\n%swant %s", typ, text, again, want)
 			}
 		}
-		m.wantMovedValues()
-		other.wantMovedValues()
-		wantContains(t, m.want(http.StatusOK, "GET", "/buckets/b/keys/plain", ""), "E1")
+		wantMovedValues(m)
+		wantMovedValues(other)
+		nodetest.WantContains(t, m.Want(http.StatusOK, "GET", "/buckets/b/keys/plain", ""), "E1")
 	})
 }
 
 func TestLoadIntoExistingTypedValues(t *testing.T) {
-	withTestEnv(t, func(t *testing.T, env *testEnv) {
-		m := env.startCluster(1, twoPartitions)[0]
-		c := m.newClient(nil)
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		m := env.StartCluster(1, nodetest.TwoPartitions)[0]
+		c := newClient(m, nil)
 		const (
 			old     = `{"a_counter":5,"f_flag":true,"m_map":{"gone_map":{"n_counter":1},"s_set":["x","y"]},"r_register":"old"}`
 			changed = `{"a_counter":-2,"f_flag":false,"m_map":{"s_set":["y","z"]},"r_register":""}`
@@ -139,7 +140,7 @@ func TestLoadIntoExistingTypedValues(t *testing.T) {
 			}
 		}
 
-		m.put("text", "v")
+		m.Put("text", "v")
 		for _, row := range []struct{ typ, record, failure string }{
 			{"gsets", `{"key":"x","datatype":"set","value":["a"]}`, "but the bucket has the data type gset"},
 			{"", `{"key":"x","datatype":"set","value":["a"]}`, "but the bucket has no data type"},
@@ -153,19 +154,19 @@ func TestLoadIntoExistingTypedValues(t *testing.T) {
 				}
 			}
 		}
-		m.get("text", "v")
+		m.Get("text", "v")
 	})
 }
 
 func TestRepeatedLoadCountsOnce(t *testing.T) {
-	withTestEnv(t, func(t *testing.T, env *testEnv) {
-		nodes := env.startCluster(3, twoPartitions)
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := env.StartCluster(3, nodetest.TwoPartitions)
 		const path, record = "/types/counters/buckets/b/datatypes/k", `{"key":"k","datatype":"counter","value":5}` + "\n"
 		// Both loads find no value before either of them writes.
 		var haveRead, loads sync.WaitGroup
 		haveRead.Add(2)
 		for _, m := range nodes[:2] {
-			c := m.newClient(func() error { haveRead.Done(); haveRead.Wait(); return nil })
+			c := newClient(m, func() error { haveRead.Done(); haveRead.Wait(); return nil })
 			loads.Go(func() {
 				if failures := loadText(t, c, "counters", record, false); failures != "" {
 					t.Error(failures)
@@ -173,24 +174,24 @@ func TestRepeatedLoadCountsOnce(t *testing.T) {
 			})
 		}
 		loads.Wait()
-		nodes[2].wantJSONValue(path, "5")
+		wantJSONValue(nodes[2], path, "5")
 
 		// The tombstone remembers the first load, which must not make the second load look like a retry.
-		nodes[0].want(http.StatusNoContent, "DELETE", "/types/counters/buckets/b/keys/k", "")
-		nodes[2].stopAbruptly()
-		env.await("the member to be down", func() bool { return slices.Contains(nodes[0].View().Alive, false) })
-		if failures := loadText(t, nodes[0].newClient(nil), "counters", record+record, false); failures != "" {
+		nodes[0].Want(http.StatusNoContent, "DELETE", "/types/counters/buckets/b/keys/k", "")
+		nodes[2].StopAbruptly()
+		env.Await("the member to be down", func() bool { return slices.Contains(nodes[0].View().Alive, false) })
+		if failures := loadText(t, newClient(nodes[0], nil), "counters", record+record, false); failures != "" {
 			t.Error(failures)
 		}
-		wantContains(t, nodes[1].want(http.StatusOK, "GET", path, ""), `"value":5}`)
+		nodetest.WantContains(t, nodes[1].Want(http.StatusOK, "GET", path, ""), `"value":5}`)
 	})
 }
 
 func TestInterruptedLoadOfLargeValueLosesNothing(t *testing.T) {
-	withTestEnv(t, func(t *testing.T, env *testEnv) {
-		m := env.startCluster(1, twoPartitions)[0]
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		m := env.StartCluster(1, nodetest.TwoPartitions)[0]
 		const path = "/types/maps/buckets/b/datatypes/k"
-		m.postOperation(path, `{"update":{"n_counter":1,"s_set":{"add":"old"}}}`)
+		postOperation(m, path, `{"update":{"n_counter":1,"s_set":{"add":"old"}}}`)
 		// The JSON is larger than a request may be, although the stored value is small.
 		var elements []string
 		for i := range 200 {
@@ -199,20 +200,20 @@ func TestInterruptedLoadOfLargeValueLosesNothing(t *testing.T) {
 		value := `{"n_counter":7,"s_set":[` + strings.Join(elements, ",") + `]}`
 		record := `{"key":"k","datatype":"map","value":` + value + `}`
 		var updates atomic.Int64
-		failing := m.newClient(func() error {
+		failing := newClient(m, func() error {
 			if updates.Add(1) > 1 {
 				return errors.New("interrupted")
 			}
 			return nil
 		})
 		failures := loadText(t, failing, "maps", record, true)
-		if body := m.want(http.StatusOK, "GET", path, "").body; !strings.Contains(failures, "interrupted") ||
+		if body := m.Want(http.StatusOK, "GET", path, "").Body; !strings.Contains(failures, "interrupted") ||
 			!strings.Contains(body, `"old"`) || !strings.Contains(body, elements[0]) {
 			t.Errorf("%s: the interrupted load has left %.100s", cmp.Or(failures, "no failure"), body)
 		}
-		if failures := loadText(t, m.newClient(nil), "maps", record, true); failures != "" {
+		if failures := loadText(t, newClient(m, nil), "maps", record, true); failures != "" {
 			t.Error(failures)
 		}
-		m.wantJSONValue(path, value)
+		wantJSONValue(m, path, value)
 	})
 }

@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"encoding/json"
@@ -12,6 +12,8 @@ import (
 	"cartwheel/client"
 	"cartwheel/internal/data/backup"
 	"cartwheel/internal/data/crdt"
+	"cartwheel/internal/testkit/nodetest"
+	"cartwheel/node"
 	"cartwheel/ring"
 	"cartwheel/vclock"
 )
@@ -28,182 +30,182 @@ var movedValues = []struct{ path, operation, value string }{
 }
 
 // postMovedValues applies the operations of movedValues, with the round in place of "#".
-func (m *testNode) postMovedValues(round int) {
-	m.env.t.Helper()
+func postMovedValues(m *nodetest.Node, round int) {
+	m.Env.T.Helper()
 	for _, v := range movedValues {
-		m.postOperation(v.path, strings.ReplaceAll(v.operation, "#", fmt.Sprint(round)))
+		postOperation(m, v.path, strings.ReplaceAll(v.operation, "#", fmt.Sprint(round)))
 	}
 }
 
-func (m *testNode) postOperation(path, operation string, headers ...string) {
-	m.env.t.Helper()
-	m.want(http.StatusNoContent, "POST", path, operation, append(headers, "Content-Type", "application/json")...)
+func postOperation(m *nodetest.Node, path, operation string, headers ...string) {
+	m.Env.T.Helper()
+	m.Want(http.StatusNoContent, "POST", path, operation, append(headers, "Content-Type", "application/json")...)
 }
 
 // wantJSONValue reads a value of a data type from all its owners, and compares its JSON.
-func (m *testNode) wantJSONValue(path, want string) {
-	m.env.t.Helper()
-	got := m.want(http.StatusOK, "GET", path+"?r=all", "").body
+func wantJSONValue(m *nodetest.Node, path, want string) {
+	m.Env.T.Helper()
+	got := m.Want(http.StatusOK, "GET", path+"?r=all", "").Body
 	var body struct{ Value json.RawMessage }
 	if json.Unmarshal([]byte(got), &body) == nil {
 		got = string(body.Value)
 	}
 	if got != want {
-		m.env.t.Errorf("%s: %s is %.200s, want %.200s", m.cfg.Name, path, got, want)
+		m.Env.T.Errorf("%s: %s is %.200s, want %.200s", m.Config.Name, path, got, want)
 	}
 }
 
-func (m *testNode) wantMovedValues() {
-	m.env.t.Helper()
+func wantMovedValues(m *nodetest.Node) {
+	m.Env.T.Helper()
 	for _, v := range movedValues {
-		m.wantJSONValue(v.path, v.value)
+		wantJSONValue(m, v.path, v.value)
 	}
 }
 
 // deleteMovedValues deletes the keys of movedValues.
-func (m *testNode) deleteMovedValues() {
-	m.env.t.Helper()
+func deleteMovedValues(m *nodetest.Node) {
+	m.Env.T.Helper()
 	for _, v := range movedValues {
-		m.want(http.StatusNoContent, "DELETE", strings.NewReplacer("/datatypes/", "/keys/", "/counters/k", "/keys/k").Replace(v.path), "")
+		m.Want(http.StatusNoContent, "DELETE", strings.NewReplacer("/datatypes/", "/keys/", "/counters/k", "/keys/k").Replace(v.path), "")
 	}
 }
 
-func (env *testEnv) awaitNoObjects(nodes []*testNode) {
-	env.t.Helper()
-	env.await("all objects to be reaped", func() bool { return len(mergedObjects(nodes...)) == 0 })
+func awaitNoObjects(env *nodetest.Env, nodes []*nodetest.Node) {
+	env.T.Helper()
+	env.Await("all objects to be reaped", func() bool { return len(nodetest.MergedObjects(nodes...)) == 0 })
 }
 
 func TestTypedValuesSurviveHandoffJoinAndLeave(t *testing.T) {
-	withTestEnv(t, func(t *testing.T, env *testEnv) {
-		nodes := env.startCluster(4, fastReaping, func(c *Config) { c.Partitions = 4 })
-		nodes[0].postMovedValues(0)
-		nodes[1].stopAbruptly()
-		env.await("the member to be down", func() bool { return slices.Contains(nodes[0].View().Alive, false) })
-		nodes[0].postMovedValues(1)
-		hasHints := func(m *testNode) bool { return m != nodes[1] && len(m.store.Hints()) > 0 }
-		env.await("a hint to be stored", func() bool { return slices.ContainsFunc(nodes, hasHints) })
-		env.restart(nodes, 1)
-		env.await("the hints to be delivered", func() bool { return !slices.ContainsFunc(nodes, hasHints) })
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := env.StartCluster(4, nodetest.FastReaping, func(c *node.Config) { c.Partitions = 4 })
+		postMovedValues(nodes[0], 0)
+		nodes[1].StopAbruptly()
+		env.Await("the member to be down", func() bool { return slices.Contains(nodes[0].View().Alive, false) })
+		postMovedValues(nodes[0], 1)
+		hasHints := func(m *nodetest.Node) bool { return m != nodes[1] && len(m.Store.Hints()) > 0 }
+		env.Await("a hint to be stored", func() bool { return slices.ContainsFunc(nodes, hasHints) })
+		env.Restart(nodes, 1)
+		env.Await("the hints to be delivered", func() bool { return !slices.ContainsFunc(nodes, hasHints) })
 		// No read has repaired the member.
-		all := mergedObjects(nodes...)
-		for name, o := range mergedObjects(nodes[1]) {
+		all := nodetest.MergedObjects(nodes...)
+		for name, o := range nodetest.MergedObjects(nodes[1]) {
 			if !o.Equal(all[name]) {
 				t.Errorf("the member that was down has an old version of %q", name)
 			}
 		}
 
-		nodes = append(nodes, env.startJoiner("n5", 5, fastReaping))
-		env.awaitSettled(nodes...)
-		must(t, nodes[0].reconfigurer.Load().Change(t.Context(), ring.Change{Leave: []string{nodes[1].self.UUID}}))
+		nodes = append(nodes, env.StartJoiner("n5", 5, nodetest.FastReaping))
+		env.AwaitSettled(nodes...)
+		nodetest.Must(t, nodes[0].Reconfigurer.Load().Change(t.Context(), ring.Change{Leave: []string{nodes[1].Self().UUID}}))
 		left := nodes[1]
 		nodes = slices.Delete(nodes, 1, 2)
-		env.awaitSettled(nodes...)
-		<-left.exited
-		nodes[3].postMovedValues(2)
-		nodes[3].wantMovedValues()
+		env.AwaitSettled(nodes...)
+		<-left.Exited
+		postMovedValues(nodes[3], 2)
+		wantMovedValues(nodes[3])
 
-		nodes[1].deleteMovedValues()
-		env.awaitNoObjects(nodes)
-		nodes[2].postMovedValues(7)
+		deleteMovedValues(nodes[1])
+		awaitNoObjects(env, nodes)
+		postMovedValues(nodes[2], 7)
 		for i, want := range []string{"2", "5", `["e7"]`, `["e7"]`, "1", `{"n_counter":1,"r_register":"r7"}`} {
-			nodes[0].wantJSONValue(movedValues[i].path, want)
+			wantJSONValue(nodes[0], movedValues[i].path, want)
 		}
 	})
 }
 
 func TestTypedValuesAreRestoredAndRevived(t *testing.T) {
-	withTestEnv(t, func(t *testing.T, env *testEnv) {
-		nodes := env.startCluster(3, twoPartitions, func(c *Config) { c.ReapAfter = 20 * time.Second })
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := env.StartCluster(3, nodetest.TwoPartitions, func(c *node.Config) { c.ReapAfter = 20 * time.Second })
 		m := nodes[0]
 		for round := range 3 {
-			nodes[round].postMovedValues(round)
+			postMovedValues(nodes[round], round)
 		}
-		saved, _ := m.backUp("saved", "")
-		m.restoreFrom(saved, backup.Options{}, "unchanged:6")
-		m.deleteMovedValues()
-		m.restoreFrom(saved, backup.Options{}, "deleted:6")
-		m.restoreFrom(saved, backup.Options{Revive: true}, "revived:6")
-		nodes[1].restoreFrom(saved, backup.Options{Revive: true}, "unchanged:6")
-		m.wantMovedValues()
+		saved, _ := m.BackUp("saved", "")
+		m.RestoreFrom(saved, backup.Options{}, "unchanged:6")
+		deleteMovedValues(m)
+		m.RestoreFrom(saved, backup.Options{}, "deleted:6")
+		m.RestoreFrom(saved, backup.Options{Revive: true}, "revived:6")
+		nodes[1].RestoreFrom(saved, backup.Options{Revive: true}, "unchanged:6")
+		wantMovedValues(m)
 
-		m.deleteMovedValues()
-		env.awaitNoObjects(nodes)
-		m.postOperation(movedValues[1].path, "1")
-		m.restoreFrom(saved, backup.Options{Revive: true}, "revived:5 rewritten:1")
-		m.wantJSONValue(movedValues[1].path, "1")
-		m.postOperation(movedValues[1].path, "14")
-		m.wantMovedValues()
+		deleteMovedValues(m)
+		awaitNoObjects(env, nodes)
+		postOperation(m, movedValues[1].path, "1")
+		m.RestoreFrom(saved, backup.Options{Revive: true}, "revived:5 rewritten:1")
+		wantJSONValue(m, movedValues[1].path, "1")
+		postOperation(m, movedValues[1].path, "14")
+		wantMovedValues(m)
 
-		other := env.start(env.config("other", 9, 1))
-		env.awaitSettled(other)
-		other.restoreFrom(saved, backup.Options{}, "restored:6")
-		other.restoreFrom(saved, backup.Options{Revive: true}, "unchanged:6")
-		other.wantMovedValues()
+		other := env.Start(env.Config("other", 9, 1))
+		env.AwaitSettled(other)
+		other.RestoreFrom(saved, backup.Options{}, "restored:6")
+		other.RestoreFrom(saved, backup.Options{Revive: true}, "unchanged:6")
+		wantMovedValues(other)
 	})
 }
 
 // storeEmptyJoin stores a set whose two siblings are live, although their join is empty. They are the
 // results of two concurrent deletes, each of which has seen one of two concurrent adds.
-func (env *testEnv) storeEmptyJoin(k ring.Key, nodes []*testNode) {
+func storeEmptyJoin(env *nodetest.Env, k ring.Key, nodes []*nodetest.Node) {
 	apply := func(o vclock.Object, run uint64, u crdt.Update) vclock.Object {
 		r, _, err := crdt.Apply(vclock.Record{Object: o}, &u, crdt.Replica{
 			Actors: vclock.NewActors(run), Time: vclock.TimeOf(time.Now()), Now: time.Now(), MaxBytes: 1 << 20,
 		})
-		must(env.t, err)
+		nodetest.Must(env.T, err)
 		return r.Object
 	}
 	add, _, err := crdt.ParseOperation(crdt.Set, []byte(`{"add":"a"}`))
-	must(env.t, err)
+	nodetest.Must(env.T, err)
 	a, b := apply(vclock.Object{}, 1, crdt.Update{Operation: add}), apply(vclock.Object{}, 2, crdt.Update{Operation: add})
 	both, _ := vclock.Merge(a, b)
 	o, _ := vclock.Merge(apply(both, 3, crdt.Update{Operation: crdt.Delete(crdt.Set), Context: a.Clock, HasContext: true}),
 		apply(both, 4, crdt.Update{Operation: crdt.Delete(crdt.Set), Context: b.Clock, HasContext: true}))
-	env.storeObject(k, o, nodes...)
+	env.StoreObject(k, o, nodes...)
 }
 
 func TestTypedBucketIsListedCountedAndDropped(t *testing.T) {
-	withTestEnv(t, func(t *testing.T, env *testEnv) {
-		nodes := env.startCluster(3, twoPartitions, fastReaping)
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := env.StartCluster(3, nodetest.TwoPartitions, nodetest.FastReaping)
 		const bucket = "/types/sets/buckets/b"
-		m, c := nodes[0], nodes[0].newClient(nil)
+		m, c := nodes[0], newClient(nodes[0], nil)
 		wantKeys := func(want ...string) {
 			t.Helper()
 			var list struct{ Keys []string }
-			must(t, json.Unmarshal([]byte(m.want(http.StatusOK, "GET", bucket+"/keys?keys=true", "").body), &list))
+			nodetest.Must(t, json.Unmarshal([]byte(m.Want(http.StatusOK, "GET", bucket+"/keys?keys=true", "").Body), &list))
 			count, err := c.Count(t.Context(), bucketB("sets"), client.ListOptions{})
 			if slices.Sort(list.Keys); !slices.Equal(list.Keys, want) || count != int64(len(want)) || err != nil {
 				t.Errorf("the list is %q and the count is %d (%v), want %q", list.Keys, count, err, want)
 			}
 		}
 		for _, key := range []string{"deleted", "emptied", "full"} {
-			m.postOperation(bucket+"/datatypes/"+key, `{"add":"a"}`)
+			postOperation(m, bucket+"/datatypes/"+key, `{"add":"a"}`)
 		}
-		m.postOperation(bucket+"/datatypes/expiring", `{"add":"a"}`, "X-Cartwheel-Expires", "+5s")
-		m.postOperation(bucket+"/datatypes/emptied", `{"remove":"a"}`)
-		m.want(http.StatusNoContent, "DELETE", bucket+"/keys/deleted", "")
+		postOperation(m, bucket+"/datatypes/expiring", `{"add":"a"}`, "X-Cartwheel-Expires", "+5s")
+		postOperation(m, bucket+"/datatypes/emptied", `{"remove":"a"}`)
+		m.Want(http.StatusNoContent, "DELETE", bucket+"/keys/deleted", "")
 		wantKeys("emptied", "expiring", "full")
 		time.Sleep(6 * time.Second)
 		wantKeys("emptied", "full")
 
-		env.storeEmptyJoin(ring.Key{Type: "sets", Bucket: "b", Key: "hollow"}, nodes)
-		m.want(http.StatusNotFound, "GET", bucket+"/datatypes/hollow", "")
+		storeEmptyJoin(env, ring.Key{Type: "sets", Bucket: "b", Key: "hollow"}, nodes)
+		m.Want(http.StatusNotFound, "GET", bucket+"/datatypes/hollow", "")
 		if got := exportText(t, c, "sets"); got != `{"key":"emptied","datatype":"set","value":[]}`+"\n"+`{"key":"full","datatype":"set","value":["a"]}`+"\n" {
 			t.Errorf("the export is:\n%s", got)
 		}
 
 		cutoff := time.Now().UTC().Format(time.RFC3339Nano)
 		time.Sleep(time.Second)
-		m.postOperation(bucket+"/datatypes/full", `{"add":"b"}`)
-		wantContains(t, nodes[1].want(http.StatusOK, "DELETE", bucket+"?confirm=b&before="+cutoff, ""), `"dropped":2,"kept":1,"done":true`)
+		postOperation(m, bucket+"/datatypes/full", `{"add":"b"}`)
+		nodetest.WantContains(t, nodes[1].Want(http.StatusOK, "DELETE", bucket+"?confirm=b&before="+cutoff, ""), `"dropped":2,"kept":1,"done":true`)
 		wantKeys("full")
-		m.wantJSONValue(bucket+"/datatypes/full", `["a","b"]`)
-		wantContains(t, nodes[1].want(http.StatusOK, "DELETE", bucket+"?confirm=b", ""), `"dropped":1,"kept":0,"done":true`)
+		wantJSONValue(m, bucket+"/datatypes/full", `["a","b"]`)
+		nodetest.WantContains(t, nodes[1].Want(http.StatusOK, "DELETE", bucket+"?confirm=b", ""), `"dropped":1,"kept":0,"done":true`)
 		wantKeys()
-		for _, o := range mergedObjects(nodes...) {
+		for _, o := range nodetest.MergedObjects(nodes...) {
 			if crdt.TypeOf(o) != crdt.Set {
 				t.Errorf("the drop has left a tombstone without a state: %v", o)
 			}
 		}
-		env.awaitNoObjects(nodes)
+		awaitNoObjects(env, nodes)
 	})
 }

@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"cmp"
@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"cartwheel/client"
+	"cartwheel/internal/testkit/nodetest"
 	"cartwheel/internal/tools/backupjob"
 )
 
@@ -26,7 +27,7 @@ func firstOf[T any](all iter.Seq2[T, error]) (first T, err error) {
 //
 //test:heavy
 func TestClientsFailOverFromAnUninformedNode(t *testing.T) {
-	inUninformedStates(t, func(t *testing.T, _ uninformedState, uninformed, healthy *testNode) {
+	inUninformedStates(t, func(t *testing.T, _ uninformedState, uninformed, healthy *nodetest.Node) {
 		ctx, endpoints := t.Context(), []string{uninformed.Self().HTTP, healthy.Self().HTTP}
 		for _, bucketType := range needleTypes {
 			bucket := client.Bucket{Type: bucketType, Name: "needle"}
@@ -75,35 +76,35 @@ func TestClientsFailOverFromAnUninformedNode(t *testing.T) {
 				}
 			}
 			for _, name := range slices.Sorted(maps.Keys(calls)) {
-				c, err := client.New(client.Config{HTTPClient: healthy.env.http, Endpoints: endpoints,
+				c, err := client.New(client.Config{HTTPClient: healthy.Env.HTTP, Endpoints: endpoints,
 					OnWarning: func(text string) { t.Errorf("%s in %v warns: %s", name, bucket, text) }})
-				must(t, err)
+				nodetest.Must(t, err)
 				if got, err := calls[name](c); err != nil || !strings.Contains(fmt.Sprint(got), "needle") {
 					t.Errorf("%s in %v: %v, %v", name, bucket, got, err)
 				}
 				c.Close()
 			}
 		}
-		backup := &backupjob.Job{HTTP: healthy.env.http, Endpoints: endpoints, Notify: func(text string) { t.Errorf("the backup warns: %s", text) }}
-		must(t, backup.BackupStream(ctx, io.Discard))
+		backup := &backupjob.Job{HTTP: healthy.Env.HTTP, Endpoints: endpoints, Notify: func(text string) { t.Errorf("the backup warns: %s", text) }}
+		nodetest.Must(t, backup.BackupStream(ctx, io.Discard))
 	})
 }
 
 func TestClientOfAnIsolatedNodeGetsAWarning(t *testing.T) {
-	withTestEnv(t, func(t *testing.T, env *testEnv) {
-		nodes := env.startCluster(3)
-		nodes[0].stop()
-		nodes[1].stop()
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := env.StartCluster(3)
+		nodes[0].Stop()
+		nodes[1].Stop()
 		var warnings []string
-		c, err := client.New(client.Config{HTTPClient: env.http, Endpoints: []string{nodes[2].Self().HTTP, nodes[0].Self().HTTP},
+		c, err := client.New(client.Config{HTTPClient: env.HTTP, Endpoints: []string{nodes[2].Self().HTTP, nodes[0].Self().HTTP},
 			OnWarning: func(text string) { warnings = append(warnings, text) }})
-		must(t, err)
+		nodetest.Must(t, err)
 		defer c.Close()
 		props, err := c.Properties(t.Context(), client.Bucket{Name: "b"})
 		if err != nil || props["n_val"] == nil || len(warnings) != 1 || !strings.Contains(warnings[0], "only 1 of the 3 members") {
 			t.Errorf("got %v, %v, and the warnings %q", props, err, warnings)
 		}
 		// The node's list of declarations would replace that of the majority.
-		wantErrorWith(t, c.DeclareIndex(t.Context(), client.BucketScope(client.Bucket{Name: "b"}), "a_bin", "/a"), "nothing was changed")
+		nodetest.WantErrorWith(t, c.DeclareIndex(t.Context(), client.BucketScope(client.Bucket{Name: "b"}), "a_bin", "/a"), "nothing was changed")
 	})
 }

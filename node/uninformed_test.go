@@ -1,4 +1,4 @@
-package node
+package node_test
 
 import (
 	"cmp"
@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"cartwheel/internal/server/web"
+	"cartwheel/internal/testkit/nodetest"
+	"cartwheel/node"
 )
 
 // These tests check one rule: a node that does not know says so. Every bucket, key, term and value of their data is
@@ -23,102 +25,102 @@ type uninformedState struct {
 	// isCutOff means that the node cannot ask the members. Otherwise the node may also give the right response.
 	isCutOff bool
 	// enter returns a node in the state. The members n1 and n2 stay healthy.
-	enter func(env *testEnv, nodes []*testNode) *testNode
+	enter func(env *nodetest.Env, nodes []*nodetest.Node) *nodetest.Node
 	// holds, if set, reports whether a state that would end by itself still lasts.
-	holds func(m *testNode) bool
+	holds func(m *nodetest.Node) bool
 }
 
 var uninformedStates = []uninformedState{
-	{name: "waiting with an empty disk", isCutOff: true, enter: func(env *testEnv, nodes []*testNode) *testNode {
-		nodes[0].storeNeedles(needleTypes...)
-		nodes[2].stop()
-		must(env.t, os.RemoveAll(nodes[2].cfg.DataDir))
-		env.restart(nodes, 2)
+	{name: "waiting with an empty disk", isCutOff: true, enter: func(env *nodetest.Env, nodes []*nodetest.Node) *nodetest.Node {
+		storeNeedles(nodes[0], needleTypes...)
+		nodes[2].Stop()
+		nodetest.Must(env.T, os.RemoveAll(nodes[2].Config.DataDir))
+		env.Restart(nodes, 2)
 		return nodes[2]
 	}},
-	{name: "staged", isCutOff: true, enter: func(env *testEnv, _ []*testNode) *testNode {
-		return env.startJoiner("n4", 4, func(c *Config) { c.Staged = true })
+	{name: "staged", isCutOff: true, enter: func(env *nodetest.Env, _ []*nodetest.Node) *nodetest.Node {
+		return env.StartJoiner("n4", 4, func(c *node.Config) { c.Staged = true })
 	}},
-	{name: "joining", enter: func(env *testEnv, nodes []*testNode) *testNode {
-		nodes[0].storeNeedles(needleTypes...)
-		nodes[0].want(http.StatusNoContent, "POST", "/cluster/change/pause", "")
-		return env.startJoiner("n4", 4)
-	}, holds: func(m *testNode) bool { return m.View() != nil && isJoining(m.View().Ring, m.self.UUID) }},
-	{name: "recovering", enter: func(env *testEnv, nodes []*testNode) *testNode {
-		nodes[0].storeNeedles(needleTypes...)
-		nodes[0].want(http.StatusNoContent, "POST", "/cluster/change/pause", "")
-		nodes[2].stop()
-		must(env.t, os.RemoveAll(nodes[2].cfg.DataDir+"/objects"))
-		env.restart(nodes, 2)
+	{name: "joining", enter: func(env *nodetest.Env, nodes []*nodetest.Node) *nodetest.Node {
+		storeNeedles(nodes[0], needleTypes...)
+		nodes[0].Want(http.StatusNoContent, "POST", "/cluster/change/pause", "")
+		return env.StartJoiner("n4", 4)
+	}, holds: func(m *nodetest.Node) bool { return m.View() != nil && node.IsJoining(m.View().Ring, m.Self().UUID) }},
+	{name: "recovering", enter: func(env *nodetest.Env, nodes []*nodetest.Node) *nodetest.Node {
+		storeNeedles(nodes[0], needleTypes...)
+		nodes[0].Want(http.StatusNoContent, "POST", "/cluster/change/pause", "")
+		nodes[2].Stop()
+		nodetest.Must(env.T, os.RemoveAll(nodes[2].Config.DataDir+"/objects"))
+		env.Restart(nodes, 2)
 		return nodes[2]
-	}, holds: func(m *testNode) bool { return m.View() != nil && len(m.Repair().Unsure) > 0 }},
-	{name: "isolated", isCutOff: true, enter: func(env *testEnv, nodes []*testNode) *testNode {
-		nodes[0].createNeedleType("sets") // These two types cannot be created while a member is unreachable.
-		nodes[0].createNeedleType("consistent")
-		env.isolateThird()
-		return nodes[2]
-	}},
-	{name: "isolated with the properties", isCutOff: true, enter: func(env *testEnv, nodes []*testNode) *testNode {
-		nodes[0].storeNeedles(needleTypes...)
-		env.isolateThird()
+	}, holds: func(m *nodetest.Node) bool { return m.View() != nil && len(m.Repair().Unsure) > 0 }},
+	{name: "isolated", isCutOff: true, enter: func(env *nodetest.Env, nodes []*nodetest.Node) *nodetest.Node {
+		createNeedleType(nodes[0], "sets") // These two types cannot be created while a member is unreachable.
+		createNeedleType(nodes[0], "consistent")
+		isolateThird(env)
 		return nodes[2]
 	}},
-	{name: "removed", isCutOff: true, enter: func(env *testEnv, nodes []*testNode) *testNode {
-		env.isolateThird() // A node that learns of its removal exits.
+	{name: "isolated with the properties", isCutOff: true, enter: func(env *nodetest.Env, nodes []*nodetest.Node) *nodetest.Node {
+		storeNeedles(nodes[0], needleTypes...)
+		isolateThird(env)
+		return nodes[2]
+	}},
+	{name: "removed", isCutOff: true, enter: func(env *nodetest.Env, nodes []*nodetest.Node) *nodetest.Node {
+		isolateThird(env) // A node that learns of its removal exits.
 		time.Sleep(time.Minute)
-		nodes[0].postChange(http.StatusAccepted, `{"remove":["n3"],"force":true}`)
-		env.awaitSettled(nodes[:2]...)
+		nodes[0].PostChange(http.StatusAccepted, `{"remove":["n3"],"force":true}`)
+		env.AwaitSettled(nodes[:2]...)
 		return nodes[2]
 	}},
 }
 
-func (env *testEnv) isolateThird() {
-	env.net.Partition([]string{"10.0.0.3"}, []string{"10.0.0.1", "10.0.0.2"})
+func isolateThird(env *nodetest.Env) {
+	env.Net.Partition([]string{"10.0.0.3"}, []string{"10.0.0.1", "10.0.0.2"})
 }
 
 // needleTypes has one bucket type of each kind.
 var needleTypes = []string{"default", "needle", "sets", "consistent"}
 
-func (m *testNode) createNeedleType(name string) {
+func createNeedleType(m *nodetest.Node, name string) {
 	props := map[string]string{"needle": "", "sets": `"datatype":"set"`, "consistent": `"consistent":true`}
-	m.want(http.StatusNoContent, "PUT", "/types/"+name+"/props", `{"props":{`+props[name]+`}}`, asProps...)
+	m.Want(http.StatusNoContent, "PUT", "/types/"+name+"/props", `{"props":{`+props[name]+`}}`, nodetest.AsJSON...)
 }
 
 // storeNeedles gives each type a bucket with a change feed, an index and a key.
-func (m *testNode) storeNeedles(types ...string) {
+func storeNeedles(m *nodetest.Node, types ...string) {
 	for _, name := range types {
 		if name != "default" {
-			m.createNeedleType(name)
+			createNeedleType(m, name)
 		}
 		bucket := "/types/" + name + "/buckets/needle"
 		if name == "sets" {
-			m.want(http.StatusNoContent, "PUT", bucket+"/props", `{"props":{"changes":"24h"}}`, asProps...)
-			m.want(http.StatusNoContent, "POST", bucket+"/datatypes/needle", `{"add":"needle"}`, asProps...)
+			m.Want(http.StatusNoContent, "PUT", bucket+"/props", `{"props":{"changes":"24h"}}`, nodetest.AsJSON...)
+			m.Want(http.StatusNoContent, "POST", bucket+"/datatypes/needle", `{"add":"needle"}`, nodetest.AsJSON...)
 			continue
 		}
-		m.want(http.StatusNoContent, "PUT", bucket+"/props", `{"props":{"changes":"24h","indexes":{"needle_bin":"/name"}}}`, asProps...)
-		old, err := m.request("GET", bucket+"/keys/needle", "")
-		must(m.env.t, err)
-		headers := asProps
-		if context := old.header.Get("X-Riak-Vclock"); context != "" {
-			headers = withHeaders(headers, "X-Riak-Vclock", context)
+		m.Want(http.StatusNoContent, "PUT", bucket+"/props", `{"props":{"changes":"24h","indexes":{"needle_bin":"/name"}}}`, nodetest.AsJSON...)
+		old, err := m.Request("GET", bucket+"/keys/needle", "")
+		nodetest.Must(m.Env.T, err)
+		headers := nodetest.AsJSON
+		if context := old.Header.Get("X-Riak-Vclock"); context != "" {
+			headers = nodetest.WithHeaders(headers, "X-Riak-Vclock", context)
 		}
-		m.want(http.StatusNoContent, "PUT", bucket+"/keys/needle", `{"name":"needle"}`, headers...)
+		m.Want(http.StatusNoContent, "PUT", bucket+"/keys/needle", `{"name":"needle"}`, headers...)
 	}
-	m.want(http.StatusNoContent, "POST", "/buckets/needles/counters/needle", "1", asText...)
+	m.Want(http.StatusNoContent, "POST", "/buckets/needles/counters/needle", "1", nodetest.AsText...)
 }
 
 // inUninformedStates runs test once for each state, with a node in that state and a healthy member.
-func inUninformedStates(t *testing.T, test func(t *testing.T, state uninformedState, uninformed, healthy *testNode)) {
+func inUninformedStates(t *testing.T, test func(t *testing.T, state uninformedState, uninformed, healthy *nodetest.Node)) {
 	for _, state := range uninformedStates {
 		t.Run(state.name, func(t *testing.T) {
-			withTestEnv(t, func(t *testing.T, env *testEnv) {
-				nodes := env.startCluster(3)
-				env.awaitInSync(nodes)
+			nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+				nodes := env.StartCluster(3)
+				env.AwaitInSync(nodes)
 				uninformed := state.enter(env, nodes)
 				time.Sleep(20 * time.Second)
 				if state.isCutOff {
-					nodes[0].storeNeedles(needleTypes...)
+					storeNeedles(nodes[0], needleTypes...)
 					time.Sleep(5 * time.Second) // The members build the indexes.
 				}
 				test(t, state, uninformed, nodes[0])
@@ -169,10 +171,10 @@ func (r needleRequest) phase() int {
 var pathVariable = regexp.MustCompile(`\{\w+\}`)
 
 // sendTo sends the request with the query and the body that its route needs.
-func (r needleRequest) sendTo(m *testNode) (path string, resp response) {
+func (r needleRequest) sendTo(m *nodetest.Node) (path string, resp nodetest.Response) {
 	path = strings.NewReplacer("{type}", r.bucketType, "{field}", "needle_bin", "{file}", "app.js", "{bucket}/counters", "needles/counters").Replace(r.template)
 	path = pathVariable.ReplaceAllString(path, "needle")
-	body, headers := `{"props":{}}`, asProps
+	body, headers := `{"props":{}}`, nodetest.AsJSON
 	switch last := r.template[strings.LastIndex(r.template, "/")+1:]; {
 	case last == "changes":
 		path, body = path+"?since=all&follow=false", ""
@@ -185,7 +187,7 @@ func (r needleRequest) sendTo(m *testNode) (path string, resp response) {
 	case r.method == "DELETE" && last == "{bucket}":
 		path += "?confirm=needle"
 	case last == "batch":
-		body, headers = `{"op":"get","key":"needle"}`, asBatch
+		body, headers = `{"op":"get","key":"needle"}`, nodetest.AsBatch
 	case strings.Contains(path, "/datatypes"):
 		body = `{"add":"needle"}`
 	case strings.Contains(path, "/counters/"):
@@ -194,8 +196,8 @@ func (r needleRequest) sendTo(m *testNode) (path string, resp response) {
 	if r.method != "POST" && r.method != "PUT" {
 		body = ""
 	}
-	resp, err := m.request(r.method, path, body, headers...)
-	must(m.env.t, err)
+	resp, err := m.Request(r.method, path, body, headers...)
+	nodetest.Must(m.Env.T, err)
 	return path, resp
 }
 
@@ -206,17 +208,17 @@ var routesAboutTheNode = []string{"/", "/openapi.yaml", "/ping", "/livez", "/rea
 // failureInBody matches the ways in which a stream, a batch or a report on the members names what has failed.
 var failureInBody = regexp.MustCompile(`"status":503|"error":"[^"]|"answers":false`)
 
-func admitsIgnorance(resp response) bool {
-	return resp.status == http.StatusServiceUnavailable || resp.header.Get(web.IsolatedHeader) != "" ||
-		resp.status == http.StatusOK && failureInBody.MatchString(resp.body) && !strings.Contains(resp.body, `"status":404`)
+func admitsIgnorance(resp nodetest.Response) bool {
+	return resp.Status == http.StatusServiceUnavailable || resp.Header.Get(web.IsolatedHeader) != "" ||
+		resp.Status == http.StatusOK && failureInBody.MatchString(resp.Body) && !strings.Contains(resp.Body, `"status":404`)
 }
 
 // The routes come from openapi.yaml, so a new route is covered without a change here.
 //
 //test:heavy
 func TestEveryRouteAdmitsWhatTheNodeDoesNotKnow(t *testing.T) {
-	inUninformedStates(t, func(t *testing.T, state uninformedState, uninformed, healthy *testNode) {
-		spec := newSpecChecker(t, healthy.want(http.StatusOK, "GET", "/openapi.yaml", "").body)
+	inUninformedStates(t, func(t *testing.T, state uninformedState, uninformed, healthy *nodetest.Node) {
+		spec := newSpecChecker(t, healthy.Want(http.StatusOK, "GET", "/openapi.yaml", "").Body)
 		for _, r := range needleRequests(spec) {
 			if r.phase() == adminPhase && !state.isCutOff {
 				break // These requests would end the state, and a connected node has all the metadata that they need.
@@ -226,7 +228,7 @@ func TestEveryRouteAdmitsWhatTheNodeDoesNotKnow(t *testing.T) {
 			}
 			restore := func() {
 				if r.phase() == writePhase && !state.isCutOff {
-					healthy.storeNeedles(r.bucketType)
+					storeNeedles(healthy, r.bucketType)
 				}
 			}
 			restore()
@@ -238,13 +240,13 @@ func TestEveryRouteAdmitsWhatTheNodeDoesNotKnow(t *testing.T) {
 			restore()
 			_, want := r.sendTo(healthy)
 			// The success of a HEAD request claims nothing, because its GET request may still fail in the body.
-			claimsKnowledge := got.status < 300 && r.method != "HEAD" && !slices.Contains(routesAboutTheNode, r.template)
+			claimsKnowledge := got.Status < 300 && r.method != "HEAD" && !slices.Contains(routesAboutTheNode, r.template)
 			switch {
-			case want.status == http.StatusNotFound:
+			case want.Status == http.StatusNotFound:
 				t.Errorf("%s %s: storeNeedles must store data for this route: %v", r.method, path, want)
-			case got.status != want.status, claimsKnowledge && state.isCutOff,
-				claimsKnowledge && r.phase() == readPhase && strings.Count(got.body, "needle") < strings.Count(want.body, "needle"):
-				t.Errorf("%s %s: got %d %.400q, and a healthy member returns %d %.200q", r.method, path, got.status, got.body, want.status, want.body)
+			case got.Status != want.Status, claimsKnowledge && state.isCutOff,
+				claimsKnowledge && r.phase() == readPhase && strings.Count(got.Body, "needle") < strings.Count(want.Body, "needle"):
+				t.Errorf("%s %s: got %d %.400q, and a healthy member returns %d %.200q", r.method, path, got.Status, got.Body, want.Status, want.Body)
 			}
 		}
 	})
@@ -252,13 +254,13 @@ func TestEveryRouteAdmitsWhatTheNodeDoesNotKnow(t *testing.T) {
 
 // Gossip still reports all members as up when the request arrives.
 func TestUnknownTypeIsConfirmedWithAMajority(t *testing.T) {
-	withTestEnv(t, func(t *testing.T, env *testEnv) {
-		nodes := env.startCluster(3)
-		nodes[2].want(http.StatusNotFound, "GET", "/types/new/buckets/b/keys/k", "")
-		env.isolateThird()
-		wantContains(t, nodes[2].want(http.StatusServiceUnavailable, "GET", "/types/new/buckets/b/keys/k", ""), "only 1 of the 3 members")
-		nodes[0].want(http.StatusNotFound, "GET", "/types/new/buckets/b/keys/k", "")
-		if resp := nodes[0].want(http.StatusOK, "GET", "/types", ""); admitsIgnorance(resp) {
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes := env.StartCluster(3)
+		nodes[2].Want(http.StatusNotFound, "GET", "/types/new/buckets/b/keys/k", "")
+		isolateThird(env)
+		nodetest.WantContains(t, nodes[2].Want(http.StatusServiceUnavailable, "GET", "/types/new/buckets/b/keys/k", ""), "only 1 of the 3 members")
+		nodes[0].Want(http.StatusNotFound, "GET", "/types/new/buckets/b/keys/k", "")
+		if resp := nodes[0].Want(http.StatusOK, "GET", "/types", ""); admitsIgnorance(resp) {
 			t.Errorf("a member of the majority returns %v", resp)
 		}
 	})
