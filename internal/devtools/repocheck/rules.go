@@ -86,7 +86,7 @@ func Libraries() []Library {
 			"other packages learn about failures through the cluster view"},
 		{"github.com/cespare/xxhash", []string{"ring", "antientropy/...", "internal/data/crdt"},
 			"this hash defines key placement, the Merkle trees and the stored form of data types, and no other package may depend on its values"},
-		{"github.com/gorilla/mux", []string{"httpapi/...", "internal/server/web/...", "node"},
-			"routing belongs to the HTTP layer; node uses the router only in a benchmark, as a baseline"},
+		{"github.com/gorilla/mux", []string{"httpapi/...", "internal/server/web/...", "internal/testkit/nodebench"},
+			"routing belongs to the HTTP layer; a benchmark uses the router as a baseline"},
 	}
 }

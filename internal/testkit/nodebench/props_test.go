@@ -1,12 +1,14 @@
 //go:build unix
 
-package node
+package nodebench
 
 import (
 	"fmt"
 	"strings"
 	"testing"
 	"time"
+
+	"cartwheel/internal/nodeparts"
 )
 
 // BenchmarkChangeProps changes the properties of one bucket at a time, through each of three nodes
@@ -18,7 +20,7 @@ func BenchmarkChangeProps(b *testing.B) {
 	nodes, addrs := startBenchCluster(b)
 	document := benchProps(buckets)
 	for _, n := range nodes {
-		if err := n.props.Merge(document); err != nil {
+		if err := nodeparts.Of(n).Props.Merge(document); err != nil {
 			b.Fatal(err)
 		}
 	}
@@ -26,7 +28,7 @@ func BenchmarkChangeProps(b *testing.B) {
 		b.Run(fmt.Sprintf("buckets=%d/%s", buckets, strings.Split(change, `"`)[3]), func(b *testing.B) {
 			var sent uint64
 			for _, n := range nodes {
-				sent -= n.transport.Stats().BytesOut
+				sent -= nodeparts.Of(n).Transport.Stats().BytesOut
 			}
 			before := cpuTime(b)
 			for i := 0; b.Loop(); i++ {
@@ -34,7 +36,7 @@ func BenchmarkChangeProps(b *testing.B) {
 			}
 			b.ReportMetric(microseconds((cpuTime(b)-before)/time.Duration(3*b.N)), "cpu-us/node")
 			for _, n := range nodes {
-				sent += n.transport.Stats().BytesOut
+				sent += nodeparts.Of(n).Transport.Stats().BytesOut
 			}
 			b.ReportMetric(float64(sent)/float64(b.N), "peer-bytes/op")
 		})

@@ -1,6 +1,6 @@
 //go:build unix
 
-package node
+package nodebench
 
 import (
 	"context"
@@ -13,13 +13,15 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"cartwheel/node"
 )
 
 // BenchmarkCluster sends requests to three nodes in one process, with N=3, R=W=2, fsync and real
 // sockets. GET1 is a GET with r=1. It reports the servers' CPU time. The load generator is a
 // separate process, so a profile shows only the nodes.
 func BenchmarkCluster(b *testing.B) {
-	_, addrs := startBenchCluster(b, func(c *Config) { c.Memory = 4 << 30 })
+	_, addrs := startBenchCluster(b, func(c *node.Config) { c.Memory = 4 << 30 })
 	compareVariants(b, variant{"cpu", addrs})
 }
 
@@ -54,19 +56,19 @@ func cpuTimes(b *testing.B) (user, kernel time.Duration) {
 
 // startBenchCluster starts three nodes, waits until they are ready, and returns them with their
 // HTTP addresses.
-func startBenchCluster(b *testing.B, change ...func(*Config)) ([]*Node, []string) {
+func startBenchCluster(b *testing.B, change ...func(*node.Config)) ([]*node.Node, []string) {
 	return startBenchNodes(b, 3, change...)
 }
 
-func startBenchNodes(b *testing.B, count int, change ...func(*Config)) ([]*Node, []string) {
+func startBenchNodes(b *testing.B, count int, change ...func(*node.Config)) ([]*node.Node, []string) {
 	dir := b.TempDir() // created first, so that it is removed last
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	b.Cleanup(func() { cancel(); running.Wait() })
-	var nodes []*Node
+	var nodes []*node.Node
 	var addrs []string
 	for i := range count {
-		cfg := Config{
+		cfg := node.Config{
 			Name: fmt.Sprintf("n%d", i+1), DataDir: filepath.Join(dir, fmt.Sprint(i)),
 			HTTP: "127.0.0.1:0", Peer: "127.0.0.1:0", Expect: count, Logger: slog.New(slog.DiscardHandler),
 		}
@@ -76,7 +78,7 @@ func startBenchNodes(b *testing.B, count int, change ...func(*Config)) ([]*Node,
 		for _, f := range change {
 			f(&cfg)
 		}
-		n, err := New(cfg)
+		n, err := node.New(cfg)
 		if err != nil {
 			b.Fatal(err)
 		}

@@ -1,6 +1,6 @@
 //go:build unix
 
-package node
+package nodebench
 
 import (
 	"path/filepath"
@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"cartwheel/internal/base/certs"
+	"cartwheel/node"
 )
 
 // BenchmarkHTTPS runs the requests of BenchmarkCluster without TLS, with TLS between the nodes, and
@@ -19,22 +20,22 @@ func BenchmarkHTTPS(b *testing.B) {
 		b.Fatal(err)
 	}
 	_, plain := startBenchCluster(b)
-	_, peers := startBenchCluster(b, func(c *Config) { c.Certs, c.TLS = filepath.Join(dir, c.Name), certs.Prefer })
+	_, peers := startBenchCluster(b, func(c *node.Config) { c.Certs, c.TLS = filepath.Join(dir, c.Name), certs.Prefer })
 	https := []string{"https://" + peers[0], "https://" + peers[1], "https://" + peers[2]}
 	compareVariants(b, variant{"plain", plain}, variant{"tls-peers", peers}, variant{"tls-all", https})
 }
 
 // BenchmarkLean compares the HTTP fast path with net/http.
 func BenchmarkLean(b *testing.B) {
-	_, without := startBenchCluster(b, func(c *Config) { c.NoLeanHTTP = true })
+	_, without := startBenchCluster(b, func(c *node.Config) { c.NoLeanHTTP = true })
 	_, with := startBenchCluster(b)
 	compareVariants(b, variant{"net/http", without}, variant{"lean", with})
 }
 
 // BenchmarkDigests measures how much CPU time the digest cache saves when no records are cached.
 func BenchmarkDigests(b *testing.B) {
-	_, without := startBenchCluster(b, func(c *Config) { c.Storage.CacheBytes, c.Storage.DigestBytes = 1, 1 })
-	_, with := startBenchCluster(b, func(c *Config) { c.Storage.CacheBytes = 1 })
+	_, without := startBenchCluster(b, func(c *node.Config) { c.Storage.CacheBytes, c.Storage.DigestBytes = 1, 1 })
+	_, with := startBenchCluster(b, func(c *node.Config) { c.Storage.CacheBytes = 1 })
 	compareVariants(b, variant{"without", without}, variant{"with", with})
 }
 

@@ -1,6 +1,6 @@
 //go:build unix
 
-package node
+package nodebench
 
 import (
 	"fmt"
@@ -8,7 +8,9 @@ import (
 	"testing"
 	"time"
 
+	"cartwheel/internal/nodeparts"
 	"cartwheel/internal/testkit/longtest"
+	"cartwheel/node"
 )
 
 // BenchmarkGrowth scales up one dimension at a time, and alternates between that cluster and a
@@ -95,14 +97,14 @@ func BenchmarkNineNodes(b *testing.B) {
 
 // loadedCluster is a cluster that already stores all keys of its load.
 type loadedCluster struct {
-	nodes []*Node
+	nodes []*node.Node
 	g     *generator
 	load  *loadJob
 }
 
 func startLoaded(b *testing.B, g *generator, count int, load *loadJob) loadedCluster {
 	l := loadedCluster{g: g, load: load}
-	l.nodes, load.Addrs = startBenchNodes(b, count, func(c *Config) { c.Memory = 4 << 30 })
+	l.nodes, load.Addrs = startBenchNodes(b, count, func(c *node.Config) { c.Memory = 4 << 30 })
 	for i := range load.Buckets {
 		setBenchProps(b, load.Addrs[0], fmt.Sprint("bench", i), `{"props":{"last_write_wins":true}}`)
 	}
@@ -143,8 +145,8 @@ func (l loadedCluster) addCounters(b *testing.B, sign int64, sum *resourceUsage)
 	sum.kernel += time.Duration(sign) * kernel
 	sum.collector += time.Duration(float64(sign) * collector[0].Value.Float64() * float64(time.Second))
 	for _, n := range l.nodes {
-		sent := n.transport.Stats()
-		sum.commits += sign * n.store.Stats().Batches
+		sent := nodeparts.Of(n).Transport.Stats()
+		sum.commits += sign * nodeparts.Of(n).Store.Stats().Batches
 		sum.calls += sign * int64(sent.Calls)
 		sum.writes += sign * int64(sent.Writes)
 	}

@@ -1,6 +1,6 @@
 //go:build unix
 
-package node
+package nodebench
 
 import (
 	"context"
@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"cartwheel/internal/data/listing"
+	"cartwheel/internal/nodeparts"
+	"cartwheel/node"
 	"cartwheel/ring"
 	"cartwheel/storage"
 	"cartwheel/vclock"
@@ -38,7 +40,7 @@ func BenchmarkList(b *testing.B) {
 		b.Run("what="+c.name, func(b *testing.B) {
 			measureList(b, nodes[0], keys, func(first func()) int64 {
 				n := int64(0)
-				err := nodes[0].lists.List(context.Background(), c.q, func(names []string) error {
+				err := nodes[0].Lister().List(context.Background(), c.q, func(names []string) error {
 					if n == 0 {
 						first()
 					}
@@ -57,7 +59,7 @@ func BenchmarkList(b *testing.B) {
 	}
 	b.Run("what=count", func(b *testing.B) {
 		measureList(b, nodes[0], keys, func(func()) int64 {
-			n, err := nodes[0].lists.Count(context.Background(), listing.Query{Bucket: "list"})
+			n, err := nodes[0].Lister().Count(context.Background(), listing.Query{Bucket: "list"})
 			if err != nil {
 				failOrSkip(b, err)
 			}
@@ -72,7 +74,7 @@ func BenchmarkList(b *testing.B) {
 	makeReplicasDiffer(b, nodes)
 	b.Run("what=merged", func(b *testing.B) {
 		measureList(b, nodes[0], keys, func(func()) int64 {
-			n, err := nodes[0].lists.Count(context.Background(), listing.Query{Bucket: "list"})
+			n, err := nodes[0].Lister().Count(context.Background(), listing.Query{Bucket: "list"})
 			if err != nil {
 				failOrSkip(b, err)
 			}
@@ -86,9 +88,9 @@ func BenchmarkList(b *testing.B) {
 
 // makeReplicasDiffer gives the first two of three stores an object in each partition that the other
 // stores lack until they are repaired.
-func makeReplicasDiffer(b *testing.B, nodes []*Node) {
+func makeReplicasDiffer(b *testing.B, nodes []*node.Node) {
 	ids := vclock.NewActors(54321)
-	r := nodes[0].view.Load().Ring
+	r := nodes[0].View().Ring
 	for at, n := range nodes[:2] {
 		done := map[uint16]bool{}
 		for i := 0; len(done) < r.Partitions(); i++ {
@@ -96,7 +98,7 @@ func makeReplicasDiffer(b *testing.B, nodes []*Node) {
 			if p := r.Partition(name); !done[p] {
 				done[p] = true
 				merged := make(chan error, 1)
-				n.store.Merge(storage.Merge{Key: storage.Key{Partition: p, Name: name},
+				nodeparts.Of(n).Store.Merge(storage.Merge{Key: storage.Key{Partition: p, Name: name},
 					Object: vclock.Record{}.Put(vclock.Write{}, ids).Object, Done: func(err error) { merged <- err }})
 				if err := <-merged; err != nil {
 					b.Fatal(err)
@@ -106,7 +108,7 @@ func makeReplicasDiffer(b *testing.B, nodes []*Node) {
 	}
 }
 
-func measureList(b *testing.B, n *Node, keys int, list func(first func()) int64) {
+func measureList(b *testing.B, n *node.Node, keys int, list func(first func()) int64) {
 	b.ReportAllocs()
 	var firsts time.Duration
 	var names int64
@@ -148,7 +150,7 @@ func heapBytes() uint64 {
 
 // fillStores merges objects directly into the stores of all nodes. Every node must own every
 // partition.
-func fillStores(b *testing.B, nodes []*Node, bucket string, keys int) {
+func fillStores(b *testing.B, nodes []*node.Node, bucket string, keys int) {
 	value := make([]byte, 100)
 	ids := vclock.NewActors(12345)
 	errs := make(chan error, 1)
@@ -160,8 +162,8 @@ func fillStores(b *testing.B, nodes []*Node, bucket string, keys int) {
 		for _, n := range nodes {
 			merging.Add(1)
 			slots <- struct{}{}
-			n.store.Merge(storage.Merge{
-				Key: storage.Key{Partition: n.view.Load().Ring.Partition(name), Name: name}, Object: o,
+			nodeparts.Of(n).Store.Merge(storage.Merge{
+				Key: storage.Key{Partition: n.View().Ring.Partition(name), Name: name}, Object: o,
 				Done: func(err error) {
 					if err != nil {
 						select {

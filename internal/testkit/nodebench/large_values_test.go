@@ -1,10 +1,12 @@
 //go:build unix
 
-package node
+package nodebench
 
 import (
 	"runtime/metrics"
 	"testing"
+
+	"cartwheel/node"
 )
 
 // BenchmarkLargeValues sends PUTs and GETs of large values from 16 clients to three nodes in one
@@ -12,7 +14,7 @@ import (
 // for each byte of a value.
 func BenchmarkLargeValues(b *testing.B) {
 	const keys = 64
-	_, addrs := startBenchCluster(b, func(c *Config) { c.Memory = 4 << 30 })
+	_, addrs := startBenchCluster(b, func(c *node.Config) { c.Memory = 4 << 30 })
 	g := startGenerator(b)
 	for _, size := range []string{"100KB", "1MB"} {
 		valueBytes := benchRequests["PUT"+size].size
