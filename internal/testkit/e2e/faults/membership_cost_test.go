@@ -67,7 +67,7 @@ func TestGrowUnderLoad(t *testing.T) {
 	t.Attr("five_nodes", after.compareTo(baseline))
 	t.Attr("moved", fmt.Sprintf("%.1f MB, %.3f of the plan", moved/1e6, moved/plan.Bytes))
 	// Less data may move than planned, because a key that a client writes before its transfer
-	// reaches the new owners with that write. TestPlanEstimatesTransferSize in package node checks
+	// reaches the new owners with that write. TestPlanEstimatesTransferSize in package rebalance checks
 	// both bounds without clients.
 	if moved == 0 || moved > 1.05*plan.Bytes {
 		t.Errorf("%.0f bytes have moved, but the plan predicted %.0f", moved, plan.Bytes)

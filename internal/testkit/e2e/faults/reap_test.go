@@ -14,7 +14,7 @@ import (
 )
 
 // TestPlantedReapingBugsAreFound removes one safety rule of tombstone reaping at a time, and checks
-// that the test for that rule in package node then fails.
+// that the test for that rule, which is in the same package, then fails.
 func TestPlantedReapingBugsAreFound(t *testing.T) {
 	const round, serve = "internal/repair/reap/round.go", "internal/repair/reap/serve.go"
 	for _, bug := range []struct {
@@ -43,7 +43,7 @@ func TestPlantedReapingBugsAreFound(t *testing.T) {
 				return
 			}
 			test := exec.CommandContext(t.Context(), "go", "test", "-trimpath", "-tags", "nethttpomithttp2", "-vet=off",
-				"-overlay", overlay, "-run", "^"+bug.test+"$", "./node")
+				"-overlay", overlay, "-run", "^"+bug.test+"$", "./"+filepath.Dir(bug.edits[0].File))
 			test.Dir, test.Env = lab.Root, append(os.Environ(), "CGO_ENABLED=0")
 			out, err := test.CombinedOutput()
 			_, failure, failed := strings.Cut(string(out), "--- FAIL: "+bug.test)
@@ -54,7 +54,7 @@ func TestPlantedReapingBugsAreFound(t *testing.T) {
 		})
 	}
 	if !e2e.IsLong() {
-		t.Skip("the bugs still match the source; make test-long also rebuilds package node with each of them")
+		t.Skip("the bugs still match the source; make test-long also rebuilds the tests with each of them")
 	}
 }
 
