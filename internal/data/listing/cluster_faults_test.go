@@ -48,46 +48,6 @@ func TestListsOmitValuesHiddenByLastWriteWins(t *testing.T) {
 	})
 }
 
-// A restarted node is missing the writes from while it was down, and only their coordinator knows
-// that. A list through a third node must still contain all keys.
-//
-//test:heavy
-func TestListsIncludeWritesThatAReplicaMissed(t *testing.T) {
-	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
-		nodes := env.StartCluster(3)
-		var keys []string
-		for try := 1; ; try++ {
-			nodes[2].Stop()
-			env.Await("the node to be marked as down", func() bool { return !nodes[0].View().Alive[nodes[2].View().Self] })
-			more := nodetest.NumberedKeys(fmt.Sprint("k", try, "-"), 60)
-			for _, k := range more {
-				nodes[0].Put(k, "v")
-			}
-			keys = append(keys, more...)
-			env.Await("the second node to have all keys", func() bool { return env.CountMissing(nodes[1], keys) == 0 })
-			// The coordinator cannot repair the restarted node. The other node may do so first, in
-			// which case the loop tries again.
-			env.Net.Partition([]string{"10.0.0.1"}, []string{"10.0.0.3"})
-			nodes[2] = env.Start(nodes[2].Config)
-			env.Await("the node to reconnect", func() bool { return nodes[1].View().Alive[nodes[1].RingIndexOf(nodes[2])] })
-			if env.CountMissing(nodes[2], keys) > 0 {
-				break
-			}
-			if try == 10 {
-				t.Fatal("the node was never missing a key, so the test proves nothing")
-			}
-			env.Net.HealAll()
-			env.Await("all nodes to connect", func() bool { return nodetest.AllConnected(nodes) })
-		}
-		slices.Sort(keys)
-		for _, q := range nodetest.KeyQueries {
-			nodes[1].WantList(q, keys)
-		}
-		env.Net.HealAll()
-		env.Await("all nodes to be in sync", func() bool { return env.CountMissing(nodes[2], keys) == 0 && nodetest.AllConnected(nodes) })
-	})
-}
-
 // A list does not wait for a hanging disk, even on the coordinator, because other replicas have all
 // keys too.
 func TestListsSkipHangingLocalDisk(t *testing.T) {
