@@ -32,7 +32,8 @@ func TestTokensReloadWithoutRestart(t *testing.T) {
 			t.Helper()
 			time.Sleep(2*node.FilePollInterval + time.Second)
 			got := a.Want(200, "GET", "/cluster", "", shop...)
-			if doc.check("GET", "/cluster", got); !strings.Contains(got.Body, words) {
+			doc.check("GET", "/cluster", got)
+			if !strings.Contains(got.Body, words) {
 				t.Errorf("/cluster lacks %s: %s", words, got.Body)
 			}
 		}

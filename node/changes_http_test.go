@@ -187,7 +187,8 @@ func TestStalledWatchersHoldUpNothing(t *testing.T) {
 		stall()
 		write("k3")
 		start := time.Now()
-		if a.Stop(); time.Since(start) >= node.ShutdownTimeout/2 {
+		a.Stop()
+		if time.Since(start) >= node.ShutdownTimeout/2 {
 			t.Errorf("the shutdown took %v", time.Since(start))
 		}
 		fast.WantEnd(time.Second, 503, "shutting down")

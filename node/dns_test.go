@@ -128,7 +128,8 @@ func TestJoinNameLeadsToTwoClusters(t *testing.T) {
 
 		b.Stop()
 		b = env.Start(d.configure(env.Config("b", 2, 1), "peers:7000"))
-		if <-b.Exited; !errors.Is(b.Err, membership.ErrOtherCluster) || !strings.Contains(b.Err.Error(), "without --join") {
+		<-b.Exited
+		if !errors.Is(b.Err, membership.ErrOtherCluster) || !strings.Contains(b.Err.Error(), "without --join") {
 			t.Errorf("b exited with %v", b.Err)
 		}
 		b.Err = nil
@@ -169,7 +170,8 @@ func TestOwnNameResolvesToLoopback(t *testing.T) {
 		}
 		env.Await("the bootstrap", func() bool { return nodetest.AllConnected(nodes) })
 		for range 60 {
-			if time.Sleep(500 * time.Millisecond); !nodetest.AllConnected(nodes) {
+			time.Sleep(500 * time.Millisecond)
+			if !nodetest.AllConnected(nodes) {
 				t.Fatal("a member is reported as down")
 			}
 		}

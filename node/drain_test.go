@@ -138,7 +138,8 @@ func TestDrain(t *testing.T) {
 		env.Await("the node to be back", func() bool { return n.Ready() == nil })
 		n.Want(http.StatusOK, "GET", "/readyz", "")
 		start := time.Now()
-		if n.Stop(); time.Since(start) > time.Second {
+		n.Stop()
+		if time.Since(start) > time.Second {
 			t.Errorf("without a balancer the stop took %v", time.Since(start))
 		}
 	})

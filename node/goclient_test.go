@@ -235,7 +235,8 @@ func checkLists(t *testing.T, c *client.Client) {
 	want = append(want, odd)
 	keys, err := collect(c.Keys(ctx, bucket, client.ListOptions{}))
 	must(t, "list", err)
-	if slices.Sort(keys); !slices.Equal(keys, want) {
+	slices.Sort(keys)
+	if !slices.Equal(keys, want) {
 		t.Errorf("keys %q", keys)
 	}
 	keys, err = collect(c.Keys(ctx, bucket, client.ListOptions{Sorted: true, Prefix: "k 1", Start: "k 150"}))
@@ -279,7 +280,8 @@ func checkExpiry(t *testing.T, c *client.Client) {
 		t.Fatalf("the value expires in %v", left)
 	}
 	put, err = c.Put(ctx, bucket.Key("a"), value, client.PutOptions{Context: put.Context, ReturnBody: true})
-	if must(t, "write back", err); !put.Values[0].Expires.IsZero() {
+	must(t, "write back", err)
+	if !put.Values[0].Expires.IsZero() {
 		t.Error("a new write inherited the expiry of the value that it replaced")
 	}
 	value.ExpireAt = value.Expires

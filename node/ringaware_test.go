@@ -303,7 +303,8 @@ func checkDeadOwner(t *testing.T, c *awareClient, nodes []*nodetest.Node) {
 	time.Sleep(30 * time.Second)
 	c.learn(bucket)
 	c.takeWritten()
-	if c.putAll(bucket); c.takeWritten()["10.0.0.5:80"] == "" {
+	c.putAll(bucket)
+	if c.takeWritten()["10.0.0.5:80"] == "" {
 		t.Error("the client does not use n5 again")
 	}
 }

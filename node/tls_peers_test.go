@@ -199,7 +199,8 @@ func TestPeerTLSRolloutWithoutDowntime(t *testing.T) {
 			cfg.TLS = certs.Prefer
 			ca.certify(&cfg)
 			nodes[i] = env.Start(cfg)
-			if env.AwaitSettled(nodes...); plain() != want {
+			env.AwaitSettled(nodes...)
+			if plain() != want {
 				t.Errorf("n1 talks without TLS to %q, want %q", plain(), want)
 			}
 		}

@@ -58,7 +58,8 @@ func TestPartialBackup(t *testing.T) {
 			for _, gap := range partial.Gaps {
 				got = append(got, gap.Partition)
 			}
-			if wantNamed(what); !slices.Equal(got, want) {
+			wantNamed(what)
+			if !slices.Equal(got, want) {
 				t.Errorf("%s has gaps in %v, want %v", what, got, want)
 			}
 		}
@@ -86,12 +87,14 @@ func TestPartialBackup(t *testing.T) {
 		env.AwaitInSync(nodes)
 		j := newJob(false)
 		nodetest.Must(t, j.Backup(t.Context(), dir("after"), dir("partial")))
-		if wantNamed("--since"); j.Progress().Reused != 16-len(want) {
+		wantNamed("--since")
+		if j.Progress().Reused != 16-len(want) {
 			t.Errorf("%d files were reused, and %d of 16 had gaps", j.Progress().Reused, len(want))
 		}
 		for name, format := range map[string]int{"before": 1, "partial": 2, "after": 1} {
 			manifest, err := os.ReadFile(dir(name) + "/manifest.cwb")
-			if nodetest.Must(t, err); !bytes.HasPrefix(manifest, fmt.Appendf(nil, "cartwheel backup %d\n", format)) {
+			nodetest.Must(t, err)
+			if !bytes.HasPrefix(manifest, fmt.Appendf(nil, "cartwheel backup %d\n", format)) {
 				t.Errorf("the manifest of %s begins with %.20q", name, manifest)
 			}
 		}

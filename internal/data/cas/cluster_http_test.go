@@ -55,7 +55,8 @@ func TestLinearizableKeysOverHTTP(t *testing.T) {
 				}
 			})
 		}
-		if racers.Wait(); winners.Load() != 1 {
+		racers.Wait()
+		if winners.Load() != 1 {
 			t.Errorf("%d racing creates succeeded, want 1", winners.Load())
 		}
 
@@ -76,7 +77,8 @@ func TestLinearizableKeysOverHTTP(t *testing.T) {
 		nodes[1].Stop()
 		nodes[2].Stop()
 		failed := nodes[0].Want(http.StatusServiceUnavailable, "PUT", key+"&timeout=2000", "x", "Content-Type", form)
-		if nodetest.WantContains(t, failed, "Because: "); failed.Header.Get("X-Cartwheel-Outcome") == "" {
+		nodetest.WantContains(t, failed, "Because: ")
+		if failed.Header.Get("X-Cartwheel-Outcome") == "" {
 			t.Errorf("a write without a majority has no outcome: %v", failed)
 		}
 		nodes[0].Want(http.StatusServiceUnavailable, "GET", key+"&timeout=2000", "")

@@ -100,7 +100,8 @@ func TestNoWaiterStarves(t *testing.T) {
 			})
 		}
 		clients.Wait()
-		if t.Log("acquisitions of each client:", turns); slices.Min(turns) < 2 {
+		t.Log("acquisitions of each client:", turns)
+		if slices.Min(turns) < 2 {
 			t.Error("a client has starved")
 		}
 	})

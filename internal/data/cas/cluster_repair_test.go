@@ -118,7 +118,8 @@ func TestLostPromisesAreReplacedByFloors(t *testing.T) {
 
 		// A corrupt block with the store's promises starts the same procedure.
 		before := nodes[1].Store.Acceptor().Highest
-		if nodes[1].CorruptionObserver().MetadataCorrupt(); votesOn(nodes[1], "k") {
+		nodes[1].CorruptionObserver().MetadataCorrupt()
+		if votesOn(nodes[1], "k") {
 			t.Error("the node votes although its promises may be corrupt")
 		}
 		env.Await("the node to vote", func() bool { return votesOn(nodes[1], "k") })

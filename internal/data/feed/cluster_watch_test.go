@@ -62,7 +62,8 @@ func (c *feedClient) follow(d time.Duration) (keys []string) {
 		nodetest.Must(c.t, err)
 		for _, e := range u.Events {
 			keys = append(keys, e.Key)
-			if delete(c.values, e.Key); e.Object.Lives(time.Now(), false) {
+			delete(c.values, e.Key)
+			if e.Object.Lives(time.Now(), false) {
 				c.values[e.Key] = string(e.Object.Shown()[0].Value)
 			}
 		}
@@ -74,7 +75,8 @@ func (c *feedClient) follow(d time.Duration) (keys []string) {
 
 func (c *feedClient) wantValues(want map[string]string) {
 	c.t.Helper()
-	if c.follow(15 * time.Second); !maps.Equal(c.values, want) {
+	c.follow(15 * time.Second)
+	if !maps.Equal(c.values, want) {
 		c.t.Errorf("the feed has shown %v, want %v", c.values, want)
 	}
 }

@@ -25,7 +25,8 @@ func TestIndexBuildAndDropLeaveTheNodeWritable(t *testing.T) {
 		wantWritable := func() {
 			t.Helper()
 			for range 120 {
-				if time.Sleep(time.Second / 2); m.IsReadOnly() {
+				time.Sleep(time.Second / 2)
+				if m.IsReadOnly() {
 					t.Fatal(m.Store.LowOnSpace())
 				}
 			}

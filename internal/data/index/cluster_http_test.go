@@ -26,7 +26,8 @@ func wantObjectsLikeReads(m *nodetest.Node, bucket, query string, n int) {
 		resp := m.Want(http.StatusOK, "GET", fmt.Sprint(bucket, "/keys/", got["key"], "?format=json"), "")
 		err := json.Unmarshal([]byte(resp.Body), &want)
 		delete(want, "receipt")
-		if delete(got, "term"); err != nil || !reflect.DeepEqual(got, want) {
+		delete(got, "term")
+		if err != nil || !reflect.DeepEqual(got, want) {
 			m.Env.T.Errorf("%s%s: got %v, but a read returns %v: %v", bucket, query, got, want, err)
 		}
 	}

@@ -40,7 +40,8 @@ func TestReplayOfVanishedWriteWarns(t *testing.T) {
 							send(m, warns, "POST", path, tc.body, id...)
 						}
 					}
-					if replay(false); end == "expired" {
+					replay(false)
+					if end == "expired" {
 						time.Sleep(3 * time.Second)
 					} else {
 						send(nodes[0], false, "DELETE", tc.bucket+"/keys/"+key, "", id[:2]...)
@@ -50,7 +51,8 @@ func TestReplayOfVanishedWriteWarns(t *testing.T) {
 
 					// A new value must not hide that the replay has had no effect.
 					send(nodes[0], false, "POST", path, tc.body)
-					if replay(true); end == "deleted" {
+					replay(true)
+					if end == "deleted" {
 						send(nodes[1], true, "DELETE", tc.bucket+"/keys/"+key, "", id[:2]...)
 					}
 					nodes[0].Want(http.StatusOK, "GET", path+"?r=all", "")
@@ -80,7 +82,8 @@ func TestReplayOfVanishedWriteWarns(t *testing.T) {
 		increment := client.BatchOp{Kind: client.BatchUpdate, Key: "go", Update: client.CounterOp(1), RequestID: client.NewRequestID()}
 		_, err = c.BatchDo(t.Context(), client.Bucket{Type: "counters", Name: "b"},
 			[]client.BatchOp{increment, {Kind: client.BatchDelete, Key: "go"}, increment}, client.BatchOptions{})
-		if nodetest.Must(t, err); !strings.Contains(reported, warning) {
+		nodetest.Must(t, err)
+		if !strings.Contains(reported, warning) {
 			t.Errorf("the Go client reported the warning %q", reported)
 		}
 	})

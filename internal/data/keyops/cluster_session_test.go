@@ -141,7 +141,8 @@ func checkSessionRoutes(t *testing.T, env *nodetest.Env, nodes []*nodetest.Node)
 	}{{writer, client.BatchPut, nil}, {writer, client.BatchGet, nil}, {stale, client.BatchGet, client.ErrSession}} {
 		session.at(step.at, func(ctx context.Context, s *client.Session) {
 			results, err := s.BatchDo(ctx, bucket, []client.BatchOp{{Kind: step.kind, Key: "batch"}}, opts)
-			if nodetest.Must(t, err); !errors.Is(results[0].Err, step.want) {
+			nodetest.Must(t, err)
+			if !errors.Is(results[0].Err, step.want) {
 				t.Errorf("%s in a batch: got %v, want %v", step.kind, results[0].Err, step.want)
 			}
 		})

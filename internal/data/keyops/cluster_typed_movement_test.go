@@ -173,7 +173,8 @@ func TestTypedBucketIsListedCountedAndDropped(t *testing.T) {
 			var list struct{ Keys []string }
 			nodetest.Must(t, json.Unmarshal([]byte(m.Want(http.StatusOK, "GET", bucket+"/keys?keys=true", "").Body), &list))
 			count, err := c.Count(t.Context(), bucketB("sets"), client.ListOptions{})
-			if slices.Sort(list.Keys); !slices.Equal(list.Keys, want) || count != int64(len(want)) || err != nil {
+			slices.Sort(list.Keys)
+			if !slices.Equal(list.Keys, want) || count != int64(len(want)) || err != nil {
 				t.Errorf("the list is %q and the count is %d (%v), want %q", list.Keys, count, err, want)
 			}
 		}

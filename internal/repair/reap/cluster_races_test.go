@@ -18,7 +18,8 @@ import (
 // of the first one may still be in flight. Both must release their holds on the grace period.
 func TestReadWithWriteBackReleasesGracePeriod(t *testing.T) {
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
-		nodes, keys := env.StartCluster(3), nodetest.NumberedKeys("k", 20)
+		nodes := env.StartCluster(3)
+		keys := nodetest.NumberedKeys("k", 20)
 		for _, key := range keys {
 			nodes[0].Put(key, "v")
 		}

@@ -26,7 +26,8 @@ func wantReapBlocked(m *nodetest.Node, text string) {
 //test:heavy
 func TestTombstonesAreCountedAndReaped(t *testing.T) {
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
-		nodes, keys := env.StartCluster(3, func(cfg *node.Config) { cfg.ReapAfter = time.Minute }), nodetest.NumberedKeys("k", 30)
+		nodes := env.StartCluster(3, func(cfg *node.Config) { cfg.ReapAfter = time.Minute })
+		keys := nodetest.NumberedKeys("k", 30)
 		for _, key := range keys {
 			nodes[0].Put(key, "v")
 		}
@@ -37,7 +38,8 @@ func TestTombstonesAreCountedAndReaped(t *testing.T) {
 		nodes[1].Delete("order")
 		env.AwaitReplicasEqual(nodes, keys)
 		for i, lost := range []bool{false, true} {
-			if nodes[i].Stop(); lost {
+			nodes[i].Stop()
+			if lost {
 				nodetest.Must(t, os.Remove(filepath.Join(nodes[i].Config.DataDir, "tombstones.json")))
 			}
 			env.Restart(nodes, i)
@@ -162,7 +164,8 @@ func TestRollbackDoesNotResurrectReapedKeys(t *testing.T) {
 	for name, part := range map[string]string{"whole": ".", "objects": "objects"} {
 		t.Run(name, func(t *testing.T) {
 			nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
-				nodes, keys := env.StartCluster(3, nodetest.FastReaping), []string{"stays", "gone", "anew", "apart"}
+				nodes := env.StartCluster(3, nodetest.FastReaping)
+				keys := []string{"stays", "gone", "anew", "apart"}
 				for _, key := range keys {
 					nodes[0].Put(key, "old")
 				}
@@ -252,7 +255,8 @@ func TestCorruptionDoesNotResurrectReapedKeys(t *testing.T) {
 //test:heavy
 func TestNewMemberLearnsReapEpochs(t *testing.T) {
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
-		nodes, keys := env.StartCluster(3, nodetest.FastReaping), nodetest.NumberedKeys("k", 20)
+		nodes := env.StartCluster(3, nodetest.FastReaping)
+		keys := nodetest.NumberedKeys("k", 20)
 		for _, key := range keys {
 			nodes[0].Put(key, "v")
 		}
@@ -306,7 +310,8 @@ func TestRevalidationFinishesWhileTransfersArePaused(t *testing.T) {
 
 func TestDroppedAndReapedBucketIsRevived(t *testing.T) {
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
-		nodes, keys := env.StartCluster(3, nodetest.FastReaping), nodetest.NumberedKeys("k", 10)
+		nodes := env.StartCluster(3, nodetest.FastReaping)
+		keys := nodetest.NumberedKeys("k", 10)
 		for _, key := range keys {
 			nodes[0].Put(key, "v")
 		}

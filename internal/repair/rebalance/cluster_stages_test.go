@@ -40,7 +40,8 @@ func TestMembershipChangeKeepsWritesAvailable(t *testing.T) {
 	for name, c := range map[string]struct{ members, down int }{"three members, one down": {3, 1}, "four members, two down": {4, 2}} {
 		t.Run(name, func(t *testing.T) {
 			nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
-				nodes, keys := env.StartCluster(c.members), nodetest.NumberedKeys("k", 40)
+				nodes := env.StartCluster(c.members)
+				keys := nodetest.NumberedKeys("k", 40)
 				nodes[0].Want(http.StatusNoContent, "POST", "/cluster/change/pause", "")
 				nodes[0].Put("before", "v")
 				last := c.members - 1
@@ -75,7 +76,8 @@ func TestReplacementThatLosesItsDirectory(t *testing.T) {
 		for _, name := range []string{"n3", "n4"} {
 			t.Run(fmt.Sprintf("%s in stage %q", name, stage), func(t *testing.T) {
 				nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
-					nodes, keys := env.StartCluster(3), nodetest.NumberedKeys("k", 20)
+					nodes := env.StartCluster(3)
+					keys := nodetest.NumberedKeys("k", 20)
 					for _, key := range keys {
 						nodes[0].Put(key, "v")
 					}

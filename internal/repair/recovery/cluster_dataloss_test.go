@@ -116,7 +116,8 @@ func TestTwoLostDisks(t *testing.T) {
 				for i := range 2 {
 					nodes[i].Stop()
 					nodes[i].WipeObjects()
-					if env.Restart(nodes, i); !atOnce {
+					env.Restart(nodes, i)
+					if !atOnce {
 						env.AwaitSettled(nodes...)
 					}
 				}

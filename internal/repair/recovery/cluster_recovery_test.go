@@ -83,7 +83,8 @@ func TestRollbackToBeforeAMembershipChange(t *testing.T) {
 //test:heavy
 func TestRollbackToAnOldNVal(t *testing.T) {
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
-		nodes, keys := env.StartCluster(3, nodetest.FastReaping), nodetest.NumberedKeys("k", 20)
+		nodes := env.StartCluster(3, nodetest.FastReaping)
+		keys := nodetest.NumberedKeys("k", 20)
 		nodes[0].SetProps(http.StatusNoContent, "b", `{"n_val":1}`)
 		for _, key := range keys {
 			nodes[0].Put(key, "old")
@@ -144,7 +145,8 @@ func TestRollbackIsDetectedByForgottenStart(t *testing.T) {
 
 func TestRestoreAfterARollback(t *testing.T) {
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
-		nodes, keys := env.StartCluster(1, nodetest.FastReaping), nodetest.NumberedKeys("k", 20)
+		nodes := env.StartCluster(1, nodetest.FastReaping)
+		keys := nodetest.NumberedKeys("k", 20)
 		nodes[0].SetProps(http.StatusNoContent, "b", `{"last_write_wins":true}`)
 		for _, key := range keys {
 			nodes[0].Put(key, "sunday")
@@ -196,7 +198,8 @@ func TestReturningMemberUsesCurrentProperties(t *testing.T) {
 					if err == nil && resp.Status == http.StatusNoContent {
 						break
 					}
-					if time.Sleep(5 * time.Millisecond); i > 20_000 {
+					time.Sleep(5 * time.Millisecond)
+					if i > 20_000 {
 						t.Fatalf("the node does not come back: %v, %v", resp, err)
 					}
 				}

@@ -27,7 +27,8 @@ func (m *Node) BackupJob() *backupjob.Job {
 // backup, the new backup is incremental.
 func (m *Node) BackUp(name, since string) (dir string, _ backupjob.Progress) {
 	m.Env.T.Helper()
-	dir, j := filepath.Join(m.Env.Dir, name), m.BackupJob()
+	dir = filepath.Join(m.Env.Dir, name)
+	j := m.BackupJob()
 	if err := j.Backup(m.Env.T.Context(), dir, since); err != nil {
 		m.Env.T.Fatal(err)
 	}
@@ -60,7 +61,8 @@ func SavedKeys(t *testing.T, dir string) (keys []string) {
 			entries, err := codec.Unpack(b)
 			for _, e := range entries {
 				k, parseErr := ring.ParseName(e.Name)
-				if Must(t, parseErr); e.Object.Lives(time.Now(), false) {
+				Must(t, parseErr)
+				if e.Object.Lives(time.Now(), false) {
 					keys = append(keys, k.Key)
 				}
 			}

@@ -20,7 +20,6 @@ import (
 	"cartwheel/internal/nodeparts"
 	"cartwheel/internal/testkit/memnet"
 	"cartwheel/node"
-	"cartwheel/ring"
 	"cartwheel/storage"
 	"cartwheel/vclock"
 )
@@ -153,12 +152,7 @@ func (env *Env) Restart(nodes []*Node, i int) {
 	env.T.Helper()
 	cfg := nodes[i].Config
 	cfg.Network = env.Net.Host(strings.TrimSuffix(cfg.Peer, ":7000"))
-	for j, m := range env.started {
-		if m == nodes[i] {
-			env.started = append(env.started[:j:j], env.started[j+1:]...)
-			break
-		}
-	}
+	env.started = slices.DeleteFunc(env.started, func(m *Node) bool { return m == nodes[i] })
 	nodes[i] = env.Start(cfg)
 }
 
@@ -175,10 +169,7 @@ const ReapWait = 8 * time.Second
 // StartWithOneKey starts four nodes with FastReaping, and writes the key "k". It returns the nodes
 // in the order of the key's preference list, and the stored object.
 func (env *Env) StartWithOneKey(change ...func(*node.Config)) (nodes []*Node, value vclock.Object) {
-	all := env.StartCluster(4, append(change, FastReaping)...)
-	for _, i := range PreferenceIndices(all, ring.Key{Type: ring.DefaultType, Bucket: "b", Key: "k"}) {
-		nodes = append(nodes, all[i])
-	}
+	nodes = env.InPreferenceOrder(env.StartCluster(4, append(change, FastReaping)...), "b", "k")
 	nodes[0].Put("k", "old")
 	env.AwaitReplicasEqual(nodes, []string{"k"})
 	return nodes, nodes[0].LocalObject("k")

@@ -59,18 +59,16 @@ func (m *Node) Host() string { return m.Config.Network.(interface{ Name() string
 
 // InPreferenceOrder returns the nodes in the order of the key's preference list.
 func (env *Env) InPreferenceOrder(nodes []*Node, bucket, key string) (list []*Node) {
-	v := nodes[0].View()
-	for _, i := range v.Ring.Preference(v.Ring.Partition(ring.Key{Type: ring.DefaultType, Bucket: bucket, Key: key}.Name())) {
-		for _, m := range nodes {
-			if m.Self().UUID == v.Ring.Members()[i].UUID {
-				list = append(list, m)
-			}
+	for _, i := range PreferenceIndices(nodes, ring.Key{Bucket: bucket, Key: key}) {
+		if i >= 0 {
+			list = append(list, nodes[i])
 		}
 	}
 	return list
 }
 
-// PreferenceIndices returns the indices into nodes in the order of the key's preference list.
+// PreferenceIndices returns the indices into nodes in the order of the key's preference list. A
+// member that is not among the nodes has the index -1.
 func PreferenceIndices(nodes []*Node, k ring.Key) (order []int) {
 	v := nodes[0].View()
 	for _, member := range v.Ring.Preference(v.Ring.Partition(k.Name())) {

@@ -8,15 +8,17 @@ import (
 
 // StorageKey returns the key under which the store keeps a key of bucket b.
 func (m *Node) StorageKey(key string) storage.Key {
-	name := ring.Key{Type: ring.DefaultType, Bucket: "b", Key: key}.Name()
-	return storage.Key{Partition: m.View().Ring.Partition(name), Name: name}
+	return m.storageKeyOf(ring.Key{Bucket: "b", Key: key})
+}
+
+func (m *Node) storageKeyOf(k ring.Key) storage.Key {
+	return storage.Key{Partition: m.View().Ring.Partition(k.Name()), Name: k.Name()}
 }
 
 // LocalObject returns the node's own replica of a key of bucket b.
 func (m *Node) LocalObject(key string) vclock.Object {
 	m.Env.T.Helper()
-	name := ring.Key{Type: ring.DefaultType, Bucket: "b", Key: key}.Name()
-	o, err := m.ReplicaStore.Get(m.View().Ring.Partition(name), name)
+	o, err := m.Store.Get(m.StorageKey(key))
 	if err != nil {
 		m.Env.T.Fatalf("%s: read the local replica of %s: %v", m.Config.Name, key, err)
 	}
@@ -37,32 +39,28 @@ func NewObject(incarnation uint64, at vclock.Time, deleted bool) vclock.Object {
 func (env *Env) StoreObject(k ring.Key, o vclock.Object, nodes ...*Node) {
 	env.T.Helper()
 	for _, m := range nodes {
-		done := make(chan error, 1)
-		name := k.Name()
-		m.Store.Merge(storage.Merge{
-			Key: storage.Key{Partition: m.View().Ring.Partition(name), Name: name}, Object: o, Done: func(err error) { done <- err },
-		})
-		if err := <-done; err != nil {
-			env.T.Fatal(err)
-		}
+		m.merge(m.storageKeyOf(k), "", o)
 	}
 }
 
 // StoreHint stores an object on this node as a hint for an owner.
 func (m *Node) StoreHint(owner *Node, k ring.Key, o vclock.Object) {
 	m.Env.T.Helper()
-	key := storage.Key{Partition: m.View().Ring.Partition(k.Name()), Name: k.Name(), Hint: owner.Self().UUID}
-	done := make(chan error, 1)
-	m.Store.Merge(storage.Merge{Key: key, Object: o, Done: func(err error) { done <- err }})
-	Must(m.Env.T, <-done)
+	m.merge(m.storageKeyOf(k), owner.Self().UUID, o)
 }
 
 // MergeLocally stores an object as a delayed message would. It stores a hint if hint is the UUID of
 // an owner, and a local replica if hint is empty.
 func (m *Node) MergeLocally(key, hint string, o vclock.Object) {
-	k, done := m.StorageKey(key), make(chan error, 1)
-	k.Hint = hint
-	m.Store.Merge(storage.Merge{Key: k, Object: o, Done: func(err error) { done <- err }})
+	m.Env.T.Helper()
+	m.merge(m.StorageKey(key), hint, o)
+}
+
+func (m *Node) merge(key storage.Key, hint string, o vclock.Object) {
+	m.Env.T.Helper()
+	key.Hint = hint
+	done := make(chan error, 1)
+	m.Store.Merge(storage.Merge{Key: key, Object: o, Done: func(err error) { done <- err }})
 	Must(m.Env.T, <-done)
 }
 
