@@ -82,8 +82,8 @@ func TestHealthReportsProblemsOfOtherMembers(t *testing.T) {
 			t.Errorf("with a paused node, the health check took %v and found %q", time.Since(start), got)
 		}
 		env.Await("the member to be marked as down", func() bool { return strings.HasPrefix(findingKinds(fetchHealth(nodes[0])), "away n3") })
-		time.Sleep(10*time.Minute + 30*time.Second)
-		if v := fetchHealth(nodes[0]); !strings.Contains(v.Text, "n3 has been down for 10 min (since 2000-01-01 00:00:") {
+		time.Sleep(2*time.Minute + 30*time.Second)
+		if v := fetchHealth(nodes[0]); !strings.Contains(v.Text, "n3 has been down for 2 min (since 2000-01-01 00:00:") {
 			t.Errorf("the finding for the down member is %q", v.Text)
 		}
 		wantLogged(`level=WARN msg="a member is down" node=n1 member=n3`, 1)

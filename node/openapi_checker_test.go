@@ -1,7 +1,6 @@
 package node_test
 
 import (
-	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -127,19 +126,25 @@ func checkContent(spec *openapi3.Response, method string, resp nodetest.Response
 	if media.Schema == nil || method == http.MethodHead {
 		return nil
 	}
-	values := json.NewDecoder(bytes.NewReader([]byte(resp.Body)))
+	var values []any
+	decoder := json.NewDecoder(strings.NewReader(resp.Body))
 	for {
 		var v any
-		switch err := values.Decode(&v); {
-		case errors.Is(err, io.EOF):
-			return nil
-		case err != nil:
+		err := decoder.Decode(&v)
+		if errors.Is(err, io.EOF) {
+			break
+		}
+		if err != nil {
 			return fmt.Errorf("%q is no JSON: %w", resp.Body, err)
 		}
-		if err := media.Schema.Value.VisitJSON(v, openapi3.EnableJSONSchema2020()); err != nil {
-			return fmt.Errorf("%.200q: %w", resp.Body, err)
-		}
+		values = append(values, v)
 	}
+	// Each call compiles the schema, so the lines of a stream are checked together, as one array.
+	array := openapi3.NewArraySchema().WithItems(media.Schema.Value)
+	if err := array.VisitJSON(values, openapi3.EnableJSONSchema2020()); err != nil {
+		return fmt.Errorf("%.200q: %w", resp.Body, err)
+	}
+	return nil
 }
 
 // reportUnseen fails the test for each documented response or header that was never seen. except

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/nodetest"
 	"cartwheel/node"
 	"cartwheel/ring"
@@ -75,6 +76,9 @@ func TestReplacementThatLosesItsDirectory(t *testing.T) {
 	for _, stage := range []ring.Stage{ring.StageNone, ring.StageCopying, ring.StageSwitching} {
 		for _, name := range []string{"n3", "n4"} {
 			t.Run(fmt.Sprintf("%s in stage %q", name, stage), func(t *testing.T) {
+				if name == "n4" && stage != ring.StageCopying {
+					longtest.SkipUnlessEnabled(t, "n3 in every stage, and n4 while it copies")
+				}
 				nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 					nodes := env.StartCluster(3)
 					keys := nodetest.NumberedKeys("k", 20)

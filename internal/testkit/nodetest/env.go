@@ -55,12 +55,10 @@ func fastTempDir(t *testing.T) string {
 // Run runs test in a synctest bubble. Afterwards it stops all nodes, and prints their log
 // if the test has failed. The test must not call t.Parallel.
 func Run(t *testing.T, test func(t *testing.T, env *Env)) {
-	if raceEnabled {
-		// Go 1.26's race detector shares one state among all timers of a bubble, and crashes when two
-		// processors run such timers at once. With one processor it still finds unsynchronized
-		// accesses, and runs faster.
-		defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
-	}
+	// Go 1.26's race detector shares one state among all timers of a bubble, and crashes when two
+	// processors run such timers at once. With one processor it still finds unsynchronized accesses.
+	// One processor also needs less CPU time, with or without the race detector.
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	disks := fastTempDir(t) // must outlive the bubble
 	synctest.Test(t, func(t *testing.T) {
 		env := &Env{T: t, Dir: disks, Logs: new(LogBuffer), Net: memnet.New(memnet.Config{
