@@ -195,6 +195,7 @@ func TestStalledWatchersHoldUpNothing(t *testing.T) {
 	})
 }
 
+//test:heavy
 func TestWatchersLeaveRoomForOtherRequests(t *testing.T) {
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		a := env.StartCluster(1, func(c *node.Config) { c.Memory = memlimit.SafeTotal })[0]

@@ -73,6 +73,8 @@ func TestDropWarnsAboutLocks(t *testing.T) {
 }
 
 // Each client asks for the lock again as soon as it has released it, and first tries without waiting, as the command does.
+//
+//test:heavy
 func TestNoWaiterStarves(t *testing.T) {
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		m := startWithLocks(env, 1)[0]

@@ -12,6 +12,8 @@ import (
 )
 
 // Each write is applied, and is repeated after other writes have displaced it from the key's request table.
+//
+//test:heavy
 func TestForgottenRetryIsNotReportedAsRefused(t *testing.T) {
 	const id = "0123456789abcdef0123456789abcdef"
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {

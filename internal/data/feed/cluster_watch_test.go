@@ -121,6 +121,7 @@ func TestFeedContinuesAtAnyNode(t *testing.T) {
 	})
 }
 
+//test:heavy
 func TestMembershipChangeWithoutWritesHasNoEvents(t *testing.T) {
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes := env.StartCluster(3)
@@ -151,6 +152,7 @@ func TestMembershipChangeWithoutWritesHasNoEvents(t *testing.T) {
 	})
 }
 
+//test:heavy
 func TestFeedSurvivesOneLostLogAtATime(t *testing.T) {
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes := env.StartCluster(3)

@@ -83,6 +83,8 @@ func overwriteAll(m *nodetest.Node, writes []retryableWrite) {
 // Every node recognizes a retry, whether or not it is an owner, and whatever has happened to the
 // object since. The retry gets the original response and changes nothing. In particular, a retried
 // DELETE does not delete a newer value. The conditions of the write are not evaluated again.
+//
+//test:heavy
 func TestRetryAtAnyNode(t *testing.T) {
 	for _, change := range []struct {
 		what string

@@ -11,6 +11,8 @@ import (
 )
 
 // A write that is replayed after its value was deleted or has expired changes nothing, and the response says so.
+//
+//test:heavy
 func TestReplayOfVanishedWriteWarns(t *testing.T) {
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes := env.StartCluster(4) // One node is no owner, and forwards each write.
