@@ -133,6 +133,10 @@ func (r *Ring) EffectiveN(n int) int { return r.readPlacement.EffectiveN(n) }
 // store the keys of a bucket with n_val n. The caller must not modify the slice.
 func (r *Ring) Preference(p uint16) []int { return r.readPlacement.Preference(p) }
 
+// ReadOwners returns the owners that serve the reads of partition p for buckets with n_val n, in
+// preference order. The caller must not modify the slice.
+func (r *Ring) ReadOwners(p uint16, n int) []int { return r.readPlacement.Owners(p, n) }
+
 // Owners returns the owners of partition p for buckets with n_val n. During a membership change it
 // returns the owners in both placements, starting with those that serve reads. The caller must not
 // modify the slice.

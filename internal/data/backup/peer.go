@@ -159,7 +159,7 @@ func (p scanResult) encode() []byte {
 func (s *Service) serveScan(v *cluster.View, r *ring.Ring, q *peerRequest) ([]byte, error) {
 	self := v.SelfIn(r)
 	// Skip misplaced records, because they miss writes and deletes.
-	owned := func(name string) bool { return slices.Contains(readOwners(r, q.partition, v.N(name)), self) }
+	owned := func(name string) bool { return slices.Contains(r.ReadOwners(q.partition, v.N(name)), self) }
 	page, err := scanPage(q, owned, func(after string, visit Visitor) error {
 		return s.cfg.Store.Scan(q.partition, after, nil, visit)
 	})
@@ -234,7 +234,7 @@ const maxFetchBytes = 2 << 20
 func (s *Service) serveFetch(view *cluster.View, q *peerRequest) (b []byte, err error) {
 	for _, v := range q.versions {
 		o, err := s.cfg.Store.Get(q.partition, v.name)
-		if err != nil && !(errors.Is(err, s.cfg.ErrCorrupt) && len(readOwners(view.At(q.ringVersion), q.partition, view.N(v.name))) == 1) {
+		if err != nil && !(errors.Is(err, s.cfg.ErrCorrupt) && len(view.At(q.ringVersion).ReadOwners(q.partition, view.N(v.name))) == 1) {
 			return nil, err
 		}
 		if !o.Missing() && o.Digest() == v.digest {

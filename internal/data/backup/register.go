@@ -105,7 +105,7 @@ func (r *pageRestore) prepareConsistentTypes(ctx context.Context, v *cluster.Vie
 }
 
 func quorumOf(r *ring.Ring, partition uint16, n int) register.Quorum {
-	q := register.Quorum{Current: readOwners(r, partition, n)}
+	q := register.Quorum{Current: r.ReadOwners(partition, n)}
 	if also := r.Also(); also != nil {
 		q.Other = also.Owners(partition, n)
 	}

@@ -276,7 +276,7 @@ func (r *pageRestore) sendToOwners(ctx context.Context, sv *survey, n int, items
 		})
 	}
 	sending.Wait()
-	groups := [][]int{readOwners(v.Ring, p, n)}
+	groups := [][]int{v.Ring.ReadOwners(p, n)}
 	if also := v.Ring.Also(); also != nil {
 		groups = append(groups, also.Owners(p, n))
 	}

@@ -10,7 +10,6 @@ import (
 	"cartwheel/internal/cluster/rpc"
 	"cartwheel/internal/data/backup/archive"
 	"cartwheel/internal/data/crdt"
-	"cartwheel/ring"
 	"cartwheel/vclock"
 )
 
@@ -159,10 +158,4 @@ func callMembers[T any](ctx context.Context, s *Service, v *cluster.View, member
 		responses[members[i]], errs[members[i]] = r.Response, r.Err
 	}
 	return responses, errs
-}
-
-// readOwners returns the owners that serve reads for a partition. During a membership change, the
-// other owners may lack objects. The caller must not modify the result.
-func readOwners(r *ring.Ring, partition uint16, n int) []int {
-	return r.Preference(partition)[:r.EffectiveN(n)]
 }

@@ -94,7 +94,7 @@ func (s *Service) readHints(ctx context.Context, sv *survey, q peerRequest) (pag
 // a hash and before its fallback reported its hints, so that the survey shows neither.
 func (s *Service) refreshRootHashes(ctx context.Context, sv *survey, n int) {
 	isExcluded := func(m int) bool { return sv.excluded[m] != nil }
-	owners := slices.DeleteFunc(slices.Clone(readOwners(sv.view.Ring, sv.partition, n)), isExcluded)
+	owners := slices.DeleteFunc(slices.Clone(sv.view.Ring.ReadOwners(sv.partition, n)), isExcluded)
 	for m, st := range s.fetchStates(ctx, sv, owners) {
 		sv.states[m].RootHashes = st.RootHashes
 	}
@@ -127,7 +127,7 @@ func (s *survey) excludeFailed(errs []error) (anyFailed bool) {
 // The rule is the same as for listings: half of the owners, together with their hints, overlap
 // every write quorum. An owner with unread hints is read, but does not count.
 func (s *survey) readableOwners(n int) (members []int, shortfall string) {
-	owners, all := readOwners(s.view.Ring, s.partition, n), s.view.Ring.Members()
+	owners, all := s.view.Ring.ReadOwners(s.partition, n), s.view.Ring.Members()
 	var problems []string
 	for _, m := range owners {
 		if s.excluded[m] != nil {

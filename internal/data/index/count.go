@@ -91,7 +91,7 @@ func (s *Service) count(ctx context.Context, v *cluster.View, d *definition, t t
 	p, assigned := planner{members: members}, make([]partitionSet, len(members))
 	var asked []string
 	for i := range v.Ring.Partitions() {
-		owners := v.Ring.Preference(uint16(i))[:v.Ring.EffectiveN(t.nVal)]
+		owners := v.Ring.ReadOwners(uint16(i), t.nVal)
 		first := slices.IndexFunc(owners, func(m int) bool { return p.canRead(m, uint16(i), true) })
 		if first < 0 {
 			total.isPartial = true

@@ -101,11 +101,10 @@ func (s *Service) checkPartitions(ringVersion uint64, nVal int, partitions parti
 	if err != nil {
 		return err
 	}
-	n := r.EffectiveN(nVal)
 	for i := range r.Partitions() {
 		switch p := uint16(i); {
 		case !partitions.has(p):
-		case !slices.Contains(r.Preference(p)[:n], self):
+		case !slices.Contains(r.ReadOwners(p, nVal), self):
 			return fmt.Errorf("the node does not own partition %d", p)
 		case s.cfg.IsUnavailable(p):
 			return fmt.Errorf("the node is recovering partition %d", p)

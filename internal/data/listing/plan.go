@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"cartwheel/internal/cluster"
-	"cartwheel/ring"
 )
 
 // An assignment is a set of partitions that the listing reads from one member.
@@ -110,19 +109,11 @@ func (c *coveragePlan) needsMerge(p uint16) bool {
 	return slices.ContainsFunc(c.readSets[p], func(set readSet) bool { return set.merge })
 }
 
-// readOwners returns the ring indices of the owners that serve reads for a partition, in preference
-// order. During a membership change, other members may also store some of its keys. The caller must
-// not modify the result.
-func readOwners(r *ring.Ring, n int, partition uint16) []int {
-	list := r.Preference(partition)
-	return list[:min(len(list), r.EffectiveN(n))]
-}
-
 // explainMissing explains, for the user, why owners of the given partitions cannot be read.
 func (c *coveragePlan) explainMissing(v *cluster.View, n int, partitions []uint16) (reasons []string) {
 	needed := 0
 	for m, member := range v.Ring.Members() {
-		notOwned := func(p uint16) bool { return !slices.Contains(readOwners(v.Ring, n, p), m) }
+		notOwned := func(p uint16) bool { return !slices.Contains(v.Ring.ReadOwners(p, n), m) }
 		owned := slices.DeleteFunc(slices.Clone(partitions), notOwned)
 		s := &c.states[m]
 		recovering := func(p uint16) bool { return s.rootHash(n, p) == HashRecovering }

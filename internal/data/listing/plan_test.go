@@ -25,7 +25,7 @@ func TestAssignOwners(t *testing.T) {
 		v := &cluster.View{Ring: r, Self: 2, Alive: allAlive(r), Answers: func(m int) bool { return away>>m&1 == 0 }}
 		c := &coveragePlan{assigned: map[uint16][]int{}, failed: map[uint16][]int{}, states: make([]ReplicaState, 5)}
 		for p := range all {
-			at := readSet{members: readOwners(v.Ring, 3, uint16(p)), required: 1}
+			at := readSet{members: v.Ring.ReadOwners(uint16(p), 3), required: 1}
 			if rnd.IntN(3) == 0 {
 				at.merge, at.required = true, 2
 			}
@@ -45,7 +45,7 @@ func TestAssignOwners(t *testing.T) {
 			}
 		}
 		for _, p := range all {
-			able := slices.DeleteFunc(slices.Clone(readOwners(v.Ring, 3, p)),
+			able := slices.DeleteFunc(slices.Clone(v.Ring.ReadOwners(p, 3)),
 				func(m int) bool { return !v.Usable(m) || slices.Contains(c.failed[p], m) })
 			at := c.readSets[p][0]
 			asked := slices.Sorted(slices.Values(who[p]))
@@ -66,7 +66,7 @@ func TestAssignOwners(t *testing.T) {
 	c := &coveragePlan{assigned: map[uint16][]int{}, readSets: make([][]readSet, 64)}
 	v := &cluster.View{Ring: r, Self: 2, Alive: allAlive(r)}
 	for p := range c.readSets {
-		c.readSets[p] = []readSet{{readOwners(v.Ring, 3, uint16(p)), false, 1}}
+		c.readSets[p] = []readSet{{v.Ring.ReadOwners(uint16(p), 3), false, 1}}
 	}
 	groups, _ := c.assignOwners(v, all)
 	for _, g := range groups {

@@ -104,7 +104,7 @@ func (r *run) chooseReadSets(v *cluster.View) {
 		for p := range r.readSets {
 			for _, n := range r.nVals {
 				down := func(m int) bool { return !v.Usable(m) }
-				usable := slices.DeleteFunc(slices.Clone(readOwners(v.Ring, n, uint16(p))), down)
+				usable := slices.DeleteFunc(slices.Clone(v.Ring.ReadOwners(uint16(p), n)), down)
 				r.readSets[p] = append(r.readSets[p], readSet{usable, false, 1})
 			}
 		}
@@ -123,7 +123,7 @@ func (r *run) chooseReadSets(v *cluster.View) {
 			for i, n := range r.nVals {
 				set := &r.readSets[p][i]
 				if round == 0 || set.merge {
-					*set = chooseReadSet(readOwners(v.Ring, n, uint16(p)), r.states, n, uint16(p), hinted)
+					*set = chooseReadSet(v.Ring.ReadOwners(uint16(p), n), r.states, n, uint16(p), hinted)
 				}
 				differ = differ || set.merge && !hinted
 			}

@@ -168,7 +168,7 @@ func (s *Server) checkRequest(req *request) *response {
 func (s *Server) refusedPartitions(r *ring.Ring, self int, req *request) (list []refusal) {
 	for i, p := range req.partitions {
 		switch {
-		case !slices.Contains(readOwners(r, req.nVal, p), self):
+		case !slices.Contains(r.ReadOwners(p, req.nVal), self):
 			list = append(list, refusal{i, "the node does not own the partition"})
 		case s.cfg.IsRecovering(p):
 			list = append(list, refusal{i, "the node is recovering, and may lack acknowledged writes until anti-entropy has finished"})
