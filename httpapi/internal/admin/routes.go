@@ -56,7 +56,7 @@ func (g *Group) getRoutes(c *web.Context, _ *http.Request) *web.Error {
 		v.Members = append(v.Members, member)
 	}
 	for p := range v.Owners {
-		v.Owners[p] = current.Preference(uint16(p))[:current.EffectiveN(0)]
+		v.Owners[p] = current.ReadOwners(uint16(p), 0)
 	}
 	c.JSON(http.StatusOK, v)
 	return nil

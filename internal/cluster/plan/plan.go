@@ -134,7 +134,7 @@ func listMembers(r *ring.Ring) []Member {
 // countTransfers sets In and Out for each member. The members must be in ring order.
 func countTransfers(r *ring.Ring, members []Member) {
 	for p := range allPartitions(r.Partitions()) {
-		before, after := r.Preference(p)[:r.EffectiveN(0)], r.Also().Owners(p, 0)
+		before, after := r.ReadOwners(p, 0), r.Also().Owners(p, 0)
 		for _, m := range after {
 			if !slices.Contains(before, m) {
 				members[m].In++

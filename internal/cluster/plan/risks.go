@@ -100,7 +100,7 @@ func formatMiB(bytes int64) string {
 func describeSingleReplicas(r *ring.Ring) []string {
 	count := 0
 	for p := range allPartitions(r.Partitions()) {
-		owners := r.Preference(p)[:r.EffectiveN(0)]
+		owners := r.ReadOwners(p, 0)
 		living := slices.DeleteFunc(slices.Clone(owners), func(i int) bool { return r.Members()[i].Dead })
 		if len(living) == 1 && len(owners) > 1 {
 			count++

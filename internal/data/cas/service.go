@@ -183,7 +183,7 @@ func (s *Service) routeFor(key ring.Key) (*route, error) {
 	name := key.Name()
 	p := v.Ring.Partition(name)
 	rt := &route{view: v, key: storage.Key{Partition: p, Name: name}, owners: v.Ring.Owners(p, t.N)}
-	rt.quorum.Current = v.Ring.Preference(p)[:v.Ring.EffectiveN(t.N)]
+	rt.quorum.Current = v.Ring.ReadOwners(p, t.N)
 	if other := v.Ring.Also(); other != nil {
 		rt.quorum.Other = other.Owners(p, t.N)
 	}

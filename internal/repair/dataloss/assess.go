@@ -199,13 +199,13 @@ func previousOwners(r *ring.Ring, p uint16, nVal int) []int {
 	if r.Stage() == ring.StageSwitching {
 		return r.Also().Owners(p, nVal)
 	}
-	return r.Preference(p)[:r.EffectiveN(nVal)]
+	return r.ReadOwners(p, nVal)
 }
 
 // nextOwnerSurvives reports whether a member that owns partition p after the membership change in
 // progress has finished copying, and is not affected by the loss.
 func (a *assessment) nextOwnerSurvives(p uint16, nVal int) bool {
-	return a.ring.Stage() == ring.StageSwitching && slices.ContainsFunc(a.ring.Preference(p)[:a.ring.EffectiveN(nVal)], func(i int) bool {
+	return a.ring.Stage() == ring.StageSwitching && slices.ContainsFunc(a.ring.ReadOwners(p, nVal), func(i int) bool {
 		return !a.affected[a.ring.Members()[i].UUID]
 	})
 }

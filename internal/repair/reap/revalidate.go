@@ -234,7 +234,7 @@ func (s *revalidation) fetchPeerClocks(ctx context.Context, v *cluster.View, ite
 		p.records = append(p.records, record{name: i.Key.Name, digest: i.Object.Digest()})
 	}
 	// Only the owners that serve reads are certain to have the keys.
-	for _, m := range v.Ring.Preference(first.Partition)[:v.Ring.EffectiveN(v.N(first.Name))] {
+	for _, m := range v.Ring.ReadOwners(first.Partition, v.N(first.Name)) {
 		if m == v.Self || v.Ring.Members()[m].Dead {
 			continue
 		}
