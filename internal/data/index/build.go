@@ -20,9 +20,12 @@ const (
 	stepEntries = 4096
 )
 
-// The throttle counts transferred objects. Writing or deleting an entry counts as one, and reading a record as less. All
-// members build at once, so a build must be slower than a repair, which involves only two.
-const recordsPerThrottleUnit = 4
+// stepCost converts the work of a step into the throttle's unit, which is one transferred object. Even an empty step costs
+// one unit. All members build at once, so a build must be slower than a repair, which involves only two.
+func stepCost(recordsRead, entriesChanged int) int {
+	const recordsPerUnit = 4
+	return 1 + recordsRead/recordsPerUnit + entriesChanged
+}
 
 // errCatalogChanged interrupts the deletion of dropped indexes, so that a new index does not have to wait for it.
 var errCatalogChanged = errors.New("index: the declarations have changed")
@@ -44,7 +47,7 @@ func (s *Service) runBuilder(ctx context.Context) {
 				if s.catalog.Load() != c {
 					return errCatalogChanged
 				}
-				return s.throttle(ctx, 0, entries)
+				return s.cfg.Throttle(ctx, stepCost(0, entries))
 			})
 			if err == nil {
 				cleaned = c
@@ -68,10 +71,6 @@ func (s *Service) runBuilder(ctx context.Context) {
 		case <-s.wakeBuilder:
 		}
 	}
-}
-
-func (s *Service) throttle(ctx context.Context, records, entries int) error {
-	return s.cfg.Throttle(ctx, 1+records/recordsPerThrottleUnit+entries)
 }
 
 // buildStep advances each index of c that is not ready by one step, so that a large build does not delay a small one. It
@@ -113,7 +112,7 @@ func (s *Service) buildStep(ctx context.Context, c *catalog) (more bool, err err
 		if step.next.Ready && d != headersIndex {
 			s.cfg.Logger.Info("built a secondary index", "type", d.scope.Type, "bucket", d.scope.Bucket, "index", d.Field)
 		}
-		if err := s.throttle(ctx, step.records, len(step.entries)); err != nil {
+		if err := s.cfg.Throttle(ctx, stepCost(step.records, len(step.entries))); err != nil {
 			return true, err
 		}
 	}

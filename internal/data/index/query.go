@@ -5,8 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"cartwheel/internal/base/timeutil"
 	"cartwheel/internal/cluster"
@@ -245,22 +246,16 @@ func (r *run) pageBytes() int {
 func callSources(ctx context.Context, sources []*source, call func(ctx context.Context, i int) error) error {
 	ctx, cancel := context.WithTimeout(ctx, pageTimeout)
 	defer cancel()
-	errs := make([]error, len(sources))
-	var calls sync.WaitGroup
-	for i := range sources {
-		if i == len(sources)-1 {
-			errs[i] = call(ctx, i)
-		} else {
-			calls.Go(func() { errs[i] = call(ctx, i) })
-		}
+	var calls errgroup.Group
+	for i, src := range sources {
+		calls.Go(func() error {
+			if err := call(ctx, i); err != nil {
+				return &memberError{src.uuid, err}
+			}
+			return nil
+		})
 	}
-	calls.Wait()
-	for i, err := range errs {
-		if err != nil {
-			return &memberError{sources[i].uuid, err}
-		}
-	}
-	return nil
+	return calls.Wait()
 }
 
 // fetchPages fetches the next page of each source that has few hits left.

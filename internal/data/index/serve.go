@@ -246,7 +246,8 @@ func (b *pageBuilder) checkRecord(k storage.Key, encoded string, records storage
 	return record, o, nil
 }
 
-// serveFetch returns the objects of the first keys of a request, up to its size limit.
+// serveFetch returns the objects of the first keys of a request. It stops after the object that reaches the size limit,
+// so that even a large object is returned.
 func (s *Service) serveFetch(ctx context.Context, _ string, req fetchRequest) (objects []vclock.Object, err error) {
 	if err := s.acquireSlot(ctx); err != nil {
 		return nil, err
@@ -266,12 +267,17 @@ func (s *Service) serveFetch(ctx context.Context, _ string, req fetchRequest) (o
 	if err := s.checkPartitions(req.ringVersion, req.nVal, partitions); err != nil {
 		return nil, err
 	}
-	for i, bytes := 0, 0; i < len(keys) && (i == 0 || bytes < req.maxBytes); i++ {
-		o, err := s.cfg.Store.Get(keys[i])
+	bytes := 0
+	for i, key := range keys {
+		o, err := s.cfg.Store.Get(key)
 		if err != nil {
 			return nil, fmt.Errorf("read its replica of %.64q: %w", req.keys[i], err)
 		}
-		objects, bytes = append(objects, o), bytes+o.Size()
+		objects = append(objects, o)
+		bytes += o.Size()
+		if bytes >= req.maxBytes {
+			break
+		}
 	}
 	return objects, s.checkPartitions(req.ringVersion, req.nVal, partitions)
 }

@@ -65,11 +65,9 @@ type Coordinator struct {
 	cfg     Config
 	running sync.WaitGroup
 
-	mu struct {
-		sync.Mutex
-		closed bool
-	}
-	closing chan struct{}
+	mu      sync.Mutex // orders the start of a listing with Stop
+	stopped context.Context
+	stop    context.CancelFunc
 
 	started, failed atomic.Uint64
 }
@@ -78,7 +76,8 @@ var _ Lister = (*Coordinator)(nil)
 
 // New returns a coordinator. Call Close to stop it.
 func New(cfg Config) *Coordinator {
-	return &Coordinator{cfg: cfg.WithDefaults(), closing: make(chan struct{})}
+	stopped, stop := context.WithCancel(context.Background())
+	return &Coordinator{cfg: cfg.WithDefaults(), stopped: stopped, stop: stop}
 }
 
 // Stop rejects new listings, and makes each running listing fail with ErrClosed as soon as its
@@ -86,10 +85,7 @@ func New(cfg Config) *Coordinator {
 func (c *Coordinator) Stop() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !c.mu.closed {
-		c.mu.closed = true
-		close(c.closing)
-	}
+	c.stop()
 }
 
 // Close calls Stop and waits for all listings to return, so a visitor must not call it. It may be
@@ -114,37 +110,26 @@ func (c *Coordinator) Stats() Stats { return Stats{c.started.Load(), c.failed.Lo
 func (c *Coordinator) startListing(ctx context.Context) (context.Context, func(error), error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.mu.closed {
+	if c.stopped.Err() != nil {
 		return nil, nil, ErrClosed
 	}
 	c.running.Add(1)
 	c.started.Add(1)
 	ctx, cancel := context.WithCancelCause(ctx)
-	watched := make(chan struct{})
-	go func() {
-		defer close(watched)
-		select {
-		case <-c.closing:
-			cancel(ErrClosed)
-		case <-ctx.Done():
-		}
-	}()
+	unwatch := context.AfterFunc(c.stopped, func() { cancel(ErrClosed) })
 	return ctx, func(err error) {
 		_, incomplete := errors.AsType[*IncompleteError](err)
 		if incomplete || errors.Is(err, context.DeadlineExceeded) {
 			c.failed.Add(1)
 		}
+		unwatch()
 		cancel(nil)
-		<-watched
 		c.running.Done()
 	}, nil
 }
 
 // contextError is like ctx.Err, but returns ErrClosed if the coordinator's shutdown cancelled ctx.
 func contextError(ctx context.Context) error {
-	if ctx.Err() == nil {
-		return nil
-	}
 	if cause := context.Cause(ctx); errors.Is(cause, ErrClosed) {
 		return cause
 	}

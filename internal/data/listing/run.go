@@ -8,7 +8,8 @@ import (
 	"sync"
 	"time"
 
-	"cartwheel/internal/base/timeutil"
+	"github.com/cenkalti/backoff/v5"
+
 	"cartwheel/internal/cluster"
 )
 
@@ -346,7 +347,7 @@ func (s *stream) send(e event) bool {
 
 // nextPage requests the next page of the given partitions. While the member is busy, it retries
 // with exponential backoff for up to BusyTimeout.
-func (s *stream) nextPage(partitions []uint16) (resp response, err error) {
+func (s *stream) nextPage(partitions []uint16) (response, error) {
 	r := s.run
 	req := request{
 		mode: s.mode, firstPage: !s.gotPage, ringVersion: r.view.Ring.Version(), nVal: slices.Max(r.nVals),
@@ -360,22 +361,19 @@ func (s *stream) nextPage(partitions []uint16) (resp response, err error) {
 		req.hintsFor, req.maxNames = s.hintsFor, 0
 	}
 	payload := req.encode()
-	backoff := 10 * time.Millisecond
-	for deadline := time.Now().Add(r.coordinator.cfg.BusyTimeout); ; backoff = min(2*backoff, time.Second) {
-		resp, err = s.sendRequest(payload, &req)
-		if err != nil || resp.status == statusOK {
-			return resp, err
-		}
-		if resp.status == statusRefused {
-			return resp, errors.New(resp.reason)
-		}
-		if time.Now().After(deadline) {
+	delays := &backoff.ExponentialBackOff{InitialInterval: 10 * time.Millisecond, Multiplier: 2, MaxInterval: time.Second}
+	return backoff.Retry(r.ctx, func() (response, error) {
+		resp, err := s.sendRequest(payload, &req)
+		switch {
+		case err != nil:
+			return resp, backoff.Permanent(err)
+		case resp.status == statusRefused:
+			return resp, backoff.Permanent(errors.New(resp.reason))
+		case resp.status == statusBusy:
 			return resp, errors.New("the node is busy with too many other lists")
 		}
-		if err := timeutil.Sleep(r.ctx, backoff); err != nil {
-			return resp, err
-		}
-	}
+		return resp, nil
+	}, backoff.WithBackOff(delays), backoff.WithMaxElapsedTime(r.coordinator.cfg.BusyTimeout))
 }
 
 // sendRequest sends one page request, which payload encodes, and returns the validated response.
