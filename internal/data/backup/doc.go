@@ -10,8 +10,8 @@
 //
 //   - A page contains each object in its range that a write quorum acknowledged before the request,
 //     or a later version of that object. Like package listing, it merges the owners and the hints of
-//     all members that respond. If fewer than half of the owners respond, the request fails
-//     (survey.go). With [Query.Partial], it returns a page that reports the gap instead.
+//     all members that respond. If they do not cover the partition (see package coverage), the request
+//     fails. With [Query.Partial], it returns a page that reports the gap instead.
 //   - A restore overwrites nothing that was written since the backup. In the cluster that the backup
 //     came from, it resurrects no deleted value unless [Options.Revive] is set (decide.go).
 //   - A restore counts no increment twice, because it merges the states of data types (decide_typed.go).

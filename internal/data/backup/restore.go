@@ -232,9 +232,9 @@ func (r *pageRestore) fetchReplicas(
 	}
 	decode := func(b []byte) ([]vclock.Object, error) { return decodeFetchResponse(b, entries) }
 	for { // Each retry excludes at least one member.
-		owners, err := sv.requireReadableOwners(n)
-		if err != nil {
-			return nil, 0, err
+		owners, shortfall := sv.readableOwners(n)
+		if shortfall != "" {
+			return nil, 0, sv.tooFewOwnersError(shortfall)
 		}
 		replicas, errs := callMembers(ctx, r.Service, sv.view, owners, fetchEndpoint, q, decode)
 		if sv.excludeFailed(errs) {

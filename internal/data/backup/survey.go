@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"cartwheel/internal/cluster"
+	"cartwheel/internal/data/coverage"
 )
 
 // stateTimeout is how long a member may take to report the state of its replica. After that, the
@@ -68,10 +69,7 @@ func (s *Service) fetchStates(ctx context.Context, sv *survey, members []int) []
 }
 
 // readHints returns the next page of hints from each member that has any in the range of q. It
-// records in sv.unreadHints which members could not be read.
-//
-// Call it before the owners are read. A fallback deletes a hint only after the owner has stored it,
-// so a write that has left the hints is found at the owner afterwards.
+// records in sv.unreadHints which members could not be read. Call it before the owners are read.
 func (s *Service) readHints(ctx context.Context, sv *survey, q peerRequest) (pages []scanResult) {
 	var fallbacks []int
 	for m, st := range sv.states {
@@ -121,42 +119,28 @@ func (s *survey) excludeFailed(errs []error) (anyFailed bool) {
 	return anyFailed
 }
 
-// readableOwners returns the owners that can be read for buckets with the n_val n. If together they
-// may lack an acknowledged write, shortfall gives the reason.
-//
-// The rule is the same as for listings: half of the owners, together with their hints, overlap
-// every write quorum. An owner with unread hints is read, but does not count.
+// readableOwners returns the owners that can be read for buckets with the n_val n. If they do not
+// cover the partition, shortfall gives the reason.
 func (s *survey) readableOwners(n int) (members []int, shortfall string) {
-	owners, all := s.view.Ring.ReadOwners(s.partition, n), s.view.Ring.Members()
-	var problems []string
-	for _, m := range owners {
+	all := s.view.Ring.Members()
+	cover := coverage.Of(s.view.Ring.ReadOwners(s.partition, n))
+	for _, m := range cover.Readable {
 		if s.excluded[m] != nil {
-			problems = append(problems, fmt.Sprintf("member %s: %v", all[m].Name, s.excluded[m]))
+			cover = cover.Without(m, fmt.Sprintf("member %s: %v", all[m].Name, s.excluded[m]))
 			continue
 		}
-		members = append(members, m)
 		for fallback, err := range s.unreadHints {
 			if err != nil && slices.Contains(s.states[fallback].HintOwners, all[m].UUID) {
-				problems = append(problems, fmt.Sprintf("member %s may be missing writes, because the hints for it on member %s could not be read: %v",
+				cover = cover.WithUnreadHints(m, fmt.Sprintf("member %s may be missing writes, because the hints for it on member %s could not be read: %v",
 					all[m].Name, all[fallback].Name, err))
 				break
 			}
 		}
 	}
-	if len(owners)-len(problems) >= (len(owners)+1)/2 {
-		return members, ""
+	if cover.IsCovered() {
+		return cover.Readable, ""
 	}
-	slices.Sort(problems) // Partitions with the same missing owners then have the same reason.
-	return members, fmt.Sprintf("n_val %d: %s", n, strings.Join(problems, "; "))
-}
-
-// requireReadableOwners is like readableOwners, but returns a shortfall as an error.
-func (s *survey) requireReadableOwners(n int) ([]int, error) {
-	members, shortfall := s.readableOwners(n)
-	if shortfall != "" {
-		return nil, s.tooFewOwnersError(shortfall)
-	}
-	return members, nil
+	return cover.Readable, fmt.Sprintf("n_val %d: %s", n, cover.Reason())
 }
 
 func (s *survey) tooFewOwnersError(shortfall string) error {

@@ -21,12 +21,10 @@ type Config struct {
 	// with root hashes for the given n_vals. Each state must have been read after the call started.
 	//
 	// A listing calls ReplicaStates once without n_vals to find the hints, and then up to three
-	// times for the hashes. If it is nil, the listing assumes that every owner is complete, and
-	// reads no hints.
+	// times for the hashes.
 	ReplicaStates func(ctx context.Context, v *cluster.View, nVals []int) []ReplicaState
 	// IsLive reports whether a read would return a value for a key of the bucket, given the
-	// versions that its replicas store (see [Walker.Versions]). It is required if ReplicaStates is
-	// set.
+	// versions that its replicas store (see [Walker.Versions]).
 	IsLive func(typ, bucket string, versions []string) (bool, error)
 	// NVal returns the current n_val of a bucket. The node may learn of a new n_val only while it
 	// collects the replica states. If NVal is nil, Query.N is used.

@@ -5,8 +5,8 @@
 // # How a listing works
 //
 // A listing merges all reachable replicas, as a read does: the records of all owners that respond,
-// and the hints of all members that respond. It fails if fewer than half of the owners of a
-// partition respond. There are three steps, and their order matters (readset.go):
+// and the hints of all members that respond. It fails unless they cover every partition (see package
+// coverage). There are three steps, and their order matters (readset.go):
 //
 //   - First, read a bounded amount of the bucket's hints from each fallback (hints.go).
 //   - Second, compare the owners' Merkle root hashes ([ReplicaState]). If the hashes of a partition
@@ -51,9 +51,4 @@
 // replicas first, and does not read a member that may have lost data.
 //
 // All exported types are safe for concurrent use. Visitors run on the caller's goroutine.
-//
-//	l := listing.New(listing.Config{View: view, FetchPage: fetchPage})
-//	err := l.List(ctx, listing.Query{Bucket: "b", Sorted: true, N: 3}, func(names []string) error {
-//	\treturn send(names)
-//	})
 package listing

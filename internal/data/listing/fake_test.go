@@ -221,10 +221,20 @@ func (c *fakeCluster) newCoordinator() *Coordinator {
 	cfg := c.config
 	cfg.View = c.view
 	cfg.FetchPage = c.call
+	cfg.ReplicaStates, cfg.IsLive = equalReplicas, newestIsLive
 	if c.useStates {
-		cfg.ReplicaStates, cfg.IsLive = c.replicaStates, newestIsLive
+		cfg.ReplicaStates = c.replicaStates
 	}
 	return New(cfg)
+}
+
+// equalReplicas reports that all members have the same root hashes, and no hints.
+func equalReplicas(_ context.Context, v *cluster.View, nVals []int) []ReplicaState {
+	hashes := map[int][]RootHash{}
+	for _, n := range nVals {
+		hashes[n] = make([]RootHash, v.Ring.Partitions())
+	}
+	return slices.Repeat([]ReplicaState{{RootHashes: hashes}}, len(v.Ring.Members()))
 }
 
 // step calls beforeStep, and keeps the stores unchanged until release is called.

@@ -4,8 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
+
+	"cartwheel/internal/data/coverage"
 )
 
 // Query selects the keys or buckets to list.
@@ -84,21 +85,10 @@ func formatRanges(list []uint16) string {
 	return b.String()
 }
 
-// newIncompleteError returns an IncompleteError. It sorts the partitions, removes duplicate
-// partitions and reasons, and keeps at most maxReasons reasons.
-func newIncompleteError(partitions []uint16, total int, reasons []string) *IncompleteError {
-	partitions = slices.Clone(partitions)
-	slices.Sort(partitions)
-	seen := make(map[string]bool, len(reasons))
-	var distinct []string
-	for _, w := range reasons {
-		if !seen[w] && len(distinct) < maxReasons {
-			seen[w] = true
-			distinct = append(distinct, w)
-		}
+func newIncompleteError(gaps coverage.Gaps, total int) *IncompleteError {
+	e := &IncompleteError{Partitions: gaps.Partitions(), Total: total, Reasons: gaps.Reasons()}
+	if required := gaps[e.Partitions[0]].Required; required > 1 {
+		e.Reasons = append(e.Reasons, fmt.Sprintf("a complete list needs %d owners of each partition", required))
 	}
-	return &IncompleteError{Partitions: slices.Compact(partitions), Total: total, Reasons: distinct}
+	return e
 }
-
-// maxReasons limits the number of reasons in an IncompleteError.
-const maxReasons = 8

@@ -1,10 +1,10 @@
 package listing
 
 import (
-	"fmt"
 	"slices"
 
 	"cartwheel/internal/cluster"
+	"cartwheel/internal/data/coverage"
 )
 
 // An assignment is a set of partitions that the listing reads from one member.
@@ -14,13 +14,10 @@ type assignment struct {
 	partitions []uint16 // ascending
 }
 
-// A coveragePlan tracks the members from which each partition of a listing is read, and the members
-// that have failed.
+// A coveragePlan tracks the members from which each partition of a listing is read.
 type coveragePlan struct {
-	readSets     [][]readSet // by partition, then n_val; a listing of buckets must satisfy the sets of all n_vals
-	states       []ReplicaState
+	readSets     [][]readSet      // by partition, then n_val; a listing of buckets must satisfy the sets of all n_vals
 	assigned     map[uint16][]int // by partition: members that were assigned and have not failed
-	failed       map[uint16][]int // by partition: members that failed or refused
 	unresponsive []int            // members whose request failed; used again only if there are too few others
 }
 
@@ -29,27 +26,26 @@ type coveragePlan struct {
 // the least loaded owner, so that all members work in parallel.
 //
 // Each member gets at most two assignments, one for partitions that are merged and one for the
-// others. missing lists the partitions that have too few owners.
-func (c *coveragePlan) assignOwners(v *cluster.View, partitions []uint16) (assignments []assignment, missing []uint16) {
+// others. gaps holds the partitions that have too few owners.
+func (c *coveragePlan) assignOwners(v *cluster.View, partitions []uint16) (assignments []assignment, gaps coverage.Gaps) {
+	gaps = coverage.Gaps{}
 	load := make([]int, len(v.Ring.Members()))
 	single, merged := make([][]uint16, len(load)), make([][]uint16, len(load))
 	for _, p := range partitions {
 		to := single
 		chosen := slices.Clone(c.assigned[p])
-		for i := range c.readSets[p] {
-			set := &c.readSets[p][i]
-			candidates := c.usableOwners(v, p, set)
-			if set.merge {
-				to = merged
+		for _, set := range c.readSets[p] {
+			set = c.usableOwners(v, p, set)
+			if !set.isEnough() {
+				gaps[p] = set.Cover
 			}
 			switch {
-			case !set.isSatisfiedBy(candidates, c.states):
-				missing = append(missing, p)
-			case set.merge:
-				chosen = append(chosen, candidates...)
-			case !slices.ContainsFunc(candidates, func(m int) bool { return slices.Contains(chosen, m) }):
+			case !set.isEqual:
+				to = merged
+				chosen = append(chosen, set.Readable...)
+			case set.isEnough() && !slices.ContainsFunc(set.Readable, func(m int) bool { return slices.Contains(chosen, m) }):
 				byLoad := func(a, b int) int { return loadRank(v, load, a) - loadRank(v, load, b) }
-				chosen = append(chosen, slices.MinFunc(candidates, byLoad))
+				chosen = append(chosen, slices.MinFunc(set.Readable, byLoad))
 			}
 		}
 		for _, m := range chosen {
@@ -67,24 +63,25 @@ func (c *coveragePlan) assignOwners(v *cluster.View, partitions []uint16) (assig
 			}
 		}
 	}
-	return assignments, slices.Compact(missing)
+	return assignments, gaps
 }
 
-// usableOwners returns the members of a read set that can still serve partition p. If enough others
-// remain, it omits members that were unresponsive for other partitions. The caller must not modify
-// the result.
-func (c *coveragePlan) usableOwners(v *cluster.View, p uint16, set *readSet) []int {
-	if len(c.failed) == 0 {
-		return set.members // chooseReadSets has just found them usable.
+// usableOwners returns a read set of partition p without the members that have gone down. If enough
+// others remain, it also omits the members that were unresponsive for other partitions.
+func (c *coveragePlan) usableOwners(v *cluster.View, p uint16, set readSet) readSet {
+	for _, m := range set.Readable {
+		if !v.Usable(m) && !slices.Contains(c.assigned[p], m) {
+			set.Cover = set.Without(m, "member "+v.Ring.Members()[m].Name+" is down")
+		}
 	}
-	usable := slices.DeleteFunc(slices.Clone(set.members), func(m int) bool {
-		return slices.Contains(c.failed[p], m) || !v.Usable(m) && !slices.Contains(c.assigned[p], m)
-	})
-	responsive := slices.DeleteFunc(slices.Clone(usable), func(m int) bool { return slices.Contains(c.unresponsive, m) })
-	if set.isSatisfiedBy(responsive, c.states) {
+	responsive := set
+	for _, m := range c.unresponsive {
+		responsive.Cover = responsive.Without(m, "")
+	}
+	if responsive.isEnough() {
 		return responsive
 	}
-	return usable
+	return set
 }
 
 // loadRank returns a sort key that orders members by their number of assigned partitions. This node
@@ -96,48 +93,16 @@ func loadRank(v *cluster.View, load []int, member int) int {
 	return 2 * load[member]
 }
 
-// markFailed records that a member could not list the given partitions.
-func (c *coveragePlan) markFailed(member int, partitions []uint16) {
-	for _, p := range partitions {
-		c.assigned[p] = slices.DeleteFunc(c.assigned[p], func(m int) bool { return m == member })
-		c.failed[p] = append(c.failed[p], member)
+// recordFailure records the failure that an event reports, so that its partitions are assigned to
+// other owners.
+func (c *coveragePlan) recordFailure(e event) {
+	if e.unresponsive && !slices.Contains(c.unresponsive, e.owner) {
+		c.unresponsive = append(c.unresponsive, e.owner)
 	}
-}
-
-// needsMerge reports whether several replicas of a partition must be merged.
-func (c *coveragePlan) needsMerge(p uint16) bool {
-	return slices.ContainsFunc(c.readSets[p], func(set readSet) bool { return set.merge })
-}
-
-// explainMissing explains, for the user, why owners of the given partitions cannot be read.
-func (c *coveragePlan) explainMissing(v *cluster.View, n int, partitions []uint16) (reasons []string) {
-	needed := 0
-	for m, member := range v.Ring.Members() {
-		notOwned := func(p uint16) bool { return !slices.Contains(v.Ring.ReadOwners(p, n), m) }
-		owned := slices.DeleteFunc(slices.Clone(partitions), notOwned)
-		s := &c.states[m]
-		recovering := func(p uint16) bool { return s.rootHash(n, p) == HashRecovering }
-		switch {
-		case len(owned) == 0:
-		case s.Down || !v.Usable(m):
-			reasons = append(reasons, fmt.Sprintf("member %s is down", member.Name))
-		case s.Unresponsive:
-			reasons = append(reasons, fmt.Sprintf("member %s is unresponsive", member.Name))
-		case s.hintsErr != nil:
-			reasons = append(reasons, fmt.Sprintf("the hints for member %s could not be read (%v)", member.Name, s.hintsErr))
-		case slices.ContainsFunc(owned, recovering):
-			reasons = append(reasons, fmt.Sprintf("member %s is recovering, "+
-				"and may lack acknowledged writes until anti-entropy has finished", member.Name))
+	for _, p := range e.failed {
+		c.assigned[p] = slices.DeleteFunc(c.assigned[p], func(m int) bool { return m == e.owner })
+		for i, set := range c.readSets[p] {
+			c.readSets[p][i].Cover = set.Without(e.owner, e.reason)
 		}
 	}
-	for _, p := range partitions {
-		for _, set := range c.readSets[p] {
-			needed = max(needed, set.required)
-		}
-	}
-	if needed > 1 {
-		reasons = append(reasons,
-			fmt.Sprintf("a complete list needs %d owners of each partition", needed))
-	}
-	return reasons
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"cartwheel/internal/cluster"
+	"cartwheel/internal/data/coverage"
 	"cartwheel/ring"
 )
 
@@ -23,40 +24,43 @@ func TestAssignOwners(t *testing.T) {
 	for range 300 {
 		away := rnd.IntN(32) &^ (1 << 2) // This node is always usable.
 		v := &cluster.View{Ring: r, Self: 2, Alive: allAlive(r), Answers: func(m int) bool { return away>>m&1 == 0 }}
-		c := &coveragePlan{assigned: map[uint16][]int{}, failed: map[uint16][]int{}, states: make([]ReplicaState, 5)}
+		c := &coveragePlan{assigned: map[uint16][]int{}}
+		failed := map[uint16][]int{}
 		for p := range all {
-			at := readSet{members: v.Ring.ReadOwners(uint16(p), 3), required: 1}
-			if rnd.IntN(3) == 0 {
-				at.merge, at.required = true, 2
-			}
-			c.readSets = append(c.readSets, []readSet{at})
+			c.readSets = append(c.readSets, []readSet{{coverage.Of(r.ReadOwners(uint16(p), 3)), rnd.IntN(3) > 0}})
 		}
-		for range 1 + rnd.IntN(40) { // Before the first failure, the plan assumes that all members of a read set are usable.
-			c.markFailed(rnd.IntN(5), all[rnd.IntN(60):][:1])
+		for range rnd.IntN(40) {
+			m, p := rnd.IntN(5), all[rnd.IntN(60)]
+			failed[p] = append(failed[p], m)
+			c.recordFailure(event{owner: m, failed: []uint16{p}})
 		}
-		groups, missing := c.assignOwners(v, all)
+		groups, gaps := c.assignOwners(v, all)
+		missing := gaps.Partitions()
 		who := map[uint16][]int{}
 		for _, g := range groups {
 			for _, p := range g.partitions {
 				who[p] = append(who[p], g.member)
-				if g.merge != c.readSets[p][0].merge {
+				if g.merge == c.readSets[p][0].isEqual {
 					t.Errorf("partition %d is assigned with merge=%v", p, g.merge)
 				}
 			}
 		}
 		for _, p := range all {
 			able := slices.DeleteFunc(slices.Clone(v.Ring.ReadOwners(p, 3)),
-				func(m int) bool { return !v.Usable(m) || slices.Contains(c.failed[p], m) })
-			at := c.readSets[p][0]
+				func(m int) bool { return !v.Usable(m) || slices.Contains(failed[p], m) })
+			merge, required := !c.readSets[p][0].isEqual, 1
+			if merge {
+				required = 2
+			}
 			asked := slices.Sorted(slices.Values(who[p]))
 			slices.Sort(able)
 			switch {
-			case slices.Contains(missing, p) != (len(able) < at.required):
-				t.Errorf("partition %d: %v are usable, %d required, missing: %v", p, able, at.required, missing)
-			case len(able) < at.required:
-			case at.merge && !slices.Equal(asked, able), !at.merge &&
+			case slices.Contains(missing, p) != (len(able) < required):
+				t.Errorf("partition %d: %v are usable, %d required, missing: %v", p, able, required, missing)
+			case len(able) < required:
+			case merge && !slices.Equal(asked, able), !merge &&
 				(len(asked) != 1 || !slices.Contains(able, asked[0])):
-				t.Errorf("partition %d, merge=%v: %v are assigned, %v are usable", p, at.merge, asked, able)
+				t.Errorf("partition %d, merge=%v: %v are assigned, %v are usable", p, merge, asked, able)
 			}
 		}
 		if again, _ := c.assignOwners(v, all); len(again) > 0 && len(missing) == 0 {
@@ -66,7 +70,7 @@ func TestAssignOwners(t *testing.T) {
 	c := &coveragePlan{assigned: map[uint16][]int{}, readSets: make([][]readSet, 64)}
 	v := &cluster.View{Ring: r, Self: 2, Alive: allAlive(r)}
 	for p := range c.readSets {
-		c.readSets[p] = []readSet{{v.Ring.ReadOwners(uint16(p), 3), false, 1}}
+		c.readSets[p] = []readSet{{coverage.Of(r.ReadOwners(uint16(p), 3)), true}}
 	}
 	groups, _ := c.assignOwners(v, all)
 	for _, g := range groups {

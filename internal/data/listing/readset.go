@@ -1,9 +1,12 @@
 package listing
 
 import (
+	"fmt"
 	"slices"
 
 	"cartwheel/internal/cluster"
+	"cartwheel/internal/data/coverage"
+	"cartwheel/ring"
 )
 
 // ReplicaState describes the replicas and hints of one member, as far as a listing knows them. The
@@ -27,11 +30,6 @@ const (
 	HashRecovering                                // the replica may lack objects and must not be read
 )
 
-// isReadable reports whether the member's replica of a partition can be read.
-func (s *ReplicaState) isReadable(n int, partition uint16) bool {
-	return !s.Down && !s.Unresponsive && s.rootHash(n, partition) != HashRecovering
-}
-
 // rootHash returns the hash that the member reported for an n_val and a partition, or HashUnknown.
 func (s *ReplicaState) rootHash(n int, partition uint16) RootHash {
 	if list := s.RootHashes[n]; int(partition) < len(list) {
@@ -42,48 +40,40 @@ func (s *ReplicaState) rootHash(n int, partition uint16) RootHash {
 
 // A readSet is the set of owners from which a partition may be listed.
 type readSet struct {
-	members  []int // in preference order; empty if the partition cannot be listed
-	merge    bool  // whether to read and merge all members, instead of reading any one
-	required int   // number of members that must respond
+	coverage.Cover
+	// isEqual says that the owners covered the partition with equal replicas and without hints, so
+	// that any one of them is enough. Otherwise all readable owners are merged.
+	isEqual bool
 }
 
-// isSatisfiedBy reports whether reading the given members of the set is enough to list the
-// partition.
-//
-// An owner whose hints could not be read is still merged, but does not count, because a fallback
-// may have acknowledged a write in its place. If the replicas are equal, chooseReadSet has already
-// applied this rule.
-func (c *readSet) isSatisfiedBy(members []int, states []ReplicaState) bool {
-	count := 0
-	for _, m := range members {
-		if !c.merge || states[m].hintsErr == nil {
-			count++
-		}
-	}
-	return count >= max(1, c.required)
-}
+// isEnough reports whether the partition can be listed completely.
+func (s readSet) isEnough() bool { return s.IsCovered() || s.isEqual && len(s.Readable) > 0 }
+
+// needsMerge reports whether the partition can be listed completely, but only by a merge.
+func (s readSet) needsMerge() bool { return s.IsCovered() && !s.isEqual }
 
 // chooseReadSet decides which owners of a partition are read. hinted says whether the listing has
 // found hints in the partition.
-//
-// A write quorum is a majority of the owners, where a hint counts for the owner that it is stored
-// for. Any half of the owners (rounded up), together with their hints, therefore has every
-// acknowledged write. The listing merges all owners that respond. If their replicas are equal and
-// there is no hint to merge with, reading one owner gives the same result.
-func chooseReadSet(owners []int, states []ReplicaState, n int, partition uint16, hinted bool) readSet {
-	all := readSet{members: owners, merge: true, required: (len(owners) + 1) / 2}
-	if down := func(m int) bool { return !states[m].isReadable(n, partition) }; slices.ContainsFunc(owners, down) {
-		all.members = slices.DeleteFunc(slices.Clone(owners), down)
+func chooseReadSet(members []ring.Member, owners []int, states []ReplicaState, n int, partition uint16, hinted bool) readSet {
+	cover := coverage.Of(owners)
+	for _, m := range owners {
+		switch s, name := &states[m], members[m].Name; {
+		case s.Down:
+			cover = cover.Without(m, "member "+name+" is down")
+		case s.Unresponsive:
+			cover = cover.Without(m, "member "+name+" is unresponsive")
+		case s.rootHash(n, partition) == HashRecovering:
+			cover = cover.Without(m, "member "+name+" is recovering, and may lack acknowledged writes until anti-entropy has finished")
+		case s.hintsErr != nil:
+			cover = cover.WithUnreadHints(m, fmt.Sprintf("the hints for member %s could not be read (%v)", name, s.hintsErr))
+		}
 	}
-	if !all.isSatisfiedBy(all.members, states) {
-		return readSet{required: all.required}
+	if hinted || !cover.IsCovered() {
+		return readSet{Cover: cover}
 	}
-	first := states[all.members[0]].rootHash(n, partition)
+	first := states[cover.Readable[0]].rootHash(n, partition)
 	differs := func(m int) bool { return first == HashUnknown || states[m].rootHash(n, partition) != first }
-	if hinted || slices.ContainsFunc(all.members[1:], differs) {
-		return all
-	}
-	return readSet{members: all.members, required: 1}
+	return readSet{Cover: cover, isEqual: !slices.ContainsFunc(cover.Readable[1:], differs)}
 }
 
 // maxHashRounds limits how often the members' hashes are collected while those of any partition
@@ -92,24 +82,10 @@ func chooseReadSet(owners []int, states []ReplicaState, n int, partition uint16,
 const maxHashRounds = 3
 
 // chooseReadSets reads the next window of hints, and then decides which owners are read for each
-// partition and n_val.
-//
-// The order matters. A fallback deletes a hint only after the owner has stored it, so a write that
-// has left the hints is included in every hash and page that is requested afterwards. In the
-// opposite order, a hint could be delivered between the two steps and be missed by both.
+// partition and n_val. Package coverage explains why the order matters.
 func (r *run) chooseReadSets(v *cluster.View) {
 	r.readSets = make([][]readSet, v.Ring.Partitions())
 	r.states = make([]ReplicaState, len(v.Ring.Members()))
-	if r.coordinator.cfg.ReplicaStates == nil {
-		for p := range r.readSets {
-			for _, n := range r.nVals {
-				down := func(m int) bool { return !v.Usable(m) }
-				usable := slices.DeleteFunc(slices.Clone(v.Ring.ReadOwners(uint16(p), n)), down)
-				r.readSets[p] = append(r.readSets[p], readSet{usable, false, 1})
-			}
-		}
-		return
-	}
 	r.refreshStates(v, nil)
 	r.readHints(v)
 	for round := range maxHashRounds {
@@ -122,10 +98,10 @@ func (r *run) chooseReadSets(v *cluster.View) {
 			hinted := r.hints.partitions[uint16(p)]
 			for i, n := range r.nVals {
 				set := &r.readSets[p][i]
-				if round == 0 || set.merge {
-					*set = chooseReadSet(v.Ring.ReadOwners(uint16(p), n), r.states, n, uint16(p), hinted)
+				if round == 0 || set.needsMerge() {
+					*set = chooseReadSet(v.Ring.Members(), v.Ring.ReadOwners(uint16(p), n), r.states, n, uint16(p), hinted)
 				}
-				differ = differ || set.merge && !hinted
+				differ = differ || set.needsMerge() && !hinted
 			}
 		}
 		if !differ {

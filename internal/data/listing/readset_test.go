@@ -18,17 +18,22 @@ func TestChooseReadSet(t *testing.T) {
 	at := func(sum RootHash) ReplicaState { return ReplicaState{RootHashes: map[int][]RootHash{3: {sum}}} }
 	down := ReplicaState{Unresponsive: true}
 	unread := func(sum RootHash) ReplicaState { s := at(sum); s.hintsErr = ErrMalformed; return s }
-	anyOf := func(members ...int) readSet { return readSet{members, false, 1} }
-	all := func(enough int, members ...int) readSet { return readSet{members, true, enough} }
+	type choice struct {
+		members  []int
+		merge    bool
+		required int
+	}
+	anyOf := func(members ...int) choice { return choice{members, false, 1} }
+	all := func(enough int, members ...int) choice { return choice{members, true, enough} }
 	for _, c := range []struct {
 		what     string
 		standing []ReplicaState
 		hinted   bool
-		want     readSet
+		want     choice
 	}{
 		{"n=1", []ReplicaState{at(HashUnknown)}, false, anyOf(0)},
 		{"n=1, with hints", []ReplicaState{at(1)}, true, all(1, 0)},
-		{"n=1, down", []ReplicaState{down}, false, readSet{required: 1}},
+		{"n=1, down", []ReplicaState{down}, false, choice{required: 1}},
 		{"n=2, one down", []ReplicaState{at(1), down}, false, anyOf(0)},
 		{"n=2, different", []ReplicaState{at(1), at(2)}, false, all(1, 0, 1)},
 		{"n=3, equal", []ReplicaState{at(1), at(1), at(1)}, false, anyOf(0, 1, 2)},
@@ -40,17 +45,24 @@ func TestChooseReadSet(t *testing.T) {
 		{"n=3, one has no sum", []ReplicaState{at(1), at(1), at(HashUnknown)}, false, all(2, 0, 1, 2)},
 		{"n=3, none has a sum", []ReplicaState{at(HashUnknown), at(HashUnknown), at(HashUnknown)}, false, all(2, 0, 1, 2)},
 		{"n=3, two different", []ReplicaState{at(1), at(2), down}, false, all(2, 0, 1)},
-		{"n=3, one left", []ReplicaState{at(1), down, down}, false, readSet{required: 2}},
-		{"n=3, one left, with hints", []ReplicaState{at(1), down, down}, true, readSet{required: 2}},
-		{"n=3, one down and one recovering", []ReplicaState{at(1), at(HashRecovering), down}, false, readSet{required: 2}},
+		{"n=3, one left", []ReplicaState{at(1), down, down}, false, choice{required: 2}},
+		{"n=3, one left, with hints", []ReplicaState{at(1), down, down}, true, choice{required: 2}},
+		{"n=3, one down and one recovering", []ReplicaState{at(1), at(HashRecovering), down}, false, choice{required: 2}},
 		{"n=3, unread hints for one", []ReplicaState{at(1), at(1), unread(2)}, false, all(2, 0, 1, 2)},
-		{"n=3, unread hints for two", []ReplicaState{unread(1), unread(1), at(1)}, false, readSet{required: 2}},
-		{"n=3, unread hints for one, and one down", []ReplicaState{unread(1), at(1), down}, false, readSet{required: 2}},
+		{"n=3, unread hints for two", []ReplicaState{unread(1), unread(1), at(1)}, false, choice{required: 2}},
+		{"n=3, unread hints for one, and one down", []ReplicaState{unread(1), at(1), down}, false, choice{required: 2}},
 		{"n=5, three equal", []ReplicaState{at(1), down, at(1), down, at(1)}, false, anyOf(0, 2, 4)},
-		{"n=5, two left", []ReplicaState{at(1), down, at(1), down, down}, false, readSet{required: 3}},
+		{"n=5, two left", []ReplicaState{at(1), down, at(1), down, down}, false, choice{required: 3}},
 	} {
 		owners := []int{0, 1, 2, 3, 4}[:len(c.standing)]
-		if got := chooseReadSet(owners, c.standing, 3, 0, c.hinted); !reflect.DeepEqual(got, c.want) {
+		set := chooseReadSet(make([]ring.Member, 5), owners, c.standing, 3, 0, c.hinted)
+		got := choice{required: set.Required}
+		if set.needsMerge() {
+			got = all(set.Required, set.Readable...)
+		} else if set.isEnough() {
+			got = anyOf(set.Readable...)
+		}
+		if !reflect.DeepEqual(got, c.want) {
 			t.Errorf("%s: %+v, want %+v", c.what, got, c.want)
 		}
 	}

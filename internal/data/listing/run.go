@@ -17,20 +17,19 @@ import (
 // goroutine, which exits before the run returns. Only the caller's goroutine modifies the run.
 type run struct {
 	*progress
-	coordinator    *Coordinator
-	ctx            context.Context
-	query          Query
-	mode           mode
-	nameRange      nameRange
-	view           *cluster.View
-	partitionCount int // number of partitions in the ring
+	coordinator *Coordinator
+	ctx         context.Context
+	query       Query
+	mode        mode
+	nameRange   nameRange
+	view        *cluster.View
 
 	nVals []int // the n_vals whose owners are read
 	coveragePlan
-	hints    hintWindow
-	failures []string // why members failed, for IncompleteError.Reasons
-	streams  sync.WaitGroup
-	events   chan event // shared by all sequential streams
+	hints   hintWindow
+	states  []ReplicaState
+	streams sync.WaitGroup
+	events  chan event // shared by all sequential streams
 }
 
 // A stream fetches the pages of a set of partitions from one member.
@@ -97,7 +96,7 @@ func (c *Coordinator) runWithView(
 	ctx, cancel := context.WithCancel(ctx)
 	r := &run{
 		progress: prog, coordinator: c, ctx: ctx, query: q, mode: m,
-		view: v, partitionCount: v.Ring.Partitions(), nVals: []int{q.N},
+		view: v, nVals: []int{q.N},
 		nameRange: newNameRange(m, q.Type, q.Bucket, q.Prefix, q.Start), events: make(chan event),
 	}
 	if m == bucketNames && len(v.Levels) > 0 {
@@ -107,7 +106,7 @@ func (c *Coordinator) runWithView(
 			r.nVals = []int{q.N}
 		}
 	}
-	r.assigned, r.failed = make(map[uint16][]int), make(map[uint16][]int)
+	r.assigned = make(map[uint16][]int)
 	r.chooseReadSets(v)
 	defer r.streams.Wait()
 	defer cancel()
@@ -143,7 +142,7 @@ func (r *run) splitPartitions() (single, merged []uint16) {
 	for p, pos := range r.positions {
 		switch {
 		case pos.done:
-		case pos.from != "" || r.hints.end != "" || r.needsMerge(uint16(p)):
+		case pos.from != "" || r.hints.end != "" || slices.ContainsFunc(r.readSets[p], readSet.needsMerge):
 			merged = append(merged, uint16(p))
 		default:
 			single = append(single, uint16(p))
@@ -175,9 +174,9 @@ func (r *run) newStreams(partitions []uint16, from string) ([]*stream, error) {
 	if v == nil || v.Ring.Version() != r.view.Ring.Version() {
 		return nil, errRingChanged
 	}
-	assignments, missing := r.assignOwners(v, partitions)
-	if len(missing) > 0 {
-		return nil, newIncompleteError(missing, r.partitionCount, append(r.explainMissing(v, slices.Max(r.nVals), missing), r.failures...))
+	assignments, gaps := r.assignOwners(v, partitions)
+	if len(gaps) > 0 {
+		return nil, newIncompleteError(gaps, v.Ring.Partitions())
 	}
 	var list []*stream
 	for _, g := range assignments {
@@ -259,18 +258,6 @@ func (r *run) readSequential(partitions []uint16, handlePage func(*response) err
 	}
 	r.markDone(partitions)
 	return nil
-}
-
-// recordFailure records the failure that an event reports, so that its partitions are assigned to
-// other owners.
-func (r *run) recordFailure(e event) {
-	r.markFailed(e.owner, e.failed)
-	if e.unresponsive {
-		r.unresponsive = append(r.unresponsive, e.owner)
-	}
-	if len(r.failures) < 4*maxReasons {
-		r.failures = append(r.failures, e.reason)
-	}
 }
 
 // fetchPages fetches the stream's pages and sends them to s.out, followed by an empty event.

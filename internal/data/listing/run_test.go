@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"cartwheel/internal/cluster"
+	"cartwheel/internal/data/coverage"
 	"cartwheel/ring"
 )
 
@@ -182,8 +183,9 @@ func TestIncompleteError(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	e := newIncompleteError([]uint16{9, 3, 5, 4, 3}, 16, []string{"b", "a", "b"})
-	if want := "partitions 3-5, 9 (of 16) cannot be listed completely at the moment: b; a"; e.Error() != want {
+	gap := coverage.Of([]int{0, 1, 2}).Without(0, "b").Without(1, "a")
+	e := newIncompleteError(coverage.Gaps{9: gap, 3: gap, 5: gap, 4: gap}, 16)
+	if want := "partitions 3-5, 9 (of 16) cannot be listed completely at the moment: a; b; a complete list needs 2 owners of each partition"; e.Error() != want {
 		t.Errorf("%v, want %s", e, want)
 	}
 }

@@ -1,0 +1,82 @@
+// Package coverage decides which replicas of a partition a list, a backup or an index query must read. It does no I/O.
+//
+// A write has one slot for each owner, and is acknowledged when a majority of the slots are filled. A slot is filled by
+// its owner, or by a fallback node that stores a hint. Any half of the slots, rounded up, overlaps that majority. An owner
+// counts towards this half if it can be read, and if no reported hint for it is left unread.
+//
+// No rule can find the hints on unreachable members. Any member can be a fallback node, so two members behind a network
+// partition can acknowledge a write to any key. [Cover.IsCovered] accepts this risk, and [Cover.Choose] reports it.
+//
+// Callers must look for hints before they read the owners or their hashes. A fallback node drops a hint only after the
+// owner has stored it, so a write that has left the hints is in every later read. In the opposite order, both could miss it.
+package coverage
+
+import (
+	"maps"
+	"slices"
+	"strings"
+)
+
+// Cover describes the owners of one partition, by their indices in the ring. It is immutable, and shares its slices.
+type Cover struct {
+	Readable []int    // in the order that Of received
+	Required int      // the number of owners that must count
+	Problems []string // why owners do not count, for the user
+	counted  []int    // the readable owners without unread hints
+}
+
+// Of returns the cover in which all owners count. The owners are those of Ring.ReadOwners, because the other owners in a
+// membership change may lack objects.
+func Of(owners []int) Cover {
+	return Cover{Readable: owners, Required: (len(owners) + 1) / 2, counted: owners}
+}
+
+// Without returns the cover in which an owner cannot be read.
+func (c Cover) Without(owner int, problem string) Cover {
+	c.Readable = remove(c.Readable, owner)
+	return c.WithUnreadHints(owner, problem)
+}
+
+// WithUnreadHints returns the cover in which an owner does not count, because a hint may have filled its slot.
+func (c Cover) WithUnreadHints(owner int, problem string) Cover {
+	c.counted = remove(c.counted, owner)
+	c.Problems = append(slices.Clip(c.Problems), problem)
+	return c
+}
+
+func remove(members []int, member int) []int {
+	return slices.DeleteFunc(slices.Clone(members), func(m int) bool { return m == member })
+}
+
+// IsCovered reports whether enough owners count.
+func (c Cover) IsCovered() bool { return len(c.counted) >= c.Required }
+
+// Choose returns the fewest leading owners that have every acknowledged write. If no owners are certain to have them, it
+// returns all readable owners. otherHints is the number of further slots that hints may have filled: one for each
+// unreachable member that is not an owner, and one for each former owner with unread hints.
+func (c Cover) Choose(otherHints int) (owners []int, isCertain bool) {
+	if needed := c.Required + otherHints; needed <= len(c.counted) {
+		return c.counted[:needed], true
+	}
+	return c.Readable, false
+}
+
+// Reason joins the problems. Partitions with the same problems have the same reason.
+func (c Cover) Reason() string { return strings.Join(slices.Sorted(slices.Values(c.Problems)), "; ") }
+
+// Gaps holds the partitions in which a result may lack acknowledged writes.
+type Gaps map[uint16]Cover
+
+// Partitions returns the partitions in ascending order.
+func (g Gaps) Partitions() []uint16 { return slices.Sorted(maps.Keys(g)) }
+
+// Reasons returns as many distinct problems as fit into an error message.
+func (g Gaps) Reasons() (reasons []string) {
+	const maxReasons = 8
+	for _, c := range g {
+		reasons = append(reasons, c.Problems...)
+	}
+	slices.Sort(reasons)
+	reasons = slices.Compact(reasons)
+	return reasons[:min(len(reasons), maxReasons)]
+}
