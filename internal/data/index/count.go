@@ -88,11 +88,11 @@ func (t *tally) summarize(d terms.Declaration) *Count {
 // count asks the first readable owner of each partition for its tally. A member that fails makes the count incomplete.
 func (s *Service) count(ctx context.Context, v *cluster.View, d *definition, t target, members []memberState) *Count {
 	var total tally
-	p, assigned := planner{members: members}, make([]partitionSet, len(members))
+	assigned := make([]partitionSet, len(members))
 	var asked []string
 	for i := range v.Ring.Partitions() {
 		owners := v.Ring.ReadOwners(uint16(i), t.nVal)
-		first := slices.IndexFunc(owners, func(m int) bool { return p.canRead(m, uint16(i), true) })
+		first := slices.IndexFunc(owners, func(m int) bool { return members[m].problemIn(uint16(i)) == "" })
 		if first < 0 {
 			total.isPartial = true
 			continue

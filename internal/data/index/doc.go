@@ -14,8 +14,7 @@
 //
 //  1. The coordinator asks all members for the state of the index, for their unavailable partitions, and for the replicas
 //     for which they store hints.
-//  2. For each partition it chooses enough owners that one of them has every acknowledged write. If there are too few,
-//     the query fails.
+//  2. For each partition it chooses owners by the rule of package coverage. If there are too few, the query fails.
 //  3. It fetches pages of hits from those members and merges the pages in the order of terms and keys.
 //  4. A hit stands if all chosen owners report it with the same digest. Otherwise the coordinator fetches the object from
 //     those same owners, merges the objects, and looks for the term again.
@@ -26,8 +25,8 @@
 // # Guarantees
 //
 // A query returns every key whose term a write quorum had acknowledged before the query began, and no key whose term such
-// a write had removed, or else it fails. It is not a snapshot: a key whose term changes during the query may come twice
-// or not at all.
+// a write had removed, or else it fails. After [UncertainWarning], this holds only for the writes that a majority of the
+// owners themselves had stored. A query is not a snapshot: a key whose term changes meanwhile may come twice or not at all.
 //
 // # Where to read
 //

@@ -1,10 +1,10 @@
 package index
 
 import (
-	"fmt"
 	"slices"
 
 	"cartwheel/internal/cluster"
+	"cartwheel/internal/data/coverage"
 	"cartwheel/ring"
 )
 
@@ -31,12 +31,22 @@ type memberState struct {
 
 func (m *memberState) hasReported() bool { return !m.isUnreachable && !m.isRemoved }
 
+// problemIn returns why the member's records of a partition cannot be read, or "".
+func (m *memberState) problemIn(partition uint16) string {
+	if m.unavailable.has(partition) {
+		return "is recovering, and may lack acknowledged writes until anti-entropy has finished"
+	}
+	return m.problem
+}
+
 // buildProgress reports whether all members that have responded have built the index, and the mean of their progress.
 func buildProgress(members []memberState) (ready bool, done float64) {
 	count, ready := 0, true
 	for i := range members {
 		if m := &members[i]; m.hasReported() {
-			count, ready, done = count+1, ready && m.ready, done+float64(m.permille)/1000
+			count++
+			ready = ready && m.ready
+			done += float64(m.permille) / 1000
 		}
 	}
 	return ready, done / float64(max(count, 1))
@@ -50,7 +60,8 @@ func hasMajority(r *ring.Ring, states []memberState) bool {
 		if !cluster.CountsForMajority(m) {
 			continue
 		}
-		if members++; states[i].hasReported() {
+		members++
+		if states[i].hasReported() {
 			reported++
 		}
 	}
@@ -73,119 +84,92 @@ type assignment struct {
 	first      partitionSet // the subset for which the member sends the objects
 }
 
-// planner chooses the owners that a query reads.
-//
-// A write is acknowledged when a majority of its key's slots, one for each owner, are filled. A slot is filled by its
-// owner, or by a fallback node that stores a hint. Hints have no index entries, so a query sees a slot only if it reads the
-// owner and no hint can be pending for that owner. The query is complete if the slots that it does not see are not a
-// majority. With three owners:
-//
-//	state of the cluster                    owners that are read
-//	all members are up, without hints       any two
-//	an owner is down, or has hints pending  the other two
-//	a member that is no owner is down       all three, because it may have filled the slot of one of them
-//
-// The states must have been collected before the owners are read. A fallback node drops a hint only after the owner has
-// stored it, so a write that has left the hints is in every later page.
+// planner applies the rule of package coverage to a query. Hints have no index entries, so all hints are unread.
 type planner struct {
 	ring    *ring.Ring
 	nVal    int
 	members []memberState
 	// rank orders the members by preference. A fixed order keeps the number of members that are read low.
 	rank func(member int) int
+	// canWarn says that the client can still learn that the plan is uncertain.
+	canWarn bool
 }
 
-// plan returns the assignment of each member. missing counts the partitions that have too few owners to read. If
-// assumeBuilt is set, plan treats all members as if they had built the index.
-func (p *planner) plan(assumeBuilt bool) (assignments []assignment, missing int) {
-	assignments = make([]assignment, len(p.members))
-	hinted := p.hintedOwners()
-	var unreachable, usable []int
-	for m := range p.members {
-		if p.members[m].isUnreachable {
-			unreachable = append(unreachable, m)
-		}
-	}
-	n := p.ring.EffectiveN(p.nVal)
-	majority := n/2 + 1
-	for i := range p.ring.Partitions() {
-		partition := uint16(i)
-		owners, needed := p.ring.Preference(partition)[:n], n-majority+1
-		for _, m := range unreachable {
-			if !slices.Contains(owners, m) {
-				needed++
-			}
-		}
-		// A hint for a former owner has filled a slot too, and the present owners may all lack its write but one.
-		for _, uuid := range hinted[partition] {
-			if m, isMember := p.ring.Index(uuid); !isMember || !slices.Contains(owners, m) && !p.members[m].isUnreachable {
-				needed++
-			}
-		}
-		usable = usable[:0]
-		for _, m := range owners {
-			if p.canRead(m, partition, assumeBuilt) && !slices.Contains(hinted[partition], p.ring.Members()[m].UUID) {
-				usable = append(usable, m)
-			}
-		}
-		// Hints for former owners count too, because a write that only hints have was not copied to the present owners.
-		if len(usable) < needed || len(hinted[partition]) >= majority {
-			missing++
-			continue
-		}
-		slices.SortFunc(usable, func(a, b int) int { return p.rank(a) - p.rank(b) })
-		assignments[usable[0]].first.add(partition)
-		for _, m := range usable[:needed] {
-			assignments[m].partitions.add(partition)
-		}
-	}
-	return assignments, missing
+type plan struct {
+	assignments []assignment // by member
+	gaps        coverage.Gaps
+	isUncertain bool // a partition outside the gaps may lack a write that relied on a hint
 }
 
-func (p *planner) canRead(member int, partition uint16, assumeBuilt bool) bool {
-	m := &p.members[member]
-	return m.hasReported() && m.problem == "" && (m.ready || assumeBuilt) && !m.unavailable.has(partition)
-}
-
-// hintedOwners returns, for each partition with hints, the UUIDs of the members that those hints are for.
-func (p *planner) hintedOwners() (hinted map[uint16][]string) {
-	for m := range p.members {
-		for _, h := range p.members[m].hints {
-			if hinted == nil {
-				hinted = map[uint16][]string{}
-			}
+// plan chooses the owners of each partition. With assumeBuilt, it treats all members as if they had built the index.
+func (p *planner) plan(assumeBuilt bool) plan {
+	result := plan{assignments: make([]assignment, len(p.members)), gaps: coverage.Gaps{}}
+	hinted := map[uint16][]string{} // the UUIDs of the members for which a partition has hints
+	unreachable := 0
+	for _, m := range p.members {
+		if m.isUnreachable {
+			unreachable++
+		}
+		for _, h := range m.hints {
 			if !slices.Contains(hinted[h.Partition], h.Owner) {
 				hinted[h.Partition] = append(hinted[h.Partition], h.Owner)
 			}
 		}
 	}
-	return hinted
+	for i := range p.ring.Partitions() {
+		partition := uint16(i)
+		cover, otherHints := p.cover(partition, hinted[partition], unreachable, assumeBuilt)
+		owners, isCertain := cover.Choose(otherHints)
+		switch {
+		case isCertain:
+		case !cover.IsCovered():
+			result.gaps[partition] = cover
+		case unreachable > 0 && p.canWarn: // If all members are up, hinted handoff will soon allow a certain plan.
+			result.isUncertain = true
+		default:
+			cover.Problems = append(cover.Problems, "hints for former owners or on unreachable members may not have been delivered")
+			result.gaps[partition] = cover
+		}
+		for rank, m := range owners {
+			result.assignments[m].partitions.add(partition)
+			if rank == 0 {
+				result.assignments[m].first.add(partition)
+			}
+		}
+	}
+	return result
 }
 
-// maxReasons limits the reasons in an IncompleteError.
-const maxReasons = 8
+// cover returns the cover of a partition. otherHints counts the hinted and the unreachable members that are not owners.
+func (p *planner) cover(partition uint16, hinted []string, unreachable int, assumeBuilt bool) (cover coverage.Cover, otherHints int) {
+	owners := slices.Clone(p.ring.ReadOwners(partition, p.nVal))
+	slices.SortFunc(owners, func(a, b int) int { return p.rank(a) - p.rank(b) })
+	cover = coverage.Of(owners)
+	otherHints = len(hinted) + unreachable
+	for _, m := range owners {
+		state, member := &p.members[m], &p.ring.Members()[m]
+		isHinted := slices.Contains(hinted, member.UUID)
+		if isHinted {
+			otherHints--
+		}
+		if state.isUnreachable {
+			otherHints--
+		}
+		switch problem := state.problemIn(partition); {
+		case problem != "":
+			cover = cover.Without(m, "member "+member.Name+" "+problem)
+		case !state.ready && !assumeBuilt:
+			cover = cover.Without(m, "member "+member.Name+" is still building the index")
+		case isHinted:
+			cover = cover.WithUnreadHints(m, "the hints for member "+member.Name+" have not been delivered yet")
+		}
+	}
+	return cover, otherHints
+}
 
-// explain returns the error of a query for which plan has found missing partitions.
-func (p *planner) explain(field string, missing int) *IncompleteError {
-	e := &IncompleteError{Field: field, Partitions: missing, Paused: pausedMembers(p.ring, p.members)}
-	_, missingWhenBuilt := p.plan(true)
-	_, e.Done = buildProgress(p.members)
-	e.Building = missingWhenBuilt == 0
-	for i, member := range p.ring.Members() {
-		switch m := &p.members[i]; {
-		case m.problem != "":
-			e.Reasons = append(e.Reasons, fmt.Sprintf("member %s %s", member.Name, m.problem))
-		case !m.ready:
-			e.Reasons = append(e.Reasons, fmt.Sprintf("member %s is still building the index", member.Name))
-		case len(m.unavailable) > 0:
-			e.Reasons = append(e.Reasons, fmt.Sprintf("member %s is recovering, and may lack acknowledged writes until anti-entropy has finished", member.Name))
-		}
-	}
-	for i, member := range p.ring.Members() {
-		if len(p.members[i].hints) > 0 {
-			e.Reasons = append(e.Reasons, fmt.Sprintf("member %s has hints that it has not delivered yet", member.Name))
-		}
-	}
-	e.Reasons = e.Reasons[:min(len(e.Reasons), maxReasons)]
-	return e
+// explain returns the error of a query whose plan has gaps.
+func (p *planner) explain(field string, gaps coverage.Gaps) *IncompleteError {
+	_, done := buildProgress(p.members)
+	return &IncompleteError{Field: field, Partitions: len(gaps), Reasons: gaps.Reasons(),
+		Building: len(p.plan(true).gaps) == 0, Done: done, Paused: pausedMembers(p.ring, p.members)}
 }

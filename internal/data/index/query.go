@@ -66,7 +66,8 @@ type run struct {
 	from         string // all hits below this position have been visited
 	remaining    int    // hits that are still wanted, or -1 for all
 	hasHits      bool
-	bufferBytes  int // the memory for pages, or 0 while the query must use the smallest pages
+	hasWarned    bool // the client has received UncertainWarning
+	bufferBytes  int  // the memory for pages, or 0 while the query must use the smallest pages
 
 	// The following fields belong to the current attempt.
 	view    *cluster.View
@@ -162,18 +163,22 @@ func (r *run) attempt(ctx context.Context, problems map[string]string) error {
 			members[i].problem = problem
 		}
 	}
-	p := planner{ring: v.Ring, nVal: r.target.nVal, members: members, rank: func(m int) int {
+	p := planner{ring: v.Ring, nVal: r.target.nVal, members: members, canWarn: r.hasWarned || !r.hasHits, rank: func(m int) int {
 		if m == v.Self {
 			return -1
 		}
 		return (m + r.turn) % len(members)
 	}}
-	assignments, missing := p.plan(false)
-	if missing > 0 {
-		return p.explain(r.query.Field, missing)
+	plan := p.plan(false)
+	if len(plan.gaps) > 0 {
+		return p.explain(r.query.Field, plan.gaps)
+	}
+	if plan.isUncertain && !r.hasWarned && r.query.Warn != nil {
+		r.query.Warn(UncertainWarning)
+		r.hasWarned = true
 	}
 	r.sources = r.sources[:0]
-	for m, a := range assignments {
+	for m, a := range plan.assignments {
 		if len(a.partitions) > 0 {
 			r.sources = append(r.sources, &source{assignment: a, uuid: v.UUID(m), next: r.from})
 		}

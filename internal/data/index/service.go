@@ -117,9 +117,12 @@ type Query struct {
 	// Reserve, if set, makes the query start with small pages. Before each further round of pages, the query asks for the
 	// memory of large pages, until Reserve grants it. The caller releases that memory when the query has ended.
 	Reserve func(bytes int) bool
-	// Warn, if set, receives a sentence for the user if the query has no hits because the whole index is empty.
+	// Warn, if set, receives sentences for the user before the first hit: UncertainWarning, or that the whole index is empty.
 	Warn func(sentence string)
 }
+
+// UncertainWarning is the warning of a query that covers all partitions, but cannot rule out hints.
+const UncertainWarning = "Some members are unreachable, so the results may not reflect writes that relied on fallback nodes."
 
 // Hit is a key with one of its terms.
 type Hit struct {

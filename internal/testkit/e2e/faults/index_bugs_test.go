@@ -16,7 +16,7 @@ func TestSimulationFindsPlantedIndexBugs(t *testing.T) {
 		}},
 		// A query reads each partition from only one owner.
 		{"oneowner", `misses the term|returns the removed term|returns an object with`, []e2e.Edit{
-			{File: "internal/data/index/plan.go", Old: "range usable[:needed]", New: "range usable[:1]"},
+			{File: "internal/data/index/plan.go", Old: "for rank, m := range owners", New: "for rank, m := range owners[:min(1, len(owners))]"},
 		}},
 		// A build skips the existing records of every second partition.
 		{"skippingbuild", `misses the term|differs from a filter over quorum reads`, []e2e.Edit{
