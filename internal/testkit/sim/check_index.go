@@ -57,8 +57,12 @@ func (h *History) checkQueries(pages []*indexPage) (violations []string, require
 }
 
 // queryMustKnow reports whether a write quorum had acknowledged w before the query began, and no data
-// loss excuses the query. Fallback nodes count towards that quorum.
+// loss excuses the query. Fallback nodes count towards that quorum, unless the query has warned.
 func (h *History) queryMustKnow(p *indexPage, w *write) bool {
+	isOnMostOwners := w.receipt.Ring == p.ringVersion && 2*w.receipt.Primaries > w.receipt.N
+	if p.isUncertain && !isOnMostOwners {
+		return false
+	}
 	return w.isMajority && !w.acked.IsZero() && w.acked.Before(p.start) && !h.readMayMiss(w, p.end)
 }
 

@@ -17,6 +17,7 @@ import (
 // IndexStats counts the queries of secondary indexes. Each page is one query.
 type IndexStats struct {
 	Succeeded, Failed int // while the clients were running
+	Uncertain         int // successful queries that warned of unreachable members
 	Undeclared        int // queries that were refused because the index was not declared
 	Required          int // terms that the successful queries were required to return
 	Converged         int // complete results that were compared with quorum reads
@@ -25,6 +26,7 @@ type IndexStats struct {
 
 func (s *IndexStats) add(p IndexStats) {
 	s.Succeeded += p.Succeeded
+	s.Uncertain += p.Uncertain
 	s.Failed += p.Failed
 	s.Undeclared += p.Undeclared
 	s.Required += p.Required
@@ -33,8 +35,8 @@ func (s *IndexStats) add(p IndexStats) {
 }
 
 func (s IndexStats) String() string {
-	return fmt.Sprintf("%d index queries with %d required terms (%d more failed, %d undeclared, %d after convergence; %d declarations and drops)",
-		s.Succeeded, s.Required, s.Failed, s.Undeclared, s.Converged, s.Declarations)
+	return fmt.Sprintf("%d index queries with %d required terms (%d warned, %d more failed, %d undeclared, %d after convergence; %d declarations and drops)",
+		s.Succeeded, s.Required, s.Uncertain, s.Failed, s.Undeclared, s.Converged, s.Declarations)
 }
 
 // maxQueryPages limits how often a client continues a query during the faults.
@@ -113,6 +115,9 @@ func (s *indexClient) step() {
 			return
 		}
 		s.stats.Succeeded++
+		if p.isUncertain {
+			s.stats.Uncertain++
+		}
 		if s.pages = append(s.pages, p); !p.isFull() {
 			return
 		}
@@ -155,7 +160,10 @@ func (s *indexClient) send(via int, p *indexPage) error {
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 	defer cancel()
 	p.via, p.start, p.hits = m.name, time.Now(), nil
-	err := n.Indexes().Query(ctx, p.query(), func(hits []index.Hit) error {
+	p.ringVersion, p.isUncertain = 0, false
+	q, before := p.query(), n.View()
+	q.Warn = func(sentence string) { p.isUncertain = p.isUncertain || sentence == index.UncertainWarning }
+	err := n.Indexes().Query(ctx, q, func(hits []index.Hit) error {
 		for _, hit := range hits {
 			term, err := p.field.parse(hit.Term)
 			if err != nil {
@@ -166,6 +174,9 @@ func (s *indexClient) send(via int, p *indexPage) error {
 		return nil
 	})
 	p.end = time.Now()
+	if after := n.View(); before != nil && after != nil && before.Ring != nil && before.Ring == after.Ring {
+		p.ringVersion = before.Ring.Version()
+	}
 	if _, current := s.c.runningNode(via); current != incarnation {
 		return errNodeStopped
 	}

@@ -108,9 +108,11 @@ type indexPage struct {
 	after     *termKey // the last hit of the previous page, or nil
 	position  string   // the index.Hit.Position of after
 
-	via        string
-	start, end time.Time
-	hits       []indexHit
+	via         string
+	start, end  time.Time
+	hits        []indexHit
+	ringVersion uint64 // 0 if the ring has changed during the query
+	isUncertain bool   // the query has given index.UncertainWarning
 }
 
 type indexHit struct {
