@@ -7,8 +7,10 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"maps"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -34,6 +36,8 @@ type IndexQuery struct {
 	Continuation string
 	// Timeout limits the request for each page. The default is [Config.Timeout].
 	Timeout time.Duration
+	// Partial returns the hits of the remaining owners if some partitions have too few. See [PartialError].
+	Partial bool
 }
 
 // Hit is one result of [Client.Query] or [Client.Objects].
@@ -55,6 +59,22 @@ type HitPage struct {
 	// Continuation is the [IndexQuery.Continuation] for the next page. It is empty on the last page,
 	// which may have no hits.
 	Continuation string
+	Gaps         []Gap // the gaps of this page; only with [IndexQuery.Partial]
+}
+
+// Gap is a partition whose hits may be missing or outdated.
+type Gap struct {
+	Partition int    `json:"partition"`
+	Reason    string `json:"reason"` // which owners could not be read, and why
+}
+
+// PartialError follows the last hit of [Client.Query] if any page of a partial query had gaps.
+type PartialError struct {
+	Gaps []Gap // sorted by partition
+}
+
+func (e *PartialError) Error() string {
+	return fmt.Sprintf("client: the results are partial: hits may be missing or outdated in %d of the partitions", len(e.Gaps))
 }
 
 // QueryError reports that the cluster cannot complete a query at the moment. The hits that arrived
@@ -131,6 +151,9 @@ func (q IndexQuery) newCall(bucket Bucket) (call, error) {
 	if q.Continuation != "" {
 		query.Set("continuation", q.Continuation)
 	}
+	if q.Partial {
+		query.Set("partial", "true")
+	}
 	if q.Values {
 		query.Set("values", "true")
 	}
@@ -182,15 +205,24 @@ func (c *Client) fetchObjects(ctx context.Context, bucket Bucket, opts ListOptio
 // reject a negative limit. It may return hits together with an error.
 func iterateHits(limit int, continuation string, fetch func(limit int, continuation string) (HitPage, error)) iter.Seq2[Hit, error] {
 	return func(yield func(Hit, error) bool) {
+		gaps := map[int]Gap{}
+	pages:
 		for count, next := 0, continuation; ; {
 			size := defaultPageSize
 			if limit != 0 {
 				size = min(size, limit-count)
 			}
 			page, err := fetch(size, next)
+			for _, gap := range page.Gaps {
+				gaps[gap.Partition] = gap
+			}
 			for _, hit := range page.Hits {
-				if count++; !yield(hit, nil) || count == limit {
+				if !yield(hit, nil) {
 					return
+				}
+				count++
+				if count == limit {
+					break pages
 				}
 			}
 			if err == nil && next != "" && page.Continuation == next {
@@ -201,8 +233,12 @@ func iterateHits(limit int, continuation string, fetch func(limit int, continuat
 				return
 			}
 			if next = page.Continuation; next == "" {
-				return
+				break
 			}
+		}
+		if len(gaps) > 0 {
+			byPartition := func(a, b Gap) int { return a.Partition - b.Partition }
+			yield(Hit{}, &PartialError{Gaps: slices.SortedFunc(maps.Values(gaps), byPartition)})
 		}
 	}
 }
@@ -216,6 +252,7 @@ type hitsBody struct {
 		batchResultLine
 	} `json:"objects"`
 	Continuation string `json:"continuation"`
+	Gaps         []Gap  `json:"gaps"`
 }
 
 // decodeHits decodes a page whose keys and terms are percent-encoded. If an object could not be
@@ -264,7 +301,7 @@ func (r *response) decodeHits(bucket Bucket, withValues bool) (HitPage, error) {
 	case malformed != nil:
 		return HitPage{}, fmt.Errorf("client: a key or term from %s is not percent-encoded: %w", r.endpoint, malformed)
 	case readErr != nil:
-		return HitPage{Hits: hits}, readErr
+		return HitPage{Hits: hits, Gaps: body.Gaps}, readErr
 	}
-	return HitPage{Hits: hits, Continuation: body.Continuation}, nil
+	return HitPage{Hits: hits, Continuation: body.Continuation, Gaps: body.Gaps}, nil
 }

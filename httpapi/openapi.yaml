@@ -650,6 +650,7 @@ paths:
         - {$ref: "#/components/parameters/indexContinuation"}
         - {$ref: "#/components/parameters/pagination_sort"}
         - {$ref: "#/components/parameters/indexStream"}
+        - {$ref: "#/components/parameters/indexPartial"}
         - {$ref: "#/components/parameters/encoding"}
         - {$ref: "#/components/parameters/indexTimeout"}
       responses: &indexQueryResponses
@@ -1301,6 +1302,7 @@ components:
     indexContinuation: {name: continuation, in: query, description: The `continuation` from the previous page of a query of the same bucket and field., schema: {type: string}}
     pagination_sort: {name: pagination_sort, in: query, description: "This parameter has no effect, because results are always sorted.", schema: {type: boolean}}
     indexStream: {name: stream, in: query, description: "With `true`, the results are sent as the parts of a multipart response.", schema: {type: boolean}}
+    indexPartial: {name: partial, in: query, description: Return the results that can be read even if some partitions have too few owners. Such a response has `gaps`., schema: {type: boolean}}
     indexTimeout: {name: timeout, in: query, description: "The timeout in milliseconds. The default and the maximum are one hour, and 0 selects the default.", schema: {type: integer, minimum: 0}}
     indexCount: {name: count_terms, in: query, description: Count the values that have terms in each index., schema: {type: boolean}}
     indexStatusTimeout: {name: timeout, in: query, description: This parameter has no effect. A member that does not respond within one second is reported as unreachable., schema: {type: integer}}
@@ -1588,7 +1590,7 @@ components:
     IndexResults:
       description: |
         The results, sorted by term and then by key. Each part of a stream is such a JSON object with a single member, and
-        the last part may have a `continuation` or an `error`.
+        the last part may have a `continuation` or an `error`. A warning says if unreachable members may hide writes.
       headers: {X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}}
       content: {application/json: {schema: {$ref: "#/components/schemas/IndexResults"}}, multipart/mixed: {}}
     IndexStates:
@@ -1743,6 +1745,10 @@ components:
         keys: {type: array, items: {type: string}}
         results: {type: array, items: {description: One term and its key., type: object, additionalProperties: {type: string}}}
         objects: {type: array, items: {$ref: "#/components/schemas/BatchAnswer"}}
+        gaps:
+          type: array
+          description: Only with `partial=true`. The partitions in which the results of this page may be missing or outdated.
+          items: {type: object, required: [partition, reason], additionalProperties: false, properties: {partition: {type: integer}, reason: {type: string}}}
         continuation: {type: string}
         error: {type: string, description: Only in a stream.}
     IndexPointers: {description: "A JSON Pointer, or a list of pointers whose strings are joined with `|`.", anyOf: [{type: string}, {type: array, items: {type: string}}]}

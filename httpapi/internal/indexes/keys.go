@@ -24,6 +24,9 @@ func (g *Group) queryKeys(ctx context.Context, q *request, out *response, memory
 		return listing.ErrNoRing
 	}
 	list := listing.Query{Type: q.Type, Bucket: q.Bucket, Sorted: true, Limit: smallListKeys}
+	if q.Gaps != nil {
+		list.Gaps = &q.Gaps
+	}
 	low, high := q.Low.String(), q.High.String()
 	if q.Field == fieldKey {
 		list.Prefix, list.Start = commonPrefix(low, high), low

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"cartwheel/httpapi/internal/buckets"
+	"cartwheel/internal/data/coverage"
 	"cartwheel/internal/data/index"
 	"cartwheel/internal/data/index/terms"
 	"cartwheel/internal/server/web"
@@ -32,6 +33,7 @@ type request struct {
 	isRange     bool // the path has two terms
 	returnTerms bool // the results show their terms
 	stream      bool
+	partial     bool
 	escaped     bool // percent-encode terms and keys
 	timeout     time.Duration
 }
@@ -50,11 +52,12 @@ const (
 	paramStream
 	paramValues
 	paramEncoding
+	paramPartial
 	paramCount
 )
 
 var paramNames = [paramCount]string{"timeout", "max_results", "continuation", "return_terms", "pagination_sort", "term_regex",
-	"stream", "values", "encoding"}
+	"stream", "values", "encoding", "partial"}
 
 // parseRequest validates the path and the parameters of a query. Its messages start with Riak's texts.
 func (g *Group) parseRequest(c *web.Context, r *http.Request) (*request, *web.Error) {
@@ -133,6 +136,9 @@ func (q *request) parseParams(raw string) (problems []string) {
 			problems = append(problems, problem)
 		}
 	}
+	if q.partial {
+		q.Gaps = coverage.Gaps{}
+	}
 	q.returnTerms = q.returnTerms && q.isRange && !q.selectsKeys()
 	if q.Values && !q.stream && (q.Limit == 0 || q.Limit > buckets.MaxObjectsPerPage) {
 		q.Limit = buckets.MaxObjectsPerPage
@@ -166,6 +172,8 @@ func (q *request) setParam(param int, value string) string {
 		return setBool(new(bool), name, value) // Results are always sorted.
 	case paramValues:
 		return setBool(&q.Values, name, value)
+	case paramPartial:
+		return setBool(&q.partial, name, value)
 	case paramTermRegex:
 		return q.setRegex(value)
 	case paramStream:

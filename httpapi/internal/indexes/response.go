@@ -214,10 +214,27 @@ func (w *response) finish(err error) *web.Error {
 	return nil
 }
 
-// finishStream sends the remaining results, a part with the continuation or the failure, and the final boundary.
+// appendGaps appends the gaps of a partial query, of which there is at least one, as a JSON array.
+func (w *response) appendGaps() {
+	separator := '['
+	for _, p := range w.request.Gaps.Partitions() {
+		w.buffer = fmt.Appendf(w.buffer, `%c{"partition":%d,"reason":`, separator, p)
+		w.appendString(w.request.Gaps[p].Reason(), false)
+		w.buffer = append(w.buffer, '}')
+		separator = ','
+	}
+	w.buffer = append(w.buffer, ']')
+}
+
+// finishStream sends the remaining results, the gaps, the continuation or the failure, and the final boundary.
 func (w *response) finishStream(continuation string, failure *web.Error) {
 	if w.endBatch() != nil {
 		return // The client has disconnected.
+	}
+	if len(w.request.Gaps) > 0 {
+		w.startDocument("gaps")
+		w.appendGaps()
+		w.buffer = w.send(append(w.buffer, '}'))
 	}
 	member, text := "continuation", continuation
 	if failure != nil {
@@ -241,7 +258,12 @@ func (w *response) finishDocument(continuation string, failure *web.Error) {
 	if !w.isOpen {
 		w.startElement()
 	}
-	if w.buffer = append(w.buffer, ']'); continuation != "" {
+	w.buffer = append(w.buffer, ']')
+	if len(w.request.Gaps) > 0 {
+		w.buffer = append(w.buffer, `,"gaps":`...)
+		w.appendGaps()
+	}
+	if continuation != "" {
 		w.buffer = append(w.buffer, `,"continuation":"`+continuation+`"`...)
 	}
 	if w.buffer = append(w.buffer, "}\n"...); w.sentBytes > 0 {

@@ -1,8 +1,14 @@
 package datacmd
 
 import (
+	"cmp"
 	"encoding/json"
+	"errors"
+	"io"
 	"iter"
+	"maps"
+	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -10,6 +16,7 @@ import (
 	"cartwheel/client"
 	"cartwheel/internal/cli/cmdutil"
 	"cartwheel/internal/cli/connect"
+	"cartwheel/internal/cli/errmsg"
 	"cartwheel/internal/cli/exit"
 	"cartwheel/internal/cli/output"
 )
@@ -56,6 +63,7 @@ See docs/develop/indexes.md.`,
 	f.BoolVar(&q.Values, "values", false, "print the value after each key")
 	f.BoolVar(&show.terms, "terms", false, "print the matching term before each key")
 	f.StringVar(&q.Regex, "regex", "", "include only terms that contain a match of this regular `expression`")
+	f.BoolVar(&q.Partial, "partial", false, "if too few owners of a partition are up, print the hits that can be read, name the gaps, and exit with code 7")
 	f.IntVar(&q.Limit, "limit", 0, "print at most this many hits (default: all)")
 	f.DurationVar(&q.Timeout, "timeout", 0, "timeout for each page of up to 1,000 hits, such as 30s")
 	cmdutil.AddJSONFlag(cmd, &show.json)
@@ -79,6 +87,9 @@ func (o hitOutput) print(cmd *cobra.Command, remote *connect.Remote, limit int, 
 			write = o.writeJSON
 		}
 		for hit, err := range hits(c) {
+			if partial, ok := errors.AsType[*client.PartialError](err); ok {
+				return cmp.Or(p.finish(), reportGaps(cmd.ErrOrStderr(), partial))
+			}
 			if err == nil {
 				decodeCounter(hit.Key, hit.Object)
 				err = write(p, hit)
@@ -91,6 +102,19 @@ func (o hitOutput) print(cmd *cobra.Command, remote *connect.Remote, limit int, 
 		}
 		return p.finish()
 	})
+}
+
+// reportGaps prints one line for all partitions that share a reason, and returns the exit code.
+func reportGaps(stderr io.Writer, partial *client.PartialError) error {
+	partitions := map[string][]string{}
+	for _, gap := range partial.Gaps {
+		partitions[gap.Reason] = append(partitions[gap.Reason], strconv.Itoa(gap.Partition))
+	}
+	for _, reason := range slices.Sorted(maps.Keys(partitions)) {
+		output.Warn(stderr, "gap in partitions %s: %s", strings.Join(partitions[reason], ", "), reason)
+	}
+	output.Warn(stderr, "cartwheel: %s", errmsg.Plain(partial))
+	return exit.Code(exit.Partial)
 }
 
 // writeLines writes one line for a hit, or for each of its values. A program receives a key without

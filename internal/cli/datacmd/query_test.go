@@ -101,3 +101,24 @@ func TestValuesShowTheNumberOfAnOrdinaryCounter(t *testing.T) {
 	clitest.Run(t, "", "query", "b", "$key", "a", "z", "--values").Expect(t, "query", 0, "c\t3\np\ttext\n")
 	clitest.Run(t, "", "watch", "b", "--values", "--follow=false").Expect(t, "watch", 0, "put\tc\t3\nput\tp\ttext\n")
 }
+
+func TestPartialQueryNamesTheGapsOfAllPages(t *testing.T) {
+	clitest.StartFakeNode(t).Intercept = func(w http.ResponseWriter, r *http.Request, _ []byte) bool {
+		switch {
+		case r.FormValue("partial") != "true":
+			http.Error(w, "the query cannot be complete at the moment", http.StatusServiceUnavailable)
+		case r.FormValue("continuation") == "":
+			_, _ = io.WriteString(w, `{"keys":["a"],"gaps":[{"partition":5,"reason":"x"},{"partition":7,"reason":"x"}],"continuation":"c"}`)
+		default:
+			_, _ = io.WriteString(w, `{"keys":[],"gaps":[{"partition":2,"reason":"x"},{"partition":5,"reason":"x"}]}`)
+		}
+		return true
+	}
+	run := func(flags string) clitest.Result {
+		return clitest.Run(t, "", strings.Fields("query b f_bin t "+flags)...)
+	}
+	run("").Expect(t, "without the flag", exit.Quorum, "", "cannot be complete")
+	run("--partial").Expect(t, "two pages", exit.Partial, "a\n", "gap in partitions 2, 5, 7: x\n", "cartwheel: the results are partial")
+	run("--partial --limit 1 --json").Expect(t, "a limit", exit.Partial,
+		"{\"hits\": [\n  "+`{"term":"","key":"a"}`+"\n]}\n", "gap in partitions 5, 7: x\n")
+}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -171,7 +172,10 @@ func (r *run) attempt(ctx context.Context, problems map[string]string) error {
 	}}
 	plan := p.plan(false)
 	if len(plan.gaps) > 0 {
-		return p.explain(r.query.Field, plan.gaps)
+		if err := p.explain(r.query.Field, plan.gaps); r.query.Gaps == nil || err.Building {
+			return err
+		}
+		maps.Copy(r.query.Gaps, plan.gaps)
 	}
 	if plan.isUncertain && !r.hasWarned && r.query.Warn != nil {
 		r.query.Warn(UncertainWarning)

@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 
 	"cartwheel/internal/cluster"
+	"cartwheel/internal/data/coverage"
 	"cartwheel/internal/data/index/terms"
 	"cartwheel/internal/data/props"
 	"cartwheel/storage"
@@ -114,6 +115,9 @@ type Query struct {
 	Index        ID     // the Index of that hit, or 0 to accept any index of the field
 	Limit        int    // the maximum number of hits, or 0 for all
 	Values       bool   // whether the hits have their objects
+	// Gaps, if not nil, makes the query partial. A partition with too few owners is added to Gaps and read from the remaining
+	// owners. The query still fails if it only has to wait for a build.
+	Gaps coverage.Gaps
 	// Reserve, if set, makes the query start with small pages. Before each further round of pages, the query asks for the
 	// memory of large pages, until Reserve grants it. The caller releases that memory when the query has ended.
 	Reserve func(bytes int) bool
@@ -184,7 +188,7 @@ func (s *Service) Query(ctx context.Context, q Query, visit func([]Hit) error) e
 	defer context.AfterFunc(s.stopped, cancel)()
 	r := newRun(s, q, s.stats.queries.Add(1), visit)
 	err := r.run(ctx)
-	if err == nil && !r.hasHits && q.Warn != nil && r.isIndexEmpty(ctx) {
+	if err == nil && !r.hasHits && !r.hasWarned && len(q.Gaps) == 0 && q.Warn != nil && r.isIndexEmpty(ctx) {
 		q.Warn(s.catalog.Load().emptyIndexWarning(r.target))
 	}
 	if _, incomplete := errors.AsType[*IncompleteError](err); incomplete {

@@ -21,12 +21,15 @@ type Query struct {
 	// N is the bucket's n_val, which determines its owners. 0 selects the cluster's default. A
 	// listing of buckets reads the owners for each n_val in View.Levels that is at least N.
 	N int
+	// Gaps, if set, makes the listing partial, and requires Sorted. A partition with too few owners
+	// is added to this map and listed from the remaining owners, instead of causing an IncompleteError.
+	Gaps *coverage.Gaps
 }
 
 // Lister lists keys or buckets. Its methods are safe for concurrent use, and block until the
 // listing is complete. They return the context's error, ErrNoRing, ErrClosed, or an
 // *IncompleteError if some partitions could not be listed. An incomplete listing always returns an
-// error.
+// error, unless the query has Gaps.
 type Lister interface {
 	// List calls visit on the caller's goroutine with batches of one or more names. Each name
 	// appears once. The slice is valid only until visit returns. The strings may be retained, but

@@ -7,6 +7,9 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"cartwheel/internal/data/coverage"
+	"cartwheel/ring"
 )
 
 // smallPages sets small limits, so that listings need many pages.
@@ -95,6 +98,40 @@ func TestListUnderFaults(t *testing.T) {
 	if complete < 50 || incomplete < 20 || moved < 30 {
 		t.Errorf("%d complete, %d with another owner, %d incomplete: the faults do not cover all cases", complete,
 			moved, incomplete)
+	}
+}
+
+// A partial listing never fails for lack of owners, and lacks keys only in the gaps that it reports.
+func TestPartialListingReportsItsGaps(t *testing.T) {
+	t.Parallel()
+	missing := 0
+	for seed := range uint64(100) {
+		rnd := rand.New(rand.NewPCG(seed, 4))
+		c := newCluster(t, 3+rnd.IntN(3), 16, 1+rnd.IntN(3))
+		c.useStates = true
+		for i := range 50 {
+			c.write(rnd, ring.Key{Bucket: "b", Key: fmt.Sprint(i)}, 1, true)
+		}
+		c.smallPages(rnd)
+		c.injectFaults(rnd)
+		gaps := coverage.Gaps{}
+		got, err := list(c.newCoordinator(), Query{Bucket: "b", Sorted: true, Gaps: &gaps})
+		if err != nil {
+			t.Fatalf("seed %d: %v", seed, err)
+		}
+		for i := range 50 {
+			key := ring.Key{Bucket: "b", Key: fmt.Sprint(i)}
+			if slices.Contains(got, key.Key) {
+				continue
+			}
+			missing++
+			if gaps[c.ring.Partition(key.Name())].Reason() == "" {
+				t.Fatalf("seed %d: no gap explains the missing key %s", seed, key.Key)
+			}
+		}
+	}
+	if missing == 0 {
+		t.Error("the faults have hidden no key")
 	}
 }
 

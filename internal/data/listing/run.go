@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -175,7 +176,9 @@ func (r *run) newStreams(partitions []uint16, from string) ([]*stream, error) {
 		return nil, errRingChanged
 	}
 	assignments, gaps := r.assignOwners(v, partitions)
-	if len(gaps) > 0 {
+	if r.query.Gaps != nil {
+		maps.Copy(*r.query.Gaps, gaps)
+	} else if len(gaps) > 0 {
 		return nil, newIncompleteError(gaps, v.Ring.Partitions())
 	}
 	var list []*stream
