@@ -21,7 +21,7 @@ const (
 	Siblings  = 4
 	Quorum    = 5
 	Repairing = 6 // "status --check" or "doctor" found that the cluster is repairing
-	Partial   = 7 // the backup that was written or restored has gaps
+	Partial   = 7 // a backup or the result of a query has gaps
 	Condition = 7 // in a consistent bucket type, a condition failed or another client holds the lock
 	Unknown   = 8 // in a consistent bucket type, the outcome of a write is unknown or a lease was lost
 	Gone      = 9 // the change feed may have missed changes
