@@ -25,7 +25,7 @@
 // # Guarantees
 //
 // A query returns every key whose term a write quorum had acknowledged before the query began, and no key whose term such
-// a write had removed, or else it fails. After [UncertainWarning], this holds only for the writes that a majority of the
+// a write had removed, or else it fails. After a partial query's [UncertainWarning], this holds only for the writes that most
 // owners themselves had stored. A query is not a snapshot: a key whose term changes meanwhile may come twice or not at all.
 //
 // # Where to read

@@ -1,7 +1,6 @@
 package index_test
 
 import (
-	"errors"
 	"fmt"
 	"net/http"
 	"strings"
@@ -9,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"cartwheel/internal/data/coverage"
 	"cartwheel/internal/data/index"
 	"cartwheel/internal/data/index/terms"
 	"cartwheel/internal/testkit/nodetest"
@@ -46,7 +46,7 @@ func TestQueryDuringZoneOutage(t *testing.T) {
 		want := func(keys, warning string) {
 			t.Helper()
 			for _, m := range nodes[:4] {
-				resp := m.Want(http.StatusOK, "GET", taggedPath, "")
+				resp := m.Want(http.StatusOK, "GET", taggedPath+"?partial=true", "")
 				if resp.Body != `{"keys":[`+keys+"]}\n" || resp.Header.Get("X-Cartwheel-Warning") != warning {
 					t.Errorf("%s: got %v, want the keys %s and the warning %q", m.Config.Name, resp, keys, warning)
 				}
@@ -59,6 +59,7 @@ func TestQueryDuringZoneOutage(t *testing.T) {
 		// The isolated zone acknowledges this write with an owner and a fallback node, which is the reason for the warning.
 		putTagged(nodes[4], "hidden")
 		want(`"a","c","d","e"`, index.UncertainWarning)
+		nodetest.WantContains(t, nodes[0].Want(http.StatusServiceUnavailable, "GET", taggedPath, ""), "ask for partial results")
 
 		env.Net.HealAll()
 		env.AwaitInSync(nodes)
@@ -66,13 +67,13 @@ func TestQueryDuringZoneOutage(t *testing.T) {
 	})
 }
 
-func TestQueryFailsIfItIsTooLateToWarn(t *testing.T) {
+func TestPartialQueryHasGapsIfItIsTooLateToWarn(t *testing.T) {
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes, isolate := startThreeZones(env)
 		// The long keys fill several small pages on each member.
 		putTagged(nodes[0], nodetest.NumberedKeys(strings.Repeat("k", 4000), 100)...)
 		term, _ := terms.Parse(terms.Binary, "t")
-		q := index.Query{Type: ring.DefaultType, Bucket: "b", Field: "f_bin", Low: term, High: term,
+		q := index.Query{Type: ring.DefaultType, Bucket: "b", Field: "f_bin", Low: term, High: term, Gaps: coverage.Gaps{},
 			Reserve: func(int) bool { return false }, Warn: func(text string) { t.Errorf("a late warning: %s", text) }}
 		// Successive queries prefer different members, and only a query that reads the third zone notices its outage.
 		for range nodes {
@@ -81,14 +82,33 @@ func TestQueryFailsIfItIsTooLateToWarn(t *testing.T) {
 				isolateOnce()
 				return nil
 			})
-			if _, ok := errors.AsType[*index.IncompleteError](err); ok {
+			nodetest.Must(t, err)
+			if len(q.Gaps) > 0 {
 				return
 			}
-			nodetest.Must(t, err)
 			env.Net.HealAll()
 			env.AwaitInSync(nodes)
 		}
-		t.Error("no query has failed")
+		t.Error("no query has reported gaps")
+	})
+}
+
+func TestQueryOfLinearizableKeysIsCompleteDuringZoneOutage(t *testing.T) {
+	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
+		nodes, isolate := startThreeZones(env)
+		put := func(m *nodetest.Node, key string, status int) {
+			m.Want(status, "PUT", "/types/consistent/buckets/b/keys/"+key, "v",
+				"Content-Type", "text/plain", "If-None-Match", "*", "X-Riak-Index-f_bin", "t")
+		}
+		put(nodes[4], "a", http.StatusNoContent)
+		isolate()
+		put(nodes[0], "b", http.StatusNoContent)
+		put(nodes[4], "refused", http.StatusServiceUnavailable)
+		putTagged(nodes[0], "hinted")
+		resp := nodes[1].Want(http.StatusOK, "GET", "/types/consistent"+taggedPath, "")
+		if resp.Body != `{"keys":["a","b"]}`+"\n" || resp.Header.Get("X-Cartwheel-Warning") != "" {
+			t.Errorf("got %v", resp)
+		}
 	})
 }
 

@@ -91,8 +91,10 @@ type planner struct {
 	members []memberState
 	// rank orders the members by preference. A fixed order keeps the number of members that are read low.
 	rank func(member int) int
-	// canWarn says that the client can still learn that the plan is uncertain.
+	// canWarn says that the client accepts an uncertain plan, and can still learn of it.
 	canWarn bool
+	// isLinearizable says that the bucket's writes never use fallback nodes, so that no hint matters.
+	isLinearizable bool
 }
 
 type plan struct {
@@ -104,18 +106,7 @@ type plan struct {
 // plan chooses the owners of each partition. With assumeBuilt, it treats all members as if they had built the index.
 func (p *planner) plan(assumeBuilt bool) plan {
 	result := plan{assignments: make([]assignment, len(p.members)), gaps: coverage.Gaps{}}
-	hinted := map[uint16][]string{} // the UUIDs of the members for which a partition has hints
-	unreachable := 0
-	for _, m := range p.members {
-		if m.isUnreachable {
-			unreachable++
-		}
-		for _, h := range m.hints {
-			if !slices.Contains(hinted[h.Partition], h.Owner) {
-				hinted[h.Partition] = append(hinted[h.Partition], h.Owner)
-			}
-		}
-	}
+	hinted, unreachable := p.possibleHints()
 	for i := range p.ring.Partitions() {
 		partition := uint16(i)
 		cover, otherHints := p.cover(partition, hinted[partition], unreachable, assumeBuilt)
@@ -124,7 +115,7 @@ func (p *planner) plan(assumeBuilt bool) plan {
 		case isCertain:
 		case !cover.IsCovered():
 			result.gaps[partition] = cover
-		case unreachable > 0 && p.canWarn: // If all members are up, hinted handoff will soon allow a certain plan.
+		case len(unreachable) > 0 && p.canWarn: // If all members are up, hinted handoff will soon allow a certain plan.
 			result.isUncertain = true
 		default:
 			cover.Problems = append(cover.Problems, "hints for former owners or on unreachable members may not have been delivered")
@@ -140,19 +131,39 @@ func (p *planner) plan(assumeBuilt bool) plan {
 	return result
 }
 
+// possibleHints returns the UUIDs of the members for which each partition has hints, and the unreachable members, which may
+// store further hints.
+func (p *planner) possibleHints() (hinted map[uint16][]string, unreachable []int) {
+	if p.isLinearizable {
+		return nil, nil
+	}
+	hinted = map[uint16][]string{}
+	for i, m := range p.members {
+		if m.isUnreachable {
+			unreachable = append(unreachable, i)
+		}
+		for _, h := range m.hints {
+			if !slices.Contains(hinted[h.Partition], h.Owner) {
+				hinted[h.Partition] = append(hinted[h.Partition], h.Owner)
+			}
+		}
+	}
+	return hinted, unreachable
+}
+
 // cover returns the cover of a partition. otherHints counts the hinted and the unreachable members that are not owners.
-func (p *planner) cover(partition uint16, hinted []string, unreachable int, assumeBuilt bool) (cover coverage.Cover, otherHints int) {
+func (p *planner) cover(partition uint16, hinted []string, unreachable []int, assumeBuilt bool) (cover coverage.Cover, otherHints int) {
 	owners := slices.Clone(p.ring.ReadOwners(partition, p.nVal))
 	slices.SortFunc(owners, func(a, b int) int { return p.rank(a) - p.rank(b) })
 	cover = coverage.Of(owners)
-	otherHints = len(hinted) + unreachable
+	otherHints = len(hinted) + len(unreachable)
 	for _, m := range owners {
 		state, member := &p.members[m], &p.ring.Members()[m]
 		isHinted := slices.Contains(hinted, member.UUID)
 		if isHinted {
 			otherHints--
 		}
-		if state.isUnreachable {
+		if slices.Contains(unreachable, m) {
 			otherHints--
 		}
 		switch problem := state.problemIn(partition); {

@@ -71,10 +71,11 @@ type run struct {
 	bufferBytes  int  // the memory for pages, or 0 while the query must use the smallest pages
 
 	// The following fields belong to the current attempt.
-	view    *cluster.View
-	target  target
-	matcher matcher
-	sources []*source
+	view           *cluster.View
+	isLinearizable bool
+	target         target
+	matcher        matcher
+	sources        []*source
 }
 
 // source is a member that is being read.
@@ -164,12 +165,13 @@ func (r *run) attempt(ctx context.Context, problems map[string]string) error {
 			members[i].problem = problem
 		}
 	}
-	p := planner{ring: v.Ring, nVal: r.target.nVal, members: members, canWarn: r.hasWarned || !r.hasHits, rank: func(m int) int {
+	p := planner{ring: v.Ring, nVal: r.target.nVal, members: members, isLinearizable: r.isLinearizable, rank: func(m int) int {
 		if m == v.Self {
 			return -1
 		}
 		return (m + r.turn) % len(members)
 	}}
+	p.canWarn = r.query.Gaps != nil && (r.hasWarned || !r.hasHits)
 	plan := p.plan(false)
 	if len(plan.gaps) > 0 {
 		if err := p.explain(r.query.Field, plan.gaps); r.query.Gaps == nil || err.Building {
@@ -221,6 +223,7 @@ func (r *run) surveyWithCurrentProperties(ctx context.Context) ([]memberState, e
 		set, c := r.s.current()
 		bucket, index := set.Bucket(q.Type, q.Bucket), c.lookup(q.Type, q.Bucket, q.Field)
 		r.target = target{q.Type, q.Bucket, q.Field, index.id, bucket.NVal}
+		r.isLinearizable = bucket.Consistent
 		r.matcher = matcher{index, q.Field, q.Low, q.High, q.Regex, visibilityOf(bucket)}
 		if index != headersIndex { // Declared terms are JSON strings, and Riak has no such indexes.
 			r.matcher.regex = q.Regex.ForText()

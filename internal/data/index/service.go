@@ -125,7 +125,7 @@ type Query struct {
 	Warn func(sentence string)
 }
 
-// UncertainWarning is the warning of a query that covers all partitions, but cannot rule out hints.
+// UncertainWarning is the warning of a partial query that covers all partitions, but cannot rule out hints.
 const UncertainWarning = "Some members are unreachable, so the results may not reflect writes that relied on fallback nodes."
 
 // Hit is a key with one of its terms.
@@ -173,7 +173,8 @@ func (e *IncompleteError) Error() string {
 	}
 	text := "the query cannot be complete at the moment"
 	if e.Partitions > 0 {
-		text += fmt.Sprintf(", because too few replicas of %d partitions can be read", e.Partitions)
+		return fmt.Sprintf("%s, because too few replicas of %d partitions can be read: %s; ask for partial results to get the readable hits",
+			text, e.Partitions, strings.Join(e.Reasons, "; "))
 	}
 	return text + ": " + strings.Join(e.Reasons, "; ")
 }

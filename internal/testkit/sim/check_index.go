@@ -60,7 +60,7 @@ func (h *History) checkQueries(pages []*indexPage) (violations []string, require
 // loss excuses the query. Fallback nodes count towards that quorum, unless the query has warned.
 func (h *History) queryMustKnow(p *indexPage, w *write) bool {
 	isOnMostOwners := w.receipt.Ring == p.ringVersion && 2*w.receipt.Primaries > w.receipt.N
-	if p.isUncertain && !isOnMostOwners {
+	if p.isPartial && p.isUncertain && !isOnMostOwners {
 		return false
 	}
 	return w.isMajority && !w.acked.IsZero() && w.acked.Before(p.start) && !h.readMayMiss(w, p.end)

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"cartwheel/internal/data/coverage"
 	"cartwheel/internal/data/index"
 	"cartwheel/quorum"
 	"cartwheel/ring"
@@ -107,6 +108,7 @@ func (s *indexClient) step() {
 	}
 	p := s.randomQuery(bucket, []indexField{headerField, declaredField}[s.rng.IntN(2)])
 	for range maxQueryPages {
+		p.isPartial = (s.stats.Succeeded+s.stats.Failed)%2 == 1
 		if err := s.send(s.randomMachine(), p); errors.Is(err, index.ErrUndeclared) {
 			s.stats.Undeclared++
 			return
@@ -162,6 +164,9 @@ func (s *indexClient) send(via int, p *indexPage) error {
 	p.via, p.start, p.hits = m.name, time.Now(), nil
 	p.ringVersion, p.isUncertain = 0, false
 	q, before := p.query(), n.View()
+	if p.isPartial {
+		q.Gaps = coverage.Gaps{}
+	}
 	q.Warn = func(sentence string) { p.isUncertain = p.isUncertain || sentence == index.UncertainWarning }
 	err := n.Indexes().Query(ctx, q, func(hits []index.Hit) error {
 		for _, hit := range hits {
@@ -174,6 +179,9 @@ func (s *indexClient) send(via int, p *indexPage) error {
 		return nil
 	})
 	p.end = time.Now()
+	if err == nil && len(q.Gaps) > 0 {
+		err = fmt.Errorf("the results have gaps: %v", q.Gaps.Reasons())
+	}
 	if after := n.View(); before != nil && after != nil && before.Ring != nil && before.Ring == after.Ring {
 		p.ringVersion = before.Ring.Version()
 	}

@@ -112,6 +112,7 @@ type indexPage struct {
 	start, end  time.Time
 	hits        []indexHit
 	ringVersion uint64 // 0 if the ring has changed during the query
+	isPartial   bool   // the query has asked for partial results
 	isUncertain bool   // the query has given index.UncertainWarning
 }
 

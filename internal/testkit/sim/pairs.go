@@ -6,7 +6,6 @@ import (
 	"math/rand/v2"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -43,7 +42,6 @@ type pairs struct {
 
 	// connect sets the following fields for each cluster.
 	admin       *client.Client
-	uncertain   atomic.Int64 // the number of responses with index.UncertainWarning
 	sessions    []*sessionClient
 	follower    *feedCopy
 	checkpoints []*feedCopy // the follower's state after each scenario

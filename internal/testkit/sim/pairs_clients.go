@@ -10,12 +10,10 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
-	"strings"
 	"sync"
 	"time"
 
 	"cartwheel/client"
-	"cartwheel/internal/data/index"
 )
 
 const (
@@ -40,12 +38,7 @@ func (p *pairs) newClient() *client.Client {
 		mu.Unlock()
 		return c.net.Host("10.0.9.1").Dial(ctx, m.host+":80")
 	}
-	onWarning := func(text string) {
-		if strings.Contains(text, index.UncertainWarning) {
-			p.uncertain.Add(1)
-		}
-	}
-	api, err := client.New(client.Config{Endpoints: []string{"http://cluster.invalid"}, Timeout: 500 * time.Millisecond, Retries: 1, OnWarning: onWarning,
+	api, err := client.New(client.Config{Endpoints: []string{"http://cluster.invalid"}, Timeout: 500 * time.Millisecond, Retries: 1,
 		HTTPClient: &http.Client{Transport: &http.Transport{DisableKeepAlives: true, DialContext: dial}}})
 	if err != nil {
 		p.t.Fatal(err)
@@ -276,7 +269,6 @@ func (p *pairs) queryOrRebuild(_ context.Context, rng *rand.Rand) error {
 // query returns and records the sorted terms of all documents. If the index is not declared, query declares it and fails.
 func (p *pairs) query() (map[string][]int, error) {
 	start, terms := time.Now(), map[string][]int{}
-	uncertainBefore := p.uncertain.Load()
 	for hit, err := range p.admin.Query(p.t.Context(), documentBucket, client.IndexQuery{Index: elementIndex, From: "0", To: "1e9"}) {
 		if errors.Is(err, client.ErrBadRequest) {
 			return nil, errors.Join(err, p.declareIndex(true))
@@ -284,9 +276,6 @@ func (p *pairs) query() (map[string][]int, error) {
 			return nil, err
 		}
 		terms[hit.Key.Key] = append(terms[hit.Key.Key], p.parseElement(hit.Term))
-	}
-	if p.uncertain.Load() != uncertainBefore {
-		return terms, nil // The history does not record which writes relied on fallback nodes.
 	}
 	for _, key := range p.documentKeys() {
 		o := observation{span{start, time.Now()}, "", "a query", key, terms[key.Key]}
