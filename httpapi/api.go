@@ -6,10 +6,12 @@ import (
 	"net/http"
 
 	"cartwheel/httpapi/internal/admin"
+	"cartwheel/httpapi/internal/batch"
 	"cartwheel/httpapi/internal/buckets"
 	"cartwheel/httpapi/internal/changes"
 	"cartwheel/httpapi/internal/indexes"
 	"cartwheel/httpapi/internal/objects"
+	"cartwheel/internal/data/keyops"
 	"cartwheel/internal/monitor/status"
 	"cartwheel/internal/monitor/timeseries"
 	"cartwheel/internal/server/web"
@@ -27,6 +29,7 @@ var openAPI []byte
 type API struct {
 	router  *web.Router
 	objects *objects.Group
+	batch   *batch.Group
 	buckets *buckets.Group
 	admin   *admin.Group
 
@@ -44,10 +47,12 @@ func New(cfg Config) (*API, error) {
 		cfg.Collector = newDefaultCollector(cfg)
 	}
 	a := &API{router: newRouter(cfg), objects: newObjects(cfg), admin: newAdmin(cfg), collector: cfg.Collector}
+	a.batch = batch.New(batch.Config{Objects: a.objects, MaxValueBytes: cfg.MaxValueBytes, MaxMetadataBytes: cfg.MaxMetadataBytes, MaxBatches: cfg.MaxBatches})
 	a.buckets = newBuckets(cfg, a.objects)
 	// The router tries the paths in the order of their registration, so the most frequent ones come first.
 	groups := []web.Group{
 		a.objects,
+		a.batch,
 		a.buckets,
 		newIndexes(cfg, a.objects),
 		newChanges(cfg, a.objects),
@@ -72,14 +77,13 @@ func newRouter(cfg Config) *web.Router {
 }
 
 func newObjects(cfg Config) *objects.Group {
-	var countTerms func(typ, bucket string, value []byte) int
+	keys := keyops.Config{Coordinator: cfg.Coordinator, Linearizable: cfg.Linearizable, Properties: cfg.Properties, PlainContexts: cfg.PlainContexts}
 	if cfg.Indexes != nil {
-		countTerms = cfg.Indexes.CountTerms
+		keys.CountTerms = cfg.Indexes.CountTerms
 	}
 	return objects.New(objects.Config{
-		Coordinator: cfg.Coordinator, Properties: cfg.Properties, Node: cfg.Node, PlainContexts: cfg.PlainContexts, Logger: cfg.Logger,
-		MaxValueBytes: cfg.MaxValueBytes, MaxMetadataBytes: cfg.MaxMetadataBytes, MaxBatches: cfg.MaxBatches,
-		Timeout: cfg.Timeout, MaxTimeout: cfg.MaxTimeout, Linearizable: cfg.Linearizable, CountTerms: countTerms, OwnerAddress: cfg.OwnerAddress,
+		Keys: keys, Node: cfg.Node, OwnerAddress: cfg.OwnerAddress, Logger: cfg.Logger,
+		MaxValueBytes: cfg.MaxValueBytes, MaxMetadataBytes: cfg.MaxMetadataBytes, Timeout: cfg.Timeout, MaxTimeout: cfg.MaxTimeout,
 		CreateBuiltInType: func(ctx context.Context, name string) *web.Error {
 			if err := cfg.CreateBuiltInType(ctx, name); err != nil {
 				return buckets.ChangeError(cfg.Logger, ring.Key{Type: name}, err)

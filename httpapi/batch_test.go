@@ -12,7 +12,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"cartwheel/httpapi/internal/objects"
+	"cartwheel/httpapi/internal/batch"
+	"cartwheel/httpapi/internal/render"
 	"cartwheel/quorum"
 	"cartwheel/ring"
 	"cartwheel/vclock"
@@ -21,16 +22,16 @@ import (
 const batchPath = "/buckets/b/batch"
 
 // sendBatch sends a batch, requires status 200, and returns the results.
-func sendBatch(t testing.TB, h http.Handler, path string, lines ...string) []objects.Result {
+func sendBatch(t testing.TB, h http.Handler, path string, lines ...string) []render.Result {
 	t.Helper()
 	r := do(h, "POST", path, strings.Join(lines, "\n"), "Content-Type", "application/x-ndjson")
 	body := readText(t, r)
 	if r.StatusCode != 200 || r.Header.Get("Content-Type") != "application/x-ndjson" {
 		t.Fatalf("got %d %v %q", r.StatusCode, r.Header, body)
 	}
-	var answers []objects.Result
+	var answers []render.Result
 	for line := range strings.Lines(body) {
-		var b objects.Result
+		var b render.Result
 		if err := json.Unmarshal([]byte(line), &b); err != nil || !strings.HasSuffix(line, "\n") {
 			t.Fatalf("line %q: %v", line, err)
 		}
@@ -40,10 +41,10 @@ func sendBatch(t testing.TB, h http.Handler, path string, lines ...string) []obj
 }
 
 // summarizeResult formats a result as "status key values ! error", for comparison in tables.
-func summarizeResult(b objects.Result) string {
+func summarizeResult(b render.Result) string {
 	s := fmt.Sprint(b.Status, " ", b.Key)
 	if b.Status == 200 {
-		b.Siblings = []objects.ResultValue{b.ResultValue}
+		b.Siblings = []render.ResultValue{b.ResultValue}
 	}
 	for _, v := range b.Siblings {
 		if v.Value != nil {
@@ -58,7 +59,7 @@ func summarizeResult(b objects.Result) string {
 	return s
 }
 
-func wantBatch(t testing.TB, got []objects.Result, want ...string) {
+func wantBatch(t testing.TB, got []render.Result, want ...string) {
 	t.Helper()
 	if len(got) != len(want) {
 		t.Fatalf("%d responses to %d lines", len(got), len(want))
@@ -141,7 +142,7 @@ func TestBatchPutReturnsContext(t *testing.T) {
 	if first.Context == "" {
 		t.Fatal("no context of a value that stands alone")
 	}
-	next := func(value, context string) objects.Result {
+	next := func(value, context string) render.Result {
 		return sendBatch(t, a, batchPath, `{"op":"put","key":"k","value":"`+value+`","context":"`+context+`"}`)[0]
 	}
 	if second := next("2", first.Context); second.Status != 204 || second.Context == "" {
@@ -259,7 +260,7 @@ func TestInvalidBatchIsRejected(t *testing.T) {
 		return quorum.DeleteResult{}, nil
 	}
 	var blocked sync.WaitGroup
-	for range objects.DefaultMaxBatches {
+	for range batch.DefaultMaxBatches {
 		blocked.Go(func() { do(a, "POST", batchPath, `{"op":"delete","key":"k"}`, "Content-Type", "application/x-ndjson") })
 		<-started
 	}
@@ -274,8 +275,8 @@ func TestInvalidBatchIsRejected(t *testing.T) {
 	}
 	// A batch with the maximum number of lines succeeds, and releases its slot.
 	got := sendBatch(t, a, "/types/default/buckets/b/batch", strings.Repeat(line, 1000))
-	if len(got) != 1000 || a.objects.BatchesInFlight() != 0 {
-		t.Errorf("%d responses, %d batches left", len(got), a.objects.BatchesInFlight())
+	if len(got) != 1000 || a.batch.BatchesInFlight() != 0 {
+		t.Errorf("%d responses, %d batches left", len(got), a.batch.BatchesInFlight())
 	}
 }
 

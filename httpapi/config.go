@@ -9,11 +9,12 @@ import (
 	"log/slog"
 	"time"
 
+	"cartwheel/httpapi/internal/batch"
 	"cartwheel/httpapi/internal/changes"
 	"cartwheel/httpapi/internal/indexes"
-	"cartwheel/httpapi/internal/objects"
 	"cartwheel/internal/base/tracing"
 	"cartwheel/internal/data/feed"
+	"cartwheel/internal/data/keyops"
 	"cartwheel/internal/data/listing"
 	"cartwheel/internal/data/props"
 	"cartwheel/internal/monitor/status"
@@ -43,7 +44,7 @@ type Coordinator interface {
 }
 
 // Linearizable serves the keys of consistent bucket types. Implementations must be safe for concurrent use.
-type Linearizable = objects.Linearizable
+type Linearizable = keyops.Linearizable
 
 // Indexes queries secondary indexes. Implementations must be safe for concurrent use.
 type Indexes = indexes.Service
@@ -160,7 +161,7 @@ func (c Config) WithDefaults() Config {
 	c.MaxMetadataBytes = cmp.Or(c.MaxMetadataBytes, 64<<10)
 	c.MaxBodies = cmp.Or(c.MaxBodies, web.DefaultMaxBodyBytes)
 	c.MaxAnswers = cmp.Or(c.MaxAnswers, web.DefaultMaxResponseBytes)
-	c.MaxBatches = cmp.Or(c.MaxBatches, objects.DefaultMaxBatches)
+	c.MaxBatches = cmp.Or(c.MaxBatches, batch.DefaultMaxBatches)
 	c.MaxWatchers = cmp.Or(c.MaxWatchers, feed.MaxWatchers)
 	c.Timeout = cmp.Or(c.Timeout, time.Minute)
 	c.MaxTimeout = cmp.Or(c.MaxTimeout, 5*time.Minute)

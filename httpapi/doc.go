@@ -12,14 +12,16 @@
 //
 // # Layout
 //
-//	httpapi/internal/objects     reads, writes, deletes and batches
+//	httpapi/internal/objects     single requests for keys, which internal/data/keyops runs
+//	httpapi/internal/batch       batches
+//	httpapi/internal/render      the JSON and multipart forms of objects
 //	httpapi/internal/buckets     lists, bucket properties and bucket drops
 //	httpapi/internal/changes     the change feed
 //	httpapi/internal/admin       the cluster, backups, health checks, metrics and the web console
 //	internal/server/web          the router, authorization, limits, errors and request metrics
 //	internal/server/httpserver   connections and the HTTP fast path
 //
-// To add a route to one of the three groups, add a [web.Route] where the group registers its routes,
+// To add a route to one of these groups, add a [web.Route] where the group registers its routes,
 // and describe the route in openapi.yaml. A feature in another package implements [web.Group] and is
 // passed in Config.Groups. The tests in this package exercise all groups through HTTP.
 //

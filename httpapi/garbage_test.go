@@ -146,7 +146,7 @@ func TestGarbage(t *testing.T) {
 			context = "X-Riak-Vclock: " + r.Header.Get("X-Riak-Vclock") + "\r\n"
 		}
 		time.Sleep(5 * time.Minute) // All timeouts pass, so anything that remains is a leak.
-		if batches, lists := a.objects.BatchesInFlight(), a.buckets.ListsInFlight(); batches != 0 || lists != 0 {
+		if batches, lists := a.batch.BatchesInFlight(), a.buckets.ListsInFlight(); batches != 0 || lists != 0 {
 			t.Errorf("%d batches and %d lists are still in flight", batches, lists)
 		}
 		if got := len(cl.records[(ring.Key{Type: "default", Bucket: "good", Key: "k"}).Name()].Object.Siblings); got != 1 {

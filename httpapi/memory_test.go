@@ -152,11 +152,11 @@ func TestUnreadBatchTimesOut(t *testing.T) {
 			t.Fatal(err)
 		}
 		time.Sleep(web.ChunkTimeout - time.Second)
-		if a.objects.BatchesInFlight() != 1 {
+		if a.batch.BatchesInFlight() != 1 {
 			t.Error("a slow client lost its batch")
 		}
 		time.Sleep(2 * time.Second)
-		if a.objects.BatchesInFlight() != 0 {
+		if a.batch.BatchesInFlight() != 0 {
 			t.Error("the batch still has its place")
 		}
 	})

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"cartwheel/httpapi/internal/objects"
+	"cartwheel/httpapi/internal/render"
 	"cartwheel/internal/server/web"
 	"cartwheel/quorum"
 	"cartwheel/vclock"
@@ -16,9 +16,9 @@ import (
 const jsonKeyPath = keyPath + "?format=json"
 
 // wantDocument checks the HTTP status and the status in the document, and returns the document.
-func wantDocument(t *testing.T, r *http.Response, httpStatus, status int) objects.Result {
+func wantDocument(t *testing.T, r *http.Response, httpStatus, status int) render.Result {
 	t.Helper()
-	var doc objects.Result
+	var doc render.Result
 	body := readText(t, r)
 	err := json.Unmarshal([]byte(body), &doc)
 	if err != nil || r.StatusCode != httpStatus || doc.Status != status || r.Header.Get("Content-Type") != "application/json" {

@@ -16,6 +16,7 @@ import (
 
 	"cartwheel/httpapi/internal/objects"
 	"cartwheel/internal/base/timeutil"
+	"cartwheel/internal/data/keyops"
 	"cartwheel/internal/data/listing"
 	"cartwheel/internal/server/web"
 	"cartwheel/quorum"
@@ -46,8 +47,8 @@ const (
 
 // Background runs the reads and deletes of a drop at a lower priority than client requests.
 type Background struct {
-	Coordinator  objects.Coordinator                    // its requests are not counted as client requests
-	Linearizable objects.Linearizable                   // serves consistent types; may be nil
+	Coordinator  keyops.Coordinator                     // its requests are not counted as client requests
+	Linearizable keyops.Linearizable                    // serves consistent types; may be nil
 	Wait         func(ctx context.Context, n int) error // blocks until the repair throttle allows n more replicas
 }
 

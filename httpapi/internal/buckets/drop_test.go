@@ -5,14 +5,14 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"cartwheel/httpapi/internal/objects"
+	"cartwheel/internal/data/keyops"
 	"cartwheel/internal/server/web"
 	"cartwheel/quorum"
 )
 
 // outOfMemoryCoordinator fails its first reads because the memory budget is exhausted.
 type outOfMemoryCoordinator struct {
-	objects.Coordinator
+	keyops.Coordinator
 	reads int
 }
 

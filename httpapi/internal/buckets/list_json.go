@@ -9,7 +9,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"cartwheel/httpapi/internal/objects"
+	"cartwheel/httpapi/internal/render"
 	"cartwheel/internal/server/web"
 )
 
@@ -91,7 +91,7 @@ func (g *Group) sendWholeList(ctx context.Context, c *web.Context, l listRequest
 		}
 		return b[:0]
 	}
-	addObject := func(key string, result *objects.Result) error {
+	addObject := func(key string, result *render.Result) error {
 		b, separator = sendIfFull(l.appendObject(append(b, separator...), result, sendIfFull)), ","
 		if sentBytes+len(b) >= MaxObjectPageBytes {
 			p.last, p.more = key, true

@@ -6,7 +6,7 @@ import (
 	"errors"
 	"time"
 
-	"cartwheel/httpapi/internal/objects"
+	"cartwheel/httpapi/internal/render"
 	"cartwheel/internal/server/web"
 )
 
@@ -105,7 +105,7 @@ func (w *stream) addNames(names []string) error {
 }
 
 // addObject is like addNames for one object of a list with values. A large object takes several chunks.
-func (w *stream) addObject(_ string, result *objects.Result) error {
+func (w *stream) addObject(_ string, result *render.Result) error {
 	w.lock <- struct{}{}
 	defer func() { <-w.lock }()
 	if w.hasNames {

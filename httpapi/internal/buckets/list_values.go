@@ -3,7 +3,7 @@ package buckets
 import (
 	"context"
 
-	"cartwheel/httpapi/internal/objects"
+	"cartwheel/httpapi/internal/render"
 	"cartwheel/internal/server/web"
 )
 
@@ -42,8 +42,8 @@ func (l *listRequest) member() string {
 
 // readObjects reads the objects of keys, and calls visit for each in order. It skips the keys that have been deleted or
 // have expired since they were listed. Each read counts against the caller's rate limit, as a line of a batch does.
-func (l *listRequest) readObjects(ctx context.Context, c *web.Context, keys []string, visit func(key string, result *objects.Result) error) error {
-	return l.renderer.ReadEach(ctx, keys, func(key string, result *objects.Result) error {
+func (l *listRequest) readObjects(ctx context.Context, c *web.Context, keys []string, visit func(key string, result *render.Result) error) error {
+	return l.renderer.ReadEach(ctx, keys, func(key string, result *render.Result) error {
 		if c.Charge(1); !result.Exists() {
 			return nil
 		}
@@ -54,7 +54,7 @@ func (l *listRequest) readObjects(ctx context.Context, c *web.Context, keys []st
 	})
 }
 
-// appendObject appends the JSON object of a result. See objects.Renderer.AppendMembers for spill.
-func (l *listRequest) appendObject(b []byte, result *objects.Result, spill func([]byte) []byte) []byte {
+// appendObject appends the JSON object of a result. See render.Encoder.AppendMembers for spill.
+func (l *listRequest) appendObject(b []byte, result *render.Result, spill func([]byte) []byte) []byte {
 	return append(l.renderer.AppendMembers(append(b, '{'), result, spill), '}')
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"cartwheel/httpapi/internal/objects"
+	"cartwheel/httpapi/internal/render"
 	"cartwheel/internal/data/feed"
 	"cartwheel/internal/server/web"
 )
@@ -197,11 +198,11 @@ func (s *sender) sharedEncoding(e *feed.Event) []byte {
 }
 
 // render returns what a batch's get would return for the event's object, under the bucket's current properties.
-func (s *sender) render(e *feed.Event) (objects.Result, *web.Error) {
+func (s *sender) render(e *feed.Event) (render.Result, *web.Error) {
 	if s.renderer == nil {
 		var failure *web.Error
 		if s.renderer, failure = s.g.cfg.Objects.NewRenderer(s.q.Type, s.q.Bucket, ""); failure != nil {
-			return objects.Result{}, failure
+			return render.Result{}, failure
 		}
 	}
 	result, err := s.renderer.Render(e.Key, e.Object, s.q.values)

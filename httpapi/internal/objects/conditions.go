@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"cartwheel/internal/data/keyops"
 	"cartwheel/internal/server/web"
 	"cartwheel/vclock"
 )
@@ -27,6 +28,23 @@ type validators struct {
 func isConditional(method string, h http.Header) bool {
 	return len(h["If-Match"]) > 0 || len(h["If-None-Match"]) > 0 || len(h["If-Unmodified-Since"]) > 0 ||
 		method == http.MethodPut && len(h["X-Riak-If-Not-Modified"]) > 0
+}
+
+// CheckConditions implements [keyops.Source]. Only single requests have conditions on ordinary keys.
+func (q *Request) CheckConditions(current keyops.View) (vclock.Clock, error) {
+	v := validators{exists: current.Exists(), context: current.Context}
+	if v.exists {
+		v.etag, v.resolvedETags = current.ETag(), current.ResolvedTags()
+		v.modified = current.LastModified()
+	}
+	switch status := checkWriteConditions(q.r, v); status {
+	case 0:
+		return effectiveContext(q.r.Method, q.header, q.Context, current.Object.Context()), nil
+	case http.StatusNotFound:
+		return nil, keyops.ErrNotFound
+	default:
+		return nil, &web.Error{Status: status, Text: conditionFailed}
+	}
 }
 
 // Conditions follow RFC 9110, section 13.1. If-Match uses strong comparison, so a weak ETag never
@@ -108,7 +126,7 @@ func effectiveContext(method string, h http.Header, context, current vclock.Cloc
 		return context.Join(current)
 	case len(context) > 0:
 		return context
-	case match != "", method == http.MethodDelete:
+	case match != "":
 		return current // This replaces all current values.
 	case method == http.MethodPut && web.HeaderValue(h, "X-Riak-If-Not-Modified") != "":
 		return current

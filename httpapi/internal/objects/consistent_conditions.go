@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"cartwheel/internal/data/keyops"
 	"cartwheel/internal/data/register"
 	"cartwheel/internal/server/web"
 	"cartwheel/vclock"
@@ -16,27 +17,10 @@ import (
 // maxVersionTags limits the length of the lists in If-Match and If-None-Match.
 const maxVersionTags = 64
 
-// nonAtomicWarning is the warning for a conditional write in an ordinary bucket.
-const nonAtomicWarning = "This conditional write is not atomic, so concurrent writers can all succeed; " +
-	"for a compare-and-set, use a consistent bucket type such as /types/consistent."
-
-// versionConditions holds the conditions of a write.
-type versionConditions struct {
-	list []register.Condition
-	// statuses has the HTTP status with which each condition refuses the write. Every attempt of a write has the same
-	// conditions in the same order, so the index that the key remembers for a refusal also applies to a retry.
-	statuses []int
-	// hasInvalidTag says that If-Match has a tag which is no version, and which therefore never matches.
-	hasInvalidTag bool
-}
-
-func (v *versionConditions) add(c register.Condition, status int) {
-	v.list, v.statuses = append(v.list, c), append(v.statuses, status)
-}
-
-// parseVersionConditions returns the conditions in the headers of a write. Every header that is present, even an empty one,
-// becomes a condition or an error. If requireContext is true, a write without any condition may only create a value.
-func parseVersionConditions(h http.Header, bind contextBinding, requireContext bool) (v versionConditions, e *web.Error) {
+// VersionConditions implements [keyops.Source]. Every conditional header that is present, even an empty one, becomes a
+// condition or an error.
+func (q *Request) VersionConditions() (v keyops.VersionConditions, _ error) {
+	h := q.header
 	if len(h["If-Unmodified-Since"]) > 0 {
 		return v, web.BadRequest(web.BadHeader, "If-Unmodified-Since is not allowed on a write in a consistent bucket type, "+
 			"because a date does not identify a version; use If-Match with the version instead")
@@ -54,38 +38,27 @@ func parseVersionConditions(h http.Header, bind contextBinding, requireContext b
 			return v, web.BadRequest(web.BadHeader, `If-None-Match ("if_none_match" in a batch) must be * or a list of versions `+
 				`such as "1048577", without the prefix W/; in a shell, put quotes around the header`)
 		}
-		v.hasInvalidTag = v.hasInvalidTag || !valid
-		v.add(register.Condition{Negated: negated, Versions: versions}, http.StatusPreconditionFailed)
+		v.HasInvalidTag = v.HasInvalidTag || !valid
+		v.Add(register.Condition{Negated: negated, Versions: versions}, keyops.ConditionFailed)
 	}
 	for _, header := range [...]struct {
-		name   string
-		status int
-	}{{"X-Riak-If-Not-Modified", http.StatusConflict}, {"X-Riak-Vclock", http.StatusPreconditionFailed}} {
+		name string
+		code keyops.Code
+	}{{"X-Riak-If-Not-Modified", keyops.Conflict}, {"X-Riak-Vclock", keyops.ConditionFailed}} {
 		if len(h[header.name]) == 0 {
 			continue
 		}
-		version, e := parseVersionContext(header.name, web.HeaderValue(h, header.name), bind)
+		version, e := parseVersionContext(header.name, web.HeaderValue(h, header.name), q.KeyHash)
 		if e != nil {
 			return v, e
 		}
-		v.add(hasVersion(version), header.status)
+		v.Add(keyops.HasVersion(version), header.code)
 	}
-	if len(v.list) == 0 && len(h[web.VersionHeader]) > 0 { // The client means a condition, and would overwrite any version.
+	if v.IsEmpty() && len(h[web.VersionHeader]) > 0 { // The client means a condition, and would overwrite any version.
 		return v, web.BadRequest(web.BadHeader, "X-Cartwheel-Version is a response header and is not a condition, so nothing was "+
 			"written; send the version in If-Match instead")
 	}
-	if requireContext && len(v.list) == 0 {
-		v.add(hasVersion(0), http.StatusPreconditionRequired)
-	}
 	return v, nil
-}
-
-// hasVersion returns the condition that the key has the given version, or has no value if the version is 0.
-func hasVersion(version uint64) register.Condition {
-	if version == 0 {
-		return register.Condition{Negated: true}
-	}
-	return register.Condition{Versions: []uint64{version}}
 }
 
 // parseVersionList parses the list in the named header. The result is nil for "*". A tag that is no version becomes 0,
@@ -100,7 +73,8 @@ func parseVersionList(name, list string) (versions []uint64, valid bool, e *web.
 	valid = true
 	for tag := range strings.SplitSeq(list, ",") {
 		version := parseVersionTag(tag)
-		versions, valid = append(versions, version), valid && version != 0
+		versions = append(versions, version)
+		valid = valid && version != 0
 	}
 	return versions, valid, nil
 }
@@ -120,9 +94,9 @@ func parseVersionTag(tag string) uint64 {
 }
 
 // parseVersionContext returns the version in the context that the named header carries. It is 0 for the context of a 404.
-func parseVersionContext(name, text string, bind contextBinding) (uint64, *web.Error) {
-	clock, err := vclock.DecodeContext(text, bind.keyHash)
-	if err != nil && isSessionToken(text, bind) {
+func parseVersionContext(name, text string, keyHash uint64) (uint64, *web.Error) {
+	clock, err := vclock.DecodeContext(text, keyHash)
+	if err != nil && isSessionToken(text, keyHash) {
 		return 0, tokenAsContextError(name)
 	}
 	version, isVersion := register.VersionOfClock(clock)

@@ -5,10 +5,11 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
+	"strings"
 
 	"cartwheel/internal/data/crdt"
+	"cartwheel/internal/data/keyops"
 	"cartwheel/internal/server/web"
-	"cartwheel/quorum"
 )
 
 // This file serves the counters of Riak 1.4, which are stored next to plain objects in the buckets of the default type.
@@ -22,74 +23,63 @@ var (
 
 func (g *Group) addCounterRoutes(rt *web.Router) {
 	const path = "/buckets/{bucket}/counters/{key}"
-	rt.Add(web.Route{Method: http.MethodGet, Path: path, Handler: g.getCounter,
+	rt.Add(web.Route{Method: http.MethodGet, Path: path, Handler: g.handler(keyops.GetTyped, getCounter),
 		Op: web.OpGet, Permission: web.ReadBucket, Query: counterReadRules})
-	rt.Add(web.Route{Method: http.MethodPost, Path: path, Handler: g.postCounter,
+	rt.Add(web.Route{Method: http.MethodPost, Path: path, Handler: g.handler(keyops.Update, postCounter),
 		Op: web.OpUpdate, Permission: web.WriteBucket, Query: counterUpdateRules})
 }
 
 // getCounter serves GET and HEAD of a counter. The body is the bare number, without a line break.
-func (g *Group) getCounter(c *web.Context, r *http.Request) *web.Error {
-	o, e := g.parseCounterRequest(c, r)
-	if e != nil {
+func getCounter(q *Request) *web.Error {
+	if e := q.parseCounterTarget(); e != nil {
 		return e
 	}
-	if e := g.bindRequest(c, r, &o); e != nil {
+	if e := q.bindKey(); e != nil {
 		return e
 	}
-	value, got, e := g.readTyped(c, r, &o, crdt.Counter)
-	if e != nil {
+	if e := q.runSingle(); e != nil {
 		return e
 	}
-	if !value.Exists() {
-		c.SetReceipt(got.Receipt)
-		c.Text(http.StatusNotFound, "not found\n")
+	if !q.Result.Typed.Exists() {
+		sendNotFound(q.c, &q.Result.View)
 		return nil
 	}
-	return sendTypedValue(c, http.StatusOK, "text/plain", value.AppendJSON(nil), value, got.Receipt)
+	return q.sendTypedValue("text/plain", q.Result.Typed.AppendJSON(nil))
 }
 
 // postCounter adds the integer in the body to a counter. It ignores the content type, so that "curl -d 1" works.
-func (g *Group) postCounter(c *web.Context, r *http.Request) *web.Error {
-	o, e := g.parseCounterRequest(c, r)
-	if e != nil {
+func postCounter(q *Request) *web.Error {
+	if e := q.parseCounterTarget(); e != nil {
 		return e
 	}
-	options := g.quorumOptions(&o)
-	if e := checkCounterBucket(options); e != nil {
+	q.isIncrement = true
+	if e := q.runUpdate(); e != nil {
 		return e
 	}
-	body, e := g.readUpdateRequest(c, r, &o)
-	if e != nil {
-		return e
-	}
-	update, e := parseIncrement(body, r.Header)
-	if e != nil {
-		return e
-	}
-	put, e := newUpdateRequest(&o, update, r.Header, options)
-	if e != nil {
-		return e
-	}
-	value, done, e := g.applyUpdate(c, r, &o, &put)
-	if e != nil {
-		return e
-	}
-	if value.Type == crdt.None {
-		sendWithoutValue(c, http.StatusNoContent, done.Receipt)
+	if !q.Result.Exists() {
+		q.sendWithoutValue()
 		return nil
 	}
-	return sendTypedValue(c, http.StatusOK, "text/plain", value.AppendJSON(nil), value, done.Receipt)
+	return q.sendTypedValue("text/plain", q.Result.Typed.AppendJSON(nil))
 }
 
-// checkCounterBucket rejects an increment in a last-write-wins bucket, which would discard concurrent increments. The
-// first line of the message is Riak's text.
-func checkCounterBucket(options quorum.Options) *web.Error {
-	if !options.Lossy {
-		return nil
+// parseCounterTarget parses the path and query of a request to .../counters, and opens the bucket. As in Riak, only the
+// exact value "true" turns returnvalue on.
+func (q *Request) parseCounterTarget() *web.Error {
+	var values [2]web.Optional[string]
+	if !web.QueryValues(q.r.URL.RawQuery, []string{"timeout", "returnvalue"}, values[:]) {
+		return web.BadRequest(web.BadParameter, web.MalformedQuery)
 	}
-	return web.NewError(http.StatusConflict, web.WrongDataType, "Counters require bucket property 'allow_mult=true'\n"+
-		"Set allow_mult=true and last_write_wins=false on this bucket, or use /types/counters/buckets/BUCKET/datatypes/KEY.\n")
+	e := q.parseTargetWithTimeout(values[0])
+	returnValue := values[1]
+	q.ReturnBody = returnValue.Value == "true"
+	if returnValue.Set && !q.ReturnBody && !strings.EqualFold(returnValue.Value, "false") {
+		q.c.Warn(`This value of "returnvalue" is treated as false; did you mean returnvalue=true?`)
+	}
+	if e != nil {
+		return e
+	}
+	return q.openTypedBucket()
 }
 
 // parseIncrement parses the body of an increment, which is an integer with an optional sign and final line break.

@@ -3,12 +3,12 @@ package objects
 import (
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
-	"time"
 
-	"cartwheel/internal/data/crdt"
+	"cartwheel/httpapi/internal/render"
+	"cartwheel/internal/data/keyops"
 	"cartwheel/internal/server/web"
-	"cartwheel/quorum"
 	"cartwheel/ring"
 )
 
@@ -24,116 +24,98 @@ var (
 
 func (g *Group) addDataTypeRoutes(rt *web.Router) {
 	const values = "/types/{type}/buckets/{bucket}/datatypes"
-	rt.Add(web.Route{Method: http.MethodGet, Path: values + "/{key}", Handler: g.getTyped,
+	rt.Add(web.Route{Method: http.MethodGet, Path: values + "/{key}", Handler: g.handler(keyops.GetTyped, getTyped),
 		Op: web.OpGet, Permission: web.ReadBucket, Query: typedReadRules})
 	// For a POST without a key, the node generates the key.
 	for _, path := range []string{values + "/{key}", values} {
-		rt.Add(web.Route{Method: http.MethodPost, Path: path, Handler: g.postTyped,
+		rt.Add(web.Route{Method: http.MethodPost, Path: path, Handler: g.handler(keyops.Update, postTyped),
 			Op: web.OpUpdate, Permission: web.WriteBucket, Query: typedUpdateRules})
 	}
 }
 
 // getTyped serves GET and HEAD of a value of a data type.
-func (g *Group) getTyped(c *web.Context, r *http.Request) *web.Error {
-	o, e := g.parseTypedRequest(c, r)
-	if e != nil {
+func getTyped(q *Request) *web.Error {
+	if e := q.parseTypedTarget(); e != nil {
 		return e
 	}
-	if o.key.Type == ring.DefaultType {
-		redirectToCounter(c, r, o.key)
-		return nil
-	}
-	// A built-in type that this node lacks may exist on other members, so only the key's owners can report it as missing.
-	t, _, e := g.dataTypeOf(o.key)
-	if e != nil {
+	if e := q.bindKey(); e != nil {
 		return e
 	}
-	if e := g.bindRequest(c, r, &o); e != nil {
+	if e := q.runSingle(); e != nil {
 		return e
 	}
-	value, got, e := g.readTyped(c, r, &o, t)
-	if e != nil {
-		return e
+	if q.Result.Typed.Exists() {
+		return q.sendTypedDocument()
 	}
-	if !value.Exists() {
-		c.SetReceipt(got.Receipt)
-		sendTypedNotFound(c, t)
-		return nil
-	}
-	return sendTypedValue(c, http.StatusOK, "application/json", typedDocument(&o, value, got.Object), value, got.Receipt)
+	q.c.SetReceipt(q.Result.Receipt)
+	q.c.Header()["Content-Type"] = []string{"application/json"}
+	q.c.Send(http.StatusNotFound, []byte(`{"type":"`+q.Bucket.DataType.String()+`","error":"notfound"}`+"\n")) // This is Riak's body.
+	return nil
 }
 
-// readTyped reads a key and joins its siblings. It fails with 409 if the key has a value that is not of type t.
-func (g *Group) readTyped(c *web.Context, r *http.Request, o *objectRequest, t crdt.Type) (crdt.Value, quorum.GetResult, *web.Error) {
-	got, err := g.coordinatorFor(o).Get(r.Context(), quorum.GetRequest{Key: o.key, Room: &g.router.ResponseBudget, Options: g.quorumOptions(o)})
-	if err != nil {
-		return crdt.Value{}, got, c.CoordinatorError(err, got.Receipt, false)
+// postTyped serves an update of a value of a data type.
+func postTyped(q *Request) *web.Error {
+	if e := checkOperationContentType(q.header); e != nil {
+		return e
 	}
-	value, err := crdt.Read(t, got.Object, time.Now())
-	if err != nil {
-		c.SetReceipt(got.Receipt)
-		return value, got, web.NewError(http.StatusConflict, web.WrongDataType, err.Error()+"\n")
+	if e := q.parseTypedTarget(); e != nil {
+		return e
 	}
-	return value, got, nil
+	if e := q.runUpdate(); e != nil {
+		return e
+	}
+	if q.KeyGenerated {
+		q.c.Header()["Location"] = []string{"/types/" + web.EncodeSegment(q.Key.Type) + "/buckets/" + web.EncodeSegment(q.Key.Bucket) +
+			"/datatypes/" + q.Key.Key}
+	}
+	if !q.Result.Exists() {
+		q.sendWithoutValue()
+		return nil
+	}
+	return q.sendTypedDocument()
 }
 
-// postTyped serves an update of a value of a data type. It validates the whole request before it creates a built-in
-// bucket type, so that a malformed request creates nothing.
-func (g *Group) postTyped(c *web.Context, r *http.Request) *web.Error {
-	if e := checkOperationContentType(r.Header); e != nil {
-		return e
+// parseTypedTarget parses the path and query of a request to .../datatypes, and opens the bucket. Riak parses some
+// parameters of data types by other rules than those of objects.
+func (q *Request) parseTypedTarget() *web.Error {
+	names := [...]string{"timeout", "returnbody", "include_context", "include_sketch"}
+	var values [len(names)]web.Optional[string]
+	var flags [len(names)]web.Optional[bool]
+	if !web.QueryValues(q.r.URL.RawQuery, names[:], values[:]) {
+		return web.BadRequest(web.BadParameter, web.MalformedQuery)
 	}
-	o, e := g.parseTypedRequest(c, r)
-	if e != nil {
-		return e
-	}
-	if o.key.Type == ring.DefaultType && o.key.Key != "" {
-		redirectToCounter(c, r, o.key)
-		return nil
-	}
-	t, typeExists, e := g.dataTypeOf(o.key)
-	if e != nil {
-		return e
-	}
-	body, e := g.readUpdateRequest(c, r, &o)
-	if e != nil {
-		return e
-	}
-	if n := operationReservation(body); n > 0 && c.ReserveBody(int(n)) != nil {
-		return web.OutOfBodyMemory()
-	}
-	update, e := parseUpdate(t, body, r.Header, o.bind)
-	if e != nil {
-		return e
-	}
-	put, e := newUpdateRequest(&o, update, r.Header, g.quorumOptions(&o))
-	if e != nil {
-		return e
-	}
-	if !typeExists {
-		if e := g.createBuiltInType(c, r, o.key, put.Options); e != nil {
-			return e
+	for i := 1; i < len(names); i++ {
+		if !values[i].Set {
+			continue
 		}
-		// Another client may have created the type at the same time, with other properties.
-		if put, e = newUpdateRequest(&o, update, r.Header, g.quorumOptions(&o)); e != nil {
-			return e
+		if problem := web.SetBool(&flags[i], names[i], values[i].Value); problem != "" {
+			return web.BadRequest(web.BadParameter, problem)
 		}
 	}
-	value, done, e := g.applyUpdate(c, r, &o, &put)
-	if e != nil {
+	if e := q.parseTargetWithTimeout(values[0]); e != nil {
 		return e
 	}
-	status, statusWithoutBody := http.StatusOK, http.StatusNoContent
-	if o.keyGenerated {
-		status, statusWithoutBody = http.StatusCreated, http.StatusCreated
-		c.Header()["Location"] = []string{"/types/" + web.EncodeSegment(o.key.Type) + "/buckets/" + web.EncodeSegment(o.key.Bucket) +
-			"/datatypes/" + o.key.Key}
+	q.params.omitContext = !flags[2].Or(true)
+	switch {
+	case q.Key.Type != ring.DefaultType:
+		return q.openTypedBucket()
+	case q.Key.Key == "":
+		return q.explain(keyops.NoDataTypeError(q.Key.Type))
 	}
-	if value.Type == crdt.None {
-		sendWithoutValue(c, statusWithoutBody, done.Receipt)
-		return nil
+	return redirectToCounter(q.c, q.r, q.Key)
+}
+
+// parseTargetWithTimeout is like parseTarget, but rejects a negative timeout, and lets 0 select the default.
+func (q *Request) parseTargetWithTimeout(timeout web.Optional[string]) *web.Error {
+	if timeout.Set {
+		if ms, err := strconv.ParseInt(timeout.Value, 10, 32); err != nil || ms < 0 {
+			return web.BadRequest(web.BadParameter, "timeout query parameter must be an integer from 0 to 2147483647; "+
+				"its unit is milliseconds, and 0 selects the default timeout")
+		}
 	}
-	return sendTypedValue(c, status, "application/json", typedDocument(&o, value, done.Object), value, done.Receipt)
+	e := q.parseTarget()
+	q.params.timeout.Set = q.params.timeout.Value > 0
+	return e
 }
 
 // checkOperationContentType rejects a body that is not declared as JSON. The status is 406, as in Riak.
@@ -146,21 +128,42 @@ func checkOperationContentType(h http.Header) *web.Error {
 		"Content-Type: application/json; with curl, use --json instead of -d, or add -H 'Content-Type: application/json'\n")
 }
 
-// redirectToCounter responds to a request for a data type in the default bucket type, which has only the counters of
+// redirectToCounter redirects a request for a data type in the default bucket type, which has only the counters of
 // Riak 1.4.
-func redirectToCounter(c *web.Context, r *http.Request, k ring.Key) {
+func redirectToCounter(c *web.Context, r *http.Request, k ring.Key) *web.Error {
 	path := "/buckets/" + web.EncodeSegment(k.Bucket) + "/counters/" + web.EncodeSegment(k.Key)
 	location := path
 	if r.URL.RawQuery != "" {
 		location += "?" + r.URL.Query().Encode()
 	}
 	c.Header()["Location"] = []string{location}
-	c.Text(http.StatusMovedPermanently, "the default bucket type has no data type, and nothing was read or changed; "+
-		"use the counter at "+path+", or a built-in bucket type such as /types/sets\n")
+	return &web.Error{Status: http.StatusMovedPermanently, Text: "the default bucket type has no data type, and nothing was read or changed; " +
+		"use the counter at " + path + ", or a built-in bucket type such as /types/sets\n"}
 }
 
-// sendTypedNotFound responds with Riak's 404 for a missing value of type t.
-func sendTypedNotFound(c *web.Context, t crdt.Type) {
-	c.Header()["Content-Type"] = []string{"application/json"}
-	c.Send(http.StatusNotFound, []byte(`{"type":"`+t.String()+`","error":"notfound"}`+"\n"))
+// sendTypedDocument responds with the result's value as JSON, and with its context if the data type has removals.
+func (q *Request) sendTypedDocument() *web.Error {
+	var context string
+	if q.Result.Typed.Type.HasContext() && !q.params.omitContext {
+		context = q.EncodeContext(q.Result.Object.Clock.Unmarked())
+	}
+	return q.sendTypedValue("application/json", render.TypedDocument(q.Result.Typed, context, q.params.includeSketch))
+}
+
+// sendTypedValue responds with body, which shows the value. It returns an error only if the response
+// budget is exhausted.
+func (q *Request) sendTypedValue(contentType string, body []byte) *web.Error {
+	c, value := q.c, q.Result.Typed
+	if e := reserveResponse(c, int64(len(body))); e != nil {
+		return e
+	}
+	h := web.NewHeaders(c)
+	c.Inert = web.IsInert(contentType)
+	h.SetReceipt(q.Result.Receipt)
+	h.Set("Content-Type", contentType)
+	if value.Expiry != 0 {
+		h.Set(web.ExpiresHeader, keyops.FormatExpiry(value.Expiry))
+	}
+	c.Send(q.createdOr(http.StatusOK), body)
+	return nil
 }

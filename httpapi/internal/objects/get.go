@@ -6,8 +6,11 @@ import (
 	"strings"
 	"time"
 
+	"cartwheel/httpapi/internal/render"
+	"cartwheel/internal/data/crdt"
+	"cartwheel/internal/data/keyops"
+	"cartwheel/internal/data/props"
 	"cartwheel/internal/server/web"
-	"cartwheel/quorum"
 	"cartwheel/vclock"
 )
 
@@ -20,62 +23,62 @@ const (
 	conditionFailed = "precondition failed: the stored object does not satisfy the request's conditional headers\n"
 )
 
-// getObject serves GET and HEAD of an object. It hides expired values, and merges siblings if the
-// parameter or property resolve asks for that. If the request has several problems, the first
-// failing step determines the error.
-func (g *Group) getObject(c *web.Context, r *http.Request) *web.Error {
-	o, e := g.parseObjectRequest(c, r)
-	if e != nil {
+// getObject serves GET and HEAD of an object.
+func getObject(q *Request) *web.Error {
+	if e := q.parseTarget(); e != nil {
 		return e
 	}
-	if e := g.checkType(&o); e != nil {
+	if e := q.OpenBucket(); e != nil {
 		return e
 	}
-	if e := g.bindRequest(c, r, &o); e != nil {
+	if e := q.bindKey(); e != nil {
 		return e
 	}
-	if o.kind != ordinaryType {
-		return g.getConsistent(c, r, o)
+	c, r, v := q.c, q.r, &q.Result.View
+	vtag := q.params.vtag
+	if vtag.Set {
+		q.Resolve = props.ResolveSiblings
 	}
-	options := g.quorumOptions(&o)
-	got, err := g.coordinatorFor(&o).Get(r.Context(), quorum.GetRequest{Key: o.key, Room: &g.router.ResponseBudget, Options: options})
-	if err != nil {
-		return c.CoordinatorError(err, got.Receipt, false)
+	if q.Kind != keyops.OrdinaryType {
+		c.Header()["Cache-Control"] = []string{"no-cache"} // A browser could otherwise reuse the response for a later read.
+		r = withQuotedVersions(r)
 	}
-	v := o.view(got.Object, options.Lossy, got.Receipt)
-	c.ReceiptNotes += v.expiredNote()
-	if v.exists() {
-		g.siblings.Observe(float64(len(v.visible)))
-		if !o.params.vtag.Set {
-			c.ReceiptNotes += v.mergeSiblings(o.resolve)
+	if e := q.runSingle(); e != nil {
+		return e
+	}
+	if q.Kind != keyops.OrdinaryType && vtag.Set && v.Exists() { // The vtag of a linearizable key is its version.
+		if parseVersionTag(vtag.Value) != parseVersionTag(v.Version) {
+			return &web.Error{Status: http.StatusNotFound, Text: noSuchVTag}
 		}
+		vtag.Set = false
 	}
-	v.encodeTyped(c.FormatJSON, o.params.includeSketch)
 	switch {
 	case c.FormatJSON:
-		return readAsJSON(c, r, &v, o.params.vtag)
-	case !v.exists():
-		sendNotFound(c, &v)
+		return q.readAsJSON(r.Header, vtag)
+	case !v.Exists():
+		sendNotFound(c, v)
 		return nil
+	case v.Typed.Type != crdt.None:
+		v.Visible[0].Value = v.Typed.Encode()
 	}
-	return g.sendReadResponse(c, r, &v, o.params.vtag)
+	return q.group.sendReadResponse(c, r, v, vtag)
 }
 
 // sendReadResponse responds to a read of an existing object. It selects the sibling that vtag
 // names, negotiates the format, evaluates the conditional headers, and sends the value or the
 // siblings.
-func (g *Group) sendReadResponse(c *web.Context, r *http.Request, v *view, vtag web.Optional[string]) *web.Error {
-	picked, etag := &v.visible[0], v.etag()
+func (g *Group) sendReadResponse(c *web.Context, r *http.Request, v *keyops.View, vtag web.Optional[string]) *web.Error {
+	picked, etag := &v.Visible[0], v.ETag()
 	if vtag.Set {
-		if picked = v.findByVTag(vtag.Value); picked != nil {
-			etag = quotedTag(picked)
+		if picked = findByVTag(v, vtag.Value); picked != nil {
+			etag = keyops.QuotedTag(picked)
 		}
 	}
-	several := len(v.visible) > 1 && !vtag.Set
+	several := len(v.Visible) > 1 && !vtag.Set
 	form, mode, acceptable := asText, gzipNever, true
 	if several {
 		form, acceptable = negotiateSiblings(web.HeaderValue(r.Header, "Accept"), asText)
-	} else if one := cmp.Or(picked, v.singleValue()); one != nil {
+	} else if one := cmp.Or(picked, singleValue(v)); one != nil {
 		mode, acceptable = negotiateValue(r.Header, one)
 	}
 	switch {
@@ -89,14 +92,14 @@ func (g *Group) sendReadResponse(c *web.Context, r *http.Request, v *view, vtag 
 		sendTextWithReceipt(c, v, http.StatusNotFound, noSuchVTag)
 		return nil
 	}
-	validators := validators{exists: true, etag: etag, modified: v.lastModified()}
+	validators := validators{exists: true, etag: etag, modified: v.LastModified()}
 	if mode != gzipNever {
 		validators.gzipETag = gzipTag(etag)
 	}
 	switch status := checkReadConditions(r.Header, validators, time.Now); {
 	case status == http.StatusNotModified:
 		h := web.NewHeaders(c)
-		h.SetReceipt(v.receipt)
+		h.SetReceipt(v.Receipt)
 		h.Set("ETag", cmp.Or(validators.gzipETag, etag))
 		h.Set("Vary", "Accept-Encoding")
 		c.Send(status)
@@ -112,20 +115,20 @@ func (g *Group) sendReadResponse(c *web.Context, r *http.Request, v *view, vtag 
 
 // findByVTag returns the sibling with the given vtag, or nil. It ignores the gzip suffix, because
 // clients may take the vtag from an ETag.
-func (v *view) findByVTag(vtag string) (found *vclock.Sibling) {
+func findByVTag(v *keyops.View, vtag string) (found *vclock.Sibling) {
 	tag := strings.TrimSuffix(vtag, gzipSuffix)
-	for i := range v.visible {
-		if v.visible[i].Dot.Tag() == tag {
-			found = &v.visible[i]
+	for i := range v.Visible {
+		if v.Visible[i].Dot.Tag() == tag {
+			found = &v.Visible[i]
 		}
 	}
 	return found
 }
 
 // singleValue returns the object's only value, or nil if the object has siblings.
-func (v *view) singleValue() *vclock.Sibling {
-	if len(v.visible) == 1 {
-		return &v.visible[0]
+func singleValue(v *keyops.View) *vclock.Sibling {
+	if len(v.Visible) == 1 {
+		return &v.Visible[0]
 	}
 	return nil
 }
@@ -133,17 +136,17 @@ func (v *view) singleValue() *vclock.Sibling {
 // negotiateValue decides whether a value is compressed for the response, and reports whether the
 // Accept headers allow the value at all.
 func negotiateValue(h http.Header, s *vclock.Sibling) (p gzipMode, acceptable bool) {
-	coding := metaValue(s, metaCoding)
-	if !acceptsValue(h, contentTypeOf(s), coding) {
+	coding := keyops.MetaValue(s, keyops.MetaCoding)
+	if !acceptsValue(h, render.ContentTypeOf(s), coding) {
 		return gzipNever, false
 	}
 	if coding != "" {
 		return gzipNever, true
 	}
-	return chooseGzipMode(h, contentTypeOf(s), len(s.Value))
+	return chooseGzipMode(h, render.ContentTypeOf(s), len(s.Value))
 }
 
-func sendTextWithReceipt(c *web.Context, v *view, status int, text string) {
-	c.SetReceipt(v.receipt)
+func sendTextWithReceipt(c *web.Context, v *keyops.View, status int, text string) {
+	c.SetReceipt(v.Receipt)
 	c.Text(status, text)
 }

@@ -1,3 +1,9 @@
+// Package objects translates between HTTP and the operations of package keyops, and serves the routes for single objects,
+// counters and data types.
+//
+// A handler fills a [Request] from the path, query and headers, runs it, and sends its result. If a request has several
+// problems, the first failing step determines the error. The lines of a batch are Requests too (line.go), and so are the
+// reads of the routes that return many objects ([Renderer]).
 package objects
 
 import (
@@ -6,64 +12,43 @@ import (
 	"net/http"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"cartwheel/internal/data/props"
+	"cartwheel/internal/data/keyops"
 	"cartwheel/internal/server/web"
-	"cartwheel/quorum"
 	"cartwheel/ring"
 )
 
-// Coordinator reads and writes objects on their replicas. *quorum.Coordinator implements it.
-type Coordinator interface {
-	Get(context.Context, quorum.GetRequest) (quorum.GetResult, error)
-	Put(context.Context, quorum.PutRequest) (quorum.PutResult, error)
-	Delete(context.Context, quorum.DeleteRequest) (quorum.DeleteResult, error)
-}
-
-// Config holds the dependencies and limits of the object routes. All fields but Linearizable and CountTerms are required.
-// httpapi.Config documents the fields of the same names.
+// Config holds the dependencies and limits of the object routes. httpapi.Config documents the fields of the same names.
 type Config struct {
-	Coordinator   Coordinator
-	Linearizable  Linearizable
-	Properties    interface{ Set() *props.Set }
-	Node          interface{ Ring() *ring.Ring }
-	PlainContexts func() bool
-	OwnerAddress  func(name string) string
-	Logger        *slog.Logger
+	Keys         keyops.Config // RegisterRoutes sets the quotas and ObserveSiblings
+	Node         interface{ Ring() *ring.Ring }
+	OwnerAddress func(name string) string
+	Logger       *slog.Logger
 	// CreateBuiltInType creates a built-in bucket type, unless a type with that name exists. The caller
 	// checks the client's permission first, and reads the type's properties again afterwards, because an
 	// existing type may have another data type or none.
 	CreateBuiltInType func(ctx context.Context, name string) *web.Error
-	// CountTerms is index.Service.CountTerms.
-	CountTerms func(typ, bucket string, value []byte) int
 
 	MaxValueBytes    int64
 	MaxMetadataBytes int64
-	MaxBatches       int64
 	Timeout          time.Duration
 	MaxTimeout       time.Duration
 }
 
-// Group serves objects, data types and batches. It implements web.Group.
+// Group serves objects and data types. It implements web.Group.
 type Group struct {
 	cfg       Config
 	router    *web.Router   // set by RegisterRoutes
-	batches   atomic.Int64  // the number of batches in flight
 	listReads chan struct{} // a semaphore for the reads of lists with values
 	gzipPool  *gzipPool
-	siblings  prometheus.Histogram
 }
 
 // New returns the group of object routes.
 func New(cfg Config) *Group {
-	return &Group{cfg: cfg, listReads: make(chan struct{}, maxListReads), gzipPool: newGzipPool(), siblings: prometheus.NewHistogram(prometheus.HistogramOpts{
-		Name: "cartwheel_siblings", Help: "Number of values (siblings) per object that was read.",
-		Buckets: []float64{1, 2, 3, 5, 10, 20, 50, 100},
-	})}
+	return &Group{cfg: cfg, listReads: make(chan struct{}, maxListReads), gzipPool: newGzipPool()}
 }
 
 var (
@@ -81,19 +66,21 @@ var (
 	writeRules = &web.QueryRules{Request: "a write", FormatNeedsReturnBody: true,
 		Names: slices.Concat(QuorumParams, []string{"returnbody", "resolve", "format"})}
 	deleteRules = &web.QueryRules{Request: "a delete", Names: slices.Concat(QuorumParams, []string{"rw"})}
-	batchRules  = &web.QueryRules{Request: "a batch", Names: slices.Concat(QuorumParams, []string{"rw", "returnbody", "resolve", "include_sketch"})}
 )
 
-// RegisterRoutes adds the routes for objects, data types and batches.
+// RegisterRoutes adds the routes for objects and data types.
 func (g *Group) RegisterRoutes(rt *web.Router) {
 	g.router = rt
-	rt.Metrics.Registry.MustRegister(g.siblings)
+	siblings := prometheus.NewHistogram(prometheus.HistogramOpts{
+		Name: "cartwheel_siblings", Help: "Number of values (siblings) per object that was read.",
+		Buckets: []float64{1, 2, 3, 5, 10, 20, 50, 100},
+	})
+	rt.Metrics.Registry.MustRegister(siblings)
+	g.cfg.Keys.ObserveSiblings = siblings.Observe
+	g.cfg.Keys.WriteQuota, g.cfg.Keys.ResultQuota = &rt.BodyBudget, &rt.ResponseBudget
 	g.addObjectRoutes(rt.AddTyped, "/buckets/{bucket}/keys")
 	g.addCounterRoutes(rt)
 	g.addDataTypeRoutes(rt)
-	// The handler checks WriteBucket for each line that writes.
-	rt.AddTyped(web.Route{Method: http.MethodPost, Path: "/buckets/{bucket}/batch", Handler: g.postBatch,
-		Op: web.OpBatch, Permission: web.ReadBucket, Query: batchRules})
 }
 
 // RegisterLegacy adds Riak's legacy paths, /riak/BUCKET/KEY, for the objects of the default bucket
@@ -103,22 +90,19 @@ func (g *Group) RegisterLegacy(rt *web.Router) { g.addObjectRoutes(rt.Add, "/ria
 // addObjectRoutes adds the routes for the objects below the path keys.
 func (g *Group) addObjectRoutes(add func(web.Route), keys string) {
 	path := keys + "/{key}"
-	add(web.Route{Method: http.MethodGet, Path: path, Handler: g.getObject,
+	add(web.Route{Method: http.MethodGet, Path: path, Handler: g.handler(keyops.Get, getObject),
 		Op: web.OpGet, Permission: web.ReadBucket, Query: readRules})
-	add(web.Route{Method: http.MethodPut, Path: path, Handler: g.putObject,
+	add(web.Route{Method: http.MethodPut, Path: path, Handler: g.handler(keyops.Put, putObject),
 		Op: web.OpPut, Permission: web.WriteBucket, Query: writeRules})
-	add(web.Route{Method: http.MethodPost, Path: path, Handler: g.putObject,
+	add(web.Route{Method: http.MethodPost, Path: path, Handler: g.handler(keyops.Put, putObject),
 		Op: web.OpPut, Permission: web.WriteBucket, Query: writeRules})
-	add(web.Route{Method: http.MethodDelete, Path: path, Handler: g.deleteObject,
+	add(web.Route{Method: http.MethodDelete, Path: path, Handler: g.handler(keyops.Delete, deleteObject),
 		Op: web.OpDelete, Permission: web.WriteBucket, Query: deleteRules})
 	// For a POST without a key, the node generates the key.
-	add(web.Route{Method: http.MethodPost, Path: keys, Handler: g.putObject,
+	add(web.Route{Method: http.MethodPost, Path: keys, Handler: g.handler(keyops.Put, putObject),
 		Op: web.OpPut, Permission: web.WriteBucket, Query: writeRules})
 }
 
 // isLegacy reports whether the request uses a legacy path. The paths in the Link and Location headers
 // of the response must then have the legacy form too.
 func isLegacy(c *web.Context) bool { return strings.HasPrefix(c.Pattern(), "/riak/") }
-
-// BatchesInFlight returns the number of batch requests that are being served.
-func (g *Group) BatchesInFlight() int64 { return g.batches.Load() }

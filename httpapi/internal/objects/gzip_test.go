@@ -13,6 +13,7 @@ import (
 	"sync"
 	"testing"
 
+	"cartwheel/internal/data/keyops"
 	"cartwheel/internal/data/props"
 	"cartwheel/internal/server/web"
 	"cartwheel/quorum"
@@ -88,7 +89,7 @@ func FuzzCompress(f *testing.F) {
 
 // fixedValues is a cluster whose keys are numbers. The value of key n is valueOf(n).
 type fixedValues struct {
-	Coordinator
+	keyops.Coordinator
 	props *props.Table
 	ring  *ring.Ring
 }
@@ -117,7 +118,8 @@ func serveFixedValues(t *testing.T) (*Group, func(key int, acceptEncoding string
 		t.Fatal(err)
 	}
 	f, rt := fixedValues{props: table, ring: r}, web.NewRouter(web.Config{})
-	g := New(Config{Coordinator: f, Properties: f, Node: f, OwnerAddress: func(string) string { return "" }})
+	keys := keyops.Config{Coordinator: f, Properties: f, PlainContexts: func() bool { return false }}
+	g := New(Config{Keys: keys, Node: f, OwnerAddress: func(string) string { return "" }})
 	g.RegisterRoutes(rt)
 	return g, func(key int, acceptEncoding string) *httptest.ResponseRecorder {
 		w, r := httptest.NewRecorder(), httptest.NewRequest("GET", fmt.Sprint("/buckets/b/keys/", key), nil)

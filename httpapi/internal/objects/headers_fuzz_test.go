@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"cartwheel/internal/server/web"
-	"cartwheel/vclock"
 )
 
 // FuzzAccept checks that q-values are between 0 and 1, and that negotiation never chooses a format
@@ -103,30 +102,6 @@ func FuzzConditions(f *testing.F) {
 						t.Fatalf("%s %q: %d", method, h, got)
 					}
 				}
-			}
-		}
-	})
-}
-
-// FuzzLinkForms checks that converting links between the path forms round-trips, and yields valid
-// stored links.
-func FuzzLinkForms(f *testing.F) {
-	f.Add(`</buckets/b/keys/k>; riaktag="t", </riak/b/k>; riaktag="</riak/"`)
-	f.Add(`</buckets/b/keys/keys>; riaktag="a"`)
-	f.Fuzz(func(t *testing.T, list string) {
-		pairs, refused := addLinks(nil, list)
-		if refused != nil || len(pairs) == 0 {
-			return
-		}
-		stored := pairs[0].Value
-		for _, old := range []bool{false, true} {
-			converted := convertLinks(stored, old)
-			if back := convertLinks(convertLinks(converted, !old), old); back != converted {
-				t.Fatalf("%q became %q", converted, back)
-			}
-			again, refused := addLinks(nil, linkHeader("b", &vclock.Sibling{Meta: pairs}, old))
-			if refused != nil || len(again) != 1 || again[0].Value != converted {
-				t.Fatalf("%q is shown as %q", stored, again)
 			}
 		}
 	})

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"cartwheel/httpapi/internal/render"
+	"cartwheel/internal/data/keyops"
 	"cartwheel/vclock"
 )
 
@@ -90,7 +92,7 @@ func TestNegotiateSiblings(t *testing.T) {
 
 func TestConditions(t *testing.T) {
 	at := time.Date(2024, 5, 17, 12, 0, 0, 0, time.UTC)
-	before, same, after := httpDate(at.Add(-time.Hour)), httpDate(at), httpDate(at.Add(time.Hour))
+	before, same, after := render.HTTPDate(at.Add(-time.Hour)), render.HTTPDate(at), render.HTTPDate(at.Add(time.Hour))
 	there := validators{exists: true, etag: `"e"`, modified: at, context: "ctx"}
 	deleted := validators{context: "ctx"}
 	for _, test := range []struct {
@@ -141,7 +143,7 @@ func TestIfMatchOverridesIfUnmodifiedSince(t *testing.T) {
 	at := time.Date(2024, 5, 17, 12, 0, 0, 0, time.UTC)
 	there := validators{exists: true, etag: `"e"`, modified: at}
 	for tags, want := range map[string]int{`"e"`: 0, `"x"`: 412} {
-		h := http.Header{"If-Match": {tags}, "If-Unmodified-Since": {httpDate(at.Add(-time.Hour))}}
+		h := http.Header{"If-Match": {tags}, "If-Unmodified-Since": {render.HTTPDate(at.Add(-time.Hour))}}
 		r := &http.Request{Method: "PUT", Header: h}
 		if read, write := checkReadConditions(h, there, at.UTC), checkWriteConditions(r, there); read != want || write != want {
 			t.Errorf("If-Match: %s beside an older date: %d, %d, want %d", tags, read, write, want)
@@ -200,28 +202,10 @@ func TestIndexTakesIntegersOfAnySize(t *testing.T) {
 		"18446744073709551615": true, "-99999999999999999999": true, "+1": true,
 		"": false, "-": false, "--1": false, "1_0": false, "99999999999999999999x": false,
 	} {
-		if _, f := addIndex(nil, metaIndex+"id_int", []string{value}); (f == nil) != good {
+		if _, f := addIndex(nil, keyops.MetaIndex+"id_int", []string{value}); (f == nil) != good {
 			t.Errorf("%q: got %+v", value, f)
 		}
 	}
-}
-
-// FuzzLinks checks that stored links are unchanged when a client sends them back together with the
-// link to the bucket.
-func FuzzLinks(f *testing.F) {
-	f.Add(`</buckets/b>; rel="up", </buckets/b/keys/k>; riaktag="t"`)
-	f.Add(`</riak/b/k>;riaktag="a,b";x="y" , , </riak/b/>`)
-	f.Add(`<>;;,`)
-	f.Fuzz(func(t *testing.T, list string) {
-		pairs, refused := addLinks(nil, list)
-		if refused != nil || len(pairs) == 0 {
-			return
-		}
-		again, refused := addLinks(nil, bucketLink("b")+", "+pairs[0].Value)
-		if refused != nil || !slices.Equal(again, pairs) {
-			t.Fatalf("%q: kept %q, then %q", list, pairs, again)
-		}
-	})
 }
 
 // Stored metadata must be readable by clients and proxies that accept only 100 header lines.

@@ -5,6 +5,8 @@ import (
 	"net/http"
 	"time"
 
+	"cartwheel/httpapi/internal/render"
+	"cartwheel/internal/data/keyops"
 	"cartwheel/internal/server/web"
 	"cartwheel/vclock"
 )
@@ -16,23 +18,24 @@ import (
 
 // readAsJSON responds to a read with format=json. vtag and conditional headers work as in any other read. The Accept
 // headers do not apply, because the document can carry every value.
-func readAsJSON(c *web.Context, r *http.Request, v *view, vtag web.Optional[string]) *web.Error {
-	if !v.exists() {
-		return sendObjectJSON(c, http.StatusOK, v)
+func (q *Request) readAsJSON(h http.Header, vtag web.Optional[string]) *web.Error {
+	c, v := q.c, &q.Result.View
+	if !v.Exists() {
+		return q.sendObjectJSON(http.StatusOK)
 	}
-	conditions := validators{exists: true, modified: v.lastModified()}
+	conditions := validators{exists: true, modified: v.LastModified()}
 	if vtag.Set {
-		picked := v.findByVTag(vtag.Value)
+		picked := findByVTag(v, vtag.Value)
 		if picked == nil {
 			sendTextWithReceipt(c, v, http.StatusNotFound, noSuchVTag)
 			return nil
 		}
-		v.visible = []vclock.Sibling{*picked}
+		v.Visible = []vclock.Sibling{*picked}
 	}
-	conditions.etag = v.etag()
-	switch status := checkReadConditions(r.Header, conditions, time.Now); status {
+	conditions.etag = v.ETag()
+	switch status := checkReadConditions(h, conditions, time.Now); status {
 	case 0:
-		return sendObjectJSON(c, http.StatusOK, v)
+		return q.sendObjectJSON(http.StatusOK)
 	case http.StatusNotModified:
 		setObjectJSONHeaders(c, v)
 		c.Send(status)
@@ -42,33 +45,19 @@ func readAsJSON(c *web.Context, r *http.Request, v *view, vtag web.Optional[stri
 	return nil
 }
 
-// storedAsJSON responds to an acknowledged write with returnbody=true and format=json. The status
-// is 201 if created is true, which means that the node has generated the key, and otherwise 200.
-func storedAsJSON(c *web.Context, v *view, created bool) *web.Error {
-	status := http.StatusOK
-	if created {
-		status = http.StatusCreated
-	}
-	if v.exists() {
-		return sendObjectJSON(c, status, v)
-	}
-	// The value has already expired or has lost against a concurrent delete. The write still succeeded, so this is no error.
-	doc := Result{Key: v.key.Key, Status: http.StatusNoContent, Context: v.context, Deleted: true}
-	doc.setReceipt(v.receipt, c.ReceiptNotes)
-	setObjectJSONHeaders(c, v)
-	sendJSONLine(c, status, &doc)
-	return nil
-}
-
-// sendObjectJSON responds with the object in v as a JSON document, for format=json. It returns an
+// sendObjectJSON responds with the result as a JSON document, for format=json. It returns an
 // error only if the response budget is exhausted.
-func sendObjectJSON(c *web.Context, status int, v *view) *web.Error {
-	if v.exists() {
-		if e := reserveResponseMemory(c, v); e != nil {
+func (q *Request) sendObjectJSON(status int) *web.Error {
+	c, v := q.c, &q.Result.View
+	doc := render.NewResult(v, c.ReceiptNotes, q.params.includeSketch)
+	if v.Exists() {
+		if e := reserveResponse(c, doc.ValueBytes); e != nil {
 			return e
 		}
+	} else if q.Action == keyops.Put {
+		// The value has already expired or has lost against a concurrent delete. The write still succeeded, so this is no error.
+		doc = render.Result{Key: doc.Key, Status: http.StatusNoContent, Context: doc.Context, Receipt: doc.Receipt, Deleted: true}
 	}
-	doc := resultFromView(v, c.ReceiptNotes)
 	setObjectJSONHeaders(c, v)
 	sendJSONLine(c, status, &doc)
 	return nil
@@ -76,25 +65,25 @@ func sendObjectJSON(c *web.Context, status int, v *view) *web.Error {
 
 // setObjectJSONHeaders sets the receipt, Cache-Control, X-Riak-Vclock and a weak ETag for a
 // format=json response. The value's own content type and metadata go into the JSON body instead.
-func setObjectJSONHeaders(c *web.Context, v *view) {
+func setObjectJSONHeaders(c *web.Context, v *keyops.View) {
 	h := web.NewHeaders(c)
-	h.SetReceipt(v.receipt)
+	h.SetReceipt(v.Receipt)
 	h.Set("Cache-Control", "no-cache")
-	if v.context != "" {
-		h.Set("X-Riak-Vclock", v.context)
+	if v.Context != "" {
+		h.Set("X-Riak-Vclock", v.Context)
 	}
-	if v.exists() {
+	if v.Exists() {
 		// The tag is weak because the receipt in the document can differ between two reads of the same value.
-		h.Set("ETag", "W/"+v.etag())
+		h.Set("ETag", "W/"+v.ETag())
 	}
 }
 
 // sendJSONLine responds with doc as one line of JSON. Large values are streamed, so that they are
 // never in memory in their escaped form.
-func sendJSONLine(c *web.Context, status int, doc *Result) {
+func sendJSONLine(c *web.Context, status int, doc *render.Result) {
 	c.Header()["Content-Type"] = []string{"application/json"}
-	if doc.streamed == nil {
-		c.Send(status, doc.encode())
+	if !doc.IsEncodedInPieces() {
+		c.Send(status, doc.Encode())
 		return
 	}
 	c.WriteHeader(status)
@@ -104,7 +93,7 @@ func sendJSONLine(c *web.Context, status int, doc *Result) {
 	// As in Context.Send, a write error means that the client has disconnected, and needs no
 	// handling.
 	out := bufio.NewWriterSize(c, 16<<10)
-	if doc.writeStreamed(out) == nil {
+	if doc.WriteStreamed(out) == nil {
 		_ = out.Flush()
 	}
 }

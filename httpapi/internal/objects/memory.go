@@ -7,40 +7,48 @@ import (
 
 // writeWasStored is appended to the error of a put that succeeded but whose body cannot be
 // returned. Without it, the client might repeat the write and create a sibling.
-const writeWasStored = "The write was stored."
+const writeWasStored = "The write was stored.\n"
 
-// reserveResponseMemory reserves the size of a large object from the response budget until the
-// request finishes, and limits the time that the client has to read the response. It returns a 503
-// error if the budget is exhausted.
-func reserveResponseMemory(c *web.Context, v *view) *web.Error {
-	return reserveResponseBytes(c, v.valueBytes())
-}
-
-// reserveResponseBytes is like reserveResponseMemory for a response that takes n bytes.
-func reserveResponseBytes(c *web.Context, n int64) *web.Error {
-	if n <= web.UncountedBytes || c.Head {
+// reserveResponse reserves the n bytes of a large response from the response budget until the request finishes, and limits
+// the time that the client has to read them. It returns a 503 error if the budget is exhausted.
+func reserveResponse(c *web.Context, n int64) *web.Error {
+	if n <= web.UncountedBytes || c.Head || c.ReserveResponse(n) {
 		return nil
 	}
-	if !c.ReserveResponse(n) {
-		e := web.OutOfMemory()
-		if c.Op == web.OpPut || c.Op == web.OpUpdate {
-			e.Text += writeWasStored + "\n"
-		}
-		return e
+	return responseMemoryError(c.Op)
+}
+
+func responseMemoryError(op *web.Op) *web.Error {
+	e := web.OutOfMemory()
+	if op == web.OpPut || op == web.OpUpdate {
+		e.Text += writeWasStored
+	}
+	return e
+}
+
+// Retain implements [keyops.Source]. The reservation is capped, so that an oversized object leaves memory for the value that
+// replaces it.
+func (q *Request) Retain(o vclock.Object) error {
+	if !q.reserveBody(min(o.ValueBytes(), web.OversizedBytes)) {
+		return web.OutOfMemory()
 	}
 	return nil
 }
 
-// valueBytes returns the size of all values of the object. Hidden values count too, because all
-// values share one buffer. So does the JSON form of a data type.
-func (v *view) valueBytes() int64 { return v.object.ValueBytes() + int64(len(v.typedJSON)) }
-
-// precheckReservation returns how many bytes of the body budget a put reserves for the object that
-// its precheck has read. The result is capped, so that an oversized object leaves memory for the
-// value that replaces it.
-func precheckReservation(o vclock.Object) int64 {
-	if n := o.ValueBytes(); n > web.UncountedBytes {
-		return min(n, web.OversizedBytes)
+// reserveBody reserves n bytes of the body budget until the operation ends. It returns false if the budget is exhausted.
+func (q *Request) reserveBody(n int64) bool {
+	if n > web.UncountedBytes {
+		if !q.group.router.BodyBudget.Take(n) {
+			return false
+		}
+		q.reserved += n
 	}
-	return 0
+	return true
+}
+
+func (q *Request) releaseBody() {
+	if q.reserved > 0 {
+		q.group.router.BodyBudget.Give(q.reserved)
+		q.reserved = 0
+	}
 }

@@ -7,18 +7,11 @@ import (
 	"strconv"
 	"strings"
 
+	"cartwheel/httpapi/internal/render"
+	"cartwheel/internal/data/index/terms"
+	"cartwheel/internal/data/keyops"
 	"cartwheel/internal/server/web"
 	"cartwheel/vclock"
-)
-
-// Metadata is stored as pairs whose names are lower-case header names. User metadata is also sent
-// in lower case. Most clients ignore case, but rhc, the Erlang HTTP client, recognizes only the
-// lower-case prefix.
-const (
-	metaCoding = "content-encoding"
-	metaLink   = "link"
-	metaIndex  = "x-riak-index-" // one pair per value
-	metaUser   = "x-riak-meta-"  // one pair per header line
 )
 
 // maxMetaLines limits the header lines that metadata adds to a response. Python's clients and
@@ -34,7 +27,7 @@ func parseMetadata(h http.Header, limit int64) ([]vclock.Pair, *web.Error) {
 	for name, lines := range h {
 		var e *web.Error
 		switch {
-		case strings.HasPrefix(name, "X-Riak-Meta-") && len(name) > len(metaUser):
+		case strings.HasPrefix(name, "X-Riak-Meta-") && len(name) > len(keyops.MetaUser):
 			name = strings.ToLower(name)
 			for _, v := range lines {
 				pairs = append(pairs, vclock.Pair{Name: name, Value: v})
@@ -42,9 +35,9 @@ func parseMetadata(h http.Header, limit int64) ([]vclock.Pair, *web.Error) {
 		case strings.HasPrefix(name, "X-Riak-Index-"):
 			pairs, e = addIndex(pairs, strings.ToLower(name), lines)
 		case name == "Content-Encoding":
-			pairs = append(pairs, vclock.Pair{Name: metaCoding, Value: web.HeaderValue(h, name)})
+			pairs = append(pairs, vclock.Pair{Name: keyops.MetaCoding, Value: web.HeaderValue(h, name)})
 		case name == "Link":
-			pairs, e = addLinks(pairs, web.HeaderValue(h, name))
+			pairs, e = render.AddLinks(pairs, web.HeaderValue(h, name))
 		}
 		if e != nil {
 			return nil, e
@@ -75,9 +68,48 @@ func parseMetadata(h http.Header, limit int64) ([]vclock.Pair, *web.Error) {
 // index share a line.
 func metaLines(pairs []vclock.Pair) (n int) {
 	for i, p := range pairs {
-		if i == 0 || p.Name != pairs[i-1].Name || !strings.HasPrefix(p.Name, metaIndex) {
+		if i == 0 || p.Name != pairs[i-1].Name || !strings.HasPrefix(p.Name, keyops.MetaIndex) {
 			n++
 		}
 	}
 	return n
+}
+
+// addIndex validates the terms of one index header, and appends them to pairs as they are written.
+func addIndex(pairs []vclock.Pair, name string, lines []string) ([]vclock.Pair, *web.Error) {
+	field := name[len(keyops.MetaIndex):]
+	kind, ok := terms.KindOf(field)
+	if !ok || kind == terms.Number { // Only a declaration provides a _num field.
+		return nil, web.BadRequest(web.BadHeader, "Unknown field type for field: '"+field+"'.")
+	}
+	for _, line := range lines {
+		for more := true; more; {
+			var term string
+			term, line, more = cutTerm(line)
+			if kind == terms.Integer && !isInteger(term) {
+				return nil, web.BadRequest(web.BadHeader, "Could not parse field '"+field+"', value '"+term+"'.")
+			}
+			pairs = append(pairs, vclock.Pair{Name: name, Value: term})
+		}
+	}
+	return pairs, nil
+}
+
+// cutTerm returns the first term of a header line, without the white space around it. A comma separates terms only if a
+// space or a tab follows it.
+func cutTerm(line string) (term, rest string, more bool) {
+	for i := 0; i+1 < len(line); i++ {
+		if line[i] == ',' && (line[i+1] == ' ' || line[i+1] == '\t') {
+			return strings.TrimSpace(line[:i]), line[i+2:], true
+		}
+	}
+	return strings.TrimSpace(line), "", false
+}
+
+// isInteger reports whether s is a decimal integer. Like Riak, it accepts any number of digits.
+func isInteger(s string) bool {
+	if strings.HasPrefix(s, "-") || strings.HasPrefix(s, "+") {
+		s = s[1:]
+	}
+	return s != "" && strings.Trim(s, "0123456789") == ""
 }

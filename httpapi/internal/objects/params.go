@@ -69,17 +69,6 @@ type queryCache struct {
 	params params
 }
 
-// queryCacheOf returns the cache of the last parsed query, which a pooled Context keeps between
-// requests. It creates the cache if c has none.
-func queryCacheOf(c *web.Context) *queryCache {
-	q, ok := c.Cache.(*queryCache)
-	if !ok {
-		q = new(queryCache)
-		c.Cache = q
-	}
-	return q
-}
-
 // maxCachedQueryBytes is the length of the longest query that is cached.
 const maxCachedQueryBytes = 128
 
@@ -203,4 +192,18 @@ func warnUnusedByWrite(c *web.Context, p *params, readsFirst bool) {
 	if p.repairBefore.Set {
 		c.Warn(`"read_repair" has no effect on an unconditional write.`)
 	}
+}
+
+// setResolve parses the parameter resolve into o. It returns an error message, or "" if the value
+// is valid.
+func setResolve(o *web.Optional[props.Resolve], name, value string) string {
+	if value == "default" {
+		return ""
+	}
+	how, ok := props.ParseResolve(value)
+	if !ok {
+		return name + " query parameter must be one of the following words: 'siblings', 'lww', 'union', 'max' or 'json_merge'"
+	}
+	*o = web.Optional[props.Resolve]{Value: how, Set: true}
+	return ""
 }

@@ -5,18 +5,19 @@ import (
 	"fmt"
 	"strings"
 
+	"cartwheel/internal/data/keyops"
 	"cartwheel/internal/server/web"
 	"cartwheel/quorum"
 )
 
 // withWriteHint attaches advice to the error of a put or delete whose quorum was invalid or was not
 // reached. It returns other errors unchanged.
-func (g *Group) withWriteHint(err error, op *web.Op, o *objectRequest, options quorum.Options) error {
-	usesRW := op == web.OpDelete && !o.params.r.Set && !o.params.w.Set
+func (q *Request) withWriteHint(err error) error {
+	usesRW := q.Action == keyops.Delete && !q.params.r.Set && !q.params.w.Set
 	if invalid, ok := errors.AsType[*quorum.LevelError](err); ok && usesRW && (invalid.Level == "R" || invalid.Level == "W") {
 		return web.WithHint(err, "For a delete, rw sets both r and w.\n")
 	}
-	if invalid, ok := errors.AsType[*quorum.LevelError](err); ok && isBucketQuorum(o, invalid.Level) {
+	if invalid, ok := errors.AsType[*quorum.LevelError](err); ok && isBucketQuorum(&q.params, invalid.Level) {
 		return web.WithHint(err, "This quorum comes from a property of the bucket or its type, not from the request; correct that property.\n")
 	}
 	missed, ok := errors.AsType[*quorum.UnsatisfiedError](err)
@@ -25,21 +26,21 @@ func (g *Group) withWriteHint(err error, op *web.Op, o *objectRequest, options q
 		missed.R1Suffices = false
 		return web.WithHint(err, strings.Replace(web.TryR1, "r=1", "rw=1", 1))
 	}
-	if !ok || !smallerWSuffices(missed, options) {
+	if !ok || !smallerWSuffices(missed, q.Options) {
 		return err
 	}
 	n, got := missed.Receipt.N, missed.Got
 	var hint string
 	var lower []string // the parameters to send
-	if replicasFor(options.W, n) > got {
+	if replicasFor(q.Options.W, n) > got {
 		name := "w"
 		if usesRW {
 			name = "rw"
 		}
 		lower = append(lower, fmt.Sprintf("%s=%d", name, got))
 	}
-	if source := g.dwSource(o); source != "" && replicasFor(options.DW, n) > got {
-		hint = fmt.Sprintf("%s sets dw=%v explicitly, so lowering only w does not help.\n", source, options.DW)
+	if source := q.dwSource(); source != "" && replicasFor(q.Options.DW, n) > got {
+		hint = fmt.Sprintf("%s sets dw=%v explicitly, so lowering only w does not help.\n", source, q.Options.DW)
 		lower = append(lower, fmt.Sprintf("dw=%d", got))
 	}
 	if len(lower) == 0 {
@@ -51,8 +52,7 @@ func (g *Group) withWriteHint(err error, op *web.Op, o *objectRequest, options q
 
 // isBucketQuorum reports whether the named quorum (W, DW or PW) comes from the bucket's properties,
 // because the request does not set it.
-func isBucketQuorum(o *objectRequest, level string) bool {
-	p := &o.params
+func isBucketQuorum(p *params, level string) bool {
 	return p.consistency <= consistencyDefault && (level == "W" && !p.w.Set && !p.rw.Set || level == "DW" && !p.dw.Set || level == "PW" && !p.pw.Set)
 }
 
@@ -77,14 +77,27 @@ func replicasFor(l quorum.Level, n int) int {
 // dwSource returns a phrase for an error message that says where the dw of a write was set: in the
 // request, by a consistency preset, or in the bucket's properties. It returns "" if dw is unset and
 // therefore follows w.
-func (g *Group) dwSource(o *objectRequest) string {
-	switch named := o.params.consistency; {
-	case o.params.dw.Set:
+func (q *Request) dwSource() string {
+	switch named := q.params.consistency; {
+	case q.params.dw.Set:
 		return "The request"
 	case named > consistencyDefault:
 		return "The parameter consistency=" + consistencyNames[named]
-	case !g.cfg.Properties.Set().Bucket(o.key.Type, o.key.Bucket).DWFollowsW:
+	case !q.Bucket.DWFollowsW:
 		return "A property of the bucket or its type"
 	}
 	return ""
+}
+
+// checkQuorums returns the error that the coordinator would return for a quorum above n_val.
+func checkQuorums(o quorum.Options) error {
+	for _, q := range [...]struct {
+		name  string
+		level quorum.Level
+	}{{"W", o.W}, {"DW", o.DW}, {"PW", o.PW}, {"node_confirms", o.NodeConfirms}, {"R", o.R}, {"PR", o.PR}} {
+		if n := replicasFor(q.level, o.N); n > o.N {
+			return &quorum.LevelError{Level: q.name, Value: n, N: o.N}
+		}
+	}
+	return nil
 }

@@ -1,85 +1,153 @@
 package objects
 
 import (
+	"context"
+	"errors"
 	"net/http"
 	"strings"
-	"time"
 
-	"cartwheel/internal/data/crdt"
-	"cartwheel/internal/data/props"
+	"cartwheel/internal/data/keyops"
 	"cartwheel/internal/server/web"
-	"cartwheel/quorum"
 	"cartwheel/ring"
-	"cartwheel/vclock"
 )
 
-// objectRequest holds the parsed path, parameters and bucket settings that all operations on an
-// object need.
-type objectRequest struct {
-	key            ring.Key
-	params         params
-	kind           typeKind // of the bucket type
-	keyGenerated   bool     // the node has generated the key
-	idempotencyKey string   // "" if the request has none
-	bind           contextBinding
-	resolve        props.Resolve // how siblings are merged for the response
-	ttl            time.Duration // the bucket's ttl property
-	dataType       crdt.Type     // the bucket's data type, or None
-	hllPrecision   int
-	session        *session // nil if the request has none
+// Request is an operation together with the single request or batch line that asks for it. It is the operation's
+// [keyops.Source].
+type Request struct {
+	keyops.Op
+	group  *Group
+	c      *web.Context  // nil for a line
+	r      *http.Request // nil for a line
+	header http.Header
+	params params
+	realm  string // the cluster identity to which contexts are bound
+
+	body        []byte
+	hasBody     bool  // body has been read
+	isIncrement bool  // the body is the bare number of a request to .../counters
+	reserved    int64 // bytes of the body budget, which are released when the operation ends
 }
 
-// contextBinding ties encoded contexts to one cluster and key, so that a context of another key is
-// rejected.
-type contextBinding struct {
-	keyHash uint64 // the hash of the cluster and the key
-	// plain reports whether a member runs version 0.1.0, which accepts only the original form of contexts. It is called when
-	// the response is written, because a node that has just started learns the versions while the request waits.
-	plain func() bool
+// scratch is what a pooled web.Context keeps between requests to save allocations.
+type scratch struct {
+	query   queryCache
+	request Request
 }
 
-// encode returns a vector clock as the context that clients receive.
-func (b contextBinding) encode(c vclock.Clock) string {
-	if b.plain != nil && b.plain() {
-		return vclock.PlainContext(vclock.EncodeContext(c.Unmarked(), b.keyHash))
+func scratchOf(c *web.Context) *scratch {
+	s, ok := c.Cache.(*scratch)
+	if !ok {
+		s = new(scratch)
+		c.Cache = s
 	}
-	return vclock.EncodeContext(c, b.keyHash)
+	return s
 }
 
-// parseObjectRequest parses the path and query of an object request, determines the kind of its
-// bucket type, and adds the consistency preset to the receipt notes.
-func (g *Group) parseObjectRequest(c *web.Context, r *http.Request) (objectRequest, *web.Error) {
-	key, e := web.PathKey(c)
-	if e != nil {
-		return objectRequest{}, e
+// handler returns the handler of a route for single requests. The Request is valid only until serve returns.
+func (g *Group) handler(action keyops.Action, serve func(*Request) *web.Error) func(*web.Context, *http.Request) *web.Error {
+	return func(c *web.Context, r *http.Request) *web.Error {
+		q := &scratchOf(c).request
+		defer func() { *q = Request{} }()
+		*q = Request{Op: keyops.Op{Config: &g.cfg.Keys, Action: action}, group: g, c: c, r: r, header: r.Header}
+		return serve(q)
 	}
-	params, problems := queryCacheOf(c).parse(r.URL.RawQuery)
-	if problems != nil {
-		return objectRequest{}, web.BadRequest(web.BadParameter, strings.Join(problems, "\n"))
+}
+
+// parseTarget parses the path and the query, determines the kind of the bucket type, and adds the consistency preset to the
+// receipt notes.
+func (q *Request) parseTarget() (e *web.Error) {
+	if q.Key, e = web.PathKey(q.c); e != nil {
+		return e
 	}
-	c.ReceiptNotes = params.consistency.receiptNote()
-	o := objectRequest{key: key, params: params}
-	e = g.classifyType(c, r, &o)
-	return o, e
+	var problems []string
+	if q.params, problems = scratchOf(q.c).query.parse(q.r.URL.RawQuery); problems != nil {
+		return web.BadRequest(web.BadParameter, strings.Join(problems, "\n"))
+	}
+	q.ReturnBody = q.params.returnBody
+	q.realm = q.group.cfg.Node.Ring().Realm()
+	if q.Action.IsWrite() {
+		q.Attempt = parseAttempt(q.header)
+	}
+	q.Notes = q.params.consistency.receiptNote()
+	return q.classifyType()
 }
 
-// bindContexts sets o.bind for this cluster and for the key with the given [ring.Key.Name].
-func (g *Group) bindContexts(o *objectRequest, name string) {
-	o.bind = contextBinding{keyHash: ring.Hash(g.cfg.Node.Ring().Realm(), name), plain: g.cfg.PlainContexts}
+// bindKey generates a key if the path has none, and opens the session of a single request that has one. From then on every
+// response has a token, even an error. If this node is not an owner of the key, the response also names an owner.
+func (q *Request) bindKey() *web.Error {
+	if q.Key.Key == "" {
+		q.Key.Key = keyops.GenerateKey(q.Key, q.IdempotencyKey)
+		q.KeyGenerated = true
+	}
+	name := q.Key.Name()
+	if owner := q.group.cfg.OwnerAddress(name); owner != "" {
+		q.c.Header()[web.OwnerHeader] = []string{owner}
+	}
+	q.KeyHash = ring.Hash(q.realm, name)
+	if len(q.header[web.SessionHeader]) == 0 {
+		return nil
+	}
+	if err := q.OpenSession(web.HeaderValue(q.header, web.SessionHeader), nil); err != nil {
+		return q.explain(err)
+	}
+	q.c.Header()[web.SessionHeader] = []string{q.SessionToken()}
+	if !q.Action.IsWrite() {
+		q.c.Header()["Cache-Control"] = []string{"no-cache"} // A cached response could be older than the token.
+	}
+	return nil
 }
 
-// quorumOptions returns the coordinator's options for a read or put, from the request's parameters
-// and the bucket's properties. It also copies the other properties that the request needs into o.
-func (g *Group) quorumOptions(o *objectRequest) quorum.Options {
-	p := g.cfg.Properties.Set().Bucket(o.key.Type, o.key.Bucket)
-	o.resolve, o.ttl = o.params.resolve.Or(p.Resolve), p.TTL
-	o.dataType, o.hllPrecision = p.DataType, p.HLLPrecision
-	return resolveOptions(&o.params, p, g.cfg.Timeout, g.cfg.MaxTimeout)
+// applyParams sets the operation's options from the query parameters and the bucket's properties.
+func (q *Request) applyParams() {
+	cfg := &q.group.cfg
+	q.Resolve = q.params.resolve.Or(q.Bucket.Resolve)
+	if q.Action == keyops.Delete {
+		q.Options = resolveDeleteOptions(&q.params, q.Bucket, cfg.Timeout, cfg.MaxTimeout)
+	} else {
+		q.Options = resolveOptions(&q.params, q.Bucket, cfg.Timeout, cfg.MaxTimeout)
+	}
 }
 
-// deleteOptions is like quorumOptions, but for a delete, which has no ttl and uses the quorum rw.
-func (g *Group) deleteOptions(o *objectRequest) quorum.Options {
-	p := g.cfg.Properties.Set().Bucket(o.key.Type, o.key.Bucket)
-	o.resolve, o.dataType = o.params.resolve.Or(p.Resolve), p.DataType
-	return resolveDeleteOptions(&o.params, p, g.cfg.Timeout, g.cfg.MaxTimeout)
+// execute runs the operation with q as its source.
+func (q *Request) execute(ctx context.Context) error {
+	defer q.releaseBody()
+	q.Source = q
+	q.Expires = web.HeaderValue(q.header, web.ExpiresHeader)
+	return q.Run(ctx)
+}
+
+// runSingle runs a single request, and sets the headers that do not depend on the form of the response. It creates a
+// built-in bucket type only when the operation asks for it, so that a malformed request creates nothing.
+func (q *Request) runSingle() *web.Error {
+	err := q.execute(q.r.Context())
+	if errors.Is(err, keyops.ErrTypeMissing) {
+		if e := q.CreateType(); e != nil {
+			return e
+		}
+		err = q.execute(q.r.Context())
+	}
+	e := q.explain(err)
+	c, result := q.c, &q.Result
+	c.ReceiptNotes = result.Notes
+	for _, sentence := range result.Warnings {
+		c.Warn(sentence)
+	}
+	if q.Session != nil {
+		c.Header()[web.SessionHeader] = []string{q.SessionToken()}
+	}
+	if e == nil && q.Kind == keyops.OrdinaryType {
+		return nil
+	}
+	h := web.NewHeaders(c)
+	h.SetReceipt(result.Receipt)
+	if result.Version != "" {
+		h.Set(web.VersionHeader, result.Version)
+		if result.Exists() || e != nil { // The version of a delete belongs to no value.
+			h.Set("ETag", `"`+result.Version+`"`)
+		}
+	}
+	if result.Outcome != "" {
+		h.Set(web.OutcomeHeader, result.Outcome)
+	}
+	return e
 }

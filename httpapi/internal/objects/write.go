@@ -1,75 +1,158 @@
 package objects
 
 import (
-	"context"
-	"fmt"
-	"strings"
-	"time"
+	"bytes"
+	"cmp"
+	"crypto/md5"
+	"encoding/base64"
+	"net/http"
+	"strconv"
 
+	"cartwheel/httpapi/internal/render"
+	"cartwheel/internal/data/keyops"
 	"cartwheel/internal/server/web"
-	"cartwheel/quorum"
+	"cartwheel/ring"
 )
 
-// writeResult is the result of an acknowledged put or update.
-type writeResult struct {
-	quorum.PutResult
-	// outdated, if not nil, is the reason why Object still lacks writes that the session has seen. The
-	// response must not show the object then.
-	outdated error
-	warnings []string // sentences for the client
-}
-
-// write sends a put or update to the coordinator. Single requests and the lines of a batch share it.
-func (g *Group) write(ctx context.Context, o *objectRequest, put quorum.PutRequest) (done writeResult, err error) {
-	var deadline time.Time
-	if o.session != nil {
-		deadline = time.Now().Add(put.Timeout)
+// putObject serves PUT and POST of a key, and POST without a key.
+func putObject(q *Request) *web.Error {
+	if e := q.parsePut(); e != nil {
+		return e
 	}
-	read := quorum.GetRequest{Key: put.Key, Room: &g.router.ResponseBudget, Options: put.Options}
-	if o.session != nil && len(o.session.next) > 0 && put.Update != nil && put.Update.RequiresRead() {
-		// A removal without a context must find what the session has seen. This read fails early if that is
-		// impossible, and drops lapsed dots. The owner that applies the update then reads the other dots.
-		if got, err := o.session.Get(ctx, read); err != nil {
-			done.Receipt = got.Receipt
-			return done, err
+	if q.Kind == keyops.OrdinaryType {
+		warnUnusedByWrite(q.c, &q.params, q.PutReadsFirst())
+	}
+	e := q.runSingle()
+	if q.KeyGenerated && (e == nil || q.Result.Stored) {
+		q.c.Header()["Location"] = []string{locationHeader(q.c, q.Key)}
+	}
+	if e != nil {
+		return e
+	}
+	if q.ReturnBody {
+		if e := q.sendStored(); e == nil || q.Kind == keyops.OrdinaryType {
+			return e
 		}
-		put.Update.Context, put.Timeout = o.session.next, time.Until(deadline)
+		// A 503 would hide that a linearizable write has been applied.
+		q.c.Warn("The write was applied, but the response has no body, because this node's memory budget for responses is used up.")
 	}
-	showsObject := put.ReturnBody
-	put.ReturnBody = showsObject || mayBeReplay(&put)
-	if done.PutResult, err = g.coordinatorFor(o).Put(ctx, put); err != nil {
-		return done, err
+	h := web.NewHeaders(q.c)
+	h.Set("Content-Type", q.ContentType)
+	if q.Kind == keyops.OrdinaryType {
+		h.SetReceipt(q.Result.Receipt)
+		h.Set("Vary", "Accept-Encoding")
+	} else {
+		h.Set("X-Riak-Vclock", q.Result.Context)
 	}
-	if mayBeReplay(&put) && isOutdatedReplay(&put, done.Object, time.Now()) {
-		done.warnings = append(done.warnings, replayWarning)
+	q.c.Send(q.createdOr(http.StatusNoContent))
+	return nil
+}
+
+// parsePut parses the path, query and headers of a single put. It does not read the body.
+func (q *Request) parsePut() *web.Error {
+	given := web.HeaderValue(q.header, "Content-Type")
+	if given == "" {
+		return web.NewError(http.StatusBadRequest, web.BadHeader, "Missing Content-Type request header")
 	}
-	if put.Update != nil {
-		if precision, isCoarse := put.Update.CoarseMerge(); isCoarse {
-			done.warnings = append(done.warnings, fmt.Sprintf("The merged sketch has the precision %d, which is below the bucket's "+
-				"hll_precision, so the estimates of this key are less accurate until the key is deleted.", precision))
+	if e := q.parseTarget(); e != nil {
+		return e
+	}
+	if e := cmp.Or(q.parseMetadata(), q.ParseIdempotencyKey(), q.parseRequestID(), q.OpenBucket()); e != nil {
+		return e
+	}
+	if e := cmp.Or(q.bindKey(), q.parseContext()); e != nil {
+		return e
+	}
+	q.Conditional = isConditional(q.r.Method, q.header)
+	var ok bool
+	if q.ContentType, ok = web.ParseContentType(given); !ok {
+		return web.NewError(http.StatusUnsupportedMediaType, web.BadHeader,
+			strconv.Quote(given)+" is not a valid media type for the Content-type header.\n")
+	}
+	return nil
+}
+
+// sendStored responds to a put with returnbody. It returns an error only if the response budget is exhausted.
+func (q *Request) sendStored() *web.Error {
+	c, v := q.c, &q.Result.View
+	status := http.StatusOK
+	switch {
+	case c.FormatJSON:
+		return q.sendObjectJSON(q.createdOr(status))
+	case !v.Exists(): // The value was stored, but has expired or lost against a concurrent delete.
+		h := web.NewHeaders(c)
+		h.SetReceipt(v.Receipt)
+		h.Set("X-Riak-Vclock", v.Context)
+		h.Set("X-Riak-Deleted", "true")
+		c.Send(http.StatusNoContent)
+		return nil
+	case len(v.Visible) > 1:
+		form, _ := negotiateSiblings(web.HeaderValue(q.header, "Accept"), asMultipart)
+		return sendSiblings(c, v, form)
+	case len(v.Visible[0].Value) == 0:
+		status = http.StatusNoContent
+	}
+	return q.group.sendValue(c, q.createdOr(status), v, &v.Visible[0], v.ETag(), gzipNever)
+}
+
+// locationHeader returns the path of a newly generated key, in the same form as the request's path.
+func locationHeader(c *web.Context, k ring.Key) string {
+	path := render.ObjectPath(k, isLegacy(c))
+	if c.PathVar("type") != "" {
+		return "/types/" + web.EncodeSegment(k.Type) + path
+	}
+	return path
+}
+
+// deleteObject serves DELETE of an object. It responds with 204, or with 404 if the delete has found no live value.
+func deleteObject(q *Request) *web.Error {
+	if e := q.parseTarget(); e != nil {
+		return e
+	}
+	if q.params.rw.Set && (q.params.r.Set || q.params.w.Set) {
+		q.c.Warn(`"rw" has no effect when r or w is given.`)
+	}
+	if e := cmp.Or(q.ParseIdempotencyKey(), q.OpenBucket()); e != nil {
+		return e
+	}
+	if e := cmp.Or(q.bindKey(), q.parseRequestID(), q.parseContext()); e != nil {
+		return e
+	}
+	q.Conditional = isConditional(q.r.Method, q.header)
+	switch e := q.runSingle(); {
+	case e != nil:
+		return e
+	case q.Result.NotFound:
+		sendNotFound(q.c, &q.Result.View)
+	default:
+		q.sendWithoutValue()
+	}
+	return nil
+}
+
+// Body implements [keyops.Source]. Its first call reads the body of a single request, and verifies Content-MD5 if it is
+// present. If the declared length exceeds the limit, it fails without allocating memory for the value.
+func (q *Request) Body() ([]byte, error) {
+	if q.hasBody {
+		return q.body, nil
+	}
+	// HTTP/1.0 has no chunked encoding, and net/http would treat a body without a length as empty.
+	if !q.r.ProtoAtLeast(1, 1) && len(q.header["Content-Length"]) == 0 {
+		return nil, web.BadRequest(web.BadBody, "an HTTP/1.0 write must have a Content-Length header")
+	}
+	body, err := web.ReadBody(q.c, q.r, q.group.cfg.MaxValueBytes)
+	switch {
+	case err != nil && q.Kind != keyops.OrdinaryType:
+		return nil, q.markNotApplied(q.c.BodyError(err))
+	case err != nil:
+		return nil, q.c.BodyError(err)
+	}
+	if want := web.HeaderValue(q.header, "Content-Md5"); want != "" {
+		sum := md5.Sum(body)
+		if got, err := base64.StdEncoding.DecodeString(want); err != nil || !bytes.Equal(got, sum[:]) {
+			return nil, web.BadRequest(web.BadBody, "Content-MD5 does not match the body")
 		}
 	}
-	if o.session != nil && showsObject {
-		read.Timeout = time.Until(deadline)
-		done.Object, done.outdated = o.session.catchUp(ctx, done.Object, read)
-	}
-	return done, nil
-}
-
-// warn adds the warnings to the response of a single request.
-func (w *writeResult) warn(c *web.Context) {
-	for _, sentence := range w.warnings {
-		c.Warn(sentence)
-	}
-}
-
-// warningText returns the warnings for the result of a batch line.
-func (w *writeResult) warningText() string { return strings.Join(w.warnings, " ") }
-
-// outdatedError returns the response to a put whose object cannot be shown. Unlike an update, a put cannot
-// respond with 204, because after returnbody=true that status means an empty value.
-func (w *writeResult) outdatedError() *web.Error {
-	e, _ := web.ClassifyError(w.outdated)
-	e.Text += writeWasStored + "\n"
-	return e
+	q.body, q.hasBody = body, true
+	return body, nil
 }

@@ -14,10 +14,10 @@ func TestSimulationFindsPlantedPairBugs(t *testing.T) {
 			{File: "internal/data/feed/losses.go", Old: "min(c.fewestOwners, owners)", New: "owners"},
 		}},
 		{"the value that a write returns ignores the session", `a write in session .* misses the element`, []e2e.Edit{
-			{File: "httpapi/internal/objects/session.go", Old: "len(r.Session) == 0 {", New: "true {"},
+			{File: "internal/data/keyops/session.go", Old: "len(r.Session) == 0 {", New: "true {"},
 		}},
 		{"a bucket's ttl shortens a lease", `two clients held the lock`, []e2e.Edit{
-			{File: "httpapi/internal/objects/consistent_call.go", Old: "computeExpiry(h, limit)", New: "computeExpiry(h, ttl)"},
+			{File: "internal/data/keyops/linearizable.go", Old: "limit = 0", New: "limit = op.Bucket.TTL"},
 		}},
 	})
 }

@@ -1,0 +1,274 @@
+// Package batch serves batches, whose lines are independent operations on one bucket. It parses and orders the lines, and
+// runs each of them as an [objects.Line].
+//
+// The whole body is read before the first line runs, so a batch that is too large has no effect.
+package batch
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"cartwheel/httpapi/internal/objects"
+	"cartwheel/internal/data/crdt"
+	"cartwheel/internal/data/keyops"
+	"cartwheel/internal/server/web"
+	"cartwheel/vclock"
+)
+
+// These constants limit batches. The limits on values, names and metadata also apply to each line.
+const (
+	maxBatchLines = 1000    // A batch with more lines gets 413 before any line runs.
+	maxBatchBytes = 8 << 20 // A larger body gets 413 too.
+	// batchWindow limits the lines of one batch that are running, or are finished and waiting for
+	// an earlier result to be sent. Fewer lines that return values are started if their results
+	// would exceed batchWindowBytes. Their size is estimated from recent results, starting with
+	// initialResultBytes.
+	batchWindow        = 64
+	batchWindowBytes   = 4 << 20
+	initialResultBytes = 1 << 20
+	// DefaultMaxBatches is the default limit on the batches in flight on one node. At this limit,
+	// batches use half of the coordinator's request slots, and their bodies use at most 256 MiB.
+	DefaultMaxBatches = 32
+)
+
+// Config holds the dependencies and limits of batches. httpapi.Config documents the limits.
+type Config struct {
+	Objects          *objects.Group
+	MaxValueBytes    int64
+	MaxMetadataBytes int64
+	MaxBatches       int64
+}
+
+// Group serves batches. It implements web.Group.
+type Group struct {
+	cfg     Config
+	router  *web.Router  // set by RegisterRoutes
+	batches atomic.Int64 // the number of batches in flight
+}
+
+// New returns the group with the batch route.
+func New(cfg Config) *Group { return &Group{cfg: cfg} }
+
+// RegisterRoutes adds the batch route. Its handler checks WriteBucket for each line that writes.
+func (g *Group) RegisterRoutes(rt *web.Router) {
+	g.router = rt
+	names := slices.Concat(objects.QuorumParams, []string{"rw", "returnbody", "resolve", "include_sketch"})
+	rt.AddTyped(web.Route{Method: http.MethodPost, Path: "/buckets/{bucket}/batch", Handler: g.postBatch,
+		Op: web.OpBatch, Permission: web.ReadBucket, Query: &web.QueryRules{Request: "a batch", Names: names}})
+}
+
+// BatchesInFlight returns the number of batch requests that are being served.
+func (g *Group) BatchesInFlight() int64 { return g.batches.Load() }
+
+// batch is the state of one batch request, whose lines are operations on one bucket.
+type batch struct {
+	group             *Group
+	template          *objects.Request
+	hasSession        bool // the request has the session header, so lines without tokens have a session too
+	deadline          time.Time
+	lines             [][]byte // the non-blank lines of the request
+	started           int
+	next              *parsedLine             // the next line to start, if peekLine has parsed it
+	pendingValues     int                     // started lines that return values and have not been sent
+	recentResultBytes int                     // the size of recent results with values, or 0 before the first
+	replies           []chan lineReply        // the unsent replies, by line number modulo batchWindow
+	latest            map[string]*startedLine // by key
+	written           map[string]bool         // the keys written so far, if the batch has an Idempotency-Key
+	mayWrite          func() *web.Error       // checks the write permission of the caller
+	wg                sync.WaitGroup
+}
+
+// postBatch serves a batch. Each line of the body is an independent operation, and the response has
+// one result line for each, in the same order. Lines for the same key run in sequence, and all
+// other lines run concurrently. A failed line does not affect the other lines. Each line counts
+// against the caller's rate limit. The batch is rejected with 503 if MaxBatches are already in
+// flight.
+func (g *Group) postBatch(c *web.Context, r *http.Request) *web.Error {
+	defer g.batches.Add(-1)
+	if g.batches.Add(1) > g.cfg.MaxBatches {
+		return web.TryLater(web.Overloaded, "too many batches are in flight on this node; try again later")
+	}
+	b, e := g.newBatch(c, r)
+	if e != nil {
+		return e
+	}
+	if e := b.parseSessionHeader(c, r); e != nil {
+		return e
+	}
+	c.Charge(len(b.lines) - 1)
+	b.run(c, r)
+	return nil
+}
+
+// newBatch validates the headers and query of a batch, reads its body, and starts its timeout. It
+// parses the lines only if the batch may have to create a built-in bucket type.
+func (g *Group) newBatch(c *web.Context, r *http.Request) (*batch, *web.Error) {
+	media, _, _ := strings.Cut(web.HeaderValue(r.Header, "Content-Type"), ";")
+	if !strings.EqualFold(strings.TrimSpace(media), "application/x-ndjson") {
+		return nil, web.NewError(http.StatusUnsupportedMediaType, web.BadHeader, "Content-Type must be application/x-ndjson")
+	}
+	if coding := web.HeaderValue(r.Header, "Content-Encoding"); coding != "" && !strings.EqualFold(coding, "identity") {
+		return nil, web.NewError(http.StatusUnsupportedMediaType, web.BadHeader, "Content-Encoding is not supported for batches; "+
+			"send the batch uncompressed")
+	}
+	template, e := g.cfg.Objects.NewTemplate(c, r)
+	if e != nil {
+		return nil, e
+	}
+	if e := cmp.Or(checkHeaders(r.Header), template.ParseIdempotencyKey()); e != nil {
+		return nil, e
+	}
+	unknownType := template.OpenBucket()
+	if unknownType != nil && template.Bucket.DataType == crdt.None {
+		return nil, unknownType
+	}
+	b := &batch{group: g, template: template,
+		replies: make([]chan lineReply, batchWindow), latest: map[string]*startedLine{}, written: map[string]bool{}}
+	b.mayWrite = func() *web.Error { return c.Authorize(web.WriteBucket, r) }
+	if b.lines, e = readLines(c, r); e != nil {
+		return nil, e
+	}
+	if template.IsTypeMissing() {
+		if e := b.createType(unknownType); e != nil {
+			return nil, e
+		}
+	}
+	// The timeout starts only now, because the server separately limits the time for sending the
+	// body.
+	b.deadline = time.Now().Add(template.Options.Timeout)
+	return b, nil
+}
+
+// createType creates the batch's built-in bucket type if a valid line needs it. Without such a line, a batch in the consistent
+// type still runs. A batch for a data type then fails with the error of its first update, or with unknownType if it has none.
+func (b *batch) createType(unknownType *web.Error) *web.Error {
+	defer clear(b.written) // The lines are parsed again when they run.
+	var firstFailure *web.Error
+	for i := range b.lines {
+		line, e := b.parseLine(i)
+		if unknownType != nil {
+			clear(b.written) // Any valid update creates a data type, even if its key occurs twice.
+		}
+		needsType := false
+		if e == nil {
+			needsType, e = b.template.LineNeedsType(&line)
+		}
+		if needsType {
+			return b.template.CreateType()
+		}
+		if unknownType != nil && line.Action == keyops.Update && firstFailure == nil {
+			firstFailure = web.NewError(e.Status, e.Reason, fmt.Sprintf("the built-in bucket type %s does not exist yet, and no update "+
+				"in the batch can create it; line %d: %s", b.template.Key.Type, i+1, e.Text))
+		}
+	}
+	return cmp.Or(firstFailure, unknownType)
+}
+
+// readLines reads the body of a batch and returns its non-blank lines. It fails with 413 if
+// the body exceeds maxBatchBytes or maxBatchLines.
+func readLines(c *web.Context, r *http.Request) (lines [][]byte, e *web.Error) {
+	body, err := web.ReadBody(c, r, maxBatchBytes)
+	if _, ok := errors.AsType[*http.MaxBytesError](err); ok {
+		return nil, web.NewError(http.StatusRequestEntityTooLarge, web.ValueTooLarge, fmt.Sprintf("the batch is larger than "+
+			"the limit of %d bytes", maxBatchBytes))
+	}
+	if err != nil {
+		return nil, c.BodyError(err)
+	}
+	for line := range bytes.Lines(body) {
+		// Some editors and PowerShell start a file with a byte-order mark.
+		if line = bytes.TrimSpace(bytes.TrimPrefix(line, []byte("\ufeff"))); len(line) > 0 {
+			lines = append(lines, line)
+		}
+		if len(lines) > maxBatchLines {
+			return nil, web.NewError(http.StatusRequestEntityTooLarge, web.BadBody, fmt.Sprintf("the batch has more than %d lines; "+
+				"split it into several batches", maxBatchLines))
+		}
+	}
+	return lines, nil
+}
+
+// checkHeaders rejects headers that apply to a single object, because ignoring them could cause the very
+// overwrite that they should prevent.
+func checkHeaders(h http.Header) *web.Error {
+	for _, name := range [...]string{"If-Match", "If-None-Match", "If-Modified-Since", "If-Unmodified-Since",
+		"X-Riak-If-Not-Modified", "X-Riak-Vclock", "X-Cartwheel-Request-Id"} {
+		if len(h[name]) > 0 {
+			return web.BadRequest(web.BadHeader, "the header "+name+" applies to a single object and is not allowed on a batch; "+
+				`use the fields "context" and "request_id" in each line instead`)
+		}
+	}
+	if len(h[web.ExpiresHeader]) > 0 {
+		return web.BadRequest(web.BadHeader, "the header "+web.ExpiresHeader+` is not allowed on a batch; use the field "expires" in each line instead`)
+	}
+	return nil
+}
+
+// parseSessionHeader handles the session header of a batch. The response repeats the header, by which a client
+// recognizes a node that supports sessions.
+func (b *batch) parseSessionHeader(c *web.Context, r *http.Request) *web.Error {
+	b.hasSession = len(r.Header[web.SessionHeader]) > 0
+	if !b.hasSession {
+		return nil
+	}
+	if web.HeaderValue(r.Header, web.SessionHeader) != vclock.NewSession {
+		return web.BadRequest(web.BadHeader, `on a batch, the header `+web.SessionHeader+` must be "new"; `+
+			`put the token of each key into the field "session" of its line`)
+	}
+	c.Header()[web.SessionHeader] = []string{vclock.NewSession}
+	return nil
+}
+
+// parseLine parses line i, and checks its size limits and the caller's write permission. In a batch
+// with an Idempotency-Key, it also rejects a second write to the same key. It must therefore be
+// called once for each line, in order.
+func (b *batch) parseLine(i int) (objects.Line, *web.Error) {
+	g, raw := b.group, b.lines[i]
+	// Allow six bytes per byte, because some encoders write every non-ASCII character as a \u
+	// escape.
+	if limit := 6 * (g.cfg.MaxValueBytes + g.cfg.MaxMetadataBytes + web.MaxNameBytes); int64(len(raw)) > limit {
+		return objects.Line{}, web.NewError(http.StatusRequestEntityTooLarge, web.ValueTooLarge, fmt.Sprintf("the line is longer than "+
+			"the limit of %d bytes", limit))
+	}
+	line, err := decodeLine(raw)
+	if err != nil {
+		return line, web.BadRequest(web.BadBody, err.Error())
+	}
+	if line.Action.IsWrite() {
+		if e := b.mayWrite(); e != nil {
+			return line, e
+		}
+	}
+	if b.template.Kind == keyops.OrdinaryType && len(line.Header["If-Match"])+len(line.Header["If-None-Match"]) > 0 {
+		return line, web.BadRequest(web.BadBody, `the fields "if_match" and "if_none_match" require a consistent bucket type, such as /types/consistent`)
+	}
+	if int64(len(line.Body)) > g.cfg.MaxValueBytes {
+		return line, web.NewError(http.StatusRequestEntityTooLarge, web.ValueTooLarge,
+			fmt.Sprintf("the value is larger than the limit of %d bytes", g.cfg.MaxValueBytes))
+	}
+	if b.template.IdempotencyKey != "" && line.Action.IsWrite() {
+		if len(line.Header["X-Cartwheel-Request-Id"]) > 0 {
+			return line, web.BadRequest(web.BadHeader, "request_id cannot be combined with the Idempotency-Key header; send only one of them")
+		}
+		// If a key were written twice, a retry would recognize only the later write and repeat the
+		// earlier one.
+		if b.written[line.Key] {
+			return line, web.BadRequest(web.BadBody, "a batch with an Idempotency-Key may write each key only once")
+		}
+		b.written[line.Key] = true
+	}
+	if b.hasSession && line.Session == nil {
+		line.Session = new(vclock.NewSession)
+	}
+	key := b.template.Key
+	key.Key = line.Key
+	return line, web.CheckKeyLength(key)
+}

@@ -1,0 +1,52 @@
+package batch
+
+import (
+	"encoding/json"
+	"strings"
+	"testing"
+
+	"cartwheel/internal/data/keyops"
+)
+
+func FuzzParseBatchLine(f *testing.F) {
+	for _, seed := range []string{`{"op":"put","key":"k","value":"v","meta":{"a":"b"},"indexes":{"a_int":[1,"2"]}}`, `{"op":"get","key":"\ud83d\ude00"}`, `{"op":"put","key":"k","base64":"/w=="}`, `{"key":1}`, "{", `{"a":"\ud800"}`} {
+		f.Add([]byte(seed))
+	}
+	f.Fuzz(func(t *testing.T, b []byte) {
+		l, err := decodeLine(b)
+		if err != nil {
+			if err.Error() == "" || strings.ContainsAny(err.Error(), "\n\x00") {
+				t.Errorf("the error is no sentence: %q", err)
+			}
+			return
+		}
+		if l.Key == "" || l.Action != keyops.Put && l.Action != keyops.Update && l.Body != nil {
+			t.Errorf("%q passes as %+v", b, l)
+		}
+		// The more lenient encoding/json must decode the same fields.
+		var lax struct {
+			Op, Key string
+			Value   *string
+			Base64  []byte
+			Meta    map[string]string
+		}
+		if err := json.Unmarshal(b, &lax); err != nil || actions[lax.Op] != l.Action || lax.Key != l.Key {
+			t.Errorf("%q: %+v, encoding/json: %+v %v", b, l, lax, err)
+		}
+		if l.Action == keyops.Put && (lax.Value != nil && *lax.Value != string(l.Body) || lax.Value == nil && string(lax.Base64) != string(l.Body)) {
+			t.Errorf("%q: value %q, encoding/json: %+v", b, l.Body, lax)
+		}
+		for name, value := range lax.Meta {
+			if got := l.Header.Values(keyops.MetaUser + name); len(got) != 1 || got[0] != value {
+				t.Errorf("%q: meta %s is %q, encoding/json: %q", b, name, got, value)
+			}
+		}
+		for name, values := range l.Header {
+			for _, v := range values {
+				if strings.ContainsAny(v, "\r\n\x00") || strings.ContainsAny(name, " \r\n:") {
+					t.Errorf("%q makes the header %q: %q", b, name, v)
+				}
+			}
+		}
+	})
+}

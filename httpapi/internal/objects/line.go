@@ -1,0 +1,141 @@
+package objects
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"runtime/debug"
+	"strings"
+	"time"
+
+	"cartwheel/httpapi/internal/render"
+	"cartwheel/internal/data/keyops"
+	"cartwheel/internal/server/web"
+	"cartwheel/ring"
+)
+
+// Line is one of many operations on a bucket, whose result is a JSON document. Its context, request id and metadata have
+// the form of the headers of a single request, so that the same functions validate both.
+type Line struct {
+	Action      keyops.Action
+	Key         string
+	Body        []byte // the value of a put, or the JSON operation of an update
+	ContentType string
+	Header      http.Header
+	Session     *string // the session tokens, or nil
+}
+
+// LineResult is the result of a [Line].
+type LineResult struct {
+	render.Result
+	Reserved    int64           // bytes of the response budget, which the receiver must release
+	NextSession *keyops.Session // the session that a later line with the same key continues, or nil
+}
+
+// NewTemplate parses the path and query of a batch. After OpenBucket, the result runs the lines.
+func (g *Group) NewTemplate(c *web.Context, r *http.Request) (*Request, *web.Error) {
+	q := &Request{Op: keyops.Op{Config: &g.cfg.Keys, Action: keyops.Put}, group: g, c: c, r: r, header: r.Header}
+	return q, q.parseTarget()
+}
+
+// setLine turns a copy of a template into the request of one line.
+func (q *Request) setLine(l *Line) {
+	q.c, q.r = nil, nil // The lines run concurrently, and must not touch the response.
+	q.Action = l.Action
+	q.Key.Key = l.Key
+	q.KeyHash = ring.Hash(q.realm, q.Key.Name())
+	q.header, q.ContentType = l.Header, l.ContentType
+	q.body, q.hasBody = l.Body, true
+	q.applyParams()
+}
+
+// executeLine parses the headers of a line, and runs its operation.
+func (q *Request) executeLine(ctx context.Context) error {
+	if q.Action == keyops.Put || q.Action == keyops.Delete {
+		if e := cmp.Or(q.parseMetadata(), q.parseRequestID(), q.parseContext()); e != nil {
+			return e
+		}
+	}
+	return q.execute(ctx)
+}
+
+// LineNeedsType reports whether a line is a valid write for which the missing bucket type of the template q must be created.
+// Otherwise it returns the line's error, if there is one. It changes nothing.
+func (q *Request) LineNeedsType(l *Line) (bool, *web.Error) {
+	if !q.IsTypeMissing() || q.Kind == keyops.OrdinaryType && l.Action != keyops.Update {
+		return false, nil
+	}
+	line := *q
+	line.setLine(l)
+	err := line.executeLine(q.r.Context())
+	if errors.Is(err, keyops.ErrTypeMissing) {
+		return true, nil
+	}
+	return false, line.explain(err)
+}
+
+// RunLine runs a line with the template q, and records it in the metrics. earlier is the NextSession of the key's previous
+// line, or nil. A panic is logged and fails only this line. RunLine is safe for concurrent use.
+func (q *Request) RunLine(ctx context.Context, l *Line, timeout time.Duration, earlier *keyops.Session) (result LineResult) {
+	start := time.Now()
+	defer func() {
+		op := labelOfAction[l.Action]
+		if v := recover(); v != nil {
+			q.group.cfg.Logger.Error("panic", "method", op.Label, "key", l.Key, "err", fmt.Sprint(v), "stack", string(debug.Stack()))
+			result.Result = render.ErrorResult(l.Key, &web.Error{Status: http.StatusInternalServerError, Text: "Error:\ninternal error\n"})
+		}
+		q.group.router.Metrics.Count(op, result.Status, time.Since(start))
+	}()
+	line := *q
+	line.setLine(l)
+	line.Options.Timeout = timeout
+	if l.Session != nil {
+		if err := line.OpenSession(*l.Session, earlier); err != nil {
+			return q.RejectLine(l.Key, line.explain(err))
+		}
+	}
+	result = line.lineResult(line.executeLine(ctx))
+	result.Warning = strings.Join(line.Result.Warnings, " ")
+	if line.Session != nil {
+		result.Session, result.NextSession = line.SessionToken(), line.Session
+	}
+	return result
+}
+
+// lineResult returns the result of a line whose operation has returned err.
+func (q *Request) lineResult(err error) (result LineResult) {
+	done := &q.Result
+	if err == nil && (q.Action == keyops.Get || done.NotFound || q.ReturnBody && done.Exists()) {
+		result.Result = render.NewResult(&done.View, done.Notes, q.params.includeSketch)
+		result.Outcome = done.Outcome
+		if result.ValueBytes <= web.UncountedBytes {
+			return result
+		}
+		if q.group.router.ResponseBudget.Take(result.ValueBytes) {
+			result.Reserved = result.ValueBytes
+			return result
+		}
+		result = q.RejectLine(q.Key.Key, responseMemoryError(labelOfAction[q.Action]))
+		// A linearizable put gets 204 instead, because a 503 would hide that the write has been applied.
+		if q.Kind == keyops.OrdinaryType || q.Action != keyops.Put {
+			return result
+		}
+	}
+	result.Result = render.Result{Key: q.Key.Key, Status: http.StatusNoContent}
+	if err != nil {
+		result = q.RejectLine(q.Key.Key, q.explain(err))
+	} else if q.Action == keyops.Put {
+		result.Context = q.ContextAfterPut()
+	}
+	result.Version, result.Outcome = done.Version, done.Outcome
+	result.SetReceipt(done.Receipt, done.Notes)
+	return result
+}
+
+// RejectLine counts e as a rejection, and returns it as the result of a line.
+func (q *Request) RejectLine(key string, e *web.Error) LineResult {
+	q.group.router.CountRejection(e)
+	return LineResult{Result: render.ErrorResult(key, e)}
+}

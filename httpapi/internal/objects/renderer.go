@@ -1,0 +1,140 @@
+package objects
+
+import (
+	"context"
+	"net/http"
+	"sync"
+
+	"cartwheel/httpapi/internal/render"
+	"cartwheel/internal/data/crdt"
+	"cartwheel/internal/data/keyops"
+	"cartwheel/internal/server/web"
+	"cartwheel/ring"
+	"cartwheel/vclock"
+)
+
+const (
+	// maxListReads limits the reads in flight for all lists with values on one node.
+	maxListReads = 256
+	// readWindow limits the reads of one list that are running, or are finished and waiting for an earlier one. Fewer
+	// reads are started if their values would exceed readWindowBytes, judging by the recent values.
+	readWindow      = 32
+	readWindowBytes = 1 << 20
+)
+
+// Renderer shows the stored objects of one bucket as a batch's get would show them, but without receipts. It applies the
+// properties that the bucket had when the Renderer was made. It is not safe for concurrent use.
+type Renderer struct {
+	render.Encoder
+	template         Request
+	recentValueBytes int64 // the size of the values that ReadEach has read recently, which is at least 1
+}
+
+// RendererParams lists the query parameters that NewRenderer reads.
+var RendererParams = []string{"resolve", "include_sketch"}
+
+// NewRenderer returns a Renderer for a bucket, given the raw query of the request. It fails with 400 if one of
+// RendererParams is invalid, and with 503 if the node has no ring.
+func (g *Group) NewRenderer(typ, bucket, query string) (*Renderer, *web.Error) {
+	q := Request{Op: keyops.Op{Config: &g.cfg.Keys, Key: ring.Key{Type: typ, Bucket: bucket}}, group: g, realm: g.cfg.Node.Ring().Realm()}
+	var values [2]web.Optional[string]
+	if !web.QueryValues(query, RendererParams, values[:]) {
+		return nil, web.BadRequest(web.BadParameter, web.MalformedQuery)
+	}
+	if values[0].Set {
+		if problem := setResolve(&q.params.resolve, RendererParams[0], values[0].Value); problem != "" {
+			return nil, web.BadRequest(web.BadParameter, problem)
+		}
+	}
+	q.params.includeSketch = web.IsTrue(values[1].Value)
+	q.Kind = q.Config.KindOfType(q.Key)
+	if q.Kind == keyops.ReservedType {
+		return nil, typeBeingCreatedError(typ)
+	}
+	q.LoadBucket()
+	q.applyParams()
+	return &Renderer{template: q, recentValueBytes: readWindowBytes / 4}, nil
+}
+
+// Render returns the result for a stored object: status 200 with a value, 300 with siblings, or 404 if the object is
+// missing, deleted or expired. Unless withValues is true, the result has everything except the values themselves. The
+// result shares memory with the object. The only error is an object in a consistent type that is not a register.
+func (r *Renderer) Render(key string, object vclock.Object, withValues bool) (render.Result, error) {
+	q := r.template
+	q.setLine(&Line{Key: key})
+	v, err := q.ViewOfStored(object)
+	if err != nil {
+		return render.Result{}, err
+	}
+	if withValues {
+		return render.NewResult(&v, "", q.params.includeSketch), nil
+	}
+	v.Typed = crdt.Value{}
+	result := render.NewResult(&v, "", false)
+	result.OmitValues()
+	return result, nil
+}
+
+// ReadEach reads the keys concurrently with the bucket's quorums, as a batch of gets does, and calls visit with the results
+// in the order of the keys. A result has the status 200, 300 or 404, and no receipt.
+//
+// A read that fails stops ReadEach with a *web.Error, or with the error of ctx. An error from visit also stops it, and is
+// returned. ReadEach returns when all its reads have finished.
+func (r *Renderer) ReadEach(ctx context.Context, keys []string, visit func(key string, result *render.Result) error) error {
+	budget := &r.template.group.router.ResponseBudget
+	ctx, cancel := context.WithCancel(ctx)
+	var reads sync.WaitGroup
+	var replies [readWindow]chan LineResult // by the index of the key modulo readWindow
+	started, visited := 0, 0
+	defer func() {
+		cancel()
+		reads.Wait()
+		for ; visited < started; visited++ {
+			budget.Give((<-replies[visited%readWindow]).Reserved)
+		}
+	}()
+	for visited < len(keys) {
+		window := min(readWindow, max(1, int(readWindowBytes/r.recentValueBytes)))
+		for ; started < min(len(keys), visited+window); started++ {
+			key, reply := keys[started], make(chan LineResult, 1)
+			replies[started%readWindow] = reply
+			reads.Go(func() { reply <- r.read(ctx, key) })
+		}
+		key, result := keys[visited], <-replies[visited%readWindow]
+		visited++
+		r.recentValueBytes = max(1, result.ValueBytes, r.recentValueBytes/2)
+		err := ctx.Err()
+		switch {
+		case err != nil:
+		case result.Exists() || result.Status == http.StatusNotFound:
+			result.Receipt = ""
+			err = visit(key, &result.Result)
+		default:
+			err = readError(&result.Result)
+		}
+		budget.Give(result.Reserved)
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// read runs the get of one key. The caller must release the result's reserved memory.
+func (r *Renderer) read(ctx context.Context, key string) LineResult {
+	select {
+	case r.template.group.listReads <- struct{}{}:
+		defer func() { <-r.template.group.listReads }()
+	case <-ctx.Done():
+		return LineResult{Result: render.ErrorResult(key, web.ExplainError(ctx.Err()))}
+	}
+	return r.template.RunLine(ctx, &Line{Action: keyops.Get, Key: key}, r.template.Options.Timeout, nil)
+}
+
+// readError returns the error of a list for the failed read of one of its keys. The read has already been counted as a
+// rejection.
+func readError(result *render.Result) *web.Error {
+	e := &web.Error{Status: result.Status, Text: "the value of the key " + web.EncodeSegment(result.Key) + " cannot be read: " + result.Error + "\n"}
+	e.Retry = e.Status == http.StatusServiceUnavailable
+	return e
+}

@@ -1,0 +1,102 @@
+package objects
+
+import (
+	"encoding/hex"
+	"errors"
+	"net/http"
+	"strconv"
+	"strings"
+
+	"cartwheel/internal/data/keyops"
+	"cartwheel/internal/server/web"
+	"cartwheel/vclock"
+)
+
+// maxIdempotencyBytes limits the length of an Idempotency-Key.
+const maxIdempotencyBytes = 255
+
+// ParseIdempotencyKey sets q.IdempotencyKey from the header Idempotency-Key, if it is present.
+func (q *Request) ParseIdempotencyKey() *web.Error {
+	lines, ok := q.header["Idempotency-Key"]
+	if !ok {
+		return nil
+	}
+	if len(lines) != 1 || lines[0] == "" || len(lines[0]) > maxIdempotencyBytes {
+		return web.BadRequest(web.BadHeader, "Idempotency-Key must be sent only once, and must be 1 to 255 bytes long")
+	}
+	if len(q.header["X-Cartwheel-Request-Id"]) > 0 {
+		return web.BadRequest(web.BadHeader, "Idempotency-Key cannot be combined with X-Cartwheel-Request-Id; send only one of them")
+	}
+	q.IdempotencyKey = lines[0]
+	return nil
+}
+
+// parseRequestID decodes the header X-Cartwheel-Request-Id, by which replicas recognize a retry.
+// The id is zero if the header is absent.
+func (q *Request) parseRequestID() *web.Error {
+	text := web.HeaderValue(q.header, "X-Cartwheel-Request-Id")
+	if text == "" {
+		return nil
+	}
+	if len(text) == hex.EncodedLen(len(q.RequestID)) {
+		if _, err := hex.Decode(q.RequestID[:], []byte(text)); err == nil && q.RequestID != (vclock.RequestID{}) {
+			return nil
+		}
+	}
+	return web.BadRequest(web.BadHeader, "X-Cartwheel-Request-Id must be 32 hexadecimal digits, not all of them zero")
+}
+
+// parseAttempt returns the client's attempt number from the header X-Cartwheel-Attempt. It returns
+// 0 if the header is missing or invalid, in which case the write may be a retry.
+func parseAttempt(h http.Header) int {
+	text := web.HeaderValue(h, "X-Cartwheel-Attempt")
+	if text == "" { // This is the common case, in which Atoi would allocate an error.
+		return 0
+	}
+	n, err := strconv.Atoi(text)
+	if err != nil {
+		return 0
+	}
+	return max(n, 0)
+}
+
+func (q *Request) parseMetadata() (e *web.Error) {
+	q.Meta, e = parseMetadata(q.header, q.group.cfg.MaxMetadataBytes)
+	return e
+}
+
+// parseContext decodes the header X-Riak-Vclock, if it is present. A corrupt context or one of another key is an error:
+// ignoring it would create siblings, and using it could overwrite unseen values. The context of a linearizable delete is
+// left to VersionConditions.
+func (q *Request) parseContext() *web.Error {
+	text := web.HeaderValue(q.header, "X-Riak-Vclock")
+	if text == "" || q.Action == keyops.Delete && q.Kind != keyops.OrdinaryType {
+		return nil
+	}
+	switch clock, err := vclock.DecodeContext(text, q.KeyHash); {
+	case err == nil:
+		q.Context, q.HasContext = clock, true
+		return nil
+	case isSessionToken(text, q.KeyHash):
+		return tokenAsContextError("X-Riak-Vclock")
+	case errors.Is(err, vclock.ErrContextForeign):
+		return web.BadRequest(web.BadContext, "X-Riak-Vclock belongs to another key or another cluster; "+
+			"read this key and use the X-Riak-Vclock from that response")
+	}
+	return web.BadRequest(web.BadContext, "X-Riak-Vclock is corrupt; send the header exactly as a read returned it")
+}
+
+// isSessionToken reports whether text is a session token of any key, as opposed to a context or corrupt text.
+func isSessionToken(text string, keyHash uint64) bool {
+	if _, err := vclock.DecodeContext(text, keyHash); err == nil || errors.Is(err, vclock.ErrContextForeign) {
+		return false
+	}
+	_, err := vclock.DecodeSession(text, keyHash)
+	return (err == nil || errors.Is(err, vclock.ErrSessionForeign)) && text != vclock.NewSession && !strings.Contains(text, ",")
+}
+
+// tokenAsContextError rejects a session token that was sent in place of the named context.
+func tokenAsContextError(name string) *web.Error {
+	return web.BadRequest(web.BadContext, name+" is a session token, which belongs in "+web.SessionHeader+
+		"; read this key and use the context from that response")
+}

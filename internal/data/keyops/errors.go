@@ -1,0 +1,59 @@
+package keyops
+
+import (
+	"errors"
+	"fmt"
+
+	"cartwheel/internal/data/crdt"
+)
+
+// Error reports that a rule has rejected an operation, or that a linearizable key is unavailable.
+type Error struct {
+	Code   Code
+	Text   string  // complete lines for the client
+	Causes []error // the failures of the owners, if the key is unavailable
+}
+
+func (e *Error) Error() string { return e.Text }
+
+// Code classifies an [Error].
+type Code uint8
+
+const (
+	InvalidOption Code = iota // the expiry or the session token is invalid
+	InvalidValue
+	NoDataType    // the bucket holds plain values
+	WrongDataType // the action does not suit the bucket or the stored value
+	ContextRequired
+	ConditionFailed
+	Conflict
+	RequestIDReused
+	Unavailable
+	Overloaded
+)
+
+var (
+	// ErrNotFound ends a delete that has found no live value. A Source may return it, and Run turns it into Result.NotFound.
+	ErrNotFound = errors.New("not found")
+	// ErrTypeMissing reports a valid write that has had no effect, because its built-in bucket type does not exist. The caller
+	// may create the type, update Op.Kind, call LoadBucket, and run the operation again.
+	ErrTypeMissing = reject(Unavailable, "the built-in bucket type has not been created yet; try again\n")
+
+	errContextRequired = reject(ContextRequired, "the key already has a value, and this bucket requires a context to overwrite it "+
+		"(require_context); read the key, and send its X-Riak-Vclock with the write\n")
+)
+
+func reject(code Code, text string) error { return &Error{Code: code, Text: text} }
+
+// NoDataTypeError rejects an operation in a bucket type without a data type. The first line is Riak's.
+func NoDataTypeError(bucketType string) error {
+	return reject(NoDataType, fmt.Sprintf("Bucket datatype 'undefined' is not a supported type.\n"+
+		"The bucket type %q holds plain values. Use a built-in type (counters, sets, gsets, maps or hlls), "+
+		"or create a bucket type with the property datatype.\n", bucketType))
+}
+
+// plainWriteError rejects a put in a bucket with the data type t.
+func plainWriteError(t crdt.Type) error {
+	return reject(WrongDataType, "this bucket has the data type "+t.String()+
+		`, so it does not accept plain values; POST an operation to .../datatypes/KEY, or use the op "update" in a batch`+"\n")
+}

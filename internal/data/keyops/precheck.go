@@ -1,0 +1,136 @@
+package keyops
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"time"
+
+	"cartwheel/internal/data/crdt"
+	"cartwheel/quorum"
+)
+
+// precheckReasons says why the object must be read before a write. The zero value means that no
+// read is needed.
+type precheckReasons struct {
+	conditional    bool // the write has conditions
+	contextMissing bool // the write has no context, and the bucket requires one
+	idempotent     bool // the write has an idempotency key, and may be a retry
+	deletesCurrent bool // the write deletes the values that the read finds
+}
+
+// onlyDetectsRetry reports whether the write could do without the read.
+func (why precheckReasons) onlyDetectsRetry() bool { return why == precheckReasons{idempotent: true} }
+
+func (op *Op) precheckReasonsForPut() precheckReasons {
+	why := precheckReasons{idempotent: op.IdempotencyKey != ""}
+	if !op.KeyGenerated { // Only this request and its retries can have written to a generated key.
+		why.conditional = op.Conditional
+		why.contextMissing = len(op.Context) == 0 && op.Bucket.RequireContext
+	}
+	return why
+}
+
+// PutReadsFirst reports whether a put to an ordinary key has a precheck, to which the read quorums apply.
+func (op *Op) PutReadsFirst() bool { return op.precheckReasonsForPut() != precheckReasons{} }
+
+// retryState says what a precheck has found of an earlier attempt.
+type retryState uint8
+
+const (
+	writeNew        retryState = iota // no earlier attempt is known
+	writeRepeated                     // the write is a retry, and its value is still stored
+	writeSuperseded                   // the write is a retry, and its value has been replaced
+)
+
+// retryCheckTime limits a precheck whose only purpose is to detect a retry. If that read fails, the
+// write still goes to an owner, and an owner that has the write does not apply it twice.
+const retryCheckTime = time.Second
+
+// nonAtomicWarning is the warning for a conditional write in an ordinary bucket.
+const nonAtomicWarning = "This conditional write is not atomic, so concurrent writers can all succeed; " +
+	"for a compare-and-set, use a consistent bucket type such as /types/consistent."
+
+// precheck reads the object if there is a reason to, and returns an error if the write must not proceed. It takes no lock,
+// so two concurrent writers can both pass.
+//
+// The conditions of a repeated write are skipped, because they referred to the object before
+// the first attempt. The write should still be sent. The replica that has it assigns no new dot,
+// and forwards the object to any replicas that the first attempt missed.
+func (op *Op) precheck(ctx context.Context, why precheckReasons) (state retryState, got quorum.GetResult, err error) {
+	if why == (precheckReasons{}) {
+		return writeNew, got, nil
+	}
+	if why.conditional {
+		op.warn(nonAtomicWarning)
+	}
+	got, err = op.readBeforeWrite(ctx, why)
+	switch {
+	case err != nil && why.onlyDetectsRetry():
+		// Only owners remember request ids. With PW >= 1, an owner assigns the dot, so a retry is still detected.
+		op.Options.PW = cmp.Or(op.Options.PW, 1)
+		return writeNew, got, nil
+	case err != nil:
+		op.Result.Receipt = got.Receipt
+		return writeNew, got, err
+	case got.Object.HasRequest(op.RequestID), op.Bucket.DataType != crdt.None && crdt.HasRequest(got.Object, op.RequestID):
+		return writeRepeated, got, nil
+	case got.Did, op.KeyGenerated && !got.Object.Missing():
+		return writeSuperseded, got, nil
+	}
+	current := op.view(got.Object, got.Receipt)
+	if err = op.checkCurrent(current, why); err != nil {
+		op.Result.View = current
+	}
+	return writeNew, got, err
+}
+
+// checkCurrent returns an error if the key's current values rule out a new write. Conditions that hold update op.Context.
+func (op *Op) checkCurrent(current View, why precheckReasons) (err error) {
+	if why.conditional {
+		if op.Context, err = op.Source.CheckConditions(current); err != nil {
+			return err
+		}
+	}
+	switch {
+	case why.deletesCurrent && !why.idempotent && !current.Exists(): // An idempotent delete writes its tombstone anyway.
+		return ErrNotFound
+	case why.contextMissing && current.Exists():
+		return errContextRequired
+	}
+	return nil
+}
+
+// readBeforeWrite runs the read of a precheck, and subtracts its duration from the write's timeout. A read that only detects
+// a retry does not have to satisfy the session, but its result still enters the token, because it may be the write's result.
+func (op *Op) readBeforeWrite(ctx context.Context, why precheckReasons) (got quorum.GetResult, err error) {
+	read := quorum.GetRequest{Key: op.Key, RequestID: op.RequestID, Room: op.Config.WriteQuota, Options: precheckOptions(op.Options, why)}
+	start := time.Now()
+	if !why.onlyDetectsRetry() {
+		got, err = op.readInSession(ctx, read)
+	} else if got, err = op.Config.Coordinator.Get(ctx, read); err == nil {
+		op.advanceSession(got.Object)
+	}
+	op.Options.Timeout -= time.Since(start)
+	if missed, ok := errors.AsType[*quorum.UnsatisfiedError](err); ok && why.idempotent {
+		missed.R1Suffices = false // precheckOptions would raise r=1 to a majority again.
+	}
+	return got, err
+}
+
+// precheckOptions returns the options of the read before a write that has the options o. To detect
+// a retry, the read uses at least a majority. It also repairs the replicas before it returns,
+// because one of them will probably assign the write's dot.
+func precheckOptions(o quorum.Options, why precheckReasons) quorum.Options {
+	if !why.idempotent {
+		return o
+	}
+	if o.R != quorum.LevelAll && int(o.R) <= o.N/2 {
+		o.R = quorum.LevelQuorum
+	}
+	o.RepairBefore = true
+	if why.onlyDetectsRetry() {
+		o.Timeout = min(o.Timeout/2, retryCheckTime)
+	}
+	return o
+}

@@ -1,0 +1,100 @@
+package keyops
+
+import (
+	"context"
+	"time"
+
+	"cartwheel/quorum"
+	"cartwheel/vclock"
+)
+
+// put writes a value to an ordinary key. It asks for the value only after the precheck, so that a client need not send a
+// value that would be rejected.
+func (op *Op) put(ctx context.Context, expiry int64) error {
+	op.applyIdempotencyKey(purposePut)
+	state, got, err := op.precheck(ctx, op.precheckReasonsForPut())
+	if err != nil {
+		return err
+	}
+	if err := op.Source.Retain(got.Object); err != nil {
+		return err
+	}
+	put := quorum.PutRequest{Context: op.Context, Expiry: expiry, ContentType: op.ContentType, Meta: op.Meta}
+	if put.Value, err = op.admitWrite(); err != nil {
+		return err
+	}
+	r := &op.Result
+	if state == writeSuperseded {
+		err = op.skipSupersededPut(ctx, put.Value, got)
+	} else {
+		err = op.write(ctx, &put)
+	}
+	if r.Stored {
+		op.noteExpiry(expiryOfPut(&put, got.Object, r.Object))
+	}
+	if err == nil && op.ReturnBody {
+		r.View = op.view(r.Object, r.Receipt)
+		r.Notes += r.expiredNote()
+		r.Notes += r.mergeSiblings(op.Resolve)
+	}
+	return err
+}
+
+// skipSupersededPut handles the retry of a put whose value has since been replaced, given the result of its precheck. It
+// writes nothing, because that would resurrect the old value.
+func (op *Op) skipSupersededPut(ctx context.Context, value []byte, got quorum.GetResult) error {
+	if got.Object.Contradicts(&vclock.Write{RequestID: op.RequestID, ContentType: op.ContentType, Meta: op.Meta, Value: value}) {
+		return &quorum.RefusedError{Reason: quorum.RequestIDReused}
+	}
+	op.Result.Receipt = got.Receipt
+	if op.ReturnBody {
+		if err := op.readResult(ctx); err != nil {
+			return err
+		}
+	}
+	op.warn(replayWarning)
+	return nil
+}
+
+// write completes a put or update from the fields of op, and sends it to the coordinator. An error with Result.Stored means
+// that Result.Object lacks writes which the session has seen, and must not be shown.
+func (op *Op) write(ctx context.Context, put *quorum.PutRequest) error {
+	put.Key, put.RequestID, put.Attempt, put.Options = op.Key, op.RequestID, op.Attempt, op.Options
+	// A session needs the resulting object, because a forwarded put reports its dot in no other way.
+	put.ReturnBody = op.ReturnBody || mayBeReplay(put) || op.Session != nil
+	op.Result.Submitted = true
+	var deadline time.Time
+	if op.Session != nil {
+		deadline = time.Now().Add(put.Timeout)
+		if err := op.addSessionToWrite(ctx, put, deadline); err != nil {
+			return err
+		}
+	}
+	done, err := op.Config.Coordinator.Put(ctx, *put)
+	op.Result.Object, op.Result.Receipt = done.Object, done.Receipt
+	if err != nil {
+		return err
+	}
+	op.Result.Stored = true
+	op.advanceSession(done.Object)
+	if mayBeReplay(put) && isOutdatedReplay(put, done.Object, time.Now()) {
+		op.warn(replayWarning)
+	}
+	if op.Session != nil && op.ReturnBody {
+		return op.catchUp(ctx, deadline)
+	}
+	return nil
+}
+
+// ContextAfterPut returns the context for the client's next write after a successful put. It returns "" unless the put's
+// value is the only sibling, because the context would otherwise overwrite values that the client has not seen.
+func (op *Op) ContextAfterPut() string {
+	if op.Kind != OrdinaryType {
+		return op.Result.Context
+	}
+	o := op.Result.Object
+	if len(o.Siblings) != 1 || o.Siblings[0].RequestID != op.RequestID || o.Siblings[0].Deleted {
+		return ""
+	}
+	return op.EncodeContext(o.Context())
+}

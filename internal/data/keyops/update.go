@@ -1,0 +1,67 @@
+package keyops
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"cartwheel/internal/data/crdt"
+	"cartwheel/quorum"
+)
+
+// update applies an operation to the value of a data type. It needs no precheck, because an update has no conditions, and the
+// replicas recognize a retry by its request id.
+func (op *Op) update(ctx context.Context) error {
+	t, err := op.DataType()
+	if err != nil {
+		return err
+	}
+	body, err := op.admitWrite()
+	if err != nil {
+		return err
+	}
+	var put quorum.PutRequest
+	if put.Update, err = op.Source.ParseUpdate(t, body); err != nil {
+		return err
+	}
+	if put.Expiry, err = computeExpiry(op.Expires, op.Bucket.TTL); err != nil {
+		return err
+	}
+	if op.IsTypeMissing() {
+		return ErrTypeMissing
+	}
+	put.Update.Precision = op.Bucket.HLLPrecision
+	op.applyIdempotencyKey(purposeUpdate)
+	err = op.write(ctx, &put)
+	if !op.Result.Stored {
+		return err
+	}
+	op.noteExpiry(expiryOfUpdate(&put, op.Result.Object))
+	if precision, isCoarse := put.Update.CoarseMerge(); isCoarse {
+		op.warn(fmt.Sprintf("The merged sketch has the precision %d, which is below the bucket's "+
+			"hll_precision, so the estimates of this key are less accurate until the key is deleted.", precision))
+	}
+	if op.ReturnBody {
+		op.showUpdated(t, err != nil)
+	}
+	return nil
+}
+
+// showUpdated makes the result show the value after an acknowledged update. If there is none to show, the result has a
+// warning. That is no error, because the client must not repeat the update.
+func (op *Op) showUpdated(t crdt.Type, behindSession bool) {
+	const noValue = "The update succeeded, but there is no value to return, because "
+	r := &op.Result
+	switch value, err := crdt.Read(t, r.Object, time.Now()); {
+	case behindSession:
+		op.warn(noValue + "this node could not read the writes that the session has seen; read the key later or at another node.")
+	case err != nil:
+		op.warn(noValue + "a concurrent write has stored a value of another type under the key.")
+	case !value.Exists():
+		op.warn(noValue + "the value has expired or has been deleted.")
+	default:
+		r.Context = op.EncodeContext(r.Object.Context())
+		r.Typed = value
+		r.showJoined(value)
+	}
+}
