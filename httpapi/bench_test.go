@@ -1,4 +1,4 @@
-package httpapi
+package httpapi_test
 
 import (
 	"bytes"
@@ -11,6 +11,8 @@ import (
 	"strings"
 	"testing"
 
+	"cartwheel/httpapi"
+	. "cartwheel/internal/testkit/apitest"
 	"cartwheel/quorum"
 	"cartwheel/ring"
 	"cartwheel/vclock"
@@ -58,19 +60,19 @@ func (s *nopWriter) Write(b []byte) (int, error) { return len(b), nil }
 // metrics. It excludes net/http and the coordinator.
 func BenchmarkRequest(b *testing.B) {
 	value := bytes.Repeat([]byte("x"), 1024)
-	c := newFakeCluster(b)
+	c := NewCluster(b)
 	key := ring.Key{Bucket: "carts", Key: "user-17"}
-	c.storeDirectly(key, vclock.Write{ContentType: "application/json", Value: value})
-	coordinator := &constantCoordinator{c.records[key.Name()].Object, c.receipt(quorum.Options{N: 3}, 2)}
+	c.StoreDirectly(key, vclock.Write{ContentType: "application/json", Value: value})
+	coordinator := &constantCoordinator{c.Records[key.Name()].Object, c.Receipt(quorum.Options{N: 3}, 2)}
 	plain := coordinator.object
-	wantResponse(b, do(c.newAPI(b), "POST", "/buckets/carts/counters/n", "1"), 204, "")
-	counter := c.records[ring.Key{Type: ring.DefaultType, Bucket: "carts", Key: "n"}.Name()].Object
-	a, err := New(Config{Coordinator: coordinator, Properties: c, Node: c})
+	WantResponse(b, Do(c.NewAPI(b), "POST", "/buckets/carts/counters/n", "1"), 204, "")
+	counter := c.Records[ring.Key{Type: ring.DefaultType, Bucket: "carts", Key: "n"}.Name()].Object
+	a, err := httpapi.New(httpapi.Config{Coordinator: coordinator, Properties: c, Node: c})
 	if err != nil {
 		b.Fatal(err)
 	}
-	read := do(a, "GET", "/buckets/carts/keys/user-17", "")
-	context, etag := read.Header.Get("X-Riak-Vclock"), etagOf(read)
+	read := Do(a, "GET", "/buckets/carts/keys/user-17", "")
+	context, etag := read.Header.Get("X-Riak-Vclock"), ETagOf(read)
 	for _, bench := range []struct {
 		name, method, target string
 		header               http.Header

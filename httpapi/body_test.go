@@ -1,4 +1,4 @@
-package httpapi
+package httpapi_test
 
 import (
 	"bufio"
@@ -9,6 +9,10 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"cartwheel/httpapi"
+	. "cartwheel/internal/testkit/apitest"
+	"cartwheel/internal/testkit/rawhttp"
 )
 
 // Unfinished large bodies use a bounded amount of memory. Further large bodies get 503, small
@@ -20,9 +24,9 @@ func TestBodiesAreBounded(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				cl := newFakeCluster(t)
-				a := cl.newAPI(t)
-				cl.reconfigure(t, a, func(cfg *Config) { cfg.MaxBodies = 1 << 20 })
+				cl := NewCluster(t)
+				a := cl.NewAPI(t)
+				a.Reconfigure(t, func(cfg *httpapi.Config) { cfg.MaxBodies = 1 << 20 })
 				l := serve(t, a)
 				var slow []io.Closer
 				for range 5 { // Each body reserves 192 KiB, or 200 KiB if it is chunked.
@@ -37,7 +41,7 @@ func TestBodiesAreBounded(t *testing.T) {
 				status := func(raw string) int {
 					c := l.Dial()
 					defer c.Close()
-					r, _ := exchangeRaw(t, c, bufio.NewReader(c), raw)
+					r, _ := rawhttp.Exchange(t, c, bufio.NewReader(c), raw)
 					return r.StatusCode
 				}
 				if got := status(large); got != http.StatusServiceUnavailable {
@@ -50,14 +54,14 @@ func TestBodiesAreBounded(t *testing.T) {
 					c.Close()
 				}
 				synctest.Wait()
-				if left := a.router.BodyBudget.Used(); left != 0 {
+				if left := a.Router.BodyBudget.Used(); left != 0 {
 					t.Errorf("%d bytes are counted for requests that are over", left)
 				}
 				if got := status(large); got != http.StatusNoContent {
 					t.Errorf("a large body when the others are gone: %d", got)
 				}
-				if len(cl.puts) != 2 {
-					t.Errorf("%d values were stored", len(cl.puts))
+				if len(cl.Puts) != 2 {
+					t.Errorf("%d values were stored", len(cl.Puts))
 				}
 				time.Sleep(time.Second) // After a rejection, the server waits briefly before it closes the connection.
 			})

@@ -1,4 +1,4 @@
-package httpapi
+package httpapi_test
 
 import (
 	"context"
@@ -13,22 +13,24 @@ import (
 
 	"github.com/getkin/kin-openapi/openapi3"
 
+	"cartwheel/httpapi"
 	"cartwheel/httpapi/internal/admin"
 	"cartwheel/internal/cluster/plan"
+	. "cartwheel/internal/testkit/apitest"
 	"cartwheel/ring"
 )
 
 // fakeChanges implements Changes and records the calls.
 type fakeChanges struct {
-	c        *fakeCluster
-	progress Progress
+	c        *Cluster
+	progress httpapi.Progress
 	started  []ring.Change
 	err      error
 
 	replaced []string
 }
 
-func (c *fakeChanges) Progress() Progress { return c.progress }
+func (c *fakeChanges) Progress() httpapi.Progress { return c.progress }
 
 func (c *fakeChanges) Begin(_ context.Context, change ring.Change, _ bool) error {
 	if c.err == nil {
@@ -55,7 +57,7 @@ func (c *fakeChanges) Cancel(context.Context) error { return c.err }
 
 func (c *fakeChanges) Sizes() (object, partition float64) { return 10, 0 }
 
-func (c *fakeChanges) Steer(_ context.Context, change func(*Pace)) error {
+func (c *fakeChanges) Steer(_ context.Context, change func(*httpapi.Pace)) error {
 	if c.err == nil {
 		change(&c.progress.Pace)
 	}
@@ -66,23 +68,23 @@ func (c *fakeChanges) Steer(_ context.Context, change func(*Pace)) error {
 // replace n2.
 func newFakeChanges(t *testing.T) (*fakeChanges, *API) {
 	t.Helper()
-	c := newFakeCluster(t)
-	n2 := c.ring.Members()[1].UUID
-	ch := &fakeChanges{c: c, progress: Progress{Waiting: []ring.Member{{UUID: "four", Name: "n4", Weight: 1, HTTP: "h:4", Tokens: n2}, {UUID: "five", Name: "n5", Weight: 2}}}}
-	c.changes = ch
-	return ch, c.newAPI(t)
+	c := NewCluster(t)
+	n2 := c.CurrentRing.Members()[1].UUID
+	ch := &fakeChanges{c: c, progress: httpapi.Progress{Waiting: []ring.Member{{UUID: "four", Name: "n4", Weight: 1, HTTP: "h:4", Tokens: n2}, {UUID: "five", Name: "n5", Weight: 2}}}}
+	c.Changes = ch
+	return ch, c.NewAPI(t)
 }
 
 // advanceChange starts a change on the cluster's ring, and advances it by the given number of
 // stages.
 func (c *fakeChanges) advanceChange(t *testing.T, steps int, change ring.Change) {
 	t.Helper()
-	doc, err := c.c.ring.Document().Begin(change)
+	doc, err := c.c.CurrentRing.Document().Begin(change)
 	for range steps {
 		doc, _ = doc.Advance()
 	}
 	if err == nil {
-		c.c.ring, err = ring.New(doc)
+		c.c.CurrentRing, err = ring.New(doc)
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -132,8 +134,8 @@ func TestChange(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			c, a := newFakeChanges(t)
-			r := do(a, "POST", "/cluster/change", tc.body)
-			body := readText(t, r)
+			r := Do(a, "POST", "/cluster/change", tc.body)
+			body := ReadText(t, r)
 			if r.StatusCode != tc.status || !strings.Contains(body, tc.words) {
 				t.Fatalf("%d %s, want %d %q", r.StatusCode, body, tc.status, tc.words)
 			}
@@ -158,9 +160,9 @@ func TestChange(t *testing.T) {
 // A dead member can be force-removed during another change, which may be waiting for that member.
 func TestRemoveDuringChange(t *testing.T) {
 	c, a := newFakeChanges(t)
-	c.advanceChange(t, 0, ring.Change{Leave: []string{c.c.ring.Members()[2].UUID}})
-	r := do(a, "POST", "/cluster/change", `{"remove":["n1"]}`)
-	if body := readText(t, r); r.StatusCode != 202 || len(c.started) != 1 || len(c.started[0].Dead) != 1 {
+	c.advanceChange(t, 0, ring.Change{Leave: []string{c.c.CurrentRing.Members()[2].UUID}})
+	r := Do(a, "POST", "/cluster/change", `{"remove":["n1"]}`)
+	if body := ReadText(t, r); r.StatusCode != 202 || len(c.started) != 1 || len(c.started[0].Dead) != 1 {
 		t.Errorf("%d %s: %+v", r.StatusCode, body, c.started)
 	} else {
 		c.wantSchema(t, a, "Forecast", body)
@@ -178,12 +180,12 @@ func TestChangeAndCancelErrors(t *testing.T) {
 	}{
 		"another is open":           {"/cluster/change", 0, nil, 409, "another membership change"},
 		"a member is still leaving": {"/cluster/change", 2, nil, 409, "another membership change"},
-		"another was faster":        {"/cluster/change", -1, ErrChangeOpen, 409, "another membership change"},
+		"another was faster":        {"/cluster/change", -1, httpapi.ErrChangeOpen, 409, "another membership change"},
 		"no majority":               {"/cluster/change", -1, errors.New("member n2 does not answer"), 503, "member n2 does not answer"},
 		"cancel":                    {"/cluster/change/cancel", 0, nil, 204, ""},
 		"cancel nothing":            {"/cluster/change/cancel", -1, nil, 409, "no membership change"},
 		"cancel too late":           {"/cluster/change/cancel", 1, nil, 409, "reads already use the new owners"},
-		"cancel a moment too late":  {"/cluster/change/cancel", 0, ErrTooLate, 409, "reads already use the new owners"},
+		"cancel a moment too late":  {"/cluster/change/cancel", 0, httpapi.ErrTooLate, 409, "reads already use the new owners"},
 		"cancel in a minority":      {"/cluster/change/cancel", 0, errors.New("member n2 does not answer"), 503, "does not answer"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -191,15 +193,15 @@ func TestChangeAndCancelErrors(t *testing.T) {
 			if c.err = tc.err; tc.steps >= 0 {
 				c.advanceChange(t, tc.steps, leave)
 			}
-			r := do(a, "POST", tc.path, `{"leave":["n3"]}`)
-			if body := readText(t, r); r.StatusCode != tc.status || !strings.Contains(body, tc.words) {
+			r := Do(a, "POST", tc.path, `{"leave":["n3"]}`)
+			if body := ReadText(t, r); r.StatusCode != tc.status || !strings.Contains(body, tc.words) {
 				t.Errorf("%d %s, want %d %q", r.StatusCode, body, tc.status, tc.words)
 			}
 		})
 	}
 	for _, request := range []string{"GET /cluster/change", "POST /cluster/change", "POST /cluster/change/cancel"} {
 		method, path, _ := strings.Cut(request, " ")
-		wantResponse(t, do(newFakeCluster(t).newAPI(t), method, path, `{"leave":["n3"]}`), 501, `{"error":"this node does not support membership changes"}`+"\n")
+		WantResponse(t, Do(NewCluster(t).NewAPI(t), method, path, `{"leave":["n3"]}`), 501, `{"error":"this node does not support membership changes"}`+"\n")
 	}
 }
 
@@ -208,9 +210,9 @@ func TestChangeAndCancelErrors(t *testing.T) {
 func TestChangeProgressCombinesAllMembers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, a := newFakeChanges(t)
-		c.advanceChange(t, 0, ring.Change{Leave: []string{c.c.ring.Members()[0].UUID}, Join: []ring.Member{{UUID: "five", Name: "n5", Weight: 1}}})
+		c.advanceChange(t, 0, ring.Change{Leave: []string{c.c.CurrentRing.Members()[0].UUID}, Join: []ring.Member{{UUID: "five", Name: "n5", Weight: 1}}})
 		c.progress.Left, c.progress.Since = 4, time.Now().Add(-10*time.Second)
-		tells := func(p Progress) func([]byte) []byte {
+		tells := func(p httpapi.Progress) func([]byte) []byte {
 			return func([]byte) []byte {
 				response, err := json.Marshal(peerStatus{Change: &p})
 				if err != nil {
@@ -219,10 +221,10 @@ func TestChangeProgressCombinesAllMembers(t *testing.T) {
 				return response
 			}
 		}
-		c.c.peers = map[string]func([]byte) []byte{"five": tells(Progress{Left: 2, Waits: "member n5: it copies", Waiting: []ring.Member{{UUID: "six", Name: "n6"}}})}
+		c.c.Peers = map[string]func([]byte) []byte{"five": tells(httpapi.Progress{Left: 2, Waits: "member n5: it copies", Waiting: []ring.Member{{UUID: "six", Name: "n6"}}})}
 		read := func() (v admin.ChangeResponse) {
 			expireStatusCache()
-			body := readText(t, do(a, "GET", "/cluster/change", ""))
+			body := ReadText(t, Do(a, "GET", "/cluster/change", ""))
 			c.wantSchema(t, a, "Change", body)
 			if err := json.Unmarshal([]byte(body), &v); err != nil {
 				t.Fatal(err)
@@ -232,8 +234,8 @@ func TestChangeProgressCombinesAllMembers(t *testing.T) {
 		if v := read(); v.Left != nil || v.Seconds != nil {
 			t.Errorf("two members say nothing: %+v", v)
 		}
-		for _, m := range c.c.ring.Members()[1:3] {
-			c.c.peers[m.UUID] = tells(Progress{})
+		for _, m := range c.c.CurrentRing.Members()[1:3] {
+			c.c.Peers[m.UUID] = tells(httpapi.Progress{})
 		}
 		v := read()
 		if !v.Open || v.Stage != "copying" || v.Left == nil || *v.Left != 6 || v.Copies < 6 || v.Seconds == nil || v.Waits != "member n5: it copies" ||
@@ -251,9 +253,9 @@ func TestChangeProgressCombinesAllMembers(t *testing.T) {
 func TestClusterDuringChange(t *testing.T) {
 	for steps, want := range []string{"leaving false", "leaving false", "leaving false", " true"} {
 		c, a := newFakeChanges(t)
-		c.advanceChange(t, steps, ring.Change{Leave: []string{c.c.ring.Members()[2].UUID}})
+		c.advanceChange(t, steps, ring.Change{Leave: []string{c.c.CurrentRing.Members()[2].UUID}})
 		var v admin.ClusterResponse
-		if err := json.Unmarshal([]byte(readText(t, do(a, "GET", "/cluster", ""))), &v); err != nil {
+		if err := json.Unmarshal([]byte(ReadText(t, Do(a, "GET", "/cluster", ""))), &v); err != nil {
 			t.Fatal(err)
 		}
 		status := ""
@@ -270,15 +272,15 @@ func TestClusterDuringChange(t *testing.T) {
 func TestPlanUsesDiskUsage(t *testing.T) {
 	c, a := newFakeChanges(t)
 	used, free, floor := 1e9, 5e8, 1e8
-	for _, m := range c.c.ring.Members() {
-		c.c.peers = map[string]func([]byte) []byte{m.UUID: func([]byte) []byte {
+	for _, m := range c.c.CurrentRing.Members() {
+		c.c.Peers = map[string]func([]byte) []byte{m.UUID: func([]byte) []byte {
 			response, _ := json.Marshal(peerStatus{About: peerDisk{DiskUsed: &used, DiskFree: &free, DiskFloor: &floor}})
 			return response
 		}}
 	}
-	c.c.repair.Rate = 1000
+	c.c.RepairStatus.Rate = 1000
 	var f plan.Plan
-	if err := json.Unmarshal([]byte(readText(t, do(a, "POST", "/cluster/change", `{"join":["n5"],"plan":true}`))), &f); err != nil {
+	if err := json.Unmarshal([]byte(ReadText(t, Do(a, "POST", "/cluster/change", `{"join":["n5"],"plan":true}`))), &f); err != nil {
 		t.Fatal(err)
 	}
 	if f.Bytes <= 0 || f.Seconds <= 0 {
@@ -301,13 +303,13 @@ func TestRiskyChangesRequireForce(t *testing.T) {
 	} {
 		c, a := newFakeChanges(t)
 		used := 1e4
-		c.c.peers = map[string]func([]byte) []byte{c.c.ring.Members()[1].UUID: func([]byte) []byte {
+		c.c.Peers = map[string]func([]byte) []byte{c.c.CurrentRing.Members()[1].UUID: func([]byte) []byte {
 			response, _ := json.Marshal(peerStatus{About: peerDisk{DiskUsed: &used}})
 			return response
 		}}
 		c.progress.Room = map[string]int64{"five": 100}
-		r := do(a, "POST", "/cluster/change", tc.body)
-		if body := readText(t, r); r.StatusCode != tc.status || !strings.Contains(body, tc.words) || (len(c.started) > 0) != (tc.status == 202) {
+		r := Do(a, "POST", "/cluster/change", tc.body)
+		if body := ReadText(t, r); r.StatusCode != tc.status || !strings.Contains(body, tc.words) || (len(c.started) > 0) != (tc.status == 202) {
 			t.Errorf("%s: %d %s, began %+v", tc.body, r.StatusCode, body, c.started)
 		}
 	}
@@ -318,26 +320,26 @@ func TestPauseResumeAndThrottle(t *testing.T) {
 	for _, tc := range []struct {
 		path, body string
 		status     int
-		want       Pace
+		want       httpapi.Pace
 	}{
-		{"throttle", `{"objects_per_second":500}`, 204, Pace{Rate: 500}},
-		{"pause", ``, 204, Pace{Paused: true, Rate: 500}},
-		{"throttle", `{"objects_per_second":0.5}`, 400, Pace{Paused: true, Rate: 500}},
-		{"throttle", `{}`, 400, Pace{Paused: true, Rate: 500}},
-		{"throttle", `5`, 400, Pace{Paused: true, Rate: 500}},
-		{"resume", ``, 204, Pace{Rate: 500}},
-		{"throttle", `{"objects_per_second":0}`, 204, Pace{}},
+		{"throttle", `{"objects_per_second":500}`, 204, httpapi.Pace{Rate: 500}},
+		{"pause", ``, 204, httpapi.Pace{Paused: true, Rate: 500}},
+		{"throttle", `{"objects_per_second":0.5}`, 400, httpapi.Pace{Paused: true, Rate: 500}},
+		{"throttle", `{}`, 400, httpapi.Pace{Paused: true, Rate: 500}},
+		{"throttle", `5`, 400, httpapi.Pace{Paused: true, Rate: 500}},
+		{"resume", ``, 204, httpapi.Pace{Rate: 500}},
+		{"throttle", `{"objects_per_second":0}`, 204, httpapi.Pace{}},
 	} {
-		r := do(a, "POST", "/cluster/change/"+tc.path, tc.body)
-		if body := readText(t, r); r.StatusCode != tc.status || c.progress.Pace != tc.want {
+		r := Do(a, "POST", "/cluster/change/"+tc.path, tc.body)
+		if body := ReadText(t, r); r.StatusCode != tc.status || c.progress.Pace != tc.want {
 			t.Errorf("%s %s: %d %s, now %+v", tc.path, tc.body, r.StatusCode, body, c.progress.Pace)
 		}
-		if body := readText(t, do(a, "GET", "/cluster/change", "")); !strings.Contains(body, fmt.Sprintf(`"paused":%t,"limit":%v,`, tc.want.Paused, tc.want.Rate)) {
+		if body := ReadText(t, Do(a, "GET", "/cluster/change", "")); !strings.Contains(body, fmt.Sprintf(`"paused":%t,"limit":%v,`, tc.want.Paused, tc.want.Rate)) {
 			t.Error(body)
 		}
 	}
 	c.err = errors.New("no ring yet")
-	if r := do(a, "POST", "/cluster/change/pause", ""); r.StatusCode != 503 {
+	if r := Do(a, "POST", "/cluster/change/pause", ""); r.StatusCode != 503 {
 		t.Errorf("without a ring: %d", r.StatusCode)
 	}
 }

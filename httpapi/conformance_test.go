@@ -1,4 +1,4 @@
-package httpapi
+package httpapi_test
 
 import (
 	"net"
@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"cartwheel/internal/server/httpserver"
+	. "cartwheel/internal/testkit/apitest"
 )
 
 // TestConformance runs the Python conformance suite against three servers that share one fake
@@ -17,14 +18,14 @@ func TestConformance(t *testing.T) {
 	if runner == "" {
 		t.Skip("CARTWHEEL_CONFORM does not name a conform.py; CARTWHEEL_CONFORM_ONLY chooses the cases")
 	}
-	c := newFakeCluster(t)
+	c := NewCluster(t)
 	var bases []string
 	for range 3 {
 		l, err := net.Listen("tcp", "127.0.0.1:0")
 		if err != nil {
 			t.Fatal(err)
 		}
-		s := httpserver.New(c.newAPI(t), httpserver.Config{})
+		s := httpserver.New(c.NewAPI(t), httpserver.Config{})
 		done := make(chan error, 1)
 		go func() { done <- s.Serve(l) }()
 		t.Cleanup(func() { s.Close(); <-done })

@@ -1,4 +1,4 @@
-package httpapi
+package httpapi_test
 
 import (
 	"encoding/json"
@@ -8,27 +8,29 @@ import (
 	"testing/synctest"
 	"time"
 
+	"cartwheel/httpapi"
 	"cartwheel/httpapi/internal/admin"
 	"cartwheel/internal/monitor/status"
 	"cartwheel/internal/monitor/timeseries"
+	. "cartwheel/internal/testkit/apitest"
 )
 
 func TestRing(t *testing.T) {
-	c := newFakeCluster(t)
-	a := c.newAPI(t)
+	c := NewCluster(t)
+	a := c.NewAPI(t)
 	var v admin.RingResponse
-	getJSON(t, a, "/cluster/ring", &v)
-	if !slices.Equal(v.Members, []string{"n1", "n2", "n3"}) || v.N != 3 || v.Version != 17 || len(v.Owners) != c.ring.Partitions() {
+	GetJSON(t, a, "/cluster/ring", &v)
+	if !slices.Equal(v.Members, []string{"n1", "n2", "n3"}) || v.N != 3 || v.Version != 17 || len(v.Owners) != c.CurrentRing.Partitions() {
 		t.Fatalf("%+v", v)
 	}
 	for p, owners := range v.Owners {
-		if !slices.Equal(owners, c.ring.Preference(uint16(p))[:3]) {
+		if !slices.Equal(owners, c.CurrentRing.Preference(uint16(p))[:3]) {
 			t.Errorf("partition %d: %v", p, owners)
 		}
 	}
-	c.ring = nil
+	c.CurrentRing = nil
 	for _, path := range []string{"/cluster/ring", "/cluster/nodes", "/cluster/history"} {
-		wantResponse(t, do(a, "GET", path, ""), 503, "-")
+		WantResponse(t, Do(a, "GET", path, ""), 503, "-")
 	}
 }
 
@@ -47,28 +49,28 @@ func statusHandler(t *testing.T, a *API) func([]byte) []byte {
 // A node reports the status of the other members, and keeps their last status when they go down.
 func TestNodesAndHistoryIncludePeers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, other := newFakeCluster(t), newFakeCluster(t)
-		other.status.Fenced = "full"
-		other.status.Runs = []string{"000000000000002a"}
-		b := other.newAPI(t)
-		a := c.newAPI(t)
+		c, other := NewCluster(t), NewCluster(t)
+		other.Snapshot.Fenced = "full"
+		other.Snapshot.Runs = []string{"000000000000002a"}
+		b := other.NewAPI(t)
+		a := c.NewAPI(t)
 		start := time.Now().Add(-time.Minute).Truncate(timeseries.Interval)
 		for i := range 10 {
 			for range 4 {
-				do(b, "PUT", "/buckets/b/keys/k", "x")
-				do(a, "GET", "/buckets/b/keys/none", "")
+				Do(b, "PUT", "/buckets/b/keys/k", "x")
+				Do(a, "GET", "/buckets/b/keys/none", "")
 			}
 			b.Sample(start.Add(time.Duration(i) * timeseries.Interval))
 			a.Sample(start.Add(time.Duration(i) * timeseries.Interval))
 		}
 		b.Note(timeseries.Event{Time: start.UnixMilli(), Node: "n3", Kind: "away", Text: "stopped answering"})
 		a.Note(timeseries.Event{Time: start.UnixMilli() + 50, Node: "n3", Kind: "away", Text: "stopped answering"})
-		uuid := c.ring.Members()[1].UUID
-		c.peers = map[string]func([]byte) []byte{uuid: statusHandler(t, b)}
+		uuid := c.CurrentRing.Members()[1].UUID
+		c.Peers = map[string]func([]byte) []byte{uuid: statusHandler(t, b)}
 		var nodes status.NodeList
-		getJSON(t, a, "/cluster/nodes", &nodes)
+		GetJSON(t, a, "/cluster/nodes", &nodes)
 		if n := nodes.Nodes; len(n) != 3 || !n[0].Responsive || !n[1].Responsive || n[2].Responsive || n[2].LastSeen != nil ||
-			n[1].ReadOnlyReason != "full" || !slices.Equal(n[1].Incarnations, other.status.Runs) || n[1].Memory == nil || *n[1].Memory < 1<<20 {
+			n[1].ReadOnlyReason != "full" || !slices.Equal(n[1].Incarnations, other.Snapshot.Runs) || n[1].Memory == nil || *n[1].Memory < 1<<20 {
 			t.Errorf("nodes %+v", n)
 		}
 		var h struct {
@@ -77,7 +79,7 @@ func TestNodesAndHistoryIncludePeers(t *testing.T) {
 			Series  map[string][][]float64
 			Events  []status.HistoryEvent
 		}
-		getJSON(t, a, "/cluster/history", &h)
+		GetJSON(t, a, "/cluster/history", &h)
 		if all := h.Series["all"]; len(all) != 9 || len(h.Series["n2"]) != 9 || len(h.Series["n3"]) != 0 {
 			t.Fatalf("%d rows of all, %d of n2, %d of n3", len(all), len(h.Series["n2"]), len(h.Series["n3"]))
 		} else if r := all[4]; len(r) != len(h.Columns) || r[1] != 2 || r[2] != 2 || r[3] != 0 || r[4] <= 0 || r[5] < r[4] {
@@ -86,31 +88,31 @@ func TestNodesAndHistoryIncludePeers(t *testing.T) {
 		if len(h.Events) != 1 || h.Events[0].Node != "n3" {
 			t.Errorf("events %+v", h.Events)
 		}
-		if body := readText(t, do(newFakeCluster(t).newAPI(t), "GET", "/cluster/history", "")); !strings.Contains(body, `"events":[]`) {
+		if body := ReadText(t, Do(NewCluster(t).NewAPI(t), "GET", "/cluster/history", "")); !strings.Contains(body, `"events":[]`) {
 			t.Errorf("without events: %s", body)
 		}
 		last := h.Series["all"][8][0]
-		c.peers = nil
+		c.Peers = nil
 		expireStatusCache()
 		nodes = status.NodeList{}
-		getJSON(t, a, "/cluster/nodes", &nodes)
+		GetJSON(t, a, "/cluster/nodes", &nodes)
 		if n := nodes.Nodes[1]; n.Responsive || n.LastSeen == nil || n.ReadOnlyReason != "full" {
 			t.Errorf("a node that went down: %+v", n)
 		}
-		c.peers = map[string]func([]byte) []byte{uuid: func([]byte) []byte { return nil }}
+		c.Peers = map[string]func([]byte) []byte{uuid: func([]byte) []byte { return nil }}
 		expireStatusCache()
 		nodes = status.NodeList{}
-		getJSON(t, a, "/cluster/nodes", &nodes)
+		GetJSON(t, a, "/cluster/nodes", &nodes)
 		if n := nodes.Nodes[1]; !n.Responsive || n.LastSeen != nil || n.Version != "" || n.ReadOnlyReason != "" {
 			t.Errorf("a node that came back with an older version: %+v", n)
 		}
 		h.Series = nil
-		getJSON(t, a, "/cluster/history?since="+string(must(json.Marshal(last))), &h)
+		GetJSON(t, a, "/cluster/history?since="+string(must(json.Marshal(last))), &h)
 		if len(h.Series["all"]) != 0 || len(h.Series["n2"]) != 0 || len(h.Events) != 0 {
 			t.Errorf("after the last row: %+v", h)
 		}
 		for _, since := range []string{"x", "NaN", "%zz"} {
-			wantResponse(t, do(a, "GET", "/cluster/history?since="+since, ""), 400, "-")
+			WantResponse(t, Do(a, "GET", "/cluster/history?since="+since, ""), 400, "-")
 		}
 		if _, err := a.Tell([]byte("{")); err == nil {
 			t.Error("a truncated status request was accepted")
@@ -120,16 +122,20 @@ func TestNodesAndHistoryIncludePeers(t *testing.T) {
 
 // Members report how much they store. A figure is null if the member has not counted it yet or runs a release that omits it.
 func TestNodesReportUsage(t *testing.T) {
-	c, other := newFakeCluster(t), newFakeCluster(t)
-	a, b := c.newAPI(t), other.newAPI(t)
-	c.reconfigure(t, a, func(cfg *Config) { cfg.Usage = func() Usage { return Usage{Keys: -1, DataBytes: 1} } })
-	other.reconfigure(t, b, func(cfg *Config) { cfg.Usage = func() Usage { return Usage{Keys: 42, DataBytes: 4096} } })
-	c.peers = map[string]func([]byte) []byte{
-		c.ring.Members()[1].UUID: statusHandler(t, b),
-		c.ring.Members()[2].UUID: func([]byte) []byte { return []byte(`{"about": {"version": "e5a7d18", "disk_used": 7}}`) },
+	c, other := NewCluster(t), NewCluster(t)
+	a, b := c.NewAPI(t), other.NewAPI(t)
+	a.Reconfigure(t, func(cfg *httpapi.Config) {
+		cfg.Usage = func() httpapi.Usage { return httpapi.Usage{Keys: -1, DataBytes: 1} }
+	})
+	b.Reconfigure(t, func(cfg *httpapi.Config) {
+		cfg.Usage = func() httpapi.Usage { return httpapi.Usage{Keys: 42, DataBytes: 4096} }
+	})
+	c.Peers = map[string]func([]byte) []byte{
+		c.CurrentRing.Members()[1].UUID: statusHandler(t, b),
+		c.CurrentRing.Members()[2].UUID: func([]byte) []byte { return []byte(`{"about": {"version": "e5a7d18", "disk_used": 7}}`) },
 	}
 	var view struct{ Nodes []map[string]json.RawMessage }
-	getJSON(t, a, "/cluster/nodes", &view)
+	GetJSON(t, a, "/cluster/nodes", &view)
 	for i, want := range []string{"null 1", "42 4096", "null null"} {
 		if got := string(view.Nodes[i]["keys"]) + " " + string(view.Nodes[i]["data_bytes"]); got != want {
 			t.Errorf("n%d reports keys and data_bytes as %s, want %s", i+1, got, want)
@@ -145,17 +151,17 @@ func must(data []byte, err error) []byte {
 }
 
 func TestConsoleFiles(t *testing.T) {
-	a := newFakeCluster(t).newAPI(t)
+	a := NewCluster(t).NewAPI(t)
 	for path, status := range map[string]int{"/ui/": 200, "/ui": 308, "/ui/app.js": 200, "/ui/none.js": 404} {
-		if r := do(a, "GET", path, ""); r.StatusCode != status {
+		if r := Do(a, "GET", path, ""); r.StatusCode != status {
 			t.Errorf("%s: %d, want %d", path, r.StatusCode, status)
 		}
 	}
-	browser := do(a, "GET", "/", "", "Accept", "text/html,application/xhtml+xml")
+	browser := Do(a, "GET", "/", "", "Accept", "text/html,application/xhtml+xml")
 	if browser.StatusCode != 303 || browser.Header.Get("Location") != "ui/" {
 		t.Errorf("a browser at /: %d, %v", browser.StatusCode, browser.Header)
 	}
-	if p := do(a, "GET", "/ui/", "").Header.Get("Content-Security-Policy"); !strings.HasPrefix(p, "default-src 'self'") {
+	if p := Do(a, "GET", "/ui/", "").Header.Get("Content-Security-Policy"); !strings.HasPrefix(p, "default-src 'self'") {
 		t.Errorf("policy %q", p)
 	}
 }

@@ -1,30 +1,27 @@
-package httpapi
+package httpapi_test
 
-import "time"
+import (
+	"time"
+
+	"cartwheel/httpapi"
+)
 
 // These are the names, limits and texts that the black-box tests expect. They repeat private
 // constants of the route groups, so a change there must be repeated here.
 const (
-	warningHeader = "X-Cartwheel-Warning"
-	policyHeader  = "Content-Security-Policy"
+	policyHeader = "Content-Security-Policy"
 
-	maxWarningBytes        = 1024
-	maxChangeRequestBytes  = 128 << 10
-	maxLists               = 8
-	listBufferBytes        = 256 << 10 // buffered before a list starts to be sent
-	batchWindow            = 64        // lines of a batch in flight
-	maxLargeBatchLines     = 4         // lines in flight if their values are as large as 1 MiB
-	streamedValueBytes     = 8 << 10   // larger values are streamed into JSON responses
-	autoContentLengthBytes = 2000      // up to which net/http sets Content-Length
+	maxWarningBytes       = 1024
+	maxChangeRequestBytes = 128 << 10
+	listBufferBytes       = 256 << 10 // buffered before a list starts to be sent
+	maxLargeBatchLines    = 4         // lines in flight if their values are as large as 1 MiB
 
-	contextRequiredText = "the key already has a value, and this bucket requires a context to overwrite it (require_context); " +
-		"read the key, and send its X-Riak-Vclock with the write\n"
 )
 
 // peerStatus is the part of a member's status response that the tests fake.
 type peerStatus struct {
-	About  peerDisk  `json:"about"`
-	Change *Progress `json:"change,omitempty"`
+	About  peerDisk          `json:"about"`
+	Change *httpapi.Progress `json:"change,omitempty"`
 }
 
 type peerDisk struct {

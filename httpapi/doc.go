@@ -23,7 +23,7 @@
 //
 // To add a route to one of these groups, add a [web.Route] where the group registers its routes,
 // and describe the route in openapi.yaml. A feature in another package implements [web.Group] and is
-// passed in Config.Groups. The tests in this package exercise all groups through HTTP.
+// passed in Config.Groups. Tests use internal/testkit/apitest. Those of a single group belong in its directory.
 //
 // # Errors
 //

@@ -1,4 +1,4 @@
-package httpapi
+package httpapi_test
 
 import (
 	"bufio"
@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"cartwheel/internal/server/httpserver"
+	. "cartwheel/internal/testkit/apitest"
 	"cartwheel/internal/testkit/rawhttp"
 	"cartwheel/ring"
 )
@@ -107,8 +108,8 @@ func (g garbage) send(l *rawhttp.Listener) int {
 //test:heavy
 func TestGarbage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		cl := newFakeCluster(t)
-		a := cl.newAPI(t)
+		cl := NewCluster(t)
+		a := cl.NewAPI(t)
 		// net/http would log any panic that the API does not recover.
 		l := rawhttp.Listen()
 		rawhttp.Serve(t, httpserver.New(a, httpserver.Config{
@@ -132,11 +133,11 @@ func TestGarbage(t *testing.T) {
 				continue
 			}
 			value, start := fmt.Sprint("value ", i), time.Now()
-			r, _ := exchangeRaw(t, c, in, fmt.Sprintf("PUT %s HTTP/1.1\r\nHost: x\r\nContent-Type: a/b\r\n%sContent-Length: %d\r\n\r\n%s", good, context, len(value), value))
+			r, _ := rawhttp.Exchange(t, c, in, fmt.Sprintf("PUT %s HTTP/1.1\r\nHost: x\r\nContent-Type: a/b\r\n%sContent-Length: %d\r\n\r\n%s", good, context, len(value), value))
 			if r.StatusCode != http.StatusNoContent {
 				t.Fatalf("PUT %d: %d", i, r.StatusCode)
 			}
-			r, got := exchangeRaw(t, c, in, "GET "+good+" HTTP/1.1\r\nHost: x\r\n\r\n")
+			r, got := rawhttp.Exchange(t, c, in, "GET "+good+" HTTP/1.1\r\nHost: x\r\n\r\n")
 			if r.StatusCode != http.StatusOK || got != value {
 				t.Fatalf("GET %d: %d %q", i, r.StatusCode, got)
 			}
@@ -146,10 +147,10 @@ func TestGarbage(t *testing.T) {
 			context = "X-Riak-Vclock: " + r.Header.Get("X-Riak-Vclock") + "\r\n"
 		}
 		time.Sleep(5 * time.Minute) // All timeouts pass, so anything that remains is a leak.
-		if batches, lists := a.batch.BatchesInFlight(), a.buckets.ListsInFlight(); batches != 0 || lists != 0 {
+		if batches, lists := a.BatchesInFlight(), a.ListsInFlight(); batches != 0 || lists != 0 {
 			t.Errorf("%d batches and %d lists are still in flight", batches, lists)
 		}
-		if got := len(cl.records[(ring.Key{Type: "default", Bucket: "good", Key: "k"}).Name()].Object.Siblings); got != 1 {
+		if got := len(cl.Records[(ring.Key{Type: "default", Bucket: "good", Key: "k"}).Name()].Object.Siblings); got != 1 {
 			t.Errorf("the good key has %d values", got)
 		}
 		mu.Lock()
@@ -184,7 +185,7 @@ func FuzzRequest(f *testing.F) {
 	f.Add("GET /buckets/b/keys/k HTTP/1.1\r\nHost: x\r\n\r\n")
 	f.Fuzz(func(t *testing.T, raw string) {
 		synctest.Test(t, func(t *testing.T) {
-			l := serve(t, newFakeCluster(t).newAPI(t))
+			l := serve(t, NewCluster(t).NewAPI(t))
 			c := l.Dial()
 			go func() {
 				_, _ = io.WriteString(c, raw)
@@ -197,7 +198,7 @@ func FuzzRequest(f *testing.F) {
 			}
 			next := l.Dial()
 			defer next.Close()
-			if r, _ := exchangeRaw(t, next, bufio.NewReader(next), "GET /ping HTTP/1.1\r\nHost: x\r\n\r\n"); r.StatusCode != http.StatusOK {
+			if r, _ := rawhttp.Exchange(t, next, bufio.NewReader(next), "GET /ping HTTP/1.1\r\nHost: x\r\n\r\n"); r.StatusCode != http.StatusOK {
 				t.Fatalf("afterwards: %d", r.StatusCode)
 			}
 			time.Sleep(4 * time.Minute) // Wait for the sender to exit, and for the server, which lingers briefly after closing.

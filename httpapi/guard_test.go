@@ -1,4 +1,4 @@
-package httpapi
+package httpapi_test
 
 import (
 	"net/http"
@@ -6,34 +6,36 @@ import (
 	"strings"
 	"testing"
 
+	"cartwheel/httpapi"
 	"cartwheel/internal/server/httpserver"
+	. "cartwheel/internal/testkit/apitest"
 )
 
 // The guard rejects a request on every route before anything else happens, in the route's error
 // format.
 func TestGuardAppliesToEveryRoute(t *testing.T) {
-	c := newFakeCluster(t)
-	a := c.newAPI(t)
-	c.reconfigure(t, a, func(cfg *Config) { cfg.Guard = httpserver.Guard{Loopback: true} })
-	for path := range a.router.Routes() {
+	c := NewCluster(t)
+	a := c.NewAPI(t)
+	a.Reconfigure(t, func(cfg *httpapi.Config) { cfg.Guard = httpserver.Guard{Loopback: true} })
+	for path := range a.Router.Routes() {
 		path = strings.NewReplacer("{type}", "default", "{bucket}", "b", "{key}", "k").Replace(path)
 		for _, method := range []string{"GET", "POST", "PUT", "DELETE", "OPTIONS", "PATCH"} {
-			r := do(a, method, path, "x", "Content-Type", "text/plain") // the host is example.com
-			if r.StatusCode != 421 || !strings.Contains(readText(t, r), "--allow-host example.com") {
+			r := Do(a, method, path, "x", "Content-Type", "text/plain") // the host is example.com
+			if r.StatusCode != 421 || !strings.Contains(ReadText(t, r), "--allow-host example.com") {
 				t.Errorf("%s %s: %d", method, path, r.StatusCode)
 			}
 		}
 	}
-	c.reconfigure(t, a, func(cfg *Config) { cfg.Guard = httpserver.Guard{} })
-	if r := do(a, "POST", keyPath, "x", "Content-Type", "text/plain", "Origin", "http://foreign.example"); r.StatusCode != 403 ||
+	a.Reconfigure(t, func(cfg *httpapi.Config) { cfg.Guard = httpserver.Guard{} })
+	if r := Do(a, "POST", KeyPath, "x", "Content-Type", "text/plain", "Origin", "http://foreign.example"); r.StatusCode != 403 ||
 		r.Header.Get("Content-Type") != "text/plain" {
 		t.Errorf("a value of a foreign page: %d %v", r.StatusCode, r.Header)
 	}
-	if r := do(a, "POST", "/buckets/b/batch", "x", "Content-Type", "text/plain", "Origin", "http://foreign.example"); r.StatusCode != 403 ||
+	if r := Do(a, "POST", "/buckets/b/batch", "x", "Content-Type", "text/plain", "Origin", "http://foreign.example"); r.StatusCode != 403 ||
 		r.Header.Get("Content-Type") != "application/json" {
 		t.Errorf("a batch of a foreign page: %d %v", r.StatusCode, r.Header)
 	}
-	if len(c.puts)+len(c.gets) > 0 {
+	if len(c.Puts)+len(c.Gets) > 0 {
 		t.Error("a refused request reached the coordinator")
 	}
 }
@@ -41,13 +43,13 @@ func TestGuardAppliesToEveryRoute(t *testing.T) {
 // Every response that a browser could display has the sandbox policy: values, siblings, lists and
 // errors.
 func TestResponsesHaveSandboxPolicy(t *testing.T) {
-	c := newFakeCluster(t)
-	a := c.newAPI(t)
+	c := NewCluster(t)
+	a := c.NewAPI(t)
 	const page = "<script>alert(1)</script>"
 	html := []string{"Content-Type", "text/html"}
-	wantResponse(t, do(a, "PUT", "/buckets/b/keys/one", page, html...), 204, "")
+	WantResponse(t, Do(a, "PUT", "/buckets/b/keys/one", page, html...), 204, "")
 	for range 2 {
-		wantResponse(t, do(a, "PUT", "/buckets/b/keys/two", page, html...), 204, "")
+		WantResponse(t, Do(a, "PUT", "/buckets/b/keys/two", page, html...), 204, "")
 	}
 	for _, test := range []struct {
 		method, path, body string
@@ -99,9 +101,9 @@ func TestInertValuesHaveNoPolicy(t *testing.T) {
 		"text/html": false, "image/svg+xml": false, "application/xml": false, "application/pdf": false,
 		"text/plain; charset=utf-7": false, "TEXT/HTML": false,
 	} {
-		a := newFakeCluster(t).newAPI(t)
-		wantResponse(t, do(a, "PUT", "/buckets/b/keys/k", "<script>", "Content-Type", contentType), 204, "")
-		h := do(a, "GET", "/buckets/b/keys/k", "").Header
+		a := NewCluster(t).NewAPI(t)
+		WantResponse(t, Do(a, "PUT", "/buckets/b/keys/k", "<script>", "Content-Type", contentType), 204, "")
+		h := Do(a, "GET", "/buckets/b/keys/k", "").Header
 		if got := h.Get(policyHeader) == ""; got != inert || h.Get("X-Content-Type-Options") != "nosniff" {
 			t.Errorf("%s: without a policy %v, want %v; %v", contentType, got, inert, h)
 		}

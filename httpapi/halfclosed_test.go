@@ -1,4 +1,4 @@
-package httpapi
+package httpapi_test
 
 import (
 	"io"
@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	. "cartwheel/internal/testkit/apitest"
 	"cartwheel/quorum"
 )
 
@@ -23,32 +24,32 @@ func (h halfClosedConn) Read(p []byte) (int, error) { return h.in.Read(p) }
 // A client that half-closes its connection after a write gets the response if the write takes at
 // most ten seconds. For any other request, a half-close counts as a disconnect.
 func TestHalfClosed(t *testing.T) {
-	const write = "PUT " + keyPath + " HTTP/1.1\r\nHost: x\r\nContent-Type: a/b\r\nContent-Length: 1\r\n\r\nv"
+	const write = "PUT " + KeyPath + " HTTP/1.1\r\nHost: x\r\nContent-Type: a/b\r\nContent-Length: 1\r\n\r\nv"
 	for name, test := range map[string]struct {
 		request string
 		takes   time.Duration
 		gone    bool
 	}{
 		"put":          {write, 9 * time.Second, false},
-		"delete":       {"DELETE " + keyPath + " HTTP/1.0\r\n\r\n", time.Second, false},
+		"delete":       {"DELETE " + KeyPath + " HTTP/1.0\r\n\r\n", time.Second, false},
 		"batch":        {"POST /buckets/b/batch HTTP/1.1\r\nHost: x\r\nContent-Type: application/x-ndjson\r\nContent-Length: 34\r\n\r\n" + `{"op":"put","key":"k","value":"v"}`, time.Second, false},
-		"get":          {"GET " + keyPath + " HTTP/1.0\r\n\r\n", time.Second, true},
+		"get":          {"GET " + KeyPath + " HTTP/1.0\r\n\r\n", time.Second, true},
 		"put for ever": {write, 11 * time.Second, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				c := newFakeCluster(t)
-				a := c.newAPI(t)
-				put(t, a, keyPath, "old")
-				c.get = func(quorum.GetRequest) (quorum.GetResult, error) {
+				c := NewCluster(t)
+				a := c.NewAPI(t)
+				Put(t, a, KeyPath, "old")
+				c.OnGet = func(quorum.GetRequest) (quorum.GetResult, error) {
 					time.Sleep(test.takes)
 					return quorum.GetResult{}, nil
 				}
-				c.put = func(quorum.PutRequest) (quorum.PutResult, error) {
+				c.OnPut = func(quorum.PutRequest) (quorum.PutResult, error) {
 					time.Sleep(test.takes)
 					return quorum.PutResult{}, nil
 				}
-				c.delete = func(quorum.DeleteRequest) (quorum.DeleteResult, error) {
+				c.OnDelete = func(quorum.DeleteRequest) (quorum.DeleteResult, error) {
 					time.Sleep(test.takes)
 					return quorum.DeleteResult{}, nil
 				}

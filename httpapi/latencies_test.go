@@ -1,4 +1,4 @@
-package httpapi
+package httpapi_test
 
 import (
 	"encoding/json"
@@ -9,19 +9,18 @@ import (
 	"testing"
 	"time"
 
+	. "cartwheel/internal/testkit/apitest"
 	"cartwheel/quorum"
 )
-
-func (c *fakeCluster) Latencies() quorum.Latencies { return c.latencies }
 
 func (i *constantCoordinator) Latencies() quorum.Latencies { return quorum.Latencies{} }
 
 func TestLatencies(t *testing.T) {
-	c := newFakeCluster(t)
+	c := NewCluster(t)
 	get := func() (string, map[string]any) {
 		t.Helper()
 		w := httptest.NewRecorder()
-		c.newAPI(t).ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/cluster/latencies", nil))
+		c.NewAPI(t).ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/cluster/latencies", nil))
 		var v map[string]any
 		if err := json.Unmarshal(w.Body.Bytes(), &v); err != nil || w.Code != http.StatusOK {
 			t.Fatalf("%d %s: %v", w.Code, w.Body, err)
@@ -32,7 +31,7 @@ func TestLatencies(t *testing.T) {
 	if body, _ := get(); strings.Contains(body, "null") {
 		t.Errorf("no samples: %s", body)
 	}
-	c.latencies = quorum.Latencies{
+	c.LatencySamples = quorum.Latencies{
 		Reads:       quorum.Sampled{Times: []time.Duration{1540 * time.Microsecond, 149}, Taken: 9000},
 		Writes:      quorum.Sampled{Times: []time.Duration{time.Second}, Of: []uint32{4294967295}, Taken: 1},
 		LocalWrites: quorum.Sampled{Times: []time.Duration{2500}, Taken: 2},

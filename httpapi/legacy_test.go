@@ -1,52 +1,54 @@
-package httpapi
+package httpapi_test
 
 import (
 	"encoding/json"
 	"strings"
 	"testing"
+
+	. "cartwheel/internal/testkit/apitest"
 )
 
 // Legacy and current paths reach the same objects. The paths in a response have the form of the
 // request's path.
 func TestLegacyPaths(t *testing.T) {
-	c := newFakeCluster(t)
-	a := c.newAPI(t)
+	c := NewCluster(t)
+	a := c.NewAPI(t)
 	plain := []string{"Content-Type", "text/plain"}
-	wantResponse(t, do(a, "PUT", "/riak/a%2Fb/k%20", "v", append(plain, "Link",
+	WantResponse(t, Do(a, "PUT", "/riak/a%2Fb/k%20", "v", append(plain, "Link",
 		`</riak/a%2Fb>; rel="up", </riak/a%2Fb/x>; riaktag="t, </buckets/", </buckets/c/keys/y%2Fz>; riaktag="u"`)...), 204, "")
 	const present = `</buckets/a%2Fb>; rel="up", </buckets/a%2Fb/keys/x>; riaktag="t, </buckets/", </buckets/c/keys/y%2Fz>; riaktag="u"`
 	const old = `</riak/a%2Fb>; rel="up", </riak/a%2Fb/x>; riaktag="t, </buckets/", </riak/c/y%2Fz>; riaktag="u"`
-	r := wantResponse(t, do(a, "GET", "/buckets/a%2Fb/keys/k+", ""), 200, "v")
-	o := wantResponse(t, do(a, "GET", "/riak/a%2Fb/k+", ""), 200, "v")
+	r := WantResponse(t, Do(a, "GET", "/buckets/a%2Fb/keys/k+", ""), 200, "v")
+	o := WantResponse(t, Do(a, "GET", "/riak/a%2Fb/k+", ""), 200, "v")
 	if r.Header.Get("Link") != present || o.Header.Get("Link") != old {
 		t.Errorf("Link\n%s\n%s", r.Header.Get("Link"), o.Header.Get("Link"))
 	}
 	if o.Header.Get("ETag") != r.Header.Get("ETag") || o.Header.Get("X-Riak-Vclock") != r.Header.Get("X-Riak-Vclock") || o.Header.Get("X-Riak-Vclock") == "" {
 		t.Errorf("%v\n%v", r.Header, o.Header)
 	}
-	wantResponse(t, do(a, "HEAD", "/riak/a%2Fb/k+", ""), 200, "")
-	wantResponse(t, do(a, "POST", "/riak/a%2Fb/k+", "w", plain...), 204, "")
-	body := readText(t, do(a, "GET", "/riak/a%2Fb/k+", "", "Accept", "multipart/mixed"))
+	WantResponse(t, Do(a, "HEAD", "/riak/a%2Fb/k+", ""), 200, "")
+	WantResponse(t, Do(a, "POST", "/riak/a%2Fb/k+", "w", plain...), 204, "")
+	body := ReadText(t, Do(a, "GET", "/riak/a%2Fb/k+", "", "Accept", "multipart/mixed"))
 	if strings.Count(body, `Link: </riak/a%2Fb>; rel="up"`) != 2 || strings.Contains(body, "Link: </buckets/") {
 		t.Errorf("got %s", body)
 	}
-	body = readText(t, do(a, "GET", "/buckets/a%2Fb/keys/k+", "", "Accept", "multipart/mixed"))
+	body = ReadText(t, Do(a, "GET", "/buckets/a%2Fb/keys/k+", "", "Accept", "multipart/mixed"))
 	if strings.Count(body, `Link: </buckets/a%2Fb>; rel="up"`) != 2 || strings.Contains(body, "Link: </riak/") {
 		t.Errorf("got %s", body)
 	}
-	wantResponse(t, do(a, "GET", "/riak/a%2Fb/k+?r=x", ""), 400, "-")
-	r = wantResponse(t, do(a, "POST", "/riak/a%2Fb", "w", plain...), 201, "")
+	WantResponse(t, Do(a, "GET", "/riak/a%2Fb/k+?r=x", ""), 400, "-")
+	r = WantResponse(t, Do(a, "POST", "/riak/a%2Fb", "w", plain...), 201, "")
 	place := r.Header.Get("Location")
 	if !strings.HasPrefix(place, "/riak/a%2Fb/") {
 		t.Fatalf("Location %q", place)
 	}
-	r = wantResponse(t, do(a, "GET", place, ""), 200, "w")
+	r = WantResponse(t, Do(a, "GET", place, ""), 200, "w")
 	if r.Header.Get("Link") != `</riak/a%2Fb>; rel="up"` {
 		t.Errorf("Link %q", r.Header.Get("Link"))
 	}
-	wantResponse(t, do(a, "DELETE", place, ""), 204, "")
-	wantResponse(t, do(a, "GET", "/buckets/a%2Fb/keys/"+strings.TrimPrefix(place, "/riak/a%2Fb/"), ""), 404, "not found\n")
-	r = wantResponse(t, do(a, "OPTIONS", "/riak/b/k", ""), 405, "-")
+	WantResponse(t, Do(a, "DELETE", place, ""), 204, "")
+	WantResponse(t, Do(a, "GET", "/buckets/a%2Fb/keys/"+strings.TrimPrefix(place, "/riak/a%2Fb/"), ""), 404, "not found\n")
+	r = WantResponse(t, Do(a, "OPTIONS", "/riak/b/k", ""), 405, "-")
 	if r.Header.Get("Allow") != "HEAD, GET, POST, PUT, DELETE" {
 		t.Errorf("Allow %q", r.Header.Get("Allow"))
 	}
@@ -54,11 +56,11 @@ func TestLegacyPaths(t *testing.T) {
 
 // /riak/BUCKET returns the properties, the keys, or both.
 func TestLegacyBucketPath(t *testing.T) {
-	c := newFakeCluster(t)
-	a := c.newAPI(t)
-	c.storeKeys("k")
-	wantResponse(t, do(a, "PUT", "/riak/b", `{"props":{"allow_mult":false}}`, "Content-Type", "application/json"), 204, "")
-	props := strings.TrimSuffix(readText(t, do(a, "GET", "/buckets/b/props", "")), "\n")
+	c := NewCluster(t)
+	a := c.NewAPI(t)
+	c.StoreKeys("k")
+	WantResponse(t, Do(a, "PUT", "/riak/b", `{"props":{"allow_mult":false}}`, "Content-Type", "application/json"), 204, "")
+	props := strings.TrimSuffix(ReadText(t, Do(a, "GET", "/buckets/b/props", "")), "\n")
 	if !strings.Contains(props, `"allow_mult":false`) {
 		t.Fatal(props)
 	}
@@ -76,12 +78,12 @@ func TestLegacyBucketPath(t *testing.T) {
 		"?keys=true&limit=1&props=no":  props[:len(props)-1] + `,"keys":["k"]}` + "\n",
 		"?keys=true&props=FALSE&start": `{"keys":["k"]}` + "\n",
 	} {
-		wantResponse(t, do(a, "GET", "/riak/b"+query, ""), 200, body)
+		WantResponse(t, Do(a, "GET", "/riak/b"+query, ""), 200, body)
 	}
-	wantResponse(t, do(a, "GET", "/riak", ""), 200, `{"buckets":[]}`+"\n")
-	wantResponse(t, do(a, "GET", "/riak/?buckets=true", ""), 200, `{"buckets":["b"]}`+"\n")
-	wantResponse(t, do(a, "GET", "/riak/b?timeout=x", ""), 400, `{"error":"Bad timeout value \"x\". `+timeoutHint+`"}`+"\n")
-	if !json.Valid([]byte(readText(t, do(a, "GET", "/riak/b?keys=true", "")))) {
+	WantResponse(t, Do(a, "GET", "/riak", ""), 200, `{"buckets":[]}`+"\n")
+	WantResponse(t, Do(a, "GET", "/riak/?buckets=true", ""), 200, `{"buckets":["b"]}`+"\n")
+	WantResponse(t, Do(a, "GET", "/riak/b?timeout=x", ""), 400, `{"error":"Bad timeout value \"x\". `+TimeoutHint+`"}`+"\n")
+	if !json.Valid([]byte(ReadText(t, Do(a, "GET", "/riak/b?keys=true", "")))) {
 		t.Error("not JSON")
 	}
 }

@@ -1,4 +1,4 @@
-package httpapi
+package httpapi_test
 
 import (
 	"bufio"
@@ -16,8 +16,11 @@ import (
 	"testing/synctest"
 	"time"
 
+	"cartwheel/httpapi"
 	"cartwheel/internal/data/listing"
 	"cartwheel/internal/server/web"
+	. "cartwheel/internal/testkit/apitest"
+	"cartwheel/internal/testkit/rawhttp"
 )
 
 // timedChunk is one chunk of a response, with its arrival time relative to the request.
@@ -116,9 +119,9 @@ func TestStreamTiming(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				c := newFakeCluster(t)
-				c.list = test.list
-				conn := serve(t, c.newAPI(t)).Dial()
+				c := NewCluster(t)
+				c.OnList = test.list
+				conn := serve(t, c.NewAPI(t)).Dial()
 				defer conn.Close()
 				start, in := time.Now(), bufio.NewReader(conn)
 				header := sendGet(t, conn, in, test.path)
@@ -139,7 +142,7 @@ func TestStreamTiming(t *testing.T) {
 					t.Errorf("got  %v\nwant %v", got, test.want)
 				}
 				// The connection can be reused.
-				if r, body := exchangeRaw(t, conn, in, "GET /ping HTTP/1.1\r\nHost: h\r\n\r\n"); r.StatusCode != 200 || body != "OK" {
+				if r, body := rawhttp.Exchange(t, conn, in, "GET /ping HTTP/1.1\r\nHost: h\r\n\r\n"); r.StatusCode != 200 || body != "OK" {
 					t.Errorf("got %d %q", r.StatusCode, body)
 				}
 			})
@@ -150,11 +153,11 @@ func TestStreamTiming(t *testing.T) {
 // An early error before the first name sets the HTTP status.
 func TestStreamEarlyErrorSetsStatus(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := newFakeCluster(t)
-		c.list = slowLister(listing.ErrClosed, 1499*time.Millisecond)
-		conn := serve(t, c.newAPI(t)).Dial()
+		c := NewCluster(t)
+		c.OnList = slowLister(listing.ErrClosed, 1499*time.Millisecond)
+		conn := serve(t, c.NewAPI(t)).Dial()
 		defer conn.Close()
-		r, body := exchangeRaw(t, conn, bufio.NewReader(conn), "GET /riak/b?keys=stream HTTP/1.1\r\nHost: h\r\n\r\n")
+		r, body := rawhttp.Exchange(t, conn, bufio.NewReader(conn), "GET /riak/b?keys=stream HTTP/1.1\r\nHost: h\r\n\r\n")
 		if r.StatusCode != 503 || body != `{"error":"the node is shutting down"}`+"\n" {
 			t.Errorf("got %d %q", r.StatusCode, body)
 		}
@@ -165,27 +168,27 @@ func TestStreamEarlyErrorSetsStatus(t *testing.T) {
 // list's slot.
 func TestStreamCleansUpAfterErrorOrPanic(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := newFakeCluster(t)
+		c := NewCluster(t)
 		out := &maxWriteRecorder{header: http.Header{}, fail: errors.New("planted")}
 		r, err := http.NewRequest("GET", "/buckets/b/keys?keys=stream", nil)
 		if err != nil {
 			t.Fatal(err)
 		}
-		c.list = func(_ context.Context, _ listing.Query, visit func([]string) error) error {
+		c.OnList = func(_ context.Context, _ listing.Query, visit func([]string) error) error {
 			if err := visit([]string{"k"}); !errors.Is(err, out.fail) {
 				t.Errorf("what cannot be sent is listed: %v", err)
 			}
 			return out.fail
 		}
-		c.newAPI(t).ServeHTTP(out, r)
-		c.list = func(context.Context, listing.Query, func([]string) error) error { panic("planted") }
-		a, err := New(Config{Coordinator: c, Properties: c, Node: c, Lister: c})
+		c.NewAPI(t).ServeHTTP(out, r)
+		c.OnList = func(context.Context, listing.Query, func([]string) error) error { panic("planted") }
+		a, err := httpapi.New(httpapi.Config{Coordinator: c, Properties: c, Node: c, Lister: c})
 		if err != nil {
 			t.Fatal(err)
 		}
-		wantResponse(t, do(a, "GET", "/buckets/b/keys?keys=stream", ""), 500, "-")
+		WantResponse(t, Do(a, "GET", "/buckets/b/keys?keys=stream", ""), 500, "-")
 		time.Sleep(time.Minute) // A timer that was still running would now panic on the recycled Context.
-		if a.buckets.ListsInFlight() != 0 {
+		if a.ListsInFlight() != 0 {
 			t.Error("the list takes a place")
 		}
 	})
@@ -212,10 +215,10 @@ func endlessLister(ended *atomic.Bool) func(context.Context, listing.Query, func
 func TestListStopsWhenClientDisconnects(t *testing.T) {
 	for _, form := range []string{"stream", "true"} {
 		synctest.Test(t, func(t *testing.T) {
-			c := newFakeCluster(t)
+			c := NewCluster(t)
 			var ended atomic.Bool
-			c.list = endlessLister(&ended)
-			a := c.newAPI(t)
+			c.OnList = endlessLister(&ended)
+			a := c.NewAPI(t)
 			l := serve(t, a)
 			conn := l.Dial()
 			in := bufio.NewReader(conn)
@@ -223,13 +226,13 @@ func TestListStopsWhenClientDisconnects(t *testing.T) {
 			if _, err := in.Discard(100_000); err != nil {
 				t.Fatal(err)
 			}
-			if a.buckets.ListsInFlight() != 1 || ended.Load() {
-				t.Fatalf("%s: %d lists", form, a.buckets.ListsInFlight())
+			if a.ListsInFlight() != 1 || ended.Load() {
+				t.Fatalf("%s: %d lists", form, a.ListsInFlight())
 			}
 			conn.Close()
 			time.Sleep(200 * time.Millisecond)
 			synctest.Wait()
-			if !ended.Load() || a.buckets.ListsInFlight() != 0 {
+			if !ended.Load() || a.ListsInFlight() != 0 {
 				t.Errorf("%s: the listing goes on", form)
 			}
 
@@ -243,16 +246,16 @@ func TestListStopsWhenClientDisconnects(t *testing.T) {
 			}
 			time.Sleep(2 * time.Second)
 			synctest.Wait()
-			if !ended.Load() || a.buckets.ListsInFlight() != 0 {
+			if !ended.Load() || a.ListsInFlight() != 0 {
 				t.Errorf("%s: the list continues for a client that does not read", form)
 			}
 		})
 	}
 	// The same holds while the list is still waiting for its first name.
 	synctest.Test(t, func(t *testing.T) {
-		c := newFakeCluster(t)
-		c.list = slowLister(nil, time.Minute)
-		a := c.newAPI(t)
+		c := NewCluster(t)
+		c.OnList = slowLister(nil, time.Minute)
+		a := c.NewAPI(t)
 		conn := serve(t, a).Dial()
 		if _, err := io.WriteString(conn, "GET /buckets?buckets=true HTTP/1.1\r\nHost: h\r\n\r\n"); err != nil {
 			t.Fatal(err)
@@ -261,7 +264,7 @@ func TestListStopsWhenClientDisconnects(t *testing.T) {
 		conn.Close()
 		time.Sleep(200 * time.Millisecond)
 		synctest.Wait()
-		if a.buckets.ListsInFlight() != 0 {
+		if a.ListsInFlight() != 0 {
 			t.Error("the listing goes on")
 		}
 	})
@@ -271,8 +274,8 @@ func TestListStopsWhenClientDisconnects(t *testing.T) {
 // complete list.
 func TestFailedLongListIsTruncated(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := newFakeCluster(t)
-		c.list = func(_ context.Context, _ listing.Query, visit func([]string) error) error {
+		c := NewCluster(t)
+		c.OnList = func(_ context.Context, _ listing.Query, visit func([]string) error) error {
 			for range 300 {
 				if err := visit([]string{strings.Repeat("k", 1000)}); err != nil {
 					return err
@@ -280,7 +283,7 @@ func TestFailedLongListIsTruncated(t *testing.T) {
 			}
 			return &listing.IncompleteError{Partitions: []uint16{7}, Total: 16}
 		}
-		conn := serve(t, c.newAPI(t)).Dial()
+		conn := serve(t, c.NewAPI(t)).Dial()
 		defer conn.Close()
 		in := bufio.NewReader(conn)
 		sendGet(t, conn, in, "/buckets/b/keys?keys=true")
@@ -302,9 +305,9 @@ func TestFailedLongListIsTruncated(t *testing.T) {
 //
 //test:heavy
 func TestLargeList(t *testing.T) {
-	c := newFakeCluster(t)
+	c := NewCluster(t)
 	const names = 30_000
-	c.list = func(_ context.Context, _ listing.Query, visit func([]string) error) error {
+	c.OnList = func(_ context.Context, _ listing.Query, visit func([]string) error) error {
 		batch := make([]string, 0, 1000)
 		for i := range names {
 			if batch = append(batch, fmt.Sprintf("a key that is not short %d", i)); len(batch) == cap(batch) {
@@ -316,7 +319,7 @@ func TestLargeList(t *testing.T) {
 		}
 		return nil
 	}
-	a := c.newAPI(t)
+	a := c.NewAPI(t)
 	for _, form := range []string{"true", "stream"} {
 		w := &maxWriteRecorder{header: http.Header{}}
 		r, err := http.NewRequest("GET", "/buckets/b/keys?keys="+form, nil)
@@ -365,12 +368,12 @@ func (w *maxWriteRecorder) Write(b []byte) (int, error) {
 
 // BenchmarkList measures the cost per name of sending a list of 100,000 names.
 func BenchmarkList(b *testing.B) {
-	c := newFakeCluster(b)
+	c := NewCluster(b)
 	batch := make([]string, 1000)
 	for i := range batch {
 		batch[i] = fmt.Sprintf("a key of some forty bytes, number %08d", i)
 	}
-	c.list = func(_ context.Context, _ listing.Query, visit func([]string) error) error {
+	c.OnList = func(_ context.Context, _ listing.Query, visit func([]string) error) error {
 		for range 100 {
 			if err := visit(batch); err != nil {
 				return err
@@ -378,7 +381,7 @@ func BenchmarkList(b *testing.B) {
 		}
 		return nil
 	}
-	a := c.newAPI(b)
+	a := c.NewAPI(b)
 	for _, form := range []string{"true", "stream"} {
 		b.Run("keys="+form, func(b *testing.B) {
 			b.ReportAllocs()

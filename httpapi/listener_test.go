@@ -1,4 +1,4 @@
-package httpapi
+package httpapi_test
 
 import (
 	"bufio"
@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"cartwheel/internal/server/httpserver"
+	. "cartwheel/internal/testkit/apitest"
 	"cartwheel/internal/testkit/rawhttp"
 )
 
@@ -21,12 +22,12 @@ func TestIdleConnectionsAreBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := rawhttp.Listen()
 		front := httpserver.NewListener(l, 2)
-		s := httpserver.New(newFakeCluster(t).newAPI(t), httpserver.Config{})
+		s := httpserver.New(NewCluster(t).NewAPI(t), httpserver.Config{})
 		done := make(chan error, 1)
 		go func() { done <- s.Serve(front) }()
 		defer func() { s.Close(); <-done }()
 		ping := func(c net.Conn) int {
-			r, _ := exchangeRaw(t, c, bufio.NewReader(c), "GET /ping HTTP/1.1\r\nHost: x\r\n\r\n")
+			r, _ := rawhttp.Exchange(t, c, bufio.NewReader(c), "GET /ping HTTP/1.1\r\nHost: x\r\n\r\n")
 			return r.StatusCode
 		}
 		first, second := l.Dial(), l.Dial()
@@ -36,7 +37,7 @@ func TestIdleConnectionsAreBounded(t *testing.T) {
 		for path, status := range map[string]int{"/livez": 200, "/readyz": 200, "/metrics": 200, "/buckets/b/keys/k": 503, "/buckets/b/keys?keys=true": 503} {
 			third := l.Dial()
 			in := bufio.NewReader(third)
-			r, body := exchangeRaw(t, third, in, "GET "+path+" HTTP/1.1\r\nHost: x\r\n\r\n")
+			r, body := rawhttp.Exchange(t, third, in, "GET "+path+" HTTP/1.1\r\nHost: x\r\n\r\n")
 			if r.StatusCode != status || status == 503 && (r.Header.Get("Retry-After") != "1" || !strings.Contains(body, strings.TrimSpace(httpserver.TooManyConnsMessage))) {
 				t.Errorf("%s on a third connection: %d %q", path, r.StatusCode, body)
 			}

@@ -1,4 +1,4 @@
-package httpapi
+package httpapi_test
 
 import (
 	"context"
@@ -11,6 +11,7 @@ import (
 	"cartwheel/internal/data/listing"
 	"cartwheel/internal/server/auth"
 	"cartwheel/internal/server/httpserver"
+	. "cartwheel/internal/testkit/apitest"
 	"cartwheel/quorum"
 )
 
@@ -18,20 +19,12 @@ import (
 // the released commands. Rewording one of these texts breaks those programs. The texts are spelled out on purpose, so
 // do not replace them with constants of the server.
 
-// wantMatch fails unless the response has the status, and its body matches the regular expression.
-func wantMatch(t *testing.T, r *http.Response, status int, pattern string) {
-	t.Helper()
-	if body := readText(t, r); r.StatusCode != status || !regexp.MustCompile(pattern).MatchString(body) {
-		t.Errorf("got %d %q, want %d and a body that matches %q", r.StatusCode, body, status, pattern)
-	}
-}
-
 func wholeBody(body string) string { return "^" + regexp.QuoteMeta(body) + "$" }
 
 func bodyStart(start string) string { return "^" + regexp.QuoteMeta(start) }
 
 func TestTextsOfRiak(t *testing.T) {
-	a := newFakeCluster(t).newAPI(t)
+	a := NewCluster(t).NewAPI(t)
 	const key = "/buckets/b/keys/k"
 	plain := []string{"Content-Type", "text/plain"}
 	for _, test := range []struct {
@@ -61,11 +54,11 @@ func TestTextsOfRiak(t *testing.T) {
 		{"PUT", "/buckets/b/props", []string{"Content-Type", "application/json"}, 400,
 			`(?s)bucket PUT must be a JSON object of the form:.*\{"props":\{\.\.\.bucket properties\.\.\.\}\}`},
 	} {
-		wantMatch(t, do(a, test.method, test.target, "", test.headers...), test.status, test.pattern)
+		WantMatch(t, Do(a, test.method, test.target, "", test.headers...), test.status, test.pattern)
 	}
-	wantResponse(t, do(a, "PUT", key, "value", plain...), 204, "")
-	wantResponse(t, do(a, "PUT", key, "another value", plain...), 204, "")
-	wantMatch(t, do(a, "GET", key, ""), 300, `^Siblings:\n(\w+\n)+$`)
+	WantResponse(t, Do(a, "PUT", key, "value", plain...), 204, "")
+	WantResponse(t, Do(a, "PUT", key, "another value", plain...), 204, "")
+	WantMatch(t, Do(a, "GET", key, ""), 300, `^Siblings:\n(\w+\n)+$`)
 }
 
 func TestTextsThatClientsMatch(t *testing.T) {
@@ -88,22 +81,22 @@ func TestTextsThatClientsMatch(t *testing.T) {
 		{missed("node_confirms"), 503, bodyStart("node_confirms-value unsatisfied: 1/2\n")},
 		{errors.New("a surprise"), 500, wholeBody("Error:\na surprise\n")},
 	} {
-		c := newFakeCluster(t)
-		c.get = func(quorum.GetRequest) (quorum.GetResult, error) { return quorum.GetResult{}, test.err }
-		c.put = func(quorum.PutRequest) (quorum.PutResult, error) { return quorum.PutResult{}, test.err }
-		a := c.newAPI(t)
-		wantMatch(t, do(a, "GET", key, ""), test.status, test.pattern)
-		wantMatch(t, do(a, "PUT", key, "value", "Content-Type", "text/plain"), test.status, test.pattern)
+		c := NewCluster(t)
+		c.OnGet = func(quorum.GetRequest) (quorum.GetResult, error) { return quorum.GetResult{}, test.err }
+		c.OnPut = func(quorum.PutRequest) (quorum.PutResult, error) { return quorum.PutResult{}, test.err }
+		a := c.NewAPI(t)
+		WantMatch(t, Do(a, "GET", key, ""), test.status, test.pattern)
+		WantMatch(t, Do(a, "PUT", key, "value", "Content-Type", "text/plain"), test.status, test.pattern)
 	}
 
-	c := newFakeCluster(t)
-	a := c.newAPI(t)
+	c := NewCluster(t)
+	a := c.NewAPI(t)
 	for err, pattern := range map[error]string{
 		context.DeadlineExceeded: wholeBody(`{"error":"timeout"}` + "\n"),
 		listing.ErrNoRing:        bodyStart(`{"error":"this node is not ready`),
 	} {
-		c.list = func(context.Context, listing.Query, func([]string) error) error { return err }
-		wantMatch(t, do(a, "GET", "/buckets/b/keys?keys=true", ""), 503, pattern)
+		c.OnList = func(context.Context, listing.Query, func([]string) error) error { return err }
+		WantMatch(t, Do(a, "GET", "/buckets/b/keys?keys=true", ""), 503, pattern)
 	}
 	if !strings.Contains(httpserver.TLSRequiredMessage, "an HTTPS server") {
 		t.Errorf("the response to plain HTTP on a TLS port is %q", httpserver.TLSRequiredMessage)
@@ -114,32 +107,32 @@ func TestTextsThatReleasedCommandsMatch(t *testing.T) {
 	changes, a := newFakeChanges(t)
 
 	// "cartwheel drop" recognises a node that is too old to have a route.
-	wantMatch(t, do(a, "GET", "/no/such/route", ""), 404, `^(\{"error":")?there is no such resource`)
+	WantMatch(t, Do(a, "GET", "/no/such/route", ""), 404, `^(\{"error":")?there is no such resource`)
 
 	// "cartwheel import" writes a value again without its context if the context is rejected.
-	wantResponse(t, do(a, "PUT", "/buckets/b/keys/other", "value", "Content-Type", "text/plain"), 204, "")
-	ofOtherKey := do(a, "GET", "/buckets/b/keys/other", "").Header.Get("X-Riak-Vclock")
+	WantResponse(t, Do(a, "PUT", "/buckets/b/keys/other", "value", "Content-Type", "text/plain"), 204, "")
+	ofOtherKey := Do(a, "GET", "/buckets/b/keys/other", "").Header.Get("X-Riak-Vclock")
 	for _, context := range []string{"corrupt", ofOtherKey} {
-		wantMatch(t, do(a, "PUT", "/buckets/b/keys/k", "value", "Content-Type", "text/plain", "X-Riak-Vclock", context), 400, "X-Riak-Vclock")
+		WantMatch(t, Do(a, "PUT", "/buckets/b/keys/k", "value", "Content-Type", "text/plain", "X-Riak-Vclock", context), 400, "X-Riak-Vclock")
 	}
 
 	// "cartwheel cluster" recognises a member that is down. Package membership writes the text, and the API passes it on.
 	changes.err = errors.New("member n2 does not answer")
-	wantMatch(t, do(a, "POST", "/cluster/change", `{"join":["n5"]}`, "Content-Type", "application/json"), 503, "does not answer")
+	WantMatch(t, Do(a, "POST", "/cluster/change", `{"join":["n5"]}`, "Content-Type", "application/json"), 503, "does not answer")
 
 	// All commands cut the advice for programs off these two errors, and give their own.
-	g := newAuthServer(t, auth.Require, 1)
-	wantMatch(t, g.doAs("", "GET", "/buckets/b/keys/k", ""), 401, `^[^:\n]+: send Authorization`)
-	limited := g.doAs("read", "GET", "/buckets/b/keys/k", "")
+	g := NewAuthServer(t, auth.Require, 1)
+	WantMatch(t, g.DoAs("", "GET", "/buckets/b/keys/k", ""), 401, `^[^:\n]+: send Authorization`)
+	limited := g.DoAs("read", "GET", "/buckets/b/keys/k", "")
 	for i := 0; i < 1000 && limited.StatusCode != http.StatusTooManyRequests; i++ {
-		limited = g.doAs("read", "GET", "/buckets/b/keys/k", "")
+		limited = g.DoAs("read", "GET", "/buckets/b/keys/k", "")
 	}
-	wantMatch(t, limited, 429, `^[^;\n]+; try again later\n$`)
+	WantMatch(t, limited, 429, `^[^;\n]+; try again later\n$`)
 }
 
 // The Go client recognizes a node by this header when a response has no receipt.
 func TestPolicyThatClientsMatch(t *testing.T) {
-	r := wantResponse(t, do(newFakeCluster(t).newAPI(t), "DELETE", "/buckets/b/props", ""), 204, "")
+	r := WantResponse(t, Do(NewCluster(t).NewAPI(t), "DELETE", "/buckets/b/props", ""), 204, "")
 	if got := r.Header.Get("Content-Security-Policy"); got != "default-src 'none'; style-src 'unsafe-inline'; sandbox" {
 		t.Errorf("the policy is %q", got)
 	}

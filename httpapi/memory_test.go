@@ -1,4 +1,4 @@
-package httpapi
+package httpapi_test
 
 import (
 	"bufio"
@@ -11,7 +11,10 @@ import (
 	"testing/synctest"
 	"time"
 
+	"cartwheel/httpapi"
 	"cartwheel/internal/server/web"
+	. "cartwheel/internal/testkit/apitest"
+	"cartwheel/internal/testkit/rawhttp"
 	"cartwheel/quorum"
 )
 
@@ -20,17 +23,17 @@ import (
 func TestResponseMemoryIsBounded(t *testing.T) {
 	for _, leave := range []string{"clients disconnect", "clients time out"} {
 		synctest.Test(t, func(t *testing.T) {
-			cl := newFakeCluster(t)
-			a := cl.newAPI(t)
-			cl.reconfigure(t, a, func(cfg *Config) { cfg.MaxAnswers = 1 << 20 })
+			cl := NewCluster(t)
+			a := cl.NewAPI(t)
+			a.Reconfigure(t, func(cfg *httpapi.Config) { cfg.MaxAnswers = 1 << 20 })
 			for key, size := range map[string]int{"large": 300 << 10, "small": 1000} {
-				wantResponse(t, do(a, "PUT", "/buckets/b/keys/"+key, strings.Repeat("v", size), "Content-Type", "a/b"), 204, "")
+				WantResponse(t, Do(a, "PUT", "/buckets/b/keys/"+key, strings.Repeat("v", size), "Content-Type", "a/b"), 204, "")
 			}
 			l := serve(t, a)
 			get := func(key string) (*http.Response, string) {
 				c := l.Dial()
 				defer c.Close()
-				return exchangeRaw(t, c, bufio.NewReader(c), "GET /buckets/b/keys/"+key+" HTTP/1.1\r\nHost: x\r\n\r\n")
+				return rawhttp.Exchange(t, c, bufio.NewReader(c), "GET /buckets/b/keys/"+key+" HTTP/1.1\r\nHost: x\r\n\r\n")
 			}
 			var slow []net.Conn
 			for range 3 {
@@ -55,7 +58,7 @@ func TestResponseMemoryIsBounded(t *testing.T) {
 			}
 			time.Sleep(web.TimeToRead(300<<10) + time.Millisecond)
 			synctest.Wait()
-			if used := a.router.ResponseBudget.Used(); used != 0 {
+			if used := a.Router.ResponseBudget.Used(); used != 0 {
 				t.Errorf("%s: %d bytes are still reserved", leave, used)
 			}
 			if r, body := get("large"); r.StatusCode != 200 || len(body) != 300<<10 {
@@ -68,7 +71,7 @@ func TestResponseMemoryIsBounded(t *testing.T) {
 
 // batchRequest returns the raw header of a batch request whose body has n bytes.
 func batchRequest(query string, n int) string {
-	return fmt.Sprintf("POST %s%s HTTP/1.1\r\nHost: x\r\nContent-Type: application/x-ndjson\r\nContent-Length: %d\r\n\r\n", batchPath, query, n)
+	return fmt.Sprintf("POST %s%s HTTP/1.1\r\nHost: x\r\nContent-Type: application/x-ndjson\r\nContent-Length: %d\r\n\r\n", BatchPath, query, n)
 }
 
 // A batch reads only a few large objects ahead of its client, but many small ones.
@@ -77,26 +80,26 @@ func batchRequest(query string, n int) string {
 func TestBatchOfLargeObjects(t *testing.T) {
 	for _, tc := range []struct{ size, lines, least, most int }{
 		// Some results fit into the write buffer.
-		{1 << 20, 12, 1, maxLargeBatchLines + 1}, {1000, 100, batchWindow, batchWindow + 20},
+		{1 << 20, 12, 1, maxLargeBatchLines + 1}, {1000, 100, BatchWindow, BatchWindow + 20},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			cl := newFakeCluster(t)
-			a := cl.newAPI(t)
+			cl := NewCluster(t)
+			a := cl.NewAPI(t)
 			var lines strings.Builder
 			for i := range tc.lines {
-				wantResponse(t, do(a, "PUT", fmt.Sprintf("/buckets/b/keys/k%d", i), strings.Repeat("v", tc.size), "Content-Type", "text/plain"), 204, "")
+				WantResponse(t, Do(a, "PUT", fmt.Sprintf("/buckets/b/keys/k%d", i), strings.Repeat("v", tc.size), "Content-Type", "text/plain"), 204, "")
 				fmt.Fprintf(&lines, `{"op":"get","key":"k%d"}`+"\n", i)
 			}
-			cl.gets = nil
+			cl.Gets = nil
 			c := serve(t, a).Dial()
 			defer c.Close()
 			if _, err := io.WriteString(c, batchRequest("", lines.Len())+lines.String()); err != nil {
 				t.Fatal(err)
 			}
 			synctest.Wait()
-			cl.mu.Lock()
-			read := len(cl.gets)
-			cl.mu.Unlock()
+			cl.Mu.Lock()
+			read := len(cl.Gets)
+			cl.Mu.Unlock()
 			if read < tc.least || read > tc.most {
 				t.Errorf("%d objects of %d bytes were read for a client that takes none", read, tc.size)
 			}
@@ -104,11 +107,11 @@ func TestBatchOfLargeObjects(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if n := strings.Count(readText(t, r), `"status":200`); n != tc.lines {
+			if n := strings.Count(ReadText(t, r), `"status":200`); n != tc.lines {
 				t.Errorf("%d of %d objects came", n, tc.lines)
 			}
 			synctest.Wait()
-			if used := a.router.ResponseBudget.Used(); used != 0 {
+			if used := a.Router.ResponseBudget.Used(); used != 0 {
 				t.Errorf("%d bytes are held at the end", used)
 			}
 		})
@@ -118,23 +121,23 @@ func TestBatchOfLargeObjects(t *testing.T) {
 // A batch releases its memory when the client disconnects.
 func TestBatchReleasesMemoryOnDisconnect(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		cl := newFakeCluster(t)
-		a := cl.newAPI(t)
-		wantResponse(t, do(a, "PUT", "/buckets/b/keys/k", strings.Repeat("v", 500<<10), "Content-Type", "a/b"), 204, "")
-		cl.reconfigure(t, a, func(cfg *Config) { cfg.MaxAnswers = 3 * 500 << 10 })
+		cl := NewCluster(t)
+		a := cl.NewAPI(t)
+		WantResponse(t, Do(a, "PUT", "/buckets/b/keys/k", strings.Repeat("v", 500<<10), "Content-Type", "a/b"), 204, "")
+		a.Reconfigure(t, func(cfg *httpapi.Config) { cfg.MaxAnswers = 3 * 500 << 10 })
 		lines := strings.Repeat(`{"op":"get","key":"k"}`+"\n", 64)
 		c := serve(t, a).Dial()
 		if _, err := io.WriteString(c, batchRequest("", len(lines))+lines); err != nil {
 			t.Fatal(err)
 		}
 		synctest.Wait()
-		if a.router.ResponseBudget.Used() == 0 {
+		if a.Router.ResponseBudget.Used() == 0 {
 			t.Error("nothing is held")
 		}
 		c.Close()
 		time.Sleep(time.Second)
 		synctest.Wait()
-		if used := a.router.ResponseBudget.Used(); used != 0 {
+		if used := a.Router.ResponseBudget.Used(); used != 0 {
 			t.Errorf("%d bytes are still reserved", used)
 		}
 	})
@@ -143,8 +146,8 @@ func TestBatchReleasesMemoryOnDisconnect(t *testing.T) {
 // A batch whose client stops reading releases its slot after the chunk timeout.
 func TestUnreadBatchTimesOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		a := newFakeCluster(t).newAPI(t)
-		wantResponse(t, do(a, "PUT", "/buckets/b/keys/k", strings.Repeat("v", 1000), "Content-Type", "a/b"), 204, "")
+		a := NewCluster(t).NewAPI(t)
+		WantResponse(t, Do(a, "PUT", "/buckets/b/keys/k", strings.Repeat("v", 1000), "Content-Type", "a/b"), 204, "")
 		lines := strings.Repeat(`{"op":"get","key":"k"}`+"\n", 200)
 		c := serve(t, a).Dial()
 		defer c.Close()
@@ -152,11 +155,11 @@ func TestUnreadBatchTimesOut(t *testing.T) {
 			t.Fatal(err)
 		}
 		time.Sleep(web.ChunkTimeout - time.Second)
-		if a.batch.BatchesInFlight() != 1 {
+		if a.BatchesInFlight() != 1 {
 			t.Error("a slow client lost its batch")
 		}
 		time.Sleep(2 * time.Second)
-		if a.batch.BatchesInFlight() != 0 {
+		if a.BatchesInFlight() != 0 {
 			t.Error("the batch still has its place")
 		}
 	})
@@ -165,7 +168,7 @@ func TestUnreadBatchTimesOut(t *testing.T) {
 // The timeout of a batch starts only after its body has arrived.
 func TestBatchTimeoutExcludesUpload(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := serve(t, newFakeCluster(t).newAPI(t)).Dial()
+		c := serve(t, NewCluster(t).NewAPI(t)).Dial()
 		defer c.Close()
 		const line = `{"op":"put","key":"k","value":"v"}` + "\n"
 		if _, err := io.WriteString(c, batchRequest("?timeout=2000", 30*len(line))); err != nil {
@@ -181,7 +184,7 @@ func TestBatchTimeoutExcludesUpload(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if body := readText(t, r); strings.Count(body, `"status":204`) != 30 {
+		if body := ReadText(t, r); strings.Count(body, `"status":204`) != 30 {
 			t.Errorf("got %.300s", body)
 		}
 	})
@@ -190,51 +193,51 @@ func TestBatchTimeoutExcludesUpload(t *testing.T) {
 // Every read passes a memory budget to the coordinator, because objects use memory while other
 // replicas are still responding.
 func TestReadsUseMemoryBudgets(t *testing.T) {
-	c := newFakeCluster(t)
-	a := c.newAPI(t)
+	c := NewCluster(t)
+	a := c.NewAPI(t)
 	const path = "/buckets/b/keys/k"
-	wantResponse(t, do(a, "PUT", path, "v", "Content-Type", "text/plain"), 204, "")
-	tag := etagOf(do(a, "GET", path, ""))
+	WantResponse(t, Do(a, "PUT", path, "v", "Content-Type", "text/plain"), 204, "")
+	tag := ETagOf(Do(a, "GET", path, ""))
 	for _, test := range []struct {
 		room    *web.Budget
 		request func() *http.Response
 	}{
-		{&a.router.ResponseBudget, func() *http.Response { return do(a, "GET", path, "") }},
-		{&a.router.ResponseBudget, func() *http.Response {
-			return do(a, "POST", batchPath, `{"op":"get","key":"k"}`, "Content-Type", "application/x-ndjson")
+		{&a.Router.ResponseBudget, func() *http.Response { return Do(a, "GET", path, "") }},
+		{&a.Router.ResponseBudget, func() *http.Response {
+			return Do(a, "POST", BatchPath, `{"op":"get","key":"k"}`, "Content-Type", "application/x-ndjson")
 		}},
 		// Writes use the body budget, so that slow readers cannot block them.
-		{&a.router.BodyBudget, func() *http.Response {
-			return do(a, "PUT", path, "w", "Content-Type", "text/plain", "If-Match", tag)
+		{&a.Router.BodyBudget, func() *http.Response {
+			return Do(a, "PUT", path, "w", "Content-Type", "text/plain", "If-Match", tag)
 		}},
 	} {
-		c.gets = nil
-		if r := test.request(); r.StatusCode >= 300 || len(c.gets) != 1 || c.gets[0].Room != test.room {
-			t.Errorf("%d, and the reads %+v", r.StatusCode, c.gets)
+		c.Gets = nil
+		if r := test.request(); r.StatusCode >= 300 || len(c.Gets) != 1 || c.Gets[0].Room != test.room {
+			t.Errorf("%d, and the reads %+v", r.StatusCode, c.Gets)
 		}
 	}
-	do(a, "DELETE", path, "")
-	do(a, "POST", batchPath, `{"op":"delete","key":"k"}`, "Content-Type", "application/x-ndjson")
-	if len(c.deletes) != 2 || c.deletes[0].Room != &a.router.BodyBudget || c.deletes[1].Room != &a.router.BodyBudget {
-		t.Errorf("the deletes %+v", c.deletes)
+	Do(a, "DELETE", path, "")
+	Do(a, "POST", BatchPath, `{"op":"delete","key":"k"}`, "Content-Type", "application/x-ndjson")
+	if len(c.Deletes) != 2 || c.Deletes[0].Room != &a.Router.BodyBudget || c.Deletes[1].Room != &a.Router.BodyBudget {
+		t.Errorf("the deletes %+v", c.Deletes)
 	}
-	c.get = func(quorum.GetRequest) (quorum.GetResult, error) { return quorum.GetResult{}, quorum.ErrQuotaExceeded }
-	if r := wantResponse(t, do(a, "GET", path, ""), 503, web.OutOfMemory().Text); r.Header.Get("Retry-After") != "1" {
+	c.OnGet = func(quorum.GetRequest) (quorum.GetResult, error) { return quorum.GetResult{}, quorum.ErrQuotaExceeded }
+	if r := WantResponse(t, Do(a, "GET", path, ""), 503, web.OutOfMemory().Text); r.Header.Get("Retry-After") != "1" {
 		t.Errorf("%v", r.Header)
 	}
 }
 
 // A client that mistook this 503 for a failed write would write again and create a sibling.
 func TestOutOfMemoryResponseReportsStoredWrite(t *testing.T) {
-	cl := newFakeCluster(t)
-	a := cl.newAPI(t)
-	cl.reconfigure(t, a, func(cfg *Config) { cfg.MaxAnswers = 1 })
+	cl := NewCluster(t)
+	a := cl.NewAPI(t)
+	a.Reconfigure(t, func(cfg *httpapi.Config) { cfg.MaxAnswers = 1 })
 	value := strings.Repeat("v", 2*web.UncountedBytes)
 	for _, r := range []*http.Response{
-		do(a, "PUT", "/buckets/b/keys/j?returnbody=true", value, "Content-Type", "text/plain"),
-		do(a, "POST", batchPath+"?returnbody=true", `{"op":"put","key":"k","value":"`+value+`"}`, "Content-Type", "application/x-ndjson"),
+		Do(a, "PUT", "/buckets/b/keys/j?returnbody=true", value, "Content-Type", "text/plain"),
+		Do(a, "POST", BatchPath+"?returnbody=true", `{"op":"put","key":"k","value":"`+value+`"}`, "Content-Type", "application/x-ndjson"),
 	} {
-		if got := readText(t, r); !strings.Contains(got, "The write was stored.") {
+		if got := ReadText(t, r); !strings.Contains(got, "The write was stored.") {
 			t.Errorf("%d %.200s", r.StatusCode, got)
 		}
 	}

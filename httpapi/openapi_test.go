@@ -1,4 +1,4 @@
-package httpapi
+package httpapi_test
 
 import (
 	"maps"
@@ -7,14 +7,16 @@ import (
 	"testing"
 
 	"github.com/getkin/kin-openapi/openapi3"
+
+	. "cartwheel/internal/testkit/apitest"
 )
 
 // describedAPI returns the validated OpenAPI document that the API serves, without the paths that
 // are marked with x-feature. Package node installs the routes of those paths, and its tests check them.
 func describedAPI(t *testing.T, a *API) *openapi3.T {
 	t.Helper()
-	r := do(a, "GET", "/openapi.yaml", "")
-	body := readText(t, r)
+	r := Do(a, "GET", "/openapi.yaml", "")
+	body := ReadText(t, r)
 	doc, err := openapi3.NewLoader().LoadFromData([]byte(body))
 	if err != nil || r.StatusCode != 200 || r.Header.Get("Content-Type") != "application/yaml" {
 		t.Fatalf("%d %v: %v", r.StatusCode, r.Header, err)
@@ -31,7 +33,7 @@ func describedAPI(t *testing.T, a *API) *openapi3.T {
 }
 
 func TestOpenAPIHasEveryPathAndMethod(t *testing.T) {
-	a := newFakeCluster(t).newAPI(t)
+	a := NewCluster(t).NewAPI(t)
 	methods := []string{"DELETE", "GET", "HEAD", "POST", "PUT"}
 	described := map[string]string{}
 	for path, item := range describedAPI(t, a).Paths.Map() {
@@ -56,7 +58,7 @@ func TestOpenAPIHasEveryPathAndMethod(t *testing.T) {
 			t.Errorf("%s: the parameters of the path are %v", path, got)
 		}
 	}
-	for path, routes := range a.router.Routes() {
+	for path, routes := range a.Router.Routes() {
 		if served := strings.Join(slices.Sorted(maps.Keys(routes)), ", "); described[path] != served {
 			t.Errorf("%s: the API has %s, the document %q", path, served, described[path])
 		}
@@ -81,14 +83,14 @@ func parameterNames(list openapi3.Parameters, in string) []string {
 // declaredParams returns the sorted query parameters that the routes of a path declare.
 func declaredParams(a *API, path string, methods ...string) (names []string) {
 	for _, m := range methods {
-		names = append(names, a.router.Routes()[path][m].Query.Names...)
+		names = append(names, a.Router.Routes()[path][m].Query.Names...)
 	}
 	slices.Sort(names)
 	return slices.Compact(names)
 }
 
 func TestOpenAPIHasEveryParameter(t *testing.T) {
-	a := newFakeCluster(t).newAPI(t)
+	a := NewCluster(t).NewAPI(t)
 	doc := describedAPI(t, a)
 	named := func(path string, methods ...string) []string {
 		all := map[string]bool{}
@@ -137,28 +139,28 @@ func TestOpenAPIHasEveryParameter(t *testing.T) {
 
 // The API accepts every enum value in the document, and rejects other values.
 func TestOpenAPIEnumsMatchAPI(t *testing.T) {
-	a := newFakeCluster(t).newAPI(t)
+	a := NewCluster(t).NewAPI(t)
 	doc := describedAPI(t, a)
 	object := declaredParams(a, "/buckets/{bucket}/keys/{key}", "GET", "PUT", "DELETE")
-	put(t, a, keyPath, "v")
-	registers := newFakeRegisters(t)
-	put(t, registers.API, consistentKey, "v")
+	Put(t, a, KeyPath, "v")
+	registers := NewRegisterAPI(t)
+	Put(t, registers.API, ConsistentKey, "v")
 	for _, p := range doc.Components.Parameters {
 		schema := p.Value.Schema.Value
 		if p.Value.In != "query" || schema.Enum == nil || p.Value.Name == "format" || !slices.Contains(object, p.Value.Name) {
 			continue
 		}
 		for _, word := range schema.Enum {
-			server, path := a, keyPath
+			server, path := a, KeyPath
 			if word == "linearizable" {
-				server, path = registers.API, consistentKey
+				server, path = registers.API, ConsistentKey
 			}
-			if r := do(server, "GET", path+"?"+p.Value.Name+"="+word.(string), ""); r.StatusCode != 200 {
+			if r := Do(server, "GET", path+"?"+p.Value.Name+"="+word.(string), ""); r.StatusCode != 200 {
 				t.Errorf("%s=%s is %d", p.Value.Name, word, r.StatusCode)
 			}
 		}
 		// An unknown value of returnbody means false.
-		if r := do(a, "GET", keyPath+"?"+p.Value.Name+"=other", ""); r.StatusCode != 400 && p.Value.Name != "returnbody" {
+		if r := Do(a, "GET", KeyPath+"?"+p.Value.Name+"=other", ""); r.StatusCode != 400 && p.Value.Name != "returnbody" {
 			t.Errorf("%s=other is %d", p.Value.Name, r.StatusCode)
 		}
 	}
@@ -167,7 +169,7 @@ func TestOpenAPIEnumsMatchAPI(t *testing.T) {
 // Every JSON schema states whether it allows additional fields, so that the tests with real nodes
 // can detect undocumented fields.
 func TestOpenAPIHasNoOpenObject(t *testing.T) {
-	doc := describedAPI(t, newFakeCluster(t).newAPI(t))
+	doc := describedAPI(t, NewCluster(t).NewAPI(t))
 	var walk func(at string, ref *openapi3.SchemaRef)
 	walk = func(at string, ref *openapi3.SchemaRef) {
 		if ref == nil {

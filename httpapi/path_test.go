@@ -1,4 +1,4 @@
-package httpapi
+package httpapi_test
 
 import (
 	"net/http"
@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	. "cartwheel/internal/testkit/apitest"
 )
 
 func TestPaths(t *testing.T) {
@@ -46,16 +48,16 @@ func TestPaths(t *testing.T) {
 		{"/riaK/b/k", "", ""},
 		{"/types/default/riak/b/k", "", ""},
 	} {
-		c := newFakeCluster(t)
-		got := do(c.newAPI(t), "GET", test.path, "")
+		c := NewCluster(t)
+		got := Do(c.NewAPI(t), "GET", test.path, "")
 		if got.StatusCode != http.StatusNotFound {
 			t.Errorf("%s: status %d, want 404", test.path, got.StatusCode)
 		}
 		switch {
-		case len(c.gets) == 0 && test.bucket != "":
+		case len(c.Gets) == 0 && test.bucket != "":
 			t.Errorf("%s: no such resource", test.path)
-		case len(c.gets) > 0 && (c.gets[0].Key.Bucket != test.bucket || c.gets[0].Key.Key != test.key):
-			t.Errorf("%s: got %q, want bucket %q key %q", test.path, c.gets[0].Key, test.bucket, test.key)
+		case len(c.Gets) > 0 && (c.Gets[0].Key.Bucket != test.bucket || c.Gets[0].Key.Key != test.key):
+			t.Errorf("%s: got %q, want bucket %q key %q", test.path, c.Gets[0].Key, test.bucket, test.key)
 		}
 	}
 }
@@ -66,8 +68,8 @@ func FuzzPath(f *testing.F) {
 		"/buckets/b/keys/..", "/buckets/\"%2F/keys/\xff", "/", "/types/nope/buckets/b/keys/k", "/buckets/b/keys/%2"} {
 		f.Add(s)
 	}
-	c := newFakeCluster(f)
-	a := c.newAPI(f)
+	c := NewCluster(f)
+	a := c.NewAPI(f)
 	f.Fuzz(func(t *testing.T, path string) {
 		if !strings.HasPrefix(path, "/") || strings.ContainsAny(path, "?#") {
 			return
@@ -79,19 +81,19 @@ func FuzzPath(f *testing.F) {
 		r := httptest.NewRequest("GET", "/", nil)
 		r.URL = u
 		w := httptest.NewRecorder()
-		c.gets = nil
+		c.Gets = nil
 		a.ServeHTTP(w, r)
 		if w.Code >= 500 || w.Code >= 300 && w.Code < 400 {
 			t.Fatalf("%q: status %d", path, w.Code)
 		}
 		key, ok := naiveKey(path)
 		switch {
-		case !ok && len(c.gets) > 0:
-			t.Fatalf("%q names no object, but %q was read", path, c.gets[0].Key)
-		case ok && len(c.gets) == 0:
+		case !ok && len(c.Gets) > 0:
+			t.Fatalf("%q names no object, but %q was read", path, c.Gets[0].Key)
+		case ok && len(c.Gets) == 0:
 			t.Fatalf("%q names an object %q, but none was read: %d", path, key, w.Code)
-		case ok && [2]string{c.gets[0].Key.Bucket, c.gets[0].Key.Key} != key:
-			t.Fatalf("%q: got %q, want %q", path, c.gets[0].Key, key)
+		case ok && [2]string{c.Gets[0].Key.Bucket, c.Gets[0].Key.Key} != key:
+			t.Fatalf("%q: got %q, want %q", path, c.Gets[0].Key, key)
 		}
 	})
 }
@@ -142,17 +144,17 @@ func naiveDecode(s string) string {
 }
 
 func TestMalformedPath(t *testing.T) {
-	c := newFakeCluster(t)
-	a := c.newAPI(t)
+	c := NewCluster(t)
+	a := c.NewAPI(t)
 	for _, path := range []string{"/buckets/b/keys/%zz", "/buckets//b/keys/%zz", "/buckets/b/keys/%2"} {
 		// net/url rejects these paths, so only a caller that builds the URL itself can send them.
 		r := httptest.NewRequest("GET", "/", nil)
 		r.URL = &url.URL{Path: path, RawPath: path}
 		w := httptest.NewRecorder()
 		a.ServeHTTP(w, r)
-		wantResponse(t, w.Result(), 400, "malformed percent-encoding in the path\n")
+		WantResponse(t, w.Result(), 400, "malformed percent-encoding in the path\n")
 	}
-	if len(c.gets) > 0 {
+	if len(c.Gets) > 0 {
 		t.Error("an object was read")
 	}
 }

@@ -1,4 +1,4 @@
-package httpapi
+package httpapi_test
 
 import (
 	"encoding/json"
@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"cartwheel/internal/server/auth"
+	. "cartwheel/internal/testkit/apitest"
 	"cartwheel/ring"
 	"cartwheel/vclock"
 )
@@ -14,7 +15,7 @@ import (
 // served stands for the status that the request gets from a node that requires no tokens.
 const served = 0
 
-// callers names the columns of routePermissions. newAuthServer defines their tokens.
+// callers names the columns of routePermissions. NewAuthServer defines their tokens.
 var callers = [...]string{"", "read", "write", "admin", "other", "owner"}
 
 // routePermissions groups all routes by the status that each caller gets. GET also stands for HEAD,
@@ -51,7 +52,7 @@ var routePermissions = map[[len(callers)]int][]string{
 }
 
 func TestEveryRouteEnforcesItsPermission(t *testing.T) {
-	g, open := newAuthServer(t, auth.Require, 0), newAuthServer(t, auth.Off, 0)
+	g, open := NewAuthServer(t, auth.Require, 0), NewAuthServer(t, auth.Off, 0)
 	table := map[string][len(callers)]int{}
 	for row, routes := range routePermissions {
 		for _, route := range routes {
@@ -61,7 +62,7 @@ func TestEveryRouteEnforcesItsPermission(t *testing.T) {
 	general := strings.NewReplacer("HEAD", "GET", "/types/{type}/buckets", "/buckets")
 	filled := strings.NewReplacer("{type}", "t", "{bucket}", "b", "{key}", "k", "{file}", "app.js", "{profile}", "threadcreate",
 		"{field}", "$key", "{term}", "k", "{from}", "a", "{to}", "z", "explain", "explain?bucket=b&key=k")
-	for path, item := range describedAPI(t, open.api).Paths.Map() {
+	for path, item := range describedAPI(t, open.API).Paths.Map() {
 		for method, op := range item.Operations() {
 			row, ok := table[general.Replace(method+" "+path)]
 			if !ok {
@@ -76,8 +77,8 @@ func TestEveryRouteEnforcesItsPermission(t *testing.T) {
 				// In a type without a data type, these routes return 403 for every caller.
 				target = strings.Replace(target, "/types/t/", "/types/counters/", 1)
 			}
-			status := func(at *authServer, tokenName string) int {
-				return at.doAs(tokenName, method, target, `{"props":{}}`, "Content-Type", "application/json").StatusCode
+			status := func(at *AuthServer, tokenName string) int {
+				return at.DoAs(tokenName, method, target, `{"props":{}}`, "Content-Type", "application/json").StatusCode
 			}
 			for i, wanted := range row {
 				if wanted == served {
@@ -92,7 +93,7 @@ func TestEveryRouteEnforcesItsPermission(t *testing.T) {
 }
 
 func TestPermissionsUseTheDecodedKey(t *testing.T) {
-	g := newAuthServer(t, auth.Require, 0)
+	g := NewAuthServer(t, auth.Require, 0)
 	for request, status := range map[string]int{
 		"GET /buckets/%62/props": 200, "GET //types/%64efault//buckets/b/props": 200, "GET /cluster/explain?bucket=%62&key=k": 200,
 		"GET /buckets/%2562/props": 403, "GET /buckets/b%2F..%2Fc/props": 403, "GET /riak/t%2Fb": 403, "GET /riak/c?bucket=b": 403,
@@ -102,18 +103,18 @@ func TestPermissionsUseTheDecodedKey(t *testing.T) {
 		"GET /types/u/buckets": 403, "POST /types/t/props": 405,
 	} {
 		method, target, _ := strings.Cut(request, " ")
-		if got := g.doAs("owner", method, target, "").StatusCode; got != status {
+		if got := g.DoAs("owner", method, target, "").StatusCode; got != status {
 			t.Errorf("%s: %d, want %d", request, got, status)
 		}
 	}
-	wantResponse(t, g.doAs("", "POST", "/types/v/props", ""), 401, "-")
-	wantResponse(t, g.doAs("owner", "GET", "/types", ""), 200, `{"types":["default","t"]}`+"\n")
+	WantResponse(t, g.DoAs("", "POST", "/types/v/props", ""), 401, "-")
+	WantResponse(t, g.DoAs("owner", "GET", "/types", ""), 200, `{"types":["default","t"]}`+"\n")
 }
 
 func TestListsHideOtherBuckets(t *testing.T) {
-	g := newAuthServer(t, auth.Require, 0)
+	g := NewAuthServer(t, auth.Require, 0)
 	for _, bucket := range []string{"a1", "a2", "a3", "c1", "c2", "z"} {
-		g.storeDirectly(ring.Key{Bucket: bucket, Key: "k"}, vclock.Write{Value: []byte("v")})
+		g.StoreDirectly(ring.Key{Bucket: bucket, Key: "k"}, vclock.Write{Value: []byte("v")})
 	}
 	next := ""
 	for _, name := range []string{"c1", "c2"} {
@@ -121,15 +122,15 @@ func TestListsHideOtherBuckets(t *testing.T) {
 			Buckets      []string
 			Continuation string
 		}
-		err := json.NewDecoder(g.doAs("other", "GET", "/buckets?buckets=true&limit=1"+next, "").Body).Decode(&page)
+		err := json.NewDecoder(g.DoAs("other", "GET", "/buckets?buckets=true&limit=1"+next, "").Body).Decode(&page)
 		if err != nil || !slices.Equal(page.Buckets, []string{name}) || (page.Continuation == "") != (name == "c2") {
 			t.Fatalf("the page of %s: %+v, %v", name, page, err)
 		}
 		next = "&continuation=" + page.Continuation
 	}
-	wantResponse(t, g.doAs("other", "GET", "/riak?buckets=count", ""), 200, `{"count":2}`+"\n")
-	wantResponse(t, g.doAs("read", "GET", "/riak?buckets=count", ""), 200, `{"count":6}`+"\n")
-	if got := readText(t, g.doAs("other", "GET", "/buckets?buckets=stream", "")); strings.ContainsAny(got, "az") || !strings.Contains(got, "c2") {
+	WantResponse(t, g.DoAs("other", "GET", "/riak?buckets=count", ""), 200, `{"count":2}`+"\n")
+	WantResponse(t, g.DoAs("read", "GET", "/riak?buckets=count", ""), 200, `{"count":6}`+"\n")
+	if got := ReadText(t, g.DoAs("other", "GET", "/buckets?buckets=stream", "")); strings.ContainsAny(got, "az") || !strings.Contains(got, "c2") {
 		t.Errorf("the stream is %s", got)
 	}
 }
@@ -140,10 +141,10 @@ const mixedBatch = `{"op":"get","key":"k"}
 
 func TestBatchChecksPermissionPerLine(t *testing.T) {
 	for tokenName, refused := range map[string]int{"read": 2, "write": 0} {
-		g := newAuthServer(t, auth.Require, 0)
-		got := readText(t, g.doAs(tokenName, "POST", "/buckets/b/batch", mixedBatch, "Content-Type", "application/x-ndjson"))
-		if strings.Count(got, `"status":403`) != refused || len(g.puts) != 2-refused || len(g.gets) == 0 {
-			t.Errorf("%s made %d writes: %s", tokenName, len(g.puts), got)
+		g := NewAuthServer(t, auth.Require, 0)
+		got := ReadText(t, g.DoAs(tokenName, "POST", "/buckets/b/batch", mixedBatch, "Content-Type", "application/x-ndjson"))
+		if strings.Count(got, `"status":403`) != refused || len(g.Puts) != 2-refused || len(g.Gets) == 0 {
+			t.Errorf("%s made %d writes: %s", tokenName, len(g.Puts), got)
 		}
 	}
 }

@@ -1,10 +1,12 @@
-package httpapi
+package httpapi_test
 
 import (
 	"errors"
 	"strings"
 	"testing"
 
+	"cartwheel/httpapi"
+	. "cartwheel/internal/testkit/apitest"
 	"cartwheel/ring"
 )
 
@@ -20,7 +22,7 @@ func TestReplaceMember(t *testing.T) {
 		"no member":         {"with=n4", nil, 400, "the member query parameter"},
 		"an unknown member": {"member=n9", nil, 400, "there is no member"},
 		"older members":     {"member=n2&with=n4", func(c *fakeChanges) { c.progress.CanReplace = false }, 409, "run an older version"},
-		"refused":           {"member=n2&with=n4", func(c *fakeChanges) { c.err = ReplaceRefusedError("n2 is up") }, 409, "n2 is up"},
+		"refused":           {"member=n2&with=n4", func(c *fakeChanges) { c.err = httpapi.ReplaceRefusedError("n2 is up") }, 409, "n2 is up"},
 		"no response":       {"member=n2&with=n4", func(c *fakeChanges) { c.err = errors.New("timeout") }, 503, "timeout"},
 		"an ambiguous name": {"member=n2&with=n4", func(c *fakeChanges) {
 			c.progress.Waiting = append(c.progress.Waiting, ring.Member{UUID: "six", Name: "n4"})
@@ -32,8 +34,8 @@ func TestReplaceMember(t *testing.T) {
 			if tc.setup != nil {
 				tc.setup(c)
 			}
-			r := do(a, "POST", "/cluster/change/replace?"+tc.query, "")
-			if body := readText(t, r); r.StatusCode != tc.status || !strings.Contains(body, tc.words) {
+			r := Do(a, "POST", "/cluster/change/replace?"+tc.query, "")
+			if body := ReadText(t, r); r.StatusCode != tc.status || !strings.Contains(body, tc.words) {
 				t.Errorf("got %d %s, want %d with %s", r.StatusCode, body, tc.status, tc.words)
 			}
 			if (len(c.replaced) == 1) != (tc.status == 202) {

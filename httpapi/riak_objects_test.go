@@ -1,4 +1,4 @@
-package httpapi
+package httpapi_test
 
 import (
 	"bufio"
@@ -7,17 +7,19 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+
+	. "cartwheel/internal/testkit/apitest"
 )
 
 // Riak's clients split multipart responses in different ways, without a MIME parser.
 func TestClientsReadSiblings(t *testing.T) {
-	a := newFakeCluster(t).newAPI(t)
+	a := NewCluster(t).NewAPI(t)
 	want := []string{"", "a\nb", "one value", "{\"x\":[1]}"}
 	for _, v := range want {
-		do(a, "PUT", keyPath, v, "Content-Type", "text/plain", "X-Riak-Meta-Of", "a client")
+		Do(a, "PUT", KeyPath, v, "Content-Type", "text/plain", "X-Riak-Meta-Of", "a client")
 	}
-	r := want300(t, do(a, "GET", keyPath, "", "Accept", "multipart/mixed, application/json;q=0.7, */*;q=0.5"))
-	kind, body := r.Header.Get("Content-Type"), readText(t, r)
+	r := Want300(t, Do(a, "GET", KeyPath, "", "Accept", "multipart/mixed, application/json;q=0.7, */*;q=0.5"))
+	kind, body := r.Header.Get("Content-Type"), ReadText(t, r)
 	// Some clients take everything after the equals sign as the boundary, and others only letters
 	// and digits.
 	boundary, ok := strings.CutPrefix(kind, "multipart/mixed; boundary=")
@@ -62,16 +64,16 @@ func TestClientsReadSiblings(t *testing.T) {
 
 // Clients split the Link header at commas, and match each link against these patterns.
 func TestClientsReadLinks(t *testing.T) {
-	a := newFakeCluster(t).newAPI(t)
+	a := NewCluster(t).NewAPI(t)
 	present := `</buckets/a%20b/keys/k%2F1>; riaktag="t"`
 	old := `</riak/people/x,y>; riaktag="a friend"`
-	put(t, a, keyPath, "v", "Link", present+", "+old)
+	Put(t, a, KeyPath, "v", "Link", present+", "+old)
 	for path, form := range map[string]string{
-		keyPath:     `^</buckets/([^/]+)/keys/([^/]+)>; riaktag="([^"]+)"$`,
+		KeyPath:     `^</buckets/([^/]+)/keys/([^/]+)>; riaktag="([^"]+)"$`,
 		"/riak/b/k": `^</riak/([^/]+)/([^/]+)>; riaktag="([^"]+)"$`,
 	} {
 		var found []string
-		for one := range strings.SplitSeq(do(a, "GET", path, "").Header.Get("Link"), ",") {
+		for one := range strings.SplitSeq(Do(a, "GET", path, "").Header.Get("Link"), ",") {
 			if m := regexp.MustCompile(form).FindStringSubmatch(strings.TrimSpace(one)); m != nil {
 				found = append(found, strings.Join(m[1:], " "))
 			}
@@ -85,8 +87,8 @@ func TestClientsReadLinks(t *testing.T) {
 // The Erlang client compares header names case-sensitively.
 func TestHeaderNamesKeepTheirCase(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		a := newFakeCluster(t).newAPI(t)
-		put(t, a, "/buckets/b/keys/ab", "v")
+		a := NewCluster(t).NewAPI(t)
+		Put(t, a, "/buckets/b/keys/ab", "v")
 		c := serve(t, a).Dial()
 		defer c.Close()
 		raw := sendGet(t, c, bufio.NewReader(c), "/buckets/b/keys/ab/?r=quorum") // The trailing slash is ignored.

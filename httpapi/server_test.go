@@ -1,4 +1,4 @@
-package httpapi
+package httpapi_test
 
 import (
 	"bufio"
@@ -14,7 +14,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"cartwheel/httpapi"
 	"cartwheel/internal/server/httpserver"
+	. "cartwheel/internal/testkit/apitest"
 	"cartwheel/internal/testkit/rawhttp"
 	"cartwheel/quorum"
 )
@@ -27,10 +29,8 @@ func serve(t *testing.T, h http.Handler) *rawhttp.Listener {
 	return l
 }
 
-var exchangeRaw = rawhttp.Exchange
-
 func putRequest(extra, body string) string {
-	return "PUT " + keyPath + " HTTP/1.1\r\nHost: x\r\nContent-Type: a/b\r\n" + extra + "\r\n" + body
+	return "PUT " + KeyPath + " HTTP/1.1\r\nHost: x\r\nContent-Type: a/b\r\n" + extra + "\r\n" + body
 }
 
 func chunked(chunk string, times int) string {
@@ -57,15 +57,15 @@ func TestValueLimit(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				cl := newFakeCluster(t)
-				c := serve(t, cl.newAPI(t)).Dial()
+				cl := NewCluster(t)
+				c := serve(t, cl.NewAPI(t)).Dial()
 				defer c.Close()
 				in := bufio.NewReader(c)
-				r, _ := exchangeRaw(t, c, in, test.request)
+				r, _ := rawhttp.Exchange(t, c, in, test.request)
 				if r.StatusCode != test.status || r.Close != test.closed {
 					t.Fatalf("status %d, close %v", r.StatusCode, r.Close)
 				}
-				if len(cl.puts) > 0 != (test.status == 204) {
+				if len(cl.Puts) > 0 != (test.status == 204) {
 					t.Error("stored or not?")
 				}
 				if test.closed {
@@ -74,7 +74,7 @@ func TestValueLimit(t *testing.T) {
 					}
 					return
 				}
-				if r, _ := exchangeRaw(t, c, in, "GET /ping HTTP/1.1\r\nHost: x\r\n\r\n"); r.StatusCode != 200 {
+				if r, _ := rawhttp.Exchange(t, c, in, "GET /ping HTTP/1.1\r\nHost: x\r\n\r\n"); r.StatusCode != 200 {
 					t.Errorf("the next request: %d", r.StatusCode)
 				}
 			})
@@ -90,12 +90,12 @@ func TestHTTP10WriteNeedsContentLength(t *testing.T) {
 		"Content-Length: 0\r\n\r\n":                              204,
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			cl := newFakeCluster(t)
-			c := serve(t, cl.newAPI(t)).Dial()
+			cl := NewCluster(t)
+			c := serve(t, cl.NewAPI(t)).Dial()
 			defer c.Close()
-			r, _ := exchangeRaw(t, c, bufio.NewReader(c), "PUT "+keyPath+" HTTP/1.0\r\nContent-Type: a/b\r\n"+rest)
-			if r.StatusCode != status || len(cl.puts) > 0 != (status == 204) {
-				t.Errorf("%q: status %d, %d writes", rest, r.StatusCode, len(cl.puts))
+			r, _ := rawhttp.Exchange(t, c, bufio.NewReader(c), "PUT "+KeyPath+" HTTP/1.0\r\nContent-Type: a/b\r\n"+rest)
+			if r.StatusCode != status || len(cl.Puts) > 0 != (status == 204) {
+				t.Errorf("%q: status %d, %d writes", rest, r.StatusCode, len(cl.Puts))
 			}
 		})
 	}
@@ -119,8 +119,8 @@ func TestTimeouts(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				cl := newFakeCluster(t)
-				c := serve(t, cl.newAPI(t)).Dial()
+				cl := NewCluster(t)
+				c := serve(t, cl.NewAPI(t)).Dial()
 				defer c.Close()
 				start := time.Now()
 				go func() { _, _ = io.WriteString(c, test.request) }()
@@ -137,7 +137,7 @@ func TestTimeouts(t *testing.T) {
 				if n := strings.Count(string(response), "HTTP/1.1 "); n > 1 {
 					t.Errorf("%d responses: %q", n, response)
 				}
-				if len(cl.puts) > 0 {
+				if len(cl.Puts) > 0 {
 					t.Error("half a body was stored")
 				}
 			})
@@ -146,24 +146,24 @@ func TestTimeouts(t *testing.T) {
 }
 
 func TestTruncatedBody(t *testing.T) {
-	cl := newFakeCluster(t)
-	a := cl.newAPI(t)
-	r := httptest.NewRequest("PUT", keyPath, strings.NewReader("short"))
+	cl := NewCluster(t)
+	a := cl.NewAPI(t)
+	r := httptest.NewRequest("PUT", KeyPath, strings.NewReader("short"))
 	r.ContentLength = 10
 	r.Header.Set("Content-Type", "a/b")
 	w := httptest.NewRecorder()
 	a.ServeHTTP(w, r)
-	wantResponse(t, w.Result(), 400, "the request body is truncated or malformed\n")
-	if len(cl.puts) > 0 || w.Header().Get("Connection") != "close" {
+	WantResponse(t, w.Result(), 400, "the request body is truncated or malformed\n")
+	if len(cl.Puts) > 0 || w.Header().Get("Connection") != "close" {
 		t.Error("half a body was stored, or the connection is kept")
 	}
 }
 
 func TestHeaderLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := serve(t, newFakeCluster(t).newAPI(t)).Dial()
+		c := serve(t, NewCluster(t).NewAPI(t)).Dial()
 		defer c.Close()
-		r, _ := exchangeRaw(t, c, bufio.NewReader(c), "GET / HTTP/1.1\r\nHost: x\r\nX: "+strings.Repeat("x", 300<<10)+"\r\n\r\n")
+		r, _ := rawhttp.Exchange(t, c, bufio.NewReader(c), "GET / HTTP/1.1\r\nHost: x\r\nX: "+strings.Repeat("x", 300<<10)+"\r\n\r\n")
 		if r.StatusCode != 431 {
 			t.Errorf("status %d", r.StatusCode)
 		}
@@ -174,21 +174,21 @@ func TestHeaderLimit(t *testing.T) {
 // goroutine leaked.
 func TestClientDisconnectCancelsRequest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		cl := newFakeCluster(t)
+		cl := NewCluster(t)
 		cancelled := make(chan struct{})
-		a, err := New(Config{Coordinator: blockingCoordinator{cl, cancelled}, Properties: cl, Node: cl})
+		a, err := httpapi.New(httpapi.Config{Coordinator: blockingCoordinator{cl, cancelled}, Properties: cl, Node: cl})
 		if err != nil {
 			t.Fatal(err)
 		}
 		c := serve(t, a).Dial()
-		if _, err := io.WriteString(c, "GET "+keyPath+" HTTP/1.1\r\nHost: x\r\n\r\n"); err != nil {
+		if _, err := io.WriteString(c, "GET "+KeyPath+" HTTP/1.1\r\nHost: x\r\n\r\n"); err != nil {
 			t.Fatal(err)
 		}
 		synctest.Wait()
 		c.Close()
 		<-cancelled
 		synctest.Wait()
-		if page := readText(t, do(a, "GET", "/metrics", "")); !strings.Contains(page, `cartwheel_requests_total{code="499",op="get"} 1`) {
+		if page := ReadText(t, Do(a, "GET", "/metrics", "")); !strings.Contains(page, `cartwheel_requests_total{code="499",op="get"} 1`) {
 			t.Error("the request was not counted as cancelled by its client")
 		}
 	})
@@ -196,7 +196,7 @@ func TestClientDisconnectCancelsRequest(t *testing.T) {
 
 // blockingCoordinator is a coordinator whose reads block until their context is cancelled.
 type blockingCoordinator struct {
-	*fakeCluster
+	*Cluster
 	cancelled chan struct{}
 }
 
@@ -209,26 +209,26 @@ func (w blockingCoordinator) Get(ctx context.Context, _ quorum.GetRequest) (quor
 // A panic is logged, returns 500, and affects no other request. If the header has been sent, the
 // connection is closed instead.
 func TestPanic(t *testing.T) {
-	cl := newFakeCluster(t)
+	cl := NewCluster(t)
 	var out bytes.Buffer
-	a, err := New(Config{Coordinator: cl, Properties: cl, Node: cl, Logger: slog.New(slog.NewTextHandler(&out, nil))})
+	a, err := httpapi.New(httpapi.Config{Coordinator: cl, Properties: cl, Node: cl, Logger: slog.New(slog.NewTextHandler(&out, nil))})
 	if err != nil {
 		t.Fatal(err)
 	}
-	cl.get = func(quorum.GetRequest) (quorum.GetResult, error) { panic("planted") }
-	wantResponse(t, do(a, "GET", keyPath, ""), 500, "Error:\ninternal error\n")
+	cl.OnGet = func(quorum.GetRequest) (quorum.GetResult, error) { panic("planted") }
+	WantResponse(t, Do(a, "GET", KeyPath, ""), 500, "Error:\ninternal error\n")
 	if !strings.Contains(out.String(), "planted") {
 		t.Errorf("log: %s", out.String())
 	}
-	cl.get = nil
-	wantResponse(t, do(a, "GET", keyPath, ""), 404, "not found\n")
+	cl.OnGet = nil
+	WantResponse(t, Do(a, "GET", KeyPath, ""), 404, "not found\n")
 	defer func() {
 		if v := recover(); v != http.ErrAbortHandler {
 			t.Errorf("after the header: %v", v)
 		}
 	}()
-	put(t, a, keyPath, "x")
-	a.ServeHTTP(brokenWriter{httptest.NewRecorder()}, httptest.NewRequest("GET", keyPath, nil))
+	Put(t, a, KeyPath, "x")
+	a.ServeHTTP(brokenWriter{httptest.NewRecorder()}, httptest.NewRequest("GET", KeyPath, nil))
 }
 
 // brokenWriter panics when the body is written.

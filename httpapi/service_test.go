@@ -1,7 +1,6 @@
-package httpapi
+package httpapi_test
 
 import (
-	"encoding/json"
 	"errors"
 	"net/http"
 	"runtime"
@@ -9,69 +8,61 @@ import (
 	"strings"
 	"testing"
 
+	"cartwheel/httpapi"
 	"cartwheel/httpapi/internal/admin"
 	"cartwheel/internal/server/web"
+	. "cartwheel/internal/testkit/apitest"
+	"cartwheel/internal/testkit/fakecluster"
 	"cartwheel/quorum"
 	"cartwheel/ring"
 	"cartwheel/vclock"
 )
 
-func getJSON(t *testing.T, a *API, path string, to any, headers ...string) {
-	t.Helper()
-	r := do(a, "GET", path, "", headers...)
-	if r.StatusCode != 200 || r.Header.Get("Content-Type") != "application/json" {
-		t.Fatalf("GET %s: %d %v %s", path, r.StatusCode, r.Header, readText(t, r))
-	}
-	if err := json.Unmarshal([]byte(readText(t, r)), to); err != nil {
-		t.Fatal(err)
-	}
-}
-
 func TestServicePages(t *testing.T) {
-	c := newFakeCluster(t)
-	a := c.newAPI(t)
-	wantResponse(t, do(a, "GET", "/ping", ""), 200, "OK")
-	wantResponse(t, do(a, "HEAD", "/ping/", ""), 200, "")
-	wantResponse(t, do(a, "GET", "/livez", ""), 200, "OK\n")
+	c := NewCluster(t)
+	a := c.NewAPI(t)
+	WantResponse(t, Do(a, "GET", "/ping", ""), 200, "OK")
+	WantResponse(t, Do(a, "HEAD", "/ping/", ""), 200, "")
+	WantResponse(t, Do(a, "GET", "/livez", ""), 200, "OK\n")
 	for _, path := range []string{"/", "/ping", "/stats", "/livez", "/readyz", "/metrics", "/cluster", "/cluster/explain"} {
-		r := wantResponse(t, do(a, "DELETE", path, ""), 405, "-")
+		r := WantResponse(t, Do(a, "DELETE", path, ""), 405, "-")
 		if r.Header.Get("Allow") != "HEAD, GET" {
 			t.Errorf("%s: Allow %q", path, r.Header.Get("Allow"))
 		}
 	}
-	r := wantResponse(t, do(a, "OPTIONS", keyPath, ""), 405, "-")
+	r := WantResponse(t, Do(a, "OPTIONS", KeyPath, ""), 405, "-")
 	if r.Header.Get("Allow") != "HEAD, GET, POST, PUT, DELETE" {
 		t.Errorf("Allow: %q", r.Header.Get("Allow"))
 	}
-	wantResponse(t, do(a, "GET", "/nosuch", ""), 404, `{"error":"there is no such resource"}`+"\n")
-	c.ring = nil
-	wantResponse(t, do(a, "GET", "/livez", ""), 200, "OK\n")
+	WantResponse(t, Do(a, "GET", "/nosuch", ""), 404, `{"error":"there is no such resource"}`+"\n")
+	c.CurrentRing = nil
+	WantResponse(t, Do(a, "GET", "/livez", ""), 200, "OK\n")
 }
 
 func TestReady(t *testing.T) {
-	c := newFakeCluster(t)
-	a := c.newAPI(t)
-	wantResponse(t, do(a, "GET", "/readyz", ""), 200, "OK\n")
-	c.status.Fenced = "no space left"
-	wantResponse(t, do(a, "GET", "/readyz", ""), 200, "OK\n")
-	c.status.NotReady = "it catches up"
-	wantResponse(t, do(a, "GET", "/readyz", ""), 503, `{"error":"it catches up"}`+"\n")
-	c.status, c.ring = Status{}, nil
-	wantResponse(t, do(a, "GET", "/readyz", ""), 503, `{"error":"the node has not joined a cluster yet"}`+"\n")
+	c := NewCluster(t)
+	a := c.NewAPI(t)
+	WantResponse(t, Do(a, "GET", "/readyz", ""), 200, "OK\n")
+	c.Snapshot.Fenced = "no space left"
+	WantResponse(t, Do(a, "GET", "/readyz", ""), 200, "OK\n")
+	c.Snapshot.NotReady = "it catches up"
+	WantResponse(t, Do(a, "GET", "/readyz", ""), 503, `{"error":"it catches up"}`+"\n")
+	c.Snapshot, c.CurrentRing = httpapi.Status{}, nil
+	WantResponse(t, Do(a, "GET", "/readyz", ""), 503, `{"error":"the node has not joined a cluster yet"}`+"\n")
 }
 
 // Every resource that "/" advertises exists.
 func TestRoot(t *testing.T) {
-	a := newFakeCluster(t).newAPI(t)
+	a := NewCluster(t).NewAPI(t)
 	var list map[string]string
-	getJSON(t, a, "/", &list, "Accept", "application/json")
+	GetJSON(t, a, "/", &list, "Accept", "application/json")
 	below := map[string]string{"/buckets": "/b/props", "/types": "/default/buckets/b/props"}
 	for name, path := range list {
-		if r := do(a, "GET", path+below[path], ""); r.StatusCode != 200 {
+		if r := Do(a, "GET", path+below[path], ""); r.StatusCode != 200 {
 			t.Errorf("%s: GET %s: %d", name, path+below[path], r.StatusCode)
 		}
 	}
-	r := do(a, "GET", "/", "", "Accept", "*/*")
+	r := Do(a, "GET", "/", "", "Accept", "*/*")
 	if r.Header.Get("Content-Type") != "text/html" {
 		t.Errorf("Content-Type %q", r.Header.Get("Content-Type"))
 	}
@@ -82,27 +73,27 @@ func TestRoot(t *testing.T) {
 }
 
 func TestStats(t *testing.T) {
-	c := newFakeCluster(t)
-	c.status.Quorum = quorum.Stats{Gets: 5, Puts: 2, Deletes: 1, ReadRepairs: 9}
-	a := c.newAPI(t)
+	c := NewCluster(t)
+	c.Snapshot.Quorum = quorum.Stats{Gets: 5, Puts: 2, Deletes: 1, ReadRepairs: 9}
+	a := c.NewAPI(t)
 	var s map[string]any
-	getJSON(t, a, "/stats", &s)
+	GetJSON(t, a, "/stats", &s)
 	if s["nodename"] != "n1" || s["riak_kv_version"] != "2.2.0" || s["node_gets_total"] != 5.0 || s["node_puts_total"] != 3.0 ||
 		s["read_repairs_total"] != 9.0 || len(s["ring_members"].([]any)) != 3 {
 		t.Errorf("stats %v", s)
 	}
-	plain := readText(t, do(a, "GET", "/stats", "", "Accept", "text/plain"))
+	plain := ReadText(t, Do(a, "GET", "/stats", "", "Accept", "text/plain"))
 	if !strings.Contains(plain, "ring_members : [n1,n2,n3]\n") || !strings.Contains(plain, "nodename : n1\n") {
 		t.Errorf("stats as text: %q", plain)
 	}
 }
 
 func TestClusterPage(t *testing.T) {
-	c := newFakeCluster(t)
-	a := c.newAPI(t)
+	c := NewCluster(t)
+	a := c.NewAPI(t)
 	var v admin.ClusterResponse
-	getJSON(t, a, "/cluster", &v)
-	if v.RingVersion != 17 || !v.Settled || !v.Ready || len(v.Members) != 3 || v.Cluster != clusterUUID {
+	GetJSON(t, a, "/cluster", &v)
+	if v.RingVersion != 17 || !v.Settled || !v.Ready || len(v.Members) != 3 || v.Cluster != fakecluster.UUID {
 		t.Fatalf("cluster %+v", v)
 	}
 	if v.Node != "n1" || v.Version != "dev" || v.Durability != "fsync" || v.Cores != runtime.GOMAXPROCS(0) {
@@ -120,9 +111,9 @@ func TestClusterPage(t *testing.T) {
 	if m := v.Members[1]; m.HTTP != "elsewhere:1" || m.Storage != "down" || v.Members[0].Storage != "ok" || v.Members[0].HTTP == "" {
 		t.Errorf("members %+v", v.Members)
 	}
-	c.ring = nil
+	c.CurrentRing = nil
 	v = admin.ClusterResponse{}
-	getJSON(t, a, "/cluster", &v)
+	GetJSON(t, a, "/cluster", &v)
 	if v.RingVersion != 0 || v.Settled || v.Ready || v.Members == nil {
 		t.Errorf("without a ring: %+v", v)
 	}
@@ -130,78 +121,78 @@ func TestClusterPage(t *testing.T) {
 
 // Samples may query the disk, and probes must respond even if the disk hangs.
 func TestProbesDoNotSample(t *testing.T) {
-	c := newFakeCluster(t)
-	a := c.newAPI(t)
-	before := c.sampled.Load() // Registering the collector has called Samples already.
+	c := NewCluster(t)
+	a := c.NewAPI(t)
+	before := c.Sampled.Load() // Registering the collector has called Samples already.
 	for _, path := range []string{"/readyz", "/livez", "/ping", "/cluster", "/stats"} {
-		do(a, "GET", path, "")
+		Do(a, "GET", path, "")
 	}
-	if n := c.sampled.Load() - before; n != 0 {
+	if n := c.Sampled.Load() - before; n != 0 {
 		t.Errorf("Samples was called %d times", n)
 	}
-	do(a, "GET", "/metrics", "")
-	if c.sampled.Load() == before {
+	Do(a, "GET", "/metrics", "")
+	if c.Sampled.Load() == before {
 		t.Error("Samples was not called for /metrics")
 	}
 }
 
 func TestExplain(t *testing.T) {
-	c := newFakeCluster(t)
-	a := c.newAPI(t)
-	put(t, a, "/buckets/b/keys/a%2Fb", "x")
-	put(t, a, "/buckets/b/keys/a%2Fb", "y")
+	c := NewCluster(t)
+	a := c.NewAPI(t)
+	Put(t, a, "/buckets/b/keys/a%2Fb", "x")
+	Put(t, a, "/buckets/b/keys/a%2Fb", "y")
 	var v admin.ExplainResponse
-	getJSON(t, a, "/cluster/explain?bucket=b&key=a%2Fb", &v)
+	GetJSON(t, a, "/cluster/explain?bucket=b&key=a%2Fb", &v)
 	key := ring.Key{Bucket: "b", Key: "a/b"}
-	if v.Key != "a/b" || v.Partition != c.ring.Partition(key.Name()) || v.N != 3 || len(v.Preference) != 3 || len(v.Owners) != 3 {
+	if v.Key != "a/b" || v.Partition != c.CurrentRing.Partition(key.Name()) || v.N != 3 || len(v.Preference) != 3 || len(v.Owners) != 3 {
 		t.Fatalf("explain %+v", v)
 	}
-	if o := v.Owners[0]; o.Name != v.Preference[0] || len(o.Siblings) != 2 || o.Siblings[0].VTag != readVTags(t, a, "/buckets/b/keys/a%2Fb")[0] ||
+	if o := v.Owners[0]; o.Name != v.Preference[0] || len(o.Siblings) != 2 || o.Siblings[0].VTag != ReadVTags(t, a, "/buckets/b/keys/a%2Fb")[0] ||
 		o.Clock[0].Run != "000000000000002a" || o.Clock[0].Counter != 2 || o.Siblings[1].Bytes != 1 {
 		t.Errorf("owner %+v", o)
 	}
 	// Request markers in a clock are not shown, because they are not dots of any node.
 	again := vclock.Write{RequestID: vclock.NewRequestID(), Value: []byte("x")}.Repeated()
-	c.explain = func() ([]quorum.OwnerReplica, error) {
+	c.OnExplain = func() ([]quorum.OwnerReplica, error) {
 		return []quorum.OwnerReplica{{Object: vclock.Record{}.Put(again, vclock.NewActors(42)).Object}}, nil
 	}
-	getJSON(t, a, "/cluster/explain?bucket=b&key=k", &v)
+	GetJSON(t, a, "/cluster/explain?bucket=b&key=k", &v)
 	if clock := v.Owners[0].Clock; len(clock) != 1 || clock[0].Run != "000000000000002a" {
 		t.Errorf("clock %+v", clock)
 	}
-	c.explain = func() ([]quorum.OwnerReplica, error) {
+	c.OnExplain = func() ([]quorum.OwnerReplica, error) {
 		return []quorum.OwnerReplica{{Member: 1, Err: errors.New("away")}, {Member: 2}, {Member: 99, Object: vclock.Object{}}}, nil
 	}
 	v = admin.ExplainResponse{}
-	getJSON(t, a, "/cluster/explain?bucket=b&key=k", &v)
+	GetJSON(t, a, "/cluster/explain?bucket=b&key=k", &v)
 	if len(v.Owners) != 2 || v.Owners[0].Error != "away" || v.Owners[0].Missing || !v.Owners[1].Missing {
 		t.Errorf("owners %+v", v.Owners)
 	}
 	for _, query := range []string{"", "?bucket=b", "?key=k", "?bucket=%zz&key=k"} {
-		wantResponse(t, do(a, "GET", "/cluster/explain"+query, ""), 400, `{"error":"bucket and key are required: use ?bucket=BUCKET&key=KEY"}`+"\n")
+		WantResponse(t, Do(a, "GET", "/cluster/explain"+query, ""), 400, `{"error":"bucket and key are required: use ?bucket=BUCKET&key=KEY"}`+"\n")
 	}
-	wantResponse(t, do(a, "GET", "/cluster/explain?bucket=b&key=k&type=nope", ""), 404, "-")
-	wantResponse(t, do(a, "GET", "/cluster/explain?bucket=b&key="+strings.Repeat("k", 4096), ""), 414, "-")
-	c.explain = func() ([]quorum.OwnerReplica, error) { return nil, quorum.ErrOverloaded }
-	wantResponse(t, do(a, "GET", "/cluster/explain?bucket=b&key=k", ""), 503, "-")
-	c.ring = nil
-	wantResponse(t, do(a, "GET", "/cluster/explain?bucket=b&key=k", ""), 503, "-")
+	WantResponse(t, Do(a, "GET", "/cluster/explain?bucket=b&key=k&type=nope", ""), 404, "-")
+	WantResponse(t, Do(a, "GET", "/cluster/explain?bucket=b&key="+strings.Repeat("k", 4096), ""), 414, "-")
+	c.OnExplain = func() ([]quorum.OwnerReplica, error) { return nil, quorum.ErrOverloaded }
+	WantResponse(t, Do(a, "GET", "/cluster/explain?bucket=b&key=k", ""), 503, "-")
+	c.CurrentRing = nil
+	WantResponse(t, Do(a, "GET", "/cluster/explain?bucket=b&key=k", ""), 503, "-")
 }
 
 func TestMetrics(t *testing.T) {
-	c := newFakeCluster(t)
-	c.status.Fenced = "full"
-	c.status.Quorum = quorum.Stats{ReadRepairs: 9, InFlight: 4}
-	a := c.newAPI(t)
-	put(t, a, keyPath, "x")
-	put(t, a, keyPath, "y")
-	do(a, "GET", keyPath, "")
-	do(a, "HEAD", keyPath, "")
-	do(a, "GET", keyPath+"?r=x", "")
-	do(a, "GET", keyPath+"2", "")
-	do(a, "PUT", keyPath, "x", "Content-Type", "a/b", "X-Riak-Vclock", "x")
-	do(a, "GET", "/nosuch", "")
-	page := readText(t, do(a, "GET", "/metrics", ""))
+	c := NewCluster(t)
+	c.Snapshot.Fenced = "full"
+	c.Snapshot.Quorum = quorum.Stats{ReadRepairs: 9, InFlight: 4}
+	a := c.NewAPI(t)
+	Put(t, a, KeyPath, "x")
+	Put(t, a, KeyPath, "y")
+	Do(a, "GET", KeyPath, "")
+	Do(a, "HEAD", KeyPath, "")
+	Do(a, "GET", KeyPath+"?r=x", "")
+	Do(a, "GET", KeyPath+"2", "")
+	Do(a, "PUT", KeyPath, "x", "Content-Type", "a/b", "X-Riak-Vclock", "x")
+	Do(a, "GET", "/nosuch", "")
+	page := ReadText(t, Do(a, "GET", "/metrics", ""))
 	for _, line := range []string{
 		`cartwheel_requests_total{code="204",op="put"} 2`,
 		`cartwheel_requests_total{code="300",op="get"} 2`,
@@ -233,26 +224,26 @@ func TestMetrics(t *testing.T) {
 	if t.Failed() {
 		t.Log(page)
 	}
-	c.ring = nil
-	if page := readText(t, do(a, "GET", "/metrics", "")); !strings.Contains(page, "cartwheel_ring_version 0\n") {
+	c.CurrentRing = nil
+	if page := ReadText(t, Do(a, "GET", "/metrics", "")); !strings.Contains(page, "cartwheel_ring_version 0\n") {
 		t.Error("no metrics without a ring")
 	}
 }
 
 func TestConfig(t *testing.T) {
-	c := newFakeCluster(t)
-	if _, err := New(Config{}); err == nil {
+	c := NewCluster(t)
+	if _, err := httpapi.New(httpapi.Config{}); err == nil {
 		t.Error("an API without parts was made")
 	}
-	if _, err := New(Config{Coordinator: c, Properties: c, Node: c, Timeout: -1, MaxValueBytes: -2}); err == nil ||
+	if _, err := httpapi.New(httpapi.Config{Coordinator: c, Properties: c, Node: c, Timeout: -1, MaxValueBytes: -2}); err == nil ||
 		!strings.Contains(err.Error(), "Timeout is negative: -1") || !strings.Contains(err.Error(), "MaxValueBytes is negative: -2") {
 		t.Errorf("got %v", err)
 	}
 }
 
 func TestAdditionalGroupIsServed(t *testing.T) {
-	c := newFakeCluster(t)
-	a := c.newAPI(t)
+	c := NewCluster(t)
+	a := c.NewAPI(t)
 	gauges := web.GroupFunc(func(rt *web.Router) {
 		rt.Add(web.Route{Method: "GET", Path: "/buckets/{bucket}/gauges/{key}", Op: &web.Op{Label: "gauge"}, Permission: web.ReadBucket,
 			Handler: func(c *web.Context, _ *http.Request) *web.Error {
@@ -260,7 +251,10 @@ func TestAdditionalGroupIsServed(t *testing.T) {
 				return nil
 			}})
 	})
-	c.reconfigure(t, a, func(cfg *Config) { cfg.Groups = []web.Group{gauges} })
-	wantResponse(t, do(a, "GET", "/buckets/b/gauges/visits", ""), 200, "visits")
-	wantMatch(t, do(a, "GET", "/metrics", ""), 200, `cartwheel_requests_total\{code="200",op="gauge"\} 1\n`)
+	a.Reconfigure(t, func(cfg *httpapi.Config) { cfg.Groups = []web.Group{gauges} })
+	WantResponse(t, Do(a, "GET", "/buckets/b/gauges/visits", ""), 200, "visits")
+	WantMatch(t, Do(a, "GET", "/metrics", ""), 200, `cartwheel_requests_total\{code="200",op="gauge"\} 1\n`)
 }
+
+// The real coordinator must implement the interface.
+var _ httpapi.Coordinator = (*quorum.Coordinator)(nil)

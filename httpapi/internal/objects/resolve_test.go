@@ -1,4 +1,4 @@
-package httpapi
+package objects_test
 
 import (
 	"net/http"
@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	. "cartwheel/internal/testkit/apitest"
 	"cartwheel/ring"
 	"cartwheel/vclock"
 )
@@ -13,25 +14,25 @@ import (
 // setProps changes the properties of bucket b.
 func setProps(t *testing.T, a http.Handler, json string) {
 	t.Helper()
-	wantResponse(t, do(a, "PUT", "/buckets/b/props", `{"props":`+json+`}`, "Content-Type", "application/json"), 204, "")
+	WantResponse(t, Do(a, "PUT", "/buckets/b/props", `{"props":`+json+`}`, "Content-Type", "application/json"), 204, "")
 }
 
 // writeAll stores the JSON values as siblings under key k of bucket b.
 func writeAll(t *testing.T, a http.Handler, values ...string) {
 	t.Helper()
 	for _, v := range values {
-		wantResponse(t, do(a, "PUT", "/buckets/b/keys/k", v, "Content-Type", "application/json"), 204, "")
+		WantResponse(t, Do(a, "PUT", "/buckets/b/keys/k", v, "Content-Type", "application/json"), 204, "")
 	}
 }
 
 func TestResolvedRead(t *testing.T) {
-	a := newFakeCluster(t).newAPI(t)
+	a := NewCluster(t).NewAPI(t)
 	writeAll(t, a, `["milk"]`, `["bread","milk"]`)
 	const path = "/buckets/b/keys/k"
-	siblings := wantResponse(t, do(a, "GET", path, ""), 300, "-") // the default
+	siblings := WantResponse(t, Do(a, "GET", path, ""), 300, "-") // the default
 	setProps(t, a, `{"resolve":"union"}`)
 
-	r := wantResponse(t, do(a, "GET", path, ""), 200, `["bread","milk"]`)
+	r := WantResponse(t, Do(a, "GET", path, ""), 200, `["bread","milk"]`)
 	for name, value := range map[string]string{
 		"X-Riak-Vclock": siblings.Header.Get("X-Riak-Vclock"), "Content-Type": "application/json",
 		"Last-Modified": siblings.Header.Get("Last-Modified"),
@@ -40,59 +41,59 @@ func TestResolvedRead(t *testing.T) {
 			t.Errorf("%s: %q, want %q", name, got, value)
 		}
 	}
-	receipt, tag := r.Header.Get("X-Cartwheel-Receipt"), etagOf(r)
+	receipt, tag := r.Header.Get("X-Cartwheel-Receipt"), ETagOf(r)
 	if !strings.HasSuffix(receipt, " resolved=union") {
 		t.Errorf("receipt: %s", receipt)
 	}
-	if tag == etagOf(siblings) || !strings.HasPrefix(tag, `"union.`) {
-		t.Errorf("ETag %s, of the siblings %s", tag, etagOf(siblings))
+	if tag == ETagOf(siblings) || !strings.HasPrefix(tag, `"union.`) {
+		t.Errorf("ETag %s, of the siblings %s", tag, ETagOf(siblings))
 	}
-	if head := wantResponse(t, do(a, "HEAD", path, ""), 200, ""); etagOf(head) != tag {
-		t.Errorf("HEAD has the tag %s, GET %s", etagOf(head), tag)
+	if head := WantResponse(t, Do(a, "HEAD", path, ""), 200, ""); ETagOf(head) != tag {
+		t.Errorf("HEAD has the tag %s, GET %s", ETagOf(head), tag)
 	}
-	wantResponse(t, do(a, "GET", path, "", "If-None-Match", tag), 304, "")
-	wantResponse(t, do(a, "GET", path, "", "If-None-Match", etagOf(siblings)), 200, "-")
-	wantResponse(t, do(a, "GET", path, "", "Accept", "text/html"), 406, "-")
+	WantResponse(t, Do(a, "GET", path, "", "If-None-Match", tag), 304, "")
+	WantResponse(t, Do(a, "GET", path, "", "If-None-Match", ETagOf(siblings)), 200, "-")
+	WantResponse(t, Do(a, "GET", path, "", "Accept", "text/html"), 406, "-")
 
 	// The stored siblings can still be read.
-	all := wantResponse(t, do(a, "GET", path+"?resolve=siblings", ""), 300, "-")
+	all := WantResponse(t, Do(a, "GET", path+"?resolve=siblings", ""), 300, "-")
 	if got := all.Header.Get("X-Cartwheel-Receipt"); strings.Contains(got, "resolved") {
 		t.Errorf("receipt of siblings: %s", got)
 	}
-	lines := strings.Split(readText(t, do(a, "GET", path+"?resolve=siblings", "")), "\n")
-	one := wantResponse(t, do(a, "GET", path+"?vtag="+lines[1], ""), 200, "-")
-	if etagOf(one) != `"`+lines[1]+`"` || strings.Contains(one.Header.Get("X-Cartwheel-Receipt"), "resolved") {
+	lines := strings.Split(ReadText(t, Do(a, "GET", path+"?resolve=siblings", "")), "\n")
+	one := WantResponse(t, Do(a, "GET", path+"?vtag="+lines[1], ""), 200, "-")
+	if ETagOf(one) != `"`+lines[1]+`"` || strings.Contains(one.Header.Get("X-Cartwheel-Receipt"), "resolved") {
 		t.Errorf("a sibling by its vtag: %v", one.Header)
 	}
-	wantResponse(t, do(a, "GET", path+"?resolve=lww", ""), 200, `["bread","milk"]`)
+	WantResponse(t, Do(a, "GET", path+"?resolve=lww", ""), 200, `["bread","milk"]`)
 
 	// A new sibling changes the ETag, although the merged value stays the same.
 	writeAll(t, a, `["milk"]`)
-	if r := wantResponse(t, do(a, "GET", path, ""), 200, `["bread","milk"]`); etagOf(r) == tag {
+	if r := WantResponse(t, Do(a, "GET", path, ""), 200, `["bread","milk"]`); ETagOf(r) == tag {
 		t.Error("a new sibling did not change the tag")
 	}
 }
 
 // A write with the context of a merged read replaces all siblings.
 func TestResolvedIsWrittenBack(t *testing.T) {
-	c := newFakeCluster(t)
-	a := c.newAPI(t)
+	c := NewCluster(t)
+	a := c.NewAPI(t)
 	setProps(t, a, `{"resolve":"json_merge"}`)
 	writeAll(t, a, `{"theme":"dark"}`, `{"name":"Anna"}`)
-	r := wantResponse(t, do(a, "GET", "/buckets/b/keys/k", ""), 200, `{"name":"Anna","theme":"dark"}`)
+	r := WantResponse(t, Do(a, "GET", "/buckets/b/keys/k", ""), 200, `{"name":"Anna","theme":"dark"}`)
 	writeAllWith(t, a, r, `{"name":"Anna","theme":"light"}`)
-	r = wantResponse(t, do(a, "GET", "/buckets/b/keys/k", ""), 200, `{"name":"Anna","theme":"light"}`)
+	r = WantResponse(t, Do(a, "GET", "/buckets/b/keys/k", ""), 200, `{"name":"Anna","theme":"light"}`)
 	if got := r.Header.Get("X-Cartwheel-Receipt"); strings.Contains(got, "resolved") {
 		t.Errorf("one value was resolved: %s", got)
 	}
-	if n := len(c.records[(ring.Key{Type: "default", Bucket: "b", Key: "k"}).Name()].Object.Siblings); n != 1 {
+	if n := len(c.Records[(ring.Key{Type: "default", Bucket: "b", Key: "k"}).Name()].Object.Siblings); n != 1 {
 		t.Errorf("%d siblings are stored", n)
 	}
 }
 
 func writeAllWith(t *testing.T, a http.Handler, read *http.Response, value string) {
 	t.Helper()
-	wantResponse(t, do(a, "PUT", "/buckets/b/keys/k", value, "Content-Type", "application/json",
+	WantResponse(t, Do(a, "PUT", "/buckets/b/keys/k", value, "Content-Type", "application/json",
 		"X-Riak-Vclock", read.Header.Get("X-Riak-Vclock")), 204, "")
 }
 
@@ -102,35 +103,35 @@ func TestResolvedConditions(t *testing.T) {
 	const path = "/buckets/b/keys/k"
 	for _, read := range []string{"", "?resolve=siblings", "?resolve=lww", "?resolve=max"} {
 		for _, write := range []string{"", "?resolve=siblings", "?resolve=lww"} {
-			a := newFakeCluster(t).newAPI(t)
+			a := NewCluster(t).NewAPI(t)
 			setProps(t, a, `{"resolve":"max"}`)
 			writeAll(t, a, "7", "5")
 			put := func(name, tag string, status int) {
 				t.Helper()
-				wantResponse(t, do(a, "PUT", path+write, "1", "Content-Type", "application/json", name, tag), status, "-")
+				WantResponse(t, Do(a, "PUT", path+write, "1", "Content-Type", "application/json", name, tag), status, "-")
 			}
-			before := etagOf(do(a, "GET", path+read, ""))
+			before := ETagOf(Do(a, "GET", path+read, ""))
 			put("If-None-Match", before, 412)
 			writeAll(t, a, "6")
 			put("If-Match", before, 412)
 			put("If-Match", strings.Replace(before, ".", ".0", 1), 412)
-			put("If-Match", etagOf(do(a, "GET", path+read, "")), 204)
-			wantResponse(t, do(a, "GET", path+"?resolve=siblings", ""), 200, "1")
+			put("If-Match", ETagOf(Do(a, "GET", path+read, "")), 204)
+			WantResponse(t, Do(a, "GET", path+"?resolve=siblings", ""), 200, "1")
 			put("If-Match", before, 412)
 		}
 	}
 }
 
 func TestResolvedReturnBody(t *testing.T) {
-	a := newFakeCluster(t).newAPI(t)
+	a := NewCluster(t).NewAPI(t)
 	setProps(t, a, `{"resolve":"max"}`)
 	writeAll(t, a, "7")
 	const path = "/buckets/b/keys/k?returnbody=true"
-	r := wantResponse(t, do(a, "PUT", path, "5", "Content-Type", "application/json"), 200, "7")
+	r := WantResponse(t, Do(a, "PUT", path, "5", "Content-Type", "application/json"), 200, "7")
 	if !strings.HasSuffix(r.Header.Get("X-Cartwheel-Receipt"), " resolved=max") {
 		t.Errorf("receipt: %s", r.Header.Get("X-Cartwheel-Receipt"))
 	}
-	wantResponse(t, do(a, "PUT", path+"&resolve=siblings", "6", "Content-Type", "application/json"), 300, "-")
+	WantResponse(t, Do(a, "PUT", path+"&resolve=siblings", "6", "Content-Type", "application/json"), 300, "-")
 }
 
 // Siblings that the resolve mode cannot merge are returned unchanged.
@@ -147,31 +148,31 @@ func TestNotResolved(t *testing.T) {
 		{"no rule", "siblings", []string{"Content-Type", "application/json"}, `["x"]`},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			a := newFakeCluster(t).newAPI(t)
+			a := NewCluster(t).NewAPI(t)
 			setProps(t, a, `{"resolve":"`+c.how+`"}`)
 			writeAll(t, a, `["y"]`)
-			wantResponse(t, do(a, "PUT", "/buckets/b/keys/k", c.value, c.headers...), 204, "")
-			r := wantResponse(t, do(a, "GET", "/buckets/b/keys/k", ""), 300, "-")
+			WantResponse(t, Do(a, "PUT", "/buckets/b/keys/k", c.value, c.headers...), 204, "")
+			r := WantResponse(t, Do(a, "GET", "/buckets/b/keys/k", ""), 300, "-")
 			if strings.Contains(r.Header.Get("X-Cartwheel-Receipt"), "resolved") {
 				t.Errorf("receipt: %s", r.Header.Get("X-Cartwheel-Receipt"))
 			}
 			// lww can resolve any siblings.
-			wantResponse(t, do(a, "GET", "/buckets/b/keys/k?resolve=lww", "", "Accept-Encoding", "gzip"), 200, "-")
+			WantResponse(t, Do(a, "GET", "/buckets/b/keys/k?resolve=lww", "", "Accept-Encoding", "gzip"), 200, "-")
 		})
 	}
 }
 
 func TestResolvedWithTombstone(t *testing.T) {
-	a := newFakeCluster(t).newAPI(t)
+	a := NewCluster(t).NewAPI(t)
 	setProps(t, a, `{"resolve":"union"}`)
 	writeAll(t, a, `[1]`)
-	first := do(a, "GET", "/buckets/b/keys/k", "")
+	first := Do(a, "GET", "/buckets/b/keys/k", "")
 	writeAll(t, a, `[2]`, `[3]`)
-	wantResponse(t, do(a, "DELETE", "/buckets/b/keys/k", "", "X-Riak-Vclock", first.Header.Get("X-Riak-Vclock")), 204, "")
-	wantResponse(t, do(a, "GET", "/buckets/b/keys/k", ""), 200, `[2,3]`)
-	all := do(a, "GET", "/buckets/b/keys/k", "")
-	wantResponse(t, do(a, "DELETE", "/buckets/b/keys/k", "", "X-Riak-Vclock", all.Header.Get("X-Riak-Vclock")), 204, "")
-	r := wantResponse(t, do(a, "GET", "/buckets/b/keys/k", ""), 404, "not found\n")
+	WantResponse(t, Do(a, "DELETE", "/buckets/b/keys/k", "", "X-Riak-Vclock", first.Header.Get("X-Riak-Vclock")), 204, "")
+	WantResponse(t, Do(a, "GET", "/buckets/b/keys/k", ""), 200, `[2,3]`)
+	all := Do(a, "GET", "/buckets/b/keys/k", "")
+	WantResponse(t, Do(a, "DELETE", "/buckets/b/keys/k", "", "X-Riak-Vclock", all.Header.Get("X-Riak-Vclock")), 204, "")
+	r := WantResponse(t, Do(a, "GET", "/buckets/b/keys/k", ""), 404, "not found\n")
 	if strings.Contains(r.Header.Get("X-Cartwheel-Receipt"), "resolved") {
 		t.Errorf("receipt: %s", r.Header.Get("X-Cartwheel-Receipt"))
 	}
@@ -179,45 +180,45 @@ func TestResolvedWithTombstone(t *testing.T) {
 
 // A last-write-wins bucket already shows one value, so resolve has no effect.
 func TestLastWriteWinsBucketIsNotResolved(t *testing.T) {
-	c := newFakeCluster(t)
-	a := c.newAPI(t)
+	c := NewCluster(t)
+	a := c.NewAPI(t)
 	writeAll(t, a, `[1]`, `[2]`)
 	setProps(t, a, `{"resolve":"union","last_write_wins":true}`)
-	r := wantResponse(t, do(a, "GET", "/buckets/b/keys/k", ""), 200, `[2]`)
+	r := WantResponse(t, Do(a, "GET", "/buckets/b/keys/k", ""), 200, `[2]`)
 	if got := r.Header.Get("X-Cartwheel-Receipt"); !strings.HasSuffix(got, "lossy=true") {
 		t.Errorf("receipt: %s", got)
 	}
 }
 
 func TestResolveParameter(t *testing.T) {
-	a := newFakeCluster(t).newAPI(t)
+	a := NewCluster(t).NewAPI(t)
 	for _, word := range []string{"union", "UNION", "", "newest"} {
 		status := 400
 		if word == "union" {
 			status = 404
 		}
-		r := do(a, "GET", "/buckets/b/keys/none?resolve="+word, "")
-		if body := readText(t, r); r.StatusCode != status || status == 400 && !strings.Contains(body, "resolve query parameter must be one of") {
+		r := Do(a, "GET", "/buckets/b/keys/none?resolve="+word, "")
+		if body := ReadText(t, r); r.StatusCode != status || status == 400 && !strings.Contains(body, "resolve query parameter must be one of") {
 			t.Errorf("%q: %d %q", word, r.StatusCode, body)
 		}
 	}
 	setProps(t, a, `{"resolve":"union"}`)
 	writeAll(t, a, `[1]`, `[2]`)
-	wantResponse(t, do(a, "GET", "/buckets/b/keys/k?resolve=default", ""), 200, `[1,2]`)
-	wantResponse(t, do(a, "PUT", "/buckets/b/props", `{"props":{"resolve":"newest"}}`, "Content-Type", "application/json"), 400, "-")
+	WantResponse(t, Do(a, "GET", "/buckets/b/keys/k?resolve=default", ""), 200, `[1,2]`)
+	WantResponse(t, Do(a, "PUT", "/buckets/b/props", `{"props":{"resolve":"newest"}}`, "Content-Type", "application/json"), 400, "-")
 }
 
 func BenchmarkResolvedRead(b *testing.B) {
-	c := newFakeCluster(b)
-	a := c.newAPI(b)
+	c := NewCluster(b)
+	a := c.NewAPI(b)
 	for range 2 {
-		do(a, "PUT", "/buckets/b/keys/k", `["some item","another item"]`, "Content-Type", "application/json")
+		Do(a, "PUT", "/buckets/b/keys/k", `["some item","another item"]`, "Content-Type", "application/json")
 	}
 	for _, query := range []string{"", "?resolve=lww", "?resolve=union"} {
 		b.Run("siblings=2/query="+query, func(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {
-				do(a, "GET", "/buckets/b/keys/k"+query, "")
+				Do(a, "GET", "/buckets/b/keys/k"+query, "")
 			}
 		})
 	}
@@ -225,12 +226,12 @@ func BenchmarkResolvedRead(b *testing.B) {
 
 // Last-Modified is the time of the newest sibling, even if an older value wins.
 func TestResolvedTime(t *testing.T) {
-	c := newFakeCluster(t)
+	c := NewCluster(t)
 	key := ring.Key{Type: "default", Bucket: "b", Key: "k"}
 	old, late := time.Unix(1e9, 0).UTC(), time.Unix(1e9+3600, 0).UTC()
-	c.storeDirectly(key, vclock.Write{ContentType: "application/json", Value: []byte("7"), Time: vclock.TimeOf(old)})
-	c.storeDirectly(key, vclock.Write{ContentType: "application/json", Value: []byte("5"), Time: vclock.TimeOf(late)})
-	r := wantResponse(t, do(c.newAPI(t), "GET", "/buckets/b/keys/k?resolve=max", ""), 200, "7")
+	c.StoreDirectly(key, vclock.Write{ContentType: "application/json", Value: []byte("7"), Time: vclock.TimeOf(old)})
+	c.StoreDirectly(key, vclock.Write{ContentType: "application/json", Value: []byte("5"), Time: vclock.TimeOf(late)})
+	r := WantResponse(t, Do(c.NewAPI(t), "GET", "/buckets/b/keys/k?resolve=max", ""), 200, "7")
 	if got := r.Header.Get("Last-Modified"); got != late.Format(http.TimeFormat) {
 		t.Errorf("Last-Modified %s, want %s", got, late.Format(http.TimeFormat))
 	}

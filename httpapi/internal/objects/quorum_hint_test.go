@@ -1,4 +1,4 @@
-package httpapi
+package objects_test
 
 import (
 	"cmp"
@@ -7,17 +7,16 @@ import (
 	"strings"
 	"testing"
 
+	. "cartwheel/internal/testkit/apitest"
 	"cartwheel/quorum"
 )
-
-const timeoutHint = "The timeout must be a whole number of milliseconds, such as timeout=5000"
 
 const sloppyHint = " Both r=quorum and w=quorum are sloppy quorums, which count fallback nodes; the equivalent of Cassandra's QUORUM is consistency=strict."
 
 // reachOnly makes the writes of c fail as the coordinator's do if only so many of three owners are up.
-func reachOnly(c *fakeCluster, owners int) {
+func reachOnly(c *Cluster, owners int) {
 	named := map[quorum.Level]int{quorum.LevelQuorum: 2, quorum.LevelAll: 3}
-	c.put = func(r quorum.PutRequest) (quorum.PutResult, error) {
+	c.OnPut = func(r quorum.PutRequest) (quorum.PutResult, error) {
 		receipt := quorum.Receipt{Replicas: owners, Primaries: owners, N: 3, Ring: 17}
 		for _, l := range []struct {
 			name  string
@@ -53,11 +52,11 @@ func TestFailedWriteSuggestsQuorums(t *testing.T) {
 		{"PUT", "pw=2", "", 1, "PW-value unsatisfied: 1/2", "", ""},
 		{"PUT", "node_confirms=2", "", 1, "node_confirms-value unsatisfied: 1/2", "", ""},
 	} {
-		c := newFakeCluster(t)
-		a := c.newAPI(t)
+		c := NewCluster(t)
+		a := c.NewAPI(t)
 		const key = "/buckets/b/keys/k?"
-		wantResponse(t, do(a, "PUT", "/buckets/b/props", `{"props":{`+test.props+`}}`, "Content-Type", "application/json"), 204, "")
-		wantResponse(t, do(a, "PUT", key, "v", "Content-Type", "text/plain"), 204, "")
+		WantResponse(t, Do(a, "PUT", "/buckets/b/props", `{"props":{`+test.props+`}}`, "Content-Type", "application/json"), 204, "")
+		WantResponse(t, Do(a, "PUT", key, "v", "Content-Type", "text/plain"), 204, "")
 		reachOnly(c, test.owners)
 
 		body := test.first + "\n" + test.cause
@@ -65,39 +64,39 @@ func TestFailedWriteSuggestsQuorums(t *testing.T) {
 			body += "With " + test.with + " the request can succeed, but a write on fewer replicas is more easily lost or missed by a read.\n"
 		}
 		body += "Because: n3 is down\n"
-		wantResponse(t, do(a, test.method, key+test.query, "v", "Content-Type", "text/plain"), 503, body)
+		WantResponse(t, Do(a, test.method, key+test.query, "v", "Content-Type", "text/plain"), 503, body)
 
 		line := map[string]string{"PUT": `{"op":"put","key":"k","value":"v"}`, "DELETE": `{"op":"delete","key":"k"}`}[test.method]
 		var result struct{ Error string }
-		batch := readText(t, do(a, "POST", "/buckets/b/batch?"+test.query, line, "Content-Type", "application/x-ndjson"))
+		batch := ReadText(t, Do(a, "POST", "/buckets/b/batch?"+test.query, line, "Content-Type", "application/x-ndjson"))
 		if err := json.Unmarshal([]byte(batch), &result); err != nil || result.Error+"\n" != body {
 			t.Errorf("%s ?%s in a batch: got %s, want the error %q", test.method, test.query, batch, body)
 		}
 		if test.with != "" { // of a repeated parameter, the first value is used
 			query := strings.ReplaceAll(test.with, " and ", "&") + "&" + test.query
-			wantResponse(t, do(a, test.method, key+query, "v", "Content-Type", "text/plain"), 204, "")
+			WantResponse(t, Do(a, test.method, key+query, "v", "Content-Type", "text/plain"), 204, "")
 		}
 	}
 }
 
 // A delete without a context reads first. If that read fails, r=1 alone would only move the failure to the write.
 func TestFailedReadOfDeleteSuggestsRW(t *testing.T) {
-	c := newFakeCluster(t)
-	c.delete = func(quorum.DeleteRequest) (quorum.DeleteResult, error) {
+	c := NewCluster(t)
+	c.OnDelete = func(quorum.DeleteRequest) (quorum.DeleteResult, error) {
 		return quorum.DeleteResult{}, &quorum.UnsatisfiedError{Level: "R", Got: 1, Want: 2, R1Suffices: true}
 	}
-	a := c.newAPI(t)
-	wantMatch(t, do(a, "DELETE", "/buckets/b/keys/k", ""), 503, `^R-value unsatisfied: 1/2\nWith rw=1 [^\n]*\n$`)
-	wantMatch(t, do(a, "DELETE", "/buckets/b/keys/k?w=1", ""), 503, `^R-value unsatisfied: 1/2\nWith r=1 [^\n]*\n$`)
+	a := c.NewAPI(t)
+	WantMatch(t, Do(a, "DELETE", "/buckets/b/keys/k", ""), 503, `^R-value unsatisfied: 1/2\nWith rw=1 [^\n]*\n$`)
+	WantMatch(t, Do(a, "DELETE", "/buckets/b/keys/k?w=1", ""), 503, `^R-value unsatisfied: 1/2\nWith r=1 [^\n]*\n$`)
 }
 
 // Riak's text for an invalid parameter comes first. The lines after it say how to correct the request.
 func TestInvalidParametersAreExplained(t *testing.T) {
-	c := newFakeCluster(t)
-	a := c.newAPI(t)
+	c := NewCluster(t)
+	a := c.NewAPI(t)
 	for query, hint := range map[string]string{
 		"r=4":                      "The quorum r=4 is larger than the bucket's number of replicas (n_val=3).",
-		"timeout=5s":               timeoutHint + ".",
+		"timeout=5s":               TimeoutHint + ".",
 		"timeout=5000000000":       "The timeout is out of range. Its unit is milliseconds, such as timeout=5000.",
 		"r=QUORUM":                 "The value must be in lower case: r=quorum.",
 		"consistency=Strict":       "The value must be in lower case: consistency=strict.",
@@ -107,30 +106,30 @@ func TestInvalidParametersAreExplained(t *testing.T) {
 		"r=MOST":                   "",
 		"consistency=eventual":     "",
 	} {
-		r := do(a, "GET", "/buckets/b/keys/k?"+query, "")
-		_, rest, _ := strings.Cut(readText(t, r), "\n")
+		r := Do(a, "GET", "/buckets/b/keys/k?"+query, "")
+		_, rest, _ := strings.Cut(ReadText(t, r), "\n")
 		if r.StatusCode != 400 || strings.TrimSuffix(rest, "\n") != hint {
 			t.Errorf("?%s: got %d with the hint %q, want 400 and %q", query, r.StatusCode, rest, cmp.Or(hint, "no hint"))
 		}
 	}
-	wantResponse(t, do(a, "GET", "/buckets/b/keys?keys=true&timeout=5s", ""), 400, `{"error":"Bad timeout value \"5s\". `+timeoutHint+`"}`+"\n")
+	WantResponse(t, Do(a, "GET", "/buckets/b/keys?keys=true&timeout=5s", ""), 400, `{"error":"Bad timeout value \"5s\". `+TimeoutHint+`"}`+"\n")
 
-	c.delete = func(quorum.DeleteRequest) (quorum.DeleteResult, error) {
+	c.OnDelete = func(quorum.DeleteRequest) (quorum.DeleteResult, error) {
 		return quorum.DeleteResult{}, &quorum.LevelError{Level: "W", Value: 4, N: 3}
 	}
-	wantMatch(t, do(a, "DELETE", "/buckets/b/keys/k?rw=4", ""), 400, `w=4 is larger .*\nFor a delete, rw sets both r and w\.\n$`)
+	WantMatch(t, Do(a, "DELETE", "/buckets/b/keys/k?rw=4", ""), 400, `w=4 is larger .*\nFor a delete, rw sets both r and w\.\n$`)
 	// The bucket's properties are not blamed for a quorum that the request sets.
 	for _, query := range []string{"w=4", "r=1&rw=4"} {
-		wantMatch(t, do(a, "DELETE", "/buckets/b/keys/k?"+query, ""), 400, `w=4 is larger .*\n$`)
+		WantMatch(t, Do(a, "DELETE", "/buckets/b/keys/k?"+query, ""), 400, `w=4 is larger .*\n$`)
 	}
 }
 
 func TestUnacceptableSiblingsPointToJSON(t *testing.T) {
-	a := newFakeCluster(t).newAPI(t)
+	a := NewCluster(t).NewAPI(t)
 	const key = "/buckets/b/keys/k"
-	wantResponse(t, do(a, "PUT", key, "a", "Content-Type", "text/plain"), 204, "")
-	wantMatch(t, do(a, "GET", key, "", "Accept", "application/json"), 406, `^the stored value's content type`)
-	wantResponse(t, do(a, "PUT", key, "b", "Content-Type", "text/plain"), 204, "")
-	wantMatch(t, do(a, "GET", key, "", "Accept", "application/json"), 406, `has siblings.*\?format=json`)
-	wantMatch(t, do(a, "GET", key+"?format=json", "", "Accept", "application/json"), 200, `"a".*"b"|"b".*"a"`)
+	WantResponse(t, Do(a, "PUT", key, "a", "Content-Type", "text/plain"), 204, "")
+	WantMatch(t, Do(a, "GET", key, "", "Accept", "application/json"), 406, `^the stored value's content type`)
+	WantResponse(t, Do(a, "PUT", key, "b", "Content-Type", "text/plain"), 204, "")
+	WantMatch(t, Do(a, "GET", key, "", "Accept", "application/json"), 406, `has siblings.*\?format=json`)
+	WantMatch(t, Do(a, "GET", key+"?format=json", "", "Accept", "application/json"), 200, `"a".*"b"|"b".*"a"`)
 }

@@ -1,4 +1,4 @@
-package httpapi
+package objects_test
 
 import (
 	"context"
@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"cartwheel/internal/server/web"
+	. "cartwheel/internal/testkit/apitest"
 	"cartwheel/quorum"
 )
 
@@ -49,17 +50,17 @@ func TestCoordinatorErrors(t *testing.T) {
 		{refused(quorum.Corrupt), 503, "unavailable: because\n", "", true, ""},
 		{errors.New("surprise"), 500, "Error:\nsurprise\n", "", false, ""},
 	} {
-		c := newFakeCluster(t)
-		c.get = func(quorum.GetRequest) (quorum.GetResult, error) { return quorum.GetResult{}, test.err }
-		c.put = func(quorum.PutRequest) (quorum.PutResult, error) { return quorum.PutResult{}, test.err }
-		c.delete = func(quorum.DeleteRequest) (quorum.DeleteResult, error) { return quorum.DeleteResult{}, test.err }
-		a := c.newAPI(t)
+		c := NewCluster(t)
+		c.OnGet = func(quorum.GetRequest) (quorum.GetResult, error) { return quorum.GetResult{}, test.err }
+		c.OnPut = func(quorum.PutRequest) (quorum.PutResult, error) { return quorum.PutResult{}, test.err }
+		c.OnDelete = func(quorum.DeleteRequest) (quorum.DeleteResult, error) { return quorum.DeleteResult{}, test.err }
+		a := c.NewAPI(t)
 		if test.write == "" {
 			test.write = test.read
 		}
 		const path = "/buckets/b/keys/k"
 		for method, body := range map[string]string{"GET": test.read, "PUT": test.write, "POST": test.write, "DELETE": test.write} {
-			r := wantResponse(t, do(a, method, path, "", "Content-Type", "text/plain"), test.status, body)
+			r := WantResponse(t, Do(a, method, path, "", "Content-Type", "text/plain"), test.status, body)
 			if got := r.Header.Get("Retry-After") != ""; got != test.retry {
 				t.Errorf("%v: Retry-After %v, want %v", test.err, got, test.retry)
 			}
@@ -71,23 +72,23 @@ func TestCoordinatorErrors(t *testing.T) {
 			}
 		}
 		// The precheck fails before the write.
-		wantResponse(t, do(a, "PUT", path, "", "Content-Type", "text/plain", "If-Match", "*"), test.status, test.read)
+		WantResponse(t, Do(a, "PUT", path, "", "Content-Type", "text/plain", "If-Match", "*"), test.status, test.read)
 	}
 }
 
 // A write with a timeout of 0 is never sent, so its error does not say that it may become visible.
 func TestZeroTimeoutWriteIsNotSent(t *testing.T) {
-	c := newFakeCluster(t)
-	wantResponse(t, do(c.newAPI(t), "PUT", "/buckets/b/keys/k?timeout=0", "x", "Content-Type", "text/plain"), 503, "request timed out\n")
+	c := NewCluster(t)
+	WantResponse(t, Do(c.NewAPI(t), "PUT", "/buckets/b/keys/k?timeout=0", "x", "Content-Type", "text/plain"), 503, "request timed out\n")
 }
 
 // An error response includes the receipt that the coordinator returned with the error.
 func TestErrorIncludesReceipt(t *testing.T) {
-	c := newFakeCluster(t)
-	c.get = func(r quorum.GetRequest) (quorum.GetResult, error) {
-		return quorum.GetResult{Receipt: c.receipt(r.Options, 0)}, quorum.ErrTimeout
+	c := NewCluster(t)
+	c.OnGet = func(r quorum.GetRequest) (quorum.GetResult, error) {
+		return quorum.GetResult{Receipt: c.Receipt(r.Options, 0)}, quorum.ErrTimeout
 	}
-	r := wantResponse(t, do(c.newAPI(t), "GET", "/buckets/b/keys/k", ""), 503, "request timed out\n")
+	r := WantResponse(t, Do(c.NewAPI(t), "GET", "/buckets/b/keys/k", ""), 503, "request timed out\n")
 	if got := r.Header.Get("X-Cartwheel-Receipt"); got != "replicas=2 primaries=2 fallbacks=0 durable=0 n=3 ring=17" {
 		t.Errorf("receipt %q", got)
 	}

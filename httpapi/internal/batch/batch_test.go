@@ -1,4 +1,4 @@
-package httpapi
+package batch_test
 
 import (
 	"encoding/base64"
@@ -14,18 +14,17 @@ import (
 
 	"cartwheel/httpapi/internal/batch"
 	"cartwheel/httpapi/internal/render"
+	. "cartwheel/internal/testkit/apitest"
 	"cartwheel/quorum"
 	"cartwheel/ring"
 	"cartwheel/vclock"
 )
 
-const batchPath = "/buckets/b/batch"
-
 // sendBatch sends a batch, requires status 200, and returns the results.
 func sendBatch(t testing.TB, h http.Handler, path string, lines ...string) []render.Result {
 	t.Helper()
-	r := do(h, "POST", path, strings.Join(lines, "\n"), "Content-Type", "application/x-ndjson")
-	body := readText(t, r)
+	r := Do(h, "POST", path, strings.Join(lines, "\n"), "Content-Type", "application/x-ndjson")
+	body := ReadText(t, r)
 	if r.StatusCode != 200 || r.Header.Get("Content-Type") != "application/x-ndjson" {
 		t.Fatalf("got %d %v %q", r.StatusCode, r.Header, body)
 	}
@@ -72,8 +71,8 @@ func wantBatch(t testing.TB, got []render.Result, want ...string) {
 }
 
 func TestBatch(t *testing.T) {
-	a := newFakeCluster(t).newAPI(t)
-	got := sendBatch(t, a, batchPath,
+	a := NewCluster(t).NewAPI(t)
+	got := sendBatch(t, a, BatchPath,
 		`{"op":"put","key":"a","value":"1"}`,
 		`{"op":"get","key":"a"}`,
 		"", "  \r",
@@ -98,27 +97,27 @@ func TestBatch(t *testing.T) {
 		t.Error("missing and deleted look alike")
 	}
 	// Single requests see the writes of a batch, and vice versa.
-	wantResponse(t, do(a, "GET", "/buckets/b/keys/%C3%BC%2F%3C&%3E", ""), 200, "")
-	put(t, a, keyPath, "single")
-	wantBatch(t, sendBatch(t, a, batchPath, `{"op":"get","key":"k"}`), "200 k single")
-	if got := sendBatch(t, a, batchPath); got != nil {
+	WantResponse(t, Do(a, "GET", "/buckets/b/keys/%C3%BC%2F%3C&%3E", ""), 200, "")
+	Put(t, a, KeyPath, "single")
+	wantBatch(t, sendBatch(t, a, BatchPath, `{"op":"get","key":"k"}`), "200 k single")
+	if got := sendBatch(t, a, BatchPath); got != nil {
 		t.Errorf("an empty batch returns %v", got)
 	}
 }
 
 func TestBatchPreservesValueAndMetadata(t *testing.T) {
-	a := newFakeCluster(t).newAPI(t)
+	a := NewCluster(t).NewAPI(t)
 	line := `{"op":"put","key":"k","value":"<b>","content_type":"text/html; charset=utf-8; x=y","content_encoding":"x-none",` +
 		`"link":"</buckets/b/keys/j>; riaktag=\"t\"","meta":{"Color":"blue, green"},"indexes":{"age_int":9007199254740993,"tag_bin":["a","b"]}}`
-	wantBatch(t, sendBatch(t, a, batchPath, line), "204 k")
-	r := wantResponse(t, do(a, "GET", keyPath, ""), 200, "<b>")
+	wantBatch(t, sendBatch(t, a, BatchPath, line), "204 k")
+	r := WantResponse(t, Do(a, "GET", KeyPath, ""), 200, "<b>")
 	for name, v := range map[string]string{"Content-Type": "text/html; charset=utf-8", "Content-Encoding": "x-none", "x-riak-meta-color": "blue, green",
 		"x-riak-index-age_int": "9007199254740993", "x-riak-index-tag_bin": "a, b", "Link": `</buckets/b>; rel="up", </buckets/b/keys/j>; riaktag="t"`} {
-		if got := strings.Join(headerOf(r, name), "|"); got != v {
+		if got := strings.Join(HeaderOf(r, name), "|"); got != v {
 			t.Errorf("%s: %q, want %q", name, got, v)
 		}
 	}
-	got := sendBatch(t, a, batchPath, `{"op":"get","key":"k"}`)[0]
+	got := sendBatch(t, a, BatchPath, `{"op":"get","key":"k"}`)[0]
 	b, err := json.Marshal(got)
 	if err != nil {
 		t.Fatal(err)
@@ -129,42 +128,42 @@ func TestBatchPreservesValueAndMetadata(t *testing.T) {
 			t.Errorf("%s lacks %s", b, part)
 		}
 	}
-	if got.Context != r.Header.Get("X-Riak-Vclock") || got.ETag != strings.Join(headerOf(r, "ETag"), "|") || got.LastModified != r.Header.Get("Last-Modified") {
+	if got.Context != r.Header.Get("X-Riak-Vclock") || got.ETag != strings.Join(HeaderOf(r, "ETag"), "|") || got.LastModified != r.Header.Get("Last-Modified") {
 		t.Errorf("the batch says %+v, the object %v", got, r.Header)
 	}
 }
 
 func TestBatchPutReturnsContext(t *testing.T) {
-	c := newFakeCluster(t)
-	a := c.newAPI(t)
+	c := NewCluster(t)
+	a := c.NewAPI(t)
 	id := strings.Repeat("1", 32)
-	first := sendBatch(t, a, batchPath, `{"op":"put","key":"k","value":"1","request_id":"`+id+`"}`)[0]
+	first := sendBatch(t, a, BatchPath, `{"op":"put","key":"k","value":"1","request_id":"`+id+`"}`)[0]
 	if first.Context == "" {
 		t.Fatal("no context of a value that stands alone")
 	}
 	next := func(value, context string) render.Result {
-		return sendBatch(t, a, batchPath, `{"op":"put","key":"k","value":"`+value+`","context":"`+context+`"}`)[0]
+		return sendBatch(t, a, BatchPath, `{"op":"put","key":"k","value":"`+value+`","context":"`+context+`"}`)[0]
 	}
 	if second := next("2", first.Context); second.Status != 204 || second.Context == "" {
 		t.Fatalf("second: %+v", second)
 	}
-	wantBatch(t, sendBatch(t, a, batchPath, `{"op":"get","key":"k"}`), "200 k 2")
+	wantBatch(t, sendBatch(t, a, BatchPath, `{"op":"get","key":"k"}`), "200 k 2")
 	// A write with a stale context creates a sibling. Its result must have no context, because that
 	// context would overwrite a value that the client has not seen.
-	retry := sendBatch(t, a, batchPath, `{"op":"put","key":"k","value":"1","context":"`+first.Context+`","request_id":"`+strings.Repeat("2", 32)+`"}`)[0]
+	retry := sendBatch(t, a, BatchPath, `{"op":"put","key":"k","value":"1","context":"`+first.Context+`","request_id":"`+strings.Repeat("2", 32)+`"}`)[0]
 	if retry.Context != "" {
 		t.Error("a put that created a sibling returns a context")
 	}
-	wantBatch(t, sendBatch(t, a, batchPath+"?returnbody=true", `{"op":"put","key":"k","value":"3"}`), "300 k 2 1 3")
-	whole := sendBatch(t, a, batchPath, `{"op":"get","key":"k"}`)[0]
-	wantBatch(t, sendBatch(t, a, batchPath+"?returnbody=true", `{"op":"put","key":"k","value":"4","context":"`+whole.Context+`"}`), "200 k 4")
-	wantBatch(t, sendBatch(t, a, batchPath, `{"op":"delete","key":"k","context":"`+whole.Context+`"}`, `{"op":"get","key":"k"}`), "204 k", "200 k 4")
+	wantBatch(t, sendBatch(t, a, BatchPath+"?returnbody=true", `{"op":"put","key":"k","value":"3"}`), "300 k 2 1 3")
+	whole := sendBatch(t, a, BatchPath, `{"op":"get","key":"k"}`)[0]
+	wantBatch(t, sendBatch(t, a, BatchPath+"?returnbody=true", `{"op":"put","key":"k","value":"4","context":"`+whole.Context+`"}`), "200 k 4")
+	wantBatch(t, sendBatch(t, a, BatchPath, `{"op":"delete","key":"k","context":"`+whole.Context+`"}`, `{"op":"get","key":"k"}`), "204 k", "200 k 4")
 }
 
 func TestBatchRejectsInvalidLines(t *testing.T) {
-	c := newFakeCluster(t)
-	a := c.newAPI(t)
-	foreign := sendBatch(t, a, batchPath, `{"op":"put","key":"other","value":"1"}`)[0].Context
+	c := NewCluster(t)
+	a := c.NewAPI(t)
+	foreign := sendBatch(t, a, BatchPath, `{"op":"put","key":"other","value":"1"}`)[0].Context
 	big := strings.Repeat("x", 1<<20+1)
 	for _, l := range []struct{ line, want string }{
 		{`nonsense`, `400  ! the line is not a JSON object`},
@@ -211,155 +210,155 @@ func TestBatchRejectsInvalidLines(t *testing.T) {
 		{`{"op":"put","key":"k","value":"","meta":{"a":"` + big[:70000] + `"}}`, `431 k ! the metadata is 70013 bytes, but the limit is 65536`},
 		{`{"op":"get","key":"` + big[:4096] + `"}`, `414 ` + big[:4096] + ` ! the bucket type, bucket and key together are longer than the limit of 4096 bytes`},
 	} {
-		c.puts, c.deletes = nil, nil
-		got := sendBatch(t, a, batchPath, `{"op":"put","key":"before","value":"1"}`, l.line, `{"op":"put","key":"after","value":"1"}`)
+		c.Puts, c.Deletes = nil, nil
+		got := sendBatch(t, a, BatchPath, `{"op":"put","key":"before","value":"1"}`, l.line, `{"op":"put","key":"after","value":"1"}`)
 		if b := summarizeResult(got[1]); b != l.want {
 			t.Errorf("%.100s: got %q, want %q", l.line, b, l.want)
 		}
 		// The other lines succeed, and the rejected line has no effect.
-		if len(got) != 3 || got[0].Status != 204 || got[2].Status != 204 || len(c.puts) != 2 || len(c.deletes) != 0 {
-			t.Errorf("%.100s: %d puts, %d deletes, results %+v", l.line, len(c.puts), len(c.deletes), got)
+		if len(got) != 3 || got[0].Status != 204 || got[2].Status != 204 || len(c.Puts) != 2 || len(c.Deletes) != 0 {
+			t.Errorf("%.100s: %d puts, %d deletes, results %+v", l.line, len(c.Puts), len(c.Deletes), got)
 		}
 	}
-	wantBatch(t, sendBatch(t, a, batchPath, `{"op":"put","key":"k","value":"\ud83d\ude00\\ud800\n"}`, `{"op":"get","key":"k"}`), "204 k", "200 k \U0001F600\\ud800\n")
+	wantBatch(t, sendBatch(t, a, BatchPath, `{"op":"put","key":"k","value":"\ud83d\ude00\\ud800\n"}`, `{"op":"get","key":"k"}`), "204 k", "200 k \U0001F600\\ud800\n")
 }
 
 //test:heavy
 func TestInvalidBatchIsRejected(t *testing.T) {
-	c := newFakeCluster(t)
-	a := c.newAPI(t)
+	c := NewCluster(t)
+	a := c.NewAPI(t)
 	line := `{"op":"put","key":"k","value":"v"}` + "\n"
 	for _, v := range []struct {
 		path, kind, body string
 		status           int
 		want             string
 	}{
-		{batchPath, "", line, 415, `{"error":"Content-Type must be application/x-ndjson"}`},
-		{batchPath, "application/json", line, 415, `{"error":"Content-Type must be application/x-ndjson"}`},
-		{batchPath + "?w=many&timeout=x", "application/x-ndjson", line, 400, `{"error":"Bad timeout value \"x\"\n` + timeoutHint + `.\nw query parameter must be an integer or one of the following words: 'one', 'quorum' or 'all'"}`},
+		{BatchPath, "", line, 415, `{"error":"Content-Type must be application/x-ndjson"}`},
+		{BatchPath, "application/json", line, 415, `{"error":"Content-Type must be application/x-ndjson"}`},
+		{BatchPath + "?w=many&timeout=x", "application/x-ndjson", line, 400, `{"error":"Bad timeout value \"x\"\n` + TimeoutHint + `.\nw query parameter must be an integer or one of the following words: 'one', 'quorum' or 'all'"}`},
 		{"/types/unknown/buckets/b/batch", "application/x-ndjson", line, 404, `{"error":"Unknown bucket type: unknown"}`},
-		{batchPath, "application/x-ndjson", strings.Repeat(line, 1001), 413, `{"error":"the batch has more than 1000 lines; split it into several batches"}`},
-		{batchPath, "application/x-ndjson", line + strings.Repeat(" ", 8<<20), 413, `{"error":"the batch is larger than the limit of 8388608 bytes"}`},
+		{BatchPath, "application/x-ndjson", strings.Repeat(line, 1001), 413, `{"error":"the batch has more than 1000 lines; split it into several batches"}`},
+		{BatchPath, "application/x-ndjson", line + strings.Repeat(" ", 8<<20), 413, `{"error":"the batch is larger than the limit of 8388608 bytes"}`},
 		{"/buckets/" + strings.Repeat("b", 4096) + "/batch", "application/x-ndjson", line, 414, `{"error":"the bucket type, bucket and key together are longer than the limit of 4096 bytes"}`},
 	} {
-		wantResponse(t, do(a, "POST", v.path, v.body, "Content-Type", v.kind), v.status, v.want+"\n")
+		WantResponse(t, Do(a, "POST", v.path, v.body, "Content-Type", v.kind), v.status, v.want+"\n")
 	}
 	for _, h := range [][2]string{{"If-None-Match", "*"}, {"X-Riak-Vclock", "AA"}, {"X-Cartwheel-Request-Id", strings.Repeat("1", 32)}} {
-		wantResponse(t, do(a, "POST", batchPath, line, "Content-Type", "application/x-ndjson", h[0], h[1]), 400,
+		WantResponse(t, Do(a, "POST", BatchPath, line, "Content-Type", "application/x-ndjson", h[0], h[1]), 400,
 			`{"error":"the header `+h[0]+` applies to a single object and is not allowed on a batch; use the fields \"context\" and \"request_id\" in each line instead"}`+"\n")
 	}
-	wantResponse(t, do(a, "POST", batchPath, line, "Content-Type", "application/x-ndjson", "Content-Encoding", "gzip"), 415, `{"error":"Content-Encoding is not supported for batches; send the batch uncompressed"}`+"\n")
-	r := wantResponse(t, do(a, "GET", batchPath, ""), 405, "-")
+	WantResponse(t, Do(a, "POST", BatchPath, line, "Content-Type", "application/x-ndjson", "Content-Encoding", "gzip"), 415, `{"error":"Content-Encoding is not supported for batches; send the batch uncompressed"}`+"\n")
+	r := WantResponse(t, Do(a, "GET", BatchPath, ""), 405, "-")
 	if allow := r.Header.Get("Allow"); allow != "POST" {
 		t.Errorf("Allow: %q", allow)
 	}
 	started, release := make(chan struct{}), make(chan struct{})
-	c.delete = func(quorum.DeleteRequest) (quorum.DeleteResult, error) {
+	c.OnDelete = func(quorum.DeleteRequest) (quorum.DeleteResult, error) {
 		started <- struct{}{}
 		<-release
 		return quorum.DeleteResult{}, nil
 	}
 	var blocked sync.WaitGroup
 	for range batch.DefaultMaxBatches {
-		blocked.Go(func() { do(a, "POST", batchPath, `{"op":"delete","key":"k"}`, "Content-Type", "application/x-ndjson") })
+		blocked.Go(func() { Do(a, "POST", BatchPath, `{"op":"delete","key":"k"}`, "Content-Type", "application/x-ndjson") })
 		<-started
 	}
-	r = wantResponse(t, do(a, "POST", batchPath, line, "Content-Type", "application/x-ndjson"), 503, `{"error":"too many batches are in flight on this node; try again later"}`+"\n")
+	r = WantResponse(t, Do(a, "POST", BatchPath, line, "Content-Type", "application/x-ndjson"), 503, `{"error":"too many batches are in flight on this node; try again later"}`+"\n")
 	if r.Header.Get("Retry-After") != "1" {
 		t.Error("no Retry-After")
 	}
 	close(release)
 	blocked.Wait()
-	if len(c.puts) != 0 {
-		t.Errorf("%d puts of refused batches", len(c.puts))
+	if len(c.Puts) != 0 {
+		t.Errorf("%d puts of refused batches", len(c.Puts))
 	}
-	// A batch with the maximum number of lines succeeds, and releases its slot.
+	// The slots are free again, and a batch with the maximum number of lines succeeds.
 	got := sendBatch(t, a, "/types/default/buckets/b/batch", strings.Repeat(line, 1000))
-	if len(got) != 1000 || a.batch.BatchesInFlight() != 0 {
-		t.Errorf("%d responses, %d batches left", len(got), a.batch.BatchesInFlight())
+	if len(got) != 1000 {
+		t.Errorf("%d responses", len(got))
 	}
 }
 
 func TestBatchPassesParametersAndErrors(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := newFakeCluster(t)
-		a := c.newAPI(t)
-		sendBatch(t, a, batchPath+"?r=1&w=3&rw=all&pw=2&timeout=5000&sloppy_quorum=false", `{"op":"put","key":"k","value":"v"}`, `{"op":"get","key":"k"}`, `{"op":"delete","key":"k"}`)
-		if o := c.puts[0].Options; o.W != 3 || o.PW != 2 || o.Sloppy || o.Timeout > 5*time.Second || o.Timeout < time.Second {
+		c := NewCluster(t)
+		a := c.NewAPI(t)
+		sendBatch(t, a, BatchPath+"?r=1&w=3&rw=all&pw=2&timeout=5000&sloppy_quorum=false", `{"op":"put","key":"k","value":"v"}`, `{"op":"get","key":"k"}`, `{"op":"delete","key":"k"}`)
+		if o := c.Puts[0].Options; o.W != 3 || o.PW != 2 || o.Sloppy || o.Timeout > 5*time.Second || o.Timeout < time.Second {
 			t.Errorf("put: %+v", o)
 		}
-		if o := c.gets[0].Options; o.R != 1 {
+		if o := c.Gets[0].Options; o.R != 1 {
 			t.Errorf("get: %+v", o)
 		}
-		wantBatch(t, sendBatch(t, a, batchPath+"?w=4", `{"op":"put","key":"k","value":"v"}`, `{"op":"get","key":"k2"}`),
+		wantBatch(t, sendBatch(t, a, BatchPath+"?w=4", `{"op":"put","key":"k","value":"v"}`, `{"op":"get","key":"k2"}`),
 			"400 k ! Specified w/dw/pw/node_confirms values invalid for bucket n value of 3\n"+
 				"The quorum w=4 is larger than the bucket's number of replicas (n_val=3).", "404 k2 ! not found")
-		wantBatch(t, sendBatch(t, a, batchPath+"?timeout=0", `{"op":"put","key":"k","value":"v"}`, `{"op":"get","key":"k"}`), "503 k ! request timed out", "503 k ! request timed out")
-		c.put = func(quorum.PutRequest) (quorum.PutResult, error) {
+		wantBatch(t, sendBatch(t, a, BatchPath+"?timeout=0", `{"op":"put","key":"k","value":"v"}`, `{"op":"get","key":"k"}`), "503 k ! request timed out", "503 k ! request timed out")
+		c.OnPut = func(quorum.PutRequest) (quorum.PutResult, error) {
 			return quorum.PutResult{}, &quorum.UnsatisfiedError{Level: "DW", Got: 1, Want: 2, Written: true, Receipt: quorum.Receipt{Replicas: 1, N: 3}}
 		}
-		got := sendBatch(t, a, batchPath, `{"op":"put","key":"k","value":"v"}`)
+		got := sendBatch(t, a, BatchPath, `{"op":"put","key":"k","value":"v"}`)
 		wantBatch(t, got, "503 k ! DW-value unsatisfied: 1/2\nThe write may have been stored on fewer replicas than requested and may still become visible.\n"+
 			"With w=1 the request can succeed, but a write on fewer replicas is more easily lost or missed by a read.")
 		if got[0].Receipt == "" {
 			t.Error("no receipt with the error")
 		}
-		c.put = func(quorum.PutRequest) (quorum.PutResult, error) { return quorum.PutResult{}, quorum.ErrTimeout }
-		wantBatch(t, sendBatch(t, a, batchPath, `{"op":"put","key":"k","value":"v"}`), "503 k ! request timed out\nThe write may still become visible.")
-		c.put = func(quorum.PutRequest) (quorum.PutResult, error) { return quorum.PutResult{}, errors.New("broken") }
-		wantBatch(t, sendBatch(t, a, batchPath, `{"op":"put","key":"k","value":"v"}`), "500 k ! Error:\nbroken")
+		c.OnPut = func(quorum.PutRequest) (quorum.PutResult, error) { return quorum.PutResult{}, quorum.ErrTimeout }
+		wantBatch(t, sendBatch(t, a, BatchPath, `{"op":"put","key":"k","value":"v"}`), "503 k ! request timed out\nThe write may still become visible.")
+		c.OnPut = func(quorum.PutRequest) (quorum.PutResult, error) { return quorum.PutResult{}, errors.New("broken") }
+		wantBatch(t, sendBatch(t, a, BatchPath, `{"op":"put","key":"k","value":"v"}`), "500 k ! Error:\nbroken")
 	})
 }
 
 func TestBatchUsesBucketProperties(t *testing.T) {
-	c := newFakeCluster(t)
-	a := c.newAPI(t)
-	wantResponse(t, do(a, "PUT", "/buckets/b/props", `{"props":{"require_context":true,"resolve":"union"}}`, "Content-Type", "application/json"), 204, "")
+	c := NewCluster(t)
+	a := c.NewAPI(t)
+	WantResponse(t, Do(a, "PUT", "/buckets/b/props", `{"props":{"require_context":true,"resolve":"union"}}`, "Content-Type", "application/json"), 204, "")
 	sibling := func(v string) {
-		c.storeDirectly(ring.Key{Bucket: "b", Key: "set"}, vclock.Write{ContentType: "application/json", Value: []byte(v)})
+		c.StoreDirectly(ring.Key{Bucket: "b", Key: "set"}, vclock.Write{ContentType: "application/json", Value: []byte(v)})
 	}
 	first := `{"op":"put","key":"k","value":"1","request_id":"` + strings.Repeat("1", 32) + `"}`
-	wantBatch(t, sendBatch(t, a, batchPath, first, first), "204 k", "204 k") // A retry does not count as a blind overwrite.
-	got := sendBatch(t, a, batchPath, `{"op":"put","key":"k","value":"2"}`, `{"op":"get","key":"k"}`)
-	wantBatch(t, got, "428 k ! "+strings.TrimSuffix(contextRequiredText, "\n"), "200 k 1")
+	wantBatch(t, sendBatch(t, a, BatchPath, first, first), "204 k", "204 k") // A retry does not count as a blind overwrite.
+	got := sendBatch(t, a, BatchPath, `{"op":"put","key":"k","value":"2"}`, `{"op":"get","key":"k"}`)
+	wantBatch(t, got, "428 k ! "+strings.TrimSuffix(ContextRequiredText, "\n"), "200 k 1")
 	if got[0].Receipt == "" {
 		t.Error("no receipt with 428")
 	}
-	wantBatch(t, sendBatch(t, a, batchPath, `{"op":"put","key":"k","value":"2","context":"`+got[1].Context+`"}`, `{"op":"delete","key":"k"}`, `{"op":"put","key":"k","value":"3"}`, `{"op":"get","key":"k"}`),
+	wantBatch(t, sendBatch(t, a, BatchPath, `{"op":"put","key":"k","value":"2","context":"`+got[1].Context+`"}`, `{"op":"delete","key":"k"}`, `{"op":"put","key":"k","value":"3"}`, `{"op":"get","key":"k"}`),
 		"204 k", "204 k", "204 k", "200 k 3")
-	c.get = func(quorum.GetRequest) (quorum.GetResult, error) { return quorum.GetResult{}, quorum.ErrTimeout }
-	wantBatch(t, sendBatch(t, a, batchPath, `{"op":"put","key":"k","value":"4"}`), "503 k ! request timed out")
-	c.get = nil
+	c.OnGet = func(quorum.GetRequest) (quorum.GetResult, error) { return quorum.GetResult{}, quorum.ErrTimeout }
+	wantBatch(t, sendBatch(t, a, BatchPath, `{"op":"put","key":"k","value":"4"}`), "503 k ! request timed out")
+	c.OnGet = nil
 
 	sibling(`["a"]`)
 	sibling(`["b"]`)
-	got = sendBatch(t, a, batchPath+"?consistency=safe", `{"op":"get","key":"set"}`)
+	got = sendBatch(t, a, BatchPath+"?consistency=safe", `{"op":"get","key":"set"}`)
 	wantBatch(t, got, `200 set ["a","b"]`)
-	alone := do(a, "GET", "/buckets/b/keys/set?consistency=safe", "")
-	if got[0].ETag != strings.Join(headerOf(alone, "ETag"), "|") || got[0].VTag != "" || got[0].Receipt != alone.Header.Get("X-Cartwheel-Receipt") || !strings.HasSuffix(got[0].Receipt, " resolved=union") {
+	alone := Do(a, "GET", "/buckets/b/keys/set?consistency=safe", "")
+	if got[0].ETag != strings.Join(HeaderOf(alone, "ETag"), "|") || got[0].VTag != "" || got[0].Receipt != alone.Header.Get("X-Cartwheel-Receipt") || !strings.HasSuffix(got[0].Receipt, " resolved=union") {
 		t.Errorf("the batch says %+v, the object %v", got[0], alone.Header)
 	}
-	wantBatch(t, sendBatch(t, a, batchPath+"?resolve=siblings", `{"op":"get","key":"set"}`), `300 set ["a"] ["b"]`)
+	wantBatch(t, sendBatch(t, a, BatchPath+"?resolve=siblings", `{"op":"get","key":"set"}`), `300 set ["a"] ["b"]`)
 }
 
 func TestBatchIdempotencyKey(t *testing.T) {
-	c := newFakeCluster(t)
-	a := c.newAPI(t)
-	put(t, a, "/buckets/b/keys/gone", "0")
+	c := NewCluster(t)
+	a := c.NewAPI(t)
+	Put(t, a, "/buckets/b/keys/gone", "0")
 	named := func(a *API, name string, lines ...string) string {
 		t.Helper()
-		return readText(t, do(a, "POST", batchPath, strings.Join(lines, "\n"), "Content-Type", "application/x-ndjson", "Idempotency-Key", name))
+		return ReadText(t, Do(a, "POST", BatchPath, strings.Join(lines, "\n"), "Content-Type", "application/x-ndjson", "Idempotency-Key", name))
 	}
 	send := func(a *API) {
 		t.Helper()
 		named(a, "batch-1", `{"op":"put","key":"k","value":"1"}`, `{"op":"put","key":"l","value":"2"}`, `{"op":"delete","key":"gone"}`)
 	}
 	object := func(key string) vclock.Object {
-		return c.records[ring.Key{Bucket: "b", Key: key}.Name()].Object
+		return c.Records[ring.Key{Bucket: "b", Key: key}.Name()].Object
 	}
 	send(a)
 	clocks := []vclock.Clock{object("k").Clock, object("l").Clock, object("gone").Clock}
-	for name, again := range map[string]*API{"the same": a, "another": c.newAPI(t)} {
+	for name, again := range map[string]*API{"the same": a, "another": c.NewAPI(t)} {
 		send(again)
 		for i, key := range []string{"k", "l", "gone"} {
 			if !object(key).Clock.Equal(clocks[i]) {
@@ -368,7 +367,7 @@ func TestBatchIdempotencyKey(t *testing.T) {
 		}
 	}
 	named(a, "batch-2", `{"op":"put","key":"k","value":"1"}`)
-	wantBatch(t, sendBatch(t, a, batchPath, `{"op":"get","key":"k"}`, `{"op":"get","key":"gone"}`), "300 k 1 1", "404 gone ! not found")
+	wantBatch(t, sendBatch(t, a, BatchPath, `{"op":"get","key":"k"}`, `{"op":"get","key":"gone"}`), "300 k 1 1", "404 gone ! not found")
 	for _, v := range []struct{ lines, want string }{
 		{`{"op":"put","key":"k","value":"1","request_id":"` + strings.Repeat("1", 32) + `"}`, "request_id cannot be combined with the Idempotency-Key header; send only one of them"},
 		{`{"op":"delete","key":"none"}` + "\n" + `{"op":"put","key":"none","value":"1"}`, "a batch with an Idempotency-Key may write each key only once"},
@@ -380,24 +379,44 @@ func TestBatchIdempotencyKey(t *testing.T) {
 }
 
 func TestBatchPanicFailsOnlyOneLine(t *testing.T) {
-	c := newFakeCluster(t)
-	a := c.newAPI(t)
-	c.delete = func(quorum.DeleteRequest) (quorum.DeleteResult, error) { panic("planted") }
-	wantBatch(t, sendBatch(t, a, batchPath, `{"op":"delete","key":"k"}`, `{"op":"put","key":"k","value":"v"}`), "500 k ! Error:\ninternal error", "204 k")
-	if !c.panicked {
+	c := NewCluster(t)
+	a := c.NewAPI(t)
+	c.OnDelete = func(quorum.DeleteRequest) (quorum.DeleteResult, error) { panic("planted") }
+	wantBatch(t, sendBatch(t, a, BatchPath, `{"op":"delete","key":"k"}`, `{"op":"put","key":"k","value":"v"}`), "500 k ! Error:\ninternal error", "204 k")
+	if !c.Panicked {
 		t.Error("the panic is not logged")
 	}
-	c.panicked = false
+	c.Panicked = false
 }
 
 func TestBatchMetrics(t *testing.T) {
-	a := newFakeCluster(t).newAPI(t)
-	sendBatch(t, a, batchPath, `{"op":"put","key":"k","value":"v"}`, `{"op":"get","key":"k"}`, `{"op":"get","key":"none"}`, `{"op":"delete","key":"k"}`, `x`)
-	page := readText(t, do(a, "GET", "/metrics", ""))
+	a := NewCluster(t).NewAPI(t)
+	sendBatch(t, a, BatchPath, `{"op":"put","key":"k","value":"v"}`, `{"op":"get","key":"k"}`, `{"op":"get","key":"none"}`, `{"op":"delete","key":"k"}`, `x`)
+	page := ReadText(t, Do(a, "GET", "/metrics", ""))
 	for _, line := range []string{`cartwheel_requests_total{code="200",op="batch"} 1`, `cartwheel_requests_total{code="200",op="get"} 1`, `cartwheel_requests_total{code="404",op="get"} 1`,
 		`cartwheel_requests_total{code="204",op="put"} 1`, `cartwheel_requests_total{code="204",op="delete"} 1`, `cartwheel_rejected_total{reason="body"} 1`, `cartwheel_siblings_count 1`} {
 		if !strings.Contains(page, line+"\n") {
 			t.Errorf("/metrics lacks %s", line)
 		}
 	}
+}
+
+// The JSON encoders of PHP and Python escape all non-ASCII characters, using up to six bytes per
+// byte. A value of the maximum size still fits into a batch. A byte-order mark is accepted too.
+//
+//test:heavy
+func TestBatchAcceptsEscapesAndByteOrderMark(t *testing.T) {
+	c := NewCluster(t)
+	a := c.NewAPI(t)
+	for value, escaped := range map[string]string{
+		strings.Repeat("я", 1<<19): strings.Repeat(`\u044f`, 1<<19),
+		strings.Repeat("~", 1<<20): strings.Repeat(`\u007e`, 1<<20),
+	} {
+		wantBatch(t, sendBatch(t, a, BatchPath, `{"op":"put","key":"k","value":"`+escaped+`"}`), "204 k")
+		if got := string(c.Puts[len(c.Puts)-1].Value); got != value {
+			t.Errorf("stored %d bytes: %.20q", len(got), got)
+		}
+	}
+	wantBatch(t, sendBatch(t, a, BatchPath, "\ufeff"+`{"op":"put","key":"a","value":"1"}`, `{"op":"get","key":"a"}`), "204 a", "200 a 1")
+	wantBatch(t, sendBatch(t, a, BatchPath, "\ufeff\r", `{"op":"get","key":"a"}`), "200 a 1")
 }

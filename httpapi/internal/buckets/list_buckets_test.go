@@ -1,4 +1,4 @@
-package httpapi
+package buckets_test
 
 import (
 	"context"
@@ -9,34 +9,35 @@ import (
 	"testing"
 
 	"cartwheel/internal/data/listing"
+	. "cartwheel/internal/testkit/apitest"
 )
 
 // If the owners of buckets with a smaller n_val than their type are down, these buckets are listed
 // anyway. Every bucket still appears once and in order across pages. Lists of other types are not
 // affected.
 func TestListBucketsWhileMembersAreDown(t *testing.T) {
-	c := newFakeCluster(t)
-	a := c.newAPI(t)
+	c := NewCluster(t)
+	a := c.NewAPI(t)
 	json200 := []string{"Content-Type", "application/json"}
 	for name, n := range map[string]int{"a one": 1, "b05": 1, "b055 two": 2, "b19": 1, "wide": 5, "z one": 1} {
-		wantResponse(t, do(a, "PUT", "/buckets/"+strings.ReplaceAll(name, " ", "%20")+"/props", fmt.Sprintf(`{"props":{"n_val":%d}}`, n), json200...), 204, "-")
+		WantResponse(t, Do(a, "PUT", "/buckets/"+strings.ReplaceAll(name, " ", "%20")+"/props", fmt.Sprintf(`{"props":{"n_val":%d}}`, n), json200...), 204, "-")
 	}
 	var seen []string
 	for i := range 20 {
 		name := fmt.Sprintf("b%02d", i)
-		wantResponse(t, do(a, "PUT", "/buckets/"+name+"/keys/k", "1", "Content-Type", "text/plain"), 204, "")
+		WantResponse(t, Do(a, "PUT", "/buckets/"+name+"/keys/k", "1", "Content-Type", "text/plain"), 204, "")
 		seen = append(seen, name)
 	}
-	wantResponse(t, do(a, "PUT", "/types/t/props", `{"props":{}}`, json200...), 204, "")
-	wantResponse(t, do(a, "PUT", "/types/t/buckets/typed/keys/k", "1", "Content-Type", "text/plain"), 204, "")
+	WantResponse(t, Do(a, "PUT", "/types/t/props", `{"props":{}}`, json200...), 204, "")
+	WantResponse(t, Do(a, "PUT", "/types/t/buckets/typed/keys/k", "1", "Content-Type", "text/plain"), 204, "")
 	atLeast := 0 // the smallest n_val for which enough members are up
 	var asked []int
-	c.list = func(ctx context.Context, q listing.Query, visit func([]string) error) error {
+	c.OnList = func(ctx context.Context, q listing.Query, visit func([]string) error) error {
 		asked = append(asked, q.N)
 		if q.N < atLeast {
 			return &listing.IncompleteError{Partitions: []uint16{1}, Total: 16}
 		}
-		names := c.names(q)
+		names := c.Names(q)
 		if q.Limit > 0 {
 			names = names[:min(q.Limit, len(names))]
 		}
@@ -63,7 +64,7 @@ func TestListBucketsWhileMembersAreDown(t *testing.T) {
 	} {
 		atLeast, asked = test.atLeast, nil
 		var got struct{ Buckets []string }
-		if err := json.Unmarshal([]byte(readText(t, do(a, "GET", "/buckets?buckets=true", ""))), &got); err != nil {
+		if err := json.Unmarshal([]byte(ReadText(t, Do(a, "GET", "/buckets?buckets=true", ""))), &got); err != nil {
 			t.Fatal(err)
 		}
 		if slices.Sort(got.Buckets); !slices.Equal(got.Buckets, test.want) || !slices.Equal(asked, test.asked) {
@@ -74,14 +75,14 @@ func TestListBucketsWhileMembersAreDown(t *testing.T) {
 				t.Errorf("from n_val %d on, %d a page: got %q, want %q", atLeast, limit, got, test.want)
 			}
 		}
-		wantResponse(t, do(a, "GET", "/buckets?buckets=count", ""), 200, fmt.Sprintf(`{"count":%d}`+"\n", len(test.want)))
-		wantResponse(t, do(a, "GET", "/buckets?buckets=true&prefix=a&sort=true", ""), 200, map[bool]string{true: `{"buckets":["a one"]}`, false: `{"buckets":[]}`}[atLeast > 1]+"\n")
+		WantResponse(t, Do(a, "GET", "/buckets?buckets=count", ""), 200, fmt.Sprintf(`{"count":%d}`+"\n", len(test.want)))
+		WantResponse(t, Do(a, "GET", "/buckets?buckets=true&prefix=a&sort=true", ""), 200, map[bool]string{true: `{"buckets":["a one"]}`, false: `{"buckets":[]}`}[atLeast > 1]+"\n")
 		asked = nil
-		wantResponse(t, do(a, "GET", "/types/t/buckets?buckets=true", ""), 200, `{"buckets":["typed"]}`+"\n")
+		WantResponse(t, Do(a, "GET", "/types/t/buckets?buckets=true", ""), 200, `{"buckets":["typed"]}`+"\n")
 		if !slices.Equal(asked, []int{3}) {
 			t.Errorf("a list of another type asked at %v", asked)
 		}
 	}
 	atLeast = 4
-	wantResponse(t, do(a, "GET", "/buckets?buckets=true", ""), 503, "-")
+	WantResponse(t, Do(a, "GET", "/buckets?buckets=true", ""), 503, "-")
 }

@@ -1,23 +1,24 @@
-package httpapi
+package objects_test
 
 import (
 	"strings"
 	"testing"
 
+	. "cartwheel/internal/testkit/apitest"
 	"cartwheel/quorum"
 )
 
 func TestConsistencyOverHTTP(t *testing.T) {
-	c := newFakeCluster(t)
-	a := c.newAPI(t)
+	c := NewCluster(t)
+	a := c.NewAPI(t)
 	const unknown = "consistency query parameter must be one of the following words: 'fast', 'default', 'safe' or 'strict'\n"
 	hints := map[string]string{"FAST": "The value must be in lower case: consistency=fast.\n"}
 	for _, word := range []string{"", "FAST", "eventual", "fast,strict", "strict%00"} {
 		for _, method := range []string{"GET", "PUT", "DELETE"} {
-			wantResponse(t, do(a, method, keyPath+"?consistency="+word, "x", "Content-Type", "a/b"), 400, unknown+hints[word])
+			WantResponse(t, Do(a, method, KeyPath+"?consistency="+word, "x", "Content-Type", "a/b"), 400, unknown+hints[word])
 		}
 	}
-	if len(c.gets)+len(c.puts)+len(c.deletes) > 0 {
+	if len(c.Gets)+len(c.Puts)+len(c.Deletes) > 0 {
 		t.Fatal("a refused request was carried out")
 	}
 	for word, note := range map[string]string{"": "", "?consistency=fast": " consistency=fast", "?consistency=strict": " consistency=strict", "?consistency=default": " consistency=default"} {
@@ -32,17 +33,17 @@ func TestConsistencyOverHTTP(t *testing.T) {
 			if name, value, ok := strings.Cut(step.headers, ": "); ok {
 				headers = append(headers, name, value)
 			}
-			r := wantResponse(t, do(a, step.method, keyPath+strings.TrimPrefix(note, " consistency=")+word, "x", headers...), step.status, "-")
+			r := WantResponse(t, Do(a, step.method, KeyPath+strings.TrimPrefix(note, " consistency=")+word, "x", headers...), step.status, "-")
 			got := r.Header.Get("X-Cartwheel-Receipt")
 			if _, after, _ := strings.Cut(got, " ring=17"); after != note {
 				t.Errorf("%s%s: receipt %q", step.method, word, got)
 			}
 		}
 	}
-	c.get = func(r quorum.GetRequest) (quorum.GetResult, error) {
-		return quorum.GetResult{}, &quorum.UnsatisfiedError{Level: "PR", Got: 1, Want: 2, Receipt: c.receipt(r.Options, 0)}
+	c.OnGet = func(r quorum.GetRequest) (quorum.GetResult, error) {
+		return quorum.GetResult{}, &quorum.UnsatisfiedError{Level: "PR", Got: 1, Want: 2, Receipt: c.Receipt(r.Options, 0)}
 	}
-	r := wantResponse(t, do(a, "GET", keyPath+"?consistency=strict", ""), 503, "PR-value unsatisfied: 1/2\n")
+	r := WantResponse(t, Do(a, "GET", KeyPath+"?consistency=strict", ""), 503, "PR-value unsatisfied: 1/2\n")
 	if got := r.Header.Get("X-Cartwheel-Receipt"); !strings.HasSuffix(got, " consistency=strict") {
 		t.Errorf("receipt %q", got)
 	}

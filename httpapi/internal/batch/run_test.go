@@ -1,10 +1,11 @@
-package httpapi
+package batch_test
 
 import (
 	"context"
 	"fmt"
 	"io"
 	"maps"
+	"net/http"
 	"net/http/httptest"
 	"slices"
 	"strings"
@@ -14,6 +15,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"cartwheel/httpapi"
+	. "cartwheel/internal/testkit/apitest"
+	"cartwheel/internal/testkit/fakecluster"
 	"cartwheel/quorum"
 	"cartwheel/ring"
 	"cartwheel/vclock"
@@ -21,7 +25,7 @@ import (
 
 // slowCoordinator is a coordinator whose puts take one second of synctest time.
 type slowCoordinator struct {
-	*fakeCluster
+	*Cluster
 	inFlight, maxInFlight atomic.Int64
 	mu                    sync.Mutex
 	order                 map[string][]string // values by key
@@ -43,12 +47,12 @@ func (s *slowCoordinator) Put(ctx context.Context, r quorum.PutRequest) (quorum.
 	s.mu.Lock()
 	s.order[r.Key.Key] = append(s.order[r.Key.Key], string(r.Value))
 	s.mu.Unlock()
-	return s.fakeCluster.Put(ctx, r)
+	return s.Cluster.Put(ctx, r)
 }
 
-func newSlowCoordinator(t *testing.T) (*slowCoordinator, *API) {
-	s := &slowCoordinator{fakeCluster: newFakeCluster(t), order: map[string][]string{}}
-	a, err := New(Config{Coordinator: s, Properties: s, Node: s})
+func newSlowCoordinator(t *testing.T) (*slowCoordinator, http.Handler) {
+	s := &slowCoordinator{Cluster: NewCluster(t), order: map[string][]string{}}
+	a, err := httpapi.New(httpapi.Config{Coordinator: s, Properties: s, Node: s})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -64,13 +68,13 @@ func TestBatchRunsKeysConcurrentlyAndEachKeyInOrder(t *testing.T) {
 			wanted = append(wanted, fmt.Sprintf("204 k%d", i))
 		}
 		start := time.Now()
-		wantBatch(t, sendBatch(t, a, batchPath, lines...), wanted...)
-		if took := time.Since(start); took != 2*time.Second || s.maxInFlight.Load() != batchWindow {
+		wantBatch(t, sendBatch(t, a, BatchPath, lines...), wanted...)
+		if took := time.Since(start); took != 2*time.Second || s.maxInFlight.Load() != BatchWindow {
 			t.Errorf("%d lines took %v, with up to %d at once", len(lines), took, s.maxInFlight.Load())
 		}
 
 		start = time.Now()
-		sendBatch(t, a, batchPath, `{"op":"put","key":"a","value":"1"}`, `{"op":"put","key":"a","value":"2"}`, `{"op":"put","key":"b","value":"1"}`,
+		sendBatch(t, a, BatchPath, `{"op":"put","key":"a","value":"1"}`, `{"op":"put","key":"a","value":"2"}`, `{"op":"put","key":"b","value":"1"}`,
 			`{"op":"put","key":"a","value":"3"}`, `{"op":"put","key":"b","value":"2"}`)
 		if took := time.Since(start); took != 3*time.Second || strings.Join(s.order["a"], "") != "123" || strings.Join(s.order["b"], "") != "12" {
 			t.Errorf("took %v, in the order %v", took, s.order)
@@ -82,9 +86,9 @@ func TestBatchLinesShareOneTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, a := newSlowCoordinator(t)
 		line := `{"op":"put","key":"k","value":"v"}`
-		got := sendBatch(t, a, batchPath+"?timeout=1500", line, line, line)
+		got := sendBatch(t, a, BatchPath+"?timeout=1500", line, line, line)
 		for i, want := range []time.Duration{1500 * time.Millisecond, 500 * time.Millisecond} {
-			if o := s.puts[i].Options; o.Timeout != want {
+			if o := s.Puts[i].Options; o.Timeout != want {
 				t.Errorf("line %d has %v, want %v", i+1, o.Timeout, want)
 			}
 		}
@@ -105,7 +109,7 @@ func TestBatchStopsWhenClientDisconnects(t *testing.T) {
 				}
 				time.AfterFunc(1500*time.Millisecond, leave)
 				body := strings.Repeat(`{"op":"put","key":"k","value":"`+strings.Repeat("v", 9000)+`"}`+"\n", 500)
-				r := httptest.NewRequestWithContext(ctx, "POST", batchPath+"?returnbody=true", strings.NewReader(body))
+				r := httptest.NewRequestWithContext(ctx, "POST", BatchPath+"?returnbody=true", strings.NewReader(body))
 				r.Header.Set("Content-Type", "application/x-ndjson")
 				start := time.Now()
 				a.ServeHTTP(disconnectingWriter{httptest.NewRecorder(), seen}, r)
@@ -134,7 +138,7 @@ func (g disconnectingWriter) Write(b []byte) (int, error) {
 
 // drainRequests formats and clears the requests that the coordinator has received. It omits the
 // fields that vary between equivalent requests.
-func (c *fakeCluster) drainRequests(named bool) string {
+func drainRequests(c *Cluster, named bool) string {
 	var all []string
 	note := func(what string, o quorum.Options, id vclock.RequestID, rest ...any) {
 		o.Timeout = 0
@@ -143,16 +147,16 @@ func (c *fakeCluster) drainRequests(named bool) string {
 		}
 		all = append(all, fmt.Sprint(what, o, id, rest))
 	}
-	for _, r := range c.gets {
+	for _, r := range c.Gets {
 		note("get", r.Options, vclock.RequestID{}, r.Key)
 	}
-	for _, r := range c.puts {
+	for _, r := range c.Puts {
 		note("put", r.Options, r.RequestID, r.Key, r.Context, r.ContentType, string(r.Value), r.Meta, r.ReturnBody)
 	}
-	for _, r := range c.deletes {
+	for _, r := range c.Deletes {
 		note("delete", r.Options, r.RequestID, r.Key, r.Context, r.HasContext)
 	}
-	c.gets, c.puts, c.deletes = nil, nil, nil
+	c.Gets, c.Puts, c.Deletes = nil, nil, nil
 	return strings.Join(all, "\n")
 }
 
@@ -172,14 +176,14 @@ func TestBatchLineEqualsSingleRequest(t *testing.T) {
 			{name: "n", props: `{"require_context":true}`}, {query: "?consistency=strict&w=1"}, {name: "n", query: "?r=1&rw=2&returnbody=true&sloppy_quorum=false"}} {
 			var logs [2]string
 			for i := range logs {
-				c := newFakeCluster(t)
-				put(t, c.newAPI(t), keyPath, "before")
+				c := NewCluster(t)
+				Put(t, c.NewAPI(t), KeyPath, "before")
 				if how.props != "" {
-					wantResponse(t, do(c.newAPI(t), "PUT", "/buckets/b/props", `{"props":`+how.props+`}`, "Content-Type", "application/json"), 204, "")
+					WantResponse(t, Do(c.NewAPI(t), "PUT", "/buckets/b/props", `{"props":`+how.props+`}`, "Content-Type", "application/json"), 204, "")
 				}
 				// Both clusters are identical, so they produce the same dots and contexts.
-				context := vclock.EncodeContext(c.records[ring.Key{Bucket: "b", Key: "k"}.Name()].Object.Clock, ring.Hash(clusterUUID, ring.Key{Bucket: "b", Key: "k"}.Name()))
-				c.drainRequests(true)
+				context := vclock.EncodeContext(c.Records[ring.Key{Bucket: "b", Key: "k"}.Name()].Object.Clock, ring.Hash(fakecluster.UUID, ring.Key{Bucket: "b", Key: "k"}.Name()))
+				drainRequests(c, true)
 				var headers, fields []string
 				if how.name != "" && op != "get" {
 					headers = append(headers, "Idempotency-Key", how.name)
@@ -196,15 +200,15 @@ func TestBatchLineEqualsSingleRequest(t *testing.T) {
 				}
 				for range 2 { // Each iteration uses a new node.
 					if i == 0 {
-						readText(t, do(c.newAPI(t), "POST", batchPath+how.query, "{"+strings.Join(fields, ",")+"}", append(headers, "Content-Type", "application/x-ndjson")...))
+						ReadText(t, Do(c.NewAPI(t), "POST", BatchPath+how.query, "{"+strings.Join(fields, ",")+"}", append(headers, "Content-Type", "application/x-ndjson")...))
 					} else {
 						alone := append(headers, "Content-Type", line["content_type"])
 						if line["context"] != "" {
 							alone = append(alone, "X-Riak-Vclock", context)
 						}
-						readText(t, do(c.newAPI(t), method, keyPath+how.query, line["value"], alone...))
+						ReadText(t, Do(c.NewAPI(t), method, KeyPath+how.query, line["value"], alone...))
 					}
-					logs[i] += c.drainRequests(how.name != "") + "\n"
+					logs[i] += drainRequests(c, how.name != "") + "\n"
 				}
 			}
 			if logs[0] != logs[1] || logs[0] == "" {

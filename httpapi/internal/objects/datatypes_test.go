@@ -1,4 +1,4 @@
-package httpapi
+package objects_test
 
 import (
 	"cmp"
@@ -15,8 +15,10 @@ import (
 	"testing/synctest"
 	"time"
 
+	"cartwheel/httpapi"
 	"cartwheel/internal/data/props"
 	"cartwheel/internal/server/auth"
+	. "cartwheel/internal/testkit/apitest"
 	"cartwheel/quorum"
 	"cartwheel/ring"
 	"cartwheel/vclock"
@@ -31,7 +33,7 @@ const (
 
 // postJSON sends an operation, or any other JSON body.
 func postJSON(h http.Handler, target, body string, headers ...string) *http.Response {
-	return do(h, "POST", target, body, append([]string{"Content-Type", "application/json"}, headers...)...)
+	return Do(h, "POST", target, body, append([]string{"Content-Type", "application/json"}, headers...)...)
 }
 
 // objectPathOf returns the path of the object that holds the value at a path of a data type or a counter.
@@ -43,7 +45,7 @@ func objectPathOf(path string) string {
 func typedField(t *testing.T, r *http.Response, name string) string {
 	t.Helper()
 	var doc map[string]json.RawMessage
-	if body := readText(t, r); json.Unmarshal([]byte(body), &doc) != nil || r.StatusCode > 201 {
+	if body := ReadText(t, r); json.Unmarshal([]byte(body), &doc) != nil || r.StatusCode > 201 {
 		t.Fatalf("got %d %q, want a JSON object", r.StatusCode, body)
 	}
 	return strings.Trim(string(doc[name]), `"`)
@@ -51,7 +53,7 @@ func typedField(t *testing.T, r *http.Response, name string) string {
 
 func wantTypedValue(t *testing.T, h http.Handler, path, want string) {
 	t.Helper()
-	if got := typedField(t, do(h, "GET", path, ""), "value"); got != want {
+	if got := typedField(t, Do(h, "GET", path, ""), "value"); got != want {
 		t.Fatalf("%s has the value %s, want %s", path, got, want)
 	}
 }
@@ -59,13 +61,13 @@ func wantTypedValue(t *testing.T, h http.Handler, path, want string) {
 // wantContains fails the test unless the response has the status, and its body contains the text.
 func wantContains(t *testing.T, r *http.Response, status int, text string) {
 	t.Helper()
-	if body := readText(t, r); r.StatusCode != status || !strings.Contains(body, text) {
+	if body := ReadText(t, r); r.StatusCode != status || !strings.Contains(body, text) {
 		t.Errorf("got %d %.300q, want %d with %q", r.StatusCode, body, status, text)
 	}
 }
 
 func TestEachBuiltInTypeIsCreatedUpdatedAndRead(t *testing.T) {
-	a := newFakeCluster(t).newAPI(t)
+	a := NewCluster(t).NewAPI(t)
 	for _, test := range []struct {
 		name, operation, value string
 		hasContext             bool
@@ -78,39 +80,39 @@ func TestEachBuiltInTypeIsCreatedUpdatedAndRead(t *testing.T) {
 	} {
 		bucket := "/types/" + test.name + "s/buckets/b"
 		path, notFound := bucket+"/datatypes/k", `{"type":"`+test.name+`","error":"notfound"}`+"\n"
-		wantResponse(t, do(a, "GET", path, ""), 404, notFound)
+		WantResponse(t, Do(a, "GET", path, ""), 404, notFound)
 		for _, request := range []string{"GET /keys/k", "DELETE /keys/k", "GET /keys?keys=true"} {
 			method, rest, _ := strings.Cut(request, " ")
-			wantContains(t, do(a, method, bucket+rest, ""), 404, "Unknown bucket type")
+			wantContains(t, Do(a, method, bucket+rest, ""), 404, "Unknown bucket type")
 		}
 		want := fmt.Sprintf(`{"type":%q,"value":%s}`+"\n", test.name, test.value)
-		wantResponse(t, postJSON(a, path+"?returnbody=TRUE&include_context=false&timeout=0", test.operation), 200, want)
-		wantResponse(t, do(a, "GET", path+"?include_context=false", ""), 200, want)
-		if context := typedField(t, do(a, "GET", path, ""), "context"); (context != "") != test.hasContext {
+		WantResponse(t, postJSON(a, path+"?returnbody=TRUE&include_context=false&timeout=0", test.operation), 200, want)
+		WantResponse(t, Do(a, "GET", path+"?include_context=false", ""), 200, want)
+		if context := typedField(t, Do(a, "GET", path, ""), "context"); (context != "") != test.hasContext {
 			t.Errorf("a %s has the context %q", test.name, context)
 		}
 		wantTypedValue(t, a, objectPathOf(path)+"?format=json", test.value)
-		wantResponse(t, do(a, "DELETE", objectPathOf(path), ""), 204, "")
-		wantResponse(t, do(a, "GET", path, ""), 404, notFound)
-		wantResponse(t, do(a, "GET", objectPathOf(path), ""), 404, "not found\n")
-		wantResponse(t, do(a, "DELETE", objectPathOf(path), ""), 404, "not found\n")
+		WantResponse(t, Do(a, "DELETE", objectPathOf(path), ""), 204, "")
+		WantResponse(t, Do(a, "GET", path, ""), 404, notFound)
+		WantResponse(t, Do(a, "GET", objectPathOf(path), ""), 404, "not found\n")
+		WantResponse(t, Do(a, "DELETE", objectPathOf(path), ""), 404, "not found\n")
 	}
 }
 
 func TestRejectedUpdatesChangeNothing(t *testing.T) {
-	c := newFakeCluster(t)
-	a := c.newAPI(t)
+	c := NewCluster(t)
+	a := c.NewAPI(t)
 	const add, newType = `{"add":"b"}`, "/types/maps/buckets/b/datatypes/k"
 	asJSON := []string{"Content-Type", "application/json"}
-	wantResponse(t, do(a, "PUT", "/types/plain/props", `{"props":{}}`, asJSON...), 204, "")
-	wantResponse(t, do(a, "PUT", "/buckets/lww/props", `{"props":{"allow_mult":false}}`, asJSON...), 204, "")
-	wantResponse(t, postJSON(a, counterPath, "9223372036854775807", "X-Cartwheel-Request-Id", anyID), 204, "")
-	wantResponse(t, postJSON(a, setPath+"big", `{"add":"`+strings.Repeat("x", 600<<10)+`"}`), 204, "")
+	WantResponse(t, Do(a, "PUT", "/types/plain/props", `{"props":{}}`, asJSON...), 204, "")
+	WantResponse(t, Do(a, "PUT", "/buckets/lww/props", `{"props":{"allow_mult":false}}`, asJSON...), 204, "")
+	WantResponse(t, postJSON(a, counterPath, "9223372036854775807", "X-Cartwheel-Request-Id", anyID), 204, "")
+	WantResponse(t, postJSON(a, setPath+"big", `{"add":"`+strings.Repeat("x", 600<<10)+`"}`), 204, "")
 	own := typedField(t, postJSON(a, setPath+"?returnbody=true", `{"add":"a"}`), "context")
 	foreign := typedField(t, postJSON(a, setPath+"2?returnbody=true", `{"add":"a"}`), "context")
-	put(t, a, "/buckets/b/keys/kplain", "v")
-	c.storeDirectly(ring.Key{Type: "sets", Bucket: "b", Key: "kplain"}, vclock.Write{ContentType: "text/plain", Value: []byte("v")})
-	records, types := maps.Clone(c.records), readText(t, do(a, "GET", "/types", ""))
+	Put(t, a, "/buckets/b/keys/kplain", "v")
+	c.StoreDirectly(ring.Key{Type: "sets", Bucket: "b", Key: "kplain"}, vclock.Write{ContentType: "text/plain", Value: []byte("v")})
+	records, types := maps.Clone(c.Records), ReadText(t, Do(a, "GET", "/types", ""))
 	for _, test := range []struct {
 		request, body string
 		header        string // one header, which replaces the default of the same name
@@ -187,13 +189,13 @@ func TestRejectedUpdatesChangeNothing(t *testing.T) {
 			if name != "Content-Type" {
 				headers = append(headers, asJSON...)
 			}
-			wantContains(t, do(a, method, target, test.body, headers...), test.status, test.text)
-			if !reflect.DeepEqual(c.records, records) || readText(t, do(a, "GET", "/types", "")) != types {
+			wantContains(t, Do(a, method, target, test.body, headers...), test.status, test.text)
+			if !reflect.DeepEqual(c.Records, records) || ReadText(t, Do(a, "GET", "/types", "")) != types {
 				t.Error("the request has changed an object or created a type")
 			}
 		})
 	}
-	page := readText(t, do(a, "GET", "/metrics", ""))
+	page := ReadText(t, Do(a, "GET", "/metrics", ""))
 	for _, line := range []string{`reason="operation"} 10`, `reason="data_type"} 9`, `reason="not_present"} 1`, `{code="204",op="update"} 2`} {
 		if !strings.Contains(page, line+"\n") {
 			t.Errorf("the metrics lack %s", line)
@@ -202,14 +204,14 @@ func TestRejectedUpdatesChangeNothing(t *testing.T) {
 }
 
 func TestCountersOfTheDefaultType(t *testing.T) {
-	c := newFakeCluster(t)
-	a := c.newAPI(t)
-	wantResponse(t, do(a, "GET", likesPath, ""), 404, "not found\n")
+	c := NewCluster(t)
+	a := c.NewAPI(t)
+	WantResponse(t, Do(a, "GET", likesPath, ""), 404, "not found\n")
 	for _, body := range []string{"+5", "-2\n", "4\r\n"} {
-		wantResponse(t, do(a, "POST", likesPath, body), 204, "")
+		WantResponse(t, Do(a, "POST", likesPath, body), 204, "")
 	}
-	wantResponse(t, do(a, "POST", likesPath+"?returnvalue=true", "1", "Content-Type", "image/png"), 200, "8")
-	wantResponse(t, do(a, "GET", likesPath, ""), 200, "8")
+	WantResponse(t, Do(a, "POST", likesPath+"?returnvalue=true", "1", "Content-Type", "image/png"), 200, "8")
+	WantResponse(t, Do(a, "GET", likesPath, ""), 200, "8")
 	if totals := a.RequestTotals(); totals.Reads != 2 || totals.Writes != 4 {
 		t.Errorf("%d reads and %d writes were counted", totals.Reads, totals.Writes)
 	}
@@ -220,7 +222,7 @@ func TestCountersOfTheDefaultType(t *testing.T) {
 		{"", "X-Riak-Index-A_bin", "stores no metadata"},
 		{"", "Link", "stores no metadata"},
 	} {
-		r := wantResponse(t, do(a, "POST", likesPath+test.query, "0", test.header, "x"), 204, "")
+		r := WantResponse(t, Do(a, "POST", likesPath+test.query, "0", test.header, "x"), 204, "")
 		if got := r.Header.Get("X-Cartwheel-Warning"); !strings.Contains(got, test.warning) {
 			t.Errorf("%v: the warning is %q", test, got)
 		}
@@ -229,29 +231,29 @@ func TestCountersOfTheDefaultType(t *testing.T) {
 
 func TestRetriedUpdateCountsOnceWithoutAPrecheck(t *testing.T) {
 	for _, id := range [][]string{{"Idempotency-Key", "order-17"}, {"X-Cartwheel-Request-Id", anyID}} {
-		c := newFakeCluster(t)
-		a := c.newAPI(t)
+		c := NewCluster(t)
+		a := c.NewAPI(t)
 		for range 2 {
-			wantResponse(t, do(a, "POST", likesPath+"?returnvalue=true", "5", id...), 200, "5")
-			wantResponse(t, postJSON(a, counterPath+"?returnbody=true", "5", id...), 200, `{"type":"counter","value":5}`+"\n")
+			WantResponse(t, Do(a, "POST", likesPath+"?returnvalue=true", "5", id...), 200, "5")
+			WantResponse(t, postJSON(a, counterPath+"?returnbody=true", "5", id...), 200, `{"type":"counter","value":5}`+"\n")
 		}
 		// A delete with the same id is another write, and its retry does not remove a later increment.
-		wantResponse(t, do(a, "DELETE", objectPathOf(counterPath), "", id...), 204, "")
-		wantResponse(t, postJSON(a, counterPath, "1"), 204, "")
-		wantResponse(t, do(a, "DELETE", objectPathOf(counterPath), "", id...), 204, "")
-		if len(c.gets) > 0 {
-			t.Errorf("%s: the API made %d reads", id[0], len(c.gets))
+		WantResponse(t, Do(a, "DELETE", objectPathOf(counterPath), "", id...), 204, "")
+		WantResponse(t, postJSON(a, counterPath, "1"), 204, "")
+		WantResponse(t, Do(a, "DELETE", objectPathOf(counterPath), "", id...), 204, "")
+		if len(c.Gets) > 0 {
+			t.Errorf("%s: the API made %d reads", id[0], len(c.Gets))
 		}
 		wantTypedValue(t, a, counterPath, "1")
 	}
 }
 
 func TestGeneratedKeyOfAnUpdate(t *testing.T) {
-	a := newFakeCluster(t).newAPI(t)
+	a := NewCluster(t).NewAPI(t)
 	const values = "/types/counters/buckets/a%2Fb/datatypes"
-	first := wantResponse(t, postJSON(a, values, "1", "Idempotency-Key", "1"), 201, "").Header.Get("Location")
+	first := WantResponse(t, postJSON(a, values, "1", "Idempotency-Key", "1"), 201, "").Header.Get("Location")
 	retry := postJSON(a, values+"?returnbody=true", "1", "Idempotency-Key", "1")
-	wantResponse(t, retry, 201, `{"type":"counter","value":1}`+"\n")
+	WantResponse(t, retry, 201, `{"type":"counter","value":1}`+"\n")
 	if other := postJSON(a, values, "1").Header.Get("Location"); retry.Header.Get("Location") != first || other == first {
 		t.Errorf("the first attempt has created %s, its retry %s, and another request %s", first, retry.Header.Get("Location"), other)
 	}
@@ -267,14 +269,14 @@ func TestContextLimitsARemoval(t *testing.T) {
 			return postJSON(a, setPath, `{"remove_all":["a","b"]}`, "X-Riak-Vclock", context)
 		},
 		"delete": func(a *API, context string) *http.Response {
-			return do(a, "DELETE", objectPathOf(setPath), "", "X-Riak-Vclock", context)
+			return Do(a, "DELETE", objectPathOf(setPath), "", "X-Riak-Vclock", context)
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			a := newFakeCluster(t).newAPI(t)
+			a := NewCluster(t).NewAPI(t)
 			context := typedField(t, postJSON(a, setPath+"?returnbody=true", `{"add":"a"}`), "context")
-			wantResponse(t, postJSON(a, setPath, `{"add":"b"}`), 204, "")
-			wantResponse(t, remove(a, context), 204, "")
+			WantResponse(t, postJSON(a, setPath, `{"add":"b"}`), 204, "")
+			WantResponse(t, remove(a, context), 204, "")
 			wantTypedValue(t, a, setPath, `["b"]`)
 		})
 	}
@@ -282,27 +284,27 @@ func TestContextLimitsARemoval(t *testing.T) {
 
 func TestUpdatesExpire(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		a := newFakeCluster(t).newAPI(t)
+		a := NewCluster(t).NewAPI(t)
 		end := time.Now().Add(time.Minute).UTC().Format(time.RFC3339)
 		for range 2 { // The retry must report the expiry of the first attempt.
-			r := wantResponse(t, postJSON(a, counterPath, "1", "X-Cartwheel-Expires", "+1m", "Idempotency-Key", "1"), 204, "")
+			r := WantResponse(t, postJSON(a, counterPath, "1", "X-Cartwheel-Expires", "+1m", "Idempotency-Key", "1"), 204, "")
 			if got := r.Header.Get("X-Cartwheel-Receipt"); !strings.HasSuffix(got, " expires="+end) {
 				t.Errorf("the receipt is %q", got)
 			}
 			time.Sleep(time.Second)
 		}
-		if got := do(a, "GET", counterPath, "").Header.Get("X-Cartwheel-Expires"); got != end ||
-			typedField(t, do(a, "GET", objectPathOf(counterPath)+"?format=json", ""), "expires") != end {
+		if got := Do(a, "GET", counterPath, "").Header.Get("X-Cartwheel-Expires"); got != end ||
+			typedField(t, Do(a, "GET", objectPathOf(counterPath)+"?format=json", ""), "expires") != end {
 			t.Errorf("the value expires at %q, want %s in both responses", got, end)
 		}
-		wantResponse(t, do(a, "PUT", "/buckets/b/props", `{"props":{"ttl":"30s"}}`, "Content-Type", "application/json"), 204, "")
-		wantResponse(t, do(a, "POST", likesPath, "1"), 204, "")
+		WantResponse(t, Do(a, "PUT", "/buckets/b/props", `{"props":{"ttl":"30s"}}`, "Content-Type", "application/json"), 204, "")
+		WantResponse(t, Do(a, "POST", likesPath, "1"), 204, "")
 		time.Sleep(time.Minute)
 		for _, path := range []string{counterPath, objectPathOf(counterPath), likesPath} {
-			wantResponse(t, do(a, "GET", path, ""), 404, "-")
+			WantResponse(t, Do(a, "GET", path, ""), 404, "-")
 		}
 		// An update that has been applied is never an error, even if it leaves no value.
-		r := wantResponse(t, postJSON(a, counterPath+"?returnbody=true", "1", "X-Cartwheel-Expires", end), 204, "")
+		r := WantResponse(t, postJSON(a, counterPath+"?returnbody=true", "1", "X-Cartwheel-Expires", end), 204, "")
 		if got := r.Header.Get("X-Cartwheel-Warning"); !strings.Contains(got, "has expired") {
 			t.Errorf("the warning is %q", got)
 		}
@@ -310,99 +312,99 @@ func TestUpdatesExpire(t *testing.T) {
 }
 
 func TestSketchesCanBeMerged(t *testing.T) {
-	c := newFakeCluster(t)
-	a := c.newAPI(t)
+	c := NewCluster(t)
+	a := c.NewAPI(t)
 	const path = "/types/small/buckets/b/datatypes/k"
-	wantResponse(t, do(a, "PUT", "/types/small/props", `{"props":{"datatype":"hll","hll_precision":10}}`, "Content-Type", "application/json"), 204, "")
+	WantResponse(t, Do(a, "PUT", "/types/small/props", `{"props":{"datatype":"hll","hll_precision":10}}`, "Content-Type", "application/json"), 204, "")
 	sketch := typedField(t, postJSON(a, path+"?returnbody=true&include_sketch=true", `{"add_all":["a","b"]}`), "sketch")
-	if got := c.puts[0].Update.Precision; got != 10 {
+	if got := c.Puts[0].Update.Precision; got != 10 {
 		t.Errorf("the update has the precision %d", got)
 	}
-	if got := typedField(t, do(a, "GET", objectPathOf(path)+"?format=json&include_sketch=true", ""), "sketch"); got != sketch {
+	if got := typedField(t, Do(a, "GET", objectPathOf(path)+"?format=json&include_sketch=true", ""), "sketch"); got != sketch {
 		t.Errorf("format=json has the sketch %q, want %q", got, sketch)
 	}
-	if got := typedField(t, do(a, "GET", path, ""), "sketch"); got != "" {
+	if got := typedField(t, Do(a, "GET", path, ""), "sketch"); got != "" {
 		t.Errorf("a read without include_sketch has the sketch %q", got)
 	}
-	wantResponse(t, postJSON(a, path+"2", `{"add":"c","merge":"`+sketch+`"}`), 204, "")
+	WantResponse(t, postJSON(a, path+"2", `{"add":"c","merge":"`+sketch+`"}`), 204, "")
 	wantTypedValue(t, a, path+"2", "3")
 }
 
 // concurrently runs each function on its own replica of all keys, and then merges the replicas.
-func (c *fakeCluster) concurrently(sides ...func()) {
-	before, merged := c.records, maps.Clone(c.records)
+func concurrently(c *Cluster, sides ...func()) {
+	before, merged := c.Records, maps.Clone(c.Records)
 	for i, side := range sides {
-		c.records, c.ids = maps.Clone(before), vclock.NewActors(uint64(100+i))
+		c.Records, c.Actors = maps.Clone(before), vclock.NewActors(uint64(100+i))
 		side()
-		for name, record := range c.records {
+		for name, record := range c.Records {
 			merged[name], _ = merged[name].Merge(record.Object)
 		}
 	}
-	c.records, c.ids = merged, vclock.NewActors(99)
+	c.Records, c.Actors = merged, vclock.NewActors(99)
 }
 
 func TestObjectRoutesShowTheJoinedValue(t *testing.T) {
 	for _, path := range []string{counterPath, likesPath} {
-		c := newFakeCluster(t)
-		a, object := c.newAPI(t), objectPathOf(path)
-		increment := func() { wantResponse(t, postJSON(a, path, "2"), 204, "") }
+		c := NewCluster(t)
+		a, object := c.NewAPI(t), objectPathOf(path)
+		increment := func() { WantResponse(t, postJSON(a, path, "2"), 204, "") }
 		increment()
-		oldTag := etagOf(do(a, "GET", object, ""))
-		c.concurrently(increment, increment)
-		r := do(a, "GET", object, "")
-		state, tag := readText(t, r), etagOf(r)
+		oldTag := ETagOf(Do(a, "GET", object, ""))
+		concurrently(c, increment, increment)
+		r := Do(a, "GET", object, "")
+		state, tag := ReadText(t, r), ETagOf(r)
 		if r.StatusCode != 200 || r.Header.Get("Content-Type") != "application/riak_counter" || tag == oldTag {
 			t.Fatalf("%s: %d %v", object, r.StatusCode, r.Header)
 		}
-		wantResponse(t, do(a, "GET", object, "", "If-None-Match", tag), 304, "")
-		if isTyped := typedField(t, do(a, "GET", object+"?format=json", ""), "type") != ""; isTyped != (path == counterPath) {
+		WantResponse(t, Do(a, "GET", object, "", "If-None-Match", tag), 304, "")
+		if isTyped := typedField(t, Do(a, "GET", object+"?format=json", ""), "type") != ""; isTyped != (path == counterPath) {
 			t.Errorf("%s has a type in format=json: %v", object, isTyped)
 		}
 
 		// A client's copies of the state remain plain values.
 		const copyPath = "/buckets/b/keys/copy"
-		wantResponse(t, do(a, "PUT", copyPath, state, "Content-Type", "application/riak_counter"), 204, "")
-		wantResponse(t, do(a, "GET", copyPath, ""), 200, state)
-		wantResponse(t, do(a, "GET", "/buckets/b/counters/copy", ""), 200, "6")
-		wantResponse(t, do(a, "PUT", copyPath, state, "Content-Type", "application/riak_counter"), 204, "")
-		wantResponse(t, do(a, "GET", copyPath, ""), 300, "-")
+		WantResponse(t, Do(a, "PUT", copyPath, state, "Content-Type", "application/riak_counter"), 204, "")
+		WantResponse(t, Do(a, "GET", copyPath, ""), 200, state)
+		WantResponse(t, Do(a, "GET", "/buckets/b/counters/copy", ""), 200, "6")
+		WantResponse(t, Do(a, "PUT", copyPath, state, "Content-Type", "application/riak_counter"), 204, "")
+		WantResponse(t, Do(a, "GET", copyPath, ""), 300, "-")
 
-		wantResponse(t, do(a, "DELETE", object, "", "If-Match", oldTag), 412, "-")
+		WantResponse(t, Do(a, "DELETE", object, "", "If-Match", oldTag), 412, "-")
 		for range 2 { // The retry succeeds, although its condition is no longer true.
-			wantResponse(t, do(a, "DELETE", object, "", "If-Match", tag, "Idempotency-Key", "1"), 204, "")
-			wantResponse(t, do(a, "GET", path, ""), 404, "-")
+			WantResponse(t, Do(a, "DELETE", object, "", "If-Match", tag, "Idempotency-Key", "1"), 204, "")
+			WantResponse(t, Do(a, "GET", path, ""), 404, "-")
 		}
 	}
 }
 
 func TestEmptyJoinIsNotFoundAndForeignValueIsShown(t *testing.T) {
-	c := newFakeCluster(t)
-	a, object, key := c.newAPI(t), objectPathOf(setPath), ring.Key{Type: "sets", Bucket: "b", Key: "k"}
+	c := NewCluster(t)
+	a, object, key := c.NewAPI(t), objectPathOf(setPath), ring.Key{Type: "sets", Bucket: "b", Key: "k"}
 	context := typedField(t, postJSON(a, setPath+"?returnbody=true", `{"add":"a"}`), "context")
 	// A replica that has missed the add receives the delete.
-	c.concurrently(func() {}, func() {
-		clear(c.records)
-		wantResponse(t, do(a, "DELETE", object, "", "X-Riak-Vclock", context), 204, "")
+	concurrently(c, func() {}, func() {
+		clear(c.Records)
+		WantResponse(t, Do(a, "DELETE", object, "", "X-Riak-Vclock", context), 204, "")
 	})
-	if !c.records[key.Name()].Object.Lives(time.Now(), false) {
+	if !c.Records[key.Name()].Object.Lives(time.Now(), false) {
 		t.Fatal("the key should still have a live sibling")
 	}
-	wantResponse(t, do(a, "GET", object, ""), 404, "not found\n")
-	wantResponse(t, do(a, "DELETE", object, "", "If-Match", "*"), 412, "-")
+	WantResponse(t, Do(a, "GET", object, ""), 404, "not found\n")
+	WantResponse(t, Do(a, "DELETE", object, "", "If-Match", "*"), 412, "-")
 
-	wantResponse(t, postJSON(a, setPath, `{"add":"b"}`), 204, "")
-	c.storeDirectly(key, vclock.Write{ContentType: "text/plain", Value: []byte("foreign")})
-	wantContains(t, do(a, "GET", object, "", "Accept", "multipart/mixed"), 300, "foreign")
-	wantContains(t, do(a, "GET", object+"?format=json", ""), 200, `"status":300`)
-	wantResponse(t, do(a, "DELETE", object, ""), 204, "")
-	wantResponse(t, postJSON(a, setPath, `{"add":"c"}`), 204, "")
+	WantResponse(t, postJSON(a, setPath, `{"add":"b"}`), 204, "")
+	c.StoreDirectly(key, vclock.Write{ContentType: "text/plain", Value: []byte("foreign")})
+	wantContains(t, Do(a, "GET", object, "", "Accept", "multipart/mixed"), 300, "foreign")
+	wantContains(t, Do(a, "GET", object+"?format=json", ""), 200, `"status":300`)
+	WantResponse(t, Do(a, "DELETE", object, ""), 204, "")
+	WantResponse(t, postJSON(a, setPath, `{"add":"c"}`), 204, "")
 	wantTypedValue(t, a, setPath, `["c"]`)
 }
 
 func TestBatchUpdates(t *testing.T) {
-	a := newFakeCluster(t).newAPI(t)
-	wantResponse(t, do(a, "PUT", "/types/plain/props", `{"props":{}}`, "Content-Type", "application/json"), 204, "")
-	wantResponse(t, do(a, "PUT", "/buckets/lww/props", `{"props":{"allow_mult":false}}`, "Content-Type", "application/json"), 204, "")
+	a := NewCluster(t).NewAPI(t)
+	WantResponse(t, Do(a, "PUT", "/types/plain/props", `{"props":{}}`, "Content-Type", "application/json"), 204, "")
+	WantResponse(t, Do(a, "PUT", "/buckets/lww/props", `{"props":{"allow_mult":false}}`, "Content-Type", "application/json"), 204, "")
 	const get, five = `"op":"get"`, `"op":"update","update":5`
 	for _, test := range []struct {
 		target, idempotencyKey string
@@ -443,7 +445,7 @@ func TestBatchUpdates(t *testing.T) {
 		if test.idempotencyKey != "" {
 			headers = append(headers, "Idempotency-Key", test.idempotencyKey)
 		}
-		results := slices.Collect(strings.Lines(readText(t, do(a, "POST", test.target, body, headers...))))
+		results := slices.Collect(strings.Lines(ReadText(t, Do(a, "POST", test.target, body, headers...))))
 		if len(results) != len(test.lines) {
 			t.Fatalf("%s: %q", test.target, results)
 		}
@@ -464,23 +466,23 @@ func TestOnlyAnAdminCreatesABuiltInType(t *testing.T) {
 		{counterPath, "1", "application/json", 204},
 		{"/types/counters/buckets/b/batch", `{"op":"update","key":"k","update":1}`, "application/x-ndjson", 200},
 	} {
-		g := newAuthServer(t, auth.Require, 0)
+		g := NewAuthServer(t, auth.Require, 0)
 		update := func(token string) *http.Response {
-			return g.doAs(token, "POST", request.target, request.body, "Content-Type", request.contentType)
+			return g.DoAs(token, "POST", request.target, request.body, "Content-Type", request.contentType)
 		}
 		wantContains(t, update("read"), 403, "requires the write role")
 		for _, token := range []string{"write", "owner"} {
 			wantContains(t, update(token), 403, "Ask an administrator to create it once, with PUT /types/counters/props")
 		}
-		if g.Set().HasType("counters") || strings.Contains(g.log.String(), "allowed") {
-			t.Fatalf("the type exists, or the log has an allowed request: %s", &g.log)
+		if g.Set().HasType("counters") || strings.Contains(g.Log.String(), "allowed") {
+			t.Fatalf("the type exists, or the log has an allowed request: %s", &g.Log)
 		}
-		wantResponse(t, update("admin"), request.status, "-")
-		wantResponse(t, update("write"), request.status, "-")
+		WantResponse(t, update("admin"), request.status, "-")
+		WantResponse(t, update("write"), request.status, "-")
 		update("read")
-		wantContains(t, g.doAs("read", "GET", counterPath, ""), 200, `"value":2}`)
-		if n := strings.Count(g.log.String(), "allowed"); n != 1 {
-			t.Errorf("the audit log has %d allowed requests, want only the creation: %s", n, &g.log)
+		wantContains(t, g.DoAs("read", "GET", counterPath, ""), 200, `"value":2}`)
+		if n := strings.Count(g.Log.String(), "allowed"); n != 1 {
+			t.Errorf("the audit log has %d allowed requests, want only the creation: %s", n, &g.Log)
 		}
 	}
 }
@@ -493,9 +495,9 @@ func TestUpdateFailsIfItsBuiltInTypeTurnsOutDifferent(t *testing.T) {
 	}{
 		{`{"datatype":"set"}`, nil, 409}, {`{}`, nil, 403}, {"", nil, 503}, {"", errors.New("planted"), 503},
 	} {
-		c := newFakeCluster(t)
-		a := c.newAPI(t)
-		c.reconfigure(t, a, func(cfg *Config) {
+		c := NewCluster(t)
+		a := c.NewAPI(t)
+		a.Reconfigure(t, func(cfg *httpapi.Config) {
 			cfg.CreateBuiltInType = func(ctx context.Context, name string) error {
 				if test.props == "" {
 					return test.err
@@ -504,47 +506,47 @@ func TestUpdateFailsIfItsBuiltInTypeTurnsOutDifferent(t *testing.T) {
 				return cmp.Or(err, c.Apply(ctx, change))
 			}
 		})
-		if r := postJSON(a, counterPath, "1"); r.StatusCode != test.status || len(c.puts) > 0 {
-			t.Errorf("%v: status %d after %d writes", test, r.StatusCode, len(c.puts))
+		if r := postJSON(a, counterPath, "1"); r.StatusCode != test.status || len(c.Puts) > 0 {
+			t.Errorf("%v: status %d after %d writes", test, r.StatusCode, len(c.Puts))
 		}
 	}
 }
 
 func TestDataTypesRespectTheMemoryBudgets(t *testing.T) {
-	c := newFakeCluster(t)
-	a := c.newAPI(t)
+	c := NewCluster(t)
+	a := c.NewAPI(t)
 	// The state is small enough to need no reservation, but its JSON is not.
 	large := `{"add":"` + strings.Repeat(`\u0001`, 20<<10) + `"}`
-	wantResponse(t, postJSON(a, setPath, large), 204, "")
-	c.reconfigure(t, a, func(cfg *Config) { cfg.MaxBodies, cfg.MaxAnswers = 1<<20, 100<<10 })
+	WantResponse(t, postJSON(a, setPath, large), 204, "")
+	a.Reconfigure(t, func(cfg *httpapi.Config) { cfg.MaxBodies, cfg.MaxAnswers = 1<<20, 100<<10 })
 	batch := func(line string) *http.Response {
-		return do(a, "POST", "/types/sets/buckets/b/batch?returnbody=true", line, "Content-Type", "application/x-ndjson")
+		return Do(a, "POST", "/types/sets/buckets/b/batch?returnbody=true", line, "Content-Type", "application/x-ndjson")
 	}
-	wantContains(t, do(a, "GET", setPath, ""), 503, "memory budget")
-	wantContains(t, do(a, "GET", objectPathOf(setPath)+"?format=json", ""), 503, "memory budget")
+	wantContains(t, Do(a, "GET", setPath, ""), 503, "memory budget")
+	wantContains(t, Do(a, "GET", objectPathOf(setPath)+"?format=json", ""), 503, "memory budget")
 	wantContains(t, batch(`{"op":"get","key":"k"}`), 200, "memory budget")
 	wantContains(t, postJSON(a, setPath+"?returnbody=true", `{"add":"b"}`), 503, "The write was stored.")
 	wantContains(t, batch(`{"op":"update","key":"k","update":{"add":"c"}}`), 200, "The write was stored.")
-	writes := len(c.puts)
+	writes := len(c.Puts)
 	wantContains(t, postJSON(a, setPath, large), 503, "memory budget for request bodies")
 	wantContains(t, batch(`{"op":"update","key":"k","update":`+large+`}`), 200, "memory budget for request bodies")
-	if bodies, responses := a.router.BodyBudget.Used(), a.router.ResponseBudget.Used(); len(c.puts) != writes || bodies != 0 || responses != 0 {
-		t.Errorf("%d more writes, and %d and %d bytes are still reserved", len(c.puts)-writes, bodies, responses)
+	if bodies, responses := a.Router.BodyBudget.Used(), a.Router.ResponseBudget.Used(); len(c.Puts) != writes || bodies != 0 || responses != 0 {
+		t.Errorf("%d more writes, and %d and %d bytes are still reserved", len(c.Puts)-writes, bodies, responses)
 	}
 }
 
 func TestMissedQuorumOfAnUpdate(t *testing.T) {
-	c := newFakeCluster(t)
-	c.put = func(quorum.PutRequest) (quorum.PutResult, error) {
+	c := NewCluster(t)
+	c.OnPut = func(quorum.PutRequest) (quorum.PutResult, error) {
 		return quorum.PutResult{}, &quorum.UnsatisfiedError{Level: "W", Got: 1, Want: 2, Written: true, Receipt: quorum.Receipt{N: 3}}
 	}
-	wantContains(t, do(c.newAPI(t), "POST", likesPath, "1"), 503, "may still become visible.\nWith w=1")
+	wantContains(t, Do(c.NewAPI(t), "POST", likesPath, "1"), 503, "may still become visible.\nWith w=1")
 }
 
 func TestMergeOfCoarseSketchWarns(t *testing.T) {
-	a := newFakeCluster(t).newAPI(t)
+	a := NewCluster(t).NewAPI(t)
 	got := postJSON(a, "/types/hlls/buckets/b/datatypes/k", `{"merge":"BAE="}`)
-	if wantResponse(t, got, 204, ""); !strings.Contains(got.Header.Get("X-Cartwheel-Warning"), "precision 4") {
+	if WantResponse(t, got, 204, ""); !strings.Contains(got.Header.Get("X-Cartwheel-Warning"), "precision 4") {
 		t.Errorf("the headers are %v", got.Header)
 	}
 }

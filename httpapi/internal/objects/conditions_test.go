@@ -1,4 +1,4 @@
-package httpapi
+package objects_test
 
 import (
 	"net/http"
@@ -7,19 +7,20 @@ import (
 	"testing"
 	"time"
 
+	. "cartwheel/internal/testkit/apitest"
 	"cartwheel/quorum"
 	"cartwheel/ring"
 	"cartwheel/vclock"
 )
 
 // writeAfterNextRead makes another client overwrite the key immediately after the API's next read.
-func (c *fakeCluster) writeAfterNextRead(value string) {
-	c.get = func(r quorum.GetRequest) (quorum.GetResult, error) {
-		c.get = nil
-		found := c.records[r.Key.Name()]
-		c.records[r.Key.Name()] = found.Put(vclock.Write{Context: found.Object.Clock, Time: vclock.TimeOf(time.Now()),
-			ContentType: "text/plain", Value: []byte(value)}, c.ids)
-		return quorum.GetResult{Object: found.Object, Receipt: c.receipt(r.Options, 0)}, nil
+func writeAfterNextRead(c *Cluster, value string) {
+	c.OnGet = func(r quorum.GetRequest) (quorum.GetResult, error) {
+		c.OnGet = nil
+		found := c.Records[r.Key.Name()]
+		c.Records[r.Key.Name()] = found.Put(vclock.Write{Context: found.Object.Clock, Time: vclock.TimeOf(time.Now()),
+			ContentType: "text/plain", Value: []byte(value)}, c.Actors)
+		return quorum.GetResult{Object: found.Object, Receipt: c.Receipt(r.Options, 0)}, nil
 	}
 }
 
@@ -57,18 +58,18 @@ func TestConditionalWriteReplacesCheckedVersion(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			for _, raced := range []bool{false, true} {
-				c := newFakeCluster(t)
-				a := c.newAPI(t)
-				put(t, a, keyPath, "old")
-				r := do(a, "GET", keyPath, "")
+				c := NewCluster(t)
+				a := c.NewAPI(t)
+				Put(t, a, KeyPath, "old")
+				r := Do(a, "GET", KeyPath, "")
 				wanted := test.alone
 				if raced {
 					wanted = test.beside
-					c.writeAfterNextRead("newer")
+					writeAfterNextRead(c, "newer")
 				}
-				guard := test.guard(etagOf(r), r.Header.Get("X-Riak-Vclock"), r.Header.Get("Last-Modified"))
-				wantResponse(t, do(a, test.method, keyPath, "mine", append(guard, "Content-Type", "text/plain")...), 204, "")
-				if got := c.liveValues("k"); !slices.Equal(got, wanted) {
+				guard := test.guard(ETagOf(r), r.Header.Get("X-Riak-Vclock"), r.Header.Get("Last-Modified"))
+				WantResponse(t, Do(a, test.method, KeyPath, "mine", append(guard, "Content-Type", "text/plain")...), 204, "")
+				if got := liveValues(c, "k"); !slices.Equal(got, wanted) {
 					t.Errorf("raced %v: %q, want %q", raced, got, wanted)
 				}
 			}
@@ -77,8 +78,8 @@ func TestConditionalWriteReplacesCheckedVersion(t *testing.T) {
 }
 
 // liveValues returns the sorted values of a key, without tombstones.
-func (c *fakeCluster) liveValues(key string) (values []string) {
-	for _, s := range c.records[ring.Key{Bucket: "b", Key: key}.Name()].Object.Siblings {
+func liveValues(c *Cluster, key string) (values []string) {
+	for _, s := range c.Records[ring.Key{Bucket: "b", Key: key}.Name()].Object.Siblings {
 		if !s.Deleted {
 			values = append(values, string(s.Value))
 		}
@@ -90,16 +91,16 @@ func (c *fakeCluster) liveValues(key string) (values []string) {
 // If-Match with an ETag replaces that version even if the context is older. If-Match: * does not.
 func TestIfMatchWithOlderContext(t *testing.T) {
 	for guard, wanted := range map[string][]string{"tag": {"mine"}, "*": {"mine", "two"}} {
-		c := newFakeCluster(t)
-		a := c.newAPI(t)
-		put(t, a, keyPath, "one")
-		older := do(a, "GET", keyPath, "").Header.Get("X-Riak-Vclock")
-		put(t, a, keyPath, "two", "X-Riak-Vclock", older)
+		c := NewCluster(t)
+		a := c.NewAPI(t)
+		Put(t, a, KeyPath, "one")
+		older := Do(a, "GET", KeyPath, "").Header.Get("X-Riak-Vclock")
+		Put(t, a, KeyPath, "two", "X-Riak-Vclock", older)
 		if guard == "tag" {
-			guard = etagOf(do(a, "GET", keyPath, ""))
+			guard = ETagOf(Do(a, "GET", KeyPath, ""))
 		}
-		put(t, a, keyPath, "mine", "X-Riak-Vclock", older, "If-Match", guard)
-		if got := c.liveValues("k"); !slices.Equal(got, wanted) {
+		Put(t, a, KeyPath, "mine", "X-Riak-Vclock", older, "If-Match", guard)
+		if got := liveValues(c, "k"); !slices.Equal(got, wanted) {
 			t.Errorf("If-Match: %s: %q, want %q", guard, got, wanted)
 		}
 	}
@@ -107,12 +108,12 @@ func TestIfMatchWithOlderContext(t *testing.T) {
 
 // A write with If-None-Match: * replaces an existing tombstone.
 func TestCreateReplacesTombstone(t *testing.T) {
-	c := newFakeCluster(t)
-	a := c.newAPI(t)
-	put(t, a, keyPath, "old")
-	wantResponse(t, do(a, "DELETE", keyPath, ""), 204, "")
-	put(t, a, keyPath, "new", "If-None-Match", "*")
-	if o := c.records[ring.Key{Bucket: "b", Key: "k"}.Name()].Object; len(o.Siblings) != 1 {
+	c := NewCluster(t)
+	a := c.NewAPI(t)
+	Put(t, a, KeyPath, "old")
+	WantResponse(t, Do(a, "DELETE", KeyPath, ""), 204, "")
+	Put(t, a, KeyPath, "new", "If-None-Match", "*")
+	if o := c.Records[ring.Key{Bucket: "b", Key: "k"}.Name()].Object; len(o.Siblings) != 1 {
 		t.Errorf("%+v", o.Siblings)
 	}
 }
@@ -123,14 +124,14 @@ func TestRepeatedDelete(t *testing.T) {
 	const id = "00112233445566778899aabbccddeeff"
 	alone := func(headers ...string) func(t *testing.T, a *API, context string) int {
 		return func(_ *testing.T, a *API, context string) int {
-			return do(a, "DELETE", keyPath, "", append(slices.Clip(headers), "X-Riak-Vclock", context)...).StatusCode
+			return Do(a, "DELETE", KeyPath, "", append(slices.Clip(headers), "X-Riak-Vclock", context)...).StatusCode
 		}
 	}
 	batch := func(fields string, headers ...string) func(t *testing.T, a *API, context string) int {
 		return func(t *testing.T, a *API, context string) int {
 			line := `{"op":"delete","key":"k","context":"` + context + `"` + fields + "}\n"
-			r := do(a, "POST", "/buckets/b/batch", line, append(slices.Clip(headers), "Content-Type", "application/x-ndjson")...)
-			if response := readText(t, r); !strings.Contains(response, `"status":204`) {
+			r := Do(a, "POST", "/buckets/b/batch", line, append(slices.Clip(headers), "Content-Type", "application/x-ndjson")...)
+			if response := ReadText(t, r); !strings.Contains(response, `"status":204`) {
 				t.Error(response)
 			}
 			return http.StatusNoContent
@@ -143,24 +144,24 @@ func TestRepeatedDelete(t *testing.T) {
 	} {
 		for _, lossy := range []string{"", "one value", "one value, with context"} {
 			t.Run(name+" "+lossy, func(t *testing.T) {
-				forEachRetryTarget(t, func(t *testing.T, c *fakeCluster, first, second *API) {
+				forEachRetryTarget(t, func(t *testing.T, c *Cluster, first, second *API) {
 					if lossy != "" {
-						wantResponse(t, do(first, "PUT", "/buckets/b/props", `{"props":{"allow_mult":false}}`, "Content-Type", "application/json"), 204, "")
+						WantResponse(t, Do(first, "PUT", "/buckets/b/props", `{"props":{"allow_mult":false}}`, "Content-Type", "application/json"), 204, "")
 					}
-					put(t, first, keyPath, "old")
+					Put(t, first, KeyPath, "old")
 					context := ""
 					if lossy == "one value, with context" {
-						context = do(first, "GET", keyPath, "").Header.Get("X-Riak-Vclock")
+						context = Do(first, "GET", KeyPath, "").Header.Get("X-Riak-Vclock")
 					}
 					if status := del(t, first, context); status != 204 {
 						t.Fatalf("the first try: %d", status)
 					}
-					put(t, first, keyPath, "new", "X-Riak-Vclock", do(first, "GET", keyPath, "").Header.Get("X-Riak-Vclock"))
-					deletes := len(c.deletes)
-					if status := del(t, second, context); status != 204 || len(c.deletes) > deletes {
-						t.Errorf("the second try: %d, %d writes", status, len(c.deletes)-deletes)
+					Put(t, first, KeyPath, "new", "X-Riak-Vclock", Do(first, "GET", KeyPath, "").Header.Get("X-Riak-Vclock"))
+					deletes := len(c.Deletes)
+					if status := del(t, second, context); status != 204 || len(c.Deletes) > deletes {
+						t.Errorf("the second try: %d, %d writes", status, len(c.Deletes)-deletes)
 					}
-					if got := c.liveValues("k"); !slices.Equal(got, []string{"new"}) {
+					if got := liveValues(c, "k"); !slices.Equal(got, []string{"new"}) {
 						t.Errorf("after the second try: %q", got)
 					}
 				})
@@ -171,16 +172,16 @@ func TestRepeatedDelete(t *testing.T) {
 
 // An idempotent delete fails without writing if its precheck fails.
 func TestIdempotentDeleteFailsWithItsPrecheck(t *testing.T) {
-	c := newFakeCluster(t)
-	a := c.newAPI(t)
-	put(t, a, keyPath, "x")
-	c.get = func(quorum.GetRequest) (quorum.GetResult, error) { return quorum.GetResult{}, quorum.ErrTimeout }
-	wantResponse(t, do(a, "DELETE", keyPath, "", "Idempotency-Key", "1"), 503, "request timed out\n")
-	r := do(a, "POST", "/buckets/b/batch", `{"op":"delete","key":"k","request_id":"`+strings.Repeat("1", 32)+`"}`+"\n", "Content-Type", "application/x-ndjson")
-	if response := readText(t, r); !strings.Contains(response, `"status":503`) {
+	c := NewCluster(t)
+	a := c.NewAPI(t)
+	Put(t, a, KeyPath, "x")
+	c.OnGet = func(quorum.GetRequest) (quorum.GetResult, error) { return quorum.GetResult{}, quorum.ErrTimeout }
+	WantResponse(t, Do(a, "DELETE", KeyPath, "", "Idempotency-Key", "1"), 503, "request timed out\n")
+	r := Do(a, "POST", "/buckets/b/batch", `{"op":"delete","key":"k","request_id":"`+strings.Repeat("1", 32)+`"}`+"\n", "Content-Type", "application/x-ndjson")
+	if response := ReadText(t, r); !strings.Contains(response, `"status":503`) {
 		t.Error(response)
 	}
-	if len(c.deletes) > 0 {
+	if len(c.Deletes) > 0 {
 		t.Error("it went on")
 	}
 }

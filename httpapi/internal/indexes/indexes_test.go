@@ -1,4 +1,4 @@
-package httpapi
+package indexes_test
 
 import (
 	"context"
@@ -15,7 +15,9 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"cartwheel/httpapi"
 	"cartwheel/internal/data/index"
+	. "cartwheel/internal/testkit/apitest"
 	"cartwheel/quorum"
 	"cartwheel/ring"
 	"cartwheel/vclock"
@@ -36,17 +38,17 @@ func (fakeIndexes) Status(context.Context, string, string, bool) ([]index.Status
 
 func (fakeIndexes) CountTerms(string, string, []byte) int { return 0 }
 
-func (c *fakeCluster) newIndexAPI(t *testing.T, query fakeIndexes) *API {
-	a := c.newAPI(t)
-	c.reconfigure(t, a, func(cfg *Config) { cfg.Indexes = query })
+func newIndexAPI(t *testing.T, c *Cluster, query fakeIndexes) *API {
+	a := c.NewAPI(t)
+	a.Reconfigure(t, func(cfg *httpapi.Config) { cfg.Indexes = query })
 	return a
 }
 
 // scanKeys is an index in which each key of bucket b has the term "t".
-func (c *fakeCluster) scanKeys(keys []string) fakeIndexes {
+func scanKeys(c *Cluster, keys []string) fakeIndexes {
 	return func(_ context.Context, q index.Query, visit func([]index.Hit) error) error {
 		for _, key := range keys {
-			hit := index.Hit{Term: "t", Key: key, Position: key, Object: c.records[ring.Key{Type: "default", Bucket: "b", Key: key}.Name()].Object}
+			hit := index.Hit{Term: "t", Key: key, Position: key, Object: c.Records[ring.Key{Type: "default", Bucket: "b", Key: key}.Name()].Object}
 			if key <= q.After {
 				continue
 			}
@@ -69,7 +71,7 @@ type resultPage struct {
 func readPage(t *testing.T, r *http.Response) (all resultPage) {
 	t.Helper()
 	if r.StatusCode != 200 {
-		t.Fatalf("%d %s", r.StatusCode, readText(t, r))
+		t.Fatalf("%d %s", r.StatusCode, ReadText(t, r))
 	}
 	add := func(documents io.Reader) {
 		for d := json.NewDecoder(documents); d.More(); {
@@ -105,27 +107,27 @@ func numberedKeys(n int) (keys []string) {
 
 func TestPagesWithValuesAreLimited(t *testing.T) {
 	for _, size := range []struct{ keys, valueBytes, firstPage int }{{1002, 1, 1000}, {9, 1 << 20, 8}} {
-		c, keys, value := newFakeCluster(t), numberedKeys(size.keys), strings.Repeat("v", size.valueBytes)
+		c, keys, value := NewCluster(t), numberedKeys(size.keys), strings.Repeat("v", size.valueBytes)
 		for _, key := range keys {
-			c.storeDirectly(ring.Key{Type: "default", Bucket: "b", Key: key}, vclock.Write{Value: []byte(value)})
+			c.StoreDirectly(ring.Key{Type: "default", Bucket: "b", Key: key}, vclock.Write{Value: []byte(value)})
 		}
-		a := c.newIndexAPI(t, c.scanKeys(keys))
+		a := newIndexAPI(t, c, scanKeys(c, keys))
 		for path, firstPage := range map[string]int{
 			"index/f_bin/t?": size.firstPage, "index/$bucket/_?": size.firstPage, "keys?keys=true&": size.firstPage,
 			"index/f_bin/t?stream=true&": size.keys, "index/$key/k/l?stream=true&": size.keys, "keys?keys=stream&sort=true&": size.keys,
 		} {
 			target := "/buckets/b/" + path + "values=true"
-			page := readPage(t, do(a, "GET", target, ""))
+			page := readPage(t, Do(a, "GET", target, ""))
 			if len(page.Objects) != firstPage {
 				t.Fatalf("%s: the first page has %d objects, want %d", path, len(page.Objects), firstPage)
 			}
 			if page.Continuation != "" {
-				page.Objects = append(page.Objects, readPage(t, do(a, "GET", target+"&continuation="+page.Continuation, "")).Objects...)
+				page.Objects = append(page.Objects, readPage(t, Do(a, "GET", target+"&continuation="+page.Continuation, "")).Objects...)
 			}
 			if !slices.EqualFunc(page.Objects, keys, func(o struct{ Key, Value string }, key string) bool { return o.Key == key && o.Value == value }) {
 				t.Errorf("%s: the pages do not have each of the %d objects once", path, size.keys)
 			}
-			if used := a.router.ResponseBudget.Used(); used != 0 {
+			if used := a.Router.ResponseBudget.Used(); used != 0 {
 				t.Errorf("%s: %d bytes are still reserved", path, used)
 			}
 		}
@@ -133,46 +135,46 @@ func TestPagesWithValuesAreLimited(t *testing.T) {
 }
 
 func TestKeyQueriesContinueWithoutMemoryForLargePages(t *testing.T) {
-	c, keys := newFakeCluster(t), numberedKeys(2100)
-	c.storeKeys(keys...)
-	a := c.newAPI(t)
-	c.reconfigure(t, a, func(cfg *Config) { cfg.MaxAnswers = 1 << 20 })
-	if got := readPage(t, do(a, "GET", "/buckets/b/index/$key/k0001/k2050", "")).Keys; !slices.Equal(got, keys[1:2051]) {
+	c, keys := NewCluster(t), numberedKeys(2100)
+	c.StoreKeys(keys...)
+	a := c.NewAPI(t)
+	a.Reconfigure(t, func(cfg *httpapi.Config) { cfg.MaxAnswers = 1 << 20 })
+	if got := readPage(t, Do(a, "GET", "/buckets/b/index/$key/k0001/k2050", "")).Keys; !slices.Equal(got, keys[1:2051]) {
 		t.Errorf("got %d keys, want 2050", len(got))
 	}
 }
 
 func TestValuesOmitVanishedKeysButNotUnreadableOnes(t *testing.T) {
-	c := newFakeCluster(t)
-	c.storeKeys("b")
-	c.storeDirectly(ring.Key{Type: "default", Bucket: "b", Key: "a"}, vclock.Write{Value: []byte("v"), Expiry: 1})
-	a := c.newIndexAPI(t, c.scanKeys([]string{"a", "b"}))
+	c := NewCluster(t)
+	c.StoreKeys("b")
+	c.StoreDirectly(ring.Key{Type: "default", Bucket: "b", Key: "a"}, vclock.Write{Value: []byte("v"), Expiry: 1})
+	a := newIndexAPI(t, c, scanKeys(c, []string{"a", "b"}))
 	for _, path := range []string{"index/f_bin/t?max_results=1", "index/$bucket/_?max_results=1", "keys?keys=true&limit=1"} {
-		if page := readPage(t, do(a, "GET", "/buckets/b/"+path+"&values=true", "")); len(page.Objects) != 0 || page.Continuation == "" {
+		if page := readPage(t, Do(a, "GET", "/buckets/b/"+path+"&values=true", "")); len(page.Objects) != 0 || page.Continuation == "" {
 			t.Errorf("%s: the page of an expired key is %+v", path, page)
 		}
 	}
-	c.get = func(quorum.GetRequest) (quorum.GetResult, error) { return quorum.GetResult{}, quorum.ErrOverloaded }
+	c.OnGet = func(quorum.GetRequest) (quorum.GetResult, error) { return quorum.GetResult{}, quorum.ErrOverloaded }
 	for _, path := range []string{"index/$bucket/_?", "keys?keys=true&", "keys?keys=stream&"} {
-		wantResponse(t, do(a, "GET", "/buckets/b/"+path+"values=true", ""), 503, "-")
+		WantResponse(t, Do(a, "GET", "/buckets/b/"+path+"values=true", ""), 503, "-")
 	}
 }
 
 func TestFailedQueryNeverLooksComplete(t *testing.T) {
 	var hits []index.Hit
-	a := newFakeCluster(t).newIndexAPI(t, func(_ context.Context, _ index.Query, visit func([]index.Hit) error) error {
+	a := newIndexAPI(t, NewCluster(t), func(_ context.Context, _ index.Query, visit func([]index.Hit) error) error {
 		if err := visit(hits); err != nil {
 			return err
 		}
 		return &index.IncompleteError{Field: "f_bin", Building: true, Done: 0.4}
 	})
 	const path, message = "/buckets/b/index/f_bin/t", "index f_bin is being built: 40%"
-	if r := wantResponse(t, do(a, "GET", path+"?stream=true", ""), 503, message+"\n"); r.Header.Get("Retry-After") == "" {
+	if r := WantResponse(t, Do(a, "GET", path+"?stream=true", ""), 503, message+"\n"); r.Header.Get("Retry-After") == "" {
 		t.Error("the 503 has no Retry-After")
 	}
 	hits = []index.Hit{{Key: "k"}}
-	wantResponse(t, do(a, "GET", path, ""), 503, message+"\n")
-	if page := readPage(t, do(a, "GET", path+"?stream=true", "")); len(page.Keys) != 1 || page.Error != message {
+	WantResponse(t, Do(a, "GET", path, ""), 503, message+"\n")
+	if page := readPage(t, Do(a, "GET", path+"?stream=true", "")); len(page.Keys) != 1 || page.Error != message {
 		t.Errorf("the stream is %+v", page)
 	}
 
@@ -188,7 +190,7 @@ func TestFailedQueryNeverLooksComplete(t *testing.T) {
 
 func TestQueryTimeoutAndConcurrencyLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		a := newFakeCluster(t).newIndexAPI(t, func(ctx context.Context, q index.Query, _ func([]index.Hit) error) error {
+		a := newIndexAPI(t, NewCluster(t), func(ctx context.Context, q index.Query, _ func([]index.Hit) error) error {
 			q.Reserve(8 << 20)
 			<-ctx.Done()
 			return ctx.Err()
@@ -197,27 +199,27 @@ func TestQueryTimeoutAndConcurrencyLimit(t *testing.T) {
 		var queries sync.WaitGroup
 		for range 256 {
 			queries.Go(func() {
-				if body := readText(t, do(a, "GET", path, "")); body != "request timed out\n" {
+				if body := ReadText(t, Do(a, "GET", path, "")); body != "request timed out\n" {
 					t.Errorf("an admitted query got %q", body)
 				}
 			})
 		}
 		synctest.Wait()
-		if used := a.router.ResponseBudget.Used(); used == 0 || used > 64<<20 {
+		if used := a.Router.ResponseBudget.Used(); used == 0 || used > 64<<20 {
 			t.Errorf("the queries have reserved %d bytes, but their share is 64 MiB", used)
 		}
-		if body := readText(t, do(a, "GET", path, "")); !strings.Contains(body, "maximum of 256") {
+		if body := ReadText(t, Do(a, "GET", path, "")); !strings.Contains(body, "maximum of 256") {
 			t.Errorf("one query too many got %q", body)
 		}
 		queries.Wait()
-		if page := readPage(t, do(a, "GET", path+"&stream=true", "")); page.Error != "timeout" || a.router.ResponseBudget.Used() != 0 {
-			t.Errorf("the stream is %+v, and %d bytes are still reserved", page, a.router.ResponseBudget.Used())
+		if page := readPage(t, Do(a, "GET", path+"&stream=true", "")); page.Error != "timeout" || a.Router.ResponseBudget.Used() != 0 {
+			t.Errorf("the stream is %+v, and %d bytes are still reserved", page, a.Router.ResponseBudget.Used())
 		}
 	})
 }
 
 func TestIndexResponseForms(t *testing.T) {
-	a := newFakeCluster(t).newIndexAPI(t, func(_ context.Context, _ index.Query, visit func([]index.Hit) error) error {
+	a := newIndexAPI(t, NewCluster(t), func(_ context.Context, _ index.Query, visit func([]index.Hit) error) error {
 		return visit([]index.Hit{{Term: "ä\"", Key: "😀\xff"}})
 	})
 	for query, want := range map[string]string{
@@ -226,17 +228,17 @@ func TestIndexResponseForms(t *testing.T) {
 		"/f_bin/a/z?return_terms=true&stream=true":  `{"results":[{"\u00e4\"":"\ud83d\ude00\ufffd"}]}`,
 		"/f_bin/a/z?return_terms=true&encoding=url": `{"results":[{"%C3%A4%22":"%F0%9F%98%80%FF"}]}`,
 	} {
-		if got := readText(t, do(a, "GET", "/buckets/b/index"+query, "")); !strings.Contains(got, want) {
+		if got := ReadText(t, Do(a, "GET", "/buckets/b/index"+query, "")); !strings.Contains(got, want) {
 			t.Errorf("%s: got %s, want %s", query, got, want)
 		}
 	}
 }
 
 func TestInvalidIndexQueries(t *testing.T) {
-	c := newFakeCluster(t)
-	a := c.newIndexAPI(t, c.scanKeys([]string{"k"}))
-	continuation := "?continuation=" + readPage(t, do(a, "GET", "/buckets/b/index/f_bin/t?max_results=1", "")).Continuation
-	wantResponse(t, do(a, "GET", "/buckets/b/index/F_bin/a/z"+continuation, ""), 200, `{"keys":[]}`+"\n")
+	c := NewCluster(t)
+	a := newIndexAPI(t, c, scanKeys(c, []string{"k"}))
+	continuation := "?continuation=" + readPage(t, Do(a, "GET", "/buckets/b/index/f_bin/t?max_results=1", "")).Continuation
+	WantResponse(t, Do(a, "GET", "/buckets/b/index/F_bin/a/z"+continuation, ""), 200, `{"keys":[]}`+"\n")
 	longKey := strings.Repeat("k", 4097)
 	for path, want := range map[string]string{
 		"b/index/_bin/t":                       "unknown_field_type",
@@ -256,22 +258,22 @@ func TestInvalidIndexQueries(t *testing.T) {
 		"b/index/f_bin/t" + continuation + "A": "is corrupt",
 		"b/keys?keys=count&values=true":        "cannot be used with keys=count",
 	} {
-		if r := do(a, "GET", "/buckets/"+path, ""); r.StatusCode != 400 || !strings.Contains(readText(t, r), want) {
+		if r := Do(a, "GET", "/buckets/"+path, ""); r.StatusCode != 400 || !strings.Contains(ReadText(t, r), want) {
 			t.Errorf("%s: status %d, want 400 and %q", path, r.StatusCode, want)
 		}
 	}
 }
 
 func TestIndexHeadersAreNormalizedInResponses(t *testing.T) {
-	a := newFakeCluster(t).newAPI(t)
-	put(t, a, keyPath, "v", "X-Riak-Index-N_int", "007, +7,\t-0, -08")
-	if got := map[string][]string(do(a, "GET", keyPath, "").Header)["x-riak-index-n_int"]; !slices.Equal(got, []string{"7, 0, -8"}) {
+	a := NewCluster(t).NewAPI(t)
+	Put(t, a, KeyPath, "v", "X-Riak-Index-N_int", "007, +7,\t-0, -08")
+	if got := map[string][]string(Do(a, "GET", KeyPath, "").Header)["x-riak-index-n_int"]; !slices.Equal(got, []string{"7, 0, -8"}) {
 		t.Errorf("the header is %q", got)
 	}
-	if got := readText(t, do(a, "GET", keyPath+"?format=json", "")); !strings.Contains(got, `"n_int":["7","0","-8"]`) {
+	if got := ReadText(t, Do(a, "GET", KeyPath+"?format=json", "")); !strings.Contains(got, `"n_int":["7","0","-8"]`) {
 		t.Errorf("the document is %s", got)
 	}
 	for name, value := range map[string]string{"_bin": "a", "N_num": "1", "N_int": "1,2"} {
-		wantResponse(t, do(a, "PUT", keyPath, "v", "Content-Type", "text/plain", "X-Riak-Index-"+name, value), 400, "-")
+		WantResponse(t, Do(a, "PUT", KeyPath, "v", "Content-Type", "text/plain", "X-Riak-Index-"+name, value), 400, "-")
 	}
 }

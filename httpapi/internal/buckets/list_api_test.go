@@ -1,4 +1,4 @@
-package httpapi
+package buckets_test
 
 import (
 	"context"
@@ -8,90 +8,34 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
-	"sort"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"cartwheel/httpapi"
 	"cartwheel/internal/data/listing"
 	"cartwheel/internal/server/web"
+	. "cartwheel/internal/testkit/apitest"
 	"cartwheel/ring"
 	"cartwheel/vclock"
 )
 
-// List lists the cluster's names in small batches. Unless the query is sorted, their order is
-// random.
-func (c *fakeCluster) List(ctx context.Context, q listing.Query, visit func([]string) error) error {
-	if c.list != nil {
-		return c.list(ctx, q, visit)
-	}
-	names := c.names(q)
-	if q.Limit > 0 {
-		names = names[:min(q.Limit, len(names))]
-	}
-	for len(names) > 0 {
-		n := min(1+len(names)%3, len(names))
-		if err := visit(names[:n]); err != nil {
-			return err
-		}
-		names = names[n:]
-	}
-	return ctx.Err()
-}
-
-func (c *fakeCluster) Count(ctx context.Context, q listing.Query) (int64, error) {
-	if c.list != nil {
-		return 0, c.list(ctx, q, nil)
-	}
-	return int64(len(c.names(q))), ctx.Err()
-}
-
-func (c *fakeCluster) names(q listing.Query) []string {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	found := map[string]bool{}
-	for name, record := range c.records {
-		k, _ := ring.ParseName(name)
-		listed := k.Key
-		if q.Bucket == "" {
-			listed = k.Bucket
-		}
-		if shown := record.Object.Shown(); len(shown) > 0 && !shown[0].Deleted && k.Type == q.Type &&
-			(q.Bucket == "" || k.Bucket == q.Bucket) && strings.HasPrefix(listed, q.Prefix) && listed >= q.Start {
-			found[listed] = true
-		}
-	}
-	var names []string
-	for name := range found {
-		names = append(names, name)
-	}
-	if q.Sorted {
-		sort.Strings(names)
-	}
-	return names
-}
-
-// storeKeys stores a value under each of the keys in bucket b.
-func (c *fakeCluster) storeKeys(keys ...string) {
-	for _, k := range keys {
-		c.storeDirectly(ring.Key{Type: "default", Bucket: "b", Key: k}, vclock.Write{Value: []byte("v"), ContentType: "text/plain"})
-	}
-}
+const maxLists = 8
 
 func TestListResponses(t *testing.T) {
-	c := newFakeCluster(t)
-	a := c.newAPI(t)
+	c := NewCluster(t)
+	a := c.NewAPI(t)
 	for _, path := range []string{"/buckets/b/keys", "/types/default/buckets/b/keys"} {
-		wantResponse(t, do(a, "GET", path, ""), 200, "{}\n")
-		wantResponse(t, do(a, "GET", path+"?keys=true", ""), 200, `{"keys":[]}`+"\n")
-		wantResponse(t, do(a, "GET", path+"?keys=stream", ""), 200, `{"keys":[]}`)
-		wantResponse(t, do(a, "GET", path+"?keys=count", ""), 200, `{"count":0}`+"\n")
+		WantResponse(t, Do(a, "GET", path, ""), 200, "{}\n")
+		WantResponse(t, Do(a, "GET", path+"?keys=true", ""), 200, `{"keys":[]}`+"\n")
+		WantResponse(t, Do(a, "GET", path+"?keys=stream", ""), 200, `{"keys":[]}`)
+		WantResponse(t, Do(a, "GET", path+"?keys=count", ""), 200, `{"count":0}`+"\n")
 	}
-	wantResponse(t, do(a, "GET", "/buckets?buckets=true", ""), 200, `{"buckets":[]}`+"\n")
-	c.storeKeys("a", "b", "c", "d", "e", "é\"\\\n<", "\x01\xff")
-	c.storeDirectly(ring.Key{Type: "default", Bucket: "b", Key: "gone"}, vclock.Write{Deleted: true})
-	c.storeDirectly(ring.Key{Type: "default", Bucket: "other", Key: "o"}, vclock.Write{})
+	WantResponse(t, Do(a, "GET", "/buckets?buckets=true", ""), 200, `{"buckets":[]}`+"\n")
+	c.StoreKeys("a", "b", "c", "d", "e", "é\"\\\n<", "\x01\xff")
+	c.StoreDirectly(ring.Key{Type: "default", Bucket: "b", Key: "gone"}, vclock.Write{Deleted: true})
+	c.StoreDirectly(ring.Key{Type: "default", Bucket: "other", Key: "o"}, vclock.Write{})
 	for _, test := range []struct{ path, body string }{
 		{"/buckets/b/keys?keys=true&sort=true", `{"keys":["\u0001` + "\uFFFD" + `","a","b","c","d","e","é\"\\\n<"]}` + "\n"},
 		{"/buckets/b/keys?keys=true&sort=true&encoding=url", `{"keys":["%01%FF","a","b","c","d","e","%C3%A9%22%5C%0A%3C"]}` + "\n"},
@@ -109,13 +53,13 @@ func TestListResponses(t *testing.T) {
 		{"/types/default/buckets?buckets=stream&sort=true", `{"buckets":["b","other"]}{"buckets":[]}`},
 		{"/buckets?buckets=count&prefix=o", `{"count":1}` + "\n"},
 	} {
-		r := wantResponse(t, do(a, "GET", test.path, ""), 200, test.body)
+		r := WantResponse(t, Do(a, "GET", test.path, ""), 200, test.body)
 		if r.Header.Get("Content-Type") != "application/json" {
 			t.Errorf("%s: %v", test.path, r.Header)
 		}
 	}
 	var keys struct{ Keys []string }
-	getJSON(t, a, "/buckets/b/keys?keys=true", &keys)
+	GetJSON(t, a, "/buckets/b/keys?keys=true", &keys)
 	if len(keys.Keys) != 7 {
 		t.Errorf("got %q", keys.Keys)
 	}
@@ -123,20 +67,20 @@ func TestListResponses(t *testing.T) {
 
 // Invalid list requests are rejected without calling the lister.
 func TestInvalidListRequests(t *testing.T) {
-	c := newFakeCluster(t)
-	c.list = func(context.Context, listing.Query, func([]string) error) error {
+	c := NewCluster(t)
+	c.OnList = func(context.Context, listing.Query, func([]string) error) error {
 		t.Error("listed")
 		return nil
 	}
-	a := c.newAPI(t)
+	a := c.NewAPI(t)
 	for _, test := range []struct {
 		path, text string
 		status     int
 	}{
 		{"/buckets/b/keys?keys=maybe", "keys query parameter must be 'true', 'stream' or 'count'", 400},
 		{"/buckets?buckets=1", "buckets query parameter must be 'true', 'stream' or 'count'", 400},
-		{"/buckets/b/keys?timeout=abc", `Bad timeout value "abc". ` + timeoutHint, 400},
-		{"/buckets/b/keys?keys=true&timeout=", `Bad timeout value "". ` + timeoutHint, 400},
+		{"/buckets/b/keys?timeout=abc", `Bad timeout value "abc". ` + TimeoutHint, 400},
+		{"/buckets/b/keys?keys=true&timeout=", `Bad timeout value "". ` + TimeoutHint, 400},
 		{"/buckets?buckets=true&sort=x&limit=0", "sort query parameter must be true or false; limit query parameter must be a positive integer", 400},
 		{"/buckets?buckets=true&limit=-1", "limit query parameter must be a positive integer", 400},
 		{"/buckets?buckets=true&limit=99999999999", "limit query parameter must be a positive integer", 400},
@@ -149,20 +93,20 @@ func TestInvalidListRequests(t *testing.T) {
 		{"/types/nope/buckets?buckets=true", "Unknown bucket type: nope", 404},
 		{"/types/nope/buckets", "Unknown bucket type: nope", 404},
 	} {
-		r := do(a, "GET", test.path, "")
+		r := Do(a, "GET", test.path, "")
 		var body struct{ Error string }
-		if err := json.Unmarshal([]byte(readText(t, r)), &body); err != nil || r.StatusCode != test.status || body.Error != test.text {
+		if err := json.Unmarshal([]byte(ReadText(t, r)), &body); err != nil || r.StatusCode != test.status || body.Error != test.text {
 			t.Errorf("%s: got %d %q %v, want %d %q", test.path, r.StatusCode, body.Error, err, test.status, test.text)
 		}
 	}
 	for _, path := range []string{"/buckets/b/keys?keys=true", "/buckets?buckets=stream", "/riak/b?keys=true"} {
-		r := wantResponse(t, do(a, "HEAD", path, ""), 200, "")
+		r := WantResponse(t, Do(a, "HEAD", path, ""), 200, "")
 		if r.Header.Get("Content-Type") != "application/json" {
 			t.Errorf("HEAD %s: %v", path, r.Header)
 		}
 	}
 	for path, allow := range map[string]string{"/buckets/b/keys": "HEAD, GET, POST", "/buckets": "HEAD, GET", "/riak": "HEAD, GET", "/riak/b": "HEAD, GET, POST, PUT"} {
-		if r := wantResponse(t, do(a, "DELETE", path, ""), 405, "-"); r.Header.Get("Allow") != allow {
+		if r := WantResponse(t, Do(a, "DELETE", path, ""), 405, "-"); r.Header.Get("Allow") != allow {
 			t.Errorf("%s: Allow %q", path, r.Header.Get("Allow"))
 		}
 	}
@@ -171,16 +115,16 @@ func TestInvalidListRequests(t *testing.T) {
 // The request's parameters are passed to the lister.
 func TestListQuery(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := newFakeCluster(t)
+		c := NewCluster(t)
 		var got listing.Query
 		var left time.Duration
-		c.list = func(ctx context.Context, q listing.Query, _ func([]string) error) error {
+		c.OnList = func(ctx context.Context, q listing.Query, _ func([]string) error) error {
 			deadline, _ := ctx.Deadline()
 			got, left = q, time.Until(deadline).Round(time.Second)
 			return nil
 		}
-		a := c.newAPI(t)
-		wantResponse(t, do(a, "PUT", "/buckets/one/props", `{"props":{"n_val":1}}`, "Content-Type", "application/json"), 204, "")
+		a := c.NewAPI(t)
+		WantResponse(t, Do(a, "PUT", "/buckets/one/props", `{"props":{"n_val":1}}`, "Content-Type", "application/json"), 204, "")
 		for _, test := range []struct {
 			path    string
 			query   listing.Query
@@ -194,7 +138,7 @@ func TestListQuery(t *testing.T) {
 			{"/riak/b?keys=stream&sort=true&sort=false&timeout=0", listing.Query{Type: "default", Bucket: "b", Sorted: true, N: 3}, 0},
 			{"/riak?buckets=true&sort=default", listing.Query{Type: "default", N: 1}, 5 * time.Minute},
 		} {
-			wantResponse(t, do(a, "GET", test.path, ""), 200, "-")
+			WantResponse(t, Do(a, "GET", test.path, ""), 200, "-")
 			if got != test.query || left != test.timeout {
 				t.Errorf("%s: got %+v %v, want %+v %v", test.path, got, left, test.query, test.timeout)
 			}
@@ -204,8 +148,8 @@ func TestListQuery(t *testing.T) {
 
 // A list that fails before its first byte gets an error status.
 func TestListFailures(t *testing.T) {
-	c := newFakeCluster(t)
-	a := c.newAPI(t)
+	c := NewCluster(t)
+	a := c.NewAPI(t)
 	for _, test := range []struct {
 		err    error
 		status int
@@ -220,18 +164,18 @@ func TestListFailures(t *testing.T) {
 		{listing.ErrClosed, 503, "the node is shutting down", true},
 		{errors.New("odd"), 503, "odd", true},
 	} {
-		c.list = func(context.Context, listing.Query, func([]string) error) error { return test.err }
+		c.OnList = func(context.Context, listing.Query, func([]string) error) error { return test.err }
 		for _, path := range []string{"/buckets/b/keys?keys=true", "/buckets/b/keys?keys=stream", "/buckets/b/keys?keys=count", "/riak/b?keys=stream"} {
-			r := do(a, "GET", path, "")
+			r := Do(a, "GET", path, "")
 			var body struct{ Error string }
-			if err := json.Unmarshal([]byte(readText(t, r)), &body); err != nil || r.StatusCode != test.status || body.Error != test.text ||
+			if err := json.Unmarshal([]byte(ReadText(t, r)), &body); err != nil || r.StatusCode != test.status || body.Error != test.text ||
 				(r.Header.Get("Retry-After") == "1") != test.retry {
 				t.Errorf("%v: %s: got %d %q %v %v", test.err, path, r.StatusCode, body.Error, r.Header, err)
 			}
 		}
 	}
-	c.reconfigure(t, a, func(cfg *Config) { cfg.Lister = nil })
-	wantResponse(t, do(a, "GET", "/buckets/b/keys?keys=true", ""), 503, "-")
+	a.Reconfigure(t, func(cfg *httpapi.Config) { cfg.Lister = nil })
+	WantResponse(t, Do(a, "GET", "/buckets/b/keys?keys=true", ""), 503, "-")
 }
 
 // listAllPages follows the continuations of a list, and returns all names. It calls between after
@@ -240,12 +184,12 @@ func listAllPages(t *testing.T, a *API, path, noun string, between func()) (name
 	t.Helper()
 	next := ""
 	for range 100 {
-		r := do(a, "GET", path+next, "")
+		r := Do(a, "GET", path+next, "")
 		if r.StatusCode != 200 {
-			t.Fatalf("%s: %d %s", path+next, r.StatusCode, readText(t, r))
+			t.Fatalf("%s: %d %s", path+next, r.StatusCode, ReadText(t, r))
 		}
 		continuation := ""
-		for d := json.NewDecoder(strings.NewReader(readText(t, r))); d.More(); {
+		for d := json.NewDecoder(strings.NewReader(ReadText(t, r))); d.More(); {
 			var o map[string]json.RawMessage
 			var part []string
 			if err := d.Decode(&o); err != nil {
@@ -277,11 +221,11 @@ func listAllPages(t *testing.T, a *API, path, noun string, between func()) (name
 // The pages of a list add up to the whole list for any page size. A name that exists throughout
 // appears exactly once, even if other names are added or deleted.
 func TestListPages(t *testing.T) {
-	c := newFakeCluster(t)
-	a := c.newAPI(t)
+	c := NewCluster(t)
+	a := c.NewAPI(t)
 	keys := []string{"\x00", "\x00\x00", "a", "a\x00", "ab", "b", "b\xff", "b\xff\xff", "c", "c" + strings.Repeat("x", 200), "d"}
 	slices.Sort(keys)
-	c.storeKeys(keys...)
+	c.StoreKeys(keys...)
 	shown := func(keys []string) (s []string) {
 		for _, k := range keys {
 			s = append(s, web.EncodeSegment(k))
@@ -304,14 +248,14 @@ func TestListPages(t *testing.T) {
 	// With both start and a continuation, the later position applies.
 	after := continuationAfter(t, a, "ab")
 	for start, first := range map[string]string{"a": "b", "c": "c"} {
-		wantResponse(t, do(a, "GET", "/buckets/b/keys?keys=true&limit=1&start="+start+"&continuation="+after, ""), 200,
+		WantResponse(t, Do(a, "GET", "/buckets/b/keys?keys=true&limit=1&start="+start+"&continuation="+after, ""), 200,
 			`{"keys":["`+first+`"],"continuation":"`+continuationAfter(t, a, first)+`"}`+"\n")
 	}
 	n := 0
 	got := listAllPages(t, a, "/riak/b?keys=true&limit=3&encoding=url", "keys", func() {
 		n++
-		c.storeKeys(fmt.Sprint("a/", n), fmt.Sprint("z", n))
-		do(a, "DELETE", "/buckets/b/keys/c", "")
+		c.StoreKeys(fmt.Sprint("a/", n), fmt.Sprint("z", n))
+		Do(a, "DELETE", "/buckets/b/keys/c", "")
 	})
 	for _, k := range keys {
 		if k != "c" && !slices.Contains(got, web.EncodeSegment(k)) {
@@ -325,30 +269,30 @@ func TestListPages(t *testing.T) {
 
 // A list beyond the node's limit gets 503, until another list finishes.
 func TestConcurrentListLimit(t *testing.T) {
-	c := newFakeCluster(t)
+	c := NewCluster(t)
 	started, release := make(chan struct{}), make(chan struct{})
-	c.list = func(context.Context, listing.Query, func([]string) error) error {
+	c.OnList = func(context.Context, listing.Query, func([]string) error) error {
 		started <- struct{}{}
 		<-release
 		return nil
 	}
-	a := c.newAPI(t)
+	a := c.NewAPI(t)
 	done := make(chan int)
 	forms := []string{"true", "stream", "count"}
 	for i := range maxLists {
-		go func() { done <- do(a, "GET", "/buckets/b/keys?keys="+forms[i%3], "").StatusCode }()
+		go func() { done <- Do(a, "GET", "/buckets/b/keys?keys="+forms[i%3], "").StatusCode }()
 		<-started
 	}
-	r := wantResponse(t, do(a, "GET", "/buckets?buckets=true", ""), 503, `{"error":"this node is already running its maximum of 8 lists; try again later"}`+"\n")
+	r := WantResponse(t, Do(a, "GET", "/buckets?buckets=true", ""), 503, `{"error":"this node is already running its maximum of 8 lists; try again later"}`+"\n")
 	if r.Header.Get("Retry-After") != "1" {
 		t.Errorf("%v", r.Header)
 	}
-	wantResponse(t, do(a, "GET", "/buckets/b/keys", ""), 200, "{}\n") // This request lists nothing.
+	WantResponse(t, Do(a, "GET", "/buckets/b/keys", ""), 200, "{}\n") // This request lists nothing.
 	release <- struct{}{}
 	if status := <-done; status != 200 {
 		t.Errorf("status %d", status)
 	}
-	go func() { done <- do(a, "GET", "/buckets?buckets=true", "").StatusCode }()
+	go func() { done <- Do(a, "GET", "/buckets?buckets=true", "").StatusCode }()
 	<-started
 	close(release)
 	for range maxLists {
@@ -363,7 +307,7 @@ func TestConcurrentListLimit(t *testing.T) {
 func continuationAfter(t *testing.T, a *API, key string) string {
 	t.Helper()
 	var page struct{ Continuation string }
-	getJSON(t, a, "/buckets/b/keys?keys=true&limit=1&start="+key, &page)
+	GetJSON(t, a, "/buckets/b/keys?keys=true&limit=1&start="+key, &page)
 	if page.Continuation == "" {
 		t.Fatalf("no continuation after %q", key)
 	}
@@ -371,13 +315,13 @@ func continuationAfter(t *testing.T, a *API, key string) string {
 }
 
 func TestContinuationOfAnotherListIsRejected(t *testing.T) {
-	c := newFakeCluster(t)
-	a := c.newAPI(t)
-	c.storeKeys("x", "y")
+	c := NewCluster(t)
+	a := c.NewAPI(t)
+	c.StoreKeys("x", "y")
 	continuation := continuationAfter(t, a, "x")
-	r := wantResponse(t, do(a, "GET", "/buckets/other/keys?keys=true&continuation="+continuation, ""), 400, "-")
+	r := WantResponse(t, Do(a, "GET", "/buckets/other/keys?keys=true&continuation="+continuation, ""), 400, "-")
 	if r.Header.Get("Content-Type") != "application/json" {
 		t.Errorf("%v", r.Header)
 	}
-	wantResponse(t, do(a, "GET", "/buckets/b/keys?keys=true&continuation="+continuation, ""), 200, `{"keys":["y"]}`+"\n")
+	WantResponse(t, Do(a, "GET", "/buckets/b/keys?keys=true&continuation="+continuation, ""), 200, `{"keys":["y"]}`+"\n")
 }

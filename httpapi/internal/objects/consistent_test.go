@@ -1,88 +1,29 @@
-package httpapi
+package objects_test
 
 import (
-	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
 	"strings"
-	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"cartwheel/internal/data/cas"
-	"cartwheel/internal/data/props"
 	"cartwheel/internal/data/register"
 	"cartwheel/internal/server/auth"
-	"cartwheel/quorum"
+	. "cartwheel/internal/testkit/apitest"
+	"cartwheel/internal/testkit/fakecluster"
 	"cartwheel/ring"
 	"cartwheel/vclock"
 )
 
 const (
-	consistentBucket = "/types/consistent/buckets/b"
-	consistentKey    = consistentBucket + "/keys/k"
-	versionHeader    = "X-Cartwheel-Version"
-	outcomeHeader    = "X-Cartwheel-Outcome"
-	firstVersion     = "1048577" // of every key in fakeRegisters
+	versionHeader = "X-Cartwheel-Version"
+	outcomeHeader = "X-Cartwheel-Outcome"
+	firstVersion  = "1048577" // of every key in RegisterAPI
 )
-
-// fakeRegisters applies the real rules of package register to states in memory.
-type fakeRegisters struct {
-	*API
-	cluster *fakeCluster
-	mu      sync.Mutex
-	states  map[ring.Key]register.State
-	do      func(cas.Request) (cas.Response, error) // replaces Do if it is set
-}
-
-// newFakeRegisters returns an API whose built-in consistent type does not exist yet. The test fails if a request reaches the
-// quorum coordinator.
-func newFakeRegisters(t *testing.T) *fakeRegisters {
-	c := newFakeCluster(t)
-	f := &fakeRegisters{API: c.newAPI(t), cluster: c, states: map[ring.Key]register.State{}}
-	c.reconfigure(t, f.API, f.configure)
-	t.Cleanup(func() {
-		if n := len(c.gets) + len(c.puts) + len(c.deletes); n > 0 {
-			t.Errorf("%d requests reached the quorum coordinator", n)
-		}
-	})
-	return f
-}
-
-func (f *fakeRegisters) configure(cfg *Config) {
-	cfg.Linearizable = f
-	cfg.CreateBuiltInType = func(context.Context, string) error { f.listType(true); return nil }
-}
-
-func (f *fakeRegisters) listType(open bool) {
-	f.cluster.table.SetConsistentTypes([]ring.ConsistentType{{Name: props.BuiltInConsistentType, N: 3, Open: open}})
-}
-
-func (f *fakeRegisters) Do(_ context.Context, r cas.Request) (cas.Response, error) {
-	if f.do != nil {
-		return f.do(r)
-	}
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	q := register.Request{Kind: r.Kind, Value: r.Value, Conditions: r.Conditions, ID: r.ID, Stamp: time.Now().UnixMilli(), MayBeRepeated: true}
-	if q.ID == (vclock.RequestID{}) {
-		q.ID, q.MayBeRepeated = vclock.NewRequestID(), false
-	}
-	state := f.states[r.Key]
-	result, unchanged := state.ResultWithoutChange(&q, time.Now())
-	if !unchanged {
-		next, results := state.Next(max(state.Ballot, register.StartOfRound(1)), []*register.Request{&q}, time.Now())
-		f.states[r.Key], result = next, results[0]
-	}
-	return cas.Response{Result: result, Rounds: 1, Receipt: quorum.Receipt{Replicas: 2, Primaries: 2, N: 3, Ring: 17}}, nil
-}
-
-func (f *fakeRegisters) write(method, target, value string, headers ...string) *http.Response {
-	return do(f, method, target, value, append([]string{"Content-Type", "text/plain"}, headers...)...)
-}
 
 // wantHeaderPairs fails the test unless the response has the given name, value pairs. The names are case-sensitive.
 func wantHeaderPairs(t *testing.T, r *http.Response, pairs ...string) {
@@ -95,11 +36,11 @@ func wantHeaderPairs(t *testing.T, r *http.Response, pairs ...string) {
 }
 
 func TestConditionsOnVersions(t *testing.T) {
-	f := newFakeRegisters(t)
-	noValue := wantResponse(t, do(f, "GET", consistentKey, ""), 404, "not found\n").Header.Get("X-Riak-Vclock")
-	current := wantResponse(t, f.write("PUT", consistentKey, "old", "X-Riak-Vclock", noValue), 204, "").Header.Get("X-Riak-Vclock")
+	f := NewRegisterAPI(t)
+	noValue := WantResponse(t, Do(f, "GET", ConsistentKey, ""), 404, "not found\n").Header.Get("X-Riak-Vclock")
+	current := WantResponse(t, f.Write("PUT", ConsistentKey, "old", "X-Riak-Vclock", noValue), 204, "").Header.Get("X-Riak-Vclock")
 	key := ring.Key{Type: "consistent", Bucket: "b", Key: "k"}
-	before, bind := f.states[key], ring.Hash(f.cluster.ring.Realm(), key.Name())
+	before, bind := f.States[key], ring.Hash(f.Cluster.CurrentRing.Realm(), key.Name())
 	for _, test := range []struct {
 		status  int
 		headers []string
@@ -122,32 +63,32 @@ func TestConditionsOnVersions(t *testing.T) {
 		{400, []string{versionHeader, firstVersion}},
 	} {
 		for _, method := range []string{"PUT", "POST", "DELETE"} {
-			f.states[key] = before
-			r := f.write(method, consistentKey, "new", test.headers...)
-			if changed := f.states[key].Version != before.Version; r.StatusCode != test.status || changed != (test.status == 204) {
-				t.Errorf("%s %q: got %d %q, changed: %v; want %d", method, test.headers, r.StatusCode, readText(t, r), changed, test.status)
+			f.States[key] = before
+			r := f.Write(method, ConsistentKey, "new", test.headers...)
+			if changed := f.States[key].Version != before.Version; r.StatusCode != test.status || changed != (test.status == 204) {
+				t.Errorf("%s %q: got %d %q, changed: %v; want %d", method, test.headers, r.StatusCode, ReadText(t, r), changed, test.status)
 			}
 			switch test.status {
 			case 204:
-				wantHeaderPairs(t, r, versionHeader, "1048578", outcomeHeader, "", warningHeader, "")
+				wantHeaderPairs(t, r, versionHeader, "1048578", outcomeHeader, "", WarningHeader, "")
 			case 409, 412:
 				wantHeaderPairs(t, r, versionHeader, firstVersion, "ETag", `"1048577"`, outcomeHeader, "not-applied")
 			}
 		}
 	}
-	wantResponse(t, do(f, "PUT", consistentBucket+"/props", `{"props":{"require_context":true}}`, "Content-Type", "application/json"), 204, "")
-	f.states[key] = before
-	wantHeaderPairs(t, wantResponse(t, f.write("PUT", consistentKey, "blind"), 428, "-"), versionHeader, firstVersion)
-	wantResponse(t, f.write("PUT", consistentKey, "new", "If-Match", firstVersion), 204, "")
-	wantHeaderPairs(t, wantResponse(t, do(f, "DELETE", consistentKey, ""), 204, ""), versionHeader, "1048579", "ETag", "")
-	wantHeaderPairs(t, wantResponse(t, do(f, "DELETE", consistentKey, ""), 404, "not found\n"),
+	WantResponse(t, Do(f, "PUT", ConsistentBucket+"/props", `{"props":{"require_context":true}}`, "Content-Type", "application/json"), 204, "")
+	f.States[key] = before
+	wantHeaderPairs(t, WantResponse(t, f.Write("PUT", ConsistentKey, "blind"), 428, "-"), versionHeader, firstVersion)
+	WantResponse(t, f.Write("PUT", ConsistentKey, "new", "If-Match", firstVersion), 204, "")
+	wantHeaderPairs(t, WantResponse(t, Do(f, "DELETE", ConsistentKey, ""), 204, ""), versionHeader, "1048579", "ETag", "")
+	wantHeaderPairs(t, WantResponse(t, Do(f, "DELETE", ConsistentKey, ""), 404, "not found\n"),
 		"X-Riak-Vclock", noValue, "X-Riak-Deleted", "", versionHeader, "", outcomeHeader, "not-applied")
-	wantResponse(t, f.write("PUT", consistentKey, "first"), 204, "")
+	WantResponse(t, f.Write("PUT", ConsistentKey, "first"), 204, "")
 }
 
 func TestReadsOfALinearizableKey(t *testing.T) {
-	f, value := newFakeRegisters(t), strings.Repeat("text ", 1000)
-	wantResponse(t, f.write("PUT", consistentKey+"?returnbody=true", value, "X-Riak-Meta-A", "1"), 200, value)
+	f, value := NewRegisterAPI(t), strings.Repeat("text ", 1000)
+	WantResponse(t, f.Write("PUT", ConsistentKey+"?returnbody=true", value, "X-Riak-Meta-A", "1"), 200, value)
 	for _, test := range []struct {
 		method, query string
 		headers       []string
@@ -166,30 +107,30 @@ func TestReadsOfALinearizableKey(t *testing.T) {
 		{"GET", "?format=json", nil, 200, `W/"1048577"`, `"etag":"\"1048577\"","version":"1048577"`},
 		{"GET", "?format=json", []string{"If-None-Match", "1048577"}, 304, `W/"1048577"`, ""},
 	} {
-		r := do(f, test.method, consistentKey+test.query, "", test.headers...)
+		r := Do(f, test.method, ConsistentKey+test.query, "", test.headers...)
 		wantContains(t, r, test.status, test.body)
 		wantHeaderPairs(t, r, "ETag", test.etag, versionHeader, firstVersion,
 			"X-Cartwheel-Receipt", "replicas=2 primaries=2 fallbacks=0 durable=0 n=3 ring=17 consistency=linearizable rounds=1")
 	}
-	r := do(f, "GET", consistentKey+"?r=9&consistency=fast", "")
-	wantHeaderPairs(t, wantResponse(t, r, 200, value), "x-riak-meta-a", "1", "Cache-Control", "no-cache", warningHeader,
+	r := Do(f, "GET", ConsistentKey+"?r=9&consistency=fast", "")
+	wantHeaderPairs(t, WantResponse(t, r, 200, value), "x-riak-meta-a", "1", "Cache-Control", "no-cache", WarningHeader,
 		`Every request in a consistent bucket type is linearizable, so these parameters have no effect: "consistency", "r".`)
 }
 
 func TestRetriesOfALinearizableWrite(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := newFakeRegisters(t)
+		f := NewRegisterAPI(t)
 		for i, id := range [][]string{{"Idempotency-Key", "a"}, {"X-Cartwheel-Request-Id", strings.Repeat("ab", 16)}} {
-			key, headers := fmt.Sprint(consistentKey, i), append(id, "If-None-Match", "*", "X-Cartwheel-Expires", "+30s")
-			receipt := wantResponse(t, f.write("PUT", key, "1", headers...), 204, "").Header.Get("X-Cartwheel-Receipt")
+			key, headers := fmt.Sprint(ConsistentKey, i), append(id, "If-None-Match", "*", "X-Cartwheel-Expires", "+30s")
+			receipt := WantResponse(t, f.Write("PUT", key, "1", headers...), 204, "").Header.Get("X-Cartwheel-Receipt")
 			time.Sleep(time.Second)
 			// The receipt of the retry must have the expiry of the first attempt.
-			wantHeaderPairs(t, wantResponse(t, f.write("PUT", key, "1", headers...), 204, ""), versionHeader, firstVersion, "X-Cartwheel-Receipt", receipt)
-			wantHeaderPairs(t, wantResponse(t, f.write("PUT", key, "2", headers...), 422, "-"), outcomeHeader, "not-applied")
+			wantHeaderPairs(t, WantResponse(t, f.Write("PUT", key, "1", headers...), 204, ""), versionHeader, firstVersion, "X-Cartwheel-Receipt", receipt)
+			wantHeaderPairs(t, WantResponse(t, f.Write("PUT", key, "2", headers...), 422, "-"), outcomeHeader, "not-applied")
 		}
-		created := wantResponse(t, f.write("POST", consistentBucket+"/keys", "1", "Idempotency-Key", "b"), 201, "").Header.Get("Location")
-		wantHeaderPairs(t, f.write("POST", consistentBucket+"/keys", "1", "Idempotency-Key", "b"), "Location", created, "ETag", `"1048577"`)
-		wantResponse(t, do(f, "GET", created, ""), 200, "1")
+		created := WantResponse(t, f.Write("POST", ConsistentBucket+"/keys", "1", "Idempotency-Key", "b"), 201, "").Header.Get("Location")
+		wantHeaderPairs(t, f.Write("POST", ConsistentBucket+"/keys", "1", "Idempotency-Key", "b"), "Location", created, "ETag", `"1048577"`)
+		WantResponse(t, Do(f, "GET", created, ""), 200, "1")
 	})
 }
 
@@ -208,86 +149,86 @@ func TestOutcomesOfFailedWrites(t *testing.T) {
 		{errors.New("planted"), 503, "unknown", "Because: planted"},
 		{nil, 409, "unknown", "read the key"},
 	} {
-		f := newFakeRegisters(t)
-		f.do = func(cas.Request) (cas.Response, error) {
+		f := NewRegisterAPI(t)
+		f.OnDo = func(cas.Request) (cas.Response, error) {
 			return cas.Response{Result: register.Result{Outcome: register.Forgotten}}, test.err
 		}
 		for _, method := range []string{"PUT", "DELETE"} {
-			r := f.write(method, consistentKey, "1", "Idempotency-Key", "a")
+			r := f.Write(method, ConsistentKey, "1", "Idempotency-Key", "a")
 			wantHeaderPairs(t, r, outcomeHeader, test.outcome)
-			body := readText(t, r)
+			body := ReadText(t, r)
 			if r.StatusCode != test.status || !strings.Contains(body, test.text) || strings.Count(body, "\n") > 6 ||
 				(r.Header.Get("Retry-After") != "") != (test.status == 503) {
 				t.Errorf("%s after %v: %d %q %v", method, test.err, r.StatusCode, body, r.Header)
 			}
 		}
 		inJSON := `"outcome":"` + test.outcome + `"`
-		wantContains(t, f.write("PUT", consistentKey+"?returnbody=true&format=json", "1"), test.status, inJSON)
-		wantContains(t, do(f, "POST", consistentBucket+"/batch", `{"op":"delete","key":"k"}`, "Content-Type", "application/x-ndjson"), 200, inJSON)
+		wantContains(t, f.Write("PUT", ConsistentKey+"?returnbody=true&format=json", "1"), test.status, inJSON)
+		wantContains(t, Do(f, "POST", ConsistentBucket+"/batch", `{"op":"delete","key":"k"}`, "Content-Type", "application/x-ndjson"), 200, inJSON)
 	}
 }
 
 func TestOnlyAValidWriteCreatesTheConsistentType(t *testing.T) {
-	f := newFakeRegisters(t)
+	f := NewRegisterAPI(t)
 	batch := func(lines string) *http.Response {
-		return do(f, "POST", consistentBucket+"/batch?consistency=linearizable", lines, "Content-Type", "application/x-ndjson")
+		return Do(f, "POST", ConsistentBucket+"/batch?consistency=linearizable", lines, "Content-Type", "application/x-ndjson")
 	}
-	wantResponse(t, do(f, "GET", consistentKey+"?consistency=linearizable", ""), 404, "not found\n")
-	wantContains(t, do(f, "GET", consistentKey+"?format=json", ""), 200, `"status":404,"error":"not found","context":"`)
-	wantResponse(t, do(f, "DELETE", consistentKey, ""), 404, "not found\n")
-	wantResponse(t, f.write("PUT", consistentKey, "1", "If-Match", "7"), 412, "-")
-	wantResponse(t, f.write("PUT", consistentKey+"?w=x", "1"), 400, "-")
+	WantResponse(t, Do(f, "GET", ConsistentKey+"?consistency=linearizable", ""), 404, "not found\n")
+	wantContains(t, Do(f, "GET", ConsistentKey+"?format=json", ""), 200, `"status":404,"error":"not found","context":"`)
+	WantResponse(t, Do(f, "DELETE", ConsistentKey, ""), 404, "not found\n")
+	WantResponse(t, f.Write("PUT", ConsistentKey, "1", "If-Match", "7"), 412, "-")
+	WantResponse(t, f.Write("PUT", ConsistentKey+"?w=x", "1"), 400, "-")
 	for _, name := range []string{"If-None-Match", "If-Unmodified-Since", "X-Riak-Vclock", "X-Cartwheel-Expires", "X-Cartwheel-Request-Id", "Content-MD5"} {
-		wantResponse(t, f.write("PUT", consistentKey, "1", name, "junk"), 400, "-")
+		WantResponse(t, f.Write("PUT", ConsistentKey, "1", name, "junk"), 400, "-")
 	}
-	wantResponse(t, postJSON(f, consistentBucket+"/datatypes/k", "1"), 403, "-")
+	WantResponse(t, postJSON(f, ConsistentBucket+"/datatypes/k", "1"), 403, "-")
 	wantContains(t, batch(`{"op":"put","key":"k","value":"1","expires":"junk"}`+"\n"+`{"op":"get","key":"k"}`), 200, `"status":404`)
-	if f.cluster.Set().HasType("consistent") {
+	if f.Cluster.Set().HasType("consistent") {
 		t.Fatal("a request without effect has created the type")
 	}
 	wantContains(t, batch(`{"op":"put","key":"k","value":"1"}`), 200, `"version":"1048577"`)
-	wantResponse(t, do(f, "GET", consistentBucket+"/datatypes/k", ""), 403, "-")
+	WantResponse(t, Do(f, "GET", ConsistentBucket+"/datatypes/k", ""), 403, "-")
 
-	g := newAuthServer(t, auth.Require, 0)
-	f = &fakeRegisters{cluster: g.fakeCluster, states: map[ring.Key]register.State{}}
-	g.reconfigure(t, g.api, f.configure)
+	g := NewAuthServer(t, auth.Require, 0)
+	f = &RegisterAPI{Cluster: g.Cluster, Registers: fakecluster.NewRegisters()}
+	g.API.Reconfigure(t, f.Configure)
 	put := func(token string) *http.Response {
-		return g.doAs(token, "PUT", consistentKey, "1", "Content-Type", "text/plain")
+		return g.DoAs(token, "PUT", ConsistentKey, "1", "Content-Type", "text/plain")
 	}
 	wantContains(t, put("write"), 403, "Ask an administrator to create it once")
-	wantResponse(t, put("admin"), 204, "")
-	wantResponse(t, put("write"), 204, "")
+	WantResponse(t, put("admin"), 204, "")
+	WantResponse(t, put("write"), 204, "")
 }
 
 func TestRequestsWaitForATypeThatIsBeingCreated(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := newFakeRegisters(t)
-		f.listType(false)
-		wantHeaderPairs(t, wantResponse(t, f.write("PUT", consistentKey, "1"), 503, "-"), outcomeHeader, "not-applied", "Retry-After", "1")
-		wantHeaderPairs(t, wantResponse(t, do(f, "GET", consistentKey, ""), 503, "-"), outcomeHeader, "")
-		time.AfterFunc(100*time.Millisecond, func() { f.listType(true) })
-		wantResponse(t, f.write("PUT", consistentKey, "1"), 204, "")
+		f := NewRegisterAPI(t)
+		f.ListType(false)
+		wantHeaderPairs(t, WantResponse(t, f.Write("PUT", ConsistentKey, "1"), 503, "-"), outcomeHeader, "not-applied", "Retry-After", "1")
+		wantHeaderPairs(t, WantResponse(t, Do(f, "GET", ConsistentKey, ""), 503, "-"), outcomeHeader, "")
+		time.AfterFunc(100*time.Millisecond, func() { f.ListType(true) })
+		WantResponse(t, f.Write("PUT", ConsistentKey, "1"), 204, "")
 	})
 }
 
 func TestLinearizableGuardRejectsOrdinaryTypes(t *testing.T) {
-	f := newFakeRegisters(t)
-	changeType(t, f.API, "consistent", `{"props":{}}`, 204, "")
+	f := NewRegisterAPI(t)
+	ChangeType(t, f.API, "consistent", `{"props":{}}`, 204, "")
 	requests := []string{"GET /riak/b/k?", "GET /riak/b?", "GET /buckets/b/counters/k?", "POST /buckets/b/counters/k?",
 		"GET /types/sets/buckets/b/datatypes/k?", "GET /cluster/explain?bucket=b&key=k&", "PUT /types/t/props?"}
-	for _, root := range []string{"/buckets/b", consistentBucket, "/types/unknown/buckets/b"} {
+	for _, root := range []string{"/buckets/b", ConsistentBucket, "/types/unknown/buckets/b"} {
 		for _, rest := range []string{"GET %s/keys/k?", "PUT %s/keys/k?", "DELETE %s/keys/k?", "POST %s/keys?", "POST %s/batch?", "GET %s/keys?keys=true&", "GET %s/props?"} {
 			requests = append(requests, fmt.Sprintf(rest, root))
 		}
 	}
 	for _, request := range requests {
 		method, target, _ := strings.Cut(request, " ")
-		r := do(f, method, target+"consistency=linearizable", "1", "Content-Type", "application/x-ndjson")
-		if body := readText(t, r); r.StatusCode != 400 || !strings.Contains(body, "requires a consistent bucket type") {
+		r := Do(f, method, target+"consistency=linearizable", "1", "Content-Type", "application/x-ndjson")
+		if body := ReadText(t, r); r.StatusCode != 400 || !strings.Contains(body, "requires a consistent bucket type") {
 			t.Errorf("%s: got %d %q", request, r.StatusCode, body)
 		}
 	}
-	wantContains(t, do(f, "POST", "/buckets/b/batch", `{"op":"delete","key":"k","if_match":"7"}`, "Content-Type", "application/x-ndjson"),
+	wantContains(t, Do(f, "POST", "/buckets/b/batch", `{"op":"delete","key":"k","if_match":"7"}`, "Content-Type", "application/x-ndjson"),
 		200, `"status":400,"error":"the fields \"if_match\"`)
 }
 
@@ -311,7 +252,7 @@ func TestLinearizableBatch(t *testing.T) {
 	for _, test := range tests {
 		lines += `{"key":"k",` + test.line + "}\n"
 	}
-	results := json.NewDecoder(do(newFakeRegisters(t), "POST", consistentBucket+"/batch?returnbody=true", lines, "Content-Type", "application/x-ndjson").Body)
+	results := json.NewDecoder(Do(NewRegisterAPI(t), "POST", ConsistentBucket+"/batch?returnbody=true", lines, "Content-Type", "application/x-ndjson").Body)
 	for _, test := range tests {
 		var r struct {
 			Status                  int
@@ -325,9 +266,9 @@ func TestLinearizableBatch(t *testing.T) {
 }
 
 func TestConditionalWriteInAnOrdinaryBucketWarns(t *testing.T) {
-	a := newFakeCluster(t).newAPI(t)
-	for request, warns := range map[string]bool{"PUT " + keyPath: true, "DELETE " + keyPath: true, "GET " + keyPath: false} {
-		if got := doRequest(a, request, "If-Match", `"x"`).Header.Get(warningHeader); strings.Contains(got, "not atomic") != warns {
+	a := NewCluster(t).NewAPI(t)
+	for request, warns := range map[string]bool{"PUT " + KeyPath: true, "DELETE " + KeyPath: true, "GET " + KeyPath: false} {
+		if got := DoRequest(a, request, "If-Match", `"x"`).Header.Get(WarningHeader); strings.Contains(got, "not atomic") != warns {
 			t.Errorf("%s has the warning %q", request, got)
 		}
 	}
@@ -339,15 +280,15 @@ func TestCausesAreShortAndDistinct(t *testing.T) {
 		"member n3: member n1: transport: unreachable", "member n2: transport: unreachable", "member n4: member n4: disk full", "no majority"} {
 		failure.Causes = append(failure.Causes, errors.New(text))
 	}
-	f := newFakeRegisters(t)
-	f.do = func(cas.Request) (cas.Response, error) { return cas.Response{}, failure }
-	_, got, _ := strings.Cut(readText(t, f.write("PUT", consistentKey, "1")), "\n")
+	f := NewRegisterAPI(t)
+	f.OnDo = func(cas.Request) (cas.Response, error) { return cas.Response{}, failure }
+	_, got, _ := strings.Cut(ReadText(t, f.Write("PUT", ConsistentKey, "1")), "\n")
 	if want := "Because: no majority\nBecause: members n2, n1: unreachable\nBecause: member n4: disk full\n"; got != want {
 		t.Errorf("the causes are %q, want %q", got, want)
 	}
 }
 
 func TestSessionTokenIsNotAVersionContext(t *testing.T) {
-	r := newFakeRegisters(t).write("PUT", consistentKey, "1", "X-Riak-Vclock", vclock.EncodeSession(nil, 1))
+	r := NewRegisterAPI(t).Write("PUT", ConsistentKey, "1", "X-Riak-Vclock", vclock.EncodeSession(nil, 1))
 	wantContains(t, r, 400, "is a session token")
 }

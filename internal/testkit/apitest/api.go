@@ -1,0 +1,76 @@
+// Package apitest serves the HTTP API over a fake cluster, and sends requests to it without a network. The external tests of
+// httpapi and its route groups import it with a dot.
+package apitest
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"testing"
+
+	"cartwheel/httpapi"
+	"cartwheel/internal/server/web"
+	"cartwheel/internal/testkit/fakecluster"
+)
+
+// Cluster is a fake cluster that creates APIs.
+type Cluster struct {
+	*fakecluster.Cluster
+	Changes  httpapi.Changes // may be nil
+	Panicked bool            // an API has recovered from a panic
+}
+
+// NewCluster returns an empty cluster.
+func NewCluster(t testing.TB) *Cluster { return &Cluster{Cluster: fakecluster.New(t)} }
+
+// API is an API together with its configuration and its router.
+type API struct {
+	*httpapi.API
+	Config httpapi.Config
+	Router *web.Router
+}
+
+// NewAPI returns an API over the cluster. A panic inside the API fails the test, unless the test resets c.Panicked.
+func (c *Cluster) NewAPI(t testing.TB) *API {
+	t.Helper()
+	a := new(API)
+	a.Reconfigure(t, func(cfg *httpapi.Config) {
+		*cfg = httpapi.Config{Coordinator: c, Properties: c, Node: c, Lister: c, Changes: c.Changes,
+			Logger: slog.New(panicWatch{slog.DiscardHandler, c}), Durability: "fsync"}
+	})
+	t.Cleanup(func() {
+		if c.Panicked {
+			t.Error("the API panicked")
+		}
+	})
+	return a
+}
+
+// Reconfigure replaces the API by a new one with a changed configuration. The stored data stays.
+func (a *API) Reconfigure(t testing.TB, change func(*httpapi.Config)) {
+	t.Helper()
+	change(&a.Config)
+	cfg := a.Config
+	cfg.Groups = append(slices.Clip(cfg.Groups), web.GroupFunc(func(rt *web.Router) { a.Router = rt }))
+	var err error
+	if a.API, err = httpapi.New(cfg); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// panicWatch is a log handler that records when the API logs a recovered panic.
+type panicWatch struct {
+	slog.Handler
+	c *Cluster
+}
+
+func (panicWatch) Enabled(context.Context, slog.Level) bool { return true }
+
+func (w panicWatch) Handle(_ context.Context, r slog.Record) error {
+	if r.Message == "panic" {
+		w.c.Mu.Lock()
+		defer w.c.Mu.Unlock()
+		w.c.Panicked = true
+	}
+	return nil
+}
