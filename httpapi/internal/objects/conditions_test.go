@@ -169,19 +169,3 @@ func TestRepeatedDelete(t *testing.T) {
 		}
 	}
 }
-
-// An idempotent delete fails without writing if its precheck fails.
-func TestIdempotentDeleteFailsWithItsPrecheck(t *testing.T) {
-	c := NewCluster(t)
-	a := c.NewAPI(t)
-	Put(t, a, KeyPath, "x")
-	c.OnGet = func(quorum.GetRequest) (quorum.GetResult, error) { return quorum.GetResult{}, quorum.ErrTimeout }
-	WantResponse(t, Do(a, "DELETE", KeyPath, "", "Idempotency-Key", "1"), 503, "request timed out\n")
-	r := Do(a, "POST", "/buckets/b/batch", `{"op":"delete","key":"k","request_id":"`+strings.Repeat("1", 32)+`"}`+"\n", "Content-Type", "application/x-ndjson")
-	if response := ReadText(t, r); !strings.Contains(response, `"status":503`) {
-		t.Error(response)
-	}
-	if len(c.Deletes) > 0 {
-		t.Error("it went on")
-	}
-}

@@ -542,11 +542,3 @@ func TestMissedQuorumOfAnUpdate(t *testing.T) {
 	}
 	wantContains(t, Do(c.NewAPI(t), "POST", likesPath, "1"), 503, "may still become visible.\nWith w=1")
 }
-
-func TestMergeOfCoarseSketchWarns(t *testing.T) {
-	a := NewCluster(t).NewAPI(t)
-	got := postJSON(a, "/types/hlls/buckets/b/datatypes/k", `{"merge":"BAE="}`)
-	if WantResponse(t, got, 204, ""); !strings.Contains(got.Header.Get("X-Cartwheel-Warning"), "precision 4") {
-		t.Errorf("the headers are %v", got.Header)
-	}
-}

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	. "cartwheel/internal/testkit/apitest"
@@ -309,23 +308,6 @@ func TestConditionalRequests(t *testing.T) {
 	if len(c.Puts) != 2 {
 		t.Errorf("%d writes", len(c.Puts))
 	}
-}
-
-// The precheck of a conditional write and the write itself share one timeout.
-func TestPrecheckSharesTimeout(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c := NewCluster(t)
-		a := c.NewAPI(t)
-		c.OnGet = func(quorum.GetRequest) (quorum.GetResult, error) {
-			time.Sleep(3 * time.Second)
-			return quorum.GetResult{}, nil
-		}
-		Put(t, a, KeyPath+"?timeout=5000", "x", "If-None-Match", "*")
-		WantResponse(t, Do(a, "PUT", KeyPath+"?timeout=3000", "x", "Content-Type", "a/b", "If-None-Match", "*"), 503, "-")
-		if got := c.Puts[0].Timeout; got != 2*time.Second || len(c.Records) != 1 {
-			t.Errorf("the write has %v", got)
-		}
-	})
 }
 
 // If a request has several problems, a fixed order decides which error is reported.

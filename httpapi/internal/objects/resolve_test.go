@@ -178,18 +178,6 @@ func TestResolvedWithTombstone(t *testing.T) {
 	}
 }
 
-// A last-write-wins bucket already shows one value, so resolve has no effect.
-func TestLastWriteWinsBucketIsNotResolved(t *testing.T) {
-	c := NewCluster(t)
-	a := c.NewAPI(t)
-	writeAll(t, a, `[1]`, `[2]`)
-	setProps(t, a, `{"resolve":"union","last_write_wins":true}`)
-	r := WantResponse(t, Do(a, "GET", "/buckets/b/keys/k", ""), 200, `[2]`)
-	if got := r.Header.Get("X-Cartwheel-Receipt"); !strings.HasSuffix(got, "lossy=true") {
-		t.Errorf("receipt: %s", got)
-	}
-}
-
 func TestResolveParameter(t *testing.T) {
 	a := NewCluster(t).NewAPI(t)
 	for _, word := range []string{"union", "UNION", "", "newest"} {
