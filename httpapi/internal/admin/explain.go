@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"cartwheel/httpapi/internal/objects"
+	"cartwheel/internal/data/keyops"
 	"cartwheel/internal/server/web"
 	"cartwheel/quorum"
 	"cartwheel/ring"
@@ -167,7 +168,7 @@ func newOwnerView(m ring.Member, alive bool, c quorum.OwnerReplica) ownerView {
 	}
 	for _, s := range c.Object.At(time.Now()).Siblings {
 		v.Siblings = append(v.Siblings, siblingView{VTag: s.Dot.Tag(), Dot: newDotView(s.Dot), Time: s.Time.Wall(),
-			Deleted: s.Deleted, Expires: objects.FormatExpiry(s.Expiry), ContentType: s.ContentType, Bytes: len(s.Value)})
+			Deleted: s.Deleted, Expires: keyops.FormatExpiry(s.Expiry), ContentType: s.ContentType, Bytes: len(s.Value)})
 	}
 	return v
 }

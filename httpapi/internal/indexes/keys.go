@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"cartwheel/httpapi/internal/objects"
+	"cartwheel/httpapi/internal/render"
 	"cartwheel/internal/data/listing"
 )
 
@@ -76,7 +76,7 @@ func addKeys(ctx context.Context, out *response, keys []string) error {
 		keys = keys[:min(len(keys), limit-out.hits)]
 	}
 	if out.renderer != nil {
-		if err := out.renderer.ReadEach(ctx, keys, func(key string, result *objects.Result) error {
+		if err := out.renderer.ReadEach(ctx, keys, func(key string, result *render.Result) error {
 			out.addObject("", result)
 			return out.advance(key)
 		}); err != nil {

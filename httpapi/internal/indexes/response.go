@@ -13,6 +13,7 @@ import (
 
 	"cartwheel/httpapi/internal/buckets"
 	"cartwheel/httpapi/internal/objects"
+	"cartwheel/httpapi/internal/render"
 	"cartwheel/internal/data/index"
 	"cartwheel/internal/server/web"
 )
@@ -131,7 +132,7 @@ func (w *response) addKey(term, key string) {
 
 // addObject adds a hit with its object, unless the object has been deleted or has expired since it was found. Each object
 // counts against the caller's rate limit, as a line of a batch does.
-func (w *response) addObject(term string, result *objects.Result) {
+func (w *response) addObject(term string, result *render.Result) {
 	if w.c.Charge(1); !result.Exists() {
 		return
 	}
