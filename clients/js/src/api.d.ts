@@ -103,11 +103,6 @@ export interface PutOptions extends DeleteOptions, Expiry {
   contentType?: string;
 }
 
-export interface UpdateOptions extends CallOptions, Expiry {
-  /** How often to read and write if other clients keep changing the key. The default is 50. */
-  attempts?: number;
-}
-
 export interface ListOptions extends Abortable {
   prefix?: string;
   limit?: number;
@@ -143,16 +138,14 @@ export interface Bucket<T> {
   /** Deletes the key. Returns `false` if the key was found to have no value. */
   delete(key: string, options?: DeleteOptions & CallOptions): Promise<boolean>;
   /**
-   * Reads the key, and writes and returns the result of `change`, which runs again if another client was faster. The update
-   * is atomic only in a consistent bucket type. Elsewhere, simultaneous updates can become siblings.
+   * Reads the key, and writes and returns the result of `change`. In a consistent bucket type, the update is atomic, and starts
+   * again up to 100 times if another client was faster. Elsewhere, concurrent updates become siblings.
    */
-  update(key: string, change: (current: T | undefined) => T | Promise<T>, options?: UpdateOptions): Promise<T>;
+  update(key: string, change: (current: T | undefined) => T | Promise<T>, options?: CallOptions & Expiry): Promise<T>;
   keys(options?: ListOptions): AsyncGenerator<string, void>;
   entries(options?: ListOptions): AsyncGenerator<Entry<T>, void>;
   /** Queries a secondary index, such as `email_bin`. A key comes once for each matching term. */
   query(index: string, match: Match, options?: QueryOptions): AsyncGenerator<Entry<T>, void>;
-  /** Works like `query`, but transfers no values. */
-  queryKeys(index: string, match: Match, options?: QueryOptions): AsyncGenerator<string, void>;
   batch(): Batch<T>;
   /** Follows the change feed, which starts when the iteration does. After a failure, the feed resumes at another node. */
   watch(options?: WatchOptions): AsyncGenerator<Entry<T> | Cursor, void>;

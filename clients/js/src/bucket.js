@@ -1,18 +1,20 @@
-import { CALL_OPTIONS, DELETE_OPTIONS, PUT_OPTIONS, checkNumber, checkOptions } from "./arguments.js";
+import { CALL_OPTIONS, DELETE_OPTIONS, PUT_OPTIONS, checkOptions } from "./arguments.js";
 import { Batch } from "./batch.js";
 import { parseVersion } from "./call.js";
 import { unescapeName } from "./encoding.js";
-import { CartwheelError, UnknownOutcomeError } from "./errors.js";
+import { ConditionError, UnknownOutcomeError } from "./errors.js";
 import { Feed } from "./feed.js";
 import { deleteOperation, getOperation, isConditional, putOperation } from "./operations.js";
 import { indexListing, keyListing, readPages } from "./pages.js";
 import { backoff, sleep } from "./timing.js";
-import { Entry, inheritMetadata } from "./values.js";
+import { Entry } from "./values.js";
 
 /** @import * as api from "./api.js" */
 /** @import { Operation, Result } from "./internal.js" */
 /** @import { Listing } from "./pages.js" */
 /** @import { RemoteBucket } from "./remote.js" */
+
+const MAX_UPDATE_CONFLICTS = 100;
 
 /**
  * @template T
@@ -73,18 +75,13 @@ export class Bucket {
 
   /** @type {api.Bucket<T>["update"]} */
   async update(key, change, options = {}) {
-    checkOptions(options, ["ttl", "attempts", ...CALL_OPTIONS]);
-    const { ttl, attempts = 50, signal } = options;
-    checkNumber("attempts", attempts, 1);
+    checkOptions(options, ["ttl", ...CALL_OPTIONS]);
+    const { ttl, ...callOptions } = options;
     for (let attempt = 1; ; attempt++) {
-      const found = await this.#read(key, options);
-      const { value: oldValue, context, exists } = new Entry(key, found, this.#merge);
-      const newValue = await change(oldValue);
-      const metadata = inheritMetadata(found, oldValue, newValue);
-      const operation = { ...metadata, ...putOperation(key, newValue, { ttl, context, contentType: metadata.content_type }) };
-      if (!this.#isConsistent) operation.guard = exists ? { "If-Match": found.etag } : { "If-None-Match": "*" };
+      const { value, context } = await this.fetch(key, callOptions);
+      const newValue = await change(value);
       try {
-        await this.#remote.run(operation, options);
+        await this.put(key, newValue, { ...callOptions, ttl, context });
         return newValue;
       } catch (error) {
         if (error instanceof UnknownOutcomeError) {
@@ -93,16 +90,16 @@ export class Bucket {
             "Another update could apply the change twice, so read the key and decide.";
           throw new UnknownOutcomeError(message, { cause: error, status: error.status, requestId: undefined });
         }
-        const lostRace = error instanceof CartwheelError && (error.status === 412 || error.status === 428);
-        if (!lostRace || attempt >= attempts) throw error;
+        if (!(error instanceof ConditionError) || attempt === MAX_UPDATE_CONFLICTS) throw error;
       }
-      await sleep(backoff(attempt - 1), signal);
+      await sleep(backoff(attempt - 1), options.signal);
     }
   }
 
   /** @type {api.Bucket<T>["keys"]} */
-  keys(options = {}) {
-    return this.#listKeys(keyListing(this.#remote, options));
+  async *keys(options = {}) {
+    const listing = keyListing(this.#remote, options);
+    for await (const key of readPages(this.#remote.cluster, listing, "keys")) yield unescapeName(key);
   }
 
   /** @type {api.Bucket<T>["entries"]} */
@@ -113,11 +110,6 @@ export class Bucket {
   /** @type {api.Bucket<T>["query"]} */
   query(index, match, options = {}) {
     return this.#listEntries(indexListing(this.#remote, index, match, options));
-  }
-
-  /** @type {api.Bucket<T>["queryKeys"]} */
-  queryKeys(index, match, options = {}) {
-    return this.#listKeys(indexListing(this.#remote, index, match, options));
   }
 
   /** @type {api.Bucket<T>["batch"]} */
@@ -150,11 +142,6 @@ export class Bucket {
    */
   #needsContext(operation, { context }) {
     return context === undefined && !isConditional(operation) && !this.#isConsistent;
-  }
-
-  /** @param {Listing} listing */
-  async *#listKeys(listing) {
-    for await (const key of readPages(this.#remote.cluster, listing, "keys")) yield unescapeName(key);
   }
 
   /** @param {Listing} listing */

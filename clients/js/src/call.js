@@ -84,7 +84,7 @@ export class Call {
     if (isRetriable(this.result) || status >= 500) {
       return new UnavailableError(`${failure} Nothing was changed, so you can try again. ${reason}`, details);
     }
-    if (status === 412) return new ConditionError(`${failure} ${reason}`, { ...details, version: parseVersion(version) });
+    if ([412, 428].includes(status)) return new ConditionError(`${failure} ${reason}`, { ...details, version: parseVersion(version) });
     if ([401, 403, 426].includes(status)) return new AuthError(`${failure} ${reason}`, details);
     return new RequestError(`${failure} ${reason}`, details);
   }

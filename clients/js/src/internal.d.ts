@@ -45,9 +45,6 @@ export interface Transport {
 export interface Metadata {
   content_type?: string;
   content_encoding?: string;
-  link?: string;
-  meta?: Record<string, string>;
-  indexes?: Record<string, string[]>;
   expires?: string;
 }
 
@@ -65,8 +62,6 @@ export interface Operation extends Metadata {
   hasNewId?: boolean;
   /** The key has a data type. */
   isTyped?: boolean;
-  /** Conditional headers for an ordinary bucket, where they only make siblings less likely. */
-  guard?: Params;
 }
 
 export interface StoredValue extends Metadata {
@@ -83,7 +78,6 @@ export interface Result extends StoredValue {
   key?: string;
   term?: string;
   context?: string;
-  etag?: string;
   version?: string;
   receipt?: string;
   outcome?: string;

@@ -90,7 +90,7 @@ export function isConditional({ if_match, if_none_match }) {
  */
 export function quorumParams(operations, { r, pr, w, pw, dw, sloppyQuorum, consistency }) {
   const writes = operations.some(({ op }) => op !== "get");
-  const reads = operations.some(({ op, guard }) => op !== "put" || guard);
+  const reads = operations.some(({ op }) => op !== "put");
   return {
     ...(reads && { r, pr }),
     ...(writes && { w, pw, dw }),
@@ -145,9 +145,8 @@ export class KeyCall extends Call {
    */
   toRequest(params, attempt) {
     const { operation } = this;
-    const { op, guard, request_id, meta = {}, indexes = {} } = operation;
-    // An idempotency key keeps a retry from failing its guard because of the first attempt.
-    const isPlainId = !guard && /^[0-9a-f]{32}$/i.test(request_id ?? "");
+    const { op, request_id } = operation;
+    const isPlainId = /^[0-9a-f]{32}$/i.test(request_id ?? "");
     /** @type {Params} */
     const headers = {
       [isPlainId ? "X-Cartwheel-Request-Id" : "Idempotency-Key"]: request_id,
@@ -156,14 +155,9 @@ export class KeyCall extends Call {
       "X-Cartwheel-Expires": operation.expires,
       "X-Riak-Vclock": operation.context,
       "Content-Type": op === "update" ? "application/json" : operation.content_type,
-      "Content-Encoding": operation.content_encoding,
-      Link: operation.link,
       "If-Match": operation.if_match && `"${operation.if_match}"`,
       "If-None-Match": operation.if_none_match,
-      ...guard,
     };
-    for (const [name, value] of Object.entries(meta)) headers[`X-Riak-Meta-${name}`] = value;
-    for (const [field, terms] of Object.entries(indexes)) headers[`X-Riak-Index-${field}`] = terms.join(", ");
     return {
       method: METHODS[op],
       path: this.path,
@@ -177,7 +171,6 @@ export class KeyCall extends Call {
     const { body, ...fields } = this.operation;
     delete fields.hasNewId;
     delete fields.isTyped;
-    delete fields.guard; // In an ordinary bucket, a batch line cannot have a condition.
     return `${formatJson({ ...fields, base64: body && btoa(toByteString(body)), session: this.#session })}\n`;
   }
 }

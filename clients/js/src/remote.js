@@ -112,9 +112,8 @@ export class RemoteBucket {
    * @param {KeyCall} call
    * @param {string[]} replaced
    */
-  #finish({ operation, keyPath, result }, replaced) {
-    // The server warns that a guard is not atomic, which the caller of update() can do nothing about.
-    if (!operation.guard) this.cluster.warn(result.warning);
+  #finish({ keyPath, result }, replaced) {
+    this.cluster.warn(result.warning);
     // A failure only repeats the request's tokens. Storing them would keep an unsatisfiable token from expiring.
     if (result.session && result.status < 500 && result.status !== 400) this.#session?.replace(keyPath, replaced, result.session);
   }

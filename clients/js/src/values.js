@@ -5,7 +5,7 @@ import { formatJson, fromBase64, parseJson, toUtf8 } from "./encoding.js";
 import { CartwheelError, SiblingsError } from "./errors.js";
 
 /** @import * as api from "./api.js" */
-/** @import { Metadata, Result, StoredValue } from "./internal.js" */
+/** @import { Result, StoredValue } from "./internal.js" */
 
 const JSON_TYPE = /^application\/([^;]*\+)?json\s*(;|$)/i;
 const TEXT_TYPE = /^text\/|^application\/x-www-form-urlencoded/i; // The second type is the default of curl.
@@ -47,36 +47,6 @@ function decodeValue(key, { type, value = "", base64, content_type = "", content
 }
 
 /**
- * @param {Result} result
- * @returns {StoredValue[]}
- */
-function storedValues(result) {
-  return result.status === 200 ? [result] : (result.siblings ?? []);
-}
-
-/**
- * Returns the metadata that an update writes back, because a put replaces all metadata, including the terms of index headers.
- * @param {Result} result The read before the update.
- * @param {unknown} oldValue
- * @param {unknown} newValue
- * @returns {Metadata}
- */
-export function inheritMetadata(result, oldValue, newValue) {
-  const siblings = storedValues(result);
-  if (siblings.length === 0) return {};
-  /** @type {Record<string, string[]>} */
-  const indexes = {};
-  for (const [field, terms] of siblings.flatMap((sibling) => Object.entries(sibling.indexes ?? {}))) {
-    indexes[field] = [...(indexes[field] ?? []), ...terms];
-  }
-  const meta = Object.fromEntries(siblings.flatMap((sibling) => Object.entries(sibling.meta ?? {})));
-  const [{ link, content_type, content_encoding }] = siblings;
-  const siblingsAgree = siblings.every((other) => other.content_type === content_type && other.content_encoding === content_encoding);
-  const keepsFormat = siblingsAgree && defaultContentType(oldValue) === defaultContentType(newValue);
-  return keepsFormat ? { indexes, meta, link, content_type, content_encoding } : { indexes, meta, link };
-}
-
-/**
  * Values are decoded and merged on demand, so that one bad key does not end a list or a feed.
  * @template T
  * @implements {api.Entry<T>}
@@ -97,7 +67,7 @@ export class Entry {
    * @param {api.BucketOptions<T>["merge"]} [merge]
    */
   constructor(key, result, merge) {
-    this.#stored = storedValues(result);
+    this.#stored = result.status === 200 ? [result] : (result.siblings ?? []);
     this.#merge = merge;
     this.key = key;
     this.exists = this.#stored.length > 0;

@@ -90,32 +90,24 @@ for (const [transport, { createClient }] of Object.entries({ node, browser })) {
       while ((await bucket.get("k")) !== undefined) await sleep(1);
     });
 
-    test("update merges siblings, and starts again after another write", async () => {
+    test("update merges siblings, and keeps a concurrent write as a sibling", async () => {
       const name = uniqueName();
       const plain = db.bucket(name);
       await plain.batch().put("k", 1).put("k", 2).exec();
       await assert.rejects(plain.get("k"), { name: "SiblingsError" });
-      const seen = [];
       await db.bucket(name, { merge: ([a, b]) => a + b }).update("k", async (value) => {
-        seen.push(value);
-        if (value === 3) await plain.put("k", 10, { w: "all" });
+        await plain.put("k", 10, { w: "all" });
         return value + 1;
       });
-      assert.deepEqual(seen, [3, 10]);
-      assert.equal(await plain.get("k"), 11);
+      assert.deepEqual(new Set((await plain.fetch("k")).values), new Set([4, 10]));
     });
 
-    test("update keeps the content type, the metadata and the index terms", async () => {
+    test("a query returns a key once for each matching term", async () => {
       const name = uniqueName();
-      const path = `/buckets/${name}/keys/k`;
-      const headers = { "Content-Type": "text/csv", "X-Riak-Meta-By": "\xc3\xa9", "X-Riak-Index-mail_bin": "a+b@c, z" };
-      await putWithoutClient(path, "a", headers);
-      await db.bucket(name).update("k", (text) => `${text},b`);
-      const response = await fetch(endpoints[0] + path, { method: "HEAD" });
-      for (const [header, value] of Object.entries(headers)) assert.equal(response.headers.get(header), value);
+      await putWithoutClient(`/buckets/${name}/keys/k`, "a,b", { "Content-Type": "text/csv", "X-Riak-Index-mail_bin": "a+b@c, z" });
       const [hit] = await collect(db.bucket(name).query("mail_bin", "a+b@c"));
       assert.deepEqual([hit.key, hit.term, hit.value], ["k", "a+b@c", "a,b"]);
-      assert.deepEqual(await collect(db.bucket(name).queryKeys("mail_bin", { from: "a", to: "z" })), ["k", "k"]);
+      assert.equal((await collect(db.bucket(name).query("mail_bin", { from: "a", to: "z" }))).length, 2);
     });
 
     test("conditions are atomic, or are rejected", async () => {

@@ -156,11 +156,13 @@ test("a list fails instead of ending at a truncated page", async (t) => {
 
 test("a partial query yields its results, and then throws the gaps of all pages", async (t) => {
   const gaps = [1, 2].map((partition) => ({ partition, reason: "member n2 is down" }));
-  const script = [lines({ keys: [], gaps: [gaps[1]], continuation: "c" }), lines({ keys: ["a"], gaps: [gaps[0]], continuation: "d" })];
-  const { bucket, sent } = await setUp(t, script);
-  const keys = [];
-  await assert.rejects(collect(bucket.queryKeys("n_int", 1, { partial: true, limit: 1 }), keys), { name: "PartialResultError", gaps });
-  assert.deepEqual(keys, ["a"]);
+  const { bucket, sent } = await setUp(t, [
+    lines({ objects: [], gaps: [gaps[1]], continuation: "c" }),
+    lines({ objects: [{ key: "a", status: 200 }], gaps: [gaps[0]], continuation: "d" }),
+  ]);
+  const entries = [];
+  await assert.rejects(collect(bucket.query("n_int", 1, { partial: true, limit: 1 }), entries), { name: "PartialResultError", gaps });
+  assert.equal(entries[0].key, "a");
   assert.ok(sent("params").every(({ partial }) => partial === "true"));
 });
 
