@@ -62,6 +62,14 @@ class RetryTest(ScriptedTest):
             self.script = [Scripted(status, body, from_node=False)] * 2
             self.assertRaises(cartwheel.UnknownOutcomeError, self.bucket.delete, "k")
 
+    def test_the_consistency_of_a_call_replaces_the_quorums_of_its_bucket(self) -> None:
+        self.script = [MISSING, MISSING, DONE]
+        bucket = self.db.bucket("b", r=1, w=1, sloppy_quorum=True)
+        bucket.get("k", consistency="strict")
+        bucket.update("k", str, consistency="strict")
+        for request in self.received:
+            self.assertEqual(request.query.keys() - {"format", "timeout"}, {"consistency"})
+
     def test_a_rate_limit_is_observed(self) -> None:
         self.script = [Scripted(429, headers={"Retry-After": "7"}), DONE]
         self.bucket.delete("k")

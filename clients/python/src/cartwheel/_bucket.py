@@ -119,7 +119,7 @@ class Bucket:
 
         After an UnknownOutcomeError, another update could apply the change a second time.
         """
-        bucket = Bucket(self._transport, self._path, self._merge, {**self._options, **options})
+        bucket = Bucket(self._transport, self._path, self._merge, select_options(ALL_OPTIONS, self._options, options))
         conflicts = 0
         while True:
             entry = bucket.fetch(key)

@@ -34,6 +34,7 @@ WRITE_OPTIONS = _COMMON_OPTIONS | {"w", "pw", "dw"}
 ALL_OPTIONS = READ_OPTIONS | WRITE_OPTIONS
 # A node may read the key before a delete, or before an operation on a data type.
 READ_WRITE_OPTIONS = WRITE_OPTIONS | {"r", "pr"}
+_SET_BY_CONSISTENCY = frozenset({"r", "pr", "w", "pw", "dw", "sloppy_quorum"})
 
 
 def select_options(names: frozenset[str], defaults: Options, overrides: Options) -> dict[str, Option]:
@@ -41,6 +42,8 @@ def select_options(names: frozenset[str], defaults: Options, overrides: Options)
     for name in overrides:
         if name not in ALL_OPTIONS:
             raise TypeError(f"unexpected keyword argument {name!r}; the options are {', '.join(sorted(ALL_OPTIONS))}")
+    if "consistency" in overrides:  # The server would prefer the bucket's quorums to the level of the call.
+        defaults = {name: value for name, value in defaults.items() if name not in _SET_BY_CONSISTENCY}
     return {name: value for name, value in {**defaults, **overrides}.items() if name in names}
 
 
