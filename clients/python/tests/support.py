@@ -139,7 +139,7 @@ class ScriptedTest(unittest.TestCase):
         handler.send_response_only(response.status)
         if response.from_node:
             handler.send_header("X-Cartwheel-Receipt", "replicas=2")
-        for name, value in {**response.headers, "Content-Length": str(len(text))}.items():
+        for name, value in {"Content-Length": str(len(text)), **response.headers}.items():
             handler.send_header(name, value)
         handler.end_headers()
         handler.wfile.write(text.encode())

@@ -70,6 +70,10 @@ class RetryTest(ScriptedTest):
         for request in self.received:
             self.assertEqual(request.query.keys() - {"format", "timeout"}, {"consistency"})
 
+    def test_a_truncated_response_is_no_rejection(self) -> None:
+        self.script = [Scripted(404, "not f", {"Content-Length": "9", "Connection": "close"}), DONE]
+        self.bucket.delete("k", context="")
+
     def test_a_rate_limit_is_observed(self) -> None:
         self.script = [Scripted(429, headers={"Retry-After": "7"}), DONE]
         self.bucket.delete("k")

@@ -43,6 +43,8 @@ class Response:
 
     def read_reply(self) -> Reply:
         body = self._raw.read(_MAX_DOCUMENT_BYTES)
+        if self._raw.length:  # A read with a limit does not raise IncompleteRead.
+            raise NoReplyError(f"the response from {self._url} is incomplete")
         is_json = self.header("Content-Type").startswith("application/json")
         document = self._parse(body) if self.status == 200 or (is_json and body) else {}
         retry_after = self.header("Retry-After")
