@@ -182,7 +182,6 @@ export interface Cursor {
 /** Collects operations on one bucket. A batch is not a transaction, but the operations on each key run in order. */
 export interface Batch<T> {
   get(key: string): Batch<T>;
-  /** Does not read the key first, so without a context the value becomes a sibling of an existing value. */
   put(key: string, value: T, options?: PutOptions): Batch<T>;
   delete(key: string, options?: DeleteOptions): Batch<T>;
   increment(key: string, amount?: Integer, options?: WriteOptions & Expiry): Batch<T>;

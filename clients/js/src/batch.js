@@ -1,7 +1,17 @@
 import { CALL_OPTIONS, DELETE_OPTIONS, PUT_OPTIONS, WRITE_OPTIONS, checkInteger, checkOptions } from "./arguments.js";
+import { isSuccess } from "./call.js";
 import { toUtf8 } from "./encoding.js";
 import { BatchError, UnavailableError } from "./errors.js";
-import { KeyCall, deleteOperation, getOperation, putOperation, updateOperation } from "./operations.js";
+import {
+  CONTEXT_READS,
+  KeyCall,
+  contextToOverwrite,
+  deleteOperation,
+  getOperation,
+  needsContext,
+  putOperation,
+  updateOperation,
+} from "./operations.js";
 import { Entry } from "./values.js";
 
 /** @import * as api from "./api.js" */
@@ -9,7 +19,7 @@ import { Entry } from "./values.js";
 /** @import { RemoteBucket } from "./remote.js" */
 
 const MAX_LINES = 1000;
-const MAX_BYTES = 4 * 2 ** 20; // Half of the server's limit leaves room for session tokens.
+const MAX_BYTES = 4 * 2 ** 20; // Half of the server's limit leaves room for contexts and session tokens.
 
 /**
  * @template T
@@ -92,7 +102,9 @@ export class Batch {
     try {
       while (requests.length > 0) {
         const [request] = requests;
-        await this.#remote.runBatch(request, options);
+        const failedPuts = await this.#readContexts(request, options);
+        const ready = request.filter((call) => !failedPuts.has(call));
+        if (ready.length > 0) await this.#remote.runBatch(ready, options);
         requests.shift();
         // If no node responds, each further request would only wait for its timeouts.
         if (request.every(({ result }) => result.status === 0)) throw request[0].result.cause;
@@ -102,6 +114,32 @@ export class Batch {
       const error = new UnavailableError("The operation was not sent, because an earlier request of the batch failed.", { cause });
       return new Map(requests.flat().map((call) => [call, error]));
     }
+  }
+
+  /**
+   * Gives the puts their contexts. Returns the puts that must not be sent, whose result is then the failure of their read.
+   * @param {KeyCall[]} calls
+   * @param {api.CallOptions} options
+   */
+  async #readContexts(calls, options) {
+    /** @type {Set<KeyCall>} */
+    const failed = new Set();
+    let puts = calls.filter(({ operation }) => operation.op === "put" && needsContext(operation));
+    for (const quorums of CONTEXT_READS) {
+      if (puts.length === 0) break;
+      const reads = puts.map(({ operation }) => new KeyCall(this.#remote, getOperation(operation.key)));
+      await this.#remote.runBatch(reads, { ...options, ...quorums });
+      for (const [i, { result }] of reads.entries()) {
+        if (isSuccess(result)) {
+          puts[i].operation.context = contextToOverwrite(result);
+        } else if (result.status !== 503) {
+          puts[i].result = result;
+          failed.add(puts[i]);
+        }
+      }
+      puts = puts.filter((_, i) => reads[i].result.status === 503);
+    }
+    return failed;
   }
 }
 

@@ -2,15 +2,15 @@ import { CALL_OPTIONS, DELETE_OPTIONS, PUT_OPTIONS, checkOptions } from "./argum
 import { Batch } from "./batch.js";
 import { parseVersion } from "./call.js";
 import { unescapeName } from "./encoding.js";
-import { ConditionError, UnknownOutcomeError } from "./errors.js";
+import { ConditionError, UnavailableError, UnknownOutcomeError } from "./errors.js";
 import { Feed } from "./feed.js";
-import { deleteOperation, getOperation, isConditional, putOperation } from "./operations.js";
+import { CONTEXT_READS, contextToOverwrite, deleteOperation, getOperation, needsContext, putOperation } from "./operations.js";
 import { indexListing, keyListing, readPages } from "./pages.js";
 import { backoff, sleep } from "./timing.js";
 import { Entry } from "./values.js";
 
 /** @import * as api from "./api.js" */
-/** @import { Operation, Result } from "./internal.js" */
+/** @import { Result } from "./internal.js" */
 /** @import { Listing } from "./pages.js" */
 /** @import { RemoteBucket } from "./remote.js" */
 
@@ -23,8 +23,6 @@ const MAX_UPDATE_CONFLICTS = 100;
 export class Bucket {
   #remote;
   #merge;
-  /** The bucket type is known to be consistent. There, a write needs no context, and a context is a condition. */
-  #isConsistent = false;
 
   /**
    * @param {RemoteBucket} remote
@@ -44,17 +42,14 @@ export class Bucket {
   /** @type {api.Bucket<T>["fetch"]} */
   async fetch(key, options = {}) {
     checkOptions(options, CALL_OPTIONS);
-    return new Entry(key, await this.#read(key, options), this.#merge);
+    return new Entry(key, await this.#remote.run(getOperation(key), options), this.#merge);
   }
 
   /** @type {api.Bucket<T>["put"]} */
   async put(key, value, options = {}) {
     checkOptions(options, [...PUT_OPTIONS, ...CALL_OPTIONS]);
     const operation = putOperation(key, value, options);
-    if (this.#needsContext(operation, options)) {
-      const { context } = await this.#read(key, options);
-      if (!this.#isConsistent) operation.context = context;
-    }
+    if (needsContext(operation)) operation.context = await this.#readContext(key, options);
     const { version } = await this.#remote.run(operation, options);
     return { version: parseVersion(version) };
   }
@@ -64,10 +59,10 @@ export class Bucket {
     checkOptions(options, [...DELETE_OPTIONS, ...CALL_OPTIONS]);
     const operation = deleteOperation(key, options);
     // A repeated call must not take a new context, which would cover the values written since the first call.
-    if (operation.hasNewId && this.#needsContext(operation, options)) {
-      const { status, context } = await this.#read(key, options);
-      if (status === 404) return false;
-      if (!this.#isConsistent) operation.context = context;
+    if (operation.hasNewId && needsContext(operation)) {
+      const read = await this.#remote.run(getOperation(key), options);
+      if (read.status === 404) return false;
+      operation.context = contextToOverwrite(read);
     }
     const { status } = await this.#remote.run(operation, options);
     return status !== 404;
@@ -129,19 +124,15 @@ export class Bucket {
    * @param {string} key
    * @param {api.CallOptions} options
    */
-  async #read(key, options) {
-    const result = await this.#remote.run(getOperation(key), options);
-    // Until its first write, the built-in type has no replicas, so a read has no receipt.
-    this.#isConsistent = result.receipt?.includes("consistency=linearizable") ?? this.#remote.type === "consistent";
-    return result;
-  }
-
-  /**
-   * @param {Operation} operation
-   * @param {api.WriteOptions} options
-   */
-  #needsContext(operation, { context }) {
-    return context === undefined && !isConditional(operation) && !this.#isConsistent;
+  async #readContext(key, options) {
+    for (const quorums of CONTEXT_READS) {
+      try {
+        return contextToOverwrite(await this.#remote.run(getOperation(key), { ...options, ...quorums }));
+      } catch (error) {
+        if (!(error instanceof UnavailableError && error.status === 503)) throw error;
+      }
+    }
+    return "";
   }
 
   /** @param {Listing} listing */

@@ -135,7 +135,7 @@ class Reservation {
     this.#rewriteAt = performance.now() + RESERVATION_TTL / 2;
     this.#wasWritten = true;
     await tryBriefly(this.#cluster, "reserve a lock", (signal) =>
-      this.#bucket.put(this.#key, this.#ticket, { ttl: RESERVATION_TTL, signal }),
+      this.#bucket.put(this.#key, this.#ticket, { context: "", ttl: RESERVATION_TTL, signal }),
     );
   }
 

@@ -6,9 +6,13 @@ import { escapeName, formatJson, randomId, toByteString, toUtf8 } from "./encodi
 import { encodeValue } from "./values.js";
 
 /** @import * as api from "./api.js" */
-/** @import { Operation, Params, Request } from "./internal.js" */
+/** @import { Operation, Params, Request, Result } from "./internal.js" */
 
 const METHODS = { get: "GET", put: "PUT", delete: "DELETE", update: "POST" };
+
+// Only the write quorum decides whether a put succeeds. If its read of the context returns 503, the put tries the next of these
+// options, and finally writes without a context. The values that it has not seen become siblings.
+export const CONTEXT_READS = [{}, { r: 1, pr: 0 }];
 
 /**
  * @param {string} key
@@ -60,7 +64,7 @@ function writeFields(key, options) {
   if ("ifVersion" in options) checkInteger('option "ifVersion"', ifVersion);
   return {
     key,
-    context: context || undefined,
+    context,
     request_id: requestId ?? randomId(),
     hasNewId: requestId === undefined,
     if_match: ifVersion?.toString(),
@@ -78,8 +82,22 @@ function formatExpiry(ttl) {
 }
 
 /** @param {Operation} operation */
-export function isConditional({ if_match, if_none_match }) {
+function isConditional({ if_match, if_none_match }) {
   return Boolean(if_match || if_none_match);
+}
+
+/** @param {Operation} operation */
+export function needsContext(operation) {
+  return operation.context === undefined && !isConditional(operation);
+}
+
+/**
+ * Returns the context with which an unconditional write replaces the values of a read.
+ * @param {Result} read
+ */
+export function contextToOverwrite({ receipt, context }) {
+  // A linearizable key would treat the context as a condition. Its read has no receipt until its type is created.
+  return receipt === undefined || receipt.includes("consistency=linearizable") ? "" : context;
 }
 
 /**
@@ -153,7 +171,7 @@ export class KeyCall extends Call {
       "X-Cartwheel-Attempt": attempt,
       "X-Cartwheel-Session": this.#session,
       "X-Cartwheel-Expires": operation.expires,
-      "X-Riak-Vclock": operation.context,
+      "X-Riak-Vclock": operation.context || undefined,
       "Content-Type": op === "update" ? "application/json" : operation.content_type,
       "If-Match": operation.if_match && `"${operation.if_match}"`,
       "If-None-Match": operation.if_none_match,
@@ -169,6 +187,7 @@ export class KeyCall extends Call {
 
   toLine() {
     const { body, ...fields } = this.operation;
+    if (!fields.context) delete fields.context;
     delete fields.hasNewId;
     delete fields.isTyped;
     return `${formatJson({ ...fields, base64: body && btoa(toByteString(body)), session: this.#session })}\n`;

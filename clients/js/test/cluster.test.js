@@ -30,6 +30,8 @@ for (const [transport, { createClient }] of Object.entries({ node, browser })) {
         for (const value of ["", "\ufeffé", "1", 0, null, false, large, Uint8Array.of(), Uint8Array.of(65), Uint8Array.of(255, 0)]) {
           await bucket.put("k", value);
           assert.deepEqual(await bucket.get("k"), value);
+          await bucket.batch().put("b", value).exec();
+          assert.deepEqual(await bucket.get("b"), value);
         }
         assert.equal(await bucket.delete("k"), true);
         assert.equal(await bucket.delete("k"), false);
@@ -93,7 +95,7 @@ for (const [transport, { createClient }] of Object.entries({ node, browser })) {
     test("update merges siblings, and keeps a concurrent write as a sibling", async () => {
       const name = uniqueName();
       const plain = db.bucket(name);
-      await plain.batch().put("k", 1).put("k", 2).exec();
+      await plain.batch().put("k", 1).put("k", 2, { context: "" }).exec();
       await assert.rejects(plain.get("k"), { name: "SiblingsError" });
       await db.bucket(name, { merge: ([a, b]) => a + b }).update("k", async (value) => {
         await plain.put("k", 10, { w: "all" });
@@ -153,7 +155,7 @@ for (const [transport, { createClient }] of Object.entries({ node, browser })) {
       const bucket = db.bucket(uniqueName());
       const keys = Array.from({ length: 1001 }, (_, i) => String(i)).sort();
       const batch = bucket.batch();
-      for (const key of keys) batch.put(key, key);
+      for (const key of keys) batch.put(key, key, { context: "" });
       const results = await batch.get("7").exec();
       assert.equal(results.at(-1).value, "7");
       assert.deepEqual(await collect(bucket.keys()), keys);

@@ -17,6 +17,8 @@ const hang = () => {};
 const stored = respond(204, "", { "X-Cartwheel-Version": "9007199254740993" });
 const missing = lines({ status: 404, error: "not found" });
 const notReady = respond(503, "this node is not ready");
+const noQuorum = respond(503, "R-value unsatisfied: 1/2");
+const found = lines({ key: "k", status: 200, context: "seen", receipt: "n=3" });
 const notApplied = respond(503, "no majority", { "X-Cartwheel-Outcome": "not-applied" });
 const conditionFailed = respond(412, "precondition failed", { "X-Cartwheel-Outcome": "not-applied" });
 const loginPage = (response) => response.end("{}");
@@ -73,6 +75,26 @@ test("a write that must not be repeated has no request id", async (t) => {
   const expected = { name: "UnknownOutcomeError", requestId: undefined };
   await assert.rejects(bucket.put("k", 1, { ifAbsent: true }), expected);
   await assert.rejects(bucket.update("k", String), expected);
+});
+
+test("a put needs no read quorum", async (t) => {
+  for (const context of ["seen", undefined]) {
+    const reads = [noQuorum, context ? found : noQuorum];
+    const { bucket, sent } = await setUp(t, [...reads, stored, ...reads, lines({ key: "k", status: 204 })], { retries: 0 });
+    await bucket.put("k", 1, { w: 1 });
+    assert.equal(sent("params").at(-2).r, "1");
+    assert.equal(sent("x-riak-vclock").at(-1), context);
+    await bucket.batch().put("k", 1).exec({ w: 1 });
+    assert.equal(sent("params").at(-2).r, "1");
+    assert.equal(JSON.parse(sent("body").at(-1)).context, context);
+  }
+});
+
+test("a put is not sent if no node responds to its read", async (t) => {
+  const { bucket, sent } = await setUp(t, [drop, drop], { retries: 0 });
+  await assert.rejects(bucket.put("k", 1), { name: "UnavailableError" });
+  await assert.rejects(bucket.batch().put("k", 1).exec(), ({ results }) => results[0].name === "UnavailableError");
+  assert.deepEqual(sent("method"), ["GET", "POST"]);
 });
 
 test("an abort hides no write that was sent", async (t) => {
@@ -134,7 +156,7 @@ test("an exported session sends its token, and rejects a response without one", 
 test("a batch resends its failed and missing lines before later lines with their keys", async (t) => {
   const done = (key) => ({ key, status: 204 });
   const { bucket, sent } = await setUp(t, [lines({ key: "x", status: 503 }, done("y")), lines(done("x"), done("z")), lines(done("x"))]);
-  await bucket.batch().put("x", 1).delete("x").put("y", 1).put("z", 1).exec();
+  await bucket.batch().increment("x").delete("x").increment("y").increment("z").exec();
   const [first, second, third] = sent("body").map((body) => body.trim().split("\n"));
   assert.deepEqual(second, [first[0], first[2]]);
   assert.equal(JSON.parse(third[0]).op, "delete");

@@ -17,6 +17,8 @@ import cartwheel
 DONE = Scripted(204)
 MISSING = Scripted(200, [{"status": 404}])
 NOT_READY = Scripted(503, "this node is not ready")
+NO_QUORUM = Scripted(503, "R-value unsatisfied: 1/2")
+FOUND = Scripted(200, [{"key": "k", "status": 200, "context": "seen", "receipt": "n=3"}])
 
 
 def failure(status: int, outcome: str) -> Scripted:
@@ -46,7 +48,7 @@ class RetryTest(ScriptedTest):
         ]:
             with self.subTest(script=script):
                 self.script = list(script)
-                self.assertRaises(expected, self.bucket.delete, "k")
+                self.assertRaises(expected, self.bucket.delete, "k", context="")
                 self.assertEqual(self.script, [])
 
     def test_a_forgotten_write_is_not_repeated(self) -> None:
@@ -60,7 +62,7 @@ class RetryTest(ScriptedTest):
     def test_the_response_of_another_server_is_no_result(self) -> None:
         for status, body in [(404, "not found"), (200, "{}"), (204, ""), (302, "")]:
             self.script = [Scripted(status, body, from_node=False)] * 2
-            self.assertRaises(cartwheel.UnknownOutcomeError, self.bucket.delete, "k")
+            self.assertRaises(cartwheel.UnknownOutcomeError, self.bucket.delete, "k", context="")
 
     def test_the_consistency_of_a_call_replaces_the_quorums_of_its_bucket(self) -> None:
         self.script = [MISSING, MISSING, DONE]
@@ -74,9 +76,32 @@ class RetryTest(ScriptedTest):
         self.script = [Scripted(404, "not f", {"Content-Length": "9", "Connection": "close"}), DONE]
         self.bucket.delete("k", context="")
 
+    def test_a_put_needs_no_read_quorum(self) -> None:
+        line_done = Scripted(200, [{"key": "k", "status": 204}])
+        for second_read, context in [([FOUND], "seen"), ([NO_QUORUM, NO_QUORUM], None)]:
+            reads = [NO_QUORUM, NO_QUORUM, *second_read]
+            self.script = [*reads, DONE, *reads, line_done]
+            self.bucket.put("k", 1, w=1)
+            self.assertEqual(self.received[-2].query["r"], "1")
+            self.assertEqual(self.received[-1].headers.get("X-Riak-Vclock"), context)
+            self.bucket.batch(w=1).put("k", 1).execute()
+            self.assertEqual(self.received[-2].query["r"], "1")
+            self.assertEqual(json.loads(self.received[-1].body).get("context"), context)
+
+    def test_a_put_is_not_sent_if_no_node_responds_to_its_read(self) -> None:
+        self.script = [LOST] * 4
+        self.assertRaises(cartwheel.UnavailableError, self.bucket.put, "k", 1)
+        self.assertRaises(cartwheel.BatchError, self.bucket.batch().put("k", 1).execute)
+        self.assertEqual(len(self.received), 4)
+
+    def test_a_delete_sends_the_context_of_its_read(self) -> None:
+        self.script = [FOUND, DONE]
+        self.bucket.delete("k")
+        self.assertEqual(self.received[-1].headers["X-Riak-Vclock"], "seen")
+
     def test_a_rate_limit_is_observed(self) -> None:
         self.script = [Scripted(429, headers={"Retry-After": "7"}), DONE]
-        self.bucket.delete("k")
+        self.bucket.delete("k", context="")
         self.assertGreaterEqual(self.sleep.call_args.args[0], 7)
 
     def test_an_unresponsive_node_times_out(self) -> None:
@@ -88,7 +113,7 @@ class RetryTest(ScriptedTest):
         self.script = [LOST, *[DONE, MISSING] * 5]
         with mock.patch("time.monotonic", return_value=1):
             for _ in range(5):
-                self.bucket.delete("k")
+                self.bucket.delete("k", context="")
                 self.bucket.get("k")
         self.assertNotEqual(self.received[0].server_port, self.received[1].server_port)
         self.assertEqual(len({request.connection for request in self.received[1:]}), 1)
@@ -96,12 +121,12 @@ class RetryTest(ScriptedTest):
     def test_a_closed_or_inherited_connection_is_not_reused(self) -> None:
         self.script = [DONE] * 3
         with cartwheel.Client(self.urls[0], timeout=TIMEOUT, retries=0) as db:
-            db.bucket("b").delete("k")
+            db.bucket("b").delete("k", context="")
             self.received[0].connection.shutdown(socket.SHUT_RDWR)
             select.select([db._transport.endpoints[0]._idle[0].connection.sock], [], [], TIMEOUT)
-            db.bucket("b").delete("k")
+            db.bucket("b").delete("k", context="")
             with mock.patch("os.getpid", return_value=-1):
-                db.bucket("b").delete("k")
+                db.bucket("b").delete("k", context="")
         self.assertEqual(len({request.connection for request in self.received}), 3)
 
     def test_invalid_arguments_send_nothing(self) -> None:

@@ -9,9 +9,10 @@ from typing import Any
 
 from ._endpoint import Endpoint
 from ._entry import Entry, Merge, context_to_overwrite, encode_json, encode_value
-from ._errors import BatchError, CartwheelError
+from ._errors import BatchError, CartwheelError, UnavailableError
 from ._protocol import (
     ATTEMPT_HEADER,
+    CONTEXT_READS,
     NDJSON,
     Document,
     Duration,
@@ -113,7 +114,7 @@ class Batch:
         self._operations = []
         for group in _group_by_distinct_keys(operations):
             self._read_contexts([operation for operation in group if operation.needs_context])
-            self._send(group)
+            self._send(group, self._options)
         results = [self._result_of(operation) for operation in operations]
         if errors := [result for result in results if isinstance(result, CartwheelError)]:
             raise BatchError(f"{len(errors)} of {len(results)} operations failed, first with: {errors[0]}", results)
@@ -142,16 +143,22 @@ class Batch:
         return operation
 
     def _read_contexts(self, puts: list[_Operation]) -> None:
-        reads = [self._new_read(put.fields["key"]) for put in puts]
-        self._send(reads)
-        for put, read in zip(puts, reads, strict=True):
-            try:
-                if context := context_to_overwrite(read.result().document):
-                    put.fields["context"] = context
-            except CartwheelError as error:
-                put.error = error
+        for quorums in CONTEXT_READS:
+            reads = [self._new_read(put.fields["key"]) for put in puts]
+            self._send(reads, {**self._options, **quorums})
+            unread = []
+            for put, read in zip(puts, reads, strict=True):
+                try:
+                    if context := context_to_overwrite(read.result().document):
+                        put.fields["context"] = context
+                except CartwheelError as error:
+                    if isinstance(error, UnavailableError) and error.status == 503:
+                        unread.append(put)
+                    else:
+                        put.error = error
+            puts = unread
 
-    def _send(self, operations: list[_Operation]) -> None:
+    def _send(self, operations: list[_Operation], options: Options) -> None:
         """Send operations on distinct keys, and retry only those that have no final result."""
         if session := self._transport.session:
             for operation in operations:
@@ -163,16 +170,16 @@ class Batch:
                     operation.error = error
         for pending in _split_by_size([operation for operation in operations if operation.error is None]):
             for number, endpoint in self._transport.attempts():
-                self._attempt(endpoint, number, pending)
+                self._attempt(endpoint, number, pending, options)
                 pending = [operation for operation in pending if not operation.outcome.is_final]
                 if not pending:
                     break
 
-    def _attempt(self, endpoint: Endpoint, number: int, operations: list[_Operation]) -> None:
+    def _attempt(self, endpoint: Endpoint, number: int, operations: list[_Operation], options: Options) -> None:
         is_repeat = any(operation.has_callers_id or operation.outcome.may_have_applied for operation in operations)
         headers = {"Content-Type": NDJSON, ATTEMPT_HEADER: str(max(number, 2) if is_repeat else 1)}
         body = b"".join(operation.encode() for operation in operations)
-        request = Request("POST", f"{self._path}/batch", dict(self._options), headers, body)
+        request = Request("POST", f"{self._path}/batch", dict(options), headers, body)
         unanswered = deque(operations)
         failure: Reply | NoReplyError
         try:

@@ -7,11 +7,12 @@ from typing import Any
 
 from ._batch import Batch
 from ._entry import Entry, Merge, context_to_overwrite, encode_value
-from ._errors import ConditionError, UnknownOutcomeError
+from ._errors import ConditionError, UnavailableError, UnknownOutcomeError
 from ._feed import Cursor, Feed
 from ._pages import PAGE_SIZE, iterate_pages
 from ._protocol import (
     ALL_OPTIONS,
+    CONTEXT_READS,
     READ_OPTIONS,
     READ_WRITE_OPTIONS,
     WRITE_OPTIONS,
@@ -82,7 +83,7 @@ class Bucket:
         request.require(if_version, if_absent)
         request.identify(request_id)
         if context is None and request.query.get("consistency") != "linearizable":
-            context = context_to_overwrite(self._read(key, options))
+            context = self._read_context(key, options)
         request.headers["X-Riak-Vclock"] = context or ""
         return self._transport.send_for_key(request.path, request).version
 
@@ -90,16 +91,24 @@ class Bucket:
         self,
         key: str,
         *,
-        context: str = "",
+        context: str | None = None,
         if_version: int | None = None,
         request_id: str | None = None,
         **options: Option,
     ) -> None:
         """Delete the values of `context`, or else all values of the key. A missing key is not an error."""
         query = select_options(READ_WRITE_OPTIONS, self._options, options)
-        request = Request("DELETE", self._key_path(key), query, {"X-Riak-Vclock": context})
+        request = Request("DELETE", self._key_path(key), query)
         request.require(if_version)
         request.identify(request_id)
+        # Without a context, the node needs a majority of the owners. A repeated call must not read a new context,
+        # which would cover the values written since the first call.
+        if context is None and request_id is None and request.query.get("consistency") != "linearizable":
+            document = self._read(key, options)
+            if document["status"] == 404:
+                return
+            context = context_to_overwrite(document)
+        request.headers["X-Riak-Vclock"] = context or ""
         self._transport.send_for_key(request.path, request)
 
     def update(
@@ -184,6 +193,15 @@ class Bucket:
         query = select_options(READ_OPTIONS, self._options, options)
         request = Request("GET", self._key_path(key), {**query, "format": "json"})
         return self._transport.send_for_key(request.path, request).document
+
+    def _read_context(self, key: str, options: Options) -> str:
+        for quorums in CONTEXT_READS:
+            try:
+                return context_to_overwrite(self._read(key, {**options, **quorums}))
+            except UnavailableError as error:
+                if error.status != 503:
+                    raise
+        return ""
 
     def _iterate_entries(self, path: str, query: Options) -> Iterator[Entry]:
         query = {**query, "values": True}

@@ -37,8 +37,10 @@ class _DataType:
 
     def delete(self, *, request_id: str | None = None) -> None:
         """Delete the whole value. A concurrent update survives."""
-        if "value" in self._read():  # A built-in type rejects deletes until its first update has created it.
-            self._bucket.delete(self._key, request_id=request_id)
+        document = self._read()
+        if "value" in document:  # A built-in type rejects deletes until its first update has created it.
+            context = "" if request_id else document.get("context", "")  # A repeated call must spare later updates.
+            self._bucket.delete(self._key, context=context, request_id=request_id)
 
     def _read(self) -> Document:
         request = Request("GET", self._path, select_options(READ_OPTIONS, self._options, {}))

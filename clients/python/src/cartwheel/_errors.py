@@ -12,7 +12,14 @@ class CartwheelError(Exception):
 
 
 class UnavailableError(CartwheelError):
-    """No node could serve the call, and the call has changed nothing. Try again later."""
+    """No node could serve the call, and the call has changed nothing. Try again later.
+
+    `status` is the HTTP status of the last response, or 0 if no node has responded.
+    """
+
+    def __init__(self, message: str, status: int = 0) -> None:
+        super().__init__(message)
+        self.status = status
 
 
 class UnknownOutcomeError(CartwheelError):

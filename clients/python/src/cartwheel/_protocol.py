@@ -36,6 +36,10 @@ ALL_OPTIONS = READ_OPTIONS | WRITE_OPTIONS
 READ_WRITE_OPTIONS = WRITE_OPTIONS | {"r", "pr"}
 _SET_BY_CONSISTENCY = frozenset({"r", "pr", "w", "pw", "dw", "sloppy_quorum"})
 
+# Only the write quorum decides whether a put succeeds. If its read of the context returns 503, the put tries the next
+# of these options, and finally writes without a context. The values that it has not seen become siblings.
+CONTEXT_READS: tuple[Options, ...] = ({}, {"r": 1, "pr": 0})
+
 
 def select_options(names: frozenset[str], defaults: Options, overrides: Options) -> dict[str, Option]:
     """Return the options that apply to one kind of request. Their values are for the server to validate."""
@@ -165,7 +169,7 @@ class Reply:
 
     def to_error(self) -> CartwheelError:
         if self.is_transient:
-            return UnavailableError(f"no node could serve the request, so try again later; {self}")
+            return UnavailableError(f"no node could serve the request, so try again later; {self}", self.status)
         if self.status in (401, 403, 426):
             return AuthError(str(self))
         if self.status in (412, 428):
