@@ -270,6 +270,8 @@ export class UnavailableError extends CartwheelError {}
 export class UnknownOutcomeError extends CartwheelError {
   /** Pass this id to the repeated call. It is `undefined` if repeating is not safe, so that you must read the key and decide. */
   readonly requestId: string | undefined;
+  /** Pass this context too. A newly read context could make the repeated call replace later writes. */
+  readonly context: string | undefined;
 }
 /** A condition was false, so nothing was written. */
 export class ConditionError extends CartwheelError {

@@ -55,6 +55,11 @@ export class Call {
     this.requestId = requestId;
   }
 
+  /** The context that the call sends. At a node that has missed the call, a newly read context would replace later writes. */
+  get context() {
+    return "";
+  }
+
   /**
    * @param {Result} result
    * @param {boolean} resends
@@ -76,9 +81,9 @@ export class Call {
     if (this.maybeApplied && !coversAllAttempts) {
       const isForgotten = status === 409 && outcome === "unknown";
       const requestId = isForgotten ? undefined : this.requestId;
-      const advice = isForgotten ? "Read the key and decide." : `Repeat the call with the requestId "${requestId}".`;
+      const advice = isForgotten ? "Read the key and decide." : `Repeat the call with the requestId "${requestId}" and this error's context.`;
       const message = `The request to ${this.action} may or may not have been applied. ${advice} ${reason}`;
-      return new UnknownOutcomeError(message, { ...details, requestId });
+      return new UnknownOutcomeError(message, { ...details, requestId, context: this.context });
     }
     const failure = `Could not ${this.action}.`;
     if (isRetriable(this.result) || status >= 500) {

@@ -23,11 +23,12 @@ export class UnknownOutcomeError extends CartwheelError {
 
   /**
    * @param {string} message
-   * @param {Details & {requestId: string | undefined}} details
+   * @param {Details & {requestId: string | undefined, context?: string}} details
    */
   constructor(message, details) {
     super(message, details);
     this.requestId = details.requestId;
+    this.context = details.context;
   }
 }
 

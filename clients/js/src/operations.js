@@ -152,6 +152,10 @@ export class KeyCall extends Call {
     this.path = operation.isTyped ? `${bucket.path}/datatypes/${escapeName(operation.key)}` : this.keyPath;
   }
 
+  get context() {
+    return this.operation.context ?? "";
+  }
+
   get #session() {
     return this.tokens && (this.tokens.join(",") || "new");
   }

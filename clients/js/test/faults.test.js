@@ -97,6 +97,14 @@ test("a put is not sent if no node responds to its read", async (t) => {
   assert.deepEqual(sent("method"), ["GET", "POST"]);
 });
 
+test("an unknown outcome has the context for the repeated write", async (t) => {
+  const { db, bucket } = await setUp(t, [found, drop, found, drop, found, drop], { retries: 0 });
+  const expected = { name: "UnknownOutcomeError", context: "seen" };
+  await assert.rejects(bucket.put("k", 1), expected);
+  await assert.rejects(db.set("b", "k").remove("tea"), expected);
+  await assert.rejects(bucket.batch().put("k", 1).exec(), ({ results }) => results[0].context === "seen");
+});
+
 test("an abort hides no write that was sent", async (t) => {
   const controller = new AbortController();
   const { db, sent } = await setUp(t, [() => controller.abort()]);

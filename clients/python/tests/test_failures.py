@@ -99,6 +99,16 @@ class RetryTest(ScriptedTest):
         self.bucket.delete("k")
         self.assertEqual(self.received[-1].headers["X-Riak-Vclock"], "seen")
 
+    def test_an_unknown_outcome_has_the_context_for_the_repeated_write(self) -> None:
+        self.script = [FOUND, LOST, LOST] * 3
+        for write in (lambda: self.bucket.put("k", 1), lambda: self.db.set("b", "k").remove("tea")):
+            with self.assertRaisesRegex(cartwheel.UnknownOutcomeError, "context") as caught:
+                write()
+            self.assertEqual(caught.exception.context, "seen")
+        with self.assertRaises(cartwheel.BatchError) as failed:
+            self.bucket.batch().put("k", 1).execute()
+        self.assertEqual(failed.exception.results[0].context, "seen")
+
     def test_a_rate_limit_is_observed(self) -> None:
         self.script = [Scripted(429, headers={"Retry-After": "7"}), DONE]
         self.bucket.delete("k", context="")

@@ -138,6 +138,8 @@ class Batch:
         if ttl is not None:
             fields["expires"] = format_ttl(ttl)
         operation = self._new_operation(key, fields)
+        if fields["op"] != "update":
+            operation.outcome.context = context or ""
         operation.has_callers_id = bool(request_id)
         self._operations.append(operation)
         return operation
@@ -151,6 +153,7 @@ class Batch:
                 try:
                     if context := context_to_overwrite(read.result().document):
                         put.fields["context"] = context
+                        put.outcome.context = context
                 except CartwheelError as error:
                     if isinstance(error, UnavailableError) and error.status == 503:
                         unread.append(put)

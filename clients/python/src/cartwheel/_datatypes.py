@@ -35,11 +35,12 @@ class _DataType:
     def __repr__(self) -> str:
         return f"<{type(self).__name__} {self._path}>"
 
-    def delete(self, *, request_id: str | None = None) -> None:
+    def delete(self, *, context: str | None = None, request_id: str | None = None) -> None:
         """Delete the whole value. A concurrent update survives."""
         document = self._read()
         if "value" in document:  # A built-in type rejects deletes until its first update has created it.
-            context = "" if request_id else document.get("context", "")  # A repeated call must spare later updates.
+            if context is None and request_id is None:  # A repeated call must spare later updates.
+                context = document.get("context", "")
             self._bucket.delete(self._key, context=context, request_id=request_id)
 
     def _read(self) -> Document:
@@ -53,10 +54,14 @@ class _DataType:
             raise TypeError(f"{self!r} has the data type {document['type']}; check the argument type")
         return value
 
-    def _apply(self, operation: Document, request_id: str | None, *, return_value: bool = False) -> Any:
+    def _apply(
+        self, operation: Document, request_id: str | None, *, context: str = "", return_value: bool = False
+    ) -> Any:
         query = {**select_options(READ_WRITE_OPTIONS, self._options, {}), "returnbody": return_value}
         # The attempt number 2 makes the node look for the caller's id on other replicas. A new id resets it to 1.
         headers = {"Content-Type": "application/json", "X-Cartwheel-Expires": self._expires, ATTEMPT_HEADER: "2"}
+        if context:
+            headers["X-Riak-Vclock"] = context
         request = Request("POST", self._path, query, headers, encode_json(operation))
         request.identify(request_id)
         return self._transport.send_for_key(self._key_path, request).document.get("value")
@@ -66,7 +71,7 @@ class _DataType:
         if context is None:
             context = self._read().get("context")
         if context:
-            self._apply({**operation, "context": context}, request_id)
+            self._apply(operation, request_id, context=context)
 
 
 class Counter(_DataType):

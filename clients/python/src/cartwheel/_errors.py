@@ -25,14 +25,15 @@ class UnavailableError(CartwheelError):
 class UnknownOutcomeError(CartwheelError):
     """A write may have been applied, or may still be applied.
 
-    Repeat the same write with `request_id`. If `forgotten` is true, the key no longer remembers that id, so read the
-    key and decide instead.
+    Repeat the same write with `request_id`, and with `context` unless that is None. If `forgotten` is true, the key no
+    longer remembers that id, so read the key and decide instead.
     """
 
-    def __init__(self, message: str, request_id: str = "", forgotten: bool = False) -> None:
+    def __init__(self, message: str, request_id: str = "", forgotten: bool = False, context: str | None = None) -> None:
         super().__init__(message)
         self.request_id = request_id
         self.forgotten = forgotten
+        self.context = context
 
 
 class ConditionError(CartwheelError):

@@ -196,8 +196,9 @@ class NoReplyError(Exception):
 class Outcome:
     """The combined result of all attempts of one operation."""
 
-    def __init__(self, request_id: str | None = None) -> None:
+    def __init__(self, request_id: str | None = None, context: str | None = None) -> None:
         self.request_id = request_id
+        self.context = context
         self.may_have_applied = False
         self._latest: Reply | NoReplyError = NoReplyError("the request was not sent", sent=False)
 
@@ -229,6 +230,9 @@ class Outcome:
             return latest.to_error()
         forgotten = isinstance(latest, Reply) and latest.status == 409 and latest.outcome == "unknown"
         advice = "read the key and decide" if forgotten else f"repeat it only with request_id={self.request_id!r}"
+        if self.context is not None and not forgotten:
+            # At a node that has missed the first attempt, a newly read context would replace later writes.
+            advice += " and this error's context"
         return UnknownOutcomeError(
-            f"the write may or may not have been applied, so {advice}; {latest}", self.request_id, forgotten
+            f"the write may or may not have been applied, so {advice}; {latest}", self.request_id, forgotten, self.context
         )

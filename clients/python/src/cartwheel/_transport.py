@@ -85,7 +85,7 @@ class Transport:
 
     def send(self, request: Request) -> Reply:
         """Send a request with retries, and return its successful reply."""
-        outcome = Outcome(request.request_id)
+        outcome = Outcome(request.request_id, request.headers.get("X-Riak-Vclock"))
         for number, endpoint in self.attempts():
             if outcome.may_have_applied:
                 request.headers[ATTEMPT_HEADER] = str(number)
