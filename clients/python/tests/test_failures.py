@@ -109,6 +109,15 @@ class RetryTest(ScriptedTest):
             self.bucket.batch().put("k", 1).execute()
         self.assertEqual(failed.exception.results[0].context, "seen")
 
+    def test_a_batch_stops_if_no_node_responds(self) -> None:
+        self.script = [Scripted(200, [{"key": "k", "status": 204}]), LOST, LOST]
+        with self.assertRaises(cartwheel.BatchError) as caught:
+            self.bucket.batch().increment("k").increment("k").increment("k").execute()
+        done, sent, unsent = caught.exception.results
+        self.assertIsNone(done)
+        self.assertIsInstance(sent, cartwheel.UnknownOutcomeError)
+        self.assertIsInstance(unsent, cartwheel.UnavailableError)
+
     def test_a_rate_limit_is_observed(self) -> None:
         self.script = [Scripted(429, headers={"Retry-After": "7"}), DONE]
         self.bucket.delete("k", context="")

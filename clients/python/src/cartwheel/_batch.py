@@ -109,12 +109,18 @@ class Batch:
         """Run the operations and empty the batch. Return an Entry for each get, and None for each write.
 
         The operations on one key run in order. If an operation fails, the others still run, and BatchError is raised.
+        If no node responds to a request, the remaining operations fail without being sent.
         """
         operations = self._operations
         self._operations = []
-        for group in _group_by_distinct_keys(operations):
-            self._read_contexts([operation for operation in group if operation.needs_context])
-            self._send(group, self._options)
+        try:
+            for group in _group_by_distinct_keys(operations):
+                self._read_contexts([operation for operation in group if operation.needs_context])
+                self._send(group, self._options)
+        except CartwheelError as error:
+            for operation in operations:
+                if not operation.outcome.has_reply and not operation.outcome.may_have_applied:
+                    operation.error = operation.error or error
         results = [self._result_of(operation) for operation in operations]
         if errors := [result for result in results if isinstance(result, CartwheelError)]:
             raise BatchError(f"{len(errors)} of {len(results)} operations failed, first with: {errors[0]}", results)
@@ -171,12 +177,15 @@ class Batch:
                     operation.fields["session"] = self._transport.join_tokens(operation.key_path, tokens)
                 except CartwheelError as error:
                     operation.error = error
-        for pending in _split_by_size([operation for operation in operations if operation.error is None]):
+        for part in _split_by_size([operation for operation in operations if operation.error is None]):
+            pending = part
             for number, endpoint in self._transport.attempts():
                 self._attempt(endpoint, number, pending, options)
                 pending = [operation for operation in pending if not operation.outcome.is_final]
                 if not pending:
                     break
+            if not any(operation.outcome.has_reply for operation in part):
+                raise part[0].outcome.latest.to_error()  # Each further request would only wait for its timeouts.
 
     def _attempt(self, endpoint: Endpoint, number: int, operations: list[_Operation], options: Options) -> None:
         is_repeat = any(operation.has_callers_id or operation.outcome.may_have_applied for operation in operations)

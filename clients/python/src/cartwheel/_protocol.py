@@ -200,28 +200,32 @@ class Outcome:
         self.request_id = request_id
         self.context = context
         self.may_have_applied = False
-        self._latest: Reply | NoReplyError = NoReplyError("the request was not sent", sent=False)
+        self.latest: Reply | NoReplyError = NoReplyError("the request was not sent", sent=False)
 
     def record(self, attempt: Reply | NoReplyError) -> None:
         if self.request_id is not None:
             self.may_have_applied |= attempt.may_have_applied if isinstance(attempt, Reply) else attempt.sent
         # A node's reply explains more than a later connection error does.
-        if isinstance(attempt, Reply) or not isinstance(self._latest, Reply):
-            self._latest = attempt
+        if isinstance(attempt, Reply) or not isinstance(self.latest, Reply):
+            self.latest = attempt
+
+    @property
+    def has_reply(self) -> bool:
+        return isinstance(self.latest, Reply)
 
     @property
     def is_final(self) -> bool:
         """Whether another attempt would be useless."""
-        return isinstance(self._latest, Reply) and not self._latest.is_transient
+        return isinstance(self.latest, Reply) and not self.latest.is_transient
 
     def result(self) -> Reply:
         """Return the successful reply, or raise the error that describes all attempts."""
-        if isinstance(self._latest, Reply) and self._latest.succeeded:
-            return self._latest
+        if isinstance(self.latest, Reply) and self.latest.succeeded:
+            return self.latest
         raise self.to_error()
 
     def to_error(self) -> CartwheelError:
-        latest = self._latest
+        latest = self.latest
         if self.request_id is None or not self.may_have_applied:
             return latest.to_error()
         # A linearizable key looks for the request id before it checks a condition. No other rejection says
