@@ -237,6 +237,5 @@ class Outcome:
         if self.context is not None and not forgotten:
             # At a node that has missed the first attempt, a newly read context would replace later writes.
             advice += " and this error's context"
-        return UnknownOutcomeError(
-            f"the write may or may not have been applied, so {advice}; {latest}", self.request_id, forgotten, self.context
-        )
+        message = f"the write may or may not have been applied, so {advice}; {latest}"
+        return UnknownOutcomeError(message, self.request_id, forgotten, self.context)
