@@ -13,7 +13,7 @@ import (
 
 // exampleDirs lists the examples whose README.md has a session. The example "packages" has none,
 // because its data comes from the machine that runs it. TestPackagesExample covers that example.
-var exampleDirs = []string{"cart", "counter", "mirror", "sessions"}
+var exampleDirs = []string{"cart", "checkout", "counter", "mirror", "sessions", "transfer"}
 
 // TestExamples runs the commands in the examples' READMEs, one example after another on the same
 // cluster. Each example must delete its keys afterwards.

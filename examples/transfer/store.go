@@ -1,0 +1,69 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+
+	"cartwheel/client"
+)
+
+var (
+	errUnchanged = errors.New("the value needs no change") // tells update to skip its write
+	errMissing   = errors.New("the key does not exist")
+)
+
+func linearizableKey(bucket, name string) client.Key {
+	return client.Key{Type: "consistent", Bucket: bucket, Key: name}
+}
+
+// create stores value as JSON. It does nothing if the key already has a value.
+func create(ctx context.Context, c *client.Client, key client.Key, value any) error {
+	body, err := json.Marshal(value)
+	if err != nil {
+		return fmt.Errorf("encode %v: %w", key, err)
+	}
+	ifAbsent := client.PutOptions{Conditions: client.Conditions{IfAbsent: true}}
+	_, err = c.Put(ctx, key, client.Value{Body: body, ContentType: "application/json"}, ifAbsent)
+	if _, exists := errors.AsType[*client.ConditionError](err); err != nil && !exists {
+		return fmt.Errorf("create %v: %w", key, err)
+	}
+	return nil
+}
+
+// read returns the JSON value of a key.
+func read[T any](ctx context.Context, c *client.Client, key client.Key) (T, error) {
+	var value T
+	object, err := c.Get(ctx, key, client.GetOptions{})
+	if err != nil {
+		return value, fmt.Errorf("read %v: %w", key, err)
+	}
+	if err := json.Unmarshal(object.Values[0].Body, &value); err != nil {
+		return value, fmt.Errorf("decode %v: %w", key, err)
+	}
+	return value, nil
+}
+
+// update reads the JSON value of a key, calls change, and writes the result if the key still has the version
+// that was read. Otherwise it starts again. If the key has no value, the error matches errMissing.
+func update[T any](ctx context.Context, c *client.Client, key client.Key, change func(*T) error) error {
+	_, err := c.Update(ctx, key, func(current client.Value, exists bool) (client.Value, error) {
+		if !exists {
+			return current, errMissing
+		}
+		var value T
+		if err := json.Unmarshal(current.Body, &value); err != nil {
+			return current, err
+		}
+		if err := change(&value); err != nil {
+			return current, err
+		}
+		body, err := json.Marshal(value)
+		return client.Value{Body: body, ContentType: "application/json"}, err
+	}, client.UpdateOptions{})
+	if err != nil && !errors.Is(err, errUnchanged) {
+		return fmt.Errorf("update %v: %w", key, err)
+	}
+	return nil
+}
