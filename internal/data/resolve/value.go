@@ -3,6 +3,8 @@ package resolve
 import (
 	"cmp"
 	"strings"
+
+	"github.com/go-json-experiment/json/jsontext"
 )
 
 // kind is the type of a JSON value. Values of different kinds sort in the order of these constants.
@@ -128,19 +130,6 @@ func (v *value) appendJSON(b []byte) []byte {
 // appendQuoted appends s as a JSON string. It escapes only the characters that JSON requires, so
 // that non-ASCII text stays readable.
 func appendQuoted(b []byte, s string) []byte {
-	const hex = "0123456789abcdef"
-	b = append(b, '"')
-	for i := range len(s) {
-		switch c := s[i]; {
-		case c == '"' || c == '\\':
-			b = append(b, '\\', c)
-		case c >= ' ':
-			b = append(b, c)
-		case strings.IndexByte("\b\f\n\r\t", c) >= 0:
-			b = append(b, '\\', "bfnrt"[strings.IndexByte("\b\f\n\r\t", c)])
-		default:
-			b = append(b, '\\', 'u', '0', '0', hex[c>>4], hex[c&15])
-		}
-	}
-	return append(b, '"')
+	b, _ = jsontext.AppendQuote(b, s) // The parser accepts only valid UTF-8.
+	return b
 }
