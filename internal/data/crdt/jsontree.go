@@ -3,9 +3,9 @@ package crdt
 import (
 	"bytes"
 	"encoding/json"
-	"strconv"
-	"unicode/utf16"
 	"unicode/utf8"
+
+	"github.com/go-json-experiment/json/jsontext"
 )
 
 // jsonObject is a JSON object with its members in their original order. The members of an operation run in that order,
@@ -28,36 +28,38 @@ func decodeJSON(body []byte) (any, error) {
 	if !json.Valid(body) {
 		return nil, newError(ErrInvalid, "Couldn't decode JSON: %v", json.Unmarshal(body, new(json.RawMessage)))
 	}
-	if hasUnpairedSurrogate(body) {
-		return nil, newError(ErrInvalid, `Malformed JSON submitted, invalid UTF-8: a \u escape is half of a surrogate pair`)
-	}
 	if text := bytes.TrimSpace(body); text[0] == '-' || text[0] >= '0' && text[0] <= '9' {
 		return json.Number(text), nil // Most increments need no decoder.
 	}
-	d := json.NewDecoder(bytes.NewReader(body))
-	d.UseNumber()
-	tree, err := readJSONValue(d)
-	if err != nil {
-		return nil, newError(ErrInvalid, "Couldn't decode JSON: %v", err)
+	tree, err := readJSONValue(jsontext.NewDecoder(bytes.NewBuffer(body), jsontext.AllowDuplicateNames(true)))
+	if err != nil { // The checks above have ruled out all other errors.
+		return nil, newError(ErrInvalid, `Malformed JSON submitted, invalid UTF-8: a \u escape is half of a surrogate pair`)
 	}
 	return tree, nil
 }
 
-func readJSONValue(d *json.Decoder) (any, error) {
-	token, err := d.Token()
-	opening, nested := token.(json.Delim)
-	if err != nil || !nested {
-		return token, err
+func readJSONValue(d *jsontext.Decoder) (any, error) {
+	token, err := d.ReadToken()
+	kind := token.Kind()
+	switch {
+	case err != nil, kind == 'n':
+		return nil, err
+	case kind == 't', kind == 'f':
+		return token.Bool(), nil
+	case kind == '0':
+		return json.Number(token.String()), nil
+	case kind == '"':
+		return token.String(), nil
 	}
 	var items []any // In an object, names and values alternate.
-	for d.More() {
+	for d.PeekKind() != ']' && d.PeekKind() != '}' {
 		item, err := readJSONValue(d)
 		if err != nil {
 			return nil, err
 		}
 		items = append(items, item)
 	}
-	if _, err := d.Token(); err != nil || opening == '[' {
+	if _, err := d.ReadToken(); err != nil || kind == '[' {
 		return items, err
 	}
 	object := make(jsonObject, len(items)/2)
@@ -65,29 +67,4 @@ func readJSONValue(d *json.Decoder) (any, error) {
 		object[i] = jsonMember{items[2*i].(string), items[2*i+1]}
 	}
 	return object, nil
-}
-
-// hasUnpairedSurrogate reports whether a valid JSON document has a \u escape for half of a surrogate pair.
-func hasUnpairedSurrogate(body []byte) bool {
-	for i := bytes.IndexByte(body, '\\'); i >= 0; i = bytes.IndexByte(body, '\\') {
-		body = body[i:]
-		switch first := escapedRune(body); {
-		case !utf16.IsSurrogate(first):
-			body = body[2:]
-		case utf16.DecodeRune(first, escapedRune(body[6:])) == utf8.RuneError:
-			return true
-		default:
-			body = body[12:]
-		}
-	}
-	return false
-}
-
-// escapedRune returns the value of the \u escape at the start of text, or 0 if there is none.
-func escapedRune(text []byte) rune {
-	if !bytes.HasPrefix(text, []byte(`\u`)) {
-		return 0
-	}
-	r, _ := strconv.ParseUint(string(text[2:6]), 16, 16) // json.Valid has checked the digits.
-	return rune(r)
 }
