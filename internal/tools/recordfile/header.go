@@ -2,6 +2,7 @@ package recordfile
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -31,9 +32,9 @@ func newTableParser(l *lineReader, opts *Options, transcoded bool) (*tableParser
 		line, err := l.readLine()
 		switch {
 		case errors.Is(err, io.EOF):
-			return nil, firstError(firstErr, errors.New("the input has no header and no records"))
+			return nil, cmp.Or(firstErr, errors.New("the input has no header and no records"))
 		case errors.Is(err, errTooLong) || errors.Is(err, errEndless) || len(line) > maxHeaderBytes:
-			return nil, firstError(firstErr, fmt.Errorf("line %d: %w", l.number, errHeaderTooLong))
+			return nil, cmp.Or(firstErr, fmt.Errorf("line %d: %w", l.number, errHeaderTooLong))
 		case err != nil:
 			return nil, err
 		}
@@ -54,18 +55,12 @@ func newTableParser(l *lineReader, opts *Options, transcoded bool) (*tableParser
 			t.lines, t.transcoded = l, transcoded
 			return t, nil
 		}
-		if firstErr = firstError(firstErr, fmt.Errorf("line %d: %w", l.number, err)); len(t.namedColumns()) > 1 || len(t.ends) == maxFields {
+		firstErr = cmp.Or(firstErr, fmt.Errorf("line %d: %w", l.number, err))
+		if len(t.namedColumns()) > 1 || len(t.ends) == maxFields {
 			break // a line with several columns is a bad header and not a title
 		}
 	}
 	return nil, firstErr
-}
-
-func firstError(earlier, err error) error {
-	if earlier != nil {
-		return earlier
-	}
-	return err
 }
 
 // parseHeader parses line as a header with each of the separators, and returns the parser for the

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/go-json-experiment/json/jsontext"
+
 	"cartwheel/client"
 )
 
@@ -288,16 +290,8 @@ func unquote(raw []byte) (text []byte, ok bool) {
 	if bytes.IndexByte(inner, '\\') < 0 {
 		return bytes.Clone(inner), true
 	}
-	var s string
-	if err := json.Unmarshal(raw, &s); err != nil {
-		return nil, false // unreachable: the string is valid JSON
-	}
-	const replacement = "\uFFFD"
-	if n := strings.Count(s, replacement); n > 0 {
-		written := bytes.Count(raw, []byte(replacement)) + bytes.Count(bytes.ToLower(raw), []byte(`\ufffd`))
-		return []byte(s), n <= written
-	}
-	return []byte(s), true
+	text, err := jsontext.AppendUnquote(nil, raw)
+	return text, err == nil
 }
 
 // decodeField unmarshals a field into to, and names the field in the error if the JSON has the

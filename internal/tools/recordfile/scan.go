@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+
+	"github.com/go-json-experiment/json/jsontext"
 )
 
 // scanner finds the end of a JSON object or array in a sequence of chunks. It only tracks quotes
@@ -46,56 +48,34 @@ const whitespace = " \t\r\n"
 // eachField calls f with the name and the raw value of each field of a valid JSON object, until f
 // returns an error.
 func eachField(text []byte, f func(name string, raw []byte) error) error {
-	for rest := text[1:]; ; {
-		rest = bytes.TrimLeft(rest, whitespace+",")
-		if rest[0] == '}' {
+	var quotedName []byte
+	return eachElement(text, func(raw []byte) error {
+		if quotedName == nil {
+			quotedName = raw
 			return nil
 		}
-		n := valueLength(rest)
-		name, _ := unquote(rest[:n])
-		rest = bytes.TrimLeft(rest[n:], whitespace+":")
-		n = valueLength(rest)
-		if err := f(string(name), rest[:n]); err != nil {
-			return err
-		}
-		rest = rest[n:]
-	}
+		name, _ := unquote(quotedName)
+		quotedName = nil
+		return f(string(name), raw)
+	})
 }
 
-// eachElement calls f with the text of each element of a valid JSON array, until f returns an error.
+// lenientJSON leaves repeated names and ill-formed strings to the callers, whose errors name the field.
+var lenientJSON = []jsontext.Options{jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true)}
+
+// eachElement calls f with the text of each element of a valid JSON array, until f returns an error. For an object, the
+// elements are its names and values in turn.
 func eachElement(text []byte, f func(raw []byte) error) error {
-	for rest := text[1:]; ; {
-		rest = bytes.TrimLeft(rest, whitespace+",")
-		if rest[0] == ']' {
-			return nil
+	d := jsontext.NewDecoder(bytes.NewBuffer(text), lenientJSON...)
+	_, err := d.ReadToken()
+	for err == nil && d.PeekKind() != ']' && d.PeekKind() != '}' {
+		var raw jsontext.Value
+		if raw, err = d.ReadValue(); err == nil {
+			end := int(d.InputOffset())
+			err = f(text[end-len(raw) : end]) // raw itself is valid only until the next read.
 		}
-		n := valueLength(rest)
-		if err := f(rest[:n]); err != nil {
-			return err
-		}
-		rest = rest[n:]
 	}
-}
-
-// valueLength returns the length of the valid JSON value at the start of b.
-func valueLength(b []byte) int {
-	switch b[0] {
-	case '"':
-		for i := 1; ; i++ {
-			i += bytes.IndexByte(b[i:], '"')
-			before := i
-			for b[before-1] == '\\' {
-				before--
-			}
-			if (i-before)%2 == 0 {
-				return i + 1
-			}
-		}
-	case '{', '[':
-		n, _ := new(scanner).scan(b)
-		return n
-	}
-	return bytes.IndexAny(b, whitespace+",]}")
+	return err
 }
 
 // jsonTypeName returns the name of a JSON value's type, for a message.
