@@ -7,7 +7,8 @@ import (
 	"errors"
 	"net/http"
 	"strings"
-	"unicode/utf8"
+
+	"github.com/go-json-experiment/json/jsontext"
 
 	"cartwheel/httpapi/internal/render"
 	"cartwheel/internal/server/web"
@@ -145,45 +146,6 @@ func AppendName(b []byte, name string, escaped bool) []byte {
 	if escaped {
 		name = web.EncodeSegment(name)
 	}
-	b = append(b, '"')
-	done := 0 // the number of bytes of name that have been appended
-	for i := 0; i < len(name); {
-		c := name[i]
-		if c >= ' ' && c < utf8.RuneSelf && c != '"' && c != '\\' {
-			i++
-			continue
-		}
-		size, instead := 1, ""
-		if c >= utf8.RuneSelf {
-			var r rune
-			if r, size = utf8.DecodeRuneInString(name[i:]); r == utf8.RuneError && size == 1 {
-				instead = "\uFFFD"
-			}
-		}
-		if c < utf8.RuneSelf {
-			b = appendEscape(append(b, name[done:i]...), c)
-			done = i + 1
-		} else if instead != "" {
-			b = append(append(b, name[done:i]...), instead...)
-			done = i + 1
-		}
-		i += size
-	}
-	return append(append(b, name[done:]...), '"')
-}
-
-// appendEscape appends the JSON escape for a quote, a backslash or a control character.
-func appendEscape(b []byte, c byte) []byte {
-	const hex = "0123456789abcdef"
-	switch c {
-	case '"', '\\':
-		return append(b, '\\', c)
-	case '\n':
-		return append(b, `\n`...)
-	case '\r':
-		return append(b, `\r`...)
-	case '\t':
-		return append(b, `\t`...)
-	}
-	return append(append(b, `\u00`...), hex[c>>4], hex[c&15])
+	b, _ = jsontext.AppendQuote(b, name) // The error only reports that invalid UTF-8 was replaced.
+	return b
 }
