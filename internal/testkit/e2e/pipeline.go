@@ -6,8 +6,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net"
+	"net/http"
 	"strconv"
 	"sync"
 	"time"
@@ -87,44 +87,16 @@ func (p Pipeline) runConnection(connIndex, n int, request func([]byte, int) []by
 	return nil
 }
 
-// readResponse reads one HTTP/1.1 response and appends its body to the given buffer. It does not
-// support chunked encoding.
-func readResponse(r *bufio.Reader, body []byte) (resp PipelineResponse, err error) {
-	line, err := r.ReadSlice('\n')
+// readResponse reads one HTTP response and appends its body to the given buffer.
+func readResponse(r *bufio.Reader, body []byte) (PipelineResponse, error) {
+	resp, err := http.ReadResponse(r, nil)
 	if err != nil {
-		return resp, err
+		return PipelineResponse{}, err
 	}
-	if len(line) < len("HTTP/1.1 200") || !bytes.HasPrefix(line, []byte("HTTP/1.1 ")) {
-		return resp, fmt.Errorf("not an HTTP response: %q", line)
-	}
-	if resp.Status, err = strconv.Atoi(string(line[9:12])); err != nil {
-		return resp, fmt.Errorf("not an HTTP response: %q", line)
-	}
-	length := -1
-	for {
-		if line, err = r.ReadSlice('\n'); err != nil {
-			return resp, err
-		}
-		if line = bytes.TrimRight(line, "\r\n"); len(line) == 0 {
-			break
-		}
-		if value, ok := bytes.CutPrefix(line, []byte("Content-Length: ")); ok {
-			if length, err = strconv.Atoi(string(value)); err != nil || length < 0 {
-				return resp, fmt.Errorf("invalid Content-Length %q", value)
-			}
-		}
-	}
-	switch {
-	case resp.Status == 204 || resp.Status == 304:
-		length = 0
-	case length < 0:
-		return resp, errors.New("the response has no Content-Length")
-	}
-	resp.Body = append(body, make([]byte, length)...)
-	if _, err := io.ReadFull(r, resp.Body); err != nil {
-		return resp, err
-	}
-	return resp, nil
+	defer resp.Body.Close()
+	buffer := bytes.NewBuffer(body)
+	_, err = buffer.ReadFrom(resp.Body)
+	return PipelineResponse{Status: resp.StatusCode, Body: buffer.Bytes()}, err
 }
 
 // AppendGet appends a raw GET request to dst.
