@@ -6,9 +6,8 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
-	"sync"
-	"sync/atomic"
 
+	"cartwheel/internal/base/concurrent"
 	"cartwheel/internal/cluster"
 	"cartwheel/ring"
 	"cartwheel/vclock"
@@ -18,8 +17,6 @@ import (
 // the first error. A problem that concerns only one partition is not an error, and leaves that
 // partition unverified.
 func (s *session) repairAll(ctx context.Context, remaining []*comparison) error {
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
 	// One worker repairs all trees of a partition in sequence, because they share one claim.
 	slices.SortFunc(remaining, func(a, b *comparison) int { return int(a.partition) - int(b.partition) })
 	groups := slices.Collect(groupByPartition(remaining))
@@ -29,26 +26,10 @@ func (s *session) repairAll(ctx context.Context, remaining []*comparison) error 
 		start := rand.IntN(len(groups))
 		groups = slices.Concat(groups[start:], groups[:start])
 	}
-	// Each worker takes the next unassigned partition.
-	var next atomic.Int64
-	var wg sync.WaitGroup
-	for range min(s.manager.cfg.Parallel, len(groups)) {
-		wg.Go(func() {
-			for ctx.Err() == nil {
-				i := int(next.Add(1)) - 1
-				if i >= len(groups) {
-					return
-				}
-				if err := s.repairPartition(ctx, groups[i]); err != nil {
-					// Stop the other workers too, because the peer is unreachable or the store
-					// refuses all objects.
-					cancel(err)
-				}
-			}
-		})
-	}
-	wg.Wait()
-	return context.Cause(ctx)
+	// An error stops the other repairs too, because the peer is unreachable or the store refuses all objects.
+	return concurrent.Each(ctx, len(groups), s.manager.cfg.Parallel, func(ctx context.Context, i int) error {
+		return s.repairPartition(ctx, groups[i])
+	})
 }
 
 // groupByPartition yields the runs of comparisons that have the same partition. The list must be

@@ -5,8 +5,9 @@ package worker
 import (
 	"context"
 	"runtime/pprof"
-	"sync"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"cartwheel/internal/base/metric"
 )
@@ -65,25 +66,18 @@ func (g *Group) Add(w Worker) { g.workers = append(g.workers, w) }
 // Run returns the error of the first worker that failed. It ignores errors that occur after the
 // cancellation, because the cancellation has usually caused them.
 func (g *Group) Run(ctx context.Context) error {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	var (
-		running  sync.WaitGroup
-		failOnce sync.Once
-		firstErr error
-	)
+	running, ctx := errgroup.WithContext(ctx)
 	for _, w := range g.workers {
-		running.Go(func() {
+		running.Go(func() error {
 			pprof.SetGoroutineLabels(pprof.WithLabels(ctx, pprof.Labels("worker", w.Name)))
-			if err := w.Run(ctx); err != nil && ctx.Err() == nil {
-				failOnce.Do(func() { firstErr = err })
-				cancel()
+			if err := w.Run(ctx); ctx.Err() == nil {
+				return err
 			}
+			return nil
 		})
 	}
 	<-ctx.Done()
-	running.Wait()
-	return firstErr
+	return running.Wait()
 }
 
 // Metrics returns the samples of all workers.

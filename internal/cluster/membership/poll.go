@@ -132,22 +132,14 @@ func otherMembers(doc ring.Document, self string) (uuids []string) {
 // callMembers runs call for the given members in parallel, and returns the successful responses by
 // UUID.
 func callMembers[A any](ctx context.Context, c *Reconfigurer, uuids []string, call func(ctx context.Context, uuid string) (A, error)) map[string]A {
-	var mu sync.Mutex
-	var wg sync.WaitGroup
 	responses := map[string]A{}
-	for _, uuid := range uuids {
-		wg.Go(func() {
-			a, err := call(ctx, uuid)
-			if err != nil {
-				c.cfg.Logger.Debug("a membership request to a member failed", "member", uuid, "err", err)
-				return
-			}
-			mu.Lock()
-			defer mu.Unlock()
-			responses[uuid] = a
-		})
+	for _, r := range rpc.FanOut(ctx, uuids, 0, call) {
+		if r.Err != nil {
+			c.cfg.Logger.Debug("a membership request to a member failed", "member", r.Node, "err", r.Err)
+			continue
+		}
+		responses[r.Node] = r.Response
 	}
-	wg.Wait()
 	return responses
 }
 

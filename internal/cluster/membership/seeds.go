@@ -6,11 +6,11 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"sync"
 	"time"
 
 	"cartwheel/internal/base/hostaddr"
 	"cartwheel/internal/cluster"
+	"cartwheel/internal/cluster/rpc"
 )
 
 // resolution is the result of the latest lookup of a seed whose host is a name.
@@ -28,22 +28,12 @@ func (f *Bootstrapper) refreshNames(ctx context.Context) {
 		return
 	}
 	resolved := map[string]resolution{}
-	var lookups sync.WaitGroup
-	var mu sync.Mutex
-	for _, seed := range f.state.seeds {
-		if !hostaddr.IsName(seed) || seed == f.cfg.Self.Peer {
-			continue
-		}
-		lookups.Go(func() {
-			ctx, cancel := context.WithTimeout(ctx, callTimeout)
-			defer cancel()
-			addrs, err := f.cfg.Lookup.Expand(ctx, seed)
-			mu.Lock()
-			defer mu.Unlock()
-			resolved[seed] = resolution{addrs, err}
-		})
+	names := slices.DeleteFunc(slices.Clone(f.state.seeds), func(seed string) bool {
+		return !hostaddr.IsName(seed) || seed == f.cfg.Self.Peer
+	})
+	for _, r := range rpc.FanOut(ctx, names, callTimeout, f.cfg.Lookup.Expand) {
+		resolved[r.Node] = resolution{r.Response, r.Err}
 	}
-	lookups.Wait()
 	f.lockState()
 	f.state.resolved = resolved
 	current := f.state.seedAddresses()

@@ -18,6 +18,7 @@ import (
 	"syscall"
 	"time"
 
+	"cartwheel/internal/base/concurrent"
 	"cartwheel/internal/base/dirsync"
 	"cartwheel/internal/data/backup/archive"
 )
@@ -106,12 +107,7 @@ func (j *Job) copyPages(ctx context.Context, partition int, p page, write func(.
 // returned. If all calls succeed, but a backup of a single bucket has found no objects and has no
 // gaps, the error wraps errEmptyBucket.
 func (j *Job) eachPartition(ctx context.Context, count int, do func(context.Context, int) error) error {
-	err := inParallel(ctx, fetchConcurrency, func(submit func(int) error) (err error) {
-		for p := 0; p < count && err == nil; p++ {
-			err = submit(p)
-		}
-		return err
-	}, func(ctx context.Context, p int) error {
+	err := concurrent.Each(ctx, count, fetchConcurrency, func(ctx context.Context, p int) error {
 		err := do(ctx, p)
 		if err == nil {
 			j.updateProgress(func(now *Progress) { now.Done++ })

@@ -281,36 +281,3 @@ func errorFromResponse(endpoint string, resp *http.Response) error {
 	}
 	return err
 }
-
-// inParallel calls do on a pool of workers for each item that feed submits, and returns the first
-// error. If do fails, the remaining work is canceled. If feed fails, the items that it has already
-// submitted are finished.
-func inParallel[T any](ctx context.Context, workers int, feed func(submit func(T) error) error, do func(context.Context, T) error) error {
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	work := make(chan T)
-	var working sync.WaitGroup
-	for range workers {
-		working.Go(func() {
-			for w := range work {
-				if err := do(ctx, w); err != nil {
-					cancel(err)
-					return
-				}
-			}
-		})
-	}
-	err := feed(func(w T) error {
-		select {
-		case work <- w:
-			return nil
-		case <-ctx.Done():
-			return ctx.Err()
-		}
-	})
-	close(work)
-	if working.Wait(); ctx.Err() != nil {
-		return context.Cause(ctx)
-	}
-	return err
-}

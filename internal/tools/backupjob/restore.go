@@ -15,6 +15,8 @@ import (
 	"strconv"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"cartwheel/internal/data/backup"
 	"cartwheel/internal/data/backup/archive"
 )
@@ -145,17 +147,24 @@ func (j *Job) restoreBlocks(ctx context.Context, h archive.Header, feed func(sub
 		j.Notify(text)
 	}
 	j.updateProgress(func(p *Progress) { p.Counts = map[backup.Outcome]int64{} })
-	workers := 4
+	requests, requestCtx := errgroup.WithContext(ctx)
+	requests.SetLimit(4)
 	if j.Fast {
-		workers = 8
+		requests.SetLimit(8)
 	}
-	err = inParallel(ctx, workers, feed, func(ctx context.Context, b archive.Block) error {
-		report, err := j.postRestore(ctx, archive.Header{Cluster: h.Cluster}, b)
-		if err != nil {
-			return err
-		}
-		return j.recordReport(b, report)
+	// If feed fails, the blocks that it has already submitted are still restored.
+	feedErr := feed(func(b archive.Block) error {
+		requests.Go(func() error {
+			report, err := j.postRestore(requestCtx, archive.Header{Cluster: h.Cluster}, b)
+			if err != nil {
+				return err
+			}
+			return j.recordReport(b, report)
+		})
+		return requestCtx.Err()
 	})
+	requestErr := requests.Wait()
+	err = cmp.Or(context.Cause(ctx), requestErr, feedErr)
 	if err == nil && j.Bucket != "" && j.Progress().Objects == 0 {
 		return fmt.Errorf("the backup contains no objects from the bucket %q", j.Bucket)
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"cartwheel/client"
+	"cartwheel/internal/base/concurrent"
 	"cartwheel/internal/tools/bench/load"
 )
 
@@ -125,22 +126,18 @@ func (x *indexRun) prepare(ctx context.Context, b documentBucket, fields ...stri
 		}
 	}
 	const batchKeys, loaders = 500, 4
-	var next atomic.Int64
-	return inParallel(ctx, loaders, func(ctx context.Context, _ int) error {
-		for first := next.Add(batchKeys) - batchKeys; first < b.keys; first = next.Add(batchKeys) - batchKeys {
-			var ops []client.BatchOp
-			for key := first; key < min(first+batchKeys, b.keys); key++ {
-				ops = append(ops, client.BatchOp{Kind: client.BatchPut, Key: load.KeyName(key), Value: client.Value{Body: b.document(key)}})
-			}
-			results, err := x.api.BatchDo(ctx, b.Bucket, ops, client.BatchOptions{Quorum: client.Quorum{W: "all", Timeout: time.Minute}})
-			for i := 0; err == nil && i < len(results); i++ {
-				err = results[i].Err
-			}
-			if err != nil {
-				return err
-			}
+	batches := int((b.keys + batchKeys - 1) / batchKeys)
+	return concurrent.Each(ctx, batches, loaders, func(ctx context.Context, batch int) error {
+		first := int64(batch) * batchKeys
+		var ops []client.BatchOp
+		for key := first; key < min(first+batchKeys, b.keys); key++ {
+			ops = append(ops, client.BatchOp{Kind: client.BatchPut, Key: load.KeyName(key), Value: client.Value{Body: b.document(key)}})
 		}
-		return nil
+		results, err := x.api.BatchDo(ctx, b.Bucket, ops, client.BatchOptions{Quorum: client.Quorum{W: "all", Timeout: time.Minute}})
+		for i := 0; err == nil && i < len(results); i++ {
+			err = results[i].Err
+		}
+		return err
 	})
 }
 
@@ -211,7 +208,7 @@ func (x *indexRun) measureBuild(ctx context.Context, plain, large documentBucket
 	}
 	var built atomic.Bool
 	var during requestCost
-	if err := inParallel(ctx, 2, func(ctx context.Context, i int) (err error) {
+	if err := concurrent.Each(ctx, 2, 2, func(ctx context.Context, i int) (err error) {
 		if i == 0 {
 			defer built.Store(true)
 			return x.api.AwaitIndex(ctx, scope, "id_int", nil)

@@ -11,10 +11,10 @@ import (
 	"mime/multipart"
 	"net/http"
 	"net/url"
-	"sync"
 	"sync/atomic"
 	"time"
 
+	"cartwheel/internal/base/concurrent"
 	"cartwheel/internal/base/timeutil"
 	"cartwheel/internal/tools/bench/load"
 )
@@ -42,22 +42,6 @@ func (b documentBucket) getOrPut(ctx context.Context, c *load.Client) error {
 // requestCost holds the requests per second of a load, and the CPU time of all nodes for each request.
 type requestCost struct{ rate, cpuMicros float64 }
 
-// inParallel runs n calls of do and waits for them. The first error cancels the other calls, and is returned.
-func inParallel(ctx context.Context, n int, do func(ctx context.Context, i int) error) error {
-	ctx, fail := context.WithCancelCause(ctx)
-	defer fail(nil)
-	var wg sync.WaitGroup
-	for i := range n {
-		wg.Go(func() {
-			if err := do(ctx, i); err != nil {
-				fail(err)
-			}
-		})
-	}
-	wg.Wait()
-	return context.Cause(ctx)
-}
-
 // measureCost warms up and then measures one round of a load. The rounds share the configured durations.
 func (x *indexRun) measureCost(ctx context.Context, b documentBucket, clients int, rounds time.Duration, send request) (cost requestCost, err error) {
 	for _, duration := range []time.Duration{x.cfg.WarmUp, x.cfg.For} {
@@ -73,7 +57,7 @@ func (x *indexRun) measureCost(ctx context.Context, b documentBucket, clients in
 func (x *indexRun) repeat(ctx context.Context, b documentBucket, clients int, isDone func() bool, send request) (requestCost, error) {
 	var count atomic.Int64
 	before, start := x.meter.takeSample(ctx), time.Now()
-	err := inParallel(ctx, clients, func(ctx context.Context, i int) error {
+	err := concurrent.Each(ctx, clients, clients, func(ctx context.Context, i int) error {
 		c := x.cfg.bucketAccess(x.plan.addresses, b.Name).Client(i)
 		defer c.Close()
 		for done := false; !done; done = isDone() {
@@ -106,7 +90,7 @@ func (x *indexRun) measureMemory(ctx context.Context, b documentBucket) error {
 	for i, hits := range []int64{SmallBucketKeys, b.keys} {
 		var finished atomic.Bool
 		before := x.meter.takeSample(ctx)
-		if err := inParallel(ctx, 2, func(ctx context.Context, role int) error {
+		if err := concurrent.Each(ctx, 2, 2, func(ctx context.Context, role int) error {
 			if role == 0 {
 				defer finished.Store(true)
 				return x.streamQuery(ctx, b, hits)

@@ -11,10 +11,11 @@ import (
 	"sync/atomic"
 	"time"
 
-	"cartwheel/client"
-	"cartwheel/internal/base/timeutil"
-
 	"github.com/cenkalti/backoff/v5"
+
+	"cartwheel/client"
+	"cartwheel/internal/base/concurrent"
+	"cartwheel/internal/base/timeutil"
 )
 
 const (
@@ -196,26 +197,18 @@ func (m *Importer) advanceCheckpoint(rank uint64) error {
 // copyKeys copies the keys concurrently and counts the outcomes. It returns an error if access is
 // denied, or if so many keys exhaust their retries that a cluster seems to be down.
 func (m *Importer) copyKeys(ctx context.Context, to *storer, keys []rankedKey) error {
-	ctx, stop := context.WithCancelCause(ctx)
-	defer stop(nil)
-	var next, exhausted atomic.Int64
-	var workers sync.WaitGroup
-	for range min(m.Workers, len(keys)) {
-		workers.Go(func() {
-			for i := next.Add(1); i <= int64(len(keys)) && ctx.Err() == nil; i = next.Add(1) {
-				c := keyCopy{from: m.From, to: to, key: to.bucket.Key(keys[i-1].key), replace: m.Replace, dataType: m.dataType}
-				err := m.retryTransient(ctx, func() error { return c.copyOnce(ctx) })
-				if client.Denied(err) || isTransientImportError(err) && exhausted.Add(1) > maxExhaustedKeys {
-					stop(err)
-				}
-				if ctx.Err() == nil {
-					m.countOutcome(&c, err)
-				}
-			}
-		})
-	}
-	workers.Wait()
-	return context.Cause(ctx)
+	var exhausted atomic.Int64
+	return concurrent.Each(ctx, len(keys), m.Workers, func(ctx context.Context, i int) error {
+		c := keyCopy{from: m.From, to: to, key: to.bucket.Key(keys[i].key), replace: m.Replace, dataType: m.dataType}
+		err := m.retryTransient(ctx, func() error { return c.copyOnce(ctx) })
+		if client.Denied(err) || isTransientImportError(err) && exhausted.Add(1) > maxExhaustedKeys {
+			return err
+		}
+		if ctx.Err() == nil {
+			m.countOutcome(&c, err)
+		}
+		return nil
+	})
 }
 
 // countOutcome adds the outcome of one key to the progress, and passes any error to OnKeyError.

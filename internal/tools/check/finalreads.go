@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"cartwheel/internal/base/concurrent"
 	"cartwheel/internal/base/timeutil"
 )
 
@@ -36,8 +37,8 @@ func (r *Run) readFinalState(ctx context.Context) error {
 	r.updateProgress(func(p *Progress) { p.Phase, p.Keys = "final reads", len(pending) })
 	s := &finalReader{run: r}
 	for round := 1; len(pending) > 0; round++ {
-		pending = s.readRound(ctx, round, pending)
-		if ctx.Err() != nil {
+		var err error
+		if pending, err = s.readRound(ctx, round, pending); err != nil {
 			return ctx.Err()
 		}
 		if len(pending) > 0 && (time.Now().After(deadline) || timeutil.Sleep(ctx, finalRoundPause) != nil) {
@@ -82,31 +83,16 @@ type finalReader struct {
 
 // readRound reads the keys from every endpoint, records the reads in the history, and returns the
 // keys that have not converged, in their original order.
-func (s *finalReader) readRound(ctx context.Context, round int, keys []*keyHistory) []*keyHistory {
-	pending := make([]bool, len(keys))
-	next := make(chan int)
-	var wg sync.WaitGroup
-	for range min(finalReadConcurrency, len(keys)) {
-		wg.Go(func() {
-			for i := range next {
-				if pending[i] = !s.readKey(ctx, round, keys[i]); !pending[i] {
-					s.run.updateProgress(func(p *Progress) { p.KeysDone++ })
-				}
-			}
-		})
-	}
-	for i := range keys {
-		next <- i
-	}
-	close(next)
-	wg.Wait()
-	var rest []*keyHistory
-	for i, k := range keys {
-		if pending[i] {
-			rest = append(rest, k)
+func (s *finalReader) readRound(ctx context.Context, round int, keys []*keyHistory) ([]*keyHistory, error) {
+	pending := slices.Clone(keys)
+	err := concurrent.Each(ctx, len(keys), finalReadConcurrency, func(ctx context.Context, i int) error {
+		if s.readKey(ctx, round, keys[i]) {
+			pending[i] = nil
+			s.run.updateProgress(func(p *Progress) { p.KeysDone++ })
 		}
-	}
-	return rest
+		return nil
+	})
+	return slices.DeleteFunc(pending, func(k *keyHistory) bool { return k == nil }), err
 }
 
 // readKey reads one key from every endpoint and records the reads. It reports whether the responses

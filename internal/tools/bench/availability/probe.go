@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"time"
 
+	"cartwheel/internal/base/concurrent"
 	"cartwheel/internal/tools/bench/load"
 	"cartwheel/internal/tools/bench/result"
 )
@@ -61,24 +62,18 @@ func (p *Probe) currentValue() []byte { return []byte(strconv.Itoa(p.version)) }
 
 // Prepare writes the probe's keys to all replicas. It returns the first error.
 func (p *Probe) Prepare(ctx context.Context, access load.Access) error {
-	ctx, fail := context.WithCancelCause(ctx)
-	defer fail(nil)
 	access.PutQuery = "w=all"
 	var next atomic.Int64
-	var wg sync.WaitGroup
-	for i := range prepareClients {
-		wg.Go(func() {
-			c := access.Client(i)
-			defer c.Close()
-			for k := int(next.Add(1) - 1); k < p.schedule.probes && ctx.Err() == nil; k = int(next.Add(1) - 1) {
-				if err := c.Put(ctx, p.keyName(k), p.currentValue(), nil); err != nil {
-					fail(fmt.Errorf("write %s: %w", p.keyName(k), err))
-				}
+	return concurrent.Each(ctx, prepareClients, prepareClients, func(ctx context.Context, i int) error {
+		c := access.Client(i)
+		defer c.Close()
+		for k := int(next.Add(1) - 1); k < p.schedule.probes && ctx.Err() == nil; k = int(next.Add(1) - 1) {
+			if err := c.Put(ctx, p.keyName(k), p.currentValue(), nil); err != nil {
+				return fmt.Errorf("write %s: %w", p.keyName(k), err)
 			}
-		})
-	}
-	wg.Wait()
-	return context.Cause(ctx)
+		}
+		return nil
+	})
 }
 
 // Run probes the targets of access with its query parameters, and blocks for at most the length of

@@ -5,10 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"sync"
 	"sync/atomic"
 	"time"
 
+	"cartwheel/internal/base/concurrent"
 	"cartwheel/internal/base/timeutil"
 	"cartwheel/internal/tools/bench/workload"
 )
@@ -21,30 +21,23 @@ const fillRetryTimeout = 30 * time.Second
 // error if a write gets a status other than 503 or 429, if a key cannot be written for 30 seconds,
 // or if ctx is canceled.
 func Fill(ctx context.Context, c Config, done *atomic.Int64) error {
-	ctx, fail := context.WithCancelCause(ctx)
-	defer fail(nil)
 	values := c.Sizes.Values(c.Seed)
 	var next atomic.Int64
-	var wg sync.WaitGroup
-	for i := range min(c.Clients, int(c.Keys.Len())) {
-		wg.Go(func() {
-			operate, err := c.connectClient(ctx, i)
-			if operate == nil {
-				fail(err)
-				return
+	clients := min(c.Clients, int(c.Keys.Len()))
+	return concurrent.Each(ctx, clients, clients, func(ctx context.Context, i int) error {
+		operate, err := c.connectClient(ctx, i)
+		if operate == nil {
+			return err
+		}
+		random := workload.Rand(c.Seed, i)
+		for key := next.Add(1) - 1; key < c.Keys.Len() && ctx.Err() == nil; key = next.Add(1) - 1 {
+			if err := retryOperation(ctx, operate, workload.Op{Kind: workload.Put, Key: key, Value: values.Next(random)}); err != nil {
+				return fmt.Errorf("write %s: %w", KeyName(key), err)
 			}
-			random := workload.Rand(c.Seed, i)
-			for key := next.Add(1) - 1; key < c.Keys.Len() && ctx.Err() == nil; key = next.Add(1) - 1 {
-				if err := retryOperation(ctx, operate, workload.Op{Kind: workload.Put, Key: key, Value: values.Next(random)}); err != nil {
-					fail(fmt.Errorf("write %s: %w", KeyName(key), err)) // Only the first cause is kept.
-					return
-				}
-				done.Add(1)
-			}
-		})
-	}
-	wg.Wait()
-	return context.Cause(ctx)
+			done.Add(1)
+		}
+		return nil
+	})
 }
 
 // retryOperation repeats op with exponential backoff until it succeeds. It fails on a status other
