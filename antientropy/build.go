@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"cartwheel/internal/base/concurrent"
 	"cartwheel/internal/base/timeutil"
 	"cartwheel/ring"
 	"cartwheel/vclock"
@@ -34,7 +35,7 @@ func (m *Manager) buildTrees(ctx context.Context) {
 			}
 			continue
 		}
-		wake(m.jobSignal) // Sessions that were waiting for the new trees can start.
+		concurrent.Wake(m.jobSignal) // Sessions that were waiting for the new trees can start.
 		select {
 		case <-ctx.Done():
 		case <-m.scanSignal:

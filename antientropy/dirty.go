@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"cartwheel/internal/base/concurrent"
 	"cartwheel/internal/cluster"
 )
 
@@ -63,7 +64,7 @@ func (m *Manager) MarkDirty(member string, partition uint16) {
 		}
 		m.mu.dirty[replicaID{owner, partition}] = mark
 	}
-	wake(m.jobSignal)
+	concurrent.Wake(m.jobSignal)
 }
 
 // ownerUUIDs returns the UUIDs of all owners of a partition, or nil if there is no such partition.

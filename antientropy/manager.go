@@ -6,6 +6,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"cartwheel/internal/base/concurrent"
 )
 
 // maxPartitions is the largest number of partitions that a ring can have.
@@ -130,7 +132,7 @@ func (m *Manager) Update(partition uint16, name string, before, after uint64, wa
 		} else {
 			m.stats.drift.Add(1)
 		}
-		wake(m.scanSignal)
+		concurrent.Wake(m.scanSignal)
 	}
 }
 
@@ -142,16 +144,7 @@ func (m *Manager) Rebuild() {
 			(*states)[i].requestScan()
 		}
 	}
-	wake(m.scanSignal)
-}
-
-// wake signals c without blocking. One pending token is enough, because the receiver checks for all
-// work when it wakes up.
-func wake(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
+	concurrent.Wake(m.scanSignal)
 }
 
 // localPartition returns the state of a partition, or nil if there is no such partition or no ring
@@ -228,7 +221,7 @@ func (m *Manager) syncWithRing() *placement {
 	}
 	m.pruneLocked(p)
 	m.startCopyLocked(p)
-	wake(m.scanSignal)
+	concurrent.Wake(m.scanSignal)
 	return p
 }
 

@@ -3,6 +3,8 @@ package antientropy
 import (
 	"maps"
 	"slices"
+
+	"cartwheel/internal/base/concurrent"
 )
 
 // copyState tracks the data that this node must receive during a membership change, before it can
@@ -50,7 +52,7 @@ func (m *Manager) PartitionsToCopy(version uint64) (left int) {
 		// received the ring.
 		c.version, c.startSeq, c.moving, c.skippable = version, m.mu.seq, p.moving, p.skippable
 		c.floorRaised = false
-		wake(m.jobSignal)
+		concurrent.Wake(m.jobSignal)
 	}
 	return m.copyProgressLocked(p).Partitions
 }

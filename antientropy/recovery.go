@@ -4,6 +4,8 @@ import (
 	"maps"
 	"math/bits"
 	"slices"
+
+	"cartwheel/internal/base/concurrent"
 )
 
 // MarkRecovering records that this node may have lost acknowledged writes of a partition, and
@@ -23,7 +25,7 @@ func (m *Manager) MarkRecovering(partition uint16) {
 		p.invalidateTrees()
 	}
 	m.setLost(partition)
-	wake(m.scanSignal)
+	concurrent.Wake(m.scanSignal)
 }
 
 // MarkCorrupt is like MarkRecovering for the partition of an unreadable record. It does nothing if
@@ -33,7 +35,7 @@ func (m *Manager) MarkCorrupt(partition uint16, name string) {
 	// Without a ring, no record is known to be corrupt, so the partition is always marked.
 	if p := m.localPartition(partition); p == nil || p.reportCorrupt(name) {
 		m.setLost(partition)
-		wake(m.scanSignal)
+		concurrent.Wake(m.scanSignal)
 	}
 }
 
@@ -57,7 +59,7 @@ func (m *Manager) MarkAllRecovering() {
 	clear(m.mu.floors.raised)
 	m.mu.recoveringChanged = true
 	m.mu.Unlock()
-	wake(m.scanSignal)
+	concurrent.Wake(m.scanSignal)
 }
 
 // IsRecovering reports whether the partition may lack acknowledged writes, and so must not serve
@@ -74,7 +76,7 @@ func (m *Manager) setLost(partition uint16) {
 	delete(m.mu.floors.raised, partition)
 	m.setRecoveringLocked(partition)
 	m.mu.Unlock()
-	wake(m.jobSignal)
+	concurrent.Wake(m.jobSignal)
 }
 
 // setRecoveringLocked marks a partition as recovering as of now, so that only later sessions can

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"cartwheel/internal/base/concurrent"
 	"cartwheel/internal/cluster"
 )
 
@@ -293,7 +294,7 @@ func (r *treeRepair) finishRepair() treeResult {
 		m.log.Info("the Merkle trees differ although all keys match; both nodes will rescan the partition",
 			"peer", r.session.peer, "partition", c.partition, "n", c.n)
 		c.local.requestScan()
-		wake(m.scanSignal)
+		concurrent.Wake(m.scanSignal)
 	}
 	return resultFalseMismatch
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"slices"
+
+	"cartwheel/internal/base/concurrent"
 )
 
 // responder handles one request of a peer's session. It refuses a request that names a tree which
@@ -249,7 +251,7 @@ func (rs *responder) serveRescan(r *reader) ([]byte, error) {
 			p.requestScan()
 		}
 	}
-	wake(rs.manager.scanSignal)
+	concurrent.Wake(rs.manager.scanSignal)
 	return []byte{byte(outcomeOK)}, nil
 }
 

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"cartwheel/internal/base/concurrent"
 	"cartwheel/internal/base/timeutil"
 )
 
@@ -59,7 +60,7 @@ func (m *Manager) Run(ctx context.Context) error {
 			if j, ok := m.nextFloorJob(p, now); ok {
 				wg.Go(func() {
 					m.runFloorJob(ctx, p, j)
-					wake(m.jobSignal)
+					concurrent.Wake(m.jobSignal)
 				})
 			}
 			// Only this goroutine fills slots, so the send never blocks.
@@ -73,7 +74,7 @@ func (m *Manager) Run(ctx context.Context) error {
 				wg.Go(func() {
 					m.runJob(ctx, p, j)
 					<-slots
-					wake(m.jobSignal)
+					concurrent.Wake(m.jobSignal)
 				})
 			}
 		}
@@ -98,7 +99,7 @@ func (m *Manager) Wake() {
 	}
 	m.mu.floors.failures, m.mu.floors.retryAt = 0, time.Time{}
 	m.mu.Unlock()
-	wake(m.jobSignal)
+	concurrent.Wake(m.jobSignal)
 }
 
 // peerStateLocked returns the scheduler's state for a member, and creates the state if necessary.

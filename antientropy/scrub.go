@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"cartwheel/internal/base/concurrent"
 	"cartwheel/vclock"
 )
 
@@ -101,7 +102,7 @@ func (s *Scrubber) Force() error {
 		s.state.Store(&st)
 	}
 	s.lastErr.Store(nil)
-	wake(s.forced)
+	concurrent.Wake(s.forced)
 	return nil
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
+	"cartwheel/internal/base/concurrent"
 	"cartwheel/internal/base/hostaddr"
 	"cartwheel/internal/cluster"
 )
@@ -115,7 +116,7 @@ func (d *delegate) recordState(n *memberlist.Node, alive bool) {
 		}
 		s := memberState{meta, alive, n.Addr.IsLoopback() && hostaddr.IsName(meta.Peer)}
 		if g.mu.states[n.Name] = s; s.loopbackName && (!old.loopbackName || !old.alive) {
-			wake(g.wakeRoutes)
+			concurrent.Wake(g.wakeRoutes)
 		}
 		if alive {
 			// The member is reachable, so the rejoin loop no longer needs its alternative address.
@@ -125,7 +126,7 @@ func (d *delegate) recordState(n *memberlist.Node, alive bool) {
 		}
 	}
 	g.mu.Unlock()
-	wake(g.wakePeers)
+	concurrent.Wake(g.wakePeers)
 }
 
 // NotifyJoin implements memberlist.EventDelegate. It records that n is up, along with its metadata.

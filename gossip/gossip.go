@@ -16,6 +16,7 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
+	"cartwheel/internal/base/concurrent"
 	"cartwheel/internal/base/hostaddr"
 	"cartwheel/internal/cluster"
 	"cartwheel/ring"
@@ -351,7 +352,7 @@ func (g *Gossip) isMemberLocked(uuid string) bool {
 // changed.
 func (g *Gossip) Publish() {
 	g.needsPublish.Store(true)
-	wake(g.wakePeers)
+	concurrent.Wake(g.wakePeers)
 }
 
 // PublishStorage calls Publish if the announced state of the store differs from the current state.
@@ -361,15 +362,6 @@ func (g *Gossip) PublishStorage() {
 	down := g.cfg.StorageDown()
 	if down != g.announcedStorageDown.Load() || slices.ContainsFunc(g.Peers(), func(p Peer) bool { return g.isSelf(p) && p.StorageDown != down }) {
 		g.Publish()
-	}
-}
-
-// wake signals a loop through a channel with a buffer of one, without blocking. If a signal is
-// already pending, the loop will see this change too.
-func wake(signal chan struct{}) {
-	select {
-	case signal <- struct{}{}:
-	default:
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
+	"cartwheel/internal/base/concurrent"
 	"cartwheel/internal/base/timeutil"
 	"cartwheel/internal/cluster"
 )
@@ -32,7 +33,7 @@ func (g *Gossip) peersLoop(firstJoin <-chan struct{}) {
 		if introduced {
 			close(g.introduced)
 		}
-		wake(g.wakeSync) // syncLoop reads Peers, so wake it only after the rebuild.
+		concurrent.Wake(g.wakeSync) // syncLoop reads Peers, so wake it only after the rebuild.
 	}
 }
 

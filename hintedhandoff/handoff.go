@@ -9,10 +9,11 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/cenkalti/backoff/v5"
+
+	"cartwheel/internal/base/concurrent"
 	"cartwheel/internal/base/timeutil"
 	"cartwheel/internal/cluster"
-
-	"github.com/cenkalti/backoff/v5"
 )
 
 const (
@@ -74,10 +75,7 @@ func New(cfg Config) *Handoff {
 // Wake makes Run check for deliverable hints immediately. Call it when a member goes down or comes
 // up, or when the ring changes. It never blocks.
 func (h *Handoff) Wake() {
-	select {
-	case h.wake <- struct{}{}:
-	default: // a check is already pending
-	}
+	concurrent.Wake(h.wake)
 }
 
 // Run delivers hints until ctx is done, and then waits for its goroutines and returns nil. It must

@@ -4,6 +4,8 @@ import (
 	"context"
 	"sync/atomic"
 	"time"
+
+	"cartwheel/internal/base/timeutil"
 )
 
 // Grace implements a grace period, as in read-copy-update (RCU): Wait returns when all work that
@@ -65,10 +67,8 @@ func (g *Grace) Wait(ctx context.Context) error {
 			g.era.CompareAndSwap(era, era+1)
 			continue
 		}
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-time.After(gracePollInterval):
+		if err := timeutil.Sleep(ctx, gracePollInterval); err != nil {
+			return err
 		}
 	}
 }

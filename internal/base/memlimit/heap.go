@@ -1,11 +1,14 @@
 package memlimit
 
 import (
+	"context"
 	"runtime/debug"
 	"runtime/metrics"
 	"slices"
-	"sync"
 	"time"
+
+	"cartwheel/internal/base/concurrent"
+	"cartwheel/internal/base/timeutil"
 )
 
 // sustainedSeconds is how long the live memory must stay high before the limit rises.
@@ -18,17 +21,11 @@ const sustainedSeconds = 5
 // above the lowest live memory of the last few seconds. A short peak does not raise the limit, because
 // the garbage that a higher limit allows would add to the peak just when memory is scarcest.
 func LimitHeap(limit int64) (stop func()) {
-	before, done := debug.SetMemoryLimit(limit), make(chan struct{})
-	var adjuster sync.WaitGroup
-	adjuster.Go(func() {
+	before := debug.SetMemoryLimit(limit)
+	stopAdjusting := concurrent.Start(context.Background(), func(ctx context.Context) {
 		var recent [sustainedSeconds]int64
-		tick, current := time.Tick(time.Second), limit
-		for i := 0; ; i = (i + 1) % len(recent) {
-			select {
-			case <-done:
-				return
-			case <-tick:
-			}
+		current := limit
+		for i := 0; timeutil.Sleep(ctx, time.Second) == nil; i = (i + 1) % len(recent) {
 			recent[i] = liveBytes()
 			if next := max(limit, slices.Min(recent[:])/4*5); next != current {
 				current = next
@@ -37,8 +34,7 @@ func LimitHeap(limit int64) (stop func()) {
 		}
 	})
 	return func() {
-		close(done)
-		adjuster.Wait()
+		stopAdjusting()
 		debug.SetMemoryLimit(before)
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"cartwheel/internal/base/timeutil"
 	"cartwheel/internal/cli/output"
 )
 
@@ -24,9 +25,7 @@ func untilReaderExits(ctx context.Context, out io.Writer) (_ context.Context, st
 		checker.Go(func() {
 			defer cancel()
 			for !hasLostReader(f) {
-				select {
-				case <-time.After(pipeCheckInterval):
-				case <-ctx.Done():
+				if timeutil.Sleep(ctx, pipeCheckInterval) != nil {
 					return
 				}
 			}

@@ -6,9 +6,9 @@ import (
 	"log/slog"
 	"net"
 	"strings"
-	"sync"
 	"time"
 
+	"cartwheel/internal/base/concurrent"
 	"cartwheel/internal/base/timeutil"
 )
 
@@ -20,19 +20,13 @@ func startSystemdNotifier(ctx context.Context, socket string, ready func() error
 	if socket == "" {
 		return func() {}
 	}
-	ctx, cancel := context.WithCancel(ctx)
-	var wg sync.WaitGroup
-	wg.Go(func() {
+	return concurrent.Start(ctx, func(ctx context.Context) {
 		reportStates(ctx, ready, func(state string) {
 			if err := sendState(socket, state); err != nil {
 				log.Warn("could not send the node's status to the service manager", "err", err)
 			}
 		})
 	})
-	return func() {
-		cancel()
-		wg.Wait()
-	}
 }
 
 // reportStates polls ready once a second, and calls send with an sd_notify message whenever the

@@ -1,11 +1,14 @@
 package output
 
 import (
+	"context"
 	"io"
-	"sync"
 	"time"
 
 	"github.com/schollz/progressbar/v3"
+
+	"cartwheel/internal/base/concurrent"
+	"cartwheel/internal/base/timeutil"
 )
 
 const (
@@ -23,25 +26,12 @@ func ShowProgress[T any](w io.Writer, line func(T), bar func() (show func(T), fi
 		show, finish = bar()
 		interval = barInterval
 	}
-	done := make(chan struct{})
-	var wg sync.WaitGroup
-	wg.Go(func() {
-		tick := time.NewTicker(interval)
-		defer tick.Stop()
-		for {
-			select {
-			case <-tick.C:
-				show(progress())
-			case <-done:
-				return
-			}
+	return concurrent.Start(context.Background(), func(ctx context.Context) {
+		for timeutil.Sleep(ctx, interval) == nil {
+			show(progress())
 		}
-	})
-	return func() {
-		close(done)
-		wg.Wait()
 		finish()
-	}
+	})
 }
 
 // ShowTextProgress is like ShowProgress for a job without a known total. It displays the result of

@@ -13,6 +13,7 @@ import (
 
 	"cartwheel/internal/base/certs"
 	"cartwheel/internal/base/metric"
+	"cartwheel/internal/base/timeutil"
 	"cartwheel/internal/base/worker"
 	"cartwheel/internal/cluster/transport"
 	"cartwheel/ring"
@@ -97,10 +98,7 @@ func (k *Keys) Worker(publish func(), log *slog.Logger) worker.Worker {
 	return worker.Worker{Name: "peer-keys", Run: func(ctx context.Context) error {
 		var published uint64
 		for ctx.Err() == nil {
-			select {
-			case <-ctx.Done(): // The keys are saved one last time.
-			case <-time.After(time.Second):
-			}
+			_ = timeutil.Sleep(ctx, time.Second) // After a cancellation, the keys are saved one last time.
 			digest := k.Digest()
 			if err := k.Save(); err != nil {
 				log.Warn("could not save the public keys of the members; will retry", "err", err)

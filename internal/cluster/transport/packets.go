@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"cartwheel/internal/base/concurrent"
 	"cartwheel/internal/base/timeutil"
 )
 
@@ -147,7 +148,7 @@ func (p *packetPort) SetReadDeadline(at time.Time) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.deadline = at
-	notify(p.deadlineChanged)
+	concurrent.Wake(p.deadlineChanged)
 	return nil
 }
 

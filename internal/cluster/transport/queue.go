@@ -3,6 +3,8 @@ package transport
 import (
 	"sync"
 	"sync/atomic"
+
+	"cartwheel/internal/base/concurrent"
 )
 
 const (
@@ -79,7 +81,7 @@ func (q *queue) pushSmall(h header, payload []byte, tail [][]byte, limit int64) 
 	}
 	q.mu.small += size
 	q.mu.Unlock()
-	notify(q.wake)
+	concurrent.Wake(q.wake)
 	return true
 }
 
@@ -94,7 +96,7 @@ func (q *queue) pushLarge(m *largeMessage, limit int64) bool {
 	q.mu.large = append(q.mu.large, m)
 	q.mu.largeSize += m.size
 	q.mu.Unlock()
-	notify(q.wake)
+	concurrent.Wake(q.wake)
 	return true
 }
 
@@ -112,7 +114,7 @@ func (q *queue) finish() {
 	q.mu.Lock()
 	q.mu.finished = true
 	q.mu.Unlock()
-	notify(q.wake)
+	concurrent.Wake(q.wake)
 }
 
 // nextBatch returns all queued small messages and one part of each active large message. The writer
@@ -219,13 +221,5 @@ func (q *queue) releaseBatch(b batch) {
 		q.mu.spare = b.buf[:0]
 	}
 	q.mu.Unlock()
-	notify(q.spaceFreed)
-}
-
-// notify signals a channel with a buffer of one, without blocking.
-func notify(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
+	concurrent.Wake(q.spaceFreed)
 }

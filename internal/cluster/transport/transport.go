@@ -10,6 +10,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"cartwheel/internal/base/concurrent"
 )
 
 // Transport sends calls to other nodes and serves their calls. Create it with [New], and then call
@@ -214,7 +216,7 @@ func (t *Transport) Wake(addr string) {
 	p := t.mu.peers[addr]
 	t.mu.RUnlock()
 	if p != nil {
-		notify(p.retryNow)
+		concurrent.Wake(p.retryNow)
 	}
 }
 

@@ -16,6 +16,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"cartwheel/internal/base/concurrent"
 	"cartwheel/internal/base/worker"
 )
 
@@ -65,7 +66,7 @@ func (g *Gate) Wait() {
 	g.mu.Lock()
 	done := g.cycleDone
 	g.mu.Unlock()
-	g.wakeRun()
+	concurrent.Wake(g.wake)
 	select {
 	case <-done:
 	case <-time.After(2 * FetchTimeout): // The merge may be blocked on the disk.
@@ -86,15 +87,7 @@ func (g *Gate) Hold(member, address string) {
 	if g.openUntil.Load() != math.MaxInt64 {
 		g.openUntil.Store(0)
 	}
-	g.wakeRun()
-}
-
-// wakeRun makes the loop in Run start its next cycle immediately. It does not block.
-func (g *Gate) wakeRun() {
-	select {
-	case g.wake <- struct{}{}:
-	default:
-	}
+	concurrent.Wake(g.wake)
 }
 
 // Run calls fetch after each process pause and each Hold, and opens the gate when fetch returns.

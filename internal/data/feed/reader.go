@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"cartwheel/internal/base/timeutil"
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/data/listing"
 	"cartwheel/internal/data/props"
@@ -380,10 +381,7 @@ func (r *reader) listExisting(ctx context.Context) error {
 		return err
 	}
 	if r.readErr != nil {
-		select {
-		case <-time.After(retryDelay):
-		case <-ctx.Done():
-		}
+		_ = timeutil.Sleep(ctx, retryDelay) // ctx is checked below.
 	}
 	var events []*Event
 	if r.readErr = r.listNextPage(ctx); r.readErr == nil {

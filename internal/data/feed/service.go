@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"cartwheel/internal/base/concurrent"
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/cluster/rpc"
 	"cartwheel/internal/data/cas"
@@ -387,7 +388,7 @@ func (w *Watcher) joinExisting() bool {
 		w.at = st.joinLocked(w.state.cursor)
 		st.watchers++
 		if w.goal != nil && len(st.last.unreachable) > 0 {
-			signal(st.wake) // The watcher must learn which members it need not wait for.
+			concurrent.Wake(st.wake) // The watcher must learn which members it need not wait for.
 		}
 	}
 	return st != nil

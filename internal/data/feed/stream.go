@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"cartwheel/internal/base/concurrent"
 	"cartwheel/internal/data/props"
 )
 
@@ -86,13 +87,6 @@ type stream struct {
 func (st *stream) end() uint64 { return st.first + uint64(len(st.groups)) }
 
 func (st *stream) hasEnded() bool { return st.err != nil || st.successor.stream != nil }
-
-func signal(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
-}
 
 // awaitDemand waits until a watcher has taken all groups.
 func (st *stream) awaitDemand(ctx context.Context) error {
@@ -258,7 +252,7 @@ func (t *topic) maintain(now time.Time) {
 	var wanted, stalled []*stream
 	for _, st := range t.streams {
 		if st.trimLocked(now); len(t.streams) > 1 {
-			signal(st.wake)
+			concurrent.Wake(st.wake)
 		}
 		if st.isWanted {
 			wanted = append(wanted, st)

@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"cartwheel/internal/base/concurrent"
 	"cartwheel/storage"
 )
 
@@ -196,7 +197,7 @@ func TestTheBufferOfAMergedStreamExpires(t *testing.T) {
 		stalled.step()
 		// Let the stream run until it has merged, without a watcher that takes its groups.
 		for st := stalled.at.stream; c.streams() > 1; time.Sleep(holdTime) {
-			signal(st.demand)
+			concurrent.Wake(st.demand)
 		}
 		time.Sleep(maxGroupAge + time.Second)
 		c.nodes[0].tick()

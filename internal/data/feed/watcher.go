@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"cartwheel/internal/base/concurrent"
 	"cartwheel/internal/data/listing"
 )
 
@@ -126,7 +127,7 @@ func (w *Watcher) take() (appended <-chan struct{}, err error) {
 			return nil, st.err
 		default:
 			st.isWanted = true
-			signal(st.demand)
+			concurrent.Wake(st.demand)
 			return st.appended, nil
 		}
 	}

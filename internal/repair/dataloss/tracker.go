@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"cartwheel/internal/base/concurrent"
 	"cartwheel/internal/data/props"
 	"cartwheel/ring"
 )
@@ -375,10 +376,7 @@ func (t *Tracker) updateAndPublish(change func(document)) {
 		t.cfg.Logger.Error("could not save the data-loss reports; retrying every second", "err", err)
 	}
 	if t.state.Load() != before {
-		select {
-		case t.changed <- struct{}{}:
-		default:
-		}
+		concurrent.Wake(t.changed)
 	}
 }
 

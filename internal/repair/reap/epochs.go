@@ -6,6 +6,8 @@ import (
 	"maps"
 	"sync"
 	"sync/atomic"
+
+	"cartwheel/internal/base/concurrent"
 )
 
 // ErrStale is the reason why a node with a stale store passes on no objects.
@@ -241,10 +243,7 @@ func (ep *Epochs) updateStaleLocked() {
 	stale := latest > ep.storeEpoch || ep.state.Corruptions > 0 || ep.state.Rewound > 0
 	wasStale := ep.stale.Swap(stale)
 	if stale && (!wasStale || latest > ep.state.Reaped.maxEpoch() || ep.state.Rewound > 0) {
-		select {
-		case ep.wake <- struct{}{}:
-		default:
-		}
+		concurrent.Wake(ep.wake)
 	}
 	ep.latest.Store(latest)
 }

@@ -6,6 +6,8 @@ import (
 	"net/http"
 	"sync"
 	"time"
+
+	"cartwheel/internal/base/timeutil"
 )
 
 const (
@@ -103,12 +105,7 @@ func (d *Drainer) Drain(ctx context.Context) {
 		return
 	}
 	d.log.Info("draining: the node still serves requests, but /readyz fails so that load balancers stop using it", "for", period)
-	timer := time.NewTimer(period)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-ctx.Done():
-	}
+	_ = timeutil.Sleep(ctx, period) // A cancellation only ends the period early.
 }
 
 // Retire starts draining a member that has left the cluster, and reports whether the drain period

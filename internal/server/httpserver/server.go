@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"cartwheel/internal/base/timeutil"
 	"cartwheel/internal/server/httpserver/fastpath"
 )
 
@@ -112,11 +113,7 @@ func (s *Server) FastPathConns() int {
 func (s *Server) Shutdown(ctx context.Context) error {
 	err := s.http.Shutdown(ctx)
 	for err == nil && s.FastPathConns() > 0 {
-		select {
-		case <-ctx.Done():
-			err = ctx.Err()
-		case <-time.After(5 * time.Millisecond):
-		}
+		err = timeutil.Sleep(ctx, 5*time.Millisecond)
 	}
 	return err
 }

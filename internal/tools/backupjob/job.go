@@ -173,10 +173,7 @@ func (j *Job) sendWithWatchdog(ctx context.Context, endpoint string, r request) 
 	defer watching.Wait()
 	defer cancel(nil)
 	watching.Go(func() {
-		for {
-			if timeutil.Sleep(ctx, pingInterval) != nil {
-				return
-			}
+		for timeutil.Sleep(ctx, pingInterval) == nil {
 			if j.isUnresponsive(ctx, endpoint) {
 				cancel(errUnresponsive)
 			}

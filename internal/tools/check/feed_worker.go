@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"cartwheel/client"
+	"cartwheel/internal/base/concurrent"
 	"cartwheel/internal/base/timeutil"
 )
 
@@ -58,14 +59,11 @@ func (r *Run) startMirror(ctx context.Context) (stop func()) {
 		return func() {}
 	}
 	r.mirror = &mirror{load: r.loadByName(feedWorkload), values: map[string][]ObservedValue{}}
-	ctx, cancel := context.WithCancel(ctx)
-	var wg sync.WaitGroup
-	wg.Go(func() {
+	return concurrent.Start(ctx, func(ctx context.Context) {
 		for rng := rand.New(rand.NewPCG(r.cfg.Seed, MaxClients+1)); ctx.Err() == nil; {
 			r.mirror.follow(ctx, r.clients[rng.IntN(len(r.clients))], time.Duration(rng.ExpFloat64()*float64(meanStay)))
 		}
 	})
-	return func() { cancel(); wg.Wait() }
 }
 
 // follow applies the feed of one endpoint for the given time, or until the feed fails.

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"cartwheel/internal/base/timeutil"
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/cluster/rpc"
 	"cartwheel/internal/data/props"
@@ -74,7 +75,10 @@ func (s *Service) createWithDataType(ctx context.Context, c props.Change) (isNew
 	typ, _, _ := c.Target()
 	req := createRequest{Type: typ, Body: c.CreationBody()}
 	resp, err := s.callDecider(ctx, req)
-	for attempt := 1; err == nil && resp.Outcome == membersChanged && attempt < createAttempts && sleep(ctx, createRetryDelay); attempt++ {
+	for attempt := 1; err == nil && resp.Outcome == membersChanged && attempt < createAttempts; attempt++ {
+		if timeutil.Sleep(ctx, createRetryDelay) != nil {
+			break
+		}
 		resp, err = s.callDecider(ctx, req)
 	}
 	switch {
@@ -113,16 +117,6 @@ func (s *Service) callDecider(ctx context.Context, req createRequest) (createRes
 		return createResponse{Outcome: membersChanged, Message: membersChangedText}, nil
 	}
 	return resp, nil
-}
-
-// sleep waits for the duration d. It returns false if ctx is done first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
-	}
 }
 
 // builtInCreations lets concurrent requests share one creation of each built-in type.

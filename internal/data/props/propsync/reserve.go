@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"cartwheel/internal/base/timeutil"
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/cluster/rpc"
 	"cartwheel/internal/data/props"
@@ -76,7 +77,7 @@ func (s *Service) lockName(ctx context.Context, typ, member string) error {
 			return nil
 		}
 		s.names.mu.Unlock()
-		if !sleep(ctx, reservationPoll) {
+		if timeutil.Sleep(ctx, reservationPoll) != nil {
 			return cannotCreate(typ, "another request is creating a type with this name; try again")
 		}
 	}
