@@ -130,7 +130,8 @@ func (h *Handoff) choosePasses(view *cluster.View, now time.Time) (due []*ownerS
 		o := h.owners[c.Owner]
 		if o == nil {
 			o = &ownerState{
-				uuid: c.Owner, ring: view.Ring.Version(), alive: isReachable(view, c.Owner), backoff: newBackoff(),
+				uuid: c.Owner, ring: view.Ring.Version(), alive: isReachable(view, c.Owner),
+				backoff: timeutil.NewBackoff(backoffMin, backoffMax, 0.5),
 			}
 			h.owners[c.Owner] = o
 		}
@@ -180,14 +181,6 @@ func (h *Handoff) forgetOwners(counts []Count) {
 		if !o.running && !slices.ContainsFunc(counts, hasHints) {
 			delete(h.owners, uuid)
 		}
-	}
-}
-
-// newBackoff returns the backoff for an owner's failed passes, which doubles from backoffMin to
-// backoffMax with 50% jitter.
-func newBackoff() *backoff.ExponentialBackOff {
-	return &backoff.ExponentialBackOff{
-		InitialInterval: backoffMin, RandomizationFactor: 0.5, Multiplier: 2, MaxInterval: backoffMax,
 	}
 }
 

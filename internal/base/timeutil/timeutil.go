@@ -5,6 +5,8 @@ import (
 	"context"
 	"math/rand/v2"
 	"time"
+
+	"github.com/cenkalti/backoff/v5"
 )
 
 // Sleep blocks until d has elapsed or ctx is done, and returns ctx.Err(). A nil result therefore
@@ -23,4 +25,10 @@ func Sleep(ctx context.Context, d time.Duration) error {
 // that the nodes of a cluster do not run in step. The spread must not be negative.
 func Jitter(d, spread time.Duration) time.Duration {
 	return d - spread + rand.N(2*spread+1)
+}
+
+// NewBackoff returns a sequence of pauses that doubles from first up to limit. Each pause then varies at random by up to
+// the fraction jitter in both directions. The sequence is not safe for concurrent use.
+func NewBackoff(first, limit time.Duration, jitter float64) *backoff.ExponentialBackOff {
+	return &backoff.ExponentialBackOff{InitialInterval: first, MaxInterval: limit, Multiplier: 2, RandomizationFactor: jitter}
 }

@@ -4,17 +4,18 @@ import (
 	"context"
 	"errors"
 	"io"
-	"math/rand/v2"
 	"net"
 	"net/http"
 	"strconv"
 	"time"
+
+	"cartwheel/internal/base/timeutil"
 )
 
 const (
 	maxAttempts    = 5
-	initialBackoff = time.Second      // doubles with each retry, before jitter
-	retryTimeout   = 30 * time.Second // for all attempts of one batch; meanwhile, new spans fill the queue
+	initialBackoff = 750 * time.Millisecond // doubles with each retry, before jitter
+	retryTimeout   = 30 * time.Second       // for all attempts of one batch; meanwhile, new spans fill the queue
 )
 
 // retryableError is an export failure that the OTLP specification considers transient.
@@ -53,14 +54,15 @@ func classifyConnection(err error) error {
 func (t *Tracer) postWithRetries(ctx context.Context, batch []*Span) (accepted int, err error) {
 	ctx, cancel := context.WithTimeout(ctx, retryTimeout)
 	defer cancel()
-	for attempt, pause := 1, initialBackoff; ; attempt, pause = attempt+1, 2*pause {
+	pauses := timeutil.NewBackoff(initialBackoff, retryTimeout, 1.0/3)
+	for attempt := 1; ; attempt++ {
 		accepted, err = t.postBatch(ctx, batch)
 		r, again := errors.AsType[retryableError](err)
 		if !again || attempt == maxAttempts {
 			return accepted, err
 		}
 		select {
-		case <-time.After(max(r.after, pause/2+rand.N(pause/2))):
+		case <-time.After(max(r.after, pauses.NextBackOff())):
 		case <-ctx.Done():
 			return accepted, err
 		case <-t.stopping:

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"time"
 
+	"cartwheel/internal/base/timeutil"
 	"cartwheel/internal/cluster"
 	"cartwheel/ring"
 )
@@ -43,7 +44,8 @@ func (c *Reconfigurer) CreateConsistentType(ctx context.Context, name string, n 
 		return t.Open
 	}
 	last := "timed out while contacting the members"
-	for delay := firstRetryDelay; !isOpen(); {
+	delays := timeutil.NewBackoff(firstRetryDelay, pollInterval/4, 0.5)
+	for !isOpen() {
 		p := c.pollMembers(ctx, false)
 		if isOpen() {
 			break
@@ -62,8 +64,7 @@ func (c *Reconfigurer) CreateConsistentType(ctx context.Context, name string, n 
 			return err
 		}
 		last = waitReason
-		_ = sleepWithJitter(ctx, delay) // The next iteration checks ctx.
-		delay = min(2*delay, pollInterval/4)
+		_ = timeutil.Sleep(ctx, delays.NextBackOff()) // The next iteration checks ctx.
 	}
 	return nil
 }

@@ -14,8 +14,7 @@ import (
 // acceptLoop accepts connections until the Transport closes, and serves each on its own goroutine.
 // It closes the connections that exceed Config.MaxConns.
 func (t *Transport) acceptLoop() {
-	const minPause, maxPause = 5 * time.Millisecond, time.Second
-	pause := minPause
+	pauses := timeutil.NewBackoff(5*time.Millisecond, time.Second, 0)
 	for {
 		nc, err := t.ln.Accept()
 		if t.ctx.Err() != nil {
@@ -27,12 +26,12 @@ func (t *Transport) acceptLoop() {
 		if err != nil {
 			// The process has probably run out of file descriptors. Without a pause, this loop
 			// would spin.
+			pause := pauses.NextBackOff()
 			t.log.Warn("could not accept a peer connection", "err", err, "pause", pause)
 			_ = timeutil.Sleep(t.ctx, pause)
-			pause = min(2*pause, maxPause)
 			continue
 		}
-		pause = minPause
+		pauses.Reset()
 		t.count.accepted.Add(1)
 		if !t.acquireConnSlot() {
 			t.count.rejected.Add(1)

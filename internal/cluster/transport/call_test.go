@@ -425,7 +425,7 @@ func runRandomFaults(t *testing.T, seed uint64) {
 		names := []string{"n1", "n2", "n3"}
 		var nodes []*Transport
 		small := func(c *Config) {
-			c.Seed, c.MaxFrameBytes, c.MaxMessageBytes, c.MaxInFlight = seed+1, 4<<10, 1<<20, 50
+			c.MaxFrameBytes, c.MaxMessageBytes, c.MaxInFlight = 4<<10, 1<<20, 50
 			c.IdleTimeout = 2 * time.Second
 		}
 		for _, name := range names {

@@ -86,9 +86,6 @@ type Config struct {
 	// IdleTimeout is how long an address and its connection are kept without any call. The default
 	// is 5 min.
 	IdleTimeout time.Duration
-
-	// Seed makes the jitter of the backoff reproducible. 0 selects a random seed.
-	Seed uint64
 }
 
 const (

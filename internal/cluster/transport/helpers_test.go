@@ -41,7 +41,6 @@ func (w testEnv) startNode(name string, change ...func(*Config)) *Transport {
 		Cluster: "c",
 		Handler: serveTest,
 		Open:    func(k Kind) bool { return k == openKind },
-		Seed:    1,
 	}
 	for _, f := range change {
 		f(&cfg)

@@ -4,10 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"hash/fnv"
-	"math/rand/v2"
 	"sync"
 	"time"
+
+	"cartwheel/internal/base/timeutil"
 )
 
 // peer manages the connection to one address that this node calls, and reconnects for as long as
@@ -20,7 +20,6 @@ type peer struct {
 	t        *Transport
 	addr     string
 	retryNow chan struct{} // interrupts the backoff
-	jitter   *rand.Rand    // used only by run
 
 	mu struct {
 		sync.Mutex
@@ -33,9 +32,7 @@ type peer struct {
 }
 
 func (t *Transport) newPeer(addr string) *peer {
-	h := fnv.New64a()
-	h.Write([]byte(addr))
-	p := &peer{t: t, addr: addr, retryNow: make(chan struct{}, 1), jitter: rand.New(rand.NewPCG(t.seed, h.Sum64()))}
+	p := &peer{t: t, addr: addr, retryNow: make(chan struct{}, 1)}
 	p.mu.cur = p.newOutgoing()
 	p.mu.lastUse = time.Now()
 	return p
@@ -79,6 +76,8 @@ func (p *peer) startCall(req Request, done func(Response, error)) error {
 func (p *peer) run() {
 	defer p.stop()
 	failures := 0
+	// Three quarters of a delay, plus or minus a third, is between half of the delay and the whole delay.
+	delays := timeutil.NewBackoff(p.t.cfg.BackoffMin*3/4, p.t.cfg.BackoffMax*3/4, 1.0/3)
 	for {
 		c := p.nextConn(failures)
 		err := p.connect(c)
@@ -98,13 +97,14 @@ func (p *peer) run() {
 			// reconnect in a tight loop.
 			if lived := time.Since(since); lived >= p.t.cfg.BackoffMax || p.isReplaced(c) {
 				failures = 0
+				delays.Reset()
 			} else {
 				failures++
 				p.setUnreachable(c, nil, failures)
 			}
 		}
 		if failures > 0 {
-			p.waitForEvent(nil, p.backoffDelay(failures), func() bool { return true })
+			p.waitForEvent(nil, delays.NextBackOff(), func() bool { return true })
 		}
 		if p.isStopped() {
 			return
@@ -314,16 +314,6 @@ func (p *peer) retireIfOtherCluster(cluster string) {
 	if c := p.mu.cur; c != nil && p.mu.stopped == nil && c.own.cluster != cluster && c.tryRetire() {
 		p.mu.cur = p.newOutgoing()
 	}
-}
-
-// backoffDelay returns the delay after the given number of consecutive failures, with jitter.
-func (p *peer) backoffDelay(failures int) time.Duration {
-	d := p.t.cfg.BackoffMin
-	for i := 1; i < failures && d < p.t.cfg.BackoffMax; i++ {
-		d *= 2
-	}
-	d = min(d, p.t.cfg.BackoffMax)
-	return d - time.Duration(p.jitter.Int64N(int64(d)/2+1))
 }
 
 // wrapUnreachable wraps the cause of a failed connection in ErrUnreachable, unless the cause is

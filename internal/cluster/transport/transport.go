@@ -21,7 +21,6 @@ type Transport struct {
 	log         *slog.Logger
 	incarnation uint64
 	clock       pauseClock
-	seed        uint64
 	ln          net.Listener
 	gossip      *Gossip
 	count       counters
@@ -66,10 +65,7 @@ func New(cfg Config) (*Transport, error) {
 		cfg.Advertise = ln.Addr().String()
 	}
 	t := &Transport{
-		cfg: cfg, log: cfg.Logger, incarnation: rand.Uint64(), clock: pauseClock{start: time.Now()}, seed: cfg.Seed, ln: ln,
-	}
-	if t.seed == 0 {
-		t.seed = rand.Uint64()
+		cfg: cfg, log: cfg.Logger, incarnation: rand.Uint64(), clock: pauseClock{start: time.Now()}, ln: ln,
 	}
 	if cfg.Trust != nil {
 		t.packets = t.newPacketPort(packets)

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"cartwheel/internal/base/timeutil"
 	"cartwheel/internal/data/register"
 	"cartwheel/quorum"
 	"cartwheel/ring"
@@ -109,7 +110,8 @@ func (s *Service) takeBatch(q *queue, finished, finishedBytes int) []*pending {
 // runBatch runs rounds until every request of the batch has a result or has failed.
 func (s *Service) runBatch(key ring.Key, batch []*pending) {
 	r := round{s: s, batch: batch}
-	for backoff := minBackoff; ; backoff = min(2*backoff, maxBackoff) {
+	pauses := timeutil.NewBackoff(minBackoff, maxBackoff, 0)
+	for {
 		r.failExpired()
 		if len(r.batch) == 0 {
 			return
@@ -121,7 +123,7 @@ func (s *Service) runBatch(key ring.Key, batch []*pending) {
 		}
 		r.lastErr = err
 		select {
-		case <-time.After(rand.N(backoff)):
+		case <-time.After(rand.N(pauses.NextBackOff())):
 		case <-s.stop:
 			r.failAll(quorum.ErrClosed)
 			return

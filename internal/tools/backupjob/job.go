@@ -118,7 +118,8 @@ func (j *Job) sendWithRetries(ctx context.Context, r request) error {
 	// node is therefore used only after all endpoints have been tried.
 	r.avoidIsolated = !j.anyResponse.Load() && len(j.Endpoints) > 1
 	var failingSince time.Time
-	for pause := 100 * time.Millisecond; ; pause = min(2*pause, 2*time.Second) {
+	pauses := timeutil.NewBackoff(100*time.Millisecond, 2*time.Second, 0)
+	for {
 		var err error
 		first := int(j.lastEndpoint.Load())
 		for i := range j.Endpoints {
@@ -140,9 +141,9 @@ func (j *Job) sendWithRetries(ctx context.Context, r request) error {
 		if !j.anyResponse.Load() || time.Since(failingSince) >= j.RetryFor {
 			return err
 		}
-		wait := pause
+		wait := pauses.NextBackOff()
 		if e, ok := errors.AsType[*client.StatusError](err); ok {
-			wait = max(pause, min(e.RetryAfter, j.RetryFor))
+			wait = max(wait, min(e.RetryAfter, j.RetryFor))
 		}
 		if err := timeutil.Sleep(ctx, wait); err != nil {
 			return err

@@ -12,10 +12,11 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"cartwheel/client"
-	"cartwheel/internal/tools/recordfile"
-
 	"github.com/cenkalti/backoff/v5"
+
+	"cartwheel/client"
+	"cartwheel/internal/base/timeutil"
+	"cartwheel/internal/tools/recordfile"
 )
 
 const (
@@ -166,8 +167,7 @@ func (e *Exporter) fetchPage(ctx context.Context, p *page) {
 	for i := range pending {
 		pending[i] = i
 	}
-	delays := backoff.NewExponentialBackOff()
-	delays.InitialInterval, delays.MaxInterval, delays.Multiplier = initialBackoff, maxBackoff, backoffMultiplier
+	delays := timeutil.NewBackoff(initialBackoff, maxBackoff, backoffJitter)
 	_, _ = backoff.Retry(ctx, func() (struct{}, error) { // p.errs has the error of each key
 		e.fetchOnce(ctx, p, pending)
 		pending = slices.DeleteFunc(pending, func(i int) bool { return p.errs[i] == nil || !isTransient(p.errs[i]) })

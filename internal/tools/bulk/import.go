@@ -11,8 +11,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/cenkalti/backoff/v5"
-
 	"cartwheel/client"
 	"cartwheel/internal/base/concurrent"
 	"cartwheel/internal/base/timeutil"
@@ -239,8 +237,7 @@ func (m *Importer) countOutcome(c *keyCopy, err error) {
 // retryTransient calls do, and retries it with exponential backoff for up to RetryFor while it
 // fails with a transient error. ImportProgress.Retrying shows that error meanwhile.
 func (m *Importer) retryTransient(ctx context.Context, do func() error) error {
-	delays := backoff.NewExponentialBackOff()
-	delays.InitialInterval, delays.MaxInterval, delays.Multiplier = initialBackoff, maxBackoff, backoffMultiplier
+	delays := timeutil.NewBackoff(initialBackoff, maxBackoff, backoffJitter)
 	defer m.updateProgress(func(p *ImportProgress) { p.Retrying = nil })
 	err := do()
 	// RetryFor counts from the first failure, because a list may have run for an hour before it

@@ -10,17 +10,18 @@ import (
 	"sync"
 	"time"
 
-	"cartwheel/client"
-	"cartwheel/internal/tools/recordfile"
-
 	"github.com/cenkalti/backoff/v5"
+
+	"cartwheel/client"
+	"cartwheel/internal/base/timeutil"
+	"cartwheel/internal/tools/recordfile"
 )
 
 // These constants configure the exponential backoff between retries.
 const (
-	initialBackoff    = 100 * time.Millisecond
-	maxBackoff        = 5 * time.Second
-	backoffMultiplier = 2
+	initialBackoff = 100 * time.Millisecond
+	maxBackoff     = 5 * time.Second
+	backoffJitter  = 0.5
 )
 
 // maxSiblingChecks is the number of keys that a load checks for siblings at the end.
@@ -286,8 +287,7 @@ func (l *Loader) storeChunk(ctx context.Context, items []*loadItem) {
 // items that are stored or fail permanently, and returns those that still have a transient error at
 // the end.
 func (l *Loader) storeWithRetries(ctx context.Context, items []*loadItem) (pending []*loadItem) {
-	delays := backoff.NewExponentialBackOff()
-	delays.InitialInterval, delays.MaxInterval, delays.Multiplier = initialBackoff, maxBackoff, backoffMultiplier
+	delays := timeutil.NewBackoff(initialBackoff, maxBackoff, backoffJitter)
 	pending = items
 	retrying := false
 	defer func() {

@@ -43,8 +43,8 @@ func Fill(ctx context.Context, c Config, done *atomic.Int64) error {
 // retryOperation repeats op with exponential backoff until it succeeds. It fails on a status other
 // than 503 or 429, after fillRetryTimeout, or when ctx is canceled.
 func retryOperation(ctx context.Context, operate Operate, op workload.Op) error {
-	pause := minBackoff
-	for start := time.Now(); ; pause = min(2*pause, maxBackoff) {
+	pauses := timeutil.NewBackoff(minBackoff, maxBackoff, 0)
+	for start := time.Now(); ; {
 		err := operate(ctx, op)
 		status, responded := errors.AsType[StatusError](err)
 		switch {
@@ -53,7 +53,7 @@ func retryOperation(ctx context.Context, operate Operate, op workload.Op) error 
 		case time.Since(start) > fillRetryTimeout:
 			return fmt.Errorf("gave up after %v: %w", fillRetryTimeout, err)
 		}
-		if timeutil.Sleep(ctx, pause) != nil {
+		if timeutil.Sleep(ctx, pauses.NextBackOff()) != nil {
 			return context.Cause(ctx)
 		}
 	}
