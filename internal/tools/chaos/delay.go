@@ -5,6 +5,8 @@ import (
 	"math/rand/v2"
 	"sync"
 	"time"
+
+	"cartwheel/internal/base/timeutil"
 )
 
 // Delay is the latency of one direction of a link. The zero value adds no latency.
@@ -28,35 +30,35 @@ const drainTimeout = time.Second
 // while its queue is not empty, so timers are kept for reuse. There are never more timers than the
 // largest number of pumps that have run at the same time.
 type pumpGroup struct {
-	newTimer func(context.Context) timer
-	ctx      context.Context // canceled when the pumps must discard their data and return
-	cancel   context.CancelFunc
-	running  sync.WaitGroup
+	precise bool            // see [timeutil.NewSleeper]
+	ctx     context.Context // canceled when the pumps must discard their data and return
+	cancel  context.CancelFunc
+	running sync.WaitGroup
 
 	mu     sync.Mutex
 	closed bool
-	idle   []timer
+	idle   []*timeutil.Sleeper
 }
 
-func newPumpGroup(newTimer func(context.Context) timer) *pumpGroup {
-	p := &pumpGroup{newTimer: newTimer}
+func newPumpGroup(precise bool) *pumpGroup {
+	p := &pumpGroup{precise: precise}
 	p.ctx, p.cancel = context.WithCancel(context.Background())
 	return p
 }
 
 // start runs pump, a function that delivers delayed data, in a new goroutine, and lends it a timer.
 // After close, start does nothing and returns false.
-func (p *pumpGroup) start(pump func(timer)) bool {
+func (p *pumpGroup) start(pump func(*timeutil.Sleeper)) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.closed {
 		return false
 	}
-	var t timer
+	var t *timeutil.Sleeper
 	if last := len(p.idle) - 1; last >= 0 {
 		t, p.idle = p.idle[last], p.idle[:last]
 	} else {
-		t = p.newTimer(p.ctx)
+		t = timeutil.NewSleeper(p.ctx, p.precise)
 	}
 	p.running.Go(func() {
 		pump(t)
@@ -81,7 +83,7 @@ func (p *pumpGroup) close() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, t := range p.idle {
-		t.close()
+		t.Close()
 	}
 	p.idle = nil
 	p.cancel()

@@ -12,6 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"cartwheel/internal/base/timeutil"
 	"cartwheel/internal/cluster/transport"
 	"cartwheel/internal/testkit/memnet"
 	"cartwheel/internal/testkit/memnet/networktest"
@@ -353,16 +354,16 @@ func TestPacketsAreDelayed(t *testing.T) {
 // This test uses the real clock, so it checks only lower bounds.
 func TestPreciseTimer(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
-	timer := newPreciseTimer(ctx)
-	defer timer.close()
+	timer := timeutil.NewSleeper(ctx, true)
+	defer timer.Close()
 	for _, d := range []time.Duration{-ms, 0, 150 * time.Microsecond, 3 * ms} {
 		due := time.Now().Add(d)
-		if !timer.sleepUntil(due) || time.Now().Before(due) {
+		if !timer.Sleep(time.Until(due)) || time.Now().Before(due) {
 			t.Errorf("a sleep of %v ended early", d)
 		}
 	}
 	time.AfterFunc(ms, cancel)
-	if timer.sleepUntil(time.Now().Add(time.Minute)) {
+	if timer.Sleep(time.Until(time.Now().Add(time.Minute))) {
 		t.Error("canceling the context did not interrupt the sleep")
 	}
 }

@@ -5,6 +5,8 @@ import (
 	"context"
 	"net"
 	"time"
+
+	"cartwheel/internal/base/timeutil"
 )
 
 const (
@@ -94,7 +96,7 @@ func (c *conn) enqueueLocked(s segment) bool {
 // runPump delivers each segment of the delay line when it is due and the link is not cut, until the
 // line is empty. If the network is closed first, it closes the underlying connection and discards
 // the remaining segments.
-func (c *conn) runPump(t timer) {
+func (c *conn) runPump(t *timeutil.Sleeper) {
 	// Closing the socket interrupts a blocked write. The stream has lost data at that point, so it cannot be used again.
 	stop := context.AfterFunc(c.network.pumps.ctx, func() { _ = c.Conn.Close() })
 	defer stop()
@@ -103,7 +105,7 @@ func (c *conn) runPump(t timer) {
 	c.mu.Unlock()
 	for more := true; more; {
 		var err error
-		if t.sleepUntil(s.due) && c.awaitHeal() {
+		if t.Sleep(time.Until(s.due)) && c.awaitHeal() {
 			err = c.deliverSegment(s)
 		} else {
 			_ = c.Conn.Close() // as above; this does not depend on whether the AfterFunc has run yet

@@ -37,7 +37,7 @@ func Inherit(fds, self string) (*Inherited, error) {
 	if err != nil {
 		return nil, err
 	}
-	n.pumps.newTimer = newPreciseTimer // real sockets run on the real clock
+	n.pumps.precise = true // real sockets run on the real clock
 	in := &Inherited{network: n}
 	first, second, _ := strings.Cut(fds, ",")
 	if in.updates, err = inheritPipe(first, "states"); err != nil {

@@ -46,7 +46,7 @@ func New(inner transport.Network, self string) (*Network, error) {
 	if _, _, err := net.SplitHostPort(self); err != nil || len(self) > maxAddrBytes {
 		return nil, fmt.Errorf("the node's address %q is not HOST:PORT of at most %d bytes", self, maxAddrBytes)
 	}
-	return &Network{inner: inner, self: self, pumps: newPumpGroup(newRuntimeTimer), cuts: map[string]*cut{}}, nil
+	return &Network{inner: inner, self: self, pumps: newPumpGroup(false), cuts: map[string]*cut{}}, nil
 }
 
 // Close waits up to a second for the delayed data of all streams, and then closes the streams that still have some.

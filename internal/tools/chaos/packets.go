@@ -5,6 +5,8 @@ import (
 	"net"
 	"sync"
 	"time"
+
+	"cartwheel/internal/base/timeutil"
 )
 
 const (
@@ -20,7 +22,7 @@ func (n *Network) ListenPacket(addr string) (net.PacketConn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &packetConn{PacketConn: inner, network: n, pumps: newPumpGroup(n.pumps.newTimer), queues: map[string][]packet{}}, nil
+	return &packetConn{PacketConn: inner, network: n, pumps: newPumpGroup(n.pumps.precise), queues: map[string][]packet{}}, nil
 }
 
 type packetConn struct {
@@ -53,7 +55,7 @@ func (p *packetConn) WriteTo(b []byte, to net.Addr) (int, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	queue := p.queues[peer]
-	if len(queue) == 0 && !p.pumps.start(func(t timer) { p.runPump(t, to) }) {
+	if len(queue) == 0 && !p.pumps.start(func(t *timeutil.Sleeper) { p.runPump(t, to) }) {
 		return 0, &net.OpError{Op: "write", Net: "udp", Source: p.LocalAddr(), Addr: to, Err: net.ErrClosed}
 	}
 	if len(queue) < maxDelayedPackets {
@@ -64,14 +66,14 @@ func (p *packetConn) WriteTo(b []byte, to net.Addr) (int, error) {
 
 // runPump sends the delayed packets for one peer, in order, until none is left. It drops the
 // packets that become due while the link is cut.
-func (p *packetConn) runPump(t timer, to net.Addr) {
+func (p *packetConn) runPump(t *timeutil.Sleeper, to net.Addr) {
 	peer := to.String()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for len(p.queues[peer]) > 0 {
 		next := p.queues[peer][0]
 		p.mu.Unlock()
-		if t.sleepUntil(next.due) && p.network.healSignal(peer) == nil {
+		if t.Sleep(time.Until(next.due)) && p.network.healSignal(peer) == nil {
 			_, _ = p.PacketConn.WriteTo(next.data, to) // WriteTo has long returned, so an error amounts to packet loss
 		}
 		p.mu.Lock()

@@ -1,12 +1,12 @@
 //go:build !linux
 
-package load
+package timeutil
 
 import (
 	"context"
 	"time"
 )
 
-// kernelWaiter returns nil functions, because only Linux has timerfd. Waiter then uses the
+// kernelWaiter returns nil functions, because only Linux has timerfd. A Sleeper then uses the
 // runtime's timers.
 func kernelWaiter(context.Context) (wait func(time.Duration) bool, release func()) { return nil, nil }

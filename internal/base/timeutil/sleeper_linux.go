@@ -1,4 +1,4 @@
-package load
+package timeutil
 
 import (
 	"context"
@@ -8,9 +8,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// kernelWaiter implements Waiter with a timerfd, which wakes the runtime's poller like a socket
-// does. It returns nil functions if the timer cannot be created, for example because no file
-// descriptor is left.
+// kernelWaiter waits with a timerfd, which wakes the runtime's poller like a socket does, and is subject to neither the
+// rounding of epoll nor timer slack. wait returns false if ctx is canceled or the timer fails. kernelWaiter returns nil
+// functions if the timer cannot be created, for example because no file descriptor is left.
 func kernelWaiter(ctx context.Context) (wait func(time.Duration) bool, release func()) {
 	fd, err := unix.TimerfdCreate(unix.CLOCK_MONOTONIC, unix.TFD_NONBLOCK|unix.TFD_CLOEXEC)
 	if err != nil {
