@@ -1,4 +1,4 @@
-// Package humanize formats sizes for messages and logs.
+// Package humanize formats sizes and counts for messages and logs.
 package humanize
 
 import "fmt"
@@ -21,4 +21,12 @@ func Bytes(n int64) string {
 // reader compares several sizes, so that they all have the same unit.
 func MiB(n int64, decimals int) string {
 	return fmt.Sprintf("%.*f MiB", decimals, float64(n)/mib)
+}
+
+// Plural returns a count with its noun, such as "1 hint" or "2 hints".
+func Plural[N int | int64 | uint64](n N, noun string) string {
+	if n == 1 {
+		return "1 " + noun
+	}
+	return fmt.Sprintf("%d %ss", n, noun)
 }

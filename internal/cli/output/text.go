@@ -1,19 +1,17 @@
 package output
 
 import (
-	"fmt"
 	"strconv"
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"cartwheel/internal/base/humanize"
 )
 
 // Plural returns a count with its noun, such as "1 hint" or "2 hints".
 func Plural[N int | int64 | uint64](n N, noun string) string {
-	if n == 1 {
-		return "1 " + noun
-	}
-	return fmt.Sprintf("%d %ss", n, noun)
+	return humanize.Plural(n, noun)
 }
 
 // Partitions returns a count such as "1 partition" or "2 partitions".

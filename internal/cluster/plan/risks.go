@@ -63,12 +63,12 @@ func describeRisks(r *ring.Ring, members []Member, next zoneSpread) (list []stri
 		warn("%d of the members will own no partitions, because the ring has too few partitions for these members and weights", idle)
 	}
 	if narrow := r.Partitions() - next.zones[len(next.zones)-1]; narrow > 0 {
-		warn("the replicas of %s will be spread over fewer zones than are available", formatPartitions(narrow))
+		warn("the replicas of %s will be spread over fewer zones than are available", humanize.Plural(narrow, "partition"))
 	}
 	if len(next.names) > 1 {
 		for _, zone := range next.names {
 			if count := next.dependent[zone]; count > 0 {
-				warn("if zone %q fails, %s will lose a majority of replicas", zone, formatPartitions(count))
+				warn("if zone %q fails, %s will lose a majority of replicas", zone, humanize.Plural(count, "partition"))
 			}
 		}
 	}
@@ -109,12 +109,5 @@ func describeSingleReplicas(r *ring.Ring) []string {
 	if count == 0 {
 		return nil
 	}
-	return []string{fmt.Sprintf("%s will have only one replica until other members have copied the data", formatPartitions(count))}
-}
-
-func formatPartitions(n int) string {
-	if n == 1 {
-		return "1 partition"
-	}
-	return fmt.Sprintf("%d partitions", n)
+	return []string{fmt.Sprintf("%s will have only one replica until other members have copied the data", humanize.Plural(count, "partition"))}
 }

@@ -3,6 +3,8 @@ package health
 import (
 	"fmt"
 	"slices"
+
+	"cartwheel/internal/base/humanize"
 )
 
 // checkDataLoss adds one finding for each member with unacknowledged data loss. If there is no
@@ -20,7 +22,7 @@ func (e *evaluator) checkDataLoss() {
 		}
 		what := "data loss: " + first.Description
 		if more := len(slices.DeleteFunc(slices.Clone(e.DataLoss), func(o Incident) bool { return !sameMember(o) })) - 1; more > 0 {
-			what += fmt.Sprintf(" (and %s about this member)", pluralize(more, "more report"))
+			what += fmt.Sprintf(" (and %s about this member)", humanize.Plural(more, "more report"))
 		}
 		e.add(Finding{State: Degraded, Kind: KindDataLoss, Member: first.Member, Since: first.Time, What: what,
 			Do: `keep your backups, and run "cartwheel data-loss" for the next steps`})

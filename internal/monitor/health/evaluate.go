@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"cartwheel/internal/base/humanize"
 )
 
 // Evaluate checks c for problems and returns the findings, most severe first. It ignores
@@ -151,7 +153,7 @@ func (e *evaluator) checkMember(m Member) {
 			advice = "the transfer to the owners is delayed: " + r.MisplacedDelay
 		}
 		e.add(Finding{State: Repairing, Kind: KindMisplacedRecords, Member: m.Name, Do: advice,
-			What: fmt.Sprintf("%s has %s to hand off, from partitions that it does not own", m.Name, pluralize(r.Misplaced, "misplaced record"))})
+			What: fmt.Sprintf("%s has %s to hand off, from partitions that it does not own", m.Name, humanize.Plural(r.Misplaced, "misplaced record"))})
 	}
 }
 
@@ -355,7 +357,7 @@ func (e *evaluator) checkMissedWrites() {
 	for _, owner := range owners {
 		var lacks []string
 		if n := hints[owner]; n > 0 {
-			lacks = append(lacks, pluralize(n, "write")+" (stored on other nodes as hints)")
+			lacks = append(lacks, humanize.Plural(n, "write")+" (stored on other nodes as hints)")
 		}
 		if n := lacking[owner]; n > 0 {
 			lacks = append(lacks, "some writes in "+formatPartitions(n))
@@ -441,12 +443,4 @@ func formatBytes(bytes int64) string {
 }
 
 // formatPartitions returns a count such as "1 partition" or "3 partitions".
-func formatPartitions(n int) string { return pluralize(n, "partition") }
-
-// pluralize returns n followed by the noun, with an "s" unless n is 1.
-func pluralize[N int | int64](n N, noun string) string {
-	if n == 1 {
-		return "1 " + noun
-	}
-	return fmt.Sprintf("%d %ss", n, noun)
-}
+func formatPartitions(n int) string { return humanize.Plural(n, "partition") }

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"cartwheel/internal/base/humanize"
 )
 
 // Warning is the state of a risk that an operator may have accepted deliberately. A [Summary] never
@@ -123,7 +125,7 @@ func (rc *riskChecker) checkReplicaPlacement() {
 	}
 	switch {
 	case len(staying) < rc.N:
-		rc.add(Warning, "members", fmt.Sprintf("the cluster has only %s, too few for %d replicas of each key", pluralize(len(staying), "member"), rc.N),
+		rc.add(Warning, "members", fmt.Sprintf("the cluster has only %s, too few for %d replicas of each key", humanize.Plural(len(staying), "member"), rc.N),
 			"start more nodes with --join")
 	case rc.N == 1 || rc.N == 2:
 		rc.add(Warning, "replicas", fmt.Sprintf("the replication factor N is %d, so a key loses the majority of its replicas when a single owner is down", rc.N),
@@ -131,7 +133,7 @@ func (rc *riskChecker) checkReplicaPlacement() {
 	}
 	if replicas := min(rc.N, len(staying)); len(zones) < replicas {
 		rc.add(Warning, "zones", fmt.Sprintf("the %d replicas of each key are in only %s, so a zone failure affects several replicas",
-			replicas, pluralize(len(zones), "zone")), fmt.Sprintf("spread the members over %d zones", replicas))
+			replicas, humanize.Plural(len(zones), "zone")), fmt.Sprintf("spread the members over %d zones", replicas))
 	} else if a, b, found := findColocatedPair(staying); found && rc.N > 1 {
 		rc.add(Warning, "machine",
 			"several members, including "+a.Name+" and "+b.Name+", run on the same machine ("+a.Host+"); if it fails, a key can lose several replicas",

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"cartwheel/internal/base/humanize"
 	"cartwheel/internal/data/props"
 	"cartwheel/ring"
 )
@@ -212,10 +213,7 @@ func (a *assessment) nextOwnerSurvives(p uint16, nVal int) bool {
 
 // toRisk converts the finding to a Risk with a description for operators.
 func (res finding) toRisk() Risk {
-	where := fmt.Sprintf("%d partitions", res.partitions)
-	if res.partitions == 1 {
-		where = "1 partition"
-	}
+	where := humanize.Plural(res.partitions, "partition")
 	names := strings.Join(res.names, ", ")
 	switch res.severity {
 	case Certain:

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 
 	"cartwheel/antientropy"
+	"cartwheel/internal/base/humanize"
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/cluster/membership"
 	"cartwheel/ring"
@@ -137,7 +138,7 @@ func (r *Reporter) describePendingCopy(v *cluster.View) (text string, keys int64
 		}
 	}
 	return fmt.Sprintf("it is copying %s from %s, with about %s left",
-		formatCount(int64(pending.Partitions), "partition"), strings.Join(sources, ", "), formatCount(pending.Keys, "key")), pending.Keys
+		humanize.Plural(int64(pending.Partitions), "partition"), strings.Join(sources, ", "), humanize.Plural(pending.Keys, "key")), pending.Keys
 }
 
 // describePendingHandoff describes the data that this node must still transfer to other members, or
@@ -155,9 +156,9 @@ func (r *Reporter) describePendingHandoff(v *cluster.View) string {
 	}
 	switch {
 	case records > 0:
-		return fmt.Sprintf("it is transferring %s to the owners", formatCount(records, "misplaced record"))
+		return fmt.Sprintf("it is transferring %s to the owners", humanize.Plural(records, "misplaced record"))
 	case hints > 0:
-		return fmt.Sprintf("it has %s left to deliver", formatCount(hints, "hint"))
+		return fmt.Sprintf("it has %s left to deliver", humanize.Plural(hints, "hint"))
 	case !counted:
 		return "the node is still scanning its store for records that it has to hand off"
 	}
@@ -167,12 +168,4 @@ func (r *Reporter) describePendingHandoff(v *cluster.View) string {
 // hasLeft reports whether this node has left the cluster, and so owns no partitions.
 func hasLeft(v *cluster.View) bool {
 	return v.Self >= 0 && v.Ring.Members()[v.Self].Status == ring.StatusLeft
-}
-
-// formatCount returns a count with its noun, such as "1 hint" or "2 hints".
-func formatCount(n int64, noun string) string {
-	if n == 1 {
-		return "1 " + noun
-	}
-	return fmt.Sprintf("%d %ss", n, noun)
 }

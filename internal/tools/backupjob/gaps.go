@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"cartwheel/internal/base/humanize"
 	"cartwheel/internal/data/backup/archive"
 )
 
@@ -16,10 +17,7 @@ type PartialError struct {
 }
 
 func (e *PartialError) Error() string {
-	if len(e.Gaps) == 1 {
-		return "the backup is partial: objects may be missing from 1 partition"
-	}
-	return fmt.Sprintf("the backup is partial: objects may be missing from %d partitions", len(e.Gaps))
+	return "the backup is partial: objects may be missing from " + humanize.Plural(len(e.Gaps), "partition")
 }
 
 // errorForGaps returns a *PartialError, or nil if there are no gaps.
