@@ -2,6 +2,7 @@ package cmdutil
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -32,55 +33,21 @@ func ReadInput(cmd *cobra.Command) ([]byte, error) {
 	return data, err
 }
 
-// NewInterruptibleReader wraps r so that Read returns when ctx is cancelled. The reader is not safe
-// for concurrent use.
+// NewInterruptibleReader wraps r so that Read returns when ctx is cancelled. It reads ahead, so the
+// caller must not use r afterwards.
 //
-// A read from a terminal or a pipe cannot be interrupted, so each read runs in its own goroutine.
+// A read from a terminal or a pipe cannot be interrupted, so a goroutine does the reading.
 // After a cancellation, that goroutine remains until r returns, which is harmless in a command that
 // is about to exit.
 func NewInterruptibleReader(ctx context.Context, r io.Reader) io.Reader {
-	return &interruptibleReader{ctx: ctx, r: r, read: make(chan readResult, 1)}
-}
-
-type interruptibleReader struct {
-	ctx  context.Context
-	r    io.Reader
-	read chan readResult
-	rest []byte // read, but not yet returned
-	err  error  // to be returned after rest
-}
-
-type readResult struct {
-	data []byte
-	err  error
-}
-
-// readChunkSize is large enough to make the cost of one goroutine per read negligible.
-const readChunkSize = 64 << 10
-
-func (i *interruptibleReader) Read(p []byte) (int, error) {
-	if len(i.rest) == 0 && i.err == nil {
-		if err := i.ctx.Err(); err != nil {
-			return 0, err
-		}
-		go func() {
-			buf := make([]byte, readChunkSize)
-			n, err := i.r.Read(buf)
-			i.read <- readResult{buf[:n], err}
-		}()
-		select {
-		case res := <-i.read:
-			i.rest, i.err = res.data, res.err
-		case <-i.ctx.Done():
-			i.err = i.ctx.Err()
-		}
-	}
-	n := copy(p, i.rest)
-	i.rest = i.rest[n:]
-	if len(i.rest) > 0 {
-		return n, nil
-	}
-	return n, i.err
+	out, in := io.Pipe()
+	context.AfterFunc(ctx, func() { in.CloseWithError(ctx.Err()) })
+	go func() {
+		// A load detects the format from its first read. The struct hides any WriteTo method, which would use a smaller buffer.
+		_, err := io.CopyBuffer(in, struct{ io.Reader }{r}, make([]byte, 64<<10))
+		in.CloseWithError(cmp.Or(ctx.Err(), err))
+	}()
+	return out
 }
 
 // Confirm prints a yes-or-no prompt to standard error, and reports whether the user typed "y" or

@@ -95,22 +95,15 @@ func confirmDrop(cmd *cobra.Command, c *client.Client, bucket client.Bucket) err
 		output.Warn(cmd.ErrOrStderr(), "If %s has locks, stop their holders first. Otherwise two clients can hold the same lock.", name)
 	}
 	fmt.Fprintf(cmd.ErrOrStderr(), "%s has %s. Dropping a bucket cannot be undone. Type %s to confirm: ", name, output.Plural(n, "key"), name)
-	typed := make(chan string, 1)
-	// A read from the terminal cannot be interrupted. After Ctrl-C, this goroutine runs until the
-	// process exits.
-	go func() {
-		reply, _ := bufio.NewReader(cmd.InOrStdin()).ReadString('\n') // a read error counts as an empty reply
-		typed <- strings.TrimRight(reply, "\r\n")
-	}()
-	select {
-	case <-cmd.Context().Done():
-		return cmd.Context().Err()
-	case answer := <-typed:
-		if answer != name {
-			return errors.New("the name that you typed does not match the bucket; nothing was deleted")
-		}
-		return nil
+	in := bufio.NewReader(cmdutil.NewInterruptibleReader(cmd.Context(), cmd.InOrStdin()))
+	reply, _ := in.ReadString('\n') // a read error counts as an empty reply
+	if err := cmd.Context().Err(); err != nil {
+		return err
 	}
+	if strings.TrimRight(reply, "\r\n") != name {
+		return errors.New("the name that you typed does not match the bucket; nothing was deleted")
+	}
+	return nil
 }
 
 // runDrop drops the keys that were written before the given time, where a zero time means now, and
