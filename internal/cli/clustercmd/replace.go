@@ -1,7 +1,6 @@
 package clustercmd
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -52,11 +51,7 @@ See docs/operate/membership.md.`,
 				if err != nil {
 					return ChangeError(cmd, err)
 				}
-				raw, err := json.Marshal(r)
-				if err != nil {
-					return err
-				}
-				return cmdutil.PrintResult(cmd, asJSON, raw, renderReplacement(r))
+				return cmdutil.PrintResult(cmd, asJSON, r, renderReplacement(r))
 			})
 		},
 	}

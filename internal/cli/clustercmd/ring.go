@@ -1,7 +1,6 @@
 package clustercmd
 
 import (
-	"encoding/json"
 	"fmt"
 	"os"
 
@@ -53,11 +52,7 @@ and how much data a membership change would move. No running node is needed.`,
 					return fmt.Errorf("write the SVG chart: %w", err)
 				}
 			}
-			raw, err := json.Marshal(f)
-			if err != nil {
-				return err
-			}
-			return cmdutil.PrintResult(cmd, asJSON, raw, renderPlan(f, output.NewPalette(cmd.OutOrStdout())))
+			return cmdutil.PrintResult(cmd, asJSON, f, renderPlan(f, output.NewPalette(cmd.OutOrStdout())))
 		},
 	}
 	f := cmd.Flags()

@@ -1,7 +1,6 @@
 package cmdutil
 
 import (
-	"encoding/json"
 	"io"
 
 	"github.com/spf13/cobra"
@@ -9,10 +8,10 @@ import (
 	"cartwheel/internal/cli/output"
 )
 
-// PrintResult prints raw as indented JSON if asJSON is set, and otherwise prints text.
-func PrintResult(cmd *cobra.Command, asJSON bool, raw json.RawMessage, text string) error {
+// PrintResult prints value as indented JSON if asJSON is set, and otherwise prints text.
+func PrintResult(cmd *cobra.Command, asJSON bool, value any, text string) error {
 	if asJSON {
-		return output.PrintRawJSON(cmd.OutOrStdout(), raw)
+		return output.PrintJSON(cmd.OutOrStdout(), value)
 	}
 	_, err := io.WriteString(cmd.OutOrStdout(), text)
 	return err

@@ -9,7 +9,6 @@ import (
 	"cartwheel/client"
 	"cartwheel/internal/cli/cmdutil"
 	"cartwheel/internal/cli/connect"
-	"cartwheel/internal/cli/output"
 )
 
 // countJSON is the output of "count --json".
@@ -41,11 +40,7 @@ some partitions cannot be counted, the command fails without printing a number.`
 				if err != nil {
 					return err
 				}
-				if asJSON {
-					return output.PrintJSON(cmd.OutOrStdout(), countJSON{cmp.Or(bucket.Type, "default"), bucket.Name, n})
-				}
-				_, err = fmt.Fprintln(cmd.OutOrStdout(), n)
-				return err
+				return cmdutil.PrintResult(cmd, asJSON, countJSON{cmp.Or(bucket.Type, "default"), bucket.Name, n}, fmt.Sprintln(n))
 			})
 		},
 	}

@@ -117,15 +117,12 @@ func runDrop(cmd *cobra.Command, c *client.Client, bucket client.Bucket, before 
 		return err
 	case err != nil:
 		return err
-	case asJSON:
-		return output.PrintJSON(cmd.OutOrStdout(), done)
 	}
 	text := fmt.Sprintf("dropped %s from %s", output.Plural(done.Dropped, "key"), output.Printable(bucket.String()))
 	if done.Kept > 0 {
 		text += fmt.Sprintf("; kept %s written after %s", output.Plural(done.Kept, "key"), done.Before.Format(time.RFC3339Nano))
 	}
-	_, err = fmt.Fprintln(cmd.OutOrStdout(), text)
-	return err
+	return cmdutil.PrintResult(cmd, asJSON, done, text+"\n")
 }
 
 // DropWithProgress deletes the bucket's keys that were written before the given time, and displays

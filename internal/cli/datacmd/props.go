@@ -80,10 +80,7 @@ See docs/reference/bucket-properties.md.`,
 					warnOfImpossibleQuorums(cmd.ErrOrStderr(), current)
 					return nil
 				}
-				if asJSON {
-					return output.PrintJSON(cmd.OutOrStdout(), map[string]any{"props": current})
-				}
-				return printProps(cmd.OutOrStdout(), current)
+				return printProps(cmd, asJSON, current)
 			})
 		},
 	}

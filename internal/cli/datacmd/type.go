@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"net/http"
 	"slices"
@@ -149,15 +148,11 @@ func newTypeListCmd(remote *connect.Remote) *cobra.Command {
 					return err
 				}
 				slices.Sort(types)
-				if asJSON {
-					return output.PrintJSON(cmd.OutOrStdout(), map[string][]string{"types": types})
-				}
 				var b strings.Builder
 				for _, name := range types {
 					b.WriteString(output.Printable(name) + "\n")
 				}
-				_, err = io.WriteString(cmd.OutOrStdout(), b.String())
-				return err
+				return cmdutil.PrintResult(cmd, asJSON, map[string][]string{"types": types}, b.String())
 			})
 		},
 	}
@@ -184,10 +179,7 @@ func newTypeShowCmd(remote *connect.Remote) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				if asJSON {
-					return output.PrintJSON(cmd.OutOrStdout(), map[string]any{"props": props})
-				}
-				return printProps(cmd.OutOrStdout(), props)
+				return printProps(cmd, asJSON, props)
 			})
 		},
 	}
@@ -196,7 +188,7 @@ func newTypeShowCmd(remote *connect.Remote) *cobra.Command {
 }
 
 // printProps prints a table of properties, sorted by name, with each value as JSON.
-func printProps(w io.Writer, props map[string]any) error {
+func printProps(cmd *cobra.Command, asJSON bool, props map[string]any) error {
 	var rows [][]output.Cell
 	for _, name := range slices.Sorted(maps.Keys(props)) {
 		value, err := json.Marshal(props[name])
@@ -211,8 +203,7 @@ func printProps(w io.Writer, props map[string]any) error {
 	}
 	var b strings.Builder
 	output.AppendTable(&b, rows)
-	_, err := io.WriteString(w, b.String())
-	return err
+	return cmdutil.PrintResult(cmd, asJSON, map[string]any{"props": props}, b.String())
 }
 
 // setType sets properties of a bucket type, which creates the type if necessary, and warns of

@@ -128,7 +128,7 @@ func newChaosStatusCmd(to *chaosController) *cobra.Command {
 				return chaosError(err)
 			}
 			if asJSON {
-				return output.PrintRawJSON(cmd.OutOrStdout(), raw)
+				return output.PrintJSON(cmd.OutOrStdout(), json.RawMessage(raw))
 			}
 			var s control.State
 			if err := json.Unmarshal(raw, &s); err != nil {

@@ -3,7 +3,6 @@ package securitycmd
 import (
 	"cmp"
 	"fmt"
-	"io"
 	"os"
 	"strings"
 
@@ -138,13 +137,9 @@ func newTokenListCmd(file *tokensFile) *cobra.Command {
 				rows = append(rows, output.Cells(t.Name, t.Role.String(), strings.Join(buckets, ", ")))
 				list = append(list, map[string]any{"name": t.Name, "role": t.Role.String(), "buckets": buckets})
 			}
-			if asJSON {
-				return output.PrintJSON(cmd.OutOrStdout(), map[string]any{"tokens": list, "digest": auth.Digest(tokens)})
-			}
 			var b strings.Builder
 			output.AppendTable(&b, rows)
-			_, err = io.WriteString(cmd.OutOrStdout(), b.String())
-			return err
+			return cmdutil.PrintResult(cmd, asJSON, map[string]any{"tokens": list, "digest": auth.Digest(tokens)}, b.String())
 		},
 	}
 	cmdutil.AddJSONFlag(cmd, &asJSON)

@@ -1,7 +1,6 @@
 package statuscmd
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -115,11 +114,7 @@ func acknowledgeLoss(cmd *cobra.Command, c *client.Client, ids []string, asJSON 
 		text = "acknowledged: " + output.Printable(strings.Join(ids, ", ")) + "\n"
 		output.Warn(cmd.ErrOrStderr(), "Acknowledging does not restore any data. Keep the older backups until you have restored the lost data.")
 	}
-	raw, err := json.Marshal(map[string][]string{"acknowledged": append([]string{}, ids...)})
-	if err != nil {
-		return err
-	}
-	return cmdutil.PrintResult(cmd, asJSON, raw, text)
+	return cmdutil.PrintResult(cmd, asJSON, map[string][]string{"acknowledged": append([]string{}, ids...)}, text)
 }
 
 // fetchDataLoss requests the cluster's data loss reports. If the node is too old to record data

@@ -3,7 +3,6 @@ package statuscmd
 import (
 	"encoding/json"
 	"fmt"
-	"io"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -42,12 +41,7 @@ and 0 otherwise. A warning may describe a deliberate choice, so it does not affe
 				if err != nil {
 					return err
 				}
-				if out := cmd.OutOrStdout(); asJSON {
-					err = output.PrintJSON(out, d)
-				} else {
-					_, err = io.WriteString(out, d.render(output.NewPalette(out)))
-				}
-				if err != nil {
+				if err := cmdutil.PrintResult(cmd, asJSON, d, d.render(output.NewPalette(cmd.OutOrStdout()))); err != nil {
 					return err
 				}
 				return exit.ForHealth(d.State)

@@ -97,7 +97,7 @@ See docs/concepts/vector-clocks.md.`,
 				return err
 			}
 			if asJSON {
-				return output.PrintRawJSON(cmd.OutOrStdout(), raw)
+				return output.PrintJSON(cmd.OutOrStdout(), raw)
 			}
 			var e explanation
 			if err := json.Unmarshal(raw, &e); err != nil {

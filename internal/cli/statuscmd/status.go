@@ -95,7 +95,7 @@ func (o statusOutput) fetchStatus(ctx context.Context, c *client.Client) (cluste
 // text.
 func (o statusOutput) print(w io.Writer, p output.Palette, s clusterStatus) error {
 	if o.json {
-		return output.PrintRawJSON(w, s.Raw)
+		return output.PrintJSON(w, s.Raw)
 	}
 	text := s.renderHealth(p)
 	if !o.check {
