@@ -202,19 +202,10 @@ func writeResults(cmd *cobra.Command, o benchOptions, result *results.Run) error
 		wrote(o.html, writeFile(o.html, func(w io.Writer) error { return reports.HTML(w, result) }))
 	}
 	if o.png != "" {
-		files, err := writeCharts(o.png, result)
+		files, err := reports.PNG(o.png, result)
 		wrote(output.Plural(len(files), "chart")+" in "+o.png, err)
 	}
 	return errors.Join(errs...)
-}
-
-// writeCharts creates dir if necessary, writes the report's charts there as PNG files, and returns
-// their names.
-func writeCharts(dir string, result *results.Run) ([]string, error) {
-	if err := os.MkdirAll(dir, 0o777); err != nil {
-		return nil, fmt.Errorf("create the directory for --png: %w", err)
-	}
-	return reports.PNG(dir, result)
 }
 
 // writeFile creates the file and fills it by calling content. It removes the incomplete file if

@@ -67,16 +67,5 @@ func benchFlagError(cmd *cobra.Command, err error) error {
 			return exit.Usagef("%v; did you mean %s?", err, suggestion)
 		}
 	}
-	bad, ok := errors.AsType[*pflag.InvalidValueError](err)
-	if !ok {
-		return cmd.Root().FlagErrorFunc()(cmd, err)
-	}
-	expected := map[string]string{
-		"int": "a whole number", "int64": "a whole number", "uint64": "a whole number of 0 or more", "float64": "a number",
-		"intSlice": "whole numbers separated by commas", "duration": "a duration such as 500ms, 10s or 2m", "bool": "true or false",
-	}[bad.GetFlag().Value.Type()]
-	if expected == "" {
-		return cmd.Root().FlagErrorFunc()(cmd, err)
-	}
-	return exit.Usagef("--%s %q: use %s; see %q", bad.GetFlag().Name, bad.GetValue(), expected, cmd.CommandPath()+" --help")
+	return cmd.Root().FlagErrorFunc()(cmd, err)
 }

@@ -110,24 +110,12 @@ See docs/operate/membership.md.`,
 
 // newCancelCmd returns "cluster cancel", which cancels the membership change in progress.
 func newCancelCmd(remote *connect.Remote) *cobra.Command {
-	var asJSON bool
-	cmd := &cobra.Command{
-		Use:   "cancel",
-		Short: "Cancel the membership change in progress",
-		Long: `Cancel the membership change in progress. A change cannot be cancelled once its data has been
+	cmd := newActionCmd(remote, (*client.Client).CancelChange, `{"cancelled":true}`, "the membership change was cancelled\n")
+	cmd.Use = "cancel"
+	cmd.Short = "Cancel the membership change in progress"
+	cmd.Long = `Cancel the membership change in progress. A change cannot be cancelled once its data has been
 copied. To add a node whose join was cancelled, restart it with an empty data directory. A failed
-member that the change removes or replaces stays removed.`,
-		Args: cmdutil.RangeArgs(0, 0),
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return remote.WithClient(func(c *client.Client) error {
-				if err := c.CancelChange(cmd.Context()); err != nil {
-					return ChangeError(cmd, err)
-				}
-				return cmdutil.PrintResult(cmd, asJSON, json.RawMessage(`{"cancelled":true}`), "the membership change was cancelled\n")
-			})
-		},
-	}
-	cmdutil.AddJSONFlag(cmd, &asJSON)
+member that the change removes or replaces stays removed.`
 	return cmd
 }
 

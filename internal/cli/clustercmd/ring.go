@@ -15,12 +15,7 @@ import (
 // newRingCmd returns "ring", which groups the commands that calculate partition ownership without a
 // cluster.
 func newRingCmd() *cobra.Command {
-	cmd := &cobra.Command{
-		Use:   "ring",
-		Short: "Calculate partition ownership without a running cluster",
-		Args:  cmdutil.NoUnknownCommand,
-		RunE:  cmdutil.RequireSubcommand,
-	}
+	cmd := cmdutil.NewParent("ring", "Calculate partition ownership without a running cluster", "")
 	cmd.AddCommand(newSimulateCmd())
 	return cmd
 }

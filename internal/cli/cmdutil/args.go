@@ -103,3 +103,12 @@ func describeFlagError(err error) string {
 	}
 	return fmt.Sprintf("--%s %q is not %s", flag.Name, value, expected)
 }
+
+// NewParent returns a command that only groups subcommands. long may be empty.
+func NewParent(name, short, long string) *cobra.Command {
+	return &cobra.Command{
+		Use: name, Short: short, Long: long,
+		Args: NoUnknownCommand,
+		RunE: RequireSubcommand,
+	}
+}

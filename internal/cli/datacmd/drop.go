@@ -20,12 +20,7 @@ import (
 
 // newBucketCmd returns "bucket", which groups the commands that act on a whole bucket.
 func newBucketCmd(remote *connect.Remote) *cobra.Command {
-	cmd := &cobra.Command{
-		Use:   "bucket",
-		Short: "Manage a bucket as a whole",
-		Args:  cmdutil.NoUnknownCommand,
-		RunE:  cmdutil.RequireSubcommand,
-	}
+	cmd := cmdutil.NewParent("bucket", "Manage a bucket as a whole", "")
 	cmd.AddCommand(newDropCmd(remote))
 	return cmd
 }

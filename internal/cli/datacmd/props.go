@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"math"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -41,12 +42,7 @@ See docs/reference/bucket-properties.md.`,
 		Example: `  cartwheel props fruit
   cartwheel props fruit allow_mult=false w=all
   cartwheel props fruit --reset`,
-		Args: func(cmd *cobra.Command, args []string) error {
-			if len(args) == 0 {
-				return exit.Usagef("missing arguments; usage: %s", cmd.UseLine())
-			}
-			return nil
-		},
+		Args: cmdutil.RangeArgs(1, math.MaxInt),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			bucket.Name = args[0]
 			change, err := config.ParseAssignments(args[1:])

@@ -22,10 +22,8 @@ import (
 
 // newTypeCmd returns "type", which groups the commands for bucket types.
 func newTypeCmd(remote *connect.Remote) *cobra.Command {
-	cmd := &cobra.Command{
-		Use:   "type",
-		Short: "Create, update and show bucket types",
-		Long: `A bucket type is a namespace for buckets, with a set of properties that those buckets inherit.
+	cmd := cmdutil.NewParent("type", "Create, update and show bucket types",
+		`A bucket type is a namespace for buckets, with a set of properties that those buckets inherit.
 Select a type with --type, as in "cartwheel put --type TYPE BUCKET KEY VALUE". Without --type,
 commands use the type "default". A bucket's own properties override those of its type, which
 override the cluster's defaults.
@@ -33,10 +31,7 @@ override the cluster's defaults.
 When a command returns, the change has reached all nodes that are up. Other nodes receive it soon
 after they come back. A bucket type cannot be removed.
 
-See docs/reference/bucket-properties.md.`,
-		Args: cmdutil.NoUnknownCommand,
-		RunE: cmdutil.RequireSubcommand,
-	}
+See docs/reference/bucket-properties.md.`)
 	cmd.AddCommand(newTypeCreateCmd(remote), newTypeUpdateCmd(remote), newTypeListCmd(remote), newTypeShowCmd(remote))
 	return cmd
 }

@@ -42,17 +42,12 @@ var chaosSynonyms = map[string][]string{
 // --chaos".
 func newChaosCmd() *cobra.Command {
 	controller := &chaosController{}
-	cmd := &cobra.Command{
-		Use:   "chaos",
-		Short: `Inject faults into a cluster started with "cartwheel dev --chaos"`,
-		Long: `Inject faults into a local cluster that was started with "cartwheel dev --chaos". You can kill,
+	cmd := cmdutil.NewParent("chaos", `Inject faults into a cluster started with "cartwheel dev --chaos"`,
+		`Inject faults into a local cluster that was started with "cartwheel dev --chaos". You can kill,
 pause and restart nodes, partition the network with "cut", and add latency with "delay", "slow" and
 "latency". A fault is in effect by the time the command returns.
 
-See docs/measure/fault-injection.md.`,
-		Args: cmdutil.NoUnknownCommand,
-		RunE: cmdutil.RequireSubcommand,
-	}
+See docs/measure/fault-injection.md.`)
 	cmd.PersistentFlags().StringVar(&controller.url, "chaos-url", cmp.Or(os.Getenv(config.ChaosVariable), defaultChaosURL),
 		"`URL` of the chaos controller, which \"cartwheel dev --chaos\" prints (environment: "+config.ChaosVariable+")")
 	cmd.PersistentFlags().Lookup("chaos-url").DefValue = defaultChaosURL

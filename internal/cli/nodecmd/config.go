@@ -15,16 +15,11 @@ import (
 
 // newConfigCmd returns "config", which groups the commands for a node's configuration file.
 func newConfigCmd() *cobra.Command {
-	cmd := &cobra.Command{
-		Use:   "config",
-		Short: "Validate a node's configuration file, or print an example",
-		Long: `"cartwheel serve --config FILE" reads a YAML file with one NAME: VALUE pair per line. The names are
+	cmd := cmdutil.NewParent("config", "Validate a node's configuration file, or print an example",
+		`"cartwheel serve --config FILE" reads a YAML file with one NAME: VALUE pair per line. The names are
 those of the flags of "serve".
 
-See docs/reference/configuration.md.`,
-		Args: cmdutil.NoUnknownCommand,
-		RunE: cmdutil.RequireSubcommand,
-	}
+See docs/reference/configuration.md.`)
 	cmd.AddCommand(newConfigCheckCmd(), newConfigExampleCmd())
 	return cmd
 }

@@ -18,7 +18,7 @@ import (
 
 // newCertsCmd returns "certs", which groups the commands for TLS certificates.
 func newCertsCmd() *cobra.Command {
-	cmd := newParentCmd("certs", "Create, renew and inspect TLS certificates",
+	cmd := cmdutil.NewParent("certs", "Create, renew and inspect TLS certificates",
 		`Manage a cluster's certificates in a local directory, without contacting any node. The subdirectory
 ca/ holds the certificate authority (CA), and each node and client has a subdirectory with its name.
 Copy each node's subdirectory to that node. A running node loads changed files within 10 seconds.
@@ -26,15 +26,6 @@ Copy each node's subdirectory to that node. A running node loads changed files w
 See docs/operate/tls.md.`)
 	cmd.AddCommand(newCertsInitCmd(), newCertsNodeCmd(), newCertsClientCmd(), newCertsShowCmd(), newCertsAuthorityCmd())
 	return cmd
-}
-
-// newParentCmd returns a command that only groups subcommands.
-func newParentCmd(name, short, long string) *cobra.Command {
-	return &cobra.Command{
-		Use: name, Short: short, Long: long,
-		Args: cmdutil.NoUnknownCommand,
-		RunE: cmdutil.RequireSubcommand,
-	}
 }
 
 // addDirFlag adds --dir, the directory with the CA and the certificates, and returns a pointer to

@@ -96,7 +96,7 @@ func issueCertificate(out io.Writer, dir string, o certs.IssueRequest) error {
 // newCertsAuthorityCmd returns "certs authority", whose subcommands "new" and "retire" rotate the
 // CA.
 func newCertsAuthorityCmd() *cobra.Command {
-	cmd := newParentCmd("authority", "Rotate the certificate authority (CA) without downtime",
+	cmd := cmdutil.NewParent("authority", "Rotate the certificate authority (CA) without downtime",
 		`Rotate the certificate authority (CA) in three steps. After each step, wait until "cartwheel status"
 shows that all nodes have loaded the new files.
 

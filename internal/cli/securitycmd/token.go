@@ -18,10 +18,8 @@ import (
 // newTokenCmd returns "token", which groups the commands that edit a local tokens file.
 func newTokenCmd() *cobra.Command {
 	var file tokensFile
-	cmd := &cobra.Command{
-		Use:   "token",
-		Short: "Create, remove and list access tokens",
-		Long: `Edit a tokens file, without contacting any node. The file stores the name, role, buckets and hash of
+	cmd := cmdutil.NewParent("token", "Create, remove and list access tokens",
+		`Edit a tokens file, without contacting any node. The file stores the name, role, buckets and hash of
 each token. Copy it to every node. A running node reloads the file within 10 seconds.
 
   read   Can read objects, lists and properties.
@@ -29,10 +27,7 @@ each token. Copy it to every node. A running node reloads the file within 10 sec
   admin  Can also change properties and drop buckets. An admin of all buckets can also manage
          the cluster, and create and restore backups.
 
-See docs/operate/tokens.md.`,
-		Args: cmdutil.NoUnknownCommand,
-		RunE: cmdutil.RequireSubcommand,
-	}
+See docs/operate/tokens.md.`)
 	cmd.PersistentFlags().StringVar(&file.flag, "tokens", "", "the tokens `FILE` (environment: CARTWHEEL_TOKENS)")
 	cmd.AddCommand(newTokenAddCmd(&file), newTokenRemoveCmd(&file), newTokenListCmd(&file))
 	return cmd

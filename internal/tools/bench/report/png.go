@@ -24,8 +24,8 @@ import (
 // PNG writes each chart of the page as a PNG file into dir, and returns the paths in the order of
 // the page. It creates dir if necessary, and replaces existing files of the same names.
 func PNG(dir string, run *result.Run) ([]string, error) {
-	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return nil, fmt.Errorf("make directory for pictures: %w", err)
+	if err := os.MkdirAll(dir, 0o777); err != nil {
+		return nil, fmt.Errorf("create the directory for --png: %w", err)
 	}
 	var files []string
 	for _, c := range allCharts(run) {

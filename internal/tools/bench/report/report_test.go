@@ -167,7 +167,7 @@ func TestPNGWritesEveryChart(t *testing.T) {
 			t.Errorf("%s: %v pixels, %d colours, %d of them background", filepath.Base(file), size, len(colors), background)
 		}
 	}
-	if _, err := PNG(files[0], run); err == nil || !strings.Contains(err.Error(), "make directory") {
+	if _, err := PNG(files[0], run); err == nil || !strings.Contains(err.Error(), "create the directory") {
 		t.Errorf("a file instead of a directory: %v", err)
 	}
 }
