@@ -16,7 +16,7 @@ import (
 
 // showBenchProgress displays the progress of a benchmark on w until stop is called.
 func showBenchProgress(w io.Writer, progress func() bench.Progress) (stop func()) {
-	line := func(p bench.Progress) { output.Warn(w, "%s", formatBenchProgress(p, true)) }
+	line := func(p bench.Progress) string { return formatBenchProgress(p, true) }
 	return output.ShowProgress(w, line, func() (func(bench.Progress), func()) {
 		return newBenchBar(w, func() int { return output.TerminalWidth(w) })
 	}, progress)
@@ -36,15 +36,12 @@ func newBenchBar(w io.Writer, width func() int) (show func(bench.Progress), fini
 	// The library redraws on every change. Buffer its output, so that only the last drawing of each
 	// update reaches the terminal.
 	var drawn bytes.Buffer
-	bar := progressbar.NewOptions64(steps,
-		progressbar.OptionSetWriter(&drawn),
+	bar := output.NewBar(&drawn, steps,
 		progressbar.OptionSetWidth(barLen),
 		progressbar.OptionShowDescriptionAtLineEnd(),
 		progressbar.OptionUseANSICodes(true),    // clears the rest of the line, whatever its previous width
 		progressbar.OptionSetPredictTime(false), // the benchmark has a better estimate
 		progressbar.OptionSetElapsedTime(false),
-		progressbar.OptionSetSpinnerChangeInterval(0), // otherwise the bar starts its own goroutine
-		progressbar.OptionClearOnFinish(),
 	)
 	show = func(p bench.Progress) {
 		_ = bar.Set64(min(int64(steps*benchFractionDone(p)), steps-1)) // a full bar would clear itself

@@ -109,21 +109,17 @@ func number(n int) string { return strconv.Itoa(n) }
 
 // showCheckProgress displays the progress of a check on w until stop is called.
 func showCheckProgress(w io.Writer, progress func() check.Progress) (stop func()) {
-	line := func(p check.Progress) { output.Warn(w, "%s", formatCheckProgress(p)) }
-	return output.ShowProgress(w, line, func() (func(check.Progress), func()) { return newCheckBar(w) }, progress)
+	return output.ShowProgress(w, formatCheckProgress, func() (func(check.Progress), func()) { return newCheckBar(w) }, progress)
 }
 
 // newCheckBar returns the functions that update and clear a progress bar. The bar covers the
 // duration of the load, and then the final reads. Drawing errors are ignored.
 func newCheckBar(w io.Writer) (show func(check.Progress), finish func()) {
 	const whole = 1000
-	bar := progressbar.NewOptions64(whole,
-		progressbar.OptionSetWriter(w),
+	bar := output.NewBar(w, whole,
 		progressbar.OptionSetWidth(30),
 		progressbar.OptionSetPredictTime(false),
 		progressbar.OptionSetElapsedTime(false),
-		progressbar.OptionSetSpinnerChangeInterval(0), // otherwise the bar starts its own goroutine
-		progressbar.OptionClearOnFinish(),
 	)
 	show = func(p check.Progress) {
 		bar.Describe(output.Printable(formatCheckProgress(p)))

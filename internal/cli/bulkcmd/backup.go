@@ -172,11 +172,12 @@ func runBackupJob(cmd *cobra.Command, remote *connect.Remote, j *backupjob.Job, 
 	}
 	j.Notify = func(text string) { output.Warn(stderr, "%s", output.Printable(text)) }
 	retrySuffix := func(p backupjob.Progress) string { return loadProgress{Retrying: p.Retrying}.retrySuffix() }
-	printLine := func(p backupjob.Progress) { output.Warn(stderr, "%s%s", format(p), retrySuffix(p)) }
-	stop := output.ShowProgress(stderr, printLine, func() (func(backupjob.Progress), func()) {
-		bar := progressbar.NewOptions(100, progressbar.OptionSetWriter(stderr), progressbar.OptionSetWidth(20), progressbar.OptionClearOnFinish())
+	line := func(p backupjob.Progress) string { return format(p) + retrySuffix(p) }
+	stop := output.ShowProgress(stderr, line, func() (func(backupjob.Progress), func()) {
+		bar := output.NewBar(stderr, 100, progressbar.OptionSetWidth(20))
 		return func(p backupjob.Progress) {
-			if bar.Describe(fmt.Sprintf("%s%.*s", output.Plural(p.Objects, "object"), len(retryPrefix)+maxRetryErrorLen, retrySuffix(p))); p.Total > 0 {
+			bar.Describe(fmt.Sprintf("%s%.*s", output.Plural(p.Objects, "object"), len(retryPrefix)+maxRetryErrorLen, retrySuffix(p)))
+			if p.Total > 0 {
 				_ = bar.Set64(100 * p.Done / p.Total) // a drawing error must not stop the job
 			}
 		}, func() { _ = bar.Clear() }

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/schollz/progressbar/v3"
 	"github.com/spf13/cobra"
 
 	"cartwheel/client"
@@ -74,12 +73,7 @@ func runExport(cmd *cobra.Command, e *bulk.Exporter) error {
 	stop := func() {}
 	// On a terminal, the progress display would be mixed with the exported lines.
 	if !output.IsTerminal(cmd.OutOrStdout()) {
-		printLine := func(p bulk.ExportProgress) { output.Warn(stderr, "%s", formatExportProgress(p)) }
-		stop = output.ShowProgress(stderr, printLine, func() (func(bulk.ExportProgress), func()) {
-			bar := progressbar.NewOptions64(-1, progressbar.OptionSetWriter(stderr), progressbar.OptionClearOnFinish(),
-				progressbar.OptionSetSpinnerChangeInterval(0)) // otherwise the bar starts its own goroutine
-			return func(p bulk.ExportProgress) { bar.Describe(formatExportProgress(p)); _ = bar.Set64(p.Keys) }, func() { _ = bar.Clear() }
-		}, e.Progress)
+		stop = output.ShowTextProgress(stderr, func() string { return formatExportProgress(e.Progress()) })
 	}
 	err := e.Run(cmd.Context())
 	stop()

@@ -22,25 +22,17 @@ const maxRetryErrorLen = 40
 // showLoadProgress displays the progress of a load on w until stop is called. size is the size of
 // the input in bytes, or -1 if it is unknown.
 func showLoadProgress(w io.Writer, size int64, progress func() loadProgress) (stop func()) {
-	return output.ShowProgress(w, loadLinePrinter(w, size), func() (func(loadProgress), func()) { return newLoadBar(w, size) }, progress)
-}
-
-// loadLinePrinter returns a function that prints the progress of a load to w as one line. size is
-// the size of the input in bytes, or -1 if it is unknown.
-func loadLinePrinter(w io.Writer, size int64) func(loadProgress) {
-	return func(c loadProgress) { output.Warn(w, "%s", c.formatLine(size)) }
+	line := func(c loadProgress) string { return c.formatLine(size) }
+	return output.ShowProgress(w, line, func() (func(loadProgress), func()) { return newLoadBar(w, size) }, progress)
 }
 
 // newLoadBar returns the functions that update and clear a progress bar over the bytes of the
 // input. Drawing errors are ignored, because they must not stop the load.
 func newLoadBar(w io.Writer, size int64) (show func(loadProgress), finish func()) {
-	bar := progressbar.NewOptions64(size,
-		progressbar.OptionSetWriter(w),
+	bar := output.NewBar(w, size,
 		progressbar.OptionSetWidth(30),
 		progressbar.OptionSetPredictTime(true),
 		progressbar.OptionShowBytes(true),
-		progressbar.OptionSetSpinnerChangeInterval(0), // otherwise the bar starts its own goroutine
-		progressbar.OptionClearOnFinish(),
 	)
 	show = func(c loadProgress) {
 		bar.Describe(fmt.Sprintf("%s%.*s", c.summary(), len(retryPrefix)+maxRetryErrorLen, c.retrySuffix()))

@@ -18,10 +18,11 @@ const (
 )
 
 // ShowProgress polls progress and displays the result until stop is called. If w is a terminal, it
-// calls bar once to create a progress bar, and updates that bar. Otherwise it calls line every
+// calls bar once to create a progress bar, and updates that bar. Otherwise it prints a line every
 // LineInterval. stop waits for the last update and clears the bar.
-func ShowProgress[T any](w io.Writer, line func(T), bar func() (show func(T), finish func()), progress func() T) (stop func()) {
-	show, finish, interval := line, func() {}, LineInterval
+func ShowProgress[T any](w io.Writer, line func(T) string, bar func() (show func(T), finish func()), progress func() T) (stop func()) {
+	show := func(p T) { Warn(w, "%s", line(p)) }
+	finish, interval := func() {}, LineInterval
 	if IsTerminal(w) {
 		show, finish = bar()
 		interval = barInterval
@@ -37,9 +38,15 @@ func ShowProgress[T any](w io.Writer, line func(T), bar func() (show func(T), fi
 // ShowTextProgress is like ShowProgress for a job without a known total. It displays the result of
 // text next to a spinner.
 func ShowTextProgress(w io.Writer, text func() string) (stop func()) {
-	return ShowProgress(w, func(s string) { Warn(w, "%s", s) }, func() (func(string), func()) {
-		bar := progressbar.NewOptions64(-1, progressbar.OptionSetWriter(w), progressbar.OptionClearOnFinish(),
-			progressbar.OptionSetSpinnerChangeInterval(0)) // otherwise the bar starts its own goroutine
+	return ShowProgress(w, func(s string) string { return s }, func() (func(string), func()) {
+		bar := NewBar(w, -1)
 		return bar.Describe, func() { _ = bar.Clear() }
 	}, text)
+}
+
+// NewBar returns a progress bar that clears itself when it reaches total. A total of -1 gives a spinner.
+func NewBar(w io.Writer, total int64, options ...progressbar.Option) *progressbar.ProgressBar {
+	options = append(options, progressbar.OptionSetWriter(w), progressbar.OptionClearOnFinish(),
+		progressbar.OptionSetSpinnerChangeInterval(0)) // otherwise the bar starts its own goroutine
+	return progressbar.NewOptions64(total, options...)
 }
