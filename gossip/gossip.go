@@ -1,6 +1,7 @@
 package gossip
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -104,16 +105,9 @@ const (
 
 // WithDefaults returns a copy of c in which each unset optional field has its default.
 func (c Config) WithDefaults() Config {
-	for _, d := range []struct {
-		field *time.Duration
-		value time.Duration
-	}{
-		{&c.ProbeInterval, time.Second}, {&c.RejoinEvery, 5 * time.Second}, {&c.PullEvery, 10 * time.Second},
-	} {
-		if *d.field == 0 {
-			*d.field = d.value
-		}
-	}
+	c.ProbeInterval = cmp.Or(c.ProbeInterval, time.Second)
+	c.RejoinEvery = cmp.Or(c.RejoinEvery, 5*time.Second)
+	c.PullEvery = cmp.Or(c.PullEvery, 10*time.Second)
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
 	}

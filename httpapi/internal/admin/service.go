@@ -1,9 +1,9 @@
 package admin
 
 import (
+	"fmt"
 	"net/http"
 	"sort"
-	"strconv"
 	"strings"
 
 	"cartwheel/internal/monitor/status"
@@ -169,22 +169,12 @@ func (g *Group) getStats(c *web.Context, r *http.Request) *web.Error {
 	return nil
 }
 
-// formatStat formats a value of /stats for the plain-text response. It panics if v has an
-// unsupported type.
+// formatStat formats a value of /stats for the plain-text response.
 func formatStat(v any) string {
-	switch v := v.(type) {
-	case string:
-		return v
-	case []string:
-		return "[" + strings.Join(v, ",") + "]"
-	case int:
-		return strconv.Itoa(v)
-	case uint64:
-		return strconv.FormatUint(v, 10)
-	case bool:
-		return strconv.FormatBool(v)
+	if list, ok := v.([]string); ok {
+		return "[" + strings.Join(list, ",") + "]"
 	}
-	panic("httpapi: a statistic has an unknown type")
+	return fmt.Sprint(v)
 }
 
 func (g *Group) getOpenAPI(c *web.Context, _ *http.Request) *web.Error {

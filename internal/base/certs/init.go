@@ -2,7 +2,6 @@ package certs
 
 import (
 	"cmp"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"os"
@@ -10,6 +9,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/google/uuid"
 )
 
 // The entries that Init creates in addition to the nodes' directories.
@@ -40,7 +41,7 @@ var uuidRegexp = regexp.MustCompile(`^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$
 // files. It returns the cluster's UUID. It never overwrites a file, and after an error it removes
 // the entries that it has created.
 func Init(dir string, p Plan) (cluster string, err error) {
-	cluster = cmp.Or(strings.ToLower(strings.TrimSpace(p.Cluster)), newUUID())
+	cluster = cmp.Or(strings.ToLower(strings.TrimSpace(p.Cluster)), uuid.NewString())
 	if !uuidRegexp.MatchString(cluster) {
 		return "", fmt.Errorf(`cluster %q: use the UUID from the "cluster" field of "cartwheel status --json"`, p.Cluster)
 	}
@@ -128,12 +129,4 @@ func checkName(name string) error {
 func pathExists(path string) bool {
 	_, err := os.Lstat(path)
 	return err == nil
-}
-
-// newUUID returns a random (version 4) UUID.
-func newUUID() string {
-	var b [16]byte
-	rand.Read(b[:]) // never fails
-	b[6], b[8] = b[6]&0x0f|0x40, b[8]&0x3f|0x80
-	return fmt.Sprintf("%x-%x-%x-%x-%x", b[:4], b[4:6], b[6:8], b[8:10], b[10:])
 }

@@ -38,12 +38,7 @@ func (f *failureGroups) add(at recordfile.Position, key, reason string) {
 	}
 	g := &(*f)[i]
 	g.count++
-	n, _ := slices.BinarySearchFunc(g.positions, at, func(p, q recordfile.Position) int {
-		if p.Before(q) {
-			return -1
-		}
-		return 1
-	})
+	n, _ := slices.BinarySearchFunc(g.positions, at, recordfile.Position.Compare)
 	if n == 0 {
 		g.key = key
 	}
@@ -51,10 +46,7 @@ func (f *failureGroups) add(at recordfile.Position, key, reason string) {
 		g.positions = g.positions[:maxExtraPositions+1]
 	}
 	slices.SortFunc(*f, func(a, b failureGroup) int {
-		if a.positions[0].Before(b.positions[0]) {
-			return -1
-		}
-		return 1
+		return a.positions[0].Compare(b.positions[0])
 	})
 	if len(*f) > maxFailureGroups {
 		*f = (*f)[:maxFailureGroups]

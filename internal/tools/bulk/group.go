@@ -50,7 +50,7 @@ func (l *Loader) dispatchBeforeFailure(ctx context.Context, unsent [][]*loadItem
 	failedAt := l.failedAt
 	l.mu.Unlock()
 	for _, chunk := range unsent {
-		chunk = slices.DeleteFunc(chunk, func(i *loadItem) bool { return !i.position.Before(failedAt) })
+		chunk = slices.DeleteFunc(chunk, func(i *loadItem) bool { return i.position.Compare(failedAt) >= 0 })
 		if len(chunk) == 0 {
 			continue
 		}

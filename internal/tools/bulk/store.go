@@ -17,14 +17,12 @@ type storer struct {
 	bucket client.Bucket
 	opts   client.PutOptions
 
-	ownerWasMissing atomic.Bool          // a read of all owners has failed
-	consistent      atomic.Pointer[bool] // whether the bucket's type is consistent; nil until that is known
-
-	mu               sync.Mutex
-	dataType         client.DataType // the data type that the bucket is known to hold, if any
-	allowsSiblings   bool            // true once the bucket is known to keep siblings
-	contextAccepted  bool            // whether the cluster has accepted a context from the file
-	contextsRejected int             // number of contexts from the file that the cluster rejected
+	ownerWasMissing  atomic.Bool          // a read of all owners has failed
+	consistent       atomic.Pointer[bool] // whether the bucket's type is consistent; nil until that is known
+	dataType         atomic.Value         // the client.DataType that the bucket is known to hold, if any
+	allowsSiblings   atomic.Bool          // true once the bucket is known to keep siblings
+	contextAccepted  atomic.Bool          // whether the cluster has accepted a context from the file
+	contextsRejected atomic.Int64         // number of contexts from the file that the cluster rejected
 }
 
 // siblingReaders is the maximum number of keys that are checked for siblings concurrently.
@@ -212,10 +210,7 @@ func (s *storer) filterStorable(ctx context.Context, items []*loadItem) []*loadI
 // checkAllowsSiblings returns an error if the bucket does not keep siblings, or if its properties
 // cannot be read. Only a positive result is cached.
 func (s *storer) checkAllowsSiblings(ctx context.Context) error {
-	s.mu.Lock()
-	known := s.allowsSiblings
-	s.mu.Unlock()
-	if known {
+	if s.allowsSiblings.Load() {
 		return nil
 	}
 	props, err := s.client.Properties(ctx, s.bucket)
@@ -225,30 +220,24 @@ func (s *storer) checkAllowsSiblings(ctx context.Context) error {
 	if props["allow_mult"] != true || props["last_write_wins"] == true {
 		return errSiblingsNotAllowed
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.allowsSiblings = true
+	s.allowsSiblings.Store(true)
 	return nil
 }
 
 // contextsAreForeign reports whether the file seems to come from another cluster, because many of
 // its contexts were rejected and none was accepted.
 func (s *storer) contextsAreForeign() bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return !s.contextAccepted && s.contextsRejected >= maxRejectedContexts
+	return !s.contextAccepted.Load() && s.contextsRejected.Load() >= maxRejectedContexts
 }
 
 // recordContextResult records the result of a write that had a context from the file, and reports
 // whether the cluster rejected the context.
 func (s *storer) recordContextResult(err error) (rejected bool) {
 	rejected = errors.Is(err, client.ErrBadContext)
-	s.mu.Lock()
-	defer s.mu.Unlock()
 	if rejected {
-		s.contextsRejected++
+		s.contextsRejected.Add(1)
 	} else if err == nil {
-		s.contextAccepted = true
+		s.contextAccepted.Store(true)
 	}
 	return rejected
 }

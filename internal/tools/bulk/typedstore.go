@@ -124,10 +124,7 @@ func (s *storer) storeTypedItem(ctx context.Context, i *loadItem, replace bool) 
 // not notice every mismatch, because sets, grow-only sets and sketches share an operation. Only a
 // positive result is cached.
 func (s *storer) checkDataType(ctx context.Context, t client.DataType) error {
-	s.mu.Lock()
-	known := s.dataType == t
-	s.mu.Unlock()
-	if known {
+	if s.dataType.Load() == t {
 		return nil
 	}
 	props, err := s.client.Properties(ctx, s.bucket)
@@ -143,9 +140,7 @@ func (s *storer) checkDataType(ctx context.Context, t client.DataType) error {
 		return fmt.Errorf("the record has the data type %s, but the bucket has %s; use a bucket type for that data type, such as --type %s",
 			t, describeDataType(actual), builtIn)
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.dataType = t
+	s.dataType.Store(t)
 	return nil
 }
 

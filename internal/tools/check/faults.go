@@ -35,7 +35,7 @@ var faultKinds = [...]faultKind{
 	{3, func(rng *rand.Rand, nodes []string) fault {
 		return nodeFault("kill", "kill", "start", randomNode(rng, nodes))
 	}},
-	{1, func(_ *rand.Rand, nodes []string) fault { return nodesFault("kill all", "kill", "start", nodes) }},
+	{1, func(_ *rand.Rand, nodes []string) fault { return nodeFault("kill all", "kill", "start", nodes...) }},
 	{1, func(rng *rand.Rand, nodes []string) fault {
 		return nodeFault("stop", "stop", "start", randomNode(rng, nodes))
 	}},
@@ -68,15 +68,9 @@ func enabledFaultKinds(wipe bool) []faultKind {
 
 func randomNode(rng *rand.Rand, nodes []string) string { return nodes[rng.IntN(len(nodes))] }
 
-// nodeFault returns a fault that applies the operation inject, such as "kill", to one node, and
-// later the operation undo.
-func nodeFault(name, inject, undo, node string) fault {
-	return nodesFault(name, inject, undo, []string{node})
-}
-
-// nodesFault returns a fault that applies the operation inject to each of the nodes, and later the
+// nodeFault returns a fault that applies the operation inject to each of the nodes, and later the
 // operation undo. An empty undo means that the nodes recover by themselves.
-func nodesFault(name, inject, undo string, nodes []string) fault {
+func nodeFault(name, inject, undo string, nodes ...string) fault {
 	f := fault{name: name, nodes: nodes, inject: control.NodeSteps(inject, nodes...)}
 	if undo != "" {
 		f.undo = control.NodeSteps(undo, nodes...)

@@ -129,11 +129,7 @@ func ReadHistory(path string) iter.Seq2[Op, error] {
 			return
 		}
 		defer f.Close()
-		for op, err := range decodeHistory(f) {
-			if !yield(op, err) || err != nil {
-				return
-			}
-		}
+		decodeHistory(f)(yield)
 	}
 }
 

@@ -56,27 +56,17 @@ func (c Config) WithDefaults() Config {
 	if len(c.Endpoints) == 0 {
 		c.Endpoints = []string{client.DefaultEndpoint}
 	}
-	for _, d := range []struct {
-		field *time.Duration
-		value time.Duration
-	}{{&c.For, time.Minute}, {&c.Settle, time.Minute}, {&c.Timeout, 2 * time.Second}} {
-		if *d.field == 0 {
-			*d.field = d.value
-		}
-	}
-	if c.Clients == 0 {
-		c.Clients = 32
-	}
-	c.Keys, c.HotKeys = cmp.Or(c.Keys, 16), cmp.Or(c.HotKeys, 4)
-	if c.Rate == 0 {
-		c.Rate = 50
-	}
+	c.For = cmp.Or(c.For, time.Minute)
+	c.Settle = cmp.Or(c.Settle, time.Minute)
+	c.Timeout = cmp.Or(c.Timeout, 2*time.Second)
+	c.Clients = cmp.Or(c.Clients, 32)
+	c.Keys = cmp.Or(c.Keys, 16)
+	c.HotKeys = cmp.Or(c.HotKeys, 4)
+	c.Rate = cmp.Or(c.Rate, 50)
 	if len(c.Workloads) == 0 {
 		c.Workloads = Workloads()
 	}
-	if c.Prefix == "" {
-		c.Prefix = "check"
-	}
+	c.Prefix = cmp.Or(c.Prefix, "check")
 	return c
 }
 

@@ -3,6 +3,7 @@ package check
 import (
 	"fmt"
 	"iter"
+	"maps"
 	"slices"
 	"time"
 )
@@ -316,12 +317,7 @@ func (vf *verifier) checkCounts(op *Op, k *keyHistory) {
 
 // finish checks the final state of every key and completes the report.
 func (vf *verifier) finish() {
-	names := make([]keyName, 0, len(vf.index.keys))
-	for name := range vf.index.keys {
-		names = append(names, name)
-	}
-	slices.SortFunc(names, keyName.compare)
-	for _, name := range names {
+	for _, name := range slices.SortedFunc(maps.Keys(vf.index.keys), keyName.compare) {
 		if k := vf.index.keys[name]; k.load.isLinearizable() {
 			vf.checkLinearizableKey(k)
 		} else {

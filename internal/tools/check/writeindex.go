@@ -121,7 +121,7 @@ func (w *write) wasObserved() bool { return w.firstObserved.at != 0 }
 // includedWrites reports for each write in k.writes whether the read op includes it, as defined in
 // the package comment. The result reuses buffer if it is large enough.
 func (k *keyHistory) includedWrites(op *Op, buffer []bool) []bool {
-	included := resetBuffer(buffer, len(k.writes))
+	included := append(buffer[:0], make([]bool, len(k.writes))...)
 	switch k.load.kind {
 	case kindSet:
 		for _, e := range op.Elements {
@@ -138,16 +138,6 @@ func (k *keyHistory) includedWrites(op *Op, buffer []bool) []bool {
 		k.markReachable(op, included)
 	}
 	return included
-}
-
-// resetBuffer returns n false values, and reuses b if it is large enough.
-func resetBuffer(b []bool, n int) []bool {
-	if cap(b) < n {
-		return make([]bool, n)
-	}
-	b = b[:n]
-	clear(b)
-	return b
 }
 
 // markReachable marks the writes whose values op returned, and all writes that they supersede

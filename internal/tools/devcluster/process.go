@@ -88,12 +88,10 @@ func (p *Process) Signal(s os.Signal) error { return p.cmd.Process.Signal(s) }
 
 // ExitsWithin waits up to limit for the process to exit, and reports whether it did.
 func (p *Process) ExitsWithin(limit time.Duration) bool {
-	timer := time.NewTimer(limit)
-	defer timer.Stop()
 	select {
 	case <-p.done:
 		return true
-	case <-timer.C:
+	case <-time.After(limit):
 		return false
 	}
 }
@@ -123,8 +121,6 @@ func (p *Process) Pause() error {
 	if err := p.Signal(syscall.SIGSTOP); err != nil {
 		return err
 	}
-	tick := time.NewTicker(pausePollInterval)
-	defer tick.Stop()
 	limit := time.After(pauseTimeout)
 	for {
 		stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", p.Pid()))
@@ -132,7 +128,7 @@ func (p *Process) Pause() error {
 			return nil
 		}
 		select {
-		case <-tick.C:
+		case <-time.After(pausePollInterval):
 		case <-p.done:
 			return os.ErrProcessDone
 		case <-limit:

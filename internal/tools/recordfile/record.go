@@ -1,6 +1,7 @@
 package recordfile
 
 import (
+	"cmp"
 	"fmt"
 
 	"cartwheel/client"
@@ -47,9 +48,9 @@ func (p Position) String() string {
 	return fmt.Sprintf("line %d", p.Line)
 }
 
-// Before reports whether p comes before q in the same file.
-func (p Position) Before(q Position) bool {
-	return p.Line < q.Line || p.Line == q.Line && p.Object < q.Object
+// Compare orders two positions in the same file, and returns -1, 0 or 1.
+func (p Position) Compare(q Position) int {
+	return cmp.Or(cmp.Compare(p.Line, q.Line), cmp.Compare(p.Object, q.Object))
 }
 
 // Error describes a problem with one record. Records with the same problem have the same Reason, so
