@@ -51,24 +51,22 @@ func newMembersCmd(remote *connect.Remote) *cobra.Command {
 		Use:   "members",
 		Short: "List the members of the cluster",
 		Args:  cmdutil.RangeArgs(0, 0),
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return remote.WithClient(func(c *client.Client) error {
-				s, err := c.Cluster(cmd.Context())
-				if err != nil {
-					return err
-				}
-				if len(s.Members) == 0 {
-					return fmt.Errorf("%s is not ready: %s", output.Printable(s.Node), output.Printable(s.NotReady))
-				}
-				var raw struct {
-					Members json.RawMessage `json:"members"`
-				}
-				if err := json.Unmarshal(s.Raw, &raw); err != nil {
-					return fmt.Errorf("parse the response from /cluster: %w", err)
-				}
-				return cmdutil.PrintResult(cmd, asJSON, raw.Members, statuscmd.RenderMembers(s, output.NewPalette(cmd.OutOrStdout())))
-			})
-		},
+		RunE: remote.Run(func(cmd *cobra.Command, _ []string, c *client.Client) error {
+			s, err := c.Cluster(cmd.Context())
+			if err != nil {
+				return err
+			}
+			if len(s.Members) == 0 {
+				return fmt.Errorf("%s is not ready: %s", output.Printable(s.Node), output.Printable(s.NotReady))
+			}
+			var raw struct {
+				Members json.RawMessage `json:"members"`
+			}
+			if err := json.Unmarshal(s.Raw, &raw); err != nil {
+				return fmt.Errorf("parse the response from /cluster: %w", err)
+			}
+			return cmdutil.PrintResult(cmd, asJSON, raw.Members, statuscmd.RenderMembers(s, output.NewPalette(cmd.OutOrStdout())))
+		}),
 	}
 	cmdutil.AddJSONFlag(cmd, &asJSON)
 	return cmd

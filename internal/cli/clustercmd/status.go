@@ -22,15 +22,13 @@ func newStatusCmd(remote *connect.Remote) *cobra.Command {
 		Use:   "status",
 		Short: "Show the progress of a membership change, and nodes that are waiting to join",
 		Args:  cmdutil.RangeArgs(0, 0),
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return remote.WithClient(func(c *client.Client) error {
-				s, err := c.Change(cmd.Context())
-				if err != nil {
-					return ChangeError(cmd, err)
-				}
-				return cmdutil.PrintResult(cmd, asJSON, s.Raw, renderChange(s))
-			})
-		},
+		RunE: remote.Run(func(cmd *cobra.Command, _ []string, c *client.Client) error {
+			s, err := c.Change(cmd.Context())
+			if err != nil {
+				return ChangeError(cmd, err)
+			}
+			return cmdutil.PrintResult(cmd, asJSON, s.Raw, renderChange(s))
+		}),
 	}
 	cmdutil.AddJSONFlag(cmd, &asJSON)
 	return cmd

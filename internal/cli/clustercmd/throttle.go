@@ -33,14 +33,12 @@ func newActionCmd(remote *connect.Remote, do func(*client.Client, context.Contex
 	var asJSON bool
 	cmd := &cobra.Command{
 		Args: cmdutil.RangeArgs(0, 0),
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return remote.WithClient(func(c *client.Client) error {
-				if err := do(c, cmd.Context()); err != nil {
-					return ChangeError(cmd, err)
-				}
-				return cmdutil.PrintResult(cmd, asJSON, json.RawMessage(raw), text)
-			})
-		},
+		RunE: remote.Run(func(cmd *cobra.Command, _ []string, c *client.Client) error {
+			if err := do(c, cmd.Context()); err != nil {
+				return ChangeError(cmd, err)
+			}
+			return cmdutil.PrintResult(cmd, asJSON, json.RawMessage(raw), text)
+		}),
 	}
 	cmdutil.AddJSONFlag(cmd, &asJSON)
 	return cmd

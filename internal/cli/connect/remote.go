@@ -178,3 +178,10 @@ func defaultEndpoints() []string {
 	}
 	return []string{strings.TrimPrefix(client.DefaultEndpoint, "http://")} // ClientConfig chooses the scheme
 }
+
+// Run returns the RunE function of a command that does all its work with a client.
+func (r *Remote) Run(do func(*cobra.Command, []string, *client.Client) error) func(*cobra.Command, []string) error {
+	return func(cmd *cobra.Command, args []string) error {
+		return r.WithClient(func(c *client.Client) error { return do(cmd, args, c) })
+	}
+}

@@ -136,20 +136,18 @@ func newTypeListCmd(remote *connect.Remote) *cobra.Command {
 		Example: `  cartwheel type list
   cartwheel type list --json`,
 		Args: cmdutil.RangeArgs(0, 0),
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return remote.WithClient(func(c *client.Client) error {
-				types, err := c.Types(cmd.Context())
-				if err != nil {
-					return err
-				}
-				slices.Sort(types)
-				var b strings.Builder
-				for _, name := range types {
-					b.WriteString(output.Printable(name) + "\n")
-				}
-				return cmdutil.PrintResult(cmd, asJSON, map[string][]string{"types": types}, b.String())
-			})
-		},
+		RunE: remote.Run(func(cmd *cobra.Command, _ []string, c *client.Client) error {
+			types, err := c.Types(cmd.Context())
+			if err != nil {
+				return err
+			}
+			slices.Sort(types)
+			var b strings.Builder
+			for _, name := range types {
+				b.WriteString(output.Printable(name) + "\n")
+			}
+			return cmdutil.PrintResult(cmd, asJSON, map[string][]string{"types": types}, b.String())
+		}),
 	}
 	cmdutil.AddJSONFlag(cmd, &asJSON)
 	return cmd
@@ -165,18 +163,16 @@ func newTypeShowCmd(remote *connect.Remote) *cobra.Command {
 		Example: `  cartwheel type show votes
   cartwheel type show votes --json`,
 		Args: cmdutil.RangeArgs(1, 1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			return remote.WithClient(func(c *client.Client) error {
-				props, err := c.TypeProperties(cmd.Context(), args[0])
-				if status, ok := errors.AsType[*client.StatusError](err); ok && status.Status == http.StatusNotFound {
-					return reportMissingType(cmd, args[0])
-				}
-				if err != nil {
-					return err
-				}
-				return printProps(cmd, asJSON, props)
-			})
-		},
+		RunE: remote.Run(func(cmd *cobra.Command, args []string, c *client.Client) error {
+			props, err := c.TypeProperties(cmd.Context(), args[0])
+			if status, ok := errors.AsType[*client.StatusError](err); ok && status.Status == http.StatusNotFound {
+				return reportMissingType(cmd, args[0])
+			}
+			if err != nil {
+				return err
+			}
+			return printProps(cmd, asJSON, props)
+		}),
 	}
 	cmdutil.AddJSONFlag(cmd, &asJSON)
 	return cmd

@@ -42,22 +42,20 @@ See docs/operate/data-loss.md.`,
 		Example: `  cartwheel data-loss
   cartwheel data-loss acknowledge`,
 		Args: cmdutil.RangeArgs(0, 0),
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return remote.WithClient(func(c *client.Client) error {
-				loss, err := fetchDataLoss(cmd, c)
-				if err != nil {
-					return err
-				}
-				text, open := renderLossReports(loss.Reports), unacknowledgedReports(loss.Reports)
-				if len(open) > 0 {
-					text += dataLossNextSteps
-				}
-				if err := cmdutil.PrintResult(cmd, asJSON, loss.Raw, text); err != nil || len(open) == 0 {
-					return err
-				}
-				return exit.Code(exit.Failed)
-			})
-		},
+		RunE: remote.Run(func(cmd *cobra.Command, _ []string, c *client.Client) error {
+			loss, err := fetchDataLoss(cmd, c)
+			if err != nil {
+				return err
+			}
+			text, open := renderLossReports(loss.Reports), unacknowledgedReports(loss.Reports)
+			if len(open) > 0 {
+				text += dataLossNextSteps
+			}
+			if err := cmdutil.PrintResult(cmd, asJSON, loss.Raw, text); err != nil || len(open) == 0 {
+				return err
+			}
+			return exit.Code(exit.Failed)
+		}),
 	}
 	cmdutil.AddJSONFlag(cmd, &asJSON)
 	cmd.AddCommand(newAcknowledgeCmd(remote))

@@ -31,22 +31,20 @@ and 0 otherwise. A warning may describe a deliberate choice, so it does not affe
 		Example: `  cartwheel doctor
   cartwheel doctor --json`,
 		Args: cmdutil.RangeArgs(0, 0),
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return remote.WithClient(func(c *client.Client) error {
-				view, err := c.Cluster(cmd.Context())
-				if err != nil {
-					return err
-				}
-				d, err := diagnose(view)
-				if err != nil {
-					return err
-				}
-				if err := cmdutil.PrintResult(cmd, asJSON, d, d.render(output.NewPalette(cmd.OutOrStdout()))); err != nil {
-					return err
-				}
-				return exit.ForHealth(d.State)
-			})
-		},
+		RunE: remote.Run(func(cmd *cobra.Command, _ []string, c *client.Client) error {
+			view, err := c.Cluster(cmd.Context())
+			if err != nil {
+				return err
+			}
+			d, err := diagnose(view)
+			if err != nil {
+				return err
+			}
+			if err := cmdutil.PrintResult(cmd, asJSON, d, d.render(output.NewPalette(cmd.OutOrStdout()))); err != nil {
+				return err
+			}
+			return exit.ForHealth(d.State)
+		}),
 	}
 	cmdutil.AddJSONFlag(cmd, &asJSON)
 	return cmd

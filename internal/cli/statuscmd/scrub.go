@@ -38,35 +38,33 @@ See docs/operate/disk-failures.md.`,
 		Example: `  cartwheel scrub
   cartwheel scrub --now --wait`,
 		Args: cmdutil.RangeArgs(0, 0),
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return remote.WithClient(func(c *client.Client) error {
-				request := c.Scrub
-				if now {
-					request = c.ScrubNow
-				}
-				s, err := request(cmd.Context())
-				if e, ok := errors.AsType[*client.StatusError](err); ok && e.Status == http.StatusNotFound {
-					return errors.New("the node runs an older version that does not report scrubs; upgrade it first")
-				} else if err != nil {
+		RunE: remote.Run(func(cmd *cobra.Command, _ []string, c *client.Client) error {
+			request := c.Scrub
+			if now {
+				request = c.ScrubNow
+			}
+			s, err := request(cmd.Context())
+			if e, ok := errors.AsType[*client.StatusError](err); ok && e.Status == http.StatusNotFound {
+				return errors.New("the node runs an older version that does not report scrubs; upgrade it first")
+			} else if err != nil {
+				return err
+			}
+			// A member that missed this request does not start a scrub, even if it responds to
+			// later requests.
+			missed, name := findFailedMember(s)
+			if wait {
+				if s, err = waitForScrub(cmd, c, s); err != nil {
 					return err
 				}
-				// A member that missed this request does not start a scrub, even if it responds to
-				// later requests.
-				missed, name := findFailedMember(s)
-				if wait {
-					if s, err = waitForScrub(cmd, c, s); err != nil {
-						return err
-					}
-				}
-				if err := cmdutil.PrintResult(cmd, asJSON, s.Raw, renderScrub(s, output.NewPalette(cmd.OutOrStdout()))); err != nil {
-					return err
-				}
-				if now && missed {
-					return fmt.Errorf("%s did not confirm that it started a scrub; repeat the command when that node responds again", name)
-				}
-				return scrubError(s)
-			})
-		},
+			}
+			if err := cmdutil.PrintResult(cmd, asJSON, s.Raw, renderScrub(s, output.NewPalette(cmd.OutOrStdout()))); err != nil {
+				return err
+			}
+			if now && missed {
+				return fmt.Errorf("%s did not confirm that it started a scrub; repeat the command when that node responds again", name)
+			}
+			return scrubError(s)
+		}),
 	}
 	cmd.Flags().BoolVar(&now, "now", false, "start a full scrub on all members now; it slows down only to make room for client requests")
 	cmd.Flags().BoolVar(&wait, "wait", false, "wait until scrubs started with --now, and their repairs, have finished")

@@ -31,18 +31,16 @@ See docs/operate/tombstones.md.`,
 		Example: `  cartwheel tombstones
   cartwheel tombstones --json`,
 		Args: cmdutil.RangeArgs(0, 0),
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return remote.WithClient(func(c *client.Client) error {
-				t, err := c.Tombstones(cmd.Context())
-				if e, ok := errors.AsType[*client.StatusError](err); ok && e.Status == http.StatusNotFound {
-					return fmt.Errorf("%s runs an older version that never reaps tombstones; upgrade it", e.Endpoint)
-				}
-				if err != nil {
-					return err
-				}
-				return cmdutil.PrintResult(cmd, asJSON, t.Raw, renderTombstones(t, time.Now()))
-			})
-		},
+		RunE: remote.Run(func(cmd *cobra.Command, _ []string, c *client.Client) error {
+			t, err := c.Tombstones(cmd.Context())
+			if e, ok := errors.AsType[*client.StatusError](err); ok && e.Status == http.StatusNotFound {
+				return fmt.Errorf("%s runs an older version that never reaps tombstones; upgrade it", e.Endpoint)
+			}
+			if err != nil {
+				return err
+			}
+			return cmdutil.PrintResult(cmd, asJSON, t.Raw, renderTombstones(t, time.Now()))
+		}),
 	}
 	cmdutil.AddJSONFlag(cmd, &asJSON)
 	return cmd

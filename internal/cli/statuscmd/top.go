@@ -35,33 +35,31 @@ NO QUORUM/S is the rate of requests that did not reach their quorum. HINTS is th
 that the node holds for other nodes.`,
 		Example: "  cartwheel top\n  cartwheel top --once",
 		Args:    cmdutil.RangeArgs(0, 0),
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return remote.WithClient(func(c *client.Client) error {
-				out := cmd.OutOrStdout()
-				for {
-					text, err := fetchAndRenderTop(cmd.Context(), c, output.NewPalette(out))
-					switch {
-					case cmd.Context().Err() != nil:
-						return nil
-					case once && err != nil, client.Denied(err):
-						return err
-					case err != nil:
-						text = errmsg.Full(err) + "\n"
-					}
-					if output.IsTerminal(out) && !once {
-						err = output.Redraw(out, text)
-					} else {
-						_, err = io.WriteString(out, text)
-					}
-					if err != nil || once {
-						return err
-					}
-					if timeutil.Sleep(cmd.Context(), watchInterval) != nil {
-						return nil
-					}
+		RunE: remote.Run(func(cmd *cobra.Command, _ []string, c *client.Client) error {
+			out := cmd.OutOrStdout()
+			for {
+				text, err := fetchAndRenderTop(cmd.Context(), c, output.NewPalette(out))
+				switch {
+				case cmd.Context().Err() != nil:
+					return nil
+				case once && err != nil, client.Denied(err):
+					return err
+				case err != nil:
+					text = errmsg.Full(err) + "\n"
 				}
-			})
-		},
+				if output.IsTerminal(out) && !once {
+					err = output.Redraw(out, text)
+				} else {
+					_, err = io.WriteString(out, text)
+				}
+				if err != nil || once {
+					return err
+				}
+				if timeutil.Sleep(cmd.Context(), watchInterval) != nil {
+					return nil
+				}
+			}
+		}),
 	}
 	cmd.Flags().BoolVar(&once, "once", false, "print the table once and exit")
 	return cmd
