@@ -32,7 +32,6 @@ func (t *Transport) acceptLoop() {
 			continue
 		}
 		pauses.Reset()
-		t.count.accepted.Add(1)
 		if !t.acquireConnSlot() {
 			t.count.rejected.Add(1)
 			t.log.Warn("rejected a peer connection because the connection limit is reached", "from", nc.RemoteAddr(), "limit", t.cfg.MaxConns)

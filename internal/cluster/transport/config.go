@@ -20,10 +20,6 @@ type Config struct {
 	Open      func(Kind) bool // reports whether a kind is served across clusters; by default none is
 	Logger    *slog.Logger    // nil discards the log
 
-	// OnDuplicate, if set, is called with the address of another live process that has this node's
-	// UUID. It runs on a connection's goroutine and must not block.
-	OnDuplicate func(addr string)
-
 	// Position is sent to the peer in each handshake. OnPosition receives a member's position
 	// before any request is sent to that member or accepted from it. Neither may block, and both
 	// may be nil.

@@ -331,27 +331,21 @@ func TestVersions(t *testing.T) {
 
 func TestSelfAndDuplicate(t *testing.T) {
 	runWithNetwork(t, memnet.Config{}, func(w testEnv) {
-		reported := make(chan string, 10)
-		clone := func(c *Config) {
-			c.Node = "same"
-			c.OnDuplicate = func(addr string) { reported <- c.Network.(*memnet.Host).Name() + " hears of " + addr }
-		}
+		clone := func(c *Config) { c.Node = "same" }
 		n1 := w.startNode("n1", clone)
 		if res := callSync(n1, "n1:8099", Request{Kind: echoKind}); !errors.Is(res.err, ErrSelf) {
 			t.Errorf("own address: %v", res.err)
 		}
-		if len(reported) != 0 {
+		if n1.Stats().Duplicates != 0 {
 			t.Error("a node reports itself as a duplicate")
 		}
-		w.startNode("n2", clone)
+		n2 := w.startNode("n2", clone)
 		if res := callSync(n1, "n2:8099", Request{Kind: openKind}); !errors.Is(res.err, ErrDuplicateNode) {
 			t.Errorf("a clone: %v", res.err)
 		}
 		synctest.Wait()
-		got := []string{<-reported, <-reported}
-		slices.Sort(got)
-		if want := []string{"n1 hears of n2:8099", "n2 hears of n1:8099"}; !slices.Equal(got, want) {
-			t.Errorf("told %q", got)
+		if a, b := n1.Stats().Duplicates, n2.Stats().Duplicates; a != 1 || b != 1 {
+			t.Errorf("the nodes have counted %d and %d duplicates, want one each", a, b)
 		}
 	})
 }

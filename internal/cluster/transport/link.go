@@ -136,7 +136,6 @@ func (l *link) Read(b []byte) (int, error) {
 	n, err := l.nc.Read(b)
 	if n > 0 {
 		l.reads.Add(1)
-		l.t.count.bytesIn.Add(uint64(n))
 	}
 	return n, err
 }

@@ -175,8 +175,7 @@ func (p *peer) connect(c *outgoing) error {
 }
 
 // dialAndHandshake connects to the peer and exchanges hellos with it, within the dial timeout. It
-// reports a member's position to Config.OnPosition, and another process with this node's UUID to
-// Config.OnDuplicate.
+// reports a member's position to Config.OnPosition, and logs another process with this node's UUID.
 func (p *peer) dialAndHandshake() (handshake, error) {
 	t := p.t
 	ctx, cancel := context.WithTimeout(t.ctx, t.cfg.DialTimeout)

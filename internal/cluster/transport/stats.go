@@ -24,7 +24,6 @@ type Stats struct {
 
 	Dials             uint64 // attempts to connect
 	DialFailures      uint64 // attempts that did not complete the handshake
-	Accepted          uint64 // accepted TCP connections, for any protocol
 	Rejected          uint64 // accepted connections that were over the limit or failed the handshake
 	Malformed         uint64 // connections closed because of an invalid or corrupt frame
 	HeartbeatTimeouts uint64 // connections closed because the peer sent nothing for four heartbeats
@@ -35,17 +34,17 @@ type Stats struct {
 	Incoming          int    // open connections for other nodes' calls
 
 	FramesOut, BytesOut, Writes uint64 // on connections for calls; FramesOut / Writes is the mean batch size
-	FramesIn, BytesIn           uint64
+	FramesIn                    uint64
 }
 
 // counters holds the atomic values behind Stats.
 type counters struct {
-	calls, responses, timeouts, unreachable, busy, failed                 atomic.Uint64
-	requests, busyResponses, refusals, oversizedResponses                 atomic.Uint64
-	dials, dialFailures, accepted, rejected, malformed, heartbeatTimeouts atomic.Uint64
-	duplicates, gossipStreams, gossipDropped                              atomic.Uint64
-	framesOut, bytesOut, writes, framesIn, bytesIn                        atomic.Uint64
-	inbound, outgoing, incoming                                           atomic.Int64
+	calls, responses, timeouts, unreachable, busy, failed       atomic.Uint64
+	requests, busyResponses, refusals, oversizedResponses       atomic.Uint64
+	dials, dialFailures, rejected, malformed, heartbeatTimeouts atomic.Uint64
+	duplicates, gossipStreams, gossipDropped                    atomic.Uint64
+	framesOut, bytesOut, writes, framesIn                       atomic.Uint64
+	inbound, outgoing, incoming                                 atomic.Int64
 }
 
 // countOutcome counts a finished call by its error.
@@ -80,7 +79,6 @@ func (t *Transport) Stats() Stats {
 		InboundNow:         int(c.inbound.Load()),
 		Dials:              c.dials.Load(),
 		DialFailures:       c.dialFailures.Load(),
-		Accepted:           c.accepted.Load(),
 		Rejected:           c.rejected.Load(),
 		Malformed:          c.malformed.Load(),
 		HeartbeatTimeouts:  c.heartbeatTimeouts.Load(),
@@ -93,7 +91,6 @@ func (t *Transport) Stats() Stats {
 		BytesOut:           c.bytesOut.Load(),
 		Writes:             c.writes.Load(),
 		FramesIn:           c.framesIn.Load(),
-		BytesIn:            c.bytesIn.Load(),
 	}
 	// Read Calls last, so that it includes every finished call and InFlight is never negative.
 	s.Calls = c.calls.Load()

@@ -302,7 +302,7 @@ func (t *Transport) newHello() hello {
 	}
 }
 
-// reportDuplicate logs and reports another process with this node's UUID, if err is
+// reportDuplicate logs and counts another process with this node's UUID, if err is
 // ErrDuplicateNode.
 func (t *Transport) reportDuplicate(err error, addr string) {
 	if !errors.Is(err, ErrDuplicateNode) {
@@ -310,7 +310,4 @@ func (t *Transport) reportDuplicate(err error, addr string) {
 	}
 	t.count.duplicates.Add(1)
 	t.log.Error("another process is using this node's uuid; check whether the data directory was copied", "node", t.cfg.Node, "peer", addr)
-	if t.cfg.OnDuplicate != nil {
-		t.cfg.OnDuplicate(addr)
-	}
 }

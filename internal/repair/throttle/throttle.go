@@ -3,7 +3,6 @@ package throttle
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"sync"
 	"sync/atomic"
@@ -36,22 +35,6 @@ func (c Config) WithDefaults() Config {
 	c.Ceiling = cmp.Or(c.Ceiling, max(20000, c.Floor))
 	c.Busy = cmp.Or(c.Busy, min(max(6000, c.Floor), c.Ceiling))
 	return c
-}
-
-// Validate returns all problems of a configuration to which WithDefaults has been applied.
-func (c Config) Validate() error {
-	var problems []error
-	if !(c.Floor >= 1) { // This form also rejects NaN.
-		problems = append(problems, fmt.Errorf("throttle: the minimum rate must be at least 1 object/s, got %v", c.Floor))
-	}
-	if !(c.Ceiling >= c.Floor && c.Ceiling <= 1e9) {
-		problems = append(problems, fmt.Errorf("throttle: the maximum rate is %v objects/s, but must be between %v and 1e9", c.Ceiling, c.Floor))
-	}
-	if !(c.Busy >= c.Floor && c.Busy <= c.Ceiling) {
-		problems = append(problems, fmt.Errorf("throttle: the rate under client load is %v objects/s, but must be between %v and %v",
-			c.Busy, c.Floor, c.Ceiling))
-	}
-	return errors.Join(problems...)
 }
 
 // Throttle limits the background work of a node. It is safe for concurrent use and needs no

@@ -269,21 +269,6 @@ func TestSendingDoesNotHoldUpReceiving(t *testing.T) {
 	})
 }
 
-func TestConfig(t *testing.T) {
-	for _, c := range []struct {
-		cfg Config
-		ok  bool
-	}{
-		{Config{}, true}, {Config{Floor: 30000}, true}, {Config{Floor: 1, Ceiling: 1}, true},
-		{Config{Floor: -1}, false}, {Config{Floor: 10, Ceiling: 5}, false}, {Config{Floor: math.NaN()}, false},
-		{Config{Ceiling: math.Inf(1)}, false}, {Config{Floor: 0.5}, false},
-	} {
-		if err := c.cfg.WithDefaults().Validate(); (err == nil) != c.ok {
-			t.Errorf("%+v: %v", c.cfg, err)
-		}
-	}
-}
-
 func TestConcurrentUse(t *testing.T) {
 	th := New(Config{Floor: 1e9, Ceiling: 1e9})
 	var wg sync.WaitGroup
