@@ -395,3 +395,40 @@ func BenchmarkRemote(b *testing.B) {
 		}
 	})
 }
+
+// BreakerStats holds a breaker's current state and its counters since NewBreaker.
+type BreakerStats struct {
+	State      string // "closed", "half-open" or "open"
+	Opened     uint64 // transitions from closed to open
+	FailedFast uint64 // calls rejected because the breaker was open or half-open
+	Full       uint64 // calls rejected because of MaxBytes
+	Calls      int    // number of calls in flight
+	Bytes      int64  // total request size of the calls in flight
+}
+
+// Stats returns the breaker's statistics. The fields are not an atomic snapshot.
+func (b *Breaker) Stats() BreakerStats {
+	s := BreakerStats{State: b.State(), Opened: b.opened.Load(), FailedFast: b.failedFast.Load(), Full: b.full.Load()}
+	b.mu.Lock()
+	s.Calls, s.Bytes = b.calls, b.bytes
+	b.mu.Unlock()
+	return s
+}
+
+// State returns "closed", "half-open" or "open".
+func (b *Breaker) State() string {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	state := "closed"
+	for i := range b.lanes {
+		// Report the state of the worse lane.
+		switch l := &b.lanes[i]; {
+		case !l.open:
+		case !l.probing && time.Now().Before(l.nextProbeAt):
+			return "open"
+		default:
+			state = "half-open"
+		}
+	}
+	return state
+}

@@ -18,19 +18,6 @@ type Limits struct {
 	Steps int64
 }
 
-// Conclusion is the result of a check.
-type Conclusion uint8
-
-const (
-	Undecided Conclusion = iota // the search has reached its limits, so the history may or may not be linearizable
-	Linearizable
-	Violated
-)
-
-func (v Conclusion) String() string {
-	return [...]string{Undecided: "undecided", Linearizable: "linearizable", Violated: "not linearizable"}[v]
-}
-
 // Report is the result of [History.Check].
 type Report struct {
 	Keys       int
@@ -40,17 +27,6 @@ type Report struct {
 	Retried    int // operations with more than one attempt
 	Violations []Violation
 	Undecided  []string // the keys for which the search has reached its limits
-}
-
-// Conclusion returns Linearizable only if every key was found to be linearizable.
-func (r Report) Conclusion() Conclusion {
-	switch {
-	case len(r.Violations) > 0:
-		return Violated
-	case len(r.Undecided) > 0:
-		return Undecided
-	}
-	return Linearizable
 }
 
 // Violation describes a key whose history is not linearizable.

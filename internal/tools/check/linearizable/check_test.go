@@ -172,3 +172,27 @@ func TestPruningKeepsTheConclusion(t *testing.T) {
 		t.Errorf("the random histories are one-sided: %v", conclusions)
 	}
 }
+
+// Conclusion is the result of a check.
+type Conclusion uint8
+
+const (
+	Undecided Conclusion = iota // the search has reached its limits, so the history may or may not be linearizable
+	Linearizable
+	Violated
+)
+
+func (v Conclusion) String() string {
+	return [...]string{Undecided: "undecided", Linearizable: "linearizable", Violated: "not linearizable"}[v]
+}
+
+// Conclusion returns Linearizable only if every key was found to be linearizable.
+func (r Report) Conclusion() Conclusion {
+	switch {
+	case len(r.Violations) > 0:
+		return Violated
+	case len(r.Undecided) > 0:
+		return Undecided
+	}
+	return Linearizable
+}
