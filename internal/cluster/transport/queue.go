@@ -120,19 +120,26 @@ func (q *queue) finish() {
 // nextBatch returns all queued small messages and one part of each active large message. The writer
 // must return the batch with releaseBatch.
 func (q *queue) nextBatch() batch {
-	q.mu.Lock()
-	q.activateLocked()
-	var b batch
-	if q.mu.next.frames > 0 || len(q.active) > 0 {
-		// Swap the buffers, so that new messages go into the spare one during the write.
-		b, q.mu.next, q.mu.spare = q.mu.next, batch{buf: q.mu.spare}, nil
-	} else {
-		b.last = q.mu.finished
-	}
-	q.mu.Unlock()
+	b := q.startBatch()
 	if len(q.active) > 0 {
 		q.addParts(&b)
 	}
+	return b
+}
+
+// startBatch activates waiting large messages, and takes the queued small messages. If there is nothing to write, it returns
+// an empty batch that says whether the queue has finished.
+func (q *queue) startBatch() batch {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.activateLocked()
+	if q.mu.next.frames == 0 && len(q.active) == 0 {
+		return batch{last: q.mu.finished}
+	}
+	// Swap the buffers, so that new messages go into the spare one during the write.
+	b := q.mu.next
+	q.mu.next = batch{buf: q.mu.spare}
+	q.mu.spare = nil
 	return b
 }
 
@@ -188,7 +195,8 @@ func (m *largeMessage) addPart(b *batch, frame int) (last bool) {
 	h := m.head
 	if m.sent > 0 {
 		// Only the first part carries the ring version and the timeout.
-		h.ring, h.timeoutMillis, h.flags = 0, 0, h.flags|flagPart
+		h.ring, h.timeoutMillis = 0, 0
+		h.flags |= flagPart
 		if m.finished != nil && m.finished.Load() {
 			h.flags |= flagAbort
 			b.addEncoded(h, nil)
@@ -199,7 +207,8 @@ func (m *largeMessage) addPart(b *batch, frame int) (last bool) {
 	for room := frame; room > 0 && m.sent < m.size; {
 		n := min(room, len(m.unsent[0]))
 		part = append(part, m.unsent[0][:n])
-		if m.unsent[0] = m.unsent[0][n:]; len(m.unsent[0]) == 0 {
+		m.unsent[0] = m.unsent[0][n:]
+		if len(m.unsent[0]) == 0 {
 			m.unsent = m.unsent[1:]
 		}
 		room -= n
