@@ -45,6 +45,9 @@ type remover struct {
 	cancellations []cancellation
 }
 
+// markRemoved marks an entry for finish to delete. No real dot has the counter 0.
+func markRemoved(e *entry) { e.dot.Counter = 0 }
+
 // isRemoved reports whether a remover has marked the entry.
 func isRemoved(e entry) bool { return e.dot.Counter == 0 }
 
@@ -57,11 +60,12 @@ func (r *remover) removeCovered(p path, context vclock.Clock) (existed bool) {
 			continue
 		}
 		existed = true
+		// A counter's entry sums many operations, so the context may cover a part of it without covering its dot.
 		if e.path.kindIn(r.typ) == kindCounter {
 			r.cancelShare(e, context.Get(e.dot.Actor))
 		}
 		if context.Covers(e.dot) {
-			e.dot.Counter = 0
+			markRemoved(e)
 		}
 	}
 	return existed
@@ -120,7 +124,8 @@ func (s *state) applyRemovals(u *Update, now int64) error {
 	}
 	r := remover{state: s}
 	for _, removal := range u.removals {
-		if existed := r.removeCovered(removal.path, context); !existed && removal.mustExist && !u.HasContext {
+		existed := r.removeCovered(removal.path, context)
+		if !existed && removal.mustExist && !u.HasContext {
 			return newError(ErrNotPresent, "not_present: the %s does not exist, so nothing was changed; "+
 				"a remove with the context of a read succeeds in that case", removal.path.describe())
 		}
@@ -142,7 +147,8 @@ func (s *state) deferRemovals(removals []removal, context vclock.Clock, now int6
 		return nil
 	}
 	sortBy(added, compareDeferred)
-	if s.deferred = withoutSubsumed(union(s.deferred, added, compareDeferred)); len(s.deferred) > maxDeferred {
+	s.deferred = withoutSubsumed(union(s.deferred, added, compareDeferred))
+	if len(s.deferred) > maxDeferred {
 		return newError(ErrBehind, "the context includes operations that the reachable replicas do not have, and more than %d removals "+
 			"would have to wait for them; read the key again and use the new context, or retry later", maxDeferred)
 	}
