@@ -4,14 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"net/http"
 	"strings"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
-	"google.golang.org/grpc"
 
-	"cartwheel/internal/base/socket"
 	"cartwheel/internal/tools/bench/load"
 )
 
@@ -41,12 +38,6 @@ func etcdSystem(name string, shared bool) *system {
 			op{getLinearizable, "range (linearizable)", confirmed}, op{putOneKey, "put, one key", written})
 	}
 	return s
-}
-
-// dialEtcd gives etcd's client the same optimized sockets that the load generator uses for
-// Cartwheel.
-func dialEtcd(ctx context.Context, address string) (net.Conn, error) {
-	return socket.Dial(ctx, "tcp", address)
 }
 
 // startEtcd launches three etcd members, waits until each serves reads, and sets c.configureLoad
@@ -79,7 +70,6 @@ func startEtcd(ctx context.Context, c *cluster, shared bool) error {
 		for len(opened) <= i {
 			one, err := clientv3.New(clientv3.Config{
 				Endpoints: []string{"http://" + web[len(opened)%len(web)]}, DialTimeout: requestTimeout,
-				DialOptions: []grpc.DialOption{grpc.WithContextDialer(dialEtcd)},
 			})
 			if err != nil {
 				return nil, err

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"net"
 	"net/http"
 	"sync"
 
@@ -16,7 +17,6 @@ import (
 	"google.golang.org/grpc"
 
 	"cartwheel/client"
-	"cartwheel/internal/base/socket"
 	"cartwheel/internal/tools/bench/load"
 )
 
@@ -66,7 +66,7 @@ func (f cartwheelFeed) writer(ctx context.Context, i int, logged bool) (writeFun
 
 func (f cartwheelFeed) watch(ctx context.Context, i int, ready func(), receive func([]byte) error) error {
 	target := f.targets[i%len(f.targets)]
-	conn, err := socket.Dial(ctx, "tcp", target)
+	conn, err := new(net.Dialer).DialContext(ctx, "tcp", target)
 	if err != nil {
 		return err
 	}

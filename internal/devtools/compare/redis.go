@@ -13,7 +13,6 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"cartwheel/internal/base/socket"
 	"cartwheel/internal/tools/bench/load"
 )
 
@@ -66,7 +65,7 @@ func startRedis(ctx context.Context, c *cluster) error {
 	}
 	// Each client has one connection and never retries a request.
 	open := func(addr string) *redis.Client {
-		one := redis.NewClient(&redis.Options{Addr: addr, PoolSize: 1, MaxRetries: -1, Dialer: socket.Dial})
+		one := redis.NewClient(&redis.Options{Addr: addr, PoolSize: 1, MaxRetries: -1})
 		c.closers = append(c.closers, one.Close)
 		return one
 	}
