@@ -6,7 +6,6 @@ import (
 	"net/netip"
 
 	"cartwheel/internal/base/hostaddr"
-	"cartwheel/internal/base/socket"
 )
 
 // Network provides the sockets of a [Transport]. It is either the operating system's network
@@ -30,22 +29,11 @@ func TCP() Network { return sockets{} }
 type sockets struct{}
 
 func (sockets) Listen(addr string) (net.Listener, error) {
-	l, err := hostaddr.Lookup(nil).Listen(addr, net.Listen)
-	if err != nil {
-		return nil, err
-	}
-	return listener{l}, nil
-}
-
-type listener struct{ net.Listener }
-
-func (l listener) Accept() (net.Conn, error) {
-	nc, err := l.Listener.Accept()
-	return socket.Direct(nc), err
+	return hostaddr.Lookup(nil).Listen(addr, net.Listen)
 }
 
 func (sockets) Dial(ctx context.Context, addr string) (net.Conn, error) {
-	return hostaddr.Lookup(nil).Dial(ctx, "tcp", addr, socket.Dial)
+	return hostaddr.Lookup(nil).Dial(ctx, "tcp", addr, new(net.Dialer).DialContext)
 }
 
 func (sockets) ListenPacket(addr string) (net.PacketConn, error) {

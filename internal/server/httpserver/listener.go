@@ -68,12 +68,6 @@ func (l *Listener) recordFailedHandshake(c net.Conn, err error) {
 	}
 }
 
-// bufferSetter is implemented by the TCP connections of the packages net and socket.
-type bufferSetter interface {
-	SetReadBuffer(bytes int) error
-	SetWriteBuffer(bytes int) error
-}
-
 // Accept returns the next connection. Beyond the connection limit, it still accepts up to
 // spareConns short-lived connections for supervisors and operators (see [IsSpare]). It responds to
 // all further connections with 503 and closes them.
@@ -85,7 +79,7 @@ func (l *Listener) Accept() (net.Conn, error) {
 		}
 		open := l.open.Add(1)
 		if open <= l.maxConns+spareConns || l.maxConns == 0 {
-			if tcp, ok := nc.(bufferSetter); ok && l.SocketBuffer > 0 {
+			if tcp, ok := nc.(*net.TCPConn); ok && l.SocketBuffer > 0 {
 				// If these fail, so does the first read.
 				_, _ = tcp.SetReadBuffer(l.SocketBuffer), tcp.SetWriteBuffer(l.SocketBuffer)
 			}

@@ -5,17 +5,7 @@ import (
 	"net"
 	"syscall"
 	"testing"
-
-	"cartwheel/internal/base/socket"
 )
-
-// directListener wraps connections with socket.Direct, as a node's listener does.
-type directListener struct{ net.Listener }
-
-func (l directListener) Accept() (net.Conn, error) {
-	nc, err := l.Listener.Accept()
-	return socket.Direct(nc), err
-}
 
 // Socket buffers count toward the memory limit of a node's container.
 func TestSocketBuffersAreBounded(t *testing.T) {
@@ -25,30 +15,28 @@ func TestSocketBuffersAreBounded(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer tcp.Close()
-	for _, below := range []net.Listener{tcp, directListener{tcp}} {
-		l := NewListener(below, 0)
-		l.SocketBuffer = bound
-		client, err := net.Dial("tcp", tcp.Addr().String())
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer client.Close()
-		nc, err := l.Accept()
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer nc.Close()
-		raw, err := unwrapConn(nc).Conn.(syscall.Conn).SyscallConn()
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, option := range []int{syscall.SO_RCVBUF, syscall.SO_SNDBUF} {
-			var size int
-			var refused error
-			err := raw.Control(func(fd uintptr) { size, refused = syscall.GetsockoptInt(int(fd), syscall.SOL_SOCKET, option) })
-			if err = errors.Join(err, refused); err != nil || size != 2*bound { // The kernel doubles the size.
-				t.Errorf("below a %T, option %d is %d: %v", below, option, size, err)
-			}
+	l := NewListener(tcp, 0)
+	l.SocketBuffer = bound
+	client, err := net.Dial("tcp", tcp.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	nc, err := l.Accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer nc.Close()
+	raw, err := unwrapConn(nc).Conn.(syscall.Conn).SyscallConn()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, option := range []int{syscall.SO_RCVBUF, syscall.SO_SNDBUF} {
+		var size int
+		var refused error
+		err := raw.Control(func(fd uintptr) { size, refused = syscall.GetsockoptInt(int(fd), syscall.SOL_SOCKET, option) })
+		if err = errors.Join(err, refused); err != nil || size != 2*bound { // The kernel doubles the size.
+			t.Errorf("option %d is %d: %v", option, size, err)
 		}
 	}
 }

@@ -20,7 +20,6 @@ import (
 	"time"
 
 	"cartwheel/client"
-	"cartwheel/internal/base/socket"
 )
 
 // A request fails with one of these errors, with a [StatusError], or with a network error.
@@ -143,7 +142,7 @@ func (c *Client) Connect(ctx context.Context) error {
 func (l *link) open(ctx context.Context, a Access, host string) error {
 	dial := a.Dial
 	if dial == nil {
-		dial = socket.Dial
+		dial = new(net.Dialer).DialContext
 	}
 	limited, cancel := context.WithTimeout(ctx, min(a.Timeout, maxDialTime))
 	defer cancel()
