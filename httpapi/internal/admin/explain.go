@@ -34,21 +34,22 @@ type ExplainResponse struct {
 
 // dryRunView is the predicted outcome of a request.
 type dryRunView struct {
-	OK       bool     `json:"ok"`
-	Perhaps  bool     `json:"perhaps,omitempty"` // the outcome depends on the hints that fallback nodes store
-	Asked    []string `json:"asked"`             // the owners that would respond; for a read, only as many as it needs
-	StandIns []string `json:"stand_ins"`
-	Level    string   `json:"level,omitempty"` // the quorum that would be missed
-	Got      int      `json:"got,omitempty"`
-	Want     int      `json:"want,omitempty"`
-	MayMiss  []string `json:"may_miss,omitempty"` // the vtags of values that a read may miss, because too few owners have them
+	OK        bool     `json:"ok"`
+	Perhaps   bool     `json:"perhaps,omitempty"` // the outcome depends on the hints that fallback nodes store
+	Asked     []string `json:"asked"`             // the owners that would respond; for a read, only as many as it needs
+	Fallbacks []string `json:"stand_ins"`
+	Level     string   `json:"level,omitempty"` // the quorum that would be missed
+	Got       int      `json:"got,omitempty"`
+	Want      int      `json:"want,omitempty"`
+	MayMiss   []string `json:"may_miss,omitempty"` // the vtags of values that a read may miss, because too few owners have them
 }
 
 // newDryRunView converts the predicted outcome of a read or write into its JSON form, which
 // identifies members by name.
 func newDryRunView(o quorum.DryRun, members []ring.Member) dryRunView {
 	v := dryRunView{OK: o.OK, Perhaps: o.Perhaps, Level: o.Level, Got: o.Got, Want: o.Want}
-	v.Asked, v.StandIns = namesOfMembers(members, o.Asked), namesOfMembers(members, o.StandIns)
+	v.Asked = namesOfMembers(members, o.Asked)
+	v.Fallbacks = namesOfMembers(members, o.StandIns)
 	for _, d := range o.Misses {
 		v.MayMiss = append(v.MayMiss, d.Tag())
 	}

@@ -12,7 +12,7 @@ import (
 func TestDryRunViewOmitsMembersOfANewerRing(t *testing.T) {
 	members := []ring.Member{{Name: "n1"}, {Name: "n2"}}
 	v := newDryRunView(quorum.DryRun{Asked: []int{1, 2}, StandIns: []int{3}}, members)
-	if !slices.Equal(v.Asked, []string{"n2"}) || v.StandIns == nil || len(v.StandIns) != 0 {
-		t.Errorf("asked %q and fallbacks %#v, want n2 and an empty list", v.Asked, v.StandIns)
+	if !slices.Equal(v.Asked, []string{"n2"}) || v.Fallbacks == nil || len(v.Fallbacks) != 0 {
+		t.Errorf("asked %q and fallbacks %#v, want n2 and an empty list", v.Asked, v.Fallbacks)
 	}
 }

@@ -28,7 +28,7 @@ func TestReadRoundTrip(t *testing.T) {
 		t.Errorf("for an owner: %+v, %v", q, err)
 	}
 	for i := range 8 {
-		digest, asked, did := i&1 != 0, i&2 != 0, i&6 == 6
+		digest, asked, applied := i&1 != 0, i&2 != 0, i&6 == 6
 		var id vclock.RequestID
 		if asked {
 			id[15] = 1
@@ -38,9 +38,9 @@ func TestReadRoundTrip(t *testing.T) {
 			t.Errorf("request: %+v, %v", q, err)
 		}
 		for _, o := range []vclock.Object{{}, newObject("a"), newObject("a", "b")} {
-			want := quorum.ReadReply{Object: o, Missing: o.Missing(), Did: did, Digest: o.Digest()}
+			want := quorum.ReadReply{Object: o, Missing: o.Missing(), Did: applied, Digest: o.Digest()}
 			got, err := decodeReadReply(transport.Join(encodeReadReply(want, digest, asked)), digest, asked)
-			if err != nil || got.Digest != want.Digest || got.Missing != want.Missing || got.Did != did {
+			if err != nil || got.Digest != want.Digest || got.Missing != want.Missing || got.Did != applied {
 				t.Errorf("digest=%v: %+v, %v; want %+v", digest, got, err, want)
 			}
 			if !digest && !got.Object.Equal(o) {
@@ -162,9 +162,9 @@ func FuzzDecoders(f *testing.F) {
 			again("result", transport.Join(encodeResult(res, nil, true)))
 		}
 		for _, digest := range []bool{true, false} {
-			for _, did := range []bool{true, false} {
-				if a, err := decodeReadReply(b, digest, did); err == nil {
-					again("read reply", transport.Join(encodeReadReply(a, digest, did)))
+			for _, applied := range []bool{true, false} {
+				if a, err := decodeReadReply(b, digest, applied); err == nil {
+					again("read reply", transport.Join(encodeReadReply(a, digest, applied)))
 				}
 			}
 		}
