@@ -15,7 +15,7 @@ export TEST_TIMEOUT ?= 40m
 
 # Build everything with the Badger patches, whose flags do not work in a Go workspace. "sudo make install" must work without Go.
 export GOWORK := off
-ifneq ($(filter-out install uninstall,$(or $(MAKECMDGOALS),build)),)
+ifneq ($(filter-out docs install uninstall,$(or $(MAKECMDGOALS),build)),)
 export GOFLAGS := $(or $(shell .ci/goflags),$(error The Badger patches could not be applied; see the message above))
 endif
 

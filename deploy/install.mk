@@ -12,6 +12,7 @@ CHECK_GO = packaging/check-go.sh "$$(go env GOVERSION)"
 # The manual and every file that it links to. Files in deploy and examples are selected by pattern, because users keep
 # private keys and downloaded data in those directories.
 MANUAL := README.md ARCHITECTURE.md CHANGELOG.md CONTRIBUTING.md LICENSE docs httpapi/openapi.yaml internal/data/backup/archive/doc.go \
+	clients/python/README.md clients/js/README.md clients/js/src/api.d.ts \
 	$(wildcard deploy/compose.yaml deploy/kubernetes/*.yaml deploy/kubernetes/cert-manager/*.yaml \
 		deploy/prometheus/*.y*ml deploy/grafana/*.json) \
 	$(wildcard $(foreach type,md sh go py js mjs,examples/*.$(type) examples/*/*.$(type)))
@@ -19,13 +20,16 @@ TO = $(DESTDIR)$(PREFIX)
 # The packaging tool is a separate module. It is built for this machine, regardless of the packages' target platform.
 PACKAGING := cd packaging && export GOFLAGS=-trimpath GOOS= GOARCH= CGO_ENABLED=0 &&
 
-.PHONY: install uninstall package image vuln test-install
+.PHONY: docs install uninstall package image vuln test-install
 
 bin/cartwheel: $(wildcard go.mod go.sum cmd/cartwheel/version.txt *.go */*.go */*/*.go */*/*/*.go */*/*/*/*.go httpapi/*.yaml internal/server/ui/* internal/server/ui/*/*)
 	$(MAKE) build
 
 bin/$(LICENSES): | bin/cartwheel
 	[[ -f $@ ]] || $(MAKE) build
+
+docs: ## build the manual as a site with navigation and search, which works offline, in dist/site
+	@rm -rf dist/site && .ci/docs dist/site $(MANUAL)
 
 install: $(INSTALLED) $(dir $(INSTALLED))$(LICENSES) ## install the binary, the systemd unit and the manual (PREFIX=/usr/local, DESTDIR=)
 	@# Remove the previous manual, whose pages may since have been renamed.
