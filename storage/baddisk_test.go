@@ -17,12 +17,15 @@ import (
 // "m", and applies damage to the first table.
 func twoTablesFirstCorrupt(t *testing.T, damage func(table []byte)) Config {
 	cfg := smallConfig(t.TempDir())
-	s := openLayoutStore(t, cfg)
-	s.write("a")
-	for _, name := range []string{"m", "z"} {
-		s.FlushSoon()
-		s.write(name)
-		s.mustCompact(0, 0)
+	h := defaultHooks()
+	h.options = func(o *badger.Options) { o.BaseTableSize = 2 << 10 }
+	s := newLayoutStore(t, mustOpenHooked(t, cfg, h))
+	mustPut(t, s.Store, key("a"), blindWrite(repeated(3<<10, "v")))
+	s.write("m")
+	s.flushMemTable(s)
+	s.mustCompact(0, 0)
+	if n := len(s.db.Tables()); n != 2 {
+		t.Fatalf("there are %d tables instead of 2", n)
 	}
 	path := tablePath(cfg.Dir, s.db.Tables()[0].ID)
 	mustClose(t, s.Store)
@@ -38,6 +41,7 @@ func twoTablesFirstCorrupt(t *testing.T, damage func(table []byte)) Config {
 }
 
 func TestUnreadableTableDoesNotAffectOthers(t *testing.T) {
+	skipUnlessPatched(t, "corrupt-block")
 	synctest.Test(t, func(t *testing.T) {
 		s := openLayoutStore(t, twoTablesFirstCorrupt(t, func(table []byte) { clear(table[:32]) }))
 		s.write("zz")
@@ -48,6 +52,7 @@ func TestUnreadableTableDoesNotAffectOthers(t *testing.T) {
 }
 
 func TestCorruptLastKeyDoesNotAffectOtherTables(t *testing.T) {
+	skipUnlessPatched(t, "corrupt-block")
 	synctest.Test(t, func(t *testing.T) {
 		s := openLayoutStore(t, twoTablesFirstCorrupt(t, func(table []byte) {
 			table[bytes.Index(table, recordKeyspace.appendKey(nil, key("a")))+1] ^= 1
@@ -80,6 +85,7 @@ func TestReadersWaitForCorruptBlockReport(t *testing.T) {
 }
 
 func TestVerifyReturnsWhenCommitHangs(t *testing.T) {
+	skipUnlessPatched(t, "compaction-on-request")
 	synctest.Test(t, func(t *testing.T) {
 		var hangs, ended atomic.Bool
 		cfg, h, disk := smallConfig(t.TempDir()), defaultHooks(), make(chan struct{})

@@ -25,7 +25,7 @@ const (
 	// configured size. Replicas receive the same writes, so with equal memtables they would all
 	// flush at the same moment, and no quorum could hide the delay. Each node therefore uses its
 	// own size. The size is the same after a restart, because logs of another size slow down the
-	// start (see replayMismatchedLogs).
+	// start (see flushOldLogs).
 	memTableJitterDivisor = 2
 	// A compaction starts when level 0 has level0Tables tables, each of which is a flushed
 	// memtable. At level0Stall tables, flushes stop until the compaction has finished. The numbers
@@ -41,6 +41,8 @@ const (
 	// of 0.01 really gives one false positive in 27 lookups. Most reads would then search a wrong
 	// table in level 0.
 	bloomFalsePositive = 0.0001
+
+	tableBlockBytes = 4 << 10
 
 	levelMultiplier = 10
 	tableMultiplier = 2
@@ -128,6 +130,9 @@ func badgerOptions(cfg Config, logger badger.Logger) badger.Options {
 	o.MemTableSize = jitteredMemTableSize(cfg.MemTableBytes, cfg.Owner)
 	o.NumMemtables = memTables
 	o.NumLevelZeroTables = level0Tables
+	if cfg.CompactsEarly {
+		o.NumLevelZeroTables = 1
+	}
 	o.NumLevelZeroTablesStall = level0Stall
 	o.NumCompactors = compactors
 	o.BaseTableSize = tableBytes(cfg.MemTableBytes)
@@ -138,14 +143,14 @@ func badgerOptions(cfg Config, logger badger.Logger) badger.Options {
 	o.CompactL0OnClose = false
 	o.LmaxCompaction = false
 
-	// When an unpatched compaction meets an unreadable block, it silently drops the rest of the
-	// table, so one flipped bit would lose megabytes. These options ensure that a block never
+	// When an unpatched iterator meets an unreadable block, it silently skips the rest of the
+	// table, so one flipped bit would hide megabytes. These options ensure that a block never
 	// becomes unreadable as a whole: there is no compression, and Badger verifies no checksums.
-	// Instead, each record has its own checksum, and the patched Badger reports corrupt blocks (see
-	// corruption.go).
+	// Instead, each record has its own checksum, and the patches or the guards report corrupt blocks (see
+	// corruption.go and guards.go).
 	o.Compression = options.None
 	o.ChecksumVerificationMode = options.NoVerification
-	o.BlockSize = 4 << 10
+	o.BlockSize = tableBlockBytes
 	o.BloomFalsePositive = bloomFalsePositive
 	o.BlockCacheSize = 0 // Uncompressed blocks are read directly from the mapped file.
 	o.IndexCacheSize = 0 // Indexes are read directly from the mapped file.
@@ -174,6 +179,9 @@ func (b badgerLogger) Errorf(format string, args ...any) {
 	// messages and returns no bytes, so the record is treated as corrupt. Failing the store would
 	// prevent the record's repair, again after every restart.
 	if strings.HasPrefix(format, "Unable to read: Key: ") || strings.HasPrefix(format, "Key: ") {
+		return
+	}
+	if strings.HasPrefix(format, "Received err: ") { // Open also returns this error, and may succeed after a repair.
 		return
 	}
 	b.failed(fmt.Errorf("badger: %s", text))

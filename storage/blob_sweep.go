@@ -46,11 +46,11 @@ func (s *Store) findBlobUse(txn *badger.Txn, id blob.ID, size int64) (use blobUs
 	if err != nil || !ok {
 		return blobUseUnknown, Key{}, err
 	}
-	ref, isCertain := lookUpBlobRef(txn, recordKeyspace, k)
+	ref, isCertain := s.lookUpBlobRef(txn, recordKeyspace, k)
 	switch {
 	case ref.isSet() && ref.id == id:
 		return blobUsed, k, nil
-	case !isCertain || mayBeQuarantined(txn, k, id) || s.corruptBlocks.found.Load(): // A corrupt block may hide the reference.
+	case !isCertain || s.mayBeQuarantined(txn, k, id) || s.corruptBlocks.found.Load(): // A corrupt block may hide the reference.
 		return blobUseUnknown, Key{}, nil
 	case ref.isSet() && !s.blobs.dir.Has(ref.id):
 		// The database has lost recent commits, and refers to a replaced file. This file may hold the newer value.
@@ -80,9 +80,13 @@ func (s *Store) readBlobKey(id blob.ID, size int64) ([]byte, error) {
 
 // lookUpBlobRef returns the blob reference in the entry of k in a keyspace, which is zero if there is no entry or no
 // reference. isCertain is false if the entry is corrupt.
-func lookUpBlobRef(txn *badger.Txn, in *Keyspace, k Key) (ref blobRef, isCertain bool) {
+func (s *Store) lookUpBlobRef(txn *badger.Txn, in *Keyspace, k Key) (ref blobRef, isCertain bool) {
 	defer recoverRead(new(storedRecord))
-	value, err := getCopy(txn, in.appendKey(nil, k))
+	var value []byte
+	item, err := s.lookUp(txn, in.appendKey(nil, k))
+	if err == nil {
+		value, err = item.ValueCopy(nil)
+	}
 	if err == nil {
 		ref, err = blobRefIn(recordKey(k), value) // A quarantined value is still sealed under the record's key.
 	}
@@ -90,8 +94,8 @@ func lookUpBlobRef(txn *badger.Txn, in *Keyspace, k Key) (ref blobRef, isCertain
 }
 
 // mayBeQuarantined reports whether the quarantined version of k's record, if there is one, may refer to the file id.
-func mayBeQuarantined(txn *badger.Txn, k Key, id blob.ID) bool {
-	ref, isCertain := lookUpBlobRef(txn, quarantineKeyspace, k)
+func (s *Store) mayBeQuarantined(txn *badger.Txn, k Key, id blob.ID) bool {
+	ref, isCertain := s.lookUpBlobRef(txn, quarantineKeyspace, k)
 	return !isCertain || ref.id == id
 }
 

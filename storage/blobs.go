@@ -200,8 +200,7 @@ func (s *Store) requestBlobDeletion() {
 }
 
 // errBlobInaccessible is wrapped by the error of a read that could not open a blob file although the file may be intact,
-// for example because it belongs to another user. Such an error fails the store, because treating the record as corrupt
-// would let a write replace it.
+// for example because it belongs to another user. Such an error fails the store (see isUnavailable).
 var errBlobInaccessible = errors.New("storage: cannot read a blob file")
 
 // readBlob reads and verifies the file of the record with the database key. It returns the file's content, and the

@@ -266,7 +266,7 @@ func (s *Store) scanLog(log ChangeLog, from uint64, visit func(c LoggedChange, b
 		return nil
 	}
 	return s.view(func(txn *badger.Txn) error {
-		err := iterate(txn, idPrefix(changeLogKeyspace, log.ID), binary.BigEndian.AppendUint64(nil, from), func(key, value []byte) bool {
+		err := s.iterate(txn, idPrefix(changeLogKeyspace, log.ID), binary.BigEndian.AppendUint64(nil, from), func(key, value []byte) bool {
 			form, body, err := unseal(key, value)
 			if err != nil || form != formLogEntry || len(key) != 1+idBytes+8 || len(body) < 8 {
 				s.reportCorruptDerived(nil, fmt.Errorf("%w: the change log entry %x is invalid", ErrCorrupt, key))
@@ -275,10 +275,11 @@ func (s *Store) scanLog(log ChangeLog, from uint64, visit func(c LoggedChange, b
 			c := LoggedChange{Sequence: binary.BigEndian.Uint64(key[1+idBytes:]), Version: binary.BigEndian.Uint64(body), Name: string(body[8:])}
 			return c.Sequence <= log.End && visit(c, logEntryBytes(key, value)) && c.Sequence < log.End
 		})
-		if err != nil {
+		if errors.Is(err, ErrCorrupt) {
 			s.reportCorruptDerived(nil, err)
+			return nil
 		}
-		return nil
+		return err
 	})
 }
 

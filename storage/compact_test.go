@@ -28,6 +28,7 @@ func (c recordSet) write(s *Store) {
 
 //test:heavy
 func TestOverwrittenSpaceIsReclaimed(t *testing.T) {
+	skipUnlessPatched(t, "compaction-on-request")
 	for _, name := range []string{"an hour", "chunks", "smaller", "reaped", "restart", "crash", "earlier version", "kept for a reader"} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -96,6 +97,7 @@ func TestOverwrittenSpaceIsReclaimed(t *testing.T) {
 // Continuing overwrites do not trigger a reclaim round. A round is throttled while clients are
 // reading, and is repeated if a restart interrupts it.
 func TestReclaimIsThrottledAndResumed(t *testing.T) {
+	skipUnlessPatched(t, "compaction-on-request")
 	synctest.Test(t, func(t *testing.T) {
 		c, cfg := recordSet{t, 40, 10 << 10}, smallConfig(t.TempDir())
 		s := mustOpen(t, cfg)
@@ -131,6 +133,7 @@ func TestReclaimIsThrottledAndResumed(t *testing.T) {
 
 // TestLatencyWhileReclaiming prints the latencies during a reclaim round. It takes a minute.
 func TestLatencyWhileReclaiming(t *testing.T) {
+	skipUnlessPatched(t, "compaction-on-request")
 	if os.Getenv("CARTWHEEL_E2E_LONG") == "" {
 		t.Skip("a measurement: set CARTWHEEL_E2E_LONG=1")
 	}

@@ -117,6 +117,7 @@ func countMissing(s *Store, writes int) (n int) {
 //
 //test:heavy
 func TestFailedCompactionKeepsItsInput(t *testing.T) {
+	skipUnlessPatched(t, "compaction-write-error")
 	full := smallConfig(t.TempDir())
 	writes := fillLevel0(t, full)
 	for _, every := range []uint64{1, 2, 3} {
@@ -161,6 +162,7 @@ func TestFailedCompactionKeepsItsInput(t *testing.T) {
 //
 //test:heavy
 func TestCorruptBlockDoesNotAffectOthers(t *testing.T) {
+	skipUnlessPatched(t, "corrupt-block")
 	// A block with one entry ends with the entry's offset 0, the count 1, the checksum and the
 	// checksum's length.
 	frame := []byte{0, 0, 0, 0, 0, 0, 0, 1}
@@ -201,6 +203,7 @@ func TestCorruptBlockDoesNotAffectOthers(t *testing.T) {
 // When the next log cannot be created, writes fail and reads continue. The test causes the error by
 // moving the directory for a while.
 func TestReadsContinueAfterLogCreationFails(t *testing.T) {
+	skipUnlessPatched(t, "log-creation")
 	cfg := smallConfig(t.TempDir() + "/objects")
 	h := defaultHooks()
 	h.free = func(string) (int64, error) { return 1 << 40, nil }
@@ -239,6 +242,7 @@ func TestReadsContinueAfterLogCreationFails(t *testing.T) {
 // If the last memtables cannot be flushed, Close returns an error instead of hanging, and no data
 // is lost.
 func TestCloseDoesNotWaitForFailingFlush(t *testing.T) {
+	skipUnlessPatched(t, "flush-failure")
 	cfg := smallConfig(t.TempDir())
 	h := defaultHooks()
 	h.free = func(string) (int64, error) { return 1 << 40, nil } // The directory will be gone, so fake the free space.
@@ -266,6 +270,7 @@ func TestCloseDoesNotWaitForFailingFlush(t *testing.T) {
 //
 //test:heavy
 func TestCompactionInParts(t *testing.T) {
+	skipUnlessPatched(t, "compaction-write-error")
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(20))
 	cfg, h := Config{Dir: t.TempDir(), Durability: OS, Logger: slog.New(slog.DiscardHandler)}, defaultHooks()
 	smallTables := func(o *badger.Options) { o.BaseTableSize = 64 << 10 }

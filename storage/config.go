@@ -146,6 +146,8 @@ type Config struct {
 	Commit    func(store func() error) error
 	FreeBytes func() int64
 	Now       func() time.Time
+	// CompactsEarly makes Badger compact every flushed table, so that a simulation with little data has compactions.
+	CompactsEarly bool
 
 	// MayHaveLostData reports whether a partition may have lost writes or promises, in which case the store
 	// does not vote on its linearizable keys. It must not block. By default, no partition has lost data.

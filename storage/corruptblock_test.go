@@ -45,6 +45,7 @@ func findInFile(t *testing.T, path, text string) int {
 // A flipped bit makes Badger look for a value in its value log. The record counts as corrupt, and
 // can be repaired.
 func TestFalseValuePointerDoesNotFailTheStore(t *testing.T) {
+	skipUnlessPatched(t, "corrupt-block")
 	cfg := smallConfig(t.TempDir())
 	s := mustOpen(t, cfg)
 	o := mustPut(t, s, key("victim"), blindWrite("v"))
@@ -66,6 +67,7 @@ func TestFalseValuePointerDoesNotFailTheStore(t *testing.T) {
 // A block is reported again when its corruption gets worse, because the first repair has left its
 // valid records in place.
 func TestWorseningBlockIsReportedAgain(t *testing.T) {
+	skipUnlessPatched(t, "corrupt-block")
 	cfg := smallConfig(t.TempDir())
 	s := mustOpen(t, cfg)
 	const writes = 100
@@ -96,10 +98,8 @@ func openCountingReverts(t *testing.T, cfg Config) (*Store, *atomic.Int64) {
 // mustCompact flushes the memtable and compacts a level.
 func mustCompact(t *testing.T, s *Store, level int) {
 	t.Helper()
-	db, patched := any(s.db).(patchedDB)
-	if !patched {
-		t.Skip("this build lacks the Badger patches")
-	}
+	skipUnlessPatched(t, "compaction-on-request")
+	db := any(s.db).(patchedDB)
 	if !s.flushMemTable(db) || !s.runCompaction(t.Context(), db, level, 0) {
 		t.Fatal("no compaction: ", s.Fenced())
 	}
@@ -108,6 +108,7 @@ func mustCompact(t *testing.T, s *Store, level int) {
 // A block is unreadable, and then readable again, so that repair finds nothing to do. When a
 // compaction later cannot read the block, it must be reported again.
 func TestFlakyBlockIsReportedAgain(t *testing.T) {
+	skipUnlessPatched(t, "corrupt-block")
 	cfg := smallConfig(t.TempDir())
 	s := mustOpen(t, cfg)
 	const writes = 100
@@ -136,6 +137,7 @@ func TestFlakyBlockIsReportedAgain(t *testing.T) {
 //
 //test:heavy
 func TestFlakyLastBlockHidesNoOtherTable(t *testing.T) {
+	skipUnlessPatched(t, "corrupt-block")
 	cfg := smallConfig(t.TempDir())
 	cfg.Durability = OS
 	const writes = 1200

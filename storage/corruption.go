@@ -10,6 +10,8 @@ import (
 	"sync/atomic"
 
 	"github.com/dgraph-io/badger/v4"
+
+	"cartwheel/storage/internal/guard"
 )
 
 // Patched reports whether this program was built with the Badger patches (internal/devtools/badgerpatch).
@@ -155,7 +157,27 @@ func partitionsBetween(from, to []byte) (partitions []uint16, known bool) {
 // DiskFull.
 type badgerEvents struct {
 	badgerLogger
-	s *Store
+	s     *Store
+	audit *guard.Audit
+}
+
+// newBadgerEvents returns the logger for a database. An unpatched Badger may panic or hang after an error, so an error then
+// halts the audit, which also fails the store.
+func (s *Store) newBadgerEvents(audit *guard.Audit) badgerEvents {
+	failed := s.reportFailure
+	if audit != nil {
+		failed = audit.Halt
+	}
+	return badgerEvents{badgerLogger{s.log, failed}, s, audit}
+}
+
+// Debugf informs the audit of the progress of compactions.
+func (b badgerEvents) Debugf(format string, args ...any) { b.audit.Observe(format, args) }
+
+// Warningf logs a warning from Badger, and informs the audit.
+func (b badgerEvents) Warningf(format string, args ...any) {
+	b.badgerLogger.Warningf(format, args...)
+	b.audit.Observe(format, args)
 }
 
 // CorruptBlock logs a corrupt table block that Badger has found, and notifies the observers (see
@@ -186,10 +208,10 @@ func (b badgerEvents) Errorf(format string, args ...any) {
 	b.badgerLogger.Errorf(format, args...)
 }
 
-// warnIfUnpatched logs a warning if this binary was built without the Badger patches.
-func warnIfUnpatched(log *slog.Logger) {
+// logIfUnpatched says what this binary lacks if it was built without the Badger patches.
+func logIfUnpatched(log *slog.Logger) {
 	if !Patched() {
-		log.Warn("this binary was built without Cartwheel's Badger patches, so a crash can bring back deleted keys " +
-			"even on a healthy disk, and a disk error can silently lose data; build it with make")
+		log.Info("this binary was built without Cartwheel's Badger patches; a binary from make is faster, frees disk space " +
+			"sooner, and copes better with a full or failing disk")
 	}
 }

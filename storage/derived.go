@@ -266,7 +266,7 @@ func (d *derived) stateEntry(prefix, name string, body []byte) entry {
 // whether an entry is valid. It returns the keys of all other entries with that prefix.
 func (s *Store) readStates(txn *badger.Txn, prefix string, load func(name string, body []byte) bool) (junk [][]byte) {
 	keyPrefix := stateKey(prefix, "")
-	err := iterate(txn, keyPrefix, nil, func(key, value []byte) bool {
+	err := s.iterate(txn, keyPrefix, nil, func(key, value []byte) bool {
 		form, body, err := unseal(key, value)
 		isCurrent := err == nil && form == formDerivedState && len(body) >= 8 && binary.BigEndian.Uint64(body) == s.derived.generation
 		if !isCurrent || !load(string(key[len(keyPrefix):]), body[8:]) {
@@ -281,8 +281,8 @@ func (s *Store) readStates(txn *badger.Txn, prefix string, load func(name string
 }
 
 // iterate calls visit for the entries whose keys start with prefix and are at least prefix+from, until visit returns
-// false. The slices are valid only during the call. An error wraps ErrCorrupt.
-func iterate(txn *badger.Txn, prefix, from []byte, visit func(key, value []byte) bool) (err error) {
+// false. The slices are valid only during the call. An error wraps ErrCorrupt or guard.ErrHalted.
+func (s *Store) iterate(txn *badger.Txn, prefix, from []byte, visit func(key, value []byte) bool) (err error) {
 	visiting := false
 	defer func() { // See recoverRead. A panic of visit is a bug, and not corruption.
 		if visiting {
@@ -292,7 +292,10 @@ func iterate(txn *badger.Txn, prefix, from []byte, visit func(key, value []byte)
 			err = fmt.Errorf("%w: badger panicked: %v", ErrCorrupt, p)
 		}
 	}()
-	it := txn.NewIterator(badger.IteratorOptions{Prefix: prefix}) // Prefetching must stay off (see cursor).
+	it, err := s.newIterator(txn, prefix)
+	if err != nil {
+		return err
+	}
 	defer it.Close()
 	more := true
 	for it.Seek(append(prefix[:len(prefix):len(prefix)], from...)); more && it.Valid(); {
@@ -347,7 +350,7 @@ func (s *Store) deleteUnused(ks *Keyspace, isInUseLocked func(id uint64) bool, w
 		var id uint64
 		more = false
 		err := s.view(func(txn *badger.Txn) error {
-			return iterate(txn, ks.localPrefix(), from, func(key, _ []byte) bool {
+			return s.iterate(txn, ks.localPrefix(), from, func(key, _ []byte) bool {
 				var padded [idBytes]byte // A shorter key is corrupt, and stays unless it sorts into an unused id.
 				copy(padded[:], key[1:])
 				next := binary.BigEndian.Uint64(padded[:])

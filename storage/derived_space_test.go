@@ -35,6 +35,7 @@ func TestDeletionsOfDerivedEntriesLeaveRoomForCompactions(t *testing.T) {
 
 // The index entries of each record are a hundred times as large as the record, so those of one batch could fill the disk.
 func TestIndexEntriesOfWritesRespectTheReserve(t *testing.T) {
+	skipUnlessPatched(t, "compaction-space")
 	var words string
 	for i := range 200 {
 		words += fmt.Sprint(i, " ")

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"cartwheel/storage/internal/disk"
+	"cartwheel/storage/internal/guard"
 )
 
 const (
@@ -24,6 +25,7 @@ const (
 //	cause                                     detected by
 //	a commit or a sync fails                  the batch writer
 //	Badger logs an error                      reportFailure, which passes it to watchCommits
+//	an unpatched compaction fails             the audit, through reportFailure
 //	a blob file cannot be opened              its reader (see errBlobInaccessible)
 //	a batch takes longer than CommitTimeout   watchCommits; the only case that sets hung
 //	the free space cannot be measured         watchSpace, and the start of each batch and transaction
@@ -33,6 +35,9 @@ const (
 func (s *Store) markFailed(cause error, hung bool) {
 	err := &ReadOnlyError{Cause: cause.Error(),
 		err: fmt.Errorf("%w: %w; it serves reads but rejects writes until it is restarted", ErrFenced, cause)}
+	if errors.Is(cause, guard.ErrHalted) { // Reads fail too.
+		err.err = fmt.Errorf("%w: %w", ErrFenced, cause)
+	}
 	orphans, reason, first := s.queue.fail(err, hung)
 	if first {
 		s.log.Error("the store has failed; the node is read-only until it is restarted", "err", cause)
@@ -98,6 +103,7 @@ func (s *Store) watchSpace() {
 			return
 		case <-tick.C:
 			s.measureTables()
+			s.refreshBlockChecker()
 			s.requestBlobDeletion()
 			seen = s.trackCompactionProgress(seen)
 			if size := s.tableBytes.Load(); size != advised {

@@ -15,6 +15,7 @@ import (
 // the Badger patches the process would crash, again at every start. The test makes one page of the
 // mapping unreadable.
 func TestUnreadableSector(t *testing.T) {
+	skipUnlessPatched(t, "corrupt-block")
 	cfg := smallConfig(t.TempDir())
 	const writes = 200
 	s := mustOpen(t, cfg)
@@ -59,7 +60,7 @@ func TestUnreadableLog(t *testing.T) {
 	}
 	var lost []string
 	v := salvager{dir: dir, reportLoss: func(file string, _ error) { lost = append(lost, file) }}
-	if err := v.repairLog("1.mem"); err != nil || len(lost) != 1 {
+	if _, err := v.repairLog("1.mem"); err != nil || len(lost) != 1 {
 		t.Errorf("%v, reported %v", err, lost)
 	}
 	if _, err := os.Lstat(filepath.Join(dir, quarantineDir, "1.mem")); err != nil {

@@ -13,9 +13,7 @@ import (
 // Level 0 is at its limit, the disk has no space to compact it, and all memtables are waiting to be
 // flushed.
 func TestVetoedCompactionBlocksNeitherCloseNorOpen(t *testing.T) {
-	if !Patched() {
-		t.Skip("only the patched Badger lets the store veto compactions")
-	}
+	skipUnlessPatched(t, "stalled-flush")
 	full := smallConfig(t.TempDir())
 	fillLevel0(t, full)
 	synctest.Test(t, func(t *testing.T) {
@@ -68,9 +66,7 @@ func TestVetoedCompactionBlocksNeitherCloseNorOpen(t *testing.T) {
 //
 //test:heavy
 func TestTableWithLongKeysFitsItsEstimate(t *testing.T) {
-	if !Patched() {
-		t.Skip("without the patches the index can be as large as the data")
-	}
+	skipUnlessPatched(t, "long-keys")
 	for _, length := range []int{500, 1400, 2100, 4096, maxNameBytes} {
 		cfg := smallConfig(t.TempDir())
 		cfg.Durability = OS

@@ -67,6 +67,7 @@ func fillInChild(t *testing.T, dir, reserve string) (acknowledged []string, refu
 //
 //test:heavy
 func TestFullDisk(t *testing.T) {
+	skipUnlessPatched(t, "compaction-on-request")
 	t.Parallel()
 	if testing.Short() {
 		t.Skip("fills a file system")

@@ -237,8 +237,7 @@ func (r IndexReader) Get(k Key) (vclock.Object, error) {
 // Version returns a number that changes with every write of a local record, without reading the record. The result of Get
 // is at least as new as that version. Version returns 0 if the record is missing or corrupt, which Get then reports.
 func (r IndexReader) Version(k Key) uint64 {
-	defer recoverRead(new(storedRecord))
-	item, err := r.txn.Get(recordKey(k))
+	item, err := r.s.lookUp(r.txn, recordKey(k))
 	if err != nil {
 		return 0
 	}
@@ -258,17 +257,18 @@ func (s *Store) ScanIndex(id IndexID, prefix, from string, visit func(key []byte
 	}
 	err := s.view(func(txn *badger.Txn) error {
 		keyPrefix := IndexEntry{id, prefix}.databaseKey()
-		err := iterate(txn, keyPrefix, []byte(from), func(key, value []byte) bool {
+		err := s.iterate(txn, keyPrefix, []byte(from), func(key, value []byte) bool {
 			if form, _, err := unseal(key, value); err != nil || form != formIndexEntry {
 				s.reportCorruptDerived(append([]byte(nil), key...), fmt.Errorf("%w: the index entry %.80q is invalid", ErrCorrupt, key))
 				return false
 			}
 			return visit(key[len(keyPrefix):], IndexReader{s, txn})
 		})
-		if err != nil {
+		if errors.Is(err, ErrCorrupt) {
 			s.reportCorruptDerived(nil, err)
+			return nil
 		}
-		return nil
+		return err
 	})
 	if after, _ := s.IndexState(id); err == nil && after != before {
 		return ErrIndexNotReady

@@ -18,6 +18,7 @@ import (
 //
 //test:heavy
 func TestCorruptIndexHidesNoRecordSilently(t *testing.T) {
+	skipUnlessPatched(t, "corrupt-index")
 	var keys []Key
 	for i := range uint16(40) {
 		keys = append(keys, Key{Partition: i + 1, Name: "k"})

@@ -184,16 +184,15 @@ func parseTableFooter(last []byte, size int64) (e tableFooter, err error) {
 	return e, nil
 }
 
-// indexMaxVersion returns the highest commit timestamp in a table, as recorded in the table's
-// index. It returns an error if the index does not match the checksum sum.
-func indexMaxVersion(index, sum []byte) (uint64, error) {
+// parseTableIndex returns a view of the index of a table. It returns an error if the index does not match the checksum sum.
+func parseTableIndex(index, sum []byte) (*fb.TableIndex, error) {
 	// Badger stores the checksum as a protobuf message. Field 2 is the CRC. Field 1, the algorithm,
 	// is 0 and therefore omitted.
 	want := binary.AppendUvarint([]byte{2 << 3}, uint64(crc32.Checksum(index, castagnoli)))
 	if !bytes.Equal(sum, want) {
-		return 0, errors.New("the table index does not match its checksum")
+		return nil, errors.New("the table index does not match its checksum")
 	}
-	return fb.GetRootAsTableIndex(index, 0).MaxVersion(), nil
+	return fb.GetRootAsTableIndex(index, 0), nil
 }
 
 // manifestHeader starts every MANIFEST. It has a magic string, the application's format version and

@@ -17,7 +17,7 @@ import (
 // so the hints for an owner form one range, which is sorted by partition.
 type Keyspace struct {
 	name        string
-	prefix      byte // from 1 to 127
+	prefix      byte // from 1 to 127; 0 is the anchor
 	suffixBytes int  // fixed length of the suffix
 	// hasHints is set if the keyspace has a second range for hints, under prefix + hintFlag.
 	hasHints bool

@@ -48,6 +48,7 @@ func closeFailedStore(t *testing.T, s *Store) {
 // Close wakes the compactor, which may try the same tables again. The manifest would then list
 // their records twice.
 func TestNoCompactionFollowsAFailedManifest(t *testing.T) {
+	skipUnlessPatched(t, "manifest-failure")
 	fail := failingManifest(t)
 	for range 8 { // Whether it tries is a matter of chance.
 		synctest.Test(t, func(t *testing.T) {
@@ -74,6 +75,7 @@ func TestNoCompactionFollowsAFailedManifest(t *testing.T) {
 }
 
 func TestFailedManifestKeepsTheFlushedTable(t *testing.T) {
+	skipUnlessPatched(t, "manifest-failure")
 	fail := failingManifest(t)
 	synctest.Test(t, func(t *testing.T) {
 		cfg := smallConfig(t.TempDir())
@@ -121,6 +123,7 @@ func openStalledStore(t *testing.T, cfg Config) (s layoutStore, slow chan struct
 
 // A crash has left more logs than the flush queue holds, and the first flush fails.
 func TestOpenAfterAStallDoesNotWaitForAFailedFlush(t *testing.T) {
+	skipUnlessPatched(t, "flush-failure")
 	fail := failingManifest(t)
 	var dir string
 	keep := t
@@ -144,6 +147,7 @@ func TestOpenAfterAStallDoesNotWaitForAFailedFlush(t *testing.T) {
 
 // The compaction that would end a stall fails.
 func TestCloseAfterAStallThatCannotEnd(t *testing.T) {
+	skipUnlessPatched(t, "compaction-retry")
 	fail := failingManifest(t)
 	synctest.Test(t, func(t *testing.T) {
 		cfg := smallConfig(t.TempDir())
@@ -180,7 +184,7 @@ func TestMismatchedLogThatCannotBeFlushed(t *testing.T) {
 	} else if !strings.Contains(err.Error(), "replay old logs") {
 		t.Error(err)
 	}
-	if mustGet(t, mustOpen(t, cfg), key("k")).Missing() {
+	if mustGet(t, mustOpen(t, smallConfig(copyDir(t, cfg.Dir))), key("k")).Missing() {
 		t.Error("the record is gone")
 	}
 }

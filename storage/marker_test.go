@@ -25,6 +25,7 @@ func openLayoutStore(t *testing.T, cfg Config) layoutStore {
 }
 
 func newLayoutStore(t *testing.T, s *Store) layoutStore {
+	skipUnlessPatched(t, "compaction-on-request")
 	return layoutStore{s, any(s.db).(patchedDB), t}
 }
 
@@ -56,6 +57,7 @@ func (s layoutStore) expect(name string, there bool) {
 // While a slow compaction is using the table with the value, the unpatched Badger would merge the
 // rest of level 0 in memory.
 func TestLevel0IsNotMergedInItself(t *testing.T) {
+	skipUnlessPatched(t, "level0-merge")
 	synctest.Test(t, func(t *testing.T) {
 		time.Sleep(200 * 365 * 24 * time.Hour) // Badger merges only old files, and file times come from the real clock.
 		s := openLayoutStore(t, smallConfig(t.TempDir()))
@@ -148,6 +150,7 @@ func TestMarkerOutlivesTornManifest(t *testing.T) {
 // list aliases level 0's own list, the append overwrites tables that were flushed in the meantime.
 // There is no hook at that point, so the test inspects the list.
 func TestCompactionLeavesTheListOfLevel0Alone(t *testing.T) {
+	skipUnlessPatched(t, "level0-list")
 	synctest.Test(t, func(t *testing.T) {
 		s := openLayoutStore(t, smallConfig(t.TempDir()))
 		s.write("k")

@@ -92,8 +92,9 @@ func (n *Names) Seek(partition uint16, name string) bool {
 			if n.hint != "" {
 				prefix = recordKeyspace.appendPartitionPrefix(nil, n.hint, partition)
 			}
-			// Prefetching must stay off (see cursor).
-			n.it = n.txn.NewIterator(badger.IteratorOptions{Prefix: prefix})
+			if n.it, n.err = n.s.newIterator(n.txn, prefix); n.err != nil {
+				return
+			}
 		}
 		n.it.Seek(n.seekBuf)
 	})

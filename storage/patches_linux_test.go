@@ -43,6 +43,7 @@ func createTable(t *testing.T, n int) *table.Table {
 
 // On a full disk, a system call returns an error, whereas a write to a mapping raises SIGBUS.
 func TestTablesAreWrittenThroughADescriptor(t *testing.T) {
+	skipUnlessPatched(t, "table-write")
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	writtenBySystemCalls := func() (written int64) {
@@ -62,6 +63,7 @@ func TestTablesAreWrittenThroughADescriptor(t *testing.T) {
 
 // A table counts how many more blocks it will fetch with system calls. Each block that was not in memory resets the count.
 func TestTableFetchesBlocksWhileTheyAreCold(t *testing.T) {
+	skipUnlessPatched(t, "cold-blocks")
 	cold := createTable(t, 1000)
 	field := reflect.ValueOf(cold).Elem().FieldByName("prefetchBudget")
 	if !field.IsValid() {

@@ -19,6 +19,14 @@ import (
 	"github.com/dgraph-io/badger/v4/y"
 )
 
+// skipUnlessPatched skips a test that needs the named patch, if Badger is unpatched.
+func skipUnlessPatched(t testing.TB, patch string) {
+	t.Helper()
+	if !Patched() {
+		t.Skipf("this test needs the Badger patch %s; make test runs it with the patches", patch)
+	}
+}
+
 // measureAllocs returns how many bytes and objects the process allocates during f.
 func measureAllocs(f func()) (bytes, objects uint64) {
 	var before, after runtime.MemStats
@@ -96,6 +104,7 @@ func plainTable() table.Options {
 }
 
 func TestRequestedCompactionDropsDeletedRecords(t *testing.T) {
+	skipUnlessPatched(t, "compaction-on-request")
 	synctest.Test(t, func(t *testing.T) {
 		s := openLayoutStore(t, smallConfig(t.TempDir()))
 		entries := func() (n uint32) {
@@ -120,6 +129,7 @@ func TestRequestedCompactionDropsDeletedRecords(t *testing.T) {
 }
 
 func TestVersionKeptForAReaderCountsAsStale(t *testing.T) {
+	skipUnlessPatched(t, "stale-versions")
 	synctest.Test(t, func(t *testing.T) {
 		const valueBytes = 20 << 10
 		s := openLayoutStore(t, smallConfig(t.TempDir()))
@@ -136,6 +146,7 @@ func TestVersionKeptForAReaderCountsAsStale(t *testing.T) {
 }
 
 func TestLargeValueIsBufferedOnce(t *testing.T) {
+	skipUnlessPatched(t, "large-values")
 	value := y.ValueStruct{Value: make([]byte, mib)}
 	builder := table.NewTableBuilder(plainTable())
 	defer builder.Close()
@@ -149,6 +160,7 @@ func TestLargeValueIsBufferedOnce(t *testing.T) {
 }
 
 func TestTableBuildersAllocateOnDemand(t *testing.T) {
+	skipUnlessPatched(t, "builder-pool")
 	large := plainTable()
 	large.TableSize = 16 * mib
 	if bytes, _ := measureAllocs(func() { table.NewTableBuilder(large).Close() }); bytes > mib {
@@ -158,6 +170,7 @@ func TestTableBuildersAllocateOnDemand(t *testing.T) {
 
 // Each part of a compaction writes its own tables. The data fits into one table, so the tables count the parts.
 func TestCompactionHasOnePartPerFourCPUs(t *testing.T) {
+	skipUnlessPatched(t, "compaction-goroutines")
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(0))
 	for cpus, parts := range map[int]int{2: 1, 8: 2} {
 		runtime.GOMAXPROCS(cpus)
@@ -181,6 +194,7 @@ func TestCompactionHasOnePartPerFourCPUs(t *testing.T) {
 
 // Searching a table allocates an iterator, so the allocations count the tables that were searched.
 func TestGetSkipsOlderTables(t *testing.T) {
+	skipUnlessPatched(t, "skip-older-tables")
 	db, k := openBareDB(t, smallConfig(t.TempDir()), nil), numberedKey(0)
 	var allocations []float64
 	for range 4 {
@@ -194,6 +208,7 @@ func TestGetSkipsOlderTables(t *testing.T) {
 }
 
 func TestGetCopiesItsValueOnce(t *testing.T) {
+	skipUnlessPatched(t, "value-copies")
 	const valueBytes, gets = 64 << 10, 20
 	db := openBareDB(t, smallConfig(t.TempDir()), nil)
 	db.fill(1, valueBytes)
@@ -221,6 +236,7 @@ func (w memTableWatcher) Debugf(format string, _ ...any) {
 }
 
 func TestCommitWritesOnItsOwnGoroutine(t *testing.T) {
+	skipUnlessPatched(t, "inline-commit")
 	var stack string
 	db := openBareDB(t, smallConfig(t.TempDir()), func(o *badger.Options) { o.Logger = memTableWatcher{&stack} })
 	if db.fill(1, 1); !strings.Contains(stack, t.Name()) {
@@ -229,6 +245,7 @@ func TestCommitWritesOnItsOwnGoroutine(t *testing.T) {
 }
 
 func TestLogEntriesAreEncodedWithoutAllocating(t *testing.T) {
+	skipUnlessPatched(t, "log-encoding")
 	const entries = 500
 	db := openBareDB(t, smallConfig(t.TempDir()), nil)
 	txn := db.NewTransactionAt(0, true)
@@ -242,6 +259,7 @@ func TestLogEntriesAreEncodedWithoutAllocating(t *testing.T) {
 }
 
 func TestMemTableInsertDoesNotAllocate(t *testing.T) {
+	skipUnlessPatched(t, "memtable-arena")
 	const entries = 1000
 	list, keys := skl.NewSkiplist(mib), make([][]byte, entries)
 	for i := range keys {

@@ -3,8 +3,6 @@ package storage
 import (
 	"bytes"
 	"fmt"
-
-	"github.com/dgraph-io/badger/v4"
 )
 
 // HasPrefix reports whether any partition has a local record whose name starts with prefix.
@@ -23,7 +21,10 @@ func (s *Store) HasPrefix(prefix string) (found bool, err error) {
 	}()
 	txn := s.db.NewTransactionAt(at, false)
 	defer txn.Discard()
-	it := txn.NewIterator(badger.IteratorOptions{Prefix: recordKeyspace.localPrefix()})
+	it, err := s.newIterator(txn, recordKeyspace.localPrefix())
+	if err != nil {
+		return false, err
+	}
 	defer it.Close()
 	for partition := 0; partition <= 0xffff; partition++ {
 		// Names with the prefix, such as the keys of a bucket, can be in any partition, so each

@@ -42,7 +42,10 @@ func prepareDir(dir string) error {
 			// A crash while Badger creates or removes a log leaves an empty file, and Badger
 			// refuses to start with such a file.
 			err = os.Remove(path)
-		case isLog, e.Name() == badger.ManifestFilename:
+		case e.Name() == openMarkerFile:
+			// If a closed database was copied over a copy of the open one, unused blob files remain despite the marker.
+			err = os.RemoveAll(filepath.Join(dir, sweptMarkerFile))
+		case isLog, e.Name() == badger.ManifestFilename, e.Name() == checkpointFile:
 			// After the process was killed, the page cache may hold log entries that were never
 			// synced. Badger would replay them, and a merge of the same object would then be
 			// acknowledged without a write, although a power failure could still lose the entries.
@@ -63,7 +66,7 @@ func prepareDir(dir string) error {
 func isDisposableFile(name string) bool {
 	switch filepath.Ext(name) {
 	case disk.ValueLogSuffix, salvageSuffix:
-		return true
+		return name != checkpointFile
 	}
 	return name == badger.KeyRegistryFileName || name == "DISCARD"
 }
@@ -77,7 +80,7 @@ func (s *Store) initialize() (err error) {
 	s.snapshots = newSnapshots(s.lastCommitTS)
 	// No reader from before the restart exists, so compactions may drop all but the newest version
 	// of each key.
-	s.db.SetDiscardTs(s.lastCommitTS)
+	s.allowDiscard(s.lastCommitTS)
 	if s.wals, err = disk.WatchLogs(s.cfg.Dir, s.cfg.Durability == OS, s.log); err != nil {
 		return err
 	}

@@ -32,7 +32,7 @@ type storedRecord struct {
 	head   chunkHeader // set for a chunked record
 	blob   blobRef     // set for a record in a blob file, even if that file is corrupt
 	raw    []byte      // database value of a corrupt record; nil if it was unreadable
-	err    error       // wraps ErrCorrupt or errBlobInaccessible; record is then zero
+	err    error       // wraps ErrCorrupt, unless isUnavailable; record is then zero
 }
 
 // databaseBytes returns about how much of the record is in the database, where only a compaction can reclaim it.
@@ -123,15 +123,14 @@ func (s *Store) readLarge(large largeRead, read func() ([]byte, error)) ([]byte,
 
 // readRecord reads the record of k at a snapshot. The result is a copy that belongs to the caller.
 func (s *Store) readRecord(txn *badger.Txn, k Key, large largeRead) (st storedRecord) {
-	defer recoverRead(&st)
-	item, err := txn.Get(recordKey(k))
+	item, err := s.lookUp(txn, recordKey(k))
 	// Only this error means that there is no record. After any other error the record may exist,
 	// and a write must not silently treat it as missing.
 	if errors.Is(err, badger.ErrKeyNotFound) {
 		return storedRecord{}
 	}
 	if err != nil {
-		return storedRecord{err: fmt.Errorf("%w: %w", ErrCorrupt, err)}
+		return storedRecord{err: err}
 	}
 	return s.readItem(txn, k, item, large)
 }

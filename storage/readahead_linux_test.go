@@ -112,6 +112,7 @@ func readAheadDisabled(t *testing.T, dir, suffix string) map[string]bool {
 //
 //test:heavy
 func TestScansReadAhead(t *testing.T) {
+	skipUnlessPatched(t, "scan-read-ahead")
 	const values, valueBytes = 4000, 1 << 10
 	cfg := Config{Dir: t.TempDir(), Durability: OS}
 	s := mustOpen(t, cfg)

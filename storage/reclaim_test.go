@@ -103,9 +103,7 @@ func (c recordSet) checkShrinks(s *Store, full int64) {
 
 //test:heavy
 func TestDeletedSpaceIsReclaimed(t *testing.T) {
-	if !Patched() {
-		t.Skip("this Badger makes no compactions on request (internal/devtools/badgerpatch)")
-	}
+	skipUnlessPatched(t, "compaction-on-request")
 	for _, name := range []string{"level 0", "several levels", "chunks", "tombstones", "restart", "old reader", "no room"} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"math"
 	"os"
 	"path/filepath"
 	"strings"
@@ -11,6 +12,7 @@ import (
 	"github.com/dgraph-io/badger/v4"
 
 	"cartwheel/storage/internal/disk"
+	"cartwheel/storage/internal/guard"
 )
 
 // logFactor is the ratio in Badger between the size of a write-ahead log and the size of its
@@ -20,14 +22,17 @@ const logFactor = 2
 // maxReplayBytes limits the memtable for a replay, so that its log stays within 32-bit offsets.
 const maxReplayBytes = 1 << 30
 
-// replayMismatchedLogs flushes write-ahead logs that a crashed process with a different memtable
-// size has left behind. Badger replays a log into one memtable of the configured size, and exits
-// the process if the log does not fit. This function therefore opens the database once with a
-// memtable that is large enough, and closes it again, which writes the memtable to a table.
-func (s *Store) replayMismatchedLogs() error {
+// flushOldLogs turns the write-ahead logs of a crashed process into tables, by opening the database without compactions
+// and closing it again. It does so only in these cases:
+//   - The process had a different memtable size. Badger replays a log into one memtable of the configured size, and exits
+//     the process if the log does not fit.
+//   - A log lacks the anchor. Its table must exist before bridgeLevel0 runs.
+//   - Badger is unpatched. Its Open could wait for a compaction, while the audit of that compaction waits for Open.
+func (s *Store) flushOldLogs(logs repairResult) error {
 	own := jitteredMemTableSize(s.cfg.MemTableBytes, s.cfg.Owner)
 	largest, err := largestMismatchedLog(s.cfg.Dir, logFactor*own)
-	if err != nil || largest == 0 {
+	isNeeded := largest > 0 || logs.lacksAnchor || logs.hasCommits && !Patched()
+	if err != nil || !isNeeded {
 		return err
 	}
 	// A log is created with twice the size of its memtable. If the log was replayed before,
@@ -38,8 +43,12 @@ func (s *Store) replayMismatchedLogs() error {
 	if err := s.checkSpaceToStart(tableSpace(max(s.cfg.MemTableBytes, largest/logFactor))); err != nil {
 		return err
 	}
-	s.log.Info("replaying write-ahead logs that were written with a different memtable size", "largest_log", largest)
-	db, err := s.openBadger(size)
+	s.log.Info("replaying write-ahead logs", "memtable_bytes", size)
+	db, err := s.openBadger(func(o *badger.Options) {
+		o.MemTableSize = size
+		o.NumCompactors = 0
+		o.NumLevelZeroTablesStall = math.MaxInt
+	})
 	if err == nil {
 		err = s.closeBadger(db) // A log that remains would not fit when the database is opened next.
 	}
@@ -72,21 +81,14 @@ func largestMismatchedLog(dir string, usual int64) (int64, error) {
 	return largest, nil
 }
 
-// openBadger opens the database with memtables of the given size. If tables overlap within a level,
+// openBadger opens the database with the store's options as changed by adjust. If tables overlap within a level,
 // it moves all tables to level 0, which reports possible data loss, and tries again.
-func (s *Store) openBadger(memTable int64) (*badger.DB, error) {
-	// Use managed mode, in which the store assigns the timestamps. With Badger's own timestamps,
-	// every read waits for the commit in flight.
-	o := badgerOptions(s.cfg, badgerEvents{badgerLogger{s.log, s.reportFailure}, s})
-	o.Dir, o.ValueDir, o.MemTableSize = s.badgerDir, s.badgerDir, memTable
-	if s.hooks.options != nil {
-		s.hooks.options(&o)
-	}
-	db, err := badger.OpenManaged(o)
+func (s *Store) openBadger(adjust func(*badger.Options)) (*badger.DB, error) {
+	db, err := s.tryOpenBadger(adjust)
 	// Badger has no typed error for tables that overlap within a level.
 	if err != nil && strings.Contains(err.Error(), "Level validation") {
-		if err = s.newSalvager().moveAllToLevel0(); err == nil {
-			db, err = badger.OpenManaged(o)
+		if err = withDirLock(s.cfg.Dir, s.newSalvager().moveAllToLevel0); err == nil {
+			db, err = s.tryOpenBadger(adjust)
 		}
 	}
 	if err != nil {
@@ -95,10 +97,33 @@ func (s *Store) openBadger(memTable int64) (*badger.DB, error) {
 	return db, nil
 }
 
+// tryOpenBadger sets s.audit and opens the database in managed mode, in which the store assigns the timestamps. With
+// Badger's own timestamps, every read waits for the commit in flight.
+func (s *Store) tryOpenBadger(adjust func(*badger.Options)) (*badger.DB, error) {
+	if err := withDirLock(s.cfg.Dir, s.newSalvager().bridgeLevel0); err != nil {
+		return nil, err
+	}
+	s.audit = s.newAudit()
+	o := badgerOptions(s.cfg, s.newBadgerEvents(s.audit))
+	o.Dir, o.ValueDir = s.badgerDir, s.badgerDir
+	if s.hooks.options != nil {
+		s.hooks.options(&o)
+	}
+	adjust(&o)
+	return s.audit.Open(o)
+}
+
 // closeBadger closes db, and also returns an error if the final flush failed. Badger only logs that
 // failure.
 func (s *Store) closeBadger(db *badger.DB) error {
-	err := db.Close()
+	var err error
+	if s.audit != nil && s.wals != nil {
+		err = s.wals.SyncAll()
+	}
+	err = errors.Join(err, s.blocks.Load().Close(), s.audit.Close(db))
+	if errors.Is(err, guard.ErrHalted) {
+		return fmt.Errorf("the database was not closed cleanly: %w", err)
+	}
 	select {
 	case failed := <-s.failures:
 		return errors.Join(err, fmt.Errorf("the database was not closed cleanly, because the memtables could not be flushed: %w", failed))

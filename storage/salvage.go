@@ -14,8 +14,12 @@ import (
 	"syscall"
 
 	"github.com/dgraph-io/badger/v4"
+	"github.com/dgraph-io/badger/v4/fb"
+	"github.com/dgraph-io/badger/v4/table"
+	"github.com/dgraph-io/badger/v4/y"
 
 	"cartwheel/storage/internal/disk"
+	"cartwheel/storage/internal/guard"
 )
 
 // quarantineDir is the subdirectory in which corrupt files are kept for inspection.
@@ -52,6 +56,7 @@ func unmarkOpen(dir string) error {
 //     quarantineDir. The log's valid prefix is kept.
 //   - The MANIFEST, which lists the tables, is rewritten if it is missing, corrupt or older than the
 //     tables.
+//   - An unchecked compaction is rolled back, and logs that have been flushed are removed.
 //
 // The salvager reports corruption before it changes anything. Afterwards the store may have older
 // versions of its records, so the records get fresh actors. Lost hints are only logged, because
@@ -63,6 +68,10 @@ type salvager struct {
 	dir string
 	// reportLoss is called for each file from which records may have been lost.
 	reportLoss func(file string, why error)
+	// verifiesBlocks makes the repair read all tables and drop their corrupt blocks, which an unpatched Badger cannot skip.
+	verifiesBlocks bool
+	// tableOptions are the options of the tables that the salvager writes.
+	tableOptions table.Options
 }
 
 // moveToQuarantine moves the named file to quarantineDir.
@@ -121,20 +130,30 @@ func (v salvager) replaceFile(name string, old, data []byte) error {
 	if err == nil && old != nil && os.Link(filepath.Join(v.dir, name), kept) != nil {
 		err = os.WriteFile(kept, old, 0o600) // This file system has no hard links.
 	}
+	if err != nil {
+		return fmt.Errorf("quarantine %s: %w", name, err)
+	}
+	return v.writeAtomically(name, data)
+}
+
+// writeAtomically durably creates or replaces the named file.
+func (v salvager) writeAtomically(name string, data []byte) error {
 	temp := filepath.Join(v.dir, name+salvageSuffix)
-	if err == nil {
-		err = os.WriteFile(temp, data, 0o600)
-	}
-	if err == nil {
-		err = disk.Sync(temp)
-	}
+	err := writeSynced(temp, data)
 	if err == nil {
 		err = os.Rename(temp, filepath.Join(v.dir, name))
 	}
 	if err != nil {
 		return fmt.Errorf("replace %s: %w", name, err)
 	}
-	return nil
+	return disk.Sync(v.dir)
+}
+
+func writeSynced(path string, data []byte) error {
+	if err := os.WriteFile(path, data, 0o600); err != nil {
+		return err
+	}
+	return disk.Sync(path)
 }
 
 // hasQuarantinedFiles reports whether a file has ever been quarantined, even by a start that later
@@ -147,58 +166,94 @@ func (s *Store) hasQuarantinedFiles() bool {
 // newSalvager returns a salvager for the store's directory, which logs each loss and reports it to
 // the observers.
 func (s *Store) newSalvager() salvager {
-	return salvager{dir: s.cfg.Dir, reportLoss: func(file string, why error) {
+	report := func(file string, why error) {
 		s.log.Error("a database file is corrupt; lost records will be fetched from other replicas, or must be "+
 			"restored from a backup if there are none",
 			"file", filepath.Join(s.cfg.Dir, file), "err", why, "kept_in", quarantineDir)
 		s.stats.corrupt.Add(1)
 		s.reportStoreCorrupt("")
-	}}
+	}
+	return salvager{
+		dir:            s.cfg.Dir,
+		reportLoss:     report,
+		verifiesBlocks: !Patched(),
+		tableOptions:   table.Options{BlockSize: tableBlockBytes, BloomFalsePositive: bloomFalsePositive},
+	}
 }
 
-// salvageFiles repairs the write-ahead logs, and then the tables and the MANIFEST, before Badger
-// opens them. It reports any data loss to the observers. A log that is missing after a crash counts
-// as a loss. Finally it removes openMarkerFile.
-func (s *Store) salvageFiles() error {
-	v := s.newSalvager()
-	entries, err := os.ReadDir(s.cfg.Dir)
-	if err != nil {
-		return fmt.Errorf("read database directory: %w", err)
+// repairResult describes the logs that Badger will replay.
+type repairResult struct {
+	hasCommits  bool
+	lacksAnchor bool // whether an earlier release has written one of the logs
+}
+
+// repairAll repairs the write-ahead logs, the tables and the MANIFEST, and removes openMarkerFile. A log that is missing
+// after a crash counts as a loss.
+func (v salvager) repairAll() (r repairResult, err error) {
+	hasLoss := false
+	report := v.reportLoss
+	v.reportLoss = func(file string, why error) {
+		hasLoss = true
+		report(file, why)
 	}
-	var wasOpen, hasLog bool
+	logs, err := v.repairLogs()
+	if err != nil {
+		return r, err
+	}
+	if err := v.rollBack(logs); err != nil {
+		return r, err
+	}
+	// Tables and MANIFEST are repaired together, because each can be judged only with the other.
+	flushed, err := v.repairTables(logs)
+	if err != nil {
+		return r, err
+	}
+	if err := unmarkOpen(v.dir); err != nil { // This also syncs the repairs.
+		return r, err
+	}
+	logs, err = v.removeFlushedLogs(logs, flushed, hasLoss)
+	r.hasCommits = len(logs) > 0
+	r.lacksAnchor = slices.ContainsFunc(logs, func(l logFile) bool { return !l.hasAnchor })
+	return r, err
+}
+
+// repairLogs repairs and describes all write-ahead logs.
+func (v salvager) repairLogs() (logs []logFile, err error) {
+	entries, err := os.ReadDir(v.dir)
+	if err != nil {
+		return nil, fmt.Errorf("read database directory: %w", err)
+	}
+	wasOpen := false
 	for _, e := range entries {
 		wasOpen = wasOpen || e.Name() == openMarkerFile
 		if filepath.Ext(e.Name()) == disk.LogSuffix {
-			hasLog = true
-			if err := v.repairLog(e.Name()); err != nil {
-				return err
+			valid, err := v.repairLog(e.Name())
+			if err != nil {
+				return nil, err
 			}
+			logs = append(logs, describeLog(e.Name(), valid))
 		}
 	}
-	if wasOpen && !hasLog {
+	if wasOpen && len(logs) == 0 {
 		v.reportLoss("*"+disk.LogSuffix, errors.New("the database was not closed cleanly, and its write-ahead log is missing or empty"))
 	}
-	// Tables and MANIFEST are repaired together, because each can be judged only with the other.
-	if err := v.repairTables(); err != nil {
-		return err
-	}
-	return unmarkOpen(s.cfg.Dir) // This also syncs the repairs.
+	return logs, nil
 }
 
 // repairLog truncates a corrupt write-ahead log to its valid transactions, resets a corrupt
 // encryption key id, and quarantines the original file. It does not change a valid log. repairLog
-// reports a truncation as data loss, and removes a log that has no valid transaction.
-func (v salvager) repairLog(name string) error {
+// reports a truncation as data loss, and removes a log that has no valid transaction. It returns the valid prefix.
+func (v salvager) repairLog(name string) (valid []byte, err error) {
 	data, err := os.ReadFile(filepath.Join(v.dir, name))
 	if err != nil && !errors.Is(err, syscall.EIO) {
-		return fmt.Errorf("read log: %w", err)
+		return nil, fmt.Errorf("read log: %w", err)
 	}
 	end, corrupt := validLogLength(data)
 	corrupt = corrupt || err != nil // The disk could not read the rest.
 	// Logs are never encrypted, so a nonzero encryption key id is corrupt.
 	hasKeyID := len(data) >= 8 && !isAllZero(data[:8])
 	if !corrupt && !hasKeyID {
-		return nil
+		return data[:end], nil
 	}
 	original := data
 	if hasKeyID {
@@ -211,41 +266,68 @@ func (v salvager) repairLog(name string) error {
 	}
 	if end <= logHeaderBytes {
 		// No transaction is left. Badger creates a new log.
-		return v.moveToQuarantine(name)
+		return nil, v.moveToQuarantine(name)
 	}
-	return v.replaceFile(name, original, data[:end])
+	return data[:end], v.replaceFile(name, original, data[:end])
 }
 
 // repairTables quarantines corrupt tables, and rewrites the MANIFEST if it does not list exactly
 // the tables that chooseTables selects. Badger would delete any table that the MANIFEST does not
-// list. repairTables reports corrupt tables and an untrusted MANIFEST as data loss.
-func (v salvager) repairTables() error {
+// list. repairTables reports corrupt tables and an untrusted MANIFEST as data loss. It returns the
+// timestamp of the newest commit in the tables.
+func (v salvager) repairTables(logs []logFile) (flushed uint64, err error) {
 	data, err := os.ReadFile(filepath.Join(v.dir, badger.ManifestFilename))
 	if errors.Is(err, fs.ErrNotExist) {
 		if used, err := hasDatabaseFiles(v.dir); err != nil || !used {
 			// A new directory has no MANIFEST and needs none.
-			return err
+			return 0, err
 		}
 	} else if err != nil && !errors.Is(err, syscall.EIO) {
-		return fmt.Errorf("read the table manifest: %w", err)
+		return 0, fmt.Errorf("read the table manifest: %w", err)
 	}
 	// An error here means that the file is missing or only partly readable. Use the part that was
 	// read.
 	unread := err != nil
 	listed, intact, err := v.readManifest(data)
 	if err != nil {
-		return err
+		return 0, err
 	}
 	intact = intact && !unread
 	found, err := v.inspectTables()
 	if err != nil {
-		return err
+		return 0, err
 	}
-	levels, err := v.chooseTables(listed, intact, found)
-	if err != nil || intact && maps.Equal(levels, listed) {
-		return err
+	levels, err := v.chooseTables(listed, intact, found, logs)
+	if err != nil {
+		return 0, err
 	}
-	return v.replaceFile(badger.ManifestFilename, data, newManifest(levels))
+	for id := range levels {
+		if _, isListed := listed[id]; !isListed { // The process may have been killed before it synced the table.
+			if err := disk.Sync(filepath.Join(v.dir, found[id].name)); err != nil {
+				return 0, err
+			}
+		}
+		if !v.verifiesBlocks {
+			continue
+		}
+		if isGone, err := v.dropCorruptBlocks(found[id].name); err != nil {
+			return 0, err
+		} else if isGone {
+			delete(levels, id)
+		}
+	}
+	if !intact || !maps.Equal(levels, listed) {
+		err = v.replaceFile(badger.ManifestFilename, data, newManifest(levels))
+	}
+	return newestCommit(levels, found), err
+}
+
+// newestCommit returns the highest timestamp in the listed tables.
+func newestCommit(listed map[uint64]uint8, found map[uint64]tableFile) (newest uint64) {
+	for id := range listed {
+		newest = max(newest, found[id].newest)
+	}
+	return newest
 }
 
 // moveAllToLevel0 rewrites the MANIFEST to put all tables in level 0, where they may overlap, and
@@ -256,12 +338,9 @@ func (v salvager) moveAllToLevel0() error {
 	if err != nil {
 		return fmt.Errorf("read the table manifest: %w", err)
 	}
-	levels, intact, err := v.readManifest(data)
+	levels, err := v.readIntactManifest(data)
 	if err != nil {
 		return err
-	}
-	if !intact {
-		return errors.New("the table manifest became corrupt during startup; start the node again")
 	}
 	for id := range levels {
 		levels[id] = 0
@@ -289,10 +368,13 @@ func (v salvager) moveAllToLevel0() error {
 // have been lost, so the table is added to level 0. The same rule applies to an untrusted MANIFEST
 // whose tables are all present and valid. An older table would add nothing to those tables, and in
 // level 0 its values would outlive their delete markers.
+//
+// Newer tables are not added if the logs have all their commits, because a crash may have torn such a table.
 func (v salvager) chooseTables(
-	listed map[uint64]uint8, intact bool, found map[uint64]tableFile,
+	listed map[uint64]uint8, intact bool, found map[uint64]tableFile, logs []logFile,
 ) (levels map[uint64]uint8, err error) {
-	newest, trusted := uint64(0), intact
+	newest := newestCommit(listed, found)
+	trusted := intact
 	levels = maps.Clone(listed)
 	why := errors.New("the manifest is missing, corrupt, or older than the tables")
 	for id := range listed {
@@ -306,12 +388,12 @@ func (v salvager) chooseTables(
 			trusted = trusted && ok
 			delete(levels, id)
 		}
-		newest = max(newest, t.newest)
 	}
 	incomplete := !trusted && len(levels) < len(listed)
 	if !trusted {
 		v.reportLoss(badger.ManifestFilename, why)
 	}
+	needsNewer := !logsReplace(logs, found, newest)
 	older := false
 	for id, t := range found {
 		_, isListed := listed[id]
@@ -321,8 +403,9 @@ func (v salvager) chooseTables(
 			if err := v.moveToQuarantine(t.name); err != nil {
 				return nil, err
 			}
-		case t.err == nil && !isListed && (incomplete || t.newest > newest):
-			levels[id], older = 0, older || t.newest <= newest
+		case t.err == nil && !isListed && (incomplete || needsNewer && t.newest > newest):
+			levels[id] = 0
+			older = older || t.newest <= newest
 		}
 	}
 	// A compaction drops a delete marker when no lower level has its key. A table must therefore
@@ -384,10 +467,20 @@ func (v salvager) readManifest(data []byte) (levels map[uint64]uint8, intact boo
 	return levels, end == len(data), nil
 }
 
+// readIntactManifest is like readManifest, but for a MANIFEST that has already been repaired.
+func (v salvager) readIntactManifest(data []byte) (map[uint64]uint8, error) {
+	levels, intact, err := v.readManifest(data)
+	if err == nil && !intact {
+		err = errors.New("the table manifest became corrupt during startup; start the node again")
+	}
+	return levels, err
+}
+
 // tableFile is the result of inspecting one table file.
 type tableFile struct {
 	name   string
 	newest uint64 // highest timestamp in the table
+	anchor uint64 // highest timestamp of the anchor, or 0 if the table has none
 	err    error  // why the table cannot be used
 }
 
@@ -405,45 +498,57 @@ func (v salvager) inspectTables() (map[uint64]tableFile, error) {
 		if !isTable || err != nil {
 			continue
 		}
-		t := tableFile{name: e.Name()}
-		if t.newest, t.err, err = inspectTable(filepath.Join(v.dir, e.Name())); err != nil {
+		if found[id], err = inspectTable(filepath.Join(v.dir, e.Name())); err != nil {
 			return nil, err
 		}
-		found[id] = t
 	}
 	return found, nil
 }
 
-// inspectTable verifies the footer and the index of a table file, and returns the table's highest
-// commit timestamp. corruption is set if the table is corrupt or the disk cannot read it. err is
-// set for any other I/O error.
-func inspectTable(path string) (newest uint64, corruption, err error) {
+// inspectTable verifies the footer and the index of a table file. Corruption is part of the result, and not an error.
+func inspectTable(path string) (tableFile, error) {
 	f, err := os.Open(path)
 	if err != nil {
-		return 0, nil, fmt.Errorf("inspect table: %w", err)
+		return tableFile{}, fmt.Errorf("inspect table: %w", err)
 	}
 	defer f.Close()
+	index, corruption, err := readTableIndex(f)
+	t := tableFile{name: filepath.Base(path), err: corruption}
+	if index == nil {
+		return t, err
+	}
+	t.newest = index.MaxVersion()
+	var first fb.BlockOffset
+	if index.Offsets(&first, 0) && guard.IsAnchor(first.KeyBytes()) {
+		t.anchor = y.ParseTs(first.KeyBytes())
+	}
+	return t, nil
+}
+
+// readTableIndex returns the verified index of a table. corruption is set if the footer or the index is corrupt or the
+// disk cannot read it. err is set for any other I/O error.
+func readTableIndex(f *os.File) (index *fb.TableIndex, corruption, err error) {
 	info, err := f.Stat()
 	if err != nil {
-		return 0, nil, fmt.Errorf("inspect table: %w", err)
+		return nil, nil, fmt.Errorf("inspect table: %w", err)
 	}
 	last := make([]byte, min(maxTableFooterBytes, info.Size()))
 	if _, err := f.ReadAt(last, info.Size()-int64(len(last))); errors.Is(err, syscall.EIO) {
 		// An unreadable sector corrupts only this table, and must not prevent the start.
-		return 0, err, nil
+		return nil, err, nil
 	} else if err != nil {
-		return 0, nil, fmt.Errorf("inspect table: %w", err)
+		return nil, nil, fmt.Errorf("inspect table: %w", err)
 	}
 	end, corruption := parseTableFooter(last, info.Size())
 	if corruption != nil {
-		return 0, corruption, nil
+		return nil, corruption, nil
 	}
-	index := make([]byte, end.length)
-	if _, err := f.ReadAt(index, end.index); errors.Is(err, syscall.EIO) {
-		return 0, err, nil
+	data := make([]byte, end.length)
+	if _, err := f.ReadAt(data, end.index); errors.Is(err, syscall.EIO) {
+		return nil, err, nil
 	} else if err != nil {
-		return 0, nil, fmt.Errorf("inspect table: %w", err)
+		return nil, nil, fmt.Errorf("inspect table: %w", err)
 	}
-	newest, corruption = indexMaxVersion(index, end.sum)
-	return newest, corruption, nil
+	index, corruption = parseTableIndex(data, end.sum)
+	return index, corruption, nil
 }

@@ -202,8 +202,13 @@ func TestOverlappingTables(t *testing.T) {
 	}
 	var told corruptionReports
 	told.observe(&cfg)
-	if n := countMissing(mustOpen(t, cfg), records); n != 0 || !told.all {
+	s := mustOpen(t, cfg)
+	if n := countMissing(s, records); n != 0 || !told.all {
 		t.Errorf("%d of %d records are gone; corruption reported: %t", n, records, told.all)
+	}
+	mustClose(t, s)
+	if err := s.Failed(); err != nil {
+		t.Error(err)
 	}
 }
 
@@ -274,7 +279,7 @@ func TestMissingTableIsNamed(t *testing.T) {
 	}
 	var message string
 	v := salvager{dir: cfg.Dir, reportLoss: func(_ string, why error) { message += why.Error() }}
-	if err := v.repairTables(); err != nil || !strings.Contains(message, filepath.Base(path)) {
+	if _, err := v.repairTables(nil); err != nil || !strings.Contains(message, filepath.Base(path)) {
 		t.Errorf("said %q: %v", message, err)
 	}
 }

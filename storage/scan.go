@@ -70,7 +70,7 @@ func (s *Store) Scan(r Scan) error {
 			return nil
 		}
 		s.reportIfCorrupt(k, st)
-		if !ok || errors.Is(st.err, errBlobInaccessible) {
+		if !ok || isUnavailable(st.err) {
 			return st.err
 		}
 		if !r.Visit(Item{Key: k, Object: st.record.Object, Err: st.err}) {
@@ -147,8 +147,7 @@ func (s *Store) takeSnapshot(o *op) error {
 	return nil
 }
 
-// cursor iterates over the records of a Scan's range. Badger's prefetching must stay off, because
-// it decodes blocks on other goroutines, where a panic on a corrupt block would crash the process.
+// cursor iterates over the records of a Scan's range.
 type cursor struct {
 	s    *Store
 	txn  *badger.Txn
@@ -167,7 +166,9 @@ func (c *cursor) next() (k Key, st storedRecord, ok bool) {
 		}
 	}()
 	if c.it == nil {
-		c.it = c.txn.NewIterator(badger.IteratorOptions{Prefix: c.scan.keyPrefix()})
+		if c.it, st.err = c.s.newIterator(c.txn, c.scan.keyPrefix()); st.err != nil {
+			return k, st, false
+		}
 		if after := c.scan.After; after != (Key{}) {
 			// Appending a zero byte gives the smallest key that is greater than after.
 			c.it.Seek(append(recordKey(after), 0))

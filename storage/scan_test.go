@@ -197,6 +197,7 @@ func TestScanDeliversCorruptItems(t *testing.T) {
 //
 //test:heavy
 func TestScanSurvivesCorruptBlocks(t *testing.T) {
+	skipUnlessPatched(t, "corrupt-block")
 	dir := t.TempDir()
 	s := mustOpen(t, smallConfig(dir))
 	for i := range 200 {
@@ -497,13 +498,13 @@ func TestReadsAfterTheDiskIsGone(t *testing.T) {
 		t.Fatal("the store goes on without its disk")
 	}
 	err := s.Scan(Scan{Partition: key("a").Partition, Visit: func(Item) bool { return true }})
-	if err != nil && !errors.Is(err, ErrCorrupt) {
+	if err != nil && !isUnavailable(err) {
 		t.Errorf("scan: %v", err)
 	}
-	if _, err := s.HasPrefix("a"); err != nil && !errors.Is(err, ErrCorrupt) {
+	if _, err := s.HasPrefix("a"); err != nil && !isUnavailable(err) {
 		t.Errorf("looking for a prefix: %v", err)
 	}
-	if _, err := s.Get(key("a")); err != nil && !errors.Is(err, ErrCorrupt) {
+	if _, err := s.Get(key("a")); err != nil && !isUnavailable(err) {
 		t.Errorf("get: %v", err)
 	}
 	if n := len(s.snapshots.open); n != 0 {

@@ -201,6 +201,7 @@ func TestReadOnlyModeFollowsTheFreeSpace(t *testing.T) {
 
 // The disk can fill up faster than the database is measured, and data in a memtable counts as well.
 func TestReserveFollowsWrites(t *testing.T) {
+	skipUnlessPatched(t, "compaction-space")
 	synctest.Test(t, func(t *testing.T) {
 		s := mustOpen(t, smallConfig(t.TempDir()))
 		empty := s.Stats().FloorBytes
@@ -229,6 +230,7 @@ func TestLargeWriteDoesNotEatTheReserve(t *testing.T) {
 //
 //test:heavy
 func TestFullStoreFreesItsSpace(t *testing.T) {
+	skipUnlessPatched(t, "compaction-on-request")
 	for name, size := range map[string]int{"large values": 20_000, "small values": 200, "drops": 200} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -301,6 +303,7 @@ func removeAll(t *testing.T, s *Store, from int, dropThem bool) bool {
 }
 
 func TestStartOnAFullDisk(t *testing.T) {
+	skipUnlessPatched(t, "table-write")
 	synctest.Test(t, func(t *testing.T) {
 		d := newFakeDisk(t, 1<<40)
 		cfg := d.config()
@@ -331,6 +334,7 @@ func TestDiskFillsUpDuringAWrite(t *testing.T) {
 					cfg.ReleaseSpace = func(n int64) error { d.setFree(d.free() + n); return nil }
 				}
 				s := d.open(cfg)
+				defer d.setFree(1 << 40) // An unpatched Badger cannot close on a full disk.
 				done := make(chan error, 1)
 				s.Put(Put{
 					Key: key("k"), Write: blindWrite("v"), Minted: func(vclock.Object) { d.setFree(0) },
@@ -356,6 +360,7 @@ func TestDiskFillsUpDuringAWrite(t *testing.T) {
 //
 //test:heavy
 func TestCompactionsWaitForDiskSpace(t *testing.T) {
+	skipUnlessPatched(t, "compaction-space")
 	full := smallConfig(t.TempDir())
 	fillLevel0(t, full)
 	synctest.Test(t, func(t *testing.T) {
@@ -384,6 +389,7 @@ func TestCompactionsWaitForDiskSpace(t *testing.T) {
 }
 
 func TestOnlyTableWritesTolerateAFullDisk(t *testing.T) {
+	skipUnlessPatched(t, "table-write")
 	const flush = "error flushing memtable to disk: %v, retrying"
 	table := func(cause error) error { return fmt.Errorf("error while creating table err: %w", cause) }
 	for name, c := range map[string]struct {
@@ -399,7 +405,7 @@ func TestOnlyTableWritesTolerateAFullDisk(t *testing.T) {
 		h := defaultHooks()
 		h.free = func(string) (int64, error) { return c.free, nil }
 		s := newStore(smallConfig("unused").WithDefaults(), h)
-		badgerEvents{badgerLogger{s.log, s.reportFailure}, s}.Errorf(flush, c.err)
+		s.newBadgerEvents(nil).Errorf(flush, c.err)
 		if fails := len(s.failures) > 0; fails != c.fails {
 			t.Errorf("%s: fails the store: %t", name, fails)
 		}
@@ -411,6 +417,7 @@ func TestOnlyTableWritesTolerateAFullDisk(t *testing.T) {
 //
 //test:heavy
 func TestScatteredDeletesAreCompactedInParts(t *testing.T) {
+	skipUnlessPatched(t, "wide-tables")
 	synctest.Test(t, func(t *testing.T) {
 		d := newFakeDisk(t, 1<<40)
 		s := d.open(d.config())

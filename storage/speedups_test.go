@@ -68,6 +68,7 @@ func TestSnapshotsOutliveFlushesAndCompactions(t *testing.T) {
 
 // A key that is overwritten many times takes only one entry in the flushed table.
 func TestFlushLeavesOldVersionsOut(t *testing.T) {
+	skipUnlessPatched(t, "flush-old-versions")
 	synctest.Test(t, func(t *testing.T) {
 		s := openLayoutStore(t, smallConfig(t.TempDir()))
 		for range 50 {

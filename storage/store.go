@@ -19,6 +19,7 @@ import (
 	"cartwheel/internal/data/register"
 	"cartwheel/storage/internal/blob"
 	"cartwheel/storage/internal/disk"
+	"cartwheel/storage/internal/guard"
 	"cartwheel/vclock"
 
 	"github.com/dgraph-io/badger/v4"
@@ -34,6 +35,10 @@ type Store struct {
 	badgerDir string // the path under which Badger opens Config.Dir (see link.go)
 	queue     *queue
 	hooks     hooks
+
+	// These guards are nil if Badger is patched (see guards.go).
+	audit  *guard.Audit
+	blocks atomic.Pointer[guard.BlockChecker]
 
 	observers observers // Config.Observers, followed by the deprecated callbacks
 
@@ -153,20 +158,26 @@ func open(cfg Config, h hooks) (*Store, error) {
 		cfg.Run = randomRunID()
 	}
 	s := newStore(cfg, h)
-	if err := withDirLock(cfg.Dir, s.repairFiles); err != nil {
+	var logs repairResult
+	err := withDirLock(cfg.Dir, func() (err error) {
+		if err = s.prepareFiles(); err == nil {
+			logs, err = s.newSalvager().repairAll()
+		}
+		return err
+	})
+	if err != nil {
 		return nil, err
 	}
 	s.badgerDir = s.linkDatabaseDir()
-	if err := s.replayMismatchedLogs(); err != nil {
+	if err := s.flushOldLogs(logs); err != nil {
 		return nil, err
 	}
-	var err error
 	// From here on, an error path must close the database, or the directory stays locked.
-	if s.db, err = s.openBadger(jitteredMemTableSize(cfg.MemTableBytes, cfg.Owner)); err != nil {
+	if s.db, err = s.openBadger(func(*badger.Options) {}); err != nil {
 		return nil, err
 	}
 	if err := s.initialize(); err != nil {
-		return nil, errors.Join(err, s.db.Close(), s.wals.Close())
+		return nil, errors.Join(err, s.closeBadger(s.db), s.wals.Close())
 	}
 	s.start()
 	return s, nil
@@ -216,13 +227,13 @@ func withDirLock(dir string, repair func() error) error {
 	return repair()
 }
 
-// repairFiles brings the directory into a state in which Badger can open it. It creates the
+// prepareFiles brings the directory into a state in which it can be repaired. It creates the
 // directory if necessary. It fails if Config.MustExist is set and there is no database, or if the
 // disk has too little space.
 //
-// The order matters. Logs are synced before anything reads them, the free space is checked before
-// any data is written, and corrupt files are quarantined before Badger reads them.
-func (s *Store) repairFiles() error {
+// The order matters. Logs are synced before anything reads them, and the free space is checked before
+// any data is written.
+func (s *Store) prepareFiles() error {
 	if s.cfg.MustExist {
 		// Check this before creating anything, because the directory's disk may not be mounted.
 		if used, err := hasDatabaseFiles(s.cfg.Dir); err != nil {
@@ -234,7 +245,7 @@ func (s *Store) repairFiles() error {
 	if err := prepareDir(s.cfg.Dir); err != nil {
 		return err
 	}
-	warnIfUnpatched(s.log)
+	logIfUnpatched(s.log)
 	largestLog, err := largestMismatchedLog(s.cfg.Dir, 0)
 	if err != nil {
 		return err
@@ -243,10 +254,7 @@ func (s *Store) repairFiles() error {
 	if largestLog > 0 {
 		flush = tableSpace(s.cfg.MemTableBytes)
 	}
-	if err := s.checkSpaceToStart(flush); err != nil {
-		return err
-	}
-	return s.salvageFiles()
+	return s.checkSpaceToStart(flush)
 }
 
 // start starts the store's goroutines, which Close stops. The last three are called the monitors.
@@ -266,6 +274,7 @@ func (s *Store) start() {
 		defer close(s.done)
 		s.runCommitter()
 	}()
+	s.startBlockChecker()
 	s.disableTableReadAhead()
 	s.monitors.Go(s.watchCommits)
 	s.monitors.Go(s.watchSpace)
@@ -290,7 +299,8 @@ func (s *Store) Now() time.Time { return s.cfg.Now() }
 // Get returns the object of k as of the last committed batch, or the zero Object if there is none.
 // The object may be shared with other readers and must not be modified. Get blocks only for disk
 // reads, and does not wait for a hung commit. A corrupt record is reported to the observers, and its
-// error wraps ErrCorrupt. The other errors are ErrClosed, and a blob file that cannot be opened, which fails the store.
+// error wraps ErrCorrupt. The other errors are ErrClosed, and those of a blob file or database that is unavailable,
+// which fail the store.
 func (s *Store) Get(k Key) (vclock.Object, error) {
 	if o, ok := s.GetCached(k); ok {
 		return o, nil
@@ -416,13 +426,13 @@ func validateOp(o *op) error {
 }
 
 // reportIfCorrupt does nothing unless st.err is set. Otherwise it counts and logs the corrupt
-// record k, evicts it from the cache, and notifies the observers. For errBlobInaccessible, it fails
+// record k, evicts it from the cache, and notifies the observers. If the record is only unavailable, it fails
 // the store instead.
 func (s *Store) reportIfCorrupt(k Key, st storedRecord) {
 	if st.err == nil {
 		return
 	}
-	if errors.Is(st.err, errBlobInaccessible) {
+	if isUnavailable(st.err) {
 		s.markFailed(st.err, false)
 		return
 	}

@@ -74,6 +74,9 @@ func (s *Store) Verify(ctx context.Context, v Verify) (corrupt, left int, err er
 			s.reportStoreCorrupt(fmt.Sprintf("(index of table %d)", t.ID))
 		case !errors.Is(err, ErrCorrupt):
 			return corrupt, left, fmt.Errorf("verify %s: %w", path, err)
+		case !patched:
+			s.reportCorruptTable(t)
+			err = fmt.Errorf("%w; %w", err, errCorruptTable)
 		}
 		corrupt++
 		s.stats.corrupt.Add(1)
@@ -186,7 +189,7 @@ func verifyTable(path string, wait func(int) error) error {
 }
 
 // isValidBlock reports whether a table block matches its checksum, which is encoded as described in
-// indexMaxVersion.
+// parseTableIndex.
 //
 //	entries | checksum | checksum length (4)
 func isValidBlock(b []byte) bool {
@@ -251,8 +254,9 @@ func (r *directReader) readIndex() (*fb.TableIndex, error) {
 	if err != nil {
 		return nil, err
 	}
-	if _, err := indexMaxVersion(index, end.sum); err != nil {
+	parsed, err := parseTableIndex(bytes.Clone(index), end.sum)
+	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrCorrupt, err)
 	}
-	return fb.GetRootAsTableIndex(bytes.Clone(index), 0), nil
+	return parsed, nil
 }

@@ -24,6 +24,7 @@ func mustVerify(t *testing.T, s *Store, keep bool) (damaged, left int) {
 }
 
 func TestVerify(t *testing.T) {
+	skipUnlessPatched(t, "compaction-on-request")
 	for name, tc := range map[string]struct {
 		left     int
 		reported bool
@@ -84,6 +85,7 @@ func TestVerify(t *testing.T) {
 
 // The table was just written, so the page cache has all of it.
 func TestVerifyReadsTheDisk(t *testing.T) {
+	skipUnlessPatched(t, "compaction-on-request")
 	synctest.Test(t, func(t *testing.T) {
 		c, s := recordSet{t, 50, 10 << 10}, mustOpen(t, smallConfig(t.TempDir()))
 		c.write(s)

@@ -88,9 +88,17 @@ func (w *writer) commit() error {
 	if err := w.s.awaitSpaceToCommit(); err != nil {
 		return err
 	}
+	if err := w.s.audit.ConfirmRead(); err != nil { // The entries may depend on any earlier read.
+		return err
+	}
+	if err := txn.Set(anchorKey, nil); err != nil {
+		return fmt.Errorf("add to transaction: %w", err)
+	}
+	size += int64(len(anchorKey) + entryOverheadBytes)
 	// Count the bytes before the commit, because a failed commit may also have used the space.
 	w.s.unmeasuredBytes.Add(size)
-	at, began := w.s.lastCommitTS+1, time.Now()
+	at := w.s.lastCommitTS + 1
+	began := time.Now()
 	if err := w.s.hooks.commit(txn, at); err != nil {
 		return fmt.Errorf("commit: %w", err)
 	}
@@ -110,7 +118,7 @@ func (w *writer) commit() error {
 	}
 	// publish returns the oldest snapshot in use. Compactions may drop the versions that no reader
 	// at or after that snapshot can see.
-	w.s.cache.applyCommit(cacheUpdates, at, func() { w.s.db.SetDiscardTs(w.s.snapshots.publish(at)) })
+	w.s.cache.applyCommit(cacheUpdates, at, func() { w.s.allowDiscard(w.s.snapshots.publish(at)) })
 	w.s.stats.transactions.Add(1)
 	return nil
 }

@@ -1,0 +1,179 @@
+package guard
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"os"
+	"runtime/debug"
+	"slices"
+	"sync"
+
+	"github.com/dgraph-io/badger/v4"
+	"github.com/dgraph-io/badger/v4/options"
+	"github.com/dgraph-io/badger/v4/table"
+	"github.com/dgraph-io/badger/v4/y"
+	"github.com/dgraph-io/ristretto/v2/z"
+)
+
+// BlockChecker finds the corrupt blocks that may have hidden an entry from a lookup. Badger's lookups discard the errors of
+// blocks, so the checker maps each table a second time, and repeats the search with checksums turned on.
+//
+// A nil *BlockChecker checks nothing, which suits the patched Badger.
+type BlockChecker struct {
+	DB  *badger.DB
+	Dir string
+	// Corrupt is called each time a table is found to be corrupt.
+	Corrupt func(badger.TableInfo)
+
+	refreshMu sync.Mutex
+	isClosed  bool
+	mapped    map[uint64]mappedTable
+
+	mu   sync.RWMutex
+	runs [][]mappedTable // Each run is sorted and has no overlaps. It is one table of level 0, or a whole lower level.
+}
+
+type mappedTable struct {
+	*table.Table
+	info *badger.TableInfo
+}
+
+var errCorruptTable = errors.New("the table is corrupt")
+
+// Refresh maps the new tables of the database, and unmaps the deleted ones. After an error, some tables stay unchecked
+// until the next call.
+func (c *BlockChecker) Refresh() error {
+	if c == nil {
+		return nil
+	}
+	c.refreshMu.Lock()
+	defer c.refreshMu.Unlock()
+	if c.isClosed {
+		return nil
+	}
+	return c.replace(c.DB.Tables())
+}
+
+// Close unmaps all tables.
+func (c *BlockChecker) Close() error {
+	if c == nil {
+		return nil
+	}
+	c.refreshMu.Lock()
+	defer c.refreshMu.Unlock()
+	c.isClosed = true
+	return c.replace(nil)
+}
+
+// replace makes tables the tables that are checked. The caller must hold c.refreshMu.
+func (c *BlockChecker) replace(tables []badger.TableInfo) (err error) {
+	slices.SortFunc(tables, func(a, b badger.TableInfo) int {
+		if a.Level != b.Level {
+			return a.Level - b.Level
+		}
+		return y.CompareKeys(a.Left, b.Left)
+	})
+	unused := c.mapped
+	c.mapped = make(map[uint64]mappedTable, len(tables))
+	var runs [][]mappedTable
+	for _, info := range tables {
+		t, isMapped := unused[info.ID]
+		delete(unused, info.ID)
+		if !isMapped {
+			opened, openErr := mapTable(table.NewFilename(info.ID, c.Dir))
+			if openErr != nil {
+				err = errors.Join(err, c.handle(info, openErr))
+				continue
+			}
+			t = mappedTable{opened, &info}
+		}
+		c.mapped[info.ID] = t
+		if last := len(runs) - 1; last >= 0 && info.Level > 0 && runs[last][0].info.Level == info.Level {
+			runs[last] = append(runs[last], t)
+		} else {
+			runs = append(runs, []mappedTable{t})
+		}
+	}
+	c.mu.Lock()
+	c.runs = runs
+	c.mu.Unlock()
+	for _, t := range unused {
+		err = errors.Join(err, z.Munmap(t.Data))
+	}
+	return err
+}
+
+// handle reports corruption, and returns any other error. It ignores the error if a compaction has replaced the table,
+// because Badger truncates such files.
+func (c *BlockChecker) handle(info badger.TableInfo, err error) error {
+	if !slices.ContainsFunc(c.DB.Tables(), func(t badger.TableInfo) bool { return t.ID == info.ID }) {
+		return nil
+	}
+	if !errors.Is(err, errCorruptTable) {
+		return err
+	}
+	c.Corrupt(info)
+	return nil
+}
+
+// mapTable opens a table for verified reads. The table keeps no file descriptor.
+func mapTable(path string) (t *table.Table, err error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	file, err := z.OpenMmapFileUsing(f, 0, false)
+	if err != nil {
+		return nil, err
+	}
+	isIntact := succeeds(func() bool {
+		t, err = table.OpenTable(file, table.Options{ChkMode: options.OnBlockRead})
+		return err == nil
+	})
+	if !isIntact {
+		return nil, errors.Join(fmt.Errorf("open %s: %w", path, errCorruptTable), z.Munmap(file.Data))
+	}
+	return t, nil
+}
+
+// Check verifies the blocks that could hold a newer version of key than the version that a lookup has found, which is 0
+// if the lookup has found nothing. It calls Corrupt before it returns.
+func (c *BlockChecker) Check(key []byte, found uint64) {
+	if c == nil {
+		return
+	}
+	newest := y.KeyWithTs(key, math.MaxUint64)
+	hash := y.Hash(key)
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	for _, run := range c.runs {
+		i, _ := slices.BinarySearchFunc(run, newest, func(t mappedTable, key []byte) int { return y.CompareKeys(t.info.Right, key) })
+		if i == len(run) || run[i].info.MaxVersion <= found {
+			continue
+		}
+		if t := run[i]; !succeeds(func() bool { return t.DoesNotHave(hash) || t.canSeek(newest) }) {
+			_ = c.handle(*t.info, errCorruptTable) // Corruption is reported and not returned.
+		}
+	}
+}
+
+// canSeek reports whether the block with the first entry at or after key is intact. The table must have such an entry.
+func (t mappedTable) canSeek(key []byte) bool {
+	it := t.NewIterator(table.NOCACHE)
+	defer it.Close()
+	it.Seek(key)
+	return it.Valid()
+}
+
+// succeeds returns the result of read, or false if read panics or touches an unreadable page of a mapped file.
+func succeeds(read func() bool) (ok bool) {
+	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
+	defer func() {
+		if recover() != nil {
+			ok = false
+		}
+	}()
+	return read()
+}

@@ -1,0 +1,122 @@
+package storage
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+
+	"github.com/dgraph-io/badger/v4"
+
+	"cartwheel/storage/internal/disk"
+)
+
+// checkpointFile is a MANIFEST with the tables from before an unchecked compaction (see guard.Audit).
+//
+// An outdated checkpoint must never be applied. The file is therefore emptied and not removed, so that copying the directory
+// over an earlier copy also empties it there. Its suffix makes releases that do not know the file delete it.
+const checkpointFile = "CHECKPOINT" + salvageSuffix
+
+// saveCheckpoint makes the next start return to these tables, and to the commits that follow them. The database may be open.
+func (v salvager) saveCheckpoint(tables []badger.TableInfo) error {
+	levels := make(map[uint64]uint8, len(tables))
+	for _, t := range tables {
+		levels[t.ID] = uint8(t.Level)
+	}
+	if err := writeSynced(filepath.Join(v.dir, checkpointFile), newManifest(levels)); err != nil {
+		return err
+	}
+	return disk.Sync(v.dir)
+}
+
+// clearCheckpoint durably revokes the checkpoint. The database may be open.
+func (v salvager) clearCheckpoint() error {
+	return writeSynced(filepath.Join(v.dir, checkpointFile), nil)
+}
+
+// rollBack applies and clears the checkpoint, if there is one. It can be repeated after a crash.
+func (v salvager) rollBack(logs []logFile) error {
+	data, err := os.ReadFile(filepath.Join(v.dir, checkpointFile))
+	switch {
+	case errors.Is(err, fs.ErrNotExist), err == nil && len(data) == 0:
+		return nil
+	case disk.IsDataLoss(err):
+		v.reportLoss(checkpointFile, err)
+	case err != nil:
+		return fmt.Errorf("read the checkpoint: %w", err)
+	}
+	levels, intact, err := v.readManifest(data)
+	// A checkpoint that a crash has torn is not needed, because its compaction was still waiting for the sync.
+	if err == nil && intact && len(data) > len(manifestHeader) {
+		err = v.restoreTables(levels, logs)
+	}
+	if err != nil {
+		return fmt.Errorf("roll back a compaction: %w", err)
+	}
+	return v.clearCheckpoint()
+}
+
+// restoreTables writes a MANIFEST with the tables of the checkpoint, and the tables that were flushed since.
+func (v salvager) restoreTables(checkpoint map[uint64]uint8, logs []logFile) error {
+	found, err := v.inspectTables()
+	if err != nil {
+		return err
+	}
+	for id := range checkpoint {
+		if t, exists := found[id]; !exists || t.err != nil {
+			// The compaction's output may now be the only copy of that table's records.
+			v.reportLoss(checkpointFile, fmt.Errorf("a compaction cannot be rolled back, because table %d is missing or corrupt", id))
+			return nil
+		}
+	}
+	data, err := os.ReadFile(filepath.Join(v.dir, badger.ManifestFilename))
+	if err != nil && !disk.IsDataLoss(err) {
+		return err
+	}
+	current, _, err := v.readManifest(data) // repairTables adds the flushed tables that a corrupt MANIFEST lacks.
+	if err != nil {
+		return err
+	}
+	newest := newestCommit(checkpoint, found)
+	flushed, output := splitNewTables(checkpoint, found)
+	// During Close, a flushed table may have been compacted, and the output may look like a flushed table. In that case all
+	// logs are still there, so prefer the logs.
+	levels := maps.Clone(checkpoint)
+	needsFlushed := !logsReplace(logs, flushed, newest)
+	for id, level := range current {
+		t, exists := found[id]
+		_, isFlushed := flushed[id]
+		isLost := !exists || t.err != nil // The table stays listed, so that repairTables reports it.
+		if level == 0 && (isLost || isFlushed && needsFlushed) {
+			levels[id] = 0
+		}
+	}
+	if err := v.writeAtomically(badger.ManifestFilename, newManifest(levels)); err != nil {
+		return err
+	}
+	for _, name := range output {
+		if err := os.Remove(filepath.Join(v.dir, name)); err != nil {
+			return err
+		}
+	}
+	return disk.Sync(v.dir)
+}
+
+// splitNewTables divides the valid tables that are not in the checkpoint into flushed memtables and the names of all others.
+// A high timestamp does not identify a flush, because a compaction may have copied a corrupt timestamp.
+func splitNewTables(checkpoint map[uint64]uint8, found map[uint64]tableFile) (flushed map[uint64]tableFile, others []string) {
+	newest := newestCommit(checkpoint, found)
+	flushed = map[uint64]tableFile{}
+	for id, t := range found {
+		switch _, isOld := checkpoint[id]; {
+		case isOld || t.err != nil:
+		case t.newest > newest && t.anchor == t.newest:
+			flushed[id] = t
+		default:
+			others = append(others, t.name)
+		}
+	}
+	return flushed, others
+}
