@@ -105,6 +105,8 @@ func (c *Cluster) nodeConfig(i int, m *machine) node.Config {
 		Gossip: gossip.Config{RejoinEvery: 2 * time.Second},
 		Quorum: quorum.Config{FollowUpTimeout: 3 * time.Second},
 	}
+	// Each restart flushes a table. Reaping leaves delete markers in those tables, which compactions then drop.
+	cfg.Storage.CompactsEarly = c.plan.reaps
 	if c.plan.blobFiles {
 		cfg.Storage.MinBlobBytes = 200 // Records grow beyond this size and shrink below it.
 	}
