@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"os"
+	"path/filepath"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -17,18 +18,17 @@ import (
 // "m", and applies damage to the first table.
 func twoTablesFirstCorrupt(t *testing.T, damage func(table []byte)) Config {
 	cfg := smallConfig(t.TempDir())
-	h := defaultHooks()
-	h.options = func(o *badger.Options) { o.BaseTableSize = 2 << 10 }
-	s := newLayoutStore(t, mustOpenHooked(t, cfg, h))
-	mustPut(t, s.Store, key("a"), blindWrite(repeated(3<<10, "v")))
-	s.write("m")
-	s.flushMemTable(s)
-	s.mustCompact(0, 0)
-	if n := len(s.db.Tables()); n != 2 {
-		t.Fatalf("there are %d tables instead of 2", n)
+	source := openLayoutStore(t, smallConfig(t.TempDir()))
+	db := openBareDB(t, cfg, nil) // The store's own tables all start with the anchor, and would overlap.
+	for _, name := range []string{"a", "m"} {
+		source.write(name)
+		k := recordKey(key(name))
+		db.set(rawValue(t, source.Store, k), k)
+		db.reopen(nil)
 	}
-	path := tablePath(cfg.Dir, s.db.Tables()[0].ID)
-	mustClose(t, s.Store)
+	db.must(db.Close())
+	db.must(os.WriteFile(filepath.Join(cfg.Dir, badger.ManifestFilename), newManifest(map[uint64]uint8{1: 6, 2: 6}), 0o600))
+	path := tablePath(cfg.Dir, 1)
 	data, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)

@@ -3,6 +3,7 @@ package storage
 import (
 	"errors"
 	"os"
+	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -130,6 +131,14 @@ func TestOpenAfterAStallDoesNotWaitForAFailedFlush(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, slow := openStalledStore(t, smallConfig(t.TempDir()))
 		dir = copyDir(keep, s.cfg.Dir)
+		// The crash comes before the stalled flush has listed its table, so its log is needed too.
+		levels := map[uint64]uint8{}
+		for _, info := range s.db.Tables() {
+			levels[info.ID] = 0
+		}
+		if err := os.WriteFile(filepath.Join(dir, badger.ManifestFilename), newManifest(levels), 0o600); err != nil {
+			t.Error(err)
+		}
 		close(slow)
 	})
 	fail.Store(true)
