@@ -4,7 +4,6 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
-	"reflect"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -143,33 +142,5 @@ func TestMarkerOutlivesTornManifest(t *testing.T) {
 			t.Fatal(err)
 		}
 		staysDropped(t, dir)
-	})
-}
-
-// Badger appends to a compaction's list of tables, even if it then abandons the compaction. If that
-// list aliases level 0's own list, the append overwrites tables that were flushed in the meantime.
-// There is no hook at that point, so the test inspects the list.
-func TestCompactionLeavesTheListOfLevel0Alone(t *testing.T) {
-	skipUnlessPatched(t, "level0-list")
-	synctest.Test(t, func(t *testing.T) {
-		s := openLayoutStore(t, smallConfig(t.TempDir()))
-		s.write("k")
-		s.flushMemTable(s)
-		s.mustCompact(0, 0)
-		for range 3 {
-			s.write("k")
-			s.flushMemTable(s)
-			synctest.Wait()
-		}
-		if <-s.CompactSoon(0, 0, 0, func(int) {}) {
-			t.Fatal("a compaction without room has run")
-		}
-		list := reflect.ValueOf(s.db).Elem().FieldByName("lc").Elem().FieldByName("levels").Index(0).Elem().FieldByName("tables")
-		if list.Len() == list.Cap() {
-			t.Fatalf("the list of %d tables has no free place: nothing is tested", list.Len())
-		}
-		if !list.Slice(0, list.Cap()).Index(list.Len()).IsNil() {
-			t.Error("the place of the next flush was written to")
-		}
 	})
 }

@@ -5,10 +5,7 @@ import (
 	"math"
 	"math/rand/v2"
 	"os"
-	"reflect"
 	"runtime"
-	"strings"
-	"sync/atomic"
 	"testing"
 
 	"github.com/dgraph-io/badger/v4"
@@ -16,15 +13,6 @@ import (
 	"github.com/dgraph-io/badger/v4/y"
 	"golang.org/x/sys/unix"
 )
-
-// voluntarySwitches returns how often this thread has blocked, for example on the disk.
-func voluntarySwitches(b *testing.B) int64 {
-	var used unix.Rusage
-	if err := unix.Getrusage(unix.RUSAGE_THREAD, &used); err != nil {
-		b.Fatal(err)
-	}
-	return int64(used.Nvcsw)
-}
 
 // createTable writes a table with the first n numbered keys and values of 1 KiB.
 func createTable(t *testing.T, n int) *table.Table {
@@ -61,39 +49,6 @@ func TestTablesAreWrittenThroughADescriptor(t *testing.T) {
 	}
 }
 
-// A table counts how many more blocks it will fetch with system calls. Each block that was not in memory resets the count.
-func TestTableFetchesBlocksWhileTheyAreCold(t *testing.T) {
-	skipUnlessPatched(t, "cold-blocks")
-	cold := createTable(t, 1000)
-	field := reflect.ValueOf(cold).Elem().FieldByName("prefetchBudget")
-	if !field.IsValid() {
-		t.Fatal("tables do not fetch their blocks")
-	}
-	remaining := (*atomic.Int32)(field.Addr().UnsafePointer())
-	if err := unix.Madvise(cold.Data, unix.MADV_RANDOM); err != nil {
-		t.Fatal(err)
-	}
-	evict(t, cold.Filename())
-	var before, after unix.Rusage
-	_ = unix.Getrusage(unix.RUSAGE_SELF, &before)
-	runtime.KeepAlive(cold.Data[len(cold.Data)/2])
-	if _ = unix.Getrusage(unix.RUSAGE_SELF, &after); after.Majflt == before.Majflt {
-		t.Skip("this file system keeps its files in memory")
-	}
-	entries := cold.NewIterator(0)
-	defer entries.Close()
-	seek := func() int32 {
-		remaining.Store(5) // as after a slow read, so that the disk's speed does not matter
-		if entries.Seek(y.KeyWithTs(numberedKey(101), 1)); !entries.Valid() {
-			t.Fatal("the key is missing")
-		}
-		return remaining.Load()
-	}
-	if fromDisk, fromMemory := seek(), seek(); fromDisk <= 5 || fromMemory >= 5 {
-		t.Errorf("a count of 5 became %d after a read from the disk, and %d after a read from memory", fromDisk, fromMemory)
-	}
-}
-
 // BenchmarkPatches has the workloads on which docs/internals/badger-patches.md measures the speedups. Values have 1 KiB.
 func BenchmarkPatches(b *testing.B) {
 	const keys = 10_000
@@ -106,11 +61,6 @@ func BenchmarkPatches(b *testing.B) {
 			for range tables {
 				db.fill(keys, len(value))
 				db.reopen(nil)
-			}
-			if strings.HasPrefix(name, "cold") {
-				runtime.LockOSThread()
-				defer runtime.UnlockOSThread()
-				defer func(before int64) { b.ReportMetric(float64(voluntarySwitches(b)-before)/float64(b.N), "waits/op") }(voluntarySwitches(b))
 			}
 			b.ReportAllocs()
 			cpu := cpuTime(b)
@@ -137,16 +87,8 @@ func BenchmarkPatches(b *testing.B) {
 			adviseMappings(db.t, path, unix.MADV_RANDOM) // as the store does
 		}
 	}
-	run("get", 1, func(db *bareDB) { db.get(randomKey()) })
 	run("get-4-versions", 4, func(db *bareDB) { db.get(randomKey()) })
-	run("commit-1", 0, commit(1))
 	run("commit-25", 0, commit(loadBatch))
-	run("cold-200-gets", 1, func(db *bareDB) {
-		evictAll(db)
-		for range 200 {
-			db.get(randomKey())
-		}
-	})
 	run("cold-scan", 1, func(db *bareDB) {
 		evictAll(db)
 		txn := db.NewTransactionAt(math.MaxUint64, false)

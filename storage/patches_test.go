@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"math"
 	"runtime"
-	"runtime/debug"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -145,20 +144,6 @@ func TestVersionKeptForAReaderCountsAsStale(t *testing.T) {
 	})
 }
 
-func TestLargeValueIsBufferedOnce(t *testing.T) {
-	skipUnlessPatched(t, "large-values")
-	value := y.ValueStruct{Value: make([]byte, mib)}
-	builder := table.NewTableBuilder(plainTable())
-	defer builder.Close()
-	bytes, _ := measureAllocs(func() {
-		builder.Add(y.KeyWithTs(numberedKey(1), 1), value, 0)
-		builder.Add(y.KeyWithTs(numberedKey(2), 1), y.ValueStruct{}, 0) // finishes the first block
-	})
-	if bytes > mib*3/2 {
-		t.Errorf("adding a value of %d bytes allocated %d bytes", mib, bytes)
-	}
-}
-
 func TestTableBuildersAllocateOnDemand(t *testing.T) {
 	skipUnlessPatched(t, "builder-pool")
 	large := plainTable()
@@ -204,57 +189,6 @@ func TestGetSkipsOlderTables(t *testing.T) {
 	}
 	if allocations[3] > allocations[0]+2 {
 		t.Errorf("allocations of a get with the key in 1 to 4 tables: %v", allocations)
-	}
-}
-
-func TestGetCopiesItsValueOnce(t *testing.T) {
-	skipUnlessPatched(t, "value-copies")
-	const valueBytes, gets = 64 << 10, 20
-	db := openBareDB(t, smallConfig(t.TempDir()), nil)
-	db.fill(1, valueBytes)
-	bytes, _ := measureAllocs(func() {
-		for range gets {
-			db.get(numberedKey(0))
-		}
-	})
-	if bytes/gets > valueBytes*3/2 {
-		t.Errorf("reading %d bytes from the memtable allocated %d bytes", valueBytes, bytes/gets)
-	}
-}
-
-// memTableWatcher is a logger that records the stack of the goroutine that writes to the memtable.
-type memTableWatcher struct{ stack *string }
-
-func (memTableWatcher) Errorf(string, ...any)   {}
-func (memTableWatcher) Warningf(string, ...any) {}
-func (memTableWatcher) Infof(string, ...any)    {}
-
-func (w memTableWatcher) Debugf(format string, _ ...any) {
-	if format == "Writing to memtable" {
-		*w.stack = string(debug.Stack())
-	}
-}
-
-func TestCommitWritesOnItsOwnGoroutine(t *testing.T) {
-	skipUnlessPatched(t, "inline-commit")
-	var stack string
-	db := openBareDB(t, smallConfig(t.TempDir()), func(o *badger.Options) { o.Logger = memTableWatcher{&stack} })
-	if db.fill(1, 1); !strings.Contains(stack, t.Name()) {
-		t.Errorf("another goroutine wrote to the memtable:\n%s", stack)
-	}
-}
-
-func TestLogEntriesAreEncodedWithoutAllocating(t *testing.T) {
-	skipUnlessPatched(t, "log-encoding")
-	const entries = 500
-	db := openBareDB(t, smallConfig(t.TempDir()), nil)
-	txn := db.NewTransactionAt(0, true)
-	for i := range entries {
-		db.must(txn.Set(numberedKey(i), nil))
-	}
-	_, objects := measureAllocs(func() { db.must(txn.CommitAt(1, nil)) })
-	if objects > 2*entries {
-		t.Errorf("committing %d entries allocated %d objects", entries, objects)
 	}
 }
 

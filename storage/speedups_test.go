@@ -11,7 +11,7 @@ import (
 	"github.com/dgraph-io/badger/v4/y"
 )
 
-// The patched Badger skips tables in gets, and omits old versions from flushes. Every open snapshot
+// The patched Badger skips tables in gets. Every open snapshot
 // must still see its original values.
 func TestSnapshotsOutliveFlushesAndCompactions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -62,21 +62,6 @@ func TestSnapshotsOutliveFlushesAndCompactions(t *testing.T) {
 			for _, v := range append(slices.Clone(open), now) {
 				check(step, v)
 			}
-		}
-	})
-}
-
-// A key that is overwritten many times takes only one entry in the flushed table.
-func TestFlushLeavesOldVersionsOut(t *testing.T) {
-	skipUnlessPatched(t, "flush-old-versions")
-	synctest.Test(t, func(t *testing.T) {
-		s := openLayoutStore(t, smallConfig(t.TempDir()))
-		for range 50 {
-			s.write("k")
-		}
-		s.flushMemTable(s)
-		if tables := s.db.Tables(); len(tables) != 1 || tables[0].KeyCount > 10 { // The table also has the store's metadata.
-			t.Errorf("tables: %+v", tables)
 		}
 	})
 }

@@ -194,30 +194,6 @@ func (itr *Iterator) skipUnreadableBlocks() {
 		},
 	},
 	{
-		name:   "corrupt-last-key",
-		reason: "A corrupt last key can overlap the next table, and then the database does not open.",
-		tests:  []string{"TestCorruptLastKeyDoesNotAffectOtherTables"},
-		needs:  "corrupt-block",
-		edits: []edit{
-			{"util.go", "\t\tif y.CompareKeys(s.tables[j-1].Biggest(), ",
-				"\t\ts.tables[j-1].EndBefore(s.tables[j].Smallest())\n\t\tif y.CompareKeys(s.tables[j-1].Biggest(), "},
-			{"table/table.go", "// Biggest is its ", `// EndBefore lowers the table's biggest key to the first key of its last block, if that block is
-// corrupt and the biggest key is not below key. It must be called before the table is in use.
-func (t *Table) EndBefore(key []byte) {
-	if y.CompareKeys(t.biggest, key) < 0 {
-		return
-	}
-	last := t.offsetsLength() - 1
-	if _, intact, _ := t.parseBlock(last, false); !intact {
-		from, _ := t.blockRange(last)
-		t.biggest = y.Copy(from)
-	}
-}
-
-// Biggest is its `},
-		},
-	},
-	{
 		name: "corrupt-index",
 		reason: "An index is verified only when its table is opened. If a bit flips later, a get silently returns an older " +
 			"version, and the store assigns a dot twice.",

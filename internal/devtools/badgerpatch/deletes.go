@@ -1,46 +1,14 @@
 package main
 
-// deletePatches keep deleted keys deleted, and reclaim their space.
+// deletePatches reclaim the space of deleted keys.
 var deletePatches = []patch{
 	{
 		name: "level0-merge",
-		reason: "A compaction within level 0 drops delete markers whose values are in tables that it leaves out, which resurrects " +
-			"the keys.",
+		reason: "A compaction within level 0 builds a table of unlimited size in memory. It also forces the store to keep all " +
+			"old versions until the first compaction out of level 0 has finished.",
 		tests: []string{"TestLevel0IsNotMergedInItself"},
 		edits: []edit{
 			{"levels.go", "\treturn s.fillTablesL0ToL0(cd)\n", "\treturn false\n"},
-		},
-	},
-	{
-		name: "level0-order",
-		reason: "Badger assumes that the first tables of level 0 are the oldest. If they are not, a delete marker leaves level 0 " +
-			"before its value.",
-		tests: []string{"TestMarkerDoesNotOvertakeValue"},
-		edits: []edit{
-			{"levels.go", "\tif len(cd.dropPrefixes) > 0 {\n\t\t// Use all tables", "\tif true {\n\t\t// Use all tables"},
-		},
-	},
-	{
-		name: "level0-list",
-		reason: "A compaction of all of level 0 appends to the level's own list of tables, which overwrites the tables that were " +
-			"flushed in the meantime.",
-		tests: []string{"TestCompactionLeavesTheListOfLevel0Alone"},
-		edits: []edit{
-			{"levels.go", "\t\tout = top\n", "\t\tout = append(out, top...)\n"},
-		},
-	},
-	{
-		name: "flushed-log",
-		reason: "The log of a flushed memtable is kept until its last reader ends. Replaying that log after a crash resurrects " +
-			"deleted keys.",
-		tests: []string{"TestMarkerOutlivesOldLog"},
-		edits: []edit{
-			{"db.go", "\t\t\tmt.DecrRef() // Return memory.\n", `			if deleteLog := mt.sl.OnClose; deleteLog != nil {
-				mt.sl.OnClose = nil
-				deleteLog()
-			}
-			mt.DecrRef() // Return memory.
-`},
 		},
 	},
 	{

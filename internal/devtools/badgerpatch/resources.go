@@ -68,14 +68,6 @@ func (db *DB) MemTableBytes() (n int64) {
 		},
 	},
 	{
-		name:   "large-values",
-		reason: "The buffer of a block with a large value is doubled to fit the few bytes of the block's trailer.",
-		tests:  []string{"TestLargeValueIsBufferedOnce"},
-		edits: []edit{
-			{"table/builder.go", "\t\t\tsz = bb.end + need\n", "\t\t\tsz = bb.end + need + padding\n"},
-		},
-	},
-	{
 		name:   "compaction-goroutines",
 		reason: "A compaction builds up to 13 tables in memory with five goroutines, however small the machine is.",
 		tests:  []string{"TestCompactionHasOnePartPerFourCPUs"},
