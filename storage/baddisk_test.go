@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/dgraph-io/badger/v4"
+
+	"cartwheel/storage/internal/salvage"
 )
 
 // twoTablesFirstCorrupt creates two single-block tables in the last level, with the records "a" and
@@ -27,7 +29,7 @@ func twoTablesFirstCorrupt(t *testing.T, damage func(table []byte)) Config {
 		db.reopen(nil)
 	}
 	db.must(db.Close())
-	db.must(os.WriteFile(filepath.Join(cfg.Dir, badger.ManifestFilename), newManifest(map[uint64]uint8{1: 6, 2: 6}), 0o600))
+	db.must(os.WriteFile(filepath.Join(cfg.Dir, badger.ManifestFilename), salvage.NewManifest(map[uint64]uint8{1: 6, 2: 6}), 0o600))
 	path := tablePath(cfg.Dir, 1)
 	data, err := os.ReadFile(path)
 	if err != nil {

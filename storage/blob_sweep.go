@@ -13,6 +13,7 @@ import (
 
 	"cartwheel/storage/internal/blob"
 	"cartwheel/storage/internal/disk"
+	"cartwheel/storage/internal/salvage"
 )
 
 // A crash can leave blob files to which no record refers. The sweep looks up the record of every file of an earlier
@@ -108,7 +109,7 @@ func (s *Store) startBlobSweep() {
 	case s.hasQuarantinedFiles():
 		// A quarantined table may hold references to files that now seem unused.
 		s.log.Warn("unused blob files are kept until you delete the quarantined files and restart the node",
-			"quarantine", filepath.Join(s.cfg.Dir, quarantineDir))
+			"quarantine", filepath.Join(s.cfg.Dir, salvage.QuarantineDir))
 	default:
 		s.blobs.sweeping.Go(s.sweepBlobs)
 	}
@@ -237,8 +238,8 @@ func (s *Store) removeBlobDir() error {
 	}
 	gone, err := s.blobs.dir.RemoveIfEmpty()
 	if err == nil && !gone {
-		s.log.Warn("some blob files are corrupt or belong to corrupt records", "kept_in", filepath.Join(s.cfg.Dir, quarantineDir))
-		err = s.newSalvager().moveToQuarantine(blobDir)
+		s.log.Warn("some blob files are corrupt or belong to corrupt records", "kept_in", filepath.Join(s.cfg.Dir, salvage.QuarantineDir))
+		err = s.newSalvager().MoveToQuarantine(blobDir)
 	}
 	if err != nil {
 		return err

@@ -15,6 +15,7 @@ import (
 	"github.com/dgraph-io/badger/v4"
 
 	"cartwheel/storage/internal/blob"
+	"cartwheel/storage/internal/salvage"
 	"cartwheel/storage/storagetest"
 	"cartwheel/vclock"
 )
@@ -384,7 +385,7 @@ func TestBlobSweep(t *testing.T) {
 		"after a crash":          {func(dir string) error { return os.Remove(filepath.Join(dir, sweptMarkerFile)) }, 1},
 		"with an old marker":     {func(dir string) error { return os.WriteFile(filepath.Join(dir, sweptMarkerFile), []byte("1"), 0o600) }, 1},
 		"with quarantined tables": {func(dir string) error {
-			return errors.Join(os.Remove(filepath.Join(dir, sweptMarkerFile)), os.Mkdir(filepath.Join(dir, quarantineDir), 0o700))
+			return errors.Join(os.Remove(filepath.Join(dir, sweptMarkerFile)), os.Mkdir(filepath.Join(dir, salvage.QuarantineDir), 0o700))
 		}, 2},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -474,7 +475,7 @@ func TestRemoveBlobFiles(t *testing.T) {
 	for k, value := range want {
 		mustHaveValue(t, s, k, value)
 	}
-	kept := blobFiles(t, filepath.Join(cfg.Dir, quarantineDir))
+	kept := blobFiles(t, filepath.Join(cfg.Dir, salvage.QuarantineDir))
 	if s.HasBlobFiles() || s.Stats().BlobBytes != 0 || len(kept) != 1 || filepath.Base(kept[0]) != filepath.Base(corrupt) {
 		t.Errorf("HasBlobFiles is %t with %d bytes, and the quarantine has %v", s.HasBlobFiles(), s.Stats().BlobBytes, kept)
 	}

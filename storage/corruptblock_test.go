@@ -12,6 +12,8 @@ import (
 	"testing"
 
 	"github.com/dgraph-io/badger/v4"
+
+	"cartwheel/storage/internal/salvage"
 )
 
 // flipInPlace flips bits of one byte of a file. A store that has mapped the file sees it.
@@ -186,7 +188,7 @@ func TestSalvagedTableResurrectsNothing(t *testing.T) {
 	}
 	mustClose(t, s)
 	const gone = 99
-	list := newManifest(map[uint64]uint8{tableIDs(t, cfg.Dir)[1]: 5, gone: 6})
+	list := salvage.NewManifest(map[uint64]uint8{tableIDs(t, cfg.Dir)[1]: 5, gone: 6})
 	if err := os.WriteFile(filepath.Join(cfg.Dir, badger.ManifestFilename), list, 0o600); err != nil {
 		t.Fatal(err)
 	}

@@ -26,7 +26,8 @@
 //	reserve.go, space.go      read-only mode on a full disk; also compactionspace.go
 //	reclaim.go, compact.go    manual compactions that reclaim disk space
 //	corruption.go, verify.go  corrupt table blocks; the scrub of tables
-//	salvage.go, inspect.go    the repair of corrupt files; Badger's file formats
+//	guards.go, internal/guard the guards that make an unpatched Badger safe
+//	internal/salvage          the repair of corrupt files; Badger's file formats
 //	badger.go, internal/disk  Badger's options; syncing its write-ahead log
 //
 // To store a new kind of entry, declare a [Keyspace]. To follow commits, add an [Observer].
@@ -44,7 +45,7 @@
 //     as long as the store remembers the id. See [Store.Applied].
 //   - Every record has a checksum. Get returns ErrCorrupt instead of a corrupt record.
 //   - When the disk fails or hangs, the store fails: writes return ErrFenced with the cause until
-//     the process restarts. Reads continue.
+//     the process restarts. Reads continue, unless an unpatched Badger has itself failed.
 //   - While the free space is below the reserve, the store is in read-only mode. New values fail
 //     with ErrNoSpace, but deletes and drops may use the reserve.
 //

@@ -8,6 +8,7 @@ import (
 
 	"cartwheel/storage/internal/disk"
 	"cartwheel/storage/internal/guard"
+	"cartwheel/storage/internal/salvage"
 )
 
 const (
@@ -159,7 +160,7 @@ func (s *Store) shutdown() error {
 	if err := s.checkSpaceToClose(); err != nil {
 		return errors.Join(err, s.wals.Close())
 	}
-	if err := errors.Join(unmarkOpen(s.cfg.Dir), s.closeBadger(s.db), s.wals.Close(), s.unlinkDatabaseDir()); err != nil {
+	if err := errors.Join(salvage.UnmarkOpen(s.cfg.Dir), s.closeBadger(s.db), s.wals.Close(), s.unlinkDatabaseDir()); err != nil {
 		return fmt.Errorf("close database in %s: %w", s.cfg.Dir, err)
 	}
 	return nil

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"fmt"
 	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -48,22 +47,5 @@ func TestUnreadableSector(t *testing.T) {
 	}
 	if _, _, errno := unix.Syscall(unix.SYS_MPROTECT, middle, page, unix.PROT_READ|unix.PROT_WRITE); errno != 0 {
 		t.Fatal(errno)
-	}
-}
-
-// A store starts even if the disk cannot read a log. The test links the log to /proc/self/mem,
-// where reading address 0 is an I/O error.
-func TestUnreadableLog(t *testing.T) {
-	dir := t.TempDir()
-	if err := os.Symlink("/proc/self/mem", filepath.Join(dir, "1.mem")); err != nil {
-		t.Fatal(err)
-	}
-	var lost []string
-	v := salvager{dir: dir, reportLoss: func(file string, _ error) { lost = append(lost, file) }}
-	if _, err := v.repairLog("1.mem"); err != nil || len(lost) != 1 {
-		t.Errorf("%v, reported %v", err, lost)
-	}
-	if _, err := os.Lstat(filepath.Join(dir, quarantineDir, "1.mem")); err != nil {
-		t.Error(err)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/dgraph-io/badger/v4/table"
 
 	"cartwheel/storage/internal/guard"
+	"cartwheel/storage/internal/salvage"
 )
 
 // anchorKey is the key that every commit writes (see guard.Anchor).
@@ -20,9 +21,9 @@ func (s *Store) newAudit() *guard.Audit {
 	}
 	v := s.newSalvager()
 	cfg := guard.Config{
-		SaveCheckpoint:  v.saveCheckpoint,
-		ClearCheckpoint: v.clearCheckpoint,
-		VerifyTable:     func(id uint64) error { return verifyBlocks(table.NewFilename(id, s.cfg.Dir)) },
+		SaveCheckpoint:  v.SaveCheckpoint,
+		ClearCheckpoint: v.ClearCheckpoint,
+		VerifyTable:     func(id uint64) error { return salvage.VerifyBlocks(table.NewFilename(id, s.cfg.Dir)) },
 		Halted:          s.reportFailure,
 		Lost:            func() { s.reportStoreCorrupt("") },
 		Compacted:       s.refreshBlockChecker,

@@ -16,6 +16,7 @@ import (
 	"github.com/dgraph-io/badger/v4"
 
 	"cartwheel/storage/internal/guard"
+	"cartwheel/storage/internal/salvage"
 	"cartwheel/storage/storagetest"
 )
 
@@ -204,7 +205,7 @@ func endOfFirstBlock(t *testing.T, path string) int {
 		t.Fatal(err)
 	}
 	end := 16
-	for !isValidBlock(data[:end]) {
+	for !salvage.IsValidBlock(data[:end]) {
 		end++
 	}
 	return end

@@ -12,6 +12,8 @@ import (
 	_ "unsafe" // for go:linkname
 
 	"github.com/dgraph-io/badger/v4"
+
+	"cartwheel/storage/internal/salvage"
 )
 
 // syncManifest is Badger's own test hook. It is needed because no real file can be made to accept a
@@ -136,7 +138,7 @@ func TestOpenAfterAStallDoesNotWaitForAFailedFlush(t *testing.T) {
 		for _, info := range s.db.Tables() {
 			levels[info.ID] = 0
 		}
-		if err := os.WriteFile(filepath.Join(dir, badger.ManifestFilename), newManifest(levels), 0o600); err != nil {
+		if err := os.WriteFile(filepath.Join(dir, badger.ManifestFilename), salvage.NewManifest(levels), 0o600); err != nil {
 			t.Error(err)
 		}
 		close(slow)

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/dgraph-io/badger/v4"
+
+	"cartwheel/storage/internal/salvage"
 )
 
 // layoutStore is a store whose tables a test arranges with manual flushes and compactions. It must
@@ -90,7 +92,7 @@ func TestMarkerDoesNotOvertakeValue(t *testing.T) {
 		s.write("z")
 		mustClose(t, s.Store)
 		if err := errors.Join(os.Rename(tablePath(cfg.Dir, 1), tablePath(cfg.Dir, 4)),
-			os.WriteFile(filepath.Join(cfg.Dir, badger.ManifestFilename), newManifest(map[uint64]uint8{2: 0, 3: 0, 4: 0}), 0o600)); err != nil {
+			os.WriteFile(filepath.Join(cfg.Dir, badger.ManifestFilename), salvage.NewManifest(map[uint64]uint8{2: 0, 3: 0, 4: 0}), 0o600)); err != nil {
 			t.Fatal(err)
 		}
 		s = openLayoutStore(t, cfg)

@@ -8,8 +8,10 @@ import (
 	"path/filepath"
 
 	"github.com/dgraph-io/badger/v4"
+	"github.com/dgraph-io/badger/v4/table"
 
 	"cartwheel/storage/internal/disk"
+	"cartwheel/storage/internal/salvage"
 )
 
 // prepareDir creates the database directory if necessary. In an existing directory, it removes
@@ -38,14 +40,14 @@ func prepareDir(dir string) error {
 		}
 		isLog := filepath.Ext(path) == disk.LogSuffix
 		switch {
-		case isLog && info.Size() == 0, isDisposableFile(e.Name()):
+		case isLog && info.Size() == 0, salvage.IsDisposableFile(e.Name()):
 			// A crash while Badger creates or removes a log leaves an empty file, and Badger
 			// refuses to start with such a file.
 			err = os.Remove(path)
-		case e.Name() == openMarkerFile:
+		case e.Name() == salvage.OpenMarkerFile:
 			// If a closed database was copied over a copy of the open one, unused blob files remain despite the marker.
 			err = os.RemoveAll(filepath.Join(dir, sweptMarkerFile))
-		case isLog, e.Name() == badger.ManifestFilename, e.Name() == checkpointFile:
+		case isLog, e.Name() == badger.ManifestFilename, e.Name() == salvage.CheckpointFile:
 			// After the process was killed, the page cache may hold log entries that were never
 			// synced. Badger would replay them, and a merge of the same object would then be
 			// acknowledged without a write, although a power failure could still lose the entries.
@@ -59,22 +61,10 @@ func prepareDir(dir string) error {
 	return disk.Sync(dir)
 }
 
-// isDisposableFile reports whether the named file holds none of the store's data and can be deleted
-// before Open. Such files are the value log (which stays empty), its statistics, and the unused
-// registry of encryption keys. Badger recreates them, but does not start if one is corrupt. A
-// salvager's temporary files are also disposable.
-func isDisposableFile(name string) bool {
-	switch filepath.Ext(name) {
-	case disk.ValueLogSuffix, salvageSuffix:
-		return name != checkpointFile
-	}
-	return name == badger.KeyRegistryFileName || name == "DISCARD"
-}
-
 // initialize prepares the newly opened database for the committer. It checks and updates the
 // store's metadata, deletes chunks that a crash left behind, counts the hints, and measures the
 // free space. initialize also sets up the snapshots and the syncing of logs, enters read-only mode
-// if necessary, and creates openMarkerFile.
+// if necessary, and creates salvage.OpenMarkerFile.
 func (s *Store) initialize() (err error) {
 	s.lastCommitTS = s.db.MaxVersion()
 	s.snapshots = newSnapshots(s.lastCommitTS)
@@ -117,5 +107,30 @@ func (s *Store) initialize() (err error) {
 	if err := s.updateReadOnlyMode(); err != nil {
 		return err
 	}
-	return markOpen(s.cfg.Dir)
+	return salvage.MarkOpen(s.cfg.Dir)
+}
+
+// hasQuarantinedFiles reports whether a file has ever been quarantined, even by a start that later
+// failed.
+func (s *Store) hasQuarantinedFiles() bool {
+	_, err := os.Stat(filepath.Join(s.cfg.Dir, salvage.QuarantineDir))
+	return err == nil
+}
+
+// newSalvager returns a salvager for the store's directory, which logs each loss and reports it to
+// the observers.
+func (s *Store) newSalvager() salvage.Salvager {
+	report := func(file string, why error) {
+		s.log.Error("a database file is corrupt; lost records will be fetched from other replicas, or must be "+
+			"restored from a backup if there are none",
+			"file", filepath.Join(s.cfg.Dir, file), "err", why, "kept_in", salvage.QuarantineDir)
+		s.stats.corrupt.Add(1)
+		s.reportStoreCorrupt("")
+	}
+	return salvage.Salvager{
+		Dir:            s.cfg.Dir,
+		ReportLoss:     report,
+		VerifiesBlocks: !Patched(),
+		TableOptions:   table.Options{BlockSize: tableBlockBytes, BloomFalsePositive: bloomFalsePositive},
+	}
 }

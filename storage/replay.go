@@ -13,6 +13,7 @@ import (
 
 	"cartwheel/storage/internal/disk"
 	"cartwheel/storage/internal/guard"
+	"cartwheel/storage/internal/salvage"
 )
 
 // logFactor is the ratio in Badger between the size of a write-ahead log and the size of its
@@ -26,12 +27,12 @@ const maxReplayBytes = 1 << 30
 // and closing it again. It does so only in these cases:
 //   - The process had a different memtable size. Badger replays a log into one memtable of the configured size, and exits
 //     the process if the log does not fit.
-//   - A log lacks the anchor. Its table must exist before bridgeLevel0 runs.
+//   - A log lacks the anchor. Its table must exist before BridgeLevel0 runs.
 //   - Badger is unpatched. Its Open could wait for a compaction, while the audit of that compaction waits for Open.
-func (s *Store) flushOldLogs(logs repairResult) error {
+func (s *Store) flushOldLogs(logs salvage.Result) error {
 	own := jitteredMemTableSize(s.cfg.MemTableBytes, s.cfg.Owner)
 	largest, err := largestMismatchedLog(s.cfg.Dir, logFactor*own)
-	isNeeded := largest > 0 || logs.lacksAnchor || logs.hasCommits && !Patched()
+	isNeeded := largest > 0 || logs.LacksAnchor || logs.HasCommits && !Patched()
 	if err != nil || !isNeeded {
 		return err
 	}
@@ -87,7 +88,7 @@ func (s *Store) openBadger(adjust func(*badger.Options)) (*badger.DB, error) {
 	db, err := s.tryOpenBadger(adjust)
 	// Badger has no typed error for tables that overlap within a level.
 	if err != nil && strings.Contains(err.Error(), "Level validation") {
-		if err = withDirLock(s.cfg.Dir, s.newSalvager().moveAllToLevel0); err == nil {
+		if err = withDirLock(s.cfg.Dir, s.newSalvager().MoveAllToLevel0); err == nil {
 			db, err = s.tryOpenBadger(adjust)
 		}
 	}
@@ -100,7 +101,7 @@ func (s *Store) openBadger(adjust func(*badger.Options)) (*badger.DB, error) {
 // tryOpenBadger sets s.audit and opens the database in managed mode, in which the store assigns the timestamps. With
 // Badger's own timestamps, every read waits for the commit in flight.
 func (s *Store) tryOpenBadger(adjust func(*badger.Options)) (*badger.DB, error) {
-	if err := withDirLock(s.cfg.Dir, s.newSalvager().bridgeLevel0); err != nil {
+	if err := withDirLock(s.cfg.Dir, s.newSalvager().BridgeLevel0); err != nil {
 		return nil, err
 	}
 	s.audit = s.newAudit()

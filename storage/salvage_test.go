@@ -1,18 +1,16 @@
 package storage
 
 import (
-	"bytes"
 	"fmt"
-	"hash/crc32"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 
 	"github.com/dgraph-io/badger/v4"
 
 	"cartwheel/storage/internal/disk"
+	"cartwheel/storage/internal/salvage"
 )
 
 // A MANIFEST that is older than the tables loses no data, neither from tables that it does not list
@@ -115,73 +113,6 @@ func TestStartAfterInterruptedSalvage(t *testing.T) {
 	mustOpen(t, cfg)
 }
 
-// A quarantined file may be the only copy, and Badger reuses file names, so every version must be
-// kept.
-func TestQuarantineNeverOverwritesAFile(t *testing.T) {
-	v := salvager{dir: t.TempDir()}
-	path := filepath.Join(v.dir, "1.mem")
-	for _, content := range []string{"a", "b"} {
-		if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
-			t.Fatal(err)
-		}
-		if err := v.moveToQuarantine("1.mem"); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if err := v.replaceFile("1.mem", []byte("c"), []byte("sound")); err != nil {
-		t.Fatal(err)
-	}
-	for name, want := range map[string]string{"1.mem": "sound", "damaged/1.mem": "a", "damaged/1.mem.2": "b",
-		"damaged/1.mem.3": "c"} {
-		if data, err := os.ReadFile(filepath.Join(v.dir, name)); err != nil || string(data) != want {
-			t.Errorf("%s has %q, want %q: %v", name, data, want, err)
-		}
-	}
-}
-
-// A commit that a crash has torn was never acknowledged, and must not count as corruption.
-// Otherwise no node would serve reads after a cluster-wide power failure. Synced data that cannot
-// be read is corruption, even in the last commit.
-func TestTornLogIsNotCorruption(t *testing.T) {
-	cfg := smallConfig(t.TempDir())
-	s := mustOpen(t, cfg)
-	for i := range 5 {
-		mustPut(t, s, scatteredKey(i), blindWrite(strings.Repeat("v", 20_000)))
-	}
-	logs, err := filepath.Glob(filepath.Join(cfg.Dir, "*"+disk.LogSuffix))
-	if err != nil || len(logs) != 1 {
-		t.Fatal(logs, err)
-	}
-	log, err := os.ReadFile(logs[0])
-	if err != nil {
-		t.Fatal(err)
-	}
-	used := len(bytes.TrimRight(log, "\x00"))
-	whole, _ := validLogLength(log)
-	last := bytes.LastIndex(log[:used-100], commitKey) // the end of the second-to-last commit
-	for _, c := range []struct {
-		what    string
-		change  func(log []byte)
-		damaged bool
-	}{
-		{"untouched", func([]byte) {}, false},
-		{"cut in the last commit", func(log []byte) { clear(log[used-10_000:]) }, false},
-		{"cut in what ends the last commit", func(log []byte) { clear(log[used-5:]) }, false},
-		{"its first sectors are missing", func(log []byte) { clear(log[last+100 : last/4096*4096+8192]) }, false},
-		{"one of its sectors is missing", func(log []byte) { clear(log[(used-5000)/512*512:][:512]) }, false},
-		{"a bit of its value", func(log []byte) { log[used-5000] ^= 1 }, true},
-		{"a bit of its end", func(log []byte) { log[used-3] ^= 1 }, true},
-		{"a bit of an earlier one", func(log []byte) { log[last-5000] ^= 1 }, true},
-		{"a sector of an earlier one", func(log []byte) { clear(log[(last-5000)/512*512:][:512]) }, true},
-	} {
-		changed := bytes.Clone(log)
-		c.change(changed)
-		if end, damaged := validLogLength(changed); damaged != c.damaged || (end == whole) != (c.what == "untouched") {
-			t.Errorf("%s: damaged: %t, %d of %d bytes are sound", c.what, damaged, end, whole)
-		}
-	}
-}
-
 // Badger does not open a database with tables that overlap below level 0.
 func TestOverlappingTables(t *testing.T) {
 	cfg := smallConfig(t.TempDir())
@@ -197,7 +128,7 @@ func TestOverlappingTables(t *testing.T) {
 	for _, id := range tableIDs(t, cfg.Dir) {
 		levels[id] = 6
 	}
-	if err := os.WriteFile(filepath.Join(cfg.Dir, badger.ManifestFilename), newManifest(levels), 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(cfg.Dir, badger.ManifestFilename), salvage.NewManifest(levels), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	var told corruptionReports
@@ -278,43 +209,8 @@ func TestMissingTableIsNamed(t *testing.T) {
 		t.Fatal(err)
 	}
 	var message string
-	v := salvager{dir: cfg.Dir, reportLoss: func(_ string, why error) { message += why.Error() }}
-	if _, err := v.repairTables(nil); err != nil || !strings.Contains(message, filepath.Base(path)) {
+	v := salvage.Salvager{Dir: cfg.Dir, ReportLoss: func(_ string, why error) { message += why.Error() }}
+	if _, err := v.RepairAll(); err != nil || !strings.Contains(message, filepath.Base(path)) {
 		t.Errorf("said %q: %v", message, err)
-	}
-}
-
-// A crash tears a log at a sector boundary, which can lie anywhere in the last commit.
-//
-//test:heavy
-func TestLogTornAtAnySectorIsNotCorruption(t *testing.T) {
-	cfg := smallConfig(t.TempDir())
-	s := mustOpen(t, cfg)
-	for i := range 400 {
-		mustPut(t, s, scatteredKey(i), blindWrite(strings.Repeat("v", 300+i)))
-	}
-	logs, err := filepath.Glob(filepath.Join(cfg.Dir, "*"+disk.LogSuffix))
-	if err != nil || len(logs) != 1 {
-		t.Fatal(logs, err)
-	}
-	log, err := os.ReadFile(logs[0])
-	if err != nil {
-		t.Fatal(err)
-	}
-	used, inChecksum := len(bytes.TrimRight(log, "\x00")), 0
-	for at := logHeaderBytes; at < used; {
-		n, _ := parseLogEntry(log[at:])
-		if cut := (at + n - 1) / sectorBytes * sectorBytes; cut > at {
-			if cut > at+n-crc32.Size {
-				inChecksum++
-			}
-			if _, damaged := validLogLength(slices.Concat(log[:cut], make([]byte, 4*sectorBytes))); damaged {
-				t.Errorf("a log that ends %d bytes before the end of an entry counts as corrupt", at+n-cut)
-			}
-		}
-		at += n
-	}
-	if inChecksum == 0 {
-		t.Fatal("no sector boundary lies inside a checksum, so the test shows too little")
 	}
 }

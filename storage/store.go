@@ -20,6 +20,7 @@ import (
 	"cartwheel/storage/internal/blob"
 	"cartwheel/storage/internal/disk"
 	"cartwheel/storage/internal/guard"
+	"cartwheel/storage/internal/salvage"
 	"cartwheel/vclock"
 
 	"github.com/dgraph-io/badger/v4"
@@ -158,10 +159,10 @@ func open(cfg Config, h hooks) (*Store, error) {
 		cfg.Run = randomRunID()
 	}
 	s := newStore(cfg, h)
-	var logs repairResult
+	var logs salvage.Result
 	err := withDirLock(cfg.Dir, func() (err error) {
 		if err = s.prepareFiles(); err == nil {
-			logs, err = s.newSalvager().repairAll()
+			logs, err = s.newSalvager().RepairAll()
 		}
 		return err
 	})
@@ -236,7 +237,7 @@ func withDirLock(dir string, repair func() error) error {
 func (s *Store) prepareFiles() error {
 	if s.cfg.MustExist {
 		// Check this before creating anything, because the directory's disk may not be mounted.
-		if used, err := hasDatabaseFiles(s.cfg.Dir); err != nil {
+		if used, err := salvage.HasDatabaseFiles(s.cfg.Dir); err != nil {
 			return err
 		} else if !used {
 			return s.emptyStoreError()

@@ -4,10 +4,8 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io/fs"
 	"math"
 	"os"
@@ -19,6 +17,8 @@ import (
 	"github.com/dgraph-io/badger/v4/fb"
 	"github.com/dgraph-io/badger/v4/table"
 	"github.com/dgraph-io/badger/v4/y"
+
+	"cartwheel/storage/internal/salvage"
 )
 
 // Verify selects the tables that Store.Verify reads from disk. A Scan cannot check the disk,
@@ -125,7 +125,7 @@ func (s *Store) findCorruptNeighbors(t badger.TableInfo, wait func(int) error) (
 	return ids, nil
 }
 
-// quarantineTables copies corrupt tables to quarantineDir, and reports whether that has succeeded.
+// quarantineTables copies corrupt tables to salvage.QuarantineDir, and reports whether that has succeeded.
 // A hard link would not work, because Badger truncates a table before it deletes the file.
 // quarantineTables fails while the store is low on space.
 func (s *Store) quarantineTables(ids []uint64) bool {
@@ -133,7 +133,7 @@ func (s *Store) quarantineTables(ids []uint64) bool {
 		path := table.NewFilename(id, s.cfg.Dir)
 		err := s.LowOnSpace()
 		if err == nil {
-			err = s.newSalvager().copyToQuarantine(filepath.Base(path))
+			err = s.newSalvager().CopyToQuarantine(filepath.Base(path))
 		}
 		if err != nil && s.hasTable(id) {
 			s.log.Error("cannot replace a corrupt table, because saving a quarantine copy of it failed", "file", path, "err", err)
@@ -181,26 +181,11 @@ func verifyTable(path string, wait func(int) error) error {
 		if err != nil {
 			return err
 		}
-		if !isValidBlock(block) {
+		if !salvage.IsValidBlock(block) {
 			return fmt.Errorf("%w: block %d does not match its checksum", ErrCorrupt, i)
 		}
 	}
 	return nil
-}
-
-// isValidBlock reports whether a table block matches its checksum, which is encoded as described in
-// parseTableIndex.
-//
-//	entries | checksum | checksum length (4)
-func isValidBlock(b []byte) bool {
-	end := int64(len(b)) - 4
-	sum := end - int64(binary.BigEndian.Uint32(b[end:]))
-	if sum <= 0 {
-		return false
-	}
-	crc := crc32.Checksum(b[:sum], castagnoli)
-	// Protobuf omits a field whose value is 0.
-	return crc == 0 && sum == end || bytes.Equal(b[sum:end], binary.AppendUvarint([]byte{2 << 3}, uint64(crc)))
 }
 
 // directReader reads a file in large, aligned pieces, as direct I/O requires.
@@ -241,20 +226,20 @@ func (r *directReader) readIndex() (*fb.TableIndex, error) {
 	if err != nil {
 		return nil, err
 	}
-	n := min(info.Size(), maxTableFooterBytes)
+	n := min(info.Size(), salvage.MaxTableFooterBytes)
 	last, err := r.read(info.Size()-n, n)
 	if err != nil {
 		return nil, err
 	}
-	end, err := parseTableFooter(bytes.Clone(last), info.Size())
+	end, err := salvage.ParseTableFooter(bytes.Clone(last), info.Size())
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrCorrupt, err)
 	}
-	index, err := r.read(end.index, end.length)
+	index, err := r.read(end.Index, end.Length)
 	if err != nil {
 		return nil, err
 	}
-	parsed, err := parseTableIndex(bytes.Clone(index), end.sum)
+	parsed, err := salvage.ParseTableIndex(bytes.Clone(index), end.Sum)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrCorrupt, err)
 	}

@@ -9,6 +9,8 @@ import (
 	"testing/synctest"
 
 	"github.com/dgraph-io/badger/v4/table"
+
+	"cartwheel/storage/internal/salvage"
 )
 
 func mustVerify(t *testing.T, s *Store, keep bool) (damaged, left int) {
@@ -67,7 +69,7 @@ func TestVerify(t *testing.T) {
 				if damaged != 1 || left != tc.left || len(d.partitions) > 0 != tc.reported {
 					t.Errorf("%d damaged, %d left, partitions %v reported", damaged, left, d.partitions)
 				}
-				if kept, _ := os.ReadFile(filepath.Join(cfg.Dir, quarantineDir, filepath.Base(path))); bytes.Equal(kept, data) != (name == "no copies") {
+				if kept, _ := os.ReadFile(filepath.Join(cfg.Dir, salvage.QuarantineDir, filepath.Base(path))); bytes.Equal(kept, data) != (name == "no copies") {
 					t.Errorf("the copy of the corrupt table has %d of %d bytes", len(kept), len(data))
 				}
 				if damaged, _ := mustVerify(t, s, false); damaged != tc.left {

@@ -1,4 +1,4 @@
-package storage
+package salvage
 
 import (
 	"bytes"
@@ -25,6 +25,8 @@ const (
 	// sectorBytes is the smallest unit that a disk writes atomically.
 	sectorBytes = 512
 )
+
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // commitKey is the key of the entry that commits a transaction.
 var commitKey = []byte("!badger!txn")
@@ -152,21 +154,21 @@ func isAllZero(b []byte) bool { return !slices.ContainsFunc(b, func(c byte) bool
 
 var errTableFooter = errors.New("the table footer is invalid")
 
-// tableFooter gives the position, length and expected checksum of a table's index.
-type tableFooter struct {
-	index, length int64
-	sum           []byte
+// TableFooter gives the position, length and expected checksum of a table's index.
+type TableFooter struct {
+	Index, Length int64
+	Sum           []byte
 }
 
-// maxTableFooterBytes is how many bytes parseTableFooter needs: the index length, the checksum and
+// MaxTableFooterBytes is how many bytes ParseTableFooter needs: the index length, the checksum and
 // the checksum length.
-const maxTableFooterBytes = 4 + (1 + binary.MaxVarintLen64) + 4
+const MaxTableFooterBytes = 4 + (1 + binary.MaxVarintLen64) + 4
 
-// parseTableFooter parses the footer from last, which holds the final bytes of a table file of the
+// ParseTableFooter parses the footer from last, which holds the final bytes of a table file of the
 // given size.
 //
 //	blocks | index | index length (4) | index checksum | checksum length (4)
-func parseTableFooter(last []byte, size int64) (e tableFooter, err error) {
+func ParseTableFooter(last []byte, size int64) (e TableFooter, err error) {
 	at := len(last) - 4
 	if at < 0 {
 		return e, errTableFooter
@@ -175,17 +177,17 @@ func parseTableFooter(last []byte, size int64) (e tableFooter, err error) {
 	if sum > at-4 {
 		return e, errTableFooter
 	}
-	e.sum = last[at-sum : at]
-	e.length = int64(binary.BigEndian.Uint32(last[at-sum-4:]))
-	e.index = size - int64(len(last)-at) - int64(sum) - 4 - e.length
-	if e.index <= 0 || e.length == 0 {
+	e.Sum = last[at-sum : at]
+	e.Length = int64(binary.BigEndian.Uint32(last[at-sum-4:]))
+	e.Index = size - int64(len(last)-at) - int64(sum) - 4 - e.Length
+	if e.Index <= 0 || e.Length == 0 {
 		return e, errTableFooter
 	}
 	return e, nil
 }
 
-// parseTableIndex returns a view of the index of a table. It returns an error if the index does not match the checksum sum.
-func parseTableIndex(index, sum []byte) (*fb.TableIndex, error) {
+// ParseTableIndex returns a view of the index of a table. It returns an error if the index does not match the checksum sum.
+func ParseTableIndex(index, sum []byte) (*fb.TableIndex, error) {
 	// Badger stores the checksum as a protobuf message. Field 2 is the CRC. Field 1, the algorithm,
 	// is 0 and therefore omitted.
 	want := binary.AppendUvarint([]byte{2 << 3}, uint64(crc32.Checksum(index, castagnoli)))
@@ -218,8 +220,8 @@ func validManifestLength(manifest []byte) int {
 	return at
 }
 
-// newManifest encodes a MANIFEST from a map of table ids to levels.
-func newManifest(levels map[uint64]uint8) []byte {
+// NewManifest encodes a MANIFEST from a map of table ids to levels.
+func NewManifest(levels map[uint64]uint8) []byte {
 	var changes []byte
 	for id, level := range levels {
 		// Each change is a protobuf message. Field 1 is the table id, field 2 the operation (0
@@ -235,4 +237,19 @@ func newManifest(levels map[uint64]uint8) []byte {
 	b = binary.BigEndian.AppendUint32(b, uint32(len(changes)))
 	b = binary.BigEndian.AppendUint32(b, crc32.Checksum(changes, castagnoli))
 	return append(b, changes...)
+}
+
+// IsValidBlock reports whether a table block matches its checksum, which is encoded as described in
+// ParseTableIndex.
+//
+//	entries | checksum | checksum length (4)
+func IsValidBlock(b []byte) bool {
+	end := int64(len(b)) - 4
+	sum := end - int64(binary.BigEndian.Uint32(b[end:]))
+	if sum <= 0 {
+		return false
+	}
+	crc := crc32.Checksum(b[:sum], castagnoli)
+	// Protobuf omits a field whose value is 0.
+	return crc == 0 && sum == end || bytes.Equal(b[sum:end], binary.AppendUvarint([]byte{2 << 3}, uint64(crc)))
 }

@@ -1,4 +1,4 @@
-package storage
+package salvage
 
 import (
 	"encoding/binary"
@@ -17,14 +17,14 @@ import (
 	"cartwheel/storage/internal/guard"
 )
 
-// bridgeTableID is the id of the table that bridgeLevel0 adds. Badger's own ids start at 1.
+// bridgeTableID is the id of the table that BridgeLevel0 adds. Badger's own ids start at 1.
 const bridgeTableID = 0
 
-// bridgeLevel0 makes the next compaction take all of level 0, even if some tables there lack the anchor (see guard.Anchor).
-// Such tables come from earlier releases and from repairs. bridgeLevel0 adds a table that spans all keys, and which Badger
+// BridgeLevel0 makes the next compaction take all of level 0, even if some tables there lack the anchor (see guard.Anchor).
+// Such tables come from earlier releases and from repairs. BridgeLevel0 adds a table that spans all keys, and which Badger
 // sorts before those tables, both by id and by first key. The MANIFEST must be intact or, in a new directory, missing.
-func (v salvager) bridgeLevel0() error {
-	data, err := os.ReadFile(filepath.Join(v.dir, badger.ManifestFilename))
+func (v Salvager) BridgeLevel0() error {
+	data, err := os.ReadFile(filepath.Join(v.Dir, badger.ManifestFilename))
 	if errors.Is(err, os.ErrNotExist) {
 		return nil
 	} else if err != nil {
@@ -39,7 +39,7 @@ func (v salvager) bridgeLevel0() error {
 		if level > 0 {
 			continue
 		}
-		t, err := inspectTable(table.NewFilename(id, v.dir))
+		t, err := inspectTable(table.NewFilename(id, v.Dir))
 		if err != nil {
 			return err
 		}
@@ -49,7 +49,7 @@ func (v salvager) bridgeLevel0() error {
 		return nil
 	}
 	const afterAllKeys, deleteMarker = "\xff\xff\xff\xff", 1
-	b := table.NewTableBuilder(v.tableOptions)
+	b := table.NewTableBuilder(v.TableOptions)
 	defer b.Close()
 	b.Add(y.KeyWithTs([]byte(guard.Anchor), 1), y.ValueStruct{}, 0)
 	b.Add(y.KeyWithTs([]byte(afterAllKeys), 1), y.ValueStruct{Meta: deleteMarker}, 0)
@@ -57,13 +57,13 @@ func (v salvager) bridgeLevel0() error {
 		return err
 	}
 	levels[bridgeTableID] = 0
-	return v.writeAtomically(badger.ManifestFilename, newManifest(levels))
+	return v.writeAtomically(badger.ManifestFilename, NewManifest(levels))
 }
 
 var errCorruptBlocks = errors.New("the table has corrupt blocks")
 
-// verifyBlocks returns an error unless a table matches all its checksums. It reads through the page cache, as Badger does.
-func verifyBlocks(path string) error { return visitBlocks(path, func([]byte) {}) }
+// VerifyBlocks returns an error unless a table matches all its checksums. It reads through the page cache, as Badger does.
+func VerifyBlocks(path string) error { return visitBlocks(path, func([]byte) {}) }
 
 // visitBlocks calls visit for each valid block of a table. If there are other blocks, its error wraps errCorruptBlocks.
 func visitBlocks(path string, visit func(block []byte)) error {
@@ -83,7 +83,7 @@ func visitBlocks(path string, visit func(block []byte)) error {
 		index.Offsets(&at, i)
 		block = slices.Grow(block[:0], int(at.Len()))[:at.Len()]
 		switch _, err := f.ReadAt(block, int64(at.Offset())); {
-		case err == nil && isValidBlock(block):
+		case err == nil && IsValidBlock(block):
 			visit(block)
 		case err == nil, errors.Is(err, syscall.EIO):
 			corrupt++
@@ -99,19 +99,19 @@ func visitBlocks(path string, visit func(block []byte)) error {
 
 // dropCorruptBlocks rewrites the named table without its corrupt blocks, if it has any. It then reports the loss and
 // quarantines the original file. isGone is set if no block was left.
-func (v salvager) dropCorruptBlocks(name string) (isGone bool, err error) {
-	path := filepath.Join(v.dir, name)
-	if err = verifyBlocks(path); !errors.Is(err, errCorruptBlocks) {
+func (v Salvager) dropCorruptBlocks(name string) (isGone bool, err error) {
+	path := filepath.Join(v.Dir, name)
+	if err = VerifyBlocks(path); !errors.Is(err, errCorruptBlocks) {
 		return false, err
 	}
-	v.reportLoss(name, err)
-	b := table.NewTableBuilder(v.tableOptions)
+	v.ReportLoss(name, err)
+	b := table.NewTableBuilder(v.TableOptions)
 	defer b.Close()
 	if err := visitBlocks(path, func(block []byte) { copyEntries(b, block) }); err != nil && !errors.Is(err, errCorruptBlocks) {
 		return false, err
 	}
 	if b.Empty() {
-		return true, v.moveToQuarantine(name)
+		return true, v.MoveToQuarantine(name)
 	}
 	original, err := os.ReadFile(path)
 	if err != nil && !errors.Is(err, syscall.EIO) {

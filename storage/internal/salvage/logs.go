@@ -1,11 +1,13 @@
-package storage
+package salvage
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
+	"syscall"
 
 	"github.com/dgraph-io/badger/v4/y"
 
@@ -69,20 +71,74 @@ func logsReplace(logs []logFile, found map[uint64]tableFile, after uint64) bool 
 // Replaying such a log would put old values above their delete markers, or bring them back after the markers are gone.
 //
 // If keep is set, the logs are quarantined, because they may have the records of a lost table.
-func (v salvager) removeFlushedLogs(logs []logFile, flushed uint64, keep bool) (unflushed []logFile, err error) {
+func (v Salvager) removeFlushedLogs(logs []logFile, flushed uint64, keep bool) (unflushed []logFile, err error) {
 	for _, l := range logs {
 		switch {
 		case l.last == 0: // Badger deletes an empty log.
 		case l.last > flushed:
 			unflushed = append(unflushed, l)
 		case keep:
-			err = v.moveToQuarantine(l.name)
+			err = v.MoveToQuarantine(l.name)
 		default:
-			err = os.Remove(filepath.Join(v.dir, l.name))
+			err = os.Remove(filepath.Join(v.Dir, l.name))
 		}
 		if err != nil {
 			return nil, fmt.Errorf("remove a flushed log: %w", err)
 		}
 	}
-	return unflushed, disk.Sync(v.dir)
+	return unflushed, disk.Sync(v.Dir)
+}
+
+// repairLogs repairs and describes all write-ahead logs.
+func (v Salvager) repairLogs() (logs []logFile, err error) {
+	entries, err := os.ReadDir(v.Dir)
+	if err != nil {
+		return nil, fmt.Errorf("read database directory: %w", err)
+	}
+	wasOpen := false
+	for _, e := range entries {
+		wasOpen = wasOpen || e.Name() == OpenMarkerFile
+		if filepath.Ext(e.Name()) == disk.LogSuffix {
+			valid, err := v.repairLog(e.Name())
+			if err != nil {
+				return nil, err
+			}
+			logs = append(logs, describeLog(e.Name(), valid))
+		}
+	}
+	if wasOpen && len(logs) == 0 {
+		v.ReportLoss("*"+disk.LogSuffix, errors.New("the database was not closed cleanly, and its write-ahead log is missing or empty"))
+	}
+	return logs, nil
+}
+
+// repairLog truncates a corrupt write-ahead log to its valid transactions, resets a corrupt
+// encryption key id, and quarantines the original file. It does not change a valid log. repairLog
+// reports a truncation as data loss, and removes a log that has no valid transaction. It returns the valid prefix.
+func (v Salvager) repairLog(name string) (valid []byte, err error) {
+	data, err := os.ReadFile(filepath.Join(v.Dir, name))
+	if err != nil && !errors.Is(err, syscall.EIO) {
+		return nil, fmt.Errorf("read log: %w", err)
+	}
+	end, corrupt := validLogLength(data)
+	corrupt = corrupt || err != nil // The disk could not read the rest.
+	// Logs are never encrypted, so a nonzero encryption key id is corrupt.
+	hasKeyID := len(data) >= 8 && !isAllZero(data[:8])
+	if !corrupt && !hasKeyID {
+		return data[:end], nil
+	}
+	original := data
+	if hasKeyID {
+		// Reset the id to 0, or Badger would look for that key.
+		data = slices.Clone(data)
+		clear(data[:8])
+	}
+	if corrupt {
+		v.ReportLoss(name, fmt.Errorf("only the first %d bytes of the file are readable", end))
+	}
+	if end <= logHeaderBytes {
+		// No transaction is left. Badger creates a new log.
+		return nil, v.MoveToQuarantine(name)
+	}
+	return data[:end], v.replaceFile(name, original, data[:end])
 }

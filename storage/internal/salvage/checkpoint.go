@@ -1,4 +1,4 @@
-package storage
+package salvage
 
 import (
 	"errors"
@@ -13,37 +13,37 @@ import (
 	"cartwheel/storage/internal/disk"
 )
 
-// checkpointFile is a MANIFEST with the tables from before an unchecked compaction (see guard.Audit).
+// CheckpointFile is a MANIFEST with the tables from before an unchecked compaction (see guard.Audit).
 //
 // An outdated checkpoint must never be applied. The file is therefore emptied and not removed, so that copying the directory
 // over an earlier copy also empties it there. Its suffix makes releases that do not know the file delete it.
-const checkpointFile = "CHECKPOINT" + salvageSuffix
+const CheckpointFile = "CHECKPOINT" + salvageSuffix
 
-// saveCheckpoint makes the next start return to these tables, and to the commits that follow them. The database may be open.
-func (v salvager) saveCheckpoint(tables []badger.TableInfo) error {
+// SaveCheckpoint makes the next start return to these tables, and to the commits that follow them. The database may be open.
+func (v Salvager) SaveCheckpoint(tables []badger.TableInfo) error {
 	levels := make(map[uint64]uint8, len(tables))
 	for _, t := range tables {
 		levels[t.ID] = uint8(t.Level)
 	}
-	if err := writeSynced(filepath.Join(v.dir, checkpointFile), newManifest(levels)); err != nil {
+	if err := writeSynced(filepath.Join(v.Dir, CheckpointFile), NewManifest(levels)); err != nil {
 		return err
 	}
-	return disk.Sync(v.dir)
+	return disk.Sync(v.Dir)
 }
 
-// clearCheckpoint durably revokes the checkpoint. The database may be open.
-func (v salvager) clearCheckpoint() error {
-	return writeSynced(filepath.Join(v.dir, checkpointFile), nil)
+// ClearCheckpoint durably revokes the checkpoint. The database may be open.
+func (v Salvager) ClearCheckpoint() error {
+	return writeSynced(filepath.Join(v.Dir, CheckpointFile), nil)
 }
 
 // rollBack applies and clears the checkpoint, if there is one. It can be repeated after a crash.
-func (v salvager) rollBack(logs []logFile) error {
-	data, err := os.ReadFile(filepath.Join(v.dir, checkpointFile))
+func (v Salvager) rollBack(logs []logFile) error {
+	data, err := os.ReadFile(filepath.Join(v.Dir, CheckpointFile))
 	switch {
 	case errors.Is(err, fs.ErrNotExist), err == nil && len(data) == 0:
 		return nil
 	case disk.IsDataLoss(err):
-		v.reportLoss(checkpointFile, err)
+		v.ReportLoss(CheckpointFile, err)
 	case err != nil:
 		return fmt.Errorf("read the checkpoint: %w", err)
 	}
@@ -55,11 +55,11 @@ func (v salvager) rollBack(logs []logFile) error {
 	if err != nil {
 		return fmt.Errorf("roll back a compaction: %w", err)
 	}
-	return v.clearCheckpoint()
+	return v.ClearCheckpoint()
 }
 
 // restoreTables writes a MANIFEST with the tables of the checkpoint, and the tables that were flushed since.
-func (v salvager) restoreTables(checkpoint map[uint64]uint8, logs []logFile) error {
+func (v Salvager) restoreTables(checkpoint map[uint64]uint8, logs []logFile) error {
 	found, err := v.inspectTables()
 	if err != nil {
 		return err
@@ -67,11 +67,11 @@ func (v salvager) restoreTables(checkpoint map[uint64]uint8, logs []logFile) err
 	for id := range checkpoint {
 		if t, exists := found[id]; !exists || t.err != nil {
 			// The compaction's output may now be the only copy of that table's records.
-			v.reportLoss(checkpointFile, fmt.Errorf("a compaction cannot be rolled back, because table %d is missing or corrupt", id))
+			v.ReportLoss(CheckpointFile, fmt.Errorf("a compaction cannot be rolled back, because table %d is missing or corrupt", id))
 			return nil
 		}
 	}
-	data, err := os.ReadFile(filepath.Join(v.dir, badger.ManifestFilename))
+	data, err := os.ReadFile(filepath.Join(v.Dir, badger.ManifestFilename))
 	if err != nil && !disk.IsDataLoss(err) {
 		return err
 	}
@@ -93,15 +93,15 @@ func (v salvager) restoreTables(checkpoint map[uint64]uint8, logs []logFile) err
 			levels[id] = 0
 		}
 	}
-	if err := v.writeAtomically(badger.ManifestFilename, newManifest(levels)); err != nil {
+	if err := v.writeAtomically(badger.ManifestFilename, NewManifest(levels)); err != nil {
 		return err
 	}
 	for _, name := range output {
-		if err := os.Remove(filepath.Join(v.dir, name)); err != nil {
+		if err := os.Remove(filepath.Join(v.Dir, name)); err != nil {
 			return err
 		}
 	}
-	return disk.Sync(v.dir)
+	return disk.Sync(v.Dir)
 }
 
 // splitNewTables divides the valid tables that are not in the checkpoint into flushed memtables and the names of all others.
