@@ -53,18 +53,16 @@ func TestUnreadableTableDoesNotAffectOthers(t *testing.T) {
 	})
 }
 
+// Badger's first Open fails and leaks a goroutine, so this test cannot use synctest.
 func TestCorruptLastKeyDoesNotAffectOtherTables(t *testing.T) {
 	skipUnlessPatched(t, "corrupt-block")
-	synctest.Test(t, func(t *testing.T) {
-		s := openLayoutStore(t, twoTablesFirstCorrupt(t, func(table []byte) {
-			table[bytes.Index(table, recordKeyspace.appendKey(nil, key("a")))+1] ^= 1
-		}))
-		s.write("zz")
-		s.flushMemTable(s)
-		s.mustCompact(0, 0)
-		s.expect("m", true)
-		s.expect("zz", true)
-	})
+	s := openLayoutStore(t, twoTablesFirstCorrupt(t, func(table []byte) {
+		table[bytes.Index(table, recordKeyspace.appendKey(nil, key("a")))+1] ^= 1
+	}))
+	s.write("zz")
+	mustCompact(t, s.Store, 0)
+	s.expect("m", true)
+	s.expect("zz", true)
 }
 
 func TestReadersWaitForCorruptBlockReport(t *testing.T) {

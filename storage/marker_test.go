@@ -26,7 +26,6 @@ func openLayoutStore(t *testing.T, cfg Config) layoutStore {
 }
 
 func newLayoutStore(t *testing.T, s *Store) layoutStore {
-	skipUnlessPatched(t, "compaction-on-request")
 	return layoutStore{s, any(s.db).(patchedDB), t}
 }
 
@@ -82,6 +81,7 @@ func TestLevel0IsNotMergedInItself(t *testing.T) {
 
 // In an older release, a merge within level 0 could put old values in a table with a high id.
 func TestMarkerDoesNotOvertakeValue(t *testing.T) {
+	skipUnlessPatched(t, "compaction-on-request")
 	synctest.Test(t, func(t *testing.T) {
 		cfg := smallConfig(t.TempDir())
 		s := openLayoutStore(t, cfg)
@@ -132,10 +132,12 @@ func staysDropped(t *testing.T, dir string) {
 }
 
 func TestMarkerOutlivesOldLog(t *testing.T) {
+	skipUnlessPatched(t, "compaction-on-request")
 	synctest.Test(t, func(t *testing.T) { staysDropped(t, dropUnderReader(t, false)) })
 }
 
 func TestMarkerOutlivesTornManifest(t *testing.T) {
+	skipUnlessPatched(t, "compaction-on-request")
 	synctest.Test(t, func(t *testing.T) {
 		dir := dropUnderReader(t, true)
 		path := filepath.Join(dir, badger.ManifestFilename)

@@ -14,6 +14,7 @@ import (
 // The patched Badger skips tables in gets. Every open snapshot
 // must still see its original values.
 func TestSnapshotsOutliveFlushesAndCompactions(t *testing.T) {
+	skipUnlessPatched(t, "compaction-on-request")
 	synctest.Test(t, func(t *testing.T) {
 		s := openLayoutStore(t, smallConfig(t.TempDir()))
 		type view struct {
