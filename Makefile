@@ -2,7 +2,7 @@
 SHELL := bash
 .SHELLFLAGS := -euo pipefail -c
 .DEFAULT_GOAL := build
-.PHONY: help build run deps lint unit e2e test test-long test-plain test-patches sim bench bench-peers
+.PHONY: help build run deps quick lint unit e2e test test-long test-plain test-patches sim bench bench-peers
 
 # The version number, followed by the commit if this is a git checkout: 0.3.0+68e274e.
 COMMIT = $(shell git describe --always --dirty --exclude '*' 2>/dev/null)
@@ -29,6 +29,8 @@ run: build ## run a cluster of three nodes on this machine (ARGS='--data DIR')
 
 deps: ## install the programs that some tests need (only as root, with apt-get)
 	@.ci/packages
+quick: ## run the short tests that your change can affect, in about a minute
+	@.ci/test quick
 lint: ## check formatting, modules and other platforms, and run vet and staticcheck
 	@.ci/lint
 unit: deps ## run every test once, without lint

@@ -9,14 +9,14 @@ import (
 	"time"
 
 	"cartwheel/internal/cluster"
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/ring"
 )
 
 // A new owner receives each object about once, although every current owner has the object and runs
 // sessions with the new owner.
-//
-//test:heavy
 func TestNewOwnerReceivesEachObjectOnce(t *testing.T) {
+	longtest.Heavy(t)
 	t.Run("without writes", func(t *testing.T) { checkJoinTraffic(t, 0) })
 	t.Run("while clients write", func(t *testing.T) { checkJoinTraffic(t, 5*time.Millisecond) })
 }

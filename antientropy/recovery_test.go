@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"cartwheel/internal/cluster"
+	"cartwheel/internal/testkit/longtest"
 )
 
 func TestIsRecovered(t *testing.T) {
@@ -96,9 +97,8 @@ func TestWipedNode(t *testing.T) {
 
 // A node keeps recovering until it has had a session with every other owner, no matter how long one
 // is down. That owner may have the only other copy of a write.
-//
-//test:heavy
 func TestRecoveryWaitsForAllOwners(t *testing.T) {
+	longtest.Heavy(t)
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, 8)
 		c.putDivergentKeys(rand.New(rand.NewPCG(1, 1)), 200, 20)
@@ -631,9 +631,8 @@ func TestOwnDirtyMarkMarksOtherOwners(t *testing.T) {
 }
 
 // Without any marks, routine sessions keep verifying all replicas and repair all differences.
-//
-//test:heavy
 func TestRoutineSessions(t *testing.T) {
+	longtest.Heavy(t)
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 5, 16)
 		c.putDivergentKeys(rand.New(rand.NewPCG(9, 9)), 300, 100)

@@ -5,13 +5,14 @@ import (
 	"encoding/json"
 	"strings"
 	"testing"
+
+	"cartwheel/internal/testkit/longtest"
 )
 
 // A value of control characters is valid UTF-8, but JSON escaping would make it six times as long,
 // which exceeds the server's limit for a line.
-//
-//test:heavy
 func TestBatchLineOfControlCharactersFits(t *testing.T) {
+	longtest.Heavy(t)
 	const largest = 1 << 20 // the server's default limit for a value
 	for name, body := range map[string][]byte{
 		"zeros": make([]byte, largest), "quotes": bytes.Repeat([]byte{'"'}, largest), "separators": []byte(strings.Repeat("\u2028", largest/3)),

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"cartwheel/client"
+	"cartwheel/internal/testkit/longtest"
 )
 
 // batchNode is a fake node for batches. A get returns the key as its value, and writes are counted
@@ -161,9 +162,8 @@ func TestBatchResults(t *testing.T) {
 }
 
 // A batch that exceeds the limit on lines or bytes is split into several requests.
-//
-//test:heavy
 func TestLargeBatchIsSplit(t *testing.T) {
+	longtest.Heavy(t)
 	n := &batchNode{ids: map[string]int{}}
 	c := serve(t, n.ServeHTTP)
 	got, err := c.BatchDo(t.Context(), client.Bucket{Name: "b"}, putOps(2500), client.BatchOptions{Quorum: client.Quorum{W: "1"}})

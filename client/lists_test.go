@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"cartwheel/client"
+	"cartwheel/internal/testkit/longtest"
 )
 
 // listNode is a fake node that lists sorted names. A stream has three names per chunk, and ends
@@ -401,9 +402,8 @@ func manyNames(objects int) http.HandlerFunc {
 }
 
 // The client's memory use does not grow with the length of a list.
-//
-//test:heavy
 func TestListMemoryIsBounded(t *testing.T) {
+	longtest.Heavy(t)
 	const count = 60_000 // 6 MB of names
 	c := serve(t, manyNames(count/500))
 	var before, after runtime.MemStats

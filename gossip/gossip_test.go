@@ -18,6 +18,7 @@ import (
 	"cartwheel/internal/base/hostaddr"
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/cluster/transport"
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/memnet"
 	"cartwheel/ring"
 )
@@ -489,9 +490,8 @@ func TestGossipUsesSeedsAfterAllMembersMove(t *testing.T) {
 
 // No member is declared dead when 30% of the packets are lost, because indirect and TCP probes
 // compensate.
-//
-//test:heavy
 func TestGossipLossyNetwork(t *testing.T) {
+	longtest.Heavy(t)
 	synctest.Test(t, func(t *testing.T) {
 		n := memnet.New(memnet.Config{Seed: 7, Link: memnet.Link{Delay: 5 * time.Millisecond, Jitter: 50 * time.Millisecond, Drop: 0.3, Duplicate: 0.1}})
 		c := newMemnetCluster(t, n, 0, 5)
@@ -532,9 +532,8 @@ func TestGossipDocumentPushed(t *testing.T) {
 
 // A series of changes on different members is spread by pushes alone, because pulling whole
 // documents would cost more with each change. A lost push is still repaired by a pull.
-//
-//test:heavy
 func TestGossipSeriesOfChangesNeedsFewPulls(t *testing.T) {
+	longtest.Heavy(t)
 	runWithNetwork(t, func(t *testing.T, n *memnet.Net) {
 		c := newMemnetCluster(t, n, 0, 3)
 		defer c.killAll()
@@ -581,8 +580,8 @@ func TestGossipSeriesOfChangesNeedsFewPulls(t *testing.T) {
 	})
 }
 
-//test:heavy
 func TestGossipDocumentPulled(t *testing.T) {
+	longtest.Heavy(t)
 	runWithNetwork(t, func(t *testing.T, n *memnet.Net) {
 		c := newMemnetCluster(t, n, 0, 3)
 		defer c.killAll()
@@ -622,9 +621,8 @@ func TestGossipDocumentPulled(t *testing.T) {
 
 // A document can still be pulled after merges have made it larger than the limit for a single
 // change.
-//
-//test:heavy
 func TestGossipLargeDocumentPulled(t *testing.T) {
+	longtest.Heavy(t)
 	runWithNetwork(t, func(t *testing.T, n *memnet.Net) {
 		c := newMemnetCluster(t, n, 0, 2)
 		defer c.killAll()

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"cartwheel/internal/cluster"
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/ring"
 	"cartwheel/vclock"
 )
@@ -21,9 +22,8 @@ var seed = flag.Uint64("seed", 0, "run TestHistories with this seed alone")
 // TestHistories runs random histories in which hints change, owners go down and come back, the
 // fallback crashes, messages are lost or delayed, and members are removed. After the faults stop,
 // no hint may be left, and every write must have reached its owners.
-//
-//test:heavy
 func TestHistories(t *testing.T) {
+	longtest.Heavy(t)
 	if *seed != 0 {
 		history(t, *seed)
 		return

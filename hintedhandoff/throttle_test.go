@@ -13,6 +13,7 @@ import (
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/repair/throttle"
 	"cartwheel/internal/repair/transfer"
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/ring"
 	"cartwheel/vclock"
 )
@@ -76,9 +77,8 @@ func (o *countingStore) Merge(_ uint16, _ string, _ vclock.Object, done func(err
 
 // Even when both nodes are throttled to the minimum rate, 60,000 hints of 1 KiB arrive in under a
 // minute over a link with a 20 ms round trip. They must not arrive faster than that rate allows.
-//
-//test:heavy
 func TestHandoffProceedsAtMinimumRate(t *testing.T) {
+	longtest.Heavy(t)
 	const hints = 60000
 	synctest.Test(t, func(t *testing.T) {
 		r, err := ring.New(ring.Document{Cluster: "c", Version: 1, Partitions: 16, N: 1, Tokens: 64,

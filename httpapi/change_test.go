@@ -17,6 +17,7 @@ import (
 	"cartwheel/httpapi/internal/admin"
 	"cartwheel/internal/cluster/plan"
 	. "cartwheel/internal/testkit/apitest"
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/ring"
 )
 
@@ -103,8 +104,8 @@ func (c *fakeChanges) wantSchema(t *testing.T, a *API, schema, body string) {
 	}
 }
 
-//test:heavy
 func TestChange(t *testing.T) {
+	longtest.Heavy(t)
 	uuid := func(n string) string { return "00000000-0000-4000-8000-00000000000" + n }
 	for name, tc := range map[string]struct {
 		body   string

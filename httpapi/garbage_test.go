@@ -16,6 +16,7 @@ import (
 
 	"cartwheel/internal/server/httpserver"
 	. "cartwheel/internal/testkit/apitest"
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/rawhttp"
 	"cartwheel/ring"
 )
@@ -104,9 +105,8 @@ func (g garbage) send(l *rawhttp.Listener) int {
 
 // Ten seconds of 300 malformed requests per second cause no panic, no 500 and no leaked goroutine, and
 // change no other key. Valid requests are served normally and without delay in the meantime.
-//
-//test:heavy
 func TestGarbage(t *testing.T) {
+	longtest.Heavy(t)
 	synctest.Test(t, func(t *testing.T) {
 		cl := NewCluster(t)
 		a := cl.NewAPI(t)

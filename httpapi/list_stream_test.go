@@ -20,6 +20,7 @@ import (
 	"cartwheel/internal/data/listing"
 	"cartwheel/internal/server/web"
 	. "cartwheel/internal/testkit/apitest"
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/rawhttp"
 )
 
@@ -302,9 +303,8 @@ func TestFailedLongListIsTruncated(t *testing.T) {
 }
 
 // Large lists arrive completely in both forms, and are written in bounded pieces.
-//
-//test:heavy
 func TestLargeList(t *testing.T) {
+	longtest.Heavy(t)
 	c := NewCluster(t)
 	const names = 30_000
 	c.OnList = func(_ context.Context, _ listing.Query, visit func([]string) error) error {

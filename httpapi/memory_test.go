@@ -14,6 +14,7 @@ import (
 	"cartwheel/httpapi"
 	"cartwheel/internal/server/web"
 	. "cartwheel/internal/testkit/apitest"
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/rawhttp"
 	"cartwheel/quorum"
 )
@@ -75,9 +76,8 @@ func batchRequest(query string, n int) string {
 }
 
 // A batch reads only a few large objects ahead of its client, but many small ones.
-//
-//test:heavy
 func TestBatchOfLargeObjects(t *testing.T) {
+	longtest.Heavy(t)
 	for _, tc := range []struct{ size, lines, least, most int }{
 		// Some results fit into the write buffer.
 		{1 << 20, 12, 1, maxLargeBatchLines + 1}, {1000, 100, BatchWindow, BatchWindow + 20},

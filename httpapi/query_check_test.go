@@ -10,6 +10,7 @@ import (
 
 	"cartwheel/internal/server/web"
 	. "cartwheel/internal/testkit/apitest"
+	"cartwheel/internal/testkit/longtest"
 )
 
 func TestQueryWarnings(t *testing.T) {
@@ -80,9 +81,8 @@ func TestQueriesWithoutWarning(t *testing.T) {
 }
 
 // Every query parameter that openapi.yaml documents for a route is in the rules of the route.
-//
-//test:heavy
 func TestQueryRulesHaveDocumentedParameters(t *testing.T) {
+	longtest.Heavy(t)
 	a := NewCluster(t).NewAPI(t)
 	routes := a.Router.Routes()
 	for path, item := range describedAPI(t, a).Paths.Map() {

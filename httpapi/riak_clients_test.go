@@ -12,6 +12,7 @@ import (
 	"time"
 
 	. "cartwheel/internal/testkit/apitest"
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/rawhttp"
 )
 
@@ -20,9 +21,8 @@ import (
 
 // Clients such as Python's http.client send the whole request before they read. They must receive
 // the error for any rejected request, and be able to reuse the connection.
-//
-//test:heavy
 func TestClientsSendBeforeTheyRead(t *testing.T) {
+	longtest.Heavy(t)
 	long := strings.Repeat("x", 3<<20)
 	for name, test := range map[string]struct {
 		request, headers string

@@ -17,6 +17,7 @@ import (
 	"cartwheel/httpapi"
 	"cartwheel/internal/server/httpserver"
 	. "cartwheel/internal/testkit/apitest"
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/rawhttp"
 	"cartwheel/quorum"
 )
@@ -39,9 +40,8 @@ func chunked(chunk string, times int) string {
 
 // An oversized value gets 413, with or without Content-Length. The connection stays usable, unless
 // the body is too long to discard.
-//
-//test:heavy
 func TestValueLimit(t *testing.T) {
+	longtest.Heavy(t)
 	kib := strings.Repeat("x", 1<<10)
 	for name, test := range map[string]struct {
 		request string

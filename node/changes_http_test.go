@@ -13,6 +13,7 @@ import (
 	"cartwheel/internal/base/memlimit"
 	"cartwheel/internal/server/auth"
 	"cartwheel/internal/server/web"
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/nodetest"
 	"cartwheel/node"
 )
@@ -33,8 +34,8 @@ func hasMetric(m *nodetest.Node, line string) bool {
 	return strings.Contains(m.Want(200, "GET", "/metrics", "").Body, "\n"+line+"\n")
 }
 
-//test:heavy
 func TestChangesOverHTTP(t *testing.T) {
+	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes := env.StartCluster(3, func(c *node.Config) { c.ReapAfter = time.Second })
 		a, b := nodes[0], nodes[1]
@@ -195,8 +196,8 @@ func TestStalledWatchersHoldUpNothing(t *testing.T) {
 	})
 }
 
-//test:heavy
 func TestWatchersLeaveRoomForOtherRequests(t *testing.T) {
+	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		a := env.StartCluster(1, func(c *node.Config) { c.Memory = memlimit.SafeTotal })[0]
 		const path = "/buckets/b/changes?values=true"

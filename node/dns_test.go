@@ -15,6 +15,7 @@ import (
 	"cartwheel/internal/base/hostaddr"
 	"cartwheel/internal/cluster/membership"
 	"cartwheel/internal/cluster/transport"
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/nodetest"
 	"cartwheel/node"
 )
@@ -70,8 +71,8 @@ func wantWaiting(m *nodetest.Node, reason string) {
 	}
 }
 
-//test:heavy
 func TestJoinNameWithSeveralAddresses(t *testing.T) {
+	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		// Each node finds itself first, and then dead addresses.
 		var nodes []*nodetest.Node

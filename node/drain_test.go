@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"cartwheel/internal/server/httpserver"
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/nodetest"
 	"cartwheel/node"
 	"cartwheel/ring"
@@ -62,9 +63,8 @@ func (b *balancer) put(key string) error {
 }
 
 // No write fails while the nodes behind a load balancer are restarted one at a time.
-//
-//test:heavy
 func TestRollingRestartBehindBalancer(t *testing.T) {
+	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes := env.StartCluster(3)
 		host := env.Net.Host("10.0.9.8")
@@ -147,9 +147,8 @@ func TestDrain(t *testing.T) {
 
 // A leaving member must turn its clients away before the other members reject it. Otherwise the
 // outcome of their writes would be unknown.
-//
-//test:heavy
 func TestClientsOfAMemberThatLeaves(t *testing.T) {
+	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes := env.StartCluster(4)
 		leaver, written := nodes[3], []string{}

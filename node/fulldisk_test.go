@@ -93,8 +93,8 @@ func clientOf(env *nodetest.Env, m *nodetest.Node) *client.Client {
 	return c
 }
 
-//test:heavy
 func TestFullClusterRecoversByDeletes(t *testing.T) {
+	longtest.Heavy(t)
 	for _, how := range []string{"plain deletes", "deletes with a request id", "bucket drop"} {
 		t.Run(how, func(t *testing.T) {
 			if how == "plain deletes" {
@@ -130,9 +130,8 @@ func TestFullClusterRecoversByDeletes(t *testing.T) {
 
 // The bucket's tombstones do not fit into the free-space reserve at once, so the drop has to wait
 // for a compaction.
-//
-//test:heavy
 func TestDropWaitsWhileAFullNodeReclaims(t *testing.T) {
+	longtest.Heavy(t)
 	nodetest.RunWithFakeDisks(t, func(t *testing.T, env *nodetest.Env, disks nodetest.FakeDisks) {
 		m := env.StartCluster(1, disks.Attach(t, 1<<40))[0]
 		var lines strings.Builder
@@ -163,9 +162,8 @@ func TestDropWaitsWhileAFullNodeReclaims(t *testing.T) {
 }
 
 // Hints for full members cannot be delivered. They must not keep the expired values from being reaped.
-//
-//test:heavy
 func TestFullClusterRecoversWhenValuesExpire(t *testing.T) {
+	longtest.Heavy(t)
 	nodetest.RunWithFakeDisks(t, func(t *testing.T, env *nodetest.Env, disks nodetest.FakeDisks) {
 		nodes, keys := startFullCluster(env, disks, 5, "X-Cartwheel-Expires", "+3m")
 		time.Sleep(time.Minute)
@@ -197,9 +195,8 @@ func TestHintBlocksReapingOfItsKeyOnly(t *testing.T) {
 }
 
 // With five old members, the change usually also moves partitions between them.
-//
-//test:heavy
 func TestFullClusterRecoversByNewMembers(t *testing.T) {
+	longtest.Heavy(t)
 	for _, old := range []int{3, 5} {
 		t.Run(fmt.Sprint(old, " members"), func(t *testing.T) {
 			if old == 5 {
@@ -251,9 +248,8 @@ func TestFullMemberAmongHealthyOnes(t *testing.T) {
 
 // A full member misses many new values and then the deletes that would free its disk. It starts in read-only mode, and
 // anti-entropy has to find the tombstones among the values that it refuses.
-//
-//test:heavy
 func TestFullMemberFetchesTheDeletesThatItMissed(t *testing.T) {
+	longtest.Heavy(t)
 	nodetest.RunWithFakeDisks(t, func(t *testing.T, env *nodetest.Env, disks nodetest.FakeDisks) {
 		nodes := env.StartCluster(3, disks.Attach(t, 1<<40))
 		old := nodetest.NumberedKeys("z", 50)
@@ -281,9 +277,8 @@ func TestFullMemberFetchesTheDeletesThatItMissed(t *testing.T) {
 
 // A full member may use its free-space reserve only for a partition that it could not serve
 // otherwise.
-//
-//test:heavy
 func TestFullMemberRecoversAPartitionFromItsReserve(t *testing.T) {
+	longtest.Heavy(t)
 	nodetest.RunWithFakeDisks(t, func(t *testing.T, env *nodetest.Env, disks nodetest.FakeDisks) {
 		nodes, keys := startFullCluster(env, disks, 3)
 		full, last := nodes[1], keys[len(keys)-1]

@@ -11,6 +11,7 @@ import (
 	"cartwheel/internal/base/certs"
 	"cartwheel/internal/monitor/health"
 	"cartwheel/internal/monitor/status"
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/nodetest"
 	"cartwheel/node"
 )
@@ -35,9 +36,8 @@ func findingKinds(v health.Summary) string {
 }
 
 // Every node reports the problems of another member within two seconds, and logs each problem once.
-//
-//test:heavy
 func TestHealthReportsProblemsOfOtherMembers(t *testing.T) {
+	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		var free atomic.Int64
 		free.Store(1 << 40)
@@ -117,9 +117,8 @@ func TestHealthIsDegradedWhenAnotherNodeHasMemberAddress(t *testing.T) {
 
 // If a running member's certificate is rejected, the advice must be to fix the certificate, and not to start the member
 // or to check the network.
-//
-//test:heavy
 func TestHealthExplainsRejectedCertificate(t *testing.T) {
+	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		old, next := newPeerCA(env, certifiedCluster), newPeerCA(env, certifiedCluster)
 		nodes := env.StartCluster(3, old.certify)

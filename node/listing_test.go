@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"cartwheel/internal/data/listing"
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/memnet"
 	"cartwheel/internal/testkit/nodetest"
 	"cartwheel/ring"
@@ -17,9 +18,8 @@ import (
 
 // When a client disconnects during a list, all members stop working on the list. The bubble also
 // checks that no goroutines leak.
-//
-//test:heavy
 func TestListsStopWhenClientDisconnects(t *testing.T) {
+	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes := env.StartCluster(3)
 		var objects []ring.Key

@@ -10,15 +10,15 @@ import (
 	"cartwheel/internal/data/backup/archive"
 	"cartwheel/internal/repair/dataloss"
 	"cartwheel/internal/server/web"
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/nodetest"
 	"cartwheel/node"
 )
 
 // The tests of package httpapi know only the built-in routes, and skip the paths that openapi.yaml
 // marks with x-feature. This test compares the marked paths with the routes of the installed features.
-//
-//test:heavy
 func TestOpenAPIHasEveryRouteOfAFeature(t *testing.T) {
+	longtest.Heavy(t)
 	text, err := os.ReadFile("../httpapi/openapi.yaml")
 	nodetest.Must(t, err)
 	described := map[string][]string{}

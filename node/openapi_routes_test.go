@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/nodetest"
 )
 
@@ -32,9 +33,8 @@ type apiDriver struct {
 
 // TestOpenAPIMatchesResponses provokes every path, method and status of the specification on real
 // nodes. It fails for an undocumented response, and for a documented response that no node returns.
-//
-//test:heavy
 func TestOpenAPIMatchesResponses(t *testing.T) {
+	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes := env.StartCluster(3)
 		lone := env.Config("lone", 9, 2)

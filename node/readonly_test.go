@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/nodetest"
 	"cartwheel/node"
 )
@@ -49,9 +50,8 @@ func TestReadOnlyStore(t *testing.T) {
 
 // A read-only node falls further and further behind, but must not keep starting anti-entropy
 // sessions or flood the log. It still serves reads.
-//
-//test:heavy
 func TestReadOnlyNodeStartsNoAntiEntropySessions(t *testing.T) {
+	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		var full atomic.Bool
 		nodes := env.StartCluster(3, func(cfg *node.Config) {

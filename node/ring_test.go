@@ -10,6 +10,7 @@ import (
 	"cartwheel/internal/cluster/membership"
 	"cartwheel/internal/cluster/transport"
 	"cartwheel/internal/nodeparts"
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/nodetest"
 	"cartwheel/node"
 	"cartwheel/ring"
@@ -92,9 +93,8 @@ func TestExitStatusOfLeavingMember(t *testing.T) {
 
 // All nodes stop while one is joining, and come back at new addresses. Their only seed is the
 // joining node.
-//
-//test:heavy
 func TestAllAddressesChangeWithJoinerAsOnlySeed(t *testing.T) {
+	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes := append(env.StartCluster(2), env.StartJoiner("n3", 3))
 		nodes[0].Put("k", "v")

@@ -9,6 +9,7 @@ import (
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/cluster/transport"
 	"cartwheel/internal/repair/dataloss"
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/nodetest"
 	"cartwheel/node"
 	"cartwheel/ring"
@@ -17,9 +18,8 @@ import (
 
 // A snapshot of a running node first looks like an unclean shutdown, which by itself is not data
 // loss.
-//
-//test:heavy
 func TestRollbackIsReportedAfterAnUncleanStop(t *testing.T) {
+	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes := env.StartCluster(3, func(c *node.Config) { c.Durability = storage.OS })
 		nodes[0].SetProps(http.StatusNoContent, "b", `{"n_val":1}`)
@@ -73,9 +73,8 @@ func TestRollbackToWhileNodeWasJoining(t *testing.T) {
 
 // The node learns of its rollback before it gets the current ring. According to its old ring, it is
 // the only owner.
-//
-//test:heavy
 func TestRollbackIsAssessedByTheCurrentRing(t *testing.T) {
+	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes, rollBack := snapshotWhileJoining(env, 0, `{"r":1}`)
 		nodes[0].Stop()
@@ -98,9 +97,8 @@ func TestRollbackIsAssessedByTheCurrentRing(t *testing.T) {
 
 // The snapshot of n3 shows an incident of n1 as open, although the incident has since been
 // repaired.
-//
-//test:heavy
 func TestRollbackDoesNotReopenRepairedIncidents(t *testing.T) {
+	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes := env.StartCluster(3)
 		nodes[1].Stop() // keeps the incident open

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"cartwheel/httpapi"
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/nodetest"
 	"cartwheel/ring"
 	"cartwheel/storage"
@@ -55,8 +56,8 @@ func flipInTable(m *nodetest.Node, text string) {
 	m.Env.T.Fatalf("no table has %q", text)
 }
 
-//test:heavy
 func TestScrubRepairsAFlippedBit(t *testing.T) {
+	longtest.Heavy(t)
 	if !storage.Patched() {
 		t.Skip("replacing a corrupt table needs the Badger patches (internal/devtools/badgerpatch); make test runs this test with them")
 	}
@@ -90,9 +91,8 @@ func TestScrubRepairsAFlippedBit(t *testing.T) {
 }
 
 // The compaction that replaces one corrupt table also replaces its neighbours, before the scrub reaches them.
-//
-//test:heavy
 func TestScrubCountsEveryCorruptTable(t *testing.T) {
+	longtest.Heavy(t)
 	if !storage.Patched() {
 		t.Skip("replacing a corrupt table needs the Badger patches (internal/devtools/badgerpatch); make test runs this test with them")
 	}

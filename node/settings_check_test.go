@@ -7,14 +7,14 @@ import (
 	"testing"
 	"time"
 
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/nodetest"
 	"cartwheel/node"
 )
 
 // A member with a different --default-allow-mult is named in every node's log, and in /cluster.
-//
-//test:heavy
 func TestDifferentDefaultAllowMultIsReported(t *testing.T) {
+	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		logs := map[string]*nodetest.LogBuffer{}
 		nodes := env.StartCluster(3, func(c *node.Config) {

@@ -18,6 +18,7 @@ import (
 	"cartwheel/internal/cluster/transport"
 	"cartwheel/internal/data/props"
 	"cartwheel/internal/server/httpserver"
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/nodetest"
 	"cartwheel/node"
 	"cartwheel/quorum"
@@ -86,9 +87,8 @@ func TestShutdownRespondsToAllRequests(t *testing.T) {
 
 // A client that stops reading normally gets a minute for each part of the response, but a node that
 // is shutting down does not wait that long.
-//
-//test:heavy
 func TestStopDoesNotWaitForStalledReaders(t *testing.T) {
+	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		n := env.StartCluster(1)[0]
 		var lines strings.Builder

@@ -13,6 +13,7 @@ import (
 	"cartwheel/internal/cluster/membership"
 	"cartwheel/internal/data/backup"
 	"cartwheel/internal/data/props"
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/nodetest"
 	"cartwheel/node"
 )
@@ -99,9 +100,8 @@ func TestMetadataFileThatAllMembersHaveLost(t *testing.T) {
 }
 
 // The other members know of starts that the node has forgotten, but the node's store is current.
-//
-//test:heavy
 func TestLostDataLossFileIsNotARollback(t *testing.T) {
+	longtest.Heavy(t)
 	for name, fault := range metadataFaults {
 		t.Run(name, func(t *testing.T) {
 			nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
@@ -134,9 +134,8 @@ var metadataFaults = map[string]func(path, old string) error{
 
 // A single node has no other member that could supply a lost file, so it must check each file
 // against its other data.
-//
-//test:heavy
 func TestMetadataFileOfASingleNode(t *testing.T) {
+	longtest.Heavy(t)
 	for file, wantLoss := range map[string]string{
 		node.ReapEpochsFile: "", membership.RingFile: "", node.TreesFile: "", node.ReapCountsFile: "", antientropy.ScrubFile: "",
 		props.SnapshotFile: "bucket properties", node.LossFile: "data-loss reports", datadir.StoreInfoFile: "an empty or replaced store",
@@ -181,9 +180,8 @@ func TestMetadataFileOfASingleNode(t *testing.T) {
 }
 
 // In a cluster, the other members supply a lost file, so there is no data loss to report.
-//
-//test:heavy
 func TestMetadataFileOfAMember(t *testing.T) {
+	longtest.Heavy(t)
 	for _, file := range []string{node.ReapEpochsFile, membership.RingFile, props.SnapshotFile, node.LossFile, datadir.StoreInfoFile} {
 		for name, fault := range metadataFaults {
 			t.Run(file+" "+name, func(t *testing.T) {

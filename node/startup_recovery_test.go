@@ -16,6 +16,7 @@ import (
 	"cartwheel/internal/data/props"
 	"cartwheel/internal/nodeparts"
 	"cartwheel/internal/repair/recovery"
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/nodetest"
 	"cartwheel/node"
 	"cartwheel/storage"
@@ -194,9 +195,8 @@ func detectsCorruption(t *testing.T, path string) bool {
 // Two owners acknowledge a write. Then one loses its disk, and the other goes down. The node with
 // the new disk and the third owner, which missed the write, form a majority, but must not report
 // the key as missing.
-//
-//test:heavy
 func TestNewDiskWhileOtherReplicaIsDown(t *testing.T) {
+	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes := env.StartCluster(3)
 		nodes[2].Stop()
@@ -226,9 +226,8 @@ func TestNewDiskWhileOtherReplicaIsDown(t *testing.T) {
 
 // A node with a new disk waits for every other owner. Deleting its list of recovering partitions does
 // not end the wait, because the dead owner may have the only copy of a write. A forced removal does.
-//
-//test:heavy
 func TestRecoveryWaitsUntilADeadOwnerIsRemoved(t *testing.T) {
+	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes := env.StartCluster(3)
 		nodes[0].Put("k", "v")

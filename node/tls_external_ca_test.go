@@ -14,6 +14,7 @@ import (
 
 	"cartwheel/internal/base/certs"
 	"cartwheel/internal/data/backup"
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/nodetest"
 	"cartwheel/node"
 	"cartwheel/ring"
@@ -59,8 +60,8 @@ func useHTTPS(env *nodetest.Env, authority *x509.Certificate, host string) {
 	env.HTTP.Transport = httpsTransport{tr}
 }
 
-//test:heavy
 func TestMembershipChangesWithExternalCA(t *testing.T) {
+	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		issuer := issueExternalCert(t, issueExternalCert(t, nil, "root"), "intermediate")
 		useHTTPS(env, issuer.Authorities[0], "db.shop.example")
@@ -109,9 +110,8 @@ func TestPeersReturnAfterAllCertificatesExpired(t *testing.T) {
 }
 
 // After a disaster, nodes with the old certificates bootstrap a new ring with the old cluster UUID.
-//
-//test:heavy
 func TestRestoreIntoAnotherRingOfTheSameCertificates(t *testing.T) {
+	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		ca := newPeerCA(env, certifiedCluster)
 		useHTTPS(env, ca.Certificate, "localhost")

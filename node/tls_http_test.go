@@ -18,6 +18,7 @@ import (
 
 	"cartwheel/internal/base/certs"
 	"cartwheel/internal/cluster/membership"
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/nodetest"
 	"cartwheel/node"
 )
@@ -130,8 +131,8 @@ func idlePlainConn(t *testing.T, env *nodetest.Env) net.Conn {
 	return c
 }
 
-//test:heavy
 func TestPeerNamesWithDotsAndCapitals(t *testing.T) {
+	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		issuer := issueExternalCert(t, nil, "root")
 		useHTTPS(env, issuer.Authorities[0], "db.shop.example")
@@ -153,9 +154,8 @@ func TestPeerNamesWithDotsAndCapitals(t *testing.T) {
 }
 
 // A certificate that is valid for five minutes is healthy at first, and is reported again after each renewal.
-//
-//test:heavy
 func TestShortLivedHTTPCertificate(t *testing.T) {
+	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		public, err := certs.NewAuthority(certifiedCluster, certs.Days(9))
 		nodetest.Must(t, err)

@@ -17,6 +17,7 @@ import (
 	"cartwheel/internal/cluster/membership"
 	"cartwheel/internal/cluster/rpc"
 	"cartwheel/internal/cluster/transport"
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/nodetest"
 	"cartwheel/node"
 	"cartwheel/ring"
@@ -78,8 +79,8 @@ func tryPeerRequest(m *nodetest.Node, host, uuid string, trust transport.Trust) 
 	return ""
 }
 
-//test:heavy
 func TestPeersWithInvalidCertificatesAreRejected(t *testing.T) {
+	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		ca := newPeerCA(env, certifiedCluster)
 		nodes := env.StartCluster(2, ca.certify)
@@ -131,8 +132,8 @@ func TestPeersWithInvalidCertificatesAreRejected(t *testing.T) {
 	})
 }
 
-//test:heavy
 func TestRemovedPeerCertificateIsRejected(t *testing.T) {
+	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		ca := newPeerCA(env, certifiedCluster)
 		nodes := env.StartCluster(3, ca.certify)
@@ -187,8 +188,8 @@ func TestRemovedPeerCertificateIsRejected(t *testing.T) {
 	})
 }
 
-//test:heavy
 func TestPeerTLSRolloutWithoutDowntime(t *testing.T) {
+	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes := env.StartCluster(3)
 		ca := newPeerCA(env, nodes[0].View().Ring.Cluster())

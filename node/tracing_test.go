@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/nodetest"
 	"cartwheel/node"
 	"cartwheel/ring"
@@ -175,8 +176,8 @@ A: GET /buckets/{bucket}/keys/{key} 200
 	})
 }
 
-//test:heavy
 func TestTraceWithOneOwnerDownAndOneWithoutTracing(t *testing.T) {
+	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		c := startTraced(env)
 		c.b.Stop()
@@ -199,8 +200,8 @@ func TestTraceWithOneOwnerDownAndOneWithoutTracing(t *testing.T) {
 	})
 }
 
-//test:heavy
 func TestTraceOfManyKeysIsBounded(t *testing.T) {
+	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		c := startTraced(env)
 		span := c.a.Tracer().Request(http.Header{"Traceparent": {fmt.Sprintf("00-%032x-%s-01", 1, clientSpan)}})

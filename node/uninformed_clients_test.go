@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"cartwheel/client"
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/nodetest"
 	"cartwheel/internal/tools/backupjob"
 )
@@ -24,9 +25,8 @@ func firstOf[T any](all iter.Seq2[T, error]) (first T, err error) {
 }
 
 // Each call starts at the uninformed node, and must return the needle without a warning.
-//
-//test:heavy
 func TestClientsFailOverFromAnUninformedNode(t *testing.T) {
+	longtest.Heavy(t)
 	inUninformedStates(t, func(t *testing.T, _ uninformedState, uninformed, healthy *nodetest.Node) {
 		ctx, endpoints := t.Context(), []string{uninformed.Self().HTTP, healthy.Self().HTTP}
 		for _, bucketType := range needleTypes {

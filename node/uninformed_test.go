@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"cartwheel/internal/server/web"
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/nodetest"
 	"cartwheel/node"
 )
@@ -214,9 +215,8 @@ func admitsIgnorance(resp nodetest.Response) bool {
 }
 
 // The routes come from openapi.yaml, so a new route is covered without a change here.
-//
-//test:heavy
 func TestEveryRouteAdmitsWhatTheNodeDoesNotKnow(t *testing.T) {
+	longtest.Heavy(t)
 	inUninformedStates(t, func(t *testing.T, state uninformedState, uninformed, healthy *nodetest.Node) {
 		spec := newSpecChecker(t, healthy.Want(http.StatusOK, "GET", "/openapi.yaml", "").Body)
 		for _, r := range needleRequests(spec) {

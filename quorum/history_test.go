@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/ring"
 	"cartwheel/vclock"
 )
@@ -21,9 +22,8 @@ var (
 
 // TestHistories runs clients against a cluster whose links are randomly slow, unresponsive or cut,
 // and checks the quorum guarantees after every read.
-//
-//test:heavy
 func TestHistories(t *testing.T) {
+	longtest.Heavy(t)
 	seeds := []uint64{*seed}
 	if *seed == 0 {
 		seeds = nil

@@ -5,6 +5,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"cartwheel/internal/testkit/longtest"
 )
 
 var (
@@ -100,8 +102,8 @@ func naiveWrite(t *writeTally) func([]string) bool {
 	}
 }
 
-//test:heavy
 func TestTalliesAgainstNaive(t *testing.T) {
+	longtest.Heavy(t)
 	rnd := rand.New(rand.NewPCG(1, 2))
 	seen := map[outcome]int{}
 	for range 20000 {

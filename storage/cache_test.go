@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/vclock"
 )
 
@@ -43,9 +44,8 @@ func cacheEntry(k Key, form byte, body string) entry {
 
 // After any sequence of operations, the cache is within its limit, and has either the newest value
 // of a key or none.
-//
-//test:heavy
 func TestCacheAgainstAMap(t *testing.T) {
+	longtest.Heavy(t)
 	random := rand.New(rand.NewPCG(1, 2))
 	c := newCache(64<<10, 0)
 	model := map[string][]byte{}
@@ -224,9 +224,8 @@ func TestCacheReadsAreMonotonic(t *testing.T) {
 }
 
 // A store behaves the same whether its cache holds everything or nothing.
-//
-//test:heavy
 func TestCacheMakesNoDifference(t *testing.T) {
+	longtest.Heavy(t)
 	cached, bare := smallConfig(t.TempDir()), smallConfig(t.TempDir())
 	bare.CacheBytes, cached.Run, bare.Run = 1, 7, 7
 	stores := []*Store{mustOpen(t, cached), mustOpen(t, bare)}

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/vclock"
 
 	"github.com/dgraph-io/badger/v4"
@@ -44,8 +45,8 @@ func awaitGarbageDeleted(t *testing.T, s *Store) {
 
 func repeated(n int, c string) string { return strings.Repeat(c, n) }
 
-//test:heavy
 func TestLargeObjects(t *testing.T) {
+	longtest.Heavy(t)
 	t.Parallel()
 	for _, memTable := range []int64{1 * mib, 16 * mib} {
 		t.Run(fmt.Sprint("memtable=", memTable), func(t *testing.T) {
@@ -111,9 +112,8 @@ func expectedChunks(n, inline int) int {
 
 // The process crashes before the n-th transaction of a large write, for every n. After the restart,
 // the store has the complete old object or the complete new one, and no orphaned chunks.
-//
-//test:heavy
 func TestCrashBetweenChunkTransactions(t *testing.T) {
+	longtest.Heavy(t)
 	t.Parallel()
 	const size = 600_000 // about 15 chunks, 3 in a transaction
 	old, replacement := repeated(size, "o"), repeated(size+1, "n")

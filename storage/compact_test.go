@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/storage/storagetest"
 	"cartwheel/vclock"
 )
@@ -26,8 +27,8 @@ func (c recordSet) write(s *Store) {
 	})
 }
 
-//test:heavy
 func TestOverwrittenSpaceIsReclaimed(t *testing.T) {
+	longtest.Heavy(t)
 	skipUnlessPatched(t, "compaction-on-request")
 	for _, name := range []string{"an hour", "chunks", "smaller", "reaped", "restart", "crash", "earlier version", "kept for a reader"} {
 		t.Run(name, func(t *testing.T) {

@@ -18,6 +18,7 @@ import (
 
 	"github.com/dgraph-io/badger/v4"
 
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/storage/internal/disk"
 )
 
@@ -114,9 +115,8 @@ func countMissing(s *Store, writes int) (n int) {
 
 // A compaction that cannot write one of its tables keeps its input tables. The test occupies the
 // names of the next tables, which simulates an unreliable disk or a lack of file descriptors.
-//
-//test:heavy
 func TestFailedCompactionKeepsItsInput(t *testing.T) {
+	longtest.Heavy(t)
 	skipUnlessPatched(t, "compaction-write-error")
 	full := smallConfig(t.TempDir())
 	writes := fillLevel0(t, full)
@@ -159,9 +159,8 @@ func TestFailedCompactionKeepsItsInput(t *testing.T) {
 
 // A flipped bit in a block's trailer loses at most the records of that block, and is reported
 // before a compaction deletes anything.
-//
-//test:heavy
 func TestCorruptBlockDoesNotAffectOthers(t *testing.T) {
+	longtest.Heavy(t)
 	skipUnlessPatched(t, "corrupt-block")
 	// A block with one entry ends with the entry's offset 0, the count 1, the checksum and the
 	// checksum's length.
@@ -267,9 +266,8 @@ func TestCloseDoesNotWaitForFailingFlush(t *testing.T) {
 
 // With many CPUs, a compaction runs in several parts, each with its own key range. If one part
 // cannot write a table, all input tables are kept.
-//
-//test:heavy
 func TestCompactionInParts(t *testing.T) {
+	longtest.Heavy(t)
 	skipUnlessPatched(t, "compaction-write-error")
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(20))
 	cfg, h := Config{Dir: t.TempDir(), Durability: OS, Logger: slog.New(slog.DiscardHandler)}, defaultHooks()

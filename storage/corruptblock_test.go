@@ -13,6 +13,7 @@ import (
 
 	"github.com/dgraph-io/badger/v4"
 
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/storage/internal/salvage"
 )
 
@@ -136,9 +137,8 @@ func TestFlakyBlockIsReportedAgain(t *testing.T) {
 // The last block of a table is unreadable at startup, so Badger underestimates the table's key
 // range. Later the block is readable. A compaction must not write it over the range of other
 // tables.
-//
-//test:heavy
 func TestFlakyLastBlockHidesNoOtherTable(t *testing.T) {
+	longtest.Heavy(t)
 	skipUnlessPatched(t, "corrupt-block")
 	cfg := smallConfig(t.TempDir())
 	cfg.Durability = OS
@@ -205,9 +205,8 @@ func TestSalvagedTableResurrectsNothing(t *testing.T) {
 
 // Verify continues past a table whose file is missing, and reports the whole store as corrupt if an
 // index is corrupt. Both tables remain until a restart.
-//
-//test:heavy
 func TestVerifyLeavesMissingTableAndCorruptIndex(t *testing.T) {
+	longtest.Heavy(t)
 	for _, removed := range []bool{false, true} {
 		cfg, reported := smallConfig(t.TempDir()), false
 		s := mustOpen(t, cfg)

@@ -211,7 +211,7 @@ func (b badgerEvents) Errorf(format string, args ...any) {
 // logIfUnpatched says what this binary lacks if it was built without the Badger patches.
 func logIfUnpatched(log *slog.Logger) {
 	if !Patched() {
-		log.Info("this binary was built without Cartwheel's Badger patches; a binary from make is faster, frees disk space " +
+		log.Info("this binary was built without the Badger patches; a binary from make is faster, frees disk space " +
 			"sooner, and copes better with a full or failing disk")
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"testing"
 
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/storage/storagetest"
 	"cartwheel/vclock"
 
@@ -144,9 +145,8 @@ func TestNoDotTwiceAfterRestoringABackup(t *testing.T) {
 
 // A replica loses its record of k, whose last dot was a:500, while another replica still has the
 // value. The next blind write must not supersede that value, so both end up as siblings.
-//
-//test:heavy
 func TestWriteAfterDataLossKeepsSurvivingValues(t *testing.T) {
+	longtest.Heavy(t)
 	lose := map[string]func(t *testing.T, s *Store){
 		"record deleted": func(t *testing.T, s *Store) {
 			w := writer{s: s}

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/storage/internal/disk"
 )
 
@@ -55,9 +56,8 @@ func (d *corruptionReports) has(partition uint16) bool {
 // One bit is flipped anywhere in the directory of a store that was closed or killed. The store must
 // start, and each acknowledged record must be present or be reported as possibly lost, also after a
 // compaction.
-//
-//test:heavy
 func TestFlippedBitIsNoticed(t *testing.T) {
+	longtest.Heavy(t)
 	const partitions = 8
 	want := map[Key]string{}
 	cfg := smallConfig(t.TempDir())

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/dgraph-io/badger/v4"
+
+	"cartwheel/internal/testkit/longtest"
 )
 
 // Level 0 is at its limit, the disk has no space to compact it, and all memtables are waiting to be
@@ -63,9 +65,8 @@ func TestVetoedCompactionBlocksNeitherCloseNorOpen(t *testing.T) {
 
 // A table's index repeats the first key of each block, which matters if keys are long and values
 // are short.
-//
-//test:heavy
 func TestTableWithLongKeysFitsItsEstimate(t *testing.T) {
+	longtest.Heavy(t)
 	skipUnlessPatched(t, "long-keys")
 	for _, length := range []int{500, 1400, 2100, 4096, maxNameBytes} {
 		cfg := smallConfig(t.TempDir())

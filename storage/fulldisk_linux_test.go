@@ -64,9 +64,8 @@ func fillInChild(t *testing.T, dir, reserve string) (acknowledged []string, refu
 
 // The child fills the disk, frees space by deleting, fills the disk again, and exits without
 // closing the store. Another program then takes the last free byte.
-//
-//test:heavy
 func TestFullDisk(t *testing.T) {
+	longtest.Heavy(t)
 	skipUnlessPatched(t, "compaction-on-request")
 	t.Parallel()
 	if testing.Short() {
@@ -116,9 +115,8 @@ func TestFullDisk(t *testing.T) {
 
 // This shows that TestFullDisk can fail. Without the reserve, a write to the log kills the child
 // process, unless a table write hits the full disk first.
-//
-//test:heavy
 func TestFullDiskWithoutReserveKills(t *testing.T) {
+	longtest.Heavy(t)
 	longtest.SkipUnlessEnabled(t, "TestFullDisk")
 	t.Parallel()
 	if testing.Short() {

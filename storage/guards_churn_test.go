@@ -10,13 +10,14 @@ import (
 	"time"
 
 	"github.com/dgraph-io/badger/v4"
+
+	"cartwheel/internal/testkit/longtest"
 )
 
 // Keys are written and deleted while slow compactions run in several levels, and the store crashes or closes at random
 // steps of those compactions. Every key must keep its state, and no guard may raise a false alarm.
-//
-//test:heavy
 func TestGuardsUnderCrashesAndCompactions(t *testing.T) {
+	longtest.Heavy(t)
 	synctest.Test(t, func(t *testing.T) {
 		time.Sleep(200 * 365 * 24 * time.Hour) // Badger merges only old files, and file times come from the real clock.
 		var compactions atomic.Int64

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"testing"
 
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/storage/storagetest"
 	"cartwheel/vclock"
 
@@ -145,8 +146,8 @@ func hintPowerCuts(t *testing.T, durability Durability, cuts int) (checked, wron
 	return checked, wrong
 }
 
-//test:heavy
 func TestPowerCutKeepsHintsAndDrops(t *testing.T) {
+	longtest.Heavy(t)
 	checked, wrong := hintPowerCuts(t, Fsync, 6)
 	t.Logf("%d hints in 6 copies", checked)
 	if wrong != 0 || checked == 0 {
@@ -155,9 +156,8 @@ func TestPowerCutKeepsHintsAndDrops(t *testing.T) {
 }
 
 // This shows that TestPowerCutKeepsHintsAndDrops can fail.
-//
-//test:heavy
 func TestPowerCutLosesHintsWithoutSync(t *testing.T) {
+	longtest.Heavy(t)
 	if _, wrong := hintPowerCuts(t, OS, 4); wrong == 0 {
 		t.Error("nothing was lost without syncs")
 	}

@@ -10,14 +10,15 @@ import (
 	"testing"
 
 	"github.com/dgraph-io/badger/v4"
+
+	"cartwheel/internal/testkit/longtest"
 )
 
 // Badger verifies a table's index when it opens the table, but keeps reading the index from disk
 // afterwards. If a corrupt index silently hid a record, a put would find an older version and reuse
 // the hidden version's dot. A compaction would drop the record, and nothing would repair it.
-//
-//test:heavy
 func TestCorruptIndexHidesNoRecordSilently(t *testing.T) {
+	longtest.Heavy(t)
 	skipUnlessPatched(t, "corrupt-index")
 	var keys []Key
 	for i := range uint16(40) {

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"testing"
 
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/vclock"
 )
 
@@ -35,9 +36,8 @@ func walkNames(s *Store, partition uint16, from string) (all, live, damaged []st
 }
 
 // From any start position, Names finds the same records as Scan, and no hints or chunks.
-//
-//test:heavy
 func TestNamesEqualScan(t *testing.T) {
+	longtest.Heavy(t)
 	dir := t.TempDir()
 	s := mustOpen(t, smallConfig(dir))
 	rnd := rand.New(rand.NewPCG(1, 1))

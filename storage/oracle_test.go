@@ -10,6 +10,7 @@ import (
 	"sync"
 	"testing"
 
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/vclock"
 )
 
@@ -192,9 +193,8 @@ func playAgainstMap(t *testing.T, seed uint64, minBlobBytes int64) {
 }
 
 // TestBurstsAgainstAMap is like TestAgainstAMap, but with many operations in flight.
-//
-//test:heavy
 func TestBurstsAgainstAMap(t *testing.T) {
+	longtest.Heavy(t)
 	t.Parallel()
 	seed := rand.Uint64()
 	t.Logf("seed %d", seed)

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"testing"
 
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/storage/storagetest"
 	"cartwheel/vclock"
 
@@ -144,8 +145,8 @@ func isOlderValue(a, b string) bool {
 	return i < j
 }
 
-//test:heavy
 func TestPowerCutLosesNothingAcknowledged(t *testing.T) {
+	longtest.Heavy(t)
 	acknowledged, lost := powerCuts(t, Fsync, 8)
 	t.Logf("%d acknowledged writes in 8 copies", acknowledged)
 	if lost != 0 || acknowledged == 0 {
@@ -155,9 +156,8 @@ func TestPowerCutLosesNothingAcknowledged(t *testing.T) {
 
 // This shows that TestPowerCutLosesNothingAcknowledged can fail. With Durability OS, a power
 // failure loses acknowledged writes, as documented.
-//
-//test:heavy
 func TestPowerCutLosesWritesWithoutSync(t *testing.T) {
+	longtest.Heavy(t)
 	if _, lost := powerCuts(t, OS, 4); lost == 0 {
 		t.Error("nothing was lost without syncs: the power cut cuts nothing")
 	}

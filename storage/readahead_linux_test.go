@@ -14,6 +14,7 @@ import (
 	"github.com/dgraph-io/badger/v4"
 	"golang.org/x/sys/unix"
 
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/storage/internal/disk"
 )
 
@@ -47,9 +48,8 @@ func TestLogsAreNotReadAhead(t *testing.T) {
 
 // Read-ahead is also disabled for existing and new tables. Otherwise, in a database larger than
 // memory, each read would load megabytes and evict other pages.
-//
-//test:heavy
 func TestTablesAreNotReadAhead(t *testing.T) {
+	longtest.Heavy(t)
 	dir := t.TempDir()
 	fill := func(s *Store, from int) {
 		for i := range 40 { // more than two memtables
@@ -109,9 +109,8 @@ func readAheadDisabled(t *testing.T, dir, suffix string) map[string]bool {
 }
 
 // A scan of a table that is not in memory waits for only a few of its pages.
-//
-//test:heavy
 func TestScansReadAhead(t *testing.T) {
+	longtest.Heavy(t)
 	skipUnlessPatched(t, "scan-read-ahead")
 	const values, valueBytes = 4000, 1 << 10
 	cfg := Config{Dir: t.TempDir(), Durability: OS}

@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/vclock"
 )
 
@@ -101,8 +102,8 @@ func (c recordSet) checkShrinks(s *Store, full int64) {
 	}
 }
 
-//test:heavy
 func TestDeletedSpaceIsReclaimed(t *testing.T) {
+	longtest.Heavy(t)
 	skipUnlessPatched(t, "compaction-on-request")
 	for _, name := range []string{"level 0", "several levels", "chunks", "tombstones", "restart", "old reader", "no room"} {
 		t.Run(name, func(t *testing.T) {

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/storage/internal/disk"
 	"cartwheel/vclock"
 )
@@ -14,9 +15,8 @@ import (
 // Badger replays a log into one memtable, and exits the process ("Arena too small") if that
 // memtable is smaller than the one that wrote the log. The records are as small as possible,
 // because a memtable is then largest relative to its log.
-//
-//test:heavy
 func TestLogsOfLargerMemTables(t *testing.T) {
+	longtest.Heavy(t)
 	const writes, atOnce = 30000, 1000
 	name := func(i int) Key { return key(fmt.Sprint(i)) }
 	dir := t.TempDir()

@@ -9,15 +9,15 @@ import (
 
 	"github.com/dgraph-io/badger/v4"
 
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/storage/internal/disk"
 	"cartwheel/storage/internal/salvage"
 )
 
 // A MANIFEST that is older than the tables loses no data, neither from tables that it does not list
 // yet nor from tables that a compaction has since replaced.
-//
-//test:heavy
 func TestOlderManifest(t *testing.T) {
+	longtest.Heavy(t)
 	for _, compacted := range []bool{false, true} {
 		t.Run(fmt.Sprint("compacted since=", compacted), func(t *testing.T) {
 			cfg := smallConfig(t.TempDir())

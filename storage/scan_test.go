@@ -14,6 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/vclock"
 
 	"github.com/dgraph-io/badger/v4"
@@ -37,8 +38,8 @@ func scanKeys(items []Item) []Key {
 	return keys
 }
 
-//test:heavy
 func TestScanRanges(t *testing.T) {
+	longtest.Heavy(t)
 	dir := t.TempDir()
 	s := mustOpen(t, smallConfig(dir))
 	// Use owners that are prefixes of each other, and partitions whose bytes look like names.
@@ -194,9 +195,8 @@ func TestScanDeliversCorruptItems(t *testing.T) {
 
 // Table blocks are corrupted on disk. Open, which looks for garbage and counts hints, Scan and
 // HasPrefix all keep working, and any skipped records are reported.
-//
-//test:heavy
 func TestScanSurvivesCorruptBlocks(t *testing.T) {
+	longtest.Heavy(t)
 	skipUnlessPatched(t, "corrupt-block")
 	dir := t.TempDir()
 	s := mustOpen(t, smallConfig(dir))

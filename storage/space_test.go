@@ -12,6 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/vclock"
 
 	"github.com/dgraph-io/badger/v4"
@@ -227,9 +228,8 @@ func TestLargeWriteDoesNotEatTheReserve(t *testing.T) {
 
 // Deletes of absent keys and recovery use up their parts of the reserve. The rest is still enough to delete or drop all
 // data, in several steps if the records are small.
-//
-//test:heavy
 func TestFullStoreFreesItsSpace(t *testing.T) {
+	longtest.Heavy(t)
 	skipUnlessPatched(t, "compaction-on-request")
 	for name, size := range map[string]int{"large values": 20_000, "small values": 200, "drops": 200} {
 		t.Run(name, func(t *testing.T) {
@@ -357,9 +357,8 @@ func TestDiskFillsUpDuringAWrite(t *testing.T) {
 
 // Badger's own compactions wait for disk space, and their output does not switch the store to
 // read-only mode.
-//
-//test:heavy
 func TestCompactionsWaitForDiskSpace(t *testing.T) {
+	longtest.Heavy(t)
 	skipUnlessPatched(t, "compaction-space")
 	full := smallConfig(t.TempDir())
 	fillLevel0(t, full)
@@ -414,9 +413,8 @@ func TestOnlyTableWritesTolerateAFullDisk(t *testing.T) {
 
 // Scattered deletes produce one small table that overlaps the whole last level. The disk has no
 // space to rewrite that level in one compaction.
-//
-//test:heavy
 func TestScatteredDeletesAreCompactedInParts(t *testing.T) {
+	longtest.Heavy(t)
 	skipUnlessPatched(t, "wide-tables")
 	synctest.Test(t, func(t *testing.T) {
 		d := newFakeDisk(t, 1<<40)

@@ -9,6 +9,8 @@ import (
 
 	"github.com/dgraph-io/badger/v4"
 	"github.com/dgraph-io/badger/v4/y"
+
+	"cartwheel/internal/testkit/longtest"
 )
 
 // The patched Badger skips tables in gets. Every open snapshot
@@ -68,9 +70,8 @@ func TestSnapshotsOutliveFlushesAndCompactions(t *testing.T) {
 }
 
 // Even when level 0 is full, at most one read in ten searches a table because of a false positive.
-//
-//test:heavy
 func TestBloomFiltersHaveFewFalsePositives(t *testing.T) {
+	longtest.Heavy(t)
 	const keys, others = 8000, 100_000
 	errs := func(o badger.Options) (n int) {
 		hash := func(i int) uint32 {

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"cartwheel/internal/testkit/longtest"
 )
 
 // markerModel is a reference model of a replica whose writes may be applied more than once. It
@@ -61,9 +63,8 @@ func (m markerModel) merge(o markerModel) markerModel {
 // A value that a client has read and replaced never reappears, however often its request was
 // applied. The test compares real objects with the model, in random histories where each write may
 // be applied by several replicas.
-//
-//test:heavy
 func TestReplacedWriteIsReplacedUnderEveryDot(t *testing.T) {
+	longtest.Heavy(t)
 	duplicates := 0
 	for seed := range uint64(3000) {
 		rng := rand.New(rand.NewPCG(seed, 3))

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"cartwheel/internal/testkit/longtest"
 )
 
 // oracle is a reference model of a replica. It has the set of all dots that it has seen and the
@@ -163,8 +165,8 @@ func checkRandomHistory(t testing.TB, seed uint64, steps int) {
 	}
 }
 
-//test:heavy
 func TestObjectFollowsOracle(t *testing.T) {
+	longtest.Heavy(t)
 	for seed := range uint64(2000) {
 		checkRandomHistory(t, seed, 60)
 	}

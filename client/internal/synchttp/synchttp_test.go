@@ -19,6 +19,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"cartwheel/internal/testkit/longtest"
 )
 
 func TestResponses(t *testing.T) {
@@ -75,8 +77,8 @@ func TestResponses(t *testing.T) {
 	}, "http", "https")
 }
 
-//test:heavy
 func TestLimitOfResponseHeaders(t *testing.T) {
+	longtest.Heavy(t)
 	runWithBoth(t, map[string]func(*fixture){
 		"endless 1xx": func(f *fixture) {
 			result := f.start("GET")

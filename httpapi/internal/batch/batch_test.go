@@ -15,6 +15,7 @@ import (
 	"cartwheel/httpapi/internal/batch"
 	"cartwheel/httpapi/internal/render"
 	. "cartwheel/internal/testkit/apitest"
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/quorum"
 	"cartwheel/ring"
 	"cartwheel/vclock"
@@ -223,8 +224,8 @@ func TestBatchRejectsInvalidLines(t *testing.T) {
 	wantBatch(t, sendBatch(t, a, BatchPath, `{"op":"put","key":"k","value":"\ud83d\ude00\\ud800\n"}`, `{"op":"get","key":"k"}`), "204 k", "200 k \U0001F600\\ud800\n")
 }
 
-//test:heavy
 func TestInvalidBatchIsRejected(t *testing.T) {
+	longtest.Heavy(t)
 	c := NewCluster(t)
 	a := c.NewAPI(t)
 	line := `{"op":"put","key":"k","value":"v"}` + "\n"
@@ -403,9 +404,8 @@ func TestBatchMetrics(t *testing.T) {
 
 // The JSON encoders of PHP and Python escape all non-ASCII characters, using up to six bytes per
 // byte. A value of the maximum size still fits into a batch. A byte-order mark is accepted too.
-//
-//test:heavy
 func TestBatchAcceptsEscapesAndByteOrderMark(t *testing.T) {
+	longtest.Heavy(t)
 	c := NewCluster(t)
 	a := c.NewAPI(t)
 	for value, escaped := range map[string]string{

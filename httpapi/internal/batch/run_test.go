@@ -18,6 +18,7 @@ import (
 	"cartwheel/httpapi"
 	. "cartwheel/internal/testkit/apitest"
 	"cartwheel/internal/testkit/fakecluster"
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/quorum"
 	"cartwheel/ring"
 	"cartwheel/vclock"
@@ -162,9 +163,8 @@ func drainRequests(c *Cluster, named bool) string {
 
 // A batch line sends the coordinator the same requests as the equivalent single request, both on
 // the first attempt and on a retry through another node.
-//
-//test:heavy
 func TestBatchLineEqualsSingleRequest(t *testing.T) {
+	longtest.Heavy(t)
 	methods := map[string]string{"get": "GET", "put": "PUT", "delete": "DELETE"}
 	for op, method := range methods {
 		for _, how := range []struct {

@@ -7,10 +7,12 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"cartwheel/internal/testkit/longtest"
 )
 
-//test:heavy
 func TestRepeatedLinesAreSuppressedAndCounted(t *testing.T) {
+	longtest.Heavy(t)
 	var out bytes.Buffer
 	dedup := NewHandler(slog.NewTextHandler(&out, &slog.HandlerOptions{Level: slog.LevelDebug}))
 	now := time.Unix(1_000_000, 0)

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/ring"
 )
 
@@ -14,9 +15,8 @@ import (
 // where any two rings would share a member. Any message may be lost or delayed, a proposal may be
 // delivered repeatedly, and a process may crash at any time and keep only its saved state. The
 // bounds below keep the search short, and larger bounds find nothing more.
-//
-//test:heavy
 func TestBootstrapModelCheck(t *testing.T) {
+	longtest.Heavy(t)
 	s := bootstrapSearch{t: t, seen: map[string]bool{}}
 	s.add(initialModelState(), -1, "")
 	for at := 0; at < len(s.states); at++ {

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"cartwheel/internal/cluster"
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/ring"
 )
 
@@ -25,9 +26,8 @@ import (
 // must never share a member, and in the end each node must either have the ring or know that it is
 // not a member. The seed determines the fault schedule, but not the order in which goroutines draw
 // random numbers.
-//
-//test:heavy
 func TestBootstrapHistories(t *testing.T) {
+	longtest.Heavy(t)
 	histories := 60
 	if testing.Short() {
 		histories = 24
@@ -490,9 +490,8 @@ func FuzzBootstrapperServe(f *testing.F) {
 
 // Each hello lists only a few candidates, but the nodes must still find each other within a few rounds. The proposer is not
 // a seed, and starts last.
-//
-//test:heavy
 func TestLargeBootstrapWithSmallHellos(t *testing.T) {
+	longtest.Heavy(t)
 	synctest.Test(t, func(t *testing.T) {
 		const nodes = 24
 		w := newTestNetwork(t, 1)

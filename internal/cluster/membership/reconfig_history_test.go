@@ -10,15 +10,15 @@ import (
 	"testing/synctest"
 	"time"
 
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/ring"
 )
 
 // TestReconfigHistories requests changes on several nodes at once while messages are lost,
 // duplicated and delayed, links fail, and processes crash. checkSavedRing checks each saved ring.
 // After the faults are healed, the changes must complete.
-//
-//test:heavy
 func TestReconfigHistories(t *testing.T) {
+	longtest.Heavy(t)
 	histories := 16
 	if os.Getenv("CARTWHEEL_E2E_LONG") != "" {
 		histories = 40

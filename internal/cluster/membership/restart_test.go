@@ -16,9 +16,8 @@ import (
 
 // All nodes crash as soon as n1 has saved a given version, for each version of a change. They
 // restart one by one, and must complete the change.
-//
-//test:heavy
 func TestAllNodesCrashAtEachVersion(t *testing.T) {
+	longtest.Heavy(t)
 	for version := uint64(2); version <= 6; version++ {
 		for _, order := range [][]int{{1, 2, 3, 4}, {4, 3, 2, 1}, {2, 4, 1, 3}, {3, 1, 4, 2}} {
 			t.Run(fmt.Sprint(version, order), func(t *testing.T) {
@@ -82,9 +81,8 @@ func TestDecisionSurvivesVoterRestarts(t *testing.T) {
 
 // One member runs a version without membership changes. The ring stays unchanged, and the wait
 // reason names that member. After the upgrade, the waiting node joins.
-//
-//test:heavy
 func TestRollingUpgrade(t *testing.T) {
+	longtest.Heavy(t)
 	for i := 1; i <= 3; i++ {
 		runWithOneOldMember(t, i)
 	}

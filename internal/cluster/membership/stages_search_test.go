@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/ring"
 )
 
@@ -106,8 +107,8 @@ var scenarios = []scenario{
 	{name: "the leaving member has a hint", changePlan: holderLeaves, writer: "h", w: oneOwner, hint: "c"},
 }
 
-//test:heavy
 func TestStages(t *testing.T) {
+	longtest.Heavy(t)
 	for _, c := range scenarios {
 		t.Run(c.name, func(t *testing.T) {
 			if c.long && os.Getenv("CARTWHEEL_E2E_LONG") == "" {
@@ -125,8 +126,8 @@ func TestStages(t *testing.T) {
 	}
 }
 
-//test:heavy
 func TestStagesNeedEachRule(t *testing.T) {
+	longtest.Heavy(t)
 	for _, c := range []struct {
 		without  omittedRule
 		scenario string

@@ -12,6 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/memnet"
 )
 
@@ -86,9 +87,8 @@ func TestShortConnectionsBackOff(t *testing.T) {
 }
 
 // An incoming connection shows that a peer is up again, and ends the backoff.
-//
-//test:heavy
 func TestIncomingConnectionEndsBackoff(t *testing.T) {
+	longtest.Heavy(t)
 	runWithNetwork(t, memnet.Config{Link: memnet.Link{Delay: time.Millisecond}}, func(w testEnv) {
 		n1 := w.startNode("n1", func(c *Config) { c.BackoffMax = time.Hour; c.IdleTimeout = 24 * time.Hour })
 		callSync(n1, "n2:8099", Request{Kind: echoKind})

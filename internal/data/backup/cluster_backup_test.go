@@ -18,6 +18,7 @@ import (
 	"cartwheel/internal/data/backup/archive"
 	"cartwheel/internal/data/props"
 	"cartwheel/internal/data/props/propsync"
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/nodetest"
 	"cartwheel/node"
 	"cartwheel/ring"
@@ -83,9 +84,8 @@ func TestBackupsOfFirstFormatRestore(t *testing.T) {
 
 // Each owner is missing different keys, across several pages. The target cluster has a different
 // number of partitions, and grows during the restore.
-//
-//test:heavy
 func TestBackupMergesReplicasAndRestoresToOtherCluster(t *testing.T) {
+	longtest.Heavy(t)
 	var file bytes.Buffer
 	var want map[string]vclock.Object
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {

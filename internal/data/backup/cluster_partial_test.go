@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/nodetest"
 	"cartwheel/internal/tools/backupjob"
 )
@@ -19,9 +20,8 @@ import (
 // With two of five members down, a partial backup saves every key that a remaining member has, and
 // names exactly the partitions that have lost two owners. An incremental backup fills the gaps
 // later.
-//
-//test:heavy
 func TestPartialBackup(t *testing.T) {
+	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes := env.InPreferenceOrder(env.StartCluster(5), "b", "k")
 		m, keys := nodes[2], nodetest.NumberedKeys("k", 80)

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/vclock"
 )
 
@@ -83,9 +84,8 @@ func (h *keyHistory) reap() {
 }
 
 // TestRestoreFollowsModel tries every history of three steps before a backup and three after it.
-//
-//test:heavy
 func TestRestoreFollowsModel(t *testing.T) {
+	longtest.Heavy(t)
 	const steps, backupAfter = 6, 3
 	total := 1
 	for range steps {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"cartwheel/client"
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/nodetest"
 )
 
@@ -73,9 +74,8 @@ func TestDropWarnsAboutLocks(t *testing.T) {
 }
 
 // Each client asks for the lock again as soon as it has released it, and first tries without waiting, as the command does.
-//
-//test:heavy
 func TestNoWaiterStarves(t *testing.T) {
+	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		m := startWithLocks(env, 1)[0]
 		c := lockClient(env, t, m)

@@ -11,6 +11,7 @@ import (
 
 	"cartwheel/internal/data/cas"
 	"cartwheel/internal/data/register"
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/nodetest"
 	"cartwheel/node"
 	"cartwheel/ring"
@@ -193,8 +194,8 @@ func TestReapingOfLinearizableKeys(t *testing.T) {
 	})
 }
 
-//test:heavy
 func TestStaleDirectoryResurrectsNoLinearizableKey(t *testing.T) {
+	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		clocks := nodetest.ClockOffsets{}
 		nodes := startWithLocks(env, 3, nodetest.FastReaping, clocks.Attach)

@@ -8,13 +8,13 @@ import (
 	"time"
 
 	"cartwheel/internal/data/register"
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/nodetest"
 )
 
 // Each write is applied, and is repeated after other writes have displaced it from the key's request table.
-//
-//test:heavy
 func TestForgottenRetryIsNotReportedAsRefused(t *testing.T) {
+	longtest.Heavy(t)
 	const id = "0123456789abcdef0123456789abcdef"
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		m := startWithLocks(env, 1)[0]

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"cartwheel/internal/data/props"
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/nodetest"
 	"cartwheel/node"
 )
@@ -65,8 +66,8 @@ func TestAMistakenWatchDoesNotLookQuiet(t *testing.T) {
 	})
 }
 
-//test:heavy
 func TestAnIsolatedNodeDoesNotSayThatAFeedIsOff(t *testing.T) {
+	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes := env.StartCluster(3)
 		const path = "/buckets/b/changes?follow=false"
@@ -90,8 +91,8 @@ func TestAnEventSourceSurvivesTheRateLimit(t *testing.T) {
 	})
 }
 
-//test:heavy
 func TestChangesWithoutAMajority(t *testing.T) {
+	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes := env.StartCluster(3)
 		a := nodes[0]

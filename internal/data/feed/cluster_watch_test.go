@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"cartwheel/internal/data/feed"
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/nodetest"
 	"cartwheel/ring"
 )
@@ -121,8 +122,8 @@ func TestFeedContinuesAtAnyNode(t *testing.T) {
 	})
 }
 
-//test:heavy
 func TestMembershipChangeWithoutWritesHasNoEvents(t *testing.T) {
+	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes := env.StartCluster(3)
 		// With one replica, the feed tolerates no lost log, and every owner of a moved key is new.
@@ -152,8 +153,8 @@ func TestMembershipChangeWithoutWritesHasNoEvents(t *testing.T) {
 	})
 }
 
-//test:heavy
 func TestFeedSurvivesOneLostLogAtATime(t *testing.T) {
+	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes := env.StartCluster(3)
 		nodes[0].SetProps(http.StatusNoContent, "b", `{"changes":"1h"}`)

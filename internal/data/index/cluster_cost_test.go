@@ -8,14 +8,14 @@ import (
 	"testing"
 	"time"
 
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/nodetest"
 )
 
 // The allocated bytes show how often the node reads a document. They include those of other tests, so this test must not
 // run in parallel with any.
-//
-//test:heavy
 func TestRangeQueryReadsEachDocumentOnce(t *testing.T) {
+	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		m := env.StartCluster(1)[0]
 		m.SetProps(http.StatusNoContent, "b", `{"indexes":{"n_int":"/n"}}`)

@@ -8,11 +8,12 @@ import (
 	"testing"
 	"time"
 
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/nodetest"
 )
 
-//test:heavy
 func TestIndexBuildAndDropLeaveTheNodeWritable(t *testing.T) {
+	longtest.Heavy(t)
 	nodetest.RunWithFakeDisks(t, func(t *testing.T, env *nodetest.Env, disks nodetest.FakeDisks) {
 		m := env.StartCluster(1, disks.Attach(t, 1<<30))[0]
 		for i := range 60 { // Each entry repeats the long key, so the index needs 18 MB.

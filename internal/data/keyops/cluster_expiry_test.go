@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/nodetest"
 	"cartwheel/node"
 )
@@ -19,9 +20,8 @@ func sleepUntilMinuteOne(offset time.Duration) {
 
 // One node is down during the writes, so it receives them as hints. Some of the writes are
 // forwarded.
-//
-//test:heavy
 func TestValuesExpireOnAllNodesAtOnce(t *testing.T) {
+	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes := env.StartCluster(4)
 		nodes[3].Stop()

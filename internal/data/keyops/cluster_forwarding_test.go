@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/nodetest"
 	"cartwheel/ring"
 	"cartwheel/storage"
@@ -14,9 +15,8 @@ import (
 // One request gets two dots, because the first owner is unresponsive and the write is forwarded to
 // a second owner. The first owner comes back after the client has replaced or deleted the value.
 // The old value must not reappear.
-//
-//test:heavy
 func TestWriteWithTwoDotsStaysReplaced(t *testing.T) {
+	longtest.Heavy(t)
 	faults := map[string]func(env *nodetest.Env, owner string, others []string){
 		"paused": func(env *nodetest.Env, owner string, _ []string) { env.Net.Pause(owner) },
 		"responses are lost": func(env *nodetest.Env, owner string, others []string) {
@@ -122,9 +122,8 @@ func TestForwardedAgainToABusyKey(t *testing.T) {
 
 // A write that a non-owner forwards is normally sent only once. Marking all such writes as retries
 // would add more than a kilobyte to each object, and would evict the markers of real retries.
-//
-//test:heavy
 func TestForwardedWritesLeaveFewRequestMarkers(t *testing.T) {
+	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes := env.StartCluster(5)
 		const path = "/buckets/b/keys/k"

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/nodetest"
 )
 
@@ -83,9 +84,8 @@ func overwriteAll(m *nodetest.Node, writes []retryableWrite) {
 // Every node recognizes a retry, whether or not it is an owner, and whatever has happened to the
 // object since. The retry gets the original response and changes nothing. In particular, a retried
 // DELETE does not delete a newer value. The conditions of the write are not evaluated again.
-//
-//test:heavy
 func TestRetryAtAnyNode(t *testing.T) {
+	longtest.Heavy(t)
 	for _, change := range []struct {
 		what string
 		size int // number of nodes; with three, every node is an owner

@@ -7,13 +7,13 @@ import (
 	"time"
 
 	"cartwheel/client"
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/nodetest"
 )
 
 // A write that is replayed after its value was deleted or has expired changes nothing, and the response says so.
-//
-//test:heavy
 func TestReplayOfVanishedWriteWarns(t *testing.T) {
+	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes := env.StartCluster(4) // One node is no owner, and forwards each write.
 		const warning = "not applied again"

@@ -8,14 +8,14 @@ import (
 	"testing"
 	"time"
 
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/nodetest"
 )
 
 // A fallback node that cannot ask any owner whether a write is a retry must not store the write.
 // Its hint could resurrect a value that has been replaced.
-//
-//test:heavy
 func TestFallbackDoesNotCoordinateRetry(t *testing.T) {
+	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes := env.StartCluster(5)
 		const path = "/buckets/b/keys/cut"
@@ -115,9 +115,8 @@ func TestRetriesOnBothSidesOfAPartition(t *testing.T) {
 
 // A client that uses its trace id as the request id sends different writes with the same id. Every
 // node must reject the second write instead of reporting it as stored.
-//
-//test:heavy
 func TestDifferentWriteWithSameRequestIDIsRejected(t *testing.T) {
+	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes := env.StartCluster(5) // Some nodes are not owners, and forward the write.
 		for _, name := range []string{"X-Cartwheel-Request-Id", "Idempotency-Key"} {

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"cartwheel/internal/cluster"
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/ring"
 )
 
@@ -174,9 +175,8 @@ func (c *changingCluster) replicaStates(_ context.Context, v *cluster.View, _ []
 
 // A listing returns every name once and in order, whichever rings the members have at its start and
 // however often the rings change.
-//
-//test:heavy
 func TestListingContinuesDuringMembershipChange(t *testing.T) {
+	longtest.Heavy(t)
 	t.Parallel()
 	through, whole := 0, 0
 	for seed := range uint64(100) {

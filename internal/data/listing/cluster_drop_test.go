@@ -11,6 +11,7 @@ import (
 
 	"cartwheel/client"
 	"cartwheel/internal/repair/throttle"
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/nodetest"
 	"cartwheel/node"
 	"cartwheel/ring"
@@ -19,9 +20,8 @@ import (
 
 // A bucket drop is canceled, resumed, and then loses its coordinator. It must keep every key that
 // was written after its first attempt started.
-//
-//test:heavy
 func TestResumedDropKeepsNewKeys(t *testing.T) {
+	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes := env.StartCluster(4, func(c *node.Config) { c.Pace = throttle.Config{Floor: 60, Ceiling: 60} })
 		const keys = 500
@@ -83,9 +83,8 @@ func TestResumedDropKeepsNewKeys(t *testing.T) {
 
 // Two fallbacks have acknowledged a write that no read of the owners can see yet. A drop must not
 // report success while that key is still listed, whether or not the owners have an older value.
-//
-//test:heavy
 func TestDropWaitsForWritesThatExistOnlyAsHints(t *testing.T) {
+	longtest.Heavy(t)
 	for _, older := range []bool{false, true} {
 		nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 			nodes := env.InPreferenceOrder(env.StartCluster(5), "b", "k")

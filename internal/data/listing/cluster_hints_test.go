@@ -15,6 +15,7 @@ import (
 	"cartwheel/internal/data/backup"
 	"cartwheel/internal/data/backup/archive"
 	"cartwheel/internal/data/listing"
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/nodetest"
 	"cartwheel/node"
 	"cartwheel/ring"
@@ -35,9 +36,8 @@ func wantListedAndSaved(env *nodetest.Env, keys []string, nodes ...*nodetest.Nod
 
 // The link between two of five members is broken, and clients of both keep writing to the bucket.
 // Lists and backups work at every node, and have every write that was acknowledged before.
-//
-//test:heavy
 func TestListsAndBackupsWithABrokenLink(t *testing.T) {
+	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes := env.StartCluster(5)
 		env.Net.Partition([]string{nodes[0].Host()}, []string{nodes[1].Host()})
@@ -97,9 +97,8 @@ func TestListsAndBackupsWithABrokenLink(t *testing.T) {
 }
 
 // Two fallbacks acknowledge a write and a delete, and no owner has received either yet.
-//
-//test:heavy
 func TestListsAndBackupsReadHints(t *testing.T) {
+	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes := env.InPreferenceOrder(env.StartCluster(5, func(c *node.Config) { c.Partitions = 1 }), "b", "k")
 		nodes[0].Want(http.StatusNoContent, "PUT", "/buckets/b/keys/deleted?w=all", "v", nodetest.AsText...)
@@ -126,9 +125,8 @@ func TestListsAndBackupsReadHints(t *testing.T) {
 
 // One owner and one fallback acknowledge each write, and then that owner goes down. There are more
 // hints than fit into the buffer of a list or into a page of a backup.
-//
-//test:heavy
 func TestListsAndBackupsReadManyHints(t *testing.T) {
+	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes := env.InPreferenceOrder(env.StartCluster(4, func(c *node.Config) { c.Partitions = 1 }), "b", "k")
 		nodetest.PauseRepair(nodes, true)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"cartwheel/internal/data/listing"
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/nodetest"
 	"cartwheel/node"
 	"cartwheel/ring"
@@ -92,9 +93,8 @@ func TestListsThroughARollingRestart(t *testing.T) {
 
 // The only node that knows of the missed writes is unresponsive. The other two together still list
 // all keys. The lagging node alone cannot, and must return an error.
-//
-//test:heavy
 func TestListsWhileCoordinatorOfMissedWritesIsUnresponsive(t *testing.T) {
+	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes := env.StartCluster(3, delayAntiEntropy)
 		keys := missWritesOnThirdNode(env, nodes)
@@ -122,9 +122,8 @@ func TestListsWhileCoordinatorOfMissedWritesIsUnresponsive(t *testing.T) {
 
 // The owners have older, newer, concurrent or no versions of each key. A list must contain a key
 // exactly if a read from all owners finds a value, including in a last-write-wins bucket.
-//
-//test:heavy
 func TestListsAgreeWithReads(t *testing.T) {
+	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes := env.StartCluster(3, delayAntiEntropy)
 		nodes[0].SetProps(http.StatusNoContent, "last", `{"allow_mult":false}`)

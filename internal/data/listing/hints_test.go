@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"cartwheel/internal/base/wire"
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/ring"
 )
 
@@ -93,9 +94,8 @@ func selected(names []string, q Query) []string {
 // Writes are acknowledged by any mix of owners and fallbacks, hints are delivered at any moment of
 // the list, and one member is down or fails in the middle. The list must be exact. It may fail only
 // if a member reports hints and then does not list them.
-//
-//test:heavy
 func TestListingMatchesSloppyQuorumWrites(t *testing.T) {
+	longtest.Heavy(t)
 	t.Parallel()
 	complete, windowed, failed := 0, 0, 0
 	for seed := range uint64(600) {

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"cartwheel/internal/data/coverage"
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/ring"
 )
 
@@ -21,9 +22,8 @@ func (c *fakeCluster) smallPages(rnd *rand.Rand) {
 }
 
 // A listing returns exactly the stored names, for any query and any page size.
-//
-//test:heavy
 func TestListingMatchesOracle(t *testing.T) {
+	longtest.Heavy(t)
 	t.Parallel()
 	for seed := range uint64(60) {
 		rnd := rand.New(rand.NewPCG(seed, 1))

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/ring"
 )
 
@@ -94,9 +95,8 @@ func (c *fakeCluster) write(rnd *rand.Rand, k ring.Key, version byte, live bool)
 // Each write and delete has reached a write quorum, but not every owner. A listing must either fail
 // or return exactly the keys that a read would find. This holds when members are down, recovering,
 // corrupt or of an older release, and when they fail during the listing.
-//
-//test:heavy
 func TestListingMatchesQuorumWrites(t *testing.T) {
+	longtest.Heavy(t)
 	t.Parallel()
 	complete, merged, incomplete := 0, 0, 0
 	for seed := range uint64(400) {

@@ -5,6 +5,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"cartwheel/internal/testkit/longtest"
 )
 
 // expectedValue computes a bucket's property naively. It is the bucket's last change, or else the
@@ -21,9 +23,8 @@ func expectedValue(docs map[bucketKey][]op, k bucketKey, name, byDefault string)
 
 // Two nodes receive the changes of types and buckets in different orders and groupings. Both must
 // agree with the naive computation, and a Set that was read earlier must not change.
-//
-//test:heavy
 func TestInheritanceAgreesWithOracle(t *testing.T) {
+	longtest.Heavy(t)
 	keys := []bucketKey{typeKey("t"), typeKey("u"), newKey("t", "b"), newKey("t", "c"), newKey("u", "b"),
 		newKey("", "b")}
 	for seed := range uint64(300) {

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"testing"
+
+	"cartwheel/internal/testkit/longtest"
 )
 
 // fakeDisk holds the document and the log that a table has saved.
@@ -48,9 +50,8 @@ func (d *fakeDisk) open(t testing.TB) *Table {
 
 // After any sequence of changes, merges, checkpoints and failed writes, the saved state equals the
 // state that readers see.
-//
-//test:heavy
 func TestSavedStateMatchesVisibleSet(t *testing.T) {
+	longtest.Heavy(t)
 	rnd := rand.New(rand.NewPCG(1, 2))
 	d := &fakeDisk{torn: -1}
 	table := d.open(t)

@@ -4,10 +4,12 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"cartwheel/internal/testkit/longtest"
 )
 
-//test:heavy
 func TestOversizedSavedDocumentIsRefused(t *testing.T) {
+	longtest.Heavy(t)
 	for want, entries := range map[string]string{
 		"more than 500,000 buckets": strings.Repeat("0,", maxSavedEntries) + "0",
 		"more than 1 MiB":           `"` + strings.Repeat("x", maxSavedEntryBytes) + `"`,

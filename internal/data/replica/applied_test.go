@@ -3,6 +3,7 @@ package replica
 import (
 	"testing"
 
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/quorum"
 	"cartwheel/storage"
 	"cartwheel/vclock"
@@ -10,9 +11,8 @@ import (
 
 // A read can ask whether a write has been applied. This works for an owner's object and for hints,
 // and with full reads as well as digest reads.
-//
-//test:heavy
 func TestReplicaReportsAppliedWrites(t *testing.T) {
+	longtest.Heavy(t)
 	runWithRealStore(t, storage.Fsync, func(t *testing.T, p *nodePair, r quorum.Replica) {
 		id := vclock.RequestID{2: 1}.Lasting()
 		ids := vclock.NewActors(3)

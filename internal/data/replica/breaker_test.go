@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"cartwheel/internal/cluster/transport"
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/quorum"
 	"cartwheel/vclock"
 )
@@ -252,9 +253,8 @@ func TestBreakerIgnoresLocalPause(t *testing.T) {
 
 // Events that say nothing about the peer's health do not open the breaker. These are short
 // timeouts, local limits, responses of any kind, and forwarded puts that wait for other nodes.
-//
-//test:heavy
 func TestBreakerStaysClosed(t *testing.T) {
+	longtest.Heavy(t)
 	for name, run := range map[string]func(p *Remote, c *fakeCaller){
 		"short budgets": func(p *Remote, c *fakeCaller) {
 			sendMerges(p, c, 1, 10)

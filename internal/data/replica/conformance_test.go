@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"cartwheel/internal/cluster/transport"
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/quorum"
 	"cartwheel/storage"
 	"cartwheel/vclock"
@@ -44,8 +45,8 @@ func runWithRealStore(t *testing.T, d storage.Durability, test func(t *testing.T
 	})
 }
 
-//test:heavy
 func TestReplicaStoresMergedObjects(t *testing.T) {
+	longtest.Heavy(t)
 	runWithRealStore(t, storage.Fsync, func(t *testing.T, p *nodePair, r quorum.Replica) {
 		nothing := vclock.Object{}.Digest()
 		if a := p.read(r, p.target, false); a.Err != nil || !a.Missing || a.Digest != nothing || !a.Object.Missing() {
@@ -79,8 +80,8 @@ func TestReplicaStoresMergedObjects(t *testing.T) {
 	})
 }
 
-//test:heavy
 func TestReplicaStoresLargeObjects(t *testing.T) {
+	longtest.Heavy(t)
 	runWithRealStore(t, storage.Fsync, func(t *testing.T, p *nodePair, r quorum.Replica) {
 		o := newObjectBy(1, strings.Repeat("x", 3<<20), strings.Repeat("y", 2<<20))
 		if w := p.merge(r, p.target, o); w.Err != nil || !w.Durable {

@@ -22,7 +22,8 @@ func Rules() []Rule {
 	)
 	return []Rule{
 		{Packages: []string{"client/...", "internal/base/hostaddr"}, Imports: []string{"client/internal/...", "internal/base/hostaddr"}, NoLibraries: true,
-			Reason: "other programs import the client, so it must need only the standard library, even in its tests, which go mod tidy follows"},
+			TestImports: []string{"internal/testkit/longtest"},
+			Reason:      "other programs import the client, so it must need only the standard library, even in its tests, which go mod tidy follows"},
 		{Packages: []string{"vclock", "internal/base/wire"}, Imports: []string{"internal/base/wire"}, TestImports: testkit, NoLibraries: true,
 			Reason: "vector clocks are pure values and a public API, and the whole store would depend on anything that they import"},
 		{Packages: []string{"ring"}, TestImports: testkit, NoLibraries: true,

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"cartwheel/internal/data/props"
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/ring"
 )
 
@@ -183,8 +184,8 @@ func TestReportSurvivesAFailedSave(t *testing.T) {
 	m.wantLosses(1, "after a restart")
 }
 
-//test:heavy
 func TestDocumentIsBounded(t *testing.T) {
+	longtest.Heavy(t)
 	m := newMember(t, "n1", ringOf(t, documentOf(1)))
 	for i := range 3 * maxUnfinished {
 		m.ReportCorruption(fmt.Sprint("block ", i), Scope{Partitions: []uint16{1}})

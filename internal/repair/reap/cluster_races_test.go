@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/nodetest"
 	"cartwheel/ring"
 	"cartwheel/storage"
@@ -62,9 +63,8 @@ func revertTo(m *nodetest.Node, older vclock.Object) {
 
 // Revalidation keeps the old value, because the other owners still have its tombstone when they are
 // queried. They must then not reap that tombstone.
-//
-//test:heavy
 func TestTombstoneUsedForRevalidationIsNotReaped(t *testing.T) {
+	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes, value := env.StartWithOneKey()
 		// The owners verify the tombstone, and the round waits for this request. Only then are the
@@ -111,9 +111,8 @@ func TestRevalidationUsesPeerWithCorruptionInOtherPartition(t *testing.T) {
 
 // Corruption exposes an old hint for a partition that the node now owns. The hint must not be
 // merged into the local replica, which is served without being revalidated.
-//
-//test:heavy
 func TestResurrectedHintIsNotMergedLocally(t *testing.T) {
+	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes, value := env.StartWithOneKey()
 		nodes[0].Delete("k")

@@ -10,6 +10,7 @@ import (
 
 	"cartwheel/internal/data/backup"
 	"cartwheel/internal/repair/recovery"
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/nodetest"
 	"cartwheel/node"
 	"cartwheel/ring"
@@ -23,8 +24,8 @@ func wantReapBlocked(m *nodetest.Node, text string) {
 	}
 }
 
-//test:heavy
 func TestTombstonesAreCountedAndReaped(t *testing.T) {
+	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes := env.StartCluster(3, func(cfg *node.Config) { cfg.ReapAfter = time.Minute })
 		keys := nodetest.NumberedKeys("k", 30)
@@ -62,8 +63,8 @@ func TestTombstonesAreCountedAndReaped(t *testing.T) {
 	})
 }
 
-//test:heavy
 func TestReapingWaitsForAHintHolder(t *testing.T) {
+	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes, value := env.StartWithOneKey()
 		nodes[3].Throttle.SetOperatorLimit(true, 0)
@@ -125,8 +126,8 @@ func TestReapingWaitsForTheSlowestClock(t *testing.T) {
 	})
 }
 
-//test:heavy
 func TestBucketWithTTLIsReapedWhileAMemberIsDown(t *testing.T) {
+	longtest.Heavy(t)
 	for name, whileEmpty := range map[string]bool{"set while empty": true, "set later": false} {
 		t.Run(name, func(t *testing.T) {
 			nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
@@ -159,8 +160,8 @@ func TestBucketWithTTLIsReapedWhileAMemberIsDown(t *testing.T) {
 	}
 }
 
-//test:heavy
 func TestRollbackDoesNotResurrectReapedKeys(t *testing.T) {
+	longtest.Heavy(t)
 	for name, part := range map[string]string{"whole": ".", "objects": "objects"} {
 		t.Run(name, func(t *testing.T) {
 			nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
@@ -207,9 +208,8 @@ func TestRollbackDoesNotResurrectReapedKeys(t *testing.T) {
 }
 
 // After a disaster, an old data directory is the only data that is left.
-//
-//test:heavy
 func TestOldDirectoryFillsEmptyNodes(t *testing.T) {
+	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes := env.StartCluster(3, nodetest.FastReaping)
 		nodes[0].Put("k", "old")
@@ -232,9 +232,8 @@ func TestOldDirectoryFillsEmptyNodes(t *testing.T) {
 }
 
 // The database loses the block with a deletion, which exposes the older record again.
-//
-//test:heavy
 func TestCorruptionDoesNotResurrectReapedKeys(t *testing.T) {
+	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes, value := env.StartWithOneKey()
 		nodes[0].Delete("k")
@@ -252,8 +251,8 @@ func TestCorruptionDoesNotResurrectReapedKeys(t *testing.T) {
 	})
 }
 
-//test:heavy
 func TestNewMemberLearnsReapEpochs(t *testing.T) {
+	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes := env.StartCluster(3, nodetest.FastReaping)
 		keys := nodetest.NumberedKeys("k", 20)
@@ -291,8 +290,8 @@ func TestCorruptionLeavesOtherPartitionsAvailable(t *testing.T) {
 	})
 }
 
-//test:heavy
 func TestRevalidationFinishesWhileTransfersArePaused(t *testing.T) {
+	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes, value := env.StartWithOneKey()
 		nodes[0].Delete("k")
@@ -327,9 +326,8 @@ func TestDroppedAndReapedBucketIsRevived(t *testing.T) {
 
 // Clients retry their requests when the cluster comes back, so tombstones must survive for a while
 // after a start.
-//
-//test:heavy
 func TestNothingIsReapedRightAfterAStart(t *testing.T) {
+	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes := env.StartCluster(1)
 		nodes[0].Put("k", "v")

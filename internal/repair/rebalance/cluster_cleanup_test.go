@@ -11,6 +11,7 @@ import (
 	"cartwheel/internal/data/props"
 	"cartwheel/internal/monitor/health"
 	"cartwheel/internal/repair/throttle"
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/nodetest"
 	"cartwheel/node"
 	"cartwheel/ring"
@@ -43,9 +44,8 @@ func setNValDuringPartition(env *nodetest.Env, nodes []*nodetest.Node, at *nodet
 // A write that was acknowledged under the old n_val reaches the owner under the new n_val, whether
 // or not the old owners still own the partition for other buckets. This needs no scrub, and leaves
 // no misplaced record.
-//
-//test:heavy
 func TestWritesUnderAnOldNValReachTheOwner(t *testing.T) {
+	longtest.Heavy(t)
 	for _, members := range []int{3, 5} {
 		t.Run(fmt.Sprint("members=", members), func(t *testing.T) {
 			nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
@@ -75,9 +75,8 @@ func TestWritesUnderAnOldNValReachTheOwner(t *testing.T) {
 
 // A node finds its misplaced records again after a restart, and keeps them until their owner is
 // back.
-//
-//test:heavy
 func TestMisplacedRecordsSurviveRestart(t *testing.T) {
+	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes := env.InPreferenceOrder(env.StartCluster(3), "narrow", "k")
 		nodes[0].Stop()

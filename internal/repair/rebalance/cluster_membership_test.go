@@ -16,6 +16,7 @@ import (
 
 	"cartwheel/internal/cluster/membership"
 	"cartwheel/internal/cluster/plan"
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/nodetest"
 	"cartwheel/node"
 	"cartwheel/ring"
@@ -76,9 +77,8 @@ func (w *backgroundWriter) stopAndVerify() {
 }
 
 // The cluster grows from one node to three and then to five, while a client reads and writes.
-//
-//test:heavy
 func TestGrow(t *testing.T) {
+	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes := env.StartCluster(1)
 		first := nodes[0]
@@ -95,9 +95,8 @@ func TestGrow(t *testing.T) {
 
 // A member leaves while a client writes. It transfers its data and exits, and cannot rejoin with
 // its old data directory.
-//
-//test:heavy
 func TestLeave(t *testing.T) {
+	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes := env.StartCluster(4)
 		w := startWriter(env, func() []*nodetest.Node { return nodes[:3] })
@@ -123,9 +122,8 @@ func TestLeave(t *testing.T) {
 }
 
 // A new node with the same name replaces a member whose disk is lost.
-//
-//test:heavy
 func TestReplace(t *testing.T) {
+	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes := env.StartCluster(4)
 		w := startWriter(env, func() []*nodetest.Node { return nodes[:2] })
@@ -149,9 +147,8 @@ func TestReplace(t *testing.T) {
 
 // Two of five nodes force-remove the other three, which are lost. The two keep serving, and a new
 // node can join them. A removed node that comes back does not serve.
-//
-//test:heavy
 func TestMinorityContinuesAfterForceRemovingMajority(t *testing.T) {
+	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes := env.StartCluster(5)
 		for i := range 100 {
@@ -182,9 +179,8 @@ func TestMinorityContinuesAfterForceRemovingMajority(t *testing.T) {
 
 // The plan estimates the bytes to transfer correctly, although the objects are not in a database
 // table yet.
-//
-//test:heavy
 func TestPlanEstimatesTransferSize(t *testing.T) {
+	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes := env.StartCluster(1)
 		for i := range 200 {

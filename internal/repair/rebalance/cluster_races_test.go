@@ -18,9 +18,8 @@ import (
 
 // In each stage of a membership change, all nodes stop and come back in a different order at new
 // addresses. The change must still complete.
-//
-//test:heavy
 func TestAllAddressesChangeInEachStage(t *testing.T) {
+	longtest.Heavy(t)
 	for version := uint64(2); version <= 5; version++ {
 		t.Run(fmt.Sprint("version ", version), func(t *testing.T) {
 			nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
@@ -50,9 +49,8 @@ func TestAllAddressesChangeInEachStage(t *testing.T) {
 
 // A member that is only partitioned is force-removed or replaced while a client writes through it.
 // The writes that it has acknowledged survive, and it exits soon after the network heals.
-//
-//test:heavy
 func TestForceRemovalOfPartitionedMember(t *testing.T) {
+	longtest.Heavy(t)
 	for name, replaced := range map[string]bool{"force-removed": false, "replaced": true} {
 		t.Run(name, func(t *testing.T) {
 			if replaced {
@@ -115,9 +113,8 @@ func TestForceRemovalOfPartitionedMember(t *testing.T) {
 
 // A joining node dies and is force-removed, either while it copies data or when it already serves
 // reads. No data is lost, even with n_val=1.
-//
-//test:heavy
 func TestForceRemovalOfJoiningNode(t *testing.T) {
+	longtest.Heavy(t)
 	for _, stage := range []ring.Stage{ring.StageCopying, ring.StageSwitching} {
 		t.Run(string(stage), func(t *testing.T) {
 			nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
@@ -150,9 +147,8 @@ func TestForceRemovalOfJoiningNode(t *testing.T) {
 
 // Throughout a membership change, buckets get new n_vals and are written immediately. All nodes
 // must read and list every write.
-//
-//test:heavy
 func TestNValChangesWhileOwnersChange(t *testing.T) {
+	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes := env.StartCluster(3)
 		joiner := env.StartJoiner("n4", 4)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"cartwheel/internal/monitor/health"
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/nodetest"
 	"cartwheel/node"
 )
@@ -70,9 +71,8 @@ func TestReplaceOnRequest(t *testing.T) {
 }
 
 // A request that was made while the member was down must not take effect at a later restart of that member.
-//
-//test:heavy
 func TestReplaceSparesLiveMember(t *testing.T) {
+	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes := env.StartCluster(3)
 		cfg := env.Config("n3", 4, 3)
@@ -93,8 +93,8 @@ func TestReplaceSparesLiveMember(t *testing.T) {
 	})
 }
 
-//test:heavy
 func TestReplaceOnRequestThatRisksDataNeedsForce(t *testing.T) {
+	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes := env.StartCluster(3)
 		nodes[0].SetProps(http.StatusNoContent, "b", `{"n_val":1}`)

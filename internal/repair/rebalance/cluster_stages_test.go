@@ -13,8 +13,8 @@ import (
 	"cartwheel/ring"
 )
 
-//test:heavy
 func TestJoinerThatDiesIsRemovedInEveryStage(t *testing.T) {
+	longtest.Heavy(t)
 	for _, stage := range []ring.Stage{ring.StageNone, ring.StageCopying, ring.StageSwitching} {
 		t.Run(fmt.Sprintf("stage %q", stage), func(t *testing.T) {
 			nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
@@ -71,8 +71,8 @@ func TestMembershipChangeKeepsWritesAvailable(t *testing.T) {
 	}
 }
 
-//test:heavy
 func TestReplacementThatLosesItsDirectory(t *testing.T) {
+	longtest.Heavy(t)
 	for _, stage := range []ring.Stage{ring.StageNone, ring.StageCopying, ring.StageSwitching} {
 		for _, name := range []string{"n3", "n4"} {
 			t.Run(fmt.Sprintf("%s in stage %q", name, stage), func(t *testing.T) {
@@ -106,9 +106,8 @@ func TestReplacementThatLosesItsDirectory(t *testing.T) {
 // A single node acknowledges a write with its own replica and a hint for the joining member, which
 // has already finished copying. The change must wait for that hint, because a ring of two treats
 // the loss of one disk as harmless.
-//
-//test:heavy
 func TestChangeWaitsForHintsForAJoiningMember(t *testing.T) {
+	longtest.Heavy(t)
 	nodetest.RunWithFakeDisks(t, func(t *testing.T, env *nodetest.Env, disks nodetest.FakeDisks) {
 		nodes := env.StartCluster(1)
 		nodes = append(nodes, env.StartJoiner("n2", 2, disks.Attach(t, 1<<30)))

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"cartwheel/internal/data/backup"
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/nodetest"
 	"cartwheel/node"
 )
@@ -57,9 +58,8 @@ func TestDataLossIsReportedUntilAcknowledged(t *testing.T) {
 
 // The report is still visible when the member that made it is down, and any other member can
 // acknowledge it.
-//
-//test:heavy
 func TestLossInABucketWithOneReplica(t *testing.T) {
+	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes := env.StartCluster(3)
 		nodes[0].SetProps(http.StatusNoContent, "b", `{"n_val":1}`)
@@ -103,8 +103,8 @@ func TestQuarantinedHintIsReported(t *testing.T) {
 	})
 }
 
-//test:heavy
 func TestTwoLostDisks(t *testing.T) {
+	longtest.Heavy(t)
 	for name, atOnce := range map[string]bool{"at the same time": true, "one after the other": false} {
 		t.Run(name, func(t *testing.T) {
 			nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
@@ -133,9 +133,8 @@ func TestTwoLostDisks(t *testing.T) {
 }
 
 // Zone c acknowledges writes with one owner and one fallback, although it has no majority of any partition.
-//
-//test:heavy
 func TestRemovalOfAnOwnerAndAFallbackNeedsForce(t *testing.T) {
+	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes := env.StartCluster(6, func(c *node.Config) { c.Zone = "aabbcc"[c.Name[1]-'1':][:1] })
 		nodes[4].Stop()
@@ -149,9 +148,8 @@ func TestRemovalOfAnOwnerAndAFallbackNeedsForce(t *testing.T) {
 }
 
 // --force accepts a risk. The certain loss of whole replicas still has to be acknowledged.
-//
-//test:heavy
 func TestRemovalOfAnOnlyReplica(t *testing.T) {
+	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes := env.StartCluster(3)
 		nodes[0].SetProps(http.StatusNoContent, "b", `{"n_val":1}`)
@@ -163,8 +161,8 @@ func TestRemovalOfAnOnlyReplica(t *testing.T) {
 	})
 }
 
-//test:heavy
 func TestReplacementsThatRiskDataNeedForce(t *testing.T) {
+	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes := env.StartCluster(5)
 		for i := 3; i < 5; i++ {

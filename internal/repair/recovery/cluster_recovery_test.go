@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"cartwheel/internal/data/backup"
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/nodetest"
 	"cartwheel/node"
 )
@@ -31,9 +32,8 @@ func growFromOneNode(env *nodetest.Env) (nodes []*nodetest.Node, rollBack func(p
 
 // The rolled-back node is the only member of its old ring, so it can reap on its own. Its reap
 // epoch is then the highest in the cluster, and must be ignored.
-//
-//test:heavy
 func TestRollbackToBeforeAMembershipChange(t *testing.T) {
+	longtest.Heavy(t)
 	for name, alone := range map[string]time.Duration{"reaps alone": nodetest.ReapWait, "meets the others at once": 0} {
 		t.Run(name, func(t *testing.T) {
 			nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
@@ -79,9 +79,8 @@ func TestRollbackToBeforeAMembershipChange(t *testing.T) {
 }
 
 // According to the old properties, the key has no other owner that could revalidate it.
-//
-//test:heavy
 func TestRollbackToAnOldNVal(t *testing.T) {
+	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes := env.StartCluster(3, nodetest.FastReaping)
 		keys := nodetest.NumberedKeys("k", 20)
@@ -118,9 +117,8 @@ func TestRollbackToAnOldNVal(t *testing.T) {
 }
 
 // Nothing was reaped and the ring is the same, so only the other members know that the node has run since.
-//
-//test:heavy
 func TestRollbackIsDetectedByForgottenStart(t *testing.T) {
+	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes := env.StartCluster(3)
 		rollBack := env.Snapshot(nodes, 2)
@@ -172,9 +170,8 @@ func TestRestoreAfterARollback(t *testing.T) {
 
 // A member that was down or partitioned fetches the current bucket properties before it coordinates
 // a write.
-//
-//test:heavy
 func TestReturningMemberUsesCurrentProperties(t *testing.T) {
+	longtest.Heavy(t)
 	for name, restarts := range map[string]bool{"restarted": true, "cut off": false} {
 		t.Run(name, func(t *testing.T) {
 			nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {

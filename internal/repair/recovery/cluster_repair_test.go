@@ -9,14 +9,14 @@ import (
 	"testing"
 	"time"
 
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/testkit/nodetest"
 )
 
 // A node receives the writes that it has missed without any read: through hinted handoff if there
 // are fallback nodes, and through anti-entropy otherwise.
-//
-//test:heavy
 func TestMissedWritesAreRepaired(t *testing.T) {
+	longtest.Heavy(t)
 	for _, size := range []int{3, 5} {
 		t.Run(fmt.Sprint(size, " nodes"), func(t *testing.T) {
 			nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
@@ -82,9 +82,8 @@ func TestWipedNodeRecovers(t *testing.T) {
 }
 
 // A node also detects that its store was replaced by an older copy.
-//
-//test:heavy
 func TestOlderStoreTriggersRecovery(t *testing.T) {
+	longtest.Heavy(t)
 	nodetest.Run(t, func(t *testing.T, env *nodetest.Env) {
 		nodes := env.StartCluster(3)
 		dir := nodes[1].Config.DataDir

@@ -10,6 +10,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"cartwheel/internal/testkit/longtest"
 )
 
 // simulateClients records per operations in every millisecond for the given duration, with the
@@ -136,9 +138,8 @@ func TestFallsWithinASecond(t *testing.T) {
 }
 
 // After a lasting change of the latency, in either direction, the throttle learns the new baseline.
-//
-//test:heavy
 func TestBaselineFollowsLastingChange(t *testing.T) {
+	longtest.Heavy(t)
 	for _, baseline := range []time.Duration{300 * time.Microsecond, 3 * time.Millisecond, 40 * time.Millisecond,
 		600 * time.Millisecond} {
 		withBackgroundLoad(t, func(t *testing.T, th *Throttle, passed *atomic.Int64) {

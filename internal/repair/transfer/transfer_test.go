@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"cartwheel/internal/cluster"
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/ring"
 )
 
@@ -240,9 +241,8 @@ func (a *fakeThrottle) Pause(n int) time.Duration {
 
 // Several nodes with several goroutines each send to one member. Together they keep to its rate,
 // and no node is starved.
-//
-//test:heavy
 func TestPauseAppliesToAllSenders(t *testing.T) {
+	longtest.Heavy(t)
 	for _, nodes := range []int{1, 3, 12} {
 		synctest.Test(t, func(t *testing.T) {
 			m := &memStore{delay: 5 * time.Millisecond}

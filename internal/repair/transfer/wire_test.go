@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"cartwheel/internal/testkit/longtest"
 )
 
 func TestBatchRoundTrip(t *testing.T) {
@@ -35,8 +37,8 @@ func TestBatchRoundTrip(t *testing.T) {
 	}
 }
 
-//test:heavy
 func TestItemsAreSplitIntoBatches(t *testing.T) {
+	longtest.Heavy(t)
 	for _, c := range []struct {
 		name        string
 		items, size int

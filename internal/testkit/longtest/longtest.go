@@ -1,4 +1,4 @@
-// Package longtest lets a test leave its most expensive variants to "make test-long".
+// Package longtest keeps expensive tests out of "make quick", and the most expensive variants out of "make test".
 package longtest
 
 import (
@@ -15,5 +15,14 @@ func SkipUnlessEnabled(tb testing.TB, coveredBy string) {
 	tb.Helper()
 	if !Enabled() {
 		tb.Skipf("too slow, so only make test-long runs it; make test runs %s", coveredBy)
+	}
+}
+
+// Heavy marks a test that takes about half a second or more, and whose concurrency other tests cover. -short skips the
+// test, and "make test" runs it without the race detector. The call must be the test's first line, where .ci/test finds it.
+func Heavy(t *testing.T) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("too slow for -short")
 	}
 }

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"cartwheel/internal/testkit/longtest"
 )
 
 // runSimulated runs the checker against a simulated store. Call it inside a synctest bubble.
@@ -37,9 +39,8 @@ func simConfig(t *testing.T, seed uint64) Config {
 }
 
 // A correct store causes no violations, even if many requests fail.
-//
-//test:heavy
 func TestCorrectStoreHasNoViolations(t *testing.T) {
+	longtest.Heavy(t)
 	for seed := range uint64(10) {
 		synctest.Test(t, func(t *testing.T) {
 			s := newSimStore(seed)
@@ -85,9 +86,8 @@ func TestFinalReadsWaitForHints(t *testing.T) {
 type expectedViolation struct{ kind, text string }
 
 // Each planted bug is reported with the expected kinds of violations.
-//
-//test:heavy
 func TestPlantedFaultsAreFound(t *testing.T) {
+	longtest.Heavy(t)
 	const seeds = 12 // upper limit; the loop stops once all violations are found
 	for plant, want := range map[string][]expectedViolation{
 		"loses a write": {{"lost", "acknowledged with status 204 by sim"}, {"stale", "is missing"}},

@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/dgraph-io/badger/v4"
+
+	"cartwheel/internal/testkit/longtest"
 )
 
 // A quarantined file may be the only copy, and Badger reuses file names, so every version must be
@@ -67,9 +69,8 @@ func TestTornLogIsNotCorruption(t *testing.T) {
 }
 
 // A crash tears a log at a sector boundary, which can lie anywhere in the last commit.
-//
-//test:heavy
 func TestLogTornAtAnySectorIsNotCorruption(t *testing.T) {
+	longtest.Heavy(t)
 	log := writeLog(t, 400, func(i int) int { return 300 + i })
 	used, inChecksum := len(bytes.TrimRight(log, "\x00")), 0
 	for at := logHeaderBytes; at < used; {

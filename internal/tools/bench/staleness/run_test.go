@@ -18,6 +18,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"cartwheel/internal/testkit/longtest"
 	"cartwheel/internal/tools/bench/load"
 	"cartwheel/internal/tools/bench/result"
 )
@@ -141,9 +142,8 @@ func samplesOf(read, localRead, localWrite float64, write func() float64) (p lat
 
 // Versions reach the other nodes 40 ms after the acknowledgement. Earlier reads are stale and later
 // reads are fresh, both in the measurement and in the prediction.
-//
-//test:heavy
 func TestDetectsFixedReplicationDelay(t *testing.T) {
+	longtest.Heavy(t)
 	c := &fakeCluster{replicationDelay: func(*rand.Rand) time.Duration { return 40 * ms }, putLatency: ms, latencies: samplesOf(0.2, 0, 1, func() float64 { return 41.1 })}
 	delays := []time.Duration{0, 2 * ms, 10 * ms, 39 * ms, 41 * ms, 90 * ms}
 	c.measure(t, time.Second, func(r *run) { r.delays = delays }, func(s *result.Staleness, err error) {
@@ -165,9 +165,8 @@ func TestDetectsFixedReplicationDelay(t *testing.T) {
 // With a random replication delay, the measured and predicted curves agree within their noise. The
 // replication delay counts from the acknowledgement at the node, so a read arrives one client round
 // trip (0.2 ms) later than its nominal delay.
-//
-//test:heavy
 func TestPredictionNearMeasured(t *testing.T) {
+	longtest.Heavy(t)
 	rng := rand.New(rand.NewPCG(2, 2))
 	c := &fakeCluster{replicationDelay: func(rng *rand.Rand) time.Duration { return time.Duration(rng.ExpFloat64() * float64(4*ms)) }, putLatency: ms,
 		latencies: samplesOf(0.02, 0, 1, func() float64 { return 1.01 + 4*rng.ExpFloat64() })}
@@ -189,9 +188,8 @@ func TestPredictionNearMeasured(t *testing.T) {
 
 // A write takes 10 ms plus a client round trip of 0.2 ms, and reaches the other node 25 ms after
 // its acknowledgement. A read therefore misses two or three versions.
-//
-//test:heavy
 func TestMissedVersions(t *testing.T) {
+	longtest.Heavy(t)
 	c := &fakeCluster{replicationDelay: func(*rand.Rand) time.Duration { return 25 * ms }, putLatency: 10 * ms, latencies: samplesOf(0.2, 0, 10, func() float64 { return 35.1 })}
 	change := func(r *run) { r.Targets, r.N, r.Members = r.Targets[:2], 2, 2 }
 	c.measure(t, 2*time.Second, change, func(s *result.Staleness, err error) {
@@ -212,9 +210,8 @@ func TestMissedVersions(t *testing.T) {
 
 // With overlapping quorums, the prediction is 1 even without samples. With other quorums, there is
 // no prediction without samples.
-//
-//test:heavy
 func TestWithoutSamples(t *testing.T) {
+	longtest.Heavy(t)
 	for want, r := range map[float64]int{1: 3, noPrediction: 1} {
 		c := &fakeCluster{status: func(_ int, r *http.Request) int {
 			return map[bool]int{true: http.StatusNotFound}[strings.HasSuffix(r.URL.Path, "latencies")]

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"cartwheel/internal/testkit/longtest"
 )
 
 // chiSquare compares observed counts with expected probabilities, merging adjacent bins with small
@@ -44,9 +46,8 @@ func newTestStream(tb testing.TB, name, distribution string, n int64, seed uint6
 
 // The frequencies of the keys match their distribution exactly. For Zipfian, scatterRank maps the
 // ranks to keys.
-//
-//test:heavy
 func TestDistributions(t *testing.T) {
+	longtest.Heavy(t)
 	const draws = 200_000
 	for _, n := range []int64{2, 3, 1000, 100_003} {
 		zeta := 0.0
