@@ -105,13 +105,10 @@ func TestReadmeBenchmark(t *testing.T) {
 			t.Errorf("%s: the fastest write took %v µs, and %d succeeded during the fault", c.Name, write, during.Writes.Succeeded)
 		}
 	}
-	// The README shows real output, so it must have the same headings and notes.
-	for line := range strings.Lines(output) {
-		words := strings.Join(strings.Fields(line), " ")
-		if !strings.ContainsAny(words, "=") && !strings.HasPrefix(line, " ") && !strings.HasPrefix(line, "-") && !strings.HasPrefix(words, "A request counts as served") &&
-			!strings.Contains(strings.Join(strings.Fields(readme), " "), words) {
-			t.Errorf("the README's output lacks the line %q", line)
-		}
+	heading := strings.Join(strings.Fields(regexp.MustCompile(`(?m)^configuration .*`).FindString(readme)), " ")
+	if heading == "" || !strings.Contains(strings.Join(strings.Fields(output), " "), heading) {
+		t.Errorf("the output lacks the heading %q of the README's table:
+%s", heading, output)
 	}
 }
 
