@@ -107,8 +107,7 @@ func TestReadmeBenchmark(t *testing.T) {
 	}
 	heading := strings.Join(strings.Fields(regexp.MustCompile(`(?m)^configuration .*`).FindString(readme)), " ")
 	if heading == "" || !strings.Contains(strings.Join(strings.Fields(output), " "), heading) {
-		t.Errorf("the output lacks the heading %q of the README's table:
-%s", heading, output)
+		t.Errorf("the output lacks the heading %q of the README's table:\n%s", heading, output)
 	}
 }
 
