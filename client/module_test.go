@@ -24,7 +24,8 @@ func TestFromAnotherModule(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	commands := regexp.MustCompile(`(?m)^ *\$ (go (?:mod|build)\b[^#\n]*)`).FindAllStringSubmatch(string(page), -1)
+	withClone, _, _ := strings.Cut(string(page), "### From a git URL")
+	commands := regexp.MustCompile(`(?m)^ *\$ (go (?:mod|build)\b[^#\n]*)`).FindAllStringSubmatch(withClone, -1)
 	if len(commands) != 4 {
 		t.Fatalf("the page has the commands %q", commands)
 	}

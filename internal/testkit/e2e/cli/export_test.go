@@ -74,22 +74,6 @@ func TestExportAndLoad(t *testing.T) {
 	}
 }
 
-// TestImportExportDocument runs every command of the pages on import and export, and compares its
-// output with the page.
-func TestImportExportDocument(t *testing.T) {
-	t.Parallel()
-	run := lab.SessionRunner(t)
-	for _, page := range []string{"docs/develop/import-export.md", "docs/develop/query-files.md"} {
-		s, err := e2e.ParseConsole(lab.ReadFile(t, page))
-		if err != nil {
-			t.Fatalf("%s: %v", page, err)
-		}
-		for _, problem := range run(s) {
-			t.Errorf("%s, %s", page, problem)
-		}
-	}
-}
-
 // exportBucket exports the bucket "b" to a file. It returns the file's path, and the sorted values
 // of each key without their context.
 func exportBucket(t *testing.T, n *e2e.Node) (file string, objects map[string][]string) {

@@ -2,43 +2,97 @@ package clients
 
 import (
 	"context"
+	"io/fs"
+	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
 	"cartwheel/internal/testkit/e2e"
 )
 
-// TestManualPrograms runs the manual's Python and JavaScript programs.
-func TestManualPrograms(t *testing.T) {
+// clientsPage has one complete program in each language. The snippets of the other guides continue these programs.
+const clientsPage = "docs/develop/clients.md"
+
+// TestGuides runs the examples of all guides on one new cluster. The shell commands run first, because the snippets read their data.
+func TestGuides(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t)
+	e2e.RequireTools(t, "bash", "curl", "jq")
+	d := lab.StartDev(t)
+	d.AwaitReady(t)
+	pages, err := fs.Glob(os.DirFS(lab.Root), "docs/develop/*.md")
+	must(t, err)
+	text := lab.ReadFile(t, clientsPage)
+	for _, page := range pages {
+		if page == clientsPage {
+			continue // TestFromAnotherModule and TestInstallAsModule run its shell commands.
+		}
+		guide := lab.ReadFile(t, page)
+		session, err := e2e.ParseConsole(guide)
+		if err != nil {
+			t.Fatalf("%s: %v", page, err)
+		}
+		for _, problem := range d.RunSession(t, session, t.TempDir(), "http://"+d.HTTPAddr(0)) {
+			t.Errorf("%s, %s", page, problem)
+		}
+		text += guide
+	}
+	text = strings.NewReplacer("127.0.0.1:8098", d.HTTPAddr(0), "127.0.0.1:8108", d.HTTPAddr(1), "127.0.0.1:8118", d.HTTPAddr(2)).Replace(text)
+
 	t.Run("python", func(t *testing.T) {
 		requirePython(t)
-		c.runManualProgram(t, "python", "'tea'", "python3", "-")
+		program := strings.Join(codeBlocks(t, text, "python"), "")
+		checkOutput(t, program, ".", "python3", "-c", program)
 	})
 	t.Run("javascript", func(t *testing.T) {
 		requireNodeJS(t)
-		c.runManualProgram(t, "js", "'jam'", "node", "--input-type=module")
+		program := strings.Join(codeBlocks(t, text, "js"), "")
+		// In the package's own directory, Node.js finds the package by its name.
+		checkOutput(t, program, "clients/js", "node", "--input-type=module", "--eval", program)
+	})
+	t.Run("go", func(t *testing.T) {
+		blocks := codeBlocks(t, text, "go")
+		program := strings.TrimSuffix(blocks[0], "}\n") + strings.Join(blocks[1:], "") + "}\n"
+		program = strings.Replace(program, "import (", `import ("errors"; "time"`, 1)
+		file := filepath.Join(t.TempDir(), "main.go")
+		e2e.WriteFile(t, file, program)
+		checkOutput(t, program, ".", "go", "run", "-trimpath", "-tags", "nethttpomithttp2", file)
 	})
 }
 
-// runManualProgram pipes a code block into a command, whose output must contain want. The code block's language is also the name
-// of the client's directory, in which Node.js finds the package by its name.
-func (c *cluster) runManualProgram(t *testing.T, language, want string, command ...string) {
-	_, program, _ := strings.Cut(lab.ReadFile(t, "docs/develop/clients.md"), "```"+language+"\n")
-	program, _, _ = strings.Cut(program, "```")
-	for i, port := range []string{"8098", "8108", "8118"} {
-		program = strings.ReplaceAll(program, "http://127.0.0.1:"+port, c.urls[i])
+// codeBlocks returns the code blocks of one language in their order.
+func codeBlocks(t *testing.T, markdown, language string) (blocks []string) {
+	t.Helper()
+	for _, match := range regexp.MustCompile("(?s)\n```"+language+"\n(.*?)```").FindAllStringSubmatch(markdown, -1) {
+		blocks = append(blocks, match[1])
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), e2e.ShortTimeout)
+	if len(blocks) == 0 {
+		t.Fatalf("the guides have no code block in %s", language)
+	}
+	return blocks
+}
+
+var outputComment = regexp.MustCompile(`(?:#|//) => (.*\n)`)
+
+// checkOutput runs a command in a directory of the repository. It must print exactly the lines that the program's comments show.
+func checkOutput(t *testing.T, program, dir string, command ...string) {
+	t.Helper()
+	var want []string
+	for _, match := range outputComment.FindAllStringSubmatch(program, -1) {
+		want = append(want, match[1])
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), e2e.LongTimeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, command[0], command[1:]...)
-	cmd.Dir = filepath.Join(lab.Root, "clients", language)
-	cmd.Env = clientEnvironment()
-	cmd.Stdin = strings.NewReader(program)
-	if out, err := cmd.CombinedOutput(); err != nil || !strings.Contains(string(out), want) {
-		t.Errorf("the program has not printed %s (error: %v):\n%s", want, err, out)
+	cmd.Dir = filepath.Join(lab.Root, dir)
+	cmd.Env = append(clientEnvironment(), "CGO_ENABLED=0")
+	cmd.Stderr = t.Output()
+	cmd.WaitDelay = e2e.OutputWaitDelay
+	out, err := cmd.Output()
+	if got := slices.Collect(strings.Lines(string(out))); err != nil || !slices.Equal(got, want) {
+		t.Errorf("this program printed %q, want %q (error: %v):\n%s", got, want, err, program)
 	}
 }

@@ -81,12 +81,12 @@ func TestInstallBelowDestdir(t *testing.T) {
 	}
 }
 
-// TestInstallAsModule follows the README's steps for using the Go client. Git is configured to map
-// the README's URL to a local repository, and cannot use the network.
+// TestInstallAsModule follows the manual's steps for using the Go client. Git is configured to map
+// the manual's URL to a local repository, and cannot use the network.
 func TestInstallAsModule(t *testing.T) {
 	t.Parallel()
 	const program = `package main; import "cartwheel/client"; func main() { println(client.ErrNotFound.Error()) }`
-	_, s := parseSection(t, "README.md", "From Go")
+	_, s := parseSection(t, "docs/develop/clients.md", "From a git URL")
 	out := runBash(t, t.TempDir(), s.Script(`export GOPROXY="file://$(go env GOMODCACHE)/cache/download" GOSUMDB=off GOWORK=off
 		export PATH="$(go env GOROOT)/bin:$PATH" GOMODCACHE="$PWD/_modules" GOFLAGS='-trimpath -modcacherw -tags=nethttpomithttp2'
 		export GIT_CONFIG_GLOBAL="$PWD/gitconfig"
