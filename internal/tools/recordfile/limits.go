@@ -6,7 +6,7 @@ import (
 	"unicode"
 )
 
-// These limits and [MaxRecordBytes] bound the memory for one record. docs/develop/import-export.md states them.
+// These limits and [MaxRecordBytes] bound the memory for one record. docs/develop/import-export.md states the main ones.
 const (
 	// maxFields limits the columns of a row, and the fields of a JSON record including its metadata and headers.
 	maxFields = 100_000
