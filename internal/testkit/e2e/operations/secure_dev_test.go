@@ -66,7 +66,7 @@ func TestSecureDev(t *testing.T) {
 	riak.set("", "moved", "k", riakText("from riak"))
 	flags := []string{"--secure", "--partitions=16", "--data", dir}
 	d := lab.StartDevAt(t, port, append(flags, "--chaos")...)
-	token := runSecureSession(t, d, dir, "", lab.ReadSection(t, tokensPage, "Authenticate from the command line"))
+	token := runSecureSession(t, d, dir, "", lab.ReadSection(t, securityPage, "Authenticate"))
 	for i, pid := range d.PIDs() {
 		awaitNoUDPSocket(t, e2e.Addr(port+10*i+1))
 		if line, err := os.ReadFile("/proc/" + pid + "/cmdline"); err == nil { // Only Linux has this file.

@@ -2,11 +2,11 @@ package operations
 
 import "testing"
 
-const tokensPage = "docs/operate/tokens.md"
+const securityPage = "docs/operate/security.md"
 
 func TestTokensDocument(t *testing.T) {
 	t.Parallel()
-	for _, problem := range lab.RunSession(t, manualSteps(t, tokensPage, "Manage tokens")) {
-		t.Errorf("%s, %s", tokensPage, problem)
+	for _, problem := range lab.RunSession(t, manualSteps(t, securityPage, "Manage tokens")) {
+		t.Errorf("%s, %s", securityPage, problem)
 	}
 }
