@@ -20,7 +20,7 @@ info:
     A node that requires tokens returns 401 with `WWW-Authenticate` if the request has no valid token. It returns 403 if
     the token's role or buckets do not allow the request, and 426 if the token was sent without TLS. Operations with an
     empty `security` list need no token. A client that exceeds its rate limit receives 429 with `Retry-After`.
-    docs/operate/tokens.md lists the role that each operation requires.
+    docs/operate/security.md lists the role that each operation requires.
 
     Any response can have `X-Cartwheel-Warning`. This header names a probable mistake, such as an unknown query parameter or a
     misspelt index. A warning never changes the status or the body. A response with `X-Cartwheel-Isolated: true` comes from the

@@ -23,7 +23,7 @@ func newCertsCmd() *cobra.Command {
 ca/ holds the certificate authority (CA), and each node and client has a subdirectory with its name.
 Copy each node's subdirectory to that node. A running node loads changed files within 10 seconds.
 
-See docs/operate/tls.md.`)
+See docs/operate/security.md.`)
 	cmd.AddCommand(newCertsInitCmd(), newCertsNodeCmd(), newCertsClientCmd(), newCertsShowCmd(), newCertsAuthorityCmd())
 	return cmd
 }

@@ -27,7 +27,7 @@ each token. Copy it to every node. A running node reloads the file within 10 sec
   admin  Can also change properties and drop buckets. An admin of all buckets can also manage
          the cluster, and create and restore backups.
 
-See docs/operate/tokens.md.`)
+See docs/operate/security.md.`)
 	cmd.PersistentFlags().StringVar(&file.flag, "tokens", "", "the tokens `FILE` (environment: CARTWHEEL_TOKENS)")
 	cmd.AddCommand(newTokenAddCmd(&file), newTokenRemoveCmd(&file), newTokenListCmd(&file))
 	return cmd
