@@ -91,12 +91,12 @@ func newHealCmd(to *chaosController) *cobra.Command {
 	return cmd
 }
 
-// newCutCmd returns "chaos cut", which blocks the traffic between two nodes in one or both
+// newCutCmd returns "chaos cut", which blocks the traffic between two nodes or zones in one or both
 // directions.
 func newCutCmd(to *chaosController) *cobra.Command {
 	var oneWay bool
 	cmd := &cobra.Command{
-		Use: "cut FROM TO", Short: "Create a network partition between two nodes", Args: cmdutil.RangeArgs(2, 2),
+		Use: "cut FROM TO", Short: "Create a network partition between two nodes or zones", Args: cmdutil.RangeArgs(2, 2),
 		SuggestFor: chaosSynonyms["cut"],
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return to.post(cmd.Context(), "cut", control.Request{From: args[0], To: args[1], OneWay: oneWay})
@@ -155,6 +155,9 @@ func renderChaos(p output.Palette, s control.State) string {
 	}
 	var b strings.Builder
 	output.AppendTable(&b, rows)
+	for _, zone := range s.Zones() {
+		fmt.Fprintf(&b, "zone %s: %s\n", output.Printable(zone), output.Printable(strings.Join(s.NodesIn(zone), " ")))
+	}
 	if len(s.Cuts) > 0 {
 		b.WriteByte('\n')
 	}

@@ -18,7 +18,8 @@ import (
 
 // presetHelp describes the presets in the help of "dev" and "chaos latency".
 const presetHelp = `A latency preset assigns the nodes to three sites in turn (n1, n4, ... to site 1; n2, n5, ...
-to site 2; n3, n6, ... to site 3) and adds these round-trip times between them:
+to site 2; n3, n6, ... to site 3). In a cluster with zones, each zone is one site instead. The preset
+adds these round-trip times:
 
   lan      0.3 ms between any two nodes
   zones    1.5 ms between sites, 0.3 ms within a site
@@ -30,7 +31,8 @@ func newDelayCmd(to *chaosController) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "delay NODE NODE DURATION", Short: "Add latency to the link between two nodes", Args: cmdutil.RangeArgs(3, 3),
 		Long: `Add DURATION to the round-trip time between two nodes, half in each direction, without limiting
-the link's throughput. The delay adds to the latency preset and to "chaos slow".
+the link's throughput. The delay adds to the latency preset and to "chaos slow". The name of a zone
+stands for all of its nodes.
 
 Repeating the command replaces the link's delay. A DURATION of 0 or "chaos heal" removes it.
 The limit is ` + control.MaxDelay.String() + ".",

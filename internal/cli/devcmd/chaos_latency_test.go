@@ -36,6 +36,12 @@ func TestLatencyUsageErrors(t *testing.T) {
 		"chaos slow n1 5ms --jiter 1ms":   "did you mean --jitter?",
 		"chaos delay n1 20ms":             "missing arguments",
 		"chaos latency moon":              "use lan, zones, regions or none",
+		"dev --latency 60ms":              "needs --zones",
+		"dev --zones 2 --latency 60":      `the round-trip time "60" has no unit`,
+		"dev --zones 2 --latency -1s":     "is negative",
+		"dev --zones 0":                   "use 2 or 3 zones",
+		"dev --zones 4":                   "use 2 or 3 zones",
+		"dev --zones 3 --nodes 2":         "at least one node in each zone",
 		"dev --latency moon":              `--latency: unknown latency preset "moon"`,
 	} {
 		clitest.Run(t, "", strings.Fields(command)...).Expect(t, command, exit.Usage, "", want)

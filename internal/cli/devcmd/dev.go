@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"cartwheel/internal/base/memlimit"
 	"cartwheel/internal/cli/cmdutil"
@@ -18,6 +19,9 @@ import (
 	"cartwheel/internal/tools/devcluster"
 	"cartwheel/node"
 )
+
+// ReplicasPerZone is the default number of replicas of a key in each zone of a local cluster.
+const ReplicasPerZone = 3
 
 // devOptions are the flags of "dev".
 type devOptions struct {
@@ -49,14 +53,20 @@ an "export" line that lets the other commands connect.
 
 With --chaos, "cartwheel chaos" can inject faults through a controller on 127.0.0.1, at PORT+9.
 
+With --zones, dev assigns the nodes to the zones z1, z2 and z3 in turn, and --nodes and --n default
+to three per zone. --latency then also accepts the round-trip time between the zones, such as 60ms.
+
 With --latency, dev simulates network latency between the nodes.
 ` + presetHelp,
 		Args: cmdutil.RangeArgs(0, 0),
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
+			if err := o.applyZones(cmd.Flags()); err != nil {
+				return exit.UsageError(err)
+			}
 			if err := o.validate(); err != nil {
 				return err
 			}
-			if o.Latency, err = control.ParsePreset(o.Latency); err != nil {
+			if o.Latency, err = control.ParseLatency(o.Latency, o.Zones); err != nil {
 				return exit.Usagef("--latency: %v", err)
 			}
 			if o.Program, err = os.Executable(); err != nil {
@@ -71,6 +81,7 @@ With --latency, dev simulates network latency between the nodes.
 	cmd.AddCommand(newDevAddCmd(), newDevRemoveCmd(remote))
 	f := cmd.Flags()
 	f.IntVar(&o.Nodes, "nodes", 3, "number of nodes")
+	f.IntVar(&o.Zones, "zones", 0, "place the nodes in 2 or 3 `zones`, which stand for data centres")
 	f.IntVar(&o.Port, "port", 8098, "HTTP port of the first node")
 	f.StringVar(&o.Data, "data", "", "`directory` for the nodes' data (default: a temporary directory)")
 	f.IntVar(&o.partitions, "partitions", 256, "number of partitions in a new cluster, a power of two")
@@ -78,7 +89,8 @@ With --latency, dev simulates network latency between the nodes.
 	f.IntVar(&o.n, "n", 3, "number of replicas of each key in a new cluster")
 	f.BoolVar(&o.allowMult, "default-allow-mult", true, "keep concurrent writes as siblings in buckets that do not set allow_mult")
 	f.BoolVar(&o.Chaos, "chaos", false, `allow fault injection with "cartwheel chaos"`)
-	f.StringVar(&o.Latency, "latency", "", "add network latency between the nodes with a `preset`: "+strings.Join(control.Presets(), ", "))
+	f.StringVar(&o.Latency, "latency", "", "add network latency between the nodes with a `preset`: "+strings.Join(control.Presets(), ", ")+
+		"; with --zones also a round-trip time")
 	f.BoolVar(&o.Secure, "secure", false, "require tokens, and TLS both for clients and between nodes")
 	return cmd
 }
@@ -88,6 +100,20 @@ With --latency, dev simulates network latency between the nodes.
 func exportLine(url, ca, token string) string {
 	return fmt.Sprintf("export %s=%s %s=%s %s=%s",
 		config.EndpointVariable, url, config.CAVariable, output.ShellQuote(ca), config.TokenFileVariable, output.ShellQuote(token))
+}
+
+// applyZones validates --zones if it was given, and adapts the defaults of --nodes and --n to it.
+func (o *devOptions) applyZones(f *pflag.FlagSet) error {
+	if !f.Changed("zones") {
+		return nil
+	}
+	if !f.Changed("nodes") {
+		o.Nodes = ReplicasPerZone * o.Zones
+	}
+	if !f.Changed("n") {
+		o.n = min(ReplicasPerZone*o.Zones, o.Nodes)
+	}
+	return devcluster.CheckZones(o.Zones, o.Nodes)
 }
 
 // validate checks the options before any process is started.

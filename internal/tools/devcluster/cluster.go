@@ -29,6 +29,7 @@ type member struct {
 	http string // host:port
 	peer string // host:port
 	dir  string // data directory
+	zone string // empty in a cluster without zones
 
 	joinAddrs []string // peer addresses to join; empty for the nodes that bootstrap the cluster
 	weight    int      // weight of a joining node, or 0 for the default
@@ -142,7 +143,7 @@ func (c *cluster) state() control.State {
 	s := control.State{Cuts: slices.Clone(c.cuts)}
 	for i, l := range c.processes {
 		m := c.members[i]
-		n := control.Node{Name: m.name, State: control.Dead, HTTP: m.http, Peer: m.peer, TLS: c.tlsConfig != nil}
+		n := control.Node{Name: m.name, Zone: m.zone, State: control.Dead, HTTP: m.http, Peer: m.peer, TLS: c.tlsConfig != nil}
 		if l.Running() {
 			n.State, n.PID = control.Running, l.Pid()
 			if l.paused {

@@ -14,7 +14,7 @@ import (
 
 // latency is the configured latency of the cluster's network. Its slices are never modified in place.
 type latency struct {
-	preset string             // the canonical name, or empty
+	preset string             // a result of control.ParseLatency
 	delays []control.Link     // set by the delay operation, sorted by node number
 	slow   []control.SlowNode // set by the slow operation, sorted by node number
 }
@@ -23,9 +23,9 @@ type latency struct {
 // nodes.
 func latencyOf(s control.State) latency { return latency{s.Latency, s.Delays, s.Slow} }
 
-// nodeNumber returns 4 for "n4". This package assigns the names, so they always have that form.
-func nodeNumber(name string) int {
-	number, _ := strconv.Atoi(strings.TrimPrefix(name, "n"))
+// numberOf returns 4 for the node "n4", and 2 for the zone "z2". This package assigns the names, so they always have that form.
+func numberOf(name string) int {
+	number, _ := strconv.Atoi(strings.TrimLeft(name, "nz"))
 	return number
 }
 
@@ -45,7 +45,7 @@ func (l latency) annotateState(s control.State) control.State {
 	for i, n := range s.Nodes {
 		s.Nodes[i].Site = 0
 		if l.preset != "" {
-			s.Nodes[i].Site = control.Site(nodeNumber(n.Name))
+			s.Nodes[i].Site = control.Site(numberOf(cmp.Or(n.Zone, n.Name)))
 		}
 	}
 	for i, a := range s.Nodes {
@@ -61,32 +61,30 @@ func (l latency) annotateState(s control.State) control.State {
 	return s
 }
 
-// planDelay plans replacing the delay of one link.
+// planDelay plans replacing the delay of the links between two nodes or zones.
 func planDelay(current control.State, r control.Request) (plan, error) {
 	if r != (control.Request{From: r.From, To: r.To, Delay: r.Delay, Jitter: r.Jitter}) {
 		return plan{}, rejectf(http.StatusBadRequest, `invalid fields for /chaos/delay; use {"from", "to", "delay", "jitter"}`)
 	}
-	for _, name := range []string{r.From, r.To} {
-		if _, err := findNode(current, name); err != nil {
-			return plan{}, err
-		}
-	}
-	if r.From == r.To {
-		return plan{}, rejectf(http.StatusBadRequest, "%s has no link to itself; specify two different nodes", r.From)
+	from, to, err := findLinkEnds(current, r)
+	if err != nil {
+		return plan{}, err
 	}
 	delay, jitter, err := control.ParseDelay(r.Delay, r.Jitter)
 	if err != nil {
 		return plan{}, rejectf(http.StatusBadRequest, "%v", err)
 	}
-	link := control.Link{From: r.From, To: r.To, RoundTripMS: control.Milliseconds(delay), JitterMS: control.Milliseconds(jitter)}
-	if nodeNumber(link.From) > nodeNumber(link.To) {
-		link.From, link.To = link.To, link.From
-	}
 	next := latencyOf(current)
-	next.delays = replaceSorted(next.delays, link, delay > 0, func(a, b control.Link) int {
-		return cmp.Or(nodeNumber(a.From)-nodeNumber(b.From), nodeNumber(a.To)-nodeNumber(b.To))
-	})
-	return plan{cuts: current.Cuts, latency: &next, nodesToSync: []string{link.From, link.To}}, nil
+	for _, ends := range linksBetween(from, to) {
+		link := control.Link{From: ends.From, To: ends.To, RoundTripMS: control.Milliseconds(delay), JitterMS: control.Milliseconds(jitter)}
+		if numberOf(link.From) > numberOf(link.To) {
+			link.From, link.To = link.To, link.From
+		}
+		next.delays = replaceSorted(next.delays, link, delay > 0, func(a, b control.Link) int {
+			return cmp.Or(numberOf(a.From)-numberOf(b.From), numberOf(a.To)-numberOf(b.To))
+		})
+	}
+	return plan{cuts: current.Cuts, latency: &next, nodesToSync: slices.Concat(from, to)}, nil
 }
 
 // planSlow plans replacing the delay that applies to all links of one node.
@@ -104,7 +102,7 @@ func planSlow(current control.State, r control.Request) (plan, error) {
 	node := control.SlowNode{Node: r.Node, RoundTripMS: control.Milliseconds(delay), JitterMS: control.Milliseconds(jitter)}
 	next := latencyOf(current)
 	next.slow = replaceSorted(next.slow, node, delay > 0, func(a, b control.SlowNode) int {
-		return nodeNumber(a.Node) - nodeNumber(b.Node)
+		return numberOf(a.Node) - numberOf(b.Node)
 	})
 	return plan{cuts: current.Cuts, latency: &next, nodesToSync: nodeNames(current)}, nil
 }

@@ -129,20 +129,17 @@ func stepsFor(operation string, n control.Node) ([]step, error) {
 	return []step{step(operation)}, nil
 }
 
-// planCut plans a cut of the link between two nodes, in both directions unless r.OneWay is set.
+// planCut plans a cut of the links between two nodes or zones, in both directions unless r.OneWay is set.
 // Existing cuts remain.
 func planCut(current control.State, r control.Request) (plan, error) {
-	for _, name := range []string{r.From, r.To} {
-		if _, err := findNode(current, name); err != nil {
-			return plan{}, err
-		}
+	from, to, err := findLinkEnds(current, r)
+	if err != nil {
+		return plan{}, err
 	}
-	if r.From == r.To {
-		return plan{}, rejectf(http.StatusBadRequest, "%s has no link to itself; specify two different nodes", r.From)
-	}
-	p := plan{cuts: append(slices.Clone(current.Cuts), control.Cut{From: r.From, To: r.To}), nodesToSync: []string{r.From}}
+	p := plan{cuts: slices.Concat(current.Cuts, linksBetween(from, to)), nodesToSync: from}
 	if !r.OneWay {
-		p.cuts, p.nodesToSync = append(p.cuts, control.Cut{From: r.To, To: r.From}), append(p.nodesToSync, r.To)
+		p.cuts = append(p.cuts, linksBetween(to, from)...)
+		p.nodesToSync = slices.Concat(from, to)
 	}
 	order := nodeNames(current)
 	slices.SortFunc(p.cuts, func(a, b control.Cut) int {
@@ -150,6 +147,16 @@ func planCut(current control.State, r control.Request) (plan, error) {
 	})
 	p.cuts = slices.Compact(p.cuts)
 	return p, nil
+}
+
+// linksBetween returns the link from each sender to each receiver.
+func linksBetween(senders, receivers []string) (links []control.Cut) {
+	for _, from := range senders {
+		for _, to := range receivers {
+			links = append(links, control.Cut{From: from, To: to})
+		}
+	}
+	return links
 }
 
 func findNode(current control.State, name string) (control.Node, error) {

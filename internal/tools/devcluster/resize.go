@@ -38,7 +38,7 @@ func (c *cluster) addOrRemoveNode(operation string, r control.Request) error {
 		return rejectf(http.StatusConflict, "cannot add %s, because no node is running that it could join", m.name)
 	}
 	if c.ports != nil {
-		if err := c.ports.extend(nodeNumber(m.name)); err != nil {
+		if err := c.ports.extend(numberOf(m.name)); err != nil {
 			return rejectf(http.StatusConflict, "cannot open a port for %s: %v", m.name, err)
 		}
 	}

@@ -32,7 +32,8 @@ type Config struct {
 	Data    string
 	Chaos   bool   // let the controller at Port+9 inject faults
 	Secure  bool   // require TLS and tokens, which are kept in Data/certs
-	Latency string // the name of a latency preset (see [control.Presets]), or empty for none
+	Latency string // the input of [control.ParseLatency], or empty for none
+	Zones   int    // the number of zones z1, z2, ..., to which the nodes are assigned in turn; 0, or see [CheckZones]
 
 	Out  io.Writer // status messages, for people and scripts
 	Logs io.Writer // the nodes' logs, with the node's name before each line
@@ -69,7 +70,7 @@ const (
 // it was temporary.
 func Run(ctx context.Context, cfg Config) error {
 	var err error
-	if cfg.Latency, err = control.ParsePreset(cfg.Latency); err != nil {
+	if cfg.Latency, err = control.ParseLatency(cfg.Latency, cfg.Zones); err != nil {
 		return err
 	}
 	if cfg.Data == "" {
@@ -81,6 +82,9 @@ func Run(ctx context.Context, cfg Config) error {
 	}
 	if cfg.Data, err = filepath.Abs(cfg.Data); err != nil { // so that the printed restart commands work in any directory
 		return fmt.Errorf("find the data directory: %w", err)
+	}
+	if err := cfg.checkStoredZones(); err != nil {
+		return err
 	}
 	var ports *reservation
 	if cfg.Port == 0 {
@@ -114,6 +118,10 @@ func Run(ctx context.Context, cfg Config) error {
 	defer c.close()
 	if err := c.startAll(ctx); err != nil {
 		return err
+	}
+	state := c.state()
+	for _, zone := range state.Zones() {
+		fmt.Fprintf(cfg.Out, "zone %s  %s\n", zone, strings.Join(state.NodesIn(zone), " "))
 	}
 	cfg.printReady(c.clientURL(members[0]), len(members))
 	for i, l := range c.processes {
@@ -207,7 +215,7 @@ func (cfg Config) initialMembers() []member {
 // memberAt returns the member that uses port slot i, counting from 0.
 func (cfg Config) memberAt(i int) member {
 	name := fmt.Sprintf("n%d", i+1)
-	return member{name: name, http: cfg.slotAddr(i, 0), peer: cfg.slotAddr(i, 1), dir: filepath.Join(cfg.Data, name)}
+	return member{name: name, zone: cfg.zoneOf(i + 1), http: cfg.slotAddr(i, 0), peer: cfg.slotAddr(i, 1), dir: filepath.Join(cfg.Data, name)}
 }
 
 // checkPortsFree returns an error if a port that the cluster needs is in use, before any node is
@@ -234,6 +242,9 @@ func (cfg Config) checkPortsFree(members []member) error {
 // commandLine returns the command line of a node's process.
 func (cfg Config) commandLine(m member) []string {
 	args := []string{cfg.Program, "serve", "--name", m.name, "--data", m.dir, "--http", m.http, "--peer", m.peer}
+	if m.zone != "" {
+		args = append(args, "--zone", m.zone)
+	}
 	if cfg.Secure {
 		args = append(args, "--certs", cfg.certsPath(m.name), "--tokens", cfg.certsPath(certs.TokensFile), "--tls=require", "--auth=require")
 	}

@@ -22,6 +22,7 @@ type storedIdentity struct {
 type storedMember struct {
 	UUID string `json:"uuid"`
 	Name string `json:"name"`
+	Zone string `json:"zone"`
 	Dead bool   `json:"dead"`
 }
 
@@ -32,12 +33,7 @@ type storedMember struct {
 // The members come from the newest ring and not from the directories, because a node that has left
 // keeps its directory and refuses to start with it.
 func (cfg Config) storedMembers() (members []member, retiredSlots int) {
-	var newest storedRing
-	for i := range maxNodes {
-		if r := readMetadataFile[storedRing](cfg.memberAt(i), "ring.json"); r.Version > newest.Version {
-			newest = r
-		}
-	}
+	newest := cfg.newestRing()
 	if newest.Version <= 1 {
 		return nil, 0
 	}
@@ -57,6 +53,16 @@ func (cfg Config) storedMembers() (members []member, retiredSlots int) {
 		members[i].joinAddrs = peers // n1 may have left, and the ports may have changed
 	}
 	return members, usedSlots - len(members)
+}
+
+// newestRing returns the ring with the highest version in cfg.Data, or the zero value for a new cluster.
+func (cfg Config) newestRing() (newest storedRing) {
+	for i := range maxNodes {
+		if r := readMetadataFile[storedRing](cfg.memberAt(i), "ring.json"); r.Version > newest.Version {
+			newest = r
+		}
+	}
+	return newest
 }
 
 // readMetadataFile decodes a JSON file in a node's data directory. It returns the zero value if the

@@ -36,6 +36,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"slices"
 	"time"
 )
 
@@ -62,10 +63,31 @@ type State struct {
 	Nodes []Node `json:"nodes"` // n1, n2, ...
 	Cuts  []Cut  `json:"cuts"`
 
-	Latency string     `json:"latency,omitempty"` // the preset, one of [Presets]; empty if there is none
+	Latency string     `json:"latency,omitempty"` // the preset, as [ParseLatency] returns it; empty if there is none
 	Delays  []Link     `json:"delays,omitempty"`  // what the delay operation has added to the preset
 	Slow    []SlowNode `json:"slow,omitempty"`    // what the slow operation has added to the preset
 	Links   []Link     `json:"links"`             // the sum of all three, for each pair of nodes where it is above zero
+}
+
+// Zones returns the sorted names of the zones, or nil if the cluster has none.
+func (s State) Zones() (zones []string) {
+	for _, n := range s.Nodes {
+		if n.Zone != "" {
+			zones = append(zones, n.Zone)
+		}
+	}
+	slices.Sort(zones)
+	return slices.Compact(zones)
+}
+
+// NodesIn returns the names of the nodes in a zone.
+func (s State) NodesIn(zone string) (names []string) {
+	for _, n := range s.Nodes {
+		if n.Zone == zone {
+			names = append(names, n.Name)
+		}
+	}
+	return names
 }
 
 // Node is one node of the cluster.
@@ -77,6 +99,7 @@ type Node struct {
 	Peer  string `json:"peer"`           // host:port
 	TLS   bool   `json:"tls,omitempty"`  // whether clients must use HTTPS
 	Site  int    `json:"site,omitempty"` // 1 to 3 with a latency preset; see [Site]
+	Zone  string `json:"zone,omitempty"` // z1, z2 or z3 in a cluster with zones, where each zone is one site
 }
 
 // URL returns the base URL of the node's HTTP API.
@@ -105,7 +128,7 @@ type Cut struct {
 //   - remove, which announces that a node will leave: Node
 type Request struct {
 	Node   string `json:"node,omitempty"`
-	From   string `json:"from,omitempty"`
+	From   string `json:"from,omitempty"` // a node or a zone, like To
 	To     string `json:"to,omitempty"`
 	OneWay bool   `json:"oneway,omitempty"`
 	Weight int    `json:"weight,omitempty"` // weight of an added node

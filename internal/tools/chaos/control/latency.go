@@ -13,8 +13,8 @@ const (
 	MaxDelay = 10 * time.Second
 	// NoPreset is the name with which users select a network without base latency.
 	NoPreset = "none"
-	// sites is the number of sites to which the nodes are assigned in turn.
-	sites = 3
+	// Sites is the number of sites to which the nodes are assigned in turn.
+	Sites = 3
 )
 
 // Link is the latency that is added between two nodes. Half of it applies in each direction.
@@ -57,11 +57,24 @@ func ParsePreset(name string) (string, error) {
 	return "", fmt.Errorf("unknown latency preset %q; use %s or %s", name, strings.Join(Presets(), ", "), NoPreset)
 }
 
+// ParseLatency is like [ParsePreset] for a cluster with the given number of zones. If there are zones, text may also be
+// the round-trip time between them, such as "60ms", which then serves as the preset.
+func ParseLatency(text string, zones int) (string, error) {
+	if strings.IndexAny(text, "-.0123456789") != 0 {
+		return ParsePreset(text)
+	}
+	if zones == 0 {
+		return "", fmt.Errorf("a round-trip time such as %q needs --zones; without zones, use a preset (%s)", text, strings.Join(Presets(), ", "))
+	}
+	roundTrip, err := parseDuration("round-trip time", text)
+	return roundTrip.String(), err
+}
+
 // Site returns the site, from 1 to 3, of the node with the given number: n1 and n4 are in site 1, n2 and n5 in site 2.
-func Site(node int) int { return (node-1)%sites + 1 }
+func Site(node int) int { return (node-1)%Sites + 1 }
 
 // PresetRoundTrip returns the round-trip time that a preset adds between two nodes in the given sites. It returns 0
-// unless preset is one of [Presets].
+// unless preset is a result of [ParseLatency].
 func PresetRoundTrip(preset string, siteA, siteB int) time.Duration {
 	const lan = 300 * time.Microsecond
 	switch preset {
@@ -82,6 +95,9 @@ func PresetRoundTrip(preset string, siteA, siteB int) time.Duration {
 			return 70 * time.Millisecond
 		}
 		return time.Millisecond
+	}
+	if betweenZones, err := time.ParseDuration(preset); err == nil && siteA != siteB {
+		return betweenZones
 	}
 	return 0
 }
